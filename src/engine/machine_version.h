@@ -15,6 +15,9 @@ namespace metastore::engine {
 inline constexpr uint8_t kOldestMachineVersion = 2;
 // A score that changes is moved (WritableRanked::Move) where it was erased and put.
 inline constexpr uint8_t kMovesScores = 3;
-inline constexpr uint8_t kMachineVersion = kMovesScores;
+// Entries carry a memory budget for commands and the offset of the expiry clock. WATCH detects a
+// key that was created and deleted again, and the digest covers users, functions and databases.
+inline constexpr uint8_t kGuardedApply = 4;
+inline constexpr uint8_t kMachineVersion = kGuardedApply;
 
 }  // namespace metastore::engine

@@ -136,8 +136,18 @@ struct PeerInfo {
   raft::Index next_index = 0;
 };
 
+// A condition that needs an operator.
+struct Alarm {
+  std::string name;     // snake_case and stable, for monitoring
+  std::string message;  // one line: the cause and the remedy
+};
+
 // For INFO, metrics, ROLE, health. A copy.
 struct ReplicaInfo {
+  std::vector<Alarm> alarms;
+  uint64_t options_differ = 0;        // peers that disagree on an option that should be the same
+  int64_t expiry_offset_ms = 0;       // how far the expiry clock is ahead of the wall clock
+  uint64_t command_memory_bytes = 0;  // the smallest command-memory of any member
   raft::NodeId id = 0;
   std::string name;  // TopologyNode::name of this node
   raft::Role role = raft::Role::kFollower;

@@ -33,6 +33,16 @@ struct Settings {
   // The member to ask for an id; empty: this node has been given one.
   std::string join_url() const { return join == "yes" || join == "no" ? "" : join; }
   std::string data_dir;
+  bool require_all_founders = false;
+
+  // Access control, apart from ACL users and TLS.
+  std::vector<std::string> cluster_secrets;
+  std::string join_user;
+  std::string join_password;
+  bool protected_mode = false;
+  std::string enable_debug_command;
+  std::vector<std::string> http_allowed_hosts;
+  std::vector<std::string> http_allowed_origins;
 
   // Where it listens.
   std::vector<std::string> bind;
@@ -103,6 +113,7 @@ struct Settings {
   int64_t record_cache_bytes = 0;
   int64_t write_buffer_bytes = 0;
   int64_t disk_reserve_bytes = 0;
+  int64_t command_memory_bytes = 0;
   bool active_expire = false;
 
   // Scripts.
