@@ -67,10 +67,13 @@ IoLoop::~IoLoop() {
 
 void IoLoop::Wake() {
   if (role_.IsHere()) {
-    role_.Assert();
     woken_here_ = true;
-    return;
+  } else {
+    WakeByDescriptor();
   }
+}
+
+void IoLoop::WakeByDescriptor() {
   uint64_t one = 1;
   ssize_t n = ::write(wake_fd_, &one, sizeof one);
   CHECK(n == sizeof one || errno == EAGAIN);
@@ -116,8 +119,7 @@ void IoLoop::Adopt(int fd, std::unique_ptr<server::Session> session) {
 void IoLoop::Post(std::function<void()> task) { mailbox_.Put(std::move(task)); }
 
 void IoLoop::Start() {
-  CHECK(!thread_.joinable());
-  thread_ = std::thread([this] { Run(); });
+  relay_.Start([this] { return Run(); });
 }
 
 void IoLoop::BeginStop(int64_t grace_ms) {
@@ -131,13 +133,11 @@ void IoLoop::BeginStop(int64_t grace_ms) {
   });
 }
 
-void IoLoop::Join() {
-  if (thread_.joinable()) thread_.join();
-}
+void IoLoop::Join() { relay_.Join(); }
 
 // --- loop thread -----------------------------------------------------------------------------
 
-void IoLoop::Run() {
+bool IoLoop::Run() {
   prctl(PR_SET_NAME, "io");
   role_.Bind();
   while (true) {
@@ -149,7 +149,7 @@ void IoLoop::Run() {
     }
     if (woken_here_ || !mail_.empty()) TakeMail();
     ResumeStalled();
-    EndOfTurn();
+    if (!EndOfTurn()) return false;
     if (!stopping_) continue;
     if (Drained() || server_->clock().BootNs() >= stop_deadline_ns_) break;
   }
@@ -162,6 +162,7 @@ void IoLoop::Run() {
   removed_.clear();
   listener_.reset();
   http_.reset();
+  return true;
 }
 
 std::vector<Connection*> IoLoop::AllConnections() const {
@@ -328,14 +329,18 @@ void IoLoop::SendReplies() {
   while (MustCloseReader()) CloseWorstReader();
 }
 
-void IoLoop::EndOfTurn() {
+bool IoLoop::EndOfTurn() {
   LimitMemory();  // first: whoever waited behind a client that is closed may have its turn now
   dispatcher_.EndOfTurn();
   ArmDeadline();
-  const bool is_idle = dispatcher_.all_wait();
+  const bool is_idle = dispatcher_.all_wait() && relay_.has_standby();
   if (!is_idle) server_->replica().EndTurn(false);
   SendReplies();
-  if (is_idle) server_->replica().EndTurn(true);
+  // This thread syncs the log itself. If the disk hangs, clients still need their timeouts.
+  if (is_idle && !relay_.Call([this] { server_->replica().EndTurn(true); })) {
+    WakeByDescriptor();
+    return false;
+  }
   handshakes_ = 0;
   published_unsent_.store(unsent_bytes_, std::memory_order_relaxed);
   published_limit_.store(2 * UnsentLimit(), std::memory_order_relaxed);
@@ -352,6 +357,7 @@ void IoLoop::EndOfTurn() {
   stalled_.resize(kept);
   removed_.clear();
   dispatcher_.Rest();
+  return true;
 }
 
 void IoLoop::AddStalled(Connection* connection) {

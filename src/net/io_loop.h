@@ -14,13 +14,13 @@
 #include <functional>
 #include <memory>
 #include <string>
-#include <thread>
 #include <unordered_map>
 #include <variant>
 #include <vector>
 
 #include "base/mailbox.h"
 #include "base/mutex.h"
+#include "base/relay.h"
 #include "base/status.h"
 #include "base/thread_role.h"
 #include "net/http_server.h"
@@ -107,8 +107,10 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   static void OnWake(evutil_socket_t, short, void* self);
   static void OnTick(evutil_socket_t, short, void* self);
   static void OnDeadline(evutil_socket_t, short, void* self);
-  void Run();
+  // False, here and from EndOfTurn: the standby thread has taken the loop over (base/relay.h).
+  bool Run();
   void Wake();
+  void WakeByDescriptor();
   // What came from other roles. Events that fill the outputs of many clients are left in the
   // middle, with all that came behind them, until these have been sent.
   void TakeMail() REQUIRES(role_);
@@ -116,7 +118,7 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   // False: it is to be gone on with.
   bool Take(Message& message) REQUIRES(role_);
   void SendReplies() REQUIRES(role_);
-  void EndOfTurn() REQUIRES(role_);
+  bool EndOfTurn() REQUIRES(role_);
   // So that a turn comes when the first of the clients that wait has waited long enough.
   void ArmDeadline();
   void ResumeStalled() REQUIRES(role_);
@@ -178,13 +180,13 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   int64_t last_sweep_ns_ GUARDED_BY(role_) = 0;
 
   // The loop's own thread has put something into the mailbox, and nothing into wake_fd_.
-  bool woken_here_ GUARDED_BY(role_) = false;
+  std::atomic<bool> woken_here_{false};
 
   bool stopping_ GUARDED_BY(role_) = false;
   int64_t stop_deadline_ns_ GUARDED_BY(role_) = 0;
   std::unique_ptr<Listener> listener_;
   std::unique_ptr<HttpServer> http_;
-  std::thread thread_;
+  Relay relay_;
 };
 
 struct IoOptions {
