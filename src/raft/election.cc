@@ -3,6 +3,7 @@
 // A node first asks whether it could win (pre-vote), which changes no term, so that a node cut off
 // from a healthy leader does not disturb it on return. And a node that heard a leader within the
 // election timeout takes no part in electing another one: leases rest on this promise.
+#include <algorithm>
 #include <utility>
 
 #include "raft/node_impl.h"
@@ -21,11 +22,12 @@ bool Node::Impl::MayHaveGrantedLease() const {
 }
 
 void Node::Impl::TickElection() {
-  if (++election_elapsed_ < election_timeout_) return;
+  if (++election_elapsed_ < election_timeout_ + std::max(grace_ticks_, leaders_grace_ticks_))
+    return;
   ResetElectionTimer();
   // A leader that is not heard any more is not the leader to tell others about.
   if (role_ != Role::kFollower || leader_ != kNoNode) BecomeFollower(term_, kNoNode);
-  if (IsPromotable()) StartPreVote();
+  CampaignNow();
 }
 
 void Node::Impl::CampaignNow() {

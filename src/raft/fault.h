@@ -22,6 +22,7 @@ enum class Fault : uint8_t {
   kHeartbeatCommitsUnmatched,  // 5.3
   kLeaseOutlivesATransfer,     // thesis 6.4.1
   kChangeInForceAtCommit,      // thesis 4.1: when it is appended
+  kLeaseIgnoresPromises,       // thesis 6.4.1, with unequal election timeouts
 };
 
 }  // namespace metastore::raft

@@ -2,8 +2,8 @@
 // quorum, leases, reads; and handing leadership over.
 //
 // Heartbeats are numbered in rounds. A round that a majority has answered proves that this node was
-// the leader when the round was sent, and that no other can be elected before an election timeout
-// has passed since then. The first serves reads (thesis 6.4), the second is the lease (6.4.1).
+// the leader when the round was sent, and that no other can be elected before the time that they
+// promised has passed. The first serves reads (thesis 6.4), the second is the lease (6.4.1).
 #include <algorithm>
 #include <climits>
 #include <utility>
@@ -25,7 +25,7 @@ void Node::Impl::TickLeader() {
   if (transferee_ != kNoNode && ++transfer_elapsed_ >= config_.election_ticks) {
     transferee_ = kNoNode;
   }
-  if (++election_elapsed_ >= config_.election_ticks) {
+  if (++election_elapsed_ >= config_.election_ticks + grace_ticks_) {
     election_elapsed_ = 0;
     VoteResult quorum = QuorumVote(memberships_.current(), [this](NodeId id) {
       if (id == id_) return Ballot::kGranted;
@@ -38,7 +38,21 @@ void Node::Impl::TickLeader() {
     }
     for (Progress& peer : peers_) peer.was_active = std::exchange(peer.active, false);
   }
-  if (++heartbeat_elapsed_ >= config_.heartbeat_ticks) StartRound();
+  if (++heartbeat_elapsed_ >= HeartbeatTicks()) StartRound();
+}
+
+// A peer with a shorter election timeout needs heartbeats proportionally more often.
+int Node::Impl::HeartbeatTicks() const {
+  int64_t shortest = config_.election_ticks;
+  for (const Progress& peer : peers_) {
+    if (peer.promise_ticks > 0) shortest = std::min<int64_t>(shortest, peer.promise_ticks);
+  }
+  return static_cast<int>(config_.heartbeat_ticks * shortest / config_.election_ticks);
+}
+
+void Node::Impl::SetGrace(int ticks) {
+  const bool grows = ticks > std::exchange(grace_ticks_, ticks);
+  if (grows && role_ == Role::kLeader) StartRound();
 }
 
 void Node::Impl::StartRound() {
@@ -52,6 +66,7 @@ void Node::Impl::StartRound() {
     m.type = MessageType::kHeartbeat;
     m.to = peer.id;
     m.context = last_round_;
+    m.grace_ticks = grace_ticks_;
     // What the peer is known to hold: a heartbeat does not check that the logs match.
     m.commit_index = std::min(commit_, peer.match);
     if (Breaks(Fault::kHeartbeatCommitsUnmatched)) m.commit_index = commit_;
@@ -73,11 +88,25 @@ void Node::Impl::OnRoundsConfirmed() {
       rounds_.pop_front();
     }
   }
+  ExtendLease();
   confirmed_reads_.clear();
   leader_reads_.TakeConfirmed(confirmed_round_, &confirmed_reads_);
   for (const LeaderReads::Read& read : confirmed_reads_) {
     AnswerRead(read.from, read.context, read.index);
   }
+}
+
+void Node::Impl::ExtendLease() {
+  if (!lease_start_) return;
+  const auto own = static_cast<uint64_t>(config_.election_ticks);
+  const uint64_t promised = QuorumValue(memberships_.current(), [&](NodeId id) -> uint64_t {
+    if (id == id_ || Breaks(Fault::kLeaseIgnoresPromises)) return own;
+    const Progress* peer = FindPeer(id);
+    if (peer == nullptr || peer->acked_round < confirmed_round_) return 0;
+    return std::min(own, static_cast<uint64_t>(peer->promise_ticks));
+  });
+  const uint64_t margin = own - static_cast<uint64_t>(config_.lease_ticks);
+  if (promised > margin) lease_end_ = std::max(lease_end_, *lease_start_ + promised - margin);
 }
 
 void Node::Impl::HandleHeartbeat(const Message& m) {
@@ -89,10 +118,12 @@ void Node::Impl::HandleHeartbeat(const Message& m) {
                    std::to_string(log_.last_index()));
   }
   SetCommit(m.commit_index);
+  leaders_grace_ticks_ = m.grace_ticks;
   Message reply;
   reply.type = MessageType::kHeartbeatReply;
   reply.to = m.from;
   reply.context = m.context;
+  reply.promise_ticks = config_.election_ticks;
   // The answer grants a lease. A node that restarts honours it only if it knows that it ever was in
   // a term, so that must be durable first; it is, but for the first message of a term.
   if (durable_term_ == term_) {
@@ -107,6 +138,7 @@ void Node::Impl::HandleHeartbeatReply(const Message& m) {
   Progress* peer = FindPeer(m.from);
   if (peer == nullptr) return;
   peer->active = true;
+  if (m.context > peer->acked_round) peer->promise_ticks = m.promise_ticks;
   peer->OnHeartbeatReply(m.context, log_.last_index());
   timeout_now_sent_ = false;  // It may have been lost: once more, if the transfer still waits.
   flush_needed_ = true;
@@ -123,9 +155,7 @@ int Node::Impl::LeaseRemaining() const {
   bool hands_over = lease_blocked_ || transferee_ != kNoNode;
   if (hands_over && !Breaks(Fault::kLeaseOutlivesATransfer)) return 0;
   if (IsOnlyVoter(memberships_.current(), id_)) return INT32_MAX;
-  if (!lease_start_) return 0;
-  uint64_t end = *lease_start_ + static_cast<uint64_t>(config_.lease_ticks);
-  return end > ticks_ ? static_cast<int>(end - ticks_) : 0;
+  return lease_end_ > ticks_ ? static_cast<int>(lease_end_ - ticks_) : 0;
 }
 
 void Node::Impl::TellAtOnce(NodeId id) {

@@ -39,7 +39,9 @@ Node::Impl::Impl(const Config& config, const LogReader* reader)
   handed_out_ = config_.applied_index;
   applied_ = config_.applied_index;
   // A node that ran before may have answered a heartbeat just before it stopped.
-  leader_silence_ = term_ == 0 ? config_.election_ticks : 0;
+  leader_silence_ = term_ == 0
+                        ? config_.election_ticks
+                        : std::min(0, config_.election_ticks - config_.earlier_promise_ticks);
   ResetElectionTimer();
   CheckLocalInvariants();
 }
@@ -162,6 +164,7 @@ void Node::Impl::BecomeFollower(Term term, NodeId leader) {
   }
   role_ = Role::kFollower;
   leader_ = leader;
+  leaders_grace_ticks_ = 0;
   votes_.clear();
   ResetElectionTimer();
 }
@@ -174,7 +177,7 @@ void Node::Impl::FollowLeader(NodeId leader) {
   }
   if (role_ != Role::kFollower || leader_ != leader) BecomeFollower(term_, leader);
   election_elapsed_ = 0;
-  leader_silence_ = 0;
+  leader_silence_ = std::min(leader_silence_, 0);
 }
 
 void Node::Impl::BecomeLeader() {
@@ -189,6 +192,7 @@ void Node::Impl::BecomeLeader() {
   transferee_ = kNoNode;
   timeout_now_sent_ = false;
   lease_blocked_ = false;
+  lease_end_ = 0;
   lease_start_.reset();
   rounds_.clear();
   confirmed_round_ = last_round_;
@@ -308,6 +312,7 @@ Result<Position> Node::ProposeConfChange(const Membership& target) {
   return position;
 }
 
+void Node::SetGrace(int ticks) { impl_->SetGrace(ticks); }
 void Node::ReadIndex(uint64_t context) { impl_->ReadIndex(context); }
 void Node::TellAtOnce(NodeId peer) { impl_->TellAtOnce(peer); }
 

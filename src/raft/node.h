@@ -44,7 +44,10 @@ struct Config {
   int heartbeat_ticks = 1;
   // A leader may serve reads for this many ticks after the *sending* of the last heartbeat round
   // that a majority answered. Smaller than election_ticks by the clocks' drift margin.
+  // Voters with a shorter election timeout shorten it by the difference.
   int lease_ticks = 8;
+  // The longest promise (Message::promise_ticks) that an earlier run may have left open.
+  int earlier_promise_ticks = 0;
   uint64_t seed = 0;  // differs between nodes and between the runs of one node
 
   size_t max_append_bytes = 1 << 20;         // of entries in one kAppend (one entry may exceed it)
@@ -124,6 +127,10 @@ class Node {
   // (2 * election_ticks calls are enough), and before a lease is used again: leases are counted in
   // ticks.
   void Tick();
+
+  // Tolerates this much more silence before it campaigns or steps down, and as the leader asks its
+  // followers to do the same: copying a very large entry stalls a node. Leases are not extended.
+  void SetGrace(int ticks);
 
   // A message from a peer. Messages of unknown senders or of the past are dropped.
   void Step(Message message);

@@ -84,8 +84,11 @@ struct Node::Impl {
 
   // leadership.cc: heartbeats, leases, reads, transfer.
   void TickLeader();
+  void SetGrace(int ticks);
   void StartRound();
   void OnRoundsConfirmed();
+  void ExtendLease();
+  int HeartbeatTicks() const;
   void HandleHeartbeat(const Message& m);
   void HandleHeartbeatReply(const Message& m);
   int LeaseRemaining() const;
@@ -145,6 +148,8 @@ struct Node::Impl {
   uint64_t ticks_ = 0;
   int election_elapsed_ = 0;
   int election_timeout_ = 0;
+  int grace_ticks_ = 0;
+  int leaders_grace_ticks_ = 0;  // in its last heartbeat
   // Ticks since the last word of a leader, or since a restart that may have forgotten one. While
   // it is below election_ticks a leader may hold a lease that counts on this node.
   int leader_silence_ = 0;
@@ -173,6 +178,7 @@ struct Node::Impl {
   };
   std::deque<Round> rounds_;  // unconfirmed ones
   std::optional<uint64_t> lease_start_;
+  uint64_t lease_end_ = 0;
   bool lease_blocked_ = false;  // a TimeoutNow left in this term
   int heartbeat_elapsed_ = 0;
   LeaderReads leader_reads_;

@@ -54,6 +54,8 @@ struct Progress {
   bool active = true;          // heard from since the last check of the quorum
   bool was_active = true;      // the same, as of that check
   uint64_t acked_round = 0;
+  int promise_ticks = 0;                 // in the reply to that round
+  bool probed_with_large_entry = false;  // since the last acknowledgement
   Index match_at_heartbeat = 0;
   Inflights inflights;
 

@@ -38,7 +38,8 @@ void Node::Impl::SendAppends(Progress& peer) {
         return;
       case ProgressState::kProbe:
         if (peer.paused || (peer.match >= log_.last_index() && !has_news)) return;
-        SendOneAppend(peer, has_entries);
+        // A probe is repeated after each heartbeat, and a large entry takes longer than that.
+        SendOneAppend(peer, has_entries && !peer.probed_with_large_entry);
         return;
       case ProgressState::kReplicate: {
         const Inflights& inflights = peer.inflights;
@@ -95,6 +96,7 @@ bool Node::Impl::SendOneAppend(Progress& peer, bool with_entries, bool only_news
   peer.commit_sent = std::max(peer.commit_sent, std::min(commit_, last));
   if (peer.state == ProgressState::kProbe) {
     peer.paused = true;
+    peer.probed_with_large_entry |= bytes > config_.max_inflight_bytes;
   } else if (!m.entries.empty()) {
     peer.next = last + 1;
     peer.inflights.Add(last, bytes);
@@ -205,6 +207,7 @@ void Node::Impl::HandleAppendReply(const Message& m) {
                        " and this node, which leads, has none above " +
                        std::to_string(log_.last_index()));
   }
+  peer->probed_with_large_entry = false;
   if (peer->OnAccepted(m.log_index)) MaybeCommit();
 }
 

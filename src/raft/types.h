@@ -135,6 +135,10 @@ struct Message {
   bool transfer = false;  // kVote, kPreVote: the leader asked for this campaign; ignore the lease
   uint64_t context = 0;   // heartbeats: round number. ReadIndex: the asker's request number
   SnapshotMetadata snapshot;  // kInstallSnapshot
+  // kHeartbeatReply: for this long the sender will not help elect another leader, even if it
+  // restarts. 0: no promise, so no lease can rest on this reply.
+  int promise_ticks = 0;
+  int grace_ticks = 0;  // kHeartbeat: see Node::SetGrace
 };
 
 enum class Role : uint8_t { kFollower, kPreCandidate, kCandidate, kLeader, kLearner };

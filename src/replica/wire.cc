@@ -1,5 +1,6 @@
 #include "replica/wire.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/coding.h"
@@ -105,6 +106,8 @@ std::string EncodeRaft(const raft::Message& m, std::shared_ptr<const std::string
   out.set_transfer(m.transfer);
   out.set_no_reply(m.no_reply);
   out.set_news_can_wait(m.news_can_wait);
+  out.set_promise_ticks(static_cast<uint32_t>(m.promise_ticks));
+  out.set_grace_ticks(static_cast<uint32_t>(m.grace_ticks));
   out.set_context(m.context);
   if (m.snapshot.index != 0) {
     out.mutable_snapshot()->set_index(m.snapshot.index);
@@ -156,6 +159,9 @@ Result<raft::Message> DecodeRaft(std::string_view body) {
   m.transfer = in.transfer();
   m.no_reply = in.no_reply();
   m.news_can_wait = in.news_can_wait();
+  constexpr uint32_t kMaxTicks = 1 << 20;  // keeps sums of ticks from overflowing
+  m.promise_ticks = static_cast<int>(std::min(in.promise_ticks(), kMaxTicks));
+  m.grace_ticks = static_cast<int>(std::min(in.grace_ticks(), kMaxTicks));
   m.context = in.context();
   if (in.has_snapshot()) {
     m.snapshot.index = in.snapshot().index();
