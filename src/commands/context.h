@@ -41,6 +41,7 @@ class ReadContext {
   const engine::View& view() const { return view_; }
   int db() const { return db_; }
   int64_t now_ms() const { return view_.now_ms(); }
+  int64_t wall_ms() const { return view_.wall_ms(); }
   // This node's; only what is shown may depend on it.
   const types::EncodingLimits& encoding_limits() const { return *encoding_limits_; }
   void set_encoding_limits(const types::EncodingLimits* limits) { encoding_limits_ = limits; }
@@ -75,6 +76,7 @@ class WriteContext {
   engine::Txn& txn() { return txn_; }
   int db() const { return db_; }
   int64_t now_ms() const { return txn_.now_ms(); }
+  int64_t wall_ms() const { return txn_.wall_ms(); }
   Random& random() { return txn_.random(); }
   // What this node's clients are told beside the reply.
   engine::Events& events() { return txn_.events(); }

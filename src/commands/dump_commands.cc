@@ -78,8 +78,8 @@ Status Restore(WriteContext& ctx, Args args, resp::Writer& reply) {
   std::optional<int64_t> deadline_ms;
   if (ttl != 0) {
     // One beyond the end of time is negative, as in Redis, and has passed.
-    const auto start = static_cast<uint64_t>(options.absolute ? 0 : ctx.now_ms());
-    deadline_ms = static_cast<int64_t>(start + static_cast<uint64_t>(ttl));
+    const auto start = static_cast<uint64_t>(options.absolute ? 0 : ctx.wall_ms());
+    deadline_ms = ctx.txn().ToExpiryClock(static_cast<int64_t>(start + static_cast<uint64_t>(ttl)));
   }
   if (deadline_ms && *deadline_ms <= ctx.now_ms()) {
     types::WritableKey old(ctx.txn(), ctx.db(), key);

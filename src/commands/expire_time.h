@@ -1,11 +1,12 @@
 // Expiry times as clients give them: seconds or milliseconds, from now or since 1970. What is
-// stored is always a deadline in milliseconds since 1970, counted from the time of the log entry.
+// stored is always a deadline in milliseconds on the expiry clock (engine/view.h).
 #pragma once
 
 #include <cstdint>
 #include <string_view>
 
 #include "base/status.h"
+#include "engine/view.h"
 
 namespace metastore::commands {
 
@@ -15,11 +16,14 @@ struct ExpireUnit {
 };
 
 // For SET, SETEX, GETEX …: a time of zero or less is an error. `command` is named in it.
-Result<int64_t> PositiveDeadline(std::string_view text, ExpireUnit unit, int64_t now_ms,
+Result<int64_t> PositiveDeadline(std::string_view text, ExpireUnit unit, const engine::View& view,
                                  std::string_view command);
 
 // For the EXPIRE family: a time that has passed is good and deletes the key.
-Result<int64_t> AnyDeadline(std::string_view text, ExpireUnit unit, int64_t now_ms,
+Result<int64_t> AnyDeadline(std::string_view text, ExpireUnit unit, const engine::View& view,
                             std::string_view command);
+
+// What TTL or EXPIRETIME shows for a deadline that has not expired, in milliseconds.
+int64_t ShownExpiryMs(int64_t deadline_ms, ExpireUnit unit, const engine::View& view);
 
 }  // namespace metastore::commands

@@ -167,7 +167,7 @@ Status SetExpiry(WriteContext& ctx, Args args, ExpireUnit unit, std::string_view
                  resp::Writer& reply) {
   ExpireConditions conditions;
   RETURN_IF_ERROR(ParseExpireConditions(args, &conditions));
-  Result<int64_t> deadline_ms = AnyDeadline(args[2], unit, ctx.now_ms(), command);
+  Result<int64_t> deadline_ms = AnyDeadline(args[2], unit, ctx.txn(), command);
   if (!deadline_ms.ok()) return deadline_ms.status();
   WritableKey key(ctx.txn(), ctx.db(), args[1]);
   bool set =
@@ -210,8 +210,7 @@ Status ShowExpiry(ReadContext& ctx, Args args, ExpireUnit unit, resp::Writer& re
     reply.Integer(record ? -1 : -2);
     return Status::Ok();
   }
-  int64_t time = *record->header().deadline_ms;
-  if (!unit.absolute) time -= ctx.now_ms();
+  int64_t time = ShownExpiryMs(*record->header().deadline_ms, unit, ctx.view());
   // Rounded to the nearest second.
   if (unit.seconds) time = time / 1000 + (time % 1000 >= 500 ? 1 : 0);
   reply.Integer(time);

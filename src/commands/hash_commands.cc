@@ -323,23 +323,23 @@ void ReplyNoFields(size_t count, resp::Writer& reply) {
   for (; count > 0; --count) reply.Integer(kNoField);
 }
 
-Result<int64_t> FieldDeadline(std::string_view text, ExpireUnit unit, int64_t now_ms,
+Result<int64_t> FieldDeadline(std::string_view text, ExpireUnit unit, const engine::View& view,
                               std::string_view command) {
   int64_t time;
   if (!ParseInt64(text, &time)) return Status(Code::kNotInteger);
   if (time < 0) return errors::Custom("ERR invalid expire time, must be >= 0");
-  const int64_t base_ms = unit.absolute ? 0 : now_ms;
+  const int64_t base_ms = unit.absolute ? 0 : view.wall_ms();
   if (unit.seconds && time > kMaxFieldDeadlineMs / 1000) return errors::InvalidExpireTime(command);
   if (unit.seconds) time *= 1000;
   if (time > kMaxFieldDeadlineMs - base_ms) return errors::InvalidExpireTime(command);
-  return base_ms + time;
+  return view.ToExpiryClock(base_ms + time);
 }
 
 Status ExpireFields(WriteContext& ctx, Args args, ExpireUnit unit, std::string_view command,
                     resp::Writer& reply) {
   Result<WritableHash> hash = WritableHash::Open(ctx.txn(), ctx.db(), args[1]);
   if (!hash.ok()) return hash.status();
-  Result<int64_t> deadline_ms = FieldDeadline(args[2], unit, ctx.now_ms(), command);
+  Result<int64_t> deadline_ms = FieldDeadline(args[2], unit, ctx.txn(), command);
   if (!deadline_ms.ok()) return deadline_ms.status();
   static constexpr std::pair<std::string_view, FieldExpiryCondition> kConditions[] = {
       {"NX", FieldExpiryCondition::kIfNone},
@@ -398,7 +398,6 @@ Status ShowDeadlines(ReadContext& ctx, Args args, ExpireUnit unit, resp::Writer&
     ReplyNoFields(fields->size(), reply);
     return Status::Ok();
   }
-  const int64_t base_ms = unit.absolute ? 0 : ctx.now_ms();
   reply.Array(fields->size());
   for (std::string_view field : *fields) {
     std::optional<int64_t> deadline_ms;
@@ -408,7 +407,7 @@ Status ShowDeadlines(ReadContext& ctx, Args args, ExpireUnit unit, resp::Writer&
       reply.Integer(kNoDeadline);
     } else {
       // Seconds are rounded up.
-      const int64_t time_ms = *deadline_ms - base_ms;
+      const int64_t time_ms = ShownExpiryMs(*deadline_ms, unit, ctx.view());
       reply.Integer(unit.seconds ? (time_ms + 999) / 1000 : time_ms);
     }
   }

@@ -196,8 +196,8 @@ class Scripting::Caller final : public Host {
   Status RunLocal(std::string_view name, Args args, resp::Writer& reply) {
     if (name == "time") {
       reply.Array(2);
-      reply.BulkInteger(view_.now_ms() / 1000);
-      reply.BulkInteger(view_.now_ms() % 1000 * 1000);
+      reply.BulkInteger(view_.wall_ms() / 1000);
+      reply.BulkInteger(view_.wall_ms() % 1000 * 1000);
     } else if (name == "select") {
       const Result<int> db = ParseInt(args[1]);
       if (!db.ok()) return db.status();

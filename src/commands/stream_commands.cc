@@ -166,7 +166,7 @@ Status XAdd(WriteContext& ctx, Args args, resp::Writer& reply) {
     return errors::Custom(
         "ERR The stream has exhausted the last possible ID, unable to add more items");
   }
-  Result<StreamId> id = NextId(options->id, stream->info().last_id, ctx.now_ms());
+  Result<StreamId> id = NextId(options->id, stream->info().last_id, ctx.wall_ms());
   if (!id.ok()) return id.status();
   uint64_t bytes = 0;
   for (std::string_view field : options->fields) bytes += field.size();

@@ -107,7 +107,7 @@ Status XGroupCreateConsumer(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (!group) return NoSuchGroupOfKey(args[2], args[3]);
   const bool is_new = !group->FindConsumer(args[4]);
   if (is_new) {
-    group->CreateConsumer(args[4], ctx.now_ms());
+    group->CreateConsumer(args[4], ctx.wall_ms());
     group->Save();
     Notify(ctx, engine::kNotifyStream, "xgroup-createconsumer", args[2]);
   }
@@ -155,7 +155,7 @@ Status XGroupHelp(server::LocalContext&, Args, resp::Writer& reply) {
 uint64_t TouchConsumer(WriteContext& ctx, std::string_view key, WritableGroup& group,
                        std::string_view name) {
   const uint64_t consumers = group.state().consumers;
-  const uint64_t number = group.TouchConsumer(name, ctx.now_ms());
+  const uint64_t number = group.TouchConsumer(name, ctx.wall_ms());
   if (group.state().consumers > consumers) {
     Notify(ctx, engine::kNotifyStream, "xgroup-createconsumer", key);
   }

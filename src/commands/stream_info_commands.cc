@@ -185,7 +185,7 @@ Status XInfoConsumers(ReadContext& ctx, Args args, resp::Writer& reply) {
   if (!stream.ok()) return stream.status();
   const std::optional<StreamGroup> group = stream->FindGroup(args[3]);
   if (!group) return NoSuchGroupOfKey(args[2], args[3]);
-  const auto time_since = [&](int64_t ms) { return std::max<int64_t>(ctx.now_ms() - ms, 0); };
+  const auto time_since = [&](int64_t ms) { return std::max<int64_t>(ctx.wall_ms() - ms, 0); };
   reply.Array(group->consumers);
   stream->ForEachConsumer(*group, [&](const StreamConsumer& consumer) {
     const bool active = consumer.active_ms != types::kNeverActive;

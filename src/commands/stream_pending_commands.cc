@@ -259,7 +259,7 @@ Status XPending(ReadContext& ctx, Args args, resp::Writer& reply) {
   if (summary) {
     ReplySummary(*stream, *group, reply);
   } else {
-    ReplyPending(*stream, *group, *options, ctx.now_ms(), reply);
+    ReplyPending(*stream, *group, *options, ctx.wall_ms(), reply);
   }
   return Status::Ok();
 }
@@ -269,7 +269,7 @@ Status XClaim(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (!stream.ok()) return stream.status();
   std::optional<WritableGroup> group = WritableGroup::Open(*stream, args[2]);
   if (!group) return NoSuchGroup(args[1], args[2]);
-  const int64_t now_ms = ctx.now_ms();
+  const int64_t now_ms = ctx.wall_ms();
   Result<ClaimOptions> options = ParseClaim(args, now_ms);
   if (!options.ok()) return options.status();
 
@@ -310,7 +310,7 @@ Status XAutoClaim(WriteContext& ctx, Args args, resp::Writer& reply) {
   std::optional<WritableGroup> group = WritableGroup::Open(*stream, args[2]);
   if (!group) return NoSuchGroup(args[1], args[2]);
 
-  const int64_t now_ms = ctx.now_ms();
+  const int64_t now_ms = ctx.wall_ms();
   auto left = static_cast<uint64_t>(options->count);
   uint64_t attempts = left * kAttemptsPerCount;
   StreamId next;

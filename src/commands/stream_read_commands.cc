@@ -229,9 +229,9 @@ bool ReadInGroup(WriteContext& ctx, const ReadOptions& options, std::string_view
   const bool has_reply = after != kNew || stream->HasAfter(group->state().last_id);
   if (has_reply) BeginStream(key, reply);
   if (after != kNew) {
-    ReadHistory(*stream, *group, consumer, after, options.count, ctx.now_ms(), reply);
+    ReadHistory(*stream, *group, consumer, after, options.count, ctx.wall_ms(), reply);
   } else if (has_reply) {
-    ReadNew(*stream, *group, consumer, options.count, options.no_ack, ctx.now_ms(), reply);
+    ReadNew(*stream, *group, consumer, options.count, options.no_ack, ctx.wall_ms(), reply);
   }
   group->Save();
   return has_reply;

@@ -95,7 +95,7 @@ Status Set(WriteContext& ctx, Args args, resp::Writer& reply) {
   }
   if (time.taken()) {
     Result<int64_t> deadline =
-        PositiveDeadline(time.taken()->text, time.taken()->unit, ctx.now_ms(), "set");
+        PositiveDeadline(time.taken()->text, time.taken()->unit, ctx.txn(), "set");
     if (!deadline.ok()) return deadline.status();
     options.deadline_ms = *deadline;
   }
@@ -125,7 +125,7 @@ Status SetNx(WriteContext& ctx, Args args, resp::Writer& reply) {
 Status SetWithTime(WriteContext& ctx, Args args, bool seconds, std::string_view command,
                    resp::Writer& reply) {
   Result<int64_t> deadline =
-      PositiveDeadline(args[2], {.seconds = seconds, .absolute = false}, ctx.now_ms(), command);
+      PositiveDeadline(args[2], {.seconds = seconds, .absolute = false}, ctx.txn(), command);
   if (!deadline.ok()) return deadline.status();
   types::PutString(ctx.txn(), ctx.db(), args[1], args[3], *deadline);
   NotifySet(ctx, args[1], *deadline);
@@ -166,7 +166,7 @@ Status GetEx(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (persist) deadline_ms.reset();
   if (time.taken()) {
     Result<int64_t> deadline =
-        PositiveDeadline(time.taken()->text, time.taken()->unit, ctx.now_ms(), "getex");
+        PositiveDeadline(time.taken()->text, time.taken()->unit, ctx.txn(), "getex");
     if (!deadline.ok()) return deadline.status();
     deadline_ms = *deadline;
   }

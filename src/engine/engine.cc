@@ -56,9 +56,9 @@ class SharedSnapshot {
 
 class SnapshotView final : public View {
  public:
-  SnapshotView(std::shared_ptr<const SharedSnapshot> shared, int64_t now_ms)
+  SnapshotView(std::shared_ptr<const SharedSnapshot> shared, LogTime logged, int64_t now_ms)
       : shared_(std::move(shared)) {
-    now_ms_ = now_ms;
+    SetTime(logged, now_ms);
   }
   bool Get(Family family, std::string_view key, std::string* value) const override {
     const Database& database = shared_->database();
@@ -144,27 +144,32 @@ class EngineImpl final : public Engine {
         generation_(generation),
         database_(Share(std::move(database), reaper_)),
         txn_(database_.get()) {
-    last_entry_ms_ = txn_.now_ms();
+    committed_time_ = next_time_ = TxnTime();
     committed_databases_ = txn_.databases();
   }
 
   std::unique_ptr<View> NewView(int64_t now_ms) const override {
     std::shared_ptr<const SharedSnapshot> shared;
+    LogTime logged;
     {
       std::lock_guard<std::mutex> lock(mutex_);
       TakeSnapshot();
       shared = snapshot_;
+      const bool has_next = shared->snapshot()->GetSequenceNumber() > sequence_before_next_;
+      logged = has_next ? next_time_ : committed_time_;
     }
-    // Read after the snapshot: the time is set before the write that goes with it.
-    return std::make_unique<SnapshotView>(std::move(shared),
-                                          std::max(now_ms, last_entry_ms_.load()));
+    return std::make_unique<SnapshotView>(std::move(shared), logged, now_ms);
   }
 
   Txn& txn() override { return txn_; }
 
   bool Commit(bool may_wait) override {
-    last_entry_ms_.store(std::max(last_entry_ms_.load(), txn_.now_ms()));
     if (txn_.empty()) return true;
+    {
+      std::lock_guard<std::mutex> lock(mutex_);
+      next_time_ = TxnTime();
+      sequence_before_next_ = database_->db()->GetLatestSequenceNumber();
+    }
     batch_.Clear();
     const uint64_t commit = commit_.load() + 1;
     txn_.Build(&batch_, commit);
@@ -180,6 +185,7 @@ class EngineImpl final : public Engine {
     {
       std::lock_guard<std::mutex> lock(mutex_);
       committed_databases_ = txn_.databases();
+      committed_time_ = next_time_;
       old = std::move(snapshot_);
     }
     for (const TxnImpl::DeadRange& range : txn_.dead_ranges()) {
@@ -232,12 +238,12 @@ class EngineImpl final : public Engine {
     generation_ = generation;
     std::shared_ptr<Database> database = Share(std::move(*opened), reaper_);
     txn_.Attach(database.get());
-    last_entry_ms_.store(std::max(last_entry_ms_.load(), txn_.now_ms()));
     std::shared_ptr<const SharedSnapshot> old_snapshot;
     {
       std::lock_guard<std::mutex> lock(mutex_);
       std::swap(database, database_);
       old_snapshot = std::move(snapshot_);
+      committed_time_ = next_time_ = TxnTime();
       committed_databases_ = txn_.databases();
     }
     return Status::Ok();
@@ -273,6 +279,8 @@ class EngineImpl final : public Engine {
     return database_;
   }
 
+  LogTime TxnTime() const { return {txn_.now_ms(), txn_.expiry_offset_ms()}; }
+
   // Under mutex_: unless there is one of the last commit already.
   void TakeSnapshot() const {
     if (snapshot_) return;
@@ -291,7 +299,11 @@ class EngineImpl final : public Engine {
   std::shared_ptr<Database> database_;
   mutable std::shared_ptr<const SharedSnapshot> snapshot_;  // of the last commit, or null
   DatabaseMap committed_databases_;
-  std::atomic<int64_t> last_entry_ms_ = 0;
+  // A snapshot taken during a commit may or may not contain it, and needs the time that matches: a
+  // later one would expire a key whose TTL that commit extends.
+  LogTime committed_time_;
+  LogTime next_time_;
+  rocksdb::SequenceNumber sequence_before_next_ = 0;
   std::atomic<uint64_t> commit_ = 0;  // of this run; the number of the last one that is visible
   TxnImpl txn_;
 };

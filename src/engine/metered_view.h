@@ -47,7 +47,7 @@ class MeteredIterator final : public Iterator {
 
 class MeteredView final : public View {
  public:
-  explicit MeteredView(const View& base) : base_(base) { now_ms_ = base.now_ms(); }
+  explicit MeteredView(const View& base) : base_(base) { ShareTimeOf(base); }
   uint64_t steps() const { return meter_.steps(); }
 
   bool Get(Family family, std::string_view key, std::string* value) const override {

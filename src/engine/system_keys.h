@@ -7,6 +7,7 @@
 //   dead prefix := 'd' prefix:u8    value := bytes (how far its removal is)
 //   library     := 'f' name         value := bytes (src/types/script_store)
 //   function    := 'g' name         value := bytes (src/types/script_store)
+//   settings    := 'k'              value := version:u8 expiry_offset_ms:varint memory:varint
 //   databases   := 'm'              value := prefix:u8 × 16
 //   counts      := 'n' prefix:u8    value := keys:varint expiring:varint spread:varint
 //   script      := 'p' sha1:20      value := order:be64 (0: it was loaded, and stays)
@@ -25,12 +26,14 @@
 #include <string>
 #include <string_view>
 
+#include "base/check.h"
 #include "base/coding.h"
 #include "engine/view.h"
 
 namespace metastore::engine {
 
 inline constexpr std::string_view kAppliedKey = "a";
+inline constexpr std::string_view kEntrySettingsKey = "k";
 inline constexpr std::string_view kDatabasesKey = "m";
 inline constexpr std::string_view kMembershipKey = "v";
 inline constexpr std::string_view kTopologyKey = "t";
@@ -100,6 +103,40 @@ inline std::optional<Applied> DecodeApplied(std::string_view value) {
   }
   applied.now_ms = static_cast<int64_t>(now_ms);
   return applied;
+}
+
+// The parts of the last entry's header that the next leader starts from. Stored from state machine
+// 4 on, whenever they change.
+struct EntrySettings {
+  uint8_t machine_version = 0;
+  int64_t expiry_offset_ms = 0;
+  uint64_t command_memory_bytes = 0;  // 0: no budget
+  friend bool operator==(const EntrySettings&, const EntrySettings&) = default;
+};
+
+inline std::string EncodeEntrySettings(const EntrySettings& settings) {
+  std::string value(1, static_cast<char>(settings.machine_version));
+  PutVarint(&value, static_cast<uint64_t>(settings.expiry_offset_ms));
+  PutVarint(&value, settings.command_memory_bytes);
+  return value;
+}
+inline std::optional<EntrySettings> DecodeEntrySettings(std::string_view value) {
+  EntrySettings settings;
+  uint64_t offset_ms;
+  if (!TakeByte(&value, &settings.machine_version) || !TakeVarint(&value, &offset_ms) ||
+      !TakeVarint(&value, &settings.command_memory_bytes) || !value.empty() ||
+      offset_ms > INT64_MAX) {
+    return std::nullopt;
+  }
+  settings.expiry_offset_ms = static_cast<int64_t>(offset_ms);
+  return settings;
+}
+inline EntrySettings ReadEntrySettings(const View& view) {
+  std::string value;
+  if (!view.Get(Family::kSystem, kEntrySettingsKey, &value)) return {};
+  const std::optional<EntrySettings> settings = DecodeEntrySettings(value);
+  CHECK_MSG(settings.has_value(), "the stored entry settings are damaged");
+  return *settings;
 }
 
 inline std::string EncodeDatabases(const DatabaseMap& map) {

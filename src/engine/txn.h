@@ -36,6 +36,7 @@ class Txn : public View {
   // Which way of computing the entry names.
   uint8_t machine_version() const { return machine_version_; }
   void set_machine_version(uint8_t version) { machine_version_ = version; }
+  void set_expiry_offset_ms(int64_t offset_ms) { expiry_offset_ms_ = offset_ms; }
 
   // The first row from `from` on whose key begins with the same `prefix_bytes`; false: there is
   // none. It is what a new iterator would find, and counts as that, but it is kept in memory: for

@@ -145,6 +145,7 @@ void TxnImpl::Attach(const Database* database) {
     CHECK_MSG(applied.has_value(), "the applied index in " + database->path() + " is damaged");
     now_ms_ = applied->now_ms;
   }
+  expiry_offset_ms_ = ReadEntrySettings(*this).expiry_offset_ms;
   std::unique_ptr<Iterator> it =
       database->NewIterator(nullptr, Family::kSystem, kCountsPrefix, PrefixEnd(kCountsPrefix));
   for (it->Seek(kCountsPrefix); it->Valid(); it->Next()) {

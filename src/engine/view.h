@@ -9,8 +9,10 @@
 #include <array>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace metastore::engine {
@@ -36,6 +38,12 @@ struct KeyCounts {
   int64_t expiring = 0;  // keys that have an expiry
   int64_t spread = 0;    // collections that have elements outside of their record
   friend bool operator==(const KeyCounts&, const KeyCounts&) = default;
+};
+
+// The time of a log entry.
+struct LogTime {
+  int64_t now_ms = 0;            // on the expiry clock
+  int64_t expiry_offset_ms = 0;  // the expiry clock minus the wall clock; never negative
 };
 
 class Iterator {
@@ -78,11 +86,47 @@ class View {
   virtual const DatabaseMap& databases() const = 0;
   virtual KeyCounts Counts(uint8_t prefix) const = 0;
 
-  // A key is expired when its deadline is <= now_ms.
+  // The expiry clock, on which deadlines are stored. It equals the wall clock unless that was
+  // stepped back (replica/entry_stamper.h). A Txn has its entry's time; a snapshot has the reader's
+  // estimate, which may be ahead of the last entry.
   int64_t now_ms() const { return now_ms_; }
+  int64_t wall_ms() const { return ToWallClock(now_ms_); }
+  int64_t expiry_offset_ms() const { return expiry_offset_ms_; }
+  int64_t ToWallClock(int64_t deadline_ms) const { return deadline_ms - expiry_offset_ms_; }
+  int64_t ToExpiryClock(int64_t wall_ms) const {
+    return wall_ms > INT64_MAX - expiry_offset_ms_ ? INT64_MAX : wall_ms + expiry_offset_ms_;
+  }
+
+  // Only time that is in the log expires a key: no node or later leader can take that back.
+  bool Expired(std::optional<int64_t> deadline_ms) const {
+    if (!deadline_ms || *deadline_ms > now_ms_) return false;
+    if (*deadline_ms <= now_ms_ - unlogged_ms_) return true;
+    (wrapped_ != nullptr ? wrapped_ : this)->met_overdue_ = true;
+    return false;
+  }
+  // Whether, since the last call, Expired spared a deadline that has passed by the reader's
+  // estimate. The reader should then commit an entry and read again.
+  bool TakeMetOverdue() const { return std::exchange(met_overdue_, false); }
 
  protected:
+  void SetTime(LogTime logged, int64_t estimate_ms) {
+    now_ms_ = estimate_ms > logged.now_ms ? estimate_ms : logged.now_ms;
+    unlogged_ms_ = now_ms_ - logged.now_ms;
+    expiry_offset_ms_ = logged.expiry_offset_ms;
+  }
+  // For a View that forwards to `other`.
+  void ShareTimeOf(const View& other) {
+    SetTime({other.now_ms_ - other.unlogged_ms_, other.expiry_offset_ms_}, other.now_ms_);
+    wrapped_ = other.wrapped_ != nullptr ? other.wrapped_ : &other;
+  }
+
   int64_t now_ms_ = 0;
+  int64_t expiry_offset_ms_ = 0;
+
+ private:
+  int64_t unlogged_ms_ = 0;
+  const View* wrapped_ = nullptr;
+  mutable bool met_overdue_ = false;
 };
 
 }  // namespace metastore::engine

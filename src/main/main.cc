@@ -38,6 +38,7 @@
 #include "server/info.h"
 #include "server/limits.h"
 #include "server/server.h"
+#include "server/shared_options.h"
 #include "server/topology.h"
 
 namespace metastore {
@@ -344,6 +345,7 @@ int Main(const std::vector<std::string>& flags) {
   options.master_name = settings->sentinel_master_name;
   options.master_by_tls = settings->tls_cluster;
   options.find_command = server::FindCommandSpec;
+  options.shared_options = [&config] { return server::SharedOptions(*(*config)->settings()); };
   options.topology.own.id = id;
   options.topology.own.name = server::NodeName(identity.cluster_id, id, identity.disk_incarnation);
   options.topology.own.host = settings->cluster_announce_ip;

@@ -1,8 +1,10 @@
 #include "replica/apply_role.h"
 
+#include <pthread.h>
 #include <sys/prctl.h>
 
 #include <algorithm>
+#include <ctime>
 #include <utility>
 
 #include "base/check.h"
@@ -91,6 +93,14 @@ void ApplyRole::Stop() {
   thread_.join();
 }
 
+int64_t ApplyRole::CpuNs() {
+  clockid_t clock;
+  timespec used;
+  CHECK_EQ(pthread_getcpuclockid(thread_.native_handle(), &clock), 0);
+  CHECK_EQ(clock_gettime(clock, &used), 0);
+  return used.tv_sec * int64_t{1'000'000'000} + used.tv_nsec;
+}
+
 void ApplyRole::Apply(std::vector<raft::Entry> entries) { strand_.Add(std::move(entries)); }
 void ApplyRole::GrantRead(raft::Index index, Lane lane, uint64_t ticket) {
   strand_.Add(GrantTask{index, lane, ticket});
@@ -99,8 +109,8 @@ void ApplyRole::Abandon(uint64_t seq, Lane lane, BatchReply reply) {
   strand_.Add(AbandonTask{seq, lane, std::move(reply)});
 }
 void ApplyRole::Install(const raft::SnapshotMetadata& snapshot) { strand_.Put(snapshot); }
-void ApplyRole::FindExpired() {
-  strand_.Put([this] { CollectExpired(); });
+void ApplyRole::FindExpired(int64_t now_ms) {
+  strand_.Put([this, now_ms] { CollectExpired(now_ms); });
 }
 void ApplyRole::SetOwnClientSettings(const OwnClientSettings& settings) {
   strand_.Put([this, settings] { state_machine_.set_own_client_settings(settings); });
@@ -324,10 +334,10 @@ void ApplyRole::TellTopology() {
   outputs_->OnAppliedTopology(MakeClusterState());
 }
 
-void ApplyRole::CollectExpired() {
+void ApplyRole::CollectExpired(int64_t now_ms) {
   BatchBuilder batch;
   {
-    std::unique_ptr<engine::View> view = engine_->NewView(clock_->WallMs());
+    std::unique_ptr<engine::View> view = engine_->NewView(now_ms);
     // From time to time from the start, so that nothing can be missed for long.
     if (++expiry_searches_ % kExpirySearchesFromFloor == 0) expiry_floors_ms_ = {};
     AddExpired(

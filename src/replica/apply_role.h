@@ -85,7 +85,7 @@ class ApplyRole {
   void GrantRead(raft::Index index, Lane lane, uint64_t ticket);
   void Abandon(uint64_t seq, Lane lane, BatchReply reply);
   void Install(const raft::SnapshotMetadata& snapshot);
-  void FindExpired();
+  void FindExpired(int64_t now_ms);  // on the expiry clock
   void SetOwnClientSettings(const OwnClientSettings& settings);
 
   // Commits what clients were answered and nobody can see yet. If another thread is at work it is
@@ -101,6 +101,10 @@ class ApplyRole {
   bool TryApply();
   // Has the role's thread do what waits.
   void Call() { strand_.CallIfWaiting(); }
+
+  // The CPU time of the role's thread, which stands still while it waits for the disk. Between
+  // Start and Stop.
+  int64_t CpuNs();
 
   // Whoever has been answered finds that counted.
   raft::Index applied() const { return applied_.load(std::memory_order_acquire); }
@@ -144,7 +148,7 @@ class ApplyRole {
   void PublishUsers();
   void TellMembership();
   void TellTopology();
-  void CollectExpired();
+  void CollectExpired(int64_t now_ms);
 
   const ApplyRoleOptions options_;
   engine::Engine* const engine_;

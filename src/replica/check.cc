@@ -189,6 +189,11 @@ void StateCheck::CheckSystem(std::string_view key, std::string_view value,
       }
       return;
     }
+    case 'k':
+      if (!rest.empty() || !engine::DecodeEntrySettings(value)) {
+        bad("the entry settings do not decode");
+      }
+      return;
     case 'm': {
       std::optional<engine::DatabaseMap> map = engine::DecodeDatabases(value);
       if (!rest.empty() || !map) return bad("the database map does not decode");

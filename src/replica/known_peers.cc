@@ -110,13 +110,12 @@ bool KnownPeers::KnowsDisk(raft::NodeId peer, uint64_t disk_incarnation,
   return true;
 }
 
-uint8_t KnownPeers::MachineVersion(const raft::Membership& in_force) const {
+uint8_t KnownPeers::MachineVersion(const raft::Membership& in_force, uint8_t unheard) const {
   uint8_t common = engine::kMachineVersion;
   for (raft::NodeId id : raft::Members(in_force)) {
     if (id == options_.self) continue;
     const auto said = machine_versions_.find(id);
-    common = std::min(
-        common, said == machine_versions_.end() ? engine::kOldestMachineVersion : said->second);
+    common = std::min(common, said == machine_versions_.end() ? unheard : said->second);
   }
   return common;
 }

@@ -54,7 +54,8 @@ class KnownPeers {
   }
   bool KnowsDisk(raft::NodeId peer, uint64_t disk_incarnation, const raft::Membership& in_force);
   // The newest version of the state machine that all members know, for all that they have said.
-  uint8_t MachineVersion(const raft::Membership& in_force) const;
+  uint8_t MachineVersion(const raft::Membership& in_force,
+                         uint8_t unheard = engine::kOldestMachineVersion) const;
 
   // DriverOptions::added and has_entered outlive a run: fills in what was recorded last.
   void ReadAddition(DriverOptions* options);

@@ -24,6 +24,10 @@ bool PeerReports::OnFrame(raft::NodeId from, const wire::Frame& frame, int64_t n
     if (!report.ParseFromArray(data, size)) return false;
     disk_reports_.OnReport(from, report.nearly_full(), now_ns);
     CompareClocks(from, report.wall_ms(), now_ns);
+    CompareOptions(from, {report.shared_options().begin(), report.shared_options().end()});
+    if (options_.on_report) {
+      options_.on_report(from, report.wall_ms(), report.command_memory_bytes());
+    }
   } else if (frame.type == wire::FrameType::kStateDigest) {
     peer::StateDigest report;
     if (!report.ParseFromArray(data, size)) return false;
@@ -39,7 +43,40 @@ bool PeerReports::OnFrame(raft::NodeId from, const wire::Frame& frame, int64_t n
   return true;
 }
 
-// Keys expire by the leader's clock in the log, and by a node's own for those who read there.
+std::string PeerReports::MakeReport(bool disk_nearly_full) const {
+  peer::DiskState report;
+  report.set_nearly_full(disk_nearly_full);
+  report.set_wall_ms(clock_->WallMs());
+  report.set_command_memory_bytes(options_.command_memory_bytes);
+  if (options_.shared_options) {
+    for (const std::string& option : options_.shared_options()) report.add_shared_options(option);
+  }
+  return report.SerializeAsString();
+}
+
+void PeerReports::OnLinkUp(raft::NodeId peer, bool disk_nearly_full) {
+  send_(peer, wire::MakeFrame(wire::FrameType::kDiskState, MakeReport(disk_nearly_full)));
+}
+
+// An option that the peer's version does not report is no difference.
+void PeerReports::CompareOptions(raft::NodeId peer, const std::vector<std::string>& theirs) {
+  if (!options_.shared_options) return;
+  std::string names;
+  for (const std::string& own : options_.shared_options()) {
+    const std::string name = own.substr(0, own.find(' '));
+    for (const std::string& other : theirs) {
+      if (other != own && other.starts_with(name + " "))
+        names += (names.empty() ? "" : ", ") + name;
+    }
+  }
+  if (names.empty()) {
+    other_options_.erase(peer);
+  } else if (std::exchange(other_options_[peer], names) != names) {
+    log::warn("node {} differs from this node in {}; use the same values on every node", peer,
+              names);
+  }
+}
+
 void PeerReports::CompareClocks(raft::NodeId peer, int64_t wall_ms, int64_t now_ns) {
   const int64_t ahead_ms = wall_ms - clock_->WallMs();
   if (ahead_ms >= -kMaxClockDifferenceMs) {
@@ -51,8 +88,8 @@ void PeerReports::CompareClocks(raft::NodeId peer, int64_t wall_ms, int64_t now_
     other_clocks_.erase(peer);
   } else if (other_clocks_.insert(peer).second) {
     log::warn(
-        "the clock of node {} is {} ms {} this one's: set them alike, or keys expire at the "
-        "wrong time",
+        "the clock of node {} is {} ms {} this one's: synchronize the clocks; "
+        "keys expire by the majority's time",
         peer, std::abs(ahead_ms), ahead_ms > 0 ? "ahead of" : "behind");
   }
 }
@@ -73,14 +110,13 @@ std::optional<raft::NodeId> PeerReports::OnTurn(const raft::Node& node, bool dis
 
 std::optional<raft::NodeId> PeerReports::TellDisk(const raft::Node& node, bool nearly_full,
                                                   int64_t now_ns) {
-  peer::DiskState report;
-  report.set_nearly_full(nearly_full);
-  report.set_wall_ms(clock_->WallMs());
-  SendToAll(node, wire::FrameType::kDiskState, report.SerializeAsString());
+  SendToAll(node, wire::FrameType::kDiskState, MakeReport(nearly_full));
   auto is_gone = [&node](raft::NodeId peer) { return !raft::IsMember(node.membership(), peer); };
   std::erase_if(other_clocks_, is_gone);
   std::erase_if(behind_since_ns_, [&](const auto& behind) { return is_gone(behind.first); });
   clocks_differ_.store(other_clocks_.size());
+  std::erase_if(other_options_, [&](const auto& other) { return is_gone(other.first); });
+  options_differ_.store(other_options_.size());
   majority_nearly_full_.store(
       disk_reports_.MajorityNearlyFull(node.membership(), node.id(), nearly_full, now_ns),
       std::memory_order_relaxed);

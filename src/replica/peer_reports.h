@@ -30,16 +30,27 @@ inline constexpr int64_t kClockBehindNs = 3'000'000'000;
 // who is right. With one it stops at once.
 inline constexpr int64_t kUndecidedNs = 10'000'000'000;
 
+struct PeerReportsOptions {
+  uint64_t command_memory_bytes = 0;
+  // The options that should be the same on every node, each as "name value".
+  std::function<std::vector<std::string>()> shared_options = nullptr;
+  std::function<void(raft::NodeId peer, int64_t wall_ms, uint64_t command_memory_bytes)> on_report =
+      nullptr;
+};
+
 class PeerReports {
  public:
   // On the raft channel.
   using Send = std::function<void(raft::NodeId to, const std::string& frame)>;
 
-  PeerReports(const Clock* clock, Send send) : clock_(clock), send_(std::move(send)) {}
+  PeerReports(const Clock* clock, Send send, PeerReportsOptions options = {})
+      : clock_(clock), send_(std::move(send)), options_(std::move(options)) {}
 
   // --- raft role -------------------------------------------------------------------------------
   // False: it makes no sense.
   bool OnFrame(raft::NodeId from, const wire::Frame& frame, int64_t now_ns);
+  // Reports to the peer at once: as a leader it needs the clocks of a majority.
+  void OnLinkUp(raft::NodeId peer, bool disk_nearly_full);
   // Of this node's state: see DivergenceWatch.
   void OnApplied(DigestPoint point) { divergence_.OnApplied(point); }
   void OnInstalled() { divergence_.OnInstalled(); }
@@ -57,8 +68,11 @@ class PeerReports {
   raft::Index state_compared_index() const { return state_compared_index_.load(); }
   uint64_t state_differs() const { return state_differs_.load(); }
   uint64_t clocks_differ() const { return clocks_differ_.load(); }
+  uint64_t options_differ() const { return options_differ_.load(); }
 
  private:
+  std::string MakeReport(bool disk_nearly_full) const;
+  void CompareOptions(raft::NodeId peer, const std::vector<std::string>& theirs);
   void CompareClocks(raft::NodeId peer, int64_t wall_ms, int64_t now_ns);
   std::optional<raft::NodeId> TellDisk(const raft::Node& node, bool nearly_full, int64_t now_ns);
   void ForgetWhoLeft(const raft::Membership& now);
@@ -68,6 +82,7 @@ class PeerReports {
 
   const Clock* const clock_;
   const Send send_;
+  const PeerReportsOptions options_;
   int64_t last_report_ns_ = 0;
   DiskReports disk_reports_;
   DivergenceWatch divergence_;
@@ -78,7 +93,8 @@ class PeerReports {
   std::set<raft::NodeId> told_differing_;
   raft::Membership membership_;  // in which divergence_ was told who has left
   std::set<raft::NodeId> other_clocks_;
-  std::map<raft::NodeId, int64_t> behind_since_ns_;  // clocks that have looked behind since then
+  std::map<raft::NodeId, std::string> other_options_;  // the names of those that differ
+  std::map<raft::NodeId, int64_t> behind_since_ns_;    // clocks that have looked behind since then
   // What the leader of a term said last, and what this node said last as the leader.
   raft::Term copies_term_ = 0;
   std::vector<raft::Index> told_copies_;
@@ -89,6 +105,7 @@ class PeerReports {
   std::atomic<raft::Index> state_compared_index_{0};
   std::atomic<uint64_t> state_differs_{0};
   std::atomic<uint64_t> clocks_differ_{0};
+  std::atomic<uint64_t> options_differ_{0};
 };
 
 }  // namespace metastore::replica

@@ -80,12 +80,16 @@ std::string EncodeBatch(const BatchHeader& header, std::string body) {
 }
 
 void BeginEntry(int64_t now_ms, uint64_t seed, std::string* entry,
-                const script::Limits& script_limits, uint8_t version) {
+                const script::Limits& script_limits, uint8_t version, int64_t expiry_offset_ms,
+                uint64_t command_memory_bytes) {
   entry->push_back(static_cast<char>(version));
   PutBig64(entry, static_cast<uint64_t>(now_ms));
   PutBig64(entry, seed);
   PutVarint(entry, script_limits.steps);
   PutVarint(entry, script_limits.memory_bytes);
+  if (version < engine::kGuardedApply) return;
+  PutVarint(entry, static_cast<uint64_t>(expiry_offset_ms));
+  PutVarint(entry, command_memory_bytes);
 }
 
 bool IsOfNewerProgram(std::string_view entry) {
@@ -104,6 +108,13 @@ Status EntryReader::ReadHeader() {
     return Bad("short header");
   }
   now_ms_ = static_cast<int64_t>(now_ms);
+  if (version_ < engine::kGuardedApply) return Status::Ok();
+  uint64_t offset_ms;
+  if (!TakeVarint(&rest_, &offset_ms) || !TakeVarint(&rest_, &command_memory_bytes_)) {
+    return Bad("short header");
+  }
+  if (offset_ms > INT64_MAX) return Bad("a negative expiry offset");
+  expiry_offset_ms_ = static_cast<int64_t>(offset_ms);
   return Status::Ok();
 }
 

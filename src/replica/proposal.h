@@ -1,7 +1,8 @@
 // The bytes of a log entry: one entry holds many batches, one batch the commands that one io loop
 // of one node took in one turn.
 //
-//   entry  := version:u8 now_ms:be64 seed:be64 steps:varint memory:varint batch*
+//   entry  := version:u8 now_ms:be64 seed:be64 steps:varint memory:varint
+//             [expiry_offset_ms:varint command_memory:varint] batch*      (from version 4 on)
 //             (the version is the state machine's, see engine/machine_version.h; steps and memory
 //             limit each script; the leader's configuration says how far)
 //   batch  := size:varint  node:varint incarnation:varint seq:varint
@@ -52,8 +53,8 @@ inline constexpr size_t kMaxEntryHeaderBytes = 64;
 std::string EncodeBatch(const BatchHeader& header, std::string body);
 
 void BeginEntry(int64_t now_ms, uint64_t seed, std::string* entry,
-                const script::Limits& script_limits = {},
-                uint8_t version = engine::kMachineVersion);
+                const script::Limits& script_limits = {}, uint8_t version = engine::kMachineVersion,
+                int64_t expiry_offset_ms = 0, uint64_t command_memory_bytes = 0);
 
 struct Item {
   ItemKind kind = ItemKind::kWrite;
@@ -92,6 +93,8 @@ class EntryReader {
   int64_t now_ms() const { return now_ms_; }
   uint64_t seed() const { return seed_; }
   const script::Limits& script_limits() const { return script_limits_; }
+  int64_t expiry_offset_ms() const { return expiry_offset_ms_; }
+  uint64_t command_memory_bytes() const { return command_memory_bytes_; }  // 0: no budget
 
   // Moves to the next batch, past what is unread of this one.
   Status NextBatch(BatchHeader* header);
@@ -105,6 +108,8 @@ class EntryReader {
   int64_t now_ms_ = 0;
   uint64_t seed_ = 0;
   script::Limits script_limits_;
+  int64_t expiry_offset_ms_ = 0;
+  uint64_t command_memory_bytes_ = 0;
 };
 
 // Checks that the bytes are exactly one well-formed batch (what a peer forwarded) and reads its

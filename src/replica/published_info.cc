@@ -52,6 +52,8 @@ void PublishedInfo::Publish(const RaftDriver& driver, const raft::NodeStatus& st
   info_.term = status.term;
   info_.commit_index = status.commit_index;
   info_.machine_version = machine_version;
+  info_.expiry_offset_ms = driver.stamper().logged().expiry_offset_ms;
+  info_.command_memory_bytes = driver.stamper().CommandMemoryBytes(membership);
   info_.log_first = status.first_index;
   info_.log_last = status.last_index;
   info_.pending_batches = driver.pending().size();

@@ -14,6 +14,8 @@ constexpr int64_t kReadRetryNs = 200'000'000;
 constexpr int64_t kPromoteIntervalNs = 100'000'000;
 constexpr size_t kMaxChanges = 64;
 constexpr size_t kPageBytes = 4096;
+// A large write stalls each node it passes: the follower, the leader, the followers, and apply.
+constexpr int64_t kStallsPerLargeWrite = 4;
 
 }  // namespace
 
@@ -25,6 +27,7 @@ RaftDriver::RaftDriver(const DriverOptions& options, const raft::LogReader* log,
       node_(options.raft, log),
       pending_(options.raft.id, options.incarnation),
       random_(options.seed),
+      stamper_(options.raft.id, options.command_memory_bytes),
       now_ns_(now_ns),
       last_tick_ns_(now_ns),
       added_(options.added),
@@ -50,18 +53,50 @@ RaftDriver::RaftDriver(const DriverOptions& options, const raft::LogReader* log,
 void RaftDriver::OnTime(int64_t now_ns, int64_t wall_ms) {
   CHECK_GE(now_ns, now_ns_);
   now_ns_ = now_ns;
-  wall_ms_ = wall_ms;
+  stamper_.OnTime(now_ns / 1'000'000, wall_ms);
   // Every tick that passed is counted, also after a pause: a leader that slept must find its
   // lease gone. More than any timeout makes no difference.
   int64_t missed = (now_ns - last_tick_ns_) / options_.tick_ns;
+  if (missed > 0) stamper_.Update(node_.membership());
   int64_t enough = 4 * int64_t{options_.raft.election_ticks};
   if (missed > enough) last_tick_ns_ += (missed - enough) * options_.tick_ns;
   for (; last_tick_ns_ + options_.tick_ns <= now_ns; last_tick_ns_ += options_.tick_ns) {
-    if (has_entered_) node_.Tick();
+    if (has_entered_ && (may_found_ || node_.last_index() > 0)) node_.Tick();
+  }
+  if (grace_ns_ > 0 && now_ns >= grace_until_ns_) {
+    grace_ns_ = 0;
+    node_.SetGrace(0);
   }
 }
 
+void RaftDriver::OnReport(raft::NodeId peer, int64_t wall_ms, uint64_t command_memory_bytes) {
+  stamper_.OnReport(peer, wall_ms, command_memory_bytes);
+  stamper_.Update(node_.membership());
+}
+
+bool RaftDriver::ExpectWrite(size_t bytes) {
+  if (bytes < kLargeWriteBytes) return false;
+  const int64_t stall_ns = static_cast<int64_t>(bytes) * kGraceNsPerByte;
+  const int64_t until_ns = now_ns_ + kStallsPerLargeWrite * stall_ns;
+  if (until_ns > grace_until_ns_) {
+    grace_until_ns_ = until_ns;
+    grace_ns_ = stall_ns;
+    node_.SetGrace(static_cast<int>(grace_ns_ / options_.tick_ns));
+  }
+  return true;
+}
+
+uint8_t RaftDriver::MachineVersion() const {
+  const uint8_t logged = stamper_.logged().machine_version;
+  if (logged == engine::kMachineVersion) return logged;
+  // A founder that has not started yet does not hold a new cluster back.
+  return std::max(logged, out_->MachineVersion(logged == 0 ? engine::kMachineVersion : logged));
+}
+
 void RaftDriver::OnRaftMessage(raft::Message message) {
+  const bool asks_for_vote =
+      message.type == raft::MessageType::kPreVote || message.type == raft::MessageType::kVote;
+  if (!may_found_ && asks_for_vote && message.log_index == 0 && node_.last_index() == 0) return;
   if (has_entered_) return node_.Step(std::move(message));
   switch (message.type) {
     case raft::MessageType::kPreVote:
@@ -89,15 +124,28 @@ void RaftDriver::LookForOwnAddition() {
   has_entered_ = self != nullptr && self->added >= *added_;
 }
 
-void RaftDriver::OnForward(std::string_view batch) {
+void RaftDriver::OnForward(std::string batch) {
   if (node_.role() != raft::Role::kLeader) return;
   BatchHeader header;
   if (!ReadBatch(batch, &header).ok()) return;
   // A session ends when its node is removed; behind that a batch in the log would begin another.
   if (!raft::IsMember(node_.membership(), header.node)) return;
   node_.TellAtOnce(header.node);
+  FollowLeader();  // the runs may be those of an earlier term
+  if (IsRepeat(header)) return;
   forwarded_bytes_ += batch.size();
-  forwarded_.emplace_back(batch);
+  forwarded_.push_back(std::move(batch));
+}
+
+// The state machine skips a batch that follows a gap, so that one has to be logged again. The batch
+// that fills the gap starts a new run, which lets it through.
+bool RaftDriver::IsRepeat(const BatchHeader& header) {
+  ForwardedRun& run = forwarded_runs_[header.node];
+  const bool continues = run.last_seq != 0 && header.incarnation == run.incarnation &&
+                         header.seq >= run.first_seq && header.seq <= run.last_seq + 1;
+  if (continues && header.seq <= run.last_seq) return true;
+  run = {header.incarnation, continues ? run.first_seq : header.seq, header.seq};
+  return false;
 }
 
 void RaftDriver::OnForwardLinkUp(raft::NodeId peer) {
@@ -122,7 +170,7 @@ void RaftDriver::OnPersisted(uint64_t persist_number) {
     for (raft::Message& m : after_sync_.front().second) Send(m);
     after_sync_.pop_front();
     --writes_under_way_;
-    log_moved_ns_ = now_ns_;
+    disk_watch_.OnWriteEnded(now_ns_);
   }
 }
 
@@ -389,6 +437,9 @@ void RaftDriver::FollowLeader() {
     followed_term_ = node_.term();
     followed_leader_ = node_.leader();
     pending_.Rewind();
+    forwarded_runs_.clear();
+    stamper_.OnLeaderChange();
+    disk_watch_.Reset(now_ns_);
     if (seen_role_ != raft::Role::kLeader) {
       // Their nodes see the same change and send them again, to the right leader.
       forwarded_.clear();
@@ -401,18 +452,22 @@ void RaftDriver::FollowLeader() {
   }
 }
 
-// A leader takes nothing new while it writes. Where its disk hangs, though a majority of the others
-// has written what it waits for, one of those does better. Without a vote on its disk this node is
-// not elected again before that works.
+// A candidate must sync its vote first, so a node with a bad disk rarely wins the next election.
 void RaftDriver::LeaveToAWorkingDisk() {
   if (node_.role() != raft::Role::kLeader || writes_under_way_ == 0) return;
-  if (now_ns_ - log_moved_ns_ < options_.raft.election_ticks * options_.tick_ns) return;
-  if (node_.commit_index() == node_.last_index()) TransferLeadership(raft::kNoNode);
+  if (node_.commit_index() != node_.last_index()) return;
+  disk_watch_.OnOvertaken(now_ns_);
+  const int64_t hung_ns = options_.raft.election_ticks * options_.tick_ns + grace_ns_;
+  if (!disk_watch_.IsSlow(now_ns_, hung_ns)) return;
+  disk_watch_.Reset(now_ns_);
+  ++slow_disk_transfers_;
+  TransferLeadership(raft::kNoNode);
 }
 
 void RaftDriver::ProposeWaiting() {
   // One entry write at a time: what arrives during its fsync makes up the next entry.
   if (node_.role() != raft::Role::kLeader || writes_under_way_ > 0) return;
+  if (!stamper_.MayStamp(node_.term())) return;
   if (node_.membership_index() != proposers_at_) DropStrangers();
   const std::string* own = may_propose_own_ ? pending_.Next() : nullptr;
   if (own == nullptr && forwarded_.empty()) return;
@@ -420,7 +475,10 @@ void RaftDriver::ProposeWaiting() {
   // It is not to move while it grows.
   entry.reserve(std::min(pending_.WaitingBytes(kMaxEntryBytes) + forwarded_bytes_, kMaxEntryBytes) +
                 kMaxEntryHeaderBytes);
-  BeginEntry(wall_ms_, random_.Next(), &entry, script_limits_, out_->MachineVersion());
+  const uint8_t version = MachineVersion();
+  const engine::LogTime time = stamper_.Now(version);
+  BeginEntry(time.now_ms, random_.Next(), &entry, script_limits_, version, time.expiry_offset_ms,
+             stamper_.CommandMemoryBytes(node_.membership()));
   const size_t empty = entry.size();
   // Own and forwarded batches take turns, so that no node starves.
   size_t own_taken = 0, forwarded_taken = 0;
@@ -445,6 +503,7 @@ void RaftDriver::ProposeWaiting() {
     pending_.Rewind(own_taken);
     return;
   }
+  stamper_.OnProposed(time);
   for (; forwarded_taken > 0; --forwarded_taken) {
     forwarded_bytes_ -= forwarded_.front().size();
     forwarded_.pop_front();
@@ -455,6 +514,7 @@ void RaftDriver::ProposeWaiting() {
 void RaftDriver::DropStrangers() {
   const raft::Membership& membership = node_.membership();
   proposers_at_ = node_.membership_index();
+  forwarded_runs_.clear();
   may_propose_own_ = raft::IsMember(membership, options_.raft.id);
   std::erase_if(forwarded_, [this, &membership](const std::string& batch) {
     BatchHeader header;
@@ -470,7 +530,7 @@ void RaftDriver::RetryForwards() {
     forward_progress_ns_ = now_ns_;
     return;
   }
-  if (now_ns_ - forward_progress_ns_ < forward_retry_ns_) return;
+  if (now_ns_ - forward_progress_ns_ < forward_retry_ns_ + kStallsPerLargeWrite * grace_ns_) return;
   forward_progress_ns_ = now_ns_;
   forward_retry_ns_ = std::min(2 * forward_retry_ns_, kMaxForwardRetryNs);
   pending_.Rewind();
@@ -578,7 +638,7 @@ void RaftDriver::ObeyReady() {
     write.hard_state = ready.hard_state;
     write.entries = std::move(ready.entries);
     write.snapshot = ready.snapshot;
-    if (writes_under_way_++ == 0) log_moved_ns_ = now_ns_;
+    if (writes_under_way_++ == 0) disk_watch_.OnWriteBegan(now_ns_);
     after_sync_.emplace_back(ready.persist_number, std::move(ready.messages_after_sync));
     out_->Write(ready.persist_number, std::move(write));
   } else {
@@ -592,6 +652,7 @@ void RaftDriver::ObeyReady() {
     }
   }
   if (!ready.committed.empty()) {
+    for (const raft::Entry& entry : ready.committed) stamper_.OnCommitted(entry);
     out_->PublishCommit(node_.commit_index());
     out_->Apply(std::move(ready.committed));
   }

@@ -17,10 +17,12 @@
 #include "base/random.h"
 #include "engine/log_store.h"
 #include "raft/node.h"
+#include "replica/entry_stamper.h"
 #include "replica/membership_change.h"
 #include "replica/pending.h"
 #include "replica/proposal.h"
 #include "replica/replica.h"
+#include "replica/slow_disk_watch.h"
 
 namespace metastore::replica {
 
@@ -37,6 +39,7 @@ struct DriverOptions {
   std::optional<raft::Position> added = raft::Position{};
   bool has_entered = true;  // its log has held that entry
   script::Limits script_limits;
+  uint64_t command_memory_bytes = 0;  // this node's; the smallest member's goes into entries
 };
 
 // Forwarded batches that wait for the leader's next entries. Past it the forward connections are
@@ -52,6 +55,11 @@ inline constexpr size_t kMaxForwardBytes = 1 << 20;
 // transport may drop a frame without breaking its link. Doubles up to kMaxForwardRetryNs.
 inline constexpr int64_t kForwardRetryNs = 500'000'000;
 inline constexpr int64_t kMaxForwardRetryNs = 8'000'000'000;
+
+// Copying a batch or entry of this size stalls the raft role noticeably. Timeouts then allow this
+// much time per byte, about a second for 64 MB.
+inline constexpr size_t kLargeWriteBytes = 8 << 20;
+inline constexpr int64_t kGraceNsPerByte = 15;
 
 class DriverOutputs {
  public:
@@ -84,8 +92,9 @@ class DriverOutputs {
   virtual void SendChange(raft::NodeId leader, uint64_t ticket, const MembershipChange& change) = 0;
   virtual void AnswerChange(raft::NodeId origin, uint64_t ticket, const ChangeResult& result) = 0;
   virtual void OnRoleChange(raft::Role role, raft::Term term, raft::NodeId leader) = 0;
-  // The newest version of the state machine that all members know.
-  virtual uint8_t MachineVersion() const = 0;
+  // The newest version of the state machine that all members know, taking `unheard` for those
+  // that have not said.
+  virtual uint8_t MachineVersion(uint8_t unheard) const = 0;
   // Clients of this node are to hear of what others write or publish.
   virtual bool HasListeners() const = 0;
 };
@@ -109,7 +118,17 @@ class RaftDriver {
   const std::optional<raft::Position>& added() const { return added_; }
   bool has_entered() const { return has_entered_; }
   // Batches that a peer forwarded. Dropped unless this node leads: the peer sends them again.
-  void OnForward(std::string_view batch);
+  void OnForward(std::string batch);
+  // A write of that size is about to be copied. True: it is large, and peers should hear so first:
+  // Pump and send before going on.
+  bool ExpectWrite(size_t bytes);
+  // A peer's periodic report; call OnTime before it. A leader proposes nothing until a majority has
+  // reported.
+  void OnReport(raft::NodeId peer, int64_t wall_ms, uint64_t command_memory_bytes);
+  // At start, after OnTime, and before OnInstalled: see EntryStamper::OnState.
+  void OnState(const engine::View& state) { stamper_.OnState(state); }
+  // While false, a node with an empty log neither campaigns nor votes for another such node.
+  void SetMayFound(bool may_found) { may_found_ = may_found; }
   void OnForwardLinkUp(raft::NodeId peer);
   void Submit(Lane lane, uint64_t ticket, std::string body, uint32_t count);
   void RequestRead(Lane lane, uint64_t ticket);
@@ -148,6 +167,12 @@ class RaftDriver {
   const raft::Node& node() const { return node_; }
   const Pending& pending() const { return pending_; }
   uint64_t leader_changes() const { return leader_changes_; }
+  uint64_t slow_disk_transfers() const { return slow_disk_transfers_; }
+  const EntryStamper& stamper() const { return stamper_; }
+  // Of the next entry. It never falls below that of a committed one.
+  uint8_t MachineVersion() const;
+  // This node's estimate of the expiry clock.
+  int64_t ExpiryClockMs() const { return stamper_.Now(stamper_.logged().machine_version).now_ms; }
 
  private:
   struct Read {
@@ -158,6 +183,13 @@ class RaftDriver {
   struct ReadRound {
     std::vector<Read> reads;
     int64_t asked_ns;
+  };
+
+  // Consecutive batches of one session that this leader has accepted in its term.
+  struct ForwardedRun {
+    uint64_t incarnation = 0;
+    uint64_t first_seq = 0;
+    uint64_t last_seq = 0;
   };
 
   struct Change {
@@ -174,6 +206,7 @@ class RaftDriver {
 
   void Pump(bool with_changes);
   void LookForOwnAddition();
+  bool IsRepeat(const BatchHeader& header);
   void FollowLeader();
   void PumpChanges();
   // True: answered.
@@ -202,9 +235,9 @@ class RaftDriver {
   raft::Node node_;
   Pending pending_;
   Random random_;
+  EntryStamper stamper_;
 
   int64_t now_ns_;
-  int64_t wall_ms_ = 0;
   int64_t last_tick_ns_;
   int64_t last_read_retry_ns_ = 0;
 
@@ -215,6 +248,7 @@ class RaftDriver {
 
   std::optional<raft::Position> added_;
   bool has_entered_;
+  bool may_found_ = true;
 
   std::vector<Change> changes_;
   std::optional<raft::Membership> told_membership_;
@@ -224,6 +258,7 @@ class RaftDriver {
 
   std::deque<std::string> forwarded_;
   size_t forwarded_bytes_ = 0;
+  std::map<raft::NodeId, ForwardedRun> forwarded_runs_;
   // The membership for which forwarded_ and this node's own batches were looked through.
   raft::Index proposers_at_ = UINT64_MAX;
   bool may_propose_own_ = false;
@@ -232,7 +267,10 @@ class RaftDriver {
   int64_t forward_retry_ns_ = kForwardRetryNs;
 
   uint64_t writes_under_way_ = 0;
-  int64_t log_moved_ns_ = 0;  // when the oldest of them began, or the one before it ended
+  SlowDiskWatch disk_watch_;
+  uint64_t slow_disk_transfers_ = 0;
+  int64_t grace_ns_ = 0;  // added to timeouts while a large write is in flight
+  int64_t grace_until_ns_ = 0;
   std::deque<std::pair<uint64_t, std::vector<raft::Message>>> after_sync_;
   // While a snapshot is installed no Ready is taken: its write must come behind the install.
   bool installing_ = false;

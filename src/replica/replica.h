@@ -96,7 +96,8 @@ struct OwnClientSettings {
 
 struct ReadPermission {
   uint64_t ticket = 0;
-  bool granted = false;  // false: no quorum within the request timeout
+  bool granted = false;    // false: no quorum within the request timeout
+  bool logs_time = false;  // answers LogTime, whose tickets are separate, and permits no read
 };
 
 // Where answers for one io loop go. The calls come from the raft and apply threads and must only
@@ -122,6 +123,8 @@ class LaneSink {
 };
 
 using Lane = uint32_t;  // index of an io loop
+// For a batch that no client waits for: its reply is dropped.
+inline constexpr Lane kNoLane = (1 << 20) - 1;
 
 struct PeerInfo {
   raft::NodeId id = 0;
@@ -219,6 +222,9 @@ class Replica {
   // Otherwise: asks; exactly one ReadPermission with this ticket comes back, and a View taken then
   // serves every read that arrived before this call.
   virtual void RequestRead(Lane lane, uint64_t ticket) = 0;
+  // Commits an entry, so that the time in the log catches up with the clock (View::Expired).
+  // Exactly one ReadPermission with this ticket and `logs_time` comes back.
+  virtual void LogTime(Lane lane, uint64_t ticket) = 0;
 
   // A copy in the data directory (backup.h) of all that was acknowledged before this call, by any
   // node. False: one is being made.

@@ -81,6 +81,7 @@ void StateMachine::Reload() {
   digest_points_.clear();
   engine_->txn().digest().Restore(0);
   const engine::Txn& txn = engine_->txn();
+  settings_ = engine::ReadEntrySettings(txn);
   std::string record;
   if (!txn.Get(Family::kSystem, engine::kAppliedKey, &record)) return;
   applied_ = DecodeApplied(record);
@@ -151,10 +152,21 @@ void StateMachine::ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* 
   CHECK(!must_commit_);
   engine_->txn().BeginEntry(entry.index, entry_time_ms_, reader.seed());
   engine_->txn().set_machine_version(reader.version());
+  ApplySettings(reader);
   scripting_.set_limits(reader.script_limits());
   const engine::DatabaseMap databases = engine_->txn().databases();
   ApplyBatches(&reader, replies);
   if (engine_->txn().databases().prefix != databases.prefix) must_commit_ = true;
+}
+
+void StateMachine::ApplySettings(const EntryReader& reader) {
+  const engine::EntrySettings settings{reader.version(), reader.expiry_offset_ms(),
+                                       reader.command_memory_bytes()};
+  if (reader.version() < engine::kGuardedApply || settings == settings_) return;
+  settings_ = settings;
+  engine::Txn& txn = engine_->txn();
+  txn.set_expiry_offset_ms(settings.expiry_offset_ms);
+  txn.Put(Family::kSystem, engine::kEntrySettingsKey, engine::EncodeEntrySettings(settings));
 }
 
 void StateMachine::EndSessionsOfStrangers() {

@@ -16,6 +16,7 @@
 #include "commands/read_ahead.h"
 #include "commands/scripting.h"
 #include "engine/engine.h"
+#include "engine/system_keys.h"
 #include "raft/types.h"
 #include "replica/divergence.h"
 #include "replica/item_check.h"
@@ -130,6 +131,7 @@ class StateMachine {
 
  private:
   void ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* replies);
+  void ApplySettings(const EntryReader& reader);
   void ApplyBatches(EntryReader* reader, std::vector<LaneReply>* replies);
   // Of the next commands of the batch, which it takes.
   void ReadAhead(EntryReader* reader, bool own);
@@ -161,6 +163,7 @@ class StateMachine {
 
   raft::Position applied_;
   int64_t entry_time_ms_ = 0;
+  engine::EntrySettings settings_;
   AppliedMembership membership_;
   bool membership_dirty_ = false;
   Topology topology_;

@@ -15,7 +15,9 @@
 #include "replica/apply_role.h"
 #include "replica/backup.h"
 #include "replica/known_peers.h"
+#include "replica/lease_promise.h"
 #include "replica/log_role.h"
+#include "replica/open_requests.h"
 #include "replica/peer.pb.h"
 #include "replica/peer_reports.h"
 #include "replica/published_info.h"
@@ -30,6 +32,11 @@ namespace {
 constexpr Lane kInternalLane = 1 << 20;
 constexpr Lane kTopologyLane = kInternalLane + 1;
 constexpr Lane kBackupLane = kInternalLane + 2;
+// Plus the lane that called LogTime.
+constexpr Lane kFirstTimeLane = 2 * kInternalLane;
+constexpr int64_t kTimeoutIntervalNs = 250'000'000;
+// Apply counts as computing, not as stuck, while it uses this much CPU time per interval.
+constexpr int64_t kComputingCpuNs = kTimeoutIntervalNs / 100;
 constexpr int64_t kExpireIntervalNs = 100'000'000;
 // While batches come back full: clients can set more deadlines, or delete more collections, in an
 // interval than one batch holds.
@@ -112,7 +119,15 @@ class ThreadedReplica : public Replica,
         peer_reports_(clock,
                       [transport](raft::NodeId to, const std::string& frame) {
                         transport->Send(to, wire::Channel::kRaft, frame);
-                      }),
+                      },
+                      {.command_memory_bytes = options.driver.command_memory_bytes,
+                       .shared_options = options.shared_options,
+                       .on_report =
+                           [this](raft::NodeId peer, int64_t wall_ms, uint64_t memory_bytes) {
+                             ReadClock();
+                             driver_->OnReport(peer, wall_ms, memory_bytes);
+                           }}),
+        promise_(log->GetRecord(kPromiseRecord), options.driver.raft.election_ticks),
         topology_watch_(options.topology),
         active_expire_(options.active_expire) {
     apply_role_.AdoptMembership(log->start_membership());
@@ -132,7 +147,15 @@ class ThreadedReplica : public Replica,
     lanes_[lane] = sink;
   }
   void Submit(Lane lane, uint64_t ticket, std::string body, uint32_t count) override {
+    if (!open_writes_.Open({lane, ticket, clock_->BootNs()})) {
+      return Fail(lane, ticket, BatchOutcome::kNotApplied);
+    }
     raft_.Add(SubmitEvent{lane, ticket, std::move(body), count});
+  }
+  void LogTime(Lane lane, uint64_t ticket) override {
+    BatchBuilder batch;
+    batch.Add(ItemKind::kExpire, 2, 0, {});
+    Submit(kFirstTimeLane + lane, ticket, batch.Take(), 1);
   }
   void EndTurn(bool is_idle) override { is_idle ? AdvanceAlone() : Advance(); }
   bool MayReadNow() override {
@@ -144,14 +167,18 @@ class ThreadedReplica : public Replica,
     return apply_role_.shown() >= commit;
   }
   void RequestRead(Lane lane, uint64_t ticket) override {
-    if (LeaseHolds()) {
+    if (!open_reads_.Open({lane, ticket, clock_->BootNs()})) {
+      Route(lane, ReadPermission{ticket, false});
+    } else if (LeaseHolds()) {
       apply_role_.GrantRead(commit_.load(std::memory_order_acquire), lane, ticket);
     } else {
       raft_.Add(ReadEvent{lane, ticket});
     }
   }
   std::unique_ptr<engine::View> NewView() const override {
-    return engine_->NewView(clock_->WallMs());
+    const int64_t estimate_ms =
+        clock_->BootNs() / 1'000'000 + expiry_distance_ms_.load(std::memory_order_relaxed);
+    return engine_->NewView(PreferOwnClock(clock_->WallMs(), estimate_ms));
   }
   void AwaitShown() override { apply_role_.AwaitShown(); }
 
@@ -169,6 +196,7 @@ class ThreadedReplica : public Replica,
     info.state_compared_index = peer_reports_.state_compared_index();
     info.state_differs = peer_reports_.state_differs();
     info.clocks_differ = peer_reports_.clocks_differ();
+    info.options_differ = peer_reports_.options_differ();
     return info;
   }
   engine::EngineStats EngineStats() const override { return engine_->Stats(); }
@@ -225,13 +253,16 @@ class ThreadedReplica : public Replica,
   // --- Replica, main thread --------------------------------------------------------------------
   Status Start() override {
     CHECK(!running_);
+    if (const auto record = promise_.NextRecord(0)) {
+      RETURN_IF_ERROR(log_->PutRecord(kPromiseRecord, *record));
+    }
     running_ = true;
     worker_.Start();
     backups_.Tidy();
     MakeRaftRole();
-    raft_thread_ = std::thread([this] { RaftMain(); });
     log_role_.Start();
     apply_role_.Start(lanes_);
+    raft_thread_ = std::thread([this] { RaftMain(); });
     return Status::Ok();
   }
 
@@ -262,7 +293,7 @@ class ThreadedReplica : public Replica,
  private:
   bool StartBackup(Backups::Done done) {
     if (!backups_.Begin(std::move(done))) return false;
-    RequestRead(kBackupLane, 0);
+    RequestRead(kBackupLane, ++backup_tickets_);
     return true;
   }
 
@@ -273,11 +304,14 @@ class ThreadedReplica : public Replica,
 
   // --- raft role -------------------------------------------------------------------------------
   void MakeRaftRole() {
-    now_ns_ = clock_->BootNs();
+    started_ns_ = now_ns_ = clock_->BootNs();
     DriverOptions options = options_.driver;
+    options.raft.earlier_promise_ticks = promise_.recorded_ticks();
     known_peers_.ReadAddition(&options);
     driver_ =
         std::make_unique<RaftDriver>(options, log_, now_ns_, static_cast<DriverOutputs*>(this));
+    ReadClock();
+    driver_->OnState(*engine_->NewView(0));
     sender_ = std::make_unique<SnapshotSender>(
         engine_, transport_, &worker_, options_.directory + "/snapshot/out",
         options_.snapshot_bytes_per_second, [this](raft::NodeId peer, bool ok, raft::Index index) {
@@ -323,6 +357,32 @@ class ThreadedReplica : public Replica,
     std::optional<raft::NodeId> successor =
         peer_reports_.OnTurn(driver_->node(), worker_.disk_nearly_full(), now_ns_);
     if (successor) driver_->TransferLeadership(*successor);
+    if (now_ns_ - last_timeouts_ns_ >= kTimeoutIntervalNs) TimeOutRequests();
+    if (auto record = promise_.NextRecord((now_ns_ - started_ns_) / options_.driver.tick_ns)) {
+      log_role_.PutRecord(kPromiseRecord, std::move(*record));
+    }
+  }
+
+  // The driver times out what waits for a majority. This covers what waits for apply.
+  void TimeOutRequests() {
+    last_timeouts_ns_ = now_ns_;
+    const int64_t began_ns = now_ns_ - options_.driver.request_timeout_ns;
+    for (const OpenRequests::Request& read : open_reads_.Expire(began_ns)) {
+      Route(read.lane, ReadPermission{read.ticket, false});
+    }
+    // A committed write that is only slow to compute keeps its reply.
+    const int64_t cpu_ns = apply_role_.CpuNs();
+    if (cpu_ns - std::exchange(apply_cpu_ns_, cpu_ns) >= kComputingCpuNs) return;
+    // Later than the driver, which may know that the write was not applied.
+    for (const OpenRequests::Request& write : open_writes_.Expire(began_ns - kTimeoutIntervalNs)) {
+      Fail(write.lane, write.ticket, BatchOutcome::kUnknown);
+    }
+  }
+
+  void ExpectWrite(size_t bytes) {
+    if (!driver_->ExpectWrite(bytes)) return;
+    driver_->PumpBriefly();
+    transport_->Flush();
   }
 
   void TellTopology() {
@@ -376,7 +436,10 @@ class ThreadedReplica : public Replica,
     driver_->OnTime(now_ns_, clock_->WallMs());
   }
 
-  void On(SubmitEvent& e) { driver_->Submit(e.lane, e.ticket, std::move(e.body), e.count); }
+  void On(SubmitEvent& e) {
+    ExpectWrite(e.body.size());
+    driver_->Submit(e.lane, e.ticket, std::move(e.body), e.count);
+  }
   void On(ReadEvent& e) { driver_->RequestRead(e.lane, e.ticket); }
   void On(PersistedEvent& e) { driver_->OnPersisted(e.persist_number); }
   void On(AppliedEvent& e) { driver_->OnApplied(e.position, e.own_seq); }
@@ -395,17 +458,18 @@ class ThreadedReplica : public Replica,
         return true;
       }
       case wire::FrameType::kForward: {
+        ExpectWrite(frame.body.size());
         peer::Forward forward;
         if (!forward.ParseFromArray(frame.body.data(), static_cast<int>(frame.body.size()))) {
           return false;
         }
-        for (const std::string& batch : forward.batches()) {
+        for (std::string& batch : *forward.mutable_batches()) {
           Status status = CheckForwardedBatch(batch, from, options_.find_command);
           if (!status.ok()) {
             log::error("node {} forwarded what may not enter the log: {}", from, status.message());
             return false;
           }
-          driver_->OnForward(batch);
+          driver_->OnForward(std::move(batch));
         }
         return true;
       }
@@ -499,7 +563,9 @@ class ThreadedReplica : public Replica,
 
   void OnLinkUp(raft::NodeId peer, wire::Channel channel) override {
     if (channel == wire::Channel::kForward) driver_->OnForwardLinkUp(peer);
-    if (channel == wire::Channel::kRaft) info_.OnLinkUp(peer, clock_->WallMs());
+    if (channel != wire::Channel::kRaft) return;
+    info_.OnLinkUp(peer, clock_->WallMs());
+    peer_reports_.OnLinkUp(peer, worker_.disk_nearly_full());
   }
   void OnLinkDown(raft::NodeId peer, wire::Channel channel) override {
     if (channel == wire::Channel::kRaft) info_.OnLinkDown(peer);
@@ -541,6 +607,8 @@ class ThreadedReplica : public Replica,
   }
   void AnswerLost(Lane lane, BatchReply reply) override { Deliver(lane, std::move(reply)); }
   void PublishCommit(raft::Index commit_index) override {
+    expiry_distance_ms_.store(driver_->ExpiryClockMs() - now_ns_ / 1'000'000,
+                              std::memory_order_relaxed);
     commit_.store(commit_index, std::memory_order_release);
   }
   void PublishLease(int64_t lease_until_ns) override {
@@ -597,17 +665,29 @@ class ThreadedReplica : public Replica,
     PublishInfo();
   }
 
-  uint8_t MachineVersion() const override {
-    return known_peers_.MachineVersion(driver_->node().membership());
+  uint8_t MachineVersion(uint8_t unheard) const override {
+    return known_peers_.MachineVersion(driver_->node().membership(), unheard);
   }
   bool HasListeners() const override { return interest().keys() || interest().messages(); }
 
   void PublishInfo() {
     last_info_ns_ = now_ns_;
     apply_role_.ShowSoon();  // nobody else may ask for long
+    WarnOfChanges();
     const raft::NodeStatus status = driver_->node().GetStatus();
-    info_.Publish(*driver_, status, peer_reports_.Copies(status, now_ns_), MachineVersion(),
-                  now_ns_);
+    info_.Publish(*driver_, status, peer_reports_.Copies(status, now_ns_),
+                  driver_->MachineVersion(), now_ns_);
+  }
+
+  void WarnOfChanges() {
+    const uint64_t transfers = driver_->slow_disk_transfers();
+    if (std::exchange(warned_transfers_, transfers) != transfers) {
+      log::warn("transferring leadership: this node's disk syncs much more slowly than its peers'");
+    }
+    const int64_t offset_ms = driver_->stamper().logged().expiry_offset_ms;
+    if (std::exchange(warned_offset_ms_, offset_ms) != offset_ms) {
+      log::warn("the wall clock was stepped; the expiry clock runs {} ms ahead of it", offset_ms);
+    }
   }
 
   void OnFlushed(raft::Position flushed) {
@@ -625,7 +705,7 @@ class ThreadedReplica : public Replica,
     expire_interval_ns_ = more ? kExpireBusyIntervalNs : kExpireIntervalNs;
     expired_before_ = expired;
     expiry_under_way_ = true;
-    apply_role_.FindExpired();
+    apply_role_.FindExpired(driver_->ExpiryClockMs());
   }
 
   // --- apply role ------------------------------------------------------------------------------
@@ -636,6 +716,7 @@ class ThreadedReplica : public Replica,
     PostBack([this, snapshot, own_seq] {
       info_.OnSnapshotInstalled();
       peer_reports_.OnInstalled();
+      driver_->OnState(*engine_->NewView(0));
       driver_->OnInstalled(snapshot, own_seq);
     });
   }
@@ -669,7 +750,20 @@ class ThreadedReplica : public Replica,
     for (LaneSink* lane : lanes_) lane->Deliver(events);
   }
   void Deliver(Lane lane, BatchReply reply) override {
-    if (lane == kInternalLane) {
+    if (open_writes_.Close(lane, reply.ticket)) Route(lane, std::move(reply));
+  }
+  void Fail(Lane lane, uint64_t ticket, BatchOutcome outcome) {
+    BatchReply reply;
+    reply.ticket = ticket;
+    reply.outcome = outcome;
+    Route(lane, std::move(reply));
+  }
+  void Route(Lane lane, BatchReply reply) {
+    if (lane == kNoLane) return;
+    if (lane >= kFirstTimeLane) {
+      const bool applied = reply.outcome == BatchOutcome::kApplied;
+      Route(lane - kFirstTimeLane, ReadPermission{reply.ticket, applied, /*logs_time=*/true});
+    } else if (lane == kInternalLane) {
       PostBack([this] { expiry_under_way_ = false; });
     } else if (lane == kTopologyLane) {
       PostBack([this] { topology_watch_.OnAnswered(now_ns_); });
@@ -688,6 +782,9 @@ class ThreadedReplica : public Replica,
     Deliver(lane, std::move(reply));
   }
   void Deliver(Lane lane, ReadPermission permission) override {
+    if (open_reads_.Close(lane, permission.ticket)) Route(lane, permission);
+  }
+  void Route(Lane lane, ReadPermission permission) {
     if (lane == kBackupLane) return backups_.Write(permission.granted);
     CHECK_LT(lane, lanes_.size());
     lanes_[lane]->Deliver(permission);
@@ -707,10 +804,15 @@ class ThreadedReplica : public Replica,
   Worker worker_;
   Backups backups_;
   PublishedInfo info_;
+  OpenRequests open_reads_;
+  OpenRequests open_writes_;
+  std::atomic<uint64_t> backup_tickets_{0};
 
   // The read gate (MayReadNow).
   std::atomic<int64_t> lease_until_{0};
   std::atomic<raft::Index> commit_{0};
+  // The expiry clock minus the monotonic clock.
+  std::atomic<int64_t> expiry_distance_ms_{0};
 
   // raft role
   ThreadRole raft_role_;
@@ -718,6 +820,11 @@ class ThreadedReplica : public Replica,
   std::unique_ptr<SnapshotSender> sender_;
   std::unique_ptr<SnapshotReceiver> receiver_;
   int64_t now_ns_ = 0;
+  int64_t started_ns_ = 0;
+  int64_t last_timeouts_ns_ = 0;
+  int64_t apply_cpu_ns_ = 0;
+  uint64_t warned_transfers_ = 0;
+  int64_t warned_offset_ms_ = 0;
   int64_t last_expire_ns_ = 0;
   int64_t expire_interval_ns_ = kExpireIntervalNs;
   uint64_t expired_before_ = 0;
@@ -725,6 +832,7 @@ class ThreadedReplica : public Replica,
   int64_t last_topology_ns_ = 0;
   KnownPeers known_peers_;
   PeerReports peer_reports_;
+  LeasePromise promise_;
   TopologyWatch topology_watch_;
   bool expiry_under_way_ = false;
   bool removed_ = false;

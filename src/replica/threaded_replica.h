@@ -44,6 +44,7 @@ struct ThreadedReplicaOptions {
   bool master_by_tls = false;  // and whether they are told the ports for TLS
   TopologyOptions topology;
   CommandFinder find_command = nullptr;
+  std::function<std::vector<std::string>()> shared_options;  // see PeerReportsOptions
 };
 
 // All pointers must outlive the replica. The engine and log must be consistent with each other:

@@ -2,6 +2,7 @@
 
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "base/random.h"
 #include "commands/bounded_read.h"
@@ -12,6 +13,7 @@
 #include "server/permissions.h"
 #include "server/reply_stream.h"
 #include "server/waits.h"
+#include "types/keyspace.h"
 
 namespace metastore::server {
 
@@ -63,13 +65,16 @@ void Executor::Count(const Session& session, const Command& command, Args args,
   Took(session, command, args, ns);
 }
 
-bool Executor::Run(const engine::View& view, const QueuedRead& read, Args args, std::string* out) {
+Executor::Outcome Executor::Run(const engine::View& view, const QueuedRead& read, Args args,
+                                bool time_is_logged, std::string* out) {
+  view.TakeMetOverdue();  // other reads share the View
   const commands::CommandSpec& spec = *read.command->spec;
   const size_t start = out->size();
   bool complete = true;
   Status status;
   if ((spec.flags & commands::kExecutes) != 0) {
-    RunTransaction(view, read, out);
+    if (!RunTransaction(view, read, time_is_logged, out)) return Outcome::kMetOverdue;
+    time_is_logged = true;  // it cannot run again
   } else if ((spec.flags & commands::kLargeReply) != 0) {
     commands::ReadContext context(view, read.db, read.seed);
     complete = commands::RunBounded(spec, context, args, read.protocol, kShortReplyBytes,
@@ -82,8 +87,16 @@ bool Executor::Run(const engine::View& view, const QueuedRead& read, Args args, 
     resp::Writer writer(out, read.protocol);
     status = spec.handler.read(context, args, writer);
     if ((spec.flags & commands::kWatches) != 0) {
-      transactions_->Watch(read.session, view, read.db, args.subspan(1));
+      // A key that is overdue now would expire under the watch, and abort the transaction.
+      for (std::string_view key : args.subspan(1)) types::Exists(view, read.db, key);
     }
+  }
+  if (view.TakeMetOverdue() && !time_is_logged) {
+    out->resize(start);
+    return Outcome::kMetOverdue;
+  }
+  if ((spec.flags & commands::kWatches) != 0) {
+    transactions_->Watch(read.session, view, read.db, args.subspan(1));
   }
   if (!status.ok()) {
     out->resize(start);
@@ -96,7 +109,7 @@ bool Executor::Run(const engine::View& view, const QueuedRead& read, Args args, 
                   std::string_view(*out).substr(start));
   }
   if (!complete) out->resize(start);
-  return complete;
+  return complete ? Outcome::kReplied : Outcome::kLarge;
 }
 
 void Executor::RunHere(LocalContext* context, const Transaction::Queued& queued, std::string* out) {
@@ -110,18 +123,40 @@ void Executor::RunHere(LocalContext* context, const Transaction::Queued& queued,
   stats_->CountError(std::string_view(*out).substr(start));
 }
 
-void Executor::RunTransaction(const engine::View& view, const QueuedRead& exec, std::string* out) {
+// The reads run first and have no effects, so that the transaction can still be run again.
+bool Executor::RunTransaction(const engine::View& view, const QueuedRead& exec, bool time_is_logged,
+                              std::string* out) {
+  const Transaction& open = *exec.session->transaction;
+  const bool holds = open.Holds(view);
+  std::string replies;
+  std::vector<replica::BatchReply::End> ends;
+  Random seeds(exec.seed);
+  for (size_t i = 0; holds && i < open.size(); ++i) {
+    const Transaction::Queued queued = open.at(i);
+    if (!queued.in_log()) continue;
+    commands::ReadContext context(view, queued.db, seeds.Next());
+    context.set_encoding_limits(&limits_->encoding);
+    context.set_scripting(&scripting_);
+    context.set_user(exec.session->restricted_user());
+    const int64_t start_ns = server_->clock().BootNs();
+    commands::RunWhole(*queued.command->spec, context, queued.args, exec.protocol,
+                       commands::RoomBehind(replies.size()), &replies);
+    ends.push_back({replies.size(), server_->clock().BootNs() - start_ns});
+  }
+  if (view.TakeMetOverdue() && !time_is_logged) return false;
+
   const std::unique_ptr<Transaction> transaction = transactions_->Take(exec.session);
   resp::Writer writer(out, exec.protocol);
-  if (!transaction->Holds(view)) {
+  if (!holds) {
     writer.NullArray();
-    return;
+    return true;
   }
   const size_t begin = out->size();
   writer.Array(transaction->size());
   LocalContext local = NewContext(exec.session);
   local.set_in_transaction();
-  Random seeds(exec.seed);
+  auto end = ends.begin();
+  size_t taken = 0;
   for (size_t i = 0; i < transaction->size(); ++i) {
     const Transaction::Queued queued = transaction->at(i);
     const Command& command = *queued.command;
@@ -133,16 +168,12 @@ void Executor::RunTransaction(const engine::View& view, const QueuedRead& exec, 
       continue;
     }
     if (exec.track) tracking_->Remember(exec.session, *command.spec, queued.args);
-    commands::ReadContext context(view, queued.db, seeds.Next());
-    context.set_encoding_limits(&limits_->encoding);
-    context.set_scripting(&scripting_);
-    context.set_user(exec.session->restricted_user());
-    const int64_t start_ns = server_->clock().BootNs();
-    commands::RunWhole(*command.spec, context, queued.args, exec.protocol, room_bytes, out);
-    Count(*exec.session, command, queued.args, std::string_view(*out).substr(start),
-          server_->clock().BootNs() - start_ns);
+    out->append(replies, taken, end->at - taken);
+    Count(*exec.session, command, queued.args, std::string_view(*out).substr(start), end->ns);
     NotifyMisses(view, queued.db, command, queued.args);
+    taken = (end++)->at;
   }
+  return true;
 }
 
 std::string Executor::FinishTransaction(Session* session, std::string_view replies) {

@@ -35,8 +35,14 @@ class Executor {
   // Adds the reply to *out.
   void Run(LocalContext* context, const Command& command, commands::Args args, std::string* out);
 
-  // The same for a read, also for EXEC. False: the reply is a large one, and *out is as it was.
-  bool Run(const engine::View& view, const QueuedRead& read, commands::Args args, std::string* out);
+  enum class Outcome : uint8_t {
+    kReplied,
+    kLarge,       // the reply has to be streamed
+    kMetOverdue,  // see View::TakeMetOverdue; never if `time_is_logged`
+  };
+  // The same for a read, also for EXEC. Unless kReplied, *out is as it was.
+  Outcome Run(const engine::View& view, const QueuedRead& read, commands::Args args,
+              bool time_is_logged, std::string* out);
   // The command has run so long: for the statistics and SLOWLOG.
   void Took(const Session& session, const Command& command, commands::Args args, int64_t ns);
   // The same, and the reply, for a command that ran elsewhere.
@@ -62,7 +68,9 @@ class Executor {
  private:
   // What the log has no part in: a local command, or one that is refused.
   void RunHere(LocalContext* context, const Transaction::Queued& queued, std::string* out);
-  void RunTransaction(const engine::View& view, const QueuedRead& exec, std::string* out);
+  // False: kMetOverdue, and the transaction is still open.
+  bool RunTransaction(const engine::View& view, const QueuedRead& exec, bool time_is_logged,
+                      std::string* out);
   void AddMisses(const engine::View& view, int db, const Command& command, commands::Args args);
 
   Server* const server_;

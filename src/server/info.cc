@@ -316,6 +316,13 @@ void RaftSection(const Source& s, Text* out) {
   out->Field("raft_state_compared_index", info.state_compared_index);
   out->Field("raft_state_differs", info.state_differs);
   out->Field("raft_clocks_differ", info.clocks_differ);
+  out->Field("raft_expiry_offset_ms", info.expiry_offset_ms);
+  out->Field("raft_options_differ", info.options_differ);
+  out->Field("raft_command_memory", info.command_memory_bytes);
+  out->Field("raft_alarms", info.alarms.size());
+  for (const replica::Alarm& alarm : info.alarms) {
+    out->Line(fmt::format("raft_alarm_{}:{}", alarm.name, alarm.message));
+  }
   out->Field("raft_peers", info.peers.size());
   for (const replica::PeerInfo& peer : info.peers) {
     out->Line(fmt::format("raft_peer{}:address={},state={},match={},last_contact_ms={},learner={}",

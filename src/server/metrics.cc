@@ -100,6 +100,10 @@ std::string MetricsText(Server& server) {
              raft.state_differs);
   text.Gauge("raft_clocks_differ", "Peers whose clock is more than a second from this one's.",
              raft.clocks_differ);
+  text.Gauge("raft_options_differ", "Peers that differ in an option that should be the same.",
+             raft.options_differ);
+  text.Gauge("raft_alarms", "Conditions that need an operator; INFO raft describes them.",
+             raft.alarms.size());
   text.Counter("raft_snapshots_installed_total", "Snapshots installed.", raft.snapshots_installed);
   text.Counter("expired_keys_total", "Keys deleted because they were due.", raft.expired_keys);
   text.Counter("expired_fields_total", "Fields of hashes deleted because they were due.",

@@ -16,10 +16,11 @@ void ParkedReads::Park(const QueuedRead& read, commands::Args args, int64_t now_
 // In the order of their commands: the first of them is the next to be answered, and none of the
 // session's reads is under way elsewhere and could overtake it. What waits behind it does not
 // count: only the output drains by itself.
-bool ParkedReads::MayRun(const ReadGroup& parked) {
+bool ParkedReads::MayRun(const ReadGroup& parked) const {
   const QueuedRead& first = parked.at(0);
   const Session& session = *first.session;
   if (session.closed()) return true;
+  if (first.awaits_time && first.time_ticket > time_answered_) return false;
   // What was queued before they were parked, in this turn, runs into the park first.
   return session.IsFirst(first.slot) && session.reads_waiting == 0 &&
          session.reads_queued == parked.size() && session.stream() == nullptr &&

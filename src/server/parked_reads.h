@@ -29,6 +29,10 @@ class ParkedReads {
   // Whether others have waited longer for a place among the streams.
   bool want_places() const { return !place_waiters_.empty(); }
 
+  // The last Replica::LogTime that was answered (QueuedRead::awaits_time).
+  uint64_t time_answered() const { return time_answered_; }
+  void set_time_answered(uint64_t ticket) { time_answered_ = ticket; }
+
   // Whether some may run now.
   bool HasRunnable() const;
   // Moves to *group the reads of clients that have room again, and of those that are gone.
@@ -37,12 +41,13 @@ class ParkedReads {
   uint64_t counted_bytes() const { return bytes_; }
 
  private:
-  static bool MayRun(const ReadGroup& parked);
+  bool MayRun(const ReadGroup& parked) const;
 
   ReplyStreams* const streams_;
   std::unordered_map<Session*, ReadGroup> parked_;
   std::vector<Session*> place_waiters_;  // their first parked read wants one; first come first
   uint64_t bytes_ = 0;
+  uint64_t time_answered_ = 0;
 };
 
 }  // namespace metastore::server

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "commands/blocking.h"
 #include "commands/errors.h"
 #include "server/command_table.h"
 #include "server/open_transactions.h"
@@ -25,6 +26,10 @@ NamedCommand Named(const Command& command) {
 constexpr uint64_t kUsersTicket = 0;
 // For so long commands are refused after the cluster could not be asked: all that have waited.
 constexpr int64_t kNoAnswerNs = 100'000'000;
+
+constexpr std::string_view kHeldError =
+    "UNKNOWNOUTCOME the cluster has no leader yet; the write is held and may be applied once it "
+    "has one";
 
 // Reads and writes, and changes of members and of the leader.
 bool RunsInCluster(const Command& command) {
@@ -92,7 +97,7 @@ Permissions::Permissions(Server* server, replica::Lane lane, LoopSessions* sessi
 bool Permissions::KnowsUsers() {
   replica::Replica& replica = server_->replica();
   if (!server_->knows_users.load(std::memory_order_acquire)) {
-    if (replica.MayReadNow()) server_->knows_users = true;
+    if (replica.MayReadNow()) OnUsersKnown();
   }
   if (server_->knows_users.load(std::memory_order_acquire)) {
     if (!std::exchange(has_looked_again_, true)) CloseWhoCameEarly();
@@ -114,11 +119,32 @@ void Permissions::Handle(const replica::ReadPermission& permission) {
   asked_ = false;
   was_answered_ = true;
   if (permission.granted) {
-    server_->knows_users = true;
+    OnUsersKnown();
   } else {
     has_no_answer_ = true;
     answered_ns_ = server_->clock().BootNs();
   }
+}
+
+// Held writes go first, so that they cannot overwrite what this node acknowledges from now on. They
+// were admitted as the default user of a new cluster, which a late founder may find restricted.
+void Permissions::OnUsersKnown() {
+  const Users& users = Current();
+  server_->held_writes.Release(&server_->replica(),
+                               users.AreOpen(Limits()) && users.Default()->MayDoEverything());
+  server_->knows_users = true;
+}
+
+bool Permissions::Hold(const Session& session, const Command& command, Args args) {
+  const commands::CommandSpec& spec = *command.spec;
+  const bool is_plain_write = spec.handler.write != nullptr && spec.seal == nullptr &&
+                              commands::BlockingOf(spec) == nullptr &&
+                              !OpenTransactions::IsOpen(session);
+  if (!is_plain_write || !session.authenticated || server_->DiskNearlyFull()) return false;
+  const replica::ReplicaInfo info = server_->replica().Info();
+  // A node that joins knows no members yet.
+  const bool is_founding = info.applied_index == 0 && !info.cluster->membership.voters.empty();
+  return is_founding && server_->held_writes.Hold(session.db, args);
 }
 
 const Users& Permissions::Current() {
@@ -145,7 +171,8 @@ bool Permissions::TakeUser(Session* session) {
 Status Permissions::Check(Session* session, const Command& command, Args args) {
   const bool knows_users = KnowsUsers();
   if (!knows_users && RunsInCluster(command)) {
-    return has_no_answer_ ? errors::Custom(kUsersUnknownError) : Status(Code::kBusy);
+    if (!has_no_answer_) return Status(Code::kBusy);
+    return errors::Custom(Hold(*session, command, args) ? kHeldError : kUsersUnknownError);
   }
   // Who has been made a user elsewhere is not told that there is none; but without a quorum the
   // operators must get in.

@@ -56,6 +56,9 @@ class Permissions : public EventListener {
 
  private:
   const Users& Current();
+  void OnUsersKnown();
+  // True: the write has timed out and is kept until the cluster is founded (held_writes.h).
+  bool Hold(const Session& session, const Command& command, commands::Args args);
   // False: the session's user is gone.
   bool TakeUser(Session* session);
   void Record(const Session& session, std::string_view reason, std::string_view context,

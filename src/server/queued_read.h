@@ -18,6 +18,10 @@ struct QueuedRead {
   uint64_t seed = 0;  // of what it draws
   // Among the streams (reply_streams.h), where the reply is known to be a large one.
   enum class Place : uint8_t { kNone, kWanted, kTaken } place = Place::kNone;
+  // The first Replica::LogTime that its loop requests after the read has arrived.
+  uint64_t time_ticket = 0;
+  // It met a key that is due but not yet expired in the log, and runs again after that request.
+  bool awaits_time = false;
 };
 
 }  // namespace metastore::server

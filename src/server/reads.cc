@@ -35,6 +35,7 @@ Reads::Reads(Server* server, replica::Lane lane, const TurnClock* turn, GroupCom
 
 void Reads::Add(QueuedRead read, commands::Args args) {
   read.seed = seeds_.Next();
+  read.time_ticket = time_requested_ + 1;
   next_.Add(read, args, turn_->boot_ns());
   ++read.session->reads_queued;
   ++reads_;
@@ -52,6 +53,9 @@ void Reads::EndOfTurn() {
     } else {
       AskForPermission();
     }
+  }
+  if (time_wanted_ > time_requested_ && parked_.time_answered() == time_requested_) {
+    replica_->LogTime(lane_, ++time_requested_);
   }
   streams_.Resume();
 }
@@ -88,6 +92,11 @@ ReadGroup Reads::TakeWaiting(std::deque<Waiting>::iterator waiting) {
 }
 
 void Reads::Handle(replica::ReadPermission permission) {
+  if (permission.logs_time) {
+    parked_.set_time_answered(permission.ticket);
+    if (permission.granted) time_logged_ = permission.ticket;
+    return;
+  }
   // Groups that an earlier View has served are gone, and their permissions mean nothing.
   if (permission.granted) {
     std::shared_ptr<const engine::View> view;
@@ -126,7 +135,10 @@ void Reads::Run(const std::shared_ptr<const engine::View>& view, ReadGroup group
       continue;
     }
     const bool is_try = Waits::IsTry(*session, read.slot);
-    Serve(view, read);
+    if (!Serve(view, read)) {
+      AwaitTime(read);
+      continue;
+    }
     const int64_t after_ns = server_->clock().BootNs();
     if (!is_try) executor_->Took(*session, *read.command, args_, after_ns - before_ns);
     before_ns = after_ns;
@@ -150,7 +162,14 @@ void Reads::ReadAhead(const engine::View& view, const ReadGroup& group, size_t* 
   ahead_.Read(view);
 }
 
-void Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedRead& read) {
+void Reads::AwaitTime(QueuedRead read) {
+  if (read.awaits_time) return Refuse(read);  // the entry was not committed in time
+  read.awaits_time = true;
+  time_wanted_ = std::max(time_wanted_, read.time_ticket);
+  parked_.Park(read, args_, turn_->boot_ns());
+}
+
+bool Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedRead& read) {
   Session* session = read.session;
   executor_->Remember(read, args_);
   // What a client that waits is replied may have to be dropped again.
@@ -160,13 +179,22 @@ void Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedR
   std::string* out = direct ? session->output().Tail() : &scratch;
   const size_t start = out->size();
   const int64_t start_ns = is_try ? server_->clock().BootNs() : 0;
-  const bool large = read.place != Place::kNone || !executor_->Run(*view, read, args_, out);
+  // After one entry the log decides, even if this node's clock is still ahead of it.
+  const bool time_is_logged = read.awaits_time && read.time_ticket <= time_logged_;
+  const Executor::Outcome outcome = read.place != Place::kNone
+                                        ? Executor::Outcome::kLarge
+                                        : executor_->Run(*view, read, args_, time_is_logged, out);
+  if (outcome == Executor::Outcome::kMetOverdue) return false;
   if (is_try) Waits::TryTook(session, server_->clock().BootNs() - start_ns);
-  if (large) {
+  if (outcome == Executor::Outcome::kLarge) {
     if (is_try) waits_->End(session, /*reply=*/"");  // there is much for it
-    return ServeLarge(view, read);
+    ServeLarge(view, read);
+    return true;
   }
-  if (is_try && waits_->TryEnded(session, *view, args_, scratch)) return Ended(session);
+  if (is_try && waits_->TryEnded(session, *view, args_, scratch)) {
+    Ended(session);
+    return true;
+  }
   if (direct) {
     if (session->Drops(read.slot)) out->resize(start);
     session->output().Appended();
@@ -178,6 +206,7 @@ void Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedR
   group_commit_->Answered(&session->pace);
   sessions_->MarkDirty(session);
   Ended(session);
+  return true;
 }
 
 void Reads::ServeLarge(const std::shared_ptr<const engine::View>& view, QueuedRead read) {
@@ -200,24 +229,25 @@ void Reads::ServeLarge(const std::shared_ptr<const engine::View>& view, QueuedRe
 }
 
 void Reads::Refuse(ReadGroup group) {
+  for (size_t i = 0; i < group.size(); ++i) Refuse(group.at(i));
+  Recycle(std::move(group));
+}
+
+void Reads::Refuse(const QueuedRead& read) {
   std::string error;
   resp::Writer(&error, 2).Error(kReadRefusedError);
-  for (size_t i = 0; i < group.size(); ++i) {
-    const QueuedRead& read = group.at(i);
-    Session* session = read.session;
-    if (read.place == Place::kTaken) streams_.GivePlaceBack();
-    const bool is_try = Waits::IsTry(*session, read.slot);
-    if (!is_try) stats_->Count(*read.command, 0, error);
-    if ((read.command->spec->flags & commands::kExecutes) != 0) executor_->DropTransaction(session);
-    const bool goes_on =
-        is_try && waits_->TryEnded(session, replica::BatchOutcome::kNotApplied, error);
-    if (!goes_on && !session->closed()) {
-      session->Fill(read.slot, std::string_view(error));
-      sessions_->MarkDirty(session);
-    }
-    Ended(session);
+  Session* session = read.session;
+  if (read.place == Place::kTaken) streams_.GivePlaceBack();
+  const bool is_try = Waits::IsTry(*session, read.slot);
+  if (!is_try) stats_->Count(*read.command, 0, error);
+  if ((read.command->spec->flags & commands::kExecutes) != 0) executor_->DropTransaction(session);
+  const bool goes_on =
+      is_try && waits_->TryEnded(session, replica::BatchOutcome::kNotApplied, error);
+  if (!goes_on && !session->closed()) {
+    session->Fill(read.slot, std::string_view(error));
+    sessions_->MarkDirty(session);
   }
-  Recycle(std::move(group));
+  Ended(session);
 }
 
 void Reads::Ended(Session* session) {

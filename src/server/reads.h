@@ -6,7 +6,8 @@
 // left of the client's reads is parked until they have drained, so a reply is made only when it has
 // a place. One whose reply may be of any size (kLargeReply) runs like the others while its reply is
 // short. Beyond that it becomes a ReplyStream, and the client's further reads are parked behind it.
-// Owning loop only.
+// A read that meets a key which is due by the clock, but not by the log, is parked until an entry
+// has brought the log's time up to date. Owning loop only.
 #pragma once
 
 #include <cstddef>
@@ -72,12 +73,15 @@ class Reads {
   // The group does not wait for permission any more.
   ReadGroup TakeWaiting(std::deque<Waiting>::iterator waiting);
   void Run(const std::shared_ptr<const engine::View>& view, ReadGroup group);
-  // Answers the read whose arguments are in args_.
-  void Serve(const std::shared_ptr<const engine::View>& view, const QueuedRead& read);
+  // Answers the read whose arguments are in args_. False: it has to await the time, and had no
+  // effect.
+  bool Serve(const std::shared_ptr<const engine::View>& view, const QueuedRead& read);
   // The same where the reply is known to be a large one: the read becomes a stream, or is parked
   // until there is a place for that.
   void ServeLarge(const std::shared_ptr<const engine::View>& view, QueuedRead read);
   void Refuse(ReadGroup group);
+  void Refuse(const QueuedRead& read);
+  void AwaitTime(QueuedRead read);
   // Looks up together what the next reads will look for, and moves *next behind them.
   void ReadAhead(const engine::View& view, const ReadGroup& group, size_t* next);
   // The read has been answered, or dropped, or has become a stream.
@@ -98,6 +102,10 @@ class Reads {
   std::deque<Waiting> waiting_;  // for permission, in order of tickets
   uint64_t waiting_bytes_ = 0;
   uint64_t next_ticket_ = 1;
+  // Tickets of Replica::LogTime, of which one is in flight at a time.
+  uint64_t time_wanted_ = 0;
+  uint64_t time_requested_ = 0;
+  uint64_t time_logged_ = 0;
   ReplyStreams streams_;
   ParkedReads parked_;
   size_t reads_ = 0;  // in all of these but streams_

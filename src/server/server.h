@@ -17,6 +17,7 @@
 #include "server/acl_log.h"
 #include "server/clients.h"
 #include "server/command_table.h"
+#include "server/held_writes.h"
 #include "server/limits.h"
 #include "server/monitors.h"
 #include "server/slow_log.h"
@@ -77,6 +78,7 @@ class Server {
   // False from the start of a node until it has once been as far as the cluster: others may have
   // been told of changes that it has not applied yet, and a new node has none at all.
   std::atomic<bool> knows_users{true};
+  HeldWrites held_writes;
   const AclLog& acl_log() const { return acl_log_; }
   AclLog& acl_log() { return acl_log_; }
   // Of the owning loop.

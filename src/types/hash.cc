@@ -35,10 +35,6 @@ std::optional<int64_t> TakeDeadline(std::string_view* value) {
   return static_cast<int64_t>(deadline_ms);
 }
 
-bool Passed(std::optional<int64_t> deadline_ms, int64_t now_ms) {
-  return deadline_ms.has_value() && *deadline_ms <= now_ms;
-}
-
 // The rest of a spread hash's record.
 bool TakeErased(std::string_view* rest, uint64_t* erased) {
   return rest->empty() || (TakeVarint(rest, erased) && *erased != 0);
@@ -47,14 +43,14 @@ bool TakeErased(std::string_view* rest, uint64_t* erased) {
 uint64_t Sum(std::string_view bytes) { return XXH3_64bits(bytes.data(), bytes.size()); }
 
 // Cuts the deadline off; false when it has passed.
-bool TakeLive(std::string_view* value, int64_t now_ms) {
-  return !Passed(TakeDeadline(value), now_ms);
+bool TakeLive(std::string_view* value, const engine::View& view) {
+  return !view.Expired(TakeDeadline(value));
 }
 
 // Passes the live ones on.
 VisitElement Live(const engine::View& view, const VisitElement& visit) {
   return [&view, &visit](std::string_view field, std::string_view value) {
-    return !TakeLive(&value, view.now_ms()) || visit(field, value);
+    return !TakeLive(&value, view) || visit(field, value);
   };
 }
 
@@ -103,7 +99,7 @@ Result<Hash> Hash::Find(const engine::View& view, int db, std::string_view key) 
 bool Hash::Get(std::string_view field, std::string* value) const {
   if (!elements().Get(field, value)) return false;
   std::string_view rest = *value;
-  if (!TakeLive(&rest, view_->now_ms())) return false;
+  if (!TakeLive(&rest, *view_)) return false;
   value->erase(0, value->size() - rest.size());
   return true;
 }
@@ -113,7 +109,7 @@ bool Hash::GetDeadline(std::string_view field, std::optional<int64_t>* deadline_
   if (!elements().Get(field, &stored)) return false;
   std::string_view rest = stored;
   *deadline_ms = TakeDeadline(&rest);
-  return !Passed(*deadline_ms, view_->now_ms());
+  return !view_->Expired(*deadline_ms);
 }
 
 void Hash::ForEach(const VisitElement& visit) const { elements().ForEach(Live(*view_, visit)); }
@@ -122,9 +118,7 @@ uint64_t Hash::Scan(uint64_t cursor, uint64_t limit, const VisitElement& visit) 
   return elements().Scan(cursor, limit, Live(*view_, visit));
 }
 
-bool Hash::HasExpiredFields() const {
-  return Passed(record_.header().field_deadline_ms, view_->now_ms());
-}
+bool Hash::HasExpiredFields() const { return view_->Expired(record_.header().field_deadline_ms); }
 
 bool Hash::IsSmallShare(uint64_t count) const {
   return header_.spread() && count < header_.count / kDrawShare;
@@ -141,7 +135,7 @@ void Hash::PickDistinct(uint64_t count, Random random, const VisitElement& visit
     std::map<std::string, std::string, std::less<>> drawn;
     for (uint64_t tries = kDrawShare * (count + 2); tries > 0 && drawn.size() < count; --tries) {
       elements().Pick(random, [&](std::string_view field, std::string_view value) {
-        if (TakeLive(&value, view_->now_ms())) drawn.emplace(field, value);
+        if (TakeLive(&value, *view_)) drawn.emplace(field, value);
         return true;
       });
     }
@@ -171,7 +165,7 @@ void Hash::PickAny(uint64_t count, bool with_values, Random random,
     bool go_on = true;
     for (uint64_t tries = kDrawShare * (count + 2); tries > 0 && count > 0 && go_on; --tries) {
       elements().Pick(random, [&](std::string_view field, std::string_view value) {
-        if (!TakeLive(&value, view_->now_ms())) return true;
+        if (!TakeLive(&value, *view_)) return true;
         --count;
         go_on = visit(field, with_values ? value : std::string_view());
         return true;
@@ -221,7 +215,7 @@ WritableHash::Field WritableHash::Find(std::string_view field) const {
   std::string_view rest = stored;
   found.exists = true;
   found.deadline_ms = TakeDeadline(&rest);
-  found.live = !Passed(found.deadline_ms, txn().now_ms());
+  found.live = !txn().Expired(found.deadline_ms);
   found.value = rest;
   return found;
 }
@@ -331,7 +325,7 @@ FieldExpiry WritableHash::Expire(std::string_view field, int64_t deadline_ms,
       break;
   }
   if (!met) return FieldExpiry::kConditionNotMet;
-  if (Passed(deadline_ms, txn().now_ms())) {
+  if (txn().Expired(deadline_ms)) {
     Remove(field, old.deadline_ms);
     return FieldExpiry::kDeleted;
   }
@@ -361,7 +355,7 @@ size_t WritableHash::EraseExpired(size_t limit) {
       if (expired.size() == limit) break;
       std::string_view value = element.value;
       const std::optional<int64_t> deadline_ms = TakeDeadline(&value);
-      if (Passed(deadline_ms, now_ms)) expired.emplace_back(element.name, *deadline_ms);
+      if (txn().Expired(deadline_ms)) expired.emplace_back(element.name, *deadline_ms);
     }
   }
   for (const auto& [field, deadline_ms] : expired) Remove(field, deadline_ms);

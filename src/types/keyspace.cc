@@ -156,7 +156,7 @@ std::optional<Record> Find(const View& view, int db, std::string_view key) {
   std::string bytes;
   if (!view.Get(Family::kMeta, MetaKey(PrefixOf(view, db), key), &bytes)) return std::nullopt;
   Record record(std::move(bytes));
-  if (Passed(record.header().deadline_ms, view.now_ms())) return std::nullopt;
+  if (view.Expired(record.header().deadline_ms)) return std::nullopt;
   return record;
 }
 
@@ -171,7 +171,7 @@ uint64_t VersionOf(const View& view, int db, std::string_view key) {
 
 WritableKey::WritableKey(Txn& txn, int db, std::string_view key)
     : WritableKey(txn, MetaKey(PrefixOf(txn, db), key), db) {
-  if (Passed(deadline_ms_, txn_.now_ms())) Expire();
+  if (txn_.Expired(deadline_ms_)) Expire();
 }
 
 WritableKey::WritableKey(Txn& txn, std::string meta_key, int db)
@@ -217,7 +217,7 @@ void WritableKey::Follow(bool exists, const Header& header, uint64_t collection_
 }
 
 void WritableKey::Put(const Header& header, std::string_view payload) {
-  if (Passed(header.deadline_ms, txn_.now_ms())) {
+  if (txn_.Expired(header.deadline_ms)) {
     // Redis stores it, and deletes it when it is next looked for.
     if (!exists_) txn_.events().NotifyNew(db_, UserKeyOf(meta_key_));
     Delete();

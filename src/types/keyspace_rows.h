@@ -56,10 +56,6 @@ inline std::string ExpiryKey(char tag, std::string_view meta_key, int64_t deadli
   return key;
 }
 
-inline bool Passed(std::optional<int64_t> deadline_ms, int64_t now_ms) {
-  return deadline_ms.has_value() && *deadline_ms <= now_ms;
-}
-
 inline uint8_t PrefixOf(const engine::View& view, int db) {
   CHECK_GE(db, 0);
   CHECK_LT(db, engine::kDatabases);

@@ -26,7 +26,7 @@ uint64_t Scan(const View& view, int db, uint64_t cursor, uint64_t count,
     ++seen;
     std::string_view record = it->value();
     Header header = Record::TakeHeader(&record);
-    if (!Passed(header.deadline_ms, view.now_ms())) visit(UserKeyOf(it->key()), header);
+    if (!view.Expired(header.deadline_ms)) visit(UserKeyOf(it->key()), header);
   }
   return 0;
 }
@@ -68,7 +68,7 @@ std::optional<std::string> DrawKey(const View& view, uint8_t prefix, uint64_t ke
     if (place >= size) continue;
     for (it->Seek(begin); place > 0; --place) it->Next();
     std::string_view record = it->value();
-    if (Passed(Record::TakeHeader(&record).deadline_ms, view.now_ms())) continue;
+    if (view.Expired(Record::TakeHeader(&record).deadline_ms)) continue;
     return std::string(UserKeyOf(it->key()));
   }
   return std::nullopt;
@@ -121,7 +121,7 @@ std::optional<std::string> RandomKey(const View& view, int db, Random random) {
         if (!it->Valid()) it->Seek(PrefixBytes(prefix));
       }
       std::string_view record = it->value();
-      if (!Passed(Record::TakeHeader(&record).deadline_ms, view.now_ms())) {
+      if (!view.Expired(Record::TakeHeader(&record).deadline_ms)) {
         return std::string(UserKeyOf(it->key()));
       }
     }

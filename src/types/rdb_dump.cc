@@ -246,7 +246,7 @@ class Dumper {
     });
     version_ = kFieldDeadlinesVersion;
     Begin(kRdbHashDeadlines);
-    AppendLittle64(&out_, static_cast<uint64_t>(earliest_ms.value_or(0)));
+    AppendLittle64(&out_, static_cast<uint64_t>(earliest_ms ? view_.ToWallClock(*earliest_ms) : 0));
     AppendLength(&out_, count);
     hash.ForEach([&](std::string_view field, std::string_view value) {
       const std::optional<int64_t> deadline_ms = deadline_of(field);

@@ -556,7 +556,8 @@ void DumpedValue::Store(engine::Txn& txn, int db, std::string_view key,
       for (size_t i = 0; i < elements.size(); i += 2) hash->Set(elements[i], elements[i + 1]);
       for (size_t i = 0; i < deadlines_ms_.size(); ++i) {
         if (deadlines_ms_[i] == 0) continue;
-        hash->Expire(elements[2 * i], deadlines_ms_[i], FieldExpiryCondition::kAlways);
+        hash->Expire(elements[2 * i], txn.ToExpiryClock(deadlines_ms_[i]),
+                     FieldExpiryCondition::kAlways);
       }
       hash->Save();
       break;

@@ -279,7 +279,7 @@ TEST_F(ApplyRoleTest, WhoFindsSomethingToReclaimTellsThatThereMayBeMore) {
   const std::string spread(types::kMaxPackedWhole + 1, 'x');
   role_->Apply({EntryWith(1, {"SET", "key", spread}), EntryWith(2, {"DEL", "key"})});
   EXPECT_FALSE(role_->reclaims());
-  role_->FindExpired();
+  role_->FindExpired(/*now_ms=*/0);
   role_->Start({});
   role_->Stop();
   EXPECT_TRUE(role_->reclaims());

@@ -17,7 +17,7 @@ std::string Body(const std::vector<std::pair<ItemKind, Args>>& items) {
 
 TEST(ProposalTest, AnEntryHasTheseBytes) {
   std::string entry;
-  BeginEntry(0x0102, 0x0304, &entry, {.steps = 0x11, .memory_bytes = 0x22});
+  BeginEntry(0x0102, 0x0304, &entry, {.steps = 0x11, .memory_bytes = 0x22}, /*version=*/3);
   entry += EncodeBatch({5, 6, 7, 8, 9, 1}, Body({{ItemKind::kWrite, {"GET", "k"}}}));
   EXPECT_EQ(entry, std::string("\x03"
                                "\0\0\0\0\0\0\x01\x02"
@@ -27,6 +27,16 @@ TEST(ProposalTest, AnEntryHasTheseBytes) {
                                "\x05\x06\x07\x08\x09\x01"     // header
                                "\0\x02\x03\x02\x03GET\x01k",  // item
                                1 + 8 + 8 + 2 + 1 + 6 + 10));
+}
+
+TEST(ProposalTest, AHeaderOfVersion4HasTheExpiryOffsetAndTheBudget) {
+  std::string entry;
+  BeginEntry(1, 2, &entry, {.steps = 0x11, .memory_bytes = 0x22}, /*version=*/4, 0x33, 0x44);
+  EXPECT_EQ(entry, std::string("\x04\0\0\0\0\0\0\0\x01\0\0\0\0\0\0\0\x02\x11\x22\x33\x44", 21));
+  EntryReader reader(entry);
+  ASSERT_TRUE(reader.ReadHeader().ok());
+  EXPECT_EQ(reader.expiry_offset_ms(), 0x33);
+  EXPECT_EQ(reader.command_memory_bytes(), 0x44u);
 }
 
 TEST(ProposalTest, ATransactionHasTheseBytes) {

@@ -83,7 +83,7 @@ class Leader : public DriverOutputs, public raft::LogReader {
     answers_[ticket] = result.status;
   }
   void OnRoleChange(raft::Role, raft::Term, raft::NodeId) override {}
-  uint8_t MachineVersion() const override { return engine::kMachineVersion; }
+  uint8_t MachineVersion(uint8_t) const override { return engine::kMachineVersion; }
   bool HasListeners() const override { return false; }
 
  private:

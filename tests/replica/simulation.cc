@@ -151,7 +151,7 @@ class Run : public DriverOutputs {
     driver_->OnCompacted(upto.index);
   }
   void OnRoleChange(raft::Role, raft::Term, raft::NodeId) override {}
-  uint8_t MachineVersion() const override { return engine::kMachineVersion; }
+  uint8_t MachineVersion(uint8_t) const override { return engine::kMachineVersion; }
   bool HasListeners() const override { return id_ % 2 == 0; }
   void OnMembership(const raft::Membership&) override {
     disk_->has_entered = driver_->has_entered();
@@ -275,6 +275,9 @@ class Simulation {
     Mix(static_cast<uint64_t>(message.type) * 31 + message.to * 7 + message.term);
     Deliver(message.from, message.to, [this, message](Run& run) {
       if (!options_.late_clock) run.ReadClock();
+      if (const Run* sender = runs_[message.from - 1].get()) {
+        run.driver().OnReport(message.from, sender->WallMs(), /*command_memory_bytes=*/0);
+      }
       run.driver().OnRaftMessage(message);
     });
   }
@@ -846,6 +849,8 @@ Run::Run(Simulation* simulation, raft::NodeId id, Disk* disk)
   options.request_timeout_ns = 800'000'000;
   options.log_retain_bytes = 1000;
   driver_ = std::make_unique<RaftDriver>(options, disk, simulation->now_ns(), this);
+  ReadClock();
+  driver_->OnState(*disk->engine.NewView(0));
 }
 
 void Run::SendRaft(const raft::Message& message) { simulation_->SendRaft(message); }
@@ -977,6 +982,7 @@ void Run::ApplySome(Random& random) {
     shown_ = snapshot.index;
     simulation_->CheckRecords(id_);
     std::fill(std::begin(expiry_floors_ms_), std::end(expiry_floors_ms_), 0);
+    driver_->OnState(*disk_->engine.NewView(0));
     driver_->OnInstalled(snapshot, state_machine_.own_seq());
     ServeGranted();
     return;
@@ -1015,7 +1021,7 @@ void Run::ProposeExpiry() {
   last_expiry_ns_ = now_ns;
   Show();
   BatchBuilder batch;
-  std::unique_ptr<engine::View> view = disk_->engine.NewView(WallMs());
+  std::unique_ptr<engine::View> view = disk_->engine.NewView(driver_->ExpiryClockMs());
   auto add = [&batch](ItemKind kind, const std::vector<types::ExpiredKey>& due) {
     std::vector<std::string> words;
     for (const types::ExpiredKey& key : due) {

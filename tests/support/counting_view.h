@@ -13,7 +13,7 @@ namespace metastore::test {
 
 class CountingView final : public engine::View {
  public:
-  explicit CountingView(const engine::View& view) : view_(view) { now_ms_ = view.now_ms(); }
+  explicit CountingView(const engine::View& view) : view_(view) { ShareTimeOf(view); }
 
   // Point reads, seeks and steps since the last call.
   uint64_t Reads() { return std::exchange(reads_, 0); }

@@ -73,6 +73,9 @@ class FakeReplica : public replica::Replica {
   replica::BackupInfo LastBackup() const override { return backup; }
   bool MayReadNow() override { return may_read_now; }
   void RequestRead(replica::Lane lane, uint64_t ticket) override;
+  void LogTime(replica::Lane lane, uint64_t ticket) override {
+    sinks_[lane]->Deliver(replica::ReadPermission{ticket, true, /*logs_time=*/true});
+  }
   std::unique_ptr<engine::View> NewView() const override;
 
   replica::ReplicaInfo Info() const override;

@@ -105,7 +105,11 @@ class MemoryIterator : public engine::Iterator {
 
 MemoryView::MemoryView(std::shared_ptr<const Tables> tables, int64_t now_ms)
     : tables_(std::move(tables)) {
-  now_ms_ = now_ms;
+  const Table& system = (*tables_)[Family::kSystem];
+  const auto applied = system.find(engine::kAppliedKey);
+  const int64_t logged_ms =
+      applied == system.end() ? now_ms : engine::DecodeApplied(applied->second)->now_ms;
+  SetTime({logged_ms, engine::ReadEntrySettings(*this).expiry_offset_ms}, now_ms);
 }
 
 MemoryView::~MemoryView() = default;
@@ -242,6 +246,7 @@ void MemoryTxn::Restart() {
   std::string record;
   const bool known = Get(Family::kSystem, engine::kAppliedKey, &record);
   now_ms_ = known ? engine::DecodeApplied(record)->now_ms : 0;
+  expiry_offset_ms_ = engine::ReadEntrySettings(*this).expiry_offset_ms;
 }
 
 Tables& MemoryTxn::Own() {
