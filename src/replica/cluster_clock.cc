@@ -49,13 +49,14 @@ void ClusterClock::Update(const raft::Membership& membership, int64_t boot_ms,
   if (own_distance_ms_ <= *low + kClockToleranceMs &&
       own_distance_ms_ >= *high - kClockToleranceMs) {
     Follow(own_distance_ms_, boot_ms);
-  } else if (distance_ms_) {
+  } else if (distance_ms_ && (confirmed_ || !guessed_without_log_)) {
     Follow(std::clamp(*distance_ms_, *low, *high), boot_ms);
   } else {
     // The earlier clock expires nothing too soon, unless it is so far behind that its correction
     // would. The log shows that; an empty log has no keys that the later clock could expire.
     const bool plausible = logged_wall_ms > 0 && boot_ms + *low + kClockSettleMs >= logged_wall_ms;
     distance_ms_ = plausible ? *low : *high;
+    guessed_without_log_ = logged_wall_ms == 0;
   }
   confirmed_ = confirmed_ || *high - *low <= kClockToleranceMs;
 }

@@ -54,6 +54,7 @@ class ClusterClock {
   std::map<raft::NodeId, Sample> peers_;
   std::optional<int64_t> distance_ms_;
   bool confirmed_ = false;  // a majority has agreed at least once
+  bool guessed_without_log_ = false;
   std::optional<int64_t> stepped_since_ms_;
 };
 

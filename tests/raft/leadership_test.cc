@@ -12,6 +12,63 @@ using MT = MessageType;
 
 void NoLease(Config* config) { config->lease_ticks = 0; }
 
+TEST(RaftLeaseTest, AShorterTimeoutOfTheVotersShortensTheLeaseAndTheHeartbeatInterval) {
+  TestCluster c(3, [](Config* config) {
+    if (config->id != 1) return;
+    config->election_ticks = 100;
+    config->heartbeat_ticks = 30;
+    config->lease_ticks = 98;
+  });
+  c.Elect(1);
+  EXPECT_EQ(c[1]->lease_remaining_ticks(), 8);
+  c.TickAll(300);
+  EXPECT_EQ(c.Leader(), 1u);
+  EXPECT_EQ(c[1]->term(), 1u);
+}
+
+TEST(RaftLeaseTest, AReplyWithoutAPromiseGrantsNoLease) {
+  Alone n({1, 2, 3});
+  n.BecomeLeader();
+  Message ack = MakeMessage(MT::kAppendReply, 2, 1);
+  ack.log_index = 1;
+  n.Step(ack);
+  Message reply = MakeMessage(MT::kHeartbeatReply, 2, 1);
+  reply.context = Of(n.Tick(1), MT::kHeartbeat).at(0).context;
+  reply.promise_ticks = 0;
+  n.Step(reply);
+  EXPECT_EQ(n->lease_remaining_ticks(), 0);
+  reply.from = 3;
+  reply.promise_ticks = 6;
+  n.Step(reply);
+  EXPECT_EQ(n->lease_remaining_ticks(), 4);
+}
+
+TEST(RaftLeaseTest, APromiseOutlivesARestartWithAShorterTimeout) {
+  TestCluster c(3, [](Config* config) { config->earlier_promise_ticks = 100; });
+  c.Elect(1);
+  c.Isolate(1);
+  c.Restart(2);
+  c.TickAll(99);
+  EXPECT_EQ(c[2]->term(), 1u);
+  EXPECT_EQ(c[3]->term(), 1u);
+  c.TickAll(60);
+  EXPECT_GT(c[3]->term(), 1u);
+}
+
+TEST(RaftLeaseTest, GraceDelaysElectionsButDoesNotExtendTheLease) {
+  TestCluster c(3);
+  c.Elect(1);
+  c[1]->SetGrace(50);
+  c.Settle();
+  c.Isolate(1);
+  c.TickAll(55);
+  EXPECT_EQ(c[1]->role(), Role::kLeader);
+  EXPECT_EQ(c[1]->lease_remaining_ticks(), 0);
+  EXPECT_EQ(c[2]->term(), 1u);
+  c.TickAll(60);
+  EXPECT_GT(c[2]->term(), 1u);
+}
+
 TEST(RaftReadTest, Thesis6_4_AReadIsAnsweredAfterARoundOfHeartbeats) {
   TestCluster c(3, NoLease);
   c.Elect(1);

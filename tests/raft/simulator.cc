@@ -61,6 +61,7 @@ Simulator::Simulator(uint64_t seed, Fault fault, Breach breach)
     fault_interval_ = 2000;
   }
   lease_ticks_ = adversary_ != Adversary::kTemptsVoters && random_.OneIn(4) ? 0 : 8;
+  unequal_timeouts_ = lease_ticks_ > 0 && seed % 7 == 0;
   cut_.assign(pool + 1, std::vector<bool>(pool + 1, false));
   Membership membership;
   for (NodeId id = 1; id <= voters; ++id) membership.voters.push_back(id);
@@ -100,6 +101,12 @@ void Simulator::Start(SimNode& n) {
   config.max_unapplied_bytes = 600;
   config.max_pending_reads = 8;
   config.lease_ticks = lease_ticks_;
+  if (unequal_timeouts_ && random_.OneIn(2)) {
+    config.election_ticks = 40;
+    config.lease_ticks = 35;
+  }
+  config.earlier_promise_ticks = n.longest_promise_ticks;
+  n.longest_promise_ticks = std::max(n.longest_promise_ticks, config.election_ticks);
   config.fault = fault_;
   n.node = std::make_unique<Node>(config, &n.storage);
   ++n.run;

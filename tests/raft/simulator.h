@@ -90,6 +90,7 @@ class Simulator {
     uint64_t next_tick = 0;
     uint64_t last_tick = 0;
     uint64_t tick_interval = 0;
+    int longest_promise_ticks = 0;
     uint64_t sync_time = 0;  // at most
     uint64_t paused_until = 0;
     Role last_role = Role::kFollower;
@@ -163,6 +164,7 @@ class Simulator {
   uint64_t fault_interval_ = 0;
   bool only_links_fail_ = false;
   int lease_ticks_ = 0;
+  bool unequal_timeouts_ = false;
   bool changes_membership_ = false;
   SimulationResult result_;
 };

@@ -201,6 +201,7 @@ TEST(RaftSimulatorTest, EachRuleThatIsBrokenAloneIsNoticed) {
       {"votes twice in a term", Fault::kVotesTwiceInATerm, Breach::kNone},
       {"heartbeats commit what is unmatched", Fault::kHeartbeatCommitsUnmatched, Breach::kNone},
       {"lease outlives a transfer", Fault::kLeaseOutlivesATransfer, Breach::kNone},
+      {"lease ignores what voters promised", Fault::kLeaseIgnoresPromises, Breach::kNone},
       {"votes are not persisted", Fault::kNone, Breach::kVotesAreNotPersisted},
       {"hard state is not persisted", Fault::kNone, Breach::kHardStateIsNotPersisted},
       {"acknowledges before the sync", Fault::kNone, Breach::kAcknowledgesBeforeTheSync},

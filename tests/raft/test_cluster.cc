@@ -226,6 +226,7 @@ Message MakeMessage(MessageType type, NodeId from, Term term) {
   m.from = from;
   m.to = 1;
   m.term = term;
+  if (type == MessageType::kHeartbeatReply) m.promise_ticks = Config().election_ticks;
   return m;
 }
 

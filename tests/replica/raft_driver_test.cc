@@ -5,6 +5,8 @@
 #include <map>
 
 #include "raft/membership.h"
+#include "replica/lease_promise.h"
+#include "replica/open_requests.h"
 
 namespace metastore::replica {
 namespace {
@@ -83,7 +85,7 @@ class Leader : public DriverOutputs, public raft::LogReader {
     answers_[ticket] = result.status;
   }
   void OnRoleChange(raft::Role, raft::Term, raft::NodeId) override {}
-  uint8_t MachineVersion(uint8_t) const override { return engine::kMachineVersion; }
+  uint8_t MachineVersion(uint8_t unheard) const override { return unheard; }
   bool HasListeners() const override { return false; }
 
  private:
@@ -179,6 +181,72 @@ TEST(RaftDriverTest, ALeaderWhoseDiskHangsWhileOthersWriteHandsOver) {
     for (int i = 0; i < 30; ++i) leader.Turn(others_write ? before + 1 : before, {2, 3});
     EXPECT_EQ(asked(), others_write);
   }
+}
+
+void GrowToThree(Leader* leader) {
+  for (int i = 0; i < 25; ++i) leader->Turn();
+  leader->driver().ChangeMembership(
+      1, 1, {{{2, "http://node:2", false}, {3, "http://node:3", false}}, {}, {}, {}});
+  for (int i = 0; i < 90; ++i) leader->Turn(leader->driver().node().last_index(), {2, 3});
+}
+
+TEST(RaftDriverTest, ALeaderTransfersLeadershipOnlyIfItsDiskIsSlowerThanTheOthers) {
+  for (bool others_are_slow : {false, true}) {
+    Leader leader;
+    GrowToThree(&leader);
+    const raft::Node& node = leader.driver().node();
+    for (uint64_t ticket = 1; ticket <= 30; ++ticket) {
+      const raft::Index before = node.last_index();
+      leader.SetDiskHangs(true);
+      leader.driver().Submit(0, ticket, "batch", 1);
+      for (int i = 0; i < 7; ++i) leader.Turn(others_are_slow ? before : node.last_index(), {2, 3});
+      leader.SetDiskHangs(false);
+      leader.Turn(node.last_index(), {2, 3});
+    }
+    EXPECT_EQ(leader.driver().slow_disk_transfers() > 0, !others_are_slow);
+  }
+}
+
+TEST(RaftDriverTest, ARepeatedForwardIsLoggedAgainOnlyAfterAGap) {
+  Leader leader;
+  GrowToThree(&leader);
+  const raft::Node& node = leader.driver().node();
+  std::vector<uint64_t> logged;
+  for (uint64_t seq : {1, 2, 1, 2, 4, 3, 4, 3}) {
+    const raft::Index before = node.last_index();
+    leader.driver().OnForward(EncodeBatch({.node = 2, .incarnation = 1, .seq = seq}, ""));
+    leader.Turn(before, {2, 3});
+    if (node.last_index() > before) logged.push_back(seq);
+  }
+  EXPECT_EQ(logged, (std::vector<uint64_t>{1, 2, 4, 3, 4}));
+}
+
+TEST(RaftDriverTest, AFounderThatIsDownDoesNotLowerTheVersionOfANewCluster) {
+  EXPECT_EQ(Leader().driver().MachineVersion(), engine::kMachineVersion);
+}
+
+TEST(LeasePromiseTest, TheRecordGrowsAtOnceAndShrinksAfterTheOldPromiseHasRunOut) {
+  EXPECT_EQ(LeasePromise(std::nullopt, 55).NextRecord(0), "55");
+  EXPECT_EQ(LeasePromise("55", 500).NextRecord(0), "500");
+  LeasePromise shorter("500", 55);
+  EXPECT_EQ(shorter.NextRecord(500), std::nullopt);
+  EXPECT_EQ(shorter.recorded_ticks(), 500);
+  EXPECT_EQ(shorter.NextRecord(501), "55");
+  EXPECT_EQ(shorter.NextRecord(502), std::nullopt);
+}
+
+TEST(OpenRequestsTest, EachRequestIsAnsweredOnceAndOverdueOnesAreBounded) {
+  OpenRequests open;
+  for (uint64_t ticket = 0; ticket < kMaxOverdueRequests; ++ticket) {
+    ASSERT_TRUE(open.Open({0, ticket, 10}));
+  }
+  ASSERT_TRUE(open.Open({1, 0, 20}));
+  EXPECT_EQ(open.Expire(10).size(), kMaxOverdueRequests);
+  EXPECT_TRUE(open.Expire(10).empty());
+  EXPECT_FALSE(open.Open({1, 1, 30}));
+  EXPECT_TRUE(open.Close(1, 0));
+  EXPECT_FALSE(open.Close(0, 7));
+  EXPECT_TRUE(open.Open({1, 1, 30}));
 }
 
 // Recent entries stay in the log's cache, which counts what they hold and not what they could.

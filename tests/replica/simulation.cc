@@ -20,6 +20,7 @@ namespace {
 
 constexpr int64_t kTickNs = 10'000'000;
 constexpr int kKeys = 3;
+constexpr int64_t kYearMs = int64_t{365} * 86'400'000;
 constexpr int kClientsPerNode = 3;
 // Collections need more commands between two faults to become large.
 constexpr int kCollectionClientsPerNode = 8;
@@ -112,8 +113,9 @@ class Simulation;
 
 struct Op {
   int key = 0;
-  std::string token;     // empty: a read
-  size_t must_hold = 0;  // bytes acknowledged or read when it was asked
+  std::string token;            // empty: a read
+  size_t must_hold = 0;         // bytes acknowledged or read when it was asked
+  int64_t seen_expired_ms = 0;  // the latest deadline that a read had found expired by then
   // Where set, nothing of the above counts.
   std::shared_ptr<const CollectionLoad::Operation> on_collections = nullptr;
   bool expiry = false;  // a batch that the node makes for itself
@@ -378,6 +380,22 @@ class Simulation {
     }
     Raise(op.key, value.size());
     seen_.push_back({op.key, value});
+  }
+  int64_t seen_expired_ms() const { return seen_expired_ms_; }
+  bool has_acknowledged() const { return result_.acknowledged > 0; }
+  int64_t TrueWallMs() const { return 50 * kYearMs + now_ns_ / 1'000'000; }
+  // Stands for a key with every possible deadline.
+  void JudgeExpiry(const Op& op, const engine::View& view) {
+    int64_t expired_ms = 0;
+    for (int64_t step = int64_t{1} << 50; step > 0; step /= 2) {
+      if (view.Expired(expired_ms + step)) expired_ms += step;
+    }
+    if (options_.expire_by_own_clock) expired_ms = view.now_ms();
+    if (expired_ms < op.seen_expired_ms) Fail("an expired key came back");
+    if (options_.one_bad_clock && expired_ms > TrueWallMs() + kMaxExpiryPauseMs) {
+      Fail("one clock expired keys early");
+    }
+    seen_expired_ms_ = std::max(seen_expired_ms_, expired_ms);
   }
   void OnApply(const raft::Entry& entry) {
     if (witness_) witness_->Apply(entry);
@@ -789,6 +807,7 @@ class Simulation {
   int64_t now_ns_ = 1'000'000'000;
   bool healing_ = false;
   bool all_due_ = false;
+  int64_t seen_expired_ms_ = 0;
   std::vector<std::unique_ptr<Disk>> disks_;
   std::vector<std::unique_ptr<Run>> runs_;
   std::vector<int64_t> paused_until_ns_;
@@ -893,6 +912,11 @@ int64_t Run::WallMs() const {
   // than what they live, until the end, when all that is due has to go.
   const int64_t now_ns = simulation_->now_ns();
   Random jump(static_cast<uint64_t>(now_ns / 1'000'000'000) * 64 + id_);
+  if (simulation_->options().one_bad_clock) {
+    const bool wrong = id_ == 1 && simulation_->has_acknowledged();
+    return simulation_->TrueWallMs() +
+           (wrong ? static_cast<int64_t>(jump.Uniform(2 * kYearMs)) - kYearMs : 0);
+  }
   const bool collections = simulation_->options().collections;
   const int64_t all_due_ms = simulation_->all_due() ? 2 * CollectionLoad::kMaxNearMs : 0;
   return now_ns / 1'000'000 + all_due_ms +
@@ -1077,6 +1101,9 @@ void Run::ServeRead(uint64_t ticket) {
   }
   Op op = it->second;
   reads_.erase(it);
+  if (applied() > 0 && !simulation_->options().break_reads) {
+    simulation_->JudgeExpiry(op, *disk_->engine.NewView(WallMs()));
+  }
   if (op.on_collections) {
     CollectionLoad::Replies replies;
     std::unique_ptr<engine::View> view = disk_->engine.NewView(WallMs());
@@ -1105,6 +1132,7 @@ void Run::TellTopology(Random& random) {
 }
 
 void Run::RequestRead(uint64_t ticket, Op op) {
+  op.seen_expired_ms = simulation_->seen_expired_ms();
   reads_[ticket] = std::move(op);
   bool lease = lease_until_ns_ > simulation_->now_ns();
   if (lease) Show();

@@ -40,13 +40,16 @@ struct SimulationOptions {
   bool changes = false;  // of the membership, of all kinds, at any node
   bool collections = false;
   bool witness = false;  // with collections: one more replica, on RocksDB (witness.h)
+  // Only node 1's wall clock is wrong, by up to a year. Otherwise all clocks jump.
+  bool one_bad_clock = false;
   // Faults to plant, to show that the judge sees them:
-  bool break_reads = false;      // reads are served without asking for a point
-  bool late_clock = false;       // after a pause, messages are handled before the clock is read
-  bool forget_sessions = false;  // snapshots come without the session table
-  bool answer_twice = false;     // kUnknown is told without asking the state machine
-  bool lose_rows = false;        // of collections, in snapshots
-  bool free_floors = false;      // the search for what is due begins beyond the last entry's time
+  bool break_reads = false;          // reads are served without asking for a point
+  bool late_clock = false;           // after a pause, messages are handled before the clock is read
+  bool forget_sessions = false;      // snapshots come without the session table
+  bool answer_twice = false;         // kUnknown is told without asking the state machine
+  bool lose_rows = false;            // of collections, in snapshots
+  bool expire_by_own_clock = false;  // reads do, instead of by the log's time
+  bool free_floors = false;  // the search for what is due begins beyond the last entry's time
 };
 
 struct SimulationResult {

@@ -25,6 +25,7 @@ TEST(ReplicaSimulationTest, AcknowledgedIsKeptOnceAndReadsAreNeverStale) {
     SimulationOptions options;
     options.seed = seed;
     options.nodes = seed % 4 == 0 ? 5 : seed % 7 == 0 ? 1 : 3;
+    options.one_bad_clock = options.nodes > 1 && seed % 3 == 0;
     SimulationResult result = RunSimulation(options);
     ASSERT_TRUE(result.ok) << "seed " << seed << ": " << result.failure;
     sum.acknowledged += result.acknowledged;
@@ -176,6 +177,10 @@ TEST(ReplicaSimulationTest, TheJudgeSeesMessagesHandledBeforeTheClockIsReadAfter
   // About one seed in ten thousand shows it; these hold one that does. Whoever changes what a seed
   // means looks for another place.
   ExpectSeen([](SimulationOptions* options) { options->late_clock = true; }, 200, 600);
+}
+
+TEST(ReplicaSimulationTest, TheJudgeSeesKeysExpiredByTheReadersOwnClock) {
+  ExpectSeen([](SimulationOptions* options) { options->expire_by_own_clock = true; }, 20);
 }
 
 TEST(ReplicaSimulationTest, TheJudgeSeesASnapshotWithoutTheSessions) {
