@@ -66,6 +66,9 @@ void Node::Impl::OnMembershipChanged() {
   peers_ = std::move(peers);
   if (transferee_ != kNoNode && !IsVoter(membership, transferee_)) transferee_ = kNoNode;
   flush_needed_ = true;
+  // The voters whose promises the lease rested on may no longer be a majority.
+  lease_end_ = 0;
+  ExtendLease();
 }
 
 void Node::Impl::OnMembershipCommitted() {
