@@ -1,0 +1,42 @@
+# The benchmarks.
+
+.PHONY: bench microbench
+
+# The load tools: ours, and one for etcd, which is compared where Debian's packages of it can be had. And
+# a server that does no more than write and replicate.
+ETCD_PACKAGES := etcd-server golang-go golang-etcd-server-dev
+$(BUILD)/bench/load $(BUILD)/bench/bare: %: %.o
+	@$(CXX) -o $@ $<
+$(BUILD)/bench/own_disk.so: bench/own_disk.cc
+	@mkdir -p $(@D)
+	@$(CXX) -std=c++20 -O2 -shared -fPIC -o $@ $<
+$(BUILD)/bench/etcdload: bench/etcdload/main.go
+	@mkdir -p $(@D)
+	@echo "GO $<"
+	@cd $(<D) && GO111MODULE=off GOPATH=/usr/share/gocode GOCACHE=$(abspath $(@D))/go go build -o $(abspath $@) .
+.PHONY: etcd-deps
+etcd-deps:
+	$(call install_packages,$(ETCD_PACKAGES))
+
+bench: test-deps
+	+@$(AGAIN) all $(BUILD)/bench/load $(BUILD)/bench/bare $(BUILD)/bench/own_disk.so
+	+@$(AGAIN) etcd-deps && $(AGAIN) $(BUILD)/bench/etcdload || echo "etcd is left out: see above"
+	python3 bench/bench.py $(ARGS)
+
+.PHONY: bench-storage
+bench-storage: test-deps
+	$(call install_packages,rocksdb-tools)
+	+@$(AGAIN) all $(BUILD)/bench/load
+	python3 bench/storage.py $(ARGS)
+
+# Linked as the server is, or the figures would be others.
+microbench: bench-deps
+	+@$(AGAIN) $(BUILD)/bench/micro
+	$(BUILD)/bench/micro $(ARGS)
+$(BUILD)/bench/micro: $(BUILD)/bench/micro.o $(LIBS)
+	@echo "LINK $@"
+	@$(CXX) $(LDFLAGS) -o $@ $^ -lbenchmark $(or $(ROCKSDB_$(CONFIG)),$(ROCKSDB)) $(LDLIBS)
+$(BUILD)/bench/%.o: bench/%.cc
+	@mkdir -p $(@D)
+	@echo "CXX $(CONFIG) $<"
+	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) -MMD -MP -c -o $@ $<

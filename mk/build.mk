@@ -1,0 +1,47 @@
+# The server: one static library per layer, and src/main.
+
+# The files that match the pattern $(2) in the folder $(1) and its direct subfolders.
+files_in = $(wildcard $(1)/$(2) $(1)/*/$(2))
+
+LIBS := $(LAYERS:%=$(BUILD)/lib%.a)
+PROTO_HEADERS := $(patsubst src/%.proto,$(BUILD)/%.pb.h,$(call files_in,src/*,*.proto))
+
+.PHONY: all
+all: metaStore
+# PREBUILT names a binary to use instead of building one.
+metaStore: $(or $(PREBUILT),$(BUILD)/metaStore)
+ifeq ($(CONFIG),release)
+	@cp -f $< $@.new && mv -f $@.new $@
+endif
+
+$(BUILD)/metaStore: $(patsubst src/%.cc,$(BUILD)/%.o,$(wildcard src/main/*.cc)) $(LIBS)
+	@echo "LINK $@"
+	@$(CXX) $(LDFLAGS) -o $@ $^ $(or $(ROCKSDB_$(CONFIG)),$(ROCKSDB)) $(LDLIBS)
+
+# The list of a library's objects is a prerequisite too: a file that was added or removed must make
+# it anew, whatever the times of the objects.
+define library
+$(1).list: FORCE
+	@mkdir -p $$(@D)
+	@echo $(2) | cmp -s - $$@ || echo $(2) > $$@
+$(1).a: $(2) $(1).list
+	@rm -f $$@ && ar rcs $$@ $(2)
+endef
+.PHONY: FORCE
+objects_of = $(patsubst src/%.cc,$(BUILD)/%.o,$(wildcard src/$(1)/*.cc)) \
+	$(patsubst src/%.proto,$(BUILD)/%.pb.o,$(wildcard src/$(1)/*.proto))
+$(foreach l,$(LAYERS),$(eval $(call library,$(BUILD)/lib$(l),$(call objects_of,$(l)))))
+
+$(BUILD)/%.o: src/%.cc | $(COMMON) $(PROTO_HEADERS)
+	@mkdir -p $(@D)
+	@echo "CXX $(CONFIG) $<"
+	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(INCLUDE_COMMON) -MMD -MP -c -o $@ $<
+
+$(BUILD)/%.pb.cc $(BUILD)/%.pb.h: src/%.proto | $(BUILD)/packages.ok
+	@mkdir -p $(@D)
+	protoc -Isrc --cpp_out=$(BUILD) $<
+# Generated code is not ours to lint.
+$(BUILD)/%.pb.o: $(BUILD)/%.pb.cc
+	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) -w -MMD -MP -c -o $@ $<
+.PRECIOUS: $(BUILD)/%.pb.cc $(BUILD)/%.pb.h
+$(PROTO_HEADERS): | $(BUILD)/packages.ok

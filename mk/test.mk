@@ -1,0 +1,75 @@
+# Running the tests.
+
+# Neither RocksDB nor libstdc++ is instrumented: what they do for each other looks like a race.
+export TSAN_OPTIONS ?= suppressions=tests/support/tsan.supp:ignore_noninstrumented_modules=1
+.PHONY: test unit asan tsan unit-binaries run-unit run-long cluster-test torture compat-test sim
+unit-binaries: $(UNIT_TESTS:%=$(BUILD)/tests/%_test)
+# As many at once as there are jobs, the longest first; what one prints comes whole at its end.
+UNIT_RUNS := $(patsubst %,run-unit-%,$(LONG_TESTS) $(filter-out $(LONG_TESTS),$(UNIT_TESTS)))
+.PHONY: $(UNIT_RUNS)
+run-unit: unit-binaries
+	+@$(AGAIN) --output-sync=target $(UNIT_RUNS)
+run-long: $(LONG_TESTS:%=$(BUILD)/tests/%_test)
+	+@$(AGAIN) --output-sync=target $(LONG_TESTS:%=run-unit-%)
+$(UNIT_RUNS): run-unit-%:
+	@echo "== $* ($(CONFIG))"
+	@$(BUILD)/tests/$*_test --gtest_brief=1
+unit: test-deps
+	+@$(AGAIN) run-unit
+
+# The unit tests run under the sanitizers (assertions are on in any build), those for which speed is
+# depth as they are released too, and so do real processes.
+test: test-deps
+	+@$(AGAIN) all
+	+@$(AGAIN) run-long
+	+@$(AGAIN) cluster-test
+	+@$(AGAIN) compat-test
+	+@$(AGAIN) CONFIG=asan run-unit
+	+@$(AGAIN) CONFIG=asan replay-corpus
+
+# The simulators for as long as wanted: SEEDS of them from FIRST on. Then every broken
+# rule, each until some seed notices it.
+SEEDS ?= 100000
+FIRST ?= 1
+MUTANT_SEEDS ?= 100000
+sim: test-deps
+	+@$(AGAIN) $(BUILD)/tests/raft_test $(BUILD)/tests/replica_test
+	SEEDS=$(SEEDS) FIRST=$(FIRST) $(BUILD)/tests/raft_test --gtest_brief=1 --gtest_filter='RaftSimulatorTest.Invariants*'
+	SEEDS=$(SEEDS) FIRST=$(FIRST) $(BUILD)/tests/replica_test --gtest_brief=1 --gtest_filter='*Simulation*'
+	MUTANT_SEEDS=$(MUTANT_SEEDS) $(BUILD)/tests/raft_test --gtest_brief=1 --gtest_filter='RaftSimulatorTest.EachRule*'
+
+# Real processes: METASTORE names the binary under test.
+# Most of their time these tests wait for processes, so three are run at once.
+CLUSTER_SHARDS := 0 1 2
+CLUSTER_RUNS := $(CLUSTER_SHARDS:%=run-cluster-%)
+.PHONY: $(CLUSTER_RUNS)
+cluster-test: $(BUILD)/metaStore $(BUILD)/tests/cluster_test
+	+@MAKEFLAGS= $(AGAIN) -j$(words $(CLUSTER_SHARDS)) --output-sync=target CONFIG=$(CONFIG) $(CLUSTER_RUNS)
+$(CLUSTER_RUNS): run-cluster-%:
+	@GTEST_TOTAL_SHARDS=$(words $(CLUSTER_SHARDS)) GTEST_SHARD_INDEX=$* METASTORE=$(BUILD)/metaStore \
+	  $(BUILD)/tests/cluster_test --gtest_brief=1
+
+# A quarter of the time for each of the tests: two loads, on three and on five nodes.
+torture: test-deps
+	+@$(AGAIN) $(BUILD)/metaStore $(BUILD)/tests/cluster_test
+	METASTORE=$(BUILD)/metaStore TORTURE_SECONDS=$$(( $(or $(MINUTES),10) * 15 )) \
+	  $(BUILD)/tests/cluster_test --gtest_filter='TortureTest.*'
+
+asan tsan: test-deps
+	+@$(AGAIN) CONFIG=$@ run-unit
+	+@$(AGAIN) CONFIG=$@ cluster-test
+
+# The server that metaStore is compared with: Redis 7.2 of conda-forge where micromamba can fetch it, once,
+# else Debian's redis-server. One that does not run is what an interrupted download left.
+REDIS72 := build/redis72
+.PHONY: redis72
+redis72:
+	@if [ -z "$$REDIS_SERVER" ] && ! $(REDIS72)/bin/redis-server --version >/dev/null 2>&1; then \
+	  rm -rf $(REDIS72); mkdir -p build; \
+	  timeout 300 micromamba create -y -p $(abspath $(REDIS72)) --override-channels -c conda-forge \
+	    'redis-server=7.2' >build/redis72.log 2>&1 </dev/null || { rm -rf $(REDIS72); \
+	    echo "no Redis 7.2 by micromamba (build/redis72.log): comparing with Debian's redis-server"; }; \
+	fi
+compat-test: $(BUILD)/metaStore redis72
+	REDIS_SERVER="$${REDIS_SERVER:-$$(ls $(REDIS72)/bin/redis-server 2>/dev/null)}" \
+	  METASTORE=$(BUILD)/metaStore python3 tests/compat/run.py

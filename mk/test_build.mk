@@ -1,0 +1,38 @@
+# The test binaries: one for each folder of tests/ that has *_test.cc files, subfolders included.
+
+TEST_DIRS := $(sort $(foreach f,$(call files_in,tests/*,*_test.cc),$(word 2,$(subst /, ,$(f)))))
+UNIT_TESTS := $(filter-out cluster,$(TEST_DIRS))
+# More time makes these look deeper.
+LONG_TESTS := raft types replica
+
+# What tests share may use any layer: of a library the linker takes only what a test needs.
+SUPPORT := $(BUILD)/tests/libsupport
+SUPPORT_OBJS := $(patsubst %.cc,$(BUILD)/%.o,$(wildcard tests/support/*.cc))
+$(eval $(call library,$(SUPPORT),$(SUPPORT_OBJS)))
+
+# A test folder links its own layers and the ones below them, or all if no layer has its name.
+below = $(if $(filter $(1) $(1)/%,$(firstword $(2))),$(2),$(if $(2),$(call below,$(1),$(wordlist 2,99,$(2))),$(LAYERS)))
+define test_binary
+$(BUILD)/tests/$(1)_test: $(patsubst %.cc,$(BUILD)/%.o,$(call files_in,tests/$(1),*.cc)) $(SUPPORT).a \
+		$(patsubst %,$(BUILD)/lib%.a,$(call below,$(1),$(LAYERS)))
+	@echo "LINK $$@"
+	@$(CXX) $(LDFLAGS) $(TEST_LDFLAGS) -o $$@ $$^ -lgmock -lgtest -lgtest_main -lhiredis $(ROCKSDB) $(LDLIBS)
+endef
+$(foreach d,$(TEST_DIRS),$(eval $(call test_binary,$(d))))
+
+# The cluster tests load these into a server with LD_PRELOAD, and find them next to their own binary.
+PRELOADS := $(patsubst tests/preload/%.cc,$(BUILD)/tests/%.so,$(wildcard tests/preload/*.cc))
+$(PRELOADS): $(BUILD)/tests/%.so: tests/preload/%.cc
+	@mkdir -p $(@D)
+	@$(CXX) -std=c++20 -O2 -shared -fPIC -o $@ $<
+$(BUILD)/tests/cluster_test: | $(PRELOADS)
+
+# Optimizing the tests themselves takes longer than it saves, but where they count in depth, and what all use.
+TEST_CXXFLAGS_release := -O0
+TEST_CXXFLAGS_asan := -O0 -fno-sanitize=undefined
+$(LONG_TESTS:%=$(BUILD)/tests/%/%.o) $(BUILD)/tests/support/%.o $(BUILD)/common/tests.h.gch/long: TEST_CXXFLAGS_release :=
+$(BUILD)/tests/support/%.o: TEST_CXXFLAGS_asan :=
+$(BUILD)/tests/%.o: tests/%.cc | $(TEST_COMMON) $(PROTO_HEADERS)
+	@mkdir -p $(@D)
+	@echo "CXX $(CONFIG) $<"
+	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(TEST_CXXFLAGS_$(CONFIG)) $(INCLUDE_TEST_COMMON) -MMD -MP -c -o $@ $<

@@ -1,0 +1,65 @@
+# The compiler, its options for each configuration, and the precompiled headers.
+
+CXX := g++
+CXXFLAGS_release := -O2 -g1
+# The checks of pointers for null and alignment take a fifth of the build. The fuzzers' build has them, and
+# what is read or written at null ends the process anyway.
+CXXFLAGS_asan := -O1 -g1 -fsanitize=address,undefined -fno-sanitize=null,alignment -fno-sanitize-recover=all \
+	-fno-omit-frame-pointer
+CXXFLAGS_tsan := -O1 -g1 -fsanitize=thread
+# libFuzzer is clang's.
+CXXFLAGS_fuzz := -O1 -g1 -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=all -fno-omit-frame-pointer
+ifeq ($(CONFIG),fuzz)
+CXX := clang++-14
+endif
+# CCACHE=ccache speeds up rebuilds across branches. It is off by default because it disables the
+# precompiled headers, which makes a first build slower.
+CCACHE ?=
+# Test binaries are linked with mold where it is installed. The server uses the system's linker.
+TEST_LDFLAGS := $(if $(shell command -v mold 2>/dev/null),-fuse-ld=mold)
+
+CPPFLAGS := -Isrc -I. -I$(BUILD) -DSPDLOG_COMPILED_LIB -DSPDLOG_FMT_EXTERNAL
+# No multiplication and addition in one step: replicas compute the same numbers however each is built.
+CXXFLAGS := -std=c++20 -Wall -Wextra -Werror -pthread -ffp-contract=off $(CXXFLAGS_$(CONFIG))
+LDFLAGS := -pthread $(filter -fsanitize=address% -fsanitize=thread,$(CXXFLAGS_$(CONFIG)))
+# Lua's `^` calls pow, whose last bits depend on the processor: src/base/exponential.h has another.
+LDFLAGS += -Wl,--wrap=pow -Wl,-u,__wrap_pow
+# These count what they do for a script: src/script/lua_work.h.
+LUA_WORK := strcoll _Z10luaO_str2dPKcPd _Z12luaS_newlstrP9lua_StatePKcm \
+	_Z8luaH_getP5TablePK10lua_TValue _Z11luaH_getnumP5Tablei _Z11luaH_getstrP5TableP7TString \
+	_Z8luaH_setP9lua_StateP5TablePK10lua_TValue _Z11luaH_setnumP9lua_StateP5Tablei \
+	_Z11luaH_setstrP9lua_StateP5TableP7TString _Z9luaH_nextP9lua_StateP5TableP10lua_TValue \
+	_Z12luaD_precallP9lua_StateP10lua_TValuei _Z10luaD_throwP9lua_Statei \
+	_Z9luaD_callP9lua_StateP10lua_TValuei _Z9luaH_getnP5Table _Z14luaE_newthreadP9lua_State \
+	lua_checkstack _Z14luaF_findupvalP9lua_StateP10lua_TValue _Z11luaK_concatP9FuncStatePii \
+	_Z10luaK_infixP9FuncState6BinOprP7expdesc
+LDFLAGS += $(LUA_WORK:%=-Wl,--wrap=%) -Wl,-u,__wrap_strcoll
+LDLIBS := -l:liblua5.1-c++.a -levent -levent_pthreads -levent_openssl -lspdlog -lfmt -lprotobuf -lxxhash -lssl -lcrypto
+# The server's release binary holds RocksDB itself: its thread-local counters and calls then need no
+# indirection, which made reads and writes 10 % faster. Everything else links the shared library.
+ROCKSDB := -lrocksdb
+ROCKSDB_release := -l:librocksdb.a -lgflags -lsnappy -llz4 -lzstd -lbz2 -lz -ldl -ljemalloc
+
+# What most files include, parsed once: it makes a whole build a quarter shorter. ccache, which spares more,
+# would not know such files again, and clang has a way of its own.
+COMMON_HEADERS := algorithm array atomic charconv chrono cmath cstdint cstring deque functional map memory \
+	mutex optional random set span sstream string string_view thread unordered_map utility variant vector
+ifeq ($(CCACHE)$(filter clang%,$(CXX)),)
+COMMON := $(BUILD)/common/src.h.gch
+TEST_COMMON := $(BUILD)/common/tests.h.gch/short $(if $(filter release,$(CONFIG)),$(BUILD)/common/tests.h.gch/long)
+endif
+# What comes from there does not count as a system's header: g++ 12 sees overflows in std::string's own code.
+NO_FALSE_ALARMS := -Wno-array-bounds -Wno-restrict -Wno-stringop-overflow -Wno-stringop-overread
+INCLUDE_COMMON := $(if $(COMMON),-include $(BUILD)/common/src.h $(NO_FALSE_ALARMS))
+INCLUDE_TEST_COMMON := $(if $(COMMON),-include $(BUILD)/common/tests.h $(NO_FALSE_ALARMS))
+$(BUILD)/common/src.h: mk/toolchain.mk | $(BUILD)/packages.ok
+	@mkdir -p $(@D) && printf '#include <%s>\n' $(COMMON_HEADERS) > $@
+$(BUILD)/common/tests.h: mk/toolchain.mk | $(BUILD)/packages.ok
+	@mkdir -p $(@D) && printf '#include <%s>\n' $(COMMON_HEADERS) gtest/gtest.h > $@
+$(BUILD)/common/src.h.gch: $(BUILD)/common/src.h
+	@$(CXX) $(CPPFLAGS) $(CXXFLAGS) -x c++-header -o $@ $<
+.PRECIOUS: $(BUILD)/common/tests.h.gch/%
+# The compiler takes the one that was made with the options of the file.
+$(BUILD)/common/tests.h.gch/%: $(BUILD)/common/tests.h
+	@mkdir -p $(@D)
+	@$(CXX) $(CPPFLAGS) $(CXXFLAGS) $(TEST_CXXFLAGS_$(CONFIG)) -x c++-header -o $@ $<
