@@ -83,6 +83,22 @@ class LineSink : public spdlog::sinks::base_sink<std::mutex> {
   uint64_t lost_ = 0;  // lines since the last one that was written
 };
 
+// Messages quote scripts, clients and peers, which must not forge a line or control a terminal.
+std::string EscapeControls(std::string_view text) {
+  std::string escaped;
+  for (const char c : text.substr(0, kMaxLineBytes)) {
+    const auto byte = static_cast<unsigned char>(c);
+    if (c == '\n' || c == '\r') {
+      escaped += c == '\n' ? "\\n" : "\\r";
+    } else if ((byte < ' ' && c != '\t') || byte == 0x7f) {
+      escaped += fmt::format("\\x{:02x}", byte);
+    } else {
+      escaped += c;
+    }
+  }
+  return escaped;
+}
+
 // In the order of Level.
 constexpr spdlog::level::level_enum kLevels[] = {spdlog::level::debug, spdlog::level::info,
                                                  spdlog::level::warn, spdlog::level::err,
@@ -94,7 +110,7 @@ void Write(Level level, fmt::string_view format, fmt::format_args args) {
   spdlog::logger* logger = spdlog::default_logger_raw();
   const spdlog::level::level_enum at = kLevels[static_cast<size_t>(level)];
   if (!logger->should_log(at)) return;
-  logger->log(at, spdlog::string_view_t(fmt::vformat(format, args)));
+  logger->log(at, spdlog::string_view_t(EscapeControls(fmt::vformat(format, args))));
 }
 
 Status SetLevel(const std::string& level) {

@@ -124,8 +124,10 @@ replica::DriverOptions MakeDriverOptions(const server::Settings& settings, raft:
       static_cast<int>((settings.election_timeout_ms + kTickMs - 1) / kTickMs);
   options.raft.heartbeat_ticks =
       static_cast<int>(std::max<int64_t>(1, settings.heartbeat_interval_ms / kTickMs));
-  options.raft.lease_ticks = static_cast<int>(
-      std::max<int64_t>(0, (settings.election_timeout_ms - settings.lease_margin_ms) / kTickMs));
+  // Nodes do not tick in phase, so the margin is at least one tick.
+  options.raft.lease_ticks = std::min(
+      options.raft.election_ticks - 1,
+      static_cast<int>((settings.election_timeout_ms - settings.lease_margin_ms) / kTickMs));
   options.raft.cache_bytes = static_cast<size_t>(settings.log_cache_bytes);
   return options;
 }

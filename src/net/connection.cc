@@ -76,7 +76,11 @@ void Connection::AssignEvents(event_callback_fn on_readable, event_callback_fn o
   event_assign(&write_event_, loop_->base(), fd_, EV_WRITE | EV_PERSIST, on_writable, this);
 }
 
-void Connection::Start() { SetReading(true); }
+void Connection::Start() {
+  SetReading(true);
+  // A client that was refused on arrival has the reason in its output.
+  if (tls_ == nullptr || tls_->established()) SetWriting(session_->close_after_reply);
+}
 
 void Connection::SetReading(bool on) {
   if (reading_ == on) return;
@@ -126,7 +130,7 @@ void Connection::ShakeHands() {
   SetWriting(state == TlsStream::Handshake::kWantsWrite);
   if (state != TlsStream::Handshake::kDone) return;
   AssignEvents(&OnReadable, &OnWritable);
-  SetReading(true);
+  Start();
 }
 
 // The end of the input may have come with the bytes before it.
@@ -315,7 +319,7 @@ bool Connection::OverOutputLimits(int64_t now_ms) {
     return false;
   }
   if (over_soft_since_ms_ < 0) over_soft_since_ms_ = now_ms;
-  return now_ms - over_soft_since_ms_ > limit.soft_s * 1000;
+  return now_ms - over_soft_since_ms_ > std::min(limit.soft_s, INT64_MAX / 1000) * 1000;
 }
 
 void Connection::CloseIfDone() {

@@ -7,6 +7,19 @@
 
 namespace metastore::net {
 
+inline constexpr std::string_view kHealthRoute = "/-/health";
+inline constexpr std::string_view kMetricsRoute = "/-/metrics";
+
+struct HttpTarget {
+  std::string_view route() const { return path.substr(0, path.find('?')); }
+  // Health and metrics, which answer without a quorum.
+  bool is_status() const { return route() == kHealthRoute || route() == kMetricsRoute; }
+
+  std::string_view authority;  // only in an absolute target
+  std::string_view path;       // includes the query string
+};
+HttpTarget SplitTarget(std::string_view target);
+
 // `target` as it stood in the request line: "/key", or absolute, "http://host/key". False when it
 // has no path or a "%" is not followed by two hexadecimal digits.
 bool KeyOfTarget(std::string_view target, std::string* key);

@@ -15,9 +15,9 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "net/io_loop.h"
+#include "server/local_access.h"
 
 namespace metastore::net {
-namespace {
 
 std::string AddressText(const struct sockaddr_storage& address) {
   if (address.ss_family == AF_UNIX) {
@@ -33,6 +33,8 @@ std::string AddressText(const struct sockaddr_storage& address) {
   ::inet_ntop(AF_INET6, &in6.sin6_addr, text, sizeof text);
   return "[" + std::string(text) + "]:" + std::to_string(ntohs(in6.sin6_port));
 }
+
+namespace {
 
 std::string LocalAddress(int fd) {
   struct sockaddr_storage address = {};
@@ -215,7 +217,8 @@ void Listener::Welcome(int fd, bool by_tls) {
   }
   if (limits.tcp_keepalive_s > 0) {
     int one = 1;
-    int idle = static_cast<int>(limits.tcp_keepalive_s);
+    constexpr int64_t kMaxIdleS = 32767;  // Linux refuses more
+    int idle = static_cast<int>(std::min(limits.tcp_keepalive_s, kMaxIdleS));
     int interval = std::max(1, idle / 3);
     int probes = 3;
     ::setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &one, sizeof one);
@@ -237,6 +240,11 @@ void Listener::Welcome(int fd, bool by_tls) {
   session->by_tls = by_tls;
   session->came_early = !server_->knows_users;
   session->authenticated = server_->users()->AreOpen(limits);
+  if (!server::IsLocal(*session) && server::RefusesRemoteClients(*server_)) {
+    session->output().Append("-" + std::string(server::kProtectedModeError) + "\r\n");
+    session->close_after_reply = true;
+    home_->stats().connections_rejected.Add(1);
+  }
   IoLoop* loop = loops_[next_loop_++ % loops_.size()];
   server_->clients().Add(session.get(), loop);
   loop->Adopt(fd, std::move(session));

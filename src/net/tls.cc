@@ -292,8 +292,10 @@ Status LoadCertificate(const server::Settings& settings, SSL_CTX* context) {
   if (SSL_CTX_use_certificate_chain_file(context, certificate.c_str()) != 1) {
     return Bad("cannot load tls-cert-file " + certificate + ": " + TakeReason());
   }
-  if (SSL_CTX_use_PrivateKey_file(context, key.c_str(), SSL_FILETYPE_PEM) == 1) return Status::Ok();
-  if (ERR_GET_REASON(ERR_peek_error()) == X509_R_KEY_VALUES_MISMATCH) {
+  const bool loaded = SSL_CTX_use_PrivateKey_file(context, key.c_str(), SSL_FILETYPE_PEM) == 1;
+  // Loading compares the key only with a certificate of the same algorithm.
+  if (loaded && SSL_CTX_check_private_key(context) == 1) return Status::Ok();
+  if (loaded || ERR_GET_REASON(ERR_peek_error()) == X509_R_KEY_VALUES_MISMATCH) {
     ERR_clear_error();
     return Bad("tls-key-file " + key + " is not the key of the certificate in " + certificate);
   }
@@ -316,10 +318,12 @@ Status LoadAuthorities(const server::Settings& settings, SSL_CTX* context) {
   if (!file.empty() && SSL_CTX_load_verify_file(context, file.c_str()) != 1) {
     return Bad("cannot load tls-ca-cert-file " + file + ": " + TakeReason());
   }
+  std::error_code error;
   // OpenSSL looks into it when a certificate comes.
-  if (!directory.empty() && (!std::filesystem::is_directory(directory) ||
+  if (!directory.empty() && (!std::filesystem::is_directory(directory, error) ||
                              SSL_CTX_load_verify_dir(context, directory.c_str()) != 1)) {
-    return Bad("tls-ca-cert-dir " + directory + " is no directory");
+    return Bad("tls-ca-cert-dir " + directory + " is no directory" +
+               (error ? ": " + error.message() : ""));
   }
   return Status::Ok();
 }

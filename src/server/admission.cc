@@ -5,6 +5,7 @@
 #include "base/parse.h"
 #include "commands/errors.h"
 #include "commands/keys.h"
+#include "server/local_access.h"
 
 namespace metastore::server {
 namespace {
@@ -64,6 +65,9 @@ const Command* Admission::Find(Session* session, Args args, Status* refusal) con
   } else if (!permissions_->MayDoEverything(*session) &&
              !(*refusal = permissions_->Check(session, *command, args)).ok()) {
     // It says why.
+  } else if ((spec.flags & commands::kAdmin) != 0 && command->full_name == "debug" &&
+             !MayDebug(*server_, *session)) {
+    *refusal = errors::Custom(kDebugDisabledError);
   } else if ((spec.flags & commands::kNeedsCluster) != 0 && !limits_->cluster_enabled) {
     *refusal = errors::Custom("ERR This instance has cluster support disabled");
   } else if (session->monitor && (handler.read != nullptr || handler.write != nullptr)) {

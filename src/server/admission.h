@@ -24,7 +24,7 @@ bool IsHttpLine(commands::Args args);
 class Admission {
  public:
   // The pointers outlive the object.
-  Admission(const Server* server, const Limits* limits, Permissions* permissions, LoopStats* stats)
+  Admission(Server* server, const Limits* limits, Permissions* permissions, LoopStats* stats)
       : server_(server), limits_(limits), permissions_(permissions), stats_(stats) {}
 
   // The command or subcommand that the arguments begin with. Null: *refusal says why it may not
@@ -32,7 +32,7 @@ class Admission {
   const Command* Find(Session* session, commands::Args args, Status* refusal) const;
 
  private:
-  const Server* const server_;
+  Server* const server_;
   const Limits* const limits_;
   Permissions* const permissions_;
   LoopStats* const stats_;

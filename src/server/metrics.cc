@@ -133,14 +133,4 @@ std::string MetricsText(Server& server) {
   return text.Take();
 }
 
-std::string HealthLine(Server& server, bool* healthy) {
-  replica::ReplicaInfo raft = server.replica().Info();
-  // A leader that lost its quorum has no lease; a follower that lost its leader forgets it.
-  *healthy = raft.role == raft::Role::kLeader ? raft.has_lease : raft.leader != 0;
-  return fmt::format(
-      "{{\"status\":\"{}\",\"id\":{},\"role\":\"{}\",\"leader\":{},\"term\":{},\"applied\":{}}}\n",
-      *healthy ? "ok" : "unavailable", raft.id, raft::RoleName(raft.role), raft.leader, raft.term,
-      raft.applied_index);
-}
-
 }  // namespace metastore::server

@@ -9,7 +9,4 @@ namespace metastore::server {
 
 std::string MetricsText(Server& server);
 
-// One line of JSON for /-/health; *healthy says whether this node can serve commands.
-std::string HealthLine(Server& server, bool* healthy);
-
 }  // namespace metastore::server

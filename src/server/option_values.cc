@@ -183,7 +183,8 @@ Status SetValue(const OptionSpec& option, std::string_view text, Settings* setti
     }
     case kList: {
       std::vector<std::string> words = SplitAtAny(text, ", ");
-      if (words.empty()) return Bad("argument must not be empty");
+      if (words.empty() && !option.default_value.empty()) return Bad("argument must not be empty");
+      if (text.find('\0') != text.npos) return Bad("argument must not hold a zero byte");
       option.In<std::vector<std::string>>(*settings) = std::move(words);
       return Status::Ok();
     }
@@ -222,7 +223,10 @@ std::string FormatFileValue(const OptionSpec& option, const Settings& settings) 
     return FormatMemory(option.In<int64_t>(settings));
   }
   const std::string value = FormatValue(option, settings);
-  return option.takes_words() ? value : Quoted(value);
+  if (!option.takes_words() || value.empty()) return Quoted(value);
+  std::vector<std::string> words = SplitAtAny(value, " ");
+  for (std::string& word : words) word = Quoted(word);
+  return fmt::format("{}", fmt::join(words, " "));
 }
 
 std::string Quoted(std::string_view text) {

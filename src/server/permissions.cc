@@ -42,6 +42,14 @@ bool LogsIn(const Command& command) {
   return command.full_name == "auth" || command.full_name == "hello";
 }
 
+// HTTP builds conditions, health checks and the check of DELETE /<member> from these commands.
+// Its clients cannot send them, and need permissions only for GET, SET and DEL.
+bool IsInternalToHttp(const Session& session, const Command& command) {
+  if (session.kind() != SessionKind::kHttp) return false;
+  const std::string& name = command.full_name;
+  return name == "watch" || name == "multi" || name == "exec" || name == "exists";
+}
+
 Status NotAuthenticated() { return errors::Custom("NOAUTH Authentication required."); }
 
 }  // namespace
@@ -194,7 +202,7 @@ Status Permissions::Check(Session* session, const Command& command, Args args) {
     return Status::Ok();
   }
   const Verdict verdict = session->user->Check(Named(command), args);
-  if (verdict.ok()) return Status::Ok();
+  if (verdict.ok() || IsInternalToHttp(*session, command)) return Status::Ok();
   Record(*session, ReasonOf(verdict), OpenTransactions::IsOpen(*session) ? "multi" : "toplevel",
          ObjectOf(verdict, Named(command), args));
   const std::string why = session->user->Explain(verdict, Named(command), args);

@@ -85,7 +85,7 @@ Node::Node(const server::Limits& limits, int threads, const TlsCredentials* tls,
            const Clock* clock) {
   replica.at_once = true;
   server =
-      std::make_unique<server::Server>(&replica, nullptr, clock, &test::TestCommands(), limits);
+      std::make_unique<server::Server>(&replica, &config, clock, &test::TestCommands(), limits);
   IoOptions options;
   options.threads = threads;
   options.bind = {"127.0.0.1"};

@@ -11,6 +11,7 @@
 #include <string_view>
 
 #include "net/io_loop.h"
+#include "server/config.h"
 #include "tests/support/certificates.h"
 #include "tests/support/fake_replica.h"
 #include "tests/support/local_commands.h"
@@ -46,6 +47,7 @@ class Node {
   int port() const { return loops->redis_port() + loops->tls_port(); }
 
   test::FakeReplica replica{&test::TestCommands()};
+  server::Config config;
   std::unique_ptr<server::Server> server;
   std::unique_ptr<IoLoops> loops;
 

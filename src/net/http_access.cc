@@ -1,0 +1,109 @@
+#include "net/http_access.h"
+
+#include <openssl/evp.h>
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "base/check.h"
+#include "base/parse.h"
+#include "net/http_key.h"
+#include "server/config.h"
+#include "server/local_access.h"
+#include "server/permissions.h"
+
+namespace metastore::net {
+namespace {
+
+bool IsListed(const std::vector<std::string>& list, std::string_view name) {
+  return std::any_of(list.begin(), list.end(), [name](const std::string& entry) {
+    return entry == "*" || EqualsIgnoreCase(entry, name);
+  });
+}
+
+bool IsAllowedHost(const std::vector<std::string>& allowed, std::string_view host) {
+  if (allowed.empty() || IsListed(allowed, host)) return true;
+  const size_t colon = host.find_last_not_of("0123456789");
+  return colon != std::string_view::npos && host[colon] == ':' &&
+         IsListed(allowed, host.substr(0, colon));
+}
+
+// A plain port accepts https as well, since a proxy may have terminated TLS.
+bool IsSameOrigin(std::string_view origin, const std::string& host, bool uses_tls) {
+  return EqualsIgnoreCase(origin, "https://" + host) ||
+         (!uses_tls && EqualsIgnoreCase(origin, "http://" + host));
+}
+
+// Empty if the text is not base64. Padding is optional.
+std::string DecodeBase64(std::string_view text) {
+  std::vector<unsigned char> padded(text.begin(), text.end());
+  while (!padded.empty() && padded.back() == '=') padded.pop_back();
+  const int length = static_cast<int>(padded.size() * 3 / 4);
+  if (length == 0) return "";
+  while (padded.size() % 4 != 0) padded.push_back('=');
+  std::vector<unsigned char> bytes(padded.size());
+  if (EVP_DecodeBlock(bytes.data(), padded.data(), static_cast<int>(padded.size())) < length) {
+    return "";
+  }
+  return {bytes.begin(), bytes.begin() + length};
+}
+
+HttpAccess Refuse(int status, std::string_view why) {
+  HttpAccess access;
+  access.refusal = HttpResponse::Text(status, why);
+  return access;
+}
+
+HttpAccess Authenticate(const server::Users& users, const server::Limits& limits,
+                        std::string_view header) {
+  constexpr std::string_view kScheme = "basic ";
+  HttpAccess access;
+  access.is_anonymous = !EqualsIgnoreCase(header.substr(0, kScheme.size()), kScheme);
+  if (access.is_anonymous) {
+    if (users.AreOpen(limits)) access.user = users.Default();
+  } else {
+    const std::string decoded = DecodeBase64(TrimBlanks(header.substr(kScheme.size())));
+    const std::string_view pair = decoded;
+    if (const size_t colon = pair.find(':'); colon != std::string_view::npos) {
+      const std::string_view name = colon == 0 ? commands::kDefaultUser : pair.substr(0, colon);
+      access.user = users.Authenticate(limits, name, pair.substr(colon + 1));
+    }
+  }
+  if (access.user == nullptr) return Refuse(401, "this needs the password");
+  return access;
+}
+
+}  // namespace
+
+HttpAccess CheckAccess(server::Server& server, HttpPeer peer, const HttpRequest& request) {
+  const auto settings = server.config().settings();
+  const HttpTarget target = SplitTarget(request.target);
+  const std::string host =
+      target.authority.empty() ? request.host.value_or("") : std::string(target.authority);
+  if (!IsAllowedHost(settings->http_allowed_hosts, host)) {
+    return Refuse(403, "this Host is not allowed; add it to http-allowed-hosts");
+  }
+  if (!request.is_read() && request.origin && !IsSameOrigin(*request.origin, host, peer.uses_tls) &&
+      !IsListed(settings->http_allowed_origins, *request.origin)) {
+    return Refuse(403, "a foreign Origin may not change state; add it to http-allowed-origins");
+  }
+  if (!peer.is_local && server::RefusesRemoteClients(server)) {
+    return Refuse(403, server::kProtectedModeError);
+  }
+  if (target.route() == kHealthRoute) return {};
+  return Authenticate(*server.users(), server.limits(), request.authorization.value_or(""));
+}
+
+std::optional<HttpResponse> CheckPermission(const commands::User& user,
+                                            std::initializer_list<std::string_view> args) {
+  const server::Command* command = server::CommandTable::All().Find(*args.begin());
+  CHECK(command != nullptr);
+  if (!command->subcommands.empty()) command = command->FindSubcommand(args.begin()[1]);
+  CHECK(command != nullptr);
+  if (server::MayRun(user, *command, {args.begin(), args.size()})) return std::nullopt;
+  return HttpResponse::Text(403,
+                            "this user has no permissions to run '" + command->full_name + "'");
+}
+
+}  // namespace metastore::net

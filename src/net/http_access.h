@@ -1,0 +1,33 @@
+// Decides from the head of an HTTP request whether it is served, and as which user.
+#pragma once
+
+#include <initializer_list>
+#include <optional>
+#include <string_view>
+
+#include "net/http_parser.h"
+#include "net/http_response.h"
+#include "server/server.h"
+
+namespace metastore::net {
+
+struct HttpPeer {
+  bool is_local = false;
+  bool uses_tls = false;
+};
+
+struct HttpAccess {
+  std::optional<HttpResponse> refusal;
+  server::UserRef user;  // null with a refusal, and for /-/health
+  bool is_anonymous = false;
+};
+
+// Checks Host, Origin, protected mode and Basic credentials against the users that this node has
+// applied. A request without credentials runs as `default`.
+HttpAccess CheckAccess(server::Server& server, HttpPeer peer, const HttpRequest& request);
+
+// A 403 unless the user may run this command.
+std::optional<HttpResponse> CheckPermission(const commands::User& user,
+                                            std::initializer_list<std::string_view> args);
+
+}  // namespace metastore::net

@@ -1,0 +1,263 @@
+#include "net/http_connection.h"
+
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+
+#include "base/check.h"
+#include "net/http_key.h"
+#include "net/io_loop.h"
+
+namespace metastore::net {
+namespace {
+
+bool ShouldRetry() { return errno == EAGAIN || errno == EINTR; }
+
+}  // namespace
+
+HttpConnection::HttpConnection(IoLoop* loop, HttpServer* http, uint64_t id, int fd,
+                               std::unique_ptr<TlsStream> tls, HttpPeer peer)
+    : loop_(loop),
+      http_(http),
+      id_(id),
+      fd_(fd),
+      tls_(std::move(tls)),
+      peer_(peer),
+      state_(tls_ == nullptr ? State::kReceiving : State::kHandshake),
+      progress_ms_(http->NowMs()) {
+  event_assign(&read_event_, loop->base(), fd, EV_READ | EV_PERSIST, &OnEvent, this);
+  event_assign(&write_event_, loop->base(), fd, EV_WRITE | EV_PERSIST, &OnEvent, this);
+  SetReading(true);
+}
+
+HttpConnection::~HttpConnection() { CHECK(state_ == State::kClosed); }
+
+void HttpConnection::OnEvent(evutil_socket_t /*fd*/, short what, void* self) {
+  auto* connection = static_cast<HttpConnection*>(self);
+  connection->loop_->role().Assert();
+  if (connection->state_ == State::kHandshake) return connection->ShakeHands();
+  if ((what & EV_WRITE) != 0) return connection->Flush();
+  connection->Receive();
+}
+
+void HttpConnection::ShakeHands() {
+  if (!tls_->begun()) {
+    // Waiting for this node does not count towards the timeout.
+    progress_ms_ = http_->NowMs();
+    if (!loop_->TakeHandshake()) return;
+  }
+  const TlsStream::Handshake result = tls_->ShakeHands();
+  if (result == TlsStream::Handshake::kFailed) return Close();
+  if (result == TlsStream::Handshake::kDone) state_ = State::kReceiving;
+  SetReading(result != TlsStream::Handshake::kWantsWrite);
+  SetWriting(result == TlsStream::Handshake::kWantsWrite);
+}
+
+void HttpConnection::Receive() {
+  if (state_ == State::kLingering) {
+    const ssize_t n = ::recv(fd_, loop_->receive_buffer(), kReceiveBytes, 0);
+    if (n == 0 || (n < 0 && !ShouldRetry())) Close();
+    return;
+  }
+  if (state_ == State::kReceiving && !http_->MayReceive(*this)) state_ = State::kPaused;
+  // Removing the event only when it fires saves two system calls on most requests.
+  if (state_ != State::kReceiving || !input_.empty()) return SetReading(false);
+  const ssize_t n = net::Receive(fd_, tls_.get(), loop_->receive_buffer(), kReceiveBytes);
+  if (n < 0 && ShouldRetry()) return;
+  if (n <= 0) return Close();
+  const std::string_view bytes(loop_->receive_buffer(), static_cast<size_t>(n));
+  loop_->stats().bytes_in.Add(bytes.size());
+  progress_ms_ = http_->NowMs();
+  input_.Append(bytes.substr(Parse(bytes)));
+}
+
+size_t HttpConnection::Parse(std::string_view bytes) {
+  std::string_view rest = bytes;
+  while (state_ == State::kReceiving) {
+    std::string_view piece;
+    switch (parser_.Next(&rest, &piece)) {
+      case HttpParser::Event::kNeedMore:
+        SetReading(true);
+        if (tls_ != nullptr && tls_->ended()) {
+          Close();
+        } else if (std::exchange(owes_continue_, false)) {
+          out_head_ += "HTTP/1.1 100 Continue\r\n\r\n";
+          Flush();
+        }
+        return bytes.size();
+      case HttpParser::Event::kHead:
+        loop_->stats().http_requests.Add(1);
+        if (request().has_body) Admit();
+        break;
+      case HttpParser::Event::kBody:
+        if (!keeps_body_) break;
+        body_.Append(piece);
+        http_->AddBuffered(piece.size());
+        break;
+      case HttpParser::Event::kEnd:
+        state_ = State::kServing;
+        exchange_ = std::make_unique<HttpExchange>(loop_, http_, this);
+        Schedule();
+        break;
+      case HttpParser::Event::kError:
+        Refuse(HttpResponse::Text(parser_.error_status(), parser_.error()));
+        break;
+    }
+  }
+  return bytes.size() - rest.size();
+}
+
+void HttpConnection::Admit() {
+  const bool is_status = SplitTarget(request().target).is_status();
+  const bool users_may_change = !is_status && loop_->dispatcher().AwaitsUsers();
+  HttpAccess access = CheckAccess(loop_->server(), peer_, request());
+  if (access.refusal) {
+    if (!users_may_change) return Refuse(std::move(*access.refusal));
+    state_ = State::kAdmitting;
+    return Schedule();
+  }
+  state_ = State::kReceiving;
+  keeps_body_ = !is_status && (request().method == "PUT" || request().method == "POST");
+  owes_continue_ = request().expect.has_value();
+}
+
+void HttpConnection::Refuse(HttpResponse response) {
+  has_unread_request_ = true;
+  Respond(std::move(response));
+}
+
+void HttpConnection::Resume() {
+  // scheduled_ stays set meanwhile, since the next step follows right here.
+  if (state_ == State::kAdmitting && !loop_->dispatcher().AwaitsUsers()) Admit();
+  if (state_ == State::kReceiving) input_.Consume(Parse(input_.view()));
+  scheduled_ = false;
+  if (state_ == State::kAdmitting) Schedule();
+  if (!serving()) return;
+  exchange_->Advance();
+  FollowExchange();
+}
+
+void HttpConnection::Unpause() {
+  if (!paused()) return;
+  state_ = State::kReceiving;
+  progress_ms_ = http_->NowMs();
+  SetReading(true);
+}
+
+void HttpConnection::OnReply() {
+  exchange_->OnReply();
+  FollowExchange();
+}
+
+void HttpConnection::FollowExchange() {
+  if (exchange_->response()) return Respond(std::move(*exchange_->response()));
+  if (exchange_->needs_advance()) Schedule();
+}
+
+void HttpConnection::Respond(HttpResponse response) {
+  exchange_.reset();
+  DropBody();
+  state_ = State::kSending;
+  owes_continue_ = false;
+  progress_ms_ = http_->NowMs();
+  keep_alive_ = request().keep_alive && !has_unread_request_ && !http_->stopping();
+  if (!keep_alive_ || request().is_http_1_0) {
+    response.AddHeader("Connection", keep_alive_ ? "keep-alive" : "close");
+  }
+  response.AppendHead(loop_->server().clock().WallMs(), &out_head_);
+  if (request().method != "HEAD") {
+    out_body_ = std::move(response.body);
+    out_body_offset_ = response.body_offset;
+  }
+  Flush();
+}
+
+void HttpConnection::Flush() {
+  iovec pieces[] = {{out_head_.data(), out_head_.size()},
+                    {out_body_.data() + out_body_offset_, out_body_.size() - out_body_offset_}};
+  const int first = out_head_.empty() ? 1 : 0;
+  const ssize_t n = Send(fd_, tls_.get(), pieces + first, 2 - first);
+  if (n < 0 && !ShouldRetry()) return Close();
+  if (n > 0) {
+    const auto sent = static_cast<size_t>(n);
+    out_body_offset_ += sent - std::min(sent, out_head_.size());
+    out_head_.erase(0, sent);
+    loop_->stats().bytes_out.Add(sent);
+    progress_ms_ = http_->NowMs();
+  }
+  SetUnsent(out_head_.size() + out_body_.size() - out_body_offset_);
+  SetWriting(unsent_ > 0);
+  if (unsent_ == 0 && state_ == State::kSending) EndResponse();
+}
+
+void HttpConnection::EndResponse() {
+  std::string().swap(out_body_);
+  out_body_offset_ = 0;
+  SetReading(true);
+  if (!keep_alive_) {
+    if (!has_unread_request_) return Close();
+    state_ = State::kLingering;
+    tls_.reset();
+    ::shutdown(fd_, SHUT_WR);
+    return;
+  }
+  state_ = State::kReceiving;
+  parser_ = HttpParser();
+  if (input_.empty() && (tls_ == nullptr || !tls_->ended())) return;
+  // The socket will not report what has been received already.
+  Schedule();
+  http_->RunAgain();
+}
+
+void HttpConnection::CheckTimeouts() {
+  if (serving()) {
+    exchange_->CheckDeadline();
+    return FollowExchange();
+  }
+  if (paused() || state_ == State::kAdmitting) return;
+  int64_t timeout_ms = kHttpIdleTimeoutMs;
+  if (state_ == State::kHandshake) timeout_ms = kHttpHandshakeTimeoutMs;
+  if (state_ == State::kLingering) timeout_ms = kHttpLingerMs;
+  if (http_->NowMs() - progress_ms_ >= timeout_ms) Close();
+}
+
+void HttpConnection::Close() {
+  if (std::exchange(state_, State::kClosed) == State::kClosed) return;
+  SetReading(false);
+  SetWriting(false);
+  exchange_.reset();
+  DropBody();
+  SetUnsent(0);
+  std::string().swap(out_body_);
+  tls_.reset();
+  ::close(fd_);
+  http_->OnClosed(id_);
+}
+
+void HttpConnection::DropBody() {
+  http_->RemoveBuffered(body_.size());
+  body_.Consume(body_.size());
+}
+
+void HttpConnection::Schedule() {
+  if (!std::exchange(scheduled_, true)) http_->Schedule(id_);
+}
+
+void HttpConnection::SetUnsent(size_t bytes) {
+  loop_->AddUnsent(std::exchange(unsent_, bytes), bytes);
+}
+
+void HttpConnection::SetReading(bool on) {
+  if (std::exchange(reading_, on) == on) return;
+  CHECK_EQ(on ? event_add(&read_event_, nullptr) : event_del(&read_event_), 0);
+}
+
+void HttpConnection::SetWriting(bool on) {
+  if (std::exchange(writing_, on) == on) return;
+  CHECK_EQ(on ? event_add(&write_event_, nullptr) : event_del(&write_event_), 0);
+}
+
+}  // namespace metastore::net

@@ -1,0 +1,116 @@
+// HttpConnection: the socket of one HTTP client, which is served one request at a time.
+//
+// Nothing is read between the end of a request and the end of its response. So a complete request
+// runs even if its client has gone, and pipelining needs no queue. Loop thread only.
+#pragma once
+
+#include <event2/event.h>
+#include <event2/event_struct.h>
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "net/connection.h"
+#include "net/http_exchange.h"
+#include "net/http_parser.h"
+#include "net/tls.h"
+
+namespace metastore::net {
+
+// A connection that neither sends nor receives for this long is closed.
+inline constexpr int64_t kHttpIdleTimeoutMs = 300'000;
+inline constexpr int64_t kHttpHandshakeTimeoutMs = 3000;
+// The rest of a refused request is discarded for this long. Closing with unread input resets the
+// connection, and the client might lose the response.
+inline constexpr int64_t kHttpLingerMs = 5000;
+
+class HttpConnection {
+ public:
+  // Owns the socket. `tls` is null without TLS.
+  HttpConnection(IoLoop* loop, HttpServer* http, uint64_t id, int fd,
+                 std::unique_ptr<TlsStream> tls, HttpPeer peer);
+  ~HttpConnection();
+  HttpConnection(const HttpConnection&) = delete;
+  HttpConnection& operator=(const HttpConnection&) = delete;
+
+  // Continues after HttpServer::Schedule.
+  void Resume();
+  void OnReply();
+  // Ends the current request.
+  void Respond(HttpResponse response);
+  void CheckTimeouts();
+  // Idempotent. The server deletes the connection later.
+  void Close();
+
+  uint64_t id() const { return id_; }
+  HttpPeer peer() const { return peer_; }
+  const HttpRequest& request() const { return parser_.request(); }
+  std::string_view body() const { return body_.empty() ? "" : body_.view(); }
+  size_t unsent() const { return unsent_; }
+  int64_t progress_ms() const { return progress_ms_; }
+  bool serving() const { return state_ == State::kServing; }
+  bool paused() const { return state_ == State::kPaused; }
+  // Reads again after HttpServer::MayReceive was false.
+  void Unpause();
+
+ private:
+  enum class State : uint8_t {
+    kHandshake,
+    kReceiving,
+    kAdmitting,  // the head waits until this node knows the users
+    kPaused,     // the body waits for memory
+    kServing,
+    kSending,
+    kLingering,
+    kClosed,
+  };
+
+  static void OnEvent(evutil_socket_t fd, short what, void* self);
+  void ShakeHands();
+  void Receive();
+  // Returns the number of bytes consumed.
+  size_t Parse(std::string_view bytes);
+  void Admit();
+  // Responds without reading the rest of the request.
+  void Refuse(HttpResponse response);
+  void FollowExchange();
+  void Flush();
+  void EndResponse();
+  void DropBody();
+  void Schedule();
+  void SetUnsent(size_t bytes);
+  void SetReading(bool on);
+  void SetWriting(bool on);
+
+  IoLoop* const loop_;
+  HttpServer* const http_;
+  const uint64_t id_;
+  const int fd_;
+  std::unique_ptr<TlsStream> tls_;
+  const HttpPeer peer_;
+  State state_;
+  int64_t progress_ms_;
+  struct event read_event_ = {};
+  struct event write_event_ = {};
+  bool reading_ = false;
+  bool writing_ = false;
+  bool scheduled_ = false;
+
+  InputBuffer input_;  // unparsed; at most one receive
+  HttpParser parser_;
+  InputBuffer body_;
+  bool keeps_body_ = false;
+  bool owes_continue_ = false;
+  bool has_unread_request_ = false;
+  std::unique_ptr<HttpExchange> exchange_;
+
+  std::string out_head_;
+  std::string out_body_;
+  size_t out_body_offset_ = 0;
+  size_t unsent_ = 0;
+  bool keep_alive_ = true;
+};
+
+}  // namespace metastore::net

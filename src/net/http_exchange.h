@@ -1,0 +1,105 @@
+// HttpExchange: turns one complete HTTP request into its response. It runs ordinary commands, one
+// at a time, on a session of its own, so HTTP has the ACLs and guarantees of RESP.
+//
+// A write that depends on an entity tag is WATCH, GET, MULTI, the write and EXEC. It is atomic, and
+// the log holds nothing that an older member could not apply. Loop thread only.
+#pragma once
+
+#include <cstdint>
+#include <initializer_list>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "net/http_access.h"
+#include "net/http_parser.h"
+#include "net/http_response.h"
+#include "server/session.h"
+
+namespace metastore::net {
+
+class HttpConnection;
+class HttpServer;
+class IoLoop;
+
+// Below the one second that health checkers commonly allow.
+inline constexpr int64_t kHealthTimeoutMs = 750;
+// How often a condition may hold and the key still change before the write.
+inline constexpr int kMaxConditionalAttempts = 32;
+
+class HttpExchange {
+ public:
+  HttpExchange(IoLoop* loop, HttpServer* http, HttpConnection* connection);
+  ~HttpExchange();
+  HttpExchange(const HttpExchange&) = delete;
+  HttpExchange& operator=(const HttpExchange&) = delete;
+
+  // Routes the request and offers its next command. Call it in every event-loop iteration while
+  // needs_advance().
+  void Advance();
+  bool needs_advance() const { return step_ == Step::kRoute || !command_.empty(); }
+  // The session's output may have grown.
+  void OnReply();
+  void CheckDeadline();
+  // Set when the exchange is over.
+  std::optional<HttpResponse>& response() { return response_; }
+
+ private:
+  enum class Step : uint8_t {
+    kRoute,
+    kProbe,
+    kCheckAmbiguity,
+    kChangeMembership,
+    kWatch,
+    kGet,
+    kMulti,
+    kQueue,
+    kExec,
+    kWrite,
+  };
+
+  void Route();
+  void RouteStatus(std::string_view route);
+  void RouteMember(std::string_view id);
+  void RouteKey(std::string_view path, bool may_name_member);
+  void CheckAmbiguity();
+  void ChangeMembership();
+  void BeginWrite();
+
+  void Run(Step step, std::initializer_list<std::string_view> command);
+  void RunWrite(Step step);
+  void Offer();
+  void OpenSession();
+  void CloseSession();
+  void Handle(std::string reply);
+  void OnValue(std::string reply);
+  void OnExecuted(std::string_view reply);
+  void OnWritten(std::string_view reply);
+
+  // False: the response is a 403.
+  bool Require(std::initializer_list<std::string_view> command);
+  void Finish(HttpResponse response) { response_ = std::move(response); }
+  void Finish(int status, std::string_view line = "") { Finish(HttpResponse::Text(status, line)); }
+  void FinishProbe(bool read_succeeded);
+  bool is_put() const { return request_.method == "PUT"; }
+
+  IoLoop* const loop_;
+  HttpServer* const http_;
+  HttpConnection* const connection_;
+  const HttpRequest& request_;
+  HttpAccess access_;
+  bool users_were_known_ = false;  // when access_ was decided
+  std::string key_;
+  uint64_t member_ = 0;
+  Step step_ = Step::kRoute;
+  std::vector<std::string_view> command_;  // until the Dispatcher has taken it
+  std::unique_ptr<server::Session> session_;
+  bool holds_get_slot_ = false;
+  int attempts_ = 0;
+  int64_t deadline_ms_ = INT64_MAX;  // of a read; a write is never abandoned
+  std::optional<HttpResponse> response_;
+};
+
+}  // namespace metastore::net

@@ -1,0 +1,103 @@
+#include "net/http_response.h"
+
+#include <event2/util.h>
+
+#include <ctime>
+#include <utility>
+
+#include "server/open_transactions.h"
+
+namespace metastore::net {
+namespace {
+
+constexpr std::pair<int, std::string_view> kReasons[] = {
+    {200, "OK"},
+    {204, "No Content"},
+    {304, "Not Modified"},
+    {400, "Bad Request"},
+    {401, "Unauthorized"},
+    {403, "Forbidden"},
+    {404, "Not Found"},
+    {405, "Method Not Allowed"},
+    {409, "Conflict"},
+    {412, "Precondition Failed"},
+    {413, "Payload Too Large"},
+    {417, "Expectation Failed"},
+    {501, "Not Implemented"},
+    {503, "Service Unavailable"},
+    {507, "Insufficient Storage"},
+};
+
+// The only EXECABORT that a conditional write can receive is that for a full disk.
+constexpr std::pair<std::string_view, int> kErrorPrefixes[] = {
+    {"CLUSTERDOWN", 503}, {"UNKNOWNOUTCOME", 503}, {"NOPERM", 403},
+    {"NOAUTH", 401},      {"MISCONF", 507},        {"EXECABORT", 507},
+    {"OOM", 413},         {"WRONGTYPE", 409},      {server::kTransactionTooLargeError, 413},
+};
+
+std::string_view ReasonOf(int status) {
+  for (const auto& [known, reason] : kReasons) {
+    if (known == status) return reason;
+  }
+  return "Internal Server Error";
+}
+
+}  // namespace
+
+HttpResponse HttpResponse::Text(int status, std::string_view line) {
+  HttpResponse response;
+  response.status = status;
+  if (!line.empty()) response.body.append(line).push_back('\n');
+  if (status == 401) response.AddHeader("WWW-Authenticate", "Basic realm=\"metaStore\"");
+  return response;
+}
+
+HttpResponse HttpResponse::OfCommandError(std::string_view line) {
+  for (const auto& [prefix, code] : kErrorPrefixes) {
+    if (line.starts_with(prefix)) return Text(code, line);
+  }
+  const bool too_large = line.find("exceeds maximum allowed size") != std::string_view::npos;
+  return Text(too_large ? 413 : 500, line);
+}
+
+HttpResponse HttpResponse::OfMembershipChange(const Status& result) {
+  switch (result.code()) {
+    case Code::kOk:
+      return Text(204);
+    case Code::kBusy:
+      return Text(409, result.message());
+    case Code::kInvalidArgument:
+      return Text(400, result.message());
+    case Code::kNotFound:
+      return Text(404, result.message());
+    default:
+      return Text(503, result.message());
+  }
+}
+
+HttpResponse HttpResponse::MethodNotAllowed(std::string_view allowed) {
+  HttpResponse response = Text(405);
+  response.AddHeader("Allow", allowed);
+  return response;
+}
+
+void HttpResponse::AddHeader(std::string_view name, std::string_view value) {
+  headers.append(name).append(": ").append(value).append("\r\n");
+}
+
+void HttpResponse::AppendHead(int64_t now_ms, std::string* out) const {
+  const std::time_t now_s = now_ms / 1000;
+  std::tm utc = {};
+  gmtime_r(&now_s, &utc);
+  char date[64];
+  evutil_date_rfc1123(date, sizeof date, &utc);
+  out->append("HTTP/1.1 ").append(std::to_string(status)).append(" ").append(ReasonOf(status));
+  out->append("\r\nDate: ").append(date).append("\r\nX-Content-Type-Options: nosniff\r\n");
+  if (status != 204 && status != 304) {
+    out->append("Content-Type: ").append(content_type).append("\r\nContent-Length: ");
+    out->append(std::to_string(body.size() - body_offset)).append("\r\n");
+  }
+  out->append(headers).append("\r\n");
+}
+
+}  // namespace metastore::net

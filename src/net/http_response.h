@@ -1,0 +1,33 @@
+// HTTP responses, and the statuses that stand for the errors of commands and membership changes.
+// No header contains text from a client.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "base/status.h"
+
+namespace metastore::net {
+
+struct HttpResponse {
+  // The body is `line` and a newline, or empty.
+  static HttpResponse Text(int status, std::string_view line = "");
+  // `line` is a RESP error without its leading "-".
+  static HttpResponse OfCommandError(std::string_view line);
+  static HttpResponse OfMembershipChange(const Status& result);
+  static HttpResponse MethodNotAllowed(std::string_view allowed);
+
+  void AddHeader(std::string_view name, std::string_view value);
+  // Appends the status line, the headers and the empty line.
+  void AppendHead(int64_t now_ms, std::string* out) const;
+
+  int status = 200;
+  std::string_view content_type = "text/plain; charset=utf-8";
+  std::string headers;
+  std::string body;
+  size_t body_offset = 0;  // lets a value be sent from within its RESP reply, without a copy
+};
+
+}  // namespace metastore::net
