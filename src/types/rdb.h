@@ -91,6 +91,7 @@ class DumpedValue {
   void StoreStream(engine::Txn& txn, int db, std::string_view key) const;
 
   Type type_ = Type::kString;
+  bool listpack_set_ = false;
   // A string; a list's elements; a set's or sorted set's members; fields and values in turn.
   TakenElements taken_;
   std::vector<double> scores_;         // of a sorted set

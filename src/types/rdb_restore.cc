@@ -110,6 +110,7 @@ class DumpedValue::Reader {
       case kRdbSetIntset:
         return TakeForm(ReadIntset) && EndSet();
       case kRdbSetListpack:
+        value_->listpack_set_ = true;
         return TakeForm(ReadListpack) && EndSet();
       case kRdbZset:
       case kRdbZset2:
@@ -538,6 +539,8 @@ void DumpedValue::Store(engine::Txn& txn, int db, std::string_view key,
     }
     case Type::kSet: {
       Result<WritableSet> set = WritableSet::Open(txn, db, key);
+      // Redis keeps a listpack as it is, even if only integers are left in it.
+      if (listpack_set_ && txn.machine_version() >= engine::kGuardedApply) set->DisableIntset();
       for (std::string_view member : elements) set->Add(member);
       set->Save();
       break;

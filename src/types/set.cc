@@ -169,8 +169,10 @@ void WritableSet::Renew() {
   for (const std::string& member : renewed_) AddNew(member);
 }
 
+void WritableSet::DisableIntset() { elements_.collection().header().traits |= kOtherThanIntegers; }
+
 void WritableSet::Saw(std::string_view member) {
-  if (!IsInteger(member)) elements_.collection().header().traits |= kOtherThanIntegers;
+  if (!IsInteger(member)) DisableIntset();
 }
 
 void WritableSet::SawAll(const Set& other) {

@@ -87,6 +87,8 @@ class WritableSet {
   void AddNew(std::string_view member);
   // As if all members of `other` had been in this set for a moment: the encoding remembers it.
   void SawAll(const Set& other);
+  // The set keeps insertion order and is never reported as an intset, whatever its members are.
+  void DisableIntset();
   void Save();
 
  private:

@@ -85,6 +85,24 @@ class RdbTest : public testing::Test {
   MemoryTxn txn_;
 };
 
+TEST_F(RdbTest, AListpackOfIntegersStaysAListpackFromVersion4) {
+  // A set of Redis 7.2 with the members 2 and 1, in that order.
+  const std::string payload = Sealed(FromHex("140b0b000000020002010101ff"), 11);
+  const auto restored = [&](uint8_t version) {
+    txn_.set_machine_version(version);
+    CHECK(Restore("s", payload));
+    const Result<Set> set = Set::Find(txn_, 0, "s");
+    std::string seen(SetEncoding(set->header(), {}));
+    set->ForEach([&seen](std::string_view member) {
+      seen.append(" ").append(member);
+      return true;
+    });
+    return seen;
+  };
+  EXPECT_EQ(restored(engine::kMovesScores), "intset 1 2");
+  EXPECT_EQ(restored(engine::kGuardedApply), "listpack 2 1");
+}
+
 struct Golden {
   const char* what;
   const char* hex;
