@@ -3,10 +3,10 @@
 #include <gtest/gtest.h>
 
 #include <limits>
-#include <random>
 #include <string>
 
 #include "base/random.h"
+#include "tests/support/seed.h"
 
 namespace metastore {
 namespace {
@@ -36,7 +36,7 @@ TEST(CodingTest, VarintsHaveSevenBitsPerByteLowBitsFirst) {
 }
 
 TEST(CodingTest, WhatIsPutIsTakenInOrder) {
-  const uint64_t seed = std::random_device()();
+  const uint64_t seed = test::Seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   Random random(seed);
   for (int round = 0; round < 1000; ++round) {

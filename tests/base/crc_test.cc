@@ -1,12 +1,12 @@
 #include <gtest/gtest.h>
 
-#include <random>
 #include <string>
 
 #include "base/crc16.h"
 #include "base/crc32c.h"
 #include "base/crc64.h"
 #include "base/random.h"
+#include "tests/support/seed.h"
 
 namespace metastore {
 namespace {
@@ -69,7 +69,7 @@ TEST(Crc32cTest, MatchesThePublishedVectors) {
 }
 
 TEST(Crc32cTest, InstructionAndTableAgreeOnAnySplitAndAlignment) {
-  const uint64_t seed = std::random_device()();
+  const uint64_t seed = test::Seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   Random random(seed);
   std::string bytes;

@@ -3,11 +3,11 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
-#include <random>
 #include <string>
 
 #include "base/parse.h"
 #include "base/random.h"
+#include "tests/support/seed.h"
 
 namespace metastore {
 namespace {
@@ -161,7 +161,7 @@ bool Recursive(std::string_view pattern, std::string_view text, bool nocase) {
 }
 
 TEST(GlobTest, RandomPatternsMatchAsTheRecursionSays) {
-  const uint64_t seed = std::random_device()();
+  const uint64_t seed = test::Seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   Random random(seed);
   int matches = 0;

@@ -6,11 +6,11 @@
 #include <cstdio>
 #include <cstring>
 #include <limits>
-#include <random>
 #include <string>
 
 #include "base/format.h"
 #include "base/random.h"
+#include "tests/support/seed.h"
 
 namespace metastore {
 namespace {
@@ -86,7 +86,7 @@ TEST(ParseTest, UnsignedIntegersReachTheirWholeRange) {
 }
 
 TEST(ParseTest, EveryIntegerReadsBack) {
-  const uint64_t seed = std::random_device()();
+  const uint64_t seed = test::Seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   Random random(seed);
   for (int i = 0; i < 10000; ++i) {
@@ -206,7 +206,7 @@ TEST(FormatTest, DoublesAreShownAsRedis72ShowsScores) {
 }
 
 TEST(FormatTest, EveryDoubleReadsBackAndFits) {
-  const uint64_t seed = std::random_device()();
+  const uint64_t seed = test::Seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   Random random(seed);
   for (int i = 0; i < 100000; ++i) {

@@ -183,8 +183,7 @@ void RandomClient(int number, uint64_t seed, int port, const std::atomic<int>& d
 }
 
 TEST(LinearizabilityTest, HistoriesOfClientsOnAllNodesAreLinearizableWhileLeadersDie) {
-  const uint64_t seed = EnvNumber("SEED", 0) != 0 ? static_cast<uint64_t>(EnvNumber("SEED", 0))
-                                                  : std::random_device{}();
+  const uint64_t seed = static_cast<uint64_t>(EnvNumber("SEED", 1));
   std::printf("SEED=%llu\n", static_cast<unsigned long long>(seed));
   const int rounds = EnvNumber("LINEARIZABILITY_ROUNDS", 5);
   Cluster cluster(3);

@@ -427,7 +427,7 @@ void Torture::Report() {
 
 void RunTorture(int seconds,
                 const std::function<std::unique_ptr<Torture>(int seconds, uint64_t seed)>& make) {
-  uint64_t seed = std::random_device{}();
+  uint64_t seed = 1;
   if (const char* given = std::getenv("TORTURE_SEED")) seed = std::strtoull(given, nullptr, 10);
   std::printf("TORTURE_SEED=%" PRIu64 "\n", seed);
   std::thread([&] { make(EnvNumber("TORTURE_SECONDS", seconds), seed)->Run(); }).join();

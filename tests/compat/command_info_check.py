@@ -5,7 +5,7 @@ knows every command that is about data."""
 import random
 import re
 
-from checks import Check, Failure, output_of
+from checks import SEED, Check, Failure, output_of
 from differential import Connection
 from generators.older import is_older
 from servers import HOST
@@ -149,7 +149,7 @@ def help_differences(reference, node, groups):
 def compare(node_and_servers):
     node, running = node_and_servers
     server = running.redis("reference-info")
-    seed = random.randrange(2**32)
+    seed = SEED
     try:
         reference, tested = (Connection(f"{HOST}:{each.port}", each.name) for each in (server, node))
         theirs, ours = names_of(reference), names_of(tested)

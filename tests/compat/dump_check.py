@@ -12,7 +12,7 @@ import re
 import struct
 import sys
 
-from checks import Check, Failure, output_of, short
+from checks import SEED, Check, Failure, output_of, short
 from differential import Connection
 from generators.mix import Mix
 from generators.older import alike, is_older
@@ -281,7 +281,8 @@ def compare(node_and_servers):
     node, running = node_and_servers
     server = running.redis("reference-dump", ["--enable-debug-command", "yes"])
     try:
-        output_of([sys.executable, __file__, f"{HOST}:{server.port}", f"{HOST}:{node.port}"], timeout_s=60)
+        output_of([sys.executable, __file__, f"{HOST}:{server.port}", f"{HOST}:{node.port}", "--seed", SEED],
+                  timeout_s=60)
     finally:
         running.stop([server])
 

@@ -1,8 +1,8 @@
 """curl on the HTTP port."""
 
-import os
+import random
 
-from checks import check, contains, equal, output_of
+from checks import SEED, check, contains, equal, output_of
 from servers import HOST
 
 MEBIBYTE = 1 << 20
@@ -53,7 +53,7 @@ def bodies(server):
     equal(curl(server, "/http:b", "-X", "PUT", "--data-binary", "", "-H", "Content-Length: 0"), (204, b""),
           "PUT of nothing")
     equal(curl(server, "/http:b"), (200, b""), "GET of nothing")
-    large = os.urandom(4 * MEBIBYTE)
+    large = random.Random(SEED).randbytes(4 * MEBIBYTE)
     # From standard input curl does not know the length, so it sends chunks.
     equal(curl(server, "/http:b", "-T", "-", stdin=large), (204, b""), "chunked PUT of 4 MiB")
     status, body = curl(server, "/http:b")

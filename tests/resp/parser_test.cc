@@ -2,13 +2,13 @@
 
 #include <gtest/gtest.h>
 
-#include <random>
 #include <string>
 #include <vector>
 
 #include "base/random.h"
 #include "resp/writer.h"
 #include "tests/resp/feed.h"
+#include "tests/support/seed.h"
 
 namespace metastore::resp {
 namespace {
@@ -304,7 +304,7 @@ TEST(ParserTest, ALongLineIsRefusedAtTheSamePlaceHoweverItArrives) {
 
 // Requests with a known meaning, mangled now and then, in random chunks.
 TEST(ParserTest, RandomPipelinesInRandomChunksGiveTheSame) {
-  const uint64_t seed = std::random_device()();
+  const uint64_t seed = test::Seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   Random random(seed);
   for (int round = 0; round < 300; ++round) {

@@ -2,11 +2,11 @@
 
 #include <gtest/gtest.h>
 
-#include <random>
 #include <string>
 
 #include "base/random.h"
 #include "resp/writer.h"
+#include "tests/support/seed.h"
 
 namespace metastore::resp {
 namespace {
@@ -171,7 +171,7 @@ void WriteRandom(Random& random, int depth, Writer& writer) {
 }
 
 TEST(ValueTest, WhateverTheWriterWritesIsOneValue) {
-  const uint64_t seed = std::random_device()();
+  const uint64_t seed = test::Seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   Random random(seed);
   for (int round = 0; round < 2000; ++round) {

@@ -1,5 +1,5 @@
-// The seed of a random test: a new one each run, printed, and replayed by TEST_SEED=n. (gtest's own
-// random_seed() is 0 unless the tests are shuffled.)
+// The seed of a random test: 1, so that every run checks the same cases, unless TEST_SEED=n
+// selects another.
 #pragma once
 
 #include <cstdint>
@@ -11,7 +11,7 @@ namespace metastore::test {
 
 inline uint64_t Seed() {
   const char* given = std::getenv("TEST_SEED");
-  uint64_t seed = given != nullptr ? std::strtoull(given, nullptr, 10) : std::random_device()();
+  uint64_t seed = given != nullptr ? std::strtoull(given, nullptr, 10) : 1;
   std::printf("seed: TEST_SEED=%llu\n", static_cast<unsigned long long>(seed));
   return seed;
 }
