@@ -3,11 +3,11 @@
 BUILD_PACKAGES := g++ make librocksdb-dev libgflags-dev libsnappy-dev liblz4-dev libzstd-dev \
 	libbz2-dev zlib1g-dev libevent-dev libspdlog-dev libfmt-dev \
 	libprotobuf-dev protobuf-compiler libjemalloc-dev libxxhash-dev libssl-dev \
-	liblua5.1-0-dev
+	liblua5.1-0-dev libisal-dev liblzf-dev
 TEST_PACKAGES := libgtest-dev libgmock-dev libhiredis-dev redis-tools redis-server python3 \
 	python3-redis python3-rq python3-celery ruby-sidekiq curl strace procps mold \
 	golang-go golang-gopkg-redis.v5-dev
-BENCH_PACKAGES := libbenchmark-dev
+BENCH_PACKAGES := libbenchmark-dev python3-matplotlib
 LINT_PACKAGES := clang-14 clang-format-14 clang-tidy-14 libclang-rt-14-dev flake8 mypy
 SUDO := $(shell [ "$$(id -u)" = 0 ] || echo sudo)
 
@@ -35,7 +35,7 @@ lint-deps:
 # compiler rather than dpkg, because the libraries may have been installed in another way.
 REQUIRED_HEADERS := rocksdb/db.h gflags/gflags.h snappy.h lz4.h zstd.h bzlib.h zlib.h \
 	event2/event.h spdlog/spdlog.h fmt/core.h google/protobuf/message.h jemalloc/jemalloc.h \
-	xxhash.h openssl/ssl.h lua5.1/lua.h
+	xxhash.h openssl/ssl.h lua5.1/lua.h isa-l/crc.h liblzf/lzf.h
 $(BUILD)/packages.ok:
 	@missing=$$(for program in $(firstword $(CXX)) protoc; do \
 	    command -v $$program >/dev/null || echo $$program; done; \
