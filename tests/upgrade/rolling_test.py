@@ -1,0 +1,115 @@
+"""Upgrades three nodes one by one under load. Run it through `make upgrade-test`."""
+
+import contextlib
+import os
+import re
+import threading
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
+
+import dataset
+from failover_checks import until
+from nodes import Nodes, check, info, released_binary
+from servers import ROOT, ask, end_on_signals, metastore_binary
+
+LOAD_DB = 3  # not among dataset.DATABASES
+WRITES_PER_STEP = 100
+
+
+def newest_machine_version():
+    header = (ROOT / "src/engine/machine_version.h").read_text()
+    return max(map(int, re.findall(r"uint8_t k\w+ = (\d+);", header)))
+
+
+class RollingUpgradeTest(unittest.TestCase):
+    maxDiff = None
+
+    def setUp(self):
+        self.running = self.enterContext(Nodes())
+        with mock.patch.dict(os.environ, METASTORE=released_binary()):
+            self.nodes = self.running.metastore(3)
+        self.acknowledged = [0] * len(self.nodes)
+
+    def client(self, index, reader_index, done):
+        """Any error, lost or repeated write, or stale read on another node fails the test."""
+        write, read = (dataset.connect(self.nodes[i], db=LOAD_DB) for i in (index, reader_index))
+        remaining = WRITES_PER_STEP
+        while remaining:
+            count = self.acknowledged[index] + 1
+            self.assertEqual(write("RPUSH", f"list{index}", count), count)
+            self.assertEqual(read("LLEN", f"list{index}"), count)
+            self.assertEqual(write("EVAL", dataset.SCRIPT, 1, f"counter{index}"), count)
+            write("ZINCRBY", "scores", 1, count % 200)
+            write("SET", f"expiring{count % 50}", count, "PX", 20)
+            self.acknowledged[index] = count
+            if done.is_set():
+                remaining -= 1
+
+    @contextlib.contextmanager
+    def load(self, indexes):
+        done = threading.Event()
+        with ThreadPoolExecutor(len(indexes)) as pool:
+            clients = [pool.submit(self.client, index, indexes[place - 1], done)
+                       for place, index in enumerate(indexes)]
+            try:
+                yield
+            finally:
+                done.set()
+        for client in clients:
+            client.result()
+
+    def lead(self, index):
+        node = self.nodes[index]
+        until(lambda: info(node, "raft_role") == "leader"
+              or ask(node.port, f"RAFT TRANSFER {index + 1}", 60) == "+OK", "leadership transfer")
+
+    def replace(self, index, binary):
+        """Replaces the leader, then writes through all nodes with the replaced node leading."""
+        before = dataset.describe(self.nodes[index])
+        with self.load([other for other in range(3) if other != index]):
+            self.lead(index)
+            self.nodes[index] = self.running.replace(self.nodes[index], binary)
+        self.assertEqual(dataset.describe(self.nodes[index]), before)
+        with self.load(range(3)):
+            dataset.write(self.nodes[index], f"follower{sum(self.acknowledged)}")
+            self.lead(index)
+            dataset.write(self.nodes[index - 1], f"leader{sum(self.acknowledged)}")
+        self.assert_replicas_agree()
+
+    def assert_replicas_agree(self):
+        expected = dataset.describe(self.nodes[0])
+        applied = int(info(self.nodes[0], "raft_applied_index"))
+        with self.load(range(3)):
+            until(lambda: all(int(info(node, "raft_state_compared_index")) >= applied
+                              for node in self.nodes), "comparison of the state digests")
+        for node in self.nodes:
+            self.assertEqual(dataset.describe(node), expected)
+            self.assertIn(info(node, "raft_state_differs"), ("", "0"))
+            call = dataset.connect(node, db=LOAD_DB)
+            for index, count in enumerate(self.acknowledged):
+                self.assertEqual(call("LRANGE", f"list{index}", 0, -1),
+                                 [b"%d" % (i + 1) for i in range(count)])
+
+    def versions(self):
+        return {int(info(node, "raft_state_machine_version")) for node in self.nodes}
+
+    def test_upgrade_with_one_rollback(self):
+        old, new = released_binary(), metastore_binary()
+        with self.load(range(3)):
+            dataset.write(self.nodes[0], "released")
+        released_version = self.versions()
+        for index, binary in ((0, new), (0, old), (0, new), (1, new)):
+            self.replace(index, binary)
+            self.assertEqual(self.versions(), released_version)
+        self.replace(2, new)
+        self.assertEqual(self.versions(), {newest_machine_version()})
+        self.running.stop(self.nodes)
+        for node in self.nodes:
+            check(new, node.data)
+        print(f"{4 * sum(self.acknowledged)} writes acknowledged without an error")
+
+
+if __name__ == "__main__":
+    end_on_signals()
+    unittest.main()
