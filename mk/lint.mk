@@ -1,18 +1,48 @@
-# Formatting and static checks.
+# Formatting and static checks. `make lint` covers the files that tools/new_files.py prints, and
+# checks a C++ file again only when it or one of its headers has changed.
 
-.PHONY: format lint
-SOURCES := $(wildcard src/*/*.cc src/*/*.h tests/*/*.cc tests/*/*.h bench/*.cc)
+.PHONY: format lint lint-all run-lint lint-format lint-python lint-compile
+SOURCES := $(foreach p,*.cc *.h,$(call files_in,src/*,$(p)) $(call files_in,tests/*,$(p)) $(wildcard bench/$(p)))
+LINT := $(BUILD)/lint
+LINT_FLAGS := $(CPPFLAGS) -std=c++20 -Wall -Wextra -Wthread-safety
+
 format: lint-deps
 	clang-format-14 -i $(SOURCES)
 
-# The formatting, and what clang sees that g++ does not, -Wthread-safety above all.
 lint: lint-deps
+	+@$(AGAIN) --keep-going run-lint
+
+ifneq ($(filter run-lint,$(MAKECMDGOALS)),)
+NEW_FILES := $(or $(shell python3 tools/new_files.py),$(error tools/new_files.py found no files))
+endif
+NEW_CXX := $(filter %.cc %.h,$(NEW_FILES))
+NEW_PYTHON := $(filter %.py,$(NEW_FILES))
+# A header is checked together with its .cc file if that is new too, and on its own otherwise.
+TIDY_UNITS := $(filter-out $(patsubst %.cc,%.h,$(filter %.cc,$(NEW_CXX))),$(NEW_CXX))
+
+run-lint: lint-format lint-python $(TIDY_UNITS:%=$(LINT)/%.tidy)
+lint-format:
+	@clang-format-14 --dry-run --Werror $(NEW_CXX) </dev/null
+lint-python:
+	@/usr/bin/python3 -m flake8 $(NEW_PYTHON)
+	@/usr/bin/python3 -m mypy --disallow-untyped-defs --follow-imports=silent --ignore-missing-imports \
+	  --cache-dir=$(LINT)/mypy $(filter-out tests/%,$(NEW_PYTHON))
+
+$(LINT)/%.h.tidy: TIDY_FLAGS := --extra-arg-before=-xc++-header
+$(LINT)/%.tidy: % .clang-tidy mk/lint.mk | $(PROTO_HEADERS)
+	@mkdir -p $(@D)
+	@echo "TIDY $<"
+	@clang-tidy-14 --quiet $(TIDY_FLAGS) --header-filter='$(filter $(basename $<).h,$(NEW_CXX))' $< \
+	  -- $(LINT_FLAGS) -Werror=thread-safety >$@.log 2>&1 || { cat $@.log; exit 1; }
+	@clang++-14 $(LINT_FLAGS) -xc++ -w -MM -MP -MT $@ -MF $@.d $<
+	@touch $@
+
+# Adds the formatting and clang's warnings, -Wthread-safety above all, for the exempt files.
+lint-all: lint
 	@clang-format-14 --dry-run --Werror $(SOURCES)
 	+@$(AGAIN) lint-compile
-.PHONY: lint-compile
-LINT_OBJS := $(patsubst %.cc,build/lint/%.ok,$(wildcard src/*/*.cc tests/*/*.cc bench/*.cc))
-lint-compile: $(LINT_OBJS)
-build/lint/%.ok: %.cc $(PROTO_HEADERS)
+lint-compile: $(patsubst %,$(LINT)/%.ok,$(filter %.cc,$(SOURCES)))
+$(LINT)/%.ok: % | $(PROTO_HEADERS)
 	@mkdir -p $(@D)
-	@clang++-14 $(CPPFLAGS) -std=c++20 -Wall -Wextra -Werror -Wthread-safety -fsyntax-only $<
+	@clang++-14 $(LINT_FLAGS) -Werror -fsyntax-only -MMD -MP -MT $@ -MF $@.d $<
 	@touch $@
