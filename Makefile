@@ -21,7 +21,7 @@ LAYERS := net server replica commands script types engine raft resp base
 .PHONY: install clean help
 
 include mk/toolchain.mk mk/packages.mk mk/build.mk mk/run.mk
-include mk/test_build.mk mk/fuzz.mk mk/test.mk mk/bench.mk mk/lint.mk
+include mk/test_build.mk mk/fuzz.mk mk/test.mk mk/upgrade.mk mk/bench.mk mk/lint.mk
 
 PREFIX ?= /usr/local
 install: all
@@ -39,13 +39,17 @@ help:
 	@echo "make cluster       three nodes on this machine; make stop-cluster stops them"
 	@echo "make unit          the tests that start no processes"
 	@echo "make asan, tsan    unit and cluster tests under sanitizers"
+	@echo "make test-random   unit, cluster and client tests with new random seeds"
+	@echo "make upgrade-test  build the last release and upgrade three nodes from it under load"
 	@echo "make torture       real processes under every fault for MINUTES (10)"
 	@echo "make sim           the simulators for SEEDS seeds (100000), then every broken rule"
 	@echo "make fuzz          every fuzzer for FUZZ_SECONDS (60)"
 	@echo "make bench         speed next to redis-server and etcd, as a table and plots in docs/bench"
 	@echo "make bench-storage bytes written, reads beyond the caches, restart; next to RocksDB's db_bench"
 	@echo "make microbench    what parsing, the log, apply, reads and replies cost alone"
-	@echo "make format, lint  clang-format; clang's warnings and thread-safety analysis"
+	@echo "make format        apply clang-format"
+	@echo "make lint          clang-format, clang-tidy, thread safety, flake8 and mypy on new files"
+	@echo "make lint-all      also clang-format and clang's warnings on all other files"
 	@echo "make install       to PREFIX (/usr/local)"
 	@echo "make clean         remove what was built"
 

@@ -4,7 +4,7 @@ FUZZERS := $(patsubst tests/fuzz/%_fuzzer.cc,%,$(wildcard tests/fuzz/*_fuzzer.cc
 FUZZ_SECONDS ?= 60
 FUZZ_BINARIES := $(FUZZERS:%=$(BUILD)/fuzzers/%)
 REPLAY_BINARIES := $(FUZZERS:%=$(BUILD)/fuzzers/%_replay)
-.PHONY: fuzz run-fuzzers replay-corpus
+.PHONY: fuzz run-fuzzers replay-binaries replay-corpus
 
 .PRECIOUS: $(BUILD)/tests/fuzz/%.o
 # libFuzzer, clang's only, brings its own main.
@@ -28,7 +28,8 @@ run-fuzzers: $(FUZZ_BINARIES)
 	    $(BUILD)/found/$$f tests/fuzz/corpus/$$f >$$log 2>&1 || { tail -60 $$log; exit 1; }; \
 	  tail -1 $$log; done
 
-replay-corpus: $(REPLAY_BINARIES)
+replay-binaries: $(REPLAY_BINARIES)
+replay-corpus: replay-binaries
 	@set -e; for f in $(FUZZERS); do log=$(BUILD)/fuzzers/$$f.log; \
 	  $(BUILD)/fuzzers/$${f}_replay tests/fuzz/corpus/$$f >$$log 2>&1 || { tail -60 $$log; exit 1; }; \
 	  echo "$$f: $$(tail -1 $$log) ($(CONFIG))"; done

@@ -19,13 +19,35 @@ unit: test-deps
 
 # The unit tests run under the sanitizers (assertions are on in any build), those for which speed is
 # depth as they are released too, and so do real processes.
+# The client checks mostly wait, so the sanitizer build uses the CPU time that they leave. The cluster
+# tests depend on election and lease timing, and run with no compiler beside them.
 test: test-deps
-	+@$(AGAIN) all
-	+@$(AGAIN) run-long
+	+@$(AGAIN) all $(patsubst %,$(BUILD)/tests/%_test,$(LONG_TESTS) cluster) redis72
 	+@$(AGAIN) cluster-test
+	+@tools/overlap.sh '$(AGAIN) client-tests' \
+	  '$(AGAIN) CONFIG=asan unit-binaries replay-binaries'
+	+@$(AGAIN) run-long run-sanitized
+
+.PHONY: client-tests run-sanitized project-test test-random
+run-sanitized:
+	+@$(AGAIN) CONFIG=asan run-unit replay-corpus
+client-tests:
+	+@$(AGAIN) fixtures-test
+	+@$(AGAIN) project-test
 	+@$(AGAIN) compat-test
-	+@$(AGAIN) CONFIG=asan run-unit
-	+@$(AGAIN) CONFIG=asan replay-corpus
+
+# Debian's interpreter, because it is the one that has python3-redis.
+PYTHON_TEST := METASTORE=$(BUILD)/metaStore PYTHONPATH=tests/compat:tools /usr/bin/python3
+project-test: $(BUILD)/metaStore
+	$(PYTHON_TEST) tests/project/readme_test.py
+	$(PYTHON_TEST) tests/project/tools_test.py
+
+# `make test` uses fixed seeds. This target and `make torture` use new ones, and print them.
+RANDOM_SEED = $(shell shuf -i 1-2000000000 -n 1)
+test-random: test-deps
+	+TEST_SEED=$(RANDOM_SEED) FIRST=$(RANDOM_SEED) $(AGAIN) run-unit
+	+SEED=$(RANDOM_SEED) TORTURE_SEED=$(RANDOM_SEED) $(AGAIN) cluster-test
+	+SEED=$(RANDOM_SEED) $(AGAIN) compat-test
 
 # The simulators for as long as wanted: SEEDS of them from FIRST on. Then every broken
 # rule, each until some seed notices it.
@@ -53,6 +75,7 @@ $(CLUSTER_RUNS): run-cluster-%:
 torture: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore $(BUILD)/tests/cluster_test
 	METASTORE=$(BUILD)/metaStore TORTURE_SECONDS=$$(( $(or $(MINUTES),10) * 15 )) \
+	  TORTURE_SEED=$(or $(TORTURE_SEED),$(RANDOM_SEED)) \
 	  $(BUILD)/tests/cluster_test --gtest_filter='TortureTest.*'
 
 asan tsan: test-deps
