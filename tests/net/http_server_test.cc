@@ -4,12 +4,21 @@
 
 #include <string>
 
+#include "net/http_health.h"
+#include "net/http_parser.h"
 #include "tests/net/node.h"
 
 namespace metastore::net {
 namespace {
 
 struct Answer {
+  std::string Header(const std::string& name) const {
+    const size_t at = headers.find("\n" + name + ": ");
+    if (at == std::string::npos) return "";
+    const size_t begin = at + name.size() + 3;
+    return headers.substr(begin, headers.find('\r', begin) - begin);
+  }
+
   int status = 0;
   std::string headers;
   std::string body;
@@ -21,7 +30,12 @@ class HttpTest : public testing::TestWithParam<bool> {
   void Start(const server::Limits& limits = {}) {
     node_ = std::make_unique<Node>(limits, 1, GetParam() ? &SharedTls().credentials : nullptr);
     node_->Start();
-    socket_ = std::make_unique<Socket>(node_->loops->http_port(), 0, context());
+    Reconnect();
+  }
+  void Reconnect() { socket_ = std::make_unique<Socket>(node_->loops->http_port(), 0, context()); }
+  void Configure(std::string_view name, std::string_view value) {
+    const std::pair<std::string_view, std::string_view> pairs[] = {{name, value}};
+    ASSERT_TRUE(node_->config.Set(pairs, nullptr).ok());
   }
   static SSL_CTX* context() { return GetParam() ? SharedClientContext() : nullptr; }
   Answer ReceiveAnswer(bool head = false) {
@@ -240,6 +254,173 @@ TEST_P(HttpTest, ClientsThatLeaveBeforeTheirAnswerHarmNobody) {
   }
   EXPECT_EQ(Request("PUT", "/k", "v").status, 204);
   EXPECT_EQ(Request("GET", "/k").body, "v");
+}
+
+TEST_P(HttpTest, ConditionsOnExistence) {
+  Start();
+  EXPECT_EQ(Request("PUT", "/k", "a", "If-Match: *\r\n").status, 412);
+  EXPECT_EQ(Request("DELETE", "/k", "", "If-Match: *\r\n").status, 412);
+  EXPECT_EQ(Request("DELETE", "/k", "", "If-None-Match: *\r\n").status, 204);
+  EXPECT_EQ(Request("PUT", "/k", "b", "If-None-Match: *\r\n").status, 204);
+  EXPECT_EQ(Request("PUT", "/k", "c", "If-None-Match: *\r\n").status, 412);
+  EXPECT_EQ(Request("DELETE", "/k", "", "If-None-Match: *\r\n").status, 412);
+  EXPECT_EQ(Request("GET", "/k").body, "b");
+  EXPECT_EQ(Request("PUT", "/k", "d", "If-Match: *\r\n").status, 204);
+  EXPECT_EQ(Request("DELETE", "/k", "", "If-Match: *\r\n").status, 204);
+}
+
+TEST_P(HttpTest, ConditionsOnEntityTags) {
+  Start();
+  const std::string tag = Request("PUT", "/k", "a").Header("ETag");
+  EXPECT_EQ(Request("HEAD", "/k").Header("ETag"), tag);
+  EXPECT_EQ(Request("GET", "/k", "", "If-None-Match: W/" + tag + "\r\n").status, 304);
+  EXPECT_EQ(Request("GET", "/k", "", "If-None-Match: \"x\"\r\n").body, "a");
+  EXPECT_EQ(Request("GET", "/k", "", "If-Match: \"x\"\r\n").status, 412);
+  EXPECT_EQ(Request("PUT", "/k", "b", "If-Match: W/" + tag + "\r\n").status, 412);
+  EXPECT_EQ(Request("PUT", "/k", "b", "If-None-Match: " + tag + "\r\n").status, 412);
+  EXPECT_EQ(Request("PUT", "/k", "b", "If-None-Match: unquoted\r\n").status, 400);
+  const Answer put = Request("PUT", "/k", "b", "If-Match: \"x,y\"\r\nif-match: " + tag + "\r\n");
+  EXPECT_EQ(put.status, 204);
+  EXPECT_EQ(Request("DELETE", "/k", "", "If-Match: " + tag + "\r\n").status, 412);
+  EXPECT_EQ(Request("DELETE", "/k", "", "If-Match: " + put.Header("ETag") + "\r\n").status, 204);
+  Socket redis(node_->port(), 0, context());
+  redis.Send("RPUSH k a\r\n");
+  redis.Expect(":1\r\n");
+  EXPECT_EQ(Request("PUT", "/k", "c", "If-Match: " + tag + "\r\n").status, 412);
+  node_->replica.outcome = replica::BatchOutcome::kUnknown;
+  EXPECT_EQ(Request("PUT", "/k", "c", "If-None-Match: " + tag + "\r\n").status, 503);
+}
+
+TEST_P(HttpTest, AForeignOriginChangesNothing) {
+  Start();
+  for (const std::string origin :
+       {"https://other", "null", "https://h:81", "https://h.other", ""}) {
+    for (const char* method : {"PUT", "POST", "DELETE"}) {
+      EXPECT_EQ(Request(method, "/1", "", "Origin: " + origin + "\r\n").status, 403) << origin;
+    }
+  }
+  EXPECT_TRUE(node_->replica.changes.empty());
+  EXPECT_EQ(Request("GET", "/1", "", "Origin: https://other\r\n").status, 404);
+  EXPECT_EQ(Request("PUT", "/k", "v", "Origin: https://h\r\n").status, 204);
+  Configure("http-allowed-origins", "https://other");
+  EXPECT_EQ(Request("PUT", "/k", "v", "Origin: https://other\r\n").status, 204);
+}
+
+TEST_P(HttpTest, OnlyListedHostsAreServed) {
+  Start();
+  Configure("http-allowed-hosts", "a b:80 [::1]");
+  EXPECT_EQ(Request("GET", "/k").status, 403);
+  for (const auto& [host, status] : {std::pair{"A:1", 404},
+                                     {"b:80", 404},
+                                     {"[::1]:2", 404},
+                                     {"b:81", 403},
+                                     {"a1", 403},
+                                     {"", 403}}) {
+    socket_->Send(std::string("GET /k HTTP/1.1\r\nHost: ") + host + "\r\n\r\n");
+    EXPECT_EQ(ReceiveAnswer().status, status) << host;
+  }
+  Configure("http-allowed-hosts", "h");
+  EXPECT_EQ(Request("GET", "http://other/k").status, 403);
+}
+
+TEST_P(HttpTest, APartialPutIsRefused) {
+  Start();
+  EXPECT_EQ(Request("PUT", "/k", "v", "Content-Range: bytes 3-3/9\r\n").status, 400);
+  EXPECT_EQ(Request("GET", "/k").status, 404);
+}
+
+TEST_P(HttpTest, ABodyNeverRunsAsARequest) {
+  Start();
+  EXPECT_EQ(Request("PUT", "/k", "v").status, 204);
+  const std::string inner = "DELETE /k HTTP/1.1\r\n\r\n";
+  for (const std::string method : {"HEAD", "GET", "TRACE", "OPTIONS"}) {
+    for (const std::string& framed :
+         {"Content-Length: 22\r\n\r\n" + inner,
+          "Transfer-Encoding: chunked\r\n\r\n16\r\n" + inner + "\r\n0\r\n\r\n"}) {
+      socket_->Send(method + " /k HTTP/1.1\r\n" + framed + "GET /k HTTP/1.1\r\n\r\n");
+      EXPECT_EQ(ReceiveAnswer(method == "HEAD").Header("X-Content-Type-Options"), "nosniff");
+      EXPECT_EQ(ReceiveAnswer().body, "v") << method;
+    }
+  }
+}
+
+TEST_P(HttpTest, AmbiguousFramingClosesTheConnection) {
+  Start();
+  for (const std::string& headers : std::vector<std::string>{
+           "Content-Length: 0\r\nContent-Length: 1", "Content-Length: +0",
+           "Content-Length:", "Content-Length : 0", "A: b\r\n Content-Length: 0",
+           "A: b\rContent-Length: 0", "Content-Length: 0\r\nTransfer-Encoding: chunked",
+           "Transfer-Encoding: chunked\r\n\r\n0x0",
+           "Transfer-Encoding: chunked\r\n\r\n1\r\nab\r\n0",
+           "A: " + std::string(kMaxHttpHeaderBytes, 'a')}) {
+    Reconnect();
+    socket_->Send("PUT /k HTTP/1.1\r\n" + headers + "\r\n\r\nPUT /k HTTP/1.1\r\n\r\n");
+    EXPECT_EQ(ReceiveAnswer().status, 400) << headers.substr(0, 60);
+    EXPECT_EQ(socket_->ReceiveAll(), "");
+  }
+  EXPECT_EQ(node_->replica.total_submitted(), 0u);
+}
+
+TEST_P(HttpTest, Http10KeepsTheConnectionOnlyOnRequest) {
+  Start();
+  socket_->Send("GET /k HTTP/1.0\r\nConnection: Keep-Alive\r\n\r\nGET /k HTTP/1.0\n\n");
+  EXPECT_EQ(ReceiveAnswer().Header("Connection"), "keep-alive");
+  EXPECT_EQ(ReceiveAnswer().Header("Connection"), "close");
+  EXPECT_EQ(socket_->ReceiveAll(), "");
+}
+
+TEST_P(HttpTest, CredentialsAreCheckedBeforeTheBodyIsRead) {
+  server::Limits limits;
+  limits.requirepass = "secret";
+  Start(limits);
+  EXPECT_EQ(Request("PUT", "/k", "v", "authorization: bASIC  OnNlY3JldA==\r\n").status, 204);
+  for (const std::string expect : {"", "Expect: 100-continue\r\n"}) {
+    socket_->Send("PUT /k HTTP/1.1\r\nContent-Length: 500000000\r\n" + expect + "\r\n");
+    EXPECT_EQ(ReceiveAnswer().status, 401);
+    Reconnect();
+  }
+  EXPECT_EQ(Request("PUT", "/k", std::string(8 << 20, 'v')).status, 401) << "sent without waiting";
+}
+
+TEST_P(HttpTest, ANumberThatIsAMemberAndAKeyNeedsAnUnambiguousRoute) {
+  Start();
+  EXPECT_EQ(Request("PUT", "/-/keys/1", "v").status, 204);
+  const Answer answer = Request("DELETE", "/1");
+  EXPECT_EQ(answer.status, 409);
+  EXPECT_TRUE(answer.body.ends_with("DELETE /-/members/1 or DELETE /-/keys/1\n"));
+  EXPECT_EQ(Request("GET", "/1").body, "v");
+  EXPECT_EQ(Request("DELETE", "/-/keys/1").status, 204);
+  EXPECT_EQ(Request("GET", "/-/keys/1").status, 404);
+  EXPECT_EQ(Request("DELETE", "/1", "", "If-Match: *\r\n").status, 409);
+  EXPECT_EQ(Request("POST", "/-/keys/4", "http://127.0.0.1:1").status, 405);
+  EXPECT_EQ(Request("DELETE", "/-/members/x").status, 400);
+  EXPECT_TRUE(node_->replica.changes.empty());
+  EXPECT_EQ(Request("POST", "/-/members/4", "http://127.0.0.1:1").status, 204);
+  EXPECT_EQ(Request("DELETE", "/-/members/1").status, 204);
+  ASSERT_EQ(node_->replica.changes.size(), 2u);
+  EXPECT_EQ(node_->replica.changes[1].remove, std::vector<raft::NodeId>{1});
+}
+
+TEST(HttpHealthTest, AReadThatIsNeverGrantedIsUnhealthy) {
+  Node node;
+  node.replica.at_once = false;
+  node.replica.may_read_now = false;
+  node.Start();
+  Socket socket(node.loops->http_port());
+  socket.Send("GET /-/health HTTP/1.1\r\n\r\n");
+  socket.Expect("HTTP/1.1 503");
+  node.Stop(0);
+  EXPECT_EQ(node.replica.asked(), 1u);
+}
+
+TEST(HttpHealthTest, AlarmsAreListedAndUnhealthy) {
+  replica::ReplicaInfo info;
+  info.alarms = {{"a", "\"x\"\n"}, {"b", "y"}};
+  const HttpResponse response = HealthResponse(info, /*read_succeeded=*/true);
+  EXPECT_EQ(response.status, 503);
+  EXPECT_EQ(response.body.substr(response.body.find(",\"alarms")),
+            ",\"alarms\":[{\"name\":\"a\",\"message\":\"\\\"x\\\"\\u000a\"},"
+            "{\"name\":\"b\",\"message\":\"y\"}]}\n");
 }
 
 }  // namespace

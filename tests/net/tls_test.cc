@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
+#include <openssl/rsa.h>
 #include <openssl/ssl.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -273,6 +274,12 @@ TEST(TlsCredentialsTest, WhatCannotBeUsedIsASentence) {
   const std::string key = "tls-key-file " + tls.node.key + "\n";
   const std::string empty = tls.directory + "/empty";
   std::ofstream(empty).close();
+  const std::string rsa = tls.directory + "/rsa.key";
+  EVP_PKEY* rsa_key = EVP_RSA_gen(2048);
+  BIO* rsa_file = BIO_new_file(rsa.c_str(), "w");
+  EXPECT_EQ(PEM_write_bio_PrivateKey(rsa_file, rsa_key, nullptr, nullptr, 0, nullptr, nullptr), 1);
+  BIO_free(rsa_file);
+  EVP_PKEY_free(rsa_key);
   struct Case {
     std::string options;
     std::string error;
@@ -287,6 +294,9 @@ TEST(TlsCredentialsTest, WhatCannotBeUsedIsASentence) {
            {certificate + "tls-key-file " + tls.client.key,
             "tls-key-file " + tls.client.key + " is not the key of the certificate in " +
                 tls.node.certificate},
+           {certificate + "tls-key-file " + rsa, "tls-key-file " + rsa +
+                                                     " is not the key of the certificate in " +
+                                                     tls.node.certificate},
            {certificate + "tls-key-file /none",
             "cannot load tls-key-file /none: No such file or directory"},
            {certificate + key,
