@@ -34,7 +34,7 @@ LUA_WORK := strcoll _Z10luaO_str2dPKcPd _Z12luaS_newlstrP9lua_StatePKcm \
 	lua_checkstack _Z14luaF_findupvalP9lua_StateP10lua_TValue _Z11luaK_concatP9FuncStatePii \
 	_Z10luaK_infixP9FuncState6BinOprP7expdesc
 LDFLAGS += $(LUA_WORK:%=-Wl,--wrap=%) -Wl,-u,__wrap_strcoll
-LDLIBS := -l:liblua5.1-c++.a -levent -levent_pthreads -levent_openssl -lspdlog -lfmt -lprotobuf -lxxhash -lssl -lcrypto \
+LDLIBS := -l:liblua5.1-c++.a -levent -levent_pthreads -lspdlog -lfmt -lprotobuf -lxxhash -lssl -lcrypto \
 	-lisal -llzf
 # The server's release binary holds RocksDB itself: its thread-local counters and calls then need no
 # indirection, which made reads and writes 10 % faster. Everything else links the shared library.

@@ -37,6 +37,7 @@
 #include "server/config.h"
 #include "server/info.h"
 #include "server/limits.h"
+#include "server/memory.h"
 #include "server/server.h"
 #include "server/shared_options.h"
 #include "server/topology.h"
@@ -107,6 +108,14 @@ int64_t RaiseDescriptorLimit() {
   limit.rlim_cur = limit.rlim_max;
   if (setrlimit(RLIMIT_NOFILE, &limit) != 0) limit.rlim_cur = before;
   return static_cast<int64_t>(std::min<rlim_t>(limit.rlim_cur, INT32_MAX));
+}
+
+// For sizes from which the engine derives allocations at start.
+size_t WithinMemory(std::string_view option, int64_t bytes) {
+  const uint64_t limit = server::MemoryLimit();
+  if (static_cast<uint64_t>(bytes) <= limit) return static_cast<size_t>(bytes);
+  log::warn("{} exceeds the memory of this process; using {} bytes, set it lower", option, limit);
+  return limit;
 }
 
 replica::DriverOptions MakeDriverOptions(const server::Settings& settings, raft::NodeId id,
@@ -320,9 +329,9 @@ int Main(const std::vector<std::string>& flags) {
   log::info("Starting with RocksDB persistent storage");
   engine::EngineOptions engine_options;
   engine_options.directory = settings->data_dir;
-  engine_options.record_cache_bytes = static_cast<size_t>(settings->record_cache_bytes);
+  engine_options.record_cache_bytes = WithinMemory("record-cache", settings->record_cache_bytes);
   engine_options.block_cache_bytes = static_cast<size_t>(settings->block_cache_bytes);
-  engine_options.write_buffer_bytes = static_cast<size_t>(settings->write_buffer_bytes);
+  engine_options.write_buffer_bytes = WithinMemory("write-buffer", settings->write_buffer_bytes);
   if (descriptors.state_files < kAllFiles) {
     engine_options.max_open_files = static_cast<int>(descriptors.state_files);
   }
