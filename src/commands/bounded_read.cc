@@ -1,5 +1,6 @@
 #include "commands/bounded_read.h"
 
+#include "commands/budgeted.h"
 #include "commands/errors.h"
 
 namespace metastore::commands {
@@ -29,7 +30,7 @@ bool RunBounded(const CommandSpec& spec, ReadContext& context, Args args, int pr
   Bound bound(in_a_moment);
   resp::Writer writer(out, protocol, &bound, limit_bytes);
   try {
-    *status = spec.handler.read(context, args, writer);
+    *status = RunBudgetedRead(spec, context, args, writer);
     return true;
   } catch (const HandlerLeft&) {
     return false;
@@ -45,7 +46,7 @@ void RunWhole(const CommandSpec& spec, ReadContext& context, Args args, int prot
     fits = RunBounded(spec, context, args, protocol, room_bytes, false, out, &status);
   } else if (fits) {
     resp::Writer writer(out, protocol);
-    status = spec.handler.read(context, args, writer);
+    status = RunBudgetedRead(spec, context, args, writer);
   }
   if (!fits) {
     status = errors::Custom(

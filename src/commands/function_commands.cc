@@ -7,6 +7,7 @@
 #include "commands/help.h"
 #include "commands/script_table.h"
 #include "commands/scripting.h"
+#include "engine/save_point.h"
 #include "types/rdb.h"
 
 namespace metastore::commands {
@@ -147,7 +148,7 @@ Status FunctionRestore(WriteContext& ctx, Args args, resp::Writer& reply) {
   }
   const Result<std::vector<std::string>> codes = types::ParseLibraries(args[2]);
   if (!codes.ok()) return errors::Custom("ERR given type is not a function");
-  ctx.txn().SetSavePoint();
+  engine::SavePoint save_point(&ctx.txn());
   if (policy == Policy::kFlush) DeleteAll(ctx.txn());
   uint64_t steps = 0;
   for (const std::string& code : *codes) {
@@ -161,12 +162,9 @@ Status FunctionRestore(WriteContext& ctx, Args args, resp::Writer& reply) {
       const std::string exists = "ERR Library " + library->name + " already exists";
       added = Add(ctx.txn(), std::move(*library), policy == Policy::kReplace, exists);
     }
-    if (!added.ok()) {
-      ctx.txn().RollbackToSavePoint();
-      return added;
-    }
+    if (!added.ok()) return added;
   }
-  ctx.txn().PopSavePoint();
+  save_point.Keep();
   reply.Ok();
   return Status::Ok();
 }

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/glob.h"
+#include "base/memory_budget.h"
 #include "base/parse.h"
 #include "commands/command_spec.h"
 #include "commands/errors.h"
@@ -259,6 +260,7 @@ Status Scan(ReadContext& ctx, Args args, resp::Writer& reply) {
         if (options->type && !EqualsIgnoreCase(*options->type, types::TypeName(header.type))) {
           return;
         }
+        MemoryBudget::HoldElement(key.size());
         keys.emplace_back(key);
       });
   reply.Array(2);

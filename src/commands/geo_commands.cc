@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/format.h"
+#include "base/memory_budget.h"
 #include "base/parse.h"
 #include "base/partial_sort.h"
 #include "commands/command_spec.h"
@@ -342,6 +343,7 @@ void Sort(const Query& query, std::vector<Match>* matches) {
 }
 
 std::vector<Match> FindMatches(const SortedSet& set, const Query& query) {
+  size_t most_held = 0;
   std::vector<Match> matches;
   const auto found_enough = [&] { return query.any && matches.size() >= query.count; };
   for (const types::GeoScores& scores : types::BoxesAround(query.shape)) {
@@ -355,6 +357,10 @@ std::vector<Match> FindMatches(const SortedSet& set, const Query& query) {
       const std::optional<double> distance = query.shape.DistanceWithin(point);
       if (!distance) return true;
       matches.push_back({std::string(member), point, *distance, score});
+      if (matches.size() > most_held) {
+        most_held = matches.size();
+        MemoryBudget::HoldElement(MemoryBudget::kElementBytes + member.size());
+      }
       if (query.count != 0 && matches.size() >= kMaxHeld && matches.size() / 4 >= query.count) {
         Sort(query, &matches);
         matches.resize(query.count);

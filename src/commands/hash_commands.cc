@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/memory_budget.h"
 #include "base/parse.h"
 #include "commands/command_spec.h"
 #include "commands/errors.h"
@@ -287,8 +288,12 @@ Status HScan(ReadContext& ctx, Args args, resp::Writer& reply) {
     next =
         (*hash)->Scan(*cursor, options->count, [&](std::string_view field, std::string_view value) {
           if (!options->Match(field)) return true;
+          MemoryBudget::HoldElement(field.size());
           found.emplace_back(field);
-          if (!options->novalues) found.emplace_back(value);
+          if (!options->novalues) {
+            MemoryBudget::HoldElement(value.size());
+            found.emplace_back(value);
+          }
           return true;
         });
   }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/memory_budget.h"
 #include "base/parse.h"
 #include "commands/blocking.h"
 #include "commands/bounded_read.h"
@@ -13,6 +14,7 @@
 #include "commands/notify.h"
 #include "commands/user.h"
 #include "engine/metered_view.h"
+#include "engine/save_point.h"
 #include "types/string.h"
 
 namespace metastore::commands {
@@ -91,6 +93,17 @@ class Scripting::Caller final : public Host {
         seeds_(ctx.random()) {}
 
   Answer Call(Args args, int protocol, std::string* out) noexcept override {
+    const MemoryBudget::Temporaries temporaries;
+    try {
+      return Run(args, protocol, out);
+    } catch (const MemoryBudget::Exceeded&) {
+      out->clear();
+      resp::Writer(out, protocol).Error("OOM the script exceeds command-memory");
+      return Answer::kStop;
+    }
+  }
+
+  Answer Run(Args args, int protocol, std::string* out) {
     work_ = 0;
     resp::Writer reply(out, protocol);
     const NamedCommand command = Find(args);
@@ -306,11 +319,9 @@ void Scripting::RunInLog(WriteContext& ctx, const Compiled& compiled, const scri
   Caller caller(find_command_, &ctx, read_only);
   script::Call seeded = call;
   seeded.seed = ctx.txn().random().Next();
-  ctx.txn().SetSavePoint();
-  if (vm().Run(compiled.image, seeded, limits_, &caller, reply) == script::End::kStopped) {
-    ctx.txn().RollbackToSavePoint();
-  } else {
-    ctx.txn().PopSavePoint();
+  engine::SavePoint save_point(&ctx.txn());
+  if (vm().Run(compiled.image, seeded, limits_, &caller, reply) != script::End::kStopped) {
+    save_point.Keep();
   }
 }
 

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/memory_budget.h"
 #include "base/parse.h"
 #include "commands/command_spec.h"
 #include "commands/errors.h"
@@ -133,7 +134,10 @@ Status SScan(ReadContext& ctx, Args args, resp::Writer& reply) {
     Result<ScanOptions> options = ParseScanOptions(args.subspan(3), ScanExtra::kNone);
     if (!options.ok()) return options.status();
     next = (*set)->Scan(*cursor, options->count, [&](std::string_view member) {
-      if (options->Match(member)) found.emplace_back(member);
+      if (options->Match(member)) {
+        MemoryBudget::HoldElement(member.size());
+        found.emplace_back(member);
+      }
       return true;
     });
   }
@@ -291,6 +295,7 @@ Status Store(WriteContext& ctx, Args args, Algebra algebra, std::string_view eve
   // The target may be one of the sources, so the result is whole before anything is written.
   std::vector<std::string> members;
   Walk(*sources, algebra, [&](std::string_view member) {
+    MemoryBudget::HoldElement(member.size());
     members.emplace_back(member);
     return true;
   });

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "base/memory_budget.h"
 #include "base/parse.h"
 #include "base/partial_sort.h"
 #include "commands/command_spec.h"
@@ -47,6 +48,7 @@ class Pattern {
                                   std::string_view element) const {
     if (text_ == "#") return std::string(element);
     if (!has_star()) return std::nullopt;
+    const MemoryBudget::Temporaries temporaries;
     std::string key(text_.substr(0, star_));
     key += element;
     key += text_.substr(star_ + 1, arrow_ == text_.npos ? text_.npos : arrow_ - star_ - 1);
@@ -140,6 +142,7 @@ class Source {
     std::vector<std::string> elements;
     if (count == 0) return elements;
     const auto add = [&](std::string_view element) {
+      MemoryBudget::HoldElement(element.size());
       elements.emplace_back(element);
       return elements.size() < count;
     };
@@ -204,6 +207,7 @@ Status Weigh(const engine::View& view, int db, const Options& options, std::vect
     if (weight) found_bytes += weight->size();
     if (found_bytes > kMaxFoundBytes) return errors::Custom("ERR what BY finds is too large");
     if (options.by_bytes) {
+      if (weight) MemoryBudget::Hold(weight->size());
       item.weight = std::move(weight);
     } else if (!options.by || weight) {
       all_are_numbers &= ParseScore(weight ? *weight : item.element, &item.score);
@@ -231,7 +235,9 @@ Result<std::vector<std::string>> Sorted(const engine::View& view, int db, std::s
     options.by.reset();
     options.by_bytes = true;
   }
+  MemoryBudget::Hold(size * MemoryBudget::kElementBytes);
   std::vector<Item> items;
+  items.reserve(size);
   for (std::string& element : source->Elements(0, size, false)) {
     items.push_back({std::move(element), 0, std::nullopt});
   }
@@ -275,6 +281,7 @@ Status Store(WriteContext& ctx, const Options& options, std::vector<std::string>
   for (const std::string& element : elements) {
     for (const Pattern& pattern : options.get) {
       values.push_back(pattern.Find(ctx.txn(), ctx.db(), element).value_or(""));
+      MemoryBudget::HoldElement(values.back().size());
       bytes += values.back().size();
       if (bytes > kMaxFoundBytes) return TooMuchGot();
     }

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/memory_budget.h"
 #include "base/parse.h"
 #include "commands/errors.h"
 #include "commands/notify.h"
@@ -117,6 +118,7 @@ void Visit(const Combination& combination, const types::VisitScored& visit) {
 std::vector<ScoredMember> MembersOf(const Combination& combination) {
   std::vector<ScoredMember> members;
   Visit(combination, [&](std::string_view member, double score) {
+    MemoryBudget::HoldElement(member.size());
     members.push_back({std::string(member), score});
     return true;
   });

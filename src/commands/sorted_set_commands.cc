@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 #include "base/format.h"
+#include "base/memory_budget.h"
 #include "base/parse.h"
 #include "commands/blocking.h"
 #include "commands/command_spec.h"
@@ -443,7 +444,10 @@ Status ZScan(ReadContext& ctx, Args args, resp::Writer& reply) {
     if (!options.ok()) return options.status();
     compact = types::SortedSetEncoding((*set)->header(), ctx.encoding_limits()) == "listpack";
     next = (*set)->Scan(*cursor, options->count, [&](std::string_view member, double score) {
-      if (options->Match(member)) found.push_back({std::string(member), score});
+      if (options->Match(member)) {
+        MemoryBudget::HoldElement(member.size());
+        found.push_back({std::string(member), score});
+      }
       return true;
     });
   }

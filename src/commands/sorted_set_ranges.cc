@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/memory_budget.h"
 #include "base/parse.h"
 #include "commands/errors.h"
 #include "commands/notify.h"
@@ -266,6 +267,7 @@ Status ZRangeStore(WriteContext& ctx, Args args, resp::Writer& reply) {
   std::vector<ScoredMember> members;
   if (*set) {
     Walk(**set, *query, [&](std::string_view member, double score) {
+      MemoryBudget::HoldElement(member.size());
       members.push_back({std::string(member), score});
       return true;
     });

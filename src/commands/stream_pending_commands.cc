@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/memory_budget.h"
 #include "base/parse.h"
 #include "commands/errors.h"
 #include "commands/integers.h"
@@ -325,9 +326,11 @@ Status XAutoClaim(WriteContext& ctx, Args args, resp::Writer& reply) {
     }
     --attempts;
     if (!stream->Contains(id)) {
+      MemoryBudget::HoldElement(0);
       gone.push_back(id);
       --left;
     } else if (HasBeenIdle(pending, options->min_idle_ms, now_ms)) {
+      MemoryBudget::HoldElement(0);
       claimed.emplace_back(id, pending);
       ReplyClaimed(*stream, id, options->just_id, entries_reply);
       --left;

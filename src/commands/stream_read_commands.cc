@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/memory_budget.h"
 #include "base/parse.h"
 #include "commands/blocking.h"
 #include "commands/errors.h"
@@ -178,6 +179,7 @@ void ReadHistory(WritableStream& stream, WritableGroup& group, uint64_t consumer
   std::vector<std::pair<StreamId, PendingEntry>> history;
   stream.ForEachPendingOf(group.state(), consumer, after, types::kMaxStreamId,
                           [&](StreamId id, const PendingEntry& pending) {
+                            MemoryBudget::HoldElement(0);
                             history.emplace_back(id, pending);
                             return history.size() != count;
                           });

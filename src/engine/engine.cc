@@ -172,7 +172,12 @@ class EngineImpl final : public Engine {
     }
     batch_.Clear();
     const uint64_t commit = commit_.load() + 1;
+    // A large commit is held twice at most: the batch does not grow by doubling, and the Txn's
+    // values are freed before the memtable copies them.
+    const bool large = may_wait && txn_.bytes() > kKeptBatchBytes;
+    if (large) batch_ = rocksdb::WriteBatch(txn_.bytes() + kKeptBatchBytes);
     txn_.Build(&batch_, commit);
+    if (large) txn_.DropValues();
     if (txn_.databases_changed()) {
       // A snapshot taken between the write and the change of the map would not fit the map: whoever
       // needs one meanwhile gets this.

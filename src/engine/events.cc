@@ -68,8 +68,8 @@ void Events::AddMessage(EventKind kind, std::string_view channel, std::string_vi
 }
 
 void Events::Truncate(size_t size) {
-  if (this->size() <= size) return;
   vacated_ = false;
+  if (this->size() <= size) return;
   if (size == 0) return gathered_.reset();
   gathered_->records_.resize(size);
   gathered_->bytes_.resize(gathered_->records_.back().end);

@@ -43,6 +43,12 @@ void KeyArena::Clear() {
   used_ = 0;
 }
 
+void KeyArena::RollBack(const Mark& mark) {
+  blocks_.resize(mark.blocks);
+  used_ = mark.used;
+  large_.resize(mark.large);
+}
+
 size_t Overlay::FindSlot(std::string_view key, uint64_t hash) const {
   size_t mask = slots_.size() - 1;
   for (size_t i = hash & mask;; i = (i + 1) & mask) {
@@ -69,8 +75,10 @@ int64_t Overlay::Set(std::string_view key, std::optional<std::string> value) {
     Write& write = writes_[static_cast<uint32_t>(slots_[i]) - 1];
     int64_t old_size = write.value ? static_cast<int64_t>(write.value->size()) : 0;
     const uint32_t position = static_cast<uint32_t>(slots_[i]) - 1;
-    if (keeps_replaced_ && position < kept_writes_) {
-      replaced_.try_emplace(position, std::move(write.value));
+    if (!levels_.empty() && position < levels_.back().writes &&
+        write.saved_for != levels_.back().number) {
+      write.saved_for = levels_.back().number;
+      replaced_.emplace_back(position, std::move(write.value));
     }
     write.value = std::move(value);
     return value_size - old_size;
@@ -93,37 +101,34 @@ void Overlay::SetSlots(size_t count) {
   }
 }
 
-void Overlay::KeepReplaced() {
-  CHECK(!keeps_replaced_);
-  keeps_replaced_ = true;
-  kept_writes_ = writes_.size();
-}
-
 void Overlay::RollBack() {
-  CHECK(keeps_replaced_);
-  for (auto& [position, value] : replaced_) writes_[position].value = std::move(value);
-  replaced_.clear();
-  keeps_replaced_ = false;
-  if (writes_.size() == kept_writes_) return;
-  order_.reset();
-  writes_.resize(kept_writes_);
-  SetSlots(slots_.size());
+  CHECK(!levels_.empty());
+  const Level level = levels_.back();
+  levels_.pop_back();
+  for (; replaced_.size() > level.replaced; replaced_.pop_back()) {
+    writes_[replaced_.back().first].value = std::move(replaced_.back().second);
+  }
+  // Newest first: no probe for an older key passes the slot of a newer one.
+  for (; writes_.size() > level.writes; writes_.pop_back()) {
+    const std::string_view key = writes_.back().key;
+    slots_[FindSlot(key, TableHash(key))] = 0;
+    if (order_) order_->erase(static_cast<uint32_t>(writes_.size() - 1));
+  }
+  keys_.RollBack(level.keys);
 }
 
-void Overlay::ForgetReplaced() {
-  CHECK(keeps_replaced_);
-  keeps_replaced_ = false;
-  replaced_.clear();
+void Overlay::DropValues() {
+  for (Write& write : writes_) write.value.reset();
 }
 
 void Overlay::Clear() {
   order_.reset();
-  keys_.Clear();  // those of writes that were rolled back too
-  if (writes_.empty()) return;
+  keys_.Clear();
   if (slots_.capacity() > kKeptSlots) {
     std::vector<uint64_t>().swap(slots_);  // `= {}` would keep the memory
     std::vector<Write>().swap(writes_);
-  } else {
+    replaced_.shrink_to_fit();
+  } else if (!writes_.empty()) {
     // As many as a turn like this one needs: to clear those of the largest would cost a small one
     // more than its writes.
     const size_t needed = std::max(kFirstSlots, std::bit_ceil(writes_.size() * 2 + 1));

@@ -9,7 +9,7 @@
 #include <set>
 #include <string>
 #include <string_view>
-#include <unordered_map>
+#include <utility>
 #include <vector>
 
 namespace metastore::engine {
@@ -19,6 +19,13 @@ class KeyArena {
  public:
   std::string_view Add(std::string_view bytes);
   void Clear();
+
+  struct Mark {
+    size_t blocks, used, large;
+  };
+  Mark mark() const { return {blocks_.size(), used_, large_.size()}; }
+  // Frees what was added since the mark.
+  void RollBack(const Mark& mark);
 
  private:
   static constexpr size_t kBlockBytes = 256 << 10;
@@ -32,6 +39,7 @@ class Overlay {
   struct Write {
     std::string_view key;
     std::optional<std::string> value;  // none: the key is deleted
+    uint64_t saved_for = 0;            // the last level that has kept an earlier value
   };
 
   // Null when the overlay says nothing about the key. Good until the next Set or Clear.
@@ -41,9 +49,18 @@ class Overlay {
   void Clear();
 
   // What Set replaces is kept from here on, until RollBack puts it in its place again or Forget.
-  void KeepReplaced();
+  // Calls nest. Every write command makes one, so it allocates nothing in the steady state.
+  void KeepReplaced() {
+    levels_.push_back({++last_level_, writes_.size(), replaced_.size(), keys_.mark()});
+  }
   void RollBack();
-  void ForgetReplaced();
+  void ForgetReplaced() {
+    levels_.pop_back();
+    if (levels_.empty()) replaced_.clear();
+  }
+
+  // Frees the values and keeps the keys. Only Clear may follow.
+  void DropValues();
 
   bool empty() const { return writes_.empty(); }
   // In the order in which the keys were first written, which is the same on every replica.
@@ -85,10 +102,16 @@ class Overlay {
   std::vector<uint64_t> slots_;  // a power of two, at most half full
   mutable std::optional<Order> order_;
 
-  bool keeps_replaced_ = false;
-  size_t kept_writes_ = 0;  // those that were there before
-  // By position. What a script writes again and again is kept once.
-  std::unordered_map<uint32_t, std::optional<std::string>> replaced_;
+  // The state at a call of KeepReplaced.
+  struct Level {
+    uint64_t number;
+    size_t writes, replaced;
+    KeyArena::Mark keys;
+  };
+  std::vector<Level> levels_;
+  uint64_t last_level_ = 0;
+  // Positions and their earlier values. A key that is written repeatedly is kept once per level.
+  std::vector<std::pair<uint32_t, std::optional<std::string>>> replaced_;
 };
 
 }  // namespace metastore::engine

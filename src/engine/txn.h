@@ -3,7 +3,7 @@
 // state machine puts into Family::kSystem. Apply role only; there is one Txn at a time.
 //
 // Writing the same key again replaces the gathered value, so a hot counter costs one memtable
-// insert a turn. Handlers check first and write last, so nothing is rolled back but a script that
+// insert a turn. Handlers check first and write last, so nothing is rolled back but a command that
 // met a limit.
 #pragma once
 
@@ -58,8 +58,8 @@ class Txn : public View {
   virtual void DeleteDeadRange(Family family, std::string_view from, std::string_view to) = 0;
 
   // RollbackToSavePoint takes back what was written since SetSavePoint, and the events of it.
-  // Either that or PopSavePoint, which keeps it, follows; there is one at a time. DeleteDeadRange
-  // may not be called meanwhile.
+  // Either that or PopSavePoint, which keeps it, follows; save points may be nested.
+  // DeleteDeadRange may not be called meanwhile.
   virtual void SetSavePoint() = 0;
   virtual void RollbackToSavePoint() = 0;
   virtual void PopSavePoint() = 0;

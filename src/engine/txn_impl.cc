@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <optional>
+#include <span>
 
 #include "base/check.h"
+#include "base/memory_budget.h"
 #include "engine/rocks.h"
 #include "engine/system_keys.h"
 
@@ -205,7 +207,7 @@ std::unique_ptr<Iterator> TxnImpl::NewIterator(Family family, std::string_view l
   if (!overlay(family).empty()) {
     it = std::make_unique<TxnIterator>(std::move(it), &overlay(family), lower, upper);
   }
-  if (save_point_) it = std::make_unique<MeteredIterator>(std::move(it), &meter_);
+  if (!save_points_.empty()) it = std::make_unique<MeteredIterator>(std::move(it), &meter_);
   return it;
 }
 
@@ -273,21 +275,25 @@ void TxnImpl::ReadAhead(std::vector<std::string_view> keys) const {
 void TxnImpl::Put(Family family, std::string_view key, std::string value) {
   meter_.Move(value.size());
   digest_.Put(family, key, value);
+  const uint64_t weight_before = weight_.bytes();
   weight_.Put(family, key, value.size());
+  MemoryBudget::Write(weight_before, weight_.bytes());
   sought_.Put(family, key, value);
   bytes_ += overlay(family).Set(key, std::move(value));
 }
 
 void TxnImpl::Delete(Family family, std::string_view key) {
   digest_.Delete(family, key);
+  const uint64_t weight_before = weight_.bytes();
   weight_.Delete(family, key);
+  MemoryBudget::Write(weight_before, weight_.bytes());
   sought_.Delete(family, key);
   bytes_ += overlay(family).Set(key, std::nullopt);
 }
 
 void TxnImpl::DeleteDeadRange(Family family, std::string_view from, std::string_view to) {
   CHECK_LT(from, to);
-  CHECK(!save_point_);
+  CHECK(save_points_.empty());
   // Ranges stand at the front of the batch: what was gathered before must not outlive them.
   if (!overlay(family).empty()) {
     const Overlay::Order& order = overlay(family).Sorted();
@@ -306,34 +312,38 @@ void TxnImpl::DeleteDeadRange(Family family, std::string_view from, std::string_
 }
 
 void TxnImpl::SetSavePoint() {
-  CHECK(!save_point_);
   for (Overlay& overlay : overlays_) overlay.KeepReplaced();
-  replaced_counts_.clear();
-  save_point_ = {digest_.value(), events_.size(),     bytes_,
-                 databases_,      databases_changed_, any_counts_changed_};
+  if (save_points_.empty()) replaced_counts_.clear();
+  save_points_.push_back({digest_.value(), events_.size(), bytes_, databases_, databases_changed_,
+                          any_counts_changed_, replaced_counts_.size()});
 }
 
 void TxnImpl::RollbackToSavePoint() {
-  CHECK(save_point_);
+  CHECK(!save_points_.empty());
+  const Saved& saved = save_points_.back();
+  // The weight counts a large value once per key, so writing the dropped values again would be
+  // free. The budget still bounds the entry.
+  if (MemoryBudget::CurrentIsExceeded()) weight_.Begin();
   for (Overlay& overlay : overlays_) overlay.RollBack();
   sought_.Clear();
-  digest_.Restore(save_point_->digest);
-  events_.Truncate(save_point_->events);
-  bytes_ = save_point_->bytes;
-  databases_ = save_point_->databases;
-  databases_changed_ = save_point_->databases_changed;
-  for (const ReplacedCounts& replaced : replaced_counts_) {
+  digest_.Restore(saved.digest);
+  events_.Truncate(saved.events);
+  bytes_ = saved.bytes;
+  databases_ = saved.databases;
+  databases_changed_ = saved.databases_changed;
+  for (; replaced_counts_.size() > saved.replaced_counts; replaced_counts_.pop_back()) {
+    const ReplacedCounts& replaced = replaced_counts_.back();
     counts_[replaced.prefix] = replaced.counts;
     counts_changed_[replaced.prefix] = replaced.changed;
   }
-  any_counts_changed_ = save_point_->any_counts_changed;
-  save_point_.reset();
+  any_counts_changed_ = saved.any_counts_changed;
+  save_points_.pop_back();
 }
 
 void TxnImpl::PopSavePoint() {
-  CHECK(save_point_);
+  CHECK(!save_points_.empty());
   for (Overlay& overlay : overlays_) overlay.ForgetReplaced();
-  save_point_.reset();
+  save_points_.pop_back();
 }
 
 void TxnImpl::SetDatabases(const DatabaseMap& map) {
@@ -342,9 +352,10 @@ void TxnImpl::SetDatabases(const DatabaseMap& map) {
 }
 
 void TxnImpl::SetCounts(uint8_t prefix, KeyCounts counts) {
-  if (save_point_ && std::ranges::none_of(replaced_counts_, [&](const ReplacedCounts& replaced) {
-        return replaced.prefix == prefix;
-      })) {
+  if (!save_points_.empty() &&
+      std::ranges::none_of(
+          std::span(replaced_counts_).subspan(save_points_.back().replaced_counts),
+          [&](const ReplacedCounts& replaced) { return replaced.prefix == prefix; })) {
     replaced_counts_.push_back({prefix, counts_[prefix], counts_changed_[prefix]});
   }
   counts_[prefix] = counts;

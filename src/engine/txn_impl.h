@@ -58,6 +58,10 @@ class TxnImpl final : public Txn {
   void Build(rocksdb::WriteBatch* batch, uint64_t number);
   // The keys of Family::kMeta in that batch, in its order. Good until Clear.
   const std::vector<std::string_view>& meta_keys() const { return meta_keys_; }
+  // Frees the values that Build has copied. Nothing may be read or built until Clear.
+  void DropValues() {
+    for (Overlay& overlay : overlays_) overlay.DropValues();
+  }
   // Forgets what was gathered: it is in the database now.
   void Clear();
 
@@ -93,16 +97,17 @@ class TxnImpl final : public Txn {
   int64_t bytes_ = 0;
 
   // What is no write of an overlay, as it was.
-  struct SavePoint {
+  struct Saved {
     uint64_t digest;
     size_t events;
     int64_t bytes;
     DatabaseMap databases;
     bool databases_changed;
     bool any_counts_changed;
+    size_t replaced_counts;
   };
-  std::optional<SavePoint> save_point_;
-  // Those that have changed since, each once.
+  std::vector<Saved> save_points_;  // innermost last
+  // Those that have changed since, each once per save point.
   struct ReplacedCounts {
     uint8_t prefix;
     KeyCounts counts;

@@ -12,6 +12,7 @@
 
 #include "base/clock.h"
 #include "base/random.h"
+#include "commands/budgeted.h"
 #include "commands/command_spec.h"
 #include "commands/read_ahead.h"
 #include "commands/scripting.h"
@@ -164,6 +165,7 @@ class StateMachine {
   raft::Position applied_;
   int64_t entry_time_ms_ = 0;
   engine::EntrySettings settings_;
+  commands::EntryBudget budget_;
   AppliedMembership membership_;
   bool membership_dirty_ = false;
   Topology topology_;

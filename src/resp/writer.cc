@@ -3,9 +3,17 @@
 #include <algorithm>
 
 #include "base/format.h"
+#include "base/memory_budget.h"
 
 namespace metastore::resp {
 namespace {
+
+// For a reply that is built whole; a sink enforces its own bound. Integers are not charged, because
+// PUBLISH's differs between replicas. The framing allowance covers those next to a string.
+void ChargeReply(size_t bytes) {
+  constexpr size_t kFramingBytes = 32;
+  MemoryBudget::Hold(MemoryBudget::kReplyCopies * (bytes + kFramingBytes));
+}
 
 // A type byte, a number and CRLF, in one append.
 void AppendHeader(std::string* out, char type, int64_t number) {
@@ -40,6 +48,7 @@ void AppendCommand(std::string* out, std::span<const String> args) {
 }  // namespace
 
 void Writer::SimpleString(std::string_view line) {
+  if (sink_ == nullptr) ChargeReply(line.size());
   out_->push_back('+');
   out_->append(line);
   out_->append("\r\n", 2);
@@ -59,6 +68,7 @@ void Writer::Error(std::string_view line) {
 void Writer::Integer(int64_t value) { Header(':', value); }
 
 void Writer::Bulk(std::string_view bytes) {
+  if (sink_ == nullptr) ChargeReply(bytes.size());
   AppendBulk(out_, bytes);
   Written();
 }
@@ -69,6 +79,7 @@ void Writer::BulkInteger(int64_t value) {
 }
 
 void Writer::Null() {
+  if (sink_ == nullptr) ChargeReply(0);
   out_->append(protocol_ >= 3 ? "_\r\n" : "$-1\r\n");
   Written();
 }
@@ -104,6 +115,7 @@ void Writer::BigNumber(std::string_view digits) {
     Bulk(digits);
     return;
   }
+  if (sink_ == nullptr) ChargeReply(digits.size());
   out_->push_back('(');
   out_->append(digits);
   out_->append("\r\n", 2);
@@ -114,6 +126,7 @@ void Writer::Verbatim(std::string_view text, std::string_view format) {
     Bulk(text);
     return;
   }
+  if (sink_ == nullptr) ChargeReply(text.size());
   Header('=', static_cast<int64_t>(format.size() + 1 + text.size()));
   out_->append(format);
   out_->push_back(':');

@@ -1,7 +1,5 @@
 #include "script/arena.h"
 
-#include <sys/mman.h>
-
 #include <algorithm>
 #include <bit>
 #include <cstring>
@@ -13,7 +11,7 @@
 namespace metastore::script {
 namespace {
 
-constexpr uint64_t kAlignment = uint64_t{4} << 30;
+constexpr uint64_t kAlignment = ArenaSpace::kAlignment;
 constexpr size_t kUnit = 16;  // every block is a multiple of it
 // Blocks up to kSmall have a class for each size; beyond, each doubling has kSteps classes.
 constexpr size_t kSmall = 1024;
@@ -43,21 +41,6 @@ SizeClass ClassOf(size_t size) {
   return {kSmallClasses + doubling * kSteps + step - 1, low + step * quarter};
 }
 
-char* Reserve() {
-  const size_t size = kAlignment + Arena::kMaxBytes;
-  void* mapped = ::mmap(nullptr, size, PROT_READ | PROT_WRITE,
-                        MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-  CHECK_MSG(mapped != MAP_FAILED, "no addresses for scripts: is there a limit (ulimit -v)?");
-  const uintptr_t start = reinterpret_cast<uintptr_t>(mapped);
-  const uintptr_t aligned = (start + kAlignment - 1) / kAlignment * kAlignment;
-  if (aligned > start) CHECK_EQ(::munmap(mapped, aligned - start), 0);
-  const uintptr_t end = aligned + Arena::kMaxBytes;
-  if (start + size > end) {
-    CHECK_EQ(::munmap(reinterpret_cast<void*>(end), start + size - end), 0);
-  }
-  return reinterpret_cast<char*>(aligned);
-}
-
 }  // namespace
 
 // At the arena's beginning, so that an image holds it.
@@ -68,13 +51,18 @@ struct Arena::Head {
   void* free[kClasses];  // lists of returned blocks, linked through their first bytes
 };
 
-Arena::Arena() : base_(Reserve()) {
+Arena::Arena() : base_(space_.base()) {
+  Touch(sizeof(Head));
   head().owner = this;
   head().top = (sizeof(Head) + kUnit - 1) / kUnit * kUnit;
   touched_ = head().top;
 }
 
-Arena::~Arena() { ::munmap(base_, kMaxBytes); }
+void Arena::Touch(uint64_t bytes) {
+  // Failing the script instead would make this replica differ from the others.
+  CHECK_MSG(space_.Extend(bytes), "no memory is left");
+  touched_ = std::max(touched_, bytes);
+}
 
 Arena& Arena::Holding(const void* inside) {
   const uintptr_t base = reinterpret_cast<uintptr_t>(inside) / kAlignment * kAlignment;
@@ -97,7 +85,7 @@ void* Arena::Take(size_t size) {
     steps_ = std::max(steps_, limits_.steps + 1);
     return nullptr;
   }
-  touched_ = std::max(touched_, end);
+  if (end > touched_) Touch(end);
   return base_ + std::exchange(head().top, end);
 }
 
@@ -138,11 +126,11 @@ std::string Arena::Image() const { return std::string(base_, head().top); }
 
 void Arena::Restore(std::string_view image) {
   if (touched_ > kKeptBytes) {
-    CHECK_EQ(::madvise(base_ + kKeptBytes, touched_ - kKeptBytes, MADV_DONTNEED), 0);
+    space_.Shrink(kKeptBytes, touched_);
     touched_ = kKeptBytes;
   }
+  Touch(image.size());
   std::memcpy(base_, image.data(), image.size());
-  touched_ = std::max(touched_, image.size());
 }
 
 void Charge(lua_State* lua, uint64_t steps) {

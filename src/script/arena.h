@@ -15,6 +15,8 @@
 #include <string>
 #include <string_view>
 
+#include "script/arena_space.h"
+
 struct lua_State;
 
 namespace metastore::script {
@@ -26,17 +28,21 @@ struct Limits {
   uint64_t steps = 100'000'000;
   // Of everything that the script has in memory, which in its worst case is twice what it uses.
   uint64_t memory_bytes = uint64_t{256} << 20;
+  // These limits with no more memory than command-memory, unless that is 0.
+  Limits Within(uint64_t command_memory_bytes) const {
+    if (command_memory_bytes == 0 || command_memory_bytes >= memory_bytes) return *this;
+    return {steps, command_memory_bytes};
+  }
   friend bool operator==(const Limits&, const Limits&) = default;
 };
 
 // One thread at a time.
 class Arena {
  public:
-  static constexpr uint64_t kMaxBytes = uint64_t{2} << 30;  // of Limits::memory_bytes
+  static constexpr uint64_t kMaxBytes = ArenaSpace::kMaxBytes;  // of Limits::memory_bytes
 
   // Reserves addresses, not memory.
   Arena();
-  ~Arena();
   Arena(const Arena&) = delete;
   Arena& operator=(const Arena&) = delete;
 
@@ -71,7 +77,10 @@ class Arena {
   Head& head() const { return *reinterpret_cast<Head*>(base_); }
   void* Take(size_t size);
   void Return(void* block, size_t size);
+  // Makes the first `bytes` usable.
+  void Touch(uint64_t bytes);
 
+  ArenaSpace space_;
   char* const base_;
   Limits limits_;
   uint64_t steps_ = 0;

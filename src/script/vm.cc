@@ -4,6 +4,7 @@
 #include <lua5.1/lua.hpp>
 
 #include "base/check.h"
+#include "base/memory_budget.h"
 #include "script/interface.h"
 #include "script/libraries.h"
 #include "script/lua_work.h"
@@ -128,7 +129,12 @@ void Interface::RunCall(lua_State* lua) {
     lua_rawgeti(lua, LUA_REGISTRYINDEX, kScriptPlace);
     lua_call(lua, 0, 1);
   }
-  WriteValue(lua, vm.protocol_, *vm.reply_);
+  try {
+    WriteValue(lua, vm.protocol_, *vm.reply_);
+  } catch (const MemoryBudget::Exceeded&) {
+    // Only Lua's own exceptions may unwind through Lua.
+    luaL_error(lua, "the reply exceeds command-memory");
+  }
 }
 
 // Both kinds of state before anything is compiled.

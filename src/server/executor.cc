@@ -6,6 +6,7 @@
 
 #include "base/random.h"
 #include "commands/bounded_read.h"
+#include "commands/budgeted.h"
 #include "commands/errors.h"
 #include "commands/notify.h"
 #include "resp/value.h"
@@ -85,7 +86,7 @@ Executor::Outcome Executor::Run(const engine::View& view, const QueuedRead& read
     context.set_scripting(&scripting_);
     context.set_user(read.session->restricted_user());
     resp::Writer writer(out, read.protocol);
-    status = spec.handler.read(context, args, writer);
+    status = commands::RunBudgetedRead(spec, context, args, writer);
     if ((spec.flags & commands::kWatches) != 0) {
       // A key that is overdue now would expire under the watch, and abort the transaction.
       for (std::string_view key : args.subspan(1)) types::Exists(view, read.db, key);

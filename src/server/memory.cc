@@ -29,6 +29,17 @@ uint64_t MachineMemory() {
          static_cast<uint64_t>(::sysconf(_SC_PAGESIZE));
 }
 
+// These limits also count addresses that hold no memory, such as thread stacks and the allocator's
+// free ranges, so only half is taken as usable.
+uint64_t UsableUnderRlimits() {
+  uint64_t least = UINT64_MAX;
+  for (const auto resource : {RLIMIT_AS, RLIMIT_DATA}) {
+    rlimit limit = {};
+    if (::getrlimit(resource, &limit) == 0) least = std::min<uint64_t>(least, limit.rlim_cur / 2);
+  }
+  return least;
+}
+
 uint64_t ReadJemalloc(const char* name) {
   size_t value = 0;
   size_t size = sizeof value;
@@ -68,8 +79,8 @@ MemoryInfo ReadMemoryInfo(uint64_t mapped_bytes) {
 }
 
 uint64_t MemoryLimit() {
-  static const uint64_t limit =
-      std::min(MachineMemory(), LimitOfGroups("/proc/self/cgroup", "/sys/fs/cgroup"));
+  static const uint64_t limit = std::min({MachineMemory(), UsableUnderRlimits(),
+                                          LimitOfGroups("/proc/self/cgroup", "/sys/fs/cgroup")});
   return limit;
 }
 

@@ -19,7 +19,7 @@ struct MemoryInfo {
 MemoryInfo ReadMemoryInfo(uint64_t mapped_bytes);
 
 // What the process may use: the machine's memory, or less where its control groups (cgroups, of
-// either version) allow less. As it was at the first call.
+// either version) or its rlimits allow less. As it was at the first call.
 uint64_t MemoryLimit();
 // The least limit of the groups that the file /proc/self/cgroup names, and of those around them,
 // below the directory where they are mounted; UINT64_MAX: none.

@@ -3,6 +3,9 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/log.h"
+#include "base/memory_budget.h"
+#include "commands/budgeted.h"
 #include "commands/errors.h"
 
 namespace metastore::server {
@@ -52,7 +55,14 @@ void ReplyStream::Write() {
   resp::Writer writer(&chunk_, read_.protocol, this, kStreamChunkBytes);
   commands::ReadContext context(*view_, read_.db, read_.seed);
   try {
-    Status status = read_.command->spec->handler.read(context, args_, writer);
+    Status status = commands::RunBudgetedRead(*read_.command->spec, context, args_, writer);
+    if (!status.ok() && sent_ && commands::IsOverBudget(status)) {
+      // RESP cannot retract the part that was sent.
+      log::warn("closing a client in the middle of a reply: {}", status.message());
+      session_->cut_off = true;
+      // The stream stays unfinished until the connection closes, so no later reply can follow it.
+      for (;;) Pause();
+    }
     if (!status.ok()) {
       // Nothing can be taken back, so handlers look for errors before they write.
       CHECK_MSG(!sent_, "a command failed in the middle of its reply");
@@ -80,6 +90,7 @@ void ReplyStream::Step() {
 }
 
 void ReplyStream::Pause() {
+  const MemoryBudget::Suspended suspended;
   fiber_.Pause();
   if (left_) throw HandlerLeft();
 }

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "base/check.h"
+#include "base/memory_budget.h"
 
 namespace metastore::types {
 
@@ -248,6 +249,7 @@ Result<uint64_t> CombineBits(Txn& txn, int db, BitOperation operation, std::stri
     Result<String> source = String::Find(txn, db, sources[i]);
     if (!source.ok() && source.code() != Code::kNotFound) return source.status();
     const std::string_view value = source.ok() ? source->Read() : "";
+    if (value.size() > result.size()) MemoryBudget::Hold(value.size() - result.size());
     if (i == 0) {
       result = value;
       if (operation == BitOperation::kNot) CombineInto(operation, &result, value);

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/coding.h"
+#include "base/memory_budget.h"
 
 namespace metastore::types {
 
@@ -41,6 +42,7 @@ Result<Record> FindCollection(const engine::View& view, int db, std::string_view
   std::optional<Record> record = Find(view, db, key);
   if (!record) return Status(Code::kNotFound);
   if (record->header().type != type) return Status(Code::kWrongType);
+  MemoryBudget::HoldElement(record->payload().size());
   return std::move(*record);
 }
 
@@ -88,6 +90,8 @@ void WritableCollection::Save(std::string_view rest, std::optional<int64_t> fiel
 
 std::vector<uint64_t> RandomSubset(uint64_t n, uint64_t count, Random& random) {
   CHECK_LE(count, n);
+  MemoryBudget::Require(count * MemoryBudget::kElementBytes);
+  MemoryBudget::Hold(count * sizeof(uint64_t));
   // Floyd's algorithm (Bentley 1987): one draw for each.
   std::set<uint64_t> chosen;
   for (uint64_t i = n - count; i < n; ++i) {

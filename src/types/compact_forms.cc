@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/format.h"
+#include "base/memory_budget.h"
 #include "base/parse.h"
 
 namespace metastore::types {
@@ -178,6 +179,7 @@ bool TakenElements::Spend(uint64_t bytes) {
     bytes_left = -1;
     return false;
   }
+  MemoryBudget::Hold(bytes);
   bytes_left -= static_cast<int64_t>(bytes);
   return true;
 }

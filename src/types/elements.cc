@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/coding.h"
+#include "base/memory_budget.h"
 #include "engine/system_keys.h"
 
 namespace metastore::types {
@@ -201,7 +202,9 @@ void Elements::PickDistinct(uint64_t limit, Random& random, const VisitElement& 
   bool go_on = true;
   while (go_on && drawn.size() < limit) {
     Pick(random, [&](std::string_view name, std::string_view value) {
-      if (drawn.emplace(name).second) go_on = visit(name, value);
+      if (!drawn.emplace(name).second) return true;
+      MemoryBudget::HoldElement(name.size());
+      go_on = visit(name, value);
       return true;
     });
   }
@@ -210,10 +213,13 @@ void Elements::PickDistinct(uint64_t limit, Random& random, const VisitElement& 
 ElementCursor::ElementCursor(const Elements& elements, PlaceOf place_of) {
   if (elements.header_.spread()) {
     CHECK_MSG(place_of == nullptr, "rows lie in the order of hashes");
+    constexpr uint64_t kIteratorBytes = 8 << 10;
+    MemoryBudget::Hold(kIteratorBytes + elements.header_.peak_bytes);
     id_ = elements.header_.id;
     rows_ = Rows(elements.view_, id_);
     rows_->Seek({});
   } else {
+    MemoryBudget::Hold(elements.header_.count * MemoryBudget::kElementBytes);
     packed_.reserve(elements.header_.count);
     std::string_view rest = elements.rest_;
     for (Element element; TakeElement(&rest, &element);) {

@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/coding.h"
 #include "base/format.h"
+#include "base/memory_budget.h"
 #include "base/parse.h"
 #include "engine/system_keys.h"
 
@@ -135,7 +136,10 @@ void Hash::PickDistinct(uint64_t count, Random random, const VisitElement& visit
     std::map<std::string, std::string, std::less<>> drawn;
     for (uint64_t tries = kDrawShare * (count + 2); tries > 0 && drawn.size() < count; --tries) {
       elements().Pick(random, [&](std::string_view field, std::string_view value) {
-        if (TakeLive(&value, *view_)) drawn.emplace(field, value);
+        if (TakeLive(&value, *view_)) {
+          MemoryBudget::HoldElement(field.size() + value.size());
+          drawn.emplace(field, value);
+        }
         return true;
       });
     }
@@ -176,6 +180,7 @@ void Hash::PickAny(uint64_t count, bool with_values, Random random,
   if (count == 0) return;
   std::vector<std::pair<std::string, std::string>> live;
   ForEach([&](std::string_view field, std::string_view value) {
+    MemoryBudget::HoldElement(field.size() + (with_values ? value.size() : 0));
     live.emplace_back(field, with_values ? value : std::string_view());
     return true;
   });
@@ -391,6 +396,8 @@ void WritableHash::Renew() {
     return true;
   });
   if (bytes > kMaxRenewedBytes) return;
+  // Renewal is optional, so it must not push a small removal over the budget.
+  if (!MemoryBudget::Fits(2 * MemoryBudget::RewriteBytes(size(), bytes / size()))) return;
   const uint64_t peak_bytes = header().peak_bytes;
   elements_.Clear();
   for (const Element& one : fields) elements_.Insert(size(), one.name, one.value);

@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/coding.h"
+#include "base/memory_budget.h"
 #include "base/shortest.h"
 #include "engine/system_keys.h"
 #include "types/collection.h"
@@ -211,6 +212,7 @@ DataDigest DigestOfAll(const engine::View& view) {
       if (empty && !keys.empty()) AppendNumber(&all, static_cast<uint32_t>(db));
       empty &= keys.empty();
       for (const std::string& key : keys) {
+        const MemoryBudget::Temporaries temporaries;
         DataDigest digest{};
         Append(&digest, key);
         AddKey(view, db, key, *Find(view, db, key), &digest);

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/coding.h"
 #include "base/crc16.h"
+#include "base/memory_budget.h"
 #include "engine/system_keys.h"
 #include "types/keyspace_rows.h"
 
@@ -281,8 +282,11 @@ void CopyElements(Txn& txn, Family family, uint64_t from, uint64_t to) {
   const std::string begin = ElementPrefix(family, from);
   std::vector<std::pair<std::string, std::string>> rows;
   {
+    // The values move into the Txn, which charges them again.
+    const MemoryBudget::Temporaries temporaries;
     auto it = txn.NewIterator(family, begin, engine::PrefixEnd(begin));
     for (it->Seek(begin); it->Valid(); it->Next()) {
+      MemoryBudget::HoldElement(it->key().size() + it->value().size());
       rows.emplace_back(ElementPrefix(family, to).append(it->key().substr(begin.size())),
                         it->value());
     }

@@ -4,6 +4,7 @@
 #include <bit>
 
 #include "base/crc16.h"
+#include "base/memory_budget.h"
 #include "types/keyspace.h"
 #include "types/keyspace_rows.h"
 
@@ -85,6 +86,7 @@ uint64_t CountKeysInSlot(const View& view, int db, int slot) {
 std::vector<std::string> KeysInSlot(const View& view, int db, int slot, uint64_t limit) {
   std::vector<std::string> keys;
   for (auto it = SlotIterator(view, db, slot); it->Valid() && keys.size() < limit; it->Next()) {
+    MemoryBudget::HoldElement(it->key().size());
     keys.emplace_back(UserKeyOf(it->key()));
   }
   return keys;

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/coding.h"
+#include "base/memory_budget.h"
 #include "engine/system_keys.h"
 
 namespace metastore::types {
@@ -22,6 +23,17 @@ constexpr uint64_t kMaxWalk = 64;
 // When more than this share of the rows of a counted list goes, counting what is left costs less
 // than following each of them.
 constexpr uint64_t kRecountShare = 16;
+// The charge for a position in a growing vector.
+constexpr uint64_t kPositionBytes = 24;
+
+// Whether to copy the rows that stay instead of deleting the others. Copying writes fewer rows when
+// most are removed, but it holds their values, which deleting does not.
+bool ShouldRebuild(const CollectionHeader& header, uint64_t removed) {
+  const uint64_t kept = header.count - removed;
+  return removed > kept &&
+         (MemoryBudget::Fits(MemoryBudget::RewriteBytes(kept, header.peak_bytes)) ||
+          !MemoryBudget::Fits(MemoryBudget::RewriteBytes(removed, 0)));
+}
 
 bool IsCounted(const CollectionHeader& header) { return (header.traits & kCounted) != 0; }
 
@@ -260,10 +272,12 @@ void WritableList::Trim(uint64_t start, uint64_t count) {
   if (!spread()) {
     packed_.erase(packed_.begin(), packed_.begin() + static_cast<ptrdiff_t>(start));
     packed_.resize(count);
-  } else if (removed > count) {
+  } else if (ShouldRebuild(header(), removed)) {
     std::vector<std::string> kept;
+    MemoryBudget::Require(count * MemoryBudget::kElementBytes);
     kept.reserve(count);
     rows().ForEach(start, count, false, [&](std::string_view element) {
+      MemoryBudget::HoldElement(element.size());
       kept.emplace_back(element);
       return true;
     });
@@ -273,6 +287,7 @@ void WritableList::Trim(uint64_t start, uint64_t count) {
     const uint64_t tail = ends_.head + (count - 1) * kListStep;
     for (; ends_.tail != tail; ends_.tail -= kListStep) DeleteRow(ends_.tail);
   } else {
+    MemoryBudget::Hold(removed * kPositionBytes);
     std::vector<uint64_t> positions;
     ListEnds ends = ends_;
     if (start > 0) {
@@ -349,6 +364,7 @@ bool WritableList::InsertByShift(uint64_t index, std::string_view element) {
   if (front ? ends_.head < kListStep : ends_.tail > UINT64_MAX - kListStep) return false;
   std::vector<std::string> moved;
   rows().ForEach(front ? 0 : index, front ? index : behind, false, [&](std::string_view bytes) {
+    MemoryBudget::HoldElement(bytes.size());
     moved.emplace_back(bytes);
     return true;
   });
@@ -414,12 +430,14 @@ void WritableList::MakeRoom(uint64_t position) {
       while (rows.empty() || rows.back().position != ends_.tail) {
         const uint64_t next = PositionOf(up);
         if (next > (position | mask)) break;
+        MemoryBudget::HoldElement(up.value().size());
         rows.push_back({next, std::string(up.value())});
         if (next != ends_.tail) up.Next();
       }
       while (rows.front().position != ends_.head) {
         const uint64_t next = PositionOf(down);
         if (next < (position & ~mask)) break;
+        MemoryBudget::HoldElement(down.value().size());
         rows.push_front({next, std::string(down.value())});
         if (next != ends_.head) down.Prev();
       }
@@ -463,7 +481,10 @@ uint64_t WritableList::Remove(std::string_view element, uint64_t limit, bool rev
   {
     Ranked::Cursor cursor = rows().CursorAt(reverse ? size() - 1 : 0);
     for (uint64_t i = 0; positions.size() < limit;) {
-      if (cursor.value() == element) positions.push_back(PositionOf(cursor));
+      if (cursor.value() == element) {
+        MemoryBudget::Hold(kPositionBytes);
+        positions.push_back(PositionOf(cursor));
+      }
       if (++i == size()) break;
       reverse ? cursor.Prev() : cursor.Next();
     }
@@ -476,8 +497,9 @@ uint64_t WritableList::Remove(std::string_view element, uint64_t limit, bool rev
 
 void WritableList::RemoveRows(const std::vector<uint64_t>& positions) {
   const uint64_t left = size() - positions.size();
-  if (positions.size() > left) {
+  if (ShouldRebuild(header(), positions.size())) {
     std::vector<std::string> kept;
+    MemoryBudget::Require(left * MemoryBudget::kElementBytes);
     kept.reserve(left);
     if (left > 0) {
       auto removed = positions.begin();
@@ -486,6 +508,7 @@ void WritableList::RemoveRows(const std::vector<uint64_t>& positions) {
         if (removed != positions.end() && PositionOf(cursor) == *removed) {
           ++removed;
         } else {
+          MemoryBudget::HoldElement(cursor.value().size());
           kept.emplace_back(cursor.value());
         }
         if (++i == size()) break;
@@ -531,6 +554,7 @@ bool WritableList::RemoveByShift(const std::vector<uint64_t>& positions) {
     if (next != positions.end() && *next == position) {
       ++next;
     } else {
+      MemoryBudget::HoldElement(element.size());
       kept.emplace_back(element);
     }
     position += kListStep;

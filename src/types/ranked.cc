@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/coding.h"
+#include "base/memory_budget.h"
 #include "engine/system_keys.h"
 #include "types/keyspace.h"
 
@@ -419,7 +420,10 @@ void WritableRanked::CountAll() {
   std::vector<std::string> old;
   for (Level level : kCountsUpwards) {
     auto it = NewIterator(level);
-    for (it->Seek({}); it->Valid(); it->Next()) old.emplace_back(it->key());
+    for (it->Seek({}); it->Valid(); it->Next()) {
+      MemoryBudget::HoldElement(it->key().size());
+      old.emplace_back(it->key());
+    }
   }
   for (const std::string& key : old) txn_.Delete(family_, key);
   std::vector<Run> blocks(1);
@@ -428,6 +432,7 @@ void WritableRanked::CountAll() {
     auto it = NewIterator(kRow);
     for (it->Seek({}); it->Valid(); it->Next()) {
       if (blocks.back().rows == kMaxBlock / 2) {
+        MemoryBudget::HoldElement(last.size());
         blocks.back().last_key = std::move(last);
         blocks.emplace_back();
       }

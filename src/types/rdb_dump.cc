@@ -6,6 +6,7 @@
 #include "base/coding.h"
 #include "base/crc64.h"
 #include "base/format.h"
+#include "base/memory_budget.h"
 #include "base/parse.h"
 #include "types/compact_forms.h"
 #include "types/hash.h"
@@ -110,13 +111,18 @@ class Dumper {
         break;
     }
     if (!Fits()) return Status(Code::kStringTooLong);
+    MemoryBudget::Hold(out_.size());
     AppendFooter(&out_, version_);
     return std::move(out_);
   }
 
  private:
   void Begin(RdbType type) { out_.push_back(static_cast<char>(type)); }
-  bool Fits() const { return out_.size() + held_ + kFooterBytes <= max_bytes_; }
+  bool Fits() const {
+    // The payload is copied when its buffer grows.
+    MemoryBudget::Require(2 * (out_.size() + held_));
+    return out_.size() + held_ + kFooterBytes <= max_bytes_;
+  }
 
   // Under configured limits a listpack may be of any size.
   bool Holds(const ListpackWriter& listpack) {

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/coding.h"
+#include "base/memory_budget.h"
 #include "engine/system_keys.h"
 #include "types/keyspace.h"
 #include "types/keyspace_rows.h"
@@ -144,6 +145,7 @@ void DeleteOneByOne(Txn& txn, int db) {
   {
     auto it = txn.NewIterator(Family::kMeta, PrefixBytes(prefix), PrefixRangeEnd(prefix));
     for (it->Seek(PrefixBytes(prefix)); it->Valid(); it->Next()) {
+      MemoryBudget::HoldElement(it->key().size());
       keys.emplace_back(UserKeyOf(it->key()));
     }
   }

@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/coding.h"
+#include "base/memory_budget.h"
 #include "engine/system_keys.h"
 
 namespace metastore::types {
@@ -40,7 +41,10 @@ std::vector<std::string> KeysFrom(const engine::View& view, std::string_view pre
                                   std::string_view first) {
   std::vector<std::string> keys;
   auto it = view.NewIterator(Family::kSystem, prefix, engine::PrefixEnd(prefix));
-  for (it->Seek(first); it->Valid(); it->Next()) keys.emplace_back(it->key());
+  for (it->Seek(first); it->Valid(); it->Next()) {
+    MemoryBudget::HoldElement(it->key().size());
+    keys.emplace_back(it->key());
+  }
   return keys;
 }
 std::vector<std::string> KeysWithPrefix(const engine::View& view, std::string_view prefix) {
@@ -238,6 +242,7 @@ std::vector<Library> AllLibraries(const engine::View& view) {
   std::vector<Library> libraries;
   for (const std::string& key : KeysWithPrefix(view, engine::kLibraryPrefix)) {
     libraries.push_back(*FindLibrary(view, std::string_view(key).substr(1)));
+    MemoryBudget::HoldElement(libraries.back().code.size());
   }
   return libraries;
 }

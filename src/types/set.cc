@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/coding.h"
+#include "base/memory_budget.h"
 #include "base/parse.h"
 
 namespace metastore::types {
@@ -83,6 +84,8 @@ void Set::PickAny(uint64_t count, Random& random, const VisitMember& visit) cons
   }
   // A walk for many draws: what it costs and holds is in proportion to them.
   while (count > 0 && go_on) {
+    const MemoryBudget::Temporaries temporaries;
+    MemoryBudget::Hold(std::min(count, size()) * 2 * sizeof(uint64_t));
     std::vector<uint64_t> draws(std::min(count, std::max(size(), kMaxPackedElements)));
     for (uint64_t& draw : draws) draw = random.Uniform(size());
     count -= draws.size();
@@ -92,7 +95,10 @@ void Set::PickAny(uint64_t count, Random& random, const VisitMember& visit) cons
     std::vector<std::string> members;
     uint64_t place = 0;
     ForEach([&](std::string_view member) {
-      if (place++ == places[members.size()]) members.emplace_back(member);
+      if (place++ == places[members.size()]) {
+        MemoryBudget::HoldElement(member.size());
+        members.emplace_back(member);
+      }
       return members.size() < places.size();
     });
     for (size_t i = 0; i < draws.size() && go_on; ++i) {
@@ -151,7 +157,12 @@ bool WritableSet::Remove(std::string_view member) {
 
 void WritableSet::Save() {
   const bool spread = elements_.collection().header().spread();
-  if (spread && size() > 0 && IsMostlyErased(size(), erased_)) Renew();
+  // Renewal is optional, so it must not push a small removal over the budget.
+  if (spread && size() > 0 && IsMostlyErased(size(), erased_) &&
+      MemoryBudget::Fits(
+          2 * MemoryBudget::RewriteBytes(size(), elements_.collection().header().peak_bytes))) {
+    Renew();
+  }
   std::string rest;
   PutVarint(&rest, erased_);
   elements_.Save(std::nullopt, rest);
@@ -161,6 +172,7 @@ void WritableSet::Renew() {
   const WritableCollection& collection = elements_.collection();
   Elements(collection.txn(), collection.header(), {})
       .ForEach([&](std::string_view member, std::string_view) {
+        MemoryBudget::HoldElement(member.size());
         renewed_.emplace_back(member);
         return true;
       });
@@ -190,8 +202,10 @@ Result<std::vector<std::string>> PopMembers(engine::Txn& txn, int db, std::strin
   if (!found.ok()) return found.status();
   std::vector<std::string> popped;
   if (count >= found->size()) {
+    MemoryBudget::Require(found->size() * MemoryBudget::kElementBytes);
     popped.reserve(found->size());
     found->ForEach([&](std::string_view member) {
+      MemoryBudget::HoldElement(member.size());
       popped.emplace_back(member);
       return true;
     });
@@ -199,9 +213,11 @@ Result<std::vector<std::string>> PopMembers(engine::Txn& txn, int db, std::strin
     return popped;
   }
   const uint64_t stay = found->size() - count;
+  MemoryBudget::Require(count * MemoryBudget::kElementBytes);
   popped.reserve(count);
   if (stay * kPopByStaying > count) {
     found->PickDistinct(count, txn.random(), [&](std::string_view member) {
+      MemoryBudget::HoldElement(member.size());
       popped.emplace_back(member);
       return true;
     });
@@ -215,6 +231,7 @@ Result<std::vector<std::string>> PopMembers(engine::Txn& txn, int db, std::strin
   uint64_t place = 0;
   found->ForEach([&](std::string_view member) {
     const bool stays = staying.size() < places.size() && places[staying.size()] == place++;
+    MemoryBudget::HoldElement(member.size());
     (stays ? staying : popped).emplace_back(member);
     return true;
   });

@@ -5,6 +5,7 @@
 #include <cmath>
 #include <utility>
 
+#include "base/memory_budget.h"
 #include "types/sorted_set_rows.h"
 
 namespace metastore::types {
@@ -316,6 +317,7 @@ void SortedSet::PickAny(uint64_t count, Random random, const VisitScored& visit)
   }
   bool go_on = true;
   while (go_on && count > 0) {
+    const MemoryBudget::Temporaries temporaries;
     std::vector<uint64_t> drawn(std::min(count, kDrawsAtOnce));
     for (uint64_t& rank : drawn) rank = random.Uniform(size);
     count -= drawn.size();
@@ -325,6 +327,7 @@ void SortedSet::PickAny(uint64_t count, Random random, const VisitScored& visit)
     std::vector<ScoredMember> found;
     found.reserve(ranks.size());
     VisitRanks(ranks, [&](std::string_view member, double score) {
+      MemoryBudget::HoldElement(member.size());
       found.push_back({std::string(member), score});
       return true;
     });

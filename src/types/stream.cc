@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/coding.h"
+#include "base/memory_budget.h"
 #include "engine/system_keys.h"
 #include "types/stream_rows.h"
 
@@ -22,6 +23,13 @@ template <class T>
 T Sound(std::optional<T> decoded) {
   CHECK_MSG(decoded.has_value(), "a stream's row is damaged");
   return std::move(*decoded);
+}
+
+// Renewal is optional, so it must not push a small removal over the budget.
+bool MayRenew(uint64_t entries) {
+  constexpr uint64_t kRowsPerEntry = 5;  // at most two deleted and two written, and a margin
+  return MemoryBudget::Fits(MemoryBudget::RewriteBytes(kRowsPerEntry * entries, 0) +
+                            MemoryBudget::kWriteCopies * kMaxRenewedBytes);
 }
 
 }  // namespace
@@ -451,7 +459,10 @@ bool WritableStream::DestroyGroup(std::string_view name) {
         RowKey(header_.id, kConsumer, group->number), RowKey(header_.id, kPending, pending),
         RowKey(header_.id, kPendingOf, pending)}) {
     auto it = txn().NewIterator(Family::kData, begin, engine::PrefixEnd(begin));
-    for (it->Seek(begin); it->Valid(); it->Next()) rows.emplace_back(it->key());
+    for (it->Seek(begin); it->Valid(); it->Next()) {
+      MemoryBudget::HoldElement(it->key().size());
+      rows.emplace_back(it->key());
+    }
   }
   for (const std::string& row : rows) txn().Delete(Family::kData, row);
   --info_.groups;
@@ -464,7 +475,10 @@ void WritableStream::Save() {
     info_.top_id = info_.last_id;
   } else {
     if (top_id_is_old_) info_.top_id = LastEntry();
-    if (info_.erased >= kMinErased && IsMostlyErased(header_.count, info_.erased)) Renew();
+    if (info_.erased >= kMinErased && IsMostlyErased(header_.count, info_.erased) &&
+        MayRenew(header_.count)) {
+      Renew();
+    }
   }
   collection_.header() = header_;
   std::string rest;
@@ -525,6 +539,7 @@ uint64_t WritableGroup::DeleteConsumer(uint64_t number) {
   std::vector<StreamId> ids;
   stream_.ForEachPendingOf(state_, number, kMinStreamId, kMaxStreamId,
                            [&](StreamId id, const PendingEntry&) {
+                             MemoryBudget::HoldElement(0);
                              ids.push_back(id);
                              return true;
                            });
@@ -615,7 +630,8 @@ void WritableGroup::Advance(StreamId id) {
 }
 
 void WritableGroup::Save() {
-  if (state_.erased >= kMinErased && IsMostlyErased(state_.pending, state_.erased)) {
+  if (state_.erased >= kMinErased && IsMostlyErased(state_.pending, state_.erased) &&
+      MayRenew(state_.pending)) {
     Renew();
   } else if (low_id_is_old_) {
     StreamId low;

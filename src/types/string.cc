@@ -4,6 +4,7 @@
 #include <cmath>
 
 #include "base/format.h"
+#include "base/memory_budget.h"
 #include "base/parse.h"
 
 namespace metastore::types {
@@ -152,6 +153,7 @@ Result<CommonSubsequence> LongestCommonSubsequence(std::string_view a, std::stri
 
   // row[j] is the length for a's first i bytes and b's first j. The way back only asks, where the
   // bytes differ, which neighbour is greater: the one with a byte of a less (bit set) or of b.
+  MemoryBudget::Hold(a.size() + b.size() * (1 + sizeof(uint32_t)) + (length_only ? 0 : cells / 8));
   std::vector<uint32_t> row(size_t{b_size} + 1, 0);
   std::vector<bool> shorten_a(length_only ? 0 : size_t{a_size} * b_size);
   for (uint32_t i = 0; i < a_size; ++i) {

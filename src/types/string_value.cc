@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/coding.h"
+#include "base/memory_budget.h"
 #include "engine/system_keys.h"
 
 namespace metastore::types {
@@ -55,6 +56,7 @@ void ReadRows(const View& view, const SpreadString& string, uint64_t offset, uin
               std::string* out) {
   out->clear();
   if (count == 0) return;
+  MemoryBudget::Require(2 * count);  // most callers copy it
   out->reserve(count);
   const auto take = [&](uint64_t number, std::string_view row) {
     const uint64_t begin = number * string.row_bytes;

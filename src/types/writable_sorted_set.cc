@@ -3,6 +3,7 @@
 #include <cmath>
 #include <utility>
 
+#include "base/memory_budget.h"
 #include "types/sorted_set.h"
 #include "types/sorted_set_rows.h"
 
@@ -134,6 +135,7 @@ void WritableSortedSet::EraseRun(std::span<const ScoredMember> members) {
   run.reserve(members.size());
   for (const ScoredMember& one : members) {
     txn().Delete(Family::kData, ElementRow(header().id, one.member));
+    MemoryBudget::HoldElement(one.member.size());
     run.push_back(PlaceOf(one.member, one.score));
   }
   places().EraseRun(run);
@@ -145,6 +147,7 @@ std::vector<ScoredMember> WritableSortedSet::All() const {
   std::vector<ScoredMember> all;
   all.reserve(header().count);
   Elements(txn(), header(), {}).ForEach([&](std::string_view name, std::string_view value) {
+    MemoryBudget::HoldElement(name.size());
     all.push_back({std::string(name), SortedSet::ScoreOf(value)});
     return true;
   });
@@ -186,7 +189,9 @@ void WritableSortedSet::Rewrite(std::span<const ScoredMember> members) {
 }
 
 void WritableSortedSet::Save() {
-  if (header().spread() && size() > 0 && IsMostlyErased(size(), erased_)) {
+  // Renewal is optional, so it must not push a small removal over the budget.
+  if (header().spread() && size() > 0 && IsMostlyErased(size(), erased_) &&
+      MemoryBudget::Fits(4 * MemoryBudget::RewriteBytes(size(), header().peak_bytes))) {
     renewed_ = All();
     std::sort(renewed_.begin(), renewed_.end(), StandsBefore);
     Rewrite(renewed_);
@@ -229,6 +234,7 @@ uint64_t RemoveRange(engine::Txn& txn, int db, std::string_view key, const Sorte
   }
   std::vector<ScoredMember> members;
   const auto gather = [&](std::string_view member, double score) {
+    MemoryBudget::HoldElement(member.size());
     members.push_back({std::string(member), score});
     return true;
   };
@@ -281,8 +287,10 @@ std::vector<ScoredMember> PopMembers(engine::Txn& txn, int db, std::string_view 
     const uint64_t size = found->size();
     count = std::min(count, size);
     ranks = direction == Direction::kForward ? RankRange{0, count} : RankRange{size - count, size};
+    MemoryBudget::Require(count * MemoryBudget::kElementBytes);
     popped.reserve(count);
     found->Walk(ranks, direction, 0, [&](std::string_view member, double score) {
+      MemoryBudget::HoldElement(member.size());
       popped.push_back({std::string(member), score});
       return true;
     });

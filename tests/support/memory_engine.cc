@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "base/memory_budget.h"
 
 namespace metastore::testing_support {
 namespace {
@@ -183,14 +184,18 @@ bool MemoryTxn::LastOften(Family family, std::string_view prefix, std::string_vi
 
 void MemoryTxn::Put(Family family, std::string_view key, std::string value) {
   digest_.Put(family, key, value);
+  const uint64_t weight_before = weight_.bytes();
   weight_.Put(family, key, value.size());
+  MemoryBudget::Write(weight_before, weight_.bytes());
   bytes_ += key.size() + value.size();
   Gather(family).insert_or_assign(std::string(key), std::move(value));
 }
 
 void MemoryTxn::Delete(Family family, std::string_view key) {
   digest_.Delete(family, key);
+  const uint64_t weight_before = weight_.bytes();
   weight_.Delete(family, key);
+  MemoryBudget::Write(weight_before, weight_.bytes());
   bytes_ += key.size();
   Gather(family).insert_or_assign(std::string(key), std::nullopt);
 }
@@ -205,14 +210,16 @@ void MemoryTxn::DeleteDeadRange(Family family, std::string_view from, std::strin
   table.erase(table.lower_bound(from), table.lower_bound(to));
 }
 
-void MemoryTxn::SetSavePoint() { saved_ = {gathered_, bytes_, digest_, events_.size()}; }
+void MemoryTxn::SetSavePoint() { saved_.push_back({gathered_, bytes_, digest_, events_.size()}); }
 
 void MemoryTxn::RollbackToSavePoint() {
   for (uint64_t& writes : writes_) ++writes;
-  gathered_ = std::move(saved_.gathered);
-  bytes_ = saved_.bytes;
-  digest_ = saved_.digest;
-  events_.Truncate(saved_.events);
+  gathered_ = std::move(saved_.back().gathered);
+  bytes_ = saved_.back().bytes;
+  digest_ = saved_.back().digest;
+  events_.Truncate(saved_.back().events);
+  saved_.pop_back();
+  if (MemoryBudget::CurrentIsExceeded()) weight_.Begin();
 }
 
 void MemoryTxn::SetDatabases(const engine::DatabaseMap& map) {

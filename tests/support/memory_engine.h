@@ -83,7 +83,7 @@ class MemoryTxn : public MemoryReader<engine::Txn> {
   void DeleteDeadRange(Family family, std::string_view from, std::string_view to) override;
   void SetSavePoint() override;
   void RollbackToSavePoint() override;
-  void PopSavePoint() override {}
+  void PopSavePoint() override { saved_.pop_back(); }
   void SetDatabases(const engine::DatabaseMap& map) override;
   void SetCounts(uint8_t prefix, engine::KeyCounts counts) override;
   uint64_t NewVersion() override { return entry_index_ << 24 | counter_++; }
@@ -113,7 +113,7 @@ class MemoryTxn : public MemoryReader<engine::Txn> {
     engine::EffectDigest digest;
     size_t events = 0;
   };
-  Saved saved_;
+  std::vector<Saved> saved_;
 };
 
 class MemoryEngine : public engine::Engine {
