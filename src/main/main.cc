@@ -19,6 +19,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/memory_budget.h"
 #include "engine/data_directory.h"
 #include "engine/engine.h"
 #include "engine/log_store.h"
@@ -33,6 +34,7 @@
 #include "replica/membership_change.h"
 #include "replica/recovery.h"
 #include "replica/threaded_replica.h"
+#include "script/arena_space.h"
 #include "server/command_table.h"
 #include "server/config.h"
 #include "server/info.h"
@@ -299,6 +301,9 @@ int Main(const std::vector<std::string>& flags) {
 
   log::info("metaStore {}, pid {}", server::kVersion, getpid());
   log::info("data directory {}", settings->data_dir);
+  const Status scripts_fit =
+      script::ArenaSpace::Probe(server::LimitsOf(*settings).script.memory_bytes);
+  if (!scripts_fit.ok()) return Fail(scripts_fit);
   const int64_t descriptor_limit = RaiseDescriptorLimit();
   if (descriptor_limit < kLeastDescriptors) {
     return Fail(Status::IoError("only " + std::to_string(descriptor_limit) +
@@ -353,6 +358,8 @@ int Main(const std::vector<std::string>& flags) {
   const server::Limits limits = server::LimitsOf(*settings);
   options.own_clients = {.encoding_limits = limits.encoding, .slow_ns = limits.slow_ns};
   options.driver.script_limits = limits.script;
+  options.driver.command_memory_bytes = static_cast<uint64_t>(settings->command_memory_bytes);
+  MemoryBudget::SetReadPoolBytes(options.driver.command_memory_bytes);
   options.master_name = settings->sentinel_master_name;
   options.master_by_tls = settings->tls_cluster;
   options.find_command = server::FindCommandSpec;
