@@ -8,6 +8,7 @@
 //   library     := 'f' name         value := bytes (src/types/script_store)
 //   function    := 'g' name         value := bytes (src/types/script_store)
 //   settings    := 'k'              value := version:u8 expiry_offset_ms:varint memory:varint
+//                                            history_id:be64
 //   databases   := 'm'              value := prefix:u8 × 16
 //   counts      := 'n' prefix:u8    value := keys:varint expiring:varint spread:varint
 //   script      := 'p' sha1:20      value := order:be64 (0: it was loaded, and stays)
@@ -111,6 +112,8 @@ struct EntrySettings {
   uint8_t machine_version = 0;
   int64_t expiry_offset_ms = 0;
   uint64_t command_memory_bytes = 0;  // 0: no budget
+  // The seed of the first entry of version 4. Tells apart clusters founded from the same list.
+  uint64_t history_id = 0;
   friend bool operator==(const EntrySettings&, const EntrySettings&) = default;
 };
 
@@ -118,14 +121,15 @@ inline std::string EncodeEntrySettings(const EntrySettings& settings) {
   std::string value(1, static_cast<char>(settings.machine_version));
   PutVarint(&value, static_cast<uint64_t>(settings.expiry_offset_ms));
   PutVarint(&value, settings.command_memory_bytes);
+  PutBig64(&value, settings.history_id);
   return value;
 }
 inline std::optional<EntrySettings> DecodeEntrySettings(std::string_view value) {
   EntrySettings settings;
   uint64_t offset_ms;
   if (!TakeByte(&value, &settings.machine_version) || !TakeVarint(&value, &offset_ms) ||
-      !TakeVarint(&value, &settings.command_memory_bytes) || !value.empty() ||
-      offset_ms > INT64_MAX) {
+      !TakeVarint(&value, &settings.command_memory_bytes) ||
+      !TakeBig64(&value, &settings.history_id) || !value.empty() || offset_ms > INT64_MAX) {
     return std::nullopt;
   }
   settings.expiry_offset_ms = static_cast<int64_t>(offset_ms);

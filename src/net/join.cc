@@ -10,6 +10,7 @@
 #include <cstring>
 
 #include "base/clock.h"
+#include "net/peer_auth.h"
 #include "replica/membership_change.h"
 #include "replica/peer.pb.h"
 #include "replica/wire.h"
@@ -40,7 +41,7 @@ Status Unreachable(const std::string& url, const std::string& why) {
 }  // namespace
 
 Result<JoinAnswer> AskToJoin(const std::string& member_url, const std::string& own_url,
-                             const TlsCredentials* tls, int timeout_ms) {
+                             const JoinCredentials& credentials, int timeout_ms) {
   std::string host;
   uint16_t port;
   if (!replica::SplitUrl(member_url, &host, &port)) {
@@ -61,8 +62,8 @@ Result<JoinAnswer> AskToJoin(const std::string& member_url, const std::string& o
   ::freeaddrinfo(found);
   if (connected != 0) return Unreachable(member_url, std::strerror(errno));
 
-  if (tls != nullptr) {
-    socket.tls = tls->DialPeer(socket.fd);
+  if (credentials.tls != nullptr) {
+    socket.tls = credentials.tls->DialPeer(socket.fd);
     // The socket blocks, so whoever wants something more has waited for it long enough.
     const TlsStream::Handshake state = socket.tls->ShakeHands();
     if (state == TlsStream::Handshake::kFailed) return Unreachable(member_url, WhyBroken(socket));
@@ -71,6 +72,13 @@ Result<JoinAnswer> AskToJoin(const std::string& member_url, const std::string& o
 
   peer::Join join;
   join.set_url(own_url);
+  PeerAuth auth(&credentials.secrets, PeerAuth::Side::kDialler);
+  join.set_nonce(auth.NewNonce());
+  if (!own_url.empty() && auth.satisfied()) {
+    join.set_user(credentials.user);
+    join.set_password(credentials.password);
+  }
+  auth.OnFirstFrame(join.SerializeAsString());
   std::string frame = replica::wire::MakeFrame(replica::wire::FrameType::kJoin, join);
   if (Send(socket.fd, socket.tls.get(), frame) != static_cast<ssize_t>(frame.size())) {
     return Unreachable(member_url, "the connection broke");
@@ -88,7 +96,16 @@ Result<JoinAnswer> AskToJoin(const std::string& member_url, const std::string& o
     std::string_view rest = input;
     size_t wanted;
     Result<replica::wire::Frame> answer = replica::wire::TakeFrame(&rest, &wanted);
-    if (answer.code() == Code::kNotFound && wanted <= kMaxAnswerBytes) continue;
+    for (; answer.ok(); answer = replica::wire::TakeFrame(&rest, &wanted)) {
+      if (answer->type == replica::wire::FrameType::kProof) {
+        auth.OnProof(answer->body);
+      } else if (answer->type != replica::wire::FrameType::kChallenge) {
+        break;
+      } else if (auth.OnChallenge(answer->body)) {
+        Send(socket.fd, socket.tls.get(), auth.ProofFrame());
+      }
+    }
+    if (answer.code() == Code::kNotFound && input.size() + wanted <= kMaxAnswerBytes) continue;
     peer::Refusal refusal;
     if (answer.ok() && answer->type == replica::wire::FrameType::kRefusal &&
         refusal.ParseFromArray(answer->body.data(), static_cast<int>(answer->body.size()))) {
@@ -98,6 +115,9 @@ Result<JoinAnswer> AskToJoin(const std::string& member_url, const std::string& o
     if (!answer.ok() || answer->type != replica::wire::FrameType::kJoinAnswer ||
         !message.ParseFromArray(answer->body.data(), static_cast<int>(answer->body.size()))) {
       return Unreachable(member_url, "it does not speak metaStore's peer protocol");
+    }
+    if (!auth.satisfied()) {
+      return Status::InvalidArgument(member_url + " does not prove this node's cluster-secret");
     }
     if (!message.error().empty()) return Status::InvalidArgument(message.error());
     JoinAnswer result;

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <vector>
 
 #include "base/status.h"
 #include "net/tls.h"
@@ -17,12 +18,18 @@ struct JoinAnswer {
   std::map<raft::NodeId, std::string> members;  // id to url
 };
 
+struct JoinCredentials {
+  const TlsCredentials* tls = nullptr;  // these two as in PeerTransportOptions
+  std::vector<std::string> secrets = {};
+  std::string user = {};
+  std::string password = {};
+};
+
 // Asks the member whose peer address is `member_url`. With `own_url` this node is added under a
 // new id, or keeps the one that a member with that address has; without, it only learns about the
 // cluster. Blocks until the answer or `timeout_ms`. kUnavailable: nobody answers there, or not in
 // time: ask again. kInvalidArgument: the cluster's reason why not.
-// `tls` as in PeerTransportOptions.
 Result<JoinAnswer> AskToJoin(const std::string& member_url, const std::string& own_url,
-                             const TlsCredentials* tls, int timeout_ms);
+                             const JoinCredentials& credentials, int timeout_ms);
 
 }  // namespace metastore::net

@@ -6,7 +6,8 @@
 
 namespace metastore::net {
 
-std::string PeerHello::To(raft::NodeId peer, replica::wire::Channel channel) const {
+std::string PeerHello::To(raft::NodeId peer, replica::wire::Channel channel,
+                          const std::string& nonce) const {
   const PeerTransportOptions& options = loop_->options;
   peer::Hello hello;
   hello.set_cluster_id(options.cluster_id);
@@ -22,16 +23,32 @@ std::string PeerHello::To(raft::NodeId peer, replica::wire::Channel channel) con
   hello.set_membership_index(greeting.membership_index);
   hello.set_from_url(greeting.url);
   hello.set_machine_version(greeting.machine_version);
+  hello.set_pings(true);
+  hello.set_nonce(nonce);
+  hello.set_has_history(greeting.has_history);
+  hello.set_history_id(greeting.history_id);
   return replica::wire::MakeFrame(replica::wire::FrameType::kHello, hello);
+}
+
+peer::Refusal PeerHello::NewRefusal(const std::string& reason) const {
+  peer::Refusal refusal;
+  refusal.set_reason(reason);
+  refusal.set_log_is_empty(!loop_->handler->GreetingTo(raft::kNoNode).has_history);
+  return refusal;
 }
 
 std::optional<peer::Refusal> PeerHello::Check(const peer::Hello& hello) const {
   const PeerTransportOptions& options = loop_->options;
   const std::string from = "node " + std::to_string(hello.from());
-  peer::Refusal refusal;
-  if (hello.cluster_id() != options.cluster_id) {
+  peer::Refusal refusal = NewRefusal();
+  const replica::Greeting own = loop_->handler->GreetingTo(hello.from());
+  const bool founded_apart =
+      own.history_id != 0 && hello.history_id() != 0 && own.history_id != hello.history_id();
+  if (hello.cluster_id() != options.cluster_id || founded_apart) {
+    refusal.set_other_history(own.has_history && HasHistory(hello) && hello.to() == options.id);
+    if (refusal.other_history()) loop_->handler->OnContact(hello.from(), {.other_history = true});
     refusal.set_reason(
-        "it belongs to another cluster (founded with another --cluster list, or made by "
+        "it belongs to another cluster (founded separately, or made by "
         "new-cluster); to join, it needs --join and an empty data directory");
     return refusal;
   }

@@ -14,12 +14,19 @@
 
 namespace metastore::net {
 
+// Versions without Hello::has_history show it by a change of the membership that they have applied.
+inline bool HasHistory(const peer::Hello& hello) {
+  return hello.has_history() || hello.membership_index() > 0;
+}
+
 class PeerHello {
  public:
   explicit PeerHello(const PeerLoop* loop) : loop_(loop) {}
 
   // This node's own, as a frame.
-  std::string To(raft::NodeId peer, replica::wire::Channel channel) const;
+  std::string To(raft::NodeId peer, replica::wire::Channel channel,
+                 const std::string& nonce = {}) const;
+  peer::Refusal NewRefusal(const std::string& reason = {}) const;
   // Nothing when all is well; else why nothing may be exchanged with the sender.
   std::optional<peer::Refusal> Check(const peer::Hello& hello) const;
   // The handler learns what it says of the membership.

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "net/peer_auth.h"
 #include "replica/membership_change.h"
 
 namespace metastore::net {
@@ -59,7 +60,7 @@ struct Piece {
 
 class PeerLinks::Link {
  public:
-  Link(Peer* peer, Channel channel) : peer_(peer), channel_(channel) {}
+  Link(Peer* peer, Channel channel);
 
   // Both sides have accepted the other's Hello.
   bool is_up() const { return is_up_; }
@@ -79,6 +80,8 @@ class PeerLinks::Link {
   void Dial(const Address& address);
   void DialAtOnce();
   void GiveUpIfLate();
+  // True: it has queued a ping.
+  bool Check();
 
  private:
   enum class Sent : uint8_t { kAll, kSome, kFailed };
@@ -91,6 +94,8 @@ class PeerLinks::Link {
   void OnReadable();
   void ShakeHands();
   void SayHello();
+  // False: the link has failed, or may be gone.
+  bool TakeFrame(const Frame& frame);
   void TakeHello(const peer::Hello& hello);
   void TakeRefusal(const peer::Refusal& refusal);
   void FailTls();
@@ -100,6 +105,9 @@ class PeerLinks::Link {
   Peer* const peer_;
   const Channel channel_;
   PeerSocket socket_;
+  PeerAuth auth_;
+  bool pings_ = false;
+  int silent_checks_ = 0;
   bool is_up_ = false;
   bool write_armed_ = false;
   std::deque<Piece> queue_;
@@ -139,6 +147,17 @@ struct PeerLinks::Peer {
 };
 
 // --- Link: dialling ------------------------------------------------------------------------------
+
+PeerLinks::Link::Link(Peer* peer, Channel channel)
+    : peer_(peer),
+      channel_(channel),
+      auth_(&peer->loop->options.secrets, PeerAuth::Side::kDialler) {}
+
+bool PeerLinks::Link::Check() {
+  if (!is_up_ || !pings_) return false;
+  if (++silent_checks_ >= kMaxSilentChecks) Fail();
+  return queue_.empty() && Put(replica::wire::MakeFrame(FrameType::kPing, ""), nullptr);
+}
 
 bool PeerLinks::Link::IsDue() const {
   return !socket_.is_open() && peer_->loop->now_ns >= dial_at_ns_;
@@ -197,7 +216,9 @@ void PeerLinks::Link::ShakeHands() {
 // Nothing but the Hello leaves before the other side has said who it is: a member that comes back
 // with an empty disk must not be led as if it still had its log.
 void PeerLinks::Link::SayHello() {
-  if (!socket_.Send(peer_->hello->To(peer_->id, channel_))) Fail();
+  const std::string frame = peer_->hello->To(peer_->id, channel_, auth_.NewNonce());
+  auth_.OnFirstFrame(std::string_view(frame).substr(replica::wire::kFrameHeaderBytes));
+  if (!socket_.Send(frame)) Fail();
 }
 
 void PeerLinks::Link::OnReadable() {
@@ -210,35 +231,56 @@ void PeerLinks::Link::OnReadable() {
   if (got < 0 && socket_.tls != nullptr) return FailTls();
   if (got <= 0) return Fail();
   input_.append(buffer, static_cast<size_t>(got));
-  std::string_view rest = input_;
-  size_t wanted;
-  Result<Frame> frame = replica::wire::TakeFrame(&rest, &wanted);
-  if (frame.code() == Code::kNotFound && wanted <= sizeof buffer) return;
-  if (!frame.ok()) return Fail();
-  const int size = static_cast<int>(frame->body.size());
+  for (;;) {
+    const std::string input = input_;
+    std::string_view rest = input;
+    size_t wanted;
+    Result<Frame> frame = replica::wire::TakeFrame(&rest, &wanted);
+    if (frame.code() == Code::kNotFound && wanted <= sizeof buffer) return;
+    if (!frame.ok()) return Fail();
+    input_ = rest;
+    if (!TakeFrame(*frame)) return;
+  }
+}
+
+bool PeerLinks::Link::TakeFrame(const Frame& frame) {
+  silent_checks_ = 0;
+  if (frame.type == FrameType::kPing) return true;
+  if (frame.type == FrameType::kProof) {
+    auth_.OnProof(frame.body);
+    return true;
+  }
+  if (frame.type == FrameType::kChallenge && !is_up_ && auth_.OnChallenge(frame.body) &&
+      socket_.Send(auth_.ProofFrame())) {
+    return true;
+  }
+  const int size = static_cast<int>(frame.body.size());
   peer::Hello hello;
   peer::Refusal refusal;
-  if (frame->type == FrameType::kHello && !is_up_ && rest.empty() &&
-      hello.ParseFromArray(frame->body.data(), size)) {
+  if (frame.type == FrameType::kHello && !is_up_ && hello.ParseFromArray(frame.body.data(), size)) {
     TakeHello(hello);
-  } else if (frame->type == FrameType::kRefusal &&
-             refusal.ParseFromArray(frame->body.data(), size)) {
+  } else if (frame.type == FrameType::kRefusal && refusal.ParseFromArray(frame.body.data(), size)) {
     TakeRefusal(refusal);
   } else {
     Fail();
   }
+  return false;
 }
 
 void PeerLinks::Link::TakeHello(const peer::Hello& hello) {
-  std::optional<peer::Refusal> refusal = peer_->hello->Check(hello);
+  std::optional<peer::Refusal> refusal =
+      auth_.satisfied() ? peer_->hello->Check(hello)
+                        : peer_->hello->NewRefusal("it does not prove this node's cluster-secret");
   if (!refusal && hello.from() != peer_->id) {
     refusal.emplace().set_reason("another node answers at its address");
   }
+  peer_->loop->handler->OnContact(
+      peer_->id, {.answered = true, .accepted = !refusal, .has_history = HasHistory(hello)});
   if (refusal) {
     peer_->hello->Warn("not sending to node " + std::to_string(peer_->id), refusal->reason());
     return FailForLong();
   }
-  input_.clear();
+  pings_ = hello.pings();
   is_up_ = true;
   peer_->last_refusal.clear();
   log::debug("connected to node {} ({})", peer_->id, ChannelName(channel_));
@@ -255,8 +297,12 @@ void PeerLinks::Link::TakeRefusal(const peer::Refusal& refusal) {
     log::error("node {} refuses this node: {}", peer, refusal.reason());
     peer_->last_refusal = refusal.reason();
   }
+  const bool trusted = auth_.satisfied();
+  handler->OnContact(peer, {.answered = true,
+                            .has_history = !refusal.log_is_empty(),
+                            .other_history = trusted && refusal.other_history()});
   FailForLong();
-  if (refusal.not_a_member()) handler->OnNotAMember(peer, refusal.membership_index());
+  if (trusted && refusal.not_a_member()) handler->OnNotAMember(peer, refusal.membership_index());
 }
 
 // Where they cannot agree at all only an operator can help, who is told once.
@@ -291,7 +337,7 @@ void PeerLinks::Link::Fail() {
   queue_bytes_ = 0;
   front_sent_ = 0;
   input_.clear();
-  if (!was_up) return;
+  if (!was_up) return peer_->loop->handler->OnContact(peer_->id, {});
   log::debug("lost the connection to node {} ({})", peer_->id, ChannelName(channel_));
   peer_->loop->handler->OnLinkDown(peer_->id, channel_);
 }
@@ -421,6 +467,7 @@ void PeerLinks::Dial(const std::map<raft::NodeId, int64_t>& last_contact_ns) {
     peer->WatchOneWay(loop_->now_ns, heard == last_contact_ns.end() ? 0 : heard->second);
     for (Link& link : peer->links) {
       link.GiveUpIfLate();
+      if (loop_->checks_links) has_unsent_ |= link.Check();
       if (link.IsDue() && HasAddress(peer.get())) link.Dial(peer->address);
     }
   }

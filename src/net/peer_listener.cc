@@ -1,5 +1,6 @@
 #include "net/peer_listener.h"
 
+#include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -7,8 +8,10 @@
 #include <cstring>
 #include <optional>
 #include <utility>
+#include <variant>
 
 #include "base/log.h"
+#include "net/peer_auth.h"
 #include "net/resolver.h"
 
 namespace metastore::net {
@@ -24,6 +27,9 @@ constexpr int64_t kHelloTimeoutNs = 5'000'000'000;
 constexpr int64_t kJoinTimeoutNs = 60'000'000'000;
 constexpr int64_t kAcceptPauseNs = 100'000'000;
 constexpr size_t kReadBytes = 256 << 10;
+// This much of a large frame counts as a sign of life. Heartbeats that are swallowed by a damaged
+// length amount to less.
+constexpr size_t kProgressBytes = 32 << 10;
 // Strangers may not make this node keep more than a Hello.
 constexpr size_t kMaxHelloBytes = 4096;
 // Port scanners and health checks can come many times a second.
@@ -33,16 +39,27 @@ constexpr int64_t kStrangerWarningNs = 60'000'000'000;
 void Refuse(PeerSocket* socket, const peer::Refusal& refusal) {
   socket->Send(replica::wire::MakeFrame(FrameType::kRefusal, refusal));
 }
-void Refuse(PeerSocket* socket, const std::string& reason) {
-  peer::Refusal refusal;
-  refusal.set_reason(reason);
-  Refuse(socket, refusal);
+
+bool IsLoopback(const Address& address) {
+  if (address.bytes.ss_family == AF_INET6) {
+    return IN6_IS_ADDR_LOOPBACK(&reinterpret_cast<const sockaddr_in6*>(&address.bytes)->sin6_addr);
+  }
+  const in_addr& ip = reinterpret_cast<const sockaddr_in*>(&address.bytes)->sin_addr;
+  return ntohl(ip.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET;
 }
 
 }  // namespace
 
 struct PeerListener::Connection {
-  PeerListener* listener = nullptr;
+  explicit Connection(PeerListener* owner)
+      : listener(owner), auth(&owner->loop_->options.secrets, PeerAuth::Side::kListener) {}
+
+  PeerListener* const listener;
+  PeerAuth auth;
+  std::variant<peer::Hello, peer::Join> first;
+  bool pings = false;
+  int silent_checks = 0;
+  size_t silent_bytes = 0;  // received during these
   PeerSocket socket;
   int64_t accepted_ns = 0;
   raft::NodeId peer = 0;  // 0 until its Hello was accepted
@@ -89,6 +106,13 @@ Status PeerListener::Listen() {
       [](evutil_socket_t, short, void* self) { static_cast<PeerListener*>(self)->Accept(); }, this);
   event_add(accept_event_, nullptr);
   log::info("serving peers on {}", where);
+  const bool is_open = PeerAuth(&options.secrets, PeerAuth::Side::kListener).satisfied();
+  if (is_open && options.tls == nullptr && !IsLoopback(address)) {
+    log::warn(
+        "the peer port {} is unauthenticated: any host that reaches it can read and change the "
+        "data; set cluster-secret or tls-cluster",
+        where);
+  }
   return Status::Ok();
 }
 
@@ -108,8 +132,7 @@ void PeerListener::Accept() {
       close(fd);
       continue;
     }
-    auto connection = std::make_unique<Connection>();
-    connection->listener = this;
+    auto connection = std::make_unique<Connection>(this);
     connection->accepted_ns = loop_->now_ns;
     PeerSocket& socket = connection->socket;
     socket.Open(fd);
@@ -132,8 +155,27 @@ void PeerListener::Drop(raft::NodeId peer) {
   }
 }
 
+void PeerListener::Check(Connection* connection) {
+  if (connection->peer == 0 || !connection->socket.is_open()) return;
+  // A version without pings may be silent between frames.
+  const bool owes_frame = connection->pings || !connection->input.empty();
+  if (!owes_frame || Waits(*connection) || connection->silent_bytes >= kProgressBytes) {
+    connection->silent_checks = 0;
+    connection->silent_bytes = 0;
+  } else if (++connection->silent_checks >= kMaxSilentChecks) {
+    return Reject(connection, "it has delivered no valid frame for several seconds");
+  }
+  if (connection->pings &&
+      !connection->socket.Send(replica::wire::MakeFrame(FrameType::kPing, ""))) {
+    connection->socket.Close();
+  }
+}
+
 void PeerListener::EndTurn() {
   handshakes_ = 0;
+  if (loop_->checks_links) {
+    for (std::unique_ptr<Connection>& connection : connections_) Check(connection.get());
+  }
   if (accept_at_ns_ != 0 && loop_->now_ns >= accept_at_ns_) {
     accept_at_ns_ = 0;
     event_add(accept_event_, nullptr);
@@ -156,6 +198,7 @@ void PeerListener::Read(Connection* from) {
   if (got < 0 && (errno == EAGAIN || errno == EINTR)) return;
   if (got <= 0) return socket.Close();
   from->input.append(read_buffer_.data(), static_cast<size_t>(got));
+  from->silent_bytes += static_cast<size_t>(got);
   TakeFrames(from);
 }
 
@@ -172,7 +215,9 @@ void PeerListener::ShakeHands(Connection* with) {
     socket.tls.reset();
     // A socket that is closed unread would take the refusal back.
     socket.Receive(read_buffer_.data(), read_buffer_.size());
-    Refuse(&socket, "this node speaks TLS with others, which needs tls-cluster yes on every node");
+    Refuse(&socket,
+           hello_->NewRefusal(
+               "this node speaks TLS with others, which needs tls-cluster yes on every node"));
   }
   socket.Close();
 }
@@ -192,6 +237,9 @@ void PeerListener::TakeFrames(Connection* from) {
       TakeFirst(from, *frame);
       continue;
     }
+    from->silent_checks = 0;
+    from->silent_bytes = 0;
+    if (frame->type == FrameType::kPing) continue;
     last_contact_ns_[from->peer] = loop_->now_ns;
     if (!loop_->handler->OnFrame(from->peer, *frame)) {
       return Reject(from, "a frame makes no sense");
@@ -218,7 +266,9 @@ void PeerListener::Reject(Connection* from, const std::string& reason) {
     WarnOfStranger(
         "refusing a connection to the peer port: it speaks TLS, for which this node needs "
         "tls-cluster yes");
-    Refuse(&from->socket, "this node speaks no TLS");  // which is how the other side hears of it
+    Refuse(
+        &from->socket,
+        hello_->NewRefusal("this node speaks no TLS"));  // which is how the other side hears of it
   } else {
     WarnOfStranger("something that is no node connects to the peer port: " + reason);
   }
@@ -234,19 +284,61 @@ void PeerListener::WarnOfStranger(const std::string& line) {
 // --- Hello and Join ------------------------------------------------------------------------------
 
 void PeerListener::TakeFirst(Connection* from, const Frame& frame) {
-  peer::Hello hello;
-  if (from->join != 0) {
-    from->socket.Close();  // it has to wait for the answer
-  } else if (frame.type == FrameType::kJoin) {
-    from->join = ++last_join_;
-    loop_->handler->OnJoin(from->join, frame.body);
-  } else if (frame.type == FrameType::kHello &&
-             hello.ParseFromArray(frame.body.data(), static_cast<int>(frame.body.size())) &&
-             hello.channel() < static_cast<uint32_t>(replica::wire::kChannels)) {
-    TakeHello(from, hello);
-  } else {
-    from->socket.Close();
+  if (from->join != 0) return from->socket.Close();  // it has to wait for the answer
+  if (from->auth.challenged()) {
+    if (frame.type != FrameType::kProof) return from->socket.Close();
+    from->auth.OnProof(frame.body);
+    if (from->auth.proven()) from->socket.Send(from->auth.ProofFrame());
+    return Admit(from);
   }
+  if (frame.type == FrameType::kJoin) {
+    from->first = peer::Join();
+  } else if (frame.type != FrameType::kHello) {
+    return from->socket.Close();
+  }
+  bool has_secret = false;
+  const auto parse = [&](auto& first) {
+    const bool parsed =
+        first.ParseFromArray(frame.body.data(), static_cast<int>(frame.body.size()));
+    has_secret = !first.nonce().empty();
+    return parsed;
+  };
+  if (!std::visit(parse, from->first)) return from->socket.Close();
+  const std::string nonce = from->auth.NewNonce();
+  if (!has_secret || nonce.empty()) return Admit(from);
+  from->auth.OnFirstFrame(frame.body);
+  from->auth.OnChallenge(nonce);
+  from->socket.Send(replica::wire::MakeFrame(FrameType::kChallenge, nonce));
+}
+
+void PeerListener::Admit(Connection* from) {
+  if (!from->auth.satisfied()) {
+    const std::string reason = "its cluster-secret is missing or wrong";
+    WarnOfStranger("refusing a connection to the peer port: " + reason);
+    Refuse(&from->socket, hello_->NewRefusal(reason));
+    return from->socket.Close();
+  }
+  if (const auto* join = std::get_if<peer::Join>(&from->first)) return TakeJoin(from, *join);
+  const auto& hello = std::get<peer::Hello>(from->first);
+  if (hello.channel() >= static_cast<uint32_t>(replica::wire::kChannels))
+    return from->socket.Close();
+  TakeHello(from, hello);
+}
+
+void PeerListener::TakeJoin(Connection* from, const peer::Join& join) {
+  // Without a url it changes nothing: a client with the right to do so has to add it.
+  const bool trusted = join.url().empty() || from->auth.proven() || from->socket.tls != nullptr;
+  const auto& admit = loop_->options.admit_join;
+  const Status admitted = trusted || !admit ? Status::Ok() : admit(join.user(), join.password());
+  if (admitted.ok()) {
+    from->join = ++last_join_;
+    return loop_->handler->OnJoin(from->join, join.SerializeAsString());
+  }
+  if (admitted.code() != Code::kUnavailable) {
+    WarnOfStranger("refusing a node that asks to join: " + admitted.message());
+    Refuse(&from->socket, hello_->NewRefusal(admitted.message()));
+  }
+  from->socket.Close();
 }
 
 void PeerListener::AnswerJoin(uint64_t connection, std::string_view frame) {
@@ -273,6 +365,7 @@ void PeerListener::TakeHello(Connection* from, const peer::Hello& hello) {
   hello_->Accept(hello);
   from->peer = peer;
   from->channel = channel;
+  from->pings = hello.pings();
   last_contact_ns_[peer] = loop_->now_ns;
   if (Waits(*from)) event_del(from->socket.read_event);
   links_->DialAtOnce(peer);

@@ -45,6 +45,11 @@ class PeerListener {
   void TakeFrames(Connection* from);
   // A frame of one who has not said Hello yet.
   void TakeFirst(Connection* from, const replica::wire::Frame& frame);
+  // Answers the Hello or Join, once the other side has had its chance to prove a secret.
+  void Admit(Connection* from);
+  void TakeJoin(Connection* from, const peer::Join& join);
+  // Sends a ping, or closes a connection that delivers nothing valid.
+  void Check(Connection* connection);
   void TakeHello(Connection* from, const peer::Hello& hello);
   // Of what is no frame, or none that a stranger may send.
   void Reject(Connection* from, const std::string& reason);

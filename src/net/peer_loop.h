@@ -16,6 +16,11 @@
 
 namespace metastore::net {
 
+// A connection is replaced after this many checks in a row without a valid frame. Checks are
+// counted, not timed, so that a stall of this node is not held against its peers.
+inline constexpr int kMaxSilentChecks = 5;
+inline constexpr int64_t kLinkCheckNs = 1'000'000'000;
+
 // Belongs to the loop's thread, but for the constants.
 struct PeerLoop {
   explicit PeerLoop(const PeerTransportOptions& transport_options);
@@ -41,6 +46,7 @@ struct PeerLoop {
   replica::TransportHandler* handler = nullptr;  // once the loop runs
   int64_t now_ns = 0;                            // when this turn began
   bool entered = false;
+  bool checks_links = false;  // in this turn, once per kLinkCheckNs
 };
 
 // One end of a TCP connection between peers.

@@ -37,8 +37,11 @@ class PeerTransport : public replica::Transport {
         loop_->base, -1, EV_PERSIST, [](evutil_socket_t, short, void*) {}, nullptr);
     event_add(timer, &tick);
     loop_->Enter();
+    int64_t checked_ns = 0;
     while (!stopping_.load(std::memory_order_acquire)) {
       loop_->now_ns = SystemClock()->BootNs();
+      loop_->checks_links = loop_->now_ns - checked_ns >= kLinkCheckNs;
+      if (loop_->checks_links) checked_ns = loop_->now_ns;
       links_.Dial(listener_.last_contact_ns());
       loop_->Leave();
       event_base_loop(loop_->base, EVLOOP_ONCE);

@@ -7,9 +7,11 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "base/status.h"
 #include "net/resolver.h"
@@ -36,6 +38,10 @@ struct PeerTransportOptions {
   LookUpFunction look_up;
   // Null: plain text. Outlives the transport.
   const TlsCredentials* tls = nullptr;
+  std::vector<std::string> secrets;  // cluster-secret
+  // Whether a node with neither a secret nor a certificate may add itself with these credentials.
+  // kUnavailable: it should ask again. Unset: any may.
+  std::function<Status(const std::string& user, const std::string& password)> admit_join;
   int64_t tick_ns = 10'000'000;  // the longest time without a turn
 };
 

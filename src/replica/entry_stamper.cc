@@ -36,8 +36,7 @@ void EntryStamper::OnCommitted(const raft::Entry& entry) {
   if (entry.type != raft::EntryType::kNormal || entry.Data().empty()) return;
   EntryReader reader(entry.Data());
   reader.ReadHeaderOrEnd();
-  OnLogged(reader.now_ms(),
-           {reader.version(), reader.expiry_offset_ms(), reader.command_memory_bytes()});
+  OnLogged(reader.now_ms(), reader.SettingsAfter(logged_));
 }
 
 void EntryStamper::OnLogged(int64_t now_ms, const engine::EntrySettings& settings) {

@@ -118,6 +118,12 @@ Status EntryReader::ReadHeader() {
   return Status::Ok();
 }
 
+engine::EntrySettings EntryReader::SettingsAfter(const engine::EntrySettings& before) const {
+  const bool names_history = before.history_id == 0 && version_ >= engine::kGuardedApply;
+  return {version_, expiry_offset_ms_, command_memory_bytes_,
+          names_history ? seed_ : before.history_id};
+}
+
 void EntryReader::ReadHeaderOrEnd() {
   if (IsOfNewerProgram(rest_)) {
     EndProcess(EXIT_FAILURE,

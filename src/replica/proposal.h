@@ -25,6 +25,7 @@
 
 #include "base/status.h"
 #include "engine/machine_version.h"
+#include "engine/system_keys.h"
 #include "raft/types.h"
 #include "replica/replica.h"
 #include "script/arena.h"
@@ -95,6 +96,8 @@ class EntryReader {
   const script::Limits& script_limits() const { return script_limits_; }
   int64_t expiry_offset_ms() const { return expiry_offset_ms_; }
   uint64_t command_memory_bytes() const { return command_memory_bytes_; }  // 0: no budget
+  // What is in force after this entry.
+  engine::EntrySettings SettingsAfter(const engine::EntrySettings& before) const;
 
   // Moves to the next batch, past what is unread of this one.
   Status NextBatch(BatchHeader* header);

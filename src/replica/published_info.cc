@@ -41,6 +41,11 @@ std::shared_ptr<const ClusterState> PublishedInfo::SetCluster(
   return std::exchange(info_.cluster, std::move(state));
 }
 
+void PublishedInfo::SetAlarms(std::vector<Alarm> alarms) {
+  MutexLock lock(mutex_);
+  info_.alarms = std::move(alarms);
+}
+
 void PublishedInfo::Publish(const RaftDriver& driver, const raft::NodeStatus& status,
                             std::vector<raft::Index> copies, uint8_t machine_version,
                             int64_t now_ns) {

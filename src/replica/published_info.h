@@ -32,6 +32,7 @@ class PublishedInfo {
                std::vector<raft::Index> copies, uint8_t machine_version, int64_t now_ns);
   // The next Publish shows it.
   void OnLinkUp(raft::NodeId peer, int64_t wall_ms) { linked_since_ms_[peer] = wall_ms; }
+  void SetAlarms(std::vector<Alarm> alarms);
   void OnLinkDown(raft::NodeId peer) { linked_since_ms_.erase(peer); }
   void OnSnapshotSent() { ++snapshots_sent_; }
   void OnSnapshotInstalled() { ++snapshots_installed_; }

@@ -160,8 +160,7 @@ void StateMachine::ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* 
 }
 
 void StateMachine::ApplySettings(const EntryReader& reader) {
-  const engine::EntrySettings settings{reader.version(), reader.expiry_offset_ms(),
-                                       reader.command_memory_bytes()};
+  const engine::EntrySettings settings = reader.SettingsAfter(settings_);
   if (reader.version() < engine::kGuardedApply || settings == settings_) return;
   settings_ = settings;
   engine::Txn& txn = engine_->txn();

@@ -14,6 +14,7 @@
 #include "commands/errors.h"
 #include "replica/apply_role.h"
 #include "replica/backup.h"
+#include "replica/history_watch.h"
 #include "replica/known_peers.h"
 #include "replica/lease_promise.h"
 #include "replica/log_role.h"
@@ -128,6 +129,7 @@ class ThreadedReplica : public Replica,
                              driver_->OnReport(peer, wall_ms, memory_bytes);
                            }}),
         promise_(log->GetRecord(kPromiseRecord), options.driver.raft.election_ticks),
+        history_watch_(options.driver.raft.id, options.require_all_founders, clock->BootNs()),
         topology_watch_(options.topology),
         active_expire_(options.active_expire) {
     apply_role_.AdoptMembership(log->start_membership());
@@ -433,6 +435,9 @@ class ThreadedReplica : public Replica,
 
   void ReadClock() {
     now_ns_ = clock_->BootNs();
+    if (driver_->node().last_index() == 0) {
+      driver_->SetMayFound(history_watch_.MayFound(driver_->node().membership(), now_ns_));
+    }
     driver_->OnTime(now_ns_, clock_->WallMs());
   }
 
@@ -505,6 +510,9 @@ class ThreadedReplica : public Replica,
       case wire::FrameType::kRefusal:
       case wire::FrameType::kJoin:
       case wire::FrameType::kJoinAnswer:
+      case wire::FrameType::kPing:
+      case wire::FrameType::kChallenge:
+      case wire::FrameType::kProof:
         return false;
     }
     return true;  // of a newer version; nothing here depends on it
@@ -535,7 +543,13 @@ class ThreadedReplica : public Replica,
   }
 
   Greeting GreetingTo(raft::NodeId peer) override {
-    return known_peers_.GreetingTo(peer, driver_->node().membership());
+    Greeting greeting = known_peers_.GreetingTo(peer, driver_->node().membership());
+    greeting.has_history = driver_->node().last_index() > 0;
+    greeting.history_id = driver_->stamper().logged().history_id;
+    return greeting;
+  }
+  void OnContact(raft::NodeId peer, const PeerContact& contact) override {
+    history_watch_.OnContact(peer, contact, driver_->node().membership(), now_ns_);
   }
   void OnGreeting(raft::NodeId peer, const Greeting& greeting) override {
     if (greeting.added && driver_->OnAdded(*greeting.added)) RecordAddition();
@@ -674,6 +688,7 @@ class ThreadedReplica : public Replica,
     last_info_ns_ = now_ns_;
     apply_role_.ShowSoon();  // nobody else may ask for long
     WarnOfChanges();
+    info_.SetAlarms(history_watch_.Alarms(driver_->node().last_index() == 0, now_ns_));
     const raft::NodeStatus status = driver_->node().GetStatus();
     info_.Publish(*driver_, status, peer_reports_.Copies(status, now_ns_),
                   driver_->MachineVersion(), now_ns_);
@@ -833,6 +848,7 @@ class ThreadedReplica : public Replica,
   KnownPeers known_peers_;
   PeerReports peer_reports_;
   LeasePromise promise_;
+  HistoryWatch history_watch_;
   TopologyWatch topology_watch_;
   bool expiry_under_way_ = false;
   bool removed_ = false;

@@ -39,6 +39,7 @@ struct ThreadedReplicaOptions {
   // The engine is flushed when the log above its flushed index grows past this.
   uint64_t log_flush_bytes = 256 << 20;
   bool active_expire = true;
+  bool require_all_founders = false;
   OwnClientSettings own_clients;
   std::string master_name;     // Sentinel's, in what subscribers of +switch-master are told
   bool master_by_tls = false;  // and whether they are told the ports for TLS

@@ -28,6 +28,16 @@ struct Greeting {
   raft::Index membership_index = 0;
   std::string url;
   uint8_t machine_version = engine::kOldestMachineVersion;  // the newest one that it knows
+  bool has_history = false;
+  uint64_t history_id = 0;
+};
+
+// What an attempt to connect has shown about a peer.
+struct PeerContact {
+  bool answered = false;
+  bool accepted = false;  // by both sides
+  bool has_history = false;
+  bool other_history = false;  // than this node's
 };
 
 // A peer, as SetPeers names it.
@@ -61,6 +71,7 @@ class TransportHandler {
                                                 raft::Index peers_membership_index) = 0;
   // `peer` does not take this node for a member, as of that change.
   virtual void OnNotAMember(raft::NodeId peer, raft::Index membership_index) = 0;
+  virtual void OnContact(raft::NodeId /*peer*/, const PeerContact& /*contact*/) {}
   // A stranger's Join; answer it with AnswerJoin, once, or never.
   virtual void OnJoin(uint64_t connection, std::string_view body) = 0;
   // After the events of each turn of the loop, and at least once per tick.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "base/crc16.h"
 #include "base/crc32c.h"
 #include "replica/peer.pb.h"
 
@@ -19,6 +20,11 @@ uint32_t Checksum(uint8_t type, std::string_view body, std::string_view rest = {
   return ExtendCrc32c(ExtendCrc32c(Crc32c(prefix), body), rest);
 }
 
+uint16_t HeaderChecksum(const char* header) {
+  const char covered[] = {header[1], header[4], header[5], header[6], header[7]};
+  return std::max<uint16_t>(1, Crc16({covered, sizeof covered}));
+}
+
 // To the room that `frame` has left for it before the body, which ends with `rest`.
 void PutHeader(FrameType type, std::string* frame, std::string_view rest = {}) {
   const std::string_view body = std::string_view(*frame).substr(kFrameHeaderBytes);
@@ -26,6 +32,9 @@ void PutHeader(FrameType type, std::string* frame, std::string_view rest = {}) {
   std::string header = {static_cast<char>(kFrameVersion), static_cast<char>(type), 0, 0};
   PutBig32(&header, static_cast<uint32_t>(body.size() + rest.size()));
   PutBig32(&header, Checksum(static_cast<uint8_t>(type), body, rest));
+  const uint16_t header_crc = HeaderChecksum(header.data());
+  header[2] = static_cast<char>(header_crc >> 8);
+  header[3] = static_cast<char>(header_crc);
   frame->replace(0, kFrameHeaderBytes, header);
 }
 
@@ -75,6 +84,10 @@ Result<Frame> TakeFrame(std::string_view* in, size_t* wanted) {
   uint8_t type = static_cast<uint8_t>((*in)[1]);
   uint32_t length = ReadBig32(in->data() + 4);
   uint32_t checksum = ReadBig32(in->data() + 8);
+  const auto header_crc = static_cast<uint16_t>(ReadBig32(in->data()));
+  if (header_crc != 0 && header_crc != HeaderChecksum(in->data())) {
+    return Status::Corruption("frame header checksum mismatch");
+  }
   if (length > kMaxFrameBytes) return Status::Corruption("frame longer than the limit");
   *wanted = kFrameHeaderBytes + length;
   if (in->size() < *wanted) return Status::NotFound();

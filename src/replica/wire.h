@@ -1,10 +1,11 @@
 // Frames between peers and the bytes of the values in them.
 //
-//   frame := version:u8(1) type:u8 reserved:u16(0) length:be32 crc32c:be32 body
+//   frame := version:u8(1) type:u8 header_crc:be16 length:be32 crc32c:be32 body
 //
-// The checksum covers type, length and body. A body is the protobuf message of that type
-// (peer.proto). A receiver skips frames of a type it does not know and drops a connection whose
-// checksum fails.
+// header_crc covers type and length, so that a damaged length is not waited for. It is 0 only from
+// versions that do not compute it. The checksum covers type, length and body. A body is the
+// protobuf message of that type (peer.proto). A receiver skips frames of a type it does not know
+// and drops a connection whose checksum fails.
 #pragma once
 
 #include <cstdint>
@@ -47,6 +48,9 @@ enum class FrameType : uint8_t {
   kChangeAnswer = 12,
   kDiskState = 13,
   kCopies = 14,
+  kPing = 15,       // empty; both ways, once a second, if the other side's Hello asks for it
+  kChallenge = 16,  // the body is a nonce (net/peer_auth.h)
+  kProof = 17,      // the body is a sequence of HMACs
 };
 
 // A whole frame around `body`.

@@ -9,6 +9,7 @@ namespace metastore::server {
 namespace {
 
 constexpr int64_t kFirstRedisPort = 6379;
+constexpr size_t kMaxClusterSecrets = 4;
 
 Status Bad(std::string why) { return Status::InvalidArgument(std::move(why)); }
 
@@ -62,6 +63,12 @@ Status CheckTogether(const Settings& s) {
   } else if (s.id > members) {
     return Bad("id " + std::to_string(s.id) + " has no address: cluster names " +
                std::to_string(members) + (members == 1 ? " member" : " members"));
+  }
+  if (s.cluster_secrets.size() > kMaxClusterSecrets) {
+    return Bad("cluster-secret: at most " + std::to_string(kMaxClusterSecrets) + " secrets");
+  }
+  if (std::count(s.cluster_secrets.begin(), s.cluster_secrets.end(), "") != 0) {
+    return Bad("cluster-secret must not be empty; none turns it off");
   }
   if (s.unixsocketperm.size() > 4 ||
       s.unixsocketperm.find_first_not_of("01234567") != std::string::npos) {

@@ -32,6 +32,26 @@ TEST(LinkTest, AValueThatIsLongerOnItsWayThanTheElectionTimeoutIsWritten) {
   EXPECT_TRUE(reply.ok()) << reply.ToString();
 }
 
+TEST(LinkTest, LinksThatDeliverDamagedFramesOrNothingAreReplaced) {
+  Cluster cluster(3, {"--request-timeout", "300"});
+  Proxy proxy(&cluster);
+  cluster.StartAll();
+  ASSERT_TRUE(cluster.WaitReady());
+  const auto all_write = [&cluster] {
+    int written = 0;
+    for (int i = 0; i < 3; ++i)
+      written += Client(cluster.node(i).redis_port()).Run({"SET", "k", "v"}).ok();
+    return written == 3;
+  };
+  for (int id = 1; id <= 3; ++id) proxy.Damage(id, id % 3 + 1, 4);
+  ASSERT_TRUE(WaitFor([&] { return all_write(), proxy.flips() >= 60; }));
+  proxy.Heal();
+  ASSERT_TRUE(WaitFor(all_write));
+  proxy.Swallow();
+  ASSERT_TRUE(WaitFor([&] { return !all_write(); }));
+  EXPECT_TRUE(WaitFor(all_write));
+}
+
 // The link breaks again and again; what has arrived stays.
 TEST(SnapshotLinkTest, ATransferThatIsCutGoesOnWhereItWas) {
   Cluster cluster(3, {"--log-retain", "0", "--log-flush", "1mb", "--snapshot-rate", "4mb"});

@@ -83,7 +83,13 @@ void Proxy::Reset(int a, int b) {
   ++rule(a, b).resets;
   ++rule(b, a).resets;
 }
+void Proxy::Damage(int a, int b, int one_in) {
+  rule(a, b).damage_one_in = one_in;
+  rule(b, a).damage_one_in = one_in;
+}
+
 void Proxy::Heal() {
+  for (Rule& r : rules_) r.damage_one_in = 0;
   for (Rule& r : rules_) {
     r.cut = false;
     r.delay_ms = 0;
@@ -142,6 +148,12 @@ void Proxy::Read(Link* link, bool there) {
     return;
   }
   const Rule& r = there ? rule(link->dialer, link->listener) : rule(link->listener, link->dialer);
+  if (const int one_in = r.damage_one_in; one_in > 0 && random_.OneIn(one_in)) {
+    const size_t within =
+        random_.OneIn(4) ? n : std::min<size_t>(n, replica::wire::kFrameHeaderBytes);
+    buffer[random_.Uniform(within)] ^= static_cast<char>(1 << random_.Uniform(8));
+    ++flips_;
+  }
   int64_t due_ms = NowMs() + r.delay_ms;
   if (const int64_t rate = r.bytes_per_s; rate > 0) {
     due_ms = std::max(due_ms, direction.last_due_ms) + n * 1000 / rate;
@@ -199,7 +211,10 @@ void Proxy::Run() {
       ::close(link.there.to_fd);
       return true;
     });
+    const bool swallows = swallows_.exchange(false);
     for (Link& link : links_) {
+      link.swallowed |= swallows;
+      if (link.swallowed) continue;
       for (bool there : {true, false}) {
         Direction& direction = there ? link.there : link.back;
         const Rule& r = there ? rule(link.dialer, link.listener) : rule(link.listener, link.dialer);

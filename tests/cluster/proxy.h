@@ -17,6 +17,7 @@
 #include <thread>
 #include <vector>
 
+#include "base/random.h"
 #include "tests/cluster/harness.h"
 
 namespace metastore::cluster_test {
@@ -36,6 +37,11 @@ class Proxy {
   void Delay(int a, int b, Millis delay);
   // Each connection between the two carries no more than this, in either direction.
   void Narrow(int a, int b, int64_t bytes_per_s);
+  // Flips a bit in one of so many reads, mostly in a frame header, in both directions.
+  void Damage(int a, int b, int one_in);
+  int flips() const { return flips_; }
+  // The present connections stay open and deliver nothing ever again.
+  void Swallow() { swallows_ = true; }
   // Closes the connections between the two.
   void Reset(int a, int b);
   void Heal();
@@ -63,6 +69,7 @@ class Proxy {
     std::string first;  // of the dialer, until the first frame is whole
     bool known = false;
     bool dead = false;
+    bool swallowed = false;
     Direction there, back;
   };
   struct Rule {
@@ -71,6 +78,7 @@ class Proxy {
     std::atomic<int64_t> bytes_per_s{0};  // 0: no limit
     std::atomic<int64_t> bytes{0};
     std::atomic<int> resets{0};
+    std::atomic<int> damage_one_in{0};
   };
   Rule& rule(int from, int to) { return rules_[static_cast<size_t>(from * kMaxNodes + to)]; }
   const Rule& rule(int from, int to) const {
@@ -89,6 +97,9 @@ class Proxy {
   std::vector<int> listeners_;  // by id - 1
   std::vector<int> peer_ports_;
   std::list<Link> links_;
+  Random random_{1};
+  std::atomic<int> flips_{0};
+  std::atomic<bool> swallows_{false};
   std::atomic<bool> stop_{false};
   std::thread thread_;
 };

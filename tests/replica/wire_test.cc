@@ -33,6 +33,18 @@ Result<Frame> Take(const std::string& bytes) {
   return TakeFrame(&in, &wanted);
 }
 
+TEST(WireTest, ADamagedLengthIsFoundWithoutWaitingForTheBody) {
+  const std::string frame = EncodeRaft(FullMessage());
+  for (int bit = 32; bit < 64; ++bit) {
+    std::string header = frame.substr(0, kFrameHeaderBytes);
+    header[bit / 8] ^= static_cast<char>(1 << bit % 8);
+    EXPECT_EQ(Take(header).code(), Code::kCorruption) << bit;
+  }
+  std::string released = frame;
+  released[2] = released[3] = 0;
+  EXPECT_TRUE(Take(released).ok());
+}
+
 TEST(WireTest, ARaftMessageComesBackAsItWas) {
   raft::Message m = FullMessage();
   std::string bytes = EncodeRaft(m);
