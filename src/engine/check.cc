@@ -16,6 +16,7 @@
 #include "engine/generation.h"
 #include "engine/log_files.h"
 #include "engine/log_segment.h"
+#include "engine/log_size.h"
 #include "engine/manifest_check.h"
 #include "engine/rocks.h"
 
@@ -251,6 +252,8 @@ class StoppedNodeImpl final : public StoppedNode {
 std::optional<StoppedLog> StoppedNodeImpl::CheckLog(const VisitEntry& visit) {
   const std::string path = path_ + "/raft";
   Result<LogFiles> files = ReadLogFiles(path);
+  if (const Status whole = files.ok() ? CheckLogSize(path, *files) : Status::Ok(); !whole.ok())
+    files = whole;
   if (!files.ok()) {
     findings_->Add("file", files.status().message());
     return std::nullopt;

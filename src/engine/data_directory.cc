@@ -97,6 +97,10 @@ Result<std::unique_ptr<DataDirectory>> DataDirectory::Lock(const std::string& pa
 
 // Durable before anybody hears of the run.
 Status DataDirectory::BeginRun() {
+  // Whoever made the directory, a moment ago perhaps, may not have synced its name.
+  const std::string parent = path_ + "/..";
+  if (::access((path_ + "/raft").c_str(), F_OK) != 0 && ::access(parent.c_str(), R_OK) == 0)
+    RETURN_IF_ERROR(SyncDirectory(parent));
   ++identity_.run;
   return WriteFileAtomically(path_ + "/IDENTITY", EncodeIdentity(identity_));
 }

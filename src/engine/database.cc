@@ -2,6 +2,7 @@
 
 #include <rocksdb/convenience.h>
 #include <rocksdb/filter_policy.h>
+#include <rocksdb/listener.h>
 #include <rocksdb/table.h>
 #include <rocksdb/utilities/checkpoint.h>
 #include <rocksdb/utilities/table_properties_collectors.h>
@@ -18,6 +19,7 @@
 #include "base/log.h"
 #include "engine/file.h"
 #include "engine/hash_memtable.h"
+#include "engine/read_watch.h"
 #include "engine/rocks.h"
 #include "engine/tree_memtable.h"
 
@@ -35,12 +37,23 @@ rocksdb::CompressionType FastCompression() {
   return rocksdb::kNoCompression;
 }
 
+// A compaction that meets a damaged block only makes RocksDB refuse the next write, which an idle
+// node may not attempt for a long time.
+class StopOnCorruption : public rocksdb::EventListener {
+ public:
+  void OnBackgroundError(rocksdb::BackgroundErrorReason, rocksdb::Status* error) override {
+    CHECK_MSG(!error->IsCorruption(),
+              "the state machine's database is damaged: " + error->ToString());
+  }
+};
+
 rocksdb::Options DatabaseWideOptions(const DatabaseOptions& given) {
   rocksdb::Options options;
   SetCommonOptions(&options);
   options.create_if_missing = given.create;
   if (given.env) options.env = given.env;
   options.sst_file_manager = NewFileManager(options.env);
+  options.listeners.push_back(std::make_shared<StopOnCorruption>());
   // The Raft log is the WAL. Without one, only an atomic flush leaves the families in step.
   options.atomic_flush = true;
   // The apply role alone writes.
@@ -115,6 +128,8 @@ Result<std::unique_ptr<Database>> Database::Open(const std::string& path,
     descriptors.emplace_back(FamilyName(family), FamilyOptions(wide, given, family));
   }
   std::unique_ptr<Database> database(new Database(path, given));
+  database->env_ = NewWatchedEnv(wide.env);
+  wide.env = database->env_.get();
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
   rocksdb::DB* db = nullptr;
   rocksdb::Status status = CreateMissingFamilies(wide, path, descriptors);
@@ -174,24 +189,29 @@ class DatabaseIterator : public Iterator {
     options.snapshot = snapshot;
     options.iterate_lower_bound = &lower_slice_;
     if (!upper_.empty()) options.iterate_upper_bound = &upper_slice_;
+    const ReadWatch watch(&read_error_);
     iterator_.reset(database->db()->NewIterator(options, database->family(family)));
   }
   bool Valid() const override { return valid_; }
   void Seek(std::string_view key) override {
+    const ReadWatch watch(&read_error_);
     iterator_->Seek(ToSlice(key));
     Check();
   }
   void SeekForPrev(std::string_view key) override {
+    const ReadWatch watch(&read_error_);
     iterator_->SeekForPrev(ToSlice(key));
     Check();
   }
   void Next() override {
     CHECK(valid_);
+    const ReadWatch watch(&read_error_);
     iterator_->Next();
     Check();
   }
   void Prev() override {
     CHECK(valid_);
+    const ReadWatch watch(&read_error_);
     iterator_->Prev();
     Check();
   }
@@ -200,6 +220,8 @@ class DatabaseIterator : public Iterator {
 
  private:
   void Check() {
+    if (!read_error_.ok()) [[unlikely]]
+      database_->Fail("iterating over", read_error_);
     valid_ = iterator_->Valid();
     if (!valid_ && !iterator_->status().ok()) [[unlikely]]
       database_->Fail("iterating over", iterator_->status());
@@ -210,6 +232,7 @@ class DatabaseIterator : public Iterator {
   rocksdb::Slice lower_slice_, upper_slice_;
   std::unique_ptr<rocksdb::Iterator> iterator_;
   bool valid_ = false;
+  rocksdb::Status read_error_;
 };
 
 std::unique_ptr<Iterator> Database::NewIterator(const rocksdb::Snapshot* snapshot, Family family,

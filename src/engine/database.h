@@ -98,6 +98,7 @@ class Database {
   const std::string path_;
   const size_t write_buffer_bytes_;
   const int max_tries_with_room_;
+  std::unique_ptr<rocksdb::Env> env_;
   std::unique_ptr<rocksdb::DB> db_;
   std::array<rocksdb::ColumnFamilyHandle*, kFamilyCount> families_{};
   mutable RecordCache records_;

@@ -73,12 +73,14 @@ Status DeadSpace::Reclaim(Database* database) {
     uint64_t bytes = 0;
     rocksdb::Status status = database->db()->GetApproximateSizes(
         files_only, database->family(range.family), &bounds, 1, &bytes);
+    if (bytes < kLeastBytes && !range.flushed) tombstones_.AddDeadBytes(range.family, bytes);
     return !status.ok() || bytes < kLeastBytes || range.tries_left-- == 0;
   });
   const bool flush =
       std::any_of(ranges.begin(), ranges.end(), [](const Range& range) { return !range.flushed; });
-  if (flush) RETURN_IF_ERROR(database->Flush());
+  const Status flushed = flush ? database->Flush() : Status::Ok();
   for (Range& range : ranges) {
+    if (!flushed.ok()) break;
     range.flushed = true;
     const rocksdb::Slice from = range.from, to = range.to;
     // Refused only while the database closes.
@@ -89,7 +91,7 @@ Status DeadSpace::Reclaim(Database* database) {
   std::lock_guard<std::mutex> lock(mutex_);
   std::move(ranges_.begin(), ranges_.end(), std::back_inserter(ranges));
   ranges_ = std::move(ranges);
-  return Status::Ok();
+  return flushed;
 }
 
 }  // namespace metastore::engine

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "engine/tombstones.h"
 #include "engine/view.h"
 
 namespace metastore::engine {
@@ -34,6 +35,8 @@ class DeadSpace {
   // Marks the files of the ranges one level further, and forgets the ranges that are small by now.
   // One thread at a time.
   Status Reclaim(Database* database);
+  // For the small ranges, and single rows. Same thread.
+  Tombstones& tombstones() { return tombstones_; }
 
  private:
   // A View that lasts can hold a range for long; it is not waited for without end.
@@ -47,6 +50,7 @@ class DeadSpace {
     int tries_left = kTries;
   };
 
+  Tombstones tombstones_;
   int waits_ = 0;  // calls in a row that found compactions under way
   std::mutex mutex_;
   std::vector<Range> ranges_;

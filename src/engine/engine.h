@@ -70,6 +70,11 @@ class Engine {
   // back soon and not with some later write to its surroundings. Starts work in the background, a
   // level at a time: call it every few seconds. It may flush. Any thread, one at a time.
   virtual Status ReclaimSpace() = 0;
+  // Whether enough was deleted since the last flush to make another one worth it. Same thread.
+  virtual bool HasManyDeletions() const { return false; }
+  // Compacts one file per family with tombstones, if a good share of the data is dead, or a small
+  // share when `urgent`. False: there is none left. Same thread.
+  virtual Result<bool> CompactDeletions(bool /*urgent*/) { return false; }
 
   // Makes a consistent copy (hard links) of everything committed in a new directory. Any thread.
   virtual Status Checkpoint(const std::string& directory) = 0;

@@ -2,12 +2,14 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
+#include <fstream>
 
 namespace metastore::engine {
 namespace {
@@ -34,12 +36,31 @@ Status ErrnoStatus(std::string_view what, const std::string& path, int error) {
 
 Status CreateDirectories(const std::string& path) {
   std::error_code error;
+  std::vector<std::string> parents;  // those that get a new entry
+  for (std::filesystem::path at = std::filesystem::absolute(path, error);
+       at.has_relative_path() && !std::filesystem::exists(at, error); at = at.parent_path()) {
+    parents.push_back(at.parent_path());
+  }
   std::filesystem::create_directories(path, error);
   if (error) return ErrnoStatus("create directory", path, error.value());
   if (!std::filesystem::is_directory(path, error)) {
     return Status::IoError(path + " is not a directory");
   }
+  for (const std::string& parent : parents) RETURN_IF_ERROR(SyncDirectory(parent));
   return Status::Ok();
+}
+
+bool HasLargeSectors(const std::string& path) {
+  struct stat about;
+  if (::stat(path.c_str(), &about) != 0) return false;
+  const std::string device = "/sys/dev/block/" + std::to_string(major(about.st_dev)) + ":" +
+                             std::to_string(minor(about.st_dev));
+  // A partition's parent has the queue.
+  for (const char* queue : {"/queue", "/../queue"}) {
+    uint64_t bytes = 0;
+    if (std::ifstream(device + queue + "/physical_block_size") >> bytes) return bytes >= 4096;
+  }
+  return false;
 }
 
 Result<std::vector<std::string>> ListDirectory(const std::string& path) {

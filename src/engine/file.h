@@ -14,7 +14,9 @@ namespace metastore::engine {
 // kNoSpace when the disk or a quota is full, else kIoError: "cannot <what> <path>: <reason>".
 Status ErrnoStatus(std::string_view what, const std::string& path, int error);
 
-Status CreateDirectories(const std::string& path);  // and parents; existing ones are fine
+Status CreateDirectories(const std::string& path);  // and parents, durably; existing ones are fine
+// Whether the device under `path` reports physical sectors of 4 KB or more.
+bool HasLargeSectors(const std::string& path);
 // The names in a directory, sorted, without "." and "..". kNotFound when it does not exist.
 Result<std::vector<std::string>> ListDirectory(const std::string& path);
 Status RemoveTree(const std::string& path);  // fine when there is nothing

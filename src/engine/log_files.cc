@@ -88,7 +88,7 @@ bool Replay::Apply(uint32_t segment, const SegmentItems& items, const LogItem& i
       return ApplyStart(content, item.kind == kRestartItem);
     case kRecordItem:
       if (!TakeBytes(&rest, &name)) return false;
-      log_->records[std::string(name)] = rest;
+      if (!name.empty()) log_->records[std::string(name)] = rest;
       return true;
     case kContinuedItem:
       continued_ = true;

@@ -166,6 +166,14 @@ uint64_t SectorWriter::PutItem(char kind, std::string_view content, std::string_
   return at;
 }
 
+void SectorWriter::PadTo(uint64_t unit_bytes, char kind) {
+  if (used_ == kSectorBytes) Seal();
+  const uint64_t sectors_left = (unit_bytes - (offset_ + sector_) % unit_bytes) / kSectorBytes - 1;
+  if (sectors_left == 0) return;
+  // With its own head, the item reaches a few bytes into the last sector.
+  PutItem(kind, std::string(kSectorBytes - used_ + (sectors_left - 1) * kPayloadBytes, '\0'));
+}
+
 void SectorWriter::Put(std::string_view bytes) {
   while (!bytes.empty()) {
     if (used_ == kSectorBytes) Seal();

@@ -71,6 +71,8 @@ class SectorWriter {
   void Begin(uint32_t segment, uint32_t begin, Sink sink);
   // Returns where the content begins among the segment's payloads.
   uint64_t PutItem(char kind, std::string_view content, std::string_view more = {});
+  // Adds an item of zeros, if needed, so that the write ends at a multiple of `unit_bytes`.
+  void PadTo(uint64_t unit_bytes, char kind);
   // Ends the write. `fill_to` says, from the offset behind it, up to where zeros follow: at least
   // that offset, and a multiple of a sector. Returns the sector behind the write.
   Result<uint32_t> Finish(const std::function<uint64_t(uint64_t end)>& fill_to);

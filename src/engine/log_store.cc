@@ -25,6 +25,7 @@
 #include "engine/log_codec.h"
 #include "engine/log_files.h"
 #include "engine/log_segment.h"
+#include "engine/log_size.h"
 
 namespace metastore::engine {
 namespace {
@@ -66,8 +67,14 @@ struct Segment {
 
 class LogStoreImpl final : public LogStore {
  public:
-  LogStoreImpl(const std::string& directory, uint64_t segment_bytes)
-      : directory_(directory), path_(directory + "/raft"), segment_bytes_(segment_bytes) {}
+  explicit LogStoreImpl(const LogStoreOptions& options)
+      : directory_(options.directory),
+        path_(directory_ + "/raft"),
+        segment_bytes_(options.segment_bytes),
+        physical_sector_bytes_(options.physical_sector_bytes) {}
+  ~LogStoreImpl() override {
+    if (size_fd_ >= 0) ::close(size_fd_);
+  }
 
   Status Open();
 
@@ -86,6 +93,7 @@ class LogStoreImpl final : public LogStore {
   Status Append(const LogWrite& write) override;
   Status Bootstrap(const Membership& membership) override;
   Status Compact(Position upto, const Membership& membership) override;
+  Status ReleaseSpares() override { return RetireSegments(/*max_spares=*/0); }
   Status PutRecord(std::string_view name, std::string_view value) override;
   std::optional<std::string> GetRecord(std::string_view name) const override;
   uint64_t DiskBytes() const override { return disk_bytes_.load(); }
@@ -104,12 +112,15 @@ class LogStoreImpl final : public LogStore {
 
   Status Repair(const LogFiles& files);
   Status StartSegment();
-  Status RetireSegments();
+  Status RetireSegments(size_t max_spares = kMaxSpareSegments);
+  Status RecordSize();
   void SetBytes(Segment* segment, uint64_t bytes);
 
   const std::string directory_;
   const std::string path_;
   const uint64_t segment_bytes_;
+  const uint64_t physical_sector_bytes_;
+  int size_fd_ = -1;
 
   // Log role only.
   HardState hard_state_;
@@ -151,6 +162,9 @@ Status LogStoreImpl::Open() {
   RETURN_IF_ERROR(CreateDirectories(path_));
   Result<LogFiles> files = ReadLogFiles(path_);
   if (!files.ok()) return files.status();
+  RETURN_IF_ERROR(CheckLogSize(path_, *files));
+  size_fd_ = ::open(LogSizePath(path_).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
+  if (size_fd_ < 0) return ErrnoStatus("open", LogSizePath(path_), errno);
   if (files->unfinished) {
     const std::string path = SegmentPath(path_, *files->unfinished);
     if (::unlink(path.c_str()) != 0) return ErrnoStatus("remove", path, errno);
@@ -198,7 +212,15 @@ Status LogStoreImpl::Repair(const LogFiles& files) {
     RETURN_IF_ERROR(WriteAt(*current_, at, std::string_view(zeros).substr(0, remains_end - at)));
   }
   RETURN_IF_ERROR(Sync(*current_));
-  return SyncDirectory(path_);
+  RETURN_IF_ERROR(SyncDirectory(path_));
+  return RecordSize();
+}
+
+Status LogStoreImpl::RecordSize() {
+  const std::string record = EncodeLogSize({current_->number, current_->bytes});
+  // A node must be able to start on a full disk, and an older record is still true.
+  if (engine::WriteAt(size_fd_, 0, record) || errno == ENOSPC) return Status::Ok();
+  return ErrnoStatus("write", LogSizePath(path_), errno);
 }
 
 void LogStoreImpl::SetBytes(Segment* segment, uint64_t bytes) {
@@ -213,6 +235,8 @@ void LogStoreImpl::BeginAt(Segment* segment) {
 }
 
 Status LogStoreImpl::Finish(Segment* segment) {
+  // A record without a name, which every version can read.
+  writer_.PadTo(physical_sector_bytes_, kRecordItem);
   uint64_t written = 0;
   Result<uint32_t> end = writer_.Finish([segment, &written](uint64_t bytes) {
     const uint64_t begin = uint64_t{segment->end} * kSectorBytes;
@@ -226,8 +250,9 @@ Status LogStoreImpl::Finish(Segment* segment) {
   if (!end.ok()) return end.status();
   RETURN_IF_ERROR(Sync(*segment));
   segment->end = *end;
-  if (written > segment->bytes) SetBytes(segment, written);
-  return Status::Ok();
+  if (written <= segment->bytes) return Status::Ok();
+  SetBytes(segment, written);
+  return segment == current_.get() ? RecordSize() : Status::Ok();
 }
 
 Status LogStoreImpl::Begin() {
@@ -277,13 +302,14 @@ Status LogStoreImpl::StartSegment() {
     RETURN_IF_ERROR(Finish());
   }
   current_ = segment;
+  RETURN_IF_ERROR(RecordSize());
   MutexLock lock(mutex_);
   segments_.push_back(segment);
   return Status::Ok();
 }
 
 // Files that hold nothing but what is cut wait to be used again. The others go, oldest first.
-Status LogStoreImpl::RetireSegments() {
+Status LogStoreImpl::RetireSegments(size_t max_spares) {
   {
     MutexLock lock(mutex_);
     const uint32_t needed =
@@ -294,7 +320,7 @@ Status LogStoreImpl::RetireSegments() {
   }
   for (size_t i = 0; i < spare_.size();) {
     // One with a very long write would stay as long for ever.
-    if (spare_.size() <= kMaxSpareSegments && spare_[i].bytes <= 2 * segment_bytes_) {
+    if (spare_.size() <= max_spares && spare_[i].bytes <= 2 * segment_bytes_) {
       ++i;
       continue;
     }
@@ -470,7 +496,7 @@ Result<std::vector<Entry>> LogStoreImpl::Read(Index from, Index to, size_t max_b
 }  // namespace
 
 Result<std::unique_ptr<LogStore>> LogStore::Open(const LogStoreOptions& options) {
-  auto store = std::make_unique<LogStoreImpl>(options.directory, options.segment_bytes);
+  auto store = std::make_unique<LogStoreImpl>(options);
   RETURN_IF_ERROR(store->Open());
   return std::unique_ptr<LogStore>(std::move(store));
 }

@@ -17,6 +17,9 @@ struct LogStoreOptions {
   std::string directory;  // the node's data directory
   // The log goes on in another file when one has reached this size. The first are smaller.
   uint64_t segment_bytes = 64 << 20;
+  // Writes are padded to a multiple of it, 512 or 4096, so that no later write rewrites their
+  // sector.
+  uint64_t physical_sector_bytes = 512;
 };
 
 // One durable write: what a raft::Ready asks for.
@@ -52,6 +55,9 @@ class LogStore : public raft::LogReader {
 
   // Cuts entries up to and including `upto`, whose term is given. Durable on return. Log role.
   virtual Status Compact(raft::Position upto, const raft::Membership& membership) = 0;
+
+  // Deletes the files that wait to be used again. Log role.
+  virtual Status ReleaseSpares() = 0;
 
   // Small named records of the node (identity, incarnation), synced.
   virtual Status PutRecord(std::string_view name, std::string_view value) = 0;

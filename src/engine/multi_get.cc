@@ -88,6 +88,8 @@ void MultiGet::Finish(const std::function<void(size_t, std::optional<std::string
     readers_->from_disk.store(sectors_ > count_, std::memory_order_relaxed);
     size_t left_out = 0;
     for (size_t i = 0; i < count_; ++i) {
+      CHECK_MSG(!statuses_[i].IsCorruption() && !statuses_[i].IsIOError(),
+                "the state machine's database failed while reading: " + statuses_[i].ToString());
       if (statuses_[i].IsNotFound()) {
         visit(begin_ + i, std::nullopt);
       } else if (statuses_[i].ok()) {

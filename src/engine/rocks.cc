@@ -13,7 +13,8 @@ bool FoundNoSpace(const rocksdb::Status& status) {
 Status FromRocks(const rocksdb::Status& status, const std::string& what) {
   if (status.ok()) return Status::Ok();
   std::string message = what + ": " + status.ToString();
-  if (status.IsNoSpace()) return {Code::kNoSpace, message};
+  if (FoundNoSpace(status)) return {Code::kNoSpace, message};
+  if (status.IsTryAgain() || status.IsBusy()) return {Code::kBusy, message};
   if (status.IsCorruption()) return Status::Corruption(message);
   if (status.IsInvalidArgument()) return Status::InvalidArgument(message);
   return Status::IoError(message);

@@ -119,6 +119,9 @@ Result<JoinAnswer> AskToJoin(const std::string& member_url, const std::string& o
     if (!auth.satisfied()) {
       return Status::InvalidArgument(member_url + " does not prove this node's cluster-secret");
     }
+    // Asking again for the same url is harmless, and giving up could leave a dead learner.
+    if (message.error().ends_with("may still happen"))
+      return Status(Code::kUnavailable, message.error());
     if (!message.error().empty()) return Status::InvalidArgument(message.error());
     JoinAnswer result;
     result.cluster = message.cluster();

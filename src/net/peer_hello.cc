@@ -42,8 +42,7 @@ std::optional<peer::Refusal> PeerHello::Check(const peer::Hello& hello) const {
   const std::string from = "node " + std::to_string(hello.from());
   peer::Refusal refusal = NewRefusal();
   const replica::Greeting own = loop_->handler->GreetingTo(hello.from());
-  const bool founded_apart =
-      own.history_id != 0 && hello.history_id() != 0 && own.history_id != hello.history_id();
+  const bool founded_apart = replica::HistoriesDiffer(own.history_id, hello.history_id());
   if (hello.cluster_id() != options.cluster_id || founded_apart) {
     refusal.set_other_history(own.has_history && HasHistory(hello) && hello.to() == options.id);
     if (refusal.other_history()) loop_->handler->OnContact(hello.from(), {.other_history = true});
@@ -64,6 +63,9 @@ std::optional<peer::Refusal> PeerHello::Check(const peer::Hello& hello) const {
   } else if (without_it) {
     refusal.set_reason(from + " is not a member of the cluster (RAFT ADD makes it one)");
   } else if (!loop_->handler->KnowsDisk(hello.from(), hello.disk_incarnation())) {
+    // A history from before version 4 has no id to compare.
+    refusal.set_other_history(own.has_history && own.history_id == 0 && HasHistory(hello));
+    if (refusal.other_history()) loop_->handler->OnContact(hello.from(), {.other_history = true});
     refusal.set_reason(
         from +
         " comes with another disk than before: it may have lost votes and entries that it "
@@ -81,6 +83,7 @@ void PeerHello::Accept(const peer::Hello& hello) const {
   }
   greeting.membership_index = hello.membership_index();
   greeting.url = hello.from_url();
+  greeting.history_id = hello.history_id();
   // Builds from before there was a second one do not say it.
   greeting.machine_version = static_cast<uint8_t>(std::clamp<uint32_t>(
       hello.machine_version(), engine::kOldestMachineVersion, engine::kMachineVersion));

@@ -337,7 +337,7 @@ void PeerLinks::Link::Fail() {
   queue_bytes_ = 0;
   front_sent_ = 0;
   input_.clear();
-  if (!was_up) return peer_->loop->handler->OnContact(peer_->id, {});
+  if (!was_up) return;
   log::debug("lost the connection to node {} ({})", peer_->id, ChannelName(channel_));
   peer_->loop->handler->OnLinkDown(peer_->id, channel_);
 }

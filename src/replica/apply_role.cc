@@ -8,8 +8,10 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/last_words.h"
 #include "base/log.h"
 #include "raft/mixed_copies.h"
+#include "replica/worker.h"
 #include "types/keyspace.h"
 
 namespace metastore::replica {
@@ -89,6 +91,7 @@ void ApplyRole::Start(const std::vector<LaneSink*>& lanes) {
 }
 
 void ApplyRole::Stop() {
+  stopping_ = true;
   strand_.Close();
   thread_.join();
 }
@@ -197,7 +200,9 @@ void ApplyRole::Do(std::vector<Task>& tasks) {
     std::visit([this](auto& t) { Do(t); }, task);
   }
   FinishTurn();
-  was_quick_ = clock_->BootNs() - began_ns < kBriefNs;
+  const int64_t took_ns = clock_->BootNs() - began_ns;
+  was_quick_ = took_ns < kBriefNs;
+  busy_ns_.store(busy_ns() + took_ns, std::memory_order_relaxed);
 }
 
 void ApplyRole::Do(std::vector<raft::Entry>& entries) {
@@ -309,8 +314,10 @@ void ApplyRole::FinishTurn() {
 // A node that is killed and starts again serves clients while it applies the end of its log once
 // more. Meanwhile it must not let in who was let in before a change that it has told of.
 void ApplyRole::PublishUsers() {
-  const Status flushed = engine_->Flush();
-  if (!flushed.ok()) log::warn("cannot flush a change of users: {}", flushed.ToString());
+  while (!SurviveIfFull(engine_->Flush())) {
+    if (stopping_) EndProcess(EXIT_SUCCESS, "stopped while the disk was full: nothing is lost");
+    std::this_thread::sleep_for(std::chrono::nanoseconds(kMaintenanceIntervalNs));
+  }
   engine_->txn().events().PublishUsers();
 }
 

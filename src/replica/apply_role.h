@@ -110,6 +110,8 @@ class ApplyRole {
   raft::Index applied() const { return applied_.load(std::memory_order_acquire); }
   // What a View that is taken now shows.
   raft::Index shown() const { return shown_.load(std::memory_order_acquire); }
+  // Time spent applying so far, which a replay would take again.
+  int64_t busy_ns() const { return busy_ns_.load(std::memory_order_relaxed); }
   uint64_t expired_keys() const { return expired_keys_.load(std::memory_order_relaxed); }
   uint64_t expired_fields() const { return expired_fields_.load(std::memory_order_relaxed); }
   // Whether the last FindExpired met something to reclaim: there may be more than one item takes.
@@ -182,6 +184,8 @@ class ApplyRole {
   std::atomic<uint64_t> expired_keys_{0};
   std::atomic<uint64_t> expired_fields_{0};
   std::atomic<bool> reclaims_{false};
+  std::atomic<int64_t> busy_ns_{0};
+  std::atomic<bool> stopping_{false};
 };
 
 }  // namespace metastore::replica

@@ -15,9 +15,7 @@ void HistoryWatch::OnContact(raft::NodeId peer, const PeerContact& contact,
     other_history_peer_ = peer;
     other_history_until_ns_ = now_ns + kOtherHistoryAlarmNs;
   }
-  if (!raft::IsMember(membership, peer)) return;
-  PeerContact& last = contacts_[peer];
-  if (contact.answered) last = contact;
+  if (contact.answered && raft::IsMember(membership, peer)) contacts_[peer] = contact;
 }
 
 bool HistoryWatch::MayFound(const raft::Membership& founders, int64_t now_ns) const {

@@ -13,7 +13,7 @@
 
 namespace metastore::replica {
 
-// A founder that has neither answered nor failed to by then counts as down.
+// A founder that has not answered by then counts as down. One with data takes longer to start.
 inline constexpr int64_t kFounderPatienceNs = 3'000'000'000;
 // Refused peers dial again every 5 s, so the alarm lasts while they run.
 inline constexpr int64_t kOtherHistoryAlarmNs = 12'000'000'000;

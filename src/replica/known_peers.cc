@@ -47,6 +47,7 @@ void KnownPeers::OnApplied(AppliedMembership applied) {
 
 bool KnownPeers::OnGreeting(raft::NodeId peer, const Greeting& greeting) {
   machine_versions_[peer] = greeting.machine_version;
+  history_ids_[peer] = greeting.history_id;
   // A leader that this node has not heard of must have its answers.
   std::string host;
   uint16_t port;

@@ -53,6 +53,11 @@ class KnownPeers {
     return replica::NotAMember(applied_, options_.self, peer, peers_membership_index, in_force);
   }
   bool KnowsDisk(raft::NodeId peer, uint64_t disk_incarnation, const raft::Membership& in_force);
+  // As in its last Greeting.
+  uint64_t HistoryId(raft::NodeId peer) const {
+    const auto said = history_ids_.find(peer);
+    return said == history_ids_.end() ? 0 : said->second;
+  }
   // The newest version of the state machine that all members know, for all that they have said.
   uint8_t MachineVersion(const raft::Membership& in_force,
                          uint8_t unheard = engine::kOldestMachineVersion) const;
@@ -70,6 +75,7 @@ class KnownPeers {
   std::map<raft::NodeId, Greeting> strangers_;
   std::map<raft::NodeId, uint8_t> machine_versions_;  // of whom this run has heard
   std::map<raft::NodeId, std::string> disks_;         // disk and addition, as in the records
+  std::map<raft::NodeId, uint64_t> history_ids_;
   std::optional<raft::Position> recorded_added_;
   bool recorded_entered_ = true;
 };

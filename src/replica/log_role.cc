@@ -94,6 +94,7 @@ bool LogRole::WaitForRoom(const std::vector<Task>& tasks) {
     if (const WriteTask* write = std::get_if<WriteTask>(&task)) bytes += BytesOf(write->write);
   }
   if (HasRoom(bytes)) return true;
+  CHECK_OK(log_->ReleaseSpares());
   log::error("the disk is full ({} bytes free): the log waits until there is room",
              FreeDiskBytes(options_.directory));
   waits_for_room_.store(true);
@@ -139,6 +140,10 @@ void LogRole::Do(std::vector<Task>& tasks) {
       write_gathered();
       CHECK_OK(log_->Compact(compact->upto, compact->membership));
       options_.on_compacted(compact->upto.index);
+      continue;
+    }
+    if (std::holds_alternative<ReleaseTask>(task)) {
+      CHECK_OK(log_->ReleaseSpares());
       continue;
     }
     if (RecordTask* record = std::get_if<RecordTask>(&task)) {

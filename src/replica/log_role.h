@@ -44,6 +44,9 @@ class LogRole {
   void Write(uint64_t persist_number, engine::LogWrite write);
   void Compact(raft::Position upto, const raft::Membership& membership);
   void PutRecord(std::string name, std::string value);
+  void ReleaseSpares() {
+    if (strand_.empty()) strand_.Put(ReleaseTask{});  // they must not pile up on a hung disk
+  }
 
   // --- any thread ------------------------------------------------------------------------------
   // Writes and syncs what waits in this thread, if it is little, the last sync was quick and nobody
@@ -69,7 +72,8 @@ class LogRole {
     std::string name;
     std::string value;
   };
-  using Task = std::variant<WriteTask, CompactTask, RecordTask>;
+  struct ReleaseTask {};
+  using Task = std::variant<WriteTask, CompactTask, RecordTask, ReleaseTask>;
 
   void Main();
   // False: the node is stopping.

@@ -671,7 +671,7 @@ bool RaftDriver::AwaitsCommits() const {
 
 void RaftDriver::MeterLog(const std::vector<raft::Entry>& entries) {
   for (const raft::Entry& entry : entries) {
-    metered_bytes_ += entry.Size();
+    metered_bytes_ += std::max<uint64_t>(entry.Size(), options_.log_sector_bytes);
     if (meter_.empty() || metered_bytes_ - meter_.back().second >= kMeterStepBytes) {
       while (!meter_.empty() && meter_.back().first >= entry.index) meter_.pop_back();
       meter_.emplace_back(entry.index, metered_bytes_);

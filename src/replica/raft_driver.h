@@ -33,6 +33,8 @@ struct DriverOptions {
   int64_t request_timeout_ns = 5'000'000'000;
   // The log keeps this much behind what is applied, for followers that fell back.
   uint64_t log_retain_bytes = 64 << 20;
+  // An entry counts for at least this much: the log pads each write to a physical sector.
+  uint64_t log_sector_bytes = 0;
   uint64_t seed = 0;
   // The entry that added the member whose disk this is, {0, 0} of a founder. Nothing: nobody has
   // said so far.

@@ -103,9 +103,16 @@ class ThreadedReplica : public Replica,
         worker_({.directory = options.directory,
                  .disk_reserve_bytes = options.disk_reserve_bytes,
                  .log_flush_bytes = options.log_flush_bytes,
-                 .log_bytes_written = [this] { return log_role_.bytes_written(); },
+                 .log_bytes_written =
+                     [this] {
+                       return std::max(log_role_.bytes_written(),
+                                       log_role_.syncs() * options_.driver.log_sector_bytes);
+                     },
                  .post_back = [this](auto done) { PostBack(std::move(done)); },
-                 .on_flushed = [this](raft::Position flushed) { OnFlushed(flushed); }},
+                 .on_flushed = [this](raft::Position flushed) { OnFlushed(flushed); },
+                 .applied_index = [this] { return apply_role_.shown(); },
+                 .apply_busy_ns = [this] { return apply_role_.busy_ns(); },
+                 .release_spare_log_files = [this] { log_role_.ReleaseSpares(); }},
                 engine, clock),
         backups_(options.directory, engine, &worker_, clock),
         info_(options.driver.raft.id, options.topology.own.name, transport),
@@ -287,9 +294,8 @@ class ThreadedReplica : public Replica,
     log_role_.Stop();
     engine_->StopWaitingForRoom();
     apply_role_.Stop();
-    Status flushed = engine_->Flush();
-    // Nothing is lost by this: the log holds what the state machine has not flushed.
-    if (!flushed.ok()) log::warn("cannot flush at shutdown: {}", flushed.ToString());
+    // On a full disk nothing is lost: the log holds what the state machine has not flushed.
+    SurviveIfFull(engine_->Flush());
   }
 
  private:
@@ -452,6 +458,9 @@ class ThreadedReplica : public Replica,
 
   bool OnFrame(raft::NodeId from, const wire::Frame& frame) override {
     raft_role_.Assert();
+    // This node may have had no history yet when it accepted the peer.
+    if (HistoriesDiffer(known_peers_.HistoryId(from), driver_->stamper().logged().history_id))
+      return false;
     switch (frame.type) {
       case wire::FrameType::kRaft: {
         Result<raft::Message> message = wire::DecodeRaft(frame.body);

@@ -32,6 +32,10 @@ struct Greeting {
   uint64_t history_id = 0;
 };
 
+inline bool HistoriesDiffer(uint64_t id, uint64_t other_id) {
+  return id != 0 && other_id != 0 && id != other_id;
+}
+
 // What an attempt to connect has shown about a peer.
 struct PeerContact {
   bool answered = false;

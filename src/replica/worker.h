@@ -1,5 +1,5 @@
 // Worker: a thread for what takes long and nobody waits for. It does the disk work of snapshots,
-// flushes the engine when the log has grown, gives space back, and looks whether the disk has room.
+// flushes the engine to bound replay, gives space back, and looks whether the disk has room.
 #pragma once
 
 #include <atomic>
@@ -17,6 +17,19 @@
 namespace metastore::replica {
 
 inline constexpr int64_t kMaintenanceIntervalNs = 500'000'000;
+// Beside log-flush, unflushed entries are flushed after this much time spent applying them, and at
+// this age.
+inline constexpr int64_t kMaxReplayNs = 5'000'000'000;
+inline constexpr int64_t kMaxUnflushedNs = 600'000'000'000;
+// Many deletions are flushed and compacted after this pause in writes, or at this age.
+inline constexpr int64_t kQuietNs = 3'000'000'000;
+inline constexpr int64_t kMaxDeletionAgeNs = 30'000'000'000;
+// After this long without a write the log gives up its spare files.
+inline constexpr int64_t kIdleNs = 30'000'000'000;
+
+// For the result of a flush or compaction. True: it succeeded. False: the disk is full, so try
+// again later. Any other failure stops the node.
+bool SurviveIfFull(const Status& status);
 
 struct WorkerOptions {
   std::string directory;  // on the disk that is looked at
@@ -27,6 +40,9 @@ struct WorkerOptions {
   std::function<void(std::function<void()> done)> post_back;
   // Called there: the state machine is durable up to `flushed`.
   std::function<void(raft::Position flushed)> on_flushed;
+  std::function<raft::Index()> applied_index = [] { return raft::Index{0}; };
+  std::function<int64_t()> apply_busy_ns = [] { return int64_t{0}; };
+  std::function<void()> release_spare_log_files = [] {};
 };
 
 class Worker {
@@ -52,7 +68,8 @@ class Worker {
 
  private:
   void Main();
-  void Maintain();
+  void Maintain(int64_t now_ns);
+  void FlushIfDue(int64_t now_ns);
   void LookAtDisk();
 
   const WorkerOptions options_;
@@ -64,6 +81,12 @@ class Worker {
   uint64_t maintenances_ = 0;
   uint64_t log_bytes_at_flush_ = 0;
   raft::Index last_flushed_ = 0;
+  int64_t flushed_ns_ = 0;  // when nothing was unflushed, or the last flush was noticed
+  int64_t busy_ns_at_flush_ = 0;
+  raft::Index last_applied_ = 0;
+  int64_t applied_ns_ = 0;          // when that changed
+  bool compacts_deletions_ = true;  // an earlier run may have left some
+  bool wrote_since_compaction_ = false;
   std::atomic<bool> disk_nearly_full_{false};
 };
 

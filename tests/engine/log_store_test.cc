@@ -4,10 +4,12 @@
 
 #include <atomic>
 #include <cstring>
+#include <filesystem>
 #include <map>
 #include <thread>
 
 #include "base/random.h"
+#include "engine/log_files.h"
 #include "engine/log_segment.h"
 #include "tests/engine/scratch.h"
 #include "tests/support/seed.h"
@@ -88,6 +90,35 @@ class LogStoreTest : public ::testing::Test {
   ScratchDirectory scratch_;
   std::unique_ptr<LogStore> log_;
 };
+
+TEST_F(LogStoreTest, AFileThatHasLostItsEndIsRefused) {
+  for (Index i = 1; i <= 40; ++i) Append(MakeEntries(i, i, 1));
+  Append({MakeEntry(41, 1, std::string(2 << 20, 'x'))});
+  log_.reset();
+  const std::string file = scratch_.path() + "/raft/000001.log";
+  const auto open = [this] { return LogStore::Open({.directory = scratch_.path()}).ToString(); };
+  for (uint64_t bytes : {2 << 20, 1 << 20, 17462, 4096, 512, 0}) {
+    std::filesystem::resize_file(file, bytes);
+    EXPECT_NE(open().find("truncated"), std::string::npos) << bytes << ": " << open();
+  }
+  std::filesystem::remove(file);
+  EXPECT_NE(open().find("missing"), std::string::npos) << open();
+}
+
+TEST_F(LogStoreTest, OnLargeSectorsNoWriteTouchesTheSectorOfAnEarlierOne) {
+  log_.reset();
+  log_ = std::move(*LogStore::Open({.directory = scratch_.path(), .physical_sector_bytes = 4096}));
+  Index index = 0;
+  for (size_t around : {10, 490, 3490, 3990}) {
+    for (size_t bytes = around - 8; bytes < around + 12; ++bytes) {
+      Append({MakeEntry(++index, 1, std::string(bytes, 'x'))});
+      ASSERT_EQ(ReadLogFiles(scratch_.path() + "/raft")->extent.end * kSectorBytes % 4096, 0u);
+    }
+  }
+  const std::vector<std::string> written = Contents();
+  Reopen();
+  EXPECT_EQ(Contents(), written);
+}
 
 TEST_F(LogStoreTest, TheLastChangeOfTheMembersIsFoundBehindAnIndex) {
   const Membership one = {{1}, {}, {}, {{1, "http://a:1", false, {}}}};

@@ -54,6 +54,40 @@ TEST_F(WorkerTest, FlushesWhenTheLogHasGrownAndSaysWhatIsDurable) {
   worker.Stop();
 }
 
+TEST_F(WorkerTest, FlushesAlsoByWorkByAgeAndUnderDiskPressure) {
+  struct Case {
+    int64_t busy_ns;
+    int64_t age_ns;
+    uint64_t reserve_bytes;
+    bool flushes;
+  };
+  raft::Index index = 0;
+  for (const Case c :
+       {Case{kMaxReplayNs - 1, kMaxUnflushedNs / 2, 0, false}, Case{kMaxReplayNs, 0, 0, true},
+        Case{0, kMaxUnflushedNs, 0, true}, Case{0, kQuietNs, UINT64_MAX, true}}) {
+    const std::string applied = engine::EncodeApplied({++index, 2, 0});
+    engine_.txn().Put(engine::Family::kSystem, engine::kAppliedKey, applied);
+    engine_.Commit();
+    WorkerOptions options = Options();
+    options.on_flushed = [](raft::Position) {};
+    options.disk_reserve_bytes = c.reserve_bytes;
+    options.applied_index = [index] { return index; };
+    options.apply_busy_ns = [c] { return c.busy_ns; };
+    Worker worker(options, &engine_, &clock_);
+    worker.Post([&] { clock_.Advance(c.age_ns / 1'000'000); });
+    worker.Start();
+    Turn(&worker, [] {});
+    Turn(&worker, [] {});
+    worker.Stop();
+    EXPECT_EQ(engine_.ReadFlushed(engine::kAppliedKey) == applied, c.flushes) << index;
+  }
+}
+
+TEST(FlushFailureTest, OnlyAFullDiskIsSurvived) {
+  EXPECT_FALSE(SurviveIfFull({Code::kNoSpace, "full"}));
+  EXPECT_DEATH(SurviveIfFull(Status::IoError("cannot flush")), "cannot flush");
+}
+
 TEST_F(WorkerTest, HasLookedAtTheDiskWhenItStarts) {
   for (uint64_t reserve : {uint64_t{0}, UINT64_MAX}) {
     WorkerOptions options = Options();
