@@ -216,6 +216,14 @@ class EngineImpl final : public Engine {
     std::shared_ptr<Database> database = this->database();
     return database->dead_space().Reclaim(database.get());
   }
+  bool HasManyDeletions() const override {
+    std::shared_ptr<Database> database = this->database();
+    return database->dead_space().tombstones().HasManyUnflushed(*database);
+  }
+  Result<bool> CompactDeletions(bool urgent) override {
+    std::shared_ptr<Database> database = this->database();
+    return database->dead_space().tombstones().CompactOne(*database, urgent);
+  }
   Status Checkpoint(const std::string& directory) override {
     return database()->Checkpoint(directory);
   }

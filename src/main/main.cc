@@ -22,11 +22,12 @@
 #include "base/memory_budget.h"
 #include "engine/data_directory.h"
 #include "engine/engine.h"
+#include "engine/file.h"
 #include "engine/log_store.h"
 #include "engine/system_keys.h"
+#include "main/founding.h"
 #include "main/subcommands.h"
 #include "net/io_loop.h"
-#include "net/join.h"
 #include "net/peer_transport.h"
 #include "net/tls.h"
 #include "raft/membership.h"
@@ -48,8 +49,6 @@ namespace metastore {
 namespace {
 
 constexpr int kExitRemoved = 3;
-constexpr int kJoinTimeoutMs = 30'000;
-constexpr int kJoinRetryMs = 1000;
 constexpr int64_t kTickMs = 10;
 // For commands under way at shutdown; with the hand-over and the flush it stays below 5 s.
 constexpr int64_t kStopGraceMs = 2000;
@@ -63,19 +62,6 @@ int Fail(const Status& status) {
   std::fprintf(stderr, "metaStore: %s\n", status.message().c_str());
   log::error("{}", status.message());
   return 1;
-}
-
-// Nodes that are started with the same list form the cluster of this name.
-std::string ClusterName(const std::vector<std::string>& cluster) {
-  std::string name;
-  for (const std::string& url : cluster) name += (name.empty() ? "" : ",") + url;
-  return name;
-}
-
-std::vector<std::string> Urls(const raft::Membership& membership) {
-  std::vector<std::string> urls;
-  for (const raft::Peer& peer : membership.peers) urls.push_back(peer.url);
-  return urls;
 }
 
 // FNV-1a: what peers compare.
@@ -141,119 +127,6 @@ replica::DriverOptions MakeDriverOptions(const server::Settings& settings, raft:
       static_cast<int>((settings.election_timeout_ms - settings.lease_margin_ms) / kTickMs));
   options.raft.cache_bytes = static_cast<size_t>(settings.log_cache_bytes);
   return options;
-}
-
-// Who this node is in which cluster, before anything is opened.
-struct Founding {
-  raft::NodeId id = 0;
-  std::string cluster;  // the name for a new data directory; empty: take what the directory has
-  std::string url;      // this node's own, as far as the flags say
-  std::map<raft::NodeId, std::string> seeds;  // members, as far as flags and the cluster say
-  bool joins = false;                         // a new node of a cluster that others founded
-};
-
-// Asks one member after the other until one answers. False: the wait was interrupted by a signal.
-bool AskUntilAnswered(const std::vector<std::string>& members, const std::string& own_url,
-                      const net::TlsCredentials* tls, const sigset_t& signals,
-                      Result<net::JoinAnswer>* answer) {
-  std::string told;
-  for (size_t i = 0;; ++i) {
-    *answer = net::AskToJoin(members[i % members.size()], own_url, tls, kJoinTimeoutMs);
-    if (answer->code() != Code::kUnavailable) return true;
-    if (answer->status().message() != told) {
-      told = answer->status().message();
-      log::warn("{}; asking again", told);
-    }
-    timespec wait{kJoinRetryMs / 1000, kJoinRetryMs % 1000 * 1'000'000};
-    if (sigtimedwait(&signals, nullptr, &wait) > 0) return false;
-  }
-}
-
-// Whether the flags say this node's address, or it is the default's.
-bool SaysOwnUrl(const server::Settings& settings) {
-  return !settings.join_url().empty() ||
-         settings.cluster != std::vector<std::string>{server::kDefaultPeerUrl};
-}
-
-Status FindCluster(const server::Settings& settings, const net::TlsCredentials* tls,
-                   const sigset_t& signals, Founding* founding, bool* interrupted) {
-  const std::vector<std::string>& list = settings.cluster;
-  const bool asks_for_id = !settings.join_url().empty();
-  founding->id = static_cast<raft::NodeId>(settings.id);
-  founding->url = asks_for_id ? settings.peer_url : list[founding->id - 1];
-  for (size_t i = 0; i < list.size() && !asks_for_id; ++i) founding->seeds[i + 1] = list[i];
-  Result<engine::Identity> known = engine::DataDirectory::Peek(settings.data_dir);
-  if (known.ok()) {
-    // Who names no cluster starts what the directory holds.
-    if (!SaysOwnUrl(settings) || asks_for_id) founding->id = known->node_id;
-    return Status::Ok();
-  }
-  if (known.code() != Code::kNotFound) return known.status();
-  founding->joins = settings.joins();
-  if (!settings.joins()) {
-    founding->cluster = ClusterName(list);
-    return Status::Ok();
-  }
-  std::vector<std::string> members = {settings.join_url()};
-  if (!asks_for_id) {
-    members = list;
-    members.erase(members.begin() + static_cast<ptrdiff_t>(founding->id) - 1);
-    if (members.empty()) {
-      return Status::InvalidArgument(
-          "--join needs somebody to join: name the members in --cluster");
-    }
-  }
-  Result<net::JoinAnswer> answer = Status::NotFound();
-  if (!AskUntilAnswered(members, asks_for_id ? settings.peer_url : "", tls, signals, &answer)) {
-    *interrupted = true;
-    return Status::Ok();
-  }
-  if (!answer.ok()) return answer.status();
-  founding->cluster = answer->cluster;
-  if (asks_for_id) founding->id = answer->id;
-  for (const auto& [id, url] : answer->members) founding->seeds[id] = url;
-  return Status::Ok();
-}
-
-// A new cluster begins with the list as its membership. Later the log says who is a member. A list
-// that says otherwise may be newer than what this node has heard of its own move, or older than the
-// last change; only one that names nobody of this cluster is a mistake.
-Status EnterCluster(const server::Settings& settings, const Founding& founding,
-                    const engine::Engine& engine, engine::LogStore* log) {
-  if (founding.joins) return log->PutRecord(replica::kJoinedRecord, "1");
-  raft::Membership known = replica::KnownMembership(engine, *log);
-  if (known.voters.empty() && log->last_index() == 0 && !log->GetRecord(replica::kJoinedRecord)) {
-    for (raft::NodeId id = 1; id <= settings.cluster.size(); ++id) {
-      known.voters.push_back(id);
-      known.peers.push_back({id, settings.cluster[id - 1], false, {}});
-    }
-    return log->Bootstrap(known);
-  }
-  const raft::Peer* own = raft::FindPeer(known, founding.id);
-  if (own == nullptr || !SaysOwnUrl(settings)) return Status::Ok();
-  const std::vector<std::string> urls = Urls(known);
-  const std::vector<std::string> named = settings.join_url().empty()
-                                             ? settings.cluster
-                                             : std::vector<std::string>{settings.join_url()};
-  if (own->url != founding.url &&
-      std::none_of(named.begin(), named.end(), [&urls](const std::string& url) {
-        return std::find(urls.begin(), urls.end(), url) != urls.end();
-      })) {
-    return Status::InvalidArgument(
-        "data directory " + settings.data_dir + " belongs to cluster " + ClusterName(urls) +
-        ", where node " + std::to_string(founding.id) + " is at " + own->url + " and not at " +
-        founding.url + "; correct --cluster or choose another --data-dir");
-  }
-  if (own->url != founding.url) {
-    log::warn(
-        "this node serves its peers at {}; when it last ran, the cluster knew it at {}: "
-        "unless that has been changed, tell the cluster (RAFT ADD {} {})",
-        founding.url, own->url, founding.id, founding.url);
-  } else if (settings.join_url().empty() && urls != settings.cluster) {
-    log::info("--cluster founds a cluster and is not looked at later; the members are {}",
-              ClusterName(urls));
-  }
-  return Status::Ok();
 }
 
 // "port 6379 and port 6380 (TLS) and run/redis.sock"
@@ -342,19 +215,22 @@ int Main(const std::vector<std::string>& flags) {
   }
   Result<std::unique_ptr<engine::Engine>> engine = engine::Engine::Open(engine_options);
   if (!engine.ok()) return Fail(engine.status());
-  Result<std::unique_ptr<engine::LogStore>> log_store =
-      engine::LogStore::Open({.directory = settings->data_dir});
+  const uint64_t sector_bytes = engine::HasLargeSectors(settings->data_dir) ? 4096 : 512;
+  Result<std::unique_ptr<engine::LogStore>> log_store = engine::LogStore::Open(
+      {.directory = settings->data_dir, .physical_sector_bytes = sector_bytes});
   if (!log_store.ok()) return Fail(log_store.status());
 
   Status entered = EnterCluster(*settings, founding, **engine, log_store->get());
   if (!entered.ok()) return Fail(entered);
   replica::ThreadedReplicaOptions options;
   options.driver = MakeDriverOptions(*settings, id, engine::SessionOf(identity));
+  options.driver.log_sector_bytes = sector_bytes;
   options.directory = settings->data_dir;
   options.snapshot_bytes_per_second = static_cast<uint64_t>(settings->snapshot_bytes_per_s);
   options.disk_reserve_bytes = static_cast<uint64_t>(settings->disk_reserve_bytes);
   options.log_flush_bytes = static_cast<uint64_t>(settings->log_flush_bytes);
   options.active_expire = settings->active_expire;
+  options.require_all_founders = settings->require_all_founders;
   const server::Limits limits = server::LimitsOf(*settings);
   options.own_clients = {.encoding_limits = limits.encoding, .slow_ns = limits.slow_ns};
   options.driver.script_limits = limits.script;
@@ -390,6 +266,12 @@ int Main(const std::vector<std::string>& flags) {
   transport_options.disk_incarnation = identity.disk_incarnation;
   transport_options.tick_ns = options.driver.tick_ns;
   transport_options.tls = peer_tls;
+  transport_options.secrets = settings->cluster_secrets;
+  server::Server* admitting = nullptr;  // set before the transport runs
+  transport_options.admit_join = [&admitting](const std::string& user,
+                                              const std::string& password) {
+    return AdmitJoin(admitting, user, password);
+  };
   const raft::Membership known = replica::KnownMembership(**engine, **log_store);
   const raft::Peer* own = raft::FindPeer(known, id);
   const bool as_known = own != nullptr && !SaysOwnUrl(*settings);
@@ -415,6 +297,7 @@ int Main(const std::vector<std::string>& flags) {
       options, clock, engine->get(), log_store->get(), transport->get());
   server::Server server(replica.get(), config->get(), clock, &server::CommandTable::All(), limits);
   server.knows_users = false;
+  admitting = &server;
   // SHUTDOWN ends the node the way SIGTERM does.
   server.SetShutdownHook([] { kill(getpid(), SIGTERM); });
   server.SetTlsHook([&tls](const server::Settings& now) { return tls.Load(now); });

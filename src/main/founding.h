@@ -1,0 +1,43 @@
+// How a starting node finds its cluster: it founds one, joins one, or continues in the one that its
+// data directory belongs to.
+#pragma once
+
+#include <csignal>
+#include <map>
+#include <string>
+
+#include "base/status.h"
+#include "engine/engine.h"
+#include "engine/log_store.h"
+#include "net/tls.h"
+#include "raft/types.h"
+#include "server/server.h"
+#include "server/settings.h"
+
+namespace metastore {
+
+// Who this node is in which cluster, before anything is opened.
+struct Founding {
+  raft::NodeId id = 0;
+  std::string cluster;  // the name for a new data directory; empty: take what the directory has
+  std::string url;      // this node's own, as far as the flags say
+  std::map<raft::NodeId, std::string> seeds;  // members, as far as flags and the cluster say
+  bool joins = false;                         // a new node of a cluster that others founded
+};
+
+// Whether the options name this node's peer address, or it is the default.
+bool SaysOwnUrl(const server::Settings& settings);
+
+// Before the data directory is opened. A node that joins waits here until a member answers, or
+// until one of `signals` sets *interrupted.
+Status FindCluster(const server::Settings& settings, const net::TlsCredentials* tls,
+                   const sigset_t& signals, Founding* founding, bool* interrupted);
+
+// Bootstraps an empty log, or checks that the options fit the stored membership.
+Status EnterCluster(const server::Settings& settings, const Founding& founding,
+                    const engine::Engine& engine, engine::LogStore* log);
+
+// The member's side: see net::PeerTransportOptions::admit_join.
+Status AdmitJoin(server::Server* server, const std::string& user, const std::string& password);
+
+}  // namespace metastore
