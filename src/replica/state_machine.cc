@@ -153,7 +153,8 @@ void StateMachine::ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* 
   engine_->txn().BeginEntry(entry.index, entry_time_ms_, reader.seed());
   engine_->txn().set_machine_version(reader.version());
   ApplySettings(reader);
-  scripting_.set_limits(reader.script_limits());
+  budget_ = commands::EntryBudget(reader.command_memory_bytes());
+  scripting_.set_limits(reader.script_limits().Within(reader.command_memory_bytes()));
   const engine::DatabaseMap databases = engine_->txn().databases();
   ApplyBatches(&reader, replies);
   if (engine_->txn().databases().prefix != databases.prefix) must_commit_ = true;
@@ -321,7 +322,7 @@ void StateMachine::RunTransaction(const Item& transaction, bool own, std::string
   resp::Writer reply(out, transaction.protocol);
   // Half of what an entry may write is left for it at least, so one that writes less is never cut
   // in two by what others wrote.
-  if (engine_->txn().weight().bytes() >= engine::kMaxEntryWeight / 2) {
+  if (engine_->txn().weight().bytes() >= engine::kMaxEntryWeight / 2 || budget_.half_spent()) {
     commands::WriteError(commands::errors::EntryTooLarge(), reply);
     return;
   }
@@ -387,7 +388,7 @@ void StateMachine::RunWrite(const Item& item, const commands::CommandSpec& spec,
   context.set_user(user);
   const bool full = txn.weight().bytes() >= engine::kMaxEntryWeight;
   const Status status =
-      full ? commands::errors::EntryTooLarge() : spec.handler.write(context, item.args, reply);
+      full ? commands::errors::EntryTooLarge() : budget_.RunWrite(spec, context, item.args, reply);
   if (!status.ok()) {
     out->resize(start);
     commands::WriteError(status, reply);

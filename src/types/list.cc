@@ -583,10 +583,14 @@ void WritableList::Save() {
     ends_.head = kListStart;
     ends_.tail = kListStart + (packed_.size() - 1) * kListStep;
     uint64_t position = ends_.head;
+    auto owned = owned_.begin();
     for (std::string_view element : packed_) {
       PutRow(position, element);
       position += kListStep;
+      // The elements of a rebuilt list are freed one by one, so that it is not held twice.
+      if (owned != owned_.end() && owned->data() == element.data()) std::string().swap(*owned++);
     }
+    packed_.clear();
   }
   if (spread()) {
     PutBig64(&rest, ends_.head);

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "base/memory_budget.h"
 #include "commands/errors.h"
 #include "server/dispatcher.h"
 #include "tests/support/fake_clock.h"
@@ -133,6 +134,25 @@ TEST_F(LargeReplyTest, ALargeReplyComesWholeAndIsNeverHeldWhole) {
     EXPECT_EQ(ReadAll(session), Whole(command));
     ExpectIdle();
   }
+}
+
+TEST_F(LargeReplyTest, AStreamThatOverrunsItsBudgetCutsOffOnlyItsOwnClient) {
+  auto session = NewSession();
+  auto other = NewSession();
+  ASSERT_TRUE(Send(session, kLarge));
+  dispatcher_->EndOfTurn();
+  ASSERT_FALSE(Replies(session).empty());
+  MemoryBudget::SetReadPoolBytes(0);
+  LargeReads::at_element = [](auto...) { MemoryBudget::Hold(1 << 20); };
+  dispatcher_->EndOfTurn();
+  MemoryBudget::SetReadPoolBytes(UINT64_MAX);
+  EXPECT_TRUE(session->cut_off);
+  EXPECT_FALSE(dispatcher_->MayServe(session.get()));
+  ASSERT_TRUE(Send(other, {"GET", "k"}));
+  dispatcher_->EndOfTurn();
+  EXPECT_EQ(Replies(other), "$-1\r\n");
+  dispatcher_->Close(std::move(session));
+  ExpectIdle();
 }
 
 TEST_F(LargeReplyTest, ASlowClientGetsTheReplyInItsOwnTimeAndOthersDoNotWait) {
