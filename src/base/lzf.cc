@@ -1,34 +1,19 @@
 #include "base/lzf.h"
 
+#include <liblzf/lzf.h>
+
+#include <climits>
+
 namespace metastore {
 
 bool DecompressLzf(std::string_view in, size_t size, std::string* out) {
   out->clear();
-  if (size / kMaxLzfRatio > in.size()) return false;
-  out->reserve(size);
-  size_t at = 0;
-  while (at < in.size()) {
-    const size_t control = static_cast<unsigned char>(in[at++]);
-    if (control < 32) {
-      const size_t length = control + 1;
-      if (length > in.size() - at || length > size - out->size()) return false;
-      out->append(in, at, length);
-      at += length;
-      continue;
-    }
-    size_t length = control >> 5;
-    if (length == 7) {
-      if (at == in.size()) return false;
-      length += static_cast<unsigned char>(in[at++]);
-    }
-    length += 2;
-    if (at == in.size()) return false;
-    const size_t distance = ((control & 0x1f) << 8 | static_cast<unsigned char>(in[at++])) + 1;
-    if (distance > out->size() || length > size - out->size()) return false;
-    // Byte by byte: the source may reach into what it makes.
-    for (size_t from = out->size() - distance; length > 0; --length) out->push_back((*out)[from++]);
-  }
-  return out->size() == size;
+  // liblzf needs at least one input byte, and reports an error as a size of 0.
+  if (in.empty() || size == 0) return in.empty() && size == 0;
+  if (size / kMaxLzfRatio > in.size() || size > UINT_MAX || in.size() > UINT_MAX) return false;
+  out->resize(size);
+  return lzf_decompress(in.data(), static_cast<unsigned>(in.size()), out->data(),
+                        static_cast<unsigned>(size)) == size;
 }
 
 }  // namespace metastore

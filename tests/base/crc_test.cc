@@ -68,7 +68,16 @@ TEST(Crc32cTest, MatchesThePublishedVectors) {
   EXPECT_EQ(Crc32c(down), 0x113fdb5cu);
 }
 
-TEST(Crc32cTest, InstructionAndTableAgreeOnAnySplitAndAlignment) {
+uint32_t BitwiseCrc32c(std::string_view bytes) {
+  uint32_t crc = UINT32_MAX;
+  for (const unsigned char byte : bytes) {
+    crc ^= byte;
+    for (int bit = 0; bit < 8; ++bit) crc = (crc >> 1) ^ (crc % 2 * 0x82f63b78);
+  }
+  return ~crc;
+}
+
+TEST(Crc32cTest, MatchesTheDefinitionOnAnySplitAndAlignment) {
   const uint64_t seed = test::Seed();
   SCOPED_TRACE("seed " + std::to_string(seed));
   Random random(seed);
@@ -79,10 +88,9 @@ TEST(Crc32cTest, InstructionAndTableAgreeOnAnySplitAndAlignment) {
     std::string_view part =
         std::string_view(bytes).substr(begin, random.Uniform(random.OneIn(2) ? 40 : 4000));
     uint32_t crc = Crc32c(part);
-    ASSERT_EQ(internal::ExtendCrc32cTable(0, part), crc);
+    ASSERT_EQ(BitwiseCrc32c(part), crc);
     size_t cut = random.Uniform(part.size() + 1);
     ASSERT_EQ(ExtendCrc32c(Crc32c(part.substr(0, cut)), part.substr(cut)), crc);
-    ASSERT_EQ(internal::ExtendCrc32cTable(Crc32c(part.substr(0, cut)), part.substr(cut)), crc);
   }
 }
 
