@@ -1,11 +1,16 @@
-// Sorts so much of an array that the places from `first` to `last` hold what they would hold if all
-// of it were sorted. What compares equal ends up in the order in which Redis leaves it there, which
-// is why this is Bentley and McIlroy's quicksort ("Engineering a Sort Function", 1993), step by
-// step, and no std:: algorithm.
+// Sorts a window of an array. SORT and GEOSEARCH store the order of equal items, so that order is
+// fixed and std::partial_sort cannot be used. It is the order that results from the pivot sample
+// and split-end partition of Bentley and McIlroy, "Engineering a Sort Function", 1993.
+//
+// Each round labels the items as less than, equal to or greater than the pivot, and then derives
+// that permutation from the labels alone.
 #pragma once
 
 #include <algorithm>
+#include <bit>
 #include <cstddef>
+#include <cstdint>
+#include <iterator>
 #include <span>
 #include <utility>
 #include <vector>
@@ -14,102 +19,102 @@ namespace metastore {
 namespace partial_sort_internal {
 
 template <class T, class Compare>
-size_t Median(std::span<T> items, size_t a, size_t b, size_t c, const Compare& compare) {
-  if (compare(items[a], items[b]) < 0) {
-    return compare(items[b], items[c]) < 0 ? b : compare(items[a], items[c]) < 0 ? c : a;
-  }
-  return compare(items[b], items[c]) > 0 ? b : compare(items[a], items[c]) < 0 ? a : c;
-}
+class WindowSorter {
+ public:
+  WindowSorter(std::span<T> window, const Compare& compare) : window_(window), compare_(compare) {}
 
-template <class T, class Compare>
-size_t Pivot(std::span<T> items, const Compare& compare) {
-  const size_t n = items.size();
-  size_t middle = n / 2;
-  if (n > 7) {
-    size_t low = 0, high = n - 1;
-    if (n > 40) {
-      const size_t step = n / 8;
-      low = Median(items, low, low + step, low + 2 * step, compare);
-      middle = Median(items, middle - step, middle, middle + step, compare);
-      high = Median(items, high - 2 * step, high - step, high, compare);
-    }
-    middle = Median(items, low, middle, high, compare);
+  // `rounds` bounds the recursion, so that no input takes quadratic time.
+  void Sort(std::span<T> part, size_t rounds) {
+    if (part.size() < 2 || part.end() <= window_.begin() || part.begin() >= window_.end()) return;
+    if (part.size() < kMinPartitionItems || rounds == 0) return StableSort(part);
+    std::swap(part.front(), Pivot(part));
+    LabelAgainstFront(part);
+    const size_t split = ExchangeMisplaced(part);
+    const size_t less = MoveTiesToEnd(part.begin(), labels_.begin(), split);
+    const size_t greater = MoveTiesToEnd(part.rbegin(), labels_.rbegin(), part.size() - split);
+    Sort(part.first(less), rounds - 1);
+    Sort(part.last(greater), rounds - 1);
   }
-  return middle;
-}
 
-template <class T>
-void SwapRuns(std::span<T> items, size_t a, size_t b, size_t n) {
-  std::swap_ranges(items.begin() + a, items.begin() + a + n, items.begin() + b);
-}
+ private:
+  enum class Label : int8_t { kLess = -1, kEqual = 0, kGreater = 1 };
+  static constexpr size_t kMinPartitionItems = 7;
+  static constexpr size_t kMaxItemsForThreeSamples = 40;
 
-// Moves what is below the pivot to the front and what is above it to the back; returns how many
-// there are of each.
-template <class T, class Compare>
-std::pair<size_t, size_t> Partition(std::span<T> items, const Compare& compare) {
-  const size_t n = items.size();
-  std::swap(items[0], items[Pivot(items, compare)]);
-  // Equal ones gather at both ends: [0, equal_low) and [equal_high, n). [low, high) is unknown.
-  size_t equal_low = 1, low = 1, high = n, equal_high = n;
-  while (true) {
-    for (; low < high; ++low) {
-      const int order = compare(items[low], items[0]);
-      if (order > 0) break;
-      if (order == 0) std::swap(items[equal_low++], items[low]);
+  bool Less(const T& a, const T& b) const { return compare_(a, b) < 0; }
+
+  void StableSort(std::span<T> part) const {
+    const auto less = [this](const T& a, const T& b) { return Less(a, b); };
+    if (part.size() >= kMinPartitionItems) return std::stable_sort(part.begin(), part.end(), less);
+    // Small parts are too frequent for the buffer that std::stable_sort allocates.
+    for (auto next = part.begin() + 1; next != part.end(); ++next) {
+      std::rotate(std::upper_bound(part.begin(), next, *next, less), next, next + 1);
     }
-    for (; low < high; --high) {
-      const int order = compare(items[high - 1], items[0]);
-      if (order < 0) break;
-      if (order == 0) std::swap(items[high - 1], items[--equal_high]);
-    }
-    if (low == high) break;
-    std::swap(items[low++], items[--high]);
   }
-  const size_t below = low - equal_low, above = equal_high - high;
-  const size_t from_front = std::min(equal_low, below), from_back = std::min(above, n - equal_high);
-  SwapRuns(items, 0, low - from_front, from_front);
-  SwapRuns(items, low, n - from_back, from_back);
-  return {below, above};
-}
+
+  T& Median(T& a, T& b, T& c) const {
+    const bool rising = Less(a, b);
+    if (rising ? Less(b, c) : Less(c, b)) return b;
+    return Less(a, c) == rising ? c : a;
+  }
+
+  T& Pivot(std::span<T> part) const {
+    const size_t size = part.size();
+    if (size == kMinPartitionItems) return part[size / 2];
+    const size_t reach = size > kMaxItemsForThreeSamples ? size / 8 : 0;
+    const auto sample = [&](size_t at) -> T& {
+      return reach == 0 ? part[at] : Median(part[at - reach], part[at], part[at + reach]);
+    };
+    return Median(sample(reach), sample(size / 2), sample(size - 1 - reach));
+  }
+
+  void LabelAgainstFront(std::span<T> part) {
+    labels_.assign(part.size(), Label::kEqual);
+    std::transform(part.begin() + 1, part.end(), labels_.begin() + 1, [&](const T& item) {
+      const int order = compare_(item, part.front());
+      return static_cast<Label>((order > 0) - (order < 0));
+    });
+  }
+
+  // Exchanges the nth greater item from the front with the nth lesser item from the back. Returns a
+  // position with no greater item before it and no lesser item from it on.
+  size_t ExchangeMisplaced(std::span<T> part) {
+    const auto begin = labels_.begin();
+    auto lesser = labels_.rbegin();
+    for (auto greater = begin;;) {
+      greater = std::find(greater, labels_.end(), Label::kGreater);
+      lesser = std::find(lesser, std::reverse_iterator(greater), Label::kLess);
+      if (lesser.base() == greater) return static_cast<size_t>(greater - begin);
+      std::swap(part[greater - begin], part[lesser.base() - 1 - begin]);
+      std::iter_swap(greater, lesser);
+    }
+  }
+
+  // Reorders one side of the split, seen from its outer end. Returns the number of other items.
+  static size_t MoveTiesToEnd(auto items, auto labels, size_t size) {
+    size_t ties = 0;
+    for (size_t i = 0; i < size; ++i) {
+      if (labels[i] == Label::kEqual) std::swap(items[ties++], items[i]);
+    }
+    const size_t moved = std::min(ties, size - ties);
+    std::swap_ranges(items, items + moved, items + (size - moved));
+    return size - ties;
+  }
+
+  const std::span<T> window_;
+  const Compare& compare_;
+  std::vector<Label> labels_;
+};
 
 }  // namespace partial_sort_internal
 
-// `compare` returns a number below, at or above 0. first <= last < items.size().
+// Gives the positions from `first` to `last` the items that a full sort would put there. `compare`
+// returns a number below, at or above 0. Requires first <= last < items.size().
 template <class T, class Compare>
 void PartialSort(std::span<T> items, size_t first, size_t last, const Compare& compare) {
-  // No order of the input may make it quadratic. What was partitioned so often without getting
-  // small is sorted as a whole.
-  size_t depth = 16;
-  for (size_t n = items.size(); n > 1; n /= 2) depth += 2;
-  struct Run {
-    size_t begin, end, depth;
-  };
-  Run run{0, items.size(), depth};
-  std::vector<Run> waiting;
-  while (true) {
-    std::span<T> part = items.subspan(run.begin, run.end - run.begin);
-    if (part.size() < 7) {
-      for (size_t i = 1; i < part.size(); ++i) {
-        for (size_t j = i; j > 0 && compare(part[j - 1], part[j]) > 0; --j) {
-          std::swap(part[j - 1], part[j]);
-        }
-      }
-    } else if (run.depth == 0) {
-      std::stable_sort(part.begin(), part.end(),
-                       [&compare](const T& a, const T& b) { return compare(a, b) < 0; });
-    } else {
-      const auto sizes = partial_sort_internal::Partition(part, compare);
-      for (const Run& rest : {Run{run.begin, run.begin + sizes.first, run.depth - 1},
-                              Run{run.end - sizes.second, run.end, run.depth - 1}}) {
-        if (rest.end - rest.begin > 1 && first < rest.end && last >= rest.begin) {
-          waiting.push_back(rest);
-        }
-      }
-    }
-    if (waiting.empty()) return;
-    run = waiting.back();
-    waiting.pop_back();
-  }
+  constexpr size_t kSpareRounds = 14;
+  partial_sort_internal::WindowSorter<T, Compare>(items.subspan(first, last - first + 1), compare)
+      .Sort(items, kSpareRounds + 2 * std::bit_width(items.size()));
 }
 
 }  // namespace metastore
