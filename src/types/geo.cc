@@ -1,14 +1,20 @@
+// The index is a Z-order curve (Morton, 1966) over a grid with 2^level cells on each axis. A search
+// is planned on each axis separately, in cell numbers; bits are interleaved only to form scores.
+// The choice of level and the order of cells are visible in unsorted and COUNT ANY results, which
+// can be stored, so neither may change.
 #include "types/geo.h"
 
 #include <algorithm>
+#include <array>
 #include <cmath>
+#include <utility>
 
 #include "base/trigonometry.h"
 
 namespace metastore::types {
 namespace {
 
-constexpr int kMaxSteps = 26;  // bits of each coordinate
+constexpr int kMaxLevel = 26;  // bits of each coordinate
 constexpr double kEarthRadiusMetres = 6372797.560856;
 // Half the length of the equator in the projection.
 constexpr double kMercatorMaxMetres = 20037726.37;
@@ -17,17 +23,28 @@ constexpr double kRadiansPerDegree = M_PI / 180.0;
 double Radians(double degrees) { return degrees * kRadiansPerDegree; }
 double Degrees(double radians) { return radians / kRadiansPerDegree; }
 
-struct Range {
-  double min, max;
+// A coordinate from -limit to limit degrees.
+struct Axis {
+  // The upper limit itself maps to cell 2^level, one past the grid.
+  uint32_t CellAt(double degrees, int level) const {
+    return static_cast<uint32_t>((degrees + limit) / (2 * limit) * (1 << level));
+  }
+  double StartOf(uint32_t cell, int level) const {
+    return static_cast<double>(cell) / (1 << level) * (2 * limit) - limit;
+  }
+  double MiddleOf(uint32_t cell) const {
+    return std::clamp((StartOf(cell, kMaxLevel) + StartOf(cell + 1, kMaxLevel)) / 2, -limit, limit);
+  }
+
+  double limit;
 };
-constexpr Range kLongitudes{-kMaxLongitude, kMaxLongitude};
-constexpr Range kLatitudes{-kMaxLatitude, kMaxLatitude};
-// Those of geohash.org, which has the poles.
-constexpr Range kAllLatitudes{-90, 90};
+constexpr Axis kLongitudes{kMaxLongitude};
+constexpr Axis kLatitudes{kMaxLatitude};
+// Textual geohashes include the poles.
+constexpr Axis kAllLatitudes{90};
 
 // Latitude in the even bits, longitude in the odd ones.
 constexpr uint64_t kLatitudeBits = 0x5555555555555555;
-constexpr uint64_t kLongitudeBits = ~kLatitudeBits;
 
 // Bit i to bit 2i.
 uint64_t Spread(uint32_t value) {
@@ -48,103 +65,77 @@ uint32_t Gather(uint64_t bits) {
   return static_cast<uint32_t>(bits | bits >> 16);
 }
 
-// A box of the grid that divides each coordinate `steps` times.
-struct Box {
-  uint64_t bits = 0;
-  int steps = 0;
-  friend bool operator==(const Box&, const Box&) = default;
+uint64_t ZOrder(uint32_t column, uint32_t row) { return Spread(column) << 1 | Spread(row); }
+
+uint64_t ZOrderOf(const GeoPoint& point, Axis latitudes) {
+  return ZOrder(kLongitudes.CellAt(point.longitude, kMaxLevel),
+                latitudes.CellAt(point.latitude, kMaxLevel));
+}
+
+// The projection of a search on one axis: `reach` degrees to both sides of `centre`. A side is -1
+// or 1 for the adjacent cells, which wrap around, and 0 for the centre's own cell.
+struct Extent {
+  uint32_t Cell(int side, int level) const {
+    const uint32_t own = axis.CellAt(centre, level);
+    return side == 0 ? own : (own + side) % (uint32_t{1} << level);
+  }
+  // How many degrees the extent continues past the cell on that side; negative if it ends before.
+  double Overhang(uint32_t cell, int side, int level) const {
+    return side * (centre + side * reach - axis.StartOf(side > 0 ? cell + 1 : cell, level));
+  }
+  bool ExceedsThreeCells(int level) const {
+    return Overhang(Cell(-1, level), -1, level) > 0 || Overhang(Cell(1, level), 1, level) > 0;
+  }
+  // The cells to read, indexed by side + 1. The coarsest grid is always read whole.
+  std::array<std::optional<uint32_t>, 3> Cells(int level) const {
+    std::array<std::optional<uint32_t>, 3> cells;
+    for (const int side : {-1, 0, 1}) {
+      if (level > 1 && Overhang(Cell(0, level), side, level) < 0) continue;
+      cells[side + 1] = Cell(side, level);
+    }
+    return cells;
+  }
+
+  Axis axis;
+  double centre;
+  double reach = 0;
 };
 
-struct Area {
-  Range longitude, latitude;
+// The finest level at which half a cell is wider than `metres`, or 1. Cells count as half as wide
+// beyond each of two parallels.
+int FinestLevel(double metres, double latitude) {
+  constexpr double kNarrowingParallels[] = {66, 80};
+  double span = kMercatorMaxMetres;
+  for (const double parallel : kNarrowingParallels) {
+    if (std::fabs(latitude) > parallel) span /= 2;
+  }
+  // The level is the greatest with 2^level < span / metres.
+  const int level = std::clamp(std::ilogb(span / std::fabs(metres)), 1, kMaxLevel);
+  return level == 1 || std::ldexp(metres, level) < span ? level : level - 1;
+}
+
+struct SearchPlan {
+  Extent columns, rows;
+  int level;
 };
 
-// The upper end of a range is a step beyond the last one, as in Redis.
-uint32_t StepOf(double value, Range range, int steps) {
-  double offset = (value - range.min) / (range.max - range.min);
-  offset *= static_cast<double>(uint64_t{1} << steps);
-  return static_cast<uint32_t>(offset);
-}
-
-Box BoxOf(const GeoPoint& point, Range latitudes, int steps) {
-  return {Spread(StepOf(point.latitude, latitudes, steps)) |
-              Spread(StepOf(point.longitude, kLongitudes, steps)) << 1,
-          steps};
-}
-
-Range RangeOf(uint32_t step, Range whole, int steps) {
-  const double scale = whole.max - whole.min;
-  const double cells = static_cast<double>(uint64_t{1} << steps);
-  return {whole.min + (step * 1.0 / cells) * scale, whole.min + ((step + 1) * 1.0 / cells) * scale};
-}
-
-Area AreaOf(const Box& box) {
-  return {RangeOf(Gather(box.bits >> 1), kLongitudes, box.steps),
-          RangeOf(Gather(box.bits), kLatitudes, box.steps)};
-}
-
-// One coordinate of a box, in its own bits, moved by one; it wraps around. What is not moved may
-// lie a step beyond the grid.
-uint64_t Move(uint64_t bits, uint64_t own, int by, int steps) {
-  if (by == 0) return bits & own;
-  const int unused = 64 - 2 * steps;
-  const uint64_t others = ~own >> unused;
-  uint64_t moved = bits & own;
-  moved = by > 0 ? moved + (others + 1) : (moved | others) - (others + 1);
-  return moved & (own >> unused);
-}
-
-Box Neighbour(const Box& box, int east, int north) {
-  return {Move(box.bits, kLongitudeBits, east, box.steps) |
-              Move(box.bits, kLatitudeBits, north, box.steps),
-          box.steps};
-}
-
-// With a grid of so many steps the box around a centre and its neighbours cover the circle: about
-// twice the radius is the side of a box. Towards the poles boxes are narrower.
-int StepsForRadius(double metres, double latitude) {
-  if (metres == 0) return kMaxSteps;
-  int steps = 1;
-  while (metres < kMercatorMaxMetres) {
-    metres *= 2;
-    ++steps;
+SearchPlan PlanSearch(const GeoShape& shape) {
+  const double x = shape.box ? shape.width / 2 : shape.radius;
+  const double y = shape.box ? shape.height / 2 : shape.radius;
+  const double farthest = shape.box ? std::sqrt(x * x + y * y) : shape.radius;
+  SearchPlan plan{{kLongitudes, shape.centre.longitude},
+                  {kLatitudes, shape.centre.latitude},
+                  FinestLevel(farthest * shape.metres_per_unit, shape.centre.latitude)};
+  if (plan.level == 1) return plan;
+  const auto arc = [&](double units) { return units * shape.metres_per_unit / kEarthRadiusMetres; };
+  plan.rows.reach = Degrees(arc(y));
+  // A distance spans the most longitude on the parallel nearest to a pole.
+  const double parallel = std::fabs(plan.rows.centre) + plan.rows.reach;
+  plan.columns.reach = Degrees(arc(x) / Cosine(Radians(parallel)));
+  if (plan.columns.ExceedsThreeCells(plan.level) || plan.rows.ExceedsThreeCells(plan.level)) {
+    --plan.level;
   }
-  steps -= 2;
-  if (latitude > 66 || latitude < -66) {
-    --steps;
-    if (latitude > 80 || latitude < -80) --steps;
-  }
-  return std::clamp(steps, 1, kMaxSteps);
-}
-
-// The smallest area of meridians and parallels around the shape.
-Area BoundsOf(const GeoShape& shape) {
-  const auto& [longitude, latitude] = shape.centre;
-  const double height = shape.metres_per_unit * (shape.box ? shape.height / 2 : shape.radius);
-  const double width = shape.metres_per_unit * (shape.box ? shape.width / 2 : shape.radius);
-  const double up = Degrees(height / kEarthRadiusMetres);
-  // The side nearer to a pole spans more degrees.
-  const double side_latitude = latitude < 0 ? latitude - up : latitude + up;
-  const double aside = Degrees(width / kEarthRadiusMetres / Cosine(Radians(side_latitude)));
-  return {{longitude - aside, longitude + aside}, {latitude - up, latitude + up}};
-}
-
-double RadiusAround(const GeoShape& shape) {
-  double radius = shape.radius;
-  if (shape.box) {
-    radius =
-        std::sqrt((shape.width / 2) * (shape.width / 2) + (shape.height / 2) * (shape.height / 2));
-  }
-  return radius * shape.metres_per_unit;
-}
-
-// Whether the centre lies so close to a side of its box that the neighbour there ends within the
-// bounds.
-bool NeighboursEndWithin(const Area& bounds, const Box& centre) {
-  return AreaOf(Neighbour(centre, 0, 1)).latitude.max < bounds.latitude.max ||
-         AreaOf(Neighbour(centre, 0, -1)).latitude.min > bounds.latitude.min ||
-         AreaOf(Neighbour(centre, 1, 0)).longitude.max < bounds.longitude.max ||
-         AreaOf(Neighbour(centre, -1, 0)).longitude.min > bounds.longitude.min;
+  return plan;
 }
 
 // What x86-64 converts a number to: scores that no GEO command wrote may be any.
@@ -158,26 +149,20 @@ uint64_t BitsOf(double score) {
   return static_cast<uint64_t>(static_cast<int64_t>(score));
 }
 
-GeoScores ScoresOf(const Box& box) {
-  const int shift = 2 * (kMaxSteps - box.steps);
-  return {box.bits << shift, (box.bits + 1) << shift};
-}
-
 }  // namespace
 
-uint64_t EncodeGeo(const GeoPoint& point) { return BoxOf(point, kLatitudes, kMaxSteps).bits; }
+uint64_t EncodeGeo(const GeoPoint& point) { return ZOrderOf(point, kLatitudes); }
 
 GeoPoint DecodeGeo(double score) {
-  const Area area = AreaOf({BitsOf(score), kMaxSteps});
-  return {std::clamp((area.longitude.min + area.longitude.max) / 2, -kMaxLongitude, kMaxLongitude),
-          std::clamp((area.latitude.min + area.latitude.max) / 2, -kMaxLatitude, kMaxLatitude)};
+  const uint64_t bits = BitsOf(score);
+  return {kLongitudes.MiddleOf(Gather(bits >> 1)), kLatitudes.MiddleOf(Gather(bits))};
 }
 
 std::string GeoHashText(double score) {
   static constexpr char kAlphabet[] = "0123456789bcdefghjkmnpqrstuvwxyz";
-  const uint64_t bits = BoxOf(DecodeGeo(score), kAllLatitudes, kMaxSteps).bits;
+  const uint64_t bits = ZOrderOf(DecodeGeo(score), kAllLatitudes);
   std::string text;
-  for (int shift = 2 * kMaxSteps - 5; shift >= 0; shift -= 5) text += kAlphabet[bits >> shift & 31];
+  for (int shift = 2 * kMaxLevel - 5; shift >= 0; shift -= 5) text += kAlphabet[bits >> shift & 31];
   // Two bits are left; Redis shows none of them.
   return text + '0';
 }
@@ -212,42 +197,22 @@ std::optional<double> GeoShape::DistanceWithin(const GeoPoint& point) const {
 }
 
 std::vector<GeoScores> BoxesAround(const GeoShape& shape) {
-  int steps = StepsForRadius(RadiusAround(shape), shape.centre.latitude);
-  Box centre = BoxOf(shape.centre, kLatitudes, steps);
-  // With one step all boxes are looked through; the shape may be so large that it has no bounds.
-  Area bounds{};
-  if (steps > 1) {
-    bounds = BoundsOf(shape);
-    if (NeighboursEndWithin(bounds, centre)) {
-      --steps;
-      centre = BoxOf(shape.centre, kLatitudes, steps);
-    }
+  static constexpr std::pair<int, int> kReadOrder[] = {{0, 0}, {0, 1},  {0, -1}, {1, 0},  {-1, 0},
+                                                       {1, 1}, {-1, 1}, {1, -1}, {-1, -1}};
+  const SearchPlan plan = PlanSearch(shape);
+  const auto columns = plan.columns.Cells(plan.level);
+  const auto rows = plan.rows.Cells(plan.level);
+  const uint64_t scores_per_cell = uint64_t{1} << 2 * (kMaxLevel - plan.level);
+  std::vector<GeoScores> boxes;
+  boxes.reserve(std::size(kReadOrder));
+  for (const auto& [east, north] : kReadOrder) {
+    const std::optional<uint32_t> column = columns[east + 1], row = rows[north + 1];
+    if (!column || !row) continue;
+    const uint64_t first = ZOrder(*column, *row) * scores_per_cell;
+    boxes.push_back({first, first + scores_per_cell});
   }
-  // A side of the centre's box that lies outside of the bounds has nothing behind it.
-  const Area area = AreaOf(centre);
-  const bool all = steps < 2;
-  const bool south = all || !(area.latitude.min < bounds.latitude.min);
-  const bool north = all || !(area.latitude.max > bounds.latitude.max);
-  const bool west = all || !(area.longitude.min < bounds.longitude.min);
-  const bool east = all || !(area.longitude.max > bounds.longitude.max);
-
-  std::vector<GeoScores> boxes{ScoresOf(centre)};
-  std::optional<Box> last;
-  const auto add = [&](bool wanted, int to_east, int to_north) {
-    const Box box = Neighbour(centre, to_east, to_north);
-    // Neighbours that are one and the same mostly come in a row.
-    if (!wanted || box == last) return;
-    boxes.push_back(ScoresOf(box));
-    last = box;
-  };
-  add(north, 0, 1);
-  add(south, 0, -1);
-  add(east, 1, 0);
-  add(west, -1, 0);
-  add(north && east, 1, 1);
-  add(north && west, -1, 1);
-  add(south && east, 1, -1);
-  add(south && west, -1, -1);
+  // On the coarsest grid both sides are the same cell.
+  boxes.erase(std::unique(boxes.begin(), boxes.end()), boxes.end());
   return boxes;
 }
 
