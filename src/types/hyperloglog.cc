@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "base/random.h"
+#include "types/hyperloglog_runs.h"
 #include "types/string_value.h"
 
 namespace metastore::types {
@@ -47,12 +47,6 @@ constexpr int kRankBits = 6;
 constexpr unsigned kRankMask = (1 << kRankBits) - 1;
 constexpr size_t kDenseBytes = kHeaderBytes + kHllRegisters * kRankBits / 8;
 
-constexpr int kMaxShortZeros = 64;
-constexpr int kMaxSparseRank = 32;
-constexpr int kMaxValueRun = 4;
-constexpr uint8_t kLongZerosTag = 0x40;
-constexpr uint8_t kValueTag = 0x80;
-
 // MurmurHash64A (Austin Appleby, public domain).
 uint64_t Hash(std::string_view bytes) {
   constexpr uint64_t kMultiplier = 0xc6a4a7935bd1e995;
@@ -77,7 +71,7 @@ uint64_t Hash(std::string_view bytes) {
 
 // --- the estimate --------------------------------------------------------------------------------
 // "New cardinality estimation algorithms for HyperLogLog sketches", Otmar Ertl, 2017: algorithm 6.
-// The order of the operations is Redis's, so that the last digit is, too.
+// Reordering the floating-point operations would change the last digit of some counts.
 
 using Histogram = std::array<int, kRankMask + 1>;  // registers of each rank
 
@@ -129,36 +123,6 @@ uint64_t EstimateOf(const HllRegisters& registers) {
   return Estimate(histogram);
 }
 
-// --- runs of sparse registers --------------------------------------------------------------------
-
-struct Run {
-  int rank = 0;
-  int length = 0;
-  size_t bytes = 1;
-};
-
-// None where the bytes end.
-std::optional<Run> ReadRun(std::string_view value, size_t at) {
-  if (at >= value.size()) return std::nullopt;
-  const uint8_t byte = static_cast<uint8_t>(value[at]);
-  if (byte & kValueTag) return Run{(byte >> 2 & 0x1f) + 1, (byte & 3) + 1, 1};
-  if (!(byte & kLongZerosTag)) return Run{0, byte + 1, 1};
-  if (at + 1 >= value.size()) return std::nullopt;
-  return Run{0, ((byte & 0x3f) << 8 | static_cast<uint8_t>(value[at + 1])) + 1, 2};
-}
-
-void AppendRun(std::string* out, int rank, int length) {
-  if (length == 0) return;
-  if (rank > 0) {
-    out->push_back(static_cast<char>(kValueTag | (rank - 1) << 2 | (length - 1)));
-  } else if (length <= kMaxShortZeros) {
-    out->push_back(static_cast<char>(length - 1));
-  } else {
-    out->push_back(static_cast<char>(kLongZerosTag | (length - 1) >> 8));
-    out->push_back(static_cast<char>((length - 1) & 0xff));
-  }
-}
-
 // --- a value -------------------------------------------------------------------------------------
 
 Status Corrupt() { return Status(Code::kCorruptHyperloglog); }
@@ -206,7 +170,7 @@ Status RaiseTo(std::string_view value, HllRegisters* registers) {
   }
   int index = 0;
   for (size_t at = kHeaderBytes; at < value.size();) {
-    const std::optional<Run> run = ReadRun(value, at);
+    const std::optional<HllRun> run = HllRun::Read(value, at);
     if (!run || index + run->length > kHllRegisters) return Corrupt();
     for (int end = index + run->length; index < end; ++index) {
       uint8_t& rank = (*registers)[static_cast<size_t>(index)];
@@ -223,7 +187,7 @@ class Sketch {
   Sketch() : value_(kMagic) {
     value_.resize(kHeaderBytes, '\0');
     value_[kEncodingAt] = kSparse;
-    AppendRun(&value_, 0, kHllRegisters);
+    HllRun::Of(0, kHllRegisters).AppendTo(&value_);
   }
   explicit Sketch(std::string_view value) : value_(value) {
     CHECK(CheckHeader(value, value.size()).ok());
@@ -237,7 +201,14 @@ class Sketch {
 
   // True when the register was lower.
   Result<bool> Raise(HllMark mark) {
-    return IsDense(value_) ? RaiseDense(mark) : RaiseSparse(mark);
+    if (!IsDense(value_)) {
+      using Outcome = HllRunEditor::Outcome;
+      const Outcome outcome = editor_.Raise(&value_, mark.index, mark.rank);
+      if (outcome == Outcome::kCorrupt) return Corrupt();
+      if (outcome != Outcome::kNeedsDense) return outcome == Outcome::kRaised;
+      RETURN_IF_ERROR(MakeDense());
+    }
+    return RaiseDense(mark);
   }
 
   Status MakeDense() {
@@ -261,59 +232,8 @@ class Sketch {
     return true;
   }
 
-  Result<bool> Promote(HllMark mark) {
-    RETURN_IF_ERROR(MakeDense());
-    return RaiseDense(mark);
-  }
-
-  Result<bool> RaiseSparse(HllMark mark) {
-    if (mark.rank > kMaxSparseRank) return Promote(mark);
-    // The run that holds the register, and the one before it.
-    size_t before = kHeaderBytes;
-    size_t at = kHeaderBytes;
-    int first = 0;
-    std::optional<Run> run;
-    while ((run = ReadRun(value_, at)) && first + run->length <= mark.index) {
-      first += run->length;
-      before = at;
-      at += run->bytes;
-    }
-    if (!run) return Corrupt();
-    if (run->rank >= mark.rank) return false;
-
-    std::string pieces;
-    AppendRun(&pieces, run->rank, mark.index - first);
-    AppendRun(&pieces, mark.rank, 1);
-    AppendRun(&pieces, run->rank, first + run->length - 1 - mark.index);
-    if (pieces.size() > run->bytes &&
-        value_.size() + pieces.size() - run->bytes > kHllSparseMaxBytes) {
-      return Promote(mark);
-    }
-    value_.replace(at, run->bytes, pieces);
-    JoinRuns(before);
-    return true;
-  }
-
-  // Joins neighbours of one rank from `at` on. Five steps reach what a change of one register left:
-  // the run before it, three pieces and the run behind.
-  void JoinRuns(size_t at) {
-    for (int step = 0; step < 5; ++step) {
-      const std::optional<Run> run = ReadRun(value_, at);
-      if (!run) return;
-      if (run->rank > 0) {
-        const std::optional<Run> next = ReadRun(value_, at + 1);
-        if (next && next->rank == run->rank && run->length + next->length <= kMaxValueRun) {
-          std::string joined;
-          AppendRun(&joined, run->rank, run->length + next->length);
-          value_.replace(at, 2, joined);
-          continue;
-        }
-      }
-      at += run->bytes;
-    }
-  }
-
   std::string value_;
+  HllRunEditor editor_{kHeaderBytes, kHllSparseMaxBytes};
 };
 
 // --- keys ----------------------------------------------------------------------------------------
@@ -446,7 +366,7 @@ Result<std::string> HyperloglogRuns(const View& view, int db, std::string_view k
   CHECK(!IsDense(value));
   std::string text;
   size_t at = kHeaderBytes;
-  while (const std::optional<Run> run = ReadRun(value, at)) {
+  while (const std::optional<HllRun> run = HllRun::Read(value, at)) {
     if (!text.empty()) text += ' ';
     if (run->rank > 0) {
       text += "v:" + std::to_string(run->rank) + ',' + std::to_string(run->length);
@@ -477,75 +397,40 @@ Result<HllRegisters> RegistersOfHyperloglog(const View& view, int db, std::strin
   return registers;
 }
 
-// --- the check of itself -------------------------------------------------------------------------
-
-namespace {
-
-Status CheckDenseRegisters() {
-  constexpr int kRounds = 20;
-  Random random(1);
-  Sketch sketch;
-  CHECK_OK(sketch.MakeDense());
-  std::string value = sketch.value();
-  HllRegisters expected{};
-  for (int round = 0; round < kRounds; ++round) {
-    for (int i = 0; i < kHllRegisters; ++i) {
-      uint8_t& rank = expected[static_cast<size_t>(i)];
-      rank = static_cast<uint8_t>(random.Uniform(kRankMask + 1));
-      SetDenseRank(&value, i, rank);
-    }
-    HllRegisters found{};
-    RETURN_IF_ERROR(RaiseTo(value, &found));
-    for (size_t i = 0; i < found.size(); ++i) {
-      if (found[i] == expected[i]) continue;
-      return Status::Corruption("Register " + std::to_string(i) + " should be " +
-                                std::to_string(expected[i]) + " but is " +
-                                std::to_string(found[i]));
-    }
-  }
-  return Status::Ok();
-}
-
-Status CheckEstimates() {
-  constexpr uint64_t kElements = 100'000;
-  constexpr double kStandardError = 1.04 / 128;  // 1.04 / sqrt(registers)
-  Sketch either;
-  Sketch dense;
-  CHECK_OK(dense.MakeDense());
-  uint64_t checkpoint = 1;
-  for (uint64_t added = 1; added <= kElements; ++added) {
-    std::string_view element(reinterpret_cast<const char*>(&added), sizeof added);
-    const HllMark mark = HllMarkOf(element);
-    Result<bool> a = either.Raise(mark);
-    Result<bool> b = dense.Raise(mark);
-    if (!a.ok() || !b.ok() || *a != *b) {
-      return Status::Corruption("The encodings differ after " + std::to_string(added) +
-                                " elements");
-    }
-    if (added != checkpoint) continue;
-    checkpoint *= 10;
-    HllRegisters registers{};
-    HllRegisters dense_registers{};
-    RETURN_IF_ERROR(RaiseTo(either.value(), &registers));
-    RETURN_IF_ERROR(RaiseTo(dense.value(), &dense_registers));
-    const uint64_t count = EstimateOf(registers);
-    const double error = std::abs(static_cast<double>(count) - static_cast<double>(added));
-    // Of ten elements one may share a register.
-    const double tolerated =
-        std::max(4 * kStandardError * static_cast<double>(added), added == 10 ? 1.0 : 0.0);
-    if (registers != dense_registers || error > tolerated) {
-      return Status::Corruption("Too big error. card:" + std::to_string(added) +
-                                " estimate:" + std::to_string(count));
-    }
-  }
-  return Status::Ok();
-}
-
-}  // namespace
-
+// Compares a growing sketch with a plain array of registers, through both encodings.
 Status CheckHyperloglog() {
-  RETURN_IF_ERROR(CheckDenseRegisters());
-  return CheckEstimates();
+  constexpr uint32_t kElements = 1 << 17;
+  constexpr uint32_t kElementsPerError = 32;  // about four standard errors
+  Sketch sketch;
+  HllRegisters model{};
+  for (uint32_t added = 1; added <= kElements; ++added) {
+    const std::string number = std::to_string(added);
+    const HllMark mark = HllMarkOf(number);
+    const Result<bool> raised = sketch.Raise(mark);
+    if (!raised.ok()) return raised.status();
+    uint8_t& rank = model[static_cast<size_t>(mark.index)];
+    if (*raised != (mark.rank > rank))
+      return Status::Corruption("wrong update for element " + number);
+    if (*raised) rank = static_cast<uint8_t>(mark.rank);
+    if (!std::has_single_bit(added)) continue;
+
+    HllRegisters stored{};
+    RETURN_IF_ERROR(RaiseTo(sketch.value(), &stored));
+    if (stored != model) return Status::Corruption("wrong registers after element " + number);
+    const auto estimate = static_cast<int64_t>(EstimateOf(stored));
+    if (std::abs(estimate - added) > added / kElementsPerError) {
+      return Status::Corruption(number + " elements are estimated as " + std::to_string(estimate));
+    }
+  }
+  // Hashing rarely produces high ranks, so write every rank at every bit offset as well.
+  std::string dense = sketch.value();
+  for (int i = 0; i < kHllRegisters; ++i) {
+    model[static_cast<size_t>(i)] = static_cast<uint8_t>(i / 4 & kRankMask);
+    SetDenseRank(&dense, i, model[static_cast<size_t>(i)]);
+  }
+  HllRegisters stored{};
+  RETURN_IF_ERROR(RaiseTo(dense, &stored));
+  return stored == model ? Status::Ok() : Status::Corruption("wrong dense registers");
 }
 
 }  // namespace metastore::types
