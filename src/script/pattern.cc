@@ -1,292 +1,174 @@
 #include "script/pattern.h"
 
-#include <cctype>
-#include <cstring>
+#include <algorithm>
+#include <bit>
 #include <utility>
 
 #include "script/arena.h"
 
 namespace metastore::script {
-namespace {
 
-bool IsDigit(char c) { return c >= '0' && c <= '9'; }
-
-// %a and its like; a capital letter stands for all that the small one does not.
-bool InClass(unsigned char c, char name) {
-  bool in;
-  switch (std::tolower(static_cast<unsigned char>(name))) {
-    case 'a':
-      in = std::isalpha(c);
-      break;
-    case 'c':
-      in = std::iscntrl(c);
-      break;
-    case 'd':
-      in = std::isdigit(c);
-      break;
-    case 'l':
-      in = std::islower(c);
-      break;
-    case 'p':
-      in = std::ispunct(c);
-      break;
-    case 's':
-      in = std::isspace(c);
-      break;
-    case 'u':
-      in = std::isupper(c);
-      break;
-    case 'w':
-      in = std::isalnum(c);
-      break;
-    case 'x':
-      in = std::isxdigit(c);
-      break;
-    case 'z':
-      in = c == 0;
-      break;
-    default:
-      return name == static_cast<char>(c);
-  }
-  return std::islower(static_cast<unsigned char>(name)) ? in : !in;
-}
-
-// [set]: `end` is behind the bracket that closes it.
-bool InSet(unsigned char c, const char* set, const char* end) {
-  const char* const last = end - 1;
-  const char* p = set + 1;
-  const bool wanted = *p != '^';
-  if (!wanted) ++p;
-  while (p < last) {
-    if (*p == '%') {
-      if (InClass(c, p[1])) return wanted;
-      p += 2;
-    } else if (p[1] == '-' && p + 2 < last) {
-      if (static_cast<unsigned char>(p[0]) <= c && c <= static_cast<unsigned char>(p[2])) {
-        return wanted;
-      }
-      p += 3;
-    } else {
-      if (static_cast<unsigned char>(*p) == c) return wanted;
-      ++p;
-    }
-  }
-  return !wanted;
-}
-
-}  // namespace
+using Kind = PatternElement::Kind;
 
 void PatternMatcher::ChargeSteps() { Charge(lua_, std::exchange(steps_, 0)); }
 
-const char* PatternMatcher::Match(const char* start) {
-  captures_ = 0;
-  choices_.clear();
-  at_ = start;
-  next_ = pattern_;
-  bool matches = true;
-  while (matches && *next_ != '\0') {
-    Count(1);
-    matches = Step() || StepBack();
-  }
-  // Also what is less than a batch counts: many matches may be short.
-  ChargeSteps();
-  return matches ? at_ : nullptr;
-}
-
-// Matches the pattern's next part and goes behind it. False: the text does not match.
-bool PatternMatcher::Step() {
-  switch (*next_) {
-    case '(':
-      OpenCapture();
-      return true;
-    case ')':
-      CloseCapture();
-      return true;
-    case '$':
-      if (next_[1] != '\0') break;
-      ++next_;
-      return at_ == text_.data() + text_.size();
-    case '%':
-      if (next_[1] == 'b') return StepBalanced();
-      if (next_[1] == 'f') return StepFrontier();
-      if (IsDigit(next_[1])) return StepCapture();
-      break;
-  }
-  return StepItem();
-}
-
-// A single character, or a repetition of one.
-bool PatternMatcher::StepItem() {
-  const char* const item = next_;
-  const char* const item_end = ItemEnd(item);
-  const char* const text_end = text_.data() + text_.size();
-  // Comparing with a set goes through all of it.
-  const uint64_t cost = 1 + static_cast<uint64_t>(item_end - item) / 8;
-  Count(cost);
-  const char* const start = at_;
-  const char repeat = *item_end;
-  next_ = item_end + 1;
-  if (repeat == '-') {
-    choices_.push_back({Choice::kLonger, 0, item, next_, nullptr, start});
-    return true;
-  }
-  if (repeat != '*' && repeat != '+' && repeat != '?') {
-    next_ = item_end;
-    if (at_ == text_end || !Matches(item, item_end)) return false;
-    ++at_;
-    return true;
-  }
-  while (at_ < text_end && (repeat != '?' || at_ == start) && Matches(item, item_end)) {
-    ++at_;
-    Count(cost);
-  }
-  const char* const least = repeat == '+' ? start + 1 : start;
-  if (at_ > least) choices_.push_back({Choice::kShorter, 0, item, next_, least, at_});
-  return at_ >= least;
-}
-
-// Returns to the last choice that has another way to go on. False: there is none.
-bool PatternMatcher::StepBack() {
-  while (!choices_.empty()) {
-    Count(1);
-    Choice& choice = choices_.back();
-    at_ = choice.at;
-    next_ = choice.rest;
-    switch (choice.kind) {
-      case Choice::kShorter:
-        choice.at = --at_;
-        if (at_ == choice.least) choices_.pop_back();
-        return true;
-      case Choice::kLonger: {
-        const char* const item_end = next_ - 1;
-        Count(static_cast<uint64_t>(item_end - choice.item) / 8);
-        if (at_ < text_.data() + text_.size() && Matches(choice.item, item_end)) {
-          choice.at = ++at_;
-          return true;
-        }
-        break;
-      }
-      case Choice::kCloseNone:
-        --captures_;
-        break;
-      case Choice::kOpenAgain:
-        capture_[choice.capture].length = kOpen;
-        break;
+// Returns the next element, compiling it unless it is cached, and moves past it.
+inline const PatternElement& PatternMatcher::Fetch() {
+  const size_t slot = state_.ordinal++ % kCachedElements;
+  PatternElement& element = elements_[slot];
+  if (sources_[slot] != state_.source) {
+    if (const char* error = CompilePatternElement(state_.source, &element)) {
+      luaL_error(lua_, error);
     }
-    choices_.pop_back();
+    sources_[slot] = state_.source;
   }
-  return false;
+  state_.source = element.next;
+  return element;
 }
 
-const char* PatternMatcher::ItemEnd(const char* item) {
-  const char* p = item + 1;
-  if (*item == '%') {
-    if (*p == '\0') luaL_error(lua_, "malformed pattern (ends with '%%')");
-    return p + 1;
-  }
-  if (*item != '[') return p;
-  if (*p == '^') ++p;
-  // A bracket that comes first is a member of the set.
-  do {
-    if (*p == '\0') luaL_error(lua_, "malformed pattern (missing ']')");
-    if (*p++ == '%' && *p != '\0') ++p;
-  } while (*p != ']');
-  return p + 1;
-}
-
-bool PatternMatcher::Matches(const char* item, const char* item_end) const {
-  const unsigned char c = static_cast<unsigned char>(*at_);
-  switch (*item) {
-    case '.':
-      return true;
-    case '%':
-      return InClass(c, item[1]);
-    case '[':
-      return InSet(c, item, item_end);
-    default:
-      return *item == *at_;
-  }
-}
-
-// %bxy: from x to the y that closes it.
-bool PatternMatcher::StepBalanced() {
-  const char open = next_[2];
-  if (open == '\0' || next_[3] == '\0') luaL_error(lua_, "unbalanced pattern");
-  const char close = next_[3];
-  next_ += 4;
-  if (*at_ != open) return false;
-  const char* const text_end = text_.data() + text_.size();
-  size_t depth = 1;
-  while (++at_ < text_end) {
-    Count(1);
-    if (*at_ == close) {
-      if (--depth > 0) continue;
-      ++at_;
-      return true;
-    }
-    if (*at_ == open) ++depth;
-  }
-  return false;
-}
-
-// %f[set]: between a character that is not of the set and one that is. NULs are at the text's ends.
-bool PatternMatcher::StepFrontier() {
-  const char* const set = next_ + 2;
-  if (*set != '[') luaL_error(lua_, "missing '[' after '%%f' in pattern");
-  next_ = ItemEnd(set);
-  Count(static_cast<uint64_t>(next_ - set) / 8);
-  const char before = at_ == text_.data() ? '\0' : at_[-1];
-  return !InSet(static_cast<unsigned char>(before), set, next_) &&
-         InSet(static_cast<unsigned char>(*at_), set, next_);
-}
-
-// %1: what the first capture holds.
-bool PatternMatcher::StepCapture() {
-  const int index = next_[1] - '1';
-  if (index < 0 || index >= captures_ || capture_[index].length == kOpen) {
-    luaL_error(lua_, "invalid capture index");
-  }
-  next_ += 2;
-  const Capture& capture = capture_[index];
-  // A position matches nothing.
-  if (capture.length == kPosition) return false;
-  const size_t length = static_cast<size_t>(capture.length);
-  Count(length / 16);
-  if (length > static_cast<size_t>(text_.data() + text_.size() - at_)) return false;
-  if (std::memcmp(capture.start, at_, length) != 0) return false;
-  at_ += length;
+inline bool PatternMatcher::Consume(const ByteSet& set) {
+  if (state_.at == text_end() || !set.Contains(*state_.at)) return false;
+  ++state_.at;
   return true;
 }
 
-void PatternMatcher::OpenCapture() {
-  const bool position = next_[1] == ')';
-  if (captures_ == kMaxCaptures) luaL_error(lua_, "too many captures");
-  capture_[captures_++] = {at_, position ? kPosition : kOpen};
-  choices_.push_back({Choice::kCloseNone, 0, nullptr, nullptr, nullptr, nullptr});
-  next_ += position ? 2 : 1;
+// Executes the next element. Returns false if the text does not match it.
+inline bool PatternMatcher::Step() {
+  const char* const source = state_.source;
+  if (StartsWithPlainByte(source)) {
+    Count(1);
+    // The NUL after the text equals no byte of the pattern.
+    return *state_.at++ == *state_.source++;
+  }
+  const PatternElement& element = Fetch();
+  switch (element.kind) {
+    case Kind::kOne:
+      Count(1 + element.set_steps);
+      return Consume(element.set);
+    case Kind::kOptional:
+      return ConsumeMost(element, 0, 1);
+    case Kind::kZeroOrMore:
+      return ConsumeMost(element, 0, SIZE_MAX);
+    case Kind::kOneOrMore:
+      return ConsumeMost(element, 1, SIZE_MAX);
+    case Kind::kFewest:
+      Count(1 + element.set_steps);
+      Save(Retry::kLonger, source);
+      return true;
+    case Kind::kFrontier:
+      // The text counts as having a NUL at each end.
+      Count(element.set_steps);
+      return element.set.Contains(*state_.at) &&
+             !element.set.Contains(state_.at == text_.data() ? '\0' : state_.at[-1]);
+    case Kind::kBalanced:
+      return ConsumeBalanced(element.operands[0], element.operands[1]);
+    case Kind::kBackReference:
+      return ConsumeCapture(element.operands[0] - '1');
+    case Kind::kOpen:
+    case Kind::kPosition:
+    case Kind::kClose:
+      Mark(element.kind);
+      return true;
+    case Kind::kEndOfText:
+      break;
+  }
+  return state_.at == text_end();
 }
 
-void PatternMatcher::CloseCapture() {
-  int index = captures_ - 1;
-  while (index >= 0 && capture_[index].length != kOpen) --index;
-  if (index < 0) luaL_error(lua_, "invalid pattern capture");
-  capture_[index].length = at_ - capture_[index].start;
-  choices_.push_back({Choice::kOpenAgain, index, nullptr, nullptr, nullptr, nullptr});
-  ++next_;
+// Resumes from the latest checkpoint that has an alternative. Returns false if there is none.
+inline bool PatternMatcher::Backtrack() {
+  for (; !checkpoints_.empty(); checkpoints_.pop_back()) {
+    Count(1);
+    Checkpoint& saved = checkpoints_.back();
+    if (saved.retry == Retry::kNever) continue;
+    state_ = saved.state;
+    captures_ = saved.captures;
+    if (saved.retry == Retry::kShorter) {
+      saved.state.at = --state_.at;
+      if (state_.at == saved.operand) checkpoints_.pop_back();
+      return true;
+    }
+    state_.source = saved.operand;
+    --state_.ordinal;
+    const PatternElement& element = Fetch();
+    Count(element.set_steps);
+    if (Consume(element.set)) {
+      saved.state.at = state_.at;
+      return true;
+    }
+  }
+  return false;
+}
+
+const char* PatternMatcher::Match(const char* start) {
+  state_ = {start, pattern_, 0, 0};
+  captures_ = 0;
+  checkpoints_.clear();
+  bool matches = true;
+  while (matches && *state_.source != '\0') {
+    Count(1);
+    matches = Step() || Backtrack();
+  }
+  // A partial batch is charged too, because a script may run many short matches.
+  ChargeSteps();
+  return matches ? state_.at : nullptr;
+}
+
+bool PatternMatcher::ConsumeMost(const PatternElement& element, size_t least, size_t most) {
+  const char* const start = state_.at;
+  size_t taken = 0;
+  Count(1 + element.set_steps);
+  for (; taken < most && Consume(element.set); ++taken) Count(1 + element.set_steps);
+  if (taken > least) Save(Retry::kShorter, start + least);
+  return taken >= least;
+}
+
+bool PatternMatcher::ConsumeBalanced(char open, char close) {
+  if (*state_.at++ != open) return false;
+  ptrdiff_t depth = 1;
+  for (; depth > 0 && state_.at != text_end(); ++state_.at) {
+    Count(1);
+    depth += *state_.at == close ? -1 : static_cast<int>(*state_.at == open);
+  }
+  return depth == 0;
+}
+
+bool PatternMatcher::ConsumeCapture(int index) {
+  constexpr size_t kBytesPerStep = 16;
+  if (index < 0 || index >= captures_ || IsOpen(index)) luaL_error(lua_, "invalid capture index");
+  const auto [begin, end] = capture_[index];
+  if (end == nullptr) return false;
+  const std::string_view wanted(begin, end);
+  Count(wanted.size() / kBytesPerStep);
+  if (!std::string_view(state_.at, text_end()).starts_with(wanted)) return false;
+  state_.at += wanted.size();
+  return true;
+}
+
+// Records the current position as one end of a capture.
+void PatternMatcher::Mark(Kind kind) {
+  if (kind == Kind::kClose) {
+    if (state_.open == 0) luaL_error(lua_, "invalid pattern capture");
+    const uint32_t innermost = std::bit_floor(state_.open);
+    capture_[std::countr_zero(innermost)].end = state_.at;
+    state_.open ^= innermost;
+  } else {
+    if (captures_ == kMaxCaptures) luaL_error(lua_, "too many captures");
+    if (kind == Kind::kOpen) state_.open |= uint32_t{1} << captures_;
+    capture_[captures_++] = {state_.at, nullptr};
+  }
+  // A mark has no alternative, but its checkpoint is part of what a script is charged.
+  Save(Retry::kNever, nullptr);
 }
 
 void PatternMatcher::PushCapture(int index, const char* start, const char* end) {
-  if (index >= captures_) {
-    if (index > 0) luaL_error(lua_, "invalid capture index");
-    lua_pushlstring(lua_, start, static_cast<size_t>(end - start));
-    return;
-  }
-  const Capture& capture = capture_[index];
-  if (capture.length == kOpen) luaL_error(lua_, "unfinished capture");
-  if (capture.length == kPosition) {
-    lua_pushinteger(lua_, capture.start - text_.data() + 1);
+  if (index >= std::max(captures_, 1)) luaL_error(lua_, "invalid capture index");
+  if (IsOpen(index)) luaL_error(lua_, "unfinished capture");
+  const Capture capture = captures_ == 0 ? Capture{start, end} : capture_[index];
+  if (capture.end == nullptr) {
+    lua_pushinteger(lua_, capture.begin - text_.data() + 1);
   } else {
-    lua_pushlstring(lua_, capture.start, static_cast<size_t>(capture.length));
+    lua_pushlstring(lua_, capture.begin, static_cast<size_t>(capture.end - capture.begin));
   }
 }
 

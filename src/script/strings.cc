@@ -46,6 +46,39 @@ size_t StartOf(lua_State* lua, int argument, size_t size) {
   return static_cast<size_t>(std::clamp<lua_Integer>(start < 0 ? end + start : start - 1, 0, end));
 }
 
+// Splits the text from offset `from` into matches and the bytes between them, until `on_match`
+// returns false. An anchored scan tries only the first position. Returns the offset reached.
+size_t Scan(PatternMatcher& matcher, std::string_view text, size_t from, bool anchored,
+            const auto& on_match, const auto& on_byte) {
+  for (bool more = true; more && from <= text.size(); more = more && !anchored) {
+    const char* const start = text.data() + from;
+    size_t length = 0;
+    if (const char* const end = matcher.Match(start)) {
+      length = static_cast<size_t>(end - start);
+      more = on_match(start, end);
+    }
+    if (length == 0 && from < text.size()) on_byte(*start);
+    from += std::max<size_t>(length, 1);
+  }
+  return from;
+}
+
+struct Found {
+  const char* start = nullptr;  // null if nothing matches
+  const char* end = nullptr;
+  size_t resume = 0;  // the offset at which the next search starts
+};
+
+Found FirstMatch(PatternMatcher& matcher, std::string_view text, size_t from, bool anchored) {
+  Found found;
+  const auto keep = [&found](const char* start, const char* end) {
+    found = {start, end};
+    return false;
+  };
+  found.resume = Scan(matcher, text, from, anchored, keep, [](char) {});
+  return found;
+}
+
 int FindOrMatch(lua_State* lua, bool find) {
   const std::string_view text = CheckString(lua, 1);
   const std::string_view pattern = CheckString(lua, 2);
@@ -55,18 +88,15 @@ int FindOrMatch(lua_State* lua, bool find) {
   }
   const bool anchored = pattern.starts_with('^');
   PatternMatcher matcher(lua, text, pattern.data() + (anchored ? 1 : 0));
-  const char* start = text.data() + from;
-  const char* const text_end = text.data() + text.size();
-  do {
-    const char* const end = matcher.Match(start);
-    if (end == nullptr) continue;
-    if (!find) return matcher.PushCaptures(start, end);
-    lua_pushinteger(lua, start - text.data() + 1);
-    lua_pushinteger(lua, end - text.data());
-    return matcher.PushCaptures() + 2;
-  } while (start++ < text_end && !anchored);
-  lua_pushnil(lua);
-  return 1;
+  const Found found = FirstMatch(matcher, text, from, anchored);
+  if (found.start == nullptr) {
+    lua_pushnil(lua);
+    return 1;
+  }
+  if (!find) return matcher.PushCaptures(found.start, found.end);
+  lua_pushinteger(lua, found.start - text.data() + 1);
+  lua_pushinteger(lua, found.end - text.data());
+  return matcher.PushCaptures() + 2;
 }
 int Find(lua_State* lua) { return FindOrMatch(lua, true); }
 int Match(lua_State* lua) { return FindOrMatch(lua, false); }
@@ -77,15 +107,12 @@ int NextMatch(lua_State* lua) {
   size_t size;
   const char* const text = lua_tolstring(lua, lua_upvalueindex(1), &size);
   PatternMatcher matcher(lua, {text, size}, lua_tostring(lua, lua_upvalueindex(2)));
-  for (const char* start = text + lua_tointeger(lua, lua_upvalueindex(3)); start <= text + size;
-       ++start) {
-    const char* const end = matcher.Match(start);
-    if (end == nullptr) continue;
-    lua_pushinteger(lua, end - text + (end == start ? 1 : 0));
-    lua_replace(lua, lua_upvalueindex(3));
-    return matcher.PushCaptures(start, end);
-  }
-  return 0;
+  const auto from = static_cast<size_t>(lua_tointeger(lua, lua_upvalueindex(3)));
+  const Found found = FirstMatch(matcher, {text, size}, from, /*anchored=*/false);
+  if (found.start == nullptr) return 0;
+  lua_pushinteger(lua, static_cast<lua_Integer>(found.resume));
+  lua_replace(lua, lua_upvalueindex(3));
+  return matcher.PushCaptures(found.start, found.end);
 }
 
 int GMatch(lua_State* lua) {
@@ -172,25 +199,15 @@ int GSub(lua_State* lua) {
   if (anchored) ++pattern;
   PatternMatcher matcher(lua, text, pattern);
   Bytes out(lua);
-  const char* start = text.data();
-  const char* const text_end = text.data() + text.size();
   int count = 0;
-  while (count < most) {
-    const char* const end = matcher.Match(start);
-    if (end != nullptr) {
-      ++count;
-      AppendReplacement(lua, out, matcher, start, end);
-    }
-    if (end != nullptr && end > start) {
-      start = end;
-    } else if (start < text_end) {
-      out.push_back(*start++);
-    } else {
-      break;
-    }
-    if (anchored) break;
-  }
-  out.Append(start, static_cast<size_t>(text_end - start));
+  const auto replace = [&](const char* start, const char* end) {
+    AppendReplacement(lua, out, matcher, start, end);
+    return ++count < most;
+  };
+  // Copying byte by byte fixes when the buffer grows, which is charged to the script.
+  const auto copy = [&out](char byte) { out.push_back(byte); };
+  const size_t scanned = most > 0 ? Scan(matcher, text, 0, anchored, replace, copy) : 0;
+  if (scanned < text.size()) Append(out, text.substr(scanned));
   Charge(lua, out.size() / kBytesPerStep);
   PushString(lua, out);
   lua_pushinteger(lua, count);

@@ -6,11 +6,17 @@
 //   f d         float and double
 //   s  cn       a string that a 0 ends; n bytes (1 without n); c0: as many as the number before
 //   says
+//
+// Each option is a row of kOptions, which names its width and its codec. A format is executed while
+// it is read, because the first error and the steps charged before it are visible to the script.
 #include <algorithm>
+#include <array>
+#include <bit>
 #include <cctype>
+#include <charconv>
 #include <cstdint>
-#include <cstring>
 #include <lua5.1/lua.hpp>
+#include <string_view>
 
 #include "script/arena.h"
 #include "script/arena_vector.h"
@@ -31,281 +37,254 @@ uint64_t ToBits(double number) {
   return uint64_t{1} << 63;  // and NaN
 }
 
-// Reads a format, option by option.
-class Format {
- public:
-  explicit Format(lua_State* lua) : lua_(lua), next_(luaL_checkstring(lua, 1)) {}
+// One option of a format, with the modes that apply to it.
+struct Field {
+  char letter = '\0';
+  std::string_view digits;
+  size_t width = 0;
+  bool big_endian = false;
+  size_t max_alignment = 1;
 
-  // False: there is no further option.
-  bool Next() {
-    if (*next_ == '\0') return false;
-    Charge(lua_, 1);
-    option_ = *next_++;
-    size_ = SizeOfOption();
-    return true;
-  }
-  char option() const { return option_; }
-  size_t size() const { return size_; }
-  bool big_endian() const { return big_endian_; }
-
-  // The bytes to skip at `position` so that the option's value is aligned.
-  size_t Padding(size_t position) const {
-    if (size_ == 0 || option_ == 'c') return 0;
-    const size_t alignment = std::min(size_, alignment_);
-    return (alignment - (position & (alignment - 1))) & (alignment - 1);
-  }
-
-  // An option that is no value: it changes how the next ones are read.
-  void Control() {
-    switch (option_) {
-      case ' ':
-        return;
-      case '>':
-        big_endian_ = true;
-        return;
-      case '<':
-        big_endian_ = false;
-        return;
-      case '!':
-        alignment_ = Number(kDefaultAlignment);
-        if (alignment_ == 0 || (alignment_ & (alignment_ - 1)) != 0) {
-          luaL_error(lua_, "alignment %d is not a power of 2", static_cast<int>(alignment_));
-        }
-        return;
-      default:
-        luaL_argerror(lua_, 1, lua_pushfstring(lua_, "invalid format option '%c'", option_));
-    }
-  }
-
- private:
-  static bool IsDigit(char c) { return c >= '0' && c <= '9'; }
-
-  size_t Number(size_t otherwise) {
-    if (!IsDigit(*next_)) return otherwise;
-    size_t number = 0;
-    while (IsDigit(*next_)) {
-      number = number * 10 + static_cast<size_t>(*next_++ - '0');
-      if (number > INT32_MAX) luaL_error(lua_, "integral size overflow");
-    }
-    return number;
-  }
-
-  size_t SizeOfOption() {
-    switch (option_) {
-      case 'b':
-      case 'B':
-      case 'x':
-        return 1;
-      case 'h':
-      case 'H':
-        return 2;
-      case 'f':
-        return 4;
-      case 'l':
-      case 'L':
-      case 'T':
-      case 'd':
-        return 8;
-      case 'c':
-        return Number(1);
-      case 'i':
-      case 'I': {
-        const size_t size = Number(4);
-        if (size > kMaxIntegerBytes) {
-          luaL_error(lua_, "integral size %d is larger than limit of %d", static_cast<int>(size),
-                     static_cast<int>(kMaxIntegerBytes));
-        }
-        return size;
-      }
-      default:
-        return 0;
-    }
-  }
-
-  lua_State* const lua_;
-  const char* next_;
-  char option_ = '\0';
-  size_t size_ = 0;
-  bool big_endian_ = false;
-  size_t alignment_ = 1;
+  // The offset of the byte with weight 256^n.
+  size_t OffsetOfByte(size_t n) const { return big_endian ? width - 1 - n : n; }
 };
 
-// --- pack ----------------------------------------------------------------------------------------
-
-// The low bytes of the value; an integer may have more of them than it.
-void PutInteger(Bytes& out, uint64_t value, size_t size, bool big_endian) {
-  char bytes[kMaxIntegerBytes] = {};
-  for (size_t i = 0; i < std::min(size, sizeof value); ++i) {
-    bytes[big_endian ? size - 1 - i : i] = static_cast<char>(value >> (8 * i));
+// The arguments and the output of struct.pack.
+struct Sink {
+  double NextNumber() { return luaL_checknumber(lua, ++argument); }
+  void PutWord(const Field& field, uint64_t word) {
+    char bytes[kMaxIntegerBytes] = {};
+    for (size_t n = 0; n < field.width; ++n, word >>= 8) {
+      bytes[field.OffsetOfByte(n)] = static_cast<char>(word);
+    }
+    out.Append(bytes, field.width);
   }
-  out.Append(bytes, size);
+
+  lua_State* lua;
+  Bytes out;
+  int argument = 1;  // the last one consumed
+};
+
+// The input of struct.unpack. Results collect on the Lua stack above the arguments.
+struct Source {
+  int results() const { return lua_gettop(lua) - arguments; }
+  void Require(size_t bytes) const {
+    if (offset > data.size() || bytes > data.size() - offset) {
+      luaL_argerror(lua, 2, "data string too short");
+    }
+  }
+  uint64_t TakeWord(const Field& field) {
+    uint64_t word = 0;
+    for (size_t n = 0; n < std::min(field.width, sizeof word); ++n) {
+      word |= uint64_t{static_cast<uint8_t>(data[offset + field.OffsetOfByte(n)])} << 8 * n;
+    }
+    offset += field.width;
+    return word;
+  }
+  void PushText(size_t bytes) {
+    Require(bytes);
+    lua_pushlstring(lua, data.data() + offset, bytes);
+    offset += bytes;
+  }
+
+  lua_State* lua;
+  std::string_view data;
+  size_t offset;
+  int arguments;
+};
+
+struct Codec {
+  void (*write)(const Field&, Sink&);
+  void (*read)(const Field&, Source&);
+};
+
+constexpr Codec kUnsigned = {
+    [](const Field& field, Sink& sink) { sink.PutWord(field, ToBits(sink.NextNumber())); },
+    [](const Field& field, Source& source) {
+      lua_pushnumber(source.lua, static_cast<double>(source.TakeWord(field)));
+    },
+};
+
+constexpr Codec kSigned = {
+    kUnsigned.write,
+    [](const Field& field, Source& source) {
+      const size_t unused = 64 - 8 * std::clamp<size_t>(field.width, 1, 8);
+      const int64_t value = static_cast<int64_t>(source.TakeWord(field) << unused) >> unused;
+      lua_pushnumber(source.lua, static_cast<double>(value));
+    },
+};
+
+template <class Real, class Word>
+void WriteReal(const Field& field, Sink& sink) {
+  sink.PutWord(field, std::bit_cast<Word>(static_cast<Real>(sink.NextNumber())));
+}
+template <class Real, class Word>
+void ReadReal(const Field& field, Source& source) {
+  lua_pushnumber(source.lua, std::bit_cast<Real>(static_cast<Word>(source.TakeWord(field))));
+}
+constexpr Codec kFloat = {WriteReal<float, uint32_t>, ReadReal<float, uint32_t>};
+constexpr Codec kDouble = {WriteReal<double, uint64_t>, ReadReal<double, uint64_t>};
+
+constexpr Codec kFiller = {
+    [](const Field&, Sink& sink) { sink.out.push_back('\0'); },
+    [](const Field&, Source& source) { ++source.offset; },
+};
+
+constexpr Codec kCountedText = {
+    [](const Field& field, Sink& sink) {
+      size_t size = 0;
+      const char* text = luaL_checklstring(sink.lua, ++sink.argument, &size);
+      // Redis's message names the argument after the short one.
+      if (size < field.width) luaL_argerror(sink.lua, sink.argument + 1, "string too short");
+      sink.out.Append(text, field.width > 0 ? field.width : size);
+    },
+    [](const Field& field, Source& source) {
+      if (field.width > 0) return source.PushText(field.width);
+      if (source.results() == 0 || !lua_isnumber(source.lua, -1)) {
+        luaL_error(source.lua, "format 'c0' needs a previous size");
+      }
+      const size_t size = ToBits(lua_tonumber(source.lua, -1));
+      lua_pop(source.lua, 1);
+      source.PushText(size);
+    },
+};
+
+constexpr Codec kTerminatedText = {
+    [](const Field& field, Sink& sink) {
+      kCountedText.write(field, sink);
+      kFiller.write(field, sink);
+    },
+    [](const Field& field, Source& source) {
+      const size_t size = source.data.substr(source.offset).find('\0');
+      if (size == std::string_view::npos) luaL_error(source.lua, "unfinished string in data");
+      source.PushText(size);
+      kFiller.read(field, source);
+    },
+};
+
+inline size_t CountOr(lua_State* lua, std::string_view digits, size_t otherwise) {
+  if (digits.empty()) return otherwise;
+  int32_t count = 0;
+  if (std::from_chars(digits.data(), digits.data() + digits.size(), count).ec != std::errc()) {
+    luaL_error(lua, "integral size overflow");
+  }
+  return static_cast<size_t>(count);
+}
+
+void SetByteOrder(lua_State*, Field& field) { field.big_endian = field.letter == '>'; }
+
+void SetAlignment(lua_State* lua, Field& field) {
+  field.max_alignment = CountOr(lua, field.digits, kDefaultAlignment);
+  if (!std::has_single_bit(field.max_alignment)) {
+    luaL_error(lua, "alignment %d is not a power of 2", static_cast<int>(field.max_alignment));
+  }
+}
+
+void Reject(lua_State* lua, Field& field) {
+  luaL_argerror(lua, 1, lua_pushfstring(lua, "invalid format option '%c'", field.letter));
+}
+
+// An option has a codec if it stands for data, and a directive if it sets a mode or is invalid.
+struct Option {
+  const Codec* codec = nullptr;
+  uint8_t width = 0;
+  bool takes_digits = false;
+  void (*directive)(lua_State*, Field&) = nullptr;
+};
+
+constexpr auto kOptions = [] {
+  std::array<Option, 256> options{};
+  options.fill({.directive = Reject});
+  options['b'] = {&kSigned, 1};
+  options['h'] = {&kSigned, 2};
+  options['i'] = {&kSigned, 4, true};
+  options['l'] = {&kSigned, 8};
+  options['B'] = {&kUnsigned, 1};
+  options['H'] = {&kUnsigned, 2};
+  options['I'] = {&kUnsigned, 4, true};
+  options['L'] = options['T'] = {&kUnsigned, 8};
+  options['f'] = {&kFloat, 4};
+  options['d'] = {&kDouble, 8};
+  options['x'] = {&kFiller, 1};
+  options['c'] = {&kCountedText, 1, true};
+  options['s'] = {&kTerminatedText};
+  options['<'] = options['>'] = {.directive = SetByteOrder};
+  options['!'] = {.takes_digits = true, .directive = SetAlignment};
+  options[' '] = {};
+  return options;
+}();
+
+// Calls visit(codec, field) for each option; the codec is null if the option stands for no data.
+// With `skip_unknown`, letters and digits without a meaning are not errors.
+void ForEachField(lua_State* lua, const char* format, bool skip_unknown, const auto& visit) {
+  for (Field field; *format != '\0'; format += 1 + field.digits.size()) {
+    Charge(lua, 1);
+    const auto byte = static_cast<unsigned char>(*format);
+    const Option& option = kOptions[byte];
+    field.letter = *format;
+    const char* end = format + 1;
+    while (option.takes_digits && *end >= '0' && *end <= '9') ++end;
+    field.digits = {format + 1, end};
+    field.width = option.codec != nullptr ? CountOr(lua, field.digits, option.width) : 0;
+    if (field.width > kMaxIntegerBytes && option.codec != &kCountedText) {
+      luaL_error(lua, "integral size %d is larger than limit of %d", static_cast<int>(field.width),
+                 static_cast<int>(kMaxIntegerBytes));
+    }
+    visit(option.codec, field);
+    if (option.directive != nullptr && !(skip_unknown && std::isalnum(byte) != 0)) {
+      option.directive(lua, field);
+    }
+  }
+}
+
+// The padding before a field at `offset`. Packed data depends on the mask being applied to widths
+// that are not powers of two as well.
+size_t Padding(const Field& field, size_t offset) {
+  const size_t mask = std::clamp<size_t>(field.width, 1, field.max_alignment) - 1;
+  return field.letter == 'c' ? 0 : ((~offset & mask) + 1) & mask;
 }
 
 int Pack(lua_State* lua) {
-  Format format(lua);
-  Bytes out(lua);
-  // Arguments that are missing read as nil, which the messages say.
+  const char* format = luaL_checkstring(lua, 1);
+  Sink sink{lua, Bytes(lua)};
+  // Error messages call the first missing argument nil.
   lua_pushnil(lua);
-  int argument = 2;
-  while (format.Next()) {
-    const size_t size = format.size();
-    for (size_t i = format.Padding(out.size()); i > 0; --i) out.push_back('\0');
-    switch (format.option()) {
-      case 'b':
-      case 'B':
-      case 'h':
-      case 'H':
-      case 'i':
-      case 'I':
-      case 'l':
-      case 'L':
-      case 'T':
-        PutInteger(out, ToBits(luaL_checknumber(lua, argument++)), size, format.big_endian());
-        break;
-      case 'x':
-        out.push_back('\0');
-        break;
-      case 'f': {
-        const float number = static_cast<float>(luaL_checknumber(lua, argument++));
-        uint32_t bits;
-        std::memcpy(&bits, &number, sizeof bits);
-        PutInteger(out, bits, size, format.big_endian());
-        break;
-      }
-      case 'd': {
-        const double number = luaL_checknumber(lua, argument++);
-        uint64_t bits;
-        std::memcpy(&bits, &number, sizeof bits);
-        PutInteger(out, bits, size, format.big_endian());
-        break;
-      }
-      case 'c':
-      case 's': {
-        size_t length;
-        const char* text = luaL_checklstring(lua, argument++, &length);
-        luaL_argcheck(lua, length >= size, argument, "string too short");
-        out.Append(text, size > 0 ? size : length);
-        if (format.option() == 's') out.push_back('\0');
-        break;
-      }
-      default:
-        format.Control();
-    }
-  }
-  PushString(lua, out);
+  ForEachField(lua, format, /*skip_unknown=*/false, [&](const Codec* codec, const Field& field) {
+    for (size_t n = Padding(field, sink.out.size()); n > 0; --n) kFiller.write(field, sink);
+    if (codec != nullptr) codec->write(field, sink);
+  });
+  PushString(lua, sink.out);
   return 1;
 }
 
-// --- unpack --------------------------------------------------------------------------------------
-
-uint64_t GetInteger(const char* bytes, size_t size, bool big_endian) {
-  uint64_t value = 0;
-  for (size_t i = 0; i < size; ++i) {
-    value = value << 8 | static_cast<unsigned char>(bytes[big_endian ? i : size - 1 - i]);
-  }
-  return value;
-}
-
-double SignedNumber(uint64_t value, size_t size) {
-  if (size == 0) return 0;
-  const size_t unused = size < sizeof value ? 64 - 8 * size : 0;
-  return static_cast<double>(static_cast<int64_t>(value << unused) >> unused);
-}
-
 int Unpack(lua_State* lua) {
-  Format format(lua);
-  size_t length;
-  const char* data = luaL_checklstring(lua, 2, &length);
+  const char* format = luaL_checkstring(lua, 1);
+  size_t size = 0;
+  const char* data = luaL_checklstring(lua, 2, &size);
   const lua_Integer first = luaL_optinteger(lua, 3, 1);
   luaL_argcheck(lua, first != 0, 3, "offset must be 1 or greater");
-  // A negative one is far behind the end.
-  size_t position = static_cast<size_t>(first) - 1;
-  int results = 0;
-  while (format.Next()) {
-    size_t size = format.size();
-    const auto check_size = [&] {
-      luaL_argcheck(lua, size <= length && position <= length - size, 2, "data string too short");
-    };
-    position += format.Padding(position);
-    check_size();
+  // A negative offset wraps around to one beyond the data.
+  Source source{lua, {data, size}, static_cast<size_t>(first) - 1, lua_gettop(lua)};
+  ForEachField(lua, format, /*skip_unknown=*/false, [&](const Codec* codec, const Field& field) {
+    source.offset += Padding(field, source.offset);
+    source.Require(field.width);
     luaL_checkstack(lua, 2, "too many results");
-    const char* bytes = data + position;
-    ++results;
-    switch (format.option()) {
-      case 'b':
-      case 'h':
-      case 'i':
-      case 'l':
-        lua_pushnumber(lua, SignedNumber(GetInteger(bytes, size, format.big_endian()), size));
-        break;
-      case 'B':
-      case 'H':
-      case 'I':
-      case 'L':
-      case 'T':
-        lua_pushnumber(lua, static_cast<double>(GetInteger(bytes, size, format.big_endian())));
-        break;
-      case 'f': {
-        const uint32_t bits = static_cast<uint32_t>(GetInteger(bytes, size, format.big_endian()));
-        float number;
-        std::memcpy(&number, &bits, sizeof number);
-        lua_pushnumber(lua, number);
-        break;
-      }
-      case 'd': {
-        const uint64_t bits = GetInteger(bytes, size, format.big_endian());
-        double number;
-        std::memcpy(&number, &bits, sizeof number);
-        lua_pushnumber(lua, number);
-        break;
-      }
-      case 'c':
-        if (size == 0) {
-          if (results == 1 || !lua_isnumber(lua, -1)) {
-            luaL_error(lua, "format 'c0' needs a previous size");
-          }
-          // The size is no result then.
-          size = ToBits(lua_tonumber(lua, -1));
-          lua_pop(lua, 1);
-          --results;
-          check_size();
-        }
-        lua_pushlstring(lua, bytes, size);
-        break;
-      case 's': {
-        const void* end = std::memchr(bytes, '\0', length - position);
-        if (end == nullptr) luaL_error(lua, "unfinished string in data");
-        size = static_cast<size_t>(static_cast<const char*>(end) - bytes);
-        lua_pushlstring(lua, bytes, size);
-        ++size;
-        break;
-      }
-      case 'x':
-        --results;
-        break;
-      default:
-        --results;
-        format.Control();
-    }
-    position += size;
-  }
-  lua_pushinteger(lua, static_cast<lua_Integer>(position + 1));
-  return results + 1;
+    if (codec != nullptr) codec->read(field, source);
+  });
+  lua_pushinteger(lua, static_cast<lua_Integer>(source.offset + 1));
+  return source.results();
 }
 
 int Size(lua_State* lua) {
-  Format format(lua);
-  size_t position = 0;
-  while (format.Next()) {
-    const char option = format.option();
-    position += format.Padding(position);
-    if (option == 's') luaL_argerror(lua, 1, "option 's' has no fixed size");
-    if (option == 'c' && format.size() == 0) luaL_argerror(lua, 1, "option 'c0' has no fixed size");
-    // Letters and digits without a meaning have no size either.
-    if (!std::isalnum(static_cast<unsigned char>(option))) format.Control();
-    position += format.size();
-  }
-  lua_pushinteger(lua, static_cast<lua_Integer>(position));
+  const char* format = luaL_checkstring(lua, 1);
+  size_t total = 0;
+  ForEachField(lua, format, /*skip_unknown=*/true, [&](const Codec* codec, const Field& field) {
+    luaL_argcheck(lua, codec != &kTerminatedText, 1, "option 's' has no fixed size");
+    luaL_argcheck(lua, codec != &kCountedText || field.width > 0, 1,
+                  "option 'c0' has no fixed size");
+    total += Padding(field, total) + field.width;
+  });
+  lua_pushinteger(lua, static_cast<lua_Integer>(total));
   return 1;
 }
 
