@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Compares metaStore, as one node and as three, with redis-server and etcd on this machine.
 
     bench/bench.py [--quick] [--only REGEX] [--runs N] [--seconds S] [--keys N] [--large]

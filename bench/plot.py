@@ -1,75 +1,90 @@
-"""Draws horizontal bars as SVG: a group for each load, in it a bar for each server."""
+"""Draws benchmark results as SVG bar charts: a group for each load, a bar for each server."""
 
-import math
-from html import escape
+import io
+from collections.abc import Iterator, Sequence
+from typing import TypeVar
+
+import matplotlib
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+from matplotlib.patches import Patch
 
 from loads import ALWAYS, BARE, DISK, ETCD, FOLLOWER, LEADER, ONE, OWN_DISKS, REDIS, SMALL
 
-# Apart also for those who do not see red and green; metaStore's are shades of one colour.
+# Distinguishable with red-green colour blindness.
 COLORS = {ONE: "#08519c", LEADER: "#3182bd", FOLLOWER: "#9ecae1", SMALL: "#7b6fb5",
           OWN_DISKS: "#41ab5d",
           ALWAYS: "#d95f0e", REDIS: "#fdae6b", ETCD: "#636363", DISK: "#bdbdbd", BARE: "#d9d9d9"}
-WIDTH = 900
-LEFT, RIGHT = 225, 70  # beside the bars: the names of the loads, and figures behind the longest bar
-BAR, GAP = 12, 10
-LEGEND_COLUMNS = 3
-TICK = "#e0e0e0"
-LONGEST_RATIO = 2.5  # longer bars end there; their labels tell
+LONGEST_RATIO = 2.5  # Longer bars are truncated; their labels give the value.
+INCHES_PER_ROW = 0.15
+
+Value = TypeVar("Value")
+Groups = Sequence[tuple[str, Sequence[tuple[str, Value]]]]  # (load, [(server, value)])
 
 
-def text(x, y, words, anchor="start", extra=""):
-    return f'<text x="{x:.1f}" y="{y:.1f}" text-anchor="{anchor}" {extra}>{escape(words)}</text>'
+def new_chart(title: str, groups: Groups[Value]) -> Axes:
+    """Returns empty axes with a row for each bar and a blank row after each group."""
+    rows, middles = 0, []
+    for _, group in groups:
+        middles.append(rows + (len(group) - 1) / 2)
+        rows += len(group) + 1
+    figure = Figure(figsize=(10, 1.5 + INCHES_PER_ROW * rows), layout="constrained")
+    figure.suptitle(title)
+    axes = figure.subplots()
+    axes.set_yticks(middles, [load for load, _ in groups])
+    axes.set(ylim=(rows - 1, -1), axisbelow=True)
+    axes.tick_params(labelsize=8)
+    axes.spines[["top", "right"]].set_visible(False)
+    axes.grid(axis="x", color="#e0e0e0")
+    shown = {server for _, group in groups for server, _ in group}
+    keys = [Patch(color=color, label=name) for name, color in COLORS.items() if name in shown]
+    axes.legend(handles=keys, loc="lower center", bbox_to_anchor=(0.5, 1), ncol=3, fontsize=8,
+                frameon=False)
+    return axes
 
 
-def rectangle(x, y, width, height, color):
-    return f'<rect x="{x:.1f}" y="{y:.1f}" width="{max(width, 1):.1f}" height="{height}" fill="{color}"/>'
+def bars(groups: Groups[Value]) -> Iterator[tuple[int, str, Value]]:
+    """Yields the row, colour and value of each bar."""
+    row = 0
+    for _, group in groups:
+        for offset, (server, value) in enumerate(group):
+            yield row + offset, COLORS[server], value
+        row += len(group) + 1
 
 
-def chart(title, groups, ticks, place, bar):
-    """`groups` are (load, [(server, figure)]), `place` gives a value's part of the width, `bar` what a figure
-    looks like: the ends of a thick and of a thin piece, and the label."""
-
-    def x_of(value):
-        return LEFT + min(1, max(0, place(value))) * (WIDTH - LEFT - RIGHT)
-
-    names = [name for name in COLORS if any(name == server for _, bars in groups for server, _ in bars)]
-    top = 40 + 16 * math.ceil(len(names) / LEGEND_COLUMNS) + 20
-    bottom = top + sum(BAR * len(bars) + GAP for _, bars in groups)
-    parts = [rectangle(0, 0, WIDTH, bottom + 10, "#ffffff"), text(10, 22, title, extra='font-size="15" font-weight="600"')]
-    for i, name in enumerate(names):
-        x, y = 10 + i % LEGEND_COLUMNS * 250, 34 + i // LEGEND_COLUMNS * 16
-        parts += [rectangle(x, y, 10, 10, COLORS[name]), text(x + 15, y + 9, name)]
-    for value, label in ticks:
-        x = x_of(value)
-        parts += [rectangle(x, top - 4, 1, bottom - top, "#555555" if label == "1 x" else TICK),
-                  text(x, top - 8, label, "middle", 'fill="#555555"')]
-    y = top
-    for load, bars in groups:
-        parts.append(text(LEFT - 8, y + BAR * len(bars) / 2 + 4, load, "end"))
-        for server, figure in bars:
-            (begin, middle, end), label = bar(figure)
-            parts += [rectangle(x_of(begin), y, x_of(middle) - x_of(begin), BAR - 2, COLORS[server]),
-                      text(x_of(end) + 4, y + 9, label, extra='font-size="10" fill="#333333"')]
-            if end > middle:
-                parts.append(rectangle(x_of(middle), y + BAR / 2 - 2, x_of(end) - x_of(middle), 2, COLORS[server]))
-            y += BAR
-        y += GAP
-    return (f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {bottom + 10}" '
-            'font-family="system-ui, sans-serif" font-size="11">\n' + "\n".join(parts) + "\n</svg>\n")
+def label(axes: Axes, x: float, row: int, text: str) -> None:
+    axes.annotate(text, (x, row), xytext=(3, 0), textcoords="offset points", va="center",
+                  fontsize=7, annotation_clip=False)
 
 
-def ratios(groups):
-    """A figure is a rate over that of the load's base."""
-    ticks = [(i / 2, f"{i / 2:g} x") for i in range(int(2 * LONGEST_RATIO) + 1)]
-    return chart("Requests per second, as a multiple of redis-server's", groups, ticks, lambda ratio: ratio / LONGEST_RATIO,
-                 lambda ratio: ((0, ratio, ratio), f"{ratio:.2f}"))
+def svg(axes: Axes) -> str:
+    """Renders the chart. The same results give the same bytes."""
+    out = io.StringIO()
+    with matplotlib.rc_context({"svg.fonttype": "none", "svg.hashsalt": "metaStore"}):
+        axes.figure.savefig(out, format="svg", metadata={"Date": None})
+    return out.getvalue()
 
 
-def latencies(groups):
-    """A figure is (p50, p99, p99.9) in milliseconds."""
-    every = [value for _, bars in groups for _, figure in bars for value in figure]
-    low, high = math.floor(math.log10(min(every))), math.ceil(math.log10(max(every)))
-    ticks = [(10.0 ** power, f"{10.0 ** power:g} ms") for power in range(low, high + 1)]
-    return chart("Latency: bar from p50 to p99 (the figures beside it), line to p99.9", groups, ticks,
-                 lambda value: (math.log10(value) - low) / (high - low),
-                 lambda figure: (figure, f"{figure[0]:.2f} / {figure[1]:.2f}"))
+def ratios(groups: Groups[float]) -> str:
+    """Each value is a throughput divided by that of the load's baseline."""
+    axes = new_chart("Requests per second, as a multiple of redis-server's", groups)
+    for row, color, ratio in bars(groups):
+        axes.barh(row, ratio, color=color)
+        label(axes, min(ratio, LONGEST_RATIO), row, f"{ratio:.2f}")
+    axes.axvline(1, color="#555555", linewidth=0.8)
+    axes.set_xlim(0, LONGEST_RATIO)
+    axes.xaxis.set_major_formatter("{x:g} x")
+    return svg(axes)
+
+
+def latencies(groups: Groups[Sequence[float]]) -> str:
+    """Each value is (p50, p99, p99.9) in milliseconds."""
+    axes = new_chart("Latency: bar from p50 to p99 (labelled), line to p99.9", groups)
+    axes.set_xscale("log")
+    axes.use_sticky_edges = False
+    for row, color, (p50, p99, p999) in bars(groups):
+        axes.barh(row, p99 - p50, left=p50, color=color)
+        axes.hlines(row, p99, p999, color=color)
+        label(axes, p999, row, f"{p50:.2f} / {p99:.2f}")
+    axes.xaxis.set_major_formatter("{x:g} ms")
+    return svg(axes)

@@ -21,7 +21,7 @@ etcd-deps:
 bench: test-deps
 	+@$(AGAIN) all $(BUILD)/bench/load $(BUILD)/bench/bare $(BUILD)/bench/own_disk.so
 	+@$(AGAIN) etcd-deps && $(AGAIN) $(BUILD)/bench/etcdload || echo "etcd is left out: see above"
-	python3 bench/bench.py $(ARGS)
+	/usr/bin/python3 bench/bench.py $(ARGS)
 
 .PHONY: bench-storage
 bench-storage: test-deps
