@@ -9,7 +9,6 @@
 #include "commands/errors.h"
 #include "commands/keys.h"
 #include "commands/stream_arguments.h"
-#include "resp/value.h"
 #include "types/stream.h"
 
 namespace metastore::commands {
@@ -29,31 +28,6 @@ constexpr Blocking kTable[] = {
     {"xread", Type::kStream, 0, false, false},
     {"xreadgroup", Type::kStream, 0, false, false, true},
 };
-
-// A reply is [key, what was popped …].
-struct Popped {
-  std::string key;
-  std::vector<std::string> parts;  // elements, or members and scores in turn
-};
-std::optional<Popped> ReadPopped(std::string_view reply) {
-  resp::Value value;
-  if (resp::ParseValue(&reply, &value) != resp::ParseResult::kValue) return std::nullopt;
-  if (value.type != resp::Type::kArray || value.children.size() < 2) return std::nullopt;
-  Popped popped;
-  popped.key = value.children[0].text;
-  std::vector<const resp::Value*> open;
-  for (size_t i = value.children.size() - 1; i > 0; --i) open.push_back(&value.children[i]);
-  while (!open.empty()) {
-    const resp::Value* next = open.back();
-    open.pop_back();
-    if (next->type != resp::Type::kArray) {
-      popped.parts.push_back(next->text);
-      continue;
-    }
-    for (size_t i = next->children.size(); i > 0; --i) open.push_back(&next->children[i - 1]);
-  }
-  return popped;
-}
 
 }  // namespace
 
@@ -118,34 +92,6 @@ std::map<size_t, std::string> ArgsToWaitWith(const Blocking& blocking, const eng
     last_ids[key + streams] = stream.ok() ? stream->info().last_id.ToString() : "0-0";
   }
   return last_ids;
-}
-
-std::vector<std::string> GiveBack(const Blocking& blocking, Args args, std::string_view reply) {
-  if (!blocking.takes || blocking.first_key_only) return {};
-  std::optional<Popped> popped = ReadPopped(reply);
-  if (!popped) return {};
-  std::vector<std::string>& parts = popped->parts;
-  std::vector<std::string> command;
-  if (blocking.waits_for == Type::kZset) {
-    command = {"ZADD", popped->key};
-    for (size_t i = 0; i + 1 < parts.size(); i += 2) {
-      command.push_back(parts[i + 1]);
-      command.push_back(parts[i]);
-    }
-    return command;
-  }
-  bool left = blocking.name == "blpop";
-  if (blocking.name == "blmpop") {
-    // BLMPOP timeout numkeys key … LEFT|RIGHT
-    int64_t keys;
-    if (!ParseInt64(args[2], &keys)) return {};
-    left = EqualsIgnoreCase(args[static_cast<size_t>(keys) + 3], "LEFT");
-  }
-  command = {left ? "LPUSH" : "RPUSH", popped->key};
-  // The one that came first goes last, and is at the end again.
-  command.insert(command.end(), std::make_move_iterator(parts.rbegin()),
-                 std::make_move_iterator(parts.rend()));
-  return command;
 }
 
 }  // namespace metastore::commands

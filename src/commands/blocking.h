@@ -48,8 +48,4 @@ std::vector<std::string> KeysWaitedFor(const Blocking& blocking, const CommandSp
 std::map<size_t, std::string> ArgsToWaitWith(const Blocking& blocking, const engine::View& view,
                                              int db, Args args);
 
-// The command that puts back what `reply` would have given to a client that is gone; empty where
-// nothing would be lost.
-std::vector<std::string> GiveBack(const Blocking& blocking, Args args, std::string_view reply);
-
 }  // namespace metastore::commands

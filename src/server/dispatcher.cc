@@ -72,7 +72,7 @@ Dispatcher::Dispatcher(Server* server, replica::Lane lane, LoopStats* stats)
       permissions_(server, lane, &sessions_, &batches_, &pubsub_),
       admission_(server, &limits_, &permissions_, stats),
       executor_(server, &limits_, stats, &transactions_, &pubsub_, &tracking_),
-      waits_(server, &turn_, &batches_, &sessions_, &executor_),
+      waits_(server, &turn_, &sessions_, &executor_),
       reads_(server, lane, &turn_, &group_commit_, &sessions_, &waits_, &executor_, stats) {
   AddListener(&permissions_);
   AddListener(&pubsub_);

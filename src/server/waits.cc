@@ -12,18 +12,12 @@ namespace metastore::server {
 using commands::Args;
 using replica::BatchOutcome;
 
-Waits::Waits(Server* server, const TurnClock* turn, Batches* batches, LoopSessions* sessions,
-             Executor* executor)
+Waits::Waits(Server* server, const TurnClock* turn, LoopSessions* sessions, Executor* executor)
     : server_(server),
       turn_(turn),
-      batches_(batches),
       sessions_(sessions),
       executor_(executor),
-      blocked_(&server->replica().interest()),
-      own_session_(0, SessionKind::kHttp, 0) {
-  own_session_.reply_mode = ReplyMode::kOff;
-  own_session_.dirty = true;  // nobody takes what is said to it
-}
+      blocked_(&server->replica().interest()) {}
 
 const Waiter& Waits::Begin(Session* session, const Command* command,
                            const commands::Blocking& blocking, int64_t timeout_ms, Args args,
@@ -89,7 +83,6 @@ bool Waits::TryEnded(Session* session, BatchOutcome outcome, std::string_view re
   const bool applied = outcome == BatchOutcome::kApplied;
   waiter.under_way = false;
   if (session->closed()) {
-    if (applied && !nothing) PutBack(waiter, reply);
     session->waiter.reset();
     return true;
   }
@@ -124,18 +117,6 @@ bool Waits::TryEnded(Session* session, const engine::View& view, Args args,
     waiter.other_args = commands::ArgsToWaitWith(*waiter.blocking, view, waiter.db, args);
   }
   return TryEnded(session, BatchOutcome::kApplied, reply);
-}
-
-// The client left while the log already held the try that served it.
-void Waits::PutBack(const Waiter& waiter, std::string_view reply) {
-  const std::vector<std::string_view> args(waiter.args.begin(), waiter.args.end());
-  const std::vector<std::string> back = commands::GiveBack(*waiter.blocking, args, reply);
-  if (back.empty()) return;
-  const std::vector<std::string_view> words(back.begin(), back.end());
-  own_session_.db = waiter.db;
-  own_session_.argument_bytes = ArgumentBytes(words);
-  batches_->Add(words, {&own_session_, own_session_.AddSlot(), server_->commands().Find(back[0]),
-                        static_cast<uint32_t>(words.size())});
 }
 
 void Waits::Answer(Session* session, std::string_view reply) {
@@ -213,7 +194,7 @@ void Waits::Close(Session* session) {
   if (session->waiter == nullptr) return;
   blocked_.Remove(session->waiter.get());
   if (session->blocked) server_->blocked_clients.fetch_sub(1);
-  // What a try brings that is under way will have to be put back.
+  // A try that is in flight stands, like a reply that Redis has sent to a client that is gone.
   if (!session->waiter->under_way) session->waiter.reset();
 }
 

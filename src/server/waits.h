@@ -15,7 +15,6 @@
 #include "commands/blocking.h"
 #include "engine/view.h"
 #include "replica/replica.h"
-#include "server/batches.h"
 #include "server/blocked.h"
 #include "server/copies.h"
 #include "server/loop_sessions.h"
@@ -32,8 +31,7 @@ inline constexpr std::string_view kUnblockedError =
 class Waits {
  public:
   // The pointers outlive the object.
-  Waits(Server* server, const TurnClock* turn, Batches* batches, LoopSessions* sessions,
-        Executor* executor);
+  Waits(Server* server, const TurnClock* turn, LoopSessions* sessions, Executor* executor);
 
   // What is told of the keys that are written.
   EventListener* listener() { return &blocked_; }
@@ -81,15 +79,12 @@ class Waits {
   // It is not served at once: from now on it counts as blocked.
   void CountAsBlocked(Session* session);
   void Answer(Session* session, std::string_view reply);
-  void PutBack(const Waiter& waiter, std::string_view reply);
 
   Server* const server_;
   const TurnClock* const turn_;
-  Batches* const batches_;
   LoopSessions* const sessions_;
   Executor* const executor_;
   BlockedClients blocked_;
-  Session own_session_;  // of writes that no client asked for
 };
 
 }  // namespace metastore::server

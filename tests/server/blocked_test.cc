@@ -280,42 +280,25 @@ TEST_F(BlockedTest, ATryThatIsUnderWayAtTheTimeoutMayStillBring) {
   EXPECT_EQ(client.Received(), "*2\r\n$1\r\nk\r\n$1\r\na\r\n");
 }
 
-TEST_F(BlockedTest, NothingIsLostForAClientThatIsGone) {
-  const struct {
-    const char* wait;
-    const char* fill;
-    const char* look;
-    const char* seen;
-  } cases[] = {
-      {"BLPOP k 0", "RPUSH k a b", "LRANGE k 0 -1", "*2\r\n$1\r\na\r\n$1\r\nb\r\n"},
-      {"BRPOP k 0", "RPUSH k a b", "LRANGE k 0 -1", "*2\r\n$1\r\na\r\n$1\r\nb\r\n"},
-      {"BLMPOP 0 1 k LEFT COUNT 2", "RPUSH k a b c", "LRANGE k 0 -1",
-       "*3\r\n$1\r\na\r\n$1\r\nb\r\n$1\r\nc\r\n"},
-      {"BLMPOP 0 1 k RIGHT COUNT 2", "RPUSH k a b c", "LRANGE k 0 -1",
-       "*3\r\n$1\r\na\r\n$1\r\nb\r\n$1\r\nc\r\n"},
-      {"BZPOPMIN k 0", "ZADD k 1 a 2.5 b", "ZRANGE k 0 -1 WITHSCORES",
-       "*4\r\n$1\r\na\r\n$1\r\n1\r\n$1\r\nb\r\n$3\r\n2.5\r\n"},
-      {"BZMPOP 0 1 k MAX COUNT 2", "ZADD k 1 a 2.5 b", "ZRANGE k 0 -1 WITHSCORES",
-       "*4\r\n$1\r\na\r\n$1\r\n1\r\n$1\r\nb\r\n$3\r\n2.5\r\n"},
-  };
-  for (const int protocol : {2, 3}) {
-    for (const auto& each : cases) {
+TEST_F(BlockedTest, APopInFlightStandsWhenItsClientGoesAndNoneStartsAfterwards) {
+  for (const std::string wait :
+       {"BLPOP k 0", "BRPOP k 0", "BLMPOP 0 1 k LEFT", "BZPOPMIN k 0", "BZMPOP 0 1 k MAX"}) {
+    for (const bool in_flight : {true, false}) {
       Client client = NewClient(), other = NewClient();
-      if (protocol == 3) client.Run("HELLO 3");
-      EXPECT_EQ(Run(client, each.wait), "") << each.wait;
-      ASSERT_TRUE(other.Send(each.fill));
-      EndOfTurn();
-      replica_.ApplyAll();
-      EndOfTurn();
-      ASSERT_EQ(replica_.submitted(), 1u) << each.wait << ": a try";
+      EXPECT_EQ(Run(client, wait), "");
+      if (wait[1] == 'Z') {
+        replica_.ApplyElsewhere({"ZADD", "k", "1", "a"});
+      } else {
+        replica_.ApplyElsewhere({"RPUSH", "k", "a"});
+      }
+      if (in_flight) EndOfTurn();
+      const uint64_t submitted = replica_.total_submitted();
       client.Close();
       Settle();
-      other.Received();
-      EXPECT_EQ(Run(other, each.look), each.seen) << each.wait;
-      Run(other, "DEL k");
+      EXPECT_EQ(replica_.total_submitted(), submitted) << wait;
+      EXPECT_EQ(Run(other, "DEL k"), in_flight ? ":0\r\n" : ":1\r\n") << wait;
     }
   }
-  EXPECT_EQ(loops_[0]->dispatcher().outstanding(), 0u);
 }
 
 TEST_F(BlockedTest, WhoWaitsBehindAClientThatIsGoneIsServed) {
