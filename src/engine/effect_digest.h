@@ -2,7 +2,8 @@
 // Replicas that applied the same log have the same digest at the same index; a difference means
 // that one of them computed something else. It costs two hashes of a write and no reading.
 //
-// Family::kSystem is left out: sessions are written once a turn, and turns differ between nodes.
+// Before state machine 4 Family::kSystem is left out. From then on only the records that are
+// written once per commit are, because nodes commit at different points.
 #pragma once
 
 #include <xxhash.h>
@@ -10,6 +11,7 @@
 #include <cstdint>
 #include <string_view>
 
+#include "engine/system_keys.h"
 #include "engine/view.h"
 
 namespace metastore::engine {
@@ -20,6 +22,11 @@ class EffectDigest {
   void Restore(uint64_t value) { value_ = value; }
 
   void Entry(uint64_t index) { Mix(index); }
+  void set_covers_system(bool covers) { covers_system_ = covers; }
+  // For state whose record is written once per commit.
+  void State(std::string_view encoded) {
+    if (covers_system_) Mix(XXH3_64bits(encoded.data(), encoded.size()));
+  }
   void Put(Family family, std::string_view key, std::string_view value) {
     Write(kPut, family, key, value);
   }
@@ -31,8 +38,12 @@ class EffectDigest {
  private:
   enum Kind : uint64_t { kPut = 1, kDelete = 2, kDeleteRange = 3 };
 
+  static bool IsWrittenPerCommit(std::string_view key) {
+    return key == kAppliedKey || key == kDatabasesKey || key == kMembershipKey ||
+           key == kTopologyKey || key.starts_with(kCountsPrefix) || key.starts_with(kSessionPrefix);
+  }
   void Write(Kind kind, Family family, std::string_view key, std::string_view value) {
-    if (family == Family::kSystem) return;
+    if (family == Family::kSystem && (!covers_system_ || IsWrittenPerCommit(key))) return;
     uint64_t seed = kind << 8 | static_cast<uint64_t>(family);
     seed = XXH3_64bits_withSeed(key.data(), key.size(), seed);
     Mix(XXH3_64bits_withSeed(value.data(), value.size(), seed));
@@ -44,6 +55,7 @@ class EffectDigest {
   }
 
   uint64_t value_ = 0;
+  bool covers_system_ = false;
 };
 
 }  // namespace metastore::engine

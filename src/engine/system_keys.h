@@ -18,6 +18,7 @@
 //   topology    := 't'              value := bytes (src/replica)
 //   user        := 'u' name         value := bytes (src/commands/user.h)
 //   membership  := 'v'              value := bytes (src/replica)
+//   removals    := 'w' [slot:be32]  value := bytes (src/types/watch.h)
 //
 // Databases and counts are written by the Txn itself (SetDatabases, SetCounts), never by Put.
 #pragma once
@@ -50,6 +51,7 @@ inline constexpr std::string_view kScriptSourcePrefix = "q";
 inline constexpr std::string_view kScriptOrderPrefix = "r";
 inline constexpr std::string_view kSessionPrefix = "s";
 inline constexpr std::string_view kUserPrefix = "u";
+inline constexpr std::string_view kRemovalsPrefix = "w";
 
 // The smallest string that is greater than every string that starts with `prefix`; empty (no
 // bound) when there is none.

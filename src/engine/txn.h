@@ -12,6 +12,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/random.h"
 #include "engine/effect_digest.h"
@@ -103,6 +104,9 @@ class Txn : public View {
   // What the commit tells this node's clients beside replies. No effect on what is written.
   Events& events() { return events_; }
 
+  // Not yet in the journal of types/watch.h.
+  std::vector<uint64_t>& removals() { return removals_; }
+
   // Bytes gathered since the last commit, for the state machine's turn limit.
   virtual size_t bytes() const = 0;
 
@@ -111,6 +115,7 @@ class Txn : public View {
   EffectDigest digest_;
   EntryWeight weight_;
   Events events_;
+  std::vector<uint64_t> removals_;
   mutable ReadMeter meter_;
 };
 

@@ -315,7 +315,7 @@ void TxnImpl::SetSavePoint() {
   for (Overlay& overlay : overlays_) overlay.KeepReplaced();
   if (save_points_.empty()) replaced_counts_.clear();
   save_points_.push_back({digest_.value(), events_.size(), bytes_, databases_, databases_changed_,
-                          any_counts_changed_, replaced_counts_.size()});
+                          any_counts_changed_, replaced_counts_.size(), removals_.size()});
 }
 
 void TxnImpl::RollbackToSavePoint() {
@@ -328,6 +328,7 @@ void TxnImpl::RollbackToSavePoint() {
   sought_.Clear();
   digest_.Restore(saved.digest);
   events_.Truncate(saved.events);
+  removals_.resize(saved.removals);
   bytes_ = saved.bytes;
   databases_ = saved.databases;
   databases_changed_ = saved.databases_changed;

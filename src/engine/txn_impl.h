@@ -105,6 +105,7 @@ class TxnImpl final : public Txn {
     bool databases_changed;
     bool any_counts_changed;
     size_t replaced_counts;
+    size_t removals;
   };
   std::vector<Saved> save_points_;  // innermost last
   // Those that have changed since, each once per save point.

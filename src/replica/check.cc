@@ -24,6 +24,7 @@
 #include "types/sorted_set.h"
 #include "types/stream.h"
 #include "types/string_value.h"
+#include "types/watch.h"
 
 namespace metastore::replica {
 namespace {
@@ -193,6 +194,9 @@ void StateCheck::CheckSystem(std::string_view key, std::string_view value,
       if (!rest.empty() || !engine::DecodeEntrySettings(value)) {
         bad("the entry settings do not decode");
       }
+      return;
+    case 'w':
+      if (!types::IsJournalRecord(key, value)) bad("the journal of removals does not decode");
       return;
     case 'm': {
       std::optional<engine::DatabaseMap> map = engine::DecodeDatabases(value);

@@ -40,7 +40,7 @@ enum class ItemKind : uint8_t {
 // A key that a transaction depends on.
 struct WatchedKey {
   int db = 0;
-  uint64_t version = 0;  // types::VersionOf
+  uint64_t version = 0;  // types::WatchToken
   std::string key;
 };
 

@@ -13,6 +13,7 @@
 #include "resp/writer.h"
 #include "types/hash.h"
 #include "types/keyspace.h"
+#include "types/watch.h"
 
 namespace metastore::replica {
 namespace {
@@ -152,11 +153,14 @@ void StateMachine::ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* 
   CHECK(!must_commit_);
   engine_->txn().BeginEntry(entry.index, entry_time_ms_, reader.seed());
   engine_->txn().set_machine_version(reader.version());
+  engine_->txn().digest().set_covers_system(reader.version() >= engine::kGuardedApply);
   ApplySettings(reader);
   budget_ = commands::EntryBudget(reader.command_memory_bytes());
   scripting_.set_limits(reader.script_limits().Within(reader.command_memory_bytes()));
   const engine::DatabaseMap databases = engine_->txn().databases();
   ApplyBatches(&reader, replies);
+  types::JournalRemovals(engine_->txn());
+  engine_->txn().digest().State(engine::EncodeDatabases(engine_->txn().databases()));
   if (engine_->txn().databases().prefix != databases.prefix) must_commit_ = true;
 }
 
@@ -308,6 +312,7 @@ void StateMachine::RunItem(const Item& item, bool own, std::string* out) {
   if (item.kind == ItemKind::kTopology) {
     const Topology before = topology_;
     if (!ApplyTopologyItem(item.args, &topology_)) return;
+    txn.digest().State(EncodeTopology(topology_));
     topology_dirty_ = true;
     if (const auto moved = SwitchMasterMessage(before, topology_, master_by_tls_)) {
       txn.events().Publish("+switch-master", master_name_ + " " + *moved);
@@ -326,9 +331,13 @@ void StateMachine::RunTransaction(const Item& transaction, bool own, std::string
     commands::WriteError(commands::errors::EntryTooLarge(), reply);
     return;
   }
+  std::vector<types::Watched> watched;
   std::string_view keys = transaction.args[0];
-  for (WatchedKeyView watched; TakeWatchedKey(&keys, &watched).ok();) {
-    if (types::VersionOf(engine_->txn(), watched.db, watched.key) == watched.version) continue;
+  for (WatchedKeyView key; TakeWatchedKey(&keys, &key).ok();) {
+    watched.push_back({key.db, key.version, key.key});
+  }
+  if (!watched.empty()) types::JournalRemovals(engine_->txn());
+  if (!types::AreUnchanged(engine_->txn(), watched)) {
     reply.NullArray();
     return;
   }

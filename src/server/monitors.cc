@@ -34,6 +34,8 @@ bool IsSecret(const Command& command, commands::Args args, size_t i) {
   if (command.full_name == "auth") return i > 0;
   if (command.full_name == "config|set") {
     return i > 2 && (EqualsIgnoreCase(args[i - 1], "requirepass") ||
+                     EqualsIgnoreCase(args[i - 1], "cluster-secret") ||
+                     EqualsIgnoreCase(args[i - 1], "join-password") ||
                      EqualsIgnoreCase(args[i - 1], "tls-key-file-pass"));
   }
   if (command.full_name != "hello") return false;

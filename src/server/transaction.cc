@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/parse.h"
-#include "types/keyspace.h"
+#include "types/watch.h"
 
 namespace metastore::server {
 namespace {
@@ -68,15 +68,15 @@ Transaction::Queued Transaction::at(size_t i) const {
 
 void Transaction::Watch(const engine::View& view, int db, Args keys) {
   for (std::string_view key : keys) {
-    watched_.push_back({db, types::VersionOf(view, db, key), std::string(key)});
+    watched_.push_back({db, types::WatchToken(view, db, key), std::string(key)});
     bytes_ += kOverheadBytes + key.size();
   }
 }
 
 bool Transaction::Holds(const engine::View& view) const {
-  return std::all_of(watched_.begin(), watched_.end(), [&view](const replica::WatchedKey& key) {
-    return types::VersionOf(view, key.db, key.key) == key.version;
-  });
+  std::vector<types::Watched> keys;
+  for (const replica::WatchedKey& key : watched_) keys.push_back({key.db, key.version, key.key});
+  return types::AreUnchanged(view, keys);
 }
 
 bool EnterReplies(std::string_view* reply) {

@@ -10,6 +10,7 @@
 #include "base/memory_budget.h"
 #include "engine/system_keys.h"
 #include "types/keyspace_rows.h"
+#include "types/watch.h"
 
 namespace metastore::types {
 
@@ -261,6 +262,7 @@ void WritableKey::Expire() {
 void WritableKey::Release() {
   if (!exists_) return;
   txn_.Delete(Family::kMeta, meta_key_);
+  NoteRemoval(txn_, meta_key_);
   Follow(false, Header(), 0);
   Tell();
   found_.reset();
@@ -318,6 +320,7 @@ KeyCounts DatabaseCounts(const View& view, int db) { return view.Counts(PrefixOf
 void SwapDatabases(Txn& txn, int a, int b) {
   CHECK(a >= 0 && a < engine::kDatabases);
   CHECK(b >= 0 && b < engine::kDatabases);
+  for (int db : {a, b}) NoteSwap(txn, db);
   engine::DatabaseMap map = txn.databases();
   std::swap(map.prefix[a], map.prefix[b]);
   txn.SetDatabases(map);

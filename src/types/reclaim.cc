@@ -10,6 +10,7 @@
 #include "engine/system_keys.h"
 #include "types/keyspace.h"
 #include "types/keyspace_rows.h"
+#include "types/watch.h"
 
 namespace metastore::types {
 
@@ -209,6 +210,7 @@ void FlushDatabase(Txn& txn, int db) {
     DeleteOneByOne(txn, db);
     return;
   }
+  NoteDrop(txn, db);
   engine::DatabaseMap map = txn.databases();
   map.prefix[db] = *new_prefix;
   txn.SetDatabases(map);

@@ -229,7 +229,7 @@ void Torture::Torment() {
                                            "a flapping link",
                                            "slow links",
                                            "a full disk",
-                                           "reset links",
+                                           "reset and damaged links",
                                            "transfer",
                                            "terminate",
                                            "members",
@@ -309,7 +309,10 @@ void Torture::Inflict(size_t kind) {
       }
       return;
     case 13:
-      return ForOthers(victim, [&](int a, int b) { proxy_.Reset(a, b); });
+      return ForOthers(victim, [&](int a, int b) {
+        proxy_.Reset(a, b);
+        proxy_.Damage(a, b, /*one_in=*/20);
+      });
     case 14:
       for (int i = 0; i < 3; ++i) {
         const int leader = Leader();

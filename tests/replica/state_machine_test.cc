@@ -3,9 +3,11 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <iterator>
 #include <memory>
 #include <optional>
 #include <set>
+#include <sstream>
 
 #include "base/parse.h"
 #include "commands/command_spec.h"
@@ -14,6 +16,7 @@
 #include "resp/value.h"
 #include "tests/support/memory_engine.h"
 #include "types/keyspace.h"
+#include "types/watch.h"
 
 namespace metastore::replica {
 namespace {
@@ -254,6 +257,83 @@ TEST(StateMachineTest, ATransactionRunsOnlyIfItsWatchedKeysAreTheSameVersions) {
   replies.clear();
   machine.Apply(CommandAt(index + 1, 1000, index + 1, {"APPEND", "other", "x"}), &replies);
   EXPECT_EQ(replies.at(0).reply.bytes, ":2\r\n") << "no aborted one has had an effect";
+}
+
+// Runs each line as an entry, 100 ms apart and in a new StateMachine, then a transaction on "k".
+bool WatchHolds(const std::vector<std::string>& lines) {
+  testing_support::MemoryEngine engine;
+  std::vector<LaneReply> replies;
+  raft::Index index = 0;
+  const auto apply = [&](const raft::Entry& entry) {
+    StateMachine machine(&engine, 2, 1, FindCommand);
+    machine.Apply(entry, &replies);
+    machine.Commit();
+  };
+  uint64_t token = 0;
+  for (const std::string& line : lines) {
+    std::istringstream in(line == "WATCH" ? "DEL nothing" : line);
+    const std::vector<std::string> words{std::istream_iterator<std::string>(in), {}};
+    ++index;
+    apply(ItemAt(index, 1000 + 100 * index, index, ItemKind::kWrite, {words.begin(), words.end()}));
+    if (line == "WATCH") token = types::WatchToken(*engine.NewView(0), 0, "k");
+  }
+  apply(TransactionAt(index + 1, index + 1, {{0, token, "k"}}, {{ItemKind::kWrite, "SET x 1"}}));
+  return replies.back().reply.bytes != "*-1\r\n";
+}
+
+TEST(StateMachineTest, AWatchOfAMissingKeyFailsOnlyIfTheKeyExistedMeanwhile) {
+  std::string fill = "MSET", clear = "DEL";
+  for (int i = 0; i < 2000; ++i) {
+    fill += " other" + std::to_string(i) + " v";
+    clear += " other" + std::to_string(i);
+  }
+  for (const char* end :
+       {"DEL k", "RENAME k j", "MOVE k 1", "PEXPIRE k 1", "FLUSHDB", "SWAPDB 0 1"}) {
+    EXPECT_FALSE(WatchHolds({"WATCH", "SET k v", end, "DEL later"})) << end;
+    EXPECT_FALSE(WatchHolds({fill, "WATCH", "SET k v", end, clear})) << end;
+    EXPECT_TRUE(WatchHolds({"SET k v", end, "WATCH", fill, clear, "DEL k"})) << end;
+  }
+  EXPECT_FALSE(WatchHolds({"SET k v PX 1", "WATCH", "SET k v", "DEL k"}));
+  EXPECT_TRUE(WatchHolds({"SET j v", "WATCH", "SWAPDB 0 1", "FLUSHALL"}));
+}
+
+TEST(StateMachineTest, TheJournalOfRemovalsIsBoundedAndAnOlderWatchFails) {
+  testing_support::MemoryEngine engine;
+  StateMachine machine(&engine, 2, 1, FindCommand);
+  std::vector<LaneReply> replies;
+  machine.Apply(CommandAt(1, 1000, 1, {"SET", "j", "1"}), &replies);
+  engine::Txn& txn = engine.txn();
+  const types::Watched watched[] = {{0, types::WatchToken(txn, 0, "k"), "k"}};
+  const auto note = [&](uint64_t count) {
+    for (; count > 0; --count) types::NoteSwap(txn, 5);
+    types::JournalRemovals(txn);
+    engine.Commit();
+    return engine.tables()[engine::Family::kSystem].size();
+  };
+  const size_t records = note(types::kMaxJournalRemovals);
+  EXPECT_TRUE(types::AreUnchanged(txn, watched));
+  EXPECT_EQ(note(1000), records);
+  EXPECT_FALSE(types::AreUnchanged(txn, watched));
+}
+
+TEST(StateMachineTest, TheDigestCoversUsersFunctionsScriptsAndTheDatabaseMap) {
+  const auto digest = [](const std::function<void(engine::Txn&)>& diverge) {
+    testing_support::MemoryEngine engine;
+    StateMachine machine(&engine, 2, 1, FindCommand);
+    std::vector<LaneReply> replies;
+    machine.Apply(CommandAt(1, 1000, 1, {"DEL", "k"}), &replies);
+    diverge(engine.txn());
+    machine.Apply(CommandAt(2, 1000, 2, {"DEL", "k"}), &replies);
+    return engine.txn().digest().value();
+  };
+  const uint64_t sound = digest([](engine::Txn&) {});
+  for (const char* key : {"ualice", "flibrary", "gfunction", "qsha"}) {
+    EXPECT_NE(digest([key](engine::Txn& txn) { txn.Put(engine::Family::kSystem, key, "x"); }),
+              sound);
+  }
+  engine::DatabaseMap swapped;
+  std::swap(swapped.prefix[3], swapped.prefix[4]);
+  EXPECT_NE(digest([&](engine::Txn& txn) { txn.SetDatabases(swapped); }), sound);
 }
 
 TEST(StateMachineTest, ATransactionLeavesTheSameBytesWhereItsClientIsNot) {

@@ -210,7 +210,9 @@ void MemoryTxn::DeleteDeadRange(Family family, std::string_view from, std::strin
   table.erase(table.lower_bound(from), table.lower_bound(to));
 }
 
-void MemoryTxn::SetSavePoint() { saved_.push_back({gathered_, bytes_, digest_, events_.size()}); }
+void MemoryTxn::SetSavePoint() {
+  saved_.push_back({gathered_, bytes_, digest_, events_.size(), removals_.size()});
+}
 
 void MemoryTxn::RollbackToSavePoint() {
   for (uint64_t& writes : writes_) ++writes;
@@ -218,6 +220,7 @@ void MemoryTxn::RollbackToSavePoint() {
   bytes_ = saved_.back().bytes;
   digest_ = saved_.back().digest;
   events_.Truncate(saved_.back().events);
+  removals_.resize(saved_.back().removals);
   saved_.pop_back();
   if (MemoryBudget::CurrentIsExceeded()) weight_.Begin();
 }

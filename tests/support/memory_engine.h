@@ -112,6 +112,7 @@ class MemoryTxn : public MemoryReader<engine::Txn> {
     size_t bytes = 0;
     engine::EffectDigest digest;
     size_t events = 0;
+    size_t removals = 0;
   };
   std::vector<Saved> saved_;
 };
