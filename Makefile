@@ -15,7 +15,9 @@ AGAIN := $(MAKE) --no-print-directory
 # Upper layers first: the linker reads left to right. This order is design, not taste:
 # tests/base/layers_test.cc checks that includes point only to the right. A layer is a folder
 # of src/ without its subfolders; a nested layer is listed by its path.
-LAYERS := net server replica commands script types engine raft resp base
+LAYERS := net/peer net server/commands server/dispatch server/pubsub server/node server/session
+LAYERS += config tools replica replica/state commands acl commands/core rdb script types
+LAYERS += types/core engine engine/core wal disk raft resp base base/algorithms
 
 .DEFAULT_GOAL := all
 .PHONY: install clean help

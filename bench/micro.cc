@@ -16,16 +16,16 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/random.h"
+#include "commands/core/command_table.h"
+#include "disk/file.h"
 #include "engine/engine.h"
-#include "engine/file.h"
-#include "engine/log_store.h"
-#include "replica/proposal.h"
-#include "replica/state_machine.h"
+#include "replica/state/proposal.h"
+#include "replica/state/state_machine.h"
 #include "replica/wire.h"
 #include "resp/parser.h"
 #include "resp/writer.h"
-#include "server/command_table.h"
-#include "types/keyspace.h"
+#include "types/core/keyspace.h"
+#include "wal/log_store.h"
 
 namespace metastore {
 namespace {

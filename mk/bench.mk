@@ -35,7 +35,7 @@ microbench: bench-deps
 	$(BUILD)/bench/micro $(ARGS)
 $(BUILD)/bench/micro: $(BUILD)/bench/micro.o $(LIBS)
 	@echo "LINK $@"
-	@$(CXX) $(LDFLAGS) -o $@ $^ -lbenchmark $(or $(ROCKSDB_$(CONFIG)),$(ROCKSDB)) $(LDLIBS)
+	@$(CXX) $(LDFLAGS) -o $@ $(LINK_INPUTS) -lbenchmark $(or $(ROCKSDB_$(CONFIG)),$(ROCKSDB)) $(LDLIBS)
 $(BUILD)/bench/%.o: bench/%.cc
 	@mkdir -p $(@D)
 	@echo "CXX $(CONFIG) $<"

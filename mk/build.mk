@@ -4,6 +4,8 @@
 files_in = $(wildcard $(1)/$(2) $(1)/*/$(2))
 
 LIBS := $(LAYERS:%=$(BUILD)/lib%.a)
+# A group, because the table of all commands is declared in a low layer and defined in a high one.
+LINK_INPUTS = -Wl,--start-group $^ -Wl,--end-group
 PROTO_HEADERS := $(patsubst src/%.proto,$(BUILD)/%.pb.h,$(call files_in,src/*,*.proto))
 
 .PHONY: all
@@ -16,7 +18,7 @@ endif
 
 $(BUILD)/metaStore: $(patsubst src/%.cc,$(BUILD)/%.o,$(wildcard src/main/*.cc)) $(LIBS)
 	@echo "LINK $@"
-	@$(CXX) $(LDFLAGS) -o $@ $^ $(or $(ROCKSDB_$(CONFIG)),$(ROCKSDB)) $(LDLIBS)
+	@$(CXX) $(LDFLAGS) -o $@ $(LINK_INPUTS) $(or $(ROCKSDB_$(CONFIG)),$(ROCKSDB)) $(LDLIBS)
 
 # The list of a library's objects is a prerequisite too: a file that was added or removed must make
 # it anew, whatever the times of the objects.

@@ -10,13 +10,10 @@ SUPPORT := $(BUILD)/tests/libsupport
 SUPPORT_OBJS := $(patsubst %.cc,$(BUILD)/%.o,$(wildcard tests/support/*.cc))
 $(eval $(call library,$(SUPPORT),$(SUPPORT_OBJS)))
 
-# A test folder links its own layers and the ones below them, or all if no layer has its name.
-below = $(if $(filter $(1) $(1)/%,$(firstword $(2))),$(2),$(if $(2),$(call below,$(1),$(wordlist 2,99,$(2))),$(LAYERS)))
 define test_binary
-$(BUILD)/tests/$(1)_test: $(patsubst %.cc,$(BUILD)/%.o,$(call files_in,tests/$(1),*.cc)) $(SUPPORT).a \
-		$(patsubst %,$(BUILD)/lib%.a,$(call below,$(1),$(LAYERS)))
+$(BUILD)/tests/$(1)_test: $(patsubst %.cc,$(BUILD)/%.o,$(call files_in,tests/$(1),*.cc)) $(SUPPORT).a $(LIBS)
 	@echo "LINK $$@"
-	@$(CXX) $(LDFLAGS) $(TEST_LDFLAGS) -o $$@ $$^ -lgmock -lgtest -lgtest_main -lhiredis $(ROCKSDB) $(LDLIBS)
+	@$(CXX) $(LDFLAGS) $(TEST_LDFLAGS) -o $$@ $$(LINK_INPUTS) -lgmock -lgtest -lgtest_main -lhiredis $(ROCKSDB) $(LDLIBS)
 endef
 $(foreach d,$(TEST_DIRS),$(eval $(call test_binary,$(d))))
 

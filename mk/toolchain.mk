@@ -22,7 +22,7 @@ CPPFLAGS := -Isrc -I. -I$(BUILD) -DSPDLOG_COMPILED_LIB -DSPDLOG_FMT_EXTERNAL
 # No multiplication and addition in one step: replicas compute the same numbers however each is built.
 CXXFLAGS := -std=c++20 -Wall -Wextra -Werror -pthread -ffp-contract=off $(CXXFLAGS_$(CONFIG))
 LDFLAGS := -pthread $(filter -fsanitize=address% -fsanitize=thread,$(CXXFLAGS_$(CONFIG)))
-# Lua's `^` calls pow, whose last bits depend on the processor: src/base/exponential.h has another.
+# Lua's `^` calls pow, whose last bits depend on the processor: src/base/algorithms/exponential.h has another.
 LDFLAGS += -Wl,--wrap=pow -Wl,-u,__wrap_pow
 # These count what they do for a script: src/script/lua_work.h.
 LUA_WORK := strcoll _Z10luaO_str2dPKcPd _Z12luaS_newlstrP9lua_StatePKcm \

@@ -5,8 +5,8 @@
 #include <cstdio>
 #include <cstring>
 
+#include "base/algorithms/shortest.h"
 #include "base/check.h"
-#include "base/shortest.h"
 
 namespace metastore {
 namespace {

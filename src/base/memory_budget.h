@@ -58,7 +58,7 @@ class MemoryBudget {
     if (current_ != nullptr) current_->held_bytes_ += bytes;
   }
   static void HoldElement(uint64_t bytes) { Hold(kElementBytes + bytes); }
-  // For a write that changes the weight of its entry (engine/entry_weight.h).
+  // For a write that changes the weight of its entry (engine/core/entry_weight.h).
   static void Write(uint64_t weight_before, uint64_t weight_after) {
     if (current_ == nullptr || weight_after <= weight_before) return;
     const uint64_t bytes = kWriteCopies * (weight_after - weight_before);

@@ -1,7 +1,7 @@
 // Status and Result<T>: how a function that can fail says so. Nothing is thrown.
 //
 // A code says the kind of failure. Text that a client sees is made from it in one place,
-// commands/errors.cc; the message here is for kinds whose text depends on the case.
+// commands/core/errors.cc; the message here is for kinds whose text depends on the case.
 #pragma once
 
 #include <optional>
@@ -24,7 +24,7 @@ enum class Code : uint8_t {
   kNoSpace,
   kUnavailable,
   kBusy,  // another operation of the kind is under way
-  // A client's mistakes; see commands/errors.h for the text of each.
+  // A client's mistakes; see commands/core/errors.h for the text of each.
   kWrongType,
   kSyntax,
   kNotInteger,     // "value is not an integer or out of range"

@@ -4,9 +4,9 @@
 #include <vector>
 
 #include "base/parse.h"
-#include "commands/command_spec.h"
-#include "commands/errors.h"
-#include "commands/notify.h"
+#include "commands/core/command_spec.h"
+#include "commands/core/errors.h"
+#include "commands/core/notify.h"
 #include "types/bitmap.h"
 
 namespace metastore::commands {

@@ -6,8 +6,8 @@
 #include <set>
 
 #include "base/parse.h"
-#include "commands/errors.h"
-#include "commands/keys.h"
+#include "commands/core/errors.h"
+#include "commands/core/keys.h"
 #include "commands/stream_arguments.h"
 #include "types/stream.h"
 

@@ -1,6 +1,6 @@
 // Commands that wait for something to come to a key. Their handlers act at once and reply null
 // where there is nothing; who waits, for how long and in which order is the server's
-// (server/waits.h).
+// (server/dispatch/waits.h).
 #pragma once
 
 #include <cstdint>
@@ -10,8 +10,8 @@
 #include <string_view>
 #include <vector>
 
-#include "commands/command_spec.h"
-#include "types/keyspace.h"
+#include "commands/core/command_spec.h"
+#include "types/core/keyspace.h"
 
 namespace metastore::commands {
 

@@ -1,10 +1,10 @@
 // DUMP and RESTORE: values in Redis's serialized form.
 #include "base/parse.h"
-#include "commands/command_spec.h"
-#include "commands/errors.h"
-#include "commands/notify.h"
-#include "types/keyspace.h"
-#include "types/rdb.h"
+#include "commands/core/command_spec.h"
+#include "commands/core/errors.h"
+#include "commands/core/notify.h"
+#include "rdb/rdb.h"
+#include "types/core/keyspace.h"
 
 namespace metastore::commands {
 namespace {

@@ -3,12 +3,12 @@
 
 #include "base/glob.h"
 #include "base/parse.h"
-#include "commands/errors.h"
-#include "commands/help.h"
+#include "commands/core/errors.h"
+#include "commands/core/help.h"
 #include "commands/script_table.h"
 #include "commands/scripting.h"
-#include "engine/save_point.h"
-#include "types/rdb.h"
+#include "engine/core/save_point.h"
+#include "rdb/rdb.h"
 
 namespace metastore::commands {
 namespace {

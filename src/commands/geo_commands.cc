@@ -8,13 +8,13 @@
 #include <utility>
 #include <vector>
 
+#include "base/algorithms/partial_sort.h"
 #include "base/format.h"
 #include "base/memory_budget.h"
 #include "base/parse.h"
-#include "base/partial_sort.h"
-#include "commands/command_spec.h"
-#include "commands/errors.h"
-#include "commands/notify.h"
+#include "commands/core/command_spec.h"
+#include "commands/core/errors.h"
+#include "commands/core/notify.h"
 #include "types/geo.h"
 #include "types/sorted_set.h"
 

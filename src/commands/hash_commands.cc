@@ -8,12 +8,12 @@
 
 #include "base/memory_budget.h"
 #include "base/parse.h"
-#include "commands/command_spec.h"
-#include "commands/errors.h"
-#include "commands/expire_time.h"
-#include "commands/integers.h"
-#include "commands/notify.h"
-#include "commands/scan_options.h"
+#include "commands/core/command_spec.h"
+#include "commands/core/errors.h"
+#include "commands/core/expire_time.h"
+#include "commands/core/integers.h"
+#include "commands/core/notify.h"
+#include "commands/core/scan_options.h"
 #include "types/hash.h"
 
 namespace metastore::commands {

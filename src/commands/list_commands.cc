@@ -8,10 +8,10 @@
 
 #include "base/parse.h"
 #include "commands/blocking.h"
-#include "commands/command_spec.h"
-#include "commands/errors.h"
-#include "commands/integers.h"
-#include "commands/notify.h"
+#include "commands/core/command_spec.h"
+#include "commands/core/errors.h"
+#include "commands/core/integers.h"
+#include "commands/core/notify.h"
 #include "types/list.h"
 
 namespace metastore::commands {

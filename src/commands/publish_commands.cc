@@ -1,6 +1,6 @@
 // PUBLISH and SPUBLISH. A message is a write command: its place in the log is its order for the
 // subscribers of every node, and it is sent when and only when it commits.
-#include "commands/command_spec.h"
+#include "commands/core/command_spec.h"
 
 namespace metastore::commands {
 namespace {

@@ -1,7 +1,7 @@
 // EVAL, EVALSHA, their read-only kin, and SCRIPT. The scripts that are known are part of the state.
 #include "base/parse.h"
-#include "commands/errors.h"
-#include "commands/help.h"
+#include "commands/core/errors.h"
+#include "commands/core/help.h"
 #include "commands/script_table.h"
 #include "commands/scripting.h"
 

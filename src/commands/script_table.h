@@ -4,7 +4,7 @@
 #include <span>
 #include <string_view>
 
-#include "commands/command_spec.h"
+#include "commands/core/command_spec.h"
 
 namespace metastore::commands {
 

@@ -3,18 +3,18 @@
 #include <algorithm>
 #include <utility>
 
+#include "acl/user.h"
 #include "base/log.h"
 #include "base/memory_budget.h"
 #include "base/parse.h"
 #include "commands/blocking.h"
-#include "commands/bounded_read.h"
-#include "commands/errors.h"
-#include "commands/integers.h"
-#include "commands/keys.h"
-#include "commands/notify.h"
-#include "commands/user.h"
-#include "engine/metered_view.h"
-#include "engine/save_point.h"
+#include "commands/core/bounded_read.h"
+#include "commands/core/errors.h"
+#include "commands/core/integers.h"
+#include "commands/core/keys.h"
+#include "commands/core/notify.h"
+#include "engine/core/metered_view.h"
+#include "engine/core/save_point.h"
 #include "types/string.h"
 
 namespace metastore::commands {

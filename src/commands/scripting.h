@@ -15,7 +15,7 @@
 #include <utility>
 #include <vector>
 
-#include "commands/command_spec.h"
+#include "commands/core/command_spec.h"
 #include "script/vm.h"
 #include "types/script_store.h"
 

@@ -9,14 +9,14 @@
 #include <string>
 #include <vector>
 
+#include "base/algorithms/partial_sort.h"
 #include "base/memory_budget.h"
 #include "base/parse.h"
-#include "base/partial_sort.h"
-#include "commands/command_spec.h"
-#include "commands/errors.h"
-#include "commands/notify.h"
+#include "commands/core/command_spec.h"
+#include "commands/core/errors.h"
+#include "commands/core/notify.h"
+#include "types/core/keyspace.h"
 #include "types/hash.h"
-#include "types/keyspace.h"
 #include "types/list.h"
 #include "types/set.h"
 #include "types/sorted_set.h"

@@ -14,11 +14,11 @@
 #include "base/memory_budget.h"
 #include "base/parse.h"
 #include "commands/blocking.h"
-#include "commands/command_spec.h"
-#include "commands/errors.h"
-#include "commands/integers.h"
-#include "commands/notify.h"
-#include "commands/scan_options.h"
+#include "commands/core/command_spec.h"
+#include "commands/core/errors.h"
+#include "commands/core/integers.h"
+#include "commands/core/notify.h"
+#include "commands/core/scan_options.h"
 #include "commands/sorted_set_handlers.h"
 
 namespace metastore::commands {

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "base/status.h"
-#include "commands/context.h"
+#include "commands/core/context.h"
 #include "types/sorted_set.h"
 
 namespace metastore::commands {

@@ -8,8 +8,8 @@
 
 #include "base/memory_budget.h"
 #include "base/parse.h"
-#include "commands/errors.h"
-#include "commands/notify.h"
+#include "commands/core/errors.h"
+#include "commands/core/notify.h"
 #include "commands/sorted_set_handlers.h"
 
 namespace metastore::commands {

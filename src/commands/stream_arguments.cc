@@ -6,8 +6,8 @@
 #include <string>
 
 #include "base/parse.h"
-#include "commands/errors.h"
-#include "commands/integers.h"
+#include "commands/core/errors.h"
+#include "commands/core/integers.h"
 
 namespace metastore::commands {
 namespace {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/status.h"
-#include "commands/context.h"
+#include "commands/core/context.h"
 #include "resp/writer.h"
 #include "types/stream.h"
 

@@ -5,10 +5,10 @@
 #include <vector>
 
 #include "base/parse.h"
-#include "commands/command_spec.h"
-#include "commands/errors.h"
-#include "commands/integers.h"
-#include "commands/notify.h"
+#include "commands/core/command_spec.h"
+#include "commands/core/errors.h"
+#include "commands/core/integers.h"
+#include "commands/core/notify.h"
 #include "commands/stream_arguments.h"
 #include "commands/stream_handlers.h"
 #include "types/stream.h"

@@ -2,10 +2,10 @@
 #include <optional>
 
 #include "base/parse.h"
-#include "commands/errors.h"
-#include "commands/help.h"
-#include "commands/integers.h"
-#include "commands/notify.h"
+#include "commands/core/errors.h"
+#include "commands/core/help.h"
+#include "commands/core/integers.h"
+#include "commands/core/notify.h"
 #include "commands/stream_arguments.h"
 #include "commands/stream_handlers.h"
 

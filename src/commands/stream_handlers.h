@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "base/status.h"
-#include "commands/command_spec.h"
-#include "commands/context.h"
+#include "commands/core/command_spec.h"
+#include "commands/core/context.h"
 #include "types/stream.h"
 
 namespace metastore::commands {

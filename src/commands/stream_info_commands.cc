@@ -3,9 +3,9 @@
 #include <optional>
 
 #include "base/parse.h"
-#include "commands/errors.h"
-#include "commands/help.h"
-#include "commands/integers.h"
+#include "commands/core/errors.h"
+#include "commands/core/help.h"
+#include "commands/core/integers.h"
 #include "commands/stream_arguments.h"
 #include "commands/stream_handlers.h"
 

@@ -8,8 +8,8 @@
 
 #include "base/memory_budget.h"
 #include "base/parse.h"
-#include "commands/errors.h"
-#include "commands/integers.h"
+#include "commands/core/errors.h"
+#include "commands/core/integers.h"
 #include "commands/stream_arguments.h"
 #include "commands/stream_handlers.h"
 

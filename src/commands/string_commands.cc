@@ -6,10 +6,10 @@
 #include <vector>
 
 #include "base/parse.h"
-#include "commands/command_spec.h"
-#include "commands/errors.h"
-#include "commands/expire_time.h"
-#include "commands/notify.h"
+#include "commands/core/command_spec.h"
+#include "commands/core/errors.h"
+#include "commands/core/expire_time.h"
+#include "commands/core/notify.h"
 #include "types/string.h"
 
 namespace metastore::commands {

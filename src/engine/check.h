@@ -1,6 +1,6 @@
-// Reads a stopped node's directory without changing a byte of it: the identity, the Raft log, the
+// Reads a stopped node's directory without changing a byte of it: the identity, the
 // checksums of all files, and the records of the state machine. What is wrong goes to Findings;
-// what the records mean is for the layers above (replica/check.h).
+// what the records mean is for the layers above (tools/check.h).
 #pragma once
 
 #include <cstdint>
@@ -12,9 +12,8 @@
 #include <string_view>
 
 #include "base/status.h"
-#include "engine/data_directory.h"
-#include "engine/view.h"
-#include "raft/types.h"
+#include "disk/data_directory.h"
+#include "engine/core/view.h"
 
 namespace metastore::engine {
 
@@ -42,12 +41,6 @@ class Findings {
 // Bytes as an operator can read them: printable ones as they are, others as \xNN, 64 at most.
 std::string Printable(std::string_view bytes);
 
-struct StoppedLog {
-  raft::HardState hard_state;
-  raft::Position start, last;  // last == start: no entries
-  raft::Membership start_membership;
-};
-
 class StoppedNode {
  public:
   using Progress = std::function<void(const std::string& line)>;
@@ -60,12 +53,6 @@ class StoppedNode {
   // It was made by BGSAVE, so it has no log.
   virtual bool is_backup() const = 0;
   virtual std::optional<Identity> CheckIdentity() = 0;
-
-  // Checksums of all files of the log, then its entries in order. `visit` gets the data of each
-  // one that is kept. Nothing: there is no log, or it cannot be read (a finding).
-  using VisitEntry =
-      std::function<void(raft::Position position, raft::EntryType type, std::string_view data)>;
-  virtual std::optional<StoppedLog> CheckLog(const VisitEntry& visit) = 0;
 
   // Checksums of all files of the live generation. False: its records cannot be read, because
   // there is none yet, or because of what was found.

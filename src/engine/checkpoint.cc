@@ -15,10 +15,10 @@
 #include <cerrno>
 #include <utility>
 
+#include "base/algorithms/crc32c.h"
 #include "base/check.h"
 #include "base/coding.h"
-#include "base/crc32c.h"
-#include "engine/file.h"
+#include "disk/file.h"
 
 namespace metastore::engine {
 namespace {

@@ -17,7 +17,7 @@
 #include "base/check.h"
 #include "base/last_words.h"
 #include "base/log.h"
-#include "engine/file.h"
+#include "disk/file.h"
 #include "engine/hash_memtable.h"
 #include "engine/read_watch.h"
 #include "engine/rocks.h"

@@ -16,10 +16,10 @@
 #include <string_view>
 
 #include "base/status.h"
+#include "engine/core/view.h"
 #include "engine/dead_space.h"
 #include "engine/multi_get.h"
 #include "engine/record_cache.h"
-#include "engine/view.h"
 
 namespace metastore::engine {
 

@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "base/status.h"
+#include "engine/core/view.h"
 #include "engine/tombstones.h"
-#include "engine/view.h"
 
 namespace metastore::engine {
 

@@ -12,12 +12,12 @@
 
 #include "base/check.h"
 #include "base/mailbox.h"
+#include "disk/file.h"
+#include "engine/core/system_keys.h"
 #include "engine/database.h"
-#include "engine/file.h"
 #include "engine/generation.h"
 #include "engine/manifest_check.h"
 #include "engine/prefetched_records.h"
-#include "engine/system_keys.h"
 #include "engine/txn_impl.h"
 
 namespace metastore::engine {

@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "base/status.h"
-#include "engine/txn.h"
-#include "engine/view.h"
+#include "engine/core/txn.h"
+#include "engine/core/view.h"
 
 namespace metastore::engine {
 

@@ -8,7 +8,7 @@
 #include <string>
 
 #include "base/status.h"
-#include "engine/file.h"
+#include "disk/file.h"
 
 namespace metastore::engine {
 

@@ -8,8 +8,8 @@
 #include <cstring>
 #include <vector>
 
-#include "base/crc32c.h"
-#include "engine/file.h"
+#include "base/algorithms/crc32c.h"
+#include "disk/file.h"
 
 namespace metastore::engine {
 namespace {

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "base/crew.h"
-#include "engine/view.h"
+#include "engine/core/view.h"
 
 namespace metastore::engine {
 

@@ -9,8 +9,8 @@
 #include <string_view>
 #include <utility>
 
+#include "base/algorithms/crc32c.h"
 #include "base/coding.h"
-#include "base/crc32c.h"
 #include "engine/rocks.h"
 
 namespace metastore::engine {

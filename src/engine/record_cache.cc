@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "engine/table_hash.h"
+#include "engine/core/table_hash.h"
 
 namespace metastore::engine {
 namespace {

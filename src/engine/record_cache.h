@@ -26,7 +26,7 @@
 #include <vector>
 
 #include "base/mutex.h"
-#include "engine/view.h"
+#include "engine/core/view.h"
 
 namespace metastore::engine {
 

@@ -17,7 +17,7 @@
 #include <string>
 #include <string_view>
 
-#include "engine/view.h"
+#include "engine/core/view.h"
 
 namespace metastore::engine {
 

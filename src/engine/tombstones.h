@@ -8,7 +8,7 @@
 #include <cstdint>
 
 #include "base/status.h"
-#include "engine/view.h"
+#include "engine/core/view.h"
 
 namespace metastore::engine {
 

@@ -6,8 +6,8 @@
 
 #include "base/check.h"
 #include "base/memory_budget.h"
+#include "engine/core/system_keys.h"
 #include "engine/rocks.h"
-#include "engine/system_keys.h"
 
 namespace metastore::engine {
 namespace {

@@ -12,11 +12,11 @@
 #include <utility>
 #include <vector>
 
+#include "engine/core/txn.h"
 #include "engine/database.h"
 #include "engine/overlay.h"
 #include "engine/prefetched_records.h"
 #include "engine/seek_cache.h"
-#include "engine/txn.h"
 
 namespace metastore::engine {
 

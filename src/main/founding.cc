@@ -8,14 +8,14 @@
 #include <vector>
 
 #include "base/log.h"
-#include "engine/data_directory.h"
-#include "engine/file.h"
-#include "net/join.h"
+#include "disk/data_directory.h"
+#include "disk/file.h"
 #include "net/listener.h"
+#include "net/peer/join.h"
 #include "raft/membership.h"
 #include "replica/known_peers.h"
-#include "replica/recovery.h"
-#include "server/permissions.h"
+#include "replica/state/recovery.h"
+#include "server/dispatch/permissions.h"
 
 namespace metastore {
 namespace {

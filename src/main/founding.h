@@ -7,12 +7,12 @@
 #include <string>
 
 #include "base/status.h"
+#include "config/settings.h"
 #include "engine/engine.h"
-#include "engine/log_store.h"
 #include "net/tls.h"
 #include "raft/types.h"
-#include "server/server.h"
-#include "server/settings.h"
+#include "server/node/server.h"
+#include "wal/log_store.h"
 
 namespace metastore {
 

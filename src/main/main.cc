@@ -19,31 +19,31 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/memory.h"
 #include "base/memory_budget.h"
-#include "engine/data_directory.h"
+#include "base/version.h"
+#include "commands/core/command_table.h"
+#include "config/config.h"
+#include "config/limits.h"
+#include "config/shared_options.h"
+#include "disk/data_directory.h"
+#include "disk/file.h"
+#include "engine/core/system_keys.h"
 #include "engine/engine.h"
-#include "engine/file.h"
-#include "engine/log_store.h"
-#include "engine/system_keys.h"
 #include "main/founding.h"
 #include "main/subcommands.h"
 #include "net/io_loop.h"
-#include "net/peer_transport.h"
+#include "net/peer/peer_transport.h"
 #include "net/tls.h"
 #include "raft/membership.h"
 #include "replica/known_peers.h"
-#include "replica/membership_change.h"
-#include "replica/recovery.h"
+#include "replica/state/membership_change.h"
+#include "replica/state/recovery.h"
 #include "replica/threaded_replica.h"
 #include "script/arena_space.h"
-#include "server/command_table.h"
-#include "server/config.h"
-#include "server/info.h"
-#include "server/limits.h"
-#include "server/memory.h"
-#include "server/server.h"
-#include "server/shared_options.h"
-#include "server/topology.h"
+#include "server/node/server.h"
+#include "server/node/topology.h"
+#include "wal/log_store.h"
 
 namespace metastore {
 namespace {
@@ -172,7 +172,7 @@ int Main(const std::vector<std::string>& flags) {
   // As in Redis: what rotates logs sends it, and so does a terminal that is closed.
   signal(SIGHUP, SIG_IGN);
 
-  log::info("metaStore {}, pid {}", server::kVersion, getpid());
+  log::info("metaStore {}, pid {}", kVersion, getpid());
   log::info("data directory {}", settings->data_dir);
   const Status scripts_fit =
       script::ArenaSpace::Probe(server::LimitsOf(*settings).script.memory_bytes);

@@ -7,9 +7,9 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "replica/check.h"
-#include "replica/membership_change.h"
-#include "replica/new_cluster.h"
+#include "replica/state/membership_change.h"
+#include "tools/check.h"
+#include "tools/new_cluster.h"
 
 namespace metastore {
 namespace {

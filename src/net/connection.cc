@@ -9,7 +9,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "commands/errors.h"
+#include "commands/core/errors.h"
 #include "net/io_loop.h"
 
 namespace metastore::net {

@@ -15,7 +15,7 @@
 
 #include "net/tls.h"
 #include "resp/parser.h"
-#include "server/session.h"
+#include "server/session/session.h"
 
 namespace metastore::net {
 

@@ -8,10 +8,10 @@
 
 #include "base/check.h"
 #include "base/parse.h"
+#include "config/config.h"
 #include "net/http_key.h"
-#include "server/config.h"
-#include "server/local_access.h"
-#include "server/permissions.h"
+#include "server/dispatch/local_access.h"
+#include "server/dispatch/permissions.h"
 
 namespace metastore::net {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "net/http_parser.h"
 #include "net/http_response.h"
-#include "server/server.h"
+#include "server/node/server.h"
 
 namespace metastore::net {
 

@@ -5,14 +5,14 @@
 #include <utility>
 
 #include "base/check.h"
+#include "config/config.h"
 #include "net/http_conditions.h"
 #include "net/http_connection.h"
 #include "net/http_health.h"
 #include "net/http_key.h"
 #include "net/io_loop.h"
-#include "replica/membership_change.h"
-#include "server/config.h"
-#include "server/metrics.h"
+#include "replica/state/membership_change.h"
+#include "server/node/metrics.h"
 
 namespace metastore::net {
 namespace {

@@ -16,7 +16,7 @@
 #include "net/http_access.h"
 #include "net/http_parser.h"
 #include "net/http_response.h"
-#include "server/session.h"
+#include "server/session/session.h"
 
 namespace metastore::net {
 

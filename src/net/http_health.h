@@ -2,7 +2,7 @@
 #pragma once
 
 #include "net/http_response.h"
-#include "replica/replica.h"
+#include "replica/state/replica.h"
 
 namespace metastore::net {
 

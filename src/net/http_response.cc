@@ -5,7 +5,7 @@
 #include <ctime>
 #include <utility>
 
-#include "server/open_transactions.h"
+#include "server/session/open_transactions.h"
 
 namespace metastore::net {
 namespace {

@@ -9,7 +9,7 @@
 #include "base/log.h"
 #include "net/http_connection.h"
 #include "net/io_loop.h"
-#include "server/local_access.h"
+#include "server/dispatch/local_access.h"
 
 namespace metastore::net {
 

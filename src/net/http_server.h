@@ -14,7 +14,7 @@
 
 #include "base/status.h"
 #include "net/tls.h"
-#include "server/session.h"
+#include "server/session/session.h"
 
 namespace metastore::net {
 

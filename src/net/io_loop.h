@@ -26,8 +26,8 @@
 #include "net/http_server.h"
 #include "net/listener.h"
 #include "net/tls.h"
-#include "server/dispatcher.h"
-#include "server/server.h"
+#include "server/dispatch/dispatcher.h"
+#include "server/node/server.h"
 
 namespace metastore::net {
 

@@ -15,7 +15,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "net/io_loop.h"
-#include "server/local_access.h"
+#include "server/dispatch/local_access.h"
 
 namespace metastore::net {
 

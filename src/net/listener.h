@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/status.h"
-#include "server/server.h"
+#include "server/node/server.h"
 
 namespace metastore::net {
 

@@ -13,7 +13,7 @@
 #include <sstream>
 
 #include "base/check.h"
-#include "server/settings.h"
+#include "config/settings.h"
 
 namespace metastore::net {
 namespace {

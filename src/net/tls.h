@@ -19,7 +19,7 @@
 #include "base/status.h"
 
 namespace metastore::server {
-struct Settings;  // server/settings.h
+struct Settings;  // config/settings.h
 }
 
 namespace metastore::net {

@@ -19,30 +19,17 @@ std::string_view ProgressStateName(ProgressState state) {
 }
 
 void Inflights::Add(Index last, size_t bytes) {
-  if (count_ == ring_.size()) {
-    std::vector<Item> larger(std::max<size_t>(8, ring_.size() * 2));
-    for (size_t i = 0; i < count_; ++i) larger[i] = ring_[(head_ + i) % ring_.size()];
-    ring_ = std::move(larger);
-    head_ = 0;
-  }
-  ring_[(head_ + count_) % ring_.size()] = {last, bytes};
-  ++count_;
+  items_.push_back({last, bytes});
   bytes_ += bytes;
 }
 
 void Inflights::FreeUpTo(Index index) {
-  while (count_ > 0 && ring_[head_].last <= index) {
-    bytes_ -= ring_[head_].bytes;
-    head_ = (head_ + 1) % ring_.size();
-    --count_;
+  for (; !items_.empty() && items_.front().last <= index; items_.pop_front()) {
+    bytes_ -= items_.front().bytes;
   }
 }
 
-void Inflights::Clear() {
-  head_ = 0;
-  count_ = 0;
-  bytes_ = 0;
-}
+void Inflights::Clear() { FreeUpTo(UINT64_MAX); }
 
 void Progress::BecomeProbe() {
   next = state == ProgressState::kSnapshot ? std::max(match, pending_snapshot) + 1 : match + 1;

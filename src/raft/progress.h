@@ -6,8 +6,8 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <string_view>
-#include <vector>
 
 #include "raft/types.h"
 
@@ -17,11 +17,11 @@ enum class ProgressState : uint8_t { kProbe, kReplicate, kSnapshot };
 
 std::string_view ProgressStateName(ProgressState state);
 
-// The appends sent and not yet acknowledged, oldest first. A ring that grows to what is used.
+// The appends sent and not yet acknowledged, oldest first.
 class Inflights {
  public:
-  bool empty() const { return count_ == 0; }
-  size_t count() const { return count_; }
+  bool empty() const { return items_.empty(); }
+  size_t count() const { return items_.size(); }
   size_t bytes() const { return bytes_; }
 
   void Add(Index last, size_t bytes);
@@ -34,9 +34,7 @@ class Inflights {
     Index last;
     size_t bytes;
   };
-  std::vector<Item> ring_;
-  size_t head_ = 0;
-  size_t count_ = 0;
+  std::deque<Item> items_;
   size_t bytes_ = 0;
 };
 

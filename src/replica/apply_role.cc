@@ -12,7 +12,7 @@
 #include "base/log.h"
 #include "raft/mixed_copies.h"
 #include "replica/worker.h"
-#include "types/keyspace.h"
+#include "types/core/keyspace.h"
 
 namespace metastore::replica {
 namespace {

@@ -22,8 +22,8 @@
 #include "base/thread_role.h"
 #include "engine/engine.h"
 #include "raft/types.h"
-#include "replica/replica.h"
-#include "replica/state_machine.h"
+#include "replica/state/replica.h"
+#include "replica/state/state_machine.h"
 
 namespace metastore::replica {
 

@@ -3,9 +3,9 @@
 #include <utility>
 
 #include "base/log.h"
-#include "commands/errors.h"
-#include "engine/data_directory.h"
-#include "engine/file.h"
+#include "commands/core/errors.h"
+#include "disk/data_directory.h"
+#include "disk/file.h"
 #include "engine/generation.h"
 
 namespace metastore::replica {

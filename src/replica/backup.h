@@ -15,7 +15,7 @@
 #include "base/mutex.h"
 #include "base/status.h"
 #include "engine/engine.h"
-#include "replica/replica.h"
+#include "replica/state/replica.h"
 #include "replica/worker.h"
 
 namespace metastore::replica {

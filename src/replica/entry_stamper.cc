@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "engine/machine_version.h"
-#include "replica/proposal.h"
+#include "engine/core/machine_version.h"
+#include "replica/state/proposal.h"
 
 namespace metastore::replica {
 

@@ -10,8 +10,8 @@
 #include <map>
 #include <optional>
 
-#include "engine/system_keys.h"
-#include "engine/view.h"
+#include "engine/core/system_keys.h"
+#include "engine/core/view.h"
 #include "raft/types.h"
 #include "replica/cluster_clock.h"
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "raft/types.h"
-#include "replica/replica.h"
+#include "replica/state/replica.h"
 #include "replica/transport.h"
 
 namespace metastore::replica {

@@ -13,7 +13,7 @@
 #include <utility>
 
 #include "replica/raft_driver.h"
-#include "replica/state_machine.h"
+#include "replica/state/state_machine.h"
 #include "replica/transport.h"
 
 namespace metastore::replica {

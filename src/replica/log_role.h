@@ -14,7 +14,7 @@
 #include "base/clock.h"
 #include "base/latency_events.h"
 #include "base/strand.h"
-#include "engine/log_store.h"
+#include "wal/log_store.h"
 
 namespace metastore::replica {
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/mutex.h"
-#include "replica/replica.h"
+#include "replica/state/replica.h"
 
 namespace metastore::replica {
 

@@ -16,7 +16,7 @@
 #include "base/clock.h"
 #include "raft/node.h"
 #include "replica/disk_room.h"
-#include "replica/divergence.h"
+#include "replica/state/divergence.h"
 #include "replica/wire.h"
 
 namespace metastore::replica {

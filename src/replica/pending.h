@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "replica/proposal.h"
-#include "replica/replica.h"
+#include "replica/state/proposal.h"
+#include "replica/state/replica.h"
 
 namespace metastore::replica {
 

@@ -11,7 +11,7 @@
 
 #include "base/mutex.h"
 #include "replica/raft_driver.h"
-#include "replica/replica.h"
+#include "replica/state/replica.h"
 #include "replica/transport.h"
 
 namespace metastore::replica {

@@ -15,14 +15,14 @@
 
 #include "base/clock.h"
 #include "base/random.h"
-#include "engine/log_store.h"
 #include "raft/node.h"
 #include "replica/entry_stamper.h"
-#include "replica/membership_change.h"
 #include "replica/pending.h"
-#include "replica/proposal.h"
-#include "replica/replica.h"
 #include "replica/slow_disk_watch.h"
+#include "replica/state/membership_change.h"
+#include "replica/state/proposal.h"
+#include "replica/state/replica.h"
+#include "wal/log_store.h"
 
 namespace metastore::replica {
 

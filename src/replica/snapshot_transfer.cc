@@ -6,9 +6,9 @@
 
 #include "base/log.h"
 #include "engine/checkpoint_record.h"
-#include "engine/system_keys.h"
+#include "engine/core/system_keys.h"
 #include "replica/peer.pb.h"
-#include "replica/state_machine.h"
+#include "replica/state/state_machine.h"
 
 namespace metastore::replica {
 namespace {

@@ -11,7 +11,7 @@
 #include "base/log.h"
 #include "base/strand.h"
 #include "base/thread_role.h"
-#include "commands/errors.h"
+#include "commands/core/errors.h"
 #include "replica/apply_role.h"
 #include "replica/backup.h"
 #include "replica/history_watch.h"

@@ -17,12 +17,12 @@
 
 #include "base/clock.h"
 #include "engine/engine.h"
-#include "engine/log_store.h"
 #include "replica/raft_driver.h"
-#include "replica/replica.h"
-#include "replica/state_machine.h"
+#include "replica/state/replica.h"
+#include "replica/state/state_machine.h"
 #include "replica/topology_watch.h"
 #include "replica/transport.h"
+#include "wal/log_store.h"
 
 namespace metastore::replica {
 

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "raft/membership.h"
-#include "replica/membership_change.h"
+#include "replica/state/membership_change.h"
 
 namespace metastore::replica {
 namespace {

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "raft/node.h"
-#include "replica/topology.h"
+#include "replica/state/topology.h"
 
 namespace metastore::replica {
 

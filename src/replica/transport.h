@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "base/status.h"
-#include "engine/machine_version.h"
+#include "engine/core/machine_version.h"
 #include "raft/types.h"
 #include "replica/wire.h"
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/algorithms/crc16.h"
+#include "base/algorithms/crc32c.h"
 #include "base/coding.h"
-#include "base/crc16.h"
-#include "base/crc32c.h"
 #include "replica/peer.pb.h"
 
 namespace metastore::replica::wire {

@@ -15,7 +15,7 @@
 
 #include "base/status.h"
 #include "raft/types.h"
-#include "replica/membership_change.h"
+#include "replica/state/membership_change.h"
 
 namespace google::protobuf {
 class MessageLite;
@@ -49,7 +49,7 @@ enum class FrameType : uint8_t {
   kDiskState = 13,
   kCopies = 14,
   kPing = 15,       // empty; both ways, once a second, if the other side's Hello asks for it
-  kChallenge = 16,  // the body is a nonce (net/peer_auth.h)
+  kChallenge = 16,  // the body is a nonce (net/peer/peer_auth.h)
   kProof = 17,      // the body is a sequence of HMACs
 };
 

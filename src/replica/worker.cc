@@ -9,9 +9,9 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "engine/system_keys.h"
+#include "engine/core/system_keys.h"
 #include "replica/disk_room.h"
-#include "replica/state_machine.h"
+#include "replica/state/state_machine.h"
 
 namespace metastore::replica {
 namespace {

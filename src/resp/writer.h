@@ -16,7 +16,7 @@ namespace metastore::resp {
 
 // Takes a reply away while it is being written, so that one of any size needs little memory. The
 // command that writes does not notice: both calls may last as long as they like, and may throw to
-// leave the command (server/reply_stream.h).
+// leave the command (server/dispatch/reply_stream.h).
 class Sink {
  public:
   // A chunk has come together: take it, or leave it to grow.

@@ -4,8 +4,8 @@
 #include <cstdint>
 #include <lua5.1/lua.hpp>
 
-#include "base/exponential.h"
-#include "base/trigonometry.h"
+#include "base/algorithms/exponential.h"
+#include "base/algorithms/trigonometry.h"
 #include "script/libraries.h"
 
 namespace metastore::script {

@@ -6,9 +6,9 @@
 #include <lua5.1/lua.hpp>
 #include <string>
 
+#include "base/algorithms/shortest.h"
 #include "base/format.h"
 #include "base/redis_version.h"
-#include "base/shortest.h"
 #include "script/interface.h"
 #include "script/values.h"
 

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "base/status.h"
-#include "engine/txn.h"
-#include "engine/view.h"
+#include "engine/core/txn.h"
+#include "engine/core/view.h"
 #include "types/string_value.h"
 
 namespace metastore::types {

@@ -9,7 +9,7 @@
 #include <cmath>
 #include <utility>
 
-#include "base/trigonometry.h"
+#include "base/algorithms/trigonometry.h"
 
 namespace metastore::types {
 namespace {

@@ -13,7 +13,7 @@
 #include "base/format.h"
 #include "base/memory_budget.h"
 #include "base/parse.h"
-#include "engine/system_keys.h"
+#include "engine/core/system_keys.h"
 
 namespace metastore::types {
 

@@ -21,8 +21,8 @@
 
 #include "base/random.h"
 #include "base/status.h"
-#include "types/elements.h"
-#include "types/encoding.h"
+#include "types/core/elements.h"
+#include "types/core/encoding.h"
 
 namespace metastore::types {
 

@@ -8,12 +8,12 @@
 #include <string>
 #include <vector>
 
+#include "base/algorithms/shortest.h"
 #include "base/check.h"
 #include "base/coding.h"
 #include "base/memory_budget.h"
-#include "base/shortest.h"
-#include "engine/system_keys.h"
-#include "types/collection.h"
+#include "engine/core/system_keys.h"
+#include "types/core/collection.h"
 #include "types/hash.h"
 #include "types/list.h"
 #include "types/set.h"

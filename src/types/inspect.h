@@ -6,9 +6,9 @@
 #include <cstdint>
 #include <string_view>
 
-#include "engine/view.h"
-#include "types/encoding.h"
-#include "types/keyspace.h"
+#include "engine/core/view.h"
+#include "types/core/encoding.h"
+#include "types/core/keyspace.h"
 
 namespace metastore::types {
 

@@ -19,9 +19,9 @@
 #include <vector>
 
 #include "base/status.h"
-#include "types/collection.h"
-#include "types/encoding.h"
-#include "types/ranked.h"
+#include "types/core/collection.h"
+#include "types/core/encoding.h"
+#include "types/core/ranked.h"
 
 namespace metastore::types {
 

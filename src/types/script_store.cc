@@ -10,7 +10,7 @@
 #include "base/check.h"
 #include "base/coding.h"
 #include "base/memory_budget.h"
-#include "engine/system_keys.h"
+#include "engine/core/system_keys.h"
 
 namespace metastore::types {
 namespace {

@@ -15,8 +15,8 @@
 #include <string_view>
 #include <vector>
 
-#include "engine/txn.h"
-#include "engine/view.h"
+#include "engine/core/txn.h"
+#include "engine/core/view.h"
 
 namespace metastore::types {
 

@@ -1,8 +1,8 @@
 // Sorted sets: members with scores, in the order of (score, member); members of one score stand in
 // the order of their bytes.
 //
-//   element     := member -> score:be64                   IEEE 754         (types/elements.h)
-//   place       := Family::kIndex  order:be64 member -> sign               (types/ranked.h)
+//   element     := member -> score:be64                   IEEE 754         (types/core/elements.h)
+//   place       := Family::kIndex  order:be64 member -> sign               (types/core/ranked.h)
 //   order       := the score's bits: below 0 all of them flipped, else the highest one; that of -0
 //                  is that of 0
 //   sign        := '-' where the score is -0, else nothing
@@ -30,9 +30,9 @@
 
 #include "base/random.h"
 #include "base/status.h"
-#include "types/elements.h"
-#include "types/encoding.h"
-#include "types/ranked.h"
+#include "types/core/elements.h"
+#include "types/core/encoding.h"
+#include "types/core/ranked.h"
 
 namespace metastore::types {
 

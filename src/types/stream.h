@@ -43,7 +43,7 @@
 #include <vector>
 
 #include "base/status.h"
-#include "types/collection.h"
+#include "types/core/collection.h"
 
 namespace metastore::types {
 

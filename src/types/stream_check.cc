@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "base/coding.h"
-#include "engine/system_keys.h"
+#include "engine/core/system_keys.h"
 #include "types/stream.h"
 #include "types/stream_rows.h"
 

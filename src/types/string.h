@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "base/status.h"
-#include "engine/txn.h"
-#include "engine/view.h"
-#include "types/keyspace.h"
+#include "engine/core/txn.h"
+#include "engine/core/view.h"
+#include "types/core/keyspace.h"
 #include "types/string_value.h"
 
 namespace metastore::types {

@@ -16,9 +16,9 @@
 #include <string_view>
 
 #include "base/status.h"
-#include "engine/txn.h"
-#include "engine/view.h"
-#include "types/keyspace.h"
+#include "engine/core/txn.h"
+#include "engine/core/view.h"
+#include "types/core/keyspace.h"
 
 namespace metastore::types {
 

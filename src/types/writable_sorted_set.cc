@@ -17,7 +17,7 @@ namespace {
 // write leaves must not depend on a node's configuration.
 constexpr EncodingLimits kRedisLimits;
 
-// As types/elements.cc counts a packed element.
+// As types/core/elements.cc counts a packed element.
 constexpr uint64_t PackedBytes(size_t member_bytes) { return member_bytes + kScoreBytes + 2; }
 
 }  // namespace

@@ -2,8 +2,10 @@
 // against the list of what its folder may see.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <fstream>
+#include <iterator>
 #include <map>
 #include <set>
 #include <sstream>
@@ -16,35 +18,41 @@ namespace {
 // Path below src/ → its text.
 using Sources = std::map<std::string, std::string>;
 
-const std::map<std::string, std::set<std::string>> kMayInclude = {
-    {"base", {"base"}},
-    {"raft", {"raft", "base"}},
-    {"resp", {"resp", "base"}},
-    {"engine", {"engine", "base"}},
-    {"types", {"types", "engine", "base"}},
-    {"script", {"script", "resp", "base"}},
-    {"commands", {"commands", "script", "types", "engine", "resp", "base"}},
-    {"replica", {"replica", "commands", "script", "types", "engine", "raft", "resp", "base"}},
-    {"server",
-     {"server", "replica", "commands", "script", "types", "engine", "raft", "resp", "base"}},
-    {"net", {"net", "server", "replica", "commands", "types", "engine", "raft", "resp", "base"}},
-    {"main",
-     {"main", "net", "server", "replica", "commands", "types", "engine", "raft", "resp", "base"}},
+// The Makefile's LAYERS, the topmost first.
+const std::vector<std::string>& Layers() {
+  static const std::vector<std::string> layers = [] {
+    std::vector<std::string> found = {"main"};
+    std::ifstream makefile("Makefile");
+    for (std::string line; std::getline(makefile, line);) {
+      if (!line.starts_with("LAYERS ")) continue;
+      std::istringstream words(line.substr(line.find('=') + 1));
+      found.insert(found.end(), std::istream_iterator<std::string>(words), {});
+    }
+    return found;
+  }();
+  return layers;
+}
+
+// Layers().size() if the folder is no layer.
+size_t DepthOf(const std::string& folder) {
+  return std::find(Layers().begin(), Layers().end(), folder) - Layers().begin();
+}
+
+// Lower folders that a top-level folder must not know all the same.
+const std::map<std::string, std::set<std::string>> kMustNotInclude = {
+    {"raft", {"resp"}},
+    {"disk", {"raft", "resp"}},
+    {"wal", {"resp"}},
+    {"engine", {"wal", "raft", "resp"}},
+    {"types", {"wal", "disk", "raft", "resp"}},
+    {"rdb", {"wal", "disk", "raft", "resp", "script"}},
+    {"script", {"types", "engine", "wal", "disk", "raft"}},
+    {"acl", {"wal", "disk", "raft"}},
+    {"commands", {"wal", "disk", "raft"}},
 };
 
-// The log's record types are raft's; nothing else of the engine knows them than what writes, reads
-// and checks the log.
-bool IsLogStoreException(const std::string& path, const std::string& included) {
-  const std::string file = path.substr(0, path.find('.'));
-  return (file == "engine/log_store" || file == "engine/log_codec" || file == "engine/log_files" ||
-          file == "engine/check") &&
-         (included == "raft/types.h" || included == "raft/node.h");
-}
-
-std::string FolderOf(const std::string& path) {
-  size_t slash = path.find('/');
-  return slash == std::string::npos ? "" : path.substr(0, slash);
-}
+std::string FolderOf(const std::string& path) { return std::filesystem::path(path).parent_path(); }
+std::string TopOf(const std::string& path) { return path.substr(0, path.find('/')); }
 
 // What a line includes, quotes or brackets and all; empty if it is no #include.
 std::string IncludedBy(const std::string& line) {
@@ -60,15 +68,14 @@ std::string IncludedBy(const std::string& line) {
 }
 
 bool MayInclude(const std::string& path, const std::string& include) {
-  const std::string folder = FolderOf(path);
   const std::string included = include.substr(1, include.size() - 2);
-  const std::string target = FolderOf(included);
-  if (target == "event2") return folder == "net";
-  if (target == "rocksdb") return folder == "engine";
-  if (include[0] == '<') return kMayInclude.count(target) == 0;  // ours are quoted
-  auto allowed = kMayInclude.find(folder);
-  if (allowed == kMayInclude.end()) return false;
-  return allowed->second.count(target) > 0 || IsLogStoreException(path, included);
+  if (TopOf(included) == "event2") return TopOf(path) == "net";
+  if (TopOf(included) == "rocksdb") return TopOf(path) == "engine";
+  const size_t depth = DepthOf(FolderOf(included));
+  if (include[0] == '<') return depth == Layers().size();  // ours are quoted
+  const auto banned = kMustNotInclude.find(TopOf(path));
+  if (banned != kMustNotInclude.end() && banned->second.contains(TopOf(included))) return false;
+  return depth < Layers().size() && DepthOf(FolderOf(path)) <= depth;
 }
 
 std::vector<std::string> Violations(const Sources& sources) {
@@ -108,32 +115,35 @@ TEST(LayersTest, IncludesPointDownOnly) {
   EXPECT_EQ(Violations(sources), std::vector<std::string>{});
 }
 
-TEST(LayersTest, EveryFolderOfTheSourceHasItsPlace) {
-  for (const auto& entry : std::filesystem::directory_iterator(SourceRoot())) {
-    EXPECT_TRUE(kMayInclude.count(entry.path().filename())) << entry.path();
+TEST(LayersTest, EveryFolderOfTheSourceHasItsPlaceAndAboutFortyFilesAtMost) {
+  std::map<std::string, int> files;
+  for (const auto& [path, text] : ReadSources()) ++files[FolderOf(path)];
+  for (const auto& [folder, count] : files) {
+    EXPECT_LT(DepthOf(folder), Layers().size()) << folder;
+    EXPECT_LE(count, 42) << folder;
   }
 }
 
 TEST(LayersTest, AnIncludeThatPointsUpIsFound) {
   EXPECT_EQ(Violations({{"base/a.h", "#include \"raft/node.h\"\n"},
-                        {"commands/a.cc", "#include \"replica/replica.h\"\n"},
+                        {"commands/a.cc", "#include \"replica/state/replica.h\"\n"},
                         {"engine/engine.cc", "#include \"raft/types.h\"\n"},
-                        {"engine/log_store.cc", "#include \"raft/log.h\"\n"},
+                        {"engine/x.cc", "#include \"wal/log.h\"\n"},
                         {"raft/a.cc", "#include \"resp/writer.h\"\n"},
-                        {"resp/a.cc", "int x;\n  #  include   \"engine/view.h\"  // why\n"},
-                        {"server/a.h", "#include \"net/loop.h\"\n"},
+                        {"resp/a.cc", "int x;\n  #  include   \"engine/core/view.h\"  // why\n"},
+                        {"server/node/a.h", "#include \"net/loop.h\"\n"},
                         {"types/a.h", "#include \"resp/writer.h\"\n"},
-                        {"types/b.h", "#include <engine/view.h>\n"}}),
+                        {"types/b.h", "#include <engine/core/view.h>\n"}}),
             (std::vector<std::string>{
                 "base/a.h: \"raft/node.h\"",
-                "commands/a.cc: \"replica/replica.h\"",
+                "commands/a.cc: \"replica/state/replica.h\"",
                 "engine/engine.cc: \"raft/types.h\"",
-                "engine/log_store.cc: \"raft/log.h\"",
+                "engine/x.cc: \"wal/log.h\"",
                 "raft/a.cc: \"resp/writer.h\"",
-                "resp/a.cc: \"engine/view.h\"",
-                "server/a.h: \"net/loop.h\"",
+                "resp/a.cc: \"engine/core/view.h\"",
+                "server/node/a.h: \"net/loop.h\"",
                 "types/a.h: \"resp/writer.h\"",
-                "types/b.h: <engine/view.h>",
+                "types/b.h: <engine/core/view.h>",
             }));
 }
 
@@ -162,8 +172,8 @@ TEST(LayersTest, AFileOutsideTheLayersAndAPathThatIsNotFromSrcAreFound) {
 }
 
 TEST(LayersTest, ProperIncludesAreNoViolation) {
-  EXPECT_EQ(Violations({{"engine/log_store.h", "#include \"raft/types.h\"\n"},
-                        {"engine/log_store.cc", "#include \"raft/node.h\"\n"},
+  EXPECT_EQ(Violations({{"wal/log_store.h", "#include \"raft/types.h\"\n"},
+                        {"wal/log_store.cc", "#include \"raft/node.h\"\n"},
                         {"net/peer.cc", "#include <event2/event.h>\n#include \"replica/x.pb.h\"\n"},
                         {"base/a.cc", "#include <string>\n#include <sys/stat.h>\n// \"net/x.h\"\n"},
                         {"raft/a.cc", "#include \"base/check.h\"\n"}}),

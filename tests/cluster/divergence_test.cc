@@ -6,7 +6,7 @@
 #include "engine/engine.h"
 #include "tests/cluster/clients.h"
 #include "tests/cluster/harness.h"
-#include "types/keyspace.h"
+#include "types/core/keyspace.h"
 
 namespace metastore::cluster_test {
 namespace {

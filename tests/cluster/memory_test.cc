@@ -10,7 +10,7 @@
 #include <sstream>
 #include <thread>
 
-#include "base/crc32c.h"
+#include "base/algorithms/crc32c.h"
 #include "base/random.h"
 #include "tests/cluster/clients.h"
 #include "tests/cluster/harness.h"

@@ -11,9 +11,9 @@
 #include <sstream>
 #include <thread>
 
-#include "server/config_file.h"
-#include "server/option_values.h"
-#include "server/options.h"
+#include "config/config_file.h"
+#include "config/option_values.h"
+#include "config/options.h"
 #include "tests/cluster/clients.h"
 #include "tests/support/certificates.h"
 

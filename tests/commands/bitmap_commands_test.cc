@@ -1,4 +1,4 @@
-#include "tests/commands/harness.h"
+#include "tests/support/command_harness.h"
 
 // The expected replies are redis-server 7.0.15's.
 namespace metastore::test {

@@ -1,6 +1,6 @@
 // The expected replies are redis-server 7.0.15's.
-#include "base/crc64.h"
-#include "tests/commands/harness.h"
+#include "base/algorithms/crc64.h"
+#include "tests/support/command_harness.h"
 
 namespace metastore::test {
 namespace {

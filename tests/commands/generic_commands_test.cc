@@ -2,12 +2,12 @@
 #include <map>
 #include <set>
 
-#include "commands/errors.h"
-#include "commands/keys.h"
-#include "tests/commands/harness.h"
+#include "commands/core/errors.h"
+#include "commands/core/keys.h"
 #include "tests/support/chance.h"
+#include "tests/support/command_harness.h"
 #include "tests/support/seed.h"
-#include "types/keyspace.h"
+#include "types/core/keyspace.h"
 
 namespace metastore::test {
 namespace {

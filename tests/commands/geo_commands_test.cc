@@ -1,5 +1,5 @@
 // The expected replies are redis-server 7.0.15's.
-#include "tests/commands/harness.h"
+#include "tests/support/command_harness.h"
 #include "types/sorted_set.h"
 
 namespace metastore::test {

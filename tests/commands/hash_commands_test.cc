@@ -3,7 +3,7 @@
 #include <map>
 #include <set>
 
-#include "tests/commands/harness.h"
+#include "tests/support/command_harness.h"
 
 namespace metastore::test {
 namespace {

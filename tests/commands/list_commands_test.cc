@@ -2,7 +2,7 @@
 #include <string>
 #include <vector>
 
-#include "tests/commands/harness.h"
+#include "tests/support/command_harness.h"
 
 namespace metastore::test {
 namespace {

@@ -4,8 +4,8 @@
 #include <set>
 #include <string>
 
-#include "tests/commands/harness.h"
-#include "types/rdb.h"
+#include "rdb/rdb.h"
+#include "tests/support/command_harness.h"
 
 namespace metastore::test {
 namespace {

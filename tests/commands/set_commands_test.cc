@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <set>
 
-#include "tests/commands/harness.h"
+#include "tests/support/command_harness.h"
 #include "types/set.h"
 
 namespace metastore::test {

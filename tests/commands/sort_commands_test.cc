@@ -1,8 +1,8 @@
 // The expected replies are redis-server 7.0.15's.
 #include <algorithm>
 
-#include "commands/keys.h"
-#include "tests/commands/harness.h"
+#include "commands/core/keys.h"
+#include "tests/support/command_harness.h"
 
 namespace metastore::test {
 namespace {

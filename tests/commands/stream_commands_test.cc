@@ -1,7 +1,7 @@
 #include <algorithm>
 
-#include "commands/keys.h"
-#include "tests/commands/harness.h"
+#include "commands/core/keys.h"
+#include "tests/support/command_harness.h"
 #include "types/stream.h"
 
 // The expected replies are redis-server 7.0.15's.

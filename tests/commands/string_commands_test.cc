@@ -1,4 +1,4 @@
-#include "tests/commands/harness.h"
+#include "tests/support/command_harness.h"
 
 namespace metastore::test {
 namespace {

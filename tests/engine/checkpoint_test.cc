@@ -4,11 +4,11 @@
 
 #include <map>
 
+#include "base/algorithms/crc32c.h"
 #include "base/coding.h"
-#include "base/crc32c.h"
 #include "base/random.h"
 #include "engine/engine.h"
-#include "tests/engine/scratch.h"
+#include "tests/support/scratch.h"
 
 namespace metastore::engine {
 namespace {

@@ -10,7 +10,7 @@
 
 #include "base/check.h"
 #include "engine/rocks.h"
-#include "tests/engine/scratch.h"
+#include "tests/support/scratch.h"
 
 namespace metastore::engine {
 namespace {

@@ -10,8 +10,8 @@
 
 #include "base/random.h"
 #include "engine/checkpoint.h"
-#include "engine/system_keys.h"
-#include "tests/engine/scratch.h"
+#include "engine/core/system_keys.h"
+#include "tests/support/scratch.h"
 #include "tests/support/seed.h"
 
 namespace metastore::engine {

@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "base/crc32c.h"
+#include "base/algorithms/crc32c.h"
 
 namespace metastore::engine {
 namespace {

@@ -16,8 +16,8 @@
 #include "base/random.h"
 #include "engine/hash_memtable.h"
 #include "engine/tree_memtable.h"
-#include "tests/engine/scratch.h"
 #include "tests/support/sanitized.h"
+#include "tests/support/scratch.h"
 #include "tests/support/seed.h"
 
 namespace metastore::engine {

@@ -12,8 +12,8 @@
 
 #include "base/random.h"
 #include "engine/engine.h"
-#include "tests/engine/scratch.h"
 #include "tests/support/sanitized.h"
+#include "tests/support/scratch.h"
 #include "tests/support/seed.h"
 
 namespace metastore::engine {

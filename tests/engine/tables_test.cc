@@ -9,7 +9,7 @@
 #include "base/check.h"
 #include "base/random.h"
 #include "engine/database.h"
-#include "tests/engine/scratch.h"
+#include "tests/support/scratch.h"
 
 namespace metastore::engine {
 namespace {

@@ -15,8 +15,8 @@
 #include <string>
 #include <vector>
 
+#include "base/algorithms/crc32c.h"
 #include "base/coding.h"
-#include "base/crc32c.h"
 #include "engine/checkpoint.h"
 #include "tests/fuzz/fuzzer.h"
 

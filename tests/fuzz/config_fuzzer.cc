@@ -4,8 +4,8 @@
 #include <string_view>
 
 #include "base/check.h"
-#include "server/config.h"
-#include "server/config_file.h"
+#include "config/config.h"
+#include "config/config_file.h"
 
 using metastore::server::Config;
 

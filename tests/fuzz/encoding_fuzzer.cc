@@ -3,19 +3,19 @@
 #include <optional>
 #include <string>
 
-#include "engine/data_directory.h"
-#include "engine/log_codec.h"
-#include "engine/system_keys.h"
+#include "disk/data_directory.h"
+#include "engine/core/system_keys.h"
 #include "raft/types.h"
-#include "replica/topology.h"
+#include "replica/state/topology.h"
 #include "tests/fuzz/fuzzer.h"
 #include "tests/support/memory_txn.h"
+#include "types/core/keyspace.h"
 #include "types/hash.h"
-#include "types/keyspace.h"
 #include "types/list.h"
 #include "types/set.h"
 #include "types/sorted_set.h"
 #include "types/stream.h"
+#include "wal/log_codec.h"
 
 namespace engine = metastore::engine;
 namespace raft = metastore::raft;

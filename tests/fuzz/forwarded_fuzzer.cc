@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "base/parse.h"
-#include "replica/item_check.h"
-#include "replica/state_machine.h"
-#include "server/command_table.h"
+#include "commands/core/command_table.h"
+#include "replica/state/item_check.h"
+#include "replica/state/state_machine.h"
 #include "tests/fuzz/fuzzer.h"
 #include "tests/support/memory_engine.h"
 

@@ -5,8 +5,8 @@
 
 #include "tests/fuzz/fuzzer.h"
 #include "tests/support/memory_txn.h"
+#include "types/core/keyspace.h"
 #include "types/hyperloglog.h"
-#include "types/keyspace.h"
 #include "types/string_value.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {

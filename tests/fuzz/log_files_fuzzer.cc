@@ -14,9 +14,9 @@
 #include <fstream>
 #include <string>
 
-#include "base/crc32c.h"
-#include "engine/log_files.h"
+#include "base/algorithms/crc32c.h"
 #include "tests/fuzz/fuzzer.h"
+#include "wal/log_files.h"
 
 namespace {
 

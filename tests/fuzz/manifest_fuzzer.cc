@@ -8,7 +8,7 @@
 #include <algorithm>
 #include <string>
 
-#include "base/crc32c.h"
+#include "base/algorithms/crc32c.h"
 #include "engine/manifest_check.h"
 #include "tests/fuzz/fuzzer.h"
 

@@ -3,13 +3,13 @@
 // is the same.
 #include <string>
 
-#include "base/crc64.h"
+#include "base/algorithms/crc64.h"
+#include "rdb/rdb.h"
 #include "tests/fuzz/fuzzer.h"
 #include "tests/support/check_value.h"
 #include "tests/support/memory_txn.h"
+#include "types/core/keyspace.h"
 #include "types/inspect.h"
-#include "types/keyspace.h"
-#include "types/rdb.h"
 
 namespace {
 

@@ -19,7 +19,7 @@
 #include <filesystem>
 #include <utility>
 
-#include "server/config.h"
+#include "config/config.h"
 
 namespace metastore::net {
 namespace {

@@ -10,8 +10,8 @@
 #include <string>
 #include <string_view>
 
+#include "config/config.h"
 #include "net/io_loop.h"
-#include "server/config.h"
 #include "tests/support/certificates.h"
 #include "tests/support/fake_replica.h"
 #include "tests/support/local_commands.h"

@@ -15,7 +15,7 @@
 #include <memory>
 #include <string>
 
-#include "server/config.h"
+#include "config/config.h"
 #include "tests/net/node.h"
 #include "tests/support/fake_clock.h"
 

@@ -9,7 +9,7 @@
 namespace metastore::raft {
 namespace {
 
-TEST(RaftInflightsTest, TheWindowCountsBytesAndMessagesThroughItsRing) {
+TEST(RaftInflightsTest, TheWindowCountsBytesAndMessages) {
   Inflights window;
   Index last = 0;
   Index freed = 0;

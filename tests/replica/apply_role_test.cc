@@ -8,7 +8,7 @@
 #include <thread>
 
 #include "base/parse.h"
-#include "commands/command_spec.h"
+#include "commands/core/command_spec.h"
 #include "raft/mixed_copies.h"
 #include "tests/support/fake_clock.h"
 #include "tests/support/memory_engine.h"

@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "base/parse.h"
-#include "commands/context.h"
-#include "commands/errors.h"
-#include "replica/item_check.h"
+#include "commands/core/context.h"
+#include "commands/core/errors.h"
+#include "replica/state/item_check.h"
 #include "resp/writer.h"
 
 namespace metastore::replica {

@@ -6,7 +6,7 @@
 #include <memory>
 #include <string>
 
-#include "replica/proposal.h"
+#include "replica/state/proposal.h"
 
 namespace metastore::replica {
 namespace {

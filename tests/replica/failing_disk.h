@@ -1,6 +1,6 @@
 // A disk whose Nth operation fails. The calls that write (open for writing, write, sync, rename,
 // link, mkdir, unlink, truncate …) are defined in the test's own program, in front of the C
-// library's: so what RocksDB does and what engine/file.cc does is counted alike, in the order in
+// library's: so what RocksDB does and what disk/file.cc does is counted alike, in the order in
 // which it happens.
 #pragma once
 

@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "base/parse.h"
-#include "replica/state_machine.h"
-#include "tests/engine/scratch.h"
+#include "replica/state/state_machine.h"
 #include "tests/replica/collection_load.h"
+#include "tests/support/scratch.h"
 
 namespace metastore::replica {
 namespace {

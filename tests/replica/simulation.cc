@@ -6,14 +6,14 @@
 #include <utility>
 
 #include "base/parse.h"
-#include "commands/command_spec.h"
+#include "commands/core/command_spec.h"
 #include "raft/membership.h"
-#include "replica/check.h"
-#include "replica/item_check.h"
 #include "replica/known_peers.h"
+#include "replica/state/item_check.h"
 #include "tests/replica/collection_load.h"
 #include "tests/replica/witness.h"
-#include "types/keyspace.h"
+#include "tools/check.h"
+#include "types/core/keyspace.h"
 
 namespace metastore::replica {
 namespace {
@@ -25,6 +25,8 @@ constexpr int kClientsPerNode = 3;
 // Collections need more commands between two faults to become large.
 constexpr int kCollectionClientsPerNode = 8;
 constexpr uint64_t kCollectionCalm = 3;
+
+uint64_t CommandMemoryBytes(raft::NodeId id) { return (256 + id) << 20; }
 
 // What survives a crash.
 class Disk : public raft::LogReader {
@@ -91,7 +93,6 @@ class StoppedDisk : public engine::StoppedNode {
       : view_(engine.Share(), /*now_ms=*/0), tables_(engine.tables()) {}
   bool is_backup() const override { return false; }
   std::optional<engine::Identity> CheckIdentity() override { return std::nullopt; }
-  std::optional<engine::StoppedLog> CheckLog(const VisitEntry&) override { return std::nullopt; }
   bool OpenDatabase() override { return true; }
   bool ForEach(engine::Family family, const VisitRecord& visit) override {
     for (const auto& [key, value] : tables_[family]) visit(key, value);
@@ -278,7 +279,7 @@ class Simulation {
     Deliver(message.from, message.to, [this, message](Run& run) {
       if (!options_.late_clock) run.ReadClock();
       if (const Run* sender = runs_[message.from - 1].get()) {
-        run.driver().OnReport(message.from, sender->WallMs(), /*command_memory_bytes=*/0);
+        run.driver().OnReport(message.from, sender->WallMs(), CommandMemoryBytes(message.from));
       }
       run.driver().OnRaftMessage(message);
     });
@@ -867,6 +868,7 @@ Run::Run(Simulation* simulation, raft::NodeId id, Disk* disk)
   options.seed = options.raft.seed + 7;
   options.request_timeout_ns = 800'000'000;
   options.log_retain_bytes = 1000;
+  options.command_memory_bytes = CommandMemoryBytes(id);
   driver_ = std::make_unique<RaftDriver>(options, disk, simulation->now_ns(), this);
   ReadClock();
   driver_->OnState(*disk->engine.NewView(0));

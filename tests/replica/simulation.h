@@ -22,7 +22,7 @@
 
 #include "base/random.h"
 #include "replica/raft_driver.h"
-#include "replica/state_machine.h"
+#include "replica/state/state_machine.h"
 #include "tests/support/memory_engine.h"
 
 namespace metastore::replica {

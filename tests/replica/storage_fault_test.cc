@@ -19,17 +19,17 @@
 #include <thread>
 
 #include "base/coding.h"
+#include "disk/data_directory.h"
 #include "engine/checkpoint.h"
-#include "engine/data_directory.h"
+#include "engine/core/system_keys.h"
 #include "engine/engine.h"
-#include "engine/log_store.h"
-#include "engine/system_keys.h"
-#include "replica/check.h"
-#include "replica/recovery.h"
-#include "tests/engine/scratch.h"
+#include "replica/state/recovery.h"
 #include "tests/replica/failing_disk.h"
-#include "types/keyspace.h"
+#include "tests/support/scratch.h"
+#include "tools/check.h"
+#include "types/core/keyspace.h"
 #include "types/string_value.h"
+#include "wal/log_store.h"
 
 extern char** environ;
 

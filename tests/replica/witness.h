@@ -10,9 +10,9 @@
 #include "base/random.h"
 #include "engine/engine.h"
 #include "raft/types.h"
-#include "replica/state_machine.h"
-#include "tests/engine/scratch.h"
+#include "replica/state/state_machine.h"
 #include "tests/support/memory_engine.h"
+#include "tests/support/scratch.h"
 
 namespace metastore::replica {
 

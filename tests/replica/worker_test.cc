@@ -5,7 +5,7 @@
 #include <atomic>
 #include <future>
 
-#include "engine/system_keys.h"
+#include "engine/core/system_keys.h"
 #include "tests/support/fake_clock.h"
 #include "tests/support/memory_engine.h"
 

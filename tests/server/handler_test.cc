@@ -1,9 +1,9 @@
 #include "tests/server/handler_test.h"
 
 #include "base/check.h"
-#include "commands/errors.h"
+#include "commands/core/errors.h"
 #include "resp/writer.h"
-#include "server/local_context.h"
+#include "server/dispatch/local_context.h"
 
 namespace metastore::server {
 

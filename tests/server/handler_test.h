@@ -7,11 +7,11 @@
 #include <string>
 #include <vector>
 
+#include "commands/core/command_table.h"
+#include "config/config.h"
 #include "resp/value.h"
-#include "server/command_table.h"
-#include "server/config.h"
-#include "server/server.h"
-#include "server/session.h"
+#include "server/node/server.h"
+#include "server/session/session.h"
 #include "tests/support/fake_clock.h"
 #include "tests/support/fake_replica.h"
 #include "tests/support/words.h"

@@ -11,12 +11,12 @@
 #include <utility>
 #include <vector>
 
+#include "commands/core/command_table.h"
 #include "engine/engine.h"
-#include "replica/proposal.h"
-#include "replica/state_machine.h"
-#include "server/command_table.h"
-#include "tests/engine/scratch.h"
+#include "replica/state/proposal.h"
+#include "replica/state/state_machine.h"
 #include "tests/script/lua_fixture.h"
+#include "tests/support/scratch.h"
 #include "types/string.h"
 
 namespace metastore::server {

@@ -13,13 +13,13 @@
 #include <utility>
 #include <vector>
 
+#include "commands/core/command_table.h"
 #include "engine/engine.h"
-#include "replica/proposal.h"
-#include "replica/state_machine.h"
+#include "replica/state/proposal.h"
+#include "replica/state/state_machine.h"
 #include "resp/parser.h"
-#include "server/command_table.h"
-#include "tests/engine/scratch.h"
-#include "types/keyspace.h"
+#include "tests/support/scratch.h"
+#include "types/core/keyspace.h"
 
 namespace metastore::server {
 namespace {
@@ -117,7 +117,7 @@ TEST(KnownLogTest, EachVersionComputesWhatItAlwaysDid) {
       if (std::getenv("NEW_DIGESTS") == nullptr) {
         ASSERT_EQ(now, line) << kLog << ", lines " << before << " to " << number
                              << ": the state machine computes other bytes than it did: see "
-                                "engine/machine_version.h";
+                                "engine/core/machine_version.h";
       }
       line = now;
       before = number;

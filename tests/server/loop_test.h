@@ -9,11 +9,11 @@
 #include <string_view>
 #include <vector>
 
-#include "server/command_table.h"
-#include "server/config.h"
-#include "server/dispatcher.h"
-#include "server/server.h"
-#include "server/session.h"
+#include "commands/core/command_table.h"
+#include "config/config.h"
+#include "server/dispatch/dispatcher.h"
+#include "server/node/server.h"
+#include "server/session/session.h"
 #include "tests/support/fake_clock.h"
 #include "tests/support/fake_replica.h"
 #include "tests/support/words.h"

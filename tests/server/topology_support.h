@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "replica/replica.h"
+#include "replica/state/replica.h"
 
 namespace metastore::server {
 

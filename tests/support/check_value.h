@@ -3,8 +3,8 @@
 
 #include <string_view>
 
+#include "types/core/keyspace.h"
 #include "types/hash.h"
-#include "types/keyspace.h"
 #include "types/list.h"
 #include "types/set.h"
 #include "types/sorted_set.h"

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <utility>
 
-#include "engine/view.h"
+#include "engine/core/view.h"
 
 namespace metastore::test {
 

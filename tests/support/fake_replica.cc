@@ -2,11 +2,11 @@
 
 #include <optional>
 
+#include "acl/user_store.h"
 #include "base/check.h"
-#include "commands/errors.h"
-#include "commands/user_store.h"
+#include "commands/core/errors.h"
 #include "resp/writer.h"
-#include "types/keyspace.h"
+#include "types/core/keyspace.h"
 
 namespace metastore::test {
 namespace {

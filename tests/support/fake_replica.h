@@ -13,10 +13,10 @@
 #include <utility>
 #include <vector>
 
+#include "commands/core/command_table.h"
 #include "commands/scripting.h"
-#include "replica/proposal.h"
-#include "replica/replica.h"
-#include "server/command_table.h"
+#include "replica/state/proposal.h"
+#include "replica/state/replica.h"
 #include "tests/support/memory_txn.h"
 
 namespace metastore::test {

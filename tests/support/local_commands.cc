@@ -5,10 +5,10 @@
 #include <string>
 
 #include "base/status.h"
-#include "commands/command_spec.h"
-#include "commands/errors.h"
-#include "server/local_context.h"
-#include "types/keyspace.h"
+#include "commands/core/command_spec.h"
+#include "commands/core/errors.h"
+#include "server/dispatch/local_context.h"
+#include "types/core/keyspace.h"
 
 namespace metastore::test {
 

@@ -10,7 +10,7 @@
 #include <cstddef>
 #include <functional>
 
-#include "server/command_table.h"
+#include "commands/core/command_table.h"
 
 namespace metastore::test {
 

@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
+#include "engine/core/system_keys.h"
 #include "engine/engine.h"
-#include "engine/system_keys.h"
 
 namespace metastore::testing_support {
 

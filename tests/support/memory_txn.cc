@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/check.h"
-#include "engine/system_keys.h"
+#include "engine/core/system_keys.h"
 
 namespace metastore::test {
 

@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "base/random.h"
+#include "engine/core/txn.h"
 #include "engine/seek_cache.h"
-#include "engine/txn.h"
 
 namespace metastore::test {
 

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "base/crc32c.h"
+#include "base/algorithms/crc32c.h"
 #include "tests/support/memory_txn.h"
 #include "tests/support/seed.h"
 #include "types/string.h"

@@ -9,7 +9,7 @@
 
 #include "base/coding.h"
 #include "base/random.h"
-#include "engine/system_keys.h"
+#include "engine/core/system_keys.h"
 #include "tests/support/memory_txn.h"
 #include "tests/support/seed.h"
 

@@ -18,7 +18,7 @@ WRITES_PER_STEP = 100
 
 
 def newest_machine_version():
-    header = (ROOT / "src/engine/machine_version.h").read_text()
+    header = (ROOT / "src/engine/core/machine_version.h").read_text()
     return max(map(int, re.findall(r"uint8_t k\w+ = (\d+);", header)))
 
 

@@ -1,0 +1,339 @@
+#include "acl/selector.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/glob.h"
+#include "base/parse.h"
+#include "commands/core/categories.h"
+#include "commands/core/keys.h"
+
+namespace metastore::commands {
+namespace {
+
+constexpr uint8_t kMayRead = 1;
+constexpr uint8_t kMayWrite = 2;
+
+Status Bad(std::string what) { return Status::InvalidArgument(std::move(what)); }
+Status BadSyntax() { return Bad("Syntax error"); }
+Status Unknown() { return Bad("Unknown command or category name in ACL"); }
+Status Useless(std::string_view all, std::string_view reset, std::string_view what) {
+  return Bad("Adding a pattern after the * pattern (or the '" + std::string(all) +
+             "' flag) is not valid and does not have any effect. Try '" + std::string(reset) +
+             "' to start with an empty list of " + std::string(what));
+}
+
+bool HasSpaces(std::string_view text) {
+  return std::any_of(text.begin(), text.end(),
+                     [](char c) { return c == ' ' || (c >= '\t' && c <= '\r') || c == '\0'; });
+}
+
+std::string Lower(std::string_view text) {
+  std::string lower(text);
+  std::transform(lower.begin(), lower.end(), lower.begin(), ToLowerAscii);
+  return lower;
+}
+
+// "get", "client|list".
+NamedCommand FindByFullName(CommandFinder find, std::string_view name) {
+  const size_t bar = name.find('|');
+  const CommandSpec* command = find(name.substr(0, bar));
+  if (command == nullptr || bar == name.npos) return {command, nullptr};
+  for (const CommandSpec& sub : command->subcommands) {
+    if (EqualsIgnoreCase(sub.name, name.substr(bar + 1))) return {&sub, command};
+  }
+  return {};
+}
+
+// The arguments that are channels. Other commands name none.
+struct ChannelUse {
+  std::string_view command;
+  bool several;
+  bool are_patterns;
+};
+constexpr ChannelUse kChannelUses[] = {
+    {"publish", false, false},   {"spublish", false, false}, {"subscribe", true, false},
+    {"ssubscribe", true, false}, {"psubscribe", true, true},
+};
+const ChannelUse* ChannelsOf(const NamedCommand& command) {
+  if ((command.spec->flags & kPubsub) == 0 || command.container != nullptr) return nullptr;
+  for (const ChannelUse& use : kChannelUses) {
+    if (use.command == command.spec->name) return &use;
+  }
+  return nullptr;
+}
+
+// FindKeys looks behind the first word that a key may follow, as Redis's COMMAND GETKEYS does, but
+// of several the last one counts: GEORADIUS … STORE a STORE b. So each of them is looked at.
+std::vector<KeyUse> KeysToCheck(const CommandSpec& spec, Args args) {
+  std::vector<KeyUse> keys = FindKeys(spec, args);
+  for (const KeySpec& key : spec.key_specs) {
+    if (key.search != KeySearch::kKeyword || key.range.last != 0) continue;
+    for (size_t i = static_cast<size_t>(key.range.first); i + 1 < args.size(); ++i) {
+      if (!EqualsIgnoreCase(args[i], key.keyword)) continue;
+      keys.push_back({static_cast<int>(i) + 1, key.access, key.effects});
+    }
+  }
+  return keys;
+}
+
+}  // namespace
+
+std::string NamedCommand::FullName() const {
+  const std::string name(spec->name);
+  return container == nullptr ? name : std::string(container->name) + "|" + name;
+}
+
+std::string_view ReasonOf(const Verdict& verdict) {
+  if (verdict.denial == Denial::kKey) return "key";
+  return verdict.denial == Denial::kChannel ? "channel" : "command";
+}
+
+std::string ObjectOf(const Verdict& verdict, const NamedCommand& command, Args args) {
+  return verdict.position == 0 ? command.FullName()
+                               : std::string(args[static_cast<size_t>(verdict.position)]);
+}
+
+// --- rules -----------------------------------------------------------------------------------
+
+Status Selector::SetRule(std::string_view rule, CommandFinder find) {
+  const auto is = [rule](std::string_view word) { return EqualsIgnoreCase(rule, word); };
+  if (is("allkeys") || is("~*")) {
+    all_keys_ = true;
+    keys_.clear();
+  } else if (is("resetkeys")) {
+    all_keys_ = false;
+    keys_.clear();
+  } else if (is("allchannels") || is("&*")) {
+    all_channels_ = true;
+    channels_.clear();
+  } else if (is("resetchannels")) {
+    all_channels_ = false;
+    channels_.clear();
+  } else if (is("allcommands") || is("+@all")) {
+    all_commands_ = true;
+    commands_.clear();
+  } else if (is("nocommands") || is("-@all")) {
+    all_commands_ = false;
+    commands_.clear();
+  } else if (rule.starts_with('~') || rule.starts_with('%')) {
+    return SetKeyRule(rule);
+  } else if (rule.starts_with('&')) {
+    return SetChannelRule(rule.substr(1));
+  } else if (rule.starts_with('+') || rule.starts_with('-')) {
+    Result<CommandRule> parsed = ParseCommandRule(rule, find);
+    if (!parsed.ok()) return parsed.status();
+    AddCommandRule(std::move(*parsed));
+  } else {
+    return BadSyntax();
+  }
+  return Status::Ok();
+}
+
+void Selector::RestoreRule(std::string_view rule, CommandFinder find) {
+  if (SetRule(rule, find).ok() || rule.empty()) return;
+  CommandRule unknown;
+  unknown.allows = rule[0] == '+';
+  unknown.text = Lower(rule.substr(1));
+  commands_.push_back(std::move(unknown));
+}
+
+// "~pattern", or "%R~", "%W~" and "%RW~" before it.
+Status Selector::SetKeyRule(std::string_view rule) {
+  if (all_keys_) return Useless("allkeys", "resetkeys", "patterns");
+  uint8_t access = kMayRead | kMayWrite;
+  const size_t tilde = rule.find('~');
+  if (rule[0] == '%') {
+    access = 0;
+    if (tilde == rule.npos) return BadSyntax();
+    for (char letter : rule.substr(1, tilde - 1)) {
+      const char lower = ToLowerAscii(letter);
+      const uint8_t added = lower == 'r' ? kMayRead : lower == 'w' ? kMayWrite : 0;
+      if (added == 0 || (access & added) != 0) return BadSyntax();
+      access |= added;
+    }
+    if (access == 0) return BadSyntax();
+  }
+  const std::string_view pattern = rule.substr(tilde + 1);
+  if (HasSpaces(pattern)) return BadSyntax();
+  const auto same = std::find_if(keys_.begin(), keys_.end(),
+                                 [pattern](const KeyRule& key) { return key.pattern == pattern; });
+  if (same != keys_.end()) {
+    same->access |= access;
+  } else {
+    keys_.push_back({std::string(pattern), access});
+  }
+  return Status::Ok();
+}
+
+Status Selector::SetChannelRule(std::string_view channel) {
+  if (all_channels_) return Useless("allchannels", "resetchannels", "channels");
+  if (HasSpaces(channel)) return BadSyntax();
+  if (std::find(channels_.begin(), channels_.end(), channel) == channels_.end()) {
+    channels_.emplace_back(channel);
+  }
+  return Status::Ok();
+}
+
+Result<Selector::CommandRule> Selector::ParseCommandRule(std::string_view rule,
+                                                         CommandFinder find) {
+  CommandRule parsed;
+  parsed.allows = rule[0] == '+';
+  const std::string_view name = rule.substr(1);
+  parsed.text = Lower(name);
+  if (name.starts_with('@')) {
+    parsed.category = CategoryByName(name.substr(1));
+    if (parsed.category == 0) return Unknown();
+    return parsed;
+  }
+  parsed.command = FindByFullName(find, name).spec;
+  const size_t bar = name.rfind('|');
+  if (parsed.command != nullptr) return parsed;
+  if (!parsed.allows || bar == name.npos) return Unknown();
+  // "+select|0": the command with that first argument alone.
+  const NamedCommand command = FindByFullName(find, name.substr(0, bar));
+  if (command.spec == nullptr) return Unknown();
+  if (command.container != nullptr) {
+    return Bad("Allowing first-arg of a subcommand is not supported");
+  }
+  if (bar + 1 == name.size()) return BadSyntax();
+  if (!command.spec->subcommands.empty()) return Unknown();
+  parsed.command = command.spec;
+  parsed.has_first_arg = true;
+  parsed.first_arg = parsed.text.substr(bar + 1);
+  return parsed;
+}
+
+// What the rule says anew is forgotten.
+void Selector::AddCommandRule(CommandRule rule) {
+  std::erase_if(commands_, [&rule](const CommandRule& old) {
+    return old.text == rule.text || old.text.starts_with(rule.text + "|");
+  });
+  commands_.push_back(std::move(rule));
+}
+
+std::vector<std::string> Selector::Rules() const {
+  std::vector<std::string> rules;
+  if (all_keys_) rules.push_back("~*");
+  for (const KeyRule& key : keys_) {
+    std::string rule = "%";
+    if ((key.access & kMayRead) != 0) rule += 'R';
+    if ((key.access & kMayWrite) != 0) rule += 'W';
+    rules.push_back(rule + "~" + key.pattern);
+  }
+  if (all_channels_) rules.push_back("&*");
+  for (const std::string& channel : channels_) rules.push_back("&" + channel);
+  if (all_commands_) rules.push_back("+@all");
+  for (const CommandRule& rule : commands_) rules.push_back((rule.allows ? "+" : "-") + rule.text);
+  return rules;
+}
+
+// --- what is shown ---------------------------------------------------------------------------
+
+std::string Selector::DescribeKeys() const {
+  if (all_keys_) return "~*";
+  std::string text;
+  for (const KeyRule& key : keys_) {
+    if (!text.empty()) text += ' ';
+    if (key.access == kMayRead) text += "%R";
+    if (key.access == kMayWrite) text += "%W";
+    text += "~" + key.pattern;
+  }
+  return text;
+}
+
+std::string Selector::DescribeChannels() const {
+  if (all_channels_) return "&*";
+  std::string text;
+  for (const std::string& channel : channels_) text += (text.empty() ? "&" : " &") + channel;
+  return text;
+}
+
+std::string Selector::DescribeCommands() const {
+  std::string text = all_commands_ ? "+@all" : "-@all";
+  for (const CommandRule& rule : commands_) text += (rule.allows ? " +" : " -") + rule.text;
+  return text;
+}
+
+std::string Selector::Describe() const {
+  std::string text = DescribeKeys();
+  if (!text.empty()) text += ' ';
+  if (!all_channels_) text += "resetchannels ";
+  const std::string channels = DescribeChannels();
+  if (!channels.empty()) text += channels + " ";
+  return text + DescribeCommands();
+}
+
+// --- what is allowed -------------------------------------------------------------------------
+
+bool Selector::AllowsEverything() const {
+  return all_keys_ && all_channels_ && all_commands_ &&
+         std::all_of(commands_.begin(), commands_.end(),
+                     [](const CommandRule& rule) { return rule.allows; });
+}
+
+bool Selector::AllowsCommand(const NamedCommand& command, Args args) const {
+  if ((command.spec->flags & kNoAuth) != 0) return true;
+  uint32_t categories = CategoriesOf(*command.spec);
+  if (command.container != nullptr) categories |= CategoriesOf(*command.container);
+  for (auto rule = commands_.rbegin(); rule != commands_.rend(); ++rule) {
+    if (rule->category != 0) {
+      if ((categories & rule->category) != 0) return rule->allows;
+    } else if (rule->has_first_arg) {
+      if (rule->command == command.spec && args.size() > 1 &&
+          EqualsIgnoreCase(args[1], rule->first_arg)) {
+        return true;
+      }
+    } else if (rule->command != nullptr &&
+               (rule->command == command.spec || rule->command == command.container)) {
+      return rule->allows;
+    }
+  }
+  return all_commands_;
+}
+
+bool Selector::AllowsKey(std::string_view key, uint8_t effects) const {
+  uint8_t access = 0;
+  if ((effects & kKeyAccess) != 0) access |= kMayRead;
+  if ((effects & (kKeyInsert | kKeyDelete | kKeyUpdate)) != 0) access |= kMayWrite;
+  return std::any_of(keys_.begin(), keys_.end(), [key, access](const KeyRule& rule) {
+    return (rule.access & access) == access && GlobMatch(rule.pattern, key);
+  });
+}
+
+bool Selector::AllowsChannel(std::string_view channel, bool is_pattern) const {
+  if (all_channels_) return true;
+  return std::any_of(channels_.begin(), channels_.end(), [&](const std::string& pattern) {
+    return is_pattern ? pattern == channel : GlobMatch(pattern, channel);
+  });
+}
+
+Verdict Selector::Check(const NamedCommand& command, Args args) const {
+  if (!AllowsCommand(command, args)) return {Denial::kCommand};
+  if (!ArityFits(*command.spec, args)) return {};
+  if (!all_keys_) {
+    for (const KeyUse& key : KeysToCheck(*command.spec, args)) {
+      const std::string_view name = args[static_cast<size_t>(key.position)];
+      if (!AllowsKey(name, key.effects)) return {Denial::kKey, key.position};
+    }
+  }
+  if (all_channels_) return {};
+  const ChannelUse* channels = ChannelsOf(command);
+  if (channels == nullptr) return {};
+  for (size_t i = 1; i < (channels->several ? args.size() : 2); ++i) {
+    if (!AllowsChannel(args[i], channels->are_patterns)) {
+      return {Denial::kChannel, static_cast<int>(i)};
+    }
+  }
+  return {};
+}
+
+bool Selector::AllowsWithAnyKey(const NamedCommand& command, Args args) const {
+  const bool reads_all =
+      all_keys_ || std::any_of(keys_.begin(), keys_.end(), [](const KeyRule& rule) {
+        return rule.pattern == "*" && (rule.access & kMayRead) != 0;
+      });
+  return reads_all && Check(command, args).ok();
+}
+
+}  // namespace metastore::commands

@@ -1,0 +1,10 @@
+// The version of metaStore.
+#pragma once
+
+#include <string_view>
+
+namespace metastore {
+
+inline constexpr std::string_view kVersion = "0.1.0";
+
+}  // namespace metastore

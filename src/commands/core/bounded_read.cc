@@ -1,0 +1,70 @@
+#include "commands/core/bounded_read.h"
+
+#include "commands/core/budgeted.h"
+#include "commands/core/errors.h"
+
+namespace metastore::commands {
+namespace {
+
+// More than any error text of ours.
+constexpr size_t kShortBytes = 256;
+
+struct HandlerLeft {};
+
+class Bound final : public resp::Sink {
+ public:
+  explicit Bound(bool in_a_moment) : in_a_moment_(in_a_moment) {}
+  void Take(std::string*) override { throw HandlerLeft(); }
+  void Step() override {
+    if (in_a_moment_) throw HandlerLeft();
+  }
+
+ private:
+  const bool in_a_moment_;
+};
+
+}  // namespace
+
+bool RunBounded(const CommandSpec& spec, ReadContext& context, Args args, int protocol,
+                size_t limit_bytes, bool in_a_moment, std::string* out, Status* status) {
+  Bound bound(in_a_moment);
+  resp::Writer writer(out, protocol, &bound, limit_bytes);
+  try {
+    *status = RunBudgetedRead(spec, context, args, writer);
+    return true;
+  } catch (const HandlerLeft&) {
+    return false;
+  }
+}
+
+void RunWhole(const CommandSpec& spec, ReadContext& context, Args args, int protocol,
+              size_t room_bytes, std::string* out) {
+  const size_t start = out->size();
+  Status status;
+  bool fits = room_bytes > 0;
+  if (fits && (spec.flags & kLargeReply) != 0) {
+    fits = RunBounded(spec, context, args, protocol, room_bytes, false, out, &status);
+  } else if (fits) {
+    resp::Writer writer(out, protocol);
+    status = RunBudgetedRead(spec, context, args, writer);
+  }
+  if (!fits) {
+    status = errors::Custom(
+        "ERR no room for the reply: inside a transaction or a script there are 64 MB");
+  }
+  if (status.ok()) return;
+  out->resize(start);
+  resp::Writer writer(out, protocol);
+  WriteError(status, writer);
+}
+
+void DropLongReply(size_t start, std::string* out) {
+  if (out->size() - start <= kShortBytes) return;
+  out->resize(start);
+  resp::Writer writer(out, 2);
+  WriteError(errors::Custom("ERR the reply was dropped: those of the transaction exceed 64 MB. The "
+                            "command took effect"),
+             writer);
+}
+
+}  // namespace metastore::commands

@@ -1,0 +1,62 @@
+#include "commands/core/budgeted.h"
+
+#include <string>
+
+#include "base/memory_budget.h"
+#include "commands/core/errors.h"
+#include "engine/core/save_point.h"
+
+namespace metastore::commands {
+namespace {
+
+constexpr std::string_view kOverBudget = "OOM the command exceeds command-memory (";
+
+Status OverBudget(uint64_t limit_bytes, const std::string& sharing) {
+  return errors::Custom(std::string(kOverBudget) + std::to_string(limit_bytes) + " bytes" +
+                        sharing +
+                        ") and had no effect. Process less data at a time, or raise "
+                        "command-memory on every node");
+}
+
+// Returns the handler's status, which has no meaning if the budget is exceeded.
+template <class Function, class Context>
+Status RunUntilExceeded(Function handler, Context& context, Args args, resp::Writer& reply) {
+  try {
+    return handler(context, args, reply);
+  } catch (const MemoryBudget::Exceeded&) {
+    return Status::Ok();
+  }
+}
+
+}  // namespace
+
+Status RunBudgetedRead(const CommandSpec& spec, ReadContext& context, Args args,
+                       resp::Writer& reply) {
+  if (context.in_script()) return spec.handler.read(context, args, reply);
+  MemoryBudget budget = MemoryBudget::ForRead();
+  Status status = RunUntilExceeded(spec.handler.read, context, args, reply);
+  if (budget.exceeded()) {
+    status = OverBudget(MemoryBudget::ReadPoolBytes(), ", shared by all running reads");
+  }
+  return status;
+}
+
+bool IsOverBudget(const Status& status) { return status.message().starts_with(kOverBudget); }
+
+Status EntryBudget::RunWrite(const CommandSpec& spec, WriteContext& context, Args args,
+                             resp::Writer& reply) {
+  if (limit_bytes_ == 0) return spec.handler.write(context, args, reply);
+  MemoryBudget budget(limit_bytes_ - written_bytes_);
+  engine::SavePoint save_point(&context.txn());
+  Status status = RunUntilExceeded(spec.handler.write, context, args, reply);
+  if (!budget.exceeded()) {
+    save_point.Keep();
+    written_bytes_ += budget.written_bytes();
+    return status;
+  }
+  if (written_bytes_ == 0) return OverBudget(limit_bytes_, "");
+  return OverBudget(limit_bytes_, ", of which the writes just before it hold " +
+                                      std::to_string(written_bytes_) + ", so a retry may succeed");
+}
+
+}  // namespace metastore::commands

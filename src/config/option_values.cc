@@ -1,0 +1,258 @@
+#include "config/option_values.h"
+
+#include <spdlog/fmt/fmt.h>
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "base/check.h"
+#include "base/memory.h"
+#include "base/parse.h"
+#include "engine/core/events.h"
+
+namespace metastore::server {
+namespace {
+
+using enum OptionType;
+
+Status Bad(std::string why) { return Status::InvalidArgument(std::move(why)); }
+
+std::vector<std::string> SplitAtAny(std::string_view text, std::string_view separators) {
+  std::vector<std::string> words;
+  while (!text.empty()) {
+    size_t end = std::min(text.find_first_of(separators), text.size());
+    if (end > 0) words.emplace_back(text.substr(0, end));
+    text.remove_prefix(std::min(end + 1, text.size()));
+  }
+  return words;
+}
+
+// The classes that `text` names; the others stay.
+Status ParseOutputLimits(std::string_view text, OutputLimits* limits) {
+  std::vector<std::string> words = SplitAtAny(text, " ");
+  if (words.empty() || words.size() % 4 != 0) {
+    return Bad("Wrong number of arguments in buffer limit configuration.");
+  }
+  OutputLimits result = *limits;
+  for (size_t i = 0; i < words.size(); i += 4) {
+    OutputLimit* limit = nullptr;
+    if (EqualsIgnoreCase(words[i], "normal")) limit = &result.normal;
+    if (EqualsIgnoreCase(words[i], "replica") || EqualsIgnoreCase(words[i], "slave")) {
+      limit = &result.replica;
+    }
+    if (EqualsIgnoreCase(words[i], "pubsub")) limit = &result.pubsub;
+    if (limit == nullptr) {
+      return Bad("Invalid client class specified in buffer limit configuration.");
+    }
+    if (!ParseMemorySize(words[i + 1], &limit->hard_bytes) ||
+        !ParseMemorySize(words[i + 2], &limit->soft_bytes) ||
+        !ParseInt64(words[i + 3], &limit->soft_s) || limit->soft_s < 0) {
+      return Bad("Error in hard, soft or soft_seconds setting in buffer limit configuration.");
+    }
+  }
+  *limits = result;
+  return Status::Ok();
+}
+
+std::string FormatOutputLimits(const OutputLimits& limits) {
+  const auto text = [](std::string_view name, const OutputLimit& limit) {
+    return fmt::format("{} {} {} {}", name, limit.hard_bytes, limit.soft_bytes, limit.soft_s);
+  };
+  // "slave" is the name under which Redis still shows it.
+  return text("normal", limits.normal) + " " + text("slave", limits.replica) + " " +
+         text("pubsub", limits.pubsub);
+}
+
+constexpr std::pair<char, engine::NotifyClass> kNotifyLetters[] = {
+    {'g', engine::kNotifyGeneric}, {'$', engine::kNotifyString},  {'l', engine::kNotifyList},
+    {'s', engine::kNotifySet},     {'h', engine::kNotifyHash},    {'z', engine::kNotifyZset},
+    {'x', engine::kNotifyExpired}, {'e', engine::kNotifyEvicted}, {'t', engine::kNotifyStream},
+    {'d', engine::kNotifyModule},
+};
+
+Status ParseNotifyClasses(std::string_view text, int64_t* classes) {
+  *classes = 0;
+  for (char letter : text) {
+    int64_t added = 0;
+    if (letter == 'A') added = engine::kNotifyAll;
+    if (letter == 'K') added = engine::kNotifyKeyspace;
+    if (letter == 'E') added = engine::kNotifyKeyevent;
+    if (letter == 'm') added = engine::kNotifyKeyMiss;
+    if (letter == 'n') added = engine::kNotifyNew;
+    for (const auto& [known, notify_class] : kNotifyLetters) {
+      if (letter == known) added = notify_class;
+    }
+    if (added == 0) return Bad("Invalid event class character. Use 'Ag$lshzxeKEtmdn'.");
+    *classes |= added;
+  }
+  return Status::Ok();
+}
+
+// In Redis's order.
+std::string FormatNotifyClasses(int64_t classes) {
+  const bool all = (classes & engine::kNotifyAll) == engine::kNotifyAll;
+  const std::string new_keys = (classes & engine::kNotifyNew) != 0 ? "n" : "";
+  std::string text = all ? "A" : "";
+  for (const auto& [letter, notify_class] : kNotifyLetters) {
+    if (!all && (classes & notify_class) != 0) text += letter;
+  }
+  if (!all) text += new_keys;
+  if ((classes & engine::kNotifyKeyspace) != 0) text += 'K';
+  if ((classes & engine::kNotifyKeyevent) != 0) text += 'E';
+  if ((classes & engine::kNotifyKeyMiss) != 0) text += 'm';
+  // Redis does not show it behind an A.
+  if (all) text += new_keys;
+  return text;
+}
+
+// 67108864 as "64mb".
+std::string FormatMemory(int64_t bytes) {
+  constexpr std::pair<int, std::string_view> kUnits[] = {{30, "gb"}, {20, "mb"}, {10, "kb"}};
+  for (const auto& [shift, unit] : kUnits) {
+    if (bytes != 0 && bytes % (int64_t{1} << shift) == 0) {
+      return std::to_string(bytes >> shift) + std::string(unit);
+    }
+  }
+  return std::to_string(bytes);
+}
+
+// "10%" of what the process may use.
+bool ParseShare(std::string_view text, uint64_t* bytes) {
+  int64_t percent;
+  if (!text.ends_with('%')) return false;
+  if (!ParseInt64(text.substr(0, text.size() - 1), &percent)) return false;
+  if (percent < 0 || percent > 100) return false;
+  *bytes = MemoryLimit() / 100 * static_cast<uint64_t>(percent);
+  return true;
+}
+
+Status SetNumber(const OptionSpec& option, int64_t number, Settings* settings) {
+  const AllowedValues& allowed = option.allowed;
+  if (number < allowed.min || number > allowed.max) {
+    return Bad(
+        fmt::format("argument must be between {} and {} inclusive", allowed.min, allowed.max));
+  }
+  option.In<int64_t>(*settings) = number;
+  return Status::Ok();
+}
+
+}  // namespace
+
+Status SetValue(const OptionSpec& option, std::string_view text, Settings* settings) {
+  switch (option.type) {
+    case kInteger: {
+      int64_t number;
+      if (!ParseInt64(text, &number)) return Bad("argument couldn't be parsed into an integer");
+      return SetNumber(option, number, settings);
+    }
+    case kMemory: {
+      uint64_t bytes;
+      if (!ParseMemorySize(text, &bytes) || bytes > INT64_MAX) {
+        return Bad("argument must be a memory value");
+      }
+      return SetNumber(option, static_cast<int64_t>(bytes), settings);
+    }
+    case kMemoryOrShare: {
+      uint64_t bytes;
+      if (!(ParseShare(text, &bytes) || ParseMemorySize(text, &bytes)) || bytes > INT64_MAX) {
+        return Bad("argument must be a memory or percent value");
+      }
+      return SetNumber(option, static_cast<int64_t>(bytes), settings);
+    }
+    case kBool: {
+      const bool yes = EqualsIgnoreCase(text, "yes");
+      if (!yes && !EqualsIgnoreCase(text, "no")) return Bad("argument must be 'yes' or 'no'");
+      option.In<bool>(*settings) = yes;
+      return Status::Ok();
+    }
+    case kText:
+    case kSwitch:
+      if (text.find('\0') != text.npos) return Bad("argument must not hold a zero byte");
+      option.In<std::string>(*settings) = text;
+      return Status::Ok();
+    case kChoice: {
+      const std::vector<std::string> choices = SplitAtAny(option.allowed.choices, " ");
+      for (const std::string& choice : choices) {
+        if (!EqualsIgnoreCase(choice, text)) continue;
+        option.In<std::string>(*settings) = choice;
+        return Status::Ok();
+      }
+      return Bad(
+          fmt::format("argument(s) must be one of the following: {}", fmt::join(choices, ", ")));
+    }
+    case kList: {
+      std::vector<std::string> words = SplitAtAny(text, ", ");
+      if (words.empty() && !option.default_value.empty()) return Bad("argument must not be empty");
+      if (text.find('\0') != text.npos) return Bad("argument must not hold a zero byte");
+      option.In<std::vector<std::string>>(*settings) = std::move(words);
+      return Status::Ok();
+    }
+    case kOutputLimits:
+      return ParseOutputLimits(text, &option.In<OutputLimits>(*settings));
+    case kNotifyClasses:
+      return ParseNotifyClasses(text, &option.In<int64_t>(*settings));
+  }
+  CheckFailed(__FILE__, __LINE__, "unknown option type");
+}
+
+std::string FormatValue(const OptionSpec& option, const Settings& settings) {
+  switch (option.type) {
+    case kInteger:
+    case kMemory:
+    case kMemoryOrShare:
+      return std::to_string(option.In<int64_t>(settings));
+    case kBool:
+      return option.In<bool>(settings) ? "yes" : "no";
+    case kText:
+    case kSwitch:
+    case kChoice:
+      return option.In<std::string>(settings);
+    case kList:
+      return fmt::format("{}", fmt::join(option.In<std::vector<std::string>>(settings), " "));
+    case kOutputLimits:
+      return FormatOutputLimits(option.In<OutputLimits>(settings));
+    case kNotifyClasses:
+      return FormatNotifyClasses(option.In<int64_t>(settings));
+  }
+  CheckFailed(__FILE__, __LINE__, "unknown option type");
+}
+
+std::string FormatFileValue(const OptionSpec& option, const Settings& settings) {
+  if (option.type == kMemory || option.type == kMemoryOrShare) {
+    return FormatMemory(option.In<int64_t>(settings));
+  }
+  const std::string value = FormatValue(option, settings);
+  if (!option.takes_words() || value.empty()) return Quoted(value);
+  std::vector<std::string> words = SplitAtAny(value, " ");
+  for (std::string& word : words) word = Quoted(word);
+  return fmt::format("{}", fmt::join(words, " "));
+}
+
+std::string Quoted(std::string_view text) {
+  const auto is_plain = [](char c) {
+    return c > ' ' && c < 0x7f && c != '"' && c != '\'' && c != '\\' && c != '#';
+  };
+  if (!text.empty() && std::all_of(text.begin(), text.end(), is_plain)) return std::string(text);
+  std::string quoted = "\"";
+  for (char c : text) {
+    if (c == '"' || c == '\\') quoted += '\\';
+    if (c >= ' ' && c < 0x7f) {
+      quoted += c;
+    } else {
+      quoted += fmt::format("\\x{:02x}", static_cast<unsigned char>(c));
+    }
+  }
+  return quoted + '"';
+}
+
+Settings Defaults() {
+  Settings settings;
+  for (const OptionSpec& option : Options()) {
+    // "" is the default of texts only, which an unset Settings has already.
+    if (!option.default_value.empty()) CHECK_OK(SetValue(option, option.default_value, &settings));
+  }
+  return settings;
+}
+
+}  // namespace metastore::server

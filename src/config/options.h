@@ -1,0 +1,82 @@
+// The table of options: each one's name, type, default, range and reason. Flags, the configuration
+// file, CONFIG and conf/metastore.conf all follow it.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+#include "config/settings.h"
+
+namespace metastore::server {
+
+enum class OptionType : uint8_t {
+  kInteger,
+  kMemory,         // bytes; "64mb" and the like are understood
+  kMemoryOrShare,  // the same, or "10%" of what the process may use
+  kBool,           // yes, no
+  kText,
+  kSwitch,  // text; a flag without a value means yes
+  kChoice,  // one of `choices`
+  kList,    // words; a flag may separate them by commas
+  kOutputLimits,
+  kNotifyClasses,  // letters of classes of keyspace notifications
+};
+
+enum class OptionChange : uint8_t {
+  kAtStart,    // by flag or file only
+  kAtRunTime,  // by CONFIG SET too
+};
+
+struct AllowedValues {
+  int64_t min = 0;  // of numbers and sizes
+  int64_t max = 0;
+  std::string_view unit = {};     // "ms", "bytes" …; "" where there is none
+  std::string_view choices = {};  // kChoice: separated by spaces
+};
+
+struct OptionSpec {
+  std::string_view name;
+  OptionType type;
+  std::variant<int64_t Settings::*, bool Settings::*, std::string Settings::*,
+               std::vector<std::string> Settings::*, OutputLimits Settings::*>
+      member;
+  std::string_view default_value;  // as one writes it in the file
+  AllowedValues allowed;
+  OptionChange change;
+  std::string_view why;         // one line
+  std::string_view alias = {};  // an older name that Redis still takes
+
+  // The value in `settings`; T is what `type` makes of it.
+  template <typename T>
+  T& In(Settings& settings) const {
+    return settings.*std::get<T Settings::*>(member);
+  }
+  template <typename T>
+  const T& In(const Settings& settings) const {
+    return settings.*std::get<T Settings::*>(member);
+  }
+  bool takes_words() const {
+    return type == OptionType::kList || type == OptionType::kOutputLimits;
+  }
+};
+
+// What a Redis option that this server does not have amounts to here. CONFIG GET shows them because
+// tools ask for them; their values cannot be changed.
+struct FixedOption {
+  std::string_view name;
+  std::string_view value;
+  std::string_view why;
+};
+
+std::span<const OptionSpec> Options();
+std::span<const FixedOption> FixedOptions();
+
+// By name or alias, in any case; nullptr: there is none.
+const OptionSpec* FindOption(std::string_view name);
+const FixedOption* FindFixedOption(std::string_view name);
+
+}  // namespace metastore::server

@@ -1,0 +1,105 @@
+#include "config/settings.h"
+
+#include <algorithm>
+
+#include "replica/state/membership_change.h"
+#include "replica/state/topology.h"
+
+namespace metastore::server {
+namespace {
+
+constexpr int64_t kFirstRedisPort = 6379;
+constexpr size_t kMaxClusterSecrets = 4;
+
+Status Bad(std::string why) { return Status::InvalidArgument(std::move(why)); }
+
+// Addresses are compared as they are written, so none ends in a slash.
+bool IsPeerUrl(const std::string& url) {
+  std::string host;
+  uint16_t port;
+  return replica::SplitUrl(url, &host, &port) && url.back() != '/';
+}
+
+// Fills in the defaults that depend on other options.
+Settings Derive(Settings settings) {
+  if (settings.data_dir.empty()) {
+    settings.data_dir = "data/" + std::to_string(settings.id);
+    // The id is not known yet.
+    std::string host;
+    uint16_t port;
+    if (!settings.join_url().empty() && replica::SplitUrl(settings.peer_url, &host, &port)) {
+      settings.data_dir = "data/" + host + "-" + std::to_string(port);
+    }
+  }
+  const bool has_other_way = settings.tls_port != 0 || !settings.unixsocket.empty();
+  if (settings.redis_port == -1 || (settings.redis_port == 0 && !has_other_way)) {
+    settings.redis_port = kFirstRedisPort + settings.id - 1;
+  }
+  if (settings.cluster_announce_port == 0) settings.cluster_announce_port = settings.redis_port;
+  if (settings.cluster_announce_tls_port == 0) {
+    settings.cluster_announce_tls_port = settings.tls_port;
+  }
+  return settings;
+}
+
+Status CheckTogether(const Settings& s) {
+  int64_t members = static_cast<int64_t>(s.cluster.size());
+  if (members > kMaxMembers) {
+    return Bad("cluster: at most " + std::to_string(kMaxMembers) + " members");
+  }
+  for (const std::string& url : s.cluster) {
+    if (!IsPeerUrl(url)) return Bad("cluster: '" + url + "' is not of the form http://host:port");
+    if (std::count(s.cluster.begin(), s.cluster.end(), url) != 1) {
+      return Bad("cluster: " + url + " stands twice");
+    }
+  }
+  if (!s.join_url().empty()) {
+    if (!IsPeerUrl(s.join_url())) {
+      return Bad("join: '" + s.join + "' is neither yes, no nor of the form http://host:port");
+    }
+    if (!IsPeerUrl(s.peer_url)) {
+      return Bad("join " + s.join + " needs peer-url, this node's own http://host:port");
+    }
+  } else if (s.id > members) {
+    return Bad("id " + std::to_string(s.id) + " has no address: cluster names " +
+               std::to_string(members) + (members == 1 ? " member" : " members"));
+  }
+  if (s.cluster_secrets.size() > kMaxClusterSecrets) {
+    return Bad("cluster-secret: at most " + std::to_string(kMaxClusterSecrets) + " secrets");
+  }
+  if (std::count(s.cluster_secrets.begin(), s.cluster_secrets.end(), "") != 0) {
+    return Bad("cluster-secret must not be empty; none turns it off");
+  }
+  if (s.unixsocketperm.size() > 4 ||
+      s.unixsocketperm.find_first_not_of("01234567") != std::string::npos) {
+    return Bad("unixsocketperm: '" + s.unixsocketperm + "' is no octal mode like 770");
+  }
+  if (s.redis_port == s.http_port) {
+    return Bad("port and redis-port are both " + std::to_string(s.http_port));
+  }
+  if (s.tls_port == s.http_port || (s.tls_port == s.redis_port && s.tls_port != 0)) {
+    return Bad("tls-port and " + std::string(s.tls_port == s.http_port ? "port" : "redis-port") +
+               " are both " + std::to_string(s.tls_port));
+  }
+  if (!s.cluster_announce_ip.empty() && !replica::IsClientHost(s.cluster_announce_ip)) {
+    return Bad("cluster-announce-ip: '" + s.cluster_announce_ip + "' is no host");
+  }
+  if (s.sentinel_master_name.empty()) return Bad("sentinel-master-name must not be empty");
+  if (s.election_timeout_ms < 2 * s.heartbeat_interval_ms) {
+    return Bad("election-timeout must be at least twice heartbeat-interval");
+  }
+  if (s.lease_margin_ms >= s.election_timeout_ms) {
+    return Bad("lease-margin must be less than election-timeout");
+  }
+  return Status::Ok();
+}
+
+}  // namespace
+
+Result<Settings> Complete(Settings written) {
+  Settings settings = Derive(std::move(written));
+  RETURN_IF_ERROR(CheckTogether(settings));
+  return settings;
+}
+
+}  // namespace metastore::server

@@ -1,0 +1,122 @@
+// Txn: the writes of one apply turn, gathered in memory, visible to its own reads, and committed
+// as ONE WriteBatch by Engine::Commit, together with the applied index and the sessions that the
+// state machine puts into Family::kSystem. Apply role only; there is one Txn at a time.
+//
+// Writing the same key again replaces the gathered value, so a hot counter costs one memtable
+// insert a turn. Handlers check first and write last, so nothing is rolled back but a command that
+// met a limit.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/random.h"
+#include "engine/core/effect_digest.h"
+#include "engine/core/entry_weight.h"
+#include "engine/core/events.h"
+#include "engine/core/machine_version.h"
+#include "engine/core/metered_view.h"
+#include "engine/core/view.h"
+
+namespace metastore::engine {
+
+// What Txn::NewVersion gives: the index of the entry, and so many bits that count within it.
+inline constexpr int kVersionCounterBits = 24;
+inline uint64_t EntryOf(uint64_t version) { return version >> kVersionCounterBits; }
+
+class Txn : public View {
+ public:
+  // Called by the state machine before the commands of an entry: its index, the leader's time
+  // stamp and the leader's seed. Handlers take time and chance from here only.
+  virtual void BeginEntry(uint64_t index, int64_t now_ms, uint64_t seed) = 0;
+
+  // Which way of computing the entry names.
+  uint8_t machine_version() const { return machine_version_; }
+  void set_machine_version(uint8_t version) { machine_version_ = version; }
+  void set_expiry_offset_ms(int64_t offset_ms) { expiry_offset_ms_ = offset_ms; }
+
+  // The first row from `from` on whose key begins with the same `prefix_bytes`; false: there is
+  // none. It is what a new iterator would find, and counts as that, but it is kept in memory: for
+  // rows that are sought and written again and again. Who knows that none comes before `begin`
+  // spares the search the remains of those that were there.
+  virtual bool SeekOften(Family family, std::string_view from, std::string_view begin,
+                         size_t prefix_bytes, std::string* key, std::string* value) = 0;
+  // The same for the last row whose key begins with `prefix`, of which none comes from `end` on. It
+  // is quick where SeekOften has found the row behind them all.
+  virtual bool LastOften(Family family, std::string_view prefix, std::string_view end,
+                         std::string* key, std::string* value) = 0;
+
+  virtual void Put(Family family, std::string_view key, std::string value) = 0;
+  virtual void Delete(Family family, std::string_view key) = 0;
+
+  // Removes [from, to) with one range tombstone, for the remains of flushed databases and dead
+  // collections. Reads through this Txn do not see that: nothing may read the range before the
+  // commit.
+  virtual void DeleteDeadRange(Family family, std::string_view from, std::string_view to) = 0;
+
+  // RollbackToSavePoint takes back what was written since SetSavePoint, and the events of it.
+  // Either that or PopSavePoint, which keeps it, follows; save points may be nested.
+  // DeleteDeadRange may not be called meanwhile.
+  virtual void SetSavePoint() = 0;
+  virtual void RollbackToSavePoint() = 0;
+  virtual void PopSavePoint() = 0;
+  // Grows with what is read and written between SetSavePoint and its end, as a ReadMeter counts.
+  uint64_t work() const { return meter_.steps(); }
+  void CountMade(size_t bytes) const override { meter_.Move(bytes); }
+  // While one lives nothing counts: of what a node reads for its own clients alone, other replicas
+  // know nothing.
+  class Uncounted {
+   public:
+    explicit Uncounted(const Txn& txn) : txn_(txn), before_(txn.meter_) {}
+    ~Uncounted() { txn_.meter_ = before_; }
+    Uncounted(const Uncounted&) = delete;
+    Uncounted& operator=(const Uncounted&) = delete;
+
+   private:
+    const Txn& txn_;
+    const ReadMeter before_;
+  };
+
+  virtual void SetDatabases(const DatabaseMap& map) = 0;
+  // The counters of a physical prefix.
+  virtual void SetCounts(uint8_t prefix, KeyCounts counts) = 0;
+  void AddCounts(uint8_t prefix, KeyCounts more) {
+    const KeyCounts counts = Counts(prefix);
+    SetCounts(prefix, {counts.keys + more.keys, counts.expiring + more.expiring,
+                       counts.spread + more.spread});
+  }
+
+  // A number that no other write of the cluster's history has.
+  // Modification indexes and collection ids are made of it.
+  virtual uint64_t NewVersion() = 0;
+
+  virtual Random& random() = 0;
+
+  // Of every Put, Delete and DeleteDeadRange. The state machine keeps it with the applied index.
+  EffectDigest& digest() { return digest_; }
+  // Of the entry under way.
+  const EntryWeight& weight() const { return weight_; }
+
+  // What the commit tells this node's clients beside replies. No effect on what is written.
+  Events& events() { return events_; }
+
+  // Not yet in the journal of types/core/watch.h.
+  std::vector<uint64_t>& removals() { return removals_; }
+
+  // Bytes gathered since the last commit, for the state machine's turn limit.
+  virtual size_t bytes() const = 0;
+
+ protected:
+  uint8_t machine_version_ = kMachineVersion;
+  EffectDigest digest_;
+  EntryWeight weight_;
+  Events events_;
+  std::vector<uint64_t> removals_;
+  mutable ReadMeter meter_;
+};
+
+}  // namespace metastore::engine

@@ -1,0 +1,136 @@
+#include "net/peer/join.h"
+
+#include <netdb.h>
+#include <poll.h>
+#include <sys/socket.h>
+#include <sys/time.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+
+#include "base/clock.h"
+#include "net/peer/peer_auth.h"
+#include "replica/peer.pb.h"
+#include "replica/state/membership_change.h"
+#include "replica/wire.h"
+
+namespace metastore::net {
+namespace {
+
+constexpr size_t kMaxAnswerBytes = 1 << 20;
+
+struct Socket {
+  int fd = -1;
+  std::unique_ptr<TlsStream> tls;
+  ~Socket() {
+    tls.reset();
+    if (fd >= 0) ::close(fd);
+  }
+};
+
+std::string WhyBroken(const Socket& socket) {
+  const bool by_tls = socket.tls != nullptr && !socket.tls->error().empty();
+  return by_tls ? "no TLS with it: " + socket.tls->error() : std::strerror(errno);
+}
+
+Status Unreachable(const std::string& url, const std::string& why) {
+  return {Code::kUnavailable, "no member of the cluster answers at " + url + ": " + why};
+}
+
+}  // namespace
+
+Result<JoinAnswer> AskToJoin(const std::string& member_url, const std::string& own_url,
+                             const JoinCredentials& credentials, int timeout_ms) {
+  std::string host;
+  uint16_t port;
+  if (!replica::SplitUrl(member_url, &host, &port)) {
+    return Status::InvalidArgument("'" + member_url + "' is not of the form http://host:port");
+  }
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  addrinfo* found = nullptr;
+  if (::getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &found) != 0) {
+    return Unreachable(member_url, "the name does not resolve");
+  }
+  Socket socket;
+  socket.fd = ::socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  timeval timeout{timeout_ms / 1000, timeout_ms % 1000 * 1000};
+  ::setsockopt(socket.fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
+  ::setsockopt(socket.fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
+  int connected = ::connect(socket.fd, found->ai_addr, found->ai_addrlen);
+  ::freeaddrinfo(found);
+  if (connected != 0) return Unreachable(member_url, std::strerror(errno));
+
+  if (credentials.tls != nullptr) {
+    socket.tls = credentials.tls->DialPeer(socket.fd);
+    // The socket blocks, so whoever wants something more has waited for it long enough.
+    const TlsStream::Handshake state = socket.tls->ShakeHands();
+    if (state == TlsStream::Handshake::kFailed) return Unreachable(member_url, WhyBroken(socket));
+    if (state != TlsStream::Handshake::kDone) return Unreachable(member_url, "it says nothing");
+  }
+
+  peer::Join join;
+  join.set_url(own_url);
+  PeerAuth auth(&credentials.secrets, PeerAuth::Side::kDialler);
+  join.set_nonce(auth.NewNonce());
+  if (!own_url.empty() && auth.satisfied()) {
+    join.set_user(credentials.user);
+    join.set_password(credentials.password);
+  }
+  auth.OnFirstFrame(join.SerializeAsString());
+  std::string frame = replica::wire::MakeFrame(replica::wire::FrameType::kJoin, join);
+  if (Send(socket.fd, socket.tls.get(), frame) != static_cast<ssize_t>(frame.size())) {
+    return Unreachable(member_url, "the connection broke");
+  }
+  const int64_t end_ns = SystemClock()->BootNs() + int64_t{timeout_ms} * 1'000'000;
+  std::string input;
+  for (;;) {
+    char buffer[TlsStream::kLeastRoom];
+    ssize_t got = Receive(socket.fd, socket.tls.get(), buffer, sizeof buffer);
+    if (got == 0) return Unreachable(member_url, "it hung up");
+    // TLS has things of its own to read.
+    if (got < 0 && errno == EAGAIN && SystemClock()->BootNs() < end_ns) continue;
+    if (got < 0) return Unreachable(member_url, WhyBroken(socket));
+    input.append(buffer, static_cast<size_t>(got));
+    std::string_view rest = input;
+    size_t wanted;
+    Result<replica::wire::Frame> answer = replica::wire::TakeFrame(&rest, &wanted);
+    for (; answer.ok(); answer = replica::wire::TakeFrame(&rest, &wanted)) {
+      if (answer->type == replica::wire::FrameType::kProof) {
+        auth.OnProof(answer->body);
+      } else if (answer->type != replica::wire::FrameType::kChallenge) {
+        break;
+      } else if (auth.OnChallenge(answer->body)) {
+        Send(socket.fd, socket.tls.get(), auth.ProofFrame());
+      }
+    }
+    if (answer.code() == Code::kNotFound && input.size() + wanted <= kMaxAnswerBytes) continue;
+    peer::Refusal refusal;
+    if (answer.ok() && answer->type == replica::wire::FrameType::kRefusal &&
+        refusal.ParseFromArray(answer->body.data(), static_cast<int>(answer->body.size()))) {
+      return Status::InvalidArgument(member_url + " refuses this node: " + refusal.reason());
+    }
+    peer::JoinAnswer message;
+    if (!answer.ok() || answer->type != replica::wire::FrameType::kJoinAnswer ||
+        !message.ParseFromArray(answer->body.data(), static_cast<int>(answer->body.size()))) {
+      return Unreachable(member_url, "it does not speak metaStore's peer protocol");
+    }
+    if (!auth.satisfied()) {
+      return Status::InvalidArgument(member_url + " does not prove this node's cluster-secret");
+    }
+    // Asking again for the same url is harmless, and giving up could leave a dead learner.
+    if (message.error().ends_with("may still happen"))
+      return Status(Code::kUnavailable, message.error());
+    if (!message.error().empty()) return Status::InvalidArgument(message.error());
+    JoinAnswer result;
+    result.cluster = message.cluster();
+    result.id = message.id();
+    for (const peer::Member& member : message.members()) {
+      result.members[member.id()] = member.url();
+    }
+    return result;
+  }
+}
+
+}  // namespace metastore::net

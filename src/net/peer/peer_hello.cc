@@ -1,0 +1,99 @@
+#include "net/peer/peer_hello.h"
+
+#include <algorithm>
+
+#include "base/log.h"
+
+namespace metastore::net {
+
+std::string PeerHello::To(raft::NodeId peer, replica::wire::Channel channel,
+                          const std::string& nonce) const {
+  const PeerTransportOptions& options = loop_->options;
+  peer::Hello hello;
+  hello.set_cluster_id(options.cluster_id);
+  hello.set_from(options.id);
+  hello.set_to(peer);
+  hello.set_disk_incarnation(options.disk_incarnation);
+  hello.set_channel(static_cast<uint32_t>(channel));
+  const replica::Greeting greeting = loop_->handler->GreetingTo(peer);
+  if (greeting.added) {
+    hello.set_to_added_index(greeting.added->index);
+    hello.set_to_added_term(greeting.added->term);
+  }
+  hello.set_membership_index(greeting.membership_index);
+  hello.set_from_url(greeting.url);
+  hello.set_machine_version(greeting.machine_version);
+  hello.set_pings(true);
+  hello.set_nonce(nonce);
+  hello.set_has_history(greeting.has_history);
+  hello.set_history_id(greeting.history_id);
+  return replica::wire::MakeFrame(replica::wire::FrameType::kHello, hello);
+}
+
+peer::Refusal PeerHello::NewRefusal(const std::string& reason) const {
+  peer::Refusal refusal;
+  refusal.set_reason(reason);
+  refusal.set_log_is_empty(!loop_->handler->GreetingTo(raft::kNoNode).has_history);
+  return refusal;
+}
+
+std::optional<peer::Refusal> PeerHello::Check(const peer::Hello& hello) const {
+  const PeerTransportOptions& options = loop_->options;
+  const std::string from = "node " + std::to_string(hello.from());
+  peer::Refusal refusal = NewRefusal();
+  const replica::Greeting own = loop_->handler->GreetingTo(hello.from());
+  const bool founded_apart = replica::HistoriesDiffer(own.history_id, hello.history_id());
+  if (hello.cluster_id() != options.cluster_id || founded_apart) {
+    refusal.set_other_history(own.has_history && HasHistory(hello) && hello.to() == options.id);
+    if (refusal.other_history()) loop_->handler->OnContact(hello.from(), {.other_history = true});
+    refusal.set_reason(
+        "it belongs to another cluster (founded separately, or made by "
+        "new-cluster); to join, it needs --join and an empty data directory");
+    return refusal;
+  }
+  const std::optional<raft::Index> without_it =
+      loop_->handler->NotAMember(hello.from(), hello.membership_index());
+  if (without_it) {
+    refusal.set_not_a_member(true);
+    refusal.set_membership_index(*without_it);
+  }
+  if (hello.to() != options.id) {
+    refusal.set_reason("it looks for node " + std::to_string(hello.to()) +
+                       " at the address of node " + std::to_string(options.id));
+  } else if (without_it) {
+    refusal.set_reason(from + " is not a member of the cluster (RAFT ADD makes it one)");
+  } else if (!loop_->handler->KnowsDisk(hello.from(), hello.disk_incarnation())) {
+    // A history from before version 4 has no id to compare.
+    refusal.set_other_history(own.has_history && own.history_id == 0 && HasHistory(hello));
+    if (refusal.other_history()) loop_->handler->OnContact(hello.from(), {.other_history = true});
+    refusal.set_reason(
+        from +
+        " comes with another disk than before: it may have lost votes and entries that it "
+        "promised; remove it from the cluster and add it again");
+  } else {
+    return std::nullopt;
+  }
+  return refusal;
+}
+
+void PeerHello::Accept(const peer::Hello& hello) const {
+  replica::Greeting greeting;
+  if (hello.has_to_added_index()) {
+    greeting.added = raft::Position{hello.to_added_term(), hello.to_added_index()};
+  }
+  greeting.membership_index = hello.membership_index();
+  greeting.url = hello.from_url();
+  greeting.history_id = hello.history_id();
+  // Builds from before there was a second one do not say it.
+  greeting.machine_version = static_cast<uint8_t>(std::clamp<uint32_t>(
+      hello.machine_version(), engine::kOldestMachineVersion, engine::kMachineVersion));
+  loop_->handler->OnGreeting(hello.from(), greeting);
+}
+
+void PeerHello::Warn(std::string_view what, const std::string& reason) {
+  if (reason == last_reason_) return;
+  last_reason_ = reason;
+  log::warn("{}: {}", what, reason);
+}
+
+}  // namespace metastore::net

@@ -1,0 +1,43 @@
+// PeerHello: what two nodes say to each other before anything else passes between them: the
+// cluster, who they are, the incarnations of their disks, and what they know of the membership.
+//
+// Each checks the other's Hello. The one that was dialled answers with its own, or with a Refusal.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "net/peer/peer_loop.h"
+#include "replica/peer.pb.h"
+#include "replica/wire.h"
+
+namespace metastore::net {
+
+// Versions without Hello::has_history show it by a change of the membership that they have applied.
+inline bool HasHistory(const peer::Hello& hello) {
+  return hello.has_history() || hello.membership_index() > 0;
+}
+
+class PeerHello {
+ public:
+  explicit PeerHello(const PeerLoop* loop) : loop_(loop) {}
+
+  // This node's own, as a frame.
+  std::string To(raft::NodeId peer, replica::wire::Channel channel,
+                 const std::string& nonce = {}) const;
+  peer::Refusal NewRefusal(const std::string& reason = {}) const;
+  // Nothing when all is well; else why nothing may be exchanged with the sender.
+  std::optional<peer::Refusal> Check(const peer::Hello& hello) const;
+  // The handler learns what it says of the membership.
+  void Accept(const peer::Hello& hello) const;
+
+  // "what: reason", unless the last reason was the same: who is refused tries again and again.
+  void Warn(std::string_view what, const std::string& reason);
+
+ private:
+  const PeerLoop* const loop_;
+  std::string last_reason_;
+};
+
+}  // namespace metastore::net

@@ -1,0 +1,76 @@
+// PeerLoop and PeerSocket: what the links that this node has dialled and the connections that it
+// has accepted have in common.
+#pragma once
+
+#include <event2/event.h>
+#include <sys/types.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string_view>
+
+#include "net/peer/peer_transport.h"
+#include "net/tls.h"
+#include "replica/transport.h"
+
+namespace metastore::net {
+
+// A connection is replaced after this many checks in a row without a valid frame. Checks are
+// counted, not timed, so that a stall of this node is not held against its peers.
+inline constexpr int kMaxSilentChecks = 5;
+inline constexpr int64_t kLinkCheckNs = 1'000'000'000;
+
+// Belongs to the loop's thread, but for the constants.
+struct PeerLoop {
+  explicit PeerLoop(const PeerTransportOptions& transport_options);
+  ~PeerLoop();
+  PeerLoop(const PeerLoop&) = delete;
+  PeerLoop& operator=(const PeerLoop&) = delete;
+
+  // While the loop waits another thread may play the raft role, so every callback of libevent
+  // begins with Enter. The first one of a turn finds the others out.
+  void Enter() {
+    if (entered) return;
+    handler->Enter();
+    entered = true;
+  }
+  void Leave() {
+    entered = false;
+    handler->Leave();
+  }
+
+  const PeerTransportOptions options;
+  event_base* const base;                        // null: out of descriptors
+  const int wake_fd;                             // an eventfd; negative: the same
+  replica::TransportHandler* handler = nullptr;  // once the loop runs
+  int64_t now_ns = 0;                            // when this turn began
+  bool entered = false;
+  bool checks_links = false;  // in this turn, once per kLinkCheckNs
+};
+
+// One end of a TCP connection between peers.
+struct PeerSocket {
+  PeerSocket() = default;
+  ~PeerSocket() { Close(); }
+  PeerSocket(const PeerSocket&) = delete;
+  PeerSocket& operator=(const PeerSocket&) = delete;
+
+  void Open(int socket);
+  void Close();
+  bool is_open() const { return fd >= 0; }
+
+  // Like recv().
+  ssize_t Receive(char* to, size_t room) { return net::Receive(fd, tls.get(), to, room); }
+  // Of what is so short that a new connection takes it at once. False: it has not.
+  bool Send(std::string_view frame) {
+    return net::Send(fd, tls.get(), frame) == static_cast<ssize_t>(frame.size());
+  }
+
+  int fd = -1;
+  std::unique_ptr<TlsStream> tls;  // null: plain text
+  event* read_event = nullptr;
+  event* write_event = nullptr;
+};
+
+}  // namespace metastore::net

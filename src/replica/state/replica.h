@@ -1,0 +1,278 @@
+// Replica: one node's share of the replicated state machine, as the server sees it. Commands go in
+// as batches and come back as replies in order; reads ask for permission and then use a View.
+// Behind it run the raft, log and apply roles.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/latency_events.h"
+#include "base/status.h"
+#include "commands/core/context.h"
+#include "commands/core/slow_command.h"
+#include "engine/core/events.h"
+#include "engine/engine.h"
+#include "raft/types.h"
+#include "replica/state/membership_change.h"
+#include "replica/state/topology.h"
+#include "script/arena.h"
+
+namespace metastore::replica {
+
+// What one command of a batch is to apply.
+enum class ItemKind : uint8_t {
+  kWrite = 0,  // runs on every replica
+  kRead = 1,   // a read behind unanswered writes of its connection: runs on the accepting node only
+  kExpire = 2,        // the leader's expirer: delete these keys if they are still due
+  kReclaim = 3,       // remove the remains of flushed databases
+  kExpireFields = 4,  // the same as kExpire for fields of hashes
+  // A transaction: the keys that its client watched, and items of kWrite and kRead. They run one
+  // behind the other, none of them if a watched key is another version by then.
+  kTransaction = 5,
+  kTopology = 6,  // where a node serves clients, or who leads and who is there (topology.h)
+};
+
+// A key that a transaction depends on.
+struct WatchedKey {
+  int db = 0;
+  uint64_t version = 0;  // types::WatchToken
+  std::string key;
+};
+
+// Gathers the commands of one loop turn. io role.
+class BatchBuilder {
+ public:
+  // `user`: see Item::user.
+  void Add(ItemKind kind, int protocol, int db, commands::Args args,
+           std::optional<std::string_view> user = {});
+  // `commands` are the items of another builder, which is empty then.
+  void AddTransaction(int protocol, const std::vector<WatchedKey>& watched, BatchBuilder* commands);
+  uint32_t count() const { return count_; }
+  size_t bytes() const { return body_.size(); }
+  // The encoded items; the builder is empty again.
+  std::string Take();
+
+ private:
+  std::string body_;
+  uint32_t count_ = 0;
+};
+
+// Why a batch has no replies.
+enum class BatchOutcome : uint8_t {
+  kApplied,
+  kNotApplied,  // CLUSTERDOWN: certainly not applied, and will not be
+  kUnknown,     // UNKNOWNOUTCOME: may have been applied, or may still be
+};
+
+struct BatchReply {
+  // Of each command of the batch.
+  struct End {
+    size_t at = 0;   // where its reply ends in `bytes`
+    int64_t ns = 0;  // that it ran
+  };
+  // One that ran for OwnClientSettings::slow_ns, alone or in a transaction.
+  struct Slow {
+    uint32_t item;
+    commands::SlowCommand command;
+  };
+
+  uint64_t ticket = 0;
+  BatchOutcome outcome = BatchOutcome::kApplied;
+  std::string bytes;  // the replies one after the other
+  std::vector<End> ends;
+  std::vector<Slow> slow;
+};
+
+// What concerns the commands of this node's clients alone: no replica's state depends on it.
+struct OwnClientSettings {
+  types::EncodingLimits encoding_limits;  // for reads that ride in the log
+  int64_t slow_ns = INT64_MAX;
+};
+
+struct ReadPermission {
+  uint64_t ticket = 0;
+  bool granted = false;    // false: no quorum within the request timeout
+  bool logs_time = false;  // answers LogTime, whose tickets are separate, and permits no read
+};
+
+// Where answers for one io loop go. The calls come from the raft and apply threads and must only
+// hand the value over.
+class LaneSink {
+ public:
+  virtual ~LaneSink() = default;
+  virtual void Deliver(BatchReply reply) = 0;
+  virtual void Deliver(ReadPermission permission) = 0;
+  // Of a commit, before the replies of that commit: a client's own reply does not overtake what its
+  // command has caused.
+  virtual void Deliver(std::shared_ptr<const engine::CommitEvents> events) { (void)events; }
+  // Apply role: called after a commit; returns when the loop has room for the events of another.
+  // What it makes of them may be much more than they are, so it must be able to hold apply back.
+  virtual void AwaitRoomForEvents() {}
+  // Whether another reply may be held for the clients of this loop, beside that many bytes more. A
+  // committed command cannot wait for them to read; past it, its client gets an error in place of
+  // the reply.
+  virtual bool HasRoomForReplies(size_t bytes) const {
+    (void)bytes;
+    return true;
+  }
+};
+
+using Lane = uint32_t;  // index of an io loop
+// For a batch that no client waits for: its reply is dropped.
+inline constexpr Lane kNoLane = (1 << 20) - 1;
+
+struct PeerInfo {
+  raft::NodeId id = 0;
+  std::string address;  // host:port of the peer port
+  std::string state;    // "probe", "replicate", "snapshot", "down", or "" on a follower
+  raft::Index match_index = 0;
+  uint64_t lag_bytes = 0;        // of the log that it lacks, about; on the leader
+  int64_t last_contact_ms = -1;  // since the last message from it; -1: never
+  int64_t linked_since_ms = 0;   // wall clock; 0: there is no connection to it
+  bool learner = false;
+  bool promote = false;  // a learner that becomes a voter when it has caught up
+  raft::Index next_index = 0;
+};
+
+// A condition that needs an operator.
+struct Alarm {
+  std::string name;     // snake_case and stable, for monitoring
+  std::string message;  // one line: the cause and the remedy
+};
+
+// For INFO, metrics, ROLE, health. A copy.
+struct ReplicaInfo {
+  std::vector<Alarm> alarms;
+  uint64_t options_differ = 0;        // peers that disagree on an option that should be the same
+  int64_t expiry_offset_ms = 0;       // how far the expiry clock is ahead of the wall clock
+  uint64_t command_memory_bytes = 0;  // the smallest command-memory of any member
+  raft::NodeId id = 0;
+  std::string name;  // TopologyNode::name of this node
+  raft::Role role = raft::Role::kFollower;
+  raft::NodeId leader = 0;
+  raft::Term term = 0;
+  bool has_lease = false;  // it leads, and most of the others have said so lately
+  raft::Index commit_index = 0;
+  raft::Index applied_index = 0;
+  raft::Index log_first = 0;
+  raft::Index log_last = 0;
+  uint64_t pending_batches = 0;
+  uint64_t pending_bytes = 0;
+  uint64_t log_syncs = 0;
+  uint64_t log_bytes_written = 0;
+  uint64_t log_disk_bytes = 0;
+  uint64_t snapshots_sent = 0;
+  uint64_t snapshots_installed = 0;
+  uint64_t leader_changes = 0;
+  uint64_t expired_keys = 0;
+  uint64_t expired_fields = 0;
+  raft::Index state_compared_index = 0;  // the last one at which a peer had the same state
+  uint64_t state_differs = 0;            // peers whose state differed when last compared
+  // The newest one that all members know (engine/core/machine_version.h).
+  uint8_t machine_version = engine::kMachineVersion;
+  uint64_t clocks_differ = 0;  // peers whose clock is more than a second from this one's
+  std::string address;         // of this node's peer port; empty: it has none
+  bool learner = false;
+  bool joint = false;  // a change of several voters is under way
+  raft::Index membership_index = 0;
+  std::vector<PeerInfo> peers;  // without this node
+  // How far each node but the leader has synced the log, in no order; a follower knows what the
+  // leader told it last, within a second when a message was lost. Empty: no leader is known.
+  std::vector<raft::Index> copies;
+  std::shared_ptr<const ClusterState> cluster = std::make_shared<ClusterState>();  // as applied
+};
+
+// Of StartBackup, in wall clock time.
+struct BackupInfo {
+  int64_t started_ms = 0;  // of the one being made; 0: none is
+  int64_t last_ms = 0;     // when the last one was ready; before the first: when the node started
+  int64_t last_took_ms = -1;  // -1: there was none
+  bool last_failed = false;
+};
+
+class Replica {
+ public:
+  virtual ~Replica() = default;
+
+  // What the clients of this node listen for; the io loops keep it.
+  engine::Interest& interest() { return interest_; }
+  const engine::Interest& interest() const { return interest_; }
+
+  // What took this node too long.
+  LatencyEvents& latency_events() { return latency_events_; }
+
+  // --- io role -------------------------------------------------------------------------------
+  // Sinks must be set for all lanes before Start and outlive the Replica.
+  virtual void SetLane(Lane lane, LaneSink* sink) = 0;
+
+  // Hands a batch over. Exactly one BatchReply with this ticket comes back, batches of one lane in
+  // the order of their Submits unless an outcome is not kApplied. The caller limits the bytes it
+  // has under way (its share of max-inflight-bytes); Submit never blocks and never refuses.
+  virtual void Submit(Lane lane, uint64_t ticket, std::string body, uint32_t count) = 0;
+
+  // True: a View taken from now on is linearizable for every read that arrived before the call
+  // (lease held, and what is applied and visible has reached the commit index). Costs a few atomic
+  // loads, and behind a write a commit to the engine.
+  virtual bool MayReadNow() = 0;
+  // Otherwise: asks; exactly one ReadPermission with this ticket comes back, and a View taken then
+  // serves every read that arrived before this call.
+  virtual void RequestRead(Lane lane, uint64_t ticket) = 0;
+  // Commits an entry, so that the time in the log catches up with the clock (View::Expired).
+  // Exactly one ReadPermission with this ticket and `logs_time` comes back.
+  virtual void LogTime(Lane lane, uint64_t ticket) = 0;
+
+  // A copy in the data directory (backup.h) of all that was acknowledged before this call, by any
+  // node. False: one is being made.
+  virtual bool StartBackup() = 0;
+  // The same, and the answer as a batch of one command when it is ready.
+  virtual void SubmitBackup(Lane lane, uint64_t ticket) = 0;
+
+  // At the end of each turn of the loop: has done what it has submitted and requested. `is_idle`:
+  // the loop has nothing else to do; then this thread does what is brief, a sync among it.
+  virtual void EndTurn(bool is_idle) { (void)is_idle; }
+
+  virtual std::unique_ptr<engine::View> NewView() const = 0;
+  // For who takes a View without permission: behind it a View shows all that this node has
+  // answered, unless the disk hangs.
+  virtual void AwaitShown() {}
+
+  // --- any thread ----------------------------------------------------------------------------
+  virtual BackupInfo LastBackup() const = 0;
+  // Events that are no commit's, for the clients of this node alone.
+  virtual void Tell(const std::shared_ptr<const engine::CommitEvents>& events) = 0;
+  virtual ReplicaInfo Info() const = 0;
+  virtual engine::EngineStats EngineStats() const = 0;
+  // Below the disk reserve: commands that may grow the data are to be refused.
+  virtual bool DiskNearlyFull() const = 0;
+  virtual void SetActiveExpire(bool on) = 0;  // DEBUG SET-ACTIVE-EXPIRE
+  virtual void SetOwnClientSettings(const OwnClientSettings& settings) = 0;
+  // For the scripts of the entries that this node makes as the leader.
+  virtual void SetScriptLimits(const script::Limits& limits) = 0;
+  virtual void TransferLeadership(raft::NodeId target) = 0;  // 0: any
+  // On any node; a follower asks the leader. `done` is called in the raft role, exactly once.
+  virtual void ChangeMembership(MembershipChange change,
+                                std::function<void(const ChangeResult&)> done) = 0;
+  // The same with the answer as a batch of one command: +OK, the id of the node added, or an error.
+  // io role.
+  virtual void SubmitChange(Lane lane, uint64_t ticket, MembershipChange change) = 0;
+
+  // --- main thread ---------------------------------------------------------------------------
+  virtual Status Start() = 0;
+  // Hands leadership to the most caught-up peer; returns when this node no longer leads, or after
+  // a second, or at once when there is nobody else.
+  virtual void HandOver() = 0;
+  // Flushes and stops the threads. Waiting batches are answered kUnknown or
+  // kNotApplied.
+  virtual void Stop() = 0;
+
+ private:
+  engine::Interest interest_;
+  LatencyEvents latency_events_;
+};
+
+}  // namespace metastore::replica

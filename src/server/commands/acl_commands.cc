@@ -1,0 +1,339 @@
+// ACL: users and what they may do. SETUSER and DELUSER run in the log; the others tell what holds
+// on this node. Passwords go into the log as SHA-256 only (SealSetUser).
+#include <algorithm>
+#include <random>
+#include <string>
+#include <vector>
+
+#include "acl/user_store.h"
+#include "base/parse.h"
+#include "commands/core/categories.h"
+#include "commands/core/command_table.h"
+#include "commands/core/errors.h"
+#include "commands/core/keys.h"
+#include "server/dispatch/local_context.h"
+#include "server/dispatch/local_spec.h"
+#include "server/dispatch/permissions.h"
+
+namespace metastore::server {
+namespace {
+
+using namespace commands;  // NOLINT: the names of flags and categories fill the tables
+using resp::Writer;
+
+Status Error(std::string_view line) { return errors::Custom(line); }
+
+// --- changes ---------------------------------------------------------------------------------
+
+Status BadRule(std::string_view rule, const Status& why) {
+  return Error("ERR Error in ACL SETUSER modifier '" + std::string(rule) + "': " + why.message());
+}
+
+// What is no rule of any user is refused here, where the client is told which of its words it is;
+// so no password stands where only rules of other kinds may, and comes into the log in clear text.
+Result<std::vector<std::string>> SealSetUser(Args args) {
+  const std::string_view name = args[2];
+  const auto is_space = [](char c) { return c == ' ' || (c >= '\t' && c <= '\r') || c == '\0'; };
+  if (std::any_of(name.begin(), name.end(), is_space)) {
+    return Error("ERR Usernames can't contain spaces or null characters");
+  }
+  Result<std::vector<std::string>> rules = JoinSelectors(args.subspan(3));
+  if (!rules.ok()) return rules.status();
+  User scratch{std::string(name)};
+  std::vector<std::string> sealed = {"ACL", "SETUSER", std::string(name)};
+  for (std::string& rule : *rules) {
+    if (rule.starts_with('>') || rule.starts_with('<')) {
+      const char sealed_kind = rule[0] == '>' ? '#' : '!';
+      rule = sealed_kind + HashPassword(std::string_view(rule).substr(1));
+    }
+    // Only the state knows which passwords there are.
+    if (!rule.starts_with('!') || rule.size() != 65) {
+      if (const Status set = scratch.SetRule(rule, FindCommandSpec); !set.ok()) {
+        return BadRule(rule, set);
+      }
+    }
+    sealed.push_back(std::move(rule));
+  }
+  return sealed;
+}
+
+Status AclSetUser(WriteContext& ctx, Args args, Writer& reply) {
+  std::optional<User> user = FindUser(ctx.txn(), args[2], FindCommandSpec);
+  if (!user) user.emplace(std::string(args[2]), ctx.txn().NewVersion());
+  for (std::string_view rule : args.subspan(3)) {
+    if (const Status set = user->SetRule(rule, FindCommandSpec); !set.ok()) {
+      return BadRule(rule, set);
+    }
+  }
+  RETURN_IF_ERROR(StoreUser(ctx.txn(), *user));
+  reply.Ok();
+  return Status::Ok();
+}
+
+Status AclDelUser(WriteContext& ctx, Args args, Writer& reply) {
+  const Args names = args.subspan(2);
+  if (std::find(names.begin(), names.end(), kDefaultUser) != names.end()) {
+    return Error("ERR The 'default' user cannot be removed");
+  }
+  int64_t deleted = 0;
+  for (std::string_view name : names) deleted += DeleteUser(ctx.txn(), name) ? 1 : 0;
+  reply.Integer(deleted);
+  return Status::Ok();
+}
+
+// --- what holds on this node -----------------------------------------------------------------
+
+Status AclWhoAmI(LocalContext& ctx, Args, Writer& reply) {
+  reply.Bulk(ctx.session().user_name);
+  return Status::Ok();
+}
+
+Status AclUsers(LocalContext& ctx, Args, Writer& reply) {
+  const std::shared_ptr<const Users> users = ctx.server().users();
+  reply.Array(users->all().size());
+  for (const UserRef& user : users->all()) reply.Bulk(user->name());
+  return Status::Ok();
+}
+
+Status AclList(LocalContext& ctx, Args, Writer& reply) {
+  const std::shared_ptr<const Users> users = ctx.server().users();
+  const Limits limits = ctx.server().limits();
+  reply.Array(users->all().size());
+  for (const UserRef& user : users->all()) reply.Bulk(AsShown(*user, limits).Describe());
+  return Status::Ok();
+}
+
+void WriteRules(const Selector& selector, Writer& reply) {
+  reply.Bulk("commands");
+  reply.Bulk(selector.DescribeCommands());
+  reply.Bulk("keys");
+  reply.Bulk(selector.DescribeKeys());
+  reply.Bulk("channels");
+  reply.Bulk(selector.DescribeChannels());
+}
+
+Status AclGetUser(LocalContext& ctx, Args args, Writer& reply) {
+  const UserRef found = ctx.server().users()->Find(args[2]);
+  if (found == nullptr) {
+    reply.Null();
+    return Status::Ok();
+  }
+  const User user = AsShown(*found, ctx.server().limits());
+  reply.Map(6);
+  reply.Bulk("flags");
+  const std::vector<std::string_view> flags = user.Flags();
+  reply.Set(flags.size());
+  for (std::string_view flag : flags) reply.Bulk(flag);
+  reply.Bulk("passwords");
+  reply.Array(user.password_hashes().size());
+  for (const std::string& hash : user.password_hashes()) reply.Bulk(hash);
+  WriteRules(user.selectors()[0], reply);
+  reply.Bulk("selectors");
+  reply.Array(user.selectors().size() - 1);
+  for (size_t i = 1; i < user.selectors().size(); ++i) {
+    reply.Map(3);
+    WriteRules(user.selectors()[i], reply);
+  }
+  return Status::Ok();
+}
+
+Status AclDryRun(LocalContext& ctx, Args args, Writer& reply) {
+  const UserRef user = ctx.server().users()->Find(args[2]);
+  if (user == nullptr) return Error("ERR User '" + std::string(args[2]) + "' not found");
+  const Args inner = args.subspan(3);
+  const CommandSpec* container = FindCommandSpec(inner[0]);
+  const CommandSpec* spec = FindSubcommand(container, inner);
+  if (spec == nullptr || (spec == container && !spec->subcommands.empty() && inner.size() > 1)) {
+    return Error("ERR Command '" + std::string(inner[0]) + "' not found");
+  }
+  const NamedCommand command{spec, spec == container ? nullptr : container};
+  if (!ArityFits(*spec, inner)) return errors::WrongArity(command.FullName());
+  const Verdict verdict = user->Check(command, inner);
+  if (verdict.ok()) {
+    reply.Ok();
+  } else {
+    reply.Bulk(user->Explain(verdict, command, inner, /*names_all=*/true));
+  }
+  return Status::Ok();
+}
+
+Status AclLogCommand(LocalContext& ctx, Args args, Writer& reply) {
+  if (args.size() > 3) return errors::BadSubcommand("ACL", args[1]);
+  int64_t count = 10;
+  if (args.size() == 3 && EqualsIgnoreCase(args[2], "RESET")) {
+    ctx.server().acl_log().Reset();
+    reply.Ok();
+    return Status::Ok();
+  }
+  if (args.size() == 3 && !ParseInt64(args[2], &count)) return Status(Code::kNotInteger);
+  const std::vector<AclLogEntry> entries =
+      ctx.server().acl_log().Entries(static_cast<size_t>(std::max<int64_t>(0, count)));
+  reply.Array(entries.size());
+  for (const AclLogEntry& entry : entries) {
+    reply.Map(10);
+    reply.Bulk("count");
+    reply.Integer(static_cast<int64_t>(entry.count));
+    reply.Bulk("reason");
+    reply.Bulk(entry.reason);
+    reply.Bulk("context");
+    reply.Bulk(entry.context);
+    reply.Bulk("object");
+    reply.Bulk(entry.object);
+    reply.Bulk("username");
+    reply.Bulk(entry.user);
+    reply.Bulk("age-seconds");
+    reply.Double(static_cast<double>(ctx.now_ms() - entry.updated_ms) / 1000);
+    reply.Bulk("client-info");
+    reply.Bulk(entry.client);
+    reply.Bulk("entry-id");
+    reply.Integer(static_cast<int64_t>(entry.id));
+    reply.Bulk("timestamp-created");
+    reply.Integer(entry.created_ms);
+    reply.Bulk("timestamp-last-updated");
+    reply.Integer(entry.updated_ms);
+  }
+  return Status::Ok();
+}
+
+Status AclFile(LocalContext&, Args, Writer&) {
+  return Error(
+      "ERR This Redis instance is not configured to use an ACL file. You may want to specify users "
+      "via the ACL SETUSER command and then issue a CONFIG REWRITE (assuming you have a Redis "
+      "configuration file set) in order to store users in the Redis configuration.");
+}
+
+// --- about the rules themselves --------------------------------------------------------------
+
+Status AclCat(LocalContext& ctx, Args args, Writer& reply) {
+  if (args.size() > 3) return errors::BadSubcommand("ACL", args[1]);
+  std::vector<std::string_view> names;
+  if (args.size() == 2) {
+    for (const CategoryName& category : CategoryNames()) names.push_back(category.name);
+  } else {
+    const uint32_t wanted = CategoryByName(args[2]);
+    if (wanted == 0) return Error("ERR Unknown category '" + std::string(args[2]) + "'");
+    for (uint32_t i = 0; i < ctx.commands().size(); ++i) {
+      const Command& command = ctx.commands().at(i);
+      if ((CategoriesOf(*command.spec) & wanted) != 0) names.push_back(command.full_name);
+    }
+  }
+  reply.Array(names.size());
+  for (std::string_view name : names) reply.Bulk(name);
+  return Status::Ok();
+}
+
+Status AclGenPass(LocalContext&, Args args, Writer& reply) {
+  constexpr int64_t kMaxBits = 4096;
+  int64_t bits = 256;
+  if (args.size() > 3) return errors::BadSubcommand("ACL", args[1]);
+  if (args.size() == 3) {
+    if (!ParseInt64(args[2], &bits)) return Status(Code::kNotInteger);
+    if (bits <= 0 || bits > kMaxBits) {
+      return Error(
+          "ERR ACL GENPASS argument must be the number of bits for the output password, a positive "
+          "number up to 4096");
+    }
+  }
+  std::random_device device;
+  std::string password;
+  for (int64_t digits = (bits + 3) / 4; digits > 0; --digits) {
+    password += "0123456789abcdef"[device() & 15];
+  }
+  reply.Bulk(password);
+  return Status::Ok();
+}
+
+Status AclHelp(LocalContext&, Args, Writer& reply) {
+  WriteHelp("ACL",
+            {"CAT [<category>]",
+             "    List all commands that belong to <category>, or all command categories",
+             "    when no category is specified.",
+             "DELUSER <username> [<username> ...]",
+             "    Delete a list of users.",
+             "DRYRUN <username> <command> [<arg> ...]",
+             "    Returns whether the user can execute the given command without executing the "
+             "command.",
+             "GETUSER <username>",
+             "    Get the user's details.",
+             "GENPASS [<bits>]",
+             "    Generate a secure 256-bit user password. The optional `bits` argument can",
+             "    be used to specify a different size.",
+             "LIST",
+             "    Show users details in config file format.",
+             "LOAD",
+             "    Reload users from the ACL file.",
+             "LOG [<count> | RESET]",
+             "    Show the ACL log entries.",
+             "SAVE",
+             "    Save the current config to the ACL file.",
+             "SETUSER <username> <attribute> [<attribute> ...]",
+             "    Create or modify a user with the specified attributes.",
+             "USERS",
+             "    List all the registered usernames.",
+             "WHOAMI",
+             "    Return the current connection username."},
+            reply);
+  return Status::Ok();
+}
+
+// --- the table -------------------------------------------------------------------------------
+
+constexpr std::string_view kPerUser = "O(N). Where N is the number of configured users.";
+constexpr uint32_t kOwn = kNoscript | kAnyTime;
+// A change of the same client that is under way shows.
+constexpr uint32_t kOthers = kOwn | kAdmin | kAfterReplies;
+
+constexpr CommandSpec Change(std::string_view name, WriteHandler handler,
+                             std::string_view complexity, std::string_view summary) {
+  CommandSpec spec = LocalSpec(name, -3, kOwn | kAdmin | kChangesUsers, 0, nullptr, "server",
+                               "6.0.0", complexity, summary);
+  spec.handler = Handler(handler);
+  return spec;
+}
+
+constexpr CommandSpec Sealed(CommandSpec spec) {
+  spec.seal = SealSetUser;
+  return spec;
+}
+
+constexpr CommandSpec kSubcommands[] = {
+    LocalSpec("cat", -2, kOwn, 0, AclCat, "server", "6.0.0",
+              "O(1) since the categories and commands are a fixed set.",
+              "Lists the categories of commands, or the commands of one."),
+    Change("deluser", AclDelUser, "O(1) amortized time considering the typical user.",
+           "Deletes users and closes their connections."),
+    LocalSpec("dryrun", -4, kOthers, 0, AclDryRun, "server", "7.0.0", "O(1).",
+              "Tells whether a user may run a command, without running it."),
+    LocalSpec("genpass", -2, kOwn, 0, AclGenPass, "server", "6.0.0", "O(1)",
+              "Makes a random password."),
+    LocalSpec("getuser", 3, kOthers, 0, AclGetUser, "server", "6.0.0",
+              "O(N). Where N is the number of password, command and pattern rules that the user "
+              "has.",
+              "Shows the rules of a user."),
+    LocalSpec("help", 2, kAnyTime, 0, AclHelp, "server", "6.0.0", "O(1)", "Lists the subcommands."),
+    LocalSpec("list", 2, kOthers, 0, AclList, "server", "6.0.0", kPerUser,
+              "Shows the rules of all users."),
+    LocalSpec("load", 2, kOthers, 0, AclFile, "server", "6.0.0", kPerUser,
+              "Is an error: there is no file of users."),
+    LocalSpec("log", -2, kOthers, 0, AclLogCommand, "server", "6.0.0",
+              "O(N) with N being the number of entries shown.",
+              "Shows commands and logins that this node has refused."),
+    LocalSpec("save", 2, kOthers, 0, AclFile, "server", "6.0.0", kPerUser,
+              "Is an error: there is no file of users."),
+    Sealed(Change("setuser", AclSetUser, "O(N). Where N is the number of rules provided.",
+                  "Makes a user, or changes the rules of one.")),
+    LocalSpec("users", 2, kOthers, 0, AclUsers, "server", "6.0.0", kPerUser, "Lists the users."),
+    LocalSpec("whoami", 2, kOwn, 0, AclWhoAmI, "server", "6.0.0", "O(1)",
+              "Names the user of the connection."),
+};
+
+constexpr CommandSpec kTable[] = {
+    ContainerSpec("acl", "server", "6.0.0", "Commands about users and what they may do.",
+                  kSubcommands),
+};
+
+}  // namespace
+
+std::span<const CommandSpec> AclCommands() { return kTable; }
+
+}  // namespace metastore::server

@@ -1,0 +1,44 @@
+// The explicit list of groups. It is a file of its own so that a test with commands of its own
+// links none of these.
+#include "commands/core/command_table.h"
+
+namespace metastore::server {
+
+const CommandTable& CommandTable::All() {
+  static const CommandTable table({
+      commands::StringCommands(),
+      commands::BitmapCommands(),
+      commands::HyperloglogCommands(),
+      commands::HashCommands(),
+      commands::ListCommands(),
+      commands::SetCommands(),
+      commands::SortedSetCommands(),
+      commands::StreamCommands(),
+      commands::GeoCommands(),
+      commands::SortCommands(),
+      commands::DumpCommands(),
+      commands::GenericCommands(),
+      commands::PublishCommands(),
+      commands::ScriptCommands(),
+      commands::FunctionCommands(),
+      ConnectionCommands(),
+      ServerCommands(),
+      LatencyCommands(),
+      CopiesCommands(),
+      TransactionCommands(),
+      PubSubCommands(),
+      RaftCommands(),
+      ClusterCommands(),
+      SentinelCommands(),
+      CommandCommands(),
+      AclCommands(),
+  });
+  return table;
+}
+
+const commands::CommandSpec* FindCommandSpec(std::string_view name) {
+  const Command* command = CommandTable::All().Find(name);
+  return command == nullptr ? nullptr : command->spec;
+}
+
+}  // namespace metastore::server

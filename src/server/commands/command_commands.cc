@@ -1,0 +1,542 @@
+// What the server says of its own commands: COMMAND and its subcommands. Everything is read from
+// the CommandSpec tables but the tips, which nothing else needs.
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/glob.h"
+#include "base/parse.h"
+#include "commands/core/categories.h"
+#include "commands/core/command_table.h"
+#include "commands/core/errors.h"
+#include "commands/core/keys.h"
+#include "server/commands/command_syntax.h"
+#include "server/dispatch/local_context.h"
+#include "server/dispatch/local_spec.h"
+
+namespace metastore::server {
+namespace {
+
+using namespace commands;  // NOLINT: the names of flags and categories fill the tables
+using resp::Writer;
+
+struct Name {
+  uint32_t bit;
+  std::string_view name;
+};
+
+// In the order in which Redis lists them.
+constexpr Name kFlagNames[] = {
+    {kWrite, "write"},
+    {kReadonly, "readonly"},
+    {kDenyOom, "denyoom"},
+    {kModule, "module"},
+    {kAdmin, "admin"},
+    {kPubsub, "pubsub"},
+    {kNoscript, "noscript"},
+    {kBlocking, "blocking"},
+    {kLoading, "loading"},
+    {kStale, "stale"},
+    {kSkipMonitor, "skip_monitor"},
+    {kSkipSlowlog, "skip_slowlog"},
+    {kAsking, "asking"},
+    {kFast, "fast"},
+    {kNoAuth, "no_auth"},
+    {kMayReplicate, "may_replicate"},
+    {kNoMandatoryKeys, "no_mandatory_keys"},
+    {kNoAsyncLoading, "no_async_loading"},
+    {kNoMulti, "no_multi"},
+    {kMovableKeys, "movablekeys"},
+    {kAllowBusy, "allow_busy"},
+};
+
+constexpr Name kEffectNames[] = {
+    {kKeyAccess, "access"},
+    {kKeyUpdate, "update"},
+    {kKeyInsert, "insert"},
+    {kKeyDelete, "delete"},
+    {kKeyVariableFlags, "variable_flags"},
+    {kKeyNotKey, "not_key"},
+};
+
+// What a proxy or a client of a cluster may assume, in Redis's words, separated by spaces.
+struct Tips {
+  std::string_view command;
+  std::string_view words;
+};
+constexpr Tips kTips[] = {
+    {"acl|deluser", "request_policy:all_nodes response_policy:all_succeeded"},
+    {"acl|save", "request_policy:all_nodes response_policy:all_succeeded"},
+    {"acl|setuser", "request_policy:all_nodes response_policy:all_succeeded"},
+    {"client|info", "nondeterministic_output"},
+    {"client|list", "nondeterministic_output"},
+    {"client|setinfo", "request_policy:all_nodes response_policy:all_succeeded"},
+    {"client|setname", "request_policy:all_nodes response_policy:all_succeeded"},
+    {"cluster|count-failure-reports", "nondeterministic_output"},
+    {"cluster|getkeysinslot", "nondeterministic_output"},
+    {"cluster|info", "nondeterministic_output"},
+    {"cluster|links", "nondeterministic_output"},
+    {"cluster|myshardid", "nondeterministic_output"},
+    {"cluster|nodes", "nondeterministic_output"},
+    {"cluster|replicas", "nondeterministic_output"},
+    {"cluster|shards", "nondeterministic_output"},
+    {"cluster|slaves", "nondeterministic_output"},
+    {"cluster|slots", "nondeterministic_output"},
+    {"command", "nondeterministic_output_order"},
+    {"command|docs", "nondeterministic_output_order"},
+    {"command|info", "nondeterministic_output_order"},
+    {"command|list", "nondeterministic_output_order"},
+    {"config|resetstat", "request_policy:all_nodes response_policy:all_succeeded"},
+    {"config|rewrite", "request_policy:all_nodes response_policy:all_succeeded"},
+    {"config|set", "request_policy:all_nodes response_policy:all_succeeded"},
+    {"dbsize", "request_policy:all_shards response_policy:agg_sum"},
+    {"del", "request_policy:multi_shard response_policy:agg_sum"},
+    {"dump", "nondeterministic_output"},
+    {"exists", "request_policy:multi_shard response_policy:agg_sum"},
+    {"flushall", "request_policy:all_shards response_policy:all_succeeded"},
+    {"flushdb", "request_policy:all_shards response_policy:all_succeeded"},
+    {"function|delete", "request_policy:all_shards response_policy:all_succeeded"},
+    {"function|flush", "request_policy:all_shards response_policy:all_succeeded"},
+    {"function|kill", "request_policy:all_shards response_policy:one_succeeded"},
+    {"function|list", "nondeterministic_output_order"},
+    {"function|load", "request_policy:all_shards response_policy:all_succeeded"},
+    {"function|restore", "request_policy:all_shards response_policy:all_succeeded"},
+    {"function|stats", "nondeterministic_output request_policy:all_shards response_policy:special"},
+    {"hgetall", "nondeterministic_output_order"},
+    {"hkeys", "nondeterministic_output_order"},
+    {"hpttl", "nondeterministic_output"},
+    {"hrandfield", "nondeterministic_output"},
+    {"hscan", "nondeterministic_output"},
+    {"httl", "nondeterministic_output"},
+    {"hvals", "nondeterministic_output_order"},
+    {"info", "nondeterministic_output request_policy:all_shards response_policy:special"},
+    {"keys", "request_policy:all_shards nondeterministic_output_order"},
+    {"lastsave", "nondeterministic_output"},
+    {"latency|doctor", "nondeterministic_output request_policy:all_nodes response_policy:special"},
+    {"latency|graph", "nondeterministic_output request_policy:all_nodes response_policy:special"},
+    {"latency|histogram",
+     "nondeterministic_output request_policy:all_nodes response_policy:special"},
+    {"latency|history", "nondeterministic_output request_policy:all_nodes response_policy:special"},
+    {"latency|latest", "nondeterministic_output request_policy:all_nodes response_policy:special"},
+    {"latency|reset", "request_policy:all_nodes response_policy:agg_sum"},
+    {"memory|doctor", "nondeterministic_output request_policy:all_shards response_policy:special"},
+    {"memory|malloc-stats",
+     "nondeterministic_output request_policy:all_shards response_policy:special"},
+    {"memory|purge", "request_policy:all_shards response_policy:all_succeeded"},
+    {"memory|stats", "nondeterministic_output request_policy:all_shards response_policy:special"},
+    {"mget", "request_policy:multi_shard"},
+    {"module|list", "nondeterministic_output_order"},
+    {"mset", "request_policy:multi_shard response_policy:all_succeeded"},
+    {"object|encoding", "nondeterministic_output"},
+    {"object|freq", "nondeterministic_output"},
+    {"object|idletime", "nondeterministic_output"},
+    {"object|refcount", "nondeterministic_output"},
+    {"ping", "request_policy:all_shards response_policy:all_succeeded"},
+    {"pttl", "nondeterministic_output"},
+    {"randomkey", "request_policy:all_shards response_policy:special nondeterministic_output"},
+    {"scan", "nondeterministic_output request_policy:special response_policy:special"},
+    {"script|exists", "request_policy:all_shards response_policy:agg_logical_and"},
+    {"script|flush", "request_policy:all_nodes response_policy:all_succeeded"},
+    {"script|kill", "request_policy:all_shards response_policy:one_succeeded"},
+    {"script|load", "request_policy:all_nodes response_policy:all_succeeded"},
+    {"sdiff", "nondeterministic_output_order"},
+    {"sinter", "nondeterministic_output_order"},
+    {"slowlog|get", "request_policy:all_nodes nondeterministic_output"},
+    {"slowlog|len", "request_policy:all_nodes response_policy:agg_sum nondeterministic_output"},
+    {"slowlog|reset", "request_policy:all_nodes response_policy:all_succeeded"},
+    {"smembers", "nondeterministic_output_order"},
+    {"spop", "nondeterministic_output"},
+    {"srandmember", "nondeterministic_output"},
+    {"sscan", "nondeterministic_output"},
+    {"sunion", "nondeterministic_output_order"},
+    {"time", "nondeterministic_output"},
+    {"touch", "request_policy:multi_shard response_policy:agg_sum"},
+    {"ttl", "nondeterministic_output"},
+    {"unlink", "request_policy:multi_shard response_policy:agg_sum"},
+    {"wait", "request_policy:all_shards response_policy:agg_min"},
+    {"waitaof", "request_policy:all_shards response_policy:agg_min"},
+    {"xadd", "nondeterministic_output"},
+    {"xautoclaim", "nondeterministic_output"},
+    {"xclaim", "nondeterministic_output"},
+    {"xinfo|consumers", "nondeterministic_output"},
+    {"xpending", "nondeterministic_output"},
+    {"xtrim", "nondeterministic_output"},
+    {"zrandmember", "nondeterministic_output"},
+    {"zscan", "nondeterministic_output"},
+};
+
+std::vector<std::string_view> TipsOf(std::string_view full_name) {
+  std::vector<std::string_view> tips;
+  for (const Tips& entry : kTips) {
+    if (entry.command != full_name) continue;
+    for (std::string_view rest = entry.words; !rest.empty();) {
+      size_t end = std::min(rest.find(' '), rest.size());
+      tips.push_back(rest.substr(0, end));
+      rest.remove_prefix(std::min(end + 1, rest.size()));
+    }
+  }
+  return tips;
+}
+
+// Pre-order: a container stands before its subcommands.
+template <class Visit>
+void ForEachCommand(const CommandTable& table, const Visit& visit) {
+  for (const auto& command : table.commands()) {
+    visit(*command);
+    for (const auto& subcommand : command->subcommands) visit(*subcommand);
+  }
+}
+
+// --- COMMAND and COMMAND INFO ------------------------------------------------------------------
+
+// "": a shard channel's, or keys of which Redis does not tell what is done with them, as those of
+// an XREAD that only its parser understands.
+std::string_view AccessName(KeyAccess access) {
+  switch (access) {
+    case KeyAccess::kNone:
+      return "";
+    case KeyAccess::kRO:
+      return "RO";
+    case KeyAccess::kRW:
+      return "RW";
+    case KeyAccess::kOW:
+      return "OW";
+    case KeyAccess::kRM:
+      return "RM";
+  }
+  CheckFailed(__FILE__, __LINE__, "no key access");
+}
+
+void WriteKeyFlags(KeyAccess access, uint8_t effects, Writer& reply) {
+  const std::string_view name = AccessName(access);
+  size_t count = name.empty() ? 0 : 1;
+  for (const Name& effect : kEffectNames) count += (effects & effect.bit) != 0;
+  reply.Set(count);
+  if (!name.empty()) reply.SimpleString(name);
+  for (const Name& effect : kEffectNames) {
+    if (effects & effect.bit) reply.SimpleString(effect.name);
+  }
+}
+
+// A map of a type's name and its numbers; `fields` of them follow.
+void BeginTyped(std::string_view type, size_t fields, Writer& reply) {
+  reply.Map(2);
+  reply.Bulk("type");
+  reply.Bulk(type);
+  reply.Bulk("spec");
+  reply.Map(fields);
+}
+
+void WriteField(std::string_view name, int value, Writer& reply) {
+  reply.Bulk(name);
+  reply.Integer(value);
+}
+
+void WriteBeginSearch(const KeySpec& spec, Writer& reply) {
+  switch (spec.search) {
+    case KeySearch::kIndex:
+      BeginTyped("index", 1, reply);
+      WriteField("index", spec.range.first, reply);
+      return;
+    case KeySearch::kKeyword:
+      BeginTyped("keyword", 2, reply);
+      reply.Bulk("keyword");
+      reply.Bulk(spec.keyword);
+      WriteField("startfrom", spec.range.first, reply);
+      return;
+    case KeySearch::kUnknown:
+      BeginTyped("unknown", 0, reply);
+      return;
+  }
+}
+
+void WriteFindKeys(const KeySpec& spec, Writer& reply) {
+  if (spec.search == KeySearch::kUnknown) {
+    BeginTyped("unknown", 0, reply);
+    return;
+  }
+  if (spec.counted) {
+    BeginTyped("keynum", 3, reply);
+    WriteField("keynumidx", 0, reply);
+    WriteField("firstkey", 1, reply);
+    WriteField("keystep", spec.range.step, reply);
+    return;
+  }
+  // Counted from the first key, unless it is counted from the end.
+  const bool absolute = spec.search == KeySearch::kIndex && spec.range.last >= 0;
+  BeginTyped("range", 3, reply);
+  WriteField("lastkey", absolute ? spec.range.last - spec.range.first : spec.range.last, reply);
+  WriteField("keystep", spec.range.step, reply);
+  WriteField("limit", spec.limit, reply);
+}
+
+void WriteKeySpec(const KeySpec& spec, Writer& reply) {
+  reply.Map(spec.notes.empty() ? 3 : 4);
+  if (!spec.notes.empty()) {
+    reply.Bulk("notes");
+    reply.Bulk(spec.notes);
+  }
+  reply.Bulk("flags");
+  WriteKeyFlags(spec.access, spec.effects, reply);
+  reply.Bulk("begin_search");
+  WriteBeginSearch(spec, reply);
+  reply.Bulk("find_keys");
+  WriteFindKeys(spec, reply);
+}
+
+void WriteInfo(const Command& command, Writer& reply) {
+  const CommandSpec& spec = *command.spec;
+  reply.Array(10);
+  reply.Bulk(command.full_name);
+  reply.Integer(spec.arity);
+
+  size_t flags = 0;
+  for (const Name& flag : kFlagNames) flags += (spec.flags & flag.bit) != 0;
+  reply.Set(flags);
+  for (const Name& flag : kFlagNames) {
+    if (spec.flags & flag.bit) reply.SimpleString(flag.name);
+  }
+  reply.Integer(spec.keys.first);
+  reply.Integer(spec.keys.last);
+  reply.Integer(spec.keys.step);
+
+  const uint32_t categories = CategoriesOf(spec);
+  reply.Set(static_cast<size_t>(__builtin_popcount(categories)));
+  for (const CategoryName& category : CategoryNames()) {
+    if (categories & category.bit) reply.SimpleString("@" + std::string(category.name));
+  }
+  std::vector<std::string_view> tips = TipsOf(command.full_name);
+  reply.Set(tips.size());
+  for (std::string_view tip : tips) reply.Bulk(tip);
+  std::vector<KeySpec> key_specs = KeySpecsOf(spec);
+  reply.Set(key_specs.size());
+  for (const KeySpec& key_spec : key_specs) WriteKeySpec(key_spec, reply);
+
+  if (command.subcommands.empty()) {
+    reply.Set(0);
+    return;
+  }
+  reply.Array(command.subcommands.size());
+  for (const auto& subcommand : command.subcommands) WriteInfo(*subcommand, reply);
+}
+
+Status CommandAll(LocalContext& ctx, Args, Writer& reply) {
+  reply.Array(ctx.commands().commands().size());
+  for (const auto& command : ctx.commands().commands()) WriteInfo(*command, reply);
+  return Status::Ok();
+}
+
+Status CommandInfo(LocalContext& ctx, Args args, Writer& reply) {
+  if (args.size() == 2) return CommandAll(ctx, args, reply);
+  reply.Array(args.size() - 2);
+  for (std::string_view name : args.subspan(2)) {
+    const Command* command = ctx.commands().FindByFullName(name);
+    if (command == nullptr) {
+      reply.Null();
+    } else {
+      WriteInfo(*command, reply);
+    }
+  }
+  return Status::Ok();
+}
+
+Status CommandCount(LocalContext& ctx, Args, Writer& reply) {
+  reply.Integer(static_cast<int64_t>(ctx.commands().commands().size()));
+  return Status::Ok();
+}
+
+// --- COMMAND DOCS ------------------------------------------------------------------------------
+
+void WriteField(std::string_view name, std::string_view value, Writer& reply) {
+  reply.Bulk(name);
+  reply.Bulk(value);
+}
+
+// What people are shown in place of the name, where that is another.
+std::string_view DisplayTextOf(std::string_view name) {
+  constexpr std::pair<std::string_view, std::string_view> kTexts[] = {
+      {"addr", "ip:port"},        {"by-pattern", "pattern"}, {"entriesread", "entries-read"},
+      {"get-pattern", "pattern"}, {"laddr", "ip:port"},      {"old-format", "ip:port"},
+      {"storedistkey", "key"},    {"storekey", "key"},
+  };
+  for (const auto& [other, text] : kTexts) {
+    if (name == other) return text;
+  }
+  return name;
+}
+
+void WriteArguments(const std::vector<Argument>& arguments, Writer& reply) {
+  reply.Bulk("arguments");
+  reply.Array(arguments.size());
+  for (const Argument& argument : arguments) {
+    const size_t flags = argument.optional + argument.multiple + argument.multiple_token;
+    reply.Map(3 + argument.key_spec_index.has_value() + !argument.token.empty() +
+              !argument.since.empty() + (flags > 0));
+    WriteField("name", argument.name, reply);
+    WriteField("type", argument.type, reply);
+    if (argument.arguments.empty()) WriteField("display_text", DisplayTextOf(argument.name), reply);
+    if (argument.key_spec_index) WriteField("key_spec_index", *argument.key_spec_index, reply);
+    if (!argument.token.empty()) WriteField("token", argument.token, reply);
+    if (!argument.since.empty()) WriteField("since", argument.since, reply);
+    if (flags > 0) {
+      reply.Bulk("flags");
+      reply.Set(flags);
+      if (argument.optional) reply.SimpleString("optional");
+      if (argument.multiple) reply.SimpleString("multiple");
+      if (argument.multiple_token) reply.SimpleString("multiple_token");
+    }
+    if (!argument.arguments.empty()) WriteArguments(argument.arguments, reply);
+  }
+}
+
+void WriteDocs(const Command& command, Writer& reply) {
+  const CommandSpec& spec = *command.spec;
+  const std::vector<Argument> arguments = ArgumentsOf(command.full_name);
+  reply.Bulk(command.full_name);
+  reply.Map(4 + !arguments.empty() + !command.subcommands.empty());
+  WriteField("summary", spec.summary, reply);
+  WriteField("since", spec.since, reply);
+  WriteField("group", spec.group, reply);
+  WriteField("complexity", spec.complexity, reply);
+  if (!arguments.empty()) WriteArguments(arguments, reply);
+  if (command.subcommands.empty()) return;
+  reply.Bulk("subcommands");
+  reply.Map(command.subcommands.size());
+  for (const auto& subcommand : command.subcommands) WriteDocs(*subcommand, reply);
+}
+
+Status CommandDocs(LocalContext& ctx, Args args, Writer& reply) {
+  std::vector<const Command*> wanted;
+  if (args.size() == 2) {
+    for (const auto& command : ctx.commands().commands()) wanted.push_back(command.get());
+  }
+  // Names that there are not are left out.
+  for (std::string_view name : args.subspan(2)) {
+    const Command* command = ctx.commands().FindByFullName(name);
+    if (command != nullptr) wanted.push_back(command);
+  }
+  reply.Map(wanted.size());
+  for (const Command* command : wanted) WriteDocs(*command, reply);
+  return Status::Ok();
+}
+
+// --- COMMAND LIST, GETKEYS ---------------------------------------------------------------------
+
+void WriteNames(const std::vector<std::string_view>& names, Writer& reply) {
+  reply.Array(names.size());
+  for (std::string_view name : names) reply.Bulk(name);
+}
+
+Status CommandList(LocalContext& ctx, Args args, Writer& reply) {
+  enum class Filter { kNone, kModule, kCategory, kPattern } filter = Filter::kNone;
+  if (args.size() == 5 && EqualsIgnoreCase(args[2], "FILTERBY")) {
+    if (EqualsIgnoreCase(args[3], "MODULE")) filter = Filter::kModule;
+    if (EqualsIgnoreCase(args[3], "ACLCAT")) filter = Filter::kCategory;
+    if (EqualsIgnoreCase(args[3], "PATTERN")) filter = Filter::kPattern;
+  }
+  if (args.size() != 2 && filter == Filter::kNone) return Status(Code::kSyntax);
+  const uint32_t category = filter == Filter::kCategory ? CategoryByName(args[4]) : 0;
+  std::vector<std::string_view> names;
+  ForEachCommand(ctx.commands(), [&](const Command& command) {
+    bool listed = filter == Filter::kNone;
+    if (filter == Filter::kCategory) listed = (CategoriesOf(*command.spec) & category) != 0;
+    if (filter == Filter::kPattern) {
+      listed = GlobMatch(args[4], command.full_name, /*ignore_case=*/true);
+    }
+    if (listed) names.push_back(command.full_name);
+  });
+  WriteNames(names, reply);
+  return Status::Ok();
+}
+
+// The keys of the command that stands behind the first two arguments.
+Result<std::vector<KeyUse>> KeysOf(LocalContext& ctx, Args inner) {
+  const Command* command = ctx.commands().Find(inner[0]);
+  if (command != nullptr && !command->subcommands.empty() && inner.size() > 1) {
+    command = command->FindSubcommand(inner[1]);
+  }
+  if (command == nullptr) return errors::Custom("ERR Invalid command specified");
+  return CommandGetKeys(*command->spec, inner);
+}
+
+Status CommandGetKeysCommand(LocalContext& ctx, Args args, Writer& reply) {
+  Args inner = args.subspan(2);
+  Result<std::vector<KeyUse>> keys = KeysOf(ctx, inner);
+  if (!keys.ok()) return keys.status();
+  reply.Array(keys->size());
+  for (const KeyUse& key : *keys) reply.Bulk(inner[key.position]);
+  return Status::Ok();
+}
+
+Status CommandGetKeysAndFlags(LocalContext& ctx, Args args, Writer& reply) {
+  Args inner = args.subspan(2);
+  Result<std::vector<KeyUse>> keys = KeysOf(ctx, inner);
+  if (!keys.ok()) return keys.status();
+  reply.Array(keys->size());
+  for (const KeyUse& key : *keys) {
+    reply.Array(2);
+    reply.Bulk(inner[key.position]);
+    WriteKeyFlags(key.access, key.effects, reply);
+  }
+  return Status::Ok();
+}
+
+Status CommandHelp(LocalContext&, Args, Writer& reply) {
+  WriteHelp("COMMAND",
+            {"(no subcommand)", "    Return details about all Redis commands.", "COUNT",
+             "    Return the total number of commands in this Redis server.", "LIST",
+             "    Return a list of all commands in this Redis server.", "INFO [<command-name> ...]",
+             "    Return details about multiple Redis commands.",
+             "    If no command names are given, documentation details for all",
+             "    commands are returned.", "DOCS [<command-name> ...]",
+             "    Return documentation details about multiple Redis commands.",
+             "    If no command names are given, documentation details for all",
+             "    commands are returned.", "GETKEYS <full-command>",
+             "    Return the keys from a full Redis command.", "GETKEYSANDFLAGS <full-command>",
+             "    Return the keys and the access flags from a full Redis command."},
+            reply);
+  return Status::Ok();
+}
+
+// --- the tables ----------------------------------------------------------------------------------
+
+constexpr std::string_view kAllComplexity = "O(N) where N is the total number of Redis commands";
+constexpr std::string_view kLookUpComplexity = "O(N) where N is the number of commands to look up";
+constexpr std::string_view kArgsComplexity =
+    "O(N) where N is the number of arguments to the command";
+
+constexpr CommandSpec kCommandSubcommands[] = {
+    LocalSpec("count", 2, kAnyTime, kAclConnection, CommandCount, "server", "2.8.13", "O(1)",
+              "Counts the commands."),
+    LocalSpec("docs", -2, kAnyTime, kAclConnection, CommandDocs, "server", "7.0.0",
+              kLookUpComplexity, "Describes commands for people."),
+    LocalSpec("getkeys", -3, kAnyTime, kAclConnection, CommandGetKeysCommand, "server", "2.8.13",
+              kArgsComplexity, "Tells which arguments of a command are keys."),
+    LocalSpec("getkeysandflags", -3, kAnyTime, kAclConnection, CommandGetKeysAndFlags, "server",
+              "7.0.0", kArgsComplexity,
+              "Tells which arguments of a command are keys and what it does with them."),
+    LocalSpec("help", 2, kAnyTime, kAclConnection, CommandHelp, "server", "5.0.0", "O(1)",
+              "Lists the subcommands."),
+    LocalSpec("info", -2, kAnyTime, kAclConnection, CommandInfo, "server", "2.8.13",
+              kLookUpComplexity, "Describes commands for clients."),
+    LocalSpec("list", -2, kAnyTime, kAclConnection, CommandList, "server", "7.0.0", kAllComplexity,
+              "Lists the names of commands."),
+};
+
+constexpr CommandSpec WithSubcommands(CommandSpec spec, std::span<const CommandSpec> subcommands) {
+  spec.subcommands = subcommands;
+  return spec;
+}
+
+constexpr CommandSpec kTable[] = {
+    WithSubcommands(LocalSpec("command", -1, kAnyTime, kAclConnection, CommandAll, "server",
+                              "2.8.13", kAllComplexity, "Describes all commands for clients."),
+                    kCommandSubcommands),
+};
+
+}  // namespace
+
+std::span<const CommandSpec> CommandCommands() { return kTable; }
+
+}  // namespace metastore::server

@@ -1,0 +1,611 @@
+// Commands about the server: CONFIG, INFO, ROLE, SHUTDOWN, MEMORY, SLOWLOG and so on. Those that
+// Redis has for things that are otherwise here (SAVE, MEMORY) answer what is true of this server in
+// the form that tools read.
+#include <algorithm>
+#include <chrono>
+#include <cinttypes>
+#include <cstdio>
+#include <cstdlib>
+#include <numeric>
+#include <optional>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "base/format.h"
+#include "base/log.h"
+#include "base/memory.h"
+#include "base/parse.h"
+#include "base/version.h"
+#include "commands/core/command_table.h"
+#include "commands/core/errors.h"
+#include "config/config.h"
+#include "server/dispatch/local_context.h"
+#include "server/dispatch/local_spec.h"
+#include "server/dispatch/permissions.h"
+#include "server/node/info.h"
+#include "server/node/topology.h"
+#include "types/core/keyspace.h"
+#include "types/inspect.h"
+
+namespace metastore::server {
+namespace {
+
+using namespace commands;  // NOLINT: the names of flags and categories fill the tables
+using resp::Writer;
+
+// Of a spread collection, where nothing else is asked for.
+constexpr int64_t kSampledRows = 5;
+
+Status Syntax() { return Status(Code::kSyntax); }
+Status Error(std::string_view line) { return errors::Custom(line); }
+
+// --- CONFIG --------------------------------------------------------------------------------------
+
+Status ConfigGet(LocalContext& ctx, Args args, Writer& reply) {
+  std::vector<Config::Pair> pairs = ctx.config().Get(args.subspan(2));
+  reply.Map(pairs.size());
+  for (const Config::Pair& pair : pairs) {
+    reply.Bulk(pair.first);
+    reply.Bulk(pair.second);
+  }
+  return Status::Ok();
+}
+
+// Also where no value changes: the files may be new ones under the same names.
+Status ReloadTls(Server& server, Args args, const Settings& now) {
+  for (size_t i = 2; i < args.size(); i += 2) {
+    if (!EqualsIgnoreCase(args[i].substr(0, 4), "tls-")) continue;
+    const Status loaded = server.ReloadTls(now);
+    if (loaded.ok()) return loaded;
+    log::warn("TLS stays as it was: {}", loaded.message());
+    return SetError(args[i], "Unable to update TLS configuration. Check server logs.");
+  }
+  return Status::Ok();
+}
+
+Status ConfigSet(LocalContext& ctx, Args args, Writer& reply) {
+  if (args.size() % 2 != 0) return Syntax();
+  std::vector<std::pair<std::string_view, std::string_view>> pairs;
+  for (size_t i = 2; i < args.size(); i += 2) pairs.emplace_back(args[i], args[i + 1]);
+  Server& server = ctx.server();
+  for (const auto& [name, value] : pairs) {
+    // Whoever reaches a node that does not know its users yet could let himself in for good.
+    if (server.knows_users || !EqualsIgnoreCase(name, "requirepass")) continue;
+    return Error(std::string(kUsersUnknownError));
+  }
+  auto publish = [&server, args](const Settings& before, const Settings& now) {
+    RETURN_IF_ERROR(ReloadTls(server, args, now));
+    const Limits limits = LimitsOf(now);
+    server.SetLimits(limits);
+    if (before.log_level != now.log_level) CHECK_OK(log::SetLevel(now.log_level));
+    if (before.active_expire != now.active_expire) {
+      server.replica().SetActiveExpire(now.active_expire);
+    }
+    server.replica().SetOwnClientSettings(
+        {.encoding_limits = limits.encoding, .slow_ns = limits.slow_ns});
+    server.replica().SetScriptLimits(limits.script);
+    return Status::Ok();
+  };
+  RETURN_IF_ERROR(ctx.config().Set(pairs, publish));
+  reply.Ok();
+  return Status::Ok();
+}
+
+Status ConfigRewrite(LocalContext& ctx, Args, Writer& reply) {
+  RETURN_IF_ERROR(ctx.config().Rewrite());
+  reply.Ok();
+  return Status::Ok();
+}
+
+Status ConfigResetStat(LocalContext& ctx, Args, Writer& reply) {
+  ctx.server().ResetStats();
+  reply.Ok();
+  return Status::Ok();
+}
+
+Status ConfigHelp(LocalContext&, Args, Writer& reply) {
+  WriteHelp(
+      "CONFIG",
+      {"GET <pattern>", "    Return parameters matching the glob-like <pattern> and their values.",
+       "SET <directive> <value>", "    Set the configuration <directive> to <value>.", "RESETSTAT",
+       "    Reset statistics reported by the INFO command.", "REWRITE",
+       "    Rewrite the configuration file."},
+      reply);
+  return Status::Ok();
+}
+
+// --- INFO, TIME, ROLE ----------------------------------------------------------------------------
+
+Status Info(LocalContext& ctx, Args args, Writer& reply) {
+  reply.Verbatim(InfoText(ctx.server(), args.subspan(1), ctx.session().by_tls));
+  return Status::Ok();
+}
+
+Status Time(LocalContext& ctx, Args, Writer& reply) {
+  const int64_t now_ms = ctx.now_ms();
+  reply.Array(2);
+  reply.BulkInteger(now_ms / 1000);
+  reply.BulkInteger(now_ms % 1000 * 1000);
+  return Status::Ok();
+}
+
+// Offsets are log indexes.
+Status Role(LocalContext& ctx, Args, Writer& reply) {
+  const replica::ReplicaInfo info = ctx.replica().Info();
+  const bool by_tls = ctx.session().by_tls;
+  if (info.role == raft::Role::kLeader) {
+    std::vector<NodeView> replicas =
+        ReplicasOf(ViewCluster(info, SlotsMode::kEven, by_tls), info.id);
+    std::erase_if(replicas, [](const NodeView& node) { return node.down; });
+    reply.Array(3);
+    reply.Bulk("master");
+    reply.Integer(static_cast<int64_t>(info.commit_index));
+    reply.Array(replicas.size());
+    for (const NodeView& node : replicas) {
+      reply.Array(3);
+      reply.Bulk(node.host);
+      reply.BulkInteger(node.port);
+      reply.BulkInteger(static_cast<int64_t>(node.match_index));
+    }
+    return Status::Ok();
+  }
+  const std::optional<ClientAddress> leader = AddressOf(info, info.leader, by_tls);
+  reply.Array(5);
+  reply.Bulk("slave");
+  reply.Bulk(leader ? leader->host : "?");
+  reply.Integer(leader ? leader->port : 0);
+  reply.Bulk(leader ? "connected" : "connect");
+  reply.Integer(static_cast<int64_t>(info.applied_index));
+  return Status::Ok();
+}
+
+// --- saving and stopping -------------------------------------------------------------------------
+
+// Acknowledged writes are synced on a majority at any time. What these write is a backup:
+// replica/backup.h.
+Status Save(LocalContext& ctx, Args, Writer&) {
+  ctx.AnswerLater([](replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
+    replica.SubmitBackup(lane, ticket);
+  });
+  return Status::Ok();
+}
+
+Status BgSave(LocalContext& ctx, Args args, Writer& reply) {
+  if (args.size() > 2 || (args.size() == 2 && !EqualsIgnoreCase(args[1], "SCHEDULE"))) {
+    return Syntax();
+  }
+  if (!ctx.replica().StartBackup()) return commands::errors::SaveInProgress();
+  reply.SimpleString("Background saving started");
+  return Status::Ok();
+}
+
+// There is nothing to rewrite: the log gives its space back by itself.
+Status BgRewriteAof(LocalContext&, Args, Writer& reply) {
+  reply.SimpleString("Background append only file rewriting started");
+  return Status::Ok();
+}
+
+Status LastSave(LocalContext& ctx, Args, Writer& reply) {
+  reply.Integer(ctx.replica().LastBackup().last_ms / 1000);
+  return Status::Ok();
+}
+
+// SAVE, NOSAVE, NOW and FORCE make no difference: nothing is unsaved, and no replica is waited for
+// beyond the hand-over of leadership. There is no reply; the connection closes with the process.
+Status Shutdown(LocalContext& ctx, Args args, Writer&) {
+  bool save = false, no_save = false, abort = false;
+  for (std::string_view arg : args.subspan(1)) {
+    if (EqualsIgnoreCase(arg, "NOSAVE")) {
+      no_save = true;
+    } else if (EqualsIgnoreCase(arg, "SAVE")) {
+      save = true;
+    } else if (EqualsIgnoreCase(arg, "ABORT")) {
+      abort = true;
+    } else if (!EqualsIgnoreCase(arg, "NOW") && !EqualsIgnoreCase(arg, "FORCE")) {
+      return Syntax();
+    }
+  }
+  if ((save && no_save) || (abort && args.size() > 2)) return Syntax();
+  if (abort) return Error("ERR No shutdown in progress.");
+  ctx.server().RequestShutdown();
+  return Status::Ok();
+}
+
+// Once more it has no effect, and no reply, as in Redis.
+Status Monitor(LocalContext& ctx, Args, Writer& reply) {
+  if (ctx.in_transaction()) return Error("ERR MONITOR isn't allowed for DENY BLOCKING client");
+  if (ctx.session().monitor) return Status::Ok();
+  ctx.session().monitor = true;
+  ctx.server().monitors().Add(ctx.session().id());
+  reply.Ok();
+  return Status::Ok();
+}
+
+// --- DEBUG ---------------------------------------------------------------------------------------
+
+// What looks at data waits for it as other reads do.
+bool IsDebugRead(Args args) {
+  return (EqualsIgnoreCase(args[1], "OBJECT") && args.size() == 3) ||
+         (EqualsIgnoreCase(args[1], "DIGEST") && args.size() == 2) ||
+         EqualsIgnoreCase(args[1], "DIGEST-VALUE");
+}
+
+std::string Hex(const types::DataDigest& digest) {
+  static constexpr char kDigits[] = "0123456789abcdef";
+  std::string text;
+  for (unsigned char byte : digest) {
+    text += kDigits[byte >> 4];
+    text += kDigits[byte & 15];
+  }
+  return text;
+}
+
+// In the shape that tools take apart. The address is the modification index, the length what is
+// stored, and reads leave no trace.
+Status DebugObject(ReadContext& ctx, std::string_view key, Writer& reply) {
+  const std::optional<types::Record> record = types::Find(ctx.view(), ctx.db(), key);
+  if (!record) return Status(Code::kNoSuchKey);
+  const uint64_t bytes = types::StoredBytes(ctx.view(), key, *record, kSampledRows);
+  constexpr int64_t kClockPeriod = 1 << 24;
+  char text[200];
+  std::snprintf(text, sizeof text,
+                "Value at:0x%" PRIx64 " refcount:1 encoding:%s serializedlength:%" PRIu64
+                " lru:%" PRId64 " lru_seconds_idle:0",
+                record->header().version,
+                std::string(types::EncodingName(*record, ctx.encoding_limits())).c_str(), bytes,
+                ctx.now_ms() / 1000 % kClockPeriod);
+  reply.SimpleString(text);
+  return Status::Ok();
+}
+
+Status DebugRead(ReadContext& ctx, Args args, Writer& reply) {
+  if (EqualsIgnoreCase(args[1], "OBJECT")) return DebugObject(ctx, args[2], reply);
+  if (EqualsIgnoreCase(args[1], "DIGEST")) {
+    reply.SimpleString(Hex(types::DigestOfAll(ctx.view())));
+    return Status::Ok();
+  }
+  reply.Array(args.size() - 2);
+  for (std::string_view key : args.subspan(2)) {
+    const std::optional<types::Record> record = types::Find(ctx.view(), ctx.db(), key);
+    reply.SimpleString(Hex(record ? types::DigestOfValue(ctx.view(), ctx.db(), key, *record)
+                                  : types::DataDigest()));
+  }
+  return Status::Ok();
+}
+
+Status Debug(LocalContext& ctx, Args args, Writer& reply) {
+  if (args.size() == 2 && EqualsIgnoreCase(args[1], "HELP")) {
+    WriteHelp(
+        "DEBUG",
+        {"DIGEST", "    Output a hex signature representing the current DB content.",
+         "DIGEST-VALUE <key> [<key> ...]",
+         "    Output a hex signature of the values of all the specified keys.", "OBJECT <key>",
+         "    Show low level info about `key` and associated value.", "RELOAD [option ...]",
+         "    Does nothing: what is on disk is what is served.", "SET-ACTIVE-EXPIRE <0|1>",
+         "    Setting it to 0 disables expiring keys in background when they are not",
+         "    accessed (otherwise the Redis behavior). Setting it to 1 reenables back the",
+         "    default.", "SLEEP <seconds>", "    Stop the server for <seconds>. Decimals allowed."},
+        reply);
+    return Status::Ok();
+  }
+  if (EqualsIgnoreCase(args[1], "RELOAD")) {
+    for (std::string_view option : args.subspan(2)) {
+      if (!EqualsIgnoreCase(option, "MERGE") && !EqualsIgnoreCase(option, "NOFLUSH") &&
+          !EqualsIgnoreCase(option, "NOSAVE")) {
+        return Error("ERR DEBUG RELOAD only supports the MERGE, NOFLUSH and NOSAVE options.");
+      }
+    }
+    reply.Ok();
+    return Status::Ok();
+  }
+  if (args.size() != 3) return errors::BadSubcommand("DEBUG", args[1]);
+  if (EqualsIgnoreCase(args[1], "SLEEP")) {
+    // As Redis reads it: what is no number is 0. It stops the loop of this client only.
+    const double seconds = std::strtod(std::string(args[2]).c_str(), nullptr);
+    constexpr double kMaxSeconds = 3600;
+    if (seconds > 0) {
+      std::this_thread::sleep_for(std::chrono::duration<double>(std::min(seconds, kMaxSeconds)));
+    }
+  } else if (EqualsIgnoreCase(args[1], "SET-ACTIVE-EXPIRE")) {
+    ctx.replica().SetActiveExpire(args[2] != "0");
+  } else {
+    return errors::BadSubcommand("DEBUG", args[1]);
+  }
+  reply.Ok();
+  return Status::Ok();
+}
+
+// --- SLOWLOG -------------------------------------------------------------------------------------
+
+Status SlowlogGet(LocalContext& ctx, Args args, Writer& reply) {
+  if (args.size() > 3) return errors::BadSubcommand("SLOWLOG", args[1]);
+  int64_t count = 10;
+  if (args.size() == 3 && (!ParseInt64(args[2], &count) || count < -1)) {
+    return Error("ERR count should be greater than or equal to -1");
+  }
+  // -1 are all.
+  const std::vector<SlowLog::Entry> entries =
+      ctx.server().slow_log().Latest(static_cast<size_t>(count));
+  reply.Array(entries.size());
+  for (const SlowLog::Entry& entry : entries) {
+    reply.Array(6);
+    reply.Integer(static_cast<int64_t>(entry.id));
+    reply.Integer(entry.unix_s);
+    reply.Integer(entry.command.ns / 1000);
+    reply.Array(entry.command.args.size());
+    for (const std::string& arg : entry.command.args) reply.Bulk(arg);
+    reply.Bulk(entry.client_address);
+    reply.Bulk(entry.client_name);
+  }
+  return Status::Ok();
+}
+
+Status SlowlogLen(LocalContext& ctx, Args, Writer& reply) {
+  reply.Integer(static_cast<int64_t>(ctx.server().slow_log().size()));
+  return Status::Ok();
+}
+
+Status SlowlogReset(LocalContext& ctx, Args, Writer& reply) {
+  ctx.server().slow_log().Clear();
+  reply.Ok();
+  return Status::Ok();
+}
+
+Status SlowlogHelp(LocalContext&, Args, Writer& reply) {
+  WriteHelp("SLOWLOG",
+            {"GET [<count>]",
+             "    Return top <count> entries from the slowlog (default: 10, -1 mean all).",
+             "    Entries are made of:",
+             "    id, timestamp, time in microseconds, arguments array, client IP and port,",
+             "    client name", "LEN", "    Return the length of the slowlog.", "RESET",
+             "    Reset the slowlog."},
+            reply);
+  return Status::Ok();
+}
+
+// --- MEMORY --------------------------------------------------------------------------------------
+
+Status MemoryDoctor(LocalContext&, Args, Writer& reply) {
+  reply.Verbatim(
+      "Data lives on disk. Memory is bounded by the options record-cache, block-cache, "
+      "write-buffer, log-cache, "
+      "max-inflight-bytes and output-memory; INFO memory has what is used.\n");
+  return Status::Ok();
+}
+
+Status MemoryMallocStats(LocalContext&, Args, Writer& reply) {
+  const MemoryInfo memory = ReadMemoryInfo(/*mapped_bytes=*/0);
+  std::string text(AllocatorName());
+  text += "\nallocated: " + FormatInt64(static_cast<int64_t>(memory.allocated_bytes));
+  text += "\nactive: " + FormatInt64(static_cast<int64_t>(memory.active_bytes));
+  text += "\nresident: " + FormatInt64(static_cast<int64_t>(memory.resident_bytes)) + '\n';
+  reply.Verbatim(text);
+  return Status::Ok();
+}
+
+Status MemoryPurge(LocalContext&, Args, Writer& reply) {
+  PurgeMemory();
+  reply.Ok();
+  return Status::Ok();
+}
+
+Status MemoryStats(LocalContext& ctx, Args, Writer& reply) {
+  const engine::EngineStats engine = ctx.replica().EngineStats();
+  const MemoryInfo memory = ReadMemoryInfo(engine.record_cache_bytes);
+  std::unique_ptr<engine::View> view = ctx.NewView();
+  uint64_t keys = 0;
+  for (int db = 0; db < engine::kDatabases; ++db) {
+    keys += static_cast<uint64_t>(types::DatabaseCounts(*view, db).keys);
+  }
+  uint64_t clients = 0;
+  ctx.clients().VisitAll([&clients](const Session& c) { clients += c.total_memory(); });
+  const uint64_t dataset = DatasetBytes(memory, engine);
+  const std::pair<std::string_view, int64_t> fields[] = {
+      {"peak.allocated", memory.peak_resident_bytes},
+      {"total.allocated", memory.allocated_bytes},
+      {"replication.backlog", 0},
+      {"clients.slaves", 0},
+      {"clients.normal", clients},
+      {"cluster.links", 0},
+      {"aof.buffer", ctx.replica().Info().pending_bytes},
+      {"engine.memtables", engine.memtable_bytes},
+      {"engine.block-cache", engine.block_cache_bytes},
+      {"engine.record-cache", engine.record_cache_bytes},
+      {"engine.table-readers", engine.table_reader_bytes},
+      {"overhead.total", memory.allocated_bytes - dataset},
+      {"keys.count", keys},
+      {"keys.bytes-per-key", dataset / std::max<uint64_t>(1, keys)},
+      {"dataset.bytes", dataset},
+      {"allocator.allocated", memory.allocated_bytes},
+      {"allocator.active", memory.active_bytes},
+      {"allocator.resident", memory.resident_bytes},
+      {"allocator-fragmentation.bytes", memory.active_bytes - memory.allocated_bytes},
+      {"allocator-rss.bytes", memory.resident_bytes - memory.active_bytes},
+      {"fragmentation.bytes", memory.resident_bytes - memory.allocated_bytes},
+  };
+  const auto ratio = [](uint64_t a, uint64_t b) {
+    return static_cast<double>(a) / static_cast<double>(std::max<uint64_t>(1, b));
+  };
+  const std::pair<std::string_view, double> ratios[] = {
+      {"dataset.percentage", 100 * ratio(dataset, memory.allocated_bytes)},
+      {"peak.percentage", 100 * ratio(memory.resident_bytes, memory.peak_resident_bytes)},
+      {"allocator-fragmentation.ratio", ratio(memory.active_bytes, memory.allocated_bytes)},
+      {"allocator-rss.ratio", ratio(memory.resident_bytes, memory.active_bytes)},
+      {"fragmentation", ratio(memory.resident_bytes, memory.allocated_bytes)},
+  };
+  reply.Map(std::size(fields) + std::size(ratios));
+  for (const auto& [name, value] : fields) {
+    reply.Bulk(name);
+    reply.Integer(value);
+  }
+  for (const auto& [name, value] : ratios) {
+    reply.Bulk(name);
+    reply.Double(value);
+  }
+  return Status::Ok();
+}
+
+Status MemoryUsage(ReadContext& ctx, Args args, Writer& reply) {
+  int64_t samples = kSampledRows;
+  for (size_t i = 3; i < args.size(); i += 2) {
+    if (!EqualsIgnoreCase(args[i], "SAMPLES") || i + 1 == args.size()) return Syntax();
+    if (!ParseInt64(args[i + 1], &samples)) return Status(Code::kNotInteger);
+    if (samples < 0) return Syntax();
+  }
+  const std::optional<types::Record> record = types::Find(ctx.view(), ctx.db(), args[2]);
+  if (!record) {
+    reply.Null();
+    return Status::Ok();
+  }
+  reply.Integer(static_cast<int64_t>(
+      types::StoredBytes(ctx.view(), args[2], *record, static_cast<uint64_t>(samples))));
+  return Status::Ok();
+}
+
+Status MemoryHelp(LocalContext&, Args, Writer& reply) {
+  WriteHelp("MEMORY",
+            {"DOCTOR", "    Return memory problems reports.", "MALLOC-STATS",
+             "    Return internal statistics report from the memory allocator.", "PURGE",
+             "    Attempt to purge dirty pages for reclamation by the allocator.", "STATS",
+             "    Return information about the memory usage of the server.",
+             "USAGE <key> [SAMPLES <count>]",
+             "    Return memory in bytes used by <key> and its value. Nested values are",
+             "    sampled up to <count> times (default: 5, 0 means sample all)."},
+            reply);
+  return Status::Ok();
+}
+
+// --- the rest ------------------------------------------------------------------------------------
+
+Status ModuleList(LocalContext&, Args, Writer& reply) {
+  reply.Array(0);
+  return Status::Ok();
+}
+
+Status ModuleHelp(LocalContext&, Args, Writer& reply) {
+  WriteHelp("MODULE", {"LIST", "    Return a list of loaded modules."}, reply);
+  return Status::Ok();
+}
+
+Status Lolwut(LocalContext&, Args, Writer& reply) {
+  // A round of elections, seen from above.
+  reply.Verbatim("   o---o\n    \\ /    metaStore " + std::string(kVersion) +
+                 "\n     o     Redis ver. " + std::string(kRedisVersion) + "\n");
+  return Status::Ok();
+}
+
+// --- the tables ----------------------------------------------------------------------------------
+
+constexpr std::string_view kGroup = "server";
+constexpr uint32_t kAdminFlags = kAdmin | kNoscript | kAnyTime;
+// What their client has written before is to be in the backup.
+constexpr uint32_t kSaveFlags = kAdmin | kNoscript | kNoAsyncLoading | kAfterReplies;
+constexpr uint32_t kAdminFast = kNoscript | kAnyTime | kFast;
+
+constexpr CommandSpec kConfigSubcommands[] = {
+    LocalSpec("get", -3, kAdminFlags, 0, ConfigGet, kGroup, "2.0.0",
+              "O(N) when N is the number of configuration parameters provided",
+              "Shows options and their values."),
+    LocalSpec("help", 2, kAnyTime, 0, ConfigHelp, kGroup, "5.0.0", "O(1)",
+              "Lists the subcommands."),
+    LocalSpec("resetstat", 2, kAdminFlags, 0, ConfigResetStat, kGroup, "2.0.0", "O(1)",
+              "Sets the counters of INFO to 0."),
+    LocalSpec("rewrite", 2, kAdminFlags, 0, ConfigRewrite, kGroup, "2.8.0", "O(1)",
+              "Writes the options to the configuration file."),
+    LocalSpec("set", -4, kAdminFlags, 0, ConfigSet, kGroup, "2.0.0",
+              "O(N) when N is the number of configuration parameters provided",
+              "Changes options of this node."),
+};
+
+constexpr uint32_t kSlowlogFlags = kAdmin | kAnyTime;
+constexpr CommandSpec kSlowlogSubcommands[] = {
+    LocalSpec("get", -2, kSlowlogFlags, 0, SlowlogGet, kGroup, "2.2.12", "O(1)",
+              "Shows the last commands that ran for long."),
+    LocalSpec("help", 2, kAnyTime, 0, SlowlogHelp, kGroup, "6.2.0", "O(1)",
+              "Lists the subcommands."),
+    LocalSpec("len", 2, kSlowlogFlags, 0, SlowlogLen, kGroup, "2.2.12", "O(1)",
+              "Counts the slow commands that are kept."),
+    LocalSpec("reset", 2, kSlowlogFlags, 0, SlowlogReset, kGroup, "2.2.12", "O(1)",
+              "Forgets the slow commands."),
+};
+
+constexpr CommandSpec MemoryUsageSpec() {
+  CommandSpec spec;
+  spec.name = "usage";
+  spec.arity = -3;
+  spec.flags = kReadonly;
+  spec.keys = {2, 2, 1};
+  spec.handler = Handler(MemoryUsage);
+  spec.group = kGroup;
+  spec.since = "4.0.0";
+  spec.complexity = "O(N) in the number of samples.";
+  spec.summary = "Estimates the bytes that a key and its value take on disk.";
+  spec.key_specs[0] = {{2, 2, 1}, KeyAccess::kRO, 0};
+  return spec;
+}
+
+constexpr CommandSpec DebugSpec() {
+  CommandSpec spec = LocalSpec("debug", -2, kAdminFlags, 0, Debug, kGroup, "1.0.0",
+                               "Depends on subcommand.", "Commands for tests.");
+  spec.handler.read = DebugRead;
+  spec.handler.is_read = IsDebugRead;
+  return spec;
+}
+
+constexpr CommandSpec kMemorySubcommands[] = {
+    LocalSpec("doctor", 2, 0, 0, MemoryDoctor, kGroup, "4.0.0", "O(1)",
+              "Says what bounds the memory."),
+    LocalSpec("help", 2, kAnyTime, 0, MemoryHelp, kGroup, "4.0.0", "O(1)",
+              "Lists the subcommands."),
+    LocalSpec("malloc-stats", 2, 0, 0, MemoryMallocStats, kGroup, "4.0.0", "O(1)",
+              "Shows the allocator's figures."),
+    LocalSpec("purge", 2, 0, 0, MemoryPurge, kGroup, "4.0.0",
+              "Depends on how much memory is allocated, could be slow",
+              "Gives free memory back to the system."),
+    LocalSpec("stats", 2, 0, 0, MemoryStats, kGroup, "4.0.0", "O(1)", "Shows what uses memory."),
+    MemoryUsageSpec(),
+};
+
+constexpr CommandSpec kModuleSubcommands[] = {
+    LocalSpec("help", 2, kAnyTime, 0, ModuleHelp, kGroup, "5.0.0", "O(1)",
+              "Lists the subcommands."),
+    LocalSpec("list", 2, kAdmin | kNoscript, 0, ModuleList, kGroup, "4.0.0", "O(1)",
+              "Is empty: there are no modules."),
+};
+
+constexpr CommandSpec kTable[] = {
+    ContainerSpec("config", kGroup, "2.0.0", "Commands about this node's options.",
+                  kConfigSubcommands),
+    LocalSpec("info", -1, kAnyTime, kAclDangerous, Info, kGroup, "1.0.0", "O(1)",
+              "Describes this node."),
+    LocalSpec("time", 1, kAnyTime | kFast, 0, Time, kGroup, "2.6.0", "O(1)",
+              "Tells this node's time."),
+    LocalSpec("monitor", 1, kAdmin | kNoscript | kAnyTime | kAfterReplies, 0, Monitor, kGroup,
+              "1.0.0", "O(1) for each command.", "Shows every command that this node takes."),
+    LocalSpec("role", 1, kAdminFast, kAclAdmin | kAclDangerous, Role, kGroup, "2.8.12", "O(1)",
+              "Tells whether this node leads, and who its peers are."),
+    LocalSpec("lastsave", 1, kAnyTime | kFast, kAclAdmin | kAclDangerous, LastSave, kGroup, "1.0.0",
+              "O(1)", "Returns when the last backup was made."),
+    LocalSpec("save", 1, kSaveFlags | kNoMulti, 0, Save, kGroup, "1.0.0", "O(1)",
+              "Writes a backup into the data directory, and replies when it is there."),
+    LocalSpec("bgsave", -1, kSaveFlags, 0, BgSave, kGroup, "1.0.0", "O(1)",
+              "Begins to write a backup into the data directory."),
+    LocalSpec("bgrewriteaof", 1, kSaveFlags, 0, BgRewriteAof, kGroup, "1.0.0", "O(1)",
+              "Does nothing: the log is cut by itself."),
+    LocalSpec("shutdown", -1, kAdminFlags | kNoMulti | kAllowBusy, 0, Shutdown, kGroup, "1.0.0",
+              "O(1)", "Hands leadership over and stops this node."),
+    DebugSpec(),
+    ContainerSpec("slowlog", kGroup, "2.2.12", "Commands about slow commands.",
+                  kSlowlogSubcommands),
+    ContainerSpec("memory", kGroup, "4.0.0", "Commands about memory.", kMemorySubcommands),
+    ContainerSpec("module", kGroup, "4.0.0", "Commands about modules.", kModuleSubcommands),
+    LocalSpec("lolwut", -1, kReadonly | kFast, 0, Lolwut, kGroup, "5.0.0", "O(1)",
+              "Shows the version."),
+};
+
+}  // namespace
+
+std::span<const CommandSpec> ServerCommands() { return kTable; }
+
+}  // namespace metastore::server

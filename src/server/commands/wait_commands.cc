@@ -1,0 +1,66 @@
+// WAIT and WAITAOF.
+#include "base/parse.h"
+#include "commands/blocking.h"
+#include "commands/core/errors.h"
+#include "server/dispatch/local_context.h"
+#include "server/dispatch/local_spec.h"
+#include "server/session/copies.h"
+
+namespace metastore::server {
+namespace {
+
+using namespace commands;  // NOLINT: the names of flags and categories fill the table
+using errors::Custom;
+using resp::Writer;
+
+Status ParseTimeout(std::string_view text, int64_t* timeout_ms) {
+  if (!ParseInt64(text, timeout_ms)) {
+    return Custom("ERR timeout is not an integer or out of range");
+  }
+  if (*timeout_ms < 0) return Custom("ERR timeout is negative");
+  return *timeout_ms > kMaxTimeoutMs ? Custom("ERR timeout is out of range") : Status::Ok();
+}
+
+Status Start(LocalContext& ctx, CopiesWait wait, Writer& reply) {
+  const replica::ReplicaInfo info = ctx.replica().Info();
+  wait.index = info.applied_index;
+  wait.WriteReply(info, reply);
+  if (!ctx.in_transaction() && !wait.Reached(info)) ctx.WaitForCopies(wait);
+  return Status::Ok();
+}
+
+Status Wait(LocalContext& ctx, Args args, Writer& reply) {
+  CopiesWait wait;
+  if (!ParseInt64(args[1], &wait.copies)) return Status(Code::kNotInteger);
+  RETURN_IF_ERROR(ParseTimeout(args[2], &wait.timeout_ms));
+  return Start(ctx, wait, reply);
+}
+
+// This node's log is synced as far as it is acknowledged, whatever `numlocal` asks for.
+Status WaitAof(LocalContext& ctx, Args args, Writer& reply) {
+  CopiesWait wait;
+  wait.aof = true;
+  int64_t local;
+  if (!ParseInt64(args[1], &local)) return Status(Code::kNotInteger);
+  if (local < 0 || local > 1) {
+    return Custom("ERR value is out of range, value must between 0 and 1");
+  }
+  if (!ParseInt64(args[2], &wait.copies) || wait.copies < 0) {
+    return Custom("ERR value is out of range, must be positive");
+  }
+  RETURN_IF_ERROR(ParseTimeout(args[3], &wait.timeout_ms));
+  return Start(ctx, wait, reply);
+}
+
+constexpr CommandSpec kTable[] = {
+    LocalSpec("wait", 3, kAfterReplies, kAclConnection, Wait, "generic", "3.0.0", "O(1)",
+              "Waits until so many other nodes hold what was acknowledged to the client."),
+    LocalSpec("waitaof", 4, kNoscript | kAfterReplies, kAclConnection, WaitAof, "generic", "7.2.0",
+              "O(1)", "The same, of what is synced to disk."),
+};
+
+}  // namespace
+
+std::span<const commands::CommandSpec> CopiesCommands() { return kTable; }
+
+}  // namespace metastore::server

@@ -1,0 +1,90 @@
+#include "server/dispatch/admission.h"
+
+#include <string>
+
+#include "base/parse.h"
+#include "commands/core/errors.h"
+#include "commands/core/keys.h"
+#include "server/dispatch/local_access.h"
+
+namespace metastore::server {
+namespace {
+
+using commands::Args;
+namespace errors = commands::errors;
+
+std::string UnknownCommand(Args args) {
+  std::string line = "ERR unknown command '";
+  line.append(args[0].substr(0, 128));
+  line.append("', with args beginning with: ");
+  size_t shown = 0;
+  for (size_t i = 1; i < args.size() && shown < 128; ++i) {
+    std::string_view arg = args[i].substr(0, 128 - shown);
+    line.append("'").append(arg).append("' ");
+    shown += arg.size() + 3;
+  }
+  return line;
+}
+
+// In RESP2 a message cannot be told from a reply, so subscribers may do little else.
+bool MayRunWhileSubscribed(const Session& session, const Command& command) {
+  if (session.protocol != 2 || session.subscriptions() == 0) return true;
+  for (std::string_view name : {"subscribe", "unsubscribe", "psubscribe", "punsubscribe",
+                                "ssubscribe", "sunsubscribe", "ping", "quit", "reset"}) {
+    if (command.full_name == name) return true;
+  }
+  return false;
+}
+
+}  // namespace
+
+bool IsHttpLine(Args args) {
+  return EqualsIgnoreCase(args[0], "POST") || EqualsIgnoreCase(args[0], "Host:");
+}
+
+const Command* Admission::Find(Session* session, Args args, Status* refusal) const {
+  const Command* command = server_->commands().Find(args[0]);
+  if (command == nullptr) {
+    *refusal = errors::Custom(UnknownCommand(args));
+    return nullptr;
+  }
+  if (!command->subcommands.empty() && args.size() >= 2) {
+    const Command* subcommand = command->FindSubcommand(args[1]);
+    if (subcommand == nullptr) {
+      *refusal = errors::UnknownSubcommand(command->full_name, args[1]);
+      return nullptr;
+    }
+    command = subcommand;
+  }
+  const commands::CommandSpec& spec = *command->spec;
+  const commands::Handler& handler = spec.handler;
+  // A container without a subcommand has no handler.
+  const bool runs = handler.read != nullptr || handler.write != nullptr || handler.local != nullptr;
+  if (!commands::ArityFits(spec, args) || !runs) {
+    *refusal = errors::WrongArity(command->full_name);
+  } else if (!permissions_->MayDoEverything(*session) &&
+             !(*refusal = permissions_->Check(session, *command, args)).ok()) {
+    // It says why.
+  } else if ((spec.flags & commands::kAdmin) != 0 && command->full_name == "debug" &&
+             !MayDebug(*server_, *session)) {
+    *refusal = errors::Custom(kDebugDisabledError);
+  } else if ((spec.flags & commands::kNeedsCluster) != 0 && !limits_->cluster_enabled) {
+    *refusal = errors::Custom("ERR This instance has cluster support disabled");
+  } else if (session->monitor && (handler.read != nullptr || handler.write != nullptr)) {
+    *refusal = errors::Custom("ERR Replica can't interact with the keyspace");
+  } else if (!MayRunWhileSubscribed(*session, *command)) {
+    *refusal = errors::Custom(
+        "ERR Can't execute '" + command->full_name +
+        "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this "
+        "context");
+  } else if ((spec.flags & (commands::kDenyOom | commands::kRunsScript)) != 0 &&
+             server_->DiskNearlyFull()) {
+    *refusal = errors::Custom(kDiskFullError);
+  } else {
+    return command;
+  }
+  if (refusal->code() != Code::kBusy) stats_->command(command->index).rejected.Add(1);
+  return nullptr;
+}
+
+}  // namespace metastore::server

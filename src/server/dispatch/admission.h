@@ -1,0 +1,41 @@
+// Admission: which command a client has said, and whether it may run for that client now. What may
+// not is answered with Redis's words and leaves no trace but in the statistics.
+#pragma once
+
+#include <string_view>
+
+#include "base/status.h"
+#include "commands/core/command_table.h"
+#include "config/limits.h"
+#include "server/dispatch/permissions.h"
+#include "server/node/server.h"
+#include "server/session/session.h"
+
+namespace metastore::server {
+
+inline constexpr std::string_view kDiskFullError =
+    "MISCONF the disk is nearly full: writes that may grow the data are refused until there is "
+    "room. Reads and deletes work.";
+
+// Whether a command is the first line, or the Host line, of an HTTP request. A web page can make
+// its reader's browser send one to this port, with commands as the body. Neither word is a command.
+bool IsHttpLine(commands::Args args);
+
+class Admission {
+ public:
+  // The pointers outlive the object.
+  Admission(Server* server, const Limits* limits, Permissions* permissions, LoopStats* stats)
+      : server_(server), limits_(limits), permissions_(permissions), stats_(stats) {}
+
+  // The command or subcommand that the arguments begin with. Null: *refusal says why it may not
+  // run; kBusy: not yet (Permissions::Check).
+  const Command* Find(Session* session, commands::Args args, Status* refusal) const;
+
+ private:
+  Server* const server_;
+  const Limits* const limits_;
+  Permissions* const permissions_;
+  LoopStats* const stats_;
+};
+
+}  // namespace metastore::server

@@ -1,0 +1,141 @@
+#include "server/dispatch/batches.h"
+
+#include <optional>
+#include <utility>
+
+#include "base/check.h"
+
+namespace metastore::server {
+namespace {
+
+using replica::ItemKind;
+
+constexpr size_t kSpareLists = 8;
+
+// What else a command does is known before it runs, and has been looked at.
+std::optional<std::string_view> UserFor(const Session& session, const Command& command) {
+  const commands::User* user = session.restricted_user();
+  if (user == nullptr || (command.spec->categories & commands::kAclScripting) == 0) return {};
+  return user->name();
+}
+
+}  // namespace
+
+Batches::Batches(replica::Replica* replica, replica::Lane lane, const TurnClock* turn,
+                 GroupCommit* group_commit, LoopStats* stats)
+    : replica_(replica), lane_(lane), turn_(turn), group_commit_(group_commit), stats_(stats) {}
+
+void Batches::Add(commands::Args args, Target&& target) {
+  const Session& session = *target.session;
+  const uint64_t bytes = session.argument_bytes;
+  Open(bytes);
+  builder_.Add(target.read ? ItemKind::kRead : ItemKind::kWrite, session.protocol, session.db, args,
+               UserFor(session, *target.command));
+  Added(bytes, std::move(target));
+}
+
+void Batches::Add(const Transaction& transaction, Target&& target) {
+  const int protocol = target.session->protocol;
+  replica::BatchBuilder items;
+  for (size_t i = 0; i < transaction.size(); ++i) {
+    const Transaction::Queued queued = transaction.at(i);
+    if (!queued.in_log()) continue;
+    const bool read = queued.kind == Transaction::Kind::kRead;
+    items.Add(read ? ItemKind::kRead : ItemKind::kWrite, protocol, queued.db, queued.args,
+              UserFor(*target.session, *queued.command));
+  }
+  Open(transaction.bytes());
+  builder_.AddTransaction(protocol, transaction.watched(), &items);
+  Added(transaction.bytes(), std::move(target));
+}
+
+void Batches::Ask(const std::function<void(replica::Replica&, replica::Lane, uint64_t ticket)>& ask,
+                  Target&& target) {
+  Close();
+  const uint64_t ticket = next_ticket_++;
+  Batch batch;
+  batch.ticket = ticket;
+  batch.start_ns = turn_->boot_ns();
+  Count(target.session->argument_bytes, std::move(target), &batch);
+  batches_.push_back(std::move(batch));
+  ask(*replica_, lane_, ticket);
+}
+
+void Batches::Open(uint64_t bytes) {
+  if (builder_.count() > 0 && builder_.bytes() + bytes > kMaxBatchBytes) Close();
+  if (builder_.count() > 0) return;
+  open_.start_ns = turn_->boot_ns();
+  if (spare_targets_.empty()) return;
+  open_.targets = std::move(spare_targets_.back());
+  spare_targets_.pop_back();
+}
+
+void Batches::Added(uint64_t bytes, Target&& target) {
+  group_commit_->Joined(&target.session->pace);
+  Count(bytes, std::move(target), &open_);
+  if (builder_.bytes() >= kMaxBatchBytes || builder_.count() >= kMaxBatchItems) Close();
+}
+
+void Batches::Count(uint64_t bytes, Target&& target, Batch* batch) {
+  ++target.session->in_log;
+  ++commands_;
+  reads_ += target.read;
+  const uint64_t counted = bytes + kCommandOverheadBytes;
+  batch->counted_bytes += counted;
+  bytes_ += counted;
+  batch->targets.push_back(std::move(target));
+}
+
+void Batches::EndOfTurn() {
+  all_wait_ = false;
+  if (builder_.count() > 0 && !group_commit_->Waits(builder_.bytes())) Close();
+}
+
+void Batches::Close() {
+  if (builder_.count() == 0) return;
+  const uint64_t ticket = next_ticket_++;
+  const uint32_t count = builder_.count();
+  open_.ticket = ticket;
+  group_commit_->Closed(/*alone=*/batches_.empty());
+  all_wait_ = group_commit_->all_wait();
+  // In the books before it is handed over: an answer may be under way at once.
+  batches_.push_back(std::exchange(open_, Batch()));
+  stats_->batches.Add(1);
+  replica_->Submit(lane_, ticket, builder_.Take(), count);
+}
+
+Batches::Batch& Batches::Find(uint64_t ticket) {
+  CHECK(!batches_.empty());
+  CHECK_GE(ticket, batches_.front().ticket);
+  const uint64_t at = ticket - batches_.front().ticket;
+  CHECK_LT(at, batches_.size());
+  CHECK(!batches_[at].answered);
+  return batches_[at];
+}
+
+Batches::Target* Batches::Find(const engine::Origin& origin) {
+  if (origin.lane != lane_ || batches_.empty() || origin.ticket < batches_.front().ticket) {
+    return nullptr;
+  }
+  const uint64_t at = origin.ticket - batches_.front().ticket;
+  if (at >= batches_.size() || batches_[at].answered) return nullptr;
+  std::vector<Target>& targets = batches_[at].targets;
+  return origin.item < targets.size() ? &targets[origin.item] : nullptr;
+}
+
+void Batches::Answered(const Target& target) {
+  --target.session->in_log;
+  --commands_;
+  reads_ -= target.read;
+}
+
+void Batches::Answered(Batch* batch) {
+  if (batch == &batches_.back()) group_commit_->LastAnswered();
+  batch->answered = true;
+  bytes_ -= batch->counted_bytes;
+  batch->targets.clear();
+  if (spare_targets_.size() < kSpareLists) spare_targets_.push_back(std::move(batch->targets));
+  while (!batches_.empty() && batches_.front().answered) batches_.pop_front();
+}
+
+}  // namespace metastore::server

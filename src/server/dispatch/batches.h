@@ -1,0 +1,113 @@
+// Batches: the commands of one io loop that run in the log. They gather in an open batch, which is
+// handed over when it is full or at the end of a turn, and stay in the books until its answer
+// comes.
+//
+// Batches are numbered by tickets, so the answer to one is found by its place. Owning loop only.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "commands/core/command_table.h"
+#include "engine/core/events.h"
+#include "replica/state/replica.h"
+#include "server/node/stats.h"
+#include "server/session/group_commit.h"
+#include "server/session/session.h"
+#include "server/session/transaction.h"
+#include "server/session/turn_clock.h"
+
+namespace metastore::server {
+
+// A batch is handed over when it reaches either; one command may be larger.
+inline constexpr size_t kMaxBatchBytes = 1 << 20;
+inline constexpr uint32_t kMaxBatchItems = 4096;
+// Reads in the log that are under way, per loop.
+inline constexpr uint32_t kMaxReadsInLog = 256;
+
+class Batches {
+ public:
+  // A command of a batch, and where its reply goes.
+  struct Target {
+    Session* session;
+    uint64_t slot;
+    const Command* command;
+    uint32_t argc;
+    bool read = false;
+    // What runs with it, where it is EXEC.
+    struct Queued {
+      const Command* command;
+      uint32_t argc;
+    };
+    std::vector<Queued> queued = {};
+    std::vector<std::string> tracked = {};  // keys of a read for a client-side cache
+    std::string after = {};                 // pushes that stand behind the reply
+  };
+  struct Batch {
+    uint64_t ticket = 0;
+    int64_t start_ns = 0;
+    uint64_t counted_bytes = 0;
+    std::vector<Target> targets;
+    bool answered = false;
+  };
+
+  // The pointers outlive the object.
+  Batches(replica::Replica* replica, replica::Lane lane, const TurnClock* turn,
+          GroupCommit* group_commit, LoopStats* stats);
+
+  // The session's command, in its database and protocol. Its argument_bytes are those of `args`.
+  void Add(commands::Args args, Target&& target);
+  // Of the transaction's commands those that run in the log, as one item.
+  void Add(const Transaction& transaction, Target&& target);
+  // What is answered like a batch of one write: LocalContext::AnswerLater.
+  void Ask(const std::function<void(replica::Replica&, replica::Lane, uint64_t ticket)>& ask,
+           Target&& target);
+
+  // Hands over the open batch, unless that is to wait for others (group_commit.h).
+  void EndOfTurn();
+  // The turn has handed over the writes of all clients that have sent anything lately.
+  bool all_wait() const { return all_wait_; }
+
+  bool HasRoomForRead() const { return reads_ < kMaxReadsInLog; }
+  // Commands that are not answered, and what they count for.
+  size_t commands() const { return commands_; }
+  uint64_t counted_bytes() const { return bytes_; }
+
+  // The batch that an answer has come for; it is there until Answered(&batch).
+  Batch& Find(uint64_t ticket);
+  // Null: no such command is under way on this loop.
+  Target* Find(const engine::Origin& origin);
+  // The command is not under way any more: for each one of a batch, and then for that.
+  void Answered(const Target& target);
+  void Answered(Batch* batch);
+
+ private:
+  // Before an item of so many bytes is added, and after it.
+  void Open(uint64_t bytes);
+  void Added(uint64_t bytes, Target&& target);
+  void Count(uint64_t bytes, Target&& target, Batch* batch);
+  void Close();
+
+  replica::Replica* const replica_;
+  const replica::Lane lane_;
+  const TurnClock* const turn_;
+  GroupCommit* const group_commit_;
+  LoopStats* const stats_;
+
+  replica::BatchBuilder builder_;
+  Batch open_;  // what is in builder_
+  bool all_wait_ = false;
+  std::deque<Batch> batches_;  // handed over, in order of tickets
+  uint64_t next_ticket_ = 1;
+  std::vector<std::vector<Target>> spare_targets_;
+  uint32_t reads_ = 0;
+  size_t commands_ = 0;
+  uint64_t bytes_ = 0;
+};
+
+}  // namespace metastore::server

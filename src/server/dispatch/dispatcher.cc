@@ -1,0 +1,635 @@
+#include "server/dispatch/dispatcher.h"
+
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/check.h"
+#include "base/log.h"
+#include "commands/blocking.h"
+#include "commands/core/errors.h"
+#include "resp/parser.h"
+#include "resp/value.h"
+#include "resp/writer.h"
+
+namespace metastore::server {
+namespace {
+
+using commands::Args;
+using replica::BatchOutcome;
+using WaitsFor = Session::WaitsFor;
+namespace errors = commands::errors;
+
+// Whoever sends HTTP may do so as often as it likes.
+constexpr int64_t kHttpWarningIntervalNs = 60'000'000'000;
+
+// The arguments of a command as the log may hold them.
+class SealedArgs {
+ public:
+  SealedArgs(const commands::CommandSpec& spec, Args args) : args_(args) {
+    if (spec.seal == nullptr) return;
+    Result<std::vector<std::string>> sealed = spec.seal(args);
+    status_ = sealed.status();
+    if (!sealed.ok()) return;
+    words_ = std::move(*sealed);
+    views_.assign(words_.begin(), words_.end());
+    args_ = views_;
+  }
+  const Status& status() const { return status_; }  // why it cannot run
+  Args args() const { return args_; }
+
+ private:
+  Status status_;
+  std::vector<std::string> words_;
+  std::vector<std::string_view> views_;
+  Args args_;
+};
+
+// The command is not taken before the session has nothing of that kind under way.
+bool Postpone(Session* session, WaitsFor what) {
+  session->waits_for = what;
+  return false;
+}
+
+}  // namespace
+
+Dispatcher::Dispatcher(Server* server, replica::Lane lane, LoopStats* stats)
+    : server_(server),
+      lane_(lane),
+      stats_(stats),
+      turn_(&server->clock()),
+      batches_(&server->replica(), lane, &turn_, &group_commit_, stats),
+      pushes_(server, &batches_, &sessions_),
+      pubsub_(
+          &server->subscriptions(), &server->replica().interest(), &limits_,
+          [this](Session* session) { sessions_.MarkDirty(session); },
+          [this](Session* session, const engine::Origin& origin,
+                 const std::shared_ptr<const std::string>& bytes) {
+            pushes_.PushMessage(session, origin, bytes);
+          }),
+      tracking_(&pushes_, server, &server->replica().interest(), &limits_),
+      permissions_(server, lane, &sessions_, &batches_, &pubsub_),
+      admission_(server, &limits_, &permissions_, stats),
+      executor_(server, &limits_, stats, &transactions_, &pubsub_, &tracking_),
+      waits_(server, &turn_, &sessions_, &executor_),
+      reads_(server, lane, &turn_, &group_commit_, &sessions_, &waits_, &executor_, stats) {
+  AddListener(&permissions_);
+  AddListener(&pubsub_);
+  AddListener(&tracking_);
+  AddListener(waits_.listener());
+  BeginTurn();
+  turn_.End();
+}
+
+Dispatcher::~Dispatcher() = default;
+
+// --- turns -----------------------------------------------------------------------------------
+
+void Dispatcher::BeginTurn() {
+  if (!turn_.Begin()) return;
+  group_commit_.TurnBegins(turn_.boot_ns());
+  TakeLimits();
+}
+
+void Dispatcher::TakeLimits() {
+  const uint64_t version = server_->limits_version();
+  if (version == limits_version_) return;
+  limits_version_ = version;
+  limits_ = server_->limits();
+  const size_t loops = static_cast<size_t>(std::max(1, server_->loops()));
+  inflight_limit_ = limits_.max_inflight_bytes / loops;
+  executor_.TakeLimits();
+  reads_.streams().SetPlaces(limits_.output_memory_bytes, loops);
+}
+
+void Dispatcher::EndOfTurn() {
+  BeginTurn();
+  waits_.EndOfTurn();
+  for (const Waiter* waiter : waits_.TakeReady()) Try(*waiter);
+  batches_.EndOfTurn();
+  TakeLimits();  // a CONFIG SET of this turn is in front of its reads
+  reads_.EndOfTurn();
+  tracking_.EndOfTurn();
+  permissions_.KnowsUsers();  // it asks in time
+  stats_->blocking_keys = waits_.keys();
+  stats_->turns.Add(1);
+  turn_.End();
+}
+
+void Dispatcher::Rest() {
+  turn_.End();
+  group_commit_.TurnEnds(server_->clock().BootNs());
+}
+
+int64_t Dispatcher::now_ms() {
+  BeginTurn();
+  return turn_.wall_ms();
+}
+
+// --- taking commands -------------------------------------------------------------------------
+
+bool Dispatcher::MayServe(Session* session) {
+  if (session->close_after_reply || overloaded() || !session->HasRoomForReplies()) return false;
+  if (session->slot_count() >= kMaxSlots || session->reads_parked) return false;
+  if (session->stream() != nullptr || session->waiter != nullptr) return false;
+  switch (session->waits_for) {
+    case WaitsFor::kNothing:
+      return true;
+    case WaitsFor::kReads:
+      if (session->has_reads()) return false;
+      break;
+    case WaitsFor::kLog:
+      if (session->in_log > 0) return false;
+      break;
+    case WaitsFor::kPause:
+      if (server_->pause_mode() != PauseMode::kNone) return false;
+      server_->blocked_clients.fetch_sub(1);
+      break;
+    case WaitsFor::kReplies:
+      if (session->has_slots()) return false;
+      break;
+    case WaitsFor::kUsers:
+      if (!permissions_.KnowsUsers() && !permissions_.has_no_answer()) return false;
+      break;
+  }
+  session->waits_for = WaitsFor::kNothing;
+  return true;
+}
+
+bool Dispatcher::Dispatch(Session* session, Args args) {
+  BeginTurn();
+  group_commit_.Heard(&session->pace);
+  CHECK(!args.empty());
+  Status refusal;
+  const Command* command = admission_.Find(session, args, &refusal);
+  if (command == nullptr) {
+    if (refusal.code() == Code::kBusy) return Postpone(session, WaitsFor::kUsers);
+    if (IsHttpLine(args)) {
+      TurnAway(session);
+    } else {
+      ReplyError(session, Refuse(session, args[0], refusal));
+    }
+    return true;
+  }
+  const commands::Handler& handler = command->spec->handler;
+  const uint32_t flags = command->spec->flags;
+  const bool in_multi = OpenTransactions::IsOpen(*session);
+  if (in_multi && (flags & commands::kExecutes) != 0) return TakeExec(session, command, args);
+  if (in_multi && (flags & (commands::kNeverQueued | commands::kWatches)) == 0) {
+    Enqueue(session, command, args);
+    return true;
+  }
+  if ((flags & commands::kWatches) != 0) {
+    if (in_multi || !transactions_.Fits(*session, ArgumentBytes(args))) {
+      ReplyError(session, errors::Custom(in_multi ? "ERR WATCH inside MULTI is not allowed"
+                                                  : kTransactionTooLargeError));
+      return true;
+    }
+    // In the log it could run between two writes of one entry, which have one version.
+    if (session->in_log > 0) return Postpone(session, WaitsFor::kLog);
+  }
+  const bool write = handler.write != nullptr;
+  if (const PauseMode pause = server_->pause_mode(); pause != PauseMode::kNone) {
+    const bool changes = write || (flags & commands::kMayReplicate) != 0;
+    if (pause == PauseMode::kAll || changes) return HoldBack(session);
+  }
+  if (handler.local != nullptr && (handler.is_read == nullptr || !handler.is_read(args))) {
+    return TakeLocal(session, command, args);
+  }
+  if (const commands::Blocking* blocking = commands::BlockingOf(*command->spec)) {
+    if (const std::optional<int64_t> timeout_ms = commands::TimeoutMs(*blocking, args)) {
+      return TakeBlocking(session, command, *blocking, *timeout_ms, args);
+    }
+  }
+  return write ? TakeWrite(session, command, args) : TakeRead(session, command, args);
+}
+
+// Redis counts such clients among the blocked ones.
+bool Dispatcher::HoldBack(Session* session) {
+  if (session->waits_for != WaitsFor::kPause) server_->blocked_clients.fetch_add(1);
+  return Postpone(session, WaitsFor::kPause);
+}
+
+bool Dispatcher::Taken(Session* session, const Command* command, Args args) {
+  session->waits_for = WaitsFor::kNothing;
+  session->home = &sessions_;
+  session->last_command = command;
+  session->last_command_ms = turn_.wall_ms();
+  session->commands.Add(1);
+  session->argument_bytes = ArgumentBytes(args);
+  stats_->commands_processed.Add(1);
+  const bool queued = OpenTransactions::IsOpen(*session) &&
+                      (command->spec->flags & (commands::kExecutes | commands::kNeverQueued)) == 0;
+  // EXEC shows what was queued.
+  if (!queued && command->spec->handler.local == nullptr) Show(*session, *command, args);
+  // CLIENT CACHING stays for the command behind the CLIENT commands, and for a whole transaction.
+  if (!session->tracking || command->full_name.starts_with("client|")) return false;
+  if (queued || command->full_name == "multi") return false;
+  return tracking_.Takes(session, *command->spec);
+}
+
+bool Dispatcher::TakeLocal(Session* session, const Command* command, Args args) {
+  if ((command->spec->flags & commands::kAfterReplies) != 0 && session->has_slots()) {
+    return Postpone(session, WaitsFor::kReplies);
+  }
+  Taken(session, command, args);
+  RunLocal(session, command, args);
+  // Behind its own reply, and MONITOR is shown too.
+  Show(*session, *command, args);
+  return true;
+}
+
+void Dispatcher::Show(const Session& session, const Command& command, Args args) {
+  if (server_->monitors().any()) pushes_.Show(session, session.db, command, args, turn_.wall_ms());
+}
+
+bool Dispatcher::TakeBlocking(Session* session, const Command* command,
+                              const commands::Blocking& blocking, int64_t timeout_ms, Args args) {
+  // It is the only one of its session while it waits.
+  if (session->has_slots()) return Postpone(session, WaitsFor::kReplies);
+  const bool track = Taken(session, command, args);
+  Try(waits_.Begin(session, command, blocking, timeout_ms, args, track));
+  return true;
+}
+
+bool Dispatcher::TakeWrite(Session* session, const Command* command, Args args) {
+  // The session's earlier reads must not see this write.
+  if (session->has_reads()) return Postpone(session, WaitsFor::kReads);
+  if ((command->spec->flags & commands::kChangesUsers) != 0) {
+    return TakeUserChange(session, command, args);
+  }
+  const bool track = Taken(session, command, args);
+  AddToBatch(session, command, args, /*read=*/false, track);
+  return true;
+}
+
+bool Dispatcher::TakeUserChange(Session* session, const Command* command, Args args) {
+  const SealedArgs sealed(*command->spec, args);
+  if (!sealed.status().ok()) {
+    ReplyError(session, sealed.status());
+    return true;
+  }
+  Taken(session, command, args);
+  AddToBatch(session, command, sealed.args(), /*read=*/false, /*track=*/false);
+  // What follows is looked at with the rights that this leaves.
+  session->waits_for = WaitsFor::kLog;
+  return true;
+}
+
+bool Dispatcher::TakeRead(Session* session, const Command* command, Args args) {
+  const uint32_t flags = command->spec->flags;
+  if (session->in_log > 0) {
+    // Apply must not build a reply of any size.
+    const bool large = (flags & commands::kLargeReply) != 0;
+    if (large || !batches_.HasRoomForRead()) return Postpone(session, WaitsFor::kLog);
+    const bool track = Taken(session, command, args);
+    AddToBatch(session, command, args, /*read=*/true, track);
+    return true;
+  }
+  if (session->reads_queued >= kMaxReadsQueued) return Postpone(session, WaitsFor::kReads);
+  const bool track = Taken(session, command, args);
+  AddRead(session, command, args, track);
+  // MULTI, EXEC and UNWATCH behind it must find what it watches.
+  if ((flags & commands::kWatches) != 0) session->waits_for = WaitsFor::kReads;
+  return true;
+}
+
+void Dispatcher::RunLocal(Session* session, const Command* command, Args args) {
+  if (session->reply_mode == ReplyMode::kSkipNext) session->reply_mode = ReplyMode::kSkipThis;
+  LocalContext context = executor_.NewContext(session);
+  const bool direct = !session->has_slots();
+  std::string scratch;
+  std::string* out = direct ? session->output().Tail() : &scratch;
+  const size_t start = out->size();
+  executor_.Run(&context, *command, args, out);
+  if (const LocalContext::Ask ask = context.TakeAsk()) {
+    batches_.Ask(ask, {session, session->AddSlot(), command, static_cast<uint32_t>(args.size())});
+    return;
+  }
+  if (const std::optional<CopiesWait> wait = context.TakeCopiesWait()) {
+    std::string reply = out->substr(start);
+    out->resize(start);
+    return waits_.Begin(session, command, args, *wait, std::move(reply));
+  }
+  transactions_.Changed(session);
+  // What SUBSCRIBE and its like reply are pushes, which CLIENT REPLY does not silence.
+  const bool drop =
+      (session->reply_mode == ReplyMode::kSkipThis || session->reply_mode == ReplyMode::kOff) &&
+      (command->spec->flags & commands::kPubsub) == 0;
+  if (session->reply_mode == ReplyMode::kSkipThis) session->reply_mode = ReplyMode::kOn;
+  if (drop) out->resize(start);
+  if (direct) {
+    session->output().Appended();
+  } else if (!scratch.empty()) {
+    session->Fill(session->AddSlot(false), std::move(scratch));
+  }
+  sessions_.MarkDirty(session);
+}
+
+void Dispatcher::AddToBatch(Session* session, const Command* command, Args args, bool read,
+                            bool track) {
+  Batches::Target target = {session, session->AddSlot(), command,
+                            static_cast<uint32_t>(args.size()), read};
+  if (track) target.tracked = tracking_.RememberEarly(session, *command->spec, args);
+  batches_.Add(args, std::move(target));
+}
+
+void Dispatcher::AddRead(Session* session, const Command* command, Args args, bool track) {
+  reads_.Add({session, session->AddSlot(), command, session->db, session->protocol, track}, args);
+}
+
+void Dispatcher::Try(const Waiter& waiter) {
+  std::vector<std::string_view> args(waiter.args.begin(), waiter.args.end());
+  for (const auto& [place, arg] : waiter.other_args) args[place] = arg;
+  Session* session = waiter.session;
+  if (!waiter.first_try && !permissions_.MayDoEverything(*session)) {
+    const Status allowed = permissions_.Check(session, *waiter.command, args);
+    if (!allowed.ok()) return waits_.Refuse(session, allowed);
+  }
+  session->argument_bytes = ArgumentBytes(args);
+  if (waiter.command->spec->handler.write == nullptr) {
+    reads_.Add({session, waiter.slot, waiter.command, waiter.db, waiter.protocol, waiter.track},
+               args);
+  } else {
+    batches_.Add(args, {session, waiter.slot, waiter.command, static_cast<uint32_t>(args.size())});
+  }
+}
+
+void Dispatcher::Answer(Session* session, std::string_view reply) {
+  if (!session->TakeDrop()) {
+    if (session->has_slots()) {
+      session->Fill(session->AddSlot(false), reply);
+    } else {
+      session->output().Append(reply);
+    }
+  }
+  sessions_.MarkDirty(session);
+}
+
+void Dispatcher::RefuseTooLong(Session* session) {
+  const Status refusal = errors::Custom("ERR a command may have at most " +
+                                        std::to_string(resp::kMaxArgs) + " arguments");
+  ReplyError(session, Refuse(session, /*name=*/"", refusal));
+}
+
+void Dispatcher::ReplyError(Session* session, const Status& status) {
+  BeginTurn();
+  session->last_command_ms = turn_.wall_ms();
+  std::string line;
+  resp::Writer writer(&line, session->protocol);
+  commands::WriteError(status, writer);
+  stats_->CountError(line);
+  Answer(session, line);
+}
+
+// --- transactions ----------------------------------------------------------------------------
+
+void Dispatcher::Enqueue(Session* session, const Command* command, Args args) {
+  std::string_view refusal;
+  if ((command->spec->flags & commands::kNoMulti) != 0) {
+    refusal = "ERR Command not allowed inside a transaction";
+  } else if (!transactions_.Fits(*session, ArgumentBytes(args))) {
+    refusal = kTransactionTooLargeError;
+  }
+  if (!refusal.empty()) {
+    session->transaction->Break();
+    ReplyError(session, errors::Custom(refusal));
+    return;
+  }
+  const SealedArgs sealed(*command->spec, args);
+  if (!sealed.status().ok()) {
+    session->transaction->Break();
+    ReplyError(session, sealed.status());
+    return;
+  }
+  Taken(session, command, args);
+  session->transaction->Queue(command, sealed.args(),
+                              limits_.cluster_enabled ? 1 : engine::kDatabases);
+  transactions_.Changed(session);
+  Answer(session, "+QUEUED\r\n");
+}
+
+Status Dispatcher::Refuse(Session* session, std::string_view name, const Status& refusal) {
+  if (OpenTransactions::IsOpen(*session)) session->transaction->Break();
+  const Command* command = server_->commands().Find(name);
+  if (command == nullptr || (command->spec->flags & commands::kExecutes) == 0) return refusal;
+  transactions_.End(session);
+  constexpr std::string_view kPlainError = "ERR ";
+  std::string_view why = refusal.message();
+  if (why.starts_with(kPlainError)) why.remove_prefix(kPlainError.size());
+  return errors::Custom("EXECABORT Transaction discarded because of: " + std::string(why));
+}
+
+void Dispatcher::TurnAway(Session* session) {
+  session->close_after_reply = true;
+  sessions_.MarkDirty(session);
+  if (turn_.boot_ns() < next_http_warning_ns_) return;
+  next_http_warning_ns_ = turn_.boot_ns() + kHttpWarningIntervalNs;
+  log::warn(
+      "client {} {} closed: it sends HTTP to the Redis port, perhaps for a web page that attacks "
+      "this node",
+      session->id(), session->peer_address);
+}
+
+bool Dispatcher::TakeExec(Session* session, const Command* command, Args args) {
+  const Transaction& transaction = *session->transaction;
+  std::string_view refusal;
+  if (transaction.broken()) {
+    refusal = "EXECABORT Transaction discarded because of previous errors.";
+  } else if (transaction.may_grow_data() && server_->DiskNearlyFull()) {
+    refusal = "EXECABORT Transaction discarded because of: the disk is nearly full";
+  }
+  if (!refusal.empty()) {
+    LoopStats::PerCommand& counters = stats_->command(command->index);
+    if (transaction.broken()) {
+      Taken(session, command, args);
+      counters.calls.Add(1);
+      counters.failed.Add(1);
+    } else {
+      counters.rejected.Add(1);
+    }
+    transactions_.End(session);
+    ReplyError(session, errors::Custom(refusal));
+    Show(*session, *command, args);
+    return true;
+  }
+  for (size_t i = 0; i < transaction.size() && !permissions_.MayDoEverything(*session); ++i) {
+    const Transaction::Queued queued = transaction.at(i);
+    if (queued.kind == Transaction::Kind::kRefused) continue;  // EXEC has had to wait
+    const commands::Verdict verdict =
+        permissions_.CheckQueued(session, *queued.command, queued.args);
+    if (!verdict.ok()) session->transaction->Refuse(i, verdict);
+  }
+  const bool writes = transaction.writes() > 0;
+  const PauseMode pause = server_->pause_mode();
+  if (pause == PauseMode::kAll || (pause == PauseMode::kWrites && writes)) {
+    return HoldBack(session);
+  }
+  if (session->has_reads()) return Postpone(session, WaitsFor::kReads);
+  if (!writes && session->in_log > 0) return Postpone(session, WaitsFor::kLog);
+  const bool track = Taken(session, command, args);
+  for (size_t i = 0; i < transaction.size() && server_->monitors().any(); ++i) {
+    const Transaction::Queued queued = transaction.at(i);
+    if (queued.kind == Transaction::Kind::kRefused) continue;
+    pushes_.Show(*session, queued.db, *queued.command, queued.args, turn_.wall_ms());
+  }
+  Show(*session, *command, args);
+  // What follows may depend on what the transaction's local commands do.
+  if (!writes) {
+    AddRead(session, command, args, track);
+    session->waits_for = WaitsFor::kReads;
+    return true;
+  }
+  AddToBatch(session, command, session->transaction.get(), track);
+  if (transaction.locals() > 0 || transaction.changes_users()) {
+    session->waits_for = WaitsFor::kLog;
+  }
+  if (transaction.locals() == 0) transactions_.End(session);
+  return true;
+}
+
+void Dispatcher::AddToBatch(Session* session, const Command* exec, Transaction* transaction,
+                            bool track) {
+  Batches::Target target = {session, session->AddSlot(), exec, /*argc=*/1};
+  transaction->ExecuteAt(target.slot);
+  for (size_t i = 0; i < transaction->size(); ++i) {
+    const Transaction::Queued queued = transaction->at(i);
+    if (!queued.in_log()) continue;
+    target.queued.push_back({queued.command, static_cast<uint32_t>(queued.args.size())});
+    const commands::CommandSpec& spec = *queued.command->spec;
+    const bool reads =
+        queued.kind == Transaction::Kind::kRead || (spec.flags & commands::kRunsScript) != 0;
+    if (!reads || !track) continue;
+    for (std::string& key : tracking_.RememberEarly(session, spec, queued.args)) {
+      target.tracked.push_back(std::move(key));
+    }
+  }
+  batches_.Add(*transaction, std::move(target));
+}
+
+// --- answers ---------------------------------------------------------------------------------
+
+void Dispatcher::Handle(replica::BatchReply reply) {
+  BeginTurn();
+  Batches::Batch& batch = batches_.Find(reply.ticket);
+  const size_t count = batch.targets.size();
+  const bool applied = reply.outcome == BatchOutcome::kApplied;
+  if (applied) {
+    CHECK_EQ(reply.ends.size(), count);
+  } else {
+    // It is the reply to each of them.
+    reply.bytes.clear();
+    resp::Writer(&reply.bytes, 2)
+        .Error(reply.outcome == BatchOutcome::kNotApplied ? kNotAppliedError
+                                                          : kUnknownOutcomeError);
+  }
+  const auto elapsed_ns =
+      static_cast<uint64_t>(std::max<int64_t>(0, turn_.boot_ns() - batch.start_ns));
+  for (replica::BatchReply::Slow& slow : reply.slow) {
+    const Batches::Target& target = batch.targets[slow.item];
+    if (IsTry(*target.session, target.slot)) continue;
+    server_->slow_log().Add(*target.session, std::move(slow.command));
+  }
+  size_t begin = 0;
+  for (uint32_t i = 0; i < count; ++i) {
+    const Batches::Target& target = batch.targets[i];
+    Session* session = target.session;
+    std::string_view bytes = reply.bytes;
+    if (applied) {
+      const size_t end = reply.ends[i].at;
+      CHECK_GE(end, begin);
+      CHECK_LE(end, reply.bytes.size());
+      bytes = bytes.substr(begin, end - begin);
+      begin = end;
+    }
+    const int64_t ran_ns = applied ? reply.ends[i].ns : 0;
+    if (IsTry(*session, target.slot)) {
+      Waits::TryTook(session, ran_ns);
+    } else {
+      stats_->Count(*target.command, target.argc, bytes);
+      if (applied) {
+        stats_->command(target.command->index).Took(static_cast<uint64_t>(ran_ns));
+        server_->Ran(*target.command, ran_ns);
+      }
+    }
+    if (!target.queued.empty()) CountQueued(target, bytes);
+    batches_.Answered(target);
+    if (!session->closed()) {
+      tracking_.Confirm(session, target.tracked, {lane_, i, batch.ticket});
+    }
+    Answer(target, reply.outcome, bytes, count == 1 ? &reply.bytes : nullptr);
+    sessions_.Release(session);
+  }
+  stats_->write_latency.Record(elapsed_ns / 1000, count);
+  server_->replica().latency_events().Took(LatencyEvent::kCommit, static_cast<int64_t>(elapsed_ns),
+                                           server_->clock());
+  batches_.Answered(&batch);
+}
+
+void Dispatcher::CountQueued(const Batches::Target& exec, std::string_view reply) {
+  if (!EnterReplies(&reply)) return;
+  for (const Batches::Target::Queued& queued : exec.queued) {
+    stats_->Count(*queued.command, queued.argc, resp::TakeEncoded(&reply));
+  }
+}
+
+void Dispatcher::Answer(const Batches::Target& target, BatchOutcome outcome, std::string_view reply,
+                        std::string* whole) {
+  Session* session = target.session;
+  if (IsTry(*session, target.slot) && waits_.TryEnded(session, outcome, reply)) {
+    if (session->waiter != nullptr) group_commit_.Gone(&session->pace);
+    return;
+  }
+  group_commit_.Answered(&session->pace);
+  if (session->closed()) return;
+  std::string joined;
+  if (session->transaction != nullptr && session->transaction->ExecutesAt(target.slot)) {
+    joined = executor_.FinishTransaction(session, reply);
+    reply = joined;
+    whole = &joined;
+  }
+  if (!target.after.empty()) {
+    session->Fill(target.slot, reply, target.after);
+  } else if (whole != nullptr && reply.size() >= OutputBuffer::kMoveBytes) {
+    session->Fill(target.slot, std::move(*whole));
+  } else {
+    session->Fill(target.slot, reply);
+  }
+  sessions_.MarkDirty(session);
+}
+
+void Dispatcher::Handle(replica::ReadPermission permission) {
+  BeginTurn();
+  TakeLimits();
+  permissions_.Handle(permission);
+  reads_.Handle(permission);
+}
+
+bool Dispatcher::Handle(const engine::CommitEvents& events, size_t* next) {
+  BeginTurn();
+  for (size_t bytes = 0; *next < events.size(); ++*next) {
+    if (bytes >= kMaxEventOutputBytes) return false;
+    const engine::Event event = events[*next];
+    for (EventListener* listener : listeners_) bytes += listener->Handle(event);
+  }
+  for (EventListener* listener : listeners_) listener->EndOfCommit(events.index());
+  return true;
+}
+
+void Dispatcher::Close(std::unique_ptr<Session> session) {
+  Session* closed = session.get();
+  CHECK(!closed->closed());
+  server_->clients().Remove(closed);
+  if (closed->monitor) server_->monitors().Remove(closed->id());
+  if (closed->waits_for == WaitsFor::kPause) server_->blocked_clients.fetch_sub(1);
+  reads_.streams().Close(closed);
+  pubsub_.Forget(closed);
+  tracking_.Close(closed);
+  transactions_.End(closed);
+  group_commit_.Gone(&closed->pace);
+  waits_.Close(closed);
+  sessions_.Close(std::move(session));
+}
+
+}  // namespace metastore::server

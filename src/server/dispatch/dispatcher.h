@@ -1,0 +1,199 @@
+// Dispatcher: takes the parsed commands of one io loop's sessions and sees that each is answered:
+// local commands at once, reads at the end of the turn on one View, writes in the turn's batch.
+//
+// A turn is: Dispatch for everything that arrived, then one EndOfTurn. No View that serves a read
+// is taken before the turn's last recv, so every read of the turn is linearizable with one check.
+//
+// The order within a session is kept without waiting where that is possible:
+//   write, then read    the read rides in the log behind the write (ItemKind::kRead);
+//   read, then write    the write is not taken until the reads are answered, which without a
+//                       round trip is the end of this turn.
+//
+// Here is the order of a session's commands and that of a turn. What is under way belongs to
+// others: Batches has what runs in the log, Reads what runs on a View, Waits the clients that wait
+// for keys, OpenTransactions what is queued behind MULTI. Executor calls the handlers.
+// No libevent, no socket, no thread: tests drive it by hand. io role.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/dispatch/admission.h"
+#include "server/dispatch/batches.h"
+#include "server/dispatch/executor.h"
+#include "server/dispatch/permissions.h"
+#include "server/dispatch/pushes.h"
+#include "server/dispatch/reads.h"
+#include "server/dispatch/waits.h"
+#include "server/node/server.h"
+#include "server/pubsub/pubsub.h"
+#include "server/pubsub/tracking.h"
+#include "server/session/event_listener.h"
+#include "server/session/group_commit.h"
+#include "server/session/loop_sessions.h"
+#include "server/session/open_transactions.h"
+#include "server/session/session.h"
+#include "server/session/turn_clock.h"
+
+namespace metastore::server {
+
+// Reads of one client that one turn takes.
+inline constexpr uint32_t kMaxReadsQueued = 256;
+// Commands of one client that may be unanswered.
+inline constexpr size_t kMaxSlots = 16 << 10;
+// What events may put into outputs, which may be those of many clients, before these are sent.
+inline constexpr size_t kMaxEventOutputBytes = 16 << 20;
+
+inline constexpr std::string_view kNotAppliedError =
+    "CLUSTERDOWN no quorum within the request timeout; the command was not applied";
+inline constexpr std::string_view kUnknownOutcomeError =
+    "UNKNOWNOUTCOME no answer within the request timeout; the command may have been applied or may "
+    "still be";
+
+class Dispatcher {
+ public:
+  Dispatcher(Server* server, replica::Lane lane, LoopStats* stats);
+  ~Dispatcher();
+
+  // Takes a command, or returns false and leaves no trace: offer it again once MayServe says so.
+  bool Dispatch(Session* session, commands::Args args);
+
+  // The session's command had more than resp::kMaxArgs arguments, and nothing of it was kept.
+  void RefuseTooLong(Session* session);
+  // Replies an error in the place of a command, such as a breach of the protocol.
+  void ReplyError(Session* session, const Status& status);
+
+  // See Permissions.
+  bool KnowsUsers() { return permissions_.KnowsUsers(); }
+  // The cluster has been asked for them and may still answer.
+  bool AwaitsUsers() { return !KnowsUsers() && !permissions_.has_no_answer(); }
+  // Whether a command of this session would be taken as far as can be known without seeing it.
+  bool MayServe(Session* session);
+  // No session is served: too many bytes are under way. Falls with answers.
+  bool overloaded() const { return inflight_bytes() >= inflight_limit_; }
+
+  // Hands over the batch, unless that is to wait for others (group_commit.h), and serves the reads.
+  void EndOfTurn();
+  // The turn has handed over the writes of all clients that have sent anything lately: nothing is
+  // to be done before these are answered.
+  bool all_wait() const { return batches_.all_wait(); }
+  // The loop has done what came of the turn, and waits for the next one, which has another time.
+  void Rest();
+  // Some parked reads or streams may run now: do not wait for events before the next turn.
+  bool HasRunnableReads() const { return reads_.HasRunnable(); }
+  // The session's client has taken next to nothing of a large reply for kStreamStallNs: it is to be
+  // closed.
+  bool Stalled(const Session& session) const { return reads_.streams().IsStalled(session); }
+
+  // The boot time at which a client's wait ends, or that of the batch; INT64_MAX: none does. A turn
+  // is due then.
+  int64_t next_deadline_ns() const {
+    return std::min(waits_.next_deadline_ns(), group_commit_.deadline_ns());
+  }
+  // CLIENT UNBLOCK was said of the session.
+  void Unblock(Session* session) { waits_.Unblock(session); }
+
+  // Answers of the replica for this lane.
+  void Handle(replica::BatchReply reply);
+  void Handle(replica::ReadPermission permission);
+  // Events of a commit, in front of its replies, from *next on. False: so much has been put into
+  // outputs (kMaxEventOutputBytes) that they are to be sent before this goes on at *next.
+  bool Handle(const engine::CommitEvents& events, size_t* next);
+  // Each event goes to the listeners in the order in which they were added. A listener outlives the
+  // Dispatcher's last turn.
+  void AddListener(EventListener* listener) { listeners_.push_back(listener); }
+
+  // What another loop has for this client.
+  void Deliver(Session* session, const Push& push) { pushes_.Deliver(session, push); }
+
+  // Sessions whose output may have grown since the last call. The caller clears nothing: a session
+  // is in the list once. Closed ones are left out.
+  void TakeDirty(std::vector<Session*>* sessions) { sessions_.TakeDirty(sessions); }
+
+  // The client is gone. Answers that are still due are dropped when they come.
+  void Close(std::unique_ptr<Session> session);
+
+  // Commands handed over or waiting for a View, of all sessions.
+  size_t outstanding() const { return batches_.commands() + reads_.commands(); }
+  size_t streams() const { return reads_.streams().size(); }
+  uint64_t inflight_bytes() const { return batches_.counted_bytes() + reads_.counted_bytes(); }
+  const Limits& limits() const { return limits_; }
+  Server& server() { return *server_; }
+  LoopStats& stats() { return *stats_; }
+  // The wall clock, read once a turn.
+  int64_t now_ms();
+
+ private:
+  void BeginTurn();
+  void TakeLimits();
+
+  // What is replied to a command that may not run. It breaks an open transaction, and an EXEC, as
+  // one with arguments, ends it.
+  Status Refuse(Session* session, std::string_view name, const Status& refusal);
+  // The command is not taken while CLIENT PAUSE holds.
+  bool HoldBack(Session* session);
+  // Closes the connection of a client that speaks HTTP, without a word.
+  void TurnAway(Session* session);
+
+  // Each takes a command of its kind, or returns false where that must wait for others.
+  bool TakeLocal(Session* session, const Command* command, commands::Args args);
+  bool TakeBlocking(Session* session, const Command* command, const commands::Blocking& blocking,
+                    int64_t timeout_ms, commands::Args args);
+  bool TakeWrite(Session* session, const Command* command, commands::Args args);
+  bool TakeUserChange(Session* session, const Command* command, commands::Args args);
+  bool TakeRead(Session* session, const Command* command, commands::Args args);
+  bool TakeExec(Session* session, const Command* command, commands::Args args);
+  // A command inside MULTI: QUEUED, or an error that breaks the transaction.
+  void Enqueue(Session* session, const Command* command, commands::Args args);
+  // The books of a command that is taken. Returns whether the keys that it reads are to be
+  // remembered for the client's cache.
+  bool Taken(Session* session, const Command* command, commands::Args args);
+
+  void RunLocal(Session* session, const Command* command, commands::Args args);
+  void AddToBatch(Session* session, const Command* command, commands::Args args, bool read,
+                  bool track);
+  void AddToBatch(Session* session, const Command* exec, Transaction* transaction, bool track);
+  // What has run with an EXEC, by its reply.
+  void CountQueued(const Batches::Target& exec, std::string_view reply);
+  // To the clients in MONITOR mode.
+  void Show(const Session& session, const Command& command, commands::Args args);
+  void AddRead(Session* session, const Command* command, commands::Args args, bool track);
+  // Runs the command of a client that waits once more, in its own place of the session.
+  void Try(const Waiter& waiter);
+
+  // What the node itself answers to a command, in its place among the session's replies.
+  void Answer(Session* session, std::string_view reply);
+  // The answer to a command that was in the log. `whole`: null, or the string that consists of it.
+  void Answer(const Batches::Target& target, replica::BatchOutcome outcome, std::string_view reply,
+              std::string* whole);
+
+  Server* const server_;
+  const replica::Lane lane_;
+  LoopStats* const stats_;
+
+  Limits limits_;
+  uint64_t limits_version_ = 0;
+  uint64_t inflight_limit_ = 0;  // this loop's share of max-inflight-bytes
+  int64_t next_http_warning_ns_ = 0;
+  TurnClock turn_;
+  GroupCommit group_commit_;
+
+  LoopSessions sessions_;
+  Batches batches_;
+  Pushes pushes_;
+  PubSub pubsub_;
+  Tracking tracking_;
+  Permissions permissions_;
+  Admission admission_;
+  OpenTransactions transactions_;
+  Executor executor_;
+  Waits waits_;
+  Reads reads_;
+  std::vector<EventListener*> listeners_;
+};
+
+}  // namespace metastore::server

@@ -1,0 +1,211 @@
+#include "server/dispatch/executor.h"
+
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "base/random.h"
+#include "commands/core/bounded_read.h"
+#include "commands/core/budgeted.h"
+#include "commands/core/errors.h"
+#include "commands/core/notify.h"
+#include "resp/value.h"
+#include "resp/writer.h"
+#include "server/dispatch/permissions.h"
+#include "server/dispatch/reply_stream.h"
+#include "server/session/session.h"
+#include "types/core/keyspace.h"
+
+namespace metastore::server {
+
+using commands::Args;
+
+Executor::Executor(Server* server, const Limits* limits, LoopStats* stats,
+                   OpenTransactions* transactions, PubSub* pubsub, Tracking* tracking)
+    : server_(server),
+      limits_(limits),
+      stats_(stats),
+      transactions_(transactions),
+      pubsub_(pubsub),
+      tracking_(tracking),
+      scripting_([server](std::string_view name) {
+        const Command* command = server->commands().Find(name);
+        return command == nullptr ? nullptr : command->spec;
+      }) {
+  misses_.set_interest(&server->replica().interest());
+}
+
+void Executor::Run(LocalContext* context, const Command& command, Args args, std::string* out) {
+  const size_t start = out->size();
+  const int64_t start_ns = server_->clock().BootNs();
+  resp::Writer writer(out, context->session().protocol);
+  const Status status = command.spec->handler.local(*context, args, writer);
+  if (!status.ok()) {
+    out->resize(start);
+    commands::WriteError(status, writer);
+  }
+  if (context->answers_later() || context->waits()) return;  // it is not answered yet
+  LoopStats::PerCommand& counters = stats_->command(command.index);
+  counters.calls.Add(1);
+  Took(context->session(), command, args, server_->clock().BootNs() - start_ns);
+  if (out->size() > start && (*out)[start] == '-') {
+    counters.failed.Add(1);
+    stats_->CountError(std::string_view(*out).substr(start));
+  }
+}
+
+void Executor::Took(const Session& session, const Command& command, Args args, int64_t ns) {
+  stats_->command(command.index).Took(static_cast<uint64_t>(ns));
+  server_->slow_log().Took(session, command, args, ns);
+  server_->Ran(command, ns);
+}
+
+void Executor::Count(const Session& session, const Command& command, Args args,
+                     std::string_view reply, int64_t ns) {
+  stats_->Count(command, static_cast<uint32_t>(args.size()), reply);
+  Took(session, command, args, ns);
+}
+
+Executor::Outcome Executor::Run(const engine::View& view, const QueuedRead& read, Args args,
+                                bool time_is_logged, std::string* out) {
+  view.TakeMetOverdue();  // other reads share the View
+  const commands::CommandSpec& spec = *read.command->spec;
+  const size_t start = out->size();
+  bool complete = true;
+  Status status;
+  if ((spec.flags & commands::kExecutes) != 0) {
+    if (!RunTransaction(view, read, time_is_logged, out)) return Outcome::kMetOverdue;
+    time_is_logged = true;  // it cannot run again
+  } else if ((spec.flags & commands::kLargeReply) != 0) {
+    commands::ReadContext context(view, read.db, read.seed);
+    complete = commands::RunBounded(spec, context, args, read.protocol, kShortReplyBytes,
+                                    /*in_a_moment=*/true, out, &status);
+  } else {
+    commands::ReadContext context(view, read.db, read.seed);
+    context.set_encoding_limits(&limits_->encoding);
+    context.set_scripting(&scripting_);
+    context.set_user(read.session->restricted_user());
+    resp::Writer writer(out, read.protocol);
+    status = commands::RunBudgetedRead(spec, context, args, writer);
+    if ((spec.flags & commands::kWatches) != 0) {
+      // A key that is overdue now would expire under the watch, and abort the transaction.
+      for (std::string_view key : args.subspan(1)) types::Exists(view, read.db, key);
+    }
+  }
+  if (view.TakeMetOverdue() && !time_is_logged) {
+    out->resize(start);
+    return Outcome::kMetOverdue;
+  }
+  if ((spec.flags & commands::kWatches) != 0) {
+    transactions_->Watch(read.session, view, read.db, args.subspan(1));
+  }
+  if (!status.ok()) {
+    out->resize(start);
+    resp::Writer writer(out, read.protocol);
+    commands::WriteError(status, writer);
+  }
+  // What a large reply begins with is enough for the statistics.
+  if (!IsTry(*read.session, read.slot)) {
+    stats_->Count(*read.command, static_cast<uint32_t>(args.size()),
+                  std::string_view(*out).substr(start));
+  }
+  if (!complete) out->resize(start);
+  return complete ? Outcome::kReplied : Outcome::kLarge;
+}
+
+void Executor::RunHere(LocalContext* context, const Transaction::Queued& queued, std::string* out) {
+  if (queued.kind == Transaction::Kind::kLocal) {
+    Run(context, *queued.command, queued.args, out);
+    return;
+  }
+  const size_t start = out->size();
+  resp::Writer writer(out, context->session().protocol);
+  commands::WriteError(RefuseAtExec(server_, context->session(), queued), writer);
+  stats_->CountError(std::string_view(*out).substr(start));
+}
+
+// The reads run first and have no effects, so that the transaction can still be run again.
+bool Executor::RunTransaction(const engine::View& view, const QueuedRead& exec, bool time_is_logged,
+                              std::string* out) {
+  const Transaction& open = *exec.session->transaction;
+  const bool holds = open.Holds(view);
+  std::string replies;
+  std::vector<replica::BatchReply::End> ends;
+  Random seeds(exec.seed);
+  for (size_t i = 0; holds && i < open.size(); ++i) {
+    const Transaction::Queued queued = open.at(i);
+    if (!queued.in_log()) continue;
+    commands::ReadContext context(view, queued.db, seeds.Next());
+    context.set_encoding_limits(&limits_->encoding);
+    context.set_scripting(&scripting_);
+    context.set_user(exec.session->restricted_user());
+    const int64_t start_ns = server_->clock().BootNs();
+    commands::RunWhole(*queued.command->spec, context, queued.args, exec.protocol,
+                       commands::RoomBehind(replies.size()), &replies);
+    ends.push_back({replies.size(), server_->clock().BootNs() - start_ns});
+  }
+  if (view.TakeMetOverdue() && !time_is_logged) return false;
+
+  const std::unique_ptr<Transaction> transaction = transactions_->Take(exec.session);
+  resp::Writer writer(out, exec.protocol);
+  if (!holds) {
+    writer.NullArray();
+    return true;
+  }
+  const size_t begin = out->size();
+  writer.Array(transaction->size());
+  LocalContext local = NewContext(exec.session);
+  local.set_in_transaction();
+  auto end = ends.begin();
+  size_t taken = 0;
+  for (size_t i = 0; i < transaction->size(); ++i) {
+    const Transaction::Queued queued = transaction->at(i);
+    const Command& command = *queued.command;
+    const size_t start = out->size();
+    const size_t room_bytes = commands::RoomBehind(start - begin);
+    if (!queued.in_log()) {
+      RunHere(&local, queued, out);
+      if (room_bytes == 0) commands::DropLongReply(start, out);
+      continue;
+    }
+    if (exec.track) tracking_->Remember(exec.session, *command.spec, queued.args);
+    out->append(replies, taken, end->at - taken);
+    Count(*exec.session, command, queued.args, std::string_view(*out).substr(start), end->ns);
+    NotifyMisses(view, queued.db, command, queued.args);
+    taken = (end++)->at;
+  }
+  return true;
+}
+
+std::string Executor::FinishTransaction(Session* session, std::string_view replies) {
+  const std::unique_ptr<Transaction> transaction = transactions_->Take(session);
+  if (!EnterReplies(&replies)) return std::string(replies);
+  std::string joined;
+  resp::Writer(&joined, 2).Array(transaction->size());
+  LocalContext local = NewContext(session);
+  local.set_in_transaction();
+  for (size_t i = 0; i < transaction->size(); ++i) {
+    const Transaction::Queued queued = transaction->at(i);
+    if (!queued.in_log()) {
+      const size_t start = joined.size();
+      const size_t room_bytes = commands::RoomBehind(start + replies.size());
+      RunHere(&local, queued, &joined);
+      if (room_bytes == 0) commands::DropLongReply(start, &joined);
+    } else {
+      joined += resp::TakeEncoded(&replies);
+    }
+  }
+  return joined;
+}
+
+void Executor::AddMisses(const engine::View& view, int db, const Command& command, Args args) {
+  commands::NotifyMisses(commands::ReadContext(view, db, /*seed=*/0), *command.spec, args,
+                         &misses_);
+}
+
+void Executor::TellMisses() {
+  // None where nobody listens.
+  if (const auto events = misses_.Take(0); events != nullptr) server_->replica().Tell(events);
+}
+
+}  // namespace metastore::server

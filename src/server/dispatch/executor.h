@@ -1,0 +1,86 @@
+// Executor: calls the handlers of what an io loop runs itself, and not the log: local commands,
+// reads on a View, and transactions that consist of these. It counts what was run. Owning loop
+// only.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "commands/core/command_table.h"
+#include "commands/scripting.h"
+#include "config/limits.h"
+#include "engine/core/events.h"
+#include "engine/core/view.h"
+#include "server/dispatch/local_context.h"
+#include "server/node/server.h"
+#include "server/pubsub/pubsub.h"
+#include "server/pubsub/tracking.h"
+#include "server/session/open_transactions.h"
+#include "server/session/queued_read.h"
+
+namespace metastore::server {
+
+class Executor {
+ public:
+  // The pointers outlive the object.
+  Executor(Server* server, const Limits* limits, LoopStats* stats, OpenTransactions* transactions,
+           PubSub* pubsub, Tracking* tracking);
+
+  // The limits have changed.
+  void TakeLimits() { scripting_.set_limits(limits_->script); }
+
+  LocalContext NewContext(Session* session) {
+    return LocalContext(*server_, *session, {pubsub_, tracking_});
+  }
+  // Adds the reply to *out.
+  void Run(LocalContext* context, const Command& command, commands::Args args, std::string* out);
+
+  enum class Outcome : uint8_t {
+    kReplied,
+    kLarge,       // the reply has to be streamed
+    kMetOverdue,  // see View::TakeMetOverdue; never if `time_is_logged`
+  };
+  // The same for a read, also for EXEC. Unless kReplied, *out is as it was.
+  Outcome Run(const engine::View& view, const QueuedRead& read, commands::Args args,
+              bool time_is_logged, std::string* out);
+  // The command has run so long: for the statistics and SLOWLOG.
+  void Took(const Session& session, const Command& command, commands::Args args, int64_t ns);
+  // The same, and the reply, for a command that ran elsewhere.
+  void Count(const Session& session, const Command& command, commands::Args args,
+             std::string_view reply, int64_t ns);
+  // To be said before the read runs on that View, or its stream begins.
+  void Remember(const QueuedRead& read, commands::Args args) {
+    if (read.track) tracking_->Remember(read.session, *read.command->spec, args);
+  }
+  // Of keys that the read has not found, where clients of this node want to know of them. They are
+  // told when all reads of the View have run.
+  void NotifyMisses(const engine::View& view, int db, const Command& command, commands::Args args) {
+    if ((limits_->notify_classes & engine::kNotifyKeyMiss) != 0) AddMisses(view, db, command, args);
+  }
+  void TellMisses();
+
+  // The reply of a transaction that ran in the log. `replies` are those of the commands that did,
+  // as an array; the local ones run now, and theirs take their places among the others.
+  std::string FinishTransaction(Session* session, std::string_view replies);
+  // Its EXEC was refused.
+  void DropTransaction(Session* session) { transactions_->End(session); }
+
+ private:
+  // What the log has no part in: a local command, or one that is refused.
+  void RunHere(LocalContext* context, const Transaction::Queued& queued, std::string* out);
+  // False: kMetOverdue, and the transaction is still open.
+  bool RunTransaction(const engine::View& view, const QueuedRead& exec, bool time_is_logged,
+                      std::string* out);
+  void AddMisses(const engine::View& view, int db, const Command& command, commands::Args args);
+
+  Server* const server_;
+  const Limits* const limits_;
+  LoopStats* const stats_;
+  OpenTransactions* const transactions_;
+  PubSub* const pubsub_;
+  Tracking* const tracking_;
+  commands::Scripting scripting_;
+  engine::Events misses_;
+};
+
+}  // namespace metastore::server

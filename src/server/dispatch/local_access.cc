@@ -1,0 +1,26 @@
+#include "server/dispatch/local_access.h"
+
+#include "config/config.h"
+#include "server/node/server.h"
+#include "server/session/session.h"
+
+namespace metastore::server {
+
+bool IsLoopbackClient(std::string_view address) {
+  return address.starts_with("127.") || address.starts_with("[::1]:");
+}
+
+bool IsLocal(const Session& session) {
+  return session.by_unix_socket || IsLoopbackClient(session.peer_address);
+}
+
+bool RefusesRemoteClients(Server& server) {
+  return server.config().settings()->protected_mode && server.users()->AreOpen(server.limits());
+}
+
+bool MayDebug(Server& server, const Session& session) {
+  const std::string mode = server.config().settings()->enable_debug_command;
+  return mode == "yes" || (mode == "local" && IsLocal(session));
+}
+
+}  // namespace metastore::server

@@ -1,0 +1,60 @@
+#include "server/dispatch/parked_reads.h"
+
+namespace metastore::server {
+
+using Place = QueuedRead::Place;
+
+void ParkedReads::Park(const QueuedRead& read, commands::Args args, int64_t now_ns) {
+  ReadGroup& group = parked_[read.session];
+  read.session->reads_parked = true;
+  if (read.place == Place::kWanted) place_waiters_.push_back(read.session);
+  bytes_ -= group.counted_bytes();
+  group.Add(read, args, now_ns);
+  bytes_ += group.counted_bytes();
+}
+
+// In the order of their commands: the first of them is the next to be answered, and none of the
+// session's reads is under way elsewhere and could overtake it. What waits behind it does not
+// count: only the output drains by itself.
+bool ParkedReads::MayRun(const ReadGroup& parked) const {
+  const QueuedRead& first = parked.at(0);
+  const Session& session = *first.session;
+  if (session.closed()) return true;
+  if (first.awaits_time && first.time_ticket > time_answered_) return false;
+  // What was queued before they were parked, in this turn, runs into the park first.
+  return session.IsFirst(first.slot) && session.reads_waiting == 0 &&
+         session.reads_queued == parked.size() && session.stream() == nullptr &&
+         session.output().bytes() <= kMaxReplyBytes / 2;
+}
+
+bool ParkedReads::HasRunnable() const {
+  for (const auto& [session, group] : parked_) {
+    const bool lacks_place = group.at(0).place == Place::kWanted && !streams_->has_place();
+    if (MayRun(group) && (session->closed() || !lacks_place)) return true;
+  }
+  return false;
+}
+
+void ParkedReads::Unpark(ReadGroup* unparked, int64_t now_ns) {
+  std::erase_if(place_waiters_, [this](Session* session) {
+    ReadGroup& group = parked_.at(session);
+    if (session->closed()) return true;
+    if (!MayRun(group) || !streams_->TakePlace()) return false;
+    group.at(0).place = Place::kTaken;
+    return true;
+  });
+  for (auto it = parked_.begin(); it != parked_.end();) {
+    auto& [session, group] = *it;
+    const bool lacks_place = group.at(0).place == Place::kWanted && !session->closed();
+    if (lacks_place || !MayRun(group)) {
+      ++it;
+      continue;
+    }
+    session->reads_parked = false;
+    bytes_ -= group.counted_bytes();
+    unparked->Add(group, now_ns);
+    it = parked_.erase(it);
+  }
+}
+
+}  // namespace metastore::server

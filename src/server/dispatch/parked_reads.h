@@ -1,0 +1,53 @@
+// ParkedReads: reads that were taken, but whose replies have no place for now, because their client
+// has many others to receive, or a large one on its way, or because a large one needs a place among
+// the streams. A client's parked reads run before anything else of it. Owning loop only.
+#pragma once
+
+#include <cstdint>
+#include <unordered_map>
+#include <vector>
+
+#include "commands/core/command_spec.h"
+#include "server/dispatch/read_group.h"
+#include "server/dispatch/reply_streams.h"
+#include "server/session/session.h"
+
+namespace metastore::server {
+
+class ParkedReads {
+ public:
+  // `streams` outlives the object.
+  explicit ParkedReads(ReplyStreams* streams) : streams_(streams) {}
+
+  // Whether a read of the session is to be parked in place of running.
+  static bool HoldsUp(const Session& session) {
+    return session.reads_parked || session.stream() != nullptr ||
+           session.output().bytes() >= kMaxReplyBytes;
+  }
+  // The read stays under way; a later View serves it as well, since it is taken later.
+  void Park(const QueuedRead& read, commands::Args args, int64_t now_ns);
+  // Whether others have waited longer for a place among the streams.
+  bool want_places() const { return !place_waiters_.empty(); }
+
+  // The last Replica::LogTime that was answered (QueuedRead::awaits_time).
+  uint64_t time_answered() const { return time_answered_; }
+  void set_time_answered(uint64_t ticket) { time_answered_ = ticket; }
+
+  // Whether some may run now.
+  bool HasRunnable() const;
+  // Moves to *group the reads of clients that have room again, and of those that are gone.
+  void Unpark(ReadGroup* group, int64_t now_ns);
+
+  uint64_t counted_bytes() const { return bytes_; }
+
+ private:
+  bool MayRun(const ReadGroup& parked) const;
+
+  ReplyStreams* const streams_;
+  std::unordered_map<Session*, ReadGroup> parked_;
+  std::vector<Session*> place_waiters_;  // their first parked read wants one; first come first
+  uint64_t bytes_ = 0;
+  uint64_t time_answered_ = 0;
+};
+
+}  // namespace metastore::server

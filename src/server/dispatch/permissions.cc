@@ -1,0 +1,288 @@
+#include "server/dispatch/permissions.h"
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "commands/blocking.h"
+#include "commands/core/command_table.h"
+#include "commands/core/errors.h"
+#include "server/session/open_transactions.h"
+
+namespace metastore::server {
+namespace {
+
+using commands::Args;
+using commands::Denial;
+using commands::NamedCommand;
+using commands::Verdict;
+namespace errors = commands::errors;
+
+NamedCommand Named(const Command& command) {
+  return {command.spec, command.parent == nullptr ? nullptr : command.parent->spec};
+}
+
+// The ticket of no read (reads.cc counts from 1).
+constexpr uint64_t kUsersTicket = 0;
+// For so long commands are refused after the cluster could not be asked: all that have waited.
+constexpr int64_t kNoAnswerNs = 100'000'000;
+
+constexpr std::string_view kHeldError =
+    "UNKNOWNOUTCOME the cluster has no leader yet; the write is held and may be applied once it "
+    "has one";
+
+// Reads and writes, and changes of members and of the leader.
+bool RunsInCluster(const Command& command) {
+  const commands::Handler& handler = command.spec->handler;
+  return handler.read != nullptr || handler.write != nullptr ||
+         (command.parent != nullptr && (command.spec->flags & commands::kNoMulti) != 0);
+}
+
+bool LogsIn(const Command& command) {
+  return command.full_name == "auth" || command.full_name == "hello";
+}
+
+// HTTP builds conditions, health checks and the check of DELETE /<member> from these commands.
+// Its clients cannot send them, and need permissions only for GET, SET and DEL.
+bool IsInternalToHttp(const Session& session, const Command& command) {
+  if (session.kind() != SessionKind::kHttp) return false;
+  const std::string& name = command.full_name;
+  return name == "watch" || name == "multi" || name == "exec" || name == "exists";
+}
+
+Status NotAuthenticated() { return errors::Custom("NOAUTH Authentication required."); }
+
+}  // namespace
+
+void LogIn(Server* server, Session* session, UserRef user) {
+  server->clients().SetUser(session, user->name());
+  session->user = std::move(user);
+  session->users_version = 0;
+  session->cleared = 0;
+  session->came_early = false;
+  session->logged_in_early = !server->knows_users;
+  session->authenticated = true;
+}
+
+void LogOut(Server* server, Session* session) {
+  server->clients().SetUser(session, commands::kDefaultUser);
+  session->user = nullptr;
+  session->cleared = 0;
+  session->came_early = !server->knows_users;
+  session->logged_in_early = false;
+  session->authenticated = server->users()->AreOpen(server->limits());
+}
+
+bool MayRun(const commands::User& user, const Command& command, Args args) {
+  return user.Check(Named(command), args).ok();
+}
+
+Status RefuseAtExec(Server* server, const Session& session, const Transaction::Queued& queued) {
+  server->RecordRefusal(session, ReasonOf(queued.verdict), "multi",
+                        ObjectOf(queued.verdict, Named(*queued.command), queued.args),
+                        session.user->name());
+  const Denial denial = queued.verdict.denial;
+  std::string_view why = "no permission to execute the command or subcommand";
+  if (denial == Denial::kKey) why = "no permission to touch the specified keys";
+  if (denial == Denial::kChannel) {
+    why = "no permission to access one of the channels used as arguments";
+  }
+  return errors::Custom(
+      "NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC "
+      "call. This command is no longer allowed for the following reason: " +
+      std::string(why));
+}
+
+Permissions::Permissions(Server* server, replica::Lane lane, LoopSessions* sessions,
+                         Batches* batches, PubSub* pubsub)
+    : server_(server),
+      lane_(lane),
+      sessions_(sessions),
+      batches_(batches),
+      pubsub_(pubsub),
+      interest_(&server->replica().interest()) {}
+
+bool Permissions::KnowsUsers() {
+  replica::Replica& replica = server_->replica();
+  if (!server_->knows_users.load(std::memory_order_acquire)) {
+    if (replica.MayReadNow()) OnUsersKnown();
+  }
+  if (server_->knows_users.load(std::memory_order_acquire)) {
+    if (!std::exchange(has_looked_again_, true)) CloseWhoCameEarly();
+    return true;
+  }
+  has_looked_again_ = false;
+  if (has_no_answer_ && server_->clock().BootNs() - answered_ns_ > kNoAnswerNs) {
+    has_no_answer_ = false;
+  }
+  if (!asked_ && !has_no_answer_) {
+    asked_ = true;
+    replica.RequestRead(lane_, kUsersTicket);
+  }
+  return false;
+}
+
+void Permissions::Handle(const replica::ReadPermission& permission) {
+  if (permission.ticket != kUsersTicket) return;
+  asked_ = false;
+  was_answered_ = true;
+  if (permission.granted) {
+    OnUsersKnown();
+  } else {
+    has_no_answer_ = true;
+    answered_ns_ = server_->clock().BootNs();
+  }
+}
+
+// Held writes go first, so that they cannot overwrite what this node acknowledges from now on. They
+// were admitted as the default user of a new cluster, which a late founder may find restricted.
+void Permissions::OnUsersKnown() {
+  const Users& users = Current();
+  server_->held_writes.Release(&server_->replica(),
+                               users.AreOpen(Limits()) && users.Default()->MayDoEverything());
+  server_->knows_users = true;
+}
+
+bool Permissions::Hold(const Session& session, const Command& command, Args args) {
+  const commands::CommandSpec& spec = *command.spec;
+  const bool is_plain_write = spec.handler.write != nullptr && spec.seal == nullptr &&
+                              commands::BlockingOf(spec) == nullptr &&
+                              !OpenTransactions::IsOpen(session);
+  if (!is_plain_write || !session.authenticated || server_->DiskNearlyFull()) return false;
+  const replica::ReplicaInfo info = server_->replica().Info();
+  // A node that joins knows no members yet.
+  const bool is_founding = info.applied_index == 0 && !info.cluster->membership.voters.empty();
+  return is_founding && server_->held_writes.Hold(session.db, args);
+}
+
+const Users& Permissions::Current() {
+  if (users_ == nullptr || users_->version() != interest_->users_version()) {
+    users_ = server_->users();
+  }
+  return *users_;
+}
+
+bool Permissions::TakeUser(Session* session) {
+  const Users& users = Current();
+  if (session->user != nullptr && session->users_version == users.version()) return true;
+  session->cleared = 0;
+  UserRef user = session->user == nullptr ? users.Default() : users.Find(session->user->name());
+  // Another one of that name is not the one who has logged in.
+  if (user == nullptr || (session->user != nullptr && session->user->id() != user->id())) {
+    return false;
+  }
+  session->user = std::move(user);
+  session->users_version = users.version();
+  return true;
+}
+
+Status Permissions::Check(Session* session, const Command& command, Args args) {
+  const bool knows_users = KnowsUsers();
+  if (!knows_users && RunsInCluster(command)) {
+    if (!has_no_answer_) return Status(Code::kBusy);
+    return errors::Custom(Hold(*session, command, args) ? kHeldError : kUsersUnknownError);
+  }
+  // Who has been made a user elsewhere is not told that there is none; but without a quorum the
+  // operators must get in.
+  if (!knows_users && !was_answered_ && LogsIn(command)) return Status(Code::kBusy);
+  if ((knows_users && session->logged_in_early) || !TakeUser(session)) {
+    Close(session);
+    return NotAuthenticated();
+  }
+  if (knows_users && std::exchange(session->came_early, false)) {
+    session->authenticated = users_->AreOpen(server_->limits());
+  }
+  if (!session->authenticated) {
+    if ((command.spec->flags & commands::kNoAuth) != 0) return Status::Ok();
+    if (!users_->AreOpen(server_->limits())) return NotAuthenticated();
+    session->authenticated = true;
+  }
+  if (session->user->MayDoEverything()) {
+    if (knows_users) session->cleared = users_->version();
+    return Status::Ok();
+  }
+  const Verdict verdict = session->user->Check(Named(command), args);
+  if (verdict.ok() || IsInternalToHttp(*session, command)) return Status::Ok();
+  Record(*session, ReasonOf(verdict), OpenTransactions::IsOpen(*session) ? "multi" : "toplevel",
+         ObjectOf(verdict, Named(command), args));
+  const std::string why = session->user->Explain(verdict, Named(command), args);
+  const bool of_sort = verdict.denial == Denial::kSortBy || verdict.denial == Denial::kSortGet;
+  return errors::Custom((of_sort ? "ERR " : "NOPERM ") + why);
+}
+
+Verdict Permissions::CheckQueued(Session* session, const Command& command, Args args) {
+  // Who is gone may do nothing.
+  if (!TakeUser(session)) return {Denial::kCommand};
+  return session->user->Check(Named(command), args);
+}
+
+void Permissions::Record(const Session& session, std::string_view reason, std::string_view context,
+                         std::string object) {
+  server_->RecordRefusal(session, reason, context, std::move(object), session.user->name());
+}
+
+// --- changes ---------------------------------------------------------------------------------
+
+size_t Permissions::Handle(const engine::Event& event) {
+  if (event.kind == engine::EventKind::kUsers) {
+    CloseWhoLost();
+  } else if (event.kind == engine::EventKind::kDenied) {
+    const Batches::Target* target = batches_->Find(event.origin);
+    if (target != nullptr && !target->session->closed() && target->session->user != nullptr) {
+      Record(*target->session, event.message, "lua", std::string(event.key));
+    }
+  }
+  return 0;
+}
+
+void Permissions::CloseWhoLost() {
+  const Users& users = Current();
+  CloseAll([&users](const Session& session) {
+    if (session.user == nullptr) return false;
+    const UserRef user = users.Find(session.user->name());
+    return user == nullptr || user->id() != session.user->id();
+  });
+  const auto may_listen = [&users](const Session& session, ChannelKind kind,
+                                   std::string_view channel) {
+    const UserRef user =
+        session.user == nullptr ? users.Default() : users.Find(session.user->name());
+    return user != nullptr && user->AllowsChannel(channel, kind == ChannelKind::kPattern);
+  };
+  for (Session* session : pubsub_->SubscribersWithout(may_listen)) Close(session);
+}
+
+// Their passwords and rights were those of an older state, if of any.
+void Permissions::CloseWhoCameEarly() {
+  const bool open = Current().AreOpen(server_->limits());
+  CloseAll([open](const Session& session) {
+    const bool listens = session.subscriptions() > 0 || session.monitor || session.tracking;
+    return session.logged_in_early || (session.came_early && listens && !open);
+  });
+}
+
+void Permissions::CloseAll(const std::function<bool(const Session&)>& of) {
+  std::vector<uint64_t> found;
+  server_->clients().VisitAll([&](const Session& session) {
+    // What is not published may be looked at where it is this loop's.
+    if (session.home == sessions_ && of(session)) found.push_back(session.id());
+  });
+  for (uint64_t id : found) {
+    Session* session = nullptr;
+    server_->clients().Visit(id, [&session](Session* one, LoopWaker*) { session = one; });
+    if (session != nullptr) Close(session);
+  }
+}
+
+// What it has asked is answered first: it may be who has deleted its own user. One that waits for a
+// key would wait on.
+void Permissions::Close(Session* session) {
+  if (session->waiter != nullptr) {
+    server_->clients().Kill(
+        nullptr, [session](const Session& client) { return client.id() == session->id(); });
+    return;
+  }
+  session->close_after_reply = true;
+  sessions_->MarkDirty(session);
+}
+
+}  // namespace metastore::server

@@ -1,0 +1,94 @@
+// Permissions: what the clients of one io loop may do. Owning loop only.
+//
+// A session whose user may do everything carries the version of the users as of which that is so.
+// To compare it is all that one of its commands costs, and a change of any user makes every session
+// be looked at again.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string_view>
+
+#include "base/status.h"
+#include "commands/core/command_spec.h"
+#include "server/dispatch/batches.h"
+#include "server/node/server.h"
+#include "server/node/users.h"
+#include "server/pubsub/pubsub.h"
+#include "server/session/event_listener.h"
+#include "server/session/loop_sessions.h"
+#include "server/session/session.h"
+
+namespace metastore::server {
+
+inline constexpr std::string_view kUsersUnknownError =
+    "CLUSTERDOWN no quorum since this node has started, so it does not know what users may do; the "
+    "command was not applied";
+
+// The error in the place of a queued command that is not allowed any more. ACL LOG shows it.
+Status RefuseAtExec(Server* server, const Session& session, const Transaction::Queued& queued);
+
+class Permissions : public EventListener {
+ public:
+  // The pointers outlive the object.
+  Permissions(Server* server, replica::Lane lane, LoopSessions* sessions, Batches* batches,
+              PubSub* pubsub);
+
+  bool MayDoEverything(const Session& session) const {
+    return session.cleared == interest_->users_version();
+  }
+  // For the others: Ok, or why the command may not run. That is recorded for ACL LOG. kBusy: offer
+  // it again when KnowsUsers.
+  Status Check(Session* session, const Command& command, commands::Args args);
+  // At EXEC, for a command that was allowed when it was queued. Nothing is recorded: it may be that
+  // none of them runs.
+  commands::Verdict CheckQueued(Session* session, const Command& command, commands::Args args);
+
+  // Whether this node may judge what is to run in the cluster (Server::knows_users). If not it asks
+  // how far that is.
+  bool KnowsUsers();
+  // Nobody has answered that, and will not for the moment.
+  bool has_no_answer() const { return has_no_answer_; }
+  void Handle(const replica::ReadPermission& permission);
+
+  // Closes the clients of users that are gone, and subscribers that have lost a channel.
+  size_t Handle(const engine::Event& event) override;
+
+ private:
+  const Users& Current();
+  void OnUsersKnown();
+  // True: the write has timed out and is kept until the cluster is founded (held_writes.h).
+  bool Hold(const Session& session, const Command& command, commands::Args args);
+  // False: the session's user is gone.
+  bool TakeUser(Session* session);
+  void Record(const Session& session, std::string_view reason, std::string_view context,
+              std::string object);
+  void CloseWhoLost();
+  void CloseWhoCameEarly();
+  // Those of this loop.
+  void CloseAll(const std::function<bool(const Session&)>& of);
+  void Close(Session* session);
+
+  Server* const server_;
+  const replica::Lane lane_;
+  LoopSessions* const sessions_;
+  Batches* const batches_;
+  PubSub* const pubsub_;
+  const engine::Interest* const interest_;
+  std::shared_ptr<const Users> users_;
+  bool has_looked_again_ = false;  // at who came before it knew them
+  bool asked_ = false;
+  bool has_no_answer_ = false;
+  bool was_answered_ = false;
+  int64_t answered_ns_ = 0;
+};
+
+// The client is this user's from now on.
+void LogIn(Server* server, Session* session, UserRef user);
+// As a client that has just come: `default`, if that needs no password.
+void LogOut(Server* server, Session* session);
+
+// For what a client may do beside saying commands, such as an HTTP request.
+bool MayRun(const commands::User& user, const Command& command, commands::Args args);
+
+}  // namespace metastore::server

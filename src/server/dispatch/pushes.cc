@@ -1,0 +1,66 @@
+#include "server/dispatch/pushes.h"
+
+namespace metastore::server {
+
+void Pushes::Deliver(Session* session, const Push& push) {
+  if (session->protocol == 3) {
+    PushTo(session, push.resp3);
+  } else if (session->subscriptions() > 0 || session->monitor) {
+    PushTo(session, push.resp2);
+  }
+}
+
+void Pushes::PushMessage(Session* session, const engine::Origin& origin,
+                         const std::shared_ptr<const std::string>& bytes) {
+  Batches::Target* own = batches_->Find(origin);
+  if (own != nullptr && own->session == session) {
+    session->last_own_message = origin;
+  } else {
+    own = batches_->Find(session->last_own_message);
+  }
+  if (own == nullptr) return PushTo(session, bytes);
+  own->after += *bytes;
+}
+
+void Pushes::Show(const Session& session, int db, const Command& command, commands::Args args,
+                  int64_t now_ms) {
+  std::string client = session.peer_address;
+  if (session.by_unix_socket) client = "unix:" + client.substr(0, client.rfind(':'));
+  const std::string line = MonitorLine(now_ms, db, client, command, args);
+  if (line.empty()) return;
+  const auto bytes = std::make_shared<const std::string>(line);
+  for (uint64_t id : server_->monitors().Sessions()) SendTo(id, {bytes, bytes});
+}
+
+Session* Pushes::OriginOf(const engine::Origin& origin) {
+  const Batches::Target* target = batches_->Find(origin);
+  return target == nullptr ? nullptr : target->session;
+}
+
+std::vector<std::string>* Pushes::TrackedBy(const engine::Origin& origin) {
+  Batches::Target* target = batches_->Find(origin);
+  return target == nullptr ? nullptr : &target->tracked;
+}
+
+void Pushes::PushAfterReply(const engine::Origin& origin,
+                            const std::shared_ptr<const std::string>& bytes) {
+  batches_->Find(origin)->after += *bytes;
+}
+
+void Pushes::PushTo(Session* session, const std::shared_ptr<const std::string>& bytes) {
+  if (session->close_after_reply) return;
+  session->Push(bytes);
+  sessions_->MarkDirty(session);
+}
+
+bool Pushes::SendTo(uint64_t session_id, const Push& push) {
+  return server_->clients().Visit(session_id, [&](Session* session, LoopWaker* waker) {
+    if (session->home == sessions_) {
+      Deliver(session, push);
+    } else if (waker != nullptr) {
+      waker->Send(session_id, push);
+    }
+  });
+}
+
+}  // namespace metastore::server

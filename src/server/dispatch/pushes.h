@@ -1,0 +1,48 @@
+// Pushes: what clients are sent unasked on behalf of other clients' commands: invalidations of
+// client-side caches, and what MONITOR shows. The receiver may be on another loop. Owning loop
+// only.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "server/dispatch/batches.h"
+#include "server/node/server.h"
+#include "server/pubsub/tracking.h"
+#include "server/session/loop_sessions.h"
+#include "server/session/push.h"
+
+namespace metastore::server {
+
+class Pushes : public Tracking::Loop {
+ public:
+  // The pointers outlive the object.
+  Pushes(Server* server, Batches* batches, LoopSessions* sessions)
+      : server_(server), batches_(batches), sessions_(sessions) {}
+
+  // In the form that the client understands.
+  void Deliver(Session* session, const Push& push);
+  // What a subscriber gets. Behind the reply to its own command that caused it, as in Redis
+  // since 7.2, and what comes until then behind that.
+  void PushMessage(Session* session, const engine::Origin& origin,
+                   const std::shared_ptr<const std::string>& bytes);
+  // Shows the command, which runs in that database, to the clients in MONITOR mode.
+  void Show(const Session& session, int db, const Command& command, commands::Args args,
+            int64_t now_ms);
+
+  Session* OriginOf(const engine::Origin& origin) override;
+  std::vector<std::string>* TrackedBy(const engine::Origin& origin) override;
+  void PushAfterReply(const engine::Origin& origin,
+                      const std::shared_ptr<const std::string>& bytes) override;
+  void PushTo(Session* session, const std::shared_ptr<const std::string>& bytes) override;
+  bool SendTo(uint64_t session_id, const Push& push) override;
+
+ private:
+  Server* const server_;
+  Batches* const batches_;
+  LoopSessions* const sessions_;
+};
+
+}  // namespace metastore::server

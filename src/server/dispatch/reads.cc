@@ -1,0 +1,265 @@
+#include "server/dispatch/reads.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "base/check.h"
+#include "resp/writer.h"
+
+namespace metastore::server {
+namespace {
+
+using Place = QueuedRead::Place;
+
+// What spare groups may keep of their memory.
+constexpr size_t kSpareGroups = 8;
+constexpr size_t kKeptGroupBytes = 256 << 10;
+
+}  // namespace
+
+Reads::Reads(Server* server, replica::Lane lane, const TurnClock* turn, GroupCommit* group_commit,
+             LoopSessions* sessions, Waits* waits, Executor* executor, LoopStats* stats)
+    : server_(server),
+      replica_(&server->replica()),
+      lane_(lane),
+      turn_(turn),
+      group_commit_(group_commit),
+      sessions_(sessions),
+      waits_(waits),
+      executor_(executor),
+      stats_(stats),
+      streams_(&server->clock(), sessions, stats, &server->slow_log()),
+      parked_(&streams_),
+      seeds_(static_cast<uint64_t>(server->clock().BootNs()) + lane) {}
+
+void Reads::Add(QueuedRead read, commands::Args args) {
+  read.seed = seeds_.Next();
+  read.time_ticket = time_requested_ + 1;
+  next_.Add(read, args, turn_->boot_ns());
+  ++read.session->reads_queued;
+  ++reads_;
+}
+
+void Reads::EndOfTurn() {
+  parked_.Unpark(&next_, turn_->boot_ns());
+  if (!next_.empty()) {
+    if (replica_->MayReadNow()) {
+      // Good for the reads that wait for permission too: they arrived earlier. Running them first
+      // keeps what one client sees from going back.
+      const std::shared_ptr<const engine::View> view = replica_->NewView();
+      while (!waiting_.empty()) Run(view, TakeWaiting(waiting_.begin()));
+      Run(view, TakeNext());
+    } else {
+      AskForPermission();
+    }
+  }
+  if (time_wanted_ > time_requested_ && parked_.time_answered() == time_requested_) {
+    replica_->LogTime(lane_, ++time_requested_);
+  }
+  streams_.Resume();
+}
+
+ReadGroup Reads::TakeNext() {
+  ReadGroup spare;
+  if (!spare_groups_.empty()) {
+    spare = std::move(spare_groups_.back());
+    spare_groups_.pop_back();
+  }
+  return std::exchange(next_, std::move(spare));
+}
+
+void Reads::AskForPermission() {
+  for (size_t i = 0; i < next_.size(); ++i) {
+    --next_.at(i).session->reads_queued;
+    ++next_.at(i).session->reads_waiting;
+  }
+  waiting_bytes_ += next_.counted_bytes();
+  const uint64_t ticket = next_ticket_++;
+  waiting_.push_back({ticket, TakeNext()});
+  replica_->RequestRead(lane_, ticket);
+}
+
+ReadGroup Reads::TakeWaiting(std::deque<Waiting>::iterator waiting) {
+  ReadGroup group = std::move(waiting->group);
+  waiting_.erase(waiting);
+  waiting_bytes_ -= group.counted_bytes();
+  for (size_t i = 0; i < group.size(); ++i) {
+    --group.at(i).session->reads_waiting;
+    ++group.at(i).session->reads_queued;
+  }
+  return group;
+}
+
+void Reads::Handle(replica::ReadPermission permission) {
+  if (permission.logs_time) {
+    parked_.set_time_answered(permission.ticket);
+    if (permission.granted) time_logged_ = permission.ticket;
+    return;
+  }
+  // Groups that an earlier View has served are gone, and their permissions mean nothing.
+  if (permission.granted) {
+    std::shared_ptr<const engine::View> view;
+    while (!waiting_.empty() && waiting_.front().ticket <= permission.ticket) {
+      if (view == nullptr) view = replica_->NewView();
+      Run(view, TakeWaiting(waiting_.begin()));
+    }
+    return;
+  }
+  const auto refused = std::find_if(
+      waiting_.begin(), waiting_.end(),
+      [&permission](const Waiting& waiting) { return waiting.ticket == permission.ticket; });
+  if (refused != waiting_.end()) Refuse(TakeWaiting(refused));
+}
+
+void Reads::Run(const std::shared_ptr<const engine::View>& view, ReadGroup group) {
+  int64_t before_ns = server_->clock().BootNs();
+  size_t ahead = 0;
+  const bool several = group.size() > 1;
+  if (several) ReadAhead(*view, group, &ahead);
+  for (size_t i = 0; i < group.size(); ++i) {
+    if (several && i % commands::ReadAhead::kCommands == 0) {
+      ReadAhead(*view, group, &ahead);
+      before_ns = server_->clock().BootNs();
+    }
+    const QueuedRead& read = group.at(i);
+    Session* session = read.session;
+    if (session->closed()) {
+      if (read.place == Place::kTaken) streams_.GivePlaceBack();
+      Ended(session);
+      continue;
+    }
+    group.GetArgs(i, &args_);
+    if (ParkedReads::HoldsUp(*session)) {
+      parked_.Park(read, args_, turn_->boot_ns());
+      continue;
+    }
+    const bool is_try = IsTry(*session, read.slot);
+    if (!Serve(view, read)) {
+      AwaitTime(read);
+      continue;
+    }
+    const int64_t after_ns = server_->clock().BootNs();
+    if (!is_try) executor_->Took(*session, *read.command, args_, after_ns - before_ns);
+    before_ns = after_ns;
+  }
+  view->ReadAhead({});  // a stream may keep the View for long
+  executor_->TellMisses();
+  const int64_t elapsed_ns = std::max<int64_t>(0, before_ns - group.start_ns());
+  stats_->read_latency.Record(static_cast<uint64_t>(elapsed_ns) / 1000, group.size());
+  Recycle(std::move(group));
+}
+
+void Reads::ReadAhead(const engine::View& view, const ReadGroup& group, size_t* next) {
+  const size_t end = std::min(*next + commands::ReadAhead::kCommands, group.size());
+  for (; *next < end && !ahead_.full(); ++*next) {
+    const QueuedRead& read = group.at(*next);
+    if (read.session->closed() || ParkedReads::HoldsUp(*read.session)) continue;
+    group.GetArgs(*next, &args_);
+    ahead_.Add(view, *read.command->spec, read.db, args_);
+  }
+  *next = end;
+  ahead_.Read(view);
+}
+
+void Reads::AwaitTime(QueuedRead read) {
+  if (read.awaits_time) return Refuse(read);  // the entry was not committed in time
+  read.awaits_time = true;
+  time_wanted_ = std::max(time_wanted_, read.time_ticket);
+  parked_.Park(read, args_, turn_->boot_ns());
+}
+
+bool Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedRead& read) {
+  Session* session = read.session;
+  executor_->Remember(read, args_);
+  // What a client that waits is replied may have to be dropped again.
+  const bool is_try = IsTry(*session, read.slot);
+  const bool direct = session->IsFirst(read.slot) && !is_try;
+  std::string scratch;
+  std::string* out = direct ? session->output().Tail() : &scratch;
+  const size_t start = out->size();
+  const int64_t start_ns = is_try ? server_->clock().BootNs() : 0;
+  // After one entry the log decides, even if this node's clock is still ahead of it.
+  const bool time_is_logged = read.awaits_time && read.time_ticket <= time_logged_;
+  const Executor::Outcome outcome = read.place != Place::kNone
+                                        ? Executor::Outcome::kLarge
+                                        : executor_->Run(*view, read, args_, time_is_logged, out);
+  if (outcome == Executor::Outcome::kMetOverdue) return false;
+  if (is_try) Waits::TryTook(session, server_->clock().BootNs() - start_ns);
+  if (outcome == Executor::Outcome::kLarge) {
+    if (is_try) waits_->End(session, /*reply=*/"");  // there is much for it
+    ServeLarge(view, read);
+    return true;
+  }
+  if (is_try && waits_->TryEnded(session, *view, args_, scratch)) {
+    Ended(session);
+    return true;
+  }
+  if (direct) {
+    if (session->Drops(read.slot)) out->resize(start);
+    session->output().Appended();
+    session->FirstIsReady();
+  } else {
+    session->Fill(read.slot, std::move(scratch));
+  }
+  executor_->NotifyMisses(*view, read.db, *read.command, args_);
+  group_commit_->Answered(&session->pace);
+  sessions_->MarkDirty(session);
+  Ended(session);
+  return true;
+}
+
+void Reads::ServeLarge(const std::shared_ptr<const engine::View>& view, QueuedRead read) {
+  Session* session = read.session;
+  sessions_->MarkDirty(session);
+  if (read.place == Place::kNone) {
+    if (session->Drops(read.slot)) {
+      session->Fill(read.slot, std::string_view());
+      return Ended(session);
+    }
+    const bool has_place = !parked_.want_places() && streams_.TakePlace();
+    read.place = has_place ? Place::kTaken : Place::kWanted;
+  }
+  // Whatever came before it in its session is answered: reads keep their order, and none is
+  // queued while something of the session is in the log.
+  CHECK(session->IsFirst(read.slot));
+  if (read.place == Place::kWanted) return parked_.Park(read, args_, turn_->boot_ns());
+  streams_.Begin(read, args_, view);
+  Ended(session);
+}
+
+void Reads::Refuse(ReadGroup group) {
+  for (size_t i = 0; i < group.size(); ++i) Refuse(group.at(i));
+  Recycle(std::move(group));
+}
+
+void Reads::Refuse(const QueuedRead& read) {
+  std::string error;
+  resp::Writer(&error, 2).Error(kReadRefusedError);
+  Session* session = read.session;
+  if (read.place == Place::kTaken) streams_.GivePlaceBack();
+  const bool is_try = IsTry(*session, read.slot);
+  if (!is_try) stats_->Count(*read.command, 0, error);
+  if ((read.command->spec->flags & commands::kExecutes) != 0) executor_->DropTransaction(session);
+  const bool goes_on =
+      is_try && waits_->TryEnded(session, replica::BatchOutcome::kNotApplied, error);
+  if (!goes_on && !session->closed()) {
+    session->Fill(read.slot, std::string_view(error));
+    sessions_->MarkDirty(session);
+  }
+  Ended(session);
+}
+
+void Reads::Ended(Session* session) {
+  --reads_;
+  --session->reads_queued;
+  sessions_->Release(session);
+}
+
+void Reads::Recycle(ReadGroup group) {
+  if (spare_groups_.size() >= kSpareGroups || group.memory() > kKeptGroupBytes) return;
+  group.Clear();
+  spare_groups_.push_back(std::move(group));
+}
+
+}  // namespace metastore::server

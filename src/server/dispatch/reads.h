@@ -1,0 +1,119 @@
+// Reads: the reads that an io loop runs itself, from their taking to their answers.
+//
+// Those of a turn gather in a group and run at its end on one View, where the replica says that
+// this is linearizable. Else the group waits for permission, which is asked for once for all of it.
+// A read runs only while its client has less than kMaxReplyBytes of replies to receive; what is
+// left of the client's reads is parked until they have drained, so a reply is made only when it has
+// a place. One whose reply may be of any size (kLargeReply) runs like the others while its reply is
+// short. Beyond that it becomes a ReplyStream, and the client's further reads are parked behind it.
+// A read that meets a key which is due by the clock, but not by the log, is parked until an entry
+// has brought the log's time up to date. Owning loop only.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <string_view>
+#include <vector>
+
+#include "base/random.h"
+#include "commands/core/command_spec.h"
+#include "commands/core/read_ahead.h"
+#include "engine/core/view.h"
+#include "replica/state/replica.h"
+#include "server/dispatch/executor.h"
+#include "server/dispatch/parked_reads.h"
+#include "server/dispatch/read_group.h"
+#include "server/dispatch/reply_streams.h"
+#include "server/dispatch/waits.h"
+#include "server/node/server.h"
+#include "server/session/group_commit.h"
+#include "server/session/loop_sessions.h"
+#include "server/session/queued_read.h"
+#include "server/session/turn_clock.h"
+
+namespace metastore::server {
+
+inline constexpr std::string_view kReadRefusedError =
+    "CLUSTERDOWN no quorum within the request timeout; the read was not served";
+
+class Reads {
+ public:
+  // The pointers outlive the object.
+  Reads(Server* server, replica::Lane lane, const TurnClock* turn, GroupCommit* group_commit,
+        LoopSessions* sessions, Waits* waits, Executor* executor, LoopStats* stats);
+
+  // The arguments are copied.
+  void Add(QueuedRead read, commands::Args args);
+  // Runs the reads of the turn, or asks for permission, and goes on with large replies.
+  void EndOfTurn();
+  void Handle(replica::ReadPermission permission);
+
+  ReplyStreams& streams() { return streams_; }
+  const ReplyStreams& streams() const { return streams_; }
+  // Some parked reads or streams may go on now.
+  bool HasRunnable() const { return streams_.MayResume() || parked_.HasRunnable(); }
+
+  // Reads that are not answered, and what they count for.
+  size_t commands() const { return reads_ + streams_.size(); }
+  uint64_t counted_bytes() const {
+    return next_.counted_bytes() + waiting_bytes_ + parked_.counted_bytes() +
+           streams_.counted_bytes();
+  }
+
+ private:
+  struct Waiting {
+    uint64_t ticket;
+    ReadGroup group;
+  };
+
+  void AskForPermission();
+  ReadGroup TakeNext();
+  // The group does not wait for permission any more.
+  ReadGroup TakeWaiting(std::deque<Waiting>::iterator waiting);
+  void Run(const std::shared_ptr<const engine::View>& view, ReadGroup group);
+  // Answers the read whose arguments are in args_. False: it has to await the time, and had no
+  // effect.
+  bool Serve(const std::shared_ptr<const engine::View>& view, const QueuedRead& read);
+  // The same where the reply is known to be a large one: the read becomes a stream, or is parked
+  // until there is a place for that.
+  void ServeLarge(const std::shared_ptr<const engine::View>& view, QueuedRead read);
+  void Refuse(ReadGroup group);
+  void Refuse(const QueuedRead& read);
+  void AwaitTime(QueuedRead read);
+  // Looks up together what the next reads will look for, and moves *next behind them.
+  void ReadAhead(const engine::View& view, const ReadGroup& group, size_t* next);
+  // The read has been answered, or dropped, or has become a stream.
+  void Ended(Session* session);
+  void Recycle(ReadGroup group);
+
+  Server* const server_;
+  replica::Replica* const replica_;
+  const replica::Lane lane_;
+  const TurnClock* const turn_;
+  GroupCommit* const group_commit_;
+  LoopSessions* const sessions_;
+  Waits* const waits_;
+  Executor* const executor_;
+  LoopStats* const stats_;
+
+  ReadGroup next_;               // for the end of this turn
+  std::deque<Waiting> waiting_;  // for permission, in order of tickets
+  uint64_t waiting_bytes_ = 0;
+  uint64_t next_ticket_ = 1;
+  // Tickets of Replica::LogTime, of which one is in flight at a time.
+  uint64_t time_wanted_ = 0;
+  uint64_t time_requested_ = 0;
+  uint64_t time_logged_ = 0;
+  ReplyStreams streams_;
+  ParkedReads parked_;
+  size_t reads_ = 0;  // in all of these but streams_
+  Random seeds_;      // one for each read
+
+  std::vector<ReadGroup> spare_groups_;
+  std::vector<std::string_view> args_;
+  commands::ReadAhead ahead_;
+};
+
+}  // namespace metastore::server

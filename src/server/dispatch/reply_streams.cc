@@ -1,0 +1,85 @@
+#include "server/dispatch/reply_streams.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/check.h"
+#include "commands/core/command_table.h"
+
+namespace metastore::server {
+
+void ReplyStreams::SetPlaces(uint64_t output_memory_bytes, size_t loops) {
+  const size_t streams = std::min<size_t>(kMaxStreams, output_memory_bytes / 2 / kStreamBytes);
+  max_places_ = std::max<size_t>(1, streams / loops);
+}
+
+bool ReplyStreams::TakePlace() {
+  if (!has_place()) return false;
+  ++places_;
+  return true;
+}
+
+void ReplyStreams::Begin(const QueuedRead& read, commands::Args args,
+                         const std::shared_ptr<const engine::View>& view) {
+  auto stream = std::make_unique<ReplyStream>(read, args, view, clock_, &stacks_);
+  read.session->BeginStream(stream.get());
+  bytes_ += stream->counted_bytes();
+  streams_.push_back(std::move(stream));
+}
+
+void ReplyStreams::Resume() {
+  if (streams_.empty()) return;
+  int64_t before_ns = clock_->BootNs();
+  const int64_t end_ns = before_ns + kStreamTurnNs;
+  for (size_t n = streams_.size(); n > 0 && before_ns < end_ns; --n) {
+    std::unique_ptr<ReplyStream> stream = std::move(streams_.front());
+    streams_.pop_front();
+    if (!stream->MayRun()) {
+      streams_.push_back(std::move(stream));
+      continue;
+    }
+    stream->Run();
+    Session* session = stream->session();
+    sessions_->MarkDirty(session);
+    const int64_t after_ns = clock_->BootNs();
+    const int64_t ns = after_ns - std::exchange(before_ns, after_ns);
+    stats_->command(stream->command().index).ns.Add(static_cast<uint64_t>(ns));
+    stream->AddTime(ns);
+    if (stream->done()) {
+      slow_log_->Took(*session, stream->command(), stream->args(), stream->ran_ns());
+      session->FirstIsReady();
+      End(std::move(stream));
+    } else {
+      streams_.push_back(std::move(stream));
+    }
+  }
+}
+
+void ReplyStreams::End(std::unique_ptr<ReplyStream> stream) {
+  stream->session()->EndStream();
+  bytes_ -= stream->counted_bytes();
+  GivePlaceBack();
+}
+
+bool ReplyStreams::MayResume() const {
+  return std::any_of(streams_.begin(), streams_.end(),
+                     [](const auto& stream) { return stream->MayRun(); });
+}
+
+bool ReplyStreams::IsStalled(const Session& session) const {
+  const ReplyStream* stream = session.stream();
+  return stream != nullptr && !stream->MayRun() &&
+         clock_->BootNs() - stream->paused_ns() >= kStreamStallNs;
+}
+
+void ReplyStreams::Close(Session* session) {
+  if (session->stream() == nullptr) return;
+  const auto found = std::find_if(streams_.begin(), streams_.end(), [session](const auto& stream) {
+    return stream->session() == session;
+  });
+  CHECK(found != streams_.end());
+  End(std::move(*found));
+  streams_.erase(found);
+}
+
+}  // namespace metastore::server

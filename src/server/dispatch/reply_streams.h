@@ -1,0 +1,75 @@
+// ReplyStreams: the large replies that an io loop's clients are being sent. They go on turn by turn
+// as their clients take them, and share the loop's time. Each has a place, of which there are few,
+// since it holds memory and a View. Owning loop only.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+
+#include "base/clock.h"
+#include "base/fiber.h"
+#include "commands/core/command_spec.h"
+#include "engine/core/view.h"
+#include "resp/writer.h"
+#include "server/dispatch/reply_stream.h"
+#include "server/node/slow_log.h"
+#include "server/node/stats.h"
+#include "server/session/loop_sessions.h"
+#include "server/session/queued_read.h"
+
+namespace metastore::server {
+
+// Streams under way, all loops together, and what each may take of half of output-memory.
+inline constexpr size_t kMaxStreams = 256;
+inline constexpr size_t kStreamBytes = kMaxReplyBytes + resp::kCountedBytes;
+// All streams of a loop together work so long in one turn.
+inline constexpr int64_t kStreamTurnNs = 4'000'000;
+// A stream pins a View, so its client must take half of kMaxReplyBytes within this time.
+inline constexpr int64_t kStreamStallNs = 60'000'000'000;
+
+class ReplyStreams {
+ public:
+  // The pointers outlive the object.
+  ReplyStreams(const Clock* clock, LoopSessions* sessions, LoopStats* stats, SlowLog* slow_log)
+      : clock_(clock), sessions_(sessions), stats_(stats), slow_log_(slow_log) {}
+
+  // This loop's share of the node's.
+  void SetPlaces(uint64_t output_memory_bytes, size_t loops);
+  bool has_place() const { return places_ < max_places_; }
+  // A place, if there is one: for a stream, or for a read that will become one.
+  bool TakePlace();
+  void GivePlaceBack() { --places_; }
+
+  // The read has a place, and its reply is the next that its session is due. The stream begins at
+  // the end of this turn or in a later one.
+  void Begin(const QueuedRead& read, commands::Args args,
+             const std::shared_ptr<const engine::View>& view);
+  // Those whose clients have room go on.
+  void Resume();
+  bool MayResume() const;
+  // The session's client has taken next to nothing for kStreamStallNs: it is to be closed.
+  bool IsStalled(const Session& session) const;
+  // The session's client is gone.
+  void Close(Session* session);
+
+  size_t size() const { return streams_.size(); }
+  uint64_t counted_bytes() const { return bytes_; }
+
+ private:
+  // The reply is complete, or the client gone.
+  void End(std::unique_ptr<ReplyStream> stream);
+
+  const Clock* const clock_;
+  LoopSessions* const sessions_;
+  LoopStats* const stats_;
+  SlowLog* const slow_log_;
+  FiberStacks stacks_;
+  std::deque<std::unique_ptr<ReplyStream>> streams_;  // the front one goes on next
+  uint64_t bytes_ = 0;
+  size_t places_ = 0;  // taken
+  size_t max_places_ = 1;
+};
+
+}  // namespace metastore::server

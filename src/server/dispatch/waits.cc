@@ -1,0 +1,201 @@
+#include "server/dispatch/waits.h"
+
+#include <memory>
+#include <utility>
+
+#include "commands/core/errors.h"
+#include "resp/writer.h"
+#include "server/dispatch/executor.h"
+
+namespace metastore::server {
+
+using commands::Args;
+using replica::BatchOutcome;
+
+Waits::Waits(Server* server, const TurnClock* turn, LoopSessions* sessions, Executor* executor)
+    : server_(server),
+      turn_(turn),
+      sessions_(sessions),
+      executor_(executor),
+      blocked_(&server->replica().interest()) {}
+
+const Waiter& Waits::Begin(Session* session, const Command* command,
+                           const commands::Blocking& blocking, int64_t timeout_ms, Args args,
+                           bool track) {
+  auto waiter = std::make_unique<Waiter>();
+  waiter->session = session;
+  waiter->command = command;
+  waiter->blocking = &blocking;
+  waiter->db = session->db;
+  waiter->protocol = session->protocol;
+  waiter->slot = session->AddSlot();
+  waiter->track = track;
+  waiter->args.assign(args.begin(), args.end());
+  waiter->keys = commands::KeysWaitedFor(blocking, *command->spec, args);
+  // Each argument is a string of its own, and each key the name of a queue, too.
+  constexpr uint64_t kStringBytes = 64;
+  constexpr uint64_t kQueueBytes = 256;
+  waiter->bytes = ArgumentBytes(args) + args.size() * kStringBytes;
+  for (const std::string& key : waiter->keys) waiter->bytes += 2 * key.size() + kQueueBytes;
+  waiter->deadline_ns = DeadlineOf(timeout_ms);
+  Enter(std::move(waiter));
+  return *session->waiter;
+}
+
+void Waits::Begin(Session* session, const Command* command, Args args, const CopiesWait& wait,
+                  std::string reply) {
+  auto waiter = std::make_unique<Waiter>();
+  waiter->session = session;
+  waiter->command = command;
+  waiter->protocol = session->protocol;
+  waiter->slot = session->AddSlot();
+  waiter->args.assign(args.begin(), args.end());
+  waiter->copies = wait;
+  waiter->under_way = false;
+  waiter->nothing = std::move(reply);
+  waiter->deadline_ns = DeadlineOf(wait.timeout_ms);
+  Enter(std::move(waiter));
+  CountAsBlocked(session);
+}
+
+int64_t Waits::DeadlineOf(int64_t timeout_ms) const {
+  constexpr int64_t kNsPerMs = 1'000'000;
+  // A wait of centuries has no end.
+  if (timeout_ms <= 0 || timeout_ms >= (INT64_MAX - turn_->boot_ns()) / kNsPerMs) return 0;
+  return turn_->boot_ns() + timeout_ms * kNsPerMs;
+}
+
+void Waits::Enter(std::unique_ptr<Waiter> waiter) {
+  Session* session = waiter->session;
+  session->standing_bytes.Add(waiter->bytes);
+  session->waiter = std::move(waiter);
+  blocked_.Add(session->waiter.get());
+}
+
+void Waits::CountAsBlocked(Session* session) {
+  session->blocked = true;
+  server_->blocked_clients.fetch_add(1);
+}
+
+bool Waits::TryEnded(Session* session, BatchOutcome outcome, std::string_view reply) {
+  Waiter& waiter = *session->waiter;
+  const bool nothing = reply == "*-1\r\n" || reply == "_\r\n" || reply == "$-1\r\n";
+  const bool applied = outcome == BatchOutcome::kApplied;
+  waiter.under_way = false;
+  if (session->closed()) {
+    session->waiter.reset();
+    return true;
+  }
+  const bool first = std::exchange(waiter.first_try, false);
+  if (applied && nothing) {
+    if (first) {
+      // Though a BLMOVE that may not wait, in a transaction, replies the null of a string.
+      waiter.nothing = waiter.protocol == 2 ? "*-1\r\n" : "_\r\n";
+      CountAsBlocked(session);
+    }
+  } else if (outcome == BatchOutcome::kNotApplied && !first) {
+    // There is no leader for the moment. The client has been waiting before and does not mind.
+    waiter.again = true;
+  } else {
+    End(session, reply);
+    return false;
+  }
+  if (waiter.end == Waiter::End::kTimeout) {
+    Answer(session, waiter.nothing);
+  } else if (waiter.end == Waiter::End::kError) {
+    Answer(session, kUnblockedError);
+  } else if (std::exchange(waiter.again, false)) {
+    blocked_.TouchKeysOf(waiter);
+  }
+  return true;
+}
+
+bool Waits::TryEnded(Session* session, const engine::View& view, Args args,
+                     std::string_view reply) {
+  Waiter& waiter = *session->waiter;
+  if (waiter.first_try) {
+    waiter.other_args = commands::ArgsToWaitWith(*waiter.blocking, view, waiter.db, args);
+  }
+  return TryEnded(session, BatchOutcome::kApplied, reply);
+}
+
+void Waits::Answer(Session* session, std::string_view reply) {
+  const std::string owned(reply);  // it may be the waiter's
+  const uint64_t slot = session->waiter->slot;
+  End(session, owned);
+  session->Fill(slot, std::string_view(owned));
+  sessions_->MarkDirty(session);
+}
+
+void Waits::Refuse(Session* session, const Status& why) {
+  std::string line;
+  resp::Writer writer(&line, session->waiter->protocol);
+  commands::WriteError(why, writer);
+  // Others may have what it was to get.
+  blocked_.TouchKeysOf(*session->waiter);
+  Answer(session, line);
+}
+
+void Waits::TryTook(Session* session, int64_t ns) { session->waiter->ran_ns += ns; }
+
+void Waits::End(Session* session, std::string_view reply) {
+  const Waiter& waiter = *session->waiter;
+  const std::vector<std::string_view> args(waiter.args.begin(), waiter.args.end());
+  executor_->Count(*session, *waiter.command, args, reply, waiter.ran_ns);
+  blocked_.Remove(session->waiter.get());
+  if (session->blocked) server_->blocked_clients.fetch_sub(1);
+  session->blocked = false;
+  session->standing_bytes.Add(-session->waiter->bytes);
+  session->waiter.reset();
+}
+
+void Waits::EndOfTurn() {
+  const int64_t now_ns = turn_->boot_ns();
+  if (now_ns >= blocked_.next_look_ns()) {
+    const replica::ReplicaInfo info = server_->replica().Info();
+    for (Waiter* waiter : blocked_.TakeWaitersForCopies(now_ns)) {
+      waiter->nothing.clear();
+      resp::Writer writer(&waiter->nothing, waiter->protocol);
+      waiter->copies->WriteReply(info, writer);
+      if (waiter->copies->Reached(info)) Answer(waiter->session, waiter->nothing);
+    }
+  }
+  for (Waiter* waiter : blocked_.TakeExpired(now_ns)) {
+    if (waiter->under_way) {
+      waiter->end = Waiter::End::kTimeout;
+    } else {
+      Answer(waiter->session, waiter->nothing);
+    }
+  }
+}
+
+std::vector<Waiter*> Waits::TakeReady() {
+  if (!blocked_.any_touched() || server_->pause_mode() != PauseMode::kNone) return {};
+  std::unique_ptr<engine::View> view;
+  return blocked_.TakeReady([this, &view]() -> const engine::View& {
+    view = server_->replica().NewView();
+    return *view;
+  });
+}
+
+void Waits::Unblock(Session* session) {
+  const auto end = static_cast<Waiter::End>(session->unblock_requested.exchange(0));
+  if (session->waiter == nullptr || end == Waiter::End::kNone) return;
+  if (session->waiter->under_way) {
+    session->waiter->end = end;
+  } else if (end == Waiter::End::kError) {
+    Answer(session, kUnblockedError);
+  } else {
+    Answer(session, session->waiter->nothing);
+  }
+}
+
+void Waits::Close(Session* session) {
+  if (session->waiter == nullptr) return;
+  blocked_.Remove(session->waiter.get());
+  if (session->blocked) server_->blocked_clients.fetch_sub(1);
+  // A try that is in flight stands, like a reply that Redis has sent to a client that is gone.
+  if (!session->waiter->under_way) session->waiter.reset();
+}
+
+}  // namespace metastore::server

@@ -1,0 +1,86 @@
+// Waits: the clients of an io loop that wait, from their command to its answer: for something to
+// come to a key (BLPOP and its like), or for other nodes (WAIT).
+//
+// One that waits for keys has tries: its command runs like any other, in the log or on a View, and
+// the wait goes on while it gets nothing. Which of the clients is to be tried, and when, is told by
+// BlockedClients. For the statistics and SLOWLOG all tries are one command, which ends with the
+// wait. Owning loop only.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "commands/blocking.h"
+#include "engine/core/view.h"
+#include "replica/state/replica.h"
+#include "server/node/server.h"
+#include "server/session/blocked.h"
+#include "server/session/copies.h"
+#include "server/session/loop_sessions.h"
+#include "server/session/turn_clock.h"
+
+namespace metastore::server {
+
+class Executor;
+
+inline constexpr std::string_view kUnblockedError =
+    "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n";
+
+class Waits {
+ public:
+  // The pointers outlive the object.
+  Waits(Server* server, const TurnClock* turn, LoopSessions* sessions, Executor* executor);
+
+  // What is told of the keys that are written.
+  EventListener* listener() { return &blocked_; }
+
+  // The command is to have its first try at once.
+  const Waiter& Begin(Session* session, const Command* command, const commands::Blocking& blocking,
+                      int64_t timeout_ms, commands::Args args, bool track);
+  // `reply` is what the client gets when the time is over now.
+  void Begin(Session* session, const Command* command, commands::Args args, const CopiesWait& wait,
+             std::string reply);
+
+  // To be said before what it has come to.
+  static void TryTook(Session* session, int64_t ns);
+  // What a try has come to. True: the client goes on waiting, or has been answered, or is gone;
+  // false: the wait is over, and the reply is for the client.
+  bool TryEnded(Session* session, replica::BatchOutcome outcome, std::string_view reply);
+  // The same where it was a read with these arguments on that View.
+  bool TryEnded(Session* session, const engine::View& view, commands::Args args,
+                std::string_view reply);
+  // The wait is over, and the client gets its reply otherwise. `reply` is for the statistics.
+  void End(Session* session, std::string_view reply);
+
+  // Answers those whose time is over, or who have what they wait for.
+  void EndOfTurn();
+  // Those that are to be tried now, in their order.
+  std::vector<Waiter*> TakeReady();
+  int64_t next_deadline_ns() const { return blocked_.next_deadline_ns(); }
+  // That clients wait for.
+  size_t keys() const { return blocked_.keys(); }
+
+  // The client may not say any more what it waits with.
+  void Refuse(Session* session, const Status& why);
+  // CLIENT UNBLOCK was said of the session.
+  void Unblock(Session* session);
+  // Its client is gone.
+  void Close(Session* session);
+
+ private:
+  int64_t DeadlineOf(int64_t timeout_ms) const;  // 0: none
+  void Enter(std::unique_ptr<Waiter> waiter);
+  // It is not served at once: from now on it counts as blocked.
+  void CountAsBlocked(Session* session);
+  void Answer(Session* session, std::string_view reply);
+
+  Server* const server_;
+  const TurnClock* const turn_;
+  LoopSessions* const sessions_;
+  Executor* const executor_;
+  BlockedClients blocked_;
+};
+
+}  // namespace metastore::server

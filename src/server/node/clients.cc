@@ -1,0 +1,129 @@
+#include "server/node/clients.h"
+
+#include <spdlog/fmt/fmt.h>
+
+#include <algorithm>
+
+#include "base/check.h"
+#include "commands/core/command_table.h"
+
+namespace metastore::server {
+
+std::string_view TypeOf(const Session& session) {
+  return session.subscriptions() > 0 ? "pubsub" : "normal";
+}
+
+std::string FormatClient(const Session& session, int64_t now_ms) {
+  std::string flags;
+  if (session.monitor) flags += 'O';
+  if (session.subscriptions() > 0) flags += 'P';
+  if (session.tracking) flags += 't';
+  if (session.tracking_broken) flags += 'R';
+  if (session.tracking_bcast) flags += 'B';
+  if (session.close_after_reply) flags += 'c';
+  if (session.by_unix_socket) flags += 'U';
+  if (session.readonly) flags += 'r';
+  if (session.blocked) flags += 'b';
+  if (session.queued_commands >= 0) flags += 'x';
+  if (session.no_evict) flags += 'e';
+  if (session.no_touch) flags += 'T';
+  if (flags.empty()) flags = "N";
+  const auto seconds_since = [now_ms](int64_t ms) {
+    return std::max<int64_t>(0, now_ms - ms) / 1000;
+  };
+  const uint64_t query_bytes = session.query_bytes;
+  const uint64_t query_capacity = std::max(query_bytes, session.query_capacity.get());
+  const Command* last = session.last_command;
+  return fmt::format(
+      "id={} addr={} laddr={} fd={} name={} age={} idle={} flags={} db={} sub={} psub={} ssub={} "
+      "multi={} watch={} qbuf={} qbuf-free={} argv-mem={} multi-mem={} rbs=0 rbp=0 obl={} oll={} "
+      "omem={} tot-mem={} events=r cmd={} user={} redir={} resp={} lib-name={} lib-ver={} "
+      "tot-net-in={} tot-net-out={} tot-cmds={}",
+      session.id(), session.peer_address, session.local_address, session.fd, session.name,
+      seconds_since(session.created_ms), seconds_since(session.last_command_ms), flags,
+      session.db.get(), session.channels.get(), session.patterns.get(),
+      session.shard_channels.get(), session.queued_commands.get(), session.watched_keys.get(),
+      query_bytes, query_capacity - query_bytes, session.argument_bytes.get(),
+      session.transaction_bytes.get(), session.output_bytes.get(), session.outstanding_count.get(),
+      session.output_memory.get(), session.total_memory(),
+      last == nullptr ? "NULL" : last->full_name, session.user_name, session.redirect.get(),
+      session.protocol.get(), session.lib_name, session.lib_version, session.bytes_in.get(),
+      session.bytes_out.get(), session.commands.get());
+}
+
+void ClientRegistry::Add(Session* session, LoopWaker* waker) {
+  MutexLock lock(mutex_);
+  bool added = clients_.emplace(session->id(), Client{session, waker}).second;
+  CHECK(added);
+  if (session->kind() == SessionKind::kResp) count_.fetch_add(1, std::memory_order_relaxed);
+}
+
+void ClientRegistry::Remove(Session* session) {
+  MutexLock lock(mutex_);
+  const auto it = clients_.find(session->id());
+  if (it == clients_.end()) return;
+  CHECK_EQ(it->second.session, session);
+  clients_.erase(it);
+  if (session->kind() == SessionKind::kResp) count_.fetch_sub(1, std::memory_order_relaxed);
+}
+
+bool ClientRegistry::Visit(uint64_t id,
+                           const std::function<void(Session*, LoopWaker*)>& visit) const {
+  MutexLock lock(mutex_);
+  const auto it = clients_.find(id);
+  if (it == clients_.end()) return false;
+  visit(it->second.session, it->second.waker);
+  return true;
+}
+
+void ClientRegistry::VisitAll(const std::function<void(const Session&)>& visit) const {
+  MutexLock lock(mutex_);
+  for (const auto& [id, client] : clients_) visit(*client.session);
+}
+
+size_t ClientRegistry::Kill(Session* self, const std::function<bool(const Session&)>& chosen) {
+  size_t killed = 0;
+  // The wakers are called under the lock: a loop takes its clients out of the registry before it
+  // ends, so a waker that is found here is alive.
+  MutexLock lock(mutex_);
+  for (const auto& [id, client] : clients_) {
+    if (!chosen(*client.session)) continue;
+    ++killed;
+    if (client.session == self) {
+      self->close_after_reply = true;
+      continue;
+    }
+    client.session->kill_requested.store(true, std::memory_order_relaxed);
+    if (client.waker != nullptr) client.waker->WakeForKill(id);
+  }
+  return killed;
+}
+
+bool ClientRegistry::Unblock(uint64_t id, bool with_error) {
+  MutexLock lock(mutex_);
+  const auto found = clients_.find(id);
+  if (found == clients_.end() || !found->second.session->blocked) return false;
+  const Waiter::End end = with_error ? Waiter::End::kError : Waiter::End::kTimeout;
+  found->second.session->unblock_requested.store(static_cast<uint8_t>(end));
+  if (found->second.waker != nullptr) found->second.waker->WakeForKill(id);
+  return true;
+}
+
+void ClientRegistry::SetName(Session* session, std::string_view name) {
+  MutexLock lock(mutex_);
+  session->name = name;
+}
+void ClientRegistry::SetUser(Session* session, std::string_view name) {
+  MutexLock lock(mutex_);
+  session->user_name = name;
+}
+void ClientRegistry::SetLibName(Session* session, std::string_view name) {
+  MutexLock lock(mutex_);
+  session->lib_name = name;
+}
+void ClientRegistry::SetLibVersion(Session* session, std::string_view version) {
+  MutexLock lock(mutex_);
+  session->lib_version = version;
+}
+
+}  // namespace metastore::server

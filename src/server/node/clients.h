@@ -1,0 +1,75 @@
+// The clients of all io loops: CLIENT LIST, INFO, KILL, maxclients. Any thread; one lock, taken
+// when a client comes, goes or is renamed, and when clients are listed, never per command.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "base/mutex.h"
+#include "server/session/session.h"
+
+namespace metastore::server {
+
+// How a loop is told that something of its sessions needs attention. Any thread may call it.
+struct Push;  // push.h
+
+class LoopWaker {
+ public:
+  virtual ~LoopWaker() = default;
+  // The session with this id has kill_requested or unblock_requested set (it may be gone by the
+  // time this arrives).
+  virtual void WakeForKill(uint64_t session_id) = 0;
+  // Something for a client of that loop: invalidations that another client redirects to it, or what
+  // MONITOR shows.
+  virtual void Send(uint64_t session_id, const Push& push) = 0;
+};
+
+// Of one client, by its own loop or under the registry's lock:
+// "normal" or "pubsub"; the kinds master and replica have no members here.
+std::string_view TypeOf(const Session& session);
+// The line of CLIENT LIST and CLIENT INFO, without a line end: Redis 7.2's fields, and newer ones.
+std::string FormatClient(const Session& session, int64_t now_ms);
+
+class ClientRegistry {
+ public:
+  // Numbers start at 1 and are never used twice.
+  uint64_t NextId() { return next_id_.fetch_add(1, std::memory_order_relaxed); }
+
+  void Add(Session* session, LoopWaker* waker);
+  void Remove(Session* session);
+  // RESP clients. HTTP clients are counted by their front end.
+  size_t count() const { return count_.load(std::memory_order_relaxed); }
+
+  // Calls `visit` under the lock if there is such a client.
+  bool Visit(uint64_t id, const std::function<void(Session*, LoopWaker*)>& visit) const;
+  // Of all, in order of id.
+  void VisitAll(const std::function<void(const Session&)>& visit) const;
+
+  // Asks for the close of each client for which `chosen` is true and returns how many there were.
+  // `self`, which may be null, is closed after its reply.
+  size_t Kill(Session* self, const std::function<bool(const Session&)>& chosen);
+  // Ends the wait of a client as its timeout would, or with an error. False: there is no such
+  // client, or it does not wait.
+  bool Unblock(uint64_t id, bool with_error);
+
+  void SetName(Session* session, std::string_view name);
+  void SetUser(Session* session, std::string_view name);
+  void SetLibName(Session* session, std::string_view name);
+  void SetLibVersion(Session* session, std::string_view version);
+
+ private:
+  struct Client {
+    Session* session;
+    LoopWaker* waker;
+  };
+
+  std::atomic<uint64_t> next_id_{1};
+  std::atomic<size_t> count_{0};
+  mutable Mutex mutex_;
+  std::map<uint64_t, Client> clients_ GUARDED_BY(mutex_);
+};
+
+}  // namespace metastore::server

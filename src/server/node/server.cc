@@ -1,0 +1,185 @@
+#include "server/node/server.h"
+
+#include <random>
+#include <utility>
+
+#include "acl/user_store.h"
+#include "base/check.h"
+
+namespace metastore::server {
+namespace {
+
+std::string MakeRunId() {
+  std::random_device device;
+  static constexpr char kDigits[] = "0123456789abcdef";
+  std::string id;
+  while (id.size() < 40) {
+    uint32_t word = device();
+    for (int i = 0; i < 8; ++i, word >>= 4) id.push_back(kDigits[word & 15]);
+  }
+  return id;
+}
+
+}  // namespace
+
+Server::Server(replica::Replica* replica, Config* config, const Clock* clock,
+               const CommandTable* commands, const Limits& limits)
+    : replica_(replica),
+      config_(config),
+      clock_(clock),
+      commands_(commands),
+      slow_log_(clock),
+      run_id_(MakeRunId()),
+      start_wall_ms_(clock->WallMs()),
+      start_boot_ns_(clock->BootNs()),
+      limits_(limits) {
+  baseline_.commands.resize(commands->size());
+  slow_log_.SetLimits(limits.slow_ns, limits.slow_log_length);
+  replica->latency_events().SetThreshold(limits.latency_threshold_ms);
+  engine::Interest& interest = replica->interest();
+  interest.SetNotifyClasses(limits.notify_classes);
+  interest.SetReceiverCount([this](bool shard, std::string_view channel) {
+    return subscriptions_.Receivers(shard, channel);
+  });
+}
+
+Server::~Server() = default;
+
+int64_t Server::uptime_s() const { return (clock_->BootNs() - start_boot_ns_) / 1000000000; }
+
+Limits Server::limits() const {
+  MutexLock lock(mutex_);
+  return limits_;
+}
+
+void Server::SetLimits(const Limits& limits) {
+  MutexLock lock(mutex_);
+  limits_ = limits;
+  slow_log_.SetLimits(limits.slow_ns, limits.slow_log_length);
+  replica_->latency_events().SetThreshold(limits.latency_threshold_ms);
+  replica_->interest().SetNotifyClasses(limits.notify_classes);
+  limits_version_.fetch_add(1, std::memory_order_release);
+}
+
+std::shared_ptr<const Users> Server::users() {
+  MutexLock lock(mutex_);
+  // Before the View: what that shows is not older.
+  const uint64_t version = replica_->interest().users_version();
+  if (users_ == nullptr || users_->version() != version) {
+    users_ = std::make_shared<const Users>(
+        version, commands::AllUsers(*replica_->NewView(), FindCommandSpec));
+  }
+  return users_;
+}
+
+void Server::RecordRefusal(const Session& session, std::string_view reason,
+                           std::string_view context, std::string object, std::string_view user) {
+  AclLogEntry entry;
+  entry.reason = reason;
+  entry.context = context;
+  entry.object = std::move(object);
+  entry.user = user;
+  const int64_t now_ms = clock_->WallMs();
+  entry.client = FormatClient(session, now_ms);
+  acl_log_.Add(std::move(entry), now_ms, limits().acl_log_entries);
+}
+
+LoopStats* Server::AddLoop() {
+  MutexLock lock(mutex_);
+  loop_stats_.push_back(std::make_unique<LoopStats>(commands_->size()));
+  limits_version_.fetch_add(1, std::memory_order_release);  // each loop's share is smaller now
+  return loop_stats_.back().get();
+}
+
+int Server::loops() const {
+  MutexLock lock(mutex_);
+  return static_cast<int>(loop_stats_.size());
+}
+
+StatsSnapshot Server::Stats() const {
+  StatsSnapshot sum;
+  MutexLock lock(mutex_);
+  sum.commands.resize(commands_->size());
+  for (const auto& loop : loop_stats_) loop->AddTo(&sum);
+  const StatsSnapshot& base = baseline_;
+  sum.commands_processed -= base.commands_processed;
+  sum.connections_received -= base.connections_received;
+  sum.connections_rejected -= base.connections_rejected;
+  sum.bytes_in -= base.bytes_in;
+  sum.bytes_out -= base.bytes_out;
+  sum.keyspace_hits -= base.keyspace_hits;
+  sum.keyspace_misses -= base.keyspace_misses;
+  sum.error_replies -= base.error_replies;
+  sum.query_limit_disconnections -= base.query_limit_disconnections;
+  sum.output_limit_disconnections -= base.output_limit_disconnections;
+  sum.evicted_clients -= base.evicted_clients;
+  for (size_t i = 0; i < sum.commands.size(); ++i) {
+    sum.commands[i].calls -= base.commands[i].calls;
+    sum.commands[i].usec -= base.commands[i].usec;
+    sum.commands[i].rejected -= base.commands[i].rejected;
+    sum.commands[i].failed -= base.commands[i].failed;
+    for (int j = 0; j < kLatencyBuckets; ++j) {
+      sum.commands[i].times[j] -= base.commands[i].times[j];
+    }
+  }
+  for (const auto& [kind, count] : base.errors) sum.errors[kind] -= count;
+  std::erase_if(sum.errors, [](const auto& error) { return error.second == 0; });
+  // The rest (histograms, turns, HTTP requests) is read by scrapers that expect counters that
+  // only rise, so a reset does not touch it.
+  return sum;
+}
+
+void Server::ResetStats() {
+  StatsSnapshot sum;
+  MutexLock lock(mutex_);
+  sum.commands.resize(commands_->size());
+  for (const auto& loop : loop_stats_) loop->AddTo(&sum);
+  baseline_ = std::move(sum);
+}
+
+void Server::Pause(PauseMode mode, int64_t until_wall_ms) {
+  MutexLock lock(mutex_);
+  PauseMode old = pause_mode();
+  if (old == PauseMode::kAll) mode = PauseMode::kAll;
+  if (old != PauseMode::kNone) until_wall_ms = std::max(until_wall_ms, pause_until_ms_.load());
+  pause_until_ms_.store(until_wall_ms);
+  pause_mode_.store(mode);
+}
+
+void Server::Unpause() {
+  MutexLock lock(mutex_);
+  pause_mode_.store(PauseMode::kNone);
+}
+
+PauseMode Server::pause_mode() const {
+  PauseMode mode = pause_mode_.load(std::memory_order_relaxed);
+  if (mode == PauseMode::kNone) return mode;
+  return clock_->WallMs() < pause_until_ms_.load() ? mode : PauseMode::kNone;
+}
+
+void Server::SetShutdownHook(std::function<void()> hook) {
+  MutexLock lock(mutex_);
+  shutdown_hook_ = std::move(hook);
+}
+
+void Server::SetTlsHook(std::function<Status(const Settings&)> hook) {
+  MutexLock lock(mutex_);
+  tls_hook_ = std::move(hook);
+}
+
+Status Server::ReloadTls(const Settings& settings) {
+  std::function<Status(const Settings&)> hook;
+  {
+    MutexLock lock(mutex_);
+    hook = tls_hook_;  // it reads files, for which nobody else is to wait
+  }
+  return hook ? hook(settings) : Status::Ok();
+}
+
+void Server::RequestShutdown() {
+  if (shutdown_.exchange(true)) return;
+  MutexLock lock(mutex_);
+  if (shutdown_hook_) shutdown_hook_();
+}
+
+}  // namespace metastore::server

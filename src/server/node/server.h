@@ -1,0 +1,151 @@
+// Server: what all io loops of a node share: the replica, the configuration, the command table,
+// the clients and the statistics. Any thread, unless a member says otherwise.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "acl/acl_log.h"
+#include "base/clock.h"
+#include "base/latency_events.h"
+#include "base/mutex.h"
+#include "commands/core/command_table.h"
+#include "config/limits.h"
+#include "replica/state/replica.h"
+#include "server/node/clients.h"
+#include "server/node/held_writes.h"
+#include "server/node/monitors.h"
+#include "server/node/slow_log.h"
+#include "server/node/stats.h"
+#include "server/node/subscriptions.h"
+#include "server/node/users.h"
+
+namespace metastore::server {
+
+class Config;  // config/config.h
+struct Settings;
+
+// Of client-side caching, all loops together, for INFO.
+struct TrackingTotals {
+  std::atomic<int64_t> clients{0};
+  std::atomic<int64_t> keys{0};   // that are remembered
+  std::atomic<int64_t> items{0};  // clients of each of them
+  std::atomic<int64_t> prefixes{0};
+};
+
+enum class PauseMode : uint8_t { kNone, kWrites, kAll };
+
+class Server {
+ public:
+  // The pointers are borrowed and outlive the Server; `config` may be null in tests.
+  Server(replica::Replica* replica, Config* config, const Clock* clock,
+         const CommandTable* commands, const Limits& limits);
+  ~Server();
+
+  replica::Replica& replica() { return *replica_; }
+  Config& config() { return *config_; }
+  const Clock& clock() const { return *clock_; }
+  const CommandTable& commands() const { return *commands_; }
+  ClientRegistry& clients() { return clients_; }
+  Subscriptions& subscriptions() { return subscriptions_; }
+  Monitors& monitors() { return monitors_; }
+  SlowLog& slow_log() { return slow_log_; }
+  // For LATENCY: a command of this node's clients ran so long.
+  void Ran(const Command& command, int64_t ns) {
+    const bool fast = (command.spec->flags & commands::kFast) != 0;
+    replica_->latency_events().Took(fast ? LatencyEvent::kFastCommand : LatencyEvent::kCommand, ns,
+                                    *clock_);
+  }
+
+  // 40 hex digits, another one at each start.
+  const std::string& run_id() const { return run_id_; }
+  int64_t start_wall_ms() const { return start_wall_ms_; }
+  int64_t uptime_s() const;
+
+  Limits limits() const;
+  void SetLimits(const Limits& limits);
+  // Changes with each SetLimits.
+  uint64_t limits_version() const { return limits_version_.load(std::memory_order_acquire); }
+
+  // --- users -----------------------------------------------------------------------------------
+  // As of now, or later.
+  std::shared_ptr<const Users> users();
+  // False from the start of a node until it has once been as far as the cluster: others may have
+  // been told of changes that it has not applied yet, and a new node has none at all.
+  std::atomic<bool> knows_users{true};
+  HeldWrites held_writes;
+  const AclLog& acl_log() const { return acl_log_; }
+  AclLog& acl_log() { return acl_log_; }
+  // Of the owning loop.
+  void RecordRefusal(const Session& session, std::string_view reason, std::string_view context,
+                     std::string object, std::string_view user);
+
+  // --- statistics ------------------------------------------------------------------------------
+  // For each loop, before it runs. Lives as long as the Server.
+  LoopStats* AddLoop();
+  int loops() const;
+  StatsSnapshot Stats() const;
+  void ResetStats();  // CONFIG RESETSTAT
+
+  // --- CLIENT PAUSE ----------------------------------------------------------------------------
+  // A later call never shortens the pause, nor weakens its mode while it lasts, as in Redis.
+  void Pause(PauseMode mode, int64_t until_wall_ms);
+  void Unpause();
+  PauseMode pause_mode() const;
+
+  // --- SHUTDOWN --------------------------------------------------------------------------------
+  // Main sets what a request does (it wakes the main thread); the first request counts.
+  void SetShutdownHook(std::function<void()> hook);
+  void RequestShutdown();
+
+  // Writes are refused although the replica would take them (DEBUG, tests); never by default.
+  bool DiskNearlyFull() const { return replica_->DiskNearlyFull(); }
+
+  // --- TLS -------------------------------------------------------------------------------------
+  // Main sets what reads the files of the options tls-…; it fails with a sentence for an operator.
+  void SetTlsHook(std::function<Status(const Settings&)> hook);
+  Status ReloadTls(const Settings& settings);
+
+  // Ports that are open, for INFO; set by the listeners.
+  std::atomic<int> redis_port{0};
+  std::atomic<int> tls_port{0};
+  std::atomic<int> http_port{0};
+
+  TrackingTotals tracking_totals;
+  std::atomic<int64_t> blocked_clients{0};
+  std::atomic<uint64_t> client_memory{0};  // Session::memory of all, as of the loops' last turns
+
+ private:
+  replica::Replica* const replica_;
+  Config* const config_;
+  const Clock* const clock_;
+  const CommandTable* const commands_;
+  ClientRegistry clients_;
+  Subscriptions subscriptions_;
+  Monitors monitors_;
+  SlowLog slow_log_;
+  AclLog acl_log_;
+  std::string run_id_;
+  int64_t start_wall_ms_;
+  int64_t start_boot_ns_;
+
+  mutable Mutex mutex_;
+  Limits limits_ GUARDED_BY(mutex_);
+  std::vector<std::unique_ptr<LoopStats>> loop_stats_ GUARDED_BY(mutex_);
+  StatsSnapshot baseline_ GUARDED_BY(mutex_);  // what ResetStats takes off
+  std::function<void()> shutdown_hook_ GUARDED_BY(mutex_);
+  std::function<Status(const Settings&)> tls_hook_ GUARDED_BY(mutex_);
+  std::shared_ptr<const Users> users_ GUARDED_BY(mutex_);
+
+  std::atomic<uint64_t> limits_version_{1};
+  std::atomic<bool> shutdown_{false};
+  std::atomic<int64_t> pause_until_ms_{0};
+  std::atomic<PauseMode> pause_mode_{PauseMode::kNone};
+};
+
+}  // namespace metastore::server

@@ -1,0 +1,168 @@
+#include "server/node/stats.h"
+
+#include <algorithm>
+#include <bit>
+#include <numeric>
+
+#include "commands/core/command_table.h"
+
+namespace metastore::server {
+namespace {
+
+int BucketOf(uint64_t us) { return std::min<int>(std::bit_width(us), kLatencyBuckets - 1); }
+
+// The first word of an error's line, as INFO may show it; of one without words it is ERR.
+std::string KindOf(std::string_view line) {
+  constexpr size_t kMaxKindBytes = 32;
+  const size_t end = line.substr(0, kMaxKindBytes).find(' ');
+  if (end == std::string_view::npos) return "ERR";
+  std::string kind(line.substr(1, end - 1));
+  std::replace_if(
+      kind.begin(), kind.end(), [](char c) { return c == ':' || c == '#'; }, '_');
+  return kind;
+}
+
+void AddHistogram(const LoopStats::PublishedHistogram& from, Histogram* sum) {
+  for (int i = 0; i < kLatencyBuckets; ++i) sum->buckets[i] += from.buckets[i];
+  sum->count += from.count;
+  sum->sum_us += from.sum_us;
+}
+
+// Elements of an array reply of bulk strings that are null.
+uint32_t CountNulls(std::string_view reply) {
+  uint32_t nulls = 0;
+  size_t at = reply.find("\r\n");
+  while (at != std::string_view::npos && at + 2 < reply.size()) {
+    at += 2;
+    if (reply[at] == '_' || reply.substr(at, 3) == "$-1") ++nulls;
+    uint64_t size = 0;
+    size_t digit = at + 1;
+    for (; digit < reply.size() && reply[digit] >= '0' && reply[digit] <= '9'; ++digit) {
+      size = size * 10 + static_cast<uint64_t>(reply[digit] - '0');
+    }
+    size_t end = reply.find("\r\n", digit);
+    if (end == std::string_view::npos) break;
+    at = reply[at] == '$' && digit > at + 1 ? end + 2 + size : end;
+  }
+  return nulls;
+}
+
+}  // namespace
+
+double PercentileUs(const LatencyBuckets& buckets, double percent) {
+  const uint64_t count = std::accumulate(buckets.begin(), buckets.end(), uint64_t{0});
+  double wanted = static_cast<double>(count) * percent / 100;
+  for (size_t i = 0; i < buckets.size(); ++i) {
+    const auto here = static_cast<double>(buckets[i]);
+    if (here > 0 && wanted <= here) {
+      const double low = i == 0 ? 0 : static_cast<double>(uint64_t{1} << (i - 1));
+      const auto high = static_cast<double>(uint64_t{1} << i);
+      return low + (high - low) * wanted / here;
+    }
+    wanted -= here;
+  }
+  return 0;
+}
+
+void LoopStats::PublishedHistogram::Record(uint64_t us, uint64_t times) {
+  buckets[BucketOf(us)].Add(times);
+  count.Add(times);
+  sum_us.Add(us * times);
+}
+
+void LoopStats::PerCommand::Took(uint64_t elapsed_ns) {
+  ns.Add(elapsed_ns);
+  times[BucketOf(elapsed_ns / 1000)].Add(1);
+}
+
+void LoopStats::Rate::Measure(uint64_t now, int64_t elapsed_ns) {
+  per_s = static_cast<uint64_t>(static_cast<double>(now - last) * 1e9 /
+                                static_cast<double>(elapsed_ns));
+  last = now;
+}
+
+void LoopStats::MeasureRates(int64_t now_ns) {
+  const int64_t elapsed_ns = now_ns - measured_ns_;
+  if (elapsed_ns <= 0) return;
+  commands_rate_.Measure(commands_processed, elapsed_ns);
+  bytes_in_rate_.Measure(bytes_in, elapsed_ns);
+  bytes_out_rate_.Measure(bytes_out, elapsed_ns);
+  measured_ns_ = now_ns;
+}
+
+void LoopStats::CountError(std::string_view reply) {
+  error_replies.Add(1);
+  const std::string kind = KindOf(reply);
+  MutexLock lock(errors_mutex_);
+  const bool has_room = errors_.size() < kMaxErrorKinds || errors_.contains(kind);
+  ++errors_[has_room ? kind : std::string(kOtherErrors)];
+}
+
+void LoopStats::AddTo(StatsSnapshot* sum) const {
+  sum->commands_processed += commands_processed;
+  sum->connections_received += connections_received;
+  sum->connections_rejected += connections_rejected;
+  sum->bytes_in += bytes_in;
+  sum->bytes_out += bytes_out;
+  sum->keyspace_hits += keyspace_hits;
+  sum->keyspace_misses += keyspace_misses;
+  sum->error_replies += error_replies;
+  sum->http_requests += http_requests;
+  sum->turns += turns;
+  sum->batches += batches;
+  sum->query_limit_disconnections += query_limit_disconnections;
+  sum->output_limit_disconnections += output_limit_disconnections;
+  sum->evicted_clients += evicted_clients;
+  sum->blocking_keys += blocking_keys;
+  sum->commands_per_s += commands_rate_.per_s;
+  sum->bytes_in_per_s += bytes_in_rate_.per_s;
+  sum->bytes_out_per_s += bytes_out_rate_.per_s;
+  AddHistogram(read_latency, &sum->read_latency);
+  AddHistogram(write_latency, &sum->write_latency);
+  sum->commands.resize(commands_.size());
+  for (size_t i = 0; i < commands_.size(); ++i) {
+    sum->commands[i].calls += commands_[i].calls;
+    sum->commands[i].usec += commands_[i].ns / 1000;
+    sum->commands[i].rejected += commands_[i].rejected;
+    sum->commands[i].failed += commands_[i].failed;
+    for (int j = 0; j < kLatencyBuckets; ++j) {
+      sum->commands[i].times[j] += commands_[i].times[j];
+    }
+  }
+  MutexLock lock(errors_mutex_);
+  for (const auto& [kind, count] : errors_) sum->errors[kind] += count;
+}
+
+void LoopStats::Count(const Command& command, uint32_t argc, std::string_view reply) {
+  PerCommand& counters = this->command(command.index);
+  counters.calls.Add(1);
+  if (reply.empty()) return;
+  if (reply[0] == '-') {
+    counters.failed.Add(1);
+    CountError(reply);
+    return;
+  }
+  if (command.spec->handler.read == nullptr || command.spec->keys.first == 0) return;
+  // Handlers know nothing of statistics, so a miss is told by its reply: null, or what stands for
+  // "no such key" in TYPE (none), TTL and its like (-2), EXISTS (a lower number) and MGET (nulls).
+  uint64_t keys = 1;
+  uint64_t misses = 0;
+  if (command.full_name == "exists") {
+    keys = argc - 1;
+    uint64_t found = 0;
+    for (size_t i = 1; i < reply.size() && reply[i] >= '0' && reply[i] <= '9'; ++i) {
+      found = found * 10 + static_cast<uint64_t>(reply[i] - '0');
+    }
+    misses = keys - std::min(found, keys);
+  } else if (command.full_name == "mget") {
+    keys = argc - 1;
+    misses = std::min<uint64_t>(CountNulls(reply), keys);
+  } else if (reply[0] == '_' || reply.substr(0, 3) == "$-1" || reply == "+none\r\n" ||
+             reply == ":-2\r\n") {
+    misses = 1;
+  }
+  keyspace_hits.Add(keys - misses);
+  keyspace_misses.Add(misses);
+}
+
+}  // namespace metastore::server

@@ -1,0 +1,118 @@
+// Statistics: what each io loop counts, and the sums of it that INFO and /-/metrics show.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/mutex.h"
+#include "base/published.h"
+
+namespace metastore::server {
+
+struct Command;  // command_table.h
+
+// Times in microseconds by powers of two: bucket i counts times < 2^i, the last one the rest.
+inline constexpr int kLatencyBuckets = 28;
+using LatencyBuckets = std::array<uint64_t, kLatencyBuckets>;
+
+// The time that so many percent of those counted do not exceed, as if the times of a bucket were
+// spread evenly. 0: none was counted.
+double PercentileUs(const LatencyBuckets& buckets, double percent);
+
+struct Histogram {
+  LatencyBuckets buckets{};
+  uint64_t count = 0;
+  uint64_t sum_us = 0;
+};
+
+struct CommandStats {
+  uint64_t calls = 0;
+  uint64_t usec = 0;      // that they ran, without waiting
+  uint64_t rejected = 0;  // arity, auth, disk: never run
+  uint64_t failed = 0;    // ran and replied an error
+  LatencyBuckets times{};
+};
+
+// Kinds of errors that one loop counts by name: scripts may choose any. Others are kOtherErrors.
+inline constexpr size_t kMaxErrorKinds = 128;
+inline constexpr std::string_view kOtherErrors = "ERRORSTATS_OVERFLOW";
+
+// A sum over all loops at one moment.
+struct StatsSnapshot {
+  uint64_t commands_processed = 0;
+  uint64_t connections_received = 0;
+  uint64_t connections_rejected = 0;
+  uint64_t bytes_in = 0;
+  uint64_t bytes_out = 0;
+  uint64_t keyspace_hits = 0;
+  uint64_t keyspace_misses = 0;
+  uint64_t error_replies = 0;
+  uint64_t http_requests = 0;
+  uint64_t turns = 0;
+  uint64_t batches = 0;
+  uint64_t query_limit_disconnections = 0;
+  uint64_t output_limit_disconnections = 0;
+  uint64_t evicted_clients = 0;  // by maxmemory-clients
+  uint64_t blocking_keys = 0;    // now; one counts for each loop whose clients wait for it
+  // In the last second or so.
+  uint64_t commands_per_s = 0;
+  uint64_t bytes_in_per_s = 0;
+  uint64_t bytes_out_per_s = 0;
+  Histogram read_latency;
+  Histogram write_latency;
+  std::vector<CommandStats> commands;      // by Command::index
+  std::map<std::string, uint64_t> errors;  // by the first word
+};
+
+// One loop's counters: written by the loop, summed up by any thread.
+class LoopStats {
+ public:
+  explicit LoopStats(size_t commands) : commands_(commands) {}
+
+  struct PerCommand {
+    Published<uint64_t> calls, ns, rejected, failed;
+    std::array<Published<uint64_t>, kLatencyBuckets> times;
+    void Took(uint64_t elapsed_ns);
+  };
+  struct PublishedHistogram {
+    std::array<Published<uint64_t>, kLatencyBuckets> buckets;
+    Published<uint64_t> count, sum_us;
+    void Record(uint64_t us, uint64_t times = 1);
+  };
+
+  Published<uint64_t> commands_processed, connections_received, connections_rejected, bytes_in,
+      bytes_out, keyspace_hits, keyspace_misses, error_replies, http_requests, turns, batches,
+      query_limit_disconnections, output_limit_disconnections, evicted_clients, blocking_keys;
+  PublishedHistogram read_latency, write_latency;
+  PerCommand& command(uint32_t index) { return commands_[index]; }
+
+  // A command that ran on this loop or in the log. `argc` counts for the keys that it looked up; an
+  // empty reply tells nothing of them.
+  void Count(const Command& command, uint32_t argc, std::string_view reply);
+  // An error that is replied: its line.
+  void CountError(std::string_view reply);
+  // To be called about once a second: the rates are those since the last call.
+  void MeasureRates(int64_t now_ns);
+
+  void AddTo(StatsSnapshot* sum) const;
+
+ private:
+  struct Rate {
+    Published<uint64_t> per_s;
+    uint64_t last = 0;
+    void Measure(uint64_t now, int64_t elapsed_ns);
+  };
+
+  std::vector<PerCommand> commands_;
+  Rate commands_rate_, bytes_in_rate_, bytes_out_rate_;
+  int64_t measured_ns_ = 0;
+  mutable Mutex errors_mutex_;
+  std::map<std::string, uint64_t, std::less<>> errors_ GUARDED_BY(errors_mutex_);
+};
+
+}  // namespace metastore::server

@@ -1,0 +1,47 @@
+#include "server/node/users.h"
+
+#include <algorithm>
+#include <string>
+
+#include "base/check.h"
+
+namespace metastore::server {
+
+using commands::kDefaultUser;
+using commands::User;
+
+Users::Users(uint64_t version, std::vector<User> users) : version_(version) {
+  for (User& user : users) {
+    users_.push_back(std::make_shared<const User>(std::move(user)));
+  }
+  default_ = Find(kDefaultUser);
+  CHECK(default_ != nullptr);
+}
+
+UserRef Users::Find(std::string_view name) const {
+  const auto place = std::lower_bound(
+      users_.begin(), users_.end(), name,
+      [](const UserRef& user, std::string_view wanted) { return user->name() < wanted; });
+  return place != users_.end() && (*place)->name() == name ? *place : nullptr;
+}
+
+UserRef Users::Authenticate(const Limits& limits, std::string_view name,
+                            std::string_view password) const {
+  UserRef user = Find(name);
+  if (user == nullptr || !user->on()) return nullptr;
+  return AsShown(*user, limits).Accepts(password) ? user : nullptr;
+}
+
+bool Users::AreOpen(const Limits& limits) const {
+  return default_->on() && default_->no_password() && limits.requirepass.empty();
+}
+
+User AsShown(const User& user, const Limits& limits) {
+  User shown = user;
+  if (user.name() == kDefaultUser && !limits.requirepass.empty()) {
+    shown.AddPassword(commands::HashPassword(limits.requirepass));
+  }
+  return shown;
+}
+
+}  // namespace metastore::server

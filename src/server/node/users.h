@@ -1,0 +1,46 @@
+// Users: who may log in and what they may do, as this node has applied it from the log. Immutable:
+// each change publishes another one (Server::users).
+//
+// The option requirepass is one more password of `default` on its own node, where `nopass` then
+// does not hold.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string_view>
+#include <vector>
+
+#include "acl/user.h"
+#include "config/limits.h"
+
+namespace metastore::server {
+
+using UserRef = std::shared_ptr<const commands::User>;
+
+class Users {
+ public:
+  // `version`: engine::Interest's. `users` are sorted by name, and `default` is one of them.
+  Users(uint64_t version, std::vector<commands::User> users);
+
+  uint64_t version() const { return version_; }
+  const std::vector<UserRef>& all() const { return users_; }
+  // Null: there is none.
+  UserRef Find(std::string_view name) const;
+  UserRef Default() const { return default_; }
+
+  // Null: a wrong password, or nobody of that name may log in.
+  UserRef Authenticate(const Limits& limits, std::string_view name,
+                       std::string_view password) const;
+  // Clients are `default` without logging in.
+  bool AreOpen(const Limits& limits) const;
+
+ private:
+  const uint64_t version_;
+  std::vector<UserRef> users_;
+  UserRef default_;
+};
+
+// With requirepass among the passwords of `default`, for ACL LIST and ACL GETUSER.
+commands::User AsShown(const commands::User& user, const Limits& limits);
+
+}  // namespace metastore::server

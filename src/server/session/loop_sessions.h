@@ -1,0 +1,37 @@
+// LoopSessions: which sessions of an io loop have something to send, and those whose clients are
+// gone while commands of them are under way. Owning loop only.
+#pragma once
+
+#include <memory>
+#include <unordered_map>
+#include <vector>
+
+#include "server/session/session.h"
+
+namespace metastore::server {
+
+class LoopSessions {
+ public:
+  // The session's output may have grown.
+  void MarkDirty(Session* session) {
+    if (session->dirty || session->closed()) return;
+    session->dirty = true;
+    dirty_.push_back(session);
+  }
+  // Those that were marked since the last call, each once, without closed ones.
+  void TakeDirty(std::vector<Session*>* sessions);
+
+  // The client is gone. The session is kept for as long as somebody may still come to it.
+  void Close(std::unique_ptr<Session> session);
+  // To be said when a command of the session is not under way any more. If it was the last one of a
+  // closed session, that is no more.
+  void Release(Session* session) {
+    if (session->closed() && !session->dirty && !session->has_commands()) closed_.erase(session);
+  }
+
+ private:
+  std::vector<Session*> dirty_;
+  std::unordered_map<Session*, std::unique_ptr<Session>> closed_;
+};
+
+}  // namespace metastore::server

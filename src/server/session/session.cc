@@ -1,0 +1,107 @@
+#include "server/session/session.h"
+
+#include <utility>
+
+#include "base/check.h"
+
+namespace metastore::server {
+namespace {
+
+constexpr size_t kFirstSlots = 16;
+// A ring that grew beyond this is given back when it is empty.
+constexpr size_t kKeptSlots = 64;
+
+}  // namespace
+
+Session::Session(uint64_t id, SessionKind kind, int64_t now_ms) : id_(id), kind_(kind) {
+  created_ms = now_ms;
+  last_command_ms = now_ms;
+}
+
+Session::~Session() = default;
+
+uint64_t Session::AddSlot(bool drop) {
+  if (slot_count_ == slots_.size()) {
+    std::vector<Slot> larger(slots_.empty() ? kFirstSlots : slots_.size() * 2);
+    for (size_t i = 0; i < slot_count_; ++i) {
+      larger[(first_slot_ + i) & (larger.size() - 1)] = std::move(At(first_slot_ + i));
+    }
+    slots_.swap(larger);
+  }
+  uint64_t number = first_slot_ + slot_count_++;
+  Slot& slot = At(number);
+  slot.ready = false;
+  slot.drop = drop;
+  return number;
+}
+
+void Session::Fill(uint64_t number, std::string_view reply) {
+  CHECK_LT(number - first_slot_, slot_count_);
+  Slot& slot = At(number);
+  CHECK(!slot.ready);
+  slot.ready = true;
+  if (number == first_slot_) {
+    if (!slot.drop) output_.Append(reply);
+    return FirstIsReady();
+  }
+  if (slot.drop) return;
+  slot.reply = reply;
+  slot_bytes_ += reply.size();
+}
+
+void Session::Fill(uint64_t number, std::string&& reply) {
+  CHECK_LT(number - first_slot_, slot_count_);
+  Slot& slot = At(number);
+  CHECK(!slot.ready);
+  slot.ready = true;
+  if (number == first_slot_) {
+    if (!slot.drop) output_.Append(std::move(reply));
+    return FirstIsReady();
+  }
+  if (slot.drop) return;
+  slot_bytes_ += reply.size();
+  slot.reply = std::move(reply);
+}
+
+void Session::Fill(uint64_t number, std::string_view reply, std::string_view pushes) {
+  if (std::exchange(At(number).drop, false)) reply = {};
+  Fill(number, std::string(reply).append(pushes));
+}
+
+void Session::Push(const std::shared_ptr<const std::string>& bytes) {
+  if (stream_ == nullptr) return output_.Append(bytes);
+  if (held_ == nullptr) held_ = std::make_unique<OutputBuffer>();
+  held_->Append(bytes);
+}
+
+void Session::EndStream() {
+  stream_ = nullptr;
+  if (held_ == nullptr) return;
+  output_.Append(held_->TakeAll());
+  held_.reset();
+}
+
+void Session::FirstIsReady() {
+  ++first_slot_;
+  --slot_count_;
+  while (slot_count_ > 0 && At(first_slot_).ready) {
+    Slot& slot = At(first_slot_);
+    slot_bytes_ -= slot.reply.size();
+    output_.Append(std::move(slot.reply));
+    slot.reply.clear();
+    ++first_slot_;
+    --slot_count_;
+  }
+  if (slot_count_ == 0 && slots_.size() > kKeptSlots) std::vector<Slot>().swap(slots_);
+}
+
+void Session::Close() {
+  closed_ = true;
+  owner_ = nullptr;
+  output_.Clear();
+  std::vector<Slot>().swap(slots_);
+  slot_count_ = 0;
+  slot_bytes_ = 0;
+}
+
+}  // namespace metastore::server

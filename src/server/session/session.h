@@ -1,0 +1,246 @@
+// Session: one client's state on the node that it is connected to, and the order of its replies.
+//
+// A session belongs to one io loop, which alone changes it. The counters are relaxed atomics, and
+// the texts are changed under the registry's lock, because CLIENT LIST of any loop reads them.
+//
+// Replies leave in the order of the requests. When nothing is outstanding a reply is appended to
+// the output at once; otherwise each command has a slot, and slots are emptied from the front.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "acl/user.h"
+#include "base/published.h"
+#include "engine/core/events.h"
+#include "server/session/blocked.h"
+#include "server/session/group_commit.h"
+#include "server/session/output_buffer.h"
+#include "server/session/transaction.h"
+
+namespace metastore::server {
+
+struct Command;  // command_table.h
+class LoopSessions;
+class ReplyStream;
+
+// Replies of one client that may wait to be sent before its next command is taken, or its large
+// reply is gone on with. They must fall to half of it again.
+inline constexpr size_t kMaxReplyBytes = 256 << 10;
+// What a command under way counts for: the bytes of its arguments, and this.
+inline constexpr size_t kCommandOverheadBytes = 64;
+inline size_t ArgumentBytes(commands::Args args) {
+  size_t bytes = 0;
+  for (std::string_view arg : args) bytes += arg.size();
+  return bytes;
+}
+
+enum class SessionKind : uint8_t { kResp, kHttp };
+enum class ReplyMode : uint8_t {
+  kOn,
+  kOff,
+  kSkipNext,  // CLIENT REPLY SKIP was said: the next command's reply is dropped
+  kSkipThis,  // that next command is running
+};
+
+class Session {
+ public:
+  Session(uint64_t id, SessionKind kind, int64_t now_ms);
+  ~Session();
+  Session(const Session&) = delete;
+  Session& operator=(const Session&) = delete;
+
+  uint64_t id() const { return id_; }
+  SessionKind kind() const { return kind_; }
+
+  // --- what commands see and set (owning loop) -----------------------------------------------
+  Published<int> db{0};
+  Published<int> protocol{2};
+  bool authenticated = true;
+  // It came before this node knew its users (Server::knows_users): whether it needs a password is
+  // looked at again then.
+  bool came_early = false;
+  // By a password that may have been taken away since: it has to log in again then.
+  bool logged_in_early = false;
+  // Who it is; null: `default`, without having logged in.
+  std::shared_ptr<const commands::User> user;
+  uint64_t users_version = 0;  // as of which `user` is
+  uint64_t cleared = 0;        // as of which that user may do everything; 0: he may not
+  // Whose rights the commands of its scripts need; null: nobody's.
+  const commands::User* restricted_user() const { return cleared == 0 ? user.get() : nullptr; }
+  // Between MULTI or WATCH and the end of it.
+  std::unique_ptr<Transaction> transaction;
+  // While its client waits for a key (blocked.h).
+  std::unique_ptr<Waiter> waiter;
+  ReplyMode reply_mode = ReplyMode::kOn;
+  // Replies that are due are sent, then the connection is closed; nothing further is read.
+  Published<bool> close_after_reply{false};
+  Published<bool> no_evict{false};
+  Published<bool> no_touch{false};
+  Published<bool> readonly{false};
+  // Client-side caching: Tracking sets them.
+  Published<bool> tracking{false};
+  Published<bool> tracking_bcast{false};
+  Published<bool> tracking_broken{false};  // the client that it redirects to is gone
+  Published<int64_t> redirect{-1};         // to no other one: 0
+  // The loop that it belongs to, once that has taken a command of it.
+  Published<const LoopSessions*> home{nullptr};
+  // What it is subscribed to: PubSub sets them.
+  Published<uint32_t> channels{0};
+  Published<uint32_t> patterns{0};
+  Published<uint32_t> shard_channels{0};
+  uint64_t subscriptions() const {
+    return uint64_t{channels} + uint64_t{patterns} + uint64_t{shard_channels};
+  }
+  Published<bool> monitor{false};
+  // More waits to be sent to it than the limit of its class: it is closed without that.
+  bool cut_off = false;
+
+  // Set by ClientRegistry::Set… only; read on the owning loop, or under the registry's lock.
+  std::string user_name{commands::kDefaultUser};
+  std::string name;
+  std::string lib_name;
+  std::string lib_version;
+  // ip:port, or of a Unix socket both are path:0.
+  std::string peer_address;
+  std::string local_address;
+  int fd = -1;
+  bool by_tls = false;
+  bool by_unix_socket = false;
+
+  // --- published for CLIENT LIST and limits ---------------------------------------------------
+  Published<int64_t> created_ms;
+  Published<int64_t> last_command_ms;
+  Published<const Command*> last_command{nullptr};
+  Published<uint64_t> commands{0};
+  Published<uint64_t> bytes_in{0};
+  Published<uint64_t> bytes_out{0};
+  Published<uint64_t> query_bytes{0};     // unparsed input
+  Published<uint64_t> query_capacity{0};  // memory that it takes
+  Published<uint64_t> argument_bytes{0};  // of the last command
+  Published<uint64_t> output_bytes{0};    // replies not yet sent
+  Published<uint64_t> output_memory{0};
+  Published<uint64_t> outstanding_count{0};  // commands not yet answered
+  Published<int64_t> queued_commands{-1};    // since MULTI; -1: none was said
+  Published<uint64_t> watched_keys{0};
+  Published<bool> blocked{false};
+  Published<uint64_t> transaction_bytes{0};
+  // What it waits for, is subscribed to and tracks.
+  Published<uint64_t> standing_bytes{0};
+  // All of it, about.
+  uint64_t memory() const {
+    return sizeof(Session) + query_capacity + output_memory + transaction_bytes + standing_bytes;
+  }
+  // As CLIENT LIST and MEMORY STATS have it.
+  uint64_t total_memory() const { return memory() + argument_bytes; }
+  // Set by ClientRegistry::Unblock from any thread, as below; a Waiter::End.
+  std::atomic<uint8_t> unblock_requested{0};
+  // Set by ClientRegistry::Kill from any thread; the owning loop is woken and closes.
+  std::atomic<bool> kill_requested{false};
+
+  // --- commands under way: taken and not answered (owning loop) -------------------------------
+  uint32_t in_log = 0;         // Batches counts them
+  uint32_t reads_queued = 0;   // for the View at the end of this turn, and parked ones
+  uint32_t reads_waiting = 0;  // for permission, since earlier turns
+  bool reads_parked = false;   // some of reads_queued wait until replies have drained
+  bool has_reads() const { return reads_queued + reads_waiting > 0 || stream_ != nullptr; }
+  bool has_commands() const { return in_log > 0 || has_reads(); }
+  // Why its next command was not taken, as the Dispatcher found.
+  enum class WaitsFor : uint8_t { kNothing, kReads, kLog, kPause, kReplies, kUsers };
+  WaitsFor waits_for = WaitsFor::kNothing;
+  GroupCommit::Client pace;  // how soon it comes back
+  bool dirty = false;        // LoopSessions has it among those with something to send
+
+  // The command that last sent a message to its own client: see Pushes::PushMessage.
+  engine::Origin last_own_message;
+
+  // --- replies (owning loop) -------------------------------------------------------------------
+  OutputBuffer& output() { return output_; }
+  const OutputBuffer& output() const { return output_; }
+
+  bool has_slots() const { return slot_count_ != 0; }
+  size_t slot_count() const { return slot_count_; }
+  // Bytes of replies that wait behind an unanswered command, plus the output's.
+  size_t reply_bytes() const {
+    return slot_bytes_ + output_.bytes() + (held_ != nullptr ? held_->bytes() : 0);
+  }
+  // False from kMaxReplyBytes on, until half of them are gone.
+  bool HasRoomForReplies() {
+    const size_t bytes = reply_bytes();
+    if (bytes >= kMaxReplyBytes) output_full_ = true;
+    if (bytes <= kMaxReplyBytes / 2) output_full_ = false;
+    return !output_full_;
+  }
+
+  // Whether CLIENT REPLY drops the reply of the command that is being taken. To be asked once.
+  bool TakeDrop() {
+    if (reply_mode == ReplyMode::kOn || reply_mode == ReplyMode::kOff) {
+      return reply_mode == ReplyMode::kOff;
+    }
+    reply_mode = ReplyMode::kOn;
+    return true;
+  }
+  // Adds a slot at the back; `drop`: its reply is not sent. Returns its number.
+  uint64_t AddSlot(bool drop);
+  uint64_t AddSlot() { return AddSlot(TakeDrop()); }
+  // What the client is sent unasked: between replies, in front of those that are still due.
+  void Push(const std::shared_ptr<const std::string>& bytes);
+  // The answer for a slot; moves what is ready at the front to the output.
+  void Fill(uint64_t slot, std::string_view reply);
+  void Fill(uint64_t slot, std::string&& reply);
+  // `pushes` stand behind the reply, and are sent also where that is not.
+  void Fill(uint64_t slot, std::string_view reply, std::string_view pushes);
+
+  // The reply for the first slot may also be written to the output itself, if that does not drop
+  // it; then FirstIsReady is said in place of Fill.
+  bool IsFirst(uint64_t slot) const { return slot == first_slot_; }
+  bool Drops(uint64_t slot) { return At(slot).drop; }
+  void FirstIsReady();
+  // A stream makes the reply of the first slot. What is pushed meanwhile comes behind it.
+  const ReplyStream* stream() const { return stream_; }
+  void BeginStream(const ReplyStream* stream) { stream_ = stream; }
+  void EndStream();
+
+  // Its connection is gone: nothing is sent any more. It lives until no command is under way.
+  void Close();
+  bool closed() const { return closed_; }
+
+  // The front end's object: a connection.
+  void set_owner(void* owner) { owner_ = owner; }
+  void* owner() const { return owner_; }
+
+ private:
+  struct Slot {
+    std::string reply;
+    bool ready = false;
+    bool drop = false;
+  };
+  Slot& At(uint64_t number) { return slots_[number & (slots_.size() - 1)]; }
+
+  const uint64_t id_;
+  const SessionKind kind_;
+  OutputBuffer output_;
+  bool output_full_ = false;  // until the replies have drained below half
+  const ReplyStream* stream_ = nullptr;
+  std::unique_ptr<OutputBuffer> held_;  // pushes until the stream's reply is whole
+
+  // A ring; its size is 0 or a power of two. Slot numbers count up over the session's life.
+  std::vector<Slot> slots_;
+  uint64_t first_slot_ = 0;
+  size_t slot_count_ = 0;
+  size_t slot_bytes_ = 0;
+
+  bool closed_ = false;
+  void* owner_ = nullptr;
+};
+
+// Whether the reply for that slot is the result of a try.
+inline bool IsTry(const Session& session, uint64_t slot) {
+  return session.waiter != nullptr && session.waiter->slot == slot;
+}
+
+}  // namespace metastore::server

@@ -1,0 +1,394 @@
+#include "types/core/keyspace.h"
+
+#include <xxhash.h>
+
+#include <algorithm>
+
+#include "base/algorithms/crc16.h"
+#include "base/check.h"
+#include "base/coding.h"
+#include "base/memory_budget.h"
+#include "engine/core/system_keys.h"
+#include "types/core/keyspace_rows.h"
+#include "types/core/watch.h"
+
+namespace metastore::types {
+
+using engine::Family;
+using engine::KeyCounts;
+using engine::Txn;
+using engine::View;
+
+// Family::kMeta
+//   key      := prefix:u8 hash:be64 user_key      prefix: physical, see DatabaseMap
+//   hash     := slot:14 bits, top 50 bits of XXH3_64(user_key)
+//   record   := flags:u8 [deadline_ms:varint] [field_deadline_ms:varint] version:varint payload
+//   flags    := bits 0-3 type, bit 4 has a deadline, bits 5-6 string form, bit 7 has a field
+//               deadline (hashes only)
+//   payload  := see string_value.h and collection.h
+//
+// Family::kIndex
+//   expiry   := 'e' prefix:u8 deadline_ms:be64 hash:be64 user_key      value empty
+//   fields   := 'h' prefix:u8 deadline_ms:be64 hash:be64 user_key      value empty
+//
+// The prefix stands before the deadline so that flushing a database leaves one range to remove.
+namespace {
+
+constexpr uint8_t kTypeMask = 0x0f;
+constexpr uint8_t kHasDeadline = 0x10;
+constexpr int kFormShift = 5;
+constexpr uint8_t kFormMask = 0x03;
+constexpr uint8_t kHasFieldDeadline = 0x80;
+
+bool TakeDeadline(std::string_view* bytes, std::optional<int64_t>* deadline_ms) {
+  uint64_t number = 0;
+  if (!TakeVarint(bytes, &number) || number == 0 || number > INT64_MAX) return false;
+  *deadline_ms = static_cast<int64_t>(number);
+  return true;
+}
+
+}  // namespace
+
+std::string_view TypeName(Type type) {
+  switch (type) {
+    case Type::kString:
+      return "string";
+    case Type::kList:
+      return "list";
+    case Type::kSet:
+      return "set";
+    case Type::kZset:
+      return "zset";
+    case Type::kHash:
+      return "hash";
+    case Type::kStream:
+      return "stream";
+  }
+  CHECK_MSG(false, "a record of an unknown type");
+}
+
+uint64_t KeyHash(std::string_view key) {
+  uint64_t slot = static_cast<uint64_t>(KeySlot(key));
+  return slot << (64 - kSlotBits) | XXH3_64bits(key.data(), key.size()) >> kSlotBits;
+}
+
+std::string MetaKey(uint8_t prefix, std::string_view key) {
+  std::string meta_key;
+  meta_key.reserve(kMetaKeyHead + key.size());
+  AppendMetaKey(prefix, key, &meta_key);
+  return meta_key;
+}
+
+void AppendMetaKey(uint8_t prefix, std::string_view key, std::string* out) {
+  out->push_back(static_cast<char>(prefix));
+  PutBig64(out, KeyHash(key));
+  out->append(key);
+}
+
+std::string Record::Encode(const Header& header, std::string_view payload) {
+  std::string bytes;
+  bytes.reserve(1 + 10 + 10 + payload.size());
+  uint8_t flags = static_cast<uint8_t>(static_cast<uint8_t>(header.type) |
+                                       static_cast<uint8_t>(header.form) << kFormShift);
+  if (header.deadline_ms) flags |= kHasDeadline;
+  if (header.field_deadline_ms) flags |= kHasFieldDeadline;
+  bytes.push_back(static_cast<char>(flags));
+  if (header.deadline_ms) {
+    CHECK_GT(*header.deadline_ms, 0);
+    PutVarint(&bytes, static_cast<uint64_t>(*header.deadline_ms));
+  }
+  if (header.field_deadline_ms) {
+    CHECK_GT(*header.field_deadline_ms, 0);
+    PutVarint(&bytes, static_cast<uint64_t>(*header.field_deadline_ms));
+  }
+  PutVarint(&bytes, header.version);
+  bytes.append(payload);
+  return bytes;
+}
+
+std::optional<Header> Record::ParseHeader(std::string_view* bytes) {
+  Header header;
+  uint8_t flags = 0;
+  if (!TakeByte(bytes, &flags)) return std::nullopt;
+  header.type = static_cast<Type>(flags & kTypeMask);
+  header.form = static_cast<StringForm>(flags >> kFormShift & kFormMask);
+  if (header.type < Type::kString || header.type > Type::kStream ||
+      (header.type != Type::kString && header.form != StringForm::kPlain)) {
+    return std::nullopt;
+  }
+  if (flags & kHasDeadline && !TakeDeadline(bytes, &header.deadline_ms)) return std::nullopt;
+  if (flags & kHasFieldDeadline &&
+      (header.type != Type::kHash || !TakeDeadline(bytes, &header.field_deadline_ms))) {
+    return std::nullopt;
+  }
+  if (!TakeVarint(bytes, &header.version)) return std::nullopt;
+  return header;
+}
+
+Header Record::TakeHeader(std::string_view* bytes) {
+  std::optional<Header> header = ParseHeader(bytes);
+  CHECK_MSG(header.has_value(), "a key's record is damaged");
+  return *header;
+}
+
+uint64_t Record::CollectionId(const Header& header, std::string_view payload) {
+  if (header.type == Type::kString && header.form != StringForm::kSpread) return 0;
+  uint8_t traits = 0;
+  CHECK_MSG(TakeByte(&payload, &traits), "a collection's record is damaged");
+  if ((traits & kSpread) == 0) return 0;
+  uint64_t id = 0;
+  CHECK_MSG(TakeBig64(&payload, &id) && id != 0, "a collection's record is damaged");
+  return id;
+}
+
+Record::Record(std::string bytes) : bytes_(std::move(bytes)) {
+  std::string_view rest = bytes_;
+  header_ = TakeHeader(&rest);
+  payload_offset_ = bytes_.size() - rest.size();
+}
+
+std::string ElementPrefix(Family family, uint64_t collection_id) {
+  std::string prefix;
+  if (family == Family::kIndex) prefix.push_back(kElementTag);
+  PutBig64(&prefix, collection_id);
+  return prefix;
+}
+
+std::optional<Record> Find(const View& view, int db, std::string_view key) {
+  std::string bytes;
+  if (!view.Get(Family::kMeta, MetaKey(PrefixOf(view, db), key), &bytes)) return std::nullopt;
+  Record record(std::move(bytes));
+  if (view.Expired(record.header().deadline_ms)) return std::nullopt;
+  return record;
+}
+
+bool Exists(const View& view, int db, std::string_view key) {
+  return Find(view, db, key).has_value();
+}
+
+uint64_t VersionOf(const View& view, int db, std::string_view key) {
+  std::optional<Record> record = Find(view, db, key);
+  return record ? record->header().version : 0;
+}
+
+WritableKey::WritableKey(Txn& txn, int db, std::string_view key)
+    : WritableKey(txn, MetaKey(PrefixOf(txn, db), key), db) {
+  if (txn_.Expired(deadline_ms_)) Expire();
+}
+
+WritableKey::WritableKey(Txn& txn, std::string meta_key, int db)
+    : txn_(txn), db_(db), meta_key_(std::move(meta_key)) {
+  Load();
+}
+
+void WritableKey::Tell() { txn_.events().Touch(db_, UserKeyOf(meta_key_)); }
+
+void WritableKey::Load() {
+  // Never so short that they lie in the string object: views into them survive its moves.
+  std::string bytes;
+  bytes.reserve(2 * sizeof bytes);
+  if (!txn_.Get(Family::kMeta, meta_key_, &bytes)) return;
+  found_.emplace(std::move(bytes));
+  exists_ = true;
+  const Header& header = found_->header();
+  deadline_ms_ = header.deadline_ms;
+  field_deadline_ms_ = header.field_deadline_ms;
+  type_ = header.type;
+  collection_id_ = found_->collection_id();
+}
+
+// Makes the expiry index and the counters follow a record that comes, changes or goes.
+void WritableKey::Follow(bool exists, const Header& header, uint64_t collection_id) {
+  const auto index = [this](char tag, std::optional<int64_t> from, std::optional<int64_t> to) {
+    if (from == to) return;
+    if (from) txn_.Delete(Family::kIndex, ExpiryKey(tag, meta_key_, *from));
+    if (to) txn_.Put(Family::kIndex, ExpiryKey(tag, meta_key_, *to), "");
+  };
+  index(kExpiryTag, deadline_ms_, header.deadline_ms);
+  index(kFieldExpiryTag, field_deadline_ms_, header.field_deadline_ms);
+  const KeyCounts more = {
+      int64_t{exists} - int64_t{exists_},
+      int64_t{header.deadline_ms.has_value()} - int64_t{deadline_ms_.has_value()},
+      int64_t{collection_id != 0} - int64_t{collection_id_ != 0}};
+  if (more != KeyCounts{}) txn_.AddCounts(static_cast<uint8_t>(meta_key_[0]), more);
+  exists_ = exists;
+  deadline_ms_ = header.deadline_ms;
+  field_deadline_ms_ = header.field_deadline_ms;
+  type_ = header.type;
+  collection_id_ = collection_id;
+}
+
+void WritableKey::Put(const Header& header, std::string_view payload) {
+  if (txn_.Expired(header.deadline_ms)) {
+    // Redis stores it, and deletes it when it is next looked for.
+    if (!exists_) txn_.events().NotifyNew(db_, UserKeyOf(meta_key_));
+    Delete();
+    return;
+  }
+  const uint64_t id = Record::CollectionId(header, payload);
+  if (collection_id_ != 0 && collection_id_ != id) Bury(txn_, collection_id_, type_);
+  Header stored = header;
+  stored.version = txn_.NewVersion();
+  // `payload` may point into found_, which therefore stays.
+  txn_.Put(Family::kMeta, meta_key_, Record::Encode(stored, payload));
+  const bool is_new = !exists_;
+  Follow(true, stored, id);
+  Tell();
+  if (is_new) txn_.events().NotifyNew(db_, UserKeyOf(meta_key_));
+}
+
+void WritableKey::SetDeadline(std::optional<int64_t> deadline_ms) {
+  CHECK(found_.has_value());
+  Header header = found_->header();
+  header.deadline_ms = deadline_ms;
+  Put(header, found_->payload());
+}
+
+void WritableKey::Delete() {
+  if (collection_id_ != 0) Bury(txn_, collection_id_, type_);
+  Release();
+}
+
+void WritableKey::Vacate() {
+  if (exists_) txn_.events().Vacated(db_, UserKeyOf(meta_key_));
+  Delete();
+}
+
+void WritableKey::Expire() {
+  Delete();
+  txn_.events().Notify(engine::kNotifyExpired, "expired", db_, UserKeyOf(meta_key_));
+}
+
+void WritableKey::Release() {
+  if (!exists_) return;
+  txn_.Delete(Family::kMeta, meta_key_);
+  NoteRemoval(txn_, meta_key_);
+  Follow(false, Header(), 0);
+  Tell();
+  found_.reset();
+}
+
+void Rename(Txn& txn, int db, std::string_view from, int to_db, std::string_view to) {
+  CHECK(db != to_db || from != to);
+  WritableKey source(txn, db, from);
+  WritableKey target(txn, to_db, to);
+  CHECK(source.found() != nullptr);
+  if (target.found() != nullptr) txn.events().NotifyNew(to_db, to);
+  target.Put(source.found()->header(), source.found()->payload());
+  source.Release();
+}
+
+namespace {
+
+void CopyElements(Txn& txn, Family family, uint64_t from, uint64_t to) {
+  const std::string begin = ElementPrefix(family, from);
+  std::vector<std::pair<std::string, std::string>> rows;
+  {
+    // The values move into the Txn, which charges them again.
+    const MemoryBudget::Temporaries temporaries;
+    auto it = txn.NewIterator(family, begin, engine::PrefixEnd(begin));
+    for (it->Seek(begin); it->Valid(); it->Next()) {
+      MemoryBudget::HoldElement(it->key().size() + it->value().size());
+      rows.emplace_back(ElementPrefix(family, to).append(it->key().substr(begin.size())),
+                        it->value());
+    }
+  }
+  for (auto& [key, value] : rows) txn.Put(family, key, std::move(value));
+}
+
+}  // namespace
+
+void Copy(Txn& txn, int db, std::string_view from, int to_db, std::string_view to) {
+  CHECK(db != to_db || from != to);
+  std::optional<Record> source = Find(txn, db, from);
+  CHECK(source.has_value());
+  std::string payload(source->payload());
+  if (const uint64_t id = source->collection_id(); id != 0) {
+    const uint64_t copy = txn.NewVersion();
+    for (Family family : {Family::kData, Family::kIndex}) CopyElements(txn, family, id, copy);
+    std::string copy_id;
+    PutBig64(&copy_id, copy);
+    payload.replace(1, copy_id.size(), copy_id);
+  }
+  WritableKey target(txn, to_db, to);
+  if (target.found() != nullptr) txn.events().NotifyNew(to_db, to);
+  target.Put(source->header(), payload);
+}
+
+KeyCounts DatabaseCounts(const View& view, int db) { return view.Counts(PrefixOf(view, db)); }
+
+void SwapDatabases(Txn& txn, int a, int b) {
+  CHECK(a >= 0 && a < engine::kDatabases);
+  CHECK(b >= 0 && b < engine::kDatabases);
+  for (int db : {a, b}) NoteSwap(txn, db);
+  engine::DatabaseMap map = txn.databases();
+  std::swap(map.prefix[a], map.prefix[b]);
+  txn.SetDatabases(map);
+  for (int db : {a, b}) txn.events().TouchDatabase(db);
+}
+
+namespace {
+
+std::vector<ExpiredKey> CollectDue(char tag, const View& view, int64_t now_ms, size_t limit,
+                                   int64_t* floor_ms) {
+  std::vector<ExpiredKey> due;
+  uint64_t first_ms = INT64_MAX;
+  for (int db = 0; db < engine::kDatabases; ++db) {
+    const uint8_t prefix = PrefixOf(view, db);
+    const KeyCounts counts = view.Counts(prefix);
+    if ((tag == kExpiryTag ? counts.expiring : counts.keys) == 0) continue;
+    const std::string begin = ExpiryPrefix(tag, prefix);
+    auto it = view.NewIterator(Family::kIndex, begin, engine::PrefixEnd(begin));
+    std::string from = begin;
+    PutBig64(&from, floor_ms != nullptr ? static_cast<uint64_t>(*floor_ms) : 0);
+    size_t taken = 0;
+    for (it->Seek(from); it->Valid() && taken < limit; it->Next(), ++taken) {
+      std::string_view rest = it->key().substr(begin.size());
+      uint64_t deadline_ms = 0;
+      CHECK(TakeBig64(&rest, &deadline_ms));
+      first_ms = std::min(first_ms, deadline_ms);
+      if (deadline_ms > static_cast<uint64_t>(std::max<int64_t>(now_ms, 0))) break;
+      due.push_back({PrefixBytes(prefix).append(rest), static_cast<int64_t>(deadline_ms)});
+    }
+  }
+  std::stable_sort(due.begin(), due.end(), [](const ExpiredKey& a, const ExpiredKey& b) {
+    return a.deadline_ms < b.deadline_ms;
+  });
+  if (due.size() > limit) due.resize(limit);
+  if (floor_ms != nullptr && limit > 0) *floor_ms = static_cast<int64_t>(first_ms);
+  return due;
+}
+
+}  // namespace
+
+std::vector<ExpiredKey> CollectExpired(const View& view, int64_t now_ms, size_t limit,
+                                       int64_t* floor_ms) {
+  return CollectDue(kExpiryTag, view, now_ms, limit, floor_ms);
+}
+
+std::vector<ExpiredKey> CollectExpiredFields(const View& view, int64_t now_ms, size_t limit,
+                                             int64_t* floor_ms) {
+  return CollectDue(kFieldExpiryTag, view, now_ms, limit, floor_ms);
+}
+
+std::optional<KeyPlace> FindPlace(const View& view, std::string_view meta_key) {
+  if (meta_key.size() < kMetaKeyHead) return std::nullopt;
+  const auto& live = view.databases().prefix;
+  const auto it = std::find(live.begin(), live.end(), static_cast<uint8_t>(meta_key[0]));
+  const std::string_view key = UserKeyOf(meta_key);
+  if (it == live.end() || HashOf(meta_key) != KeyHash(key)) return std::nullopt;
+  return KeyPlace{static_cast<int>(it - live.begin()), key};
+}
+
+bool DeleteIfExpired(Txn& txn, std::string_view meta_key, int64_t deadline_ms) {
+  CHECK_GE(meta_key.size(), kMetaKeyHead);
+  // A flushed database's key is dead already, and its range must not be touched any more.
+  const std::optional<KeyPlace> place = FindPlace(txn, meta_key);
+  if (!place || deadline_ms > txn.now_ms()) return false;
+  WritableKey key(txn, std::string(meta_key), place->db);
+  if (key.found() == nullptr || key.found()->header().deadline_ms != deadline_ms) return false;
+  key.Expire();
+  return true;
+}
+
+}  // namespace metastore::types

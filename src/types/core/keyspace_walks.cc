@@ -1,0 +1,140 @@
+// Walks over the keys of a database in the order of their hashes: SCAN, the keys of a slot, and a
+// key at random.
+#include <algorithm>
+#include <bit>
+
+#include "base/algorithms/crc16.h"
+#include "base/memory_budget.h"
+#include "types/core/keyspace.h"
+#include "types/core/keyspace_rows.h"
+
+namespace metastore::types {
+
+using engine::Family;
+using engine::View;
+
+uint64_t Scan(const View& view, int db, uint64_t cursor, uint64_t count,
+              const std::function<void(std::string_view, const Header&)>& visit) {
+  if (cursor > UINT64_MAX >> kCursorShift) return 0;
+  const uint8_t prefix = PrefixOf(view, db);
+  auto it = view.NewIterator(Family::kMeta, PrefixBytes(prefix), PrefixRangeEnd(prefix));
+  uint64_t seen = 0;
+  uint64_t last = 0;
+  for (it->Seek(HashBound(prefix, cursor << kCursorShift)); it->Valid(); it->Next()) {
+    uint64_t place = HashOf(it->key()) >> kCursorShift;
+    if (seen >= count && place != last) return place;
+    last = place;
+    ++seen;
+    std::string_view record = it->value();
+    Header header = Record::TakeHeader(&record);
+    if (!view.Expired(header.deadline_ms)) visit(UserKeyOf(it->key()), header);
+  }
+  return 0;
+}
+
+namespace {
+
+std::unique_ptr<engine::Iterator> SlotIterator(const View& view, int db, int slot) {
+  CHECK(slot >= 0 && slot < kSlots);
+  constexpr int kShift = 64 - kSlotBits;
+  const uint8_t prefix = PrefixOf(view, db);
+  const std::string lower = HashBound(prefix, static_cast<uint64_t>(slot) << kShift);
+  auto it = view.NewIterator(Family::kMeta, lower,
+                             slot + 1 == kSlots
+                                 ? PrefixRangeEnd(prefix)
+                                 : HashBound(prefix, static_cast<uint64_t>(slot + 1) << kShift));
+  it->Seek(lower);
+  return it;
+}
+
+// A key whose hash begins with some random bits: those that do are few, and drawing again in
+// proportion to their number makes each key as likely as any other. None where hash tags have
+// gathered the keys in few slots, or nearly all have expired.
+std::optional<std::string> DrawKey(const View& view, uint8_t prefix, uint64_t keys,
+                                   Random* random) {
+  constexpr uint64_t kMeanBucket = 8;
+  constexpr uint64_t kMaxBucket = 40;
+  constexpr int kTries = 200;
+  const int bits = std::bit_width(keys / kMeanBucket);
+  const uint64_t width = uint64_t{1} << (64 - bits);
+  auto it = view.NewIterator(Family::kMeta, PrefixBytes(prefix), PrefixRangeEnd(prefix));
+  for (int i = 0; i < kTries; ++i) {
+    const uint64_t first = (random->Next() >> (64 - bits)) * width;
+    const std::string begin = HashBound(prefix, first);
+    uint64_t size = 0;
+    for (it->Seek(begin); it->Valid() && HashOf(it->key()) - first < width; it->Next()) {
+      if (++size > kMaxBucket) return std::nullopt;
+    }
+    uint64_t place = random->Uniform(kMaxBucket);
+    if (place >= size) continue;
+    for (it->Seek(begin); place > 0; --place) it->Next();
+    std::string_view record = it->value();
+    if (view.Expired(Record::TakeHeader(&record).deadline_ms)) continue;
+    return std::string(UserKeyOf(it->key()));
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+uint64_t CountKeysInSlot(const View& view, int db, int slot) {
+  uint64_t count = 0;
+  for (auto it = SlotIterator(view, db, slot); it->Valid(); it->Next()) ++count;
+  return count;
+}
+
+std::vector<std::string> KeysInSlot(const View& view, int db, int slot, uint64_t limit) {
+  std::vector<std::string> keys;
+  for (auto it = SlotIterator(view, db, slot); it->Valid() && keys.size() < limit; it->Next()) {
+    MemoryBudget::HoldElement(it->key().size());
+    keys.emplace_back(UserKeyOf(it->key()));
+  }
+  return keys;
+}
+
+std::optional<std::string> RandomKey(const View& view, int db, Random random) {
+  constexpr uint64_t kFewKeys = 64;
+  constexpr int kTries = 32;
+  constexpr uint64_t kMaxSteps = 8;
+  const uint8_t prefix = PrefixOf(view, db);
+  const uint64_t keys = static_cast<uint64_t>(view.Counts(prefix).keys);
+  if (keys > kFewKeys) {
+    std::optional<std::string> drawn = DrawKey(view, prefix, keys, &random);
+    if (drawn) return drawn;
+    auto it = view.NewIterator(Family::kMeta, PrefixBytes(prefix), PrefixRangeEnd(prefix));
+    for (int i = 0; i < kTries; ++i) {
+      uint64_t hash = random.Next();
+      it->Seek(HashBound(prefix, hash));
+      if (!it->Valid()) it->Seek(PrefixBytes(prefix));
+      if (!it->Valid()) break;
+      constexpr uint64_t kSlotMask = ~uint64_t{0} << (64 - kSlotBits);
+      uint64_t slot = HashOf(it->key()) & kSlotMask;
+      if (slot != (hash & kSlotMask)) {
+        // The draw fell into an empty slot. Keys that share a hash tag leave nearly all slots
+        // empty; the first key of theirs would come up nearly always, so draw again within.
+        it->Seek(HashBound(prefix, slot | (random.Next() >> kSlotBits)));
+        if (!it->Valid() || (HashOf(it->key()) & kSlotMask) != slot) {
+          it->Seek(HashBound(prefix, slot));
+        }
+      }
+      // A key's chance is the gap before it; a few steps even the gaps out.
+      for (uint64_t steps = random.Uniform(kMaxSteps); steps > 0; --steps) {
+        it->Next();
+        if (!it->Valid()) it->Seek(PrefixBytes(prefix));
+      }
+      std::string_view record = it->value();
+      if (!view.Expired(Record::TakeHeader(&record).deadline_ms)) {
+        return std::string(UserKeyOf(it->key()));
+      }
+    }
+  }
+  // Few keys, or nearly all have expired: reservoir sampling over all of them.
+  std::optional<std::string> chosen;
+  uint64_t seen = 0;
+  Scan(view, db, 0, UINT64_MAX, [&](std::string_view key, const Header&) {
+    if (random.OneIn(++seen)) chosen = std::string(key);
+  });
+  return chosen;
+}
+
+}  // namespace metastore::types

@@ -1,0 +1,243 @@
+// What is left of flushed databases and deleted collections, and its removal.
+#include <algorithm>
+#include <array>
+#include <utility>
+#include <vector>
+
+#include "base/check.h"
+#include "base/coding.h"
+#include "base/memory_budget.h"
+#include "engine/core/system_keys.h"
+#include "types/core/keyspace.h"
+#include "types/core/keyspace_rows.h"
+#include "types/core/watch.h"
+
+namespace metastore::types {
+
+using engine::Family;
+using engine::KeyCounts;
+using engine::Txn;
+using engine::View;
+
+// Family::kSystem
+//   dead collection := 'c' order:be64  value := type:u8 [id:be64]     absent: the order is the id
+//   dead floor      := 'c'             value := order:be64            none that is dead is below
+//   dead prefix     := 'd' prefix:u8   value := stage:u8 version:be64 [next_meta_key]
+//
+// Dead collections stand in the order in which they died, so that the floor only rises: below it
+// lie the remains of all that were removed lately, which a search would step over one by one.
+//
+// stage 0: its keys are still there, 1: they are removed, 2: as 0, and from next_meta_key on its
+// spread collections are still to be queued. Version: when it came into that stage.
+namespace {
+
+constexpr uint8_t kStageDead = 0;
+constexpr uint8_t kStageRemoved = 1;
+constexpr uint8_t kStageHasCollections = 2;
+
+// Bounds of a call of Reclaim.
+constexpr size_t kReclaimCollections = 256;
+constexpr size_t kReclaimRecords = 4096;
+// More rows or bytes than that are removed by a range tombstone, which costs later reads a little,
+// instead of being read, which a long string's would hold all other commands up for.
+constexpr size_t kReclaimRows = 256;
+constexpr size_t kReclaimRowBytes = 64 << 10;
+
+struct DeadCollection {
+  uint64_t order = 0;
+  uint64_t id = 0;
+};
+
+std::vector<DeadCollection> DeadCollections(const View& view, size_t limit) {
+  const std::string prefix(engine::kDeadCollectionPrefix);
+  std::string floor;
+  uint64_t first = 0;
+  if (view.Get(Family::kSystem, prefix, &floor)) first = ReadBig64(floor.data());
+  const std::string begin = engine::DeadCollectionKey(first);
+  std::vector<DeadCollection> dead;
+  auto it = view.NewIterator(Family::kSystem, begin, engine::PrefixEnd(prefix));
+  for (it->Seek(begin); it->Valid() && dead.size() < limit; it->Next()) {
+    std::string_view rest = it->key().substr(prefix.size());
+    std::string_view value = it->value().substr(1);
+    DeadCollection one;
+    CHECK(TakeBig64(&rest, &one.order));
+    if (!TakeBig64(&value, &one.id)) one.id = one.order;
+    dead.push_back(one);
+  }
+  return dead;
+}
+
+void RemoveElements(Txn& txn, Family family, uint64_t id) {
+  const std::string begin = ElementPrefix(family, id);
+  const std::string end = engine::PrefixEnd(begin);
+  std::vector<std::string> rows;
+  size_t bytes = 0;
+  const auto many = [&] { return rows.size() > kReclaimRows || bytes > kReclaimRowBytes; };
+  {
+    auto it = txn.NewIterator(family, begin, end);
+    for (it->Seek(begin); it->Valid() && !many(); it->Next()) {
+      rows.emplace_back(it->key());
+      bytes += it->value().size();
+    }
+  }
+  if (many()) {
+    txn.DeleteDeadRange(family, begin, end);
+  } else {
+    for (const std::string& row : rows) txn.Delete(family, row);
+  }
+}
+
+void RemoveDeadCollections(Txn& txn) {
+  const std::vector<DeadCollection> collections = DeadCollections(txn, kReclaimCollections);
+  if (collections.empty()) return;
+  for (const DeadCollection& dead : collections) {
+    for (Family family : {Family::kData, Family::kIndex}) RemoveElements(txn, family, dead.id);
+    txn.Delete(Family::kSystem, engine::DeadCollectionKey(dead.order));
+  }
+  std::string floor;
+  PutBig64(&floor, collections.back().order + 1);
+  txn.Put(Family::kSystem, engine::kDeadCollectionPrefix, std::move(floor));
+}
+
+struct DeadPrefix {
+  uint8_t prefix = 0;
+  uint8_t stage = 0;
+  uint64_t version = 0;
+  std::string next_meta_key;
+
+  std::string Encode() const {
+    std::string value(1, static_cast<char>(stage));
+    PutBig64(&value, version);
+    return value.append(next_meta_key);
+  }
+};
+
+std::vector<DeadPrefix> DeadPrefixes(const View& view) {
+  std::vector<DeadPrefix> dead;
+  const std::string_view begin = engine::kDeadDatabasePrefix;
+  auto it = view.NewIterator(Family::kSystem, begin, engine::PrefixEnd(begin));
+  for (it->Seek(begin); it->Valid(); it->Next()) {
+    CHECK_EQ(it->key().size(), begin.size() + 1);
+    DeadPrefix entry;
+    entry.prefix = static_cast<uint8_t>(it->key().back());
+    std::string_view value = it->value();
+    CHECK(TakeByte(&value, &entry.stage));
+    CHECK(TakeBig64(&value, &entry.version));
+    entry.next_meta_key = value;
+    dead.push_back(std::move(entry));
+  }
+  return dead;
+}
+
+// The lowest prefix that neither a database nor the queue holds.
+std::optional<uint8_t> UnusedPrefix(const View& view) {
+  std::array<bool, 255> used{};
+  for (uint8_t prefix : view.databases().prefix) used[prefix] = true;
+  for (const DeadPrefix& dead : DeadPrefixes(view)) used[dead.prefix] = true;
+  auto it = std::find(used.begin(), used.end(), false);
+  if (it == used.end()) return std::nullopt;
+  return static_cast<uint8_t>(it - used.begin());
+}
+
+void DeleteOneByOne(Txn& txn, int db) {
+  engine::Events::Mute mute(&txn.events());
+  std::vector<std::string> keys;
+  const uint8_t prefix = PrefixOf(txn, db);
+  {
+    auto it = txn.NewIterator(Family::kMeta, PrefixBytes(prefix), PrefixRangeEnd(prefix));
+    for (it->Seek(PrefixBytes(prefix)); it->Valid(); it->Next()) {
+      MemoryBudget::HoldElement(it->key().size());
+      keys.emplace_back(UserKeyOf(it->key()));
+    }
+  }
+  for (const std::string& key : keys) WritableKey(txn, db, key).Delete();
+}
+
+// Queues some of the spread collections below a dead prefix; true when none is left.
+bool BuryCollections(Txn& txn, DeadPrefix* dead) {
+  std::vector<std::pair<uint64_t, Type>> found;
+  auto it = txn.NewIterator(Family::kMeta, PrefixBytes(dead->prefix), PrefixRangeEnd(dead->prefix));
+  size_t seen = 0;
+  for (it->Seek(dead->next_meta_key); it->Valid() && seen < kReclaimRecords; it->Next(), ++seen) {
+    std::string_view payload = it->value();
+    const Header header = Record::TakeHeader(&payload);
+    const uint64_t id = Record::CollectionId(header, payload);
+    if (id != 0) found.emplace_back(id, header.type);
+  }
+  const bool done = !it->Valid();
+  if (!done) dead->next_meta_key = it->key();
+  for (const auto& [id, type] : found) Bury(txn, id, type);
+  return done;
+}
+
+// Takes a dead prefix on to its next stage, or some way there.
+void Advance(Txn& txn, uint64_t now, DeadPrefix* dead) {
+  const std::string system_key = engine::DeadDatabaseKey(dead->prefix);
+  if (dead->stage == kStageRemoved) {
+    txn.Delete(Family::kSystem, system_key);
+    return;
+  }
+  dead->version = now;
+  if (dead->stage != kStageHasCollections || BuryCollections(txn, dead)) {
+    txn.DeleteDeadRange(Family::kMeta, PrefixBytes(dead->prefix), PrefixRangeEnd(dead->prefix));
+    for (char tag : {kExpiryTag, kFieldExpiryTag}) {
+      txn.DeleteDeadRange(Family::kIndex, ExpiryPrefix(tag, dead->prefix),
+                          ExpiryPrefix(tag, static_cast<uint8_t>(dead->prefix + 1)));
+    }
+    dead->stage = kStageRemoved;
+    dead->next_meta_key.clear();
+  }
+  txn.Put(Family::kSystem, system_key, dead->Encode());
+}
+
+}  // namespace
+
+void Bury(Txn& txn, uint64_t id, Type type) {
+  std::string value(1, static_cast<char>(type));
+  PutBig64(&value, id);
+  txn.Put(Family::kSystem, engine::DeadCollectionKey(txn.NewVersion()), std::move(value));
+}
+
+void FlushDatabase(Txn& txn, int db) {
+  txn.events().TouchDatabase(db);
+  const uint8_t old_prefix = PrefixOf(txn, db);
+  const int64_t keys = txn.Counts(old_prefix).keys;
+  const int64_t spread = txn.Counts(old_prefix).spread;
+  if (keys == 0) return;
+  std::optional<uint8_t> new_prefix;
+  if (keys > kFlushOneByOneKeys) new_prefix = UnusedPrefix(txn);
+  if (!new_prefix) {
+    DeleteOneByOne(txn, db);
+    return;
+  }
+  NoteDrop(txn, db);
+  engine::DatabaseMap map = txn.databases();
+  map.prefix[db] = *new_prefix;
+  txn.SetDatabases(map);
+  txn.SetCounts(old_prefix, KeyCounts{});
+  txn.SetCounts(*new_prefix, KeyCounts{});
+  DeadPrefix dead = {old_prefix, kStageDead, txn.NewVersion(), {}};
+  if (spread > 0) {
+    dead.stage = kStageHasCollections;
+    dead.next_meta_key = PrefixBytes(old_prefix);
+  }
+  txn.Put(Family::kSystem, engine::DeadDatabaseKey(old_prefix), dead.Encode());
+}
+
+bool NeedsReclaim(const View& view) {
+  return !DeadPrefixes(view).empty() || !DeadCollections(view, 1).empty();
+}
+
+void Reclaim(Txn& txn) {
+  RemoveDeadCollections(txn);
+  const uint64_t now = txn.NewVersion();
+  const auto& live = txn.databases().prefix;
+  for (DeadPrefix& dead : DeadPrefixes(txn)) {
+    // Not twice in an entry.
+    if (engine::EntryOf(dead.version) == engine::EntryOf(now)) continue;
+    CHECK(std::find(live.begin(), live.end(), dead.prefix) == live.end());
+    Advance(txn, now, &dead);
+  }
+}
+
+}  // namespace metastore::types

@@ -1,0 +1,171 @@
+#include "types/core/watch.h"
+
+#include <xxhash.h>
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/check.h"
+#include "base/coding.h"
+#include "engine/core/system_keys.h"
+#include "types/core/keyspace.h"
+#include "types/core/keyspace_rows.h"
+
+namespace metastore::types {
+namespace {
+
+using engine::Family;
+using engine::kRemovalsPrefix;
+
+constexpr uint64_t kChunkMarks = 64;
+constexpr size_t kMarkBytes = 8;
+constexpr uint64_t kKeyMark = uint64_t{1} << 63;
+constexpr uint64_t kDropMark = 1 << 16;
+
+// Bits of a token. Before state machine 4 that of a missing key is 0, the start of the journal.
+constexpr uint64_t kMissing = uint64_t{1} << 63;
+constexpr uint64_t kExpired = uint64_t{1} << 62;  // its record was still stored
+
+uint64_t PositionOf(uint64_t token) { return token & (kExpired - 1); }
+
+uint64_t MarkOf(std::string_view meta_key) {
+  return XXH3_64bits(meta_key.data(), meta_key.size()) | kKeyMark;
+}
+uint64_t MarkOf(int db, uint8_t prefix) { return static_cast<uint64_t>(db) << 8 | prefix; }
+
+std::string ChunkKey(uint64_t position) {
+  std::string key(kRemovalsPrefix);
+  PutBig32(&key, position % kMaxJournalRemovals / kChunkMarks);
+  return key;
+}
+
+struct Head {
+  uint64_t count = 0;
+  std::string marks;
+};
+
+Head ReadHead(const engine::View& view) {
+  std::string value;
+  if (!view.Get(Family::kSystem, kRemovalsPrefix, &value)) return {};
+  CHECK(IsJournalRecord(kRemovalsPrefix, value));
+  return {ReadBig64(value.data()), value.substr(sizeof(uint64_t))};
+}
+
+bool HasJournal(const engine::View& view) {
+  return engine::ReadEntrySettings(view).machine_version >= engine::kGuardedApply;
+}
+
+bool IsStored(const engine::View& view, std::string_view meta_key) {
+  std::string record;
+  return view.Get(Family::kMeta, meta_key, &record);
+}
+
+void Note(engine::Txn& txn, uint64_t mark) {
+  if (txn.machine_version() >= engine::kGuardedApply) txn.removals().push_back(mark);
+}
+
+// The journal from one position on.
+class Removals {
+ public:
+  Removals(const engine::View& view, const Head& head, uint64_t from) {
+    std::string chunk;
+    for (uint64_t at = from; at < head.count; ++at) {
+      if (at == from || at % kChunkMarks == 0) {
+        const bool is_open = at / kChunkMarks == head.count / kChunkMarks;
+        if (is_open) chunk = head.marks;
+        CHECK(is_open || view.Get(Family::kSystem, ChunkKey(at), &chunk));
+      }
+      const uint64_t mark = ReadBig64(&chunk.at(at % kChunkMarks * kMarkBytes));
+      if ((mark & kKeyMark) != 0) {
+        keys_.emplace_back(mark, at);
+      } else {
+        last_moves_[mark] = at;
+      }
+    }
+    std::sort(keys_.begin(), keys_.end());
+  }
+
+  // Whether the key has had a record since its token, other than the expired one that it had then.
+  bool HadRecord(const engine::View& view, const Watched& key) const {
+    const uint64_t since = PositionOf(key.token);
+    std::set<uint8_t> prefixes = {PrefixOf(view, key.db)};
+    // Swaps sort before drops, whose keys cannot be looked up any more.
+    for (const auto& [mark, at] : last_moves_) {
+      if (at < since) continue;
+      const auto prefix = static_cast<uint8_t>(mark);
+      if ((mark & ~kDropMark) == MarkOf(key.db, prefix)) prefixes.insert(prefix);
+      if ((mark & kDropMark) != 0 && prefixes.contains(prefix)) return true;
+    }
+    int64_t records = 0;
+    for (const uint8_t prefix : prefixes) {
+      const std::string meta_key = MetaKey(prefix, key.key);
+      const auto bound = [&](uint64_t at) {
+        return std::lower_bound(keys_.begin(), keys_.end(), std::pair(MarkOf(meta_key), at));
+      };
+      records += bound(UINT64_MAX) - bound(since) + (IsStored(view, meta_key) ? 1 : 0);
+    }
+    return records > ((key.token & kExpired) != 0 ? 1 : 0);
+  }
+
+ private:
+  std::vector<std::pair<uint64_t, uint64_t>> keys_;  // mark and position
+  std::map<uint64_t, uint64_t> last_moves_;          // the same, of databases
+};
+
+}  // namespace
+
+uint64_t WatchToken(const engine::View& view, int db, std::string_view key) {
+  const uint64_t version = VersionOf(view, db, key);
+  if (version != 0 || !HasJournal(view)) return version;
+  const bool expired = IsStored(view, MetaKey(PrefixOf(view, db), key));
+  return kMissing | (expired ? kExpired : 0) | ReadHead(view).count;
+}
+
+bool AreUnchanged(const engine::View& view, std::span<const Watched> keys) {
+  std::vector<Watched> missing;
+  uint64_t oldest = UINT64_MAX;
+  for (const Watched& key : keys) {
+    const uint64_t version = (key.token & kMissing) != 0 ? 0 : key.token;
+    if (VersionOf(view, key.db, key.key) != version) return false;
+    if (version != 0) continue;
+    missing.push_back(key);
+    oldest = std::min(oldest, PositionOf(key.token));
+  }
+  if (missing.empty() || !HasJournal(view)) return true;
+  const Head head = ReadHead(view);
+  if (head.count - oldest > kMaxJournalRemovals) return false;
+  const Removals removals(view, head, oldest);
+  return std::none_of(missing.begin(), missing.end(),
+                      [&](const Watched& key) { return removals.HadRecord(view, key); });
+}
+
+void NoteRemoval(engine::Txn& txn, std::string_view meta_key) { Note(txn, MarkOf(meta_key)); }
+void NoteSwap(engine::Txn& txn, int db) { Note(txn, MarkOf(db, PrefixOf(txn, db))); }
+void NoteDrop(engine::Txn& txn, int db) { Note(txn, kDropMark | MarkOf(db, PrefixOf(txn, db))); }
+
+void JournalRemovals(engine::Txn& txn) {
+  if (txn.removals().empty()) return;
+  Head head = ReadHead(txn);
+  for (const uint64_t mark : std::exchange(txn.removals(), {})) {
+    PutBig64(&head.marks, mark);
+    if (++head.count % kChunkMarks != 0) continue;
+    txn.Put(Family::kSystem, ChunkKey(head.count - 1), std::exchange(head.marks, {}));
+  }
+  std::string value;
+  PutBig64(&value, head.count);
+  txn.Put(Family::kSystem, kRemovalsPrefix, value + head.marks);
+}
+
+bool IsJournalRecord(std::string_view key, std::string_view value) {
+  if (key != kRemovalsPrefix) {
+    return key.size() == ChunkKey(0).size() && value.size() == kChunkMarks * kMarkBytes;
+  }
+  uint64_t count = 0;
+  return TakeBig64(&value, &count) && value.size() == count % kChunkMarks * kMarkBytes;
+}
+
+}  // namespace metastore::types

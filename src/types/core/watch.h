@@ -1,0 +1,44 @@
+// Whether a watched key has changed. A key that exists has a version. One that does not may have
+// been created and removed again, so the state keeps a journal of the most recent removals:
+//
+//   'w'            value := count:be64 mark:be64*   of all removals so far, and the open chunk
+//   'w' slot:be32  value := mark:be64 × 64          full chunks, in a ring
+//
+// A mark with its top bit set is the hash of a removed record's key. Any other says that a database
+// has left a key prefix: dropped:1 db:8 prefix:8, in the lowest bits.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string_view>
+
+#include "engine/core/txn.h"
+#include "engine/core/view.h"
+
+namespace metastore::types {
+
+// A watch of a missing key that outlasts more removals than this counts as changed.
+inline constexpr uint64_t kMaxJournalRemovals = 1 << 20;
+
+struct Watched {
+  int db = 0;
+  uint64_t token = 0;
+  std::string_view key;
+};
+
+// The key's version, or for a missing key the position of the journal.
+uint64_t WatchToken(const engine::View& view, int db, std::string_view key);
+// With a Txn, call JournalRemovals first.
+bool AreUnchanged(const engine::View& view, std::span<const Watched> keys);
+
+void NoteRemoval(engine::Txn& txn, std::string_view meta_key);
+// Before the database gets another prefix, by SWAPDB or by a flush that drops all its keys at once.
+void NoteSwap(engine::Txn& txn, int db);
+void NoteDrop(engine::Txn& txn, int db);
+// Writes what was noted; at the latest at the end of each entry.
+void JournalRemovals(engine::Txn& txn);
+
+// For the offline check.
+bool IsJournalRecord(std::string_view key, std::string_view value);
+
+}  // namespace metastore::types
