@@ -221,7 +221,10 @@ void WritableKey::Follow(bool exists, const Header& header, uint64_t collection_
 void WritableKey::Put(const Header& header, std::string_view payload) {
   if (txn_.Expired(header.deadline_ms)) {
     // Redis stores it, and deletes it when it is next looked for.
-    if (!exists_) txn_.events().NotifyNew(db_, UserKeyOf(meta_key_));
+    if (!exists_) {
+      txn_.events().NotifyNew(db_, UserKeyOf(meta_key_));
+      NoteRemoval(txn_, meta_key_);
+    }
     Delete();
     return;
   }

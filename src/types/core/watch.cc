@@ -32,8 +32,8 @@ constexpr uint64_t kExpired = uint64_t{1} << 62;  // its record was still stored
 
 uint64_t PositionOf(uint64_t token) { return token & (kExpired - 1); }
 
-uint64_t MarkOf(std::string_view meta_key) {
-  return XXH3_64bits(meta_key.data(), meta_key.size()) | kKeyMark;
+uint64_t MarkOf(std::string_view key, uint8_t prefix) {
+  return kKeyMark | XXH3_64bits(key.data(), key.size()) << 8 | prefix;
 }
 uint64_t MarkOf(int db, uint8_t prefix) { return static_cast<uint64_t>(db) << 8 | prefix; }
 
@@ -68,10 +68,13 @@ void Note(engine::Txn& txn, uint64_t mark) {
   if (txn.machine_version() >= engine::kGuardedApply) txn.removals().push_back(mark);
 }
 
-// The journal from one position on.
+// What the journal says about some keys, from one position on.
 class Removals {
  public:
-  Removals(const engine::View& view, const Head& head, uint64_t from) {
+  Removals(const engine::View& view, const Head& head, uint64_t from,
+           std::span<const Watched> keys) {
+    std::set<uint64_t> wanted;
+    for (const Watched& key : keys) wanted.insert(MarkOf(key.key, 0) >> 8);
     std::string chunk;
     for (uint64_t at = from; at < head.count; ++at) {
       if (at == from || at % kChunkMarks == 0) {
@@ -81,7 +84,7 @@ class Removals {
       }
       const uint64_t mark = ReadBig64(&chunk.at(at % kChunkMarks * kMarkBytes));
       if ((mark & kKeyMark) != 0) {
-        keys_.emplace_back(mark, at);
+        if (wanted.contains(mark >> 8)) keys_.emplace_back(mark, at);
       } else {
         last_moves_[mark] = at;
       }
@@ -104,7 +107,7 @@ class Removals {
     for (const uint8_t prefix : prefixes) {
       const std::string meta_key = MetaKey(prefix, key.key);
       const auto bound = [&](uint64_t at) {
-        return std::lower_bound(keys_.begin(), keys_.end(), std::pair(MarkOf(meta_key), at));
+        return std::lower_bound(keys_.begin(), keys_.end(), std::pair(MarkOf(key.key, prefix), at));
       };
       records += bound(UINT64_MAX) - bound(since) + (IsStored(view, meta_key) ? 1 : 0);
     }
@@ -138,12 +141,14 @@ bool AreUnchanged(const engine::View& view, std::span<const Watched> keys) {
   if (missing.empty() || !HasJournal(view)) return true;
   const Head head = ReadHead(view);
   if (head.count - oldest > kMaxJournalRemovals) return false;
-  const Removals removals(view, head, oldest);
+  const Removals removals(view, head, oldest, missing);
   return std::none_of(missing.begin(), missing.end(),
                       [&](const Watched& key) { return removals.HadRecord(view, key); });
 }
 
-void NoteRemoval(engine::Txn& txn, std::string_view meta_key) { Note(txn, MarkOf(meta_key)); }
+void NoteRemoval(engine::Txn& txn, std::string_view meta_key) {
+  Note(txn, MarkOf(UserKeyOf(meta_key), static_cast<uint8_t>(meta_key[0])));
+}
 void NoteSwap(engine::Txn& txn, int db) { Note(txn, MarkOf(db, PrefixOf(txn, db))); }
 void NoteDrop(engine::Txn& txn, int db) { Note(txn, kDropMark | MarkOf(db, PrefixOf(txn, db))); }
 

@@ -4,8 +4,8 @@
 //   'w'            value := count:be64 mark:be64*   of all removals so far, and the open chunk
 //   'w' slot:be32  value := mark:be64 × 64          full chunks, in a ring
 //
-// A mark with its top bit set is the hash of a removed record's key. Any other says that a database
-// has left a key prefix: dropped:1 db:8 prefix:8, in the lowest bits.
+// A mark with its top bit set is the hash of a removed key, with its prefix in the lowest byte. Any
+// other says that a database has left a key prefix: dropped:1 db:8 prefix:8, in the lowest bits.
 #pragma once
 
 #include <cstdint>
