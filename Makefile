@@ -22,7 +22,7 @@ LAYERS += types/core engine engine/core wal disk raft resp base base/algorithms
 .DEFAULT_GOAL := all
 .PHONY: install clean help
 
-include mk/toolchain.mk mk/packages.mk mk/build.mk mk/run.mk
+include mk/toolchain.mk mk/packages.mk mk/build.mk mk/run.mk mk/docs.mk
 include mk/test_build.mk mk/fuzz.mk mk/test.mk mk/upgrade.mk mk/bench.mk mk/lint.mk
 
 PREFIX ?= /usr/local
@@ -49,6 +49,7 @@ help:
 	@echo "make bench         speed next to redis-server and etcd, as a table and plots in docs/bench"
 	@echo "make bench-storage bytes written, reads beyond the caches, restart; next to RocksDB's db_bench"
 	@echo "make microbench    what parsing, the log, apply, reads and replies cost alone"
+	@echo "make docs          regenerate the command and option references and conf/metastore.conf"
 	@echo "make format        apply clang-format"
 	@echo "make lint          clang-format, clang-tidy, thread safety, flake8 and mypy on new files"
 	@echo "make lint-all      also clang-format and clang's warnings on all other files"

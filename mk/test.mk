@@ -22,7 +22,7 @@ unit: test-deps
 # The client checks mostly wait, so the sanitizer build uses the CPU time that they leave. The cluster
 # tests depend on election and lease timing, and run with no compiler beside them.
 test: test-deps
-	+@$(AGAIN) all $(patsubst %,$(BUILD)/tests/%_test,$(LONG_TESTS) cluster) redis72
+	+@$(AGAIN) all docs-test $(patsubst %,$(BUILD)/tests/%_test,$(LONG_TESTS) cluster) redis72
 	+@$(AGAIN) cluster-test
 	+@tools/overlap.sh '$(AGAIN) client-tests' \
 	  '$(AGAIN) CONFIG=asan unit-binaries replay-binaries'

@@ -26,7 +26,7 @@ void ForEachRecord(const engine::View& view, const Visit& visit) {
 
 User Decode(std::string_view name, std::string_view value, CommandFinder find) {
   std::optional<User> user = User::Decode(name, value, find);
-  CHECK_MSG(user.has_value(), "a user's record breaks its grammar");
+  CHECK_MSG(user.has_value(), "a stored user record is malformed");
   return std::move(*user);
 }
 

@@ -43,7 +43,8 @@ class LineSink : public spdlog::sinks::base_sink<std::mutex> {
   void sink_it_(const Message& message) override {
     if (!file_.empty()) FollowPath();
     if (lost_ > 0) {
-      const std::string text = std::to_string(lost_) + " lines are missing here: nobody took them";
+      const std::string text =
+          std::to_string(lost_) + " lines were dropped here: the log output was blocked";
       if (Write({message.logger_name, spdlog::level::warn, text})) lost_ = 0;
     }
     if (!Write(message)) ++lost_;

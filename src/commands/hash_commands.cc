@@ -498,7 +498,7 @@ constexpr CommandSpec kTable[] = {
     Row("hstrlen", 3, kReadonly | kFast, HStrLen, kLooks, "3.2.0", "O(1)",
         "Returns the length of the value of a field."),
     Row("hexists", 3, kReadonly | kFast, HExists, kLooks, "2.0.0", "O(1)",
-        "Tells whether a hash has a field."),
+        "Returns whether a hash has a field."),
     Row("hdel", -3, kWrite | kFast, HDel, kDeletes, "2.0.0", kPerField,
         "Deletes fields of a hash; the key goes with the last one."),
     Row("hincrby", 4, kWrite | kDenyOom | kFast, HIncrBy, kChanges, "2.0.0", "O(1)",

@@ -117,8 +117,7 @@ class Scripting::Caller final : public Host {
     const Handler& handler = spec->handler;
     if (handler.write != nullptr) {
       if (write_->txn().weight().bytes() >= engine::kMaxEntryWeight) {
-        reply.Error(
-            "ERR the script was stopped: it has written 1 GB, and memory holds all of that");
+        reply.Error("ERR the script was stopped: it has written 1 GB, the limit for one script");
         return Answer::kStop;
       }
       WriteContext ctx(write_->txn(), db_);

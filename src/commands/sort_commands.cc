@@ -205,7 +205,8 @@ Status Weigh(const engine::View& view, int db, const Options& options, std::vect
     std::optional<std::string> weight;
     if (options.by) weight = options.by->Find(view, db, item.element);
     if (weight) found_bytes += weight->size();
-    if (found_bytes > kMaxFoundBytes) return errors::Custom("ERR what BY finds is too large");
+    if (found_bytes > kMaxFoundBytes)
+      return errors::Custom("ERR the values matched by BY are too large");
     if (options.by_bytes) {
       if (weight) MemoryBudget::Hold(weight->size());
       item.weight = std::move(weight);
@@ -256,7 +257,8 @@ Result<std::vector<std::string>> Sorted(const engine::View& view, int db, std::s
 }
 
 Status TooMuchGot() {
-  return errors::Custom("ERR what GET finds is too large: ask for fewer elements with LIMIT");
+  return errors::Custom(
+      "ERR the values matched by GET are too large: ask for fewer elements with LIMIT");
 }
 
 Status Show(const engine::View& view, int db, const Options& options,

@@ -381,7 +381,7 @@ constexpr CommandSpec kTable[] = {
         "O(N) in the entries returned.",
         "Returns the entries within an interval of ids, the latest first."),
     ReadRow<1>("xread", -4, kReadonly | kLargeReply, XRead, "O(N) in the entries returned.",
-               "Returns the entries of streams behind an id of each."),
+               "Returns the entries of streams after a given id for each."),
     ReadRow<4>("xreadgroup", -7, kWrite, XReadGroup, "O(N) in the entries returned.",
                "Returns entries to a consumer of a group, new ones or those that it has not "
                "acknowledged."),

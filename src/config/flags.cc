@@ -11,13 +11,16 @@ std::string HelpText() {
   std::string text =
       "Usage: metaStore [--option value] ...\n"
       "       metaStore check --data-dir DIR        verifies a stopped node's directory\n"
-      "       metaStore new-cluster --data-dir DIR  makes a cluster of it, or of a backup\n\n"
+      "       metaStore new-cluster --data-dir DIR  creates a cluster from it or a backup\n\n"
       "A Redis-protocol store replicated with Raft. Without options it runs one node on\n"
       "127.0.0.1, RESP on port 6379 and HTTP on port 12380, with its data in data/1.\n\n"
       "  --config FILE\n"
-      "      Options in the form `name value`, one a line; flags win. See conf/metastore.conf.\n"
+      "      Read options, one `name value` per line; flags override them. See "
+      "conf/metastore.conf.\n"
       "  --help, --version\n";
   for (const OptionSpec& option : Options()) {
+    const std::string_view topic = TopicStartedBy(option);
+    if (!topic.empty()) text += "\n" + std::string(topic) + ":\n";
     text += "  --" + std::string(option.name) + "  (";
     if (!option.allowed.unit.empty()) text += std::string(option.allowed.unit) + ", ";
     text +=

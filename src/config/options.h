@@ -74,6 +74,8 @@ struct FixedOption {
 
 std::span<const OptionSpec> Options();
 std::span<const FixedOption> FixedOptions();
+// Options() is grouped by topic. Returns the title for the first option of each, else nothing.
+std::string_view TopicStartedBy(const OptionSpec& option);
 
 // By name or alias, in any case; nullptr: there is none.
 const OptionSpec* FindOption(std::string_view name);

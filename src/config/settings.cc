@@ -50,7 +50,7 @@ Status CheckTogether(const Settings& s) {
   for (const std::string& url : s.cluster) {
     if (!IsPeerUrl(url)) return Bad("cluster: '" + url + "' is not of the form http://host:port");
     if (std::count(s.cluster.begin(), s.cluster.end(), url) != 1) {
-      return Bad("cluster: " + url + " stands twice");
+      return Bad("cluster: " + url + " is listed twice");
     }
   }
   if (!s.join_url().empty()) {
@@ -72,7 +72,7 @@ Status CheckTogether(const Settings& s) {
   }
   if (s.unixsocketperm.size() > 4 ||
       s.unixsocketperm.find_first_not_of("01234567") != std::string::npos) {
-    return Bad("unixsocketperm: '" + s.unixsocketperm + "' is no octal mode like 770");
+    return Bad("unixsocketperm: '" + s.unixsocketperm + "' is not an octal mode such as 770");
   }
   if (s.redis_port == s.http_port) {
     return Bad("port and redis-port are both " + std::to_string(s.http_port));
@@ -82,7 +82,7 @@ Status CheckTogether(const Settings& s) {
                " are both " + std::to_string(s.tls_port));
   }
   if (!s.cluster_announce_ip.empty() && !replica::IsClientHost(s.cluster_announce_ip)) {
-    return Bad("cluster-announce-ip: '" + s.cluster_announce_ip + "' is no host");
+    return Bad("cluster-announce-ip: '" + s.cluster_announce_ip + "' is not a valid host");
   }
   if (s.sentinel_master_name.empty()) return Bad("sentinel-master-name must not be empty");
   if (s.election_timeout_ms < 2 * s.heartbeat_interval_ms) {

@@ -48,7 +48,8 @@ bool HasBackupMark(const std::string& path) {
 Status RefuseBackup(const std::string& path) {
   if (!HasBackupMark(path)) return Status::Ok();
   return Status::InvalidArgument(
-      path + " is a backup; make a cluster of it first: metaStore new-cluster --data-dir " + path);
+      path + " is a backup; create a cluster from it first: metaStore new-cluster --data-dir " +
+      path);
 }
 
 }  // namespace
@@ -68,7 +69,7 @@ Result<Identity> DecodeIdentity(const std::string& text) {
                   "metastore-identity 1\ncluster %4096s\nnode %" SCNu64 "\ndisk %" SCNx64
                   "\nrun %" SCNu64 "\n",
                   cluster, &identity.node_id, &identity.disk_incarnation, &identity.run) != 4) {
-    return Status::Corruption("its lines are not those of an identity");
+    return Status::Corruption("it is not a valid identity file");
   }
   identity.cluster_id = cluster;
   // Checks the checksum, and that nothing else is in the file.

@@ -112,7 +112,7 @@ Result<std::string> ReadSmallFile(const std::string& path, size_t max_bytes) {
   struct stat info;
   if (::fstat(fd, &info) != 0 || static_cast<uint64_t>(info.st_size) > max_bytes) {
     ::close(fd);
-    return Status::Corruption(path + " is too long to be what its name says");
+    return Status::Corruption(path + " is longer than expected");
   }
   // One more byte than there is, so that the end is seen.
   std::string bytes(static_cast<size_t>(info.st_size) + 1, '\0');

@@ -242,7 +242,7 @@ bool StoppedNodeImpl::OpenDatabase() {
   const std::string path = db + "/" + GenerationName(*current);
   if (!IsDirectory(path)) {
     findings_->Add("file", db + "/CURRENT names the generation " + GenerationName(*current) +
-                               ", which is not there");
+                               ", which does not exist");
     return false;
   }
   // In the order of Family.

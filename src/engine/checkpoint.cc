@@ -167,7 +167,7 @@ class Source final : public CheckpointSource {
 
   Result<std::string> Next(CheckpointPosition* position) override {
     if (position->file < files_.size() && position->offset > files_[position->file].size) {
-      return Status::InvalidArgument("there is no such place in the snapshot");
+      return Status::InvalidArgument("the requested offset is outside the snapshot");
     }
     *position = Normalize(files_, *position);
     if (position->file >= files_.size()) return std::string();
@@ -236,7 +236,7 @@ class Sink final : public CheckpointSink {
 
   Status Write(CheckpointPosition at, std::string_view chunk) override {
     if (complete() || at.file != position_.file || at.offset != position_.offset) {
-      return Status::InvalidArgument("a chunk of a snapshot is not the one that is due");
+      return Status::InvalidArgument("a snapshot chunk arrived out of order");
     }
     if (chunk.empty() || chunk.size() > files_[at.file].size - at.offset) {
       return Status::Corruption("a chunk of a snapshot does not fit its file");
@@ -262,7 +262,7 @@ class Sink final : public CheckpointSink {
     for (uint32_t n = 0; n < files_.size(); ++n) {
       Result<uint64_t> size = FileSize(Path(n));
       if (!size.ok() || *size != files_[n].size) {
-        return Status::Corruption("the snapshot's file " + Path(n) + " has not its size");
+        return Status::Corruption("the snapshot's file " + Path(n) + " has the wrong size");
       }
       Result<uint32_t> crc = ChecksumFile(Path(n), *size);
       if (!crc.ok()) return crc.status();

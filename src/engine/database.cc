@@ -157,7 +157,7 @@ Database::~Database() {
   if (remove_on_close_) {
     Status removed = RemoveTree(path_);
     // The next start removes it.
-    if (!removed.ok()) log::warn("old generation stays: {}", removed.ToString());
+    if (!removed.ok()) log::warn("cannot remove the old generation: {}", removed.ToString());
   }
 }
 
@@ -266,11 +266,12 @@ bool Database::Write(rocksdb::WriteBatch* batch, std::span<const std::string_vie
     with_room = HasRoomToFlush() ? with_room + 1 : 0;
     if (with_room > max_tries_with_room_) {
       EndProcess(EXIT_FAILURE, "the disk of " + path_ +
-                                   " was full and has room again, but the database does not go "
-                                   "on: start the node again, nothing is lost");
+                                   " was full and has free space again, but RocksDB does not "
+                                   "resume: restart the node, nothing is lost");
     }
     if (retries % kNoSpaceRetriesPerWarning == 0) {
-      log::warn("the disk of {} is full: writes wait for room ({})", path_, status.ToString());
+      log::warn("the disk of {} is full: writes wait for free space ({})", path_,
+                status.ToString());
     }
     std::this_thread::sleep_for(kNoSpaceRetry);
     db_->Resume().PermitUncheckedError();

@@ -359,7 +359,7 @@ Result<std::unique_ptr<Engine>> Engine::Open(const EngineOptions& options) {
   } else if (!std::binary_search(names->begin(), names->end(), GenerationName(*current))) {
     // A damaged digit. What lies beside it may be the state: nothing is removed.
     return Status::Corruption(db + "/CURRENT names the generation " + GenerationName(*current) +
-                              ", which is not there");
+                              ", which does not exist");
   }
   for (const std::string& name : *names) {
     bool live = name == "CURRENT" || (*current != 0 && name == GenerationName(*current));

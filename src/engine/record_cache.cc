@@ -36,8 +36,7 @@ size_t ShardsOf(size_t bytes) {
 void* Map(size_t size) {
   void* memory = ::mmap(nullptr, size, PROT_READ | PROT_WRITE,
                         MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-  CHECK_MSG(memory != MAP_FAILED,
-            "no memory for the cache of records: give the option record-cache less");
+  CHECK_MSG(memory != MAP_FAILED, "cannot allocate the record cache: lower record-cache");
   // Where the system gives huge pages to all, a few entries in each shard would take gigabytes.
   (void)::madvise(memory, size, MADV_NOHUGEPAGE);
   return memory;

@@ -115,7 +115,7 @@ Status FindCluster(const server::Settings& settings, const net::TlsCredentials* 
     members.erase(members.begin() + static_cast<ptrdiff_t>(founding->id) - 1);
     if (members.empty()) {
       return Status::InvalidArgument(
-          "--join needs somebody to join: name the members in --cluster");
+          "--join needs a member to contact: list the members in --cluster");
     }
   }
   Result<net::JoinAnswer> answer = Status::NotFound();
@@ -168,11 +168,11 @@ Status EnterCluster(const server::Settings& settings, const Founding& founding,
   }
   if (own->url != founding.url) {
     log::warn(
-        "this node serves its peers at {}; when it last ran, the cluster knew it at {}: "
-        "unless that has been changed, tell the cluster (RAFT ADD {} {})",
+        "this node serves its peers at {}; when it last ran, the cluster knew it at {}: unless "
+        "that has been done, update the address (RAFT ADD {} {})",
         founding.url, own->url, founding.id, founding.url);
   } else if (settings.join_url().empty() && urls != settings.cluster) {
-    log::info("--cluster founds a cluster and is not looked at later; the members are {}",
+    log::info("--cluster applies only when a cluster is founded; the members are {}",
               ClusterName(urls));
   }
   return Status::Ok();

@@ -366,6 +366,6 @@ int main(int argc, char** argv) {
     return metastore::NewClusterMain(std::vector<std::string>(argv + 2, argv + argc));
   }
   // Lua would take a want of memory for an error of the script that runs: on this replica alone.
-  std::set_new_handler([] { metastore::CheckFailed(__FILE__, __LINE__, "no memory is left"); });
+  std::set_new_handler([] { metastore::CheckFailed(__FILE__, __LINE__, "out of memory"); });
   return metastore::Main(std::vector<std::string>(argv + 1, argv + argc));
 }

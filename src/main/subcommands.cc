@@ -15,20 +15,22 @@ namespace metastore {
 namespace {
 
 constexpr char kCheckUsage[] =
-    "Usage: metaStore check --data-dir DIR [--findings N]\n\n"
+    "Usage: metaStore check --data-dir DIR [--findings N]\n"
+    "\n"
     "Verifies the directory of a stopped node without changing it: identity, log, checksums,\n"
     "records, expiry index and counters. At most N findings of each kind are shown (10).\n"
-    "Replicas that hold the same bytes show the same state, whatever empty entries one of them "
-    "has\n"
-    "applied beyond.\n"
+    "Replicas that hold the same bytes show the same state digest, even if one has applied\n"
+    "additional empty entries.\n"
     "Exit code 0: clean. 1: damaged. 2: not checked.\n";
 
 constexpr char kNewClusterUsage[] =
-    "Usage: metaStore new-cluster --data-dir DIR [--peer-url http://host:port]\n\n"
-    "Makes a cluster of one node out of the directory of a stopped node, or of a backup (BGSAVE\n"
-    "writes it to `backup` in the data directory; copy it first). For when a majority of the\n"
-    "nodes is lost for good: what only they had is lost, so take the node whose last entry has\n"
-    "the highest term, of several the one with the longest log (metaStore check shows both).\n"
+    "Usage: metaStore new-cluster --data-dir DIR [--peer-url http://host:port]\n"
+    "\n"
+    "Creates a one-node cluster from the directory of a stopped node, or from a backup (BGSAVE\n"
+    "writes it to `backup` in the data directory; copy it first). Use it when a majority of the\n"
+    "nodes is lost permanently. Writes that only they held are lost, so choose the node whose "
+    "last\n"
+    "entry has the highest term, then the longest log (metaStore check shows both).\n"
     "The others join it with empty directories.\n";
 
 // False: the subcommand has no such flag, or this is no value of it.

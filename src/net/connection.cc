@@ -122,8 +122,9 @@ void Connection::ShakeHands() {
   }
   const TlsStream::Handshake state = tls_->ShakeHands();
   if (state == TlsStream::Handshake::kFailed) {
-    log::debug("client {} {} closed: no TLS with it: {}", session_->id(), session_->peer_address,
-               tls_->error().empty() ? "it hung up" : tls_->error());
+    log::debug("client {} {} closed: the TLS handshake failed: {}", session_->id(),
+               session_->peer_address,
+               tls_->error().empty() ? "it closed the connection" : tls_->error());
     return Close();
   }
   SetReading(state == TlsStream::Handshake::kWantsRead);
@@ -349,8 +350,8 @@ void Connection::Sweep(int64_t now_ms) {
   const int64_t silent_since_ms = std::max<int64_t>(session_->last_command_ms, busy_ms_);
   if (timeout_s > 0 && now_ms - silent_since_ms > timeout_s * 1000) return Close();
   if (loop_->dispatcher().Stalled(*session_)) {
-    log::warn("client {} {} closed: for {} s it took next to nothing of a large reply",
-              session_->id(), session_->peer_address, server::kStreamStallNs / 1'000'000'000);
+    log::warn("client {} {} closed: it read almost none of a large reply for {} s", session_->id(),
+              session_->peer_address, server::kStreamStallNs / 1'000'000'000);
     loop_->stats().output_limit_disconnections.Add(1);
     return Close();
   }

@@ -138,8 +138,9 @@ void HttpServer::ResumeReading() {
   HttpConnection* largest = LargestBody();
   largest->Unpause();
   if (largest->serving() || NowMs() - largest->progress_ms() < kHttpStallMs) return;
-  log::warn("an HTTP client closed: {} bytes of its body came and no more for {} s, others wait",
-            largest->body().size(), kHttpStallMs / 1000);
+  log::warn(
+      "an HTTP client closed: its body stalled after {} bytes for {} s while other requests waited",
+      largest->body().size(), kHttpStallMs / 1000);
   largest->Close();
 }
 
@@ -158,7 +159,8 @@ bool HttpServer::CloseWorstReader(size_t bytes) {
   }
   if (worst == nullptr) return false;
   log::warn(
-      "an HTTP client closed: unread replies exceed twice output-memory and it has most, {} bytes",
+      "an HTTP client closed: unread replies exceed twice output-memory and it holds the most, {} "
+      "bytes",
       bytes);
   loop_->stats().output_limit_disconnections.Add(1);
   worst->Close();

@@ -280,7 +280,8 @@ void IoLoop::CloseWorstReader() {
   if (http_ != nullptr && http_->CloseWorstReader(worst == nullptr ? 0 : worst->unsent())) return;
   CHECK(worst != nullptr);
   log::warn(
-      "client {} {} closed: unread replies exceed twice output-memory and it has most, {} bytes",
+      "client {} {} closed: unread replies exceed twice output-memory and it holds the most, {} "
+      "bytes",
       worst->session()->id(), worst->session()->peer_address, worst->unsent());
   stats_->output_limit_disconnections.Add(1);
   worst->Close();
@@ -309,8 +310,9 @@ void IoLoop::LimitMemory() {
         largest = connection.get();
     }
     if (largest == nullptr) return;
-    log::warn("client {} {} closed: clients exceed maxmemory-clients and it has most, {} bytes",
-              largest->session()->id(), largest->session()->peer_address, largest->memory());
+    log::warn(
+        "client {} {} closed: clients exceed maxmemory-clients and it holds the most, {} bytes",
+        largest->session()->id(), largest->session()->peer_address, largest->memory());
     stats_->evicted_clients.Add(1);
     largest->Close();
     PublishMemory();

@@ -312,7 +312,7 @@ Status LoadAuthorities(const server::Settings& settings, SSL_CTX* context) {
   if (file.empty() && directory.empty()) {
     if (settings.tls_auth_clients == "no" && !settings.tls_cluster) return Status::Ok();
     return Bad(
-        "certificates of others can only be verified with a CA: set tls-ca-cert-file or "
+        "peer and client certificates can only be verified with a CA: set tls-ca-cert-file or "
         "tls-ca-cert-dir, or tls-auth-clients no and tls-cluster no");
   }
   if (!file.empty() && SSL_CTX_load_verify_file(context, file.c_str()) != 1) {

@@ -18,10 +18,10 @@ Result<Position> Node::Impl::ProposeConfChange(Membership target) {
   const Membership& current = memberships_.current();
   bool under_way = memberships_.current_index() > commit_ && !Breaks(Fault::kTwoChangesAtOnce);
   if (IsJoint(current) || under_way) {
-    return Status(Code::kBusy, "another membership change is under way");
+    return Status(Code::kBusy, "another membership change is in progress");
   }
   RETURN_IF_ERROR(CheckTarget(&target));
-  if (target == current) return Status(Code::kAlreadyExists, "this is the membership already");
+  if (target == current) return Status(Code::kAlreadyExists, "the membership is unchanged");
   return AppendConfChange(FirstStep(current, target));
 }
 

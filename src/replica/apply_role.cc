@@ -220,10 +220,10 @@ void ApplyRole::Do(std::vector<raft::Entry>& entries) {
 // Before anybody is answered: the replies would be those to other commands.
 void ApplyRole::CheckOwnSession() const {
   if (state_machine_.outlived()) {
-    raft::StopForOldCopy("the log knows a later run of this node");
+    raft::StopForOldCopy("the log holds entries from a later run of this node");
   }
   if (state_machine_.own_seq() > made_seq_.load(std::memory_order_acquire)) {
-    raft::StopForOldCopy("the log holds commands of this run of the node that it never took");
+    raft::StopForOldCopy("the log holds commands of this run of the node that it never accepted");
   }
 }
 

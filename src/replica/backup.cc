@@ -29,7 +29,7 @@ void Backups::Write(bool may_read) {
     const Status written =
         may_read ? WriteFiles()
                  : commands::errors::Custom("CLUSTERDOWN no quorum within the request timeout");
-    if (!written.ok()) log::warn("there is no new backup: {}", written.message());
+    if (!written.ok()) log::warn("the backup failed: {}", written.message());
     Done done;
     {
       MutexLock lock(mutex_);
@@ -57,7 +57,7 @@ void Backups::Tidy() {
     if (status.ok() && !replaced && engine::ListDirectory(old_).ok()) {
       status = engine::Rename(old_, backup_);
     }
-    if (!status.ok()) log::warn("the remains of a backup stay: {}", status.message());
+    if (!status.ok()) log::warn("cannot remove an incomplete backup: {}", status.message());
   });
 }
 

@@ -95,7 +95,7 @@ bool LogRole::WaitForRoom(const std::vector<Task>& tasks) {
   }
   if (HasRoom(bytes)) return true;
   CHECK_OK(log_->ReleaseSpares());
-  log::error("the disk is full ({} bytes free): the log waits until there is room",
+  log::error("the disk is full ({} bytes free): the log waits for free space",
              FreeDiskBytes(options_.directory));
   waits_for_room_.store(true);
   while (!HasRoom(bytes)) {
@@ -103,7 +103,7 @@ bool LogRole::WaitForRoom(const std::vector<Task>& tasks) {
     std::this_thread::sleep_for(kRoomInterval);
   }
   waits_for_room_.store(false);
-  log::info("the log goes on ({} bytes free)", FreeDiskBytes(options_.directory));
+  log::info("log writes resume ({} bytes free)", FreeDiskBytes(options_.directory));
   return true;
 }
 

@@ -123,7 +123,8 @@ std::optional<raft::NodeId> PeerReports::TellDisk(const raft::Node& node, bool n
   if (!nearly_full || node.role() != raft::Role::kLeader) return std::nullopt;
   std::optional<raft::NodeId> successor = disk_reports_.Successor(node.GetStatus(), now_ns);
   if (successor) {
-    log::info("node {} is to lead: it has room on its disk and this one has not", *successor);
+    log::info("transferring leadership to node {}: it has free disk space and this node does not",
+              *successor);
   }
   return successor;
 }
@@ -159,8 +160,7 @@ void PeerReports::CompareDigests(const raft::Node& node) {
   CHECK_MSG(!verdict.wrong || !found_wrong_,
             "this node's state differs from that of a majority at index " +
                 std::to_string(*verdict.wrong) +
-                ": stop, keep its data directory for an inquiry and add the node again with an "
-                "empty one");
+                ": keep its data directory for analysis and add the node again with an empty one");
   found_wrong_ = verdict.wrong.has_value();
   // Terms may be equal by chance where the past of the log is not, so Raft sees nothing. Clients
   // must not go on finding two states where no majority can say who is right.

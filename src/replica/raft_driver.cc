@@ -245,7 +245,8 @@ void RaftDriver::TransferLeadership(raft::NodeId target) {
 
 void RaftDriver::ChangeMembership(raft::NodeId origin, uint64_t ticket, MembershipChange change) {
   if (changes_.size() >= kMaxChanges) {
-    out_->AnswerChange(origin, ticket, {{Code::kBusy, "too many changes are under way"}, 0});
+    out_->AnswerChange(origin, ticket,
+                       {{Code::kBusy, "too many membership changes are in progress"}, 0});
     return;
   }
   Change added;
@@ -322,7 +323,7 @@ bool RaftDriver::PumpChange(Change& change) {
   if (change.asked_at != 0) {
     change.result.status = {Code::kUnavailable, "no quorum in time; the change may still happen"};
   } else if (node_.role() == raft::Role::kLeader && node_.IsChangingMembership()) {
-    change.result.status = {Code::kBusy, "another membership change is under way"};
+    change.result.status = {Code::kBusy, "another membership change is in progress"};
   } else {
     change.result.status = {Code::kUnavailable, "no leader in time; nothing was changed"};
   }

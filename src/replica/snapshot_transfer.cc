@@ -292,8 +292,8 @@ bool SnapshotReceiver::HasRoom(const Incoming& incoming, uint64_t total_bytes) {
   const bool has_room = worker_->HasRoomFor(total_bytes - std::min(total_bytes, there));
   if (!has_room && has_room_) {
     log::warn(
-        "the snapshot from node {} waits until the disk has room for it: {} bytes beside the "
-        "present state and disk-reserve",
+        "the snapshot from node {} waits for disk space: it needs {} bytes in addition to the "
+        "current state and disk-reserve",
         incoming.from, total_bytes);
   }
   has_room_ = has_room;

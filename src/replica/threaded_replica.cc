@@ -480,7 +480,7 @@ class ThreadedReplica : public Replica,
         for (std::string& batch : *forward.mutable_batches()) {
           Status status = CheckForwardedBatch(batch, from, options_.find_command);
           if (!status.ok()) {
-            log::error("node {} forwarded what may not enter the log: {}", from, status.message());
+            log::error("node {} forwarded an invalid proposal: {}", from, status.message());
             return false;
           }
           driver_->OnForward(std::move(batch));
@@ -575,7 +575,7 @@ class ThreadedReplica : public Replica,
     // It may be behind: then this node was added after what it knows. A node that never was a
     // member waits to be added.
     if (!driver_->added() || membership_index <= driver_->added()->index) return;
-    log::info("node {} says that this node is no longer a member", peer);
+    log::info("node {} reports that this node is no longer a member", peer);
     Removed();
   }
   void Removed() {
@@ -751,7 +751,7 @@ class ThreadedReplica : public Replica,
     PostBack([this, state] { topology_watch_.OnApplied(state); });
     const std::shared_ptr<const ClusterState> before = info_.SetCluster(state);
     if (std::optional<std::string> moved = SwitchMasterMessage(before->topology, state->topology)) {
-      log::info("clients find the leader at another address: {}", *moved);
+      log::info("the leader's client address changed: {}", *moved);
     }
   }
   void OnDigests(std::vector<DigestPoint> points) override {

@@ -113,10 +113,11 @@ void Worker::LookAtDisk() {
   if (nearly_full != disk_nearly_full_.load()) {
     if (nearly_full) {
       compacts_deletions_ = true;
-      log::warn("the disk is nearly full ({} bytes free, reserve {}): refusing writes that grow",
-                free, options_.disk_reserve_bytes);
+      log::warn(
+          "the disk is nearly full ({} bytes free, reserve {}): refusing writes that add data",
+          free, options_.disk_reserve_bytes);
     } else {
-      log::info("the disk has room again ({} bytes free)", free);
+      log::info("the disk has free space again ({} bytes free)", free);
     }
   }
   disk_nearly_full_.store(nearly_full);

@@ -149,7 +149,7 @@ ParseResult ValueReader::ReadString(char type, std::string_view count, Value* ta
   size_t length = static_cast<size_t>(size);
   if (in_.size() - at_ < length + 2) return ParseResult::kNeedMore;
   std::string_view bytes = in_.substr(at_, length);
-  if (in_.substr(at_ + length, 2) != "\r\n") return Fail("string without its end");
+  if (in_.substr(at_ + length, 2) != "\r\n") return Fail("unterminated string");
   at_ += length + 2;
   if (type == '=' && (length < 4 || bytes[3] != ':')) return Fail("bad verbatim string");
   target->type = type == '$' ? Type::kBulk : type == '!' ? Type::kError : Type::kVerbatim;
@@ -330,7 +330,7 @@ std::string_view TakeEncoded(std::string_view* in) {
   const std::string_view whole = *in;
   for (uint64_t left = 1; left > 0; --left) {
     const size_t line = in->find("\r\n");
-    CHECK_MSG(line != in->npos && line > 0, "an encoded value is cut");
+    CHECK_MSG(line != in->npos && line > 0, "an encoded value is truncated");
     const char type = (*in)[0];
     int64_t number = 0;
     const bool sized = std::string_view("$!=*~>%|").find(type) != std::string_view::npos;

@@ -60,7 +60,7 @@ Arena::Arena() : base_(space_.base()) {
 
 void Arena::Touch(uint64_t bytes) {
   // Failing the script instead would make this replica differ from the others.
-  CHECK_MSG(space_.Extend(bytes), "no memory is left");
+  CHECK_MSG(space_.Extend(bytes), "out of memory");
   touched_ = std::max(touched_, bytes);
 }
 

@@ -247,7 +247,7 @@ void StateCheck::CheckMeta(std::string_view key, std::string_view value) {
   const auto prefix = static_cast<uint8_t>(key[0]);
   const std::string_view user_key = key.substr(kMetaKeyHead);
   if (types::KeyHash(user_key) != ReadBig64(key.data() + 1)) {
-    findings_->Add("key", KeyName(prefix, user_key) + " lies under the hash of another");
+    findings_->Add("key", KeyName(prefix, user_key) + " is stored under the wrong hash");
   }
   if (use_[prefix] == Use::kNone || use_[prefix] == Use::kRemoved) {
     findings_->Add("database", KeyName(prefix, user_key) + " belongs to no database");
@@ -497,7 +497,7 @@ void CheckTogether(const engine::StoppedLog& log, const engine::Applied& applied
   if (log.start_membership.voters.empty() && log.start.index > 0) bad("the log has no membership");
   if (applied.index < log.start.index) {
     bad("the state machine ends at index " + std::to_string(applied.index) +
-        " and the log begins behind index " + std::to_string(log.start.index));
+        " and the log begins after index " + std::to_string(log.start.index));
   }
   if (applied.index > 0 && hard.term < applied.term && applied.index <= log.last.index) {
     bad("the term is " + std::to_string(hard.term) + ", and the last entry applied has term " +

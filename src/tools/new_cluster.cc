@@ -47,7 +47,7 @@ Result<std::string> MakeNewCluster(const NewClusterOptions& options) {
   if (!directory.ok()) return directory.status();
   if (const uint64_t free = FreeDiskBytes(options.data_dir); free < kMinLogFloorBytes) {
     return Status(Code::kNoSpace, "the disk of " + options.data_dir + " is full (" +
-                                      std::to_string(free) + " bytes free): make room for " +
+                                      std::to_string(free) + " bytes free): free at least " +
                                       std::to_string(kMinLogFloorBytes) + " bytes");
   }
   const engine::Identity& identity = (*directory)->identity();
@@ -94,11 +94,11 @@ Result<std::string> MakeNewCluster(const NewClusterOptions& options) {
        .data = std::make_shared<const std::string>(raft::EncodeMembership(alone))});
   RETURN_IF_ERROR((*log)->Append(write));
   RETURN_IF_ERROR((*directory)->EndBackup());
-  return options.data_dir + " is a cluster of its own now: node " +
-         std::to_string(identity.node_id) + " at " + peer.url + ", with the log up to entry " +
-         std::to_string(recovered.last_index) +
-         ".\nStart it, and let other nodes join it with empty directories. Stop what is left of "
-         "its old cluster, or clients find two histories.";
+  return options.data_dir + " is now a separate cluster: node " + std::to_string(identity.node_id) +
+         " at " + peer.url + ", with the log up to entry " + std::to_string(recovered.last_index) +
+         ".\n"
+         "Start it, and let other nodes join it with empty directories. Stop the remaining nodes "
+         "of its old cluster, or clients will see two histories.";
 }
 
 }  // namespace metastore::replica

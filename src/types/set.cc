@@ -248,7 +248,8 @@ Status CheckSet(const engine::View& view, const CollectionHeader& collection,
   const bool integers = (collection.traits & kOtherThanIntegers) == 0;
   if (collection.spread()) {
     uint64_t erased = 0;
-    if (!TakeVarint(&rest, &erased)) return Status::Corruption("a spread set's record is cut off");
+    if (!TakeVarint(&rest, &erased))
+      return Status::Corruption("a spread set's record is truncated");
   }
   std::optional<int64_t> last;
   return CheckElements(view, collection, rest,

@@ -377,7 +377,7 @@ Status CheckSortedSet(const engine::View& view, const CollectionHeader& collecti
                               std::to_string(collection.count) + " members");
   }
   if (Fence(places.First().key()) != low || Fence(places.Last().key()) != high) {
-    return Status::Corruption("other ends than its record says");
+    return Status::Corruption("first or last scores that differ from its record");
   }
   return Status::Ok();
 }

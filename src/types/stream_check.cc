@@ -68,7 +68,7 @@ class StreamCheck {
     Group& group = groups_[is_pending ? number & UINT32_MAX : number];
     // The groups themselves come before their pending entries.
     if (is_pending && group.stored && number != PendingNumber(*group.stored)) {
-      Bad("a pending entry that was left behind");
+      Bad("an orphaned pending entry");
     }
     switch (tag) {
       case kConsumerName:

@@ -255,7 +255,7 @@ TEST(DiskTest, ASnapshotThatTheDiskHasNoRoomForIsNotFetched) {
     return ++written >= 30 && cluster.node(leader).Metric("raft_log_first_index") > absent_from + 1;
   })) << "the log is never cut";
   node.Resume();
-  const std::string waits = "waits until the disk has room";
+  const std::string waits = "waits for disk space";
   EXPECT_TRUE(WaitFor([&] { return node.LogText().find(waits) != std::string::npos; }));
   EXPECT_EQ(node.LogText().find("receiving the snapshot"), std::string::npos);
 

@@ -70,7 +70,7 @@ TEST(FaultTest, ALogThatNobodyReadsStopsNothing) {
   read_all();
   EXPECT_EQ(node.Terminate(), 0);
   read_all();
-  EXPECT_NE(log.find(" lines are missing here"), std::string::npos) << log;
+  EXPECT_NE(log.find(" lines were dropped here"), std::string::npos) << log;
   EXPECT_TRUE(log.ends_with("stopped\n")) << log;
   close(pipe);
   unlink(node.log_file().c_str());

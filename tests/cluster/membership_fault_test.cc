@@ -167,7 +167,7 @@ TEST_F(MembershipFaultTest, AMovedNodeStartsAtItsNewAddressBeforeItHasHeardOfThe
   ASSERT_EQ(cluster.node(1).Terminate(), 0);
   cluster.node(1).Start(Urls(cluster, {0, 1, 2}));
   ASSERT_TRUE(WaitFor([&] { return Reads(cluster.node(1), "k", "v"); }));
-  EXPECT_NE(cluster.node(1).LogText().find("--cluster founds a cluster"), std::string::npos);
+  EXPECT_NE(cluster.node(1).LogText().find("--cluster applies only"), std::string::npos);
 }
 
 TEST_F(MembershipFaultTest, AChangeBesideAnotherWaitsForItsEnd) {

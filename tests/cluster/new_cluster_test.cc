@@ -218,7 +218,7 @@ TEST(NewClusterTest, CopiesOfDifferentMomentsEndWithWhatIsToBeDone) {
   cluster.StartAll();
   ASSERT_TRUE(node.process().WaitExit()) << node.LogText();
   EXPECT_EQ(node.process().exit_code(), 4) << node.LogText();
-  EXPECT_NE(node.LogText().find("put back from"), std::string::npos) << node.LogText();
+  EXPECT_NE(node.LogText().find("restored from"), std::string::npos) << node.LogText();
   EXPECT_EQ(node.LogText().find("CHECK failed"), std::string::npos);
   EXPECT_TRUE(WaitFor([&] { return Ask(cluster.node(1), {"GET", "counter"}) == "\"300\""; }));
 }

@@ -54,7 +54,7 @@ TEST_F(ScriptCommandsTest, AScriptThatWritesMoreThanAnEntryMayHasNoEffects) {
   const std::string script =
       "for i = 1, 520000 do redis.call('SETRANGE', 'k', 1999, 'x') end return 'done'";
   EXPECT_EQ(Run({"EVAL", script, "0"}),
-            Error("ERR the script was stopped: it has written 1 GB, and memory holds all of that"));
+            Error("ERR the script was stopped: it has written 1 GB, the limit for one script"));
   EXPECT_EQ(Run({"EXISTS", "k"}), Int(0));
 }
 

@@ -127,7 +127,7 @@ TEST_F(SortCommandTest, OneValueShownForEveryElementEndsSomewhere) {
   Run({"SET", "big", std::string(64 << 20, 'v')});
   Run({"RPUSH", "many", "g", "g", "g", "g", "g", "g", "g", "g", "g"});
   const resp::Value too_large =
-      Error("ERR what GET finds is too large: ask for fewer elements with LIMIT");
+      Error("ERR the values matched by GET are too large: ask for fewer elements with LIMIT");
   // Not EXPECT_EQ, which would print the reply.
   EXPECT_TRUE(Run({"SORT_RO", "many", "ALPHA", "GET", "bi*"}) == too_large);
   EXPECT_TRUE(Run({"SORT", "many", "ALPHA", "GET", "bi*", "STORE", "target"}) == too_large);
@@ -139,7 +139,7 @@ TEST_F(SortCommandTest, OneValueShownForEveryElementEndsSomewhere) {
 TEST_F(SortCommandTest, OneWeightFoundForEveryElementEndsSomewhere) {
   Run({"SETRANGE", "w_g", std::to_string(100 << 20), "x"});
   Run({"RPUSH", "many", "g", "g", "g", "g", "g", "g"});
-  const resp::Value too_large = Error("ERR what BY finds is too large");
+  const resp::Value too_large = Error("ERR the values matched by BY are too large");
   EXPECT_EQ(Run({"SORT", "many", "BY", "w_*", "ALPHA", "LIMIT", "0", "1"}), too_large);
   EXPECT_EQ(Run({"SORT_RO", "many", "BY", "w_*"}), too_large);
   Run({"LTRIM", "many", "0", "1"});

@@ -65,7 +65,7 @@ TEST(SettingsTest, ValuesThatDoNotFitTogetherAreOneClearLine) {
   EXPECT_EQ(ErrorOf("id 2"), "id 2 has no address: cluster names 1 member");
   EXPECT_EQ(ErrorOf("cluster 127.0.0.1:1"),
             "cluster: '127.0.0.1:1' is not of the form http://host:port");
-  EXPECT_EQ(ErrorOf("cluster http://a:1 http://a:1"), "cluster: http://a:1 stands twice");
+  EXPECT_EQ(ErrorOf("cluster http://a:1 http://a:1"), "cluster: http://a:1 is listed twice");
   EXPECT_EQ(ErrorOf("redis-port 12380"), "port and redis-port are both 12380");
   EXPECT_EQ(ErrorOf("election-timeout 150"),
             "election-timeout must be at least twice heartbeat-interval");

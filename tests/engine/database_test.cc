@@ -145,7 +145,8 @@ TEST_F(DatabaseTest, WhereRocksDbDoesNotSeeThatThereIsRoomAgainTheNodeIsToBeStar
     files_->free_bytes = 1 << 30;
     for (int n = 0;; ++n) Put(n);
   };
-  EXPECT_EXIT(write(), ::testing::ExitedWithCode(EXIT_FAILURE), "has room again, .*start the node");
+  EXPECT_EXIT(write(), ::testing::ExitedWithCode(EXIT_FAILURE),
+              "has free space again, .*restart the node");
 }
 
 TEST_F(DatabaseTest, AFullDiskDoesNotKeepANodeFromStopping) {

@@ -300,7 +300,7 @@ TEST(TlsCredentialsTest, WhatCannotBeUsedIsASentence) {
            {certificate + "tls-key-file /none",
             "cannot load tls-key-file /none: No such file or directory"},
            {certificate + key,
-            "certificates of others can only be verified with a CA: set tls-ca-cert-file or "
+            "peer and client certificates can only be verified with a CA: set tls-ca-cert-file or "
             "tls-ca-cert-dir, or tls-auth-clients no and tls-cluster no"},
            {certificate + key + "tls-ca-cert-file /none",
             "cannot load tls-ca-cert-file /none: No such file or directory"},

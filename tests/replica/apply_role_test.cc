@@ -105,16 +105,16 @@ TEST_F(ApplyRoleTest, NobodyIsAnsweredWithWhatAnotherLifeOfThisRunHasWritten) {
   EXPECT_EQ(outputs_.replies, 2u);
   role_->Apply({Append(3)});
   EXPECT_EXIT(role_->TryApply(), ::testing::ExitedWithCode(raft::kExitMixedCopies),
-              "commands of this run of the node that it never took");
+              "commands of this run of the node that it never accepted");
 }
 
 TEST_F(ApplyRoleTest, ARunThatALaterOneHasFollowedStops) {
   role_->Apply({EntryWith(1, {"APPEND", "key", "x"}, ItemKind::kWrite, 2)});
   EXPECT_TRUE(role_->TryApply());
   role_->Apply({Append(2)});
-  EXPECT_EXIT(
-      role_->TryApply(), ::testing::ExitedWithCode(raft::kExitMixedCopies),
-      "the log knows a later run of this node: .*if the other nodes serve, remove this one");
+  EXPECT_EXIT(role_->TryApply(), ::testing::ExitedWithCode(raft::kExitMixedCopies),
+              "the log holds entries from a later run of this node: .*if the other nodes are "
+              "available, remove this one");
 }
 
 TEST_F(ApplyRoleTest, WhoHelpsDoesNotWaitForTheDisk) {

@@ -100,7 +100,7 @@ TEST(ValueTest, BytesThatAreNoReplyAreRefused) {
   EXPECT_EQ(ErrorOf("$-2\r\n"), "bad string length");
   EXPECT_EQ(ErrorOf("!-1\r\n"), "bad string length");
   EXPECT_EQ(ErrorOf("$9999999999\r\n"), "bad string length");
-  EXPECT_EQ(ErrorOf("$1\r\nab\r\n"), "string without its end");
+  EXPECT_EQ(ErrorOf("$1\r\nab\r\n"), "unterminated string");
   EXPECT_EQ(ErrorOf("=3\r\ntxt\r\n"), "bad verbatim string");
   EXPECT_EQ(ErrorOf("*-2\r\n"), "bad count");
   EXPECT_EQ(ErrorOf("%-1\r\n"), "bad count");

@@ -198,7 +198,7 @@ TEST_F(CheckTest, AKeyUnderAWrongHash) {
     key[5] = static_cast<char>(key[5] ^ 1);
     txn.Put(Family::kMeta, key, record);
   });
-  EXPECT_EQ(Finding(), "damage: key: the key \"k1\" (prefix 0) lies under the hash of another");
+  EXPECT_EQ(Finding(), "damage: key: the key \"k1\" (prefix 0) is stored under the wrong hash");
 }
 
 TEST_F(CheckTest, ARecordThatDoesNotDecode) {
@@ -277,8 +277,7 @@ TEST_F(CheckTest, AListWhoseRowsDoNotFit) {
     txn.Delete(Family::kData, first);
   });
   EXPECT_EQ(Finding(),
-            "damage: value: the key \"dense\" (prefix 0) has a row out of place behind 0 "
-            "others");
+            "damage: value: the key \"dense\" (prefix 0) has a misplaced row after 0 others");
   ChangeState([&](Txn& txn) {
     txn.Put(Family::kData, first, "element");
     txn.Put(Family::kData, counts, "\x05");
@@ -534,7 +533,7 @@ TEST_F(CheckTest, ALogThatBeginsBehindTheStateMachine) {
     CHECK_OK(log->Compact({2, 21}, log->start_membership()));
   });
   EXPECT_EQ(Finding(),
-            "damage: log: the state machine ends at index 20 and the log begins behind index 21");
+            "damage: log: the state machine ends at index 20 and the log begins after index 21");
 }
 
 TEST_F(CheckTest, ALogThatIsLost) {
@@ -563,7 +562,7 @@ TEST_F(CheckTest, FlippedBitsInFilesAreFoundAndNamed) {
   Flip(dir() + "/IDENTITY", 30);
   Flip(dir() + "/db/CURRENT", 4);
   EXPECT_EQ(Finding(),
-            "damage: file: D/db/CURRENT names the generation 000011, which is not there");
+            "damage: file: D/db/CURRENT names the generation 000011, which does not exist");
   Flip(dir() + "/db/CURRENT", 4);
   for (const auto& entry : std::filesystem::directory_iterator(dir() + "/db/000001")) {
     if (!entry.path().filename().string().starts_with("MANIFEST-")) continue;

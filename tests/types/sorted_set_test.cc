@@ -785,7 +785,8 @@ TEST_F(SortedSetTest, TheCheckSeesWhatDoesNotFitTogether) {
             "a spread sorted set's record that does not decode");
   std::string other(rest);
   other.back() = '8';
-  EXPECT_EQ(CheckSortedSet(txn_, header, other).message(), "other ends than its record says");
+  EXPECT_EQ(CheckSortedSet(txn_, header, other).message(),
+            "first or last scores that differ from its record");
 }
 
 TEST_F(SortedSetTest, ACopyHasPlacesOfItsOwn) {

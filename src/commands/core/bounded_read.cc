@@ -50,7 +50,7 @@ void RunWhole(const CommandSpec& spec, ReadContext& context, Args args, int prot
   }
   if (!fits) {
     status = errors::Custom(
-        "ERR no room for the reply: inside a transaction or a script there are 64 MB");
+        "ERR the reply is too large: the limit inside a transaction or script is 64 MB");
   }
   if (status.ok()) return;
   out->resize(start);
@@ -62,8 +62,8 @@ void DropLongReply(size_t start, std::string* out) {
   if (out->size() - start <= kShortBytes) return;
   out->resize(start);
   resp::Writer writer(out, 2);
-  WriteError(errors::Custom("ERR the reply was dropped: those of the transaction exceed 64 MB. The "
-                            "command took effect"),
+  WriteError(errors::Custom("ERR the reply was dropped: the transaction's replies exceed 64 MB. "
+                            "The command took effect"),
              writer);
 }
 

@@ -93,7 +93,7 @@ Status NoRoomForReply() {
 
 Status EntryTooLarge() {
   return Custom(
-      "ERR the commands that were sent just before this one have written too much at once: send it "
+      "ERR earlier commands in the same log entry have written too much at once; send the command "
       "again");
 }
 

@@ -31,7 +31,7 @@ struct Socket {
 
 std::string WhyBroken(const Socket& socket) {
   const bool by_tls = socket.tls != nullptr && !socket.tls->error().empty();
-  return by_tls ? "no TLS with it: " + socket.tls->error() : std::strerror(errno);
+  return by_tls ? "the TLS handshake failed: " + socket.tls->error() : std::strerror(errno);
 }
 
 Status Unreachable(const std::string& url, const std::string& why) {
@@ -67,7 +67,8 @@ Result<JoinAnswer> AskToJoin(const std::string& member_url, const std::string& o
     // The socket blocks, so whoever wants something more has waited for it long enough.
     const TlsStream::Handshake state = socket.tls->ShakeHands();
     if (state == TlsStream::Handshake::kFailed) return Unreachable(member_url, WhyBroken(socket));
-    if (state != TlsStream::Handshake::kDone) return Unreachable(member_url, "it says nothing");
+    if (state != TlsStream::Handshake::kDone)
+      return Unreachable(member_url, "the connection timed out");
   }
 
   peer::Join join;
@@ -88,7 +89,7 @@ Result<JoinAnswer> AskToJoin(const std::string& member_url, const std::string& o
   for (;;) {
     char buffer[TlsStream::kLeastRoom];
     ssize_t got = Receive(socket.fd, socket.tls.get(), buffer, sizeof buffer);
-    if (got == 0) return Unreachable(member_url, "it hung up");
+    if (got == 0) return Unreachable(member_url, "it closed the connection");
     // TLS has things of its own to read.
     if (got < 0 && errno == EAGAIN && SystemClock()->BootNs() < end_ns) continue;
     if (got < 0) return Unreachable(member_url, WhyBroken(socket));

@@ -58,7 +58,7 @@ std::optional<peer::Refusal> PeerHello::Check(const peer::Hello& hello) const {
     refusal.set_membership_index(*without_it);
   }
   if (hello.to() != options.id) {
-    refusal.set_reason("it looks for node " + std::to_string(hello.to()) +
+    refusal.set_reason("it expects node " + std::to_string(hello.to()) +
                        " at the address of node " + std::to_string(options.id));
   } else if (without_it) {
     refusal.set_reason(from + " is not a member of the cluster (RAFT ADD makes it one)");
@@ -66,10 +66,9 @@ std::optional<peer::Refusal> PeerHello::Check(const peer::Hello& hello) const {
     // A history from before version 4 has no id to compare.
     refusal.set_other_history(own.has_history && own.history_id == 0 && HasHistory(hello));
     if (refusal.other_history()) loop_->handler->OnContact(hello.from(), {.other_history = true});
-    refusal.set_reason(
-        from +
-        " comes with another disk than before: it may have lost votes and entries that it "
-        "promised; remove it from the cluster and add it again");
+    refusal.set_reason(from +
+                       " has another disk than before: it may have lost votes and entries that it "
+                       "promised; remove it from the cluster and add it again");
   } else {
     return std::nullopt;
   }

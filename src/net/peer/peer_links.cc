@@ -310,8 +310,10 @@ void PeerLinks::Link::FailTls() {
   const std::string& error = socket_.tls->error();
   if (is_up_ || error.empty()) return Fail();
   if (error != peer_->last_refusal) {
-    log::error("no TLS with node {}: {} (tls-cluster and the CA must be the same on every node)",
-               peer_->id, error);
+    log::error(
+        "the TLS handshake failed with node {}: {} (tls-cluster and the CA must be the same on "
+        "every node)",
+        peer_->id, error);
     peer_->last_refusal = error;
   }
   FailForLong();

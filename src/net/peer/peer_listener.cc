@@ -93,7 +93,7 @@ Status PeerListener::Listen() {
   if (fd_ >= 0) setsockopt(fd_, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
   if (fd_ < 0 || bind(fd_, reinterpret_cast<sockaddr*>(&address.bytes), address.length) != 0 ||
       listen(fd_, 128) != 0) {
-    const char* advice = errno == EADDRNOTAVAIL ? "; check --id and --cluster, or say --peer-listen"
+    const char* advice = errno == EADDRNOTAVAIL ? "; check --id and --cluster, or set --peer-listen"
                                                 : "; is another node running there?";
     Status status = Status::IoError("cannot listen for peers on " + where + ": " +
                                     std::strerror(errno) + advice);
@@ -217,7 +217,7 @@ void PeerListener::ShakeHands(Connection* with) {
     socket.Receive(read_buffer_.data(), read_buffer_.size());
     Refuse(&socket,
            hello_->NewRefusal(
-               "this node speaks TLS with others, which needs tls-cluster yes on every node"));
+               "this node uses TLS between peers, which needs tls-cluster yes on every node"));
   }
   socket.Close();
 }
@@ -242,7 +242,7 @@ void PeerListener::TakeFrames(Connection* from) {
     if (frame->type == FrameType::kPing) continue;
     last_contact_ns_[from->peer] = loop_->now_ns;
     if (!loop_->handler->OnFrame(from->peer, *frame)) {
-      return Reject(from, "a frame makes no sense");
+      return Reject(from, "a frame is invalid");
     }
   }
   // Bytes are moved to the front only when most of the buffer is behind us, or a long frame needs
@@ -266,11 +266,11 @@ void PeerListener::Reject(Connection* from, const std::string& reason) {
     WarnOfStranger(
         "refusing a connection to the peer port: it speaks TLS, for which this node needs "
         "tls-cluster yes");
-    Refuse(
-        &from->socket,
-        hello_->NewRefusal("this node speaks no TLS"));  // which is how the other side hears of it
+    Refuse(&from->socket,
+           hello_->NewRefusal(
+               "this node does not use TLS"));  // which is how the other side hears of it
   } else {
-    WarnOfStranger("something that is no node connects to the peer port: " + reason);
+    WarnOfStranger("a client that is not a node connected to the peer port: " + reason);
   }
   from->socket.Close();
 }

@@ -107,7 +107,7 @@ class PeerTransport : public replica::Transport {
 Result<std::unique_ptr<replica::Transport>> MakePeerTransport(const PeerTransportOptions& options) {
   auto loop = std::make_unique<PeerLoop>(options);
   if (loop->base == nullptr || loop->wake_fd < 0) {
-    return Status::IoError("cannot make an event loop");
+    return Status::IoError("cannot create an event loop");
   }
   auto transport = std::make_unique<PeerTransport>(std::move(loop));
   if (options.listen) RETURN_IF_ERROR(transport->Listen());

@@ -9,7 +9,7 @@ namespace {
 Status Bad(const std::string& what) { return Status::Corruption(what); }
 
 Status CheckTransaction(const Item& transaction, CommandFinder find_command) {
-  if (transaction.args.size() != 2) return Bad("a transaction of other than two parts");
+  if (transaction.args.size() != 2) return Bad("a transaction that does not have two parts");
   std::string_view keys = transaction.args[0];
   for (WatchedKeyView watched;;) {
     Status next = TakeWatchedKey(&keys, &watched);
@@ -22,7 +22,7 @@ Status CheckTransaction(const Item& transaction, CommandFinder find_command) {
     if (next.code() == Code::kNotFound) return Status::Ok();
     RETURN_IF_ERROR(next);
     if (item.kind != ItemKind::kWrite && item.kind != ItemKind::kRead) {
-      return Bad("a transaction with other than commands");
+      return Bad("a transaction with an item that is not a command");
     }
     RETURN_IF_ERROR(CheckItem(item, find_command).status());
   }
@@ -37,8 +37,8 @@ Result<const commands::CommandSpec*> CheckItem(const Item& item, CommandFinder f
     if (item.args.size() % 2 != 0) return Bad("an expiry without its deadline");
     for (size_t i = 0; i < item.args.size(); i += 2) {
       int64_t deadline_ms;
-      if (item.args[i].size() < types::kMetaKeyHead) return Bad("an expiry of no key");
-      if (!ParseInt64(item.args[i + 1], &deadline_ms)) return Bad("an expiry at no time");
+      if (item.args[i].size() < types::kMetaKeyHead) return Bad("an expiry with an invalid key");
+      if (!ParseInt64(item.args[i + 1], &deadline_ms)) return Bad("an expiry with an invalid time");
     }
     return nullptr;
   }
@@ -85,7 +85,7 @@ Status CheckForwardedBatch(std::string_view batch, raft::NodeId from, CommandFin
     RETURN_IF_ERROR(CheckItem(item, find_command).status());
     if (item.kind == ItemKind::kTopology) RETURN_IF_ERROR(CheckTopologySpeaker(item.args, from));
   }
-  return count == header.count ? Status::Ok() : Bad("a batch with another number of items");
+  return count == header.count ? Status::Ok() : Bad("a batch with the wrong number of items");
 }
 
 }  // namespace metastore::replica

@@ -38,7 +38,7 @@ Status Add(const MembershipChange::Add& add, raft::Position at, raft::Membership
   }
   if (id == 0) id = std::max(highest, raft::Members(*target).back()) + 1;
   if (id > kMaxNodeId) {
-    return Status::InvalidArgument("node ids go from 1 to " + std::to_string(kMaxNodeId));
+    return Status::InvalidArgument("node ids range from 1 to " + std::to_string(kMaxNodeId));
   }
   *added = id;
   raft::Peer* known = FindPeer(target, id);

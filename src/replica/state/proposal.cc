@@ -127,7 +127,7 @@ engine::EntrySettings EntryReader::SettingsAfter(const engine::EntrySettings& be
 void EntryReader::ReadHeaderOrEnd() {
   if (IsOfNewerProgram(rest_)) {
     EndProcess(EXIT_FAILURE,
-               "the log holds commands of a newer metaStore: start this node with the program that "
+               "the log holds commands of a newer metaStore: start this node with the version that "
                "the others run, nothing is lost");
   }
   CHECK_OK(ReadHeader());
@@ -172,7 +172,7 @@ Status TakeWatchedKey(std::string_view* in, WatchedKeyView* watched) {
   if (!TakeByte(in, &db) || !TakeBig64(in, &watched->version) || !TakeBytes(in, &watched->key)) {
     return Bad("short watched key");
   }
-  if (db >= engine::kDatabases) return Bad("watched key in no database");
+  if (db >= engine::kDatabases) return Bad("watched key in an invalid database");
   watched->db = db;
   return Status::Ok();
 }
@@ -180,7 +180,7 @@ Status TakeWatchedKey(std::string_view* in, WatchedKeyView* watched) {
 Status ReadBatch(std::string_view batch, BatchHeader* header) {
   std::string_view fields;
   if (!TakeBytes(&batch, &fields) || !TakeHeader(&fields, header)) return Bad("short batch");
-  if (!batch.empty()) return Bad("bytes behind the batch");
+  if (!batch.empty()) return Bad("trailing bytes after the batch");
   return Status::Ok();
 }
 

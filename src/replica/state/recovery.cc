@@ -37,7 +37,7 @@ Status RecoverLog(const engine::Engine& engine, engine::LogStore* log, raft::Con
     std::optional<std::string> membership = engine.ReadFlushed(engine::kMembershipKey);
     if (!membership) {
       return Status::Corruption("the state machine at index " + std::to_string(applied.index) +
-                                " does not say who its members are");
+                                " has no membership record");
     }
     write.snapshot = raft::SnapshotMetadata{applied.index, applied.term,
                                             StateMachine::DecodeMembership(*membership).membership};
@@ -45,7 +45,7 @@ Status RecoverLog(const engine::Engine& engine, engine::LogStore* log, raft::Con
   }
   if (applied.index < log->start().index) {
     return Status::Corruption("the state machine ends at index " + std::to_string(applied.index) +
-                              " and the log begins behind index " +
+                              " and the log begins after index " +
                               std::to_string(log->start().index) +
                               ": entries between them are lost; restore this node from its peers");
   }

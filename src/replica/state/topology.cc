@@ -39,10 +39,10 @@ bool IsName(std::string_view name) {
 Status ParseAnnounce(commands::Args args, TopologyNode* node) {
   const bool has_tls_port = args.size() == kAnnounceTlsArgs;
   if (args.size() != kAnnounceArgs && !has_tls_port) {
-    return Bad("an announcement of other than five or six words");
+    return Bad("an announcement that does not have five or six fields");
   }
   uint64_t port, tls_port = 0;
-  if (!ParseId(args[1], &node->id)) return Bad("an announcement of no node");
+  if (!ParseId(args[1], &node->id)) return Bad("an announcement with an invalid node id");
   if (!IsName(args[2])) return Bad("an announcement without a name");
   if (!IsClientHost(args[3])) return Bad("an announcement without a host");
   if (!ParseNumber(args[4], UINT16_MAX, &port, has_tls_port ? 0 : 1) ||
@@ -58,11 +58,12 @@ Status ParseAnnounce(commands::Args args, TopologyNode* node) {
 
 Status ParseLead(commands::Args args, raft::Term* term, raft::NodeId* leader,
                  std::vector<raft::NodeId>* down) {
-  if (args.size() < kLeadArgs) return Bad("a leader's word without a leader");
-  if (!ParseNumber(args[1], INT64_MAX, term)) return Bad("a leader's word of no term");
-  if (!ParseId(args[2], leader)) return Bad("a leader's word of no leader");
+  if (args.size() < kLeadArgs) return Bad("a leader report without a leader");
+  if (!ParseNumber(args[1], INT64_MAX, term)) return Bad("a leader report with an invalid term");
+  if (!ParseId(args[2], leader)) return Bad("a leader report with an invalid leader id");
   for (std::string_view arg : args.subspan(kLeadArgs)) {
-    if (!ParseId(arg, &down->emplace_back())) return Bad("no node is down");
+    if (!ParseId(arg, &down->emplace_back()))
+      return Bad("an invalid id among the nodes that are down");
   }
   return Status::Ok();
 }

@@ -303,7 +303,7 @@ constexpr CommandSpec kSubcommands[] = {
     Change("deluser", AclDelUser, "O(1) amortized time considering the typical user.",
            "Deletes users and closes their connections."),
     LocalSpec("dryrun", -4, kOthers, 0, AclDryRun, "server", "7.0.0", "O(1).",
-              "Tells whether a user may run a command, without running it."),
+              "Returns whether a user may run a command, without running it."),
     LocalSpec("genpass", -2, kOwn, 0, AclGenPass, "server", "6.0.0", "O(1)",
               "Makes a random password."),
     LocalSpec("getuser", 3, kOthers, 0, AclGetUser, "server", "6.0.0",
@@ -328,8 +328,7 @@ constexpr CommandSpec kSubcommands[] = {
 };
 
 constexpr CommandSpec kTable[] = {
-    ContainerSpec("acl", "server", "6.0.0", "Commands about users and what they may do.",
-                  kSubcommands),
+    ContainerSpec("acl", "server", "6.0.0", "Manages users and their permissions.", kSubcommands),
 };
 
 }  // namespace

@@ -335,7 +335,7 @@ constexpr CommandSpec kClusterSubcommands[] = {
     LocalSpec("help", 2, kAnyTime | kNeedsCluster, 0, ClusterHelp, kGroup, "5.0.0", "O(1)",
               "Lists the subcommands."),
     LocalSpec("info", 2, kPlain, 0, ClusterInfo, kGroup, "3.0.0", "O(1)",
-              "Tells how the cluster is."),
+              "Returns the state of the cluster."),
     LocalSpec("keyslot", 3, kPlain, 0, ClusterKeySlot, kGroup, "3.0.0",
               "O(N) where N is the number of bytes in the key", "Returns the slot of a key."),
     LocalSpec("links", 2, kPlain, 0, ClusterLinks, kGroup, "7.0.0", kPerNode,
@@ -363,9 +363,9 @@ constexpr CommandSpec kTable[] = {
     LocalSpec("asking", 1, kOfConnection, kAclConnection, Asking, kGroup, "3.0.0", "O(1)",
               "Does nothing: no node redirects."),
     LocalSpec("readonly", 1, kOfConnection | kAnyTime, kAclConnection, ReadOnly, kGroup, "3.0.0",
-              "O(1)", "Says that this connection reads from replicas."),
+              "O(1)", "Marks this connection as reading from replicas."),
     LocalSpec("readwrite", 1, kOfConnection | kAnyTime, kAclConnection, ReadWrite, kGroup, "3.0.0",
-              "O(1)", "Ends READONLY."),
+              "O(1)", "Cancels READONLY."),
 };
 
 }  // namespace

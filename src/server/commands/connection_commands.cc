@@ -579,7 +579,7 @@ Status ClientUnblock(LocalContext& ctx, Args args, Writer& reply) {
 
 constexpr CommandSpec kClientSubcommands[] = {
     LocalSpec("caching", 3, kOwn, kAclConnection, ClientCaching, kGroup, "6.0.0", "O(1)",
-              "Says what the next command does with the keys that it reads."),
+              "Sets whether the keys that the next command reads are tracked."),
     LocalSpec("getname", 2, kOwn, kAclConnection, ClientGetName, kGroup, "2.6.9", "O(1)",
               "Returns the name of the connection."),
     LocalSpec("getredir", 2, kOwn, kAclConnection, ClientGetRedir, kGroup, "6.0.0", "O(1)",
@@ -601,20 +601,20 @@ constexpr CommandSpec kClientSubcommands[] = {
     LocalSpec("pause", -3, kOthers, kAclConnection, ClientPause, kGroup, "3.0.0", "O(1)",
               "Holds commands of this node's clients back for some time."),
     LocalSpec("reply", 3, kOwn, kAclConnection, ClientReply, kGroup, "3.2.0", "O(1)",
-              "Says whether the connection wants replies."),
+              "Sets whether the connection gets replies."),
     LocalSpec("setinfo", 4, kOwn, kAclConnection, ClientSetInfo, kGroup, "7.2.0", "O(1)",
               "Names the client library and its version."),
     LocalSpec("setname", 3, kOwn, kAclConnection, ClientSetName, kGroup, "2.6.9", "O(1)",
               "Names the connection."),
     LocalSpec("tracking", -3, kOwn | kAfterReplies, kAclConnection, ClientTracking, kGroup, "6.0.0",
               "O(1); O(N) in the prefixes given.",
-              "Begins or ends to tell of changes of keys that the connection has read."),
+              "Enables or disables invalidation messages for keys that the connection has read."),
     LocalSpec("trackinginfo", 2, kOwn, kAclConnection, ClientTrackingInfo, kGroup, "6.2.0", "O(1)",
-              "Says how the connection's client-side cache is kept."),
+              "Returns the connection's tracking settings."),
     LocalSpec("unblock", -3, kOthers, kAclConnection, ClientUnblock, kGroup, "5.0.0", "O(1)",
-              "Ends the wait of a client that is blocked."),
+              "Unblocks a blocked client."),
     LocalSpec("unpause", 2, kOthers, kAclConnection, ClientUnpause, kGroup, "6.2.0",
-              "O(N) Where N is the number of paused clients", "Ends CLIENT PAUSE."),
+              "O(N) Where N is the number of paused clients", "Cancels CLIENT PAUSE."),
 };
 
 constexpr CommandSpec kTable[] = {

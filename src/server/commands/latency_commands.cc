@@ -229,7 +229,7 @@ constexpr uint32_t kAdminFlags = kAdmin | kNoscript | kAnyTime;
 
 constexpr CommandSpec kSubcommands[] = {
     LocalSpec("doctor", 2, kAdminFlags, 0, Doctor, kGroup, "2.8.13", "O(1)",
-              "Says what took too long, and what to look at."),
+              "Reports latency events with advice."),
     LocalSpec("graph", 3, kAdminFlags, 0, Graph, kGroup, "2.8.13", "O(1)",
               "Draws the latest samples of an event."),
     LocalSpec("help", 2, kAnyTime, 0, Help, kGroup, "2.8.13", "O(1)", "Lists the subcommands."),
@@ -241,7 +241,7 @@ constexpr CommandSpec kSubcommands[] = {
     LocalSpec("latest", 2, kAdminFlags, 0, Latest, kGroup, "2.8.13", "O(1)",
               "Shows the last sample of each event, and its worst."),
     LocalSpec("reset", -2, kAdminFlags, 0, Reset, kGroup, "2.8.13", "O(1)",
-              "Forgets the samples of some events, or of all."),
+              "Discards the samples of some events, or of all."),
 };
 
 constexpr CommandSpec kTable[] = {

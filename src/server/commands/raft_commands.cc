@@ -16,7 +16,7 @@ Status ParseNode(std::string_view text, raft::NodeId* id) {
   int64_t number;
   if (!ParseInt64(text, &number) || number < 1 ||
       number > static_cast<int64_t>(replica::kMaxNodeId)) {
-    return errors::Custom("ERR node ids go from 1 to " + std::to_string(replica::kMaxNodeId));
+    return errors::Custom("ERR node ids range from 1 to " + std::to_string(replica::kMaxNodeId));
   }
   *id = static_cast<raft::NodeId>(number);
   return Status::Ok();
@@ -177,7 +177,7 @@ Status RaftHelp(LocalContext&, Args, resp::Writer& reply) {
              "    Make a learner a voter when it has caught up.",
              "RECONFIGURE [ADD <id> <url> [LEARNER]] ... [REMOVE <id>] ...",
              "    Several changes as one.", "REMOVE <id> [<id> ...]", "    Remove nodes. They end.",
-             "STATUS", "    Tell how this node and its peers are.", "TRANSFER [<id>]",
+             "STATUS", "    Return the status of this node and its peers.", "TRANSFER [<id>]",
              "    Hand leadership to that node, or to the best one."},
             reply);
   return Status::Ok();
@@ -201,9 +201,9 @@ constexpr CommandSpec kRaftSubcommands[] = {
     LocalSpec("remove", -3, kAdministers, kDangerous, RaftRemove, "server", "0.1.0", "O(N)",
               "Removes nodes from the cluster."),
     LocalSpec("status", 2, kAdmin | kAnyTime, kDangerous, RaftStatus, "server", "0.1.0", "O(N)",
-              "Tells how this node and its peers are."),
+              "Returns the status of this node and its peers."),
     LocalSpec("transfer", -2, kAdministers, kDangerous, RaftTransfer, "server", "0.1.0", "O(1)",
-              "Hands leadership over."),
+              "Transfers leadership."),
 };
 
 constexpr CommandSpec kSpecs[] = {

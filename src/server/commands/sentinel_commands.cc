@@ -247,9 +247,9 @@ constexpr std::string_view kPerNode = "O(N) where N is the number of nodes";
 
 constexpr CommandSpec kSubcommands[] = {
     LocalSpec("ckquorum", 3, kAdmin, 0, CheckQuorum, kGroup, "2.8.4", kPerNode,
-              "Tells whether this node reaches a majority."),
+              "Returns whether this node reaches a majority."),
     LocalSpec("failover", 3, kAdmin | kNoMulti, 0, Failover, kGroup, "2.8.4", "O(1)",
-              "Hands leadership to another node."),
+              "Transfers leadership to another node."),
     LocalSpec("get-master-addr-by-name", 3, kAdmin, 0, GetMasterAddress, kGroup, "2.8.4", "O(1)",
               "Returns the leader's address."),
     LocalSpec("help", 2, kAnyTime, 0, Help, kGroup, "6.2.0", "O(1)", "Lists the subcommands."),

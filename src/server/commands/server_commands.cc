@@ -58,7 +58,7 @@ Status ReloadTls(Server& server, Args args, const Settings& now) {
     if (!EqualsIgnoreCase(args[i].substr(0, 4), "tls-")) continue;
     const Status loaded = server.ReloadTls(now);
     if (loaded.ok()) return loaded;
-    log::warn("TLS stays as it was: {}", loaded.message());
+    log::warn("the TLS configuration is unchanged: {}", loaded.message());
     return SetError(args[i], "Unable to update TLS configuration. Check server logs.");
   }
   return Status::Ok();
@@ -527,7 +527,7 @@ constexpr CommandSpec kSlowlogSubcommands[] = {
     LocalSpec("len", 2, kSlowlogFlags, 0, SlowlogLen, kGroup, "2.2.12", "O(1)",
               "Counts the slow commands that are kept."),
     LocalSpec("reset", 2, kSlowlogFlags, 0, SlowlogReset, kGroup, "2.2.12", "O(1)",
-              "Forgets the slow commands."),
+              "Discards the slow commands."),
 };
 
 constexpr CommandSpec MemoryUsageSpec() {
@@ -555,7 +555,7 @@ constexpr CommandSpec DebugSpec() {
 
 constexpr CommandSpec kMemorySubcommands[] = {
     LocalSpec("doctor", 2, 0, 0, MemoryDoctor, kGroup, "4.0.0", "O(1)",
-              "Says what bounds the memory."),
+              "Lists the options that limit memory use."),
     LocalSpec("help", 2, kAnyTime, 0, MemoryHelp, kGroup, "4.0.0", "O(1)",
               "Lists the subcommands."),
     LocalSpec("malloc-stats", 2, 0, 0, MemoryMallocStats, kGroup, "4.0.0", "O(1)",
@@ -580,11 +580,11 @@ constexpr CommandSpec kTable[] = {
     LocalSpec("info", -1, kAnyTime, kAclDangerous, Info, kGroup, "1.0.0", "O(1)",
               "Describes this node."),
     LocalSpec("time", 1, kAnyTime | kFast, 0, Time, kGroup, "2.6.0", "O(1)",
-              "Tells this node's time."),
+              "Returns this node's time."),
     LocalSpec("monitor", 1, kAdmin | kNoscript | kAnyTime | kAfterReplies, 0, Monitor, kGroup,
               "1.0.0", "O(1) for each command.", "Shows every command that this node takes."),
     LocalSpec("role", 1, kAdminFast, kAclAdmin | kAclDangerous, Role, kGroup, "2.8.12", "O(1)",
-              "Tells whether this node leads, and who its peers are."),
+              "Returns whether this node leads, and who its peers are."),
     LocalSpec("lastsave", 1, kAnyTime | kFast, kAclAdmin | kAclDangerous, LastSave, kGroup, "1.0.0",
               "O(1)", "Returns when the last backup was made."),
     LocalSpec("save", 1, kSaveFlags | kNoMulti, 0, Save, kGroup, "1.0.0", "O(1)",
@@ -592,9 +592,9 @@ constexpr CommandSpec kTable[] = {
     LocalSpec("bgsave", -1, kSaveFlags, 0, BgSave, kGroup, "1.0.0", "O(1)",
               "Begins to write a backup into the data directory."),
     LocalSpec("bgrewriteaof", 1, kSaveFlags, 0, BgRewriteAof, kGroup, "1.0.0", "O(1)",
-              "Does nothing: the log is cut by itself."),
+              "Does nothing: the log is truncated automatically."),
     LocalSpec("shutdown", -1, kAdminFlags | kNoMulti | kAllowBusy, 0, Shutdown, kGroup, "1.0.0",
-              "O(1)", "Hands leadership over and stops this node."),
+              "O(1)", "Transfers leadership and stops this node."),
     DebugSpec(),
     ContainerSpec("slowlog", kGroup, "2.2.12", "Commands about slow commands.",
                   kSlowlogSubcommands),

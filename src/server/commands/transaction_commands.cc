@@ -66,7 +66,7 @@ constexpr CommandSpec WatchSpec() {
   spec.group = kGroup;
   spec.since = "2.2.0";
   spec.complexity = "O(1) for every key.";
-  spec.summary = "Makes the next EXEC depend on keys that nobody changes until then.";
+  spec.summary = "Aborts the next EXEC if any of the keys changes before it.";
   spec.key_specs[0] = {{1, -1, 1}, commands::KeyAccess::kRO, 0};
   return spec;
 }
@@ -74,14 +74,14 @@ constexpr CommandSpec WatchSpec() {
 constexpr CommandSpec kSpecs[] = {
     LocalSpec("discard", 1, kQuick | commands::kNeverQueued, commands::kAclTransaction, Discard,
               kGroup, "2.0.0", "O(N), when N is the number of queued commands",
-              "Forgets the commands that were queued."),
+              "Discards the commands that were queued."),
     LocalSpec("exec", 1, kAlways | commands::kSkipSlowlog | commands::kExecutes,
               commands::kAclTransaction, ExecWithoutMulti, kGroup, "1.2.0",
               "Depends on commands in the transaction", "Runs the commands that were queued."),
     LocalSpec("multi", 1, kQuick | commands::kNeverQueued, commands::kAclTransaction, Multi, kGroup,
               "1.2.0", "O(1)", "Queues the commands that follow until EXEC."),
     LocalSpec("unwatch", 1, kQuick, commands::kAclTransaction, Unwatch, kGroup, "2.2.0", "O(1)",
-              "Forgets the keys that are watched."),
+              "Stops watching all keys."),
     WatchSpec(),
 };
 

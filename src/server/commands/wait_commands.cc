@@ -54,9 +54,10 @@ Status WaitAof(LocalContext& ctx, Args args, Writer& reply) {
 
 constexpr CommandSpec kTable[] = {
     LocalSpec("wait", 3, kAfterReplies, kAclConnection, Wait, "generic", "3.0.0", "O(1)",
-              "Waits until so many other nodes hold what was acknowledged to the client."),
+              "Waits until a number of other nodes hold the client's acknowledged writes."),
     LocalSpec("waitaof", 4, kNoscript | kAfterReplies, kAclConnection, WaitAof, "generic", "7.2.0",
-              "O(1)", "The same, of what is synced to disk."),
+              "O(1)",
+              "Waits until a number of other nodes have synced the client's writes to disk."),
 };
 
 }  // namespace

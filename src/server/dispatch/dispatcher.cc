@@ -427,8 +427,8 @@ void Dispatcher::TurnAway(Session* session) {
   if (turn_.boot_ns() < next_http_warning_ns_) return;
   next_http_warning_ns_ = turn_.boot_ns() + kHttpWarningIntervalNs;
   log::warn(
-      "client {} {} closed: it sends HTTP to the Redis port, perhaps for a web page that attacks "
-      "this node",
+      "client {} {} closed: it sends HTTP to the Redis port, which may be a cross-protocol attack "
+      "from a web page",
       session->id(), session->peer_address);
 }
 

@@ -66,7 +66,7 @@ std::string MetricsText(Server& server) {
   text.Counter("net_input_bytes_total", "Bytes received from clients.", stats.bytes_in);
   text.Counter("net_output_bytes_total", "Bytes sent to clients.", stats.bytes_out);
   text.Counter("batches_total", "Batches of commands handed to the replica.", stats.batches);
-  text.Counter("loop_turns_total", "Turns of the io loops.", stats.turns);
+  text.Counter("loop_turns_total", "Iterations of the io event loops.", stats.turns);
 
   text.Type("command_calls_total", "counter", "Calls by command.");
   for (uint32_t i = 0; i < stats.commands.size(); ++i) {
@@ -76,7 +76,7 @@ std::string MetricsText(Server& server) {
                 stats.commands[i].calls);
   }
   text.Type("command_latency_seconds", "histogram",
-            "From the turn that took a command to the turn that answered it.");
+            "Time from accepting a command to answering it.");
   text.Buckets("command_latency_seconds", "read", stats.read_latency);
   text.Buckets("command_latency_seconds", "write", stats.write_latency);
 
@@ -105,8 +105,8 @@ std::string MetricsText(Server& server) {
   text.Gauge("raft_alarms", "Conditions that need an operator; INFO raft describes them.",
              raft.alarms.size());
   text.Counter("raft_snapshots_installed_total", "Snapshots installed.", raft.snapshots_installed);
-  text.Counter("expired_keys_total", "Keys deleted because they were due.", raft.expired_keys);
-  text.Counter("expired_fields_total", "Fields of hashes deleted because they were due.",
+  text.Counter("expired_keys_total", "Keys deleted because they expired.", raft.expired_keys);
+  text.Counter("expired_fields_total", "Fields of hashes deleted because they expired.",
                raft.expired_fields);
   text.Type("raft_peer_match_index", "gauge", "Highest index known on a peer (leader only).");
   for (const replica::PeerInfo& peer : raft.peers) {

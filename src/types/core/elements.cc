@@ -74,7 +74,7 @@ Status CheckElements(const engine::View& view, const CollectionHeader& header,
       if (it->key().size() < kRowHead) return Status::Corruption("a row without a name");
       const std::string_view name = it->key().substr(kRowHead);
       if (HashOf(name) != RowHash(it->key())) {
-        return Status::Corruption("a row that lies under the hash of another");
+        return Status::Corruption("a row that is stored under the wrong hash");
       }
       RETURN_IF_ERROR(check(name, it->value()));
     }

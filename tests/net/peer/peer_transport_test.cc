@@ -409,12 +409,10 @@ TEST(PeerTlsTest, ANodeWithAndOneWithoutTlsRefuseEachOther) {
   Peer with(1, nullptr, {}, &SharedTls().credentials);
   Peer without(2, nullptr, {{1, {Url("127.0.0.1", with.port())}}});
   with.AtTurn([&] { with.transport().SetPeers({{2, {Url("127.0.0.1", without.port())}}}); });
-  for (const char* line :
-       {"node 1 refuses this node: this node speaks TLS with others, which needs tls-cluster yes "
-        "on "
-        "every node\n",
-        "no TLS with node 2: the other side does not speak TLS (tls-cluster and the CA must be the "
-        "same on every node)\n"}) {
+  for (const char* line : {"node 1 refuses this node: this node uses TLS between peers, which "
+                           "needs tls-cluster yes on every node\n",
+                           "the TLS handshake failed with node 2: the other side does not speak "
+                           "TLS (tls-cluster and the CA must be the same on every node)\n"}) {
     EXPECT_TRUE(log.WaitFor(line, [&] { ASSERT_TRUE(with.WaitTurns(1)); }));
   }
   EXPECT_FALSE(with.HasLink(2));
@@ -430,8 +428,9 @@ TEST(PeerTlsTest, ANodeOfAnotherCaIsRefused) {
   Load(&credentials, tls.Options(stranger.Issue("node-of-another-ca")));
   Peer good(1, nullptr, {}, &tls.credentials);
   Peer bad(2, nullptr, {{1, {Url("127.0.0.1", good.port())}}}, &credentials);
-  EXPECT_TRUE(log.WaitFor("no TLS with node 1: tlsv1 alert unknown ca (tls-cluster and",
-                          [&] { ASSERT_TRUE(bad.WaitTurns(1)); }));
+  EXPECT_TRUE(
+      log.WaitFor("the TLS handshake failed with node 1: tlsv1 alert unknown ca (tls-cluster and",
+                  [&] { ASSERT_TRUE(bad.WaitTurns(1)); }));
   EXPECT_FALSE(bad.HasLink(1));
 }
 

@@ -171,7 +171,7 @@ TEST(ProposalTest, AnEntryOfANewerProgramEndsTheProcessWithASentence) {
   entry[0] = static_cast<char>(engine::kMachineVersion + 1);
   EXPECT_EQ(EntryReader(entry).ReadHeader().code(), Code::kCorruption);
   EXPECT_EXIT(EntryReader(entry).ReadHeaderOrEnd(), ::testing::ExitedWithCode(EXIT_FAILURE),
-              "start this node with the program that the others run");
+              "start this node with the version that the others run");
 }
 
 TEST(ProposalTest, RandomDamageNeverReadsOutOfBounds) {

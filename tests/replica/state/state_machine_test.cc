@@ -148,7 +148,7 @@ std::vector<resp::Value> Elements(std::string_view reply) {
 }
 
 bool IsEntryTooLarge(const resp::Value& value) {
-  return value.IsError() && value.text.starts_with("ERR the commands that were sent");
+  return value.IsError() && value.text.starts_with("ERR earlier commands in the same");
 }
 
 // Only the node that took a read runs it, so it must not use up what the next write draws from.
@@ -294,6 +294,7 @@ TEST(StateMachineTest, AWatchOfAMissingKeyFailsOnlyIfTheKeyExistedMeanwhile) {
     EXPECT_TRUE(WatchHolds({"SET k v", end, "WATCH", fill, clear, "DEL k"})) << end;
   }
   EXPECT_FALSE(WatchHolds({"SET k v PX 1", "WATCH", "SET k v", "DEL k"}));
+  EXPECT_FALSE(WatchHolds({"WATCH", "SET k v PXAT 1"}));
   EXPECT_TRUE(WatchHolds({"SET j v", "WATCH", "SWAPDB 0 1", "FLUSHALL"}));
 }
 
@@ -620,7 +621,7 @@ TEST(StateMachineTest, AnEntryThatWroteMuchRefusesFurtherCommands) {
                        std::make_shared<const std::string>(std::move(data))};
   };
   constexpr uint32_t kTooMany = 520'000;
-  constexpr std::string_view kDone = ":2000\r\n", kRefused = "-ERR the commands that were sent";
+  constexpr std::string_view kDone = ":2000\r\n", kRefused = "-ERR earlier commands in the same";
   testing_support::MemoryEngine engine;
   StateMachine machine(&engine, 1, 1, FindCommand);
   std::vector<LaneReply> replies;
@@ -699,7 +700,7 @@ TEST(StateMachineTest, WhatOthersWroteInItsEntryRefusesATransactionWholeOrNotAtA
       ++done;
       EXPECT_EQ(Elements(bytes).back(), resp::Value::Integer(2 * done));
     } else {
-      EXPECT_TRUE(bytes.starts_with("-ERR the commands that were sent")) << bytes;
+      EXPECT_TRUE(bytes.starts_with("-ERR earlier commands in the same")) << bytes;
       ++refused;
     }
   }

@@ -44,7 +44,7 @@ TEST_F(BlockedTest, AnElementComesToTheClientThatWaits) {
   EXPECT_EQ(Run(client, "BLPOP k 0"), "");
   EXPECT_TRUE(client.session()->blocked);
   EXPECT_EQ(server_.Stats().blocking_keys, 1u);
-  EXPECT_FALSE(client.Send("PING")) << "it says nothing more while it waits";
+  EXPECT_FALSE(client.Send("PING")) << "the connection timed out more while it waits";
   EXPECT_EQ(Run(other, "SET unrelated v"), "+OK\r\n");
   EXPECT_EQ(client.Received(), "");
   EXPECT_EQ(Run(other, "RPUSH k a"), ":1\r\n");

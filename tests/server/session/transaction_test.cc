@@ -352,9 +352,9 @@ TEST_F(TransactionTest, TheRepliesOfOneThatOnlyReadsAreBoundedTogether) {
   Run(session, "SET k " + std::string(30 << 20, 'v'));
   const std::string fill = "FILL " + std::to_string(30 << 20);
   const std::string refused =
-      "ERR no room for the reply: inside a transaction or a script there are 64 MB";
+      "ERR the reply is too large: the limit inside a transaction or script is 64 MB";
   const std::string dropped =
-      "ERR the reply was dropped: those of the transaction exceed 64 MB. The command took effect";
+      "ERR the reply was dropped: the transaction's replies exceed 64 MB. The command took effect";
   Pipeline(session, {"MULTI", "GET k", "GET k"});
   // It begins below 64 MB.
   Pipeline(session, {"LARGE 5 1000000", fill, "GET k", "LARGE 1 1", fill, "PING"});
@@ -368,13 +368,11 @@ TEST_F(TransactionTest, WhatTheNodeAnswersItselfIsBoundedTooWhereTheRestIsInTheL
   Session* session = NewSession();
   const std::string fill = "FILL " + std::to_string(30 << 20);
   Pipeline(session, {"MULTI", fill, fill, "SET k v", fill, fill, "SELECT 1", "DEL k"});
-  EXPECT_EQ(
-      Outline(Run(session, "EXEC")),
-      (std::vector<std::string>{
-          "30", "30", "OK", "30",
-          "ERR the reply was dropped: those of the transaction exceed 64 MB. The command took "
-          "effect",
-          "OK", ""}));
+  EXPECT_EQ(Outline(Run(session, "EXEC")),
+            (std::vector<std::string>{"30", "30", "OK", "30",
+                                      "ERR the reply was dropped: the transaction's replies exceed "
+                                      "64 MB. The command took effect",
+                                      "OK", ""}));
   EXPECT_EQ(session->db, 1);
 }
 

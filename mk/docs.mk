@@ -1,0 +1,14 @@
+# The files that are generated from the tables of options and commands.
+
+GENERATED := conf/metastore.conf docs/options.md docs/commands.md
+
+.PHONY: docs docs-test
+docs: $(BUILD)/reference
+	@set -e; for file in $(GENERATED); do $< $$file > $$file; done
+docs-test: $(BUILD)/reference
+	@for file in $(GENERATED); do \
+	  $< $$file | diff -u $$file - || { echo "$$file is out of date: run make docs"; exit 1; }; done
+
+$(BUILD)/reference: tools/reference.cc $(LIBS)
+	@echo "LINK $@"
+	@$(CXX) $(CPPFLAGS) $(CXXFLAGS) $(LDFLAGS) -o $@ $(LINK_INPUTS) $(ROCKSDB) $(LDLIBS)
