@@ -73,9 +73,9 @@ class Results:
             ratio, rate = value / other, mark.figure == "rps"
             passed = ratio >= mark.factor if rate else ratio <= mark.factor
             reached &= passed
-            rows.append([load.name, mark.server, f"{'rate' if rate else 'p50'} of {mark.other}", f"{ratio:.2f}",
+            rows.append([load.name, mark.server, f"{'throughput' if rate else 'p50'} of {mark.other}", f"{ratio:.2f}",
                          f"{'≥' if rate else '≤'} {mark.factor:g}", "pass" if passed else "**missed**"])
-        return table(["load", "server", "compared with", "ratio", "mark", "result"], rows, 6), reached
+        return table(["load", "server", "compared with", "ratio", "target", "result"], rows, 6), reached
 
     def all(self):
         rows = []
@@ -109,16 +109,16 @@ def write(bench, loads, binary):
     plots = {f"{name}-{kind}.svg": draw(groups) for kind, (draw, groups) in plots.items() if groups}
     marks, reached = results.marks()
     parts = ["# Results of `make bench`" + (" ARGS=--large" if options.large else ""),
-             "Written by `bench/bench.py`; [performance.md](../performance.md) says how it is measured.",
+             "Written by `bench/bench.py`; [performance.md](../performance.md) describes the method.",
              conditions(options, binary)]
     if any(ETCD in load.servers for load in loads) and ETCD not in bench.nodes:
         parts.append("etcd is left out: its packages or its load tool are not there.")
     parts += [f"Failed: {failure}." for failure in bench.failures]
     if not options.large:
-        parts += ["## Marks", marks.rstrip()]
+        parts += ["## Targets", marks.rstrip()]
     parts += ["## Plots", *(f"![{file}]({file})" for file in plots)] if plots else []
-    parts += ["## All figures", "*ratio* is that of the rates to the load's row of redis-server, with appendfsync always "
-              "where there is one.", results.all().rstrip()]
+    parts += ["## All figures", "*ratio* is throughput relative to redis-server under the same load, with appendfsync always "
+              "where that was measured.", results.all().rstrip()]
     options.out.mkdir(parents=True, exist_ok=True)
     for file, drawing in plots.items():
         (options.out / file).write_text(drawing)
