@@ -1,10 +1,12 @@
 #include "engine/checkpoint_record.h"
 
 #include <rocksdb/db.h>
+#include <rocksdb/sst_file_reader.h>
 
 #include <memory>
 #include <vector>
 
+#include "disk/file.h"
 #include "engine/rocks.h"
 
 namespace metastore::engine {
@@ -29,6 +31,19 @@ std::optional<std::string> ReadCheckpointRecord(const std::string& directory,
   }
   if (!status.ok()) return std::nullopt;
   return value;
+}
+
+Status VerifyCheckpoint(const std::string& directory) {
+  const Result<std::vector<std::string>> names = ListDirectory(directory);
+  if (!names.ok()) return names.status();
+  for (const std::string& name : *names) {
+    if (!name.ends_with(".sst")) continue;
+    rocksdb::SstFileReader reader{rocksdb::Options()};
+    rocksdb::Status status = reader.Open(directory + "/" + name);
+    if (status.ok()) status = reader.VerifyChecksum();
+    RETURN_IF_ERROR(FromRocks(status, "cannot verify the table " + name));
+  }
+  return Status::Ok();
 }
 
 }  // namespace metastore::engine

@@ -37,13 +37,13 @@ rocksdb::CompressionType FastCompression() {
   return rocksdb::kNoCompression;
 }
 
-// A compaction that meets a damaged block only makes RocksDB refuse the next write, which an idle
+// A failed flush or compaction only makes RocksDB refuse the next write, which an idle
 // node may not attempt for a long time.
-class StopOnCorruption : public rocksdb::EventListener {
+class StopOnError : public rocksdb::EventListener {
  public:
   void OnBackgroundError(rocksdb::BackgroundErrorReason, rocksdb::Status* error) override {
-    CHECK_MSG(!error->IsCorruption(),
-              "the state machine's database is damaged: " + error->ToString());
+    CHECK_MSG(!error->IsCorruption() && (!error->IsIOError() || FoundNoSpace(*error)),
+              "the state machine's database failed in the background: " + error->ToString());
   }
 };
 
@@ -53,7 +53,7 @@ rocksdb::Options DatabaseWideOptions(const DatabaseOptions& given) {
   options.create_if_missing = given.create;
   if (given.env) options.env = given.env;
   options.sst_file_manager = NewFileManager(options.env);
-  options.listeners.push_back(std::make_shared<StopOnCorruption>());
+  options.listeners.push_back(std::make_shared<StopOnError>());
   // The Raft log is the WAL. Without one, only an atomic flush leaves the families in step.
   options.atomic_flush = true;
   // The apply role alone writes.
@@ -283,7 +283,9 @@ Status Database::Flush() {
   options.wait = true;
   options.allow_write_stall = true;
   std::vector<rocksdb::ColumnFamilyHandle*> families(families_.begin(), families_.end());
-  return FromRocks(db_->Flush(options, families), "cannot flush the database " + path_);
+  const rocksdb::Status status = db_->Flush(options, families);
+  if (FoundNoSpace(status) && HasRoomToFlush()) db_->Resume().PermitUncheckedError();
+  return FromRocks(status, "cannot flush the database " + path_);
 }
 
 Status Database::Checkpoint(const std::string& directory) {

@@ -72,8 +72,8 @@ class Engine {
   virtual Status ReclaimSpace() = 0;
   // Whether enough was deleted since the last flush to make another one worth it. Same thread.
   virtual bool HasManyDeletions() const { return false; }
-  // Compacts one file per family with tombstones, if a good share of the data is dead, or a small
-  // share when `urgent`. False: there is none left. Same thread.
+  // Compacts one file per family with tombstones, if a good share of the data is dead, or any when
+  // `urgent`. False: there is none left. Same thread.
   virtual Result<bool> CompactDeletions(bool /*urgent*/) { return false; }
 
   // Makes a consistent copy (hard links) of everything committed in a new directory. Any thread.

@@ -13,15 +13,13 @@ namespace {
 
 // A pass may rewrite a whole family, so it starts only when one row or byte in so many is dead.
 constexpr uint64_t kDeadShare = 8;
-constexpr uint64_t kUrgentDeadShare = 128;
 constexpr uint64_t kManyDeletions = 10'000;
 
 struct Survey {
   uint64_t rows = 0;
   uint64_t bytes = 0;
-  // These count the levels above the last.
+  // Only those in the levels above the last.
   uint64_t deletions = 0;
-  uint64_t range_deletions = 0;
   std::string file;  // the topmost with a tombstone
   int output_level = 0;
 };
@@ -42,7 +40,6 @@ Result<Survey> SurveyFamily(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family
       survey.rows += table->second->num_entries;
       if (level->level == next_level || table->second->num_deletions == 0) continue;
       survey.deletions += table->second->num_deletions;
-      survey.range_deletions += table->second->num_range_deletions;
       survey.file = file->name;
       survey.output_level = next_level;
     }
@@ -53,18 +50,19 @@ Result<Survey> SurveyFamily(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family
 
 }  // namespace
 
-bool Tombstones::HasManyUnflushed(const Database& database) const {
+bool Tombstones::HasManyUnflushed(const Database& database) {
   using Properties = rocksdb::DB::Properties;
   uint64_t deletions = 0;
   uint64_t rows = 0;
   database.db()->GetAggregatedIntProperty(Properties::kNumDeletesActiveMemTable, &deletions);
   database.db()->GetAggregatedIntProperty(Properties::kEstimateNumKeys, &rows);
-  return deletions >= kManyDeletions || deletions * kDeadShare > rows ||
-         new_dead_bytes_ >= DeadSpace::kLeastBytes;
+  const bool many = deletions >= kManyDeletions || deletions * kDeadShare > rows ||
+                    new_dead_bytes_ >= DeadSpace::kLeastBytes;
+  if (many) new_dead_bytes_ = 0;
+  return many;
 }
 
 Result<bool> Tombstones::CompactOne(const Database& database, bool urgent) {
-  new_dead_bytes_ = 0;
   bool found = false;
   for (int i = 0; i < kFamilyCount; ++i) {
     Result<bool> compacted = CompactOne(database, static_cast<Family>(i), urgent);
@@ -83,10 +81,8 @@ Result<bool> Tombstones::CompactOne(const Database& database, Family family, boo
     if (state.compacting) state = {};
     return false;
   }
-  const uint64_t share = urgent ? kUrgentDeadShare : kDeadShare;
-  state.compacting = state.compacting || survey->deletions * share >= survey->rows ||
-                     state.dead_bytes * share >= survey->bytes ||
-                     (urgent && survey->range_deletions > 0);
+  state.compacting = state.compacting || survey->deletions * kDeadShare >= survey->rows ||
+                     state.dead_bytes * kDeadShare >= survey->bytes || urgent;
   if (!state.compacting) return false;
   rocksdb::CompactionOptions options;
   options.compression = rocksdb::kDisableCompressionOption;  // the family's own

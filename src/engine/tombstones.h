@@ -23,7 +23,7 @@ class Tombstones {
   }
 
   // See Engine::HasManyDeletions and Engine::CompactDeletions.
-  bool HasManyUnflushed(const Database& database) const;
+  bool HasManyUnflushed(const Database& database);
   Result<bool> CompactOne(const Database& database, bool urgent);
 
  private:
@@ -35,7 +35,7 @@ class Tombstones {
   Result<bool> CompactOne(const Database& database, Family family, bool urgent);
 
   std::array<State, kFamilyCount> families_;
-  uint64_t new_dead_bytes_ = 0;  // since the last CompactOne
+  uint64_t new_dead_bytes_ = 0;  // since HasManyUnflushed last asked for a flush
 };
 
 }  // namespace metastore::engine

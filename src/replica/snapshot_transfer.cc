@@ -55,6 +55,9 @@ void SnapshotSender::MakeCheckpoint(std::shared_ptr<Transfer> transfer) {
   std::error_code error;
   std::filesystem::create_directories(directory_, error);
   Status status = engine_->Checkpoint(transfer->directory);
+  // Otherwise a damaged table would spread to the follower.
+  if (status.ok()) status = engine::VerifyCheckpoint(transfer->directory);
+  CHECK_MSG(status.code() != Code::kCorruption, status.message());
   if (status.ok()) {
     // The copy may hold more than was applied when it was asked for: it says itself what.
     std::optional<std::string> record =

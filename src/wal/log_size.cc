@@ -10,6 +10,7 @@ namespace metastore::engine {
 namespace {
 
 constexpr size_t kRecordBytes = 16;
+constexpr uint64_t kLeastFileBytes = 1 << 20;
 
 // Number 0 if there is no valid record.
 SegmentFile ReadLogSize(const std::string& log_directory) {
@@ -45,9 +46,13 @@ Status CheckLogSize(const std::string& log_directory, const LogFiles& log) {
   }
   // An unwritten sector after the last write shows that no write is missing.
   if (log.extent.remains < newest.bytes / kSectorBytes) return Status::Ok();
-  // Versions without the record leave only this clue: a file grows by whole sectors.
-  const bool truncated = newest.number == recorded.number ? newest.bytes < recorded.bytes
-                                                          : newest.bytes % kSectorBytes != 0;
+  // Versions without the record leave only these clues: a file grows by whole sectors, and its
+  // first write extends it to a megabyte.
+  const bool implausible =
+      newest.bytes % kSectorBytes != 0 ||
+      (recorded.number == 0 && log.extent.last > 0 && newest.bytes < kLeastFileBytes);
+  const bool truncated =
+      newest.number == recorded.number ? newest.bytes < recorded.bytes : implausible;
   if (!truncated) return Status::Ok();
   return Lost(SegmentPath(log_directory, newest.number),
               "is truncated at byte " + std::to_string(newest.bytes));

@@ -95,6 +95,53 @@ uint64_t PickBit(Random* random, const std::string& path, int round) {
   return random->Uniform(bits);
 }
 
+TEST(StorageFaultTest, AFlippedBitUnderAScanOrRangeCommandNeverShortensItsResult) {
+  constexpr int kElements = 1000;
+  Random random(test::Seed());
+  Cluster cluster(1);
+  Node& node = cluster.node(0);
+  cluster.Start(0);
+  ASSERT_TRUE(cluster.WaitReady());
+  const std::string fill =
+      "for i = 1, ARGV[1] do local e = redis.sha1hex(i) "
+      "redis.call('SET', 'k' .. e, e) redis.call('SADD', 's', e) redis.call('RPUSH', 'l', e) "
+      "redis.call('ZADD', 'z', i, e) redis.call('HSET', 'h', e, e) "
+      "redis.call('XADD', 'x', '*', e, e) end";
+  ASSERT_FALSE(
+      Client(node.redis_port()).Run({"EVAL", fill, "0", std::to_string(kElements)}).failed());
+  ASSERT_EQ(node.Terminate(), 0);
+  const std::string whole = cluster.directory() + "/whole";
+  Restore(node.data_dir(), whole);
+  const std::vector<std::vector<std::string>> commands = {
+      {"KEYS", "k*"}, {"SUNIONSTORE", "t", "s"},     {"LRANGE", "l", "0", "-1"},
+      {"HKEYS", "h"}, {"ZREVRANGE", "z", "0", "-1"}, {"XREVRANGE", "x", "+", "-"}};
+  int stopped = 0;
+  for (const std::string& file : FilesOf(whole)) {
+    for (int round = 0; round < 5 && file.ends_with(".sst"); ++round) {
+      Restore(whole, node.data_dir());
+      Flip(node.data_dir() + "/" + file, PickBit(&random, whole + "/" + file, round));
+      fs::remove(node.log_file());
+      cluster.Start(0);
+      ASSERT_TRUE(WaitFor([&] { return !node.Running() || PortAnswers(node.redis_port()); }));
+      Client client(node.redis_port());
+      const bool served = std::all_of(commands.begin(), commands.end(), [&](const auto& command) {
+        const Reply reply = client.Run(command);
+        EXPECT_TRUE(reply.lost() || reply.integer + reply.elements.size() == kElements)
+            << command[0];
+        return !reply.lost();
+      });
+      if (served) {
+        node.Kill();
+        continue;
+      }
+      ++stopped;
+      ASSERT_TRUE(node.process().WaitExit());
+      EXPECT_EQ(WrongEnd(&node), "");
+    }
+  }
+  EXPECT_GT(stopped, 5);
+}
+
 TEST(StorageFaultTest, AFlippedBitInAnyFileOfASingleNodeIsFoundOrHarmless) {
   Random random(test::Seed());
   Cluster cluster(1, kFlags);

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/random.h"
+#include "engine/checkpoint_record.h"
 #include "engine/database.h"
 #include "tests/support/scratch.h"
 
@@ -89,6 +90,13 @@ TEST_F(TablesTest, AFlippedBitInAnyBlockStopsAScanInEitherDirection) {
   EXPECT_DEATH((FlipBit(Files()[1], 100), Delete(0, kRows), CompactDeletions(false)),
                "checksum mismatch");
   EXPECT_EQ(Scan(true), kRows);
+}
+
+TEST_F(TablesTest, ACheckpointWithADamagedTableDoesNotVerify) {
+  ASSERT_TRUE(database_->Checkpoint(scratch_ / "copy").ok());
+  EXPECT_TRUE(VerifyCheckpoint(scratch_ / "copy").ok());
+  FlipBit(Files()[1], 5000);
+  EXPECT_EQ(VerifyCheckpoint(scratch_ / "copy").code(), Code::kCorruption);
 }
 
 TEST_F(TablesTest, DeletionsAreCompactedOnceTheyAreWorthIt) {

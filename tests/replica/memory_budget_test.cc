@@ -116,11 +116,13 @@ class MemoryBudgetTest : public testing::Test {
     uint64_t budget_bytes = kSmallBytes;
     for (;; budget_bytes *= 2) {
       ASSERT_LE(budget_bytes, kAmpleBytes);
+      Run({"DEL missing"}, budget_bytes);  // a new budget is itself a change of the state
       engine::EffectDigest digest = own_.engine->txn().digest();
       const std::string reply = Run({line}, budget_bytes);
       if (reply[0] != '-') break;
       ASSERT_THAT(reply, StartsWith(kRefused));
       digest.Entry(index_);
+      digest.State(engine::EncodeDatabases(own_.engine->txn().databases()));
       EXPECT_EQ(own_.engine->txn().digest().value(), digest.value());
       EXPECT_FALSE(had_events_);
       EXPECT_EQ(Contents(), contents);

@@ -105,6 +105,16 @@ TEST_F(LogStoreTest, AFileThatHasLostItsEndIsRefused) {
   EXPECT_NE(open().find("missing"), std::string::npos) << open();
 }
 
+TEST_F(LogStoreTest, AShortFileIsRefusedAlsoWithoutTheSizeRecord) {
+  for (Index i = 1; i <= 40; ++i) Append(MakeEntries(i, i, 1));
+  log_.reset();
+  std::filesystem::remove(scratch_.path() + "/raft.size");
+  for (uint64_t bytes : {17462, 16384}) {
+    std::filesystem::resize_file(scratch_.path() + "/raft/000001.log", bytes);
+    EXPECT_EQ(LogStore::Open({.directory = scratch_.path()}).code(), Code::kCorruption);
+  }
+}
+
 TEST_F(LogStoreTest, OnLargeSectorsNoWriteTouchesTheSectorOfAnEarlierOne) {
   log_.reset();
   log_ = std::move(*LogStore::Open({.directory = scratch_.path(), .physical_sector_bytes = 4096}));

@@ -37,6 +37,11 @@ bool RunBounded(const CommandSpec& spec, ReadContext& context, Args args, int pr
   }
 }
 
+Status ReplyTooLarge() {
+  return errors::Custom(
+      "ERR the reply is too large: the limit inside a transaction or script is 64 MB");
+}
+
 void RunWhole(const CommandSpec& spec, ReadContext& context, Args args, int protocol,
               size_t room_bytes, std::string* out) {
   const size_t start = out->size();
@@ -48,10 +53,7 @@ void RunWhole(const CommandSpec& spec, ReadContext& context, Args args, int prot
     resp::Writer writer(out, protocol);
     status = RunBudgetedRead(spec, context, args, writer);
   }
-  if (!fits) {
-    status = errors::Custom(
-        "ERR the reply is too large: the limit inside a transaction or script is 64 MB");
-  }
+  if (!fits) status = ReplyTooLarge();
   if (status.ok()) return;
   out->resize(start);
   resp::Writer writer(out, protocol);

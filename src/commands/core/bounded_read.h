@@ -38,4 +38,7 @@ void RunWhole(const CommandSpec& spec, ReadContext& context, Args args, int prot
 // error where it is long. What says OK, or why the command failed, is not.
 void DropLongReply(size_t start, std::string* out);
 
+// RunWhole's error.
+Status ReplyTooLarge();
+
 }  // namespace metastore::commands

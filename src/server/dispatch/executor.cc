@@ -169,7 +169,11 @@ bool Executor::RunTransaction(const engine::View& view, const QueuedRead& exec, 
       continue;
     }
     if (exec.track) tracking_->Remember(exec.session, *command.spec, queued.args);
-    out->append(replies, taken, end->at - taken);
+    if (room_bytes > 0) {
+      out->append(replies, taken, end->at - taken);
+    } else {
+      commands::WriteError(commands::ReplyTooLarge(), writer);
+    }
     Count(*exec.session, command, queued.args, std::string_view(*out).substr(start), end->ns);
     NotifyMisses(view, queued.db, command, queued.args);
     taken = (end++)->at;
