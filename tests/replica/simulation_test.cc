@@ -176,7 +176,7 @@ TEST(ReplicaSimulationTest, TheJudgeSeesReadsThatDoNotAskForAReadPoint) {
 TEST(ReplicaSimulationTest, TheJudgeSeesMessagesHandledBeforeTheClockIsReadAfterAPause) {
   // About one seed in ten thousand shows it; these hold one that does. Whoever changes what a seed
   // means looks for another place.
-  ExpectSeen([](SimulationOptions* options) { options->late_clock = true; }, 200, 600);
+  ExpectSeen([](SimulationOptions* options) { options->late_clock = true; }, 200, 2900);
 }
 
 TEST(ReplicaSimulationTest, TheJudgeSeesKeysExpiredByTheReadersOwnClock) {
