@@ -10,11 +10,11 @@ REPLAY_BINARIES := $(FUZZERS:%=$(BUILD)/fuzzers/%_replay)
 # libFuzzer, clang's only, brings its own main.
 $(FUZZ_BINARIES): $(BUILD)/fuzzers/%: $(BUILD)/tests/fuzz/%_fuzzer.o $(SUPPORT).a $(LIBS)
 	@mkdir -p $(@D)
-	$(CXX) $(LDFLAGS) -fsanitize=fuzzer -o $@ $(LINK_INPUTS) $(ROCKSDB) $(LDLIBS)
+	$(CXX) $(LDFLAGS) -fsanitize=fuzzer -o $@ $(LINK_INPUTS) -lgtest $(ROCKSDB) $(LDLIBS)
 $(REPLAY_BINARIES): $(BUILD)/fuzzers/%_replay: $(BUILD)/tests/fuzz/%_fuzzer.o $(BUILD)/tests/fuzz/replay_main.o $(SUPPORT).a $(LIBS)
 	@mkdir -p $(@D)
 	@echo "LINK $@"
-	@$(CXX) $(LDFLAGS) $(TEST_LDFLAGS) -o $@ $(LINK_INPUTS) $(ROCKSDB) $(LDLIBS)
+	@$(CXX) $(LDFLAGS) $(TEST_LDFLAGS) -o $@ $(LINK_INPUTS) -lgtest $(ROCKSDB) $(LDLIBS)
 
 # What a fuzzer finds goes to $(BUILD)/found; inputs that broke something are put among the seeds by
 # hand, with the fix.

@@ -5,7 +5,7 @@ export TSAN_OPTIONS ?= suppressions=tests/support/tsan.supp:ignore_noninstrument
 .PHONY: test unit asan tsan unit-binaries run-unit run-long cluster-test torture compat-test sim
 unit-binaries: $(UNIT_TESTS:%=$(BUILD)/tests/%_test)
 # As many at once as there are jobs, the longest first; what one prints comes whole at its end.
-UNIT_RUNS := $(patsubst %,run-unit-%,$(LONG_TESTS) $(filter-out $(LONG_TESTS),$(UNIT_TESTS)))
+UNIT_RUNS := $(patsubst %,run-unit-%,$(filter $(LONG_TESTS),$(UNIT_TESTS)) $(filter-out $(LONG_TESTS),$(UNIT_TESTS)))
 .PHONY: $(UNIT_RUNS)
 run-unit: unit-binaries
 	+@$(AGAIN) --output-sync=target $(UNIT_RUNS)
@@ -17,20 +17,21 @@ $(UNIT_RUNS): run-unit-%:
 unit: test-deps
 	+@$(AGAIN) run-unit
 
-# The unit tests run under the sanitizers (assertions are on in any build), those for which speed is
-# depth as they are released too, and so do real processes.
+SANITIZED := CONFIG=asan UNIT_TESTS="$(filter-out $(LONG_TESTS),$(UNIT_TESTS))"
+# The long unit tests and the real processes run optimized, the other unit tests under the sanitizers.
+# `make asan` runs all of them under the sanitizers. Assertions are on in any build.
 # The client checks mostly wait, so the sanitizer build uses the CPU time that they leave. The cluster
 # tests depend on election and lease timing, and run with no compiler beside them.
 test: test-deps
 	+@$(AGAIN) all docs-test $(patsubst %,$(BUILD)/tests/%_test,$(LONG_TESTS) cluster) redis72
 	+@$(AGAIN) cluster-test
 	+@tools/overlap.sh '$(AGAIN) client-tests' \
-	  '$(AGAIN) CONFIG=asan unit-binaries replay-binaries'
+	  '$(AGAIN) $(SANITIZED) unit-binaries replay-binaries'
 	+@$(AGAIN) run-long run-sanitized
 
 .PHONY: client-tests run-sanitized project-test test-random
 run-sanitized:
-	+@$(AGAIN) CONFIG=asan run-unit replay-corpus
+	+@$(AGAIN) $(SANITIZED) run-unit replay-corpus
 client-tests:
 	+@$(AGAIN) fixtures-test
 	+@$(AGAIN) project-test

@@ -10,7 +10,6 @@ namespace metastore::engine {
 namespace {
 
 constexpr size_t kRecordBytes = 16;
-constexpr uint64_t kLeastFileBytes = 1 << 20;
 
 // Number 0 if there is no valid record.
 SegmentFile ReadLogSize(const std::string& log_directory) {
@@ -38,7 +37,8 @@ std::string EncodeLogSize(SegmentFile newest) {
   return record;
 }
 
-Status CheckLogSize(const std::string& log_directory, const LogFiles& log) {
+Status CheckLogSize(const std::string& log_directory, const LogFiles& log,
+                    uint64_t least_file_bytes) {
   const SegmentFile recorded = ReadLogSize(log_directory);
   const SegmentFile newest = log.needed.empty() ? SegmentFile() : log.needed.back();
   if (newest.number < recorded.number) {
@@ -50,7 +50,7 @@ Status CheckLogSize(const std::string& log_directory, const LogFiles& log) {
   // first write extends it to a megabyte.
   const bool implausible =
       newest.bytes % kSectorBytes != 0 ||
-      (recorded.number == 0 && log.extent.last > 0 && newest.bytes < kLeastFileBytes);
+      (recorded.number == 0 && log.extent.last > 0 && newest.bytes < least_file_bytes);
   const bool truncated =
       newest.number == recorded.number ? newest.bytes < recorded.bytes : implausible;
   if (!truncated) return Status::Ok();

@@ -37,7 +37,6 @@ using raft::Membership;
 using raft::Position;
 using raft::Term;
 
-constexpr uint64_t kFirstSegmentBytes = 1 << 20;
 constexpr uint64_t kGrowthBytes = 1 << 20;
 // Writing twice as much costs a longer write more than the journal does.
 constexpr uint64_t kMaxGrowingWriteBytes = 32 << 10;
@@ -162,7 +161,7 @@ Status LogStoreImpl::Open() {
   RETURN_IF_ERROR(CreateDirectories(path_));
   Result<LogFiles> files = ReadLogFiles(path_);
   if (!files.ok()) return files.status();
-  RETURN_IF_ERROR(CheckLogSize(path_, *files));
+  RETURN_IF_ERROR(CheckLogSize(path_, *files, std::min(kFirstSegmentBytes, segment_bytes_)));
   size_fd_ = ::open(LogSizePath(path_).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
   if (size_fd_ < 0) return ErrnoStatus("open", LogSizePath(path_), errno);
   if (files->unfinished) {

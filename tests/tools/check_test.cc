@@ -537,6 +537,7 @@ TEST_F(CheckTest, ALogThatBeginsBehindTheStateMachine) {
 }
 
 TEST_F(CheckTest, ALogThatIsLost) {
+  std::filesystem::remove(dir() + "/raft.size");
   std::filesystem::remove_all(dir() + "/raft");
   EXPECT_EQ(
       Finding(),
@@ -585,7 +586,8 @@ TEST_F(CheckTest, MissingFilesAreFound) {
   EXPECT_EQ(Finding(), "damage: file: D/db/CURRENT is missing, but D/db/000001 holds data");
   std::filesystem::rename(dir() + "/kept", dir() + "/db/CURRENT");
   std::filesystem::rename(dir() + "/raft/000001.log", dir() + "/kept");
-  EXPECT_TRUE(Finding().starts_with("damage: log: the Raft log is lost")) << Finding();
+  EXPECT_TRUE(Finding().starts_with("damage: file: the file D/raft/000001.log is missing"))
+      << Finding();
   std::filesystem::rename(dir() + "/kept", dir() + "/raft/000001.log");
   std::filesystem::rename(dir() + "/db/CURRENT", dir() + "/kept");
   engine::WriteWhole(dir() + "/db/CURRENT", "000002\n");

@@ -379,6 +379,7 @@ TEST_F(LogStoreTest, RandomOperationsAgreeWithAModelAfterEveryKill) {
   constexpr uint64_t kSegmentBytes = 32 << 10;
   log_.reset();
   std::filesystem::remove_all(scratch_ / "raft");
+  std::filesystem::remove(scratch_ / "raft.size");
   Open(kSegmentBytes);
   std::vector<Entry> model;
   Position start;
@@ -423,6 +424,7 @@ TEST_F(LogStoreTest, RandomOperationsAgreeWithAModelAfterEveryKill) {
     if (!random.OneIn(8)) continue;
     ScratchDirectory copy;
     CopyAsAfterKill(scratch_ / "raft", copy / "raft");
+    std::filesystem::copy(scratch_ / "raft.size", copy / "raft.size");
     Result<std::unique_ptr<LogStore>> killed = LogStore::Open({.directory = copy.path()});
     ASSERT_TRUE(killed.ok()) << killed.ToString();
     EXPECT_EQ((*killed)->hard_state(), hard);
@@ -486,6 +488,7 @@ class DamagedLogStoreTest : public LogStoreTest {
   Files Now() const { return FilesOf(scratch_ / "raft"); }
   Result<std::unique_ptr<LogStore>> OpenWith(const Files& files) {
     std::filesystem::remove_all(copy_ / "raft");
+    std::filesystem::remove(copy_ / "raft.size");
     std::filesystem::create_directories(copy_ / "raft");
     for (const auto& [name, bytes] : files) WriteWhole(copy_ / ("raft/" + name), bytes);
     return LogStore::Open({.directory = copy_.path(), .segment_bytes = kSmallSegmentBytes});
