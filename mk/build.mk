@@ -20,8 +20,8 @@ $(BUILD)/metaStore: $(patsubst src/%.cc,$(BUILD)/%.o,$(wildcard src/main/*.cc)) 
 	@echo "LINK $@"
 	@$(CXX) $(LDFLAGS) -o $@ $(LINK_INPUTS) $(or $(ROCKSDB_$(CONFIG)),$(ROCKSDB)) $(LDLIBS)
 
-# The list of a library's objects is a prerequisite too: a file that was added or removed must make
-# it anew, whatever the times of the objects.
+# The list of a library's objects is a prerequisite too: a file that was added or removed must rebuild
+# it, whatever the timestamps of the objects.
 define library
 $(1).list: FORCE
 	@mkdir -p $$(@D)

@@ -53,6 +53,11 @@ HttpResponse HttpResponse::Text(int status, std::string_view line) {
 }
 
 HttpResponse HttpResponse::OfCommandError(std::string_view line) {
+  // Other commands hold the memory, and clients do not retry a 413.
+  for (const char* temporary : {"a retry may succeed", "shared by all running reads"}) {
+    if (line.starts_with("OOM") && line.find(temporary) != std::string_view::npos)
+      return Text(503, line);
+  }
   for (const auto& [prefix, code] : kErrorPrefixes) {
     if (line.starts_with(prefix)) return Text(code, line);
   }

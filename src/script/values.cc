@@ -7,6 +7,7 @@
 #include <string>
 
 #include "base/check.h"
+#include "base/memory_budget.h"
 #include "script/arena.h"
 
 namespace metastore::script {
@@ -141,6 +142,9 @@ class ValueWriter {
     const size_t bytes = reply_.out()->size() - start_;
     if (bytes > kMaxReplyBytes) luaL_error(lua_, "the reply is longer than 512 MB");
     Charge(lua_, 1);
+    // The writer charges strings only, and a table can repeat any value any number of times.
+    constexpr uint64_t kValueBytes = 24;
+    MemoryBudget::Hold(MemoryBudget::kReplyCopies * kValueBytes);
     switch (lua_type(lua_, -1)) {
       case LUA_TSTRING:
         return reply_.Bulk(Text());
@@ -189,6 +193,7 @@ class ValueWriter {
   void WriteTable() {
     if (lua_checkstack(lua_, 4) == 0) return reply_.Error("ERR reached lua stack limit");
     if (Has("err", LUA_TSTRING)) {
+      MemoryBudget::Hold(MemoryBudget::kReplyCopies * lua_objlen(lua_, -1));
       reply_.Error(Text());
     } else if (Has("ok", LUA_TSTRING)) {
       reply_.SimpleString(Line());

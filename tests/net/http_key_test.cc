@@ -2,12 +2,19 @@
 
 #include <gtest/gtest.h>
 
+#include "net/http_response.h"
+
 namespace metastore::net {
 namespace {
 
 std::string Key(std::string_view target) {
   std::string key;
   return KeyOfTarget(target, &key) ? key : "(none)";
+}
+
+TEST(HttpResponseTest, OnlyACommandThatIsTooLargeByItselfGets413) {
+  EXPECT_EQ(HttpResponse::OfCommandError("OOM (4 bytes)").status, 413);
+  EXPECT_EQ(HttpResponse::OfCommandError("OOM (4 bytes, so a retry may succeed)").status, 503);
 }
 
 TEST(HttpKeyTest, AKeyIsWhatFollowsTheFirstSlash) {

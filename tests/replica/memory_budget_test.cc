@@ -220,7 +220,9 @@ TEST_F(MemoryBudgetTest, AScriptCannotCatchAnOverrunAndIsRolledBackWhole) {
   Fill("list");
   for (const std::string rest :
        {"pcall(redis.pcall,'COPY','list','to')", "redis.pcall('DUMP','list')",
-        "local s=string.rep('x',99999) return {s,s,s,s,s,s}"}) {
+        "local s=string.rep('x',99999) return {s,s,s,s,s,s}",
+        "local e={err=string.rep('x',99999)} return {e,e,e,e,e,e}",
+        "local t={1} for i=1,18 do t={t,t} end return t"}) {
     Run({"SET n 1"});
     const uint64_t contents = Contents();
     EXPECT_THAT(
