@@ -478,7 +478,8 @@ TEST_P(ConnectionTest, AClientThatGoesOrIsKilledInALargeReplyEndsIt) {
   EXPECT_EQ(killed.Receive(100).size(), 100u);
   EXPECT_EQ(test::LargeReads::running, 1);
   node.server->clients().Kill(nullptr, [](const server::Session& client) {
-    return client.last_command.get()->full_name == "counted";
+    const server::Command* last = client.last_command.get();  // `other` may have sent nothing
+    return last != nullptr && last->full_name == "counted";
   });
   EXPECT_LT(killed.ReceiveAll().size(), LargeReplyBytes(20'000) - 100);
   WaitUntilNoneRuns(&other);
