@@ -4,12 +4,14 @@
 #include <fmt/format.h>
 #include <limits.h>
 #include <poll.h>
+#include <spdlog/pattern_formatter.h>
 #include <spdlog/sinks/base_sink.h>
 #include <spdlog/spdlog.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <bit>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
@@ -27,6 +29,69 @@ constexpr int kLastWordsMs = 1000;
 
 int OpenLog(const std::string& file) {
   return open(file.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0644);
+}
+
+// The length of the well-formed multi-byte UTF-8 character that starts `text`, or 0.
+size_t Utf8Length(std::string_view text) {
+  const auto first = static_cast<unsigned char>(text[0]);
+  const auto length = static_cast<size_t>(std::countl_one(first));
+  if (length < 2 || length > 4 || length > text.size()) return 0;
+  uint32_t code = first & (0x7fU >> length);
+  for (const char c : text.substr(1, length - 1)) {
+    if ((c & 0xc0) != 0x80) return 0;
+    code = code << 6 | static_cast<uint32_t>(c & 0x3f);
+  }
+  constexpr uint32_t kSmallest[] = {0x80, 0x800, 0x10000};
+  const bool is_surrogate = code >= 0xd800 && code <= 0xdfff;
+  return code < kSmallest[length - 2] || code > 0x10ffff || is_surrogate ? 0 : length;
+}
+
+// The message as the content of a JSON string. It is truncated here, so that the object stays
+// whole.
+class JsonMessage : public spdlog::custom_flag_formatter {
+ public:
+  void format(const spdlog::details::log_msg& message, const std::tm&,
+              spdlog::memory_buf_t& line) override {
+    constexpr size_t kReserveBytes = 16;  // for one escape and the end of the object
+    std::string_view rest(message.payload.data(), message.payload.size());
+    while (!rest.empty() && line.size() + kReserveBytes < kMaxLineBytes) {
+      const auto byte = static_cast<unsigned char>(rest[0]);
+      const size_t length = std::max<size_t>(1, Utf8Length(rest));
+      std::string piece(rest.substr(0, length));
+      if (byte == '"' || byte == '\\') line.push_back('\\');
+      if (byte < ' ') piece = fmt::format("\\u{:04x}", byte);
+      if (byte >= 0x80 && length == 1) piece = fmt::format("\\\\x{:02x}", byte);
+      line.append(piece);
+      rest.remove_prefix(length);
+    }
+  }
+  std::unique_ptr<custom_flag_formatter> clone() const override {
+    return std::make_unique<JsonMessage>();
+  }
+};
+
+// The offset from UTC. spdlog's %z caches it, and is wrong just after daylight saving time changes.
+class UtcOffset : public spdlog::custom_flag_formatter {
+ public:
+  void format(const spdlog::details::log_msg&, const std::tm& time,
+              spdlog::memory_buf_t& line) override {
+    const auto minutes = std::abs(time.tm_gmtoff) / 60;
+    line.append(
+        fmt::format("{}{:02}:{:02}", time.tm_gmtoff < 0 ? '-' : '+', minutes / 60, minutes % 60));
+  }
+  std::unique_ptr<custom_flag_formatter> clone() const override {
+    return std::make_unique<UtcOffset>();
+  }
+};
+
+std::unique_ptr<spdlog::formatter> MakeFormatter(Format format) {
+  auto formatter = std::make_unique<spdlog::pattern_formatter>("%Y-%m-%dT%H:%M:%S.%e %L %v");
+  if (format == Format::kJson) {
+    formatter->add_flag<JsonMessage>('j').add_flag<UtcOffset>('k');
+    formatter->set_pattern(
+        R"({"time":"%Y-%m-%dT%H:%M:%S.%e%k","level":"%l","pid":%P,"message":"%j"})");
+  }
+  return formatter;
 }
 
 // Writes each line at once, or drops it where that would have to wait: a role that logs does not
@@ -124,7 +189,7 @@ Status SetLevel(const std::string& level) {
   return Status::Ok();
 }
 
-Status Init(const std::string& level, const std::string& file) {
+Status Init(const std::string& level, const std::string& file, Format format) {
   int fd = STDOUT_FILENO;
   if (!file.empty()) {
     std::error_code ignored;  // open() says what is wrong
@@ -136,7 +201,7 @@ Status Init(const std::string& level, const std::string& file) {
   }
   // spdlog's own interface asks for shared ownership.
   auto logger = std::make_shared<spdlog::logger>("metaStore", std::make_shared<LineSink>(fd, file));
-  logger->set_pattern("%Y-%m-%dT%H:%M:%S.%e %L %v");
+  logger->set_formatter(MakeFormatter(format));
   spdlog::set_default_logger(std::move(logger));
   SetCheckFailedSink([](const std::string& line) { critical("{}", line); });
   return SetLevel(level);

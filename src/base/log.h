@@ -11,10 +11,12 @@
 
 namespace metastore::log {
 
+enum class Format { kText, kJson };
+
 // Sends the log to `file`, or to stdout when it is empty. A file that is renamed or removed is made
 // anew by the next line. kInvalidArgument names a bad level, kIoError a file that cannot be opened.
 // Without Init the log goes to stdout at level info.
-Status Init(const std::string& level, const std::string& file);
+Status Init(const std::string& level, const std::string& file, Format format = Format::kText);
 Status SetLevel(const std::string& level);
 
 enum class Level { kDebug, kInfo, kWarn, kError, kCritical };

@@ -7,6 +7,7 @@
 #include "base/glob.h"
 #include "base/parse.h"
 #include "config/config_file.h"
+#include "config/environment.h"
 #include "config/flags.h"
 #include "config/option_values.h"
 #include "config/options.h"
@@ -42,19 +43,27 @@ Config::Config() : written_(Defaults()) {
 }
 
 Result<std::unique_ptr<Config>> Config::FromFlags(const std::vector<std::string>& arguments,
-                                                  std::string* text) {
-  const Result<Flags> flags = ParseFlags(arguments);
+                                                  std::string* text,
+                                                  const std::vector<std::string>& variables) {
+  Result<Flags> flags = ParseFlags(arguments);
   if (!flags.ok()) return flags.status();
   auto config = std::make_unique<Config>();
   *text = flags->text;
   if (!text->empty()) return config;
   Settings written = Defaults();
+  const Environment environment = ReadEnvironment(variables);
+  if (!environment.errors.empty()) return Status::InvalidArgument(environment.errors.front());
+  if (flags->config_file.empty()) flags->config_file = environment.config_file;
   if (!flags->config_file.empty()) {
     RETURN_IF_ERROR(ReadConfigFile(flags->config_file, &written));
     // CONFIG REWRITE must find it whatever the working directory is by then.
     std::error_code error;
     config->file_ = std::filesystem::canonical(flags->config_file, error).string();
     if (error) config->file_ = flags->config_file;
+  }
+  for (const Environment::Value& value : environment.values) {
+    const Status set = SetValue(*value.option, value.text, &written);
+    if (!set.ok()) return Status::InvalidArgument(value.variable + ": " + set.message());
   }
   RETURN_IF_ERROR(SetFromFlags(*flags, &written));
   RETURN_IF_ERROR(config->Begin(std::move(written)));

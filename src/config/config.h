@@ -1,4 +1,5 @@
-// Config: the node's options while it runs. Flags win over the file, the file over the defaults.
+// Config: the node's options while it runs. Flags override the environment, which overrides the
+// file, which overrides the defaults.
 //
 // The values are an immutable Settings: readers take the present one and keep it as long as they
 // like, CONFIG SET publishes another.
@@ -31,7 +32,8 @@ class Config {
   // an error is one line for an operator. When the flags ask for text (--help, --version), *text
   // is not empty: print it and stop.
   static Result<std::unique_ptr<Config>> FromFlags(const std::vector<std::string>& arguments,
-                                                   std::string* text);
+                                                   std::string* text,
+                                                   const std::vector<std::string>& variables = {});
   // As if `file_text` stood in a file of this name, without flags.
   static Result<std::unique_ptr<Config>> FromText(std::string_view file_text,
                                                   std::string_view file_name);

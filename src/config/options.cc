@@ -42,6 +42,8 @@ constexpr OptionSpec kOptions[] = {
      "Minimum level of log messages."},
     {"log-file", kText, &Settings::log_file, "", kAny, kAtStart,
      "Log file; empty means standard output.", "logfile"},
+    {"log-format", kChoice, &Settings::log_format, "text", OneOf("text json"), kAtStart,
+     "Format of the log; json writes one object per line, with the time zone in its time."},
     {"join", kSwitch, &Settings::join, "no", kAny, kAtStart,
      "Join a running cluster: a member's peer URL, or yes if this node has already been added."},
     {"peer-url", kText, &Settings::peer_url, "", kAny, kAtStart,

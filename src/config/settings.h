@@ -71,9 +71,12 @@ struct Settings {
 
   std::string log_level;
   std::string log_file;
+  std::string log_format;
+  std::string pidfile;
 
   // Clients.
   std::string requirepass;
+  std::string aclfile;
   int64_t maxclients = 0;
   int64_t timeout_s = 0;
   int64_t tcp_keepalive_s = 0;

@@ -24,6 +24,7 @@
 #include "base/version.h"
 #include "commands/core/command_table.h"
 #include "config/config.h"
+#include "config/environment.h"
 #include "config/limits.h"
 #include "config/shared_options.h"
 #include "disk/data_directory.h"
@@ -141,7 +142,8 @@ std::string WaysIn(const net::IoLoops& loops, const std::string& unix_socket) {
 
 int Main(const std::vector<std::string>& flags) {
   std::string text;
-  Result<std::unique_ptr<server::Config>> config = server::Config::FromFlags(flags, &text);
+  Result<std::unique_ptr<server::Config>> config =
+      server::Config::FromFlags(flags, &text, server::ProcessVariables());
   if (!config.ok()) {
     std::fprintf(stderr, "metaStore: %s\n", config.status().message().c_str());
     return kExitBadFlags;
@@ -151,7 +153,9 @@ int Main(const std::vector<std::string>& flags) {
     return 0;
   }
   std::shared_ptr<const server::Settings> settings = (*config)->settings();
-  Status logging = log::Init(settings->log_level, settings->log_file);
+  Status logging =
+      log::Init(settings->log_level, settings->log_file,
+                settings->log_format == "json" ? log::Format::kJson : log::Format::kText);
   if (!logging.ok()) {
     std::fprintf(stderr, "metaStore: %s\n", logging.message().c_str());
     return kExitBadFlags;

@@ -1,0 +1,113 @@
+#include "config/text_file.h"
+
+#include <fmt/core.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdint>
+#include <cstring>
+#include <fstream>
+#include <optional>
+
+namespace metastore::server {
+namespace {
+
+constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
+constexpr size_t kMaxVisibleBytes = 100;
+
+void AppendUtf8(uint32_t code, std::string* text) {
+  if (code < 0x80) {
+    *text += static_cast<char>(code);
+    return;
+  }
+  int following = 1;
+  if (code >= 0x800) ++following;
+  if (code >= 0x10000) ++following;
+  *text += static_cast<char>((0xff80U >> following) | (code >> (6 * following)));
+  while (following-- > 0) *text += static_cast<char>(0x80 | ((code >> (6 * following)) & 0x3f));
+}
+
+// Not iconv, whose UTF-16 module is missing from minimal images.
+std::optional<std::string> FromUtf16(std::string_view bytes, bool big_endian) {
+  if (bytes.size() % 2 != 0) return std::nullopt;
+  std::string text;
+  uint32_t high_surrogate = 0;
+  for (size_t i = 0; i < bytes.size(); i += 2) {
+    const uint32_t first = static_cast<uint8_t>(bytes[i]);
+    const uint32_t second = static_cast<uint8_t>(bytes[i + 1]);
+    const uint32_t unit = big_endian ? first << 8 | second : second << 8 | first;
+    const bool is_low = (unit & 0xfc00) == 0xdc00;
+    if (is_low != (high_surrogate != 0)) return std::nullopt;
+    if (is_low) {
+      AppendUtf8(0x10000 + ((high_surrogate & 0x3ff) << 10 | (unit & 0x3ff)), &text);
+      high_surrogate = 0;
+    } else if ((unit & 0xfc00) == 0xd800) {
+      high_surrogate = unit;
+    } else {
+      AppendUtf8(unit, &text);
+    }
+  }
+  if (high_surrogate != 0) return std::nullopt;
+  return text;
+}
+
+std::string NormalizeLines(std::string_view rest) {
+  std::string text;
+  while (!rest.empty()) {
+    // Concatenated files have marks at the start of later lines too.
+    while (rest.starts_with(kByteOrderMark)) rest.remove_prefix(kByteOrderMark.size());
+    const size_t end = rest.find_first_of("\r\n");
+    text += rest.substr(0, end);
+    if (end == std::string_view::npos) break;
+    text += '\n';
+    rest.remove_prefix(end + (rest.substr(end, 2) == "\r\n" ? 2 : 1));
+  }
+  return text;
+}
+
+}  // namespace
+
+Result<std::string> DecodeText(std::string_view bytes) {
+  const bool big_endian = bytes.starts_with("\xfe\xff") || bytes.starts_with('\0');
+  const bool little_endian = bytes.starts_with("\xff\xfe") || (bytes.size() > 1 && bytes[1] == 0);
+  if (!big_endian && !little_endian) return NormalizeLines(bytes);
+  const std::optional<std::string> text = FromUtf16(bytes, big_endian);
+  if (!text || text->find('\0') != std::string::npos) {
+    return Status::InvalidArgument("it is neither UTF-8 nor UTF-16 text; save it as UTF-8");
+  }
+  return NormalizeLines(*text);
+}
+
+Result<std::string> ReadTextFile(const std::string& path) {
+  const auto fail = [&path](const std::string& cause) {
+    return Status::InvalidArgument("cannot read " + path + ": " + cause);
+  };
+  struct stat found = {};
+  if (::stat(path.c_str(), &found) != 0) return fail(std::strerror(errno));
+  if (!S_ISREG(found.st_mode)) return fail("not a regular file");
+  if (static_cast<size_t>(found.st_size) > kMaxTextFileBytes) return fail("it is longer than 4mb");
+  std::ifstream in(path, std::ios::binary);
+  std::string bytes(static_cast<size_t>(found.st_size), '\0');
+  if (!in || !in.read(bytes.data(), found.st_size)) return fail(std::strerror(errno));
+  Result<std::string> text = DecodeText(bytes);
+  if (!text.ok()) return fail(text.status().message());
+  return text;
+}
+
+std::string_view TakeLine(std::string_view* text) {
+  const std::string_view line = text->substr(0, text->find('\n'));
+  text->remove_prefix(std::min(line.size() + 1, text->size()));
+  return line;
+}
+
+std::string Visible(std::string_view text) {
+  std::string shown;
+  for (const char c : text.substr(0, kMaxVisibleBytes)) {
+    const auto byte = static_cast<uint8_t>(c);
+    shown += byte >= ' ' && byte < 0x7f ? std::string(1, c) : fmt::format("\\x{:02x}", byte);
+  }
+  return text.size() > kMaxVisibleBytes ? shown + "..." : shown;
+}
+
+}  // namespace metastore::server
