@@ -57,14 +57,12 @@ class ReadOnlyRocks {
     for (const std::string& family : families) {
       descriptors.emplace_back(family, rocksdb::ColumnFamilyOptions(options));
     }
-    rocksdb::DB* db = nullptr;
     rocksdb::Status status =
-        rocksdb::DB::OpenForReadOnly(options, path, descriptors, &handles_, &db);
+        OpenRocks(Access::kReadOnly, options, path, descriptors, &handles_, &db_);
     if (!status.ok()) {
       findings->Add("file", "cannot open the database " + path + ": " + status.ToString());
       return false;
     }
-    db_.reset(db);
     std::vector<rocksdb::LiveFileMetaData> files;
     db_->GetLiveFilesMetaData(&files);
     uint64_t bytes = 0, reported = 0;

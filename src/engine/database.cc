@@ -81,9 +81,8 @@ rocksdb::ColumnFamilyOptions FamilyOptions(const rocksdb::Options& wide,
   options.max_bytes_for_level_base = std::max<uint64_t>(given.write_buffer_bytes * 4, 64 << 20);
   options.compression = FastCompression();
 
-  rocksdb::BlockBasedTableOptions table;
+  rocksdb::BlockBasedTableOptions table = PortableTableOptions();
   table.block_cache = given.block_cache;
-  table.format_version = 5;
   table.block_size = 4 << 10;
   table.cache_index_and_filter_blocks = true;
   table.cache_index_and_filter_blocks_with_high_priority = true;
@@ -131,11 +130,11 @@ Result<std::unique_ptr<Database>> Database::Open(const std::string& path,
   database->env_ = NewWatchedEnv(wide.env);
   wide.env = database->env_.get();
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
-  rocksdb::DB* db = nullptr;
   rocksdb::Status status = CreateMissingFamilies(wide, path, descriptors);
-  if (status.ok()) status = rocksdb::DB::Open(wide, path, descriptors, &handles, &db);
+  if (status.ok()) {
+    status = OpenRocks(Access::kReadWrite, wide, path, descriptors, &handles, &database->db_);
+  }
   if (!status.ok()) return FromRocks(status, "cannot open the database " + path);
-  database->db_.reset(db);
   std::copy(handles.begin(), handles.end(), database->families_.begin());
   database->dead_space_.Find(*database);
   return database;

@@ -6,7 +6,6 @@
 #include <cstdint>
 #include <cstring>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "base/check.h"
@@ -48,17 +47,24 @@ class OwnMemTable : public rocksdb::MemTableRep {
  public:
   using MemTableRep::MemTableRep;
 
-  Iterator* GetDynamicPrefixIterator(rocksdb::Arena* arena) override {
-    return looks_ = GetIterator(arena);
-  }
-  // RocksDB's own one is right, but never frees the iterator that it makes.
+  // LookupKey is not in RocksDB's public headers, so only the base class can search for it.
   void Get(const rocksdb::LookupKey& key, void* argument,
            bool (*take)(void* argument, const char* entry)) override {
+    const LookupScope scope;
     MemTableRep::Get(key, argument, take);
-    delete std::exchange(looks_, nullptr);
   }
 
  protected:
+  // Destroys the cursor that this thread creates within the scope, unless RocksDB has destroyed it
+  // by then. RocksDB does not specify who owns the iterator of a lookup, so both must work.
+  class LookupScope {
+   public:
+    LookupScope() { newest_cursor_ = nullptr; }
+    ~LookupScope() { delete newest_cursor_; }
+    LookupScope(const LookupScope&) = delete;
+    LookupScope& operator=(const LookupScope&) = delete;
+  };
+
   // RocksDB wants some of its iterators in an arena that its public interface does not show, and
   // then destroys them without freeing their memory. So it is kept by the thread, which has left
   // the destructor when it makes its next iterator.
@@ -73,7 +79,9 @@ class OwnMemTable : public rocksdb::MemTableRep {
       return block;
     }
     static void operator delete(void*) {}
+    Cursor() { newest_cursor_ = this; }
     ~Cursor() override {
+      if (newest_cursor_ == this) newest_cursor_ = nullptr;
       std::vector<void*>& spare = Spare().blocks;
       if (spare.size() == kMaxSpare) {
         ::operator delete(spare.back());
@@ -98,8 +106,8 @@ class OwnMemTable : public rocksdb::MemTableRep {
   };
 
  private:
-  // What RocksDB's own Get looks with.
-  static inline thread_local Iterator* looks_ = nullptr;
+  // Meaningful only within a LookupScope.
+  static inline thread_local Iterator* newest_cursor_ = nullptr;
 };
 
 }  // namespace metastore::engine

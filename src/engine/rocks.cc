@@ -1,6 +1,8 @@
 #include "engine/rocks.h"
 
 #include <algorithm>
+#include <type_traits>
+#include <utility>
 
 namespace metastore::engine {
 
@@ -18,6 +20,32 @@ Status FromRocks(const rocksdb::Status& status, const std::string& what) {
   if (status.IsCorruption()) return Status::Corruption(message);
   if (status.IsInvalidArgument()) return Status::InvalidArgument(message);
   return Status::IoError(message);
+}
+
+rocksdb::BlockBasedTableOptions PortableTableOptions() {
+  rocksdb::BlockBasedTableOptions table;
+  table.format_version = 5;
+  table.checksum = rocksdb::kXXH3;
+  table.index_type = rocksdb::BlockBasedTableOptions::kBinarySearch;
+#if ROCKSDB_MAJOR * 100 + ROCKSDB_MINOR >= 1108
+  // These change the layout of a block regardless of format_version.
+  table.separate_key_value_in_data_block = false;
+  table.uniform_cv_threshold = -1;
+#endif
+  return table;
+}
+
+rocksdb::Status OpenRocks(Access access, const rocksdb::DBOptions& options, const std::string& path,
+                          const std::vector<rocksdb::ColumnFamilyDescriptor>& families,
+                          std::vector<rocksdb::ColumnFamilyHandle*>* handles,
+                          std::unique_ptr<rocksdb::DB>* db) {
+  std::conditional_t<ROCKSDB_MAJOR >= 10, std::unique_ptr<rocksdb::DB>, rocksdb::DB*> opened{};
+  rocksdb::Status status =
+      access == Access::kReadOnly
+          ? rocksdb::DB::OpenForReadOnly(options, path, families, handles, &opened)
+          : rocksdb::DB::Open(options, path, families, handles, &opened);
+  if (status.ok()) *db = std::unique_ptr<rocksdb::DB>(std::move(opened));
+  return status;
 }
 
 rocksdb::Status CreateMissingFamilies(
@@ -39,10 +67,9 @@ rocksdb::Status CreateMissingFamilies(
   }
   if (missing.empty()) return rocksdb::Status::OK();
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
-  rocksdb::DB* opened = nullptr;
-  rocksdb::Status status = rocksdb::DB::Open(options, path, present, &handles, &opened);
+  std::unique_ptr<rocksdb::DB> db;
+  rocksdb::Status status = OpenRocks(Access::kReadWrite, options, path, present, &handles, &db);
   if (!status.ok()) return status;
-  std::unique_ptr<rocksdb::DB> db(opened);
   for (size_t i = 0; i < missing.size() && status.ok(); ++i) {
     // There may be a handle although it failed.
     rocksdb::ColumnFamilyHandle* handle = nullptr;
@@ -87,9 +114,11 @@ std::shared_ptr<rocksdb::Logger> NewSilentLogger() { return std::make_shared<Sil
 void SetCommonOptions(rocksdb::Options* options) {
   options->create_if_missing = true;
   options->paranoid_checks = true;
+#if ROCKSDB_MAJOR < 9
   // Nobody reads the OPTIONS file, but RocksDB syncs the directory with it, and a sync that failed
-  // must not pass.
+  // must not pass. Later versions report the failure by default.
   options->fail_if_options_file_error = true;
+#endif
   options->max_file_opening_threads = 2;
   // One thread writes, so memtable inserts need no coordination.
   options->allow_concurrent_memtable_write = false;

@@ -7,6 +7,13 @@
 #include <rocksdb/slice.h>
 #include <rocksdb/sst_file_manager.h>
 #include <rocksdb/status.h>
+#include <rocksdb/table.h>
+#include <rocksdb/version.h>
+
+// From RocksDB 8 on, cache.h only declares the class Cache.
+#if ROCKSDB_MAJOR >= 8
+#include <rocksdb/advanced_cache.h>
+#endif
 
 #include <memory>
 #include <string>
@@ -29,6 +36,18 @@ Status FromRocks(const rocksdb::Status& status, const std::string& what);
 
 // Files of RocksDB's own log kept few and small, statistics dumps off, no memory maps.
 void SetCommonOptions(rocksdb::Options* options);
+
+// Table options that fix the file format to one that RocksDB 7.8 reads. Snapshots and backups
+// contain table files, and must open on a node that was built with another version of RocksDB.
+rocksdb::BlockBasedTableOptions PortableTableOptions();
+
+enum class Access { kReadWrite, kReadOnly };
+
+// DB::Open or DB::OpenForReadOnly, whose signatures depend on the version of RocksDB.
+rocksdb::Status OpenRocks(Access access, const rocksdb::DBOptions& options, const std::string& path,
+                          const std::vector<rocksdb::ColumnFamilyDescriptor>& families,
+                          std::vector<rocksdb::ColumnFamilyHandle*>* handles,
+                          std::unique_ptr<rocksdb::DB>* db);
 
 // Makes what is missing of a database's families, so that an Open of all of them needs to make
 // none: RocksDB's own way to make them there aborts the process when the disk fails it.

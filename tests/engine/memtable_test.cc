@@ -1,4 +1,6 @@
 // Our own memtables beside that of RocksDB.
+#include "engine/memtable.h"
+
 #include <gtest/gtest.h>
 #include <rocksdb/db.h>
 
@@ -15,6 +17,7 @@
 #include "base/coding.h"
 #include "base/random.h"
 #include "engine/hash_memtable.h"
+#include "engine/rocks.h"
 #include "engine/tree_memtable.h"
 #include "tests/support/sanitized.h"
 #include "tests/support/scratch.h"
@@ -39,11 +42,9 @@ class Pair {
     rocksdb::ColumnFamilyOptions own(options);
     own.memtable_factory =
         kind == Kind::kHash ? NewHashMemTableFactory(kBufferBytes) : NewTreeMemTableFactory();
-    rocksdb::DB* db = nullptr;
-    const rocksdb::Status status =
-        rocksdb::DB::Open(options, path, {{"default", options}, {"own", own}}, &families_, &db);
+    const rocksdb::Status status = OpenRocks(
+        Access::kReadWrite, options, path, {{"default", options}, {"own", own}}, &families_, &db_);
     CHECK_MSG(status.ok(), status.ToString());
-    db_.reset(db);
   }
   ~Pair() {
     for (rocksdb::ColumnFamilyHandle* family : families_) db_->DestroyColumnFamilyHandle(family);
@@ -83,6 +84,43 @@ class Pair {
   std::unique_ptr<rocksdb::DB> db_;
   std::vector<rocksdb::ColumnFamilyHandle*> families_;
 };
+
+struct MemTableParts : OwnMemTable {
+  using OwnMemTable::LookupScope;
+
+  struct CountedCursor final : Cursor {
+    explicit CountedCursor(int* counter) : destroyed(counter) {}
+    ~CountedCursor() override { ++*destroyed; }
+    bool Valid() const override { return false; }
+    const char* key() const override { return nullptr; }
+    void Next() override {}
+    void Prev() override {}
+    void Seek(const rocksdb::Slice&, const char*) override {}
+    void SeekForPrev(const rocksdb::Slice&, const char*) override {}
+    void SeekToFirst() override {}
+    void SeekToLast() override {}
+    int* destroyed;
+  };
+};
+
+TEST(MemTableLookupTest, ItsCursorIsDestroyedOnceWhetherOrNotRocksDbFreesIt) {
+  for (const bool freed_by_rocksdb : {false, true}) {
+    int destroyed = 0;
+    {
+      const MemTableParts::LookupScope scope;
+      auto* cursor = new MemTableParts::CountedCursor(&destroyed);
+      if (freed_by_rocksdb) delete cursor;
+    }
+    EXPECT_EQ(destroyed, 1);
+  }
+}
+
+TEST(MemTableLookupTest, TheCursorOfAnOpenScanSurvivesALookup) {
+  int destroyed = 0;
+  const auto scan = std::make_unique<MemTableParts::CountedCursor>(&destroyed);
+  { const MemTableParts::LookupScope scope; }
+  EXPECT_EQ(destroyed, 0);
+}
 
 // Keys as they are stored, a few that are written again and again, keys that share all that a slot
 // is chosen by, and any others.
