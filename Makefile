@@ -20,18 +20,14 @@ LAYERS += config tools replica replica/state commands acl commands/core rdb scri
 LAYERS += types/core engine engine/core wal disk raft resp base base/algorithms
 
 .DEFAULT_GOAL := all
-.PHONY: install clean help
+.PHONY: clean help
 
 include mk/toolchain.mk mk/packages.mk mk/build.mk mk/run.mk mk/docs.mk
 include mk/test_build.mk mk/fuzz.mk mk/test.mk mk/upgrade.mk mk/bench.mk mk/lint.mk
-
-PREFIX ?= /usr/local
-install: all
-	install -D -m 755 metaStore $(DESTDIR)$(PREFIX)/bin/metaStore
-	install -D -m 644 conf/metastore.conf $(DESTDIR)/etc/metastore/metastore.conf
+include mk/install.mk
 
 clean:
-	rm -rf build metaStore
+	rm -rf build dist metaStore
 
 help:
 	@echo "make               build ./metaStore (release: -O2, assertions on)"
@@ -53,7 +49,10 @@ help:
 	@echo "make format        apply clang-format"
 	@echo "make lint          clang-format, clang-tidy, thread safety, flake8 and mypy on new files"
 	@echo "make lint-all      also clang-format and clang's warnings on all other files"
-	@echo "make install       to PREFIX (/usr/local)"
+	@echo "make install       to PREFIX (/usr/local); keeps an existing configuration"
+	@echo "make deb, dist     a Debian package, a self-contained tarball; both in dist/"
+	@echo "make package-test  the package, the tarball and a git clone, each in a clean Debian root"
+	@echo "make platform-test build and test on Debian 13 and against RocksDB 11"
 	@echo "make clean         remove what was built"
 
 -include $(shell find $(BUILD) -name '*.d' 2>/dev/null)

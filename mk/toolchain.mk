@@ -1,6 +1,20 @@
 # The compiler, its options for each configuration, and the precompiled headers.
 
-CXX := g++
+include mk/libraries.mk
+
+# Flags from the environment or the command line are added to the project's own. They are kept
+# under other names, so that a recursive make receives only what the user gave.
+define take_user_flags
+export USER_$(1) := $$(or $$($(1)),$$(USER_$(1)))
+override undefine $(1)
+endef
+$(foreach name,CPPFLAGS CXXFLAGS LDFLAGS LDLIBS,$(eval $(call take_user_flags,$(name))))
+
+# A new compiler's warnings must not stop someone who only builds or installs the server. For all
+# other goals they are errors. WERROR=0 or WERROR=1 overrides this.
+USER_GOALS := all metaStore deps run cluster install deb dist clean
+export WERROR ?= $(if $(filter-out $(USER_GOALS),$(MAKECMDGOALS)),1,0)
+
 CXXFLAGS_release := -O2 -g1
 # The checks of pointers for null and alignment take a fifth of the build. The fuzzers' build has them, and
 # what is read or written at null ends the process anyway.
@@ -18,10 +32,13 @@ CCACHE ?=
 # Test binaries are linked with mold where it is installed. The server uses the system's linker.
 TEST_LDFLAGS := $(if $(shell command -v mold 2>/dev/null),-fuse-ld=mold)
 
-CPPFLAGS := -Isrc -I. -I$(BUILD) -DSPDLOG_COMPILED_LIB -DSPDLOG_FMT_EXTERNAL
+CPPFLAGS := -Isrc -I. -I$(BUILD) $(LIBRARY_CPPFLAGS) $(USER_CPPFLAGS)
+CXXFLAGS := -std=c++20 -Wall -Wextra $(if $(filter 1,$(WERROR)),-Werror) -pthread
 # No multiplication and addition in one step: replicas compute the same numbers however each is built.
-CXXFLAGS := -std=c++20 -Wall -Wextra -Werror -pthread -ffp-contract=off $(CXXFLAGS_$(CONFIG))
-LDFLAGS := -pthread $(filter -fsanitize=address% -fsanitize=thread,$(CXXFLAGS_$(CONFIG)))
+CXXFLAGS += -ffp-contract=off $(CXXFLAGS_$(CONFIG)) $(USER_CXXFLAGS)
+# For the same reason, char is signed on every processor, as it is on x86-64.
+CXXFLAGS += $(if $(filter x86_64-%,$(shell $(CXX) -dumpmachine 2>/dev/null)),,-fsigned-char)
+LDFLAGS := -pthread $(filter -fsanitize=address% -fsanitize=thread,$(CXXFLAGS_$(CONFIG))) $(USER_LDFLAGS)
 # Lua's `^` calls pow, whose last bits depend on the processor: src/base/algorithms/exponential.h has another.
 LDFLAGS += -Wl,--wrap=pow -Wl,-u,__wrap_pow
 # These count what they do for a script: src/script/lua_work.h.
@@ -34,12 +51,7 @@ LUA_WORK := strcoll _Z10luaO_str2dPKcPd _Z12luaS_newlstrP9lua_StatePKcm \
 	lua_checkstack _Z14luaF_findupvalP9lua_StateP10lua_TValue _Z11luaK_concatP9FuncStatePii \
 	_Z10luaK_infixP9FuncState6BinOprP7expdesc
 LDFLAGS += $(LUA_WORK:%=-Wl,--wrap=%) -Wl,-u,__wrap_strcoll
-LDLIBS := -l:liblua5.1-c++.a -levent -levent_pthreads -lspdlog -lfmt -lprotobuf -lxxhash -lssl -lcrypto \
-	-lisal -llzf
-# The server's release binary holds RocksDB itself: its thread-local counters and calls then need no
-# indirection, which made reads and writes 10 % faster. Everything else links the shared library.
-ROCKSDB := -lrocksdb
-ROCKSDB_release := -l:librocksdb.a -lgflags -lsnappy -llz4 -lzstd -lbz2 -lz -ldl -ljemalloc
+LDLIBS := $(LIBRARY_LDLIBS) $(USER_LDLIBS)
 
 # What most files include, parsed once: it makes a whole build a quarter shorter. ccache, which spares more,
 # would not know such files again, and clang has a way of its own.

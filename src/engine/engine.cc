@@ -18,6 +18,7 @@
 #include "engine/generation.h"
 #include "engine/manifest_check.h"
 #include "engine/prefetched_records.h"
+#include "engine/rocks.h"
 #include "engine/txn_impl.h"
 
 namespace metastore::engine {
