@@ -88,6 +88,16 @@ Status Config::Begin(Settings written) {
   return Status::Ok();
 }
 
+Status Config::SetFoundId(int64_t id) {
+  Settings written;
+  {
+    MutexLock lock(mutex_);
+    written = written_;
+  }
+  written.id = id;
+  return Begin(std::move(written));
+}
+
 void Config::LimitClients(int64_t most) {
   MutexLock lock(mutex_);
   most_clients_ = most;
@@ -150,7 +160,9 @@ Status Config::Set(std::span<const std::pair<std::string_view, std::string_view>
 Status Config::Rewrite() {
   MutexLock lock(mutex_);
   if (file_.empty()) return {Code::kReply, "ERR The server is running without a config file"};
-  const Status status = RewriteConfigFile(file_, written_);
+  Settings saved = written_;
+  if (!saved.id_is_set) saved.id = Defaults().id;
+  const Status status = RewriteConfigFile(file_, saved);
   if (status.ok()) return status;
   return {Code::kReply, "ERR Rewriting config file: " + status.message()};
 }

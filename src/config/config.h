@@ -41,6 +41,9 @@ class Config {
   // More clients than this cannot be served: lowers maxclients to it, and CONFIG SET refuses more.
   void LimitClients(int64_t most);
 
+  // Sets the id that the node found for itself. CONFIG REWRITE omits it: the file may be shared.
+  Status SetFoundId(int64_t id);
+
   // The present values. Any thread; cheap, but not for every command: loops use Limits.
   std::shared_ptr<const Settings> settings() const;
 

@@ -134,6 +134,7 @@ Status SetNumber(const OptionSpec& option, int64_t number, Settings* settings) {
         fmt::format("argument must be between {} and {} inclusive", allowed.min, allowed.max));
   }
   option.In<int64_t>(*settings) = number;
+  if (option.name == "id") settings->id_is_set = true;
   return Status::Ok();
 }
 
@@ -252,6 +253,7 @@ Settings Defaults() {
     // "" is the default of texts only, which an unset Settings has already.
     if (!option.default_value.empty()) CHECK_OK(SetValue(option, option.default_value, &settings));
   }
+  settings.id_is_set = false;
   return settings;
 }
 

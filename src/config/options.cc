@@ -24,7 +24,8 @@ constexpr AllowedValues OneOf(std::string_view choices) { return {.choices = cho
 
 constexpr OptionSpec kOptions[] = {
     {"id", kInteger, &Settings::id, "1", Range(1, kMaxMembers), kAtStart,
-     "This node's id: its position in `cluster`, starting at 1."},
+     "This node's position in `cluster`, from 1; if not set, found from peer-url or the host "
+     "name."},
     {"cluster", kList, &Settings::cluster, kDefaultPeerUrl, kAny, kAtStart,
      "Peer URLs (http://host:port) of members 1 to n; use the same list on every node."},
     {"data-dir", kText, &Settings::data_dir, "", kAny, kAtStart,
@@ -47,11 +48,13 @@ constexpr OptionSpec kOptions[] = {
     {"join", kSwitch, &Settings::join, "no", kAny, kAtStart,
      "Join a running cluster: a member's peer URL, or yes if this node has already been added."},
     {"peer-url", kText, &Settings::peer_url, "", kAny, kAtStart,
-     "This node's peer URL when `join` is a URL; otherwise it comes from `cluster`."},
+     "This node's peer URL: required when `join` is a URL; otherwise it selects one of `cluster`."},
     {"peer-listen", kText, &Settings::peer_listen, "", kAny, kAtStart,
      "host:port on which to listen for peers, if it differs from the peer URL."},
     {"require-all-founders", kBool, &Settings::require_all_founders, "no", kAny, kAtStart,
      "Found a new cluster only when every node of `cluster` is up and empty, not just a majority."},
+    {"replace-empty-member", kBool, &Settings::replace_empty_member, "no", kAny, kAtStart,
+     "With an empty data directory, rejoin through a majority; found only if all nodes are empty."},
     {"cluster-secret", kList, &Settings::cluster_secrets, "none", kAny, kAtStart,
      "Peers must prove one of these secrets; the word none also admits peers without a secret."},
     {"join-user", kText, &Settings::join_user, "default", kAny, kAtStart,

@@ -25,6 +25,7 @@ struct OutputLimits {
 struct Settings {
   // Who this node is. Fixed for the run.
   int64_t id = 0;
+  bool id_is_set = false;            // otherwise the node finds its id at start
   std::vector<std::string> cluster;  // "http://host:port" of the members 1 … n
   std::string join = "no";           // "yes", or the url of a member
   std::string peer_url;
@@ -34,6 +35,7 @@ struct Settings {
   std::string join_url() const { return join == "yes" || join == "no" ? "" : join; }
   std::string data_dir;
   bool require_all_founders = false;
+  bool replace_empty_member = false;
 
   // Access control, apart from ACL users and TLS.
   std::vector<std::string> cluster_secrets;
