@@ -79,6 +79,11 @@ HttpAccess Authenticate(const server::Users& users, const server::Limits& limits
 HttpAccess CheckAccess(server::Server& server, HttpPeer peer, const HttpRequest& request) {
   const auto settings = server.config().settings();
   const HttpTarget target = SplitTarget(request.target);
+  // An orchestrator connects from another host, by IP address and without credentials.
+  if (target.is_probe()) return {};
+  if (peer.lacks_certificate) {
+    return Refuse(403, "this route requires a client certificate; see tls-auth-clients");
+  }
   const std::string host =
       target.authority.empty() ? request.host.value_or("") : std::string(target.authority);
   if (!IsAllowedHost(settings->http_allowed_hosts, host)) {

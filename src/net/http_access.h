@@ -14,16 +14,17 @@ namespace metastore::net {
 struct HttpPeer {
   bool is_local = false;
   bool uses_tls = false;
+  bool lacks_certificate = false;  // although tls-auth-clients requires one
 };
 
 struct HttpAccess {
   std::optional<HttpResponse> refusal;
-  server::UserRef user;  // null with a refusal, and for /-/health
+  server::UserRef user;  // null with a refusal, and for /-/health and the probes
   bool is_anonymous = false;
 };
 
-// Checks Host, Origin, protected mode and Basic credentials against the users that this node has
-// applied. A request without credentials runs as `default`.
+// Checks the certificate, Host, Origin, protected mode and Basic credentials against the users that
+// this node has applied. A request without credentials runs as `default`.
 HttpAccess CheckAccess(server::Server& server, HttpPeer peer, const HttpRequest& request);
 
 // A 403 unless the user may run this command.

@@ -51,7 +51,11 @@ void HttpConnection::ShakeHands() {
   }
   const TlsStream::Handshake result = tls_->ShakeHands();
   if (result == TlsStream::Handshake::kFailed) return Close();
-  if (result == TlsStream::Handshake::kDone) state_ = State::kReceiving;
+  if (result == TlsStream::Handshake::kDone) {
+    state_ = State::kReceiving;
+    peer_.lacks_certificate = tls_->LacksRequiredCertificate();
+    progress_ms_ = http_->NowMs();
+  }
   SetReading(result != TlsStream::Handshake::kWantsWrite);
   SetWriting(result == TlsStream::Handshake::kWantsWrite);
 }
@@ -70,7 +74,7 @@ void HttpConnection::Receive() {
   if (n <= 0) return Close();
   const std::string_view bytes(loop_->receive_buffer(), static_cast<size_t>(n));
   loop_->stats().bytes_in.Add(bytes.size());
-  progress_ms_ = http_->NowMs();
+  if (!peer_.lacks_certificate) progress_ms_ = http_->NowMs();
   input_.Append(bytes.substr(Parse(bytes)));
 }
 
@@ -115,7 +119,7 @@ void HttpConnection::Admit() {
   const bool users_may_change = !is_status && loop_->dispatcher().AwaitsUsers();
   HttpAccess access = CheckAccess(loop_->server(), peer_, request());
   if (access.refusal) {
-    if (!users_may_change) return Refuse(std::move(*access.refusal));
+    if (!users_may_change || peer_.lacks_certificate) return Refuse(std::move(*access.refusal));
     state_ = State::kAdmitting;
     return Schedule();
   }
@@ -163,7 +167,8 @@ void HttpConnection::Respond(HttpResponse response) {
   state_ = State::kSending;
   owes_continue_ = false;
   progress_ms_ = http_->NowMs();
-  keep_alive_ = request().keep_alive && !has_unread_request_ && !http_->stopping();
+  keep_alive_ = request().keep_alive && !has_unread_request_ && !http_->stopping() &&
+                !peer_.lacks_certificate;
   if (!keep_alive_ || request().is_http_1_0) {
     response.AddHeader("Connection", keep_alive_ ? "keep-alive" : "close");
   }
@@ -219,7 +224,9 @@ void HttpConnection::CheckTimeouts() {
   }
   if (paused() || state_ == State::kAdmitting) return;
   int64_t timeout_ms = kHttpIdleTimeoutMs;
-  if (state_ == State::kHandshake) timeout_ms = kHttpHandshakeTimeoutMs;
+  if (state_ == State::kHandshake || peer_.lacks_certificate) {
+    timeout_ms = kHttpHandshakeTimeoutMs;
+  }
   if (state_ == State::kLingering) timeout_ms = kHttpLingerMs;
   if (http_->NowMs() - progress_ms_ >= timeout_ms) Close();
 }

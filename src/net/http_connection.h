@@ -21,6 +21,7 @@ namespace metastore::net {
 
 // A connection that neither sends nor receives for this long is closed.
 inline constexpr int64_t kHttpIdleTimeoutMs = 300'000;
+// A client that lacks a required certificate has as long again for its only request.
 inline constexpr int64_t kHttpHandshakeTimeoutMs = 3000;
 // The rest of a refused request is discarded for this long. Closing with unread input resets the
 // connection, and the client might lose the response.
@@ -89,7 +90,7 @@ class HttpConnection {
   const uint64_t id_;
   const int fd_;
   std::unique_ptr<TlsStream> tls_;
-  const HttpPeer peer_;
+  HttpPeer peer_;
   State state_;
   int64_t progress_ms_;
   struct event read_event_ = {};

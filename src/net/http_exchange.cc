@@ -58,11 +58,12 @@ void HttpExchange::Advance() {
 }
 
 void HttpExchange::Route() {
-  if (http_->stopping()) return Finish(503, "shutting down");
   const HttpTarget target = SplitTarget(request_.target);
   const std::string_view route = target.route();
+  if (http_->stopping() && route != kLiveRoute) return Finish(503, "shutting down");
   server::Dispatcher& dispatcher = loop_->dispatcher();
-  if (!target.is_status() && dispatcher.AwaitsUsers()) return;
+  const bool needs_users = !target.is_status() && !connection_->peer().lacks_certificate;
+  if (needs_users && dispatcher.AwaitsUsers()) return;
   // The users may have changed since the head was checked.
   users_were_known_ = dispatcher.KnowsUsers();
   access_ = CheckAccess(loop_->server(), connection_->peer(), request_);
@@ -78,6 +79,7 @@ void HttpExchange::Route() {
 
 void HttpExchange::RouteStatus(std::string_view route) {
   if (!request_.is_read()) return Finish(HttpResponse::MethodNotAllowed("GET, HEAD"));
+  if (route == kLiveRoute) return Finish(200, "live");
   if (route == kMetricsRoute) {
     if (!Require({"info"})) return;
     HttpResponse response;
@@ -303,7 +305,9 @@ bool HttpExchange::Require(std::initializer_list<std::string_view> command) {
 }
 
 void HttpExchange::FinishProbe(bool read_succeeded) {
-  Finish(HealthResponse(loop_->server().replica().Info(), read_succeeded));
+  const replica::ReplicaInfo info = loop_->server().replica().Info();
+  Finish(SplitTarget(request_.target).is_probe() ? ReadyResponse(info, read_succeeded)
+                                                 : HealthResponse(info, read_succeeded));
 }
 
 }  // namespace metastore::net

@@ -39,4 +39,11 @@ HttpResponse HealthResponse(const replica::ReplicaInfo& info, bool read_succeede
   return response;
 }
 
+HttpResponse ReadyResponse(const replica::ReplicaInfo& info, bool read_succeeded) {
+  if (!info.alarms.empty()) return HttpResponse::Text(503, "not ready: an alarm is raised");
+  if (read_succeeded) return HttpResponse::Text(200, "ready");
+  return HttpResponse::Text(
+      503, info.leader == raft::kNoNode ? "not ready: no leader" : "not ready: reads time out");
+}
+
 }  // namespace metastore::net

@@ -1,4 +1,4 @@
-// The response of /-/health.
+// The responses of /-/health and /-/ready.
 #pragma once
 
 #include "net/http_response.h"
@@ -8,5 +8,7 @@ namespace metastore::net {
 
 // One line of JSON; 200 only if a read has just succeeded and there is no alarm.
 HttpResponse HealthResponse(const replica::ReplicaInfo& info, bool read_succeeded);
+// The same verdict as fixed text, for clients that are not authenticated in any way.
+HttpResponse ReadyResponse(const replica::ReplicaInfo& info, bool read_succeeded);
 
 }  // namespace metastore::net

@@ -9,11 +9,17 @@ namespace metastore::net {
 
 inline constexpr std::string_view kHealthRoute = "/-/health";
 inline constexpr std::string_view kMetricsRoute = "/-/metrics";
+inline constexpr std::string_view kLiveRoute = "/-/live";
+inline constexpr std::string_view kReadyRoute = "/-/ready";
 
 struct HttpTarget {
   std::string_view route() const { return path.substr(0, path.find('?')); }
-  // Health and metrics, which answer without a quorum.
-  bool is_status() const { return route() == kHealthRoute || route() == kMetricsRoute; }
+  // Open to every client, so their responses reveal nothing but the verdict.
+  bool is_probe() const { return route() == kLiveRoute || route() == kReadyRoute; }
+  // Monitoring routes, which answer without a quorum.
+  bool is_status() const {
+    return is_probe() || route() == kHealthRoute || route() == kMetricsRoute;
+  }
 
   std::string_view authority;  // only in an absolute target
   std::string_view path;       // includes the query string

@@ -15,6 +15,7 @@ struct KnownField {
 };
 
 constexpr KnownField kKnownFields[] = {
+    {"accept", &HttpRequest::accept, true},
     {"authorization", &HttpRequest::authorization, false},
     {"connection", &HttpRequest::connection, true},
     {"content-length", &HttpRequest::content_length, false},

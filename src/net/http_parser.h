@@ -29,6 +29,7 @@ struct HttpRequest {
   bool is_http_1_0 = false;
   bool keep_alive = false;
   bool has_body = false;
+  Field accept;
   Field authorization;
   Field connection;
   Field content_length;

@@ -48,7 +48,7 @@ void HttpServer::OnAccept(evconnlistener*, evutil_socket_t fd, sockaddr* address
   const HttpPeer peer = {server::IsLoopbackClient(AddressText(from)), http->tls_ != nullptr};
   const uint64_t id = http->next_id_++;
   http->connections_[id] = std::make_unique<HttpConnection>(
-      http->loop_, http, id, fd, peer.uses_tls ? http->tls_->AcceptClient(fd) : nullptr, peer);
+      http->loop_, http, id, fd, peer.uses_tls ? http->tls_->AcceptHttpClient(fd) : nullptr, peer);
   http->loop_->stats().connections_received.Add(1);
   http->UpdateAccepting();
 }

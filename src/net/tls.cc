@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <ctime>
 #include <filesystem>
 #include <sstream>
 
@@ -83,7 +84,8 @@ struct SocketBio {
   }
 };
 
-TlsStream::TlsStream(int fd, SslPointer ssl) : fd_(fd), ssl_(std::move(ssl)) {
+TlsStream::TlsStream(int fd, SslPointer ssl, bool requires_certificate)
+    : fd_(fd), ssl_(std::move(ssl)), requires_certificate_(requires_certificate) {
   BIO* bio = BIO_new(SocketBio::Method());
   CHECK(bio != nullptr);
   BIO_set_data(bio, this);
@@ -131,6 +133,10 @@ TlsStream::Handshake TlsStream::ShakeHands() {
   if (error == SSL_ERROR_WANT_WRITE) return Handshake::kWantsWrite;
   Break(error);
   return Handshake::kFailed;
+}
+
+bool TlsStream::LacksRequiredCertificate() const {
+  return requires_certificate_ && SSL_get0_peer_certificate(ssl_.get()) == nullptr;
 }
 
 ssize_t TlsStream::Receive(char* to, size_t room) {
@@ -328,6 +334,30 @@ Status LoadAuthorities(const server::Settings& settings, SSL_CTX* context) {
   return Status::Ok();
 }
 
+// Unrelated certificates in a CA bundle do not count.
+int64_t EarliestExpiryS(SSL_CTX* context) {
+  STACK_OF(X509)* intermediates = nullptr;
+  SSL_CTX_get0_chain_certs(context, &intermediates);
+  X509_STORE_CTX* verifier = X509_STORE_CTX_new();
+  CHECK(verifier != nullptr);
+  CHECK_EQ(X509_STORE_CTX_init(verifier, SSL_CTX_get_cert_store(context),
+                               SSL_CTX_get0_certificate(context), intermediates),
+           1);
+  // A failed verification still leaves the chain as far as it could be built.
+  X509_verify_cert(verifier);
+  const STACK_OF(X509)* chain = X509_STORE_CTX_get0_chain(verifier);
+  int64_t earliest_s = 0;
+  for (int i = 0; i < sk_X509_num(chain); ++i) {
+    std::tm utc = {};
+    if (ASN1_TIME_to_tm(X509_get0_notAfter(sk_X509_value(chain, i)), &utc) != 1) continue;
+    const int64_t expiry_s = ::timegm(&utc);
+    if (earliest_s == 0 || expiry_s < earliest_s) earliest_s = expiry_s;
+  }
+  X509_STORE_CTX_free(verifier);
+  ERR_clear_error();
+  return earliest_s;
+}
+
 }  // namespace
 
 TlsCredentials::~TlsCredentials() { SSL_CTX_free(context_); }
@@ -347,12 +377,19 @@ Status TlsCredentials::Load(const server::Settings& settings) {
   RETURN_IF_ERROR(SetCiphers(settings, context.get()));
   RETURN_IF_ERROR(LoadCertificate(settings, context.get()));
   RETURN_IF_ERROR(LoadAuthorities(settings, context.get()));
+  const int64_t expiry_time_s = EarliestExpiryS(context.get());
   MutexLock lock(mutex_);
+  expiry_time_s_ = expiry_time_s;
   SSL_CTX_free(context_);  // connections hold it as long as they last
   context_ = context.release();
   verify_clients_ = settings.tls_auth_clients == "no" ? SSL_VERIFY_NONE : SSL_VERIFY_PEER;
   if (settings.tls_auth_clients == "yes") verify_clients_ |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
   return Status::Ok();
+}
+
+int64_t TlsCredentials::ExpiryTimeS() const {
+  MutexLock lock(mutex_);
+  return expiry_time_s_;
 }
 
 // A session is resumed for the same use only: a client that showed no certificate, where none is
@@ -377,6 +414,14 @@ SslPointer TlsCredentials::ForClient() const {
 
 std::unique_ptr<TlsStream> TlsCredentials::AcceptClient(int fd) const {
   return std::make_unique<TlsStream>(fd, ForClient());
+}
+
+std::unique_ptr<TlsStream> TlsCredentials::AcceptHttpClient(int fd) const {
+  MutexLock lock(mutex_);
+  SslPointer ssl = Make(verify_clients_ & ~SSL_VERIFY_FAIL_IF_NO_PEER_CERT, "http");
+  SSL_set_accept_state(ssl.get());
+  return std::make_unique<TlsStream>(fd, std::move(ssl),
+                                     (verify_clients_ & SSL_VERIFY_FAIL_IF_NO_PEER_CERT) != 0);
 }
 
 std::unique_ptr<TlsStream> TlsCredentials::AcceptPeer(int fd) const {

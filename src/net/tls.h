@@ -45,7 +45,7 @@ class TlsStream {
   static constexpr size_t kRecordBytes = 16 << 10;
   static constexpr size_t kLeastRoom = 2 * kRecordBytes;
 
-  TlsStream(int fd, SslPointer ssl);
+  TlsStream(int fd, SslPointer ssl, bool requires_certificate = false);
   // Tells the other side that nothing more comes.
   ~TlsStream();
   TlsStream(const TlsStream&) = delete;
@@ -56,6 +56,9 @@ class TlsStream {
   bool established() const { return established_; }
   // The first step is done, which costs most.
   bool begun() const { return begun_; }
+
+  // After the handshake of a stream from AcceptHttpClient.
+  bool LacksRequiredCertificate() const;
 
   // `room` is at least kLeastRoom.
   ssize_t Receive(char* to, size_t room);
@@ -80,6 +83,7 @@ class TlsStream {
 
   const int fd_;
   SslPointer ssl_;
+  const bool requires_certificate_;
   std::string_view received_;  // from the socket, and not yet decrypted
   bool begun_ = false;
   bool established_ = false;
@@ -117,9 +121,16 @@ class TlsCredentials {
   // is a sentence for an operator, and what was loaded before stays.
   Status Load(const server::Settings& settings);
 
+  // The earliest expiry, as Unix time, in the loaded certificate's chain, including its CA. 0
+  // without TLS.
+  int64_t ExpiryTimeS() const;
+
   // For a client that has connected; its certificate is looked at as tls-auth-clients says.
   SslPointer ForClient() const;
   std::unique_ptr<TlsStream> AcceptClient(int fd) const;
+  // Completes the handshake without a certificate too, for probes. The caller must check
+  // LacksRequiredCertificate. An invalid certificate still fails the handshake.
+  std::unique_ptr<TlsStream> AcceptHttpClient(int fd) const;
   // Between nodes both have to show a certificate of the CA.
   std::unique_ptr<TlsStream> AcceptPeer(int fd) const;
   std::unique_ptr<TlsStream> DialPeer(int fd) const;
@@ -129,6 +140,7 @@ class TlsCredentials {
 
   mutable Mutex mutex_;
   SSL_CTX* context_ GUARDED_BY(mutex_) = nullptr;
+  int64_t expiry_time_s_ GUARDED_BY(mutex_) = 0;
   int verify_clients_ GUARDED_BY(mutex_) = 0;
 };
 

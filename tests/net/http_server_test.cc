@@ -180,6 +180,15 @@ TEST_P(HttpTest, HealthAndMetrics) {
             std::string::npos);
 }
 
+TEST_P(HttpTest, ProbesIgnoreCredentialsAndTheHostCheck) {
+  Start();
+  Configure("http-allowed-hosts", "other");
+  EXPECT_EQ(Request("GET", "/-/health").status, 403);
+  EXPECT_EQ(Request("GET", "/-/live", "", "Authorization: Basic eDp5\r\n").body, "live\n");
+  EXPECT_EQ(Request("GET", "/-/ready").body, "ready\n");
+  EXPECT_EQ(Request("PUT", "/-/ready", "v").status, 405);
+}
+
 TEST_P(HttpTest, ChunkedBodiesAndExpectContinue) {
   Start();
   socket_->Send(

@@ -240,6 +240,37 @@ TEST(TlsCredentialsTest, ClientsShowTheCertificateThatIsAskedFor) {
   }
 }
 
+// The status of a GET, or "" if the handshake fails.
+std::string HttpStatus(const Node& node, const Authority::Files& files, const std::string& path) {
+  const ContextPointer context(NewClientContext(SharedTls().authority, files));
+  Socket socket(node.loops->http_port(), 0, context.get());
+  if (!socket.Say("GET " + path + " HTTP/1.1\r\n\r\n") || socket.Receive(9).empty()) return "";
+  return socket.Receive(3);
+}
+
+TEST_F(TlsTest, OnlyProbesAreServedWithoutAClientCertificate) {
+  for (const char* path : {"/-/live", "/-/ready?x"}) {
+    EXPECT_EQ(HttpStatus(node_, {}, path), "200") << path;
+  }
+  for (const char* path : {"/k", "/-/live/k", "/-/health", "/-/metrics", "/-/status.json"}) {
+    EXPECT_EQ(HttpStatus(node_, {}, path), "403") << path;
+  }
+  EXPECT_EQ(HttpStatus(node_, SharedTls().client, "/-/metrics"), "200");
+  const Authority other(SharedTls().directory, "other-ca");
+  EXPECT_EQ(HttpStatus(node_, other.Issue("other-client"), "/-/metrics"), "");
+}
+
+TEST_F(TlsTest, AProbeGetsOneResponseAndItsSessionIsNotValidOnTheRedisPort) {
+  const ContextPointer context(NewClientContext(SharedTls().authority, {}));
+  Socket probe(node_.loops->http_port(), 0, context.get());
+  probe.Send("GET /-/live HTTP/1.1\r\n\r\nGET /-/ready HTTP/1.1\r\n\r\n");
+  EXPECT_TRUE(probe.ReceiveAll().ends_with("Connection: close\r\n\r\nlive\n"));
+  Socket redis(node_.port(), 0, context.get());
+  ASSERT_EQ(SSL_SESSION_is_resumable(SSL_get_session(probe.ssl())), 1);
+  ASSERT_EQ(SSL_set_session(redis.ssl(), SSL_get_session(probe.ssl())), 1);
+  EXPECT_EQ(redis.Say("PING\r\n") ? redis.Receive(7) : "", "");
+}
+
 std::string NameOfServer(Socket* socket) {
   char name[100] = "";
   X509* certificate = SSL_get0_peer_certificate(socket->ssl());
