@@ -154,6 +154,12 @@ CheckpointPosition Normalize(const std::vector<ManifestFile>& files, CheckpointP
   return position;
 }
 
+uint64_t TotalOffset(const std::vector<ManifestFile>& files, CheckpointPosition position) {
+  uint64_t bytes = position.offset;
+  for (size_t n = 0; n < position.file && n < files.size(); ++n) bytes += files[n].size;
+  return bytes;
+}
+
 class Source final : public CheckpointSource {
  public:
   Source(std::string directory, std::vector<ManifestFile> files)
@@ -164,6 +170,9 @@ class Source final : public CheckpointSource {
   }
   const std::string& manifest() const override { return manifest_; }
   uint64_t total_bytes() const override { return total_bytes_; }
+  uint64_t BytesBefore(CheckpointPosition position) const override {
+    return TotalOffset(files_, position);
+  }
 
   Result<std::string> Next(CheckpointPosition* position) override {
     if (position->file < files_.size() && position->offset > files_[position->file].size) {
@@ -232,6 +241,7 @@ class Sink final : public CheckpointSink {
   }
 
   CheckpointPosition position() const override { return position_; }
+  uint64_t received_bytes() const override { return TotalOffset(files_, position_); }
   bool complete() const override { return position_.file == files_.size(); }
 
   Status Write(CheckpointPosition at, std::string_view chunk) override {

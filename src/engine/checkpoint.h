@@ -29,6 +29,7 @@ class CheckpointSource {
   virtual ~CheckpointSource() = default;
   virtual const std::string& manifest() const = 0;
   virtual uint64_t total_bytes() const = 0;
+  virtual uint64_t BytesBefore(CheckpointPosition position) const = 0;
   // The chunk at *position, and *position moved behind it. An empty string: the end.
   virtual Result<std::string> Next(CheckpointPosition* position) = 0;
 };
@@ -44,6 +45,7 @@ class CheckpointSink {
   virtual ~CheckpointSink() = default;
   // Where the next chunk must start.
   virtual CheckpointPosition position() const = 0;
+  virtual uint64_t received_bytes() const = 0;
   virtual Status Write(CheckpointPosition at, std::string_view chunk) = 0;
   virtual bool complete() const = 0;
   // Verifies sizes and checksums and syncs files and directory. The directory may then be given

@@ -431,6 +431,9 @@ void IoLoop::Tick() {
 IoLoops::IoLoops(server::Server* server, const IoOptions& options)
     : server_(server), options_(options) {
   CHECK_GT(options.threads, 0);
+  if (options.tls != nullptr) {
+    server->certificate_expiry_s = [tls = options.tls] { return tls->ExpiryTimeS(); };
+  }
   for (int i = 0; i < options.threads; ++i) {
     auto lane = static_cast<replica::Lane>(i);
     loops_.push_back(std::make_unique<IoLoop>(server, lane, options.tls));

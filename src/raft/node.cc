@@ -265,6 +265,7 @@ NodeStatus Node::Impl::GetStatus() const {
   status.applied_index = applied_;
   status.first_index = log_.first_index();
   status.last_index = log_.last_index();
+  status.transferring_leadership = transferee_ != kNoNode;
   for (const Progress& peer : peers_) {
     status.peers.push_back({peer.id, ProgressStateName(peer.state), peer.match, peer.next,
                             peer.Alive(), peer.learner});

@@ -112,7 +112,8 @@ struct NodeStatus {
   Index applied_index = 0;
   Index first_index = 0;
   Index last_index = 0;
-  std::vector<PeerStatus> peers;
+  std::vector<PeerStatus> peers;  // in id order
+  bool transferring_leadership = false;
 };
 
 class Node {

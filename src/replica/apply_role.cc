@@ -280,6 +280,7 @@ void ApplyRole::FinishTurn() {
     if (may_hide) hides_.store(hides, std::memory_order_release);
     // Before the replies: who has one finds it counted.
     applied_.store(now.index, std::memory_order_release);
+    changes_.store(state_machine_.changes(), std::memory_order_relaxed);
     expired_keys_.store(state_machine_.expired_keys(), std::memory_order_relaxed);
     expired_fields_.store(state_machine_.expired_fields(), std::memory_order_relaxed);
     if (may_hide) DeliverReplies();

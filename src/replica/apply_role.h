@@ -112,6 +112,7 @@ class ApplyRole {
   raft::Index shown() const { return shown_.load(std::memory_order_acquire); }
   // Time spent applying so far, which a replay would take again.
   int64_t busy_ns() const { return busy_ns_.load(std::memory_order_relaxed); }
+  uint64_t changes() const { return changes_.load(std::memory_order_relaxed); }
   uint64_t expired_keys() const { return expired_keys_.load(std::memory_order_relaxed); }
   uint64_t expired_fields() const { return expired_fields_.load(std::memory_order_relaxed); }
   // Whether the last FindExpired met something to reclaim: there may be more than one item takes.
@@ -181,6 +182,7 @@ class ApplyRole {
   CondVar shown_changed_;
   raft::Index hangs_at_ GUARDED_BY(shown_mutex_) = UINT64_MAX;  // shown_ when a wait was in vain
   std::atomic<bool> hides_{false};  // something was answered, and nobody was asked to show it
+  std::atomic<uint64_t> changes_{0};
   std::atomic<uint64_t> expired_keys_{0};
   std::atomic<uint64_t> expired_fields_{0};
   std::atomic<bool> reclaims_{false};

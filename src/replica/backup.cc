@@ -1,5 +1,7 @@
 #include "replica/backup.h"
 
+#include <sys/stat.h>
+
 #include <utility>
 
 #include "base/log.h"
@@ -11,8 +13,12 @@
 namespace metastore::replica {
 
 Backups::Backups(std::string data_directory, engine::Engine* engine, Worker* worker,
-                 const Clock* clock)
-    : data_directory_(std::move(data_directory)), engine_(engine), worker_(worker), clock_(clock) {
+                 const Clock* clock, std::function<uint64_t()> changes)
+    : data_directory_(std::move(data_directory)),
+      engine_(engine),
+      worker_(worker),
+      clock_(clock),
+      changes_(std::move(changes)) {
   info_.last_ms = clock->WallMs();
 }
 
@@ -25,7 +31,7 @@ bool Backups::Begin(Done done) {
 }
 
 void Backups::Write(bool may_read) {
-  worker_->Post([this, may_read] {
+  worker_->Post([this, may_read, changes = changes_()] {
     const Status written =
         may_read ? WriteFiles()
                  : commands::errors::Custom("CLUSTERDOWN no quorum within the request timeout");
@@ -36,7 +42,10 @@ void Backups::Write(bool may_read) {
       const int64_t now_ms = clock_->WallMs();
       info_.last_failed = !written.ok();
       info_.last_took_ms = now_ms - info_.started_ms;
-      if (written.ok()) info_.last_ms = now_ms;
+      if (written.ok()) {
+        info_.stored_ms = info_.last_ms = now_ms;
+        saved_changes_ = changes;
+      }
       info_.started_ms = 0;
       done = std::exchange(done_, nullptr);
     }
@@ -46,7 +55,9 @@ void Backups::Write(bool may_read) {
 
 BackupInfo Backups::info() const {
   MutexLock lock(mutex_);
-  return info_;
+  BackupInfo info = info_;
+  info.changes_since = changes_() - saved_changes_;
+  return info;
 }
 
 void Backups::Tidy() {
@@ -58,6 +69,10 @@ void Backups::Tidy() {
       status = engine::Rename(old_, backup_);
     }
     if (!status.ok()) log::warn("cannot remove an incomplete backup: {}", status.message());
+    struct stat file = {};
+    if (::stat((backup_ + "/db/CURRENT").c_str(), &file) != 0) return;
+    MutexLock lock(mutex_);
+    info_.stored_ms = int64_t{file.st_mtime} * 1000;
   });
 }
 

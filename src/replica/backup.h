@@ -25,7 +25,9 @@ class Backups {
  public:
   using Done = std::function<void(const Status&)>;
 
-  Backups(std::string data_directory, engine::Engine* engine, Worker* worker, const Clock* clock);
+  // `changes` counts the writes that this run has applied.
+  Backups(std::string data_directory, engine::Engine* engine, Worker* worker, const Clock* clock,
+          std::function<uint64_t()> changes);
 
   // False: one is being made, and `done` never runs. Otherwise the caller asks for a permission to
   // read: a node that has just started, or was away, has not applied all that is acknowledged.
@@ -47,7 +49,9 @@ class Backups {
   engine::Engine* const engine_;
   Worker* const worker_;
   const Clock* const clock_;
+  const std::function<uint64_t()> changes_;
   mutable Mutex mutex_;
+  uint64_t saved_changes_ GUARDED_BY(mutex_) = 0;
   BackupInfo info_ GUARDED_BY(mutex_);
   Done done_ GUARDED_BY(mutex_);  // of the one being made
 };

@@ -130,6 +130,7 @@ void LogRole::Do(std::vector<Task>& tasks) {
     const int64_t took_ns = clock_->BootNs() - began_ns;
     syncs_are_quick_.store(took_ns < kQuickSyncNs, std::memory_order_relaxed);
     options_.latency_events->Took(LatencyEvent::kLogSync, took_ns, *clock_);
+    sync_latency_.Record(static_cast<uint64_t>(took_ns) / 1000);
     ++syncs_;
     options_.on_persisted(persist_number);
     gathered = {};

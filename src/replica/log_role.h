@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/clock.h"
+#include "base/histogram.h"
 #include "base/latency_events.h"
 #include "base/strand.h"
 #include "wal/log_store.h"
@@ -56,6 +57,7 @@ class LogRole {
   void Call() { strand_.CallIfWaiting(); }
   bool waits_for_room() const { return waits_for_room_.load(); }
   uint64_t syncs() const { return syncs_.load(); }
+  const PublishedHistogram& sync_latency() const { return sync_latency_; }
   uint64_t bytes_written() const { return bytes_written_.load(); }
   uint64_t disk_bytes() const { return log_->DiskBytes(); }
 
@@ -92,6 +94,7 @@ class LogRole {
   std::atomic<int64_t> asked_disk_ns_{INT64_MIN / 2};  // for them
   std::atomic<bool> stopping_{false};
   std::atomic<uint64_t> syncs_{0};
+  PublishedHistogram sync_latency_;
   std::atomic<uint64_t> bytes_written_{0};
 };
 

@@ -46,6 +46,22 @@ void PublishedInfo::SetAlarms(std::vector<Alarm> alarms) {
   info_.alarms = std::move(alarms);
 }
 
+void PublishedInfo::CountOutcome(BatchOutcome outcome) {
+  if (outcome == BatchOutcome::kApplied) return;
+  MutexLock lock(mutex_);
+  ++(outcome == BatchOutcome::kUnknown ? info_.proposals_unknown : info_.proposals_not_applied);
+}
+
+void PublishedInfo::PublishSnapshots(const RaftDriver& driver, const SnapshotSender& sender,
+                                     const SnapshotReceiver& receiver) {
+  const std::optional<SnapshotProgress> incoming = receiver.Progress(
+      driver.node().leader(), driver.node().commit_index(), driver.awaits_install());
+  MutexLock lock(mutex_);
+  info_.snapshots = sender.Progress();
+  if (incoming) info_.snapshots.push_back(*incoming);
+  info_.loading = driver.awaits_install();
+}
+
 void PublishedInfo::Publish(const RaftDriver& driver, const raft::NodeStatus& status,
                             std::vector<raft::Index> copies, uint8_t machine_version,
                             int64_t now_ns) {
@@ -64,6 +80,8 @@ void PublishedInfo::Publish(const RaftDriver& driver, const raft::NodeStatus& st
   info_.pending_batches = driver.pending().size();
   info_.pending_bytes = driver.pending().bytes();
   info_.snapshots_sent = snapshots_sent_;
+  info_.snapshots_failed = snapshots_failed_;
+  info_.transferring_leadership = status.transferring_leadership;
   info_.snapshots_installed = snapshots_installed_;
   info_.leader_changes = driver.leader_changes();
   info_.joint = raft::IsJoint(membership);

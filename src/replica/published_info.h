@@ -11,6 +11,7 @@
 
 #include "base/mutex.h"
 #include "replica/raft_driver.h"
+#include "replica/snapshot_transfer.h"
 #include "replica/state/replica.h"
 #include "replica/transport.h"
 
@@ -24,17 +25,20 @@ class PublishedInfo {
   ReplicaInfo Get() const;
   // Returns when this node does not lead, or after `timeout`.
   void AwaitEndOfLead(std::chrono::nanoseconds timeout) const;
+  void CountOutcome(BatchOutcome outcome);
   // Returns what it replaces.
   std::shared_ptr<const ClusterState> SetCluster(std::shared_ptr<const ClusterState> state);
 
   // --- raft role -------------------------------------------------------------------------------
   void Publish(const RaftDriver& driver, const raft::NodeStatus& status,
                std::vector<raft::Index> copies, uint8_t machine_version, int64_t now_ns);
+  void PublishSnapshots(const RaftDriver& driver, const SnapshotSender& sender,
+                        const SnapshotReceiver& receiver);
   // The next Publish shows it.
   void OnLinkUp(raft::NodeId peer, int64_t wall_ms) { linked_since_ms_[peer] = wall_ms; }
   void SetAlarms(std::vector<Alarm> alarms);
   void OnLinkDown(raft::NodeId peer) { linked_since_ms_.erase(peer); }
-  void OnSnapshotSent() { ++snapshots_sent_; }
+  void OnSnapshotSent(bool ok) { ++(ok ? snapshots_sent_ : snapshots_failed_); }
   void OnSnapshotInstalled() { ++snapshots_installed_; }
 
  private:
@@ -44,6 +48,7 @@ class PublishedInfo {
   const Transport* const transport_;
   std::map<raft::NodeId, int64_t> linked_since_ms_;
   uint64_t snapshots_sent_ = 0;
+  uint64_t snapshots_failed_ = 0;
   uint64_t snapshots_installed_ = 0;
 
   mutable Mutex mutex_;

@@ -13,6 +13,8 @@
 namespace metastore::replica {
 namespace {
 
+using Phase = SnapshotProgress::Phase;
+
 constexpr int64_t kOfferAgainNs = 2'000'000'000;
 constexpr int64_t kGiveUpNs = 60'000'000'000;
 // A peer that has its snapshot asks for what follows within this time.
@@ -40,7 +42,7 @@ void SnapshotSender::Start(raft::NodeId peer, raft::Term term, raft::Index appli
                            int64_t now_ns) {
   if (transfers_.contains(peer)) return;
   auto transfer = std::make_shared<Transfer>();
-  transfer->peer = peer;
+  transfer->peer = transfer->progress.peer = peer;
   transfer->id = next_id_++;
   transfer->term = term;
   transfer->at_least = applied;
@@ -89,6 +91,7 @@ void SnapshotSender::MakeCheckpoint(std::shared_ptr<Transfer> transfer) {
       return;
     }
     transfer->ready = true;
+    transfer->progress = {Phase::kSending, transfer->peer, 0, transfer->source->total_bytes()};
     Offer(*transfer, transfer->last_heard_ns);
   });
 }
@@ -147,7 +150,9 @@ void SnapshotSender::SendChunk(const std::shared_ptr<Transfer>& transfer, int64_
       message.set_data(std::move(*chunk));
       frame = wire::MakeFrame(wire::FrameType::kSnapshotChunk, message);
     }
-    worker_->PostBack([this, transfer, frame = std::move(frame)]() mutable {
+    const uint64_t sent_bytes = transfer->source->BytesBefore(position);
+    worker_->PostBack([this, transfer, sent_bytes, frame = std::move(frame)]() mutable {
+      transfer->progress.done_bytes = sent_bytes;
       transfer->reading = false;
       auto it = transfers_.find(transfer->peer);
       if (it == transfers_.end() || it->second != transfer) return;
@@ -220,12 +225,33 @@ raft::Index SnapshotSender::KeepAfter(int64_t now_ns) {
   return index;
 }
 
+void SnapshotSender::SetRate(uint64_t bytes_per_second) {
+  bytes_per_second_ = bytes_per_second;
+  next_chunk_ns_ = 0;  // a low rate may have put it far ahead
+}
+
+std::vector<SnapshotProgress> SnapshotSender::Progress() const {
+  std::vector<SnapshotProgress> all;
+  for (const auto& [peer, transfer] : transfers_) all.push_back(transfer->progress);
+  return all;
+}
+
 SnapshotReceiver::SnapshotReceiver(Transport* transport, Worker* worker, std::string directory,
                                    Received received)
     : transport_(transport),
       worker_(worker),
       directory_(std::move(directory)),
       received_(std::move(received)) {}
+
+std::optional<SnapshotProgress> SnapshotReceiver::Progress(raft::NodeId leader,
+                                                           raft::Index commit_index,
+                                                           bool installing) const {
+  if (!progress_) return std::nullopt;
+  const bool is_current = progress_->phase == Phase::kInstalling
+                              ? installing
+                              : progress_->peer == leader && offered_index_ > commit_index;
+  return is_current ? progress_ : std::nullopt;
+}
 
 void SnapshotReceiver::Ack(const Incoming& incoming, engine::CheckpointPosition at, bool done,
                            bool refused) {
@@ -245,6 +271,7 @@ void SnapshotReceiver::OnOffer(raft::NodeId from, std::string_view body, raft::I
   auto incoming = std::make_shared<Incoming>();
   incoming->from = from;
   incoming->id = offer.id();
+  incoming->total_bytes = offer.total_bytes();
   incoming->snapshot.index = offer.snapshot().index();
   incoming->snapshot.term = offer.snapshot().term();
   Result<raft::Membership> membership = raft::DecodeMembership(offer.snapshot().membership());
@@ -264,13 +291,16 @@ void SnapshotReceiver::OnOffer(raft::NodeId from, std::string_view body, raft::I
   }
   std::shared_ptr<Incoming> previous = std::move(incoming_);
   incoming_ = incoming;
+  offered_index_ = incoming->snapshot.index;
   worker_->Post(
       [this, incoming, previous, manifest = offer.manifest(), total_bytes = offer.total_bytes()] {
         if (previous) previous->sink.reset();
         if (!HasRoom(*incoming, total_bytes)) {
           // Not refused: the leader would make another one at once. It offers this one again.
           worker_->PostBack([this, incoming] {
-            if (incoming_ == incoming) incoming_.reset();
+            if (incoming_ != incoming) return;
+            incoming_.reset();
+            progress_ = {Phase::kWaitingForSpace, incoming->from, 0, incoming->total_bytes};
           });
           return;
         }
@@ -328,14 +358,19 @@ void SnapshotReceiver::Proceed(const std::shared_ptr<Incoming>& incoming, Status
   }
   engine::CheckpointPosition wanted;
   if (incoming->sink) wanted = incoming->sink->position();
-  worker_->PostBack([this, incoming, status, complete, wanted] {
+  const uint64_t done_bytes =
+      incoming->sink ? incoming->sink->received_bytes() : incoming->total_bytes;
+  worker_->PostBack([this, incoming, status, complete, wanted, done_bytes] {
     if (incoming_ != incoming) return;
     if (!status.ok()) {
       log::warn("the snapshot from node {} failed: {}", incoming->from, status.ToString());
       incoming_.reset();
+      progress_.reset();
       Ack(*incoming, {}, false, true);
       return;
     }
+    progress_ = {complete ? Phase::kInstalling : Phase::kReceiving, incoming->from, done_bytes,
+                 incoming->total_bytes};
     if (complete) incoming_.reset();
     Ack(*incoming, wanted, complete, false);
     if (complete && !received_(incoming->snapshot)) {

@@ -10,11 +10,14 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "engine/checkpoint.h"
 #include "engine/engine.h"
 #include "raft/types.h"
+#include "replica/state/replica.h"
 #include "replica/transport.h"
 #include "replica/worker.h"
 
@@ -38,6 +41,9 @@ class SnapshotSender {
   // Entries behind this index must stay in the log, or a peer that has its snapshot would need the
   // next one at once. No transfer: nothing must.
   raft::Index KeepAfter(int64_t now_ns);
+  // Also applies to the transfers in progress.
+  void SetRate(uint64_t bytes_per_second);
+  std::vector<SnapshotProgress> Progress() const;
 
  private:
   // Owned here; the worker's closures hold it too, since a transfer may be cancelled under them.
@@ -49,6 +55,7 @@ class SnapshotSender {
     std::string directory;
     std::unique_ptr<engine::CheckpointSource> source;
     engine::CheckpointPosition wanted;
+    SnapshotProgress progress;
     bool ready = false;        // the checkpoint is made
     bool chunk_due = false;    // `wanted` is to be sent
     bool reading = false;      // the worker reads a chunk
@@ -67,7 +74,7 @@ class SnapshotSender {
   Transport* const transport_;
   Worker* const worker_;
   const std::string directory_;
-  const uint64_t bytes_per_second_;
+  uint64_t bytes_per_second_;
   const Done done_;
   uint64_t next_id_ = 1;
   int64_t next_chunk_ns_ = 0;  // as the rate allows it
@@ -87,6 +94,9 @@ class SnapshotReceiver {
   void OnOffer(raft::NodeId from, std::string_view body, raft::Index commit_index);
   void OnChunk(raft::NodeId from, std::string_view body);
   const std::string& directory() const { return directory_; }
+  // Nothing once the snapshot is installed or obsolete, or its sender no longer leads.
+  std::optional<SnapshotProgress> Progress(raft::NodeId leader, raft::Index commit_index,
+                                           bool installing) const;
 
  private:
   // Shared with the worker's closures; its sink is touched on the worker thread only.
@@ -95,6 +105,7 @@ class SnapshotReceiver {
     uint64_t id = 0;
     raft::SnapshotMetadata snapshot;
     std::unique_ptr<engine::CheckpointSink> sink;
+    uint64_t total_bytes = 0;
     bool finished = false;
   };
 
@@ -109,6 +120,8 @@ class SnapshotReceiver {
   const std::string directory_;
   const Received received_;
   std::shared_ptr<Incoming> incoming_;
+  std::optional<SnapshotProgress> progress_;
+  raft::Index offered_index_ = 0;
   bool has_room_ = true;  // as last said in the log; worker thread
 };
 

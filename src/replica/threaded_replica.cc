@@ -114,7 +114,8 @@ class ThreadedReplica : public Replica,
                  .apply_busy_ns = [this] { return apply_role_.busy_ns(); },
                  .release_spare_log_files = [this] { log_role_.ReleaseSpares(); }},
                 engine, clock),
-        backups_(options.directory, engine, &worker_, clock),
+        backups_(options.directory, engine, &worker_, clock,
+                 [this] { return apply_role_.changes(); }),
         info_(options.driver.raft.id, options.topology.own.name, transport),
         known_peers_(KnownPeersOptions{
             .self = options.driver.raft.id,
@@ -197,6 +198,8 @@ class ThreadedReplica : public Replica,
     ReplicaInfo info = info_.Get();
     info.has_lease = LeaseHolds();
     info.applied_index = apply_role_.applied();
+    if (info.applied_index < options_.driver.raft.hard_state.commit_index) info.loading = true;
+    log_role_.sync_latency().AddTo(&info.log_sync_latency);
     info.log_syncs = log_role_.syncs();
     info.log_bytes_written = log_role_.bytes_written();
     info.log_disk_bytes = log_role_.disk_bytes();
@@ -254,6 +257,9 @@ class ThreadedReplica : public Replica,
   }
   void SetScriptLimits(const script::Limits& limits) override {
     PostBack([this, limits] { driver_->set_script_limits(limits); });
+  }
+  void SetSnapshotRate(uint64_t bytes_per_second) override {
+    PostBack([this, bytes_per_second] { sender_->SetRate(bytes_per_second); });
   }
   void TransferLeadership(raft::NodeId target) override {
     PostBack([this, target] { driver_->TransferLeadership(target); });
@@ -323,7 +329,7 @@ class ThreadedReplica : public Replica,
     sender_ = std::make_unique<SnapshotSender>(
         engine_, transport_, &worker_, options_.directory + "/snapshot/out",
         options_.snapshot_bytes_per_second, [this](raft::NodeId peer, bool ok, raft::Index index) {
-          if (ok) info_.OnSnapshotSent();
+          info_.OnSnapshotSent(ok);
           driver_->OnSnapshotSent(peer, ok, index);
         });
     receiver_ = std::make_unique<SnapshotReceiver>(transport_, &worker_,
@@ -699,6 +705,7 @@ class ThreadedReplica : public Replica,
     WarnOfChanges();
     info_.SetAlarms(history_watch_.Alarms(driver_->node().last_index() == 0, now_ns_));
     const raft::NodeStatus status = driver_->node().GetStatus();
+    info_.PublishSnapshots(*driver_, *sender_, *receiver_);
     info_.Publish(*driver_, status, peer_reports_.Copies(status, now_ns_),
                   driver_->MachineVersion(), now_ns_);
   }
@@ -793,6 +800,7 @@ class ThreadedReplica : public Replica,
       PostBack([this] { topology_watch_.OnAnswered(now_ns_); });
     } else {
       CHECK_LT(lane, lanes_.size());
+      info_.CountOutcome(reply.outcome);
       lanes_[lane]->Deliver(std::move(reply));
     }
   }

@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/histogram.h"
 #include "base/latency_events.h"
 #include "base/status.h"
 #include "commands/core/context.h"
@@ -145,6 +146,17 @@ struct Alarm {
   std::string message;  // one line: the cause and the remedy
 };
 
+// A snapshot that this node is sending or receiving.
+struct SnapshotProgress {
+  enum class Phase : uint8_t { kPreparing, kSending, kWaitingForSpace, kReceiving, kInstalling };
+  bool is_incoming() const { return phase >= Phase::kWaitingForSpace; }
+
+  Phase phase = Phase::kPreparing;
+  raft::NodeId peer = 0;
+  uint64_t done_bytes = 0;
+  uint64_t total_bytes = 0;  // 0 while it is being prepared
+};
+
 // For INFO, metrics, ROLE, health. A copy.
 struct ReplicaInfo {
   std::vector<Alarm> alarms;
@@ -168,6 +180,14 @@ struct ReplicaInfo {
   uint64_t log_disk_bytes = 0;
   uint64_t snapshots_sent = 0;
   uint64_t snapshots_installed = 0;
+  uint64_t snapshots_failed = 0;  // outgoing ones
+  std::vector<SnapshotProgress> snapshots;
+  bool loading = false;  // replaying the log after a start, or installing a snapshot
+  bool transferring_leadership = false;
+  Histogram log_sync_latency;
+  // Batches of this node's clients that failed, by BatchOutcome.
+  uint64_t proposals_not_applied = 0;
+  uint64_t proposals_unknown = 0;
   uint64_t leader_changes = 0;
   uint64_t expired_keys = 0;
   uint64_t expired_fields = 0;
@@ -181,7 +201,7 @@ struct ReplicaInfo {
   bool joint = false;  // a change of several voters is under way
   raft::Index membership_index = 0;
   std::vector<PeerInfo> peers;  // without this node
-  // How far each node but the leader has synced the log, in no order; a follower knows what the
+  // How far each node but the leader has synced the log, in id order; a follower knows what the
   // leader told it last, within a second when a message was lost. Empty: no leader is known.
   std::vector<raft::Index> copies;
   std::shared_ptr<const ClusterState> cluster = std::make_shared<ClusterState>();  // as applied
@@ -193,6 +213,8 @@ struct BackupInfo {
   int64_t last_ms = 0;     // when the last one was ready; before the first: when the node started
   int64_t last_took_ms = -1;  // -1: there was none
   bool last_failed = false;
+  int64_t stored_ms = 0;  // when the one on disk was made, also by an earlier run; 0: there is none
+  uint64_t changes_since = 0;  // applied writes that changed data, since last_ms
 };
 
 class Replica {
@@ -253,6 +275,9 @@ class Replica {
   virtual void SetOwnClientSettings(const OwnClientSettings& settings) = 0;
   // For the scripts of the entries that this node makes as the leader.
   virtual void SetScriptLimits(const script::Limits& limits) = 0;
+  virtual void ResizeCaches(size_t /*block_bytes*/, size_t /*record_bytes*/,
+                            size_t /*page_bytes*/) {}
+  virtual void SetSnapshotRate(uint64_t /*bytes_per_second*/) {}
   virtual void TransferLeadership(raft::NodeId target) = 0;  // 0: any
   // On any node; a follower asks the leader. `done` is called in the raft role, exactly once.
   virtual void ChangeMembership(MembershipChange change,

@@ -365,7 +365,10 @@ void StateMachine::RunCommand(const Item& item, const commands::CommandSpec& spe
   if (item.kind == ItemKind::kRead) {
     RunRead(item, spec, user ? &*user : nullptr, room_bytes, out);
   } else {
+    const engine::EffectDigest& digest = engine_->txn().digest();
+    const uint64_t before = digest.value();
     RunWrite(item, spec, own, user ? &*user : nullptr, room_bytes, out);
+    if (digest.value() != before) ++changes_;
   }
   if (!own) return;
   const int64_t began_ns = std::exchange(command_began_ns_, clock_->BootNs());

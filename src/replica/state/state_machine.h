@@ -123,6 +123,7 @@ class StateMachine {
   // A later run of this node than the present one has written to the log.
   bool outlived() const { return outlived_; }
   uint64_t expired_keys() const { return expired_keys_; }
+  uint64_t changes() const { return changes_; }  // write commands that had an effect
   uint64_t expired_fields() const { return expired_fields_; }
 
   // The position that an engine::kAppliedKey record holds (also of a checkpoint).
@@ -177,6 +178,7 @@ class StateMachine {
   std::set<uint64_t> abandoned_;  // of this node's session, not applied
   bool dirty_ = false;
   bool must_commit_ = false;
+  uint64_t changes_ = 0;
   uint64_t expired_keys_ = 0;
   uint64_t expired_fields_ = 0;
   std::vector<DigestPoint> digest_points_;

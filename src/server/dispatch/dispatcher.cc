@@ -113,6 +113,7 @@ void Dispatcher::EndOfTurn() {
   tracking_.EndOfTurn();
   permissions_.KnowsUsers();  // it asks in time
   stats_->blocking_keys = waits_.keys();
+  stats_->timed_waits = waits_.timed();
   stats_->turns.Add(1);
   turn_.End();
 }

@@ -61,6 +61,7 @@ class Waits {
   int64_t next_deadline_ns() const { return blocked_.next_deadline_ns(); }
   // That clients wait for.
   size_t keys() const { return blocked_.keys(); }
+  size_t timed() const { return blocked_.timed(); }
 
   // The client may not say any more what it waits with.
   void Refuse(Session* session, const Status& why);

@@ -5,6 +5,7 @@
 
 #include "acl/user_store.h"
 #include "base/check.h"
+#include "base/memory.h"
 
 namespace metastore::server {
 namespace {
@@ -32,6 +33,7 @@ Server::Server(replica::Replica* replica, Config* config, const Clock* clock,
       run_id_(MakeRunId()),
       start_wall_ms_(clock->WallMs()),
       start_boot_ns_(clock->BootNs()),
+      startup_memory_bytes_(ReadMemoryInfo(0).allocated_bytes),
       limits_(limits) {
   baseline_.commands.resize(commands->size());
   slow_log_.SetLimits(limits.slow_ns, limits.slow_log_length);

@@ -66,6 +66,7 @@ class Server {
   const std::string& run_id() const { return run_id_; }
   int64_t start_wall_ms() const { return start_wall_ms_; }
   int64_t uptime_s() const;
+  uint64_t startup_memory_bytes() const { return startup_memory_bytes_; }
 
   Limits limits() const;
   void SetLimits(const Limits& limits);
@@ -110,6 +111,8 @@ class Server {
   // Main sets what reads the files of the options tls-…; it fails with a sentence for an operator.
   void SetTlsHook(std::function<Status(const Settings&)> hook);
   Status ReloadTls(const Settings& settings);
+  // Unix time, or 0 without TLS. Set before the loops start.
+  std::function<int64_t()> certificate_expiry_s = [] { return int64_t{0}; };
 
   // Ports that are open, for INFO; set by the listeners.
   std::atomic<int> redis_port{0};
@@ -133,6 +136,7 @@ class Server {
   std::string run_id_;
   int64_t start_wall_ms_;
   int64_t start_boot_ns_;
+  uint64_t startup_memory_bytes_;
 
   mutable Mutex mutex_;
   Limits limits_ GUARDED_BY(mutex_);

@@ -1,15 +1,12 @@
 #include "server/node/stats.h"
 
 #include <algorithm>
-#include <bit>
 #include <numeric>
 
 #include "commands/core/command_table.h"
 
 namespace metastore::server {
 namespace {
-
-int BucketOf(uint64_t us) { return std::min<int>(std::bit_width(us), kLatencyBuckets - 1); }
 
 // The first word of an error's line, as INFO may show it; of one without words it is ERR.
 std::string KindOf(std::string_view line) {
@@ -20,12 +17,6 @@ std::string KindOf(std::string_view line) {
   std::replace_if(
       kind.begin(), kind.end(), [](char c) { return c == ':' || c == '#'; }, '_');
   return kind;
-}
-
-void AddHistogram(const LoopStats::PublishedHistogram& from, Histogram* sum) {
-  for (int i = 0; i < kLatencyBuckets; ++i) sum->buckets[i] += from.buckets[i];
-  sum->count += from.count;
-  sum->sum_us += from.sum_us;
 }
 
 // Elements of an array reply of bulk strings that are null.
@@ -64,15 +55,9 @@ double PercentileUs(const LatencyBuckets& buckets, double percent) {
   return 0;
 }
 
-void LoopStats::PublishedHistogram::Record(uint64_t us, uint64_t times) {
-  buckets[BucketOf(us)].Add(times);
-  count.Add(times);
-  sum_us.Add(us * times);
-}
-
 void LoopStats::PerCommand::Took(uint64_t elapsed_ns) {
   ns.Add(elapsed_ns);
-  times[BucketOf(elapsed_ns / 1000)].Add(1);
+  times[LatencyBucketOf(elapsed_ns / 1000)].Add(1);
 }
 
 void LoopStats::Rate::Measure(uint64_t now, int64_t elapsed_ns) {
@@ -114,11 +99,12 @@ void LoopStats::AddTo(StatsSnapshot* sum) const {
   sum->output_limit_disconnections += output_limit_disconnections;
   sum->evicted_clients += evicted_clients;
   sum->blocking_keys += blocking_keys;
+  sum->timed_waits += timed_waits;
   sum->commands_per_s += commands_rate_.per_s;
   sum->bytes_in_per_s += bytes_in_rate_.per_s;
   sum->bytes_out_per_s += bytes_out_rate_.per_s;
-  AddHistogram(read_latency, &sum->read_latency);
-  AddHistogram(write_latency, &sum->write_latency);
+  read_latency.AddTo(&sum->read_latency);
+  write_latency.AddTo(&sum->write_latency);
   sum->commands.resize(commands_.size());
   for (size_t i = 0; i < commands_.size(); ++i) {
     sum->commands[i].calls += commands_[i].calls;

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/histogram.h"
 #include "base/mutex.h"
 #include "base/published.h"
 
@@ -16,19 +17,9 @@ namespace metastore::server {
 
 struct Command;  // command_table.h
 
-// Times in microseconds by powers of two: bucket i counts times < 2^i, the last one the rest.
-inline constexpr int kLatencyBuckets = 28;
-using LatencyBuckets = std::array<uint64_t, kLatencyBuckets>;
-
 // The time that so many percent of those counted do not exceed, as if the times of a bucket were
 // spread evenly. 0: none was counted.
 double PercentileUs(const LatencyBuckets& buckets, double percent);
-
-struct Histogram {
-  LatencyBuckets buckets{};
-  uint64_t count = 0;
-  uint64_t sum_us = 0;
-};
 
 struct CommandStats {
   uint64_t calls = 0;
@@ -59,6 +50,7 @@ struct StatsSnapshot {
   uint64_t output_limit_disconnections = 0;
   uint64_t evicted_clients = 0;  // by maxmemory-clients
   uint64_t blocking_keys = 0;    // now; one counts for each loop whose clients wait for it
+  uint64_t timed_waits = 0;      // clients that are blocked with a timeout now
   // In the last second or so.
   uint64_t commands_per_s = 0;
   uint64_t bytes_in_per_s = 0;
@@ -79,15 +71,11 @@ class LoopStats {
     std::array<Published<uint64_t>, kLatencyBuckets> times;
     void Took(uint64_t elapsed_ns);
   };
-  struct PublishedHistogram {
-    std::array<Published<uint64_t>, kLatencyBuckets> buckets;
-    Published<uint64_t> count, sum_us;
-    void Record(uint64_t us, uint64_t times = 1);
-  };
 
   Published<uint64_t> commands_processed, connections_received, connections_rejected, bytes_in,
       bytes_out, keyspace_hits, keyspace_misses, error_replies, http_requests, turns, batches,
-      query_limit_disconnections, output_limit_disconnections, evicted_clients, blocking_keys;
+      query_limit_disconnections, output_limit_disconnections, evicted_clients, blocking_keys,
+      timed_waits;
   PublishedHistogram read_latency, write_latency;
   PerCommand& command(uint32_t index) { return commands_[index]; }
 

@@ -69,6 +69,7 @@ class BlockedClients : public EventListener {
   void Remove(Waiter* waiter);
   size_t size() const { return count_; }
   size_t keys() const { return by_key_.size(); }
+  size_t timed() const { return deadlines_.size(); }
 
   // Something may have come to its keys since its last try began.
   void TouchKeysOf(const Waiter& waiter);
