@@ -1,6 +1,47 @@
-# Installation and packages.
+# Installation and packages (docs/installing.md), and their tests on other systems.
 
-.PHONY: install
+.PHONY: install deb dist
+SERVER := $(or $(PREBUILT),$(BUILD)/metaStore)
 PREFIX ?= /usr/local
-install: all
-	install -D -m 755 metaStore $(DESTDIR)$(PREFIX)/bin/metaStore
+SYSCONFDIR ?= $(if $(filter /usr /usr/local,$(PREFIX:/=)),/etc,$(PREFIX)/etc)
+DIST_DIR ?= dist
+# Not every shell expands the tilde in PREFIX=~/opt.
+destination = "$(DESTDIR)$(patsubst ~/%,$(HOME)/%,$(1))"
+
+install: $(SERVER)
+	@packaging/install.sh $< $(call destination,$(PREFIX)) $(call destination,$(SYSCONFDIR))
+
+# One rule installs the packages for both, because apt cannot run twice at once.
+.PHONY: package-inputs
+package-inputs:
+	$(call install_packages,$(BUILD_PACKAGES) dpkg-dev patchelf)
+	+@$(AGAIN) $(SERVER)
+deb dist: package-inputs
+	@packaging/make_$@.sh $(SERVER) "$(DIST_DIR)"
+
+# These need root and the network. PLATFORM_DIR keeps their Debian roots and build trees.
+PLATFORM_DIR ?= build/platform
+DEBIAN13_GOALS ?= test
+PLATFORM := PLATFORM_DIR="$(PLATFORM_DIR)" tests/platform/run.sh
+.PHONY: platform-deps package-test deb-test dist-test git-install-test
+.PHONY: platform-test debian13-test rocksdb11-test snapshot-exchange-test
+platform-deps:
+	$(call install_packages,$(BUILD_PACKAGES) $(TEST_PACKAGES) debootstrap git iproute2 lintian systemd)
+
+package-test:
+	+@set -e; for check in deb dist git-install; do $(AGAIN) $$check-test; done
+deb-test dist-test: %-test: platform-deps
+	+@$(AGAIN) package-inputs
+	$(PLATFORM) $* $(SERVER)
+git-install-test: platform-deps
+	$(PLATFORM) git_install
+
+platform-test:
+	+@set -e; for check in debian13 rocksdb11 snapshot-exchange; do $(AGAIN) $$check-test; done
+debian13-test: platform-deps
+	$(PLATFORM) debian13 $(DEBIAN13_GOALS)
+rocksdb11-test: platform-deps
+	$(PLATFORM) rocksdb11
+# Uses the servers that the two targets above have built.
+snapshot-exchange-test: $(SERVER)
+	$(PLATFORM) snapshot_exchange $<

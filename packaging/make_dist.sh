@@ -1,0 +1,51 @@
+#!/usr/bin/env bash
+# Usage: make_dist.sh BINARY DIRECTORY. Writes a tarball with every library except glibc.
+. packaging/common.sh
+begin_package
+
+# dpkg may know a file by its name under /lib, which is a link to /usr/lib.
+package_of() {
+  local file
+  file=$(realpath "$1")
+  { dpkg-query -S "$file" || dpkg-query -S "${file#/usr}"; } 2>/dev/null | tail -1 | cut -d: -f1 ||
+    fail "Cannot find the licence of $1: no Debian package owns it. Build with Debian's libraries."
+}
+
+# add_licence PACKAGE FILE
+add_licence() {
+  copy_licence "$1" "$top/licenses"
+  printf '%-28s %-28s %s\n' "$2" "$1.txt" "$(source_of "$1")" >>"$top/licenses/README"
+}
+
+name=metastore-$VERSION-linux-$(uname -m)
+top=$work/$name
+install_files "$1" "$top"
+install -m 644 LICENSE "$top"
+install -m 644 packaging/metastore.service "$top/share/doc/metastore"
+mkdir -p "$top/lib" "$top/licenses/common-licenses"
+cat >"$top/licenses/README" <<'END'
+Each line names a file with third-party code, its licence, and the Debian source package that it
+was built from. The sources are at https://snapshot.debian.org/. The files in lib/ are unmodified
+and can be replaced. Texts referred to as /usr/share/common-licenses are in common-licenses/.
+
+END
+cp -L /usr/share/common-licenses/* "$top/licenses/common-licenses"
+for package in "${STATIC_PACKAGES[@]}"; do add_licence "$package" bin/metaStore; done
+
+ldd "$1" | awk '$2 == "=>" { print $1, $3 }' | while read -r library file; do
+  [ -f "$file" ] || fail "Cannot include $library: it is not installed. Run 'make deps'."
+  package=$(package_of "$file")
+  # glibc must match the system's loader and name-service modules.
+  [ "$package" != libc6 ] || continue
+  install -m 644 "$file" "$top/lib/$library"
+  add_licence "$package" "lib/$library"
+done
+
+strip_binary "$top/bin/metaStore"
+# Unlike RUNPATH, RPATH also applies to the libraries' own dependencies.
+patchelf --force-rpath --set-rpath '$ORIGIN/../lib' "$top/bin/metaStore"
+
+tar -C "$work" --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" \
+  -c "$name" | gzip -n >"$work/archive"
+install -D -m 644 "$work/archive" "$2/$name.tar.gz"
+echo "wrote $2/$name.tar.gz"

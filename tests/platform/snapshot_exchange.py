@@ -1,0 +1,59 @@
+"""Sends snapshots in both directions between METASTORE and each of two other builds, and between
+those two. Run it through `make platform-test`."""
+
+import itertools
+import random
+import sys
+
+import dataset
+from failover_checks import until
+from nodes import Nodes, check, info
+from servers import ask, end_on_signals, metastore_binary
+
+OPTIONS = ["--log-retain", "0", "--log-flush", "1mb", "--election-timeout", "3000"]
+MAX_FILLER_WRITES = 2000
+FILLER_BYTES = 256 << 10
+
+
+def compact_log_past(leader, index):
+    call = dataset.connect(leader)
+    for count in range(MAX_FILLER_WRITES):
+        call("SET", f"filler{count % 8}", random.Random(count).randbytes(FILLER_BYTES))
+        if int(info(leader, "raft_log_first")) > index:
+            return
+    raise AssertionError("the leader did not compact its log")
+
+
+def exchange(running, nodes, sender, receiver):
+    leader = nodes[sender]
+    until(lambda: info(leader, "raft_role") == "leader"
+          or ask(leader.port, f"RAFT TRANSFER {sender + 1}", 60) == "+OK", "leadership transfer")
+    running.stop([nodes[receiver]])
+    dataset.write(leader, f"from{sender}to{receiver}")
+    compact_log_past(leader, int(info(leader, "raft_applied_index")))
+    follower = nodes[receiver] = running.restart(nodes[receiver])
+    until(lambda: int(info(follower, "raft_snapshots_installed")) > 0, "a snapshot")
+    assert info(leader, "raft_role") == "leader"
+    assert dataset.describe(follower) == dataset.describe(leader)
+    print(f"passed: snapshot from {leader.command[0]} to {follower.command[0]}", flush=True)
+
+
+def main(binaries):
+    with Nodes() as running:
+        founders = running.metastore(len(binaries), extra=OPTIONS)
+        nodes = [running.replace(node, binary) for node, binary in zip(founders, binaries)]
+        for sender, receiver in itertools.permutations(range(len(nodes)), 2):
+            exchange(running, nodes, sender, receiver)
+        for node in nodes:
+            assert ask(node.port, "SAVE", 60) == "+OK"
+            assert info(node, "raft_state_differs") in ("", "0")
+        running.stop(nodes)
+        for node, binary in itertools.product(nodes, binaries):
+            check(binary, node.data)
+            check(binary, node.data / "backup")
+        print("passed: every build verifies the directory and the backup of every build")
+
+
+if __name__ == "__main__":
+    end_on_signals()
+    main([metastore_binary(), *sys.argv[1:]])

@@ -1,0 +1,104 @@
+"""`make install`, the build's flags, and readiness notification."""
+
+import os
+import re
+import shutil
+import socket
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+from unittest import mock
+
+from servers import ROOT, Servers
+
+
+def make(*arguments, **environment):
+    return subprocess.run([shutil.which("make"), "-C", ROOT, *arguments], text=True,
+                          env={"PATH": os.environ["PATH"], **environment},
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+
+
+class InstallTest(unittest.TestCase):
+    def setUp(self):
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def install(self, *arguments):
+        result = make("install", "PREBUILT=/bin/true", *arguments, HOME=self.directory)
+        self.assertEqual(result.returncode, 0, result.stdout)
+
+    def test_a_second_install_keeps_the_configuration(self):
+        config = self.directory / "etc/metastore/metastore.conf"
+        self.install(f"DESTDIR={self.directory}")
+        config.write_text("maxclients 7\n")
+        self.install(f"DESTDIR={self.directory}")
+        self.assertEqual(config.read_text(), "maxclients 7\n")
+
+    def test_a_private_prefix_holds_everything(self):
+        self.install("PREFIX=~/my tools")
+        prefix = self.directory / "my tools"
+        self.assertTrue((prefix / "bin/metaStore").exists())
+        config = (prefix / "etc/metastore/metastore.conf").read_text()
+        manual = (prefix / "share/man/man1/metaStore.1").read_text().replace("\\-", "-")
+        self.assertEqual(re.findall(r"^\\fB--([\w-]+)\\fR \(default", manual, re.M),
+                         re.findall(r"^\w[\w-]*", config, re.M))
+
+    def test_warnings_are_errors_only_in_development(self):
+        for goal, expected in (("all", False), ("install", False), ("unit-binaries", True)):
+            commands = make("--dry-run", f"BUILD={self.directory}", goal).stdout
+            self.assertIn("-Wall", commands)
+            self.assertEqual("-Werror" in commands, expected, goal)
+
+    def test_the_flags_of_the_user_are_added(self):
+        commands = make("--dry-run", f"BUILD={self.directory}", "CXXFLAGS=-Os", LDFLAGS="-s").stdout
+        self.assertRegex(commands, r"-ffp-contract=off .*-O2 .*-Os ")
+        self.assertRegex(commands, r" -s .*--wrap=strcoll")
+
+    def test_without_apt_all_missing_libraries_are_listed(self):
+        for program in ("nproc", "id", "pkg-config"):
+            (self.directory / program).symlink_to(shutil.which(program))
+        result = make("deps", PATH=self.directory, PKG_CONFIG_LIBDIR=self.directory)
+        self.assertNotEqual(result.returncode, 0)
+        self.assertRegex(result.stdout, r"not installed: g\+\+ protoc rocksdb .*libisal")
+        self.assertIn("PKG_CONFIG_PATH", result.stdout)
+
+
+class NotificationTest(unittest.TestCase):
+    def setUp(self):
+        self.running = self.enterContext(Servers())
+
+    def listen(self, name):
+        manager = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
+        manager.bind(re.sub("^@", "\0", name))
+        manager.settimeout(30)
+        self.enterContext(mock.patch.dict(os.environ, NOTIFY_SOCKET=name))
+        return manager
+
+    def test_a_node_reports_ready_and_stopping(self):
+        for name in (f"{self.running.directory}/notify", f"@{self.running.directory}"):
+            manager = self.listen(name)
+            nodes = self.running.metastore(name=f"node{len(name)}")
+            self.assertEqual(manager.recv(100), b"READY=1")
+            self.running.stop(nodes)
+            self.assertEqual(manager.recv(100), b"STOPPING=1")
+
+    def test_a_node_that_cannot_listen_is_never_ready(self):
+        (node,) = self.running.metastore()
+        self.running.stop([node])
+        manager = self.listen(f"{self.running.directory}/notify")
+        with socket.create_server(("127.0.0.1", node.port)):
+            result = subprocess.run(node.command, capture_output=True, timeout=30)
+        self.assertEqual(result.returncode, 1)
+        manager.setblocking(False)
+        self.assertRaises(BlockingIOError, manager.recv, 100)
+
+    def test_a_node_serves_without_its_manager(self):
+        for name in ("absent", "long" * 30):
+            with mock.patch.dict(os.environ, NOTIFY_SOCKET=f"{self.running.directory}/{name}"):
+                (node,) = self.running.metastore(name=name)
+            self.running.stop([node])
+            self.assertIn("cannot notify the service manager", node.output.read_text())
+
+
+if __name__ == "__main__":
+    unittest.main()
