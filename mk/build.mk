@@ -39,6 +39,14 @@ $(BUILD)/%.o: src/%.cc | $(COMMON) $(PROTO_HEADERS)
 	@echo "CXX $(CONFIG) $<"
 	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(INCLUDE_COMMON) -MMD -MP -c -o $@ $<
 
+# The files of the status page become string literals.
+PAGE_INCLUDES := $(patsubst %,$(BUILD)/net/status_page.%.inc,html css js)
+$(PAGE_INCLUDES): $(BUILD)/%.inc: src/%
+	@mkdir -p $(@D)
+	@{ printf 'R"asset('; cat $<; echo ')asset"'; } > $@
+# Whatever compiles or lints a source waits for the protobuf headers, and so for these.
+$(PROTO_HEADERS): | $(PAGE_INCLUDES)
+
 $(BUILD)/%.pb.cc $(BUILD)/%.pb.h: src/%.proto | $(BUILD)/packages.ok
 	@mkdir -p $(@D)
 	protoc -Isrc --cpp_out=$(BUILD) $<

@@ -161,7 +161,7 @@ constexpr OptionSpec kOptions[] = {
     {"log-flush", kMemory, &Settings::log_flush_bytes, "256mb", Range(1 << 20, kMaxBytes, "bytes"),
      kAtStart, "Flush the data after this much log was written, which bounds replay at restart."},
     {"snapshot-rate", kMemory, &Settings::snapshot_bytes_per_s, "64mb",
-     Range(0, kMaxBytes, "bytes/s"), kAtStart,
+     Range(0, kMaxBytes, "bytes/s"), kAtRunTime,
      "Total bandwidth for sending snapshots; 0 means no limit."},
     {"cluster-enabled", kBool, &Settings::cluster_enabled, "no", kAny, kAtStart,
      "Answer CLUSTER and related commands; use the same value on every node."},

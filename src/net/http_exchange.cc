@@ -10,6 +10,7 @@
 #include "net/http_connection.h"
 #include "net/http_health.h"
 #include "net/http_key.h"
+#include "net/http_status.h"
 #include "net/io_loop.h"
 #include "replica/state/membership_change.h"
 #include "server/node/metrics.h"
@@ -34,6 +35,12 @@ bool IsMember(const replica::ReplicaInfo& info, uint64_t id) {
   return info.id == id ||
          std::any_of(info.peers.begin(), info.peers.end(),
                      [id](const replica::PeerInfo& peer) { return peer.id == id; });
+}
+
+// For other clients, "/" is an empty key and an error.
+bool IsBrowserAtRoot(const HttpRequest& request, const HttpTarget& target) {
+  return target.path == "/" && request.is_read() && request.accept &&
+         request.accept->find("text/html") != std::string::npos;
 }
 
 HttpResponse Ambiguous(const std::string& number) {
@@ -61,6 +68,7 @@ void HttpExchange::Route() {
   const HttpTarget target = SplitTarget(request_.target);
   const std::string_view route = target.route();
   if (http_->stopping() && route != kLiveRoute) return Finish(503, "shutting down");
+  if (IsBrowserAtRoot(request_, target)) return Finish(RedirectToStatusPage());
   server::Dispatcher& dispatcher = loop_->dispatcher();
   const bool needs_users = !target.is_status() && !connection_->peer().lacks_certificate;
   if (needs_users && dispatcher.AwaitsUsers()) return;
@@ -80,6 +88,10 @@ void HttpExchange::Route() {
 void HttpExchange::RouteStatus(std::string_view route) {
   if (!request_.is_read()) return Finish(HttpResponse::MethodNotAllowed("GET, HEAD"));
   if (route == kLiveRoute) return Finish(200, "live");
+  if (route.starts_with(kStatusRoute)) {
+    if (Require({"info"})) Finish(StatusResponse(loop_->server(), *access_.user, route));
+    return;
+  }
   if (route == kMetricsRoute) {
     if (!Require({"info"})) return;
     HttpResponse response;

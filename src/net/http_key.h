@@ -11,6 +11,9 @@ inline constexpr std::string_view kHealthRoute = "/-/health";
 inline constexpr std::string_view kMetricsRoute = "/-/metrics";
 inline constexpr std::string_view kLiveRoute = "/-/live";
 inline constexpr std::string_view kReadyRoute = "/-/ready";
+inline constexpr std::string_view kStatusRoute = "/-/status";
+// The number of alarms, in responses with status data.
+inline constexpr std::string_view kAlarmsHeader = "MetaStore-Alarms";
 
 struct HttpTarget {
   std::string_view route() const { return path.substr(0, path.find('?')); }
@@ -18,7 +21,8 @@ struct HttpTarget {
   bool is_probe() const { return route() == kLiveRoute || route() == kReadyRoute; }
   // Monitoring routes, which answer without a quorum.
   bool is_status() const {
-    return is_probe() || route() == kHealthRoute || route() == kMetricsRoute;
+    return is_probe() || route() == kHealthRoute || route() == kMetricsRoute ||
+           route().starts_with(kStatusRoute);
   }
 
   std::string_view authority;  // only in an absolute target

@@ -85,6 +85,9 @@ Status ConfigSet(LocalContext& ctx, Args args, Writer& reply) {
     server.replica().SetOwnClientSettings(
         {.encoding_limits = limits.encoding, .slow_ns = limits.slow_ns});
     server.replica().SetScriptLimits(limits.script);
+    if (before.snapshot_bytes_per_s != now.snapshot_bytes_per_s) {
+      server.replica().SetSnapshotRate(static_cast<uint64_t>(now.snapshot_bytes_per_s));
+    }
     return Status::Ok();
   };
   RETURN_IF_ERROR(ctx.config().Set(pairs, publish));

@@ -119,13 +119,21 @@ void ServerSection(const Source& s, Text* out) {
 
 void ClientsSection(const Source& s, Text* out) {
   out->Field("connected_clients", s.server.clients().count());
-  out->Field("cluster_connections", 0);
+  out->Field("cluster_connections",
+             std::count_if(s.replica.peers.begin(), s.replica.peers.end(),
+                           [](const auto& peer) { return peer.linked_since_ms != 0; }));
   out->Field("maxclients", s.server.limits().maxclients);
   out->Field("blocked_clients", s.server.blocked_clients.load());
   out->Field("total_blocking_keys", s.stats.blocking_keys);
   out->Field("tracking_clients", s.server.tracking_totals.clients.load());
-  out->Zeros({"client_recent_max_input_buffer", "client_recent_max_output_buffer",
-              "clients_in_timeout_table"});
+  uint64_t max_input = 0, max_output = 0;
+  s.server.clients().VisitAll([&](const Session& client) {
+    max_input = std::max(max_input, client.query_capacity.get());
+    max_output = std::max(max_output, client.output_memory.get());
+  });
+  out->Field("client_recent_max_input_buffer", max_input);
+  out->Field("client_recent_max_output_buffer", max_output);
+  out->Field("clients_in_timeout_table", s.stats.timed_waits);
 }
 
 void MemorySection(const Source& s, Text* out) {
@@ -137,7 +145,7 @@ void MemorySection(const Source& s, Text* out) {
   out->Ratio("used_memory_peak_perc", memory.resident_bytes, memory.peak_resident_bytes, "%");
   const uint64_t dataset = DatasetBytes(memory, engine);
   out->Field("used_memory_overhead", memory.allocated_bytes - dataset);
-  out->Field("used_memory_startup", 0);
+  out->Field("used_memory_startup", s.server.startup_memory_bytes());
   out->Field("used_memory_dataset", dataset);
   out->Ratio("used_memory_dataset_perc", dataset, memory.allocated_bytes, "%");
   out->Bytes("used_memory_lua", 0);  // a script's state ends with it
@@ -175,9 +183,9 @@ void MemorySection(const Source& s, Text* out) {
 void PersistenceSection(const Source& s, Text* out) {
   const engine::EngineStats engine = s.server.replica().EngineStats();
   const replica::BackupInfo backup = s.server.replica().LastBackup();
-  out->Field("loading", 0);
+  out->Field("loading", s.replica.loading ? 1 : 0);
   out->Field("async_loading", 0);
-  out->Field("rdb_changes_since_last_save", 0);
+  out->Field("rdb_changes_since_last_save", backup.changes_since);
   out->Field("rdb_bgsave_in_progress", backup.started_ms != 0 ? 1 : 0);
   out->Field("rdb_last_save_time", backup.last_ms / 1000);
   out->Field("rdb_last_bgsave_status", backup.last_failed ? "err" : "ok");
@@ -249,6 +257,17 @@ void StatsSection(const Source& s, Text* out) {
   out->Field("total_batches", stats.batches);
 }
 
+void SyncFields(const replica::ReplicaInfo& info, Text* out) {
+  const auto snapshot = std::find_if(info.snapshots.begin(), info.snapshots.end(),
+                                     [](const auto& one) { return one.is_incoming(); });
+  out->Field("master_sync_in_progress", snapshot != info.snapshots.end() ? 1 : 0);
+  if (snapshot == info.snapshots.end()) return;
+  out->Field("master_sync_total_bytes", snapshot->total_bytes);
+  out->Field("master_sync_read_bytes", snapshot->done_bytes);
+  out->Difference("master_sync_left_bytes", snapshot->total_bytes, snapshot->done_bytes);
+  out->Ratio("master_sync_perc", 100 * snapshot->done_bytes, snapshot->total_bytes);
+}
+
 void ReplicationSection(const Source& s, Text* out) {
   const replica::ReplicaInfo& info = s.replica;
   const bool leads = info.role == raft::Role::kLeader;
@@ -263,10 +282,10 @@ void ReplicationSection(const Source& s, Text* out) {
     out->Field("master_last_io_seconds_ago", leader != nullptr && leader->last_contact_ms >= 0
                                                  ? leader->last_contact_ms / 1000
                                                  : -1);
-    out->Field("master_sync_in_progress", 0);
+    SyncFields(info, out);
     out->Field("slave_read_repl_offset", info.commit_index);
     out->Field("slave_repl_offset", info.applied_index);
-    out->Field("slave_priority", 100);
+    out->Field("slave_priority", info.learner ? 0 : 100);
     // A node that follows takes writes all the same.
     out->Field("slave_read_only", 0);
     out->Field("replica_announced", 1);
@@ -285,15 +304,17 @@ void ReplicationSection(const Source& s, Text* out) {
                           node.port, state, node.match_index,
                           node.last_contact_ms < 0 ? -1 : node.last_contact_ms / 1000));
   }
-  out->Field("master_failover_state", "no-failover");
+  out->Field("master_failover_state",
+             info.transferring_leadership ? "failover-in-progress" : "no-failover");
   out->Field("master_replid", s.server.run_id());
   out->Field("master_replid2", std::string(40, '0'));
   out->Field("master_repl_offset", info.commit_index);
   out->Field("second_repl_offset", -1);
-  out->Field("repl_backlog_active", 0);
-  out->Field("repl_backlog_size", 0);
-  out->Field("repl_backlog_first_byte_offset", 0);
-  out->Field("repl_backlog_histlen", 0);
+  // The backlog is the Raft log. Like all offsets here, its start and length count entries.
+  out->Field("repl_backlog_active", 1);
+  out->Field("repl_backlog_size", s.server.config().settings()->log_retain_bytes);
+  out->Field("repl_backlog_first_byte_offset", info.log_first);
+  out->Field("repl_backlog_histlen", info.log_last == 0 ? 0 : info.log_last + 1 - info.log_first);
 }
 
 void RaftSection(const Source& s, Text* out) {
@@ -312,6 +333,8 @@ void RaftSection(const Source& s, Text* out) {
   out->Field("raft_pending_bytes", info.pending_bytes);
   out->Field("raft_snapshots_sent", info.snapshots_sent);
   out->Field("raft_snapshots_installed", info.snapshots_installed);
+  out->Field("raft_snapshots_failed", info.snapshots_failed);
+  out->Field("raft_proposals_failed", info.proposals_not_applied + info.proposals_unknown);
   out->Field("raft_leader_changes", info.leader_changes);
   out->Field("raft_state_machine_version", info.machine_version);
   out->Field("raft_state_compared_index", info.state_compared_index);
@@ -378,13 +401,25 @@ void ClusterSection(const Source& s, Text* out) {
   out->Field("cluster_enabled", s.server.limits().cluster_enabled ? 1 : 0);
 }
 
+// Estimated from the first keys in hash order; 0 if none of them has a TTL.
+int64_t AverageTtlMs(const engine::View& view, int db) {
+  constexpr uint64_t kSampledKeys = 32;
+  int64_t average = 0, count = 0;
+  types::Scan(view, db, 0, kSampledKeys, [&](std::string_view, const types::Header& header) {
+    if (!header.deadline_ms || *header.deadline_ms <= view.now_ms()) return;
+    average += (*header.deadline_ms - view.now_ms() - average) / ++count;
+  });
+  return average;
+}
+
 void KeyspaceSection(const Source& s, Text* out) {
   s.server.replica().AwaitShown();
   std::unique_ptr<engine::View> view = s.server.replica().NewView();
   for (int db = 0; db < engine::kDatabases; ++db) {
     engine::KeyCounts counts = types::DatabaseCounts(*view, db);
     if (counts.keys == 0) continue;
-    out->Line(fmt::format("db{}:keys={},expires={},avg_ttl=0", db, counts.keys, counts.expiring));
+    out->Line(fmt::format("db{}:keys={},expires={},avg_ttl={}", db, counts.keys, counts.expiring,
+                          counts.expiring == 0 ? 0 : AverageTtlMs(*view, db)));
   }
 }
 

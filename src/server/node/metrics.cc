@@ -4,8 +4,18 @@
 
 #include <algorithm>
 
+#include "base/redis_version.h"
+#include "base/version.h"
+#include "server/node/overview.h"
+
 namespace metastore::server {
 namespace {
+
+// Values come from the server, never from clients, and need no escaping.
+template <class Value>
+std::string Label(std::string_view name, const Value& value) {
+  return fmt::format("{{{}=\"{}\"}}", name, value);
+}
 
 class Text {
  public:
@@ -26,16 +36,18 @@ class Text {
     Type(name, "gauge", help);
     Sample(name, "", value);
   }
+  // An empty `kind` adds no label.
   void Buckets(std::string_view name, std::string_view kind, const Histogram& histogram) {
+    const std::string prefix = kind.empty() ? "" : fmt::format("kind=\"{}\",", kind);
     std::string bucket = fmt::format("{}_bucket", name);
     uint64_t below = 0;
     for (int i = 0; i + 1 < kLatencyBuckets; ++i) {
       below += histogram.buckets[static_cast<size_t>(i)];
       double bound_s = static_cast<double>(uint64_t{1} << i) / 1e6;
-      Sample(bucket, fmt::format("{{kind=\"{}\",le=\"{}\"}}", kind, bound_s), below);
+      Sample(bucket, fmt::format("{{{}le=\"{}\"}}", prefix, bound_s), below);
     }
-    Sample(bucket, fmt::format("{{kind=\"{}\",le=\"+Inf\"}}", kind), histogram.count);
-    std::string labels = fmt::format("{{kind=\"{}\"}}", kind);
+    Sample(bucket, fmt::format("{{{}le=\"+Inf\"}}", prefix), histogram.count);
+    std::string labels = kind.empty() ? "" : Label("kind", kind);
     Sample(fmt::format("{}_sum", name), labels, static_cast<double>(histogram.sum_us) / 1e6);
     Sample(fmt::format("{}_count", name), labels, histogram.count);
   }
@@ -45,12 +57,101 @@ class Text {
   std::string out_;
 };
 
+void NodeMetrics(const Overview& overview, Text& text) {
+  text.Type("build_info", "gauge", "Always 1; the labels give the version.");
+  text.Sample("build_info",
+              fmt::format(R"({{version="{}",redis_version="{}"}})", kVersion, kRedisVersion),
+              uint64_t{1});
+  text.Gauge("resident_memory_bytes", "Resident set size (RSS).", overview.memory.resident_bytes);
+  text.Gauge("memory_limit_bytes", "Memory that the process may use.", MemoryLimit());
+  text.Gauge("loading", "1 while replaying the log or installing a snapshot.",
+             overview.raft.loading);
+  text.Gauge("last_backup_timestamp_seconds", "Time of the last successful backup; 0: none.",
+             static_cast<uint64_t>(overview.backup.stored_ms / 1000));
+  text.Gauge("last_backup_failed", "1 if the last backup attempt failed.",
+             overview.backup.last_failed);
+  if (overview.certificate_expiry_s != 0) {
+    text.Gauge("tls_certificate_expiry_timestamp_seconds",
+               "Earliest expiry in the chain of the loaded certificate.",
+               static_cast<uint64_t>(overview.certificate_expiry_s));
+  }
+  text.Type("alarm", "gauge", "1 for each alarm that the status page shows.");
+  for (const replica::Alarm& alarm : overview.alarms) {
+    text.Sample("alarm", Label("name", alarm.name), uint64_t{1});
+  }
+}
+
+void ReplicationMetrics(const Overview& overview, Text& text) {
+  const replica::ReplicaInfo& raft = overview.raft;
+  text.Gauge("raft_state_machine_version", "Newest version that all members support.",
+             raft.machine_version);
+  text.Type("raft_log_fsync_seconds", "histogram", "Time to write and fsync a log append.");
+  text.Buckets("raft_log_fsync_seconds", "", raft.log_sync_latency);
+  text.Type("raft_proposals_failed_total", "counter",
+            "Write batches answered with CLUSTERDOWN (not_applied) or UNKNOWNOUTCOME (unknown).");
+  text.Sample("raft_proposals_failed_total", Label("outcome", "not_applied"),
+              raft.proposals_not_applied);
+  text.Sample("raft_proposals_failed_total", Label("outcome", "unknown"), raft.proposals_unknown);
+  text.Type("raft_peer_up", "gauge", "1 if the peer is connected and was heard from recently.");
+  for (const MemberOverview& member : overview.members) {
+    if (member.id == raft.id) continue;
+    text.Sample("raft_peer_up", Label("peer", member.id), uint64_t{member.up});
+  }
+  text.Type("raft_peer_lag_entries", "gauge", "Committed entries that a peer lacks (leader only).");
+  for (const MemberOverview& member : overview.members) {
+    if (raft.leader != raft.id || member.id == raft.id || !member.lag_entries) continue;
+    text.Sample("raft_peer_lag_entries", Label("peer", member.id), *member.lag_entries);
+  }
+}
+
+void SnapshotMetrics(const replica::ReplicaInfo& raft, Text& text) {
+  text.Counter("raft_snapshots_failed_total", "Outgoing snapshots that failed or were cancelled.",
+               raft.snapshots_failed);
+  text.Gauge("raft_snapshots_in_progress", "Snapshots being sent or received.",
+             raft.snapshots.size());
+  const auto each = [&](std::string_view name, std::string_view help, auto field) {
+    text.Type(name, "gauge", help);
+    for (const replica::SnapshotProgress& snapshot : raft.snapshots) {
+      const char* direction = snapshot.is_incoming() ? "in" : "out";
+      text.Sample(name, fmt::format(R"({{peer="{}",direction="{}"}})", snapshot.peer, direction),
+                  snapshot.*field);
+    }
+  };
+  each("raft_snapshot_size_bytes", "Size of a snapshot in progress.",
+       &replica::SnapshotProgress::total_bytes);
+  each("raft_snapshot_transferred_bytes", "Transferred part of a snapshot in progress.",
+       &replica::SnapshotProgress::done_bytes);
+}
+
+void StorageMetrics(const Overview& overview, Text& text) {
+  const auto by_database = [&](std::string_view name, std::string_view help, auto field) {
+    text.Type(name, "gauge", help);
+    for (size_t db = 0; db < overview.databases.size(); ++db) {
+      if (db != 0 && overview.databases[db].keys == 0) continue;
+      text.Sample(name, Label("db", db), static_cast<uint64_t>(overview.databases[db].*field));
+    }
+  };
+  by_database("keys", "Keys by database.", &engine::KeyCounts::keys);
+  by_database("expiring_keys", "Keys with a TTL by database.", &engine::KeyCounts::expiring);
+  if (overview.disk_size_bytes != 0) {
+    text.Gauge("disk_size_bytes", "Size of the data volume.", overview.disk_size_bytes);
+    text.Gauge("disk_free_bytes", "Available space on the data volume.", overview.disk_free_bytes);
+  }
+  text.Gauge("raft_log_disk_bytes", "Size of the log's files.", overview.raft.log_disk_bytes);
+  text.Type("cache_capacity_bytes", "gauge", "Configured size of each cache.");
+  for (const CacheOverview& cache : overview.caches) {
+    text.Sample("cache_capacity_bytes", Label("cache", cache.name),
+                static_cast<uint64_t>(cache.capacity_bytes));
+  }
+}
+
 }  // namespace
 
 std::string MetricsText(Server& server) {
-  StatsSnapshot stats = server.Stats();
-  replica::ReplicaInfo raft = server.replica().Info();
-  engine::EngineStats engine = server.replica().EngineStats();
+  const Overview overview = CollectOverview(server);
+  const StatsSnapshot& stats = overview.stats;
+  const replica::ReplicaInfo& raft = overview.raft;
+  const engine::EngineStats& engine = overview.engine;
   Text text;
   text.Gauge("uptime_seconds", "Seconds since the start of the process.",
              static_cast<uint64_t>(server.uptime_s()));
@@ -130,6 +231,10 @@ std::string MetricsText(Server& server) {
              engine.write_stopped ? 1 : 0);
   text.Gauge("disk_nearly_full", "1 while writes that may grow the data are refused.",
              server.DiskNearlyFull() ? 1 : 0);
+  NodeMetrics(overview, text);
+  ReplicationMetrics(overview, text);
+  SnapshotMetrics(raft, text);
+  StorageMetrics(overview, text);
   return text.Take();
 }
 
