@@ -10,6 +10,8 @@
 #include "base/log.h"
 #include "disk/data_directory.h"
 #include "disk/file.h"
+#include "main/empty_member.h"
+#include "main/own_address.h"
 #include "net/listener.h"
 #include "net/peer/join.h"
 #include "raft/membership.h"
@@ -66,18 +68,14 @@ Status TryPort(const std::vector<std::string>& hosts, int64_t port, const std::s
 }
 
 // A node that has itself added and then fails to start would stay behind as a dead learner.
-Status CheckCanRun(const server::Settings& settings) {
+Status CheckCanRun(const server::Settings& settings, const std::string& url) {
   RETURN_IF_ERROR(TryPort(settings.bind, settings.redis_port, "--redis-port"));
   RETURN_IF_ERROR(TryPort(settings.bind, settings.tls_port, "--tls-port"));
   RETURN_IF_ERROR(TryPort(settings.bind, settings.http_port, "--port"));
-  const std::string url =
-      settings.peer_listen.empty() ? settings.peer_url : "http://" + settings.peer_listen;
   std::string host;
   uint16_t port = 0;
-  if (!replica::SplitUrl(url, &host, &port)) {
-    return Status::InvalidArgument("--peer-listen must be host:port");
-  }
-  RETURN_IF_ERROR(TryPort({host}, port, "--peer-url"));
+  RETURN_IF_ERROR(PeerListenAddress(settings, url, &host, &port));
+  RETURN_IF_ERROR(TryPort({host}, port, settings.join_url().empty() ? "--cluster" : "--peer-url"));
   RETURN_IF_ERROR(engine::CreateDirectories(settings.data_dir));
   if (access(settings.data_dir.c_str(), W_OK) == 0) return Status::Ok();
   return engine::ErrnoStatus("write to", settings.data_dir, errno);
@@ -105,10 +103,18 @@ Status FindCluster(const server::Settings& settings, const net::TlsCredentials* 
   }
   if (known.code() != Code::kNotFound) return known.status();
   founding->joins = settings.joins();
-  if (!settings.joins()) {
-    founding->cluster = ClusterName(list);
-    return Status::Ok();
+  if (!settings.joins()) founding->cluster = ClusterName(list);
+  *interrupted = !AwaitOwnNames(settings, founding->url, signals);
+  if (*interrupted) return Status::Ok();
+  const net::JoinCredentials credentials{
+      tls, settings.cluster_secrets, settings.join_user,
+      settings.join_password.empty() ? settings.requirepass : settings.join_password};
+  if (settings.replace_empty_member && SaysOwnUrl(settings)) {
+    RETURN_IF_ERROR(CheckCanRun(settings, founding->url));
+    return FoundOrReplace(settings, credentials, signals, founding, interrupted);
   }
+  RETURN_IF_ERROR(ForgetReplacement(settings.data_dir));
+  if (!settings.joins()) return Status::Ok();
   std::vector<std::string> members = {settings.join_url()};
   if (!asks_for_id) {
     members = list;
@@ -119,10 +125,7 @@ Status FindCluster(const server::Settings& settings, const net::TlsCredentials* 
     }
   }
   Result<net::JoinAnswer> answer = Status::NotFound();
-  if (asks_for_id) RETURN_IF_ERROR(CheckCanRun(settings));
-  const net::JoinCredentials credentials{
-      tls, settings.cluster_secrets, settings.join_user,
-      settings.join_password.empty() ? settings.requirepass : settings.join_password};
+  if (asks_for_id) RETURN_IF_ERROR(CheckCanRun(settings, founding->url));
   // The first request adds nobody, and shows whether the two sides accept each other.
   *interrupted = !AskUntilAnswered(members, "", credentials, signals, &answer) ||
                  (asks_for_id && answer.ok() &&
@@ -140,6 +143,7 @@ Status FindCluster(const server::Settings& settings, const net::TlsCredentials* 
 // last change; only one that names nobody of this cluster is a mistake.
 Status EnterCluster(const server::Settings& settings, const Founding& founding,
                     const engine::Engine& engine, engine::LogStore* log) {
+  RETURN_IF_ERROR(FinishReplacement(settings.data_dir, log));
   if (founding.joins) return log->PutRecord(replica::kJoinedRecord, "1");
   raft::Membership known = replica::KnownMembership(engine, *log);
   if (known.voters.empty() && log->last_index() == 0 && !log->GetRecord(replica::kJoinedRecord)) {

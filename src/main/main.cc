@@ -32,6 +32,8 @@
 #include "engine/core/system_keys.h"
 #include "engine/engine.h"
 #include "main/founding.h"
+#include "main/own_address.h"
+#include "main/service_notification.h"
 #include "main/subcommands.h"
 #include "net/io_loop.h"
 #include "net/peer/peer_transport.h"
@@ -177,6 +179,15 @@ int Main(const std::vector<std::string>& flags) {
   signal(SIGHUP, SIG_IGN);
 
   log::info("metaStore {}, pid {}", kVersion, getpid());
+  StartupWait id_wait(signals);
+  const Result<int64_t> own_id = FindOwnId(*settings, &id_wait);
+  if (id_wait.interrupted()) return 0;
+  const Status identified = own_id.ok() ? (*config)->SetFoundId(*own_id) : own_id.status();
+  if (!identified.ok()) {
+    Fail(identified);
+    return kExitBadFlags;
+  }
+  settings = (*config)->settings();
   log::info("data directory {}", settings->data_dir);
   const Status scripts_fit =
       script::ArenaSpace::Probe(server::LimitsOf(*settings).script.memory_bytes);
@@ -279,15 +290,12 @@ int Main(const std::vector<std::string>& flags) {
   const raft::Membership known = replica::KnownMembership(**engine, **log_store);
   const raft::Peer* own = raft::FindPeer(known, id);
   const bool as_known = own != nullptr && !SaysOwnUrl(*settings);
-  if (!replica::SplitUrl(as_known ? own->url : founding.url, &transport_options.listen_host,
-                         &transport_options.listen_port)) {
-    return Fail(Status::InvalidArgument("this node has no peer address: name it in --cluster"));
-  }
-  if (!settings->peer_listen.empty() &&
-      !replica::SplitUrl("http://" + settings->peer_listen, &transport_options.listen_host,
-                         &transport_options.listen_port)) {
-    return Fail(Status::InvalidArgument("--peer-listen must be host:port"));
-  }
+  const std::string own_url = as_known ? own->url : founding.url;
+  const Status addressed = PeerListenAddress(*settings, own_url, &transport_options.listen_host,
+                                             &transport_options.listen_port);
+  if (!addressed.ok()) return Fail(addressed);
+  if (!AwaitOwnNames(*settings, own_url, signals)) return 0;
+  CheckAnnouncedAddresses(*settings, own_url);
   // A founder that is alone, and was never told an address for peers, listens when it gets one.
   transport_options.listen = SaysOwnUrl(*settings) ||
                              (as_known && own->url != server::kDefaultPeerUrl) ||
@@ -295,6 +303,11 @@ int Main(const std::vector<std::string>& flags) {
                              !(raft::IsOnlyVoter(known, id) && known.learners.empty());
   Result<std::unique_ptr<replica::Transport>> transport = net::MakePeerTransport(transport_options);
   if (!transport.ok()) return Fail(transport.status());
+  // A node made by new-cluster expects others to join, but can serve without its default peer port.
+  if (own != nullptr && own->added.index != 0) {
+    const Status listening = (*transport)->Listen();
+    if (!listening.ok()) log::warn("no node can join: {}", listening.message());
+  }
 
   const Clock* clock = SystemClock();
   std::unique_ptr<replica::Replica> replica = replica::MakeThreadedReplica(
@@ -329,11 +342,14 @@ int Main(const std::vector<std::string>& flags) {
   log::info("serving Redis clients on {}, {} on port {}", WaysIn(loops, settings->unixsocket),
             settings->tls_http ? "HTTPS" : "HTTP", loops.http_port());
 
+  // Readiness needs no quorum, or starting the first founder would wait for the others.
+  NotifyServiceManager("READY=1");
   int signal_number = 0;
   sigwait(&signals, &signal_number);
   log::info("stopping{}", removed                   ? ": removed from the cluster"
                           : signal_number == SIGINT ? " on SIGINT"
                                                     : " on SIGTERM");
+  NotifyServiceManager("STOPPING=1");
   replica->HandOver();
   loops.Stop(kStopGraceMs);
   replica->Stop();

@@ -64,18 +64,23 @@ Result<int> OpenOne(const std::string& host, int port, int backlog) {
   if (error != 0) {
     return Status::IoError("cannot listen on " + where + ": " + ::gai_strerror(error));
   }
-  int fd = ::socket(found->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  int fd = -1;
   int one = 1;
-  bool listening = fd >= 0;
-  if (listening) {
+  bool listening = false;
+  // The first address that belongs to this machine.
+  for (const addrinfo* at = found; at != nullptr; at = at->ai_next) {
+    if (fd >= 0) ::close(fd);
+    fd = ::socket(at->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0) continue;
     ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one);
     // Accepted sockets inherit it. Without it the body of an HTTPS reply, a record of its own,
     // would wait 40 ms for the client to acknowledge the header.
     ::setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
-    if (found->ai_family == AF_INET6) {
+    if (at->ai_family == AF_INET6) {
       ::setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &one, sizeof one);
     }
-    listening = ::bind(fd, found->ai_addr, found->ai_addrlen) == 0 && ::listen(fd, backlog) == 0;
+    listening = ::bind(fd, at->ai_addr, at->ai_addrlen) == 0 && ::listen(fd, backlog) == 0;
+    if (listening || errno != EADDRNOTAVAIL) break;
   }
   int reason = errno;
   ::freeaddrinfo(found);

@@ -15,6 +15,8 @@ namespace {
 
 const char kAdded[] = "added";
 
+std::string DiskRecord(raft::NodeId peer) { return "peer-disk/" + std::to_string(peer); }
+
 std::string ToText(raft::Position position) {
   return std::to_string(position.term) + " " + std::to_string(position.index);
 }
@@ -84,6 +86,7 @@ Greeting KnownPeers::GreetingTo(raft::NodeId peer, const raft::Membership& in_fo
   if (self != nullptr) {
     greeting.membership_index = applied_.index;
     greeting.url = self->url;
+    greeting.own_added = self->added;
   }
   return greeting;
 }
@@ -94,7 +97,7 @@ bool KnownPeers::KnowsDisk(raft::NodeId peer, uint64_t disk_incarnation,
   if (member == nullptr) member = raft::FindPeer(applied_.membership, peer);
   // A node that has just joined knows nobody yet, and has been promised nothing.
   if (member == nullptr) return true;
-  const std::string name = "peer-disk/" + std::to_string(peer);
+  const std::string name = DiskRecord(peer);
   auto known = disks_.find(peer);
   if (known == disks_.end()) {
     std::optional<std::string> record = options_.get_record(name);
@@ -109,6 +112,10 @@ bool KnownPeers::KnowsDisk(raft::NodeId peer, uint64_t disk_incarnation,
   disks_[peer] = seen;
   options_.put_record(name, seen);
   return true;
+}
+
+bool KnownPeers::HasSeenDisk(raft::NodeId peer) const {
+  return disks_.contains(peer) || options_.get_record(DiskRecord(peer));
 }
 
 uint8_t KnownPeers::MachineVersion(const raft::Membership& in_force, uint8_t unheard) const {

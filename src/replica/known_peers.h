@@ -53,6 +53,7 @@ class KnownPeers {
     return replica::NotAMember(applied_, options_.self, peer, peers_membership_index, in_force);
   }
   bool KnowsDisk(raft::NodeId peer, uint64_t disk_incarnation, const raft::Membership& in_force);
+  bool HasSeenDisk(raft::NodeId peer) const;
   // As in its last Greeting.
   uint64_t HistoryId(raft::NodeId peer) const {
     const auto said = history_ids_.find(peer);

@@ -152,6 +152,10 @@ class RaftDriver {
   // Exactly one AnswerChange with (origin, ticket) comes of it, within the request timeout. The
   // origin is this node or a peer that took this one for the leader.
   void ChangeMembership(raft::NodeId origin, uint64_t ticket, MembershipChange change);
+  // Appends the change now or fails. Unlike ChangeMembership, it never waits for another leader.
+  Status ProposeMembership(raft::Membership target) {
+    return node_.ProposeConfChange(std::move(target)).status();
+  }
   // The leader's answer to a SendChange.
   void OnChangeAnswer(uint64_t ticket, const ChangeResult& result);
 

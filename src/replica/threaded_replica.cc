@@ -12,6 +12,7 @@
 #include "base/strand.h"
 #include "base/thread_role.h"
 #include "commands/core/errors.h"
+#include "raft/membership.h"
 #include "replica/apply_role.h"
 #include "replica/backup.h"
 #include "replica/history_watch.h"
@@ -23,6 +24,7 @@
 #include "replica/peer_reports.h"
 #include "replica/published_info.h"
 #include "replica/snapshot_transfer.h"
+#include "replica/state/replacement.h"
 #include "replica/worker.h"
 #include "resp/writer.h"
 
@@ -537,6 +539,7 @@ class ThreadedReplica : public Replica,
   void OnJoin(uint64_t connection, std::string_view body) override {
     peer::Join join;
     if (!join.ParseFromArray(body.data(), static_cast<int>(body.size()))) return;
+    if (join.has_empty_id()) return AnswerEmptyNode(connection, join);
     if (join.url().empty()) return AnswerJoin(connection, {});
     MembershipChange change;
     change.add.push_back({0, join.url(), join.learner()});
@@ -544,8 +547,44 @@ class ThreadedReplica : public Replica,
       AnswerJoin(connection, result);
     });
   }
-  void AnswerJoin(uint64_t connection, const ChangeResult& result) {
+  void AnswerEmptyNode(uint64_t connection, const peer::Join& join) {
     peer::JoinAnswer answer;
+    ChangeResult result;
+    if (!join.url().empty()) {
+      const Result<ReplacementStep> step = Replace({join.empty_id(),
+                                                    join.url(),
+                                                    join.learner(),
+                                                    join.membership_index(),
+                                                    {join.added_term(), join.added_index()}});
+      if (step.ok()) {
+        answer.set_added_index(step->added.index);
+        answer.set_added_term(step->added.term);
+        if (!step->target) result.added = step->id;
+      } else {
+        answer.set_wait_reason(step.status().message());
+      }
+    }
+    const raft::Node& node = driver_->node();
+    answer.set_from(options_.driver.raft.id);
+    answer.set_is_empty(node.term() == 0 && driver_->has_entered() &&
+                        !known_peers_.HasSeenDisk(join.empty_id()));
+    answer.set_leads(node.role() == raft::Role::kLeader);
+    answer.set_membership_index(node.membership_index());
+    AnswerJoin(connection, result, std::move(answer));
+  }
+  Result<ReplacementStep> Replace(const ReplacementRequest& request) {
+    ReadClock();
+    Result<ReplacementStep> step = PlanReplacement(
+        driver_->node(), request,
+        [this](raft::NodeId id) { return now_ns_ - transport_->LastContactNs(id); },
+        options_.driver.raft.election_ticks * options_.driver.tick_ns);
+    if (!step.ok() || !step->target) return step;
+    RETURN_IF_ERROR(driver_->ProposeMembership(*step->target));
+    log::warn("node {} has an empty disk; {}", step->id,
+              step->added.index == 0 ? "removing it" : "adding it as a learner");
+    return step;
+  }
+  void AnswerJoin(uint64_t connection, const ChangeResult& result, peer::JoinAnswer answer = {}) {
     answer.set_error(result.status.ok() ? "" : result.status.message());
     answer.set_cluster(options_.cluster);
     answer.set_id(result.added);
@@ -553,6 +592,7 @@ class ThreadedReplica : public Replica,
       peer::Member* member = answer.add_members();
       member->set_id(peer.id);
       member->set_url(peer.url);
+      member->set_learner(!peer.promote && raft::IsLearner(driver_->node().membership(), peer.id));
     }
     transport_->AnswerJoin(connection, wire::MakeFrame(wire::FrameType::kJoinAnswer, answer));
   }

@@ -30,6 +30,7 @@ struct Greeting {
   uint8_t machine_version = engine::kOldestMachineVersion;  // the newest one that it knows
   bool has_history = false;
   uint64_t history_id = 0;
+  raft::Position own_added = {};  // the entry that added the sender, as of membership_index
 };
 
 inline bool HistoriesDiffer(uint64_t id, uint64_t other_id) {

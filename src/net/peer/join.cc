@@ -1,6 +1,5 @@
 #include "net/peer/join.h"
 
-#include <netdb.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <sys/time.h>
@@ -11,6 +10,7 @@
 
 #include "base/clock.h"
 #include "net/peer/peer_auth.h"
+#include "net/peer/resolver.h"
 #include "replica/peer.pb.h"
 #include "replica/state/membership_change.h"
 #include "replica/wire.h"
@@ -19,6 +19,7 @@ namespace metastore::net {
 namespace {
 
 constexpr size_t kMaxAnswerBytes = 1 << 20;
+constexpr timeval kConnectTimeout{2, 0};  // for each address
 
 struct Socket {
   int fd = -1;
@@ -38,29 +39,18 @@ Status Unreachable(const std::string& url, const std::string& why) {
   return {Code::kUnavailable, "no member of the cluster answers at " + url + ": " + why};
 }
 
-}  // namespace
-
-Result<JoinAnswer> AskToJoin(const std::string& member_url, const std::string& own_url,
-                             const JoinCredentials& credentials, int timeout_ms) {
-  std::string host;
-  uint16_t port;
-  if (!replica::SplitUrl(member_url, &host, &port)) {
-    return Status::InvalidArgument("'" + member_url + "' is not of the form http://host:port");
-  }
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  if (::getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &found) != 0) {
-    return Unreachable(member_url, "the name does not resolve");
-  }
+Result<JoinAnswer> AskAt(const Address& address, const std::string& member_url, peer::Join join,
+                         const JoinCredentials& credentials, int timeout_ms) {
   Socket socket;
-  socket.fd = ::socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  socket.fd = ::socket(address.bytes.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  if (socket.fd < 0) return Unreachable(member_url, std::strerror(errno));
   timeval timeout{timeout_ms / 1000, timeout_ms % 1000 * 1000};
   ::setsockopt(socket.fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
-  ::setsockopt(socket.fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
-  int connected = ::connect(socket.fd, found->ai_addr, found->ai_addrlen);
-  ::freeaddrinfo(found);
-  if (connected != 0) return Unreachable(member_url, std::strerror(errno));
+  ::setsockopt(socket.fd, SOL_SOCKET, SO_SNDTIMEO, &kConnectTimeout, sizeof kConnectTimeout);
+  if (::connect(socket.fd, reinterpret_cast<const sockaddr*>(&address.bytes), address.length) !=
+      0) {
+    return Unreachable(member_url, std::strerror(errno == EINPROGRESS ? ETIMEDOUT : errno));
+  }
 
   if (credentials.tls != nullptr) {
     socket.tls = credentials.tls->DialPeer(socket.fd);
@@ -71,11 +61,9 @@ Result<JoinAnswer> AskToJoin(const std::string& member_url, const std::string& o
       return Unreachable(member_url, "the connection timed out");
   }
 
-  peer::Join join;
-  join.set_url(own_url);
   PeerAuth auth(&credentials.secrets, PeerAuth::Side::kDialler);
   join.set_nonce(auth.NewNonce());
-  if (!own_url.empty() && auth.satisfied()) {
+  if (!join.url().empty() && auth.satisfied()) {
     join.set_user(credentials.user);
     join.set_password(credentials.password);
   }
@@ -129,9 +117,56 @@ Result<JoinAnswer> AskToJoin(const std::string& member_url, const std::string& o
     result.id = message.id();
     for (const peer::Member& member : message.members()) {
       result.members[member.id()] = member.url();
+      if (member.learner()) result.permanent_learners.insert(member.id());
     }
+    result.from = message.from();
+    result.is_empty = message.is_empty();
+    result.leads = message.leads();
+    result.membership_index = message.membership_index();
+    result.added = {message.added_term(), message.added_index()};
+    result.wait_reason = message.wait_reason();
     return result;
   }
+}
+
+Result<JoinAnswer> Ask(const std::string& member_url, const peer::Join& join,
+                       const JoinCredentials& credentials, int timeout_ms) {
+  std::string host;
+  uint16_t port;
+  if (!replica::SplitUrl(member_url, &host, &port)) {
+    return Status::InvalidArgument("'" + member_url + "' is not of the form http://host:port");
+  }
+  Result<JoinAnswer> answer = Unreachable(member_url, "the name does not resolve");
+  for (const Address& address : LookUp(host, port)) {
+    Result<JoinAnswer> next = AskAt(address, member_url, join, credentials, timeout_ms);
+    if (next.code() == Code::kUnavailable && answer.ok()) continue;
+    answer = std::move(next);
+    // A name may stand for all nodes, including those that know no members yet.
+    if (answer.ok() ? !answer->members.empty() : answer.code() != Code::kUnavailable) break;
+  }
+  return answer;
+}
+
+}  // namespace
+
+Result<JoinAnswer> AskToJoin(const std::string& member_url, const std::string& own_url,
+                             const JoinCredentials& credentials, int timeout_ms) {
+  peer::Join join;
+  join.set_url(own_url);
+  return Ask(member_url, join, credentials, timeout_ms);
+}
+
+Result<JoinAnswer> AskToReplace(const std::string& member_url,
+                                const replica::ReplacementRequest& request,
+                                const JoinCredentials& credentials, int timeout_ms) {
+  peer::Join join;
+  join.set_empty_id(request.id);
+  join.set_url(request.url);
+  join.set_learner(request.learner);
+  join.set_membership_index(request.membership_index);
+  join.set_added_index(request.added.index);
+  join.set_added_term(request.added.term);
+  return Ask(member_url, join, credentials, timeout_ms);
 }
 
 }  // namespace metastore::net

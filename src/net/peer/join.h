@@ -3,12 +3,14 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "base/status.h"
 #include "net/tls.h"
 #include "raft/types.h"
+#include "replica/state/replacement.h"
 
 namespace metastore::net {
 
@@ -16,6 +18,15 @@ struct JoinAnswer {
   std::string cluster;                          // its name, for the data directory
   raft::NodeId id = 0;                          // this node's, where it asked for one
   std::map<raft::NodeId, std::string> members;  // id to url
+
+  // From AskToReplace; see peer::JoinAnswer.
+  std::set<raft::NodeId> permanent_learners;
+  raft::NodeId from = 0;
+  bool is_empty = false;
+  bool leads = false;
+  raft::Index membership_index = 0;
+  raft::Position added;
+  std::string wait_reason;
 };
 
 struct JoinCredentials {
@@ -31,5 +42,11 @@ struct JoinCredentials {
 // time: ask again. kInvalidArgument: the cluster's reason why not.
 Result<JoinAnswer> AskToJoin(const std::string& member_url, const std::string& own_url,
                              const JoinCredentials& credentials, int timeout_ms);
+
+// Asks a leader for the next step of a replacement. A request without a url only asks any node for
+// its state. Errors are those of AskToJoin.
+Result<JoinAnswer> AskToReplace(const std::string& member_url,
+                                const replica::ReplacementRequest& request,
+                                const JoinCredentials& credentials, int timeout_ms);
 
 }  // namespace metastore::net

@@ -27,6 +27,8 @@ std::string PeerHello::To(raft::NodeId peer, replica::wire::Channel channel,
   hello.set_nonce(nonce);
   hello.set_has_history(greeting.has_history);
   hello.set_history_id(greeting.history_id);
+  hello.set_from_added_index(greeting.own_added.index);
+  hello.set_from_added_term(greeting.own_added.term);
   return replica::wire::MakeFrame(replica::wire::FrameType::kHello, hello);
 }
 
@@ -57,12 +59,17 @@ std::optional<peer::Refusal> PeerHello::Check(const peer::Hello& hello) const {
     refusal.set_not_a_member(true);
     refusal.set_membership_index(*without_it);
   }
+  // This node missed the sender's replacement, and may have to catch up from it. The sender's log
+  // is ahead, so it neither votes for this node nor follows it.
+  const bool replaced =
+      own.added && own.history_id != 0 && own.history_id == hello.history_id() &&
+      raft::Position{hello.from_added_term(), hello.from_added_index()} > *own.added;
   if (hello.to() != options.id) {
     refusal.set_reason("it expects node " + std::to_string(hello.to()) +
                        " at the address of node " + std::to_string(options.id));
   } else if (without_it) {
     refusal.set_reason(from + " is not a member of the cluster (RAFT ADD makes it one)");
-  } else if (!loop_->handler->KnowsDisk(hello.from(), hello.disk_incarnation())) {
+  } else if (!replaced && !loop_->handler->KnowsDisk(hello.from(), hello.disk_incarnation())) {
     // A history from before version 4 has no id to compare.
     refusal.set_other_history(own.has_history && own.history_id == 0 && HasHistory(hello));
     if (refusal.other_history()) loop_->handler->OnContact(hello.from(), {.other_history = true});

@@ -77,7 +77,7 @@ class PeerLinks::Link {
     if (HasUnsent()) ArmWrite(true);
   }
   bool IsDue() const;
-  void Dial(const Address& address);
+  void Dial();
   void DialAtOnce();
   void GiveUpIfLate();
   // True: it has queued a ping.
@@ -116,6 +116,7 @@ class PeerLinks::Link {
   std::string input_;
   int64_t dial_at_ns_ = 0;
   int64_t dialled_ns_ = 0;
+  size_t failed_dials_ = 0;  // each moves on to the peer's next address
   int64_t backoff_ns_ = kDialMinNs;
 };
 
@@ -132,13 +133,14 @@ struct PeerLinks::Peer {
   const replica::PeerAddress member;
   std::string host;  // with the port, what the member's url says
   uint16_t port = 0;
-  bool numeric = false;          // needs no lookup
-  Address address;               // as last looked up
-  bool asked = false;            // a lookup is under way
-  int64_t looked_up_ns = 0;      // 0: never
-  std::string last_refusal;      // one line for all links
-  int64_t one_way_since_ns = 0;  // it is heard and cannot be reached; 0: it is not so
-  bool told_one_way = false;     // since it was last reached
+  bool numeric = false;            // needs no lookup
+  std::vector<Address> addresses;  // as last looked up
+  bool asked = false;              // a lookup is under way
+  int64_t looked_up_ns = 0;        // 0: never
+  std::string last_refusal;        // one line for all links
+  int64_t one_way_since_ns = 0;    // it is heard and cannot be reached; 0: it is not so
+  bool told_one_way = false;       // since it was last reached
+  bool told_no_address = false;
   // By channel.
   std::array<Link, replica::wire::kChannels> links = {{{this, Channel::kRaft},
                                                        {this, Channel::kForward},
@@ -171,7 +173,8 @@ void PeerLinks::Link::GiveUpIfLate() {
   if (socket_.is_open() && !is_up_ && peer_->loop->now_ns - dialled_ns_ > kDialTimeoutNs) Fail();
 }
 
-void PeerLinks::Link::Dial(const Address& address) {
+void PeerLinks::Link::Dial() {
+  const Address& address = peer_->addresses[failed_dials_ % peer_->addresses.size()];
   dialled_ns_ = peer_->loop->now_ns;
   const int fd = socket(address.bytes.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd < 0) return Fail();
@@ -326,6 +329,7 @@ void PeerLinks::Link::FailForLong() {
 
 void PeerLinks::Link::Fail() {
   const bool was_up = std::exchange(is_up_, false);
+  if (!was_up) ++failed_dials_;
   const int64_t now_ns = peer_->loop->now_ns;
   // A link that worked for a while starts over with a short wait.
   if (was_up && now_ns - dialled_ns_ > kDialMaxNs && backoff_ns_ <= kDialMaxNs) {
@@ -456,7 +460,8 @@ std::vector<raft::NodeId> PeerLinks::SetPeers(
     if (id == loop_->options.id || peers_.contains(id)) continue;
     auto peer = std::make_unique<Peer>(loop_, hello_, id, address);
     if (!replica::SplitUrl(address.url, &peer->host, &peer->port)) continue;
-    peer->numeric = ParseAddress(peer->host, peer->port, &peer->address);
+    peer->addresses = ParseAddress(peer->host, peer->port);
+    peer->numeric = !peer->addresses.empty();
     peers_.emplace(id, std::move(peer));
   }
   return gone;
@@ -470,7 +475,7 @@ void PeerLinks::Dial(const std::map<raft::NodeId, int64_t>& last_contact_ns) {
     for (Link& link : peer->links) {
       link.GiveUpIfLate();
       if (loop_->checks_links) has_unsent_ |= link.Check();
-      if (link.IsDue() && HasAddress(peer.get())) link.Dial(peer->address);
+      if (link.IsDue() && HasAddress(peer.get())) link.Dial();
     }
   }
 }
@@ -488,7 +493,14 @@ void PeerLinks::TakeAddresses() {
       if (peer->host != answer.host || peer->port != answer.port) continue;
       peer->asked = false;
       peer->looked_up_ns = loop_->now_ns;
-      if (answer.address.length != 0) peer->address = answer.address;
+      const std::vector<Address>& found = answer.addresses;
+      if (found.empty() && peer->addresses.empty() && !std::exchange(peer->told_no_address, true)) {
+        log::warn("the name {} of node {} does not resolve yet; retrying", peer->host, id);
+      }
+      // A name server that rotates its answers could otherwise keep a link on a dead address.
+      const bool same = std::is_permutation(found.begin(), found.end(), peer->addresses.begin(),
+                                            peer->addresses.end());
+      if (!found.empty() && !same) peer->addresses = found;
     }
   }
 }
@@ -500,7 +512,7 @@ bool PeerLinks::HasAddress(Peer* peer) {
     peer->asked = true;
     resolver_.Ask(peer->host, peer->port);
   }
-  return peer->address.length != 0;
+  return !peer->addresses.empty();
 }
 
 }  // namespace metastore::net

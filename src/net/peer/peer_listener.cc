@@ -83,16 +83,26 @@ Status PeerListener::Listen() {
   if (fd_ >= 0) return Status::Ok();
   const PeerTransportOptions& options = loop_->options;
   const std::string where = options.listen_host + ":" + std::to_string(options.listen_port);
-  Address address;
-  if (!LookUp(options.listen_host, options.listen_port, &address)) {
+  const std::vector<Address> addresses = LookUp(options.listen_host, options.listen_port);
+  if (addresses.empty()) {
     return Status::IoError("cannot resolve the peer address " + where +
                            "; check this node's place in --cluster");
   }
-  fd_ = socket(address.bytes.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  int on = 1;
-  if (fd_ >= 0) setsockopt(fd_, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-  if (fd_ < 0 || bind(fd_, reinterpret_cast<sockaddr*>(&address.bytes), address.length) != 0 ||
-      listen(fd_, 128) != 0) {
+  Address address;
+  bool listening = false;
+  // The first address that belongs to this machine; peers try them all.
+  for (const Address& candidate : addresses) {
+    address = candidate;
+    if (fd_ >= 0) close(fd_);
+    fd_ = socket(address.bytes.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd_ < 0) continue;
+    int on = 1;
+    setsockopt(fd_, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    listening = bind(fd_, reinterpret_cast<sockaddr*>(&address.bytes), address.length) == 0 &&
+                listen(fd_, 128) == 0;
+    if (listening || errno != EADDRNOTAVAIL) break;
+  }
+  if (!listening) {
     const char* advice = errno == EADDRNOTAVAIL ? "; check --id and --cluster, or set --peer-listen"
                                                 : "; is another node running there?";
     Status status = Status::IoError("cannot listen for peers on " + where + ": " +
@@ -344,12 +354,16 @@ void PeerListener::TakeJoin(Connection* from, const peer::Join& join) {
 void PeerListener::AnswerJoin(uint64_t connection, std::string_view frame) {
   for (std::unique_ptr<Connection>& waiting : connections_) {
     if (waiting->join != connection || !waiting->socket.is_open()) continue;
-    waiting->socket.Send(frame);  // who did not get it asks again
+    if (!frame.empty()) waiting->socket.Send(frame);  // who did not get it asks again
     waiting->socket.Close();
   }
 }
 
 void PeerListener::TakeHello(Connection* from, const peer::Hello& hello) {
+  if (!loop_->options.accepts_peers) {
+    loop_->handler->OnContact(hello.from(), {.has_history = HasHistory(hello)});
+    return from->socket.Close();
+  }
   if (const std::optional<peer::Refusal> refusal = hello_->Check(hello)) {
     hello_->Warn("refusing a peer connection", refusal->reason());
     Refuse(&from->socket, *refusal);

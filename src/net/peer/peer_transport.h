@@ -34,6 +34,8 @@ struct PeerTransportOptions {
   uint16_t listen_port = 0;
   // Bind at once; else with the first Listen().
   bool listen = true;
+  // False: only Joins are served. A Hello is reported by OnContact and gets no answer.
+  bool accepts_peers = true;
   // How the names of peers become addresses, in a thread of its own; unset: getaddrinfo.
   LookUpFunction look_up;
   // Null: plain text. Outlives the transport.

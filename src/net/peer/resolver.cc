@@ -15,26 +15,34 @@
 namespace metastore::net {
 namespace {
 
-bool GetAddress(const std::string& host, uint16_t port, int flags, Address* address) {
+std::vector<Address> GetAddresses(const std::string& host, uint16_t port, int flags) {
   addrinfo hints{};
   hints.ai_family = AF_UNSPEC;
   hints.ai_socktype = SOCK_STREAM;
   hints.ai_flags = flags;
   addrinfo* found = nullptr;
-  if (getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &found) != 0) return false;
-  std::memcpy(&address->bytes, found->ai_addr, found->ai_addrlen);
-  address->length = found->ai_addrlen;
+  if (getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &found) != 0) return {};
+  std::vector<Address> addresses;
+  for (addrinfo* at = found; at != nullptr && addresses.size() < kMaxAddresses; at = at->ai_next) {
+    Address& address = addresses.emplace_back();
+    std::memcpy(&address.bytes, at->ai_addr, at->ai_addrlen);
+    address.length = at->ai_addrlen;
+  }
   freeaddrinfo(found);
-  return true;
+  return addresses;
 }
 
 }  // namespace
 
-bool ParseAddress(const std::string& host, uint16_t port, Address* address) {
-  return GetAddress(host, port, AI_NUMERICHOST | AI_NUMERICSERV, address);
+bool operator==(const Address& a, const Address& b) {
+  return a.length == b.length && std::memcmp(&a.bytes, &b.bytes, a.length) == 0;
 }
-bool LookUp(const std::string& host, uint16_t port, Address* address) {
-  return GetAddress(host, port, AI_NUMERICSERV, address);
+
+std::vector<Address> ParseAddress(const std::string& host, uint16_t port) {
+  return GetAddresses(host, port, AI_NUMERICHOST | AI_NUMERICSERV);
+}
+std::vector<Address> LookUp(const std::string& host, uint16_t port) {
+  return GetAddresses(host, port, AI_NUMERICSERV);
 }
 
 struct Resolver::Shared {
@@ -70,9 +78,7 @@ void Resolver::Ask(const std::string& host, uint16_t port) {
       shared->questions.WaitAndTakeAll(&questions);
       if (questions.empty()) return;
       for (Answer& question : questions) {
-        if (!shared->look_up(question.host, question.port, &question.address)) {
-          question.address.length = 0;
-        }
+        question.addresses = shared->look_up(question.host, question.port);
         shared->answers.Put(std::move(question));
       }
     }

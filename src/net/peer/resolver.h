@@ -17,22 +17,26 @@ namespace metastore::net {
 
 struct Address {
   sockaddr_storage bytes{};
-  socklen_t length = 0;  // 0: none
+  socklen_t length = 0;
 };
+bool operator==(const Address& a, const Address& b);
 
-// An address in numbers, which needs no lookup. False: it is a name.
-bool ParseAddress(const std::string& host, uint16_t port, Address* address);
-// By getaddrinfo: blocks unless the host is in numbers. False: it does not resolve.
-bool LookUp(const std::string& host, uint16_t port, Address* address);
+// Further addresses of one name are ignored.
+inline constexpr size_t kMaxAddresses = 64;
 
-using LookUpFunction = std::function<bool(const std::string&, uint16_t, Address*)>;
+// An address in numbers, which needs no lookup. Empty: it is a name.
+std::vector<Address> ParseAddress(const std::string& host, uint16_t port);
+// By getaddrinfo: blocks unless the host is in numbers. Empty: it does not resolve.
+std::vector<Address> LookUp(const std::string& host, uint16_t port);
+
+using LookUpFunction = std::function<std::vector<Address>(const std::string&, uint16_t)>;
 
 class Resolver {
  public:
   struct Answer {
     std::string host;
     uint16_t port = 0;
-    Address address;  // without length: it does not resolve
+    std::vector<Address> addresses;  // empty: it does not resolve
   };
 
   // After an answer has come, `wake_fd`, an eventfd, is written to.

@@ -222,12 +222,12 @@ TEST_P(PeerTransportTest, ASilentNameServerStopsNeitherTheLoopNorLinksToNumericA
   auto answered = std::make_shared<std::promise<void>>();
   std::shared_future<void> answer(answered->get_future());
   std::promise<void> asked;
-  auto look_up = [&asked, answer, first = std::make_shared<bool>(true)](
-                     const std::string& host, uint16_t port, Address* address) {
+  auto look_up = [&asked, answer, first = std::make_shared<bool>(true)](const std::string& host,
+                                                                        uint16_t port) {
     EXPECT_EQ(host, "third.test");
     if (std::exchange(*first, false)) asked.set_value();
     answer.wait();
-    return ParseAddress("127.0.0.1", port, address);
+    return ParseAddress("127.0.0.1", port);
   };
   Peer second(2, nullptr);
   Peer third(3, nullptr);
@@ -259,13 +259,23 @@ TEST_P(PeerTransportTest, APeerThatIsHeardAndCannotBeReachedIsTold) {
 
 TEST_P(PeerTransportTest, ANameThatDoesNotResolveIsAskedForAgain) {
   auto times = std::make_shared<std::atomic<int>>(0);
-  auto look_up = [times](const std::string&, uint16_t port, Address* address) {
-    return ++*times > 1 && ParseAddress("127.0.0.1", port, address);
+  auto look_up = [times](const std::string&, uint16_t port) {
+    return ++*times > 1 ? ParseAddress("127.0.0.1", port) : std::vector<Address>();
   };
   Peer second(2, nullptr);
   Peer peer(1, look_up, {{2, {Url("second.test", second.port())}}});
   EXPECT_TRUE(peer.WaitLink(2));
   EXPECT_GT(times->load(), 1);
+}
+
+TEST_P(PeerTransportTest, AllAddressesOfANameAreTried) {
+  auto look_up = [](const std::string&, uint16_t port) {
+    return std::vector{ParseAddress("127.0.0.2", port)[0], ParseAddress("127.0.0.1", port)[0],
+                       ParseAddress("127.0.0.3", port)[0]};
+  };
+  Peer second(2, nullptr);
+  Peer peer(1, look_up, {{2, {Url("second.test", second.port())}}});
+  EXPECT_TRUE(peer.WaitLink(2));
 }
 
 TEST_P(PeerTransportTest, BothSidesHearWhichStateMachinesTheOtherKnows) {
