@@ -29,6 +29,7 @@ inline uint32_t ReadBig32(const char* p) {
 }
 
 inline void PutVarint(std::string* out, uint64_t v) {
+  if (v < 0x80) return out->push_back(static_cast<char>(v));
   char buffer[10];
   int n = 0;
   while (v >= 0x80) {

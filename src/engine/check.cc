@@ -13,8 +13,10 @@
 
 #include "base/check.h"
 #include "disk/file.h"
+#include "engine/blob_files.h"
 #include "engine/generation.h"
 #include "engine/manifest_check.h"
+#include "engine/pages/page_store.h"
 #include "engine/rocks.h"
 
 namespace metastore::engine {
@@ -51,6 +53,7 @@ class ReadOnlyRocks {
     SetCommonOptions(&options);
     options.create_if_missing = false;
     options.info_log = NewSilentLogger();
+    options.merge_operator = NewPageMerger();
     options.max_open_files = kMaxOpenTables;
     options.wal_recovery_mode = rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords;
     std::vector<rocksdb::ColumnFamilyDescriptor> descriptors;
@@ -72,6 +75,13 @@ class ReadOnlyRocks {
       if (bytes - reported < kProgressBytes) continue;
       reported = bytes;
       progress("checksums of " + path + ": " + std::to_string(bytes >> 20) + " MB");
+    }
+    rocksdb::ColumnFamilyMetaData data;
+    db_->GetColumnFamilyMetaData(family(static_cast<size_t>(Family::kData)), &data);
+    for (const rocksdb::BlobMetaData& blob : data.blob_files) {
+      const Status verified = VerifyBlobFile(
+          path + "/" + blob.blob_file_name.substr(blob.blob_file_name.rfind('/') + 1));
+      if (!verified.ok()) findings->Add("file", verified.message());
     }
     return findings->total() == before;
   }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "disk/file.h"
+#include "engine/blob_files.h"
 #include "engine/rocks.h"
 
 namespace metastore::engine {
@@ -36,6 +37,7 @@ Status VerifyCheckpoint(const std::string& directory) {
   const Result<std::vector<std::string>> names = ListDirectory(directory);
   if (!names.ok()) return names.status();
   for (const std::string& name : *names) {
+    if (name.ends_with(".blob")) RETURN_IF_ERROR(VerifyBlobFile(directory + "/" + name));
     if (!name.ends_with(".sst")) continue;
     rocksdb::SstFileReader reader{rocksdb::Options()};
     rocksdb::Status status = reader.Open(directory + "/" + name);

@@ -18,6 +18,7 @@
 #include "base/last_words.h"
 #include "base/log.h"
 #include "disk/file.h"
+#include "engine/blob_files.h"
 #include "engine/hash_memtable.h"
 #include "engine/read_watch.h"
 #include "engine/rocks.h"
@@ -51,6 +52,7 @@ rocksdb::Options DatabaseWideOptions(const DatabaseOptions& given) {
   rocksdb::Options options;
   SetCommonOptions(&options);
   options.create_if_missing = given.create;
+  options.statistics = given.statistics;
   if (given.env) options.env = given.env;
   options.sst_file_manager = NewFileManager(options.env);
   options.listeners.push_back(std::make_shared<StopOnError>());
@@ -95,6 +97,14 @@ rocksdb::ColumnFamilyOptions FamilyOptions(const rocksdb::Options& wide,
     options.memtable_prefix_bloom_size_ratio = 0.02;
     options.memtable_whole_key_filtering = true;
   }
+  if (family == Family::kData) {
+    options.merge_operator = NewPageMerger();
+    options.enable_blob_files = true;
+    options.min_blob_size = kMinBlobBytes;
+    options.blob_file_size = kBlobFileBytes;
+    options.blob_compression_type = options.compression;
+    options.blob_cache = given.block_cache;
+  }
   if (family == Family::kMeta) {
     options.memtable_factory = NewHashMemTableFactory(given.write_buffer_bytes);
   } else {
@@ -136,6 +146,7 @@ Result<std::unique_ptr<Database>> Database::Open(const std::string& path,
   }
   if (!status.ok()) return FromRocks(status, "cannot open the database " + path);
   std::copy(handles.begin(), handles.end(), database->families_.begin());
+  database->pages_.Attach(database->db(), database->family(Family::kData));
   database->dead_space_.Find(*database);
   return database;
 }
@@ -275,6 +286,18 @@ bool Database::Write(rocksdb::WriteBatch* batch, std::span<const std::string_vie
     std::this_thread::sleep_for(kNoSpaceRetry);
     db_->Resume().PermitUncheckedError();
   }
+}
+
+uint64_t Database::FilesAtLevel(size_t level) const {
+  const std::string property =
+      rocksdb::DB::Properties::kNumFilesAtLevelPrefix + std::to_string(level);
+  uint64_t files = 0;
+  for (rocksdb::ColumnFamilyHandle* handle : families_) {
+    std::string count;
+    if (db_->GetProperty(handle, property, &count))
+      files += std::strtoull(count.c_str(), nullptr, 10);
+  }
+  return files;
 }
 
 Status Database::Flush() {

@@ -19,6 +19,7 @@
 #include "engine/core/view.h"
 #include "engine/dead_space.h"
 #include "engine/multi_get.h"
+#include "engine/pages/page_store.h"
 #include "engine/record_cache.h"
 
 namespace metastore::engine {
@@ -29,6 +30,8 @@ struct DatabaseOptions {
   int max_open_files = -1;
   std::shared_ptr<rocksdb::Cache> block_cache;
   size_t record_cache_bytes = 0;
+  size_t page_cache_bytes = 0;
+  std::shared_ptr<rocksdb::Statistics> statistics;
   std::shared_ptr<Readers> readers = std::make_shared<Readers>();
   bool create = false;  // else a missing database is an error
   // So often a write is tried, every 100 ms, when the disk was full and has room again. RocksDB
@@ -67,11 +70,14 @@ class Database {
     return families_[static_cast<size_t>(family)];
   }
 
+  uint64_t FilesAtLevel(size_t level) const;
+
   Status Flush();
   Status Checkpoint(const std::string& directory);
 
   // Goes with the generation: its Views read through it as long as they last.
   RecordCache& records() const { return records_; }
+  PageStore& pages() const { return pages_; }
 
   // For MultiGet.
   Readers& readers() const { return *readers_; }
@@ -89,6 +95,7 @@ class Database {
         write_buffer_bytes_(options.write_buffer_bytes),
         max_tries_with_room_(options.max_tries_with_room),
         records_(options.record_cache_bytes),
+        pages_(options.page_cache_bytes),
         readers_(options.readers) {}
   bool HasRoomToFlush() const;
   // A failed read or write is the end of the process.
@@ -102,6 +109,7 @@ class Database {
   std::unique_ptr<rocksdb::DB> db_;
   std::array<rocksdb::ColumnFamilyHandle*, kFamilyCount> families_{};
   mutable RecordCache records_;
+  mutable PageStore pages_;
   const std::shared_ptr<Readers> readers_;
   DeadSpace dead_space_;
   std::atomic<bool> remove_on_close_ = false;

@@ -39,6 +39,15 @@ void DeadSpace::Add(Family family, std::string_view from, std::string_view to) {
 
 namespace {
 
+// An upper estimate of the blob bytes that so many bytes of tables refer to.
+uint64_t BlobBytes(Database* database, Family family, uint64_t table_bytes) {
+  constexpr uint64_t kBlobBytesPerTableByte = 1024;
+  uint64_t all = 0;
+  database->db()->GetIntProperty(database->family(family),
+                                 rocksdb::DB::Properties::kLiveBlobFileSize, &all);
+  return std::min(all, table_bytes * kBlobBytesPerTableByte);
+}
+
 bool IsCompacting(Database* database) {
   for (int i = 0; i < kFamilyCount; ++i) {
     for (const std::string& property : {rocksdb::DB::Properties::kNumRunningCompactions,
@@ -73,6 +82,7 @@ Status DeadSpace::Reclaim(Database* database) {
     uint64_t bytes = 0;
     rocksdb::Status status = database->db()->GetApproximateSizes(
         files_only, database->family(range.family), &bounds, 1, &bytes);
+    bytes += BlobBytes(database, range.family, bytes);
     if (bytes < kLeastBytes && !range.flushed) tombstones_.AddDeadBytes(range.family, bytes);
     return !status.ok() || bytes < kLeastBytes || range.tries_left-- == 0;
   });

@@ -2,6 +2,7 @@
 
 #include <rocksdb/cache.h>
 #include <rocksdb/db.h>
+#include <rocksdb/statistics.h>
 
 #include <algorithm>
 #include <atomic>
@@ -13,6 +14,7 @@
 #include "base/check.h"
 #include "base/mailbox.h"
 #include "disk/file.h"
+#include "engine/blob_files.h"
 #include "engine/core/system_keys.h"
 #include "engine/database.h"
 #include "engine/generation.h"
@@ -79,6 +81,16 @@ class SnapshotView final : public View {
     database.records().Fill(family, key, *value, shared_->commit());
     return true;
   }
+  PageRef GetPage(const PageId& id) const override {
+    if (recent_pages_.empty()) recent_pages_.resize(kRecentPages);
+    auto& [recent_id, recent] = recent_pages_[id.Hash() % kRecentPages];
+    if (recent_id == id) return recent;
+    PageRef page = shared_->database().pages().Get(id, shared_->snapshot(), shared_->commit());
+    if (page == nullptr || page->bytes() > kMaxRecentPageBytes) return page;
+    if (recent != nullptr && recent->level() > page->level()) return page;
+    recent_id = id;
+    return recent = std::move(page);
+  }
   void ReadAhead(std::vector<std::string_view> keys) const override {
     prefetched_.Read(shared_->database(), shared_->read_options(), std::move(keys));
   }
@@ -96,7 +108,12 @@ class SnapshotView final : public View {
   }
 
  private:
+  static constexpr size_t kRecentPages = 32;
+  static constexpr size_t kMaxRecentPageBytes = 8 << 10;
+
   std::shared_ptr<const SharedSnapshot> shared_;
+  // Once a root has changed, the cache no longer has this View's version of it.
+  mutable std::vector<std::pair<PageId, PageRef>> recent_pages_;
   mutable PrefetchedRecords prefetched_;
 };
 
@@ -179,13 +196,14 @@ class EngineImpl final : public Engine {
     if (large) batch_ = rocksdb::WriteBatch(txn_.bytes() + kKeptBatchBytes);
     txn_.Build(&batch_, commit);
     if (large) txn_.DropValues();
-    if (txn_.databases_changed()) {
-      // A snapshot taken between the write and the change of the map would not fit the map: whoever
-      // needs one meanwhile gets this.
+    if (txn_.databases_changed() || !txn_.pages().empty()) {
+      // A snapshot taken after the write would not match the database map and the page cache until
+      // they are updated. Views get this one meanwhile.
       std::lock_guard<std::mutex> lock(mutex_);
       TakeSnapshot();
     }
     if (!database_->Write(&batch_, txn_.meta_keys(), may_wait)) return false;
+    txn_.pages().Publish(commit);
     commit_.store(commit);
     std::shared_ptr<const SharedSnapshot> old;
     {
@@ -225,6 +243,10 @@ class EngineImpl final : public Engine {
     std::shared_ptr<Database> database = this->database();
     return database->dead_space().tombstones().CompactOne(*database, urgent);
   }
+  Status CollectBlobs(bool urgent) override {
+    std::shared_ptr<Database> database = this->database();
+    return CollectBlobGarbage(database->db(), database->family(Family::kData), urgent);
+  }
   Status Checkpoint(const std::string& directory) override {
     return database()->Checkpoint(directory);
   }
@@ -260,7 +282,15 @@ class EngineImpl final : public Engine {
       committed_time_ = next_time_ = TxnTime();
       committed_databases_ = txn_.databases();
     }
+    const std::lock_guard<std::mutex> lock(resize_mutex_);
+    if (resized_) ApplyCacheSizes();
     return Status::Ok();
+  }
+
+  void ResizeCaches(const CacheSizes& sizes) override {
+    const std::lock_guard<std::mutex> lock(resize_mutex_);
+    resized_ = sizes;
+    ApplyCacheSizes();
   }
 
   EngineStats Stats() const override {
@@ -279,6 +309,18 @@ class EngineImpl final : public Engine {
     stats.record_cache_bytes = database->records().bytes();
     stats.record_cache_hits = database->records().hits();
     stats.record_cache_misses = database->records().misses();
+    const PageCache::Stats pages = database->pages().cache().GetStats();
+    stats.page_cache_bytes = pages.bytes;
+    stats.page_cache_hits = pages.hits;
+    stats.page_cache_misses = pages.misses;
+    const rocksdb::Statistics& counters = *database_options_.statistics;
+    stats.block_cache_hits = counters.getTickerCount(rocksdb::BLOCK_CACHE_HIT);
+    stats.block_cache_misses = counters.getTickerCount(rocksdb::BLOCK_CACHE_MISS);
+    stats.write_stall_ns = 1000 * counters.getTickerCount(rocksdb::STALL_MICROS);
+    stats.blob_bytes = sum(rocksdb::DB::Properties::kLiveBlobFileSize);
+    for (size_t level = 0; level < stats.files_per_level.size(); ++level) {
+      stats.files_per_level[level] = database->FilesAtLevel(level);
+    }
     uint64_t stopped = 0;
     db->GetIntProperty(rocksdb::DB::Properties::kIsWriteStopped, &stopped);
     stats.write_stopped = stopped != 0;
@@ -291,6 +333,13 @@ class EngineImpl final : public Engine {
   std::shared_ptr<Database> database() const {
     std::lock_guard<std::mutex> lock(mutex_);
     return database_;
+  }
+
+  // Under resize_mutex_.
+  void ApplyCacheSizes() {
+    database_options_.block_cache->SetCapacity(resized_->block_bytes);
+    database()->records().Resize(resized_->record_bytes);
+    database()->pages().cache().Resize(resized_->page_bytes);
   }
 
   LogTime TxnTime() const { return {txn_.now_ms(), txn_.expiry_offset_ms()}; }
@@ -308,6 +357,8 @@ class EngineImpl final : public Engine {
   uint64_t generation_;
   const std::shared_ptr<Reaper> reaper_ = std::make_shared<Reaper>();
   rocksdb::WriteBatch batch_;
+  std::mutex resize_mutex_;
+  std::optional<CacheSizes> resized_;
   mutable std::mutex mutex_;
   // Guarded by mutex_; the apply role, which alone changes it, reads it without.
   std::shared_ptr<Database> database_;
@@ -372,6 +423,9 @@ Result<std::unique_ptr<Engine>> Engine::Open(const EngineOptions& options) {
   database_options.background_threads = options.background_threads;
   database_options.max_open_files = options.max_open_files;
   database_options.record_cache_bytes = options.record_cache_bytes;
+  database_options.page_cache_bytes = options.page_cache_bytes;
+  database_options.statistics = rocksdb::CreateDBStatistics();
+  database_options.statistics->set_stats_level(rocksdb::kExceptHistogramOrTimers);
   rocksdb::LRUCacheOptions cache;
   cache.capacity = options.block_cache_bytes;
   cache.num_shard_bits = ShardBits(options.block_cache_bytes);

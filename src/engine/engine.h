@@ -4,6 +4,7 @@
 // a new generation and switches that file, so a crash leaves the old state or the new one.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -22,6 +23,7 @@ struct EngineOptions {
   std::string directory;  // the node's data directory
   size_t block_cache_bytes = 128 << 20;
   size_t record_cache_bytes = 160 << 20;
+  size_t page_cache_bytes = 128 << 20;
   size_t write_buffer_bytes = 64 << 20;  // all memtables together flush at this size
   int background_threads = 2;
   // Files of the state that stay open; -1: all. A closed one costs its index and filter again. Two
@@ -29,15 +31,29 @@ struct EngineOptions {
   int max_open_files = -1;
 };
 
+struct CacheSizes {
+  size_t block_bytes = 0;
+  size_t record_bytes = 0;
+  size_t page_bytes = 0;
+};
+
 struct EngineStats {
   uint64_t memtable_bytes = 0;
   uint64_t sst_bytes = 0;  // live SST files on disk
+  uint64_t blob_bytes = 0;
+  std::array<uint64_t, 7> files_per_level{};
   uint64_t block_cache_bytes = 0;
+  uint64_t block_cache_hits = 0;
+  uint64_t block_cache_misses = 0;
+  uint64_t page_cache_bytes = 0;
+  uint64_t page_cache_hits = 0;
+  uint64_t page_cache_misses = 0;
   uint64_t record_cache_bytes = 0;
   uint64_t record_cache_hits = 0;
   uint64_t record_cache_misses = 0;
   uint64_t table_reader_bytes = 0;
   uint64_t pending_compaction_bytes = 0;
+  uint64_t write_stall_ns = 0;
   bool write_stopped = false;
 };
 
@@ -75,6 +91,8 @@ class Engine {
   // Compacts one file per family with tombstones, if a good share of the data is dead, or any when
   // `urgent`. False: there is none left. Same thread.
   virtual Result<bool> CompactDeletions(bool /*urgent*/) { return false; }
+  // Frees some of the space that overwritten and deleted large values occupy. Same thread.
+  virtual Status CollectBlobs(bool /*urgent*/) { return Status::Ok(); }
 
   // Makes a consistent copy (hard links) of everything committed in a new directory. Any thread.
   virtual Status Checkpoint(const std::string& directory) = 0;
@@ -84,6 +102,8 @@ class Engine {
   // good until they are dropped.
   virtual Status Install(const std::string& directory) = 0;
 
+  // A new size empties the record cache. Any thread.
+  virtual void ResizeCaches(const CacheSizes& /*sizes*/) {}
   virtual EngineStats Stats() const = 0;
 };
 

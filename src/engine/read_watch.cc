@@ -79,6 +79,7 @@ class WatchedFileSystem : public rocksdb::FileSystemWrapper {
                                         std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
                                         rocksdb::IODebugContext* dbg) override {
     rocksdb::IOStatus status = target()->NewRandomAccessFile(path, options, file, dbg);
+    if (path.ends_with(".blob")) return status;  // not made of blocks
     if (status.ok()) {
       *file = std::make_unique<WatchedFile>(std::move(*file), path);
     } else if (ReadWatch::error() != nullptr) {

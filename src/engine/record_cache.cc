@@ -44,26 +44,36 @@ void* Map(size_t size) {
 
 }  // namespace
 
-RecordCache::RecordCache(size_t bytes) : shards_(ShardsOf(bytes)) {
-  const size_t stamp_bytes = kStamps * sizeof(uint64_t);
-  size_t shard_bytes = bytes / shards_.size();
-  shard_bytes -= std::min(shard_bytes, stamp_bytes);
-  max_slots_ = shard_bytes / (kBytesPerSlot + sizeof(uint64_t));
-  ring_bytes_ = max_slots_ * kBytesPerSlot;
-  CHECK_LT(ring_bytes_ / kUnit, size_t{UINT32_MAX});
-  max_entry_bytes_ = std::min(kMaxEntryBytes, ring_bytes_ / 8);
-  if (max_slots_ == 0) return;
-  const size_t index_bytes = max_slots_ * sizeof(uint64_t);
-  memory_bytes_ = (ring_bytes_ + index_bytes + stamp_bytes) * shards_.size();
-  memory_ = Map(memory_bytes_);
+RecordCache::RecordCache(size_t bytes) : shards_(ShardsOf(bytes)) { Resize(bytes); }
+
+void RecordCache::Resize(size_t bytes) {
+  size_t shard_bytes = std::min(bytes / shards_.size(), size_t{UINT32_MAX} * kUnit);
+  shard_bytes -= std::min(shard_bytes, kStamps * sizeof(uint64_t));
+  // With one slot nothing fits, and every search ends at once.
+  const size_t max_slots = std::max<size_t>(1, shard_bytes / (kBytesPerSlot + sizeof(uint64_t)));
+  const size_t ring_bytes = max_slots * kBytesPerSlot;
+  const size_t index_bytes = max_slots * sizeof(uint64_t);
+  const size_t old_bytes =
+      std::exchange(memory_bytes_, (ring_bytes + index_bytes) * shards_.size());
+  if (memory_bytes_ == old_bytes) return;
+  void* const old = std::exchange(memory_, Map(memory_bytes_));
   char* next = static_cast<char*>(memory_);
   const auto take = [&next](size_t count) { return std::exchange(next, next + count); };
   for (Shard& shard : shards_) {
-    shard.ring = take(ring_bytes_);
-    shard.index = reinterpret_cast<uint64_t*>(take(index_bytes));
-    shard.stamps = reinterpret_cast<uint64_t*>(take(stamp_bytes));
-    shard.slots = std::min(max_slots_, kFirstSlots);
+    MutexLock lock(shard.mutex);
+    shard.ring_bytes = ring_bytes;
+    shard.max_slots = max_slots;
+    shard.ring = take(ring_bytes);
+    shard.index_hint = shard.index = reinterpret_cast<uint64_t*>(take(index_bytes));
+    shard.slots = std::min(max_slots, kFirstSlots);
+    shard.head = shard.tail = shard.entries = 0;
+    shard.rows = {};
   }
+  if (old != nullptr) CHECK_EQ(::munmap(old, old_bytes), 0);
+}
+
+bool RecordCache::Fits(const Shard& shard, std::string_view key, std::string_view value) {
+  return BytesOf(key.size(), value.size()) <= std::min(kMaxEntryBytes, shard.ring_bytes / 8);
 }
 
 RecordCache::~RecordCache() {
@@ -71,7 +81,6 @@ RecordCache::~RecordCache() {
 }
 
 bool RecordCache::Get(Family family, std::string_view key, uint64_t at, std::string* value) {
-  if (max_slots_ == 0) return false;
   const uint64_t hash = HashOf(family, key);
   Shard& shard = ShardOf(hash);
   MutexLock lock(shard.mutex);
@@ -92,14 +101,13 @@ bool RecordCache::Get(Family family, std::string_view key, uint64_t at, std::str
 }
 
 void RecordCache::FindMissing(std::vector<std::string_view>* keys) {
-  if (max_slots_ == 0) return;
   std::vector<uint64_t> hashes;
   hashes.reserve(keys->size());
   for (std::string_view key : *keys) {
     const uint64_t hash = HashOf(Family::kMeta, key);
     hashes.push_back(hash);
     const Shard& shard = ShardOf(hash);
-    __builtin_prefetch(shard.index + Home(shard, hash));
+    __builtin_prefetch(shard.index_hint.load(std::memory_order_relaxed) + Home(shard, hash));
   }
   size_t missing = 0;
   for (size_t i = 0; i < keys->size(); ++i) {
@@ -124,11 +132,10 @@ bool RecordCache::Approach(Shard& shard, uint64_t hash) const {
 }
 
 void RecordCache::Fill(Family family, std::string_view key, std::string_view value, uint64_t at) {
-  if (max_slots_ == 0 || !Fits(key, value)) return;
   const uint64_t hash = HashOf(family, key);
   Shard& shard = ShardOf(hash);
   MutexLock lock(shard.mutex);
-  if (shard.floor > at || StampOf(shard, hash) > at) return;
+  if (!Fits(shard, key, value) || shard.floor > at || StampOf(shard, hash) > at) return;
   // Another View was faster: what it left is the same value, good for more Views.
   if (shard.index[FindSlot(shard, hash, family, key)] != 0) return;
   Store(shard, hash, family, key, value, at);
@@ -136,8 +143,6 @@ void RecordCache::Fill(Family family, std::string_view key, std::string_view val
 
 void RecordCache::Put(Family family, std::string_view key, std::string_view value,
                       uint64_t number) {
-  if (max_slots_ == 0) return;
-  if (!Fits(key, value)) return Erase(family, key, number);
   const uint64_t hash = HashOf(family, key);
   Shard& shard = ShardOf(hash);
   MutexLock lock(shard.mutex);
@@ -157,11 +162,10 @@ void RecordCache::Put(Family family, std::string_view key, std::string_view valu
   } else if (family != Family::kMeta) {
     return;
   }
-  Store(shard, hash, family, key, value, number);
+  if (Fits(shard, key, value)) Store(shard, hash, family, key, value, number);
 }
 
 void RecordCache::Erase(Family family, std::string_view key, uint64_t number) {
-  if (max_slots_ == 0) return;
   const uint64_t hash = HashOf(family, key);
   Shard& shard = ShardOf(hash);
   MutexLock lock(shard.mutex);
@@ -174,7 +178,6 @@ void RecordCache::Erase(Family family, std::string_view key, uint64_t number) {
 }
 
 void RecordCache::Clear(uint64_t number) {
-  if (max_slots_ == 0) return;
   for (Shard& shard : shards_) {
     MutexLock lock(shard.mutex);
     shard.floor = number;
@@ -182,17 +185,17 @@ void RecordCache::Clear(uint64_t number) {
     shard.entries = 0;
     shard.rows = {};
     std::memset(shard.index, 0, SlotsOf(shard) * sizeof(uint64_t));
-    shard.slots = std::min(max_slots_, kFirstSlots);
+    shard.slots = std::min(shard.max_slots, kFirstSlots);
   }
 }
 
 size_t RecordCache::bytes() const {
-  if (max_slots_ == 0) return 0;
   size_t sum = 0;
   for (const Shard& shard : shards_) {
     MutexLock lock(shard.mutex);
-    sum +=
-        std::min<size_t>(shard.head, ring_bytes_) + (SlotsOf(shard) + kStamps) * sizeof(uint64_t);
+    if (shard.max_slots == 1) continue;
+    sum += std::min<size_t>(shard.head, shard.ring_bytes) +
+           (SlotsOf(shard) + kStamps) * sizeof(uint64_t);
   }
   return sum;
 }
@@ -253,7 +256,7 @@ void RecordCache::RemoveSlot(Shard& shard, size_t slot) const {
 void RecordCache::Widen(Shard& shard) const {
   const std::vector<uint64_t> old(shard.index, shard.index + SlotsOf(shard));
   std::memset(shard.index, 0, old.size() * sizeof(uint64_t));
-  shard.slots = std::min(max_slots_, old.size() * 2);
+  shard.slots = std::min(shard.max_slots, old.size() * 2);
   for (uint64_t slot : old) {
     if (slot == 0) continue;
     size_t i = Home(shard, slot);
@@ -263,12 +266,12 @@ void RecordCache::Widen(Shard& shard) const {
 }
 
 size_t RecordCache::Gap(const Shard& shard, size_t bytes) const {
-  size_t left = ring_bytes_ - shard.head % ring_bytes_;
+  size_t left = shard.ring_bytes - shard.head % shard.ring_bytes;
   return left < bytes ? left : 0;
 }
 
 bool RecordCache::RingHasRoom(const Shard& shard, size_t bytes) const {
-  return shard.head + Gap(shard, bytes) + bytes - shard.tail <= ring_bytes_;
+  return shard.head + Gap(shard, bytes) + bytes - shard.tail <= shard.ring_bytes;
 }
 
 RecordCache::Entry* RecordCache::TakeRoom(Shard& shard, size_t bytes) const {
@@ -288,7 +291,7 @@ RecordCache::Entry* RecordCache::TakeRoom(Shard& shard, size_t bytes) const {
 
 void RecordCache::EvictOldest(Shard& shard, bool may_stay) const {
   CHECK_LT(shard.tail, shard.head);
-  size_t left = ring_bytes_ - shard.tail % ring_bytes_;
+  size_t left = shard.ring_bytes - shard.tail % shard.ring_bytes;
   if (left < sizeof(Entry)) {
     shard.tail += left;
     return;
@@ -314,8 +317,8 @@ void RecordCache::EvictOldest(Shard& shard, bool may_stay) const {
 void RecordCache::Store(Shard& shard, uint64_t hash, Family family, std::string_view key,
                         std::string_view value, uint64_t since) const {
   const size_t bytes = BytesOf(key.size(), value.size());
-  if (shard.entries >= SlotsOf(shard) / 2 && SlotsOf(shard) < max_slots_) Widen(shard);
-  for (int evicted = 0; shard.entries >= max_slots_ * 7 / 8 || !RingHasRoom(shard, bytes);
+  if (shard.entries >= SlotsOf(shard) / 2 && SlotsOf(shard) < shard.max_slots) Widen(shard);
+  for (int evicted = 0; shard.entries >= shard.max_slots * 7 / 8 || !RingHasRoom(shard, bytes);
        ++evicted) {
     EvictOldest(shard, /*may_stay=*/evicted < kSecondChances);
   }

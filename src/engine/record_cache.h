@@ -38,6 +38,9 @@ class RecordCache {
   RecordCache(const RecordCache&) = delete;
   RecordCache& operator=(const RecordCache&) = delete;
 
+  // Empties the cache, unless the size is the same. Any thread, one at a time.
+  void Resize(size_t bytes);
+
   static constexpr uint64_t kNow = UINT64_MAX;
 
   static constexpr bool Keeps(Family family) {
@@ -83,17 +86,20 @@ class RecordCache {
     }
   };
   static constexpr size_t kUnit = 8;
+  static constexpr size_t kStamps = 256;
 
   struct alignas(64) Shard {
     mutable Mutex mutex;
     char* ring GUARDED_BY(mutex) = nullptr;
     // Slots: the upper half is the upper half of the key's hash, the lower one the entry's place in
     // the ring in units, plus one. 0: free.
-    // Made once: only what it points to is guarded. Behind the slots in use all are free.
-    uint64_t* index = nullptr;
-    std::atomic<size_t> slots = 0;                 // in use; they change under the mutex
-    uint64_t* stamps GUARDED_BY(mutex) = nullptr;  // the last commit that wrote a key of this stamp
-    uint64_t floor GUARDED_BY(mutex) = 0;          // the last Clear
+    // All slots after those in use are free.
+    uint64_t* index GUARDED_BY(mutex) = nullptr;
+    std::atomic<const uint64_t*> index_hint = nullptr;  // for prefetching without the mutex
+    size_t ring_bytes GUARDED_BY(mutex) = 0;
+    size_t max_slots GUARDED_BY(mutex) = 0;
+    std::atomic<size_t> slots = 0;         // in use; they change under the mutex
+    uint64_t floor GUARDED_BY(mutex) = 0;  // the last Clear
     // Both only grow; the place in the ring is the rest of the division by its size.
     uint64_t head GUARDED_BY(mutex) = 0;  // where the next entry goes
     uint64_t tail GUARDED_BY(mutex) = 0;  // the oldest entry
@@ -104,15 +110,16 @@ class RecordCache {
     uint64_t hits GUARDED_BY(mutex) = 0;
     uint64_t misses GUARDED_BY(mutex) = 0;
     std::string moved GUARDED_BY(mutex);  // an entry on its way from the tail to the head
+    // The last commit that wrote a key of this stamp.
+    std::array<uint64_t, kStamps> stamps GUARDED_BY(mutex) = {};
   };
 
   static size_t BytesOf(size_t key_size, size_t value_size) {
     return (sizeof(Entry) + key_size + value_size + kUnit - 1) / kUnit * kUnit;
   }
   static size_t BytesOf(const Entry& entry) { return BytesOf(entry.key_size, entry.value_size); }
-  bool Fits(std::string_view key, std::string_view value) const {
-    return BytesOf(key.size(), value.size()) <= max_entry_bytes_;
-  }
+  static bool Fits(const Shard& shard, std::string_view key, std::string_view value)
+      REQUIRES(shard.mutex);
 
   Shard& ShardOf(uint64_t hash) { return shards_[(hash & 0xffff) % shards_.size()]; }
   static uint64_t& StampOf(Shard& shard, uint64_t hash) REQUIRES(shard.mutex) {
@@ -129,7 +136,7 @@ class RecordCache {
     return slot + 1 == SlotsOf(shard) ? 0 : slot + 1;
   }
   Entry* At(Shard& shard, uint64_t position) const REQUIRES(shard.mutex) {
-    return reinterpret_cast<Entry*>(shard.ring + position % ring_bytes_);
+    return reinterpret_cast<Entry*>(shard.ring + position % shard.ring_bytes);
   }
   Entry* EntryAt(Shard& shard, uint64_t slot) const REQUIRES(shard.mutex) {
     return reinterpret_cast<Entry*>(shard.ring + ((slot & UINT32_MAX) - 1) * kUnit);
@@ -155,11 +162,6 @@ class RecordCache {
              std::string_view value, uint64_t since) const REQUIRES(shard.mutex);
   uint64_t Sum(uint64_t Shard::*counter) const;
 
-  static constexpr size_t kStamps = 256;
-
-  size_t ring_bytes_ = 0;  // of one shard
-  size_t max_slots_ = 0;   // of one shard
-  size_t max_entry_bytes_ = 0;
   void* memory_ = nullptr;  // of all shards
   size_t memory_bytes_ = 0;
   std::vector<Shard> shards_;

@@ -3,6 +3,7 @@
 #include <rocksdb/metadata.h>
 #include <rocksdb/table_properties.h>
 
+#include <algorithm>
 #include <string>
 
 #include "engine/database.h"
@@ -14,10 +15,13 @@ namespace {
 // A pass may rewrite a whole family, so it starts only when one row or byte in so many is dead.
 constexpr uint64_t kDeadShare = 8;
 constexpr uint64_t kManyDeletions = 10'000;
+// What a deletion is assumed to free in a family that has blob files.
+constexpr uint64_t kBlobBytesPerDeletion = 64 << 10;
 
 struct Survey {
   uint64_t rows = 0;
   uint64_t bytes = 0;
+  uint64_t blob_bytes = 0;
   // Only those in the levels above the last.
   uint64_t deletions = 0;
   std::string file;  // the topmost with a tombstone
@@ -31,6 +35,7 @@ Result<Survey> SurveyFamily(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family
   db->GetColumnFamilyMetaData(family, &meta);
   Survey survey;
   survey.bytes = meta.size;
+  survey.blob_bytes = meta.blob_file_size;
   int next_level = meta.levels.back().level;  // the nearest below that has files
   for (auto level = meta.levels.rbegin(); level != meta.levels.rend(); ++level) {
     // Level 0 lists its newest file first, and compacting that takes the older ones along.
@@ -81,8 +86,12 @@ Result<bool> Tombstones::CompactOne(const Database& database, Family family, boo
     if (state.compacting) state = {};
     return false;
   }
-  state.compacting = state.compacting || survey->deletions * kDeadShare >= survey->rows ||
-                     state.dead_bytes * kDeadShare >= survey->bytes || urgent;
+  state.compacting =
+      state.compacting || survey->deletions * kDeadShare >= survey->rows ||
+      state.dead_bytes * kDeadShare >= survey->bytes ||
+      std::min(survey->blob_bytes, survey->deletions * kBlobBytesPerDeletion) * kDeadShare >=
+          survey->bytes ||
+      urgent;
   if (!state.compacting) return false;
   rocksdb::CompactionOptions options;
   options.compression = rocksdb::kDisableCompressionOption;  // the family's own

@@ -127,9 +127,11 @@ class TxnIterator final : public Iterator {
 
 }  // namespace
 
-void TxnImpl::Attach(const Database* database) {
+void TxnImpl::Attach(Database* database) {
   CHECK(empty());
   database_ = database;
+  pages_.Attach(&database->pages());
+  early_.Attach(database);
   sought_.Clear();
   prefetched_.Clear();
   system_.Clear();
@@ -162,6 +164,11 @@ bool TxnImpl::Get(Family family, std::string_view key, std::string* value) const
   const bool found = Find(family, key, value);
   meter_.Lookup(found ? value->size() : 0);
   return found;
+}
+
+PageRef TxnImpl::GetPage(const PageId& id) const {
+  meter_.Move(0);
+  return pages_.Get(id);
 }
 
 bool TxnImpl::Find(Family family, std::string_view key, std::string* value) const {
@@ -291,6 +298,20 @@ void TxnImpl::Delete(Family family, std::string_view key) {
   bytes_ += overlay(family).Set(key, std::nullopt);
 }
 
+size_t TxnImpl::StoreEdit(const PageId& id, const PageEdit& edit) {
+  constexpr size_t kEditHeaderBytes = 4;
+  bytes_ += static_cast<int64_t>(kEditHeaderBytes + edit.data.size());
+  return pages_.Edit(id, edit);
+}
+
+void TxnImpl::PutEarly(uint64_t collection, const RowBatch& rows) {
+  for (const auto& [key, value] : rows) {
+    meter_.Move(value.size());
+    digest_.Put(Family::kData, key, value);
+  }
+  early_.Put(collection, rows);
+}
+
 void TxnImpl::DeleteDeadRange(Family family, std::string_view from, std::string_view to) {
   CHECK_LT(from, to);
   CHECK(save_points_.empty());
@@ -305,6 +326,7 @@ void TxnImpl::DeleteDeadRange(Family family, std::string_view from, std::string_
     }
     for (std::string_view key : dead) bytes_ += overlay(family).Set(key, std::nullopt);
   }
+  if (family == Family::kData) pages_.DeleteRange(from, to);
   digest_.DeleteRange(family, from, to);
   sought_.DeleteRange(family, from, to);
   dead_ranges_.push_back({family, std::string(from), std::string(to)});
@@ -313,9 +335,11 @@ void TxnImpl::DeleteDeadRange(Family family, std::string_view from, std::string_
 
 void TxnImpl::SetSavePoint() {
   for (Overlay& overlay : overlays_) overlay.KeepReplaced();
+  pages_.SetSavePoint();
   if (save_points_.empty()) replaced_counts_.clear();
   save_points_.push_back({digest_.value(), events_.size(), bytes_, databases_, databases_changed_,
-                          any_counts_changed_, replaced_counts_.size(), removals_.size()});
+                          any_counts_changed_, replaced_counts_.size(), removals_.size(),
+                          early_.collections()});
 }
 
 void TxnImpl::RollbackToSavePoint() {
@@ -325,6 +349,8 @@ void TxnImpl::RollbackToSavePoint() {
   // free. The budget still bounds the entry.
   if (MemoryBudget::CurrentIsExceeded()) weight_.Begin();
   for (Overlay& overlay : overlays_) overlay.RollBack();
+  pages_.RollbackToSavePoint();
+  early_.RollBack(saved.early_collections);
   sought_.Clear();
   digest_.Restore(saved.digest);
   events_.Truncate(saved.events);
@@ -344,6 +370,7 @@ void TxnImpl::RollbackToSavePoint() {
 void TxnImpl::PopSavePoint() {
   CHECK(!save_points_.empty());
   for (Overlay& overlay : overlays_) overlay.ForgetReplaced();
+  pages_.PopSavePoint();
   save_points_.pop_back();
 }
 
@@ -374,7 +401,8 @@ bool TxnImpl::empty() const {
   for (const Overlay& overlay : overlays_) {
     if (!overlay.empty()) return false;
   }
-  return dead_ranges_.empty() && !databases_changed_ && !any_counts_changed_;
+  return pages_.empty() && early_.collections() == 0 && dead_ranges_.empty() &&
+         !databases_changed_ && !any_counts_changed_;
 }
 
 void TxnImpl::Build(rocksdb::WriteBatch* batch, uint64_t number) {
@@ -407,6 +435,8 @@ void TxnImpl::Build(rocksdb::WriteBatch* batch, uint64_t number) {
       }
     }
   }
+  pages_.AddTo(batch);
+  early_.AddTo(batch);
   rocksdb::ColumnFamilyHandle* system = database_->family(Family::kSystem);
   const auto follow = [this](std::string_view key, const std::optional<std::string>& value) {
     if (system_.Find(key) != nullptr) KeepSystem(key, value);
@@ -434,6 +464,7 @@ void TxnImpl::Build(rocksdb::WriteBatch* batch, uint64_t number) {
 void TxnImpl::Clear() {
   for (Overlay& overlay : overlays_) overlay.Clear();
   prefetched_.Clear();
+  early_.Clear();
   dead_ranges_.clear();
   if (order_.capacity() > kKeptPlaces) {
     std::vector<Overlay::Place>().swap(order_);

@@ -14,7 +14,9 @@
 
 #include "engine/core/txn.h"
 #include "engine/database.h"
+#include "engine/early_writes.h"
 #include "engine/overlay.h"
+#include "engine/pages/page_writes.h"
 #include "engine/prefetched_records.h"
 #include "engine/seek_cache.h"
 
@@ -23,11 +25,12 @@ namespace metastore::engine {
 class TxnImpl final : public Txn {
  public:
   // The database must outlive the Txn or the next Attach.
-  explicit TxnImpl(const Database* database) { Attach(database); }
+  explicit TxnImpl(Database* database) { Attach(database); }
   // Starts over on another database; nothing may be gathered.
-  void Attach(const Database* database);
+  void Attach(Database* database);
 
   bool Get(Family family, std::string_view key, std::string* value) const override;
+  PageRef GetPage(const PageId& id) const override;
   void ReadAhead(std::vector<std::string_view> keys) const override;
   std::unique_ptr<Iterator> NewIterator(Family family, std::string_view lower,
                                         std::string_view upper) const override;
@@ -41,6 +44,7 @@ class TxnImpl final : public Txn {
                  std::string* value) override;
   void Put(Family family, std::string_view key, std::string value) override;
   void Delete(Family family, std::string_view key) override;
+  void PutEarly(uint64_t collection, const RowBatch& rows) override;
   void DeleteDeadRange(Family family, std::string_view from, std::string_view to) override;
   void SetSavePoint() override;
   void RollbackToSavePoint() override;
@@ -53,6 +57,7 @@ class TxnImpl final : public Txn {
 
   bool empty() const;
   bool databases_changed() const { return databases_changed_; }
+  PageWrites& pages() { return pages_; }
   // Everything gathered, each family in byte order, as commit `number`; the cache of records
   // follows at once.
   void Build(rocksdb::WriteBatch* batch, uint64_t number);
@@ -72,6 +77,7 @@ class TxnImpl final : public Txn {
   const std::vector<DeadRange>& dead_ranges() const { return dead_ranges_; }
 
  private:
+  size_t StoreEdit(const PageId& id, const PageEdit& edit) override;
   bool Find(Family family, std::string_view key, std::string* value) const;
   bool FindSystem(std::string_view key, std::string* value) const;
   void KeepSystem(std::string_view key, std::optional<std::string> value) const;
@@ -81,6 +87,8 @@ class TxnImpl final : public Txn {
   const Database* database_ = nullptr;
   rocksdb::ReadOptions read_options_;
   std::array<Overlay, kFamilyCount> overlays_;
+  mutable PageWrites pages_;
+  EarlyWrites early_;
   SeekCache sought_;
   mutable PrefetchedRecords prefetched_;  // as the database held them at the last commit
   // What the database holds of Family::kSystem, as far as it was asked for: each script and
@@ -106,6 +114,7 @@ class TxnImpl final : public Txn {
     bool any_counts_changed;
     size_t replaced_counts;
     size_t removals;
+    size_t early_collections;
   };
   std::vector<Saved> save_points_;  // innermost last
   // Those that have changed since, each once per save point.

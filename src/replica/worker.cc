@@ -92,6 +92,7 @@ void Worker::Maintain(int64_t now_ns) {
     const Result<bool> more = engine_->CompactDeletions(/*urgent=*/disk_nearly_full());
     compacts_deletions_ = SurviveIfFull(more.status()) && *more;
   }
+  SurviveIfFull(engine_->CollectBlobs(/*urgent=*/disk_nearly_full()));
   std::optional<std::string> record = engine_->ReadFlushed(engine::kAppliedKey);
   if (!record) return;
   raft::Position flushed = StateMachine::DecodeApplied(*record);

@@ -16,6 +16,7 @@
 #include "replica/state/proposal.h"
 #include "tools/check_log.h"
 #include "types/core/collection.h"
+#include "types/core/conversion.h"
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"
 #include "types/core/watch.h"
@@ -26,6 +27,7 @@
 #include "types/sorted_set.h"
 #include "types/stream.h"
 #include "types/string_value.h"
+#include "types/tree/whole_trees.h"
 
 namespace metastore::replica {
 namespace {
@@ -199,6 +201,15 @@ void StateCheck::CheckSystem(std::string_view key, std::string_view value,
     case 'w':
       if (!types::IsJournalRecord(key, value)) bad("the journal of removals does not decode");
       return;
+    case 'x': {
+      const std::optional<types::Conversion> conversion = types::Conversion::Decode(value);
+      if (!rest.empty() || !conversion) return bad("the record of the conversion does not decode");
+      if (conversion->target != 0) KnowCollection(conversion->target);
+      return;
+    }
+    case 'y':
+      if (rest.size() != kCollectionIdBytes) return bad("an unfinished collection has no id");
+      return KnowCollection(ReadBig64(rest.data()));
     case 'm': {
       std::optional<engine::DatabaseMap> map = engine::DecodeDatabases(value);
       if (!rest.empty() || !map) return bad("the database map does not decode");
@@ -301,6 +312,10 @@ Status StateCheck::CheckCollection(const types::Header& header,
                                    const types::CollectionHeader& collection,
                                    std::string_view rest) const {
   const engine::View& view = node_->view();
+  if (collection.paged) {
+    RETURN_IF_ERROR(types::CheckTrees(view, collection.id, types::TreesOf(header.type),
+                                      /*ordered=*/header.type != types::Type::kList));
+  }
   switch (header.type) {
     case types::Type::kString:
       break;
@@ -413,6 +428,12 @@ void StateCheck::Run(const std::optional<engine::Identity>& identity) {
     CheckSystem(key, value, identity);
   });
   if (!read) return;
+  KnowCollection(types::kDetachedId);
+  const Status detached =
+      types::CheckTrees(node_->view(), types::kDetachedId, types::TreesOf(types::Type::kSet), true);
+  if (!detached.ok()) {
+    return findings_->Add("collection", "the queue of detached pages has " + detached.message());
+  }
   if (membership_index_ > applied_.index) {
     findings_->Add("system", "the membership is of entry " + std::to_string(membership_index_) +
                                  ", and the last entry applied is " +

@@ -13,11 +13,9 @@
 #include "base/format.h"
 #include "base/memory_budget.h"
 #include "base/parse.h"
-#include "engine/core/system_keys.h"
+#include "types/core/rows.h"
 
 namespace metastore::types {
-
-using engine::Family;
 
 namespace {
 
@@ -55,27 +53,26 @@ VisitElement Live(const engine::View& view, const VisitElement& visit) {
   };
 }
 
-std::string DueRow(uint64_t id, int64_t deadline_ms, std::string_view field) {
-  std::string key = ElementPrefix(Family::kIndex, id);
+std::string DueRow(int64_t deadline_ms, std::string_view field) {
+  std::string key;
   PutBig64(&key, static_cast<uint64_t>(deadline_ms));
   return key.append(field);
 }
 
 // At the first one that is not below the deadline. Where the first of all is known to lie, deleted
 // rows before it need not be stepped over.
-std::unique_ptr<engine::Iterator> DueRows(const engine::View& view, uint64_t id,
+std::unique_ptr<engine::Iterator> DueRows(const engine::View& view, const CollectionHeader& header,
                                           int64_t from_deadline_ms) {
-  const std::string begin = ElementPrefix(Family::kIndex, id);
-  auto it = view.NewIterator(Family::kIndex, begin, engine::PrefixEnd(begin));
-  it->Seek(DueRow(id, from_deadline_ms, {}));
+  auto it = Rows(view, header, TreeKind::kDeadlines).NewIterator();
+  it->Seek(DueRow(from_deadline_ms, {}));
   return it;
 }
 
-constexpr size_t kDueRowHead = 1 + 8 + 8;
+constexpr size_t kDueRowHead = 8;
 
 int64_t DueTime(std::string_view row) {
   CHECK_GE(row.size(), kDueRowHead);
-  return static_cast<int64_t>(ReadBig64(row.data() + 1 + 8));
+  return static_cast<int64_t>(ReadBig64(row.data()));
 }
 
 }  // namespace
@@ -213,6 +210,8 @@ WritableHash::WritableHash(WritableElements elements)
   CHECK_MSG(TakeErased(&rest, &erased_) && rest.empty(), "a hash's record is damaged");
 }
 
+WritableRows WritableHash::due_rows() const { return {txn(), header(), TreeKind::kDeadlines}; }
+
 WritableHash::Field WritableHash::Find(std::string_view field) const {
   Field found;
   std::string stored;
@@ -244,7 +243,7 @@ bool WritableHash::Put(std::string_view field, std::string_view value,
     first_deadline_ms_ = std::min(first_deadline_ms_, *deadline_ms);
     header().traits |= kHadDeadlines;
   }
-  std::string& stored = stored_.emplace_back();
+  std::string& stored = stored_.emplace_front();
   PutVarint(&stored, static_cast<uint64_t>(deadline_ms.value_or(0)));
   stored.append(value);
   const bool was_spread = header().spread();
@@ -256,8 +255,8 @@ bool WritableHash::Put(std::string_view field, std::string_view value,
   if (!was_spread) {
     PutDueRows();
   } else if (deadline_ms != old_deadline_ms) {
-    if (old_deadline_ms) txn().Delete(Family::kIndex, DueRow(header().id, *old_deadline_ms, field));
-    if (deadline_ms) txn().Put(Family::kIndex, DueRow(header().id, *deadline_ms, field), "");
+    if (old_deadline_ms) due_rows().Delete(DueRow(*old_deadline_ms, field));
+    if (deadline_ms) due_rows().Put(DueRow(*deadline_ms, field), "");
     due_rows_changed_ = true;
   }
   return is_new;
@@ -268,23 +267,23 @@ void WritableHash::PutDueRows() {
   std::vector<std::string> rows;
   Elements(txn(), header(), {}).ForEach([&](std::string_view field, std::string_view value) {
     const std::optional<int64_t> deadline_ms = TakeDeadline(&value);
-    if (deadline_ms) rows.push_back(DueRow(header().id, *deadline_ms, field));
+    if (deadline_ms) rows.push_back(DueRow(*deadline_ms, field));
     return true;
   });
-  for (const std::string& row : rows) txn().Put(Family::kIndex, row, "");
+  for (const std::string& row : rows) due_rows().Put(row, "");
   due_rows_changed_ = true;
 }
 
 bool WritableHash::EraseElement(std::string_view field) {
   if (!elements_.Erase(field)) return false;
-  if (header().spread()) ++erased_;
+  if (header().unpaged()) ++erased_;
   return true;
 }
 
 void WritableHash::Remove(std::string_view field, std::optional<int64_t> old_deadline_ms) {
   EraseElement(field);
   if (!old_deadline_ms || !header().spread()) return;
-  txn().Delete(Family::kIndex, DueRow(header().id, *old_deadline_ms, field));
+  due_rows().Delete(DueRow(*old_deadline_ms, field));
   due_rows_changed_ = true;
 }
 
@@ -349,7 +348,7 @@ size_t WritableHash::EraseExpired(size_t limit) {
   std::vector<std::pair<std::string, int64_t>> expired;
   const int64_t now_ms = txn().now_ms();
   if (header().spread()) {
-    auto it = DueRows(txn(), header().id, first_deadline_ms_);
+    auto it = DueRows(txn(), header(), first_deadline_ms_);
     for (; it->Valid() && expired.size() < limit; it->Next()) {
       const int64_t deadline_ms = DueTime(it->key());
       if (deadline_ms > now_ms) break;
@@ -379,7 +378,7 @@ std::optional<int64_t> WritableHash::EarliestDeadline() const {
     return earliest;
   }
   if (!due_rows_changed_) return elements_.collection().field_deadline_ms();
-  auto first = DueRows(txn(), header().id, first_deadline_ms_);
+  auto first = DueRows(txn(), header(), first_deadline_ms_);
   if (!first->Valid()) return std::nullopt;
   return DueTime(first->key());
 }
@@ -391,8 +390,8 @@ void WritableHash::Renew() {
   Elements(txn(), header(), {}).ForEach([&](std::string_view field, std::string_view value) {
     bytes += field.size() + value.size();
     if (bytes > kMaxRenewedBytes) return false;
-    const std::string& name = stored_.emplace_back(field);
-    fields.push_back({name, stored_.emplace_back(value)});
+    const std::string& name = stored_.emplace_front(field);
+    fields.push_back({name, stored_.emplace_front(value)});
     return true;
   });
   if (bytes > kMaxRenewedBytes) return;
@@ -476,11 +475,11 @@ Status CheckHash(const engine::View& view, const Header& header, const Collectio
         if (deadline_ms == 0) return Status::Ok();
         const auto deadline = static_cast<int64_t>(deadline_ms);
         if (!earliest || deadline < *earliest) earliest = deadline;
-        if (collection.spread()) wanted += Sum(DueRow(collection.id, deadline, field));
+        if (collection.spread()) wanted += Sum(DueRow(deadline, field));
         return Status::Ok();
       }));
   if (collection.spread()) {
-    auto it = DueRows(view, collection.id, 0);
+    auto it = DueRows(view, collection, 0);
     for (it->Seek({}); it->Valid(); it->Next()) {
       if (it->key().size() < kDueRowHead || !it->value().empty()) {
         return Status::Corruption("a due row that does not decode");

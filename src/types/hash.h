@@ -2,18 +2,16 @@
 // before its value; 0 is none.
 //
 //   element := field -> deadline_ms:varint value
-//   due     := Family::kIndex  'i' id:be64 deadline_ms:be64 field      value empty
-//   spread rest := [erased:varint]   rows that were erased since those that are there were written,
-//                                    or were found too long for that; absent: 0
+//   due     := deadline_ms:be64 field -> empty          TreeKind::kDeadlines (types/core/rows.h)
+//   spread rest := empty; unpaged: [erased:varint] (collection.h, kRenewErased)
 //
 // A spread hash has a due row for each field with a deadline, a packed one is read whole anyway.
 // The record's field deadline is the earliest of them, so the expirer finds the hashes that have
-// something due as it finds keys. Reads hide what has expired; only writes remove it. A spread hash
-// of which little is left is written anew, as a set is.
+// something due as it finds keys. Reads hide what has expired; only writes remove it.
 #pragma once
 
 #include <cstdint>
-#include <deque>
+#include <forward_list>
 #include <functional>
 #include <optional>
 #include <string>
@@ -77,6 +75,8 @@ enum class FieldExpiryCondition : uint8_t {
 // The numbers are HEXPIRE's replies.
 enum class FieldExpiry : int8_t { kNoField = -2, kConditionNotMet = 0, kSet = 1, kDeleted = 2 };
 
+class WritableRows;
+
 // The writing side. Fields must live until Save.
 class WritableHash {
  public:
@@ -119,6 +119,7 @@ class WritableHash {
   engine::Txn& txn() const { return elements_.collection().txn(); }
   CollectionHeader& header() { return elements_.collection().header(); }
   const CollectionHeader& header() const { return elements_.collection().header(); }
+  WritableRows due_rows() const;
 
   Field Find(std::string_view field) const;
   // True when the name is new to the elements. `old_deadline_ms` is the one that it replaces.
@@ -131,7 +132,7 @@ class WritableHash {
   std::optional<int64_t> EarliestDeadline() const;
 
   WritableElements elements_;
-  std::deque<std::string> stored_;  // the bytes of elements until Save
+  std::forward_list<std::string> stored_;  // the bytes of elements until Save
   // Whether a field may have a deadline at all; most hashes are spared the look-ups for that.
   bool has_deadlines_;
   bool due_rows_changed_ = false;

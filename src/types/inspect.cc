@@ -154,6 +154,16 @@ uint64_t RowBytes(const engine::View& view, engine::Family family, uint64_t id, 
   return bytes;
 }
 
+uint64_t TreeBytes(const Tree& tree, uint64_t samples) {
+  constexpr uint64_t kSizesBytes = 2;
+  uint64_t bytes = 0;
+  for (TreeCursor it = tree.At(0); it.Valid(); it.Next()) {
+    bytes += kSizesBytes + it.key().size() + it.value_size();
+    if (it.rank() + 1 == samples) return bytes * tree.size() / samples;
+  }
+  return bytes;
+}
+
 }  // namespace
 
 std::string_view EncodingName(const Record& record, const EncodingLimits& limits) {
@@ -179,6 +189,12 @@ uint64_t StoredBytes(const engine::View& view, std::string_view key, const Recor
   uint64_t bytes =
       MetaKey(0, key).size() + Record::Encode(record.header(), record.payload()).size();
   if (record.collection_id() == 0) return bytes;
+  if (Record::Layout(record.payload()) == kPaged) {
+    for (TreeKind kind : TreesOf(record.header().type)) {
+      bytes += TreeBytes(Tree(view, record.collection_id(), kind), samples);
+    }
+    return bytes;
+  }
   uint64_t rows = 0;
   if (record.header().type == Type::kString) {
     const std::optional<SpreadString> string = SpreadString::Parse(record.payload());

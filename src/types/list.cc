@@ -8,6 +8,8 @@
 #include "base/coding.h"
 #include "base/memory_budget.h"
 #include "engine/core/system_keys.h"
+#include "types/core/conversion.h"
+#include "types/tree/remove_equal.h"
 
 namespace metastore::types {
 
@@ -62,7 +64,7 @@ bool ParseEnds(const CollectionHeader& header, std::string_view rest, ListEnds* 
 
 ListEnds TakeEnds(const CollectionHeader& header, std::string_view rest) {
   ListEnds ends;
-  CHECK_MSG(ParseEnds(header, rest, &ends), "a list's record is damaged");
+  CHECK_MSG(header.paged || ParseEnds(header, rest, &ends), "a list's record is damaged");
   return ends;
 }
 
@@ -112,6 +114,10 @@ Ranked::Cursor ListRows::CursorAt(uint64_t index) const {
 
 bool ListRows::At(uint64_t index, std::string* element) const {
   if (index >= header_.count) return false;
+  if (header_.paged) {
+    element->assign(Tree(view_, header_.id, TreeKind::kElements).At(index).value());
+    return true;
+  }
   uint64_t position = ends_.head + index * kListStep;
   if (IsCounted(header_) && index > 0) {
     if (index + 1 < header_.count) {
@@ -132,11 +138,14 @@ void ListRows::ForEach(uint64_t start, uint64_t limit, bool reverse,
   if (start >= header_.count) return;
   limit = std::min(limit, reverse ? start + 1 : header_.count - start);
   if (limit == 0) return;
-  for (Ranked::Cursor cursor = CursorAt(start);;) {
-    CHECK_MSG(cursor.Valid(), "a row of a list is missing");
-    if (!visit(cursor.value()) || --limit == 0) return;
-    reverse ? cursor.Prev() : cursor.Next();
-  }
+  const auto walk = [&](auto cursor) {
+    for (;; reverse ? cursor.Prev() : cursor.Next()) {
+      CHECK_MSG(cursor.Valid(), "a row of a list is missing");
+      if (!visit(cursor.value()) || --limit == 0) return;
+    }
+  };
+  header_.paged ? walk(Tree(view_, header_.id, TreeKind::kElements).At(start))
+                : walk(CursorAt(start));
 }
 
 List::List(const engine::View& view, Record record) : view_(&view), record_(std::move(record)) {
@@ -223,11 +232,11 @@ void WritableList::ForEach(uint64_t start, uint64_t limit, bool reverse,
 }
 
 void WritableList::PutRow(uint64_t position, std::string_view element) {
-  txn().Put(Family::kData, ranked().RowKey(RowName(position)), std::string(element));
+  PutUnpaged(txn(), Family::kData, ranked().RowKey(RowName(position)), std::string(element));
 }
 
 void WritableList::DeleteRow(uint64_t position) {
-  txn().Delete(Family::kData, ranked().RowKey(RowName(position)));
+  DeleteUnpaged(txn(), Family::kData, ranked().RowKey(RowName(position)));
 }
 
 void WritableList::Added(std::string_view element) {
@@ -241,6 +250,7 @@ void WritableList::Push(std::string_view element, bool front) {
     Added(element);
     return;
   }
+  if (header().paged) return Insert(front ? 0 : size(), element);
   uint64_t& end = front ? ends_.head : ends_.tail;
   if (front ? end < kListStep : end > UINT64_MAX - kListStep) {
     // What is left of the range is less than a step: halves of it serve as places.
@@ -259,6 +269,11 @@ void WritableList::Push(std::string_view element, bool front) {
 
 std::string WritableList::Pop(bool front) {
   std::string element;
+  if (header().paged) {
+    tree().TakeAt(front ? 0 : size() - 1, nullptr, &element);
+    --header().count;
+    return element;
+  }
   CHECK(At(front ? 0 : size() - 1, &element));
   Trim(front ? 1 : 0, size() - 1);
   return element;
@@ -272,6 +287,9 @@ void WritableList::Trim(uint64_t start, uint64_t count) {
   if (!spread()) {
     packed_.erase(packed_.begin(), packed_.begin() + static_cast<ptrdiff_t>(start));
     packed_.resize(count);
+  } else if (header().paged) {
+    tree().EraseRanks(start + count, size());
+    tree().EraseRanks(0, start);
   } else if (ShouldRebuild(header(), removed)) {
     std::vector<std::string> kept;
     MemoryBudget::Require(count * MemoryBudget::kElementBytes);
@@ -337,6 +355,8 @@ void WritableList::Set(uint64_t index, std::string_view element) {
   header().Grew(element.size());
   if (!spread()) {
     packed_[index] = element;
+  } else if (header().paged) {
+    tree().SetAt(index, element);
   } else if (counted()) {
     const uint64_t position = PositionOf(rows().CursorAt(index));
     ranked().Replace(RowName(position), element);
@@ -347,6 +367,10 @@ void WritableList::Set(uint64_t index, std::string_view element) {
 
 void WritableList::Insert(uint64_t index, std::string_view element) {
   CHECK_LE(index, size());
+  if (header().paged) {
+    tree().InsertAt(index, element);
+    return Added(element);
+  }
   if (index == 0 || index == size()) return Push(element, index == 0);
   if (!spread()) {
     packed_.insert(packed_.begin() + static_cast<ptrdiff_t>(index), element);
@@ -463,6 +487,11 @@ void WritableList::MakeRoom(uint64_t position) {
 }
 
 uint64_t WritableList::Remove(std::string_view element, uint64_t limit, bool reverse) {
+  if (header().paged) {
+    const uint64_t removed = RemoveEqual(txn(), &header().id, element, limit, reverse);
+    header().count -= removed;
+    return removed;
+  }
   if (!spread()) {
     std::vector<uint64_t> indexes;
     const uint64_t count = size();
@@ -583,16 +612,17 @@ void WritableList::Save() {
     ends_.head = kListStart;
     ends_.tail = kListStart + (packed_.size() - 1) * kListStep;
     uint64_t position = ends_.head;
+    uint64_t rank = 0;
     auto owned = owned_.begin();
     for (std::string_view element : packed_) {
-      PutRow(position, element);
+      header().paged ? tree().InsertAt(rank++, element) : PutRow(position, element);
       position += kListStep;
       // The elements of a rebuilt list are freed one by one, so that it is not held twice.
       if (owned != owned_.end() && owned->data() == element.data()) std::string().swap(*owned++);
     }
     packed_.clear();
   }
-  if (spread()) {
+  if (header().unpaged()) {
     PutBig64(&rest, ends_.head);
     if (counted()) PutBig64(&rest, ends_.tail);
   } else {
@@ -619,6 +649,12 @@ Status CheckList(const engine::View& view, const CollectionHeader& header, std::
                                 std::to_string(header.count));
     }
     return Status::Ok();
+  }
+  if (header.paged) {
+    elements = Tree(view, header.id, TreeKind::kElements).size();
+    if (header.traits == 0 && rest.empty() && elements == header.count) return Status::Ok();
+    return Status::Corruption(std::to_string(elements) + " rows, and its record says " +
+                              std::to_string(header.count));
   }
   ListEnds ends;
   if ((header.traits & ~kCounted) != 0 || !ParseEnds(header, rest, &ends) ||

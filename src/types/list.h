@@ -1,8 +1,10 @@
-// Lists. A spread one has a row for each element, in the order of their positions: numbers that
-// begin in the middle of their range and leave room between neighbours. While it is only pushed,
-// popped and trimmed the positions are kListStep apart, so that the row of an index is computed:
-// the list is dense. After an insertion or removal in its middle it is counted: its rows have
-// counts (ranked.h), which find an index in O(log n).
+// Lists. A paged list is a Tree without keys, and its record has no rest.
+//
+// An unpaged one (types/core/rows.h) has a row for each element, in the order of their positions:
+// numbers that begin in the middle of their range and leave room between neighbours. While it is
+// only pushed, popped and trimmed the positions are kListStep apart, so that the row of an index is
+// computed: the list is dense. After an insertion or removal in its middle it is counted: its rows
+// have counts (ranked.h), which find an index in O(log n).
 //
 //   packed rest := element:bytes × count
 //   spread rest := head:be64 [tail:be64]         positions of the ends; the tail's when counted
@@ -22,6 +24,7 @@
 #include "types/core/collection.h"
 #include "types/core/encoding.h"
 #include "types/core/ranked.h"
+#include "types/tree/writable_tree.h"
 
 namespace metastore::types {
 
@@ -99,8 +102,7 @@ class WritableList {
   // Removes and returns the first or the last element; there must be one.
   std::string PopFront() { return Pop(true); }
   std::string PopBack() { return Pop(false); }
-  // Keeps `count` elements from index `start` on, all of which must be there. Costs as much as the
-  // cheaper of two ways: to remove the others, or to write these anew.
+  // Keeps `count` elements from index `start` on, all of which must be there.
   void Trim(uint64_t start, uint64_t count);
   // Replaces the element with that index, which must be there.
   void Set(uint64_t index, std::string_view element);
@@ -123,6 +125,7 @@ class WritableList {
   engine::Txn& txn() const { return collection_.txn(); }
   ListRows rows() const { return ListRows(txn(), header(), ends_); }
   WritableRanked ranked() const;
+  WritableTree tree() const { return {txn(), header().id, TreeKind::kElements}; }
 
   void Push(std::string_view element, bool front);
   std::string Pop(bool front);

@@ -7,6 +7,7 @@
 #include "base/coding.h"
 #include "base/memory_budget.h"
 #include "base/parse.h"
+#include "types/tree/writable_tree.h"
 
 namespace metastore::types {
 namespace {
@@ -73,7 +74,7 @@ bool Set::PackedIntegers() const {
 
 void Set::PickAny(uint64_t count, Random& random, const VisitMember& visit) const {
   bool go_on = true;
-  if (header_.spread() && count < size() / kDrawRows) {
+  if (header_.paged || (header_.spread() && count < size() / kDrawRows)) {
     for (; count > 0 && go_on; --count) {
       elements().Pick(random, [&](std::string_view member, std::string_view) {
         go_on = visit(member);
@@ -120,7 +121,7 @@ std::string_view SetEncoding(const CollectionHeader& header, const EncodingLimit
 
 WritableSet::WritableSet(WritableElements elements) : elements_(std::move(elements)) {
   const WritableCollection& collection = elements_.collection();
-  if (!collection.header().spread()) return;
+  if (!collection.header().unpaged()) return;
   std::string_view rest = collection.rest();
   CHECK_MSG(TakeVarint(&rest, &erased_) && rest.empty(), "a set's record is damaged");
 }
@@ -137,6 +138,10 @@ WritableSet WritableSet::Replace(engine::Txn& txn, int db, std::string_view key)
 }
 
 bool WritableSet::Add(std::string_view member) {
+  if (elements_.collection().header().paged) {
+    Saw(member);
+    return elements_.Put(member, {});
+  }
   if (elements_.Contains(member)) return false;
   AddNew(member);
   return true;
@@ -151,8 +156,17 @@ void WritableSet::AddNew(std::string_view member) {
 
 bool WritableSet::Remove(std::string_view member) {
   if (!elements_.Erase(member)) return false;
-  if (elements_.collection().header().spread()) ++erased_;
+  if (elements_.collection().header().unpaged()) ++erased_;
   return true;
+}
+
+std::string WritableSet::PopRandom() {
+  WritableCollection& set = elements_.collection();
+  const uint64_t rank = set.txn().random().Uniform(set.header().count--);
+  std::string key;
+  WritableTree(set.txn(), set.header().id, TreeKind::kElements).TakeAt(rank, &key, nullptr);
+  key.erase(0, key.size() - ElementName(key).size());
+  return key;
 }
 
 void WritableSet::Save() {
@@ -198,9 +212,17 @@ void WritableSet::SawAll(const Set& other) {
 
 Result<std::vector<std::string>> PopMembers(engine::Txn& txn, int db, std::string_view key,
                                             uint64_t count) {
+  std::vector<std::string> popped;
+  if (count == 1 && txn.machine_version() >= engine::kPagedCollections) {
+    Result<WritableSet> set = WritableSet::Open(txn, db, key);
+    if (set.ok() && set->elements_.collection().header().paged) {
+      popped.push_back(set->PopRandom());
+      set->Save();
+      return popped;
+    }
+  }
   Result<Set> found = Set::Find(txn, db, key);
   if (!found.ok()) return found.status();
-  std::vector<std::string> popped;
   if (count >= found->size()) {
     MemoryBudget::Require(found->size() * MemoryBudget::kElementBytes);
     popped.reserve(found->size());
@@ -246,7 +268,7 @@ Result<std::vector<std::string>> PopMembers(engine::Txn& txn, int db, std::strin
 Status CheckSet(const engine::View& view, const CollectionHeader& collection,
                 std::string_view rest) {
   const bool integers = (collection.traits & kOtherThanIntegers) == 0;
-  if (collection.spread()) {
+  if (collection.unpaged()) {
     uint64_t erased = 0;
     if (!TakeVarint(&rest, &erased))
       return Status::Corruption("a spread set's record is truncated");

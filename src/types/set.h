@@ -2,10 +2,7 @@
 // numbers while all of them are integers, as Redis's intsets show them.
 //
 //   traits      := bit 1: a member was no integer
-//   spread rest := erased:varint      rows that were erased since those that are there were written
-//
-// The rows of a spread set are written anew, or packed, when few are left of many: what was erased
-// stands in the way of whoever walks over the rest, and of every draw, until it is compacted.
+//   spread rest := empty; unpaged: erased:varint (collection.h, kRenewErased)
 #pragma once
 
 #include <cstdint>
@@ -92,8 +89,12 @@ class WritableSet {
   void Save();
 
  private:
+  friend Result<std::vector<std::string>> PopMembers(engine::Txn& txn, int db, std::string_view key,
+                                                     uint64_t count);
   explicit WritableSet(WritableElements elements);
   void Saw(std::string_view member);
+  // Of a paged set.
+  std::string PopRandom();
   void Renew();
 
   WritableElements elements_;

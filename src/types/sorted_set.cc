@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/memory_budget.h"
-#include "types/sorted_set_rows.h"
+#include "types/core/sorted_set_rows.h"
 
 namespace metastore::types {
 
@@ -17,7 +17,8 @@ namespace {
 // How many draws are gathered to be answered by one walk.
 constexpr uint64_t kDrawsAtOnce = 16384;
 
-bool Show(const Ranked::Cursor& cursor, const VisitScored& visit) {
+template <class Cursor>
+bool Show(const Cursor& cursor, const VisitScored& visit) {
   return visit(MemberOf(cursor.key()), ScoreAt(cursor.key(), cursor.value()));
 }
 
@@ -127,6 +128,10 @@ Ranked SortedSet::places() const {
   return Ranked(*view_, Family::kIndex, header_.id, rest.low, rest.high);
 }
 
+uint64_t SortedSet::RankOf(std::string_view place) const {
+  return header_.paged ? scores().Rank(place) : places().Rank(place);
+}
+
 std::vector<Element> SortedSet::Packed() const {
   std::vector<Element> packed;
   packed.reserve(header_.count);
@@ -147,7 +152,7 @@ std::optional<uint64_t> SortedSet::Rank(std::string_view member) const {
   if (header_.spread()) {
     const std::optional<double> score = Score(member);
     if (!score) return std::nullopt;
-    return places().Rank(PlaceOf(member, *score));
+    return RankOf(PlaceOf(member, *score));
   }
   uint64_t rank = 0;
   bool found = false;
@@ -173,9 +178,11 @@ SortedSet::Bounds SortedSet::BoundsOf(const SortedSetRange& range) const {
     return bounds;
   }
   // Where the scores differ, as if all were the first one's.
-  const Ranked::Cursor first = places().First();
-  CHECK(first.Valid());
-  const std::string score(first.key().substr(0, kScoreBytes));
+  const auto order_at = [](const auto& cursor) {
+    CHECK(cursor.Valid());
+    return std::string(cursor.key().substr(0, kScoreBytes));
+  };
+  const std::string score = header_.paged ? order_at(scores().At(0)) : order_at(places().First());
   if (lex.min.kind == LexBound::Kind::kMember) {
     bounds.low.append(score).append(lex.min.member);
     if (lex.min.open) bounds.low.push_back('\0');
@@ -201,8 +208,7 @@ RankRange SortedSet::RanksOf(const SortedSetRange& range, Direction direction) c
   }
   const Bounds bounds = BoundsOf(range);
   if (bounds.end && *bounds.end <= bounds.low) return {0, 0};
-  const Ranked ranked = places();
-  return {ranked.Rank(bounds.low), bounds.end ? ranked.Rank(*bounds.end) : header_.count};
+  return {RankOf(bounds.low), bounds.end ? RankOf(*bounds.end) : header_.count};
 }
 
 uint64_t SortedSet::Count(const SortedSetRange& range) const {
@@ -212,7 +218,7 @@ uint64_t SortedSet::Count(const SortedSetRange& range) const {
 
 void SortedSet::Walk(const SortedSetRange& range, Direction direction, uint64_t skip,
                      const VisitScored& visit) const {
-  if (header_.spread() && skip == 0 && !std::holds_alternative<RankRange>(range)) {
+  if (header_.unpaged() && skip == 0 && !std::holds_alternative<RankRange>(range)) {
     return WalkBounds(BoundsOf(range), direction, visit);
   }
   RankRange ranks = RanksOf(range, direction);
@@ -255,15 +261,18 @@ void SortedSet::WalkRanks(const RankRange& ranks, Direction direction,
     }
     return;
   }
+  const auto walk = [&](auto cursor) {
+    for (uint64_t left = ranks.end - ranks.first;; forward ? cursor.Next() : cursor.Prev()) {
+      CHECK_MSG(cursor.Valid(), "a sorted set has fewer members than it counts");
+      if (!Show(cursor, visit) || --left == 0) return;
+    }
+  };
+  const uint64_t start = forward ? ranks.first : ranks.end - 1;
+  if (header_.paged) return walk(scores().At(start));
   const Ranked ranked = places();
-  Ranked::Cursor cursor = forward && ranks.first == 0 ? ranked.First()
-                          : !forward && ranks.end == header_.count
-                              ? ranked.Last()
-                              : ranked.At(forward ? ranks.first : ranks.end - 1);
-  for (uint64_t left = ranks.end - ranks.first;; forward ? cursor.Next() : cursor.Prev()) {
-    CHECK_MSG(cursor.Valid(), "a sorted set has fewer members than it counts");
-    if (!Show(cursor, visit) || --left == 0) return;
-  }
+  walk(forward && ranks.first == 0              ? ranked.First()
+       : !forward && ranks.end == header_.count ? ranked.Last()
+                                                : ranked.At(start));
 }
 
 uint64_t SortedSet::Scan(uint64_t cursor, uint64_t limit, const VisitScored& visit) const {
@@ -275,6 +284,14 @@ uint64_t SortedSet::Scan(uint64_t cursor, uint64_t limit, const VisitScored& vis
 // Ascending, each within the set.
 void SortedSet::VisitRanks(const std::vector<uint64_t>& ranks, const VisitScored& visit) const {
   if (ranks.empty()) return;
+  if (header_.paged) {
+    TreeCursor cursor(scores());
+    for (uint64_t rank : ranks) {
+      cursor.MoveTo(rank);
+      if (!Show(cursor, visit)) return;
+    }
+    return;
+  }
   const Ranked ranked = places();
   uint64_t at = ranks.front();
   Ranked::Cursor cursor = ranked.At(at);
@@ -342,7 +359,7 @@ void SortedSet::PickAny(uint64_t count, Random random, const VisitScored& visit)
 Status CheckSortedSet(const engine::View& view, const CollectionHeader& collection,
                       std::string_view rest) {
   std::string low, high;
-  if (collection.spread()) {
+  if (collection.unpaged()) {
     std::optional<SpreadRest> parsed = ParseSpreadRest(rest);
     if (!parsed) return Status::Corruption("a spread sorted set's record that does not decode");
     low = parsed->low;
@@ -350,6 +367,7 @@ Status CheckSortedSet(const engine::View& view, const CollectionHeader& collecti
     rest = {};
   }
   const Ranked places(view, Family::kIndex, collection.id);
+  const Tree scores(view, collection.id, TreeKind::kScores);
   std::optional<ScoredMember> last;
   const auto check = [&](std::string_view member, std::string_view value) -> Status {
     if (value.size() != kScoreBytes) return Status::Corruption("a score that does not decode");
@@ -357,7 +375,9 @@ Status CheckSortedSet(const engine::View& view, const CollectionHeader& collecti
     if (std::isnan(one.score)) return Status::Corruption("a score that is not a number");
     if (collection.spread()) {
       std::string sign;
-      if (!view.Get(Family::kIndex, places.RowKey(PlaceOf(member, one.score)), &sign)) {
+      const std::string place = PlaceOf(member, one.score);
+      if (!(collection.paged ? scores.Get(place, &sign)
+                             : view.Get(Family::kIndex, places.RowKey(place), &sign))) {
         return Status::Corruption("a member without its place");
       }
       if (sign != SignOf(one.score)) return Status::Corruption("a place with another score's sign");
@@ -370,12 +390,13 @@ Status CheckSortedSet(const engine::View& view, const CollectionHeader& collecti
   RETURN_IF_ERROR(CheckElements(view, collection, rest, check));
   if (!collection.spread()) return Status::Ok();
   // Each member has its place, so there are others only if there are more.
-  uint64_t rows = 0;
-  RETURN_IF_ERROR(places.Check(&rows));
+  uint64_t rows = collection.paged ? scores.size() : 0;
+  if (!collection.paged) RETURN_IF_ERROR(places.Check(&rows));
   if (rows != collection.count) {
     return Status::Corruption(std::to_string(rows) + " places for " +
                               std::to_string(collection.count) + " members");
   }
+  if (collection.paged) return Status::Ok();
   if (Fence(places.First().key()) != low || Fence(places.Last().key()) != high) {
     return Status::Corruption("first or last scores that differ from its record");
   }

@@ -2,19 +2,16 @@
 // the order of their bytes.
 //
 //   element     := member -> score:be64                   IEEE 754         (types/core/elements.h)
-//   place       := Family::kIndex  order:be64 member -> sign               (types/core/ranked.h)
+//   place       := order:be64 member -> sign                TreeKind::kScores; unpaged: ranked.h
 //   order       := the score's bits: below 0 all of them flipped, else the highest one; that of -0
 //                  is that of 0
 //   sign        := '-' where the score is -0, else nothing
-//   spread rest := erased:varint low:bytes high:bytes
+//   spread rest := empty; unpaged: erased:varint low:bytes high:bytes
 //   erased      := places that were erased since those that are there were written
 //   low, high   := the first and the last place, at most 128 bytes of each
 //
 // A packed sorted set keeps its elements in their order. A spread one has them by name, and a place
-// for each beside them, whose counts give ranks without a walk. Erased rows stand in the way of
-// whoever walks over what is left until they are compacted: therefore the ends are known, as a
-// queue has all its erased places beyond one of them, and a sorted set of which little is left is
-// written anew.
+// for each beside them, whose counts give ranks without a walk.
 #pragma once
 
 #include <array>
@@ -33,6 +30,7 @@
 #include "types/core/elements.h"
 #include "types/core/encoding.h"
 #include "types/core/ranked.h"
+#include "types/tree/writable_tree.h"
 
 namespace metastore::types {
 
@@ -111,6 +109,8 @@ class SortedSet {
   SortedSet(const engine::View& view, Record record);
   Elements elements() const { return Elements(*view_, header_, rest()); }
   Ranked places() const;
+  Tree scores() const { return {*view_, header_.id, TreeKind::kScores}; }
+  uint64_t RankOf(std::string_view place) const;
   std::string_view rest() const;
   std::vector<Element> Packed() const;
   Bounds BoundsOf(const SortedSetRange& range) const;
@@ -161,6 +161,11 @@ class WritableSortedSet {
   const CollectionHeader& header() const { return elements_.collection().header(); }
   engine::Txn& txn() const { return elements_.collection().txn(); }
   WritableRanked places() const;
+  WritableTree scores() const { return {txn(), header().id, TreeKind::kScores}; }
+  // For a set that is being spread. An unpaged one needs CountAll afterwards.
+  void PutPlace(std::string_view member, double score);
+  // Of a paged set.
+  void EraseRanks(const RankRange& ranks);
   void InsertPacked(size_t position, std::string_view member, double score);
   // A spread set's element, whose place is written beside it.
   void PutRow(std::string_view member, double score);

@@ -12,8 +12,6 @@
 
 namespace metastore::types {
 
-using engine::Family;
-
 namespace {
 
 // Ids that a trim gathers before it removes their rows: a Txn is not written during a walk.
@@ -65,28 +63,26 @@ void Stream::Load(const CollectionHeader& header, std::string_view rest) {
 }
 
 std::string Stream::EntryKey(StreamId id) const {
-  std::string key = EntryPrefix(header_.id, info_.renewed);
+  std::string key = EntryPrefix(info_.renewed);
   PutBigId(&key, id);
   return key;
 }
-std::string Stream::GroupKey(std::string_view name) const {
-  return RowKey(header_.id, kGroup).append(name);
-}
+std::string Stream::GroupKey(std::string_view name) const { return RowKey(kGroup).append(name); }
 std::string Stream::ConsumerNameKey(uint64_t group, std::string_view name) const {
-  return RowKey(header_.id, kConsumerName, group).append(name);
+  return RowKey(kConsumerName, group).append(name);
 }
 std::string Stream::ConsumerKey(uint64_t group, uint64_t consumer) const {
-  std::string key = RowKey(header_.id, kConsumer, group);
+  std::string key = RowKey(kConsumer, group);
   PutBig64(&key, consumer);
   return key;
 }
 std::string Stream::PendingKey(const StreamGroup& group, StreamId id) const {
-  std::string key = RowKey(header_.id, kPending, PendingNumber(group));
+  std::string key = RowKey(kPending, PendingNumber(group));
   PutBigId(&key, id);
   return key;
 }
 std::string Stream::PendingOfKey(const StreamGroup& group, uint64_t consumer, StreamId id) const {
-  std::string key = RowKey(header_.id, kPendingOf, PendingNumber(group));
+  std::string key = RowKey(kPendingOf, PendingNumber(group));
   PutBig64(&key, consumer);
   PutBigId(&key, id);
   return key;
@@ -109,7 +105,7 @@ void Stream::ForEach(StreamId first, StreamId last, const VisitStreamEntry& visi
     return;
   }
   const std::string begin = EntryKey(first);
-  auto it = view_->NewIterator(Family::kData, begin, EntryKey(last).append(1, '\0'));
+  auto it = entries().NewIterator(begin, EntryKey(last).append(1, '\0'));
   for (it->Seek(begin); it->Valid(); it->Next()) {
     CHECK_MSG(TakeFields(it->value(), &fields), "a stream's entry is damaged");
     if (!visit(IdOf(it->key()), fields)) return;
@@ -133,7 +129,7 @@ void Stream::ForEachReverse(StreamId first, StreamId last, const VisitStreamEntr
     return;
   }
   const std::string end = EntryKey(last);
-  auto it = view_->NewIterator(Family::kData, EntryKey(first), std::string(end).append(1, '\0'));
+  auto it = entries().NewIterator(EntryKey(first), std::string(end).append(1, '\0'));
   for (it->SeekForPrev(end); it->Valid(); it->Prev()) {
     CHECK_MSG(TakeFields(it->value(), &fields), "a stream's entry is damaged");
     if (!visit(IdOf(it->key()), fields)) return;
@@ -153,13 +149,14 @@ bool Stream::Get(StreamId id, const VisitStreamEntry& visit) const {
     return false;
   }
   std::string value;
-  if (!view_->Get(Family::kData, EntryKey(id), &value)) return false;
+  if (!entries().Get(EntryKey(id), &value)) return false;
   CHECK_MSG(TakeFields(value, &fields), "a stream's entry is damaged");
   visit(id, fields);
   return true;
 }
 
 bool Stream::Contains(StreamId id) const {
+  if (header_.paged) return entries().Get(EntryKey(id), nullptr);
   return Get(id, [](StreamId, StreamFields) { return true; });
 }
 
@@ -218,14 +215,14 @@ std::optional<int64_t> Stream::Lag(const StreamGroup& group) const {
 
 std::optional<StreamGroup> Stream::FindGroup(std::string_view name) const {
   std::string value;
-  if (info_.groups == 0 || !view_->Get(Family::kData, GroupKey(name), &value)) return std::nullopt;
+  if (info_.groups == 0 || !groups().Get(GroupKey(name), &value)) return std::nullopt;
   return Sound(DecodeGroup(value));
 }
 
 void Stream::ForEachGroup(const VisitStreamGroup& visit) const {
   if (info_.groups == 0) return;
   const std::string begin = GroupKey({});
-  auto it = view_->NewIterator(Family::kData, begin, engine::PrefixEnd(begin));
+  auto it = groups().NewIterator(begin, engine::PrefixEnd(begin));
   for (it->Seek(begin); it->Valid(); it->Next()) {
     if (!visit(it->key().substr(begin.size()), Sound(DecodeGroup(it->value())))) return;
   }
@@ -234,7 +231,7 @@ void Stream::ForEachGroup(const VisitStreamGroup& visit) const {
 std::optional<StreamConsumer> Stream::FindConsumer(const StreamGroup& group,
                                                    std::string_view name) const {
   std::string value;
-  if (!view_->Get(Family::kData, ConsumerNameKey(group.number, name), &value)) return std::nullopt;
+  if (!groups().Get(ConsumerNameKey(group.number, name), &value)) return std::nullopt;
   std::string_view rest = value;
   uint64_t number = 0;
   CHECK_MSG(TakeVarint(&rest, &number), "a stream's row is damaged");
@@ -243,7 +240,7 @@ std::optional<StreamConsumer> Stream::FindConsumer(const StreamGroup& group,
 
 StreamConsumer Stream::GetConsumer(const StreamGroup& group, uint64_t number) const {
   std::string value;
-  CHECK_MSG(view_->Get(Family::kData, ConsumerKey(group.number, number), &value),
+  CHECK_MSG(groups().Get(ConsumerKey(group.number, number), &value),
             "a stream's consumer is missing");
   return Sound(DecodeConsumer(number, value));
 }
@@ -251,7 +248,7 @@ StreamConsumer Stream::GetConsumer(const StreamGroup& group, uint64_t number) co
 void Stream::ForEachConsumer(const StreamGroup& group, const VisitStreamConsumer& visit) const {
   if (group.consumers == 0) return;
   const std::string begin = ConsumerNameKey(group.number, {});
-  auto it = view_->NewIterator(Family::kData, begin, engine::PrefixEnd(begin));
+  auto it = groups().NewIterator(begin, engine::PrefixEnd(begin));
   for (it->Seek(begin); it->Valid(); it->Next()) {
     std::string_view value = it->value();
     uint64_t number = 0;
@@ -262,7 +259,7 @@ void Stream::ForEachConsumer(const StreamGroup& group, const VisitStreamConsumer
 
 std::optional<PendingEntry> Stream::FindPending(const StreamGroup& group, StreamId id) const {
   std::string value;
-  if (group.pending == 0 || !view_->Get(Family::kData, PendingKey(group, id), &value)) {
+  if (group.pending == 0 || !groups().Get(PendingKey(group, id), &value)) {
     return std::nullopt;
   }
   return Sound(DecodePending(value));
@@ -273,7 +270,7 @@ void Stream::ForEachPending(const StreamGroup& group, StreamId first, StreamId l
   first = std::max(first, group.low_id);
   if (group.pending == 0 || first > last) return;
   const std::string begin = PendingKey(group, first);
-  auto it = view_->NewIterator(Family::kData, begin, PendingKey(group, last).append(1, '\0'));
+  auto it = groups().NewIterator(begin, PendingKey(group, last).append(1, '\0'));
   for (it->Seek(begin); it->Valid(); it->Next()) {
     if (!visit(IdOf(it->key()), Sound(DecodePending(it->value())))) return;
   }
@@ -284,8 +281,7 @@ void Stream::ForEachPendingOf(const StreamGroup& group, uint64_t consumer, Strea
   first = std::max(first, group.low_id);
   if (group.pending == 0 || first > last) return;
   const std::string begin = PendingOfKey(group, consumer, first);
-  auto it =
-      view_->NewIterator(Family::kData, begin, PendingOfKey(group, consumer, last).append(1, '\0'));
+  auto it = groups().NewIterator(begin, PendingOfKey(group, consumer, last).append(1, '\0'));
   for (it->Seek(begin); it->Valid(); it->Next()) {
     const StreamId id = IdOf(it->key());
     std::optional<PendingEntry> pending = FindPending(group, id);
@@ -297,8 +293,7 @@ void Stream::ForEachPendingOf(const StreamGroup& group, uint64_t consumer, Strea
 StreamId Stream::LastPending(const StreamGroup& group) const {
   if (group.pending == 0) return kMinStreamId;
   const std::string end = PendingKey(group, kMaxStreamId);
-  auto it = view_->NewIterator(Family::kData, PendingKey(group, group.low_id),
-                               std::string(end).append(1, '\0'));
+  auto it = groups().NewIterator(PendingKey(group, group.low_id), std::string(end).append(1, '\0'));
   it->SeekForPrev(end);
   return it->Valid() ? IdOf(it->key()) : kMinStreamId;
 }
@@ -320,7 +315,7 @@ void WritableStream::Append(StreamId id, StreamFields fields) {
   }
   if (header_.count == 0) info_.first_id = id;
   if (header_.spread()) {
-    txn().Put(Family::kData, EntryKey(id), std::move(bytes));
+    entries().Put(EntryKey(id), bytes);
   } else {
     PutPacked(&packed_, info_.first_id, id, bytes);
   }
@@ -334,8 +329,9 @@ void WritableStream::Spread() {
   const std::string packed = std::exchange(packed_, {});
   collection_.Spread();
   header_.id = collection_.header().id;
+  header_.paged = collection_.header().paged;
   for (const PackedEntry& entry : PackedEntries(packed, info_.first_id)) {
-    txn().Put(Family::kData, EntryKey(entry.id), std::string(entry.fields));
+    entries().Put(EntryKey(entry.id), entry.fields);
     info_.top_id = entry.id;
   }
 }
@@ -358,10 +354,10 @@ bool WritableStream::Erase(StreamId id) {
     Repack([id](StreamId other) { return other != id; });
     return true;
   }
-  txn().Delete(Family::kData, EntryKey(id));
+  entries().Delete(EntryKey(id));
   --header_.count;
   if (id != info_.first_id) {
-    ++info_.erased;
+    if (!header_.paged) ++info_.erased;
     top_id_is_old_ |= id == info_.top_id;
     return true;
   }
@@ -377,22 +373,22 @@ bool WritableStream::Erase(StreamId id) {
 // Writes the entries of a spread stream anew, unless they are too long for that.
 void WritableStream::Renew() {
   info_.erased = 0;
-  const std::string old = EntryPrefix(header_.id, info_.renewed);
+  const std::string old = EntryPrefix(info_.renewed);
   std::vector<std::pair<std::string, std::string>> rows;
   uint64_t bytes = 0;
   {
     const std::string begin = EntryKey(info_.first_id);
-    auto it = txn().NewIterator(Family::kData, begin, EntryKey(info_.top_id).append(1, '\0'));
+    auto it = entries().NewIterator(begin, EntryKey(info_.top_id).append(1, '\0'));
     for (it->Seek(begin); it->Valid(); it->Next()) {
       bytes += it->value().size();
       if (bytes > kMaxRenewedBytes) return;
       rows.emplace_back(it->key().substr(old.size()), it->value());
     }
   }
-  const std::string renewed = EntryPrefix(header_.id, ++info_.renewed);
+  const std::string renewed = EntryPrefix(++info_.renewed);
   for (auto& [id, fields] : rows) {
-    txn().Delete(Family::kData, old + id);
-    txn().Put(Family::kData, renewed + id, std::move(fields));
+    entries().Delete(old + id);
+    entries().Put(renewed + id, fields);
   }
 }
 
@@ -419,7 +415,7 @@ uint64_t WritableStream::TrimWhile(uint64_t most, const std::function<bool(Strea
       ids.push_back(id);
       return true;
     });
-    for (StreamId id : ids) txn().Delete(Family::kData, EntryKey(id));
+    for (StreamId id : ids) entries().Delete(EntryKey(id));
     removed += ids.size();
     header_.count -= ids.size();
     info_.first_id = header_.count == 0 ? kMinStreamId : next;
@@ -427,13 +423,22 @@ uint64_t WritableStream::TrimWhile(uint64_t most, const std::function<bool(Strea
   return removed;
 }
 
+uint64_t WritableStream::TrimPaged(uint64_t count) {
+  entries().tree().EraseRanks(0, count);
+  header_.count -= count;
+  info_.first_id = header_.count == 0 ? kMinStreamId : IdOf(entries().tree().At(0).key());
+  return count;
+}
+
 uint64_t WritableStream::TrimToLength(uint64_t length, uint64_t limit) {
   if (header_.count <= length) return 0;
+  if (header_.paged) return TrimPaged(std::min(limit, header_.count - length));
   return TrimWhile(std::min(limit, header_.count - length), [](StreamId) { return true; });
 }
 
 uint64_t WritableStream::TrimBelow(StreamId id, uint64_t limit) {
   if (header_.count == 0 || info_.first_id >= id) return 0;
+  if (header_.paged) return TrimPaged(std::min(limit, entries().tree().Rank(EntryKey(id))));
   return TrimWhile(limit, [id](StreamId entry) { return entry < id; });
 }
 
@@ -445,7 +450,7 @@ bool WritableStream::CreateGroup(std::string_view name, StreamId last_id, int64_
   group.last_id = last_id;
   group.entries_read = entries_read;
   ++info_.groups;
-  txn().Put(Family::kData, GroupKey(name), EncodeGroup(group));
+  groups().Put(GroupKey(name), EncodeGroup(group));
   return true;
 }
 
@@ -455,16 +460,20 @@ bool WritableStream::DestroyGroup(std::string_view name) {
   std::vector<std::string> rows = {GroupKey(name)};
   const uint64_t pending = PendingNumber(*group);
   for (const std::string& begin :
-       {RowKey(header_.id, kConsumerName, group->number),
-        RowKey(header_.id, kConsumer, group->number), RowKey(header_.id, kPending, pending),
-        RowKey(header_.id, kPendingOf, pending)}) {
-    auto it = txn().NewIterator(Family::kData, begin, engine::PrefixEnd(begin));
+       {RowKey(kConsumerName, group->number), RowKey(kConsumer, group->number),
+        RowKey(kPending, pending), RowKey(kPendingOf, pending)}) {
+    if (header_.paged) {
+      WritableTree tree = groups().tree();
+      tree.EraseRanks(tree.Rank(begin), tree.Rank(engine::PrefixEnd(begin)));
+      continue;
+    }
+    auto it = groups().NewIterator(begin, engine::PrefixEnd(begin));
     for (it->Seek(begin); it->Valid(); it->Next()) {
-      MemoryBudget::HoldElement(it->key().size());
+      MemoryBudget::HoldElement(sizeof header_.id + it->key().size());
       rows.emplace_back(it->key());
     }
   }
-  for (const std::string& row : rows) txn().Delete(Family::kData, row);
+  for (const std::string& row : rows) groups().Delete(row);
   --info_.groups;
   return true;
 }
@@ -475,8 +484,8 @@ void WritableStream::Save() {
     info_.top_id = info_.last_id;
   } else {
     if (top_id_is_old_) info_.top_id = LastEntry();
-    if (info_.erased >= kMinErased && IsMostlyErased(header_.count, info_.erased) &&
-        MayRenew(header_.count)) {
+    if (!header_.paged && info_.erased >= kMinErased &&
+        IsMostlyErased(header_.count, info_.erased) && MayRenew(header_.count)) {
       Renew();
     }
   }
@@ -496,7 +505,7 @@ std::optional<WritableGroup> WritableGroup::Open(WritableStream& stream, std::st
 
 std::optional<uint64_t> WritableGroup::FindConsumer(std::string_view name) {
   std::string value;
-  if (!stream_.view_->Get(Family::kData, stream_.ConsumerNameKey(state_.number, name), &value)) {
+  if (!stream_.groups().Get(stream_.ConsumerNameKey(state_.number, name), &value)) {
     return std::nullopt;
   }
   std::string_view rest = value;
@@ -514,7 +523,7 @@ uint64_t WritableGroup::CreateConsumer(std::string_view name, int64_t seen_ms, i
   ++state_.consumers;
   std::string number;
   PutVarint(&number, consumer.number);
-  stream_.txn().Put(Family::kData, stream_.ConsumerNameKey(state_.number, name), std::move(number));
+  stream_.groups().Put(stream_.ConsumerNameKey(state_.number, name), number);
   consumers_.emplace(consumer.number, consumer);
   return consumer.number;
 }
@@ -544,13 +553,13 @@ uint64_t WritableGroup::DeleteConsumer(uint64_t number) {
                              return true;
                            });
   for (StreamId id : ids) {
-    stream_.txn().Delete(Family::kData, stream_.PendingKey(state_, id));
-    stream_.txn().Delete(Family::kData, stream_.PendingOfKey(state_, number, id));
+    stream_.groups().Delete(stream_.PendingKey(state_, id));
+    stream_.groups().Delete(stream_.PendingOfKey(state_, number, id));
   }
   CHECK_EQ(ids.size(), gone.pending);
   CountErased(ids.size());
-  stream_.txn().Delete(Family::kData, stream_.ConsumerNameKey(state_.number, gone.name));
-  stream_.txn().Delete(Family::kData, stream_.ConsumerKey(state_.number, number));
+  stream_.groups().Delete(stream_.ConsumerNameKey(state_.number, gone.name));
+  stream_.groups().Delete(stream_.ConsumerKey(state_.number, number));
   consumers_.erase(number);
   state_.pending -= ids.size();
   --state_.consumers;
@@ -563,19 +572,18 @@ std::optional<PendingEntry> WritableGroup::FindPending(StreamId id) const {
 
 void WritableGroup::PutPending(StreamId id, const std::optional<PendingEntry>& old,
                                const PendingEntry& pending) {
-  engine::Txn& txn = stream_.txn();
   if (!old) ++state_.pending;
   state_.low_id = std::min(state_.low_id, id);
   if (!old || old->consumer != pending.consumer) {
     if (old) {
       --consumer(old->consumer).pending;
-      txn.Delete(Family::kData, stream_.PendingOfKey(state_, old->consumer, id));
+      stream_.groups().Delete(stream_.PendingOfKey(state_, old->consumer, id));
       CountErased(1);
     }
     ++consumer(pending.consumer).pending;
-    txn.Put(Family::kData, stream_.PendingOfKey(state_, pending.consumer, id), {});
+    stream_.groups().Put(stream_.PendingOfKey(state_, pending.consumer, id), {});
   }
-  txn.Put(Family::kData, stream_.PendingKey(state_, id), EncodePending(pending));
+  stream_.groups().Put(stream_.PendingKey(state_, id), EncodePending(pending));
 }
 
 bool WritableGroup::ErasePending(StreamId id) {
@@ -583,14 +591,15 @@ bool WritableGroup::ErasePending(StreamId id) {
   if (!pending) return false;
   --state_.pending;
   --consumer(pending->consumer).pending;
-  stream_.txn().Delete(Family::kData, stream_.PendingKey(state_, id));
-  stream_.txn().Delete(Family::kData, stream_.PendingOfKey(state_, pending->consumer, id));
+  stream_.groups().Delete(stream_.PendingKey(state_, id));
+  stream_.groups().Delete(stream_.PendingOfKey(state_, pending->consumer, id));
   CountErased(1);
   return true;
 }
 
 // The lowest pending entry is looked for once in a while, not whenever one is acknowledged.
 void WritableGroup::CountErased(uint64_t pending) {
+  if (stream_.header_.paged) return;
   const uint64_t before = state_.erased / kMinErased;
   state_.erased += pending;
   low_id_is_old_ |= state_.erased / kMinErased != before;
@@ -608,12 +617,11 @@ void WritableGroup::Renew() {
   renewed.erased = 0;
   renewed.low_id = kMinStreamId;
   ++renewed.renewed;
-  engine::Txn& txn = stream_.txn();
   for (const auto& [id, pending] : all) {
-    txn.Delete(Family::kData, stream_.PendingKey(state_, id));
-    txn.Delete(Family::kData, stream_.PendingOfKey(state_, pending.consumer, id));
-    txn.Put(Family::kData, stream_.PendingKey(renewed, id), EncodePending(pending));
-    txn.Put(Family::kData, stream_.PendingOfKey(renewed, pending.consumer, id), {});
+    stream_.groups().Delete(stream_.PendingKey(state_, id));
+    stream_.groups().Delete(stream_.PendingOfKey(state_, pending.consumer, id));
+    stream_.groups().Put(stream_.PendingKey(renewed, id), EncodePending(pending));
+    stream_.groups().Put(stream_.PendingOfKey(renewed, pending.consumer, id), {});
   }
   state_ = renewed;
 }
@@ -630,8 +638,8 @@ void WritableGroup::Advance(StreamId id) {
 }
 
 void WritableGroup::Save() {
-  if (state_.erased >= kMinErased && IsMostlyErased(state_.pending, state_.erased) &&
-      MayRenew(state_.pending)) {
+  if (!stream_.header_.paged && state_.erased >= kMinErased &&
+      IsMostlyErased(state_.pending, state_.erased) && MayRenew(state_.pending)) {
     Renew();
   } else if (low_id_is_old_) {
     StreamId low;
@@ -643,10 +651,9 @@ void WritableGroup::Save() {
     state_.low_id = low;
   }
   for (const auto& [number, consumer] : consumers_) {
-    stream_.txn().Put(Family::kData, stream_.ConsumerKey(state_.number, number),
-                      EncodeConsumer(consumer));
+    stream_.groups().Put(stream_.ConsumerKey(state_.number, number), EncodeConsumer(consumer));
   }
-  stream_.txn().Put(Family::kData, stream_.GroupKey(name_), EncodeGroup(state_));
+  stream_.groups().Put(stream_.GroupKey(name_), EncodeGroup(state_));
 }
 
 }  // namespace metastore::types

@@ -8,8 +8,9 @@
 //   field        := name:bytes value:bytes
 //   holes        := erased:varint renewed:varint top:id            while spread; absent: 0 0 last
 //
-// The first group spreads a stream, whatever its size: packed streams have none. Rows below
-// ElementPrefix(Family::kData, id), numbers in keys big-endian, 64 bits each:
+// The first group spreads a stream, whatever its size: packed streams have none. Its rows
+// (types/core/rows.h) follow. Entries are in TreeKind::kElements and the rest in kGroups. Numbers
+// in keys are be64.
 //   'e' ms seq                     → field ...                             while renewed is 0
 //   'r' renewed ms seq             → the same                              otherwise
 //   'g' group_name                 → number:varint last:id entries_read:varint pending:varint
@@ -23,12 +24,9 @@
 //   pending                        := the group's renewed:be32 number:be32
 //
 // entries_read is stored as 0 where unknown, else one more. A group or a consumer has a number that
-// nothing else in its stream or group ever had, so rows stay short whatever the names. A group
-// that is destroyed deletes its rows at once, as many as it has pending entries: names are used
-// again.
+// nothing else in its stream or group ever had, so rows stay short whatever the names.
 //
-// What was erased lies in the way of walks until it is compacted. So these stay between bounds, and
-// where little is left between them, the rows are written anew below another number (`renewed`).
+// `erased`, `renewed` and `low` change only in unpaged streams (collection.h, kRenewErased).
 #pragma once
 
 #include <algorithm>
@@ -44,6 +42,7 @@
 
 #include "base/status.h"
 #include "types/core/collection.h"
+#include "types/core/rows.h"
 
 namespace metastore::types {
 
@@ -164,6 +163,8 @@ class Stream {
   explicit Stream(const engine::View& view) : view_(&view) {}
   void Load(const CollectionHeader& header, std::string_view rest);
 
+  Rows entries() const { return {*view_, header_}; }
+  Rows groups() const { return {*view_, header_, TreeKind::kGroups}; }
   std::string EntryKey(StreamId id) const;
   std::string GroupKey(std::string_view name) const;
   std::string ConsumerNameKey(uint64_t group, std::string_view name) const;
@@ -219,6 +220,10 @@ class WritableStream : public Stream {
       : Stream(collection.txn()), collection_(std::move(collection)) {}
 
   engine::Txn& txn() { return collection_.txn(); }
+  WritableRows entries() { return {txn(), header_}; }
+  WritableRows groups() { return {txn(), header_, TreeKind::kGroups}; }
+  // Removes the oldest entries of a paged stream.
+  uint64_t TrimPaged(uint64_t count);
   void Spread();
   // Removes the first entries of those that `take` wants, in order, while it wants them.
   uint64_t TrimWhile(uint64_t most, const std::function<bool(StreamId id)>& take);

@@ -6,13 +6,10 @@
 #include <vector>
 
 #include "base/coding.h"
-#include "engine/core/system_keys.h"
 #include "types/stream.h"
 #include "types/stream_rows.h"
 
 namespace metastore::types {
-
-using engine::Family;
 
 namespace {
 
@@ -23,13 +20,15 @@ class StreamCheck {
       : view_(view), header_(header), info_(info) {}
 
   Status Run() {
-    const std::string begin = ElementPrefix(Family::kData, header_.id);
-    auto it = view_.NewIterator(Family::kData, begin, engine::PrefixEnd(begin));
-    for (it->Seek(begin); it->Valid(); it->Next()) {
-      const std::string_view key = it->key().substr(begin.size());
-      if (key.empty() || !TakeRow(key[0], key.substr(1), it->value())) {
-        return Status::Corruption("a row that does not decode");
+    for (TreeKind kind : TreesOf(Type::kStream)) {
+      auto it = Rows(view_, header_, kind).NewIterator();
+      for (it->Seek({}); it->Valid(); it->Next()) {
+        const std::string_view key = it->key();
+        if (key.empty() || !TakeRow(key[0], key.substr(1), it->value())) {
+          return Status::Corruption("a row that does not decode");
+        }
       }
+      if (!header_.paged) break;  // both kinds share one range
     }
     if (entries_ != header_.count) return Differs("entries", entries_, header_.count);
     if (groups_there_ != info_.groups) return Differs("groups", groups_there_, info_.groups);

@@ -7,7 +7,7 @@ namespace metastore::types {
 namespace {
 
 // Before what an id or a name follows in a row's key.
-constexpr size_t kTagEnd = 8 + 1;
+constexpr size_t kTagEnd = 1;
 constexpr size_t kIdBytes = 8 + 8;
 
 void PutId(std::string* out, StreamId id) {
@@ -33,21 +33,20 @@ StreamId IdOf(std::string_view row) {
   return {ReadBig64(at), ReadBig64(at + 8)};
 }
 
-std::string RowKey(uint64_t id, char tag) {
+std::string RowKey(char tag) {
   std::string key;
   key.reserve(kTagEnd + 8 + 8 + kIdBytes);
-  PutBig64(&key, id);
   key.push_back(tag);
   return key;
 }
-std::string RowKey(uint64_t id, char tag, uint64_t group) {
-  std::string key = RowKey(id, tag);
+std::string RowKey(char tag, uint64_t group) {
+  std::string key = RowKey(tag);
   PutBig64(&key, group);
   return key;
 }
 
-std::string EntryPrefix(uint64_t id, uint64_t renewed) {
-  return renewed == 0 ? RowKey(id, kEntry) : RowKey(id, kRenewedEntry, renewed);
+std::string EntryPrefix(uint64_t renewed) {
+  return renewed == 0 ? RowKey(kEntry) : RowKey(kRenewedEntry, renewed);
 }
 
 bool TakeInfo(std::string_view* rest, bool spread, StreamHeader* info) {

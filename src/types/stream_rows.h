@@ -15,8 +15,7 @@
 
 namespace metastore::types {
 
-// --- the keys of rows: the collection's id, one of these, and what it names
-// -----------------------
+// The first byte of a row's key.
 inline constexpr char kEntry = 'e';
 inline constexpr char kRenewedEntry = 'r';
 inline constexpr char kGroup = 'g';
@@ -25,10 +24,10 @@ inline constexpr char kConsumer = 'c';
 inline constexpr char kPending = 'p';
 inline constexpr char kPendingOf = 'q';
 
-std::string RowKey(uint64_t id, char tag);
-std::string RowKey(uint64_t id, char tag, uint64_t group);
+std::string RowKey(char tag);
+std::string RowKey(char tag, uint64_t group);
 // Of the entries that were last written anew so many times.
-std::string EntryPrefix(uint64_t id, uint64_t renewed);
+std::string EntryPrefix(uint64_t renewed);
 // What the keys of the group's pending entries have in place of its number.
 inline uint64_t PendingNumber(const StreamGroup& group) {
   return group.renewed << 32 | group.number;

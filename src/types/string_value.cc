@@ -57,6 +57,10 @@ void ReadRows(const View& view, const SpreadString& string, uint64_t offset, uin
   out->clear();
   if (count == 0) return;
   MemoryBudget::Require(2 * count);  // most callers copy it
+  if (string.single_row() && count == string.length) {
+    if (!view.Get(Family::kData, RowKey(string.id, 0), out)) out->assign(count, '\0');
+    return;
+  }
   out->reserve(count);
   const auto take = [&](uint64_t number, std::string_view row) {
     const uint64_t begin = number * string.row_bytes;
@@ -82,10 +86,29 @@ void ReadRows(const View& view, const SpreadString& string, uint64_t offset, uin
   view.CountMade(count);
 }
 
+// Reuses the id of the string that it replaces, so that there is nothing to reclaim.
+SpreadString OverwriteRows(const WritableKey& key, std::string_view value) {
+  Txn& txn = key.txn();
+  const uint64_t row_bytes = value.size() <= kMaxPackedWhole ? kMaxPackedWhole : kWholeRowBytes;
+  std::optional<SpreadString> old = key.found() != nullptr ? SpreadOf(*key.found()) : std::nullopt;
+  if (!old || old->row_bytes != row_bytes || old->length > 8 * value.size()) {
+    old = {txn.NewVersion(), row_bytes, 0};
+  }
+  for (uint64_t at = 0; at < std::max<uint64_t>(value.size(), old->length); at += row_bytes) {
+    const std::string row = RowKey(old->id, at / row_bytes);
+    if (at < value.size() && !IsZeros(value.substr(at, row_bytes))) {
+      txn.Put(Family::kData, row, std::string(value.substr(at, row_bytes)));
+    } else if (at < old->length) {
+      txn.Delete(Family::kData, row);
+    }
+  }
+  return {old->id, row_bytes, value.size()};
+}
+
 }  // namespace
 
 std::string SpreadString::Encode() const {
-  std::string payload(1, static_cast<char>(kSpread));
+  std::string payload(1, static_cast<char>(single_row() ? kSpread | kSingleRow : kSpread));
   PutBig64(&payload, id);
   PutVarint(&payload, row_bytes);
   PutVarint(&payload, length);
@@ -95,10 +118,11 @@ std::string SpreadString::Encode() const {
 std::optional<SpreadString> SpreadString::Parse(std::string_view payload) {
   SpreadString string;
   uint8_t traits = 0;
-  if (!TakeByte(&payload, &traits) || traits != kSpread || !TakeBig64(&payload, &string.id) ||
-      string.id == 0 || !TakeVarint(&payload, &string.row_bytes) || string.row_bytes == 0 ||
+  if (!TakeByte(&payload, &traits) || (traits & ~kSingleRow) != kSpread ||
+      !TakeBig64(&payload, &string.id) || string.id == 0 ||
+      !TakeVarint(&payload, &string.row_bytes) || string.row_bytes == 0 ||
       !TakeVarint(&payload, &string.length) || string.length > kMaxStringBytes ||
-      !payload.empty()) {
+      !payload.empty() || string.single_row() != ((traits & kSingleRow) != 0)) {
     return std::nullopt;
   }
   return string;
@@ -131,6 +155,11 @@ void PutString(WritableKey* key, std::string_view value, std::optional<int64_t> 
                StringForm form) {
   // A deadline that has passed leaves no key to find the rows by.
   const bool passed = deadline_ms && *deadline_ms <= key->txn().now_ms();
+  if (value.size() >= kMinSingleRow && !passed &&
+      key->txn().machine_version() >= engine::kPagedCollections) {
+    return key->Put(Type::kString, StringForm::kSpread, deadline_ms,
+                    OverwriteRows(*key, value).Encode());
+  }
   if (value.size() <= kMaxPackedWhole || passed) {
     return key->Put(Type::kString, form, deadline_ms, value);
   }
@@ -152,6 +181,11 @@ Result<WritableString> WritableString::Open(Txn& txn, int db, std::string_view k
   if (found->header().type != Type::kString) return Status(Code::kWrongType);
   if (const std::optional<SpreadString> spread = SpreadOf(*found)) {
     string.spread_ = *spread;
+    // Like a packed string, it is split into small rows when it is first changed.
+    if (spread->single_row()) {
+      ReadRows(txn, *spread, 0, spread->length, &string.value_);
+      string.spread_.id = 0;
+    }
   } else {
     string.value_ = found->payload();
     string.spread_.length = string.value_.size();

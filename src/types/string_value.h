@@ -4,7 +4,7 @@
 // however long the string is.
 //
 //   payload := packed: the bytes
-//              spread (StringForm::kSpread): kSpread:u8 id:be64 row_bytes:varint length:varint
+//              spread (StringForm::kSpread): traits:u8 id:be64 row_bytes:varint length:varint
 //   row     := Family::kData  id:be64 number:be32 → the number-th row_bytes of the string
 //
 // What a row lacks is zeros, and so is a row that is not there.
@@ -28,6 +28,9 @@ inline constexpr uint64_t kMaxStringBytes = uint64_t{512} << 20;
 // Of a string that is written as a whole, which is mostly read so, too:
 inline constexpr uint64_t kMaxPackedWhole = 128 << 10;
 inline constexpr uint64_t kWholeRowBytes = 16 << 10;
+// From state machine 5, one between this size and kMaxPackedWhole has a single row (kSingleRow).
+// Overwriting it, or changing its expiry, then does not read the value.
+inline constexpr uint64_t kMinSingleRow = 16 << 10;
 // Of one that outgrows its record as it is changed in part:
 inline constexpr uint64_t kMaxPackedEdited = 8 << 10;
 inline constexpr uint64_t kEditedRowBytes = 2 << 10;
@@ -38,6 +41,7 @@ struct SpreadString {
   uint64_t row_bytes = 0;
   uint64_t length = 0;
 
+  bool single_row() const { return row_bytes == kMaxPackedWhole; }
   std::string Encode() const;
   // None where the bytes make no sense.
   static std::optional<SpreadString> Parse(std::string_view payload);

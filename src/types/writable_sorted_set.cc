@@ -4,8 +4,9 @@
 #include <utility>
 
 #include "base/memory_budget.h"
+#include "types/core/rows.h"
+#include "types/core/sorted_set_rows.h"
 #include "types/sorted_set.h"
-#include "types/sorted_set_rows.h"
 
 namespace metastore::types {
 
@@ -16,6 +17,9 @@ namespace {
 // Redis's compact form, under its default limits, does not keep the sign of a zero, and what a
 // write leaves must not depend on a node's configuration.
 constexpr EncodingLimits kRedisLimits;
+
+// A constant of the state machine.
+constexpr uint64_t kMaxErasedBytesAtOnce = 256 << 10;
 
 // As types/core/elements.cc counts a packed element.
 constexpr uint64_t PackedBytes(size_t member_bytes) { return member_bytes + kScoreBytes + 2; }
@@ -29,7 +33,7 @@ Result<WritableSortedSet> WritableSortedSet::Open(engine::Txn& txn, int db, std:
 }
 
 WritableSortedSet::WritableSortedSet(WritableElements elements) : elements_(std::move(elements)) {
-  if (!header().spread()) return;
+  if (!header().unpaged()) return;
   const SpreadRest rest = TakeSpreadRest(elements_.collection().rest());
   erased_ = rest.erased;
   low_ = rest.low;
@@ -65,6 +69,11 @@ WritableSortedSet::Change WritableSortedSet::Set(std::string_view member, double
                  std::pair(wanted, member);
         });
     InsertPacked(static_cast<size_t>(place - packed.begin()), member, score);
+  } else if (header().paged) {
+    PutRow(member, score);
+    if (old) CHECK(scores().Erase(PlaceOf(member, *old)));
+    PutPlace(member, score);
+    header().count = grown.count;
   } else {
     PutRow(member, score);
     const std::string place = PlaceOf(member, score);
@@ -95,17 +104,23 @@ void WritableSortedSet::InsertPacked(size_t position, std::string_view member, d
   elements_.Insert(position, member, {value.data(), value.size()});
   if (!header().spread()) return;
   // It has become too large, and its elements rows: their places follow.
-  for (const ScoredMember& one : All()) {
-    const std::string place = PlaceOf(one.member, one.score);
-    Include(place);
-    txn().Put(Family::kIndex, places().RowKey(place), std::string(SignOf(one.score)));
+  for (const ScoredMember& one : All()) PutPlace(one.member, one.score);
+  if (!header().paged) places().CountAll();
+}
+
+void WritableSortedSet::PutPlace(std::string_view member, double score) {
+  const std::string place = PlaceOf(member, score);
+  if (header().paged) {
+    scores().Put(place, SignOf(score));
+    return;
   }
-  places().CountAll();
+  Include(place);
+  txn().Put(Family::kIndex, places().RowKey(place), std::string(SignOf(score)));
 }
 
 void WritableSortedSet::PutRow(std::string_view member, double score) {
   const std::array<char, kScoreBytes> value = ValueOf(score);
-  txn().Put(Family::kData, ElementRow(header().id, member), {value.data(), value.size()});
+  WritableRows(txn(), header()).Put(ElementKey(member), {value.data(), value.size()});
 }
 
 void WritableSortedSet::Include(std::string_view place) {
@@ -124,17 +139,35 @@ bool WritableSortedSet::Remove(std::string_view member) {
   if (!header().spread()) return elements_.Erase(member);
   const std::optional<double> score = Score(member);
   if (!score) return false;
+  if (header().paged) {
+    CHECK(scores().Erase(PlaceOf(member, *score)));
+    return elements_.Erase(member);
+  }
   const ScoredMember one{std::string(member), *score};
   EraseRun({&one, 1});
   return true;
 }
 
-// Neighbours, in their order, of a spread set.
+void WritableSortedSet::EraseRanks(const RankRange& ranks) {
+  const uint64_t count = ranks.end - ranks.first;
+  if (count > kMaxErasedAtOnce || count * header().peak_bytes > kMaxErasedBytesAtOnce) {
+    scores().DetachRanks(ranks.first, ranks.end);
+    header().traits |= kMayHaveStale;
+    header().count -= count;
+    return;
+  }
+  for (TreeCursor it = scores().At(ranks.first); it.rank() < ranks.end; it.Next()) {
+    CHECK(elements_.Erase(MemberOf(it.key())));
+  }
+  scores().EraseRanks(ranks.first, ranks.end);
+}
+
+// Neighbours, in their order, of an unpaged set.
 void WritableSortedSet::EraseRun(std::span<const ScoredMember> members) {
   std::vector<std::string> run;
   run.reserve(members.size());
   for (const ScoredMember& one : members) {
-    txn().Delete(Family::kData, ElementRow(header().id, one.member));
+    WritableRows(txn(), header()).Delete(ElementKey(one.member));
     MemoryBudget::HoldElement(one.member.size());
     run.push_back(PlaceOf(one.member, one.score));
   }
@@ -178,14 +211,11 @@ void WritableSortedSet::Rewrite(std::span<const ScoredMember> members) {
     return;
   }
   elements_.collection().Spread();
-  const Ranked rows(txn(), Family::kIndex, header.id);
   for (const ScoredMember& one : members) {
     PutRow(one.member, score_of(one));
-    const std::string place = PlaceOf(one.member, one.score);
-    Include(place);
-    txn().Put(Family::kIndex, rows.RowKey(place), std::string(SignOf(score_of(one))));
+    PutPlace(one.member, score_of(one));
   }
-  places().CountAll();
+  if (!header.paged) places().CountAll();
 }
 
 void WritableSortedSet::Save() {
@@ -196,7 +226,7 @@ void WritableSortedSet::Save() {
     std::sort(renewed_.begin(), renewed_.end(), StandsBefore);
     Rewrite(renewed_);
   }
-  if (!header().spread()) return elements_.Save();
+  if (!header().unpaged()) return elements_.Save();
   if (size() > 0 && low_erased_) low_ = Fence(places().FirstRow().key);
   if (size() > 0 && high_erased_) high_ = Fence(places().LastRow().key);
   elements_.Save(std::nullopt, EncodeSpreadRest({erased_, low_, high_}));
@@ -238,7 +268,18 @@ uint64_t RemoveRange(engine::Txn& txn, int db, std::string_view key, const Sorte
     members.push_back({std::string(member), score});
     return true;
   };
-  const bool by_staying = found->header().spread() && count / kRenewErased >= size - count;
+  bool by_staying = found->header().spread() && count / kRenewErased >= size - count;
+  if (found->header().paged) {
+    // Copying a small remainder is cheaper than sweeping the stale members.
+    by_staying &= size - count <= kMaxErasedAtOnce &&
+                  (size - count) * found->header().peak_bytes <= kMaxErasedBytesAtOnce / 4;
+    if (!by_staying) {
+      Result<WritableSortedSet> set = WritableSortedSet::Open(txn, db, key);
+      set->EraseRanks(ranks);
+      set->Save();
+      return count;
+    }
+  }
   if (by_staying) {
     found->WalkRanks({0, ranks.first}, Direction::kForward, gather);
     found->WalkRanks({ranks.end, size}, Direction::kForward, gather);
@@ -262,6 +303,12 @@ uint64_t RemoveRange(engine::Txn& txn, int db, std::string_view key, const Sorte
 }
 
 ScoredMember WritableSortedSet::PopOne(Direction direction) {
+  if (header().paged) {
+    std::string place, sign;
+    scores().TakeAt(direction == Direction::kForward ? 0 : size() - 1, &place, &sign);
+    CHECK(elements_.Erase(MemberOf(place)));
+    return {std::string(MemberOf(place)), ScoreAt(place, sign)};
+  }
   const WritableRanked ranked = places();
   const auto [place, sign] =
       direction == Direction::kForward ? ranked.FirstRow() : ranked.LastRow();

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/memory_budget.h"
+#include "tests/support/edit_page.h"
 
 namespace metastore::testing_support {
 namespace {
@@ -198,6 +199,15 @@ void MemoryTxn::Delete(Family family, std::string_view key) {
   MemoryBudget::Write(weight_before, weight_.bytes());
   bytes_ += key.size();
   Gather(family).insert_or_assign(std::string(key), std::nullopt);
+}
+
+size_t MemoryTxn::StoreEdit(const engine::PageId& id, const engine::PageEdit& edit) {
+  std::string encoded;
+  Get(Family::kData, id.Key(), &encoded);
+  const size_t bytes = test::EditEncodedPage(edit, &encoded);
+  bytes_ += sizeof id + edit.data.size();
+  Gather(Family::kData)[id.Key()] = encoded.empty() ? std::nullopt : std::optional(encoded);
+  return bytes;
 }
 
 void MemoryTxn::DeleteDeadRange(Family family, std::string_view from, std::string_view to) {

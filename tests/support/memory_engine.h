@@ -95,6 +95,7 @@ class MemoryTxn : public MemoryReader<engine::Txn> {
   void Restart();
 
  private:
+  size_t StoreEdit(const engine::PageId& id, const engine::PageEdit& edit) override;
   Tables& Own();
   // To write.
   Gathered& Gather(Family family);

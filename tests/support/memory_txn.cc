@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "engine/core/system_keys.h"
+#include "tests/support/edit_page.h"
 
 namespace metastore::test {
 
@@ -183,6 +184,13 @@ void MemoryTxn::Delete(engine::Family family, std::string_view key) {
   if (it == rows(family).end()) return;
   if (keeps_erased_) erased_[static_cast<size_t>(family)].emplace(key);
   rows(family).erase(it);
+}
+
+size_t MemoryTxn::StoreEdit(const engine::PageId& id, const engine::PageEdit& edit) {
+  std::string& encoded = rows(engine::Family::kData)[id.Key()];
+  const size_t bytes = EditEncodedPage(edit, &encoded);
+  if (encoded.empty()) rows(engine::Family::kData).erase(id.Key());
+  return bytes;
 }
 
 void MemoryTxn::DeleteDeadRange(engine::Family family, std::string_view from, std::string_view to) {

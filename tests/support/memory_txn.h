@@ -81,6 +81,7 @@ class MemoryTxn final : public engine::Txn {
   };
   class TableIterator;
 
+  size_t StoreEdit(const engine::PageId& id, const engine::PageEdit& edit) override;
   // To write.
   Table& rows(engine::Family family);
 

@@ -34,6 +34,11 @@ class EffectDigest {
   void DeleteRange(Family family, std::string_view from, std::string_view to) {
     Write(kDeleteRange, family, from, to);
   }
+  void Edit(uint64_t page_hash, uint64_t kind, uint64_t index, uint64_t amount,
+            std::string_view data) {
+    Mix(page_hash + (index << 8 | kind));
+    Mix(data.empty() ? amount : XXH3_64bits_withSeed(data.data(), data.size(), amount));
+  }
 
  private:
   enum Kind : uint64_t { kPut = 1, kDelete = 2, kDeleteRange = 3 };

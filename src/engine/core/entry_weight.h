@@ -23,12 +23,15 @@ inline constexpr uint64_t kMaxEntryWeight = uint64_t{1} << 30;
 
 class EntryWeight {
  public:
+  static constexpr uint64_t kWriteBytes = 64;  // beside key and value
+
   void Begin() {
     bytes_ = 0;
     if (!large_.empty()) large_.clear();
   }
   uint64_t bytes() const { return bytes_; }
 
+  void Add(uint64_t bytes) { bytes_ += bytes; }
   void Put(Family family, std::string_view key, size_t value_bytes) {
     bytes_ += kWriteBytes + key.size() + value_bytes;
     const bool large = value_bytes >= kLargeBytes;
@@ -49,7 +52,6 @@ class EntryWeight {
 
  private:
   static constexpr size_t kLargeBytes = 2 << 10;
-  static constexpr uint64_t kWriteBytes = 64;  // beside key and value
 
   using Key = std::pair<Family, std::string_view>;
   using OwnKey = std::pair<Family, std::string>;

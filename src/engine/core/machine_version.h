@@ -18,6 +18,10 @@ inline constexpr uint8_t kMovesScores = 3;
 // Entries carry a memory budget for commands and the offset of the expiry clock. WATCH detects a
 // key that was created and deleted again, and the digest covers users, functions and databases.
 inline constexpr uint8_t kGuardedApply = 4;
-inline constexpr uint8_t kMachineVersion = kGuardedApply;
+// Collections are stored in trees of pages, and those in rows are converted in the background.
+inline constexpr uint8_t kPagedCollections = 5;
+// Floating-point results come from libraries that agree on every architecture.
+inline constexpr uint8_t kPortableMath = 6;
+inline constexpr uint8_t kMachineVersion = kPortableMath;
 
 }  // namespace metastore::engine

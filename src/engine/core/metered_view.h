@@ -59,6 +59,10 @@ class MeteredView final : public View {
                                         std::string_view upper) const override {
     return std::make_unique<MeteredIterator>(base_.NewIterator(family, lower, upper), &meter_);
   }
+  std::shared_ptr<const Page> GetPage(const PageId& id) const override {
+    meter_.Move(0);
+    return base_.GetPage(id);
+  }
   void CountMade(size_t bytes) const override { meter_.Move(bytes); }
   const DatabaseMap& databases() const override { return base_.databases(); }
   KeyCounts Counts(uint8_t prefix) const override { return base_.Counts(prefix); }

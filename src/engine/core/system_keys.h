@@ -19,6 +19,8 @@
 //   user        := 'u' name         value := bytes (src/acl/user.h)
 //   membership  := 'v'              value := bytes (src/replica)
 //   removals    := 'w' [slot:be32]  value := bytes (src/types/core/watch.h)
+//   conversion  := 'x'              value := bytes (src/types/core/conversion.h)
+//   unfinished  := 'y' id:be64      value empty; local to the node (src/engine/early_writes.h)
 //
 // Databases and counts are written by the Txn itself (SetDatabases, SetCounts), never by Put.
 #pragma once
@@ -39,6 +41,7 @@ inline constexpr std::string_view kEntrySettingsKey = "k";
 inline constexpr std::string_view kDatabasesKey = "m";
 inline constexpr std::string_view kMembershipKey = "v";
 inline constexpr std::string_view kTopologyKey = "t";
+inline constexpr std::string_view kConversionKey = "x";
 
 // Each of these begins the names of one kind; ranges are [prefix, PrefixEnd(prefix)).
 inline constexpr std::string_view kDeadCollectionPrefix = "c";
@@ -52,6 +55,7 @@ inline constexpr std::string_view kScriptOrderPrefix = "r";
 inline constexpr std::string_view kSessionPrefix = "s";
 inline constexpr std::string_view kUserPrefix = "u";
 inline constexpr std::string_view kRemovalsPrefix = "w";
+inline constexpr std::string_view kUnfinishedPrefix = "y";
 
 // The smallest string that is greater than every string that starts with `prefix`; empty (no
 // bound) when there is none.

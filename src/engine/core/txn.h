@@ -28,6 +28,9 @@ namespace metastore::engine {
 inline constexpr int kVersionCounterBits = 24;
 inline uint64_t EntryOf(uint64_t version) { return version >> kVersionCounterBits; }
 
+struct PageEdit;
+using RowBatch = std::vector<std::pair<std::string, std::string>>;
+
 class Txn : public View {
  public:
   // Called by the state machine before the commands of an entry: its index, the leader's time
@@ -52,6 +55,14 @@ class Txn : public View {
 
   virtual void Put(Family family, std::string_view key, std::string value) = 0;
   virtual void Delete(Family family, std::string_view key) = 0;
+
+  // Returns the page's new Page::bytes. A page that GetPage returned earlier may or may not change.
+  size_t EditPage(const PageId& id, const PageEdit& edit);
+  // Puts rows or encoded pages of Family::kData without holding them in memory. The collection's id
+  // must be new in this command, and nothing of it may have been read or edited yet.
+  virtual void PutEarly(uint64_t /*collection*/, const RowBatch& rows) {
+    for (const auto& [key, value] : rows) Put(Family::kData, key, value);
+  }
 
   // Removes [from, to) with one range tombstone, for the remains of flushed databases and dead
   // collections. Reads through this Txn do not see that: nothing may read the range before the
@@ -111,6 +122,8 @@ class Txn : public View {
   virtual size_t bytes() const = 0;
 
  protected:
+  virtual size_t StoreEdit(const PageId& id, const PageEdit& edit) = 0;
+
   uint8_t machine_version_ = kMachineVersion;
   EffectDigest digest_;
   EntryWeight weight_;

@@ -46,6 +46,9 @@ struct LogTime {
   int64_t expiry_offset_ms = 0;  // the expiry clock minus the wall clock; never negative
 };
 
+class Page;
+struct PageId;
+
 class Iterator {
  public:
   virtual ~Iterator() = default;
@@ -66,6 +69,9 @@ class View {
 
   // False when there is no such key; *value is then unspecified.
   virtual bool Get(Family family, std::string_view key, std::string* value) const = 0;
+
+  // Null if there is no such page. Get and the iterators of a Txn do not see its page edits.
+  virtual std::shared_ptr<const Page> GetPage(const PageId& id) const;
 
   // These keys of Family::kMeta will be looked up behind the next call, and those of the last call
   // are looked up now. All of them together take much less time than one after the other, as each

@@ -10,7 +10,7 @@ namespace metastore::types {
 
 void CollectionHeader::AppendTo(std::string* payload) const {
   CHECK_EQ(traits & kSpread, 0);
-  payload->push_back(static_cast<char>(traits | (spread() ? kSpread : 0)));
+  payload->push_back(static_cast<char>(traits | (spread() ? kSpread : 0) | (paged ? kPaged : 0)));
   if (spread()) PutBig64(payload, id);
   PutVarint(payload, count);
   PutVarint(payload, peak_count);
@@ -21,7 +21,9 @@ std::optional<CollectionHeader> CollectionHeader::Parse(std::string_view* payloa
   CollectionHeader header;
   uint8_t traits = 0;
   if (!TakeByte(payload, &traits)) return std::nullopt;
-  header.traits = traits & static_cast<uint8_t>(~kSpread);
+  header.traits = traits & static_cast<uint8_t>(~(kSpread | kPaged));
+  header.paged = (traits & kPaged) != 0;
+  if (header.paged && (traits & kSpread) == 0) return std::nullopt;
   if ((traits & kSpread) != 0 && (!TakeBig64(payload, &header.id) || header.id == 0)) {
     return std::nullopt;
   }

@@ -1,10 +1,10 @@
 // What the records of all collections have in common. A collection is packed while it is small:
 // its elements stand in the record, one read and one write an operation. It becomes spread when
-// it outgrows that, and stays so when it shrinks (but see set.h): its elements are rows of their
-// own then, below its id (ElementPrefix), and the record holds what is asked without reading them.
+// it outgrows that, and stays so when it shrinks: its elements are then stored under its id
+// (rows.h), and the record holds what is asked without reading them.
 //
 //   payload := traits:u8 [id:be64] count:varint peak_count:varint peak_bytes:varint rest
-//   traits  := bit 0 spread, others the type's own
+//   traits  := bit 0 spread, bit 7 paged, others the type's own
 //   rest    := packed: the elements; spread: what the type keeps of them
 #pragma once
 
@@ -25,9 +25,8 @@ namespace metastore::types {
 inline constexpr uint64_t kMaxPackedElements = 128;
 inline constexpr uint64_t kMaxPackedBytes = 2048;
 
-// What was erased lies in the way of walks until RocksDB compacts it. So rows are written anew, in
-// another place, when so many times as are left were erased, and when they are few enough for that
-// to be done in one entry.
+// For unpaged collections only. Their scans step over tombstones, so a small one is rewritten after
+// this many times its size was erased. Entries of state machines 2 to 4 depend on it.
 inline constexpr uint64_t kRenewErased = 4;
 inline constexpr uint64_t kMaxRenewed = 16384;
 constexpr bool IsMostlyErased(uint64_t left, uint64_t erased) {
@@ -39,15 +38,17 @@ inline constexpr uint64_t kMinErased = 1024;
 inline constexpr uint64_t kMaxRenewedBytes = uint64_t{1} << 20;
 
 struct CollectionHeader {
-  uint8_t traits = 0;  // without kSpread
+  uint8_t traits = 0;  // without kSpread and kPaged
   uint64_t id = 0;     // 0: packed
   uint64_t count = 0;  // elements
   // The most elements and the longest one since the key came to be: what OBJECT ENCODING, which
   // never goes back to a smaller encoding, is told from.
   uint64_t peak_count = 0;
   uint64_t peak_bytes = 0;
+  bool paged = false;  // implies spread
 
   bool spread() const { return id != 0; }
+  bool unpaged() const { return spread() && !paged; }
   void Grew(uint64_t element_bytes) {
     if (count > peak_count) peak_count = count;
     if (element_bytes > peak_bytes) peak_bytes = element_bytes;
@@ -80,7 +81,10 @@ class WritableCollection {
   std::optional<int64_t> field_deadline_ms() const;
 
   // Gives a packed collection an id; its elements must be written as rows now.
-  void Spread() { header_.id = txn().NewVersion(); }
+  void Spread() {
+    header_.id = txn().NewVersion();
+    header_.paged = txn().machine_version() >= engine::kPagedCollections;
+  }
 
   // Writes the record: an expiry stays as it was. An empty collection's key is deleted, unless
   // the type is one that may be empty (streams). Once, at the end.

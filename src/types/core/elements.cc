@@ -11,16 +11,15 @@
 #include "base/check.h"
 #include "base/coding.h"
 #include "base/memory_budget.h"
-#include "engine/core/system_keys.h"
+#include "types/core/rows.h"
+#include "types/core/sorted_set_rows.h"
 
 namespace metastore::types {
-
-using engine::Family;
 
 namespace {
 
 // Bytes before the name in a row's key.
-constexpr size_t kRowHead = 8 + 8;
+constexpr size_t kRowHead = 8;
 // As in keyspace_rows.h: SCAN's cursors have 53 bits.
 constexpr int kCursorShift = 64 - 53;
 // How many elements a draw looks at on average, and the most that it expects: with a mean of 16
@@ -32,21 +31,18 @@ constexpr int kStepsBeforeSeek = 8;
 
 uint64_t HashOf(std::string_view name) { return XXH3_64bits(name.data(), name.size()); }
 
-std::string RowBound(uint64_t id, uint64_t hash) {
-  std::string key = ElementPrefix(Family::kData, id);
+std::string RowBound(uint64_t hash) {
+  std::string key;
   PutBig64(&key, hash);
   return key;
 }
 
-uint64_t RowHash(std::string_view row) { return ReadBig64(row.data() + 8); }
-std::string_view RowName(std::string_view row) {
-  CHECK_GE(row.size(), kRowHead);
-  return row.substr(kRowHead);
-}
+uint64_t RowHash(std::string_view row) { return ReadBig64(row.data()); }
 
-std::unique_ptr<engine::Iterator> Rows(const engine::View& view, uint64_t id) {
-  const std::string begin = ElementPrefix(Family::kData, id);
-  return view.NewIterator(Family::kData, begin, engine::PrefixEnd(begin));
+bool IsStale(const engine::View& view, uint64_t id, std::string_view name, std::string_view score) {
+  if (score.size() != kScoreBytes) return false;
+  const std::string place = PlaceOf(name, std::bit_cast<double>(ReadBig64(score.data())));
+  return !Tree(view, id, TreeKind::kScores).Get(place, nullptr);
 }
 
 bool TakeElement(std::string_view* rest, Element* element) {
@@ -69,13 +65,16 @@ Status CheckElements(const engine::View& view, const CollectionHeader& header,
   uint64_t count = 0;
   if (header.spread()) {
     if (!rest.empty()) return Status::Corruption("a record with elements that has rows, too");
-    auto it = Rows(view, header.id);
-    for (it->Seek({}); it->Valid(); it->Next(), ++count) {
+    auto it = Rows(view, header).NewIterator();
+    for (it->Seek({}); it->Valid(); it->Next()) {
       if (it->key().size() < kRowHead) return Status::Corruption("a row without a name");
       const std::string_view name = it->key().substr(kRowHead);
       if (HashOf(name) != RowHash(it->key())) {
         return Status::Corruption("a row that is stored under the wrong hash");
       }
+      if ((header.traits & kMayHaveStale) != 0 && IsStale(view, header.id, name, it->value()))
+        continue;
+      ++count;
       RETURN_IF_ERROR(check(name, it->value()));
     }
   } else {
@@ -93,36 +92,66 @@ Status CheckElements(const engine::View& view, const CollectionHeader& header,
                             std::to_string(header.count));
 }
 
-std::string ElementRow(uint64_t collection_id, std::string_view name) {
-  std::string row;
-  row.reserve(kRowHead + name.size());
-  PutBig64(&row, collection_id);
-  PutBig64(&row, HashOf(name));
-  row.append(name);
-  return row;
+std::string ElementKey(std::string_view name) {
+  std::string key;
+  key.reserve(kRowHead + name.size());
+  PutBig64(&key, HashOf(name));
+  key.append(name);
+  return key;
+}
+
+std::string_view ElementName(std::string_view key) {
+  CHECK_GE(key.size(), kRowHead);
+  return key.substr(kRowHead);
+}
+
+void EraseIfStale(engine::Txn& txn, uint64_t collection_id, std::string_view place) {
+  WritableTree members(txn, collection_id, TreeKind::kElements);
+  const std::string key = ElementKey(MemberOf(place));
+  std::string score;
+  if (members.Get(key, &score) && IsStale(txn, collection_id, MemberOf(place), score))
+    members.Erase(key);
+}
+
+bool Elements::HasStale() const {
+  return (header_.traits & kMayHaveStale) != 0 &&
+         Tree(view_, header_.id, TreeKind::kElements).size() != header_.count;
 }
 
 bool Elements::Get(std::string_view name, std::string* value) const {
-  if (header_.spread()) return view_.Get(Family::kData, ElementRow(header_.id, name), value);
+  if (header_.spread()) {
+    if (!HasStale()) return Rows(view_, header_).Get(ElementKey(name), value);
+    std::string score;
+    if (value == nullptr) value = &score;
+    return Rows(view_, header_).Get(ElementKey(name), value) &&
+           !IsStale(view_, header_.id, name, *value);
+  }
   std::string_view rest = rest_;
   for (Element element; TakeElement(&rest, &element);) {
     if (element.name != name) continue;
-    value->assign(element.value);
+    if (value != nullptr) value->assign(element.value);
     return true;
   }
   return false;
 }
 
-bool Elements::Contains(std::string_view name) const {
-  std::string value;
-  return Get(name, &value);
-}
+bool Elements::Contains(std::string_view name) const { return Get(name, nullptr); }
 
 void Elements::ForEach(const VisitElement& visit) const {
+  if (header_.paged) {
+    const bool has_stale = HasStale();
+    for (TreeCursor it = Tree(view_, header_.id, TreeKind::kElements).At(0); it.Valid();
+         it.Next()) {
+      const std::string_view name = ElementName(it.key());
+      if (has_stale && IsStale(view_, header_.id, name, it.value())) continue;
+      if (!visit(name, it.value())) return;
+    }
+    return;
+  }
   if (header_.spread()) {
-    auto it = Rows(view_, header_.id);
+    auto it = Rows(view_, header_).NewIterator();
     for (it->Seek({}); it->Valid(); it->Next()) {
-      if (!visit(RowName(it->key()), it->value())) return;
+      if (!visit(ElementName(it->key()), it->value())) return;
     }
     return;
   }
@@ -138,14 +167,16 @@ uint64_t Elements::Scan(uint64_t cursor, uint64_t limit, const VisitElement& vis
     return 0;
   }
   if (cursor > UINT64_MAX >> kCursorShift) return 0;
-  auto it = Rows(view_, header_.id);
+  auto it = Rows(view_, header_).NewIterator();
+  const bool has_stale = HasStale();
   uint64_t seen = 0, last = 0;
-  for (it->Seek(RowBound(header_.id, cursor << kCursorShift)); it->Valid(); it->Next()) {
+  for (it->Seek(RowBound(cursor << kCursorShift)); it->Valid(); it->Next()) {
     const uint64_t place = RowHash(it->key()) >> kCursorShift;
     if (seen >= limit && place != last) return place;
     last = place;
     ++seen;
-    if (!visit(RowName(it->key()), it->value())) break;
+    if (has_stale && IsStale(view_, header_.id, ElementName(it->key()), it->value())) continue;
+    if (!visit(ElementName(it->key()), it->value())) break;
   }
   return 0;
 }
@@ -161,14 +192,21 @@ void Elements::Pick(Random& random, const VisitElement& visit) const {
     });
     return;
   }
+  if (header_.paged) {
+    const TreeCursor it =
+        Tree(view_, header_.id, TreeKind::kElements).At(random.Uniform(header_.count));
+    visit(ElementName(it.key()), it.value());
+    return;
+  }
+  // Few hashes begin with given random bits. Retrying in proportion to their number is uniform.
   const int bits = std::bit_width(header_.count / kMeanBucket);
-  auto it = Rows(view_, header_.id);
+  auto it = Rows(view_, header_).NewIterator();
   for (;;) {
     // The bucket's elements, and whether it comes up as often as it has of them.
     const uint64_t bucket = bits == 0 ? 0 : random.Next() >> (64 - bits);
     const uint64_t width = bits == 0 ? 0 : uint64_t{1} << (64 - bits);
     const uint64_t first = bucket * width;
-    const std::string begin = RowBound(header_.id, first);
+    const std::string begin = RowBound(first);
     uint64_t size = 0;
     for (it->Seek(begin); it->Valid(); it->Next(), ++size) {
       if (bits != 0 && RowHash(it->key()) - first >= width) break;
@@ -176,7 +214,7 @@ void Elements::Pick(Random& random, const VisitElement& visit) const {
     uint64_t place = random.Uniform(bits == 0 ? size : std::max(size, kMaxBucket));
     if (place >= size) continue;
     for (it->Seek(begin); place > 0; --place) it->Next();
-    visit(RowName(it->key()), it->value());
+    visit(ElementName(it->key()), it->value());
     return;
   }
 }
@@ -187,6 +225,14 @@ void Elements::PickDistinct(uint64_t limit, Random& random, const VisitElement& 
     return;
   }
   if (limit == 0) return;
+  if (header_.paged) {
+    TreeCursor it(Tree(view_, header_.id, TreeKind::kElements));
+    for (const uint64_t rank : RandomSubset(header_.count, limit, random)) {
+      it.MoveTo(rank);
+      if (!visit(ElementName(it.key()), it.value())) return;
+    }
+    return;
+  }
   if (!header_.spread() || limit > header_.count / kDrawRows) {
     // A large share: one walk over all costs less than as many draws.
     const std::vector<uint64_t> chosen = RandomSubset(header_.count, limit, random);
@@ -216,7 +262,8 @@ ElementCursor::ElementCursor(const Elements& elements, PlaceOf place_of) {
     constexpr uint64_t kIteratorBytes = 8 << 10;
     MemoryBudget::Hold(kIteratorBytes + elements.header_.peak_bytes);
     id_ = elements.header_.id;
-    rows_ = Rows(elements.view_, id_);
+    if (elements.HasStale()) stale_in_ = &elements.view_;
+    rows_ = Rows(elements.view_, elements.header_).NewIterator();
     rows_->Seek({});
   } else {
     MemoryBudget::Hold(elements.header_.count * MemoryBudget::kElementBytes);
@@ -241,10 +288,14 @@ void ElementCursor::Load() {
     element_ = packed_[next_packed_].element;
     return;
   }
+  while (stale_in_ != nullptr && rows_->Valid() &&
+         IsStale(*stale_in_, id_, ElementName(rows_->key()), rows_->value())) {
+    rows_->Next();
+  }
   valid_ = rows_->Valid();
   if (!valid_) return;
   place_ = RowHash(rows_->key());
-  element_ = {RowName(rows_->key()), rows_->value()};
+  element_ = {ElementName(rows_->key()), rows_->value()};
 }
 
 void ElementCursor::Next() {
@@ -262,7 +313,7 @@ void ElementCursor::SkipTo(const ElementCursor& other) {
     if (rows_ == nullptr || steps < kStepsBeforeSeek) {
       Next();
     } else {
-      rows_->Seek(RowBound(id_, other.place_).append(other.name()));
+      rows_->Seek(RowBound(other.place_).append(other.name()));
       Load();
     }
   }
@@ -290,26 +341,20 @@ size_t WritableElements::FindPacked(std::string_view name) const {
 bool WritableElements::Get(std::string_view name, std::string* value) const {
   const CollectionHeader& header = collection_.header();
   if (header.spread()) {
-    return collection_.txn().Get(Family::kData, ElementRow(header.id, name), value);
+    return Elements(collection_.txn(), header, {}).Get(name, value);
   }
   const size_t i = FindPacked(name);
   if (i == packed_.size()) return false;
-  value->assign(packed_[i].value);
+  if (value != nullptr) value->assign(packed_[i].value);
   return true;
 }
 
-bool WritableElements::Contains(std::string_view name) const {
-  std::string value;
-  return Get(name, &value);
-}
+bool WritableElements::Contains(std::string_view name) const { return Get(name, nullptr); }
 
 bool WritableElements::Put(std::string_view name, std::string_view value) {
   CollectionHeader& header = collection_.header();
   if (header.spread()) {
-    const std::string row = ElementRow(header.id, name);
-    std::string old;
-    const bool is_new = !collection_.txn().Get(Family::kData, row, &old);
-    collection_.txn().Put(Family::kData, row, std::string(value));
+    const bool is_new = WritableRows(collection_.txn(), header).Upsert(ElementKey(name), value);
     if (is_new) ++header.count;
     header.Grew(std::max(name.size(), value.size()));
     return is_new;
@@ -330,7 +375,7 @@ bool WritableElements::Put(std::string_view name, std::string_view value) {
 void WritableElements::Insert(size_t position, std::string_view name, std::string_view value) {
   CollectionHeader& header = collection_.header();
   if (header.spread()) {
-    collection_.txn().Put(Family::kData, ElementRow(header.id, name), std::string(value));
+    WritableRows(collection_.txn(), header).Put(ElementKey(name), value);
   } else {
     packed_.insert(packed_.begin() + static_cast<ptrdiff_t>(position), {name, value});
     packed_bytes_ += PackedBytes(name, value);
@@ -343,10 +388,7 @@ void WritableElements::Insert(size_t position, std::string_view name, std::strin
 bool WritableElements::Erase(std::string_view name) {
   CollectionHeader& header = collection_.header();
   if (header.spread()) {
-    const std::string row = ElementRow(header.id, name);
-    std::string old;
-    if (!collection_.txn().Get(Family::kData, row, &old)) return false;
-    collection_.txn().Delete(Family::kData, row);
+    if (!WritableRows(collection_.txn(), header).Erase(ElementKey(name))) return false;
   } else {
     const size_t i = FindPacked(name);
     if (i == packed_.size()) return false;
@@ -363,14 +405,15 @@ void WritableElements::SpreadIfLarge() {
   if (packed_.size() <= kMaxPackedElements && packed_bytes_ <= kMaxPackedBytes) return;
   collection_.Spread();
   for (const Element& element : packed_) {
-    collection_.txn().Put(Family::kData, ElementRow(header.id, element.name),
-                          std::string(element.value));
+    WritableRows(collection_.txn(), header).Put(ElementKey(element.name), element.value);
   }
   packed_.clear();
 }
 
 void WritableElements::Clear() {
   collection_.header().id = 0;
+  collection_.header().paged = false;
+  collection_.header().traits &= ~kMayHaveStale;
   collection_.header().count = 0;
   packed_.clear();
   packed_bytes_ = 0;
@@ -379,7 +422,7 @@ void WritableElements::Clear() {
 void WritableElements::Save(std::optional<int64_t> field_deadline_ms,
                             std::string_view spread_rest) {
   if (collection_.header().spread()) {
-    collection_.Save(spread_rest, field_deadline_ms);
+    collection_.Save(collection_.header().paged ? "" : spread_rest, field_deadline_ms);
     return;
   }
   std::string rest;

@@ -3,12 +3,14 @@
 // spread.
 //
 //   packed rest := (name:bytes value:bytes) × count
-//   spread row  := Family::kData  id:be64 hash:be64 name → value       hash: XXH3_64(name)
+//   spread row  := hash:be64 name → value       (rows.h)   hash: XXH3_64(name)
 //
-// The order of hashes makes two things cheap. A cursor of SCAN's family is a place in it: the same
-// on every node, and what is there throughout is seen whatever else comes and goes. And a random
-// element is found without reading the others: the elements whose hash begins with some random
-// bits are few, and drawing again in proportion to their number makes the draw uniform.
+// A cursor of SCAN's family is a position in the order of hashes, so it is valid on every node and
+// across any writes.
+//
+// Removing a long range from a sorted set only detaches it from the tree of scores. Its members
+// stay here until the sweep reaches them. Such a member is *stale*: it has no row among the scores,
+// and readers skip it.
 #pragma once
 
 #include <compare>
@@ -27,9 +29,12 @@
 
 namespace metastore::types {
 
-// A draw from a spread collection costs as much as walking over so many of its rows: 40 µs against
-// 0.3 µs each, in a set of 200,000 members.
+// A draw from an unpaged collection costs as much as walking over so many of its rows: 40 µs
+// against 0.3 µs each, in a set of 200,000 members.
 inline constexpr uint64_t kDrawRows = 128;
+
+// A bit of CollectionHeader::traits: the collection may have stale members.
+inline constexpr uint8_t kMayHaveStale = 0x20;
 
 struct Element {
   std::string_view name;
@@ -49,6 +54,7 @@ class Elements {
   uint64_t count() const { return header_.count; }
   const CollectionHeader& header() const { return header_; }
 
+  // `value` may be null.
   bool Get(std::string_view name, std::string* value) const;
   bool Contains(std::string_view name) const;
   void ForEach(const VisitElement& visit) const;
@@ -62,6 +68,8 @@ class Elements {
 
  private:
   friend class ElementCursor;
+  bool HasStale() const;
+
   const engine::View& view_;
   const CollectionHeader header_;
   const std::string_view rest_;
@@ -98,6 +106,7 @@ class ElementCursor {
   };
   void Load();
 
+  const engine::View* stale_in_ = nullptr;  // set if members may be stale
   uint64_t id_ = 0;
   std::unique_ptr<engine::Iterator> rows_;  // of a spread collection
   std::vector<Packed> packed_;
@@ -154,7 +163,11 @@ Status CheckElements(
     const engine::View& view, const CollectionHeader& header, std::string_view rest,
     const std::function<Status(std::string_view name, std::string_view value)>& check);
 
-// Where a set, hash or sorted set keeps the element of that name once it is spread.
-std::string ElementRow(uint64_t collection_id, std::string_view name);
+// The key of an element in the Rows of a spread set, hash or sorted set, and the reverse.
+std::string ElementKey(std::string_view name);
+std::string_view ElementName(std::string_view key);
+
+// For a detached row of a sorted set's scores. The member stays if it has been added again.
+void EraseIfStale(engine::Txn& txn, uint64_t collection_id, std::string_view place);
 
 }  // namespace metastore::types

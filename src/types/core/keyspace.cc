@@ -9,8 +9,10 @@
 #include "base/coding.h"
 #include "base/memory_budget.h"
 #include "engine/core/system_keys.h"
+#include "types/core/conversion.h"
 #include "types/core/keyspace_rows.h"
 #include "types/core/watch.h"
+#include "types/tree/whole_trees.h"
 
 namespace metastore::types {
 
@@ -65,6 +67,17 @@ std::string_view TypeName(Type type) {
       return "stream";
   }
   CHECK_MSG(false, "a record of an unknown type");
+}
+
+std::span<const TreeKind> TreesOf(Type type) {
+  static constexpr TreeKind kOfZset[] = {TreeKind::kElements, TreeKind::kScores};
+  static constexpr TreeKind kOfHash[] = {TreeKind::kElements, TreeKind::kDeadlines};
+  static constexpr TreeKind kOfStream[] = {TreeKind::kElements, TreeKind::kGroups};
+  static constexpr TreeKind kOfOthers[] = {TreeKind::kElements};
+  if (type == Type::kZset) return kOfZset;
+  if (type == Type::kHash) return kOfHash;
+  if (type == Type::kStream) return kOfStream;
+  return kOfOthers;
 }
 
 uint64_t KeyHash(std::string_view key) {
@@ -195,6 +208,7 @@ void WritableKey::Load() {
   field_deadline_ms_ = header.field_deadline_ms;
   type_ = header.type;
   collection_id_ = found_->collection_id();
+  if (collection_id_ != 0) layout_ = Record::Layout(found_->payload());
 }
 
 // Makes the expiry index and the counters follow a record that comes, changes or goes.
@@ -229,13 +243,16 @@ void WritableKey::Put(const Header& header, std::string_view payload) {
     return;
   }
   const uint64_t id = Record::CollectionId(header, payload);
-  if (collection_id_ != 0 && collection_id_ != id) Bury(txn_, collection_id_, type_);
+  if (collection_id_ != 0 && collection_id_ != id) Bury(txn_, collection_id_, type_, layout_);
   Header stored = header;
   stored.version = txn_.NewVersion();
   // `payload` may point into found_, which therefore stays.
   txn_.Put(Family::kMeta, meta_key_, Record::Encode(stored, payload));
   const bool is_new = !exists_;
+  const bool has_new_id = id != collection_id_;
+  if (id != 0) layout_ = Record::Layout(payload);
   Follow(true, stored, id);
+  if (has_new_id && Record::IsUnpaged(header, payload)) RequestConversion(txn_);
   Tell();
   if (is_new) txn_.events().NotifyNew(db_, UserKeyOf(meta_key_));
 }
@@ -248,7 +265,7 @@ void WritableKey::SetDeadline(std::optional<int64_t> deadline_ms) {
 }
 
 void WritableKey::Delete() {
-  if (collection_id_ != 0) Bury(txn_, collection_id_, type_);
+  if (collection_id_ != 0) Bury(txn_, collection_id_, type_, layout_);
   Release();
 }
 
@@ -308,7 +325,11 @@ void Copy(Txn& txn, int db, std::string_view from, int to_db, std::string_view t
   std::string payload(source->payload());
   if (const uint64_t id = source->collection_id(); id != 0) {
     const uint64_t copy = txn.NewVersion();
-    for (Family family : {Family::kData, Family::kIndex}) CopyElements(txn, family, id, copy);
+    if (Record::Layout(payload) == kPaged) {
+      CopyTrees(txn, id, copy, TreesOf(source->header().type));
+    } else {
+      for (Family family : {Family::kData, Family::kIndex}) CopyElements(txn, family, id, copy);
+    }
     std::string copy_id;
     PutBig64(&copy_id, copy);
     payload.replace(1, copy_id.size(), copy_id);

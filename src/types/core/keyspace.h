@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -43,6 +44,13 @@ enum class StringForm : uint8_t {
 // spread string has; its id (be64) follows then. All else of the payload is
 // types/core/collection.h's.
 inline constexpr uint8_t kSpread = 0x01;
+// Further bits of that byte give the layout of what is spread. Neither: plain RocksDB rows.
+inline constexpr uint8_t kPaged = 0x80;      // trees of pages
+inline constexpr uint8_t kSingleRow = 0x40;  // a string in one row
+
+enum class TreeKind : uint8_t;
+// The trees that a paged collection can have; the elements come first.
+std::span<const TreeKind> TreesOf(Type type);
 
 // What is known of a key before its payload.
 struct Header {
@@ -71,6 +79,13 @@ class Record {
   // The same, and CHECKs it.
   static Header TakeHeader(std::string_view* bytes);
   static uint64_t CollectionId(const Header& header, std::string_view payload);
+  // kPaged, kSingleRow or 0, for a record with a collection id.
+  static uint8_t Layout(std::string_view payload) { return payload[0] & (kPaged | kSingleRow); }
+  // Whether this is a collection that awaits conversion (conversion.h).
+  static bool IsUnpaged(const Header& header, std::string_view payload) {
+    return header.type != Type::kString && CollectionId(header, payload) != 0 &&
+           Layout(payload) == 0;
+  }
 
  private:
   std::string bytes_;
@@ -145,6 +160,7 @@ class WritableKey {
   std::optional<int64_t> deadline_ms_;
   std::optional<int64_t> field_deadline_ms_;
   Type type_ = Type::kString;
+  uint8_t layout_ = 0;
   uint64_t collection_id_ = 0;
 };
 

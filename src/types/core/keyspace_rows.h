@@ -63,6 +63,6 @@ inline uint8_t PrefixOf(const engine::View& view, int db) {
 }
 
 // The elements of a collection that no key has any more wait for Reclaim.
-void Bury(engine::Txn& txn, uint64_t id, Type type);
+void Bury(engine::Txn& txn, uint64_t id, Type type, uint8_t layout);
 
 }  // namespace metastore::types

@@ -7,6 +7,7 @@
 #include "base/coding.h"
 #include "base/memory_budget.h"
 #include "engine/core/system_keys.h"
+#include "types/core/conversion.h"
 #include "types/core/keyspace.h"
 
 namespace metastore::types {
@@ -283,7 +284,7 @@ void WritableRanked::PutAll(const Runs& runs) {
 }
 
 void WritableRanked::Insert(std::string_view key, std::string_view value) {
-  txn_.Put(family_, RowKey(key), std::string(value));
+  PutUnpaged(txn_, family_, RowKey(key), std::string(value));
   Runs runs = FindAll(key);
   for (Run& run : runs) ++run.rows;
   PutAll(runs);
@@ -293,14 +294,14 @@ void WritableRanked::Insert(std::string_view key, std::string_view value) {
 }
 
 void WritableRanked::Replace(std::string_view key, std::string_view value) {
-  txn_.Put(family_, RowKey(key), std::string(value));
+  PutUnpaged(txn_, family_, RowKey(key), std::string(value));
 }
 
 void WritableRanked::Erase(std::string_view key) {
   Runs runs = FindAll(key);
   const Run& block = runs[0];
   const bool at_end = block.rows <= Least(kBlock) && IsAtEnd(block, key);
-  txn_.Delete(family_, RowKey(key));
+  DeleteUnpaged(txn_, family_, RowKey(key));
   for (Run& run : runs) {
     CHECK_GT(run.rows, 0u);
     --run.rows;
@@ -327,8 +328,8 @@ void WritableRanked::Move(std::string_view from, std::string_view to, std::strin
     ++new_run.rows;
     ++changed;
   }
-  txn_.Delete(family_, RowKey(from));
-  txn_.Put(family_, RowKey(to), std::string(value));
+  DeleteUnpaged(txn_, family_, RowKey(from));
+  PutUnpaged(txn_, family_, RowKey(to), std::string(value));
   for (int i = 0; i < changed; ++i) {
     Put(kCountsUpwards[i], left[i]);
     Put(kCountsUpwards[i], entered[i]);
@@ -386,7 +387,7 @@ void WritableRanked::EraseRun(std::span<const std::string> keys) {
 
 void WritableRanked::EraseWhole(std::span<const std::string> keys) {
   Runs runs = FindAll(keys.front());
-  for (const std::string& key : keys) txn_.Delete(family_, RowKey(key));
+  for (const std::string& key : keys) DeleteUnpaged(txn_, family_, RowKey(key));
   for (Run& run : runs) {
     CHECK_GE(run.rows, keys.size());
     run.rows -= keys.size();

@@ -1,3 +1,5 @@
+// For unpaged collections only (rows.h); a Tree keeps its own counts.
+//
 // Rows in the order of their keys that can be counted: how many stand before a key, which one
 // stands at a place. Sorted sets have their scores in one, lists that were edited in the middle
 // their elements.

@@ -8,9 +8,11 @@
 #include "base/coding.h"
 #include "base/memory_budget.h"
 #include "engine/core/system_keys.h"
+#include "types/core/elements.h"
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"
 #include "types/core/watch.h"
+#include "types/tree/whole_trees.h"
 
 namespace metastore::types {
 
@@ -20,7 +22,7 @@ using engine::Txn;
 using engine::View;
 
 // Family::kSystem
-//   dead collection := 'c' order:be64  value := type:u8 [id:be64]     absent: the order is the id
+//   dead collection := 'c' order:be64  value := (type | layout):u8 [id:be64]  default id: the order
 //   dead floor      := 'c'             value := order:be64            none that is dead is below
 //   dead prefix     := 'd' prefix:u8   value := stage:u8 version:be64 [next_meta_key]
 //
@@ -46,6 +48,8 @@ constexpr size_t kReclaimRowBytes = 64 << 10;
 struct DeadCollection {
   uint64_t order = 0;
   uint64_t id = 0;
+  Type type = Type::kString;
+  uint8_t layout = 0;
 };
 
 std::vector<DeadCollection> DeadCollections(const View& view, size_t limit) {
@@ -60,6 +64,8 @@ std::vector<DeadCollection> DeadCollections(const View& view, size_t limit) {
     std::string_view rest = it->key().substr(prefix.size());
     std::string_view value = it->value().substr(1);
     DeadCollection one;
+    one.layout = Record::Layout(it->value());
+    one.type = static_cast<Type>(it->value()[0] ^ one.layout);
     CHECK(TakeBig64(&rest, &one.order));
     if (!TakeBig64(&value, &one.id)) one.id = one.order;
     dead.push_back(one);
@@ -91,7 +97,14 @@ void RemoveDeadCollections(Txn& txn) {
   const std::vector<DeadCollection> collections = DeadCollections(txn, kReclaimCollections);
   if (collections.empty()) return;
   for (const DeadCollection& dead : collections) {
-    for (Family family : {Family::kData, Family::kIndex}) RemoveElements(txn, family, dead.id);
+    if (dead.layout == kPaged) {
+      DeleteTrees(txn, dead.id, TreesOf(dead.type));
+    } else if (dead.layout == kSingleRow) {
+      txn.Delete(Family::kData,
+                 ElementPrefix(Family::kData, dead.id).append(sizeof(uint32_t), '\0'));
+    } else {
+      for (Family family : {Family::kData, Family::kIndex}) RemoveElements(txn, family, dead.id);
+    }
     txn.Delete(Family::kSystem, engine::DeadCollectionKey(dead.order));
   }
   std::string floor;
@@ -155,18 +168,18 @@ void DeleteOneByOne(Txn& txn, int db) {
 
 // Queues some of the spread collections below a dead prefix; true when none is left.
 bool BuryCollections(Txn& txn, DeadPrefix* dead) {
-  std::vector<std::pair<uint64_t, Type>> found;
+  std::vector<DeadCollection> found;
   auto it = txn.NewIterator(Family::kMeta, PrefixBytes(dead->prefix), PrefixRangeEnd(dead->prefix));
   size_t seen = 0;
   for (it->Seek(dead->next_meta_key); it->Valid() && seen < kReclaimRecords; it->Next(), ++seen) {
     std::string_view payload = it->value();
     const Header header = Record::TakeHeader(&payload);
     const uint64_t id = Record::CollectionId(header, payload);
-    if (id != 0) found.emplace_back(id, header.type);
+    if (id != 0) found.push_back({0, id, header.type, Record::Layout(payload)});
   }
   const bool done = !it->Valid();
   if (!done) dead->next_meta_key = it->key();
-  for (const auto& [id, type] : found) Bury(txn, id, type);
+  for (const DeadCollection& one : found) Bury(txn, one.id, one.type, one.layout);
   return done;
 }
 
@@ -192,8 +205,8 @@ void Advance(Txn& txn, uint64_t now, DeadPrefix* dead) {
 
 }  // namespace
 
-void Bury(Txn& txn, uint64_t id, Type type) {
-  std::string value(1, static_cast<char>(type));
+void Bury(Txn& txn, uint64_t id, Type type, uint8_t layout) {
+  std::string value(1, static_cast<char>(static_cast<uint8_t>(type) | layout));
   PutBig64(&value, id);
   txn.Put(Family::kSystem, engine::DeadCollectionKey(txn.NewVersion()), std::move(value));
 }
@@ -225,11 +238,14 @@ void FlushDatabase(Txn& txn, int db) {
 }
 
 bool NeedsReclaim(const View& view) {
-  return !DeadPrefixes(view).empty() || !DeadCollections(view, 1).empty();
+  return !DeadPrefixes(view).empty() || !DeadCollections(view, 1).empty() || HasDetached(view);
 }
 
 void Reclaim(Txn& txn) {
   RemoveDeadCollections(txn);
+  if (txn.machine_version() >= engine::kPagedCollections) {
+    SweepDetached(txn, [&](uint64_t id, std::string_view place) { EraseIfStale(txn, id, place); });
+  }
   const uint64_t now = txn.NewVersion();
   const auto& live = txn.databases().prefix;
   for (DeadPrefix& dead : DeadPrefixes(txn)) {

@@ -1,0 +1,143 @@
+// Page: a node of a counted B+tree (types/tree/tree.h), and the edits that change it.
+//
+// RocksDB stores a page as a value followed by merge operands that hold edits, so changing one
+// element writes about as many bytes as the element has.
+//
+//   key   := Family::kData  collection:be64 number:be64
+//   page  := level:u8 allocated:varint entry*                    level 0: a leaf
+//   entry := key_size:varint (value_size * 2 + external):varint key value
+//   value := in a branch: child:be64 rows:be64
+//   edit  := kind:u8 index:varint amount:varint data:bytes
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/coding.h"
+
+namespace metastore::engine {
+
+struct PageId {
+  uint64_t collection = 0;  // never 0 for a stored page
+  uint64_t number = 0;
+
+  std::string Key() const;
+  // The server assigns both numbers, so clients cannot choose collisions. Part of the digest.
+  uint64_t Hash() const {
+    uint64_t hash = collection * 0x9e3779b97f4a7c15 + number;
+    hash = (hash ^ hash >> 32) * 0xbf58476d1ce4e5b9;
+    return hash ^ hash >> 29;
+  }
+  friend bool operator==(const PageId&, const PageId&) = default;
+};
+
+struct PageEdit {
+  // Stored: never renumber.
+  enum Kind : uint8_t {
+    kCreate = 0,    // Replaces the page: level `index`, `amount` allocated, entries `data`.
+    kSplice = 1,    // Replaces `amount` entries at `index` with the entries `data`.
+    kSetValue = 2,  // Sets the value at `index` to `data`; `amount` is 1 if it is external.
+    kAddRows = 3,   // Adds `amount` to the rows of child `index`.
+    kSubtractRows = 4,
+    kAllocate = 5,  // Increments `allocated`.
+    kDelete = 6,    // Never stored as an edit.
+  };
+  Kind kind;
+  uint64_t index = 0;
+  uint64_t amount = 0;
+  std::string_view data = {};  // must not point into the edited page
+
+  void AppendTo(std::string* out) const;
+};
+
+class Page {
+ public:
+  struct Entry {
+    std::string_view key;
+    std::string_view value;
+    bool external = false;  // the value refers to a row of its own
+
+    void AppendTo(std::string* out) const;
+  };
+  static constexpr size_t kChildBytes = 16;
+
+  Page() = default;
+  // The copy has capacity for a few more entries.
+  Page(const Page& other);
+  Page& operator=(const Page&) = delete;
+
+  // These return false for bytes that break the grammar; the page is then unusable.
+  [[nodiscard]] bool Decode(std::string_view encoded);
+  [[nodiscard]] bool Apply(const PageEdit& edit);
+  [[nodiscard]] bool ApplyAll(std::string_view edits);
+  void AppendTo(std::string* out) const;
+
+  uint8_t level() const { return level_; }
+  bool leaf() const { return level_ == 0; }
+  // In a root: how many page numbers its tree has used.
+  uint64_t allocated() const { return allocated_; }
+  size_t size() const { return ends_.size(); }
+  size_t bytes() const { return bytes_.size(); }
+  size_t memory_bytes() const {
+    return sizeof(Page) + bytes_.capacity() + ends_.capacity() * sizeof(uint32_t);
+  }
+
+  Entry operator[](size_t index) const {
+    const char* at = bytes_.data() + Begin(index);
+    const size_t key_size = ReadSize(&at);
+    const size_t tagged = ReadSize(&at);
+    return {{at, key_size}, {at + key_size, tagged >> 1}, (tagged & 1) != 0};
+  }
+  // The encoded entries [first, end).
+  std::string_view Slice(size_t first, size_t end) const {
+    return {bytes_.data() + Begin(first), Begin(end) - Begin(first)};
+  }
+  // In a leaf: the first entry whose key is not below `key`.
+  size_t LowerBound(std::string_view key) const;
+
+  // Leaf entries in the whole subtree, and before the entry `index`.
+  uint64_t rows() const { return leaf() ? size() : rows_; }
+  uint64_t RowsBefore(size_t index) const;
+
+  // The rest is for branches. An entry's key is its child's lower bound; the first is ignored.
+  uint64_t ChildNumber(size_t index) const {
+    return ReadBig64(bytes_.data() + ends_[index] - kChildBytes);
+  }
+  uint64_t ChildRows(size_t index) const {
+    return ReadBig64(bytes_.data() + ends_[index] - sizeof(uint64_t));
+  }
+  size_t ChildFor(std::string_view key) const;
+  // Makes *rank relative to the child. A rank of rows() belongs to the last child.
+  size_t ChildAt(uint64_t* rank) const;
+
+ private:
+  // A varint that Splice has validated.
+  static size_t ReadSize(const char** at) {
+    size_t size = 0;
+    for (int shift = 0;; shift += 7) {
+      const size_t byte = static_cast<uint8_t>(*(*at)++);
+      size |= (byte & 0x7f) << shift;
+      if (byte < 0x80) [[likely]] {
+        return size;
+      }
+    }
+  }
+  size_t Begin(size_t index) const { return index == 0 ? 0 : ends_[index - 1]; }
+  bool Splice(uint64_t index, uint64_t removed, std::string_view entries);
+  bool SetValue(uint64_t index, std::string_view value, bool external);
+  bool AddRows(uint64_t index, uint64_t wrapping_amount);
+
+  std::vector<char> bytes_;
+  std::vector<uint32_t> ends_;  // of each entry in bytes_
+  uint64_t rows_ = 0;
+  uint64_t allocated_ = 0;
+  uint8_t level_ = 0;
+};
+
+// Shared by the cache and the readers on any thread, which may outlast an eviction.
+using PageRef = std::shared_ptr<const Page>;
+
+}  // namespace metastore::engine

@@ -1,0 +1,44 @@
+// How pages and their edits are stored in RocksDB.
+#pragma once
+
+#include <rocksdb/db.h>
+
+#include <memory>
+
+#include "engine/core/page.h"
+#include "engine/pages/page_cache.h"
+
+namespace metastore::engine {
+
+// What an operand costs a reader beyond its bytes; part of StoredPage::edit_bytes.
+inline constexpr uint32_t kOperandBytes = 32;
+
+// Every process that opens Family::kData needs it.
+std::shared_ptr<rocksdb::MergeOperator> NewPageMerger();
+
+// The committed pages of one database. Any thread. A failed read is fatal.
+class PageStore {
+ public:
+  explicit PageStore(size_t cache_bytes) : cache_(cache_bytes) {}
+  void Attach(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family) {
+    db_ = db;
+    family_ = family;
+  }
+
+  // `snapshot` is the one of `commit`, or null with PageCache::kLatest.
+  PageRef Get(const PageId& id, const rocksdb::Snapshot* snapshot, uint64_t commit);
+  // The latest page, for the apply role to change.
+  StoredPage TakeForEdit(const PageId& id);
+
+  PageCache& cache() { return cache_; }
+  rocksdb::ColumnFamilyHandle* family() const { return family_; }
+
+ private:
+  StoredPage Read(const PageId& id, const rocksdb::Snapshot* snapshot) const;
+
+  PageCache cache_;
+  rocksdb::DB* db_ = nullptr;
+  rocksdb::ColumnFamilyHandle* family_ = nullptr;
+};
+
+}  // namespace metastore::engine

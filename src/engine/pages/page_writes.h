@@ -1,0 +1,82 @@
+// PageWrites: the page edits of a Txn. Apply role.
+//
+// The edits are what counts. A changed page is kept decoded as well, but can be rebuilt from the
+// committed page and the edits. So a rollback only truncates the edits, and a command that touches
+// a million pages needs memory in proportion to its edits, which its budget covers.
+#pragma once
+
+#include <rocksdb/write_batch.h>
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "engine/core/page.h"
+#include "engine/pages/page_store.h"
+#include "engine/pages/page_table.h"
+
+namespace metastore::engine {
+
+class PageWrites {
+ public:
+  // Decoded pages beyond this size are dropped, unless their edits are about as large.
+  static constexpr size_t kMaxDecodedBytes = 16 << 20;
+
+  void Attach(PageStore* store) { store_ = store; }
+
+  PageRef Get(const PageId& id);
+  // Returns the new Page::bytes.
+  size_t Edit(const PageId& id, const PageEdit& edit);
+  // Deletes the changed pages whose keys are in [from, to).
+  void DeleteRange(std::string_view from, std::string_view to);
+
+  void SetSavePoint() { save_points_.push_back({++serial_, changes_.size(), undo_.size()}); }
+  void RollbackToSavePoint();
+  void PopSavePoint() {
+    save_points_.pop_back();
+    if (save_points_.empty()) undo_.clear();
+  }
+
+  bool empty() const { return changes_.empty(); }
+  // May be repeated, also after further edits.
+  void AddTo(rocksdb::WriteBatch* batch);
+  // After the batch is written: moves the pages to the cache and forgets the edits.
+  void Publish(uint64_t commit);
+
+ private:
+  struct Change {
+    PageId id;
+    StoredPage decoded = {};
+    std::string edits = {};
+    uint64_t saved_for = 0;  // the last save point that has an Undo
+    bool deleted = false;
+
+    bool creates() const { return !edits.empty() && edits[0] == PageEdit::kCreate; }
+    // Whether to store the page instead of the edits, which bounds the cost of reading it back.
+    bool IsWrittenWhole() const;
+  };
+  struct Undo {
+    size_t change, edit_bytes;
+    bool deleted;
+  };
+  struct SavePoint {
+    uint64_t serial;
+    size_t changes, undo;
+  };
+
+  Change& Touch(const PageId& id);
+  void Decode(Change* change);
+  void DropDecoded();
+
+  PageStore* store_ = nullptr;
+  std::vector<Change> changes_;
+  PageTable<size_t> positions_;  // in changes_
+  std::vector<size_t> decoded_;  // since the last DropDecoded
+  size_t decoded_bytes_ = 0;
+  std::vector<Undo> undo_;
+  std::vector<SavePoint> save_points_;
+  uint64_t serial_ = 0;
+};
+
+}  // namespace metastore::engine

@@ -1,0 +1,127 @@
+#include "replica/state/apply_backlog.h"
+
+#include <algorithm>
+
+#include "commands/core/keys.h"
+#include "engine/core/table_hash.h"
+#include "replica/state/item_check.h"
+#include "types/core/keyspace.h"
+
+namespace metastore::replica {
+namespace {
+
+// These bound the analysis, which runs on the raft thread. Beyond them every read waits.
+constexpr size_t kMaxBusyKeys = 1 << 16;
+constexpr size_t kMaxEntryBytes = 64 << 20;
+
+}  // namespace
+
+void BusyKeys::AddKey(std::string_view key) {
+  all_ |= ++keys_ > kMaxBusyKeys;
+  if (!all_) hashes_.set(engine::TableHash(key) % hashes_.size());
+}
+
+void BusyKeys::Add(const raft::Entry& entry, commands::CommandFinder find_command) {
+  if (all_ || entry.type != raft::EntryType::kNormal || entry.Data().empty()) return;
+  EntryReader reader(entry.Data());
+  all_ = entry.Size() > kMaxEntryBytes || !reader.ReadHeader().ok() ||
+         (time_.now_ms != 0 && time_.expiry_offset_ms != reader.expiry_offset_ms());
+  time_ = {std::max(time_.now_ms, reader.now_ms()), reader.expiry_offset_ms()};
+  Item item;
+  for (BatchHeader header; !all_ && reader.NextBatch(&header).ok();) {
+    while (!all_ && reader.NextItem(&item).ok()) Add(item, find_command);
+  }
+}
+
+void BusyKeys::Add(const Item& item, commands::CommandFinder find_command) {
+  const Result<const commands::CommandSpec*> checked = CheckItem(item, find_command);
+  all_ |= !checked.ok();
+  if (all_) return;
+  switch (item.kind) {
+    case ItemKind::kRead:
+    case ItemKind::kReclaim:
+    case ItemKind::kConvert:
+    case ItemKind::kTopology:
+      return;
+    case ItemKind::kExpire:
+    case ItemKind::kExpireFields:
+      for (size_t i = 0; i < item.args.size(); i += 2) {
+        AddKey(item.args[i].substr(types::kMetaKeyHead));
+      }
+      return;
+    case ItemKind::kTransaction: {
+      std::string_view items = item.args[1];
+      for (Item inner; TakeItem(&items, &inner).ok();) Add(inner, find_command);
+      return;
+    }
+    case ItemKind::kWrite:
+      break;
+  }
+  const commands::CommandSpec& spec = **checked;
+  if ((spec.flags & commands::kPubsub) != 0) return;
+  const std::vector<commands::KeyUse> keys = commands::FindKeys(spec, item.args);
+  // A script may write keys that it does not declare, and FLUSHALL declares none.
+  all_ = keys.empty() || (spec.flags & commands::kRunsScript) != 0;
+  for (const commands::KeyUse& key : keys) AddKey(item.args[static_cast<size_t>(key.position)]);
+  // An option such as STORE may be repeated.
+  if ((spec.flags & commands::kMovableKeys) == 0) return;
+  for (const std::string_view argument : item.args) AddKey(argument);
+}
+
+bool BusyKeys::Permits(const engine::View& view, const commands::CommandSpec& spec,
+                       commands::Args args) const {
+  constexpr uint32_t kReadsMore = commands::kMovableKeys | commands::kRunsScript |
+                                  commands::kBlocking | commands::kExecutes | commands::kWatches;
+  if (all_ || (spec.flags & commands::kReadonly) == 0 || (spec.flags & kReadsMore) != 0) return false;
+  // A key that the entries expire must look overdue to the View, which then defers the read.
+  if (time_.now_ms != 0 &&
+      (view.now_ms() < time_.now_ms || view.expiry_offset_ms() != time_.expiry_offset_ms)) {
+    return false;
+  }
+  const std::vector<commands::KeyUse> keys = commands::FindKeys(spec, args);
+  return !keys.empty() && std::ranges::none_of(keys, [&](const commands::KeyUse& key) {
+    return hashes_[engine::TableHash(args[static_cast<size_t>(key.position)]) % hashes_.size()];
+  });
+}
+
+void ApplyBacklog::OnCommitted(const std::vector<raft::Entry>& entries) {
+  const MutexLock lock(mutex_);
+  entries_.insert(entries_.end(), entries.begin(), entries.end());
+}
+
+void ApplyBacklog::OnShown(raft::Index index) {
+  const MutexLock lock(mutex_);
+  shown_ = index;
+  while (!entries_.empty() && entries_.front().index <= index) entries_.pop_front();
+  busy_ = nullptr;
+  analysed_ = 0;
+}
+
+void ApplyBacklog::OnGrant(raft::Index index, Lane lane, uint64_t ticket) {
+  const MutexLock lock(mutex_);
+  Grant& grant = grants_[lane];
+  grant = {std::max(grant.index, index), std::max(grant.ticket, ticket)};
+}
+
+std::vector<std::pair<Lane, ReadPermission>> ApplyBacklog::Release(raft::Term unobserved_term) {
+  const MutexLock lock(mutex_);
+  std::vector<std::pair<Lane, ReadPermission>> released;
+  // A gap is a snapshot, which may change any key.
+  if (entries_.empty() || entries_.back().index != shown_ + entries_.size()) return released;
+  const bool unobserved = entries_.front().term == unobserved_term;
+  for (const auto& [lane, grant] : grants_) {
+    if (grant.index <= shown_ || grant.index > entries_.back().index) continue;
+    if (!unobserved && analysed_ < entries_.size()) {
+      auto busy = busy_ ? std::make_shared<BusyKeys>(*busy_) : std::make_shared<BusyKeys>();
+      while (analysed_ < entries_.size()) busy->Add(entries_[analysed_++], find_command_);
+      busy_ = std::move(busy);
+    }
+    if (!unobserved && busy_->all()) break;
+    released.push_back({lane, {.ticket = grant.ticket,
+                               .granted = true,
+                               .busy = unobserved ? std::make_shared<BusyKeys>() : busy_}});
+  }
+  return released;
+}
+
+}  // namespace metastore::replica

@@ -1,0 +1,117 @@
+#include "types/tree/tree.h"
+
+#include "base/check.h"
+#include "base/coding.h"
+
+namespace metastore::types {
+
+using engine::Page;
+using engine::PageRef;
+
+ExternalValue ExternalValue::Decode(std::string_view value) {
+  CHECK_EQ(value.size(), kEncodedBytes);
+  return {ReadBig64(value.data()), ReadBig32(value.data() + sizeof(uint64_t))};
+}
+
+std::string ExternalValue::Encode() const {
+  std::string value;
+  PutBig64(&value, number);
+  PutBig32(&value, static_cast<uint32_t>(size));
+  return value;
+}
+
+std::string EncodeChild(uint64_t number, uint64_t rows) {
+  std::string value;
+  PutBig64(&value, number);
+  PutBig64(&value, rows);
+  return value;
+}
+
+PageRef Tree::Read(uint64_t number) const {
+  PageRef page = view_->GetPage(IdOf(number));
+  CHECK_MSG(page != nullptr, "a page of a collection is missing");
+  return page;
+}
+
+void Tree::ReadExternal(std::string_view reference, std::string* value) const {
+  const std::string key = IdOf(ExternalValue::Decode(reference).number).Key();
+  CHECK_MSG(view_->Get(engine::Family::kData, key, value), "a value of a collection is missing");
+}
+
+PageRef Tree::FindLeaf(std::string_view key, uint64_t* rows_before) const {
+  PageRef page = view_->GetPage(root_);
+  while (page != nullptr && !page->leaf()) {
+    const size_t child = page->ChildFor(key);
+    if (rows_before != nullptr) *rows_before += page->RowsBefore(child);
+    page = Read(page->ChildNumber(child));
+  }
+  return page;
+}
+
+uint64_t Tree::size() const {
+  const PageRef root = view_->GetPage(root_);
+  return root == nullptr ? 0 : root->rows();
+}
+
+bool Tree::Get(std::string_view key, std::string* value) const {
+  const PageRef leaf = FindLeaf(key, nullptr);
+  if (leaf == nullptr) return false;
+  const size_t index = leaf->LowerBound(key);
+  if (index == leaf->size()) return false;
+  const Page::Entry entry = (*leaf)[index];
+  if (entry.key != key) return false;
+  if (value == nullptr) return true;
+  if (entry.external) {
+    ReadExternal(entry.value, value);
+  } else {
+    value->assign(entry.value);
+  }
+  return true;
+}
+
+uint64_t Tree::Rank(std::string_view key) const {
+  uint64_t before = 0;
+  const PageRef leaf = FindLeaf(key, &before);
+  return leaf == nullptr ? 0 : before + leaf->LowerBound(key);
+}
+
+TreeCursor Tree::At(uint64_t rank) const {
+  TreeCursor cursor(*this);
+  cursor.MoveTo(rank);
+  return cursor;
+}
+
+TreeCursor Tree::LowerBound(std::string_view key) const {
+  TreeCursor cursor(*this);
+  cursor.Seek(key);
+  return cursor;
+}
+
+void TreeCursor::Seek(std::string_view key) {
+  rank_ = leaf_rank_ = 0;
+  leaf_ = tree_.FindLeaf(key, &leaf_rank_);
+  if (leaf_ != nullptr) MoveTo(leaf_rank_ + leaf_->LowerBound(key));
+}
+
+bool TreeCursor::LoadLeaf() {
+  // Scripts are charged for a scan by the leaf.
+  if (leaf_ != nullptr) tree_.view_->CountMade(leaf_->bytes());
+  leaf_ = tree_.view_->GetPage(tree_.root_);
+  if (leaf_ == nullptr || rank_ >= leaf_->rows()) {
+    leaf_ = nullptr;
+    return false;
+  }
+  uint64_t index = rank_;
+  while (!leaf_->leaf()) leaf_ = tree_.Read(leaf_->ChildNumber(leaf_->ChildAt(&index)));
+  CHECK_LT(index, leaf_->size());
+  leaf_rank_ = rank_ - index;
+  return true;
+}
+
+std::string_view TreeCursor::External() const {
+  if (external_rank_ != rank_) tree_.ReadExternal(entry_.value, &external_);
+  external_rank_ = rank_;
+  return external_;
+}
+
+}  // namespace metastore::types

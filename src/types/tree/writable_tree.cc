@@ -1,0 +1,337 @@
+// An edit may or may not change a page that was read before it, so nothing here uses a PageRef
+// after an edit of that page.
+#include "types/tree/writable_tree.h"
+
+#include <algorithm>
+
+#include "base/check.h"
+#include "base/memory_budget.h"
+
+namespace metastore::types {
+
+using engine::Family;
+using engine::Page;
+using engine::PageEdit;
+using engine::PageRef;
+
+namespace {
+
+size_t MaxBytes(const Page& page) { return page.leaf() ? kMaxLeafBytes : kMaxBranchBytes; }
+size_t MinEntries(const Page& page) { return page.leaf() ? 1 : 2; }
+
+// Long keys make a page exceed its size until it has enough entries to split.
+bool IsOverfull(const Page& page) {
+  return page.bytes() > MaxBytes(page) && page.size() >= 2 * MinEntries(page);
+}
+
+size_t Middle(const Page& page) {
+  size_t at = MinEntries(page);
+  while (at + MinEntries(page) < page.size() && page.Slice(0, at + 1).size() <= page.bytes() / 2) {
+    ++at;
+  }
+  return at;
+}
+
+// The shortest key above `left` that is not above `right`.
+std::string_view Separator(std::string_view left, std::string_view right) {
+  const auto differs = std::ranges::mismatch(left, right).in2;
+  return right.substr(0, static_cast<size_t>(differs - right.begin()) + 1);
+}
+
+std::string Encode(const Page::Entry& entry) {
+  std::string encoded;
+  entry.AppendTo(&encoded);
+  return encoded;
+}
+
+}  // namespace
+
+template <class Choose>
+void WritableTree::Descend(Choose choose_child, Path* path) {
+  uint64_t number = root_.number;
+  PageRef page = txn_->GetPage(root_);
+  if (page == nullptr) {
+    Edit(number, {PageEdit::kCreate});
+    page = Read(number);
+  }
+  for (;; page = Read(number)) {
+    // A page with very long keys may be copied for the edit.
+    if (page->bytes() > kMaxBranchBytes) MemoryBudget::Require(2 * page->bytes());
+    if (page->leaf()) break;
+    const size_t child = choose_child(*page);
+    CHECK_LT(path->depth, path->branches.size());
+    path->branches[path->depth++] = {number, child};
+    path->leftmost &= child == 0;
+    path->rightmost &= child + 1 == page->size();
+    number = page->ChildNumber(child);
+  }
+  path->row.number = number;
+  path->leaf = std::move(page);
+}
+
+void WritableTree::Find(std::string_view key, Path* path) {
+  Descend([key](const Page& page) { return page.ChildFor(key); }, path);
+  path->row.index = path->leaf->LowerBound(key);
+}
+
+void WritableTree::Find(uint64_t rank, Path* path) {
+  Descend([&rank](const Page& page) { return page.ChildAt(&rank); }, path);
+  path->row.index = rank;
+}
+
+bool WritableTree::Put(std::string_view key, std::string_view value) {
+  Path path;
+  Find(key, &path);
+  if (!path.Holds(key)) {
+    Insert(path, key, value);
+    return true;
+  }
+  Replace(path, value);
+  return false;
+}
+
+bool WritableTree::Erase(std::string_view key) {
+  Path path;
+  Find(key, &path);
+  if (!path.Holds(key)) return false;
+  Remove(path);
+  return true;
+}
+
+void WritableTree::InsertAt(uint64_t rank, std::string_view value) {
+  Path path;
+  Find(rank, &path);
+  Insert(path, {}, value);
+}
+
+void WritableTree::SetAt(uint64_t rank, std::string_view value) {
+  Path path;
+  Find(rank, &path);
+  CHECK_LT(path.row.index, path.leaf->size());
+  Replace(path, value);
+}
+
+void WritableTree::TakeAt(uint64_t rank, std::string* key, std::string* value) {
+  Path path;
+  Find(rank, &path);
+  CHECK_LT(path.row.index, path.leaf->size());
+  const Page::Entry entry = (*path.leaf)[path.row.index];
+  if (key != nullptr) key->assign(entry.key);
+  if (value != nullptr && entry.external) ReadExternal(entry.value, value);
+  if (value != nullptr && !entry.external) value->assign(entry.value);
+  Remove(path);
+}
+
+uint64_t WritableTree::Allocate() {
+  Edit(root_.number, {PageEdit::kAllocate});
+  return root_.number + Read(root_.number)->allocated();
+}
+
+// `page` may be the root: an allocation leaves its entries alone.
+uint64_t WritableTree::CopyToNewPage(const Page& page, size_t first, size_t end) {
+  const uint64_t number = Allocate();
+  Edit(number, {PageEdit::kCreate, page.level(), 0, page.Slice(first, end)});
+  return number;
+}
+
+std::string WritableTree::StoreIfLarge(std::string_view value) {
+  if (value.size() <= kMaxInlineValueBytes) return {};
+  const ExternalValue external{Allocate(), value.size()};
+  txn_->Put(Family::kData, IdOf(external.number).Key(), std::string(value));
+  return external.Encode();
+}
+
+void WritableTree::DeleteExternals(const Page& leaf, size_t first, size_t end) {
+  for (size_t i = first; i < end; ++i) {
+    const Page::Entry entry = leaf[i];
+    if (!entry.external) continue;
+    txn_->Delete(Family::kData, IdOf(ExternalValue::Decode(entry.value).number).Key());
+  }
+}
+
+void WritableTree::Insert(const Path& path, std::string_view key, std::string_view value) {
+  End end = End::kNone;
+  if (path.leftmost && path.row.index == 0) end = End::kFront;
+  if (path.rightmost && path.row.index == path.leaf->size()) end = End::kBack;
+  const std::string reference = StoreIfLarge(value);
+  const std::string entry =
+      Encode({key, reference.empty() ? value : reference, !reference.empty()});
+  const size_t bytes = Edit(path.row.number, {PageEdit::kSplice, path.row.index, 0, entry});
+  for (size_t i = 0; i < path.depth; ++i) {
+    Edit(path.branches[i].number, {PageEdit::kAddRows, path.branches[i].index, 1});
+  }
+  if (bytes > kMaxLeafBytes) SplitUpwards(path, end);
+}
+
+void WritableTree::Replace(const Path& path, std::string_view value) {
+  const Page::Entry old = (*path.leaf)[path.row.index];
+  const bool external = value.size() > kMaxInlineValueBytes;
+  std::string reference;
+  if (old.external && external) {
+    const uint64_t number = ExternalValue::Decode(old.value).number;
+    txn_->Put(Family::kData, IdOf(number).Key(), std::string(value));
+    reference = ExternalValue{number, value.size()}.Encode();
+  } else {
+    DeleteExternals(*path.leaf, path.row.index, path.row.index + 1);
+    reference = StoreIfLarge(value);
+  }
+  if (external) value = reference;
+  if (old.external == external && old.value == value) return;
+  const size_t bytes =
+      Edit(path.row.number, {PageEdit::kSetValue, path.row.index, external, value});
+  if (bytes > kMaxLeafBytes) SplitUpwards(path, End::kNone);
+}
+
+void WritableTree::SplitUpwards(const Path& path, End end) {
+  for (size_t i = path.depth; i-- > 0; end = End::kNone) {
+    if (!SplitChild(path.branches[i].number, path.branches[i].index, end)) return;
+  }
+  const PageRef root = Read(root_.number);
+  if (!IsOverfull(*root)) return;
+  const uint64_t child = CopyToNewPage(*root, 0, root->size());
+  Edit(root_.number, {PageEdit::kCreate, root->level() + 1u, child - root_.number,
+                      Encode({{}, EncodeChild(child, root->rows())})});
+  SplitChild(root_.number, 0, end);
+}
+
+bool WritableTree::SplitChild(uint64_t parent, size_t index, End end) {
+  const uint64_t number = Read(parent)->ChildNumber(index);
+  const PageRef child = Read(number);
+  if (!IsOverfull(*child)) return false;
+  const Page& page = *child;
+  const size_t at = end == End::kFront ? 1 : end == End::kBack ? page.size() - 1 : Middle(page);
+  // The smaller part moves.
+  const bool moves_left = page.Slice(0, at).size() < page.bytes() / 2;
+  const size_t first = moves_left ? 0 : at;
+  const size_t count = moves_left ? at : page.size() - at;
+  const uint64_t added = CopyToNewPage(page, first, first + count);
+  const uint64_t left_rows = page.RowsBefore(at);
+  const std::string right =
+      Encode({page.leaf() ? Separator(page[at - 1].key, page[at].key) : page[at].key,
+              EncodeChild(moves_left ? number : added, page.rows() - left_rows)});
+  Edit(number, {PageEdit::kSplice, first, count});
+  Edit(parent,
+       {PageEdit::kSetValue, index, 0, EncodeChild(moves_left ? added : number, left_rows)});
+  Edit(parent, {PageEdit::kSplice, index + 1, 0, right});
+  // A long key can leave either part overfull.
+  SplitChild(parent, index + 1, End::kNone);
+  SplitChild(parent, index, End::kNone);
+  return true;
+}
+
+void WritableTree::Remove(const Path& path) {
+  const Page& leaf = *path.leaf;
+  const size_t index = path.row.index;
+  const bool small = leaf.bytes() - leaf.Slice(index, index + 1).size() < kMaxLeafBytes / 4;
+  if (leaf.size() == 1 || (small && !path.leftmost && !path.rightmost)) {
+    uint64_t rank = index;
+    for (size_t i = 0; i < path.depth; ++i) {
+      rank += Read(path.branches[i].number)->RowsBefore(path.branches[i].index);
+    }
+    return Cut(rank, rank + 1, false);
+  }
+  DeleteExternals(leaf, index, index + 1);
+  Edit(path.row.number, {PageEdit::kSplice, index, 1});
+  for (size_t i = 0; i < path.depth; ++i) {
+    Edit(path.branches[i].number, {PageEdit::kSubtractRows, path.branches[i].index, 1});
+  }
+}
+
+void WritableTree::Cut(uint64_t first, uint64_t end, bool detach) {
+  if (first == end) return;
+  CutBelow(root_.number, first, end, detach);
+  ShrinkRoot();
+}
+
+void WritableTree::CutBelow(uint64_t number, uint64_t first, uint64_t end, bool detach) {
+  const PageRef page = Read(number);
+  CHECK_LT(first, end);
+  CHECK_LE(end, page->rows());
+  if (page->leaf()) {
+    detach ? Detach(CopyToNewPage(*page, first, end)) : DeleteExternals(*page, first, end);
+    Edit(number, {PageEdit::kSplice, first, end - first});
+    return;
+  }
+  // Only the first and the last child of the range can keep rows.
+  std::array<PageEdit, 2> shrunk;
+  size_t kept = 0;
+  PageEdit removal{PageEdit::kSplice};
+  uint64_t offset = first;
+  const size_t first_child = page->ChildAt(&offset);
+  for (uint64_t i = first_child, left = end - first; left > 0; ++i, offset = 0) {
+    const uint64_t child = page->ChildNumber(i);
+    const uint64_t count = std::min(left, page->ChildRows(i) - offset);
+    left -= count;
+    if (count == page->ChildRows(i)) {
+      detach ? Detach(child) : DeleteSubtree(child);
+      if (removal.amount++ == 0) removal.index = i;
+    } else {
+      CutBelow(child, offset, offset + count, detach);
+      shrunk[kept++] = {PageEdit::kSubtractRows, i, count};
+    }
+  }
+  for (size_t i = 0; i < kept; ++i) Edit(number, shrunk[i]);
+  if (removal.amount > 0) Edit(number, removal);
+  while (kept-- > 0) MergeIfSmall(number, first_child + kept);
+}
+
+void WritableTree::DeleteSubtree(uint64_t number) {
+  const PageRef page = Read(number);
+  if (page->leaf()) {
+    DeleteExternals(*page, 0, page->size());
+  } else {
+    for (size_t i = 0; i < page->size(); ++i) DeleteSubtree(page->ChildNumber(i));
+  }
+  Edit(number, {PageEdit::kDelete});
+}
+
+void WritableTree::Detach(uint64_t number) {
+  WritableTree(*txn_, kDetachedId, TreeKind::kElements).Put(IdOf(number).Key(), {});
+}
+
+void WritableTree::MergeIfSmall(uint64_t parent, size_t index) {
+  const PageRef page = Read(parent);
+  const PageRef child = Read(page->ChildNumber(index));
+  if (child->bytes() >= MaxBytes(*child) / 4) return;
+  if (index + 1 < page->size() && MergeWithNext(parent, index)) return;
+  if (index > 0) MergeWithNext(parent, index - 1);
+}
+
+bool WritableTree::MergeWithNext(uint64_t parent, size_t index) {
+  const PageRef page = Read(parent);
+  const uint64_t left_number = page->ChildNumber(index);
+  const uint64_t right_number = page->ChildNumber(index + 1);
+  const PageRef left = Read(left_number), right = Read(right_number);
+  const bool leaves = left->leaf();
+  Page::Entry joint = (*right)[0];
+  if (!leaves) joint.key = (*page)[index + 1].key;
+  if (left->bytes() + joint.key.size() + right->bytes() > MaxBytes(*left) * 3 / 4) return false;
+  const size_t left_size = left->size();
+  Edit(left_number,
+       {PageEdit::kSplice, left_size, 0, Encode(joint).append(right->Slice(1, right->size()))});
+  Edit(parent, {PageEdit::kAddRows, index, right->rows()});
+  Edit(parent, {PageEdit::kSplice, index + 1, 1});
+  Edit(right_number, {PageEdit::kDelete});
+  // The children at the joint have become neighbours.
+  if (!leaves) MergeWithNext(left_number, left_size - 1);
+  return true;
+}
+
+void WritableTree::ShrinkRoot() {
+  for (PageRef root = Read(root_.number); !root->leaf() && root->size() <= 1;
+       root = Read(root_.number)) {
+    if (root->size() == 0) {
+      Edit(root_.number, {PageEdit::kCreate, 0, root->allocated()});
+      return;
+    }
+    const uint64_t number = root->ChildNumber(0);
+    const PageRef child = Read(number);
+    // The next insertion would split a full leaf again.
+    if (child->leaf() && child->bytes() > kMaxLeafBytes * 3 / 4) return;
+    Edit(root_.number,
+         {PageEdit::kCreate, child->level(), root->allocated(), child->Slice(0, child->size())});
+    Edit(number, {PageEdit::kDelete});
+  }
+}
+
+}  // namespace metastore::types

@@ -1,0 +1,98 @@
+// The writing side of a Tree.
+//
+// A page that exceeds its size is split. One that falls below a quarter is merged with a neighbour
+// if they fit three quarters of a page. The first and last leaves are special, because queues work
+// there: they split off only the new row, and are removed when empty instead of being merged.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "engine/core/txn.h"
+#include "types/tree/tree.h"
+
+namespace metastore::types {
+
+// The subtrees that were cut off and await deletion are the keys (PageId::Key) of the tree of this
+// id. No collection has it, since ids begin with a log index.
+inline constexpr uint64_t kDetachedId = 1;
+// EraseRanks detaches a longer range.
+inline constexpr uint64_t kMaxErasedAtOnce = 1024;
+
+// Arguments must not point into the tree.
+class WritableTree : public Tree {
+ public:
+  WritableTree(engine::Txn& txn, uint64_t collection, TreeKind kind)
+      : Tree(txn, collection, kind), txn_(&txn) {}
+
+  // True if the key is new.
+  bool Put(std::string_view key, std::string_view value);
+  // False if there is no such row.
+  bool Erase(std::string_view key);
+
+  void InsertAt(uint64_t rank, std::string_view value);
+  void SetAt(uint64_t rank, std::string_view value);
+  // Removes one row. Either output may be null.
+  void TakeAt(uint64_t rank, std::string* key, std::string* value);
+  // Removes the rows [first, end) with work that does not depend on their number.
+  void EraseRanks(uint64_t first, uint64_t end) { Cut(first, end, end - first > kMaxErasedAtOnce); }
+  // The same, but every removed row is later shown to the caller of SweepDetached.
+  void DetachRanks(uint64_t first, uint64_t end) { Cut(first, end, true); }
+
+  // Deletes a page that no branch refers to, and everything below it.
+  void DeleteSubtree(uint64_t number);
+  // Queues such a page for SweepDetached.
+  void Detach(uint64_t number);
+
+ private:
+  enum class End : uint8_t { kNone, kFront, kBack };
+  // The way from the root to a row.
+  struct Path {
+    struct Step {
+      uint64_t number;
+      size_t index;
+    };
+    // A split leaves at least two children on either side.
+    std::array<Step, 64> branches;
+    size_t depth = 0;
+    Step row;
+    engine::PageRef leaf;
+    bool leftmost = true, rightmost = true;  // the leaf
+
+    bool Holds(std::string_view key) const {
+      return row.index < leaf->size() && (*leaf)[row.index].key == key;
+    }
+  };
+
+  template <class Choose>
+  void Descend(Choose choose_child, Path* path);
+  void Find(std::string_view key, Path* path);
+  void Find(uint64_t rank, Path* path);
+
+  size_t Edit(uint64_t number, const engine::PageEdit& edit) {
+    return txn_->EditPage(IdOf(number), edit);
+  }
+  uint64_t Allocate();
+  uint64_t CopyToNewPage(const engine::Page& page, size_t first, size_t end);
+  // Returns the reference if the value needs a row of its own, and otherwise nothing.
+  std::string StoreIfLarge(std::string_view value);
+  void DeleteExternals(const engine::Page& leaf, size_t first, size_t end);
+
+  void Insert(const Path& path, std::string_view key, std::string_view value);
+  void Replace(const Path& path, std::string_view value);
+  void SplitUpwards(const Path& path, End end);
+  bool SplitChild(uint64_t parent, size_t index, End end);
+
+  void Remove(const Path& path);
+  void Cut(uint64_t first, uint64_t end, bool detach);
+  void CutBelow(uint64_t number, uint64_t first, uint64_t end, bool detach);
+  void MergeIfSmall(uint64_t parent, size_t index);
+  bool MergeWithNext(uint64_t parent, size_t index);
+  void ShrinkRoot();
+
+  engine::Txn* txn_;
+};
+
+}  // namespace metastore::types
