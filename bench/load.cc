@@ -6,6 +6,7 @@
 // commands, separated by a lone comma, follow each other over all clients together, so that a mix
 // keeps its shares however fast each is. {key} becomes a random number below `keys`, {group} one
 // below a thousandth of that (collections of about 1000 members), {value} `size` random letters.
+// {next} counts up from `start`, {last} repeats its latest value, and {past} is `keys` less.
 //
 // The requests are written once; before each is sent again only its numbers change. That keeps this
 // program cheaper than the servers it loads, with which it may have to share the processor.
@@ -58,7 +59,8 @@ std::map<std::string, double, std::less<>> options = {
     {"size", 64},     // bytes of a value
     {"zipf", 0},      // exponent of Zipf's law for the keys; 0: all are as likely
     {"in-order", 0},  // 1: every key once, from the first to the last, instead of `seconds`
-    {"seed", 1},
+    {"requests", 0},  // if not 0: about so many requests, instead of `seconds`
+    {"start", 0},    {"seed", 1},
 };
 
 // Latencies in buckets that are at most 1/128 of their value wide.
@@ -113,6 +115,13 @@ class Keys {
     return std::min(rank, count_ - 1) * 2'654'435'761 % count_;
   }
 
+  uint64_t Number(char kind) {
+    if (kind == 'n') return counter_++;
+    if (kind == 'l') return counter_ - 1;
+    if (kind == 'p') return counter_ - std::min(counter_, count_ + 1);
+    return kind == 'g' ? Next() / kGroupMembers : Next();
+  }
+
   uint64_t Random() {  // splitmix64
     uint64_t x = state_ += 0x9e3779b97f4a7c15;
     x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9;
@@ -127,13 +136,14 @@ class Keys {
   double span_ = 0;
   uint64_t state_;
   uint64_t next_ = 0;
+  uint64_t counter_ = static_cast<uint64_t>(options["start"]);
 };
 
 // What a client sends at once, and where in it numbers stand.
 struct Batch {
   struct Number {
     size_t offset;
-    bool of_group;
+    char kind;  // the first letter of its name
   };
   std::string bytes;
   std::vector<Number> numbers;
@@ -144,8 +154,10 @@ struct Batch {
       std::string text;
       std::vector<Number> found;
       while (!argument.empty()) {
-        if (argument.starts_with("{key}") || argument.starts_with("{group}")) {
-          found.push_back({text.size(), argument[1] == 'g'});
+        if (argument.starts_with("{key}") || argument.starts_with("{group}") ||
+            argument.starts_with("{next}") || argument.starts_with("{last}") ||
+            argument.starts_with("{past}")) {
+          found.push_back({text.size(), argument[1]});
           text.append(kDigits, '0');
         } else if (argument.starts_with("{value}")) {
           for (int i = 0; i < options["size"]; ++i)
@@ -158,16 +170,14 @@ struct Batch {
         argument.remove_prefix(argument.find('}') + 1);
       }
       bytes += "$" + std::to_string(text.size()) + "\r\n";
-      for (Number number : found)
-        numbers.push_back({bytes.size() + number.offset, number.of_group});
+      for (Number number : found) numbers.push_back({bytes.size() + number.offset, number.kind});
       bytes += text + "\r\n";
     }
   }
 
   void DrawNumbers(Keys& keys) {
     for (Number number : numbers) {
-      uint64_t key = keys.Next();
-      if (number.of_group) key /= kGroupMembers;
+      uint64_t key = keys.Number(number.kind);
       for (int i = kDigits - 1; i >= 0; --i, key /= 10)
         bytes[number.offset + i] = static_cast<char>('0' + key % 10);
     }
@@ -213,7 +223,7 @@ class Load {
 
   void Run() {
     int64_t start_ns = NowNs();
-    int64_t end_ns = options["in-order"] != 0
+    int64_t end_ns = options["in-order"] != 0 || requests_ != 0
                          ? INT64_MAX
                          : start_ns + static_cast<int64_t>(options["seconds"] * 1e9);
     for (Client& client : clients_) SendBatch(client);
@@ -258,7 +268,7 @@ class Load {
   }
 
   void SendBatch(Client& client) {
-    if (keys_.Done()) return;
+    if (keys_.Done() || (requests_ != 0 && next_batch_ * depth_ >= requests_)) return;
     Batch& batch = batches_[next_batch_++ % batches_.size()];
     batch.DrawNumbers(keys_);
     client.waiting = static_cast<int>(depth_);
@@ -341,6 +351,7 @@ class Load {
   std::vector<Batch> batches_;
   Keys keys_;
   size_t depth_ = static_cast<size_t>(options["depth"]);
+  size_t requests_ = static_cast<size_t>(options["requests"]);
   size_t next_batch_ = 0;
   int epoll_ = epoll_create1(0);
   std::vector<Client> clients_;

@@ -125,5 +125,4 @@ MARKS = [
     Mark("GET 64 B -c 50 -P 1", LEADER, 5, ETCD),
     Mark("GET 64 B -c 500 -P 1", LEADER, 3, ETCD),
     Mark("SET 64 B -c 1 -P 1", ONE, 1.5, DISK, "p50"),
-    Mark("SET 64 B -c 1 -P 1", LEADER, 3, DISK, "p50"),
 ]

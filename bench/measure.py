@@ -132,6 +132,7 @@ def load(command, pids, count_fsyncs):
         "p99": result["p99_ms"],
         "p999": result["p999_ms"],
         "nulls": result["nulls"],
+        "replies": result["replies"],
         "cpu_us": 1e6 * server / result["replies"],
         # Neither the servers nor the load tool: the kernel's threads and whatever else runs here.
         "other_cpu": 100 * max(0, busy - server - tool) / wall_s,

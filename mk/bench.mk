@@ -18,7 +18,30 @@ $(BUILD)/bench/etcdload: bench/etcdload/main.go
 etcd-deps:
 	$(call install_packages,$(ETCD_PACKAGES))
 
-bench: test-deps
+# Current Redis and Valkey where micromamba can fetch them, and BullMQ where npm can.
+build/peers/%:
+	@timeout 300 micromamba create -q -y -p $(abspath $@) --override-channels -c conda-forge \
+	  $*-server </dev/null || { rm -rf $@; echo "the current $* is left out: it needs micromamba"; }
+build/bullmq/jobs.js: bench/bullmq/jobs.js bench/bullmq/package.json
+	@mkdir -p $(@D) && cp bench/bullmq/package.json $(@D)
+	@(cd $(@D) && npm install --silent) && cp $< $@ || echo "BullMQ is left out: it needs npm"
+
+.PHONY: bench-tools bench-types bench-strings bench-scale soak
+bench-tools: test-deps
+	+@$(AGAIN) bench-deps
+	+@$(AGAIN) all $(BUILD)/bench/load
+bench:
+	+@$(AGAIN) bench-types ARGS=$(filter --quick,$(ARGS))
+	+@$(AGAIN) bench-strings
+bench-types: bench-tools
+	+@$(AGAIN) -j1 build/peers/redis build/peers/valkey build/bullmq/jobs.js
+	/usr/bin/python3 bench/compare.py $(ARGS)
+bench-scale: bench-tools
+	/usr/bin/python3 bench/scale.py $(ARGS)
+soak: bench-tools
+	/usr/bin/python3 bench/soak.py $(ARGS)
+
+bench-strings: bench-tools
 	+@$(AGAIN) all $(BUILD)/bench/load $(BUILD)/bench/bare $(BUILD)/bench/own_disk.so
 	+@$(AGAIN) etcd-deps && $(AGAIN) $(BUILD)/bench/etcdload || echo "etcd is left out: see above"
 	/usr/bin/python3 bench/bench.py $(ARGS)

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/cores.h"
 #include "replica/state/membership_change.h"
 #include "replica/state/topology.h"
 
@@ -31,6 +32,7 @@ Settings Derive(Settings settings) {
       settings.data_dir = "data/" + host + "-" + std::to_string(port);
     }
   }
+  if (settings.io_threads == 0) settings.io_threads = IoThreadsFor(AvailableCores());
   const bool has_other_way = settings.tls_port != 0 || !settings.unixsocket.empty();
   if (settings.redis_port == -1 || (settings.redis_port == 0 && !has_other_way)) {
     settings.redis_port = kFirstRedisPort + settings.id - 1;

@@ -223,6 +223,7 @@ int Main(const std::vector<std::string>& flags) {
   engine::EngineOptions engine_options;
   engine_options.directory = settings->data_dir;
   engine_options.record_cache_bytes = WithinMemory("record-cache", settings->record_cache_bytes);
+  engine_options.page_cache_bytes = WithinMemory("page-cache", settings->page_cache_bytes);
   engine_options.block_cache_bytes = static_cast<size_t>(settings->block_cache_bytes);
   engine_options.write_buffer_bytes = WithinMemory("write-buffer", settings->write_buffer_bytes);
   if (descriptors.state_files < kAllFiles) {

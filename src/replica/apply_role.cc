@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "raft/mixed_copies.h"
 #include "replica/worker.h"
+#include "types/core/conversion.h"
 #include "types/core/keyspace.h"
 
 namespace metastore::replica {
@@ -23,6 +24,7 @@ constexpr uint64_t kExpirySearchesFromFloor = 600;
 // What another thread than the role's applies.
 constexpr size_t kBriefBytes = 8 << 10;
 constexpr int64_t kBriefNs = 1'000'000;
+constexpr int64_t kSlowNs = 5'000'000;
 
 void AddExpired(ItemKind kind, const std::vector<types::ExpiredKey>& due, BatchBuilder* batch) {
   std::vector<std::string> deadlines;
@@ -77,6 +79,7 @@ ApplyRole::ApplyRole(const ApplyRoleOptions& options, engine::Engine* engine, co
   state_machine_.set_master_name(options.master_name, options.master_by_tls);
   applied_.store(state_machine_.applied().index);
   shown_.store(state_machine_.applied().index);
+  backlog_.OnShown(shown());
 }
 
 void ApplyRole::AdoptMembership(const raft::Membership& membership) {
@@ -104,16 +107,20 @@ int64_t ApplyRole::CpuNs() {
   return used.tv_sec * int64_t{1'000'000'000} + used.tv_nsec;
 }
 
-void ApplyRole::Apply(std::vector<raft::Entry> entries) { strand_.Add(std::move(entries)); }
+void ApplyRole::Apply(std::vector<raft::Entry> entries) {
+  backlog_.OnCommitted(entries);
+  strand_.Add(std::move(entries));
+}
 void ApplyRole::GrantRead(raft::Index index, Lane lane, uint64_t ticket) {
+  if (lane < lanes_.size()) backlog_.OnGrant(index, lane, ticket);
   strand_.Add(GrantTask{index, lane, ticket});
 }
 void ApplyRole::Abandon(uint64_t seq, Lane lane, BatchReply reply) {
   strand_.Add(AbandonTask{seq, lane, std::move(reply)});
 }
 void ApplyRole::Install(const raft::SnapshotMetadata& snapshot) { strand_.Put(snapshot); }
-void ApplyRole::FindExpired(int64_t now_ms) {
-  strand_.Put([this, now_ms] { CollectExpired(now_ms); });
+void ApplyRole::FindExpired(int64_t now_ms, bool may_convert) {
+  strand_.Put([this, now_ms, may_convert] { CollectExpired(now_ms, may_convert); });
 }
 void ApplyRole::SetOwnClientSettings(const OwnClientSettings& settings) {
   strand_.Put([this, settings] { state_machine_.set_own_client_settings(settings); });
@@ -156,11 +163,26 @@ void ApplyRole::AwaitShown(std::chrono::milliseconds at_most) {
   }
 }
 
+bool ApplyRole::IsSlow() const {
+  return clock_->BootNs() - kSlowNs >= working_since_ns_.load(std::memory_order_relaxed);
+}
+
+void ApplyRole::ReleaseReads(raft::Term sole_term) {
+  if (!IsSlow()) return;
+  // Asked after the grants are known: a reply sent before one of those reads must be visible.
+  const auto is_unobserved = [&](raft::Term term) {
+    return term == sole_term && applied() <= shown();
+  };
+  for (auto& [lane, permission] : backlog_.Release(is_unobserved))
+    lanes_[lane]->Deliver(std::move(permission));
+}
+
 void ApplyRole::SetShown(raft::Index index) {
   {
     MutexLock lock(shown_mutex_);
     shown_.store(index, std::memory_order_release);
   }
+  backlog_.OnShown(index);
   shown_changed_.NotifyAll();
 }
 
@@ -196,10 +218,12 @@ bool ApplyRole::IsBrief(const Task& task) const {
 
 void ApplyRole::Do(std::vector<Task>& tasks) {
   const int64_t began_ns = clock_->BootNs();
+  working_since_ns_.store(began_ns, std::memory_order_relaxed);
   for (Task& task : tasks) {
     std::visit([this](auto& t) { Do(t); }, task);
   }
   FinishTurn();
+  working_since_ns_.store(INT64_MAX, std::memory_order_relaxed);
   const int64_t took_ns = clock_->BootNs() - began_ns;
   was_quick_ = took_ns < kBriefNs;
   busy_ns_.store(busy_ns() + took_ns, std::memory_order_relaxed);
@@ -207,6 +231,12 @@ void ApplyRole::Do(std::vector<Task>& tasks) {
 
 void ApplyRole::Do(std::vector<raft::Entry>& entries) {
   for (const raft::Entry& entry : entries) {
+    // Reads of keys that were just written would otherwise wait for a long entry.
+    if (applied() != shown() && own_thread_.IsHere() &&
+        !replica::IsBrief(entry, options_.find_command)) {
+      must_show_ = true;
+      FinishTurn();
+    }
     state_machine_.Apply(entry, &replies_);
     CheckOwnSession();
     if (state_machine_.must_commit() || state_machine_.uncommitted_bytes() >= kMaxTurnBytes ||
@@ -342,7 +372,7 @@ void ApplyRole::TellTopology() {
   outputs_->OnAppliedTopology(MakeClusterState());
 }
 
-void ApplyRole::CollectExpired(int64_t now_ms) {
+void ApplyRole::CollectExpired(int64_t now_ms, bool may_convert) {
   BatchBuilder batch;
   {
     std::unique_ptr<engine::View> view = engine_->NewView(now_ms);
@@ -360,7 +390,9 @@ void ApplyRole::CollectExpired(int64_t now_ms) {
       floor_ms = std::min(floor_ms, engine_->txn().now_ms());
     }
     const bool reclaims = types::NeedsReclaim(*view);
-    reclaims_.store(reclaims, std::memory_order_relaxed);
+    const bool converts = may_convert && types::NeedsConversion(*view);
+    if (converts) batch.Add(ItemKind::kConvert, 2, 0, {});
+    reclaims_.store(reclaims || converts, std::memory_order_relaxed);
     if (reclaims) batch.Add(ItemKind::kReclaim, 2, 0, {});
   }
   const uint32_t count = batch.count();

@@ -22,6 +22,7 @@
 #include "base/thread_role.h"
 #include "engine/engine.h"
 #include "raft/types.h"
+#include "replica/state/apply_backlog.h"
 #include "replica/state/replica.h"
 #include "replica/state/state_machine.h"
 
@@ -85,7 +86,8 @@ class ApplyRole {
   void GrantRead(raft::Index index, Lane lane, uint64_t ticket);
   void Abandon(uint64_t seq, Lane lane, BatchReply reply);
   void Install(const raft::SnapshotMetadata& snapshot);
-  void FindExpired(int64_t now_ms);  // on the expiry clock
+  // `now_ms` is on the expiry clock. Converting a collection needs disk space for a copy of it.
+  void FindExpired(int64_t now_ms, bool may_convert = true);
   void SetOwnClientSettings(const OwnClientSettings& settings);
 
   // Commits what clients were answered and nobody can see yet. If another thread is at work it is
@@ -96,6 +98,12 @@ class ApplyRole {
   // The same, and waits for who is at it, though not for long: the disk may hang. Then nobody waits
   // again before that commit.
   void AwaitShown(std::chrono::milliseconds at_most = kMaxShowWait);
+
+  // Whether the role has been at its present work for so long that reads should not wait for it.
+  bool IsSlow() const;
+  // If so, lets the waiting reads of unrelated keys run. `sole_term` is the current term if no
+  // other node can have any of the entries that are not shown, and otherwise 0.
+  void ReleaseReads(raft::Term sole_term);
 
   // Applies what waits in this thread, if that is brief and nobody else is at it. True: it did.
   bool TryApply();
@@ -151,7 +159,7 @@ class ApplyRole {
   void PublishUsers();
   void TellMembership();
   void TellTopology();
-  void CollectExpired(int64_t now_ms);
+  void CollectExpired(int64_t now_ms, bool may_convert);
 
   const ApplyRoleOptions options_;
   engine::Engine* const engine_;
@@ -159,6 +167,7 @@ class ApplyRole {
   ApplyOutputs* const outputs_;
   std::vector<LaneSink*> lanes_;
   Strand<Task> strand_;
+  ApplyBacklog backlog_{options_.find_command};
   std::thread thread_;
   ThreadRole own_thread_;
 
@@ -187,6 +196,7 @@ class ApplyRole {
   std::atomic<uint64_t> expired_fields_{0};
   std::atomic<bool> reclaims_{false};
   std::atomic<int64_t> busy_ns_{0};
+  std::atomic<int64_t> working_since_ns_{INT64_MAX};
   std::atomic<bool> stopping_{false};
 };
 

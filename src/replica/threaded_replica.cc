@@ -183,10 +183,12 @@ class ThreadedReplica : public Replica,
       Route(lane, ReadPermission{ticket, false});
     } else if (LeaseHolds()) {
       apply_role_.GrantRead(commit_.load(std::memory_order_acquire), lane, ticket);
+      if (apply_role_.IsSlow()) transport_->Wake();
     } else {
       raft_.Add(ReadEvent{lane, ticket});
     }
   }
+  void CancelRead(Lane lane, uint64_t ticket) override { open_reads_.Close(lane, ticket); }
   std::unique_ptr<engine::View> NewView() const override {
     const int64_t estimate_ms =
         clock_->BootNs() / 1'000'000 + expiry_distance_ms_.load(std::memory_order_relaxed);
@@ -366,6 +368,10 @@ class ThreadedReplica : public Replica,
     Take(events);
     sender_->OnTime(now_ns_);
     driver_->Pump();
+    const raft::Node& node = driver_->node();
+    const bool alone =
+        node.membership().peers.size() == 1 && node.membership_index() <= apply_role_.shown();
+    apply_role_.ReleaseReads(alone ? node.term() : 0);
     transport_->AcceptForwards(driver_->WantsForwards());
     if (now_ns_ - last_expire_ns_ >= expire_interval_ns_) StartExpiry();
     if (now_ns_ - last_info_ns_ >= kInfoIntervalNs) PublishInfo();
@@ -776,7 +782,7 @@ class ThreadedReplica : public Replica,
     expire_interval_ns_ = more ? kExpireBusyIntervalNs : kExpireIntervalNs;
     expired_before_ = expired;
     expiry_under_way_ = true;
-    apply_role_.FindExpired(driver_->ExpiryClockMs());
+    apply_role_.FindExpired(driver_->ExpiryClockMs(), /*may_convert=*/!DiskNearlyFull());
   }
 
   // --- apply role ------------------------------------------------------------------------------

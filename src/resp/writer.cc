@@ -32,6 +32,19 @@ void AppendHeader(std::string* out, char type, int64_t number) {
 }
 
 void AppendBulk(std::string* out, std::string_view bytes) {
+  // Most elements are short, and one append costs much less than three.
+  if (bytes.size() < 100) {
+    char framed[112];
+    char* at = framed;
+    *at++ = '$';
+    if (bytes.size() >= 10) *at++ = static_cast<char>('0' + bytes.size() / 10);
+    *at++ = static_cast<char>('0' + bytes.size() % 10);
+    at = std::copy_n("\r\n", 2, at);
+    at = std::copy(bytes.begin(), bytes.end(), at);
+    at = std::copy_n("\r\n", 2, at);
+    out->append(framed, static_cast<size_t>(at - framed));
+    return;
+  }
   AppendHeader(out, '$', static_cast<int64_t>(bytes.size()));
   // Or the two bytes behind a long value double the memory, and copy all of it once more.
   out->reserve(out->size() + bytes.size() + 2);

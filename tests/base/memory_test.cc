@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <fstream>
 
+#include "base/cores.h"
 #include "tests/support/scratch.h"
 
 namespace metastore::server {
@@ -40,6 +41,20 @@ TEST_F(MemoryLimitTest, OfVersion1TheMemoryControllerHasIt) {
   Write("memory/a/memory.limit_in_bytes", "6000");
   Write("memory/memory.limit_in_bytes", "9223372036854771712");
   EXPECT_EQ(Limit("5:cpu,cpuacct:/b\n4:memory:/a\n0::/"), 6000u);
+}
+
+TEST_F(MemoryLimitTest, TheSmallestCpuQuotaOfEitherVersionBoundsTheIoThreads) {
+  const auto cores = [this](const std::string& groups) {
+    Write("groups", groups);
+    return CoresOfGroups(directory_ / "groups", directory_.path());
+  };
+  Write("a/b/cpu.max", "max 100000");
+  Write("a/cpu.max", "550000 100000");
+  Write("cpu/c/cpu.cfs_quota_us", "50000");
+  Write("cpu/c/cpu.cfs_period_us", "100000");
+  EXPECT_EQ(IoThreadsFor(cores("0::/a/b")), 3);
+  EXPECT_EQ(IoThreadsFor(cores("5:cpu,cpuacct:/c/d\n0::/")), 1);
+  EXPECT_EQ(IoThreadsFor(cores("3:cpuset:/c\n0::/")), 8);
 }
 
 TEST_F(MemoryLimitTest, WithoutGroupsThereIsNone) {

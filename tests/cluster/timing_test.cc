@@ -1,5 +1,6 @@
 // Wrong clocks, hung disks, very large writes and founders that start late.
 #include <gtest/gtest.h>
+#include <poll.h>
 
 #include <ctime>
 #include <filesystem>
@@ -166,6 +167,33 @@ TEST(LargeWriteTest, AWriteThroughAFollowerIsLoggedOnceAndCostsNoElection) {
   ASSERT_TRUE(client.Run({"SET", "after", "v"}).ok());
   EXPECT_LT(RaftInfo(&client, "raft_log_bytes_written"), 2 * kBytes);
   EXPECT_EQ(RaftInfo(&client, "raft_term"), term);
+}
+
+TEST(LongWriteTest, ReadsOfOtherKeysOvertakeItOnEveryNode) {
+  Cluster cluster(3, {"--request-timeout", "60000"});
+  cluster.StartAll();
+  ASSERT_TRUE(cluster.WaitReady());
+  Node& node = cluster.node(cluster.WaitLeader());
+  Client writer(node.redis_port());
+  std::vector<std::string> push(kSanitized ? 10'000 : 200'000, "list");
+  push[0] = "RPUSH";
+  ASSERT_FALSE(writer.Run(push).failed());
+  ASSERT_TRUE(writer.Run({"SET", "other", "v"}).ok());
+  writer.Run({"MULTI"});
+  for (int i = 0; i < 1500; ++i) writer.Run({"LREM", "list", "0", "miss"});
+  writer.Run({"SET", "busy", "new"});
+  writer.Append({"EXEC"});
+  ASSERT_TRUE(writer.Flush());
+  ASSERT_TRUE(WaitFor([&] {
+    const int64_t commit = node.Metric("raft_commit_index");
+    return commit > node.Metric("raft_applied_index");
+  }));
+
+  for (int i = 0; i < 3; ++i)
+    EXPECT_EQ(Client(cluster.node(i).redis_port()).Run({"GET", "other"}).text, "v");
+  pollfd reply{writer.fd(), POLLIN, 0};
+  EXPECT_EQ(poll(&reply, 1, 0), 0) << "the reads waited for the write";
+  EXPECT_EQ(Client(node.redis_port()).Run({"GET", "busy"}).text, "new");
 }
 
 TEST(LateFounderTest, WritesThatTimeOutBeforeTheFirstLeaderAreAppliedInOrder) {

@@ -131,14 +131,15 @@ class Servers:
         ask(nodes[0].port, "DEL probe:write")
         return nodes
 
-    def redis(self, name="redis", options=()):
+    def redis(self, name="redis", options=(), binary=None):
         """The real one, without persistence unless `options` ask for it."""
-        if not shutil.which(redis_binary()):
-            raise SystemExit(f"{redis_binary()} is not installed")
+        binary = binary or redis_binary()
+        if not shutil.which(binary):
+            raise SystemExit(f"{binary} is not installed")
         (port,) = free_ports(1)
         directory = self.directory / name
         directory.mkdir()
-        command = [redis_binary(), "--bind", HOST, "--port", str(port), "--dir", str(directory),
+        command = [binary, "--bind", HOST, "--port", str(port), "--dir", str(directory),
                    "--save", "", *options]
         server = self._start(name, command, port, 0)
         self._wait_for(server, "PING", "+PONG")

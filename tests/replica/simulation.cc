@@ -13,6 +13,7 @@
 #include "tests/replica/collection_load.h"
 #include "tests/replica/witness.h"
 #include "tools/check.h"
+#include "types/core/conversion.h"
 #include "types/core/keyspace.h"
 
 namespace metastore::replica {
@@ -154,7 +155,7 @@ class Run : public DriverOutputs {
     driver_->OnCompacted(upto.index);
   }
   void OnRoleChange(raft::Role, raft::Term, raft::NodeId) override {}
-  uint8_t MachineVersion(uint8_t) const override { return engine::kMachineVersion; }
+  uint8_t MachineVersion(uint8_t) const override;
   bool HasListeners() const override { return id_ % 2 == 0; }
   void OnMembership(const raft::Membership&) override {
     disk_->has_entered = driver_->has_entered();
@@ -359,6 +360,7 @@ class Simulation {
     op.on_collections->done(BatchOutcome::kApplied, replies);
     if (!load_.failure().empty()) Fail(load_.failure());
   }
+  void OnConvert() { ++result_.conversions; }
   void OnReclaim() { ++result_.reclaims; }
   CollectionLoad& load() { return load_; }
   bool all_due() const { return all_due_; }
@@ -1065,6 +1067,10 @@ void Run::ProposeExpiry() {
     if (simulation_->options().free_floors) break;
     floor_ms = std::min(floor_ms, disk_->engine.txn().now_ms());
   }
+  if (types::NeedsConversion(*view)) {
+    batch.Add(ItemKind::kConvert, 2, 0, {});
+    simulation_->OnConvert();
+  }
   if (types::NeedsReclaim(*view)) {
     batch.Add(ItemKind::kReclaim, 2, 0, {});
     simulation_->OnReclaim();
@@ -1079,8 +1085,17 @@ void Run::ProposeExpiry() {
 
 bool Run::NeedsExpiry() const {
   std::unique_ptr<engine::View> view = disk_->engine.NewView(WallMs());
-  return types::NeedsReclaim(*view) || !types::CollectExpired(*view, view->now_ms(), 1).empty() ||
+  return types::NeedsReclaim(*view) || types::NeedsConversion(*view) ||
+         !types::CollectExpired(*view, view->now_ms(), 1).empty() ||
          !types::CollectExpiredFields(*view, view->now_ms(), 1).empty();
+}
+
+// Every other run with collections is upgraded on the way, so that they are converted under faults.
+uint8_t Run::MachineVersion(uint8_t) const {
+  const SimulationOptions& options = simulation_->options();
+  const bool is_old =
+      options.collections && options.seed % 2 == 1 && simulation_->now_ns() < 8'000'000'000;
+  return is_old ? engine::kGuardedApply : engine::kMachineVersion;
 }
 
 void Run::ServeGranted() {

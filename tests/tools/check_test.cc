@@ -8,6 +8,7 @@
 #include "engine/engine.h"
 #include "replica/state/proposal.h"
 #include "tests/support/scratch.h"
+#include "tests/support/unpaged.h"
 #include "types/core/keyspace.h"
 #include "types/hash.h"
 #include "types/list.h"

@@ -13,6 +13,7 @@
 #include "tests/support/memory_txn.h"
 #include "tests/support/sanitized.h"
 #include "tests/support/seed.h"
+#include "tests/support/unpaged.h"
 #include "types/string_value.h"
 
 namespace metastore::types {

@@ -15,6 +15,7 @@
 #include "tests/support/memory_txn.h"
 #include "tests/support/sanitized.h"
 #include "tests/support/seed.h"
+#include "tests/support/unpaged.h"
 
 namespace metastore::types {
 namespace {

@@ -12,6 +12,7 @@
 #include "engine/core/system_keys.h"
 #include "tests/support/memory_txn.h"
 #include "tests/support/seed.h"
+#include "tests/support/unpaged.h"
 
 namespace metastore::types {
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "commands/core/keys.h"
-#include "engine/core/table_hash.h"
 #include "replica/state/item_check.h"
 #include "types/core/keyspace.h"
 
@@ -12,19 +11,21 @@ namespace {
 
 // These bound the analysis, which runs on the raft thread. Beyond them every read waits.
 constexpr size_t kMaxBusyKeys = 1 << 16;
-constexpr size_t kMaxEntryBytes = 64 << 20;
+constexpr size_t kMaxAnalysedBytes = 64 << 20;
+// A served read leaves its grant in the queue of the apply role, which may be stuck.
+constexpr size_t kMaxQueuedGrants = 1 << 18;
 
 }  // namespace
 
 void BusyKeys::AddKey(std::string_view key) {
   all_ |= ++keys_ > kMaxBusyKeys;
-  if (!all_) hashes_.set(engine::TableHash(key) % hashes_.size());
+  if (!all_) hashes_.set(types::KeyHash(key) % hashes_.size());
 }
 
 void BusyKeys::Add(const raft::Entry& entry, commands::CommandFinder find_command) {
   if (all_ || entry.type != raft::EntryType::kNormal || entry.Data().empty()) return;
   EntryReader reader(entry.Data());
-  all_ = entry.Size() > kMaxEntryBytes || !reader.ReadHeader().ok() ||
+  all_ = entry.Size() > kMaxAnalysedBytes || !reader.ReadHeader().ok() ||
          (time_.now_ms != 0 && time_.expiry_offset_ms != reader.expiry_offset_ms());
   time_ = {std::max(time_.now_ms, reader.now_ms()), reader.expiry_offset_ms()};
   Item item;
@@ -72,7 +73,8 @@ bool BusyKeys::Permits(const engine::View& view, const commands::CommandSpec& sp
                        commands::Args args) const {
   constexpr uint32_t kReadsMore = commands::kMovableKeys | commands::kRunsScript |
                                   commands::kBlocking | commands::kExecutes | commands::kWatches;
-  if (all_ || (spec.flags & commands::kReadonly) == 0 || (spec.flags & kReadsMore) != 0) return false;
+  if (all_ || (spec.flags & commands::kReadonly) == 0 || (spec.flags & kReadsMore) != 0)
+    return false;
   // A key that the entries expire must look overdue to the View, which then defers the read.
   if (time_.now_ms != 0 &&
       (view.now_ms() < time_.now_ms || view.expiry_offset_ms() != time_.expiry_offset_ms)) {
@@ -80,7 +82,7 @@ bool BusyKeys::Permits(const engine::View& view, const commands::CommandSpec& sp
   }
   const std::vector<commands::KeyUse> keys = commands::FindKeys(spec, args);
   return !keys.empty() && std::ranges::none_of(keys, [&](const commands::KeyUse& key) {
-    return hashes_[engine::TableHash(args[static_cast<size_t>(key.position)]) % hashes_.size()];
+    return hashes_[types::KeyHash(args[static_cast<size_t>(key.position)]) % hashes_.size()];
   });
 }
 
@@ -94,21 +96,23 @@ void ApplyBacklog::OnShown(raft::Index index) {
   shown_ = index;
   while (!entries_.empty() && entries_.front().index <= index) entries_.pop_front();
   busy_ = nullptr;
-  analysed_ = 0;
+  analysed_ = grants_since_shown_ = 0;
 }
 
 void ApplyBacklog::OnGrant(raft::Index index, Lane lane, uint64_t ticket) {
   const MutexLock lock(mutex_);
+  if (++grants_since_shown_ > kMaxQueuedGrants) return;
   Grant& grant = grants_[lane];
   grant = {std::max(grant.index, index), std::max(grant.ticket, ticket)};
 }
 
-std::vector<std::pair<Lane, ReadPermission>> ApplyBacklog::Release(raft::Term unobserved_term) {
+std::vector<std::pair<Lane, ReadPermission>> ApplyBacklog::Release(
+    const std::function<bool(raft::Term)>& is_unobserved) {
   const MutexLock lock(mutex_);
   std::vector<std::pair<Lane, ReadPermission>> released;
   // A gap is a snapshot, which may change any key.
   if (entries_.empty() || entries_.back().index != shown_ + entries_.size()) return released;
-  const bool unobserved = entries_.front().term == unobserved_term;
+  const bool unobserved = is_unobserved(entries_.front().term);
   for (const auto& [lane, grant] : grants_) {
     if (grant.index <= shown_ || grant.index > entries_.back().index) continue;
     if (!unobserved && analysed_ < entries_.size()) {
@@ -117,9 +121,10 @@ std::vector<std::pair<Lane, ReadPermission>> ApplyBacklog::Release(raft::Term un
       busy_ = std::move(busy);
     }
     if (!unobserved && busy_->all()) break;
-    released.push_back({lane, {.ticket = grant.ticket,
-                               .granted = true,
-                               .busy = unobserved ? std::make_shared<BusyKeys>() : busy_}});
+    released.push_back({lane,
+                        {.ticket = grant.ticket,
+                         .granted = true,
+                         .busy = unobserved ? std::make_shared<BusyKeys>() : busy_}});
   }
   return released;
 }

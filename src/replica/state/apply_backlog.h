@@ -7,6 +7,7 @@
 #include <bitset>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string_view>
@@ -48,9 +49,10 @@ class ApplyBacklog {
   void OnShown(raft::Index index);
   void OnGrant(raft::Index index, Lane lane, uint64_t ticket);
 
-  // Partial permissions for the reads that are waiting. `unobserved_term`: if the backlog
-  // begins in this term, no client can have seen its effects, so reads may precede all of it.
-  std::vector<std::pair<Lane, ReadPermission>> Release(raft::Term unobserved_term);
+  // Partial permissions for the reads that are waiting. `is_unobserved` gets the first entry's term
+  // and tells whether no client can have seen any effect of the backlog. Reads may then precede it.
+  std::vector<std::pair<Lane, ReadPermission>> Release(
+      const std::function<bool(raft::Term)>& is_unobserved);
 
  private:
   struct Grant {
@@ -63,6 +65,7 @@ class ApplyBacklog {
   raft::Index shown_ GUARDED_BY(mutex_) = 0;
   std::deque<raft::Entry> entries_ GUARDED_BY(mutex_);
   std::map<Lane, Grant> grants_ GUARDED_BY(mutex_);  // the latest of each lane
+  size_t grants_since_shown_ GUARDED_BY(mutex_) = 0;
   // Of the first `analysed_` entries. Shared with the lanes, so it is copied before a change.
   std::shared_ptr<const BusyKeys> busy_ GUARDED_BY(mutex_);
   size_t analysed_ GUARDED_BY(mutex_) = 0;

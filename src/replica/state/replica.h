@@ -36,6 +36,7 @@ enum class ItemKind : uint8_t {
   // behind the other, none of them if a watched key is another version by then.
   kTransaction = 5,
   kTopology = 6,  // where a node serves clients, or who leads and who is there (topology.h)
+  kConvert = 7,   // a step of types/core/conversion.h; from state machine 5
 };
 
 // A key that a transaction depends on.
@@ -95,10 +96,14 @@ struct OwnClientSettings {
   int64_t slow_ns = INT64_MAX;
 };
 
+class BusyKeys;
+
 struct ReadPermission {
   uint64_t ticket = 0;
   bool granted = false;    // false: no quorum within the request timeout
   bool logs_time = false;  // answers LogTime, whose tickets are separate, and permits no read
+  // If set, this is only for the reads that it permits (apply_backlog.h), and the answer follows.
+  std::shared_ptr<const BusyKeys> busy = nullptr;
 };
 
 // Where answers for one io loop go. The calls come from the raft and apply threads and must only
@@ -244,6 +249,8 @@ class Replica {
   // Otherwise: asks; exactly one ReadPermission with this ticket comes back, and a View taken then
   // serves every read that arrived before this call.
   virtual void RequestRead(Lane lane, uint64_t ticket) = 0;
+  // No read waits for this ticket any more. Its answer may still come.
+  virtual void CancelRead(Lane /*lane*/, uint64_t /*ticket*/) {}
   // Commits an entry, so that the time in the log catches up with the clock (View::Expired).
   // Exactly one ReadPermission with this ticket and `logs_time` comes back.
   virtual void LogTime(Lane lane, uint64_t ticket) = 0;

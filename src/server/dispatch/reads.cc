@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <string>
+#include <unordered_set>
 #include <utility>
 
 #include "base/check.h"
+#include "replica/state/apply_backlog.h"
 #include "resp/writer.h"
 
 namespace metastore::server {
@@ -91,7 +93,36 @@ ReadGroup Reads::TakeWaiting(std::deque<Waiting>::iterator waiting) {
   return group;
 }
 
+void Reads::Overtake(const replica::ReadPermission& permission) {
+  if (waiting_.empty()) return;
+  const std::shared_ptr<const engine::View> view = replica_->NewView();
+  std::unordered_set<const Session*> held;  // a client's reads keep their order
+  ReadGroup permitted;
+  for (auto it = waiting_.begin(); it != waiting_.end() && it->ticket <= permission.ticket;) {
+    ReadGroup rest;
+    for (size_t i = 0; i < it->group.size(); ++i) {
+      const QueuedRead& read = it->group.at(i);
+      it->group.GetArgs(i, &args_);
+      if (held.contains(read.session) || read.awaits_time ||
+          !permission.busy->Permits(*view, *read.command->spec, args_)) {
+        held.insert(read.session);
+        rest.Add(read, args_, it->group.start_ns());
+      } else {
+        --read.session->reads_waiting;
+        ++read.session->reads_queued;
+        permitted.Add(read, args_, it->group.start_ns());
+      }
+    }
+    it->group = std::move(rest);
+    if (it->group.empty()) replica_->CancelRead(lane_, it->ticket);
+    it = it->group.empty() ? waiting_.erase(it) : it + 1;
+  }
+  waiting_bytes_ -= permitted.counted_bytes();
+  if (!permitted.empty()) Run(view, std::move(permitted));
+}
+
 void Reads::Handle(replica::ReadPermission permission) {
+  if (permission.busy != nullptr) return Overtake(permission);
   if (permission.logs_time) {
     parked_.set_time_answered(permission.ticket);
     if (permission.granted) time_logged_ = permission.ticket;

@@ -69,6 +69,8 @@ class Reads {
   };
 
   void AskForPermission();
+  // Runs the waiting reads that a partial permission covers.
+  void Overtake(const replica::ReadPermission& permission);
   ReadGroup TakeNext();
   // The group does not wait for permission any more.
   ReadGroup TakeWaiting(std::deque<Waiting>::iterator waiting);

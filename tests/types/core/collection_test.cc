@@ -16,6 +16,7 @@
 #include "tests/support/sanitized.h"
 #include "tests/support/scratch.h"
 #include "tests/support/seed.h"
+#include "tests/support/unpaged.h"
 #include "types/core/elements.h"
 #include "types/core/ranked.h"
 #include "types/string_value.h"

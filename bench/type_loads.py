@@ -1,0 +1,93 @@
+"""The loads of compare.py and soak.py. bench/load.cc explains the placeholders.
+
+A workload's loads run in order with fixed request counts, so every server holds the same amount of
+data at each step, and a round leaves the size as it was.
+"""
+
+from dataclasses import dataclass
+
+MEMBERS = 400_000
+AGEING_REQUESTS = 1_000_000
+
+
+@dataclass(frozen=True)
+class Load:
+    name: str
+    command: str
+    requests: int = 160_000
+    depth: int = 16
+    keys: int = MEMBERS
+    size: int = 16
+    reads: bool = False
+
+
+@dataclass(frozen=True)
+class Workload:
+    name: str
+    fill: tuple[Load, ...]
+    loads: tuple[Load, ...]
+    churn: str = ""  # run between the fresh and the aged measurement
+    churn_keys: int = MEMBERS
+
+
+def fill(command: str, requests: int = MEMBERS, size: int = 16) -> Load:
+    return Load("fill", command, requests, min(20, requests), size=size)
+
+
+def read(name: str, command: str, requests: int = 320_000, depth: int = 16) -> Load:
+    return Load(name, command, requests, depth, reads=True)
+
+
+LEADERBOARD = ("ZINCRBY board 1000 m:{key} , ZREVRANK board m:{key} , ZSCORE board m:{key} , "
+               "ZREVRANGE board 0 9 WITHSCORES")
+SESSIONS = ("HSET session:{key} seen {value} , EXPIRE session:{key} 3600 , "
+            "HGETALL session:{key} , HGET session:{key} user")
+LIMITER = ("ZREMRANGEBYSCORE window 0 {past} , ZADD window {next} {last} , ZCARD window , "
+           "EXPIRE window 3600")
+QUEUE = "LPUSH list {value} , RPOP list"
+CAPPED_STREAM = f"XADD stream MAXLEN {MEMBERS} * f {{value}}"
+HASH_CHURN = "HDEL hash f:{key} , HSET hash f:{key} {value}"
+
+WORKLOADS = (
+    Workload("string", (fill("SET k:{next} {value}"),), (
+        Load("SET", "SET k:{key} {value}"),
+        read("GET", "GET k:{key}"),
+        Load("EVAL", "EVAL return(redis.call('incr',KEYS[1])) 1 n:{group}", 80_000),
+        Load("PFADD", "PFADD visitors {key}"),
+        Load("PUBLISH", "PUBLISH channel {value}", 40_000, 1))),
+    Workload("large", (fill("SET k:{next} {value}", 2000, 65536),), (
+        Load("SET 64 KB", "SET k:{key} {value}", 3000, 1, 2000, 65536),
+        Load("GET 64 KB", "GET k:{key}", 10_000, 1, 2000, reads=True))),
+    Workload("list", (fill("RPUSH list {value}"),), (
+        Load("LPUSH", "LPUSH list {value}"),
+        Load("RPOP", "RPOP list"),
+        read("LINDEX", "LINDEX list 1000"),
+        read("LRANGE of 100", "LRANGE list 0 99", 30_000, 1)), QUEUE),
+    Workload("hash", (fill("HSET hash f:{next} {value}"),
+                      fill("HSET profile f:{next} {value}", 300)), (
+        Load("HSET", "HSET hash f:{key} {value}"),
+        read("HGET", "HGET hash f:{key}"),
+        read("HGETALL of 300", "HGETALL profile", 10_000, 1)), HASH_CHURN),
+    Workload("set", (fill("SADD set m:{next}"),), (
+        read("SISMEMBER", "SISMEMBER set m:{key}"),
+        Load("SADD", "SADD set m:{next}"),
+        Load("SPOP", "SPOP set")), "SADD set m:{next} , SPOP set"),
+    Workload("sorted set", (fill("ZADD board {key} m:{next}"),
+                            fill("ZADD jobs {key} m:{next}")), (
+        Load("ZADD", "ZADD jobs {key} m:{next}"),
+        Load("ZPOPMIN", "ZPOPMIN jobs"),
+        read("ZSCORE", "ZSCORE board m:{key}"),
+        read("ZRANK", "ZRANK board m:{key}", 160_000),
+        read("ZREVRANGE of 10", "ZREVRANGE board 0 9 WITHSCORES", 160_000),
+        Load("leaderboard", LEADERBOARD, 80_000, 4)),
+        "ZADD jobs {key} m:{next} , ZPOPMIN jobs , "
+        "ZADD board {key} m:{key} , ZINCRBY board 1 m:{key}"),
+    Workload("stream", (fill(CAPPED_STREAM), fill("XGROUP CREATE stream g $", 1)), (
+        Load("XADD MAXLEN", CAPPED_STREAM, 80_000),
+        Load("XREADGROUP", "XREADGROUP GROUP g c COUNT 1 STREAMS stream >", 80_000),
+        read("XRANGE of 10", "XRANGE stream - + COUNT 10", 80_000)), CAPPED_STREAM),
+    Workload("sessions", (fill("HSET session:{next} user {value} cart {value} seen {value}"),),
+             (Load("session store", SESSIONS, 80_000, 4),), SESSIONS),
+    Workload("limiter", (), (Load("sliding-window limiter", LIMITER, 120_000, 4, 20_000),),
+             LIMITER, 20_000),
+)

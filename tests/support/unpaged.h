@@ -1,0 +1,17 @@
+// For tests of collections in the layout of state machines 2 to 4.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "types/core/elements.h"
+
+namespace metastore::types {
+
+inline constexpr uint8_t kUnpagedVersion = engine::kPagedCollections - 1;
+
+inline std::string ElementRow(uint64_t id, std::string_view name) {
+  return ElementPrefix(engine::Family::kData, id) + ElementKey(name);
+}
+
+}  // namespace metastore::types
