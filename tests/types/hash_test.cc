@@ -85,6 +85,7 @@ class HashTest : public ::testing::Test {
 };
 
 TEST_F(HashTest, TheBytesOfHashesAreFixed) {
+  txn_.set_machine_version(kUnpagedVersion);
   Set("k", "f", "v1");
   Set("k", "g", "");
   EXPECT_EQ(Find(txn_, 0, "k")->payload(),
@@ -138,6 +139,7 @@ TEST_F(HashTest, TheBytesOfHashesAreFixed) {
 }
 
 TEST_F(HashTest, ASpreadHashOfWhichLittleIsLeftIsWrittenAnew) {
+  txn_.set_machine_version(kUnpagedVersion);
   constexpr int kFields = 3000;
   txn_.KeepErased();
   // The values of the last fields: they fit into the record, need rows, or are too long to be
@@ -450,6 +452,7 @@ TEST_F(HashTest, AFieldThatHasExpiredIsHiddenAndCountedUntilItIsDeleted) {
 }
 
 TEST_F(HashModelTest, RandomOperationsAgreeWithAMapWhereFieldsAreWrittenAnew) {
+  txn_.set_machine_version(kUnpagedVersion);
   int64_t now_ms = kStartMs;
   int renewed = 0;
   constexpr int kRounds = test::kSanitized ? 4 : 12;
@@ -766,6 +769,7 @@ TEST_F(HashDrawTest, WhatIsReadOfALargeHashIsInProportionToTheReply) {
 }
 
 TEST_F(HashTest, TheCheckSeesWhatDoesNotFit) {
+  txn_.set_machine_version(kUnpagedVersion);
   for (int count : {3, 300}) {
     const std::string key = "k" + std::to_string(count);
     Fill(key, count);

@@ -109,6 +109,7 @@ class ListTest : public ::testing::Test {
 };
 
 TEST_F(ListTest, TheBytesOfTheThreeFormsAreFixed) {
+  txn_.set_machine_version(kUnpagedVersion);
   WritableList small = Open("k");
   small.PushBack("b");
   small.PushBack("");
@@ -252,6 +253,7 @@ TEST_F(ListTest, RandomOperationsAgreeWithADequeInAllForms) {
 }
 
 TEST_F(ListTest, InsertionsAtOnePlaceFindRoomAgainAndAgain) {
+  txn_.set_machine_version(kUnpagedVersion);
   Random random(test::Seed());
   for (int kind = 0; kind < 3; ++kind) {
     const std::string key = "k" + std::to_string(kind);
@@ -316,6 +318,7 @@ TEST_F(ListTest, PushesGoOnWhenTheRangeOfPositionsEnds) {
 }
 
 TEST_F(ListTest, AnEditNearAnEndLeavesTheListDense) {
+  txn_.set_machine_version(kUnpagedVersion);
   Random random(test::Seed());
   Model model = Fill("k", 1000);
   for (int i = 0; i < 50; ++i) {
@@ -339,6 +342,7 @@ TEST_F(ListTest, AnEditNearAnEndLeavesTheListDense) {
 }
 
 TEST_F(ListTest, AListThatLosesMostOfItsElementsIsWrittenAnew) {
+  txn_.set_machine_version(kUnpagedVersion);
   for (bool counted : {false, true}) {
     const std::string key = counted ? "counted" : "dense";
     counted ? FillCounted(key, 1000) : Fill(key, 1000);
@@ -386,6 +390,7 @@ TEST_F(ListTest, APlaceIsFoundWithoutReadingTheElementsBefore) {
 }
 
 TEST_F(ListTest, NothingBeyondTheEndsIsLookedAtWhenRowsAreCounted) {
+  txn_.set_machine_version(kUnpagedVersion);
   Model model = FillCounted("counted", 300);
   // They stand for the remains of what was popped, which a walk would step over one by one.
   std::vector<std::string> remains;
@@ -405,6 +410,7 @@ TEST_F(ListTest, NothingBeyondTheEndsIsLookedAtWhenRowsAreCounted) {
 }
 
 TEST_F(ListTest, TheCheckSeesWhatIsWrongWithAListsRows) {
+  txn_.set_machine_version(kUnpagedVersion);
   Fill("dense", 300);
   FillCounted("counted", 600);
   for (const char* key : {"dense", "counted"}) {

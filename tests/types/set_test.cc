@@ -85,6 +85,7 @@ class SetTest : public ::testing::Test {
 };
 
 TEST_F(SetTest, TheBytesOfSetsAreFixed) {
+  txn_.set_machine_version(kUnpagedVersion);
   Add("k", {"10", "-1", "2"});
   EXPECT_EQ(Find(txn_, 0, "k")->payload(),
             "\x00\x03\x03\x02"
@@ -245,6 +246,7 @@ TEST_F(SetModelTest, RandomOperationsAgreeWithASetPackedAndSpread) {
 }
 
 TEST_F(SetTest, ASpreadSetOfWhichLittleIsLeftIsWrittenAnew) {
+  txn_.set_machine_version(kUnpagedVersion);
   // The longest member keeps the first one from becoming packed.
   for (const std::string& large : {std::string(kMaxPackedBytes, 'x'), std::string("7")}) {
     WritableKey(txn_, 0, "k").Delete();
@@ -610,6 +612,7 @@ TEST_F(SetCheckTest, DamagedRecordsAreFound) {
 }
 
 TEST_F(SetCheckTest, DamagedRowsAreFound) {
+  txn_.set_machine_version(kUnpagedVersion);
   Fill("k", 300);
   const uint64_t id = Find(txn_, 0, "k")->collection_id();
   const std::string row = ElementRow(id, "7");

@@ -114,6 +114,7 @@ class SortedSetTest : public ::testing::Test {
 };
 
 TEST_F(SortedSetTest, TheBytesOfSortedSetsAreFixed) {
+  txn_.set_machine_version(kUnpagedVersion);
   Add("k", {{"b", 1}, {"a", 1}, {"c", -0.5}});
   EXPECT_EQ(Find(txn_, 0, "k")->payload(),
             "\x00\x03\x03\x01"
@@ -434,6 +435,7 @@ TEST_F(SortedSetModelTest, ManyMembersComeAndGoInRuns) {
 }
 
 TEST_F(SortedSetModelTest, ScoresMoveWithinAndBetweenTheRunsThatAreCounted) {
+  txn_.set_machine_version(kUnpagedVersion);
   constexpr int kCount = test::kSanitized ? 7'000 : 20'000;
   Fill("k", kCount);
   // Most go to a place that wanders, and leave others empty.
@@ -512,6 +514,7 @@ TEST_F(SortedSetTest, ARangeOfBytesOverSeveralScoresIsThatOfRedissCompactForm) {
 // --- what is left of many ----------------------------------------------------------------------
 
 TEST_F(SortedSetTest, ASpreadSortedSetOfWhichLittleIsLeftIsWrittenAnew) {
+  txn_.set_machine_version(kUnpagedVersion);
   // The longest member keeps the first one from becoming packed.
   for (const std::string& large : {std::string(kMaxPackedBytes, 'x'), "x"s}) {
     WritableKey(txn_, 0, "k").Delete();
@@ -545,6 +548,7 @@ TEST_F(SortedSetTest, ASpreadSortedSetOfWhichLittleIsLeftIsWrittenAnew) {
 }
 
 TEST_F(SortedSetTest, ChangedScoresLeaveNoMorePlacesBehindThanElements) {
+  txn_.set_machine_version(kUnpagedVersion);
   Fill("k", 500);
   for (int i = 0; i < 40; ++i) {
     txn_.NextEntry(kStartMs);
@@ -698,6 +702,7 @@ TEST_F(SortedSetTest, RanksCountsAndEndsReadFewRowsOfMany) {
 }
 
 TEST_F(SortedSetTest, TheEndsOfAQueueAreKnownWithoutASearch) {
+  txn_.set_machine_version(kUnpagedVersion);
   // A View that shows deleted rows as RocksDB's do not exist here: that the walk begins at the
   // first row is told by its bounds.
   Fill("k", 3000);
@@ -719,6 +724,7 @@ TEST_F(SortedSetTest, TheEndsOfAQueueAreKnownWithoutASearch) {
 // --- the offline check -------------------------------------------------------------------------
 
 TEST_F(SortedSetTest, TheCheckSeesWhatDoesNotFitTogether) {
+  txn_.set_machine_version(kUnpagedVersion);
   Add("packed", {{"a", 1}, {"b", 2}});
   const std::string whole(Find(txn_, 0, "packed")->payload());
   const auto check_payload = [&](const std::string& payload) {

@@ -193,6 +193,7 @@ TEST_F(StreamTest, TheBytesOfAPackedStreamAreFixed) {
 }
 
 TEST_F(StreamTest, TheBytesOfASpreadStreamAreFixed) {
+  txn_.set_machine_version(kUnpagedVersion);
   Add({258, 3});
   {
     WritableStream stream = Open();
@@ -250,6 +251,7 @@ TEST_F(StreamTest, TheBytesOfASpreadStreamAreFixed) {
 }
 
 TEST_F(StreamTest, AStreamBecomesSpreadWhenItOutgrowsItsRecordAndKeepsItsEntries) {
+  txn_.set_machine_version(kUnpagedVersion);
   Fill(kMaxPackedElements);
   EXPECT_FALSE(Read().header().spread());
   Add({kMaxPackedElements + 1, 0});
@@ -269,6 +271,8 @@ TEST_F(StreamTest, AStreamBecomesSpreadWhenItOutgrowsItsRecordAndKeepsItsEntries
 // Entries 1-0 to count-0, all of them pending in the group "g" for the consumer 1.
 class StreamHoleTest : public StreamTest {
  protected:
+  StreamHoleTest() { txn_.set_machine_version(kUnpagedVersion); }
+
   StreamHoleTest() { txn_.KeepErased(); }
   void FillPending(uint64_t count, std::string_view value = "v") {
     WritableStream stream = Open();
@@ -568,6 +572,7 @@ TEST_F(StreamTest, CountersOfReadEntriesAreKnownOnlyWhereNothingWasErased) {
 }
 
 TEST_F(StreamTest, ADestroyedGroupAndADeletedStreamLeaveNothingBehind) {
+  txn_.set_machine_version(kUnpagedVersion);
   Fill(300);
   {
     WritableStream stream = Open();
@@ -634,6 +639,7 @@ TEST_F(StreamTest, ACopyHasItsOwnGroups) {
 }
 
 TEST_F(StreamTest, TheCheckFindsRowsThatDoNotFit) {
+  txn_.set_machine_version(kUnpagedVersion);
   Fill(5);
   {
     WritableStream stream = Open();

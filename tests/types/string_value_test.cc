@@ -7,6 +7,7 @@
 #include "base/coding.h"
 #include "tests/support/memory_txn.h"
 #include "tests/support/seed.h"
+#include "tests/support/unpaged.h"
 #include "types/bitmap.h"
 #include "types/string.h"
 
@@ -46,6 +47,7 @@ TEST_F(StringValueTest, TheBytesOfASpreadStringAreFixed) {
 }
 
 TEST_F(StringValueTest, LongStringsAreSpreadAndShortOnesArePacked) {
+  txn_.set_machine_version(kUnpagedVersion);
   PutString(txn_, 0, "whole", std::string(kMaxPackedWhole, 'a'));
   EXPECT_FALSE(IsSpread("whole"));
   ASSERT_TRUE(OverwriteString(txn_, 0, "edited", kMaxPackedEdited - 1, "x").ok());

@@ -65,6 +65,7 @@ class CollectionTest : public ::testing::Test {
 };
 
 TEST_F(CollectionTest, TheBytesOfPackedAndSpreadCollectionsAreFixed) {
+  txn_.set_machine_version(kUnpagedVersion);
   WritableElements small = Open("k");
   small.Put("f", "v1");
   small.Put("g", "");
@@ -145,6 +146,7 @@ TEST_F(CollectionTest, AnEmptyCollectionHasNoKey) {
 }
 
 TEST_F(CollectionTest, ADeletedOverwrittenOrFlushedSpreadCollectionLeavesNothingBehind) {
+  txn_.set_machine_version(kUnpagedVersion);
   for (int count : {200, 2000}) {
     Fill("deleted", count);
     Fill("overwritten", count);
