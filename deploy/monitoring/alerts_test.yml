@@ -1,0 +1,294 @@
+# For `promtool test rules`. Each alert must fire for "bad" and for nothing else.
+rule_files: [alerts.yml]
+evaluation_interval: 1m
+tests:
+  - interval: 1m
+    input_series:
+      - series: up{job="metastore",instance="good"}
+        values: 1+0x40
+      - series: up{job="metastore",instance="bad"}
+        values: 0+0x40
+    alert_rule_test:
+      - alertname: MetaStoreDown
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: bad, job: metastore}
+            exp_annotations:
+              summary: Prometheus cannot scrape the node.
+              description: Check the process, the network and the scrape credentials.
+  - interval: 1m
+    input_series:
+      - series: metastore_raft_leader_id{instance="good"}
+        values: 1+0x29 0 2+0x9
+      - series: metastore_raft_leader_id{instance="bad"}
+        values: 0+0x40
+    alert_rule_test:
+      - alertname: MetaStoreNoLeader
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: bad}
+            exp_annotations:
+              summary: The node knows no leader.
+              description: Start or reconnect a majority of the voters.
+  - interval: 1m
+    input_series:
+      - series: metastore_raft_alarms{instance="good"}
+        values: 0+0x40
+      - series: metastore_raft_alarms{instance="bad"}
+        values: 1+0x40
+    alert_rule_test:
+      - alertname: MetaStoreRaftAlarm
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: bad}
+            exp_annotations:
+              summary: The node has raised a Raft alarm.
+              description: Follow the remedy shown by metaStore status.
+  - interval: 1m
+    input_series:
+      - series: metastore_raft_state_differs{instance="good"}
+        values: 0+0x40
+      - series: metastore_raft_state_differs{instance="bad"}
+        values: 1+0x40
+    alert_rule_test:
+      - alertname: MetaStoreStateDiffers
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: bad}
+            exp_annotations:
+              summary: Replicas hold different data.
+              description: Keep the directory of the node that exits, and replace that node.
+  - interval: 1m
+    input_series:
+      - series: metastore_disk_nearly_full{instance="good"}
+        values: 0+0x40
+      - series: metastore_disk_nearly_full{instance="bad"}
+        values: 1+0x40
+    alert_rule_test:
+      - alertname: MetaStoreDiskFull
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: bad}
+            exp_annotations:
+              summary: Writes are refused for lack of disk space.
+              description: Delete keys or enlarge the disks.
+  - interval: 1m
+    input_series:
+      - series: metastore_disk_free_bytes{instance="good"}
+        values: 16+0x40
+      - series: metastore_disk_free_bytes{instance="bad"}
+        values: 14+0x40
+      - series: metastore_disk_size_bytes{instance="good"}
+        values: 100+0x40
+      - series: metastore_disk_size_bytes{instance="bad"}
+        values: 100+0x40
+    alert_rule_test:
+      - alertname: MetaStoreDiskLow
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: Less than 15% of the data volume is free.
+              description: Delete keys or enlarge the disk.
+  - interval: 1m
+    input_series:
+      - series: metastore_raft_peer_up{peer="2",instance="good"}
+        values: 1+0x28 0 0 1+0x9
+      - series: metastore_raft_peer_up{peer="2",instance="bad"}
+        values: 0+0x40
+    alert_rule_test:
+      - alertname: MetaStorePeerDown
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, peer: "2"}
+            exp_annotations:
+              summary: The node has no contact with node 2.
+              description: Check that node and the network, or remove it if it is permanently lost.
+  - interval: 1m
+    input_series:
+      - series: metastore_raft_peer_lag_entries{peer="2",instance="good"}
+        values: 9000+0x40
+      - series: metastore_raft_peer_lag_entries{peer="2",instance="bad"}
+        values: 11000+0x40
+      - series: metastore_raft_peer_up{peer="2",instance="good"}
+        values: 1+0x40
+      - series: metastore_raft_peer_up{peer="2",instance="bad"}
+        values: 1+0x40
+    alert_rule_test:
+      - alertname: MetaStorePeerLagging
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, peer: "2"}
+            exp_annotations:
+              summary: Node 2 is more than 10,000 entries behind.
+              description: Check its disk and network, and snapshot-rate on the leader.
+  - interval: 1m
+    input_series:
+      - series: metastore_raft_leader_changes_total{instance="good"}
+        values: 1+0x25 4+0x14
+      - series: metastore_raft_leader_changes_total{instance="bad"}
+        values: 0+1x40
+    alert_rule_test:
+      - alertname: MetaStoreFrequentElections
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: The leader changed more than five times in 15 minutes.
+              description: Check network and fsync latency, or raise election-timeout.
+  - interval: 1m
+    input_series:
+      - series: metastore_raft_proposals_failed_total{outcome="unknown",instance="good"}
+        values: 7+0x40
+      - series: metastore_raft_proposals_failed_total{outcome="unknown",instance="bad"}
+        values: 0+1x40
+    alert_rule_test:
+      - alertname: MetaStoreProposalsFailing
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, outcome: unknown}
+            exp_annotations:
+              summary: Writes have timed out.
+              description: Check that a majority is reachable and that its disks keep up.
+  - interval: 1m
+    input_series:
+      - series: metastore_raft_snapshots_failed_total{instance="good"}
+        values: 0+0x25 1+0x14
+      - series: metastore_raft_snapshots_failed_total{instance="bad"}
+        values: 0+1x40
+    alert_rule_test:
+      - alertname: MetaStoreSnapshotsFailing
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: Snapshot transfers fail repeatedly.
+              description: Check the receiver's log and free disk space.
+  - interval: 1m
+    input_series:
+      - series: metastore_raft_log_fsync_seconds_bucket{le="0.065536",instance="good"}
+        values: 0+995x40
+      - series: metastore_raft_log_fsync_seconds_bucket{le="0.065536",instance="bad"}
+        values: 0+900x40
+      - series: metastore_raft_log_fsync_seconds_bucket{le="0.131072",instance="good"}
+        values: 0+1000x40
+      - series: metastore_raft_log_fsync_seconds_bucket{le="0.131072",instance="bad"}
+        values: 0+1000x40
+      - series: metastore_raft_log_fsync_seconds_bucket{le="+Inf",instance="good"}
+        values: 0+1000x40
+      - series: metastore_raft_log_fsync_seconds_bucket{le="+Inf",instance="bad"}
+        values: 0+1000x40
+    alert_rule_test:
+      - alertname: MetaStoreSlowFsync
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: The 99th percentile of fsync latency exceeds 100 ms.
+              description: Move other work off the disk or use a faster one.
+  - interval: 1m
+    input_series:
+      - series: metastore_rocksdb_write_stall_seconds_total{instance="good"}
+        values: 0+5x40
+      - series: metastore_rocksdb_write_stall_seconds_total{instance="bad"}
+        values: 0+7x40
+    alert_rule_test:
+      - alertname: MetaStoreWriteStalls
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: RocksDB stalls writes more than 10% of the time.
+              description: Reduce the write load or use a faster disk.
+  - interval: 1m
+    input_series:
+      - series: metastore_resident_memory_bytes{instance="good"}
+        values: 89+0x40
+      - series: metastore_resident_memory_bytes{instance="bad"}
+        values: 91+0x40
+      - series: metastore_memory_limit_bytes{instance="good"}
+        values: 100+0x40
+      - series: metastore_memory_limit_bytes{instance="bad"}
+        values: 100+0x40
+    alert_rule_test:
+      - alertname: MetaStoreMemoryHigh
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: The node uses more than 90% of its memory limit.
+              description: Shrink the caches with CONFIG SET or raise the limit.
+  - interval: 1m
+    input_series:
+      - series: metastore_raft_clocks_differ{instance="good"}
+        values: 0+0x40
+      - series: metastore_raft_clocks_differ{instance="bad"}
+        values: 1+0x40
+    alert_rule_test:
+      - alertname: MetaStoreClocksDiffer
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: A peer's clock differs by more than a second.
+              description: Synchronize the clocks.
+  - interval: 1m
+    input_series:
+      - series: metastore_raft_options_differ{instance="good"}
+        values: 0+0x20 1+0x19
+      - series: metastore_raft_options_differ{instance="bad"}
+        values: 1+0x40
+    alert_rule_test:
+      - alertname: MetaStoreOptionsDiffer
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: Nodes differ in options that should match.
+              description: Give the options named in the log the same values on every node.
+  - interval: 1m
+    input_series:
+      - series: metastore_last_backup_failed{instance="good"}
+        values: 0+0x40
+      - series: metastore_last_backup_failed{instance="bad"}
+        values: 1+0x40
+    alert_rule_test:
+      - alertname: MetaStoreBackupFailed
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: The last backup failed.
+              description: Fix the cause given in the log and run BGSAVE.
+  - interval: 1m
+    input_series:
+      - series: metastore_last_backup_timestamp_seconds{job="never",instance="a"}
+        values: 0+0x3000
+      - series: metastore_last_backup_timestamp_seconds{job="good",instance="b"}
+        values: 60+0x3000
+      - series: metastore_last_backup_timestamp_seconds{job="good",instance="c"}
+        values: 90000+0x3000
+      - series: metastore_last_backup_timestamp_seconds{job="bad",instance="d"}
+        values: 60+0x3000
+    alert_rule_test:
+      - alertname: MetaStoreBackupOld
+        eval_time: 49h
+        exp_alerts:
+          - exp_labels: {severity: warning, job: bad}
+            exp_annotations:
+              summary: The newest backup of the cluster is more than two days old.
+              description: Run BGSAVE and check its schedule.
+  - interval: 1m
+    input_series:
+      - series: metastore_tls_certificate_expiry_timestamp_seconds{instance="good"}
+        values: 1296000+0x40
+      - series: metastore_tls_certificate_expiry_timestamp_seconds{instance="bad"}
+        values: 1123200+0x40
+    alert_rule_test:
+      - alertname: MetaStoreCertificateExpiring
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: The TLS certificate or its CA expires within 14 days.
+              description: Renew it and run CONFIG SET tls-cert-file.
