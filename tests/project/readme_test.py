@@ -142,8 +142,8 @@ class ReadmeTest(unittest.TestCase):
         self.assertIn('"v"', self.shell("make cluster; redis-cli get k; make stop-cluster"))
 
     def test_make_without_the_libraries_points_to_make_deps(self):
-        output = self.shell("make PREBUILT= CPPFLAGS='-nostdinc -Isrc'", exit_code=2)
-        self.assertIn("rocksdb/db.h", output)
+        output = self.shell("PKG_CONFIG_LIBDIR=. PKG_CONFIG_PATH= make PREBUILT=", exit_code=2)
+        self.assertIn("rocksdb", output)
         self.assertIn("make deps", output)
 
 
