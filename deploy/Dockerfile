@@ -1,0 +1,31 @@
+# From the repository's root: docker build -f deploy/Dockerfile -t metastore:0.1.0 .
+FROM debian:12-slim AS build
+RUN apt-get update && apt-get install -y --no-install-recommends make
+WORKDIR /src
+COPY . .
+RUN make deps && make dist \
+    && mkdir /opt/metastore \
+    && tar -xzf dist/metastore-*.tar.gz --strip-components=1 -C /opt/metastore
+
+FROM debian:12-slim
+# curl is for health checks.
+RUN apt-get update && apt-get install -y --no-install-recommends curl \
+    && rm -rf /var/lib/apt/lists/* \
+    && groupadd --gid 10001 metastore \
+    && useradd --uid 10001 --gid 10001 --home-dir /data --shell /usr/sbin/nologin metastore \
+    && install -d -o 10001 -g 10001 -m 750 /data
+COPY --from=build /opt/metastore /opt/metastore
+# Protected mode refuses clients from outside the container until a password is set.
+ENV PATH=/opt/metastore/bin:/usr/sbin:/usr/bin \
+    METASTORE_DATA_DIR=/data/node \
+    METASTORE_BIND="* -::*" \
+    METASTORE_REDIS_PORT=6379 \
+    METASTORE_PROTECTED_MODE=yes \
+    METASTORE_ENABLE_DEBUG_COMMAND=no
+USER 10001:10001
+WORKDIR /data
+VOLUME /data
+EXPOSE 6379 12379 12380
+HEALTHCHECK --interval=5s --timeout=5s --start-period=60s \
+    CMD ["curl", "--fail", "--silent", "http://127.0.0.1:12380/-/ready"]
+ENTRYPOINT ["metaStore"]

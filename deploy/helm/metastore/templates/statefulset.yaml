@@ -1,0 +1,103 @@
+{{- $scheme := ternary "HTTPS" "HTTP" .Values.tls.enabled -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ include "metastore.name" . }}
+  {{- include "metastore.metadata" . | nindent 2 }}
+spec:
+  replicas: {{ .Values.replicas }}
+  serviceName: {{ include "metastore.name" . }}-peers
+  # No pod is ready without a quorum, so they cannot start one by one.
+  podManagementPolicy: Parallel
+  minReadySeconds: 5
+  selector:
+    matchLabels:
+      {{- include "metastore.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "metastore.selector" . | nindent 8 }}
+      annotations: {{ toJson .Values.podAnnotations }}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 60
+      securityContext: {{ toJson .Values.podSecurityContext }}
+      imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
+      nodeSelector: {{ toJson .Values.nodeSelector }}
+      tolerations: {{ toJson .Values.tolerations }}
+      priorityClassName: {{ quote .Values.priorityClassName }}
+      affinity:
+        podAntiAffinity:
+          {{- $pods := dict "matchLabels" (include "metastore.selector" . | fromYaml) }}
+          {{- $term := dict "labelSelector" $pods "topologyKey" .Values.antiAffinity.topologyKey }}
+          {{- if .Values.antiAffinity.required }}
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - {{ toJson $term }}
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm: {{ toJson $term }}
+          {{- end }}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: {{ toJson $pods }}
+      containers:
+        - name: metastore
+          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          env:
+            {{- include "metastore.env" . | trim | nindent 12 }}
+          ports:
+            - {name: redis, containerPort: 6379}
+            - {name: peer, containerPort: 12379}
+            - {name: http, containerPort: 12380}
+          startupProbe:
+            httpGet: {path: /-/live, port: http, scheme: {{ $scheme }}}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: {{ div .Values.startupSeconds 2 }}
+          livenessProbe:
+            httpGet: {path: /-/live, port: http, scheme: {{ $scheme }}}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /-/ready, port: http, scheme: {{ $scheme }}}
+            periodSeconds: 3
+            timeoutSeconds: 3
+            failureThreshold: 3
+          resources: {{ toJson .Values.resources }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: auth, mountPath: /etc/metastore/auth, readOnly: true}
+            {{- if .Values.tls.enabled }}
+            - {name: tls, mountPath: /etc/metastore/tls, readOnly: true}
+            {{- end }}
+      volumes:
+        - name: auth
+          secret:
+            secretName: {{ include "metastore.secret" . | quote }}
+        {{- if .Values.tls.enabled }}
+        - name: tls
+          secret:
+            secretName: {{ required "tls.enabled needs tls.existingSecret" .Values.tls.existingSecret | quote }}
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.persistence.storageClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ quote .Values.persistence.size }}

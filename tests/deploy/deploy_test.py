@@ -1,0 +1,314 @@
+"""Lints and renders the files in deploy/, and runs what they describe (see containers.py)."""
+
+import base64
+import contextlib
+import http.client
+import json
+import os
+import pathlib
+import random
+import signal
+import ssl
+import subprocess
+import tempfile
+import threading
+import time
+import unittest
+
+import redis
+import yaml
+
+from containers import Container, Network, enter_private_network, run
+from servers import ROOT, metastore_binary
+
+CHART = ROOT / "deploy/helm/metastore"
+TLS = {"tls": {"enabled": True, "existingSecret": "certificate"}}
+PATIENCE_S = 90
+
+
+def render(values):
+    text = run("helm", "template", "db", CHART, "--namespace", "prod", "--values", "-",
+               input=json.dumps(values), stderr=subprocess.PIPE)
+    return [item for item in yaml.safe_load_all(text) if item]
+
+
+def of_kind(objects, kind):
+    return [item for item in objects if item["kind"] == kind]
+
+
+class LintTest(unittest.TestCase):
+    def test_dockerfile(self):
+        self.assertEqual(run("dockerfile-utils", "lint", ROOT / "deploy/Dockerfile").strip(), "")
+
+    def test_chart(self):
+        for values in ({}, TLS, {"replicas": 1, "antiAffinity": {"required": False}}):
+            run("helm", "lint", "--strict", CHART, "--values", "-", input=json.dumps(values))
+        version = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
+        self.assertIn(f" {version} ", run(metastore_binary(), "--version"))
+
+    def test_selectors_match_the_pods(self):
+        objects = render({})
+        pod = of_kind(objects, "StatefulSet")[0]["spec"]["template"]
+        (apart,), = pod["spec"]["affinity"]["podAntiAffinity"].values()
+        budget, = of_kind(objects, "PodDisruptionBudget")
+        selectors = [service["spec"]["selector"] for service in of_kind(objects, "Service")]
+        selectors += [selector["matchLabels"]
+                      for selector in (apart["labelSelector"], budget["spec"]["selector"])]
+        self.assertEqual(selectors, [pod["metadata"]["labels"]] * 4)
+
+    def test_mistaken_values_are_named(self):
+        for values, named in (({"tls": {"enabled": True}}, "tls.existingSecret"),
+                              ({"replicas": 0}, "replicas"), ({"replica": 3}, "replica"),
+                              ({"config": {"id": 1}}, "config.id")):
+            with self.assertRaises(subprocess.CalledProcessError) as failure:
+                render(values)
+            self.assertIn(named, failure.exception.stderr)
+
+
+class RunningTest(unittest.TestCase):
+    def setUp(self):
+        self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.network = Network(self.directory)
+        self.nodes = []
+        self.login = {"password": "word"}
+        self.written = set()
+
+    def tearDown(self):
+        for node in self.nodes:
+            if node.process:
+                node.stop()
+
+    def until(self, condition):
+        deadline = time.monotonic() + PATIENCE_S
+        while time.monotonic() < deadline:
+            with contextlib.suppress(OSError, redis.RedisError):
+                if result := condition():
+                    return result
+            time.sleep(0.05)
+        self.fail("".join(f"\n{n.hostname}:\n{n.log()[-3000:]}" for n in self.nodes if n.process))
+
+    def ask(self, node, *command, **login):
+        client = redis.Redis(node.address, socket_timeout=3, decode_responses=True,
+                             **{**self.login, **login})
+        try:
+            return client.execute_command(*command)
+        finally:
+            client.connection_pool.disconnect()
+
+    def write(self, node):
+        member = str(time.monotonic_ns())
+        self.ask(node, "SADD", "history", member)
+        self.written.add(member)
+        return True
+
+    def assert_whole(self):
+        """Every node votes, accepts writes, and has all that were acknowledged."""
+        for node in self.nodes:
+            self.until(lambda: self.write(node))
+            written = set(self.written)
+            self.assertFalse(written - self.until(lambda: self.ask(node, "SMEMBERS", "history")))
+            self.until(lambda: self.ask(node, "INFO", "raft")["raft_role"]
+                       in ("leader", "follower"))
+
+    def start(self, nodes):
+        self.nodes += nodes
+        for node in nodes:
+            node.start()
+
+
+class ChartTest(RunningTest):
+    def setUp(self):
+        super().setUp()
+        self.secrets = {}
+
+    def pods(self, values):
+        objects = render(values)
+        for secret in of_kind(objects, "Secret"):
+            data = {key: base64.b64decode(text).decode() for key, text in secret["data"].items()}
+            kept = self.secrets.setdefault(secret["metadata"]["name"], data)
+            self.login["password"] = kept["password"]
+        stateful_set, = of_kind(objects, "StatefulSet")
+        spec = stateful_set["spec"]
+        peers, = (service["spec"] for service in of_kind(objects, "Service")
+                  if service["metadata"]["name"] == spec["serviceName"])
+        self.assertTrue(peers["publishNotReadyAddresses"])
+        self.assertEqual(spec["podManagementPolicy"], "Parallel")
+        self.container, = spec["template"]["spec"]["containers"]
+        mounts = {mount["name"]: mount["mountPath"] for mount in self.container["volumeMounts"]}
+        files = {f"{mounts[volume['name']]}/{key}": text
+                 for volume in spec["template"]["spec"]["volumes"]
+                 for key, text in self.secrets[volume["secret"]["secretName"]].items()}
+        env = {variable["name"]: variable["value"] for variable in self.container["env"]}
+        hosts = [f"{stateful_set['metadata']['name']}-{i}" for i in range(spec["replicas"])]
+        return [Container(self.network, host,
+                          f"{host}.{spec['serviceName']}.prod.svc.cluster.local",
+                          env, self.container.get("args", ()), files,
+                          mounts[spec["volumeClaimTemplates"][0]["metadata"]["name"]])
+                for host in hosts]
+
+    def probe(self, pod, kind):
+        """As the kubelet does: by address, without credentials, and trusting any certificate."""
+        get = self.container[kind + "Probe"]["httpGet"]
+        port, = (p["containerPort"] for p in self.container["ports"] if p["name"] == get["port"])
+        connection = http.client.HTTPConnection(pod.address, port)
+        if get["scheme"] == "HTTPS":
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+            context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+            connection = http.client.HTTPSConnection(pod.address, port, context=context)
+        with contextlib.closing(connection):
+            connection.request("GET", get["path"])
+            return connection.getresponse().status == 200
+
+    def exercise(self, values):
+        self.nodes = self.pods(values)
+        for pod in self.nodes:
+            pod.start(publish=False)
+        for pod in self.nodes:
+            self.until(lambda: "does not resolve" in pod.log())
+        for pod in self.nodes:
+            self.network.publish(pod.name, pod.address)
+        self.assert_whole()
+        with self.assertRaises(redis.AuthenticationError):
+            self.ask(self.nodes[0], "GET", "k", password=None)
+        for pod in reversed(self.nodes):
+            self.assertNotIn("does not listen there", pod.log())
+            self.assertEqual(pod.stop(signal.SIGTERM), 0)
+            pod.start()
+            self.until(lambda: self.probe(pod, "startup") and self.probe(pod, "readiness"))
+        self.nodes[0].lose_volume()
+        self.nodes[0].start()
+        self.assert_whole()
+        for pod in self.nodes[1:]:
+            pod.stop()
+        self.until(lambda: not self.probe(self.nodes[0], "readiness"))
+        self.assertTrue(self.probe(self.nodes[0], "liveness"))
+
+    def test_late_names_rolling_restart_lost_volume_and_probes(self):
+        self.exercise({})
+
+    def test_the_same_with_tls_and_existing_secrets(self):
+        key, certificate = self.directory / "key", self.directory / "certificate"
+        run("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=node",
+            "-keyout", key, "-out", certificate, stderr=subprocess.PIPE)
+        self.secrets["certificate"] = {"tls.key": key.read_text(),
+                                       "tls.crt": certificate.read_text(),
+                                       "ca.crt": certificate.read_text()}
+        self.secrets["mine"] = {"password": "word\n", "cluster-secret": "other\n"}
+        self.login.update(ssl=True, ssl_keyfile=key, ssl_certfile=certificate,
+                          ssl_ca_certs=certificate, ssl_check_hostname=False)
+        self.exercise({**TLS, "auth": {"existingSecret": "mine"}})
+        with self.assertRaises(redis.ConnectionError):
+            self.ask(self.nodes[0], "PING", ssl_keyfile=None, ssl_certfile=None)
+
+    def test_more_replicas_join_the_existing_cluster(self):
+        self.start(self.pods({"replicas": 1}))
+        self.assert_whole()
+        first, *added = self.pods({"replicas": 3})
+        self.start(added)
+        self.assert_whole()
+        self.nodes.pop(0).stop(signal.SIGTERM)
+        self.start([first])
+        self.assert_whole()
+
+    def test_a_replacement_catches_up_from_a_snapshot(self):
+        self.start(self.pods({"config": {"log-retain": "1mb", "log-flush": "1mb"}}))
+        self.assert_whole()
+        for node in self.nodes:
+            self.until(lambda: self.ask(node, "SET", "filler", "x" * 2 ** 18)
+                       and self.ask(node, "INFO", "raft")["raft_log_first"] > 1)
+        self.nodes[0].lose_volume()
+        self.nodes[0].start()
+        self.assert_whole()
+        self.until(lambda: self.ask(self.nodes[0], "INFO", "raft")["raft_snapshots_installed"])
+
+    def test_options_reach_the_node(self):
+        self.start(self.pods({"replaceEmptyMember": False, "config": {"log-cache": 2 ** 25}}))
+        self.assert_whole()
+        self.assertEqual(self.ask(self.nodes[0], "CONFIG GET", "log-cache"),
+                         {"log-cache": str(2 ** 25)})
+
+    def test_random_losses_and_crashes_during_replacement_lose_no_write(self):
+        seed = int(os.environ.get("SEED", 1))
+        print(f"SEED={seed}")
+        chance = random.Random(seed)
+        self.start(self.pods({"replicas": 5, "config": {"election-timeout": 500}}))
+        self.assert_whole()
+        done = threading.Event()
+        self.addCleanup(done.set)
+
+        def keep_writing(node):
+            while not done.wait(0.05):
+                with contextlib.suppress(OSError, redis.RedisError):
+                    self.write(node)
+
+        for node in self.nodes:
+            threading.Thread(target=keep_writing, args=[node]).start()
+        for _ in range(int(os.environ.get("ROUNDS", 4))):
+            lost = chance.sample(self.nodes, 2)
+            for pod in lost:
+                pod.lose_volume()
+                pod.start()
+            for _ in range(4):
+                time.sleep(chance.uniform(0, 1.2))
+                pod = chance.choice(self.nodes + lost)
+                if pod in lost and chance.random() < 0.5:
+                    pod.lose_volume()
+                pod.stop()
+                pod.start()
+            self.assert_whole()
+
+
+class ImageTest(RunningTest):
+    def test_compose(self):
+        project = json.loads(run("docker-compose", "--file", ROOT / "deploy/compose.yaml", "config",
+                                 "--format", "json"))
+        self.start([Container(self.network, service["hostname"], name, service["environment"],
+                              service.get("command") or (),
+                              {secret["target"]: "word\n" for secret in service["secrets"]},
+                              service["volumes"][0]["target"])
+                    for name, service in project["services"].items()])
+        self.assert_whole()
+        self.nodes[1].lose_volume()
+        self.nodes[1].start()
+        self.assert_whole()
+        self.until(lambda: all(node.is_healthy() for node in self.nodes))
+
+    def node(self, name, *args):
+        env = {"METASTORE_REQUIREPASS": "word"}
+        node = Container(self.network, "host-" + name, name, env, args)
+        self.nodes.append(node)
+        node.start(publish=False)
+        return node
+
+    def test_without_a_password_it_is_healthy_and_refuses_other_hosts(self):
+        self.start([Container(self.network, "alone", "alone", {})])
+        self.until(self.nodes[0].is_healthy)
+        with self.assertRaises(redis.RedisError):
+            self.ask(self.nodes[0], "GET", "k", password=None)
+
+    def test_names_may_come_late_and_have_dead_addresses(self):
+        for name in "ab":
+            self.node(name, "--cluster", "http://a:12379,http://b:12379")
+        self.node("c", "--join", "http://a:12379", "--peer-url", "http://c:12379", "--bind", "c")
+        for node in self.nodes:
+            self.until(lambda: "does not resolve yet" in node.log())
+        self.assertEqual(self.nodes[0].stop(signal.SIGTERM), 0)
+        self.nodes[0].start(publish=False)
+        for node in self.nodes:
+            self.network.publish(node.name, self.network.new_address(), node.address)
+        self.assert_whole()
+        self.assertIn("node 2 of cluster", self.nodes[1].log())
+
+    def test_a_stale_name_does_not_make_a_missing_node_count_as_empty(self):
+        for name in "ab":
+            node = self.node(name, "--cluster", "http://a:12379,http://b:12379,http://c:12379",
+                             "--peer-url", f"http://{name}:12379", "--replace-empty-member")
+            self.network.publish(name, node.address)
+        self.network.publish("c", node.address)
+        for node in self.nodes:
+            self.until(lambda: "http://c:12379 has an unexpected --id" in node.log())
+
+
+if __name__ == "__main__":
+    enter_private_network()
+    unittest.main(verbosity=2)
