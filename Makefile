@@ -24,7 +24,7 @@ LAYERS += types/core types/tree engine engine/pages engine/core wal disk raft re
 
 include mk/toolchain.mk mk/packages.mk mk/build.mk mk/run.mk mk/docs.mk
 include mk/test_build.mk mk/fuzz.mk mk/test.mk mk/upgrade.mk mk/bench.mk mk/lint.mk
-include mk/install.mk
+include mk/install.mk mk/monitoring.mk
 
 clean:
 	rm -rf build dist metaStore
@@ -39,6 +39,8 @@ help:
 	@echo "make asan, tsan    unit and cluster tests under sanitizers"
 	@echo "make test-random   unit, cluster and client tests with new random seeds"
 	@echo "make upgrade-test  build the last release and upgrade three nodes from it under load"
+	@echo "make browser-test  the status page in Chromium"
+	@echo "make alerts-test   the alert rules and dashboard queries, with promtool"
 	@echo "make torture       real processes under every fault for MINUTES (10)"
 	@echo "make sim           the simulators for SEEDS seeds (100000), then every broken rule"
 	@echo "make fuzz          every fuzzer for FUZZ_SECONDS (60)"

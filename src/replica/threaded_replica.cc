@@ -262,6 +262,9 @@ class ThreadedReplica : public Replica,
   void SetScriptLimits(const script::Limits& limits) override {
     PostBack([this, limits] { driver_->set_script_limits(limits); });
   }
+  void ResizeCaches(size_t block_bytes, size_t record_bytes, size_t page_bytes) override {
+    engine_->ResizeCaches({block_bytes, record_bytes, page_bytes});
+  }
   void SetSnapshotRate(uint64_t bytes_per_second) override {
     PostBack([this, bytes_per_second] { sender_->SetRate(bytes_per_second); });
   }

@@ -64,6 +64,31 @@ Status ReloadTls(Server& server, Args args, const Settings& now) {
   return Status::Ok();
 }
 
+// A mistyped size must not get a running node killed. Shrinking is always allowed.
+Status CheckCacheSizes(const Settings& before, const Settings& now) {
+  const char* grown = nullptr;
+  if (now.block_cache_bytes > before.block_cache_bytes) grown = "block-cache";
+  if (now.record_cache_bytes > before.record_cache_bytes) grown = "record-cache";
+  if (now.page_cache_bytes > before.page_cache_bytes) grown = "page-cache";
+  const int64_t total = now.block_cache_bytes + now.record_cache_bytes + now.page_cache_bytes;
+  if (grown == nullptr || static_cast<uint64_t>(total) <= MemoryLimit()) return Status::Ok();
+  return SetError(grown, "the three caches together would exceed the " +
+                             std::to_string(MemoryLimit()) +
+                             " bytes that this process may use; choose a smaller size");
+}
+
+void ResizeCaches(replica::Replica& replica, const Settings& before, const Settings& now) {
+  if (now.block_cache_bytes == before.block_cache_bytes &&
+      now.record_cache_bytes == before.record_cache_bytes &&
+      now.page_cache_bytes == before.page_cache_bytes) {
+    return;
+  }
+  // A size given at start may be above the limit.
+  const auto capped = [](int64_t bytes) { return std::min<uint64_t>(bytes, MemoryLimit()); };
+  replica.ResizeCaches(capped(now.block_cache_bytes), capped(now.record_cache_bytes),
+                       capped(now.page_cache_bytes));
+}
+
 Status ConfigSet(LocalContext& ctx, Args args, Writer& reply) {
   if (args.size() % 2 != 0) return Syntax();
   std::vector<std::pair<std::string_view, std::string_view>> pairs;
@@ -75,6 +100,7 @@ Status ConfigSet(LocalContext& ctx, Args args, Writer& reply) {
     return Error(std::string(kUsersUnknownError));
   }
   auto publish = [&server, args](const Settings& before, const Settings& now) {
+    RETURN_IF_ERROR(CheckCacheSizes(before, now));
     RETURN_IF_ERROR(ReloadTls(server, args, now));
     const Limits limits = LimitsOf(now);
     server.SetLimits(limits);
@@ -85,6 +111,7 @@ Status ConfigSet(LocalContext& ctx, Args args, Writer& reply) {
     server.replica().SetOwnClientSettings(
         {.encoding_limits = limits.encoding, .slow_ns = limits.slow_ns});
     server.replica().SetScriptLimits(limits.script);
+    ResizeCaches(server.replica(), before, now);
     if (before.snapshot_bytes_per_s != now.snapshot_bytes_per_s) {
       server.replica().SetSnapshotRate(static_cast<uint64_t>(now.snapshot_bytes_per_s));
     }
@@ -415,6 +442,7 @@ Status MemoryStats(LocalContext& ctx, Args, Writer& reply) {
       {"engine.memtables", engine.memtable_bytes},
       {"engine.block-cache", engine.block_cache_bytes},
       {"engine.record-cache", engine.record_cache_bytes},
+      {"engine.page-cache", engine.page_cache_bytes},
       {"engine.table-readers", engine.table_reader_bytes},
       {"overhead.total", memory.allocated_bytes - dataset},
       {"keys.count", keys},

@@ -171,6 +171,11 @@ void MemorySection(const Source& s, Text* out) {
   out->Field("mem_allocator", AllocatorName());
   out->Field("engine_memtable_bytes", engine.memtable_bytes);
   out->Field("engine_block_cache_bytes", engine.block_cache_bytes);
+  out->Field("engine_block_cache_hits", engine.block_cache_hits);
+  out->Field("engine_block_cache_misses", engine.block_cache_misses);
+  out->Field("engine_page_cache_bytes", engine.page_cache_bytes);
+  out->Field("engine_page_cache_hits", engine.page_cache_hits);
+  out->Field("engine_page_cache_misses", engine.page_cache_misses);
   out->Field("engine_record_cache_bytes", engine.record_cache_bytes);
   out->Field("engine_record_cache_hits", engine.record_cache_hits);
   out->Field("engine_record_cache_misses", engine.record_cache_misses);
@@ -201,14 +206,19 @@ void PersistenceSection(const Source& s, Text* out) {
   // A failed write ends the process; what a client can meet is a disk below its reserve.
   out->Field("aof_last_write_status", s.server.DiskNearlyFull() ? "err" : "ok");
   // Redis's base is the data that its log goes on from.
-  out->Field("aof_current_size", engine.sst_bytes + s.replica.log_disk_bytes);
-  out->Field("aof_base_size", engine.sst_bytes);
+  out->Field("aof_current_size", engine.sst_bytes + engine.blob_bytes + s.replica.log_disk_bytes);
+  out->Field("aof_base_size", engine.sst_bytes + engine.blob_bytes);
   out->Field("aof_buffer_length", s.replica.pending_bytes);
   out->Zeros({"aof_pending_rewrite", "aof_pending_bio_fsync", "aof_delayed_fsync",
               "rdb_last_cow_size", "aof_last_cow_size", "module_fork_in_progress",
               "module_fork_last_cow_size"});
   out->Field("disk_nearly_full", s.server.DiskNearlyFull() ? 1 : 0);
   out->Field("engine_sst_bytes", engine.sst_bytes);
+  out->Field("engine_blob_bytes", engine.blob_bytes);
+  for (size_t level = 0; level < engine.files_per_level.size(); ++level) {
+    out->Field(fmt::format("engine_level{}_files", level), engine.files_per_level[level]);
+  }
+  out->Field("engine_write_stall_usec", engine.write_stall_ns / 1000);
   out->Field("engine_pending_compaction_bytes", engine.pending_compaction_bytes);
   out->Field("engine_write_stopped", engine.write_stopped ? 1 : 0);
 }
@@ -459,8 +469,8 @@ bool Wanted(const Section& section, std::span<const std::string_view> names) {
 }  // namespace
 
 uint64_t DatasetBytes(const MemoryInfo& memory, const engine::EngineStats& engine) {
-  return std::min(memory.allocated_bytes,
-                  engine.memtable_bytes + engine.block_cache_bytes + engine.record_cache_bytes);
+  return std::min(memory.allocated_bytes, engine.memtable_bytes + engine.block_cache_bytes +
+                                              engine.record_cache_bytes + engine.page_cache_bytes);
 }
 
 std::string InfoText(Server& server, std::span<const std::string_view> sections, bool by_tls) {

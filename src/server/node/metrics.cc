@@ -138,6 +138,28 @@ void StorageMetrics(const Overview& overview, Text& text) {
     text.Gauge("disk_free_bytes", "Available space on the data volume.", overview.disk_free_bytes);
   }
   text.Gauge("raft_log_disk_bytes", "Size of the log's files.", overview.raft.log_disk_bytes);
+  const engine::EngineStats& engine = overview.engine;
+  text.Gauge("rocksdb_blob_bytes", "Bytes of files that hold large values.", engine.blob_bytes);
+  text.Type("rocksdb_files", "gauge", "SST files by level.");
+  for (size_t level = 0; level < engine.files_per_level.size(); ++level) {
+    text.Sample("rocksdb_files", Label("level", level), engine.files_per_level[level]);
+  }
+  text.Type("rocksdb_write_stall_seconds_total", "counter", "Time that RocksDB delayed writes.");
+  text.Sample("rocksdb_write_stall_seconds_total", "",
+              static_cast<double>(engine.write_stall_ns) / 1e9);
+}
+
+void CacheMetrics(const Overview& overview, Text& text) {
+  const engine::EngineStats& engine = overview.engine;
+  text.Counter("rocksdb_block_cache_hits_total", "Blocks found in the cache.",
+               engine.block_cache_hits);
+  text.Counter("rocksdb_block_cache_misses_total", "Blocks not found in the cache.",
+               engine.block_cache_misses);
+  text.Gauge("page_cache_bytes", "Bytes in the cache of collection pages.",
+             engine.page_cache_bytes);
+  text.Counter("page_cache_hits_total", "Pages found in the cache.", engine.page_cache_hits);
+  text.Counter("page_cache_misses_total", "Pages not found in the cache.",
+               engine.page_cache_misses);
   text.Type("cache_capacity_bytes", "gauge", "Configured size of each cache.");
   for (const CacheOverview& cache : overview.caches) {
     text.Sample("cache_capacity_bytes", Label("cache", cache.name),
@@ -235,6 +257,7 @@ std::string MetricsText(Server& server) {
   ReplicationMetrics(overview, text);
   SnapshotMetrics(raft, text);
   StorageMetrics(overview, text);
+  CacheMetrics(overview, text);
   return text.Take();
 }
 

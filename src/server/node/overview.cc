@@ -18,13 +18,18 @@ void SetLags(const replica::ReplicaInfo& info, std::vector<MemberOverview>* memb
   });
   if (!knows_leader || info.copies.size() + 1 != members->size()) return;
   raft::Index newest = info.commit_index;
-  if (info.role != raft::Role::kLeader) {
-    // A follower's own commit index stops at the end of its log.
-    for (const raft::Index index : info.copies) newest = std::max(newest, index);
+  if (info.leader != info.id) {
+    // A follower's commit index stops at the end of its own log, but every committed entry is in
+    // the log of some voter other than the leader, if there is one.
+    const auto votes = [&](const auto& peer) { return !peer.learner && peer.id != info.leader; };
+    if (info.learner && std::none_of(info.peers.begin(), info.peers.end(), votes)) return;
+    newest = *std::max_element(info.copies.begin(), info.copies.end());
   }
   auto copy = info.copies.begin();
   for (MemberOverview& member : *members) {
-    member.lag_entries = member.id == info.leader ? 0 : newest - std::min(newest, *copy++);
+    const raft::Index synced = member.id == info.leader ? newest : *copy++;
+    // A new leader knows nothing about the log of a member that has not answered it.
+    if (synced != 0 || member.up) member.lag_entries = newest - std::min(newest, synced);
   }
 }
 
@@ -120,10 +125,12 @@ Overview CollectOverview(Server& server) {
   overview.uptime_s = server.uptime_s();
   overview.clients = server.clients().count();
   overview.raft = replica.Info();
+  overview.members = MembersOf(overview.raft);
+  // The commit index is published less often than the applied index.
+  overview.raft.commit_index = std::max(overview.raft.commit_index, overview.raft.applied_index);
   overview.backup = replica.LastBackup();
   overview.engine = replica.EngineStats();
   overview.stats = server.Stats();
-  overview.members = MembersOf(overview.raft);
   overview.certificate_expiry_s = server.certificate_expiry_s();
 
   const engine::EngineStats& stats = overview.engine;
@@ -131,7 +138,10 @@ Overview CollectOverview(Server& server) {
   overview.caches = {
       {"record", settings->record_cache_bytes, stats.record_cache_bytes, stats.record_cache_hits,
        stats.record_cache_misses},
-      {"block", settings->block_cache_bytes, stats.block_cache_bytes, 0, 0},
+      {"page", settings->page_cache_bytes, stats.page_cache_bytes, stats.page_cache_hits,
+       stats.page_cache_misses},
+      {"block", settings->block_cache_bytes, stats.block_cache_bytes, stats.block_cache_hits,
+       stats.block_cache_misses},
   };
   replica.AwaitShown();
   const auto view = replica.NewView();

@@ -111,7 +111,7 @@ Table Members(const Overview& overview) {
         member.up ? Cell{"up", "good"} : Cell{"down", "bad"},
         {client ? fmt::format("{}:{}", client->host, client->port) : "-"},
         {member.peer_address},
-        {member.lag_entries ? Count(*member.lag_entries) : "-"},
+        {member.lag_entries ? Count(*member.lag_entries) : "unknown"},
     });
   }
   return table;
@@ -155,7 +155,7 @@ Table Disk(const Overview& overview) {
   table.rows = {
       Row{{"Volume"},
           Usage(overview.disk_size_bytes - overview.disk_free_bytes, overview.disk_size_bytes)},
-      Row{{"Data files"}, {Bytes(overview.engine.sst_bytes)}},
+      Row{{"Data files"}, {Bytes(overview.engine.sst_bytes + overview.engine.blob_bytes)}},
       Row{{"Raft log"}, {Bytes(overview.raft.log_disk_bytes)}},
       Row{{"Last backup"}, {backup}},
   };
