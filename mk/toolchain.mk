@@ -39,7 +39,7 @@ CXXFLAGS += -ffp-contract=off $(CXXFLAGS_$(CONFIG)) $(USER_CXXFLAGS)
 # For the same reason, char is signed on every processor, as it is on x86-64.
 CXXFLAGS += $(if $(filter x86_64-%,$(shell $(CXX) -dumpmachine 2>/dev/null)),,-fsigned-char)
 LDFLAGS := -pthread $(filter -fsanitize=address% -fsanitize=thread,$(CXXFLAGS_$(CONFIG))) $(USER_LDFLAGS)
-# Lua's `^` calls pow, whose last bits depend on the processor: src/base/algorithms/exponential.h has another.
+# Lua's `^` calls pow, whose last bits depend on the processor: src/base/algorithms/elementary.h has another.
 LDFLAGS += -Wl,--wrap=pow -Wl,-u,__wrap_pow
 # These count what they do for a script: src/script/lua_work.h.
 LUA_WORK := strcoll _Z10luaO_str2dPKcPd _Z12luaS_newlstrP9lua_StatePKcm \

@@ -1,10 +1,10 @@
 #include "commands/blocking.h"
 
 #include <algorithm>
-#include <cmath>
 #include <iterator>
 #include <set>
 
+#include "base/algorithms/float80.h"
 #include "base/parse.h"
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
@@ -32,14 +32,12 @@ constexpr Blocking kTable[] = {
 }  // namespace
 
 Result<int64_t> ParseTimeout(std::string_view text) {
-  long double seconds;
-  if (!ParseLongDouble(text, &seconds)) {
-    return errors::Custom("ERR timeout is not a float or out of range");
-  }
-  const long double ms = std::ceil(seconds * 1000);
+  const std::optional<Float80> seconds = Float80::Parse(text);
+  if (!seconds) return errors::Custom("ERR timeout is not a float or out of range");
+  const auto ms = static_cast<int64_t>(ceil(*seconds * 1000));
   if (ms < 0) return errors::Custom("ERR timeout is negative");
   if (ms > kMaxTimeoutMs) return errors::Custom("ERR timeout is out of range");
-  return static_cast<int64_t>(ms);
+  return ms;
 }
 
 const Blocking* BlockingOf(const CommandSpec& spec) {

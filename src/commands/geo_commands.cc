@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/algorithms/float80.h"
 #include "base/algorithms/partial_sort.h"
 #include "base/format.h"
 #include "base/memory_budget.h"
@@ -66,8 +67,8 @@ void ShowDistance(double distance, resp::Writer& reply) {
 
 void ShowPoint(const GeoPoint& point, resp::Writer& reply) {
   reply.Array(2);
-  reply.DoubleDigits(FormatLongDouble(point.longitude));
-  reply.DoubleDigits(FormatLongDouble(point.latitude));
+  reply.DoubleDigits(Float80(point.longitude).ToString());
+  reply.DoubleDigits(Float80(point.latitude).ToString());
 }
 
 // --- GEOADD, GEOPOS, GEODIST, GEOHASH ------------------------------------------------------------

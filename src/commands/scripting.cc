@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "acl/user.h"
+#include "base/algorithms/elementary.h"
 #include "base/log.h"
 #include "base/memory_budget.h"
 #include "base/parse.h"
@@ -68,6 +69,10 @@ Result<Parameters> SplitParameters(Args args, const Status& no_number) {
 bool Contains(const std::vector<std::string>& flags, std::string_view flag) {
   return std::find(flags.begin(), flags.end(), flag) != flags.end();
 }
+
+// An image holds folded constants and whatever a library computed while loading, so images made
+// with the legacy math functions are cached under their own keys.
+constexpr char kLegacyMathSuffix[] = " with legacy math functions";
 
 constexpr std::string_view kWriteInReadOnly =
     "ERR Can not execute a script with write flag using *_ro command.";
@@ -246,13 +251,15 @@ class Scripting::Caller final : public Host {
 };
 
 const Scripting::Compiled* Scripting::Kept(const std::string& key) {
-  const auto found = compiled_.find(key);
+  const auto found =
+      MathScope::IsPortable() ? compiled_.find(key) : compiled_.find(key + kLegacyMathSuffix);
   if (found == compiled_.end()) return nullptr;
   found->second.last_use = ++uses_;
   return &found->second;
 }
 
 const Scripting::Compiled* Scripting::Keep(std::string key, Compiled compiled) {
+  if (!MathScope::IsPortable()) key += kLegacyMathSuffix;
   compiled_bytes_ += compiled.image.size();
   while (compiled_bytes_ > kMaxCompiledBytes && !compiled_.empty()) {
     const auto oldest = std::min_element(

@@ -4,8 +4,7 @@
 #include <cstdint>
 #include <lua5.1/lua.hpp>
 
-#include "base/algorithms/exponential.h"
-#include "base/algorithms/trigonometry.h"
+#include "base/algorithms/elementary.h"
 #include "script/libraries.h"
 
 namespace metastore::script {

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "base/algorithms/shortest.h"
+#include "base/algorithms/x86_numbers.h"
 #include "base/format.h"
 #include "base/redis_version.h"
 #include "script/interface.h"
@@ -78,7 +79,7 @@ int Sha1Hex(lua_State* lua) {
 // Everything is replicated alike: the log has the script.
 int SetReplication(lua_State* lua) {
   if (lua_gettop(lua) != 1) return Raise(lua, "ERR redis.set_repl() requires two arguments.");
-  const auto flags = static_cast<int64_t>(lua_tonumber(lua, 1));
+  const auto flags = x86::ToInt64(lua_tonumber(lua, 1));
   if ((flags & ~kReplicationFlags) != 0) {
     return Raise(lua,
                  "ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or "

@@ -1,4 +1,5 @@
 // Lua's basic functions as scripts find them, and the guard of the global names.
+#include <algorithm>
 #include <cstdint>
 #include <cstdio>
 #include <cstring>
@@ -107,12 +108,14 @@ int Unpack(lua_State* lua) {
   const int64_t last = lua_isnoneornil(lua, 3) ? static_cast<int64_t>(lua_objlen(lua, 1))
                                                : luaL_checkinteger(lua, 3);
   if (first > last) return 0;
-  const uint64_t count = static_cast<uint64_t>(last) - static_cast<uint64_t>(first) + 1;
+  // Limited before adding 1, which would wrap around for the widest range.
+  const uint64_t span = static_cast<uint64_t>(last) - static_cast<uint64_t>(first);
+  const uint64_t count = std::min<uint64_t>(span, LUAI_MAXCSTACK) + 1;
   if (count >= LUAI_MAXCSTACK || lua_checkstack(lua, static_cast<int>(count)) == 0) {
     return luaL_error(lua, "too many results to unpack");
   }
   Charge(lua, count);
-  for (int64_t i = first; i <= last; ++i) lua_rawgeti(lua, 1, static_cast<int>(i));
+  for (uint64_t i = 0; i < count; ++i) lua_rawgeti(lua, 1, static_cast<int>(first + i));
   return static_cast<int>(count);
 }
 

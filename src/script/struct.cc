@@ -18,6 +18,7 @@
 #include <lua5.1/lua.hpp>
 #include <string_view>
 
+#include "base/algorithms/x86_numbers.h"
 #include "script/arena.h"
 #include "script/arena_vector.h"
 #include "script/libraries.h"
@@ -27,15 +28,6 @@ namespace {
 
 constexpr size_t kMaxIntegerBytes = 32;
 constexpr size_t kDefaultAlignment = 8;
-
-// What a double is as an integer of 64 bits, of which smaller ones are the low bytes. Beyond its
-// range it is what the processor makes of it for Redis.
-uint64_t ToBits(double number) {
-  if (number >= 0x1p64) return 0;
-  if (number >= 0x1p63) return static_cast<uint64_t>(number);
-  if (number >= -0x1p63) return static_cast<uint64_t>(static_cast<int64_t>(number));
-  return uint64_t{1} << 63;  // and NaN
-}
 
 // One option of a format, with the modes that apply to it.
 struct Field {
@@ -99,7 +91,7 @@ struct Codec {
 };
 
 constexpr Codec kUnsigned = {
-    [](const Field& field, Sink& sink) { sink.PutWord(field, ToBits(sink.NextNumber())); },
+    [](const Field& field, Sink& sink) { sink.PutWord(field, x86::ToUint64(sink.NextNumber())); },
     [](const Field& field, Source& source) {
       lua_pushnumber(source.lua, static_cast<double>(source.TakeWord(field)));
     },
@@ -143,7 +135,7 @@ constexpr Codec kCountedText = {
       if (source.results() == 0 || !lua_isnumber(source.lua, -1)) {
         luaL_error(source.lua, "format 'c0' needs a previous size");
       }
-      const size_t size = ToBits(lua_tonumber(source.lua, -1));
+      const size_t size = x86::ToUint64(lua_tonumber(source.lua, -1));
       lua_pop(source.lua, 1);
       source.PushText(size);
     },

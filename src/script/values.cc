@@ -6,6 +6,7 @@
 #include <lua5.1/lua.hpp>
 #include <string>
 
+#include "base/algorithms/x86_numbers.h"
 #include "base/check.h"
 #include "base/memory_budget.h"
 #include "script/arena.h"
@@ -152,7 +153,7 @@ class ValueWriter {
         if (protocol_ >= 3) return reply_.Bool(lua_toboolean(lua_, -1) != 0);
         return lua_toboolean(lua_, -1) != 0 ? reply_.Integer(1) : reply_.Null();
       case LUA_TNUMBER:
-        return reply_.Integer(ToInteger(lua_tonumber(lua_, -1)));
+        return reply_.Integer(x86::ToInt64(lua_tonumber(lua_, -1)));
       case LUA_TTABLE:
         return WriteTable();
       default:
@@ -161,11 +162,6 @@ class ValueWriter {
   }
 
  private:
-  // As a C cast does on x86: what no integer can hold becomes the lowest one.
-  static int64_t ToInteger(double number) {
-    if (!(number >= -0x1p63 && number < 0x1p63)) return INT64_MIN;
-    return static_cast<int64_t>(number);
-  }
   std::string_view Text() {
     size_t size;
     const char* text = lua_tolstring(lua_, -1, &size);

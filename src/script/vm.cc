@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <lua5.1/lua.hpp>
 
+#include "base/algorithms/x86_numbers.h"
 #include "base/check.h"
 #include "base/memory_budget.h"
 #include "script/interface.h"
@@ -208,7 +209,7 @@ std::string Vm::TakeError(std::string_view name) {
           const char* text = lua_tolstring(lua_, -1, &size);
           found.assign(text, size);
         } else if (lua_type(lua_, -1) == LUA_TNUMBER) {
-          found = std::to_string(static_cast<int64_t>(lua_tonumber(lua_, -1)));
+          found = std::to_string(x86::ToInt64(lua_tonumber(lua_, -1)));
         }
       }
       lua_pop(lua_, 1);

@@ -9,7 +9,8 @@
 #include <cmath>
 #include <utility>
 
-#include "base/algorithms/trigonometry.h"
+#include "base/algorithms/elementary.h"
+#include "base/algorithms/x86_numbers.h"
 
 namespace metastore::types {
 namespace {
@@ -138,23 +139,12 @@ SearchPlan PlanSearch(const GeoShape& shape) {
   return plan;
 }
 
-// What x86-64 converts a number to: scores that no GEO command wrote may be any.
-uint64_t BitsOf(double score) {
-  constexpr double kTop = 0x1p63;
-  if (score >= kTop) {
-    score -= kTop;
-    return score >= kTop ? 0 : static_cast<uint64_t>(score) | uint64_t{1} << 63;
-  }
-  if (score < -kTop) return uint64_t{1} << 63;
-  return static_cast<uint64_t>(static_cast<int64_t>(score));
-}
-
 }  // namespace
 
 uint64_t EncodeGeo(const GeoPoint& point) { return ZOrderOf(point, kLatitudes); }
 
 GeoPoint DecodeGeo(double score) {
-  const uint64_t bits = BitsOf(score);
+  const uint64_t bits = x86::ToUint64(score);
   return {kLongitudes.MiddleOf(Gather(bits >> 1)), kLatitudes.MiddleOf(Gather(bits))};
 }
 

@@ -3,7 +3,7 @@
 // next to each other. Whoever looks for places around a centre reads at most nine boxes.
 //
 // All numbers are made of the same operations in the same order as Redis makes them, but for sines
-// and cosines (base/algorithms/trigonometry.h): what a search finds may be stored, and replicas
+// and cosines (base/algorithms/elementary.h): what a search finds may be stored, and replicas
 // must agree.
 #pragma once
 

@@ -8,6 +8,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/algorithms/x86_numbers.h"
 #include "base/check.h"
 #include "types/hyperloglog_runs.h"
 #include "types/string_value.h"
@@ -114,7 +115,7 @@ uint64_t Estimate(const Histogram& histogram) {
     z *= 0.5;
   }
   z += kCount * Sigma(histogram[0] / kCount);
-  return static_cast<uint64_t>(std::llround(kAlpha * kCount * kCount / z));
+  return static_cast<uint64_t>(x86::ToInt64(std::round(kAlpha * kCount * kCount / z)));
 }
 
 uint64_t EstimateOf(const HllRegisters& registers) {

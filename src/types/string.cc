@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "base/algorithms/float80.h"
 #include "base/format.h"
 #include "base/memory_budget.h"
 #include "base/parse.h"
@@ -129,15 +130,13 @@ Result<std::string> IncrementStringByFloat(Txn& txn, int db, std::string_view ke
                                            std::string_view delta) {
   WritableKey target(txn, db, key);
   RETURN_IF_ERROR(CheckString(target.found()));
-  long double value = 0;
-  long double increment = 0;
-  if (target.found() != nullptr && !ParseLongDouble(NumberOf(*target.found()), &value)) {
-    return Status(Code::kNotFloat);
-  }
-  if (!ParseLongDouble(delta, &increment)) return Status(Code::kNotFloat);
-  value += increment;
-  if (std::isnan(value) || std::isinf(value)) return Status(Code::kNanOrInfinity);
-  std::string text = FormatLongDouble(value);
+  const std::optional<Float80> value =
+      target.found() == nullptr ? Float80() : Float80::Parse(NumberOf(*target.found()));
+  const std::optional<Float80> increment = Float80::Parse(delta);
+  if (!value || !increment) return Status(Code::kNotFloat);
+  const Float80 sum = *value + *increment;
+  if (!sum.IsFinite()) return Status(Code::kNanOrInfinity);
+  std::string text = sum.ToString();
   target.Put(Type::kString, StringForm::kNoInteger, DeadlineOf(target.found()), text);
   return text;
 }

@@ -30,12 +30,6 @@ std::string Double(std::string_view text) {
   EXPECT_EQ(value, 77);
   return "no";
 }
-std::string LongDouble(std::string_view text) {
-  long double value = 77;
-  if (ParseLongDouble(text, &value)) return FormatLongDouble(value);
-  EXPECT_EQ(value, 77);
-  return "no";
-}
 std::string Memory(std::string_view text) {
   uint64_t bytes = 77;
   if (ParseMemorySize(text, &bytes)) return std::to_string(bytes);
@@ -121,17 +115,6 @@ TEST(ParseTest, DoublesAreWhatStrtodTakesWithoutSpaces) {
   }
   EXPECT_EQ(Double("1\0"s), "no");
   EXPECT_EQ(Double("\0"s), "no");
-}
-
-TEST(ParseTest, LongDoublesReachFurther) {
-  EXPECT_EQ(LongDouble("1.5"), "1.5");
-  EXPECT_EQ(LongDouble("3.0e3"), "3000");
-  EXPECT_EQ(LongDouble("1e400").size(), 401u);
-  EXPECT_EQ(LongDouble("-inf"), "-inf");
-  for (const char* text : {"", " 1", "1 ", "nan", "1e5000", "1e-5000", "x"}) {
-    EXPECT_EQ(LongDouble(text), "no") << text;
-  }
-  EXPECT_EQ(LongDouble("1\0"s), "no");
 }
 
 TEST(ParseTest, MemorySizesHaveRedisUnits) {
@@ -223,22 +206,6 @@ TEST(FormatTest, EveryDoubleReadsBackAndFits) {
     ASSERT_TRUE(ParseDouble({buffer, size}, &back)) << std::string(buffer, size);
     ASSERT_EQ(back, value);
   }
-}
-
-TEST(FormatTest, LongDoublesLoseTrailingZeros) {
-  EXPECT_EQ(FormatLongDouble(0), "0");
-  EXPECT_EQ(FormatLongDouble(-0.0L), "0");
-  EXPECT_EQ(FormatLongDouble(3), "3");
-  EXPECT_EQ(FormatLongDouble(100), "100");
-  EXPECT_EQ(FormatLongDouble(10.5L), "10.5");
-  EXPECT_EQ(FormatLongDouble(-1.25L), "-1.25");
-  EXPECT_EQ(FormatLongDouble(0.1L), "0.1");
-  EXPECT_EQ(FormatLongDouble(3.0e3L + 200), "3200");
-  EXPECT_EQ(FormatLongDouble(1e-18L), "0");
-  EXPECT_EQ(FormatLongDouble(-1e-30L), "0");
-  EXPECT_EQ(FormatLongDouble(INFINITY), "inf");
-  EXPECT_EQ(FormatLongDouble(-INFINITY), "-inf");
-  EXPECT_EQ(FormatLongDouble(std::numeric_limits<long double>::max()).size(), 4933u);
 }
 
 TEST(ParseTest, WordsAreSplitAndUnquoted) {

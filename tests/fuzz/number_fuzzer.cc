@@ -3,6 +3,7 @@
 #include <cmath>
 #include <string>
 
+#include "base/algorithms/float80.h"
 #include "base/format.h"
 #include "base/parse.h"
 #include "tests/fuzz/fuzzer.h"
@@ -23,15 +24,12 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     double again;
     FUZZ_CHECK(ParseDouble(FormatDouble(number), &again));
     FUZZ_CHECK(again == number);
-    long double wide;
-    FUZZ_CHECK(ParseLongDouble(text, &wide));
+    FUZZ_CHECK(Float80::Parse(text).has_value());
   }
-  long double wide;
-  if (ParseLongDouble(text, &wide)) {
-    long double again;
-    FUZZ_CHECK(ParseLongDouble(FormatLongDouble(wide), &again));
-    FUZZ_CHECK(std::isinf(wide) ? again == wide
-                                : std::fabs(again - wide) <= 1e-17L + std::fabs(wide) * 1e-16L);
+  if (const std::optional<Float80> wide = Float80::Parse(text)) {
+    const std::optional<Float80> again = Float80::Parse(wide->ToString());
+    FUZZ_CHECK(again.has_value());
+    FUZZ_CHECK(again->ToString() == wide->ToString());
   }
   uint64_t bytes;
   if (ParseUint64(text, &bytes)) {

@@ -6,6 +6,7 @@
 #include <cmath>
 #include <limits>
 
+#include "base/algorithms/float80.h"
 #include "base/format.h"
 #include "base/random.h"
 #include "tests/support/seed.h"
@@ -29,8 +30,8 @@ TEST(GeoTest, PlacesHaveRedissScores) {
   // One step beyond the grid, as in Redis.
   EXPECT_EQ(EncodeGeo({kMaxLongitude, kMaxLatitude}), uint64_t{3} << 52);
   const GeoPoint palermo = DecodeGeo(kPalermoScore);
-  EXPECT_EQ(FormatLongDouble(palermo.longitude), "13.36138933897018433");
-  EXPECT_EQ(FormatLongDouble(palermo.latitude), "38.11555639549629859");
+  EXPECT_EQ(Float80(palermo.longitude).ToString(), "13.36138933897018433");
+  EXPECT_EQ(Float80(palermo.latitude).ToString(), "38.11555639549629859");
 }
 
 TEST(GeoTest, GeoHashesAreThoseOfGeohashOrg) {

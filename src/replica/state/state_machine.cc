@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "acl/user_store.h"
+#include "base/algorithms/elementary.h"
 #include "base/coding.h"
 #include "base/parse.h"
 #include "commands/core/bounded_read.h"
@@ -155,6 +156,7 @@ void StateMachine::ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* 
   engine_->txn().set_machine_version(reader.version());
   engine_->txn().digest().set_covers_system(reader.version() >= engine::kGuardedApply);
   ApplySettings(reader);
+  const MathScope math(LegacyMath());
   budget_ = commands::EntryBudget(reader.command_memory_bytes());
   scripting_.set_limits(reader.script_limits().Within(reader.command_memory_bytes()));
   const engine::DatabaseMap databases = engine_->txn().databases();
