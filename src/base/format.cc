@@ -2,11 +2,9 @@
 
 #include <charconv>
 #include <cmath>
-#include <cstdio>
 #include <cstring>
 
 #include "base/algorithms/shortest.h"
-#include "base/check.h"
 
 namespace metastore {
 namespace {
@@ -44,20 +42,6 @@ size_t FormatDouble(double value, char* buffer) {
 std::string FormatDouble(double value) {
   char buffer[kMaxDoubleChars];
   return std::string(buffer, FormatDouble(value, buffer));
-}
-
-std::string FormatLongDouble(long double value) {
-  if (std::isnan(value)) return "nan";
-  if (std::isinf(value)) return value > 0 ? "inf" : "-inf";
-  // The largest long double has 4933 digits before the point.
-  char buffer[5 * 1024];
-  int size = std::snprintf(buffer, sizeof buffer, "%.17Lf", value);
-  CHECK_GT(size, 0);
-  CHECK_LT(static_cast<size_t>(size), sizeof buffer);
-  while (buffer[size - 1] == '0') --size;  // stops at the point at the latest
-  if (buffer[size - 1] == '.') --size;
-  std::string text(buffer, size);
-  return text == "-0" ? "0" : text;
 }
 
 }  // namespace metastore

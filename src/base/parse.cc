@@ -27,9 +27,8 @@ bool ParseMagnitude(std::string_view digits, uint64_t* value) {
   return true;
 }
 
-// strtod and strtold want a NUL at the end; longer texts than any sensible number go to the heap.
-template <class T>
-bool ParseFloat(std::string_view text, T (*convert)(const char*, char**), T* value) {
+// strtod wants a NUL at the end; longer texts than any sensible number go to the heap.
+bool ParseWithStrtod(std::string_view text, double* value) {
   if (text.empty() || IsSpace(text[0])) return false;
   char small[64];
   std::string large;
@@ -43,7 +42,7 @@ bool ParseFloat(std::string_view text, T (*convert)(const char*, char**), T* val
   }
   char* end;
   errno = 0;
-  T result = convert(begin, &end);
+  const double result = std::strtod(begin, &end);
   // A NUL inside the text ends the conversion early and fails here too.
   if (static_cast<size_t>(end - begin) != text.size()) return false;
   if (errno == ERANGE && (std::isinf(result) || result == 0)) return false;
@@ -136,14 +135,7 @@ bool ParseDouble(std::string_view text, double* value) {
       return true;
     }
   }
-  return ParseFloat<double>(text, std::strtod, value);
-}
-
-// INCRBYFLOAT stores what it makes of them, so all replicas must have the same, and Redis's.
-static_assert(std::numeric_limits<long double>::digits == 64, "long double is x87's everywhere");
-
-bool ParseLongDouble(std::string_view text, long double* value) {
-  return ParseFloat<long double>(text, std::strtold, value);
+  return ParseWithStrtod(text, value);
 }
 
 bool ParseMemorySize(std::string_view text, uint64_t* bytes) {

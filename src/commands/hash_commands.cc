@@ -199,11 +199,11 @@ Status HIncrBy(WriteContext& ctx, Args args, resp::Writer& reply) {
 }
 
 Status HIncrByFloat(WriteContext& ctx, Args args, resp::Writer& reply) {
-  long double delta;
-  if (!ParseLongDouble(args[3], &delta)) return Status(Code::kNotFloat);
-  if (std::isinf(delta)) return errors::Custom("ERR value is NaN or Infinity");
+  const std::optional<Float80> delta = Float80::Parse(args[3]);
+  if (!delta) return Status(Code::kNotFloat);
+  if (!delta->IsFinite()) return errors::Custom("ERR value is NaN or Infinity");
   Result<std::string> value =
-      types::IncrementFieldByFloat(ctx.txn(), ctx.db(), args[1], args[2], delta);
+      types::IncrementFieldByFloat(ctx.txn(), ctx.db(), args[1], args[2], *delta);
   if (value.code() == Code::kNotFloat) return errors::Custom("ERR hash value is not a float");
   if (!value.ok()) return value.status();
   Notify(ctx, engine::kNotifyHash, "hincrbyfloat", args[1]);

@@ -427,17 +427,16 @@ Result<int64_t> IncrementField(engine::Txn& txn, int db, std::string_view key,
 }
 
 Result<std::string> IncrementFieldByFloat(engine::Txn& txn, int db, std::string_view key,
-                                          std::string_view field, long double delta) {
+                                          std::string_view field, Float80 delta) {
   Result<WritableHash> hash = WritableHash::Open(txn, db, key);
   if (!hash.ok()) return hash.status();
-  long double value = 0;
   std::string stored;
-  if (hash->Get(field, &stored) && !ParseLongDouble(stored, &value)) {
-    return Status(Code::kNotFloat);
-  }
-  value += delta;
-  if (std::isnan(value) || std::isinf(value)) return Status(Code::kNanOrInfinity);
-  std::string text = FormatLongDouble(value);
+  const std::optional<Float80> value =
+      hash->Get(field, &stored) ? Float80::Parse(stored) : Float80();
+  if (!value) return Status(Code::kNotFloat);
+  const Float80 sum = *value + delta;
+  if (!sum.IsFinite()) return Status(Code::kNanOrInfinity);
+  std::string text = sum.ToString();
   hash->SetValue(field, text);
   hash->Save();
   return text;

@@ -17,6 +17,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/algorithms/float80.h"
 #include "base/random.h"
 #include "base/status.h"
 #include "types/core/elements.h"
@@ -146,7 +147,7 @@ Result<int64_t> IncrementField(engine::Txn& txn, int db, std::string_view key,
                                std::string_view field, int64_t delta);
 // The new value as it is stored. kWrongType, kNotFloat (the stored value), kNanOrInfinity.
 Result<std::string> IncrementFieldByFloat(engine::Txn& txn, int db, std::string_view key,
-                                          std::string_view field, long double delta);
+                                          std::string_view field, Float80 delta);
 
 // Erases fields that have expired, at most `limit` of them, if that is still the hash's field
 // deadline and it has passed for this entry. How many there were; the key goes with the last one.

@@ -39,17 +39,13 @@ constexpr KnownEntry kLog[] = {
     {"struct", "857237a36b73b333", {0xfd0a02aa3f4775c2, 0xfd0a02aa3f4775c2}},
 };
 
-std::string Workloads() {
+std::string Workloads(const char* path = "tests/server/known_algorithms.lua") {
   std::stringstream text;
-  text << std::ifstream("tests/server/known_algorithms.lua").rdbuf();
+  text << std::ifstream(path).rdbuf();
   return text.str();
 }
 
-// An entry that runs the workload and stores the hash of its replies under the workload's name.
-raft::Entry EntryFor(const char* workload, uint64_t index, uint8_t version) {
-  const std::string script =
-      Workloads() + "redis.call('SET', KEYS[1], run(KEYS[1], 1, redis.sha1hex):sub(1, 16))";
-  const std::vector<std::string_view> args = {"EVAL", script, "1", workload};
+raft::Entry EntryOf(const std::vector<std::string_view>& args, uint64_t index, uint8_t version) {
   std::string data;
   replica::BeginEntry(kNowMs, /*seed=*/index, &data, {}, version);
   replica::BatchBuilder batch;
@@ -57,6 +53,13 @@ raft::Entry EntryFor(const char* workload, uint64_t index, uint8_t version) {
   data +=
       replica::EncodeBatch({.node = 2, .incarnation = 1, .seq = index, .count = 1}, batch.Take());
   return {1, index, raft::EntryType::kNormal, std::make_shared<const std::string>(std::move(data))};
+}
+
+// An entry that runs the workload and stores the hash of its replies under the workload's name.
+raft::Entry EntryFor(const char* workload, uint64_t index, uint8_t version) {
+  const std::string script =
+      Workloads() + "redis.call('SET', KEYS[1], run(KEYS[1], 1, redis.sha1hex):sub(1, 16))";
+  return EntryOf({"EVAL", script, "1", workload}, index, version);
 }
 
 TEST(KnownAlgorithmsTest, EveryVersionComputesTheRecordedResults) {
@@ -77,6 +80,42 @@ TEST(KnownAlgorithmsTest, EveryVersionComputesTheRecordedResults) {
       if (version <= 3) {
         EXPECT_EQ(engine->txn().digest().value(), known.digests[version - 2]);
       }
+    }
+  }
+}
+
+struct KnownNumbers {
+  const char* workload;
+  const char* legacy;             // recorded from the released x86-64 binary
+  const char* portable = legacy;  // from kPortableMath on
+};
+constexpr KnownNumbers kNumbers[] = {
+    {"arithmetic", "a391dd0306a9077b"},
+    {"casts", "c4af8056661a471a"},
+    {"increments", "098f098d62ed9e16"},
+    {"functions", "f207f131b5f7808b", "010f7f9742dbcd32"},
+    {"constants", "7374f4afc0672d4a", "f13d894639f9c708"},
+    {"distances", "6336995fa4ebb7cd", "79f7551ac7cc844f"},
+};
+
+// One state machine passes through all versions with the script in its cache, as in an upgrade.
+TEST(KnownAlgorithmsTest, NumbersDependOnlyOnTheVersionOfTheEntry) {
+  const engine::ScratchDirectory directory;
+  const auto engine = std::move(*engine::Engine::Open({.directory = directory.path()}));
+  replica::StateMachine machine(engine.get(), 1, 1, FindCommandSpec);
+  const std::string script = Workloads("tests/server/known_numbers.lua");
+  std::vector<replica::LaneReply> replies;
+  uint64_t index = 0;
+  for (uint8_t version = 2; version <= engine::kMachineVersion; ++version) {
+    for (const KnownNumbers& known : kNumbers) {
+      SCOPED_TRACE(std::string(known.workload) + " in version " + std::to_string(version));
+      machine.Apply(EntryOf({"EVAL", script, "1", known.workload}, ++index, version), &replies);
+      machine.Commit();
+      const auto view = engine->NewView(kNowMs);
+      Result<types::String> stored = types::String::Find(*view, 0, known.workload);
+      ASSERT_TRUE(stored.ok()) << "the script failed";
+      EXPECT_EQ(std::string(stored->Read()),
+                version < engine::kPortableMath ? known.legacy : known.portable);
     }
   }
 }

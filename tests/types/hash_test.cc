@@ -570,7 +570,7 @@ TEST_F(HashTest, IncrementsKeepADeadlineAndSetsDoNot) {
     Set("k", "n", "5");
     Expire("k", "n", kStartMs + 10);
     EXPECT_EQ(*IncrementField(txn_, 0, "k", "n", 3), 8);
-    EXPECT_EQ(*IncrementFieldByFloat(txn_, 0, "k", "n", 0.5L), "8.5");
+    EXPECT_EQ(*IncrementFieldByFloat(txn_, 0, "k", "n", 0.5), "8.5");
     EXPECT_EQ(IncrementField(txn_, 0, "k", "n", 3).code(), Code::kNotInteger);
     EXPECT_EQ(IncrementFieldByFloat(txn_, 0, "k", "f1", 3).code(), Code::kNotFloat);
     EXPECT_EQ(FieldDeadline(0, "k"), kStartMs + 10);
