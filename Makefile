@@ -24,7 +24,7 @@ LAYERS += types/core types/tree engine engine/pages engine/core wal disk raft re
 
 include mk/toolchain.mk mk/packages.mk mk/build.mk mk/run.mk mk/docs.mk
 include mk/test_build.mk mk/fuzz.mk mk/test.mk mk/upgrade.mk mk/bench.mk mk/lint.mk
-include mk/install.mk mk/monitoring.mk
+include mk/lua.mk mk/arm64.mk mk/install.mk mk/monitoring.mk
 
 clean:
 	rm -rf build dist metaStore
@@ -41,6 +41,8 @@ help:
 	@echo "make upgrade-test  build the last release and upgrade three nodes from it under load"
 	@echo "make browser-test  the status page in Chromium"
 	@echo "make alerts-test   the alert rules and dashboard queries, with promtool"
+	@echo "make arm64-test    cross-build for arm64; golden logs and a mixed cluster under qemu-user"
+	@echo "make deploy-test   lint and render deploy/, and run the result in namespaces"
 	@echo "make torture       real processes under every fault for MINUTES (10)"
 	@echo "make sim           the simulators for SEEDS seeds (100000), then every broken rule"
 	@echo "make fuzz          every fuzzer for FUZZ_SECONDS (60)"

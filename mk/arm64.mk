@@ -1,0 +1,39 @@
+# `make arm64-test` on x86-64: cross-compiles for arm64, then runs the tests that pin results and a
+# cluster of both processors under qemu-user. PREBUILT and RELEASED_METASTORE may name existing
+# x86-64 binaries.
+
+.PHONY: arm64-test arm64-binaries arm64-unit arm64-cluster
+ARM64_SYSROOT := $(abspath build/arm64-sysroot)
+ARM64_LIBDIR := $(ARM64_SYSROOT)/usr/lib/aarch64-linux-gnu
+ARM64_PACKAGES := libc6-dev $(filter %-dev,$(BUILD_PACKAGES)) libgtest-dev libgmock-dev
+ARM64_CXXFLAGS ?= -O0
+ARM64_TESTS := $(wildcard tests/server/known_*_test.cc tests/base/algorithms/*_test.cc tests/script/*_test.cc) \
+	tests/base/fiber_test.cc tests/base/parse_test.cc
+QEMU := qemu-aarch64 -cpu neoverse-n1 -L $(ARM64_SYSROOT)
+
+$(ARM64_SYSROOT)/complete:
+	tools/arm64_sysroot.sh $(@D) $(ARM64_PACKAGES)
+	@touch $@
+
+arm64-test:
+	$(call install_packages,$(BUILD_PACKAGES) g++-aarch64-linux-gnu qemu-user dpkg-dev python3-redis)
+	+@$(AGAIN) arm64-binaries
+	+@$(AGAIN) arm64-unit
+	+@$(AGAIN) arm64-cluster
+
+arm64-binaries: $(ARM64_SYSROOT)/complete
+	+@$(AGAIN) CONFIG=arm64 CXX='aarch64-linux-gnu-g++ --sysroot=$(ARM64_SYSROOT)' \
+	  CXXFLAGS_arm64='$(ARM64_CXXFLAGS) -Wno-psabi' \
+	  PKG_CONFIG='env PKG_CONFIG_LIBDIR=$(ARM64_LIBDIR)/pkgconfig PKG_CONFIG_SYSROOT_DIR=$(ARM64_SYSROOT) pkg-config' \
+	  build/arm64/metaStore build/arm64/tests/portability_test
+
+$(BUILD)/tests/portability_test: $(ARM64_TESTS:%.cc=$(BUILD)/%.o) $(LIBS)
+	@echo "LINK $@"
+	@$(CXX) $(LDFLAGS) -o $@ $(LINK_INPUTS) -lgmock -lgtest -lgtest_main $(ROCKSDB) $(LDLIBS)
+
+arm64-unit:
+	$(QEMU) build/arm64/tests/portability_test --gtest_brief=1
+
+arm64-cluster: $(or $(PREBUILT),$(BUILD)/metaStore) $(RELEASED_METASTORE)
+	METASTORE=$< ARM64_METASTORE='$(QEMU) $(abspath build/arm64/metaStore)' \
+	  PYTHONPATH=tests/compat /usr/bin/python3 tests/upgrade/arm64_test.py
