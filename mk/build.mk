@@ -16,6 +16,8 @@ ifeq ($(CONFIG),release)
 	@cp -f $< $@.new && mv -f $@.new $@
 endif
 
+# See src/engine/blob_files.cc.
+$(BUILD)/metaStore: private override LDFLAGS += -Wl,--wrap=_ZN7rocksdb6crc32c6ExtendEjPKcm
 $(BUILD)/metaStore: $(patsubst src/%.cc,$(BUILD)/%.o,$(wildcard src/main/*.cc)) $(LIBS)
 	@echo "LINK $@"
 	@$(CXX) $(LDFLAGS) -o $@ $(LINK_INPUTS) $(or $(ROCKSDB_$(CONFIG)),$(ROCKSDB)) $(LDLIBS)

@@ -62,6 +62,12 @@ sim: test-deps
 	SEEDS=$(SEEDS) FIRST=$(FIRST) $(BUILD)/tests/replica_test --gtest_brief=1 --gtest_filter='*Simulation*'
 	MUTANT_SEEDS=$(MUTANT_SEEDS) $(BUILD)/tests/raft_test --gtest_brief=1 --gtest_filter='RaftSimulatorTest.EachRule*'
 
+# The step counts of AgeingTest at full length.
+.PHONY: ageing-test
+AGEING_ELEMENTS ?= 10000000
+ageing-test: $(BUILD)/tests/replica_test
+	AGEING_ELEMENTS=$(AGEING_ELEMENTS) AGEING_OPERATIONS=1000000 $< --gtest_filter='AgeingTest.*'
+
 # Real processes: METASTORE names the binary under test.
 # Most of their time these tests wait for processes, so three are run at once.
 CLUSTER_SHARDS := 0 1 2

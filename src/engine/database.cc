@@ -19,6 +19,7 @@
 #include "base/log.h"
 #include "disk/file.h"
 #include "engine/blob_files.h"
+#include "engine/chained_memtable.h"
 #include "engine/hash_memtable.h"
 #include "engine/read_watch.h"
 #include "engine/rocks.h"
@@ -107,6 +108,8 @@ rocksdb::ColumnFamilyOptions FamilyOptions(const rocksdb::Options& wide,
   }
   if (family == Family::kMeta) {
     options.memtable_factory = NewHashMemTableFactory(given.write_buffer_bytes);
+  } else if (family == Family::kData) {
+    options.memtable_factory = std::make_shared<ChainedMemTableFactory>();
   } else {
     options.memtable_factory = NewTreeMemTableFactory();
   }

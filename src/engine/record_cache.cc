@@ -19,7 +19,7 @@ constexpr size_t kMaxShardBytes = 16 << 20;
 // One slot for so many bytes of ring. Where most entries have less the index is full first.
 constexpr size_t kBytesPerSlot = 64;
 constexpr size_t kFirstSlots = 256;
-constexpr size_t kMaxEntryBytes = 4 << 10;
+constexpr size_t kMaxEntryBytes = 16 << 10;  // a dense HyperLogLog fits
 constexpr size_t kCacheLine = 64;
 // Entries that are moved instead of dropped to make room for one.
 constexpr int kSecondChances = 8;

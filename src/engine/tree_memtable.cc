@@ -240,7 +240,8 @@ class TreeMemTable final : public OwnMemTable {
       const Order order = node->LoadOrder();
       const int at = CountBefore(node, order, key);
       Node* right = nullptr;
-      if (at == order.count()) {
+      // Only the writer asks for a path, and no split can overtake it.
+      if (path == nullptr && at == order.count()) {
         right = node->Right();
         if (right != nullptr && FirstKey(right) < key) {
           // The node was split since its parent was looked at. A node's tags say nothing of keys

@@ -24,6 +24,7 @@ constexpr uint64_t kExpirySearchesFromFloor = 600;
 // What another thread than the role's applies.
 constexpr size_t kBriefBytes = 8 << 10;
 constexpr int64_t kBriefNs = 1'000'000;
+constexpr size_t kLoneCommandBytes = 2 << 10;
 constexpr int64_t kSlowNs = 5'000'000;
 
 void AddExpired(ItemKind kind, const std::vector<types::ExpiredKey>& due, BatchBuilder* batch) {
@@ -170,10 +171,10 @@ bool ApplyRole::IsSlow() const {
 void ApplyRole::ReleaseReads(raft::Term sole_term) {
   if (!IsSlow()) return;
   // Asked after the grants are known: a reply sent before one of those reads must be visible.
-  const auto is_unobserved = [&](raft::Term term) {
-    return term == sole_term && applied() <= shown();
+  const auto observable = [&](raft::Term term) {
+    return term == sole_term ? applied() : UINT64_MAX;
   };
-  for (auto& [lane, permission] : backlog_.Release(is_unobserved))
+  for (auto& [lane, permission] : backlog_.Release(observable))
     lanes_[lane]->Deliver(std::move(permission));
 }
 
@@ -231,8 +232,9 @@ void ApplyRole::Do(std::vector<Task>& tasks) {
 
 void ApplyRole::Do(std::vector<raft::Entry>& entries) {
   for (const raft::Entry& entry : entries) {
-    // Reads of keys that were just written would otherwise wait for a long entry.
-    if (applied() != shown() && own_thread_.IsHere() &&
+    // Reads of keys that were just written would otherwise wait for a long entry. Under load,
+    // when entries are large, a commit for each would cost throughput.
+    if (applied() != shown() && own_thread_.IsHere() && entry.Size() <= kLoneCommandBytes &&
         !replica::IsBrief(entry, options_.find_command)) {
       must_show_ = true;
       FinishTurn();

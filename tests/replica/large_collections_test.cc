@@ -336,7 +336,7 @@ TEST(ApplyBacklogTest, OnlyReadsOfKeysThatNoPendingEntryWritesMayOvertake) {
     ApplyBacklog backlog(FindDataCommand);
     backlog.OnCommitted({node.NextEntry(writes)});
     backlog.OnGrant(index, 0, 1);
-    const auto released = backlog.Release([=](raft::Term) { return unobserved; });
+    const auto released = backlog.Release([=](raft::Term) { return unobserved ? 0 : UINT64_MAX; });
     const std::vector<std::string> words = Split(read);
     const std::vector<std::string_view> args(words.begin(), words.end());
     return !released.empty() && released[0].second.busy->Permits(*node.store->NewView(now_ms),

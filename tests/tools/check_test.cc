@@ -268,6 +268,7 @@ TEST_F(CheckTest, ListsThatAreWhole) {
 TEST_F(CheckTest, AListWhoseRowsDoNotFit) {
   std::string first, counts;
   ChangeState([&](Txn& txn) {
+    txn.set_machine_version(types::kUnpagedVersion);
     AddLists(txn);
     const auto elements = [&txn](std::string_view key) {
       return types::ElementPrefix(Family::kData, types::Find(txn, 0, key)->collection_id());
@@ -310,6 +311,7 @@ TEST_F(CheckTest, HashesThatAreWhole) {
 TEST_F(CheckTest, AHashWhoseElementsDoNotFit) {
   uint64_t id = 0;
   ChangeState([&](Txn& txn) {
+    txn.set_machine_version(types::kUnpagedVersion);
     AddHashes(txn);
     id = types::Find(txn, 0, "spread")->collection_id();
     txn.Delete(Family::kData, types::ElementRow(id, "g"));
@@ -398,6 +400,7 @@ TEST_F(CheckTest, AFieldDeadlineThatTheExpiryIndexHasNot) {
 
 TEST_F(CheckTest, SetsAreLookedInto) {
   ChangeState([](Txn& txn) {
+    txn.set_machine_version(types::kUnpagedVersion);
     txn.BeginEntry(kEntries, 1000, 1);
     for (const char* key : {"packed", "spread"}) {
       Result<types::WritableSet> set = types::WritableSet::Open(txn, 0, key);

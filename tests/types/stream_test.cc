@@ -271,9 +271,10 @@ TEST_F(StreamTest, AStreamBecomesSpreadWhenItOutgrowsItsRecordAndKeepsItsEntries
 // Entries 1-0 to count-0, all of them pending in the group "g" for the consumer 1.
 class StreamHoleTest : public StreamTest {
  protected:
-  StreamHoleTest() { txn_.set_machine_version(kUnpagedVersion); }
-
-  StreamHoleTest() { txn_.KeepErased(); }
+  StreamHoleTest() {
+    txn_.set_machine_version(kUnpagedVersion);
+    txn_.KeepErased();
+  }
   void FillPending(uint64_t count, std::string_view value = "v") {
     WritableStream stream = Open();
     const std::string_view fields[] = {"f", value};

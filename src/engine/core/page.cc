@@ -11,37 +11,28 @@ namespace metastore::engine {
 namespace {
 
 // Pages grow by this much at a time. Doubling would waste a third of the cache.
-constexpr size_t kSpareBytes = 256;
+constexpr size_t kSpareBytes = 384;
 constexpr size_t kSpareEntries = 16;
-constexpr size_t kCacheLineBytes = 64;
-constexpr size_t kMaxPrefetchBytes = 2048;
 
-// Replaces `removed` items at `at` with space for `added`.
 template <class T>
-void Resize(std::vector<T>* items, size_t at, size_t removed, size_t added, size_t spare) {
-  if (added == removed) return;
-  const size_t size = items->size() - removed + added;
-  if (size > items->capacity()) items->reserve(size + spare);
-  const auto place = items->begin() + static_cast<ptrdiff_t>(at);
-  if (added > removed) {
-    items->insert(place, added - removed, T());
-  } else {
-    items->erase(place, place + static_cast<ptrdiff_t>(removed - added));
-    if (removed - added > 2 * spare) items->shrink_to_fit();
-  }
+void EraseRange(std::vector<T>* items, size_t at, size_t count) {
+  const auto first = items->begin() + static_cast<ptrdiff_t>(at);
+  items->erase(first, first + static_cast<ptrdiff_t>(count));
 }
 
-// Most keys differ in their first eight bytes, and most separators are shorter.
-bool Less(std::string_view a, std::string_view b) {
-  const size_t common = std::min(a.size(), b.size());
-  if (common >= sizeof(uint64_t)) {
-    const uint64_t x = ReadBig64(a.data()), y = ReadBig64(b.data());
-    return x != y ? x < y : a < b;
-  }
-  for (size_t i = 0; i < common; ++i) {
-    if (a[i] != b[i]) return static_cast<uint8_t>(a[i]) < static_cast<uint8_t>(b[i]);
-  }
-  return a.size() < b.size();
+template <class T>
+void OpenGap(std::vector<T>* items, size_t at, size_t count) {
+  if (items->size() + count > items->capacity())
+    items->reserve(items->size() + count + kSpareEntries);
+  items->insert(items->begin() + static_cast<ptrdiff_t>(at), count, T());
+}
+
+uint32_t HeadOf(std::string_view key) {
+  if (key.size() >= sizeof(uint32_t)) return ReadBig32(key.data());
+  uint32_t head = 0;
+  for (size_t i = 0; i < key.size(); ++i)
+    head |= uint32_t{static_cast<uint8_t>(key[i])} << (24 - 8 * i);
+  return head;
 }
 
 }  // namespace
@@ -69,11 +60,15 @@ void Page::Entry::AppendTo(std::string* out) const {
 }
 
 Page::Page(const Page& other)
-    : rows_(other.rows_), allocated_(other.allocated_), level_(other.level_) {
-  bytes_.reserve(other.bytes() + kSpareBytes / 2);
-  ends_.reserve(other.size() + kSpareEntries / 2);
-  bytes_ = other.bytes_;
-  ends_ = other.ends_;
+    : level_(other.level_),
+      bytes_(other.bytes_),
+      children_(other.children_),
+      rows_(other.rows_),
+      allocated_(other.allocated_) {
+  slots_.reserve(other.slots_.capacity());
+  heap_.reserve(other.heap_.capacity());
+  slots_ = other.slots_;
+  heap_ = other.heap_;
 }
 
 bool Page::Decode(std::string_view encoded) {
@@ -86,15 +81,32 @@ bool Page::Decode(std::string_view encoded) {
 void Page::AppendTo(std::string* out) const {
   out->push_back(static_cast<char>(level_));
   PutVarint(out, allocated_);
-  out->append(Slice(0, size()));
+  AppendEntries(0, size(), out);
+}
+
+std::string Page::Slice(size_t first, size_t end) const {
+  std::string entries;
+  AppendEntries(first, end, &entries);
+  return entries;
+}
+
+void Page::AppendEntries(size_t first, size_t end, std::string* out) const {
+  out->reserve(out->size() + bytes_);
+  for (size_t i = first; i < end; ++i) {
+    out->append(Encoded(i));
+    if (leaf()) continue;
+    const uint64_t rows = __builtin_bswap64(ChildRows(i));
+    std::memcpy(out->data() + out->size() - sizeof rows, &rows, sizeof rows);
+  }
 }
 
 bool Page::Apply(const PageEdit& edit) {
   switch (edit.kind) {
     case PageEdit::kCreate:
-      bytes_.clear();
-      ends_.clear();
-      rows_ = 0;
+      slots_.clear();
+      heap_.clear();
+      children_.clear();
+      rows_ = bytes_ = 0;
       level_ = static_cast<uint8_t>(edit.index);
       allocated_ = edit.amount;
       return Splice(0, 0, edit.data);
@@ -137,34 +149,52 @@ bool Page::Splice(uint64_t index, uint64_t removed, std::string_view entries) {
     }
     rest.remove_prefix(key_size + tagged / 2);
   }
-  const size_t begin = Begin(index);
-  const size_t removed_bytes = Begin(index + removed) - begin;
-  if (bytes() - removed_bytes + entries.size() > UINT32_MAX) return false;
-  for (size_t i = 0; !leaf() && i < removed; ++i) rows_ -= ChildRows(index + i);
-  Resize(&bytes_, begin, removed_bytes, entries.size(), kSpareBytes);
-  Resize(&ends_, index, removed, added, kSpareEntries);
-  std::ranges::copy(entries, bytes_.data() + begin);
-  for (size_t i = index; i < index + added; ++i) {
-    const std::string_view value = (*this)[i].value;
-    ends_[i] = static_cast<uint32_t>(value.data() + value.size() - bytes_.data());
-    if (!leaf()) rows_ += ChildRows(i);
+  for (size_t i = index; i < index + removed; ++i) {
+    bytes_ -= static_cast<uint32_t>(EntryBytes(i));
+    if (!leaf()) rows_ -= ChildRows(i);
   }
-  const auto shift = static_cast<uint32_t>(entries.size() - removed_bytes);
-  uint32_t* end = ends_.data() + index + added;
-  uint32_t* const last = ends_.data() + size();
-  // A fixed trip count lets the compiler vectorize at -O2.
-  for (; last - end >= 8; end += 8) {
-    for (int i = 0; i < 8; ++i) end[i] += shift;
+  if (bytes_ + entries.size() + kSpareBytes > UINT32_MAX) return false;
+  EraseRange(&slots_, index, removed);
+  if (!leaf()) EraseRange(&children_, index, removed);
+  if (heap_.size() + entries.size() > heap_.capacity() || heap_.size() > bytes_ + 2 * kSpareBytes) {
+    CompactHeap(entries.size());
   }
-  for (; end != last; ++end) *end += shift;
+  if (added == 0) return true;
+  OpenGap(&slots_, index, added);
+  if (!leaf()) OpenGap(&children_, index, added);
+  for (size_t i = index, offset = 0; i < index + added; ++i) {
+    const Entry entry = Parse(entries.data() + offset);
+    slots_[i] = {HeadOf(entry.key), static_cast<uint32_t>(heap_.size() + offset)};
+    offset = static_cast<size_t>(entry.value.data() - entries.data()) + entry.value.size();
+    if (leaf()) continue;
+    children_[i] = {ReadBig64(entry.value.data()), ReadBig64(&entry.value[sizeof(uint64_t)])};
+    rows_ += ChildRows(i);
+  }
+  heap_.insert(heap_.end(), entries.begin(), entries.end());
+  bytes_ += static_cast<uint32_t>(entries.size());
   return true;
+}
+
+void Page::CompactHeap(size_t more_bytes) {
+  const size_t capacity = bytes_ + more_bytes + kSpareBytes;
+  if (heap_.size() == bytes_) return heap_.reserve(capacity);
+  std::vector<char> heap;
+  heap.reserve(capacity);
+  heap.resize(bytes_);
+  for (size_t i = 0, offset = 0; i < size(); ++i) {
+    const std::string_view entry = Encoded(i);
+    std::memcpy(&heap[offset], entry.data(), entry.size());
+    slots_[i].offset = static_cast<uint32_t>(offset);
+    offset += entry.size();
+  }
+  heap_ = std::move(heap);
 }
 
 bool Page::SetValue(uint64_t index, std::string_view value, bool external) {
   if (index >= size()) return false;
   const Entry old = (*this)[index];
   if (leaf() && old.value.size() == value.size() && old.external == external) {
-    std::ranges::copy(value, bytes_.data() + ends_[index] - value.size());
+    std::ranges::copy(value, heap_.data() + (old.value.data() - heap_.data()));
     return true;
   }
   std::string entry;
@@ -174,22 +204,28 @@ bool Page::SetValue(uint64_t index, std::string_view value, bool external) {
 
 bool Page::AddRows(uint64_t index, uint64_t wrapping_amount) {
   if (leaf() || index >= size()) return false;
-  const uint64_t stored = __builtin_bswap64(ChildRows(index) + wrapping_amount);
-  std::memcpy(bytes_.data() + ends_[index] - sizeof stored, &stored, sizeof stored);
+  children_[index].rows += wrapping_amount;
   rows_ += wrapping_amount;
   return true;
 }
 
-size_t Page::LowerBound(std::string_view key) const {
-  // Leaves are rarely in the CPU's cache. This overlaps the misses that the search would serialize.
-  __builtin_prefetch(ends_.data() + size() / 2);
-  for (size_t at = 0; at < std::min(bytes(), kMaxPrefetchBytes); at += kCacheLineBytes) {
-    __builtin_prefetch(bytes_.data() + at);
-  }
-  size_t low = 0;
-  for (size_t high = size(); low < high;) {
+size_t Page::Search(std::string_view key, size_t first, bool skip_equal) const {
+  if (first == size()) return first;
+  // Without branches, which the processor could not predict.
+  const auto first_not_below = [&](uint64_t head) {
+    size_t at = first;
+    for (size_t count = size() - first; count > 1; count -= count / 2) {
+      at += slots_[at + count / 2].head < head ? count / 2 : 0;
+    }
+    return at + (slots_[at].head < head ? 1 : 0);
+  };
+  const uint64_t head = HeadOf(key);
+  size_t low = first_not_below(head);
+  if (low == size() || slots_[low].head != head) return low;
+  const bool is_unique = low + 1 == size() || slots_[low + 1].head != head;
+  for (size_t high = is_unique ? low + 1 : first_not_below(head + 1); low < high;) {
     const size_t middle = (low + high) / 2;
-    if (Less((*this)[middle].key, key)) {
+    if ((*this)[middle].key.compare(key) < (skip_equal ? 1 : 0)) {
       low = middle + 1;
     } else {
       high = middle;
@@ -198,17 +234,8 @@ size_t Page::LowerBound(std::string_view key) const {
   return low;
 }
 
-size_t Page::ChildFor(std::string_view key) const {
-  size_t low = 1;
-  for (size_t high = size(); low < high;) {
-    const size_t middle = (low + high) / 2;
-    if (Less(key, (*this)[middle].key)) {
-      high = middle;
-    } else {
-      low = middle + 1;
-    }
-  }
-  return low - 1;
+bool Page::HasKey(size_t index, std::string_view key) const {
+  return index < size() && slots_[index].head == HeadOf(key) && (*this)[index].key == key;
 }
 
 uint64_t Page::RowsBefore(size_t index) const {

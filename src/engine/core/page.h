@@ -53,6 +53,8 @@ struct PageEdit {
   void AppendTo(std::string* out) const;
 };
 
+// In memory the entries lie in any order in a heap, and a sorted array of slots refers to them. A
+// search or an edit then touches a few cache lines instead of the whole page.
 class Page {
  public:
   struct Entry {
@@ -65,7 +67,7 @@ class Page {
   static constexpr size_t kChildBytes = 16;
 
   Page() = default;
-  // The copy has capacity for a few more entries.
+  // The copy keeps the spare capacity.
   Page(const Page& other);
   Page& operator=(const Page&) = delete;
 
@@ -79,41 +81,46 @@ class Page {
   bool leaf() const { return level_ == 0; }
   // In a root: how many page numbers its tree has used.
   uint64_t allocated() const { return allocated_; }
-  size_t size() const { return ends_.size(); }
-  size_t bytes() const { return bytes_.size(); }
+  size_t size() const { return slots_.size(); }
+  // Of the encoded entries.
+  size_t bytes() const { return bytes_; }
   size_t memory_bytes() const {
-    return sizeof(Page) + bytes_.capacity() + ends_.capacity() * sizeof(uint32_t);
+    return sizeof(Page) + heap_.capacity() + slots_.capacity() * sizeof(Slot) +
+           children_.capacity() * sizeof(Child);
   }
+  // What a search reads first, for prefetching.
+  const void* search_address() const { return slots_.data(); }
 
-  Entry operator[](size_t index) const {
-    const char* at = bytes_.data() + Begin(index);
-    const size_t key_size = ReadSize(&at);
-    const size_t tagged = ReadSize(&at);
-    return {{at, key_size}, {at + key_size, tagged >> 1}, (tagged & 1) != 0};
-  }
+  // In a branch, use ChildNumber and ChildRows instead of the value.
+  Entry operator[](size_t index) const { return Parse(heap_.data() + slots_[index].offset); }
+  size_t EntryBytes(size_t index) const { return Encoded(index).size(); }
   // The encoded entries [first, end).
-  std::string_view Slice(size_t first, size_t end) const {
-    return {bytes_.data() + Begin(first), Begin(end) - Begin(first)};
-  }
+  std::string Slice(size_t first, size_t end) const;
   // In a leaf: the first entry whose key is not below `key`.
-  size_t LowerBound(std::string_view key) const;
+  size_t LowerBound(std::string_view key) const { return Search(key, 0, false); }
+  // `index` may be size().
+  bool HasKey(size_t index, std::string_view key) const;
 
   // Leaf entries in the whole subtree, and before the entry `index`.
   uint64_t rows() const { return leaf() ? size() : rows_; }
   uint64_t RowsBefore(size_t index) const;
 
   // The rest is for branches. An entry's key is its child's lower bound; the first is ignored.
-  uint64_t ChildNumber(size_t index) const {
-    return ReadBig64(bytes_.data() + ends_[index] - kChildBytes);
-  }
-  uint64_t ChildRows(size_t index) const {
-    return ReadBig64(bytes_.data() + ends_[index] - sizeof(uint64_t));
-  }
-  size_t ChildFor(std::string_view key) const;
+  uint64_t ChildNumber(size_t index) const { return children_[index].number; }
+  uint64_t ChildRows(size_t index) const { return children_[index].rows; }
+  size_t ChildFor(std::string_view key) const { return Search(key, 1, true) - 1; }
   // Makes *rank relative to the child. A rank of rows() belongs to the last child.
   size_t ChildAt(uint64_t* rank) const;
 
  private:
+  struct Slot {
+    uint32_t head;  // the key's first bytes, padded with zeros
+    uint32_t offset;
+  };
+  struct Child {
+    uint64_t number, rows;
+  };
+
   // A varint that Splice has validated.
   static size_t ReadSize(const char** at) {
     size_t size = 0;
@@ -125,16 +132,31 @@ class Page {
       }
     }
   }
-  size_t Begin(size_t index) const { return index == 0 ? 0 : ends_[index - 1]; }
+  static Entry Parse(const char* at) {
+    const size_t key_size = ReadSize(&at);
+    const size_t tagged = ReadSize(&at);
+    return {{at, key_size}, {at + key_size, tagged >> 1}, (tagged & 1) != 0};
+  }
+  std::string_view Encoded(size_t index) const {
+    const std::string_view value = (*this)[index].value;
+    return {heap_.data() + slots_[index].offset, value.data() + value.size()};
+  }
+  void AppendEntries(size_t first, size_t end, std::string* out) const;
+  // The first entry from `first` on that is not below the key, or above it if `skip_equal`.
+  size_t Search(std::string_view key, size_t first, bool skip_equal) const;
+  // Drops the bytes of removed entries, and leaves capacity for at least so many more.
+  void CompactHeap(size_t more_bytes);
   bool Splice(uint64_t index, uint64_t removed, std::string_view entries);
   bool SetValue(uint64_t index, std::string_view value, bool external);
   bool AddRows(uint64_t index, uint64_t wrapping_amount);
 
-  std::vector<char> bytes_;
-  std::vector<uint32_t> ends_;  // of each entry in bytes_
+  uint8_t level_ = 0;
+  uint32_t bytes_ = 0;
+  std::vector<Slot> slots_;
+  std::vector<char> heap_;
+  std::vector<Child> children_;  // of a branch
   uint64_t rows_ = 0;
   uint64_t allocated_ = 0;
-  uint8_t level_ = 0;
 };
 
 // Shared by the cache and the readers on any thread, which may outlast an eviction.

@@ -6,10 +6,20 @@ namespace metastore::engine {
 namespace {
 
 // The reference count, and the allocator's rounding.
-constexpr size_t kPageOverheadBytes = 192;
+constexpr size_t kPageOverheadBytes = 256;
 constexpr uint64_t kMaxPreviousAge = 2;
 // Evicting in slot order would crowd the remaining entries into long probe sequences.
 constexpr size_t kClockStride = 0x9e3779b1;
+
+constexpr size_t kTypicalSlotBytes = 512;
+
+// Overlaps cache misses that following the pointers would serialize.
+void Prefetch(const void* address, size_t bytes) {
+  constexpr size_t kCacheLineBytes = 64;
+  for (size_t at = 0; at < bytes; at += kCacheLineBytes) {
+    __builtin_prefetch(reinterpret_cast<const void*>(reinterpret_cast<uintptr_t>(address) + at));
+  }
+}
 
 size_t MemoryOf(const std::shared_ptr<Page>& page) {
   return page == nullptr ? 0 : page->memory_bytes() + kPageOverheadBytes;
@@ -49,6 +59,8 @@ PageRef PageCache::Get(const PageId& id, uint64_t commit) {
     ++shard.stats.misses;
     return nullptr;
   }
+  Prefetch(cached->page.get(), sizeof(Page));
+  Prefetch(cached->search_address, kTypicalSlotBytes);
   ++shard.stats.hits;
   cached->referenced = true;
   cached->viewed |= commit != kLatest;
@@ -62,6 +74,7 @@ void PageCache::Fill(const PageId& id, StoredPage stored, uint64_t commit) {
   Cached& cached = shard.table[id];
   if (cached.page != nullptr) return;
   cached.page = std::move(stored.page);
+  cached.search_address = cached.page->search_address();
   cached.since = shard.LastChange(id);
   cached.edit_bytes = stored.edit_bytes;
   cached.viewed = commit != kLatest;
@@ -90,6 +103,7 @@ void PageCache::Publish(const PageId& id, StoredPage stored, uint64_t commit) {
     cached.previous = hot ? std::move(cached.page) : nullptr;
     cached.previous_age = hot ? static_cast<uint8_t>(commit - cached.since) : 0;
     cached.page = std::move(stored.page);
+    cached.search_address = cached.page->search_address();
     cached.since = commit;
     cached.edit_bytes = stored.edit_bytes;
     shard.stats.bytes += cached.memory_bytes();

@@ -50,6 +50,7 @@ class PageCache {
     std::shared_ptr<Page> page;  // null while the apply role has it
     // Of a page that changes often, for Views that are one commit behind.
     std::shared_ptr<Page> previous;
+    const void* search_address = nullptr;
     uint64_t since = 0;
     uint32_t edit_bytes = 0;
     uint8_t previous_age = 0;  // `previous` was current for so many commits before `since`

@@ -15,7 +15,7 @@ constexpr size_t kMaxKeptChanges = 1 << 15;
 
 bool PageWrites::Change::IsWrittenWhole() const {
   return creates() ||
-         (decoded.page != nullptr && decoded.edit_bytes + edits.size() > 2 * decoded.page->bytes());
+         (decoded.page != nullptr && decoded.edit_bytes + edits.size() > 2 * size_t{page_bytes});
 }
 
 PageRef PageWrites::Get(const PageId& id) {
@@ -54,7 +54,7 @@ size_t PageWrites::Edit(const PageId& id, const PageEdit& edit) {
   } else {
     CHECK(change.decoded.page->Apply(edit));
   }
-  return change.decoded.page->bytes();
+  return change.page_bytes = static_cast<uint32_t>(change.decoded.page->bytes());
 }
 
 void PageWrites::Decode(Change* change) {
@@ -127,7 +127,9 @@ void PageWrites::AddTo(rocksdb::WriteBatch* batch) {
 
 void PageWrites::Publish(uint64_t commit) {
   if (changes_.empty()) return;
-  for (Change& change : changes_) {
+  for (size_t i = 0; i < changes_.size(); ++i) {
+    Change& change = changes_[i];
+    if (i + 4 < changes_.size()) __builtin_prefetch(changes_[i + 4].decoded.page.get());
     const size_t edit_bytes = change.decoded.edit_bytes + change.edits.size() + kOperandBytes;
     change.decoded.edit_bytes = change.IsWrittenWhole() ? 0 : static_cast<uint32_t>(edit_bytes);
     store_->cache().Publish(change.id, std::move(change.decoded), commit);

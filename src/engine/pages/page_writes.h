@@ -49,7 +49,8 @@ class PageWrites {
     PageId id;
     StoredPage decoded = {};
     std::string edits = {};
-    uint64_t saved_for = 0;  // the last save point that has an Undo
+    uint64_t saved_for = 0;   // the last save point that has an Undo
+    uint32_t page_bytes = 0;  // after the last edit
     bool deleted = false;
 
     bool creates() const { return !edits.empty() && edits[0] == PageEdit::kCreate; }

@@ -107,24 +107,22 @@ void ApplyBacklog::OnGrant(raft::Index index, Lane lane, uint64_t ticket) {
 }
 
 std::vector<std::pair<Lane, ReadPermission>> ApplyBacklog::Release(
-    const std::function<bool(raft::Term)>& is_unobserved) {
+    const std::function<raft::Index(raft::Term)>& observable) {
   const MutexLock lock(mutex_);
   std::vector<std::pair<Lane, ReadPermission>> released;
   // A gap is a snapshot, which may change any key.
   if (entries_.empty() || entries_.back().index != shown_ + entries_.size()) return released;
-  const bool unobserved = is_unobserved(entries_.front().term);
+  const size_t relevant =
+      std::clamp(observable(entries_.front().term), shown_, entries_.back().index) - shown_;
   for (const auto& [lane, grant] : grants_) {
     if (grant.index <= shown_ || grant.index > entries_.back().index) continue;
-    if (!unobserved && analysed_ < entries_.size()) {
+    if (busy_ == nullptr || analysed_ < relevant) {
       auto busy = busy_ ? std::make_shared<BusyKeys>(*busy_) : std::make_shared<BusyKeys>();
-      while (analysed_ < entries_.size()) busy->Add(entries_[analysed_++], find_command_);
+      while (analysed_ < relevant) busy->Add(entries_[analysed_++], find_command_);
       busy_ = std::move(busy);
     }
-    if (!unobserved && busy_->all()) break;
-    released.push_back({lane,
-                        {.ticket = grant.ticket,
-                         .granted = true,
-                         .busy = unobserved ? std::make_shared<BusyKeys>() : busy_}});
+    if (busy_->all()) break;
+    released.push_back({lane, {.ticket = grant.ticket, .granted = true, .busy = busy_}});
   }
   return released;
 }

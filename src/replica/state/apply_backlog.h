@@ -49,10 +49,11 @@ class ApplyBacklog {
   void OnShown(raft::Index index);
   void OnGrant(raft::Index index, Lane lane, uint64_t ticket);
 
-  // Partial permissions for the reads that are waiting. `is_unobserved` gets the first entry's term
-  // and tells whether no client can have seen any effect of the backlog. Reads may then precede it.
+  // Partial permissions for the reads that are waiting. `observable` gets the first entry's term
+  // and returns the last index whose effects a client may have seen. Reads may precede later
+  // entries.
   std::vector<std::pair<Lane, ReadPermission>> Release(
-      const std::function<bool(raft::Term)>& is_unobserved);
+      const std::function<raft::Index(raft::Term)>& observable);
 
  private:
   struct Grant {

@@ -57,9 +57,8 @@ bool Tree::Get(std::string_view key, std::string* value) const {
   const PageRef leaf = FindLeaf(key, nullptr);
   if (leaf == nullptr) return false;
   const size_t index = leaf->LowerBound(key);
-  if (index == leaf->size()) return false;
+  if (!leaf->HasKey(index, key)) return false;
   const Page::Entry entry = (*leaf)[index];
-  if (entry.key != key) return false;
   if (value == nullptr) return true;
   if (entry.external) {
     ReadExternal(entry.value, value);

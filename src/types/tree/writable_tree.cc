@@ -25,11 +25,10 @@ bool IsOverfull(const Page& page) {
 }
 
 size_t Middle(const Page& page) {
-  size_t at = MinEntries(page);
-  while (at + MinEntries(page) < page.size() && page.Slice(0, at + 1).size() <= page.bytes() / 2) {
-    ++at;
-  }
-  return at;
+  size_t at = 0;
+  for (size_t bytes = page.EntryBytes(0); bytes <= page.bytes() / 2;)
+    bytes += page.EntryBytes(++at);
+  return std::clamp(at, MinEntries(page), page.size() - MinEntries(page));
 }
 
 // The shortest key above `left` that is not above `right`.
@@ -201,7 +200,9 @@ bool WritableTree::SplitChild(uint64_t parent, size_t index, End end) {
   const Page& page = *child;
   const size_t at = end == End::kFront ? 1 : end == End::kBack ? page.size() - 1 : Middle(page);
   // The smaller part moves.
-  const bool moves_left = page.Slice(0, at).size() < page.bytes() / 2;
+  size_t left_bytes = 0;
+  for (size_t i = 0; i < at; ++i) left_bytes += page.EntryBytes(i);
+  const bool moves_left = left_bytes < page.bytes() / 2;
   const size_t first = moves_left ? 0 : at;
   const size_t count = moves_left ? at : page.size() - at;
   const uint64_t added = CopyToNewPage(page, first, first + count);
@@ -222,7 +223,7 @@ bool WritableTree::SplitChild(uint64_t parent, size_t index, End end) {
 void WritableTree::Remove(const Path& path) {
   const Page& leaf = *path.leaf;
   const size_t index = path.row.index;
-  const bool small = leaf.bytes() - leaf.Slice(index, index + 1).size() < kMaxLeafBytes / 4;
+  const bool small = leaf.bytes() - leaf.EntryBytes(index) < kMaxLeafBytes / 4;
   if (leaf.size() == 1 || (small && !path.leftmost && !path.rightmost)) {
     uint64_t rank = index;
     for (size_t i = 0; i < path.depth; ++i) {
@@ -303,8 +304,8 @@ bool WritableTree::MergeWithNext(uint64_t parent, size_t index) {
   const uint64_t right_number = page->ChildNumber(index + 1);
   const PageRef left = Read(left_number), right = Read(right_number);
   const bool leaves = left->leaf();
-  Page::Entry joint = (*right)[0];
-  if (!leaves) joint.key = (*page)[index + 1].key;
+  const std::string child = leaves ? "" : EncodeChild(right->ChildNumber(0), right->ChildRows(0));
+  const Page::Entry joint = leaves ? (*right)[0] : Page::Entry{(*page)[index + 1].key, child};
   if (left->bytes() + joint.key.size() + right->bytes() > MaxBytes(*left) * 3 / 4) return false;
   const size_t left_size = left->size();
   Edit(left_number,

@@ -61,9 +61,7 @@ class WritableTree : public Tree {
     engine::PageRef leaf;
     bool leftmost = true, rightmost = true;  // the leaf
 
-    bool Holds(std::string_view key) const {
-      return row.index < leaf->size() && (*leaf)[row.index].key == key;
-    }
+    bool Holds(std::string_view key) const { return leaf->HasKey(row.index, key); }
   };
 
   template <class Choose>
