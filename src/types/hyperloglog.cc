@@ -254,6 +254,16 @@ Result<Sketch> SketchOf(const WritableKey& key) {
   return Sketch(string.Read());
 }
 
+// The usual outcome of PFADD on a large set, found without copying the registers.
+bool AlreadyCounts(const Record& record, std::span<const std::string_view> elements) {
+  const std::string_view value = record.payload();
+  return record.header().form == StringForm::kRaw && CheckHeader(value, value.size()).ok() &&
+         IsDense(value) && std::ranges::all_of(elements, [value](std::string_view element) {
+           const HllMark mark = HllMarkOf(element);
+           return DenseRank(value, mark.index) >= mark.rank;
+         });
+}
+
 void Store(WritableKey* key, const Sketch& sketch) {
   PutString(key, sketch.value(),
             key->found() != nullptr ? key->found()->header().deadline_ms : std::nullopt,
@@ -283,6 +293,7 @@ HllMark HllMarkOf(std::string_view element) {
 Result<bool> AddToHyperloglog(Txn& txn, int db, std::string_view key,
                               std::span<const std::string_view> elements) {
   WritableKey target(txn, db, key);
+  if (target.found() != nullptr && AlreadyCounts(*target.found(), elements)) return false;
   bool changed = target.found() == nullptr;
   Sketch sketch;
   if (target.found() != nullptr) {

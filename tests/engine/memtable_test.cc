@@ -16,6 +16,7 @@
 #include "base/check.h"
 #include "base/coding.h"
 #include "base/random.h"
+#include "engine/chained_memtable.h"
 #include "engine/hash_memtable.h"
 #include "engine/rocks.h"
 #include "engine/tree_memtable.h"
@@ -28,7 +29,7 @@ namespace {
 
 constexpr size_t kBufferBytes = 4 << 20;
 
-enum class Kind : uint8_t { kHash, kTree };
+enum class Kind : uint8_t { kHash, kTree, kChained };
 
 // A database whose family "own" has the memtable under test, and "list" RocksDB's.
 class Pair {
@@ -42,6 +43,7 @@ class Pair {
     rocksdb::ColumnFamilyOptions own(options);
     own.memtable_factory =
         kind == Kind::kHash ? NewHashMemTableFactory(kBufferBytes) : NewTreeMemTableFactory();
+    if (kind == Kind::kChained) own.memtable_factory = std::make_shared<ChainedMemTableFactory>();
     const rocksdb::Status status = OpenRocks(
         Access::kReadWrite, options, path, {{"default", options}, {"own", own}}, &families_, &db_);
     CHECK_MSG(status.ok(), status.ToString());
@@ -137,6 +139,9 @@ std::string RandomKey(Random& random) {
       key.push_back(static_cast<char>(random.Uniform(3)));
       PutBig64(&key, 42);
       return key + std::to_string(random.Uniform(2000));
+    case 6:
+    case 7:
+      return PageId{random.Uniform(500), random.Uniform(3)}.Key();
     case 3:
     case 4:
     case 5:
@@ -193,9 +198,12 @@ void Walk(Pair* pair, const rocksdb::Snapshot* snapshot, Random& random) {
 }
 
 class MemTableTest : public ::testing::TestWithParam<Kind> {};
-INSTANTIATE_TEST_SUITE_P(Own, MemTableTest, ::testing::Values(Kind::kHash, Kind::kTree),
+INSTANTIATE_TEST_SUITE_P(Own, MemTableTest,
+                         ::testing::Values(Kind::kHash, Kind::kTree, Kind::kChained),
                          [](const auto& info) {
-                           return info.param == Kind::kHash ? "Hash" : "Tree";
+                           return info.param == Kind::kHash   ? "Hash"
+                                  : info.param == Kind::kTree ? "Tree"
+                                                              : "Chained";
                          });
 
 TEST_P(MemTableTest, ReadsLikeRocksDbsOwn) {

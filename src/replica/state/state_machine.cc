@@ -12,6 +12,7 @@
 #include "engine/core/system_keys.h"
 #include "raft/membership.h"
 #include "resp/writer.h"
+#include "types/core/conversion.h"
 #include "types/core/keyspace.h"
 #include "types/core/watch.h"
 #include "types/hash.h"
@@ -169,8 +170,9 @@ void StateMachine::ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* 
 void StateMachine::ApplySettings(const EntryReader& reader) {
   const engine::EntrySettings settings = reader.SettingsAfter(settings_);
   if (reader.version() < engine::kGuardedApply || settings == settings_) return;
-  settings_ = settings;
   engine::Txn& txn = engine_->txn();
+  if (settings_.machine_version < engine::kPagedCollections) types::RequestConversion(txn);
+  settings_ = settings;
   txn.set_expiry_offset_ms(settings.expiry_offset_ms);
   txn.Put(Family::kSystem, engine::kEntrySettingsKey, engine::EncodeEntrySettings(settings));
 }
@@ -311,6 +313,7 @@ void StateMachine::RunItem(const Item& item, bool own, std::string* out) {
     must_commit_ = true;
     return;
   }
+  if (item.kind == ItemKind::kConvert) return types::ConvertSome(txn);
   if (item.kind == ItemKind::kTopology) {
     const Topology before = topology_;
     if (!ApplyTopologyItem(item.args, &topology_)) return;
