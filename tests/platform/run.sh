@@ -60,7 +60,7 @@ apt_install() {
 # Makes /metastore in $root a clone of HEAD, through a local git URL.
 clone_into_root() {
   [ -x "$root/usr/bin/git" ] || apt_install git make
-  git init -q --bare --initial-branch=main "$root/metastore.git"
+  [ -d "$root/metastore.git" ] || git init -q --bare --initial-branch=main "$root/metastore.git"
   git -C "$root/metastore.git" fetch -q --update-shallow "$PWD" +HEAD:main
   [ -d "$root/metastore" ] || inside git clone -q file:///metastore.git /metastore
   inside git -C /metastore fetch -q

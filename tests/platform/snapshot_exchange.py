@@ -25,7 +25,8 @@ def compact_log_past(leader, index):
 
 
 def exchange(running, nodes, sender, receiver):
-    leader = nodes[sender]
+    # Unless it restarts, a node that has sent a snapshot keeps its log for a minute.
+    leader = nodes[sender] = running.replace(nodes[sender], nodes[sender].command[0])
     until(lambda: info(leader, "raft_role") == "leader"
           or ask(leader.port, f"RAFT TRANSFER {sender + 1}", 60) == "+OK", "leadership transfer")
     running.stop([nodes[receiver]])
