@@ -401,10 +401,10 @@ TEST_P(PeerTransportTest, TheTransportEndsWhileANameIsLookedUp) {
   auto asked = std::make_shared<std::promise<void>>();
   {
     Peer peer(1,
-              [answer, asked](const std::string&, uint16_t, Address*) {
+              [answer, asked](const std::string&, uint16_t) {
                 asked->set_value();
                 answer.wait();
-                return false;
+                return std::vector<Address>();
               },
               {{2, {"http://second.test:1"}}});
     ASSERT_EQ(asked->get_future().wait_for(std::chrono::milliseconds(kPatienceMs)),
