@@ -38,44 +38,50 @@ Status SetError(std::string_view name, std::string_view why) {
                             std::string(name) + "') - " + std::string(why)};
 }
 
-Config::Config() : written_(Defaults()) {
+Config::~Config() = default;
+
+Config::Config() : loaded_(std::make_unique<Loaded>()), written_(Defaults()) {
   settings_ = std::make_shared<const Settings>(*Complete(written_));
 }
 
 Result<std::unique_ptr<Config>> Config::FromFlags(const std::vector<std::string>& arguments,
                                                   std::string* text,
                                                   const std::vector<std::string>& variables) {
-  Result<Flags> flags = ParseFlags(arguments);
-  if (!flags.ok()) return flags.status();
+  Flags flags = ParseFlags(arguments);
   auto config = std::make_unique<Config>();
-  *text = flags->text;
-  if (!text->empty()) return config;
-  Settings written = Defaults();
+  *text = flags.text;
+  if (!text->empty() && flags.errors.empty()) return config;
   const Environment environment = ReadEnvironment(variables);
-  if (!environment.errors.empty()) return Status::InvalidArgument(environment.errors.front());
-  if (flags->config_file.empty()) flags->config_file = environment.config_file;
-  if (!flags->config_file.empty()) {
-    RETURN_IF_ERROR(ReadConfigFile(flags->config_file, &written));
+  if (flags.config_file.empty()) flags.config_file = environment.config_file;
+  Loader loader(flags.dialect);
+  if (!flags.config_file.empty()) {
+    loader.ReadFile(flags.config_file);
     // CONFIG REWRITE must find it whatever the working directory is by then.
     std::error_code error;
-    config->file_ = std::filesystem::canonical(flags->config_file, error).string();
-    if (error) config->file_ = flags->config_file;
+    config->file_ = std::filesystem::canonical(flags.config_file, error).string();
+    if (error) config->file_ = flags.config_file;
   }
-  for (const Environment::Value& value : environment.values) {
-    const Status set = SetValue(*value.option, value.text, &written);
-    if (!set.ok()) return Status::InvalidArgument(value.variable + ": " + set.message());
-  }
-  RETURN_IF_ERROR(SetFromFlags(*flags, &written));
-  RETURN_IF_ERROR(config->Begin(std::move(written)));
+  loader.ReadVariables(environment);
+  for (const std::string& error : flags.errors) loader.AddError("", error);
+  for (const Directive& flag : flags.directives) loader.ReadFlag(flag);
+  loader.Finish();
+  loader.CheckTogether();
+  loader.ReadNamedFiles();
+  RETURN_IF_ERROR(loader.status());
+  *config->loaded_ = loader.loaded();
+  RETURN_IF_ERROR(config->Begin(loader.loaded().settings));
   return config;
 }
 
 Result<std::unique_ptr<Config>> Config::FromText(std::string_view file_text,
                                                  std::string_view file_name) {
   auto config = std::make_unique<Config>();
-  Settings written = Defaults();
-  RETURN_IF_ERROR(ReadConfigText(file_text, file_name, &written));
-  RETURN_IF_ERROR(config->Begin(std::move(written)));
+  Loader loader(Dialect::kNative);
+  loader.ReadText(file_text, std::string(file_name), /*on_disk=*/false);
+  loader.Finish();
+  RETURN_IF_ERROR(loader.status());
+  *config->loaded_ = loader.loaded();
+  RETURN_IF_ERROR(config->Begin(loader.loaded().settings));
   return config;
 }
 
@@ -120,7 +126,9 @@ std::vector<Config::Pair> Config::Get(std::span<const std::string_view> patterns
   std::vector<Pair> pairs;
   for (const OptionSpec& option : Options()) {
     for (std::string_view name : {option.name, option.alias}) {
-      if (!name.empty() && wanted(name)) pairs.emplace_back(name, FormatValue(option, *now));
+      if (name.empty() || !wanted(name)) continue;
+      const std::string value = FormatValue(*FindOptionIn(loaded_->dialect, name), *now);
+      pairs.emplace_back(name, name == "loglevel" ? RedisLogLevel(value) : value);
     }
   }
   for (const FixedOption& option : FixedOptions()) {
@@ -160,9 +168,15 @@ Status Config::Set(std::span<const std::pair<std::string_view, std::string_view>
 Status Config::Rewrite() {
   MutexLock lock(mutex_);
   if (file_.empty()) return {Code::kReply, "ERR The server is running without a config file"};
-  Settings saved = written_;
-  if (!saved.id_is_set) saved.id = Defaults().id;
-  const Status status = RewriteConfigFile(file_, saved);
+  RewriteTarget target{file_, loaded_->dialect};
+  if (!written_.id_is_set) target.skipped.insert(FindOption("id"));
+  if (written_.http_port < 0) target.skipped.insert(FindOption("port"));
+  // Secrets are passed through the environment to keep them out of the file.
+  for (const OptionSpec* option : loaded_->from_environment) {
+    if (FormatValue(*option, written_) == FormatValue(*option, loaded_->settings))
+      target.skipped.insert(option);
+  }
+  const Status status = RewriteConfigFile(target, written_);
   if (status.ok()) return status;
   return {Code::kReply, "ERR Rewriting config file: " + status.message()};
 }

@@ -21,16 +21,19 @@
 
 namespace metastore::server {
 
+struct Loaded;  // config/loader.h
+
 class Config {
  public:
   // The defaults, for tests.
   Config();
+  ~Config();
   Config(const Config&) = delete;
   Config& operator=(const Config&) = delete;
 
-  // Reads the flags (without the program's name) and the file that --config names. The message of
-  // an error is one line for an operator. When the flags ask for text (--help, --version), *text
-  // is not empty: print it and stop.
+  // Reads the flags (without the program's name), the variables (NAME=value) and the file that they
+  // name. The message of an error has one line for each mistake. When the flags ask for text
+  // (--help, --version), *text is not empty: print it and stop.
   static Result<std::unique_ptr<Config>> FromFlags(const std::vector<std::string>& arguments,
                                                    std::string* text,
                                                    const std::vector<std::string>& variables = {});
@@ -63,11 +66,15 @@ class Config {
   // "": started without a file. Absolute otherwise.
   const std::string& file() const { return file_; }
 
+  // What was read at start.
+  const Loaded& loaded() const { return *loaded_; }
+
  private:
   // The values to start with, unless they do not fit together.
   Status Begin(Settings written);
 
   std::string file_;
+  std::unique_ptr<Loaded> loaded_;
   mutable Mutex mutex_;
   Settings written_ GUARDED_BY(mutex_);  // defaults that depend on others are still 0 or empty
   std::shared_ptr<const Settings> settings_ GUARDED_BY(mutex_);  // what they amount to

@@ -1,22 +1,29 @@
-// The configuration file: Redis's form, `name value` on each line, and comments.
+// CONFIG REWRITE: saves the settings into the configuration file. loader.h reads it.
 #pragma once
 
+#include <set>
 #include <string>
 #include <string_view>
 
 #include "base/status.h"
+#include "config/redis_options.h"
 #include "config/settings.h"
 
 namespace metastore::server {
 
-// Takes what the file says into `settings`; the other values stay. The message of an error is one
-// line for an operator, and names the file's line.
-Status ReadConfigFile(const std::string& path, Settings* settings);
-Status ReadConfigText(std::string_view text, std::string_view file_name, Settings* settings);
+struct RewriteTarget {
+  std::string path = {};  // empty: the text is not in a file
+  Dialect dialect = Dialect::kNative;
+  std::set<const OptionSpec*> skipped = {};  // options whose values must not be saved
+};
 
-// CONFIG REWRITE: the same file with the values of `settings`. Comments, order and lines whose
-// value has not changed stay. A crash leaves the old file or the new one.
-Status RewriteConfigFile(const std::string& path, const Settings& settings);
-std::string RewriteConfigText(std::string_view old_text, const Settings& settings);
+// The same file with the values of `settings`. Comments, order, included files and lines whose
+// value has not changed stay.
+Status RewriteConfigFile(const RewriteTarget& target, const Settings& settings);
+std::string RewriteConfigText(std::string_view old_text, const Settings& settings,
+                              const RewriteTarget& target = {});
+
+// Keeps the file's permissions. A crash leaves the old file or the new one.
+Status ReplaceFile(const std::string& path, std::string_view text);
 
 }  // namespace metastore::server

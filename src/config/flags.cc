@@ -1,5 +1,11 @@
 #include "config/flags.h"
 
+#include <algorithm>
+#include <set>
+#include <span>
+#include <utility>
+
+#include "base/parse.h"
 #include "base/redis_version.h"
 #include "base/version.h"
 #include "config/option_values.h"
@@ -9,11 +15,17 @@ namespace {
 
 std::string HelpText() {
   std::string text =
-      "Usage: metaStore [--option value] ...\n"
+      "Usage: metaStore [REDIS_CONF] [--option value] ...\n"
+      "       metaStore check-config ...            validates the same arguments and exits\n"
       "       metaStore check --data-dir DIR        verifies a stopped node's directory\n"
-      "       metaStore new-cluster --data-dir DIR  creates a cluster from it or a backup\n\n"
+      "       metaStore new-cluster --data-dir DIR  creates a cluster from it or a backup\n"
+      "       metaStore status [URL]                shows the status of a running node\n\n"
       "A Redis-protocol store replicated with Raft. Without options it runs one node on\n"
       "127.0.0.1, RESP on port 6379 and HTTP on port 12380, with its data in data/1.\n\n"
+      "The variable METASTORE_DATA_DIR sets --data-dir, and so on; with the suffix _FILE it\n"
+      "names a file that holds the value. Flags override variables, which override the file.\n\n"
+      "  REDIS_CONF\n"
+      "      A configuration file of Redis or Valkey; its `port` is the Redis port.\n"
       "  --config FILE\n"
       "      Read options, one `name value` per line; flags override them. See "
       "conf/metastore.conf.\n"
@@ -34,54 +46,81 @@ std::string VersionText() {
          std::string(kRedisVersion) + ")\n";
 }
 
+using Arguments = std::span<const std::string>;
+
+// Removes a flag and its values from `rest`.
+Result<Directive> TakeFlag(Arguments* rest) {
+  const auto take = [rest]() -> const std::string& {
+    return std::exchange(*rest, rest->subspan(1)).front();
+  };
+  const auto has_value = [rest] { return !rest->empty() && !rest->front().starts_with("--"); };
+  const std::string& argument = take();
+  const size_t end = argument.find_first_of("= ");
+  const std::string flag = argument.substr(0, end);
+  Directive directive;
+  auto& [name, words] = directive;
+  if (flag.starts_with("--")) name = flag.substr(2);
+  std::transform(name.begin(), name.end(), name.begin(), ToLowerAscii);
+  const OptionSpec* option = FindOptionIn(Dialect::kNative, name);
+  if (option == nullptr && name != "config" && !IsOtherDirective(name)) {
+    while (has_value()) take();
+    return Status::InvalidArgument("'" + flag + "' is not an option; --help lists them");
+  }
+  // Redis also takes a whole line as one argument, such as "--save 60 1".
+  if (end != argument.npos && argument[end] == ' ') return ParseLine(argument.substr(2));
+  if (end != argument.npos) {
+    words.push_back(argument.substr(end + 1));
+  } else if (has_value()) {
+    words.push_back(take());
+  }
+  const bool takes_words = option != nullptr ? option->takes_words() : name != "config";
+  while (takes_words && has_value() && rest->front() != "-h" && rest->front() != "-v") {
+    words.push_back(take());
+  }
+  if (name == "user" && words.size() == 1) return ParseLine("user " + words[0]);
+  if (!words.empty() || name == "save" || name == "sentinel") return directive;
+  if (option == nullptr ||
+      (option->type != OptionType::kBool && option->type != OptionType::kSwitch)) {
+    return Status::InvalidArgument(flag + " needs a value");
+  }
+  words.emplace_back("yes");
+  return directive;
+}
+
 }  // namespace
 
-Result<Flags> ParseFlags(const std::vector<std::string>& arguments) {
+Flags ParseFlags(const std::vector<std::string>& arguments) {
   Flags flags;
-  for (size_t i = 0; i < arguments.size(); ++i) {
-    const std::string& argument = arguments[i];
-    if (argument == "--help" || argument == "-h") {
-      if (flags.text.empty()) flags.text = HelpText();
+  Arguments rest = arguments;
+  if (!rest.empty() && !rest.front().empty() && !rest.front().starts_with('-')) {
+    flags.config_file = rest.front();
+    flags.dialect = Dialect::kRedis;
+    rest = rest.subspan(1);
+  }
+  std::set<const OptionSpec*> given;
+  while (!rest.empty()) {
+    const bool is_version = rest.front() == "--version" || rest.front() == "-v";
+    if (is_version || rest.front() == "--help" || rest.front() == "-h") {
+      if (is_version || flags.text.empty()) flags.text = is_version ? VersionText() : HelpText();
+      rest = rest.subspan(1);
       continue;
     }
-    if (argument == "--version" || argument == "-v") {
-      flags.text = VersionText();
-      continue;
-    }
-    const std::string flag = argument.substr(0, argument.find('='));
-    const OptionSpec* option = flag.starts_with("--") ? FindOption(flag.substr(2)) : nullptr;
-    if (option == nullptr && flag != "--config") {
-      return Status::InvalidArgument("'" + argument + "' is not an option; --help lists them");
-    }
-    std::string value;
-    if (flag.size() < argument.size()) {
-      value = argument.substr(flag.size() + 1);
-    } else if (i + 1 < arguments.size() && !arguments[i + 1].starts_with("--")) {
-      value = arguments[++i];
-    } else if (option != nullptr &&
-               (option->type == OptionType::kBool || option->type == OptionType::kSwitch)) {
-      value = "yes";
+    const Result<Directive> flag = TakeFlag(&rest);
+    const OptionSpec* option = flag.ok() ? FindOptionIn(Dialect::kNative, flag->name) : nullptr;
+    if (!flag.ok()) {
+      flags.errors.push_back(flag.status().message());
+    } else if (option != nullptr && option->type != OptionType::kOutputLimits &&
+               !given.insert(option).second) {
+      flags.errors.push_back("--" + flag->name + " is given twice");
+    } else if (flag->name != "config") {
+      flags.directives.push_back(*flag);
+    } else if (flags.dialect == Dialect::kRedis || flag->words.size() != 1) {
+      flags.errors.emplace_back("--config: name exactly one file; it can `include` others");
     } else {
-      return Status::InvalidArgument(flag + " needs a value");
-    }
-    if (option == nullptr) {
-      flags.config_file = value;
-    } else if (!flags.values.emplace(option, value).second) {
-      return Status::InvalidArgument(flag + " is given twice");
+      flags.config_file = flag->words[0];
     }
   }
   return flags;
-}
-
-Status SetFromFlags(const Flags& flags, Settings* settings) {
-  for (const auto& [option, value] : flags.values) {
-    const Status status = SetValue(*option, value, settings);
-    if (!status.ok()) {
-      return Status::InvalidArgument("--" + std::string(option->name) + " '" + value +
-                                     "': " + status.message());
-    }
-  }
-  return Status::Ok();
 }
 
 }  // namespace metastore::server

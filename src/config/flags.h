@@ -1,26 +1,23 @@
-// The command line of a node: --help, --version, --config and a flag for each option.
+// The command line of a node: --help, --version, a file and a flag for each option.
 #pragma once
 
-#include <map>
 #include <string>
 #include <vector>
 
-#include "base/status.h"
-#include "config/options.h"
+#include "config/loader.h"
 
 namespace metastore::server {
 
 struct Flags {
   std::string text;         // what --help or --version asks for: print it and stop
   std::string config_file;  // "": none
-  std::map<const OptionSpec*, std::string> values;
+  Dialect dialect = Dialect::kNative;
+  std::vector<Directive> directives;
+  std::vector<std::string> errors;
 };
 
-// `--name value` or `--name=value`; a switch may stand without a value. The arguments are without
-// the program's name. The message of an error is one line for an operator.
-Result<Flags> ParseFlags(const std::vector<std::string>& arguments);
-
-// Takes the flags' values into `settings`; the others stay.
-Status SetFromFlags(const Flags& flags, Settings* settings);
+// An optional file in Redis's dialect, then `--name value` or `--name=value`. A switch may stand
+// without a value, and a list may take several. The arguments are without the program's name.
+Flags ParseFlags(const std::vector<std::string>& arguments);
 
 }  // namespace metastore::server

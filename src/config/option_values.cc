@@ -28,6 +28,89 @@ std::vector<std::string> SplitAtAny(std::string_view text, std::string_view sepa
   return words;
 }
 
+struct Unit {
+  std::string_view names;
+  uint64_t factor;
+};
+constexpr Unit kByteUnits[] = {
+    {"b", 1},
+    {"k", 1000},
+    {"m", 1'000'000},
+    {"g", 1'000'000'000},
+    {"t", 1'000'000'000'000},
+    {"kb ki kib", 1ULL << 10},
+    {"mb mi mib", 1ULL << 20},
+    {"gb gi gib", 1ULL << 30},
+    {"tb ti tib", 1ULL << 40},
+};
+constexpr Unit kMicrosecondUnits[] = {
+    {"us", 1}, {"ms", 1000}, {"s sec", 1'000'000}, {"m min", 60'000'000}, {"h", 3'600'000'000},
+};
+
+bool IsOneOf(std::string_view words, std::string_view text) {
+  const std::vector<std::string> all = SplitAtAny(words, " ");
+  return std::any_of(all.begin(), all.end(),
+                     [text](const std::string& word) { return EqualsIgnoreCase(word, text); });
+}
+
+// 0: `name` is not one of the units.
+uint64_t FactorOf(std::span<const Unit> units, std::string_view name) {
+  for (const Unit& unit : units) {
+    if (IsOneOf(unit.names, name)) return unit.factor;
+  }
+  return 0;
+}
+
+// "1.5Gi" or "5 s", rounded down to the smallest unit. There are at most two decimals, since
+// "1.000" may mean a thousand.
+bool ParseQuantity(std::string_view text, std::span<const Unit> units, uint64_t* value) {
+  const std::string_view number = text.substr(0, text.find_first_not_of("0123456789."));
+  text.remove_prefix(number.size());
+  if (text.starts_with(' ')) text.remove_prefix(1);
+  const uint64_t factor = FactorOf(units, text);
+  const size_t point = number.find('.');
+  uint64_t whole = 0;
+  if (factor == 0 || !ParseUint64(number.substr(0, point), &whole) || whole >= INT64_MAX / factor)
+    return false;
+  std::string decimals(point == number.npos ? "" : number.substr(point + 1));
+  if (decimals.size() > (factor == 1 ? 0U : 2U) || decimals.find('.') != decimals.npos)
+    return false;
+  decimals.resize(2, '0');
+  *value = whole * factor + std::stoul(decimals) * factor / 100;
+  return true;
+}
+
+bool ParseSize(std::string_view text, uint64_t* bytes) {
+  return ParseMemorySize(text, bytes) || ParseQuantity(text, kByteUnits, bytes);
+}
+
+// A number in `unit`. If that is a unit of time, `text` may name another.
+Result<int64_t> ParseInteger(std::string_view text, std::string_view unit) {
+  int64_t number = 0;
+  if (ParseInt64(text, &number)) return number;
+  const uint64_t unit_us = FactorOf(kMicrosecondUnits, unit);
+  uint64_t us = 0;
+  if (unit_us == 0 || !ParseQuantity(text, kMicrosecondUnits, &us)) {
+    return Bad("argument couldn't be parsed into an integer");
+  }
+  // Rounding could give 0, which turns most timeouts off.
+  if (us % unit_us != 0) return Bad(fmt::format("argument must be a multiple of 1{}", unit));
+  return static_cast<int64_t>(us / unit_us);
+}
+
+// Maps other spellings of a choice to that of the table.
+std::string_view Canonical(const OptionSpec& option, std::string_view text) {
+  const bool has_yes = option.type == kSwitch || IsOneOf(option.allowed.choices, "yes");
+  if (bool yes = false; has_yes && ParseBool(text, &yes)) return yes ? "yes" : "no";
+  if (option.name != "log-level") return text;
+  constexpr std::pair<std::string_view, std::string_view> kLevels[] = {
+      {"verbose", "debug"}, {"notice", "info"}, {"warn", "warning"}, {"nothing", "off"}};
+  for (const auto& [other, level] : kLevels) {
+    if (EqualsIgnoreCase(other, text)) return level;
+  }
+  return text;
+}
+
 // The classes that `text` names; the others stay.
 Status ParseOutputLimits(std::string_view text, OutputLimits* limits) {
   std::vector<std::string> words = SplitAtAny(text, " ");
@@ -45,9 +128,10 @@ Status ParseOutputLimits(std::string_view text, OutputLimits* limits) {
     if (limit == nullptr) {
       return Bad("Invalid client class specified in buffer limit configuration.");
     }
-    if (!ParseMemorySize(words[i + 1], &limit->hard_bytes) ||
-        !ParseMemorySize(words[i + 2], &limit->soft_bytes) ||
-        !ParseInt64(words[i + 3], &limit->soft_s) || limit->soft_s < 0) {
+    const Result<int64_t> soft_s = ParseInteger(words[i + 3], "s");
+    limit->soft_s = soft_s.ok() ? *soft_s : -1;
+    if (!ParseSize(words[i + 1], &limit->hard_bytes) ||
+        !ParseSize(words[i + 2], &limit->soft_bytes) || limit->soft_s < 0) {
       return Bad("Error in hard, soft or soft_seconds setting in buffer limit configuration.");
     }
   }
@@ -140,33 +224,37 @@ Status SetNumber(const OptionSpec& option, int64_t number, Settings* settings) {
 
 }  // namespace
 
+bool ParseBool(std::string_view text, bool* value) {
+  const bool yes = IsOneOf("yes true on 1", text);
+  if (!yes && !IsOneOf("no false off 0", text)) return false;
+  *value = yes;
+  return true;
+}
+
 Status SetValue(const OptionSpec& option, std::string_view text, Settings* settings) {
+  text = Canonical(option, text);
   switch (option.type) {
     case kInteger: {
-      int64_t number;
-      if (!ParseInt64(text, &number)) return Bad("argument couldn't be parsed into an integer");
-      return SetNumber(option, number, settings);
+      const Result<int64_t> number = ParseInteger(text, option.allowed.unit);
+      return number.ok() ? SetNumber(option, *number, settings) : number.status();
     }
     case kMemory: {
       uint64_t bytes;
-      if (!ParseMemorySize(text, &bytes) || bytes > INT64_MAX) {
+      if (!ParseSize(text, &bytes) || bytes > INT64_MAX) {
         return Bad("argument must be a memory value");
       }
       return SetNumber(option, static_cast<int64_t>(bytes), settings);
     }
     case kMemoryOrShare: {
       uint64_t bytes;
-      if (!(ParseShare(text, &bytes) || ParseMemorySize(text, &bytes)) || bytes > INT64_MAX) {
+      if (!(ParseShare(text, &bytes) || ParseSize(text, &bytes)) || bytes > INT64_MAX) {
         return Bad("argument must be a memory or percent value");
       }
       return SetNumber(option, static_cast<int64_t>(bytes), settings);
     }
-    case kBool: {
-      const bool yes = EqualsIgnoreCase(text, "yes");
-      if (!yes && !EqualsIgnoreCase(text, "no")) return Bad("argument must be 'yes' or 'no'");
-      option.In<bool>(*settings) = yes;
-      return Status::Ok();
-    }
+    case kBool:
+      if (ParseBool(text, &option.In<bool>(*settings))) return Status::Ok();
+      return Bad("argument must be 'yes' or 'no'");
     case kText:
     case kSwitch:
       if (text.find('\0') != text.npos) return Bad("argument must not hold a zero byte");

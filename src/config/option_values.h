@@ -9,6 +9,9 @@
 
 namespace metastore::server {
 
+// yes, true, on or 1; no, false, off or 0.
+bool ParseBool(std::string_view text, bool* value);
+
 // The messages are those of Redis's CONFIG SET.
 Status SetValue(const OptionSpec& option, std::string_view text, Settings* settings);
 

@@ -45,55 +45,58 @@ Settings Derive(Settings settings) {
 }
 
 Status CheckTogether(const Settings& s) {
+  std::string errors;
+  const auto refuse = [&errors](const std::string& why) {
+    if (errors.find(why) == errors.npos) errors += (errors.empty() ? "" : "\n") + why;
+  };
   int64_t members = static_cast<int64_t>(s.cluster.size());
   if (members > kMaxMembers) {
     return Bad("cluster: at most " + std::to_string(kMaxMembers) + " members");
   }
   for (const std::string& url : s.cluster) {
-    if (!IsPeerUrl(url)) return Bad("cluster: '" + url + "' is not of the form http://host:port");
+    if (!IsPeerUrl(url)) refuse("cluster: '" + url + "' is not of the form http://host:port");
     if (std::count(s.cluster.begin(), s.cluster.end(), url) != 1) {
-      return Bad("cluster: " + url + " is listed twice");
+      refuse("cluster: " + url + " is listed twice");
     }
   }
   if (!s.join_url().empty()) {
     if (!IsPeerUrl(s.join_url())) {
-      return Bad("join: '" + s.join + "' is neither yes, no nor of the form http://host:port");
-    }
-    if (!IsPeerUrl(s.peer_url)) {
-      return Bad("join " + s.join + " needs peer-url, this node's own http://host:port");
+      refuse("join: '" + s.join + "' is neither yes, no nor of the form http://host:port");
+    } else if (!IsPeerUrl(s.peer_url)) {
+      refuse("join " + s.join + " needs peer-url, this node's own http://host:port");
     }
   } else if (s.id > members) {
-    return Bad("id " + std::to_string(s.id) + " has no address: cluster names " +
-               std::to_string(members) + (members == 1 ? " member" : " members"));
+    refuse("id " + std::to_string(s.id) + " has no address: cluster names " +
+           std::to_string(members) + (members == 1 ? " member" : " members"));
   }
   if (s.cluster_secrets.size() > kMaxClusterSecrets) {
-    return Bad("cluster-secret: at most " + std::to_string(kMaxClusterSecrets) + " secrets");
+    refuse("cluster-secret: at most " + std::to_string(kMaxClusterSecrets) + " secrets");
   }
   if (std::count(s.cluster_secrets.begin(), s.cluster_secrets.end(), "") != 0) {
-    return Bad("cluster-secret must not be empty; none turns it off");
+    refuse("cluster-secret must not be empty; none turns it off");
   }
   if (s.unixsocketperm.size() > 4 ||
       s.unixsocketperm.find_first_not_of("01234567") != std::string::npos) {
-    return Bad("unixsocketperm: '" + s.unixsocketperm + "' is not an octal mode such as 770");
+    refuse("unixsocketperm: '" + s.unixsocketperm + "' is not an octal mode such as 770");
   }
   if (s.redis_port == s.http_port) {
-    return Bad("port and redis-port are both " + std::to_string(s.http_port));
+    refuse("port and redis-port are both " + std::to_string(s.http_port));
   }
   if (s.tls_port == s.http_port || (s.tls_port == s.redis_port && s.tls_port != 0)) {
-    return Bad("tls-port and " + std::string(s.tls_port == s.http_port ? "port" : "redis-port") +
-               " are both " + std::to_string(s.tls_port));
+    refuse("tls-port and " + std::string(s.tls_port == s.http_port ? "port" : "redis-port") +
+           " are both " + std::to_string(s.tls_port));
   }
   if (!s.cluster_announce_ip.empty() && !replica::IsClientHost(s.cluster_announce_ip)) {
-    return Bad("cluster-announce-ip: '" + s.cluster_announce_ip + "' is not a valid host");
+    refuse("cluster-announce-ip: '" + s.cluster_announce_ip + "' is not a valid host");
   }
-  if (s.sentinel_master_name.empty()) return Bad("sentinel-master-name must not be empty");
+  if (s.sentinel_master_name.empty()) refuse("sentinel-master-name must not be empty");
   if (s.election_timeout_ms < 2 * s.heartbeat_interval_ms) {
-    return Bad("election-timeout must be at least twice heartbeat-interval");
+    refuse("election-timeout must be at least twice heartbeat-interval");
   }
   if (s.lease_margin_ms >= s.election_timeout_ms) {
-    return Bad("lease-margin must be less than election-timeout");
+    refuse("lease-margin must be less than election-timeout");
   }
-  return Status::Ok();
+  return errors.empty() ? Status::Ok() : Bad(errors);
 }
 
 }  // namespace

@@ -11,6 +11,8 @@
 namespace metastore::server {
 
 inline constexpr size_t kMaxTextFileBytes = 4 << 20;
+// Bounds the errors and the warnings about one configuration.
+inline constexpr size_t kMaxReportedLines = 200;
 
 // Returns the text with LF line ends and without a byte order mark.
 Result<std::string> DecodeText(std::string_view bytes);

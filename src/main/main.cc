@@ -26,6 +26,7 @@
 #include "config/config.h"
 #include "config/environment.h"
 #include "config/limits.h"
+#include "config/loader.h"
 #include "config/shared_options.h"
 #include "disk/data_directory.h"
 #include "disk/file.h"
@@ -33,6 +34,7 @@
 #include "engine/engine.h"
 #include "main/founding.h"
 #include "main/own_address.h"
+#include "main/pid_file.h"
 #include "main/service_notification.h"
 #include "main/subcommands.h"
 #include "net/io_loop.h"
@@ -44,6 +46,7 @@
 #include "replica/state/recovery.h"
 #include "replica/threaded_replica.h"
 #include "script/arena_space.h"
+#include "server/node/declared_users.h"
 #include "server/node/server.h"
 #include "server/node/topology.h"
 #include "wal/log_store.h"
@@ -146,10 +149,7 @@ int Main(const std::vector<std::string>& flags) {
   std::string text;
   Result<std::unique_ptr<server::Config>> config =
       server::Config::FromFlags(flags, &text, server::ProcessVariables());
-  if (!config.ok()) {
-    std::fprintf(stderr, "metaStore: %s\n", config.status().message().c_str());
-    return kExitBadFlags;
-  }
+  if (!config.ok()) return RefuseConfiguration(config.status());
   if (!text.empty()) {
     std::fputs(text.c_str(), stdout);
     return 0;
@@ -179,6 +179,7 @@ int Main(const std::vector<std::string>& flags) {
   signal(SIGHUP, SIG_IGN);
 
   log::info("metaStore {}, pid {}", kVersion, getpid());
+  for (const std::string& warning : (*config)->loaded().warnings) log::warn("{}", warning);
   StartupWait id_wait(signals);
   const Result<int64_t> own_id = FindOwnId(*settings, &id_wait);
   if (id_wait.interrupted()) return 0;
@@ -216,6 +217,10 @@ int Main(const std::vector<std::string>& flags) {
   Result<std::unique_ptr<engine::DataDirectory>> directory =
       engine::DataDirectory::Open(settings->data_dir, founding.cluster, id);
   if (!directory.ok()) return Fail(directory.status());
+  // After the directory's lock, so that a second start cannot take the file from a running node.
+  const PidFile pid_file(settings->pidfile);
+  server::DeclaredUsers declared_users;
+  if (const Status opened = declared_users.Open(**config); !opened.ok()) return Fail(opened);
   const engine::Identity& identity = (*directory)->identity();
   log::info("node {} of cluster {}", id, identity.cluster_id);
 
@@ -315,6 +320,7 @@ int Main(const std::vector<std::string>& flags) {
       options, clock, engine->get(), log_store->get(), transport->get());
   server::Server server(replica.get(), config->get(), clock, &server::CommandTable::All(), limits);
   server.knows_users = false;
+  server.declared_users = &declared_users;
   admitting = &server;
   // SHUTDOWN ends the node the way SIGTERM does.
   server.SetShutdownHook([] { kill(getpid(), SIGTERM); });
@@ -340,8 +346,9 @@ int Main(const std::vector<std::string>& flags) {
     replica->Stop();
     return Fail(started);
   }
-  log::info("serving Redis clients on {}, {} on port {}", WaysIn(loops, settings->unixsocket),
-            settings->tls_http ? "HTTPS" : "HTTP", loops.http_port());
+  log::info("serving Redis clients on {}, {} {}", WaysIn(loops, settings->unixsocket),
+            settings->tls_http ? "HTTPS" : "HTTP",
+            settings->http_port < 0 ? "off" : "on port " + std::to_string(loops.http_port()));
 
   // Readiness needs no quorum, or starting the first founder would wait for the others.
   NotifyServiceManager("READY=1");
@@ -382,6 +389,9 @@ int main(int argc, char** argv) {
   metastore::OpenStandardStreams();
   if (argc > 1 && std::string_view(argv[1]) == "check") {
     return metastore::CheckMain(std::vector<std::string>(argv + 2, argv + argc));
+  }
+  if (argc > 1 && std::string_view(argv[1]) == "check-config") {
+    return metastore::CheckConfigMain(std::vector<std::string>(argv + 2, argv + argc));
   }
   if (argc > 1 && std::string_view(argv[1]) == "new-cluster") {
     return metastore::NewClusterMain(std::vector<std::string>(argv + 2, argv + argc));

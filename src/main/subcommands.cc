@@ -7,6 +7,11 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "config/config.h"
+#include "config/loader.h"
+#include "config/option_values.h"
+#include "config/text_file.h"
+#include "net/tls.h"
 #include "replica/state/membership_change.h"
 #include "tools/check.h"
 #include "tools/new_cluster.h"
@@ -61,7 +66,48 @@ std::optional<int> ReadFlags(const char* subcommand, const char* usage,
   return kExitBadFlags;
 }
 
+// Prints the options that differ from their defaults, and the names of the users.
+void PrintConfiguration(const server::Loaded& loaded) {
+  const server::Settings defaults = server::Defaults();
+  for (const server::OptionSpec& option : server::Options()) {
+    const std::string value = server::FormatFileValue(option, loaded.settings);
+    if (value == server::FormatFileValue(option, defaults)) continue;
+    const std::string name(option.name == "port" ? option.alias : option.name);
+    const bool is_secret = name.find("pass") != name.npos || name.ends_with("secret");
+    std::printf("%s %s\n", name.c_str(), is_secret ? "(hidden)" : value.c_str());
+  }
+  for (const auto& [name, line] : loaded.users)
+    std::printf("user %s\n", server::Quoted(name).c_str());
+}
+
 }  // namespace
+
+int RefuseConfiguration(const Status& status) {
+  const std::string message = status.message();
+  for (std::string_view rest = message; !rest.empty();) {
+    std::fprintf(stderr, "metaStore: %s\n", std::string(server::TakeLine(&rest)).c_str());
+  }
+  return kExitBadFlags;
+}
+
+int CheckConfigMain(const std::vector<std::string>& args) {
+  std::string text;
+  const auto config = server::Config::FromFlags(args, &text, server::ProcessVariables());
+  if (!config.ok()) return RefuseConfiguration(config.status());
+  if (!text.empty()) {
+    std::fputs(text.c_str(), stdout);
+    return 0;
+  }
+  net::TlsCredentials tls;
+  const Status tls_loaded = tls.Load(*(*config)->settings());
+  if (!tls_loaded.ok()) return RefuseConfiguration(tls_loaded);
+  for (const std::string& warning : (*config)->loaded().warnings) {
+    std::fprintf(stderr, "metaStore: warning: %s\n", warning.c_str());
+  }
+  PrintConfiguration((*config)->loaded());
+  std::puts("configuration OK");
+  return 0;
+}
 
 int CheckMain(const std::vector<std::string>& args) {
   replica::CheckOptions options;

@@ -6,10 +6,17 @@
 #include <string>
 #include <vector>
 
+#include "base/status.h"
+
 namespace metastore {
 
 inline constexpr int kExitBadFlags = 2;
 
+// Prints each line of the message to standard error, and returns kExitBadFlags.
+int RefuseConfiguration(const Status& status);
+
+// Takes the arguments of a node, and validates them without starting it.
+int CheckConfigMain(const std::vector<std::string>& args);
 int CheckMain(const std::vector<std::string>& args);
 int NewClusterMain(const std::vector<std::string>& args);
 

@@ -16,6 +16,15 @@ namespace {
 
 bool ShouldRetry() { return errno == EAGAIN || errno == EINTR; }
 
+std::string WrongPortError(const server::Server& server, bool uses_tls) {
+  std::string place = "the Unix socket";
+  if (server.redis_port > 0) place = "port " + std::to_string(server.redis_port);
+  if (server.tls_port > 0 && (uses_tls || server.redis_port <= 0)) {
+    place = "port " + std::to_string(server.tls_port) + " with TLS";
+  }
+  return "-ERR this is the HTTP port; connect Redis clients to " + place + "\r\n";
+}
+
 }  // namespace
 
 HttpConnection::HttpConnection(IoLoop* loop, HttpServer* http, uint64_t id, int fd,
@@ -171,6 +180,10 @@ void HttpConnection::Respond(HttpResponse response) {
                 !peer_.lacks_certificate;
   if (!keep_alive_ || request().is_http_1_0) {
     response.AddHeader("Connection", keep_alive_ ? "keep-alive" : "close");
+  }
+  if (parser_.saw_redis_command()) {
+    out_head_ += WrongPortError(loop_->server(), tls_ != nullptr);
+    return Flush();
   }
   response.AppendHead(loop_->server().clock().WallMs(), &out_head_);
   if (request().method != "HEAD") {

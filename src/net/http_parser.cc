@@ -45,6 +45,13 @@ bool ListContains(std::string_view list, std::string_view word) {
   }
 }
 
+// An array header, or one of the inline commands with which probes and people begin.
+bool IsRedisCommand(std::string_view line) {
+  uint64_t count = 0;
+  if (line.starts_with('*')) return ParseUint64(line.substr(1), &count);
+  return ListContains("auth,hello,info,ping,set", line.substr(0, line.find(' ')));
+}
+
 }  // namespace
 
 std::string_view TrimBlanks(std::string_view text) {
@@ -106,6 +113,7 @@ HttpParser::Event HttpParser::ParseRequestLine(std::string_view line) {
   const size_t last = line.rfind(' ');
   const std::string_view version = line.substr(last + 1);
   if (first == last || (version != "HTTP/1.1" && version != "HTTP/1.0")) {
+    saw_redis_command_ = IsRedisCommand(line);
     return Fail(400, "the request line must have the form METHOD /path HTTP/1.1");
   }
   request_.method = line.substr(0, first);

@@ -57,6 +57,8 @@ class HttpParser {
   Event Next(std::string_view* input, std::string_view* piece);
 
   const HttpRequest& request() const { return request_; }
+  // After kError: the request line was a command in the Redis protocol.
+  bool saw_redis_command() const { return saw_redis_command_; }
   int error_status() const { return error_status_; }
   std::string_view error() const { return error_; }
 
@@ -86,6 +88,7 @@ class HttpParser {
   size_t header_bytes_ = 0;
   uint64_t body_bytes_ = 0;
   uint64_t remaining_bytes_ = 0;
+  bool saw_redis_command_ = false;
   int error_status_ = 0;
   std::string_view error_;
 };

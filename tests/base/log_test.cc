@@ -35,5 +35,22 @@ TEST(LogTest, AFileThatWasRenamedOrRemovedIsMadeAnew) {
   std::filesystem::remove(renamed);
 }
 
+TEST(LogTest, AJsonLineStaysOneObjectWhateverTheMessageHolds) {
+  const std::string path = ::testing::TempDir() + "log_test.json." + std::to_string(getpid());
+  ASSERT_TRUE(Init("info", path, Format::kJson).ok());
+  warn("{}", "\"\\\t\n\xc3\xa9\xff\xc0\x80");
+  info("{}", std::string(5000, '"'));
+  ASSERT_TRUE(Init("info", "").ok());
+  std::ifstream in(path);
+  std::string line;
+  std::getline(in, line);
+  EXPECT_EQ(line.substr(line.find("\"level")),
+            R"("level":"warning","pid":)" + std::to_string(getpid()) +
+                R"(,"message":"\"\\\u0009\\né\\xff\\xc0\\x80"})");
+  std::getline(in, line);
+  EXPECT_TRUE(line.ends_with(R"(\"\""})")) << line;
+  std::filesystem::remove(path);
+}
+
 }  // namespace
 }  // namespace metastore::log

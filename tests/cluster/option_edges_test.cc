@@ -11,7 +11,7 @@
 #include <sstream>
 #include <thread>
 
-#include "config/config_file.h"
+#include "config/loader.h"
 #include "config/option_values.h"
 #include "config/options.h"
 #include "tests/cluster/clients.h"
@@ -218,9 +218,10 @@ TEST(OptionEdgesTest, ByConfigSet) {
       ExpectService(client);
       EXPECT_NE(Http(trial.http_port(), "GET", "/k").status, 0);
       EXPECT_TRUE(client.Run({"CONFIG", "REWRITE"}).ok());
-      server::Settings reread = server::Defaults();
-      EXPECT_EQ(server::ReadConfigFile(trial.Path("conf"), &reread).message(), "");
-      EXPECT_EQ(server::FormatValue(option, reread), current());
+      server::Loader reread(server::Dialect::kNative);
+      reread.ReadFile(trial.Path("conf"));
+      EXPECT_EQ(reread.status().message(), "");
+      EXPECT_EQ(server::FormatValue(option, reread.loaded().settings), current());
       ASSERT_TRUE(client.Run({"CONFIG", "SET", name, before}).ok());
     }
   }

@@ -5,10 +5,18 @@
 #include <fstream>
 #include <sstream>
 
+#include "config/loader.h"
 #include "config/option_values.h"
 
 namespace metastore::server {
 namespace {
+
+Status ReadConfigText(std::string_view text, const std::string& name, Settings* settings) {
+  Loader loader(Dialect::kNative);
+  loader.ReadText(text, name, /*on_disk=*/false);
+  *settings = loader.loaded().settings;
+  return loader.status();
+}
 
 std::string ErrorOf(std::string_view text) {
   Settings settings = Defaults();
@@ -25,10 +33,12 @@ TEST(ConfigFileTest, AnErrorNamesTheLine) {
 }
 
 TEST(ConfigFileTest, AFileThatCannotBeReadIsNamed) {
-  Settings settings;
-  EXPECT_EQ(ReadConfigFile("/nonexistent/f", &settings).message(),
-            "cannot read /nonexistent/f: No such file or directory");
-  EXPECT_EQ(ReadConfigFile("/", &settings).message(), "cannot read /: not a regular file");
+  Loader loader(Dialect::kNative);
+  loader.ReadFile("/nonexistent/f");
+  loader.ReadFile("/");
+  EXPECT_EQ(loader.status().message(),
+            "cannot read /nonexistent/f: No such file or directory\n"
+            "cannot read /: not a regular file");
 }
 
 TEST(ConfigFileTest, QuotesAreRedis) {

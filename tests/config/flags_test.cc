@@ -2,17 +2,16 @@
 
 #include <gtest/gtest.h>
 
-#include "config/option_values.h"
+#include "config/config.h"
 
 namespace metastore::server {
 namespace {
 
 Result<Settings> Read(const std::vector<std::string>& arguments) {
-  const Result<Flags> flags = ParseFlags(arguments);
-  if (!flags.ok()) return flags.status();
-  Settings settings = Defaults();
-  RETURN_IF_ERROR(SetFromFlags(*flags, &settings));
-  return settings;
+  std::string text;
+  const auto config = Config::FromFlags(arguments, &text);
+  if (!config.ok()) return config.status();
+  return *(*config)->settings();
 }
 
 std::string ErrorOf(const std::vector<std::string>& arguments) {
@@ -35,7 +34,7 @@ TEST(FlagsTest, ABadFlagIsOneClearLine) {
             "--log-level 'loud': argument(s) must be one of the following: trace, debug, info, "
             "warning, error, critical, off");
   EXPECT_EQ(ErrorOf({"--nosuch", "1"}), "'--nosuch' is not an option; --help lists them");
-  EXPECT_EQ(ErrorOf({"stray"}), "'stray' is not an option; --help lists them");
+  EXPECT_EQ(ErrorOf({"stray"}), "cannot read stray: No such file or directory");
   EXPECT_EQ(ErrorOf({"--id", "1", "2"}), "'2' is not an option; --help lists them");
   EXPECT_EQ(ErrorOf({"--port"}), "--port needs a value");
   EXPECT_EQ(ErrorOf({"--port", "--join"}), "--port needs a value");
@@ -44,12 +43,12 @@ TEST(FlagsTest, ABadFlagIsOneClearLine) {
 }
 
 TEST(FlagsTest, HelpNamesEveryOptionAndVersionTheVersion) {
-  const std::string help = ParseFlags({"--help"})->text;
+  const std::string help = ParseFlags({"--help"}).text;
   EXPECT_LT(help.find("\nCommon options:\n  --id "), help.find("\nTLS:\n  --tls-port "));
   for (const OptionSpec& option : Options()) {
     EXPECT_NE(help.find("--" + std::string(option.name) + "  ("), help.npos) << option.name;
   }
-  EXPECT_EQ(ParseFlags({"--version"})->text.substr(0, 10), "metaStore ");
+  EXPECT_EQ(ParseFlags({"--version"}).text.substr(0, 10), "metaStore ");
 }
 
 }  // namespace

@@ -15,6 +15,32 @@ std::string Shown(std::string_view name, std::string_view text) {
   return set.ok() ? FormatValue(option, settings) : set.message();
 }
 
+TEST(OptionValuesTest, CommonSpellingsAreAccepted) {
+  constexpr const char* kCases[][3] = {{"active-expire", "False", "no"},
+                                       {"protected-mode", "true", "yes"},
+                                       {"join", "off", "no"},
+                                       {"tls-auth-clients", "false", "no"},
+                                       {"log-level", "off", "off"},
+                                       {"requirepass", "true", "true"},
+                                       {"block-cache", "512MiB", "536870912"},
+                                       {"log-cache", "1Gi", "1073741824"},
+                                       {"log-cache", "1G", "1000000000"},
+                                       {"log-cache", "1.5 gb", "1610612736"},
+                                       {"request-timeout", "5s", "5000"},
+                                       {"request-timeout", "0.25s", "250"},
+                                       {"timeout", "2m", "120"},
+                                       {"slowlog-log-slower-than", "10ms", "10000"}};
+  for (const auto& [name, text, shown] : kCases) EXPECT_EQ(Shown(name, text), shown) << name;
+}
+
+TEST(OptionValuesTest, AmbiguousOrOverflowingQuantitiesAreRefused) {
+  for (const char* bad : {"1.000mb", "1,5gb", "1..gb", "5s", "-1Gi", "Gi", "16777216Ti", "1 000"}) {
+    EXPECT_EQ(Shown("log-retain", bad), "argument must be a memory value") << bad;
+  }
+  EXPECT_EQ(Shown("timeout", "500ms"), "argument must be a multiple of 1s");
+  EXPECT_EQ(Shown("maxclients", "5s"), "argument couldn't be parsed into an integer");
+}
+
 TEST(OptionValuesTest, OutputLimitsChangeByClass) {
   EXPECT_EQ(Shown("client-output-buffer-limit", "normal 1mb 2kb 3"),
             "normal 1048576 2048 3 slave 268435456 67108864 60 pubsub 33554432 8388608 60");

@@ -2,16 +2,16 @@
 
 #include <gtest/gtest.h>
 
-#include "config/config_file.h"
+#include "config/config.h"
 #include "config/option_values.h"
 
 namespace metastore::server {
 namespace {
 
 Result<Settings> Read(std::string_view text) {
-  Settings written = Defaults();
-  RETURN_IF_ERROR(ReadConfigText(text, "f", &written));
-  return Complete(written);
+  const auto config = Config::FromText(text, "f");
+  if (!config.ok()) return config.status();
+  return *(*config)->settings();
 }
 
 std::string ErrorOf(std::string_view text) { return Read(text).status().message(); }

@@ -11,9 +11,11 @@
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
+#include "config/config.h"
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
 #include "server/dispatch/permissions.h"
+#include "server/node/declared_users.h"
 
 namespace metastore::server {
 namespace {
@@ -195,11 +197,38 @@ Status AclLogCommand(LocalContext& ctx, Args args, Writer& reply) {
   return Status::Ok();
 }
 
-Status AclFile(LocalContext&, Args, Writer&) {
+Status NoAclFile() {
   return Error(
       "ERR This Redis instance is not configured to use an ACL file. You may want to specify users "
       "via the ACL SETUSER command and then issue a CONFIG REWRITE (assuming you have a Redis "
       "configuration file set) in order to store users in the Redis configuration.");
+}
+
+Status FileError(const Status& status) { return Error("ERR aclfile: " + status.message()); }
+
+Status AclLoad(LocalContext& ctx, Args, Writer&) {
+  const std::string path = ctx.config().settings()->aclfile;
+  if (path.empty()) return NoAclFile();
+  if (ctx.in_transaction()) return Error("ERR ACL LOAD is not allowed inside a transaction");
+  if (!ctx.server().knows_users) return Error(kUsersUnknownError);
+  Result<replica::BatchBuilder> batch = ctx.server().declared_users->Load(path, *ctx.NewView());
+  if (!batch.ok()) return FileError(batch.status());
+  const uint32_t count = batch->count();
+  ctx.AnswerLater([count, body = batch->Take()](replica::Replica& replica, replica::Lane lane,
+                                                uint64_t ticket) {
+    replica.Submit(lane, ticket, body, count);
+  });
+  return Status::Ok();
+}
+
+Status AclSave(LocalContext& ctx, Args, Writer& reply) {
+  const std::string path = ctx.config().settings()->aclfile;
+  if (path.empty()) return NoAclFile();
+  if (!ctx.server().knows_users) return Error(kUsersUnknownError);
+  const Status saved = ctx.server().declared_users->Save(path, *ctx.NewView());
+  if (!saved.ok()) return FileError(saved);
+  reply.Ok();
+  return Status::Ok();
 }
 
 // --- about the rules themselves --------------------------------------------------------------
@@ -313,13 +342,13 @@ constexpr CommandSpec kSubcommands[] = {
     LocalSpec("help", 2, kAnyTime, 0, AclHelp, "server", "6.0.0", "O(1)", "Lists the subcommands."),
     LocalSpec("list", 2, kOthers, 0, AclList, "server", "6.0.0", kPerUser,
               "Shows the rules of all users."),
-    LocalSpec("load", 2, kOthers, 0, AclFile, "server", "6.0.0", kPerUser,
-              "Is an error: there is no file of users."),
+    LocalSpec("load", 2, kOthers, 0, AclLoad, "server", "6.0.0", kPerUser,
+              "Replaces the cluster's users with those of this node's aclfile."),
     LocalSpec("log", -2, kOthers, 0, AclLogCommand, "server", "6.0.0",
               "O(N) with N being the number of entries shown.",
               "Shows commands and logins that this node has refused."),
-    LocalSpec("save", 2, kOthers, 0, AclFile, "server", "6.0.0", kPerUser,
-              "Is an error: there is no file of users."),
+    LocalSpec("save", 2, kOthers, 0, AclSave, "server", "6.0.0", kPerUser,
+              "Writes all users to this node's aclfile."),
     Sealed(Change("setuser", AclSetUser, "O(N). Where N is the number of rules provided.",
                   "Makes a user, or changes the rules of one.")),
     LocalSpec("users", 2, kOthers, 0, AclUsers, "server", "6.0.0", kPerUser, "Lists the users."),

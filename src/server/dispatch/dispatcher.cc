@@ -517,7 +517,12 @@ void Dispatcher::Handle(replica::BatchReply reply) {
   const size_t count = batch.targets.size();
   const bool applied = reply.outcome == BatchOutcome::kApplied;
   if (applied) {
-    CHECK_EQ(reply.ends.size(), count);
+    if (reply.ends.size() != count) {
+      // It submits a command for each user, and takes the reply of the first.
+      CHECK(count == 1 && batch.targets[0].command->full_name == "acl|load");
+      reply.bytes.resize(reply.ends[0].at);
+      reply.slow.clear();
+    }
   } else {
     // It is the reply to each of them.
     reply.bytes.clear();

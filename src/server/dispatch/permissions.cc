@@ -7,6 +7,7 @@
 #include "commands/blocking.h"
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
+#include "server/node/declared_users.h"
 #include "server/session/open_transactions.h"
 
 namespace metastore::server {
@@ -125,10 +126,10 @@ bool Permissions::KnowsUsers() {
 void Permissions::Handle(const replica::ReadPermission& permission) {
   if (permission.ticket != kUsersTicket) return;
   asked_ = false;
-  was_answered_ = true;
   if (permission.granted) {
     OnUsersKnown();
   } else {
+    was_answered_ = true;
     has_no_answer_ = true;
     answered_ns_ = server_->clock().BootNs();
   }
@@ -137,6 +138,9 @@ void Permissions::Handle(const replica::ReadPermission& permission) {
 // Held writes go first, so that they cannot overwrite what this node acknowledges from now on. They
 // were admitted as the default user of a new cluster, which a late founder may find restricted.
 void Permissions::OnUsersKnown() {
+  DeclaredUsers* declared = server_->declared_users;
+  if (declared != nullptr && !declared->Store(&server_->replica(), server_->clock().BootNs()))
+    return;
   const Users& users = Current();
   server_->held_writes.Release(&server_->replica(),
                                users.AreOpen(Limits()) && users.Default()->MayDoEverything());

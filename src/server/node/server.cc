@@ -6,6 +6,7 @@
 #include "acl/user_store.h"
 #include "base/check.h"
 #include "base/memory.h"
+#include "server/node/declared_users.h"
 
 namespace metastore::server {
 namespace {
@@ -68,8 +69,9 @@ std::shared_ptr<const Users> Server::users() {
   // Before the View: what that shows is not older.
   const uint64_t version = replica_->interest().users_version();
   if (users_ == nullptr || users_->version() != version) {
-    users_ = std::make_shared<const Users>(
-        version, commands::AllUsers(*replica_->NewView(), FindCommandSpec));
+    std::vector<commands::User> users = commands::AllUsers(*replica_->NewView(), FindCommandSpec);
+    if (declared_users != nullptr) users = declared_users->InForce(std::move(users));
+    users_ = std::make_shared<const Users>(version, std::move(users));
   }
   return users_;
 }

@@ -27,7 +27,8 @@
 
 namespace metastore::server {
 
-class Config;  // config/config.h
+class Config;         // config/config.h
+class DeclaredUsers;  // server/node/declared_users.h
 struct Settings;
 
 // Of client-side caching, all loops together, for INFO.
@@ -80,6 +81,7 @@ class Server {
   // been told of changes that it has not applied yet, and a new node has none at all.
   std::atomic<bool> knows_users{true};
   HeldWrites held_writes;
+  DeclaredUsers* declared_users = nullptr;  // set before the loops start; null in tests
   const AclLog& acl_log() const { return acl_log_; }
   AclLog& acl_log() { return acl_log_; }
   // Of the owning loop.

@@ -1,0 +1,334 @@
+#include "config/loader.h"
+
+#include <glob.h>
+#include <spdlog/fmt/fmt.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <sstream>
+#include <system_error>
+#include <utility>
+
+#include "base/parse.h"
+#include "config/option_values.h"
+#include "config/text_file.h"
+
+namespace metastore::server {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr std::string_view kMinReplicas = "min-replicas-to-write";
+// Bounds the search for a comment among the quoted # signs of a line.
+constexpr int kMaxCommentTries = 16;
+
+Status Bad(std::string why) { return Status::InvalidArgument(std::move(why)); }
+
+std::string Joined(const std::vector<std::string>& words) {
+  return fmt::format("{}", fmt::join(words, " "));
+}
+
+std::string At(const std::string& place, const std::string& message) {
+  return place.empty() ? message : place + ": " + message;
+}
+
+// A comment after a value starts with a # that stands alone, since passwords and their hashes may
+// begin with one.
+bool SplitBeforeComment(std::string_view line, std::vector<std::string>* words) {
+  int tries = 0;
+  for (size_t at = 1; at < line.size() && tries < kMaxCommentTries; ++at) {
+    if (line[at] != '#' || !IsSpace(line[at - 1])) continue;
+    if (at + 1 < line.size() && !IsSpace(line[at + 1])) continue;
+    if (SplitWords(line.substr(0, at), words) && words->size() >= 2) return true;
+    words->clear();
+    ++tries;
+  }
+  return SplitWords(line, words);
+}
+
+Status UnknownOption(const std::string& name) {
+  // What follows a wrong separator may be a password.
+  const size_t end = name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_");
+  if (end != std::string::npos && end > 0) {
+    return Bad(fmt::format("'{}' is followed by '{}'; write `name value` with a plain space",
+                           Visible(name.substr(0, end)), Visible(name.substr(end, 1))));
+  }
+  return Bad("unknown option '" + Visible(name) + "'");
+}
+
+// Sorted. A directory that cannot be read is an error, since it may hold the passwords.
+Result<std::vector<std::string>> Matches(const std::string& pattern) {
+  glob_t found = {};
+  const auto is_fatal = [](const char*, int error) {
+    return error == ENOENT || error == ENOTDIR ? 0 : 1;
+  };
+  const int result = ::glob(pattern.c_str(), 0, is_fatal, &found);
+  std::vector<std::string> paths(found.gl_pathv, found.gl_pathv + found.gl_pathc);
+  ::globfree(&found);
+  if (result != 0 && result != GLOB_NOMATCH) {
+    return Bad("cannot list " + pattern + "; check the permissions of its directory");
+  }
+  return paths;
+}
+
+bool IsLoopback(std::string_view address) {
+  if (address.starts_with('-')) address.remove_prefix(1);
+  return address.starts_with("127.") || address == "::1" || address == "localhost";
+}
+
+}  // namespace
+
+Result<Directive> ParseLine(std::string_view line) {
+  while (!line.empty() && IsSpace(line.front())) line.remove_prefix(1);
+  if (line.empty() || line.front() == '#') return Directive();
+  std::vector<std::string> words;
+  if (!SplitBeforeComment(line, &words)) return Bad("unbalanced quotes");
+  if (words.empty() || words[0].empty()) return Bad("the line does not start with a name");
+  if (words.size() > 2 && words[1] == "=") return Bad("write `name value`, without '='");
+  std::transform(words[0].begin(), words[0].end(), words[0].begin(), ToLowerAscii);
+  return Directive{words[0], {words.begin() + 1, words.end()}};
+}
+
+bool IsOtherDirective(std::string_view name) {
+  return name == "include" || name == "user" || name == "tls-replication" ||
+         TreatmentOf(name, "").kind != Treatment::Kind::kUnknown;
+}
+
+Loader::Loader(Dialect dialect) {
+  loaded_.dialect = dialect;
+  loaded_.settings = Defaults();
+  if (dialect == Dialect::kRedis) {
+    // A file that was written for Redis relies on its stricter defaults.
+    loaded_.settings.protected_mode = true;
+    loaded_.settings.enable_debug_command = "no";
+  }
+}
+
+void Loader::ReadFile(const std::string& path) {
+  if (const Status read = ReadOneFile(path); !read.ok()) AddError("", read.message());
+}
+
+Status Loader::ReadOneFile(const std::string& path) {
+  for (const std::string& open : open_files_) {
+    std::error_code error;
+    if (fs::equivalent(open, path, error)) return Bad(path + " includes itself");
+  }
+  if (open_files_.size() >= kMaxIncludeDepth || ++files_read_ > kMaxConfigFiles) {
+    return Bad(fmt::format("includes are limited to {} levels and {} files", kMaxIncludeDepth,
+                           kMaxConfigFiles));
+  }
+  const Result<std::string> text = ReadTextFile(path);
+  if (text.ok()) ReadText(*text, path, /*on_disk=*/true);
+  return text.status();
+}
+
+void Loader::ReadText(std::string_view text, const std::string& path, bool on_disk) {
+  const Result<std::string> decoded = DecodeText(text);
+  if (!decoded.ok()) return AddError(path, decoded.status().message());
+  open_files_.push_back(on_disk ? path : "");
+  std::string_view rest = *decoded;
+  for (int number = 1; !rest.empty(); ++number) {
+    const Result<Directive> line = ParseLine(TakeLine(&rest));
+    if (line.ok() && line->name.empty()) continue;
+    const std::string place = fmt::format("{}:{}", path, number);
+    const Status taken = line.ok() ? Take(*line, place) : line.status();
+    if (!taken.ok()) AddError(place, taken.message());
+  }
+  open_files_.pop_back();
+}
+
+void Loader::ReadVariables(const Environment& environment) {
+  for (const std::string& error : environment.errors) AddError("", error);
+  for (const Environment::Value& value : environment.values) {
+    const Status set = SetValue(*value.option, value.text, &loaded_.settings);
+    if (!set.ok()) AddError(value.variable, set.message());
+    places_[value.option->name] = value.variable;
+    loaded_.from_environment.insert(value.option);
+  }
+  if (environment.unknown.empty()) return;
+  Warn("", "ignoring variables that name no option: " + Joined(environment.unknown));
+}
+
+void Loader::ReadFlag(const Directive& flag) {
+  if (const Status taken = Take(flag, ""); !taken.ok()) AddError("", taken.message());
+}
+
+Status Loader::Take(const Directive& directive, const std::string& place) {
+  const auto& [name, words] = directive;
+  const OptionSpec* option = FindOptionIn(in_file() ? loaded_.dialect : Dialect::kNative, name);
+  if (option != nullptr) return TakeOption(*option, directive, place);
+  if (name == "user") return AddUserLine(words, &loaded_.users);
+  if (name == "include") {
+    return words.size() == 1 ? Include(words[0]) : Bad("'include' takes one value");
+  }
+  if (name == "tls-replication") {
+    if (ParseBool(Joined(words), &tls_replication_)) return Status::Ok();
+    return Bad("'tls-replication': argument must be 'yes' or 'no'");
+  }
+  return TakeRedisOption(directive, place);
+}
+
+Status Loader::TakeOption(const OptionSpec& option, const Directive& directive,
+                          const std::string& place) {
+  const auto& [name, words] = directive;
+  const bool may_have_unit = words.size() == 2 && !option.allowed.unit.empty();
+  if (words.empty() || (words.size() > 1 && !option.takes_words() && !may_have_unit)) {
+    return Bad("'" + name + "' takes one value");
+  }
+  const std::string written = Joined(words);
+  const bool is_redis = loaded_.dialect == Dialect::kRedis;
+  const std::string value = is_redis ? NearestValue(option, written) : written;
+  if (value != written) Warn(place, fmt::format("using {} {} instead of {}", name, value, written));
+  if (value.starts_with("\xe2\x80\x9c") || value.starts_with("\xe2\x80\x98")) {
+    Warn(place, "the typographic quotes are part of the value of '" + name + "'; use plain ones");
+  }
+  if (const Status set = SetValue(option, value, &loaded_.settings); !set.ok()) {
+    if (in_file()) return Bad("'" + name + "': " + set.message());
+    return Bad(fmt::format("--{} '{}': {}", name, Visible(value), set.message()));
+  }
+  if (is_redis && name == "dir") dir_ = value;
+  places_[option.name] = place;
+  loaded_.from_environment.erase(&option);
+  return Status::Ok();
+}
+
+Status Loader::TakeRedisOption(const Directive& directive, const std::string& place) {
+  using enum Treatment::Kind;
+  const std::string& name = directive.name;
+  const std::string value = Joined(directive.words);
+  const Treatment treatment = TreatmentOf(name, value);
+  if (treatment.kind == kUnknown) return UnknownOption(name);
+  if (name == kMinReplicas || name == "min-slaves-to-write") {
+    if (!ParseInt64(value, &min_replicas_)) return Bad("'" + name + "' takes a number");
+    places_[kMinReplicas] = place;
+  }
+  const FixedOption* fixed = FindFixedOption(name);
+  if (fixed != nullptr) {
+    bool yes = false;
+    const bool is_bool = ParseBool(value, &yes);
+    if (EqualsIgnoreCase(fixed->value, value) ||
+        (is_bool && fixed->value == (yes ? "yes" : "no"))) {
+      return Status::Ok();
+    }
+    if (!is_bool && (fixed->value == "yes" || fixed->value == "no")) {
+      return Bad("'" + name + "': argument must be 'yes' or 'no'");
+    }
+  }
+  if (treatment.kind == kRefuse)
+    return Bad(fmt::format("'{}' cannot be ignored: {}", name, treatment.why));
+  // A Redis file must not pass as a native one, in which its `port` would serve HTTP.
+  if (in_file() && loaded_.dialect == Dialect::kNative) {
+    if (fixed != nullptr) return Bad(fmt::format("'{}' is always '{}'", name, fixed->value));
+    return Bad("'" + Visible(name) +
+               "' is an option of Redis; start with `metaStore FILE`, without --config");
+  }
+  if (treatment.kind == kWarn)
+    Warn(place, fmt::format("'{}' has no effect: {}", name, treatment.why));
+  ignored_.insert(Visible(name));
+  return Status::Ok();
+}
+
+Status Loader::Include(const std::string& pattern) {
+  if (in_file() && open_files_.back().empty()) return Bad("'include' is valid only in a file");
+  // Redis's place comes first, then the directory of the including file.
+  const std::string first = fs::path(dir_) / pattern;
+  Result<std::vector<std::string>> paths = Matches(first);
+  if (paths.ok() && paths->empty() && in_file()) {
+    std::error_code error;
+    paths = Matches(fs::canonical(open_files_.back(), error).parent_path() / pattern);
+  }
+  if (!paths.ok()) return paths.status();
+  if (paths->empty() && pattern.find_first_of("*?[") == std::string::npos)
+    return ReadOneFile(first);
+  for (const std::string& path : *paths) RETURN_IF_ERROR(ReadOneFile(path));
+  return Status::Ok();
+}
+
+void Loader::Finish() {
+  if (tls_replication_) loaded_.settings.tls_cluster = true;
+  if (loaded_.dialect == Dialect::kRedis) FinishRedisDialect();
+  if (ignored_.empty()) return;
+  loaded_.warnings.push_back(
+      fmt::format("ignoring Redis options that do not apply: {}", fmt::join(ignored_, ", ")));
+}
+
+void Loader::FinishRedisDialect() {
+  Settings& settings = loaded_.settings;
+  for (const OptionSpec& option : Options()) {
+    if (dir_.empty() || !IsRelativeToDir(option)) continue;
+    auto& path = option.In<std::string>(settings);
+    std::error_code error;
+    if (!path.empty()) path = fs::absolute(fs::path(dir_) / path, error);
+  }
+  if (IsSet("port")) return;
+  if (settings.redis_port == 0 && !settings.tls_http) {
+    // HTTP would bypass the client certificates or the permissions of the socket.
+    settings.http_port = -1;
+    Warn("", "HTTP is off because of `port 0`; set http-port or tls-http to serve it");
+  } else if (!std::all_of(settings.bind.begin(), settings.bind.end(), IsLoopback)) {
+    Warn("",
+         fmt::format("keys are also served over HTTP on port {}; protect it like the Redis port",
+                     settings.http_port));
+  }
+}
+
+void Loader::CheckTogether() {
+  const Settings& settings = loaded_.settings;
+  std::istringstream conflicts(Complete(settings).status().message());
+  for (std::string line; std::getline(conflicts, line);) AddError(PlaceOf(line), line);
+  if (loaded_.dialect == Dialect::kRedis && settings.redis_port == 0 && settings.tls_port == 0 &&
+      settings.unixsocket.empty()) {
+    AddError(PlaceOf("redis-port"), "`port 0` needs tls-port or unixsocket");
+  }
+  const auto copies = static_cast<int64_t>(settings.cluster.size() / 2);
+  if (min_replicas_ > copies) {
+    AddError(places_[kMinReplicas],
+             fmt::format("'{}' cannot be ignored: a write waits for a majority of `cluster`, which "
+                         "is the leader and {} more; add members or remove the option",
+                         kMinReplicas, copies));
+  }
+}
+
+void Loader::ReadNamedFiles() {
+  const Settings& settings = loaded_.settings;
+  if (!settings.aclfile.empty()) {
+    if (!loaded_.users.empty()) {
+      AddError(PlaceOf("aclfile"), "aclfile excludes `user` lines; move them into that file");
+    }
+    for (const std::string& error : ReadAclFile(settings.aclfile, &loaded_.users)) {
+      AddError(PlaceOf("aclfile"), error);
+    }
+  }
+  if (loaded_.dialect != Dialect::kRedis) return;
+  for (const char* pattern : {"*.rdb", "*.aof", "*/*.aof"}) {
+    const Result<std::vector<std::string>> found = Matches(fs::path(settings.data_dir) / pattern);
+    if (!found.ok() || found->empty()) continue;
+    Warn("", found->front() + " is not loaded; copy the keys from Redis (docs/migration.md)");
+  }
+}
+
+std::string Loader::PlaceOf(const std::string& message) const {
+  std::istringstream words(message);
+  for (std::string word; words >> word;) {
+    if (word.ends_with(':')) word.pop_back();
+    if (const auto found = places_.find(word); found != places_.end()) return found->second;
+  }
+  return "";
+}
+
+void Loader::AddError(const std::string& place, const std::string& message) {
+  if (++error_count_ <= kMaxReportedLines) errors_.push_back(At(place, message));
+}
+
+void Loader::Warn(const std::string& place, const std::string& message) {
+  if (loaded_.warnings.size() < kMaxReportedLines) loaded_.warnings.push_back(At(place, message));
+}
+
+Status Loader::status() const {
+  if (errors_.empty()) return Status::Ok();
+  const size_t more = error_count_ - errors_.size();
+  return Bad(fmt::format("{}{}", fmt::join(errors_, "\n"),
+                         more == 0 ? "" : fmt::format("\nand {} more errors", more)));
+}
+
+}  // namespace metastore::server

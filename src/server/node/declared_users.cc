@@ -1,0 +1,193 @@
+#include "server/node/declared_users.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <filesystem>
+#include <sstream>
+#include <utility>
+
+#include "acl/user_store.h"
+#include "base/log.h"
+#include "commands/core/command_table.h"
+#include "config/config.h"
+#include "config/config_file.h"
+#include "config/loader.h"
+#include "config/text_file.h"
+#include "disk/file.h"
+
+namespace metastore::server {
+namespace {
+
+using commands::kDefaultUser;
+using commands::User;
+
+std::string DigestOf(const User& user) { return commands::HashPassword(user.Describe()); }
+
+std::map<std::string, std::string> DigestsOf(const std::vector<User>& users) {
+  std::map<std::string, std::string> digests;
+  for (const User& user : users) digests[user.name()] = DigestOf(user);
+  return digests;
+}
+
+Status CheckLimits(const std::vector<User>& users) {
+  size_t bytes = 0;
+  for (const User& user : users) bytes += user.name().size() + user.Encode().size();
+  if (users.size() <= commands::kMaxUsers && bytes <= commands::kMaxUsersBytes) return Status::Ok();
+  return Status::InvalidArgument(
+      "the cluster would exceed 10000 users or 16 MB of rules; remove some");
+}
+
+}  // namespace
+
+std::vector<User> DeclaredUsers::Changes::AppliedTo(std::vector<User> users) const {
+  std::erase_if(users, [this](const User& user) {
+    return set.contains(user.name()) || removed.contains(user.name());
+  });
+  for (const auto& [name, line] : set) users.push_back(line.user);
+  std::sort(users.begin(), users.end(),
+            [](const User& a, const User& b) { return a.name() < b.name(); });
+  return users;
+}
+
+bool DeclaredUsers::Changes::AreIn(const std::vector<User>& users) const {
+  return DigestsOf(AppliedTo(users)) == DigestsOf(users);
+}
+
+replica::BatchBuilder DeclaredUsers::Changes::Commands() const {
+  replica::BatchBuilder batch;
+  const auto add = [&batch](std::vector<std::string_view> args, const auto& more) {
+    args.insert(args.end(), more.begin(), more.end());
+    batch.Add(replica::ItemKind::kWrite, /*protocol=*/2, /*db=*/0, args);
+  };
+  // This changes nothing, and provides the reply of ACL LOAD.
+  add({"ACL", "SETUSER"}, std::vector{kDefaultUser});
+  if (!removed.empty()) add({"ACL", "DELUSER"}, removed);
+  for (const auto& [name, line] : set) add({"ACL", "SETUSER", name, "reset"}, line.rules);
+  return batch;
+}
+
+Status DeclaredUsers::Open(const Config& config) {
+  const auto settings = config.settings();
+  const UserLines& declared = config.loaded().users;
+  // Forgetting the file on one command line must not delete the users of the whole cluster.
+  if (declared.empty() && config.file().empty() && settings->aclfile.empty()) return Status::Ok();
+  MutexLock lock(mutex_);
+  retry_ns_ = settings->request_timeout_ms * 1'000'000;
+  record_path_ = settings->data_dir + "/DECLARED_USERS";
+  const Result<std::string> text = engine::ReadSmallFile(record_path_, kMaxTextFileBytes);
+  if (!text.ok() && text.code() != Code::kNotFound) return text.status();
+  std::istringstream lines(text.ok() ? *text : "");
+  Changes changes;
+  for (std::string digest, name; lines >> digest >> name;) {
+    record_[name] = digest;
+    if (declared.contains(name)) continue;
+    if (name == kDefaultUser) {
+      log::warn(
+          "user default is no longer declared and keeps its rules; declare it to change them");
+    } else {
+      changes.removed.insert(name);
+    }
+  }
+  for (const auto& [name, line] : declared) {
+    changes.record[name] = DigestOf(line.user);
+    if (record_[name] != changes.record[name]) changes.set.emplace(name, line);
+  }
+  if (!record_.empty()) at_start_ = std::move(changes);
+  return Status::Ok();
+}
+
+std::vector<User> DeclaredUsers::InForce(std::vector<User> stored) {
+  MutexLock lock(mutex_);
+  if (at_start_) return at_start_->AppliedTo(std::move(stored));
+  if (loading_ && loading_->AreIn(stored)) {
+    WriteRecord(loading_->record);
+    loading_.reset();
+  }
+  return stored;
+}
+
+bool DeclaredUsers::Store(replica::Replica* replica, int64_t now_ns) {
+  MutexLock lock(mutex_);
+  if (!at_start_) return true;
+  const std::vector<User> stored = commands::AllUsers(*replica->NewView(), FindCommandSpec);
+  if (!at_start_->AreIn(stored)) {
+    if (now_ns < submit_at_ns_) return false;
+    submit_at_ns_ = now_ns + retry_ns_;
+    if (const Status fits = CheckLimits(at_start_->AppliedTo(stored)); !fits.ok()) {
+      log::critical("cannot store the declared users: {}", fits.message());
+      std::_Exit(1);
+    }
+    log::info("storing {} declared users and deleting {}", at_start_->set.size(),
+              at_start_->removed.size());
+    replica::BatchBuilder batch = at_start_->Commands();
+    const uint32_t count = batch.count();
+    replica->Submit(replica::kNoLane, /*ticket=*/0, batch.Take(), count);
+    return false;
+  }
+  Digests digests = DigestsOf(stored);
+  for (const auto& [name, digest] : at_start_->record) {
+    if (digests[name] == digest) continue;
+    log::warn(
+        "user {} was changed in the cluster, which overrides its declaration; update the file",
+        name);
+  }
+  WriteRecord(at_start_->record);
+  at_start_.reset();
+  // Drops the cached result of InForce, whose declared users lack their stored ids.
+  replica->interest().UsersChanged();
+  return true;
+}
+
+Result<replica::BatchBuilder> DeclaredUsers::Load(const std::string& path,
+                                                  const engine::View& view) {
+  Changes changes;
+  std::string errors;
+  for (const std::string& error : ReadAclFile(path, &changes.set)) errors += error + "; ";
+  if (!errors.empty()) return Status::InvalidArgument(errors + "no user was changed");
+  const std::vector<User> stored = commands::AllUsers(view, FindCommandSpec);
+  for (const User& user : stored) {
+    if (user.name() != kDefaultUser && !changes.set.contains(user.name()))
+      changes.removed.insert(user.name());
+  }
+  RETURN_IF_ERROR(CheckLimits(changes.AppliedTo(stored)));
+  for (const auto& [name, line] : changes.set) changes.record[name] = DigestOf(line.user);
+  MutexLock lock(mutex_);
+  // Users that this node has stored may be missing from a view that lags.
+  for (const auto& [name, digest] : record_) {
+    if (name != kDefaultUser && !changes.set.contains(name)) changes.removed.insert(name);
+  }
+  loading_ = std::move(changes);
+  return loading_->Commands();
+}
+
+Status DeclaredUsers::Save(const std::string& path, const engine::View& view) {
+  const std::vector<User> users = commands::AllUsers(view, FindCommandSpec);
+  std::string text;
+  for (const User& user : users) text += user.Describe() + '\n';
+  if (users.size() > kMaxDeclaredUsers || text.size() > kMaxTextFileBytes ||
+      users[0].name().empty()) {
+    return Status::InvalidArgument(
+        "the file holds at most 1000 users and 4 MB, and no user without a name");
+  }
+  std::error_code error;
+  const std::string target = std::filesystem::canonical(path, error);
+  MutexLock lock(mutex_);
+  RETURN_IF_ERROR(ReplaceFile(error ? path : target, text));
+  loading_.reset();
+  WriteRecord(DigestsOf(users));
+  return Status::Ok();
+}
+
+void DeclaredUsers::WriteRecord(const Digests& record) {
+  if (record == record_) return;
+  std::string text;
+  for (const auto& [name, digest] : record) text += fmt::format("{} {}\n", digest, name);
+  const Status written = engine::WriteFileAtomically(record_path_, text);
+  if (written.ok()) {
+    record_ = record;
+  } else {
+    log::warn("the next start will store the declared users again: {}", written.message());
+  }
+}
+
+}  // namespace metastore::server

@@ -1,0 +1,67 @@
+// DeclaredUsers: brings the users of `user` lines or aclfile into the replicated state.
+//
+// A node stores only the declarations that changed since it last stored them, which it records in
+// its data directory. A restart with an old file therefore cannot undo a later change, such as a
+// revoked password. Any thread.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/mutex.h"
+#include "base/status.h"
+#include "config/user_lines.h"
+#include "replica/state/replica.h"
+
+namespace metastore::server {
+
+class Config;
+
+class DeclaredUsers {
+ public:
+  // Compares the configuration with the record. Call it before clients are served.
+  Status Open(const Config& config);
+
+  // Takes each new version of the stored users, and returns those in force on this node: the
+  // changes hold from its start, before a quorum has stored them.
+  std::vector<commands::User> InForce(std::vector<commands::User> stored);
+
+  // For a node that has caught up. Submits the changes, again if they time out, and returns true
+  // once they are applied. io role.
+  bool Store(replica::Replica* replica, int64_t now_ns);
+
+  // ACL LOAD: the commands that replace the users with those of the file. The first replies OK.
+  Result<replica::BatchBuilder> Load(const std::string& path, const engine::View& view);
+  // ACL SAVE.
+  Status Save(const std::string& path, const engine::View& view);
+
+ private:
+  //   record := (digest ' ' name '\n')*     digest := SHA-256 of the line in ACL LIST, in hex
+  using Digests = std::map<std::string, std::string>;
+
+  struct Changes {
+    std::vector<commands::User> AppliedTo(std::vector<commands::User> users) const;
+    bool AreIn(const std::vector<commands::User>& users) const;
+    replica::BatchBuilder Commands() const;
+
+    UserLines set;
+    std::set<std::string> removed;  // never `default`
+    Digests record;                 // to be written when they are applied
+  };
+
+  void WriteRecord(const Digests& record) REQUIRES(mutex_);
+
+  Mutex mutex_;
+  std::string record_path_ GUARDED_BY(mutex_);
+  Digests record_ GUARDED_BY(mutex_);
+  std::optional<Changes> at_start_ GUARDED_BY(mutex_);
+  std::optional<Changes> loading_ GUARDED_BY(mutex_);
+  int64_t retry_ns_ GUARDED_BY(mutex_) = 0;
+  int64_t submit_at_ns_ GUARDED_BY(mutex_) = 0;
+};
+
+}  // namespace metastore::server
