@@ -36,6 +36,7 @@
 #include "main/own_address.h"
 #include "main/pid_file.h"
 #include "main/service_notification.h"
+#include "main/status_command.h"
 #include "main/subcommands.h"
 #include "net/io_loop.h"
 #include "net/peer/peer_transport.h"
@@ -395,6 +396,9 @@ int main(int argc, char** argv) {
   }
   if (argc > 1 && std::string_view(argv[1]) == "new-cluster") {
     return metastore::NewClusterMain(std::vector<std::string>(argv + 2, argv + argc));
+  }
+  if (argc > 1 && std::string_view(argv[1]) == "status") {
+    return metastore::StatusMain(std::vector<std::string>(argv + 2, argv + argc));
   }
   // Lua would take a want of memory for an error of the script that runs: on this replica alone.
   std::set_new_handler([] { metastore::CheckFailed(__FILE__, __LINE__, "out of memory"); });

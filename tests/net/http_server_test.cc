@@ -189,6 +189,19 @@ TEST_P(HttpTest, ProbesIgnoreCredentialsAndTheHostCheck) {
   EXPECT_EQ(Request("PUT", "/-/ready", "v").status, 405);
 }
 
+TEST_P(HttpTest, OnlyABrowserIsSentFromTheRootToTheStatusPage) {
+  Start();
+  EXPECT_EQ(Request("GET", "/", "", "Accept: */*\r\n").status, 400);
+  EXPECT_EQ(Request("GET", "/", "", "Accept: text/html,*/*\r\n").Header("Location"), "/-/status");
+  const Answer page = Request("GET", "/-/status");
+  EXPECT_TRUE(page.body.starts_with("<!doctype html>"));
+  EXPECT_TRUE(page.Header("Content-Security-Policy").starts_with("default-src 'none'"));
+  // The test certificates are short-lived, which is an alarm.
+  EXPECT_EQ(Request("GET", "/-/status.json").Header("MetaStore-Alarms"), GetParam() ? "1" : "0");
+  EXPECT_EQ(Request("GET", "/-/status.xml").status, 404);
+  EXPECT_EQ(Request("POST", "/-/status").status, 405);
+}
+
 TEST_P(HttpTest, ChunkedBodiesAndExpectContinue) {
   Start();
   socket_->Send(

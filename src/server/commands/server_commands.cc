@@ -70,8 +70,12 @@ Status CheckCacheSizes(const Settings& before, const Settings& now) {
   if (now.block_cache_bytes > before.block_cache_bytes) grown = "block-cache";
   if (now.record_cache_bytes > before.record_cache_bytes) grown = "record-cache";
   if (now.page_cache_bytes > before.page_cache_bytes) grown = "page-cache";
-  const int64_t total = now.block_cache_bytes + now.record_cache_bytes + now.page_cache_bytes;
-  if (grown == nullptr || static_cast<uint64_t>(total) <= MemoryLimit()) return Status::Ok();
+  uint64_t total = 0;
+  for (const int64_t bytes :
+       {now.block_cache_bytes, now.record_cache_bytes, now.page_cache_bytes}) {
+    total += std::min<uint64_t>(bytes, UINT64_MAX / 3);
+  }
+  if (grown == nullptr || total <= MemoryLimit()) return Status::Ok();
   return SetError(grown, "the three caches together would exceed the " +
                              std::to_string(MemoryLimit()) +
                              " bytes that this process may use; choose a smaller size");

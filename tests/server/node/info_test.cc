@@ -1,5 +1,6 @@
 #include "server/node/info.h"
 
+#include "server/node/overview.h"
 #include "tests/server/handler_test.h"
 #include "tests/server/topology_support.h"
 
@@ -35,6 +36,50 @@ TEST_F(InfoTest, TheDefaultLeavesOutWhatRedisLeavesOut) {
   EXPECT_EQ(text.find("# Latencystats"), text.npos);
   EXPECT_TRUE(Has(text, "# Keyspace"));
   EXPECT_TRUE(Has(text, "loading:0"));
+}
+
+TEST_F(InfoTest, LoadingFailoverAndBuffersAreReported) {
+  replica_.info.loading = true;
+  replica_.info.transferring_leadership = true;
+  session_->output_memory = 4096;
+  for (const char* line : {"loading:1", "master_failover_state:failover-in-progress",
+                           "client_recent_max_output_buffer:4096"}) {
+    EXPECT_TRUE(Has(Info({}), line)) << line;
+  }
+}
+
+TEST_F(InfoTest, AFollowerDerivesLagsFromTheLeadersReport) {
+  replica::ReplicaInfo& info = replica_.info;
+  info.role = raft::Role::kFollower;
+  info.leader = 2;
+  info.peers.resize(3);
+  for (size_t i = 0; i < 3; ++i) info.peers[i].id = i + 2;
+  const auto lags = [this] {
+    std::string text;
+    for (const MemberOverview& member : CollectOverview(server_).members) {
+      text += member.lag_entries ? std::to_string(*member.lag_entries) : "?";
+    }
+    return text;
+  };
+  info.copies = {93, 100, 0};
+  EXPECT_EQ(lags(), "700?");
+  info.copies = {93, 100};  // of another membership
+  EXPECT_EQ(lags(), "????");
+}
+
+TEST_F(InfoTest, TheOverviewHasAnAlarmForEachCondition) {
+  EXPECT_TRUE(CollectOverview(server_).alarms.empty());
+  replica::ReplicaInfo& info = replica_.info;
+  info.alarms = {{"two_histories", ""}};
+  info.state_differs = info.clocks_differ = info.options_differ = 1;
+  info.snapshots = {{replica::SnapshotProgress::Phase::kWaitingForSpace, 2, 0, 100}};
+  replica_.disk_nearly_full = true;
+  replica_.backup.last_failed = true;
+  std::string names;
+  for (const replica::Alarm& alarm : CollectOverview(server_).alarms) names += alarm.name + " ";
+  EXPECT_EQ(names,
+            "two_histories state_differs clocks_differ options_differ disk_nearly_full "
+            "snapshot_needs_space backup_failed ");
 }
 
 TEST_F(InfoTest, SectionsAreChosenInAnyCaseAndUnknownOnesAreNothing) {
