@@ -42,6 +42,7 @@ PYTHON_TEST := METASTORE=$(BUILD)/metaStore PYTHONPATH=tests/compat:tools /usr/b
 project-test: $(BUILD)/metaStore
 	$(PYTHON_TEST) tests/project/readme_test.py
 	$(PYTHON_TEST) tests/project/tools_test.py
+	$(PYTHON_TEST) tests/project/monitoring_test.py
 	$(PYTHON_TEST) tests/project/install_test.py
 
 # `make test` uses fixed seeds. This target and `make torture` use new ones, and print them.
