@@ -24,7 +24,7 @@ LAYERS += types/core types/tree engine engine/pages engine/core wal disk raft re
 
 include mk/toolchain.mk mk/packages.mk mk/build.mk mk/run.mk mk/docs.mk
 include mk/test_build.mk mk/fuzz.mk mk/test.mk mk/upgrade.mk mk/bench.mk mk/lint.mk
-include mk/lua.mk mk/arm64.mk mk/install.mk mk/monitoring.mk
+include mk/lua.mk mk/arm64.mk mk/install.mk mk/monitoring.mk mk/deploy.mk
 
 clean:
 	rm -rf build dist metaStore
