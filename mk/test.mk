@@ -2,36 +2,29 @@
 
 # Neither RocksDB nor libstdc++ is instrumented: what they do for each other looks like a race.
 export TSAN_OPTIONS ?= suppressions=tests/support/tsan.supp:ignore_noninstrumented_modules=1
-.PHONY: test unit asan tsan unit-binaries run-unit run-long cluster-test torture compat-test sim
+.PHONY: test unit asan tsan unit-binaries run-unit cluster-test torture compat-test sim
 unit-binaries: $(UNIT_TESTS:%=$(BUILD)/tests/%_test)
 # As many at once as there are jobs, the longest first; what one prints comes whole at its end.
 UNIT_RUNS := $(patsubst %,run-unit-%,$(filter $(LONG_TESTS),$(UNIT_TESTS)) $(filter-out $(LONG_TESTS),$(UNIT_TESTS)))
 .PHONY: $(UNIT_RUNS)
 run-unit: unit-binaries
 	+@$(AGAIN) --output-sync=target $(UNIT_RUNS)
-run-long: $(LONG_TESTS:%=$(BUILD)/tests/%_test)
-	+@$(AGAIN) --output-sync=target $(LONG_TESTS:%=run-unit-%)
 $(UNIT_RUNS): run-unit-%:
 	@echo "== $* ($(CONFIG))"
 	@$(BUILD)/tests/$*_test --gtest_brief=1
 unit: test-deps
 	+@$(AGAIN) run-unit
 
-SANITIZED := CONFIG=asan UNIT_TESTS="$(filter-out $(LONG_TESTS),$(UNIT_TESTS))"
-# The long unit tests and the real processes run optimized, the other unit tests under the sanitizers.
-# `make asan` runs all of them under the sanitizers. Assertions are on in any build.
-# The client checks mostly wait, so the sanitizer build uses the CPU time that they leave. The cluster
+# One optimized build, with assertions on; `make asan` and `make tsan` build their own.
+# The client checks mostly wait, so the unit tests compile in the CPU time that they leave. The cluster
 # tests depend on election and lease timing, and run with no compiler beside them.
 test: test-deps
-	+@$(AGAIN) all docs-test $(patsubst %,$(BUILD)/tests/%_test,$(LONG_TESTS) cluster) redis72
+	+@$(AGAIN) all docs-test $(BUILD)/tests/cluster_test redis72
 	+@$(AGAIN) cluster-test
-	+@tools/overlap.sh '$(AGAIN) client-tests' \
-	  '$(AGAIN) $(SANITIZED) unit-binaries replay-binaries'
-	+@$(AGAIN) run-long run-sanitized
+	+@tools/overlap.sh '$(AGAIN) client-tests' '$(AGAIN) unit-binaries replay-binaries'
+	+@$(AGAIN) run-unit replay-corpus
 
-.PHONY: client-tests run-sanitized project-test test-random
-run-sanitized:
-	+@$(AGAIN) $(SANITIZED) run-unit replay-corpus
+.PHONY: client-tests project-test test-random
 client-tests:
 	+@$(AGAIN) fixtures-test
 	+@$(AGAIN) project-test
@@ -88,7 +81,7 @@ torture: test-deps
 	  $(BUILD)/tests/cluster_test --gtest_filter='TortureTest.*'
 
 asan tsan: test-deps
-	+@$(AGAIN) CONFIG=$@ run-unit
+	+@$(AGAIN) CONFIG=$@ run-unit replay-corpus
 	+@$(AGAIN) CONFIG=$@ cluster-test
 
 # The server that metaStore is compared with: Redis 7.2 of conda-forge where micromamba can fetch it, once,
