@@ -45,6 +45,7 @@ void PrintConfiguration() {
     if (!TopicStartedBy(option).empty()) std::cout << "\n## " << TopicStartedBy(option) << '\n';
     std::cout << "\n# " << option.why << '\n';
     if (!option.allowed.unit.empty()) std::cout << "# Unit: " << option.allowed.unit << ".\n";
+    if (option.name == "id") std::cout << "# ";  // setting it turns discovery off
     std::cout << option.name << ' ' << OrQuotes(option.default_value) << '\n';
   }
 }

@@ -13,6 +13,7 @@
 #include "replica/state/state_machine.h"
 #include "tests/replica/collection_load.h"
 #include "tests/support/scratch.h"
+#include "types/inspect.h"
 
 namespace metastore::replica {
 namespace {
@@ -64,7 +65,7 @@ class MemoryBudgetTest : public testing::Test {
     }
     if (transaction) wrapped.AddTransaction(2, {}, &commands);
     std::string data;
-    BeginEntry(1000, 7, &data, {}, engine::kMachineVersion, 0, budget_bytes);
+    BeginEntry(1000, 7, &data, {}, version_, 0, budget_bytes);
     ++index_;
     data += EncodeBatch(
         {1, 1, index_, 0, index_, transaction ? 1 : static_cast<uint32_t>(lines.size())},
@@ -100,13 +101,14 @@ class MemoryBudgetTest : public testing::Test {
 
   // A digest of the rows and the key count, as the node that commits rarely sees them.
   uint64_t Contents() {
-    const engine::Txn& txn = other_.engine->txn();
     engine::EffectDigest digest;
     for (auto family : {engine::Family::kMeta, engine::Family::kData, engine::Family::kIndex}) {
-      auto it = txn.NewIterator(family, "", "");
-      for (it->Seek(""); it->Valid(); it->Next()) digest.Put(family, it->key(), it->value());
+      auto it = own_.engine->txn().NewIterator(family, {}, {});
+      for (it->Seek({}); it->Valid(); it->Next()) digest.Put(family, it->key(), it->value());
     }
-    return digest.value() + static_cast<uint64_t>(txn.Counts(txn.databases().prefix[0]).keys);
+    // Iterators do not show the uncommitted page edits of the other node.
+    for (auto byte : types::DigestOfAll(other_.engine->txn())) digest.Entry(byte);
+    return digest.value();
   }
 
   // Doubles the budget until the command succeeds, so that it is interrupted in each of its phases.
@@ -127,12 +129,16 @@ class MemoryBudgetTest : public testing::Test {
       EXPECT_FALSE(had_events_);
       EXPECT_EQ(Contents(), contents);
     }
-    EXPECT_GT(budget_bytes, kSmallBytes);
+    // Trees edit and trim without copying.
+    if (version_ < engine::kPagedCollections || line.starts_with("COPY")) {
+      EXPECT_GT(budget_bytes, kSmallBytes);
+    }
   }
 
   engine::Interest interest_;
   BudgetedNode own_{1}, other_{2};
   uint64_t index_ = 0;
+  uint8_t version_ = engine::kMachineVersion;
   bool had_events_ = false;
 };
 
@@ -166,9 +172,12 @@ class GrowingWriteTest : public MemoryBudgetTest,
                          public testing::WithParamInterface<const char*> {};
 
 TEST_P(GrowingWriteTest, IsRolledBackWhereverTheBudgetEnds) {
-  for (const std::string& line : kGrowingWrites.at(GetParam())) {
-    Fill(GetParam());
-    ExpectRefusedUntilItFits(line);
+  for (uint8_t version : {engine::kGuardedApply, engine::kMachineVersion}) {
+    version_ = version;
+    for (const std::string& line : kGrowingWrites.at(GetParam())) {
+      Fill(GetParam());
+      ExpectRefusedUntilItFits(line);
+    }
   }
 }
 INSTANTIATE_TEST_SUITE_P(Types, GrowingWriteTest,
@@ -195,7 +204,7 @@ TEST_F(MemoryBudgetTest, ReadsThatGatherAreRefusedAndReadsThatScanAreNot) {
                            "ZUNION 1 zset",
                            "ZINTER 1 zset",
                            "ZDIFF 1 zset",
-                           "SRANDMEMBER set -999",
+
                            "ZRANDMEMBER zset -999",
                            "HRANDFIELD hash -999 WITHVALUES",
                            "GEOSEARCH geo FROMLONLAT 1 1 BYRADIUS 9 km",

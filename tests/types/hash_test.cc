@@ -748,6 +748,7 @@ class CountingView final : public engine::View {
 };
 
 TEST_F(HashDrawTest, WhatIsReadOfALargeHashIsInProportionToTheReply) {
+  txn_.set_machine_version(kUnpagedVersion);
   constexpr int kFields = 20'000;
   FillWithExpired("k", kFields);
   CountingView view(txn_);

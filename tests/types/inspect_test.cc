@@ -120,8 +120,8 @@ TEST_F(InspectTest, TheSizeIsThatOfRecordAndRowsAndSamplesEstimateIt) {
   for (int i = 10'000; i < 30'000; ++i) members.push_back(std::to_string(i));
   PutSet("set", members);
   const uint64_t exact = Bytes("set", 0);
-  // Key: prefix, id, hash, member.
-  EXPECT_GT(exact, 20'000u * (8 + 8 + 5));
+  // Sizes, hash, member.
+  EXPECT_GT(exact, 20'000u * (2 + 8 + 5));
   EXPECT_EQ(Bytes("set", 20'000), exact);
   EXPECT_NEAR(static_cast<double>(Bytes("set", 5)), static_cast<double>(exact), 100);
   test::CountingView view(txn_);

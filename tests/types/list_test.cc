@@ -152,6 +152,7 @@ TEST_F(ListTest, RandomOperationsAgreeWithADequeInAllForms) {
   constexpr int kRounds = test::kSanitized ? 6 : 60;
   for (int round = 0; round < kRounds; ++round) {
     const std::string key = "k" + std::to_string(round);
+    txn_.set_machine_version(round % 2 == 0 ? kUnpagedVersion : engine::kMachineVersion);
     const uint64_t most = round % 3 == 0 ? 30 : round % 3 == 1 ? 400 : 1500;
     Model model;
     for (int entry = 0; entry < 250; ++entry) {
@@ -248,7 +249,7 @@ TEST_F(ListTest, RandomOperationsAgreeWithADequeInAllForms) {
     txn_.NextEntry(1'000'000'000'000);
     Reclaim(txn_);
   }
-  EXPECT_EQ(Rows(), 0u);
+  EXPECT_LE(Rows(), 1u);  // the empty queue of detached pages
   EXPECT_EQ(DatabaseCounts(txn_, 0), engine::KeyCounts{});
 }
 
@@ -364,6 +365,7 @@ TEST_F(ListTest, AListThatLosesMostOfItsElementsIsWrittenAnew) {
 }
 
 TEST_F(ListTest, APlaceIsFoundWithoutReadingTheElementsBefore) {
+  txn_.set_machine_version(kUnpagedVersion);
   Fill("dense", 50'000);
   FillCounted("counted", 50'000);
   test::CountingView view(txn_);

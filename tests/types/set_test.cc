@@ -552,6 +552,7 @@ TEST_F(SetDrawTest, PoppingManyKeepsTheExpiryAndForgetsTheEncoding) {
 }
 
 TEST_F(SetDrawTest, DrawsReadInProportionToTheirNumber) {
+  txn_.set_machine_version(kUnpagedVersion);
   Fill("k", 20000);
   test::CountingView view(txn_);
   Result<Set> set = Set::Find(view, 0, "k");

@@ -563,6 +563,7 @@ TEST_F(SortedSetTest, ChangedScoresLeaveNoMorePlacesBehindThanElements) {
 }
 
 TEST_F(SortedSetTest, ACommandThatTakesMostOfASortedSetWritesTheRestAnew) {
+  txn_.set_machine_version(kUnpagedVersion);
   Fill("k", 10'000);
   const uint64_t id = Find(txn_, 0, "k")->collection_id();
   txn_.NextEntry(kStartMs);
@@ -653,6 +654,7 @@ TEST_F(SortedSetTest, ADrawStopsWhereItsVisitorWantsNoMore) {
 // --- costs -------------------------------------------------------------------------------------
 
 TEST_F(SortedSetTest, RanksCountsAndEndsReadFewRowsOfMany) {
+  txn_.set_machine_version(kUnpagedVersion);
   // A thousand times as many members: less than ten times as many rows read.
   constexpr int kMany = test::kSanitized ? 100'000 : 1'000'000;
   std::map<std::string, std::vector<uint64_t>> reads;

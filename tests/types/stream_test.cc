@@ -420,6 +420,7 @@ TEST_F(StreamHoleTest, LongEntriesStayWhereTheyAre) {
 }
 
 TEST_F(StreamTest, RandomDeletionsOfManyRowsAgreeWithAModel) {
+  txn_.set_machine_version(kUnpagedVersion);
   Random random(test::Seed());
   uint64_t renewed = 0, pending_renewed = 0;
   for (int round = 0; round < 6; ++round) {

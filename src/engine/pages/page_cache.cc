@@ -56,7 +56,6 @@ PageRef PageCache::Get(const PageId& id, uint64_t commit) {
   Cached* cached = shard.table.Find(id);
   if (cached == nullptr || cached->page == nullptr ||
       cached->since - cached->previous_age > commit) {
-    ++shard.stats.misses;
     return nullptr;
   }
   Prefetch(cached->page.get(), sizeof(Page));
@@ -70,6 +69,7 @@ PageRef PageCache::Get(const PageId& id, uint64_t commit) {
 void PageCache::Fill(const PageId& id, StoredPage stored, uint64_t commit) {
   Shard& shard = ShardOf(id);
   const MutexLock lock(shard.mutex);
+  if (stored.page != nullptr) ++shard.stats.misses;
   if (!shard.Admits(stored) || shard.LastChange(id) > commit) return;
   Cached& cached = shard.table[id];
   if (cached.page != nullptr) return;
