@@ -50,16 +50,20 @@ std::string Intended(const std::string& name) {
 Result<std::string> ReadValueFile(const OptionSpec& option, const std::string& path) {
   Result<std::string> text = ReadTextFile(path);
   if (!text.ok()) return text;
-  while (text->ends_with('\n')) text->pop_back();
+  const auto refuse = [&path](const char* why) { return Status::InvalidArgument(path + why); };
+  std::string value;
+  for (std::string_view rest = *text; !rest.empty();) {
+    const std::string_view line = TakeLine(&rest);
+    if (std::all_of(line.begin(), line.end(), IsSpace)) continue;
+    if (IsSpace(line.front()) || IsSpace(line.back()))
+      return refuse(" has spaces around the value; remove them");
+    if (!value.empty() && !option.takes_words())
+      return refuse(" has several lines; it must hold only the value");
+    value.append(value.empty() ? "" : " ").append(line);
+  }
   // An empty password would turn authentication off.
-  if (text->empty()) {
-    return Status::InvalidArgument(path + " is empty; write the value to it or unset the variable");
-  }
-  if (option.takes_words()) std::replace(text->begin(), text->end(), '\n', ' ');
-  if (text->find('\n') != std::string::npos) {
-    return Status::InvalidArgument(path + " has several lines; it must hold only the value");
-  }
-  return text;
+  if (value.empty()) return refuse(" is empty; write the value to it or unset the variable");
+  return value;
 }
 
 Status ReadVariable(const std::string& name, std::string value, Environment* environment) {

@@ -298,6 +298,7 @@ void Loader::ReadNamedFiles() {
     for (const std::string& error : ReadAclFile(settings.aclfile, &loaded_.users)) {
       AddError(PlaceOf("aclfile"), error);
     }
+    if (loaded_.users.empty()) Warn(PlaceOf("aclfile"), settings.aclfile + " declares no users");
   }
   if (loaded_.dialect != Dialect::kRedis) return;
   for (const char* pattern : {"*.rdb", "*.aof", "*/*.aof"}) {

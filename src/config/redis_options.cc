@@ -93,8 +93,8 @@ constexpr std::string_view kIrrelevant[] = {
     "always-show-logo|crash-*|*cpulist|enable-module-command|enable-protected-configs|syslog-*",
     "extended-redis-compatibility|hide-user-data-from-log|ignore-warnings|locale-collate",
     "log-timestamp-format|oom-score-adj*|proc-title-template|set-proc-title|shutdown-*|supervised",
-    "commandlog-large-*|commandlog-*-larger-than|slowlog-entry-*|lua-enable-*|lua-replicate-"
-    "commands",
+    "commandlog-large-*|commandlog-*-larger-than|slowlog-entry-*",
+    "lua-enable-*|lua-replicate-commands",
     // Network tuning.
     "bind-source-addr|events-per-io-thread|io-threads-do-reads|lookahead|max-new-*-per-cycle|mptcp",
     "prefetch-batch-max-size|rdma-*|socket-mark-id|tls-auto-reload-interval|tls-client-key-file*",

@@ -17,6 +17,15 @@ namespace {
 
 Status Bad(std::string why) { return Status::InvalidArgument(std::move(why)); }
 
+// It would join a name and its first rule, and leave the intended user unchanged.
+constexpr std::string_view kNoBreakSpace = "\xc2\xa0";
+
+Status NotAUserLine(const std::string& first_word) {
+  const bool is_plain = Visible(first_word) == first_word;
+  return Bad(fmt::format("a line must have the form `user NAME RULE ...`{}",
+                         is_plain ? "" : "; this one has a control or non-ASCII character"));
+}
+
 Status SetRules(std::span<const std::string> words, UserLine* line) {
   const std::vector<std::string_view> views(words.begin(), words.end());
   Result<std::vector<std::string>> rules = commands::JoinSelectors(views);
@@ -51,6 +60,8 @@ Status AddUserLine(std::span<const std::string> words, UserLines* users) {
       std::any_of(name.begin(), name.end(), [](char c) { return IsSpace(c) || c == '\0'; })) {
     return Bad("'user' needs a name of 1 to 1024 bytes without spaces");
   }
+  if (name.find(kNoBreakSpace) != std::string::npos)
+    return Bad("the user's name contains a no-break space; use a plain space");
   if (users->contains(name)) return Bad("user '" + Visible(name) + "' is declared twice");
   if (users->size() >= kMaxDeclaredUsers) {
     return Bad(
@@ -75,7 +86,7 @@ std::vector<std::string> ReadAclFile(const std::string& path, UserLines* users) 
     if (words.empty() || words[0].starts_with('#')) continue;
     const Status added = EqualsIgnoreCase(words[0], "user")
                              ? AddUserLine(std::span(words).subspan(1), users)
-                             : Bad("a line must have the form `user NAME RULE ...`");
+                             : NotAUserLine(words[0]);
     if (!added.ok()) errors.push_back(fmt::format("{}:{}: {}", path, number, added.message()));
   }
   return errors;

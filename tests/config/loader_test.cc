@@ -70,7 +70,8 @@ TEST_F(LoaderTest, ARedisFileOpensNothingThatRedisKeepsClosed) {
   for (const char* line :
        {"rename-command FLUSHALL \"\"", "replicaof a 1", "slaveof a 1", "loadmodule auth.so",
         "min-replicas-to-write 1", "tls-auth-clients-user CN", "unixsocketgroup wheel",
-        "sentinel monitor a b 1 2", "requirpass x", "port 0", "cluster-secret = x"}) {
+        "sentinel monitor a b 1 2", "requirpass x", "port 0", "user default\u00a0off",
+        "cluster-secret = x"}) {
     EXPECT_TRUE(LoadRedis(line).starts_with("f:1: ")) << line;
   }
   EXPECT_EQ(LoadRedis("min-replicas-to-write 1\ncluster http://a:1 http://b:1 http://c:1"), "");
@@ -170,7 +171,7 @@ TEST_F(LoaderTest, RewriteKeepsTheDialectAndOverridesIncludes) {
 }
 
 TEST_F(LoaderTest, EveryOptionHasAVariableAndAFileVariable) {
-  const std::string file = Write("value", "\ufeffx\r\n");
+  const std::string file = Write("value", "\ufeffx\r\n \r\n");
   for (const OptionSpec& option : Options()) {
     for (const std::string& rest : Words{"=x", "_FILE=" + file}) {
       const Environment read = ReadEnvironment({VariableOf(option) + rest});
@@ -204,7 +205,8 @@ TEST_F(LoaderTest, VariablesOfKubernetesAndOfTheTestsAreIgnored) {
 
 TEST_F(LoaderTest, ADoubtfulSecretIsAnError) {
   const std::string variable = "METASTORE_REQUIREPASS_FILE=";
-  for (const std::string& path : {Write("empty", "\n"), Write("two", "a\nb"), scratch_ / "none"}) {
+  for (const std::string& path :
+       {Write("empty", "\n"), Write("space", "a \n"), Write("two", "a\nb"), scratch_ / "none"}) {
     EXPECT_TRUE(Load({}, {variable + path}).starts_with("METASTORE_REQUIREPASS_FILE: ")) << path;
   }
   EXPECT_TRUE(Load({}, {variable + Write("s", "a"), "METASTORE_REQUIREPASS=b"})
