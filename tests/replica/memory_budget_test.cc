@@ -99,7 +99,7 @@ class MemoryBudgetTest : public testing::Test {
          "XREADGROUP GROUP g c STREAMS stream >"});
   }
 
-  // A digest of the rows and the key count, as the node that commits rarely sees them.
+  // A digest of the rows and the key count.
   uint64_t Contents() {
     engine::EffectDigest digest;
     for (auto family : {engine::Family::kMeta, engine::Family::kData, engine::Family::kIndex}) {
@@ -108,7 +108,8 @@ class MemoryBudgetTest : public testing::Test {
     }
     // Iterators do not show the uncommitted page edits of the other node.
     for (auto byte : types::DigestOfAll(other_.engine->txn())) digest.Entry(byte);
-    return digest.value();
+    return digest.value() +
+           static_cast<uint64_t>(types::DatabaseCounts(other_.engine->txn(), 0).keys);
   }
 
   // Doubles the budget until the command succeeds, so that it is interrupted in each of its phases.
