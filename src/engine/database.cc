@@ -31,6 +31,10 @@ namespace {
 constexpr auto kNoSpaceRetry = std::chrono::milliseconds(100);
 constexpr int kNoSpaceRetriesPerWarning = 10;
 constexpr int kMaxWriteBuffers = 4;
+// In newer versions of RocksDB a stalled write waits for the recovery from a full disk, whose flush
+// waits for that write. To avoid the deadlock, automatic recovery is off there, and Resume never
+// runs during a write.
+constexpr bool kResumeManually = ROCKSDB_MAJOR >= 8;
 
 rocksdb::CompressionType FastCompression() {
   for (rocksdb::CompressionType type : rocksdb::GetSupportedCompressions()) {
@@ -49,6 +53,21 @@ class StopOnError : public rocksdb::EventListener {
   }
 };
 
+class NoAutomaticRecovery : public rocksdb::EventListener {
+ public:
+  // Resume does not clear a compaction's soft error. RocksDB retries the compaction anyway.
+  void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* error) override {
+    if (reason == rocksdb::BackgroundErrorReason::kCompaction && error->IsNoSpace() &&
+        error->severity() == rocksdb::Status::kSoftError) {
+      *error = rocksdb::Status::OK();
+    }
+  }
+  void OnErrorRecoveryBegin(rocksdb::BackgroundErrorReason, rocksdb::Status,
+                            bool* automatic) override {
+    *automatic = false;
+  }
+};
+
 rocksdb::Options DatabaseWideOptions(const DatabaseOptions& given) {
   rocksdb::Options options;
   SetCommonOptions(&options);
@@ -57,6 +76,7 @@ rocksdb::Options DatabaseWideOptions(const DatabaseOptions& given) {
   if (given.env) options.env = given.env;
   options.sst_file_manager = NewFileManager(options.env);
   options.listeners.push_back(std::make_shared<StopOnError>());
+  if (kResumeManually) options.listeners.push_back(std::make_shared<NoAutomaticRecovery>());
   // The Raft log is the WAL. Without one, only an atomic flush leaves the families in step.
   options.atomic_flush = true;
   // The apply role alone writes.
@@ -260,6 +280,22 @@ bool Database::HasRoomToFlush() const {
          bytes >= kMaxWriteBuffers * write_buffer_bytes_;
 }
 
+rocksdb::Status Database::WriteOnce(const rocksdb::WriteOptions& options,
+                                    rocksdb::WriteBatch* batch) {
+  std::unique_lock lock(resume_mutex_, std::defer_lock);
+  if (kResumeManually && !lock.try_lock()) {
+    if (options.no_slowdown) return rocksdb::Status::Incomplete();
+    lock.lock();
+  }
+  return db_->Write(options, batch);
+}
+
+bool Database::Resume() {
+  std::unique_lock lock(resume_mutex_, std::defer_lock);
+  if (kResumeManually) lock.lock();
+  return db_->Resume().ok();
+}
+
 bool Database::Write(rocksdb::WriteBatch* batch, std::span<const std::string_view> meta_keys,
                      bool may_wait) {
   rocksdb::WriteOptions options;
@@ -267,7 +303,7 @@ bool Database::Write(rocksdb::WriteBatch* batch, std::span<const std::string_vie
   options.no_slowdown = !may_wait;
   for (int retries = 0, with_room = 0;; ++retries) {
     AnnounceInserts(meta_keys);
-    rocksdb::Status status = db_->Write(options, batch);
+    rocksdb::Status status = WriteOnce(options, batch);
     AnnounceInserts({});
     if (status.ok()) return true;
     // RocksDB refuses a write before it touches a memtable, so the batch can be given again.
@@ -287,7 +323,7 @@ bool Database::Write(rocksdb::WriteBatch* batch, std::span<const std::string_vie
                 status.ToString());
     }
     std::this_thread::sleep_for(kNoSpaceRetry);
-    db_->Resume().PermitUncheckedError();
+    Resume();
   }
 }
 
@@ -308,8 +344,14 @@ Status Database::Flush() {
   options.wait = true;
   options.allow_write_stall = true;
   std::vector<rocksdb::ColumnFamilyHandle*> families(families_.begin(), families_.end());
-  const rocksdb::Status status = db_->Flush(options, families);
-  if (FoundNoSpace(status) && HasRoomToFlush()) db_->Resume().PermitUncheckedError();
+  rocksdb::Status status = db_->Flush(options, families);
+  if (FoundNoSpace(status)) {
+    if (kResumeManually) {
+      if (Resume()) status = db_->Flush(options, families);
+    } else if (HasRoomToFlush()) {
+      Resume();
+    }
+  }
   return FromRocks(status, "cannot flush the database " + path_);
 }
 

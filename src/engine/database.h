@@ -11,6 +11,7 @@
 #include <array>
 #include <atomic>
 #include <memory>
+#include <mutex>
 #include <span>
 #include <string>
 #include <string_view>
@@ -31,7 +32,7 @@ struct DatabaseOptions {
   std::shared_ptr<rocksdb::Cache> block_cache;
   size_t record_cache_bytes = 0;
   size_t page_cache_bytes = 0;
-  std::shared_ptr<rocksdb::Statistics> statistics;
+  std::shared_ptr<rocksdb::Statistics> statistics = nullptr;
   std::shared_ptr<Readers> readers = std::make_shared<Readers>();
   bool create = false;  // else a missing database is an error
   // So often a write is tried, every 100 ms, when the disk was full and has room again. RocksDB
@@ -98,6 +99,9 @@ class Database {
         pages_(options.page_cache_bytes),
         readers_(options.readers) {}
   bool HasRoomToFlush() const;
+  rocksdb::Status WriteOnce(const rocksdb::WriteOptions& options, rocksdb::WriteBatch* batch);
+  // Clears the error of a full disk, if the memtables can now be flushed.
+  bool Resume();
   // A failed read or write is the end of the process.
   [[noreturn]] void Fail(const char* doing, const rocksdb::Status& status) const;
   friend class DatabaseIterator;
@@ -112,6 +116,7 @@ class Database {
   mutable PageStore pages_;
   const std::shared_ptr<Readers> readers_;
   DeadSpace dead_space_;
+  std::mutex resume_mutex_;  // see kResumeManually
   std::atomic<bool> remove_on_close_ = false;
   std::atomic<bool> is_stopping_ = false;
 };
