@@ -249,6 +249,10 @@ TEST_F(EngineTest, ADeadRangeGoesAndWhatIsWrittenNextToItStays) {
 // The space of a range that was removed comes back though nothing more is written, also when the
 // node is restarted in between.
 TEST_F(EngineTest, TheSpaceOfADeadRangeComesBackByItself) {
+  const auto file_bytes = [this] {
+    const EngineStats stats = engine_->Stats();
+    return stats.sst_bytes + stats.blob_bytes;
+  };
   for (const bool restart : {false, true}) {
     Random random(7);
     uint64_t index = restart ? 1000 : 1;
@@ -265,17 +269,17 @@ TEST_F(EngineTest, TheSpaceOfADeadRangeComesBackByItself) {
       engine_->Commit();
     }
     ASSERT_TRUE(engine_->Flush().ok());
-    ASSERT_GT(engine_->Stats().sst_bytes, size_t{35} << 20);
+    ASSERT_GT(file_bytes(), size_t{35} << 20);
     txn().BeginEntry(index++, 1000, 1);
     txn().DeleteDeadRange(Family::kData, "dead", "deae");
     engine_->Commit();
     if (restart) Reopen();
     // RocksDB works in threads of its own.
-    for (int i = 0; i < 2000 && engine_->Stats().sst_bytes > 1 << 20; ++i) {
+    for (int i = 0; i < 2000 && file_bytes() > 1 << 20; ++i) {
       ASSERT_TRUE(engine_->ReclaimSpace().ok());
       std::this_thread::sleep_for(std::chrono::milliseconds(5));
     }
-    EXPECT_LT(engine_->Stats().sst_bytes, size_t{1} << 20) << (restart ? "after a restart" : "");
+    EXPECT_LT(file_bytes(), size_t{1} << 20) << (restart ? "after a restart" : "");
   }
 }
 
