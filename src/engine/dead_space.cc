@@ -45,7 +45,12 @@ uint64_t BlobBytes(Database* database, Family family, uint64_t table_bytes) {
   uint64_t all = 0;
   database->db()->GetIntProperty(database->family(family),
                                  rocksdb::DB::Properties::kLiveBlobFileSize, &all);
-  return std::min(all, table_bytes * kBlobBytesPerTableByte);
+  // With large values the family's average exceeds the constant.
+  uint64_t tables = 0;
+  database->db()->GetIntProperty(database->family(family),
+                                 rocksdb::DB::Properties::kLiveSstFilesSize, &tables);
+  const uint64_t average = all / std::max<uint64_t>(tables, 1);
+  return std::min(all, table_bytes * std::max(kBlobBytesPerTableByte, average));
 }
 
 bool IsCompacting(Database* database) {
