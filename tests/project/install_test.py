@@ -38,10 +38,11 @@ class InstallTest(unittest.TestCase):
         self.install("PREFIX=~/my tools")
         prefix = self.directory / "my tools"
         self.assertTrue((prefix / "bin/metaStore").exists())
-        config = (prefix / "etc/metastore/metastore.conf").read_text()
+        self.assertTrue((prefix / "etc/metastore/metastore.conf").exists())
+        options = (ROOT / "docs/options.md").read_text()
         manual = (prefix / "share/man/man1/metaStore.1").read_text().replace("\\-", "-")
         self.assertEqual(re.findall(r"^\\fB--([\w-]+)\\fR \(default", manual, re.M),
-                         re.findall(r"^\w[\w-]*", config, re.M))
+                         re.findall(r"^\| `([\w-]+)` .* \| (?:yes|no) \| ", options, re.M))
 
     def test_warnings_are_errors_only_in_development(self):
         for goal, expected in (("all", False), ("install", False), ("unit-binaries", True)):
