@@ -16,6 +16,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/algorithms/elementary.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -194,6 +195,11 @@ int Main(const std::vector<std::string>& flags) {
   const Status scripts_fit =
       script::ArenaSpace::Probe(server::LimitsOf(*settings).script.memory_bytes);
   if (!scripts_fit.ok()) return Fail(scripts_fit);
+  if (MathFingerprint() != kPortableMathFingerprint) {
+    return Fail(Status::InvalidArgument(
+        "the installed SLEEF library computes unexpected results, so this replica would diverge: "
+        "install SLEEF 3.5.1 or 3.9.0"));
+  }
   const int64_t descriptor_limit = RaiseDescriptorLimit();
   if (descriptor_limit < kLeastDescriptors) {
     return Fail(Status::IoError("only " + std::to_string(descriptor_limit) +
