@@ -31,8 +31,9 @@ $(BUILD)/tests/portability_test: $(ARM64_TESTS:%.cc=$(BUILD)/%.o) $(LIBS)
 	@echo "LINK $@"
 	@$(CXX) $(LDFLAGS) -o $@ $(LINK_INPUTS) -lgmock -lgtest -lgtest_main $(ROCKSDB) $(LDLIBS)
 
+# qemu-user ignores the address-space limit that the excluded tests set.
 arm64-unit:
-	$(QEMU) build/arm64/tests/portability_test --gtest_brief=1
+	$(QEMU) build/arm64/tests/portability_test --gtest_brief=1 --gtest_filter='-ArenaSpaceTest.*'
 
 arm64-cluster: $(or $(PREBUILT),$(BUILD)/metaStore) $(RELEASED_METASTORE)
 	METASTORE=$< ARM64_METASTORE='$(QEMU) $(abspath build/arm64/metaStore)' \

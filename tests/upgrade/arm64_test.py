@@ -36,6 +36,10 @@ class MixedClusterTest(unittest.TestCase):
         dataset.write(self.nodes[X86], "before")
         self.nodes[ARM] = self.running.replace(self.nodes[ARM], self.arm_binary)
 
+    def tearDown(self):
+        for node in self.running.all:
+            self.assertIsNone(node.process.poll(), f"{node.name} exited:\n{node.log_tail()}")
+
     def lead(self, index):
         node = self.nodes[index]
         until(lambda: info(node, "raft_role") == "leader"
