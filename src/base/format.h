@@ -1,6 +1,5 @@
 // Numbers as Redis prints them, without snprintf where it is hot. What a command stores is among
-// them, so replicas must agree to the byte: the double's digits are unique; the long double's are
-// those of the x87 format, which all x86-64 machines share.
+// them, so replicas must agree to the byte.
 #pragma once
 
 #include <cstddef>
@@ -20,8 +19,5 @@ std::string FormatInt64(int64_t value);
 // "-inf", "nan". It reads back as the same double. Buffer of kMaxDoubleChars, no NUL.
 size_t FormatDouble(double value, char* buffer);
 std::string FormatDouble(double value);
-
-// What INCRBYFLOAT stores: "%.17Lf" without trailing zeros, never an exponent; "-0" becomes "0".
-std::string FormatLongDouble(long double value);
 
 }  // namespace metastore

@@ -14,10 +14,9 @@ namespace metastore {
 bool ParseInt64(std::string_view text, int64_t* value);
 bool ParseUint64(std::string_view text, uint64_t* value);
 
-// What strtod and strtold accept (hexadecimal floats, "inf", "+Infinity" in any case), without
+// What strtod accepts (hexadecimal floats, "inf", "+Infinity" in any case), without
 // leading space. NaN, overflow and underflow to zero are refused.
 bool ParseDouble(std::string_view text, double* value);
-bool ParseLongDouble(std::string_view text, long double* value);
 
 // Configuration sizes: "100", "100b", "1k" (1000), "1kb" (1024), "m", "mb", "g", "gb" in any case.
 bool ParseMemorySize(std::string_view text, uint64_t* bytes);
