@@ -538,7 +538,7 @@ constexpr CommandSpec kTable[] = {
     Row("lrem", 4, kWrite, LRem, kDeletes, "1.0.0", kEditComplexity,
         "Removes elements that are equal to one, from either end on."),
     Row("ltrim", 4, kWrite, LTrim, kDeletes, "1.0.0",
-        "O(N) in the elements removed, or in those that stay when they are fewer.",
+        "O(log N); the removed elements are deleted in the background.",
         "Removes all elements but those between two indexes."),
     Row("lpos", -3, kReadonly, LPos, kReads, "6.0.6", "O(N) in the elements compared.",
         "Returns the indexes of elements that are equal to one."),

@@ -127,11 +127,10 @@ class TxnIterator final : public Iterator {
 
 }  // namespace
 
-void TxnImpl::Attach(Database* database) {
+void TxnImpl::Attach(const Database* database) {
   CHECK(empty());
   database_ = database;
   pages_.Attach(&database->pages());
-  early_.Attach(database);
   sought_.Clear();
   prefetched_.Clear();
   system_.Clear();
@@ -304,14 +303,6 @@ size_t TxnImpl::StoreEdit(const PageId& id, const PageEdit& edit) {
   return pages_.Edit(id, edit);
 }
 
-void TxnImpl::PutEarly(uint64_t collection, const RowBatch& rows) {
-  for (const auto& [key, value] : rows) {
-    meter_.Move(value.size());
-    digest_.Put(Family::kData, key, value);
-  }
-  early_.Put(collection, rows);
-}
-
 void TxnImpl::DeleteDeadRange(Family family, std::string_view from, std::string_view to) {
   CHECK_LT(from, to);
   CHECK(save_points_.empty());
@@ -338,8 +329,7 @@ void TxnImpl::SetSavePoint() {
   pages_.SetSavePoint();
   if (save_points_.empty()) replaced_counts_.clear();
   save_points_.push_back({digest_.value(), events_.size(), bytes_, databases_, databases_changed_,
-                          any_counts_changed_, replaced_counts_.size(), removals_.size(),
-                          early_.collections()});
+                          any_counts_changed_, replaced_counts_.size(), removals_.size()});
 }
 
 void TxnImpl::RollbackToSavePoint() {
@@ -350,7 +340,6 @@ void TxnImpl::RollbackToSavePoint() {
   if (MemoryBudget::CurrentIsExceeded()) weight_.Begin();
   for (Overlay& overlay : overlays_) overlay.RollBack();
   pages_.RollbackToSavePoint();
-  early_.RollBack(saved.early_collections);
   sought_.Clear();
   digest_.Restore(saved.digest);
   events_.Truncate(saved.events);
@@ -401,8 +390,7 @@ bool TxnImpl::empty() const {
   for (const Overlay& overlay : overlays_) {
     if (!overlay.empty()) return false;
   }
-  return pages_.empty() && early_.collections() == 0 && dead_ranges_.empty() &&
-         !databases_changed_ && !any_counts_changed_;
+  return pages_.empty() && dead_ranges_.empty() && !databases_changed_ && !any_counts_changed_;
 }
 
 void TxnImpl::Build(rocksdb::WriteBatch* batch, uint64_t number) {
@@ -436,7 +424,6 @@ void TxnImpl::Build(rocksdb::WriteBatch* batch, uint64_t number) {
     }
   }
   pages_.AddTo(batch);
-  early_.AddTo(batch);
   rocksdb::ColumnFamilyHandle* system = database_->family(Family::kSystem);
   const auto follow = [this](std::string_view key, const std::optional<std::string>& value) {
     if (system_.Find(key) != nullptr) KeepSystem(key, value);
@@ -464,7 +451,6 @@ void TxnImpl::Build(rocksdb::WriteBatch* batch, uint64_t number) {
 void TxnImpl::Clear() {
   for (Overlay& overlay : overlays_) overlay.Clear();
   prefetched_.Clear();
-  early_.Clear();
   dead_ranges_.clear();
   if (order_.capacity() > kKeptPlaces) {
     std::vector<Overlay::Place>().swap(order_);

@@ -14,7 +14,6 @@
 
 #include "engine/core/txn.h"
 #include "engine/database.h"
-#include "engine/early_writes.h"
 #include "engine/overlay.h"
 #include "engine/pages/page_writes.h"
 #include "engine/prefetched_records.h"
@@ -25,9 +24,9 @@ namespace metastore::engine {
 class TxnImpl final : public Txn {
  public:
   // The database must outlive the Txn or the next Attach.
-  explicit TxnImpl(Database* database) { Attach(database); }
+  explicit TxnImpl(const Database* database) { Attach(database); }
   // Starts over on another database; nothing may be gathered.
-  void Attach(Database* database);
+  void Attach(const Database* database);
 
   bool Get(Family family, std::string_view key, std::string* value) const override;
   PageRef GetPage(const PageId& id) const override;
@@ -44,7 +43,6 @@ class TxnImpl final : public Txn {
                  std::string* value) override;
   void Put(Family family, std::string_view key, std::string value) override;
   void Delete(Family family, std::string_view key) override;
-  void PutEarly(uint64_t collection, const RowBatch& rows) override;
   void DeleteDeadRange(Family family, std::string_view from, std::string_view to) override;
   void SetSavePoint() override;
   void RollbackToSavePoint() override;
@@ -88,7 +86,6 @@ class TxnImpl final : public Txn {
   rocksdb::ReadOptions read_options_;
   std::array<Overlay, kFamilyCount> overlays_;
   mutable PageWrites pages_;
-  EarlyWrites early_;
   SeekCache sought_;
   mutable PrefetchedRecords prefetched_;  // as the database held them at the last commit
   // What the database holds of Family::kSystem, as far as it was asked for: each script and
@@ -114,7 +111,6 @@ class TxnImpl final : public Txn {
     bool any_counts_changed;
     size_t replaced_counts;
     size_t removals;
-    size_t early_collections;
   };
   std::vector<Saved> save_points_;  // innermost last
   // Those that have changed since, each once per save point.

@@ -233,8 +233,10 @@ void ApplyRole::Do(std::vector<Task>& tasks) {
 void ApplyRole::Do(std::vector<raft::Entry>& entries) {
   for (const raft::Entry& entry : entries) {
     // Reads of keys that were just written would otherwise wait for a long entry. Under load,
-    // when entries are large, a commit for each would cost throughput.
-    if (applied() != shown() && own_thread_.IsHere() && entry.Size() <= kLoneCommandBytes &&
+    // when entries and their effects are large, a commit for each would cost throughput.
+    const bool is_quiet =
+        std::min(entry.Size(), state_machine_.uncommitted_bytes()) <= kLoneCommandBytes;
+    if (state_machine_.applied().index != shown() && own_thread_.IsHere() && is_quiet &&
         !replica::IsBrief(entry, options_.find_command)) {
       must_show_ = true;
       FinishTurn();

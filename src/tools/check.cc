@@ -207,9 +207,6 @@ void StateCheck::CheckSystem(std::string_view key, std::string_view value,
       if (conversion->target != 0) KnowCollection(conversion->target);
       return;
     }
-    case 'y':
-      if (rest.size() != kCollectionIdBytes) return bad("an unfinished collection has no id");
-      return KnowCollection(ReadBig64(rest.data()));
     case 'm': {
       std::optional<engine::DatabaseMap> map = engine::DecodeDatabases(value);
       if (!rest.empty() || !map) return bad("the database map does not decode");

@@ -9,7 +9,6 @@
 #include "base/memory_budget.h"
 #include "engine/core/system_keys.h"
 #include "types/core/conversion.h"
-#include "types/tree/remove_equal.h"
 
 namespace metastore::types {
 
@@ -488,7 +487,7 @@ void WritableList::MakeRoom(uint64_t position) {
 
 uint64_t WritableList::Remove(std::string_view element, uint64_t limit, bool reverse) {
   if (header().paged) {
-    const uint64_t removed = RemoveEqual(txn(), &header().id, element, limit, reverse);
+    const uint64_t removed = tree().EraseEqual(element, limit, reverse);
     header().count -= removed;
     return removed;
   }

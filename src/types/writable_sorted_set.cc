@@ -7,6 +7,7 @@
 #include "types/core/rows.h"
 #include "types/core/sorted_set_rows.h"
 #include "types/sorted_set.h"
+#include "types/tree/whole_trees.h"
 
 namespace metastore::types {
 
@@ -74,6 +75,12 @@ WritableSortedSet::Change WritableSortedSet::Set(std::string_view member, double
     if (old) CHECK(scores().Erase(PlaceOf(member, *old)));
     PutPlace(member, score);
     header().count = grown.count;
+    // Each addition pays for one removal, so stale members cannot outrun the background sweep.
+    if (!old && (header().traits & kMayHaveStale) != 0) {
+      SweepOneScore(txn(), header().id, [this](uint64_t id, std::string_view place) {
+        EraseIfStale(txn(), id, place);
+      });
+    }
   } else {
     PutRow(member, score);
     const std::string place = PlaceOf(member, score);

@@ -178,6 +178,9 @@ TEST(LongWriteTest, ReadsOfOtherKeysOvertakeItOnEveryNode) {
   std::vector<std::string> push(kSanitized ? 10'000 : 200'000, "list");
   push[0] = "RPUSH";
   ASSERT_FALSE(writer.Run(push).failed());
+  for (int i = 0; i < 3; ++i) {
+    ASSERT_GT(Client(cluster.node(i).redis_port()).Run({"LLEN", "list"}).integer, 0);
+  }
   ASSERT_TRUE(writer.Run({"SET", "other", "v"}).ok());
   writer.Run({"MULTI"});
   for (int i = 0; i < 1500; ++i) writer.Run({"LREM", "list", "0", "miss"});

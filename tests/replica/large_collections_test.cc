@@ -217,28 +217,29 @@ TEST(LargeCollectionTest, StaleMembersAreInvisibleAndCanBeAddedAgain) {
   }
 }
 
-TEST(LargeCollectionTest, AScatteredLRemExceedsTheBudgetInSizeAndSurvivesRollbackAndCrash) {
-  TestNode node;
-  const std::string padding(150, 'p');
-  node.Repeat("RPUSH k x #" + padding, 0, 60'000);
-  node.Run("RPUSH k " + std::string(5000, 'e'));
-  const size_t pages = node.DataRows();
-  EXPECT_THAT(node.Run("EVAL \"redis.call('LREM','k',0,'x') redis.call('COPY','k','to')\" 0"),
-              StartsWith("-OOM"));
-  EXPECT_EQ(node.DataRows(), pages);
-
-  const raft::Entry entry = node.NextEntry("LREM k -59999 x");
-  EXPECT_EQ(node.Apply(entry), ":59999\r\n");
-  EXPECT_LT(node.store->txn().bytes(), 1000u);
-  const uint64_t digest = node.store->txn().digest().value();
+TEST(LargeCollectionTest, RepeatedLongTrimsLeaveNoMoreBehindWithoutTheBackgroundSweep) {
+  const TestNode node;
+  std::vector<size_t> pages;
+  for (int round = 0; round < 12; ++round) {
+    node.Repeat("ZADD k # #", round * 5000, (round + 1) * 5000);
+    node.Run("ZREMRANGEBYRANK k 0 -5001");
+    pages.push_back(node.DataRows());
+  }
+  EXPECT_LE(pages.back(), pages[2] * 3 / 2);
+  node.Repeat("ZADD k # #", 0, 77);
+  EXPECT_EQ(node.Run("ZCARD k"), ":5077\r\n");
   EXPECT_EQ(node.Findings(), "");
-  node.Restart();
-  EXPECT_EQ(node.DataRows(), pages);
-  EXPECT_EQ(node.Apply(entry), ":59999\r\n");
-  EXPECT_EQ(node.store->txn().digest().value(), digest);
-  EXPECT_EQ(node.Run("LPOS k x COUNT 0;LPOS k 59999" + padding), "*1\r\n:0\r\n:60000\r\n");
-  node.Restart();
-  node.ReclaimAll();
+}
+
+TEST(LargeCollectionTest, AScatteredLRemAddsNoPagesAndIsRolledBackBeyondTheBudget) {
+  const TestNode node;
+  node.Repeat("RPUSH k x #" + std::string(150, 'p'), 0, 30'000);
+  const size_t pages = node.DataRows();
+  EXPECT_THAT(node.Run("LREM k 0 x"), StartsWith("-OOM"));
+  for (const char* line : {"LREM k -10000 x", "LREM k 10000 x", "LREM k 0 x"}) {
+    EXPECT_EQ(node.Run(line), ":10000\r\n");
+    EXPECT_LE(node.DataRows(), pages);
+  }
   EXPECT_EQ(node.Findings(), "");
 }
 

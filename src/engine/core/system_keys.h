@@ -20,7 +20,6 @@
 //   membership  := 'v'              value := bytes (src/replica)
 //   removals    := 'w' [slot:be32]  value := bytes (src/types/core/watch.h)
 //   conversion  := 'x'              value := bytes (src/types/core/conversion.h)
-//   unfinished  := 'y' id:be64      value empty; local to the node (src/engine/early_writes.h)
 //
 // Databases and counts are written by the Txn itself (SetDatabases, SetCounts), never by Put.
 #pragma once
@@ -55,7 +54,6 @@ inline constexpr std::string_view kScriptOrderPrefix = "r";
 inline constexpr std::string_view kSessionPrefix = "s";
 inline constexpr std::string_view kUserPrefix = "u";
 inline constexpr std::string_view kRemovalsPrefix = "w";
-inline constexpr std::string_view kUnfinishedPrefix = "y";
 
 // The smallest string that is greater than every string that starts with `prefix`; empty (no
 // bound) when there is none.

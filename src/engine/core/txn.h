@@ -29,7 +29,6 @@ inline constexpr int kVersionCounterBits = 24;
 inline uint64_t EntryOf(uint64_t version) { return version >> kVersionCounterBits; }
 
 struct PageEdit;
-using RowBatch = std::vector<std::pair<std::string, std::string>>;
 
 class Txn : public View {
  public:
@@ -58,11 +57,6 @@ class Txn : public View {
 
   // Returns the page's new Page::bytes. A page that GetPage returned earlier may or may not change.
   size_t EditPage(const PageId& id, const PageEdit& edit);
-  // Puts rows or encoded pages of Family::kData without holding them in memory. The collection's id
-  // must be new in this command, and nothing of it may have been read or edited yet.
-  virtual void PutEarly(uint64_t /*collection*/, const RowBatch& rows) {
-    for (const auto& [key, value] : rows) Put(Family::kData, key, value);
-  }
 
   // Removes [from, to) with one range tombstone, for the remains of flushed databases and dead
   // collections. Reads through this Txn do not see that: nothing may read the range before the

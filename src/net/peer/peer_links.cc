@@ -135,7 +135,7 @@ struct PeerLinks::Peer {
   uint16_t port = 0;
   bool numeric = false;            // needs no lookup
   std::vector<Address> addresses;  // as last looked up
-  bool asked = false;              // a lookup is under way
+  bool asked = false;              // a lookup is in flight
   int64_t looked_up_ns = 0;        // 0: never
   std::string last_refusal;        // one line for all links
   int64_t one_way_since_ns = 0;    // it is heard and cannot be reached; 0: it is not so

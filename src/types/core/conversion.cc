@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "engine/core/system_keys.h"
 #include "types/core/collection.h"
@@ -83,7 +84,7 @@ bool FindNext(Txn& txn, Conversion* state, uint64_t* cost) {
 // True when the family has been copied to its end.
 bool CopyRows(Txn& txn, Conversion* state, uint64_t* cost) {
   const std::string prefix = ElementPrefix(state->family, state->source);
-  engine::RowBatch rows;
+  std::vector<std::pair<std::string, std::string>> rows;
   {
     const auto it = txn.NewIterator(state->family, prefix, engine::PrefixEnd(prefix));
     for (it->Seek(std::max(prefix, state->row)); it->Valid() && *cost < kStepBytes; it->Next()) {

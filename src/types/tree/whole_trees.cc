@@ -62,6 +62,12 @@ void CopySubtree(engine::Txn& txn, const PageId& id, uint64_t to) {
   }
 }
 
+void DetachChildren(engine::Txn& txn, const PageId& id, const Page& branch) {
+  WritableTree tree(txn, id.collection, KindOf(id));
+  for (size_t i = 0; i < branch.size(); ++i) tree.Detach(branch.ChildNumber(i));
+  txn.EditPage(id, {PageEdit::kDelete});
+}
+
 class TreeCheck {
  public:
   TreeCheck(const engine::View& view, bool ordered) : view_(view), ordered_(ordered) {}
@@ -163,17 +169,21 @@ bool HasDetached(const engine::View& view) {
 
 void SweepDetached(engine::Txn& txn, const VisitDetached& on_score) {
   WritableTree detached(txn, kDetachedId, TreeKind::kElements);
+  if (detached.size() == 0) return;
+  // Starts at a random collection, so that a busy one cannot starve the others.
+  const std::string start =
+      PrefixOf(DecodeId(detached.At(txn.random().Uniform(detached.size())).key()).collection);
   std::string key;
   for (uint64_t work = 0; work < kSweepRows && detached.size() > 0; ++work) {
-    detached.TakeAt(0, &key, nullptr);
+    detached.TakeAt(detached.Rank(start) % detached.size(), &key, nullptr);
     const PageId id = DecodeId(key);
     const PageRef page = txn.GetPage(id);
     CHECK_MSG(page != nullptr, "a detached page is missing");
     WritableTree tree(txn, id.collection, KindOf(id));
     work += page->bytes() / kSweepBytesPerRow;
     if (!page->leaf()) {
-      for (size_t i = 0; i < page->size(); ++i, ++work) tree.Detach(page->ChildNumber(i));
-      txn.EditPage(id, {PageEdit::kDelete});
+      work += page->size();
+      DetachChildren(txn, id, *page);
       continue;
     }
     const bool scores = KindOf(id) == TreeKind::kScores;
@@ -182,6 +192,25 @@ void SweepDetached(engine::Txn& txn, const VisitDetached& on_score) {
       if (scores || (*page)[i].external) work += 2;
     }
     tree.DeleteSubtree(id.number);
+  }
+}
+
+void SweepOneScore(engine::Txn& txn, uint64_t collection, const VisitDetached& on_score) {
+  WritableTree detached(txn, kDetachedId, TreeKind::kElements);
+  for (;;) {
+    const TreeCursor first = detached.LowerBound(PrefixOf(collection));
+    if (!first.Valid() || DecodeId(first.key()).collection != collection) return;
+    const PageId id = DecodeId(first.key());
+    const PageRef page = txn.GetPage(id);
+    CHECK_MSG(page != nullptr, "a detached page is missing");
+    if (!page->leaf() || page->size() == 1) detached.Erase(id.Key());
+    if (!page->leaf()) {
+      DetachChildren(txn, id, *page);
+      continue;
+    }
+    on_score(collection, (*page)[0].key);
+    txn.EditPage(id, {page->size() == 1 ? PageEdit::kDelete : PageEdit::kSplice, 0, 1});
+    return;
   }
 }
 

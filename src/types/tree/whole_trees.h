@@ -22,6 +22,8 @@ bool HasDetached(const engine::View& view);
 // Deletes a bounded number of detached pages. `on_score` sees each deleted row of a kScores tree.
 using VisitDetached = std::function<void(uint64_t collection, std::string_view key)>;
 void SweepDetached(engine::Txn& txn, const VisitDetached& on_score);
+// The same for one row of a sorted set's detached scores, if there is any.
+void SweepOneScore(engine::Txn& txn, uint64_t collection, const VisitDetached& on_score);
 
 // For the offline check: verifies counts and levels, key order if `ordered`, and that each stored
 // page is reachable exactly once. After that, Tree can read the collection without failing.

@@ -40,6 +40,9 @@ class WritableTree : public Tree {
   void EraseRanks(uint64_t first, uint64_t end) { Cut(first, end, end - first > kMaxErasedAtOnce); }
   // The same, but every removed row is later shown to the caller of SweepDetached.
   void DetachRanks(uint64_t first, uint64_t end) { Cut(first, end, true); }
+  // Removes the first `limit` rows with this value, or the last ones if `reverse`. Returns how
+  // many.
+  uint64_t EraseEqual(std::string_view value, uint64_t limit, bool reverse);
 
   // Deletes a page that no branch refers to, and everything below it.
   void DeleteSubtree(uint64_t number);
