@@ -364,6 +364,9 @@ TEST_F(MemoryTest, HalfSentHttpBodiesDoNotFillTheMemory) {
 // None of them ever has more than another when the node looks, so none is the one that may go on.
 TEST_F(MemoryTest, HttpBodiesThatGrowInStepDoNotFillTheMemory) {
   LimitedCluster cluster(1);
+  // How much of the outgrown buffers the allocator retains depends on the heap's layout.
+  std::vector<std::string>& prefix = cluster.node(0).prefix;
+  prefix.insert(prefix.end(), {"env", "MALLOC_CONF=dirty_decay_ms:0"});
   cluster.Start(0);
   ASSERT_TRUE(cluster.WaitReady());
   Node& node = cluster.node(0);

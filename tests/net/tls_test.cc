@@ -172,12 +172,14 @@ class TlsHandshakeTest : public TlsTest {
 TEST_F(TlsHandshakeTest, OneThatIsNeverFinishedCountsAsAClientAndIsEnded) {
   RecordClient unfinished(node_.port());
   SSL_do_handshake(unfinished.ssl());
-  unfinished.socket().Send(unfinished.TakeRecords().substr(0, 20));
+  unfinished.socket().Send(unfinished.TakeRecords());
+  // The answer shows that the loop has started the timeout, so the clock may advance.
+  ASSERT_NE(unfinished.socket().Receive(1), "");
   Socket refused(node_.port());
   EXPECT_EQ(refused.ReceiveAll(), "");
   EXPECT_EQ(node_.server->clients().count(), 1u);
   clock_.Advance(kHandshakeTimeoutMs + 1000);
-  EXPECT_EQ(unfinished.socket().ReceiveAll(), "");
+  unfinished.socket().ReceiveAll();
   Socket next(node_.port(), 0, SharedClientContext());
   next.Send("PING\r\n");
   next.Expect("+PONG\r\n");

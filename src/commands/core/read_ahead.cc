@@ -20,10 +20,6 @@ void ReadAhead::Add(const engine::View& view, const CommandSpec& spec, int db, A
   const auto add = [&](int position) {
     const std::string_view key = args[static_cast<size_t>(position)];
     if (full() || key.size() > kMostKeyBytes) return;
-    // Commands on one collection often come in a row.
-    const size_t last_begin = ends_.size() < 2 ? 0 : ends_[ends_.size() - 2];
-    if (!ends_.empty() && std::string_view(bytes_).substr(last_begin + types::kMetaKeyHead) == key)
-      return;
     types::AppendMetaKey(prefix, key, &bytes_);
     ends_.push_back(bytes_.size());
   };
