@@ -147,12 +147,16 @@ TEST(HungDiskTest, RequestsTimeOutOnASingleNodeAndOnAFollower) {
     // After some quick syncs a single node's io loop does them itself.
     for (int i = 0; i < 20; ++i) client.Run({"SET", "k", "old"});
     std::ofstream(Knob(node)).close();
-    EXPECT_TRUE(client.Run({"SET", "k", "new"}).text.starts_with("UNKNOWNOUTCOME"));
+    // If the disk hangs on one of the node's own entries, the write never enters the log.
+    const std::string error = client.Run({"SET", "k", "new"}).text;
+    const bool refused = error.starts_with("CLUSTERDOWN");
+    EXPECT_TRUE(refused || error.starts_with("UNKNOWNOUTCOME")) << error;
     if (nodes > 1) {
       EXPECT_TRUE(client.Run({"GET", "k"}).text.starts_with("CLUSTERDOWN"));
     }
     fs::remove(Knob(node));
-    EXPECT_TRUE(WaitFor([&] { return client.Run({"GET", "k"}).text == "new"; }));
+    ASSERT_TRUE(WaitFor([&] { return client.Run({"SET", "later", "1"}).ok(); }));
+    EXPECT_EQ(client.Run({"GET", "k"}).text, refused ? "old" : "new");
   }
 }
 
