@@ -166,7 +166,9 @@ class Scripting::Caller final : public Host {
  private:
   NamedCommand Find(Args args) const {
     const CommandSpec* command = find_(args[0]);
+    if (command == nullptr || command->machine_version > view_.machine_version()) return {};
     const CommandSpec* found = FindSubcommand(command, args);
+    if (found->machine_version > view_.machine_version()) found = command;
     return {found, found == command ? nullptr : command};
   }
 

@@ -179,7 +179,15 @@ struct CommandSpec {
   // Of one with kChangesUsers that takes passwords: the arguments as the log may hold them, or why
   // it cannot run.
   Result<std::vector<std::string>> (*seal)(Args args) = nullptr;
+  uint8_t machine_version = 0;  // see Since
 };
+
+// Marks a command that came with a state-machine version. It stays out of the log until all members
+// support that version, and scripts and ACL rules in older entries do not know it.
+constexpr CommandSpec Since(uint8_t machine_version, CommandSpec spec) {
+  spec.machine_version = machine_version;
+  return spec;
+}
 
 // Finds a command by name in any case; null when there is none.
 using CommandFinder = const CommandSpec* (*)(std::string_view name);

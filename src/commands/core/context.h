@@ -42,6 +42,8 @@ class ReadContext {
   int db() const { return db_; }
   int64_t now_ms() const { return view_.now_ms(); }
   int64_t wall_ms() const { return view_.wall_ms(); }
+  // Whether the behaviour of this state-machine version is in force.
+  bool Has(uint8_t version) const { return view_.machine_version() >= version; }
   // This node's; only what is shown may depend on it.
   const types::EncodingLimits& encoding_limits() const { return *encoding_limits_; }
   void set_encoding_limits(const types::EncodingLimits* limits) { encoding_limits_ = limits; }
@@ -77,6 +79,7 @@ class WriteContext {
   int db() const { return db_; }
   int64_t now_ms() const { return txn_.now_ms(); }
   int64_t wall_ms() const { return txn_.wall_ms(); }
+  bool Has(uint8_t version) const { return txn_.machine_version() >= version; }
   Random& random() { return txn_.random(); }
   // What this node's clients are told beside the reply.
   engine::Events& events() { return txn_.events(); }

@@ -14,6 +14,8 @@
 #include <string_view>
 #include <vector>
 
+#include "engine/core/machine_version.h"
+
 namespace metastore::engine {
 
 // Classes of keyspace notifications. kKeyspace and kKeyevent choose the channels.
@@ -57,6 +59,13 @@ class Interest {
   // For apply, after the commit.
   void UsersChanged() const { users_version_.fetch_add(1, std::memory_order_acq_rel); }
 
+  // The state-machine version that this node has applied, or 0 before version 4. All members
+  // support it, and no later entry has a lower one.
+  uint8_t machine_version() const { return machine_version_.load(std::memory_order_acquire); }
+  void SetMachineVersion(uint8_t version) const {
+    machine_version_.store(version, std::memory_order_release);
+  }
+
   // How many clients of this node a message would reach. Set before the replica starts; apply calls
   // it.
   using ReceiverCount = std::function<int64_t(bool shard, std::string_view channel)>;
@@ -74,6 +83,7 @@ class Interest {
   std::atomic<int> messages_{0};
   std::atomic<uint32_t> notify_classes_{0};
   mutable std::atomic<uint64_t> users_version_{1};
+  mutable std::atomic<uint8_t> machine_version_{kMachineVersion};
   ReceiverCount receiver_count_;
 };
 
@@ -168,6 +178,9 @@ class Events {
   // After the commit, and before anybody can know that it is applied.
   void PublishUsers() const {
     if (interest_ != nullptr) interest_->UsersChanged();
+  }
+  void PublishMachineVersion(uint8_t version) const {
+    if (interest_ != nullptr) interest_->SetMachineVersion(version);
   }
   // Of a script that came from this node. Its first refusal is told, and no more of a long name
   // than this: it must not take the room of what others are to be told.

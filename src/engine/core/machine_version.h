@@ -22,6 +22,12 @@ inline constexpr uint8_t kGuardedApply = 4;
 inline constexpr uint8_t kPagedCollections = 5;
 // Floating-point results come from libraries that agree on every architecture.
 inline constexpr uint8_t kPortableMath = 6;
-inline constexpr uint8_t kMachineVersion = kPortableMath;
+// Keys are imported in chunks, and the cluster can follow a Redis server.
+inline constexpr uint8_t kMigration = 7;
+// The commands of Redis 8 and Valkey 9, eviction, and cluster-wide settings and subscriber counts.
+inline constexpr uint8_t kCurrentRedis = 8;
+// Retry tokens, revisions, locks and the change stream.
+inline constexpr uint8_t kCoordination = 9;
+inline constexpr uint8_t kMachineVersion = kCoordination;
 
 }  // namespace metastore::engine

@@ -36,8 +36,6 @@ class Txn : public View {
   // stamp and the leader's seed. Handlers take time and chance from here only.
   virtual void BeginEntry(uint64_t index, int64_t now_ms, uint64_t seed) = 0;
 
-  // Which way of computing the entry names.
-  uint8_t machine_version() const { return machine_version_; }
   void set_machine_version(uint8_t version) { machine_version_ = version; }
   void set_expiry_offset_ms(int64_t offset_ms) { expiry_offset_ms_ = offset_ms; }
 
@@ -118,7 +116,6 @@ class Txn : public View {
  protected:
   virtual size_t StoreEdit(const PageId& id, const PageEdit& edit) = 0;
 
-  uint8_t machine_version_ = kMachineVersion;
   EffectDigest digest_;
   EntryWeight weight_;
   Events events_;

@@ -15,6 +15,8 @@
 #include <utility>
 #include <vector>
 
+#include "engine/core/machine_version.h"
+
 namespace metastore::engine {
 
 // Column families; all are flushed atomically.
@@ -92,6 +94,9 @@ class View {
   virtual const DatabaseMap& databases() const = 0;
   virtual KeyCounts Counts(uint8_t prefix) const = 0;
 
+  // A Txn has its entry's version. A snapshot has the newest, as its results are not replicated.
+  uint8_t machine_version() const { return machine_version_; }
+
   // The expiry clock, on which deadlines are stored. It equals the wall clock unless that was
   // stepped back (replica/entry_stamper.h). A Txn has its entry's time; a snapshot has the reader's
   // estimate, which may be ahead of the last entry.
@@ -123,11 +128,13 @@ class View {
   // For a View that forwards to `other`.
   void ShareTimeOf(const View& other) {
     SetTime({other.now_ms_ - other.unlogged_ms_, other.expiry_offset_ms_}, other.now_ms_);
+    machine_version_ = other.machine_version_;
     wrapped_ = other.wrapped_ != nullptr ? other.wrapped_ : &other;
   }
 
   int64_t now_ms_ = 0;
   int64_t expiry_offset_ms_ = 0;
+  uint8_t machine_version_ = kMachineVersion;
 
  private:
   int64_t unlogged_ms_ = 0;

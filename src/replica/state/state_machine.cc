@@ -85,6 +85,7 @@ void StateMachine::Reload() {
   engine_->txn().digest().Restore(0);
   const engine::Txn& txn = engine_->txn();
   settings_ = engine::ReadEntrySettings(txn);
+  engine_->txn().events().PublishMachineVersion(settings_.machine_version);
   std::string record;
   if (!txn.Get(Family::kSystem, engine::kAppliedKey, &record)) return;
   applied_ = DecodeApplied(record);
@@ -173,6 +174,7 @@ void StateMachine::ApplySettings(const EntryReader& reader) {
   engine::Txn& txn = engine_->txn();
   if (settings_.machine_version < engine::kPagedCollections) types::RequestConversion(txn);
   settings_ = settings;
+  txn.events().PublishMachineVersion(settings.machine_version);
   txn.set_expiry_offset_ms(settings.expiry_offset_ms);
   txn.Put(Family::kSystem, engine::kEntrySettingsKey, engine::EncodeEntrySettings(settings));
 }

@@ -76,6 +76,7 @@ class StateMachine {
   // What this node's clients listen for.
   void set_interest(const engine::Interest* interest) {
     engine_->txn().events().set_interest(interest);
+    engine_->txn().events().PublishMachineVersion(settings_.machine_version);
   }
 
   // Applies one entry into the engine's Txn; the effects are visible after Commit. The replies,

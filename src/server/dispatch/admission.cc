@@ -80,7 +80,7 @@ const Command* Admission::Find(Session* session, Args args, Status* refusal) con
   } else if ((spec.flags & (commands::kDenyOom | commands::kRunsScript)) != 0 &&
              server_->DiskNearlyFull()) {
     *refusal = errors::Custom(kDiskFullError);
-  } else {
+  } else if (spec.machine_version == 0 || (*refusal = versions_->Check(*command)).ok()) {
     return command;
   }
   if (refusal->code() != Code::kBusy) stats_->command(command->index).rejected.Add(1);

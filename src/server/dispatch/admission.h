@@ -8,6 +8,7 @@
 #include "commands/core/command_table.h"
 #include "config/limits.h"
 #include "server/dispatch/permissions.h"
+#include "server/dispatch/version_gate.h"
 #include "server/node/server.h"
 #include "server/session/session.h"
 
@@ -24,17 +25,23 @@ bool IsHttpLine(commands::Args args);
 class Admission {
  public:
   // The pointers outlive the object.
-  Admission(Server* server, const Limits* limits, Permissions* permissions, LoopStats* stats)
-      : server_(server), limits_(limits), permissions_(permissions), stats_(stats) {}
+  Admission(Server* server, const Limits* limits, Permissions* permissions, VersionGate* versions,
+            LoopStats* stats)
+      : server_(server),
+        limits_(limits),
+        permissions_(permissions),
+        versions_(versions),
+        stats_(stats) {}
 
   // The command or subcommand that the arguments begin with. Null: *refusal says why it may not
-  // run; kBusy: not yet (Permissions::Check).
+  // run; kBusy: not yet (Permissions::Check, VersionGate::Check).
   const Command* Find(Session* session, commands::Args args, Status* refusal) const;
 
  private:
   Server* const server_;
   const Limits* const limits_;
   Permissions* const permissions_;
+  VersionGate* const versions_;
   LoopStats* const stats_;
 };
 

@@ -70,7 +70,8 @@ Dispatcher::Dispatcher(Server* server, replica::Lane lane, LoopStats* stats)
           }),
       tracking_(&pushes_, server, &server->replica().interest(), &limits_),
       permissions_(server, lane, &sessions_, &batches_, &pubsub_),
-      admission_(server, &limits_, &permissions_, stats),
+      versions_(&server->replica(), lane, &server->clock()),
+      admission_(server, &limits_, &permissions_, &versions_, stats),
       executor_(server, &limits_, stats, &transactions_, &pubsub_, &tracking_),
       waits_(server, &turn_, &sessions_, &executor_),
       reads_(server, lane, &turn_, &group_commit_, &sessions_, &waits_, &executor_, stats) {
@@ -152,6 +153,7 @@ bool Dispatcher::MayServe(Session* session) {
       break;
     case WaitsFor::kUsers:
       if (!permissions_.KnowsUsers() && !permissions_.has_no_answer()) return false;
+      if (versions_.waiting()) return false;
       break;
   }
   session->waits_for = WaitsFor::kNothing;
@@ -608,6 +610,7 @@ void Dispatcher::Answer(const Batches::Target& target, BatchOutcome outcome, std
 void Dispatcher::Handle(replica::ReadPermission permission) {
   BeginTurn();
   TakeLimits();
+  if (versions_.Handle(permission)) return;
   permissions_.Handle(permission);
   reads_.Handle(permission);
 }

@@ -188,6 +188,7 @@ class Dispatcher {
   PubSub pubsub_;
   Tracking tracking_;
   Permissions permissions_;
+  VersionGate versions_;
   Admission admission_;
   OpenTransactions transactions_;
   Executor executor_;

@@ -150,7 +150,7 @@ void Permissions::OnUsersKnown() {
 bool Permissions::Hold(const Session& session, const Command& command, Args args) {
   const commands::CommandSpec& spec = *command.spec;
   const bool is_plain_write = spec.handler.write != nullptr && spec.seal == nullptr &&
-                              commands::BlockingOf(spec) == nullptr &&
+                              spec.machine_version == 0 && commands::BlockingOf(spec) == nullptr &&
                               !OpenTransactions::IsOpen(session);
   if (!is_plain_write || !session.authenticated || server_->DiskNearlyFull()) return false;
   const replica::ReplicaInfo info = server_->replica().Info();

@@ -1,0 +1,69 @@
+// Keeps a new command out of the log while some member is too old to apply it. The version rises
+// only with an entry, so the gate commits an empty one before it refuses. I/O role.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "base/clock.h"
+#include "base/status.h"
+#include "commands/core/command_table.h"
+#include "commands/core/errors.h"
+#include "replica/state/replica.h"
+
+namespace metastore::server {
+
+inline Status NeedsUpgrade(std::string_view what, uint8_t version) {
+  return commands::errors::Custom("ERR '" + std::string(what) + "' needs state-machine version " +
+                                  std::to_string(version) + ": upgrade all members first");
+}
+
+class VersionGate {
+ public:
+  // The pointers outlive the object.
+  VersionGate(replica::Replica* replica, replica::Lane lane, const Clock* clock)
+      : replica_(replica), lane_(lane), clock_(clock) {}
+
+  // For a local command that proposes something, and otherwise through Check. kBusy: ask again when
+  // waiting() is false.
+  Status Require(std::string_view what, uint8_t version) {
+    if (version <= replica_->interest().machine_version()) return Status::Ok();
+    if (clock_->BootNs() < refuse_until_ns_) {
+      if (committed_) return NeedsUpgrade(what, version);
+      return commands::errors::Custom("CLUSTERDOWN no quorum; the command was not applied");
+    }
+    if (!waiting_) replica_->LogTime(lane_, kTicket);
+    waiting_ = true;
+    return Status(Code::kBusy);
+  }
+  Status Check(const Command& command) {
+    const commands::CommandSpec& spec = *command.spec;
+    if (spec.handler.read == nullptr && spec.handler.write == nullptr) return Status::Ok();
+    return Require(command.full_name, spec.machine_version);
+  }
+
+  bool waiting() const { return waiting_; }
+
+  // False: the answer is for someone else.
+  bool Handle(const replica::ReadPermission& answer) {
+    if (!answer.logs_time || answer.ticket != kTicket) return false;
+    waiting_ = false;
+    committed_ = answer.granted;
+    refuse_until_ns_ = clock_->BootNs() + kAnswerValidNs;
+    return true;
+  }
+
+ private:
+  static constexpr uint64_t kTicket = 0;  // Reads counts from 1
+  static constexpr int64_t kAnswerValidNs = 100'000'000;
+
+  replica::Replica* const replica_;
+  const replica::Lane lane_;
+  const Clock* const clock_;
+  bool waiting_ = false;
+  bool committed_ = false;
+  int64_t refuse_until_ns_ = 0;
+};
+
+}  // namespace metastore::server
