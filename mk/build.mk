@@ -8,6 +8,8 @@ LIBS := $(LAYERS:%=$(BUILD)/lib%.a)
 LINK_INPUTS = -Wl,--start-group $^ -Wl,--end-group
 PROTO_HEADERS := $(patsubst src/%.proto,$(BUILD)/%.pb.h,$(call files_in,src/*,*.proto))
 
+include mk/unity.mk
+
 .PHONY: all
 all: metaStore
 # PREBUILT names a binary to use instead of building one.
@@ -18,7 +20,7 @@ endif
 
 # See src/engine/blob_files.cc.
 $(BUILD)/metaStore: private override LDFLAGS += -Wl,--wrap=_ZN7rocksdb6crc32c6ExtendEjPKcm
-$(BUILD)/metaStore: $(patsubst src/%.cc,$(BUILD)/%.o,$(wildcard src/main/*.cc)) $(LIBS)
+$(BUILD)/metaStore: $(call objects,$(wildcard src/main/*.cc)) $(LIBS)
 	@echo "LINK $@"
 	@$(CXX) $(LDFLAGS) -o $@ $(LINK_INPUTS) $(or $(ROCKSDB_$(CONFIG)),$(ROCKSDB)) $(LDLIBS)
 
@@ -32,7 +34,7 @@ $(1).a: $(2) $(1).list
 	@rm -f $$@ && ar rcs $$@ $(2)
 endef
 .PHONY: FORCE
-objects_of = $(patsubst src/%.cc,$(BUILD)/%.o,$(wildcard src/$(1)/*.cc)) \
+objects_of = $(call objects,$(wildcard src/$(1)/*.cc)) \
 	$(patsubst src/%.proto,$(BUILD)/%.pb.o,$(wildcard src/$(1)/*.proto))
 $(foreach l,$(LAYERS),$(eval $(call library,$(BUILD)/lib$(l),$(call objects_of,$(l)))))
 

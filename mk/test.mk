@@ -28,6 +28,7 @@ test: test-deps
 client-tests:
 	+@$(AGAIN) fixtures-test
 	+@$(AGAIN) project-test
+	+@$(AGAIN) features-test
 	+@$(AGAIN) compat-test
 
 # Debian's interpreter, because it is the one that has python3-redis.
@@ -37,6 +38,16 @@ project-test: $(BUILD)/metaStore
 	$(PYTHON_TEST) tests/project/tools_test.py
 	$(PYTHON_TEST) tests/project/monitoring_test.py
 	$(PYTHON_TEST) tests/project/install_test.py
+
+# End-to-end tests, one file per feature. Those that need the current Redis or Valkey are skipped
+# where these cannot be installed.
+FEATURE_RUNS := $(patsubst tests/features/%_test.py,run-feature-%,$(wildcard tests/features/*_test.py))
+.PHONY: features-test $(FEATURE_RUNS)
+features-test: $(BUILD)/metaStore
+	+@$(AGAIN) -j1 build/peers/redis build/peers/valkey
+	+@$(AGAIN) --output-sync=target $(FEATURE_RUNS)
+$(FEATURE_RUNS): run-feature-%:
+	$(PYTHON_TEST) tests/features/$*_test.py
 
 # `make test` uses fixed seeds. This target and `make torture` use new ones, and print them.
 RANDOM_SEED = $(shell shuf -i 1-2000000000 -n 1)

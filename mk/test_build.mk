@@ -11,7 +11,7 @@ SUPPORT_OBJS := $(patsubst %.cc,$(BUILD)/%.o,$(wildcard tests/support/*.cc))
 $(eval $(call library,$(SUPPORT),$(SUPPORT_OBJS)))
 
 define test_binary
-$(BUILD)/tests/$(1)_test: $(patsubst %.cc,$(BUILD)/%.o,$(call files_in,tests/$(1),*.cc)) $(SUPPORT).a $(LIBS)
+$(BUILD)/tests/$(1)_test: $(call objects,$(call files_in,tests/$(1),*.cc)) $(SUPPORT).a $(LIBS)
 	@echo "LINK $$@"
 	@$(CXX) $(LDFLAGS) $(TEST_LDFLAGS) -o $$@ $$(LINK_INPUTS) -lgmock -lgtest -lgtest_main -lhiredis $(ROCKSDB) $(LDLIBS)
 endef

@@ -1,0 +1,102 @@
+#!/usr/bin/env python3
+"""Groups the C++ files of each folder into translation units, and prints make variables for them.
+
+Usage: unity.py BUILD_DIRECTORY SOURCE...
+
+Most compile time goes into headers, which a unit parses once. Each file's private names get a
+suffix by #define. Files whose private names cannot be renamed, and would clash, go into different
+units. The analysis relies on clang-format's layout. If it misses a clash, the unit fails to compile
+and mk/unity.mk compiles its files one by one.
+"""
+
+import itertools
+import re
+import sys
+from pathlib import Path
+
+MAX_FILES = 12
+
+COMMENT_OR_LITERAL = re.compile(
+    r'''//[^\n]*|/\*.*?\*/|\bR"(\w*)\(.*?\)\1"|"(?:\\.|[^"\\\n])*"|(?<!\w)'(?:\\.|[^'\\\n])+\'''',
+    re.S)
+ANONYMOUS_NAMESPACE = re.compile(r"^namespace \{$(.*?)^\}  // namespace$", re.S | re.M)
+TYPE = re.compile(r"(?:class|struct|union|enum class|enum|namespace) (\w+)")
+FUNCTION_OR_VARIABLE = re.compile(r"[\w:*& ]+[ *&](\w+) ?[(\[={;]")
+FOUND_BY_NAME = {"PrintTo"}  # GoogleTest looks these up
+
+
+def declared_name(line: str) -> str:
+    """Of a declaration at namespace scope; empty for any other line."""
+    line = re.sub(r"^\[\[.*?\]\] ", "", line)
+    if not re.match(r"[\w:]", line) or re.match(r"using namespace|template|.*\boperator\b", line):
+        return ""
+    while (shorter := re.sub(r"<[^<>]*>", "", line)) != line:
+        line = shorter
+    match = TYPE.match(line) or FUNCTION_OR_VARIABLE.match(line)
+    return match[1] if match else ""
+
+
+class Source:
+    def __init__(self, path: Path) -> None:
+        text = path.read_text()
+        code = COMMENT_OR_LITERAL.sub(lambda m: m[0] if m[0] == "// namespace" else "", text)
+        self.path = path
+        self.includes = re.findall(r"^#include \S+", text, re.M)
+        self.alone = re.search(r"^#(?!include)|^extern |^int main\(", code, re.M) is not None
+        self.directives = set(re.findall(r"^using namespace (?!std)\S+", code, re.M))
+        self.imports = {m[1] or m[2]: m[0] for m in re.finditer(
+            r"^using [\w:]*::(\w+);|^namespace (\w+) = .*", code, re.M)}
+        private = {declared_name(line) for body in ANONYMOUS_NAMESPACE.findall(code)
+                   for line in body.splitlines()} - {""} - self.imports.keys()
+        self.pinned = private & (FOUND_BY_NAME | set(
+            re.findall(r"(?:\.|->|::|TEST_[FP]\(|TYPED_TEST\()(\w+)", code)) | set(
+            re.findall(r"(\w+)\([^;{]*\boverride\b", code)))
+        self.renamed = private - self.pinned
+        self.used = set(re.findall(r"(?<![\w.])(?<!->)(?<!::)\w+", code)) - self.renamed
+
+    def disturbs(self, other: "Source") -> bool:
+        return (self.alone or self.directives != other.directives or bool(self.pinned & other.used)
+                or any(other.imports.get(name, line) != line
+                       for name, line in self.imports.items()))
+
+
+def group(sources: list[Source]) -> list[list[Source]]:
+    units: list[list[Source]] = []
+    for source in sources:
+        for unit in units:
+            if len(unit) < MAX_FILES and not any(
+                    source.disturbs(other) or other.disturbs(source) for other in unit):
+                unit.append(source)
+                break
+        else:
+            units.append([source])
+    return [unit for unit in units if len(unit) > 1]
+
+
+def unit_text(unit: list[Source]) -> str:
+    # All headers come first, so that no #define reaches them.
+    lines = list(dict.fromkeys(line for source in unit for line in source.includes))
+    for number, source in enumerate(unit):
+        lines += [f"#define {name} {name}_{number}" for name in sorted(source.renamed)]
+        lines += [f'#include "{source.path}"']
+        lines += [f"#undef {name}" for name in sorted(source.renamed)]
+    return "\n".join(lines) + "\n"
+
+
+def main() -> None:
+    build, *paths = map(Path, sys.argv[1:])
+    paths.sort(key=lambda path: (path.parent, path.name))
+    for folder, files in itertools.groupby(paths, lambda path: path.parent):
+        for unit in group([Source(path) for path in files]):
+            out = build / str(folder).removeprefix("src/") / f"{unit[0].path.stem}.unit.cc"
+            text = unit_text(unit)
+            if not out.exists() or out.read_text() != text:
+                out.parent.mkdir(parents=True, exist_ok=True)
+                out.write_text(text)
+            for source in unit:
+                print(f"UNIT_{source.path} := {out.with_suffix('.o')}")
+            print(f"FILES_{out.with_suffix('.o')} :=", *(source.path for source in unit))
+
+
+if __name__ == "__main__":
+    main()
