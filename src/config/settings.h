@@ -122,6 +122,15 @@ struct Settings {
   int64_t command_memory_bytes = 0;
   bool active_expire = false;
 
+  // Scheduled backups and the log archive.
+  std::string backup_dir;  // empty: neither
+  int64_t backup_interval_s = 0;
+  int64_t backup_keep = 0;
+  int64_t backup_bytes_per_s = 0;
+  bool log_archive = false;
+  int64_t log_archive_interval_ms = 0;
+  int64_t log_archive_backlog_bytes = 0;
+
   // Scripts.
   int64_t script_steps = 0;
   int64_t script_memory_bytes = 0;

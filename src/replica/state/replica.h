@@ -220,6 +220,17 @@ struct BackupInfo {
   bool last_failed = false;
   int64_t stored_ms = 0;  // when the one on disk was made, also by an earlier run; 0: there is none
   uint64_t changes_since = 0;  // applied writes that changed data, since last_ms
+  uint64_t held_bytes = 0;     // disk space that removing the one on disk would free
+
+  // Downloads, scheduled backups and the log archive.
+  uint64_t downloads = 0;    // in progress
+  int64_t scheduled_ms = 0;  // when the newest backup in backup-dir was taken; 0: there is none
+  uint64_t scheduled_copied_bytes = 0;  // since the start
+  bool scheduled_failed = false;
+  bool archives_log = false;
+  bool archive_failed = false;
+  raft::Index archived_index = 0;
+  std::vector<Alarm> alarms;
 };
 
 class Replica {
@@ -260,6 +271,9 @@ class Replica {
   virtual bool StartBackup() = 0;
   // The same, and the answer as a batch of one command when it is ready.
   virtual void SubmitBackup(Lane lane, uint64_t ticket) = 0;
+  // ARCHIVE BEGIN and ARCHIVE NEXT, answered the same way. The download ends when `owner` expires.
+  virtual void BeginDownload(Lane, uint64_t /*ticket*/, std::weak_ptr<const void> /*owner*/) {}
+  virtual void ContinueDownload(Lane, uint64_t /*ticket*/, std::weak_ptr<const void> /*owner*/) {}
 
   // At the end of each turn of the loop: has done what it has submitted and requested. `is_idle`:
   // the loop has nothing else to do; then this thread does what is brief, a sync among it.

@@ -76,6 +76,8 @@ class Session {
   std::unique_ptr<Transaction> transaction;
   // While its client waits for a key (blocked.h).
   std::unique_ptr<Waiter> waiter;
+  // Set by ARCHIVE BEGIN. The replica watches it through a weak pointer.
+  std::shared_ptr<const void> download;
   ReplyMode reply_mode = ReplyMode::kOn;
   // Replies that are due are sent, then the connection is closed; nothing further is read.
   Published<bool> close_after_reply{false};
