@@ -149,6 +149,7 @@ void TxnImpl::Attach(const Database* database) {
     now_ms_ = applied->now_ms;
   }
   expiry_offset_ms_ = ReadEntrySettings(*this).expiry_offset_ms;
+  last_revision_ = committed_revision_ = ReadRevision(*this, kRevisionKey);
   std::unique_ptr<Iterator> it =
       database->NewIterator(nullptr, Family::kSystem, kCountsPrefix, PrefixEnd(kCountsPrefix));
   for (it->Seek(kCountsPrefix); it->Valid(); it->Next()) {
@@ -328,8 +329,9 @@ void TxnImpl::SetSavePoint() {
   for (Overlay& overlay : overlays_) overlay.KeepReplaced();
   pages_.SetSavePoint();
   if (save_points_.empty()) replaced_counts_.clear();
-  save_points_.push_back({digest_.value(), events_.size(), bytes_, databases_, databases_changed_,
-                          any_counts_changed_, replaced_counts_.size(), removals_.size()});
+  save_points_.push_back({digest_.value(), last_revision_, events_.size(), bytes_, databases_,
+                          databases_changed_, any_counts_changed_, replaced_counts_.size(),
+                          removals_.size()});
 }
 
 void TxnImpl::RollbackToSavePoint() {
@@ -342,6 +344,7 @@ void TxnImpl::RollbackToSavePoint() {
   pages_.RollbackToSavePoint();
   sought_.Clear();
   digest_.Restore(saved.digest);
+  last_revision_ = saved.revision;
   events_.Truncate(saved.events);
   removals_.resize(saved.removals);
   bytes_ = saved.bytes;
@@ -436,6 +439,11 @@ void TxnImpl::Build(rocksdb::WriteBatch* batch, uint64_t number) {
     check(batch->Put(system, ToSlice(kDatabasesKey), value));
     follow(kDatabasesKey, value);
   }
+  if (last_revision_ != committed_revision_) {
+    const std::string value = EncodeRevision(last_revision_);
+    check(batch->Put(system, ToSlice(kRevisionKey), value));
+    follow(kRevisionKey, value);
+  }
   if (!any_counts_changed_) return;
   for (int i = 0; i < 256; ++i) {
     if (!counts_changed_[i]) continue;
@@ -456,6 +464,7 @@ void TxnImpl::Clear() {
     std::vector<Overlay::Place>().swap(order_);
     std::vector<std::string_view>().swap(meta_keys_);
   }
+  committed_revision_ = last_revision_;
   databases_changed_ = false;
   if (any_counts_changed_) counts_changed_ = {};
   any_counts_changed_ = false;

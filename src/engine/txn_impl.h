@@ -100,10 +100,12 @@ class TxnImpl final : public Txn {
   std::array<bool, 256> counts_changed_{};
   bool any_counts_changed_ = false;
   int64_t bytes_ = 0;
+  uint64_t committed_revision_ = kFirstRevision;
 
   // What is no write of an overlay, as it was.
   struct Saved {
     uint64_t digest;
+    uint64_t revision;
     size_t events;
     int64_t bytes;
     DatabaseMap databases;

@@ -19,6 +19,7 @@
 #include "types/core/conversion.h"
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"
+#include "types/core/revision.h"
 #include "types/core/watch.h"
 #include "types/hash.h"
 #include "types/list.h"
@@ -100,6 +101,7 @@ class StateCheck {
   Findings* const findings_;
   engine::Applied applied_;
   uint64_t membership_index_ = 0;
+  uint64_t last_revision_ = engine::kFirstRevision;
   engine::DatabaseMap databases_;
   std::array<Use, 256> use_{};
   std::array<engine::KeyCounts, 256> stored_{}, found_{};
@@ -198,6 +200,13 @@ void StateCheck::CheckSystem(std::string_view key, std::string_view value,
         bad("the entry settings do not decode");
       }
       return;
+    case 'l':
+      if (rest.size() > 1 || value.size() != sizeof(uint64_t)) {
+        return bad("the revision " + Printable(key) + " does not decode");
+      }
+      if (rest.empty()) last_revision_ = ReadBig64(value.data());
+      if (ReadBig64(value.data()) > last_revision_) bad("a database has a future revision");
+      return;
     case 'w':
       if (!types::IsJournalRecord(key, value)) bad("the journal of removals does not decode");
       return;
@@ -267,7 +276,12 @@ void StateCheck::CheckMeta(std::string_view key, std::string_view value) {
     return findings_->Add("record",
                           KeyName(prefix, user_key) + " has a record that does not decode");
   }
-  if (header->version == 0 || engine::EntryOf(header->version) > applied_.index) {
+  if (types::HasRevision(*header)) {
+    if (types::WrittenRevision(*header) > last_revision_) {
+      findings_->Add("record", KeyName(prefix, user_key) + " has a revision above the latest, " +
+                                   std::to_string(last_revision_));
+    }
+  } else if (header->version == 0 || engine::EntryOf(header->version) > applied_.index) {
     findings_->Add("record", KeyName(prefix, user_key) + " was written by entry " +
                                  std::to_string(engine::EntryOf(header->version)) +
                                  ", and the last entry applied is " +

@@ -180,6 +180,8 @@ struct CommandSpec {
   // it cannot run.
   Result<std::vector<std::string>> (*seal)(Args args) = nullptr;
   uint8_t machine_version = 0;  // see Since
+  // Set for ONCE, IFREV and IFLOCK: another command may start at this argument (prefix.h).
+  uint8_t inner_at = 0;
 };
 
 // Marks a command that came with a state-machine version. It stays out of the log until all members

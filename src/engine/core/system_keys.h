@@ -9,8 +9,10 @@
 //   function    := 'g' name         value := bytes (src/types/script_store)
 //   settings    := 'k'              value := version:u8 expiry_offset_ms:varint memory:varint
 //                                            history_id:be64
+//   revisions   := 'l' [db:u8]      value := revision:be64 (src/types/core/revision.h)
 //   databases   := 'm'              value := prefix:u8 × 16
 //   counts      := 'n' prefix:u8    value := keys:varint expiring:varint spread:varint
+//   ONCE tokens := 'o' [chunk:be64] value := bytes (src/coordination/token_store.h)
 //   script      := 'p' sha1:20      value := order:be64 (0: it was loaded, and stays)
 //   source      := 'q' sha1:20      value := bytes
 //   script order := 'r' order:be64  value := sha1:20
@@ -37,6 +39,7 @@ namespace metastore::engine {
 
 inline constexpr std::string_view kAppliedKey = "a";
 inline constexpr std::string_view kEntrySettingsKey = "k";
+inline constexpr std::string_view kRevisionKey = "l";
 inline constexpr std::string_view kDatabasesKey = "m";
 inline constexpr std::string_view kMembershipKey = "v";
 inline constexpr std::string_view kTopologyKey = "t";
@@ -48,6 +51,7 @@ inline constexpr std::string_view kDeadDatabasePrefix = "d";
 inline constexpr std::string_view kLibraryPrefix = "f";
 inline constexpr std::string_view kFunctionPrefix = "g";
 inline constexpr std::string_view kCountsPrefix = "n";
+inline constexpr std::string_view kTokensPrefix = "o";
 inline constexpr std::string_view kScriptPrefix = "p";
 inline constexpr std::string_view kScriptSourcePrefix = "q";
 inline constexpr std::string_view kScriptOrderPrefix = "r";
@@ -145,6 +149,21 @@ inline EntrySettings ReadEntrySettings(const View& view) {
   const std::optional<EntrySettings> settings = DecodeEntrySettings(value);
   CHECK_MSG(settings.has_value(), "the stored entry settings are damaged");
   return *settings;
+}
+
+// The revision of all keys that were last written before state machine 9.
+inline constexpr uint64_t kFirstRevision = 1;
+
+inline std::string EncodeRevision(uint64_t revision) {
+  std::string value;
+  PutBig64(&value, revision);
+  return value;
+}
+inline uint64_t ReadRevision(const View& view, std::string_view key) {
+  std::string value;
+  if (!view.Get(Family::kSystem, key, &value)) return kFirstRevision;
+  CHECK_MSG(value.size() == sizeof(uint64_t), "a stored revision is damaged");
+  return ReadBig64(value.data());
 }
 
 inline std::string EncodeDatabases(const DatabaseMap& map) {

@@ -97,6 +97,13 @@ class Txn : public View {
   // Modification indexes and collection ids are made of it.
   virtual uint64_t NewVersion() = 0;
 
+  // The counter of types/core/revision.h.
+  uint64_t NewRevision() { return ++last_revision_; }
+  uint64_t last_revision() const { return last_revision_; }
+  void RaiseRevision(uint64_t minimum) {
+    if (minimum > last_revision_) last_revision_ = minimum;
+  }
+
   virtual Random& random() = 0;
 
   // Of every Put, Delete and DeleteDeadRange. The state machine keeps it with the applied index.
@@ -116,6 +123,7 @@ class Txn : public View {
  protected:
   virtual size_t StoreEdit(const PageId& id, const PageEdit& edit) = 0;
 
+  uint64_t last_revision_ = kFirstRevision;
   EffectDigest digest_;
   EntryWeight weight_;
   Events events_;

@@ -42,6 +42,7 @@ void BusyKeys::Add(const Item& item, commands::CommandFinder find_command) {
     case ItemKind::kRead:
     case ItemKind::kReclaim:
     case ItemKind::kConvert:
+    case ItemKind::kSweep:
     case ItemKind::kTopology:
       return;
     case ItemKind::kExpire:

@@ -37,6 +37,7 @@ enum class ItemKind : uint8_t {
   kTransaction = 5,
   kTopology = 6,  // where a node serves clients, or who leads and who is there (topology.h)
   kConvert = 7,   // a step of types/core/conversion.h; from state machine 5
+  kSweep = 14,    // removes expired ONCE tokens, locks and lock waiters; from state machine 9
 };
 
 // A key that a transaction depends on.

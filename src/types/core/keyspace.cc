@@ -11,6 +11,7 @@
 #include "engine/core/system_keys.h"
 #include "types/core/conversion.h"
 #include "types/core/keyspace_rows.h"
+#include "types/core/revision.h"
 #include "types/core/watch.h"
 #include "types/tree/whole_trees.h"
 
@@ -25,8 +26,8 @@ using engine::View;
 //   key      := prefix:u8 hash:be64 user_key      prefix: physical, see DatabaseMap
 //   hash     := slot:14 bits, top 50 bits of XXH3_64(user_key)
 //   record   := flags:u8 [deadline_ms:varint] [field_deadline_ms:varint] version:varint payload
-//   flags    := bits 0-3 type, bit 4 has a deadline, bits 5-6 string form, bit 7 has a field
-//               deadline (hashes only)
+//   flags    := bits 0-2 type, bit 3 the version is a revision, bit 4 has a deadline, bits 5-6
+//               string form, bit 7 has a field deadline (hashes only)
 //   payload  := see string_value.h and collection.h
 //
 // Family::kIndex
@@ -36,7 +37,8 @@ using engine::View;
 // The prefix stands before the deadline so that flushing a database leaves one range to remove.
 namespace {
 
-constexpr uint8_t kTypeMask = 0x0f;
+constexpr uint8_t kTypeMask = 0x07;
+constexpr uint8_t kHasRevision = 0x08;
 constexpr uint8_t kHasDeadline = 0x10;
 constexpr int kFormShift = 5;
 constexpr uint8_t kFormMask = 0x03;
@@ -103,6 +105,7 @@ std::string Record::Encode(const Header& header, std::string_view payload) {
   bytes.reserve(1 + 10 + 10 + payload.size());
   uint8_t flags = static_cast<uint8_t>(static_cast<uint8_t>(header.type) |
                                        static_cast<uint8_t>(header.form) << kFormShift);
+  if (HasRevision(header)) flags |= kHasRevision;
   if (header.deadline_ms) flags |= kHasDeadline;
   if (header.field_deadline_ms) flags |= kHasFieldDeadline;
   bytes.push_back(static_cast<char>(flags));
@@ -114,7 +117,7 @@ std::string Record::Encode(const Header& header, std::string_view payload) {
     CHECK_GT(*header.field_deadline_ms, 0);
     PutVarint(&bytes, static_cast<uint64_t>(*header.field_deadline_ms));
   }
-  PutVarint(&bytes, header.version);
+  PutVarint(&bytes, header.version & ~kRevisionBit);
   bytes.append(payload);
   return bytes;
 }
@@ -134,7 +137,8 @@ std::optional<Header> Record::ParseHeader(std::string_view* bytes) {
       (header.type != Type::kHash || !TakeDeadline(bytes, &header.field_deadline_ms))) {
     return std::nullopt;
   }
-  if (!TakeVarint(bytes, &header.version)) return std::nullopt;
+  if (!TakeVarint(bytes, &header.version) || HasRevision(header)) return std::nullopt;
+  if (flags & kHasRevision) header.version |= kRevisionBit;
   return header;
 }
 
@@ -245,7 +249,9 @@ void WritableKey::Put(const Header& header, std::string_view payload) {
   const uint64_t id = Record::CollectionId(header, payload);
   if (collection_id_ != 0 && collection_id_ != id) Bury(txn_, collection_id_, type_, layout_);
   Header stored = header;
-  stored.version = txn_.NewVersion();
+  stored.version = txn_.machine_version() >= engine::kCoordination
+                       ? kRevisionBit | txn_.NewRevision()
+                       : txn_.NewVersion();
   // `payload` may point into found_, which therefore stays.
   txn_.Put(Family::kMeta, meta_key_, Record::Encode(stored, payload));
   const bool is_new = !exists_;
@@ -348,6 +354,10 @@ void SwapDatabases(Txn& txn, int a, int b) {
   engine::DatabaseMap map = txn.databases();
   std::swap(map.prefix[a], map.prefix[b]);
   txn.SetDatabases(map);
+  if (txn.machine_version() >= engine::kCoordination && a != b) {
+    txn.NewRevision();
+    for (int db : {a, b}) ReviseDatabase(txn, db);
+  }
   for (int db : {a, b}) txn.events().TouchDatabase(db);
 }
 
