@@ -78,8 +78,7 @@ def trims() -> None:
                             ("ZADD zset {next} {last}", f"ZREMRANGEBYRANK zset 1 {half}"),
                             ("RPUSH list x , RPUSH list {value}", "LREM list 0 x")):
         with servers.Servers("scale-", ROOT / "build") as running:
-            budget = "1gb" if command.startswith("LREM") else "16mb"
-            driver = Driver(running.metastore(1, extra=["--command-memory", budget]))
+            driver = Driver(running.metastore(1, extra=["--command-memory", "16mb"]))
             driver.run(fill(filler, ELEMENTS))
             measure.wait_until_idle(driver.pids)
             print("longest waits in ms:", longest_waits(driver.port, command))

@@ -17,6 +17,7 @@ using engine::Family;
 namespace {
 
 constexpr uint8_t kCounted = 0x02;
+constexpr uint8_t kFiltered = 0x04;
 // An edit so near to an end moves the elements between, and the list stays dense.
 constexpr uint64_t kMaxShift = 128;
 // An index so near to an end of a counted list is walked to.
@@ -37,6 +38,7 @@ bool ShouldRebuild(const CollectionHeader& header, uint64_t removed) {
 }
 
 bool IsCounted(const CollectionHeader& header) { return (header.traits & kCounted) != 0; }
+bool IsFiltered(const CollectionHeader& header) { return (header.traits & kFiltered) != 0; }
 
 std::string RowName(uint64_t position) {
   std::string name;
@@ -114,7 +116,8 @@ Ranked::Cursor ListRows::CursorAt(uint64_t index) const {
 bool ListRows::At(uint64_t index, std::string* element) const {
   if (index >= header_.count) return false;
   if (header_.paged) {
-    element->assign(Tree(view_, header_.id, TreeKind::kElements).At(index).value());
+    element->assign(
+        ListTree(view_, header_.id, header_.count, IsFiltered(header_)).At(index).value());
     return true;
   }
   uint64_t position = ends_.head + index * kListStep;
@@ -137,14 +140,18 @@ void ListRows::ForEach(uint64_t start, uint64_t limit, bool reverse,
   if (start >= header_.count) return;
   limit = std::min(limit, reverse ? start + 1 : header_.count - start);
   if (limit == 0) return;
-  const auto walk = [&](auto cursor) {
-    for (;; reverse ? cursor.Prev() : cursor.Next()) {
+  const auto walk = [&](auto cursor, const auto& step) {
+    for (;; step(cursor)) {
       CHECK_MSG(cursor.Valid(), "a row of a list is missing");
       if (!visit(cursor.value()) || --limit == 0) return;
     }
   };
-  header_.paged ? walk(Tree(view_, header_.id, TreeKind::kElements).At(start))
-                : walk(CursorAt(start));
+  if (header_.paged) {
+    const ListTree tree(view_, header_.id, header_.count, IsFiltered(header_));
+    walk(tree.At(start), [&](TreeCursor& cursor) { tree.Step(&cursor, reverse); });
+  } else {
+    walk(CursorAt(start), [&](Ranked::Cursor& cursor) { reverse ? cursor.Prev() : cursor.Next(); });
+  }
 }
 
 List::List(const engine::View& view, Record record) : view_(&view), record_(std::move(record)) {
@@ -209,6 +216,12 @@ Result<WritableList> WritableList::Open(engine::Txn& txn, int db, std::string_vi
 
 bool WritableList::counted() const { return IsCounted(header()); }
 
+WritableListTree WritableList::tree() {
+  WritableListTree tree(txn(), header().id, size(), IsFiltered(header()));
+  if (!tree.has_filters()) header().traits = 0;
+  return tree;
+}
+
 WritableRanked WritableList::ranked() const {
   return WritableRanked(txn(), Family::kData, header().id, RowName(ends_.head),
                         RowName(ends_.tail));
@@ -269,7 +282,7 @@ void WritableList::Push(std::string_view element, bool front) {
 std::string WritableList::Pop(bool front) {
   std::string element;
   if (header().paged) {
-    tree().TakeAt(front ? 0 : size() - 1, nullptr, &element);
+    element = tree().Pop(front);
     --header().count;
     return element;
   }
@@ -287,8 +300,7 @@ void WritableList::Trim(uint64_t start, uint64_t count) {
     packed_.erase(packed_.begin(), packed_.begin() + static_cast<ptrdiff_t>(start));
     packed_.resize(count);
   } else if (header().paged) {
-    tree().EraseRanks(start + count, size());
-    tree().EraseRanks(0, start);
+    tree().Trim(start, count);
   } else if (ShouldRebuild(header(), removed)) {
     std::vector<std::string> kept;
     MemoryBudget::Require(count * MemoryBudget::kElementBytes);
@@ -355,7 +367,7 @@ void WritableList::Set(uint64_t index, std::string_view element) {
   if (!spread()) {
     packed_[index] = element;
   } else if (header().paged) {
-    tree().SetAt(index, element);
+    tree().Set(index, element);
   } else if (counted()) {
     const uint64_t position = PositionOf(rows().CursorAt(index));
     ranked().Replace(RowName(position), element);
@@ -367,7 +379,7 @@ void WritableList::Set(uint64_t index, std::string_view element) {
 void WritableList::Insert(uint64_t index, std::string_view element) {
   CHECK_LE(index, size());
   if (header().paged) {
-    tree().InsertAt(index, element);
+    tree().Insert(index, element);
     return Added(element);
   }
   if (index == 0 || index == size()) return Push(element, index == 0);
@@ -487,7 +499,9 @@ void WritableList::MakeRoom(uint64_t position) {
 
 uint64_t WritableList::Remove(std::string_view element, uint64_t limit, bool reverse) {
   if (header().paged) {
-    const uint64_t removed = tree().EraseEqual(element, limit, reverse);
+    WritableListTree list = tree();
+    const uint64_t removed = list.Remove(element, limit, reverse);
+    if (list.has_filters()) header().traits |= kFiltered;
     header().count -= removed;
     return removed;
   }
@@ -614,7 +628,7 @@ void WritableList::Save() {
     uint64_t rank = 0;
     auto owned = owned_.begin();
     for (std::string_view element : packed_) {
-      header().paged ? tree().InsertAt(rank++, element) : PutRow(position, element);
+      header().paged ? tree().Insert(rank++, element) : PutRow(position, element);
       position += kListStep;
       // The elements of a rebuilt list are freed one by one, so that it is not held twice.
       if (owned != owned_.end() && owned->data() == element.data()) std::string().swap(*owned++);
@@ -650,10 +664,10 @@ Status CheckList(const engine::View& view, const CollectionHeader& header, std::
     return Status::Ok();
   }
   if (header.paged) {
-    elements = Tree(view, header.id, TreeKind::kElements).size();
-    if (header.traits == 0 && rest.empty() && elements == header.count) return Status::Ok();
-    return Status::Corruption(std::to_string(elements) + " rows, and its record says " +
-                              std::to_string(header.count));
+    if ((header.traits & ~kFiltered) != 0 || !rest.empty()) {
+      return Status::Corruption("a record that does not decode");
+    }
+    return ListTree::Check(view, header.id, header.count, IsFiltered(header));
   }
   ListEnds ends;
   if ((header.traits & ~kCounted) != 0 || !ParseEnds(header, rest, &ends) ||

@@ -1,4 +1,4 @@
-// Lists. A paged list is a Tree without keys, and its record has no rest.
+// Lists. A paged list is a ListTree, and its record has no rest.
 //
 // An unpaged one (types/core/rows.h) has a row for each element, in the order of their positions:
 // numbers that begin in the middle of their range and leave room between neighbours. While it is
@@ -9,7 +9,7 @@
 //   packed rest := element:bytes × count
 //   spread rest := head:be64 [tail:be64]         positions of the ends; the tail's when counted
 //   row         := position:be64 → element       Ranked's, in Family::kData
-//   traits      := bit 1 counted
+//   traits      := bit 1 counted, bit 2 may have filters
 #pragma once
 
 #include <cstdint>
@@ -24,7 +24,7 @@
 #include "types/core/collection.h"
 #include "types/core/encoding.h"
 #include "types/core/ranked.h"
-#include "types/tree/writable_tree.h"
+#include "types/tree/list_tree.h"
 
 namespace metastore::types {
 
@@ -125,7 +125,7 @@ class WritableList {
   engine::Txn& txn() const { return collection_.txn(); }
   ListRows rows() const { return ListRows(txn(), header(), ends_); }
   WritableRanked ranked() const;
-  WritableTree tree() const { return {txn(), header().id, TreeKind::kElements}; }
+  WritableListTree tree();
 
   void Push(std::string_view element, bool front);
   std::string Pop(bool front);

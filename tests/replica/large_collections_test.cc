@@ -231,16 +231,52 @@ TEST(LargeCollectionTest, RepeatedLongTrimsLeaveNoMoreBehindWithoutTheBackground
   EXPECT_EQ(node.Findings(), "");
 }
 
-TEST(LargeCollectionTest, AScatteredLRemAddsNoPagesAndIsRolledBackBeyondTheBudget) {
+TEST(LargeCollectionTest, AScatteredLRemNeedsNeitherMemoryNorDiskSpace) {
   const TestNode node;
-  node.Repeat("RPUSH k x #" + std::string(150, 'p'), 0, 30'000);
+  const std::string padding(150, 'p');
+  node.Repeat("RPUSH k x" + padding + " #", 0, 60'000);
   const size_t pages = node.DataRows();
-  EXPECT_THAT(node.Run("LREM k 0 x"), StartsWith("-OOM"));
-  for (const char* line : {"LREM k -10000 x", "LREM k 10000 x", "LREM k 0 x"}) {
-    EXPECT_EQ(node.Run(line), ":10000\r\n");
-    EXPECT_LE(node.DataRows(), pages);
+  EXPECT_EQ(node.Apply(node.NextEntry("LREM k 0 x" + padding)), ":60000\r\n");
+  EXPECT_LT(node.store->txn().weight().bytes(), 100'000u);
+  node.machine->Commit();
+  EXPECT_LE(node.DataRows(), pages);
+  for (int round = 0; round < 2; ++round) {
+    EXPECT_EQ(node.Run("LLEN k;LINDEX k 34567"), ":60000\r\n$5\r\n34567\r\n");
+    EXPECT_EQ(node.Findings(), "");
+    node.ReclaimAll();
   }
-  EXPECT_EQ(node.Findings(), "");
+  EXPECT_LT(node.DataRows(), pages / 5);
+}
+
+TEST(LargeCollectionTest, ClientsNeverSeeTheRowsThatLRemHasHidden) {
+  const TestNode node, old(types::kUnpagedVersion);
+  const auto both = [&](const std::string& line) { return node.Run(line) == old.Run(line); };
+  Random random(test::Seed());
+  const auto below = [&](uint64_t end) { return to_string(random.Uniform(end)); };
+  for (int round = 0; round < 12; ++round) {
+    std::string fill = "LTRIM k 0 1999;RPUSH k";
+    for (int i = 0; i < 6000; ++i) fill += " " + below(4);
+    ASSERT_TRUE(both(fill + ";LREM k " + (round % 2 == 0 ? "0 " : "-1200 ") + below(4)));
+    ASSERT_TRUE(types::NeedsReclaim(node.store->txn()));
+    for (int step = 0; step < 30; ++step) {
+      const std::string value = " " + below(4), index = below(3000);
+      std::string sets = "LLEN k";  // these split filters beyond their limit
+      for (int i = 0; i < 20; ++i) sets += ";LSET k -" + below(3000) + value;
+      const std::string lines[] = {"LREM k " + below(800) + value,
+                                   "LREM k -" + below(800) + value,
+                                   "LPUSH k" + value + ";RPUSH k" + value,
+                                   "LPOP k 300;RPOP k 3;LMOVE k k RIGHT LEFT",
+                                   "LSET k " + index + " p;LINSERT k AFTER p" + value,
+                                   "LTRIM k " + below(50) + " -1" + below(50),
+                                   "COPY k copy;RENAME copy k",
+                                   "LINDEX k " + index + ";LPOS k" + value + " RANK -9",
+                                   sets};
+      const std::string& line = lines[random.Uniform(std::size(lines))];
+      ASSERT_TRUE(both(line + ";LRANGE k 0 -1")) << line;
+      if (random.Uniform(20) == 0) node.Run("", ItemKind::kReclaim);
+    }
+    ASSERT_EQ(node.Findings(), "");
+  }
 }
 
 TEST(ConversionTest, ClientsSeeNoDifferenceWhileOldCollectionsAreConverted) {

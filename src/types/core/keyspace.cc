@@ -75,10 +75,12 @@ std::span<const TreeKind> TreesOf(Type type) {
   static constexpr TreeKind kOfZset[] = {TreeKind::kElements, TreeKind::kScores};
   static constexpr TreeKind kOfHash[] = {TreeKind::kElements, TreeKind::kDeadlines};
   static constexpr TreeKind kOfStream[] = {TreeKind::kElements, TreeKind::kGroups};
+  static constexpr TreeKind kOfList[] = {TreeKind::kElements, TreeKind::kFilters};
   static constexpr TreeKind kOfOthers[] = {TreeKind::kElements};
   if (type == Type::kZset) return kOfZset;
   if (type == Type::kHash) return kOfHash;
   if (type == Type::kStream) return kOfStream;
+  if (type == Type::kList) return kOfList;
   return kOfOthers;
 }
 

@@ -24,6 +24,7 @@ enum class TreeKind : uint8_t {
   kScores = 1,     // a sorted set's members in score order
   kDeadlines = 2,  // a hash's fields in expiry order
   kGroups = 3,     // a stream's groups, consumers and pending entries
+  kFilters = 4,    // a list's hidden rows (list_tree.h)
 };
 
 // Constants of the state machine.

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "engine/core/system_keys.h"
+#include "types/tree/list_tree.h"
 #include "types/tree/writable_tree.h"
 
 namespace metastore::types {
@@ -136,10 +137,10 @@ void CopyTrees(engine::Txn& txn, uint64_t from, uint64_t to, TreeKinds kinds) {
   for (const TreeKind kind : kinds) {
     if (txn.GetPage(RootOf(from, kind)) != nullptr) CopySubtree(txn, RootOf(from, kind), to);
   }
-  // The copy of a sorted set has the same stale members, which only the sweep removes.
+  // The copy has the same stale members or hidden rows, which only the sweep removes.
   for (const PageId& id : DetachedOf(txn, from)) {
-    if (KindOf(id) != TreeKind::kScores) continue;
-    CopySubtree(txn, id, to);
+    if (KindOf(id) != TreeKind::kScores && KindOf(id) != TreeKind::kFilters) continue;
+    if (KindOf(id) == TreeKind::kScores) CopySubtree(txn, id, to);
     WritableTree(txn, to, KindOf(id)).Detach(id.number);
   }
 }
@@ -177,6 +178,7 @@ void SweepDetached(engine::Txn& txn, const VisitDetached& on_score) {
   for (uint64_t work = 0; work < kSweepRows && detached.size() > 0; ++work) {
     detached.TakeAt(detached.Rank(start) % detached.size(), &key, nullptr);
     const PageId id = DecodeId(key);
+    if (KindOf(id) == TreeKind::kFilters) return WritableListTree::Sweep(txn, id.collection);
     const PageRef page = txn.GetPage(id);
     CHECK_MSG(page != nullptr, "a detached page is missing");
     WritableTree tree(txn, id.collection, KindOf(id));
@@ -221,7 +223,9 @@ Status CheckTrees(const engine::View& view, uint64_t collection, TreeKinds kinds
     if (view.GetPage(root) != nullptr) RETURN_IF_ERROR(check.Run(root));
   }
   if (collection != kDetachedId) {
-    for (const PageId& id : DetachedOf(view, collection)) RETURN_IF_ERROR(check.Run(id));
+    for (const PageId& id : DetachedOf(view, collection)) {
+      if (KindOf(id) != TreeKind::kFilters) RETURN_IF_ERROR(check.Run(id));
+    }
   }
   const std::string prefix = PrefixOf(collection);
   uint64_t stored = 0;

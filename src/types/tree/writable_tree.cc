@@ -121,24 +121,6 @@ void WritableTree::TakeAt(uint64_t rank, std::string* key, std::string* value) {
   Remove(path);
 }
 
-uint64_t WritableTree::EraseEqual(std::string_view value, uint64_t limit, bool reverse) {
-  uint64_t erased = 0;
-  for (uint64_t next = reverse ? size() - 1 : 0; erased < limit;) {
-    TreeCursor it = At(next);
-    const auto matches = [&] { return it.value_size() == value.size() && it.value() == value; };
-    const auto step = [&] { reverse ? it.Prev() : it.Next(); };
-    while (it.Valid() && !matches()) step();
-    if (!it.Valid()) break;
-    uint64_t run = 0;
-    for (; erased + run < limit && it.Valid() && matches(); step()) ++run;
-    const uint64_t first = reverse ? it.rank() + 1 : it.rank() - run;
-    run == 1 ? TakeAt(first, nullptr, nullptr) : EraseRanks(first, first + run);
-    erased += run;
-    next = reverse ? first - 1 : first;
-  }
-  return erased;
-}
-
 uint64_t WritableTree::Allocate() {
   Edit(root_.number, {PageEdit::kAllocate});
   return root_.number + Read(root_.number)->allocated();

@@ -16,7 +16,8 @@
 namespace metastore::types {
 
 // The subtrees that were cut off and await deletion are the keys (PageId::Key) of the tree of this
-// id. No collection has it, since ids begin with a log index.
+// id. No collection has it, since ids begin with a log index. A kFilters root is queued there
+// too, but is not cut off.
 inline constexpr uint64_t kDetachedId = 1;
 // EraseRanks detaches a longer range.
 inline constexpr uint64_t kMaxErasedAtOnce = 1024;
@@ -40,9 +41,6 @@ class WritableTree : public Tree {
   void EraseRanks(uint64_t first, uint64_t end) { Cut(first, end, end - first > kMaxErasedAtOnce); }
   // The same, but every removed row is later shown to the caller of SweepDetached.
   void DetachRanks(uint64_t first, uint64_t end) { Cut(first, end, true); }
-  // Removes the first `limit` rows with this value, or the last ones if `reverse`. Returns how
-  // many.
-  uint64_t EraseEqual(std::string_view value, uint64_t limit, bool reverse);
 
   // Deletes a page that no branch refers to, and everything below it.
   void DeleteSubtree(uint64_t number);
