@@ -17,7 +17,8 @@ AGAIN := $(MAKE) --no-print-directory
 # of src/ without its subfolders; a nested layer is listed by its path.
 LAYERS := net/peer net server/commands server/dispatch server/pubsub server/node server/session
 LAYERS += config tools replica replica/state commands acl commands/core rdb script types
-LAYERS += types/core types/tree engine engine/pages engine/core wal disk raft resp base base/algorithms
+LAYERS += types/core types/tree engine engine/pages engine/core wal disk raft client resp
+LAYERS += base base/algorithms
 
 .DEFAULT_GOAL := all
 .PHONY: clean help
