@@ -1,0 +1,50 @@
+// Reads an RDB file of Redis (versions 1 to 14) or Valkey (80) front to back. It holds one piece of
+// one value at a time (piece.h), so the memory needed depends only on the largest element.
+//
+//   file := ("REDIS" 4 digits | "VALKEY" 3 digits) (opcode ... | type:u8 key value)* 0xff crc:le64
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "base/status.h"
+#include "rdb/input.h"
+
+namespace metastore::rdb {
+
+struct Piece;
+
+struct KeyHeader {
+  int db = 0;
+  std::string_view name;
+  std::optional<int64_t> expire_at_ms;  // Unix time, positive
+};
+
+// Views are valid during the call. An error stops ReadFile, which returns it unchanged.
+class FileVisitor {
+ public:
+  virtual ~FileVisitor() = default;
+
+  // The pieces of a key arrive in order, with nothing between them.
+  virtual Status OnPiece(const KeyHeader& key, const Piece& piece) = 0;
+  virtual Status OnLibrary(std::string_view code) = 0;
+  // A key that metaStore cannot store. `type` is printable, such as "array" or "module type
+  // ReJSON-RL". Returning Ok skips the key.
+  virtual Status OnUnsupported(const KeyHeader& key, std::string_view type) = 0;
+  // A module's data outside the keyspace, such as index definitions. Returning Ok skips it.
+  virtual Status OnModuleData(std::string_view /*module*/) { return Status::Ok(); }
+  // Such as "redis-ver" or "repl-stream-db".
+  virtual Status OnAuxiliary(std::string_view /*name*/, std::string_view /*value*/) {
+    return Status::Ok();
+  }
+};
+
+// Whether the next bytes look like the start of an RDB file. Takes nothing.
+bool StartsWithMagic(Input& in);
+
+// `in` must be at offset 0, and is left after the checksum, which is only verified there.
+// kCorruption names the offset, the key and the cause. Errors of the source are passed on.
+Status ReadFile(Input& in, FileVisitor& visitor);
+
+}  // namespace metastore::rdb
