@@ -47,6 +47,15 @@ enum class ReplyMode : uint8_t {
   kSkipThis,  // that next command is running
 };
 
+// What REPLCONF has requested for the next SYNC.
+struct SyncOptions {
+  bool rdb_only = false;
+  bool accepts_end_mark = false;
+  bool functions_only = false;
+  bool allow_loss = false;
+  uint8_t rdb_version = 0;  // 0: the oldest that can hold the data
+};
+
 class Session {
  public:
   Session(uint64_t id, SessionKind kind, int64_t now_ms);
@@ -79,6 +88,7 @@ class Session {
   // Set by ARCHIVE BEGIN. The replica watches it through a weak pointer.
   std::shared_ptr<const void> download;
   ReplyMode reply_mode = ReplyMode::kOn;
+  SyncOptions sync;
   // Replies that are due are sent, then the connection is closed; nothing further is read.
   Published<bool> close_after_reply{false};
   Published<bool> no_evict{false};
