@@ -131,6 +131,15 @@ struct Settings {
   int64_t log_archive_interval_ms = 0;
   int64_t log_archive_backlog_bytes = 0;
 
+  // Connections to other servers, by REPLICAOF and MIGRATE.
+  std::string masteruser;
+  std::string masterauth;
+  int64_t repl_timeout_s = 0;
+  std::string outbound_tls;
+  std::string outbound_ca_cert_file;
+  std::string outbound_cert_file;
+  std::string outbound_key_file;
+
   // Scripts.
   int64_t script_steps = 0;
   int64_t script_memory_bytes = 0;

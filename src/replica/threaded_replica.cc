@@ -198,6 +198,9 @@ class ThreadedReplica : public Replica,
 
   // --- Replica, any thread ---------------------------------------------------------------------
   void Tell(const std::shared_ptr<const engine::CommitEvents>& events) override { Deliver(events); }
+  void Reply(Lane lane, uint64_t ticket, std::string_view reply) override {
+    Answer(lane, ticket, [reply](resp::Writer& writer) { writer.Raw(reply); });
+  }
   ReplicaInfo Info() const override {
     ReplicaInfo info = info_.Get();
     info.has_lease = LeaseHolds();

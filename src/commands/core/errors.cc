@@ -79,6 +79,8 @@ Status BadSubcommand(std::string_view container, std::string_view sub) {
                 " HELP.");
 }
 
+Status ReadOnly() { return Custom("READONLY You can't write against a read only replica."); }
+
 Status SaveInProgress() { return Custom("ERR Background save already in progress"); }
 
 Status InvalidExpireTime(std::string_view command) {

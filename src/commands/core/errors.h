@@ -22,6 +22,7 @@ Status InvalidExpireTime(std::string_view command);  // "invalid expire time in 
 Status NoRoomForReply();
 // The command was not run, since those before it in its entry wrote as much as one may.
 Status EntryTooLarge();
+Status ReadOnly();                     // the cluster follows a source
 Status SaveInProgress();               // of SAVE and BGSAVE
 Status Custom(std::string_view line);  // whole line, prefix included
 }  // namespace errors

@@ -7,6 +7,7 @@
 //   dead prefix := 'd' prefix:u8    value := bytes (how far its removal is)
 //   library     := 'f' name         value := bytes (src/types/script_store)
 //   function    := 'g' name         value := bytes (src/types/script_store)
+//   live import := 'j' [source:u8]  value := bytes (src/follow/state/records.h)
 //   settings    := 'k'              value := version:u8 expiry_offset_ms:varint memory:varint
 //                                            history_id:be64
 //   revisions   := 'l' [db:u8]      value := revision:be64 (src/types/core/revision.h)
@@ -50,6 +51,7 @@ inline constexpr std::string_view kDeadCollectionPrefix = "c";
 inline constexpr std::string_view kDeadDatabasePrefix = "d";
 inline constexpr std::string_view kLibraryPrefix = "f";
 inline constexpr std::string_view kFunctionPrefix = "g";
+inline constexpr std::string_view kFollowPrefix = "j";
 inline constexpr std::string_view kCountsPrefix = "n";
 inline constexpr std::string_view kTokensPrefix = "o";
 inline constexpr std::string_view kScriptPrefix = "p";

@@ -39,6 +39,13 @@ class Txn : public View {
   void set_machine_version(uint8_t version) { machine_version_ = version; }
   void set_expiry_offset_ms(int64_t offset_ms) { expiry_offset_ms_ = offset_ms; }
 
+  // While expiry is suspended, Expired is false for every positive deadline. Commands that another
+  // server has already run need this: it decided what had expired. Resume before the next entry.
+  void SuspendExpiry(bool suspend) { SetTime({suspend ? 0 : now_ms_, expiry_offset_ms_}, now_ms_); }
+  // Whether REPLICAOF is in force. Then only the source's commands may change or expire keys.
+  bool follows_source() const { return follows_source_; }
+  void set_follows_source(bool follows) { follows_source_ = follows; }
+
   // The first row from `from` on whose key begins with the same `prefix_bytes`; false: there is
   // none. It is what a new iterator would find, and counts as that, but it is kept in memory: for
   // rows that are sought and written again and again. Who knows that none comes before `begin`
@@ -124,6 +131,7 @@ class Txn : public View {
   virtual size_t StoreEdit(const PageId& id, const PageEdit& edit) = 0;
 
   uint64_t last_revision_ = kFirstRevision;
+  bool follows_source_ = false;
   EffectDigest digest_;
   EntryWeight weight_;
   Events events_;

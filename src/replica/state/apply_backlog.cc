@@ -56,6 +56,9 @@ void BusyKeys::Add(const Item& item, commands::CommandFinder find_command) {
       for (Item inner; TakeItem(&items, &inner).ok();) Add(inner, find_command);
       return;
     }
+    case ItemKind::kFollow:
+      all_ = true;
+      return;
     case ItemKind::kWrite:
       break;
   }

@@ -37,6 +37,7 @@ enum class ItemKind : uint8_t {
   kTransaction = 5,
   kTopology = 6,  // where a node serves clients, or who leads and who is there (topology.h)
   kConvert = 7,   // a step of types/core/conversion.h; from state machine 5
+  kFollow = 9,    // a step of a live import (follow/state/steps.h); from state machine 7
   kSweep = 14,    // removes expired ONCE tokens, locks and lock waiters; from state machine 9
 };
 
@@ -289,6 +290,8 @@ class Replica {
   virtual BackupInfo LastBackup() const = 0;
   // Events that are no commit's, for the clients of this node alone.
   virtual void Tell(const std::shared_ptr<const engine::CommitEvents>& events) = 0;
+  // Answers a ticket of LocalContext::AnswerLater with one encoded reply.
+  virtual void Reply(Lane, uint64_t /*ticket*/, std::string_view /*reply*/) {}
   virtual ReplicaInfo Info() const = 0;
   virtual engine::EngineStats EngineStats() const = 0;
   // Below the disk reserve: commands that may grow the data are to be refused.

@@ -25,6 +25,10 @@
 #include "server/node/subscriptions.h"
 #include "server/node/users.h"
 
+namespace metastore::follow {
+class Service;  // follow/service.h
+}
+
 namespace metastore::server {
 
 class Config;         // config/config.h
@@ -120,6 +124,9 @@ class Server {
   std::atomic<int> redis_port{0};
   std::atomic<int> tls_port{0};
   std::atomic<int> http_port{0};
+
+  // Runs REPLICAOF and MIGRATE. Set before the loops start; null in tests.
+  follow::Service* outbound = nullptr;
 
   TrackingTotals tracking_totals;
   std::atomic<int64_t> blocked_clients{0};
