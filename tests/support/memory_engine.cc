@@ -221,13 +221,14 @@ void MemoryTxn::DeleteDeadRange(Family family, std::string_view from, std::strin
 }
 
 void MemoryTxn::SetSavePoint() {
-  saved_.push_back({gathered_, bytes_, digest_, events_.size(), removals_.size()});
+  saved_.push_back({gathered_, bytes_, last_revision_, digest_, events_.size(), removals_.size()});
 }
 
 void MemoryTxn::RollbackToSavePoint() {
   for (uint64_t& writes : writes_) ++writes;
   gathered_ = std::move(saved_.back().gathered);
   bytes_ = saved_.back().bytes;
+  last_revision_ = saved_.back().revision;
   digest_ = saved_.back().digest;
   events_.Truncate(saved_.back().events);
   removals_.resize(saved_.back().removals);
@@ -247,6 +248,10 @@ void MemoryTxn::SetCounts(uint8_t prefix, engine::KeyCounts counts) {
 }
 
 void MemoryTxn::Commit() {
+  if (last_revision_ != engine::ReadRevision(*this, engine::kRevisionKey)) {
+    Gather(Family::kSystem)[std::string(engine::kRevisionKey)] =
+        engine::EncodeRevision(last_revision_);
+  }
   for (size_t f = 0; f < gathered_.size(); ++f) {
     if (gathered_[f].empty()) continue;
     Table& table = Own().families[f];
@@ -267,6 +272,7 @@ void MemoryTxn::Restart() {
   const bool known = Get(Family::kSystem, engine::kAppliedKey, &record);
   now_ms_ = known ? engine::DecodeApplied(record)->now_ms : 0;
   expiry_offset_ms_ = engine::ReadEntrySettings(*this).expiry_offset_ms;
+  last_revision_ = engine::ReadRevision(*this, engine::kRevisionKey);
 }
 
 Tables& MemoryTxn::Own() {

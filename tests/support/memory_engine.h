@@ -111,6 +111,7 @@ class MemoryTxn : public MemoryReader<engine::Txn> {
   struct Saved {
     std::array<Gathered, engine::kFamilyCount> gathered;
     size_t bytes = 0;
+    uint64_t revision = 0;
     engine::EffectDigest digest;
     size_t events = 0;
     size_t removals = 0;
