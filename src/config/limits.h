@@ -47,6 +47,14 @@ struct Limits {
   // Commands that run as long are kept for SLOWLOG, the last so many of them.
   int64_t slow_ns = INT64_MAX;
   size_t slow_log_length = 0;
+  // The other two logs of COMMANDLOG.
+  int64_t large_request_bytes = INT64_MAX;
+  size_t large_request_log_length = 0;
+  int64_t large_reply_bytes = INT64_MAX;
+  size_t large_reply_log_length = 0;
+
+  bool slot_stats = false;
+  size_t usage_table_bytes = 32 << 20;
 
   // What takes as long is kept for LATENCY; 0: nothing.
   int64_t latency_threshold_ms = 0;

@@ -27,8 +27,9 @@ enum class OptionType : uint8_t {
 };
 
 enum class OptionChange : uint8_t {
-  kAtStart,    // by flag or file only
-  kAtRunTime,  // by CONFIG SET too
+  kAtStart,      // by flag or file only
+  kAtRunTime,    // by CONFIG SET too
+  kClusterWide,  // the same, through the log (engine/core/cluster_settings.h)
 };
 
 struct AllowedValues {

@@ -8,6 +8,7 @@
 
 #include "base/status.h"
 #include "config/output_limit.h"
+#include "engine/core/cluster_settings.h"
 
 namespace metastore::server {
 
@@ -22,7 +23,8 @@ struct OutputLimits {
   friend bool operator==(const OutputLimits&, const OutputLimits&) = default;
 };
 
-struct Settings {
+// The cluster-wide values are those that this node declares, which may not be in force.
+struct Settings : engine::ClusterSettings {
   // Who this node is. Fixed for the run.
   int64_t id = 0;
   bool id_is_set = false;            // otherwise the node finds its id at start
@@ -91,6 +93,11 @@ struct Settings {
   int64_t tracking_table_max_keys = 0;
   int64_t slow_us = 0;
   int64_t slow_log_length = 0;
+  int64_t large_request_bytes = 0;
+  int64_t large_request_log_length = 0;
+  int64_t large_reply_bytes = 0;
+  int64_t large_reply_log_length = 0;
+  bool slot_stats = false;
   int64_t latency_threshold_ms = 0;
   int64_t notify_classes = 0;  // engine::NotifyClass
   int64_t acl_log_entries = 0;
@@ -117,6 +124,7 @@ struct Settings {
   int64_t block_cache_bytes = 0;
   int64_t page_cache_bytes = 0;
   int64_t record_cache_bytes = 0;
+  int64_t usage_table_bytes = 0;
   int64_t write_buffer_bytes = 0;
   int64_t disk_reserve_bytes = 0;
   int64_t command_memory_bytes = 0;

@@ -104,6 +104,7 @@ class Engine {
 
   // A new size empties the record cache. Any thread.
   virtual void ResizeCaches(const CacheSizes& /*sizes*/) {}
+  virtual void DropCaches() {}
   virtual EngineStats Stats() const = 0;
 };
 

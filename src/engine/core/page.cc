@@ -59,11 +59,20 @@ void Page::Entry::AppendTo(std::string* out) const {
   out->append(key).append(value);
 }
 
+uint64_t Page::Entry::weight() const {
+  // A reference ends with the size of the value.
+  const bool refers = external && value.size() >= sizeof(uint32_t);
+  return kRowWeight + key.size() +
+         (refers ? ReadBig32(&value[value.size() - sizeof(uint32_t)]) : value.size());
+}
+
 Page::Page(const Page& other)
     : level_(other.level_),
       bytes_(other.bytes_),
       children_(other.children_),
       rows_(other.rows_),
+      weight_(other.weight_),
+      unweighed_(other.unweighed_),
       allocated_(other.allocated_) {
   slots_.reserve(other.slots_.capacity());
   heap_.reserve(other.heap_.capacity());
@@ -95,8 +104,10 @@ void Page::AppendEntries(size_t first, size_t end, std::string* out) const {
   for (size_t i = first; i < end; ++i) {
     out->append(Encoded(i));
     if (leaf()) continue;
-    const uint64_t rows = __builtin_bswap64(ChildRows(i));
-    std::memcpy(out->data() + out->size() - sizeof rows, &rows, sizeof rows);
+    const Child& child = children_[i];
+    out->resize(out->size() - (child.weight == kUnweighed ? 1 : 2) * sizeof(uint64_t));
+    PutBig64(out, child.rows);
+    if (child.weight != kUnweighed) PutBig64(out, child.weight);
   }
 }
 
@@ -106,7 +117,8 @@ bool Page::Apply(const PageEdit& edit) {
       slots_.clear();
       heap_.clear();
       children_.clear();
-      rows_ = bytes_ = 0;
+      weight_ = rows_ = bytes_ = 0;
+      unweighed_ = 0;
       level_ = static_cast<uint8_t>(edit.index);
       allocated_ = edit.amount;
       return Splice(0, 0, edit.data);
@@ -115,9 +127,9 @@ bool Page::Apply(const PageEdit& edit) {
     case PageEdit::kSetValue:
       return SetValue(edit.index, edit.data, edit.amount != 0);
     case PageEdit::kAddRows:
-      return AddRows(edit.index, edit.amount);
+      return AddRows(edit, 1);
     case PageEdit::kSubtractRows:
-      return AddRows(edit.index, -edit.amount);
+      return AddRows(edit, -1);
     case PageEdit::kAllocate:
       ++allocated_;
       return true;
@@ -144,7 +156,8 @@ bool Page::Splice(uint64_t index, uint64_t removed, std::string_view entries) {
   for (std::string_view rest = entries; !rest.empty(); ++added) {
     uint64_t key_size = 0, tagged = 0;
     if (!TakeVarint(&rest, &key_size) || !TakeVarint(&rest, &tagged) || key_size > rest.size() ||
-        tagged / 2 > rest.size() - key_size || (!leaf() && tagged != 2 * kChildBytes)) {
+        tagged / 2 > rest.size() - key_size ||
+        (!leaf() && tagged != 2 * kChildBytes && tagged != 2 * kWeighedChildBytes)) {
       return false;
     }
     rest.remove_prefix(key_size + tagged / 2);
@@ -152,6 +165,7 @@ bool Page::Splice(uint64_t index, uint64_t removed, std::string_view entries) {
   for (size_t i = index; i < index + removed; ++i) {
     bytes_ -= static_cast<uint32_t>(EntryBytes(i));
     if (!leaf()) rows_ -= ChildRows(i);
+    CountWeight(i, -1);
   }
   if (bytes_ + entries.size() + kSpareBytes > UINT32_MAX) return false;
   EraseRange(&slots_, index, removed);
@@ -167,11 +181,15 @@ bool Page::Splice(uint64_t index, uint64_t removed, std::string_view entries) {
     slots_[i] = {HeadOf(entry.key), static_cast<uint32_t>(heap_.size() + offset)};
     offset = static_cast<size_t>(entry.value.data() - entries.data()) + entry.value.size();
     if (leaf()) continue;
-    children_[i] = {ReadBig64(entry.value.data()), ReadBig64(&entry.value[sizeof(uint64_t)])};
+    const bool has_weight = entry.value.size() == kWeighedChildBytes;
+    children_[i] = {ReadBig64(entry.value.data()), ReadBig64(&entry.value[sizeof(uint64_t)]),
+                    has_weight ? ReadBig64(&entry.value[kChildBytes]) : kUnweighed};
+    if (has_weight && children_[i].weight == kUnweighed) return false;
     rows_ += ChildRows(i);
   }
   heap_.insert(heap_.end(), entries.begin(), entries.end());
   bytes_ += static_cast<uint32_t>(entries.size());
+  for (size_t i = index; i < index + added; ++i) CountWeight(i, 1);
   return true;
 }
 
@@ -194,6 +212,7 @@ bool Page::SetValue(uint64_t index, std::string_view value, bool external) {
   if (index >= size()) return false;
   const Entry old = (*this)[index];
   if (leaf() && old.value.size() == value.size() && old.external == external) {
+    weight_ += Entry{old.key, value, external}.weight() - old.weight();
     std::ranges::copy(value, heap_.data() + (old.value.data() - heap_.data()));
     return true;
   }
@@ -202,11 +221,38 @@ bool Page::SetValue(uint64_t index, std::string_view value, bool external) {
   return Splice(index, 1, entry);
 }
 
-bool Page::AddRows(uint64_t index, uint64_t wrapping_amount) {
-  if (leaf() || index >= size()) return false;
-  children_[index].rows += wrapping_amount;
-  rows_ += wrapping_amount;
-  return true;
+bool Page::AddRows(const PageEdit& edit, int sign) {
+  std::string_view data = edit.data;
+  uint64_t weight = 0;
+  if (leaf() || edit.index >= size() || (!data.empty() && !TakeVarint(&data, &weight)))
+    return false;
+  const auto factor = static_cast<uint64_t>(sign);
+  Child& child = children_[edit.index];
+  child.rows += factor * edit.amount;
+  rows_ += factor * edit.amount;
+  if (child.weight == kUnweighed) return true;
+  child.weight += factor * weight;
+  weight_ += factor * weight;
+  return child.weight != kUnweighed;
+}
+
+void Page::CountWeight(size_t index, int sign) {
+  const uint64_t weight = WeightAt(index);
+  if (weight == kUnweighed) {
+    unweighed_ += sign;
+  } else {
+    weight_ += static_cast<uint64_t>(sign) * weight;
+  }
+}
+
+std::optional<uint64_t> Page::WeightOf(size_t first, size_t end) const {
+  uint64_t sum = 0;
+  for (size_t i = first; i < end; ++i) {
+    const uint64_t weight = WeightAt(i);
+    if (weight == kUnweighed) return std::nullopt;
+    sum += weight;
+  }
+  return sum;
 }
 
 size_t Page::Search(std::string_view key, size_t first, bool skip_equal) const {

@@ -6,12 +6,16 @@
 //   key   := Family::kData  collection:be64 number:be64
 //   page  := level:u8 allocated:varint entry*                    level 0: a leaf
 //   entry := key_size:varint (value_size * 2 + external):varint key value
-//   value := in a branch: child:be64 rows:be64
+//   value := in a branch: child:be64 rows:be64 [weight:be64]
 //   edit  := kind:u8 index:varint amount:varint data:bytes
+//
+// The weight of a subtree is the logical size of its rows. Branch entries have one from state
+// machine 8 on; if an entry has one, so do all entries below it.
 #pragma once
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -40,7 +44,8 @@ struct PageEdit {
     kCreate = 0,    // Replaces the page: level `index`, `amount` allocated, entries `data`.
     kSplice = 1,    // Replaces `amount` entries at `index` with the entries `data`.
     kSetValue = 2,  // Sets the value at `index` to `data`; `amount` is 1 if it is external.
-    kAddRows = 3,   // Adds `amount` to the rows of child `index`.
+    kAddRows =
+        3,  // Adds `amount` to the rows of child `index`, and the varint `data` to its weight.
     kSubtractRows = 4,
     kAllocate = 5,  // Increments `allocated`.
     kDelete = 6,    // Never stored as an edit.
@@ -62,9 +67,13 @@ class Page {
     std::string_view value;
     bool external = false;  // the value refers to a row of its own
 
+    uint64_t weight() const;  // in a leaf
     void AppendTo(std::string* out) const;
   };
   static constexpr size_t kChildBytes = 16;
+  static constexpr size_t kWeighedChildBytes = 24;
+  // What a row weighs apart from its key and value.
+  static constexpr uint64_t kRowWeight = 2;
 
   Page() = default;
   // The copy keeps the spare capacity.
@@ -104,6 +113,11 @@ class Page {
   // Leaf entries in the whole subtree, and before the entry `index`.
   uint64_t rows() const { return leaf() ? size() : rows_; }
   uint64_t RowsBefore(size_t index) const;
+  // Of the whole subtree. Unless weighed(), it omits the children that have no weight yet.
+  uint64_t weight() const { return weight_; }
+  bool weighed() const { return unweighed_ == 0; }
+  // Of the entries [first, end); none if one of them has no weight yet.
+  std::optional<uint64_t> WeightOf(size_t first, size_t end) const;
 
   // The rest is for branches. An entry's key is its child's lower bound; the first is ignored.
   uint64_t ChildNumber(size_t index) const { return children_[index].number; }
@@ -118,8 +132,9 @@ class Page {
     uint32_t offset;
   };
   struct Child {
-    uint64_t number, rows;
+    uint64_t number, rows, weight;
   };
+  static constexpr uint64_t kUnweighed = UINT64_MAX;
 
   // A varint that Splice has validated.
   static size_t ReadSize(const char** at) {
@@ -148,7 +163,11 @@ class Page {
   void CompactHeap(size_t more_bytes);
   bool Splice(uint64_t index, uint64_t removed, std::string_view entries);
   bool SetValue(uint64_t index, std::string_view value, bool external);
-  bool AddRows(uint64_t index, uint64_t wrapping_amount);
+  bool AddRows(const PageEdit& edit, int sign);
+  uint64_t WeightAt(size_t index) const {
+    return leaf() ? (*this)[index].weight() : children_[index].weight;
+  }
+  void CountWeight(size_t index, int sign);
 
   uint8_t level_ = 0;
   uint32_t bytes_ = 0;
@@ -156,6 +175,8 @@ class Page {
   std::vector<char> heap_;
   std::vector<Child> children_;  // of a branch
   uint64_t rows_ = 0;
+  uint64_t weight_ = 0;
+  int unweighed_ = 0;  // children
   uint64_t allocated_ = 0;
 };
 

@@ -2,9 +2,11 @@
 // apply through a Txn, so it is part of the replicated state, of flushes and of snapshots.
 //
 //   applied     := 'a'              value := index:be64 term:be64 now_ms:be64 digest:be64
+//   census      := 'b'              value := bytes (src/types/core/logical_size.h)
 //   dead coll.  := 'c' order:be64   value := bytes (what src/types needs to remove the elements)
 //   dead floor  := 'c'              value := order:be64 (src/types/keyspace)
 //   dead prefix := 'd' prefix:u8    value := bytes (how far its removal is)
+//   options     := 'e' [node:be64]  value := bytes (src/replica/state/settings_item.h)
 //   library     := 'f' name         value := bytes (src/types/script_store)
 //   function    := 'g' name         value := bytes (src/types/script_store)
 //   live import := 'j' [source:u8]  value := bytes (src/follow/state/records.h)
@@ -13,7 +15,7 @@
 //   revisions   := 'l' [db:u8]      value := revision:be64 (src/types/core/revision.h)
 //   databases   := 'm'              value := prefix:u8 × 16
 //   counts      := 'n' prefix:u8    value := keys:varint expiring:varint spread:varint
-//   ONCE tokens := 'o' [chunk:be64] value := bytes (src/coordination/token_store.h)
+//   [bytes:varint] ONCE tokens := 'o' [chunk:be64] value := bytes (src/coordination/token_store.h)
 //   script      := 'p' sha1:20      value := order:be64 (0: it was loaded, and stays)
 //   source      := 'q' sha1:20      value := bytes
 //   script order := 'r' order:be64  value := sha1:20
@@ -39,6 +41,7 @@
 namespace metastore::engine {
 
 inline constexpr std::string_view kAppliedKey = "a";
+inline constexpr std::string_view kCensusKey = "b";
 inline constexpr std::string_view kEntrySettingsKey = "k";
 inline constexpr std::string_view kRevisionKey = "l";
 inline constexpr std::string_view kDatabasesKey = "m";
@@ -183,17 +186,19 @@ inline std::string EncodeCounts(KeyCounts counts) {
   PutVarint(&value, static_cast<uint64_t>(counts.keys));
   PutVarint(&value, static_cast<uint64_t>(counts.expiring));
   PutVarint(&value, static_cast<uint64_t>(counts.spread));
+  if (counts.bytes != 0) PutVarint(&value, static_cast<uint64_t>(counts.bytes));
   return value;
 }
 inline std::optional<KeyCounts> DecodeCounts(std::string_view value) {
-  uint64_t keys, expiring, spread;
+  uint64_t keys, expiring, spread, bytes = 0;
   if (!TakeVarint(&value, &keys) || !TakeVarint(&value, &expiring) ||
-      !TakeVarint(&value, &spread) || !value.empty() || keys > INT64_MAX || expiring > INT64_MAX ||
-      spread > INT64_MAX) {
+      !TakeVarint(&value, &spread) ||
+      (!value.empty() && (!TakeVarint(&value, &bytes) || bytes == 0)) || !value.empty() ||
+      keys > INT64_MAX || expiring > INT64_MAX || spread > INT64_MAX) {
     return std::nullopt;
   }
   return KeyCounts{static_cast<int64_t>(keys), static_cast<int64_t>(expiring),
-                   static_cast<int64_t>(spread)};
+                   static_cast<int64_t>(spread), static_cast<int64_t>(bytes)};
 }
 
 }  // namespace metastore::engine

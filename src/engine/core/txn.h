@@ -28,6 +28,10 @@ namespace metastore::engine {
 inline constexpr int kVersionCounterBits = 24;
 inline uint64_t EntryOf(uint64_t version) { return version >> kVersionCounterBits; }
 
+inline constexpr std::string_view kOutOfMemoryError =
+    "OOM command not allowed when used memory > 'maxmemory'.";
+
+struct ClusterSettings;
 struct PageEdit;
 
 class Txn : public View {
@@ -97,7 +101,7 @@ class Txn : public View {
   void AddCounts(uint8_t prefix, KeyCounts more) {
     const KeyCounts counts = Counts(prefix);
     SetCounts(prefix, {counts.keys + more.keys, counts.expiring + more.expiring,
-                       counts.spread + more.spread});
+                       counts.spread + more.spread, counts.bytes + more.bytes});
   }
 
   // A number that no other write of the cluster's history has.
@@ -112,6 +116,19 @@ class Txn : public View {
   }
 
   virtual Random& random() = 0;
+
+  // The reference is valid until LoadClusterSettings, which reads the stored values again.
+  const ClusterSettings& cluster_settings() const {
+    return cluster_settings_ != nullptr ? *cluster_settings_ : DefaultClusterSettings();
+  }
+  void LoadClusterSettings();
+  // Whether the data exceeded maxmemory, with nothing to evict, when the current command, script or
+  // transaction began.
+  bool out_of_memory() const { return out_of_memory_; }
+  void set_out_of_memory(bool out) { out_of_memory_ = out; }
+  // Whether older data is still being measured (types/core/logical_size.h).
+  bool has_census() const { return has_census_; }
+  void set_has_census(bool has) { has_census_ = has; }
 
   // Of every Put, Delete and DeleteDeadRange. The state machine keeps it with the applied index.
   EffectDigest& digest() { return digest_; }
@@ -137,6 +154,14 @@ class Txn : public View {
   Events events_;
   std::vector<uint64_t> removals_;
   mutable ReadMeter meter_;
+
+ private:
+  static const ClusterSettings& DefaultClusterSettings();
+
+  // A shared_ptr can hold an incomplete type.
+  std::shared_ptr<const ClusterSettings> cluster_settings_;
+  bool out_of_memory_ = false;
+  bool has_census_ = false;
 };
 
 }  // namespace metastore::engine

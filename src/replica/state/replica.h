@@ -23,6 +23,10 @@
 #include "replica/state/topology.h"
 #include "script/arena.h"
 
+namespace metastore::evict {
+struct NodeState;
+}
+
 namespace metastore::replica {
 
 // What one command of a batch is to apply.
@@ -35,10 +39,12 @@ enum class ItemKind : uint8_t {
   // A transaction: the keys that its client watched, and items of kWrite and kRead. They run one
   // behind the other, none of them if a watched key is another version by then.
   kTransaction = 5,
-  kTopology = 6,  // where a node serves clients, or who leads and who is there (topology.h)
-  kConvert = 7,   // a step of types/core/conversion.h; from state machine 5
-  kFollow = 9,    // a step of a live import (follow/state/steps.h); from state machine 7
-  kSweep = 14,    // removes expired ONCE tokens, locks and lock waiters; from state machine 9
+  kTopology = 6,   // where a node serves clients, or who leads and who is there (topology.h)
+  kConvert = 7,    // a step of types/core/conversion.h; from state machine 5
+  kFollow = 9,     // a step of a live import (follow/state/steps.h); from state machine 7
+  kEvict = 10,     // victims that the leader chose (evict/limit.h); from state machine 8
+  kSettings = 11,  // cluster-wide options (settings_item.h); from state machine 8
+  kSweep = 14,     // removes expired ONCE tokens, locks and lock waiters; from state machine 9
 };
 
 // A key that a transaction depends on.
@@ -96,6 +102,7 @@ struct BatchReply {
 struct OwnClientSettings {
   types::EncodingLimits encoding_limits;  // for reads that ride in the log
   int64_t slow_ns = INT64_MAX;
+  int64_t large_reply_bytes = INT64_MAX;  // such a command is reported like a slow one
 };
 
 class BusyKeys;
@@ -191,6 +198,7 @@ struct ReplicaInfo {
   std::vector<SnapshotProgress> snapshots;
   bool loading = false;  // replaying the log after a start, or installing a snapshot
   bool transferring_leadership = false;
+  bool failover_pending = false;  // see Replica::StartFailover
   Histogram log_sync_latency;
   // Batches of this node's clients that failed, by BatchOutcome.
   uint64_t proposals_not_applied = 0;
@@ -277,6 +285,13 @@ class Replica {
   virtual void BeginDownload(Lane, uint64_t /*ticket*/, std::weak_ptr<const void> /*owner*/) {}
   virtual void ContinueDownload(Lane, uint64_t /*ticket*/, std::weak_ptr<const void> /*owner*/) {}
 
+  // Calls `reply`, on any thread, once a View is linearizable or no quorum has answered in time.
+  // Its result arrives as a batch of one command.
+  virtual void SubmitWhenCurrent(Lane, uint64_t /*ticket*/,
+                                 std::function<std::string()> /*reply*/) {}
+  // Flushes the state and empties the caches; answered the same way.
+  virtual void SubmitReload(Lane, uint64_t /*ticket*/) {}
+
   // At the end of each turn of the loop: has done what it has submitted and requested. `is_idle`:
   // the loop has nothing else to do; then this thread does what is brief, a sync among it.
   virtual void EndTurn(bool is_idle) { (void)is_idle; }
@@ -304,6 +319,15 @@ class Replica {
                             size_t /*page_bytes*/) {}
   virtual void SetSnapshotRate(uint64_t /*bytes_per_second*/) {}
   virtual void TransferLeadership(raft::NodeId target) = 0;  // 0: any
+  // Waits up to `timeout_ms` (0: without limit) for the target to catch up, and then transfers.
+  // False: a failover is already in progress.
+  virtual bool StartFailover(raft::NodeId /*target*/, int64_t /*timeout_ms*/) { return false; }
+  // False: none is in progress.
+  virtual bool AbortFailover() { return false; }
+  // Asks the leader for a transfer to this node.
+  virtual void RequestLeadership() {}
+  // Null in test doubles.
+  virtual evict::NodeState* eviction() { return nullptr; }
   // On any node; a follower asks the leader. `done` is called in the raft role, exactly once.
   virtual void ChangeMembership(MembershipChange change,
                                 std::function<void(const ChangeResult&)> done) = 0;

@@ -141,6 +141,8 @@ bool Dispatcher::MayServe(Session* session) {
     case WaitsFor::kReads:
       if (session->has_reads()) return false;
       break;
+    case WaitsFor::kEviction:
+    case WaitsFor::kSettings:
     case WaitsFor::kLog:
       if (session->in_log > 0) return false;
       break;

@@ -31,8 +31,10 @@ class Service;  // follow/service.h
 
 namespace metastore::server {
 
-class Config;         // config/config.h
-class DeclaredUsers;  // server/node/declared_users.h
+class Config;            // config/config.h
+class DeclaredUsers;     // server/node/declared_users.h
+class DeclaredSettings;  // server/node/declared_settings.h
+class KeyProfile;        // server/node/key_profile.h
 struct Settings;
 
 // Of client-side caching, all loops together, for INFO.
@@ -60,6 +62,9 @@ class Server {
   Subscriptions& subscriptions() { return subscriptions_; }
   Monitors& monitors() { return monitors_; }
   SlowLog& slow_log() { return slow_log_; }
+  SlowLog& large_requests() { return large_requests_; }
+  SlowLog& large_replies() { return large_replies_; }
+  KeyProfile& key_profile() { return *key_profile_; }
   // For LATENCY: a command of this node's clients ran so long.
   void Ran(const Command& command, int64_t ns) {
     const bool fast = (command.spec->flags & commands::kFast) != 0;
@@ -85,7 +90,8 @@ class Server {
   // been told of changes that it has not applied yet, and a new node has none at all.
   std::atomic<bool> knows_users{true};
   HeldWrites held_writes;
-  DeclaredUsers* declared_users = nullptr;  // set before the loops start; null in tests
+  DeclaredUsers* declared_users = nullptr;        // set before the loops start; null in tests
+  DeclaredSettings* declared_settings = nullptr;  // likewise
   const AclLog& acl_log() const { return acl_log_; }
   AclLog& acl_log() { return acl_log_; }
   // Of the owning loop.
@@ -141,6 +147,9 @@ class Server {
   Subscriptions subscriptions_;
   Monitors monitors_;
   SlowLog slow_log_;
+  SlowLog large_requests_{clock_};
+  SlowLog large_replies_{clock_};
+  std::shared_ptr<KeyProfile> key_profile_;  // a shared_ptr can hold an incomplete type
   AclLog acl_log_;
   std::string run_id_;
   int64_t start_wall_ms_;

@@ -1,5 +1,7 @@
 // SlowLog: which commands of this node's clients took longest, for SLOWLOG. Any thread; a command
 // that was quick pays a load for it.
+//
+// The logs of large requests and replies (COMMANDLOG) use this class with bytes in place of time.
 #pragma once
 
 #include <atomic>
@@ -37,6 +39,7 @@ class SlowLog {
   void Took(const Session& session, const Command& command, commands::Args args, int64_t ns) {
     if (ns >= slow_ns_.load(std::memory_order_relaxed)) AddUnlessSecret(session, command, args, ns);
   }
+  int64_t threshold() const { return slow_ns_.load(std::memory_order_relaxed); }
   void Add(const Session& session, commands::SlowCommand command);
 
   // The last ones first.

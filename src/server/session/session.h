@@ -94,6 +94,8 @@ class Session {
   Published<bool> no_evict{false};
   Published<bool> no_touch{false};
   Published<bool> readonly{false};
+  Published<bool> capa_redirect{false};
+  Published<bool> import_source{false};
   // Client-side caching: Tracking sets them.
   Published<bool> tracking{false};
   Published<bool> tracking_bcast{false};
@@ -162,7 +164,16 @@ class Session {
   bool has_reads() const { return reads_queued + reads_waiting > 0 || stream_ != nullptr; }
   bool has_commands() const { return in_log > 0 || has_reads(); }
   // Why its next command was not taken, as the Dispatcher found.
-  enum class WaitsFor : uint8_t { kNothing, kReads, kLog, kPause, kReplies, kUsers };
+  enum class WaitsFor : uint8_t {
+    kNothing,
+    kReads,
+    kLog,
+    kPause,
+    kReplies,
+    kUsers,
+    kEviction,
+    kSettings
+  };
   WaitsFor waits_for = WaitsFor::kNothing;
   GroupCommit::Client pace;  // how soon it comes back
   bool dirty = false;        // LoopSessions has it among those with something to send

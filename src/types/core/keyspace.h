@@ -60,6 +60,8 @@ struct Header {
   uint64_t version = 0;  // modification index: differs after every write to the key; never 0
   // The earliest deadline of a hash's fields; none: they all stay.
   std::optional<int64_t> field_deadline_ms = {};
+  // The weight of a paged collection (logical_size.h); WritableKey::Put computes it.
+  uint64_t tree_bytes = 0;
 };
 
 // A meta record. For the payload see types/string_value.h and types/core/collection.h.
@@ -111,6 +113,8 @@ struct KeyPlace {
 
 // A key that has expired does not exist for any of these.
 std::optional<Record> Find(const engine::View& view, int db, std::string_view key);
+// Unlike Find, this and the next two do not count as a use of the key (key_uses.h).
+std::optional<Record> Peek(const engine::View& view, int db, std::string_view key);
 bool Exists(const engine::View& view, int db, std::string_view key);
 // For WATCH: changes with every write to the key, its creation and its deletion; 0 when absent.
 uint64_t VersionOf(const engine::View& view, int db, std::string_view key);
@@ -148,6 +152,7 @@ class WritableKey {
   WritableKey(engine::Txn& txn, std::string meta_key, int db);
   void Load();
   void Tell();
+  void Count(int64_t bytes);
   void Expire();
   void Follow(bool exists, const Header& header, uint64_t collection_id);
 
@@ -162,6 +167,7 @@ class WritableKey {
   Type type_ = Type::kString;
   uint8_t layout_ = 0;
   uint64_t collection_id_ = 0;
+  int64_t counted_bytes_ = 0;  // its share of KeyCounts::bytes
 };
 
 // Moves the record with its expiry to another name or database, in O(1), and replaces what is

@@ -20,10 +20,11 @@ std::string ExternalValue::Encode() const {
   return value;
 }
 
-std::string EncodeChild(uint64_t number, uint64_t rows) {
+std::string EncodeChild(uint64_t number, uint64_t rows, std::optional<uint64_t> weight) {
   std::string value;
   PutBig64(&value, number);
   PutBig64(&value, rows);
+  if (weight) PutBig64(&value, *weight);
   return value;
 }
 

@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -47,7 +48,7 @@ struct ExternalValue {
 };
 
 // The value of a branch entry.
-std::string EncodeChild(uint64_t number, uint64_t rows);
+std::string EncodeChild(uint64_t number, uint64_t rows, std::optional<uint64_t> weight = {});
 
 class TreeCursor;
 

@@ -1,0 +1,120 @@
+#include "engine/core/cluster_settings.h"
+
+#include <algorithm>
+#include <variant>
+
+#include "base/check.h"
+#include "base/coding.h"
+#include "base/parse.h"
+#include "engine/core/txn.h"
+
+namespace metastore::engine {
+namespace {
+
+struct Field {
+  std::string_view name;
+  uint8_t machine_version;
+  std::variant<int64_t ClusterSettings::*, bool ClusterSettings::*, std::string ClusterSettings::*,
+               std::vector<std::string> ClusterSettings::*>
+      member;
+};
+
+constexpr Field kFields[] = {
+    {"maxmemory", kCurrentRedis, &ClusterSettings::maxmemory_bytes},
+    {"maxmemory-policy", kCurrentRedis, &ClusterSettings::maxmemory_policy},
+    {"maxmemory-samples", kCurrentRedis, &ClusterSettings::maxmemory_samples},
+    {"lfu-log-factor", kCurrentRedis, &ClusterSettings::lfu_log_factor},
+    {"lfu-decay-time", kCurrentRedis, &ClusterSettings::lfu_decay_minutes},
+};
+
+const Field* FindField(std::string_view name) {
+  const Field* found = std::ranges::find(kFields, name, &Field::name);
+  return found == std::end(kFields) ? nullptr : found;
+}
+
+bool Parse(std::string_view text, int64_t* value) {
+  int64_t number = 0;
+  if (!ParseInt64(text, &number) || number < 0) return false;
+  *value = number;
+  return true;
+}
+
+bool Parse(std::string_view text, bool* value) {
+  if (text != "yes" && text != "no") return false;
+  *value = text == "yes";
+  return true;
+}
+
+bool Parse(std::string_view text, std::string* value) {
+  *value = text;
+  return true;
+}
+
+bool Parse(std::string_view text, std::vector<std::string>* words) {
+  words->clear();
+  while (!text.empty()) {
+    words->emplace_back(text.substr(0, text.find(' ')));
+    text.remove_prefix(std::min(words->back().size() + 1, text.size()));
+  }
+  return true;
+}
+
+}  // namespace
+
+bool ClusterSettings::Set(std::string_view name, std::string_view value) {
+  const Field* field = FindField(name);
+  return field != nullptr && value.size() <= kMaxClusterSettingBytes &&
+         std::visit([&](auto member) { return Parse(value, &(this->*member)); }, field->member);
+}
+
+uint8_t ClusterSettingVersion(std::string_view name) {
+  const Field* field = FindField(name);
+  return field == nullptr ? 0 : field->machine_version;
+}
+
+std::string EncodeSettingValues(const SettingValues& values) {
+  std::string record;
+  for (const auto& [name, value] : values) {
+    PutBytes(&record, name);
+    PutBytes(&record, value);
+  }
+  return record;
+}
+
+std::optional<SettingValues> DecodeSettingValues(std::string_view record) {
+  SettingValues values;
+  ClusterSettings trial;
+  for (std::string_view name, value; !record.empty(); values.emplace(name, value)) {
+    if (!TakeBytes(&record, &name) || !TakeBytes(&record, &value) || !trial.Set(name, value)) {
+      return std::nullopt;
+    }
+  }
+  return values;
+}
+
+SettingValues ReadSettingValues(const View& view, std::string_view system_key) {
+  std::string record;
+  if (!view.Get(Family::kSystem, system_key, &record)) return {};
+  std::optional<SettingValues> values = DecodeSettingValues(record);
+  CHECK_MSG(values.has_value(), "the stored cluster-wide options are damaged");
+  return std::move(*values);
+}
+
+ClusterSettings ReadClusterSettings(const View& view) {
+  ClusterSettings settings;
+  for (const auto& [name, value] : ReadSettingValues(view, kClusterSettingsKey)) {
+    settings.Set(name, value);
+  }
+  return settings;
+}
+
+const ClusterSettings& Txn::DefaultClusterSettings() {
+  static const ClusterSettings* const defaults = new ClusterSettings();
+  return *defaults;
+}
+
+void Txn::LoadClusterSettings() {
+  cluster_settings_ = std::make_shared<const ClusterSettings>(ReadClusterSettings(*this));
+}
+
+}  // namespace metastore::engine

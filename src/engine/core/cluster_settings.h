@@ -1,0 +1,48 @@
+// The options that have one value for the whole cluster. They are replicated state: CONFIG SET and
+// the configuration file change them through the log, always between two commands. Apply reads
+// Txn::cluster_settings(), which costs a load; other threads call ReadClusterSettings.
+//
+// An option needs a member here, a row in cluster_settings.cc, and a kClusterWide row in
+// config/options.cc. The defaults below are constants of the state machine.
+//
+//   Family::kSystem 'e' := (name:bytes value:bytes)*      sorted; values as CONFIG GET shows them
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "engine/core/view.h"
+
+namespace metastore::engine {
+
+inline constexpr std::string_view kClusterSettingsKey = "e";
+inline constexpr size_t kMaxClusterSettingBytes = 16 << 10;
+
+struct ClusterSettings {
+  int64_t maxmemory_bytes = 0;
+  std::string maxmemory_policy = "noeviction";
+  int64_t maxmemory_samples = 5;
+  int64_t lfu_log_factor = 10;
+  int64_t lfu_decay_minutes = 1;
+
+  // False, without effect, for an unknown name or a value of the wrong type.
+  bool Set(std::string_view name, std::string_view value);
+};
+
+// The state-machine version that introduced the option, or 0 if it is not cluster-wide.
+uint8_t ClusterSettingVersion(std::string_view name);
+
+using SettingValues = std::map<std::string, std::string, std::less<>>;
+std::string EncodeSettingValues(const SettingValues& values);
+std::optional<SettingValues> DecodeSettingValues(std::string_view record);
+// Empty if the system record is absent.
+SettingValues ReadSettingValues(const View& view, std::string_view system_key);
+
+ClusterSettings ReadClusterSettings(const View& view);
+
+}  // namespace metastore::engine
