@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/memory_budget.h"
+#include "engine/core/change_recorder.h"
 #include "engine/core/system_keys.h"
 #include "engine/rocks.h"
 
@@ -328,6 +329,7 @@ void TxnImpl::DeleteDeadRange(Family family, std::string_view from, std::string_
 void TxnImpl::SetSavePoint() {
   for (Overlay& overlay : overlays_) overlay.KeepReplaced();
   pages_.SetSavePoint();
+  if (changes_ != nullptr) changes_->BeginCommand();
   if (save_points_.empty()) replaced_counts_.clear();
   save_points_.push_back({digest_.value(), last_revision_, events_.size(), bytes_, databases_,
                           databases_changed_, any_counts_changed_, replaced_counts_.size(),
@@ -345,6 +347,7 @@ void TxnImpl::RollbackToSavePoint() {
   sought_.Clear();
   digest_.Restore(saved.digest);
   last_revision_ = saved.revision;
+  if (changes_ != nullptr) changes_->RollBackTo(last_revision_);
   events_.Truncate(saved.events);
   removals_.resize(saved.removals);
   bytes_ = saved.bytes;

@@ -25,6 +25,11 @@ constexpr Field kFields[] = {
     {"maxmemory-samples", kCurrentRedis, &ClusterSettings::maxmemory_samples},
     {"lfu-log-factor", kCurrentRedis, &ClusterSettings::lfu_log_factor},
     {"lfu-decay-time", kCurrentRedis, &ClusterSettings::lfu_decay_minutes},
+    {"change-stream", kCoordination, &ClusterSettings::change_stream},
+    {"change-stream-keys", kCoordination, &ClusterSettings::change_stream_keys},
+    {"change-stream-values", kCoordination, &ClusterSettings::change_stream_values},
+    {"change-stream-max-value", kCoordination, &ClusterSettings::change_stream_max_value_bytes},
+    {"change-stream-maxlen", kCoordination, &ClusterSettings::change_stream_maxlen},
 };
 
 const Field* FindField(std::string_view name) {

@@ -29,6 +29,11 @@ struct ClusterSettings {
   int64_t maxmemory_samples = 5;
   int64_t lfu_log_factor = 10;
   int64_t lfu_decay_minutes = 1;
+  std::string change_stream;  // empty: off
+  std::vector<std::string> change_stream_keys;
+  bool change_stream_values = false;
+  int64_t change_stream_max_value_bytes = 64 << 10;
+  int64_t change_stream_maxlen = 1'000'000;
 
   // False, without effect, for an unknown name or a value of the wrong type.
   bool Set(std::string_view name, std::string_view value);

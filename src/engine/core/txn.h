@@ -32,6 +32,7 @@ inline constexpr std::string_view kOutOfMemoryError =
     "OOM command not allowed when used memory > 'maxmemory'.";
 
 struct ClusterSettings;
+class ChangeRecorder;
 struct PageEdit;
 
 class Txn : public View {
@@ -138,6 +139,20 @@ class Txn : public View {
   // What the commit tells this node's clients beside replies. No effect on what is written.
   Events& events() { return events_; }
 
+  // Null while the change stream is off.
+  ChangeRecorder* changes() const { return changes_; }
+  void set_changes(ChangeRecorder* recorder) { changes_ = recorder; }
+  // Keeps the writes of its scope out of the change stream.
+  struct Unrecorded {
+    explicit Unrecorded(Txn& of) : txn(of), recorder(of.changes_) { txn.changes_ = nullptr; }
+    ~Unrecorded() { txn.changes_ = recorder; }
+    Unrecorded(const Unrecorded&) = delete;
+    Unrecorded& operator=(const Unrecorded&) = delete;
+
+    Txn& txn;
+    ChangeRecorder* const recorder;
+  };
+
   // Not yet in the journal of types/core/watch.h.
   std::vector<uint64_t>& removals() { return removals_; }
 
@@ -152,6 +167,7 @@ class Txn : public View {
   EffectDigest digest_;
   EntryWeight weight_;
   Events events_;
+  ChangeRecorder* changes_ = nullptr;
   std::vector<uint64_t> removals_;
   mutable ReadMeter meter_;
 

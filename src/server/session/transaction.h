@@ -62,6 +62,11 @@ class Transaction {
   // With the version that the view shows.
   void Watch(const engine::View& view, int db, commands::Args keys);
   const std::vector<replica::WatchedKey>& watched() const { return watched_; }
+  // Makes EXEC fail as if the watched keys had changed. No key has version 1: log indexes start
+  // at 1.
+  void FailWatches() {
+    for (replica::WatchedKey& key : watched_) key.version = 1;
+  }
   void Unwatch() { watched_.clear(); }
   // Whether every watched key is the version that it was.
   bool Holds(const engine::View& view) const;

@@ -10,6 +10,7 @@
 #include "base/memory_budget.h"
 #include "engine/core/system_keys.h"
 #include "types/core/conversion.h"
+#include "types/core/database_change.h"
 #include "types/core/keyspace_rows.h"
 #include "types/core/revision.h"
 #include "types/core/watch.h"
@@ -262,6 +263,7 @@ void WritableKey::Put(const Header& header, std::string_view payload) {
   Follow(true, stored, id);
   if (has_new_id && Record::IsUnpaged(header, payload)) RequestConversion(txn_);
   Tell();
+  if (txn_.changes() != nullptr) txn_.changes()->OnPut(db_, UserKeyOf(meta_key_), stored, payload);
   if (is_new) txn_.events().NotifyNew(db_, UserKeyOf(meta_key_));
 }
 
@@ -272,9 +274,9 @@ void WritableKey::SetDeadline(std::optional<int64_t> deadline_ms) {
   Put(header, found_->payload());
 }
 
-void WritableKey::Delete() {
+void WritableKey::Delete(engine::Removal cause) {
   if (collection_id_ != 0) Bury(txn_, collection_id_, type_, layout_);
-  Release();
+  Release(cause);
 }
 
 void WritableKey::Vacate() {
@@ -283,16 +285,17 @@ void WritableKey::Vacate() {
 }
 
 void WritableKey::Expire() {
-  Delete();
+  Delete(engine::Removal::kExpired);
   txn_.events().Notify(engine::kNotifyExpired, "expired", db_, UserKeyOf(meta_key_));
 }
 
-void WritableKey::Release() {
+void WritableKey::Release(engine::Removal cause) {
   if (!exists_) return;
   txn_.Delete(Family::kMeta, meta_key_);
   NoteRemoval(txn_, meta_key_);
   Follow(false, Header(), 0);
   Tell();
+  if (txn_.changes() != nullptr) txn_.changes()->OnRemove(db_, UserKeyOf(meta_key_), cause);
   found_.reset();
 }
 
@@ -352,6 +355,7 @@ KeyCounts DatabaseCounts(const View& view, int db) { return view.Counts(PrefixOf
 void SwapDatabases(Txn& txn, int a, int b) {
   CHECK(a >= 0 && a < engine::kDatabases);
   CHECK(b >= 0 && b < engine::kDatabases);
+  DatabaseChange change(txn, a == 0 || b == 0);
   for (int db : {a, b}) NoteSwap(txn, db);
   engine::DatabaseMap map = txn.databases();
   std::swap(map.prefix[a], map.prefix[b]);
@@ -359,7 +363,9 @@ void SwapDatabases(Txn& txn, int a, int b) {
   if (txn.machine_version() >= engine::kCoordination && a != b) {
     txn.NewRevision();
     for (int db : {a, b}) ReviseDatabase(txn, db);
+    if (change.recorder() != nullptr) change.recorder()->OnSwap(a, b);
   }
+  change.Finish();
   for (int db : {a, b}) txn.events().TouchDatabase(db);
 }
 

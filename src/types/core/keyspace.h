@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "base/random.h"
+#include "engine/core/change_recorder.h"
 #include "engine/core/txn.h"
 #include "engine/core/view.h"
 
@@ -139,11 +140,11 @@ class WritableKey {
   // Of a key that was found: all else stays. A deadline that has passed deletes the key.
   void SetDeadline(std::optional<int64_t> deadline_ms);
   // Nothing when absent.
-  void Delete();
+  void Delete(engine::Removal cause = engine::Removal::kDeleted);
   // The same, but the key gets another value at once: subscribers hear of no new key.
   void Vacate();
   // The same, but the elements stay: another key has them now.
-  void Release();
+  void Release(engine::Removal cause = engine::Removal::kDeleted);
 
   engine::Txn& txn() const { return txn_; }
 

@@ -8,6 +8,7 @@
 #include "base/coding.h"
 #include "base/memory_budget.h"
 #include "engine/core/system_keys.h"
+#include "types/core/database_change.h"
 #include "types/core/elements.h"
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"
@@ -211,7 +212,9 @@ void Bury(Txn& txn, uint64_t id, Type type, uint8_t layout) {
   txn.Put(Family::kSystem, engine::DeadCollectionKey(txn.NewVersion()), std::move(value));
 }
 
-void FlushDatabase(Txn& txn, int db) {
+namespace {
+
+void RemoveAllKeys(Txn& txn, int db) {
   txn.events().TouchDatabase(db);
   const uint8_t old_prefix = PrefixOf(txn, db);
   const int64_t keys = txn.Counts(old_prefix).keys;
@@ -235,6 +238,16 @@ void FlushDatabase(Txn& txn, int db) {
     dead.next_meta_key = PrefixBytes(old_prefix);
   }
   txn.Put(Family::kSystem, engine::DeadDatabaseKey(old_prefix), dead.Encode());
+}
+
+}  // namespace
+
+void FlushDatabase(Txn& txn, int db) {
+  DatabaseChange change(txn, db == 0);
+  const bool had_keys = DatabaseCounts(txn, db).keys > 0;
+  RemoveAllKeys(txn, db);
+  if (had_keys && change.recorder() != nullptr) change.recorder()->OnFlush(db);
+  change.Finish();
 }
 
 bool NeedsReclaim(const View& view) {
