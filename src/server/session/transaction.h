@@ -51,6 +51,7 @@ class Transaction {
 
   size_t size() const { return queue_.size(); }
   Queued at(size_t i) const;
+  const Command& command(size_t i) const { return *queue_[i].command; }
   size_t writes() const { return writes_; }
   size_t reads() const { return reads_; }
   // What the loop answers itself behind the log's part: local commands and refused ones.
