@@ -34,6 +34,13 @@ struct Blocking {
   bool needs_key = false;
 };
 
+// Whether its clients wait in the replicated queues (replica/presence/wait_queues.h).
+bool UsesWaitQueue(const CommandSpec& spec);
+// Whether the reply of a blocking command means that it found nothing.
+inline bool FoundNothing(std::string_view reply) {
+  return reply == "*-1\r\n" || reply == "_\r\n" || reply == "$-1\r\n";
+}
+
 // Null for a command that never waits.
 const Blocking* BlockingOf(const CommandSpec& spec);
 // XREAD and XREADGROUP with BLOCK, which scripts may not say.

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "base/coding.h"
+
 namespace metastore::engine {
 
 void Events::Add(EventKind kind, int db, std::string_view key, std::string_view message) {
@@ -32,7 +34,35 @@ void Events::TouchForClients(int db, std::string_view key) {
   Add(EventKind::kKey, db, key, {});
 }
 
+void Events::Read(std::string_view key) {
+  if (bytes() >= kMaxTraceBytes) {
+    // One event per command remains, so that the invalidation of everything follows its reply.
+    everything_ = true;
+    if (std::exchange(overflowed_reader_, origin_) == origin_) return;
+  } else if (size() > 0) {
+    const Event last = (*gathered_)[size() - 1];
+    if (last.kind == EventKind::kRead && last.key == key && last.origin == origin_) return;
+  }
+  Add(EventKind::kRead, 0, key, {});
+}
+
+void Events::Call(int db, std::span<const std::string_view> args) {
+  size_t total_bytes = bytes();
+  for (const std::string_view arg : args) total_bytes += arg.size();
+  if (total_bytes > kMaxTraceBytes) return;
+  std::string encoded;
+  for (const std::string_view arg : args) PutBytes(&encoded, arg);
+  Add(EventKind::kCall, db, {}, encoded);
+}
+
+void Events::WaitEnded(uint64_t id, std::string_view reply) {
+  std::string key;
+  PutBig64(&key, id);
+  Add(EventKind::kWaitEnded, 0, key, reply);
+}
+
 void Events::TouchDatabase(int db) {
+  if (key_observer_ != nullptr) key_observer_->OnTouchDatabase(db);
   if (interest_ == nullptr) return;
   if (interest_->keys()) {
     Add(EventKind::kDatabase, db, {}, {});
@@ -70,6 +100,7 @@ void Events::AddMessage(EventKind kind, std::string_view channel, std::string_vi
 void Events::Truncate(size_t size) {
   vacated_ = false;
   if (this->size() <= size) return;
+  overflowed_reader_ = Origin();
   if (size == 0) return gathered_.reset();
   gathered_->records_.resize(size);
   gathered_->bytes_.resize(gathered_->records_.back().end);

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -38,6 +39,8 @@ enum NotifyClass : uint32_t {
                kNotifyZset | kNotifyExpired | kNotifyEvicted | kNotifyStream | kNotifyModule,
 };
 
+class SubscriberCounts;  // subscriber_counts.h
+
 // What the clients of this node listen for. The io loops keep it, apply looks at it.
 class Interest {
  public:
@@ -49,6 +52,9 @@ class Interest {
   bool KeysAfterCommit() const { return keys_.fetch_add(0, std::memory_order_acq_rel) > 0; }
   // Clients that are subscribed to something.
   void AddMessages(int clients) { messages_.fetch_add(clients, std::memory_order_relaxed); }
+  // Clients with key tracking, which need kRead events, and in MONITOR mode, which need kCall.
+  void AddTrackers(int clients) { trackers_.fetch_add(clients, std::memory_order_relaxed); }
+  void AddMonitors(int clients) { monitors_.fetch_add(clients, std::memory_order_relaxed); }
   void SetNotifyClasses(uint32_t classes) {
     notify_classes_.store(classes, std::memory_order_relaxed);
   }
@@ -66,7 +72,7 @@ class Interest {
     machine_version_.store(version, std::memory_order_release);
   }
 
-  // How many clients of this node a message would reach. Set before the replica starts; apply calls
+  // The reply to PUBLISH for a client of this node. Set before the replica starts; apply calls
   // it.
   using ReceiverCount = std::function<int64_t(bool shard, std::string_view channel)>;
   void SetReceiverCount(ReceiverCount count) { receiver_count_ = std::move(count); }
@@ -74,6 +80,15 @@ class Interest {
     return receiver_count_ ? receiver_count_(shard, channel) : 0;
   }
 
+  // CLIENT PAUSE, on this node or a peer, keeps the leader from deleting keys on its own.
+  void PauseExpiry(int64_t until_wall_ms) { own_pause_ms_.store(until_wall_ms); }
+  void PauseExpiryForPeer(int64_t until_wall_ms) const { peer_pause_ms_.store(until_wall_ms); }
+  bool IsExpiryPaused(int64_t wall_ms) const {
+    return wall_ms < own_pause_ms_.load() || wall_ms < peer_pause_ms_.load();
+  }
+
+  bool trackers() const { return trackers_.load(std::memory_order_relaxed) > 0; }
+  bool monitors() const { return monitors_.load(std::memory_order_relaxed) > 0; }
   bool keys() const { return keys_.load(std::memory_order_relaxed) > 0; }
   bool messages() const { return messages_.load(std::memory_order_relaxed) > 0; }
   uint32_t notify_classes() const { return notify_classes_.load(std::memory_order_relaxed); }
@@ -81,6 +96,10 @@ class Interest {
  private:
   mutable std::atomic<int> keys_{0};
   std::atomic<int> messages_{0};
+  std::atomic<int> trackers_{0};
+  std::atomic<int> monitors_{0};
+  std::atomic<int64_t> own_pause_ms_{0};
+  mutable std::atomic<int64_t> peer_pause_ms_{0};
   std::atomic<uint32_t> notify_classes_{0};
   mutable std::atomic<uint64_t> users_version_{1};
   mutable std::atomic<uint8_t> machine_version_{kMachineVersion};
@@ -107,6 +126,10 @@ enum class EventKind : uint8_t {
   kLost,          // messages that should stand here could not be kept
   kUsers,         // users have changed
   kDenied,        // a script of `origin` was refused a command: `key` says which, `message` why
+  kRead,          // the command of `origin` has read `key`
+  kCall,          // a script of `origin` ran a command in `db`: `message` is (len:varint argument)*
+  kWaitEnded,     // the wait `key` (be64) left its queue: `message` is its reply, if it was served
+  kPresence,      // replica::PresenceStatus has changed
 };
 
 struct Event {
@@ -152,17 +175,34 @@ class CommitEvents {
 // What is kept of one commit: past it, changed keys become kEverything, and messages kLost.
 inline constexpr size_t kMaxCommitEventBytes = 64 << 20;
 
+// Sees every Touch, on every replica and whether or not a client listens. Unlike events, these
+// calls may therefore affect the state. They are not taken back at a rollback.
+class KeyObserver {
+ public:
+  virtual ~KeyObserver() = default;
+  virtual void OnTouch(int db, std::string_view key) = 0;
+  virtual void OnTouchDatabase(int db) = 0;
+};
+
 // Gathers the events of one commit. Apply role.
 class Events {
  public:
   // Without an Interest nothing is gathered.
   void set_interest(const Interest* interest) { interest_ = interest; }
 
+  const Interest* listeners() const { return interest_; }
+  void set_key_observer(KeyObserver* observer) { key_observer_ = observer; }
+  // Replicated state; null without a state machine.
+  const SubscriberCounts* subscribers() const { return subscribers_; }
+  void set_subscribers(const SubscriberCounts* subscribers) { subscribers_ = subscribers; }
+
   // Of the command that runs now.
+  const Origin& origin() const { return origin_; }
   void set_origin(const Origin& origin) { origin_ = origin; }
 
   // A key was written or deleted.
   void Touch(int db, std::string_view key) {
+    if (key_observer_ != nullptr && !muted_) key_observer_->OnTouch(db, key);
     if (interest_ == nullptr || muted_) return;
     if (!interest_->keys()) {
       untold_ = true;
@@ -190,6 +230,14 @@ class Events {
     denied_ = origin_;
     Add(EventKind::kDenied, 0, what.substr(0, kMaxDeniedBytes), why);
   }
+  // Read and Call require WantsReads and WantsCalls.
+  bool WantsReads() const { return IsOwn() && interest_->trackers(); }
+  bool WantsCalls() const { return IsOwn() && interest_->monitors() && bytes() < kMaxTraceBytes; }
+  void Read(std::string_view key);
+  void Call(int db, std::span<const std::string_view> args);
+  // These two are never dropped. The caller bounds them.
+  void WaitEnded(uint64_t id, std::string_view reply);
+  void PresenceChanged() { Add(EventKind::kPresence, 0, {}, {}); }
   // Any key may be another one, and messages are missing: a snapshot has replaced the state.
   void Replaced();
 
@@ -255,13 +303,20 @@ class Events {
   std::shared_ptr<const CommitEvents> Take(uint64_t index);
 
  private:
+  // Reads and calls leave the rest of kMaxCommitEventBytes to messages.
+  static constexpr size_t kMaxTraceBytes = kMaxCommitEventBytes / 2;
+
+  bool IsOwn() const { return interest_ != nullptr && !origin_.elsewhere(); }
   void TouchForClients(int db, std::string_view key);
   void NotifyClients(uint32_t classes, std::string_view event, int db, std::string_view key);
   void AddMessage(EventKind kind, std::string_view channel, std::string_view message);
   void Add(EventKind kind, int db, std::string_view key, std::string_view message);
 
   const Interest* interest_ = nullptr;
+  KeyObserver* key_observer_ = nullptr;
+  const SubscriberCounts* subscribers_ = nullptr;
   Origin origin_;
+  Origin overflowed_reader_;
   std::shared_ptr<CommitEvents> gathered_;
   bool vacated_ = false;
   int vacated_db_ = 0;

@@ -9,6 +9,7 @@
 //   options     := 'e' [node:be64]  value := bytes (src/replica/state/settings_item.h)
 //   library     := 'f' name         value := bytes (src/types/script_store)
 //   function    := 'g' name         value := bytes (src/types/script_store)
+//   wait queues := 'h' bytes        value := bytes (src/replica/presence/wait_queues.h)
 //   live import := 'j' [source:u8]  value := bytes (src/follow/state/records.h)
 //   settings    := 'k'              value := version:u8 expiry_offset_ms:varint memory:varint
 //                                            history_id:be64
@@ -25,6 +26,7 @@
 //   membership  := 'v'              value := bytes (src/replica)
 //   removals    := 'w' [slot:be32]  value := bytes (src/types/core/watch.h)
 //   conversion  := 'x'              value := bytes (src/types/core/conversion.h)
+//   presence    := 'y' bytes        value := bytes (src/replica/presence/presence.h)
 //
 // Databases and counts are written by the Txn itself (SetDatabases, SetCounts), never by Put.
 #pragma once
@@ -54,6 +56,7 @@ inline constexpr std::string_view kDeadCollectionPrefix = "c";
 inline constexpr std::string_view kDeadDatabasePrefix = "d";
 inline constexpr std::string_view kLibraryPrefix = "f";
 inline constexpr std::string_view kFunctionPrefix = "g";
+inline constexpr std::string_view kWaitQueuesPrefix = "h";
 inline constexpr std::string_view kFollowPrefix = "j";
 inline constexpr std::string_view kCountsPrefix = "n";
 inline constexpr std::string_view kTokensPrefix = "o";
@@ -63,6 +66,7 @@ inline constexpr std::string_view kScriptOrderPrefix = "r";
 inline constexpr std::string_view kSessionPrefix = "s";
 inline constexpr std::string_view kUserPrefix = "u";
 inline constexpr std::string_view kRemovalsPrefix = "w";
+inline constexpr std::string_view kPresencePrefix = "y";
 
 // The smallest string that is greater than every string that starts with `prefix`; empty (no
 // bound) when there is none.

@@ -43,6 +43,7 @@ void BusyKeys::Add(const Item& item, commands::CommandFinder find_command) {
     case ItemKind::kReclaim:
     case ItemKind::kConvert:
     case ItemKind::kSweep:
+    case ItemKind::kPresence:
     case ItemKind::kTopology:
       return;
     case ItemKind::kExpire:
@@ -50,6 +51,9 @@ void BusyKeys::Add(const Item& item, commands::CommandFinder find_command) {
       for (size_t i = 0; i < item.args.size(); i += 2) {
         AddKey(item.args[i].substr(types::kMetaKeyHead));
       }
+      return;
+    case ItemKind::kWait:
+      for (const std::string_view argument : item.args) AddKey(argument);
       return;
     case ItemKind::kTransaction: {
       std::string_view items = item.args[1];

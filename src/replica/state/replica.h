@@ -14,6 +14,7 @@
 #include "base/histogram.h"
 #include "base/latency_events.h"
 #include "base/status.h"
+#include "commands/core/call_stats.h"
 #include "commands/core/context.h"
 #include "commands/core/slow_command.h"
 #include "engine/core/events.h"
@@ -44,6 +45,8 @@ enum class ItemKind : uint8_t {
   kFollow = 9,     // a step of a live import (follow/state/steps.h); from state machine 7
   kEvict = 10,     // victims that the leader chose (evict/limit.h); from state machine 8
   kSettings = 11,  // cluster-wide options (settings_item.h); from state machine 8
+  kWait = 12,      // a blocking write that may join a wait queue; from state machine 8
+  kPresence = 13,  // a report on a node's clients, without a reply; from state machine 8
   kSweep = 14,     // removes expired ONCE tokens, locks and lock waiters; from state machine 9
 };
 
@@ -82,8 +85,9 @@ enum class BatchOutcome : uint8_t {
 struct BatchReply {
   // Of each command of the batch.
   struct End {
-    size_t at = 0;   // where its reply ends in `bytes`
-    int64_t ns = 0;  // that it ran
+    size_t at = 0;       // where its reply ends in `bytes`
+    int64_t ns = 0;      // that it ran
+    bool wakes = false;  // it left something for a blocked client that is not served yet
   };
   // One that ran for OwnClientSettings::slow_ns, alone or in a transaction.
   struct Slow {
@@ -96,6 +100,7 @@ struct BatchReply {
   std::string bytes;  // the replies one after the other
   std::vector<End> ends;
   std::vector<Slow> slow;
+  std::vector<commands::CallStats> script_calls;
 };
 
 // What concerns the commands of this node's clients alone: no replica's state depends on it.
@@ -106,6 +111,7 @@ struct OwnClientSettings {
 };
 
 class BusyKeys;
+class PresenceStatus;  // replica/presence/status.h
 
 struct ReadPermission {
   uint64_t ticket = 0;
@@ -307,6 +313,8 @@ class Replica {
   virtual void Tell(const std::shared_ptr<const engine::CommitEvents>& events) = 0;
   // Answers a ticket of LocalContext::AnswerLater with one encoded reply.
   virtual void Reply(Lane, uint64_t /*ticket*/, std::string_view /*reply*/) {}
+  // Null if blocked clients and subscribers are not replicated.
+  virtual const PresenceStatus* presence() const { return nullptr; }
   virtual ReplicaInfo Info() const = 0;
   virtual engine::EngineStats EngineStats() const = 0;
   // Below the disk reserve: commands that may grow the data are to be refused.

@@ -20,6 +20,7 @@
 #include "server/node/clients.h"
 #include "server/node/held_writes.h"
 #include "server/node/monitors.h"
+#include "server/node/queued_wait_ids.h"
 #include "server/node/slow_log.h"
 #include "server/node/stats.h"
 #include "server/node/subscriptions.h"
@@ -134,6 +135,7 @@ class Server {
   // Runs REPLICAOF and MIGRATE. Set before the loops start; null in tests.
   follow::Service* outbound = nullptr;
 
+  QueuedWaitIds queued_wait_ids;
   TrackingTotals tracking_totals;
   std::atomic<int64_t> blocked_clients{0};
   std::atomic<uint64_t> client_memory{0};  // Session::memory of all, as of the loops' last turns

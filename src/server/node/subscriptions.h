@@ -4,19 +4,24 @@
 #pragma once
 
 #include <array>
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/mutex.h"
+#include "engine/core/subscriber_counts.h"
 
 namespace metastore::server {
 
-enum class ChannelKind : uint8_t { kPlain, kPattern, kShard };
-inline constexpr size_t kChannelKinds = 3;
+using engine::ChannelKind;
+using engine::kChannelKinds;
 
 class Subscriptions {
  public:
@@ -32,14 +37,33 @@ class Subscriptions {
   // In the order of their bytes; all if the pattern is empty.
   std::vector<std::string> Names(ChannelKind kind, std::string_view pattern) const;
 
+  // The replicated counts follow these through reports. After Invalidate, changes are no longer
+  // recorded and the next report is complete.
+  struct Report {
+    bool complete = false;  // it replaces all earlier counts of this node
+    std::vector<engine::ChannelCount> counts;
+  };
+  bool changed() const { return changed_.load(std::memory_order_relaxed); }
+  bool invalid() const { return invalid_.load(std::memory_order_relaxed); }
+  void Invalidate();
+  // Calls to `submit` do not overlap, so the reports of all loops enter the log in order.
+  void TakeReport(const std::function<void(const Report&)>& submit);
+
  private:
+  void RecordChange(ChannelKind kind, std::string_view channel) REQUIRES(mutex_);
+
   using Table = std::map<std::string, int64_t, std::less<>>;
   Table& table(ChannelKind kind) REQUIRES(mutex_) { return tables_[static_cast<size_t>(kind)]; }
   const Table& table(ChannelKind kind) const REQUIRES(mutex_) {
     return tables_[static_cast<size_t>(kind)];
   }
 
+  Mutex report_mutex_;
   mutable Mutex mutex_;
+  std::set<std::pair<ChannelKind, std::string>> changes_ GUARDED_BY(mutex_);
+  bool ever_used_ GUARDED_BY(mutex_) = false;
+  std::atomic<bool> changed_{false};
+  std::atomic<bool> invalid_{false};
   std::array<Table, kChannelKinds> tables_ GUARDED_BY(mutex_);
 };
 

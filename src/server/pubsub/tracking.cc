@@ -357,11 +357,7 @@ size_t Tracking::Handle(const Event& event) {
     case EventKind::kDatabase:
     case EventKind::kEverything:
       return InvalidateAll(event.origin);
-    case EventKind::kMessage:
-    case EventKind::kShardMessage:
-    case EventKind::kLost:
-    case EventKind::kUsers:
-    case EventKind::kDenied:
+    default:
       return 0;
   }
   return 0;

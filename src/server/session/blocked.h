@@ -6,6 +6,8 @@
 // commit say so. Each key has its clients in the order in which they came, and no more of them are
 // tried than the key has elements. Of what two nodes try for, the log decides who gets it.
 //
+// For a client in the replicated queues, this class keeps only the deadline and the statistics.
+//
 // A client is entered before its first try is handed over. So nothing that comes later can be
 // missed: it is seen by the try, or its event comes while the try is under way and asks for
 // another. Owning loop only.
@@ -55,6 +57,9 @@ struct Waiter {
   bool first_try = true;
   bool again = false;   // something came meanwhile
   std::string nothing;  // what it replies when there is nothing
+  // It uses the replicated queues (server/dispatch/queued_waits.h), so key events do not wake it.
+  bool replicated = false;
+  uint64_t wait_id = 0;  // 0: it is in no replicated queue, nor on its way there
   // What ends the wait, once no try is under way.
   enum class End : uint8_t { kNone, kTimeout, kError } end = End::kNone;
 };
@@ -67,6 +72,8 @@ class BlockedClients : public EventListener {
   void Add(Waiter* waiter);
   // Whoever waits behind it for the same keys is looked at again.
   void Remove(Waiter* waiter);
+  // The replicated queues have not accepted it, so key events wake it from now on.
+  void MakeLocal(Waiter* waiter);
   size_t size() const { return count_; }
   size_t keys() const { return by_key_.size(); }
   size_t timed() const { return deadlines_.size(); }
@@ -117,7 +124,7 @@ class BlockedClients : public EventListener {
   std::set<std::pair<int64_t, Waiter*>> deadlines_;
   std::map<uint64_t, Waiter*> for_copies_;
   int64_t last_look_ns_ = 0;
-  size_t count_ = 0;
+  size_t count_ = 0;  // of the waiters that key events wake
   uint64_t next_number_ = 1;
 };
 

@@ -178,6 +178,12 @@ class Session {
   GroupCommit::Client pace;  // how soon it comes back
   bool dirty = false;        // LoopSessions has it among those with something to send
 
+  // Set by HeldReplies: nothing is sent to the client, and with kAll no command is taken either.
+  enum class Hold : uint8_t { kNone, kOutput, kAll };
+  Hold hold = Hold::kNone;
+  // The node has caught up with the log since bytes_in had this value.
+  uint64_t caught_up_bytes_in = 0;
+
   // The command that last sent a message to its own client: see Pushes::PushMessage.
   engine::Origin last_own_message;
 
