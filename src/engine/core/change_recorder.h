@@ -12,6 +12,10 @@ struct Header;
 
 namespace metastore::engine {
 
+inline constexpr std::string_view kStreamKeyError =
+    "ERR the change stream cannot be deleted, replaced, appended to or given a TTL while it is on, "
+    "so the command had no effect. Use XTRIM, or first CONFIG SET change-stream \"\"";
+
 enum class Removal : uint8_t { kDeleted, kExpired, kEvicted };
 
 class ChangeRecorder {

@@ -27,6 +27,7 @@
 //   removals    := 'w' [slot:be32]  value := bytes (src/types/core/watch.h)
 //   conversion  := 'x'              value := bytes (src/types/core/conversion.h)
 //   presence    := 'y' bytes        value := bytes (src/replica/presence/presence.h)
+//   last change := 'z'              value := ms:be64 seq:be64 (src/changes/stream_writer.h)
 //
 // Databases and counts are written by the Txn itself (SetDatabases, SetCounts), never by Put.
 #pragma once
@@ -50,6 +51,7 @@ inline constexpr std::string_view kDatabasesKey = "m";
 inline constexpr std::string_view kMembershipKey = "v";
 inline constexpr std::string_view kTopologyKey = "t";
 inline constexpr std::string_view kConversionKey = "x";
+inline constexpr std::string_view kLastChangeKey = "z";
 
 // Each of these begins the names of one kind; ranges are [prefix, PrefixEnd(prefix)).
 inline constexpr std::string_view kDeadCollectionPrefix = "c";
