@@ -19,8 +19,10 @@ constexpr size_t kMaxIdleBufferBytes = 8 << 20;
 Client::Client(const Endpoint& endpoint, Cancelled cancelled)
     : socket_(endpoint, std::move(cancelled)) {}
 
-Result<std::unique_ptr<Client>> Client::Connect(const Endpoint& endpoint, Cancelled cancelled) {
+Result<std::unique_ptr<Client>> Client::Connect(const Endpoint& endpoint, Cancelled cancelled,
+                                                size_t max_reply_bytes) {
   std::unique_ptr<Client> client(new Client(endpoint, std::move(cancelled)));
+  client->max_reply_bytes_ = max_reply_bytes;
   RETURN_IF_ERROR(client->socket_.Connect());
   RETURN_IF_ERROR(client->Authenticate());
   return client;

@@ -27,7 +27,8 @@ class Client {
 
   // Also authenticates, if the endpoint has a user or a password.
   static Result<std::unique_ptr<Client>> Connect(const Endpoint& endpoint,
-                                                 Cancelled cancelled = nullptr);
+                                                 Cancelled cancelled = nullptr,
+                                                 size_t max_reply_bytes = kMaxReplyBytes);
 
   // Runs one command. An error reply becomes a kReply status whose message is the error line.
   Result<resp::Value> Call(Args args);
@@ -37,6 +38,7 @@ class Client {
   // during a flush, so the replies must fit in the server's output buffer.
   void Send(Args args);
   void Send(ArgList args) { Send(Args(args.begin(), args.size())); }
+  void SendRaw(std::string_view bytes) { output_.append(bytes); }
   Status Flush();
   // The next reply. An error reply is returned as a value.
   Result<resp::Value> Receive();
