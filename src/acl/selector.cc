@@ -101,6 +101,8 @@ Status Selector::SetRule(std::string_view rule, CommandFinder find) {
   if (is("allkeys") || is("~*")) {
     all_keys_ = true;
     keys_.clear();
+  } else if (is("alldbs")) {
+    // Valkey's rule for what always holds here.
   } else if (is("resetkeys")) {
     all_keys_ = false;
     keys_.clear();
@@ -312,6 +314,9 @@ Verdict Selector::Check(const NamedCommand& command, Args args) const {
   if (!AllowsCommand(command, args)) return {Denial::kCommand};
   if (!ArityFits(*command.spec, args)) return {};
   if (!all_keys_) {
+    // IMPORT writes keys that its arguments do not name.
+    if (command.container != nullptr && command.container->name == "import")
+      return {Denial::kCommand};
     for (const KeyUse& key : KeysToCheck(*command.spec, args)) {
       const std::string_view name = args[static_cast<size_t>(key.position)];
       if (!AllowsKey(name, key.effects)) return {Denial::kKey, key.position};

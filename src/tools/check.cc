@@ -19,6 +19,7 @@
 #include "types/core/conversion.h"
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"
+#include "types/core/loads.h"
 #include "types/core/revision.h"
 #include "types/core/watch.h"
 #include "types/hash.h"
@@ -84,6 +85,7 @@ class StateCheck {
   void Hash(Family family, std::string_view key, std::string_view value);
   void CheckSystem(std::string_view key, std::string_view value,
                    const std::optional<engine::Identity>& identity);
+  bool CheckLoad(std::string_view key, std::string_view value);
   void CheckMeta(std::string_view key, std::string_view value);
   Status CheckValue(uint8_t prefix, std::string_view meta_key, const types::Header& header,
                     std::string_view payload);
@@ -174,6 +176,9 @@ void StateCheck::CheckSystem(std::string_view key, std::string_view value,
         bad("the function " + Printable(key) + " does not decode");
       }
       return;
+    case 'i':
+      if (!CheckLoad(key, value)) bad("the import " + Printable(key) + " does not decode");
+      return;
     case 'p':
     case 'r':
       if (rest.size() + value.size() != sizeof(uint64_t) + sizeof(types::ScriptId)) {
@@ -255,6 +260,23 @@ void StateCheck::CheckSystem(std::string_view key, std::string_view value,
     default:
       bad("a record has the unknown name " + Printable(key));
   }
+}
+
+bool StateCheck::CheckLoad(std::string_view key, std::string_view value) {
+  if (key.starts_with(types::kLoadPrefix)) return types::Load::Decode(value).has_value();
+  const std::optional<types::Header> header = ParseHeader(&value);
+  if (!header || !key.starts_with(types::kStagedPrefix)) return false;
+  const std::string_view id = key.substr(types::kStagedPrefix.size());
+  if (!node_->Get(Family::kSystem, std::string(types::kLoadPrefix).append(id))) return false;
+  if (header->type == types::Type::kString) {
+    if (header->form != types::StringForm::kSpread) return true;
+    const std::optional<types::SpreadString> string = types::SpreadString::Parse(value);
+    if (string) KnowCollection(string->id);
+    return string && types::CheckString(node_->view(), *string).ok();
+  }
+  const std::optional<types::CollectionHeader> collection = types::CollectionHeader::Parse(&value);
+  if (collection && collection->spread()) KnowCollection(collection->id);
+  return collection && CheckCollection(*header, *collection, value).ok();
 }
 
 void StateCheck::CheckMeta(std::string_view key, std::string_view value) {

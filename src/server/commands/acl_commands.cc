@@ -67,6 +67,7 @@ uint8_t MachineVersionOf(std::string_view rule) {
   while (!rule.empty()) {
     const std::string_view word = rule.substr(0, rule.find(' '));
     rule.remove_prefix(std::min(word.size() + 1, rule.size()));
+    if (EqualsIgnoreCase(word, "alldbs")) version = std::max(version, engine::kMigration);
     if (!word.starts_with('+') && !word.starts_with('-')) continue;
     const std::string_view name = word.substr(1);
     for (const std::string_view part : {name, name.substr(0, name.find('|'))}) {

@@ -12,6 +12,7 @@
 #include "types/core/conversion.h"
 #include "types/core/database_change.h"
 #include "types/core/keyspace_rows.h"
+#include "types/core/loads.h"
 #include "types/core/revision.h"
 #include "types/core/watch.h"
 #include "types/tree/whole_trees.h"
@@ -192,7 +193,7 @@ uint64_t VersionOf(const View& view, int db, std::string_view key) {
 }
 
 WritableKey::WritableKey(Txn& txn, int db, std::string_view key)
-    : WritableKey(txn, MetaKey(PrefixOf(txn, db), key), db) {
+    : WritableKey(txn, db == kStagingDb ? StagedKey(key) : MetaKey(PrefixOf(txn, db), key), db) {
   if (txn_.Expired(deadline_ms_)) Expire();
 }
 
@@ -207,7 +208,7 @@ void WritableKey::Load() {
   // Never so short that they lie in the string object: views into them survive its moves.
   std::string bytes;
   bytes.reserve(2 * sizeof bytes);
-  if (!txn_.Get(Family::kMeta, meta_key_, &bytes)) return;
+  if (!txn_.Get(db_ == kStagingDb ? Family::kSystem : Family::kMeta, meta_key_, &bytes)) return;
   found_.emplace(std::move(bytes));
   exists_ = true;
   const Header& header = found_->header();
@@ -251,6 +252,14 @@ void WritableKey::Put(const Header& header, std::string_view payload) {
   }
   const uint64_t id = Record::CollectionId(header, payload);
   if (collection_id_ != 0 && collection_id_ != id) Bury(txn_, collection_id_, type_, layout_);
+  if (db_ == kStagingDb) [[unlikely]] {
+    txn_.Put(Family::kSystem, meta_key_, Record::Encode(header, payload));
+    exists_ = true;
+    type_ = header.type;
+    collection_id_ = id;
+    if (id != 0) layout_ = Record::Layout(payload);
+    return;
+  }
   Header stored = header;
   stored.version = txn_.machine_version() >= engine::kCoordination
                        ? kRevisionBit | txn_.NewRevision()
@@ -280,7 +289,7 @@ void WritableKey::Delete(engine::Removal cause) {
 }
 
 void WritableKey::Vacate() {
-  if (exists_) txn_.events().Vacated(db_, UserKeyOf(meta_key_));
+  if (exists_ && db_ != kStagingDb) txn_.events().Vacated(db_, UserKeyOf(meta_key_));
   Delete();
 }
 
@@ -291,6 +300,13 @@ void WritableKey::Expire() {
 
 void WritableKey::Release(engine::Removal cause) {
   if (!exists_) return;
+  if (db_ == kStagingDb) [[unlikely]] {
+    txn_.Delete(Family::kSystem, meta_key_);
+    exists_ = false;
+    collection_id_ = 0;
+    found_.reset();
+    return;
+  }
   txn_.Delete(Family::kMeta, meta_key_);
   NoteRemoval(txn_, meta_key_);
   Follow(false, Header(), 0);

@@ -36,13 +36,13 @@ struct Load {
   static std::optional<Load> Decode(std::string_view value);
 };
 
-// Restarts a load that has this ID. IMPORT uses decimal numbers as IDs.
+// Restarts a load that has this ID.
 void BeginLoad(engine::Txn& txn, std::string_view id);
 // Discards the staged value. Does nothing if there is no such load.
 void EndLoad(engine::Txn& txn, std::string_view id);
 std::optional<Load> FindLoad(const engine::View& view, std::string_view id);
 // Also restarts the timeout.
-void SaveLoad(engine::Txn& txn, std::string_view id, const Load& load);
+void SaveLoad(engine::Txn& txn, std::string_view id, Load load);
 size_t CountLoads(const engine::View& view);
 
 bool HasAbandonedLoads(const engine::View& view);

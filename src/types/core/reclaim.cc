@@ -12,6 +12,7 @@
 #include "types/core/elements.h"
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"
+#include "types/core/loads.h"
 #include "types/core/watch.h"
 #include "types/tree/whole_trees.h"
 
@@ -251,11 +252,13 @@ void FlushDatabase(Txn& txn, int db) {
 }
 
 bool NeedsReclaim(const View& view) {
-  return !DeadPrefixes(view).empty() || !DeadCollections(view, 1).empty() || HasDetached(view);
+  return !DeadPrefixes(view).empty() || !DeadCollections(view, 1).empty() || HasDetached(view) ||
+         HasAbandonedLoads(view);
 }
 
 void Reclaim(Txn& txn) {
   RemoveDeadCollections(txn);
+  if (txn.machine_version() >= engine::kMigration) EndAbandonedLoads(txn);
   if (txn.machine_version() >= engine::kPagedCollections) {
     SweepDetached(txn, [&](uint64_t id, std::string_view place) { EraseIfStale(txn, id, place); });
   }
