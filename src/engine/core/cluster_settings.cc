@@ -25,6 +25,8 @@ constexpr Field kFields[] = {
     {"maxmemory-samples", kCurrentRedis, &ClusterSettings::maxmemory_samples},
     {"lfu-log-factor", kCurrentRedis, &ClusterSettings::lfu_log_factor},
     {"lfu-decay-time", kCurrentRedis, &ClusterSettings::lfu_decay_minutes},
+    {"stream-idmp-duration", kCurrentRedis, &ClusterSettings::stream_idmp_duration_seconds},
+    {"stream-idmp-maxsize", kCurrentRedis, &ClusterSettings::stream_idmp_maxsize},
     {"once-retention", kCoordination, &ClusterSettings::once_retention_seconds},
     {"once-max-bytes", kCoordination, &ClusterSettings::once_max_bytes},
     {"change-stream", kCoordination, &ClusterSettings::change_stream},

@@ -29,6 +29,8 @@ struct ClusterSettings {
   int64_t maxmemory_samples = 5;
   int64_t lfu_log_factor = 10;
   int64_t lfu_decay_minutes = 1;
+  int64_t stream_idmp_duration_seconds = 100;
+  int64_t stream_idmp_maxsize = 100;
   int64_t once_retention_seconds = 300;
   int64_t once_max_bytes = 256 << 20;
   std::string change_stream;  // empty: off
