@@ -55,6 +55,7 @@ void Batches::Ask(const std::function<void(replica::Replica&, replica::Lane, uin
   const uint64_t ticket = next_ticket_++;
   Batch batch;
   batch.ticket = ticket;
+  batch.is_write = false;
   batch.start_ns = turn_->boot_ns();
   Count(target.session->argument_bytes, std::move(target), &batch);
   batches_.push_back(std::move(batch));
@@ -95,8 +96,9 @@ void Batches::Close() {
   if (builder_.count() == 0) return;
   const uint64_t ticket = next_ticket_++;
   const uint32_t count = builder_.count();
-  open_.ticket = ticket;
-  group_commit_->Closed(/*alone=*/batches_.empty());
+  open_.ticket = last_write_ticket_ = ticket;
+  group_commit_->Closed(/*alone=*/write_batches_ == 0);
+  ++write_batches_;
   all_wait_ = group_commit_->all_wait();
   // In the books before it is handed over: an answer may be under way at once.
   batches_.push_back(std::exchange(open_, Batch()));
@@ -130,7 +132,8 @@ void Batches::Answered(const Target& target) {
 }
 
 void Batches::Answered(Batch* batch) {
-  if (batch == &batches_.back()) group_commit_->LastAnswered();
+  if (batch->ticket == last_write_ticket_) group_commit_->LastAnswered();
+  if (batch->is_write) --write_batches_;
   batch->answered = true;
   bytes_ -= batch->counted_bytes;
   batch->targets.clear();

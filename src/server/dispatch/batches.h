@@ -54,6 +54,7 @@ class Batches {
     uint64_t counted_bytes = 0;
     std::vector<Target> targets;
     bool answered = false;
+    bool is_write = true;  // false: from Ask, and irrelevant to group commit and write latency
   };
 
   // The pointers outlive the object.
@@ -104,6 +105,8 @@ class Batches {
   bool all_wait_ = false;
   std::deque<Batch> batches_;  // handed over, in order of tickets
   uint64_t next_ticket_ = 1;
+  uint64_t last_write_ticket_ = 0;
+  size_t write_batches_ = 0;  // unanswered ones
   std::vector<std::vector<Target>> spare_targets_;
   uint32_t reads_ = 0;
   size_t commands_ = 0;
