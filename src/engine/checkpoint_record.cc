@@ -36,15 +36,17 @@ std::optional<std::string> ReadCheckpointRecord(const std::string& directory,
 Status VerifyCheckpoint(const std::string& directory) {
   const Result<std::vector<std::string>> names = ListDirectory(directory);
   if (!names.ok()) return names.status();
-  for (const std::string& name : *names) {
-    if (name.ends_with(".blob")) RETURN_IF_ERROR(VerifyBlobFile(directory + "/" + name));
-    if (!name.ends_with(".sst")) continue;
-    rocksdb::SstFileReader reader{rocksdb::Options()};
-    rocksdb::Status status = reader.Open(directory + "/" + name);
-    if (status.ok()) status = reader.VerifyChecksum();
-    RETURN_IF_ERROR(FromRocks(status, "cannot verify the table " + name));
-  }
+  for (const std::string& name : *names) RETURN_IF_ERROR(VerifyCheckpointFile(directory, name));
   return Status::Ok();
+}
+
+Status VerifyCheckpointFile(const std::string& directory, const std::string& name) {
+  if (name.ends_with(".blob")) return VerifyBlobFile(directory + "/" + name);
+  if (!name.ends_with(".sst")) return Status::Ok();
+  rocksdb::SstFileReader reader{rocksdb::Options()};
+  rocksdb::Status status = reader.Open(directory + "/" + name);
+  if (status.ok()) status = reader.VerifyChecksum();
+  return FromRocks(status, "cannot verify the table " + name);
 }
 
 }  // namespace metastore::engine

@@ -16,5 +16,6 @@ std::optional<std::string> ReadCheckpointRecord(const std::string& directory,
 
 // Reads every block of its tables. kCorruption: one is damaged.
 Status VerifyCheckpoint(const std::string& directory);
+Status VerifyCheckpointFile(const std::string& directory, const std::string& name);
 
 }  // namespace metastore::engine

@@ -11,6 +11,12 @@
 #include "engine/generation.h"
 
 namespace metastore::replica {
+namespace {
+
+constexpr uint64_t kGeneration = 1;
+constexpr std::string_view kCancelled = "ERR the backup was cancelled";
+
+}  // namespace
 
 Backups::Backups(std::string data_directory, engine::Engine* engine, Worker* worker,
                  const Clock* clock, std::function<uint64_t()> changes)
@@ -27,7 +33,17 @@ bool Backups::Begin(Done done) {
   if (info_.started_ms != 0) return false;
   info_.started_ms = clock_->WallMs();
   done_ = std::move(done);
+  may_cancel_ = true;
   return true;
+}
+
+bool Backups::Cancel() {
+  MutexLock lock(mutex_);
+  return std::exchange(may_cancel_, false);
+}
+
+std::string Backups::checkpoint() const {
+  return backup_ + "/db/" + engine::GenerationName(kGeneration);
 }
 
 void Backups::Write(bool may_read) {
@@ -35,12 +51,18 @@ void Backups::Write(bool may_read) {
     const Status written =
         may_read ? WriteFiles()
                  : commands::errors::Custom("CLUSTERDOWN no quorum within the request timeout");
-    if (!written.ok()) log::warn("the backup failed: {}", written.message());
+    if (!written.ok()) {
+      log::warn("the backup failed: {}", written.message());
+      // Its hard links would keep deleted data on disk.
+      const Status removed = engine::RemoveTree(fresh_);
+      if (!removed.ok()) log::warn("cannot remove an incomplete backup: {}", removed.message());
+    }
     Done done;
     {
       MutexLock lock(mutex_);
       const int64_t now_ms = clock_->WallMs();
-      info_.last_failed = !written.ok();
+      if (written.message() != kCancelled) info_.last_failed = !written.ok();
+      may_cancel_ = false;
       info_.last_took_ms = now_ms - info_.started_ms;
       if (written.ok()) {
         info_.stored_ms = info_.last_ms = now_ms;
@@ -79,13 +101,16 @@ void Backups::Tidy() {
 // At one moment neither is called `backup`: see Tidy.
 Status Backups::WriteFiles() {
   const std::string db = fresh_ + "/db";
-  constexpr uint64_t kGeneration = 1;
   RETURN_IF_ERROR(engine::RemoveTree(fresh_));
   RETURN_IF_ERROR(engine::CreateDirectories(db));
   RETURN_IF_ERROR(engine_->Checkpoint(db + "/" + engine::GenerationName(kGeneration)));
   RETURN_IF_ERROR(
       engine::WriteFileAtomically(db + "/CURRENT", engine::GenerationName(kGeneration) + "\n"));
   RETURN_IF_ERROR(engine::DataDirectory::MarkBackup(data_directory_, fresh_));
+  {
+    MutexLock lock(mutex_);
+    if (!std::exchange(may_cancel_, false)) return commands::errors::Custom(kCancelled);
+  }
   if (engine::ListDirectory(backup_).ok()) {
     RETURN_IF_ERROR(engine::RemoveTree(old_));  // which may have failed the last time
     RETURN_IF_ERROR(engine::Rename(backup_, old_));

@@ -37,7 +37,11 @@ class Backups {
   void Write(bool may_read);
   // Removes what a crash has left of one. Before the first Begin.
   void Tidy();
+  // The one being made will not replace the last one. False: there is none, or it is too late.
+  bool Cancel();
   BackupInfo info() const;
+  // The directory of the last backup's engine files.
+  std::string checkpoint() const;
 
  private:
   Status WriteFiles();
@@ -53,6 +57,7 @@ class Backups {
   mutable Mutex mutex_;
   uint64_t saved_changes_ GUARDED_BY(mutex_) = 0;
   BackupInfo info_ GUARDED_BY(mutex_);
+  bool may_cancel_ GUARDED_BY(mutex_) = false;
   Done done_ GUARDED_BY(mutex_);  // of the one being made
 };
 

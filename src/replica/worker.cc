@@ -83,6 +83,7 @@ void Worker::FlushIfDue(int64_t now_ns) {
 
 void Worker::Maintain(int64_t now_ns) {
   LookAtDisk();
+  options_.after_disk_check();
   FlushIfDue(now_ns);
   if (++maintenances_ % kMaintenancesPerReclaim == 0) {
     SurviveIfFull(engine_->ReclaimSpace());

@@ -43,6 +43,7 @@ struct WorkerOptions {
   std::function<raft::Index()> applied_index = [] { return raft::Index{0}; };
   std::function<int64_t()> apply_busy_ns = [] { return int64_t{0}; };
   std::function<void()> release_spare_log_files = [] {};
+  std::function<void()> after_disk_check = [] {};
 };
 
 class Worker {

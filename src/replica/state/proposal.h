@@ -103,6 +103,9 @@ class EntryReader {
   Status NextBatch(BatchHeader* header);
   // Moves to the next item of this batch; reuses item->args.
   Status NextItem(Item* item);
+  // The encoded batches after this one, and the encoded rest of this one.
+  std::string_view unread_batches() const { return rest_; }
+  std::string_view unread_items() const { return items_; }
 
  private:
   std::string_view rest_;   // behind the current batch
