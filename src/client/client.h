@@ -61,7 +61,6 @@ class Client {
 
   const Endpoint& endpoint() const { return socket_.endpoint(); }
   void set_timeout_ms(int64_t timeout_ms) { socket_.set_timeout_ms(timeout_ms); }
-  void set_max_reply_bytes(size_t bytes) { max_reply_bytes_ = bytes; }
 
  private:
   Client(const Endpoint& endpoint, Cancelled cancelled);

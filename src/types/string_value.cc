@@ -154,7 +154,7 @@ std::string_view String::Read(uint64_t offset, uint64_t count) {
 void PutString(WritableKey* key, std::string_view value, std::optional<int64_t> deadline_ms,
                StringForm form) {
   // A deadline that has passed leaves no key to find the rows by.
-  const bool passed = deadline_ms && *deadline_ms <= key->txn().now_ms();
+  const bool passed = key->txn().Expired(deadline_ms);
   if (value.size() >= kMinSingleRow && !passed &&
       key->txn().machine_version() >= engine::kPagedCollections) {
     return key->Put(Type::kString, StringForm::kSpread, deadline_ms,

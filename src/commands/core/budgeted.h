@@ -22,6 +22,7 @@ class EntryBudget {
 
   // A command that exceeds the budget is rolled back.
   Status RunWrite(const CommandSpec& spec, WriteContext& context, Args args, resp::Writer& reply);
+  bool unspent() const { return written_bytes_ == 0; }
   bool half_spent() const { return written_bytes_ > limit_bytes_ / 2; }
 
  private:
