@@ -175,7 +175,8 @@ Status SetExpiry(WriteContext& ctx, Args args, ExpireUnit unit, std::string_view
       key.found() != nullptr && conditions.Hold(key.found()->header().deadline_ms, *deadline_ms);
   if (set) {
     key.SetDeadline(*deadline_ms);
-    Notify(ctx, engine::kNotifyGeneric, *deadline_ms > ctx.now_ms() ? "expire" : "del", args[1]);
+    Notify(ctx, engine::kNotifyGeneric, ctx.txn().Expired(*deadline_ms) ? "del" : "expire",
+           args[1]);
   }
   reply.Integer(set ? 1 : 0);
   return Status::Ok();

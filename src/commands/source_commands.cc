@@ -14,7 +14,7 @@ Result<const CommandSpec*> FindSourceCommand(CommandFinder find_command, Args ar
   if (spec != nullptr &&
       std::max(command->machine_version, spec->machine_version) <= machine_version) {
     const bool changes_data = (spec->flags & (kWrite | kPubsub)) != 0 || command->name == "script";
-    if (changes_data && spec->handler.write != nullptr &&
+    if (changes_data && command->name != "import" && spec->handler.write != nullptr &&
         (spec->flags & (kRunsScript | kChangesUsers)) == 0) {
       if (!ArityFits(*spec, args)) return errors::WrongArity(command->name);
       return spec;

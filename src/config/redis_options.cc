@@ -35,7 +35,8 @@ constexpr Rule kRules[] = {
     {"replicaof|slaveof",
      "|no one",
      {kRefuse,
-      "this node would accept writes instead of following that server; use `cluster` or `join`"}},
+      "this node would accept writes instead of following that server; use `cluster` or `join`, or "
+      "import with the REPLICAOF command"}},
     {"sentinel",
      "",
      {kRefuse,
@@ -78,7 +79,7 @@ constexpr std::string_view kIrrelevant[] = {
     "aof-*|appenddirname|appendfilename|auto-aof-rewrite-*|dbfilename|no-appendfsync-on-rewrite",
     "rdb-*|rdbchecksum|rdbcompression|sanitize-dump-payload",
     // Raft replaces Redis's replication and the cluster bus.
-    "repl-*|masterauth|masteruser|primaryauth|primaryuser|dual-channel-replication-enabled",
+    "repl-[^t]*|primaryauth|primaryuser|dual-channel-replication-enabled",
     "replica-announced|replica-full-sync-buffer-limit|replica-ignore-*|slave-ignore-*|*-lazy-flush",
     "propagation-error-behavior|import-mode|availability-zone|slot-migration-*|cluster-slot-*",
     "cluster-allow-*|cluster-announce-bus-port|cluster-announce-human-nodename|cluster-config-*",

@@ -73,7 +73,8 @@ void PrintConfiguration(const server::Loaded& loaded) {
     const std::string value = server::FormatFileValue(option, loaded.settings);
     if (value == server::FormatFileValue(option, defaults)) continue;
     const std::string name(option.name == "port" ? option.alias : option.name);
-    const bool is_secret = name.find("pass") != name.npos || name.ends_with("secret");
+    const bool is_secret =
+        name.find("pass") != name.npos || name.ends_with("secret") || name == "masterauth";
     std::printf("%s %s\n", name.c_str(), is_secret ? "(hidden)" : value.c_str());
   }
   for (const auto& [name, line] : loaded.users)

@@ -69,5 +69,6 @@ std::span<const commands::CommandSpec> ClusterCommands();
 std::span<const commands::CommandSpec> SentinelCommands();
 std::span<const commands::CommandSpec> CommandCommands();
 std::span<const commands::CommandSpec> AclCommands();
+std::span<const commands::CommandSpec> OutboundCommands();
 
 }  // namespace metastore::server
