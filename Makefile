@@ -16,7 +16,8 @@ AGAIN := $(MAKE) --no-print-directory
 # tests/base/layers_test.cc checks that includes point only to the right. A layer is a folder
 # of src/ without its subfolders; a nested layer is listed by its path.
 LAYERS := net/peer net server/commands server/dispatch server/pubsub server/node server/session
-LAYERS += config tools replica replica/state commands acl commands/core rdb script types
+LAYERS += compare follow config tools replica replica/state follow/state
+LAYERS += commands acl commands/core rdb script types
 LAYERS += types/core types/tree engine engine/pages engine/core wal disk raft client resp
 LAYERS += base base/algorithms
 

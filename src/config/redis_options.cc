@@ -134,7 +134,8 @@ std::string RedisLogLevel(const std::string& level) {
 }
 
 bool IsRelativeToDir(const OptionSpec& option) {
-  return MatchesAny("aclfile|log-file|pidfile|unixsocket|tls-*-file|tls-*-dir", option.name);
+  return MatchesAny("aclfile|log-file|pidfile|unixsocket|tls-*-file|outbound-*-file|tls-*-dir",
+                    option.name);
 }
 
 std::string NearestValue(const OptionSpec& option, const std::string& value) {
