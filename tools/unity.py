@@ -27,13 +27,13 @@ FOUND_BY_NAME = {"PrintTo"}  # GoogleTest looks these up
 
 def declared_name(line: str) -> str:
     """Of a declaration at namespace scope; empty for any other line."""
-    line = re.sub(r"^\[\[.*?\]\] ", "", line)
-    if not re.match(r"[\w:]", line) or re.match(r"using namespace|template|.*\boperator\b", line):
+    line = re.sub(r"\[\[.*?\]\] |alignas\(.*?\) ", "", line)
+    if re.match(r"[^\w:]|using namespace|using enum|template|.*\boperator\b", line):
         return ""
     while (shorter := re.sub(r"<[^<>]*>", "", line)) != line:
         line = shorter
     match = TYPE.match(line) or FUNCTION_OR_VARIABLE.match(line)
-    return match[1] if match else ""
+    return match[1] if match and match[1] not in ("struct", "void", "const") else ""
 
 
 class Source:
@@ -41,9 +41,9 @@ class Source:
         text = path.read_text()
         code = COMMENT_OR_LITERAL.sub(lambda m: m[0] if m[0] == "// namespace" else "", text)
         self.path = path
-        self.includes = re.findall(r"^#include \S+", text, re.M)
+        self.includes = re.findall(r'^#include (?:<.*>|".*\.h")', text, re.M)
         self.alone = re.search(r"^#(?!include)|^extern |^int main\(", code, re.M) is not None
-        self.directives = set(re.findall(r"^using namespace (?!std)\S+", code, re.M))
+        self.directives = set(re.findall(r"^using (?:namespace|enum) (?!std)\S+", code, re.M))
         self.imports = {m[1] or m[2]: m[0] for m in re.finditer(
             r"^using [\w:]*::(\w+);|^namespace (\w+) = .*", code, re.M)}
         private = {declared_name(line) for body in ANONYMOUS_NAMESPACE.findall(code)
