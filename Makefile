@@ -15,9 +15,9 @@ AGAIN := $(MAKE) --no-print-directory
 # Upper layers first: the linker reads left to right. This order is design, not taste:
 # tests/base/layers_test.cc checks that includes point only to the right. A layer is a folder
 # of src/ without its subfolders; a nested layer is listed by its path.
-LAYERS := net/peer net server/commands server/dispatch server/pubsub server/node server/session
+LAYERS := net/peer net net/keys server/commands server/dispatch server/pubsub server/node server/session
 LAYERS += compare follow config tools replica replica/state follow/state
-LAYERS += commands acl commands/core rdb script types
+LAYERS += commands acl commands/core rdb script changes types
 LAYERS += types/core types/tree engine engine/pages engine/core wal disk raft client resp
 LAYERS += base base/algorithms
 
@@ -54,6 +54,7 @@ help:
 	@echo "make bench-scale   collections beyond the caches, long trims, ageing at 10 million elements"
 	@echo "make soak          20 minutes of churn, with plots of throughput, p99, memory and disk"
 	@echo "make bench-storage bytes written, reads beyond the caches, restart; next to RocksDB's db_bench"
+	@echo "make bench-changes SET with the change stream; watch latency next to etcd"
 	@echo "make microbench    what parsing, the log, apply, reads and replies cost alone"
 	@echo "make docs          regenerate the command and option references and conf/metastore.conf"
 	@echo "make format        apply clang-format"

@@ -10,7 +10,7 @@ $(BUILD)/bench/load $(BUILD)/bench/bare: %: %.o
 $(BUILD)/bench/own_disk.so: bench/own_disk.cc
 	@mkdir -p $(@D)
 	@$(CXX) -std=c++20 -O2 -shared -fPIC -o $@ $<
-$(BUILD)/bench/etcdload: bench/etcdload/main.go
+$(BUILD)/bench/etcdload $(BUILD)/bench/watchload: $(BUILD)/%: %/main.go
 	@mkdir -p $(@D)
 	@echo "GO $<"
 	@cd $(<D) && GO111MODULE=off GOPATH=/usr/share/gocode GOCACHE=$(abspath $(@D))/go go build -o $(abspath $@) .
@@ -45,6 +45,11 @@ bench-strings: bench-tools
 	+@$(AGAIN) all $(BUILD)/bench/load $(BUILD)/bench/bare $(BUILD)/bench/own_disk.so
 	+@$(AGAIN) etcd-deps && $(AGAIN) $(BUILD)/bench/etcdload || echo "etcd is left out: see above"
 	/usr/bin/python3 bench/bench.py $(ARGS)
+
+.PHONY: bench-changes
+bench-changes: bench-tools
+	+@$(AGAIN) etcd-deps && $(AGAIN) $(BUILD)/bench/watchload
+	/usr/bin/python3 bench/changes.py $(ARGS)
 
 .PHONY: bench-storage
 bench-storage: test-deps

@@ -43,8 +43,8 @@ $(BUILD)/%.o: src/%.cc | $(COMMON) $(PROTO_HEADERS)
 	@echo "CXX $(CONFIG) $<"
 	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(INCLUDE_COMMON) -MMD -MP -c -o $@ $<
 
-# The files of the status page become string literals.
-PAGE_INCLUDES := $(patsubst %,$(BUILD)/net/status_page.%.inc,html css js)
+# The files of the status page and the API description become string literals.
+PAGE_INCLUDES := $(patsubst %,$(BUILD)/net/status_page.%.inc,html css js) $(BUILD)/net/keys/openapi.json.inc
 $(PAGE_INCLUDES): $(BUILD)/%.inc: src/%
 	@mkdir -p $(@D)
 	@{ printf 'R"asset('; cat $<; echo ')asset"'; } > $@
