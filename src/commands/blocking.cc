@@ -27,6 +27,7 @@ constexpr Blocking kTable[] = {
     {"bzmpop", Type::kZset, 1},
     {"xread", Type::kStream, 0, false, false},
     {"xreadgroup", Type::kStream, 0, false, false, true},
+    {.name = "acquire", .waits_for = {}, .timeout_at = 6, .takes = false, .lock = true},
 };
 
 }  // namespace
@@ -51,6 +52,13 @@ const Blocking* BlockingOf(const CommandSpec& spec) {
 bool HasBlockOption(Args args) { return FindReadOption(args, "BLOCK").has_value(); }
 
 std::optional<int64_t> TimeoutMs(const Blocking& blocking, Args args) {
+  if (blocking.lock) {
+    const auto at = static_cast<size_t>(blocking.timeout_at);
+    int64_t ms = 0;
+    const bool waits =
+        at < args.size() && EqualsIgnoreCase(args[at - 1], "WAIT") && ParseInt64(args[at], &ms);
+    return waits && ms >= 0 ? std::optional(ms) : std::nullopt;
+  }
   if (blocking.timeout_at == 0) {
     const std::optional<size_t> at = FindReadOption(args, "BLOCK");
     int64_t ms;

@@ -10,6 +10,9 @@
 #include "base/check.h"
 #include "base/last_words.h"
 #include "base/log.h"
+#include "coordination/lock.h"
+#include "coordination/prefix.h"
+#include "coordination/token_store.h"
 #include "raft/mixed_copies.h"
 #include "replica/worker.h"
 #include "types/core/conversion.h"
@@ -44,7 +47,9 @@ void AddExpired(ItemKind kind, const std::vector<types::ExpiredKey>& due, BatchB
 // follow before the commit.
 bool IsBrief(const Item& item, CommandFinder find_command) {
   if (item.kind != ItemKind::kWrite && item.kind != ItemKind::kRead) return false;
-  const commands::CommandSpec* spec = find_command(item.args[0]);
+  commands::Args args = item.args;
+  const commands::CommandSpec* spec = coordination::SkipPrefixes(&args, find_command);
+  if (spec != nullptr && spec->name == "lock") return true;
   return spec != nullptr && (spec->categories & commands::kAclDangerous) == 0 &&
          ((spec->flags & commands::kFast) != 0 || spec->complexity == "O(1)");
 }
@@ -396,7 +401,10 @@ void ApplyRole::CollectExpired(int64_t now_ms, bool may_convert) {
     const bool reclaims = types::NeedsReclaim(*view);
     const bool converts = may_convert && types::NeedsConversion(*view);
     if (converts) batch.Add(ItemKind::kConvert, 2, 0, {});
-    reclaims_.store(reclaims || converts, std::memory_order_relaxed);
+    const bool sweeps =
+        coordination::HasExpiredClaims(*view) || coordination::HasTokensToSweep(*view);
+    if (sweeps) batch.Add(ItemKind::kSweep, 2, 0, {});
+    reclaims_.store(sweeps || reclaims || converts, std::memory_order_relaxed);
     if (reclaims) batch.Add(ItemKind::kReclaim, 2, 0, {});
   }
   const uint32_t count = batch.count();

@@ -11,6 +11,8 @@
 
 #include "acl/user.h"
 #include "base/coding.h"
+#include "coordination/lock.h"
+#include "coordination/token_store.h"
 #include "engine/core/system_keys.h"
 #include "raft/types.h"
 #include "replica/state/proposal.h"
@@ -212,6 +214,8 @@ void StateCheck::CheckSystem(std::string_view key, std::string_view value,
       if (rest.empty()) last_revision_ = ReadBig64(value.data());
       if (ReadBig64(value.data()) > last_revision_) bad("a database has a future revision");
       return;
+    case 'o':
+      return;  // see CheckTokens
     case 'w':
       if (!types::IsJournalRecord(key, value)) bad("the journal of removals does not decode");
       return;
@@ -466,6 +470,13 @@ void StateCheck::Run(const std::optional<engine::Identity>& identity) {
       types::CheckTrees(node_->view(), types::kDetachedId, types::TreesOf(types::Type::kSet), true);
   if (!detached.ok()) {
     return findings_->Add("collection", "the queue of detached pages has " + detached.message());
+  }
+  KnowCollection(coordination::kLockTreesId);
+  if (const Status locks = coordination::CheckLocks(node_->view()); !locks.ok()) {
+    findings_->Add("system", "the locks have " + locks.message());
+  }
+  if (const Status tokens = coordination::CheckTokens(node_->view()); !tokens.ok()) {
+    findings_->Add("system", tokens.message());
   }
   if (membership_index_ > applied_.index) {
     findings_->Add("system", "the membership is of entry " + std::to_string(membership_index_) +

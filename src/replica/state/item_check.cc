@@ -32,6 +32,7 @@ Status CheckTransaction(const Item& transaction, CommandFinder find_command) {
 
 Result<const commands::CommandSpec*> CheckItem(const Item& item, CommandFinder find_command) {
   if (item.kind == ItemKind::kReclaim || item.kind == ItemKind::kConvert) return nullptr;
+  if (item.kind == ItemKind::kSweep) return nullptr;
   if (item.kind == ItemKind::kExpire || item.kind == ItemKind::kExpireFields) {
     // args := (meta key, deadline in ms as text)*
     if (item.args.size() % 2 != 0) return Bad("an expiry without its deadline");

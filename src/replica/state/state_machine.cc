@@ -9,6 +9,9 @@
 #include "commands/core/bounded_read.h"
 #include "commands/core/errors.h"
 #include "commands/core/notify.h"
+#include "coordination/lock.h"
+#include "coordination/prefix.h"
+#include "coordination/token_store.h"
 #include "engine/core/system_keys.h"
 #include "raft/membership.h"
 #include "resp/writer.h"
@@ -85,6 +88,8 @@ void StateMachine::Reload() {
   engine_->txn().digest().Restore(0);
   const engine::Txn& txn = engine_->txn();
   settings_ = engine::ReadEntrySettings(txn);
+  tokens_ = std::make_unique<coordination::TokenStore>();
+  tokens_->Load(txn);
   engine_->txn().events().PublishMachineVersion(settings_.machine_version);
   std::string record;
   if (!txn.Get(Family::kSystem, engine::kAppliedKey, &record)) return;
@@ -163,6 +168,7 @@ void StateMachine::ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* 
   scripting_.set_limits(reader.script_limits().Within(reader.command_memory_bytes()));
   const engine::DatabaseMap databases = engine_->txn().databases();
   ApplyBatches(&reader, replies);
+  tokens_->EndEntry(engine_->txn());
   types::JournalRemovals(engine_->txn());
   engine_->txn().digest().State(engine::EncodeDatabases(engine_->txn().databases()));
   if (engine_->txn().databases().prefix != databases.prefix) must_commit_ = true;
@@ -240,8 +246,9 @@ void StateMachine::ReadAhead(EntryReader* reader, bool own) {
     if (ahead_.full()) continue;
     if (item_.kind != ItemKind::kWrite && !(item_.kind == ItemKind::kRead && own)) continue;
     if (item_.args.empty()) continue;  // which is damage, for whoever applies it to report
-    const commands::CommandSpec* spec = find_command_(item_.args[0]);
-    if (spec != nullptr) ahead_.Add(engine_->txn(), *spec, item_.db, item_.args);
+    commands::Args args = item_.args;
+    const commands::CommandSpec* spec = coordination::SkipPrefixes(&args, find_command_);
+    if (spec != nullptr) ahead_.Add(engine_->txn(), *spec, item_.db, args);
   }
   ahead_.Read(engine_->txn());
 }
@@ -316,6 +323,10 @@ void StateMachine::RunItem(const Item& item, bool own, std::string* out) {
     return;
   }
   if (item.kind == ItemKind::kConvert) return types::ConvertSome(txn);
+  if (item.kind == ItemKind::kSweep) {
+    tokens_->Sweep(txn, coordination::TokenLimits::Of(txn.cluster_settings()));
+    return coordination::SweepLocks(txn);
+  }
   if (item.kind == ItemKind::kTopology) {
     const Topology before = topology_;
     if (!ApplyTopologyItem(item.args, &topology_)) return;
@@ -326,7 +337,7 @@ void StateMachine::RunItem(const Item& item, bool own, std::string* out) {
     }
     return;
   }
-  if (item.kind == ItemKind::kTransaction) return RunTransaction(item, own, out);
+  if (item.kind == ItemKind::kTransaction) return RunGuardedTransaction(item, own, out);
   RunCommand(item, **spec, own, commands::kMaxWholeReplyBytes, out);
 }
 
@@ -352,7 +363,7 @@ void StateMachine::RunTransaction(const Item& transaction, bool own, std::string
   size_t count = 0;
   std::string_view items = transaction.args[1];
   for (Item item; TakeItem(&items, &item).ok(); ++count) {
-    if (item.kind == ItemKind::kRead && !own) continue;
+    if (item.kind == ItemKind::kRead && !own && !storing_reply_) continue;
     Result<const commands::CommandSpec*> spec = CheckItem(item, find_command_);
     CHECK_OK(spec.status());
     RunCommand(item, **spec, own, commands::RoomBehind(replies.size()), &replies);
@@ -363,13 +374,16 @@ void StateMachine::RunTransaction(const Item& transaction, bool own, std::string
 
 void StateMachine::RunCommand(const Item& item, const commands::CommandSpec& spec, bool own,
                               size_t room_bytes, std::string* out) {
+  if (coordination::IsPrefix(spec)) return RunPrefixed(item, spec, own, room_bytes, out);
   // Who is gone by now may do nothing.
   std::optional<commands::User> user;
   if (item.user) {
     user = commands::FindUser(engine_->txn(), *item.user, find_command_);
     if (!user) user.emplace(std::string(*item.user));
   }
-  if (item.kind == ItemKind::kRead) {
+  if (item.kind == ItemKind::kRead && storing_reply_) {
+    RunStoredRead(item, spec, room_bytes, out);
+  } else if (item.kind == ItemKind::kRead) {
     RunRead(item, spec, user ? &*user : nullptr, room_bytes, out);
   } else {
     const engine::EffectDigest& digest = engine_->txn().digest();
@@ -403,6 +417,7 @@ void StateMachine::RunWrite(const Item& item, const commands::CommandSpec& spec,
   const size_t start = out->size();
   commands::WriteContext context(txn, item.db);
   context.set_own(own);
+  if (storing_reply_) context.set_in_script();
   context.set_scripting(&scripting_);
   context.set_user(user);
   const bool full = txn.weight().bytes() >= engine::kMaxEntryWeight;
@@ -412,6 +427,7 @@ void StateMachine::RunWrite(const Item& item, const commands::CommandSpec& spec,
     out->resize(start);
     commands::WriteError(status, reply);
   }
+  if (storing_reply_) write_status_ = status;
   if (room_bytes == 0) commands::DropLongReply(start, out);
 }
 

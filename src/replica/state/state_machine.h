@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
 #include <vector>
@@ -23,6 +24,10 @@
 #include "replica/state/item_check.h"
 #include "replica/state/proposal.h"
 #include "replica/state/replica.h"
+
+namespace metastore::coordination {
+class TokenStore;
+}
 
 namespace metastore::replica {
 
@@ -154,6 +159,19 @@ class StateMachine {
   void RunWrite(const Item& item, const commands::CommandSpec& spec, bool own,
                 const commands::User* user, size_t room_bytes, std::string* out);
 
+  // These are in prefixed_commands.cc.
+  void RunPrefixed(const Item& item, const commands::CommandSpec& spec, bool own, size_t room_bytes,
+                   std::string* out);
+  // RunTransaction, after the transaction's guards if it has any.
+  void RunGuardedTransaction(const Item& transaction, bool own, std::string* out);
+  // If not, the error is appended to *out.
+  bool ConditionHolds(const Item& item, const commands::CommandSpec& spec, std::string* out);
+  // For a new token, `run` appends the reply to *out and returns whether to store it.
+  template <class Run>
+  void RunOnce(const Item& once, uint64_t fingerprint, std::string* out, Run run);
+  void RunStoredRead(const Item& item, const commands::CommandSpec& spec, size_t room_bytes,
+                     std::string* out);
+
   engine::Engine* const engine_;
   const raft::NodeId node_;
   const uint64_t incarnation_;
@@ -168,6 +186,9 @@ class StateMachine {
   int64_t entry_time_ms_ = 0;
   engine::EntrySettings settings_;
   commands::EntryBudget budget_;
+  std::unique_ptr<coordination::TokenStore> tokens_;
+  bool storing_reply_ = false;  // the running command is under ONCE
+  Status write_status_;         // of the last write under ONCE
   AppliedMembership membership_;
   bool membership_dirty_ = false;
   Topology topology_;

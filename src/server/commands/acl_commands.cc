@@ -12,6 +12,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
 #include "config/config.h"
+#include "coordination/prefix.h"
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
 #include "server/dispatch/permissions.h"
@@ -173,6 +174,12 @@ Status AclDryRun(LocalContext& ctx, Args args, Writer& reply) {
   const NamedCommand command{spec, spec == container ? nullptr : container};
   if (!ArityFits(*spec, inner)) return errors::WrongArity(command.FullName());
   const Verdict verdict = user->Check(command, inner);
+  if (verdict.ok() && !coordination::InnerArgs(*spec, inner).empty()) {
+    RETURN_IF_ERROR(coordination::CheckPrefix(*spec, inner, FindCommandSpec));
+    std::vector<std::string_view> unprefixed(args.begin(), args.end());
+    unprefixed.erase(unprefixed.begin() + 3, unprefixed.begin() + 3 + spec->inner_at);
+    return AclDryRun(ctx, unprefixed, reply);
+  }
   if (verdict.ok()) {
     reply.Ok();
   } else {

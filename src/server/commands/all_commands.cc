@@ -26,6 +26,7 @@ const CommandTable& CommandTable::All() {
       LatencyCommands(),
       CopiesCommands(),
       TransactionCommands(),
+      CoordinationCommands(),
       PubSubCommands(),
       RaftCommands(),
       ClusterCommands(),

@@ -5,7 +5,9 @@
 #include "base/parse.h"
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
+#include "coordination/prefix.h"
 #include "server/dispatch/local_access.h"
+#include "server/session/open_transactions.h"
 
 namespace metastore::server {
 namespace {
@@ -40,6 +42,14 @@ bool MayRunWhileSubscribed(const Session& session, const Command& command) {
 
 bool IsHttpLine(Args args) {
   return EqualsIgnoreCase(args[0], "POST") || EqualsIgnoreCase(args[0], "Host:");
+}
+
+Status Admission::AdmitInner(Session* session, const Command& prefix, Args args) const {
+  Status status = coordination::CheckPrefix(*prefix.spec, args, FindCommandSpec);
+  if (!status.ok()) return status;
+  const Args inner = coordination::InnerArgs(*prefix.spec, args);
+  if (!inner.empty()) return Find(session, inner, &status) != nullptr ? Status::Ok() : status;
+  return OpenTransactions::IsOpen(*session) ? Status::Ok() : errors::WrongArity(prefix.full_name);
 }
 
 const Command* Admission::Find(Session* session, Args args, Status* refusal) const {
@@ -81,7 +91,9 @@ const Command* Admission::Find(Session* session, Args args, Status* refusal) con
              server_->DiskNearlyFull()) {
     *refusal = errors::Custom(kDiskFullError);
   } else if (spec.machine_version == 0 || (*refusal = versions_->Check(*command)).ok()) {
-    return command;
+    if (!coordination::IsPrefix(spec) || (*refusal = AdmitInner(session, *command, args)).ok()) {
+      return command;
+    }
   }
   if (refusal->code() != Code::kBusy) stats_->command(command->index).rejected.Add(1);
   return nullptr;

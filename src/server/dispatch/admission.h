@@ -38,6 +38,9 @@ class Admission {
   const Command* Find(Session* session, commands::Args args, Status* refusal) const;
 
  private:
+  // Admits the command after a prefix as if it had been sent alone.
+  Status AdmitInner(Session* session, const Command& prefix, commands::Args args) const;
+
   Server* const server_;
   const Limits* const limits_;
   Permissions* const permissions_;

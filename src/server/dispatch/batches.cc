@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "coordination/prefix.h"
 
 namespace metastore::server {
 namespace {
@@ -15,6 +16,11 @@ constexpr size_t kSpareLists = 8;
 // What else a command does is known before it runs, and has been looked at.
 std::optional<std::string_view> UserFor(const Session& session, const Command& command) {
   const commands::User* user = session.restricted_user();
+  // A token belongs to its user, and a script may follow any prefix.
+  if (coordination::IsPrefix(*command.spec) && session.user != nullptr &&
+      (user != nullptr || session.user->name() != commands::kDefaultUser)) {
+    return session.user->name();
+  }
   if (user == nullptr || (command.spec->categories & commands::kAclScripting) == 0) return {};
   return user->name();
 }

@@ -12,6 +12,7 @@
 #include "resp/parser.h"
 #include "resp/value.h"
 #include "resp/writer.h"
+#include "server/dispatch/guards.h"
 
 namespace metastore::server {
 namespace {
@@ -73,7 +74,7 @@ Dispatcher::Dispatcher(Server* server, replica::Lane lane, LoopStats* stats)
       versions_(&server->replica(), lane, &server->clock()),
       admission_(server, &limits_, &permissions_, &versions_, stats),
       executor_(server, &limits_, stats, &transactions_, &pubsub_, &tracking_),
-      waits_(server, &turn_, &sessions_, &executor_),
+      waits_(server, &turn_, &sessions_, &executor_, &batches_),
       reads_(server, lane, &turn_, &group_commit_, &sessions_, &waits_, &executor_, stats) {
   AddListener(&permissions_);
   AddListener(&pubsub_);
@@ -396,6 +397,8 @@ void Dispatcher::Enqueue(Session* session, const Command* command, Args args) {
     refusal = "ERR Command not allowed inside a transaction";
   } else if (!transactions_.Fits(*session, ArgumentBytes(args))) {
     refusal = kTransactionTooLargeError;
+  } else {
+    refusal = GuardRefusal(*session->transaction, *command, args);
   }
   if (!refusal.empty()) {
     session->transaction->Break();
@@ -464,7 +467,14 @@ bool Dispatcher::TakeExec(Session* session, const Command* command, Args args) {
     if (queued.kind == Transaction::Kind::kRefused) continue;  // EXEC has had to wait
     const commands::Verdict verdict =
         permissions_.CheckQueued(session, *queued.command, queued.args);
-    if (!verdict.ok()) session->transaction->Refuse(i, verdict);
+    if (verdict.ok()) continue;
+    session->transaction->Refuse(i, verdict);
+    // The other commands must not run without a guard, nor under the token of the whole.
+    if (!coordination::IsPrefix(*transaction.command(0).spec) || !HasGuardAt(transaction, 0))
+      continue;
+    ReplyError(session,
+               Refuse(session, args[0], RefuseAtExec(server_, *session, transaction.at(i))));
+    return true;
   }
   const bool writes = transaction.writes() > 0;
   const PauseMode pause = server_->pause_mode();
@@ -638,8 +648,8 @@ void Dispatcher::Close(std::unique_ptr<Session> session) {
   pubsub_.Forget(closed);
   tracking_.Close(closed);
   transactions_.End(closed);
-  group_commit_.Gone(&closed->pace);
   waits_.Close(closed);
+  group_commit_.Gone(&closed->pace);
   sessions_.Close(std::move(session));
 }
 

@@ -7,6 +7,7 @@
 #include "commands/blocking.h"
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
+#include "coordination/prefix.h"
 #include "server/node/declared_users.h"
 #include "server/session/open_transactions.h"
 
@@ -217,6 +218,12 @@ Status Permissions::Check(Session* session, const Command& command, Args args) {
 Verdict Permissions::CheckQueued(Session* session, const Command& command, Args args) {
   // Who is gone may do nothing.
   if (!TakeUser(session)) return {Denial::kCommand};
+  if (const Args inner = coordination::InnerArgs(*command.spec, args); !inner.empty()) {
+    const Command* next = server_->commands().Find(inner[0]);
+    if (!next->subcommands.empty()) next = next->FindSubcommand(inner[1]);
+    const Verdict verdict = CheckQueued(session, *next, inner);
+    if (!verdict.ok()) return {verdict.denial, verdict.position + command.spec->inner_at};
+  }
   return session->user->Check(Named(command), args);
 }
 

@@ -5,6 +5,7 @@
 
 #include "commands/core/errors.h"
 #include "resp/writer.h"
+#include "server/dispatch/batches.h"
 #include "server/dispatch/executor.h"
 
 namespace metastore::server {
@@ -12,11 +13,13 @@ namespace metastore::server {
 using commands::Args;
 using replica::BatchOutcome;
 
-Waits::Waits(Server* server, const TurnClock* turn, LoopSessions* sessions, Executor* executor)
+Waits::Waits(Server* server, const TurnClock* turn, LoopSessions* sessions, Executor* executor,
+             Batches* batches)
     : server_(server),
       turn_(turn),
       sessions_(sessions),
       executor_(executor),
+      batches_(batches),
       blocked_(&server->replica().interest()) {}
 
 const Waiter& Waits::Begin(Session* session, const Command* command,
@@ -31,6 +34,7 @@ const Waiter& Waits::Begin(Session* session, const Command* command,
   waiter->slot = session->AddSlot();
   waiter->track = track;
   waiter->args.assign(args.begin(), args.end());
+  if (blocking.lock) waiter->args.emplace_back("QUEUE");
   waiter->keys = commands::KeysWaitedFor(blocking, *command->spec, args);
   // Each argument is a string of its own, and each key the name of a queue, too.
   constexpr uint64_t kStringBytes = 64;
@@ -91,6 +95,7 @@ bool Waits::TryEnded(Session* session, BatchOutcome outcome, std::string_view re
     if (first) {
       // Though a BLMOVE that may not wait, in a transaction, replies the null of a string.
       waiter.nothing = waiter.protocol == 2 ? "*-1\r\n" : "_\r\n";
+      if (waiter.for_lock()) waiter.nothing = reply;
       CountAsBlocked(session);
     }
   } else if (outcome == BatchOutcome::kNotApplied && !first) {
@@ -122,9 +127,18 @@ bool Waits::TryEnded(Session* session, const engine::View& view, Args args,
 void Waits::Answer(Session* session, std::string_view reply) {
   const std::string owned(reply);  // it may be the waiter's
   const uint64_t slot = session->waiter->slot;
+  if (session->waiter->for_lock()) LeaveLockQueue(*session->waiter);
   End(session, owned);
   session->Fill(slot, std::string_view(owned));
   sessions_->MarkDirty(session);
+}
+
+void Waits::LeaveLockQueue(const Waiter& waiter) {
+  const std::string_view args[] = {"LOCK", "CANCEL", waiter.keys[0], waiter.lock_owner()};
+  Session* session = waiter.session;
+  session->argument_bytes = ArgumentBytes(args);
+  batches_->Add(args, {session, session->AddSlot(/*drop=*/true),
+                       waiter.command->parent->FindSubcommand(args[1]), std::size(args)});
 }
 
 void Waits::Refuse(Session* session, const Status& why) {
@@ -151,6 +165,7 @@ void Waits::End(Session* session, std::string_view reply) {
 
 void Waits::EndOfTurn() {
   const int64_t now_ns = turn_->boot_ns();
+  blocked_.RefreshLockWaiters(now_ns);
   if (now_ns >= blocked_.next_look_ns()) {
     const replica::ReplicaInfo info = server_->replica().Info();
     for (Waiter* waiter : blocked_.TakeWaitersForCopies(now_ns)) {
@@ -192,6 +207,7 @@ void Waits::Unblock(Session* session) {
 
 void Waits::Close(Session* session) {
   if (session->waiter == nullptr) return;
+  if (session->waiter->for_lock()) LeaveLockQueue(*session->waiter);
   blocked_.Remove(session->waiter.get());
   if (session->blocked) server_->blocked_clients.fetch_sub(1);
   // A try that is in flight stands, like a reply that Redis has sent to a client that is gone.

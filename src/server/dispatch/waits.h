@@ -23,6 +23,7 @@
 
 namespace metastore::server {
 
+class Batches;
 class Executor;
 
 inline constexpr std::string_view kUnblockedError =
@@ -31,7 +32,8 @@ inline constexpr std::string_view kUnblockedError =
 class Waits {
  public:
   // The pointers outlive the object.
-  Waits(Server* server, const TurnClock* turn, LoopSessions* sessions, Executor* executor);
+  Waits(Server* server, const TurnClock* turn, LoopSessions* sessions, Executor* executor,
+        Batches* batches);
 
   // What is told of the keys that are written.
   EventListener* listener() { return &blocked_; }
@@ -76,11 +78,14 @@ class Waits {
   // It is not served at once: from now on it counts as blocked.
   void CountAsBlocked(Session* session);
   void Answer(Session* session, std::string_view reply);
+  // Gives up the waiter's place, ahead of its client's next command.
+  void LeaveLockQueue(const Waiter& waiter);
 
   Server* const server_;
   const TurnClock* const turn_;
   LoopSessions* const sessions_;
   Executor* const executor_;
+  Batches* const batches_;
   BlockedClients blocked_;
 };
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "coordination/lock.h"
 #include "types/core/collection.h"
 #include "types/core/keyspace.h"
 
@@ -25,12 +26,21 @@ Content Look(const engine::View& view, int db, std::string_view key) {
   return {type, types::CollectionHeader::Take(&payload).count};
 }
 
+// The only owner that could acquire the lock now. Empty: any could.
+std::string NextOwner(const engine::View& view, int db, std::string_view name) {
+  const coordination::Lock lock(view, db, name);
+  std::optional<coordination::Claim> claim = lock.Holder();
+  if (!claim) claim = lock.FirstWaiter();
+  return claim ? claim->owner : "";
+}
+
 }  // namespace
 
 BlockedClients::~BlockedClients() { interest_->AddKeys(-static_cast<int>(count_)); }
 
 void BlockedClients::Add(Waiter* waiter) {
   waiter->number = next_number_++;
+  if (waiter->for_lock()) for_locks_.insert(waiter);
   if (waiter->copies) {
     for_copies_.emplace(waiter->number, waiter);
   } else {
@@ -41,16 +51,19 @@ void BlockedClients::Add(Waiter* waiter) {
     Queue& queue = by_key_[{waiter->db, key}];
     queue.waiters.emplace(waiter->number, waiter);
     queue.readers += !waiter->blocking->takes;
+    queue.for_lock += waiter->for_lock();
   }
   if (waiter->deadline_ns != 0) deadlines_.emplace(waiter->deadline_ns, waiter);
 }
 
 void BlockedClients::Remove(Waiter* waiter) {
+  for_locks_.erase(waiter);
   for (const std::string& key : waiter->keys) {
     const auto found = by_key_.find(KeyView(waiter->db, key));
     CHECK(found != by_key_.end());
     CHECK_EQ(found->second.waiters.erase(waiter->number), 1u);
     found->second.readers -= !waiter->blocking->takes;
+    found->second.for_lock -= waiter->for_lock();
     if (found->second.waiters.empty()) {
       by_key_.erase(found);
     } else {
@@ -65,7 +78,14 @@ void BlockedClients::Remove(Waiter* waiter) {
 
 int64_t BlockedClients::next_deadline_ns() const {
   const int64_t deadline_ns = deadlines_.empty() ? INT64_MAX : deadlines_.begin()->first;
-  return std::min(deadline_ns, next_look_ns());
+  return std::min({deadline_ns, next_look_ns(), for_locks_.empty() ? INT64_MAX : next_refresh_ns_});
+}
+
+void BlockedClients::RefreshLockWaiters(int64_t now_ns) {
+  if (now_ns < next_refresh_ns_) return;
+  next_refresh_ns_ = now_ns + coordination::kPlaceRefreshMs * 1'000'000;
+  refresh_due_ = !for_locks_.empty();
+  for (const Waiter* waiter : for_locks_) TouchKeysOf(*waiter);
 }
 
 std::vector<Waiter*> BlockedClients::TakeWaitersForCopies(int64_t now_ns) {
@@ -94,12 +114,17 @@ std::vector<Waiter*> BlockedClients::TakeReady(
     if (waiting == by_key_.end() || !std::exchange(waiting->second.touched, false)) continue;
     const Content content = Look(view, key.first, key.second);
     uint64_t left = content.elements;
+    const std::string next_owner =
+        waiting->second.for_lock > 0 ? NextOwner(view, key.first, key.second) : "";
     for (auto& [number, waiter] : waiting->second.waiters) {
       // Thousands may wait for one element.
       if (left == 0 && waiting->second.readers == 0) break;
       const bool takes = waiter->blocking->takes;
       // A consumer group may be gone with its stream, and its clients are told.
-      const bool fits = content.type == waiter->blocking->waits_for || waiter->blocking->needs_key;
+      const bool fits =
+          waiter->for_lock()
+              ? refresh_due_ || next_owner.empty() || next_owner == waiter->lock_owner()
+              : content.type == waiter->blocking->waits_for || waiter->blocking->needs_key;
       if (!fits || (takes && left == 0)) continue;
       if (takes) --left;
       if (waiter->under_way) {
@@ -111,6 +136,7 @@ std::vector<Waiter*> BlockedClients::TakeReady(
     }
   }
   touched_.clear();
+  refresh_due_ = false;
   return ready;
 }
 

@@ -97,6 +97,7 @@ TEST(CommandSyntaxTest, KeysAreThoseOfTheKeySpecifications) {
     Collect(ArgumentsOf(command.full_name), &used, &types);
     const std::vector<commands::KeySpec> specs = commands::KeySpecsOf(*command.spec);
     for (size_t i = 0; i < specs.size(); ++i) {
+      if (command.spec->inner_at != 0 && specs[i].search == commands::KeySearch::kUnknown) continue;
       if (!(specs[i].effects & commands::kKeyNotKey)) there.insert(static_cast<int>(i));
     }
     EXPECT_EQ(used, there) << command.full_name;

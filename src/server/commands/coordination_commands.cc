@@ -1,0 +1,285 @@
+// ONCE, revisions, conditions and locks. The handler of a prefix only tests its condition; the
+// state machine runs the command after it (replica/state/prefixed_commands.cc).
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/parse.h"
+#include "commands/core/command_table.h"
+#include "commands/core/errors.h"
+#include "commands/core/keys.h"
+#include "coordination/lock.h"
+#include "coordination/prefix.h"
+#include "server/dispatch/local_spec.h"
+#include "types/core/keyspace_rows.h"
+#include "types/core/revision.h"
+#include "types/hash.h"
+
+namespace metastore::server {
+namespace {
+
+using commands::Args;
+using commands::CommandSpec;
+using commands::KeyAccess;
+using commands::KeySpec;
+using commands::KeyUse;
+using commands::ReadContext;
+using commands::WriteContext;
+using commands::errors::Custom;
+using coordination::Claim;
+using coordination::Lock;
+using coordination::WritableLock;
+using resp::Writer;
+
+// Leaves half of a double's exact integers for the writes after it.
+constexpr int64_t kMaxRaisedRevision = int64_t{1} << 52;
+constexpr size_t kMaxFieldsExpiredByCondition = 1000;
+
+Result<int64_t> ParseBetween(std::string_view what, std::string_view text, int64_t min,
+                             int64_t max) {
+  int64_t number = 0;
+  if (ParseInt64(text, &number) && number >= min && number <= max) return number;
+  return Custom("ERR " + std::string(what) + " must be an integer from " + std::to_string(min) +
+                " to " + std::to_string(max));
+}
+
+Status Once(WriteContext&, Args, Writer& reply) {
+  reply.Ok();
+  return Status::Ok();
+}
+
+Status Revision(ReadContext& ctx, Args args, Writer& reply) {
+  reply.Integer(static_cast<int64_t>(types::RevisionOf(ctx.view(), ctx.db(), args[1])));
+  return Status::Ok();
+}
+
+Status RaiseRevision(WriteContext& ctx, Args args, Writer& reply) {
+  const Result<int64_t> minimum = ParseBetween("the revision", args[1], 0, kMaxRaisedRevision);
+  if (!minimum.ok()) return minimum.status();
+  ctx.txn().RaiseRevision(static_cast<uint64_t>(*minimum));
+  reply.Integer(static_cast<int64_t>(ctx.txn().last_revision()));
+  return Status::Ok();
+}
+
+// An expired field is hidden at once, but changes the revision only when it is deleted.
+void DeleteHiddenFields(WriteContext& ctx, std::string_view key) {
+  const std::optional<types::Record> record = types::Find(ctx.txn(), ctx.db(), key);
+  if (!record || !ctx.txn().Expired(record->header().field_deadline_ms)) return;
+  types::DeleteExpiredFields(ctx.txn(), types::MetaKey(types::PrefixOf(ctx.txn(), ctx.db()), key),
+                             *record->header().field_deadline_ms, kMaxFieldsExpiredByCondition);
+}
+
+Status IfRevision(WriteContext& ctx, Args args, Writer& reply) {
+  const Result<int64_t> expected = ParseBetween("the revision", args[2], 0, INT64_MAX);
+  if (!expected.ok()) return expected.status();
+  DeleteHiddenFields(ctx, args[1]);
+  const uint64_t actual = types::RevisionOf(ctx.txn(), ctx.db(), args[1]);
+  if (actual != static_cast<uint64_t>(*expected)) {
+    return Custom("CONFLICT the key has revision " + std::to_string(actual) + ", not " +
+                  std::to_string(*expected) + "; read it again");
+  }
+  reply.Ok();
+  return Status::Ok();
+}
+
+Status IfLock(WriteContext& ctx, Args args, Writer& reply) {
+  const Result<int64_t> token = ParseBetween("the fencing token", args[2], 0, INT64_MAX);
+  if (!token.ok()) return token.status();
+  const std::optional<Claim> holder = Lock(ctx.txn(), ctx.db(), args[1]).Holder();
+  if (!holder || holder->number != static_cast<uint64_t>(*token)) {
+    return Custom("NOTHELD the lock is not held with fencing token " + std::to_string(*token) +
+                  "; acquire it again");
+  }
+  reply.Ok();
+  return Status::Ok();
+}
+
+Result<int64_t> ParseTtl(std::string_view text) {
+  return ParseBetween("the TTL in milliseconds", text, 1, coordination::kMaxLockTtlMs);
+}
+
+void WriteToken(uint64_t token, Writer& reply) {
+  token == 0 ? reply.Null() : reply.Integer(static_cast<int64_t>(token));
+}
+
+// WAIT has no effect here. For a client that waits, the node adds QUEUE and repeats the command.
+Status LockAcquire(WriteContext& ctx, Args args, Writer& reply) {
+  if (args[2].size() > coordination::kMaxLockNameBytes) {
+    return Custom("ERR a lock's name may have at most " +
+                  std::to_string(coordination::kMaxLockNameBytes) + " bytes");
+  }
+  if (args[3].empty() || args[3].size() > coordination::kMaxOwnerBytes) {
+    return Custom("ERR a lock's owner must have 1 to " +
+                  std::to_string(coordination::kMaxOwnerBytes) + " bytes");
+  }
+  const Result<int64_t> ttl_ms = ParseTtl(args[4]);
+  if (!ttl_ms.ok()) return ttl_ms.status();
+  Args options = args.subspan(5);
+  if (options.size() >= 2 && EqualsIgnoreCase(options[0], "WAIT")) {
+    RETURN_IF_ERROR(ParseBetween("the timeout in milliseconds", options[1], 0, INT64_MAX).status());
+    options = options.subspan(2);
+  }
+  for (const std::string_view option : options) {
+    if (!EqualsIgnoreCase(option, "QUEUE")) return Status(Code::kSyntax);
+  }
+  const Result<uint64_t> token = WritableLock(ctx.txn(), ctx.db(), args[2])
+                                     .Acquire(args[3], *ttl_ms, /*queue=*/!options.empty());
+  if (!token.ok()) return token.status();
+  WriteToken(*token, reply);
+  return Status::Ok();
+}
+
+Status LockRenew(WriteContext& ctx, Args args, Writer& reply) {
+  const Result<int64_t> ttl_ms = ParseTtl(args[4]);
+  if (!ttl_ms.ok()) return ttl_ms.status();
+  WriteToken(WritableLock(ctx.txn(), ctx.db(), args[2]).Renew(args[3], *ttl_ms), reply);
+  return Status::Ok();
+}
+
+Status LockRelease(WriteContext& ctx, Args args, Writer& reply) {
+  reply.Integer(WritableLock(ctx.txn(), ctx.db(), args[2]).Release(args[3]) ? 1 : 0);
+  return Status::Ok();
+}
+
+Status LockCancel(WriteContext& ctx, Args args, Writer& reply) {
+  reply.Integer(WritableLock(ctx.txn(), ctx.db(), args[2]).Leave(args[3]) ? 1 : 0);
+  return Status::Ok();
+}
+
+Status LockInfo(ReadContext& ctx, Args args, Writer& reply) {
+  const Lock lock(ctx.view(), ctx.db(), args[2]);
+  const std::optional<Claim> holder = lock.Holder();
+  reply.Map(4);
+  reply.Bulk("owner");
+  holder ? reply.Bulk(holder->owner) : reply.Null();
+  reply.Bulk("token");
+  WriteToken(holder ? holder->number : 0, reply);
+  reply.Bulk("ttl");
+  holder ? reply.Integer(std::max<int64_t>(0, holder->deadline_ms - ctx.now_ms())) : reply.Null();
+  reply.Bulk("waiters");
+  reply.Integer(static_cast<int64_t>(lock.CountWaiters()));
+  return Status::Ok();
+}
+
+Status LockHelp(LocalContext&, Args, Writer& reply) {
+  WriteHelp(
+      "LOCK",
+      {
+          "ACQUIRE <name> <owner> <ttl-ms> [WAIT <timeout-ms>] [QUEUE]",
+          "    Returns a fencing token, or null if the lock is taken. WAIT blocks (0: without",
+          "    a timeout). QUEUE keeps a place in the queue for 5 seconds without blocking.",
+          "RENEW <name> <owner> <ttl-ms>",
+          "    Extends the owner's lock and returns its token, or null if it is lost.",
+          "RELEASE <name> <owner>",
+          "    Releases the lock if the owner holds it.",
+          "CANCEL <name> <owner>",
+          "    Gives up the owner's place in the queue.",
+          "INFO <name>",
+          "    Returns the owner, token, remaining TTL and number of waiters.",
+      },
+      reply);
+  return Status::Ok();
+}
+
+// The keys of the conditions and of the final command.
+std::vector<KeyUse> KeysAfterPrefix(Args args) {
+  const CommandSpec* spec = FindCommandSpec(args[0]);
+  if (!coordination::CheckPrefix(*spec, args, FindCommandSpec).ok()) return {};
+  std::vector<KeyUse> keys;
+  int offset = 0;
+  while (coordination::IsPrefix(*spec)) {
+    if (!coordination::IsOnce(*spec))
+      keys.push_back({offset + 1, KeyAccess::kRO, commands::kKeyAccess});
+    offset += spec->inner_at;
+    args = coordination::InnerArgs(*spec, args);
+    if (args.empty()) return keys;
+    spec = commands::FindSubcommand(FindCommandSpec(args[0]), args);
+  }
+  for (const KeyUse& key : commands::FindKeys(*spec, args)) {
+    keys.push_back({offset + key.position, key.access, key.effects});
+  }
+  return keys;
+}
+
+constexpr std::string_view kGroup = "coordination";
+constexpr std::string_view kSince = "0.1.0";
+constexpr uint32_t kFastRead = commands::kReadonly | commands::kFast;
+constexpr uint32_t kFastWrite = commands::kWrite | commands::kFast;
+constexpr uint8_t kReadAndUpdate = commands::kKeyAccess | commands::kKeyUpdate;
+constexpr KeySpec kConditionKey = {{1, 1, 1}, KeyAccess::kRO, commands::kKeyAccess};
+constexpr KeySpec kInnerKeys =
+    commands::UnknownKeys(KeyAccess::kRW, kReadAndUpdate, "The keys of the command that follows");
+
+constexpr CommandSpec Row(std::string_view name, int arity, uint32_t flags, commands::KeyRange keys,
+                          commands::Handler handler, std::string_view summary) {
+  CommandSpec spec;
+  spec.name = name;
+  spec.arity = arity;
+  spec.flags = flags;
+  spec.keys = keys;
+  spec.handler = handler;
+  spec.group = kGroup;
+  spec.since = kSince;
+  spec.complexity = "O(1)";
+  spec.summary = summary;
+  return commands::Since(engine::kCoordination, spec);
+}
+
+constexpr CommandSpec LockRow(std::string_view name, int arity, uint32_t flags,
+                              commands::Handler handler, std::string_view summary) {
+  CommandSpec spec = Row(name, arity, flags, {2, 2, 1}, handler, summary);
+  spec.complexity = "O(log N) in the holders and waiters of all locks.";
+  return spec;
+}
+
+constexpr CommandSpec PrefixRow(std::string_view name, uint8_t inner_at, commands::Handler handler,
+                                std::string_view summary) {
+  constexpr uint32_t kFlags =
+      commands::kWrite | commands::kNoscript | commands::kMovableKeys | commands::kNoMandatoryKeys;
+  CommandSpec spec = Row(name, -inner_at, kFlags, {}, handler, summary);
+  spec.complexity = "That of the command that follows.";
+  spec.inner_at = inner_at;
+  spec.key_specs[0] = kInnerKeys;
+  spec.find_keys = KeysAfterPrefix;
+  return spec;
+}
+
+constexpr CommandSpec ConditionRow(std::string_view name, commands::Handler handler,
+                                   std::string_view summary) {
+  CommandSpec spec = PrefixRow(name, 3, handler, summary);
+  spec.keys = kConditionKey.range;
+  spec.key_specs[0] = kConditionKey;
+  spec.key_specs[1] = kInnerKeys;
+  return spec;
+}
+
+constexpr CommandSpec kLockSpecs[] = {
+    LockRow("acquire", -5, kFastWrite | commands::kBlocking, LockAcquire,
+            "Acquires a lock with a TTL and returns its fencing token."),
+    LockRow("cancel", 4, kFastWrite, LockCancel, "Gives up a place in a lock's queue."),
+    Row("help", 2, kAnyTime, {}, LockHelp, "Lists the subcommands."),
+    LockRow("info", 3, kFastRead, LockInfo,
+            "Returns a lock's owner, token, TTL and number of waiters."),
+    LockRow("release", 4, kFastWrite, LockRelease, "Releases a lock if the owner holds it."),
+    LockRow("renew", 5, kFastWrite, LockRenew, "Extends a lock if the owner holds it."),
+};
+
+constexpr CommandSpec kSpecs[] = {
+    ConditionRow("iflock", IfLock, "Runs a write only while a lock is held with a fencing token."),
+    ConditionRow("ifrev", IfRevision, "Runs a write only if a key has a revision."),
+    commands::Since(
+        engine::kCoordination,
+        ContainerSpec("lock", kGroup, kSince, "Fair locks with fencing tokens.", kLockSpecs)),
+    PrefixRow("once", 2, Once, "Runs a write at most once; a retry returns the first reply."),
+    Row("raiserev", 2, commands::kWrite | commands::kAdmin | commands::kNoscript, {}, RaiseRevision,
+        "Makes future revisions and fencing tokens exceed a number."),
+    Row("revision", 2, kFastRead, {1, 1, 1}, Revision,
+        "Returns a number that grows with every change of a key."),
+};
+
+}  // namespace
+
+std::span<const CommandSpec> CoordinationCommands() { return kSpecs; }
+
+}  // namespace metastore::server
