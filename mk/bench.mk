@@ -10,7 +10,7 @@ $(BUILD)/bench/load $(BUILD)/bench/bare: %: %.o
 $(BUILD)/bench/own_disk.so: bench/own_disk.cc
 	@mkdir -p $(@D)
 	@$(CXX) -std=c++20 -O2 -shared -fPIC -o $@ $<
-$(BUILD)/bench/etcdload $(BUILD)/bench/watchload: $(BUILD)/%: %/main.go
+$(BUILD)/bench/etcdload $(BUILD)/bench/watchload $(BUILD)/bench/lockload: $(BUILD)/%: %/main.go
 	@mkdir -p $(@D)
 	@echo "GO $<"
 	@cd $(<D) && GO111MODULE=off GOPATH=/usr/share/gocode GOCACHE=$(abspath $(@D))/go go build -o $(abspath $@) .
@@ -50,6 +50,15 @@ bench-strings: bench-tools
 bench-changes: bench-tools
 	+@$(AGAIN) etcd-deps && $(AGAIN) $(BUILD)/bench/watchload
 	/usr/bin/python3 bench/changes.py $(ARGS)
+
+.PHONY: bench-coordination demo
+bench-coordination: bench-tools
+	+@$(AGAIN) etcd-deps && $(AGAIN) $(BUILD)/bench/lockload
+	/usr/bin/python3 bench/coordination.py $(ARGS)
+demo: deps
+	$(call install_packages,redis-server python3-redis)
+	+@$(AGAIN) all
+	@/usr/bin/python3 bench/demo.py
 
 .PHONY: bench-storage
 bench-storage: test-deps

@@ -14,6 +14,8 @@ using State = std::optional<std::string>;
 bool Step(const Operation& operation, State* state) {
   const bool known = operation.return_ns != Operation::kUnknown;
   switch (operation.kind) {
+    case Operation::Kind::kModel:
+      return operation.step(operation, state);
     case Operation::Kind::kGet:
       return !known || operation.result == *state;
     case Operation::Kind::kSet:
@@ -169,7 +171,7 @@ std::string DescribeHistory(const std::vector<Operation>& history, size_t max_op
       low = middle + 1;
     }
   }
-  static constexpr const char* kNames[] = {"GET", "SET", "GETSET", "INCR"};
+  static constexpr const char* kNames[] = {"GET", "SET", "GETSET", "INCR", ""};
   std::string text;
   size_t first = low + 1 > max_operations ? low + 1 - max_operations : 0;
   for (size_t i = first; i <= low && i < sorted.size(); ++i) {

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <limits>
 #include <optional>
 #include <string>
@@ -12,15 +13,18 @@
 namespace metastore::cluster_test {
 
 struct Operation {
-  enum class Kind { kGet, kSet, kGetSet, kIncr };
+  enum class Kind { kGet, kSet, kGetSet, kIncr, kModel };
   Kind kind = Kind::kGet;
-  std::string argument;  // kSet, kGetSet
+  std::string argument;  // kSet, kGetSet; kModel: the command, for messages
   int64_t call_ns = 0;
   // Unknown outcome: it may take effect at any time after the call, or never.
   static constexpr int64_t kUnknown = std::numeric_limits<int64_t>::max();
   int64_t return_ns = kUnknown;
   // What it returned: the value, none for nil; kIncr: the number. kSet: not looked at.
   std::optional<std::string> result;
+  // kModel: applies the operation to the state. False: it cannot have returned what it did.
+  using Step = std::function<bool(const Operation&, std::optional<std::string>* state)>;
+  Step step = nullptr;
 };
 
 enum class Verdict { kLinearizable, kNotLinearizable, kUndecided };

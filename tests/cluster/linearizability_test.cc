@@ -14,6 +14,7 @@
 
 #include "base/random.h"
 #include "tests/cluster/clients.h"
+#include "tests/cluster/coordination_model.h"
 #include "tests/cluster/harness.h"
 
 namespace metastore::cluster_test {
@@ -34,6 +35,33 @@ Operation Incr(int64_t call, int64_t end, std::string result) {
   return {Kind::kIncr, "", call, end, std::move(result)};
 }
 constexpr int64_t kUnknown = Operation::kUnknown;
+
+TEST(CheckerTest, FindsBrokenLocksAndRevisions) {
+  using Steps = std::vector<std::pair<Operation::Step, std::optional<std::string>>>;
+  const auto accepts = [](const Steps& steps) {
+    std::vector<Operation> history;
+    for (const auto& [step, result] : steps) {
+      const auto call = static_cast<int64_t>(10 * history.size());
+      history.push_back({Kind::kModel, "", call, call + 1, result, step});
+    }
+    return CheckHistory(history) == Verdict::kLinearizable;
+  };
+  const auto brief = model::Acquire("a", 5), lasting = model::Acquire("b", 99);
+  EXPECT_TRUE(accepts({{brief, "1"}, {lasting, "2"}, {model::SwapIfLocked(1, "x"), {}}}));
+  EXPECT_FALSE(accepts({{brief, "1"}, {lasting, "2"}, {model::SwapIfLocked(1, "x"), "-"}}));
+  EXPECT_FALSE(accepts({{brief, "1"}, {lasting, "1"}}));
+  EXPECT_FALSE(accepts({{lasting, "1"}, {brief, "2"}}));
+  EXPECT_FALSE(accepts({{lasting, "1"}, {model::Release("a"), "1"}}));
+  EXPECT_FALSE(accepts({{brief, "1"}, {model::Owner(), {}}, {model::Renew("a", 5), "1"}}));
+
+  const auto create = model::SwapIfRevision(0, "x"), read = model::Revision();
+  Steps steps = {{create, "-"}, {read, "5"}, {model::Delete(), "1"}, {create, "-"}, {read, "6"}};
+  EXPECT_TRUE(accepts(steps));
+  steps.back() = {read, "5"};
+  EXPECT_FALSE(accepts(steps));
+  steps.back() = {model::SwapIfRevision(5, "y"), "x"};
+  EXPECT_FALSE(accepts(steps));
+}
 
 TEST(CheckerTest, AcceptsWhatIsLinearizable) {
   const std::vector<std::vector<Operation>> good = {

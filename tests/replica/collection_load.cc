@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/parse.h"
+#include "commands/core/command_table.h"
 #include "commands/core/context.h"
 #include "commands/core/errors.h"
 #include "replica/state/item_check.h"
@@ -223,7 +224,7 @@ const commands::CommandSpec* FindDataCommand(std::string_view name) {
         commands::HashCommands(), commands::ListCommands(), commands::SetCommands(),
         commands::SortedSetCommands(), commands::StreamCommands(), commands::GeoCommands(),
         commands::SortCommands(), commands::DumpCommands(), commands::GenericCommands(),
-        commands::ScriptCommands(), commands::FunctionCommands()}) {
+        commands::ScriptCommands(), commands::FunctionCommands(), server::CoordinationCommands()}) {
     for (const commands::CommandSpec& spec : group) {
       if (EqualsIgnoreCase(spec.name, name)) return &spec;
     }

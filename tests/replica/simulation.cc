@@ -7,6 +7,8 @@
 
 #include "base/parse.h"
 #include "commands/core/command_spec.h"
+#include "coordination/lock.h"
+#include "coordination/token_store.h"
 #include "raft/membership.h"
 #include "replica/known_peers.h"
 #include "replica/state/item_check.h"
@@ -972,7 +974,7 @@ void Run::OnReply(const BatchReply& reply) {
         simulation_->OnRead(op, value);
         return;
       }
-      CHECK_EQ(reply.ends.size(), 1u);
+      CHECK(reply.ends.size() == 1 || reply.ends.size() == 3);
       CHECK_EQ(reply.bytes[0], ':');
       simulation_->OnAppended(op, std::stoul(reply.bytes.substr(1)));
       return;
@@ -1070,6 +1072,9 @@ void Run::ProposeExpiry() {
   if (types::NeedsConversion(*view)) {
     batch.Add(ItemKind::kConvert, 2, 0, {});
     simulation_->OnConvert();
+  }
+  if (coordination::HasExpiredClaims(*view) || coordination::HasTokensToSweep(*view)) {
+    batch.Add(ItemKind::kSweep, 2, 0, {});
   }
   if (types::NeedsReclaim(*view)) {
     batch.Add(ItemKind::kReclaim, 2, 0, {});
@@ -1207,11 +1212,20 @@ void Run::StartOps(Random& random) {
     builder.Add(ItemKind::kRead, 2, 0, args);
   } else {
     op.token = simulation_->NewToken();
+    const std::string owner = "owner" + std::to_string(ticket);
     args = {"APPEND", key, op.token};
+    if (ticket % 8 == 0 &&
+        engine::ReadEntrySettings(disk_->engine.txn()).machine_version >= engine::kCoordination) {
+      args.insert(args.begin(), {"ONCE", op.token});
+      for (int attempt = 0; attempt < 2; ++attempt) builder.Add(ItemKind::kWrite, 2, 0, args);
+      // All runs use the same tickets, so a replica that has lost a token soon diverges.
+      args = {"ONCE", owner, "LOCK", "ACQUIRE", "lock", owner, "200", "QUEUE"};
+    }
     builder.Add(ItemKind::kWrite, 2, 0, args);
   }
   appends_[ticket] = op;
-  driver_->Submit(0, ticket, builder.Take(), 1);
+  const uint32_t count = builder.count();
+  driver_->Submit(0, ticket, builder.Take(), count);
 }
 
 void Run::Flush() {

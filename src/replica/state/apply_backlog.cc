@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "commands/core/keys.h"
+#include "coordination/prefix.h"
 #include "replica/state/item_check.h"
 #include "types/core/keyspace.h"
 
@@ -67,6 +68,15 @@ void BusyKeys::Add(const Item& item, commands::CommandFinder find_command) {
       break;
   }
   const commands::CommandSpec& spec = **checked;
+  if (coordination::IsPrefix(spec)) {
+    all_ = !coordination::CheckPrefix(spec, item.args, find_command).ok();
+    // IFREV deletes the expired fields of its key.
+    if (!coordination::IsOnce(spec)) AddKey(item.args[1]);
+    Item inner = item;
+    inner.args.erase(inner.args.begin(), inner.args.begin() + spec.inner_at);
+    if (!inner.args.empty()) Add(inner, find_command);
+    return;
+  }
   if ((spec.flags & commands::kPubsub) != 0) return;
   const std::vector<commands::KeyUse> keys = commands::FindKeys(spec, item.args);
   // A script may write keys that it does not declare, and FLUSHALL declares none.

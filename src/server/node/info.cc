@@ -13,6 +13,8 @@
 #include "base/parse.h"
 #include "base/version.h"
 #include "config/config.h"
+#include "coordination/lock.h"
+#include "coordination/token_store.h"
 #include "server/node/server.h"
 #include "server/node/topology.h"
 #include "types/core/keyspace.h"
@@ -240,6 +242,11 @@ void StatsSection(const Source& s, Text* out) {
   out->Field("expired_keys", s.replica.expired_keys);
   out->Field("expired_subkeys", s.replica.expired_fields);
   out->Field("evicted_keys", 0);
+  const std::unique_ptr<engine::View> state = s.server.replica().NewView();
+  const coordination::TokenQueue tokens = coordination::TokenQueue::Read(*state);
+  out->Field("once_tokens", tokens.tokens);
+  out->Field("once_bytes", tokens.bytes);
+  out->Field("lock_claims", coordination::CountClaims(*state));
   out->Field("evicted_clients", stats.evicted_clients);
   out->Field("keyspace_hits", stats.keyspace_hits);
   out->Field("keyspace_misses", stats.keyspace_misses);

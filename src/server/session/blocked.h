@@ -62,6 +62,9 @@ struct Waiter {
   uint64_t wait_id = 0;  // 0: it is in no replicated queue, nor on its way there
   // What ends the wait, once no try is under way.
   enum class End : uint8_t { kNone, kTimeout, kError } end = End::kNone;
+
+  bool for_lock() const { return blocking != nullptr && blocking->lock; }
+  std::string_view lock_owner() const { return args[3]; }
 };
 
 class BlockedClients : public EventListener {
@@ -84,6 +87,9 @@ class BlockedClients : public EventListener {
   // The waiters to be tried now, in their order; they are under way then. `new_view` is asked for
   // at most one View.
   std::vector<Waiter*> TakeReady(const std::function<const engine::View&()>& view);
+
+  // Makes the waiters for locks ready whenever their places in the queues need refreshing.
+  void RefreshLockWaiters(int64_t now_ns);
 
   // When there is something to do; INT64_MAX: never.
   int64_t next_deadline_ns() const;
@@ -113,6 +119,7 @@ class BlockedClients : public EventListener {
     std::map<uint64_t, Waiter*> waiters;
     size_t readers = 0;  // of these, who take nothing from the others
     bool touched = false;
+    size_t for_lock = 0;  // waiters
   };
   using Queues = std::map<Key, Queue, Less>;
   void Touch(Queues::value_type& queue);
@@ -124,6 +131,9 @@ class BlockedClients : public EventListener {
   std::set<std::pair<int64_t, Waiter*>> deadlines_;
   std::map<uint64_t, Waiter*> for_copies_;
   int64_t last_look_ns_ = 0;
+  std::set<const Waiter*> for_locks_;
+  int64_t next_refresh_ns_ = 0;
+  bool refresh_due_ = false;
   size_t count_ = 0;  // of the waiters that key events wake
   uint64_t next_number_ = 1;
 };
