@@ -174,7 +174,7 @@ class CoordinationTest(unittest.TestCase):
             client("ONCE snapshot INCR n")
             written = self.info(leader, "raft")["raft_commit_index"]
             wait_until(lambda: client("SET filler", "x" * 500000)
-                       and self.info(leader, "raft")["raft_log_first_index"] > written + 1)
+                       and self.info(leader, "raft")["raft_log_first"] > written + 1)
         restored = Client(self.nodes[lagging])
         self.assertEqual(restored("ONCE snapshot INCR n"), 1)
         self.assertEqual(restored(f"IFLOCK snapshot {token} INCR n"), 2)
