@@ -6,6 +6,8 @@
 
 #include "base/redis_version.h"
 #include "base/version.h"
+#include "coordination/lock.h"
+#include "coordination/token_store.h"
 #include "server/node/overview.h"
 
 namespace metastore::server {
@@ -79,6 +81,15 @@ void NodeMetrics(const Overview& overview, Text& text) {
   for (const replica::Alarm& alarm : overview.alarms) {
     text.Sample("alarm", Label("name", alarm.name), uint64_t{1});
   }
+}
+
+void CoordinationMetrics(const engine::View& view, Text& text) {
+  const coordination::TokenQueue tokens = coordination::TokenQueue::Read(view);
+  text.Gauge("once_tokens", "Stored ONCE tokens.", tokens.tokens);
+  text.Gauge("once_bytes", "Space that ONCE tokens take.", tokens.bytes);
+  text.Gauge("once_max_bytes", "Space at which new ONCE tokens are refused.",
+             static_cast<uint64_t>(engine::ReadClusterSettings(view).once_max_bytes));
+  text.Gauge("lock_claims", "Holders and waiters of all locks.", coordination::CountClaims(view));
 }
 
 void ReplicationMetrics(const Overview& overview, Text& text) {
@@ -254,6 +265,7 @@ std::string MetricsText(Server& server) {
   text.Gauge("disk_nearly_full", "1 while writes that may grow the data are refused.",
              server.DiskNearlyFull() ? 1 : 0);
   NodeMetrics(overview, text);
+  CoordinationMetrics(*server.replica().NewView(), text);
   ReplicationMetrics(overview, text);
   SnapshotMetrics(raft, text);
   StorageMetrics(overview, text);
