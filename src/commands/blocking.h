@@ -32,6 +32,8 @@ struct Blocking {
   bool takes = true;
   // It fails when there is no such key any more, or one of another type.
   bool needs_key = false;
+  // LOCK ACQUIRE name owner ttl WAIT timeout. It waits for its turn (coordination/lock.h).
+  bool lock = false;
 };
 
 // Whether its clients wait in the replicated queues (replica/presence/wait_queues.h).
