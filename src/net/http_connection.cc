@@ -1,5 +1,6 @@
 #include "net/http_connection.h"
 
+#include <fmt/core.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -14,6 +15,8 @@
 namespace metastore::net {
 namespace {
 
+constexpr size_t kIdleWatchBufferBytes = 4 << 10;
+
 bool ShouldRetry() { return errno == EAGAIN || errno == EINTR; }
 
 std::string WrongPortError(const server::Server& server, bool uses_tls) {
@@ -23,6 +26,20 @@ std::string WrongPortError(const server::Server& server, bool uses_tls) {
     place = "port " + std::to_string(server.tls_port) + " with TLS";
   }
   return "-ERR this is the HTTP port; connect Redis clients to " + place + "\r\n";
+}
+
+// Runs no commands. Its kind makes the registry count it as a client.
+std::unique_ptr<server::Session> NewWatchClient(server::Server& server, int fd) {
+  auto client = std::make_unique<server::Session>(
+      server.clients().NextId(), server::SessionKind::kResp, server.clock().WallMs());
+  sockaddr_storage address = {};
+  socklen_t size = sizeof address;
+  if (::getpeername(fd, reinterpret_cast<sockaddr*>(&address), &size) == 0) {
+    client->peer_address = AddressText(address);
+  }
+  client->fd = fd;
+  client->name = "http-watch";
+  return client;
 }
 
 }  // namespace
@@ -70,7 +87,7 @@ void HttpConnection::ShakeHands() {
 }
 
 void HttpConnection::Receive() {
-  if (state_ == State::kLingering) {
+  if (state_ == State::kLingering || state_ == State::kWatching) {
     const ssize_t n = ::recv(fd_, loop_->receive_buffer(), kReceiveBytes, 0);
     if (n == 0 || (n < 0 && !ShouldRetry())) Close();
     return;
@@ -166,8 +183,51 @@ void HttpConnection::OnReply() {
 }
 
 void HttpConnection::FollowExchange() {
-  if (exchange_->response()) return Respond(std::move(*exchange_->response()));
+  if (std::optional<HttpResponse>& response = exchange_->response()) {
+    if (response->is_event_stream() && request().method == "GET") {
+      return BeginEvents(std::move(*response), exchange_->watch());
+    }
+    return Respond(std::move(*response));
+  }
   if (exchange_->needs_advance()) Schedule();
+}
+
+void HttpConnection::BeginEvents(HttpResponse head, WatchRequest watch) {
+  exchange_.reset();
+  state_ = State::kWatching;
+  keep_alive_ = false;
+  head.AddHeader("Connection", "close");
+  if (!request().is_http_1_0) head.AddHeader("Transfer-Encoding", "chunked");
+  head.AppendHead(loop_->server().clock().WallMs(), &out_head_);
+  SetReading(true);
+  http_->watchers().Add(id_, this, std::move(watch), NewWatchClient(loop_->server(), fd_));
+}
+
+void HttpConnection::AppendChunk(std::string_view bytes) {
+  if (request().is_http_1_0) {
+    out_head_ += bytes;
+  } else {
+    out_head_.append(fmt::format("{:x}\r\n", bytes.size())).append(bytes).append("\r\n");
+  }
+}
+
+void HttpConnection::SendEvents(std::string_view events) {
+  AppendChunk(events);
+  Flush();
+}
+
+void HttpConnection::EndEvents(std::string_view last_event) {
+  state_ = State::kSending;
+  AppendChunk(last_event);
+  AppendChunk("");
+  Flush();
+  // A watcher that does not read must not take the place of an ordinary connection.
+  Close();
+}
+
+server::UserRef HttpConnection::Authorize(const WatchRequest& watch) {
+  const HttpAccess access = CheckAccess(loop_->server(), peer_, request());
+  return access.refusal || CheckWatchPermission(*access.user, watch) ? nullptr : access.user;
 }
 
 void HttpConnection::Respond(HttpResponse response) {
@@ -184,6 +244,9 @@ void HttpConnection::Respond(HttpResponse response) {
   if (parser_.saw_redis_command()) {
     out_head_ += WrongPortError(loop_->server(), tls_ != nullptr);
     return Flush();
+  }
+  if (response.status >= 400 && SplitTarget(request().target).is_keys_api()) {
+    response.ConvertErrorToJson();
   }
   response.AppendHead(loop_->server().clock().WallMs(), &out_head_);
   if (request().method != "HEAD") {
@@ -209,6 +272,10 @@ void HttpConnection::Flush() {
   SetUnsent(out_head_.size() + out_body_.size() - out_body_offset_);
   SetWriting(unsent_ > 0);
   if (unsent_ == 0 && state_ == State::kSending) EndResponse();
+  if (unsent_ == 0 && state_ == State::kWatching) {
+    if (out_head_.capacity() > kIdleWatchBufferBytes) out_head_.shrink_to_fit();
+    http_->watchers().OnDrained(id_);
+  }
 }
 
 void HttpConnection::EndResponse() {

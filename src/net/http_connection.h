@@ -27,12 +27,12 @@ inline constexpr int64_t kHttpHandshakeTimeoutMs = 3000;
 // connection, and the client might lose the response.
 inline constexpr int64_t kHttpLingerMs = 5000;
 
-class HttpConnection {
+class HttpConnection final : public WatchConnection {
  public:
   // Owns the socket. `tls` is null without TLS.
   HttpConnection(IoLoop* loop, HttpServer* http, uint64_t id, int fd,
                  std::unique_ptr<TlsStream> tls, HttpPeer peer);
-  ~HttpConnection();
+  ~HttpConnection() override;
   HttpConnection(const HttpConnection&) = delete;
   HttpConnection& operator=(const HttpConnection&) = delete;
 
@@ -56,6 +56,11 @@ class HttpConnection {
   // Reads again after HttpServer::MayReceive was false.
   void Unpause();
 
+  void SendEvents(std::string_view events) override;
+  void EndEvents(std::string_view last_event) override;
+  bool IsBackedUp() const override { return unsent_ > 0; }
+  server::UserRef Authorize(const WatchRequest& watch) override;
+
  private:
   enum class State : uint8_t {
     kHandshake,
@@ -63,6 +68,7 @@ class HttpConnection {
     kAdmitting,  // the head waits until this node knows the users
     kPaused,     // the body waits for memory
     kServing,
+    kWatching,  // sends events and discards input
     kSending,
     kLingering,
     kClosed,
@@ -77,6 +83,8 @@ class HttpConnection {
   // Responds without reading the rest of the request.
   void Refuse(HttpResponse response);
   void FollowExchange();
+  void BeginEvents(HttpResponse head, WatchRequest watch);
+  void AppendChunk(std::string_view bytes);
   void Flush();
   void EndResponse();
   void DropBody();

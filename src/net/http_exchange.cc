@@ -1,5 +1,7 @@
 #include "net/http_exchange.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <charconv>
 #include <utility>
@@ -12,13 +14,14 @@
 #include "net/http_key.h"
 #include "net/http_status.h"
 #include "net/io_loop.h"
+#include "net/keys/listing.h"
 #include "replica/state/membership_change.h"
+#include "resp/value.h"
 #include "server/node/metrics.h"
 
 namespace metastore::net {
 namespace {
 
-constexpr std::string_view kKeysPrefix = "/-/keys/";
 constexpr std::string_view kMembersPrefix = "/-/members/";
 constexpr std::string_view kNullReply = "$-1\r\n";
 constexpr std::string_view kZeroReply = ":0\r\n";
@@ -52,6 +55,11 @@ HttpResponse ErrorResponse(std::string_view reply) {
   return HttpResponse::OfCommandError(reply.substr(1, reply.find("\r\n") - 1));
 }
 
+std::string_view WithoutQuotes(std::string_view text) {
+  const bool quoted = text.size() >= 2 && text.starts_with('"') && text.ends_with('"');
+  return quoted ? text.substr(1, text.size() - 2) : text;
+}
+
 }  // namespace
 
 HttpExchange::HttpExchange(IoLoop* loop, HttpServer* http, HttpConnection* connection)
@@ -78,8 +86,10 @@ void HttpExchange::Route() {
   if (access_.refusal) return Finish(*access_.refusal);
   if (target.is_status()) return RouteStatus(route);
   if (route.starts_with(kMembersPrefix)) return RouteMember(route.substr(kMembersPrefix.size()));
-  if (route.starts_with(kKeysPrefix)) {
-    return RouteKey(target.path.substr(kKeysPrefix.size() - 1), /*may_name_member=*/false);
+  if (target.is_keys_api()) return RouteKeysApi(route.substr(kKeysRoute.size()), target.query());
+  if (route == kOpenApiRoute) {
+    return Finish(request_.is_read() ? OpenApiResponse()
+                                     : HttpResponse::MethodNotAllowed("GET, HEAD"));
   }
   if (route.starts_with("/-/")) return Finish(404);
   RouteKey(target.path, /*may_name_member=*/true);
@@ -114,6 +124,33 @@ void HttpExchange::RouteMember(std::string_view id) {
   ChangeMembership();
 }
 
+void HttpExchange::RouteKeysApi(std::string_view path, std::string_view query) {
+  const bool has_key = path.size() > 1;
+  if (!has_key && !request_.is_read()) return Finish(HttpResponse::MethodNotAllowed("GET, HEAD"));
+  const bool wants_events = request_.accept && request_.accept->starts_with(kEventStreamType);
+  Result<KeysQuery> parsed = KeysQuery::Parse(request_.method, has_key, wants_events, query);
+  if (!parsed.ok()) return Finish(400, parsed.status().message());
+  query_ = std::move(*parsed);
+  if (query_->ttl_ms != 0) ttl_ms_ = std::to_string(query_->ttl_ms);
+  if (has_key) return RouteKey(path, /*may_name_member=*/false);
+  if (query_->watch) return RouteWatch();
+  // A View that is taken after any complete read is linearizable too.
+  if (Require({"scan", "0"})) Run(Step::kList, {"WATCH", kKeysRoute});
+}
+
+void HttpExchange::RouteWatch() {
+  watch_.is_prefix = key_.empty();
+  watch_.key = watch_.is_prefix ? query_->prefix : key_;
+  // A browser reconnects to the same URL, so the header overrides the parameter.
+  if (request_.last_event_id && !request_.last_event_id->empty()) {
+    const Result<types::StreamId> id = ParseEventId(*request_.last_event_id);
+    if (!id.ok()) return Finish(400, id.status().message());
+    query_->after = *id;
+  }
+  response_ = CheckWatchPermission(*access_.user, watch_);
+  if (!response_) Run(Step::kOpenWatch, {"WATCH", kKeysRoute});
+}
+
 void HttpExchange::RouteKey(std::string_view path, bool may_name_member) {
   const bool valid = KeyOfTarget(path, &key_);
   const bool is_number = may_name_member && valid && ParseMemberId(key_, &member_);
@@ -131,7 +168,18 @@ void HttpExchange::RouteKey(std::string_view path, bool may_name_member) {
   if (!HasValidConditions(request_)) {
     return Finish(400, "If-Match and If-None-Match take * or entity tags in double quotes");
   }
-  if (request_.is_read()) return Run(Step::kGet, {"GET", key_});
+  if (query_ && query_->watch) return RouteWatch();
+  if (request_.is_read()) {
+    if (query_) stamp_before_get_ = KeyStamp::Of(*loop_->server().replica().NewView(), key_);
+    return Run(Step::kGet, {"GET", key_});
+  }
+  if (request_.idempotency_key) {
+    token_ = WithoutQuotes(*request_.idempotency_key);
+    if (token_.empty() || token_.size() > kMaxIdempotencyKeyBytes) {
+      return Finish(
+          400, fmt::format("Idempotency-Key must have 1 to {} bytes", kMaxIdempotencyKeyBytes));
+    }
+  }
   if (is_delete && is_number && IsMember(loop_->server().replica().Info(), member_)) {
     return CheckAmbiguity();
   }
@@ -152,6 +200,7 @@ void HttpExchange::ChangeMembership() {
   if (!Require({"raft", adds ? "add" : "remove", std::to_string(member_)})) return;
   if (request_.is_conditional())
     return Finish(400, "If-Match and If-None-Match apply only to keys");
+  if (request_.idempotency_key) return Finish(400, "Idempotency-Key applies only to keys");
   replica::MembershipChange change;
   if (adds) {
     const std::string_view url = connection_->body();
@@ -174,7 +223,7 @@ void HttpExchange::BeginWrite() {
   const bool if_exists = request_.if_match == "*" && !request_.if_none_match;
   const bool if_absent = request_.if_none_match == "*" && !request_.if_match;
   if (is_put() && (if_exists || if_absent)) {
-    Run(Step::kWrite, {"SET", key_, connection_->body(), if_exists ? "XX" : "NX"});
+    RunWrite(Step::kWrite, if_exists ? "XX" : "NX");
   } else if (if_exists || !request_.is_conditional()) {
     RunWrite(Step::kWrite);
   } else {
@@ -187,13 +236,16 @@ void HttpExchange::Run(Step step, std::initializer_list<std::string_view> comman
   command_ = command;
 }
 
-void HttpExchange::RunWrite(Step step) {
-  if (is_put()) return Run(step, {"SET", key_, connection_->body()});
-  Run(step, {"DEL", key_});
+void HttpExchange::RunWrite(Step step, std::string_view condition) {
+  Run(step, {is_put() ? "SET" : "DEL", key_});
+  if (is_put()) command_.push_back(connection_->body());
+  if (!condition.empty()) command_.push_back(condition);
+  if (!ttl_ms_.empty()) command_.insert(command_.end(), {"PX", ttl_ms_});
+  if (!token_.empty() && step == Step::kWrite) command_.insert(command_.begin(), {"ONCE", token_});
 }
 
 void HttpExchange::Offer() {
-  if (step_ == Step::kGet && users_were_known_ && !holds_get_slot_) {
+  if ((step_ == Step::kGet || step_ == Step::kList) && users_were_known_ && !holds_get_slot_) {
     holds_get_slot_ = http_->TakeGetSlot();
     if (!holds_get_slot_) {
       if (deadline_ms_ != INT64_MAX) return;
@@ -231,7 +283,7 @@ void HttpExchange::CloseSession() {
 void HttpExchange::CheckDeadline() {
   if (http_->NowMs() < deadline_ms_) return;
   if (step_ == Step::kProbe) return FinishProbe(false);
-  Finish(503, server::kNotAppliedError);
+  Finish(HttpResponse::OfCommandError(server::kNotAppliedError));
 }
 
 void HttpExchange::OnReply() {
@@ -251,11 +303,18 @@ void HttpExchange::Handle(std::string reply) {
   switch (step_) {
     case Step::kCheckAmbiguity:
       return reply == kZeroReply ? ChangeMembership() : Finish(Ambiguous(key_));
+    case Step::kList:
+      return List();
+    case Step::kOpenWatch:
+      return FinishWatch();
     case Step::kWatch:
       return Run(Step::kGet, {"GET", key_});
     case Step::kGet:
+      if (query_ && request_.is_read()) return OnValueWithHeaders(std::move(reply));
       return OnValue(std::move(reply));
     case Step::kMulti:
+      return token_.empty() ? RunWrite(Step::kQueue) : Run(Step::kQueueToken, {"ONCE", token_});
+    case Step::kQueueToken:
       return RunWrite(Step::kQueue);
     case Step::kQueue:
       return Run(Step::kExec, {"EXEC"});
@@ -265,6 +324,35 @@ void HttpExchange::Handle(std::string reply) {
       CHECK(step_ == Step::kWrite);
       return OnWritten(reply);
   }
+}
+
+void HttpExchange::List() {
+  KeyPage page = ListKeys(*loop_->server().replica().NewView(), *access_.user, *query_);
+  if (!page.overdue_key || ++attempts_ > 1) return Finish(HttpResponse::Json(std::move(page.json)));
+  // Reading that key puts the current time into the log.
+  key_ = std::move(*page.overdue_key);
+  Run(Step::kList, {"WATCH", key_});
+}
+
+void HttpExchange::FinishWatch() {
+  server::Server& server = loop_->server();
+  if (http_->stopping()) return Finish(503, "shutting down");
+  if (std::cmp_greater_equal(server.clients().count(), loop_->dispatcher().limits().maxclients)) {
+    loop_->stats().connections_rejected.Add(1);
+    return Finish(503,
+                  "clients and watchers have reached maxclients; raise it or use another node");
+  }
+  Finish(OpenWatch(*server.replica().NewView(), query_->after, &watch_));
+}
+
+void HttpExchange::OnValueWithHeaders(std::string reply) {
+  const std::unique_ptr<engine::View> view = loop_->server().replica().NewView();
+  if (stamp_before_get_.version == 0 || stamp_before_get_ != KeyStamp::Of(*view, key_)) {
+    reply = GetReplyOn(*view, key_);
+    if (reply.starts_with('-')) return Finish(ErrorResponse(reply));
+  }
+  OnValue(std::move(reply));
+  AddKeyHeaders(*view, key_, &*response_);
 }
 
 void HttpExchange::OnValue(std::string reply) {
@@ -280,7 +368,7 @@ void HttpExchange::OnValue(std::string reply) {
     if (failure == 0) return Run(Step::kMulti, {"MULTI"});
     if (!(is_put() ? Require({"set", key_, ""}) : Require({"del", key_}))) return;
   } else if (!exists) {
-    return Finish(404);
+    return Finish(404, query_ ? "no such key" : "");
   }
   HttpResponse response;
   if (failure == 0) {
@@ -291,11 +379,20 @@ void HttpExchange::OnValue(std::string reply) {
     response = HttpResponse::Text(failure, failure == 304 ? "" : kConditionFailed);
   }
   if (!tag.empty()) response.AddHeader("ETag", tag);
-  Finish(std::move(response));
+  if (token_.empty()) return Finish(std::move(response));
+  // The first attempt of this request may be what changed the key. EXEC looks the token up before
+  // it checks the watch, so it returns either that attempt's reply or null, and writes nothing.
+  failed_condition_ = std::move(response);
+  session_->transaction->FailWatches();
+  Run(Step::kMulti, {"MULTI"});
 }
 
 void HttpExchange::OnExecuted(std::string_view reply) {
-  if (server::EnterReplies(&reply)) return OnWritten(reply);
+  if (server::EnterReplies(&reply)) {
+    if (!token_.empty() && !reply.starts_with('-')) resp::TakeEncoded(&reply);
+    return OnWritten(reply);
+  }
+  if (failed_condition_) return Finish(std::move(*failed_condition_));
   // The key was written after the GET, but its new value may satisfy the condition too.
   if (++attempts_ < kMaxConditionalAttempts) return Run(Step::kWatch, {"WATCH", key_});
   Finish(409, "the key kept changing while the condition was checked; nothing was written, retry");

@@ -14,8 +14,10 @@
 #include <vector>
 
 #include "net/http_access.h"
+#include "net/http_keys_api.h"
 #include "net/http_parser.h"
 #include "net/http_response.h"
+#include "net/keys/query.h"
 #include "server/session/session.h"
 
 namespace metastore::net {
@@ -28,6 +30,7 @@ class IoLoop;
 inline constexpr int64_t kHealthTimeoutMs = 750;
 // How often a condition may hold and the key still change before the write.
 inline constexpr int kMaxConditionalAttempts = 32;
+inline constexpr size_t kMaxIdempotencyKeyBytes = 256;
 
 class HttpExchange {
  public:
@@ -45,6 +48,8 @@ class HttpExchange {
   void CheckDeadline();
   // Set when the exchange is over.
   std::optional<HttpResponse>& response() { return response_; }
+  // Applies if the response is an event stream.
+  const WatchRequest& watch() const { return watch_; }
 
  private:
   enum class Step : uint8_t {
@@ -52,9 +57,12 @@ class HttpExchange {
     kProbe,
     kCheckAmbiguity,
     kChangeMembership,
+    kList,
+    kOpenWatch,
     kWatch,
     kGet,
     kMulti,
+    kQueueToken,
     kQueue,
     kExec,
     kWrite,
@@ -63,17 +71,22 @@ class HttpExchange {
   void Route();
   void RouteStatus(std::string_view route);
   void RouteMember(std::string_view id);
+  void RouteKeysApi(std::string_view path, std::string_view query);
+  void RouteWatch();
   void RouteKey(std::string_view path, bool may_name_member);
   void CheckAmbiguity();
   void ChangeMembership();
   void BeginWrite();
 
   void Run(Step step, std::initializer_list<std::string_view> command);
-  void RunWrite(Step step);
+  void RunWrite(Step step, std::string_view condition = "");
   void Offer();
   void OpenSession();
   void CloseSession();
   void Handle(std::string reply);
+  void List();
+  void FinishWatch();
+  void OnValueWithHeaders(std::string reply);
   void OnValue(std::string reply);
   void OnExecuted(std::string_view reply);
   void OnWritten(std::string_view reply);
@@ -92,6 +105,12 @@ class HttpExchange {
   HttpAccess access_;
   bool users_were_known_ = false;  // when access_ was decided
   std::string key_;
+  std::optional<KeysQuery> query_;  // only under /-/keys
+  std::string ttl_ms_;
+  std::string_view token_;  // the Idempotency-Key
+  KeyStamp stamp_before_get_;
+  WatchRequest watch_;
+  std::optional<HttpResponse> failed_condition_;  // unless the token has been used
   uint64_t member_ = 0;
   Step step_ = Step::kRoute;
   std::vector<std::string_view> command_;  // until the Dispatcher has taken it

@@ -1,6 +1,7 @@
 #include "net/http_key.h"
 
 #include "base/parse.h"
+#include "net/keys/query.h"
 
 namespace metastore::net {
 namespace {
@@ -26,21 +27,7 @@ bool KeyOfTarget(std::string_view target, std::string* key) {
   key->clear();
   target = SplitTarget(target).path;
   if (target.empty() || target[0] != '/') return false;
-  target.remove_prefix(1);
-  key->reserve(target.size());
-  for (size_t i = 0; i < target.size(); ++i) {
-    if (target[i] != '%') {
-      key->push_back(target[i]);
-      continue;
-    }
-    if (target.size() - i < 3) return false;
-    int high = HexDigit(target[i + 1]);
-    int low = HexDigit(target[i + 2]);
-    if (high < 0 || low < 0) return false;
-    key->push_back(static_cast<char>(high << 4 | low));
-    i += 2;
-  }
-  return true;
+  return PercentDecode(target.substr(1), key);
 }
 
 }  // namespace metastore::net

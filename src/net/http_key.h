@@ -12,11 +12,16 @@ inline constexpr std::string_view kMetricsRoute = "/-/metrics";
 inline constexpr std::string_view kLiveRoute = "/-/live";
 inline constexpr std::string_view kReadyRoute = "/-/ready";
 inline constexpr std::string_view kStatusRoute = "/-/status";
+inline constexpr std::string_view kKeysRoute = "/-/keys";
+inline constexpr std::string_view kOpenApiRoute = "/-/openapi.json";
 // The number of alarms, in responses with status data.
 inline constexpr std::string_view kAlarmsHeader = "MetaStore-Alarms";
 
 struct HttpTarget {
   std::string_view route() const { return path.substr(0, path.find('?')); }
+  std::string_view query() const { return route() == path ? "" : path.substr(route().size() + 1); }
+  // These routes take query parameters and report errors in JSON.
+  bool is_keys_api() const { return route() == kKeysRoute || route().starts_with("/-/keys/"); }
   // Open to every client, so their responses reveal nothing but the verdict.
   bool is_probe() const { return route() == kLiveRoute || route() == kReadyRoute; }
   // Monitoring routes, which answer without a quorum.

@@ -22,8 +22,10 @@ constexpr KnownField kKnownFields[] = {
     {"content-range", &HttpRequest::content_range, false},
     {"expect", &HttpRequest::expect, false},
     {"host", &HttpRequest::host, false},
+    {"idempotency-key", &HttpRequest::idempotency_key, false},
     {"if-match", &HttpRequest::if_match, true},
     {"if-none-match", &HttpRequest::if_none_match, true},
+    {"last-event-id", &HttpRequest::last_event_id, false},
     {"origin", &HttpRequest::origin, false},
     {"transfer-encoding", &HttpRequest::transfer_encoding, true},
 };

@@ -36,8 +36,10 @@ struct HttpRequest {
   Field content_range;
   Field expect;
   Field host;
+  Field idempotency_key;
   Field if_match;
   Field if_none_match;
+  Field last_event_id;
   Field origin;
   Field transfer_encoding;
 };

@@ -5,6 +5,10 @@
 #include <ctime>
 #include <utility>
 
+#include "base/parse.h"
+#include "engine/core/change_recorder.h"
+#include "engine/core/txn.h"
+#include "net/keys/json.h"
 #include "server/session/open_transactions.h"
 
 namespace metastore::net {
@@ -21,9 +25,12 @@ constexpr std::pair<int, std::string_view> kReasons[] = {
     {404, "Not Found"},
     {405, "Method Not Allowed"},
     {409, "Conflict"},
+    {410, "Gone"},
     {412, "Precondition Failed"},
     {413, "Payload Too Large"},
     {417, "Expectation Failed"},
+    {422, "Unprocessable Content"},
+    {429, "Too Many Requests"},
     {501, "Not Implemented"},
     {503, "Service Unavailable"},
     {507, "Insufficient Storage"},
@@ -31,9 +38,19 @@ constexpr std::pair<int, std::string_view> kReasons[] = {
 
 // The only EXECABORT that a conditional write can receive is that for a full disk.
 constexpr std::pair<std::string_view, int> kErrorPrefixes[] = {
-    {"CLUSTERDOWN", 503}, {"UNKNOWNOUTCOME", 503}, {"NOPERM", 403},
-    {"NOAUTH", 401},      {"MISCONF", 507},        {"EXECABORT", 507},
-    {"OOM", 413},         {"WRONGTYPE", 409},      {server::kTransactionTooLargeError, 413},
+    {engine::kOutOfMemoryError, 507},
+    {"ONCEMISMATCH", 422},
+    {"ONCEFULL", 429},
+    {engine::kStreamKeyError, 409},
+    {"CLUSTERDOWN", 503},
+    {"UNKNOWNOUTCOME", 503},
+    {"NOPERM", 403},
+    {"NOAUTH", 401},
+    {"MISCONF", 507},
+    {"EXECABORT", 507},
+    {"OOM", 413},
+    {"WRONGTYPE", 409},
+    {server::kTransactionTooLargeError, 413},
 };
 
 std::string_view ReasonOf(int status) {
@@ -41,6 +58,18 @@ std::string_view ReasonOf(int status) {
     if (known == status) return reason;
   }
   return "Internal Server Error";
+}
+
+int StatusOfError(std::string_view line) {
+  // Other commands hold the memory, and clients do not retry a 413.
+  for (const char* temporary : {"a retry may succeed", "shared by all running reads"}) {
+    if (line.starts_with("OOM") && line.find(temporary) != std::string_view::npos) return 503;
+  }
+  for (const auto& [prefix, code] : kErrorPrefixes) {
+    if (line.starts_with(prefix)) return code;
+  }
+  const bool too_large = line.find("exceeds maximum allowed size") != std::string_view::npos;
+  return too_large ? 413 : 500;
 }
 
 }  // namespace
@@ -54,16 +83,9 @@ HttpResponse HttpResponse::Text(int status, std::string_view line) {
 }
 
 HttpResponse HttpResponse::OfCommandError(std::string_view line) {
-  // Other commands hold the memory, and clients do not retry a 413.
-  for (const char* temporary : {"a retry may succeed", "shared by all running reads"}) {
-    if (line.starts_with("OOM") && line.find(temporary) != std::string_view::npos)
-      return Text(503, line);
-  }
-  for (const auto& [prefix, code] : kErrorPrefixes) {
-    if (line.starts_with(prefix)) return Text(code, line);
-  }
-  const bool too_large = line.find("exceeds maximum allowed size") != std::string_view::npos;
-  return Text(too_large ? 413 : 500, line);
+  HttpResponse response = Text(StatusOfError(line), line);
+  response.error_code = line.substr(0, line.find(' '));
+  return response;
 }
 
 HttpResponse HttpResponse::OfMembershipChange(const Status& result) {
@@ -87,6 +109,25 @@ HttpResponse HttpResponse::MethodNotAllowed(std::string_view allowed) {
   return response;
 }
 
+HttpResponse HttpResponse::Json(std::string json) {
+  HttpResponse response;
+  response.content_type = "application/json";
+  response.body = std::move(json);
+  response.body += '\n';
+  return response;
+}
+
+void HttpResponse::ConvertErrorToJson() {
+  std::string code(error_code.empty() || error_code == "ERR" ? ReasonOf(status) : error_code);
+  for (char& c : code) c = c == ' ' ? '_' : ToLowerAscii(c);
+  if (body.ends_with('\n')) body.pop_back();
+  JsonObject json;
+  json.AddText("error", code);
+  json.AddText("message", body.empty() ? ReasonOf(status) : body);
+  content_type = "application/json";
+  body = json.Finish() + '\n';
+}
+
 void HttpResponse::AddHeader(std::string_view name, std::string_view value) {
   headers.append(name).append(": ").append(value).append("\r\n");
 }
@@ -99,7 +140,9 @@ void HttpResponse::AppendHead(int64_t now_ms, std::string* out) const {
   evutil_date_rfc1123(date, sizeof date, &utc);
   out->append("HTTP/1.1 ").append(std::to_string(status)).append(" ").append(ReasonOf(status));
   out->append("\r\nDate: ").append(date).append("\r\nX-Content-Type-Options: nosniff\r\n");
-  if (status != 204 && status != 304) {
+  if (is_event_stream()) {
+    out->append("Content-Type: ").append(content_type).append("\r\n");
+  } else if (status != 204 && status != 304) {
     out->append("Content-Type: ").append(content_type).append("\r\nContent-Length: ");
     out->append(std::to_string(body.size() - body_offset)).append("\r\n");
   }

@@ -11,13 +11,20 @@
 
 namespace metastore::net {
 
+inline constexpr std::string_view kEventStreamType = "text/event-stream";
+
 struct HttpResponse {
   // The body is `line` and a newline, or empty.
   static HttpResponse Text(int status, std::string_view line = "");
+  static HttpResponse Json(std::string json);
   // `line` is a RESP error without its leading "-".
   static HttpResponse OfCommandError(std::string_view line);
   static HttpResponse OfMembershipChange(const Status& result);
   static HttpResponse MethodNotAllowed(std::string_view allowed);
+
+  // Replaces the text of an error by {"error": code, "message": text}.
+  void ConvertErrorToJson();
+  bool is_event_stream() const { return content_type == kEventStreamType; }
 
   void AddHeader(std::string_view name, std::string_view value);
   // Appends the status line, the headers and the empty line.
@@ -25,6 +32,7 @@ struct HttpResponse {
 
   int status = 200;
   std::string_view content_type = "text/plain; charset=utf-8";
+  std::string error_code;  // of a command, such as CLUSTERDOWN
   std::string headers;
   std::string body;
   size_t body_offset = 0;  // lets a value be sent from within its RESP reply, without a copy

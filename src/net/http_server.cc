@@ -15,7 +15,8 @@ namespace metastore::net {
 
 HttpServer::HttpServer(IoLoop* loop, const std::vector<int>& sockets, size_t max_connections,
                        const TlsCredentials* tls)
-    : loop_(loop), max_connections_(max_connections), tls_(tls) {
+    : loop_(loop), max_connections_(max_connections), tls_(tls), watchers_(&loop->server()) {
+  loop->dispatcher().AddListener(&watchers_);
   for (int fd : sockets) {
     evconnlistener* listener = evconnlistener_new(
         loop->base(), &OnAccept, this, LEV_OPT_CLOSE_ON_FREE | LEV_OPT_CLOSE_ON_EXEC, 0, fd);
@@ -38,6 +39,7 @@ void HttpServer::Stop() {
   stopping_ = true;
   for (evconnlistener* listener : listeners_) evconnlistener_free(listener);
   listeners_.clear();
+  watchers_.EndAll("this node is shutting down; resume on another node");
 }
 
 void HttpServer::OnAccept(evconnlistener*, evutil_socket_t fd, sockaddr* address, int size,
@@ -62,7 +64,8 @@ void HttpServer::OnAcceptError(evconnlistener*, void* self) {
 }
 
 void HttpServer::UpdateAccepting() {
-  const bool accept = !resting_ && connections_.size() < max_connections_;
+  // Watchers count towards maxclients instead.
+  const bool accept = !resting_ && connections_.size() - watchers_.size() < max_connections_;
   if (std::exchange(accepting_, accept) == accept) return;
   for (evconnlistener* listener : listeners_) {
     if (accept) {
@@ -74,6 +77,7 @@ void HttpServer::UpdateAccepting() {
 }
 
 void HttpServer::OnClosed(uint64_t connection_id) {
+  watchers_.Remove(connection_id);
   closed_.push_back(std::move(connections_.at(connection_id)));
   connections_.erase(connection_id);
   UpdateAccepting();
@@ -82,6 +86,7 @@ void HttpServer::OnClosed(uint64_t connection_id) {
 void HttpServer::OnTick(evutil_socket_t, short, void* self) {
   auto* http = static_cast<HttpServer*>(self);
   for (HttpConnection* connection : http->AllConnections()) connection->CheckTimeouts();
+  http->watchers_.Tick(http->NowMs());
   http->ResumeReading();
   http->resting_ = false;
   http->UpdateAccepting();
@@ -94,6 +99,7 @@ void HttpServer::Retry() {
     const auto found = connections_.find(id);
     if (found != connections_.end()) found->second->Resume();
   }
+  watchers_.Run();
 }
 
 void HttpServer::OnReply(server::Session* session) {

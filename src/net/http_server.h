@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "net/keys/watchers.h"
 #include "net/tls.h"
 #include "server/session/session.h"
 
@@ -43,7 +44,9 @@ class HttpServer {
   // Accepts no more connections; requests that come on open ones are answered 503.
   void Stop();
   // Whether Retry has work to do without a further event.
-  bool HasRunnable() const { return run_again_ && !scheduled_.empty(); }
+  bool HasRunnable() const {
+    return (run_again_ && !scheduled_.empty()) || watchers_.HasRunnable();
+  }
   size_t MostUnsent() const;  // of one connection
   // Closes the connection with the most unsent bytes if they are more than `bytes`.
   bool CloseWorstReader(size_t bytes);
@@ -60,6 +63,7 @@ class HttpServer {
   void RemoveBuffered(size_t bytes) { buffered_bytes_ -= bytes; }
   bool TakeGetSlot();
   void ReleaseGetSlot() { --gets_; }
+  Watchers& watchers() { return watchers_; }
   bool stopping() const { return stopping_; }
   int64_t NowMs() const;  // monotonic
 
@@ -76,6 +80,7 @@ class HttpServer {
   IoLoop* const loop_;
   const size_t max_connections_;
   const TlsCredentials* const tls_;
+  Watchers watchers_;
   std::vector<evconnlistener*> listeners_;
   struct event tick_event_;
   bool accepting_ = true;

@@ -1,0 +1,81 @@
+// StreamWriter: gathers the changes of a log entry and appends them to the change stream in the
+// same Txn. Appending many at once spares each command the stream's record and its trimming.
+//
+// Between log entries nothing is pending, and all of its state can be read back from the Txn. The
+// system record 'z' keeps the last ID while the stream is off, so no ID is used twice. Apply role.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/status.h"
+#include "changes/change.h"
+#include "changes/stream_settings.h"
+#include "engine/core/change_recorder.h"
+#include "engine/core/txn.h"
+
+namespace metastore::changes {
+
+// An error if the new settings would turn a key with other data into the change stream.
+Status CheckStreamKey(const engine::View& view, const engine::ClusterSettings& settings);
+
+class StreamWriter final : public engine::ChangeRecorder {
+ public:
+  explicit StreamWriter(engine::Txn* txn) : txn_(txn) {}
+  StreamWriter(const StreamWriter&) = delete;
+  StreamWriter& operator=(const StreamWriter&) = delete;
+
+  // After a start or a snapshot. While the stream is on, this object is the Txn's recorder.
+  void Load();
+
+  // No save point may be open for these two.
+  void FollowSettings();
+  void Append();
+
+  bool has_pending() const { return !pending_.empty() || stream_was_written_; }
+  // Whether Append may wait until after a command that touches only keys among its arguments.
+  bool MayDefer(std::span<const std::string_view> args) const;
+
+  std::string_view stream_key() const override { return settings_.key; }
+  void OnPut(int db, std::string_view key, const types::Header& header,
+             std::string_view payload) override;
+  void OnRemove(int db, std::string_view key, engine::Removal cause) override;
+  void OnFlush(int db) override;
+  void OnSwap(int db, int other_db) override;
+  void BeginCommand() override { may_replace_last_ = false; }
+  bool StreamIsIntact() override;
+  void RollBackTo(uint64_t revision) override;
+
+ private:
+  // The key and the value are copied to bytes_, from `offset` on.
+  struct Pending {
+    Change change;
+    size_t offset;
+    size_t key_bytes;
+    size_t value_bytes;
+  };
+
+  // Also notes a write to the stream itself.
+  bool ShouldRecord(int db, std::string_view key);
+  void Add(Change change);
+  void DropLast();
+  types::StreamId NextId();
+  types::WritableStream OpenStream();
+  void StoreLastId();
+  void StartStream();
+
+  engine::Txn* const txn_;
+  StreamSettings settings_;
+  types::StreamId last_id_;
+  std::vector<Pending> pending_;
+  std::string bytes_;
+  bool may_replace_last_ = false;
+  bool stream_was_written_ = false;  // by others, since the last Append
+};
+
+}  // namespace metastore::changes

@@ -1,0 +1,92 @@
+#include "net/http_keys_api.h"
+
+#include <algorithm>
+
+#include "changes/change.h"
+#include "changes/stream_settings.h"
+#include "commands/core/errors.h"
+#include "engine/core/system_keys.h"
+#include "net/http_access.h"
+#include "resp/writer.h"
+#include "types/core/revision.h"
+#include "types/string_value.h"
+
+namespace metastore::net {
+namespace {
+
+constexpr char kOpenApi[] = {
+#include "net/keys/openapi.json.inc"
+};
+
+}  // namespace
+
+HttpResponse OpenApiResponse() { return HttpResponse::Json(kOpenApi); }
+
+KeyStamp KeyStamp::Of(const engine::View& view, std::string_view key) {
+  return {types::VersionOf(view, 0, key), types::DatabaseRevision(view, 0)};
+}
+
+std::string GetReplyOn(const engine::View& view, std::string_view key) {
+  std::string reply;
+  resp::Writer writer(&reply, 2);
+  Result<types::String> value = types::String::Find(view, 0, key);
+  if (value.ok()) {
+    writer.Bulk(value->Read());
+  } else if (value.code() == Code::kNotFound) {
+    writer.Null();
+  } else {
+    commands::WriteError(value.status(), writer);
+  }
+  return reply;
+}
+
+void AddKeyHeaders(const engine::View& view, std::string_view key, HttpResponse* response) {
+  if (const auto stream = changes::FindStream(view)) {
+    response->AddHeader("MetaStore-Event-ID", stream->info().last_id.ToString());
+  }
+  const std::optional<types::Record> record = types::Find(view, 0, key);
+  if (!record) return;
+  if (engine::ReadEntrySettings(view).machine_version >= engine::kCoordination) {
+    response->AddHeader("MetaStore-Revision", std::to_string(types::RevisionOf(view, 0, key)));
+  }
+  if (const std::optional<int64_t> deadline_ms = record->header().deadline_ms) {
+    const int64_t ttl_ms = std::max<int64_t>(0, *deadline_ms - view.now_ms());
+    response->AddHeader("MetaStore-TTL-Ms", std::to_string(ttl_ms));
+  }
+}
+
+std::optional<HttpResponse> CheckWatchPermission(const commands::User& user,
+                                                 const WatchRequest& watch) {
+  if (watch.is_prefix) return CheckPermission(user, {"scan", "0"});
+  return CheckPermission(user, {"get", watch.key});
+}
+
+HttpResponse OpenWatch(const engine::View& view, std::optional<types::StreamId> after,
+                       WatchRequest* watch) {
+  const std::optional<types::Stream> stream = changes::FindStream(view);
+  if (!stream) {
+    return HttpResponse::Text(
+        409, "watching needs the change stream; turn it on with CONFIG SET change-stream KEY");
+  }
+  const auto settings = changes::StreamSettings::Read(view);
+  if (!watch->is_prefix && watch->key == settings.key) {
+    return HttpResponse::Text(409, "the change stream does not record itself; use XREAD");
+  }
+  if (!(watch->is_prefix ? settings.CoversPrefix(watch->key) : settings.Covers(watch->key))) {
+    return HttpResponse::Text(
+        409, "the change stream does not record all of these keys; extend change-stream-keys");
+  }
+  watch->after = after.value_or(stream->info().last_id);
+  types::StreamId trial = watch->after;
+  const auto stop = [](types::StreamId, const changes::Change&) { return false; };
+  if (changes::ReadChanges(*stream, &trial, stop) == changes::ReadEnd::kGap) {
+    return HttpResponse::Text(410, kMissedChangesError);
+  }
+  HttpResponse response;
+  response.content_type = kEventStreamType;
+  response.AddHeader("Cache-Control", "no-store");
+  response.AddHeader("X-Accel-Buffering", "no");
+  return response;
+}
+
+}  // namespace metastore::net

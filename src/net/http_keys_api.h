@@ -1,0 +1,38 @@
+// The responses that /-/keys adds to the plain key routes. Each is computed from one View, which
+// the caller takes after a linearizable read, so data and event ID belong to the same moment.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "engine/core/view.h"
+#include "net/http_response.h"
+#include "net/keys/watchers.h"
+
+namespace metastore::net {
+
+HttpResponse OpenApiResponse();
+
+// If two stamps are equal and have a version, the key did not change between their Views.
+struct KeyStamp {
+  static KeyStamp Of(const engine::View& view, std::string_view key);
+  friend bool operator==(const KeyStamp&, const KeyStamp&) = default;
+
+  uint64_t version = 0;  // 0: the key does not exist
+  uint64_t database_revision = 0;
+};
+// What GET would reply on this View.
+std::string GetReplyOn(const engine::View& view, std::string_view key);
+// Adds the key's revision and TTL, and the event ID from which to watch it.
+void AddKeyHeaders(const engine::View& view, std::string_view key, HttpResponse* response);
+
+// A 403 unless the user may read the key, or list keys.
+std::optional<HttpResponse> CheckWatchPermission(const commands::User& user,
+                                                 const WatchRequest& watch);
+// The head of the event stream, or a refusal. Sets watch->after, to the present without `after`.
+HttpResponse OpenWatch(const engine::View& view, std::optional<types::StreamId> after,
+                       WatchRequest* watch);
+
+}  // namespace metastore::net

@@ -1,0 +1,91 @@
+#include "net/keys/listing.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/algorithms/crc16.h"
+#include "changes/change.h"
+#include "commands/core/command_table.h"
+#include "net/keys/json.h"
+#include "types/core/keyspace.h"
+#include "types/core/keyspace_rows.h"
+#include "types/core/revision.h"
+#include "types/string_value.h"
+
+namespace metastore::net {
+namespace {
+
+constexpr uint64_t kKeysPerScan = 250;
+constexpr uint64_t kCursorEnd = uint64_t{1} << (64 - types::kCursorShift);
+
+// The cursors [first, second) at which a key with the prefix can lie.
+std::pair<uint64_t, uint64_t> CursorRange(std::string_view prefix) {
+  const size_t open = prefix.find('{');
+  const size_t close = prefix.find('}', open);
+  if (close == std::string_view::npos || close == open + 1) return {0, kCursorEnd};
+  const auto slot = static_cast<uint64_t>(KeySlot(prefix));
+  return {slot * (kCursorEnd / kSlots), (slot + 1) * (kCursorEnd / kSlots)};
+}
+
+std::string Describe(const engine::View& view, std::string_view key, const types::Header& header,
+                     uint64_t database_revision, bool with_value) {
+  JsonObject json;
+  json.AddBytes("key", key);
+  json.AddText("type", types::TypeName(header.type));
+  json.AddNumber("revision",
+                 static_cast<int64_t>(std::max(types::WrittenRevision(header), database_revision)));
+  if (header.deadline_ms) json.AddNumber("expires_at_ms", view.ToWallClock(*header.deadline_ms));
+  if (with_value) {
+    Result<types::String> value = types::String::Find(view, 0, key);
+    if (value.ok() && value->size() <= kMaxListedValueBytes) json.AddBytes("value", value->Read());
+  }
+  return json.Finish();
+}
+
+}  // namespace
+
+KeyPage ListKeys(const engine::View& view, const commands::User& user, const KeysQuery& query) {
+  const uint64_t database_revision = types::DatabaseRevision(view, 0);
+  KeyPage page;
+  std::string keys = "[";
+  uint64_t listed = 0, last_place = 0;
+  uint64_t first_unlisted = 0;
+  const auto visit = [&](std::string_view key, const types::Header& header) {
+    if (first_unlisted != 0 || !key.starts_with(query.prefix) || !MaySee(user, key)) return;
+    // A cursor cannot separate keys with the same hash.
+    const uint64_t place = types::KeyHash(key) >> types::kCursorShift;
+    if ((listed >= query.limit || keys.size() >= kMaxPageBytes) && place != last_place) {
+      first_unlisted = place;
+      return;
+    }
+    last_place = place;
+    if (listed++ > 0) keys += ',';
+    keys += Describe(view, key, header, database_revision, query.values);
+    if (header.deadline_ms && *header.deadline_ms <= view.now_ms()) page.overdue_key = key;
+  };
+
+  const auto [begin, end] = CursorRange(query.prefix);
+  uint64_t cursor = std::max(query.cursor, begin);
+  for (uint64_t examined = 0; examined < kMaxExaminedKeys; examined += kKeysPerScan) {
+    cursor = types::Scan(view, 0, cursor, kKeysPerScan, visit);
+    if (cursor >= end || first_unlisted != 0) cursor = first_unlisted;
+    if (cursor == 0 || first_unlisted != 0) break;
+  }
+
+  JsonObject json;
+  json.AddJson("keys", keys + ']');
+  if (cursor != 0) json.AddText("cursor", std::to_string(cursor));
+  if (const auto stream = changes::FindStream(view)) {
+    json.AddText("event_id", stream->info().last_id.ToString());
+  }
+  page.json = json.Finish();
+  return page;
+}
+
+bool MaySee(const commands::User& user, std::string_view key) {
+  static const commands::NamedCommand kGet = {server::CommandTable::All().Find("get")->spec};
+  const std::string_view args[] = {"get", key};
+  return user.MayDoEverything() || user.Check(kGet, args).ok();
+}
+
+}  // namespace metastore::net

@@ -1,0 +1,34 @@
+// One page of the keys with a prefix. Keys are stored in hash order, so a complete listing examines
+// all of database 0, or one slot if the prefix contains a whole {hash tag}.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "acl/user.h"
+#include "engine/core/view.h"
+#include "net/keys/query.h"
+
+namespace metastore::net {
+
+// A page ends at either of these, even if it is still empty.
+inline constexpr uint64_t kMaxExaminedKeys = 10'000;
+inline constexpr size_t kMaxPageBytes = 1 << 20;
+// Longer values are left out.
+inline constexpr uint64_t kMaxListedValueBytes = 64 << 10;
+
+struct KeyPage {
+  std::string json;
+  // A listed key whose expiry time has passed, but not yet in the log (View::TakeMetOverdue).
+  std::optional<std::string> overdue_key;
+};
+
+KeyPage ListKeys(const engine::View& view, const commands::User& user, const KeysQuery& query);
+
+// Listings and watches show a key only to users who may GET it.
+bool MaySee(const commands::User& user, std::string_view key);
+
+}  // namespace metastore::net

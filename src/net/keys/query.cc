@@ -1,0 +1,139 @@
+#include "net/keys/query.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "base/parse.h"
+
+namespace metastore::net {
+namespace {
+
+// Keeps expiry times exact in JSON numbers.
+constexpr uint64_t kMaxTtlSeconds = 1'000'000'000'000;
+constexpr uint64_t kMaxCursor = (uint64_t{1} << 53) - 1;
+
+// Each Take removes a parameter, if it is present. The first error is kept.
+class Parameters {
+ public:
+  explicit Parameters(std::string text) {
+    std::ranges::replace(text, '+', ' ');
+    for (std::string_view rest = text; !rest.empty() && status_.ok();) {
+      const std::string_view pair = rest.substr(0, rest.find('&'));
+      rest.remove_prefix(std::min(rest.size(), pair.size() + 1));
+      if (!pair.empty()) Add(pair);
+    }
+  }
+
+  std::optional<std::string> Take(const std::string& name) {
+    known_.append(known_.empty() ? "" : ", ").append(name);
+    auto node = values_.extract(name);
+    if (node.empty()) return std::nullopt;
+    return std::move(node.mapped());
+  }
+  void TakeNumber(const std::string& name, uint64_t min, uint64_t max, uint64_t* number) {
+    const std::optional<std::string> text = Take(name);
+    if (!text || (ParseUint64(*text, number) && *number >= min && *number <= max)) return;
+    Fail(fmt::format("{} must be an integer from {} to {}", name, min, max));
+  }
+  void TakeFlag(const std::string& name, bool* flag) {
+    const std::optional<std::string> text = Take(name);
+    if (!text) return;
+    *flag = text->empty() || text == "true" || text == "1";
+    if (!*flag && text != "false" && text != "0") Fail(name + " must be true or false");
+  }
+  void Fail(const std::string& why) {
+    if (status_.ok()) status_ = Status::InvalidArgument(why);
+  }
+  Status Finish() {
+    if (values_.empty()) return status_;
+    Fail(fmt::format("unknown parameter '{}': this operation takes {}. Write ? in a key as %3F",
+                     values_.begin()->first, known_.empty() ? "none" : known_));
+    return status_;
+  }
+
+ private:
+  void Add(std::string_view pair) {
+    const size_t equals = pair.find('=');
+    std::string name, value;
+    if (!PercentDecode(pair.substr(0, equals), &name) ||
+        (equals != std::string_view::npos && !PercentDecode(pair.substr(equals + 1), &value))) {
+      return Fail("malformed percent-encoding in the query");
+    }
+    if (!values_.emplace(name, value).second) Fail(fmt::format("'{}' is given twice", name));
+  }
+
+  std::map<std::string, std::string> values_;
+  std::string known_;
+  Status status_;
+};
+
+void TakeTtl(Parameters& parameters, KeysQuery* query) {
+  uint64_t seconds = 0;
+  parameters.TakeNumber("ttl", 1, kMaxTtlSeconds, &seconds);
+  parameters.TakeNumber("ttl_ms", 1, 1000 * kMaxTtlSeconds, &query->ttl_ms);
+  if (seconds != 0 && query->ttl_ms != 0) parameters.Fail("give either ttl or ttl_ms");
+  query->ttl_ms += 1000 * seconds;
+}
+
+void TakeReadOptions(Parameters& parameters, bool has_key, KeysQuery* query) {
+  parameters.TakeFlag("watch", &query->watch);
+  if (!has_key) query->prefix = parameters.Take("prefix").value_or("");
+  if (query->watch) {
+    const std::optional<std::string> after = parameters.Take("after");
+    if (!after) return;
+    const Result<types::StreamId> id = ParseEventId(*after);
+    if (!id.ok()) return parameters.Fail(id.status().message());
+    query->after = *id;
+  } else if (!has_key) {
+    parameters.TakeNumber("cursor", 0, kMaxCursor, &query->cursor);
+    parameters.TakeNumber("limit", 1, kMaxListedKeys, &query->limit);
+    parameters.TakeFlag("values", &query->values);
+  }
+}
+
+}  // namespace
+
+Result<KeysQuery> KeysQuery::Parse(std::string_view method, bool has_key, bool wants_events,
+                                   std::string_view text) {
+  Parameters parameters{std::string(text)};
+  KeysQuery query;
+  if (method == "PUT") TakeTtl(parameters, &query);
+  if (method == "GET" || method == "HEAD") {
+    query.watch = wants_events;
+    TakeReadOptions(parameters, has_key, &query);
+  }
+  if (Status status = parameters.Finish(); !status.ok()) return status;
+  return query;
+}
+
+Result<types::StreamId> ParseEventId(std::string_view text) {
+  const size_t dash = text.find('-');
+  types::StreamId id;
+  if (dash == std::string_view::npos || !ParseUint64(text.substr(0, dash), &id.ms) ||
+      !ParseUint64(text.substr(dash + 1), &id.seq)) {
+    return Status::InvalidArgument("an event ID has the form 1700000000000-42");
+  }
+  return id;
+}
+
+bool PercentDecode(std::string_view text, std::string* bytes) {
+  bytes->reserve(text.size());
+  for (size_t i = 0; i < text.size(); ++i) {
+    if (text[i] != '%') {
+      bytes->push_back(text[i]);
+      continue;
+    }
+    if (text.size() - i < 3) return false;
+    const int high = HexDigit(text[i + 1]);
+    const int low = HexDigit(text[i + 2]);
+    if (high < 0 || low < 0) return false;
+    bytes->push_back(static_cast<char>(high << 4 | low));
+    i += 2;
+  }
+  return true;
+}
+
+}  // namespace metastore::net

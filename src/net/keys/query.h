@@ -1,0 +1,37 @@
+// The query parameters of the /-/keys routes. One that the operation does not use is an error, so a
+// misspelled `ttl` cannot store a key forever.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "base/status.h"
+#include "types/stream.h"
+
+namespace metastore::net {
+
+inline constexpr uint64_t kDefaultListedKeys = 100;
+inline constexpr uint64_t kMaxListedKeys = 10'000;
+
+struct KeysQuery {
+  // `text` follows the "?". `wants_events`: the Accept header asks for a watch.
+  static Result<KeysQuery> Parse(std::string_view method, bool has_key, bool wants_events,
+                                 std::string_view text);
+
+  uint64_t ttl_ms = 0;  // 0: none
+  std::string prefix;
+  uint64_t cursor = 0;
+  uint64_t limit = kDefaultListedKeys;
+  bool values = false;
+  bool watch = false;
+  std::optional<types::StreamId> after;
+};
+
+Result<types::StreamId> ParseEventId(std::string_view text);
+
+// Appends to *bytes. False if a "%" is not followed by two hexadecimal digits.
+bool PercentDecode(std::string_view text, std::string* bytes);
+
+}  // namespace metastore::net
