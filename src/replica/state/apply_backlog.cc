@@ -47,6 +47,7 @@ void BusyKeys::Add(const Item& item, commands::CommandFinder find_command) {
     case ItemKind::kPresence:
     case ItemKind::kTopology:
       return;
+    case ItemKind::kEvict:
     case ItemKind::kExpire:
     case ItemKind::kExpireFields:
       for (size_t i = 0; i < item.args.size(); i += 2) {
@@ -61,6 +62,7 @@ void BusyKeys::Add(const Item& item, commands::CommandFinder find_command) {
       for (Item inner; TakeItem(&items, &inner).ok();) Add(inner, find_command);
       return;
     }
+    case ItemKind::kSettings:
     case ItemKind::kFollow:
       all_ = true;
       return;
