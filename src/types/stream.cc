@@ -239,6 +239,7 @@ std::optional<StreamConsumer> Stream::FindConsumer(const StreamGroup& group,
 }
 
 StreamConsumer Stream::GetConsumer(const StreamGroup& group, uint64_t number) const {
+  if (number == kNoConsumer) return {};
   std::string value;
   CHECK_MSG(groups().Get(ConsumerKey(group.number, number), &value),
             "a stream's consumer is missing");
@@ -296,6 +297,20 @@ StreamId Stream::LastPending(const StreamGroup& group) const {
   auto it = groups().NewIterator(PendingKey(group, group.low_id), std::string(end).append(1, '\0'));
   it->SeekForPrev(end);
   return it->Valid() ? IdOf(it->key()) : kMinStreamId;
+}
+
+std::vector<StreamId> Stream::ReleasedIds(const StreamGroup& group) const {
+  std::multimap<uint64_t, StreamId> by_order;
+  if (group.released == 0) return {};
+  ForEachPendingOf(group, kNoConsumer, kMinStreamId, kMaxStreamId,
+                   [&](StreamId id, const PendingEntry& pending) {
+                     MemoryBudget::HoldElement(0);
+                     by_order.emplace(pending.order, id);
+                     return true;
+                   });
+  std::vector<StreamId> ids;
+  for (const auto& [order, id] : by_order) ids.push_back(id);
+  return ids;
 }
 
 Result<WritableStream> WritableStream::Open(engine::Txn& txn, int db, std::string_view key) {
@@ -442,6 +457,29 @@ uint64_t WritableStream::TrimBelow(StreamId id, uint64_t limit) {
   return TrimWhile(limit, [id](StreamId entry) { return entry < id; });
 }
 
+uint64_t WritableStream::TrimRange(StreamId first, StreamId last, uint64_t limit) {
+  if (header_.count == 0 || first > last || limit == 0) return 0;
+  if (header_.paged) {
+    const uint64_t begin = entries().tree().Rank(EntryKey(first));
+    const uint64_t count = std::min(limit, entries().tree().Rank(EntryKey(last) + '\0') - begin);
+    if (count == 0) return 0;
+    if (begin == 0) return TrimPaged(count);
+    entries().tree().EraseRanks(begin, begin + count);
+    header_.count -= count;
+    return count;
+  }
+  std::vector<StreamId> ids;
+  ForEach(first, last, [&](StreamId id, StreamFields) {
+    MemoryBudget::HoldElement(0);
+    ids.push_back(id);
+    return ids.size() < limit;
+  });
+  const StreamId max_deleted_id = info_.max_deleted_id;
+  for (StreamId id : ids) Erase(id);
+  info_.max_deleted_id = max_deleted_id;
+  return ids.size();
+}
+
 bool WritableStream::CreateGroup(std::string_view name, StreamId last_id, int64_t entries_read) {
   if (FindGroup(name)) return false;
   if (!header_.spread()) Spread();
@@ -459,9 +497,11 @@ bool WritableStream::DestroyGroup(std::string_view name) {
   if (!group) return false;
   std::vector<std::string> rows = {GroupKey(name)};
   const uint64_t pending = PendingNumber(*group);
-  for (const std::string& begin :
-       {RowKey(kConsumerName, group->number), RowKey(kConsumer, group->number),
-        RowKey(kPending, pending), RowKey(kPendingOf, pending)}) {
+  std::vector<std::string> prefixes = {RowKey(kConsumerName, group->number),
+                                       RowKey(kConsumer, group->number), RowKey(kPending, pending),
+                                       RowKey(kPendingOf, pending)};
+  if (group->last_order != 0) prefixes.push_back(RowKey(kClaimQueue, group->number));
+  for (const std::string& begin : prefixes) {
     if (header_.paged) {
       WritableTree tree = groups().tree();
       tree.EraseRanks(tree.Rank(begin), tree.Rank(engine::PrefixEnd(begin)));
@@ -553,6 +593,9 @@ uint64_t WritableGroup::DeleteConsumer(uint64_t number) {
                              return true;
                            });
   for (StreamId id : ids) {
+    if (state_.last_order != 0) {
+      stream_.groups().Delete(ClaimQueueKey(state_.number, id, Sound(FindPending(id))));
+    }
     stream_.groups().Delete(stream_.PendingKey(state_, id));
     stream_.groups().Delete(stream_.PendingOfKey(state_, number, id));
   }
@@ -570,19 +613,41 @@ std::optional<PendingEntry> WritableGroup::FindPending(StreamId id) const {
   return stream_.FindPending(state_, id);
 }
 
+uint64_t& WritableGroup::PendingCountOf(uint64_t owner) {
+  return owner == kNoConsumer ? state_.released : consumer(owner).pending;
+}
+
 void WritableGroup::PutPending(StreamId id, const std::optional<PendingEntry>& old,
-                               const PendingEntry& pending) {
+                               PendingEntry pending) {
   if (!old) ++state_.pending;
   state_.low_id = std::min(state_.low_id, id);
   if (!old || old->consumer != pending.consumer) {
     if (old) {
-      --consumer(old->consumer).pending;
+      --PendingCountOf(old->consumer);
       stream_.groups().Delete(stream_.PendingOfKey(state_, old->consumer, id));
       CountErased(1);
     }
-    ++consumer(pending.consumer).pending;
+    ++PendingCountOf(pending.consumer);
     stream_.groups().Put(stream_.PendingOfKey(state_, pending.consumer, id), {});
   }
+  if (state_.last_order != 0) {
+    if (old && old->queued) stream_.groups().Delete(ClaimQueueKey(state_.number, id, *old));
+    pending.order = ++state_.last_order;
+    pending.queued = true;
+    stream_.groups().Put(ClaimQueueKey(state_.number, id, pending), {});
+  }
+  stream_.groups().Put(stream_.PendingKey(state_, id), EncodePending(pending));
+}
+
+void WritableGroup::Release(StreamId id, const std::optional<PendingEntry>& old,
+                            uint64_t deliveries) {
+  StartQueue();
+  PutPending(id, old, {kNoConsumer, 0, deliveries});
+}
+
+void WritableGroup::Dequeue(StreamId id, PendingEntry pending) {
+  stream_.groups().Delete(ClaimQueueKey(state_.number, id, pending));
+  pending.queued = false;
   stream_.groups().Put(stream_.PendingKey(state_, id), EncodePending(pending));
 }
 
@@ -590,9 +655,10 @@ bool WritableGroup::ErasePending(StreamId id) {
   const std::optional<PendingEntry> pending = FindPending(id);
   if (!pending) return false;
   --state_.pending;
-  --consumer(pending->consumer).pending;
+  --PendingCountOf(pending->consumer);
   stream_.groups().Delete(stream_.PendingKey(state_, id));
   stream_.groups().Delete(stream_.PendingOfKey(state_, pending->consumer, id));
+  if (pending->queued) stream_.groups().Delete(ClaimQueueKey(state_.number, id, *pending));
   CountErased(1);
   return true;
 }

@@ -15,16 +15,21 @@
 //   'r' renewed ms seq             → the same                              otherwise
 //   'g' group_name                 → number:varint last:id entries_read:varint pending:varint
 //                                    consumers:varint next_consumer:varint
-//                                    [erased:varint renewed:varint low:id]    absent: 0 0 0-0
+//                                    [erased:varint renewed:varint low:id     absent: 0 0 0-0
+//                                     [last_order:varint released:varint unqueued:id]]
 //   'n' group consumer_name        → consumer:varint
 //   'c' group consumer             → seen_ms:varint (active_ms + 1):varint pending:varint
 //                                    consumer_name
 //   'p' pending ms seq             → consumer:varint delivered_ms:varint deliveries:varint
+//                                    [(2 * order + queued):varint]
 //   'q' pending consumer ms seq    → (empty)             the same pending entries by consumer
+//   't' group time order ms seq    → (empty)             the claim queue (stream_claims.h)
 //   pending                        := the group's renewed:be32 number:be32
 //
 // entries_read is stored as 0 where unknown, else one more. A group or a consumer has a number that
 // nothing else in its stream or group ever had, so rows stay short whatever the names.
+//
+// stream_producers.h describes the rows of idempotent producers.
 //
 // `erased`, `renewed` and `low` change only in unpaged streams (collection.h, kRenewErased).
 #pragma once
@@ -86,9 +91,13 @@ struct StreamGroup {
   uint64_t consumers = 0;
   uint64_t next_consumer = 1;
   // Of the pending entries.
-  uint64_t erased = 0;   // since those that are there were written
-  uint64_t renewed = 0;  // how often they were written anew
-  StreamId low_id;       // there is none below it
+  uint64_t erased = 0;    // since those that are there were written
+  uint64_t renewed = 0;   // how often they were written anew
+  StreamId low_id;        // there is none below it
+  uint64_t released = 0;  // how many have kNoConsumer
+  // Of the claim queue.
+  uint64_t last_order = 0;  // 0: the group has no queue
+  StreamId unqueued_id;     // pending entries from here on may predate the queue
 };
 
 inline constexpr int64_t kNeverActive = -1;
@@ -101,10 +110,16 @@ struct StreamConsumer {
   uint64_t pending = 0;
 };
 
+// The owner of a pending entry that XNACK released.
+inline constexpr uint64_t kNoConsumer = 0;
+
 struct PendingEntry {
   uint64_t consumer = 0;
   int64_t delivered_ms = 0;
   uint64_t deliveries = 0;
+  // Set by WritableGroup::PutPending if the group has a claim queue.
+  uint64_t order = 0;  // grows with each delivery and release
+  bool queued = false;
 };
 
 // Fields and their values in turn. The bytes live as long as the call. False stops a walk.
@@ -146,7 +161,7 @@ class Stream {
   std::optional<StreamGroup> FindGroup(std::string_view name) const;
   void ForEachGroup(const VisitStreamGroup& visit) const;
   std::optional<StreamConsumer> FindConsumer(const StreamGroup& group, std::string_view name) const;
-  // The consumer must be there.
+  // The consumer must be there. kNoConsumer has an empty name.
   StreamConsumer GetConsumer(const StreamGroup& group, uint64_t number) const;
   void ForEachConsumer(const StreamGroup& group, const VisitStreamConsumer& visit) const;
 
@@ -158,13 +173,18 @@ class Stream {
                         const VisitPending& visit) const;
   // The highest pending id; 0-0 when there is none.
   StreamId LastPending(const StreamGroup& group) const;
+  // The pending entries without a consumer, in the order of their release.
+  std::vector<StreamId> ReleasedIds(const StreamGroup& group) const;
+
+  // The rows other than entries. The stream must be spread.
+  Rows groups() const { return {*view_, header_, TreeKind::kGroups}; }
+  const engine::View& view() const { return *view_; }
 
  protected:
   explicit Stream(const engine::View& view) : view_(&view) {}
   void Load(const CollectionHeader& header, std::string_view rest);
 
   Rows entries() const { return {*view_, header_}; }
-  Rows groups() const { return {*view_, header_, TreeKind::kGroups}; }
   std::string EntryKey(StreamId id) const;
   std::string GroupKey(std::string_view name) const;
   std::string ConsumerNameKey(uint64_t group, std::string_view name) const;
@@ -196,6 +216,8 @@ class WritableStream : public Stream {
   // `limit`. They return how many they removed.
   uint64_t TrimToLength(uint64_t length, uint64_t limit);
   uint64_t TrimBelow(StreamId id, uint64_t limit);
+  // The same for the entries from `first` to `last`, both included.
+  uint64_t TrimRange(StreamId first, StreamId last, uint64_t limit);
 
   // Replace what XSETID and RESTORE set. last_id must not be below an entry that is there.
   void set_last_id(StreamId id) {
@@ -216,6 +238,7 @@ class WritableStream : public Stream {
 
  private:
   friend class WritableGroup;
+  friend class WritableProducers;
   explicit WritableStream(WritableCollection collection)
       : Stream(collection.txn()), collection_(std::move(collection)) {}
 
@@ -258,7 +281,13 @@ class WritableGroup {
   std::optional<PendingEntry> FindPending(StreamId id) const;
   // A new pending entry, or another state of one, which may also move to another consumer. `old` is
   // what FindPending says.
-  void PutPending(StreamId id, const std::optional<PendingEntry>& old, const PendingEntry& pending);
+  void PutPending(StreamId id, const std::optional<PendingEntry>& old, PendingEntry pending);
+  // Makes an entry pending without a consumer, after those that were released earlier.
+  void Release(StreamId id, const std::optional<PendingEntry>& old, uint64_t deliveries);
+  // From now on PutPending maintains the claim queue.
+  void StartQueue() { state_.last_order = std::max<uint64_t>(state_.last_order, 1); }
+  // Removes an entry from the claim queue. It stays pending.
+  void Dequeue(StreamId id, PendingEntry pending);
   // False when it was not pending.
   bool ErasePending(StreamId id);
 
@@ -272,6 +301,7 @@ class WritableGroup {
  private:
   WritableGroup(WritableStream& stream, std::string_view name, const StreamGroup& state)
       : stream_(stream), name_(name), state_(state) {}
+  uint64_t& PendingCountOf(uint64_t owner);
   void CountErased(uint64_t pending);
   void Renew();
 

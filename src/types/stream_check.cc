@@ -1,3 +1,5 @@
+#include <xxhash.h>
+
 #include <map>
 #include <optional>
 #include <string>
@@ -7,6 +9,7 @@
 
 #include "base/coding.h"
 #include "types/stream.h"
+#include "types/stream_producers.h"
 #include "types/stream_rows.h"
 
 namespace metastore::types {
@@ -33,6 +36,7 @@ class StreamCheck {
     if (entries_ != header_.count) return Differs("entries", entries_, header_.count);
     if (groups_there_ != info_.groups) return Differs("groups", groups_there_, info_.groups);
     for (const auto& [number, group] : groups_) RETURN_IF_ERROR(CheckGroup(number, group));
+    RETURN_IF_ERROR(CheckProducers(Rows(view_, header_, TreeKind::kGroups)));
     return status_;
   }
 
@@ -43,6 +47,7 @@ class StreamCheck {
     // Sums over the pending entries, as the group has them and as its consumers have them: equal
     // sums mean equal sets.
     uint64_t sum = 0, sum_of_consumers = 0;
+    uint64_t queue_balance = 0;  // the hashes of the expected queue rows less those found
     std::map<uint64_t, StreamConsumer> consumers;
     std::map<std::string, uint64_t, std::less<>> names;
     std::map<uint64_t, uint64_t> pending_of;
@@ -59,6 +64,10 @@ class StreamCheck {
   bool TakeRow(char tag, std::string_view key, std::string_view value) {
     if (tag == kEntry && info_.renewed == 0) return TakeEntry(key, value);
     if (tag == kGroup) return TakeGroup(value);
+    if (tag == kProducerSettings || tag == kMessageByName || tag == kMessageByProducer ||
+        tag == kMessageByAge) {
+      return true;  // left to CheckProducers
+    }
     uint64_t number = 0, consumer = 0;
     StreamId id;
     if (!TakeBig64(&key, &number)) return false;
@@ -87,8 +96,14 @@ class StreamCheck {
         if (group.stored && id < group.stored->low_id) Bad("a pending entry below the lowest");
         ++group.pending;
         group.sum += Mix(id, pending->consumer);
+        if (pending->queued) {
+          group.queue_balance += HashOf(ClaimQueueKey(number & UINT32_MAX, id, *pending));
+        }
         return true;
       }
+      case kClaimQueue:
+        group.queue_balance -= HashOf(RowKey(tag, number).append(key));
+        return value.empty();
       case kPendingOf:
         if (!TakeBig64(&key, &consumer) || !TakeBigId(&key, &id) || !key.empty() ||
             !value.empty()) {
@@ -148,7 +163,8 @@ class StreamCheck {
         return bad("with a consumer's name that leads to another one");
       }
     }
-    uint64_t pending = 0;
+    if (group.queue_balance != 0) return bad("whose claim queue differs from its pending entries");
+    uint64_t pending = group.stored->released;
     for (const auto& [consumer, stored] : group.consumers) {
       auto found = group.pending_of.find(consumer);
       const uint64_t there = found == group.pending_of.end() ? 0 : found->second;
@@ -165,6 +181,8 @@ class StreamCheck {
       return bad("with pending entries of a consumer that is not there");
     return Status::Ok();
   }
+
+  static uint64_t HashOf(std::string_view key) { return XXH3_64bits(key.data(), key.size()); }
 
   static uint64_t Mix(StreamId id, uint64_t consumer) {
     uint64_t mixed = id.ms;

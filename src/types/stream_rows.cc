@@ -49,6 +49,15 @@ std::string EntryPrefix(uint64_t renewed) {
   return renewed == 0 ? RowKey(kEntry) : RowKey(kRenewedEntry, renewed);
 }
 
+std::string ClaimQueueKey(uint64_t group, StreamId id, const PendingEntry& pending) {
+  std::string key = RowKey(kClaimQueue, group);
+  const auto time = static_cast<uint64_t>(std::max<int64_t>(pending.delivered_ms, 0));
+  PutBig64(&key, pending.consumer == kNoConsumer ? 0 : time + 1);
+  PutBig64(&key, pending.order);
+  PutBigId(&key, id);
+  return key;
+}
+
 bool TakeInfo(std::string_view* rest, bool spread, StreamHeader* info) {
   if (!TakeId(rest, &info->last_id) || !TakeId(rest, &info->first_id) ||
       !TakeId(rest, &info->max_deleted_id) || !TakeVarint(rest, &info->entries_added) ||
@@ -81,10 +90,17 @@ std::string EncodeGroup(const StreamGroup& group) {
   PutVarint(&value, group.pending);
   PutVarint(&value, group.consumers);
   PutVarint(&value, group.next_consumer);
-  if (group.erased == 0 && group.renewed == 0 && group.low_id == kMinStreamId) return value;
+  if (group.erased == 0 && group.renewed == 0 && group.low_id == kMinStreamId &&
+      group.last_order == 0) {
+    return value;
+  }
   PutVarint(&value, group.erased);
   PutVarint(&value, group.renewed);
   PutId(&value, group.low_id);
+  if (group.last_order == 0) return value;
+  PutVarint(&value, group.last_order);
+  PutVarint(&value, group.released);
+  PutId(&value, group.unqueued_id);
   return value;
 }
 std::optional<StreamGroup> DecodeGroup(std::string_view value) {
@@ -95,9 +111,13 @@ std::optional<StreamGroup> DecodeGroup(std::string_view value) {
       !TakeVarint(&value, &group.consumers) || !TakeVarint(&value, &group.next_consumer)) {
     return std::nullopt;
   }
+  if (!value.empty() && (!TakeVarint(&value, &group.erased) ||
+                         !TakeVarint(&value, &group.renewed) || !TakeId(&value, &group.low_id))) {
+    return std::nullopt;
+  }
   if (!value.empty() &&
-      (!TakeVarint(&value, &group.erased) || !TakeVarint(&value, &group.renewed) ||
-       !TakeId(&value, &group.low_id) || !value.empty())) {
+      (!TakeVarint(&value, &group.last_order) || !TakeVarint(&value, &group.released) ||
+       !TakeId(&value, &group.unqueued_id) || !value.empty())) {
     return std::nullopt;
   }
   group.entries_read = static_cast<int64_t>(entries_read - 1);
@@ -130,16 +150,20 @@ std::string EncodePending(const PendingEntry& pending) {
   PutVarint(&value, pending.consumer);
   PutVarint(&value, static_cast<uint64_t>(pending.delivered_ms));
   PutVarint(&value, pending.deliveries);
+  if (pending.order != 0) PutVarint(&value, 2 * pending.order + pending.queued);
   return value;
 }
 std::optional<PendingEntry> DecodePending(std::string_view value) {
   PendingEntry pending;
-  uint64_t delivered_ms = 0;
+  uint64_t delivered_ms = 0, place = 0;
   if (!TakeVarint(&value, &pending.consumer) || !TakeVarint(&value, &delivered_ms) ||
-      !TakeVarint(&value, &pending.deliveries) || !value.empty()) {
+      !TakeVarint(&value, &pending.deliveries) || (!value.empty() && !TakeVarint(&value, &place)) ||
+      !value.empty()) {
     return std::nullopt;
   }
   pending.delivered_ms = static_cast<int64_t>(delivered_ms);
+  pending.order = place / 2;
+  pending.queued = place % 2 != 0;
   return pending;
 }
 

@@ -23,6 +23,11 @@ inline constexpr char kConsumerName = 'n';
 inline constexpr char kConsumer = 'c';
 inline constexpr char kPending = 'p';
 inline constexpr char kPendingOf = 'q';
+inline constexpr char kClaimQueue = 't';
+inline constexpr char kProducerSettings = 'm';
+inline constexpr char kMessageByName = 'i';
+inline constexpr char kMessageByProducer = 'o';
+inline constexpr char kMessageByAge = 'x';
 
 std::string RowKey(char tag);
 std::string RowKey(char tag, uint64_t group);
@@ -32,6 +37,7 @@ std::string EntryPrefix(uint64_t renewed);
 inline uint64_t PendingNumber(const StreamGroup& group) {
   return group.renewed << 32 | group.number;
 }
+std::string ClaimQueueKey(uint64_t group, StreamId id, const PendingEntry& pending);
 void PutBigId(std::string* key, StreamId id);
 bool TakeBigId(std::string_view* key, StreamId* id);
 // The one at the end of a row's key.
