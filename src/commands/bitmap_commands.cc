@@ -1,5 +1,5 @@
-// The bitmap group. As in Redis some commands look at the key before their arguments, so that an
-// absent key answers also where an argument is wrong.
+// The bitmap group. Before state machine 8, BITCOUNT and BITPOS checked the key before their
+// arguments, so a missing key hid an invalid argument.
 #include <optional>
 #include <vector>
 
@@ -61,28 +61,32 @@ Status ParseUnit(std::string_view text, BitUnit* unit) {
   return Status::Ok();
 }
 
+// Such a range counts nothing, even if clamping it to the string would leave a bit.
+bool IsBackwards(const types::BitRange& range) {
+  return range.start < 0 && range.start > range.end;
+}
+
+// [start end [unit]]
+Status ParseCountRange(const ReadContext& ctx, Args args, types::BitRange* range) {
+  if (args.empty()) return Status::Ok();
+  if (args.size() != 2 && args.size() != 3) return Status(Code::kSyntax);
+  if (!ParseInt64(args[0], &range->start) || !ParseInt64(args[1], &range->end)) {
+    return Status(Code::kNotInteger);
+  }
+  if (args.size() == 2 || (!ctx.Has(engine::kCurrentRedis) && IsBackwards(*range)))
+    return Status::Ok();
+  return ParseUnit(args[2], &range->unit);
+}
+
 Status BitCount(ReadContext& ctx, Args args, resp::Writer& reply) {
   Result<String> found = String::Find(ctx.view(), ctx.db(), args[1]);
-  if (found.code() == Code::kNotFound) {
-    reply.Integer(0);
-    return Status::Ok();
-  }
-  if (!found.ok()) return found.status();
   types::BitRange range;
-  if (args.size() == 4 || args.size() == 5) {
-    if (!ParseInt64(args[2], &range.start) || !ParseInt64(args[3], &range.end)) {
-      return Status(Code::kNotInteger);
-    }
-    // Also where cutting to the string would leave a bit; and whatever the unit is.
-    if (range.start < 0 && range.end < 0 && range.start > range.end) {
-      reply.Integer(0);
-      return Status::Ok();
-    }
-    if (args.size() == 5) RETURN_IF_ERROR(ParseUnit(args[4], &range.unit));
-  } else if (args.size() != 2) {
-    return Status(Code::kSyntax);
+  if (found.ok() || ctx.Has(engine::kCurrentRedis)) {
+    RETURN_IF_ERROR(ParseCountRange(ctx, args.subspan(2), &range));
   }
-  reply.Integer(static_cast<int64_t>(types::CountBits(&*found, range)));
+  if (!found.ok() && found.code() != Code::kNotFound) return found.status();
+  const bool empty = !found.ok() || IsBackwards(range);
+  reply.Integer(empty ? 0 : static_cast<int64_t>(types::CountBits(&*found, range)));
   return Status::Ok();
 }
 
@@ -91,17 +95,19 @@ Status BitPos(ReadContext& ctx, Args args, resp::Writer& reply) {
   if (!ParseInt64(args[2], &bit)) return Status(Code::kNotInteger);
   if (bit != 0 && bit != 1) return errors::Custom("ERR The bit argument must be 1 or 0.");
   Result<String> found = String::Find(ctx.view(), ctx.db(), args[1]);
+  types::BitRange range;
+  const bool open_end = args.size() < 5;
+  if (found.ok() || ctx.Has(engine::kCurrentRedis)) {
+    if (args.size() > 6) return Status(Code::kSyntax);
+    if (args.size() > 3 && !ParseInt64(args[3], &range.start)) return Status(Code::kNotInteger);
+    if (args.size() > 5) RETURN_IF_ERROR(ParseUnit(args[5], &range.unit));
+    if (!open_end && !ParseInt64(args[4], &range.end)) return Status(Code::kNotInteger);
+  }
   if (found.code() == Code::kNotFound) {
     reply.Integer(bit == 1 ? -1 : 0);
     return Status::Ok();
   }
   if (!found.ok()) return found.status();
-  types::BitRange range;
-  if (args.size() > 6) return Status(Code::kSyntax);
-  if (args.size() > 3 && !ParseInt64(args[3], &range.start)) return Status(Code::kNotInteger);
-  if (args.size() > 5) RETURN_IF_ERROR(ParseUnit(args[5], &range.unit));
-  const bool open_end = args.size() < 5;
-  if (!open_end && !ParseInt64(args[4], &range.end)) return Status(Code::kNotInteger);
 
   const std::optional<uint64_t> position = types::FindBit(&*found, bit == 1, range);
   if (position) {
@@ -115,25 +121,42 @@ Status BitPos(ReadContext& ctx, Args args, resp::Writer& reply) {
   return Status::Ok();
 }
 
-Status BitOp(WriteContext& ctx, Args args, resp::Writer& reply) {
-  types::BitOperation operation;
-  if (EqualsIgnoreCase(args[1], "AND")) {
-    operation = types::BitOperation::kAnd;
-  } else if (EqualsIgnoreCase(args[1], "OR")) {
-    operation = types::BitOperation::kOr;
-  } else if (EqualsIgnoreCase(args[1], "XOR")) {
-    operation = types::BitOperation::kXor;
-  } else if (EqualsIgnoreCase(args[1], "NOT")) {
-    operation = types::BitOperation::kNot;
-    if (args.size() != 4) {
+Result<types::BitOperation> ParseBitOperation(const WriteContext& ctx, std::string_view word,
+                                              size_t sources) {
+  using types::BitOperation;
+  static constexpr struct {
+    std::string_view name;
+    BitOperation operation;
+    uint8_t since;
+    bool needs_two;
+  } kOperations[] = {{"AND", BitOperation::kAnd, 0, false},
+                     {"OR", BitOperation::kOr, 0, false},
+                     {"XOR", BitOperation::kXor, 0, false},
+                     {"NOT", BitOperation::kNot, 0, false},
+                     {"ONE", BitOperation::kOne, engine::kCurrentRedis, false},
+                     {"DIFF", BitOperation::kDiff, engine::kCurrentRedis, true},
+                     {"DIFF1", BitOperation::kDiff1, engine::kCurrentRedis, true},
+                     {"ANDOR", BitOperation::kAndOr, engine::kCurrentRedis, true}};
+  for (const auto& [name, operation, since, needs_two] : kOperations) {
+    if (!EqualsIgnoreCase(word, name) || !ctx.Has(since)) continue;
+    if (operation == BitOperation::kNot && sources != 1) {
       return errors::Custom("ERR BITOP NOT must be called with a single source key.");
     }
-  } else {
-    return Status(Code::kSyntax);
+    if (needs_two && sources < 2) {
+      return errors::Custom("ERR BITOP " + std::string(name) +
+                            " must be called with at least two source keys.");
+    }
+    return operation;
   }
+  return Status(Code::kSyntax);
+}
+
+Status BitOp(WriteContext& ctx, Args args, resp::Writer& reply) {
+  const Result<types::BitOperation> operation = ParseBitOperation(ctx, args[1], args.size() - 3);
+  if (!operation.ok()) return operation.status();
   StoreNotice notice(ctx, args[2]);
   Result<uint64_t> length =
-      types::CombineBits(ctx.txn(), ctx.db(), operation, args[2], args.subspan(3));
+      types::CombineBits(ctx.txn(), ctx.db(), *operation, args[2], args.subspan(3));
   if (!length.ok()) return length.status();
   notice.Tell(engine::kNotifyString, "set", *length == 0);
   reply.Integer(static_cast<int64_t>(*length));
@@ -288,7 +311,7 @@ constexpr CommandSpec kTable[] = {
      "bitmap",
      "2.6.0",
      "O(N) in the bytes of all strings.",
-     "Stores the bitwise AND, OR, XOR or NOT of strings.",
+     "Stores a bitwise combination of strings.",
      {},
      {{{2, 2, 1}, KeyAccess::kOW, kKeyUpdate}, {{3, -1, 1}, KeyAccess::kRO, kKeyAccess}}},
     Row("bitcount", -2, kReadonly, BitCount, {kFirst, KeyAccess::kRO, kKeyAccess}, "2.6.0",

@@ -210,6 +210,30 @@ Status ParseBox(Args args, GeoShape* shape) {
   return Status::Ok();
 }
 
+// Every candidate is tested against every edge.
+constexpr int64_t kMaxPolygonVertices = 10000;
+
+// count longitude latitude ...
+Status ParsePolygon(Args args, GeoShape* shape) {
+  int64_t count = 0;
+  if (!ParseInt64(args[0], &count)) return errors::Custom("ERR invalid number of vertices");
+  if (count < 3 || static_cast<uint64_t>(count) > (args.size() - 1) / 2) {
+    return errors::Custom("ERR GEOSEARCH BYPOLYGON must have at least 3 vertices");
+  }
+  if (count > kMaxPolygonVertices) {
+    return errors::Custom("ERR BYPOLYGON takes at most " + FormatInt64(kMaxPolygonVertices) +
+                          " vertices: simplify or split the polygon");
+  }
+  std::vector<GeoPoint> vertices;
+  for (size_t i = 0; i < static_cast<size_t>(count); ++i) {
+    const Result<GeoPoint> vertex = ParsePoint(args[1 + 2 * i], args[2 + 2 * i]);
+    if (!vertex.ok()) return vertex.status();
+    vertices.push_back(*vertex);
+  }
+  *shape = GeoShape::Polygon(std::move(vertices));
+  return Status::Ok();
+}
+
 // Nothing where there is no key: the search is over then, but for mistakes.
 Status CentreAtMember(const std::optional<SortedSet>& set, std::string_view member,
                       GeoShape* shape) {
@@ -227,7 +251,8 @@ Status CentreAt(std::string_view longitude, std::string_view latitude, GeoShape*
   return Status::Ok();
 }
 
-Result<Query> ParseQuery(Args args, Search search, const std::optional<SortedSet>& set) {
+Result<Query> ParseQuery(const engine::View& view, Args args, Search search,
+                         const std::optional<SortedSet>& set) {
   Query query;
   GeoShape& shape = query.shape;
   const bool is_search = search == Search::kSearch || search == Search::kSearchStore;
@@ -249,6 +274,7 @@ Result<Query> ParseQuery(Args args, Search search, const std::optional<SortedSet
     i = 3;
   }
 
+  bool needs_centre = is_search;  // and a size, unless it has a polygon
   bool from_member = false, from_point = false, by_radius = false, by_box = false;
   for (; i < args.size(); ++i) {
     const std::string_view word = args[i];
@@ -274,21 +300,27 @@ Result<Query> ParseQuery(Args args, Search search, const std::optional<SortedSet
                (EqualsIgnoreCase(word, "STORE") || EqualsIgnoreCase(word, "STOREDIST"))) {
       query.target = args[++i];
       query.store_distances = EqualsIgnoreCase(word, "STOREDIST");
-    } else if (is_search && EqualsIgnoreCase(word, "FROMMEMBER") && left >= 1 && !from_point) {
+    } else if (needs_centre && EqualsIgnoreCase(word, "FROMMEMBER") && left >= 1 && !from_point) {
       RETURN_IF_ERROR(CentreAtMember(set, args[++i], &shape));
       from_member = true;
-    } else if (is_search && EqualsIgnoreCase(word, "FROMLONLAT") && left >= 2 && !from_member) {
+    } else if (needs_centre && EqualsIgnoreCase(word, "FROMLONLAT") && left >= 2 && !from_member) {
       RETURN_IF_ERROR(CentreAt(args[i + 1], args[i + 2], &shape));
       from_point = true;
       i += 2;
-    } else if (is_search && EqualsIgnoreCase(word, "BYRADIUS") && left >= 2 && !by_box) {
+    } else if (needs_centre && EqualsIgnoreCase(word, "BYRADIUS") && left >= 2 && !by_box) {
       RETURN_IF_ERROR(ParseRadius(args.subspan(i + 1), &shape));
       by_radius = true;
       i += 2;
-    } else if (is_search && EqualsIgnoreCase(word, "BYBOX") && left >= 3 && !by_radius) {
+    } else if (needs_centre && EqualsIgnoreCase(word, "BYBOX") && left >= 3 && !by_radius) {
       RETURN_IF_ERROR(ParseBox(args.subspan(i + 1), &shape));
       by_box = true;
       i += 3;
+    } else if (is_search && EqualsIgnoreCase(word, "BYPOLYGON") && left >= 2 &&
+               !(from_member || from_point || by_radius || by_box) &&
+               view.machine_version() >= engine::kCurrentRedis) {
+      RETURN_IF_ERROR(ParsePolygon(args.subspan(i + 1), &shape));
+      needs_centre = false;
+      i += 1 + 2 * shape.vertices.size();
     } else if (search == Search::kSearchStore && EqualsIgnoreCase(word, "STOREDIST")) {
       query.store_distances = true;
     } else {
@@ -301,11 +333,11 @@ Result<Query> ParseQuery(Args args, Search search, const std::optional<SortedSet
         std::string(is_search ? "ERR GEOSEARCHSTORE" : "ERR STORE option in GEORADIUS") +
         " is not compatible with WITHDIST, WITHHASH and WITHCOORD options");
   }
-  if (is_search && !from_member && !from_point) {
+  if (needs_centre && !from_member && !from_point) {
     return errors::Custom("ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for " +
                           std::string(args[0]));
   }
-  if (is_search && !by_radius && !by_box) {
+  if (needs_centre && !by_radius && !by_box) {
     return errors::Custom("ERR exactly one of BYRADIUS and BYBOX can be specified for " +
                           std::string(args[0]));
   }
@@ -343,7 +375,7 @@ void Sort(const Query& query, std::vector<Match>* matches) {
   }
 }
 
-std::vector<Match> FindMatches(const SortedSet& set, const Query& query) {
+std::vector<Match> FindMatches(const engine::View& view, const SortedSet& set, const Query& query) {
   size_t most_held = 0;
   std::vector<Match> matches;
   const auto found_enough = [&] { return query.any && matches.size() >= query.count; };
@@ -354,6 +386,7 @@ std::vector<Match> FindMatches(const SortedSet& set, const Query& query) {
     range.max = static_cast<double>(scores.end);
     range.max_open = true;
     set.Walk(range, types::Direction::kForward, 0, [&](std::string_view member, double score) {
+      if (!query.shape.vertices.empty()) view.CountMade(query.shape.vertices.size());
       const GeoPoint point = types::DecodeGeo(score);
       const std::optional<double> distance = query.shape.DistanceWithin(point);
       if (!distance) return true;
@@ -391,10 +424,10 @@ Status RunSearch(const engine::View& view, int db, Args args, Search search, Que
   const std::string_view key = args[search == Search::kSearchStore ? 2 : 1];
   Result<std::optional<SortedSet>> set = FindPlaces(view, db, key);
   if (!set.ok()) return set.status();
-  Result<Query> parsed = ParseQuery(args, search, *set);
+  Result<Query> parsed = ParseQuery(view, args, search, *set);
   if (!parsed.ok()) return parsed.status();
   *query = std::move(*parsed);
-  if (*set) *matches = FindMatches(**set, *query);
+  if (*set) *matches = FindMatches(view, **set, *query);
   return Status::Ok();
 }
 
@@ -490,7 +523,7 @@ constexpr CommandSpec kTable[] = {
     Row("georadiusbymember_ro", -5, kReadonly, GeoRadiusByMemberRo, kRead, "3.2.10",
         kSearchComplexity, "Returns the places in a circle around one of them."),
     Row("geosearch", -7, kReadonly, GeoSearch, kRead, "6.2.0", kSearchComplexity,
-        "Returns the places in a circle or a box."),
+        "Returns the places in a circle, a box or a polygon."),
     {"geosearchstore",
      -8,
      kWrite | kDenyOom,
@@ -500,7 +533,7 @@ constexpr CommandSpec kTable[] = {
      "geo",
      "6.2.0",
      kSearchComplexity,
-     "Stores the places in a circle or a box.",
+     "Stores the places in a circle, a box or a polygon.",
      {},
      {kWrites, {{2, 2, 1}, KeyAccess::kRO, kKeyAccess}}}};
 

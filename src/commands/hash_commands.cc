@@ -14,24 +14,21 @@
 #include "commands/core/integers.h"
 #include "commands/core/notify.h"
 #include "commands/core/scan_options.h"
+#include "commands/hash_arguments.h"
 #include "types/hash.h"
 
 namespace metastore::commands {
 namespace {
 
-using types::FieldExpiryCondition;
 using types::Hash;
 using types::WritableHash;
 
 // A reply that may be much larger than what is stored ends here, and is an error.
 constexpr uint64_t kMaxReplyBytes = kMaxStringBytes;
 
-// Redis's HFE_MAX_ABS_TIME_MSEC.
-constexpr int64_t kMaxFieldDeadlineMs = (int64_t{1} << 46) - 1;
-
 // The hash, nothing where the key is absent, or the error.
 Result<std::optional<Hash>> Find(ReadContext& ctx, std::string_view key) {
-  Result<Hash> found = Hash::Find(ctx.view(), ctx.db(), key);
+  Result<Hash> found = Hash::Find(ctx.view(), ctx.db(), key, ctx.encoding_limits());
   if (found.ok()) return std::optional<Hash>(std::move(*found));
   if (found.code() == Code::kNotFound) return std::optional<Hash>();
   return found.status();
@@ -172,6 +169,31 @@ Status HExists(ReadContext& ctx, Args args, resp::Writer& reply) {
   return Status::Ok();
 }
 
+// Returns whether the field exists.
+bool ReplyField(const WritableHash& hash, std::string_view field, resp::Writer& reply) {
+  std::string value;
+  const bool exists = hash.Get(field, &value);
+  exists ? reply.Bulk(value) : reply.Null();
+  return exists;
+}
+
+Status HGetDel(WriteContext& ctx, Args args, resp::Writer& reply) {
+  Result<WritableHash> hash = WritableHash::Open(ctx.txn(), ctx.db(), args[1]);
+  if (!hash.ok()) return hash.status();
+  const Result<Args> fields = ParseFields(args);
+  if (!fields.ok()) return fields.status();
+  bool changed = false;
+  reply.Array(fields->size());
+  for (std::string_view field : *fields) {
+    if (ReplyField(*hash, field, reply)) changed |= hash->Erase(field);
+  }
+  if (changed) {
+    hash->Save();
+    NotifyRemoval(ctx, engine::kNotifyHash, "hdel", args[1]);
+  }
+  return Status::Ok();
+}
+
 Status HDel(WriteContext& ctx, Args args, resp::Writer& reply) {
   Result<WritableHash> hash = WritableHash::Open(ctx.txn(), ctx.db(), args[1]);
   if (!hash.ok()) return hash.status();
@@ -304,22 +326,6 @@ Status HScan(ReadContext& ctx, Args args, resp::Writer& reply) {
   return Status::Ok();
 }
 
-// FIELDS numfields field [field ...], where FIELDS must be the argument at `position` and nothing
-// may follow.
-Result<Args> ParseFields(Args args, size_t position, std::string_view bad_count) {
-  if (!EqualsIgnoreCase(args[position], "FIELDS")) {
-    return errors::Custom("ERR Mandatory argument FIELDS is missing or not at the right position");
-  }
-  int64_t count;
-  if (!ParseInt64(args[position + 1], &count) || count < 1) return errors::Custom(bad_count);
-  const Args fields = args.subspan(position + 2);
-  if (static_cast<uint64_t>(count) != fields.size()) {
-    return errors::Custom("ERR The `numfields` parameter must match the number of arguments");
-  }
-  return fields;
-}
-
-constexpr std::string_view kBadCount = "ERR Number of fields must be a positive integer";
 constexpr int64_t kNoField = static_cast<int64_t>(types::FieldExpiry::kNoField);
 constexpr int64_t kNoDeadline = -1;
 
@@ -328,50 +334,32 @@ void ReplyNoFields(size_t count, resp::Writer& reply) {
   for (; count > 0; --count) reply.Integer(kNoField);
 }
 
-Result<int64_t> FieldDeadline(std::string_view text, ExpireUnit unit, const engine::View& view,
-                              std::string_view command) {
-  int64_t time;
-  if (!ParseInt64(text, &time)) return Status(Code::kNotInteger);
-  if (time < 0) return errors::Custom("ERR invalid expire time, must be >= 0");
-  const int64_t base_ms = unit.absolute ? 0 : view.wall_ms();
-  if (unit.seconds && time > kMaxFieldDeadlineMs / 1000) return errors::InvalidExpireTime(command);
-  if (unit.seconds) time *= 1000;
-  if (time > kMaxFieldDeadlineMs - base_ms) return errors::InvalidExpireTime(command);
-  return view.ToExpiryClock(base_ms + time);
+std::string_view ExpiryEvent(WriteContext& ctx, std::optional<int64_t> deadline_ms) {
+  if (!deadline_ms) return "hpersist";
+  return ctx.txn().Expired(deadline_ms) ? "hdel" : "hexpire";
 }
 
 Status ExpireFields(WriteContext& ctx, Args args, ExpireUnit unit, std::string_view command,
                     resp::Writer& reply) {
   Result<WritableHash> hash = WritableHash::Open(ctx.txn(), ctx.db(), args[1]);
   if (!hash.ok()) return hash.status();
-  Result<int64_t> deadline_ms = FieldDeadline(args[2], unit, ctx.txn(), command);
-  if (!deadline_ms.ok()) return deadline_ms.status();
-  static constexpr std::pair<std::string_view, FieldExpiryCondition> kConditions[] = {
-      {"NX", FieldExpiryCondition::kIfNone},
-      {"XX", FieldExpiryCondition::kIfAny},
-      {"GT", FieldExpiryCondition::kIfLater},
-      {"LT", FieldExpiryCondition::kIfEarlier}};
-  FieldExpiryCondition condition = FieldExpiryCondition::kAlways;
-  for (const auto& [name, meaning] : kConditions) {
-    if (EqualsIgnoreCase(args[3], name)) condition = meaning;
-  }
-  Result<Args> fields = ParseFields(args, condition == FieldExpiryCondition::kAlways ? 3 : 4,
-                                    "ERR Parameter `numFields` should be greater than 0");
-  if (!fields.ok()) return fields.status();
+  const Result<ExpireFieldsOptions> options = ParseExpireFields(args, unit, ctx.txn(), command);
+  if (!options.ok()) return options.status();
   if (hash->size() == 0) {
-    ReplyNoFields(fields->size(), reply);
+    ReplyNoFields(options->fields.size(), reply);
     return Status::Ok();
   }
   bool changed = false;
-  reply.Array(fields->size());
-  for (std::string_view field : *fields) {
-    const types::FieldExpiry outcome = hash->Expire(field, *deadline_ms, condition);
+  reply.Array(options->fields.size());
+  for (std::string_view field : options->fields) {
+    const types::FieldExpiry outcome =
+        hash->Expire(field, options->deadline_ms, options->condition);
     changed |= outcome == types::FieldExpiry::kSet || outcome == types::FieldExpiry::kDeleted;
     reply.Integer(static_cast<int64_t>(outcome));
   }
   if (changed) {
     hash->Save();
-    NotifyRemoval(ctx, engine::kNotifyHash, "hexpire", args[1]);
+    NotifyRemoval(ctx, engine::kNotifyHash, ExpiryEvent(ctx, options->deadline_ms), args[1]);
   }
   return Status::Ok();
 }
@@ -397,7 +385,7 @@ Status HPExpireAt(WriteContext& ctx, Args args, resp::Writer& reply) {
 Status ShowDeadlines(ReadContext& ctx, Args args, ExpireUnit unit, resp::Writer& reply) {
   Result<std::optional<Hash>> hash = Find(ctx, args[1]);
   if (!hash.ok()) return hash.status();
-  Result<Args> fields = ParseFields(args, 2, kBadCount);
+  Result<Args> fields = ParseFields(args);
   if (!fields.ok()) return fields.status();
   if (!*hash) {
     ReplyNoFields(fields->size(), reply);
@@ -435,7 +423,7 @@ Status HPExpireTime(ReadContext& ctx, Args args, resp::Writer& reply) {
 Status HPersist(WriteContext& ctx, Args args, resp::Writer& reply) {
   Result<WritableHash> hash = WritableHash::Open(ctx.txn(), ctx.db(), args[1]);
   if (!hash.ok()) return hash.status();
-  Result<Args> fields = ParseFields(args, 2, kBadCount);
+  Result<Args> fields = ParseFields(args);
   if (!fields.ok()) return fields.status();
   bool changed = false;
   reply.Array(fields->size());
@@ -454,6 +442,69 @@ Status HPersist(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (changed) {
     hash->Save();
     Notify(ctx, engine::kNotifyHash, "hpersist", args[1]);
+  }
+  return Status::Ok();
+}
+
+Status HGetEx(WriteContext& ctx, Args args, resp::Writer& reply) {
+  Result<WritableHash> hash = WritableHash::Open(ctx.txn(), ctx.db(), args[1]);
+  if (!hash.ok()) return hash.status();
+  const Result<FieldOptions> options = ParseGetFields(args, ctx.txn());
+  if (!options.ok()) return options.status();
+  bool changed = false;
+  reply.Array(options->fields.size());
+  for (std::string_view field : options->fields) {
+    if (!ReplyField(*hash, field, reply) || options->keep_deadline) continue;
+    if (options->deadline_ms) {
+      hash->Expire(field, *options->deadline_ms, types::FieldExpiryCondition::kAlways);
+      changed = true;
+    } else if (std::optional<int64_t> old; hash->GetDeadline(field, &old) && old) {
+      hash->Persist(field);
+      changed = true;
+    }
+  }
+  if (changed) {
+    hash->Save();
+    NotifyRemoval(ctx, engine::kNotifyHash, ExpiryEvent(ctx, options->deadline_ms), args[1]);
+  }
+  return Status::Ok();
+}
+
+bool ConditionsHold(const WritableHash& hash, const FieldOptions& options) {
+  if (options.key_must_exist && *options.key_must_exist != (hash.size() > 0)) return false;
+  if (!options.fields_must_exist) return true;
+  std::string value;
+  for (size_t i = 0; i < options.fields.size(); i += 2) {
+    if (hash.Get(options.fields[i], &value) != *options.fields_must_exist) return false;
+  }
+  return true;
+}
+
+Status HSetEx(WriteContext& ctx, Args args, resp::Writer& reply) {
+  const Result<FieldOptions> options = ParseSetFields(args, ctx.txn());
+  if (!options.ok()) return options.status();
+  Result<WritableHash> hash = WritableHash::Open(ctx.txn(), ctx.db(), args[1]);
+  if (!hash.ok()) return hash.status();
+  const bool sets = ConditionsHold(*hash, *options);
+  reply.Integer(sets);
+  if (!sets) return Status::Ok();
+  const bool existed = hash->size() > 0;
+  const bool expired = ctx.txn().Expired(options->deadline_ms);
+  for (size_t i = 0; i < options->fields.size(); i += 2) {
+    const std::string_view field = options->fields[i], value = options->fields[i + 1];
+    if (options->keep_deadline) {
+      hash->SetValue(field, value);
+    } else if (expired) {
+      hash->Erase(field);
+    } else {
+      hash->Set(field, value, options->deadline_ms);
+    }
+  }
+  hash->Save();
+  if (expired && !existed) Notify(ctx, engine::kNotifyNew, "new", args[1]);
+  Notify(ctx, engine::kNotifyHash, "hset", args[1]);
+  if (options->deadline_ms) {
+    NotifyRemoval(ctx, engine::kNotifyHash, ExpiryEvent(ctx, options->deadline_ms), args[1]);
   }
   return Status::Ok();
 }
@@ -501,6 +552,18 @@ constexpr CommandSpec kTable[] = {
         "Returns whether a hash has a field."),
     Row("hdel", -3, kWrite | kFast, HDel, kDeletes, "2.0.0", kPerField,
         "Deletes fields of a hash; the key goes with the last one."),
+    Since(engine::kCurrentRedis, Row("hgetdel", -5, kWrite | kFast, HGetDel,
+                                     {kFirst, KeyAccess::kRW, kKeyAccess | kKeyDelete}, "8.0.0",
+                                     kPerField, "Returns the values of fields and deletes them.")),
+    Since(
+        engine::kCurrentRedis,
+        Row("hgetex", -5, kWrite | kFast, HGetEx,
+            {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate,
+             "RW and UPDATE because it changes the TTL"},
+            "8.0.0", kPerField, "Returns the values of fields and sets or removes their expiry.")),
+    Since(engine::kCurrentRedis,
+          Row("hsetex", -6, kWrite | kDenyOom | kFast, HSetEx, kUpdates, "8.0.0", kPerField,
+              "Sets fields of a hash; takes conditions and an expiry.")),
     Row("hincrby", 4, kWrite | kDenyOom | kFast, HIncrBy, kChanges, "2.0.0", "O(1)",
         "Adds to the integer in a field; an absent field counts as 0."),
     Row("hincrbyfloat", 4, kWrite | kDenyOom | kFast, HIncrByFloat, kChanges, "2.6.0", "O(1)",

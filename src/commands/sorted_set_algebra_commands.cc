@@ -31,7 +31,7 @@ struct Combination {
   int64_t limit = 0;  // of the count; 0: none
 };
 
-Status ParseOptions(Args args, Outcome outcome, Combination* combination,
+Status ParseOptions(const engine::View& view, Args args, Outcome outcome, Combination* combination,
                     std::vector<double>* weights) {
   const bool weighs = combination->algebra != Algebra::kDiff && outcome != Outcome::kCounted;
   for (size_t i = 0; i < args.size();) {
@@ -50,6 +50,9 @@ Status ParseOptions(Args args, Outcome outcome, Combination* combination,
         combination->aggregate = Aggregate::kMin;
       } else if (EqualsIgnoreCase(args[i + 1], "MAX")) {
         combination->aggregate = Aggregate::kMax;
+      } else if (EqualsIgnoreCase(args[i + 1], "COUNT") &&
+                 view.machine_version() >= engine::kCurrentRedis) {
+        combination->aggregate = Aggregate::kCount;
       } else {
         return Status(Code::kSyntax);
       }
@@ -89,7 +92,8 @@ Result<Combination> Parse(const engine::View& view, int db, Args args, Algebra a
   Combination combination;
   combination.algebra = algebra;
   std::vector<double> weights(keys.size(), 1);
-  RETURN_IF_ERROR(ParseOptions(args.subspan(1 + keys.size()), outcome, &combination, &weights));
+  RETURN_IF_ERROR(
+      ParseOptions(view, args.subspan(1 + keys.size()), outcome, &combination, &weights));
   for (size_t i = 0; i < found.size(); ++i) {
     if (found[i]) {
       found[i]->weight = weights[i];

@@ -438,10 +438,12 @@ Status ZScan(ReadContext& ctx, Args args, resp::Writer& reply) {
   if (!set.ok()) return set.status();
   std::vector<ScoredMember> found;
   uint64_t next = 0;
-  bool compact = false;
+  bool compact = false, with_scores = true;
   if (*set) {
-    Result<ScanOptions> options = ParseScanOptions(args.subspan(3), ScanExtra::kNone);
+    Result<ScanOptions> options = ParseScanOptions(
+        args.subspan(3), ctx.Has(engine::kCurrentRedis) ? ScanExtra::kNoscores : ScanExtra::kNone);
     if (!options.ok()) return options.status();
+    with_scores = !options->novalues;
     compact = types::SortedSetEncoding((*set)->header(), ctx.encoding_limits()) == "listpack";
     next = (*set)->Scan(*cursor, options->count, [&](std::string_view member, double score) {
       if (options->Match(member)) {
@@ -453,10 +455,10 @@ Status ZScan(ReadContext& ctx, Args args, resp::Writer& reply) {
   }
   reply.Array(2);
   reply.Bulk(std::to_string(next));
-  reply.Array(2 * found.size());
+  reply.Array((with_scores ? 2 : 1) * found.size());
   for (const ScoredMember& one : found) {
     reply.Bulk(one.member);
-    reply.Bulk(ScannedScore(one.score, compact));
+    if (with_scores) reply.Bulk(ScannedScore(one.score, compact));
   }
   return Status::Ok();
 }

@@ -108,7 +108,8 @@ Result<uint64_t> ParseCount(std::string_view text) {
 std::optional<size_t> FindReadOption(Args args, std::string_view word) {
   for (size_t i = 1; i < args.size(); ++i) {
     if (EqualsIgnoreCase(args[i], word)) return i;
-    if (EqualsIgnoreCase(args[i], "COUNT") || EqualsIgnoreCase(args[i], "BLOCK")) {
+    if (EqualsIgnoreCase(args[i], "COUNT") || EqualsIgnoreCase(args[i], "BLOCK") ||
+        EqualsIgnoreCase(args[i], "CLAIM")) {
       i += 1;
     } else if (EqualsIgnoreCase(args[i], "GROUP")) {
       i += 2;
@@ -117,6 +118,22 @@ std::optional<size_t> FindReadOption(Args args, std::string_view word) {
     }
   }
   return std::nullopt;
+}
+
+std::optional<size_t> FindReadOptionBeforeClaim(Args args, std::string_view word) {
+  return FindReadOption(args.first(FindReadOption(args, "CLAIM").value_or(args.size())), word);
+}
+
+std::optional<ReferencePolicy> ReferencePolicyOf(std::string_view option) {
+  if (EqualsIgnoreCase(option, "KEEPREF")) return ReferencePolicy::kKeep;
+  if (EqualsIgnoreCase(option, "DELREF")) return ReferencePolicy::kDelete;
+  if (EqualsIgnoreCase(option, "ACKED")) return ReferencePolicy::kAcknowledged;
+  return std::nullopt;
+}
+
+uint64_t NextDeliveries(const engine::View& view, uint64_t deliveries) {
+  const bool saturated = deliveries == INT64_MAX && view.machine_version() >= engine::kCurrentRedis;
+  return saturated ? deliveries : deliveries + 1;
 }
 
 Status NoSuchGroup(std::string_view key, std::string_view group, std::string_view where) {
@@ -136,6 +153,16 @@ void ReplyEntry(StreamId id, types::StreamFields fields, resp::Writer& reply) {
   ReplyId(id, reply);
   reply.Array(fields.size());
   for (std::string_view field : fields) reply.Bulk(field);
+}
+
+void ReplyEntry(StreamId id, types::StreamFields fields, int64_t idle_ms, uint64_t deliveries,
+                resp::Writer& reply) {
+  reply.Array(4);
+  ReplyId(id, reply);
+  reply.Array(fields.size());
+  for (std::string_view field : fields) reply.Bulk(field);
+  reply.Integer(idle_ms);
+  reply.Integer(static_cast<int64_t>(deliveries));
 }
 
 void ReplyEntries(const types::Stream& stream, StreamId first, StreamId last, uint64_t count,

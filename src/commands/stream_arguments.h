@@ -36,6 +36,20 @@ Result<uint64_t> ParseCount(std::string_view text);
 
 // Where the word stands among the options of XREAD and XREADGROUP; none: it does not.
 std::optional<size_t> FindReadOption(Args args, std::string_view word);
+// The same, but the search ends at CLAIM. This is for checks on a script's calls, whose outcome
+// must stay the same in entries from before that option existed.
+std::optional<size_t> FindReadOptionBeforeClaim(Args args, std::string_view word);
+
+// What the removal of an entry does about the consumer groups that reference it.
+enum class ReferencePolicy : uint8_t {
+  kKeep,          // KEEPREF: it stays pending
+  kDelete,        // DELREF: it is acknowledged in every group
+  kAcknowledged,  // ACKED: it is not removed
+};
+std::optional<ReferencePolicy> ReferencePolicyOf(std::string_view option);
+
+// The count after one more delivery. It stays at the maximum, which XNACK FATAL sets.
+uint64_t NextDeliveries(const engine::View& view, uint64_t deliveries);
 
 // `where` follows the text.
 Status NoSuchGroup(std::string_view key, std::string_view group, std::string_view where = {});
@@ -45,6 +59,9 @@ Status NoSuchGroupOfKey(std::string_view key, std::string_view group);
 void ReplyId(types::StreamId id, resp::Writer& reply);
 // The id and the array of its fields and values.
 void ReplyEntry(types::StreamId id, types::StreamFields fields, resp::Writer& reply);
+// As XREADGROUP CLAIM shows it.
+void ReplyEntry(types::StreamId id, types::StreamFields fields, int64_t idle_ms,
+                uint64_t deliveries, resp::Writer& reply);
 // An array of at most `count` entries (0: all) from `first` to `last`, or in reverse.
 void ReplyEntries(const types::Stream& stream, types::StreamId first, types::StreamId last,
                   uint64_t count, resp::Writer& reply, bool reverse = false);

@@ -12,6 +12,8 @@
 #include "commands/stream_arguments.h"
 #include "commands/stream_handlers.h"
 #include "types/stream.h"
+#include "types/stream_producers.h"
+#include "types/stream_references.h"
 
 namespace metastore::commands {
 namespace {
@@ -20,26 +22,32 @@ using types::Stream;
 using types::StreamId;
 using types::WritableStream;
 
-// XADD's and XTRIM's: MAXLEN|MINID [=|~] threshold [LIMIT count]
+// XADD's and XTRIM's: MAXLEN|MINID [=|~] threshold [LIMIT count] [KEEPREF|DELREF|ACKED]
 struct TrimOptions {
   std::optional<uint64_t> max_length;
   std::optional<StreamId> min_id;
   bool approximate = false;
   std::optional<uint64_t> limit;
+  std::optional<ReferencePolicy> policy;
 
   bool given() const { return max_length || min_id; }
 };
 
 // Takes the option that stands at args[*i], and leaves *i at its last argument. False when it is
 // none of these.
-Result<bool> TakeTrimOption(Args args, size_t* i, TrimOptions* options) {
+Result<bool> TakeTrimOption(WriteContext& ctx, Args args, size_t* i, TrimOptions* options) {
+  if (!options->policy && ctx.Has(engine::kCurrentRedis)) {
+    options->policy = ReferencePolicyOf(args[*i]);
+    if (options->policy) return true;
+  }
   const size_t more = args.size() - 1 - *i;
   if (more == 0) return false;
   if (EqualsIgnoreCase(args[*i], "LIMIT")) {
     Result<int64_t> limit = ParseInteger(args[++*i]);
     if (!limit.ok()) return limit.status();
     if (*limit < 0) return errors::Custom("ERR The LIMIT argument must be >= 0.");
-    options->limit = static_cast<uint64_t>(*limit);
+    // A master replaces "~" by the exact outcome, but leaves the LIMIT in the command.
+    if (!ctx.txn().follows_source()) options->limit = static_cast<uint64_t>(*limit);
     return true;
   }
   const bool by_length = EqualsIgnoreCase(args[*i], "MAXLEN");
@@ -81,12 +89,32 @@ Status CheckTrimOptions(const TrimOptions& options, bool xtrim) {
   return Status::Ok();
 }
 
+uint64_t TrimReferenced(WritableStream* stream, const TrimOptions& options, uint64_t limit) {
+  StreamId last = options.min_id.value_or(types::kMaxStreamId);
+  if (options.max_length) {
+    limit = std::min(limit, stream->size() - std::min(stream->size(), *options.max_length));
+  } else if (!last.Decrement()) {
+    return 0;
+  }
+  if (limit == 0 || last < stream->info().first_id) return 0;
+  types::StreamReferences references(stream);
+  const uint64_t removed = options.policy == ReferencePolicy::kDelete
+                               ? references.TrimWithPending(last, limit)
+                               : references.TrimUnreferenced(last, limit);
+  references.Save();
+  return removed;
+}
+
 // Returns how many entries it removed.
 uint64_t Trim(WritableStream* stream, const TrimOptions& options) {
   // Redis's default for "~"; 0: all.
   constexpr uint64_t kDefaultLimit = 10000;
   uint64_t limit = options.limit.value_or(options.approximate ? kDefaultLimit : 0);
   if (limit == 0) limit = UINT64_MAX;
+  if (options.given() && options.policy && options.policy != ReferencePolicy::kKeep &&
+      stream->info().groups > 0) {
+    return TrimReferenced(stream, options, limit);
+  }
   if (options.max_length) return stream->TrimToLength(*options.max_length, limit);
   if (options.min_id) return stream->TrimBelow(*options.min_id, limit);
   return 0;
@@ -98,15 +126,41 @@ struct AddOptions {
   TrimOptions trim;
   NewStreamId id;
   Args fields;
+  std::string_view producer;  // empty without IDMP and IDMPAUTO
+  std::string message_name;
 };
 
-Result<AddOptions> ParseAdd(Args args) {
+// As TakeTrimOption, for IDMP producer name and IDMPAUTO producer.
+Result<bool> TakeProducerOption(Args args, size_t* i, AddOptions* options) {
+  const bool named = EqualsIgnoreCase(args[*i], "IDMP");
+  if (!named && !EqualsIgnoreCase(args[*i], "IDMPAUTO")) return false;
+  if (*i + (named ? 2 : 1) >= args.size()) return false;
+  if (!options->producer.empty()) {
+    return errors::Custom("ERR syntax error, IDMP/IDMPAUTO specified multiple times");
+  }
+  options->producer = args[++*i];
+  if (options->producer.empty()) {
+    return errors::Custom(named ? "ERR syntax error, IDMP requires a non-empty producer ID"
+                                : "ERR syntax error, IDMPAUTO requires a non-empty producer ID");
+  }
+  if (!named) return true;
+  options->message_name = args[++*i];
+  if (!options->message_name.empty()) return true;
+  return errors::Custom("ERR syntax error, IDMP requires a non-empty idempotent ID");
+}
+
+Result<AddOptions> ParseAdd(WriteContext& ctx, Args args) {
   AddOptions options;
   size_t i = 2;
-  for (; i < args.size(); ++i) {
-    Result<bool> is_trim = TakeTrimOption(args, &i, &options.trim);
+  for (; i < args.size() && args[i] != "*"; ++i) {
+    Result<bool> is_trim = TakeTrimOption(ctx, args, &i, &options.trim);
     if (!is_trim.ok()) return is_trim.status();
     if (*is_trim) continue;
+    if (ctx.Has(engine::kCurrentRedis)) {
+      Result<bool> is_producer = TakeProducerOption(args, &i, &options);
+      if (!is_producer.ok()) return is_producer.status();
+      if (*is_producer) continue;
+    }
     if (!EqualsIgnoreCase(args[i], "NOMKSTREAM")) break;
     options.no_make_stream = true;
   }
@@ -115,6 +169,11 @@ Result<AddOptions> ParseAdd(Args args) {
     if (!id.ok()) return id.status();
     options.id = *id;
   }
+  // A master sends the ID that it generated.
+  if (!options.producer.empty() && options.id.ms && !ctx.txn().follows_source()) {
+    return errors::Custom(
+        "ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs");
+  }
   RETURN_IF_ERROR(CheckTrimOptions(options.trim, false));
   options.fields = args.subspan(i);
   if (options.fields.size() < 2 || options.fields.size() % 2 != 0) {
@@ -122,6 +181,9 @@ Result<AddOptions> ParseAdd(Args args) {
   }
   if (options.id.ms == 0u && options.id.seq == 0u) {
     return errors::Custom("ERR The ID specified in XADD must be greater than 0-0");
+  }
+  if (!options.producer.empty() && options.message_name.empty()) {
+    options.message_name = types::MessageNameOf(options.fields);
   }
   return options;
 }
@@ -154,13 +216,23 @@ Result<StreamId> NextId(const NewStreamId& wanted, StreamId last, int64_t now_ms
 }
 
 Status XAdd(WriteContext& ctx, Args args, resp::Writer& reply) {
-  Result<AddOptions> options = ParseAdd(args);
+  Result<AddOptions> options = ParseAdd(ctx, args);
   if (!options.ok()) return options.status();
   Result<WritableStream> stream = WritableStream::Open(ctx.txn(), ctx.db(), args[1]);
   if (!stream.ok()) return stream.status();
   if (!stream->existed() && options->no_make_stream) {
     reply.Null();
     return Status::Ok();
+  }
+  if (!options->producer.empty() && !options->id.ms) {
+    const std::optional<StreamId> known =
+        types::Producers(*stream).Find(options->producer, options->message_name);
+    // A master leaves "*" only in a duplicate, whose original may have expired here.
+    if (known || ctx.txn().follows_source()) {
+      types::RecordDuplicate(&*stream);
+      known ? ReplyId(*known, reply) : reply.Null();
+      return Status::Ok();
+    }
   }
   if (stream->info().last_id == types::kMaxStreamId) {
     return errors::Custom(
@@ -174,6 +246,9 @@ Status XAdd(WriteContext& ctx, Args args, resp::Writer& reply) {
     return errors::Custom("ERR Elements are too large to be stored");
   }
   stream->Append(*id, options->fields);
+  if (!options->producer.empty()) {
+    types::RecordMessage(&*stream, {options->producer, options->message_name, *id});
+  }
   const bool trimmed = Trim(&*stream, options->trim) > 0;
   stream->Save();
   Notify(ctx, engine::kNotifyStream, "xadd", args[1]);
@@ -185,7 +260,7 @@ Status XAdd(WriteContext& ctx, Args args, resp::Writer& reply) {
 Status XTrim(WriteContext& ctx, Args args, resp::Writer& reply) {
   TrimOptions options;
   for (size_t i = 2; i < args.size(); ++i) {
-    Result<bool> is_trim = TakeTrimOption(args, &i, &options);
+    Result<bool> is_trim = TakeTrimOption(ctx, args, &i, &options);
     if (!is_trim.ok()) return is_trim.status();
     if (!*is_trim) return Status(Code::kSyntax);
   }
@@ -368,6 +443,9 @@ constexpr CommandSpec kGroupSubcommands[] = {
         "Sets the last id that a group has been given."),
 };
 
+constexpr std::string_view kPerIdAndGroup =
+    "O(1) for each id; with DELREF or ACKED, for each id and group.";
+
 constexpr CommandSpec kTable[] = {
     Row("xadd", -5, kWrite | kDenyOom | kFast, XAdd,
         {kFirst, KeyAccess::kRW, kKeyUpdate,
@@ -402,6 +480,21 @@ constexpr CommandSpec kTable[] = {
         "Makes a consumer the owner of pending entries."),
     Row("xautoclaim", -6, kWrite | kFast, XAutoClaim, kRemove, "6.2.0", "O(COUNT)",
         "Makes a consumer the owner of pending entries that have been idle for long."),
+    Since(engine::kCurrentRedis,
+          Row("xdelex", -5, kWrite | kFast, XDelEx, kRemove, "8.2.0", kPerIdAndGroup,
+              "Deletes entries, with a policy for those that groups reference.")),
+    Since(engine::kCurrentRedis, Row("xackdel", -6, kWrite | kFast, XAckDel,
+                                     {kFirst, KeyAccess::kRW, kKeyUpdate | kKeyDelete}, "8.2.0",
+                                     kPerIdAndGroup, "Acknowledges entries and deletes them.")),
+    Since(engine::kCurrentRedis,
+          Row("xnack", -7, kWrite | kFast, XNack, kUpdate, "8.8.0", "O(1) for each id.",
+              "Releases pending entries, so that any consumer can claim them at once.")),
+    Since(engine::kCurrentRedis,
+          Row("xcfgset", -2, kWrite | kFast, XCfgSet, kUpdate, "8.6.0", "O(1)",
+              "Sets how many idempotent IDs a stream remembers, and for how long.")),
+    Since(engine::kCurrentRedis,
+          Row("xidmprecord", 5, kWrite | kDenyOom | kFast, XIdmpRecord, kUpdate, "8.6.2", "O(1)",
+              "Records the idempotent ID of an existing entry.")),
 };
 
 }  // namespace

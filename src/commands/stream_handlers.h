@@ -22,6 +22,8 @@ Status XReadGroup(WriteContext& ctx, Args args, resp::Writer& reply);
 // The keys of the last two. `search_from` is where their key specification looks for the word
 // STREAMS.
 std::vector<KeyUse> FindStreamKeys(Args args, size_t search_from);
+// For a blocked XREADGROUP with CLAIM: whether another try could claim an entry now.
+bool MayClaim(const engine::View& view, int db, Args args);
 
 // stream_group_commands.cc
 Status XGroupCreate(WriteContext& ctx, Args args, resp::Writer& reply);
@@ -36,9 +38,18 @@ uint64_t TouchConsumer(WriteContext& ctx, std::string_view key, types::WritableG
 
 // stream_pending_commands.cc
 Status XAck(WriteContext& ctx, Args args, resp::Writer& reply);
+Status XNack(WriteContext& ctx, Args args, resp::Writer& reply);
 Status XPending(ReadContext& ctx, Args args, resp::Writer& reply);
 Status XClaim(WriteContext& ctx, Args args, resp::Writer& reply);
 Status XAutoClaim(WriteContext& ctx, Args args, resp::Writer& reply);
+
+// stream_delete_commands.cc
+Status XDelEx(WriteContext& ctx, Args args, resp::Writer& reply);
+Status XAckDel(WriteContext& ctx, Args args, resp::Writer& reply);
+
+// stream_producer_commands.cc
+Status XCfgSet(WriteContext& ctx, Args args, resp::Writer& reply);
+Status XIdmpRecord(WriteContext& ctx, Args args, resp::Writer& reply);
 
 // stream_info_commands.cc
 Status XInfoStream(ReadContext& ctx, Args args, resp::Writer& reply);

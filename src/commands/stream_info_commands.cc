@@ -8,6 +8,7 @@
 #include "commands/core/integers.h"
 #include "commands/stream_arguments.h"
 #include "commands/stream_handlers.h"
+#include "types/stream_producers.h"
 
 namespace metastore::commands {
 namespace {
@@ -71,10 +72,12 @@ void ReplyFullConsumer(const Stream& stream, const StreamGroup& group,
 
 void ReplyFullGroup(const Stream& stream, std::string_view name, const StreamGroup& group,
                     uint64_t count, resp::Writer& reply) {
-  reply.Map(7);
+  const bool current = stream.view().machine_version() >= engine::kCurrentRedis;
+  reply.Map(current ? 8 : 7);
   ReplyPair("name", name, reply);
   ReplyProgress(stream, group, reply);
   ReplyPair("pel-count", group.pending, reply);
+  if (current) ReplyPair("nacked-count", group.released, reply);
   reply.Bulk("pending");
   const size_t position = reply.Position();
   uint64_t entries = 0;
@@ -127,6 +130,23 @@ void ReplySummary(const Stream& stream, resp::Writer& reply) {
   stream.ForEachReverse(types::kMinStreamId, types::kMaxStreamId, reply_entry);
 }
 
+constexpr size_t kProducerPairs = 6;
+
+void ReplyProducers(const Stream& stream, resp::Writer& reply) {
+  const types::Producers producers(stream);
+  uint64_t tracked_producers = 0, tracked_messages = 0;
+  producers.ForEach([&](std::string_view, uint64_t messages) {
+    ++tracked_producers;
+    tracked_messages += messages;
+  });
+  ReplyPair("idmp-duration", producers.settings().duration_s, reply);
+  ReplyPair("idmp-maxsize", producers.settings().max_size, reply);
+  ReplyPair("pids-tracked", tracked_producers, reply);
+  ReplyPair("iids-tracked", tracked_messages, reply);
+  ReplyPair("iids-added", producers.settings().added, reply);
+  ReplyPair("iids-duplicates", producers.settings().duplicates, reply);
+}
+
 // FULL [COUNT count]
 Result<uint64_t> ParseFullCount(Args args) {
   constexpr uint64_t kDefaultCount = 10;
@@ -153,7 +173,8 @@ Status XInfoStream(ReadContext& ctx, Args args, resp::Writer& reply) {
   if (!count.ok()) return count.status();
   const types::StreamHeader& info = stream->info();
   const uint64_t tree_keys = (stream->size() + kEntriesPerTreeKey - 1) / kEntriesPerTreeKey;
-  reply.Map(full ? 9 : 10);
+  const bool current = ctx.Has(engine::kCurrentRedis);
+  reply.Map((full ? 9 : 10) + (current ? kProducerPairs : 0));
   ReplyPair("length", stream->size(), reply);
   ReplyPair("radix-tree-keys", tree_keys, reply);
   ReplyPair("radix-tree-nodes", tree_keys + 1, reply);
@@ -161,6 +182,7 @@ Status XInfoStream(ReadContext& ctx, Args args, resp::Writer& reply) {
   ReplyPair("max-deleted-entry-id", info.max_deleted_id, reply);
   ReplyPair("entries-added", info.entries_added, reply);
   ReplyPair("recorded-first-entry-id", info.first_id, reply);
+  if (current) ReplyProducers(*stream, reply);
   full ? ReplyFull(*stream, *count, reply) : ReplySummary(*stream, reply);
   return Status::Ok();
 }

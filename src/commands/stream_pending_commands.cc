@@ -1,5 +1,5 @@
 // Pending entries, which a consumer has been given and nobody has acknowledged yet: XACK, XPENDING,
-// XCLAIM and XAUTOCLAIM.
+// XNACK, XCLAIM and XAUTOCLAIM.
 #include <algorithm>
 #include <optional>
 #include <string>
@@ -30,6 +30,7 @@ int64_t ElapsedTime(int64_t now_ms, int64_t then_ms) {
 }
 
 bool HasBeenIdle(const PendingEntry& pending, int64_t min_idle_ms, int64_t now_ms) {
+  if (pending.consumer == types::kNoConsumer) return true;
   return min_idle_ms == 0 || ElapsedTime(now_ms, pending.delivered_ms) >= min_idle_ms;
 }
 
@@ -88,7 +89,8 @@ void ReplyPending(const Stream& stream, const StreamGroup& group, const PendingO
     reply.Array(4);
     ReplyId(id, reply);
     reply.Bulk(owner.name);
-    reply.Integer(std::max<int64_t>(ElapsedTime(now_ms, pending.delivered_ms), 0));
+    const int64_t idle_ms = std::max<int64_t>(ElapsedTime(now_ms, pending.delivered_ms), 0);
+    reply.Integer(pending.consumer == types::kNoConsumer ? -1 : idle_ms);
     reply.Integer(static_cast<int64_t>(pending.deliveries));
     ++entries;
     return true;
@@ -228,7 +230,72 @@ void ReplyClaimed(const Stream& stream, StreamId id, bool just_id, resp::Writer&
   });
 }
 
+// SILENT|FAIL|FATAL IDS numids id... [RETRYCOUNT count] [FORCE]
+struct NackOptions {
+  Args ids;
+  bool silent = false;  // the last delivery does not count
+  std::optional<uint64_t> deliveries;
+  bool force = false;
+};
+
+Result<NackOptions> ParseNack(Args args) {
+  NackOptions options;
+  options.silent = EqualsIgnoreCase(args[3], "SILENT");
+  if (EqualsIgnoreCase(args[3], "FATAL")) {
+    options.deliveries = INT64_MAX;
+  } else if (!options.silent && !EqualsIgnoreCase(args[3], "FAIL")) {
+    return errors::Custom("ERR mode must be SILENT, FAIL, or FATAL");
+  }
+  for (size_t i = 4; i < args.size(); ++i) {
+    const bool more = i + 1 < args.size();
+    int64_t count = 0;
+    if (EqualsIgnoreCase(args[i], "IDS") && more) {
+      if (!ParseInt64(args[++i], &count) || count < 1 || count > INT32_MAX) {
+        return errors::Custom("ERR numids must be a positive integer");
+      }
+      if (static_cast<size_t>(count) >= args.size() - i) {
+        return errors::Custom("ERR number of IDs doesn't match numids");
+      }
+      options.ids = args.subspan(i + 1, static_cast<size_t>(count));
+      i += options.ids.size();
+    } else if (EqualsIgnoreCase(args[i], "RETRYCOUNT") && more) {
+      if (!ParseInt64(args[++i], &count)) return Status(Code::kNotInteger);
+      if (count < 0) return errors::Custom("ERR Invalid RETRYCOUNT value, must be >= 0");
+      options.deliveries = static_cast<uint64_t>(count);
+    } else if (EqualsIgnoreCase(args[i], "FORCE")) {
+      options.force = true;
+    } else {
+      return errors::Custom("ERR Unrecognized XNACK option '" + std::string(args[i]) + "'");
+    }
+  }
+  if (options.ids.empty()) return errors::Custom("ERR syntax error, expected IDS keyword");
+  return options;
+}
+
 }  // namespace
+
+Status XNack(WriteContext& ctx, Args args, resp::Writer& reply) {
+  Result<WritableStream> stream = WritableStream::Open(ctx.txn(), ctx.db(), args[1]);
+  if (!stream.ok()) return stream.status();
+  std::optional<WritableGroup> group = WritableGroup::Open(*stream, args[2]);
+  if (!group) return NoSuchGroup(args[1], args[2]);
+  const Result<NackOptions> options = ParseNack(args);
+  if (!options.ok()) return options.status();
+  const Result<std::vector<StreamId>> ids = ParseStreamIds(options->ids);
+  if (!ids.ok()) return ids.status();
+  int64_t released = 0;
+  for (StreamId id : *ids) {
+    const std::optional<PendingEntry> old = group->FindPending(id);
+    if (!old && !(options->force && stream->Contains(id))) continue;
+    uint64_t deliveries = old ? old->deliveries : 0;
+    if (options->silent && deliveries > 0) --deliveries;
+    group->Release(id, old, options->deliveries.value_or(deliveries));
+    ++released;
+  }
+  if (released > 0) group->Save();
+  reply.Integer(released);
+  return Status::Ok();
+}
 
 Status XAck(WriteContext& ctx, Args args, resp::Writer& reply) {
   Result<WritableStream> stream = WritableStream::Open(ctx.txn(), ctx.db(), args[1]);
@@ -290,7 +357,7 @@ Status XClaim(WriteContext& ctx, Args args, resp::Writer& reply) {
     if (options->retry_count) {
       pending.deliveries = static_cast<uint64_t>(*options->retry_count);
     } else if (!options->just_id) {
-      ++pending.deliveries;
+      pending.deliveries = NextDeliveries(ctx.txn(), pending.deliveries);
     }
     group->PutPending(id, old, pending);
     ReplyClaimed(*stream, id, options->just_id, reply);
@@ -341,7 +408,9 @@ Status XAutoClaim(WriteContext& ctx, Args args, resp::Writer& reply) {
   for (StreamId id : gone) group->ErasePending(id);
   const uint64_t consumer = TouchConsumer(ctx, args[1], *group, args[3]);
   for (const auto& [id, old] : claimed) {
-    group->PutPending(id, old, {consumer, now_ms, old.deliveries + !options->just_id});
+    const uint64_t deliveries =
+        options->just_id ? old.deliveries : NextDeliveries(ctx.txn(), old.deliveries);
+    group->PutPending(id, old, {consumer, now_ms, deliveries});
   }
   if (!claimed.empty()) group->consumer(consumer).active_ms = now_ms;
   group->Save();

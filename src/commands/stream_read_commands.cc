@@ -13,6 +13,7 @@
 #include "commands/core/integers.h"
 #include "commands/stream_arguments.h"
 #include "commands/stream_handlers.h"
+#include "types/stream_claims.h"
 
 namespace metastore::commands {
 namespace {
@@ -54,9 +55,12 @@ Status RangeGeneric(ReadContext& ctx, Args args, bool reverse, resp::Writer& rep
 struct ReadOptions {
   uint64_t count = 0;  // 0: all
   bool no_ack = false;
+  std::optional<int64_t> min_idle_ms;  // CLAIM
   std::optional<std::string_view> group;
   std::string_view consumer;
   Args keys, ids;
+
+  uint64_t limit() const { return count == 0 ? UINT64_MAX : count; }
 };
 
 // When it is over is the server's matter.
@@ -75,7 +79,21 @@ Status OnlyForGroups(std::string_view option) {
                         " option is only supported by XREADGROUP. You called XREAD instead.");
 }
 
-Result<ReadOptions> ParseRead(Args args, bool with_group) {
+Status ParseMinIdle(std::string_view text, int64_t* ms) {
+  if (!ParseInt64(text, ms)) {
+    return errors::Custom("ERR min-idle-time is not an integer or out of range");
+  }
+  return *ms < 0 ? errors::Custom("ERR min-idle-time must be a positive integer") : Status::Ok();
+}
+
+Status Unbalanced(std::string_view command, std::string_view ids) {
+  return errors::Custom("ERR Unbalanced '" + std::string(command) +
+                        "' list of streams: for each stream key " + std::string(ids) +
+                        " must be specified.");
+}
+
+Result<ReadOptions> ParseRead(const engine::View& view, Args args, bool with_group) {
+  const bool current = view.machine_version() >= engine::kCurrentRedis;
   ReadOptions options;
   for (size_t i = 1; i < args.size() && options.keys.empty(); ++i) {
     const size_t more = args.size() - 1 - i;
@@ -87,11 +105,8 @@ Result<ReadOptions> ParseRead(Args args, bool with_group) {
       options.count = *count;
     } else if (EqualsIgnoreCase(args[i], "STREAMS") && more > 0) {
       if (more % 2 != 0) {
-        return errors::Custom(with_group
-                                  ? "ERR Unbalanced 'xreadgroup' list of streams: for each stream "
-                                    "key an ID or '>' must be specified."
-                                  : "ERR Unbalanced 'xread' list of streams: for each stream key "
-                                    "an ID or '$' must be specified.");
+        if (with_group) return Unbalanced("xreadgroup", "an ID or '>'");
+        return Unbalanced("xread", current ? "an ID, '+', or '$'" : "an ID or '$'");
       }
       options.keys = args.subspan(i + 1, more / 2);
       options.ids = args.subspan(i + 1 + more / 2);
@@ -102,6 +117,9 @@ Result<ReadOptions> ParseRead(Args args, bool with_group) {
     } else if (EqualsIgnoreCase(args[i], "NOACK")) {
       if (!with_group) return OnlyForGroups("NOACK");
       options.no_ack = true;
+    } else if (current && EqualsIgnoreCase(args[i], "CLAIM") && more > 0) {
+      if (!with_group) return OnlyForGroups("CLAIM");
+      RETURN_IF_ERROR(ParseMinIdle(args[++i], &options.min_idle_ms.emplace()));
     } else {
       return Status(Code::kSyntax);
     }
@@ -163,12 +181,14 @@ Result<StreamId> ParseAfter(std::string_view text, const Stream* stream) {
 // behind an id, and not acknowledged.
 constexpr StreamId kNew = types::kMaxStreamId;
 
-Result<StreamId> ParseAfterInGroup(std::string_view text) {
-  if (text == "$") {
+Result<StreamId> ParseAfterInGroup(const WriteContext& ctx, std::string_view text) {
+  if (text == "$" || (text == "+" && ctx.Has(engine::kCurrentRedis))) {
+    const std::string id = "The " + std::string(text) + " ID";
     return errors::Custom(
-        "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history "
-        "of this consumer by specifying a proper ID, or use the > ID to get new messages. The $ "
-        "ID would just return an empty result set.");
+        "ERR " + id +
+        " is meaningless in the context of XREADGROUP: you want to read the history of this "
+        "consumer by specifying a proper ID, or use the > ID to get new messages. " +
+        id + " would just return an empty result set.");
   }
   return text == ">" ? kNew : ParseStreamId(text);
 }
@@ -190,7 +210,8 @@ void ReadHistory(WritableStream& stream, WritableGroup& group, uint64_t consumer
       return true;
     });
     if (there) {
-      group.PutPending(id, pending, {consumer, now_ms, pending.deliveries + 1});
+      group.PutPending(id, pending,
+                       {consumer, now_ms, NextDeliveries(stream.view(), pending.deliveries)});
     } else {
       reply.Array(2);
       ReplyId(id, reply);
@@ -199,23 +220,41 @@ void ReadHistory(WritableStream& stream, WritableGroup& group, uint64_t consumer
   }
 }
 
-void ReadNew(WritableStream& stream, WritableGroup& group, uint64_t consumer, uint64_t count,
-             bool no_ack, int64_t now_ms, resp::Writer& reply) {
-  std::vector<StreamId> ids;
-  StreamId after = group.state().last_id;
-  CHECK(after.Increment());
+void Claim(WritableStream& stream, WritableGroup& group, uint64_t consumer,
+           const types::PendingEntries& claimable, int64_t now_ms, resp::Writer& reply) {
+  for (const auto& [id, pending] : claimable) {
+    stream.Get(id, [&, &old = pending](StreamId found, StreamFields fields) {
+      ReplyEntry(found, fields, now_ms - std::max<int64_t>(old.delivered_ms, 0), old.deliveries,
+                 reply);
+      return true;
+    });
+    group.PutPending(id, pending,
+                     {consumer, now_ms, NextDeliveries(stream.view(), pending.deliveries)});
+    group.consumer(consumer).active_ms = now_ms;
+  }
+}
+
+// The claimable entries come first, and count towards COUNT.
+void ReadNew(WritableStream& stream, WritableGroup& group, uint64_t consumer,
+             const ReadOptions& options, const types::PendingEntries& claimable, int64_t now_ms,
+             resp::Writer& reply) {
   const size_t position = reply.Position();
-  stream.ForEach(after, types::kMaxStreamId, [&](StreamId id, StreamFields fields) {
-    ReplyEntry(id, fields, reply);
-    ids.push_back(id);
-    return ids.size() != count;
-  });
-  reply.ArrayAt(position, ids.size());
-  if (!no_ack && !ids.empty()) group.consumer(consumer).active_ms = now_ms;
+  Claim(stream, group, consumer, claimable, now_ms, reply);
+  const uint64_t count = options.limit() - claimable.size();
+  std::vector<StreamId> ids;
+  if (StreamId after = group.state().last_id; count > 0 && after.Increment()) {
+    stream.ForEach(after, types::kMaxStreamId, [&](StreamId id, StreamFields fields) {
+      options.min_idle_ms ? ReplyEntry(id, fields, 0, 0, reply) : ReplyEntry(id, fields, reply);
+      ids.push_back(id);
+      return ids.size() != count;
+    });
+  }
+  reply.ArrayAt(position, claimable.size() + ids.size());
+  if (!options.no_ack && !ids.empty()) group.consumer(consumer).active_ms = now_ms;
   for (StreamId id : ids) {
     group.Advance(id);
     // One that is pending already goes to this consumer: XGROUP SETID went back.
-    if (!no_ack) group.PutPending(id, group.FindPending(id), {consumer, now_ms, 1});
+    if (!options.no_ack) group.PutPending(id, group.FindPending(id), {consumer, now_ms, 1});
   }
 }
 
@@ -228,15 +267,31 @@ bool ReadInGroup(WriteContext& ctx, const ReadOptions& options, std::string_view
   CHECK(group.has_value());
   // It is there from now on, whether there is something for it or not.
   const uint64_t consumer = TouchConsumer(ctx, key, *group, options.consumer);
-  const bool has_reply = after != kNew || stream->HasAfter(group->state().last_id);
+  types::PendingEntries claimable;
+  if (after == kNew && options.min_idle_ms) {
+    claimable = types::FindClaimable(*stream, &*group, ctx.wall_ms() - *options.min_idle_ms,
+                                     options.limit());
+  }
+  const bool has_reply =
+      after != kNew || !claimable.empty() || stream->HasAfter(group->state().last_id);
   if (has_reply) BeginStream(key, reply);
   if (after != kNew) {
     ReadHistory(*stream, *group, consumer, after, options.count, ctx.wall_ms(), reply);
   } else if (has_reply) {
-    ReadNew(*stream, *group, consumer, options.count, options.no_ack, ctx.wall_ms(), reply);
+    ReadNew(*stream, *group, consumer, options, claimable, ctx.wall_ms(), reply);
   }
   group->Save();
   return has_reply;
+}
+
+// Permissions were checked for the keys of FindStreamKeys, which does not parse beyond CLAIM and
+// takes the first word STREAMS instead. That word could be the name of the group or the consumer.
+Status CheckKeysWereFound(Args args, const ReadOptions& options) {
+  const std::vector<KeyUse> found = FindStreamKeys(args, 4);
+  if (!found.empty() && &args[static_cast<size_t>(found[0].position)] == options.keys.data()) {
+    return Status::Ok();
+  }
+  return errors::Custom("ERR a group or consumer named STREAMS is ambiguous: put GROUP first");
 }
 
 }  // namespace
@@ -250,7 +305,7 @@ Status XRevRange(ReadContext& ctx, Args args, resp::Writer& reply) {
 }
 
 Status XRead(ReadContext& ctx, Args args, resp::Writer& reply) {
-  Result<ReadOptions> options = ParseRead(args, false);
+  Result<ReadOptions> options = ParseRead(ctx.view(), args, false);
   if (!options.ok()) return options.status();
   std::vector<StreamId> after;
   size_t streams = 0;
@@ -274,8 +329,9 @@ Status XRead(ReadContext& ctx, Args args, resp::Writer& reply) {
 }
 
 Status XReadGroup(WriteContext& ctx, Args args, resp::Writer& reply) {
-  Result<ReadOptions> options = ParseRead(args, true);
+  Result<ReadOptions> options = ParseRead(ctx.txn(), args, true);
   if (!options.ok()) return options.status();
+  if (options->min_idle_ms) RETURN_IF_ERROR(CheckKeysWereFound(args, *options));
   std::vector<StreamId> after;
   for (size_t i = 0; i < options->keys.size(); ++i) {
     const std::string_view key = options->keys[i];
@@ -284,7 +340,7 @@ Status XReadGroup(WriteContext& ctx, Args args, resp::Writer& reply) {
     if (!stream.ok() || !stream->FindGroup(*options->group)) {
       return NoSuchGroup(key, *options->group, " in XREADGROUP with GROUP option");
     }
-    Result<StreamId> id = ParseAfterInGroup(options->ids[i]);
+    Result<StreamId> id = ParseAfterInGroup(ctx, options->ids[i]);
     if (!id.ok()) return id.status();
     after.push_back(*id);
   }
@@ -297,6 +353,19 @@ Status XReadGroup(WriteContext& ctx, Args args, resp::Writer& reply) {
   return Status::Ok();
 }
 
+bool MayClaim(const engine::View& view, int db, Args args) {
+  const Result<ReadOptions> options = ParseRead(view, args, true);
+  if (!options.ok() || !options->min_idle_ms) return false;
+  return std::any_of(options->keys.begin(), options->keys.end(), [&](std::string_view key) {
+    const Result<Stream> stream = Stream::Find(view, db, key);
+    if (!stream.ok()) return false;
+    const std::optional<types::StreamGroup> group = stream->FindGroup(*options->group);
+    if (!group) return false;
+    const std::optional<int64_t> earliest_ms = types::EarliestDeliveryMs(*stream, *group);
+    return earliest_ms && *earliest_ms <= view.wall_ms() - *options->min_idle_ms;
+  });
+}
+
 // Half of what stands behind the word STREAMS. Redis looks for the word where the specification
 // says, and where one argument stands behind it asks the parser, which may see another one further
 // in front and knows nothing of what is done with the keys. Here the parser is asked, too, where
@@ -305,7 +374,7 @@ std::vector<KeyUse> FindStreamKeys(Args args, size_t search_from) {
   size_t streams = search_from;
   while (streams < args.size() && !EqualsIgnoreCase(args[streams], "STREAMS")) ++streams;
   if (streams >= args.size()) return {};
-  const std::optional<size_t> option = FindReadOption(args, "STREAMS");
+  const std::optional<size_t> option = FindReadOptionBeforeClaim(args, "STREAMS");
   const bool is_valid = option && (args.size() - *option) % 2 == 1;
   KeyUse use{0, KeyAccess::kRO, kKeyAccess};
   if (args.size() - streams == 2) {

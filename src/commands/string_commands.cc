@@ -10,6 +10,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/expire_time.h"
 #include "commands/core/notify.h"
+#include "commands/string_handlers.h"
 #include "types/string.h"
 
 namespace metastore::commands {
@@ -43,25 +44,10 @@ class TimeOptionParser {
  public:
   // True: args[*i] is one of them; *i moves to its number.
   bool Take(Args args, size_t* i) {
-    static constexpr struct {
-      std::string_view name;
-      ExpireUnit unit;
-    } kOptions[] = {{"EX", {.seconds = true, .absolute = false}},
-                    {"PX", {.seconds = false, .absolute = false}},
-                    {"EXAT", {.seconds = true, .absolute = true}},
-                    {"PXAT", {.seconds = false, .absolute = true}}};
-    for (const auto& option : kOptions) {
-      if (!EqualsIgnoreCase(args[*i], option.name)) continue;
-      if (*i + 1 >= args.size()) return false;
-      if (taken_ && (taken_->unit.seconds != option.unit.seconds ||
-                     taken_->unit.absolute != option.unit.absolute)) {
-        return false;
-      }
-      ++*i;
-      taken_ = TimeOption{option.unit, args[*i]};
-      return true;
-    }
-    return false;
+    const std::optional<ExpireUnit> unit = ExpireUnitOf(args[*i]);
+    if (!unit || *i + 1 >= args.size() || (taken_ && taken_->unit != *unit)) return false;
+    taken_ = TimeOption{*unit, args[++*i]};
+    return true;
   }
   const std::optional<TimeOption>& taken() const { return taken_; }
 
@@ -71,38 +57,79 @@ class TimeOptionParser {
 
 void NotifySet(WriteContext& ctx, std::string_view key, std::optional<int64_t> deadline_ms) {
   Notify(ctx, engine::kNotifyString, "set", key);
-  if (!deadline_ms) return;
-  Notify(ctx, engine::kNotifyGeneric, "expire", key);
-  // It has not even been stored.
-  if (*deadline_ms <= ctx.now_ms()) Notify(ctx, engine::kNotifyExpired, "expired", key);
+  if (deadline_ms) Notify(ctx, engine::kNotifyGeneric, "expire", key);
 }
 
-Status Set(WriteContext& ctx, Args args, resp::Writer& reply) {
-  types::SetOptions options;
+struct SetRequest : types::SetOptions {
+  std::optional<Comparison> comparison;
+  std::string_view operand;
+};
+
+// `args` are the options of SET or MSETEX. Only SET takes GET and comparisons.
+Status ParseSetOptions(WriteContext& ctx, Args args, std::string_view command,
+                       SetRequest* options) {
+  const bool single = command == "set";
   TimeOptionParser time;
-  for (size_t i = 3; i < args.size(); ++i) {
-    if (EqualsIgnoreCase(args[i], "NX") && options.condition != SetCondition::kIfPresent) {
-      options.condition = SetCondition::kIfAbsent;
-    } else if (EqualsIgnoreCase(args[i], "XX") && options.condition != SetCondition::kIfAbsent) {
-      options.condition = SetCondition::kIfPresent;
-    } else if (EqualsIgnoreCase(args[i], "GET")) {
-      options.want_old = true;
+  for (size_t i = 0; i < args.size(); ++i) {
+    if (EqualsIgnoreCase(args[i], "NX") && options->condition != SetCondition::kIfPresent) {
+      options->condition = SetCondition::kIfAbsent;
+    } else if (EqualsIgnoreCase(args[i], "XX") && options->condition != SetCondition::kIfAbsent) {
+      options->condition = SetCondition::kIfPresent;
+    } else if (single && EqualsIgnoreCase(args[i], "GET")) {
+      options->want_old = true;
     } else if (EqualsIgnoreCase(args[i], "KEEPTTL") && !time.taken()) {
-      options.keep_deadline = true;
-    } else if (options.keep_deadline || !time.Take(args, &i)) {
-      return Status(Code::kSyntax);
+      options->keep_deadline = true;
+    } else if (options->keep_deadline || !time.Take(args, &i)) {
+      const std::optional<Comparison> comparison = Comparison::Of(args[i]);
+      const bool conflicts = options->condition != SetCondition::kAlways ||
+                             (options->comparison && options->comparison != comparison);
+      if (!comparison || conflicts || !single || i + 1 == args.size() ||
+          !ctx.Has(engine::kCurrentRedis)) {
+        return Status(Code::kSyntax);
+      }
+      options->comparison = comparison;
+      options->operand = args[++i];
     }
   }
   if (time.taken()) {
     Result<int64_t> deadline =
-        PositiveDeadline(time.taken()->text, time.taken()->unit, ctx.txn(), "set");
+        PositiveDeadline(time.taken()->text, time.taken()->unit, ctx.txn(), command);
     if (!deadline.ok()) return deadline.status();
-    options.deadline_ms = *deadline;
+    options->deadline_ms = *deadline;
   }
+  return Status::Ok();
+}
+
+// A missing key differs from every value.
+Result<bool> ComparisonHolds(WriteContext& ctx, std::string_view key, const SetRequest& options) {
+  Result<String> old = String::Find(ctx.txn(), ctx.db(), key);
+  if (old.code() == Code::kNotFound) return options.comparison->negated;
+  if (options.condition == SetCondition::kIfAbsent) return false;
+  if (!old.ok()) return old.status();
+  return options.comparison->Holds(&*old, options.operand);
+}
+
+Status Set(WriteContext& ctx, Args args, resp::Writer& reply) {
+  SetRequest options;
+  if (args.size() > 3) RETURN_IF_ERROR(ParseSetOptions(ctx, args.subspan(3), "set", &options));
+  if (options.comparison) {
+    const Result<bool> holds = ComparisonHolds(ctx, args[1], options);
+    if (!holds.ok()) return holds.status();
+    if (!*holds) {
+      if (options.want_old) {
+        return ReplyBulkOrNull(String::Find(ctx.txn(), ctx.db(), args[1]), reply);
+      }
+      reply.Null();
+      return Status::Ok();
+    }
+  }
+  const bool expired = ctx.txn().Expired(options.deadline_ms);
+  const bool deletes = expired && ExistsForNotice(ctx, args[1]);
   Result<types::SetOutcome> outcome =
       types::SetString(ctx.txn(), ctx.db(), args[1], args[2], options);
   if (!outcome.ok()) return outcome.status();
-  if (outcome->stored) NotifySet(ctx, args[1], options.deadline_ms);
+  if (outcome->stored && !expired) NotifySet(ctx, args[1], options.deadline_ms);
+  if (outcome->stored && deletes) Notify(ctx, engine::kNotifyGeneric, "del", args[1]);
   if (options.want_old ? outcome->old.has_value() : outcome->stored) {
     options.want_old ? reply.Bulk(*outcome->old) : reply.Ok();
   } else {
@@ -173,7 +200,7 @@ Status GetEx(WriteContext& ctx, Args args, resp::Writer& reply) {
   reply.Bulk(String(ctx.txn(), *key.found()).Read());
   if (time.taken() || deadline_ms != header.deadline_ms) {
     key.SetDeadline(deadline_ms);
-    const bool passed = deadline_ms && *deadline_ms <= ctx.now_ms();
+    const bool passed = ctx.txn().Expired(deadline_ms);
     Notify(ctx, engine::kNotifyGeneric,
            !deadline_ms ? "persist"
            : passed     ? "del"
@@ -238,6 +265,34 @@ Status MSetNx(WriteContext& ctx, Args args, resp::Writer& reply) {
   }
   if (absent) SetPairs(ctx, args);
   reply.Integer(absent ? 1 : 0);
+  return Status::Ok();
+}
+
+Status MSetEx(WriteContext& ctx, Args args, resp::Writer& reply) {
+  int64_t count = 0;
+  if (!ParseInt64(args[1], &count) || count < 1 || count > INT32_MAX) {
+    return errors::Custom("ERR invalid numkeys value");
+  }
+  const size_t end = 2 + 2 * static_cast<size_t>(count);
+  if (end > args.size()) return errors::Custom("ERR wrong number of key-value pairs");
+  SetRequest options;
+  RETURN_IF_ERROR(ParseSetOptions(ctx, args.subspan(end), "msetex", &options));
+  const SetCondition condition = std::exchange(options.condition, SetCondition::kAlways);
+  for (size_t i = 2; i < end && condition != SetCondition::kAlways; i += 2) {
+    if (types::Exists(ctx.txn(), ctx.db(), args[i]) != (condition == SetCondition::kIfPresent)) {
+      reply.Integer(0);
+      return Status::Ok();
+    }
+  }
+  for (size_t i = 2; i < end; i += 2) {
+    CHECK(types::SetString(ctx.txn(), ctx.db(), args[i], args[i + 1], options).ok());
+    if (options.deadline_ms) Notify(ctx, engine::kNotifyGeneric, "expire", args[i]);
+    Notify(ctx, engine::kNotifyString, "set", args[i]);
+    if (ctx.txn().Expired(options.deadline_ms)) {
+      Notify(ctx, engine::kNotifyExpired, "expired", args[i]);
+    }
+  }
+  reply.Integer(1);
   return Status::Ok();
 }
 
@@ -397,6 +452,7 @@ constexpr KeyRange kPairs{1, -1, 2};
 constexpr KeyRange kFirstTwo{1, 2, 1};
 
 constexpr std::string_view kRangeComplexity = "O(N) in the bytes returned.";
+constexpr std::string_view kCompareComplexity = "O(N) in the length of the value.";
 constexpr std::string_view kRewriteComplexity = "O(N) in the length of the new value.";
 
 constexpr CommandSpec Row(std::string_view name, int arity, uint32_t flags, Handler handler,
@@ -408,10 +464,12 @@ constexpr CommandSpec Row(std::string_view name, int arity, uint32_t flags, Hand
 
 // SET reads the key where GET asks for the old value.
 std::vector<KeyUse> FindSetKeys(Args args) {
+  KeyAccess access = KeyAccess::kOW;
   for (std::string_view option : args.subspan(3)) {
+    if (Comparison::Of(option)) access = KeyAccess::kRW;
     if (EqualsIgnoreCase(option, "GET")) return {{1, KeyAccess::kRW, kKeyAccess | kKeyUpdate}};
   }
-  return {{1, KeyAccess::kOW, kKeyUpdate}};
+  return {{1, access, kKeyUpdate}};
 }
 
 constexpr CommandSpec SetRow() {
@@ -422,6 +480,31 @@ constexpr CommandSpec SetRow() {
           "1.0.0", "O(1)",
           "Stores a string, replacing a value of any type; takes conditions and an expiry.");
   row.find_keys = FindSetKeys;
+  return row;
+}
+
+std::vector<KeyUse> FindDelExKeys(Args args) {
+  for (std::string_view option : args.subspan(2)) {
+    if (Comparison::Of(option)) return {{1, KeyAccess::kRW, kKeyDelete}};
+  }
+  return {{1, KeyAccess::kRM, kKeyDelete}};
+}
+
+constexpr CommandSpec DelExRow() {
+  CommandSpec row = Row(
+      "delex", -2, kWrite | kFast, DelEx, {kFirst, KeyAccess::kRW, kKeyDelete | kKeyVariableFlags},
+      "8.4.0", kCompareComplexity, "Deletes a key; takes a condition on its value or digest.");
+  row.find_keys = FindDelExKeys;
+  return row;
+}
+
+constexpr CommandSpec MSetExRow() {
+  KeySpec keys = CountedKeys(1, KeyAccess::kOW, kKeyUpdate);
+  keys.range.step = 2;
+  CommandSpec row = Row("msetex", -4, kWrite | kDenyOom | kMovableKeys, MSetEx, keys, "8.4.0",
+                        "O(N) in the number of keys.",
+                        "Stores several strings at once; takes a condition and an expiry.");
+  row.keys = {};
   return row;
 }
 
@@ -477,6 +560,17 @@ constexpr CommandSpec kTable[] = {
     Row("incrbyfloat", 3, kWrite | kDenyOom | kFast, IncrByFloat,
         {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "2.6.0", "O(1)",
         "Adds a floating-point number to a number; an absent key counts as 0."),
+    Since(engine::kCurrentRedis, MSetExRow()),
+    Since(engine::kCurrentRedis, DelExRow()),
+    Since(engine::kCurrentRedis,
+          Row("delifeq", 3, kWrite | kFast, DelIfEq, {kFirst, KeyAccess::kRM, kKeyDelete}, "9.0.0",
+              kCompareComplexity, "Deletes a string if it has the given value.")),
+    Since(engine::kCurrentRedis,
+          Row("digest", 2, kReadonly | kFast, Digest, {kFirst, KeyAccess::kRO, kKeyAccess}, "8.4.0",
+              kCompareComplexity, "Returns the XXH3 hash of a string.")),
+    Since(engine::kCurrentRedis, Row("increx", -2, kWrite | kDenyOom | kFast, IncrEx,
+                                     {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "8.8.0",
+                                     "O(1)", "Adds to a number within bounds; takes an expiry.")),
     Row("lcs", -3, kReadonly, Lcs, {kFirstTwo, KeyAccess::kRO, kKeyAccess}, "7.0.0",
         "O(N*M) for strings of N and M bytes.",
         "Finds the longest common subsequence of two strings.")};

@@ -214,6 +214,7 @@ namespace {
 uint64_t Combine(BitOperation operation, uint64_t a, uint64_t b) {
   switch (operation) {
     case BitOperation::kAnd:
+    case BitOperation::kAndOr:
       return a & b;
     case BitOperation::kOr:
       return a | b;
@@ -221,6 +222,12 @@ uint64_t Combine(BitOperation operation, uint64_t a, uint64_t b) {
       return a ^ b;
     case BitOperation::kNot:
       return ~a;
+    case BitOperation::kDiff:
+      return a & ~b;
+    case BitOperation::kDiff1:
+      return ~a & b;
+    case BitOperation::kOne:
+      break;
   }
   CHECK_MSG(false, "an unknown operation on bits");
 }
@@ -238,25 +245,52 @@ void CombineInto(BitOperation operation, std::string* a, std::string_view b) {
   }
 }
 
+// *once has the bits that were set in exactly one source so far, and *seen those set in any.
+void CountInto(std::string* once, std::string* seen, std::string_view source) {
+  once->resize(std::max(once->size(), source.size()), '\0');
+  seen->resize(once->size(), '\0');
+  const auto next = [](uint64_t one, uint64_t any, uint64_t bits) {
+    return (one & ~bits) | (bits & ~any);
+  };
+  size_t at = 0;
+  for (; at + kWordBytes <= source.size(); at += kWordBytes) {
+    char* word = once->data() + at;
+    StoreWord(word,
+              next(LoadWord(word), LoadWord(seen->data() + at), LoadWord(source.data() + at)));
+  }
+  for (; at < source.size(); ++at) {
+    (*once)[at] = static_cast<char>(next(ByteAt(*once, at), ByteAt(*seen, at), ByteAt(source, at)));
+  }
+  CombineInto(BitOperation::kOr, seen, source);
+}
+
 }  // namespace
 
 Result<uint64_t> CombineBits(Txn& txn, int db, BitOperation operation, std::string_view target,
                              std::span<const std::string_view> sources) {
   CHECK(!sources.empty());
   CHECK(operation != BitOperation::kNot || sources.size() == 1);
-  std::string result;
+  const bool with_union = operation == BitOperation::kDiff1 || operation == BitOperation::kAndOr;
+  const uint64_t buffers = with_union || operation == BitOperation::kOne ? 2 : 1;
+  std::string result, united;
   for (size_t i = 0; i < sources.size(); ++i) {
     Result<String> source = String::Find(txn, db, sources[i]);
     if (!source.ok() && source.code() != Code::kNotFound) return source.status();
     const std::string_view value = source.ok() ? source->Read() : "";
-    if (value.size() > result.size()) MemoryBudget::Hold(value.size() - result.size());
-    if (i == 0) {
+    const size_t longest = std::max(result.size(), united.size());
+    if (value.size() > longest) MemoryBudget::Hold(buffers * (value.size() - longest));
+    if (operation == BitOperation::kOne) {
+      CountInto(&result, &united, value);
+    } else if (i == 0) {
       result = value;
       if (operation == BitOperation::kNot) CombineInto(operation, &result, value);
+    } else if (with_union) {
+      CombineInto(BitOperation::kOr, &united, value);
     } else {
       CombineInto(operation, &result, value);
     }
   }
+  if (with_union) CombineInto(operation, &result, united);
   WritableKey key(txn, db, target);
   if (result.empty()) {
     key.Delete();

@@ -35,7 +35,16 @@ std::optional<uint64_t> FindBit(String* value, bool bit, const BitRange& range);
 // Whether the range has any bits of the value in it, for FindBit.
 bool IsEmptyRange(const String& value, const BitRange& range);
 
-enum class BitOperation : uint8_t { kAnd, kOr, kXor, kNot };
+enum class BitOperation : uint8_t {
+  kAnd,
+  kOr,
+  kXor,
+  kNot,
+  kDiff,   // set in the first source and in no other
+  kDiff1,  // set in another source but not in the first
+  kAndOr,  // set in the first source and in another
+  kOne,    // set in exactly one source
+};
 // Stores the result under `target`, as long as the longest source, and returns its length; deletes
 // the target when that is 0. kNot takes one source. kWrongType, and nothing done.
 Result<uint64_t> CombineBits(engine::Txn& txn, int db, BitOperation operation,

@@ -139,6 +139,47 @@ SearchPlan PlanSearch(const GeoShape& shape) {
   return plan;
 }
 
+// The even-odd rule, with a ray that runs east from the point.
+bool IsInPolygon(const GeoShape& shape, const GeoPoint& point) {
+  if (point.longitude < shape.south_west.longitude ||
+      point.longitude > shape.north_east.longitude || point.latitude < shape.south_west.latitude ||
+      point.latitude > shape.north_east.latitude) {
+    return false;
+  }
+  size_t crossings = 0;
+  GeoPoint previous = shape.vertices.back();
+  for (const GeoPoint& vertex : shape.vertices) {
+    GeoPoint south = std::exchange(previous, vertex), north = vertex;
+    if (south.latitude > north.latitude) std::swap(south, north);
+    if (point.latitude < south.latitude || point.latitude >= north.latitude) continue;
+    crossings += (point.longitude - south.longitude) * (north.latitude - south.latitude) <
+                 (north.longitude - south.longitude) * (point.latitude - south.latitude);
+  }
+  return crossings % 2 != 0;
+}
+
+// The cells of the finest grid that covers the rectangle with few of them.
+std::vector<GeoScores> BoxesBetween(const GeoPoint& south_west, const GeoPoint& north_east) {
+  constexpr uint64_t kMaxCells = 16;
+  for (int level = kMaxLevel;; --level) {
+    const uint32_t west = kLongitudes.CellAt(south_west.longitude, level);
+    const uint32_t east = kLongitudes.CellAt(north_east.longitude, level);
+    const uint32_t south = kLatitudes.CellAt(south_west.latitude, level);
+    const uint32_t north = kLatitudes.CellAt(north_east.latitude, level);
+    if (uint64_t{east - west + 1} * (north - south + 1) > kMaxCells) continue;
+    const uint64_t scores_per_cell = uint64_t{1} << 2 * (kMaxLevel - level);
+    std::vector<GeoScores> boxes;
+    for (uint32_t column = west; column <= east; ++column) {
+      for (uint32_t row = south; row <= north; ++row) {
+        const uint64_t first = ZOrder(column, row) * scores_per_cell;
+        boxes.push_back({first, first + scores_per_cell});
+      }
+    }
+    std::ranges::sort(boxes, {}, &GeoScores::first);
+    return boxes;
+  }
+}
+
 }  // namespace
 
 uint64_t EncodeGeo(const GeoPoint& point) { return ZOrderOf(point, kLatitudes); }
@@ -167,7 +208,30 @@ double DistanceInMetres(const GeoPoint& a, const GeoPoint& b) {
   return 2.0 * kEarthRadiusMetres * ArcSine(std::min(half_chord, 1.0));
 }
 
+GeoShape GeoShape::Polygon(std::vector<GeoPoint> vertices) {
+  GeoPoint low = vertices.front(), high = low;
+  double x = 0, y = 0, z = 0;
+  for (const auto& [longitude, latitude] : vertices) {
+    low = {std::min(low.longitude, longitude), std::min(low.latitude, latitude)};
+    high = {std::max(high.longitude, longitude), std::max(high.latitude, latitude)};
+    const double from_axis = Cosine(Radians(latitude));
+    x += from_axis * Cosine(Radians(longitude));
+    y += from_axis * Sine(Radians(longitude));
+    z += Sine(Radians(latitude));
+  }
+  GeoShape shape;
+  shape.centre = {Degrees(ArcTangent(y, x)), Degrees(ArcTangent(z, std::sqrt(x * x + y * y)))};
+  shape.vertices = std::move(vertices);
+  shape.south_west = low;
+  shape.north_east = high;
+  return shape;
+}
+
 std::optional<double> GeoShape::DistanceWithin(const GeoPoint& point) const {
+  if (!vertices.empty()) {
+    if (!IsInPolygon(*this, point)) return std::nullopt;
+    return DistanceInMetres(centre, point);
+  }
   if (box) {
     const double aside = DistanceInMetres(point, GeoPoint{centre.longitude, point.latitude});
     const double up = DistanceInMetres(point, GeoPoint{point.longitude, centre.latitude});
@@ -187,6 +251,7 @@ std::optional<double> GeoShape::DistanceWithin(const GeoPoint& point) const {
 }
 
 std::vector<GeoScores> BoxesAround(const GeoShape& shape) {
+  if (!shape.vertices.empty()) return BoxesBetween(shape.south_west, shape.north_east);
   static constexpr std::pair<int, int> kReadOrder[] = {{0, 0}, {0, 1},  {0, -1}, {1, 0},  {-1, 0},
                                                        {1, 1}, {-1, 1}, {1, -1}, {-1, -1}};
   const SearchPlan plan = PlanSearch(shape);

@@ -37,13 +37,20 @@ std::string GeoHashText(double score);
 
 double DistanceInMetres(const GeoPoint& a, const GeoPoint& b);
 
-// What is looked through: a circle or a box whose sides lie along the meridians.
+// What is looked through: a circle, a box whose sides lie along the meridians, or a polygon.
 struct GeoShape {
   GeoPoint centre;
   double metres_per_unit = 1;
   bool box = false;
   double radius = 0;             // in units, as are these
   double width = 0, height = 0;  // of a box
+  // A polygon's edges are straight lines in longitude and latitude, so none crosses the
+  // antimeridian.
+  std::vector<GeoPoint> vertices = {};
+  GeoPoint south_west = {}, north_east = {};  // its bounds
+
+  // The centre is the mean direction of the vertices, of which there must be at least one.
+  static GeoShape Polygon(std::vector<GeoPoint> vertices);
 
   // The distance in metres from the centre of a point within.
   std::optional<double> DistanceWithin(const GeoPoint& point) const;

@@ -21,35 +21,63 @@ namespace {
 
 // A bit of CollectionHeader::traits: a field had a deadline at some time.
 constexpr uint8_t kHadDeadlines = 0x02;
+// Another: the elements are numbered. Implies a paged hash.
+constexpr uint8_t kNumbered = 0x04;
 
 // A walk over the fields reads about as many rows as this share of them costs to draw.
 constexpr uint64_t kDrawShare = 16;
 
-// Cuts the deadline off the front of an element's value.
-std::optional<int64_t> TakeDeadline(std::string_view* value) {
-  uint64_t deadline_ms = 0;
-  CHECK_MSG(TakeVarint(value, &deadline_ms) && deadline_ms <= INT64_MAX,
-            "a hash's field is damaged");
-  if (deadline_ms == 0) return std::nullopt;
-  return static_cast<int64_t>(deadline_ms);
+bool IsNumbered(const CollectionHeader& header) { return (header.traits & kNumbered) != 0; }
+
+bool MayKeepOrder(const CollectionHeader& header) {
+  return header.peak_count <= kMaxOrderedFields && header.peak_bytes <= kMaxOrderedFieldBytes;
+}
+
+// What precedes a field's value.
+struct FieldHead {
+  uint64_t number = 0;
+  std::optional<int64_t> deadline_ms;
+};
+
+bool ParseHead(const CollectionHeader& header, std::string_view* value, FieldHead* head) {
+  uint64_t word = 0;
+  if (!TakeVarint(value, &word)) return false;
+  if (IsNumbered(header)) {
+    head->number = word / 2;
+    if (word % 2 == 0) return true;
+    if (!TakeVarint(value, &word)) return false;
+  }
+  if (word != 0) head->deadline_ms = static_cast<int64_t>(word);
+  return word <= INT64_MAX;
+}
+
+FieldHead TakeHead(const CollectionHeader& header, std::string_view* value) {
+  FieldHead head;
+  CHECK_MSG(ParseHead(header, value, &head), "a hash's field is damaged");
+  return head;
+}
+
+std::optional<int64_t> TakeDeadline(const CollectionHeader& header, std::string_view* value) {
+  return TakeHead(header, value).deadline_ms;
 }
 
 // The rest of a spread hash's record.
-bool TakeErased(std::string_view* rest, uint64_t* erased) {
-  return rest->empty() || (TakeVarint(rest, erased) && *erased != 0);
+bool TakeCounter(std::string_view* rest, uint64_t* counter) {
+  return rest->empty() || (TakeVarint(rest, counter) && *counter != 0);
 }
 
 uint64_t Sum(std::string_view bytes) { return XXH3_64bits(bytes.data(), bytes.size()); }
 
 // Cuts the deadline off; false when it has passed.
-bool TakeLive(std::string_view* value, const engine::View& view) {
-  return !view.Expired(TakeDeadline(value));
+bool TakeLive(const CollectionHeader& header, std::string_view* value, const engine::View& view) {
+  return !view.Expired(TakeDeadline(header, value));
 }
 
 // Passes the live ones on.
-VisitElement Live(const engine::View& view, const VisitElement& visit) {
-  return [&view, &visit](std::string_view field, std::string_view value) {
-    return !TakeLive(&value, view) || visit(field, value);
+VisitElement Live(const CollectionHeader& header, const engine::View& view,
+                  const VisitElement& visit) {
+  return [&](std::string_view field, std::string_view value) {
+    return !TakeLive(header, &value, view) || visit(field, value);
   };
 }
 
@@ -77,10 +105,13 @@ int64_t DueTime(std::string_view row) {
 
 }  // namespace
 
-Hash::Hash(const engine::View& view, Record record) : view_(&view), record_(std::move(record)) {
+Hash::Hash(const engine::View& view, Record record, const EncodingLimits& limits)
+    : view_(&view), record_(std::move(record)) {
   std::string_view rest = record_.payload();
   header_ = CollectionHeader::Take(&rest);
   rest_bytes_ = rest.size();
+  sorts_ =
+      IsNumbered(header_) && MayKeepOrder(header_) && HashEncoding(header_, limits) != "hashtable";
 }
 
 std::string_view Hash::rest() const {
@@ -88,16 +119,17 @@ std::string_view Hash::rest() const {
   return payload.substr(payload.size() - rest_bytes_);
 }
 
-Result<Hash> Hash::Find(const engine::View& view, int db, std::string_view key) {
+Result<Hash> Hash::Find(const engine::View& view, int db, std::string_view key,
+                        const EncodingLimits& limits) {
   Result<Record> record = FindCollection(view, db, key, Type::kHash);
   if (!record.ok()) return record.status();
-  return Hash(view, std::move(*record));
+  return Hash(view, std::move(*record), limits);
 }
 
 bool Hash::Get(std::string_view field, std::string* value) const {
   if (!elements().Get(field, value)) return false;
   std::string_view rest = *value;
-  if (!TakeLive(&rest, *view_)) return false;
+  if (!TakeLive(header_, &rest, *view_)) return false;
   value->erase(0, value->size() - rest.size());
   return true;
 }
@@ -106,14 +138,43 @@ bool Hash::GetDeadline(std::string_view field, std::optional<int64_t>* deadline_
   std::string stored;
   if (!elements().Get(field, &stored)) return false;
   std::string_view rest = stored;
-  *deadline_ms = TakeDeadline(&rest);
+  *deadline_ms = TakeDeadline(header(), &rest);
   return !view_->Expired(*deadline_ms);
 }
 
-void Hash::ForEach(const VisitElement& visit) const { elements().ForEach(Live(*view_, visit)); }
+void Hash::ForEach(const VisitElement& visit) const {
+  if (sorts_) return ForEachInOrder(visit);
+  elements().ForEach(Live(header_, *view_, visit));
+}
+
+void Hash::ForEachInOrder(const VisitElement& visit) const {
+  struct Copy {
+    uint64_t number;
+    size_t offset, field_bytes, value_bytes;
+  };
+  std::vector<Copy> copies;
+  copies.reserve(header_.count);
+  std::string bytes;
+  bytes.reserve(2 * header_.count * header_.peak_bytes);
+  elements().ForEach([&](std::string_view field, std::string_view value) {
+    const FieldHead head = TakeHead(header_, &value);
+    if (view_->Expired(head.deadline_ms)) return true;
+    copies.push_back({head.number, bytes.size(), field.size(), value.size()});
+    bytes.append(field).append(value);
+    return true;
+  });
+  std::sort(copies.begin(), copies.end(),
+            [](const Copy& a, const Copy& b) { return a.number < b.number; });
+  for (const Copy& copy : copies) {
+    const char* field = bytes.data() + copy.offset;
+    if (!visit({field, copy.field_bytes}, {field + copy.field_bytes, copy.value_bytes})) return;
+  }
+}
 
 uint64_t Hash::Scan(uint64_t cursor, uint64_t limit, const VisitElement& visit) const {
-  return elements().Scan(cursor, limit, Live(*view_, visit));
+  if (!sorts_) return elements().Scan(cursor, limit, Live(header_, *view_, visit));
+  ForEachInOrder(visit);
+  return 0;
 }
 
 bool Hash::HasExpiredFields() const { return view_->Expired(record_.header().field_deadline_ms); }
@@ -124,8 +185,9 @@ bool Hash::IsSmallShare(uint64_t count) const {
 
 void Hash::PickDistinct(uint64_t count, Random random, const VisitElement& visit) const {
   if (count == 0) return;
+  if (sorts_ && count >= size()) return ForEachInOrder(visit);
   if (!HasExpiredFields()) {
-    elements().PickDistinct(count, random, Live(*view_, visit));
+    elements().PickDistinct(count, random, Live(header_, *view_, visit));
     return;
   }
   // Fields that have expired are drawn in vain. That ends where nearly all of them have.
@@ -133,7 +195,7 @@ void Hash::PickDistinct(uint64_t count, Random random, const VisitElement& visit
     std::map<std::string, std::string, std::less<>> drawn;
     for (uint64_t tries = kDrawShare * (count + 2); tries > 0 && drawn.size() < count; --tries) {
       elements().Pick(random, [&](std::string_view field, std::string_view value) {
-        if (TakeLive(&value, *view_)) {
+        if (TakeLive(header_, &value, *view_)) {
           MemoryBudget::HoldElement(field.size() + value.size());
           drawn.emplace(field, value);
         }
@@ -166,7 +228,7 @@ void Hash::PickAny(uint64_t count, bool with_values, Random random,
     bool go_on = true;
     for (uint64_t tries = kDrawShare * (count + 2); tries > 0 && count > 0 && go_on; --tries) {
       elements().Pick(random, [&](std::string_view field, std::string_view value) {
-        if (!TakeLive(&value, *view_)) return true;
+        if (!TakeLive(header_, &value, *view_)) return true;
         --count;
         go_on = visit(field, with_values ? value : std::string_view());
         return true;
@@ -207,7 +269,8 @@ WritableHash::WritableHash(WritableElements elements)
       first_deadline_ms_(field_deadline_ms().value_or(INT64_MAX)) {
   if (!header().spread()) return;
   std::string_view rest = elements_.collection().rest();
-  CHECK_MSG(TakeErased(&rest, &erased_) && rest.empty(), "a hash's record is damaged");
+  CHECK_MSG(TakeCounter(&rest, IsNumbered(header()) ? &last_number_ : &erased_) && rest.empty(),
+            "a hash's record is damaged");
 }
 
 WritableRows WritableHash::due_rows() const { return {txn(), header(), TreeKind::kDeadlines}; }
@@ -218,7 +281,7 @@ WritableHash::Field WritableHash::Find(std::string_view field) const {
   if (!elements_.Get(field, &stored)) return found;
   std::string_view rest = stored;
   found.exists = true;
-  found.deadline_ms = TakeDeadline(&rest);
+  found.deadline_ms = TakeDeadline(header(), &rest);
   found.live = !txn().Expired(found.deadline_ms);
   found.value = rest;
   return found;
@@ -236,6 +299,36 @@ bool WritableHash::GetDeadline(std::string_view field, std::optional<int64_t>* d
   return found.live;
 }
 
+uint64_t WritableHash::NumberFor(std::string_view field) {
+  if (!MayKeepOrder(header())) return 0;
+  std::string stored;
+  if (!elements_.Get(field, &stored)) return ++last_number_;
+  std::string_view value = stored;
+  return TakeHead(header(), &value).number;
+}
+
+std::string_view WritableHash::Encode(std::string_view field, std::string_view value,
+                                      std::optional<int64_t> deadline_ms) {
+  std::string& stored = stored_.emplace_front();
+  const bool numbered = IsNumbered(header());
+  if (numbered) PutVarint(&stored, 2 * NumberFor(field) + deadline_ms.has_value());
+  if (!numbered || deadline_ms) PutVarint(&stored, static_cast<uint64_t>(deadline_ms.value_or(0)));
+  return stored.append(value);
+}
+
+void WritableHash::SpreadNumbered() {
+  const CollectionHeader packed = header();
+  std::vector<Element> fields = elements_.packed();
+  elements_.Clear();
+  elements_.collection().Spread();
+  header().traits |= kNumbered;
+  for (auto& [field, value] : fields) {
+    const std::optional<int64_t> deadline_ms = TakeDeadline(packed, &value);
+    elements_.Insert(size(), field, Encode(field, value, deadline_ms));
+    header().peak_bytes = packed.peak_bytes;
+  }
+}
+
 bool WritableHash::Put(std::string_view field, std::string_view value,
                        std::optional<int64_t> deadline_ms, std::optional<int64_t> old_deadline_ms) {
   if (deadline_ms) {
@@ -243,14 +336,18 @@ bool WritableHash::Put(std::string_view field, std::string_view value,
     first_deadline_ms_ = std::min(first_deadline_ms_, *deadline_ms);
     header().traits |= kHadDeadlines;
   }
-  std::string& stored = stored_.emplace_front();
-  PutVarint(&stored, static_cast<uint64_t>(deadline_ms.value_or(0)));
-  stored.append(value);
   const bool was_spread = header().spread();
+  header().Grew(std::max(field.size(), value.size()));
+  std::string_view stored = Encode(field, value, deadline_ms);
+  if (!was_spread && elements_.WouldSpread(field, stored) && MayKeepOrder(header()) &&
+      txn().machine_version() >= engine::kCurrentRedis) {
+    SpreadNumbered();
+    stored = Encode(field, value, deadline_ms);
+  }
   // The deadline's bytes are no part of what OBJECT ENCODING is told from.
   const uint64_t peak_bytes = header().peak_bytes;
   const bool is_new = elements_.Put(field, stored);
-  header().peak_bytes = std::max<uint64_t>({peak_bytes, field.size(), value.size()});
+  header().peak_bytes = peak_bytes;
   if (!header().spread() || !has_deadlines_) return is_new;
   if (!was_spread) {
     PutDueRows();
@@ -266,7 +363,7 @@ bool WritableHash::Put(std::string_view field, std::string_view value,
 void WritableHash::PutDueRows() {
   std::vector<std::string> rows;
   Elements(txn(), header(), {}).ForEach([&](std::string_view field, std::string_view value) {
-    const std::optional<int64_t> deadline_ms = TakeDeadline(&value);
+    const std::optional<int64_t> deadline_ms = TakeDeadline(header(), &value);
     if (deadline_ms) rows.push_back(DueRow(*deadline_ms, field));
     return true;
   });
@@ -287,10 +384,11 @@ void WritableHash::Remove(std::string_view field, std::optional<int64_t> old_dea
   due_rows_changed_ = true;
 }
 
-bool WritableHash::Set(std::string_view field, std::string_view value) {
-  if (!has_deadlines_) return Put(field, value, std::nullopt, std::nullopt);
+bool WritableHash::Set(std::string_view field, std::string_view value,
+                       std::optional<int64_t> deadline_ms) {
+  if (!has_deadlines_) return Put(field, value, deadline_ms, std::nullopt);
   const Field old = Find(field);
-  Put(field, value, std::nullopt, old.deadline_ms);
+  Put(field, value, deadline_ms, old.deadline_ms);
   return !old.live;
 }
 
@@ -358,7 +456,7 @@ size_t WritableHash::EraseExpired(size_t limit) {
     for (const Element& element : elements_.packed()) {
       if (expired.size() == limit) break;
       std::string_view value = element.value;
-      const std::optional<int64_t> deadline_ms = TakeDeadline(&value);
+      const std::optional<int64_t> deadline_ms = TakeDeadline(header(), &value);
       if (txn().Expired(deadline_ms)) expired.emplace_back(element.name, *deadline_ms);
     }
   }
@@ -372,7 +470,7 @@ std::optional<int64_t> WritableHash::EarliestDeadline() const {
     std::optional<int64_t> earliest;
     for (const Element& element : elements_.packed()) {
       std::string_view value = element.value;
-      const std::optional<int64_t> deadline_ms = TakeDeadline(&value);
+      const std::optional<int64_t> deadline_ms = TakeDeadline(header(), &value);
       if (deadline_ms && (!earliest || *deadline_ms < *earliest)) earliest = deadline_ms;
     }
     return earliest;
@@ -409,6 +507,10 @@ void WritableHash::Save() {
     Renew();
   }
   std::string rest;
+  if (IsNumbered(header())) {
+    PutVarint(&rest, last_number_);
+    return elements_.collection().Save(rest, EarliestDeadline());
+  }
   if (erased_ != 0) PutVarint(&rest, erased_);
   elements_.Save(EarliestDeadline(), rest);
 }
@@ -458,8 +560,8 @@ size_t DeleteExpiredFields(engine::Txn& txn, std::string_view meta_key, int64_t 
 
 Status CheckHash(const engine::View& view, const Header& header, const CollectionHeader& collection,
                  std::string_view rest) {
-  uint64_t erased = 0;
-  if (collection.spread() && !TakeErased(&rest, &erased)) {
+  uint64_t counter = 0;
+  if (collection.spread() && !TakeCounter(&rest, &counter)) {
     return Status::Corruption("a spread hash's record that does not decode");
   }
   // Sums over all deadlines: as the fields ask for due rows, and as those are there.
@@ -467,12 +569,12 @@ Status CheckHash(const engine::View& view, const Header& header, const Collectio
   std::optional<int64_t> earliest;
   RETURN_IF_ERROR(CheckElements(
       view, collection, rest, [&](std::string_view field, std::string_view value) -> Status {
-        uint64_t deadline_ms = 0;
-        if (!TakeVarint(&value, &deadline_ms) || deadline_ms > INT64_MAX) {
+        FieldHead head;
+        if (!ParseHead(collection, &value, &head) || head.number > counter) {
           return Status::Corruption("a field that does not decode");
         }
-        if (deadline_ms == 0) return Status::Ok();
-        const auto deadline = static_cast<int64_t>(deadline_ms);
+        if (!head.deadline_ms) return Status::Ok();
+        const int64_t deadline = *head.deadline_ms;
         if (!earliest || deadline < *earliest) earliest = deadline;
         if (collection.spread()) wanted += Sum(DueRow(deadline, field));
         return Status::Ok();

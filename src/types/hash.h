@@ -8,6 +8,12 @@
 // A spread hash has a due row for each field with a deadline, a packed one is read whole anyway.
 // The record's field deadline is the earliest of them, so the expirer finds the hashes that have
 // something due as it finds keys. Reads hide what has expired; only writes remove it.
+//
+// A packed hash is in insertion order. From state machine 8, one that is spread while it is within
+// the limits below numbers its fields, and readers sort by that. Past the limits new numbers are 0.
+//
+//   numbered element := field -> (2 * number + has_deadline):varint [deadline_ms:varint] value
+//   numbered rest    := last_number:varint
 #pragma once
 
 #include <cstdint>
@@ -25,12 +31,17 @@
 
 namespace metastore::types {
 
+// Constants of the state machine.
+inline constexpr uint64_t kMaxOrderedFields = 1024;
+inline constexpr uint64_t kMaxOrderedFieldBytes = 256;  // of a name or a value
+
 // The reading side. Fields whose deadline has passed are hidden, but counted until they are
 // deleted, as in Redis.
 class Hash {
  public:
-  // kNotFound, kWrongType.
-  static Result<Hash> Find(const engine::View& view, int db, std::string_view key);
+  // kNotFound, kWrongType. Walks are in insertion order where Redis's are under `limits`.
+  static Result<Hash> Find(const engine::View& view, int db, std::string_view key,
+                           const EncodingLimits& limits = kDefaultEncodingLimits);
 
   uint64_t size() const { return header_.count; }
   // If not, all that are counted are shown.
@@ -51,7 +62,8 @@ class Hash {
   void PickAny(uint64_t count, bool with_values, Random random, const VisitElement& visit) const;
 
  private:
-  Hash(const engine::View& view, Record record);
+  Hash(const engine::View& view, Record record, const EncodingLimits& limits);
+  void ForEachInOrder(const VisitElement& visit) const;
   Elements elements() const { return Elements(*view_, header_, rest()); }
   std::string_view rest() const;
   // Whether so few are wanted that drawing them costs less than a walk over all.
@@ -61,6 +73,7 @@ class Hash {
   Record record_;
   CollectionHeader header_;
   size_t rest_bytes_;
+  bool sorts_;  // by the numbers of the fields
 };
 
 // "listpack", "listpackex" or "hashtable", as Redis would hold it under these thresholds.
@@ -92,8 +105,9 @@ class WritableHash {
   bool Get(std::string_view field, std::string* value) const;
   bool GetDeadline(std::string_view field, std::optional<int64_t>* deadline_ms) const;
 
-  // True when the field is new. A deadline of the field goes.
-  bool Set(std::string_view field, std::string_view value);
+  // True when the field is new. Its deadline is replaced; the new one must not have passed.
+  bool Set(std::string_view field, std::string_view value,
+           std::optional<int64_t> deadline_ms = std::nullopt);
   // The same, but the deadline stays.
   bool SetValue(std::string_view field, std::string_view value);
   // A field that has expired is erased, too, but was not there.
@@ -128,6 +142,11 @@ class WritableHash {
            std::optional<int64_t> old_deadline_ms);
   void Remove(std::string_view field, std::optional<int64_t> old_deadline_ms);
   bool EraseElement(std::string_view field);
+  // The element's value, which lives until Save.
+  std::string_view Encode(std::string_view field, std::string_view value,
+                          std::optional<int64_t> deadline_ms);
+  uint64_t NumberFor(std::string_view field);
+  void SpreadNumbered();
   void PutDueRows();
   void Renew();
   std::optional<int64_t> EarliestDeadline() const;
@@ -139,6 +158,7 @@ class WritableHash {
   bool due_rows_changed_ = false;
   int64_t first_deadline_ms_;  // no field has an earlier one
   uint64_t erased_ = 0;
+  uint64_t last_number_ = 0;
 };
 
 // The new value; an absent field counts as 0, and a deadline stays. kWrongType, kNotInteger (the

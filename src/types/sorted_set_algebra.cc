@@ -11,8 +11,8 @@
 namespace metastore::types {
 namespace {
 
-double Weighted(const ScoredSource& source, std::string_view value) {
-  return source.weight * source.ScoreOf(value);
+double Weighted(const ScoredSource& source, std::string_view value, Aggregate aggregate) {
+  return aggregate == Aggregate::kCount ? source.weight : source.weight * source.ScoreOf(value);
 }
 
 // Infinity times 0, or less itself, comes to 0, as in Redis.
@@ -21,6 +21,7 @@ double NumberOr0(double score) { return std::isnan(score) ? 0 : score; }
 double Aggregated(double score, double more, Aggregate aggregate) {
   switch (aggregate) {
     case Aggregate::kSum:
+    case Aggregate::kCount:
       return NumberOr0(score + more);
     case Aggregate::kMin:
       return more < score ? more : score;
@@ -93,10 +94,11 @@ void UniteScored(std::span<const ScoredSource> sources, Aggregate aggregate,
   while (!heap.empty()) {
     meeting = {pop()};
     const ElementCursor& first = cursors[meeting.front()];
-    double score = NumberOr0(Weighted(sources[meeting.front()], first.value()));
+    double score = NumberOr0(Weighted(sources[meeting.front()], first.value(), aggregate));
     while (!heap.empty() && cursors[heap.front()] == first) {
       const size_t i = pop();
-      score = Aggregated(score, NumberOr0(Weighted(sources[i], cursors[i].value())), aggregate);
+      score = Aggregated(score, NumberOr0(Weighted(sources[i], cursors[i].value(), aggregate)),
+                         aggregate);
       meeting.push_back(i);
     }
     if (!visit(first.name(), score)) return;
@@ -112,14 +114,14 @@ void IntersectScored(std::span<const ScoredSource> sources, Aggregate aggregate,
   std::vector<ElementCursor> cursors = Cursors(sources);
   ElementCursor& first = cursors.front();
   while (first.Valid()) {
-    double score = NumberOr0(Weighted(sources.front(), first.value()));
+    double score = NumberOr0(Weighted(sources.front(), first.value(), aggregate));
     bool in_all = true;
     for (size_t i = 1; in_all && i < cursors.size(); ++i) {
       cursors[i].SkipTo(first);
       if (!cursors[i].Valid()) return;
       in_all = cursors[i] == first;
       if (in_all) {
-        score = Aggregated(score, Weighted(sources[i], cursors[i].value()), aggregate);
+        score = Aggregated(score, Weighted(sources[i], cursors[i].value(), aggregate), aggregate);
       } else {
         first.SkipTo(cursors[i]);
       }

@@ -33,7 +33,8 @@ Result<std::optional<ScoredSource>> FindScoredSource(const engine::View& view, i
 // The smallest first; those of one size stay in their order.
 void SortBySize(std::vector<ScoredSource>* sources);
 
-enum class Aggregate : uint8_t { kSum, kMin, kMax };
+// kCount is the sum with every score taken as 1.
+enum class Aggregate : uint8_t { kSum, kMin, kMax, kCount };
 
 // Each visits a member once, in no particular order; there must be a source.
 void UniteScored(std::span<const ScoredSource> sources, Aggregate aggregate,

@@ -201,6 +201,20 @@ void WritableProducers::Save() {
   rows().Put(RowKey(kProducerSettings), value);
 }
 
+void RecordMessage(WritableStream* stream, const ProducerMessage& message) {
+  WritableProducers producers(stream);
+  producers.Remember(message);
+  ++producers.settings().added;
+  producers.Save();
+}
+
+void RecordDuplicate(WritableStream* stream) {
+  if (!stream->header().spread()) return;
+  WritableProducers producers(stream);
+  ++producers.settings().duplicates;
+  producers.Save();
+}
+
 Status CheckProducers(const Rows& rows) {
   std::string value;
   ProducerSettings settings;

@@ -88,6 +88,11 @@ class WritableProducers : public Producers {
   WritableStream* const writable_;
 };
 
+// Remembers and counts a new message. The stream must be saved afterwards.
+void RecordMessage(WritableStream* stream, const ProducerMessage& message);
+// Counts a retry. This does not change the key.
+void RecordDuplicate(WritableStream* stream);
+
 // For the offline check: kCorruption unless the three kinds of row hold the same messages.
 Status CheckProducers(const Rows& rows);
 

@@ -7,6 +7,14 @@
 
 namespace metastore::commands {
 
+std::optional<ExpireUnit> ExpireUnitOf(std::string_view option) {
+  if (EqualsIgnoreCase(option, "EX")) return ExpireUnit{.seconds = true, .absolute = false};
+  if (EqualsIgnoreCase(option, "PX")) return ExpireUnit{.seconds = false, .absolute = false};
+  if (EqualsIgnoreCase(option, "EXAT")) return ExpireUnit{.seconds = true, .absolute = true};
+  if (EqualsIgnoreCase(option, "PXAT")) return ExpireUnit{.seconds = false, .absolute = true};
+  return std::nullopt;
+}
+
 Result<int64_t> AnyDeadline(std::string_view text, ExpireUnit unit, const engine::View& view,
                             std::string_view command) {
   int64_t time;

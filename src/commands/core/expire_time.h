@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string_view>
 
 #include "base/status.h"
@@ -13,7 +14,11 @@ namespace metastore::commands {
 struct ExpireUnit {
   bool seconds = true;
   bool absolute = false;
+  friend bool operator==(const ExpireUnit&, const ExpireUnit&) = default;
 };
+
+// Of the options EX, PX, EXAT and PXAT; none for any other word.
+std::optional<ExpireUnit> ExpireUnitOf(std::string_view option);
 
 // For SET, SETEX, GETEX …: a time of zero or less is an error. `command` is named in it.
 Result<int64_t> PositiveDeadline(std::string_view text, ExpireUnit unit, const engine::View& view,

@@ -36,8 +36,9 @@ bool AddKeys(const KeySpec& spec, Args args, std::vector<KeyUse>* keys) {
         count >= argc - first) {
       return false;
     }
-    last = first + static_cast<int>(count);
     ++first;
+    last = first + (static_cast<int>(count) - 1) * spec.range.step;
+    if (last >= argc) return false;
   } else if (last < 0) {
     last = spec.limit > 1 ? first + (argc - first) / spec.limit - 1 : argc + last;
   } else if (spec.search == KeySearch::kKeyword) {

@@ -30,7 +30,8 @@ bool ScanOptions::Match(std::string_view name) const {
 Result<ScanOptions> ParseScanOptions(Args args, ScanExtra extra) {
   ScanOptions options;
   for (size_t i = 0; i < args.size(); ++i) {
-    if (extra == ScanExtra::kNovalues && EqualsIgnoreCase(args[i], "NOVALUES")) {
+    if ((extra == ScanExtra::kNovalues && EqualsIgnoreCase(args[i], "NOVALUES")) ||
+        (extra == ScanExtra::kNoscores && EqualsIgnoreCase(args[i], "NOSCORES"))) {
       options.novalues = true;
       continue;
     }

@@ -18,13 +18,13 @@ struct ScanOptions {
   uint64_t count = 10;
   std::optional<std::string_view> pattern;  // none: everything
   std::optional<std::string_view> type;     // SCAN's TYPE
-  bool novalues = false;                    // HSCAN's NOVALUES
+  bool novalues = false;                    // HSCAN's NOVALUES, ZSCAN's NOSCORES
 
   bool Match(std::string_view name) const;
 };
 
 // Which options a command has beyond MATCH and COUNT.
-enum class ScanExtra : uint8_t { kNone, kType, kNovalues };
+enum class ScanExtra : uint8_t { kNone, kType, kNovalues, kNoscores };
 
 // `args` are the options alone. kSyntax, kNotInteger.
 Result<ScanOptions> ParseScanOptions(Args args, ScanExtra extra);

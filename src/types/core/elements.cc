@@ -399,6 +399,13 @@ bool WritableElements::Erase(std::string_view name) {
   return true;
 }
 
+bool WritableElements::WouldSpread(std::string_view name, std::string_view value) const {
+  const uint64_t bytes = packed_bytes_ + PackedBytes(name, value);
+  if (packed_.size() < kMaxPackedElements && bytes <= kMaxPackedBytes) return false;
+  const size_t i = FindPacked(name);
+  return i == packed_.size() || bytes - PackedBytes(name, packed_[i].value) > kMaxPackedBytes;
+}
+
 void WritableElements::SpreadIfLarge() {
   CollectionHeader& header = collection_.header();
   if (header.spread()) return;

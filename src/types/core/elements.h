@@ -138,6 +138,8 @@ class WritableElements {
 
   // While packed.
   const std::vector<Element>& packed() const { return packed_; }
+  // Whether Put would spread a packed collection.
+  bool WouldSpread(std::string_view name, std::string_view value) const;
 
   // Forgets all elements, not the header's traits and peaks. The rows of a spread collection stay
   // under its old id, which Save gives up.
