@@ -501,7 +501,7 @@ Status HSetEx(WriteContext& ctx, Args args, resp::Writer& reply) {
     }
   }
   hash->Save();
-  if (expired && !existed) Notify(ctx, engine::kNotifyNew, "new", args[1]);
+  if (expired && !existed) ctx.events().NotifyNew(ctx.db(), args[1]);
   Notify(ctx, engine::kNotifyHash, "hset", args[1]);
   if (options->deadline_ms) {
     NotifyRemoval(ctx, engine::kNotifyHash, ExpiryEvent(ctx, options->deadline_ms), args[1]);

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/coding.h"
+#include "engine/core/cluster_settings.h"
 #include "engine/core/system_keys.h"
 #include "types/stream_rows.h"
 
@@ -99,8 +100,15 @@ std::string MessageNameOf(StreamFields fields) {
 
 Producers::Producers(const Stream& stream) : stream_(stream) {
   std::string value;
-  if (!stream.header().spread() || !stream.groups().Get(RowKey(kProducerSettings), &value)) return;
-  CHECK_MSG(DecodeSettings(value, &settings_), "a stream's producer settings are damaged");
+  if (stream.view().machine_version() < engine::kCurrentRedis) return;
+  if (stream.header().spread() && stream.groups().Get(RowKey(kProducerSettings), &value)) {
+    CHECK_MSG(DecodeSettings(value, &settings_), "a stream's producer settings are damaged");
+    return;
+  }
+  const engine::ClusterSettings defaults = engine::ReadClusterSettings(stream.view());
+  settings_.duration_s =
+      std::clamp<uint64_t>(defaults.stream_idmp_duration_seconds, 1, kMaxProducerDurationS);
+  settings_.max_size = std::clamp<uint64_t>(defaults.stream_idmp_maxsize, 1, kMaxProducerMessages);
 }
 
 StreamId Producers::OldestLiveId() const {

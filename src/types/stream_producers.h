@@ -48,6 +48,7 @@ class Producers {
  public:
   explicit Producers(const Stream& stream);
 
+  // Until they are first saved, the limits are the options stream-idmp-duration and -maxsize.
   const ProducerSettings& settings() const { return settings_; }
   std::optional<StreamId> Find(std::string_view producer, std::string_view name) const;
   // Skips producers whose messages have all expired.

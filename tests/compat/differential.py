@@ -24,7 +24,7 @@ import time
 from collections import deque
 
 from generators.mix import GROUPS, Mix
-from generators.older import alike, is_older
+from generators.older import alike, is_older, is_valkey
 from generators.sorted_sets import LEX_KEYS
 from generators.words import DATABASES
 
@@ -157,7 +157,8 @@ class Run:
         self.pairs = [Pair(addresses, 2), Pair(addresses, 3)]
         self.rng = random.Random(options.seed)
         self.older = is_older(self.pairs[0].connections[0])
-        self.mix = Mix(self.rng, options.groups, self.older)
+        self.valkey = is_valkey(self.pairs[0].connections[0])
+        self.mix = Mix(self.rng, options.groups, self.older, not self.older, self.valkey)
         names = {group.name for group in self.mix.groups}
         self.with_strings = {"string", "generic"} <= names
         self.history = deque(maxlen=HISTORY)
@@ -182,6 +183,7 @@ class Run:
         print(f"  reference  {replies[0]!r}"[:2000])
         print(f"  tested     {replies[1]!r}"[:2000])
         mine = {arg for arg in command[1:] if arg in self.mix.words.all_keys + LEX_KEYS}
+        mine = mine or set(command[1:3])
         told = [entry for entry in self.history
                 if entry[1][0].upper() in WHOLE or mine.intersection(entry[1][1:])]
         print("  before it, on the same keys:")
@@ -226,7 +228,7 @@ class Run:
                 return True
         rule = self.mix.rules.get(command[0].upper())
         agrees = rule(command, a, b, self.options.tolerance_ms) if rule else a == b
-        if agrees or not self.older:
+        if agrees or not (self.older or self.valkey):
             return agrees
         a, b = alike(a), alike(b)
         return a == b or bool(rule) and rule(command, a, b, self.options.tolerance_ms)
@@ -256,7 +258,7 @@ class Run:
                     break
             found.append(sorted(elements, key=repr))
         self.sent += 1
-        if found[0] == found[1] or self.older and group and group.name == "zset":
+        if found[0] == found[1] or (self.older or self.valkey) and group and group.name == "zset":
             return True
         self.report(pair, head + [b"0 to 0", b"COUNT", b"%d" % count], found)
         return False

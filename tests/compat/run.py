@@ -3,7 +3,7 @@
 
     tests/compat/run.py [--only REGEX] [--nodes 1|3] [--redis] [--jobs N]
 
-METASTORE names the binary (default ./metaStore), REDIS_SERVER the redis-server to compare with. Every
+METASTORE names the binary (default ./metaStore), REDIS_SERVER and VALKEY_SERVER the references. Every
 check prints one line; the exit code is 1 when one failed. --redis runs the checks against redis-server
 instead: what fails there is a mistake in the check. --jobs runs the programs of application_checks.py alone, one after the other, with
 N jobs each; the leader is killed after every thousand.
@@ -34,6 +34,7 @@ import application_checks
 import cluster_checks
 import command_info_check
 import conversations_check
+import coverage_check
 import differential_check
 import dump_check
 import failover_checks
@@ -113,11 +114,13 @@ def main():
             nodes = running.metastore(1, "one")
             report.run_all(nodes[0])
             report.run(command_info_check.CHECK, (nodes[0], running))
+            report.run(coverage_check.CHECK, (nodes[0], running))
             report.run(dump_check.CHECK, (nodes[0], running))
             report.run(dump_check.MOVE_CHECK, (nodes[0], running))
             report.run(push_checks.CHECK, (nodes[0], running))
             report.run(conversations_check.CHECK, (nodes[0], running))
             report.run(differential_check.CHECK, (nodes[0], running))
+            report.run(differential_check.VALKEY_CHECK, (nodes[0], running))
             report.run(alive, nodes)
             running.stop(nodes)
         if not options.redis and not options.jobs and options.nodes != 1:

@@ -1,4 +1,4 @@
-"""Hashes, without the expiry of fields, which the reference does not know."""
+"""Hashes. The expiry of fields is in current.py."""
 
 from generators.words import JUNK, PATTERNS, Group, pairs_without_order, unordered
 

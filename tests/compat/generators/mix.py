@@ -1,6 +1,7 @@
 """Batches of random commands of several groups, some of them with a mistake."""
 
 from generators.bitmaps import Bitmaps
+from generators.current import current_groups
 from generators.generic import Generic
 from generators.geo import Geo
 from generators.hashes import Hashes
@@ -20,13 +21,16 @@ GROUPS = [Strings, Bitmaps, Hyperloglogs, Hashes, Lists, Sets, SortedSets, Strea
 
 
 class Mix:
-    def __init__(self, rng, names=None, older=False):
+    def __init__(self, rng, names=None, older=False, current=False, valkey=False):
+        """`current` adds the commands that came after Redis 7.2."""
         self.rng = rng
         self.words = Words(rng)
         self.words.older = older
+        self.words.valkey = valkey
+        groups = GROUPS + (current_groups(valkey) if current else [])
         # The list is shared: what is added later is seen by the groups that hold it.
         self.words.all_keys = list(KEYS)
-        self.groups = [group(self.words) for group in GROUPS if not names or group.name in names]
+        self.groups = [group(self.words) for group in groups if not names or group.name in names]
         for group in self.groups:
             self.words.all_keys += [key for key in group.keys if key not in self.words.all_keys]
         self.weights = [group.weight for group in self.groups]

@@ -14,6 +14,10 @@ def is_older(connection):
     return re.search(rb"redis_version:(\d+)\.(\d+)", text).groups() < (b"7", b"2")
 
 
+def is_valkey(connection):
+    return b"valkey_version:" in connection.call("INFO", "server")[1]
+
+
 def alike(reply):
     """The reply in a form that both versions have: without the digits of scores, the encodings, the words of
     errors and the counters of groups."""

@@ -1,7 +1,7 @@
 """Sorted sets, with sets as sources and blocking commands whose timeouts are a millisecond."""
 
 from generators.lists import NO_TIMEOUTS, TIMEOUT
-from generators.words import JUNK, PATTERNS, Group, pairs_without_order
+from generators.words import JUNK, PATTERNS, Group, pairs_without_order, without_order
 
 # Past what both servers hold in one piece.
 MANY = 1000
@@ -20,7 +20,8 @@ def scan_agrees(command, a, b, tolerance_ms):
     # Only calls that go through everything at once are sent in batches.
     if a[0] != "*" or b[0] != "*":
         return a == b
-    return a[1][0] == b[1][0] and pairs_without_order(a[1][1]) == pairs_without_order(b[1][1])
+    normal = without_order if command[-1].upper() == b"NOSCORES" else pairs_without_order
+    return a[1][0] == b[1][0] and normal(a[1][1]) == normal(b[1][1])
 
 
 def random_members_agree(command, a, b, tolerance_ms):

@@ -20,31 +20,26 @@ class Streams(Group):
     name = "stream"
     weight = 3
 
-    def __init__(self, words):
-        super().__init__(words)
-        # Ids grow with the run, so that most of them are above the last one.
-        self.clock = 100
-
     # Ids.
 
     def id(self):
         rng = self.rng
         if rng.randrange(40) == 0:
             return rng.choice(BAD_IDS)
-        ms = max(self.clock - rng.choice([0, 0, 1, 2, 5, rng.randrange(100)]), 0)
+        ms = max(self.words.stream_clock - rng.choice([0, 0, 1, 2, 5, rng.randrange(100)]), 0)
         return b"%d" % ms if rng.randrange(4) == 0 else b"%d-%d" % (ms, rng.randrange(3))
 
     def new_id(self):
         rng = self.rng
-        self.clock += rng.choice([0, 1, 1, 2])
+        self.words.stream_clock += rng.choice([0, 1, 1, 2])
         if rng.randrange(40) == 0:
             return rng.choice(BAD_IDS)
         kind = rng.randrange(8)
         if kind == 0:
             return self.id()
         if kind < 3:
-            return b"%d-*" % self.clock
-        return b"%d-%d" % (self.clock, rng.randrange(3))
+            return b"%d-*" % self.words.stream_clock
+        return b"%d-%d" % (self.words.stream_clock, rng.randrange(3))
 
     def edge(self, low):
         rng = self.rng
@@ -258,6 +253,7 @@ class Streams(Group):
         return {
             b"XADD": lambda command, a, b, tolerance_ms: (
                 same_type(command, a, b, tolerance_ms) if b"*" in command else a == b),
+            b"XREADGROUP": times_close,
             b"XPENDING": times_close,
             b"XINFO": info_agrees,
         }
