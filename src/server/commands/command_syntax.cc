@@ -41,7 +41,7 @@ constexpr CommandSyntax kSyntaxes[] = {
      "write-operation(SET set-block(encoding offset value:integer)|INCRBY incrby-block(encoding "
      "offset increment))))]..."},
     {"bitfield_ro", "key [GET get-block(encoding offset)]..."},
-    {"bitop", "operation(AND|OR|XOR|NOT) destkey key#1..."},
+    {"bitop", "operation(AND|OR|XOR|NOT|DIFF|DIFF1|ANDOR|ONE) destkey key#1..."},
     {"bitpos", "key bit [range(start [end-unit-block(end [unit(BYTE|BIT)@7.0.0])])]"},
     {"blmove", "source destination#1 wherefrom(LEFT|RIGHT) whereto(LEFT|RIGHT) timeout"},
     {"blmpop", "timeout numkeys key... where(LEFT|RIGHT) [COUNT count]"},
@@ -84,6 +84,11 @@ constexpr CommandSyntax kSyntaxes[] = {
     {"decr", "key"},
     {"decrby", "key decrement"},
     {"del", "key..."},
+    {"delex",
+     "key [condition(IFEQ ifeq-value|IFNE ifne-value|IFDEQ ifdeq-digest:integer|IFDNE "
+     "ifdne-digest:integer)]"},
+    {"delifeq", "key value"},
+    {"digest", "key"},
     {"dump", "key"},
     {"echo", "message"},
     {"eval", "script numkeys [key...] [arg...]"},
@@ -121,12 +126,14 @@ constexpr CommandSyntax kSyntaxes[] = {
      "key member radius unit(M|KM|FT|MI) [WITHCOORD] [WITHDIST] [WITHHASH] [count-block(COUNT "
      "count [ANY])] [order(ASC|DESC)]"},
     {"geosearch",
-     "key from(FROMMEMBER member|FROMLONLAT fromlonlat(longitude latitude)) by(circle(BYRADIUS "
-     "radius unit(M|KM|FT|MI))|box(BYBOX width height unit(M|KM|FT|MI))) [order(ASC|DESC)] "
-     "[count-block(COUNT count [ANY])] [WITHCOORD] [WITHDIST] [WITHHASH]"},
+     "key [from(FROMMEMBER member|FROMLONLAT fromlonlat(longitude latitude))] by(circle(BYRADIUS "
+     "radius unit(M|KM|FT|MI))|box(BYBOX width height unit(M|KM|FT|MI))|polygon(BYPOLYGON "
+     "num-vertices:integer vertices(longitude latitude)...)) [order(ASC|DESC)] [count-block(COUNT "
+     "count [ANY])] [WITHCOORD] [WITHDIST] [WITHHASH]"},
     {"geosearchstore",
-     "destination source#1 from(FROMMEMBER member|FROMLONLAT fromlonlat(longitude latitude)) "
-     "by(circle(BYRADIUS radius unit(M|KM|FT|MI))|box(BYBOX width height unit(M|KM|FT|MI))) "
+     "destination source#1 [from(FROMMEMBER member|FROMLONLAT fromlonlat(longitude latitude))] "
+     "by(circle(BYRADIUS radius unit(M|KM|FT|MI))|box(BYBOX width height "
+     "unit(M|KM|FT|MI))|polygon(BYPOLYGON num-vertices:integer vertices(longitude latitude)...)) "
      "[order(ASC|DESC)] [count-block(COUNT count [ANY])] [STOREDIST]"},
     {"get", "key"},
     {"getbit", "key offset"},
@@ -139,35 +146,48 @@ constexpr CommandSyntax kSyntaxes[] = {
     {"hdel", "key field..."},
     {"hello", "[arguments(protover [AUTH auth(username password)] [SETNAME clientname])]"},
     {"hexists", "key field"},
-    {"hexpire", "key seconds [condition(NX|XX|GT|LT)] FIELDS (numfields field...)"},
-    {"hexpireat", "key unix-time-seconds [condition(NX|XX|GT|LT)] FIELDS (numfields field...)"},
-    {"hexpiretime", "key FIELDS (numfields field...)"},
+    {"hexpire", "key seconds [condition(NX|XX|GT|LT)] FIELDS fields(numfields field...)"},
+    {"hexpireat",
+     "key unix-time-seconds [condition(NX|XX|GT|LT)] FIELDS fields(numfields field...)"},
+    {"hexpiretime", "key FIELDS fields(numfields field...)"},
     {"hget", "key field"},
     {"hgetall", "key"},
+    {"hgetdel", "key FIELDS fields(numfields field...)"},
+    {"hgetex",
+     "key [expiration(EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT "
+     "unix-time-milliseconds|PERSIST)] FIELDS fields(numfields field...)"},
     {"hincrby", "key field increment"},
     {"hincrbyfloat", "key field increment:double"},
     {"hkeys", "key"},
     {"hlen", "key"},
     {"hmget", "key field..."},
     {"hmset", "key data(field value)..."},
-    {"hpersist", "key FIELDS (numfields field...)"},
-    {"hpexpire", "key milliseconds [condition(NX|XX|GT|LT)] FIELDS (numfields field...)"},
+    {"hpersist", "key FIELDS fields(numfields field...)"},
+    {"hpexpire", "key milliseconds [condition(NX|XX|GT|LT)] FIELDS fields(numfields field...)"},
     {"hpexpireat",
-     "key unix-time-milliseconds [condition(NX|XX|GT|LT)] FIELDS (numfields field...)"},
-    {"hpexpiretime", "key FIELDS (numfields field...)"},
-    {"hpttl", "key FIELDS (numfields field...)"},
+     "key unix-time-milliseconds [condition(NX|XX|GT|LT)] FIELDS fields(numfields field...)"},
+    {"hpexpiretime", "key FIELDS fields(numfields field...)"},
+    {"hpttl", "key FIELDS fields(numfields field...)"},
     {"hrandfield", "key [options(count [WITHVALUES])]"},
-    {"hscan", "key cursor [MATCH pattern] [COUNT count] [NOVALUES@7.4.0]"},
+    {"hscan", "key cursor [MATCH pattern] [COUNT count] [NOVALUES]"},
     {"hset", "key data(field value)..."},
+    {"hsetex",
+     "key [key-condition(NX|XX)] [condition(FNX|FXX)] [expiration(EX seconds|PX milliseconds|EXAT "
+     "unix-time-seconds|PXAT unix-time-milliseconds|KEEPTTL)] FIELDS fields(numfields data(field "
+     "value)...)"},
     {"hsetnx", "key field value"},
     {"hstrlen", "key field"},
-    {"httl", "key FIELDS (numfields field...)"},
+    {"httl", "key FIELDS fields(numfields field...)"},
     {"hvals", "key"},
     {"iflock", "name:key token:integer [call(command [arg...])]"},
     {"ifrev", "key revision:integer [call(command [arg...])]"},
     {"incr", "key"},
     {"incrby", "key increment"},
     {"incrbyfloat", "key increment:double"},
+    {"increx",
+     "key [increment(BYFLOAT float:double|BYINT integer:integer)] [SATURATE] [LBOUND lowerbound] "
+     "[UBOUND upperbound] [expiration(EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT "
+     "unix-time-milliseconds|PERSIST)] [ENX]"},
     {"info", "[section...]"},
     {"keys", "pattern"},
     {"latency|graph", "event"},
@@ -198,6 +218,9 @@ constexpr CommandSyntax kSyntaxes[] = {
     {"mget", "key..."},
     {"move", "key db"},
     {"mset", "data(key value)..."},
+    {"msetex",
+     "numkeys data(key value)... [condition(NX|XX)] [expiration(EX seconds|PX milliseconds|EXAT "
+     "unix-time-seconds|PXAT unix-time-milliseconds|KEEPTTL)]"},
     {"msetnx", "data(key value)..."},
     {"object|encoding", "key"},
     {"object|freq", "key"},
@@ -259,9 +282,10 @@ constexpr CommandSyntax kSyntaxes[] = {
     {"sentinel|sentinels", "master-name"},
     {"sentinel|slaves", "master-name"},
     {"set",
-     "key value [condition(NX|XX)@2.6.12] [GET@6.2.0] "
-     "[expiration(EX seconds@2.6.12|PX milliseconds@2.6.12|EXAT unix-time-seconds@6.2.0"
-     "|PXAT unix-time-milliseconds@6.2.0|KEEPTTL@6.0.0)]"},
+     "key value [condition(NX|XX|IFEQ ifeq-value@8.4.0|IFNE ifne-value@8.4.0|IFDEQ "
+     "ifdeq-digest:integer@8.4.0|IFDNE ifdne-digest:integer@8.4.0)@2.6.12] [GET@6.2.0] "
+     "[expiration(EX seconds@2.6.12|PX milliseconds@2.6.12|EXAT unix-time-seconds@6.2.0|PXAT "
+     "unix-time-milliseconds@6.2.0|KEEPTTL@6.0.0)]"},
     {"setbit", "key offset value:integer"},
     {"setex", "key seconds value"},
     {"setnx", "key value"},
@@ -303,38 +327,44 @@ constexpr CommandSyntax kSyntaxes[] = {
     {"waitaof", "numlocal numreplicas timeout:integer"},
     {"watch", "key..."},
     {"xack", "key group id..."},
+    {"xackdel", "key group [condition(KEEPREF|DELREF|ACKED)] IDS ids(numids:integer id...)"},
     {"xadd",
-     "key [NOMKSTREAM@6.2.0] [trim(strategy(MAXLEN|MINID@6.2.0) "
-     "[operator(=:equal|~:approximately)] threshold [LIMIT count@6.2.0])] "
-     "id-selector(*:auto-id|id) data(field value)..."},
+     "key [NOMKSTREAM@6.2.0] [condition(KEEPREF|DELREF|ACKED)] [idmp(IDMPAUTO pid|IDMP idmp(pid "
+     "iid))@8.6.0] [trim(strategy(MAXLEN|MINID@6.2.0) [operator(=:equal|~:approximately)] "
+     "threshold [LIMIT count@6.2.0])] id-selector(*:auto-id|id) data(field value)..."},
     {"xautoclaim", "key group consumer min-idle-time start:string [COUNT count] [JUSTID]"},
+    {"xcfgset", "key [IDMP-DURATION idmp-duration:integer] [IDMP-MAXSIZE idmp-maxsize:integer]"},
     {"xclaim",
      "key group consumer min-idle-time id... [IDLE ms] [TIME unix-time-milliseconds] [RETRYCOUNT "
      "count] [FORCE] [JUSTID] [LASTID lastid]"},
     {"xdel", "key id..."},
-    {"xgroup|create", "key group id-selector(id|$:new-id) [MKSTREAM] [ENTRIESREAD entries-read]"},
+    {"xdelex", "key [condition(KEEPREF|DELREF|ACKED)] IDS ids(numids:integer id...)"},
+    {"xgroup|create", "key group id-selector(id|$:new-id) [MKSTREAM] [ENTRIESREAD entriesread]"},
     {"xgroup|createconsumer", "key group consumer"},
     {"xgroup|delconsumer", "key group consumer"},
     {"xgroup|destroy", "key group"},
     {"xgroup|setid", "key group id-selector(id|$:new-id) [ENTRIESREAD entriesread]"},
+    {"xidmprecord", "key pid iid stream-id"},
     {"xinfo|consumers", "key group"},
     {"xinfo|groups", "key"},
     {"xinfo|stream", "key [full-block(FULL [COUNT count])]"},
     {"xlen", "key"},
+    {"xnack",
+     "key group mode(SILENT|FAIL|FATAL) IDS ids(numids:integer id...) [RETRYCOUNT count] [FORCE]"},
     {"xpending",
      "key group "
      "[filters([IDLE min-idle-time:integer@6.2.0] start:string end:string count [consumer])]"},
     {"xrange", "key start:string end:string [COUNT count]"},
     {"xread", "[COUNT count] [BLOCK milliseconds] STREAMS streams(key... id...)"},
     {"xreadgroup",
-     "GROUP group-block(group consumer) [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS "
-     "streams(key... id...)"},
+     "GROUP group-block(group consumer) [COUNT count] [BLOCK milliseconds] [CLAIM "
+     "min-idle-time:integer] [NOACK] STREAMS streams(key... id...)"},
     {"xrevrange", "key end:string start:string [COUNT count]"},
     {"xsetid",
      "key last-id [ENTRIESADDED entries-added@7.0.0] [MAXDELETEDID max-deleted-id@7.0.0]"},
     {"xtrim",
-     "key trim(strategy(MAXLEN|MINID@6.2.0) [operator(=:equal|~:approximately)] "
-     "threshold [LIMIT count@6.2.0])"},
+     "key trim(strategy(MAXLEN|MINID@6.2.0) [operator(=:equal|~:approximately)] threshold [LIMIT "
+     "count@6.2.0] [condition(KEEPREF|DELREF|ACKED)])"},
     {"zadd",
      "key [condition(NX|XX)@3.0.2] [comparison(GT|LT)@6.2.0] [CH:change@3.0.2] "
      "[INCR:increment@3.0.2] data(score member)..."},
@@ -344,10 +374,12 @@ constexpr CommandSyntax kSyntaxes[] = {
     {"zdiffstore", "destination numkeys key#1..."},
     {"zincrby", "key increment member"},
     {"zinter",
-     "numkeys key... [WEIGHTS weight...] [AGGREGATE aggregate(SUM|MIN|MAX)] [WITHSCORES]"},
+     "numkeys key... [WEIGHTS weight...] [AGGREGATE aggregate(SUM|MIN|MAX|COUNT@8.8.0)] "
+     "[WITHSCORES]"},
     {"zintercard", "numkeys key... [LIMIT limit]"},
     {"zinterstore",
-     "destination numkeys key#1... [WEIGHTS weight...] [AGGREGATE aggregate(SUM|MIN|MAX)]"},
+     "destination numkeys key#1... [WEIGHTS weight...] [AGGREGATE "
+     "aggregate(SUM|MIN|MAX|COUNT@8.8.0)]"},
     {"zlexcount", "key min max"},
     {"zmpop", "numkeys key... where(MIN|MAX) [COUNT count]"},
     {"zmscore", "key member..."},
@@ -369,12 +401,14 @@ constexpr CommandSyntax kSyntaxes[] = {
     {"zrevrangebylex", "key max min [LIMIT limit(offset count)]"},
     {"zrevrangebyscore", "key max:double min:double [WITHSCORES] [LIMIT limit(offset count)]"},
     {"zrevrank", "key member [WITHSCORE]"},
-    {"zscan", "key cursor [MATCH pattern] [COUNT count]"},
+    {"zscan", "key cursor [MATCH pattern] [COUNT count] [NOSCORES]"},
     {"zscore", "key member"},
     {"zunion",
-     "numkeys key... [WEIGHTS weight...] [AGGREGATE aggregate(SUM|MIN|MAX)] [WITHSCORES]"},
+     "numkeys key... [WEIGHTS weight...] [AGGREGATE aggregate(SUM|MIN|MAX|COUNT@8.8.0)] "
+     "[WITHSCORES]"},
     {"zunionstore",
-     "destination numkeys key#1... [WEIGHTS weight...] [AGGREGATE aggregate(SUM|MIN|MAX)]"},
+     "destination numkeys key#1... [WEIGHTS weight...] [AGGREGATE "
+     "aggregate(SUM|MIN|MAX|COUNT@8.8.0)]"},
 };
 static_assert(std::ranges::is_sorted(kSyntaxes, {}, &CommandSyntax::command));
 
@@ -387,7 +421,7 @@ constexpr TypeNames kTypes[] = {
     {"key",
      " key key1 key2 newkey source sourcekey src storedistkey storekey destination destkey dst "},
     {"integer",
-     " bit bits client-id count cursor db decrement destination-db end entries-added entries-read "
+     " bit bits client-id count cursor db decrement destination-db end entries-added "
      "entriesread frequency increment index index1 index2 len limit milliseconds min-match-len ms "
      "num-matches numfields numkeys numlocal numreplicas offset protover rank seconds slot start "
      "stop ttl version weight "},
