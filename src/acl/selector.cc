@@ -77,6 +77,10 @@ std::vector<KeyUse> KeysToCheck(const CommandSpec& spec, Args args) {
   return keys;
 }
 
+constexpr auto kReadsAnyKey = [](const auto& rule) {
+  return rule.pattern == "*" && (rule.access & kMayRead) != 0;
+};
+
 }  // namespace
 
 std::string NamedCommand::FullName() const {
@@ -314,7 +318,9 @@ Verdict Selector::Check(const NamedCommand& command, Args args) const {
   if (!AllowsCommand(command, args)) return {Denial::kCommand};
   if (!ArityFits(*command.spec, args)) return {};
   if (!all_keys_) {
-    // IMPORT writes keys that its arguments do not name.
+    // SYNC and IMPORT access keys that their arguments do not name.
+    if (command.spec->name == "sync" && std::ranges::none_of(keys_, kReadsAnyKey))
+      return {Denial::kCommand};
     if (command.container != nullptr && command.container->name == "import")
       return {Denial::kCommand};
     for (const KeyUse& key : KeysToCheck(*command.spec, args)) {
@@ -334,11 +340,7 @@ Verdict Selector::Check(const NamedCommand& command, Args args) const {
 }
 
 bool Selector::AllowsWithAnyKey(const NamedCommand& command, Args args) const {
-  const bool reads_all =
-      all_keys_ || std::any_of(keys_.begin(), keys_.end(), [](const KeyRule& rule) {
-        return rule.pattern == "*" && (rule.access & kMayRead) != 0;
-      });
-  return reads_all && Check(command, args).ok();
+  return (all_keys_ || std::ranges::any_of(keys_, kReadsAnyKey)) && Check(command, args).ok();
 }
 
 }  // namespace metastore::commands

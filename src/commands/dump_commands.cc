@@ -4,6 +4,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/notify.h"
 #include "rdb/rdb.h"
+#include "rdb/rdb_format.h"
 #include "types/core/keyspace.h"
 
 namespace metastore::commands {
@@ -66,12 +67,18 @@ Status Restore(WriteContext& ctx, Args args, resp::Writer& reply) {
   int64_t ttl;
   if (!ParseInt64(args[2], &ttl)) return Status(Code::kNotInteger);
   if (ttl < 0) return Error("ERR Invalid TTL value, must be >= 0");
-  if (!types::HasValidFooter(args[3])) {
+  const uint8_t machine_version = ctx.txn().machine_version();
+  if (!types::HasValidFooter(args[3], machine_version)) {
     return Error("ERR DUMP payload version or checksum are wrong");
   }
-  Result<types::DumpedValue> value = types::DumpedValue::Parse(args[3]);
+  Result<types::DumpedValue> value =
+      types::DumpedValue::Parse(args[3], types::kMaxRestoredBytes, machine_version);
   if (value.code() == Code::kStringTooLong) {
     return Error("ERR the value is too large to be restored: more than 1 GB with its elements");
+  }
+  if (value.code() == Code::kInvalidArgument) {
+    return Error("ERR key " + rdb::QuoteName(key) +
+                 " has an unsupported type: " + value.status().message());
   }
   if (!value.ok()) return Error("ERR Bad data format");
 
@@ -81,7 +88,7 @@ Status Restore(WriteContext& ctx, Args args, resp::Writer& reply) {
     const auto start = static_cast<uint64_t>(options.absolute ? 0 : ctx.wall_ms());
     deadline_ms = ctx.txn().ToExpiryClock(static_cast<int64_t>(start + static_cast<uint64_t>(ttl)));
   }
-  if (deadline_ms && *deadline_ms <= ctx.now_ms()) {
+  if (ctx.txn().Expired(deadline_ms)) {
     types::WritableKey old(ctx.txn(), ctx.db(), key);
     const bool existed = old.found() != nullptr;
     old.Delete();

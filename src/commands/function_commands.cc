@@ -1,4 +1,6 @@
 // FCALL and FUNCTION: libraries of functions, which are part of the state.
+#include "commands/function_commands.h"
+
 #include <algorithm>
 
 #include "base/glob.h"
@@ -143,7 +145,7 @@ Status FunctionRestore(WriteContext& ctx, Args args, resp::Writer& reply) {
     return errors::Custom(
         "ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.");
   }
-  if (!types::HasValidFooter(args[2])) {
+  if (!types::HasValidFooter(args[2], ctx.txn().machine_version())) {
     return errors::Custom("ERR DUMP payload version or checksum are wrong");
   }
   const Result<std::vector<std::string>> codes = types::ParseLibraries(args[2]);
@@ -252,6 +254,10 @@ constexpr CommandSpec kTable[] = {
 };
 
 }  // namespace
+
+Status ReplaceLibrary(engine::Txn& txn, Library library) {
+  return Add(txn, std::move(library), /*replaces=*/true, {});
+}
 
 std::span<const CommandSpec> FunctionCommands() { return kTable; }
 

@@ -1,9 +1,38 @@
 #include "engine/prefetched_records.h"
 
+#include <rocksdb/db.h>
+
 #include <algorithm>
 #include <utility>
 
+#include "engine/read_watch.h"
+#include "engine/rocks.h"
+
 namespace metastore::engine {
+namespace {
+
+constexpr size_t kMinKeysForGap = 64;
+constexpr uint64_t kMaxTombstonesInGap = 64;
+constinit const std::optional<std::string> kAbsentRecord;
+
+}  // namespace
+
+bool PrefetchedRecords::FindGap(const Database& database, rocksdb::ReadOptions options,
+                                std::string_view first, std::string_view last) {
+  const std::string end = std::string(last) + '\0';
+  const rocksdb::Slice bound(end);
+  options.iterate_upper_bound = &bound;
+  options.max_skippable_internal_keys = kMaxTombstonesInGap;
+  rocksdb::Status read_error;
+  const ReadWatch watch(&read_error);
+  const std::unique_ptr<rocksdb::Iterator> it(
+      database.db()->NewIterator(options, database.family(Family::kMeta)));
+  it->Seek(ToSlice(first));
+  if (it->Valid() || !it->status().ok() || !read_error.ok()) return false;
+  gap_begin_ = first;
+  gap_end_ = end;
+  return true;
+}
 
 void PrefetchedRecords::Read(const Database& database, const rocksdb::ReadOptions& options,
                              std::vector<std::string_view> keys) {
@@ -17,6 +46,12 @@ void PrefetchedRecords::Read(const Database& database, const rocksdb::ReadOption
     rows_.swap(next_);
   }
   if (keys.empty()) return;
+  // An import sends new keys in ascending order. One seek then shows that all of them are absent.
+  if (keys.size() >= kMinKeysForGap &&
+      std::ranges::adjacent_find(keys, std::greater_equal<>()) == keys.end() &&
+      FindGap(database, options, keys.front(), keys.back())) {
+    return;
+  }
   database.records().FindMissing(&keys);
   // One is found as fast without this.
   if (keys.size() < 2) return;
@@ -35,9 +70,11 @@ void PrefetchedRecords::Clear() {
   reading_.reset();
   rows_.clear();
   next_.clear();
+  gap_end_.clear();
 }
 
 const std::optional<std::string>* PrefetchedRecords::Find(std::string_view key) const {
+  if (!gap_end_.empty() && key >= gap_begin_ && key < gap_end_) return &kAbsentRecord;
   if (rows_.empty()) return nullptr;
   const auto row =
       std::lower_bound(rows_.begin(), rows_.end(), key,

@@ -28,6 +28,9 @@ class PrefetchedRecords {
   const std::optional<std::string>* Find(std::string_view key) const;
 
  private:
+  bool FindGap(const Database& database, rocksdb::ReadOptions options, std::string_view first,
+               std::string_view last);
+
   struct Row {
     std::string key;
     std::optional<std::string> value;
@@ -36,6 +39,9 @@ class PrefetchedRecords {
   std::vector<Row> rows_;  // in byte order
   std::vector<Row> next_;
   std::unique_ptr<MultiGet> reading_;  // of next_
+  // The database has no key in [gap_begin_, gap_end_).
+  std::string gap_begin_;
+  std::string gap_end_;
 };
 
 }  // namespace metastore::engine

@@ -2,10 +2,10 @@
 // keys or a part of a large one. commands/chunk_loading.h applies it.
 //
 //   chunk  := record*
-//   record := 0x00 code:bytes                                        a function library
+//   record := 0x00 code:bytes                                        a library; ends the chunk
 //           | 0x01 key value:bytes                                   a whole string
-//           | 0x02 key piece                                         fields as in TransferPiece
-//   key    := db:varint name:bytes expire_at_ms:varint               0: no expiry
+//           | 0x02 key piece:bytes                                   fields as in TransferPiece
+//   key    := db:u8 name:bytes expire_at_ms:varint                   0: no expiry
 #pragma once
 
 #include <cstddef>
@@ -25,7 +25,6 @@ inline constexpr size_t kChunkBytes = 128 << 10;
 // Apply refuses more. A constant of the state machine.
 inline constexpr size_t kMaxChunkRecords = 2048;
 
-void AppendLibraryRecord(std::string_view code, std::string* out);
 void AppendKeyRecord(const KeyHeader& key, const Piece& piece, std::string* out);
 
 // Gathers what a FileVisitor receives into chunks. Errors are those of `emit`.
@@ -36,12 +35,13 @@ class ChunkBuilder {
 
   Status AddPiece(const KeyHeader& key, const Piece& piece);
   Status AddLibrary(std::string_view code);
+  // Takes a result of AppendKeyRecord.
   Status AddRecord(std::string_view record);
   // Emits the rest, if there is any.
   Status Flush();
 
  private:
-  Status EndRecord(size_t start);
+  Status EndRecord();
 
   const Emit emit_;
   std::string chunk_;

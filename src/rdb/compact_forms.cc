@@ -4,267 +4,192 @@
 
 #include "base/check.h"
 #include "base/format.h"
-#include "base/memory_budget.h"
 #include "base/parse.h"
 
-namespace metastore::types {
+namespace metastore::rdb {
 namespace {
 
 constexpr unsigned char kEnd = 0xff;
 constexpr size_t kListpackHead = 6;
-constexpr size_t kZiplistHead = 10;
 constexpr uint16_t kUnknownCount = 65535;
 
-// Little-endian, the sign filled up.
-int64_t ReadInteger(const char* bytes, size_t width) {
-  uint64_t value = 0;
-  std::memcpy(&value, bytes, width);
-  const int unused = static_cast<int>(64 - 8 * width);
-  return unused == 64 ? 0 : static_cast<int64_t>(value << unused) >> unused;
-}
-
-uint64_t ReadLittle(std::string_view bytes, size_t at, size_t width) {
-  uint64_t value = 0;
-  std::memcpy(&value, bytes.data() + at, width);
-  return value;
-}
+// Bounds what is buffered of a stream.
+constexpr uint64_t kMaxElementBytes = 512 << 20;
 
 void AppendLittle(std::string* out, uint64_t value, size_t width) {
   out->append(reinterpret_cast<const char*>(&value), width);
 }
 
-// A cursor over bytes of any origin.
-class Bytes {
- public:
-  explicit Bytes(std::string_view bytes) : bytes_(bytes) {}
-
-  size_t at() const { return at_; }
-  size_t left() const { return bytes_.size() - at_; }
-  bool Byte(uint8_t* value) {
-    if (left() == 0) return false;
-    *value = static_cast<uint8_t>(bytes_[at_++]);
-    return true;
-  }
-  bool Take(size_t size, std::string_view* taken) {
-    if (size > left()) return false;
-    *taken = bytes_.substr(at_, size);
-    at_ += size;
-    return true;
-  }
-  bool Skip(size_t size) {
-    std::string_view skipped;
-    return Take(size, &skipped);
-  }
-  bool Little(size_t width, uint64_t* value) {
-    if (width > left()) return false;
-    *value = ReadLittle(bytes_, at_, width);
-    at_ += width;
-    return true;
-  }
-  bool Big(size_t width, uint64_t* value) {
-    if (width > left()) return false;
-    *value = 0;
-    for (; width > 0; --width) *value = *value << 8 | static_cast<unsigned char>(bytes_[at_++]);
-    return true;
-  }
-
- private:
-  const std::string_view bytes_;
-  size_t at_ = 0;
-};
-
-using Out = TakenElements;
-
-bool AddInteger(int64_t value, Out* out) {
-  out->owned.push_back(FormatInt64(value));
-  return out->Add(out->owned.back());
-}
-
-bool TakeIntegerOf(size_t width, Bytes* in, Out* out) {
-  std::string_view bytes;
-  if (!in->Take(width, &bytes)) return false;
-  return AddInteger(ReadInteger(bytes.data(), width), out);
-}
-
-bool TakeStringOf(uint64_t size, Bytes* in, Out* out) {
-  std::string_view bytes;
-  return in->Take(size, &bytes) && out->Add(bytes);
-}
-
-size_t BackLengthBytes(size_t length) {
+size_t BackLengthBytes(size_t length, BackLengths style) {
   if (length <= 127) return 1;
-  if (length < 16383) return 2;
-  if (length < 2097151) return 3;
-  return length < 268435455 ? 4 : 5;
+  if (style == BackLengths::kPadded) ++length;
+  if (length < 1 << 14) return 2;
+  if (length < 1 << 21) return 3;
+  return length < 1 << 28 ? 4 : 5;
 }
 
 // Seven bits a byte, the highest first; all but the first byte have the top bit.
-void AppendBackLength(size_t length, std::string* out) {
-  const size_t bytes = BackLengthBytes(length);
+void AppendBackLength(size_t length, BackLengths style, std::string* out) {
+  const size_t bytes = BackLengthBytes(length, style);
   for (size_t i = bytes; i-- > 0;) {
     const auto part = static_cast<unsigned char>(length >> (7 * i) & 127);
     out->push_back(static_cast<char>(i + 1 == bytes ? part : part | 128));
   }
 }
 
-bool TakeListpackEntry(uint8_t head, Bytes* in, Out* out) {
-  if ((head & 0x80) == 0) return AddInteger(head, out);
-  if ((head & 0xc0) == 0x80) return TakeStringOf(head & 0x3f, in, out);
-  uint8_t low;
-  uint64_t size;
-  if ((head & 0xe0) == 0xc0) {
-    if (!in->Byte(&low)) return false;
-    const int value = (head & 0x1f) << 8 | low;
-    return AddInteger(value >= 1 << 12 ? value - (1 << 13) : value, out);
-  }
-  if ((head & 0xf0) == 0xe0) {
-    if (!in->Byte(&low)) return false;
-    return TakeStringOf(static_cast<uint64_t>(head & 0x0f) << 8 | low, in, out);
-  }
-  switch (head) {
-    case 0xf0:
-      return in->Little(4, &size) && TakeStringOf(size, in, out);
-    case 0xf1:
-      return TakeIntegerOf(2, in, out);
-    case 0xf2:
-      return TakeIntegerOf(3, in, out);
-    case 0xf3:
-      return TakeIntegerOf(4, in, out);
-    case 0xf4:
-      return TakeIntegerOf(8, in, out);
-    default:
-      return false;
-  }
-}
-
-bool TakeZiplistEntry(uint8_t head, Bytes* in, Out* out) {
-  uint64_t size;
-  switch (head >> 6) {
-    case 0:
-      return TakeStringOf(head & 0x3f, in, out);
-    case 1:
-      return in->Big(1, &size) && TakeStringOf(uint64_t{head & 0x3fu} << 8 | size, in, out);
-    case 2:
-      return in->Big(4, &size) && TakeStringOf(size, in, out);
-    default:
-      break;
-  }
-  switch (head) {
-    case 0xc0:
-      return TakeIntegerOf(2, in, out);
-    case 0xd0:
-      return TakeIntegerOf(4, in, out);
-    case 0xe0:
-      return TakeIntegerOf(8, in, out);
-    case 0xf0:
-      return TakeIntegerOf(3, in, out);
-    case 0xfe:
-      return TakeIntegerOf(1, in, out);
-    default:
-      return head >= 0xf1 && head <= 0xfd && AddInteger(head - 0xf1, out);
-  }
-}
-
-bool TakeZipmapLength(Bytes* in, uint64_t* length) {
-  uint8_t first;
-  if (!in->Byte(&first) || first == kEnd) return false;
-  *length = first;
-  return first < 254 || in->Little(4, length);
-}
-
 }  // namespace
 
-bool TakenElements::Spend(uint64_t bytes) {
-  if (bytes_left < 0 || bytes > static_cast<uint64_t>(bytes_left)) {
-    bytes_left = -1;
-    return false;
+std::string_view FormName(Form form) {
+  constexpr std::string_view kNames[] = {"listpack", "ziplist", "zipmap", "intset"};
+  return kNames[static_cast<size_t>(form)];
+}
+
+CompactReader::CompactReader(Form form, Input* in, BackLengths accepted)
+    : form_(form), in_(*in), accepted_(accepted) {
+  stopped_ = !ReadHeader();
+  entry_offset_ = in_.offset();
+}
+
+bool CompactReader::ReadHeader() {
+  if (form_ == Form::kZipmap) return in_.Little(1, &announced_);
+  if (form_ == Form::kIntset) {
+    return in_.Little(4, &width_) && in_.Little(4, &announced_) &&
+           (width_ == 2 || width_ == 4 || width_ == 8) && in_.left() == width_ * announced_;
   }
-  MemoryBudget::Hold(bytes);
-  bytes_left -= static_cast<int64_t>(bytes);
+  uint64_t size = 0;
+  if (!in_.Little(4, &size) || size != in_.offset() + in_.left()) return false;
+  return (form_ == Form::kListpack || in_.Little(4, &tail_offset_)) && in_.Little(2, &announced_);
+}
+
+bool CompactReader::Next(std::string_view* element) {
+  if (stopped_) return false;
+  switch (form_) {
+    case Form::kListpack:
+      stopped_ = !NextOfListpack();
+      break;
+    case Form::kZiplist:
+      stopped_ = !NextOfZiplist();
+      break;
+    case Form::kZipmap:
+      stopped_ = !NextOfZipmap();
+      break;
+    case Form::kIntset:
+      stopped_ = !NextOfIntset();
+      break;
+  }
+  ++count_;
+  *element = element_;
+  return !stopped_;
+}
+
+bool CompactReader::End(bool valid) {
+  finished_ = valid && in_.left() == 0;
+  return false;
+}
+
+bool CompactReader::SetInteger(int64_t value) {
+  element_ = {digits_, FormatInt64(value, digits_)};
   return true;
 }
 
-bool ReadListpack(std::string_view bytes, TakenElements* out) {
-  if (bytes.size() < kListpackHead + 1) return false;
-  if (ReadLittle(bytes, 0, 4) != bytes.size()) return false;
-  const uint64_t announced = ReadLittle(bytes, 4, 2);
-  Bytes in(bytes);
-  in.Skip(kListpackHead);
-  uint64_t count = 0;
-  for (;; ++count) {
-    const size_t start = in.at();
-    uint8_t head;
-    if (!in.Byte(&head)) return false;
-    if (head == kEnd) break;
-    if (!TakeListpackEntry(head, &in, out)) return false;
-    std::string expected;
-    AppendBackLength(in.at() - start, &expected);
-    std::string_view back;
-    if (!in.Take(expected.size(), &back) || back != expected) return false;
-  }
-  return in.left() == 0 && (announced == kUnknownCount || announced == count);
+bool CompactReader::TakeInteger(size_t width) {
+  return in_.SignedLittle(width, &integer_) && SetInteger(integer_);
 }
 
-bool ReadZiplist(std::string_view bytes, TakenElements* out) {
-  if (bytes.size() < kZiplistHead + 1) return false;
-  if (ReadLittle(bytes, 0, 4) != bytes.size()) return false;
-  const uint64_t tail = ReadLittle(bytes, 4, 4);
-  const uint64_t announced = ReadLittle(bytes, 8, 2);
-  Bytes in(bytes);
-  in.Skip(kZiplistHead);
-  uint64_t count = 0;
-  size_t last = kZiplistHead;
-  uint64_t previous = 0;
-  for (;; ++count) {
-    const size_t start = in.at();
-    uint8_t head;
-    if (!in.Byte(&head)) return false;
-    if (head == kEnd) break;
-    uint64_t length = head;
-    if (head == 254 && !in.Little(4, &length)) return false;
-    if (length != previous) return false;
-    if (!in.Byte(&head) || head == kEnd || !TakeZiplistEntry(head, &in, out)) return false;
-    previous = in.at() - start;
-    last = start;
-  }
-  return in.left() == 0 && tail == last && (announced == kUnknownCount || announced == count);
+bool CompactReader::TakeString(uint64_t size) {
+  return (in_.in_memory() || size <= kMaxElementBytes) && in_.Take(size, &element_);
 }
 
-bool ReadZipmap(std::string_view bytes, TakenElements* out) {
-  Bytes in(bytes);
-  uint8_t announced;
-  if (!in.Byte(&announced) || bytes.size() < 2) return false;
-  uint64_t count = 0;
-  for (; in.left() > 1; ++count) {
-    uint64_t length;
-    uint8_t unused;
-    if (!TakeZipmapLength(&in, &length) || !TakeStringOf(length, &in, out)) return false;
-    if (!TakeZipmapLength(&in, &length) || !in.Byte(&unused)) return false;
-    if (!TakeStringOf(length, &in, out) || !in.Skip(unused)) return false;
-  }
-  uint8_t end;
-  return in.Byte(&end) && end == kEnd && (announced >= 254 || announced == count);
+bool CompactReader::TakeBackLength() {
+  std::string_view found;
+  if (!in_.Peek(1, &found)) return false;
+  std::string expected;
+  AppendBackLength(in_.offset() - entry_offset_, found[0] == 0 ? BackLengths::kPadded : accepted_,
+                   &expected);
+  return in_.Take(expected.size(), &found) && found == expected;
 }
 
-bool ReadIntset(std::string_view bytes, TakenElements* out) {
-  Bytes in(bytes);
-  uint64_t width, count;
-  if (!in.Little(4, &width) || !in.Little(4, &count)) return false;
-  if (width != 2 && width != 4 && width != 8) return false;
-  if (in.left() != width * count) return false;
-  int64_t previous = 0;
-  for (uint64_t i = 0; i < count; ++i) {
-    std::string_view number;
-    if (!in.Take(width, &number)) return false;
-    const int64_t value = ReadInteger(number.data(), width);
-    if (i > 0 && value <= previous) return false;
-    if (!AddInteger(value, out)) return false;
-    previous = value;
+bool CompactReader::NextOfListpack() {
+  if (count_ > 0 && !TakeBackLength()) return false;
+  entry_offset_ = in_.offset();
+  uint8_t head = 0, low = 0;
+  uint64_t size = 0;
+  if (!in_.Byte(&head)) return false;
+  if (head < 0x80) return SetInteger(head);
+  if (head < 0xc0) return TakeString(head & 0x3f);
+  if (head < 0xe0) {
+    if (!in_.Byte(&low)) return false;
+    const int value = (head & 0x1f) << 8 | low;
+    return SetInteger(value >= 1 << 12 ? value - (1 << 13) : value);
   }
-  return true;
+  if (head < 0xf0) return in_.Byte(&low) && TakeString(uint64_t{head & 0x0fu} << 8 | low);
+  switch (head) {
+    case 0xf0:
+      return in_.Little(4, &size) && TakeString(size);
+    case 0xf1:
+      return TakeInteger(2);
+    case 0xf2:
+      return TakeInteger(3);
+    case 0xf3:
+      return TakeInteger(4);
+    case 0xf4:
+      return TakeInteger(8);
+    default:
+      return End(head == kEnd && (announced_ == kUnknownCount || announced_ == count_));
+  }
 }
 
-ListpackWriter::ListpackWriter() : bytes_(kListpackHead, '\0') {}
+bool CompactReader::NextOfZiplist() {
+  const uint64_t offset = in_.offset();
+  uint8_t head = 0;
+  if (!in_.Byte(&head)) return false;
+  if (head == kEnd) {
+    return End(tail_offset_ == entry_offset_ &&
+               (announced_ == kUnknownCount || announced_ == count_));
+  }
+  uint64_t previous = head, size = 0;
+  if (head == 254 && !in_.Little(4, &previous)) return false;
+  if (previous != offset - entry_offset_ || !in_.Byte(&head)) return false;
+  entry_offset_ = offset;
+  if (head < 0x40) return TakeString(head);
+  if (head < 0x80) return in_.Big(1, &size) && TakeString(uint64_t{head & 0x3fu} << 8 | size);
+  if (head < 0xc0) return in_.Big(4, &size) && TakeString(size);
+  switch (head) {
+    case 0xc0:
+      return TakeInteger(2);
+    case 0xd0:
+      return TakeInteger(4);
+    case 0xe0:
+      return TakeInteger(8);
+    case 0xf0:
+      return TakeInteger(3);
+    case 0xfe:
+      return TakeInteger(1);
+    default:
+      return head >= 0xf1 && head <= 0xfd && SetInteger(head - 0xf1);
+  }
+}
+
+bool CompactReader::NextOfZipmap() {
+  const bool is_value = count_ % 2 == 1;
+  uint8_t head = 0;
+  if ((!is_value && !in_.Skip(unused_bytes_)) || !in_.Byte(&head)) return false;
+  if (head == kEnd || in_.left() == 0) {
+    return End(head == kEnd && !is_value && (announced_ >= 254 || announced_ == count_ / 2));
+  }
+  uint64_t size = head;
+  if (head == 254 && !in_.Little(4, &size)) return false;
+  return (!is_value || in_.Byte(&unused_bytes_)) && TakeString(size);
+}
+
+bool CompactReader::NextOfIntset() {
+  if (count_ == announced_) return End(true);
+  const int64_t previous = integer_;
+  return TakeInteger(width_) && (count_ == 0 || integer_ > previous);
+}
+
+ListpackWriter::ListpackWriter(BackLengths back_lengths)
+    : back_lengths_(back_lengths), bytes_(kListpackHead, '\0') {}
 
 void ListpackWriter::Append(std::string_view element) {
   int64_t value;
@@ -313,7 +238,7 @@ void ListpackWriter::AppendInteger(int64_t value) {
 }
 
 void ListpackWriter::EndEntry(size_t start) {
-  AppendBackLength(bytes_.size() - start, &bytes_);
+  AppendBackLength(bytes_.size() - start, back_lengths_, &bytes_);
   ++count_;
 }
 
@@ -346,4 +271,4 @@ std::string MakeIntset(const std::vector<int64_t>& numbers) {
   return bytes;
 }
 
-}  // namespace metastore::types
+}  // namespace metastore::rdb

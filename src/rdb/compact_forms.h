@@ -11,41 +11,66 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <string>
 #include <string_view>
 #include <vector>
 
-namespace metastore::types {
+#include "base/format.h"
+#include "rdb/input.h"
 
-// What is read of a payload. Few bytes may stand for many elements: each takes its part of what may
-// be taken in all.
-struct TakenElements {
-  std::vector<std::string_view> elements;
-  std::deque<std::string> owned;  // bytes of some of them
-  int64_t bytes_left = 0;         // below 0: there was more than that
+namespace metastore::rdb {
 
-  // False where too little is left; it stays so.
-  bool Spend(uint64_t bytes);
-  bool Add(std::string_view element) {
-    elements.push_back(element);
-    return Spend(kElementBytes + element.size());
-  }
-  static constexpr uint64_t kElementBytes = 64;
+enum class Form : uint8_t { kListpack, kZiplist, kZipmap, kIntset };
+std::string_view FormName(Form form);
+
+// For an entry of exactly 2^14 - 1, 2^21 - 1 or 2^28 - 1 bytes, Redis 7.0 pads the back length with
+// a leading zero, and Redis 8.8 and Valkey 9.1 do not.
+enum class BackLengths : uint8_t { kPadded, kShortest };
+inline constexpr size_t kMinAmbiguousElementBytes = 16378;
+
+// Iterates over the elements of one form, which must fill all of `in`. Padded back lengths are
+// always accepted.
+class CompactReader {
+ public:
+  CompactReader(Form form, Input* in, BackLengths accepted);
+
+  // False at the end, or at invalid bytes. Integers are returned as digits. The view is valid until
+  // the next call.
+  bool Next(std::string_view* element);
+  // Whether Next has reached the end of a valid form.
+  bool finished() const { return finished_; }
+
+ private:
+  bool ReadHeader();
+  bool NextOfListpack();
+  bool NextOfZiplist();
+  bool NextOfZipmap();
+  bool NextOfIntset();
+  bool TakeBackLength();
+  bool TakeString(uint64_t size);
+  bool TakeInteger(size_t width);
+  bool SetInteger(int64_t value);
+  bool End(bool valid);
+
+  const Form form_;
+  Input& in_;
+  const BackLengths accepted_;
+  bool stopped_ = false;
+  bool finished_ = false;
+  uint64_t announced_ = 0;
+  uint64_t count_ = 0;
+  uint64_t entry_offset_ = 0;  // of the last entry
+  uint64_t tail_offset_ = 0;   // ziplist
+  uint64_t width_ = 0;         // intset
+  uint8_t unused_bytes_ = 0;   // zipmap: after the last value
+  int64_t integer_ = 0;
+  char digits_[kMaxInt64Chars] = {};
+  std::string_view element_;
 };
-
-// Each adds to *out. Views are into the bytes that are read, or, of a number's digits, into what
-// `out` owns. False where the bytes are not exactly one such form, or too much; *out then holds
-// some of it.
-using ReadForm = bool (*)(std::string_view bytes, TakenElements* out);
-bool ReadListpack(std::string_view bytes, TakenElements* out);
-bool ReadZiplist(std::string_view bytes, TakenElements* out);
-bool ReadZipmap(std::string_view bytes, TakenElements* out);
-bool ReadIntset(std::string_view bytes, TakenElements* out);
 
 class ListpackWriter {
  public:
-  ListpackWriter();
+  explicit ListpackWriter(BackLengths back_lengths = BackLengths::kPadded);
   // As a number where the bytes are one in its usual form.
   void Append(std::string_view element);
   void AppendInteger(int64_t value);
@@ -59,6 +84,7 @@ class ListpackWriter {
  private:
   void EndEntry(size_t start);
 
+  const BackLengths back_lengths_;
   std::string bytes_;
   size_t count_ = 0;
 };
@@ -66,4 +92,4 @@ class ListpackWriter {
 // All of the numbers, which are ascending and different.
 std::string MakeIntset(const std::vector<int64_t>& numbers);
 
-}  // namespace metastore::types
+}  // namespace metastore::rdb

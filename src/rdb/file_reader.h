@@ -15,6 +15,9 @@ namespace metastore::rdb {
 
 struct Piece;
 
+// The approximate size at which a value is split.
+inline constexpr size_t kPieceBytes = 128 << 10;
+
 struct KeyHeader {
   int db = 0;
   std::string_view name;
@@ -45,6 +48,6 @@ bool StartsWithMagic(Input& in);
 
 // `in` must be at offset 0, and is left after the checksum, which is only verified there.
 // kCorruption names the offset, the key and the cause. Errors of the source are passed on.
-Status ReadFile(Input& in, FileVisitor& visitor);
+Status ReadFile(Input& in, FileVisitor& visitor, size_t piece_bytes = kPieceBytes);
 
 }  // namespace metastore::rdb

@@ -34,7 +34,7 @@ types::DataDigest Digest(const engine::View& view, std::string_view key) {
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   std::string payload(fuzz::Bytes(data, size));
-  const uint16_t version = 10;
+  const uint16_t version = payload.starts_with(22) ? 80 : 14;  // type 22 is Valkey's
   payload.append(reinterpret_cast<const char*>(&version), sizeof version);
   const uint64_t checksum = Crc64(payload);
   payload.append(reinterpret_cast<const char*>(&checksum), sizeof checksum);

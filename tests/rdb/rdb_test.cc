@@ -27,6 +27,7 @@
 namespace metastore::types {
 namespace {
 
+using rdb::ListpackWriter;
 using test::MemoryTxn;
 
 std::string FromHex(std::string_view hex) {
@@ -271,7 +272,11 @@ TEST_F(RdbTest, AValueReplacesWhateverIsThereAndMayHaveADeadline) {
 
 TEST_F(RdbTest, AFooterOfAnotherVersionOrSumIsRefused) {
   EXPECT_TRUE(HasValidFooter(Sealed("\x01", 12)));
-  EXPECT_FALSE(HasValidFooter(Sealed("\x01", 13)));
+  for (uint16_t version : {13, 14, 80}) {
+    EXPECT_TRUE(HasValidFooter(Sealed("\x01", version)));
+    EXPECT_FALSE(HasValidFooter(Sealed("\x01", version), engine::kPortableMath));
+  }
+  for (uint16_t version : {15, 79, 81}) EXPECT_FALSE(HasValidFooter(Sealed("\x01", version)));
   for (size_t size = 0; size < 10; ++size) EXPECT_FALSE(HasValidFooter(std::string(size, '\0')));
   std::string payload = Sealed(std::string("\0\1a", 3));
   ASSERT_TRUE(HasValidFooter(payload));
@@ -384,6 +389,15 @@ TEST_F(RdbTest, AWalkEndsWhereThePayloadWouldBeTooLong) {
       EXPECT_LT(view.Reads(), 1000u) << key;
     }
   }
+}
+
+TEST_F(RdbTest, AListNearTheLimitIsDumpedWholeOrNotAtAll) {
+  Result<WritableList> list = WritableList::Open(txn_, 0, "k");
+  const std::string element(600, 'x');
+  list->PushBack(element);
+  list->PushBack("last");
+  list->Save();
+  EXPECT_EQ(*DumpValue(txn_, 0, "k", *Find(txn_, 0, "k"), {}, 1000), Dump("k"));
 }
 
 // XADD 5-0, XADD 6-0, XDEL 6-0, XSETID 5-0.

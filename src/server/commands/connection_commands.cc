@@ -159,6 +159,7 @@ Status Reset(LocalContext& ctx, Args, Writer& reply) {
   session.no_evict = false;
   session.no_touch = false;
   session.readonly = false;
+  session.sync = {};
   session.transaction.reset();
   ctx.clients().SetName(&session, "");
   reply.set_protocol(2);

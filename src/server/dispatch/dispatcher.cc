@@ -13,6 +13,7 @@
 #include "resp/value.h"
 #include "resp/writer.h"
 #include "server/dispatch/guards.h"
+#include "server/dispatch/sync_arguments.h"
 
 namespace metastore::server {
 namespace {
@@ -207,6 +208,9 @@ bool Dispatcher::Dispatch(Session* session, Args args) {
     if (const std::optional<int64_t> timeout_ms = commands::TimeoutMs(*blocking, args)) {
       return TakeBlocking(session, command, *blocking, *timeout_ms, args);
     }
+  }
+  if ((flags & commands::kAdmin) != 0 && command->full_name == "sync") [[unlikely]] {
+    return TakeRead(session, command, SyncArguments(session->sync));
   }
   return write ? TakeWrite(session, command, args) : TakeRead(session, command, args);
 }

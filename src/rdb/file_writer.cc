@@ -1,0 +1,88 @@
+#include "rdb/file_writer.h"
+
+#include <algorithm>
+#include <string>
+
+#include "base/memory_budget.h"
+#include "rdb/rdb_format.h"
+#include "rdb/value_writer.h"
+#include "types/core/keyspace_rows.h"
+#include "types/script_store.h"
+
+namespace metastore::rdb {
+namespace {
+
+using VisitKey = std::function<bool(types::KeyPlace place, const types::Record& record)>;
+
+// An iterator keeps compacted files on disk, so it is replaced after this many keys.
+constexpr int kKeysPerIterator = 1 << 14;
+
+// False if `visit` or the output has stopped the walk.
+bool ForEachKey(const engine::View& view, int db, Output& out, const VisitKey& visit) {
+  const uint8_t prefix = types::PrefixOf(view, db);
+  for (std::string from = types::PrefixBytes(prefix);;) {
+    const auto it = view.NewIterator(engine::Family::kMeta, from, types::PrefixRangeEnd(prefix));
+    it->Seek(from);
+    for (int i = 0; i < kKeysPerIterator && it->Valid(); ++i, it->Next()) {
+      const MemoryBudget::Temporaries temporaries;
+      const types::Record record{std::string(it->value())};
+      if (!out.Step()) return false;
+      if (view.Expired(record.header().deadline_ms)) continue;
+      if (!visit({db, types::UserKeyOf(it->key())}, record)) return false;
+    }
+    if (!it->Valid()) return true;
+    from = it->key();
+  }
+}
+
+Result<uint16_t> ChooseVersion(const engine::View& view, const FileOptions& options, Output& out) {
+  uint16_t version = std::max(options.version, kUsualVersion);
+  if (options.functions_only || (options.version != 0 && options.allow_loss)) return version;
+  Status holds;
+  const auto check = [&](types::KeyPlace place, const types::Record& record) {
+    const uint16_t needed = VersionNeeded(view, place, record.header());
+    if (options.version == 0) version = std::max(version, needed);
+    holds = CheckVersionHolds(version, needed, place);
+    return holds.ok() && version != kReleasedEntriesVersion;
+  };
+  for (int db = 0; db < engine::kDatabases; ++db) {
+    if (!ForEachKey(view, db, out, check)) break;
+  }
+  RETURN_IF_ERROR(holds);
+  return version;
+}
+
+}  // namespace
+
+Status WriteFile(const engine::View& view, const FileOptions& options, const Sink& sink) {
+  Output out(sink);
+  const Result<uint16_t> version = ChooseVersion(view, options, out);
+  if (!version.ok()) return version.status();
+  CHECK(IsWritableVersion(*version));
+  out.Raw(*version == kValkey9Version ? "VALKEY0" : "REDIS00");
+  out.Raw(std::to_string(*version));
+  out.Byte(kRdbAuxiliary);
+  out.String("ctime");
+  out.String(std::to_string(view.wall_ms() / 1000));
+  for (const types::Library& library : types::AllLibraries(view)) {
+    out.Byte(kRdbLibrary);
+    out.Bytes(library.code);
+    if (!out.Continue()) break;
+  }
+  const auto write = [&](types::KeyPlace place, const types::Record& record) {
+    return WriteValue(view, place, record, types::kDefaultEncodingLimits, *version, out);
+  };
+  for (int db = 0; db < engine::kDatabases && !options.functions_only; ++db) {
+    const engine::KeyCounts counts = types::DatabaseCounts(view, db);
+    if (counts.keys == 0) continue;
+    out.Byte(kRdbSelect);
+    out.Length(static_cast<uint64_t>(db));
+    out.Byte(kRdbDatabaseSizes);
+    out.Length(static_cast<uint64_t>(counts.keys));
+    out.Length(static_cast<uint64_t>(counts.expiring));
+    if (!ForEachKey(view, db, out, write)) break;
+  }
+  return out.FinishFile();
+}
+
+}  // namespace metastore::rdb

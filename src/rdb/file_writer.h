@@ -1,0 +1,23 @@
+// Writes the keys and function libraries of a View as an RDB file.
+#pragma once
+
+#include <cstdint>
+
+#include "base/status.h"
+#include "engine/core/view.h"
+#include "rdb/output.h"
+
+namespace metastore::rdb {
+
+struct FileOptions {
+  uint16_t version = 0;  // 0: the oldest that holds all data
+  // Whether to leave out what the version cannot hold (value_writer.h).
+  bool allow_loss = false;
+  bool functions_only = false;
+};
+
+// kInvalidArgument, before the first byte, if the version cannot hold a key. Other errors are the
+// sink's.
+Status WriteFile(const engine::View& view, const FileOptions& options, const Sink& sink);
+
+}  // namespace metastore::rdb
