@@ -64,8 +64,10 @@ void PrintOptions() {
     }
     std::cout << "| `" << option.name << "` | `" << OrQuotes(option.default_value) << "` | "
               << Values(option) << " | "
-              << (option.change == OptionChange::kAtRunTime ? "yes" : "no") << " | "
-              << Cell(option.why);
+              << (option.change == OptionChange::kClusterWide ? "cluster-wide"
+                  : option.change == OptionChange::kAtRunTime ? "yes"
+                                                              : "no")
+              << " | " << Cell(option.why);
     if (!option.alias.empty()) std::cout << " Alias: `" << option.alias << "`.";
     std::cout << " |\n";
   }

@@ -17,7 +17,11 @@
 #include "commands/core/integers.h"
 #include "commands/core/notify.h"
 #include "commands/core/scan_options.h"
+#include "engine/core/cluster_settings.h"
+#include "evict/policy.h"
+#include "types/core/key_uses.h"
 #include "types/core/keyspace.h"
+#include "types/core/keyspace_rows.h"
 #include "types/inspect.h"
 #include "types/string.h"
 
@@ -48,6 +52,13 @@ Status Del(WriteContext& ctx, Args args, resp::Writer& reply) {
 
 // EXISTS and TOUCH: a key that is named twice counts twice. Nothing is kept about when a key was
 // used last, so there is nothing to touch.
+Status Touch(ReadContext& ctx, Args args, resp::Writer& reply) {
+  reply.Integer(std::count_if(args.begin() + 1, args.end(), [&](std::string_view key) {
+    return types::Find(ctx.view(), ctx.db(), key).has_value();
+  }));
+  return Status::Ok();
+}
+
 Status Exists(ReadContext& ctx, Args args, resp::Writer& reply) {
   reply.Integer(std::count_if(args.begin() + 1, args.end(), [&](std::string_view key) {
     return types::Exists(ctx.view(), ctx.db(), key);
@@ -56,7 +67,7 @@ Status Exists(ReadContext& ctx, Args args, resp::Writer& reply) {
 }
 
 Status Type(ReadContext& ctx, Args args, resp::Writer& reply) {
-  std::optional<Record> record = types::Find(ctx.view(), ctx.db(), args[1]);
+  std::optional<Record> record = types::Peek(ctx.view(), ctx.db(), args[1]);
   reply.SimpleString(record ? types::TypeName(record->header().type) : "none");
   return Status::Ok();
 }
@@ -207,7 +218,7 @@ Status Persist(WriteContext& ctx, Args args, resp::Writer& reply) {
 }
 
 Status ShowExpiry(ReadContext& ctx, Args args, ExpireUnit unit, resp::Writer& reply) {
-  std::optional<Record> record = types::Find(ctx.view(), ctx.db(), args[1]);
+  std::optional<Record> record = types::Peek(ctx.view(), ctx.db(), args[1]);
   if (!record || !record->header().deadline_ms) {
     reply.Integer(record ? -1 : -2);
     return Status::Ok();
@@ -319,30 +330,45 @@ Status SwapDb(WriteContext& ctx, Args args, resp::Writer& reply) {
 }
 
 Status ObjectEncoding(ReadContext& ctx, Args args, resp::Writer& reply) {
-  std::optional<Record> record = types::Find(ctx.view(), ctx.db(), args[2]);
+  std::optional<Record> record = types::Peek(ctx.view(), ctx.db(), args[2]);
   record ? reply.Bulk(types::EncodingName(*record, ctx.encoding_limits())) : reply.Null();
   return Status::Ok();
 }
 
-Status ObjectFreq(ReadContext& ctx, Args args, resp::Writer& reply) {
-  if (!types::Exists(ctx.view(), ctx.db(), args[2])) {
+Status ObjectUsage(ReadContext& ctx, std::string_view key, bool frequency, resp::Writer& reply) {
+  if (!types::Exists(ctx.view(), ctx.db(), key)) {
     reply.Null();
     return Status::Ok();
   }
-  return errors::Custom(
-      "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note "
-      "that when switching between policies at runtime LRU and LFU data will take some time to "
-      "adjust.");
-}
-
-// Reads leave no trace, so every key counts as just used.
-Status ObjectIdleTime(ReadContext& ctx, Args args, resp::Writer& reply) {
-  types::Exists(ctx.view(), ctx.db(), args[2]) ? reply.Integer(0) : reply.Null();
+  const bool lfu =
+      ctx.Has(engine::kCurrentRedis) &&
+      evict::Policy::Named(engine::ReadClusterSettings(ctx.view()).maxmemory_policy).order ==
+          evict::Policy::kLfu;
+  if (lfu != frequency) {
+    return errors::Custom(
+        std::string("ERR An LFU maxmemory policy is ") +
+        (lfu ? "selected, idle time" : "not selected, access frequency") +
+        " not tracked. Please note that when switching between policies at runtime LRU and LFU "
+        "data will take some time to adjust.");
+  }
+  // Usage differs between nodes, and a script must compute the same on all of them.
+  const std::string meta_key = types::MetaKey(types::PrefixOf(ctx.view(), ctx.db()), key);
+  const types::Usage usage =
+      ctx.in_script() ? types::Usage() : types::UseRecorder::UsageOf(meta_key);
+  reply.Integer(frequency ? usage.frequency : usage.certain_idle_ms / 1000);
   return Status::Ok();
 }
 
+Status ObjectFreq(ReadContext& ctx, Args args, resp::Writer& reply) {
+  return ObjectUsage(ctx, args[2], /*frequency=*/true, reply);
+}
+
+Status ObjectIdleTime(ReadContext& ctx, Args args, resp::Writer& reply) {
+  return ObjectUsage(ctx, args[2], /*frequency=*/false, reply);
+}
+
 Status ObjectRefCount(ReadContext& ctx, Args args, resp::Writer& reply) {
-  std::optional<Record> record = types::Find(ctx.view(), ctx.db(), args[2]);
+  std::optional<Record> record = types::Peek(ctx.view(), ctx.db(), args[2]);
   if (!record) {
     reply.Null();
   } else if (record->header().type == types::Type::kString) {
@@ -414,11 +440,11 @@ constexpr CommandSpec kObjectSubcommands[] = {
     KeyRow("encoding", 3, kReadonly, ObjectEncoding, kObjectKey, "2.2.3", "O(1)",
            "Returns the encoding that Redis would use for the value."),
     KeyRow("freq", 3, kReadonly, ObjectFreq, kObjectKey, "4.0.0", "O(1)",
-           "Is an error: how often a key is used is not counted."),
+           "Returns a key's logarithmic access counter, under an LFU policy."),
     Row("help", 2, kLoading | kStale, kAclKeyspace, ObjectHelp, "generic", "6.2.0", "O(1)",
         "Lists the subcommands."),
     KeyRow("idletime", 3, kReadonly, ObjectIdleTime, kObjectKey, "2.2.3", "O(1)",
-           "Returns 0: when a key was used last is not kept."),
+           "Returns the seconds since a key was last used on any node."),
     KeyRow("refcount", 3, kReadonly, ObjectRefCount, kObjectKey, "2.2.3", "O(1)",
            "Returns the reference count that Redis would show.")};
 
@@ -429,8 +455,8 @@ constexpr CommandSpec kTable[] = {
            "The same as DEL, which never waits for the size of a value here."),
     KeyRow("exists", -2, kReadonly | kFast, Exists, {kAll, KeyAccess::kRO, 0}, "1.0.0", kPerKey,
            "Counts how many of the keys named exist."),
-    KeyRow("touch", -2, kReadonly | kFast, Exists, {kAll, KeyAccess::kRO, 0}, "3.2.1", kPerKey,
-           "Counts how many of the keys named exist; no time of access is kept."),
+    KeyRow("touch", -2, kReadonly | kFast, Touch, {kAll, KeyAccess::kRO, 0}, "3.2.1", kPerKey,
+           "Marks keys as used, and returns how many exist."),
     KeyRow("type", 2, kReadonly | kFast, Type, {kFirst, KeyAccess::kRO, 0}, "1.0.0", "O(1)",
            "Names the type of a key's value."),
     KeyRow("expire", -3, kWrite | kFast, Expire, {kFirst, KeyAccess::kRW, kKeyUpdate}, "1.0.0",

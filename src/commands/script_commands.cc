@@ -39,6 +39,15 @@ Status ScriptExists(ReadContext& ctx, Args args, resp::Writer& reply) {
   return Status::Ok();
 }
 
+Status ScriptShow(ReadContext& ctx, Args args, resp::Writer& reply) {
+  const std::optional<types::ScriptId> id = types::ParseScriptId(args[2]);
+  const std::optional<std::string> source =
+      id ? types::ScriptSource(ctx.view(), *id) : std::nullopt;
+  if (!source) return errors::Custom("NOSCRIPT No matching script.");
+  reply.Bulk(*source);
+  return Status::Ok();
+}
+
 Status ScriptFlush(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (!IsFlushMode(args)) {
     return errors::Custom("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
@@ -53,7 +62,13 @@ Status ScriptKill(ReadContext&, Args, resp::Writer&) {
   return errors::Custom("NOTBUSY No scripts in execution right now.");
 }
 
-Status ScriptDebug(ReadContext&, Args args, resp::Writer& reply) {
+template <class Context>
+Status ScriptDebug(Context&, Args args, resp::Writer& reply) {
+  if (args.size() > 4) return errors::WrongArity("script|debug");
+  if (args.size() == 4 && !EqualsIgnoreCase(args[3], "lua")) {
+    return errors::Custom("ERR No scripting engine found with name '" + std::string(args[3]) +
+                          "' to enable debug");
+  }
   if (EqualsIgnoreCase(args[2], "NO")) {
     reply.Ok();
     return Status::Ok();
@@ -67,7 +82,7 @@ Status ScriptDebug(ReadContext&, Args args, resp::Writer& reply) {
 Status ScriptHelp(server::LocalContext&, Args, resp::Writer& reply) {
   WriteHelp("SCRIPT",
             {
-                "DEBUG (YES|SYNC|NO)",
+                "DEBUG (YES|SYNC|NO) [<engine>]",
                 "    There is no debugger: only NO is taken.",
                 "EXISTS <sha1> [<sha1> ...]",
                 "    Returns which of the scripts are known, on every node.",
@@ -77,13 +92,24 @@ Status ScriptHelp(server::LocalContext&, Args, resp::Writer& reply) {
                 "    Scripts end by their limits: script-steps and script-memory.",
                 "LOAD <script>",
                 "    Makes a script known without running it.",
+                "SHOW <sha1>",
+                "    Returns the source of a script.",
             },
             reply);
   return Status::Ok();
 }
 
+// Older members reject the engine argument in the log, so that form is answered locally.
+constexpr Handler DebugHandler() {
+  Handler handler;
+  handler.read = ScriptDebug<ReadContext>;
+  handler.local = ScriptDebug<server::LocalContext>;
+  handler.is_read = [](Args args) { return args.size() == 3; };
+  return handler;
+}
+
 constexpr CommandSpec kSubcommands[] = {
-    ScriptRow("debug", 3, kNoscript, ScriptDebug, "3.2.0", "O(1)", "There is no debugger."),
+    ScriptRow("debug", -3, kNoscript, DebugHandler(), "3.2.0", "O(1)", "There is no debugger."),
     ScriptRow("exists", -3, kNoscript, ScriptExists, "2.6.0", "O(N) in the scripts asked for.",
               "Returns which scripts are known."),
     ScriptRow("flush", -2, kNoscript, ScriptFlush, "2.6.0", "O(N) in the scripts known.",
@@ -93,6 +119,9 @@ constexpr CommandSpec kSubcommands[] = {
               "Scripts end by their limits."),
     ScriptRow("load", 3, kNoscript | kStale, ScriptLoad, "2.6.0", "O(N) in the script's length.",
               "Makes a script known without running it."),
+    Since(engine::kCurrentRedis,
+          ScriptRow("show", 3, kNoscript | kStale, ScriptShow, "8.0.0",
+                    "O(N) in the script's length.", "Returns the source of a script.")),
 };
 
 constexpr std::string_view kDepends = "Depends on the script.";

@@ -24,7 +24,7 @@ Status SetOne(std::string_view name, std::string_view text, Settings* settings) 
   }
   // Tools say what they need; where it is so already, they may go on.
   if (fixed != nullptr && text == fixed->value) return Status::Ok();
-  if (fixed != nullptr || option->change != OptionChange::kAtRunTime) {
+  if (fixed != nullptr || option->change == OptionChange::kAtStart) {
     return SetError(name, "can't set immutable config");
   }
   const Status status = SetValue(*option, text, settings);
@@ -165,8 +165,9 @@ Status Config::Set(std::span<const std::pair<std::string_view, std::string_view>
   return Status::Ok();
 }
 
-Status Config::Rewrite() {
+Status Config::Rewrite(const engine::ClusterSettings* shared) {
   MutexLock lock(mutex_);
+  if (shared != nullptr) written_ = WithClusterSettings(written_, *shared);
   if (file_.empty()) return {Code::kReply, "ERR The server is running without a config file"};
   RewriteTarget target{file_, loaded_->dialect};
   if (!written_.id_is_set) target.skipped.insert(FindOption("id"));

@@ -61,7 +61,8 @@ class Config {
              const std::function<Status(const Settings& before, const Settings& now)>& publish);
 
   // CONFIG REWRITE: the present values into the file. The error is Redis's line.
-  Status Rewrite();
+  // `shared` has the cluster-wide ones, which this class does not follow.
+  Status Rewrite(const engine::ClusterSettings* shared = nullptr);
 
   // "": started without a file. Absolute otherwise.
   const std::string& file() const { return file_; }

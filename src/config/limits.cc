@@ -35,6 +35,13 @@ Limits LimitsOf(const Settings& settings) {
   limits.tracking_table_max_keys = static_cast<uint64_t>(settings.tracking_table_max_keys);
   limits.slow_ns = settings.slow_us < 0 ? INT64_MAX : settings.slow_us * 1000;
   limits.slow_log_length = static_cast<size_t>(settings.slow_log_length);
+  const auto threshold = [](int64_t bytes) { return bytes < 0 ? INT64_MAX : bytes; };
+  limits.large_request_bytes = threshold(settings.large_request_bytes);
+  limits.large_request_log_length = static_cast<size_t>(settings.large_request_log_length);
+  limits.large_reply_bytes = threshold(settings.large_reply_bytes);
+  limits.large_reply_log_length = static_cast<size_t>(settings.large_reply_log_length);
+  limits.slot_stats = settings.slot_stats && settings.cluster_enabled;
+  limits.usage_table_bytes = static_cast<size_t>(settings.usage_table_bytes);
   limits.latency_threshold_ms = settings.latency_threshold_ms;
   limits.notify_classes = static_cast<uint32_t>(settings.notify_classes);
   limits.output_memory_bytes = static_cast<uint64_t>(settings.output_memory_bytes);

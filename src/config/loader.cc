@@ -144,6 +144,7 @@ void Loader::ReadVariables(const Environment& environment) {
     if (!set.ok()) AddError(value.variable, set.message());
     places_[value.option->name] = value.variable;
     loaded_.from_environment.insert(value.option);
+    loaded_.given[value.option] = false;
   }
   if (environment.unknown.empty()) return;
   Warn("", "ignoring variables that name no option: " + Joined(environment.unknown));
@@ -189,6 +190,7 @@ Status Loader::TakeOption(const OptionSpec& option, const Directive& directive,
   if (is_redis && name == "dir") dir_ = value;
   places_[option.name] = place;
   loaded_.from_environment.erase(&option);
+  loaded_.given[&option] = in_file();
   return Status::Ok();
 }
 

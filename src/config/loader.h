@@ -36,6 +36,8 @@ struct Loaded {
   Settings settings;  // before Complete
   UserLines users;
   std::set<const OptionSpec*> from_environment;
+  // The options that were set, and whether a file has the last word on them.
+  std::map<const OptionSpec*, bool> given;
   std::vector<std::string> warnings;
 };
 

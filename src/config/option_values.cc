@@ -88,6 +88,9 @@ bool ParseSize(std::string_view text, uint64_t* bytes) {
 Result<int64_t> ParseInteger(std::string_view text, std::string_view unit) {
   int64_t number = 0;
   if (ParseInt64(text, &number)) return number;
+  if (uint64_t bytes = 0; unit == "bytes" && ParseSize(text, &bytes) && bytes <= INT64_MAX) {
+    return static_cast<int64_t>(bytes);
+  }
   const uint64_t unit_us = FactorOf(kMicrosecondUnits, unit);
   uint64_t us = 0;
   if (unit_us == 0 || !ParseQuantity(text, kMicrosecondUnits, &us)) {
@@ -233,6 +236,10 @@ bool ParseBool(std::string_view text, bool* value) {
 
 Status SetValue(const OptionSpec& option, std::string_view text, Settings* settings) {
   text = Canonical(option, text);
+  if (option.change == OptionChange::kClusterWide &&
+      text.size() > engine::kMaxClusterSettingBytes) {
+    return Bad(fmt::format("argument must not exceed {} bytes", engine::kMaxClusterSettingBytes));
+  }
   switch (option.type) {
     case kInteger: {
       const Result<int64_t> number = ParseInteger(text, option.allowed.unit);

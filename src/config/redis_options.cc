@@ -15,8 +15,6 @@ using enum Treatment::Kind;
 constexpr std::pair<std::string_view, std::string_view> kOtherNames[] = {
     {"cluster-announce-client-port", "cluster-announce-port"},
     {"cluster-announce-client-tls-port", "cluster-announce-tls-port"},
-    {"commandlog-execution-slower-than", "slowlog-log-slower-than"},
-    {"commandlog-slow-execution-max-len", "slowlog-max-len"},
     {"slave-announce-ip", "cluster-announce-ip"},
     {"slave-announce-port", "cluster-announce-port"},
 };
@@ -51,12 +49,6 @@ constexpr Rule kRules[] = {
      "",
      {kRefuse,
       "unixsocketperm would apply to another group; remove it and run the node in that group"}},
-    {"maxmemory",
-     "0|0[bkmg]*",
-     {kWarn, "data is stored on disk; size the memory with record-cache and block-cache"}},
-    {"maxmemory-policy",
-     "noeviction",
-     {kWarn, "keys are never evicted; give them a TTL, or they accumulate on disk"}},
     {"databases", "[1-9]|1[0-6]", {kWarn, "there are 16 databases; use the numbers 0 to 15"}},
     {"acl-pubsub-default",
      "resetchannels",
@@ -81,20 +73,20 @@ constexpr std::string_view kIrrelevant[] = {
     // Raft replaces Redis's replication and the cluster bus.
     "repl-[^t]*|primaryauth|primaryuser|dual-channel-replication-enabled",
     "replica-announced|replica-full-sync-buffer-limit|replica-ignore-*|slave-ignore-*|*-lazy-flush",
-    "propagation-error-behavior|import-mode|availability-zone|slot-migration-*|cluster-slot-*",
+    "propagation-error-behavior|availability-zone|slot-migration-*|cluster-slot-*",
     "cluster-allow-*|cluster-announce-bus-port|cluster-announce-human-nodename|cluster-config-*",
     "cluster-blacklist-ttl|cluster-compatibility-sample-ratio|cluster-databases|cluster-link-*",
     "cluster-manual-failover-timeout|cluster-migration-barrier|cluster-node-timeout|cluster-port",
     "cluster-preferred-endpoint-type|cluster-replica-*|cluster-slave-*",
     // Data is not kept in Redis's memory structures.
     "active-defrag-*|active-expire-effort|activerehashing|array-*|disable-thp|dynamic-hz|hash-seed",
-    "jemalloc-bg-thread|key-memory-histograms|lazyfree-*|lfu-*|list-max-ziplist-*|stream-idmp-*",
-    "maxmemory-eviction-tenacity|maxmemory-samples|vset-*|bf-*|cf-*|search-*|ts-*",
+    "jemalloc-bg-thread|key-memory-histograms|lazyfree-*|list-max-ziplist-*|stream-idmp-*",
+    "maxmemory-eviction-tenacity|vset-*|bf-*|cf-*|search-*|ts-*",
     // The process and its log.
     "always-show-logo|crash-*|*cpulist|enable-module-command|enable-protected-configs|syslog-*",
     "extended-redis-compatibility|hide-user-data-from-log|ignore-warnings|locale-collate",
     "log-timestamp-format|oom-score-adj*|proc-title-template|set-proc-title|shutdown-*|supervised",
-    "commandlog-large-*|commandlog-*-larger-than|slowlog-entry-*",
+    "slowlog-entry-*",
     "lua-enable-*|lua-replicate-commands",
     // Network tuning.
     "bind-source-addr|events-per-io-thread|io-threads-do-reads|lookahead|max-new-*-per-cycle|mptcp",
@@ -140,12 +132,15 @@ bool IsRelativeToDir(const OptionSpec& option) {
 
 std::string NearestValue(const OptionSpec& option, const std::string& value) {
   if (option.name == "log-format" && MatchesAny("legacy|logfmt", value)) return "text";
+  // Redis also takes a list of the statistics to collect.
+  if (option.name == "cluster-slot-stats-enabled" && MatchesAny("cpu*|net*|mem*", value))
+    return "yes";
   uint64_t number = 0;
   if (option.name == "maxmemory-clients" && value.ends_with('%') &&
       ParseUint64(value.substr(0, value.size() - 1), &number) && number <= 100) {
     return std::to_string(MemoryLimit() / 100 * number);
   }
-  if (MatchesAny("io-threads|maxclients|proto-max-bulk-len|tcp-backlog|*log-max-len",
+  if (MatchesAny("io-threads|maxclients|proto-max-bulk-len|tcp-backlog|*log*-max-len",
                  option.name) &&
       ParseMemorySize(value, &number) && number > static_cast<uint64_t>(option.allowed.max)) {
     return std::to_string(option.allowed.max);

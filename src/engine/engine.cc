@@ -287,6 +287,16 @@ class EngineImpl final : public Engine {
     return Status::Ok();
   }
 
+  void DropCaches() override {
+    const std::lock_guard<std::mutex> lock(resize_mutex_);
+    const CacheSizes sizes = resized_.value_or(CacheSizes{
+        options_.block_cache_bytes, options_.record_cache_bytes, options_.page_cache_bytes});
+    for (const CacheSizes& step : {CacheSizes(), sizes}) {
+      resized_ = step;
+      ApplyCacheSizes();
+    }
+  }
+
   void ResizeCaches(const CacheSizes& sizes) override {
     const std::lock_guard<std::mutex> lock(resize_mutex_);
     resized_ = sizes;

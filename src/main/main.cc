@@ -48,6 +48,7 @@
 #include "replica/state/recovery.h"
 #include "replica/threaded_replica.h"
 #include "script/arena_space.h"
+#include "server/node/declared_settings.h"
 #include "server/node/declared_users.h"
 #include "server/node/server.h"
 #include "server/node/topology.h"
@@ -226,6 +227,7 @@ int Main(const std::vector<std::string>& flags) {
   if (!directory.ok()) return Fail(directory.status());
   // After the directory's lock, so that a second start cannot take the file from a running node.
   const PidFile pid_file(settings->pidfile);
+  server::DeclaredSettings declared_settings(config->get(), id);
   server::DeclaredUsers declared_users;
   if (const Status opened = declared_users.Open(**config); !opened.ok()) return Fail(opened);
   const engine::Identity& identity = (*directory)->identity();
@@ -260,7 +262,9 @@ int Main(const std::vector<std::string>& flags) {
   options.active_expire = settings->active_expire;
   options.require_all_founders = settings->require_all_founders;
   const server::Limits limits = server::LimitsOf(*settings);
-  options.own_clients = {.encoding_limits = limits.encoding, .slow_ns = limits.slow_ns};
+  options.own_clients = {.encoding_limits = limits.encoding,
+                         .slow_ns = limits.slow_ns,
+                         .large_reply_bytes = limits.large_reply_bytes};
   options.driver.script_limits = limits.script;
   options.driver.command_memory_bytes = static_cast<uint64_t>(settings->command_memory_bytes);
   MemoryBudget::SetReadPoolBytes(options.driver.command_memory_bytes);
@@ -328,6 +332,7 @@ int Main(const std::vector<std::string>& flags) {
   server::Server server(replica.get(), config->get(), clock, &server::CommandTable::All(), limits);
   server.knows_users = false;
   server.declared_users = &declared_users;
+  server.declared_settings = &declared_settings;
   admitting = &server;
   // SHUTDOWN ends the node the way SIGTERM does.
   server.SetShutdownHook([] { kill(getpid(), SIGTERM); });

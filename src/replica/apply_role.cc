@@ -17,6 +17,7 @@
 #include "replica/worker.h"
 #include "types/core/conversion.h"
 #include "types/core/keyspace.h"
+#include "types/core/logical_size.h"
 
 namespace metastore::replica {
 namespace {
@@ -81,6 +82,7 @@ ApplyRole::ApplyRole(const ApplyRoleOptions& options, engine::Engine* engine, co
     return lane >= lanes_.size() || lanes_[lane]->HasRoomForReplies(bytes);
   });
   state_machine_.set_interest(interest);
+  if (options.eviction != nullptr) state_machine_.set_eviction(options.eviction);
   state_machine_.set_own_client_settings(options.own_clients);
   state_machine_.set_master_name(options.master_name, options.master_by_tls);
   applied_.store(state_machine_.applied().index);
@@ -399,7 +401,8 @@ void ApplyRole::CollectExpired(int64_t now_ms, bool may_convert) {
       floor_ms = std::min(floor_ms, engine_->txn().now_ms());
     }
     const bool reclaims = types::NeedsReclaim(*view);
-    const bool converts = may_convert && types::NeedsConversion(*view);
+    const bool converts =
+        types::NeedsConversion(*view) ? may_convert : types::Census::Load(*view).has_value();
     if (converts) batch.Add(ItemKind::kConvert, 2, 0, {});
     const bool sweeps =
         coordination::HasExpiredClaims(*view) || coordination::HasTokensToSweep(*view);

@@ -61,6 +61,7 @@ struct ApplyRoleOptions {
   bool master_by_tls = false;
   OwnClientSettings own_clients;
   CommandFinder find_command = nullptr;
+  evict::NodeState* eviction = nullptr;
   // Called by the role's thread after each turn.
   std::function<void()> after_turn;
 };

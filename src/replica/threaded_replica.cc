@@ -12,6 +12,7 @@
 #include "base/strand.h"
 #include "base/thread_role.h"
 #include "commands/core/errors.h"
+#include "evict/evictor.h"
 #include "raft/membership.h"
 #include "replica/apply_role.h"
 #include "replica/backup.h"
@@ -24,6 +25,7 @@
 #include "replica/peer_reports.h"
 #include "replica/published_info.h"
 #include "replica/snapshot_transfer.h"
+#include "replica/state/failover.h"
 #include "replica/state/replacement.h"
 #include "replica/worker.h"
 #include "resp/writer.h"
@@ -35,6 +37,8 @@ namespace {
 constexpr Lane kInternalLane = 1 << 20;
 constexpr Lane kTopologyLane = kInternalLane + 1;
 constexpr Lane kBackupLane = kInternalLane + 2;
+constexpr Lane kEvictLane = kInternalLane + 10;
+constexpr Lane kWhenCurrentLane = kInternalLane + 11;
 // Plus the lane that called LogTime.
 constexpr Lane kFirstTimeLane = 2 * kInternalLane;
 constexpr int64_t kTimeoutIntervalNs = 250'000'000;
@@ -100,6 +104,7 @@ class ThreadedReplica : public Replica,
                      .master_by_tls = options.master_by_tls,
                      .own_clients = options.own_clients,
                      .find_command = options.find_command,
+                     .eviction = &eviction_,
                      .after_turn = [this] { Advance(); }},
                     engine, clock, &interest(), this),
         worker_({.directory = options.directory,
@@ -194,6 +199,25 @@ class ThreadedReplica : public Replica,
         clock_->BootNs() / 1'000'000 + expiry_distance_ms_.load(std::memory_order_relaxed);
     return engine_->NewView(PreferOwnClock(clock_->WallMs(), estimate_ms));
   }
+  void SubmitWhenCurrent(Lane lane, uint64_t ticket, std::function<std::string()> reply) override {
+    uint64_t number = 0;
+    {
+      const MutexLock lock(when_current_mutex_);
+      number = ++when_current_tickets_;
+      when_current_[number] = [=, this] { AnswerInSteps(lane, ticket, reply); };
+    }
+    RequestRead(kWhenCurrentLane, number);
+  }
+  void SubmitReload(Lane lane, uint64_t ticket) override {
+    worker_.Post([=, this] {
+      apply_role_.AwaitShown();
+      const bool flushed = SurviveIfFull(engine_->Flush());
+      engine_->DropCaches();
+      Answer(lane, ticket, [&](resp::Writer& writer) {
+        flushed ? writer.Ok() : writer.Error("ERR cannot flush: the disk is full; free some space");
+      });
+    });
+  }
   void AwaitShown() override { apply_role_.AwaitShown(); }
 
   // --- Replica, any thread ---------------------------------------------------------------------
@@ -204,6 +228,7 @@ class ThreadedReplica : public Replica,
   ReplicaInfo Info() const override {
     ReplicaInfo info = info_.Get();
     info.has_lease = LeaseHolds();
+    info.failover_pending = failover_.pending();
     info.applied_index = apply_role_.applied();
     if (info.applied_index < options_.driver.raft.hard_state.commit_index) info.loading = true;
     log_role_.sync_latency().AddTo(&info.log_sync_latency);
@@ -271,6 +296,11 @@ class ThreadedReplica : public Replica,
   void SetSnapshotRate(uint64_t bytes_per_second) override {
     PostBack([this, bytes_per_second] { sender_->SetRate(bytes_per_second); });
   }
+  bool StartFailover(raft::NodeId target, int64_t timeout_ms) override {
+    return failover_.Start(target, timeout_ms, clock_->BootNs());
+  }
+  bool AbortFailover() override { return failover_.Abort(); }
+  evict::NodeState* eviction() override { return &eviction_; }
   void TransferLeadership(raft::NodeId target) override {
     PostBack([this, target] { driver_->TransferLeadership(target); });
   }
@@ -287,6 +317,7 @@ class ThreadedReplica : public Replica,
     MakeRaftRole();
     log_role_.Start();
     apply_role_.Start(lanes_);
+    evictor_.Start();
     raft_thread_ = std::thread([this] { RaftMain(); });
     return Status::Ok();
   }
@@ -301,6 +332,7 @@ class ThreadedReplica : public Replica,
   void Stop() override {
     if (!running_) return;
     running_ = false;
+    evictor_.Stop();
     PostBack([this] {
       driver_->Abandon();
       transport_->Stop();
@@ -319,6 +351,35 @@ class ThreadedReplica : public Replica,
     if (!backups_.Begin(std::move(done))) return false;
     RequestRead(kBackupLane, ++backup_tickets_);
     return true;
+  }
+
+  void AnswerInSteps(Lane lane, uint64_t ticket, const std::function<std::string()>& step) {
+    const std::string reply = step();
+    if (reply.empty()) return worker_.Post([=, this] { AnswerInSteps(lane, ticket, step); });
+    Answer(lane, ticket, [&](resp::Writer& writer) { writer.Raw(reply); });
+  }
+  std::function<void()> TakeWhenCurrent(uint64_t number) {
+    const MutexLock lock(when_current_mutex_);
+    auto waiting = when_current_.extract(number);
+    CHECK(!waiting.empty());
+    return std::move(waiting.mapped());
+  }
+
+  evict::EvictorOptions MakeEvictorOptions() {
+    evict::EvictorOptions options;
+    options.seed = options_.driver.seed;
+    options.leads = [this] { return leads_ && !interest().IsExpiryPaused(clock_->WallMs()); };
+    options.new_view = [this] {
+      apply_role_.AwaitShown();
+      return NewView();
+    };
+    options.propose = [this](const std::vector<std::string>& args) {
+      BatchBuilder batch;
+      batch.Add(ItemKind::kEvict, 2, 0, std::vector<std::string_view>(args.begin(), args.end()));
+      raft_.Add(SubmitEvent{kEvictLane, 0, batch.Take(), 1});
+      Advance();
+    };
+    return options;
   }
 
   bool LeaseHolds() const {
@@ -380,7 +441,14 @@ class ThreadedReplica : public Replica,
     apply_role_.ReleaseReads(alone ? node.term() : 0);
     transport_->AcceptForwards(driver_->WantsForwards());
     if (now_ns_ - last_expire_ns_ >= expire_interval_ns_) StartExpiry();
-    if (now_ns_ - last_info_ns_ >= kInfoIntervalNs) PublishInfo();
+    if (now_ns_ - last_info_ns_ >= kInfoIntervalNs) {
+      ShareKeyUses();
+      if (leads_ && eviction_.must_evict) evictor_.Wake();
+      if (const auto target = failover_.Poll(node.GetStatus(), now_ns_)) {
+        driver_->TransferLeadership(*target);
+      }
+      PublishInfo();
+    }
     if (now_ns_ - last_topology_ns_ >= kTopologyIntervalNs) TellTopology();
     std::optional<raft::NodeId> successor =
         peer_reports_.OnTurn(driver_->node(), worker_.disk_nearly_full(), now_ns_);
@@ -404,6 +472,20 @@ class ThreadedReplica : public Replica,
     // Later than the driver, which may know that the write was not applied.
     for (const OpenRequests::Request& write : open_writes_.Expire(began_ns - kTimeoutIntervalNs)) {
       Fail(write.lane, write.ticket, BatchOutcome::kUnknown);
+    }
+  }
+
+  void ShareKeyUses() {
+    const std::string report = eviction_.usage.TakeReport();
+    if (interest().machine_version() < engine::kCurrentRedis) {
+      return eviction_.usage.NoteGap(now_ns_ / 1'000'000);  // older peers report no reads
+    }
+    if (report.empty()) return;
+    for (const raft::Peer& peer : driver_->node().membership().peers) {
+      if (peer.id == options_.driver.raft.id) continue;
+      // Heartbeats must not queue behind it.
+      transport_->Send(peer.id, wire::Channel::kAppend,
+                       wire::MakeFrame(wire::FrameType::kKeyUses, report));
     }
   }
 
@@ -523,6 +605,8 @@ class ThreadedReplica : public Replica,
       case wire::FrameType::kDiskState:
       case wire::FrameType::kCopies:
         return peer_reports_.OnFrame(from, frame, now_ns_);
+      case wire::FrameType::kKeyUses:
+        return eviction_.usage.MergeReport(frame.body, now_ns_ / 1'000'000);
       case wire::FrameType::kChange: {
         Result<wire::AskedChange> asked = wire::DecodeChange(frame.body);
         if (!asked.ok()) return false;
@@ -848,6 +932,8 @@ class ThreadedReplica : public Replica,
       Route(lane - kFirstTimeLane, ReadPermission{reply.ticket, applied, /*logs_time=*/true});
     } else if (lane == kInternalLane) {
       PostBack([this] { expiry_under_way_ = false; });
+    } else if (lane == kEvictLane) {
+      evictor_.OnAnswered();
     } else if (lane == kTopologyLane) {
       PostBack([this] { topology_watch_.OnAnswered(now_ns_); });
     } else {
@@ -869,6 +955,7 @@ class ThreadedReplica : public Replica,
     if (open_reads_.Close(lane, permission.ticket)) Route(lane, permission);
   }
   void Route(Lane lane, ReadPermission permission) {
+    if (lane == kWhenCurrentLane) return TakeWhenCurrent(permission.ticket)();
     if (lane == kBackupLane) return backups_.Write(permission.granted);
     CHECK_LT(lane, lanes_.size());
     lanes_[lane]->Deliver(permission);
@@ -882,12 +969,18 @@ class ThreadedReplica : public Replica,
   std::vector<LaneSink*> lanes_;
   bool running_ = false;  // main thread
 
+  evict::NodeState eviction_{clock_->BootNs() / 1'000'000};
   Strand<RaftEvent> raft_;
   LogRole log_role_;
   ApplyRole apply_role_;
   Worker worker_;
   Backups backups_;
   PublishedInfo info_;
+  evict::Evictor evictor_{MakeEvictorOptions(), &eviction_, clock_};
+  Failover failover_;
+  Mutex when_current_mutex_;
+  std::map<uint64_t, std::function<void()>> when_current_ GUARDED_BY(when_current_mutex_);
+  uint64_t when_current_tickets_ GUARDED_BY(when_current_mutex_) = 0;
   OpenRequests open_reads_;
   OpenRequests open_writes_;
   std::atomic<uint64_t> backup_tickets_{0};

@@ -51,6 +51,7 @@ enum class FrameType : uint8_t {
   kPing = 15,       // empty; both ways, once a second, if the other side's Hello asks for it
   kChallenge = 16,  // the body is a nonce (net/peer/peer_auth.h)
   kProof = 17,      // the body is a sequence of HMACs
+  kKeyUses = 20,    // the body is a report of evict/usage_table.h
 };
 
 // A whole frame around `body`.

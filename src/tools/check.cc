@@ -13,6 +13,7 @@
 #include "base/coding.h"
 #include "coordination/lock.h"
 #include "coordination/token_store.h"
+#include "engine/core/cluster_settings.h"
 #include "engine/core/system_keys.h"
 #include "raft/types.h"
 #include "replica/state/proposal.h"
@@ -22,6 +23,7 @@
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"
 #include "types/core/loads.h"
+#include "types/core/logical_size.h"
 #include "types/core/revision.h"
 #include "types/core/watch.h"
 #include "types/hash.h"
@@ -93,6 +95,7 @@ class StateCheck {
                     std::string_view payload);
   Status CheckCollection(const types::Header& header, const types::CollectionHeader& collection,
                          std::string_view rest) const;
+  void CheckSize(std::string_view key, const types::Header& header, std::string_view payload);
   void CheckIndex(std::string_view key, std::string_view value);
   void CheckData(std::string_view key);
   void KnowSpread(uint8_t prefix, std::string_view meta_key, uint64_t id);
@@ -106,6 +109,8 @@ class StateCheck {
   engine::Applied applied_;
   uint64_t membership_index_ = 0;
   uint64_t last_revision_ = engine::kFirstRevision;
+  bool has_sizes_ = false;
+  std::optional<types::Census> census_;
   engine::DatabaseMap databases_;
   std::array<Use, 256> use_{};
   std::array<engine::KeyCounts, 256> stored_{}, found_{};
@@ -145,6 +150,10 @@ void StateCheck::CheckSystem(std::string_view key, std::string_view value,
       applied_ = *applied;
       return;
     }
+    case 'b':
+      census_ = types::Census::Decode(value);
+      if (!rest.empty() || !census_) bad("the record of the census does not decode");
+      return;
     case 'c': {
       if (rest.empty() && value.size() == sizeof(uint64_t)) return;  // none is below that place
       std::string_view order = rest;
@@ -170,6 +179,12 @@ void StateCheck::CheckSystem(std::string_view key, std::string_view value,
       next_meta_key_[prefix] = value;
       return;
     }
+    case 'e':
+      if ((!rest.empty() && rest.size() != sizeof(uint64_t)) ||
+          !engine::DecodeSettingValues(value)) {
+        bad("the cluster-wide options do not decode");
+      }
+      return;
     case 'f':
       if (!types::IsLibraryRecord(value)) bad("the library " + Printable(key) + " does not decode");
       return;
@@ -204,8 +219,9 @@ void StateCheck::CheckSystem(std::string_view key, std::string_view value,
     }
     case 'k':
       if (!rest.empty() || !engine::DecodeEntrySettings(value)) {
-        bad("the entry settings do not decode");
+        return bad("the entry settings do not decode");
       }
+      has_sizes_ = engine::DecodeEntrySettings(value)->machine_version >= engine::kCurrentRedis;
       return;
     case 'l':
       if (rest.size() > 1 || value.size() != sizeof(uint64_t)) {
@@ -317,12 +333,27 @@ void StateCheck::CheckMeta(std::string_view key, std::string_view value) {
   if (!whole.ok()) {
     findings_->Add("value", KeyName(prefix, user_key) + " has " + whole.message());
   }
+  // Other damage would be reported a second time as a wrong size.
+  has_sizes_ &= findings_->total() == 0;
+  if (has_sizes_ && use_[prefix] == Use::kLive) CheckSize(key, *header, payload);
   if (header->deadline_ms) ++found_[prefix].expiring;
   for (char tag : {kExpiryTag, kFieldExpiryTag}) {
     const std::optional<int64_t> deadline_ms = DeadlineOf(*header, tag);
     if (!deadline_ms) continue;
     const std::string expiry = ExpiryKey(tag, key, *deadline_ms);
     expiries_wanted_ += XXH3_64bits(expiry.data(), expiry.size());
+  }
+}
+
+void StateCheck::CheckSize(std::string_view key, const types::Header& header,
+                           std::string_view payload) {
+  const auto prefix = static_cast<uint8_t>(key[0]);
+  if (!census_ || census_->HasCounted(key, header)) {
+    found_[prefix].bytes += types::LogicalBytes(types::UserKeyOf(key), header, payload);
+  }
+  const types::TreeWeight weight = types::WeightOf(node_->view(), header, payload);
+  if (!census_ && (!weight.complete || weight.bytes != header.tree_bytes)) {
+    findings_->Add("value", KeyName(prefix, types::UserKeyOf(key)) + " has a wrong logical size");
   }
 }
 
@@ -456,6 +487,9 @@ void StateCheck::CheckCounts() {
     differs("keys", stored_[p].keys, found_[p].keys);
     differs("expiring keys", stored_[p].expiring, found_[p].expiring);
     differs("spread collections", stored_[p].spread, found_[p].spread);
+    if (has_sizes_ && findings_->total() == 0) {
+      differs("logical bytes", stored_[p].bytes, found_[p].bytes);
+    }
   }
 }
 

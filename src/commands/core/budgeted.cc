@@ -45,6 +45,9 @@ bool IsOverBudget(const Status& status) { return status.message().starts_with(kO
 
 Status EntryBudget::RunWrite(const CommandSpec& spec, WriteContext& context, Args args,
                              resp::Writer& reply) {
+  if (context.txn().out_of_memory() && (spec.flags & kDenyOom) != 0) {
+    return errors::Custom(engine::kOutOfMemoryError);
+  }
   if (limit_bytes_ == 0) return spec.handler.write(context, args, reply);
   MemoryBudget budget(limit_bytes_ - written_bytes_);
   engine::SavePoint save_point(&context.txn());

@@ -1,6 +1,8 @@
 #include "replica/state/item_check.h"
 
 #include "base/parse.h"
+#include "evict/limit.h"
+#include "replica/state/settings_item.h"
 #include "types/core/keyspace.h"
 
 namespace metastore::replica {
@@ -41,6 +43,14 @@ Result<const commands::CommandSpec*> CheckItem(const Item& item, CommandFinder f
       if (item.args[i].size() < types::kMetaKeyHead) return Bad("an expiry with an invalid key");
       if (!ParseInt64(item.args[i + 1], &deadline_ms)) return Bad("an expiry with an invalid time");
     }
+    return nullptr;
+  }
+  if (item.kind == ItemKind::kEvict) {
+    RETURN_IF_ERROR(evict::CheckEvictItem(item.args));
+    return nullptr;
+  }
+  if (item.kind == ItemKind::kSettings) {
+    RETURN_IF_ERROR(CheckSettingsItem(item.args));
     return nullptr;
   }
   if (item.kind == ItemKind::kTransaction) {

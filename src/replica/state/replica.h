@@ -292,7 +292,7 @@ class Replica {
   virtual void ContinueDownload(Lane, uint64_t /*ticket*/, std::weak_ptr<const void> /*owner*/) {}
 
   // Calls `reply`, on any thread, once a View is linearizable or no quorum has answered in time.
-  // Its result arrives as a batch of one command.
+  // Its result arrives as a batch of one command. While that is empty, the worker calls it again.
   virtual void SubmitWhenCurrent(Lane, uint64_t /*ticket*/,
                                  std::function<std::string()> /*reply*/) {}
   // Flushes the state and empties the caches; answered the same way.
@@ -332,8 +332,6 @@ class Replica {
   virtual bool StartFailover(raft::NodeId /*target*/, int64_t /*timeout_ms*/) { return false; }
   // False: none is in progress.
   virtual bool AbortFailover() { return false; }
-  // Asks the leader for a transfer to this node.
-  virtual void RequestLeadership() {}
   // Null in test doubles.
   virtual evict::NodeState* eviction() { return nullptr; }
   // On any node; a follower asks the leader. `done` is called in the raft role, exactly once.

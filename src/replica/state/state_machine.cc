@@ -13,10 +13,13 @@
 #include "coordination/prefix.h"
 #include "coordination/token_store.h"
 #include "engine/core/system_keys.h"
+#include "evict/limit.h"
 #include "raft/membership.h"
+#include "replica/state/settings_item.h"
 #include "resp/writer.h"
 #include "types/core/conversion.h"
 #include "types/core/keyspace.h"
+#include "types/core/logical_size.h"
 #include "types/core/watch.h"
 #include "types/hash.h"
 
@@ -90,6 +93,11 @@ void StateMachine::Reload() {
   settings_ = engine::ReadEntrySettings(txn);
   tokens_ = std::make_unique<coordination::TokenStore>();
   tokens_->Load(txn);
+  engine_->txn().LoadClusterSettings();
+  engine_->txn().set_has_census(types::Census::Load(txn).has_value());
+  if (eviction_ != nullptr) eviction_->usage.NoteGap(clock_->BootNs() / 1'000'000);
+  size_rebased_ = true;
+  PublishEviction();
   engine_->txn().events().PublishMachineVersion(settings_.machine_version);
   std::string record;
   if (!txn.Get(Family::kSystem, engine::kAppliedKey, &record)) return;
@@ -124,6 +132,18 @@ void StateMachine::Reload() {
   abandoned_.erase(abandoned_.begin(), abandoned_.upper_bound(own_seq_));
 }
 
+void StateMachine::set_eviction(evict::NodeState* state) {
+  eviction_ = state;
+  uses_ = evict::TableRecorder(&state->usage);
+  PublishEviction();
+}
+
+void StateMachine::PublishEviction() {
+  if (eviction_ == nullptr) return;
+  uses_.Flush();
+  eviction_->Publish(engine_->txn(), std::exchange(size_rebased_, false));
+}
+
 bool StateMachine::Abandon(uint64_t seq) {
   if (seq <= own_seq_) return false;
   abandoned_.insert(seq);
@@ -132,7 +152,9 @@ bool StateMachine::Abandon(uint64_t seq) {
 
 void StateMachine::Apply(const raft::Entry& entry, std::vector<LaneReply>* replies) {
   engine_->txn().digest().Entry(entry.index);
+  if (eviction_ != nullptr) uses_.Begin(clock_->BootNs());
   ApplyEntry(entry, replies);
+  PublishEviction();
   if (entry.index % kDigestInterval == 0) {
     digest_points_.push_back({entry.index, engine_->txn().digest().value()});
   }
@@ -171,6 +193,9 @@ void StateMachine::ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* 
   tokens_->EndEntry(engine_->txn());
   types::JournalRemovals(engine_->txn());
   engine_->txn().digest().State(engine::EncodeDatabases(engine_->txn().databases()));
+  if (reader.version() >= engine::kCurrentRedis) {
+    engine_->txn().digest().State(std::to_string(types::LogicalBytes(engine_->txn())));
+  }
   if (engine_->txn().databases().prefix != databases.prefix) must_commit_ = true;
 }
 
@@ -179,6 +204,10 @@ void StateMachine::ApplySettings(const EntryReader& reader) {
   if (reader.version() < engine::kGuardedApply || settings == settings_) return;
   engine::Txn& txn = engine_->txn();
   if (settings_.machine_version < engine::kPagedCollections) types::RequestConversion(txn);
+  if (settings_.machine_version < engine::kCurrentRedis &&
+      settings.machine_version >= engine::kCurrentRedis) {
+    types::BeginCensus(txn);
+  }
   settings_ = settings;
   txn.events().PublishMachineVersion(settings.machine_version);
   txn.set_expiry_offset_ms(settings.expiry_offset_ms);
@@ -298,6 +327,11 @@ void StateMachine::RunItem(const Item& item, bool own, std::string* out) {
   engine::Txn& txn = engine_->txn();
   Result<const commands::CommandSpec*> spec = CheckItem(item, find_command_);
   CHECK_MSG(spec.ok(), "the log holds " + spec.status().message());
+  // The scope of an item that is not a command covers the keys that it deletes or imports.
+  const types::UseRecorder::Scope uses(&uses_, /*counts=*/true);
+  txn.set_out_of_memory(evict::IsOutOfMemory(txn));
+  if (item.kind == ItemKind::kEvict) return Evict(item);
+  if (item.kind == ItemKind::kSettings) return ChangeSettings(item, out);
   if (item.kind == ItemKind::kExpire) {
     for (size_t i = 0; i < item.args.size(); i += 2) {
       int64_t deadline_ms;
@@ -322,7 +356,11 @@ void StateMachine::RunItem(const Item& item, bool own, std::string* out) {
     must_commit_ = true;
     return;
   }
-  if (item.kind == ItemKind::kConvert) return types::ConvertSome(txn);
+  if (item.kind == ItemKind::kConvert) {
+    types::ConvertSome(txn);
+    size_rebased_ = true;
+    return types::ContinueCensus(txn);
+  }
   if (item.kind == ItemKind::kSweep) {
     tokens_->Sweep(txn, coordination::TokenLimits::Of(txn.cluster_settings()));
     return coordination::SweepLocks(txn);
@@ -341,12 +379,44 @@ void StateMachine::RunItem(const Item& item, bool own, std::string* out) {
   RunCommand(item, **spec, own, commands::kMaxWholeReplyBytes, out);
 }
 
+void StateMachine::Evict(const Item& item) {
+  engine::Txn& txn = engine_->txn();
+  const int64_t bytes_before = evict::UsedBytes(txn, txn.cluster_settings());
+  const uint64_t keys = evict::ApplyEvictItem(txn, item.args);
+  if (eviction_ == nullptr) return;
+  eviction_->CountEvicted(keys, bytes_before - evict::UsedBytes(txn, txn.cluster_settings()));
+}
+
+void StateMachine::ChangeSettings(const Item& item, std::string* out) {
+  resp::Writer reply(out, item.protocol);
+  const Status status = ApplySettingsItem(
+      engine_->txn(), item.args, membership_.index == 0 ? nullptr : &membership_.membership);
+  status.ok() ? reply.Ok() : commands::WriteError(status, reply);
+  size_rebased_ = true;
+}
+
+bool StateMachine::MayGrow(const Item& transaction) const {
+  std::string_view items = transaction.args[1];
+  for (Item item; TakeItem(&items, &item).ok();) {
+    commands::Args args = item.args;
+    const commands::CommandSpec* spec = coordination::SkipPrefixes(&args, find_command_);
+    spec = commands::FindSubcommand(spec, args);
+    if (spec != nullptr && (spec->flags & commands::kDenyOom) != 0) return true;
+  }
+  return false;
+}
+
 void StateMachine::RunTransaction(const Item& transaction, bool own, std::string* out) {
   resp::Writer reply(out, transaction.protocol);
   // Half of what an entry may write is left for it at least, so one that writes less is never cut
   // in two by what others wrote.
   if (engine_->txn().weight().bytes() >= engine::kMaxEntryWeight / 2 || budget_.half_spent()) {
     commands::WriteError(commands::errors::EntryTooLarge(), reply);
+    return;
+  }
+  if (engine_->txn().out_of_memory() && MayGrow(transaction)) {
+    reply.Error("EXECABORT Transaction discarded because of: " +
+                std::string(engine::kOutOfMemoryError));
     return;
   }
   std::vector<types::Watched> watched;
@@ -375,6 +445,8 @@ void StateMachine::RunTransaction(const Item& transaction, bool own, std::string
 void StateMachine::RunCommand(const Item& item, const commands::CommandSpec& spec, bool own,
                               size_t room_bytes, std::string* out) {
   if (coordination::IsPrefix(spec)) return RunPrefixed(item, spec, own, room_bytes, out);
+  const types::UseRecorder::Scope uses(&uses_, (spec.flags & commands::kAdmin) == 0);
+  const size_t start = out->size();
   // Who is gone by now may do nothing.
   std::optional<commands::User> user;
   if (item.user) {
@@ -396,7 +468,10 @@ void StateMachine::RunCommand(const Item& item, const commands::CommandSpec& spe
   const int64_t ns = command_began_ns_ - began_ns;
   // Where passwords are, hashed as they may be, nobody looks for slow commands.
   const bool secret = (spec.flags & commands::kChangesUsers) != 0;
-  if (ns >= own_clients_.slow_ns && !secret) slow_.emplace_back(ns, item.args);
+  const auto reply_bytes = static_cast<int64_t>(out->size() - start);
+  if ((ns >= own_clients_.slow_ns || reply_bytes >= own_clients_.large_reply_bytes) && !secret) {
+    slow_.emplace_back(ns, item.args).reply_bytes = reply_bytes;
+  }
 }
 
 void StateMachine::RunRead(const Item& item, const commands::CommandSpec& spec,

@@ -19,6 +19,7 @@
 #include "commands/scripting.h"
 #include "engine/core/system_keys.h"
 #include "engine/engine.h"
+#include "evict/node_state.h"
 #include "raft/types.h"
 #include "replica/state/divergence.h"
 #include "replica/state/item_check.h"
@@ -83,6 +84,9 @@ class StateMachine {
     engine_->txn().events().set_interest(interest);
     engine_->txn().events().PublishMachineVersion(settings_.machine_version);
   }
+
+  // Where key usage and the size of the data are published.
+  void set_eviction(evict::NodeState* state);
 
   // Applies one entry into the engine's Txn; the effects are visible after Commit. The replies,
   // added to *replies, may leave before it if whoever reads behind them waits for it. CHECKs that
@@ -149,6 +153,10 @@ class StateMachine {
   void EndSessionsOfStrangers();
   // `own`: its client is connected to this node. A read changes nothing and runs there only.
   void RunItem(const Item& item, bool own, std::string* out);
+  void Evict(const Item& item);
+  void ChangeSettings(const Item& item, std::string* out);
+  void PublishEviction();
+  bool MayGrow(const Item& transaction) const;
   void RunTransaction(const Item& item, bool own, std::string* out);
   // `room_bytes`: for its reply (commands/core/bounded_read.h).
   void RunCommand(const Item& item, const commands::CommandSpec& spec, bool own, size_t room_bytes,
@@ -209,6 +217,9 @@ class StateMachine {
   int64_t command_began_ns_ = 0;
   std::vector<commands::SlowCommand> slow_;  // of the item that runs
   commands::ReadAhead ahead_;
+  evict::NodeState* eviction_ = nullptr;
+  evict::TableRecorder uses_;
+  bool size_rebased_ = true;  // see NodeState::Publish
   ReplyRoom reply_room_;
   OwnClientSettings own_clients_;
   std::string master_name_;

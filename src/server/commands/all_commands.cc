@@ -1,6 +1,7 @@
 // The explicit list of groups. It is a file of its own so that a test with commands of its own
 // links none of these.
 #include "commands/core/command_table.h"
+#include "server/commands/admin_commands.h"
 #include "server/commands/transfer_commands.h"
 
 namespace metastore::server {
@@ -25,6 +26,8 @@ const CommandTable& CommandTable::All() {
       ConnectionCommands(),
       ServerCommands(),
       LatencyCommands(),
+      CommandLogCommands(),
+      HotKeysCommands(),
       CopiesCommands(),
       TransactionCommands(),
       CoordinationCommands(),

@@ -10,6 +10,7 @@
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
 #include "config/config.h"
+#include "server/commands/admin_commands.h"
 #include "server/dispatch/local_spec.h"
 #include "server/node/topology.h"
 #include "types/core/keyspace.h"
@@ -257,12 +258,36 @@ Status ClusterGetKeysInSlot(ReadContext& ctx, Args args, Writer& reply) {
   return Status::Ok();
 }
 
+// The topology is replicated state, and so is durable already.
+Status ClusterSaveConfig(LocalContext&, Args, Writer& reply) {
+  reply.Ok();
+  return Status::Ok();
+}
+
+Status ClusterGetSlotMigrations(LocalContext&, Args, Writer& reply) {
+  reply.Array(0);
+  return Status::Ok();
+}
+
+Status ClusterCancelSlotMigrations(LocalContext&, Args, Writer&) {
+  return Error("ERR No migrations ongoing");
+}
+
 Status ClusterHelp(LocalContext&, Args, Writer& reply) {
   WriteHelp("CLUSTER",
             {"COUNT-FAILURE-REPORTS <node-id>",
              "    Return number of failure reports for <node-id>.",
              "COUNTKEYSINSLOT <slot>",
              "    Return the number of keys in <slot>.",
+             "FAILOVER [FORCE|TAKEOVER]",
+             "    Make this node the leader. It always needs a majority.",
+             "FLUSHSLOT <slot> [ASYNC|SYNC]",
+             "    Delete the keys of <slot>.",
+             "SLOT-STATS (SLOTSRANGE <first> <last>|ORDERBY <metric> [LIMIT <count>] [ASC|DESC])",
+             "    Show the keys and the load of this node's slots.",
+             "BUMPEPOCH, SET-CONFIG-EPOCH, SAVECONFIG, MEET, FORGET, REPLICATE, RESET,",
+             "GETSLOTMIGRATIONS, CANCELSLOTMIGRATIONS",
+             "    These change nothing. Use RAFT to change the members.",
              "GETKEYSINSLOT <slot> <count>",
              "    Return key names stored by current node in a slot.",
              "INFO",
@@ -324,7 +349,42 @@ constexpr CommandSpec SlotRead(std::string_view name, int arity, ReadHandler han
   return spec;
 }
 
+constexpr uint32_t kAdminister = kPlain | kAdmin | kNoAsyncLoading;
+
+constexpr CommandSpec CurrentRow(std::string_view name, int arity, uint32_t flags, Handler handler,
+                                 std::string_view since, std::string_view summary,
+                                 std::string_view complexity = "O(1)", uint32_t categories = 0) {
+  CommandSpec spec = LocalSpec(name, arity, flags | kNeedsCluster, categories, nullptr, kGroup,
+                               since, complexity, summary);
+  spec.handler = handler;
+  return Since(engine::kCurrentRedis, spec);
+}
+
 constexpr CommandSpec kClusterSubcommands[] = {
+    CurrentRow("bumpepoch", 2, kAdminister, ClusterBumpEpoch, "3.0.0",
+               "Returns the epoch, which all nodes share."),
+    CurrentRow("cancelslotmigrations", 2, kAdminister, ClusterCancelSlotMigrations, "9.0.0",
+               "Fails: slots are never migrated."),
+    CurrentRow("failover", -2, kAdminister, ClusterFailover, "3.0.0",
+               "Transfers leadership to this node."),
+    CurrentRow("flushslot", -3, kWrite | kAdmin | kNoAsyncLoading, ClusterFlushSlot, "9.0.0",
+               "Deletes the keys of a slot.", "O(N) in the keys of the slot.", kAclKeyspace),
+    CurrentRow("forget", 3, kAdminister, ClusterForget, "3.0.0", "Fails: use RAFT REMOVE."),
+    CurrentRow("getslotmigrations", 2, kAdminister, ClusterGetSlotMigrations, "9.0.0",
+               "Is empty: slots are never migrated."),
+    CurrentRow("meet", -4, kAdminister, ClusterMeet, "3.0.0",
+               "Succeeds if the address is a member's; add members with RAFT ADD."),
+    CurrentRow("replicate", 3, kAdminister, ClusterReplicate, "3.0.0",
+               "Succeeds if the node is the leader."),
+    CurrentRow("reset", -2, kPlain | kAdmin | kNoscript, ClusterReset, "3.0.0",
+               "Fails: use RAFT REMOVE."),
+    CurrentRow("saveconfig", 2, kAdminister, ClusterSaveConfig, "3.0.0",
+               "Does nothing: the topology is always on disk."),
+    CurrentRow("set-config-epoch", 3, kAdminister, ClusterSetConfigEpoch, "3.0.0",
+               "Fails: the epoch is never zero."),
+    CurrentRow("slot-stats", -4, kAnyTime | kAfterReplies, ClusterSlotStats, "8.2.0",
+               "Shows the keys and the load of this node's slots.",
+               "O(N) in the keys of the slots."),
     LocalSpec("count-failure-reports", 3, kPlain | kAdmin, 0, ClusterCountFailureReports, kGroup,
               "3.0.0", kPerNode, "Returns 0: no node reports failures of another."),
     SlotRead("countkeysinslot", 3, ClusterCountKeysInSlot,
@@ -360,6 +420,9 @@ constexpr uint32_t kOfConnection = kFast | kNeedsCluster;
 
 constexpr CommandSpec kTable[] = {
     ContainerSpec("cluster", kGroup, "3.0.0", "Commands about Redis Cluster.", kClusterSubcommands),
+    CurrentRow("clusterscan", -2, kReadonly, ClusterScan, "9.1.0",
+               "Iterates over the keys of the cluster or of a slot.", "O(COUNT) for each call.",
+               kAclKeyspace),
     LocalSpec("asking", 1, kOfConnection, kAclConnection, Asking, kGroup, "3.0.0", "O(1)",
               "Does nothing: no node redirects."),
     LocalSpec("readonly", 1, kOfConnection | kAnyTime, kAclConnection, ReadOnly, kGroup, "3.0.0",

@@ -52,12 +52,28 @@ constexpr CommandSyntax kSyntaxes[] = {
     {"bzpopmax", "key... timeout"},
     {"bzpopmin", "key... timeout"},
     {"client|caching", "mode(YES|NO)"},
+    {"client|capa", "capability..."},
+    {"client|import-source", "enabled(ON|OFF)"},
     {"client|kill",
      "filter(old-format|new-format([ID client-id@2.8.12]|[TYPE "
-     "client-type(NORMAL|MASTER@3.2.0|SLAVE|REPLICA@5.0.0|PUBSUB)@2.8.12]|[USER username]|[ADDR "
-     "addr]|[LADDR laddr@6.2.0]|[SKIPME skipme(YES|NO)])...)"},
+     "client-type(NORMAL|MASTER@3.2.0|PRIMARY|SLAVE|REPLICA@5.0.0|PUBSUB)@2.8.12]|[USER "
+     "username]|[ADDR "
+     "addr]|[LADDR laddr@6.2.0]|[SKIPME skipme(YES|NO)]|[MAXAGE maxage:integer]|[IDLE "
+     "idle:integer]|[NAME name:string]|[LIB-NAME lib-name:string]|[LIB-VER lib-ver:string]|[IP "
+     "ip:string]|[DB db:integer]|[FLAGS flags:string]|[CAPA capa:string]|[NOT-NAME "
+     "not-name:string]|[NOT-LIB-NAME not-lib-name:string]|[NOT-LIB-VER not-lib-ver:string]|[NOT-IP "
+     "not-ip:string]|[NOT-DB not-db:integer]|[NOT-FLAGS not-flags:string]|[NOT-CAPA "
+     "not-capa:string]|[NOT-ID not-client-id:integer...]|[NOT-TYPE not-type]|[NOT-USER "
+     "not-user]|[NOT-ADDR not-addr]|[NOT-LADDR not-laddr])...)"},
     {"client|list",
-     "[TYPE client-type(NORMAL|MASTER|REPLICA|PUBSUB)@5.0.0] [ID client-id...@6.2.0]"},
+     "[TYPE client-type(NORMAL|MASTER|REPLICA|PUBSUB)@5.0.0] [ID client-id...@6.2.0] [USER "
+     "username] [ADDR addr] [LADDR laddr] [SKIPME skipme(YES|NO)] [MAXAGE maxage:integer] [IDLE "
+     "idle:integer] [NAME name:string] [LIB-NAME lib-name:string] [LIB-VER lib-ver:string] [IP "
+     "ip:string] [DB db:integer] [FLAGS flags:string] [CAPA capa:string] [NOT-NAME "
+     "not-name:string] [NOT-LIB-NAME not-lib-name:string] [NOT-LIB-VER not-lib-ver:string] [NOT-IP "
+     "not-ip:string] [NOT-DB not-db:integer] [NOT-FLAGS not-flags:string] [NOT-CAPA "
+     "not-capa:string] [NOT-ID not-client-id:integer...] [NOT-TYPE not-type] [NOT-USER not-user] "
+     "[NOT-ADDR not-addr] [NOT-LADDR not-laddr]"},
     {"client|no-evict", "enabled(ON|OFF)"},
     {"client|no-touch", "enabled(ON|OFF)"},
     {"client|pause", "timeout:integer [mode(WRITE|ALL)@6.2.0]"},
@@ -67,12 +83,26 @@ constexpr CommandSyntax kSyntaxes[] = {
     {"client|tracking",
      "status(ON|OFF) [REDIRECT client-id] [PREFIX prefix]... [BCAST] [OPTIN] [OPTOUT] [NOLOOP]"},
     {"client|unblock", "client-id [unblock-type(TIMEOUT|ERROR)]"},
+    {"clusterscan", "cursor:string [MATCH pattern] [COUNT count] [TYPE type] [SLOT slot]"},
     {"cluster|count-failure-reports", "node-id"},
     {"cluster|countkeysinslot", "slot"},
+    {"cluster|failover", "[options(FORCE|TAKEOVER)]"},
+    {"cluster|flushslot", "slot [flush-type(ASYNC|SYNC)]"},
+    {"cluster|forget", "node-id"},
     {"cluster|getkeysinslot", "slot count"},
     {"cluster|keyslot", "key:string"},
+    {"cluster|meet", "ip port:integer [cluster-bus-port:integer@4.0.0]"},
     {"cluster|replicas", "node-id"},
+    {"cluster|replicate", "node-id"},
+    {"cluster|reset", "[reset-type(HARD|SOFT)]"},
+    {"cluster|set-config-epoch", "config-epoch:integer"},
     {"cluster|slaves", "node-id"},
+    {"cluster|slot-stats",
+     "filter(SLOTSRANGE slotsrange(start-slot:integer end-slot:integer)|ORDERBY orderby(metric "
+     "[LIMIT limit] [order(ASC|DESC)]))"},
+    {"commandlog|get", "count type(SLOW|LARGE-REQUEST|LARGE-REPLY)"},
+    {"commandlog|len", "type(SLOW|LARGE-REQUEST|LARGE-REPLY)"},
+    {"commandlog|reset", "type(SLOW|LARGE-REQUEST|LARGE-REPLY)"},
     {"command|docs", "[command-name...]"},
     {"command|getkeys", "command [arg...]"},
     {"command|getkeysandflags", "command [arg...]"},
@@ -99,6 +129,7 @@ constexpr CommandSyntax kSyntaxes[] = {
     {"expire", "key seconds [condition(NX|XX|GT|LT)@7.0.0]"},
     {"expireat", "key unix-time-seconds [condition(NX|XX|GT|LT)@7.0.0]"},
     {"expiretime", "key"},
+    {"failover", "[TO target(host port:integer [FORCE])] [ABORT] [TIMEOUT milliseconds]"},
     {"fcall", "function numkeys [key...] [arg...]"},
     {"fcall_ro", "function numkeys [key...] [arg...]"},
     {"flushall", "[flush-type(ASYNC@4.0.0|SYNC@6.2.0)]"},
@@ -162,6 +193,9 @@ constexpr CommandSyntax kSyntaxes[] = {
     {"hlen", "key"},
     {"hmget", "key field..."},
     {"hmset", "key data(field value)..."},
+    {"hotkeys|start",
+     "[METRICS metrics(count [CPU] [NET])] [COUNT k:integer] [DURATION seconds] [SAMPLE "
+     "ratio:integer] [SLOTS slots(count slot...)]"},
     {"hpersist", "key FIELDS fields(numfields field...)"},
     {"hpexpire", "key milliseconds [condition(NX|XX|GT|LT)] FIELDS fields(numfields field...)"},
     {"hpexpireat",
@@ -271,17 +305,20 @@ constexpr CommandSyntax kSyntaxes[] = {
     {"sadd", "key member..."},
     {"scan", "cursor [MATCH pattern] [COUNT count] [TYPE type@6.0.0]"},
     {"scard", "key"},
-    {"script|debug", "mode(YES|SYNC|NO)"},
+    {"script|debug", "mode(YES|SYNC|NO) [engine]"},
     {"script|exists", "sha1..."},
     {"script|flush", "[flush-type(ASYNC|SYNC)@6.2.0]"},
     {"script|load", "script"},
+    {"script|show", "sha1"},
     {"sdiff", "key..."},
     {"sdiffstore", "destination key#1..."},
     {"select", "index"},
     {"sentinel|ckquorum", "master-name"},
     {"sentinel|failover", "master-name"},
     {"sentinel|get-master-addr-by-name", "master-name"},
+    {"sentinel|get-primary-addr-by-name", "primary-name"},
     {"sentinel|master", "master-name"},
+    {"sentinel|primary", "primary-name"},
     {"sentinel|replicas", "master-name"},
     {"sentinel|sentinels", "master-name"},
     {"sentinel|slaves", "master-name"},
@@ -294,7 +331,8 @@ constexpr CommandSyntax kSyntaxes[] = {
     {"setex", "key seconds value"},
     {"setnx", "key value"},
     {"setrange", "key offset value"},
-    {"shutdown", "[save-selector(NOSAVE|SAVE)] [NOW@7.0.0] [FORCE@7.0.0] [ABORT@7.0.0]"},
+    {"shutdown",
+     "[save-selector(NOSAVE|SAVE)] [NOW@7.0.0] [FORCE@7.0.0] [ABORT@7.0.0] [SAFE] [FAILOVER]"},
     {"sinter", "key..."},
     {"sintercard", "numkeys key... [LIMIT limit]"},
     {"sinterstore", "destination key#1..."},

@@ -9,6 +9,7 @@
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
 #include "commands/core/integers.h"
+#include "server/commands/client_filter.h"
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
 #include "server/dispatch/permissions.h"
@@ -181,22 +182,6 @@ Status Select(LocalContext& ctx, Args args, Writer& reply) {
 
 // --- CLIENT ------------------------------------------------------------------------------------
 
-// A type of client in its own words; the kinds master and replica have no members here.
-bool ClientType(std::string_view word, std::string_view* type) {
-  for (std::string_view known : {"normal", "master", "replica", "pubsub"}) {
-    if (EqualsIgnoreCase(word, known)) {
-      *type = known;
-      return true;
-    }
-  }
-  if (!EqualsIgnoreCase(word, "slave")) return false;
-  *type = "replica";
-  return true;
-}
-Status UnknownClientType(std::string_view word) {
-  return Error("ERR Unknown client type '" + std::string(word) + "'");
-}
-
 Status ClientId(LocalContext& ctx, Args, Writer& reply) {
   reply.Integer(static_cast<int64_t>(ctx.session().id()));
   return Status::Ok();
@@ -246,15 +231,13 @@ Status ClientList(LocalContext& ctx, Args args, Writer& reply) {
   const auto add = [&text, now_ms = ctx.now_ms()](const Session& client) {
     text += FormatClient(client, now_ms) + '\n';
   };
-  if (args.size() == 2) {
-    ctx.clients().VisitAll(add);
-  } else if (args.size() == 4 && EqualsIgnoreCase(args[2], "TYPE")) {
-    std::string_view type;
-    if (!ClientType(args[3], &type)) return UnknownClientType(args[3]);
-    ctx.clients().VisitAll([&add, type](const Session& client) {
-      if (TypeOf(client) == type) add(client);
-    });
-  } else if (args.size() >= 4 && EqualsIgnoreCase(args[2], "ID")) {
+  // Redis lists plain ids in the order given. Another filter would take two more arguments.
+  const auto is_number = [](std::string_view arg) {
+    int64_t number = 0;
+    return ParseInt64(arg, &number);
+  };
+  if (args.size() >= 4 && EqualsIgnoreCase(args[2], "ID") &&
+      std::all_of(args.begin() + 3, args.end() - 1, is_number)) {
     for (std::string_view arg : args.subspan(3)) {
       int64_t id;
       if (!ParseInt64(arg, &id)) return Error("ERR Invalid client ID");
@@ -262,74 +245,47 @@ Status ClientList(LocalContext& ctx, Args args, Writer& reply) {
                           [&add](Session* client, LoopWaker*) { add(*client); });
     }
   } else {
-    return Syntax();
+    const Result<ClientFilter> filter =
+        ClientFilter::Parse(ctx, args.subspan(2), /*skip_self=*/false);
+    RETURN_IF_ERROR(filter.status());
+    ctx.clients().VisitAll([&](const Session& client) {
+      if ((*filter)(client)) add(client);
+    });
   }
   reply.Verbatim(text);
   return Status::Ok();
 }
 
-struct KillFilter {
-  int64_t id = 0;
-  std::string_view type, address, local_address;
-  std::optional<std::string_view> user;
-  bool skip_self = true;
-};
-
-Status ParseKillFilter(const Users& users, Args args, KillFilter* filter) {
-  for (size_t i = 2; i < args.size(); i += 2) {
-    if (i + 1 == args.size()) return Syntax();
-    std::string_view value = args[i + 1];
-    if (EqualsIgnoreCase(args[i], "ID")) {
-      if (!ParseInt64(value, &filter->id) || filter->id < 1) {
-        return Error("ERR client-id should be greater than 0");
-      }
-    } else if (EqualsIgnoreCase(args[i], "TYPE")) {
-      if (!ClientType(value, &filter->type)) return UnknownClientType(value);
-    } else if (EqualsIgnoreCase(args[i], "ADDR")) {
-      filter->address = value;
-    } else if (EqualsIgnoreCase(args[i], "LADDR")) {
-      filter->local_address = value;
-    } else if (EqualsIgnoreCase(args[i], "USER")) {
-      if (users.Find(value) == nullptr) {
-        return Error("ERR No such user '" + std::string(value) + "'");
-      }
-      filter->user = value;
-    } else if (EqualsIgnoreCase(args[i], "SKIPME")) {
-      filter->skip_self = EqualsIgnoreCase(value, "yes");
-      if (!filter->skip_self && !EqualsIgnoreCase(value, "no")) return Syntax();
-    } else {
-      return Syntax();
-    }
-  }
-  return Status::Ok();
-}
-
 Status ClientKill(LocalContext& ctx, Args args, Writer& reply) {
-  KillFilter filter;
   // CLIENT KILL ip:port, the form of before Redis 2.8.12, kills the caller too.
   const bool old_form = args.size() == 3;
-  if (old_form) {
-    filter.address = args[2];
-    filter.skip_self = false;
-  } else {
-    RETURN_IF_ERROR(ParseKillFilter(*ctx.server().users(), args, &filter));
-  }
-  const uint64_t self_id = ctx.session().id();
-  size_t killed =
-      ctx.clients().Kill(&ctx.session(), [&filter, self_id, old_form](const Session& client) {
-        if (filter.skip_self && client.id() == self_id) return false;
-        if (filter.id != 0 && client.id() != static_cast<uint64_t>(filter.id)) return false;
-        if (!filter.type.empty() && TypeOf(client) != filter.type) return false;
-        if (filter.user && client.user_name != *filter.user) return false;
-        if ((old_form || !filter.address.empty()) && client.peer_address != filter.address)
-          return false;
-        return filter.local_address.empty() || client.local_address == filter.local_address;
-      });
+  const std::string_view by_address[] = {"ADDR", args[2]};
+  const Result<ClientFilter> filter =
+      ClientFilter::Parse(ctx, old_form ? Args(by_address) : args.subspan(2), !old_form);
+  RETURN_IF_ERROR(filter.status());
+  const size_t killed = ctx.clients().Kill(&ctx.session(), *filter);
   if (!old_form) {
     reply.Integer(static_cast<int64_t>(killed));
     return Status::Ok();
   }
   if (killed == 0) return Error("ERR No such client");
+  reply.Ok();
+  return Status::Ok();
+}
+
+// No node redirects, so the capability only shows in CLIENT LIST. Unknown ones are ignored.
+Status ClientCapa(LocalContext& ctx, Args args, Writer& reply) {
+  for (const std::string_view capability : args.subspan(2)) {
+    if (EqualsIgnoreCase(capability, "redirect")) ctx.session().capa_redirect = true;
+  }
+  reply.Ok();
+  return Status::Ok();
+}
+
+// A tool that turned this on would rely on keys not expiring, so it is refused as Valkey refuses it
+// with `import-mode no`.
+Status ClientImportSource(LocalContext&, Args args, Writer& reply) {
+  if (!EqualsIgnoreCase(args[2], "off")) return Error("ERR Server is not in import mode");
   reply.Ok();
   return Status::Ok();
 }
@@ -527,6 +483,12 @@ Status ClientHelp(LocalContext&, Args, Writer& reply) {
              "      Return clients of specified type.",
              "    * ID <client-id> [<client-id> ...]",
              "      Return clients with the specified ids.",
+             "    KILL and LIST share their filters, which also include MAXAGE and IDLE <seconds>,",
+             "    NAME, LIB-NAME, LIB-VER, IP, DB, FLAGS and CAPA. NOT- negates a filter.",
+             "CAPA <capability> [<capability> ...]",
+             "    Declare what the client supports.",
+             "IMPORT-SOURCE OFF",
+             "    There is no import mode; use REPLICAOF to follow another server.",
              "UNBLOCK <clientid> [TIMEOUT|ERROR]",
              "    End the wait of a client that is blocked.",
              "UNPAUSE",
@@ -581,6 +543,9 @@ Status ClientUnblock(LocalContext& ctx, Args args, Writer& reply) {
 constexpr CommandSpec kClientSubcommands[] = {
     LocalSpec("caching", 3, kOwn, kAclConnection, ClientCaching, kGroup, "6.0.0", "O(1)",
               "Sets whether the keys that the next command reads are tracked."),
+    Since(engine::kCurrentRedis,
+          LocalSpec("capa", -3, kOwn | kAllowBusy, kAclConnection, ClientCapa, kGroup, "8.0.0",
+                    "O(1)", "Declares what the client supports.")),
     LocalSpec("getname", 2, kOwn, kAclConnection, ClientGetName, kGroup, "2.6.9", "O(1)",
               "Returns the name of the connection."),
     LocalSpec("getredir", 2, kOwn, kAclConnection, ClientGetRedir, kGroup, "6.0.0", "O(1)",
@@ -589,6 +554,9 @@ constexpr CommandSpec kClientSubcommands[] = {
               "Lists the subcommands."),
     LocalSpec("id", 2, kOwn, kAclConnection, ClientId, kGroup, "5.0.0", "O(1)",
               "Returns the number of the connection."),
+    Since(engine::kCurrentRedis,
+          LocalSpec("import-source", 3, kOwn, kAclConnection, ClientImportSource, kGroup, "8.1.0",
+                    "O(1)", "Accepts OFF: there is no import mode.")),
     LocalSpec("info", 2, kOwn, kAclConnection, ClientInfoCommand, kGroup, "6.2.0", "O(1)",
               "Describes the connection."),
     LocalSpec("kill", -3, kOthers, kAclConnection, ClientKill, kGroup, "2.4.0", kPerClient,
@@ -596,9 +564,9 @@ constexpr CommandSpec kClientSubcommands[] = {
     LocalSpec("list", -2, kOthers, kAclConnection, ClientList, kGroup, "2.4.0", kPerClient,
               "Lists the connections of this node."),
     LocalSpec("no-evict", 3, kOthers, kAclConnection, ClientNoEvict, kGroup, "7.0.0", "O(1)",
-              "Marks the connection; clients are never evicted here."),
-    LocalSpec("no-touch", 3, kOwn, kAclConnection, ClientNoTouch, kGroup, "7.2.0", "O(1)",
-              "Marks the connection; no time of access is kept here."),
+              "Exempts the connection from maxmemory-clients."),
+    LocalSpec("no-touch", 3, kOwn | kAfterReplies, kAclConnection, ClientNoTouch, kGroup, "7.2.0",
+              "O(1)", "Sets whether the connection's reads count as uses of keys."),
     LocalSpec("pause", -3, kOthers, kAclConnection, ClientPause, kGroup, "3.0.0", "O(1)",
               "Holds commands of this node's clients back for some time."),
     LocalSpec("reply", 3, kOwn, kAclConnection, ClientReply, kGroup, "3.2.0", "O(1)",

@@ -1,4 +1,4 @@
-// Commands about the server: CONFIG, INFO, ROLE, SHUTDOWN, MEMORY, SLOWLOG and so on. Those that
+// Commands about the server: CONFIG, INFO, ROLE, SHUTDOWN, MEMORY, DEBUG and so on. Those that
 // Redis has for things that are otherwise here (SAVE, MEMORY) answer what is true of this server in
 // the form that tools read.
 #include <algorithm>
@@ -19,13 +19,19 @@
 #include "base/version.h"
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
+#include "commands/debug_replies.h"
 #include "config/config.h"
+#include "server/commands/admin_commands.h"
+#include "server/commands/cluster_options.h"
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
 #include "server/dispatch/permissions.h"
 #include "server/node/info.h"
 #include "server/node/topology.h"
+#include "types/core/key_uses.h"
 #include "types/core/keyspace.h"
+#include "types/core/keyspace_rows.h"
+#include "types/core/logical_size.h"
 #include "types/inspect.h"
 
 namespace metastore::server {
@@ -41,16 +47,6 @@ Status Syntax() { return Status(Code::kSyntax); }
 Status Error(std::string_view line) { return errors::Custom(line); }
 
 // --- CONFIG --------------------------------------------------------------------------------------
-
-Status ConfigGet(LocalContext& ctx, Args args, Writer& reply) {
-  std::vector<Config::Pair> pairs = ctx.config().Get(args.subspan(2));
-  reply.Map(pairs.size());
-  for (const Config::Pair& pair : pairs) {
-    reply.Bulk(pair.first);
-    reply.Bulk(pair.second);
-  }
-  return Status::Ok();
-}
 
 // Also where no value changes: the files may be new ones under the same names.
 Status ReloadTls(Server& server, Args args, const Settings& now) {
@@ -112,8 +108,9 @@ Status ConfigSet(LocalContext& ctx, Args args, Writer& reply) {
     if (before.active_expire != now.active_expire) {
       server.replica().SetActiveExpire(now.active_expire);
     }
-    server.replica().SetOwnClientSettings(
-        {.encoding_limits = limits.encoding, .slow_ns = limits.slow_ns});
+    server.replica().SetOwnClientSettings({.encoding_limits = limits.encoding,
+                                           .slow_ns = limits.slow_ns,
+                                           .large_reply_bytes = limits.large_reply_bytes});
     server.replica().SetScriptLimits(limits.script);
     ResizeCaches(server.replica(), before, now);
     if (before.snapshot_bytes_per_s != now.snapshot_bytes_per_s) {
@@ -121,14 +118,10 @@ Status ConfigSet(LocalContext& ctx, Args args, Writer& reply) {
     }
     return Status::Ok();
   };
+  const Result<engine::SettingValues> shared = ClusterChanges(ctx, args);
+  if (!shared.ok()) return shared.status();
   RETURN_IF_ERROR(ctx.config().Set(pairs, publish));
-  reply.Ok();
-  return Status::Ok();
-}
-
-Status ConfigRewrite(LocalContext& ctx, Args, Writer& reply) {
-  RETURN_IF_ERROR(ctx.config().Rewrite());
-  reply.Ok();
+  SubmitClusterChanges(ctx, *shared, reply);
   return Status::Ok();
 }
 
@@ -225,10 +218,22 @@ Status LastSave(LocalContext& ctx, Args, Writer& reply) {
   return Status::Ok();
 }
 
-// SAVE, NOSAVE, NOW and FORCE make no difference: nothing is unsaved, and no replica is waited for
-// beyond the hand-over of leadership. There is no reply; the connection closes with the process.
+// Whether a majority of the voters would remain, as far as this node can tell.
+bool QuorumSurvives(const replica::ReplicaInfo& info) {
+  if (info.learner) return true;
+  const ClusterView view = ViewCluster(info, SlotsMode::kEven, /*by_tls=*/false);
+  const auto& voters = info.cluster->membership.voters;
+  const auto others = std::ranges::count_if(voters, [&](raft::NodeId id) {
+    const NodeView* node = view.Find(id);
+    return node != nullptr && !node->self && !node->down && node->linked_since_ms > 0;
+  });
+  return !info.joint && others > std::ssize(voters) / 2;
+}
+
+// SAVE, NOSAVE, NOW and FAILOVER make no difference: nothing is unsaved, and a leader always
+// transfers leadership. There is no reply; the connection closes with the process.
 Status Shutdown(LocalContext& ctx, Args args, Writer&) {
-  bool save = false, no_save = false, abort = false;
+  bool save = false, no_save = false, abort = false, safe = false, force = false;
   for (std::string_view arg : args.subspan(1)) {
     if (EqualsIgnoreCase(arg, "NOSAVE")) {
       no_save = true;
@@ -236,12 +241,23 @@ Status Shutdown(LocalContext& ctx, Args args, Writer&) {
       save = true;
     } else if (EqualsIgnoreCase(arg, "ABORT")) {
       abort = true;
-    } else if (!EqualsIgnoreCase(arg, "NOW") && !EqualsIgnoreCase(arg, "FORCE")) {
+    } else if (EqualsIgnoreCase(arg, "SAFE")) {
+      safe = true;
+    } else if (EqualsIgnoreCase(arg, "FORCE")) {
+      force = true;
+    } else if (!EqualsIgnoreCase(arg, "NOW") && !EqualsIgnoreCase(arg, "FAILOVER")) {
       return Syntax();
     }
   }
   if ((save && no_save) || (abort && args.size() > 2)) return Syntax();
   if (abort) return Error("ERR No shutdown in progress.");
+  const replica::ReplicaInfo info = ctx.replica().Info();
+  const bool standalone = info.peers.empty() && !ctx.server().limits().cluster_enabled;
+  if (safe && !force && !standalone && !QuorumSurvives(info)) {
+    log::warn(
+        "SHUTDOWN SAFE refused: no majority would remain; start the other voters or add FORCE");
+    return Error("ERR Errors trying to SHUTDOWN. Check logs.");
+  }
   ctx.server().RequestShutdown();
   return Status::Ok();
 }
@@ -276,19 +292,21 @@ std::string Hex(const types::DataDigest& digest) {
 }
 
 // In the shape that tools take apart. The address is the modification index, the length what is
-// stored, and reads leave no trace.
+// stored.
 Status DebugObject(ReadContext& ctx, std::string_view key, Writer& reply) {
   const std::optional<types::Record> record = types::Find(ctx.view(), ctx.db(), key);
   if (!record) return Status(Code::kNoSuchKey);
   const uint64_t bytes = types::StoredBytes(ctx.view(), key, *record, kSampledRows);
   constexpr int64_t kClockPeriod = 1 << 24;
+  const std::string meta_key = types::MetaKey(types::PrefixOf(ctx.view(), ctx.db()), key);
+  const int64_t idle_s = types::UseRecorder::UsageOf(meta_key).certain_idle_ms / 1000;
   char text[200];
   std::snprintf(text, sizeof text,
                 "Value at:0x%" PRIx64 " refcount:1 encoding:%s serializedlength:%" PRIu64
-                " lru:%" PRId64 " lru_seconds_idle:0",
+                " lru:%" PRId64 " lru_seconds_idle:%" PRId64,
                 record->header().version,
                 std::string(types::EncodingName(*record, ctx.encoding_limits())).c_str(), bytes,
-                ctx.now_ms() / 1000 % kClockPeriod);
+                (ctx.now_ms() / 1000 - idle_s) % kClockPeriod, idle_s);
   reply.SimpleString(text);
   return Status::Ok();
 }
@@ -309,14 +327,18 @@ Status DebugRead(ReadContext& ctx, Args args, Writer& reply) {
 }
 
 Status Debug(LocalContext& ctx, Args args, Writer& reply) {
+  if (IsDebugReply(args)) return WriteDebugReply(args, reply, /*in_script=*/ctx.in_transaction());
   if (args.size() == 2 && EqualsIgnoreCase(args[1], "HELP")) {
     WriteHelp(
         "DEBUG",
         {"DIGEST", "    Output a hex signature representing the current DB content.",
          "DIGEST-VALUE <key> [<key> ...]",
          "    Output a hex signature of the values of all the specified keys.", "OBJECT <key>",
-         "    Show low level info about `key` and associated value.", "RELOAD [option ...]",
-         "    Does nothing: what is on disk is what is served.", "SET-ACTIVE-EXPIRE <0|1>",
+         "    Show low level info about `key` and associated value.", "ERROR <text>",
+         "    Reply with the text as an error.", "PROTOCOL <type>",
+         "    Reply with a sample of a RESP type, such as double, map, attrib or push.",
+         "RELOAD [option ...]", "    Flush this node's data to disk and empty its caches.",
+         "SET-ACTIVE-EXPIRE <0|1>",
          "    Setting it to 0 disables expiring keys in background when they are not",
          "    accessed (otherwise the Redis behavior). Setting it to 1 reenables back the",
          "    default.", "SLEEP <seconds>", "    Stop the server for <seconds>. Decimals allowed."},
@@ -330,7 +352,15 @@ Status Debug(LocalContext& ctx, Args args, Writer& reply) {
         return Error("ERR DEBUG RELOAD only supports the MERGE, NOFLUSH and NOSAVE options.");
       }
     }
-    reply.Ok();
+    if (ctx.in_transaction()) {
+      ctx.replica().SubmitReload(replica::kNoLane, /*ticket=*/0);
+      reply.Ok();
+      return Status::Ok();
+    }
+    ctx.AnswerLater([](replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
+      replica.SubmitReload(lane, ticket);
+    });
+    ctx.session().waits_for = Session::WaitsFor::kLog;
     return Status::Ok();
   }
   if (args.size() != 3) return errors::BadSubcommand("DEBUG", args[1]);
@@ -347,54 +377,6 @@ Status Debug(LocalContext& ctx, Args args, Writer& reply) {
     return errors::BadSubcommand("DEBUG", args[1]);
   }
   reply.Ok();
-  return Status::Ok();
-}
-
-// --- SLOWLOG -------------------------------------------------------------------------------------
-
-Status SlowlogGet(LocalContext& ctx, Args args, Writer& reply) {
-  if (args.size() > 3) return errors::BadSubcommand("SLOWLOG", args[1]);
-  int64_t count = 10;
-  if (args.size() == 3 && (!ParseInt64(args[2], &count) || count < -1)) {
-    return Error("ERR count should be greater than or equal to -1");
-  }
-  // -1 are all.
-  const std::vector<SlowLog::Entry> entries =
-      ctx.server().slow_log().Latest(static_cast<size_t>(count));
-  reply.Array(entries.size());
-  for (const SlowLog::Entry& entry : entries) {
-    reply.Array(6);
-    reply.Integer(static_cast<int64_t>(entry.id));
-    reply.Integer(entry.unix_s);
-    reply.Integer(entry.command.ns / 1000);
-    reply.Array(entry.command.args.size());
-    for (const std::string& arg : entry.command.args) reply.Bulk(arg);
-    reply.Bulk(entry.client_address);
-    reply.Bulk(entry.client_name);
-  }
-  return Status::Ok();
-}
-
-Status SlowlogLen(LocalContext& ctx, Args, Writer& reply) {
-  reply.Integer(static_cast<int64_t>(ctx.server().slow_log().size()));
-  return Status::Ok();
-}
-
-Status SlowlogReset(LocalContext& ctx, Args, Writer& reply) {
-  ctx.server().slow_log().Clear();
-  reply.Ok();
-  return Status::Ok();
-}
-
-Status SlowlogHelp(LocalContext&, Args, Writer& reply) {
-  WriteHelp("SLOWLOG",
-            {"GET [<count>]",
-             "    Return top <count> entries from the slowlog (default: 10, -1 mean all).",
-             "    Entries are made of:",
-             "    id, timestamp, time in microseconds, arguments array, client IP and port,",
-             "    client name", "LEN", "    Return the length of the slowlog.", "RESET",
-             "    Reset the slowlog."},
-            reply);
   return Status::Ok();
 }
 
@@ -488,9 +470,15 @@ Status MemoryUsage(ReadContext& ctx, Args args, Writer& reply) {
     if (!ParseInt64(args[i + 1], &samples)) return Status(Code::kNotInteger);
     if (samples < 0) return Syntax();
   }
-  const std::optional<types::Record> record = types::Find(ctx.view(), ctx.db(), args[2]);
+  const std::optional<types::Record> record = types::Peek(ctx.view(), ctx.db(), args[2]);
   if (!record) {
     reply.Null();
+    return Status::Ok();
+  }
+  if (ctx.Has(engine::kCurrentRedis) &&
+      engine::ReadEntrySettings(ctx.view()).machine_version >= engine::kCurrentRedis &&
+      !types::Census::Load(ctx.view())) {
+    reply.Integer(types::LogicalBytes(args[2], record->header(), record->payload()));
     return Status::Ok();
   }
   reply.Integer(static_cast<int64_t>(
@@ -550,19 +538,7 @@ constexpr CommandSpec kConfigSubcommands[] = {
               "Writes the options to the configuration file."),
     LocalSpec("set", -4, kAdminFlags, 0, ConfigSet, kGroup, "2.0.0",
               "O(N) when N is the number of configuration parameters provided",
-              "Changes options of this node."),
-};
-
-constexpr uint32_t kSlowlogFlags = kAdmin | kAnyTime;
-constexpr CommandSpec kSlowlogSubcommands[] = {
-    LocalSpec("get", -2, kSlowlogFlags, 0, SlowlogGet, kGroup, "2.2.12", "O(1)",
-              "Shows the last commands that ran for long."),
-    LocalSpec("help", 2, kAnyTime, 0, SlowlogHelp, kGroup, "6.2.0", "O(1)",
-              "Lists the subcommands."),
-    LocalSpec("len", 2, kSlowlogFlags, 0, SlowlogLen, kGroup, "2.2.12", "O(1)",
-              "Counts the slow commands that are kept."),
-    LocalSpec("reset", 2, kSlowlogFlags, 0, SlowlogReset, kGroup, "2.2.12", "O(1)",
-              "Discards the slow commands."),
+              "Changes options of this node or of the cluster."),
 };
 
 constexpr CommandSpec MemoryUsageSpec() {
@@ -575,13 +551,13 @@ constexpr CommandSpec MemoryUsageSpec() {
   spec.group = kGroup;
   spec.since = "4.0.0";
   spec.complexity = "O(N) in the number of samples.";
-  spec.summary = "Estimates the bytes that a key and its value take on disk.";
+  spec.summary = "Returns the logical size of a key, which counts toward maxmemory.";
   spec.key_specs[0] = {{2, 2, 1}, KeyAccess::kRO, 0};
   return spec;
 }
 
 constexpr CommandSpec DebugSpec() {
-  CommandSpec spec = LocalSpec("debug", -2, kAdminFlags, 0, Debug, kGroup, "1.0.0",
+  CommandSpec spec = LocalSpec("debug", -2, kAdminFlags | kAfterReplies, 0, Debug, kGroup, "1.0.0",
                                "Depends on subcommand.", "Commands for tests.");
   spec.handler.read = DebugRead;
   spec.handler.is_read = IsDebugRead;
@@ -610,8 +586,7 @@ constexpr CommandSpec kModuleSubcommands[] = {
 };
 
 constexpr CommandSpec kTable[] = {
-    ContainerSpec("config", kGroup, "2.0.0", "Commands about this node's options.",
-                  kConfigSubcommands),
+    ContainerSpec("config", kGroup, "2.0.0", "Commands about options.", kConfigSubcommands),
     LocalSpec("info", -1, kAnyTime, kAclDangerous, Info, kGroup, "1.0.0", "O(1)",
               "Describes this node."),
     LocalSpec("time", 1, kAnyTime | kFast, 0, Time, kGroup, "2.6.0", "O(1)",
@@ -631,8 +606,9 @@ constexpr CommandSpec kTable[] = {
     LocalSpec("shutdown", -1, kAdminFlags | kNoMulti | kAllowBusy, 0, Shutdown, kGroup, "1.0.0",
               "O(1)", "Transfers leadership and stops this node."),
     DebugSpec(),
-    ContainerSpec("slowlog", kGroup, "2.2.12", "Commands about slow commands.",
-                  kSlowlogSubcommands),
+    Since(engine::kCurrentRedis,
+          LocalSpec("failover", -1, kAdmin | kNoscript | kStale, 0, Failover, kGroup, "6.2.0",
+                    "O(1)", "Transfers leadership once the target has caught up.")),
     ContainerSpec("memory", kGroup, "4.0.0", "Commands about memory.", kMemorySubcommands),
     ContainerSpec("module", kGroup, "4.0.0", "Commands about modules.", kModuleSubcommands),
     LocalSpec("lolwut", -1, kReadonly | kFast, 0, Lolwut, kGroup, "5.0.0", "O(1)",

@@ -16,6 +16,7 @@
 #include "commands/core/command_table.h"
 #include "engine/core/events.h"
 #include "replica/state/replica.h"
+#include "server/node/key_profile.h"
 #include "server/node/stats.h"
 #include "server/session/group_commit.h"
 #include "server/session/session.h"
@@ -45,8 +46,9 @@ class Batches {
       uint32_t argc;
     };
     std::vector<Queued> queued = {};
-    std::vector<std::string> tracked = {};  // keys of a read for a client-side cache
-    std::string after = {};                 // pushes that stand behind the reply
+    std::vector<std::string> tracked = {};           // keys of a read for a client-side cache
+    std::string after = {};                          // pushes that stand behind the reply
+    std::unique_ptr<ProfiledRequest> profiled = {};  // while the KeyProfile is active
   };
   struct Batch {
     uint64_t ticket = 0;

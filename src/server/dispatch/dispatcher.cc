@@ -14,6 +14,7 @@
 #include "resp/writer.h"
 #include "server/dispatch/guards.h"
 #include "server/dispatch/sync_arguments.h"
+#include "server/node/declared_settings.h"
 
 namespace metastore::server {
 namespace {
@@ -25,6 +26,23 @@ namespace errors = commands::errors;
 
 // Whoever sends HTTP may do so as often as it likes.
 constexpr int64_t kHttpWarningIntervalNs = 60'000'000'000;
+
+// What RESP adds to a request for each argument, at most.
+constexpr size_t kMaxFramingBytes = 32;
+
+void Profile(Server* server, const Command& command, Args args, Batches::Target* target) {
+  if (!server->key_profile().active()) return;
+  if (target->profiled == nullptr) target->profiled = std::make_unique<ProfiledRequest>();
+  target->profiled->Add(*command.spec, args);
+}
+
+// For a command that was slow in the log, or had a large reply there.
+void AddToLogs(Server* server, const Session& session, commands::SlowCommand command) {
+  if (command.ns >= server->slow_log().threshold()) server->slow_log().Add(session, command);
+  if (command.reply_bytes < server->large_replies().threshold()) return;
+  command.ns = command.reply_bytes;
+  server->large_replies().Add(session, std::move(command));
+}
 
 // The arguments of a command as the log may hold them.
 class SealedArgs {
@@ -144,7 +162,14 @@ bool Dispatcher::MayServe(Session* session) {
       if (session->has_reads()) return false;
       break;
     case WaitsFor::kEviction:
+      if (AwaitsEviction()) return false;
+      break;
     case WaitsFor::kSettings:
+      if (session->in_log > 0 ||
+          eviction_.HoldsAfterChange(turn_.wall_ms() - session->last_command_ms, turn_.boot_ns())) {
+        return false;
+      }
+      break;
     case WaitsFor::kLog:
       if (session->in_log > 0) return false;
       break;
@@ -229,6 +254,12 @@ bool Dispatcher::Taken(Session* session, const Command* command, Args args) {
   session->commands.Add(1);
   session->argument_bytes = ArgumentBytes(args);
   stats_->commands_processed.Add(1);
+  SlowLog& large = server_->large_requests();
+  const auto most_bytes =
+      static_cast<int64_t>(session->argument_bytes + args.size() * kMaxFramingBytes);
+  if (most_bytes >= large.threshold() && (command->spec->flags & commands::kChangesUsers) == 0) {
+    large.Took(*session, *command, args, static_cast<int64_t>(RequestBytes(args)));
+  }
   const bool queued = OpenTransactions::IsOpen(*session) &&
                       (command->spec->flags & (commands::kExecutes | commands::kNeverQueued)) == 0;
   // EXEC shows what was queued.
@@ -242,6 +273,13 @@ bool Dispatcher::Taken(Session* session, const Command* command, Args args) {
 bool Dispatcher::TakeLocal(Session* session, const Command* command, Args args) {
   if ((command->spec->flags & commands::kAfterReplies) != 0 && session->has_slots()) {
     return Postpone(session, WaitsFor::kReplies);
+  }
+  if (const uint8_t version = ClusterOptionsVersion(*command, args); version != 0) {
+    if (session->has_slots()) return Postpone(session, WaitsFor::kReplies);
+    // The handler refuses, unless the values stay as they are.
+    if (versions_.Require(command->full_name, version).code() == Code::kBusy) {
+      return Postpone(session, WaitsFor::kUsers);
+    }
   }
   Taken(session, command, args);
   RunLocal(session, command, args);
@@ -269,6 +307,10 @@ bool Dispatcher::TakeWrite(Session* session, const Command* command, Args args) 
   if ((command->spec->flags & commands::kChangesUsers) != 0) {
     return TakeUserChange(session, command, args);
   }
+  if ((command->spec->flags & (commands::kWrite | commands::kRunsScript)) != 0 &&
+      AwaitsEviction()) {
+    return Postpone(session, WaitsFor::kEviction);
+  }
   const bool track = Taken(session, command, args);
   AddToBatch(session, command, args, /*read=*/false, track);
   return true;
@@ -292,7 +334,9 @@ bool Dispatcher::TakeRead(Session* session, const Command* command, Args args) {
   if (session->in_log > 0) {
     // Apply must not build a reply of any size.
     const bool large = (flags & commands::kLargeReply) != 0;
-    if (large || !batches_.HasRoomForRead()) return Postpone(session, WaitsFor::kLog);
+    // Nor does it know of CLIENT NO-TOUCH.
+    if (large || session->no_touch || !batches_.HasRoomForRead())
+      return Postpone(session, WaitsFor::kLog);
     const bool track = Taken(session, command, args);
     AddToBatch(session, command, args, /*read=*/true, track);
     return true;
@@ -342,6 +386,7 @@ void Dispatcher::AddToBatch(Session* session, const Command* command, Args args,
   Batches::Target target = {session, session->AddSlot(), command,
                             static_cast<uint32_t>(args.size()), read};
   if (track) target.tracked = tracking_.RememberEarly(session, *command->spec, args);
+  Profile(server_, *command, args, &target);
   batches_.Add(args, std::move(target));
 }
 
@@ -401,6 +446,12 @@ void Dispatcher::Enqueue(Session* session, const Command* command, Args args) {
     refusal = "ERR Command not allowed inside a transaction";
   } else if (!transactions_.Fits(*session, ArgumentBytes(args))) {
     refusal = kTransactionTooLargeError;
+  } else if (eviction_.out_of_memory() && (command->spec->flags & commands::kDenyOom) != 0 &&
+             (session->transaction->size() == 0 || !HasGuardAt(*session->transaction, 0)) &&
+             session->in_log == 0 && server_->replica().MayReadNow() && eviction_.out_of_memory()) {
+    // Only a node that is up to date can tell this early. Otherwise EXEC is refused in apply,
+    // where a retry under ONCE gets its first reply instead.
+    refusal = engine::kOutOfMemoryError;
   } else {
     refusal = GuardRefusal(*session->transaction, *command, args);
   }
@@ -486,6 +537,7 @@ bool Dispatcher::TakeExec(Session* session, const Command* command, Args args) {
     return HoldBack(session);
   }
   if (session->has_reads()) return Postpone(session, WaitsFor::kReads);
+  if (writes && AwaitsEviction()) return Postpone(session, WaitsFor::kEviction);
   if (!writes && session->in_log > 0) return Postpone(session, WaitsFor::kLog);
   const bool track = Taken(session, command, args);
   for (size_t i = 0; i < transaction.size() && server_->monitors().any(); ++i) {
@@ -515,6 +567,7 @@ void Dispatcher::AddToBatch(Session* session, const Command* exec, Transaction* 
   for (size_t i = 0; i < transaction->size(); ++i) {
     const Transaction::Queued queued = transaction->at(i);
     if (!queued.in_log()) continue;
+    Profile(server_, *queued.command, queued.args, &target);
     target.queued.push_back({queued.command, static_cast<uint32_t>(queued.args.size())});
     const commands::CommandSpec& spec = *queued.command->spec;
     const bool reads =
@@ -553,7 +606,7 @@ void Dispatcher::Handle(replica::BatchReply reply) {
   for (replica::BatchReply::Slow& slow : reply.slow) {
     const Batches::Target& target = batch.targets[slow.item];
     if (IsTry(*target.session, target.slot)) continue;
-    server_->slow_log().Add(*target.session, std::move(slow.command));
+    AddToLogs(server_, *target.session, std::move(slow.command));
   }
   size_t begin = 0;
   for (uint32_t i = 0; i < count; ++i) {
@@ -575,6 +628,7 @@ void Dispatcher::Handle(replica::BatchReply reply) {
       if (applied) {
         stats_->command(target.command->index).Took(static_cast<uint64_t>(ran_ns));
         server_->Ran(*target.command, ran_ns);
+        if (target.profiled) server_->key_profile().Record(*target.profiled, ran_ns, bytes.size());
       }
     }
     if (!target.queued.empty()) CountQueued(target, bytes);

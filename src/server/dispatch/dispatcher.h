@@ -24,6 +24,7 @@
 
 #include "server/dispatch/admission.h"
 #include "server/dispatch/batches.h"
+#include "server/dispatch/eviction_gate.h"
 #include "server/dispatch/executor.h"
 #include "server/dispatch/permissions.h"
 #include "server/dispatch/pushes.h"
@@ -92,7 +93,8 @@ class Dispatcher {
   // The boot time at which a client's wait ends, or that of the batch; INT64_MAX: none does. A turn
   // is due then.
   int64_t next_deadline_ns() const {
-    return std::min(waits_.next_deadline_ns(), group_commit_.deadline_ns());
+    return std::min({waits_.next_deadline_ns(), group_commit_.deadline_ns(),
+                     eviction_.deadline_ns(turn_.boot_ns())});
   }
   // CLIENT UNBLOCK was said of the session.
   void Unblock(Session* session) { waits_.Unblock(session); }
@@ -136,6 +138,7 @@ class Dispatcher {
   Status Refuse(Session* session, std::string_view name, const Status& refusal);
   // The command is not taken while CLIENT PAUSE holds.
   bool HoldBack(Session* session);
+  bool AwaitsEviction() { return eviction_.HoldsWrites(batches_.counted_bytes(), turn_.boot_ns()); }
   // Closes the connection of a client that speaks HTTP, without a word.
   void TurnAway(Session* session);
 
@@ -182,6 +185,7 @@ class Dispatcher {
   TurnClock turn_;
   GroupCommit group_commit_;
 
+  EvictionGate eviction_{server_->replica().eviction()};
   LoopSessions sessions_;
   Batches batches_;
   Pushes pushes_;

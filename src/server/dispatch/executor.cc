@@ -9,16 +9,26 @@
 #include "commands/core/budgeted.h"
 #include "commands/core/errors.h"
 #include "commands/core/notify.h"
+#include "evict/node_state.h"
 #include "resp/value.h"
 #include "resp/writer.h"
 #include "server/dispatch/permissions.h"
 #include "server/dispatch/reply_stream.h"
+#include "server/node/key_profile.h"
 #include "server/session/session.h"
 #include "types/core/keyspace.h"
 
 namespace metastore::server {
 
 using commands::Args;
+
+namespace {
+
+bool CountsAsUse(const Session& session, const commands::CommandSpec& spec) {
+  return session.no_touch ? spec.name == "touch" : (spec.flags & commands::kAdmin) == 0;
+}
+
+}  // namespace
 
 Executor::Executor(Server* server, const Limits* limits, LoopStats* stats,
                    OpenTransactions* transactions, PubSub* pubsub, Tracking* tracking)
@@ -33,6 +43,8 @@ Executor::Executor(Server* server, const Limits* limits, LoopStats* stats,
         return command == nullptr ? nullptr : command->spec;
       }) {
   misses_.set_interest(&server->replica().interest());
+  evict::NodeState* eviction = server->replica().eviction();
+  if (eviction != nullptr) uses_ = evict::TableRecorder(&eviction->usage);
 }
 
 void Executor::Run(LocalContext* context, const Command& command, Args args, std::string* out) {
@@ -47,23 +59,30 @@ void Executor::Run(LocalContext* context, const Command& command, Args args, std
   if (context->answers_later() || context->waits()) return;  // it is not answered yet
   LoopStats::PerCommand& counters = stats_->command(command.index);
   counters.calls.Add(1);
-  Took(context->session(), command, args, server_->clock().BootNs() - start_ns);
+  Took(context->session(), command, args, server_->clock().BootNs() - start_ns,
+       out->size() - start);
   if (out->size() > start && (*out)[start] == '-') {
     counters.failed.Add(1);
     stats_->CountError(std::string_view(*out).substr(start));
   }
 }
 
-void Executor::Took(const Session& session, const Command& command, Args args, int64_t ns) {
+void Executor::Took(const Session& session, const Command& command, Args args, int64_t ns,
+                    size_t reply_bytes) {
   stats_->command(command.index).Took(static_cast<uint64_t>(ns));
   server_->slow_log().Took(session, command, args, ns);
   server_->Ran(command, ns);
+  server_->large_replies().Took(session, command, args, static_cast<int64_t>(reply_bytes));
+  if (!server_->key_profile().active()) return;
+  ProfiledRequest request;
+  request.Add(*command.spec, args);
+  server_->key_profile().Record(request, ns, reply_bytes);
 }
 
 void Executor::Count(const Session& session, const Command& command, Args args,
                      std::string_view reply, int64_t ns) {
   stats_->Count(command, static_cast<uint32_t>(args.size()), reply);
-  Took(session, command, args, ns);
+  Took(session, command, args, ns, reply.size());
 }
 
 Executor::Outcome Executor::Run(const engine::View& view, const QueuedRead& read, Args args,
@@ -71,6 +90,7 @@ Executor::Outcome Executor::Run(const engine::View& view, const QueuedRead& read
   view.TakeMetOverdue();  // other reads share the View
   const commands::CommandSpec& spec = *read.command->spec;
   const size_t start = out->size();
+  const types::UseRecorder::Scope uses(&uses_, CountsAsUse(*read.session, spec));
   bool complete = true;
   Status status;
   if ((spec.flags & commands::kExecutes) != 0) {
@@ -135,6 +155,7 @@ bool Executor::RunTransaction(const engine::View& view, const QueuedRead& exec, 
   for (size_t i = 0; holds && i < open.size(); ++i) {
     const Transaction::Queued queued = open.at(i);
     if (!queued.in_log()) continue;
+    const types::UseRecorder::Scope uses(&uses_, CountsAsUse(*exec.session, *queued.command->spec));
     commands::ReadContext context(view, queued.db, seeds.Next());
     context.set_encoding_limits(&limits_->encoding);
     context.set_scripting(&scripting_);

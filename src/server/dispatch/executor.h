@@ -11,6 +11,7 @@
 #include "config/limits.h"
 #include "engine/core/events.h"
 #include "engine/core/view.h"
+#include "evict/usage_table.h"
 #include "server/dispatch/local_context.h"
 #include "server/node/server.h"
 #include "server/pubsub/pubsub.h"
@@ -35,6 +36,9 @@ class Executor {
   // Adds the reply to *out.
   void Run(LocalContext* context, const Command& command, commands::Args args, std::string* out);
 
+  // Begin and Flush surround each group of reads.
+  evict::TableRecorder& uses() { return uses_; }
+
   enum class Outcome : uint8_t {
     kReplied,
     kLarge,       // the reply has to be streamed
@@ -44,7 +48,8 @@ class Executor {
   Outcome Run(const engine::View& view, const QueuedRead& read, commands::Args args,
               bool time_is_logged, std::string* out);
   // The command has run so long: for the statistics and SLOWLOG.
-  void Took(const Session& session, const Command& command, commands::Args args, int64_t ns);
+  void Took(const Session& session, const Command& command, commands::Args args, int64_t ns,
+            size_t reply_bytes);
   // The same, and the reply, for a command that ran elsewhere.
   void Count(const Session& session, const Command& command, commands::Args args,
              std::string_view reply, int64_t ns);
@@ -81,6 +86,7 @@ class Executor {
   Tracking* const tracking_;
   commands::Scripting scripting_;
   engine::Events misses_;
+  evict::TableRecorder uses_;
 };
 
 }  // namespace metastore::server

@@ -8,6 +8,7 @@
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
 #include "coordination/prefix.h"
+#include "server/node/declared_settings.h"
 #include "server/node/declared_users.h"
 #include "server/session/open_transactions.h"
 
@@ -36,7 +37,7 @@ constexpr std::string_view kHeldError =
 // Reads and writes, and changes of members and of the leader.
 bool RunsInCluster(const Command& command) {
   const commands::Handler& handler = command.spec->handler;
-  return handler.read != nullptr || handler.write != nullptr ||
+  return handler.read != nullptr || handler.write != nullptr || command.spec->name == "failover" ||
          (command.parent != nullptr && (command.spec->flags & commands::kNoMulti) != 0);
 }
 
@@ -111,6 +112,10 @@ bool Permissions::KnowsUsers() {
   }
   if (server_->knows_users.load(std::memory_order_acquire)) {
     if (!std::exchange(has_looked_again_, true)) CloseWhoCameEarly();
+    // During an upgrade this has to wait for the last member.
+    DeclaredSettings* settings = server_->declared_settings;
+    if (settings != nullptr && !settings->stored())
+      settings->Store(&replica, server_->clock().BootNs());
     return true;
   }
   has_looked_again_ = false;
@@ -141,6 +146,9 @@ void Permissions::Handle(const replica::ReadPermission& permission) {
 void Permissions::OnUsersKnown() {
   DeclaredUsers* declared = server_->declared_users;
   if (declared != nullptr && !declared->Store(&server_->replica(), server_->clock().BootNs()))
+    return;
+  DeclaredSettings* settings = server_->declared_settings;
+  if (settings != nullptr && !settings->Store(&server_->replica(), server_->clock().BootNs()))
     return;
   const Users& users = Current();
   server_->held_writes.Release(&server_->replica(),
@@ -183,7 +191,7 @@ bool Permissions::TakeUser(Session* session) {
 
 Status Permissions::Check(Session* session, const Command& command, Args args) {
   const bool knows_users = KnowsUsers();
-  if (!knows_users && RunsInCluster(command)) {
+  if (!knows_users && (RunsInCluster(command) || ClusterOptionsVersion(command, args) != 0)) {
     if (!has_no_answer_) return Status(Code::kBusy);
     return errors::Custom(Hold(*session, command, args) ? kHeldError : kUsersUnknownError);
   }

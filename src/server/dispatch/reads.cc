@@ -31,7 +31,8 @@ Reads::Reads(Server* server, replica::Lane lane, const TurnClock* turn, GroupCom
       waits_(waits),
       executor_(executor),
       stats_(stats),
-      streams_(&server->clock(), sessions, stats, &server->slow_log()),
+      streams_(&server->clock(), sessions,
+               [this](const ReplyStream& stream) { CountStream(stream); }),
       parked_(&streams_),
       seeds_(static_cast<uint64_t>(server->clock().BootNs()) + lane) {}
 
@@ -145,6 +146,7 @@ void Reads::Handle(replica::ReadPermission permission) {
 
 void Reads::Run(const std::shared_ptr<const engine::View>& view, ReadGroup group) {
   int64_t before_ns = server_->clock().BootNs();
+  executor_->uses().Begin(before_ns);
   size_t ahead = 0;
   const bool several = group.size() > 1;
   if (several) ReadAhead(*view, group, &ahead);
@@ -165,15 +167,9 @@ void Reads::Run(const std::shared_ptr<const engine::View>& view, ReadGroup group
       parked_.Park(read, args_, turn_->boot_ns());
       continue;
     }
-    const bool is_try = IsTry(*session, read.slot);
-    if (!Serve(view, read)) {
-      AwaitTime(read);
-      continue;
-    }
-    const int64_t after_ns = server_->clock().BootNs();
-    if (!is_try) executor_->Took(*session, *read.command, args_, after_ns - before_ns);
-    before_ns = after_ns;
+    if (!Serve(view, read, &before_ns)) AwaitTime(read);
   }
+  executor_->uses().Flush();
   view->ReadAhead({});  // a stream may keep the View for long
   executor_->TellMisses();
   const int64_t elapsed_ns = std::max<int64_t>(0, before_ns - group.start_ns());
@@ -200,7 +196,8 @@ void Reads::AwaitTime(QueuedRead read) {
   parked_.Park(read, args_, turn_->boot_ns());
 }
 
-bool Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedRead& read) {
+bool Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedRead& read,
+                  int64_t* clock_ns) {
   Session* session = read.session;
   executor_->Remember(read, args_);
   // What a client that waits is replied may have to be dropped again.
@@ -209,19 +206,24 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedR
   std::string scratch;
   std::string* out = direct ? session->output().Tail() : &scratch;
   const size_t start = out->size();
-  const int64_t start_ns = is_try ? server_->clock().BootNs() : 0;
   // After one entry the log decides, even if this node's clock is still ahead of it.
   const bool time_is_logged = read.awaits_time && read.time_ticket <= time_logged_;
   const Executor::Outcome outcome = read.place != Place::kNone
                                         ? Executor::Outcome::kLarge
                                         : executor_->Run(*view, read, args_, time_is_logged, out);
   if (outcome == Executor::Outcome::kMetOverdue) return false;
-  if (is_try) Waits::TryTook(session, server_->clock().BootNs() - start_ns);
+  const int64_t start_ns = std::exchange(*clock_ns, server_->clock().BootNs());
+  const int64_t ns = *clock_ns - start_ns;
+  if (is_try) Waits::TryTook(session, ns);
   if (outcome == Executor::Outcome::kLarge) {
     if (is_try) waits_->End(session, /*reply=*/"");  // there is much for it
-    ServeLarge(view, read);
+    QueuedRead large = read;
+    large.ran_ns += is_try ? 0 : ns;
+    large.timed |= is_try;
+    ServeLarge(view, large);
     return true;
   }
+  if (!is_try) executor_->Took(*session, *read.command, args_, ns, out->size() - start);
   if (is_try && waits_->TryEnded(session, *view, args_, scratch)) {
     Ended(session);
     return true;
@@ -240,11 +242,23 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedR
   return true;
 }
 
+void Reads::CountStream(const ReplyStream& stream) {
+  const Session& session = *stream.session();
+  if (!stream.read().timed) {
+    return executor_->Took(session, stream.command(), stream.args(), stream.ran_ns(),
+                           stream.reply_bytes());
+  }
+  stats_->command(stream.command().index).ns.Add(static_cast<uint64_t>(stream.ran_ns()));
+  server_->large_replies().Took(session, stream.command(), stream.args(),
+                                static_cast<int64_t>(stream.reply_bytes()));
+}
+
 void Reads::ServeLarge(const std::shared_ptr<const engine::View>& view, QueuedRead read) {
   Session* session = read.session;
   sessions_->MarkDirty(session);
   if (read.place == Place::kNone) {
     if (session->Drops(read.slot)) {
+      if (!read.timed) executor_->Took(*session, *read.command, args_, read.ran_ns, 0);
       session->Fill(read.slot, std::string_view());
       return Ended(session);
     }

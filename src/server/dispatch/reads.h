@@ -75,9 +75,11 @@ class Reads {
   // The group does not wait for permission any more.
   ReadGroup TakeWaiting(std::deque<Waiting>::iterator waiting);
   void Run(const std::shared_ptr<const engine::View>& view, ReadGroup group);
-  // Answers the read whose arguments are in args_. False: it has to await the time, and had no
-  // effect.
-  bool Serve(const std::shared_ptr<const engine::View>& view, const QueuedRead& read);
+  // Answers the read whose arguments are in args_, and advances *clock_ns from its start to its
+  // end. False: it has to await the time, and had no effect.
+  bool Serve(const std::shared_ptr<const engine::View>& view, const QueuedRead& read,
+             int64_t* clock_ns);
+  void CountStream(const ReplyStream& stream);
   // The same where the reply is known to be a large one: the read becomes a stream, or is parked
   // until there is a place for that.
   void ServeLarge(const std::shared_ptr<const engine::View>& view, QueuedRead read);

@@ -72,11 +72,13 @@ void ReplyStream::Write() {
   } catch (const HandlerLeft&) {
     return;
   }
+  reply_bytes_ += chunk_.size();
   session_->output().Append(std::move(chunk_));
 }
 
 void ReplyStream::Take(std::string* bytes) {
   sent_ = true;
+  reply_bytes_ += bytes->size();
   session_->output().Append(std::move(*bytes));
   bytes->clear();
   client_full_ = session_->output().bytes() >= kMaxReplyBytes;

@@ -59,6 +59,8 @@ class ReplyStream final : private resp::Sink {
   // How long it has run, as its owner counts.
   void AddTime(int64_t ns) { ran_ns_ += ns; }
   int64_t ran_ns() const { return ran_ns_; }
+  size_t reply_bytes() const { return reply_bytes_; }
+  const QueuedRead& read() const { return read_; }
   // Since when the client has let it wait.
   int64_t paused_ns() const { return paused_ns_; }
 
@@ -80,7 +82,8 @@ class ReplyStream final : private resp::Sink {
   bool left_ = false;  // the handler is to be left
   int64_t slice_end_ns_ = 0;
   int64_t paused_ns_ = 0;
-  int64_t ran_ns_ = 0;
+  int64_t ran_ns_ = read_.ran_ns;
+  size_t reply_bytes_ = 0;
   bool client_full_ = false;  // it paused because of its client
   Fiber fiber_;
 };

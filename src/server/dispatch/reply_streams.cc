@@ -43,10 +43,8 @@ void ReplyStreams::Resume() {
     sessions_->MarkDirty(session);
     const int64_t after_ns = clock_->BootNs();
     const int64_t ns = after_ns - std::exchange(before_ns, after_ns);
-    stats_->command(stream->command().index).ns.Add(static_cast<uint64_t>(ns));
     stream->AddTime(ns);
     if (stream->done()) {
-      slow_log_->Took(*session, stream->command(), stream->args(), stream->ran_ns());
       session->FirstIsReady();
       End(std::move(stream));
     } else {
@@ -56,6 +54,7 @@ void ReplyStreams::Resume() {
 }
 
 void ReplyStreams::End(std::unique_ptr<ReplyStream> stream) {
+  on_end_(*stream);
   stream->session()->EndStream();
   bytes_ -= stream->counted_bytes();
   GivePlaceBack();

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <memory>
 
 #include "base/clock.h"
@@ -14,8 +15,6 @@
 #include "engine/core/view.h"
 #include "resp/writer.h"
 #include "server/dispatch/reply_stream.h"
-#include "server/node/slow_log.h"
-#include "server/node/stats.h"
 #include "server/session/loop_sessions.h"
 #include "server/session/queued_read.h"
 
@@ -32,8 +31,10 @@ inline constexpr int64_t kStreamStallNs = 60'000'000'000;
 class ReplyStreams {
  public:
   // The pointers outlive the object.
-  ReplyStreams(const Clock* clock, LoopSessions* sessions, LoopStats* stats, SlowLog* slow_log)
-      : clock_(clock), sessions_(sessions), stats_(stats), slow_log_(slow_log) {}
+  // `on_end` is called once for each stream, also if its client is gone.
+  ReplyStreams(const Clock* clock, LoopSessions* sessions,
+               std::function<void(const ReplyStream&)> on_end)
+      : clock_(clock), sessions_(sessions), on_end_(std::move(on_end)) {}
 
   // This loop's share of the node's.
   void SetPlaces(uint64_t output_memory_bytes, size_t loops);
@@ -63,8 +64,7 @@ class ReplyStreams {
 
   const Clock* const clock_;
   LoopSessions* const sessions_;
-  LoopStats* const stats_;
-  SlowLog* const slow_log_;
+  const std::function<void(const ReplyStream&)> on_end_;
   FiberStacks stacks_;
   std::deque<std::unique_ptr<ReplyStream>> streams_;  // the front one goes on next
   uint64_t bytes_ = 0;

@@ -13,7 +13,7 @@ std::string_view TypeOf(const Session& session) {
   return session.subscriptions() > 0 ? "pubsub" : "normal";
 }
 
-std::string FormatClient(const Session& session, int64_t now_ms) {
+std::string FlagsOf(const Session& session) {
   std::string flags;
   if (session.monitor) flags += 'O';
   if (session.subscriptions() > 0) flags += 'P';
@@ -27,7 +27,10 @@ std::string FormatClient(const Session& session, int64_t now_ms) {
   if (session.queued_commands >= 0) flags += 'x';
   if (session.no_evict) flags += 'e';
   if (session.no_touch) flags += 'T';
-  if (flags.empty()) flags = "N";
+  return flags.empty() ? "N" : flags;
+}
+
+std::string FormatClient(const Session& session, int64_t now_ms) {
   const auto seconds_since = [now_ms](int64_t ms) {
     return std::max<int64_t>(0, now_ms - ms) / 1000;
   };
@@ -38,9 +41,9 @@ std::string FormatClient(const Session& session, int64_t now_ms) {
       "id={} addr={} laddr={} fd={} name={} age={} idle={} flags={} db={} sub={} psub={} ssub={} "
       "multi={} watch={} qbuf={} qbuf-free={} argv-mem={} multi-mem={} rbs=0 rbp=0 obl={} oll={} "
       "omem={} tot-mem={} events=r cmd={} user={} redir={} resp={} lib-name={} lib-ver={} "
-      "tot-net-in={} tot-net-out={} tot-cmds={}",
+      "tot-net-in={} tot-net-out={} tot-cmds={} capa={}",
       session.id(), session.peer_address, session.local_address, session.fd, session.name,
-      seconds_since(session.created_ms), seconds_since(session.last_command_ms), flags,
+      seconds_since(session.created_ms), seconds_since(session.last_command_ms), FlagsOf(session),
       session.db.get(), session.channels.get(), session.patterns.get(),
       session.shard_channels.get(), session.queued_commands.get(), session.watched_keys.get(),
       query_bytes, query_capacity - query_bytes, session.argument_bytes.get(),
@@ -48,7 +51,7 @@ std::string FormatClient(const Session& session, int64_t now_ms) {
       session.output_memory.get(), session.total_memory(),
       last == nullptr ? "NULL" : last->full_name, session.user_name, session.redirect.get(),
       session.protocol.get(), session.lib_name, session.lib_version, session.bytes_in.get(),
-      session.bytes_out.get(), session.commands.get());
+      session.bytes_out.get(), session.commands.get(), session.capa_redirect ? "r" : "");
 }
 
 void ClientRegistry::Add(Session* session, LoopWaker* waker) {

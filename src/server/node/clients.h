@@ -30,6 +30,7 @@ class LoopWaker {
 // Of one client, by its own loop or under the registry's lock:
 // "normal" or "pubsub"; the kinds master and replica have no members here.
 std::string_view TypeOf(const Session& session);
+std::string FlagsOf(const Session& session);
 // The line of CLIENT LIST and CLIENT INFO, without a line end: Redis 7.2's fields, and newer ones.
 std::string FormatClient(const Session& session, int64_t now_ms);
 

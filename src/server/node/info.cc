@@ -15,9 +15,12 @@
 #include "config/config.h"
 #include "coordination/lock.h"
 #include "coordination/token_store.h"
+#include "evict/limit.h"
+#include "evict/node_state.h"
 #include "server/node/server.h"
 #include "server/node/topology.h"
 #include "types/core/keyspace.h"
+#include "types/core/logical_size.h"
 
 namespace metastore::server {
 namespace {
@@ -141,7 +144,16 @@ void ClientsSection(const Source& s, Text* out) {
 void MemorySection(const Source& s, Text* out) {
   const MemoryInfo& memory = s.memory;
   const engine::EngineStats engine = s.server.replica().EngineStats();
-  out->Bytes("used_memory", memory.allocated_bytes);
+  s.server.replica().AwaitShown();
+  const std::unique_ptr<engine::View> view = s.server.replica().NewView();
+  const engine::ClusterSettings shared = engine::ReadClusterSettings(*view);
+  const auto logical = static_cast<uint64_t>(evict::UsedBytes(*view, shared));
+  // Dashboards and alerts divide this by maxmemory.
+  out->Bytes("used_memory", shared.maxmemory_bytes > 0 ? logical : memory.allocated_bytes);
+  out->Bytes("used_memory_logical", logical);
+  out->Field("used_memory_logical_complete",
+             int{s.server.replica().interest().machine_version() >= engine::kCurrentRedis &&
+                 !types::Census::Load(*view)});
   out->Bytes("used_memory_rss", memory.resident_bytes);
   out->Bytes("used_memory_peak", memory.peak_resident_bytes);
   out->Ratio("used_memory_peak_perc", memory.resident_bytes, memory.peak_resident_bytes, "%");
@@ -155,8 +167,10 @@ void MemorySection(const Source& s, Text* out) {
   out->Field("allocator_active", memory.active_bytes);
   out->Field("allocator_resident", memory.resident_bytes);
   out->Bytes("total_system_memory", memory.system_bytes);
-  out->Bytes("maxmemory", 0);
-  out->Field("maxmemory_policy", "noeviction");
+  out->Bytes("maxmemory", static_cast<uint64_t>(shared.maxmemory_bytes));
+  out->Field("maxmemory_policy", shared.maxmemory_policy);
+  const evict::NodeState* eviction = s.server.replica().eviction();
+  out->Field("mem_usage_table", eviction == nullptr ? 0 : eviction->usage.memory_bytes());
   out->Field("mem_clients_normal", s.server.client_memory.load());
   out->Ratio("allocator_frag_ratio", memory.active_bytes, memory.allocated_bytes);
   out->Difference("allocator_frag_bytes", memory.active_bytes, memory.allocated_bytes);
@@ -241,7 +255,9 @@ void StatsSection(const Source& s, Text* out) {
   out->Field("sync_full", s.replica.snapshots_sent);
   out->Field("expired_keys", s.replica.expired_keys);
   out->Field("expired_subkeys", s.replica.expired_fields);
-  out->Field("evicted_keys", 0);
+  const evict::NodeState* eviction = s.server.replica().eviction();
+  out->Field("evicted_keys",
+             eviction == nullptr ? 0 : eviction->evicted_keys - eviction->evicted_keys_at_reset);
   const std::unique_ptr<engine::View> state = s.server.replica().NewView();
   const coordination::TokenQueue tokens = coordination::TokenQueue::Read(*state);
   out->Field("once_tokens", tokens.tokens);
@@ -321,8 +337,9 @@ void ReplicationSection(const Source& s, Text* out) {
                           node.port, state, node.match_index,
                           node.last_contact_ms < 0 ? -1 : node.last_contact_ms / 1000));
   }
-  out->Field("master_failover_state",
-             info.transferring_leadership ? "failover-in-progress" : "no-failover");
+  out->Field("master_failover_state", info.transferring_leadership ? "failover-in-progress"
+                                      : info.failover_pending      ? "waiting-for-sync"
+                                                                   : "no-failover");
   out->Field("master_replid", s.server.run_id());
   out->Field("master_replid2", std::string(40, '0'));
   out->Field("master_repl_offset", info.commit_index);

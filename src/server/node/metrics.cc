@@ -8,6 +8,8 @@
 #include "base/version.h"
 #include "coordination/lock.h"
 #include "coordination/token_store.h"
+#include "evict/limit.h"
+#include "evict/node_state.h"
 #include "server/node/overview.h"
 
 namespace metastore::server {
@@ -240,6 +242,15 @@ std::string MetricsText(Server& server) {
              raft.alarms.size());
   text.Counter("raft_snapshots_installed_total", "Snapshots installed.", raft.snapshots_installed);
   text.Counter("expired_keys_total", "Keys deleted because they expired.", raft.expired_keys);
+  const evict::NodeState* eviction = server.replica().eviction();
+  text.Counter("evicted_keys_total", "Keys evicted because of maxmemory.",
+               eviction == nullptr ? 0 : eviction->evicted_keys.load());
+  const std::unique_ptr<engine::View> data = server.replica().NewView();
+  const engine::ClusterSettings shared = engine::ReadClusterSettings(*data);
+  text.Gauge("logical_bytes", "Logical size of the data, which maxmemory bounds.",
+             static_cast<uint64_t>(evict::UsedBytes(*data, shared)));
+  text.Gauge("maxmemory_bytes", "The option maxmemory; 0 means no limit.",
+             static_cast<uint64_t>(shared.maxmemory_bytes));
   text.Counter("expired_fields_total", "Fields of hashes deleted because they expired.",
                raft.expired_fields);
   text.Type("raft_peer_match_index", "gauge", "Highest index known on a peer (leader only).");

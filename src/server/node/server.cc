@@ -6,7 +6,9 @@
 #include "acl/user_store.h"
 #include "base/check.h"
 #include "base/memory.h"
+#include "evict/node_state.h"
 #include "server/node/declared_users.h"
+#include "server/node/key_profile.h"
 
 namespace metastore::server {
 namespace {
@@ -22,6 +24,15 @@ std::string MakeRunId() {
   return id;
 }
 
+void ConfigureObservers(Server& server, const Limits& limits) {
+  server.slow_log().SetLimits(limits.slow_ns, limits.slow_log_length);
+  server.large_requests().SetLimits(limits.large_request_bytes, limits.large_request_log_length);
+  server.large_replies().SetLimits(limits.large_reply_bytes, limits.large_reply_log_length);
+  server.key_profile().EnableSlots(limits.slot_stats);
+  evict::NodeState* eviction = server.replica().eviction();
+  if (eviction != nullptr) eviction->usage.SetCapacity(limits.usage_table_bytes);
+}
+
 }  // namespace
 
 Server::Server(replica::Replica* replica, Config* config, const Clock* clock,
@@ -31,13 +42,14 @@ Server::Server(replica::Replica* replica, Config* config, const Clock* clock,
       clock_(clock),
       commands_(commands),
       slow_log_(clock),
+      key_profile_(std::make_unique<KeyProfile>(clock)),
       run_id_(MakeRunId()),
       start_wall_ms_(clock->WallMs()),
       start_boot_ns_(clock->BootNs()),
       startup_memory_bytes_(ReadMemoryInfo(0).allocated_bytes),
       limits_(limits) {
   baseline_.commands.resize(commands->size());
-  slow_log_.SetLimits(limits.slow_ns, limits.slow_log_length);
+  ConfigureObservers(*this, limits);
   replica->latency_events().SetThreshold(limits.latency_threshold_ms);
   engine::Interest& interest = replica->interest();
   interest.SetNotifyClasses(limits.notify_classes);
@@ -58,7 +70,7 @@ Limits Server::limits() const {
 void Server::SetLimits(const Limits& limits) {
   MutexLock lock(mutex_);
   limits_ = limits;
-  slow_log_.SetLimits(limits.slow_ns, limits.slow_log_length);
+  ConfigureObservers(*this, limits);
   replica_->latency_events().SetThreshold(limits.latency_threshold_ms);
   replica_->interest().SetNotifyClasses(limits.notify_classes);
   limits_version_.fetch_add(1, std::memory_order_release);
@@ -139,6 +151,9 @@ void Server::ResetStats() {
   sum.commands.resize(commands_->size());
   for (const auto& loop : loop_stats_) loop->AddTo(&sum);
   baseline_ = std::move(sum);
+  key_profile_->ResetSlots();
+  evict::NodeState* eviction = replica_->eviction();
+  if (eviction != nullptr) eviction->evicted_keys_at_reset = eviction->evicted_keys.load();
 }
 
 void Server::Pause(PauseMode mode, int64_t until_wall_ms) {

@@ -151,7 +151,7 @@ class Server {
   SlowLog slow_log_;
   SlowLog large_requests_{clock_};
   SlowLog large_replies_{clock_};
-  std::shared_ptr<KeyProfile> key_profile_;  // a shared_ptr can hold an incomplete type
+  const std::unique_ptr<KeyProfile> key_profile_;
   AclLog acl_log_;
   std::string run_id_;
   int64_t start_wall_ms_;

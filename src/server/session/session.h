@@ -95,7 +95,6 @@ class Session {
   Published<bool> no_touch{false};
   Published<bool> readonly{false};
   Published<bool> capa_redirect{false};
-  Published<bool> import_source{false};
   // Client-side caching: Tracking sets them.
   Published<bool> tracking{false};
   Published<bool> tracking_bcast{false};

@@ -11,8 +11,10 @@
 #include "engine/core/system_keys.h"
 #include "types/core/conversion.h"
 #include "types/core/database_change.h"
+#include "types/core/key_uses.h"
 #include "types/core/keyspace_rows.h"
 #include "types/core/loads.h"
+#include "types/core/logical_size.h"
 #include "types/core/revision.h"
 #include "types/core/watch.h"
 #include "types/tree/whole_trees.h"
@@ -27,9 +29,11 @@ using engine::View;
 // Family::kMeta
 //   key      := prefix:u8 hash:be64 user_key      prefix: physical, see DatabaseMap
 //   hash     := slot:14 bits, top 50 bits of XXH3_64(user_key)
-//   record   := flags:u8 [deadline_ms:varint] [field_deadline_ms:varint] version:varint payload
+//   record   := flags:u8 [deadline_ms:varint] [field_deadline_ms:varint] version:varint
+//               [tree_bytes:varint] payload
 //   flags    := bits 0-2 type, bit 3 the version is a revision, bit 4 has a deadline, bits 5-6
-//               string form, bit 7 has a field deadline (hashes only)
+//               string form (collections: bit 5 has tree_bytes),
+//               bit 7 has a field deadline (hashes only)
 //   payload  := see string_value.h and collection.h
 //
 // Family::kIndex
@@ -44,6 +48,7 @@ constexpr uint8_t kHasRevision = 0x08;
 constexpr uint8_t kHasDeadline = 0x10;
 constexpr int kFormShift = 5;
 constexpr uint8_t kFormMask = 0x03;
+constexpr uint8_t kHasTreeBytes = 0x20;
 constexpr uint8_t kHasFieldDeadline = 0x80;
 
 bool TakeDeadline(std::string_view* bytes, std::optional<int64_t>* deadline_ms) {
@@ -112,6 +117,7 @@ std::string Record::Encode(const Header& header, std::string_view payload) {
   if (HasRevision(header)) flags |= kHasRevision;
   if (header.deadline_ms) flags |= kHasDeadline;
   if (header.field_deadline_ms) flags |= kHasFieldDeadline;
+  if (header.tree_bytes != 0) flags |= kHasTreeBytes;
   bytes.push_back(static_cast<char>(flags));
   if (header.deadline_ms) {
     CHECK_GT(*header.deadline_ms, 0);
@@ -122,6 +128,7 @@ std::string Record::Encode(const Header& header, std::string_view payload) {
     PutVarint(&bytes, static_cast<uint64_t>(*header.field_deadline_ms));
   }
   PutVarint(&bytes, header.version & ~kRevisionBit);
+  if (header.tree_bytes != 0) PutVarint(&bytes, header.tree_bytes);
   bytes.append(payload);
   return bytes;
 }
@@ -131,6 +138,8 @@ std::optional<Header> Record::ParseHeader(std::string_view* bytes) {
   uint8_t flags = 0;
   if (!TakeByte(bytes, &flags)) return std::nullopt;
   header.type = static_cast<Type>(flags & kTypeMask);
+  const bool has_tree_bytes = header.type != Type::kString && (flags & kHasTreeBytes) != 0;
+  if (has_tree_bytes) flags ^= kHasTreeBytes;
   header.form = static_cast<StringForm>(flags >> kFormShift & kFormMask);
   if (header.type < Type::kString || header.type > Type::kStream ||
       (header.type != Type::kString && header.form != StringForm::kPlain)) {
@@ -143,6 +152,9 @@ std::optional<Header> Record::ParseHeader(std::string_view* bytes) {
   }
   if (!TakeVarint(bytes, &header.version) || HasRevision(header)) return std::nullopt;
   if (flags & kHasRevision) header.version |= kRevisionBit;
+  if (has_tree_bytes && (!TakeVarint(bytes, &header.tree_bytes) || header.tree_bytes == 0)) {
+    return std::nullopt;
+  }
   return header;
 }
 
@@ -175,26 +187,41 @@ std::string ElementPrefix(Family family, uint64_t collection_id) {
   return prefix;
 }
 
-std::optional<Record> Find(const View& view, int db, std::string_view key) {
+namespace {
+
+std::optional<Record> LookUp(const View& view, int db, std::string_view key, bool is_use) {
+  const std::string meta_key = MetaKey(PrefixOf(view, db), key);
   std::string bytes;
-  if (!view.Get(Family::kMeta, MetaKey(PrefixOf(view, db), key), &bytes)) return std::nullopt;
+  if (!view.Get(Family::kMeta, meta_key, &bytes)) return std::nullopt;
   Record record(std::move(bytes));
   if (view.Expired(record.header().deadline_ms)) return std::nullopt;
+  if (is_use) UseRecorder::Note(meta_key, Use::kRead);
   return record;
 }
 
+}  // namespace
+
+std::optional<Record> Find(const View& view, int db, std::string_view key) {
+  return LookUp(view, db, key, /*is_use=*/true);
+}
+
+std::optional<Record> Peek(const View& view, int db, std::string_view key) {
+  return LookUp(view, db, key, /*is_use=*/false);
+}
+
 bool Exists(const View& view, int db, std::string_view key) {
-  return Find(view, db, key).has_value();
+  return Peek(view, db, key).has_value();
 }
 
 uint64_t VersionOf(const View& view, int db, std::string_view key) {
-  std::optional<Record> record = Find(view, db, key);
+  std::optional<Record> record = Peek(view, db, key);
   return record ? record->header().version : 0;
 }
 
 WritableKey::WritableKey(Txn& txn, int db, std::string_view key)
     : WritableKey(txn, db == kStagingDb ? StagedKey(key) : MetaKey(PrefixOf(txn, db), key), db) {
   if (txn_.Expired(deadline_ms_)) Expire();
+  if (exists_ && db_ != kStagingDb) UseRecorder::Note(meta_key_, Use::kWrite);
 }
 
 WritableKey::WritableKey(Txn& txn, std::string meta_key, int db)
@@ -217,6 +244,12 @@ void WritableKey::Load() {
   type_ = header.type;
   collection_id_ = found_->collection_id();
   if (collection_id_ != 0) layout_ = Record::Layout(found_->payload());
+  if (db_ != kStagingDb) counted_bytes_ = CountedBytes(txn_, meta_key_, *found_);
+}
+
+void WritableKey::Count(int64_t bytes) {
+  const int64_t more = bytes - std::exchange(counted_bytes_, bytes);
+  if (more != 0) txn_.AddCounts(static_cast<uint8_t>(meta_key_[0]), {.bytes = more});
 }
 
 // Makes the expiry index and the counters follow a record that comes, changes or goes.
@@ -264,9 +297,17 @@ void WritableKey::Put(const Header& header, std::string_view payload) {
   stored.version = txn_.machine_version() >= engine::kCoordination
                        ? kRevisionBit | txn_.NewRevision()
                        : txn_.NewVersion();
+  if (txn_.machine_version() >= engine::kCurrentRedis) {
+    const Txn::Uncounted uncounted(txn_);
+    const TreeWeight weight = id == 0 ? TreeWeight() : WeightOf(txn_, header, payload);
+    stored.tree_bytes = weight.bytes;
+    if (!weight.complete && id != collection_id_) RepeatCensus(txn_);
+    Count(LogicalBytes(UserKeyOf(meta_key_), stored, payload));
+  }
   // `payload` may point into found_, which therefore stays.
   txn_.Put(Family::kMeta, meta_key_, Record::Encode(stored, payload));
   const bool is_new = !exists_;
+  if (is_new) UseRecorder::Note(meta_key_, Use::kCreate);
   const bool has_new_id = id != collection_id_;
   if (id != 0) layout_ = Record::Layout(payload);
   Follow(true, stored, id);
@@ -310,6 +351,8 @@ void WritableKey::Release(engine::Removal cause) {
   txn_.Delete(Family::kMeta, meta_key_);
   NoteRemoval(txn_, meta_key_);
   Follow(false, Header(), 0);
+  Count(0);
+  UseRecorder::Note(meta_key_, Use::kRemove);
   Tell();
   if (txn_.changes() != nullptr) txn_.changes()->OnRemove(db_, UserKeyOf(meta_key_), cause);
   found_.reset();

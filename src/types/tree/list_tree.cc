@@ -20,6 +20,10 @@ bool Equals(const TreeCursor& row, std::string_view value) {
   return row.value_size() == value.size() && row.value() == value;
 }
 
+uint64_t WeightOf(const TreeCursor& row) {
+  return engine::Page::kRowWeight + row.key().size() + row.value_size();
+}
+
 }  // namespace
 
 ListTree::ListTree(const engine::View& view, uint64_t collection, uint64_t size,
@@ -31,7 +35,9 @@ ListTree::ListTree(const engine::View& view, uint64_t collection, uint64_t size,
 bool ListTree::LoadFilters(const engine::View& view) {
   std::string encoded;
   if (!Tree(view, collection_, TreeKind::kFilters).Get({}, &encoded)) return true;
-  for (std::string_view rest = encoded, value; !rest.empty();) {
+  std::string_view rest = encoded;
+  if (!TakeVarint(&rest, &hidden_weight_)) return false;
+  for (std::string_view value; !rest.empty();) {
     Filter& filter = filters_.emplace_back();
     if (!TakeVarint(&rest, &filter.first) || !TakeVarint(&rest, &filter.end) ||
         !TakeBytes(&rest, &value) || filter.first >= filter.end || filter.end > rows_.size()) {
@@ -48,15 +54,31 @@ bool ListTree::Hides(const TreeCursor& row) const {
   });
 }
 
-uint64_t ListTree::ScanFor(uint64_t index) const {
-  CHECK_LE(index, size_);
-  const uint64_t rows = rows_.size();
-  uint64_t first = rows, end = 0;
+std::pair<uint64_t, uint64_t> ListTree::FilteredRanks() const {
+  uint64_t first = UINT64_MAX, end = 0;
   for (const Filter& filter : filters_) {
     first = std::min(first, filter.first);
     end = std::max(end, filter.end);
   }
-  const uint64_t hidden = rows - size_;
+  return {first, end};
+}
+
+uint64_t ListTree::HiddenWeightBefore(uint64_t rank) const {
+  const auto [first, end] = FilteredRanks();
+  rank = std::clamp(rank, first, end);
+  const bool from_back = end - rank < rank - first;
+  uint64_t weight = 0;
+  for (TreeCursor row = rows_.At(from_back ? rank : first); row.rank() < (from_back ? end : rank);
+       row.Next()) {
+    if (Hides(row)) weight += WeightOf(row);
+  }
+  return from_back ? hidden_weight_ - weight : weight;
+}
+
+uint64_t ListTree::ScanFor(uint64_t index) const {
+  CHECK_LE(index, size_);
+  const auto [first, end] = FilteredRanks();
+  const uint64_t hidden = rows_.size() - size_;
   if (index < first) return index;
   if (index + hidden >= end) return index + hidden;
   const uint64_t before = index - first, after = end - hidden - 1 - index;
@@ -79,8 +101,11 @@ Status ListTree::Check(const engine::View& view, uint64_t collection, uint64_t s
   }
   uint64_t visible = list.rows_.size();
   for (TreeCursor row = list.rows_.At(0); list.has_filters() && row.Valid(); row.Next()) {
-    if (list.Hides(row)) --visible;
+    if (!list.Hides(row)) continue;
+    --visible;
+    list.hidden_weight_ -= WeightOf(row);
   }
+  if (list.hidden_weight_ != 0) return Status::Corruption("filters with a wrong weight");
   if (visible == size) return Status::Ok();
   return Status::Corruption(std::to_string(visible) + " rows, and its record says " +
                             std::to_string(size));
@@ -127,6 +152,7 @@ std::string WritableListTree::Pop(bool front) {
 void WritableListTree::Trim(uint64_t start, uint64_t count) {
   const uint64_t first = RankOf(start);
   const uint64_t end = count == 0 ? first : RankOf(start + count - 1) + 1;
+  if (has_filters()) hidden_weight_ = HiddenWeightBefore(end) - HiddenWeightBefore(first);
   EraseRanks(end, has_filters() ? rows_.size() : size_);
   EraseRanks(0, first);
   size_ = count;
@@ -144,6 +170,7 @@ uint64_t WritableListTree::Remove(std::string_view value, uint64_t limit, bool r
         if (removed < limit) row = rows_.At(reverse ? rank - 1 : rank);
         continue;
       }
+      hidden_weight_ += WeightOf(row);
       first = std::min(first, rank);
       end = std::max(end, rank + 1);
     }
@@ -185,6 +212,7 @@ void WritableListTree::SweepFirstFilter() {
   const auto skip = [&](bool equal) {
     while (row.rank() < filter.end && bytes < kSweepBytes && Equals(row, filter.value) == equal) {
       bytes += kBytesPerVisit + row.value_size();
+      if (equal) hidden_weight_ -= WeightOf(row);
       row.Next();
     }
     return row.rank();
@@ -203,6 +231,7 @@ void WritableListTree::StoreFilters() {
     if (filters_.size() <= kMaxFilters) break;
   }
   std::string encoded;
+  PutVarint(&encoded, hidden_weight_);
   for (const Filter& filter : filters_) {
     PutVarint(&encoded, filter.first);
     PutVarint(&encoded, filter.end);

@@ -4,12 +4,13 @@
 // stores a filter that hides the equal rows of a range, and SweepDetached erases them later. Until
 // then an index within that range is found by a scan from the nearer end.
 //
-//   filters := (first:varint end:varint value:bytes)+     the only row of the kFilters tree
+//   filters := hidden_weight:varint (first:varint end:varint value:bytes)+    the kFilters row
 #pragma once
 
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/status.h"
@@ -23,6 +24,8 @@ class ListTree {
   ListTree(const engine::View& view, uint64_t collection, uint64_t size, bool may_have_filters);
 
   bool has_filters() const { return !filters_.empty(); }
+  // The part of the tree's weight (engine/core/page.h) that the filters hide.
+  uint64_t hidden_weight() const { return hidden_weight_; }
   TreeCursor At(uint64_t index) const { return rows_.At(RankOf(index)); }
   // Moves to the next visible row.
   void Step(TreeCursor* cursor, bool reverse) const {
@@ -46,11 +49,15 @@ class ListTree {
   bool Hides(const TreeCursor& row) const;
   uint64_t RankOf(uint64_t index) const { return has_filters() ? ScanFor(index) : index; }
   uint64_t ScanFor(uint64_t index) const;
+  uint64_t HiddenWeightBefore(uint64_t rank) const;
+  // The ranks [first, end) that include all filters.
+  std::pair<uint64_t, uint64_t> FilteredRanks() const;
 
   uint64_t collection_;
   uint64_t size_;
   Tree rows_;
   std::vector<Filter> filters_;
+  uint64_t hidden_weight_ = 0;
 };
 
 class WritableListTree : public ListTree {

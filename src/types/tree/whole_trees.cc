@@ -109,6 +109,10 @@ class TreeCheck {
           child->rows() == 0) {
         return Bad(child_id, "does not match its parent's level or count");
       }
+      const std::optional<uint64_t> weight = page.WeightOf(i, i + 1);
+      if (weight && weight != child->WeightOf(0, child->size())) {
+        return Bad(child_id, "does not have the weight that its parent records");
+      }
       RETURN_IF_ERROR(Subtree(child_id, *child, key, next));
     }
     return Status::Ok();

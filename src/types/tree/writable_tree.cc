@@ -121,6 +121,43 @@ void WritableTree::TakeAt(uint64_t rank, std::string* key, std::string* value) {
   Remove(path);
 }
 
+std::string WritableTree::ChildValue(uint64_t number, const Page& page, size_t first,
+                                     size_t end) const {
+  return EncodeChild(number, page.RowsBefore(end) - page.RowsBefore(first),
+                     weighs() ? page.WeightOf(first, end) : std::nullopt);
+}
+
+void WritableTree::Recount(uint64_t parent, size_t index) {
+  const uint64_t number = Read(parent)->ChildNumber(index);
+  const PageRef child = Read(number);
+  Edit(parent, {PageEdit::kSetValue, index, 0, ChildValue(number, *child, 0, child->size())});
+}
+
+void WritableTree::CountAlong(const Path& path, PageEdit::Kind kind, uint64_t rows,
+                              uint64_t weight) {
+  std::string data;
+  if (weighs()) PutVarint(&data, weight);
+  for (size_t i = 0; i < path.depth; ++i) {
+    Edit(path.branches[i].number, {kind, path.branches[i].index, rows, data});
+  }
+}
+
+bool WritableTree::Weigh(int64_t* budget_bytes) {
+  return txn_->GetPage(root_) == nullptr || WeighBelow(root_.number, budget_bytes);
+}
+
+bool WritableTree::WeighBelow(uint64_t number, int64_t* budget_bytes) {
+  *budget_bytes -= static_cast<int64_t>(std::max(Read(number)->bytes(), kMaxLeafBytes));
+  for (size_t i = 0; !Read(number)->weighed(); ++i) {
+    if (Read(number)->WeightOf(i, i + 1)) continue;
+    const uint64_t child = Read(number)->ChildNumber(i);
+    if (!WeighBelow(child, budget_bytes)) return false;
+    Recount(number, i);
+    if (*budget_bytes <= 0) break;
+  }
+  return Read(number)->weighed();
+}
+
 uint64_t WritableTree::Allocate() {
   Edit(root_.number, {PageEdit::kAllocate});
   return root_.number + Read(root_.number)->allocated();
@@ -156,14 +193,15 @@ void WritableTree::Insert(const Path& path, std::string_view key, std::string_vi
   const std::string entry =
       Encode({key, reference.empty() ? value : reference, !reference.empty()});
   const size_t bytes = Edit(path.row.number, {PageEdit::kSplice, path.row.index, 0, entry});
-  for (size_t i = 0; i < path.depth; ++i) {
-    Edit(path.branches[i].number, {PageEdit::kAddRows, path.branches[i].index, 1});
-  }
+  CountAlong(path, PageEdit::kAddRows, 1, Page::Entry{key, value}.weight());
   if (bytes > kMaxLeafBytes) SplitUpwards(path, end);
 }
 
 void WritableTree::Replace(const Path& path, std::string_view value) {
   const Page::Entry old = (*path.leaf)[path.row.index];
+  const uint64_t before = old.weight(), after = Page::Entry{old.key, value}.weight();
+  if (weighs() && after > before) CountAlong(path, PageEdit::kAddRows, 0, after - before);
+  if (weighs() && after < before) CountAlong(path, PageEdit::kSubtractRows, 0, before - after);
   const bool external = value.size() > kMaxInlineValueBytes;
   std::string reference;
   if (old.external && external) {
@@ -189,7 +227,7 @@ void WritableTree::SplitUpwards(const Path& path, End end) {
   if (!IsOverfull(*root)) return;
   const uint64_t child = CopyToNewPage(*root, 0, root->size());
   Edit(root_.number, {PageEdit::kCreate, root->level() + 1u, child - root_.number,
-                      Encode({{}, EncodeChild(child, root->rows())})});
+                      Encode({{}, ChildValue(child, *root, 0, root->size())})});
   SplitChild(root_.number, 0, end);
 }
 
@@ -206,13 +244,12 @@ bool WritableTree::SplitChild(uint64_t parent, size_t index, End end) {
   const size_t first = moves_left ? 0 : at;
   const size_t count = moves_left ? at : page.size() - at;
   const uint64_t added = CopyToNewPage(page, first, first + count);
-  const uint64_t left_rows = page.RowsBefore(at);
+  const std::string left = ChildValue(moves_left ? added : number, page, 0, at);
   const std::string right =
       Encode({page.leaf() ? Separator(page[at - 1].key, page[at].key) : page[at].key,
-              EncodeChild(moves_left ? number : added, page.rows() - left_rows)});
+              ChildValue(moves_left ? number : added, page, at, page.size())});
   Edit(number, {PageEdit::kSplice, first, count});
-  Edit(parent,
-       {PageEdit::kSetValue, index, 0, EncodeChild(moves_left ? added : number, left_rows)});
+  Edit(parent, {PageEdit::kSetValue, index, 0, left});
   Edit(parent, {PageEdit::kSplice, index + 1, 0, right});
   // A long key can leave either part overfull.
   SplitChild(parent, index + 1, End::kNone);
@@ -231,11 +268,10 @@ void WritableTree::Remove(const Path& path) {
     }
     return Cut(rank, rank + 1, false);
   }
+  const uint64_t weight = leaf[index].weight();
   DeleteExternals(leaf, index, index + 1);
   Edit(path.row.number, {PageEdit::kSplice, index, 1});
-  for (size_t i = 0; i < path.depth; ++i) {
-    Edit(path.branches[i].number, {PageEdit::kSubtractRows, path.branches[i].index, 1});
-  }
+  CountAlong(path, PageEdit::kSubtractRows, 1, weight);
 }
 
 void WritableTree::Cut(uint64_t first, uint64_t end, bool detach) {
@@ -255,6 +291,7 @@ void WritableTree::CutBelow(uint64_t number, uint64_t first, uint64_t end, bool 
   }
   // Only the first and the last child of the range can keep rows.
   std::array<PageEdit, 2> shrunk;
+  std::array<std::string, 2> weights;
   size_t kept = 0;
   PageEdit removal{PageEdit::kSplice};
   uint64_t offset = first;
@@ -268,7 +305,11 @@ void WritableTree::CutBelow(uint64_t number, uint64_t first, uint64_t end, bool 
       if (removal.amount++ == 0) removal.index = i;
     } else {
       CutBelow(child, offset, offset + count, detach);
-      shrunk[kept++] = {PageEdit::kSubtractRows, i, count};
+      if (const std::optional<uint64_t> before = page->WeightOf(i, i + 1)) {
+        PutVarint(&weights[kept], *before - Read(child)->weight());
+      }
+      shrunk[kept] = {PageEdit::kSubtractRows, i, count, weights[kept]};
+      ++kept;
     }
   }
   for (size_t i = 0; i < kept; ++i) Edit(number, shrunk[i]);
@@ -304,13 +345,17 @@ bool WritableTree::MergeWithNext(uint64_t parent, size_t index) {
   const uint64_t right_number = page->ChildNumber(index + 1);
   const PageRef left = Read(left_number), right = Read(right_number);
   const bool leaves = left->leaf();
-  const std::string child = leaves ? "" : EncodeChild(right->ChildNumber(0), right->ChildRows(0));
+  const std::string child = leaves ? "" : ChildValue(right->ChildNumber(0), *right, 0, 1);
   const Page::Entry joint = leaves ? (*right)[0] : Page::Entry{(*page)[index + 1].key, child};
   if (left->bytes() + joint.key.size() + right->bytes() > MaxBytes(*left) * 3 / 4) return false;
   const size_t left_size = left->size();
   Edit(left_number,
        {PageEdit::kSplice, left_size, 0, Encode(joint).append(right->Slice(1, right->size()))});
-  Edit(parent, {PageEdit::kAddRows, index, right->rows()});
+  if (weighs()) {
+    Recount(parent, index);
+  } else {
+    Edit(parent, {PageEdit::kAddRows, index, right->rows()});
+  }
   Edit(parent, {PageEdit::kSplice, index + 1, 1});
   Edit(right_number, {PageEdit::kDelete});
   // The children at the joint have become neighbours.

@@ -1,0 +1,30 @@
+// The values of maxmemory-policy.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+namespace metastore::evict {
+
+struct Policy {
+  // kLrm: least recently modified.
+  enum Order : uint8_t { kNone, kLru, kLfu, kLrm, kRandom, kTtl };
+
+  Order order = kNone;
+  bool only_volatile = false;  // only keys with an expiry time
+
+  static constexpr Policy Named(std::string_view name) {
+    Policy policy{kNone, name.starts_with("volatile-")};
+    if (name.ends_with("-lru")) policy.order = kLru;
+    if (name.ends_with("-lfu")) policy.order = kLfu;
+    if (name.ends_with("-lrm")) policy.order = kLrm;
+    if (name.ends_with("-random")) policy.order = kRandom;
+    if (name == "volatile-ttl") policy.order = kTtl;
+    return policy;
+  }
+  bool evicts() const { return order != kNone; }
+  bool needs_usage() const { return order == kLru || order == kLfu; }
+  friend bool operator==(const Policy&, const Policy&) = default;
+};
+
+}  // namespace metastore::evict

@@ -1,0 +1,36 @@
+// The log item that changes cluster-wide options (engine/core/cluster_settings.h).
+//
+// The state also records what each member's configuration declares, and only a change of that takes
+// effect. Restarting a node with its old file therefore cannot undo a later CONFIG SET.
+//
+//   arguments := action node:be64 values          values: EncodeSettingValues
+//   Family::kSystem 'e' node:be64 := values       what that member declares
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "base/status.h"
+#include "commands/core/context.h"
+#include "engine/core/cluster_settings.h"
+#include "raft/types.h"
+
+namespace metastore::replica {
+
+enum class SettingsAction : char {
+  kSet = 's',      // CONFIG SET
+  kDeclare = 'd',  // a node has started with these values
+  kRecord = 'r',   // CONFIG REWRITE has saved them; only the declaration changes
+};
+
+// A batch of one item, which gets a reply.
+std::string SettingsBatch(SettingsAction action, raft::NodeId node,
+                          const engine::SettingValues& values);
+engine::SettingValues DeclarationOf(const engine::View& view, raft::NodeId node);
+
+Status CheckSettingsItem(commands::Args args);
+// `members` is null until the membership first changes: a node that joined later and replays the
+// log does not know the founders.
+Status ApplySettingsItem(engine::Txn& txn, commands::Args args, const raft::Membership* members);
+
+}  // namespace metastore::replica

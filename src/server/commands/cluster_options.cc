@@ -1,0 +1,107 @@
+#include "server/commands/cluster_options.h"
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "config/config.h"
+#include "config/option_values.h"
+#include "replica/state/settings_item.h"
+#include "server/dispatch/version_gate.h"
+#include "server/node/declared_settings.h"
+
+namespace metastore::server {
+
+using commands::Args;
+
+namespace {
+
+const OptionSpec* FindClusterOption(std::string_view name) {
+  const OptionSpec* option = FindOption(name);
+  return option != nullptr && option->change == OptionChange::kClusterWide ? option : nullptr;
+}
+
+std::string GetReply(Server& server, const std::vector<Config::Pair>& pairs, int protocol) {
+  const std::unique_ptr<engine::View> view = server.replica().NewView();
+  const bool starting = server.declared_settings != nullptr && !server.knows_users;
+  const Settings shared =
+      WithClusterSettings({}, starting ? server.declared_settings->Expected(*view)
+                                       : engine::ReadClusterSettings(*view));
+  std::string bytes;
+  resp::Writer reply(&bytes, protocol);
+  reply.Map(pairs.size());
+  for (const auto& [name, value] : pairs) {
+    const OptionSpec* option = FindClusterOption(name);
+    reply.Bulk(name);
+    reply.Bulk(option != nullptr ? FormatValue(*option, shared) : value);
+  }
+  return bytes;
+}
+
+}  // namespace
+
+Status ConfigGet(LocalContext& ctx, Args args, resp::Writer& reply) {
+  std::vector<Config::Pair> pairs = ctx.config().Get(args.subspan(2));
+  const bool shared = std::ranges::any_of(
+      pairs, [](const Config::Pair& pair) { return FindClusterOption(pair.first) != nullptr; });
+  const auto answer = [server = &ctx.server(), pairs = std::move(pairs),
+                       protocol = reply.protocol()] { return GetReply(*server, pairs, protocol); };
+  if (shared && !ctx.in_transaction() && !ctx.replica().MayReadNow() &&
+      ctx.replica().Info().leader != raft::kNoNode) {
+    ctx.AnswerLater([answer](replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
+      replica.SubmitWhenCurrent(lane, ticket, answer);
+    });
+    ctx.session().waits_for = Session::WaitsFor::kLog;
+  } else {
+    reply.Raw(answer());
+  }
+  return Status::Ok();
+}
+
+Status ConfigRewrite(LocalContext& ctx, Args, resp::Writer& reply) {
+  DeclaredSettings* declared = ctx.server().declared_settings;
+  const std::unique_ptr<engine::View> view = ctx.NewView();
+  // A declaration that is not stored yet stays in the file.
+  const engine::ClusterSettings shared = declared != nullptr && !declared->stored()
+                                             ? declared->Expected(*view)
+                                             : engine::ReadClusterSettings(*view);
+  RETURN_IF_ERROR(ctx.config().Rewrite(&shared));
+  if (declared != nullptr) declared->OnRewrite(&ctx.replica(), shared);
+  reply.Ok();
+  return Status::Ok();
+}
+
+Result<engine::SettingValues> ClusterChanges(LocalContext& ctx, Args args) {
+  engine::SettingValues changes;
+  for (size_t i = 2; i + 1 < args.size(); i += 2) {
+    const OptionSpec* option = FindClusterOption(args[i]);
+    if (option == nullptr) continue;
+    Settings settings = WithClusterSettings({}, engine::ReadClusterSettings(*ctx.NewView()));
+    const std::string before = FormatValue(*option, settings);
+    const Status valid = SetValue(*option, args[i + 1], &settings);
+    if (!valid.ok()) return SetError(args[i], valid.message());
+    const std::string value = FormatValue(*option, settings);
+    const uint8_t version = engine::ClusterSettingVersion(option->name);
+    const bool supported = version <= ctx.replica().interest().machine_version();
+    if (supported && !ctx.in_transaction()) {
+      if (!changes.emplace(option->name, value).second)
+        return SetError(args[i], "duplicate parameter");
+    } else if (value != before) {
+      if (!supported) return NeedsUpgrade(option->name, version);
+      return SetError(args[i], "a cluster-wide option cannot change inside MULTI; set it outside");
+    }
+  }
+  return changes;
+}
+
+void SubmitClusterChanges(LocalContext& ctx, const engine::SettingValues& changes,
+                          resp::Writer& reply) {
+  if (changes.empty()) return reply.Ok();
+  ctx.AnswerLater([changes](replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
+    replica.Submit(lane, ticket,
+                   SettingsBatch(replica::SettingsAction::kSet, raft::kNoNode, changes), 1);
+  });
+  ctx.session().waits_for = Session::WaitsFor::kSettings;
+}
+
+}  // namespace metastore::server

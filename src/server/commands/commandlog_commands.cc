@@ -1,0 +1,127 @@
+// COMMANDLOG, and SLOWLOG, which is one of its three logs.
+#include <string>
+#include <vector>
+
+#include "base/parse.h"
+#include "commands/core/errors.h"
+#include "server/commands/admin_commands.h"
+#include "server/dispatch/local_spec.h"
+
+namespace metastore::server {
+namespace {
+
+using namespace commands;  // NOLINT: the names of flags and categories fill the tables
+using resp::Writer;
+
+bool IsSlowlog(Args args) { return EqualsIgnoreCase(args[0], "SLOWLOG"); }
+
+Result<SlowLog*> LogOf(Server& server, Args args) {
+  if (IsSlowlog(args) || EqualsIgnoreCase(args.back(), "slow")) return &server.slow_log();
+  if (EqualsIgnoreCase(args.back(), "large-request")) return &server.large_requests();
+  if (EqualsIgnoreCase(args.back(), "large-reply")) return &server.large_replies();
+  return errors::Custom(
+      "ERR type should be one of the following: slow, large-request, large-reply");
+}
+
+Status LogGet(LocalContext& ctx, Args args, Writer& reply) {
+  if (IsSlowlog(args) && args.size() > 3) return errors::BadSubcommand("SLOWLOG", args[1]);
+  int64_t count = 10;
+  if (args.size() >= 3 && (!ParseInt64(args[2], &count) || count < -1)) {
+    return errors::Custom("ERR count should be greater than or equal to -1");
+  }
+  const Result<SlowLog*> log = LogOf(ctx.server(), args);
+  RETURN_IF_ERROR(log.status());
+  const int64_t unit = *log == &ctx.server().slow_log() ? 1000 : 1;
+  // -1 means all.
+  const std::vector<SlowLog::Entry> entries = (*log)->Latest(static_cast<size_t>(count));
+  reply.Array(entries.size());
+  for (const SlowLog::Entry& entry : entries) {
+    reply.Array(6);
+    reply.Integer(static_cast<int64_t>(entry.id));
+    reply.Integer(entry.unix_s);
+    reply.Integer(entry.command.ns / unit);
+    reply.Array(entry.command.args.size());
+    for (const std::string& arg : entry.command.args) reply.Bulk(arg);
+    reply.Bulk(entry.client_address);
+    reply.Bulk(entry.client_name);
+  }
+  return Status::Ok();
+}
+
+Status LogLen(LocalContext& ctx, Args args, Writer& reply) {
+  const Result<SlowLog*> log = LogOf(ctx.server(), args);
+  if (log.ok()) reply.Integer(static_cast<int64_t>((*log)->size()));
+  return log.status();
+}
+
+Status LogReset(LocalContext& ctx, Args args, Writer& reply) {
+  const Result<SlowLog*> log = LogOf(ctx.server(), args);
+  RETURN_IF_ERROR(log.status());
+  (*log)->Clear();
+  reply.Ok();
+  return Status::Ok();
+}
+
+Status SlowlogHelp(LocalContext&, Args, Writer& reply) {
+  WriteHelp("SLOWLOG",
+            {"GET [<count>]",
+             "    Return top <count> entries from the slowlog (default: 10, -1 mean all).",
+             "    Entries are made of:",
+             "    id, timestamp, time in microseconds, arguments array, client IP and port,",
+             "    client name", "LEN", "    Return the length of the slowlog.", "RESET",
+             "    Reset the slowlog."},
+            reply);
+  return Status::Ok();
+}
+
+Status CommandLogHelp(LocalContext&, Args, Writer& reply) {
+  WriteHelp("COMMANDLOG",
+            {"GET <count> (SLOW|LARGE-REQUEST|LARGE-REPLY)",
+             "    Show the latest entries, or all for -1. Each has an id, a Unix time,",
+             "    microseconds or bytes, the arguments, and the client's address and name.",
+             "LEN (SLOW|LARGE-REQUEST|LARGE-REPLY)", "    Count the entries.",
+             "RESET (SLOW|LARGE-REQUEST|LARGE-REPLY)", "    Discard the entries."},
+            reply);
+  return Status::Ok();
+}
+
+constexpr std::string_view kGroup = "server";
+constexpr uint32_t kSlowlogFlags = kAdmin | kAnyTime;
+constexpr CommandSpec kSlowlogSubcommands[] = {
+    LocalSpec("get", -2, kSlowlogFlags, 0, LogGet, kGroup, "2.2.12", "O(1)",
+              "Shows the last commands that ran for long."),
+    LocalSpec("help", 2, kAnyTime, 0, SlowlogHelp, kGroup, "6.2.0", "O(1)",
+              "Lists the subcommands."),
+    LocalSpec("len", 2, kSlowlogFlags, 0, LogLen, kGroup, "2.2.12", "O(1)",
+              "Counts the slow commands that are kept."),
+    LocalSpec("reset", 2, kSlowlogFlags, 0, LogReset, kGroup, "2.2.12", "O(1)",
+              "Discards the slow commands."),
+};
+
+constexpr CommandSpec Row(std::string_view name, int arity, uint32_t flags, LocalHandler handler,
+                          std::string_view summary) {
+  return Since(engine::kCurrentRedis,
+               LocalSpec(name, arity, flags, 0, handler, kGroup, "8.1.0", "O(1)", summary));
+}
+
+constexpr CommandSpec kCommandLogSubcommands[] = {
+    Row("get", 4, kSlowlogFlags, LogGet, "Shows the latest slow or large commands."),
+    Row("help", 2, kAnyTime, CommandLogHelp, "Lists the subcommands."),
+    Row("len", 3, kSlowlogFlags, LogLen, "Counts the entries of a command log."),
+    Row("reset", 3, kSlowlogFlags, LogReset, "Empties a command log."),
+};
+
+constexpr CommandSpec kTable[] = {
+    ContainerSpec("slowlog", kGroup, "2.2.12", "Commands about slow commands.",
+                  kSlowlogSubcommands),
+    Since(engine::kCurrentRedis,
+          ContainerSpec("commandlog", kGroup, "8.1.0",
+                        "Commands about slow commands, large requests and large replies.",
+                        kCommandLogSubcommands)),
+};
+
+}  // namespace
+
+std::span<const CommandSpec> CommandLogCommands() { return kTable; }
+
+}  // namespace metastore::server

@@ -1,0 +1,109 @@
+#include "server/node/declared_settings.h"
+
+#include <algorithm>
+
+#include "base/log.h"
+#include "commands/core/command_table.h"
+#include "config/config.h"
+#include "config/loader.h"
+#include "config/option_values.h"
+#include "replica/state/settings_item.h"
+
+namespace metastore::server {
+namespace {
+
+using replica::SettingsAction;
+
+// The first entry of a new cluster sets its version.
+constexpr int64_t kAwaitVersionNs = 500'000'000;
+
+}  // namespace
+
+uint8_t ClusterOptionsVersion(const Command& command, commands::Args args) {
+  uint8_t version = 0;
+  for (size_t i = 2; command.full_name == "config|set" && i < args.size(); i += 2) {
+    const OptionSpec* option = FindOption(args[i]);
+    if (option != nullptr) version = std::max(version, engine::ClusterSettingVersion(option->name));
+  }
+  return version;
+}
+
+DeclaredSettings::DeclaredSettings(const Config* config, raft::NodeId node)
+    : config_(config), node_(node) {
+  for (const auto& [option, in_file] : config->loaded().given) {
+    if (option->change != OptionChange::kClusterWide) continue;
+    declared_.emplace(option->name, FormatValue(*option, config->loaded().settings));
+  }
+}
+
+uint8_t DeclaredSettings::NeededVersion() const {
+  uint8_t version = 0;
+  for (const auto& [name, value] : declared_) {
+    version = std::max(version, engine::ClusterSettingVersion(name));
+  }
+  return version;
+}
+
+bool DeclaredSettings::Store(replica::Replica* replica, int64_t now_ns) {
+  const MutexLock lock(mutex_);
+  if (stored_) return true;
+  if (replica->interest().machine_version() < NeededVersion()) {
+    if (await_version_until_ns_ == 0) {
+      await_version_until_ns_ = now_ns + kAwaitVersionNs;
+      log::info("the declared cluster-wide options apply once all members run this version");
+      replica::BatchBuilder nothing;
+      nothing.Add(replica::ItemKind::kExpire, /*protocol=*/2, /*db=*/0, {});
+      replica->Submit(replica::kNoLane, /*ticket=*/0, nothing.Take(), 1);
+    }
+    return now_ns >= await_version_until_ns_;
+  }
+  const std::unique_ptr<engine::View> view = replica->NewView();
+  if (replica::DeclarationOf(*view, node_) == declared_) {
+    WarnOfOverrides(*view);
+    stored_ = true;
+  } else if (now_ns >= submit_at_ns_) {
+    submit_at_ns_ = now_ns + config_->settings()->request_timeout_ms * 1'000'000;
+    replica->Submit(replica::kNoLane, /*ticket=*/0,
+                    SettingsBatch(SettingsAction::kDeclare, node_, declared_), 1);
+  }
+  return stored_;
+}
+
+void DeclaredSettings::WarnOfOverrides(const engine::View& view) const {
+  const Settings in_force = WithClusterSettings({}, engine::ReadClusterSettings(view));
+  for (const auto& [name, value] : declared_) {
+    if (FormatValue(*FindOption(name), in_force) == value) continue;
+    log::warn(
+        "the declared value of {} is not in force: the cluster has refused or changed it; use "
+        "CONFIG SET, or update this node's configuration",
+        name);
+  }
+}
+
+engine::ClusterSettings DeclaredSettings::Expected(const engine::View& view) {
+  engine::ClusterSettings settings = engine::ReadClusterSettings(view);
+  const engine::SettingValues before = replica::DeclarationOf(view, node_);
+  const MutexLock lock(mutex_);
+  for (const auto& [name, value] : declared_) {
+    if (!before.contains(name) || before.at(name) != value) settings.Set(name, value);
+  }
+  return settings;
+}
+
+void DeclaredSettings::OnRewrite(replica::Replica* replica, const engine::ClusterSettings& saved) {
+  const Settings now = WithClusterSettings({}, saved), defaults;
+  const auto& given = config_->loaded().given;
+  const MutexLock lock(mutex_);
+  const engine::SettingValues before = declared_;
+  for (const OptionSpec& option : Options()) {
+    const bool overrides_file = given.contains(&option) && !given.at(&option);
+    if (option.change != OptionChange::kClusterWide || overrides_file) continue;
+    const std::string name(option.name), value = FormatValue(option, now);
+    if (declared_.contains(name) || value != FormatValue(option, defaults)) declared_[name] = value;
+  }
+  if (declared_ == before || !stored_) return;
+  replica->Submit(replica::kNoLane, /*ticket=*/0,
+                  SettingsBatch(SettingsAction::kRecord, node_, declared_), 1);
+}
+
+}  // namespace metastore::server

@@ -1,0 +1,48 @@
+// DeclaredSettings: brings the cluster-wide options of this node's file, environment and flags into
+// the replicated state. replica/state/settings_item.h decides which take effect. Any thread.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+
+#include "base/mutex.h"
+#include "engine/core/cluster_settings.h"
+#include "replica/state/replica.h"
+
+namespace metastore::server {
+
+class Config;
+struct Command;
+
+// The state-machine version that the options of a CONFIG SET need; 0 for any other command, or if
+// none of them is cluster-wide.
+uint8_t ClusterOptionsVersion(const Command& command, commands::Args args);
+
+class DeclaredSettings {
+ public:
+  // The configuration outlives the object.
+  DeclaredSettings(const Config* config, raft::NodeId node);
+
+  bool stored() const { return stored_.load(std::memory_order_relaxed); }
+  // For a node that has caught up, until stored(). Returns false while clients should wait for it;
+  // they do not wait for the upgrade of other members. I/O role.
+  bool Store(replica::Replica* replica, int64_t now_ns);
+  // What a node that has not yet reached the cluster expects to be in force.
+  engine::ClusterSettings Expected(const engine::View& view);
+  // CONFIG REWRITE has saved these values, so the next start must not take them for a change.
+  void OnRewrite(replica::Replica* replica, const engine::ClusterSettings& saved);
+
+ private:
+  uint8_t NeededVersion() const REQUIRES(mutex_);
+  void WarnOfOverrides(const engine::View& view) const REQUIRES(mutex_);
+
+  const Config* const config_;
+  const raft::NodeId node_;
+  std::atomic<bool> stored_{false};
+  Mutex mutex_;
+  engine::SettingValues declared_ GUARDED_BY(mutex_);
+  int64_t submit_at_ns_ GUARDED_BY(mutex_) = 0;
+  int64_t await_version_until_ns_ GUARDED_BY(mutex_) = 0;
+};
+
+}  // namespace metastore::server

@@ -1,0 +1,95 @@
+// Reports which keys a command uses, for eviction and OBJECT IDLETIME and FREQ. The keyspace notes
+// its lookups in the recorder of the current thread, so the keys that a script or SORT finds count
+// too, and missing keys do not. Usage is local to a node: no replicated state may depend on it.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <span>
+#include <string_view>
+#include <utility>
+
+#include "base/coding.h"
+
+namespace metastore::types {
+
+struct Use {
+  enum Kind : uint8_t { kRead, kWrite, kCreate, kRemove, kSetIdleSeconds, kSetFrequency, kByPeer };
+  uint64_t id = 0;  // UsageId
+  Kind kind = kRead;
+  uint32_t value = 0;  // for the last three kinds; a peer sends its frequency
+};
+
+struct Usage {
+  bool known = false;     // false: no use is on record
+  uint8_t frequency = 0;  // logarithmic
+  int64_t idle_ms = 0;    // since the last recorded use
+  // The same, but lowered so that it also allows for uses that were not recorded.
+  int64_t certain_idle_ms = 0;
+};
+
+inline constexpr int kUsageIdBits = 40;
+// The same on all nodes. It follows a key through SWAPDB.
+inline uint64_t UsageId(std::string_view meta_key) {
+  const uint64_t salt = static_cast<uint8_t>(meta_key[0]) * uint64_t{0x9e3779b97f4a7c15};
+  return (ReadBig64(meta_key.data() + 1) ^ salt) & ((uint64_t{1} << kUsageIdBits) - 1);
+}
+
+// Buffers the uses of one thread role.
+class UseRecorder {
+ public:
+  // Surrounds one command, which must not switch fibers. `recorder` may be null.
+  class Scope {
+   public:
+    Scope(UseRecorder* recorder, bool counts) : outer_(std::exchange(current_, recorder)) {
+      if (recorder == nullptr) return;
+      recorder->counts_ = counts && recorder->enabled_;
+      recorder->last_id_ = kNoId;
+    }
+    ~Scope() { current_ = outer_; }
+    Scope(const Scope&) = delete;
+    Scope& operator=(const Scope&) = delete;
+
+   private:
+    UseRecorder* const outer_;
+  };
+
+  static void Note(std::string_view meta_key, Use::Kind kind, uint32_t value = 0) {
+    if (current_ != nullptr && current_->counts_) current_->Add({UsageId(meta_key), kind, value});
+  }
+  static Usage UsageOf(std::string_view meta_key) {
+    if (current_ == nullptr) return {};
+    current_->Flush();
+    return current_->Find(UsageId(meta_key));
+  }
+
+  void Flush() {
+    if (size_ > 0) Store(std::span(uses_).first(std::exchange(size_, 0)));
+  }
+
+ protected:
+  ~UseRecorder() = default;
+  virtual void Store(std::span<const Use> uses) = 0;
+  virtual Usage Find(uint64_t id) = 0;
+
+  bool enabled_ = true;
+
+ private:
+  static constexpr uint64_t kNoId = UINT64_MAX;
+  static constexpr size_t kMaxBufferedUses = 64;
+
+  void Add(const Use& use) {
+    // Some commands look their key up more than once.
+    if (std::exchange(last_id_, use.id) == use.id && use.kind <= Use::kWrite) return;
+    uses_[size_++] = use;
+    if (size_ == uses_.size()) Flush();
+  }
+
+  static constinit inline thread_local UseRecorder* current_ = nullptr;
+  bool counts_ = false;
+  uint64_t last_id_ = kNoId;
+  size_t size_ = 0;
+  std::array<Use, kMaxBufferedUses> uses_;
+};
+
+}  // namespace metastore::types
