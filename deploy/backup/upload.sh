@@ -1,0 +1,62 @@
+#!/bin/bash
+# Mirrors a backup-dir to object storage while its nodes keep writing to it:
+#
+#   upload.sh BACKUP_DIR REMOTE:BUCKET/PATH
+#
+# Unlike `rclone sync`, it never leaves a manifest without its files, and an empty or unmounted
+# BACKUP_DIR deletes nothing. Configure rclone as usual, by its file or by RCLONE_* variables.
+set -euo pipefail
+export LC_ALL=C
+
+fail() {
+  echo "upload.sh: $1" >&2
+  exit 1
+}
+
+list() {
+  (cd "$1" && find "$2" -mindepth 1 ! -name '*.tmp') | sort
+}
+
+upload() {
+  local from=$1 to=$2 manifest
+  # Manifests are listed first, because the node writes them after their files.
+  list "$from" backups >"$work/manifests"
+  [[ -s $work/manifests ]] || return 0
+  list "$from" files >"$work/data"
+  [[ ! -d $from/log ]] || list "$from" log >>"$work/data"
+
+  rclone mkdir "$to"
+  rclone lsf --recursive --files-only "$to" | sort >"$work/remote"
+  comm -23 "$work/data" "$work/remote" | rclone copy --files-from-raw - "$from" "$to"
+  # The node removes a manifest before its files, so one that still exists has lost none.
+  while read -r manifest; do
+    [[ -e $from/$manifest ]] || fail "a backup expired during the upload; run this again"
+  done <"$work/manifests"
+  comm -23 "$work/manifests" "$work/remote" | while read -r manifest; do
+    rclone copyto "$from/$manifest" "$to/$manifest"
+  done
+  uploaded=yes
+
+  sort "$work/manifests" "$work/data" | comm -13 - "$work/remote" >"$work/expired"
+  # Retention removes the lowest numbers. After a volume is replaced the numbers start again, and
+  # the remote holds the only copy of the earlier backups.
+  local oldest_kept newest_expired
+  oldest_kept=$(sed -n '1s/-.*//p' "$work/manifests")
+  newest_expired=$(sed -n '/^backups\//s/-.*//p' "$work/expired" | tail -n 1)
+  if [[ ! $newest_expired < $oldest_kept ]]; then
+    echo "upload.sh: $to has backups that $from has lost; deleting nothing there" >&2
+    return 0
+  fi
+  sed -n '/^backups\//p' "$work/expired" | rclone delete --files-from-raw - "$to"
+  sed -En '/^(files|log)\//p' "$work/expired" | rclone delete --files-from-raw - "$to"
+}
+
+[[ $# == 2 ]] || fail "usage: upload.sh BACKUP_DIR REMOTE:BUCKET/PATH"
+root=$(realpath -- "$1")
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+uploaded=
+for repository in "$root"/cluster-*/node-*; do
+  [[ ! -d $repository/backups ]] || upload "$repository" "${2%/}${repository#"$root"}"
+done
+[[ -n $uploaded ]] || fail "$1 holds no backup; check that it is mounted"

@@ -1,0 +1,27 @@
+// Catalog: the backups and log segments of one cluster that the paths of --from hold.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "backup/archive.h"
+#include "backup/segment.h"
+#include "backup/text.h"
+
+namespace metastore::backup {
+
+struct Catalog {
+  // A path is a directory with repositories, or a single backup: an archive, "-", a manifest or
+  // the directory that SAVE wrote. With a single backup, repositories supply only the log.
+  static Result<Catalog> Open(const std::vector<std::string>& paths);
+  // The newest backup that holds nothing from `until` on.
+  Result<Backup> ChooseBackup(const std::optional<LogPoint>& until) const;
+
+  std::string cluster_key;
+  std::optional<Backup> named_backup;
+  std::vector<std::string> manifests;
+  std::vector<Segment> segments;  // of all nodes, by first index
+};
+
+}  // namespace metastore::backup

@@ -1,0 +1,97 @@
+// BackupService: a node's SAVE, downloads, scheduled backups and log archive, and their alarms.
+// Only its own threads touch backup-dir, so a volume that hangs cannot stall the node.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "backup/downloads.h"
+#include "backup/job.h"
+#include "backup/log_archiver.h"
+#include "backup/node.h"
+#include "backup/scheduler.h"
+#include "base/mutex.h"
+#include "replica/backup.h"
+#include "replica/state/replica.h"
+#include "replica/worker.h"
+#include "resp/writer.h"
+
+namespace metastore::replica {
+
+struct BackupServiceOptions {
+  backup::Options backup;
+  std::string directory;  // the node's data directory
+  uint64_t disk_reserve_bytes = 0;
+  // These three are called on any thread.
+  std::function<uint64_t()> changes;                  // see Backups
+  std::function<void(uint64_t ticket)> request_read;  // answered by OnReadPermission
+  std::function<void(Lane, uint64_t ticket, const std::function<void(resp::Writer&)>&)> answer;
+  // The size of the Raft log after that entry. Called in the raft role.
+  std::function<uint64_t(raft::Index)> log_bytes_after;
+};
+
+class BackupService {
+ public:
+  BackupService(BackupServiceOptions options, engine::Engine* engine, const engine::LogStore* log,
+                Worker* worker, const Clock* clock);
+
+  // Main thread. Stop archives the remaining entries, so apply must have stopped and the engine
+  // must be flushed: if backup-dir hangs, it ends the process.
+  void Start();
+  void Stop();
+
+  // Any thread; see the corresponding members of Replica.
+  bool StartSave(Backups::Done done = [](const Status&) {});
+  void SubmitSave(Lane lane, uint64_t ticket);
+  bool CancelSave() { return saves_.Cancel(); }
+  void BeginDownload(Lane lane, uint64_t ticket, const backup::Downloads::Owner& owner);
+  void ContinueDownload(Lane lane, uint64_t ticket, const backup::Downloads::Owner& owner);
+  BackupInfo info() const;
+  void OnReadPermission(const ReadPermission& permission);
+
+  // Raft role. The log could be truncated up to `flushed`, but must keep the entries after the
+  // result. An archive that is too far behind loses that claim.
+  raft::Index HoldLog(raft::Position flushed);
+  // Raft role, every turn. Returns a position that was held back, when truncation is to be retried.
+  std::optional<raft::Position> PollLogHold(int64_t now_ns);
+
+  // Measures and limits the disk space that backups hold. The worker's thread.
+  void WatchDisk();
+
+ private:
+  void ReadBarrier(std::function<void(bool granted)> done);
+  backup::Downloads::Done ReplyWithPiece(Lane lane, uint64_t ticket);
+  raft::Index KeepLogAfter();
+  bool SaveFillsDisk() const { return held_bytes_ > 0 && worker_->disk_nearly_full(); }
+  std::string HeldSpaceMessage() const;
+
+  const BackupServiceOptions options_;
+  Worker* const worker_;
+  const backup::Node node_;
+  Backups saves_;
+  backup::Job download_job_{"backup download", node_.clock};
+  backup::Job archive_job_{"log archive", node_.clock};
+  backup::Job schedule_job_{"backup schedule", node_.clock};
+  backup::Downloads downloads_{&node_, &download_job_};
+  backup::LogArchiver archiver_{&node_, &archive_job_};
+  backup::Scheduler scheduler_{&node_, &archiver_, &schedule_job_};
+
+  std::atomic<uint64_t> held_bytes_{0};
+  std::atomic<bool> is_short_of_space_{false};
+  bool warned_of_held_space_ = false;  // the worker's thread
+
+  // Raft role.
+  raft::Position flushed_;
+  raft::Index kept_after_ = UINT64_MAX;
+  int64_t polled_ns_ = 0;
+
+  Mutex mutex_;
+  uint64_t last_ticket_ GUARDED_BY(mutex_) = 0;
+  std::map<uint64_t, std::function<void(bool)>> barriers_ GUARDED_BY(mutex_);
+};
+
+}  // namespace metastore::replica

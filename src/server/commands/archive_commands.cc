@@ -1,0 +1,82 @@
+// ARCHIVE: how `metaStore backup` fetches a backup. The replies to BEGIN and each NEXT, up to the
+// first empty one, form the archive (backup/archive.h).
+#include <algorithm>
+#include <memory>
+
+#include "acl/user.h"
+#include "commands/core/command_table.h"
+#include "commands/core/errors.h"
+#include "engine/core/machine_version.h"
+#include "server/dispatch/local_spec.h"
+
+namespace metastore::server {
+namespace {
+
+using commands::Args;
+using commands::CommandSpec;
+
+// The arguments name no key, but the reply holds all of them.
+Status CheckMayReadAllKeys(LocalContext& ctx, Args args) {
+  const commands::User* user = ctx.session().restricted_user();
+  if (user == nullptr) return Status::Ok();
+  const CommandSpec* container = ArchiveCommands().data();
+  const commands::NamedCommand command{commands::FindSubcommand(container, args), container};
+  const auto allows = [&](const commands::Selector& selector) {
+    return selector.AllowsWithAnyKey(command, args);
+  };
+  if (std::any_of(user->selectors().begin(), user->selectors().end(), allows)) return Status::Ok();
+  ctx.server().RecordRefusal(ctx.session(), "key", "toplevel", "*", user->name());
+  return commands::errors::Custom("NOPERM a backup needs read access to all keys (%R~*)");
+}
+
+Status ArchiveBegin(LocalContext& ctx, Args args, resp::Writer&) {
+  RETURN_IF_ERROR(CheckMayReadAllKeys(ctx, args));
+  // This also ends the client's previous download.
+  const auto owner = ctx.session().download = std::make_shared<char>();
+  ctx.AnswerLater([owner](replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
+    replica.BeginDownload(lane, ticket, owner);
+  });
+  return Status::Ok();
+}
+
+Status ArchiveNext(LocalContext& ctx, Args args, resp::Writer&) {
+  RETURN_IF_ERROR(CheckMayReadAllKeys(ctx, args));
+  ctx.AnswerLater([owner = ctx.session().download](replica::Replica& replica, replica::Lane lane,
+                                                   uint64_t ticket) {
+    replica.ContinueDownload(lane, ticket, owner);
+  });
+  return Status::Ok();
+}
+
+Status ArchiveHelp(LocalContext&, Args, resp::Writer& reply) {
+  WriteHelp("ARCHIVE",
+            {"BEGIN", "    Take a backup and return the first piece of its archive.", "NEXT",
+             "    Return the next piece, or an empty string at the end."},
+            reply);
+  return Status::Ok();
+}
+
+// kAfterReplies limits a pipelining client to one piece in flight.
+constexpr uint32_t kFlags =
+    commands::kAdmin | commands::kNoscript | commands::kNoMulti | commands::kAfterReplies;
+
+constexpr CommandSpec kSubcommands[] = {
+    Since(engine::kMigration,
+          LocalSpec("begin", 2, kFlags, 0, ArchiveBegin, "server", "0.1.0", "O(1)",
+                    "Takes a backup and returns the first piece of its archive.")),
+    Since(engine::kMigration, LocalSpec("help", 2, kAnyTime, 0, ArchiveHelp, "server", "0.1.0",
+                                        "O(1)", "Lists the subcommands of ARCHIVE.")),
+    Since(engine::kMigration, LocalSpec("next", 2, kFlags, 0, ArchiveNext, "server", "0.1.0",
+                                        "O(1)", "Returns the next piece of the archive.")),
+};
+
+constexpr CommandSpec kSpecs[] = {
+    Since(engine::kMigration, ContainerSpec("archive", "server", "0.1.0",
+                                            "Commands that download a backup.", kSubcommands)),
+};
+
+}  // namespace
+
+std::span<const CommandSpec> ArchiveCommands() { return kSpecs; }
+
+}  // namespace metastore::server

@@ -1,0 +1,150 @@
+#include "tools/backup_listing.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <tuple>
+
+#include "backup/log_cursor.h"
+#include "backup/repository.h"
+#include "base/glob.h"
+#include "replica/state/proposal.h"
+#include "tools/replay.h"
+
+namespace metastore::backup {
+namespace {
+
+using replica::ItemKind;
+
+constexpr size_t kMaxShownArguments = 8;
+
+// Quoted only where that is needed.
+std::string Show(std::string_view argument) {
+  const std::string quoted = engine::Printable(argument);
+  const bool is_plain = !argument.empty() && argument.find(' ') == std::string_view::npos &&
+                        quoted == '"' + std::string(argument) + '"';
+  return is_plain ? std::string(argument) : quoted;
+}
+
+// `at` has both a time and a position.
+bool HasReached(const LogPoint& at, const LogPoint& bound) {
+  if (bound.time_ms) return at.time_ms >= bound.time_ms;
+  return std::tie(at.index, at.command) >= std::tie(bound.index, bound.command);
+}
+
+raft::Index FirstIndex(const Catalog& catalog, const std::optional<LogPoint>& since) {
+  raft::Index first = catalog.segments.front().first;
+  if (!since) return first;
+  if (!since->time_ms) return std::max(first, since->index);
+  for (const Segment& segment : catalog.segments) {
+    if (segment.end_ms >= *since->time_ms) break;
+    first = std::max(first, segment.last + 1);
+  }
+  return first;
+}
+
+struct EntryPrinter {
+  // Returns false once the filter's end is reached.
+  bool PrintEntry(const raft::Entry& entry, int64_t time_ms) {
+    replica::EntryReader reader(entry.Data());
+    CHECK_OK(reader.ReadHeader());
+    at = {.time_ms = time_ms, .index = entry.index};
+    replica::Item item;
+    while (reader.NextBatch(&batch).ok()) {
+      for (; reader.NextItem(&item).ok(); ++at.command) {
+        if (filter.until && HasReached(at, *filter.until)) return false;
+        if (!filter.since || HasReached(at, *filter.since)) PrintItem(item);
+      }
+    }
+    return true;
+  }
+
+  void PrintItem(const replica::Item& item) const {
+    if (item.kind != ItemKind::kTransaction || item.args.size() != 2) return PrintWrite(item, "");
+    std::string_view items = item.args[1];
+    for (replica::Item inner; TakeItem(&items, &inner).ok();) PrintWrite(inner, " (in MULTI)");
+  }
+
+  void PrintWrite(const replica::Item& item, std::string_view note) const {
+    if (item.kind != ItemKind::kWrite || item.args.empty()) return;
+    commands::Args args = item.args;
+    // The rules of ACL SETUSER hold password hashes.
+    const commands::CommandSpec* spec = commands::FindSubcommand(find_command(args[0]), args);
+    if (spec != nullptr && spec->seal != nullptr)
+      args = args.first(std::min<size_t>(3, args.size()));
+    const auto matches = [this](std::string_view argument) {
+      return filter.pattern.empty() || GlobMatch(filter.pattern, argument, /*ignore_case=*/true);
+    };
+    if (std::none_of(args.begin(), args.end(), matches)) return;
+    std::string line = fmt::format("{}.{} {} node={} db={}", at.index, at.command,
+                                   FormatTime(*at.time_ms), batch.node, item.db);
+    const size_t shown = std::min(args.size(), kMaxShownArguments);
+    for (const std::string_view argument : args.first(shown))
+      line.append(" ").append(Show(argument));
+    if (shown < item.args.size()) line += fmt::format(" ({} more)", item.args.size() - shown);
+    print(line.append(note));
+  }
+
+  const LogFilter& filter;
+  const commands::CommandFinder find_command;
+  const replica::PrintLine& print;
+  LogPoint at = {};
+  replica::BatchHeader batch = {};
+};
+
+}  // namespace
+
+Status ListBackups(const Catalog& catalog, const replica::PrintLine& print) {
+  const auto show = [&](const Backup& backup) {
+    print("backup  " + backup.manifest.Describe() + ": " + backup.name);
+  };
+  if (catalog.named_backup) show(*catalog.named_backup);
+  Status status;
+  for (const std::string& path : catalog.manifests) {
+    const Result<Backup> backup = OpenStoredBackup(path);
+    if (backup.ok()) {
+      show(*backup);
+    } else {
+      status = backup.status();
+    }
+  }
+  const auto end = catalog.segments.end();
+  for (auto next = catalog.segments.begin(); next != end;) {
+    const auto first = next;
+    auto last = next;
+    for (; next != end && next->first <= last->last + 1; ++next) {
+      if (next->last > last->last) last = next;
+    }
+    print(fmt::format("log     entries {} to {}, until {}", first->first, last->last,
+                      FormatTime(last->end_ms)));
+    if (next != end)
+      print(fmt::format("gap     entries {} to {}", last->last + 1, next->first - 1));
+  }
+  return status;
+}
+
+Status ListLog(const Catalog& catalog, const LogFilter& filter,
+               commands::CommandFinder find_command, const replica::PrintLine& print,
+               const replica::PrintLine& warn) {
+  if (catalog.segments.empty()) {
+    return Status::InvalidArgument(
+        "there is no archived log; give the backup-dir of a node that runs with log-archive yes");
+  }
+  EntryPrinter printer{filter, find_command, print};
+  LogCursor cursor(&catalog, FirstIndex(catalog, filter.since));
+  Status status;
+  for (;;) {
+    const Result<raft::Entry> entry = cursor.Next();
+    if (entry.code() == Code::kNotFound) return status;
+    if (!entry.ok()) {
+      warn(entry.status().message());
+      status = Status::Corruption("the listing is incomplete");
+      continue;
+    }
+    const Result<std::optional<int64_t>> time_ms = EntryTime(*entry);
+    if (!time_ms.ok()) return time_ms.status();
+    if (time_ms->has_value() && !printer.PrintEntry(*entry, **time_ms)) return status;
+  }
+}
+
+}  // namespace metastore::backup

@@ -1,0 +1,294 @@
+"""Backups, restores and point-in-time recovery, through the command line of real nodes."""
+
+import os
+import random
+import shutil
+import subprocess
+import time
+import unittest
+
+import redis
+
+import servers
+from backup_support import (BackupCase, await_archive, connect, contents, eventually, fill,
+                            has_alarm, url)
+
+
+def flip_byte(path):
+    data = bytearray(path.read_bytes())
+    data[len(data) // 2] ^= 1
+    path.write_bytes(data)
+
+
+def leader_of(nodes):
+    return eventually(lambda: next(
+        (node for node in nodes if connect(node).info("raft")["raft_role"] == "leader"), None))
+
+
+class ArchiveTest(BackupCase):
+    def test_a_follower_streams_into_a_restore_but_not_without_a_quorum(self):
+        nodes = self.servers.metastore(3, extra=["--request-timeout", "1500"])
+        leader = leader_of(nodes)
+        follower = next(node for node in nodes if node is not leader)
+        fill(connect(leader), 1)
+        command = [servers.metastore_binary(), "backup", "--url", url(follower), "--output", "-"]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as backup:
+            restored = self.restore("--from", "-", stdin=backup.stdout)
+        self.assertEqual(backup.returncode, 0)
+        self.assertEqual(contents(restored), contents(connect(leader)))
+        self.assertTrue(list(self.directory.glob("restored-1/db/*/*.blob")))
+
+        for node in nodes:
+            if node is not follower:
+                self.servers.kill(node)
+        self.assertIn("CLUSTERDOWN", self.tool(*command[1:], code=1))
+
+    def test_a_backup_needs_a_user_who_may_read_all_keys(self):
+        (node,) = self.servers.metastore()
+        client = connect(node)
+        for rules in ("backup on >pw +archive %R~*", "reader on >pw +@read ~*",
+                      "tenant on >pw +@all ~tenant:*", "default >admin"):
+            client.execute_command("ACL", "SETUSER", *rules.split())
+        archive = self.directory / "archive"
+        archive.write_text("previous")
+        backup = ("backup", "--url", url(node), "--output", archive)
+        password = {**os.environ, "REDISCLI_AUTH": "pw"}
+        self.assertIn("NOAUTH", self.tool(*backup, code=1))
+        for user in ("reader", "tenant"):
+            self.assertIn("NOPERM", self.tool(*backup, "--user", user, code=1, env=password))
+        self.assertEqual([p.read_text() for p in self.directory.glob("archive*")], ["previous"])
+        self.tool(*backup, "--user", "backup", env=password)
+        self.assertEqual(archive.stat().st_mode & 0o777, 0o600)
+
+    def test_damage_and_occupied_targets_are_refused(self):
+        (node,) = self.servers.metastore()
+        fill(connect(node), 1)
+        archive = self.directory / "archive"
+        self.tool("backup", "--url", url(node), "--output", archive)
+        self.assertIn("15 keys", self.tool("check", "--from", archive))
+        self.assertIn("not empty",
+                      self.tool("restore", "--from", archive, "--data-dir", node.data, code=1))
+        self.tool("check", "--from", self.directory / "absent", code=2)
+        os.truncate(archive, archive.stat().st_size - 1)
+        self.assertIn("truncated at offset", self.refused_restore("--from", archive))
+        flip_byte(archive)
+        self.assertIn("checksum mismatch", self.refused_restore("--from", archive))
+        for flags in ([], ["--checksums-only"]):
+            self.assertIn("at offset", self.tool("check", "--from", archive, *flags, code=1))
+
+    def test_downloads_are_limited_and_end_with_their_clients(self):
+        (node,) = self.servers.metastore()
+        *clients, late = (connect(node) for _ in range(5))
+        for client in clients:
+            client.execute_command("ARCHIVE", "BEGIN")
+        for step, error in (("NEXT", "no download"), ("BEGIN", "too many")):
+            with self.assertRaisesRegex(redis.ResponseError, error):
+                late.execute_command("ARCHIVE", step)
+        for client in clients:
+            client.connection_pool.disconnect()
+        eventually(lambda: late.info("persistence")["backup_downloads"] == 0)
+        self.assertEqual(os.listdir(node.data / "backup.tmp"), [])
+
+
+class SaveTest(BackupCase):
+    def test_a_save_that_keeps_the_disk_full_is_reported(self):
+        (node,) = self.servers.metastore()
+        client = connect(node)
+        fill(client, 1)
+        client.save()
+        self.assertEqual(contents(self.restore("--from", node.data / "backup")), contents(client))
+        client.delete(*client.keys())
+        self.servers.stop([node])
+        node.command += ["--disk-reserve", str(shutil.disk_usage(node.data).free + (8 << 30))]
+        node = self.servers.restart(node)
+        client = connect(node)
+        eventually(lambda: has_alarm(node, "backup_holds_space"))
+        self.assertGreater(client.info("persistence")["backup_held_bytes"], 0)
+        eventually(lambda: "the last SAVE holds" in node.output.read_text())
+        with self.assertRaisesRegex(redis.ResponseError, "MISCONF.*The last SAVE holds"):
+            client.set("k", "v")
+        shutil.rmtree(node.data / "backup")
+        eventually(lambda: not has_alarm(node, "backup_holds_space"))
+
+    def test_a_cancelled_save_leaves_nothing(self):
+        nodes = self.servers.metastore(2)
+        leader = leader_of(nodes)
+        (node,) = (node for node in nodes if node is not leader)
+        self.assertIn("not in progress", servers.ask(node.port, "BGSAVE CANCEL"))
+        self.servers.kill(leader)  # the save now waits for a quorum
+        servers.ask(node.port, "BGSAVE")
+        self.assertEqual(servers.ask(node.port, "BGSAVE CANCEL"), "+Background saving cancelled")
+        self.servers.restart(leader)
+        eventually(lambda: not connect(node).info("persistence")["rdb_bgsave_in_progress"])
+        self.assertEqual(list(node.data.glob("backup*")), [])
+
+
+class ScheduleTest(BackupCase):
+    def test_backups_are_incremental_and_old_ones_are_removed(self):
+        (node,) = self.servers.metastore(extra=[
+            "--backup-dir", str(self.store), "--backup-interval", "1", "--backup-keep", "2"])
+        client = connect(node)
+        fill(client, 1)
+        expected = contents(client)
+        stored = node.output.read_text().count("stored a backup")
+        eventually(lambda: node.output.read_text().count("stored a backup") >= stored + 3)
+        self.assertLess(client.info("persistence")["scheduled_backup_copied_bytes"], 1_500_000)
+        self.servers.stop([node])
+        manifests = sorted(self.store.rglob("*.manifest"))
+        self.assertEqual(len(manifests), 2)
+        self.assertEqual(contents(self.restore("--from", manifests[0])), expected)
+        self.tool("check", "--from", self.store)
+        blob = next(self.store.rglob("*.blob"))
+        flip_byte(blob)
+        self.assertIn(blob.name, self.tool("check", "--from", self.store, code=1))
+        self.assertIn(blob.name, self.refused_restore("--from", self.store))
+
+    def test_two_clusters_in_one_directory_are_kept_apart(self):
+        (node,) = self.start_archiving()
+        archive = self.directory / "archive"
+        self.tool("backup", "--url", url(node), "--output", archive)
+        connect(node).set("history", "first")
+        self.servers.stop([node])
+        shutil.rmtree(node.data)
+        node = self.servers.restart(node)
+        connect(node).set("history", "second")
+        await_archive(node)
+        self.assertIn("several clusters", self.refused_restore("--from", self.store))
+        restored = self.restore("--from", archive, "--from", self.store)
+        self.assertEqual(restored.get("history"), b"first")
+
+
+class PointInTimeTest(BackupCase):
+    def test_restores_the_state_before_flushall_across_leader_changes(self):
+        nodes = self.start_archiving(3)
+        for seed in range(2):
+            leader = leader_of(nodes)
+            fill(connect(leader), seed)
+            self.servers.kill(leader)
+            nodes.remove(leader)
+            fill(connect(leader_of(nodes)), 10 + seed)
+            nodes.append(self.servers.restart(leader))
+        client = connect(nodes[0])
+        expected = contents(client)
+        accident = client.pipeline(transaction=False)
+        accident.set("same entry", 1).flushall().set("later", 1).execute()
+        await_archive(nodes[0])
+        self.servers.stop(nodes)
+
+        position, stamp, *_, command = self.tool(
+            "log", "--from", self.store, "--match", "flush*").split()
+        self.assertEqual(command, "FLUSHALL")
+        exact = self.restore("--from", self.store, "--until", position)
+        self.assertEqual(exact.getdel("same entry"), b"1")
+        self.assertEqual(contents(exact), expected)
+        for until in (position.split(".")[0], stamp):
+            restored = self.restore("--from", self.store, "--until", until)
+            self.assertEqual(contents(restored), expected)
+        self.assertEqual(self.restore("--from", self.store).keys(), [b"later"])
+
+    def test_a_node_that_restarted_after_its_backup_accepts_writes_when_restored(self):
+        (node,) = self.start_archiving()
+        for _ in range(4):
+            self.servers.kill(node)
+            node = self.servers.restart(node)
+            connect(node).incr("runs")
+        self.servers.stop([node])
+        self.assertEqual(self.restore("--from", self.store).get("runs"), b"4")
+
+    def test_gaps_and_points_outside_the_archive_are_errors(self):
+        (node,) = self.start_archiving()
+        for key in ("first", "second", "third"):
+            connect(node).set(key, 1)
+            await_archive(node)
+        self.servers.stop([node])
+        second, third = self.position_of("second"), self.position_of("third")
+        source = ("--from", self.store)
+        for until, error in (("1", "no backup from before"), ("@1", "no backup from before"),
+                             ("9999", "does not reach"), (f"@{time.time()}", "does not reach"),
+                             (third + "0", "has no command")):
+            self.assertIn(error, self.refused_restore(*source, "--until", until))
+        next(p for p in self.store.glob("*/*/log/*") if b"second" in p.read_bytes()).unlink()
+        self.assertIn("has a gap", self.refused_restore(*source))
+        self.assertIn("has a gap", self.refused_restore(*source, "--until", third))
+        self.assertIn("has a gap", self.tool("check", *source, code=1))
+        self.assertRegex(self.tool("log", *source, code=1), "(?s)SET third 1.*has a gap")
+        self.assertIn("\ngap ", self.tool("restore", *source, "--list"))
+        self.assertEqual(self.restore(*source, "--until", second).keys(), [b"first"])
+
+    def test_the_log_of_a_forked_directory_is_detected(self):
+        (node,) = self.start_archiving()
+        self.servers.stop([node])
+        shutil.copytree(node.data, self.directory / "copy")
+        node = self.servers.restart(node)
+        for _ in range(10):
+            connect(node).incr("original")
+        self.servers.stop([node])
+        shutil.rmtree(node.data)
+        (self.directory / "copy").rename(node.data)
+        node = self.servers.restart(node)
+        connect(node).incr("fork")
+        eventually(lambda: has_alarm(node, "log_archive_failed"))
+        archive = self.directory / "archive"
+        self.tool("backup", "--url", url(node), "--output", archive)
+        self.assertIn("replay differs",
+                      self.refused_restore("--from", archive, "--from", self.store))
+
+    def test_the_listing_escapes_data_and_hides_passwords(self):
+        (node,) = self.start_archiving()
+        client = connect(node, db=3)
+        client.set("start", "two\nlines")
+        client.execute_command("ACL", "SETUSER", "app", ">secret")
+        client.pipeline().get("k").flushdb().execute()
+        client.set("end", 1)
+        await_archive(node)
+        listing = self.tool("log", "--from", self.store, "--since", self.position_of("start"),
+                            "--until", self.position_of("end"))
+        self.assertEqual([line.split(" node=1 db=3 ")[1] for line in listing.splitlines()], [
+            r'SET start "two\x0alines"', "ACL SETUSER app (1 more)", "FLUSHDB (in MULTI)"])
+
+    def test_a_failing_archive_holds_a_bounded_backlog_and_recovers(self):
+        # Replacing a link breaks the directory in one step.
+        volume = self.directory / "volume"
+        volume.mkdir()
+        self.store.symlink_to(volume)
+        (node,) = self.start_archiving(extra=[
+            "--log-archive-backlog", "8mb", "--log-retain", "1mb", "--log-flush", "1mb"])
+        client = connect(node)
+        value = random.Random(1).randbytes(1 << 20)
+
+        def mount(target):
+            (self.directory / "link").symlink_to(target)
+            (self.directory / "link").rename(self.store)
+
+        def write_while_broken(megabytes):
+            await_archive(node)
+            mount(node.output)
+            for number in range(megabytes):
+                client.set(number, value)
+            eventually(lambda: has_alarm(node, "log_archive_failed"))
+            return client.info("persistence")["log_archive_index"]
+
+        def log_start():
+            return client.info("raft")["raft_log_first"] - 1
+
+        archived = write_while_broken(5)
+        self.assertEqual(eventually(log_start), archived)
+        mount(volume)
+        eventually(lambda: log_start() > archived and not has_alarm(node, "log_archive_failed"))
+        self.tool("check", "--from", self.store, "--checksums-only")
+
+        archived = write_while_broken(12)
+        eventually(lambda: log_start() > archived)
+        mount(volume)
+        eventually(lambda: len(list(volume.rglob("*.manifest"))) == 2)
+        eventually(lambda: client.info("persistence")["log_archive_status"] == "ok")
+        client.set("after the gap", 1)
+        await_archive(node)
+        self.assertEqual(contents(self.restore("--from", self.store)), contents(client))
+        self.assertIn("has a gap",
+                      self.refused_restore("--from", self.store, "--until", archived + 2))
+
+
+if __name__ == "__main__":
+    servers.end_on_signals()
+    unittest.main()
