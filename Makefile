@@ -18,7 +18,7 @@ AGAIN := $(MAKE) --no-print-directory
 LAYERS := net/peer net net/keys server/commands server/dispatch server/pubsub server/node server/session
 LAYERS += compare follow config tools replica replica/state follow/state
 LAYERS += coordination commands acl commands/core rdb script evict changes types
-LAYERS += types/core types/tree engine engine/pages engine/core wal disk raft client resp
+LAYERS += types/core types/tree backup engine engine/pages engine/core wal disk raft client resp
 LAYERS += base base/algorithms
 
 .DEFAULT_GOAL := all
@@ -26,7 +26,7 @@ LAYERS += base base/algorithms
 
 include mk/toolchain.mk mk/packages.mk mk/build.mk mk/run.mk mk/docs.mk
 include mk/test_build.mk mk/fuzz.mk mk/test.mk mk/upgrade.mk mk/bench.mk mk/lint.mk
-include mk/lua.mk mk/arm64.mk mk/install.mk mk/monitoring.mk mk/deploy.mk
+include mk/lua.mk mk/arm64.mk mk/install.mk mk/monitoring.mk mk/deploy.mk mk/backup.mk
 
 clean:
 	rm -rf build dist metaStore
@@ -46,6 +46,7 @@ help:
 	@echo "make alerts-test   the alert rules and dashboard queries, with promtool"
 	@echo "make arm64-test    cross-build for arm64; golden logs and a mixed cluster under qemu-user"
 	@echo "make deploy-test   lint and render deploy/, and run the result in namespaces"
+	@echo "make object-storage-test  backups through rclone to a local SeaweedFS, and back"
 	@echo "make torture       real processes under every fault for MINUTES (10)"
 	@echo "make sim           the simulators for SEEDS seeds (100000), then every broken rule"
 	@echo "make fuzz          every fuzzer for FUZZ_SECONDS (60)"
@@ -57,6 +58,7 @@ help:
 	@echo "make soak          20 minutes of churn, with plots of throughput, p99, memory and disk"
 	@echo "make bench-storage bytes written, reads beyond the caches, restart; next to RocksDB's db_bench"
 	@echo "make bench-changes SET with the change stream; watch latency next to etcd"
+	@echo "make bench-backup  write latency during backups and with the log archive"
 	@echo "make microbench    what parsing, the log, apply, reads and replies cost alone"
 	@echo "make docs          regenerate the command and option references and conf/metastore.conf"
 	@echo "make format        apply clang-format"

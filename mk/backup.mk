@@ -3,7 +3,7 @@
 OBJECT_STORAGE_TOOLS ?= $(abspath build/object-storage-tools)
 .PHONY: object-storage-test bench-backup
 object-storage-test: $(BUILD)/metaStore $(OBJECT_STORAGE_TOOLS)/bin/weed
-	$(call install_packages,python3-redis iproute2)
+	$(call install_packages,python3-redis)
 	PATH="$(OBJECT_STORAGE_TOOLS)/bin:$$PATH" $(PYTHON_TEST) tests/features/object_storage.py
 
 $(OBJECT_STORAGE_TOOLS)/bin/weed:

@@ -89,6 +89,7 @@ Status CheckTogether(const Settings& s) {
   if (!s.cluster_announce_ip.empty() && !replica::IsClientHost(s.cluster_announce_ip)) {
     refuse("cluster-announce-ip: '" + s.cluster_announce_ip + "' is not a valid host");
   }
+  if (s.log_archive && s.backup_dir.empty()) refuse("log-archive needs backup-dir");
   if (s.sentinel_master_name.empty()) refuse("sentinel-master-name must not be empty");
   if (s.election_timeout_ms < 2 * s.heartbeat_interval_ms) {
     refuse("election-timeout must be at least twice heartbeat-interval");

@@ -33,6 +33,7 @@
 #include "disk/file.h"
 #include "engine/core/system_keys.h"
 #include "engine/engine.h"
+#include "main/backup_commands.h"
 #include "main/founding.h"
 #include "main/own_address.h"
 #include "main/pid_file.h"
@@ -136,6 +137,16 @@ replica::DriverOptions MakeDriverOptions(const server::Settings& settings, raft:
       static_cast<int>((settings.election_timeout_ms - settings.lease_margin_ms) / kTickMs));
   options.raft.cache_bytes = static_cast<size_t>(settings.log_cache_bytes);
   return options;
+}
+
+backup::Options MakeBackupOptions(const server::Settings& settings) {
+  return {.directory = settings.backup_dir,
+          .interval_ms = settings.backup_interval_s * 1000,
+          .keep = static_cast<size_t>(settings.backup_keep),
+          .bytes_per_second = static_cast<uint64_t>(settings.backup_bytes_per_s),
+          .archives_log = settings.log_archive,
+          .archive_interval_ms = settings.log_archive_interval_ms,
+          .max_backlog_bytes = static_cast<uint64_t>(settings.log_archive_backlog_bytes)};
 }
 
 // "port 6379 and port 6380 (TLS) and run/redis.sock"
@@ -259,6 +270,7 @@ int Main(const std::vector<std::string>& flags) {
   options.snapshot_bytes_per_second = static_cast<uint64_t>(settings->snapshot_bytes_per_s);
   options.disk_reserve_bytes = static_cast<uint64_t>(settings->disk_reserve_bytes);
   options.log_flush_bytes = static_cast<uint64_t>(settings->log_flush_bytes);
+  options.backup = MakeBackupOptions(*settings);
   options.active_expire = settings->active_expire;
   options.require_all_founders = settings->require_all_founders;
   const server::Limits limits = server::LimitsOf(*settings);
@@ -394,22 +406,27 @@ void OpenStandardStreams() {
   if (fd >= 0) close(fd);
 }
 
+struct Subcommand {
+  std::string_view name;
+  int (*run)(const std::vector<std::string>& args);
+};
+constexpr Subcommand kSubcommands[] = {
+    {"backup", BackupMain},
+    {"check", CheckMain},
+    {"check-config", CheckConfigMain},
+    {"log", LogMain},
+    {"new-cluster", NewClusterMain},
+    {"restore", RestoreMain},
+    {"status", StatusMain},
+};
+
 }  // namespace
 }  // namespace metastore
 
 int main(int argc, char** argv) {
   metastore::OpenStandardStreams();
-  if (argc > 1 && std::string_view(argv[1]) == "check") {
-    return metastore::CheckMain(std::vector<std::string>(argv + 2, argv + argc));
-  }
-  if (argc > 1 && std::string_view(argv[1]) == "check-config") {
-    return metastore::CheckConfigMain(std::vector<std::string>(argv + 2, argv + argc));
-  }
-  if (argc > 1 && std::string_view(argv[1]) == "new-cluster") {
-    return metastore::NewClusterMain(std::vector<std::string>(argv + 2, argv + argc));
-  }
-  if (argc > 1 && std::string_view(argv[1]) == "status") {
-    return metastore::StatusMain(std::vector<std::string>(argv + 2, argv + argc));
+  for (const auto& [name, run] : metastore::kSubcommands) {
+    if (argc > 1 && name == argv[1]) return run(std::vector<std::string>(argv + 2, argv + argc));
   }
   // Lua would take a want of memory for an error of the script that runs: on this replica alone.
   std::set_new_handler([] { metastore::CheckFailed(__FILE__, __LINE__, "out of memory"); });

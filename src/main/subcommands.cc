@@ -1,5 +1,6 @@
 #include "main/subcommands.h"
 
+#include <algorithm>
 #include <charconv>
 #include <cstdio>
 #include <functional>
@@ -11,6 +12,7 @@
 #include "config/loader.h"
 #include "config/option_values.h"
 #include "config/text_file.h"
+#include "main/backup_commands.h"
 #include "net/tls.h"
 #include "replica/state/membership_change.h"
 #include "tools/check.h"
@@ -21,11 +23,14 @@ namespace {
 
 constexpr char kCheckUsage[] =
     "Usage: metaStore check --data-dir DIR [--findings N]\n"
+    "       metaStore check --from PATH [--checksums-only] [--findings N]\n"
     "\n"
     "Verifies the directory of a stopped node without changing it: identity, log, checksums,\n"
     "records, expiry index and counters. At most N findings of each kind are shown (10).\n"
     "Replicas that hold the same bytes show the same state digest, even if one has applied\n"
     "additional empty entries.\n"
+    "With --from (see metaStore restore --help), verifies backups and the archived log. Unless\n"
+    "--checksums-only is given, it also restores the latest state in $TMPDIR and checks that.\n"
     "Exit code 0: clean. 1: damaged. 2: not checked.\n";
 
 constexpr char kNewClusterUsage[] =
@@ -111,6 +116,8 @@ int CheckConfigMain(const std::vector<std::string>& args) {
 }
 
 int CheckMain(const std::vector<std::string>& args) {
+  const auto has = [&](const char* flag) { return std::count(args.begin(), args.end(), flag) > 0; };
+  if (has("--from") && !has("--help")) return CheckBackupMain(args);
   replica::CheckOptions options;
   const std::optional<int> exit_code =
       ReadFlags("check", kCheckUsage, args, &options.data_dir,

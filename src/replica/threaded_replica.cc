@@ -15,7 +15,7 @@
 #include "evict/evictor.h"
 #include "raft/membership.h"
 #include "replica/apply_role.h"
-#include "replica/backup.h"
+#include "replica/backup_service.h"
 #include "replica/history_watch.h"
 #include "replica/known_peers.h"
 #include "replica/lease_promise.h"
@@ -119,10 +119,17 @@ class ThreadedReplica : public Replica,
                  .on_flushed = [this](raft::Position flushed) { OnFlushed(flushed); },
                  .applied_index = [this] { return apply_role_.shown(); },
                  .apply_busy_ns = [this] { return apply_role_.busy_ns(); },
-                 .release_spare_log_files = [this] { log_role_.ReleaseSpares(); }},
+                 .release_spare_log_files = [this] { log_role_.ReleaseSpares(); },
+                 .after_disk_check = [this] { backups_.WatchDisk(); }},
                 engine, clock),
-        backups_(options.directory, engine, &worker_, clock,
-                 [this] { return apply_role_.changes(); }),
+        backups_({.backup = options.backup,
+                  .directory = options.directory,
+                  .disk_reserve_bytes = options.disk_reserve_bytes,
+                  .changes = [this] { return apply_role_.changes(); },
+                  .request_read = [this](uint64_t ticket) { RequestBackupRead(ticket); },
+                  .answer = [this](auto lane, auto id, auto& write) { Answer(lane, id, write); },
+                  .log_bytes_after = [this](auto index) { return driver_->LogBytesBehind(index); }},
+                 engine, log, &worker_, clock),
         info_(options.driver.raft.id, options.topology.own.name, transport),
         known_peers_(KnownPeersOptions{
             .self = options.driver.raft.id,
@@ -271,16 +278,14 @@ class ThreadedReplica : public Replica,
       });
     });
   }
-  bool StartBackup() override {
-    return StartBackup([](const Status&) {});
+  bool StartBackup() override { return backups_.StartSave(); }
+  void SubmitBackup(Lane lane, uint64_t ticket) override { backups_.SubmitSave(lane, ticket); }
+  bool CancelBackup() override { return backups_.CancelSave(); }
+  void BeginDownload(Lane lane, uint64_t ticket, std::weak_ptr<const void> owner) override {
+    backups_.BeginDownload(lane, ticket, owner);
   }
-  void SubmitBackup(Lane lane, uint64_t ticket) override {
-    const auto answer = [this, lane, ticket](const Status& status) {
-      Answer(lane, ticket, [&](resp::Writer& writer) {
-        status.ok() ? writer.Ok() : commands::WriteError(status, writer);
-      });
-    };
-    if (!StartBackup(answer)) answer(commands::errors::SaveInProgress());
+  void ContinueDownload(Lane lane, uint64_t ticket, std::weak_ptr<const void> owner) override {
+    backups_.ContinueDownload(lane, ticket, owner);
   }
   BackupInfo LastBackup() const override { return backups_.info(); }
   void SetActiveExpire(bool on) override { active_expire_.store(on); }
@@ -313,12 +318,12 @@ class ThreadedReplica : public Replica,
     }
     running_ = true;
     worker_.Start();
-    backups_.Tidy();
     MakeRaftRole();
     log_role_.Start();
     apply_role_.Start(lanes_);
     evictor_.Start();
     raft_thread_ = std::thread([this] { RaftMain(); });
+    backups_.Start();
     return Status::Ok();
   }
 
@@ -344,42 +349,12 @@ class ThreadedReplica : public Replica,
     apply_role_.Stop();
     // On a full disk nothing is lost: the log holds what the state machine has not flushed.
     SurviveIfFull(engine_->Flush());
+    backups_.Stop();
   }
 
  private:
-  bool StartBackup(Backups::Done done) {
-    if (!backups_.Begin(std::move(done))) return false;
-    RequestRead(kBackupLane, ++backup_tickets_);
-    return true;
-  }
-
-  void AnswerInSteps(Lane lane, uint64_t ticket, const std::function<std::string()>& step) {
-    const std::string reply = step();
-    if (reply.empty()) return worker_.Post([=, this] { AnswerInSteps(lane, ticket, step); });
-    Answer(lane, ticket, [&](resp::Writer& writer) { writer.Raw(reply); });
-  }
-  std::function<void()> TakeWhenCurrent(uint64_t number) {
-    const MutexLock lock(when_current_mutex_);
-    auto waiting = when_current_.extract(number);
-    CHECK(!waiting.empty());
-    return std::move(waiting.mapped());
-  }
-
-  evict::EvictorOptions MakeEvictorOptions() {
-    evict::EvictorOptions options;
-    options.seed = options_.driver.seed;
-    options.leads = [this] { return leads_ && !interest().IsExpiryPaused(clock_->WallMs()); };
-    options.new_view = [this] {
-      apply_role_.AwaitShown();
-      return NewView();
-    };
-    options.propose = [this](const std::vector<std::string>& args) {
-      BatchBuilder batch;
-      batch.Add(ItemKind::kEvict, 2, 0, std::vector<std::string_view>(args.begin(), args.end()));
-      raft_.Add(SubmitEvent{kEvictLane, 0, batch.Take(), 1});
-      Advance();
-    };
-    return options;
+  void RequestBackupRead(uint64_t ticket) {
+    PostBack([this, ticket] { RequestRead(kBackupLane, ticket); });
   }
 
   bool LeaseHolds() const {
@@ -454,6 +429,7 @@ class ThreadedReplica : public Replica,
         peer_reports_.OnTurn(driver_->node(), worker_.disk_nearly_full(), now_ns_);
     if (successor) driver_->TransferLeadership(*successor);
     if (now_ns_ - last_timeouts_ns_ >= kTimeoutIntervalNs) TimeOutRequests();
+    if (const auto flushed = backups_.PollLogHold(now_ns_)) OnFlushed(*flushed);
     if (auto record = promise_.NextRecord((now_ns_ - started_ns_) / options_.driver.tick_ns)) {
       log_role_.PutRecord(kPromiseRecord, std::move(*record));
     }
@@ -860,7 +836,7 @@ class ThreadedReplica : public Replica,
   void OnFlushed(raft::Position flushed) {
     // Peers that fetch a snapshot can make the log long, but may not fill the disk.
     raft::Index keep_after = worker_.disk_nearly_full() ? UINT64_MAX : sender_->KeepAfter(now_ns_);
-    driver_->OnFlushed(flushed, keep_after);
+    driver_->OnFlushed(flushed, std::min(keep_after, backups_.HoldLog(flushed)));
   }
 
   // Asks the apply role for keys that are due; what it finds comes back as a batch like any other.
@@ -956,7 +932,7 @@ class ThreadedReplica : public Replica,
   }
   void Route(Lane lane, ReadPermission permission) {
     if (lane == kWhenCurrentLane) return TakeWhenCurrent(permission.ticket)();
-    if (lane == kBackupLane) return backups_.Write(permission.granted);
+    if (lane == kBackupLane) return backups_.OnReadPermission(permission);
     CHECK_LT(lane, lanes_.size());
     lanes_[lane]->Deliver(permission);
   }
@@ -974,7 +950,7 @@ class ThreadedReplica : public Replica,
   LogRole log_role_;
   ApplyRole apply_role_;
   Worker worker_;
-  Backups backups_;
+  BackupService backups_;
   PublishedInfo info_;
   evict::Evictor evictor_{MakeEvictorOptions(), &eviction_, clock_};
   Failover failover_;
@@ -983,7 +959,6 @@ class ThreadedReplica : public Replica,
   uint64_t when_current_tickets_ GUARDED_BY(when_current_mutex_) = 0;
   OpenRequests open_reads_;
   OpenRequests open_writes_;
-  std::atomic<uint64_t> backup_tickets_{0};
 
   // The read gate (MayReadNow).
   std::atomic<int64_t> lease_until_{0};

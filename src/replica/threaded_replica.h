@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "backup/options.h"
 #include "base/clock.h"
 #include "engine/engine.h"
 #include "replica/raft_driver.h"
@@ -38,6 +39,7 @@ struct ThreadedReplicaOptions {
   uint64_t disk_reserve_bytes = 256 << 20;
   // The engine is flushed when the log above its flushed index grows past this.
   uint64_t log_flush_bytes = 256 << 20;
+  backup::Options backup;
   bool active_expire = true;
   bool require_all_founders = false;
   OwnClientSettings own_clients;

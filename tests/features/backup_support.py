@@ -88,12 +88,16 @@ class BackupCase(unittest.TestCase):
         return done.stdout + done.stderr
 
     def restore(self, *arguments, **options):
-        """Restores, starts the node, checks that it accepts writes, and returns a client."""
         self.restores += 1
         name = f"restored-{self.restores}"
-        peer, port, http = servers.free_ports(3)
+        (peer,) = servers.free_ports(1)
         self.tool("restore", *arguments, "--data-dir", self.directory / name,
                   "--peer-url", f"http://{servers.HOST}:{peer}", **options)
+        return self.start_restored(name)
+
+    def start_restored(self, name):
+        """Checks that the node accepts writes, and returns a client."""
+        port, http = servers.free_ports(2)
         command = [servers.metastore_binary(), "--data-dir", str(self.directory / name),
                    "--redis-port", str(port), "--port", str(http)]
         node = self.servers.restart(servers.Server(name, None, port, http, None, command))

@@ -287,6 +287,8 @@ class Replica {
   virtual bool StartBackup() = 0;
   // The same, and the answer as a batch of one command when it is ready.
   virtual void SubmitBackup(Lane lane, uint64_t ticket) = 0;
+  // BGSAVE CANCEL. False: there is nothing to cancel.
+  virtual bool CancelBackup() { return false; }
   // ARCHIVE BEGIN and ARCHIVE NEXT, answered the same way. The download ends when `owner` expires.
   virtual void BeginDownload(Lane, uint64_t /*ticket*/, std::weak_ptr<const void> /*owner*/) {}
   virtual void ContinueDownload(Lane, uint64_t /*ticket*/, std::weak_ptr<const void> /*owner*/) {}

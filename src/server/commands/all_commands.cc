@@ -34,6 +34,7 @@ const CommandTable& CommandTable::All() {
       PubSubCommands(),
       TransferCommands(),
       RaftCommands(),
+      ArchiveCommands(),
       ClusterCommands(),
       SentinelCommands(),
       CommandCommands(),

@@ -199,6 +199,14 @@ Status Save(LocalContext& ctx, Args, Writer&) {
 }
 
 Status BgSave(LocalContext& ctx, Args args, Writer& reply) {
+  if (args.size() == 2 && EqualsIgnoreCase(args[1], "CANCEL")) {
+    if (!ctx.replica().CancelBackup()) {
+      return commands::errors::Custom(
+          "ERR Background saving is currently not in progress or scheduled");
+    }
+    reply.SimpleString("Background saving cancelled");
+    return Status::Ok();
+  }
   if (args.size() > 2 || (args.size() == 2 && !EqualsIgnoreCase(args[1], "SCHEDULE"))) {
     return Syntax();
   }

@@ -38,6 +38,13 @@ bool MayRunWhileSubscribed(const Session& session, const Command& command) {
   return false;
 }
 
+Status DiskFullError(uint64_t backup_held_bytes) {
+  if (backup_held_bytes == 0) return errors::Custom(kDiskFullError);
+  return errors::Custom(std::string(kDiskFullError) + " The last SAVE holds " +
+                        std::to_string(backup_held_bytes) +
+                        " bytes: remove backup/ from the data directory.");
+}
+
 }  // namespace
 
 bool IsHttpLine(Args args) {
@@ -89,7 +96,7 @@ const Command* Admission::Find(Session* session, Args args, Status* refusal) con
         "context");
   } else if ((spec.flags & (commands::kDenyOom | commands::kRunsScript)) != 0 &&
              server_->DiskNearlyFull()) {
-    *refusal = errors::Custom(kDiskFullError);
+    *refusal = DiskFullError(server_->replica().LastBackup().held_bytes);
   } else if (spec.machine_version == 0 || (*refusal = versions_->Check(*command)).ok()) {
     if (!coordination::IsPrefix(spec) || (*refusal = AdmitInner(session, *command, args)).ok()) {
       return command;

@@ -639,9 +639,11 @@ void Dispatcher::Handle(replica::BatchReply reply) {
     Answer(target, reply.outcome, bytes, count == 1 ? &reply.bytes : nullptr);
     sessions_.Release(session);
   }
-  stats_->write_latency.Record(elapsed_ns / 1000, count);
-  server_->replica().latency_events().Took(LatencyEvent::kCommit, static_cast<int64_t>(elapsed_ns),
-                                           server_->clock());
+  if (batch.is_write) {
+    stats_->write_latency.Record(elapsed_ns / 1000, count);
+    server_->replica().latency_events().Took(LatencyEvent::kCommit,
+                                             static_cast<int64_t>(elapsed_ns), server_->clock());
+  }
   batches_.Answered(&batch);
 }
 

@@ -229,6 +229,14 @@ void PersistenceSection(const Source& s, Text* out) {
               "rdb_last_cow_size", "aof_last_cow_size", "module_fork_in_progress",
               "module_fork_last_cow_size"});
   out->Field("disk_nearly_full", s.server.DiskNearlyFull() ? 1 : 0);
+  out->Field("backup_held_bytes", backup.held_bytes);
+  out->Field("backup_downloads", backup.downloads);
+  out->Field("scheduled_backup_last_time", backup.scheduled_ms / 1000);
+  out->Field("scheduled_backup_status", backup.scheduled_failed ? "err" : "ok");
+  out->Field("scheduled_backup_copied_bytes", backup.scheduled_copied_bytes);
+  out->Field("log_archive_enabled", backup.archives_log ? 1 : 0);
+  out->Field("log_archive_status", backup.archive_failed ? "err" : "ok");
+  out->Field("log_archive_index", backup.archived_index);
   out->Field("engine_sst_bytes", engine.sst_bytes);
   out->Field("engine_blob_bytes", engine.blob_bytes);
   for (size_t level = 0; level < engine.files_per_level.size(); ++level) {

@@ -70,10 +70,15 @@ void NodeMetrics(const Overview& overview, Text& text) {
   text.Gauge("memory_limit_bytes", "Memory that the process may use.", MemoryLimit());
   text.Gauge("loading", "1 while replaying the log or installing a snapshot.",
              overview.raft.loading);
+  const replica::BackupInfo& backup = overview.backup;
   text.Gauge("last_backup_timestamp_seconds", "Time of the last successful backup; 0: none.",
-             static_cast<uint64_t>(overview.backup.stored_ms / 1000));
+             static_cast<uint64_t>(std::max(backup.stored_ms, backup.scheduled_ms) / 1000));
   text.Gauge("last_backup_failed", "1 if the last backup attempt failed.",
-             overview.backup.last_failed);
+             backup.last_failed || backup.scheduled_failed);
+  text.Gauge("backup_held_bytes", "Disk space that only the last SAVE uses.", backup.held_bytes);
+  text.Gauge("log_archive_index", "Last entry in the log archive.", backup.archived_index);
+  text.Gauge("log_archive_failed", "1 while new writes are not restorable from the log archive.",
+             backup.archive_failed);
   if (overview.certificate_expiry_s != 0) {
     text.Gauge("tls_certificate_expiry_timestamp_seconds",
                "Earliest expiry in the chain of the loaded certificate.",

@@ -106,6 +106,7 @@ void AddNodeAlarms(Overview* overview) {
     alarms.push_back({"backup_failed",
                       "The last backup failed. Fix the cause given in the log and run BGSAVE."});
   }
+  alarms.insert(alarms.end(), overview->backup.alarms.begin(), overview->backup.alarms.end());
   const int64_t left_s = overview->certificate_expiry_s - overview->now_s;
   if (overview->certificate_expiry_s != 0 && left_s < kCertificateWarningS) {
     const std::string when =

@@ -148,7 +148,7 @@ Table Latency(const Overview& overview) {
 }
 
 Table Disk(const Overview& overview) {
-  const int64_t backup_s = overview.backup.stored_ms / 1000;
+  const int64_t backup_s = std::max(overview.backup.stored_ms, overview.backup.scheduled_ms) / 1000;
   std::string backup = backup_s == 0 ? "none" : Period(overview.now_s - backup_s) + " ago";
   if (overview.backup.started_ms != 0) backup = "in progress";
   Table table = {"disk", "Disk"};
