@@ -6,7 +6,7 @@
 namespace metastore::backup {
 namespace {
 
-constexpr std::string_view kKind = "archive";
+constexpr std::string_view kArchiveKind = "archive";
 
 Status CopyFile(const Backup& backup, const Manifest::File& file, const ByteSink& sink) {
   const Result<ByteSource> source = backup.open(file);
@@ -64,7 +64,7 @@ Status Unpack(const Backup& backup, const std::string& directory) {
 Result<Backup> OpenArchive(const std::string& name, ByteSource source) {
   // Shared by the functions of the result.
   const auto frames = std::make_shared<FrameReader>(name, std::move(source));
-  Result<Manifest> manifest = Manifest::Read(kKind, frames.get());
+  Result<Manifest> manifest = Manifest::Read(kArchiveKind, frames.get());
   if (!manifest.ok()) return manifest.status();
   const auto open = [frames](const Manifest::File& file) {
     return ByteSource(
@@ -79,7 +79,7 @@ Result<Backup> OpenArchive(const std::string& name, ByteSource source) {
 }
 
 ArchiveWriter::ArchiveWriter(Backup backup)
-    : backup_(std::move(backup)), frames_(kKind, backup_.manifest.Encode()) {}
+    : backup_(std::move(backup)), frames_(kArchiveKind, backup_.manifest.Encode()) {}
 
 Result<std::string> ArchiveWriter::Next() {
   while (frames_.buffered_bytes() == 0 && !ended_) {

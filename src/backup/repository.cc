@@ -16,7 +16,7 @@ namespace {
 
 using Names = std::vector<std::string>;
 
-constexpr std::string_view kKind = "manifest";
+constexpr std::string_view kManifestKind = "manifest";
 constexpr size_t kNumberDigits = 10;
 // backup-dir, cluster, node.
 constexpr int kMaxDepth = 2;
@@ -54,7 +54,7 @@ Result<Manifest> ReadManifest(const std::string& path) {
   Result<ByteSource> source = OpenInput(path);
   if (!source.ok()) return source.status();
   FrameReader frames(path, std::move(*source));
-  Result<Manifest> manifest = Manifest::Read(kKind, &frames);
+  Result<Manifest> manifest = Manifest::Read(kManifestKind, &frames);
   if (!manifest.ok()) return manifest;
   const Result<FrameType> type = frames.Next(0);
   if (!type.ok()) return type.status();
@@ -197,7 +197,7 @@ Status Repository::Store(const Backup& backup, const Admit& admit) const {
 
   const Result<Names> paths = Manifests();
   if (!paths.ok()) return paths.status();
-  FrameWriter frames(kKind, manifest.Encode());
+  FrameWriter frames(kManifestKind, manifest.Encode());
   frames.Add(FrameType::kEnd, {});
   OutputFile out;
   RETURN_IF_ERROR(out.Open(path_ + "/backups/" + NextManifestName(*paths, manifest.taken_ms)));

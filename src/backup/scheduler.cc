@@ -11,7 +11,7 @@
 namespace metastore::backup {
 namespace {
 
-constexpr int64_t kPollNs = 100'000'000;
+constexpr int64_t kSchedulePollNs = 100'000'000;
 constexpr int64_t kBarrierPollNs = 5'000'000;
 // The repository is read again this often, in case its volume was replaced or emptied.
 constexpr int64_t kRescanNs = 10'000'000'000;
@@ -26,7 +26,7 @@ void Scheduler::Run() {
   const int64_t max_retry_ns = std::min(kMaxRetryNs, node_->options.interval_ms * 1'000'000);
   int64_t retry_ns = 0;
   int64_t ready_ns = node_->clock->BootNs();
-  while (job_->Sleep(std::max(kPollNs, retry_ns)).ok()) {
+  while (job_->Sleep(std::max(kSchedulePollNs, retry_ns)).ok()) {
     if (!IsDue() && node_->clock->BootNs() - ready_ns < kRescanNs) continue;
     const Status status = BackUpIfDue();
     if (!job_->Sleep(0).ok()) return;

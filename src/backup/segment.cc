@@ -11,7 +11,7 @@
 namespace metastore::backup {
 namespace {
 
-constexpr std::string_view kKind = "log segment";
+constexpr std::string_view kSegmentKind = "log segment";
 
 std::string Header(std::string_view cluster_key, raft::Index first) {
   std::string header;
@@ -36,7 +36,7 @@ std::optional<Segment> Segment::FromFileName(const std::string& directory, std::
 }
 
 SegmentWriter::SegmentWriter(std::string_view cluster_key, raft::Index first)
-    : frames_(kKind, Header(cluster_key, first)), next_(first) {}
+    : frames_(kSegmentKind, Header(cluster_key, first)), next_(first) {}
 
 void SegmentWriter::Add(const raft::Entry& entry) {
   CHECK_EQ(entry.index, next_);
@@ -54,7 +54,7 @@ void SegmentWriter::End(std::optional<uint64_t> digest) {
 }
 
 Result<std::string> SegmentReader::ReadHeader() {
-  RETURN_IF_ERROR(frames_.ReadHeader(kKind));
+  RETURN_IF_ERROR(frames_.ReadHeader(kSegmentKind));
   std::string_view in = frames_.payload();
   raft::Index first = 0;
   if (!TakeVarint(&in, &first) || first != next_) {
