@@ -42,7 +42,7 @@ class Trial:
                  "--log-archive-interval", "1000"] if scheduled else []
         self.driver = Driver(running.metastore(options.nodes, extra=extra))
         load(self.driver.port, "--in-order", 1, "--keys", (options.megabytes << 20) // VALUE_BYTES,
-             "--size", VALUE_BYTES, "--depth", 16, "SET", "data:{key}", "{value}")
+             "--size", VALUE_BYTES, "--depth", 256, "--clients", 2, "SET", "data:{key}", "{value}")
         measure.wait_until_idle(self.driver.pids)
 
     def p99_ms(self, clients: int) -> float:

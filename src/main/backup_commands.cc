@@ -3,18 +3,9 @@
 #include <signal.h>
 #include <unistd.h>
 
-#include <algorithm>
-#include <cstdio>
-#include <functional>
-#include <initializer_list>
-#include <new>
-#include <optional>
-
-#include "base/log.h"
-#include "base/parse.h"
 #include "client/endpoint.h"
 #include "commands/core/command_table.h"
-#include "main/subcommands.h"
+#include "main/tool_flags.h"
 #include "replica/state/membership_change.h"
 #include "tools/backup_listing.h"
 #include "tools/check_backup.h"
@@ -24,7 +15,7 @@
 namespace metastore {
 namespace {
 
-using Arguments = std::vector<std::string>;
+using namespace tool;
 
 constexpr char kBackupUsage[] =
     "Usage: metaStore backup --output FILE [connection options]\n"
@@ -62,92 +53,6 @@ constexpr char kLogUsage[] =
 constexpr char kPointUsage[] =
     "POINT is a log entry (1234), a command in it (1234.5), or a time (2026-01-02T03:04:05Z,\n"
     "2026-01-02T04:04:05.678+01:00, or @1767323045 in Unix seconds).\n";
-
-using TakeValue = std::function<Status(const std::string& value)>;
-
-struct Flag {
-  std::string_view name;
-  TakeValue take;
-  bool* is_set = nullptr;  // instead of `take`, for a flag without a value
-};
-
-TakeValue Into(std::string* text) {
-  return [text](const std::string& value) {
-    *text = value;
-    return Status::Ok();
-  };
-}
-
-TakeValue Into(Arguments* list) {
-  return [list](const std::string& value) {
-    list->push_back(value);
-    return Status::Ok();
-  };
-}
-
-TakeValue Into(uint64_t* number) {
-  return [number](const std::string& value) {
-    if (ParseUint64(value, number)) return Status::Ok();
-    return Status::InvalidArgument("'" + value + "' is not a number");
-  };
-}
-
-TakeValue Into(std::optional<backup::LogPoint>* point) {
-  return [point](const std::string& value) {
-    const Result<backup::LogPoint> parsed = backup::LogPoint::Parse(value);
-    if (parsed.ok()) *point = *parsed;
-    return parsed.status();
-  };
-}
-
-// The first flag is required.
-Status ReadFlags(const Arguments& args, std::initializer_list<Flag> flags) {
-  bool has_first = false;
-  for (size_t i = 0; i < args.size(); ++i) {
-    const std::string& name = args[i];
-    const Flag* flag =
-        std::find_if(flags.begin(), flags.end(), [&](const Flag& f) { return f.name == name; });
-    if (flag == flags.end()) return Status::InvalidArgument("bad option " + name);
-    has_first |= flag == flags.begin();
-    if (flag->is_set != nullptr) {
-      *flag->is_set = true;
-      continue;
-    }
-    if (++i == args.size() || args[i].empty())
-      return Status::InvalidArgument(name + " needs a value");
-    RETURN_IF_ERROR(flag->take(args[i]));
-  }
-  if (has_first) return Status::Ok();
-  return Status::InvalidArgument(std::string(flags.begin()->name) + " is missing");
-}
-
-bool PrintHelpIfAsked(const Arguments& args, const char* usage, const char* more) {
-  if (std::find(args.begin(), args.end(), "--help") == args.end()) return false;
-  std::printf("%s%s", usage, more);
-  return true;
-}
-
-void PrintLine(const std::string& line) { std::printf("%s\n", line.c_str()); }
-void PrintNote(const std::string& line) { std::fprintf(stderr, "%s\n", line.c_str()); }
-
-int BadFlags(const std::string& subcommand, const std::string& cause) {
-  PrintNote("metaStore " + subcommand + ": " + cause + "; see metaStore " + subcommand + " --help");
-  return kExitBadFlags;
-}
-
-int Finish(const std::string& subcommand, const Status& status) {
-  if (std::fflush(stdout) == 0 && status.ok()) return 0;
-  PrintNote("metaStore " + subcommand + ": " +
-            (status.ok() ? "cannot write standard output" : status.message()));
-  return 1;
-}
-
-void PrepareForReplay() {
-  CHECK_OK(log::SetLevel("warn"));
-  backup::FailReadsOnInterrupt();
-  // As in a node: a script must not see a failed allocation as its own error.
-  std::set_new_handler([] { CheckFailed(__FILE__, __LINE__, "out of memory"); });
-}
 
 }  // namespace
 

@@ -35,7 +35,6 @@ Result<Manifest> Download(const client::Endpoint& endpoint, const std::string& o
   const auto connected = client::Client::Connect(endpoint, WasInterrupted);
   if (!connected.ok()) return connected.status();
   client::Client& client = **connected;
-  client.set_max_reply_bytes(kMaxHeaderBytes + kChunkBytes);
   client.Send({"ARCHIVE", "BEGIN"});
 
   std::string piece;
