@@ -357,6 +357,35 @@ class ThreadedReplica : public Replica,
     PostBack([this, ticket] { RequestRead(kBackupLane, ticket); });
   }
 
+  void AnswerInSteps(Lane lane, uint64_t ticket, const std::function<std::string()>& step) {
+    const std::string reply = step();
+    if (reply.empty()) return worker_.Post([=, this] { AnswerInSteps(lane, ticket, step); });
+    Answer(lane, ticket, [&](resp::Writer& writer) { writer.Raw(reply); });
+  }
+  std::function<void()> TakeWhenCurrent(uint64_t number) {
+    const MutexLock lock(when_current_mutex_);
+    auto waiting = when_current_.extract(number);
+    CHECK(!waiting.empty());
+    return std::move(waiting.mapped());
+  }
+
+  evict::EvictorOptions MakeEvictorOptions() {
+    evict::EvictorOptions options;
+    options.seed = options_.driver.seed;
+    options.leads = [this] { return leads_ && !interest().IsExpiryPaused(clock_->WallMs()); };
+    options.new_view = [this] {
+      apply_role_.AwaitShown();
+      return NewView();
+    };
+    options.propose = [this](const std::vector<std::string>& args) {
+      BatchBuilder batch;
+      batch.Add(ItemKind::kEvict, 2, 0, std::vector<std::string_view>(args.begin(), args.end()));
+      raft_.Add(SubmitEvent{kEvictLane, 0, batch.Take(), 1});
+      Advance();
+    };
+    return options;
+  }
+
   bool LeaseHolds() const {
     int64_t until = lease_until_.load(std::memory_order_acquire);
     return until == INT64_MAX || (until > 0 && clock_->BootNs() < until);
