@@ -16,7 +16,7 @@ AGAIN := $(MAKE) --no-print-directory
 # tests/base/layers_test.cc checks that includes point only to the right. A layer is a folder
 # of src/ without its subfolders; a nested layer is listed by its path.
 LAYERS := net/peer net net/keys server/commands server/dispatch server/pubsub server/node server/session
-LAYERS += compare follow config tools replica replica/state follow/state
+LAYERS += compare follow config tools replica replica/state replica/presence follow/state
 LAYERS += coordination commands acl commands/core rdb script evict changes types
 LAYERS += types/core types/tree backup engine engine/pages engine/core wal disk raft client resp
 LAYERS += base base/algorithms

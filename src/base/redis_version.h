@@ -6,7 +6,14 @@
 
 namespace metastore {
 
-inline constexpr std::string_view kRedisVersion = "7.2.4";
-inline constexpr int kRedisVersionNumber = 0x00070204;  // a byte each
+inline constexpr std::string_view kRedisVersion = "8.8.0";
+
+// What scripts see is part of the state machine, so another value needs a new version of that.
+struct ScriptRedisVersion {
+  std::string_view text;
+  int number;  // a byte for each part
+};
+inline constexpr ScriptRedisVersion kFirstScriptRedisVersion = {"7.2.4", 0x00070204};
+inline constexpr ScriptRedisVersion kScriptRedisVersion = {"8.8.0", 0x00080800};  // from version 8
 
 }  // namespace metastore

@@ -41,6 +41,14 @@ Result<int64_t> ParseTimeout(std::string_view text) {
   return ms;
 }
 
+Status ParseTimeoutMs(std::string_view text, int64_t* timeout_ms) {
+  if (!ParseInt64(text, timeout_ms)) {
+    return errors::Custom("ERR timeout is not an integer or out of range");
+  }
+  if (*timeout_ms < 0) return errors::Custom("ERR timeout is negative");
+  return *timeout_ms > kMaxTimeoutMs ? errors::Custom("ERR timeout is out of range") : Status::Ok();
+}
+
 const Blocking* BlockingOf(const CommandSpec& spec) {
   if ((spec.flags & Flag::kBlocking) == 0) return nullptr;
   const Blocking* found =
@@ -49,7 +57,13 @@ const Blocking* BlockingOf(const CommandSpec& spec) {
   return found == std::end(kTable) ? nullptr : found;
 }
 
-bool HasBlockOption(Args args) { return FindReadOption(args, "BLOCK").has_value(); }
+bool UsesWaitQueue(const CommandSpec& spec) {
+  constexpr uint32_t kTypes = kAclList | kAclSortedSet | kAclStream;
+  return spec.handler.write != nullptr && (spec.categories & kTypes) != 0 &&
+         BlockingOf(spec) != nullptr;
+}
+
+bool HasBlockOption(Args args) { return FindReadOptionBeforeClaim(args, "BLOCK").has_value(); }
 
 std::optional<int64_t> TimeoutMs(const Blocking& blocking, Args args) {
   if (blocking.lock) {

@@ -21,6 +21,8 @@ inline constexpr int64_t kMaxTimeoutMs = INT64_MAX - (int64_t{1} << 42);
 
 // "timeout" of BLPOP and its like, in seconds, as milliseconds. Redis's errors.
 Result<int64_t> ParseTimeout(std::string_view text);
+// The timeout of WAIT and WAITAOF.
+Status ParseTimeoutMs(std::string_view text, int64_t* timeout_ms);
 
 struct Blocking {
   std::string_view name;
@@ -45,7 +47,7 @@ inline bool FoundNothing(std::string_view reply) {
 
 // Null for a command that never waits.
 const Blocking* BlockingOf(const CommandSpec& spec);
-// XREAD and XREADGROUP with BLOCK, which scripts may not say.
+// XREAD and XREADGROUP with BLOCK, which scripts could not call before state machine 8.
 bool HasBlockOption(Args args);
 // 0: without end; none: with these arguments it does not wait, or they are wrong.
 std::optional<int64_t> TimeoutMs(const Blocking& blocking, Args args);

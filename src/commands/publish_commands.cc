@@ -1,19 +1,30 @@
 // PUBLISH and SPUBLISH. A message is a write command: its place in the log is its order for the
 // subscribers of every node, and it is sent when and only when it commits.
 #include "commands/core/command_spec.h"
+#include "engine/core/subscriber_counts.h"
 
 namespace metastore::commands {
 namespace {
 
+// A script can act on the count, so it gets the one that the log records.
+int64_t CountReceivers(WriteContext& ctx, bool shard, std::string_view channel) {
+  if (!ctx.in_script()) return ctx.Receivers(shard, channel);
+  const engine::SubscriberCounts* subscribers = ctx.events().subscribers();
+  if (subscribers == nullptr || !ctx.Has(engine::kCurrentRedis)) return 0;
+  const size_t pattern_bytes = shard ? 0 : subscribers->Bytes(engine::ChannelKind::kPattern);
+  ctx.txn().CountMade(pattern_bytes * (1 + channel.size() / 4));
+  return subscribers->Receivers(shard, channel);
+}
+
 Status Publish(WriteContext& ctx, Args args, resp::Writer& reply) {
   ctx.events().Publish(args[1], args[2]);
-  reply.Integer(ctx.Receivers(false, args[1]));
+  reply.Integer(CountReceivers(ctx, false, args[1]));
   return Status::Ok();
 }
 
 Status SPublish(WriteContext& ctx, Args args, resp::Writer& reply) {
   ctx.events().PublishToShard(args[1], args[2]);
-  reply.Integer(ctx.Receivers(true, args[1]));
+  reply.Integer(CountReceivers(ctx, true, args[1]));
   return Status::Ok();
 }
 

@@ -11,9 +11,10 @@
 #include "commands/blocking.h"
 #include "commands/core/bounded_read.h"
 #include "commands/core/errors.h"
-#include "commands/core/integers.h"
 #include "commands/core/keys.h"
 #include "commands/core/notify.h"
+#include "commands/script_locals.h"
+#include "engine/core/change_recorder.h"
 #include "engine/core/metered_view.h"
 #include "engine/core/save_point.h"
 #include "types/string.h"
@@ -25,6 +26,7 @@ using script::Host;
 
 Status Error(std::string line) { return errors::Custom(line); }
 
+constexpr std::string_view kFlagsOption = "flags=";
 constexpr std::string_view kScriptFlags[] = {"no-writes", "allow-oom", "allow-stale", "no-cluster",
                                              "allow-cross-slot-keys"};
 
@@ -79,18 +81,29 @@ constexpr std::string_view kWriteInReadOnly =
 
 }  // namespace
 
+bool DeclaresNoWrites(std::string_view source) {
+  if (!source.starts_with("#!")) return false;
+  const std::optional<Shebang> shebang = TakeShebang(source);
+  return shebang && std::ranges::any_of(shebang->words, [](std::string_view word) {
+           if (!word.starts_with(kFlagsOption)) return false;
+           return std::ranges::count(Split(word.substr(kFlagsOption.size()), ','),
+                                     std::string_view("no-writes")) > 0;
+         });
+}
+
 // redis.call: runs commands on the transaction of an entry, or on the view of a read.
 class Scripting::Caller final : public Host {
  public:
-  Caller(const Finder& find, WriteContext* ctx, bool read_only)
-      : find_(find),
+  Caller(Scripting* scripting, WriteContext* ctx, Flags flags)
+      : scripting_(scripting),
         write_(ctx),
         view_(ctx->txn()),
         user_(ctx->user()),
         db_(ctx->db()),
-        read_only_(read_only) {}
-  Caller(const Finder& find, const ReadContext& ctx)
-      : find_(find),
+        read_only_(flags.no_writes),
+        may_exceed_maxmemory_(flags.declared) {}
+  Caller(Scripting* scripting, const ReadContext& ctx)
+      : scripting_(scripting),
         view_(ctx.view()),
         user_(ctx.user()),
         db_(ctx.db()),
@@ -112,26 +125,48 @@ class Scripting::Caller final : public Host {
     work_ = 0;
     resp::Writer reply(out, protocol);
     const NamedCommand command = Find(args);
-    const CommandSpec* spec = command.spec;
-    std::string refusal = Refusal(spec, args);
+    const bool local = command.spec != nullptr && command.spec->handler.local != nullptr &&
+                       ScriptLocals{view_, nullptr}.Has(command, args);
+    std::string refusal = Refusal(command.spec, local, args);
     if (refusal.empty() && user_ != nullptr) refusal = Denial(command, args);
+    ScriptTrace& trace = scripting_->trace_;
     if (!refusal.empty()) {
+      trace.Rejected(command);
       reply.Error(refusal);
       return Answer::kReplied;
     }
+    trace.Begin(command, db_, args);
+    const Answer answer =
+        local ? RunLocal(command, args, reply) : RunHandler(command.spec, args, protocol, out);
+    trace.End(command, *out);
+    return answer;
+  }
+
+  Answer RunLocal(const NamedCommand& command, Args args, resp::Writer& reply) {
+    const engine::MeteredView view(view_);
+    Finish(ScriptLocals{view, scripting_->subscribers_}.Run(command, args, &db_, reply),
+           reply.out(), reply);
+    work_ = view.steps();
+    return Answer::kReplied;
+  }
+
+  Answer RunHandler(const CommandSpec* spec, Args args, int protocol, std::string* out) {
+    resp::Writer reply(out, protocol);
     const Handler& handler = spec->handler;
     if (handler.write != nullptr) {
+      may_exceed_maxmemory_ |= (spec->flags & kWrite) != 0;
       if (write_->txn().weight().bytes() >= engine::kMaxEntryWeight) {
         reply.Error("ERR the script was stopped: it has written 1 GB, the limit for one script");
         return Answer::kStop;
       }
+      if (write_->txn().changes() != nullptr) write_->txn().changes()->BeginCommand();
       WriteContext ctx(write_->txn(), db_);
       ctx.set_own(write_->own());
       ctx.set_in_script();
       const uint64_t before = write_->txn().work();
       Finish(handler.write(ctx, args, reply), out, reply);
       work_ = write_->txn().work() - before;
-    } else if (handler.read != nullptr) {
+    } else {
       // Draws differ from call to call, and those of a script in the log are the same on every
       // replica.
       const engine::MeteredView view(view_);
@@ -142,8 +177,6 @@ class Scripting::Caller final : public Host {
       work_ = view.steps();
       if (spec->name == "lcs") work_ += Size(args[1]) * Size(args[2]) / 4;
       if (write_ != nullptr && write_->own()) NotifyMisses(ctx, *spec, args, &write_->events());
-    } else {
-      Finish(RunLocal(spec->name, args, reply), out, reply);
     }
     return Answer::kReplied;
   }
@@ -165,7 +198,7 @@ class Scripting::Caller final : public Host {
 
  private:
   NamedCommand Find(Args args) const {
-    const CommandSpec* command = find_(args[0]);
+    const CommandSpec* command = scripting_->find_command_(args[0]);
     if (command == nullptr || command->machine_version > view_.machine_version()) return {};
     const CommandSpec* found = FindSubcommand(command, args);
     if (found->machine_version > view_.machine_version()) found = command;
@@ -183,7 +216,7 @@ class Scripting::Caller final : public Host {
   }
 
   // "": it may run.
-  std::string Refusal(const CommandSpec* spec, Args args) const {
+  std::string Refusal(const CommandSpec* spec, bool local, Args args) const {
     if (spec == nullptr) return "ERR Unknown Redis command called from script";
     const Handler& handler = spec->handler;
     const bool container = handler.write == nullptr && handler.read == nullptr &&
@@ -194,41 +227,25 @@ class Scripting::Caller final : public Host {
     }
     const bool read =
         handler.read != nullptr && (handler.is_read == nullptr || handler.is_read(args));
-    if ((spec->flags & kNoscript) != 0 ||
-        (handler.write == nullptr && !read && !IsLocal(spec->name))) {
+    if (!local && ((spec->flags & kNoscript) != 0 || (handler.write == nullptr && !read))) {
       return "ERR This Redis command is not allowed from script";
     }
     if (read_only_ && handler.write != nullptr) {
       return "ERR Write commands are not allowed from read-only scripts.";
     }
-    if (spec->name.starts_with("xread") && HasBlockOption(args)) {
+    if (write_ != nullptr && write_->txn().follows_source() && (spec->flags & kWrite) != 0) {
+      return errors::ReadOnly().message();
+    }
+    if (handler.write != nullptr && (spec->flags & kDenyOom) != 0 && !may_exceed_maxmemory_ &&
+        write_->txn().out_of_memory()) {
+      return std::string(engine::kOutOfMemoryError);
+    }
+    if (view_.machine_version() < engine::kCurrentRedis && spec->name.starts_with("xread") &&
+        HasBlockOption(args)) {
       return "ERR " + std::string(args[0]) +
              " command is not allowed with BLOCK option from scripts";
     }
     return {};
-  }
-
-  // Of what a node answers by itself, these are the same on every node.
-  static bool IsLocal(std::string_view name) {
-    return name == "ping" || name == "echo" || name == "time" || name == "select";
-  }
-  Status RunLocal(std::string_view name, Args args, resp::Writer& reply) {
-    if (name == "time") {
-      reply.Array(2);
-      reply.BulkInteger(view_.wall_ms() / 1000);
-      reply.BulkInteger(view_.wall_ms() % 1000 * 1000);
-    } else if (name == "select") {
-      const Result<int> db = ParseInt(args[1]);
-      if (!db.ok()) return db.status();
-      if (*db < 0 || *db >= engine::kDatabases) return Error("ERR DB index is out of range");
-      db_ = *db;
-      reply.Ok();
-    } else if (args.size() > 1) {
-      reply.Bulk(args[1]);
-    } else {
-      reply.SimpleString("PONG");
-    }
-    return Status::Ok();
   }
 
   uint64_t Size(std::string_view key) const {
@@ -242,15 +259,26 @@ class Scripting::Caller final : public Host {
     WriteError(status, reply);
   }
 
-  const Finder& find_;
+  Scripting* const scripting_;
   WriteContext* const write_ = nullptr;
   const engine::View& view_;
   const User* const user_;  // null: anything is allowed
   int db_;                  // SELECT holds until the script ends
   const bool read_only_;
+  // A script is not refused halfway: it was checked at its start, or it has already written.
+  bool may_exceed_maxmemory_ = false;
   Random seeds_{0};    // of the calls where there is no entry
   uint64_t work_ = 0;  // of the last command
 };
+
+void Scripting::SetMachineVersion(uint8_t version) {
+  const script::Dialect dialect =
+      version >= engine::kCurrentRedis ? script::Dialect::kRedis8 : script::Dialect::kRedis7;
+  if (std::exchange(dialect_, dialect) == dialect) return;
+  compiled_.clear();
+  compiled_bytes_ = 0;
+  vm_.reset();
+}
 
 const Scripting::Compiled* Scripting::Kept(const std::string& key) {
   const auto found =
@@ -285,19 +313,19 @@ Result<const Scripting::Compiled*> Scripting::Compile(const types::ScriptId& id,
       return Error("ERR Unexpected engine in script shebang: " + shebang->words[0]);
     }
     for (std::string_view word : std::span(shebang->words).subspan(1)) {
-      constexpr std::string_view kFlags = "flags=";
-      if (!word.starts_with(kFlags)) {
+      if (!word.starts_with(kFlagsOption)) {
         return Error("ERR Unknown lua shebang option: " + std::string(word));
       }
-      for (std::string_view flag : Split(word.substr(kFlags.size()), ',')) {
+      for (std::string_view flag : Split(word.substr(kFlagsOption.size()), ',')) {
         if (std::find(std::begin(kScriptFlags), std::end(kScriptFlags), flag) ==
             std::end(kScriptFlags)) {
           return Error("ERR Unexpected flag in script shebang: " + std::string(flag));
         }
-        compiled.no_writes |= flag == "no-writes";
+        compiled.flags.no_writes |= flag == "no-writes";
+        compiled.flags.allow_oom |= flag == "allow-oom";
       }
     }
-    compiled.has_flags = true;
+    compiled.flags.declared = true;
     source = shebang->rest;
   }
   Result<std::string> image = vm().Compile(source);
@@ -323,8 +351,11 @@ Result<const Scripting::Compiled*> Scripting::Find(const engine::View& view,
 }
 
 void Scripting::RunInLog(WriteContext& ctx, const Compiled& compiled, const script::Call& call,
-                         bool read_only, resp::Writer& reply) {
-  Caller caller(find_command_, &ctx, read_only);
+                         Flags flags, resp::Writer& reply) {
+  if (ctx.txn().out_of_memory() && flags.declared && !flags.no_writes && !flags.allow_oom) {
+    return reply.Error(engine::kOutOfMemoryError);
+  }
+  Caller caller(this, &ctx, flags);
   script::Call seeded = call;
   seeded.seed = ctx.txn().random().Next();
   engine::SavePoint save_point(&ctx.txn());
@@ -349,7 +380,7 @@ Status Scripting::Eval(WriteContext& ctx, const types::ScriptId& id, const std::
             .is_function = false,
             .keys = parameters->keys,
             .args = parameters->args},
-           (*compiled)->no_writes, reply);
+           (*compiled)->flags, reply);
   return Status::Ok();
 }
 
@@ -359,8 +390,9 @@ Status Scripting::Eval(ReadContext& ctx, const types::ScriptId& id, const std::s
   if (!parameters.ok()) return parameters.status();
   const Result<const Compiled*> compiled = Find(ctx.view(), id, source);
   if (!compiled.ok()) return compiled.status();
-  if ((*compiled)->has_flags && !(*compiled)->no_writes) return errors::Custom(kWriteInReadOnly);
-  Caller caller(find_command_, ctx);
+  if ((*compiled)->flags.declared && !(*compiled)->flags.no_writes)
+    return errors::Custom(kWriteInReadOnly);
+  Caller caller(this, ctx);
   vm().Run((*compiled)->image,
            {.name = (*compiled)->name,
             .is_function = false,
@@ -439,7 +471,10 @@ Status Scripting::CallFunction(WriteContext& ctx, Args args, resp::Writer& reply
             .is_function = true,
             .keys = parameters->keys,
             .args = parameters->args},
-           Contains(place->flags, "no-writes"), reply);
+           {.declared = true,
+            .no_writes = Contains(place->flags, "no-writes"),
+            .allow_oom = Contains(place->flags, "allow-oom")},
+           reply);
   return Status::Ok();
 }
 
@@ -452,7 +487,7 @@ Status Scripting::CallFunction(ReadContext& ctx, Args args, resp::Writer& reply)
   if (!Contains(place->flags, "no-writes")) return errors::Custom(kWriteInReadOnly);
   const Result<const Compiled*> library = FindLibrary(ctx.view(), *place);
   if (!library.ok()) return library.status();
-  Caller caller(find_command_, ctx);
+  Caller caller(this, ctx);
   vm().Run((*library)->image,
            {.name = place->name,
             .is_function = true,

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "commands/core/command_spec.h"
+#include "commands/script_trace.h"
 #include "script/vm.h"
 #include "types/script_store.h"
 
@@ -24,6 +25,9 @@ namespace metastore::commands {
 // Compiled scripts and libraries take about so much memory per thread.
 inline constexpr size_t kMaxCompiledBytes = 64 << 20;
 
+// Whether the script's shebang line has the flag no-writes.
+bool DeclaresNoWrites(std::string_view source);
+
 class Scripting {
  public:
   using Finder = std::function<const CommandSpec*(std::string_view name)>;
@@ -31,6 +35,11 @@ class Scripting {
 
   // Of the scripts to come. Where they write, all replicas must have the same.
   void set_limits(const script::Limits& limits) { limits_ = limits; }
+  // The same holds for the state-machine version, which selects the dialect of Lua.
+  void SetMachineVersion(uint8_t version);
+  // For PUBSUB. The pointer outlives the object.
+  void set_subscribers(const engine::SubscriberCounts* subscribers) { subscribers_ = subscribers; }
+  ScriptTrace& trace() { return trace_; }
 
   // EVAL and EVALSHA: args are numkeys, the keys and the arguments. Without a source the id must be
   // one that the state knows. A script that meets a limit has no effects.
@@ -53,11 +62,15 @@ class Scripting {
   uint64_t steps() const { return vm_ == nullptr ? 0 : vm_->steps(); }
 
  private:
+  struct Flags {
+    bool declared = false;  // a function, or a script with a shebang line
+    bool no_writes = false;
+    bool allow_oom = false;
+  };
   struct Compiled {
     std::string name;  // of a script: its SHA-1
     std::string image;
-    bool has_flags = false;  // a script with a shebang line
-    bool no_writes = false;
+    Flags flags;
     uint64_t last_use = 0;
   };
   class Caller;
@@ -70,15 +83,18 @@ class Scripting {
   const Compiled* Keep(std::string key, Compiled compiled);
   const Compiled* Kept(const std::string& key);
   script::Vm& vm() {
-    if (vm_ == nullptr) vm_ = std::make_unique<script::Vm>();
+    if (vm_ == nullptr) vm_ = std::make_unique<script::Vm>(dialect_);
     return *vm_;
   }
   // Runs it in the transaction, and takes back what it did where it met a limit.
-  void RunInLog(WriteContext& ctx, const Compiled& compiled, const script::Call& call,
-                bool read_only, resp::Writer& reply);
+  void RunInLog(WriteContext& ctx, const Compiled& compiled, const script::Call& call, Flags flags,
+                resp::Writer& reply);
 
   const Finder find_command_;
   script::Limits limits_;
+  script::Dialect dialect_ = script::Dialect::kRedis8;
+  const engine::SubscriberCounts* subscribers_ = nullptr;
+  ScriptTrace trace_;
   std::unique_ptr<script::Vm> vm_;  // made with the first script: it takes many addresses
   std::unordered_map<std::string, Compiled> compiled_;
   size_t compiled_bytes_ = 0;

@@ -283,7 +283,8 @@ void Connection::Flush() {
   if (closed()) return;
   server::OutputBuffer& output = session_->output();
   const int64_t now_ms = loop_->dispatcher().now_ms();
-  if (!output.empty()) {
+  const bool held = session_->hold != server::Session::Hold::kNone;
+  if (!output.empty() && !held) {
     struct iovec pieces[kMaxPieces];
     ssize_t n = net::Send(fd_, tls_.get(), pieces, output.Gather(pieces, kMaxPieces));
     if (n < 0) {
@@ -297,7 +298,7 @@ void Connection::Flush() {
   }
   loop_->AddUnsent(unsent_, output.bytes());
   unsent_ = output.bytes();
-  SetWriting(unsent_ > 0);
+  SetWriting(unsent_ > 0 && !held);
   Publish();
   if (OverOutputLimits(now_ms)) {
     log::warn("client {} {} closed: it exceeds client-output-buffer-limit", session_->id(),

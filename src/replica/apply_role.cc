@@ -14,6 +14,7 @@
 #include "coordination/prefix.h"
 #include "coordination/token_store.h"
 #include "raft/mixed_copies.h"
+#include "replica/presence/items.h"
 #include "replica/worker.h"
 #include "types/core/conversion.h"
 #include "types/core/keyspace.h"
@@ -47,6 +48,10 @@ void AddExpired(ItemKind kind, const std::vector<types::ExpiredKey>& due, BatchB
 // long. A value may still be huge, which only the time tells. Not SWAPDB, after which no entry may
 // follow before the commit.
 bool IsBrief(const Item& item, CommandFinder find_command) {
+  if (item.kind == ItemKind::kPresence) {
+    const std::optional<PresenceReport> report = DecodeReport(item.args);
+    return report && report->op <= PresenceOp::kConfirm;
+  }
   if (item.kind != ItemKind::kWrite && item.kind != ItemKind::kRead) return false;
   commands::Args args = item.args;
   const commands::CommandSpec* spec = coordination::SkipPrefixes(&args, find_command);

@@ -80,6 +80,7 @@ class ApplyRole {
   std::shared_ptr<const ClusterState> MakeClusterState() const;
 
   // --- any thread ------------------------------------------------------------------------------
+  const PresenceStatus& presence() const { return state_machine_.presence(); }
   // How many batches this run has made: what is applied next holds none of its beyond them.
   void SetMade(uint64_t seq) { made_seq_.store(seq, std::memory_order_release); }
   // Entries, grants and answers are done after the next TryApply or Call.

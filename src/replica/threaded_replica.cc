@@ -232,6 +232,7 @@ class ThreadedReplica : public Replica,
   void Reply(Lane lane, uint64_t ticket, std::string_view reply) override {
     Answer(lane, ticket, [reply](resp::Writer& writer) { writer.Raw(reply); });
   }
+  const PresenceStatus* presence() const override { return &apply_role_.presence(); }
   ReplicaInfo Info() const override {
     ReplicaInfo info = info_.Get();
     info.has_lease = LeaseHolds();
@@ -871,6 +872,7 @@ class ThreadedReplica : public Replica,
   // Asks the apply role for keys that are due; what it finds comes back as a batch like any other.
   void StartExpiry() {
     last_expire_ns_ = now_ns_;
+    if (interest().IsExpiryPaused(clock_->WallMs())) return;
     if (!active_expire_.load() || !leads_.load() || expiry_under_way_) return;
     const uint64_t expired = apply_role_.expired_keys() + apply_role_.expired_fields();
     const bool more = expired - expired_before_ >= kMaxExpiredPerBatch || apply_role_.reclaims();

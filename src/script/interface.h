@@ -18,6 +18,8 @@ struct Interface {
   static void OpenBase(lua_State* lua);
   // The table `redis`, for scripts or for libraries.
   static void OpenRedis(lua_State* lua, bool library);
+  // The table `os`, if the dialect has it.
+  static void OpenOs(lua_State* lua);
   // The globals and the libraries take no new names, and tell of names that they do not have.
   static void Protect(lua_State* lua);
 

@@ -28,11 +28,8 @@ struct Constant {
   int value;
 };
 constexpr Constant kConstants[] = {
-    {"LOG_DEBUG", 0},  {"LOG_VERBOSE", 1},
-    {"LOG_NOTICE", 2}, {"LOG_WARNING", 3},
-    {"REPL_NONE", 0},  {"REPL_AOF", 1},
-    {"REPL_SLAVE", 2}, {"REPL_REPLICA", 2},
-    {"REPL_ALL", 3},   {"REDIS_VERSION_NUM", kRedisVersionNumber},
+    {"LOG_DEBUG", 0}, {"LOG_VERBOSE", 1}, {"LOG_NOTICE", 2},   {"LOG_WARNING", 3}, {"REPL_NONE", 0},
+    {"REPL_AOF", 1},  {"REPL_SLAVE", 2},  {"REPL_REPLICA", 2}, {"REPL_ALL", 3},
 };
 
 // Raises {err = line}, to which Interface::ExplainError adds the place.
@@ -238,7 +235,11 @@ void Interface::OpenRedis(lua_State* lua, bool library) {
     lua_pushnumber(lua, constant.value);
     lua_setfield(lua, -2, constant.name);
   }
-  lua_pushlstring(lua, kRedisVersion.data(), kRedisVersion.size());
+  const ScriptRedisVersion version =
+      Of(lua).dialect_ == Dialect::kRedis7 ? kFirstScriptRedisVersion : kScriptRedisVersion;
+  lua_pushnumber(lua, version.number);
+  lua_setfield(lua, -2, "REDIS_VERSION_NUM");
+  lua_pushlstring(lua, version.text.data(), version.text.size());
   lua_setfield(lua, -2, "REDIS_VERSION");
   lua_setglobal(lua, "redis");
 }

@@ -148,6 +148,22 @@ int RefuseUnknown(lua_State* lua) {
 
 int RefuseChange(lua_State* lua) { return luaL_error(lua, "Attempt to modify a readonly table"); }
 
+void ProtectLibrary(lua_State* lua, const char* name) {
+  lua_getglobal(lua, name);
+  lua_createtable(lua, 0, 1);
+  lua_pushcfunction(lua, RefuseChange);
+  lua_setfield(lua, -2, "__newindex");
+  lua_setmetatable(lua, -2);
+  lua_pop(lua, 1);
+}
+
+int StepClock(lua_State* lua) {
+  constexpr uint64_t kStepsPerReading = 10;
+  Charge(lua, kStepsPerReading);
+  lua_pushnumber(lua, static_cast<double>(Interface::Of(lua).steps()) / kStepsPerClockSecond);
+  return 1;
+}
+
 }  // namespace
 
 bool Interface::CompileText(lua_State* lua, std::string_view text, const char* chunk) {
@@ -190,15 +206,17 @@ void Interface::OpenBase(lua_State* lua) {
   lua_setglobal(lua, "collectgarbage");
 }
 
+void Interface::OpenOs(lua_State* lua) {
+  if (Of(lua).dialect_ == Dialect::kRedis7) return;
+  lua_createtable(lua, 0, 1);
+  lua_pushcfunction(lua, StepClock);
+  lua_setfield(lua, -2, "clock");
+  lua_setglobal(lua, "os");
+  ProtectLibrary(lua, "os");
+}
+
 void Interface::Protect(lua_State* lua) {
-  for (const char* name : kLibraries) {
-    lua_getglobal(lua, name);
-    lua_createtable(lua, 0, 1);
-    lua_pushcfunction(lua, RefuseChange);
-    lua_setfield(lua, -2, "__newindex");
-    lua_setmetatable(lua, -2);
-    lua_pop(lua, 1);
-  }
+  for (const char* name : kLibraries) ProtectLibrary(lua, name);
   lua_createtable(lua, 0, 3);
   lua_pushcfunction(lua, RefuseUnknown);
   lua_setfield(lua, -2, "__index");

@@ -155,6 +155,7 @@ void Vm::Prepare() {
       OpenJson(lua);
       OpenMsgpack(lua);
       Interface::OpenRedis(lua, lua_toboolean(lua, 1) != 0);
+      Interface::OpenOs(lua);
       Interface::Protect(lua);
       // Their places, so that the table of globals does not grow with each run.
       if (lua_toboolean(lua, 1) == 0) {

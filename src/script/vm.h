@@ -68,10 +68,21 @@ enum class End : uint8_t {
   kStopped,  // it met a limit; the reply says which. Nothing that it did may stay
 };
 
+// The globals that a script finds. They decide the layout of its memory, and so the order of
+// pairs().
+enum class Dialect : uint8_t {
+  kRedis7,
+  kRedis8,  // adds os.clock
+};
+
+// os.clock counts steps, since replicas have no common clock.
+inline constexpr uint64_t kStepsPerClockSecond = 200'000'000;
+
 // One thread at a time. The state is made with the first script.
 class Vm final : private Arena {
  public:
   Vm() = default;
+  explicit Vm(Dialect dialect) : dialect_(dialect) {}
 
   // Both within the default Limits, whatever a run may take: whether a source compiles must not
   // depend on when a replica does it.
@@ -98,6 +109,7 @@ class Vm final : private Arena {
   std::string WhyStopped() const;
   bool stopped() const { return !stop_reason_.empty() || steps() > limits().steps; }
 
+  const Dialect dialect_ = Dialect::kRedis8;
   lua_State* lua_ = nullptr;
   std::string script_base_;   // before a script is compiled
   std::string library_base_;  // before a library is loaded

@@ -16,6 +16,7 @@
 #include "engine/core/cluster_settings.h"
 #include "engine/core/system_keys.h"
 #include "raft/types.h"
+#include "replica/presence/presence.h"
 #include "replica/state/proposal.h"
 #include "tools/check_log.h"
 #include "types/core/collection.h"
@@ -232,6 +233,9 @@ void StateCheck::CheckSystem(std::string_view key, std::string_view value,
       return;
     case 'o':
       return;  // see CheckTokens
+    case 'h':
+    case 'y':
+      return;  // CheckPresence reads them together
     case 'w':
       if (!types::IsJournalRecord(key, value)) bad("the journal of removals does not decode");
       return;
@@ -499,6 +503,9 @@ void StateCheck::Run(const std::optional<engine::Identity>& identity) {
     CheckSystem(key, value, identity);
   });
   if (!read) return;
+  if (const Status presence = CheckPresence(node_->view()); !presence.ok()) {
+    findings_->Add("system", presence.message());
+  }
   KnowCollection(types::kDetachedId);
   const Status detached =
       types::CheckTrees(node_->view(), types::kDetachedId, types::TreesOf(types::Type::kSet), true);

@@ -162,6 +162,8 @@ TEST_F(ScriptCommandsTest, ACommandMayFillTheStackWithItsArguments) {
 }
 
 TEST_F(ScriptCommandsTest, BlockingCommandsDoNotWaitInScripts) {
+  EXPECT_TRUE(
+      Run({"EVAL", "return redis.call('XREAD', 'BLOCK', 0, 'STREAMS', 's', '0')", "0"}).IsNull());
   EXPECT_TRUE(Run({"EVAL", "return redis.call('BLPOP', 'l', 0)", "0"}).IsNull());
   EXPECT_EQ(Run({"EVAL", "redis.call('RPUSH', 'l', 'a') return redis.call('BLPOP', 'l', 0)", "0"}),
             Bulks({"l", "a"}));
@@ -178,11 +180,6 @@ TEST_F(ScriptCommandsTest, NumbersBecomeArgumentsAsInRedis72) {
     Run({"EVAL", "redis.call('SET', 'k', " + number + ")", "0"});
     EXPECT_EQ(Run({"GET", "k"}), Bulk(text));
   }
-}
-
-TEST_F(ScriptCommandsTest, ARefusalToBlockQuotesTheCommandAsTyped) {
-  EXPECT_EQ(Run({"EVAL", "return redis.pcall('xRead', 'BLOCK', 0, 'STREAMS', 's', '0')", "0"}),
-            Error("ERR xRead command is not allowed with BLOCK option from scripts"));
 }
 
 constexpr char kLibrary[] =

@@ -10,15 +10,17 @@ generators/conversations.py.
 
 A step is over when the client that spoke has its replies, or waits according to CLIENT LIST, and a
 message of an observer has gone through the log, behind which comes whatever the step caused. What
-differs then is looked at again for --patience seconds: a client that waits is served by an entry
-of its own in metaStore's log, and one that is served may feed another.
+differs then is looked at again for --patience seconds, since XREAD is answered after the write
+that wakes it. Nothing comes between the commands of one step, so these show whether a write's
+consequences are complete when its reply arrives.
+
+TESTED may list the nodes of a cluster, separated by commas. The clients are then spread over them.
 
 The exit code is 0 when nothing differed, 1 when something did, 2 when a server could not be used.
 Conversation N of seed S is held alone with --seed S --only N.
 """
 
 import argparse
-import os
 import random
 import select
 import socket
@@ -26,10 +28,13 @@ import sys
 import time
 
 from differential import Connection, Failure, before_quote, show
-from generators.conversations import TOPICS
-from generators.mix import GROUPS, Mix
+from generators import conversations, interactions
+from generators.mix import Mix
 from generators.older import alike, is_older
 
+TOPICS = conversations.TOPICS | interactions.TOPICS
+# The others use CONFIG SET or the IDs of clients, which belong to one node.
+CLUSTER_TOPICS = ["handoffs", "script-caches", "script-messages"]
 STEPS = 60           # of a conversation
 STEP_TIMEOUT_S = 20
 SHOWN_STEPS = 60
@@ -93,6 +98,14 @@ class Client:
             self.closed = True
         self.socket.setblocking(False)
 
+    def send_in_turn(self, commands):
+        for answered, command in enumerate(commands):
+            while not self.closed and sum(reply[0] != ">" for reply in self.received) < answered:
+                if not select.select([self.socket], [], [], STEP_TIMEOUT_S)[0]:
+                    raise Failure(f"no reply to {show(commands[answered - 1])}")
+                self.pump()
+            self.send([command])
+
     def pump(self):
         """Takes whatever has come."""
         ended = False
@@ -129,38 +142,50 @@ class Side:
     """One server and the clients that it has in a conversation."""
 
     def __init__(self, address, name):
-        self.address, self.name = address, name
-        self.observer = Connection(address, name)
+        self.addresses, self.name = address.split(","), name
+        self.observers = [Connection(each, name) for each in self.addresses]
+        self.observer = self.observers[0]
+        self.nodes = {}  # of the clients
         self.clients = {}
 
     def begin(self, protocols):
         for client in self.clients.values():
             client.close()
+        while any(self.listed(name) for name in self.clients):
+            time.sleep(0.001)
+        self.barrier()
         self.observer.call("CONFIG", "SET", "notify-keyspace-events", "")
         self.observer.call("SELECT", "0")
         for command in (("FLUSHALL",), ("SCRIPT", "FLUSH"), ("FUNCTION", "FLUSH")):
             self.observer.call(*command)
-        self.clients = {name: Client(self.address, self.name, protocol)
+        self.nodes = {name: i % len(self.addresses) for i, name in enumerate(protocols)}
+        self.clients = {name: Client(self.addresses[self.nodes[name]], self.name, protocol)
                         for name, protocol in protocols.items()}
 
     def with_ids(self, command):
         ids = {b"$" + name.encode(): client.id for name, client in self.clients.items()}
         return [ids.get(arg, arg) for arg in command]
 
+    def observe(self, command):
+        """Runs the command on the node of the client that it names."""
+        (name,) = (arg[1:].decode() for arg in command if arg.startswith(b"$"))
+        return self.observers[self.nodes[name]].call(*self.with_ids(command))
+
     def blocked(self, name):
-        kind, value = self.observer.call("CLIENT", "LIST", "ID", self.clients[name].id)
+        kind, value = self.observe([b"CLIENT", b"LIST", b"ID", b"$" + name.encode()])
         if kind not in "$=":
             raise Failure(f"{self.name}: CLIENT LIST: {value!r}")
         flags = value.partition(b" flags=")[2].partition(b" ")[0]
         return b"b" in flags
 
     def listed(self, name):
-        return bool(self.observer.call("CLIENT", "LIST", "ID", self.clients[name].id)[1].strip())
+        return bool(self.observe([b"CLIENT", b"LIST", b"ID", b"$" + name.encode()])[1].strip())
 
     def barrier(self):
         # Twice: replies of one turn leave in no order of their own.
-        self.observer.call("SPUBLISH", "~barrier", "")
-        self.observer.call("PING")
+        for observer in self.observers:
+            observer.call("SPUBLISH", "~barrier", "")
+            observer.call("PING")
         for client in self.clients.values():
             client.pump()
 
@@ -193,7 +218,8 @@ class Conversation:
         self.rng = random.Random(seed)
         self.older = is_older(sides[0].observer)
         self.mix = Mix(self.rng, older=self.older)
-        names = options.topics or list(TOPICS)
+        self.spread = len(sides[1].addresses) > 1
+        names = options.topics or (CLUSTER_TOPICS if self.spread else list(TOPICS))
         self.title = self.rng.choice(sorted(names))
         self.topic = TOPICS[self.title](self)
         protocols = {name: self.rng.choice([2, 3]) if protocol == 0 else protocol
@@ -237,11 +263,12 @@ class Conversation:
 
     def take(self, name, commands, kind="send"):
         """One step; `kind` is "answered" where the client must not stay blocked, "close" where it
-        leaves, "expires" where its keys are to be waited for until they are gone."""
+        leaves, "expires" where its keys are to be waited for until they are gone, "in turn" where
+        each command follows the reply to the one before."""
         if kind == "close":
             return self.leave(name)
         if name == "observer":
-            told = [side.observer.call(*side.with_ids(commands[0])) for side in self.sides]
+            told = [side.observe(commands[0]) for side in self.sides]
             self.log.append((name, commands, {name: [told[0]]}))
             for side in self.sides:
                 side.barrier()
@@ -257,7 +284,9 @@ class Conversation:
             mark = b"~mark%d" % state.marks
             sent.append([b"PING", mark])
         for side in self.sides:
-            side.clients[name].send([side.with_ids(command) for command in sent])
+            client = side.clients[name]
+            send = client.send_in_turn if kind == "in turn" else client.send
+            send([side.with_ids(command) for command in sent])
         for side in self.sides:
             self.rest(side, name, mark, len(commands), kind == "answered")
         if kind == "expires":
@@ -463,11 +492,9 @@ class Conversation:
     def leave(self, name):
         """A client closes its connection."""
         for side in self.sides:
-            client = side.clients[name]
-            listed = client.id
-            client.close()
+            side.clients[name].close()
             deadline = time.monotonic() + STEP_TIMEOUT_S
-            while side.observer.call("CLIENT", "LIST", "ID", listed)[1].strip():
+            while side.listed(name):
                 if time.monotonic() > deadline:
                     raise Failure(f"{side.name} keeps a client that is gone")
             side.barrier()

@@ -14,6 +14,7 @@
 #include "replica/state/item_check.h"
 #include "tests/replica/collection_load.h"
 #include "tests/replica/witness.h"
+#include "tests/support/presence_load.h"
 #include "tools/check.h"
 #include "types/core/conversion.h"
 #include "types/core/keyspace.h"
@@ -1191,6 +1192,12 @@ void Run::StartOpOnCollections(Random& random) {
 
 void Run::StartOps(Random& random) {
   if (random.OneIn(64)) TellTopology(random);
+  if (simulation_->options().presence && random.OneIn(8)) {
+    PresenceBatch batch;
+    batch.AddRandom(random, applied()).AddRandom(random, applied());
+    const uint32_t count = batch.builder.count();
+    driver_->Submit(0, kTopologyTicket, batch.builder.Take(), count);
+  }
   const bool collections = simulation_->options().collections;
   const size_t clients = collections ? kCollectionClientsPerNode : kClientsPerNode;
   if (appends_.size() + reads_.size() >= clients) return;

@@ -37,7 +37,8 @@ struct SimulationOptions {
   bool pauses = true;
   // Nodes that found the cluster; the others are there to be added. 0: all.
   int founders = 0;
-  bool changes = false;  // of the membership, of all kinds, at any node
+  bool changes = false;   // of the membership, of all kinds, at any node
+  bool presence = false;  // blocked clients and subscribers; not with collections
   bool collections = false;
   bool witness = false;  // with collections: one more replica, on RocksDB (witness.h)
   // Only node 1's wall clock is wrong, by up to a year. Otherwise all clocks jump.

@@ -26,6 +26,7 @@ TEST(ReplicaSimulationTest, AcknowledgedIsKeptOnceAndReadsAreNeverStale) {
     options.seed = seed;
     options.nodes = seed % 4 == 0 ? 5 : seed % 7 == 0 ? 1 : 3;
     options.one_bad_clock = options.nodes > 1 && seed % 3 == 0;
+    options.presence = seed % 2 == 0;
     SimulationResult result = RunSimulation(options);
     ASSERT_TRUE(result.ok) << "seed " << seed << ": " << result.failure;
     sum.acknowledged += result.acknowledged;

@@ -49,6 +49,7 @@ FakeReplica::FakeReplica(const server::CommandTable* commands)
         return command == nullptr ? nullptr : command->spec;
       }) {
   txn_.events().set_interest(&interest());
+  scripting_.trace().Attach(&txn_.events(), SystemClock());
 }
 
 FakeReplica::~FakeReplica() = default;
@@ -194,6 +195,7 @@ replica::BatchReply FakeReplica::Run(const Batch& batch) {
     }
     reply.ends.push_back({.at = reply.bytes.size()});
   });
+  reply.script_calls = scripting_.trace().TakeStats();
   return reply;
 }
 
@@ -235,6 +237,7 @@ void FakeReplica::RunCommand(const replica::Item& item, bool own, std::string* o
     context.set_scripting(&scripting_);
     context.set_user(user ? &*user : nullptr);
     status = command->spec->handler.read(context, item.args, writer);
+    commands::NotifyReads(*command->spec, item.args, &txn_.events());
   }
   if (!status.ok()) {
     out->resize(start);

@@ -17,4 +17,11 @@ void NotifyMisses(const ReadContext& ctx, const CommandSpec& spec, Args args,
   }
 }
 
+void NotifyReads(const CommandSpec& spec, Args args, engine::Events* events) {
+  if (!events->WantsReads() || !ReadsItsKeys(spec)) return;
+  for (const KeyUse& use : FindKeys(spec, args)) {
+    events->Read(args[static_cast<size_t>(use.position)]);
+  }
+}
+
 }  // namespace metastore::commands

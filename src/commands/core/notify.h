@@ -55,4 +55,12 @@ class StoreNotice {
   const bool existed_;
 };
 
+// Whether key tracking covers the keys that the command names. For a script it covers the keys of
+// the commands that the script calls instead.
+inline bool ReadsItsKeys(const CommandSpec& spec) {
+  return (spec.flags & kReadonly) != 0 && (spec.categories & kAclScripting) == 0;
+}
+// Reports these keys for a command that runs in the log or in a script.
+void NotifyReads(const CommandSpec& spec, Args args, engine::Events* events);
+
 }  // namespace metastore::commands

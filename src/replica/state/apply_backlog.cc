@@ -4,6 +4,7 @@
 
 #include "commands/core/keys.h"
 #include "coordination/prefix.h"
+#include "replica/presence/wait_records.h"
 #include "replica/state/item_check.h"
 #include "types/core/keyspace.h"
 
@@ -102,7 +103,8 @@ bool BusyKeys::Permits(const engine::View& view, const commands::CommandSpec& sp
   }
   const std::vector<commands::KeyUse> keys = commands::FindKeys(spec, args);
   return !keys.empty() && std::ranges::none_of(keys, [&](const commands::KeyUse& key) {
-    return hashes_[types::KeyHash(args[static_cast<size_t>(key.position)]) % hashes_.size()];
+    const std::string_view name = args[static_cast<size_t>(key.position)];
+    return hashes_[types::KeyHash(name) % hashes_.size()] || IsExposed(view, name);
   });
 }
 

@@ -1,7 +1,10 @@
 #include "replica/state/item_check.h"
 
 #include "base/parse.h"
+#include "commands/blocking.h"
+#include "commands/core/keys.h"
 #include "evict/limit.h"
+#include "replica/presence/items.h"
 #include "replica/state/settings_item.h"
 #include "types/core/keyspace.h"
 
@@ -30,6 +33,17 @@ Status CheckTransaction(const Item& transaction, CommandFinder find_command) {
   }
 }
 
+Result<const commands::CommandSpec*> CheckWait(const Item& item, CommandFinder find_command) {
+  const std::optional<WaitRequest> request = DecodeWaitRequest(item.args);
+  if (!request) return Bad("a malformed wait");
+  const commands::CommandSpec* spec = find_command(request->command[0]);
+  if (spec == nullptr || !commands::UsesWaitQueue(*spec) ||
+      !commands::ArityFits(*spec, request->command)) {
+    return Bad("a wait whose command cannot block");
+  }
+  return spec;
+}
+
 }  // namespace
 
 Result<const commands::CommandSpec*> CheckItem(const Item& item, CommandFinder find_command) {
@@ -55,6 +69,11 @@ Result<const commands::CommandSpec*> CheckItem(const Item& item, CommandFinder f
   }
   if (item.kind == ItemKind::kTransaction) {
     RETURN_IF_ERROR(CheckTransaction(item, find_command));
+    return nullptr;
+  }
+  if (item.kind == ItemKind::kWait) return CheckWait(item, find_command);
+  if (item.kind == ItemKind::kPresence) {
+    if (!DecodeReport(item.args)) return Bad("a malformed report on a node's clients");
     return nullptr;
   }
   if (item.kind == ItemKind::kTopology) {

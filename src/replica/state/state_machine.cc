@@ -15,6 +15,7 @@
 #include "engine/core/system_keys.h"
 #include "evict/limit.h"
 #include "raft/membership.h"
+#include "replica/presence/presence.h"
 #include "replica/state/settings_item.h"
 #include "resp/writer.h"
 #include "types/core/conversion.h"
@@ -49,6 +50,10 @@ StateMachine::StateMachine(engine::Engine* engine, raft::NodeId node, uint64_t i
       clock_(clock),
       scripting_(find_command),
       read_seeds_(incarnation) {
+  presence_ = std::make_unique<Presence>(
+      engine, node, incarnation, find_command,
+      [this](const Wait& wait, const WaitQueues::Keep& keep) { return RunQueued(wait, keep); });
+  scripting_.set_subscribers(&presence().subscribers());
   Reload();
 }
 
@@ -99,6 +104,8 @@ void StateMachine::Reload() {
   size_rebased_ = true;
   PublishEviction();
   engine_->txn().events().PublishMachineVersion(settings_.machine_version);
+  presence_->Reload();
+  scripting_.trace().Attach(&engine_->txn().events(), clock_);
   std::string record;
   if (!txn.Get(Family::kSystem, engine::kAppliedKey, &record)) return;
   applied_ = DecodeApplied(record);
@@ -189,7 +196,10 @@ void StateMachine::ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* 
   budget_ = commands::EntryBudget(reader.command_memory_bytes());
   scripting_.set_limits(reader.script_limits().Within(reader.command_memory_bytes()));
   const engine::DatabaseMap databases = engine_->txn().databases();
+  scripting_.SetMachineVersion(reader.version());
+  presence_->BeginEntry(entry.index);
   ApplyBatches(&reader, replies);
+  presence_->EndEntry();
   tokens_->EndEntry(engine_->txn());
   types::JournalRemovals(engine_->txn());
   engine_->txn().digest().State(engine::EncodeDatabases(engine_->txn().databases()));
@@ -245,6 +255,7 @@ void StateMachine::ApplyBatches(EntryReader* reader, std::vector<LaneReply>* rep
     if (header.seq != session.seq + 1) continue;
     session.seq = header.seq;
     session.ended = false;
+    presence_->BeginBatch(header.node, header.incarnation);
     Touch(header.node);
     if (!own) {
       ApplyBatch(header, reader, nullptr);
@@ -296,12 +307,19 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
     Status next = reader->NextItem(&item_);
     if (next.code() == Code::kNotFound) break;
     CHECK_OK(next);
-    const uint32_t number = count++;
+    ++count;
+    if (item_.kind == ItemKind::kPresence) {
+      RunItem(item_, own, bytes);
+      presence_->Serve();
+      continue;
+    }
+    const auto number = static_cast<uint32_t>(own ? reply->ends.size() : 0);
     engine_->txn().events().set_origin(own ? engine::Origin{header.lane, number, header.ticket}
                                            : engine::Origin());
     if (!own) {
       RunItem(item_, own, bytes);
       bytes->clear();
+      presence_->Serve();
       continue;
     }
     const size_t start = bytes->size();
@@ -316,10 +334,12 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
     }
     undelivered_bytes_ += bytes->size() - start;
     reply->ends.push_back({bytes->size(), command_began_ns_ - began_ns});
+    reply->ends.back().wakes = presence_->Serve();
     for (commands::SlowCommand& slow : slow_) reply->slow.push_back({number, std::move(slow)});
     slow_.clear();
   }
   CHECK_EQ(count, header.count);
+  if (own) reply->script_calls = scripting_.trace().TakeStats();
 }
 
 void StateMachine::RunItem(const Item& item, bool own, std::string* out) {
@@ -365,6 +385,8 @@ void StateMachine::RunItem(const Item& item, bool own, std::string* out) {
     tokens_->Sweep(txn, coordination::TokenLimits::Of(txn.cluster_settings()));
     return coordination::SweepLocks(txn);
   }
+  if (item.kind == ItemKind::kPresence) return presence_->Apply(*DecodeReport(item.args));
+  if (item.kind == ItemKind::kWait) return RunOrQueue(item, **spec, own, out);
   if (item.kind == ItemKind::kTopology) {
     const Topology before = topology_;
     if (!ApplyTopologyItem(item.args, &topology_)) return;
@@ -464,6 +486,7 @@ void StateMachine::RunCommand(const Item& item, const commands::CommandSpec& spe
     if (digest.value() != before) ++changes_;
   }
   if (!own) return;
+  commands::NotifyReads(spec, item.args, &engine_->txn().events());
   const int64_t began_ns = std::exchange(command_began_ns_, clock_->BootNs());
   const int64_t ns = command_began_ns_ - began_ns;
   // Where passwords are, hashed as they may be, nobody looks for slow commands.

@@ -55,6 +55,9 @@ struct AppliedMembership {
   bool IsWithout(raft::NodeId id, raft::Position added) const;
 };
 
+class Presence;  // replica/presence/presence.h
+struct Wait;
+
 struct LaneReply {
   Lane lane = 0;
   BatchReply reply;
@@ -126,6 +129,7 @@ class StateMachine {
   raft::Position applied() const { return applied_; }
   const AppliedMembership& membership() const { return membership_; }
   const Topology& topology() const { return topology_; }
+  const PresenceStatus& presence() const;  // any thread
   // The membership that the cluster was founded with, where none is known.
   void AdoptMembership(const raft::Membership& membership);
   // What is applied of this node's own session.
@@ -158,6 +162,11 @@ class StateMachine {
   void PublishEviction();
   bool MayGrow(const Item& transaction) const;
   void RunTransaction(const Item& item, bool own, std::string* out);
+  // For kWait. The reply is empty if the command has joined the wait queues.
+  void RunOrQueue(const Item& item, const commands::CommandSpec& spec, bool own, std::string* out);
+  // A WaitQueues::Runner.
+  std::optional<std::string> RunQueued(const Wait& wait,
+                                       const std::function<bool(std::string_view reply)>& keep);
   // `room_bytes`: for its reply (commands/core/bounded_read.h).
   void RunCommand(const Item& item, const commands::CommandSpec& spec, bool own, size_t room_bytes,
                   std::string* out);
@@ -186,6 +195,7 @@ class StateMachine {
   const CommandFinder find_command_;
   const Clock* const clock_;
   commands::Scripting scripting_;
+  std::unique_ptr<Presence> presence_;
   // Of this node's own reads in the log. They must not draw from the entry's chance: other replicas
   // skip them, and the writes behind them would draw something else there.
   Random read_seeds_;

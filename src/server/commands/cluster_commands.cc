@@ -174,7 +174,8 @@ void WriteShardsNode(const Source& source, const NodeView& node, Writer& reply) 
   reply.Bulk("replication-offset");
   reply.Integer(static_cast<int64_t>(node.self ? source.info.applied_index : node.match_index));
   reply.Bulk("health");
-  reply.Bulk(node.down ? "failed" : "online");
+  const bool loading = node.self && source.info.loading;
+  reply.Bulk(node.down ? "fail" : loading ? "loading" : "online");
 }
 
 Status ClusterShards(LocalContext& ctx, Args, Writer& reply) {

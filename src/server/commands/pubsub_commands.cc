@@ -1,9 +1,11 @@
 // SUBSCRIBE and its like, and PUBSUB. PUBLISH goes through the log: commands/publish_commands.cc.
+#include <set>
 #include <string>
 #include <vector>
 
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
+#include "replica/presence/status.h"
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
 #include "server/pubsub/pubsub.h"
@@ -90,20 +92,40 @@ Status UnsubscribeFromShards(LocalContext& ctx, Args args, Writer& reply) {
 
 // --- PUBSUB --------------------------------------------------------------------------------------
 
+// Null in cluster mode, where clients ask every node and add up the answers.
+const replica::PresenceStatus* OtherNodes(LocalContext& ctx) {
+  return ctx.server().limits().cluster_enabled ? nullptr : ctx.replica().presence();
+}
+
+std::set<std::string> SubscribedNames(LocalContext& ctx, ChannelKind kind,
+                                      std::string_view pattern) {
+  std::set<std::string> names;
+  if (const replica::PresenceStatus* others = OtherNodes(ctx)) {
+    names = others->subscribers().Names(kind, pattern, others->node());
+  }
+  for (std::string& name : ctx.server().subscriptions().Names(kind, pattern)) {
+    names.insert(std::move(name));
+  }
+  return names;
+}
+
 Status ListChannels(LocalContext& ctx, Args args, ChannelKind kind, Writer& reply) {
   if (args.size() > 3) return errors::BadSubcommand("PUBSUB", args[1]);
-  const std::vector<std::string> names =
-      ctx.server().subscriptions().Names(kind, args.size() == 3 ? args[2] : "");
+  const std::set<std::string> names = SubscribedNames(ctx, kind, args.size() == 3 ? args[2] : "");
   reply.Array(names.size());
   for (const std::string& name : names) reply.Bulk(name);
   return Status::Ok();
 }
 
 Status CountSubscribers(LocalContext& ctx, Args args, ChannelKind kind, Writer& reply) {
+  const replica::PresenceStatus* others = OtherNodes(ctx);
   reply.Array(2 * (args.size() - 2));
   for (std::string_view channel : args.subspan(2)) {
     reply.Bulk(channel);
-    reply.Integer(ctx.server().subscriptions().Subscribers(kind, channel));
+    int64_t clients = ctx.server().subscriptions().Subscribers(kind, channel);
+    if (others != nullptr)
+      clients += others->subscribers().Subscribers(kind, channel, others->node());
+    reply.Integer(clients);
   }
   return Status::Ok();
 }
@@ -121,7 +143,7 @@ Status PubsubShardNumSub(LocalContext& ctx, Args args, Writer& reply) {
   return CountSubscribers(ctx, args, ChannelKind::kShard, reply);
 }
 Status PubsubNumPat(LocalContext& ctx, Args, Writer& reply) {
-  reply.Integer(static_cast<int64_t>(ctx.server().subscriptions().Count(ChannelKind::kPattern)));
+  reply.Integer(static_cast<int64_t>(SubscribedNames(ctx, ChannelKind::kPattern, "").size()));
   return Status::Ok();
 }
 Status PubsubHelp(LocalContext&, Args, Writer& reply) {
@@ -158,20 +180,20 @@ constexpr CommandSpec ShardRow(std::string_view name, int arity, LocalHandler ha
 }
 
 constexpr CommandSpec kPubsubTable[] = {
-    LocalSpec("channels", -2, kLook, 0, PubsubChannels, kGroup, "2.8.0",
-              "O(N) in the node's channels.", "Lists channels that have subscribers here."),
+    LocalSpec("channels", -2, kLook, 0, PubsubChannels, kGroup, "2.8.0", "O(N) in the channels.",
+              "Lists channels that have subscribers."),
     LocalSpec("help", 2, kAnyTime, 0, PubsubHelp, kGroup, "6.2.0", "O(1)",
               "Lists the subcommands."),
-    LocalSpec("numpat", 2, kLook, 0, PubsubNumPat, kGroup, "2.8.0", "O(1)",
-              "Counts the patterns that have subscribers here."),
+    LocalSpec("numpat", 2, kLook, 0, PubsubNumPat, kGroup, "2.8.0", "O(N) in the patterns.",
+              "Counts the patterns that have subscribers."),
     LocalSpec("numsub", -2, kLook, 0, PubsubNumSub, kGroup, "2.8.0",
               "O(N log(C)) in the N names given and all C of the node.",
-              "Counts the subscribers of channels on this node."),
+              "Counts the subscribers of channels."),
     LocalSpec("shardchannels", -2, kLook, 0, PubsubShardChannels, kGroup, "7.0.0",
-              "O(N) in the node's channels.", "Lists shard channels that have subscribers here."),
+              "O(N) in the channels.", "Lists shard channels that have subscribers."),
     LocalSpec("shardnumsub", -2, kLook, 0, PubsubShardNumSub, kGroup, "7.0.0",
               "O(N log(C)) in the N names given and all C of the node.",
-              "Counts the subscribers of shard channels on this node."),
+              "Counts the subscribers of shard channels."),
 };
 
 constexpr CommandSpec kTable[] = {
@@ -186,8 +208,7 @@ constexpr CommandSpec kTable[] = {
              "Listens for messages on shard channels."),
     ShardRow("sunsubscribe", -1, UnsubscribeFromShards, "7.0.0",
              "Listens no more on shard channels, or on any of them."),
-    ContainerSpec("pubsub", kGroup, "2.8.0", "Shows what clients of this node are subscribed to.",
-                  kPubsubTable),
+    ContainerSpec("pubsub", kGroup, "2.8.0", "Shows what clients are subscribed to.", kPubsubTable),
 };
 
 }  // namespace

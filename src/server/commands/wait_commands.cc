@@ -13,14 +13,6 @@ using namespace commands;  // NOLINT: the names of flags and categories fill the
 using errors::Custom;
 using resp::Writer;
 
-Status ParseTimeout(std::string_view text, int64_t* timeout_ms) {
-  if (!ParseInt64(text, timeout_ms)) {
-    return Custom("ERR timeout is not an integer or out of range");
-  }
-  if (*timeout_ms < 0) return Custom("ERR timeout is negative");
-  return *timeout_ms > kMaxTimeoutMs ? Custom("ERR timeout is out of range") : Status::Ok();
-}
-
 Status Start(LocalContext& ctx, CopiesWait wait, Writer& reply) {
   const replica::ReplicaInfo info = ctx.replica().Info();
   wait.index = info.applied_index;
@@ -32,7 +24,7 @@ Status Start(LocalContext& ctx, CopiesWait wait, Writer& reply) {
 Status Wait(LocalContext& ctx, Args args, Writer& reply) {
   CopiesWait wait;
   if (!ParseInt64(args[1], &wait.copies)) return Status(Code::kNotInteger);
-  RETURN_IF_ERROR(ParseTimeout(args[2], &wait.timeout_ms));
+  RETURN_IF_ERROR(ParseTimeoutMs(args[2], &wait.timeout_ms));
   return Start(ctx, wait, reply);
 }
 
@@ -48,7 +40,7 @@ Status WaitAof(LocalContext& ctx, Args args, Writer& reply) {
   if (!ParseInt64(args[2], &wait.copies) || wait.copies < 0) {
     return Custom("ERR value is out of range, must be positive");
   }
-  RETURN_IF_ERROR(ParseTimeout(args[3], &wait.timeout_ms));
+  RETURN_IF_ERROR(ParseTimeoutMs(args[3], &wait.timeout_ms));
   return Start(ctx, wait, reply);
 }
 

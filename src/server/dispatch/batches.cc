@@ -1,10 +1,13 @@
 #include "server/dispatch/batches.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
 #include "base/check.h"
+#include "base/coding.h"
 #include "coordination/prefix.h"
+#include "replica/presence/items.h"
 
 namespace metastore::server {
 namespace {
@@ -25,11 +28,20 @@ std::optional<std::string_view> UserFor(const Session& session, const Command& c
   return user->name();
 }
 
+void AddReport(std::string_view report, replica::BatchBuilder* batch) {
+  batch->Add(ItemKind::kPresence, 2, 0, commands::Args(&report, 1));
+}
+
 }  // namespace
 
 Batches::Batches(replica::Replica* replica, replica::Lane lane, const TurnClock* turn,
-                 GroupCommit* group_commit, LoopStats* stats)
-    : replica_(replica), lane_(lane), turn_(turn), group_commit_(group_commit), stats_(stats) {}
+                 GroupCommit* group_commit, LoopStats* stats, QueuedWaitIds* wait_ids)
+    : replica_(replica),
+      lane_(lane),
+      turn_(turn),
+      group_commit_(group_commit),
+      stats_(stats),
+      wait_ids_(wait_ids) {}
 
 void Batches::Add(commands::Args args, Target&& target) {
   const Session& session = *target.session;
@@ -53,6 +65,30 @@ void Batches::Add(const Transaction& transaction, Target&& target) {
   Open(transaction.bytes());
   builder_.AddTransaction(protocol, transaction.watched(), &items);
   Added(transaction.bytes(), std::move(target));
+}
+
+void Batches::AddWait(uint64_t wait_id, commands::Args args, Target&& target) {
+  const Session& session = *target.session;
+  std::string id;
+  PutVarint(&id, wait_id);
+  std::vector<std::string_view> request = {id, session.user_name};
+  request.insert(request.end(), args.begin(), args.end());
+  Open(session.argument_bytes);
+  builder_.Add(ItemKind::kWait, session.protocol, session.db, request);
+  Added(session.argument_bytes, std::move(target));
+}
+
+void Batches::Report(const std::vector<std::string>& items, bool vouches,
+                     std::function<void(bool applied)> done) {
+  replica::BatchBuilder builder;
+  for (const std::string& item : items) AddReport(item, &builder);
+  Batch& batch = batches_.emplace_back();
+  batch.ticket = next_ticket_++;
+  batch.is_write = false;
+  batch.on_report = std::move(done);
+  batch.counted_bytes = builder.bytes() + kCommandOverheadBytes;
+  bytes_ += batch.counted_bytes;
+  Submit(&builder, vouches);
 }
 
 void Batches::Ask(const std::function<void(replica::Replica&, replica::Lane, uint64_t ticket)>& ask,
@@ -101,7 +137,6 @@ void Batches::EndOfTurn() {
 void Batches::Close() {
   if (builder_.count() == 0) return;
   const uint64_t ticket = next_ticket_++;
-  const uint32_t count = builder_.count();
   open_.ticket = last_write_ticket_ = ticket;
   group_commit_->Closed(/*alone=*/write_batches_ == 0);
   ++write_batches_;
@@ -109,7 +144,47 @@ void Batches::Close() {
   // In the books before it is handed over: an answer may be under way at once.
   batches_.push_back(std::exchange(open_, Batch()));
   stats_->batches.Add(1);
-  replica_->Submit(lane_, ticket, builder_.Take(), count);
+  Submit(&builder_, /*vouches=*/true);
+}
+
+void Batches::Submit(replica::BatchBuilder* items, bool vouches) {
+  Batch& batch = batches_.back();
+  uint32_t count = items->count();
+  std::string body = items->Take();
+  if (!wait_ids_->empty()) {
+    const QueuedWaitIds::Cancellations cancellations = wait_ids_->ForBatch(vouches);
+    const auto op = vouches ? replica::PresenceOp::kVouch : replica::PresenceOp::kCancel;
+    replica::BatchBuilder first;
+    AddReport(replica::EncodeReport(op, cancellations.ids), &first);
+    batch.vouches = vouches;
+    batch.last_cancellation = cancellations.last_serial;
+    batch.counted_bytes += first.bytes();
+    bytes_ += first.bytes();
+    body.insert(0, first.Take());
+    ++count;
+  }
+  replica_->Submit(lane_, batch.ticket, std::move(body), count);
+}
+
+bool Batches::Settle(Batch* batch, replica::BatchOutcome outcome) {
+  const bool applied = outcome == replica::BatchOutcome::kApplied;
+  const bool is_report = batch->on_report != nullptr;
+  if (applied && batch->last_cancellation != 0) wait_ids_->OnApplied(batch->last_cancellation);
+  if (batch->vouches && outcome == replica::BatchOutcome::kUnknown) {
+    ++doubtful_;
+    last_doubtful_ticket_ = std::max(last_doubtful_ticket_, batch->ticket);
+  } else if (batch->vouches) {
+    wait_ids_->EndVouching(1);
+  }
+  if (doubtful_ > 0 && applied && (batch->is_write || is_report) &&
+      batch->ticket > last_doubtful_ticket_) {
+    wait_ids_->EndVouching(std::exchange(doubtful_, 0));
+  }
+  if (!is_report) return false;
+  const std::function<void(bool)> done = std::move(batch->on_report);
+  Answered(batch);
+  done(applied);
+  return true;
 }
 
 Batches::Batch& Batches::Find(uint64_t ticket) {

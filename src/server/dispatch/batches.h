@@ -17,6 +17,7 @@
 #include "engine/core/events.h"
 #include "replica/state/replica.h"
 #include "server/node/key_profile.h"
+#include "server/node/queued_wait_ids.h"
 #include "server/node/stats.h"
 #include "server/session/group_commit.h"
 #include "server/session/session.h"
@@ -30,6 +31,8 @@ inline constexpr size_t kMaxBatchBytes = 1 << 20;
 inline constexpr uint32_t kMaxBatchItems = 4096;
 // Reads in the log that are under way, per loop.
 inline constexpr uint32_t kMaxReadsInLog = 256;
+// The pause before a failed report is sent again.
+inline constexpr int64_t kReportRetryNs = 100'000'000;
 
 class Batches {
  public:
@@ -46,8 +49,8 @@ class Batches {
       uint32_t argc;
     };
     std::vector<Queued> queued = {};
-    std::vector<std::string> tracked = {};           // keys of a read for a client-side cache
-    std::string after = {};                          // pushes that stand behind the reply
+    bool track = false;      // the keys that it reads go into a client-side cache
+    std::string after = {};  // pushes that stand behind the reply
     std::unique_ptr<ProfiledRequest> profiled = {};  // while the KeyProfile is active
   };
   struct Batch {
@@ -56,17 +59,27 @@ class Batches {
     uint64_t counted_bytes = 0;
     std::vector<Target> targets;
     bool answered = false;
+    bool vouches = false;                         // see QueuedWaitIds
+    uint64_t last_cancellation = 0;               // that it carries
+    std::function<void(bool applied)> on_report;  // set for a report, which has no targets
     bool is_write = true;  // false: from Ask, and irrelevant to group commit and write latency
   };
 
   // The pointers outlive the object.
   Batches(replica::Replica* replica, replica::Lane lane, const TurnClock* turn,
-          GroupCommit* group_commit, LoopStats* stats);
+          GroupCommit* group_commit, LoopStats* stats, QueuedWaitIds* wait_ids);
 
   // The session's command, in its database and protocol. Its argument_bytes are those of `args`.
   void Add(commands::Args args, Target&& target);
   // Of the transaction's commands those that run in the log, as one item.
   void Add(const Transaction& transaction, Target&& target);
+  // The try of a blocked client that may join the replicated queues under `wait_id`.
+  void AddWait(uint64_t wait_id, commands::Args args, Target&& target);
+  // Submits items of kPresence at once, ahead of the open batch.
+  void Report(const std::vector<std::string>& items, bool vouches,
+              std::function<void(bool applied)> done);
+  // Submits the open batch.
+  void Flush() { Close(); }
   // What is answered like a batch of one write: LocalContext::AnswerLater.
   void Ask(const std::function<void(replica::Replica&, replica::Lane, uint64_t ticket)>& ask,
            Target&& target);
@@ -85,6 +98,8 @@ class Batches {
   Batch& Find(uint64_t ticket);
   // Null: no such command is under way on this loop.
   Target* Find(const engine::Origin& origin);
+  // Comes first when a batch is answered. True: it was a report, and is done with.
+  bool Settle(Batch* batch, replica::BatchOutcome outcome);
   // The command is not under way any more: for each one of a batch, and then for that.
   void Answered(const Target& target);
   void Answered(Batch* batch);
@@ -95,12 +110,18 @@ class Batches {
   void Added(uint64_t bytes, Target&& target);
   void Count(uint64_t bytes, Target&& target, Batch* batch);
   void Close();
+  // Submits the newest batch, with the node's cancellations as its first item.
+  void Submit(replica::BatchBuilder* items, bool vouches);
 
   replica::Replica* const replica_;
   const replica::Lane lane_;
   const TurnClock* const turn_;
   GroupCommit* const group_commit_;
   LoopStats* const stats_;
+  QueuedWaitIds* const wait_ids_;
+  // Vouching batches of unknown outcome. They are settled when a later one is applied.
+  size_t doubtful_ = 0;
+  uint64_t last_doubtful_ticket_ = 0;
 
   replica::BatchBuilder builder_;
   Batch open_;  // what is in builder_

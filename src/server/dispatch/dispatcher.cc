@@ -14,6 +14,7 @@
 #include "resp/writer.h"
 #include "server/dispatch/guards.h"
 #include "server/dispatch/sync_arguments.h"
+#include "server/dispatch/write_pause.h"
 #include "server/node/declared_settings.h"
 
 namespace metastore::server {
@@ -79,7 +80,8 @@ Dispatcher::Dispatcher(Server* server, replica::Lane lane, LoopStats* stats)
       lane_(lane),
       stats_(stats),
       turn_(&server->clock()),
-      batches_(&server->replica(), lane, &turn_, &group_commit_, stats),
+      batches_(&server->replica(), lane, &turn_, &group_commit_, stats, &server->queued_wait_ids),
+      presence_(server, lane, &turn_, &sessions_, &batches_),
       pushes_(server, &batches_, &sessions_),
       pubsub_(
           &server->subscriptions(), &server->replica().interest(), &limits_,
@@ -92,13 +94,16 @@ Dispatcher::Dispatcher(Server* server, replica::Lane lane, LoopStats* stats)
       permissions_(server, lane, &sessions_, &batches_, &pubsub_),
       versions_(&server->replica(), lane, &server->clock()),
       admission_(server, &limits_, &permissions_, &versions_, stats),
-      executor_(server, &limits_, stats, &transactions_, &pubsub_, &tracking_),
-      waits_(server, &turn_, &sessions_, &executor_, &batches_),
+      executor_(server, &limits_, stats, &transactions_, &pubsub_, &tracking_, &pushes_),
+      waits_(server, &turn_, &sessions_, &executor_, &batches_, &presence_),
       reads_(server, lane, &turn_, &group_commit_, &sessions_, &waits_, &executor_, stats) {
   AddListener(&permissions_);
   AddListener(&pubsub_);
   AddListener(&tracking_);
   AddListener(waits_.listener());
+  AddListener(waits_.queue_listener());
+  AddListener(&pushes_);
+  pubsub_.set_on_change([this](Session* session) { presence_.OnSubscriptionsChanged(session); });
   BeginTurn();
   turn_.End();
 }
@@ -128,10 +133,12 @@ void Dispatcher::EndOfTurn() {
   BeginTurn();
   waits_.EndOfTurn();
   for (const Waiter* waiter : waits_.TakeReady()) Try(*waiter);
+  presence_.ReportSubscribers();
   batches_.EndOfTurn();
   TakeLimits();  // a CONFIG SET of this turn is in front of its reads
   reads_.EndOfTurn();
   tracking_.EndOfTurn();
+  presence_.EndOfTurn();
   permissions_.KnowsUsers();  // it asks in time
   stats_->blocking_keys = waits_.keys();
   stats_->timed_waits = waits_.timed();
@@ -155,6 +162,7 @@ bool Dispatcher::MayServe(Session* session) {
   if (session->close_after_reply || overloaded() || !session->HasRoomForReplies()) return false;
   if (session->slot_count() >= kMaxSlots || session->reads_parked) return false;
   if (session->stream() != nullptr || session->waiter != nullptr) return false;
+  if (session->hold == Session::Hold::kAll) return false;
   switch (session->waits_for) {
     case WaitsFor::kNothing:
       return true;
@@ -223,8 +231,9 @@ bool Dispatcher::Dispatch(Session* session, Args args) {
   }
   const bool write = handler.write != nullptr;
   if (const PauseMode pause = server_->pause_mode(); pause != PauseMode::kNone) {
-    const bool changes = write || (flags & commands::kMayReplicate) != 0;
-    if (pause == PauseMode::kAll || changes) return HoldBack(session);
+    if (pause == PauseMode::kAll || IsPausedAsWrite(server_->replica(), *command, args)) {
+      return HoldBack(session);
+    }
   }
   if (handler.local != nullptr && (handler.is_read == nullptr || !handler.is_read(args))) {
     return TakeLocal(session, command, args);
@@ -281,6 +290,9 @@ bool Dispatcher::TakeLocal(Session* session, const Command* command, Args args) 
       return Postpone(session, WaitsFor::kUsers);
     }
   }
+  const bool counts_subscribers =
+      command->parent != nullptr && (command->spec->flags & commands::kPubsub) != 0;
+  if (counts_subscribers && !limits_.cluster_enabled && !presence_.CatchUp(session)) return false;
   Taken(session, command, args);
   RunLocal(session, command, args);
   // Behind its own reply, and MONITOR is shown too.
@@ -385,8 +397,8 @@ void Dispatcher::AddToBatch(Session* session, const Command* command, Args args,
                             bool track) {
   Batches::Target target = {session, session->AddSlot(), command,
                             static_cast<uint32_t>(args.size()), read};
-  if (track) target.tracked = tracking_.RememberEarly(session, *command->spec, args);
   Profile(server_, *command, args, &target);
+  target.track = track;
   batches_.Add(args, std::move(target));
 }
 
@@ -406,6 +418,9 @@ void Dispatcher::Try(const Waiter& waiter) {
   if (waiter.command->spec->handler.write == nullptr) {
     reads_.Add({session, waiter.slot, waiter.command, waiter.db, waiter.protocol, waiter.track},
                args);
+  } else if (const uint64_t wait_id = waits_.BeginTry(session); wait_id != 0) {
+    batches_.AddWait(wait_id, args,
+                     {session, waiter.slot, waiter.command, static_cast<uint32_t>(args.size())});
   } else {
     batches_.Add(args, {session, waiter.slot, waiter.command, static_cast<uint32_t>(args.size())});
   }
@@ -533,7 +548,8 @@ bool Dispatcher::TakeExec(Session* session, const Command* command, Args args) {
   }
   const bool writes = transaction.writes() > 0;
   const PauseMode pause = server_->pause_mode();
-  if (pause == PauseMode::kAll || (pause == PauseMode::kWrites && writes)) {
+  if (pause == PauseMode::kAll ||
+      (pause == PauseMode::kWrites && IsPausedAsWrite(server_->replica(), transaction))) {
     return HoldBack(session);
   }
   if (session->has_reads()) return Postpone(session, WaitsFor::kReads);
@@ -569,14 +585,8 @@ void Dispatcher::AddToBatch(Session* session, const Command* exec, Transaction* 
     if (!queued.in_log()) continue;
     Profile(server_, *queued.command, queued.args, &target);
     target.queued.push_back({queued.command, static_cast<uint32_t>(queued.args.size())});
-    const commands::CommandSpec& spec = *queued.command->spec;
-    const bool reads =
-        queued.kind == Transaction::Kind::kRead || (spec.flags & commands::kRunsScript) != 0;
-    if (!reads || !track) continue;
-    for (std::string& key : tracking_.RememberEarly(session, spec, queued.args)) {
-      target.tracked.push_back(std::move(key));
-    }
   }
+  target.track = track;
   batches_.Add(*transaction, std::move(target));
 }
 
@@ -585,6 +595,8 @@ void Dispatcher::AddToBatch(Session* session, const Command* exec, Transaction* 
 void Dispatcher::Handle(replica::BatchReply reply) {
   BeginTurn();
   Batches::Batch& batch = batches_.Find(reply.ticket);
+  if (batches_.Settle(&batch, reply.outcome)) return;
+  executor_.CountCalls(reply.script_calls);
   const size_t count = batch.targets.size();
   const bool applied = reply.outcome == BatchOutcome::kApplied;
   if (applied) {
@@ -633,9 +645,7 @@ void Dispatcher::Handle(replica::BatchReply reply) {
     }
     if (!target.queued.empty()) CountQueued(target, bytes);
     batches_.Answered(target);
-    if (!session->closed()) {
-      tracking_.Confirm(session, target.tracked, {lane_, i, batch.ticket});
-    }
+    if (applied && reply.ends[i].wakes && !bytes.empty()) presence_.AwaitRounds(session);
     Answer(target, reply.outcome, bytes, count == 1 ? &reply.bytes : nullptr);
     sessions_.Release(session);
   }
@@ -706,6 +716,7 @@ void Dispatcher::Close(std::unique_ptr<Session> session) {
   if (closed->waits_for == WaitsFor::kPause) server_->blocked_clients.fetch_sub(1);
   reads_.streams().Close(closed);
   pubsub_.Forget(closed);
+  presence_.Close(closed);
   tracking_.Close(closed);
   transactions_.End(closed);
   waits_.Close(closed);

@@ -27,6 +27,7 @@
 #include "server/dispatch/eviction_gate.h"
 #include "server/dispatch/executor.h"
 #include "server/dispatch/permissions.h"
+#include "server/dispatch/presence_reporter.h"
 #include "server/dispatch/pushes.h"
 #include "server/dispatch/reads.h"
 #include "server/dispatch/waits.h"
@@ -188,6 +189,7 @@ class Dispatcher {
   EvictionGate eviction_{server_->replica().eviction()};
   LoopSessions sessions_;
   Batches batches_;
+  PresenceReporter presence_;
   Pushes pushes_;
   PubSub pubsub_;
   Tracking tracking_;

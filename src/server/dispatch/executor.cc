@@ -10,6 +10,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/notify.h"
 #include "evict/node_state.h"
+#include "replica/presence/status.h"
 #include "resp/value.h"
 #include "resp/writer.h"
 #include "server/dispatch/permissions.h"
@@ -30,14 +31,19 @@ bool CountsAsUse(const Session& session, const commands::CommandSpec& spec) {
 
 }  // namespace
 
+// Marks the events of read-only scripts as this node's own.
+constexpr engine::Origin kThisLoop = {.lane = 0};
+
 Executor::Executor(Server* server, const Limits* limits, LoopStats* stats,
-                   OpenTransactions* transactions, PubSub* pubsub, Tracking* tracking)
+                   OpenTransactions* transactions, PubSub* pubsub, Tracking* tracking,
+                   Pushes* pushes)
     : server_(server),
       limits_(limits),
       stats_(stats),
       transactions_(transactions),
       pubsub_(pubsub),
       tracking_(tracking),
+      pushes_(pushes),
       scripting_([server](std::string_view name) {
         const Command* command = server->commands().Find(name);
         return command == nullptr ? nullptr : command->spec;
@@ -45,6 +51,12 @@ Executor::Executor(Server* server, const Limits* limits, LoopStats* stats,
   misses_.set_interest(&server->replica().interest());
   evict::NodeState* eviction = server->replica().eviction();
   if (eviction != nullptr) uses_ = evict::TableRecorder(&eviction->usage);
+  script_events_.set_interest(&server->replica().interest());
+  script_events_.set_origin(kThisLoop);
+  scripting_.trace().Attach(&script_events_, &server->clock());
+  if (const replica::PresenceStatus* presence = server->replica().presence()) {
+    scripting_.set_subscribers(&presence->subscribers());
+  }
 }
 
 void Executor::Run(LocalContext* context, const Command& command, Args args, std::string* out) {
@@ -112,7 +124,9 @@ Executor::Outcome Executor::Run(const engine::View& view, const QueuedRead& read
       for (std::string_view key : args.subspan(1)) types::Exists(view, read.db, key);
     }
   }
-  if (view.TakeMetOverdue() && !time_is_logged) {
+  const bool runs_again = view.TakeMetOverdue() && !time_is_logged;
+  EndTrace(read, runs_again);
+  if (runs_again) {
     out->resize(start);
     return Outcome::kMetOverdue;
   }
@@ -165,7 +179,9 @@ bool Executor::RunTransaction(const engine::View& view, const QueuedRead& exec, 
                        commands::RoomBehind(replies.size()), &replies);
     ends.push_back({replies.size(), server_->clock().BootNs() - start_ns});
   }
-  if (view.TakeMetOverdue() && !time_is_logged) return false;
+  const bool runs_again = view.TakeMetOverdue() && !time_is_logged;
+  EndTrace(exec, runs_again);
+  if (runs_again) return false;
 
   const std::unique_ptr<Transaction> transaction = transactions_->Take(exec.session);
   resp::Writer writer(out, exec.protocol);
@@ -221,6 +237,34 @@ std::string Executor::FinishTransaction(Session* session, std::string_view repli
     }
   }
   return joined;
+}
+
+void Executor::EndTrace(const QueuedRead& read, bool runs_again) {
+  if (!scripting_.trace().has_stats() && script_events_.size() == 0) return;
+  const std::vector<commands::CallStats> calls = scripting_.trace().TakeStats();
+  const std::shared_ptr<const engine::CommitEvents> events = script_events_.Take(0);
+  script_events_.set_origin(kThisLoop);
+  if (runs_again) return;
+  CountCalls(calls);
+  for (size_t i = 0; events != nullptr && i < events->size(); ++i) {
+    const engine::Event event = (*events)[i];
+    if (event.kind == engine::EventKind::kCall) pushes_->ShowCall(event);
+    if (read.track) tracking_->Remember(read.session, event);
+  }
+}
+
+void Executor::CountCalls(const std::vector<commands::CallStats>& calls) {
+  for (const commands::CallStats& called : calls) {
+    const Command* command = server_->commands().Find(
+        (called.container != nullptr ? called.container : called.spec)->name);
+    if (called.container != nullptr) command = command->FindSubcommand(called.spec->name);
+    LoopStats::PerCommand& counters = stats_->command(command->index);
+    counters.calls.Add(called.calls);
+    counters.failed.Add(called.failed);
+    counters.rejected.Add(called.rejected);
+    for (uint64_t i = 0; i < called.calls; ++i) counters.Took(called.ns / called.calls);
+    stats_->commands_processed.Add(called.calls);
+  }
 }
 
 void Executor::AddMisses(const engine::View& view, int db, const Command& command, Args args) {

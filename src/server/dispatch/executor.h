@@ -13,6 +13,7 @@
 #include "engine/core/view.h"
 #include "evict/usage_table.h"
 #include "server/dispatch/local_context.h"
+#include "server/dispatch/pushes.h"
 #include "server/node/server.h"
 #include "server/pubsub/pubsub.h"
 #include "server/pubsub/tracking.h"
@@ -25,7 +26,7 @@ class Executor {
  public:
   // The pointers outlive the object.
   Executor(Server* server, const Limits* limits, LoopStats* stats, OpenTransactions* transactions,
-           PubSub* pubsub, Tracking* tracking);
+           PubSub* pubsub, Tracking* tracking, Pushes* pushes);
 
   // The limits have changed.
   void TakeLimits() { scripting_.set_limits(limits_->script); }
@@ -63,6 +64,8 @@ class Executor {
     if ((limits_->notify_classes & engine::kNotifyKeyMiss) != 0) AddMisses(view, db, command, args);
   }
   void TellMisses();
+  // Adds what scripts have called to the statistics.
+  void CountCalls(const std::vector<commands::CallStats>& calls);
 
   // The reply of a transaction that ran in the log. `replies` are those of the commands that did,
   // as an array; the local ones run now, and theirs take their places among the others.
@@ -76,6 +79,8 @@ class Executor {
   // False: kMetOverdue, and the transaction is still open.
   bool RunTransaction(const engine::View& view, const QueuedRead& exec, bool time_is_logged,
                       std::string* out);
+  // Passes on what the scripts of the read have called, unless the read has to run again.
+  void EndTrace(const QueuedRead& read, bool runs_again);
   void AddMisses(const engine::View& view, int db, const Command& command, commands::Args args);
 
   Server* const server_;
@@ -84,9 +89,11 @@ class Executor {
   OpenTransactions* const transactions_;
   PubSub* const pubsub_;
   Tracking* const tracking_;
+  Pushes* const pushes_;
   commands::Scripting scripting_;
   engine::Events misses_;
   evict::TableRecorder uses_;
+  engine::Events script_events_;
 };
 
 }  // namespace metastore::server

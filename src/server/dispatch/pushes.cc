@@ -1,5 +1,7 @@
 #include "server/dispatch/pushes.h"
 
+#include "base/coding.h"
+
 namespace metastore::server {
 
 void Pushes::Deliver(Session* session, const Push& push) {
@@ -26,7 +28,25 @@ void Pushes::Show(const Session& session, int db, const Command& command, comman
                   int64_t now_ms) {
   std::string client = session.peer_address;
   if (session.by_unix_socket) client = "unix:" + client.substr(0, client.rfind(':'));
-  const std::string line = MonitorLine(now_ms, db, client, command, args);
+  ShowLine(MonitorLine(now_ms, db, client, command, args));
+}
+
+void Pushes::ShowCall(const engine::Event& call) {
+  std::vector<std::string_view> args;
+  for (std::string_view rest = call.message; !rest.empty();) {
+    CHECK(TakeBytes(&rest, &args.emplace_back()));
+  }
+  const Command& command = *server_->commands().Find(args[0]);
+  ShowLine(MonitorLine(server_->clock().WallMs(), call.db, "lua", command, args));
+}
+
+size_t Pushes::Handle(const engine::Event& event) {
+  if (event.kind != engine::EventKind::kCall || batches_->Find(event.origin) == nullptr) return 0;
+  ShowCall(event);
+  return event.message.size();
+}
+
+void Pushes::ShowLine(const std::string& line) {
   if (line.empty()) return;
   const auto bytes = std::make_shared<const std::string>(line);
   for (uint64_t id : server_->monitors().Sessions()) SendTo(id, {bytes, bytes});
@@ -37,9 +57,9 @@ Session* Pushes::OriginOf(const engine::Origin& origin) {
   return target == nullptr ? nullptr : target->session;
 }
 
-std::vector<std::string>* Pushes::TrackedBy(const engine::Origin& origin) {
+bool Pushes::IsTracked(const engine::Origin& origin) {
   Batches::Target* target = batches_->Find(origin);
-  return target == nullptr ? nullptr : &target->tracked;
+  return target != nullptr && target->track;
 }
 
 void Pushes::PushAfterReply(const engine::Origin& origin,

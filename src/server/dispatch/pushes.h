@@ -16,7 +16,7 @@
 
 namespace metastore::server {
 
-class Pushes : public Tracking::Loop {
+class Pushes : public Tracking::Loop, public EventListener {
  public:
   // The pointers outlive the object.
   Pushes(Server* server, Batches* batches, LoopSessions* sessions)
@@ -32,14 +32,21 @@ class Pushes : public Tracking::Loop {
   void Show(const Session& session, int db, const Command& command, commands::Args args,
             int64_t now_ms);
 
+  // The same for an event of kCall.
+  void ShowCall(const engine::Event& call);
+  // Shows the calls of the scripts that this loop has submitted.
+  size_t Handle(const engine::Event& event) override;
+
   Session* OriginOf(const engine::Origin& origin) override;
-  std::vector<std::string>* TrackedBy(const engine::Origin& origin) override;
+  bool IsTracked(const engine::Origin& origin) override;
   void PushAfterReply(const engine::Origin& origin,
                       const std::shared_ptr<const std::string>& bytes) override;
   void PushTo(Session* session, const std::shared_ptr<const std::string>& bytes) override;
   bool SendTo(uint64_t session_id, const Push& push) override;
 
  private:
+  void ShowLine(const std::string& line);
+
   Server* const server_;
   Batches* const batches_;
   LoopSessions* const sessions_;

@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "commands/core/errors.h"
+#include "commands/stream_arguments.h"
+#include "commands/stream_handlers.h"
 #include "resp/writer.h"
 #include "server/dispatch/batches.h"
 #include "server/dispatch/executor.h"
@@ -14,13 +16,15 @@ using commands::Args;
 using replica::BatchOutcome;
 
 Waits::Waits(Server* server, const TurnClock* turn, LoopSessions* sessions, Executor* executor,
-             Batches* batches)
+             Batches* batches, PresenceReporter* reporter)
     : server_(server),
       turn_(turn),
       sessions_(sessions),
       executor_(executor),
       batches_(batches),
-      blocked_(&server->replica().interest()) {}
+      blocked_(&server->replica().interest()),
+      queued_(&server->queued_wait_ids, turn, batches, reporter,
+              [this](Waiter* waiter, std::string_view reply) { OnLeftQueue(waiter, reply); }) {}
 
 const Waiter& Waits::Begin(Session* session, const Command* command,
                            const commands::Blocking& blocking, int64_t timeout_ms, Args args,
@@ -33,6 +37,7 @@ const Waiter& Waits::Begin(Session* session, const Command* command,
   waiter->protocol = session->protocol;
   waiter->slot = session->AddSlot();
   waiter->track = track;
+  waiter->replicated = queued_.Accepts(*command->spec, args);
   waiter->args.assign(args.begin(), args.end());
   if (blocking.lock) waiter->args.emplace_back("QUEUE");
   waiter->keys = commands::KeysWaitedFor(blocking, *command->spec, args);
@@ -43,6 +48,9 @@ const Waiter& Waits::Begin(Session* session, const Command* command,
   for (const std::string& key : waiter->keys) waiter->bytes += 2 * key.size() + kQueueBytes;
   waiter->deadline_ns = DeadlineOf(timeout_ms);
   Enter(std::move(waiter));
+  if (blocking.needs_key && commands::FindReadOption(args, "CLAIM")) {
+    claiming_.emplace(session->waiter->number, session->waiter.get());
+  }
   return *session->waiter;
 }
 
@@ -81,14 +89,28 @@ void Waits::CountAsBlocked(Session* session) {
   server_->blocked_clients.fetch_add(1);
 }
 
+uint64_t Waits::BeginTry(Session* session) {
+  Waiter* waiter = session->waiter.get();
+  if (waiter->replicated && !queued_.Open(waiter)) blocked_.MakeLocal(waiter);
+  return waiter->wait_id;
+}
+
 bool Waits::TryEnded(Session* session, BatchOutcome outcome, std::string_view reply) {
   Waiter& waiter = *session->waiter;
-  const bool nothing = reply == "*-1\r\n" || reply == "_\r\n" || reply == "$-1\r\n";
+  const bool queued = waiter.wait_id != 0 && reply.empty();
+  const bool nothing = queued || commands::FoundNothing(reply);
   const bool applied = outcome == BatchOutcome::kApplied;
   waiter.under_way = false;
   if (session->closed()) {
     session->waiter.reset();
     return true;
+  }
+  if (waiter.wait_id != 0 && !queued) {
+    outcome == BatchOutcome::kUnknown ? queued_.Abandon(&waiter) : queued_.OnNotQueued(&waiter);
+  }
+  if (waiter.replicated && nothing && !queued) {
+    blocked_.MakeLocal(&waiter);
+    waiter.again = true;
   }
   const bool first = std::exchange(waiter.first_try, false);
   if (applied && nothing) {
@@ -105,10 +127,12 @@ bool Waits::TryEnded(Session* session, BatchOutcome outcome, std::string_view re
     End(session, reply);
     return false;
   }
-  if (waiter.end == Waiter::End::kTimeout) {
-    Answer(session, waiter.nothing);
-  } else if (waiter.end == Waiter::End::kError) {
-    Answer(session, kUnblockedError);
+  if (queued) {
+    queued_.OnQueued(&waiter);
+  } else if (waiter.end != Waiter::End::kNone) {
+    Stop(&waiter, waiter.end);
+  } else if (waiter.replicated) {
+    to_requeue_.emplace(waiter.number, &waiter);
   } else if (std::exchange(waiter.again, false)) {
     blocked_.TouchKeysOf(waiter);
   }
@@ -141,6 +165,20 @@ void Waits::LeaveLockQueue(const Waiter& waiter) {
                        waiter.command->parent->FindSubcommand(args[1]), std::size(args)});
 }
 
+void Waits::Stop(Waiter* waiter, Waiter::End end) {
+  waiter->end = end;
+  if (waiter->under_way) return;
+  if (waiter->wait_id != 0) return queued_.Leave(waiter);
+  Answer(waiter->session,
+         end == Waiter::End::kError ? kUnblockedError : std::string_view(waiter->nothing));
+}
+
+void Waits::OnLeftQueue(Waiter* waiter, std::string_view reply) {
+  if (!reply.empty()) return Answer(waiter->session, reply);
+  if (waiter->end != Waiter::End::kNone) return Stop(waiter, waiter->end);
+  to_requeue_.emplace(waiter->number, waiter);
+}
+
 void Waits::Refuse(Session* session, const Status& why) {
   std::string line;
   resp::Writer writer(&line, session->waiter->protocol);
@@ -156,6 +194,9 @@ void Waits::End(Session* session, std::string_view reply) {
   const Waiter& waiter = *session->waiter;
   const std::vector<std::string_view> args(waiter.args.begin(), waiter.args.end());
   executor_->Count(*session, *waiter.command, args, reply, waiter.ran_ns);
+  CHECK_EQ(waiter.wait_id, 0u);
+  to_requeue_.erase(waiter.number);
+  claiming_.erase(waiter.number);
   blocked_.Remove(session->waiter.get());
   if (session->blocked) server_->blocked_clients.fetch_sub(1);
   session->blocked = false;
@@ -175,39 +216,50 @@ void Waits::EndOfTurn() {
       if (waiter->copies->Reached(info)) Answer(waiter->session, waiter->nothing);
     }
   }
-  for (Waiter* waiter : blocked_.TakeExpired(now_ns)) {
-    if (waiter->under_way) {
-      waiter->end = Waiter::End::kTimeout;
-    } else {
-      Answer(waiter->session, waiter->nothing);
-    }
+  for (Waiter* waiter : blocked_.TakeExpired(now_ns)) Stop(waiter, Waiter::End::kTimeout);
+  if (!claiming_.empty() && now_ns >= poll_claims_at_ns_) PollClaims();
+  queued_.EndOfTurn();
+}
+
+void Waits::PollClaims() {
+  const std::unique_ptr<engine::View> view = server_->replica().NewView();
+  for (const auto& [number, waiter] : claiming_) {
+    if (waiter->under_way || waiter->end != Waiter::End::kNone) continue;
+    const std::vector<std::string_view> args(waiter->args.begin(), waiter->args.end());
+    if (!commands::MayClaim(*view, waiter->db, args)) continue;
+    // Leaving the queue is followed by another try.
+    waiter->wait_id != 0 ? queued_.Leave(waiter) : blocked_.TouchKeysOf(*waiter);
   }
+  poll_claims_at_ns_ = server_->clock().BootNs() + kClaimPollNs;
 }
 
 std::vector<Waiter*> Waits::TakeReady() {
-  if (!blocked_.any_touched() || server_->pause_mode() != PauseMode::kNone) return {};
+  if (!blocked_.any_touched() && to_requeue_.empty()) return {};
+  if (server_->pause_mode() != PauseMode::kNone) return {};
   std::unique_ptr<engine::View> view;
-  return blocked_.TakeReady([this, &view]() -> const engine::View& {
+  std::vector<Waiter*> ready = blocked_.TakeReady([this, &view]() -> const engine::View& {
     view = server_->replica().NewView();
     return *view;
   });
+  for (const auto& [number, waiter] : std::exchange(to_requeue_, {})) {
+    waiter->under_way = true;
+    ready.push_back(waiter);
+  }
+  return ready;
 }
 
 void Waits::Unblock(Session* session) {
   const auto end = static_cast<Waiter::End>(session->unblock_requested.exchange(0));
   if (session->waiter == nullptr || end == Waiter::End::kNone) return;
-  if (session->waiter->under_way) {
-    session->waiter->end = end;
-  } else if (end == Waiter::End::kError) {
-    Answer(session, kUnblockedError);
-  } else {
-    Answer(session, session->waiter->nothing);
-  }
+  Stop(session->waiter.get(), end);
 }
 
 void Waits::Close(Session* session) {
   if (session->waiter == nullptr) return;
   if (session->waiter->for_lock()) LeaveLockQueue(*session->waiter);
+  if (session->waiter->wait_id != 0) queued_.Abandon(session->waiter.get());
+  to_requeue_.erase(session->waiter->number);
+  claiming_.erase(session->waiter->number);
   blocked_.Remove(session->waiter.get());
   if (session->blocked) server_->blocked_clients.fetch_sub(1);
   // A try that is in flight stands, like a reply that Redis has sent to a client that is gone.

@@ -3,11 +3,14 @@
 //
 // One that waits for keys has tries: its command runs like any other, in the log or on a View, and
 // the wait goes on while it gets nothing. Which of the clients is to be tried, and when, is told by
-// BlockedClients. For the statistics and SLOWLOG all tries are one command, which ends with the
-// wait. Owning loop only.
+// BlockedClients. A write normally needs only its first try, which leaves it in the replicated
+// queues (QueuedWaits). For the statistics and SLOWLOG all tries are one command, which ends with
+// the wait. Owning loop only.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -15,6 +18,7 @@
 #include "commands/blocking.h"
 #include "engine/core/view.h"
 #include "replica/state/replica.h"
+#include "server/dispatch/queued_waits.h"
 #include "server/node/server.h"
 #include "server/session/blocked.h"
 #include "server/session/copies.h"
@@ -29,14 +33,17 @@ class Executor;
 inline constexpr std::string_view kUnblockedError =
     "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n";
 
+inline constexpr int64_t kClaimPollNs = 20'000'000;
+
 class Waits {
  public:
   // The pointers outlive the object.
   Waits(Server* server, const TurnClock* turn, LoopSessions* sessions, Executor* executor,
-        Batches* batches);
+        Batches* batches, PresenceReporter* reporter);
 
   // What is told of the keys that are written.
   EventListener* listener() { return &blocked_; }
+  EventListener* queue_listener() { return &queued_; }
 
   // The command is to have its first try at once.
   const Waiter& Begin(Session* session, const Command* command, const commands::Blocking& blocking,
@@ -45,6 +52,9 @@ class Waits {
   void Begin(Session* session, const Command* command, commands::Args args, const CopiesWait& wait,
              std::string reply);
 
+  // Comes before each try of a write. Returns the ID under which it may join the replicated
+  // queues, or 0.
+  uint64_t BeginTry(Session* session);
   // To be said before what it has come to.
   static void TryTook(Session* session, int64_t ns);
   // What a try has come to. True: the client goes on waiting, or has been answered, or is gone;
@@ -60,7 +70,10 @@ class Waits {
   void EndOfTurn();
   // Those that are to be tried now, in their order.
   std::vector<Waiter*> TakeReady();
-  int64_t next_deadline_ns() const { return blocked_.next_deadline_ns(); }
+  int64_t next_deadline_ns() const {
+    return std::min({blocked_.next_deadline_ns(), queued_.next_deadline_ns(),
+                     claiming_.empty() ? INT64_MAX : poll_claims_at_ns_});
+  }
   // That clients wait for.
   size_t keys() const { return blocked_.keys(); }
   size_t timed() const { return blocked_.timed(); }
@@ -80,6 +93,11 @@ class Waits {
   void Answer(Session* session, std::string_view reply);
   // Gives up the waiter's place, ahead of its client's next command.
   void LeaveLockQueue(const Waiter& waiter);
+  // Ends the wait as soon as it is certain that the command has no effect.
+  void Stop(Waiter* waiter, Waiter::End end);
+  // Pending entries become claimable as time passes, which no event announces.
+  void PollClaims();
+  void OnLeftQueue(Waiter* waiter, std::string_view reply);
 
   Server* const server_;
   const TurnClock* const turn_;
@@ -87,6 +105,10 @@ class Waits {
   Executor* const executor_;
   Batches* const batches_;
   BlockedClients blocked_;
+  QueuedWaits queued_;
+  std::map<uint64_t, Waiter*> to_requeue_;  // by Waiter::number
+  std::map<uint64_t, Waiter*> claiming_;    // the same; they run XREADGROUP with CLAIM
+  int64_t poll_claims_at_ns_ = 0;
 };
 
 }  // namespace metastore::server

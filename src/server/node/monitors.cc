@@ -35,8 +35,15 @@ bool IsSecret(const Command& command, commands::Args args, size_t i) {
   if (command.full_name == "config|set") {
     return i > 2 && (EqualsIgnoreCase(args[i - 1], "requirepass") ||
                      EqualsIgnoreCase(args[i - 1], "cluster-secret") ||
+                     EqualsIgnoreCase(args[i - 1], "masterauth") ||
                      EqualsIgnoreCase(args[i - 1], "join-password") ||
                      EqualsIgnoreCase(args[i - 1], "tls-key-file-pass"));
+  }
+  if (command.full_name == "migrate" || command.full_name == "replicaof" ||
+      command.full_name == "slaveof") {
+    return i > 3 &&
+           (EqualsIgnoreCase(args[i - 1], "AUTH") || EqualsIgnoreCase(args[i - 1], "AUTH2") ||
+            EqualsIgnoreCase(args[i - 2], "AUTH2"));
   }
   if (command.full_name != "hello") return false;
   for (size_t word = 2; word < i; ++word) {
@@ -48,12 +55,14 @@ bool IsSecret(const Command& command, commands::Args args, size_t i) {
 void Monitors::Add(uint64_t session_id) {
   MutexLock lock(mutex_);
   sessions_.push_back(session_id);
+  if (interest_ != nullptr) interest_->AddMonitors(1);
   any_.store(true, std::memory_order_relaxed);
 }
 
 void Monitors::Remove(uint64_t session_id) {
   MutexLock lock(mutex_);
-  std::erase(sessions_, session_id);
+  const size_t removed = std::erase(sessions_, session_id);
+  if (interest_ != nullptr) interest_->AddMonitors(-static_cast<int>(removed));
   any_.store(!sessions_.empty(), std::memory_order_relaxed);
 }
 

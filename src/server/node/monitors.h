@@ -17,12 +17,15 @@ struct Command;
 
 class Monitors {
  public:
+  // Apply reports the calls of scripts while `interest` counts a monitor.
+  void set_interest(engine::Interest* interest) { interest_ = interest; }
   bool any() const { return any_.load(std::memory_order_relaxed); }
   void Add(uint64_t session_id);
   void Remove(uint64_t session_id);
   std::vector<uint64_t> Sessions() const;
 
  private:
+  engine::Interest* interest_ = nullptr;
   std::atomic<bool> any_{false};
   mutable Mutex mutex_;
   std::vector<uint64_t> sessions_ GUARDED_BY(mutex_);

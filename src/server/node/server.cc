@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "evict/node_state.h"
+#include "replica/presence/status.h"
 #include "server/node/declared_users.h"
 #include "server/node/key_profile.h"
 
@@ -53,8 +54,13 @@ Server::Server(replica::Replica* replica, Config* config, const Clock* clock,
   replica->latency_events().SetThreshold(limits.latency_threshold_ms);
   engine::Interest& interest = replica->interest();
   interest.SetNotifyClasses(limits.notify_classes);
-  interest.SetReceiverCount([this](bool shard, std::string_view channel) {
-    return subscriptions_.Receivers(shard, channel);
+  monitors_.set_interest(&interest);
+  // Cluster clients add up the counts of the nodes themselves.
+  const replica::PresenceStatus* others = limits.cluster_enabled ? nullptr : replica->presence();
+  interest.SetReceiverCount([this, others](bool shard, std::string_view channel) {
+    return subscriptions_.Receivers(shard, channel) +
+           (others != nullptr ? others->subscribers().Receivers(shard, channel, others->node())
+                              : 0);
   });
 }
 
@@ -163,11 +169,13 @@ void Server::Pause(PauseMode mode, int64_t until_wall_ms) {
   if (old != PauseMode::kNone) until_wall_ms = std::max(until_wall_ms, pause_until_ms_.load());
   pause_until_ms_.store(until_wall_ms);
   pause_mode_.store(mode);
+  replica_->interest().PauseExpiry(until_wall_ms);
 }
 
 void Server::Unpause() {
   MutexLock lock(mutex_);
   pause_mode_.store(PauseMode::kNone);
+  replica_->interest().PauseExpiry(0);
 }
 
 PauseMode Server::pause_mode() const {

@@ -54,6 +54,7 @@ void PubSub::Publish(Session* session, const Client& client) {
   session->channels = static_cast<uint32_t>(client[IndexOf(ChannelKind::kPlain)].size());
   session->patterns = static_cast<uint32_t>(client[IndexOf(ChannelKind::kPattern)].size());
   session->shard_channels = static_cast<uint32_t>(client[IndexOf(ChannelKind::kShard)].size());
+  if (on_change_) on_change_(session);
 }
 
 void PubSub::Subscribe(Session* session, ChannelKind kind, std::string_view name) {

@@ -34,6 +34,9 @@ class PubSub : public EventListener {
          MarkDirty mark_dirty, PushMessage push);
   ~PubSub() override;
 
+  // Called after each change of a session's subscriptions.
+  void set_on_change(std::function<void(Session*)> on_change) { on_change_ = std::move(on_change); }
+
   // Nothing when it is subscribed already, or is not.
   void Subscribe(Session* session, ChannelKind kind, std::string_view channel);
   void Unsubscribe(Session* session, ChannelKind kind, std::string_view channel);
@@ -75,7 +78,7 @@ class PubSub : public EventListener {
               const std::shared_ptr<const std::string>& resp2,
               const std::shared_ptr<const std::string>& resp3);
   void Remove(Channels* channels, ChannelKind kind, const Subscription& subscription);
-  static void Publish(Session* session, const Client& client);
+  void Publish(Session* session, const Client& client);
   void CloseAll();
 
   Subscriptions* const node_;
@@ -83,6 +86,7 @@ class PubSub : public EventListener {
   const Limits* const limits_;
   const MarkDirty mark_dirty_;
   const PushMessage push_;
+  std::function<void(Session*)> on_change_;
   std::array<Channels, kChannelKinds> channels_;
   std::unordered_map<const Session*, Client> clients_;
 };

@@ -84,6 +84,7 @@ Tracking::Tracking(Loop* loop, Server* server, engine::Interest* interest, const
 Tracking::~Tracking() {
   TrackingTotals& totals = server_->tracking_totals;
   interest_->AddKeys(-listening_);
+  interest_->AddTrackers(-static_cast<int>(clients_.size()));
   totals.clients -= static_cast<int64_t>(clients_.size());
   totals.keys -= static_cast<int64_t>(keys_.size());
   totals.items -= static_cast<int64_t>(items_);
@@ -136,6 +137,7 @@ Status Tracking::Enable(Session* session, TrackingOptions options) {
     old = &clients_.emplace(session->id(), Client{session, {}}).first->second;
     Listen();
     totals.clients += 1;
+    interest_->AddTrackers(1);
   }
   session->standing_bytes.Add(BytesOf(options.prefixes));
   for (const std::string& prefix : options.prefixes) {
@@ -191,6 +193,7 @@ void Tracking::Disable(Session* session) {
   clients_.erase(it);
   Listen();
   server_->tracking_totals.clients -= 1;
+  interest_->AddTrackers(-1);
   session->tracking = false;
   session->tracking_bcast = false;
   session->tracking_broken = false;
@@ -209,7 +212,7 @@ bool Tracking::Takes(Session* session, const commands::CommandSpec& spec) {
   if (client == nullptr) return false;
   const bool caching = std::exchange(client->caching, false);
   const TrackingOptions& options = client->options;
-  // EXEC stands for the reads of its transaction, and a script reads the keys that it is given.
+  // EXEC and scripts stand for the reads that they contain.
   constexpr uint32_t kReads = commands::kReadonly | commands::kExecutes | commands::kRunsScript;
   if ((spec.flags & kReads) == 0 || options.bcast) return false;
   return options.optin ? caching : options.optout ? !caching : true;
@@ -235,6 +238,11 @@ void Tracking::Remember(uint64_t id, std::string_view name) {
 }
 
 void Tracking::EndOfTurn() {
+  if (std::exchange(missed_reads_, false)) {
+    told_all_ = false;
+    InvalidateAll(Origin());
+    told_all_ = false;
+  }
   Listen();
   if (keys_.empty()) return;
   for (const uint64_t most = MaxKeys(); keys_.size() > most;) {
@@ -243,36 +251,25 @@ void Tracking::EndOfTurn() {
 }
 
 void Tracking::Remember(Session* session, const commands::CommandSpec& spec, commands::Args args) {
-  if (Find(session) == nullptr) return;
+  if (Find(session) == nullptr || (spec.categories & commands::kAclScripting) != 0) return;
   for (const commands::KeyUse& use : commands::FindKeys(spec, args)) {
     Remember(session->id(), args[static_cast<size_t>(use.position)]);
   }
 }
 
-std::vector<std::string> Tracking::RememberEarly(Session* session,
-                                                 const commands::CommandSpec& spec,
-                                                 commands::Args args) {
-  std::vector<std::string> keys;
-  for (const commands::KeyUse& use : commands::FindKeys(spec, args)) {
-    keys.emplace_back(args[static_cast<size_t>(use.position)]);
-    Remember(session->id(), keys.back());
-  }
-  return keys;
+void Tracking::Remember(Session* session, const Event& event) {
+  if (Find(session) == nullptr) return;
+  if (event.kind == EventKind::kRead) Remember(session->id(), event.key);
+  missed_reads_ |= event.kind == EventKind::kEverything;
 }
 
-bool Tracking::IsRemembered(uint64_t id, std::string_view key) const {
-  const auto it = by_name_.find(key);
-  return it != by_name_.end() &&
-         std::binary_search(it->second->clients.begin(), it->second->clients.end(), id);
-}
-
-void Tracking::Confirm(Session* session, const std::vector<std::string>& keys,
-                       const Origin& origin) {
-  for (const std::string& key : keys) {
-    Client* client = Find(session);
-    if (client == nullptr || IsRemembered(session->id(), key)) continue;
-    Send(*client, Encode({key}), origin);
-  }
+void Tracking::RememberLoggedRead(const Event& event) {
+  if (!loop_->IsTracked(event.origin)) return;
+  Client* client = Find(loop_->OriginOf(event.origin));
+  if (client == nullptr) return;
+  client->last_read = event.origin;
+  told_all_ = false;
+  Remember(client->session->id(), event.key);
 }
 
 void Tracking::Forget(Keys::iterator key) {
@@ -302,6 +299,8 @@ size_t Tracking::Send(Client& client, const Push& push, const Origin& origin) {
   if (session->protocol != 3) return 0;
   if (loop_->OriginOf(origin) == session) {
     loop_->PushAfterReply(origin, bytes);
+  } else if (loop_->OriginOf(client.last_read) == session) {
+    loop_->PushAfterReply(client.last_read, bytes);
   } else {
     loop_->PushTo(session, bytes);
   }
@@ -318,16 +317,8 @@ size_t Tracking::Invalidate(std::string_view key, const Origin& origin) {
   for (uint64_t id : ids) {
     const auto client = clients_.find(id);
     if (client == clients_.end() || client->second.options.bcast) continue;
-    if (loop_->OriginOf(origin) == client->second.session) {
-      // A script or a transaction may have read the key behind its own change of it. Who is told of
-      // the change now need not hear of it again; who is not must hear of the next one.
-      const bool noloop = client->second.options.noloop;
-      std::vector<std::string>* tracked = loop_->TrackedBy(origin);
-      const auto read = std::find(tracked->begin(), tracked->end(), key);
-      if (read != tracked->end() && noloop) Remember(id, key);
-      if (read != tracked->end() && !noloop) tracked->erase(read);
-      if (noloop) continue;
-    }
+    if (client->second.options.noloop && loop_->OriginOf(origin) == client->second.session)
+      continue;
     bytes += Send(client->second, invalidation, origin);
   }
   return bytes;
@@ -354,6 +345,9 @@ size_t Tracking::Handle(const Event& event) {
       }
       return Invalidate(event.key, event.origin);
     }
+    case EventKind::kRead:
+      RememberLoggedRead(event);
+      return 0;
     case EventKind::kDatabase:
     case EventKind::kEverything:
       return InvalidateAll(event.origin);

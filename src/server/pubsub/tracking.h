@@ -3,7 +3,8 @@
 // its prefixes.
 //
 // A key is remembered in the moment in which its value is read on the View, so a change that the
-// View does not show is told after the reply. io role.
+// View does not show is told after the reply. Reads in the log arrive as events, in order with the
+// changes. io role.
 #pragma once
 
 #include <cstddef>
@@ -46,9 +47,8 @@ class Tracking : public EventListener {
     virtual ~Loop() = default;
     // The session on this loop whose command caused the event; null if there is none.
     virtual Session* OriginOf(const engine::Origin& origin) = 0;
-    // The keys that this command reads in the log, which Confirm will be given; null if there is
-    // no such command on this loop.
-    virtual std::vector<std::string>* TrackedBy(const engine::Origin& origin) = 0;
+    // Whether that command is one of this loop's, and the keys that it reads are to be remembered.
+    virtual bool IsTracked(const engine::Origin& origin) = 0;
     // Sends it behind the reply to that command.
     virtual void PushAfterReply(const engine::Origin& origin,
                                 const std::shared_ptr<const std::string>& bytes) = 0;
@@ -76,13 +76,8 @@ class Tracking : public EventListener {
   bool Takes(Session* session, const commands::CommandSpec& spec);
   // Called with the View that the command is run on at hand, and before any further event.
   void Remember(Session* session, const commands::CommandSpec& spec, commands::Args args);
-  // The same for a command in the log: remembered when it is submitted, and confirmed when its
-  // reply is there. A change in between may stand behind the read, and is told again, behind the
-  // reply.
-  std::vector<std::string> RememberEarly(Session* session, const commands::CommandSpec& spec,
-                                         commands::Args args);
-  void Confirm(Session* session, const std::vector<std::string>& keys,
-               const engine::Origin& origin);
+  // The same for the events of a read-only script that has run on that View.
+  void Remember(Session* session, const engine::Event& event);
 
   // Brings the table back to its limit. Never before the replies to what was remembered are in the
   // outputs: a client must not be told of a key in front of the value that it then keeps.
@@ -97,6 +92,7 @@ class Tracking : public EventListener {
     Session* session;
     TrackingOptions options;
     bool caching = false;
+    engine::Origin last_read = {};  // in the log; invalidations must follow its reply
   };
   struct Key {
     std::string name;
@@ -112,7 +108,7 @@ class Tracking : public EventListener {
   Client* Find(const Session* session);
   const Client* Find(const Session* session) const;
   void Remember(uint64_t id, std::string_view key);
-  bool IsRemembered(uint64_t id, std::string_view key) const;
+  void RememberLoggedRead(const engine::Event& event);
   void Forget(Keys::iterator key);
   size_t Invalidate(std::string_view key, const engine::Origin& origin);
   size_t InvalidateAll(const engine::Origin& origin);
@@ -131,7 +127,8 @@ class Tracking : public EventListener {
   std::unordered_map<std::string_view, Keys::iterator> by_name_;  // the name within keys_
   uint64_t items_ = 0;                                            // clients of all keys_
   std::map<std::string, Prefix, std::less<>> prefixes_;
-  bool told_all_ = false;  // in this commit
+  bool told_all_ = false;      // in this commit, since the last read
+  bool missed_reads_ = false;  // a script has read more keys than its events could name
 };
 
 }  // namespace metastore::server

@@ -43,7 +43,7 @@ void BlockedClients::Add(Waiter* waiter) {
   if (waiter->for_lock()) for_locks_.insert(waiter);
   if (waiter->copies) {
     for_copies_.emplace(waiter->number, waiter);
-  } else {
+  } else if (!waiter->replicated) {
     interest_->AddKeys(1);
     ++count_;
   }
@@ -66,14 +66,21 @@ void BlockedClients::Remove(Waiter* waiter) {
     found->second.for_lock -= waiter->for_lock();
     if (found->second.waiters.empty()) {
       by_key_.erase(found);
-    } else {
+    } else if (count_ > 0) {
       Touch(*found);
     }
   }
   if (waiter->deadline_ns != 0) deadlines_.erase({waiter->deadline_ns, waiter});
-  if (for_copies_.erase(waiter->number) > 0) return;
+  if (for_copies_.erase(waiter->number) > 0 || waiter->replicated) return;
   --count_;
   interest_->AddKeys(-1);
+}
+
+void BlockedClients::MakeLocal(Waiter* waiter) {
+  CHECK(waiter->replicated);
+  waiter->replicated = false;
+  interest_->AddKeys(1);
+  ++count_;
 }
 
 int64_t BlockedClients::next_deadline_ns() const {
@@ -119,6 +126,7 @@ std::vector<Waiter*> BlockedClients::TakeReady(
     for (auto& [number, waiter] : waiting->second.waiters) {
       // Thousands may wait for one element.
       if (left == 0 && waiting->second.readers == 0) break;
+      if (waiter->replicated) continue;
       const bool takes = waiter->blocking->takes;
       // A consumer group may be gone with its stream, and its clients are told.
       const bool fits =

@@ -566,13 +566,11 @@ class Caches(Topic):
         if rng.randrange(3) == 0 or not readers:
             name = rng.choice(self.talk.free(["a", "b", "c", "d", "w", "w", "s"]))
             if rng.randrange(6) == 0:
-                # Of what is read beside a write that is under way the client may be told once more.
                 reads = [self.read() for _ in range(rng.randrange(3))]
-                read = {word for command in reads for word in command[1:]}
                 writes = [self.write() for _ in range(rng.randrange(1, 3))]
-                return name, [[b"MULTI"]] + reads + [
-                    command for command in writes
-                    if not read & set(command[1:]) and command[0][:5] != b"FLUSH"] + [[b"EXEC"]]
+                queued = reads + [command for command in writes if command[0][:5] != b"FLUSH"]
+                rng.shuffle(queued)
+                return name, [[b"MULTI"]] + queued + [[b"EXEC"]]
             return name, [self.write()]
         return rng.choice(readers), [self.pick([
             (4, self.tracking),

@@ -101,7 +101,7 @@ TEST_F(ClusterCommandsTest, ShardsAreMapsInRedissOrder) {
   };
   EXPECT_EQ(Run({"CLUSTER", "SHARDS"}),
             Value::Array({shard(Value::Array({Int(0), Int(8191)}), 1, kOne, 9, "online"),
-                          shard(Value::Array({}), 2, kTwo, 10, "failed"),
+                          shard(Value::Array({}), 2, kTwo, 10, "fail"),
                           shard(Value::Array({Int(8192), Int(16383)}), 3, kThree, 10, "online")}));
 }
 

@@ -117,7 +117,7 @@ TEST_F(TrackingTest, AScriptThatChangesAKeyOfItsOwnClientTellsOnceOrNotAtAll) {
   quiet.Run("GET a");
   EXPECT_EQ(quiet.Run(set), "+OK\r\n");
   Write("a");
-  EXPECT_EQ(quiet.Received(), Invalidated({"a"})) << "the script may have read it, too";
+  EXPECT_EQ(quiet.Received(), "") << "the script has not read it";
   quiet.Run("MULTI");
   quiet.Run("GET a");
   quiet.Run("SET a 1");
@@ -149,12 +149,13 @@ TEST_F(TrackingTest, AReadInTheLogMissesNoChange) {
   Write("a");
   EXPECT_EQ(client.Received(), Invalidated({"a"}));
 
-  // Changed after it was submitted: it may have been read before that.
+  // The reply shows an earlier change, and a later one is reported after the reply.
   ASSERT_TRUE(client.Send("SET b 1"));
   ASSERT_TRUE(client.Send("GET a"));
+  ASSERT_TRUE(writer_.Send("DEL a"));
   EndOfTurn();
   Write("a");
-  EXPECT_EQ(client.Received(), Invalidated({"a"}));
+  EXPECT_EQ(client.Received(), "");
   replica_.ApplyAll();
   EXPECT_EQ(client.Received(), "+OK\r\n$1\r\nv\r\n" + Invalidated({"a"}));
 }

@@ -1,0 +1,40 @@
+#include "server/dispatch/held_replies.h"
+
+namespace metastore::server {
+
+HeldReplies::Hold& HeldReplies::Begin(Session* session, int64_t at_most_ns) {
+  Hold& hold = holds_[session];
+  if (session->hold == Session::Hold::kNone) {
+    session->hold = Session::Hold::kOutput;
+    hold.deadline_ns = turn_->boot_ns() + at_most_ns;
+  }
+  return hold;
+}
+
+void HeldReplies::AwaitRounds(Session* session, uint64_t index) {
+  if (index == 0 || session->closed() || session->kind() != SessionKind::kResp) return;
+  Begin(session, kMaxRoundHoldNs).round = index;
+  session->hold = Session::Hold::kAll;
+}
+
+void HeldReplies::AwaitReport(Session* session, uint64_t report) {
+  Begin(session, kMaxReportHoldNs).report = report;
+}
+
+void HeldReplies::EndOfTurn(uint64_t oldest_round, uint64_t answered_report) {
+  for (auto it = holds_.begin(); it != holds_.end();) {
+    const auto& [session, hold] = *it;
+    const bool waits =
+        (oldest_round != 0 && oldest_round <= hold.round) || answered_report < hold.report;
+    if (waits && turn_->boot_ns() < hold.deadline_ns) {
+      session->hold = Session::Hold::kAll;
+      ++it;
+    } else {
+      session->hold = Session::Hold::kNone;
+      sessions_->MarkDirty(session);
+      it = holds_.erase(it);
+    }
+  }
+}
+
+}  // namespace metastore::server

@@ -1,0 +1,46 @@
+// HeldReplies: clients whose output is kept back until the cluster has caught up with their last
+// command: until the clients that it woke are served, or its subscription is counted. Holding the
+// whole output keeps replies and pushes in order. Every hold has a deadline, because the command
+// itself has succeeded. Owning loop only.
+#pragma once
+
+#include <cstdint>
+#include <unordered_map>
+
+#include "server/session/loop_sessions.h"
+#include "server/session/session.h"
+#include "server/session/turn_clock.h"
+
+namespace metastore::server {
+
+inline constexpr int64_t kMaxReportHoldNs = 1'000'000'000;
+inline constexpr int64_t kMaxRoundHoldNs = 3'000'000'000;
+
+class HeldReplies {
+ public:
+  HeldReplies(const TurnClock* turn, LoopSessions* sessions) : turn_(turn), sessions_(sessions) {}
+
+  // Until the rounds that began up to `index` have ended.
+  void AwaitRounds(Session* session, uint64_t index);
+  // Until the loop's report of this number has been answered.
+  void AwaitReport(Session* session, uint64_t report);
+  void Close(Session* session) { holds_.erase(session); }
+
+  // Releases the clients whose conditions hold. The others get no further command taken, so that a
+  // pipeline cannot extend its hold forever.
+  void EndOfTurn(uint64_t oldest_round, uint64_t answered_report);
+
+ private:
+  struct Hold {
+    uint64_t round = 0;
+    uint64_t report = 0;
+    int64_t deadline_ns = 0;
+  };
+  Hold& Begin(Session* session, int64_t at_most_ns);
+
+  const TurnClock* const turn_;
+  LoopSessions* const sessions_;
+  std::unordered_map<Session*, Hold> holds_;
+};
+
+}  // namespace metastore::server

@@ -1,0 +1,199 @@
+#include "server/dispatch/presence_reporter.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "replica/presence/items.h"
+
+namespace metastore::server {
+namespace {
+
+using replica::EncodeReport;
+using replica::PresenceOp;
+
+constexpr int64_t kClusterInfoValidNs = 10'000'000;
+constexpr int64_t kMaintainIntervalNs = 50'000'000;
+constexpr int64_t kPauseRenewalNs = replica::kPauseLeaseMs * 1'000'000 / 4;
+
+}  // namespace
+
+PresenceReporter::PresenceReporter(Server* server, replica::Lane lane, const TurnClock* turn,
+                                   LoopSessions* sessions, Batches* batches)
+    : server_(server),
+      lane_(lane),
+      turn_(turn),
+      batches_(batches),
+      status_(server->replica().presence()),
+      held_(turn, sessions) {
+  if (status_ != nullptr) seen_resets_ = summary().resets;
+}
+
+bool PresenceReporter::active() const {
+  return status_ != nullptr &&
+         server_->replica().interest().machine_version() >= engine::kCurrentRedis;
+}
+
+const replica::PresenceStatus::Summary& PresenceReporter::summary() {
+  if (const uint64_t version = status_->version(); version != summary_version_) {
+    summary_version_ = version;
+    summary_ = status_->summary();
+  }
+  return summary_;
+}
+
+const replica::ReplicaInfo& PresenceReporter::Cluster() {
+  if (turn_->boot_ns() >= cluster_valid_until_ns_) {
+    cluster_ = server_->replica().Info();
+    cluster_valid_until_ns_ = turn_->boot_ns() + kClusterInfoValidNs;
+  }
+  return cluster_;
+}
+
+void PresenceReporter::AwaitBarrier(Session* session) {
+  wants_barrier_ = true;
+  held_.AwaitReport(session, barriers_sent_ + 1);
+}
+
+// Without peers, every later command follows the report in this node's own session.
+void PresenceReporter::OnSubscriptionsChanged(Session* session) {
+  if (active() && HasPeersAndLeader()) AwaitBarrier(session);
+}
+
+bool PresenceReporter::CatchUp(Session* session) {
+  if (!active() || session->caught_up_bytes_in == session->bytes_in) return true;
+  session->caught_up_bytes_in = session->bytes_in;
+  if (!HasPeersAndLeader() || server_->replica().MayReadNow()) return true;
+  AwaitBarrier(session);
+  session->hold = Session::Hold::kAll;
+  return false;
+}
+
+void PresenceReporter::ReportSubscribers() {
+  Subscriptions& subscriptions = server_->subscriptions();
+  if (!subscriptions.changed()) return;
+  if (!active() || Cluster().leader == 0 || turn_->boot_ns() < retry_at_ns_) {
+    if (!subscriptions.invalid()) subscriptions.Invalidate();
+    return;
+  }
+  subscriptions.TakeReport([this](const Subscriptions::Report& report) { Submit(report); });
+}
+
+void PresenceReporter::Submit(const Subscriptions::Report& report) {
+  std::vector<std::string> items;
+  if (report.complete) items.push_back(EncodeReport(PresenceOp::kResetSubscribers));
+  auto next = report.counts.begin();
+  do {
+    std::string& counts = items.emplace_back(EncodeReport(PresenceOp::kSubscribers));
+    while (next != report.counts.end() && counts.size() < kMaxReportBytes) {
+      replica::AppendCount(*next++, &counts);
+    }
+    const bool is_barrier = next == report.counts.end() && std::exchange(wants_barrier_, false);
+    const uint64_t barrier = is_barrier ? ++barriers_sent_ : 0;
+    batches_->Report(items, /*vouches=*/false, [this, barrier](bool applied) {
+      barriers_answered_ = std::max(barriers_answered_, barrier);
+      if (applied) return;
+      retry_at_ns_ = turn_->boot_ns() + kReportRetryNs;
+      server_->subscriptions().Invalidate();
+    });
+    items.clear();
+  } while (next != report.counts.end());
+}
+
+void PresenceReporter::EndOfTurn() {
+  if (status_ == nullptr) return;
+  if (lane_ == 0 && turn_->boot_ns() >= maintain_at_ns_) Maintain();
+  if (!active()) return;
+  ReportSubscribers();
+  if (wants_barrier_) Submit({});
+  if (server_->pause_mode() == PauseMode::kNone) {
+    Confirm();
+  } else {
+    ExtendPause();
+  }
+  held_.EndOfTurn(summary().oldest_round, barriers_answered_);
+}
+
+void PresenceReporter::Confirm() {
+  const replica::PresenceStatus::Summary& now = summary();
+  if (now.newest_round == 0 || turn_->boot_ns() < retry_at_ns_) return;
+  std::atomic<uint64_t>& answered = server_->queued_wait_ids.answered_calls;
+  if (answered.load() >= now.calls || answered.exchange(now.calls) >= now.calls) return;
+  batches_->Report({EncodeReport(PresenceOp::kConfirm, {now.newest_round})}, /*vouches=*/true,
+                   [this](bool applied) {
+                     if (applied) return;
+                     retry_at_ns_ = turn_->boot_ns() + kReportRetryNs;
+                     server_->queued_wait_ids.answered_calls = 0;
+                   });
+}
+
+// The leader expires keys, so a paused follower has to ask it not to.
+void PresenceReporter::ExtendPause() {
+  if (turn_->boot_ns() < extend_pause_at_ns_) return;
+  if (Cluster().leader == 0 || Cluster().leader == Cluster().id) return;
+  extend_pause_at_ns_ = INT64_MAX;
+  batches_->Report({EncodeReport(PresenceOp::kPause)}, /*vouches=*/false,
+                   [this](bool) { extend_pause_at_ns_ = turn_->boot_ns() + kPauseRenewalNs; });
+}
+
+void PresenceReporter::Maintain() {
+  maintain_at_ns_ = turn_->boot_ns() + kMaintainIntervalNs;
+  if (!active()) {
+    // The version rises only with an entry, and subscribers alone cause none.
+    if (Cluster().has_lease && !Cluster().loading && Cluster().pending_batches == 0 &&
+        Cluster().machine_version >= engine::kCurrentRedis) {
+      replica::BatchBuilder nothing;
+      nothing.Add(replica::ItemKind::kExpire, 2, 0, {});
+      server_->replica().Submit(replica::kNoLane, /*ticket=*/0, nothing.Take(), 1);
+    }
+    return;
+  }
+  const uint64_t resets = summary().resets;
+  if (std::exchange(seen_resets_, resets) != resets) server_->subscriptions().Invalidate();
+  // Any batch of this run drops the clients of the earlier one.
+  if (summary().has_earlier_run) SubmitChore(EncodeReport(PresenceOp::kCancel));
+  WatchOldestRound();
+  ForgetUnreachable();
+}
+
+void PresenceReporter::SubmitChore(const std::string& report) {
+  if (chore_in_flight_ || Cluster().leader == 0) return;
+  chore_in_flight_ = true;
+  batches_->Report({report}, /*vouches=*/false, [this](bool applied) {
+    chore_in_flight_ = false;
+    watched_since_ns_ = turn_->boot_ns();
+    probed_ = applied;
+  });
+}
+
+// An election or a long script delays every node's confirmation. The probe tells that apart from
+// the silence of one node.
+void PresenceReporter::WatchOldestRound() {
+  const replica::PresenceStatus::Summary& now = summary();
+  if (now.oldest_round == 0 || now.oldest_round > watched_round_) {
+    watched_round_ = now.newest_round;
+    watched_since_ns_ = turn_->boot_ns();
+    probed_ = false;
+  } else if (turn_->boot_ns() - watched_since_ns_ >= kRoundPatienceNs) {
+    SubmitChore(EncodeReport(PresenceOp::kGiveUp, {probed_ ? watched_round_ : 0}));
+  }
+}
+
+void PresenceReporter::ForgetUnreachable() {
+  std::vector<uint64_t> nodes = summary().occupied;
+  if (nodes.empty() || Cluster().role != raft::Role::kLeader) return;
+  std::erase_if(nodes, [this](uint64_t node) { return !IsUnreachable(node); });
+  if (!nodes.empty()) SubmitChore(EncodeReport(PresenceOp::kForget, nodes));
+}
+
+bool PresenceReporter::IsUnreachable(uint64_t node) {
+  const replica::ReplicaInfo& info = Cluster();
+  const auto peer = std::ranges::find(info.peers, node, &replica::PeerInfo::id);
+  if (peer == info.peers.end()) return true;
+  // The topology allows for a pause of this node itself, which looks like silence of the others.
+  const replica::TopologyNode* announced = replica::FindNode(info.cluster->topology, node);
+  if (announced != nullptr && !announced->down) return false;
+  return peer->last_contact_ms < 0 || peer->last_contact_ms >= kForgetNodeAfterMs;
+}
+
+}  // namespace metastore::server
