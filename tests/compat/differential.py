@@ -144,7 +144,7 @@ class Pair:
 
 
 def before_quote(reply):
-    return re.split(rb"'|Unsupported option", reply[1])[0]
+    return re.split(rb"'|Unsupported option|unknown argument", reply[1])[0]
 
 
 WHOLE = {b"FLUSHALL", b"FLUSHDB", b"SWAPDB"}

@@ -2,6 +2,7 @@
 
 import math
 
+from generators.older import NUMBER
 from generators.words import JUNK, Group
 
 UNITS = [b"m", b"km", b"ft", b"mi", b"M", b"Km"]
@@ -24,12 +25,24 @@ def distances_agree(command, a, b, tolerance_ms):
                for i, (x, y) in enumerate(zip(*words)))
 
 
+def places_agree(command, a, b, tolerance_ms):
+    """Redis 8 prints a coordinate with the fewest digits; Valkey and metaStore with 17 decimals."""
+    if a == b or a[0] != b[0] or None in (a[1], b[1]):
+        return a == b
+    if a[0] == "*":
+        return len(a[1]) == len(b[1]) and all(
+            places_agree(command, x, y, tolerance_ms) for x, y in zip(a[1], b[1]))
+    return bool(NUMBER.fullmatch(a[1])) and (b"%.17f" % float(a[1])).rstrip(b"0") == b[1]
+
+
 class Geo(Group):
     name = "geo"
     weight = 2
 
     def rules(self):
-        return {b"ZRANGE": distances_agree}
+        with_places = [b"GEOPOS", b"GEOSEARCH", b"GEORADIUS", b"GEORADIUS_RO", b"GEORADIUSBYMEMBER",
+                       b"GEORADIUSBYMEMBER_RO"]
+        return {b"ZRANGE": distances_agree, **dict.fromkeys(with_places, places_agree)}
 
     def junk(self, command):
         # A mistake must not store distances under a key that others read.

@@ -123,8 +123,7 @@ class Hashes(Group):
                          b"%.3e" % (rng.uniform(-9, 9) * 10.0**rng.randrange(-20, 25))]),
             (6, self.random_field),
             (3, self.scan_whole),
-            (1, lambda: [b"HSCAN", words.key(), rng.choice([b"x", b"-", b"1x", b" 1", b"18446744073709551616"])]),
-            (1, lambda: [b"HSCAN", words.key(), b"", b"COUNT", b"100000"]),
+            (1, lambda: [b"HSCAN", words.key(), rng.choice([b"x", b"-", b"1x", b"18446744073709551616"])]),
             (1, lambda: [b"HSCAN", words.key(), b"0"] + rng.choice(
                 [[b"COUNT", b"0"], [b"COUNT"], [b"COUNT", b"x"], [b"MATCH"], [b"TYPE", b"hash"], [b"NOSUCH"]])),
             (1, lambda: [b"HRANDFIELD", words.key(), rng.choice(

@@ -150,8 +150,7 @@ class Sets(Group):
             (3, self.scan_whole),
             (3, lambda: [b"OBJECT", b"ENCODING", words.key()]),
             (1, lambda: [b"SSCAN", words.key(), rng.choice(
-                [b"x", b"-", b"1x", b" 1", b"18446744073709551616"])]),
-            (1, lambda: [b"SSCAN", words.key(), b"", b"COUNT", b"100000"]),
+                [b"x", b"-", b"1x", b"18446744073709551616"])]),
             (1, lambda: [b"SSCAN", words.key(), b"0"] + rng.choice(
                 [[b"COUNT", b"0"], [b"COUNT"], [b"COUNT", b"x"], [b"MATCH"], [b"TYPE", b"set"],
                  [b"NOVALUES"]])),

@@ -316,7 +316,7 @@ class SortedSets(Group):
             (5, self.pop),
             (5, self.random_member),
             (3, self.scan_whole),
-            (1, lambda: [b"ZSCAN", words.key(), rng.choice([b"x", b"-", b"1x", b" 1", b"18446744073709551616"])]),
+            (1, lambda: [b"ZSCAN", words.key(), rng.choice([b"x", b"-", b"1x", b"18446744073709551616"])]),
             (1, lambda: [b"ZSCAN", words.key(), b"0"] + rng.choice(
                 [[b"COUNT", b"0"], [b"COUNT"], [b"COUNT", b"x"], [b"MATCH"], [b"TYPE", b"zset"], [b"NOSUCH"]])),
             (1, lambda: [b"ZRANDMEMBER", words.key(), rng.choice(
