@@ -18,10 +18,7 @@ $(BUILD)/bench/etcdload $(BUILD)/bench/watchload $(BUILD)/bench/lockload: $(BUIL
 etcd-deps:
 	$(call install_packages,$(ETCD_PACKAGES))
 
-# Current Redis and Valkey where micromamba can fetch them, and BullMQ where npm can.
-build/peers/%:
-	@timeout 300 micromamba create -q -y -p $(abspath $@) --override-channels -c conda-forge \
-	  $*-server </dev/null || { rm -rf $@; echo "the current $* is left out: it needs micromamba"; }
+# BullMQ where npm can fetch it.
 build/bullmq/jobs.js: bench/bullmq/jobs.js bench/bullmq/package.json
 	@mkdir -p $(@D) && cp bench/bullmq/package.json $(@D)
 	@(cd $(@D) && npm install --silent) && cp $< $@ || echo "BullMQ is left out: it needs npm"

@@ -19,7 +19,7 @@ unit: test-deps
 # The client checks mostly wait, so the unit tests compile in the CPU time that they leave. The cluster
 # tests depend on election and lease timing, and run with no compiler beside them.
 test: test-deps
-	+@$(AGAIN) all docs-test $(BUILD)/tests/cluster_test redis72
+	+@$(AGAIN) all docs-test $(BUILD)/tests/cluster_test references
 	+@$(AGAIN) cluster-test
 	+@tools/overlap.sh '$(AGAIN) client-tests' '$(AGAIN) unit-binaries replay-binaries'
 	+@$(AGAIN) run-unit replay-corpus
@@ -44,7 +44,7 @@ project-test: $(BUILD)/metaStore
 FEATURE_RUNS := $(patsubst tests/features/%_test.py,run-feature-%,$(wildcard tests/features/*_test.py))
 .PHONY: features-test $(FEATURE_RUNS)
 features-test: $(BUILD)/metaStore
-	+@$(AGAIN) -j1 build/peers/redis build/peers/valkey
+	+@$(AGAIN) references
 	+@$(AGAIN) --output-sync=target $(FEATURE_RUNS)
 $(FEATURE_RUNS): run-feature-%:
 	$(PYTHON_TEST) tests/features/$*_test.py
@@ -95,17 +95,22 @@ asan tsan: test-deps
 	+@$(AGAIN) CONFIG=$@ run-unit replay-corpus
 	+@$(AGAIN) CONFIG=$@ cluster-test
 
-# The server that metaStore is compared with: Redis 7.2 of conda-forge where micromamba can fetch it, once,
-# else Debian's redis-server. One that does not run is what an interrupted download left.
-REDIS72 := build/redis72
-.PHONY: redis72
-redis72:
-	@if [ -z "$$REDIS_SERVER" ] && ! $(REDIS72)/bin/redis-server --version >/dev/null 2>&1; then \
-	  rm -rf $(REDIS72); mkdir -p build; \
-	  timeout 300 micromamba create -y -p $(abspath $(REDIS72)) --override-channels -c conda-forge \
-	    'redis-server=7.2' >build/redis72.log 2>&1 </dev/null || { rm -rf $(REDIS72); \
-	    echo "no Redis 7.2 by micromamba (build/redis72.log): comparing with Debian's redis-server"; }; \
-	fi
-compat-test: $(BUILD)/metaStore redis72
-	REDIS_SERVER="$${REDIS_SERVER:-$$(ls $(REDIS72)/bin/redis-server 2>/dev/null)}" \
+# The servers that metaStore is compared with, from conda-forge where micromamba can fetch them.
+# One that does not run, or has another version, is fetched again.
+REFERENCE_redis := 8.8.0
+REFERENCE_valkey := 9.1.0
+.PHONY: references FORCE_REFERENCE
+build/peers/%: FORCE_REFERENCE
+	@$@/bin/$*-server --version 2>/dev/null | grep -qF 'v=$(REFERENCE_$*) ' || { \
+	  rm -rf $@; mkdir -p $(@D); \
+	  timeout 300 micromamba create -y -p $(abspath $@) --override-channels -c conda-forge \
+	    '$*-server=$(REFERENCE_$*)' >$@.log 2>&1 </dev/null; } || { rm -rf $@; \
+	  echo "micromamba did not install $* $(REFERENCE_$*) (see $@.log): continuing without it"; }
+references:
+	+@$(AGAIN) build/peers/redis
+	+@$(AGAIN) build/peers/valkey
+# Without them, the reference is Debian's redis-server.
+compat-test: $(BUILD)/metaStore references
+	REDIS_SERVER="$${REDIS_SERVER:-$$(ls build/peers/redis/bin/redis-server 2>/dev/null)}" \
+	  VALKEY_SERVER="$${VALKEY_SERVER:-$$(ls build/peers/valkey/bin/valkey-server 2>/dev/null)}" \
 	  METASTORE=$(BUILD)/metaStore python3 tests/compat/run.py

@@ -377,12 +377,12 @@ constexpr CommandSpec Row(std::string_view name, int arity, uint32_t flags, Hand
           "set", since, complexity, summary, {},         {keys, {}}};
 }
 
-constexpr CommandSpec StoreRow(std::string_view name, Handler handler, KeyAccess access,
-                               std::string_view complexity, std::string_view summary) {
+constexpr CommandSpec StoreRow(std::string_view name, Handler handler, std::string_view complexity,
+                               std::string_view summary) {
   return {name,    -3,         kWrite | kDenyOom,
           kAclSet, {1, -1, 1}, handler,
           "set",   "1.0.0",    complexity,
-          summary, {},         {{kFirst, access, kKeyUpdate}, kSources}};
+          summary, {},         {{kFirst, KeyAccess::kOW, kKeyUpdate}, kSources}};
 }
 
 constexpr CommandSpec kTable[] = {
@@ -434,11 +434,10 @@ constexpr CommandSpec kTable[] = {
         "Returns the members of any of the sets."),
     Row("sdiff", -2, kReadonly | kLargeReply, SDiff, kReadsAll, "1.0.0", kAllSets,
         "Returns the members of the first set that no other has."),
-    StoreRow("sinterstore", SInterStore, KeyAccess::kRW, kSmallest,
+    StoreRow("sinterstore", SInterStore, kSmallest,
              "Stores the members that all of the sets have."),
-    StoreRow("sunionstore", SUnionStore, KeyAccess::kOW, kAllSets,
-             "Stores the members of any of the sets."),
-    StoreRow("sdiffstore", SDiffStore, KeyAccess::kOW, kAllSets,
+    StoreRow("sunionstore", SUnionStore, kAllSets, "Stores the members of any of the sets."),
+    StoreRow("sdiffstore", SDiffStore, kAllSets,
              "Stores the members of the first set that no other has.")};
 
 }  // namespace

@@ -1,4 +1,5 @@
 // XGROUP: consumer groups and their consumers.
+#include <algorithm>
 #include <optional>
 
 #include "base/parse.h"
@@ -50,6 +51,14 @@ Result<WritableStream> OpenStream(WriteContext& ctx, Args args, bool make_stream
       "use the MKSTREAM option to create an empty stream automatically.");
 }
 
+// A group cannot have read more entries than were added.
+int64_t EntriesRead(const WriteContext& ctx, const WritableStream& stream,
+                    const GroupOptions& options) {
+  if (options.entries_read < 0 || !ctx.Has(engine::kCurrentRedis)) return options.entries_read;
+  return static_cast<int64_t>(
+      std::min<uint64_t>(options.entries_read, stream.info().entries_added));
+}
+
 }  // namespace
 
 Status XGroupCreate(WriteContext& ctx, Args args, resp::Writer& reply) {
@@ -61,7 +70,7 @@ Status XGroupCreate(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (args.size() > kMostArguments) return errors::BadSubcommand("XGROUP", args[1]);
   Result<StreamId> id = args[4] == "$" ? stream->info().last_id : ParseStreamId(args[4]);
   if (!id.ok()) return id.status();
-  if (!stream->CreateGroup(args[3], *id, options->entries_read)) {
+  if (!stream->CreateGroup(args[3], *id, EntriesRead(ctx, *stream, *options))) {
     return errors::Custom("BUSYGROUP Consumer Group name already exists");
   }
   stream->Save();
@@ -81,7 +90,7 @@ Status XGroupSetId(WriteContext& ctx, Args args, resp::Writer& reply) {
   Result<StreamId> id = args[4] == "$" ? stream->info().last_id : ParseStreamIdOrEdge(args[4]);
   if (!id.ok()) return id.status();
   group->state().last_id = *id;
-  group->state().entries_read = options->entries_read;
+  group->state().entries_read = EntriesRead(ctx, *stream, *options);
   group->Save();
   Notify(ctx, engine::kNotifyStream, "xgroup-setid", args[2]);
   reply.Ok();

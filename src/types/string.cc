@@ -79,9 +79,14 @@ Result<SetOutcome> SetString(Txn& txn, int db, std::string_view key, std::string
   bool present = target.found() != nullptr;
   if (options.condition == SetCondition::kIfAbsent && present) return outcome;
   if (options.condition == SetCondition::kIfPresent && !present) return outcome;
+  outcome.stored = true;
+  // The key never comes to exist, not even for WATCH.
+  if (!present && txn.Expired(options.deadline_ms) &&
+      txn.machine_version() >= engine::kCurrentRedis) {
+    return outcome;
+  }
   PutString(&target, value,
             options.keep_deadline ? DeadlineOf(target.found()) : options.deadline_ms);
-  outcome.stored = true;
   return outcome;
 }
 

@@ -14,6 +14,12 @@ FIELDS = {1: "arity", 2: "flags", 3: "first key", 4: "last key", 5: "step", 6: "
           7: "tips", 8: "key specifications"}
 # What Redis 7.2 changed of many commands: not compared with an older server, nor are arguments.
 CHANGED = {"arity", "flags", "categories", "tips"}
+# Commands that Redis 8 changed in ways that would restrict existing programs (subscribing counts
+# against maxmemory, -@blocking denies WAIT), or that concern loading a file at start-up.
+OTHER_FLAGS = [(rb"[ps]?subscribe", {b"denyoom"}), (rb"wait(aof)?", {b"blocking", b"@blocking"}),
+               (rb"cluster\|.*", {b"loading"})]
+# Their keys are described differently by Redis 7.0.
+CHANGED_KEYS = {b"pfmerge", b"sinterstore", b"zrank", b"zrevrank"}
 
 # Words that decide where keys are, and others.
 WORDS = [b"STORE", b"STOREDIST", b"STREAMS", b"LIMIT", b"GET", b"BY", b"WEIGHTS", b"AGGREGATE", b"COUNT",
@@ -47,7 +53,11 @@ def names_of(connection):
 def info_differences(reference, node, names, skipped):
     ours, theirs = (ask(connection, [[b"COMMAND", b"INFO"] + names])[0][1] for connection in (node, reference))
     for name, (_, a), (_, b) in zip(names, theirs, ours):
+        ignored = {("+", flag) for commands, flags in OTHER_FLAGS for flag in flags
+                   if re.fullmatch(commands, name)}
         for i, field in FIELDS.items():
+            if field in ("flags", "categories") and set(a[i][1]) ^ set(b[i][1]) <= ignored:
+                continue
             if field not in skipped and without_order(a[i]) != without_order(b[i]):
                 yield f"{name.decode()}: {field}: redis-server {a[i]!r}, metaStore {b[i]!r}"
 
@@ -72,7 +82,7 @@ def key_differences(reference, node, names, seed, older):
     calls = [[b"COMMAND"] + call for call in key_calls(random.Random(seed), names, arities)]
     for call, a, b in zip(calls, ask(reference, calls), ask(node, calls)):
         if a != b and without_order(a) != without_order(b):
-            if older and a[0] == b[0] == "-" or older and call[2] in (b"zrank", b"zrevrank"):
+            if older and a[0] == b[0] == "-":
                 continue
             yield f"{b' '.join(call)!r}: redis-server {a!r}, metaStore {b!r}"
 
@@ -147,10 +157,10 @@ def compare(node_and_servers):
     try:
         reference, tested = (Connection(f"{HOST}:{each.port}", each.name) for each in (server, node))
         theirs, ours = names_of(reference), names_of(tested)
-        both = sorted(theirs & ours)
+        older = is_older(reference)
+        both = sorted(theirs & ours - (CHANGED_KEYS if older else set()))
         their_docs, our_docs = documentation(reference), documentation(tested)
         groups = {docs[b"group"][1] for docs in their_docs.values()}
-        older = is_older(reference)
         different = list(info_differences(reference, tested, both, CHANGED if older else ()))
         if not older:
             # These also take options of Valkey or of metaStore.

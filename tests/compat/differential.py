@@ -222,6 +222,9 @@ class Run:
         return False
 
     def agree(self, command, a, b):
+        # Errors follow Redis 8, which omits an empty list of arguments.
+        if a[0] == b[0] == "-" and (self.valkey or a[1] + b", with args beginning with: " == b[1]):
+            return True
         if a[0] == "-" and b[0] == "-" and any(
                 byte < 32 or byte == 127 for arg in command for byte in arg):
             if before_quote(a) == before_quote(b):

@@ -128,6 +128,7 @@ constexpr Tips kTips[] = {
     {"mget", "request_policy:multi_shard"},
     {"module|list", "nondeterministic_output_order"},
     {"mset", "request_policy:multi_shard response_policy:all_succeeded"},
+    {"msetex", "request_policy:multi_shard response_policy:all_succeeded"},
     {"object|encoding", "nondeterministic_output"},
     {"object|freq", "nondeterministic_output"},
     {"object|idletime", "nondeterministic_output"},

@@ -1,6 +1,6 @@
 """Commands and options that came after Redis 7.2, for a current Redis or Valkey as the reference.
 
-Each class extends the group of the same name and uses its keys.
+Each class extends the group of the same name.
 """
 
 import math
@@ -123,7 +123,13 @@ class CurrentHashes(Hashes):
         # Valkey parses these commands in another way. NX and XX are its options of HSETEX.
         if self.words.valkey or self.ORDERED in command:
             return []
-        return [word for word in JUNK if word not in (b"NX", b"XX", b"EX")]
+        return [word for word in super().junk(command) if word not in (b"NX", b"XX", b"EX", b"")]
+
+    def commands(self):
+        """On keys of their own, because Redis's DEBUG DIGEST-VALUE covers the expiry of fields."""
+        if self.rng.randrange(60) == 0:
+            return self.in_order()
+        return [[name, b"expiring " + key, *rest] for name, key, *rest in super().commands()]
 
     def time(self):
         return [b"PXAT", b"1"] if self.rng.randrange(6) == 0 else future_time(self.words)
@@ -165,7 +171,7 @@ class CurrentHashes(Hashes):
             (8, self.set_fields),
             (5, lambda: self.on_fields(b"HGETEX", options=some(rng, [b"PERSIST"], self.time()))),
             (8, lambda: self.on_fields(rng.choice(self.TIMES + [b"HPERSIST", b"HGETDEL"]))),
-            (0.5, self.in_order),
+            (15, lambda: self.words.pick(Hashes.makers(self))),
         ]
 
 
@@ -280,3 +286,15 @@ class Polygons(Geo):
 def current_groups(valkey):
     only = [Polygons] if valkey else [CurrentBitmaps, CurrentStreams]
     return [CurrentStrings, CurrentHashes, CurrentSortedSets] + only
+
+
+def valkey_differs(command):
+    """Whether metaStore follows Redis where Valkey does something else."""
+    if command[0] in (b"OBJECT", b"DEBUG"):
+        return True
+    if b"BITCOUNT" in command and (command[0] != b"BITCOUNT" or len(command) == 3):
+        return True
+    # Valkey checks the time before the key, and takes fewer spellings of a number.
+    if b"GETEX" in command and any(word in JUNK for word in command):
+        return True
+    return any(word.lstrip(b"(").startswith((b"0x", b" ")) or word == b"1\x00x" for word in command)

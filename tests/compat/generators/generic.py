@@ -11,8 +11,9 @@ OBJECT_LINE = re.compile(rb"Value at:0x[0-9a-f]+ refcount:[0-9]+ encoding:([a-z]
 
 def encodings_agree(a, b):
     """In Redis SORT and SORT_RO leave every sorted set that they read with the larger encoding. That of a
-    list depends on its bytes, which metaStore does not count."""
-    return a == b or (a, b) == (b"skiplist", b"listpack") or {a, b} == {b"listpack", b"quicklist"}
+    list depends on its bytes, which metaStore does not count. That of a string depends on its key."""
+    return a == b or (a, b) == (b"skiplist", b"listpack") or {a, b} in (
+        {b"listpack", b"quicklist"}, {b"embstr", b"raw"})
 
 
 def seconds_agree(command, a, b, tolerance_ms):

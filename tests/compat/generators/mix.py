@@ -1,7 +1,7 @@
 """Batches of random commands of several groups, some of them with a mistake."""
 
 from generators.bitmaps import Bitmaps
-from generators.current import current_groups
+from generators.current import current_groups, valkey_differs
 from generators.generic import Generic
 from generators.geo import Geo
 from generators.hashes import Hashes
@@ -58,7 +58,9 @@ class Mix:
             group = self.rng.choices(self.groups, self.weights)[0]
             self.words.home = group.keys
             made = group.commands()
-            if self.rng.randrange(8) == 0:
+            if self.words.valkey:
+                made = [command for command in made if not valkey_differs(command)]
+            elif self.rng.randrange(8) == 0:
                 i = self.rng.randrange(len(made))
                 junk = group.junk(made[i])
                 if junk:

@@ -282,10 +282,14 @@ def times_close(command, a, b, tolerance_ms):
 
 # Fields of consumers that came with 7.2.
 NEW_TIMES = {("$", b"inactive"), ("$", b"active-time")}
+# Those that an older Redis or Valkey may lack.
+NEW_FIELDS = NEW_TIMES | {("$", name) for name in (
+    b"idmp-duration", b"idmp-maxsize", b"pids-tracked", b"iids-tracked", b"iids-added",
+    b"iids-duplicates", b"nacked-count")}
 
 
-def without_new_times(items):
-    names = [i for i, item in enumerate(items) if item in NEW_TIMES]
+def without_fields(items, fields):
+    names = [i for i, item in enumerate(items) if item in fields]
     return [item for i, item in enumerate(items) if i not in names and i - 1 not in names]
 
 
@@ -296,7 +300,7 @@ def info_agrees(command, a, b, tolerance_ms):
     if a[0] != b[0] or a[0] not in "*%" or a[1] is None or b[1] is None:
         return times_close(command, a, b, tolerance_ms)
     newer = any(item in NEW_TIMES for item in a[1])
-    tested = b[1] if newer else without_new_times(b[1])
+    tested = without_fields(b[1], NEW_FIELDS.difference(a[1]))
     if len(a[1]) != len(tested):
         return False
     previous = None
