@@ -45,15 +45,15 @@ std::string_view EventOf(engine::Removal cause) {
 
 }  // namespace
 
-Status CheckStreamKey(const engine::View& view, const engine::ClusterSettings& settings) {
-  const std::string& key = settings.change_stream;
+Status CheckStreamKey(const engine::View& view, std::string_view key) {
   if (key.empty() || key == StreamSettings::Read(view).key || !types::Exists(view, 0, key)) {
     return Status::Ok();
   }
   const std::optional<types::Stream> stream = FindLastingStream(view, key);
   if (stream && HoldsChanges(*stream)) return Status::Ok();
-  return Status::InvalidArgument(
-      "the key for change-stream holds other data or has a TTL; delete it or choose another key");
+  return {Code::kReply,
+          "ERR the key for change-stream holds other data or has a TTL; delete it or choose "
+          "another key"};
 }
 
 void StreamWriter::Load() {

@@ -21,12 +21,15 @@
 
 namespace metastore::changes {
 
-// An error if the new settings would turn a key with other data into the change stream.
-Status CheckStreamKey(const engine::View& view, const engine::ClusterSettings& settings);
+// An error reply if the key holds other data, and so cannot become the change stream.
+Status CheckStreamKey(const engine::View& view, std::string_view key);
 
 class StreamWriter final : public engine::ChangeRecorder {
  public:
   explicit StreamWriter(engine::Txn* txn) : txn_(txn) {}
+  ~StreamWriter() override {
+    if (settings_.on() && txn_->changes() == this) txn_->set_changes(nullptr);
+  }
   StreamWriter(const StreamWriter&) = delete;
   StreamWriter& operator=(const StreamWriter&) = delete;
 

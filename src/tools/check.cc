@@ -245,6 +245,11 @@ void StateCheck::CheckSystem(std::string_view key, std::string_view value,
       if (conversion->target != 0) KnowCollection(conversion->target);
       return;
     }
+    case 'z':
+      if (!rest.empty() || value.size() != 2 * sizeof(uint64_t)) {
+        bad("the change stream's last ID does not decode");
+      }
+      return;
     case 'm': {
       std::optional<engine::DatabaseMap> map = engine::DecodeDatabases(value);
       if (!rest.empty() || !map) return bad("the database map does not decode");

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/memory_budget.h"
+#include "engine/core/change_recorder.h"
 #include "tests/support/edit_page.h"
 
 namespace metastore::testing_support {
@@ -221,6 +222,7 @@ void MemoryTxn::DeleteDeadRange(Family family, std::string_view from, std::strin
 }
 
 void MemoryTxn::SetSavePoint() {
+  if (changes_ != nullptr) changes_->BeginCommand();
   saved_.push_back({gathered_, bytes_, last_revision_, digest_, events_.size(), removals_.size()});
 }
 
@@ -229,6 +231,7 @@ void MemoryTxn::RollbackToSavePoint() {
   gathered_ = std::move(saved_.back().gathered);
   bytes_ = saved_.back().bytes;
   last_revision_ = saved_.back().revision;
+  if (changes_ != nullptr) changes_->RollBackTo(last_revision_);
   digest_ = saved_.back().digest;
   events_.Truncate(saved_.back().events);
   removals_.resize(saved_.back().removals);

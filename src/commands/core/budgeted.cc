@@ -4,6 +4,7 @@
 
 #include "base/memory_budget.h"
 #include "commands/core/errors.h"
+#include "engine/core/change_recorder.h"
 #include "engine/core/save_point.h"
 
 namespace metastore::commands {
@@ -48,13 +49,16 @@ Status EntryBudget::RunWrite(const CommandSpec& spec, WriteContext& context, Arg
   if (context.txn().out_of_memory() && (spec.flags & kDenyOom) != 0) {
     return errors::Custom(engine::kOutOfMemoryError);
   }
-  if (limit_bytes_ == 0) return spec.handler.write(context, args, reply);
-  MemoryBudget budget(limit_bytes_ - written_bytes_);
+  engine::ChangeRecorder* const changes = context.txn().changes();
+  if (limit_bytes_ == 0 && changes == nullptr) return spec.handler.write(context, args, reply);
+  MemoryBudget budget(limit_bytes_ == 0 ? UINT64_MAX : limit_bytes_ - written_bytes_);
   engine::SavePoint save_point(&context.txn());
   Status status = RunUntilExceeded(spec.handler.write, context, args, reply);
   if (!budget.exceeded()) {
+    if (changes != nullptr && !changes->StreamIsIntact())
+      return errors::Custom(engine::kStreamKeyError);
     save_point.Keep();
-    written_bytes_ += budget.written_bytes();
+    if (limit_bytes_ != 0) written_bytes_ += budget.written_bytes();
     return status;
   }
   if (written_bytes_ == 0) return OverBudget(limit_bytes_, "");

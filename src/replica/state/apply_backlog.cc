@@ -4,6 +4,7 @@
 
 #include "commands/core/keys.h"
 #include "coordination/prefix.h"
+#include "engine/core/cluster_settings.h"
 #include "replica/presence/wait_records.h"
 #include "replica/state/item_check.h"
 #include "types/core/keyspace.h"
@@ -102,6 +103,9 @@ bool BusyKeys::Permits(const engine::View& view, const commands::CommandSpec& sp
     return false;
   }
   const std::vector<commands::KeyUse> keys = commands::FindKeys(spec, args);
+  // Any write may append to the change stream.
+  const std::string stream = engine::ReadClusterSettings(view).change_stream;
+  if (!stream.empty() && std::ranges::count(args, stream) > 0) return false;
   return !keys.empty() && std::ranges::none_of(keys, [&](const commands::KeyUse& key) {
     const std::string_view name = args[static_cast<size_t>(key.position)];
     return hashes_[types::KeyHash(name) % hashes_.size()] || IsExposed(view, name);

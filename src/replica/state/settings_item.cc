@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "base/coding.h"
+#include "changes/stream_writer.h"
 #include "engine/core/system_keys.h"
 #include "raft/membership.h"
 #include "replica/state/replica.h"
@@ -110,6 +111,9 @@ Status ApplySettingsItem(engine::Txn& txn, commands::Args args, const raft::Memb
     if (action == SettingsAction::kSet) values[name] = value;
   }
   if (action == SettingsAction::kDeclare) Declare(txn, members, node, given, &values);
+  if (const auto key = values.find("change-stream"); key != values.end()) {
+    if (Status status = changes::CheckStreamKey(txn, key->second); !status.ok()) return status;
+  }
   if (action != SettingsAction::kSet) Store(txn, DeclarationKey(node), given);
   Store(txn, engine::kClusterSettingsKey, values);
   txn.LoadClusterSettings();

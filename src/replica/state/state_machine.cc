@@ -6,6 +6,7 @@
 #include "base/algorithms/elementary.h"
 #include "base/coding.h"
 #include "base/parse.h"
+#include "changes/stream_writer.h"
 #include "commands/core/bounded_read.h"
 #include "commands/core/errors.h"
 #include "commands/core/notify.h"
@@ -54,6 +55,7 @@ StateMachine::StateMachine(engine::Engine* engine, raft::NodeId node, uint64_t i
       engine, node, incarnation, find_command,
       [this](const Wait& wait, const WaitQueues::Keep& keep) { return RunQueued(wait, keep); });
   scripting_.set_subscribers(&presence().subscribers());
+  change_stream_ = std::make_unique<changes::StreamWriter>(&engine->txn());
   Reload();
 }
 
@@ -105,6 +107,7 @@ void StateMachine::Reload() {
   PublishEviction();
   engine_->txn().events().PublishMachineVersion(settings_.machine_version);
   presence_->Reload();
+  change_stream_->Load();
   scripting_.trace().Attach(&engine_->txn().events(), clock_);
   std::string record;
   if (!txn.Get(Family::kSystem, engine::kAppliedKey, &record)) return;
@@ -199,6 +202,7 @@ void StateMachine::ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* 
   scripting_.SetMachineVersion(reader.version());
   presence_->BeginEntry(entry.index);
   ApplyBatches(&reader, replies);
+  if (engine_->txn().changes() != nullptr) AppendChanges();
   presence_->EndEntry();
   tokens_->EndEntry(engine_->txn());
   types::JournalRemovals(engine_->txn());
@@ -308,6 +312,7 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
     if (next.code() == Code::kNotFound) break;
     CHECK_OK(next);
     ++count;
+    if (change_stream_->has_pending()) AppendChangesBefore(item_);
     if (item_.kind == ItemKind::kPresence) {
       RunItem(item_, own, bytes);
       presence_->Serve();
@@ -339,6 +344,7 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
     slow_.clear();
   }
   CHECK_EQ(count, header.count);
+  if (change_stream_->has_pending()) AppendChanges();
   if (own) reply->script_calls = scripting_.trace().TakeStats();
 }
 
@@ -413,6 +419,7 @@ void StateMachine::ChangeSettings(const Item& item, std::string* out) {
   resp::Writer reply(out, item.protocol);
   const Status status = ApplySettingsItem(
       engine_->txn(), item.args, membership_.index == 0 ? nullptr : &membership_.membership);
+  change_stream_->FollowSettings();
   status.ok() ? reply.Ok() : commands::WriteError(status, reply);
   size_rebased_ = true;
 }

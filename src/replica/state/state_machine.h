@@ -30,6 +30,10 @@ namespace metastore::coordination {
 class TokenStore;
 }
 
+namespace metastore::changes {
+class StreamWriter;
+}
+
 namespace metastore::replica {
 
 // The place of a node's session in the replicated state.
@@ -153,6 +157,8 @@ class StateMachine {
   void ReadAhead(EntryReader* reader, bool own);
   // `reply`: to this node's own session; to others null.
   void ApplyBatch(const BatchHeader& header, EntryReader* reader, BatchReply* reply);
+  void AppendChangesBefore(const Item& item);
+  void AppendChanges();
   void Touch(raft::NodeId node);
   void EndSessionsOfStrangers();
   // `own`: its client is connected to this node. A read changes nothing and runs there only.
@@ -203,6 +209,7 @@ class StateMachine {
   raft::Position applied_;
   int64_t entry_time_ms_ = 0;
   engine::EntrySettings settings_;
+  std::unique_ptr<changes::StreamWriter> change_stream_;
   commands::EntryBudget budget_;
   std::unique_ptr<coordination::TokenStore> tokens_;
   bool storing_reply_ = false;  // the running command is under ONCE
