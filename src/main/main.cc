@@ -33,7 +33,9 @@
 #include "disk/file.h"
 #include "engine/core/system_keys.h"
 #include "engine/engine.h"
+#include "follow/service.h"
 #include "main/backup_commands.h"
+#include "main/compare_command.h"
 #include "main/founding.h"
 #include "main/own_address.h"
 #include "main/pid_file.h"
@@ -364,12 +366,19 @@ int Main(const std::vector<std::string>& flags) {
   io_options.http_connections = static_cast<size_t>(descriptors.http);
   io_options.tcp_backlog = static_cast<int>(settings->tcp_backlog);
   net::IoLoops loops(&server, io_options);
+  follow::Service outbound(replica.get(), static_cast<replica::Lane>(io_options.threads),
+                           {.cluster = identity.cluster_id,
+                            .find_command = server::FindCommandSpec,
+                            .settings = [&config] { return (*config)->settings(); },
+                            .settings_at_start = settings});
+  server.outbound = &outbound;
   Status started = replica->Start();
   if (started.ok()) started = loops.Start();
   if (!started.ok()) {
     replica->Stop();
     return Fail(started);
   }
+  outbound.Start();
   log::info("serving Redis clients on {}, {} {}", WaysIn(loops, settings->unixsocket),
             settings->tls_http ? "HTTPS" : "HTTP",
             settings->http_port < 0 ? "off" : "on port " + std::to_string(loops.http_port()));
@@ -384,6 +393,7 @@ int Main(const std::vector<std::string>& flags) {
   NotifyServiceManager("STOPPING=1");
   replica->HandOver();
   loops.Stop(kStopGraceMs);
+  outbound.Stop();
   replica->Stop();
   if (removed) {
     log::error(
@@ -411,13 +421,9 @@ struct Subcommand {
   int (*run)(const std::vector<std::string>& args);
 };
 constexpr Subcommand kSubcommands[] = {
-    {"backup", BackupMain},
-    {"check", CheckMain},
-    {"check-config", CheckConfigMain},
-    {"log", LogMain},
-    {"new-cluster", NewClusterMain},
-    {"restore", RestoreMain},
-    {"status", StatusMain},
+    {"backup", BackupMain},   {"check", CheckMain},     {"check-config", CheckConfigMain},
+    {"log", LogMain},         {"compare", CompareMain}, {"new-cluster", NewClusterMain},
+    {"restore", RestoreMain}, {"status", StatusMain},
 };
 
 }  // namespace

@@ -253,6 +253,8 @@ void ApplyRole::Do(std::vector<raft::Entry>& entries) {
       must_show_ = true;
       FinishTurn();
     }
+    // A source may store deadlines that have already passed.
+    if (engine_->txn().follows_source()) expiry_floors_ms_ = {};
     state_machine_.Apply(entry, &replies_);
     CheckOwnSession();
     if (state_machine_.must_commit() || state_machine_.uncommitted_bytes() >= kMaxTurnBytes ||
@@ -394,14 +396,16 @@ void ApplyRole::CollectExpired(int64_t now_ms, bool may_convert) {
     std::unique_ptr<engine::View> view = engine_->NewView(now_ms);
     // From time to time from the start, so that nothing can be missed for long.
     if (++expiry_searches_ % kExpirySearchesFromFloor == 0) expiry_floors_ms_ = {};
-    AddExpired(
-        ItemKind::kExpire,
-        types::CollectExpired(*view, view->now_ms(), kMaxExpiredPerBatch, &expiry_floors_ms_[0]),
-        &batch);
-    AddExpired(ItemKind::kExpireFields,
-               types::CollectExpiredFields(*view, view->now_ms(), kMaxExpiredPerBatch,
-                                           &expiry_floors_ms_[1]),
-               &batch);
+    if (!engine_->txn().follows_source()) {
+      AddExpired(
+          ItemKind::kExpire,
+          types::CollectExpired(*view, view->now_ms(), kMaxExpiredPerBatch, &expiry_floors_ms_[0]),
+          &batch);
+      AddExpired(ItemKind::kExpireFields,
+                 types::CollectExpiredFields(*view, view->now_ms(), kMaxExpiredPerBatch,
+                                             &expiry_floors_ms_[1]),
+                 &batch);
+    }
     for (int64_t& floor_ms : expiry_floors_ms_) {
       floor_ms = std::min(floor_ms, engine_->txn().now_ms());
     }

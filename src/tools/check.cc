@@ -15,6 +15,7 @@
 #include "coordination/token_store.h"
 #include "engine/core/cluster_settings.h"
 #include "engine/core/system_keys.h"
+#include "follow/state/records.h"
 #include "raft/types.h"
 #include "replica/presence/presence.h"
 #include "replica/state/proposal.h"
@@ -236,6 +237,9 @@ void StateCheck::CheckSystem(std::string_view key, std::string_view value,
     case 'h':
     case 'y':
       return;  // CheckPresence reads them together
+    case 'j':
+      if (!follow::IsImportRecord(key, value)) bad("a record of the live import does not decode");
+      return;
     case 'w':
       if (!types::IsJournalRecord(key, value)) bad("the journal of removals does not decode");
       return;

@@ -67,6 +67,7 @@ Result<const commands::CommandSpec*> CheckItem(const Item& item, CommandFinder f
     RETURN_IF_ERROR(CheckSettingsItem(item.args));
     return nullptr;
   }
+  if (item.kind == ItemKind::kFollow) return nullptr;  // apply tolerates any arguments
   if (item.kind == ItemKind::kTransaction) {
     RETURN_IF_ERROR(CheckTransaction(item, find_command));
     return nullptr;

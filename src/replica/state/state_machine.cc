@@ -15,6 +15,7 @@
 #include "coordination/token_store.h"
 #include "engine/core/system_keys.h"
 #include "evict/limit.h"
+#include "follow/state/requests.h"
 #include "raft/membership.h"
 #include "replica/presence/presence.h"
 #include "replica/state/settings_item.h"
@@ -98,6 +99,7 @@ void StateMachine::Reload() {
   engine_->txn().digest().Restore(0);
   const engine::Txn& txn = engine_->txn();
   settings_ = engine::ReadEntrySettings(txn);
+  engine_->txn().set_follows_source(follow::IsFollowing(txn));
   tokens_ = std::make_unique<coordination::TokenStore>();
   tokens_->Load(txn);
   engine_->txn().LoadClusterSettings();
@@ -358,6 +360,14 @@ void StateMachine::RunItem(const Item& item, bool own, std::string* out) {
   txn.set_out_of_memory(evict::IsOutOfMemory(txn));
   if (item.kind == ItemKind::kEvict) return Evict(item);
   if (item.kind == ItemKind::kSettings) return ChangeSettings(item, out);
+  if (item.kind == ItemKind::kFollow) {
+    const uint64_t revision = txn.last_revision();
+    follow::ApplyRequest({txn, budget_, scripting_, find_command_}, item.args, out);
+    changes_ += txn.last_revision() - revision;
+    return;
+  }
+  const bool expires = item.kind == ItemKind::kExpire || item.kind == ItemKind::kExpireFields;
+  if (expires && txn.follows_source()) return;
   if (item.kind == ItemKind::kExpire) {
     for (size_t i = 0; i < item.args.size(); i += 2) {
       int64_t deadline_ms;
@@ -520,6 +530,9 @@ void StateMachine::RunWrite(const Item& item, const commands::CommandSpec& spec,
   engine::Txn& txn = engine_->txn();
   resp::Writer reply(out, item.protocol);
   const size_t start = out->size();
+  if (txn.follows_source() && (spec.flags & commands::kWrite) != 0) {
+    return commands::WriteError(commands::errors::ReadOnly(), reply);
+  }
   commands::WriteContext context(txn, item.db);
   context.set_own(own);
   if (storing_reply_) context.set_in_script();

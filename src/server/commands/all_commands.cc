@@ -39,6 +39,7 @@ const CommandTable& CommandTable::All() {
       SentinelCommands(),
       CommandCommands(),
       AclCommands(),
+      OutboundCommands(),
   });
   return table;
 }

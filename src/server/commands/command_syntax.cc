@@ -253,6 +253,9 @@ constexpr CommandSyntax kSyntaxes[] = {
     {"ltrim", "key start stop"},
     {"memory|usage", "key [SAMPLES count]"},
     {"mget", "key..."},
+    {"migrate",
+     "host port:integer key destination-db:integer timeout:integer [COPY@3.0.0] [REPLACE@3.0.0] "
+     "[authentication(AUTH password|AUTH2 (username password))] [KEYS key#1...]"},
     {"move", "key db"},
     {"mset", "data(key value)..."},
     {"msetex",
@@ -291,6 +294,9 @@ constexpr CommandSyntax kSyntaxes[] = {
     {"raiserev", "revision:integer"},
     {"rename", "key newkey#1"},
     {"renamenx", "key newkey#1"},
+    {"replicaof",
+     "args((host port:integer [FLUSH] [CLUSTER] [TLS] [SNI name] [authentication(AUTH password|"
+     "AUTH2 (username password))])|(NO ONE [FORCE]))"},
     {"restore",
      "key ttl serialized-value [REPLACE@3.0.0] [ABSTTL@5.0.0] [IDLETIME seconds@5.0.0] "
      "[FREQ frequency@5.0.0]"},
@@ -337,6 +343,9 @@ constexpr CommandSyntax kSyntaxes[] = {
     {"sintercard", "numkeys key... [LIMIT limit]"},
     {"sinterstore", "destination key#1..."},
     {"sismember", "key member"},
+    {"slaveof",
+     "args((host port:integer [FLUSH] [CLUSTER] [TLS] [SNI name] [authentication(AUTH password|"
+     "AUTH2 (username password))])|(NO ONE [FORCE]))"},
     {"slowlog|get", "[count]"},
     {"smembers", "key"},
     {"smismember", "key member..."},

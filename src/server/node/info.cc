@@ -17,6 +17,7 @@
 #include "coordination/token_store.h"
 #include "evict/limit.h"
 #include "evict/node_state.h"
+#include "server/node/import_report.h"
 #include "server/node/server.h"
 #include "server/node/topology.h"
 #include "types/core/keyspace.h"
@@ -310,6 +311,12 @@ void SyncFields(const replica::ReplicaInfo& info, Text* out) {
 }
 
 void ReplicationSection(const Source& s, Text* out) {
+  s.server.replica().AwaitShown();
+  const std::unique_ptr<engine::View> view = s.server.replica().NewView();
+  if (const std::optional<follow::Import> current = follow::ReadImport(*view)) {
+    for (const std::string& line : ImportInfoLines(*current, view->wall_ms())) out->Line(line);
+    return;
+  }
   const replica::ReplicaInfo& info = s.replica;
   const bool leads = info.role == raft::Role::kLeader;
   out->Field("role", leads ? "master" : "slave");

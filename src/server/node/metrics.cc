@@ -99,6 +99,24 @@ void CoordinationMetrics(const engine::View& view, Text& text) {
   text.Gauge("lock_claims", "Holders and waiters of all locks.", coordination::CountClaims(view));
 }
 
+void ImportMetrics(const follow::Import& current, Text& text) {
+  const auto gauge = [&](std::string_view name, std::string_view help, auto value_of) {
+    text.Type(name, "gauge", help);
+    for (size_t i = 0; i < current.progress.size(); ++i) {
+      text.Sample(name, Label("source", current.SourceName(i)),
+                  static_cast<double>(value_of(current.progress[i])));
+    }
+  };
+  gauge("import_streaming", "1 while the command stream of a REPLICAOF source is applied.",
+        [](const follow::Progress& progress) { return progress.Phase() == "streaming"; });
+  gauge("import_offset_bytes", "Replication offset applied from the source.",
+        [](const follow::Progress& progress) { return progress.offset; });
+  gauge("import_lag_bytes", "Bytes that the source is ahead; -1: unknown.",
+        [](const follow::Progress& progress) { return progress.lag_bytes; });
+  gauge("import_snapshot_keys", "Keys loaded from the source's latest snapshot.",
+        [](const follow::Progress& progress) { return progress.snapshot_keys; });
+}
+
 void ReplicationMetrics(const Overview& overview, Text& text) {
   const replica::ReplicaInfo& raft = overview.raft;
   text.Gauge("raft_state_machine_version", "Newest version that all members support.",
@@ -283,6 +301,7 @@ std::string MetricsText(Server& server) {
   NodeMetrics(overview, text);
   CoordinationMetrics(*server.replica().NewView(), text);
   ReplicationMetrics(overview, text);
+  if (overview.live_import) ImportMetrics(*overview.live_import, text);
   SnapshotMetrics(raft, text);
   StorageMetrics(overview, text);
   CacheMetrics(overview, text);

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "config/config.h"
+#include "server/node/import_report.h"
 #include "types/core/keyspace.h"
 
 namespace metastore::server {
@@ -158,6 +159,8 @@ Overview CollectOverview(Server& server) {
   overview.alarms = overview.raft.alarms;
   AddClusterAlarms(&overview);
   AddNodeAlarms(&overview);
+  overview.live_import = follow::ReadImport(*view);
+  if (overview.live_import) AddImportAlarms(*overview.live_import, &overview.alarms);
   return overview;
 }
 

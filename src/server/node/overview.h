@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/memory.h"
+#include "follow/state/records.h"
 #include "server/node/server.h"
 
 namespace metastore::server {
@@ -40,6 +41,7 @@ struct Overview {
   uint64_t clients = 0;
   replica::ReplicaInfo raft;
   replica::BackupInfo backup;
+  std::optional<follow::Import> live_import;
   engine::EngineStats engine;
   StatsSnapshot stats;
   MemoryInfo memory;

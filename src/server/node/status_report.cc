@@ -132,6 +132,28 @@ Table Snapshots(const Overview& overview) {
   return table;
 }
 
+Table LiveImport(const Overview& overview) {
+  Table table = {
+      "import", "Live import", {"Source", "State", "Snapshot", "Keys loaded", "Offset", "Lag"}};
+  for (size_t i = 0; overview.live_import && i < overview.live_import->progress.size(); ++i) {
+    const follow::Progress& progress = overview.live_import->progress[i];
+    const bool is_complete = progress.copy == follow::Copy::kComplete;
+    Cell snapshot = {is_complete ? "complete" : Bytes(progress.snapshot_read_bytes)};
+    if (!is_complete && progress.snapshot_total_bytes != 0) {
+      snapshot = Usage(progress.snapshot_read_bytes, progress.snapshot_total_bytes);
+    }
+    table.rows.push_back({
+        {overview.live_import->SourceName(i)},
+        {std::string(progress.Phase()), progress.error.empty() ? "accent" : "bad"},
+        snapshot,
+        {Count(progress.snapshot_keys)},
+        {Count(progress.offset)},
+        {progress.lag_bytes < 0 ? "unknown" : Bytes(static_cast<uint64_t>(progress.lag_bytes))},
+    });
+  }
+  return table;
+}
+
 Table Latency(const Overview& overview) {
   Table table = {"latency", "Latency since start", {"Kind", "Count", "p50", "p99"}};
   const auto add = [&table](const char* kind, const Histogram& histogram) {
@@ -194,8 +216,9 @@ Table SlowCommands(const Overview& overview, std::span<const SlowLog::Entry> slo
 }
 
 std::vector<Table> TablesOf(const Overview& overview, std::span<const SlowLog::Entry> slow) {
-  return {Alarms(overview),  Summary(overview), Members(overview), Snapshots(overview),
-          Latency(overview), Disk(overview),    Caches(overview),  SlowCommands(overview, slow)};
+  return {Alarms(overview),    Summary(overview),    Members(overview),
+          Snapshots(overview), LiveImport(overview), Latency(overview),
+          Disk(overview),      Caches(overview),     SlowCommands(overview, slow)};
 }
 
 std::string Headline(const Overview& overview) {

@@ -1,0 +1,73 @@
+#include "server/node/import_report.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+namespace metastore::server {
+
+using follow::LinkState;
+using follow::Progress;
+
+std::vector<std::string> ImportInfoLines(const follow::Import& current, int64_t now_ms) {
+  bool up = true;
+  bool loading = false;
+  uint64_t offset = 0;
+  int64_t updated_ms = now_ms;
+  for (const Progress& progress : current.progress) {
+    up &= progress.Phase() == "streaming";
+    loading |= progress.Phase() == "loading";
+    offset += progress.offset;
+    updated_ms = std::min(updated_ms, progress.updated_ms);
+  }
+  std::vector<std::string> lines = {
+      "role:slave",
+      fmt::format("master_host:{}", current.plan.sources[0].host),
+      fmt::format("master_port:{}", current.plan.sources[0].port),
+      fmt::format("master_link_status:{}", up ? "up" : "down"),
+      fmt::format("master_last_io_seconds_ago:{}", up ? (now_ms - updated_ms) / 1000 : -1),
+      fmt::format("master_sync_in_progress:{:d}", loading),
+      fmt::format("slave_read_repl_offset:{}", offset),
+      fmt::format("slave_repl_offset:{}", offset),
+      "slave_priority:0",
+      "slave_read_only:1",
+      "connected_slaves:0",
+      fmt::format("master_replid:{:0>40}", current.progress[0].replication_id),
+      fmt::format("master_repl_offset:{}", offset),
+      fmt::format("import_sources:{}", current.progress.size()),
+  };
+  for (size_t i = 0; i < current.progress.size(); ++i) {
+    const Progress& progress = current.progress[i];
+    lines.push_back(
+        fmt::format("import_source{}:host={},port={},state={},offset={},lag_bytes={},snapshots={},"
+                    "snapshot_keys={},snapshot_read_bytes={},snapshot_total_bytes={}",
+                    i, current.plan.sources[i].host, current.plan.sources[i].port, progress.Phase(),
+                    progress.offset, progress.lag_bytes, progress.snapshots, progress.snapshot_keys,
+                    progress.snapshot_read_bytes, progress.snapshot_total_bytes));
+    if (progress.error.empty()) continue;
+    std::string error = progress.error;
+    // Clients parse a value that contains '=' as a list of fields.
+    std::replace(error.begin(), error.end(), '=', '?');
+    lines.push_back(fmt::format("import_error{}:{}", i, error));
+  }
+  return lines;
+}
+
+void AddImportAlarms(const follow::Import& current, std::vector<replica::Alarm>* alarms) {
+  // Alarm names are metric labels, so each appears once, for the first source that it applies to.
+  const auto add = [&](LinkState state, const char* name, const char* what, const char* remedy) {
+    for (size_t i = 0; i < current.progress.size(); ++i) {
+      const Progress& progress = current.progress[i];
+      if (progress.link != state || progress.error.empty()) continue;
+      alarms->push_back({name, fmt::format("The import from {} {}: {}. {}", current.SourceName(i),
+                                           what, progress.error, remedy)});
+      return;
+    }
+  };
+  add(LinkState::kFailed, "import_failed", "has stopped",
+      "Fix the cause and repeat REPLICAOF, with FLUSH to copy all data again.");
+  add(LinkState::kDown, "import_link_down", "is reconnecting",
+      "Check the source, the credentials and the TLS options.");
+}
+
+}  // namespace metastore::server
