@@ -114,7 +114,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The last backup failed.
-          description: Fix the cause given in the log and run BGSAVE.
+          description: Fix the cause given in the log. Scheduled backups retry; BGSAVE does not.
+      - alert: MetaStoreLogArchiveFailing
+        expr: metastore_log_archive_failed == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: New writes cannot be restored from the log archive.
+          description: Check the volume of backup-dir; the status page gives the cause.
       - alert: MetaStoreBackupOld
         expr: time() - (max by (job) (metastore_last_backup_timestamp_seconds) != 0) > 2 * 86400
         labels: {severity: warning}

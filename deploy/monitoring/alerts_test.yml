@@ -259,7 +259,21 @@ tests:
           - exp_labels: {severity: warning, instance: bad}
             exp_annotations:
               summary: The last backup failed.
-              description: Fix the cause given in the log and run BGSAVE.
+              description: Fix the cause given in the log. Scheduled backups retry; BGSAVE does not.
+  - interval: 1m
+    input_series:
+      - series: metastore_log_archive_failed{instance="good"}
+        values: 0+0x40
+      - series: metastore_log_archive_failed{instance="bad"}
+        values: 1+0x40
+    alert_rule_test:
+      - alertname: MetaStoreLogArchiveFailing
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: New writes cannot be restored from the log archive.
+              description: Check the volume of backup-dir; the status page gives the cause.
   - interval: 1m
     input_series:
       - series: metastore_last_backup_timestamp_seconds{job="never",instance="a"}

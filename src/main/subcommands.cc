@@ -6,6 +6,7 @@
 #include <functional>
 #include <optional>
 
+#include "backup/files.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "config/config.h"
@@ -127,6 +128,11 @@ int CheckMain(const std::vector<std::string>& args) {
                          std::from_chars(value.data(), end, options.findings_per_kind).ptr == end;
                 });
   if (exit_code) return *exit_code;
+  if (backup::Exists(options.data_dir) && !backup::IsDirectory(options.data_dir)) {
+    std::printf("metaStore check: %s is not a directory; for an archive, use --from\n",
+                options.data_dir.c_str());
+    return replica::kCheckNotDone;
+  }
   const auto print = [](const std::string& line) { std::fprintf(stdout, "%s\n", line.c_str()); };
   const auto progress = [](const std::string& line) { std::fprintf(stderr, "%s\n", line.c_str()); };
   return replica::CheckDataDirectory(options, print, progress);

@@ -8,6 +8,7 @@
 #include "backup/log_cursor.h"
 #include "backup/repository.h"
 #include "base/glob.h"
+#include "replica/presence/items.h"
 #include "replica/state/proposal.h"
 #include "tools/replay.h"
 
@@ -59,15 +60,21 @@ struct EntryPrinter {
     return true;
   }
 
-  void PrintItem(const replica::Item& item) const {
-    if (item.kind != ItemKind::kTransaction || item.args.size() != 2) return PrintWrite(item, "");
-    std::string_view items = item.args[1];
-    for (replica::Item inner; TakeItem(&items, &inner).ok();) PrintWrite(inner, " (in MULTI)");
+  // Other kinds of items are not client commands, and may hold credentials.
+  void PrintItem(const replica::Item& item, std::string_view note = "") const {
+    if (item.kind == ItemKind::kWrite && !item.args.empty()) {
+      PrintCommand(item.db, item.args, note);
+    } else if (item.kind == ItemKind::kWait) {
+      const auto wait = replica::DecodeWaitRequest(item.args);
+      if (wait) PrintCommand(item.db, wait->command, note);
+    } else if (item.kind == ItemKind::kTransaction && item.args.size() == 2 && note.empty()) {
+      std::string_view items = item.args[1];
+      for (replica::Item inner; TakeItem(&items, &inner).ok();) PrintItem(inner, " (in MULTI)");
+    }
   }
 
-  void PrintWrite(const replica::Item& item, std::string_view note) const {
-    if (item.kind != ItemKind::kWrite || item.args.empty()) return;
-    commands::Args args = item.args;
+  void PrintCommand(int db, commands::Args args, std::string_view note) const {
+    const size_t count = args.size();
     // The rules of ACL SETUSER hold password hashes.
     const commands::CommandSpec* spec = commands::FindSubcommand(find_command(args[0]), args);
     if (spec != nullptr && spec->seal != nullptr)
@@ -77,11 +84,11 @@ struct EntryPrinter {
     };
     if (std::none_of(args.begin(), args.end(), matches)) return;
     std::string line = fmt::format("{}.{} {} node={} db={}", at.index, at.command,
-                                   FormatTime(*at.time_ms), batch.node, item.db);
+                                   FormatTime(*at.time_ms), batch.node, db);
     const size_t shown = std::min(args.size(), kMaxShownArguments);
     for (const std::string_view argument : args.first(shown))
       line.append(" ").append(Show(argument));
-    if (shown < item.args.size()) line += fmt::format(" ({} more)", item.args.size() - shown);
+    if (shown < count) line += fmt::format(" ({} more)", count - shown);
     print(line.append(note));
   }
 

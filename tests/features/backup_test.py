@@ -238,13 +238,15 @@ class PointInTimeTest(BackupCase):
         client = connect(node, db=3)
         client.set("start", "two\nlines")
         client.execute_command("ACL", "SETUSER", "app", ">secret")
+        client.blpop("queue", 0.01)
         client.pipeline().get("k").flushdb().execute()
         client.set("end", 1)
         await_archive(node)
         listing = self.tool("log", "--from", self.store, "--since", self.position_of("start"),
                             "--until", self.position_of("end"))
         self.assertEqual([line.split(" node=1 db=3 ")[1] for line in listing.splitlines()], [
-            r'SET start "two\x0alines"', "ACL SETUSER app (1 more)", "FLUSHDB (in MULTI)"])
+            r'SET start "two\x0alines"', "ACL SETUSER app (1 more)", "BLPOP queue 0.01",
+            "FLUSHDB (in MULTI)"])
 
     def test_a_failing_archive_holds_a_bounded_backlog_and_recovers(self):
         # Replacing a link breaks the directory in one step.
@@ -272,7 +274,8 @@ class PointInTimeTest(BackupCase):
             return client.info("raft")["raft_log_first"] - 1
 
         archived = write_while_broken(5)
-        self.assertEqual(eventually(log_start), archived)
+        eventually(lambda: log_start() >= archived)
+        self.assertEqual(log_start(), archived)
         mount(volume)
         eventually(lambda: log_start() > archived and not has_alarm(node, "log_archive_failed"))
         self.tool("check", "--from", self.store, "--checksums-only")
