@@ -86,7 +86,7 @@ class Servers(servers.Servers):
 
 
 def write_through_partition(deployment: Deployment) -> Outcome:
-    """Asks for the primary before every write, which is the best that a Sentinel client can do."""
+    """Asks a Sentinel on the majority side for the primary before every write."""
     network = deployment.network
     clients = {one.port: redis.Redis(HOST, one.port, socket_timeout=WRITE_TIMEOUT_S)
                for one in deployment.nodes + deployment.sentinels}

@@ -187,6 +187,8 @@ void RandomClient(int number, uint64_t seed, int port, const std::atomic<int>& d
       case Kind::kIncr:
         command = {"INCR", key};
         break;
+      case Kind::kModel:
+        FAIL();
     }
     operation.call_ns = NowNs();
     Reply reply = client->Run(command);

@@ -9,6 +9,7 @@
 #include <map>
 #include <mutex>
 
+#include "tests/cluster/change_order.h"
 #include "tests/cluster/coordination_model.h"
 #include "tests/cluster/linearizability.h"
 
@@ -35,6 +36,13 @@ class RegisterTorture : public Torture {
   };
 
   void Operate(const std::string& token, Random* random, Client* client) override {
+    if (!streams_changes_) {
+      const Reply reply =
+          client->Run({"CONFIG", "SET", "change-stream", "changes", "change-stream-maxlen", "5000",
+                       "change-stream-values", "yes"});
+      if (Judge(reply, "CONFIG SET") == Answer::kDone) streams_changes_ = true;
+      return;
+    }
     const uint64_t choice = random->Uniform(12);
     if (choice < 2) return WriteUnique("u" + token, client);
     if (choice < 4) return IncrementOnce(token, random, client);
@@ -191,6 +199,7 @@ class RegisterTorture : public Torture {
     }
     if (first_state_.empty()) first_state_ = state;
     EXPECT_EQ(state, first_state_) << "node " << id;
+    EXPECT_EQ(CheckChangeOrder(client, "changes"), "") << "node " << id;
   }
 
   void VerifyHistory() override {
@@ -210,6 +219,7 @@ class RegisterTorture : public Torture {
   std::map<std::string, std::vector<Operation>> histories_;
   std::vector<Unique> uniques_;
   std::deque<Retry> retries_;
+  std::atomic<bool> streams_changes_{false};
   std::atomic<int64_t> last_fence_{0};
   std::string first_state_;
 };

@@ -1,6 +1,7 @@
 """ONCE, conditions and locks as clients see them on three nodes, and the programs that use them."""
 
 import contextlib
+import os
 import random
 import signal
 import subprocess
@@ -12,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 import redis
 
 import servers
+from generators.mix import Mix
 
 sys.path += [str(servers.ROOT / "examples"), str(servers.ROOT / "bench")]
 import demo  # noqa: E402
@@ -19,13 +21,17 @@ import safe_counter  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from demo import wait_until  # noqa: E402
 
+# These change what DUMP returns without changing a key's data.
+UNREVISED = b"""SELECT XGROUP XREADGROUP XACK XNACK XACKDEL XDELEX XCLAIM XAUTOCLAIM
+                XIDMPRECORD""".split()
+
 
 class Client:
     """Returns replies unconverted, and of an error its text."""
 
     def __init__(self, node):
         self.connection = redis.Connection(servers.HOST, node.port, socket_timeout=30,
-                                           decode_responses=True)
+                                           decode_responses=True, encoding="latin-1")
 
     def send(self, line, *more):
         self.connection.send_command(*line.split(), *more)
@@ -102,6 +108,25 @@ class CoordinationTest(unittest.TestCase):
             self.assertEqual(client.transaction(*lines), ["OK", "OK", 2, "2"])
         self.assertRegex(self.b.transaction("ONCE tx", "INCR n"), "^ONCEMISMATCH")
         self.assertEqual(self.b.transaction("ONCE each INCR n", "ONCE each INCR n"), [3, 3])
+
+    def test_random_commands_run_once_and_each_change_raises_the_revision(self):
+        mix = Mix(random.Random(int(os.environ.get("SEED", 1))), current=True)
+        for number, command in enumerate(mix.batch(int(os.environ.get("COMMANDS", 200)))):
+            keys = sorted(set(command) & set(mix.words.all_keys))[:3]
+            reads = [(name, key) for key in keys for name in ("REVISION", "DUMP", "PEXPIRETIME")]
+            lines = [("MULTI",), ("ONCE", f"random-{number}"), *reads, command, *reads, ("EXEC",)]
+            replies = []
+            for client in (self.a, self.b):
+                client.connection.send_packed_command(client.connection.pack_commands(lines))
+                replies.append([client.read() for _ in lines][-1])
+            self.assertEqual(repr(replies[0]), repr(replies[1]), command)
+            if not isinstance(replies[0], list) or command[0].upper() in UNREVISED:
+                continue
+            for at in range(1, len(reads), 3):
+                before, after = replies[0][at:][:3], replies[0][at + len(reads) + 1:][:3]
+                if before != after and after[1] is not None:
+                    with self.subTest(command[:2]):
+                        self.assertGreater(after[0], before[0], command)
 
     def test_misuse_is_refused_without_effect(self):
         for line, error in (("ONCE t", "wrong number"), ("ONCE t GET n", "only writes"),
@@ -193,6 +218,14 @@ class CoordinationTest(unittest.TestCase):
                 self.assertEqual(replies, [1, None])
                 tokens.append(waiter.read())
         self.assertEqual(tokens, sorted(set(tokens)))
+
+    def test_a_node_keeps_asking_for_its_waiter(self):
+        self.a("LOCK ACQUIRE refreshed holder 600000")
+        waiter = self.waiter(1, "refreshed", "patient")
+        self.assertEqual(self.a("LOCK CANCEL refreshed patient"), 1)
+        wait_until(lambda: self.a("LOCK INFO refreshed")[-1] == 1)
+        self.a("LOCK RELEASE refreshed holder")
+        self.assertIsInstance(waiter.read(), int)
 
     def test_a_waiter_that_gives_up_leaves_the_queue(self):
         def cancelled():
