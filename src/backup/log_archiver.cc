@@ -74,11 +74,13 @@ Status LogArchiver::CatchUp() {
   while (archived_ < applied.index) {
     const raft::Index log_start = node_->log->start().index;
     if (log_start > std::max(archived(), gapless_after())) {
-      gapless_after_ = log_start;
-      if (archived_ != 0) {
-        log::error("the log archive has a gap: entries {} to {} are not in this node's Raft log",
-                   archived_ + 1, log_start);
+      if (archived_ > gapless_after_) {
+        log::error(
+            "the log archive has a gap after entry {}: the Raft log was truncated or replaced by a "
+            "snapshot",
+            archived());
       }
+      gapless_after_ = log_start;
     }
     if (log_start >= applied.index) break;
     RETURN_IF_ERROR(

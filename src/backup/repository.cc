@@ -205,20 +205,24 @@ Status Repository::Store(const Backup& backup, const Admit& admit) const {
   return out.Commit();
 }
 
-Status Repository::Prune(size_t keep) const {
+Status Repository::Prune(size_t keep, int64_t interval_ms) const {
   CHECK_GT(keep, 0u);
   Result<Names> expired = Manifests();
   if (!expired.ok()) return expired.status();
   std::set<std::string> needed;
   raft::Index oldest_index = 0;
-  for (size_t kept = 0; kept < keep && !expired->empty(); expired->pop_back()) {
+  const int64_t min_span_ms = static_cast<int64_t>(keep - 1) * interval_ms;
+  int64_t newest_ms = 0, span_ms = 0;
+  size_t kept = 0;
+  for (; !expired->empty() && (kept < keep || span_ms < min_span_ms); expired->pop_back()) {
     const Result<Manifest> manifest = ReadManifest(expired->back());
     // A damaged backup must not displace a good one.
     if (manifest.code() == Code::kCorruption) continue;
     if (!manifest.ok()) return manifest.status();
     for (const Manifest::File& file : manifest->files) needed.insert(StoredName(file));
     oldest_index = manifest->index;
-    ++kept;
+    if (++kept == 1) newest_ms = manifest->taken_ms;
+    span_ms = std::abs(newest_ms - manifest->taken_ms);
   }
   // Manifests go first, so that a crash leaves none without its files.
   for (const std::string& path : *expired) RETURN_IF_ERROR(engine::RemoveTree(path));

@@ -48,7 +48,9 @@ class Repository {
   // Copies the files that the newest backup does not have. It opens only those.
   Status Store(const Backup& backup, const Admit& admit) const;
   // Keeps the newest `keep` backups, their files, and the log since the oldest of them.
-  Status Prune(size_t keep) const;
+  // It keeps more if they are closer together than `interval_ms`, so that a burst of backups after
+  // gaps cannot erase the history.
+  Status Prune(size_t keep, int64_t interval_ms = 0) const;
 
  private:
   std::string path_;

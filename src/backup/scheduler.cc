@@ -87,7 +87,7 @@ Status Scheduler::BackUp(const Repository& repository) {
     return job_->Throttle(bytes, node_->options.bytes_per_second);
   });
   // After a failure this removes the partial copy, which may be what fills the volume.
-  const Status pruned = repository.Prune(node_->options.keep);
+  const Status pruned = repository.Prune(node_->options.keep, node_->options.interval_ms);
   RETURN_IF_ERROR(stored);
   newest_index_ = backup->manifest.index;
   newest_ms_ = taken_ms;

@@ -15,12 +15,18 @@
 namespace metastore::replica {
 namespace {
 
-// Backups leave twice disk-reserve free, and at least this much.
-constexpr uint64_t kMinHeadroomBytes = 64 << 20;
+// The log's current and spare files.
+constexpr uint64_t kLogFilesBytes = 256 << 20;
 // What the archive's backlog, or a backup in progress, may hold on a disk that is short of space.
 constexpr uint64_t kMaxHeldWhenShortBytes = 16 << 20;
 constexpr int64_t kHoldPollNs = 100'000'000;
 constexpr std::chrono::seconds kStopTimeout(5);
+
+// The free space that backups leave on the data disk. The node's own use swings as its log grows
+// and is truncated, and must not reach the reserve because backups took the space at a low point.
+uint64_t HeadroomBytes(const BackupServiceOptions& options) {
+  return 2 * options.disk_reserve_bytes + options.log_flush_bytes + kLogFilesBytes;
+}
 
 void WarnIfFailed(const Status& status) {
   if (!status.ok()) log::warn("cannot remove an incomplete backup: {}", status.message());
@@ -38,7 +44,7 @@ BackupService::BackupService(BackupServiceOptions options, engine::Engine* engin
           .engine = engine,
           .log = log,
           .clock = clock,
-          .headroom_bytes = std::max(2 * options_.disk_reserve_bytes, kMinHeadroomBytes),
+          .headroom_bytes = HeadroomBytes(options_),
           .free_bytes = FreeDiskBytes,
           .read_barrier = [this](std::function<void(bool)> done) { ReadBarrier(std::move(done)); }},
       saves_(options_.directory, engine, worker, clock, options_.changes) {}

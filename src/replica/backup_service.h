@@ -26,6 +26,7 @@ struct BackupServiceOptions {
   backup::Options backup;
   std::string directory;  // the node's data directory
   uint64_t disk_reserve_bytes = 0;
+  uint64_t log_flush_bytes = 0;
   // These three are called on any thread.
   std::function<uint64_t()> changes;                  // see Backups
   std::function<void(uint64_t ticket)> request_read;  // answered by OnReadPermission

@@ -217,6 +217,17 @@ TEST_F(RepositoryTest, PruneKeepsWhatTheRemainingBackupsNeed) {
   EXPECT_EQ(ReadLog(), "!56");
 }
 
+TEST_F(RepositoryTest, ABurstOfBackupsDoesNotShortenTheRetention) {
+  Backup backup = BackupOf({});
+  const std::pair<int64_t, size_t> steps[] = {{0, 1}, {100, 2}, {101, 3}, {102, 4}, {202, 2}};
+  for (const auto& [taken_ms, kept] : steps) {
+    backup.manifest.taken_ms = taken_ms;
+    Store(backup);
+    CHECK_OK(repository_.Prune(2, /*interval_ms=*/100));
+    ExpectIntactBackups(kept);
+  }
+}
+
 TEST_F(RepositoryTest, ADamagedManifestDoesNotDisplaceAGoodBackup) {
   Store(BackupOf({{"1.sst", "a"}}));
   Store(BackupOf({{"2.sst", "b"}}));
