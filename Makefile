@@ -16,7 +16,7 @@ AGAIN := $(MAKE) --no-print-directory
 # tests/base/layers_test.cc checks that includes point only to the right. A layer is a folder
 # of src/ without its subfolders; a nested layer is listed by its path.
 LAYERS := net/peer net net/keys server/commands server/dispatch server/pubsub server/node server/session
-LAYERS += compare follow config tools replica replica/state replica/presence follow/state
+LAYERS += compare follow config transfer tools replica replica/state replica/presence follow/state
 LAYERS += coordination commands acl commands/core rdb script evict changes types
 LAYERS += types/core types/tree backup engine engine/pages engine/core wal disk raft client resp
 LAYERS += base base/algorithms
@@ -26,7 +26,7 @@ LAYERS += base base/algorithms
 
 include mk/toolchain.mk mk/packages.mk mk/build.mk mk/run.mk mk/docs.mk
 include mk/test_build.mk mk/fuzz.mk mk/test.mk mk/upgrade.mk mk/bench.mk mk/lint.mk
-include mk/lua.mk mk/arm64.mk mk/install.mk mk/monitoring.mk mk/deploy.mk mk/backup.mk
+include mk/lua.mk mk/arm64.mk mk/install.mk mk/monitoring.mk mk/deploy.mk mk/backup.mk mk/transfer.mk
 
 clean:
 	rm -rf build dist metaStore
@@ -59,8 +59,10 @@ help:
 	@echo "make bench-storage bytes written, reads beyond the caches, restart; next to RocksDB's db_bench"
 	@echo "make bench-changes SET with the change stream; watch latency next to etcd"
 	@echo "make bench-backup  write latency during backups and with the log archive"
+	@echo "make bench-import  time and memory of metaStore import, next to Redis loading the file"
 	@echo "make microbench    what parsing, the log, apply, reads and replies cost alone"
 	@echo "make docs          regenerate the command and option references and conf/metastore.conf"
+	@echo "make rdb-fixtures  have Redis and Valkey write the RDB and AOF files of the tests again"
 	@echo "make format        apply clang-format"
 	@echo "make lint          clang-format, clang-tidy, thread safety, flake8 and mypy on new files"
 	@echo "make lint-all      also clang-format and clang's warnings on all other files"

@@ -23,6 +23,8 @@ std::string HelpText() {
       "       metaStore restore --from PATH ...     restores a backup, or a point in time\n"
       "       metaStore log --from DIR              lists the commands in the log archive\n"
       "       metaStore compare URL URL             compares the data of two servers\n"
+      "       metaStore import PATH                 loads an RDB file or AOF into a cluster\n"
+      "       metaStore export --output FILE        writes an RDB file for Redis or Valkey\n"
       "       metaStore status [URL]                shows the status of a running node\n\n"
       "A Redis-protocol store replicated with Raft. Without options it runs one node on\n"
       "127.0.0.1, RESP on port 6379 and HTTP on port 12380, with its data in data/1.\n\n"

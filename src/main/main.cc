@@ -42,6 +42,7 @@
 #include "main/service_notification.h"
 #include "main/status_command.h"
 #include "main/subcommands.h"
+#include "main/transfer_subcommands.h"
 #include "net/io_loop.h"
 #include "net/peer/peer_transport.h"
 #include "net/tls.h"
@@ -55,6 +56,7 @@
 #include "server/node/declared_users.h"
 #include "server/node/server.h"
 #include "server/node/topology.h"
+#include "transfer/redis_files.h"
 #include "wal/log_store.h"
 
 namespace metastore {
@@ -382,6 +384,9 @@ int Main(const std::vector<std::string>& flags) {
   log::info("serving Redis clients on {}, {} {}", WaysIn(loops, settings->unixsocket),
             settings->tls_http ? "HTTPS" : "HTTP",
             settings->http_port < 0 ? "off" : "on port " + std::to_string(loops.http_port()));
+  if ((*directory)->created()) {
+    transfer::WarnAboutRedisFiles(settings->data_dir, loops.redis_port(), loops.tls_port());
+  }
 
   // Readiness needs no quorum, or starting the first founder would wait for the others.
   NotifyServiceManager("READY=1");
@@ -421,9 +426,16 @@ struct Subcommand {
   int (*run)(const std::vector<std::string>& args);
 };
 constexpr Subcommand kSubcommands[] = {
-    {"backup", BackupMain},   {"check", CheckMain},     {"check-config", CheckConfigMain},
-    {"log", LogMain},         {"compare", CompareMain}, {"new-cluster", NewClusterMain},
-    {"restore", RestoreMain}, {"status", StatusMain},
+    {"backup", BackupMain},
+    {"check", CheckMain},
+    {"check-config", CheckConfigMain},
+    {"compare", CompareMain},
+    {"export", ExportMain},
+    {"import", ImportMain},
+    {"log", LogMain},
+    {"new-cluster", NewClusterMain},
+    {"restore", RestoreMain},
+    {"status", StatusMain},
 };
 
 }  // namespace

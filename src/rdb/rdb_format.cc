@@ -4,7 +4,6 @@
 #include <array>
 
 #include "base/parse.h"
-#include "resp/value.h"
 
 namespace metastore::rdb {
 
@@ -39,8 +38,16 @@ std::optional<uint16_t> VersionOfTarget(std::string_view target) {
 
 std::string QuoteName(std::string_view name) {
   constexpr size_t kMaxShownBytes = 128;
-  return resp::ToString(resp::Value::Bulk(std::string(name.substr(0, kMaxShownBytes)))) +
-         (name.size() > kMaxShownBytes ? "..." : "");
+  constexpr char kHex[] = "0123456789abcdef";
+  std::string quoted = "\"";
+  for (const unsigned char byte : name.substr(0, kMaxShownBytes)) {
+    if (byte < ' ' || byte > '~' || byte == '"' || byte == '\\') {
+      quoted += {'\\', 'x', kHex[byte >> 4], kHex[byte & 15]};
+    } else {
+      quoted += static_cast<char>(byte);
+    }
+  }
+  return quoted + (name.size() > kMaxShownBytes ? "\"..." : "\"");
 }
 
 }  // namespace metastore::rdb

@@ -16,7 +16,7 @@ from checks import SEED, Check, Failure, output_of, short
 from differential import Connection
 from generators.mix import Mix
 from generators.older import alike, is_older
-from servers import HOST
+from servers import HOST, metastore_binary
 
 ROUNDS = 6
 COMMANDS = 400  # of a round
@@ -204,7 +204,7 @@ class Run:
             again = tested.call("DUMP", "copy")[1]
             if again is None or tested.call("RESTORE", "copy", 0, again, "REPLACE") != ("+", b"OK"):
                 raise Failure(f"{short(bytes(body))} was taken and is no value")
-        elif answer != ("-", b"ERR Bad data format"):
+        elif answer != ("-", b"ERR Bad data format") and b"has an unsupported type" not in answer[1]:
             raise Failure(f"{answer} to a damaged payload {short(bytes(body))}")
         self.damaged += 1
 
@@ -290,7 +290,7 @@ def compare(node_and_servers):
 def move(node_and_servers):
     """The lines of docs/migration.md, with the addresses in place."""
     node, running = node_and_servers
-    server = running.redis("reference-move", ["--enable-debug-command", "yes"])
+    server = running.redis("reference-move", ["--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0"])
     try:
         old, new = (Connection(f"{HOST}:{one.port}", one.name) for one in (server, node))
         new.call("FLUSHALL")
@@ -303,12 +303,10 @@ def move(node_and_servers):
             old.call("ZADD", f"zset:{i % 700}", i, f"member {i}")
         old.call("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 1 end)")
         with open(os.path.join(os.path.dirname(__file__), "../../docs/migration.md"), encoding="utf-8") as manual:
-            lines = re.search(r"## Keys and functions[^#]*?\n\n((?: {4}.*\n)+)", manual.read())[1]
-        lines = (lines.replace("-h OLD", f"-h {HOST} -p {server.port}").replace("-h NEW", f"-h {HOST} -p {node.port}")
-                 .replace("NEW 6379", f"{HOST} {node.port}"))
-        answers = output_of(["bash", "-c", lines]).split()
-        if answers != [b"1", b"OK", b"OK"]:
-            raise Failure(f"{lines}\n{answers}")
+            lines = re.search(r"## Import[^#]*?\n\n((?: {4}.*\n)+)", manual.read())[1]
+        lines = (lines.replace("-h OLD", f"-h {HOST} -p {server.port}").replace("NEW:6379", f"{HOST}:{node.port}")
+                 .replace("metaStore", metastore_binary()).replace("dump.rdb", str(running.directory / "moved.rdb")))
+        output_of(["bash", "-ec", lines])
         for command in (["DEBUG", "DIGEST"], ["DBSIZE"], ["FCALL", "f", 0], ["EXISTS", *keys]):
             there, here = old.call(*command), new.call(*command)
             if there != here:

@@ -446,6 +446,25 @@ TEST_F(EngineTest, ViewsAndTheTxnFindWhatTheyHaveReadAheadOfTheirOwnCommit) {
   check(*before, false);
 }
 
+TEST_F(EngineTest, ReadingAscendingKeysAheadHidesNoKey) {
+  std::vector<std::string> names;
+  for (int i = 100; i < 200; ++i) names.push_back(std::to_string(i));
+  for (const std::string& name : {names.front(), names[50], names.back()}) {
+    txn().ReadAhead({names.begin(), names.end()});
+    EXPECT_EQ(Get(txn(), Family::kMeta, name), "(none)");
+    txn().Put(Family::kMeta, name, "v");
+    EXPECT_EQ(Get(txn(), Family::kMeta, name), "v");
+    engine_->Commit();
+    txn().ReadAhead({names.begin(), names.end()});
+    EXPECT_EQ(Get(txn(), Family::kMeta, name), "v");
+    const std::unique_ptr<View> view = engine_->NewView(0);
+    txn().Delete(Family::kMeta, name);
+    engine_->Commit();
+    view->ReadAhead({names.begin(), names.end()});
+    EXPECT_EQ(Get(*view, Family::kMeta, name), "v");
+  }
+}
+
 TEST_F(EngineTest, ManyLargeValuesAmongSmallOnesAreFoundAfterReadingAhead) {
   constexpr size_t kKeys = 600, kLarge = 64 << 10;
   std::vector<std::string> names;

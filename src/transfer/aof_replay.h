@@ -1,0 +1,58 @@
+// AofReplay: computes the final state of an append-only file in a private, temporary database.
+//
+// The commands cannot run on the cluster. Its clients would see intermediate states, an old
+// FLUSHALL would delete its own keys, and a key would expire before a later command renews its TTL.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "backup/files.h"
+#include "commands/scripting.h"
+#include "engine/engine.h"
+#include "rdb/file_reader.h"
+#include "rdb/output.h"
+
+namespace metastore::transfer {
+
+class AofReplay {
+ public:
+  struct Options {
+    std::string temp_dir;
+    commands::CommandFinder find_command = nullptr;
+    // Gets OnUnsupported for each command that cannot run.
+    rdb::FileVisitor* visitor = nullptr;
+    // Whether the base file had unsupported keys.
+    bool has_skipped_keys = false;
+  };
+  static Result<std::unique_ptr<AofReplay>> Open(const Options& options);
+
+  // For the base file.
+  Status LoadChunk(std::string_view chunk);
+  // Runs the commands in the rest of `in`. kCorruption names the offset and cause. With
+  // `may_be_truncated`, an incomplete last command or transaction is dropped instead.
+  Status Run(rdb::Input& in, bool may_be_truncated);
+  Status WriteFile(const rdb::Sink& sink);
+
+ private:
+  AofReplay(const Options& options, backup::TemporaryDirectory directory);
+  engine::Txn& NextEntry();
+  Status CommitIfLarge();
+  Status RunCommand(const std::vector<std::string_view>& args);
+  Status Skip(commands::Args args, const std::string& type);
+
+  Options options_;
+  const backup::TemporaryDirectory directory_;
+  std::unique_ptr<engine::Engine> engine_;
+  commands::Scripting scripting_;
+  const int64_t now_ms_;
+  uint64_t index_ = 0;
+  uint64_t chunks_ = 0;
+  int db_ = 0;
+};
+
+}  // namespace metastore::transfer

@@ -1,0 +1,28 @@
+// `metaStore import`. It reads and validates all of the input before it sends anything, because an
+// RDB file's checksum is at its end.
+#pragma once
+
+#include <string>
+
+#include "base/status.h"
+#include "client/endpoint.h"
+#include "commands/core/command_spec.h"
+
+namespace metastore::transfer {
+
+struct ImportOptions {
+  std::string path;  // "-": standard input
+  client::Endpoint endpoint;
+  std::string temp_dir;
+  commands::CommandFinder find_command = nullptr;
+  bool dry_run = false;
+  bool replace = false;
+  bool keep_existing = false;  // existing keys are not an error
+  bool skip_unsupported = false;
+  bool allow_truncated = false;
+};
+
+// Prints a summary to standard output.
+Status Import(const ImportOptions& options);
+
+}  // namespace metastore::transfer

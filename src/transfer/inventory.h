@@ -1,0 +1,45 @@
+// Inventory: counts what an RDB file holds, and reports what metaStore cannot store.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <set>
+#include <string>
+
+#include "engine/core/view.h"
+#include "rdb/file_reader.h"
+
+namespace metastore::transfer {
+
+class Inventory : public rdb::FileVisitor {
+ public:
+  Status OnPiece(const rdb::KeyHeader& key, const rdb::Piece& piece) override;
+  Status OnLibrary(std::string_view code) override;
+  Status OnUnsupported(const rdb::KeyHeader& key, std::string_view type) override;
+  Status OnModuleData(std::string_view module) override;
+
+  // Forgets all but the unsupported keys.
+  void ResetCounts();
+  uint64_t keys() const;
+  uint64_t unsupported() const { return unsupported_; }
+  int highest_db() const;
+  // A line for each database, and one for the libraries.
+  std::string Describe() const;
+
+ private:
+  struct Database {
+    uint64_t keys = 0;
+    uint64_t expiring = 0;
+    std::array<uint64_t, 8> by_type = {};
+  };
+
+  std::array<Database, engine::kDatabases> databases_;
+  uint64_t libraries_ = 0;
+  uint64_t unsupported_ = 0;
+  std::set<size_t> reported_;  // hashes of recent keys, since an AOF names a key many times
+};
+
+// "1 key" or "2 keys".
+std::string CountKeys(uint64_t keys);
+
+}  // namespace metastore::transfer

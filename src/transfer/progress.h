@@ -1,0 +1,35 @@
+// Shows the progress of one phase on standard error: a bar on a terminal, and otherwise a line
+// every ten seconds.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <string>
+
+namespace metastore::transfer {
+
+class Progress {
+ public:
+  // A total of 0 is unknown.
+  Progress(std::string phase, uint64_t total_bytes);
+  ~Progress();
+  Progress(const Progress&) = delete;
+  Progress& operator=(const Progress&) = delete;
+
+  void Add(uint64_t bytes);
+
+ private:
+  using Time = std::chrono::steady_clock;
+  void Show();
+
+  const std::string phase_;
+  const uint64_t total_bytes_;
+  uint64_t done_bytes_ = 0;
+  const Time::time_point start_ = Time::now();
+  Time::time_point shown_ = start_;
+};
+
+// Prints a line to standard error, in place of the bar if there is one.
+void PrintNotice(const std::string& line);
+
+}  // namespace metastore::transfer

@@ -1,0 +1,20 @@
+// Finds the persistence files of Redis or Valkey.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/status.h"
+
+namespace metastore::transfer {
+
+// The files to read for an RDB file, an AOF, a manifest or an appendonlydir, in order.
+Result<std::vector<std::string>> InputFilesOf(const std::string& path);
+
+// The paths in `directory` that can be imported. AOFs come first, because they are usually newer.
+std::vector<std::string> FindRedisFiles(const std::string& directory);
+
+// Logs how to import the files that a new node's directory holds.
+void WarnAboutRedisFiles(const std::string& directory, int port, int tls_port);
+
+}  // namespace metastore::transfer

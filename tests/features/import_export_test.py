@@ -1,0 +1,353 @@
+"""`metaStore import`, `metaStore export` and SYNC, with files of real servers and with the servers.
+
+Tests that need Redis 8.8 or Valkey 9.1 are skipped unless they are in build/peers.
+"""
+
+import base64
+import contextlib
+import json
+import os
+import pathlib
+import pty
+import random
+import select
+import shutil
+import signal
+import socket
+import struct
+import subprocess
+import tempfile
+import time
+import unittest
+
+import redis
+
+import servers
+from redis_fixtures import BINARIES, FIXTURES, YEAR_2100_MS, Client, describe, fill, start_aof
+
+DUMP = FIXTURES / "redis-7.0/dump.rdb"
+
+
+def expected(name):
+    return json.loads((FIXTURES / name / "expected.json").read_text())
+
+
+def aof(*commands):
+    packer = redis.Connection()
+    return b"".join(b"".join(packer.pack_command(*words.split())) for words in commands)
+
+
+def list_file(elements):
+    """An RDB file, without a checksum, of the list `big`."""
+    def length(number):
+        return struct.pack(">BI", 0x80, number)
+    body = b"".join(length(len(element)) + element for element in elements)
+    return b"REDIS0010\x01\x03big" + length(len(elements)) + body + b"\xff" + bytes(8)
+
+
+def command(*args):
+    return [servers.metastore_binary(), *map(str, args)]
+
+
+def url(port):
+    return ["--url", f"redis://{servers.HOST}:{port}"]
+
+
+class Case(unittest.TestCase):
+    maxDiff = None
+    NODES = 1
+
+    @classmethod
+    def setUpClass(cls):
+        stack = contextlib.ExitStack()
+        cls.addClassCleanup(stack.close)
+        cls.running = stack.enter_context(servers.Servers())
+        cls.nodes = cls.running.metastore(cls.NODES)
+
+    def setUp(self):
+        self.node = self.nodes[-1]
+        self.call = Client(self.node)
+        self.directory = pathlib.Path(tempfile.mkdtemp(dir=self.running.directory))
+        self.clear()
+
+    def clear(self):
+        self.call("FLUSHALL")
+        self.call("FUNCTION FLUSH")
+
+    def tool(self, *args, code=0, stdin=b""):
+        with tempfile.TemporaryDirectory(dir=self.directory) as scratch:
+            done = subprocess.run(command(*args), input=stdin, capture_output=True, timeout=120,
+                                  env={**os.environ, "TMPDIR": scratch})
+            self.assertEqual(os.listdir(scratch), [])
+        output = (done.stdout + done.stderr).decode()
+        self.assertEqual(done.returncode, code, output)
+        return output
+
+    def load(self, source, *flags, code=0):
+        path, stdin = ("-", source) if isinstance(source, bytes) else (source, b"")
+        return self.tool("import", path, *flags, *url(self.node.port), code=code, stdin=stdin)
+
+    def export(self, *flags, code=0):
+        return self.tool("export", "--output", self.directory / "dump.rdb", *flags,
+                         *url(self.node.port), code=code)
+
+    def real(self, name, *options):
+        """A real server in the test's directory, where it loads dump.rdb."""
+        if not os.path.exists(BINARIES[name]):
+            self.skipTest(f"{BINARIES[name]} is missing")
+        options = ["--dir", str(self.directory), "--sanitize-dump-payload", "yes", *options]
+        server = self.running.redis(f"real-{len(os.listdir(self.running.directory))}", options,
+                                    BINARIES[name])
+        self.addCleanup(self.running.kill, server)
+        return server
+
+    def wait_until(self, condition):
+        deadline = time.monotonic() + 60
+        while not condition():
+            self.assertLess(time.monotonic(), deadline)
+            time.sleep(0.02)
+
+
+class ImportTest(Case):
+    def test_files_of_each_server_give_what_that_server_held(self):
+        for name in BINARIES:
+            for file in ("dump.rdb", "appendonlydir"):
+                with self.subTest(name=name, file=file):
+                    self.clear()
+                    self.load(FIXTURES / name / file)
+                    self.assertEqual(describe(self.call), expected(name)[file])
+                    self.assertEqual(self.call("FCALL answer 0"), 42)
+
+    def test_restore_accepts_the_payloads_of_each_server(self):
+        for name in BINARIES:
+            with self.subTest(name):
+                self.clear()
+                for words, *args in expected(name)["restore"]:
+                    self.call(words, *map(base64.b64decode, args))
+                self.assertEqual(describe(self.call), expected(name)["dump.rdb"])
+
+    def test_producers_and_the_order_of_released_entries_survive_import_and_dump(self):
+        self.load(FIXTURES / "redis-8.8/dump.rdb")
+        for key in ("produced", "stream"):
+            self.call(f"RESTORE {key} 0", self.call("DUMP", key), "REPLACE")
+        self.assertEqual(self.call("XADD produced IDMP p two * f v"), b"%d-2" % YEAR_2100_MS)
+        claimed = self.call("XREADGROUP GROUP group c COUNT 2 CLAIM 0 STREAMS stream >")
+        self.assertEqual([entry[0] for entry in claimed[0][1]], [b"9-0", b"4-1"])
+
+    def test_an_aof_rewritten_as_commands_loads(self):
+        for name in BINARIES:
+            with self.subTest(name):
+                source = Client(self.real(name, "--aof-use-rdb-preamble", "no",
+                                          "--appenddirname", name))
+                fill(source)
+                start_aof(source)
+                self.clear()
+                self.load(self.directory / name)
+                self.assertEqual(describe(self.call), describe(source))
+
+    def test_commands_after_a_preamble_do_not_touch_the_keys_of_the_target(self):
+        self.call("SET mine 1")
+        self.load(DUMP.read_bytes() + aof("DEL mine", "FLUSHALL", "SET theirs 1"))
+        self.assertCountEqual(self.call("KEYS *"), [b"mine", b"theirs"])
+
+    def test_damage_is_located_and_nothing_is_imported(self):
+        whole = DUMP.read_bytes()
+        in_key = whole.index(b"\x06intset") + 10
+        for data, message in (
+                (whole[:in_key], r'offset \d+, in key "intset" of database 0: the data ends early'),
+                (whole.replace(b"no name", b"no game"), f"offset {len(whole)}: the checksum"),
+                (b"REDIS0099", "RDB version 99 is not supported"),
+                (b"", "offset 0: the file is empty"),
+                (aof("SET a 1") + b"garbage\r\n", "offset 27: neither RDB data nor a command"),
+                (aof("SET a 1", "LPUSH a 1"), 'offset 27: the command "LPUSH" failed .WRONGTYPE')):
+            self.assertRegex(self.load(data, code=1), message)
+        self.assertEqual(describe(self.call), {"libraries": []})
+
+    def test_a_truncated_aof_loads_only_on_request_and_without_its_last_transaction(self):
+        data = aof("SET a 1", "MULTI", "INCR a", "SET b 1", "EXEC")[:-3]
+        self.assertIn("offset 27: the file ends within this transaction", self.load(data, code=1))
+        self.load(data, "--allow-truncated")
+        self.assertEqual(self.call("MGET a b"), [b"1", None])
+
+    def test_unsupported_keys_are_named_and_skipped_only_on_request(self):
+        path = FIXTURES / "redis-8.8/unsupported.rdb"
+        array = base64.b64decode(expected("redis-8.8")["array"])
+        with self.assertRaisesRegex(redis.ResponseError, '"k" has an unsupported type: array'):
+            self.call("RESTORE k 0", array)
+        output = self.load(path, code=1)
+        self.assertIn('key "array" of database 0: array', output)
+        self.assertIn('key "vectors" of database 0: module type vectorset', output)
+        self.assertEqual(self.call("DBSIZE"), 0)
+        commands = aof("JSON.SET j . 1", "SET k 1", "RENAME j k", "SELECT 16", "SET far 1")
+        self.assertIn("5 unsupported", self.load(path.read_bytes() + commands, "--skip-unsupported"))
+        self.assertEqual(self.call("KEYS *"), [b"plain"])
+
+    def test_existing_keys_are_replaced_only_on_request(self):
+        self.call("SET list mine")
+        self.assertIn('such as "list"', self.load(DUMP, code=1))
+        self.load(DUMP, "--keep-existing")
+        self.assertEqual(self.call("GET list"), b"mine")
+        self.load(DUMP, "--replace")
+        self.assertEqual(describe(self.call), expected("redis-7.0")["dump.rdb"])
+
+    def test_a_dry_run_counts_and_shows_a_bar_on_a_terminal(self):
+        screen, terminal = pty.openpty()
+        self.addCleanup(os.close, screen)
+        self.addCleanup(os.close, terminal)
+        summary = subprocess.check_output(
+            command("import", "--dry-run", DUMP, *url(self.node.port)), stderr=terminal)
+        self.assertIn(b"database 15: 1 key (string 1)", summary)
+        self.assertIn(b"####] 100%", os.read(screen, 4096))
+        self.assertEqual(self.call("DBSIZE"), 0)
+
+    def test_import_and_export_need_access_to_all_keys(self):
+        self.call("ACL SETUSER mover on nopass alldbs +@all ~app:* (alldbs +get)")
+        self.assertIn("NOPERM", self.load(DUMP, "--user", "mover", code=1))
+        self.assertIn("NOPERM", self.export("--user", "mover", code=1))
+        self.call("ACL SETUSER mover -@all +import +select +replconf +sync allkeys")
+        self.load(DUMP, "--user", "mover")
+        self.export("--user", "mover")
+
+    def test_a_new_node_names_the_command_that_imports_the_files_in_its_directory(self):
+        shutil.copytree(FIXTURES / "redis-7.0", self.running.directory / "moved")
+        (self.node,) = self.running.metastore(name="moved", extra=["--cluster-enabled", "yes"])
+        for file in ("dump.rdb", "appendonlydir"):
+            self.assertIn(f"metaStore import {self.node.data / file}", self.node.log_tail(100))
+        self.assertIn("not allowed in cluster mode", self.load(DUMP, code=1))
+
+
+class ExportTest(Case):
+    def redis_cli(self, *args):
+        return subprocess.run(["redis-cli", "-p", str(self.node.port), *args], check=True,
+                              capture_output=True, timeout=60).stdout
+
+    def test_each_server_loads_its_data_again(self):
+        for name in BINARIES:
+            with self.subTest(name):
+                self.clear()
+                self.load(FIXTURES / name / "dump.rdb")
+                self.export("--target", name)
+                self.assertEqual(describe(Client(self.real(name))), expected(name)["dump.rdb"])
+
+    def test_keys_of_many_chunks_go_in_and_come_out_through_redis_cli(self):
+        source = Client(self.real("redis-7.0"))
+        source("SET random", random.Random(1).randbytes(700_000), "PXAT", YEAR_2100_MS)
+        source("SET compressed", "".join(f"line {i % 900} " for i in range(90_000)))
+        source("EVAL", """for i = 1, 2500 do
+            redis.call('RPUSH', 'list', i) redis.call('SADD', 'set', i)
+            redis.call('HSET', 'hash', i, i) redis.call('ZADD', 'zset', -i, i)
+            redis.call('XADD', 'stream', i, 'f', i) end""", 0)
+        source("XGROUP CREATE stream g 0")
+        for consumer in "bab":
+            source(f"XREADGROUP GROUP g {consumer} COUNT 400 STREAMS stream >")
+        source("SAVE")
+        self.load(self.directory / "dump.rdb")
+        os.remove(self.directory / "dump.rdb")
+        self.redis_cli("--rdb", self.directory / "dump.rdb")
+        self.assertEqual(describe(Client(self.real("redis-7.0"))), describe(source))
+
+    def test_functions_rdb_has_only_the_libraries(self):
+        self.load(DUMP)
+        piped = self.redis_cli("--functions-rdb", "-")
+        self.assertIn("function libraries: 1\ndry run: 0 keys", self.load(piped, "--dry-run"))
+
+    def test_sync_announces_the_size_to_a_client_without_end_marks(self):
+        self.call("SET k v")
+        with socket.create_connection((servers.HOST, self.node.port), 60) as connection:
+            connection.sendall(aof("REPLCONF rdb-only 1", "SYNC"))
+            with connection.makefile("rb") as replies:
+                self.assertEqual(replies.readline(), b"+OK\r\n")
+                data = replies.read(int(replies.readline()[1:]))
+        self.assertIn("dry run: 1 key", self.load(data, "--dry-run"))
+
+    def test_an_older_target_loses_state_only_on_request(self):
+        self.load(FIXTURES / "redis-8.8/dump.rdb")
+        self.assertRegex(self.export("--target", "redis-7.0", code=1), 'key ".*--allow-loss')
+        self.assertEqual(os.listdir(self.directory), [])
+        self.assertIn("RDB version 14", self.export())
+        self.export("--target", "redis-7.0", "--allow-loss")
+        old = Client(self.real("redis-7.0"))
+        self.assertEqual(old("HLEN fields"), 3)
+        self.assertIn([b"released", b"2"], old("XPENDING stream group")[3])
+
+    def test_a_backup_exports_the_data_of_its_time(self):
+        self.load(DUMP)
+        archive = self.directory / "archive"
+        self.tool("backup", "--output", archive, *url(self.node.port))
+        self.clear()
+        self.tool("export", "--from", archive, "--output", self.directory / "dump.rdb")
+        self.assertEqual(describe(Client(self.real("redis-7.0"))), expected("redis-7.0")["dump.rdb"])
+
+    def test_a_real_replica_logs_a_refusal_and_gets_no_data(self):
+        self.call("SET k v")
+        for name in BINARIES:
+            with self.subTest(name):
+                replica = self.real(name, "--replicaof", servers.HOST, str(self.node.port))
+                self.wait_until(lambda: "aborted replication with an error: ERR metaStore does not"
+                                in replica.log_tail(100))
+                self.assertIn(b"master_link_status:down", Client(replica)("INFO replication"))
+                self.assertEqual(Client(replica)("DBSIZE"), 0)
+
+
+class FailureTest(Case):
+    NODES = 3
+    ELEMENTS = [b"%08d" % i * 1000 for i in range(400)]
+
+    def start_import(self):
+        """Returns an import that has sent half of its key, through a relay that then waits."""
+        path = self.directory / "list.rdb"
+        path.write_bytes(list_file(self.ELEMENTS))
+        self.relay = socket.create_server((servers.HOST, 0))
+        self.addCleanup(self.relay.close)
+        process = subprocess.Popen(command("import", path, *url(self.relay.getsockname()[1])),
+                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        self.addCleanup(process.kill)
+        self.forward(process, limit_bytes=path.stat().st_size // 2)
+        self.assertIsNone(process.poll())
+        self.assertEqual(self.call("DBSIZE"), 0)
+        return process
+
+    def forward(self, process, limit_bytes=2**30):
+        """Relays to self.node until the limit or the process's end, and then disconnects."""
+        peers = {}
+        with contextlib.ExitStack() as sockets:
+            while limit_bytes > 0 and process.poll() is None:
+                for ready in select.select([self.relay, *peers], [], [], 0.05)[0]:
+                    if ready is self.relay:
+                        near = sockets.enter_context(self.relay.accept()[0])
+                        far = sockets.enter_context(
+                            socket.create_connection((servers.HOST, self.node.port)))
+                        peers.update({near: far, far: near})
+                        continue
+                    data = b""
+                    with contextlib.suppress(ConnectionError):
+                        data = ready.recv(65536)
+                        peers[ready].sendall(data)
+                    limit_bytes -= len(data)
+                    if not data:
+                        del peers[ready]
+
+    def test_an_interrupted_import_leaves_no_part_of_a_key(self):
+        process = self.start_import()
+        process.send_signal(signal.SIGTERM)
+        self.forward(process)
+        self.assertIn("interrupted. Imported at least 0 of 1 key", process.communicate()[0])
+        self.assertEqual(process.returncode, 1)
+        self.assertEqual(self.call("KEYS *"), [])
+
+    def test_the_import_resumes_within_a_key_after_the_leader_is_killed(self):
+        process = self.start_import()
+        (leader,) = [node for node in self.nodes if Client(node)("ROLE")[0] == b"master"]
+        self.node, stopped = [node for node in self.nodes if node is not leader]
+        self.running.stop([stopped])
+        self.running.kill(leader)
+        self.assertIn(" 0 keys", self.tool("check", "--data-dir", stopped.data))
+        self.nodes[:] = [self.node, self.running.restart(stopped), self.running.restart(leader)]
+        self.forward(process)
+        self.assertIn("imported 1 key;", process.communicate()[0])
+        for node in self.nodes:
+            self.assertTrue(Client(node)("LRANGE big 0 -1") == self.ELEMENTS)
+
+
+if __name__ == "__main__":
+    unittest.main()
