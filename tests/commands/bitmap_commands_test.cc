@@ -38,8 +38,8 @@ TEST_F(BitmapCommandTest, AnotherTypeIsRefusedAfterTheArguments) {
   EXPECT_EQ(Run({"SETBIT", "l", "0", "2"}), Error("ERR bit is not an integer or out of range"));
   EXPECT_EQ(Run({"SETBIT", "l", "0", "1"}), Error(kWrongType));
   EXPECT_EQ(Run({"GETBIT", "l", "0"}), Error(kWrongType));
-  EXPECT_EQ(Run({"BITCOUNT", "l", "x"}), Error(kWrongType));
-  EXPECT_EQ(Run({"BITPOS", "l", "1", "x"}), Error(kWrongType));
+  EXPECT_EQ(Run({"BITCOUNT", "l"}), Error(kWrongType));
+  EXPECT_EQ(Run({"BITPOS", "l", "1"}), Error(kWrongType));
   EXPECT_EQ(Run({"BITOP", "AND", "to", "l"}), Error(kWrongType));
   EXPECT_EQ(Run({"BITFIELD", "l", "GET", "u8", "0"}), Error(kWrongType));
   EXPECT_EQ(Run({"BITFIELD", "l", "SET", "u8", "0", "1"}), Error(kWrongType));
@@ -57,15 +57,15 @@ TEST_F(BitmapCommandTest, BitCountTakesBytesOrBits) {
   EXPECT_EQ(Run({"BITCOUNT", "k", "5", "2"}), Int(0));
   // Would both be cut to the first byte.
   EXPECT_EQ(Run({"BITCOUNT", "k", "-10", "-20"}), Int(0));
-  EXPECT_EQ(Run({"BITCOUNT", "k", "-10", "-20", "no unit"}), Int(0));
+  EXPECT_EQ(Run({"BITCOUNT", "k", "-10", "-20", "BIT"}), Int(0));
 }
 
-TEST_F(BitmapCommandTest, AnAbsentKeyAnswersBeforeRangesAreParsed) {
+TEST_F(BitmapCommandTest, RangesAreCheckedForAnAbsentKey) {
   EXPECT_EQ(Run({"BITCOUNT", "none"}), Int(0));
-  EXPECT_EQ(Run({"BITCOUNT", "none", "1"}), Int(0));
-  EXPECT_EQ(Run({"BITCOUNT", "none", "x", "y", "z", "more"}), Int(0));
-  EXPECT_EQ(Run({"BITPOS", "none", "0", "x"}), Int(0));
-  EXPECT_EQ(Run({"BITPOS", "none", "1", "x"}), Int(-1));
+  EXPECT_EQ(Run({"BITCOUNT", "none", "1"}), Error("ERR syntax error"));
+  EXPECT_EQ(Run({"BITCOUNT", "none", "x", "y"}), Error(kNotInteger));
+  EXPECT_EQ(Run({"BITPOS", "none", "0", "x"}), Error(kNotInteger));
+  EXPECT_EQ(Run({"BITPOS", "none", "1", "0"}), Int(-1));
   EXPECT_EQ(Run({"BITPOS", "none", "2"}), Error("ERR The bit argument must be 1 or 0."));
   EXPECT_EQ(Run({"BITPOS", "none", "x"}), Error(kNotInteger));
 }

@@ -307,9 +307,10 @@ TEST_F(HashCommandTest, ArgumentsOfExpiryAreChecked) {
   EXPECT_EQ(Run({"HTTL", "k", "FIELDS", "1", "a"}), Ints({-1}));
   EXPECT_EQ(Run({"HPEXPIREAT", "k", "70368744177663", "FIELDS", "1", "a"}), Ints({1}));
 
-  EXPECT_EQ(Run({"HEXPIRE", "k", "9", "a", "1", "FIELDS"}), Error(kNoFields));
-  EXPECT_EQ(Run({"HEXPIRE", "k", "9", "NX", "a", "1"}), Error(kNoFields));
-  EXPECT_EQ(Run({"HEXPIRE", "k", "9", "NX", "XX", "FIELDS", "1", "a"}), Error(kNoFields));
+  EXPECT_EQ(Run({"HEXPIRE", "k", "9", "a", "1", "FIELDS"}), Error("ERR unknown argument: a"));
+  EXPECT_EQ(Run({"HEXPIRE", "k", "9", "NX", "a", "1"}), Error("ERR unknown argument: a"));
+  EXPECT_EQ(Run({"HEXPIRE", "k", "9", "NX", "XX", "FIELDS", "1", "a"}),
+            Error("ERR Multiple condition flags specified"));
   for (const char* count : {"0", "-1", "x", "1.0"}) {
     EXPECT_EQ(Run({"HEXPIRE", "k", "9", "FIELDS", count, "a"}),
               Error("ERR Parameter `numFields` should be greater than 0"));
@@ -318,9 +319,10 @@ TEST_F(HashCommandTest, ArgumentsOfExpiryAreChecked) {
                 Error("ERR Number of fields must be a positive integer"));
     }
   }
-  EXPECT_EQ(Run({"HEXPIRE", "k", "9", "FIELDS", "2", "a"}), Error(kOtherCount));
-  EXPECT_EQ(Run({"HEXPIRE", "k", "9", "FIELDS", "1", "a", "b"}), Error(kOtherCount));
-  EXPECT_EQ(Run({"HEXPIRE", "k", "9", "NX", "FIELDS", "1"}), Error(kOtherCount));
+  EXPECT_EQ(Run({"HEXPIRE", "k", "9", "FIELDS", "2", "a"}), Error("ERR wrong number of arguments"));
+  EXPECT_EQ(Run({"HEXPIRE", "k", "9", "FIELDS", "1", "a", "b"}), Error("ERR unknown argument: b"));
+  EXPECT_EQ(Run({"HEXPIRE", "k", "9", "NX", "FIELDS", "1"}),
+            Error("ERR FIELDS requires at least numfields and one field argument"));
   EXPECT_EQ(Run({"HTTL", "k", "FIELDS", "2", "a"}), Error(kOtherCount));
   EXPECT_EQ(Run({"HPERSIST", "k", "FIELDS", "1", "a", "b"}), Error(kOtherCount));
   EXPECT_EQ(Run({"HTTL", "k", "a", "1", "FIELDS"}), Error(kNoFields));

@@ -171,9 +171,10 @@ TEST_F(StreamCommandTest, XReadRepliesPairsOrAMap) {
 
 TEST_F(StreamCommandTest, ArgumentsOfXReadAreChecked) {
   PutList("l");
-  EXPECT_EQ(Run({"XREAD", "STREAMS", "k", "0", "l"}),
-            Error("ERR Unbalanced 'xread' list of streams: for each stream key an ID or '$' must "
-                  "be specified."));
+  EXPECT_EQ(
+      Run({"XREAD", "STREAMS", "k", "0", "l"}),
+      Error("ERR Unbalanced 'xread' list of streams: for each stream key an ID, '+', or '$' must "
+            "be specified."));
   EXPECT_EQ(Run({"XREADGROUP", "GROUP", "g", "c", "STREAMS", "k", "l", ">"}),
             Error("ERR Unbalanced 'xreadgroup' list of streams: for each stream key an ID or '>' "
                   "must be specified."));
@@ -416,17 +417,17 @@ TEST_F(StreamCommandTest, XInfoDescribesAStreamInFull) {
   Run({"XGROUP", "CREATE", "k", "g", "0"});
   Run({"XREADGROUP", "GROUP", "g", "a", "COUNT", "2", "STREAMS", "k", ">"});
   const resp::Value full = Run({"XINFO", "STREAM", "k", "FULL", "COUNT", "1"});
-  EXPECT_EQ(full.children.size(), 18u);
+  EXPECT_EQ(full.children.size(), 30u);
   EXPECT_EQ(Field(full, "entries"), Array({Entry("1-0")}));
   const resp::Value group = Field(full, "groups").children[0];
-  EXPECT_EQ(group.children.size(), 14u);
+  EXPECT_EQ(group.children.size(), 16u);
   EXPECT_EQ(Field(group, "pel-count"), Int(2));
   EXPECT_EQ(Field(group, "pending"),
             Array({Array({Bulk("1-0"), Bulk("a"), Int(kStartMs), Int(1)})}));
   const resp::Value consumer = Field(group, "consumers").children[0];
   EXPECT_EQ(Field(consumer, "seen-time"), Int(kStartMs));
   EXPECT_EQ(Field(consumer, "pending"), Array({Array({Bulk("1-0"), Int(kStartMs), Int(1)})}));
-  EXPECT_EQ(Run({"XINFO", "STREAM", "k"}).children.size(), 20u);
+  EXPECT_EQ(Run({"XINFO", "STREAM", "k"}).children.size(), 32u);
   EXPECT_EQ(Info("k", "last-entry"), Entry("3-0"));
   EXPECT_EQ(Info("k", "groups"), Int(1));
   EXPECT_EQ(Run({"XINFO", "STREAM", "k", "FULL", "COUNT"}),

@@ -18,6 +18,8 @@ CHANGED = {"arity", "flags", "categories", "tips"}
 # against maxmemory, -@blocking denies WAIT), or that concern loading a file at start-up.
 OTHER_FLAGS = [(rb"[ps]?subscribe", {b"denyoom"}), (rb"wait(aof)?", {b"blocking", b"@blocking"}),
                (rb"cluster\|.*", {b"loading"})]
+# These accept more arguments than in Redis.
+OTHER_ARITY = {b"script|debug", b"replicaof", b"slaveof"}
 # Their keys are described differently by Redis 7.0.
 CHANGED_KEYS = {b"pfmerge", b"sinterstore", b"zrank", b"zrevrank"}
 
@@ -111,7 +113,7 @@ def arguments_of(fields):
         return []
     arguments = [fields_of(argument) for argument in fields[b"arguments"][1]]
     return [{name: arguments_of(argument) if name == b"arguments" else without_order(value)
-             for name, value in argument.items() if name != b"deprecated_since"}  # one, of CLIENT KILL
+             for name, value in argument.items() if name not in (b"deprecated_since", b"summary")}
             for argument in arguments]
 
 
@@ -158,13 +160,14 @@ def compare(node_and_servers):
         reference, tested = (Connection(f"{HOST}:{each.port}", each.name) for each in (server, node))
         theirs, ours = names_of(reference), names_of(tested)
         older = is_older(reference)
-        both = sorted(theirs & ours - (CHANGED_KEYS if older else set()))
+        both = sorted(theirs & ours - OTHER_ARITY - (CHANGED_KEYS if older else set()))
         their_docs, our_docs = documentation(reference), documentation(tested)
         groups = {docs[b"group"][1] for docs in their_docs.values()}
         different = list(info_differences(reference, tested, both, CHANGED if older else ()))
         if not older:
             # These also take options of Valkey or of metaStore.
             extended = {name for name in both if tokens_of(our_docs[name]) > tokens_of(their_docs[name])}
+            extended |= OTHER_ARITY
             different += documentation_differences(their_docs, our_docs, extended)
             different += help_differences(server, node, sorted(groups), extended)
         leaves = [name for name in both if not any(other.startswith(name + b"|") for other in both)]

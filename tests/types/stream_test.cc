@@ -666,7 +666,7 @@ TEST_F(StreamTest, TheCheckFindsRowsThatDoNotFit) {
     EXPECT_EQ(Check().code(), Code::kCorruption) << key[8];
     txn_.Put(Family::kData, key, value);
   }
-  txn_.Put(Family::kData, ElementPrefix(Family::kData, Read().header().id) + "x", "");
+  txn_.Put(Family::kData, ElementPrefix(Family::kData, Read().header().id) + "?", "");
   EXPECT_EQ(Check().message(), "a row that does not decode");
 }
 

@@ -34,7 +34,7 @@ constexpr CommandSyntax kSyntaxes[] = {
     {"acl|setuser", "username [rule...]"},
     {"append", "key value"},
     {"auth", "[username@6.0.0] password"},
-    {"bgsave", "[SCHEDULE@3.2.2]"},
+    {"bgsave", "[operation(SCHEDULE@3.2.2|CANCEL)]"},
     {"bitcount", "key [range(start end [unit(BYTE|BIT)@7.0.0])]"},
     {"bitfield",
      "key [operation(GET get-block(encoding offset)|write([OVERFLOW overflow-block(WRAP|SAT|FAIL)] "
@@ -194,7 +194,7 @@ constexpr CommandSyntax kSyntaxes[] = {
     {"hmget", "key field..."},
     {"hmset", "key data(field value)..."},
     {"hotkeys|start",
-     "[METRICS metrics(count [CPU] [NET])] [COUNT k:integer] [DURATION seconds] [SAMPLE "
+     "METRICS metrics(count [CPU] [NET]) [COUNT k:integer] [DURATION seconds] [SAMPLE "
      "ratio:integer] [SLOTS slots(count slot...)]"},
     {"hpersist", "key FIELDS fields(numfields field...)"},
     {"hpexpire", "key milliseconds [condition(NX|XX|GT|LT)] FIELDS fields(numfields field...)"},

@@ -177,7 +177,8 @@ constexpr CommandSpec Row(std::string_view name, int arity, LocalHandler handler
                           std::string_view summary,
                           uint32_t flags = kAdmin | kNoscript | kAfterReplies) {
   return Since(engine::kCurrentRedis,
-               LocalSpec(name, arity, flags, 0, handler, "server", "8.6.0", "O(1)", summary));
+               LocalSpec(name, arity, flags, 0, handler, "server",
+                         name == "help" ? "8.6.1" : "8.6.0", "O(1)", summary));
 }
 
 constexpr CommandSpec kSubcommands[] = {

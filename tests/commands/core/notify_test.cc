@@ -57,7 +57,8 @@ TEST_F(NotifyTest, StringsAndDeadlines) {
             (Told{"new a", "set a", "new b", "set b", "incrby a", "append b", "del b"}));
   EXPECT_EQ(Events({"SETBIT a 0 0", "SETBIT a 100 1", "SETBIT a 100 1"}), (Told{"setbit a"}));
   EXPECT_EQ(Events({"EXPIRE a 10", "EXPIRE a -1", "EXPIRE a 10"}), (Told{"expire a", "del a"}));
-  EXPECT_EQ(Events({"SET p v PXAT 1"}), (Told{"new p", "set p", "expire p", "expired p"}));
+  EXPECT_EQ(Events({"SET p v PXAT 1", "SET p v", "SET p v PXAT 1"}),
+            (Told{"new p", "set p", "del p"}));
 }
 
 TEST_F(NotifyTest, AnExpiredKeyIsToldWhereACommandFindsIt) {
@@ -110,7 +111,7 @@ TEST_F(NotifyTest, FieldsThatExpire) {
   Events({"HSET h a 1 b 2"});
   EXPECT_EQ(Events({"HPEXPIRE h 10 FIELDS 1 a", "HPERSIST h FIELDS 1 a", "HPERSIST h FIELDS 1 a"}),
             (Told{"hexpire h", "hpersist h"}));
-  EXPECT_EQ(Events({"HPEXPIRE h 0 FIELDS 2 a b"}), (Told{"hexpire h", "del h"}));
+  EXPECT_EQ(Events({"HPEXPIRE h 0 FIELDS 2 a b"}), (Told{"hdel h", "del h"}));
 }
 
 TEST_F(NotifyTest, NobodyIsToldOfWhatHeHasNotChosen) {

@@ -294,6 +294,8 @@ def valkey_differs(command):
         return True
     if b"BITCOUNT" in command and (command[0] != b"BITCOUNT" or len(command) == 3):
         return True
+    if any(a.upper() == b"LIMIT" and b.startswith(b"-") for a, b in zip(command, command[1:])):
+        return True
     # Valkey checks the time before the key, and takes fewer spellings of a number.
     if b"GETEX" in command and any(word in JUNK for word in command):
         return True

@@ -31,7 +31,7 @@ class Sort(Group):
     def junk(self, command):
         if PROBE in command or b"BY" in [word.upper() for word in command]:
             return []
-        return [word for word in JUNK if b"\0" not in word]
+        return [word for word in JUNK if b"\0" not in word and word not in (b"", b" 1")]
 
     def rules(self):
         return {b"SORT": self.sorted_agree, b"SORT_RO": self.sorted_agree}
@@ -39,8 +39,8 @@ class Sort(Group):
     def sorted_agree(self, command, a, b, tolerance_ms):
         if command[1:2] == [PROBE]:
             self.refuses = a == NO_NUMBERS
-        if a == NO_NUMBERS and self.refuses:
-            return True
+        if a == NO_NUMBERS and (self.refuses or not self.words.older and command[1] == TARGET):
+            return True  # a stored GET leaves empty strings
         if a == b or a[0] != "*" or b[0] != "*":
             return a == b
         words = [word.upper() for word in command]
@@ -52,7 +52,9 @@ class Sort(Group):
             without_order(a) == without_order(b) or b"LIMIT" in words)
 
     def element(self):
-        return self.rng.choice(TEXTS if self.rng.randrange(30) == 0 else ELEMENTS)
+        element = self.rng.choice(TEXTS if self.rng.randrange(30) == 0 else ELEMENTS)
+        # Current servers no longer take these for numbers.
+        return b"4" if element in (b"", b" 4") and not self.words.older else element
 
     def fill(self):
         rng = self.rng

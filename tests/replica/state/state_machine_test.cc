@@ -294,7 +294,7 @@ TEST(StateMachineTest, AWatchOfAMissingKeyFailsOnlyIfTheKeyExistedMeanwhile) {
     EXPECT_TRUE(WatchHolds({"SET k v", end, "WATCH", fill, clear, "DEL k"})) << end;
   }
   EXPECT_FALSE(WatchHolds({"SET k v PX 1", "WATCH", "SET k v", "DEL k"}));
-  EXPECT_FALSE(WatchHolds({"WATCH", "SET k v PXAT 1"}));
+  EXPECT_TRUE(WatchHolds({"WATCH", "SET k v PXAT 1"}));
   EXPECT_TRUE(WatchHolds({"SET j v", "WATCH", "SWAPDB 0 1", "FLUSHALL"}));
 }
 

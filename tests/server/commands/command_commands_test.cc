@@ -163,7 +163,7 @@ TEST_F(CommandCommandsTest, UsesOfAKeyFollowTheArgumentsWhereTheTableSaysThatThe
   EXPECT_EQ(uses({"bitfield", "k", "get", "u8", "0", "OVERFLOW", "sat"}), reads);
   EXPECT_EQ(uses({"bitfield", "k", "get", "u8"}), both);
   EXPECT_EQ(uses({"bitfield", "k", "get", "u8", "0", "SET", "u8", "0", "1"}), both);
-  EXPECT_EQ(Run({"COMMAND", "GETKEYS", "pfmerge", "to"}), Bulks({"to"}));
+  EXPECT_EQ(Run({"COMMAND", "GETKEYS", "pfmerge", "to"}), Value::Array({Bulk("to")}));
 }
 
 TEST_F(CommandCommandsTest, AclShowsDefaultAndNeverItsPassword) {

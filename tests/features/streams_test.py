@@ -1,0 +1,56 @@
+"""Idempotent producers and claiming consumers on a cluster."""
+
+import unittest
+
+from differential import Connection
+from servers import HOST, Servers
+
+
+def connect(node):
+    return Connection(f"{HOST}:{node.port}", node.name)
+
+
+def delivered(reply):
+    """The IDs and earlier deliveries in XREADGROUP CLAIM's reply for one stream."""
+    (_, (_, (_, entries))), = reply[1]
+    return [(entry[0][1], int(entry[3][1])) for _, entry in entries]
+
+
+class StreamsTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.running = cls.enterClassContext(Servers())
+        cls.nodes = cls.running.metastore(3, "streams")
+
+    def test_a_blocked_claim_gets_an_entry_that_becomes_idle_or_is_released(self):
+        first, second = map(connect, self.nodes[:2])
+        claim = b"XREADGROUP GROUP g b CLAIM %d BLOCK 0 STREAMS jobs >"
+        first.call("XADD", "jobs", "1", "f", "v")
+        first.call("XGROUP", "CREATE", "jobs", "g", "0")
+        first.call("XREADGROUP", "GROUP", "g", "a", "STREAMS", "jobs", ">")
+        self.assertEqual(delivered(second.call(*(claim % 200).split())), [(b"1-0", 1)])
+
+        second.send([(claim % 3_600_000).split()])
+        observer = connect(self.nodes[1])
+        self.assertTrue(any(b"blocked_clients:1" in observer.call("INFO", "clients")[1]
+                            for _ in range(100_000)))
+        first.call("XNACK", "jobs", "g", "FAIL", "IDS", "1", "1")
+        self.assertEqual(delivered(second.read()), [(b"1-0", 2)])
+
+    def test_a_retry_after_a_failover_adds_no_entry(self):
+        self.nodes.sort(key=lambda node: connect(node).call("ROLE")[1][0][1] == b"master")
+        survivor, leader = connect(self.nodes[0]), connect(self.nodes[2])
+        self.assertEqual(survivor.call("CONFIG", "SET", "stream-idmp-maxsize", 1), ("+", b"OK"))
+        older, newer = (("XADD", "s", "IDMP", "p", name, "*", "f", "v") for name in "ab")
+        leader.call(*older)
+        added = leader.call(*newer)
+        self.running.kill(self.nodes.pop())
+
+        self.assertEqual(survivor.call(*newer), added)
+        self.assertEqual(survivor.call("XLEN", "s"), (":", b"2"))
+        survivor.call(*older)
+        self.assertEqual(survivor.call("XLEN", "s"), (":", b"3"))
+
+
+if __name__ == "__main__":
+    unittest.main(warnings="ignore")
