@@ -5,7 +5,9 @@
 #include "commands/core/notify.h"
 #include "rdb/rdb.h"
 #include "rdb/rdb_format.h"
+#include "types/core/key_uses.h"
 #include "types/core/keyspace.h"
+#include "types/core/keyspace_rows.h"
 
 namespace metastore::commands {
 namespace {
@@ -28,9 +30,9 @@ Status Dump(ReadContext& ctx, Args args, resp::Writer& reply) {
 struct RestoreOptions {
   bool replace = false;
   bool absolute = false;
+  std::optional<types::Use> use;  // IDLETIME or FREQ
 };
 
-// How recently and how often a key was used is not kept, but what is no such number is refused.
 Status ParseRestoreOptions(Args args, RestoreOptions* options) {
   bool idle_given = false, frequency_given = false;
   for (size_t i = 4; i < args.size(); ++i) {
@@ -44,12 +46,15 @@ Status ParseRestoreOptions(Args args, RestoreOptions* options) {
       if (!ParseInt64(args[++i], &number)) return Status(Code::kNotInteger);
       if (number < 0) return Error("ERR Invalid IDLETIME value, must be >= 0");
       idle_given = true;
+      options->use = {0, types::Use::kSetIdleSeconds,
+                      static_cast<uint32_t>(std::min<int64_t>(number, UINT32_MAX))};
     } else if (EqualsIgnoreCase(args[i], "FREQ") && has_value && !idle_given) {
       if (!ParseInt64(args[++i], &number)) return Status(Code::kNotInteger);
       if (number < 0 || number > 255) {
         return Error("ERR Invalid FREQ value, must be >= 0 and <= 255");
       }
       frequency_given = true;
+      options->use = {0, types::Use::kSetFrequency, static_cast<uint32_t>(number)};
     } else {
       return Status(Code::kSyntax);
     }
@@ -95,6 +100,10 @@ Status Restore(WriteContext& ctx, Args args, resp::Writer& reply) {
     if (existed) Notify(ctx, engine::kNotifyGeneric, "del", key);
   } else {
     value->Store(ctx.txn(), ctx.db(), key, deadline_ms);
+    if (options.use) {
+      types::UseRecorder::Note(types::MetaKey(types::PrefixOf(ctx.txn(), ctx.db()), key),
+                               options.use->kind, options.use->value);
+    }
     Notify(ctx, engine::kNotifyGeneric, "restore", key);
   }
   reply.Ok();

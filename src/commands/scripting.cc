@@ -222,7 +222,9 @@ class Scripting::Caller final : public Host {
     const bool container = handler.write == nullptr && handler.read == nullptr &&
                            handler.local == nullptr && !spec->subcommands.empty();
     if (container && args.size() > 1) return "ERR Unknown Redis command called from script";
-    if (container || !ArityFits(*spec, args)) {
+    // Before state machine 8, SCRIPT DEBUG took no engine.
+    const bool has_engine = spec->name == "debug" && spec->group == "scripting" && args.size() > 3;
+    if (container || has_engine || !ArityFits(*spec, args)) {
       return "ERR Wrong number of args calling Redis command from script";
     }
     const bool read =

@@ -24,8 +24,23 @@ int64_t UsedBytes(const engine::View& view, const engine::ClusterSettings& setti
 // Eviction continues to slightly below the limit, so that one entry makes space for many writes.
 int64_t TargetBytes(int64_t maxmemory_bytes);
 
-// For Txn::out_of_memory.
+// Whether the data exceeds the limit and the policy has nothing to evict.
 bool IsOutOfMemory(const engine::Txn& txn);
+
+// Sets Txn::out_of_memory for one item. Only one node runs a read item, so it must not outlast
+// that.
+class OutOfMemoryScope {
+ public:
+  explicit OutOfMemoryScope(engine::Txn* txn) : txn_(txn) {
+    txn->set_out_of_memory(IsOutOfMemory(*txn));
+  }
+  ~OutOfMemoryScope() { txn_->set_out_of_memory(false); }
+  OutOfMemoryScope(const OutOfMemoryScope&) = delete;
+  OutOfMemoryScope& operator=(const OutOfMemoryScope&) = delete;
+
+ private:
+  engine::Txn* const txn_;
+};
 
 Status CheckEvictItem(std::span<const std::string_view> args);
 // Returns the number of evicted keys.

@@ -118,8 +118,10 @@ void ExpectService(Client& client) {
     if (!reply.failed()) reply = client.Run({"HGET", "h", "f"});
     return !reply.text.starts_with("CLUSTERDOWN") && !reply.text.starts_with("UNKNOWNOUTCOME");
   }));
-  // The largest disk-reserve makes every disk full.
-  EXPECT_TRUE(reply.text == "v" || reply.text.starts_with("MISCONF")) << reply.ToString();
+  // The largest disk-reserve makes every disk full. The smallest maxmemory refuses or evicts.
+  const bool has_no_memory = client.Run({"CONFIG", "GET", "maxmemory"}).elements.at(1).text == "1";
+  EXPECT_TRUE(reply.text == "v" || has_no_memory || reply.text.starts_with("MISCONF"))
+      << reply.ToString();
   EXPECT_FALSE(client.Run({"OBJECT", "ENCODING", "h"}).lost());
   EXPECT_FALSE(client.Run({"INFO", "everything"}).failed());
 }
@@ -214,7 +216,7 @@ TEST(OptionEdgesTest, ByConfigSet) {
         EXPECT_EQ(current(), before);
         continue;
       }
-      EXPECT_EQ(option.change, server::OptionChange::kAtRunTime);
+      EXPECT_NE(option.change, server::OptionChange::kAtStart);
       ExpectService(client);
       EXPECT_NE(Http(trial.http_port(), "GET", "/k").status, 0);
       EXPECT_TRUE(client.Run({"CONFIG", "REWRITE"}).ok());

@@ -52,6 +52,7 @@ TEST(ConfigTest, GetTakesPatternsAndAnswersEachOptionOnce) {
                                         {"maxmemory", "0"},
                                         {"maxmemory-clients", "1073741824"},
                                         {"maxmemory-policy", "noeviction"},
+                                        {"maxmemory-samples", "5"},
                                         {"save", ""}};
   EXPECT_EQ(config.Get(patterns), expected);
 }
@@ -68,8 +69,8 @@ TEST(ConfigTest, WhatMonitoringAsksForIsThere) {
     EXPECT_EQ(config.Get({&name, 1}).size(), 1u) << name;
   }
   EXPECT_EQ(Value(config, "dir"), "data/1");
-  EXPECT_EQ(config.Set(Pairs{{"maxmemory", "1"}}, nullptr).message(),
-            "ERR CONFIG SET failed (possibly related to argument 'maxmemory') - "
+  EXPECT_EQ(config.Set(Pairs{{"databases", "1"}}, nullptr).message(),
+            "ERR CONFIG SET failed (possibly related to argument 'databases') - "
             "can't set immutable config");
 }
 

@@ -79,9 +79,9 @@ TEST_F(LoaderTest, ARedisFileOpensNothingThatRedisKeepsClosed) {
 
 TEST_F(LoaderTest, IgnoringWhatClientsMayNoticeGetsItsOwnWarning) {
   Write("dump.rdb", "");
-  ASSERT_EQ(LoadRedis("maxmemory-policy allkeys-lru\nio-threads 128\ndir " + scratch_.path()), "");
+  ASSERT_EQ(LoadRedis("databases 32\nio-threads 128\ndir " + scratch_.path()), "");
   ASSERT_EQ(warnings().size(), 4U);
-  EXPECT_NE(warnings()[0].find("never evicted"), std::string::npos);
+  EXPECT_NE(warnings()[0].find("16 databases"), std::string::npos);
   EXPECT_TRUE(warnings()[1].ends_with("using io-threads 64 instead of 128"));
   EXPECT_NE(warnings()[3].find("dump.rdb is not loaded"), std::string::npos);
 }

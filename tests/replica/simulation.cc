@@ -9,15 +9,18 @@
 #include "commands/core/command_spec.h"
 #include "coordination/lock.h"
 #include "coordination/token_store.h"
+#include "evict/victims.h"
 #include "raft/membership.h"
 #include "replica/known_peers.h"
 #include "replica/state/item_check.h"
+#include "replica/state/settings_item.h"
 #include "tests/replica/collection_load.h"
 #include "tests/replica/witness.h"
 #include "tests/support/presence_load.h"
 #include "tools/check.h"
 #include "types/core/conversion.h"
 #include "types/core/keyspace.h"
+#include "types/core/logical_size.h"
 
 namespace metastore::replica {
 namespace {
@@ -203,6 +206,7 @@ class Run : public DriverOutputs {
   void RequestRead(uint64_t ticket, Op op);
   void StartOpOnCollections(Random& random);
   void ProposeExpiry();
+  void AddEviction(const engine::View& view, BatchBuilder* batch);
   int64_t WallMs() const;
 
   Simulation* const simulation_;
@@ -210,6 +214,8 @@ class Run : public DriverOutputs {
   Disk* const disk_;
   // Of every other node's clients: what is gathered for them may change nothing.
   engine::Interest interest_;
+  evict::NodeState eviction_{0};
+  evict::VictimPool victims_{&eviction_.usage, /*seed=*/1};
   StateMachine state_machine_;
   raft::Index shown_ = 0;
   std::deque<PendingWrite> writes_;
@@ -440,6 +446,7 @@ class Simulation {
 
   void CountExpired(const Run& run) {
     result_.expired_keys += run.state_machine_.expired_keys();
+    result_.evicted_keys += run.eviction_.evicted_keys;
     result_.expired_fields += run.state_machine_.expired_fields();
   }
 
@@ -841,6 +848,7 @@ Run::Run(Simulation* simulation, raft::NodeId id, Disk* disk)
   interest_.AddMessages(1);
   interest_.SetNotifyClasses(UINT32_MAX);
   state_machine_.set_interest(id % 2 == 0 ? &interest_ : nullptr);
+  state_machine_.set_eviction(&eviction_);
   state_machine_.AdoptMembership(disk->membership);
   raft::Position applied = state_machine_.applied();
   shown_ = applied.index;
@@ -1042,6 +1050,29 @@ void Run::Show() {
   driver_->OnApplied(state_machine_.applied(), state_machine_.own_seq());
 }
 
+// Sets maxmemory just below the size now and then, and evicts outside database 0, whose keys the
+// judge follows. LRU and LFU would depend on the real clock.
+void Run::AddEviction(const engine::View& view, BatchBuilder* batch) {
+  if (engine::ReadEntrySettings(view).machine_version < engine::kCurrentRedis) return;
+  if (next_ticket_ % 4 != 0) return;
+  const int64_t bytes = types::LogicalBytes(view);
+  const std::vector<std::string> chosen =
+      victims_.Choose(view, bytes, /*insist=*/false, simulation_->now_ns() / 1'000'000);
+  std::vector<std::string_view> args;
+  for (size_t i = 0; i < chosen.size(); i += 2) {
+    const std::optional<types::KeyPlace> place = types::FindPlace(view, chosen[i]);
+    if (place && place->db != 0) args.insert(args.end(), {chosen[i], chosen[i + 1]});
+  }
+  batch->Add(ItemKind::kEvict, 2, 0, args);
+  const std::string change = SettingsBatch(
+      SettingsAction::kDeclare, id_,
+      {{"maxmemory", std::to_string(bytes * 99 / 100)}, {"maxmemory-policy", "allkeys-random"}});
+  std::string_view rest = change;
+  Item item;
+  CHECK_OK(TakeItem(&rest, &item));
+  batch->Add(item.kind, 2, 0, item.args);
+}
+
 // As the apply role does it for the leader (threaded_replica.cc, CollectExpired).
 void Run::ProposeExpiry() {
   constexpr int64_t kIntervalNs = 100'000'000;
@@ -1070,7 +1101,7 @@ void Run::ProposeExpiry() {
     if (simulation_->options().free_floors) break;
     floor_ms = std::min(floor_ms, disk_->engine.txn().now_ms());
   }
-  if (types::NeedsConversion(*view)) {
+  if (types::NeedsConversion(*view) || types::Census::Load(*view)) {
     batch.Add(ItemKind::kConvert, 2, 0, {});
     simulation_->OnConvert();
   }
@@ -1082,6 +1113,7 @@ void Run::ProposeExpiry() {
     simulation_->OnReclaim();
   }
   if (batch.count() == 0) return;
+  if (simulation_->options().seed % 4 >= 2) AddEviction(*view, &batch);
   expiry_under_way_ = true;
   const uint64_t ticket = next_ticket_++;
   appends_[ticket].expiry = true;
@@ -1092,7 +1124,7 @@ void Run::ProposeExpiry() {
 bool Run::NeedsExpiry() const {
   std::unique_ptr<engine::View> view = disk_->engine.NewView(WallMs());
   return types::NeedsReclaim(*view) || types::NeedsConversion(*view) ||
-         !types::CollectExpired(*view, view->now_ms(), 1).empty() ||
+         types::Census::Load(*view) || !types::CollectExpired(*view, view->now_ms(), 1).empty() ||
          !types::CollectExpiredFields(*view, view->now_ms(), 1).empty();
 }
 

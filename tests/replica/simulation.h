@@ -68,6 +68,7 @@ struct SimulationResult {
   int removed = 0;
   uint64_t expired_keys = 0;    // as all replicas count them
   uint64_t expired_fields = 0;  // the same
+  uint64_t evicted_keys = 0;    // the same
   int conversions = 0;          // steps proposed
   int reclaims = 0;             // proposed
   int64_t spread = 0;           // collections, in the end

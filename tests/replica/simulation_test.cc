@@ -102,6 +102,7 @@ TEST(ReplicaSimulationTest, CollectionsAreTheSameEverywhereAndHoldWhatWasAcknowl
     sum.snapshots += result.snapshots;
     sum.expired_keys += result.expired_keys;
     sum.expired_fields += result.expired_fields;
+    sum.evicted_keys += result.evicted_keys;
     sum.conversions += result.conversions;
     sum.reclaims += result.reclaims;
     sum.keys += result.keys;
@@ -124,6 +125,7 @@ TEST(ReplicaSimulationTest, CollectionsAreTheSameEverywhereAndHoldWhatWasAcknowl
     EXPECT_GT(sum.snapshots, 0);
     EXPECT_GT(sum.expired_keys, 100u);
     EXPECT_GT(sum.expired_fields, 100u);
+    EXPECT_GT(sum.evicted_keys, 0U);
     EXPECT_GT(sum.conversions, 0);
     EXPECT_GT(sum.reclaims, 10);
     EXPECT_GT(sum.spread, 10);

@@ -357,7 +357,7 @@ void StateMachine::RunItem(const Item& item, bool own, std::string* out) {
   CHECK_MSG(spec.ok(), "the log holds " + spec.status().message());
   // The scope of an item that is not a command covers the keys that it deletes or imports.
   const types::UseRecorder::Scope uses(&uses_, /*counts=*/true);
-  txn.set_out_of_memory(evict::IsOutOfMemory(txn));
+  const evict::OutOfMemoryScope out_of_memory(&txn);
   if (item.kind == ItemKind::kEvict) return Evict(item);
   if (item.kind == ItemKind::kSettings) return ChangeSettings(item, out);
   if (item.kind == ItemKind::kFollow) {

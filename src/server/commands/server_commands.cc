@@ -379,6 +379,8 @@ Status Debug(LocalContext& ctx, Args args, Writer& reply) {
     if (seconds > 0) {
       std::this_thread::sleep_for(std::chrono::duration<double>(std::min(seconds, kMaxSeconds)));
     }
+  } else if (EqualsIgnoreCase(args[1], "SET-DISABLE-DENY-SCRIPTS")) {
+    // Test suites send it before their scripts call DEBUG PROTOCOL, which needs no switch here.
   } else if (EqualsIgnoreCase(args[1], "SET-ACTIVE-EXPIRE")) {
     ctx.replica().SetActiveExpire(args[2] != "0");
   } else {

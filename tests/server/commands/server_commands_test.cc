@@ -116,7 +116,8 @@ TEST_F(ServerCommandsTest, DebugKnowsWhatTestsNeed) {
   EXPECT_EQ(Run({"DEBUG", "OBJECT"}),
             Error("ERR unknown subcommand or wrong number of arguments for 'OBJECT'. Try DEBUG "
                   "HELP."));
-  EXPECT_EQ(Run({"DEBUG", "RELOAD", "NOSAVE", "merge"}), Ok());
+  EXPECT_EQ(Run({"DEBUG", "ERROR", "MINE a\r\nb"}), Error("MINE a  b"));
+  EXPECT_EQ(Run({"DEBUG", "PROTOCOL", "string"}), Bulk("Hello World"));
   EXPECT_EQ(Run({"DEBUG", "RELOAD", "x"}),
             Error("ERR DEBUG RELOAD only supports the MERGE, NOFLUSH and NOSAVE options."));
 }
