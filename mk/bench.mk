@@ -43,6 +43,11 @@ bench-strings: bench-tools
 	+@$(AGAIN) etcd-deps && $(AGAIN) $(BUILD)/bench/etcdload || echo "etcd is left out: see above"
 	/usr/bin/python3 bench/bench.py $(ARGS)
 
+.PHONY: bench-eviction
+bench-eviction: bench-tools
+	+@$(AGAIN) -j1 build/peers/redis
+	/usr/bin/python3 bench/eviction.py $(ARGS)
+
 .PHONY: bench-changes
 bench-changes: bench-tools
 	+@$(AGAIN) etcd-deps && $(AGAIN) $(BUILD)/bench/watchload

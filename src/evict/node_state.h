@@ -23,7 +23,8 @@ struct NodeState {
   void CountEvicted(uint64_t keys, int64_t bytes);
 
   UsageTable usage;
-  std::atomic<int64_t> used_bytes{0};  // only while maxmemory is set
+  std::atomic<bool> has_limit{false};
+  std::atomic<int64_t> used_bytes{0};  // only while there is one
   // Writes wait while they would take the size above this. After the limit is lowered it sinks by
   // half of what is evicted, so that clients keep half of the throughput.
   std::atomic<int64_t> ceiling_bytes{INT64_MAX};

@@ -132,8 +132,8 @@ void ApplyRole::Abandon(uint64_t seq, Lane lane, BatchReply reply) {
   strand_.Add(AbandonTask{seq, lane, std::move(reply)});
 }
 void ApplyRole::Install(const raft::SnapshotMetadata& snapshot) { strand_.Put(snapshot); }
-void ApplyRole::FindExpired(int64_t now_ms, bool may_convert) {
-  strand_.Put([this, now_ms, may_convert] { CollectExpired(now_ms, may_convert); });
+void ApplyRole::FindExpired(int64_t now_ms, bool may_convert, bool expires) {
+  strand_.Put([=, this] { CollectExpired(now_ms, may_convert, expires); });
 }
 void ApplyRole::SetOwnClientSettings(const OwnClientSettings& settings) {
   strand_.Put([this, settings] { state_machine_.set_own_client_settings(settings); });
@@ -390,20 +390,19 @@ void ApplyRole::TellTopology() {
   outputs_->OnAppliedTopology(MakeClusterState());
 }
 
-void ApplyRole::CollectExpired(int64_t now_ms, bool may_convert) {
+void ApplyRole::CollectExpired(int64_t now_ms, bool may_convert, bool expires) {
   BatchBuilder batch;
   {
     std::unique_ptr<engine::View> view = engine_->NewView(now_ms);
+    const size_t limit = expires ? kMaxExpiredPerBatch : 0;
     // From time to time from the start, so that nothing can be missed for long.
     if (++expiry_searches_ % kExpirySearchesFromFloor == 0) expiry_floors_ms_ = {};
     if (!engine_->txn().follows_source()) {
-      AddExpired(
-          ItemKind::kExpire,
-          types::CollectExpired(*view, view->now_ms(), kMaxExpiredPerBatch, &expiry_floors_ms_[0]),
-          &batch);
+      AddExpired(ItemKind::kExpire,
+                 types::CollectExpired(*view, view->now_ms(), limit, &expiry_floors_ms_[0]),
+                 &batch);
       AddExpired(ItemKind::kExpireFields,
-                 types::CollectExpiredFields(*view, view->now_ms(), kMaxExpiredPerBatch,
-                                             &expiry_floors_ms_[1]),
+                 types::CollectExpiredFields(*view, view->now_ms(), limit, &expiry_floors_ms_[1]),
                  &batch);
     }
     for (int64_t& floor_ms : expiry_floors_ms_) {

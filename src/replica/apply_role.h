@@ -89,7 +89,7 @@ class ApplyRole {
   void Abandon(uint64_t seq, Lane lane, BatchReply reply);
   void Install(const raft::SnapshotMetadata& snapshot);
   // `now_ms` is on the expiry clock. Converting a collection needs disk space for a copy of it.
-  void FindExpired(int64_t now_ms, bool may_convert = true);
+  void FindExpired(int64_t now_ms, bool may_convert = true, bool expires = true);
   void SetOwnClientSettings(const OwnClientSettings& settings);
 
   // Commits what clients were answered and nobody can see yet. If another thread is at work it is
@@ -161,7 +161,7 @@ class ApplyRole {
   void PublishUsers();
   void TellMembership();
   void TellTopology();
-  void CollectExpired(int64_t now_ms, bool may_convert);
+  void CollectExpired(int64_t now_ms, bool may_convert, bool expires);
 
   const ApplyRoleOptions options_;
   engine::Engine* const engine_;

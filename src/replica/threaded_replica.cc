@@ -874,13 +874,15 @@ class ThreadedReplica : public Replica,
   void StartExpiry() {
     last_expire_ns_ = now_ns_;
     if (interest().IsExpiryPaused(clock_->WallMs())) return;
-    if (!active_expire_.load() || !leads_.load() || expiry_under_way_) return;
+    // maxmemory depends on the census, and on reclaiming evicted collections.
+    const bool expires = active_expire_.load();
+    if (!(expires || eviction_.has_limit) || !leads_.load() || expiry_under_way_) return;
     const uint64_t expired = apply_role_.expired_keys() + apply_role_.expired_fields();
     const bool more = expired - expired_before_ >= kMaxExpiredPerBatch || apply_role_.reclaims();
     expire_interval_ns_ = more ? kExpireBusyIntervalNs : kExpireIntervalNs;
     expired_before_ = expired;
     expiry_under_way_ = true;
-    apply_role_.FindExpired(driver_->ExpiryClockMs(), /*may_convert=*/!DiskNearlyFull());
+    apply_role_.FindExpired(driver_->ExpiryClockMs(), /*may_convert=*/!DiskNearlyFull(), expires);
   }
 
   // --- apply role ------------------------------------------------------------------------------

@@ -164,7 +164,8 @@ class SingleNodeTest(unittest.TestCase):
         kinds = "string integer double bignum null array set map attrib verbatim true false".split()
         samples = [f"DEBUG PROTOCOL {kind}" for kind in (*kinds, "push", "x")] + ["DEBUG ERROR x"]
         samples += [f"EVAL \"redis.setresp({resp}) return redis.call('debug', 'protocol', "
-                    f"'{kind}')\" 0" for kind in kinds for resp in (2, 3)]
+                    f"'{kind}')\" 0" for kind in kinds for resp in (2, 3)
+                    if resp == 2 or kind not in ("set", "map")]  # Lua tables have no order
         scripts = {
             REDIS: ["DEBUG SET-DISABLE-DENY-SCRIPTS 1"] + samples + """\
                 HOTKEYS GET;HOTKEYS STOP;HOTKEYS START;HOTKEYS START METRICS 2 cpu

@@ -57,6 +57,8 @@ StateMachine::StateMachine(engine::Engine* engine, raft::NodeId node, uint64_t i
       [this](const Wait& wait, const WaitQueues::Keep& keep) { return RunQueued(wait, keep); });
   scripting_.set_subscribers(&presence().subscribers());
   change_stream_ = std::make_unique<changes::StreamWriter>(&engine->txn());
+  // The engine may outlive an earlier state machine and its Interest, to which Reload publishes.
+  engine_->txn().events().set_interest(nullptr);
   Reload();
 }
 
