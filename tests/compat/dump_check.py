@@ -24,6 +24,8 @@ DAMAGED = 3  # copies of each payload
 VERSION = 10
 # Time passes between the two servers' looks at it, and Redis 7.0 knows no active-time.
 UNCERTAIN = {b"radix-tree-keys", b"radix-tree-nodes", b"idle", b"inactive", b"active-time"}
+SINCE_REDIS_8 = {b"idmp-duration", b"idmp-maxsize", b"pids-tracked", b"iids-tracked", b"iids-added",
+                 b"iids-duplicates", b"nacked-count"}
 
 
 def crc64_table():
@@ -128,18 +130,21 @@ def old_payloads():
     yield "nothing", b""
 
 
-def picture(connection, key):
+def picture(connection, key, ignored):
     """What a key holds, such that equal values give equal pictures on both servers."""
     kind = connection.call("TYPE", key)
     # Of a list it is told from its length, about.
     encoding = None if kind == ("+", b"list") else connection.call("OBJECT", "ENCODING", key)
+    # In Redis 8 this choice also depends on the length of the key.
+    if encoding == ("$", b"embstr"):
+        encoding = ("$", b"raw")
     seen = [kind, encoding, connection.call("DEBUG", "DIGEST-VALUE", key), connection.call("PEXPIRETIME", key)]
     if kind == ("+", b"stream"):
-        seen.append(without_uncertain(connection.call("XINFO", "STREAM", key, "FULL", "COUNT", 0)))
+        seen.append(without_uncertain(connection.call("XINFO", "STREAM", key, "FULL", "COUNT", 0), ignored))
     return seen
 
 
-def without_uncertain(reply):
+def without_uncertain(reply, ignored):
     kind, value = reply
     if not isinstance(value, tuple):
         return reply
@@ -147,10 +152,10 @@ def without_uncertain(reply):
     for element in value:
         if skip:
             skip = False
-        elif element[1] in UNCERTAIN:
+        elif element[1] in ignored:
             skip = True
         else:
-            kept.append(without_uncertain(element))
+            kept.append(without_uncertain(element, ignored))
     return kind, tuple(kept)
 
 
@@ -163,7 +168,7 @@ class Run:
         self.damaged = 0
 
     def picture(self, server, key):
-        seen = picture(server, key)
+        seen = picture(server, key, UNCERTAIN | SINCE_REDIS_8 if self.older else UNCERTAIN)
         # The encodings of sets, and digests with the digits of scores.
         return [alike(part) for part in seen] if self.older and seen[0][1] in (b"set", b"zset") else seen
 

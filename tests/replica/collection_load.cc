@@ -9,8 +9,11 @@
 #include "commands/core/command_table.h"
 #include "commands/core/context.h"
 #include "commands/core/errors.h"
+#include "rdb/chunk.h"
+#include "rdb/piece.h"
 #include "replica/state/item_check.h"
 #include "resp/writer.h"
+#include "server/commands/transfer_commands.h"
 
 namespace metastore::replica {
 namespace {
@@ -223,8 +226,9 @@ const commands::CommandSpec* FindDataCommand(std::string_view name) {
        {commands::StringCommands(), commands::BitmapCommands(), commands::HyperloglogCommands(),
         commands::HashCommands(), commands::ListCommands(), commands::SetCommands(),
         commands::SortedSetCommands(), commands::StreamCommands(), commands::GeoCommands(),
-        commands::SortCommands(), commands::DumpCommands(), commands::GenericCommands(),
-        commands::ScriptCommands(), commands::FunctionCommands(), server::CoordinationCommands()}) {
+        commands::SortCommands(), commands::DumpCommands(), server::TransferCommands(),
+        commands::GenericCommands(), commands::ScriptCommands(), commands::FunctionCommands(),
+        server::CoordinationCommands()}) {
     for (const commands::CommandSpec& spec : group) {
       if (EqualsIgnoreCase(spec.name, name)) return &spec;
     }
@@ -287,6 +291,38 @@ CollectionLoad::Operation CollectionLoad::Next(Random& random) {
     default:
       operation = Chaos(random, random.OneIn(6));
   }
+  return operation;
+}
+
+CollectionLoad::Operation CollectionLoad::OnImport(Random& random) {
+  constexpr uint64_t kPieces = 3, kElements = 5;
+  const uint64_t number = imported_chunks_;
+  Operation operation;
+  if (random.OneIn(3)) {
+    operation.reads = true;
+    operation.commands = {{"LLEN", "imported"}};
+    operation.done = [this, number](BatchOutcome outcome, const Replies& replies) {
+      if (outcome != BatchOutcome::kApplied || (replies[0].integer == 0 && number < kPieces))
+        return;
+      if (replies[0].integer != kPieces * kElements) Fail("an imported list is not whole");
+    };
+    return operation;
+  }
+  const std::string element(kLongBytes, 'i');
+  rdb::Piece piece;
+  piece.type = types::Type::kList;
+  piece.number = number % kPieces;
+  piece.last = piece.number + 1 == kPieces;
+  piece.elements.assign(kElements, element);
+  std::string chunk;
+  rdb::AppendKeyRecord({0, "imported", std::nullopt}, piece, &chunk);
+  // Several nodes may send the same chunk.
+  operation.commands = {{"IMPORT", "BEGIN", "id"},
+                        {"IMPORT", "CHUNK", "id", std::to_string(number), "REPLACE", chunk}};
+  operation.done = [this, number](BatchOutcome outcome, const Replies& replies) {
+    if (outcome != BatchOutcome::kApplied || replies[1].IsError()) return;
+    imported_chunks_ = std::max(imported_chunks_, number + 1);
+  };
   return operation;
 }
 

@@ -55,6 +55,8 @@ class CollectionLoad {
   static constexpr int64_t kMaxNearMs = 6000;
 
   Operation Next(Random& random);
+  // A step of an import, or a read that must see its key whole or not at all. Needs kMigration.
+  Operation OnImport(Random& random);
   // Reads whose answer nobody judges.
   Operation Question(Random& random) { return Chaos(random, /*reads=*/true); }
   // What a View shows; errors are replies.
@@ -119,6 +121,7 @@ class CollectionLoad {
   uint64_t acknowledged_ = 0;
   uint64_t next_token_ = 1;
   uint64_t next_id_ = 1;
+  uint64_t imported_chunks_ = 0;  // acknowledged
 
   Pool list_{{"list0", "list1", "list2"}, {"LRANGE", "", "0", "-1"}};
   Pool set_{{"set0", "set1", "set2"}, {"SMEMBERS", ""}};

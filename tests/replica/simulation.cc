@@ -1200,8 +1200,12 @@ void Run::RequestRead(uint64_t ticket, Op op) {
 
 void Run::StartOpOnCollections(Random& random) {
   Op op;
-  op.on_collections =
-      std::make_shared<const CollectionLoad::Operation>(simulation_->load().Next(random));
+  CollectionLoad& load = simulation_->load();
+  const bool imports =
+      next_ticket_ % 16 == 0 &&
+      engine::ReadEntrySettings(disk_->engine.txn()).machine_version >= engine::kMigration;
+  op.on_collections = std::make_shared<const CollectionLoad::Operation>(
+      imports ? load.OnImport(random) : load.Next(random));
   const CollectionLoad::Operation& operation = *op.on_collections;
   bool rides = random.OneIn(4);
   BatchBuilder builder;
