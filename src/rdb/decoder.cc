@@ -12,6 +12,7 @@ namespace metastore::rdb {
 namespace {
 
 constexpr size_t kBlockBytes = 16 << 10;
+constexpr std::string_view kEndsEarly = "the data ends early";
 constexpr std::string_view kInvalidLzf = "invalid compressed data";
 
 }  // namespace
@@ -38,7 +39,7 @@ bool Decoder::Fail(std::string_view cause) {
 }
 
 std::string_view Decoder::cause() const {
-  if (in_.exhausted()) return "the data ends early";
+  if (in_.exhausted()) return kEndsEarly;
   return cause_;
 }
 
@@ -68,7 +69,7 @@ bool Decoder::Length(uint64_t* length) {
 }
 
 bool Decoder::Count(uint64_t* count) {
-  return Length(count) && (*count <= in_.left() || Fail("the data ends early for a count in it"));
+  return Length(count) && (*count <= in_.left() || Fail(kEndsEarly));
 }
 
 bool Decoder::SkipLengths(int count) {
@@ -83,7 +84,8 @@ bool Decoder::Header(StringHeader* header) {
   if (!in_.Byte(&head)) return false;
   if (head == kStringLzf) {
     header->kind = StringHeader::kCompressed;
-    return Count(&header->stored_size) && Length(&header->size);
+    return Length(&header->stored_size) && Length(&header->size) &&
+           (header->stored_size <= in_.left() || Fail(kEndsEarly));
   }
   if (head >= kStringInt8 && head < kStringLzf) {
     int64_t value = 0;

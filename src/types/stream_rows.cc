@@ -90,14 +90,15 @@ std::string EncodeGroup(const StreamGroup& group) {
   PutVarint(&value, group.pending);
   PutVarint(&value, group.consumers);
   PutVarint(&value, group.next_consumer);
-  if (group.erased == 0 && group.renewed == 0 && group.low_id == kMinStreamId &&
-      group.last_order == 0) {
+  // During an import, entries can lack a consumer although the group has no queue.
+  const bool has_tail = group.last_order != 0 || group.released != 0;
+  if (group.erased == 0 && group.renewed == 0 && group.low_id == kMinStreamId && !has_tail) {
     return value;
   }
   PutVarint(&value, group.erased);
   PutVarint(&value, group.renewed);
   PutId(&value, group.low_id);
-  if (group.last_order == 0) return value;
+  if (!has_tail) return value;
   PutVarint(&value, group.last_order);
   PutVarint(&value, group.released);
   PutId(&value, group.unqueued_id);

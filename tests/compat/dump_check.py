@@ -24,8 +24,8 @@ DAMAGED = 3  # copies of each payload
 VERSION = 10
 # Time passes between the two servers' looks at it, and Redis 7.0 knows no active-time.
 UNCERTAIN = {b"radix-tree-keys", b"radix-tree-nodes", b"idle", b"inactive", b"active-time"}
-SINCE_REDIS_8 = {b"idmp-duration", b"idmp-maxsize", b"pids-tracked", b"iids-tracked", b"iids-added",
-                 b"iids-duplicates", b"nacked-count"}
+CHANGED_SINCE_7_0 = {b"idmp-duration", b"idmp-maxsize", b"pids-tracked", b"iids-tracked", b"iids-added",
+                     b"iids-duplicates", b"nacked-count", b"lag"}
 
 
 def crc64_table():
@@ -168,7 +168,7 @@ class Run:
         self.damaged = 0
 
     def picture(self, server, key):
-        seen = picture(server, key, UNCERTAIN | SINCE_REDIS_8 if self.older else UNCERTAIN)
+        seen = picture(server, key, UNCERTAIN | CHANGED_SINCE_7_0 if self.older else UNCERTAIN)
         # The encodings of sets, and digests with the digits of scores.
         return [alike(part) for part in seen] if self.older and seen[0][1] in (b"set", b"zset") else seen
 

@@ -1,7 +1,6 @@
 // From a file through chunks into the keyspace. Real servers wrote the files in testdata.
 #include <gtest/gtest.h>
 
-#include "base/algorithms/crc64.h"
 #include "disk/file.h"
 #include "rdb/piece.h"
 #include "rdb/rdb_format.h"
@@ -66,7 +65,10 @@ TEST_F(ChunksTest, TheSizesOfReadsAndPiecesDoNotChangeTheResult) {
 }
 
 TEST_F(ChunksTest, TheEncodingOfChunksIsPinned) {
-  EXPECT_EQ(Crc64(ChunksOf(Fixture("redis-8.8"))->at(0)), 0u);
+  const auto seed = [](const std::string& fuzzer) {
+    return *engine::ReadSmallFile("tests/fuzz/corpus/" + fuzzer + "/redis8", 1 << 20);
+  };
+  EXPECT_EQ(ChunksOf(seed("rdb_file").append(8, '\0'))->at(0), seed("import_chunk"));
 }
 
 TEST_F(ChunksTest, TruncatedAndAlteredFilesAreRefusedWithAnOffset) {

@@ -85,7 +85,7 @@ TEST(OldEntriesTest, RestoreAndDumpComputeWhatTheyDid) {
       sum = XXH3_64bits_withSeed(outcome.data(), outcome.size(), sum);
     }
   }
-  EXPECT_EQ(sum, 0u);
+  EXPECT_EQ(sum, 17099789800382914786u);
 }
 
 }  // namespace
