@@ -1,8 +1,12 @@
 #include "types/stream_references.h"
 
 #include <algorithm>
+#include <memory>
+#include <string>
+#include <vector>
 
 #include "base/memory_budget.h"
+#include "types/stream_rows.h"
 
 namespace metastore::types {
 
@@ -37,31 +41,54 @@ std::optional<StreamId> StreamReferences::FirstPending(StreamId first, StreamId 
   return lowest;
 }
 
+// A merge, because every XADD with ACKED passes over the entries that consumers still hold.
+std::optional<StreamId> StreamReferences::FirstAcknowledged(StreamId first, StreamId last) const {
+  std::vector<std::unique_ptr<engine::Iterator>> cursors;
+  for (const Group& each : groups_) {
+    std::string begin = RowKey(kPending, PendingNumber(each.group.state()));
+    PutBigId(&begin, first);
+    cursors.push_back(stream_->Stream::groups().NewIterator(
+        begin, RowKey(kPending, PendingNumber(each.group.state()) + 1)));
+    cursors.back()->Seek(begin);
+  }
+  std::optional<StreamId> found;
+  stream_->ForEach(first, last, [&](StreamId id, StreamFields) {
+    for (const auto& cursor : cursors) {
+      while (cursor->Valid() && IdOf(cursor->key()) < id) cursor->Next();
+      if (cursor->Valid() && IdOf(cursor->key()) == id) return true;
+    }
+    found = id;
+    return false;
+  });
+  return found;
+}
+
 // The entries between two pending ones are removed as a range, whatever their number.
-uint64_t StreamReferences::Trim(StreamId last, uint64_t limit, bool keep_pending) {
+uint64_t StreamReferences::TrimUnreferenced(StreamId last, uint64_t limit) {
+  last = std::min(last, delivered_id_);
   uint64_t removed = 0;
-  for (StreamId from = stream_->info().first_id; removed < limit && stream_->size() > 0;) {
-    const std::optional<StreamId> pending = FirstPending(from, last);
-    if (!pending) return removed + stream_->TrimRange(from, last, limit - removed);
-    if (StreamId before = *pending; before.Decrement()) {
-      removed += stream_->TrimRange(from, before, limit - removed);
-    }
-    if (!keep_pending && stream_->TrimRange(*pending, *pending, limit - removed) > 0) {
-      ErasePending(*pending);
-      ++removed;
-    }
-    from = *pending;
-    if (!from.Increment()) break;
+  for (std::optional<StreamId> next = stream_->info().first_id; next && removed < limit;) {
+    const std::optional<StreamId> first = FirstAcknowledged(*next, last);
+    if (!first) break;
+    next = FirstPending(*first, last);
+    StreamId end = next.value_or(last);
+    if (next) end.Decrement();
+    removed += stream_->TrimRange(*first, end, limit - removed);
   }
   return removed;
 }
 
-uint64_t StreamReferences::TrimUnreferenced(StreamId last, uint64_t limit) {
-  return Trim(std::min(last, delivered_id_), limit, true);
-}
-
+// As in Redis, an ID whose entry was deleted earlier stays pending.
 uint64_t StreamReferences::TrimWithPending(StreamId last, uint64_t limit) {
-  return Trim(last, limit, false);
+  uint64_t removed = 0;
+  while (removed < limit && stream_->size() > 0) {
+    const std::optional<StreamId> pending = FirstPending(stream_->info().first_id, last);
+    const bool existed = pending && stream_->Contains(*pending);
+    removed += stream_->TrimRange(kMinStreamId, pending.value_or(last), limit - removed);
+    if (!pending) break;
+    if (existed && !stream_->Contains(*pending)) ErasePending(*pending);
+  }
+  return removed;
 }
 
 void StreamReferences::Save() {

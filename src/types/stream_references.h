@@ -34,7 +34,8 @@ class StreamReferences {
 
   // The lowest ID from `first` to `last` that is pending in any group.
   std::optional<StreamId> FirstPending(StreamId first, StreamId last) const;
-  uint64_t Trim(StreamId last, uint64_t limit, bool keep_pending);
+  // The first entry in that range that is pending in no group.
+  std::optional<StreamId> FirstAcknowledged(StreamId first, StreamId last) const;
 
   WritableStream* const stream_;
   std::list<Group> groups_;

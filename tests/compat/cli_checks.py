@@ -77,7 +77,7 @@ def interactive(server):
         read_until(terminal, prompt, "the prompt")
         for typed, shown in [("set cli:i 'a b'", "OK"), ("get cli:i", '"a b"'), ("del cli:i", "(integer) 1"),
                              ("get cli:i", "(nil)"), ("set cli:i", "(error) ERR wrong number of arguments"),
-                             ("help set", "key value [NX|XX] [GET] [EX seconds|"),
+                             ("help set", "IFDNE ifdne-digest] [GET] [EX seconds|"),
                              ("select 3", f"{HOST}:{server.port}[3]> "), ("select 0", "OK")]:
             os.write(terminal, typed.encode() + b"\r")
             read_until(terminal, shown, typed)

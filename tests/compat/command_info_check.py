@@ -15,11 +15,12 @@ FIELDS = {1: "arity", 2: "flags", 3: "first key", 4: "last key", 5: "step", 6: "
 # What Redis 7.2 changed of many commands: not compared with an older server, nor are arguments.
 CHANGED = {"arity", "flags", "categories", "tips"}
 # Commands that Redis 8 changed in ways that would restrict existing programs (subscribing counts
-# against maxmemory, -@blocking denies WAIT), or that concern loading a file at start-up.
+# against maxmemory, -@blocking denies WAIT), or that concern loading a file at start-up. WAITAOF
+# is refused in scripts.
 OTHER_FLAGS = [(rb"[ps]?subscribe", {b"denyoom"}), (rb"wait(aof)?", {b"blocking", b"@blocking"}),
-               (rb"cluster\|.*", {b"loading"})]
-# These accept more arguments than in Redis.
-OTHER_ARITY = {b"script|debug", b"replicaof", b"slaveof"}
+               (rb"cluster\|.*", {b"loading"}), (rb"waitaof", {b"noscript"})]
+# These accept more arguments than in Redis. MIGRATE has no keys unless its options are valid.
+OTHER_SYNTAX = {b"script|debug", b"replicaof", b"slaveof", b"migrate"}
 # Their keys are described differently by Redis 7.0.
 CHANGED_KEYS = {b"pfmerge", b"sinterstore", b"zrank", b"zrevrank"}
 
@@ -160,14 +161,14 @@ def compare(node_and_servers):
         reference, tested = (Connection(f"{HOST}:{each.port}", each.name) for each in (server, node))
         theirs, ours = names_of(reference), names_of(tested)
         older = is_older(reference)
-        both = sorted(theirs & ours - OTHER_ARITY - (CHANGED_KEYS if older else set()))
+        both = sorted(theirs & ours - OTHER_SYNTAX - (CHANGED_KEYS if older else set()))
         their_docs, our_docs = documentation(reference), documentation(tested)
         groups = {docs[b"group"][1] for docs in their_docs.values()}
         different = list(info_differences(reference, tested, both, CHANGED if older else ()))
         if not older:
             # These also take options of Valkey or of metaStore.
             extended = {name for name in both if tokens_of(our_docs[name]) > tokens_of(their_docs[name])}
-            extended |= OTHER_ARITY
+            extended |= OTHER_SYNTAX
             different += documentation_differences(their_docs, our_docs, extended)
             different += help_differences(server, node, sorted(groups), extended)
         leaves = [name for name in both if not any(other.startswith(name + b"|") for other in both)]

@@ -27,7 +27,8 @@ constexpr char kFieldsKey[] = "fields";
 // $h $l $s $z $x $y $a: a key of that type ($y: streams with ids of ours), as a rule; $k: any key;
 // $e: an element, $v: a value, $i: a small number, also below zero, $n: a small number, $t: a time
 // in ms, $m: a key of a string, $+: a number above all before, $-: one of the latest of those. What
-// follows ~N comes 1 to N times. $p: a script.
+// follows ~N comes 1 to N times. $p: a script. $c: one that calls its arguments, for commands that
+// older versions must not find in the log.
 struct Template {
   uint64_t weight;
   std::string_view words;
@@ -100,6 +101,14 @@ constexpr Template kWrites[] = {
     {1, "XGROUP DESTROY $y g"},
     {1, "XGROUP SETID $y g 0"},
     {1, "XGROUP CREATECONSUMER $y g c3"},
+    {2, "XADD $x IDMP $n $e * $e $v"},
+    {2, "XREADGROUP GROUP g c2 CLAIM $t COUNT 3 STREAMS $y >"},
+    {1, "XTRIM $y MAXLEN $n ACKED"},
+    {1, "XTRIM $y MINID $--1 DELREF"},
+    {2, "EVAL $c 0 XNACK $y g FAIL IDS 3 $--1 $--1 $--1 FORCE"},
+    {1, "EVAL $c 0 XACKDEL $y g ACKED IDS 2 $--1 $--1"},
+    {1, "EVAL $c 0 XCFGSET $x IDMP-DURATION 1 IDMP-MAXSIZE $n"},
+    {2, "EVAL $c 0 HSETEX $h PX $t FIELDS 2 $e $v $e $v"},
     {2, "SET $a $v PX $t"},
     {1, "SET $k $v"},
     {2, "APPEND $a $v"},
@@ -381,6 +390,8 @@ CollectionLoad::Words CollectionLoad::Fill(std::string_view words, Random& rando
         word += std::to_string(next_id_ - std::min(next_id_ - 1, 1 + random.Uniform(16)));
       } else if (what == 'p') {
         word += kScripts[random.Uniform(std::size(kScripts))];
+      } else if (what == 'c') {
+        word += "return redis.call(unpack(ARGV))";
       } else if (what == 'f') {
         word += kLibrary;
       } else if (what == 'm') {

@@ -296,7 +296,7 @@ constexpr CommandSyntax kSyntaxes[] = {
     {"renamenx", "key newkey#1"},
     {"replicaof",
      "args((host port:integer [FLUSH] [CLUSTER] [TLS] [SNI name] [authentication(AUTH password|"
-     "AUTH2 (username password))])|(NO ONE [FORCE]))"},
+     "AUTH2 (username password))])|(NO (ONE) [FORCE]))"},
     {"restore",
      "key ttl serialized-value [REPLACE@3.0.0] [ABSTTL@5.0.0] [IDLETIME seconds@5.0.0] "
      "[FREQ frequency@5.0.0]"},
@@ -345,7 +345,7 @@ constexpr CommandSyntax kSyntaxes[] = {
     {"sismember", "key member"},
     {"slaveof",
      "args((host port:integer [FLUSH] [CLUSTER] [TLS] [SNI name] [authentication(AUTH password|"
-     "AUTH2 (username password))])|(NO ONE [FORCE]))"},
+     "AUTH2 (username password))])|(NO (ONE) [FORCE]))"},
     {"slowlog|get", "[count]"},
     {"smembers", "key"},
     {"smismember", "key member..."},
