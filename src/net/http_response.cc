@@ -44,6 +44,8 @@ constexpr std::pair<std::string_view, int> kErrorPrefixes[] = {
     {engine::kStreamKeyError, 409},
     {"CLUSTERDOWN", 503},
     {"UNKNOWNOUTCOME", 503},
+    {"READONLY", 503},
+    {"EXECABORT Transaction discarded because of: READONLY", 503},
     {"NOPERM", 403},
     {"NOAUTH", 401},
     {"MISCONF", 507},

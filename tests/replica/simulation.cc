@@ -15,6 +15,7 @@
 #include "replica/state/item_check.h"
 #include "replica/state/settings_item.h"
 #include "tests/replica/collection_load.h"
+#include "tests/replica/import_load.h"
 #include "tests/replica/witness.h"
 #include "tests/support/presence_load.h"
 #include "tools/check.h"
@@ -368,6 +369,10 @@ class Simulation {
     ++(op.on_collections->reads ? result_.reads : result_.acknowledged);
     op.on_collections->done(BatchOutcome::kApplied, replies);
     if (!load_.failure().empty()) Fail(load_.failure());
+  }
+  void OnImported(int64_t count) {
+    if (count < 0) Fail("an imported command was lost or repeated");
+    result_.imported = std::max(result_.imported, count);
   }
   void OnConvert() { ++result_.conversions; }
   void OnReclaim() { ++result_.reclaims; }
@@ -1228,6 +1233,14 @@ void Run::StartOpOnCollections(Random& random) {
 
 void Run::StartOps(Random& random) {
   if (random.OneIn(64)) TellTopology(random);
+  if (simulation_->options().live_import) {
+    simulation_->OnImported(CountImported(disk_->engine.txn()));
+    const std::string request = NextImportRequest(disk_->engine.txn(), random);
+    BatchBuilder batch;
+    batch.Add(ItemKind::kFollow, 2, 0, std::vector<std::string_view>{request});
+    driver_->Submit(0, kTopologyTicket, batch.Take(), 1);
+    return;
+  }
   if (simulation_->options().presence && random.OneIn(8)) {
     PresenceBatch batch;
     batch.AddRandom(random, applied()).AddRandom(random, applied());

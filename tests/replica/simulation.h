@@ -40,7 +40,8 @@ struct SimulationOptions {
   bool changes = false;   // of the membership, of all kinds, at any node
   bool presence = false;  // blocked clients and subscribers; not with collections
   bool collections = false;
-  bool witness = false;  // with collections: one more replica, on RocksDB (witness.h)
+  bool live_import = false;  // instead of clients (import_load.h)
+  bool witness = false;      // with collections: one more replica, on RocksDB (witness.h)
   // Only node 1's wall clock is wrong, by up to a year. Otherwise all clocks jump.
   bool one_bad_clock = false;
   // Faults to plant, to show that the judge sees them:
@@ -66,6 +67,7 @@ struct SimulationResult {
   int leader_changes = 0;
   int changes = 0;  // acknowledged
   int removed = 0;
+  int64_t imported = 0;
   uint64_t expired_keys = 0;    // as all replicas count them
   uint64_t expired_fields = 0;  // the same
   uint64_t evicted_keys = 0;    // the same

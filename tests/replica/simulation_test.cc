@@ -16,6 +16,16 @@ uint64_t FromEnvironment(const char* name, uint64_t otherwise) {
 
 constexpr uint64_t kSeeds = test::kSanitized ? 15 : 40;
 
+TEST(ReplicaSimulationTest, ALiveImportAppliesEachCommandOnce) {
+  int64_t imported = 0;
+  for (uint64_t seed = 1; seed <= FromEnvironment("SEEDS", 5); ++seed) {
+    const SimulationResult result = RunSimulation({.seed = seed, .live_import = true});
+    ASSERT_TRUE(result.ok) << "seed " << seed << ": " << result.failure;
+    imported += result.imported;
+  }
+  EXPECT_GT(imported, 100);
+}
+
 // SEED=n runs that one; SEEDS=n that many, from FIRST (1) on.
 TEST(ReplicaSimulationTest, AcknowledgedIsKeptOnceAndReadsAreNeverStale) {
   uint64_t first = FromEnvironment("SEED", FromEnvironment("FIRST", 1));

@@ -436,13 +436,13 @@ void StateMachine::ChangeSettings(const Item& item, std::string* out) {
   size_rebased_ = true;
 }
 
-bool StateMachine::MayGrow(const Item& transaction) const {
+bool StateMachine::HasCommandWith(uint32_t flag, const Item& transaction) const {
   std::string_view items = transaction.args[1];
   for (Item item; TakeItem(&items, &item).ok();) {
     commands::Args args = item.args;
     const commands::CommandSpec* spec = coordination::SkipPrefixes(&args, find_command_);
     spec = commands::FindSubcommand(spec, args);
-    if (spec != nullptr && (spec->flags & commands::kDenyOom) != 0) return true;
+    if (spec != nullptr && (spec->flags & flag) != 0) return true;
   }
   return false;
 }
@@ -455,7 +455,12 @@ void StateMachine::RunTransaction(const Item& transaction, bool own, std::string
     commands::WriteError(commands::errors::EntryTooLarge(), reply);
     return;
   }
-  if (engine_->txn().out_of_memory() && MayGrow(transaction)) {
+  if (engine_->txn().follows_source() && HasCommandWith(commands::kWrite, transaction)) {
+    reply.Error("EXECABORT Transaction discarded because of: " +
+                commands::errors::ReadOnly().message());
+    return;
+  }
+  if (engine_->txn().out_of_memory() && HasCommandWith(commands::kDenyOom, transaction)) {
     reply.Error("EXECABORT Transaction discarded because of: " +
                 std::string(engine::kOutOfMemoryError));
     return;
@@ -533,7 +538,8 @@ void StateMachine::RunWrite(const Item& item, const commands::CommandSpec& spec,
   resp::Writer reply(out, item.protocol);
   const size_t start = out->size();
   if (txn.follows_source() && (spec.flags & commands::kWrite) != 0) {
-    return commands::WriteError(commands::errors::ReadOnly(), reply);
+    write_status_ = commands::errors::ReadOnly();
+    return commands::WriteError(write_status_, reply);
   }
   commands::WriteContext context(txn, item.db);
   context.set_own(own);

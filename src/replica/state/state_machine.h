@@ -166,7 +166,7 @@ class StateMachine {
   void Evict(const Item& item);
   void ChangeSettings(const Item& item, std::string* out);
   void PublishEviction();
-  bool MayGrow(const Item& transaction) const;
+  bool HasCommandWith(uint32_t flag, const Item& transaction) const;
   void RunTransaction(const Item& item, bool own, std::string* out);
   // For kWait. The reply is empty if the command has joined the wait queues.
   void RunOrQueue(const Item& item, const commands::CommandSpec& spec, bool own, std::string* out);

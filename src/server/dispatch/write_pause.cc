@@ -11,7 +11,9 @@ namespace metastore::server {
 
 bool IsPausedAsWrite(replica::Replica& replica, const Command& command, commands::Args args) {
   const commands::CommandSpec& spec = *command.spec;
-  if (spec.handler.write == nullptr) return (spec.flags & commands::kMayReplicate) != 0;
+  if (spec.handler.write == nullptr) {
+    return (spec.flags & (commands::kMayReplicate | commands::kWrite)) != 0;
+  }
   const std::string& name = command.full_name;
   if (name == "eval") return !commands::DeclaresNoWrites(args[1]);
   if (name != "evalsha" && name != "fcall") return name != "script|load" && name != "script|flush";

@@ -1,0 +1,520 @@
+"""REPLICAOF, MIGRATE and `metaStore compare` against real Redis and Valkey servers."""
+
+import concurrent.futures
+import contextlib
+import itertools
+import math
+import os
+import random
+import shutil
+import socket
+import subprocess
+import threading
+import time
+import unittest
+import urllib.request
+
+import redis
+
+from generators.geo import DISTANCES
+from generators.mix import Mix
+from servers import HOST, ROOT, Servers, ask, free_ports, metastore_binary
+
+REDIS_8 = ROOT / "build/peers/redis/bin/redis-server"
+VALKEY = ROOT / "build/peers/valkey/bin/valkey-server"
+SEED = int(os.environ.get("SEED", 1))
+ROUNDS = int(os.environ.get("ROUNDS", 8))
+LIBRARY = "#!lua name=lib\nredis.register_function('one', function() return 1 end)"
+NAMES = (f"server{i}" for i in itertools.count())
+
+
+def until(condition):
+    deadline = time.monotonic() + 60
+    while not (result := condition()):
+        if time.monotonic() > deadline:
+            raise AssertionError("timed out")
+        time.sleep(0.01)
+    return result
+
+
+def pipeline(server, commands):
+    """Returns the replies on a new connection, with errors as text."""
+    connection = redis.Connection(HOST, server.port, socket_timeout=60)
+    try:
+        connection.send_packed_command(connection.pack_commands(commands))
+        replies = []
+        for _ in commands:
+            try:
+                replies.append(connection.read_response())
+            except redis.ResponseError as error:
+                replies.append(str(error))
+        return replies
+    finally:
+        connection.disconnect()
+
+
+def run(server, *args):
+    return pipeline(server, [args])[0]
+
+
+def script(server, text):
+    return pipeline(server, [line.split() for line in text.split(";")])
+
+
+def info(server, section="replication"):
+    return redis.client.parse_info(run(server, "INFO", section))
+
+
+def progress(node, source=0):
+    return info(node).get(f"import_source{source}", {})
+
+
+def page(node, path):
+    with urllib.request.urlopen(f"http://{HOST}:{node.http_port}{path}") as response:
+        return response.read().decode()
+
+
+def tool(*args):
+    done = subprocess.run([metastore_binary(), *map(str, args)], capture_output=True, text=True)
+    return done.returncode, done.stdout + done.stderr
+
+
+def compare(source, target, *flags):
+    return tool("compare", f"{HOST}:{source.port}", f"redis://{HOST}:{target.port}", *flags)
+
+
+class Gate:
+    """A proxy that passes `allowance` bytes of replies once a client has sent `trigger`."""
+
+    def __init__(self, server, trigger=b"PSYNC"):
+        self.server = server
+        self.trigger = trigger
+        self.allowance = math.inf
+        self.triggered = 0
+        self.sockets = []
+        self.listener = socket.create_server((HOST, 0))
+        self.port = self.listener.getsockname()[1]
+        threading.Thread(target=self._accept, daemon=True).start()
+
+    def cut(self):
+        sockets, self.sockets = self.sockets, []
+        for end in sockets:
+            with end, contextlib.suppress(OSError):
+                end.shutdown(socket.SHUT_RDWR)
+
+    def close(self):
+        self.sockets.append(self.listener)
+        self.cut()
+
+    def _accept(self):
+        with contextlib.suppress(OSError):
+            while True:
+                ends = self.listener.accept()[0], socket.create_connection((HOST, self.server.port))
+                self.sockets += ends
+                gated = threading.Event()
+                for copy in (self._copy_requests, self._copy_replies):
+                    threading.Thread(target=copy, args=(*ends, gated), daemon=True).start()
+
+    def _copy_requests(self, client, server, gated):
+        with contextlib.suppress(OSError):
+            while data := client.recv(65536):
+                if self.trigger in data:
+                    gated.set()
+                    self.triggered += 1
+                server.sendall(data)
+        with contextlib.suppress(OSError):
+            server.shutdown(socket.SHUT_RDWR)
+
+    def _copy_replies(self, client, server, gated):
+        with contextlib.suppress(OSError):
+            while data := server.recv(65536):
+                while gated.is_set() and self.allowance <= 0 and client in self.sockets:
+                    time.sleep(0.005)
+                client.sendall(data)
+                if gated.is_set():
+                    self.allowance -= len(data)
+
+
+class Case(unittest.TestCase):
+    nodes_wanted = 1
+    options = ()
+
+    def setUp(self):
+        self.stack = contextlib.ExitStack()
+        self.addCleanup(self.stack.close)
+        self.pool = self.stack.enter_context(concurrent.futures.ThreadPoolExecutor())
+        self.servers = self.stack.enter_context(Servers())
+        self.nodes = self.servers.metastore(self.nodes_wanted, extra=self.options)
+        self.node = self.nodes[0]
+
+    def redis(self, *options, binary=None):
+        if binary and not binary.exists():
+            self.skipTest(f"{binary} is not installed")
+        common = ("--repl-diskless-sync-delay", 0, "--hz", 100, "--shutdown-timeout", 0,
+                  "--enable-debug-command", "yes")
+        return self.servers.redis(next(NAMES), list(map(str, common + options)), binary)
+
+    def gate(self, *args):
+        return self.stack.enter_context(contextlib.closing(Gate(*args)))
+
+    def follow(self, source, *options):
+        self.assertEqual(run(self.node, "REPLICAOF", HOST, source.port, *options), b"OK")
+
+    def await_sync(self, *sources):
+        def reached():
+            state = info(self.node)
+            self.assertNotIn("'failed'", str(state))
+            return (state.get("master_link_status") == "up" and state["slave_repl_offset"]
+                    == sum(info(source)["master_repl_offset"] for source in sources))
+        until(reached)
+
+    def await_alarm(self, name, text):
+        until(lambda: any(name in line and text in line
+                          for line in page(self.node, "/-/status.txt").splitlines()))
+
+    def assert_same(self, source, *flags):
+        code, output = compare(source, self.node, *flags)
+        self.assertEqual(code, 0, output)
+
+
+class FailoverTest(Case):
+    nodes_wanted = 3
+    options = ("--election-timeout", "300", "--heartbeat-interval", "30")
+
+    def leader(self):
+        return until(lambda: next((node for node in self.nodes
+                                   if info(node, "raft")["raft_role"] == "leader"), None))
+
+    def kill(self, node):
+        self.servers.kill(node)
+        self.nodes[self.nodes.index(node)] = self.servers.restart(node)
+
+    def test_every_increment_counts_once_with_the_leader_killed_in_each_phase(self):
+        source = self.redis("--repl-backlog-size", "64mb", "--rdbcompression", "no")
+        run(source, "DEBUG", "POPULATE", 2000, "key", 1000)
+        stop = threading.Event()
+        self.stack.callback(stop.set)
+
+        def load():
+            rounds = 0
+            while not stop.wait(0.01):
+                script(source, "INCR a;" * 10 + "SELECT 3; MULTI; INCR b; INCR c; EXEC")
+                rounds += 1
+            return rounds
+
+        def await_increments():
+            wanted = int(run(source, "GET", "a") or 0) + 1
+            until(lambda: int(run(self.node, "GET", "a") or 0) >= wanted)
+            self.assertEqual(*script(self.node, "SELECT 3; MGET b c")[1])
+
+        loaded = self.pool.submit(load)
+        gate = self.gate(source)
+        gate.allowance = 0
+        self.node = self.nodes[self.nodes.index(self.leader()) - 1]
+        self.follow(gate)
+        until(lambda: gate.triggered)
+        self.assertEqual(progress(self.node)["state"], "connecting")
+        self.kill(self.leader())
+
+        gate.cut()
+        gate.allowance = 900_000
+        until(lambda: progress(self.node).get("snapshot_keys"))
+        self.assertIn("has not finished loading", run(self.node, "REPLICAOF", "NO", "ONE"))
+        self.kill(self.leader())
+
+        gate.allowance = math.inf
+        until(lambda: progress(self.node).get("state") == "streaming")
+        await_increments()
+        full_syncs = info(source, "stats")["sync_full"]
+        self.kill(self.leader())
+        await_increments()
+        gate.cut()
+        await_increments()
+
+        gate.allowance = 0
+        stop.set()
+        rounds = loaded.result()
+        run(source, "INCR", "a")
+        leader = self.leader()
+        self.node = self.nodes[self.nodes.index(leader) - 1]
+        cutover = self.pool.submit(run, self.node, "REPLICAOF", "NO", "ONE")
+        self.assertRaises(concurrent.futures.TimeoutError, cutover.result, 0.05)
+        self.kill(leader)
+        gate.allowance = math.inf
+        if cutover.result() != b"OK":
+            self.assertIn("TRYAGAIN", cutover.result())
+            until(lambda: run(self.node, "REPLICAOF", "NO", "ONE") == b"OK")
+
+        self.assertEqual(info(source, "stats")["sync_full"], full_syncs)
+        self.assert_same(source)
+        for i, node in enumerate(self.nodes):
+            self.assertEqual(run(node, "INCR", "a"), 10 * rounds + 2 + i)
+        self.servers.stop(self.nodes)
+        for node in self.nodes:
+            code, output = tool("check", "--data-dir", node.data)
+            self.assertEqual(code, 0, output)
+
+
+class ImportTest(Case):
+    def check_random_commands(self, source, **dialect):
+        mix = Mix(random.Random(SEED), **dialect)
+
+        def write(count):
+            # Replies are off because Valkey sends incomplete ones for some invalid commands.
+            # The last digits of stored distances depend on the math library.
+            commands = [("CLIENT", "REPLY", "OFF"), *mix.batch(count)]
+            for db in range(16):
+                commands += [("SELECT", db), ("DEL", *DISTANCES)]
+            connection = redis.Connection(HOST, source.port, socket_timeout=10)
+            connection.send_packed_command(connection.pack_commands(commands))
+            connection.send_command("CLIENT", "REPLY", "ON")
+            connection.read_response()
+            connection.disconnect()
+
+        write(500)
+        run(source, "FUNCTION", "LOAD", "REPLACE", LIBRARY)
+        self.follow(source)
+        for _ in range(ROUNDS):
+            self.await_sync(source)
+            self.assert_same(source, "--ttl-tolerance", 0)
+            write(200)
+        self.assertEqual(run(self.node, "SLAVEOF", "NO", "ONE"), b"OK")
+        self.assert_same(source)
+
+    def test_random_commands_on_the_installed_redis_with_a_snapshot_on_disk(self):
+        self.check_random_commands(self.redis("--repl-diskless-sync", "no"), older=True)
+
+    def test_random_commands_on_redis_8(self):
+        source = self.redis(binary=REDIS_8)
+        script(source, "SELECT 9; HSETEX h EX 1000 FIELDS 1 f v")
+        self.check_random_commands(source, current=True)
+
+    def test_random_commands_on_valkey(self):
+        source = self.redis(binary=VALKEY)
+        script(source, "SELECT 9; HSETEX h EX 1000 FIELDS 1 f v")
+        self.check_random_commands(source, current=True, valkey=True)
+
+    def test_only_flush_deletes_data_and_clients_cannot_write_until_the_cutover(self):
+        source = self.redis()
+        run(source, "SET", "k", 1)
+        run(self.node, "SET", "mine", 1)
+        self.assertIn("add FLUSH", run(self.node, "REPLICAOF", HOST, source.port))
+        run(self.node, "REPLICAOF", HOST, free_ports(1)[0], "FLUSH")
+        self.await_alarm("import_link_down", "Connection refused")
+        self.assertIn("add FLUSH", run(self.node, "REPLICAOF", HOST, source.port))
+        self.assertEqual(script(self.node, "REPLICAOF NO ONE; INCR mine"), [b"OK", 2])
+
+        blocked = self.pool.submit(run, self.node, "BLPOP", "list", 0)
+        until(lambda: info(self.node, "clients")["blocked_clients"])
+        run(self.node, "CONFIG", "SET", "maxmemory", 1, "maxmemory-policy", "allkeys-random")
+        run(source, "RPUSH", "list", 1)
+        self.follow(source, "FLUSH")
+        self.await_sync(source)
+        self.assertIn("read only", blocked.result())
+        self.assert_same(source)
+        run(self.node, "CONFIG", "SET", "maxmemory", 0)
+        self.assertIn(b"Already connected", run(self.node, "REPLICAOF", HOST, source.port))
+        for write in ("DEL k", "FLUSHALL", "BLPOP l 0", "FUNCTION FLUSH", "ONCE t INCR k",
+                      "EVAL \"redis.call('del','k')\" 0", f"MIGRATE {HOST} {source.port} k 1 0"):
+            self.assertRegex(ask(self.node.port, write), "^-READONLY")
+        self.assertIn("read only", str(script(self.node, "MULTI; DEL k; EXEC")[2]))
+        self.assertEqual(run(self.node, "EVAL", "return redis.call('get','k')", 0), b"1")
+        self.assertEqual(script(source, "INCR k; WAIT 1 0"), [2, 1])
+        self.assertEqual(run(self.node, "MGET", "k", "mine"), [b"2", None])
+        self.assertRegex(page(self.node, "/-/status.txt"), rf"{source.port} +streaming")
+        self.assertRegex(page(self.node, "/metrics"), r"metastore_import_streaming\{.*\} 1")
+        self.servers.kill(source)
+        self.assertEqual(script(self.node, "REPLICAOF NO ONE; ONCE t INCR k"), [b"OK", 3])
+
+    def test_a_lost_backlog_reloads_but_a_source_that_lost_its_data_does_not(self):
+        source = self.redis("--repl-backlog-size", 16384)
+        run(source, "SET", "old", 1)
+        self.follow(source)
+        self.await_sync(source)
+        self.servers.stop([self.node])
+        until(lambda: info(source)["connected_slaves"] == 0)
+        pipeline(source, [("DEL", "old")] + [("SET", "new", "x" * 20_000)] * 20)
+        self.node = self.servers.restart(self.node)
+        self.await_sync(source)
+        self.assertEqual(progress(self.node)["snapshots"], 2)
+        self.assert_same(source)
+        self.servers.kill(source)
+        self.servers.restart(source)
+        self.await_alarm("import_failed", "new replication ID")
+        self.assertEqual(run(self.node, "KEYS", "*"), [b"new"])
+
+    def test_a_replica_can_be_the_source_and_be_promoted(self):
+        master = self.redis()
+        replica = self.redis("--replicaof", HOST, master.port)
+        until(lambda: info(replica)["master_link_status"] == "up")
+        script(master, "SELECT 5; INCR n; WAIT 1 0")
+        self.follow(replica)
+        self.await_sync(master)
+        script(master, "SELECT 5; INCR n; WAIT 1 0")
+        self.await_sync(master)
+        script(replica, "REPLICAOF NO ONE; INCR n")
+        self.await_sync(replica)
+        self.assertEqual(progress(self.node)["snapshots"], 1)
+        self.assert_same(replica)
+
+    def test_a_command_that_cannot_be_applied_stops_the_import(self):
+        source = self.redis("--databases", 20)
+        self.follow(source)
+        self.await_sync(source)
+        script(source, "INCR n; MULTI; INCR n; SELECT 17; SET far 1; EXEC; SELECT 0; INCR n")
+        self.await_alarm("import_failed", "'SET far' in database 17")
+        self.assertIn("has stopped", run(self.node, "REPLICAOF", "NO", "ONE"))
+        self.assertIn('db 17 key "far": missing', compare(source, self.node)[1])
+        self.assertEqual(script(self.node, "REPLICAOF NO ONE FORCE; INCR n"), [b"OK", 2])
+
+    def test_an_unsupported_type_stops_the_import(self):
+        source = self.redis(binary=REDIS_8)
+        self.follow(source)
+        self.await_sync(source)
+        run(source, "ARSET", "odd", 0, "x")
+        self.await_alarm("import_failed", "'ARSET odd'")
+        self.follow(source, "FLUSH")
+        self.await_alarm("import_failed", "the key 'odd' in database 0 is not supported: array")
+
+    def test_a_restored_backup_does_not_follow_the_source(self):
+        source = self.redis()
+        run(source, "SET", "k", 1)
+        self.follow(source)
+        self.await_sync(source)
+        self.servers.stop([self.node])
+        run(source, "FLUSHALL")
+        self.assertEqual(tool("check", "--data-dir", self.node.data)[0], 0)
+        self.assertEqual(tool("new-cluster", "--data-dir", self.node.data)[0], 0)
+        self.node = self.servers.restart(self.node)
+        self.await_alarm("import_failed", "restored from a copy")
+        self.assertEqual(run(self.node, "GET", "k"), b"1")
+
+    @unittest.skipUnless(shutil.which("openssl"), "needs openssl")
+    def test_mutual_tls_and_authentication(self):
+        cert, key = (str(self.servers.directory / name) for name in ("cert.pem", "key.pem"))
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj",
+                        "/CN=source", "-out", cert, "-keyout", key],
+                       check=True, capture_output=True)
+        (port,) = free_ports(1)
+        source = self.redis("--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key,
+                            "--tls-ca-cert-file", cert)
+        script(source, "SET k 1; ACL SETUSER copier on >hunter2 +psync +replconf +info")
+        run(self.node, "CONFIG", "SET", "slowlog-log-slower-than", 0)
+        run(self.node, "REPLICAOF", HOST, port, "SNI", "source")
+        self.await_alarm("import_link_down", "signed certificate")
+        run(self.node, "CONFIG", "SET", "outbound-ca-cert-file", cert, "outbound-cert-file", cert,
+            "outbound-key-file", key, "masteruser", "copier", "masterauth", "hunter2")
+        run(self.node, "REPLICAOF", HOST, port, "TLS")
+        self.await_alarm("import_link_down", "mismatch")
+        run(self.node, "REPLICAOF", HOST, port, "SNI", "source", "AUTH2", "copier", "hunter3")
+        self.await_alarm("import_link_down", "WRONGPASS")
+        run(self.node, "REPLICAOF", HOST, "bad", "AUTH", "hunter4")
+        run(self.node, "REPLICAOF", HOST, port, "SNI", "source")
+        self.await_sync(source)
+        self.assertIn(b"user=copier", run(source, "CLIENT", "LIST", "TYPE", "replica"))
+        self.assertEqual(tool("compare", f"rediss://{HOST}:{port}", f"{HOST}:{self.node.port}",
+                              "--source-cacert", cert, "--source-cert", cert, "--source-key", key,
+                              "--source-sni", "source"),
+                         (0, "keys: 1, libraries: 0, differences: 0\n"))
+        self.assertNotIn("hunter", self.node.output.read_text()
+                         + str(script(self.node, "SLOWLOG GET -1; INFO")))
+
+    def test_the_masters_of_a_cluster_are_merged(self):
+        buses = free_ports(3)
+        masters = [self.redis("--cluster-enabled", "yes", "--cluster-port", bus) for bus in buses]
+        for i, master in enumerate(masters):
+            script(master, f"CLUSTER SET-CONFIG-EPOCH {i + 1};"
+                           f"CLUSTER ADDSLOTSRANGE {i * 5462} {min(i * 5462 + 5461, 16383)};"
+                           f"CLUSTER MEET {HOST} {masters[i - 1].port} {buses[i - 1]}")
+        until(lambda: all(b"state:ok" in run(master, "CLUSTER", "INFO") for master in masters))
+
+        def on_all(*commands):
+            for master in masters:
+                pipeline(master, commands)
+
+        increments = [("INCR", i) for i in range(300)]
+        on_all(("FUNCTION", "LOAD", LIBRARY), *increments)
+        self.follow(masters[1], "CLUSTER")
+        self.await_sync(*masters)
+        on_all(("FUNCTION", "DELETE", "lib"), ("FUNCTION", "LOAD", LIBRARY), *increments)
+        self.await_sync(*masters)
+        self.assertEqual(run(self.node, "MGET", *range(300)), [b"2"] * 300)
+        run(masters[0], "FLUSHALL")
+        self.await_sync(*masters)
+        self.assert_same(masters[2], "--source-cluster")
+        run(masters[0], "CLUSTER", "SETSLOT", 0, "MIGRATING", run(masters[1], "CLUSTER", "MYID"))
+        self.assertIn("resharded", run(self.node, "REPLICAOF", "NO", "ONE"))
+
+
+class CompareTest(Case):
+    def test_each_kind_of_difference_is_found_after_the_first_page(self):
+        source = self.redis()
+        pairs = [i // 2 for i in range(1200)]
+        for server in (source, self.node):
+            pipeline(server, [("RPUSH", "list", *pairs), ("SADD", "set", *pairs),
+                              ("HSET", "hash", *pairs), ("ZADD", "zset", 0.1, "x", *pairs),
+                              ("HSET", "fields", *pairs), ("SETRANGE", "string", 600_000, "x"),
+                              *[("XADD", "stream", i + 1, "f", "v") for i in range(300)]])
+            script(server, "MSET ttl 1 type 1 gone 1; PFADD hll a; PFCOUNT hll; COPY stream group;"
+                           "XGROUP CREATE group g 0; XREADGROUP GROUP g c STREAMS group >")
+        self.assert_same(source)
+        script(self.node, "LSET list -1 x; SREM set 7; HSET hash 7 x; ZINCRBY zset 0.5 599;"
+                          "HEXPIRE fields 1000 FIELDS 1 7; SETRANGE string 600000 y;"
+                          "XDEL stream 299; XACK group g 299; EXPIRE ttl 1000; DEL type gone;"
+                          "SADD type 1; SELECT 4; SET extra 1")
+        run(self.node, "FUNCTION", "LOAD", LIBRARY)
+        code, output = compare(source, self.node)
+        self.assertEqual(code, 1)
+        self.assertCountEqual(output.split('"')[1::2], "list set hash zset fields string stream "
+                                                       "group ttl type gone extra lib".split())
+        self.assertEqual(compare(source, self.node, "--unknown", 1)[0], 2)
+        self.servers.stop([source])
+        self.assertEqual(compare(source, self.node)[0], 2)
+
+
+class MigrateTest(Case):
+    def migrate(self, target, *options, db=0, timeout_ms=30_000):
+        return run(self.node, "MIGRATE", HOST, target.port, "", db, timeout_ms, *options)
+
+    def test_every_type_reaches_every_server(self):
+        script(self.node, "SET a 1 EX 1000; RPUSH b 1; SADD c x; HSET d f v; ZADD e 1 x;"
+                          "XADD f 1 f v; XGROUP CREATE f g 0; XREADGROUP GROUP g c STREAMS f >")
+        for binary in (None, REDIS_8, VALKEY):
+            target = self.redis(binary=binary)
+            self.assertEqual(self.migrate(target, "COPY", "KEYS", *"abcdefaz"), b"OK")
+            self.assert_same(target, "--ttl-tolerance", 30_000)
+            script(self.node, "HEXPIRE d 1000 FIELDS 1 f")
+
+    def test_a_key_is_deleted_only_when_the_target_has_it(self):
+        target = self.redis()
+        script(target, "SET b old; ACL SETUSER u on >keys ~* +@all")
+        script(self.node, "MSET a 1 b 2; ACL SETUSER u on nopass ~a +@all")
+        self.assertEqual(self.migrate(target, "KEYS", "none"), b"NOKEY")
+        self.assertIn("out of range", self.migrate(target, "KEYS", "a", db=99))
+        self.assertIn("WRONGPASS", self.migrate(target, "AUTH2", "u", "bad", "KEYS", "a"))
+        self.assertIn("kept changing", self.migrate(self.node, "REPLACE", "KEYS", "a"))
+        silent = self.gate(target, b"SELECT")
+        silent.allowance = 0
+        self.assertRegex(self.migrate(silent, "KEYS", "a", timeout_ms=20), "^IOERR.*timed out")
+        migrate_b = f"MIGRATE {HOST} {target.port} b 0 30000 REPLACE"
+        self.assertIn("permissions", script(self.node, f"AUTH u x; {migrate_b}")[1])
+        self.assertIn("BUSYKEY", self.migrate(target, "AUTH2", "u", "keys", "KEYS", "b", "a"))
+        self.assertEqual(script(self.node, f"INCR b; {migrate_b}; DBSIZE"), [3, b"OK", 0])
+        self.assertEqual(run(target, "MGET", "a", "b"), [b"1", b"3"])
+
+    def test_writes_during_the_transfer_reach_the_target(self):
+        target = self.redis()
+        gate = self.gate(target, b"RESTORE")
+        gate.allowance = 0
+        run(self.node, "MSET", "a", 1, "b", 1)
+        moved = self.pool.submit(self.migrate, gate, "KEYS", "a", "b")
+        until(lambda: run(target, "DBSIZE") == 2)
+        script(self.node, f"INCR a; MIGRATE {HOST} {target.port} b 0 30000 REPLACE")
+        gate.allowance = math.inf
+        self.assertIn("deleted or moved the key 'b'", moved.result())
+        self.assertEqual(run(target, "MGET", "a", "b"), [b"2", b"1"])
+        self.assertEqual(run(self.node, "DBSIZE"), 0)
+
+
+if __name__ == "__main__":
+    unittest.main()
