@@ -260,15 +260,16 @@ class ImportTest(Case):
         mix = Mix(random.Random(SEED), **dialect)
 
         def write(count):
-            # Replies are off because Valkey sends incomplete ones for some invalid commands.
+            commands = mix.batch(count)
             # The last digits of stored distances depend on the math library.
-            commands = [("CLIENT", "REPLY", "OFF"), *mix.batch(count)]
             for db in range(16):
                 commands += [("SELECT", db), ("DEL", *DISTANCES)]
+            # Not pipelined: Valkey 9.1 stops answering in some long pipelines.
             connection = redis.Connection(HOST, source.port, socket_timeout=10)
-            connection.send_packed_command(connection.pack_commands(commands))
-            connection.send_command("CLIENT", "REPLY", "ON")
-            connection.read_response()
+            for command in commands:
+                connection.send_command(*command)
+                with contextlib.suppress(redis.ResponseError):
+                    connection.read_response()
             connection.disconnect()
 
         write(500)
@@ -322,7 +323,7 @@ class ImportTest(Case):
         self.assertEqual(script(source, "INCR k; WAIT 1 0"), [2, 1])
         self.assertEqual(run(self.node, "MGET", "k", "mine"), [b"2", None])
         self.assertRegex(page(self.node, "/-/status.txt"), rf"{source.port} +streaming")
-        self.assertRegex(page(self.node, "/metrics"), r"metastore_import_streaming\{.*\} 1")
+        self.assertRegex(page(self.node, "/-/metrics"), r"metastore_import_streaming\{.*\} 1")
         self.servers.kill(source)
         self.assertEqual(script(self.node, "REPLICAOF NO ONE; ONCE t INCR k"), [b"OK", 3])
 
