@@ -56,6 +56,7 @@ help:
 	@echo "make bench-scale   collections beyond the caches, long trims, ageing at 10 million elements"
 	@echo "make bench-coordination  ONCE SET next to SET, and lock cycles next to etcd"
 	@echo "make soak          20 minutes of churn, with plots of throughput, p99, memory and disk"
+	@echo "make bench-live-import  throughput of REPLICAOF, and the pause at cutover"
 	@echo "make bench-storage bytes written, reads beyond the caches, restart; next to RocksDB's db_bench"
 	@echo "make bench-eviction hit ratio next to Redis; throughput while evicting"
 	@echo "make bench-changes SET with the change stream; watch latency next to etcd"

@@ -1,4 +1,4 @@
-"""Measures a live import into three nodes: throughput, lag under load, and the cutover pause."""
+"""Measures a live import into three nodes: throughput and the cutover pause."""
 
 import argparse
 import json

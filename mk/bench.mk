@@ -62,6 +62,10 @@ demo: deps
 	+@$(AGAIN) all
 	@/usr/bin/python3 bench/demo.py
 
+.PHONY: bench-live-import
+bench-live-import: bench-tools
+	/usr/bin/python3 bench/live_import.py $(ARGS)
+
 .PHONY: bench-storage
 bench-storage: test-deps
 	$(call install_packages,rocksdb-tools)
