@@ -46,19 +46,20 @@ def measure(name: str, command: str) -> None:
         redis_s = redis_load_seconds(running, path)
         (node,) = running.metastore()
         start = time.monotonic()
-        process = subprocess.Popen(
-            [servers.metastore_binary(), "import", str(path), "--url", f"{servers.HOST}:{node.port}"],
-            stdout=subprocess.DEVNULL)
+        url = f"{servers.HOST}:{node.port}"
+        process = subprocess.Popen([servers.metastore_binary(), "import", str(path), "--url", url],
+                                   stdout=subprocess.DEVNULL)
         _, status, usage = os.wait4(process.pid, 0)
         import_s = time.monotonic() - start
         if status != 0:
             raise SystemExit("the import failed")
-        peak_kb = re.findall(r"VmHWM:\s*(\d+)", pathlib.Path(f"/proc/{node.pid}/status").read_text())
+        memory = pathlib.Path(f"/proc/{node.pid}/status").read_text()
+        peak_kb = int(re.findall(r"VmHWM:\s*(\d+)", memory)[0])
         info = servers.ask(node.port, "INFO everything")
         caches = sum(map(int, re.findall(r"(?:block|record|page)_cache_bytes:(\d+)", info)))
         running.kill(node)
         print(f"| {name} | {redis_s:.1f} s | {import_s:.1f} s | {import_s / redis_s:.1f} "
-              f"| {int(peak_kb[0]) // 1024} MB | {caches // MB} MB | {usage.ru_maxrss // 1024} MB |",
+              f"| {peak_kb // 1024} MB | {caches // MB} MB | {usage.ru_maxrss // 1024} MB |",
               flush=True)
 
 
@@ -69,7 +70,7 @@ def main() -> None:
     parser.add_argument("--big-mb", type=int, default=2048)
     options = parser.parse_args()
     servers.end_on_signals()
-    print("| Data | Redis loads | Import | Ratio | Node's peak | Of that, caches | Importer's peak |")
+    print("| Data | Redis loads | Import | Ratio | Node's peak | Its caches | Importer's peak |")
     print("|---|---:|---:|---:|---:|---:|---:|")
     for keys in options.keys:
         measure(f"{keys:,} strings", f"DEBUG POPULATE {keys}")

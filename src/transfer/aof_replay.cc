@@ -10,6 +10,7 @@
 #include "commands/source_commands.h"
 #include "engine/core/save_point.h"
 #include "rdb/file_writer.h"
+#include "rdb/rdb.h"
 #include "rdb/rdb_format.h"
 #include "transfer/aof_reader.h"
 #include "transfer/progress.h"
@@ -146,10 +147,17 @@ Status AofReplay::RunCommand(const std::vector<std::string_view>& args) {
   resp::Writer writer(&reply, 2);
   const Status status = spec.ok() ? (*spec)->handler.write(ctx, args, writer) : spec.status();
   if (status.ok()) return status;
+  const auto skip_new_value = [&](size_t key_at, const std::string& type) {
+    types::WritableKey(ctx.txn(), db_, args[key_at]).Delete();
+    return Skip(commands::Args(args).subspan(key_at - 1), type);
+  };
   if (status.code() == Code::kNoSuchKey && options_.has_skipped_keys &&
       (is("RENAME") || is("RENAMENX"))) {
-    types::WritableKey(ctx.txn(), db_, args[2]).Delete();
-    return Skip(commands::Args(args).subspan(1), "renamed from " + rdb::QuoteName(args[1]));
+    return skip_new_value(2, "renamed from " + rdb::QuoteName(args[1]));
+  }
+  if ((is("RESTORE") || is("RESTORE-ASKING")) && spec.ok() && types::HasValidFooter(args[3])) {
+    const Status parsed = types::DumpedValue::Parse(args[3]).status();
+    if (parsed.code() == Code::kInvalidArgument) return skip_new_value(1, parsed.message());
   }
   reply.clear();
   commands::WriteError(status, writer);

@@ -178,8 +178,11 @@ class ImportTest(Case):
         self.assertIn('key "array" of database 0: array', output)
         self.assertIn('key "vectors" of database 0: module type vectorset', output)
         self.assertEqual(self.call("DBSIZE"), 0)
-        commands = aof("JSON.SET j . 1", "SET k 1", "RENAME j k", "SELECT 16", "SET far 1")
-        self.assertIn("5 unsupported", self.load(path.read_bytes() + commands, "--skip-unsupported"))
+        commands = aof("JSON.SET j . 1", "SET k 1", "RENAME j k")
+        commands += b"".join(redis.Connection().pack_command("RESTORE", "r", 0, array))
+        commands += aof("SELECT 16", "SET far 1")
+        output = self.load(path.read_bytes() + commands, "--skip-unsupported")
+        self.assertIn("6 unsupported", output)
         self.assertEqual(self.call("KEYS *"), [b"plain"])
 
     def test_existing_keys_are_replaced_only_on_request(self):
@@ -276,7 +279,8 @@ class ExportTest(Case):
         self.tool("backup", "--output", archive, *url(self.node.port))
         self.clear()
         self.tool("export", "--from", archive, "--output", self.directory / "dump.rdb")
-        self.assertEqual(describe(Client(self.real("redis-7.0"))), expected("redis-7.0")["dump.rdb"])
+        loaded = describe(Client(self.real("redis-7.0")))
+        self.assertEqual(loaded, expected("redis-7.0")["dump.rdb"])
 
     def test_a_real_replica_logs_a_refusal_and_gets_no_data(self):
         self.call("SET k v")
