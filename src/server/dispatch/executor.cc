@@ -110,6 +110,7 @@ Executor::Outcome Executor::Run(const engine::View& view, const QueuedRead& read
     time_is_logged = true;  // it cannot run again
   } else if ((spec.flags & commands::kLargeReply) != 0) {
     commands::ReadContext context(view, read.db, read.seed);
+    context.set_encoding_limits(&limits_->encoding);
     complete = commands::RunBounded(spec, context, args, read.protocol, kShortReplyBytes,
                                     /*in_a_moment=*/true, out, &status);
   } else {

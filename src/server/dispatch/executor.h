@@ -28,6 +28,7 @@ class Executor {
   Executor(Server* server, const Limits* limits, LoopStats* stats, OpenTransactions* transactions,
            PubSub* pubsub, Tracking* tracking, Pushes* pushes);
 
+  const types::EncodingLimits& encoding_limits() const { return limits_->encoding; }
   // The limits have changed.
   void TakeLimits() { scripting_.set_limits(limits_->script); }
 

@@ -16,11 +16,13 @@ struct HandlerLeft {};
 }  // namespace
 
 ReplyStream::ReplyStream(const QueuedRead& read, commands::Args args,
-                         std::shared_ptr<const engine::View> view, const Clock* clock,
+                         std::shared_ptr<const engine::View> view,
+                         const types::EncodingLimits& encoding, const Clock* clock,
                          FiberStacks* stacks)
     : session_(read.session),
       read_(read),
       view_(std::move(view)),
+      encoding_(encoding),
       clock_(clock),
       fiber_(stacks, [this] { Write(); }) {
   for (std::string_view arg : args) bytes_.append(arg);
@@ -54,6 +56,7 @@ void ReplyStream::Run() {
 void ReplyStream::Write() {
   resp::Writer writer(&chunk_, read_.protocol, this, kStreamChunkBytes);
   commands::ReadContext context(*view_, read_.db, read_.seed);
+  context.set_encoding_limits(&encoding_);
   try {
     Status status = commands::RunBudgetedRead(*read_.command->spec, context, args_, writer);
     if (!status.ok() && sent_ && commands::IsOverBudget(status)) {

@@ -38,7 +38,7 @@ class ReplyStream final : private resp::Sink {
   // The read's slot is the session's front one until the reply is complete. The arguments are
   // copied; the View lives as long as the stream.
   ReplyStream(const QueuedRead& read, commands::Args args, std::shared_ptr<const engine::View> view,
-              const Clock* clock, FiberStacks* stacks);
+              const types::EncodingLimits& encoding, const Clock* clock, FiberStacks* stacks);
   // In the middle of the reply too: what is left of the handler is unwound.
   ~ReplyStream();
   ReplyStream(const ReplyStream&) = delete;
@@ -75,6 +75,7 @@ class ReplyStream final : private resp::Sink {
   std::string bytes_;  // of the arguments
   std::vector<std::string_view> args_;
   const std::shared_ptr<const engine::View> view_;
+  const types::EncodingLimits encoding_;
   const Clock* const clock_;
 
   std::string chunk_;

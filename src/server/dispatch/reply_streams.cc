@@ -21,7 +21,7 @@ bool ReplyStreams::TakePlace() {
 
 void ReplyStreams::Begin(const QueuedRead& read, commands::Args args,
                          const std::shared_ptr<const engine::View>& view) {
-  auto stream = std::make_unique<ReplyStream>(read, args, view, clock_, &stacks_);
+  auto stream = std::make_unique<ReplyStream>(read, args, view, *encoding_, clock_, &stacks_);
   read.session->BeginStream(stream.get());
   bytes_ += stream->counted_bytes();
   streams_.push_back(std::move(stream));

@@ -32,9 +32,9 @@ class ReplyStreams {
  public:
   // The pointers outlive the object.
   // `on_end` is called once for each stream, also if its client is gone.
-  ReplyStreams(const Clock* clock, LoopSessions* sessions,
+  ReplyStreams(const Clock* clock, const types::EncodingLimits* encoding, LoopSessions* sessions,
                std::function<void(const ReplyStream&)> on_end)
-      : clock_(clock), sessions_(sessions), on_end_(std::move(on_end)) {}
+      : clock_(clock), encoding_(encoding), sessions_(sessions), on_end_(std::move(on_end)) {}
 
   // This loop's share of the node's.
   void SetPlaces(uint64_t output_memory_bytes, size_t loops);
@@ -63,6 +63,7 @@ class ReplyStreams {
   void End(std::unique_ptr<ReplyStream> stream);
 
   const Clock* const clock_;
+  const types::EncodingLimits* const encoding_;
   LoopSessions* const sessions_;
   const std::function<void(const ReplyStream&)> on_end_;
   FiberStacks stacks_;

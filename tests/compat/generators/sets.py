@@ -153,7 +153,7 @@ class Sets(Group):
                 [b"x", b"-", b"1x", b"18446744073709551616"])]),
             (1, lambda: [b"SSCAN", words.key(), b"0"] + rng.choice(
                 [[b"COUNT", b"0"], [b"COUNT"], [b"COUNT", b"x"], [b"MATCH"], [b"TYPE", b"set"],
-                 [b"NOVALUES"]])),
+                 [b"WITHVALUES"]])),
             (1, lambda: [b"SRANDMEMBER", words.key()] + rng.choice(
                 [[b"-9223372036854775808"], [b"9223372036854775807"], [b"9223372036854775808"], [b"x"],
                  [b"1", b"2"], [b"1.0"]])),

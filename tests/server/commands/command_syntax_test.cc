@@ -64,7 +64,7 @@ Length LengthOf(const std::vector<Argument>& arguments) {
 // A command without its line is found here, as is an argument that was forgotten.
 TEST(CommandSyntaxTest, EveryCommandTakesAsManyArgumentsAsItsAritySays) {
   // Redis does not document what these take.
-  const std::set<std::string> undocumented = {"debug", "quit"};
+  const std::set<std::string> undocumented = {"debug", "psync", "quit", "replconf"};
   ForEachCommand([&](const Command& command, int name_words) {
     if (undocumented.count(command.full_name)) return;
     // The arities of the references do not follow from their syntax either.

@@ -1,4 +1,4 @@
-"""Idempotent producers and claiming consumers on a cluster."""
+"""Data commands whose behaviour depends on several nodes or on the configuration."""
 
 import unittest
 
@@ -16,11 +16,11 @@ def delivered(reply):
     return [(entry[0][1], int(entry[3][1])) for _, entry in entries]
 
 
-class StreamsTest(unittest.TestCase):
+class DataCommandsTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.running = cls.enterClassContext(Servers())
-        cls.nodes = cls.running.metastore(3, "streams")
+        cls.nodes = cls.running.metastore(3, "data")
 
     def test_a_blocked_claim_gets_an_entry_that_becomes_idle_or_is_released(self):
         first, second = map(connect, self.nodes[:2])
@@ -36,6 +36,15 @@ class StreamsTest(unittest.TestCase):
                             for _ in range(100_000)))
         first.call("XNACK", "jobs", "g", "FAIL", "IDS", "1", "1")
         self.assertEqual(delivered(second.read()), [(b"1-0", 2)])
+
+    def test_a_hash_keeps_its_order_under_raised_limits_also_in_a_streamed_reply(self):
+        client = connect(self.nodes[0])
+        client.call("CONFIG", "SET", "hash-max-listpack-entries", 1000,
+                    "hash-max-listpack-value", 200)
+        for fields in (50, 1000):
+            pairs = [b"%200d" % i for i in range(2 * fields)]
+            client.call("HSET", "h", *pairs)
+            self.assertTrue([word for _, word in client.call("HGETALL", "h")[1]] == pairs, fields)
 
     def test_a_retry_after_a_failover_adds_no_entry(self):
         self.nodes.sort(key=lambda node: connect(node).call("ROLE")[1][0][1] == b"master")
