@@ -17,7 +17,7 @@ ROUNDS = 3
 def compare(label: str, base: Callable[[], float], subject: Callable[[], float]) -> None:
     """Alternates the two, and prints their medians."""
     rounds = [(base(), subject()) for _ in range(ROUNDS)]
-    first, second = map(statistics.median, zip(*rounds))
+    first, second = (statistics.median(pair[i] for pair in rounds) for i in range(2))
     print(f"| {label} | {first:,.0f} | {second:,.0f} | {second / first:.2f} |", flush=True)
 
 

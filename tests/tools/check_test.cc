@@ -10,6 +10,7 @@
 #include "tests/support/scratch.h"
 #include "tests/support/unpaged.h"
 #include "types/core/keyspace.h"
+#include "types/core/revision.h"
 #include "types/hash.h"
 #include "types/list.h"
 #include "types/set.h"
@@ -216,11 +217,22 @@ TEST_F(CheckTest, ARecordThatDoesNotDecode) {
 TEST_F(CheckTest, ARecordOfTheFuture) {
   ChangeState([](Txn& txn) {
     txn.BeginEntry(kEntries + 5, 1000, 1);
+    txn.set_machine_version(engine::kCoordination - 1);
     types::PutString(txn, 0, "k1", "v");
   });
   EXPECT_EQ(Finding(),
             "damage: record: the key \"k1\" (prefix 0) was written by entry 25, and the last entry "
             "applied is 20");
+}
+
+TEST_F(CheckTest, ARevisionOfTheFuture) {
+  ChangeState([](Txn& txn) {
+    types::Header header;
+    header.version = types::kRevisionBit | (txn.last_revision() + 1);
+    txn.Put(Family::kMeta, types::MetaKey(0, "k1"), types::Record::Encode(header, "value"));
+  });
+  EXPECT_EQ(Finding(),
+            "damage: record: the key \"k1\" (prefix 0) has a revision above the latest, 22");
 }
 
 TEST_F(CheckTest, ADeadlineThatTheExpiryIndexHasNot) {
@@ -451,7 +463,7 @@ TEST_F(CheckTest, SystemRecordsThatMakeNoSense) {
     ChangeState([&](Txn& txn) { txn.Delete(Family::kSystem, key); });
     return finding;
   };
-  EXPECT_EQ(finding_with("zz", "v"), "damage: system: a record has the unknown name \"zz\"");
+  EXPECT_EQ(finding_with("~~", "v"), "damage: system: a record has the unknown name \"~~\"");
   EXPECT_EQ(finding_with("c12", "v"),
             "damage: system: the name of a dead collection does not decode");
   EXPECT_EQ(finding_with("d\x40", "v"), "damage: system: the dead database \"d@\" does not decode");
