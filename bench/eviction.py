@@ -70,11 +70,11 @@ def while_evicting(args: argparse.Namespace) -> None:
              "SET of new keys": "--keys 1e11 SET key:{key} {value}"}
     seeds = itertools.count(1)
     with servers.Servers() as running:
-        limits = {"noeviction": 0, args.policy: 200_000 * KEY_BYTES}
+        limits = {"noeviction": 0, args.policy: args.keys * KEY_BYTES}
         ports = [Driver(running.metastore(args.nodes, policy)).port for policy in limits]
         for port, (policy, limit) in zip(ports, limits.items()):
             configure(port, policy, limit)
-            throughput(port, args, "--depth", 16, "--keys", 200_000, "--in-order", 1,
+            throughput(port, args, "--depth", 16, "--keys", args.keys, "--in-order", 1,
                        "SET", "key:{key}", "{value}")
         for (name, load), depth in itertools.product(loads.items(), (1, 16)):
             rounds = [[throughput(port, args, "--depth", depth, "--seed", seed, *load.split())
@@ -103,6 +103,7 @@ def main() -> None:
     parser.add_argument("--baseline", help="instead, compare with this binary, without a limit")
     parser.add_argument("--load", type=Path, default=ROOT / "build/release/bench/load")
     parser.add_argument("--policy", default=POLICIES[0])
+    parser.add_argument("--keys", type=int, default=200_000, help="that fit the limit")
     parser.add_argument("--nodes", type=int, default=3)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=1)

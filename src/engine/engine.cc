@@ -287,6 +287,12 @@ class EngineImpl final : public Engine {
     return Status::Ok();
   }
 
+  void VisitWrittenRecords(const VisitRecord& visit) const override {
+    for (const Overlay::Write& write : txn_.records().writes()) {
+      visit(write.key, write.value ? &*write.value : nullptr);
+    }
+  }
+
   void DropCaches() override {
     const std::lock_guard<std::mutex> lock(resize_mutex_);
     const CacheSizes sizes = resized_.value_or(CacheSizes{

@@ -73,6 +73,9 @@ class Engine {
   // Writes what the Txn gathered, atomically, and empties it. Visible to new Views on return. False
   // only when the thread `may_wait` for no disk and would have to: then the Txn keeps what it has.
   virtual bool Commit(bool may_wait = true) = 0;
+  // The rows of Family::kMeta that the next Commit writes; null is a deletion. Apply role.
+  using VisitRecord = std::function<void(std::string_view key, const std::string* record)>;
+  virtual void VisitWrittenRecords(const VisitRecord& /*visit*/) const {}
   // The node is stopping: a Commit that would wait for a full disk ends the process, which loses
   // nothing. Any thread.
   virtual void StopWaitingForRoom() {}

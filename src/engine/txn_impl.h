@@ -55,6 +55,7 @@ class TxnImpl final : public Txn {
 
   bool empty() const;
   bool databases_changed() const { return databases_changed_; }
+  const Overlay& records() const { return overlay(Family::kMeta); }
   PageWrites& pages() { return pages_; }
   // Everything gathered, each family in byte order, as commit `number`; the cache of records
   // follows at once.

@@ -60,7 +60,7 @@ Evictor::Next Evictor::Await() {
 
 void Evictor::Main() {
   prctl(PR_SET_NAME, "evict");
-  VictimPool pool(&state_->usage, options_.seed);
+  VictimPool pool(&state_->usage, &state_->writes, options_.seed);
   uint64_t evicted = UINT64_MAX;
   int futile_rounds = 0;
   for (Next next = Await(); next != Next::kStop; next = Await()) {

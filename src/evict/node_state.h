@@ -6,6 +6,7 @@
 #include <functional>
 
 #include "engine/core/txn.h"
+#include "evict/key_directory.h"
 #include "evict/usage_table.h"
 
 namespace metastore::evict {
@@ -23,6 +24,7 @@ struct NodeState {
   void CountEvicted(uint64_t keys, int64_t bytes);
 
   UsageTable usage;
+  WriteFeed writes;
   std::atomic<bool> has_limit{false};
   std::atomic<int64_t> used_bytes{0};  // only while there is one
   // Writes wait while they would take the size above this. After the limit is lowered it sinks by

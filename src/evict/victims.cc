@@ -6,7 +6,6 @@
 #include "engine/core/system_keys.h"
 #include "evict/limit.h"
 #include "types/core/keyspace_rows.h"
-#include "types/core/logical_size.h"
 
 namespace metastore::evict {
 
@@ -40,7 +39,7 @@ std::vector<std::string> VictimPool::Choose(const engine::View& view, int64_t us
   const Policy policy = Policy::Named(settings_.maxmemory_policy);
   if (std::exchange(policy_, policy) != policy) {
     medians_.clear();
-    candidates_.clear();
+    Clear();
   }
   const int64_t limit = settings_.maxmemory_bytes;
   if (!policy.evicts() || limit == 0 || used_bytes <= limit) return {};
@@ -63,6 +62,7 @@ std::vector<std::string> VictimPool::Choose(const engine::View& view, int64_t us
 }
 
 void VictimPool::Clear() {
+  directory_.Clear();
   std::vector<Candidate>().swap(candidates_);
   std::string().swap(keys_);
 }
@@ -73,7 +73,9 @@ void VictimPool::Refill(const engine::View& view, double share, int64_t now_ms) 
   filled_ms_ = now_ms;
   int64_t total = 0;
   for (int db = 0; db < engine::kDatabases; ++db) total += EligibleKeys(view, db, policy_);
-  for (int db = 0; db < engine::kDatabases; ++db) {
+  const bool listed = directory_.Load(view);
+  if (listed) SampleDirectory(view);
+  for (int db = 0; db < engine::kDatabases && !listed; ++db) {
     const int64_t keys = EligibleKeys(view, db, policy_);
     if (keys > 0) Scan(view, db, std::min(keys, keys * window_keys_ / total + 1));
   }
@@ -83,11 +85,19 @@ void VictimPool::Refill(const engine::View& view, double share, int64_t now_ms) 
   const auto samples = static_cast<size_t>(std::max<int64_t>(1, settings_.maxmemory_samples));
   const size_t kept =
       std::max(scanned / samples, static_cast<size_t>(share * static_cast<double>(scanned))) + 1;
-  if (policy_.order != Policy::kRandom && policy_.order != Policy::kTtl && kept < scanned / 2) {
+  if (!listed && policy_.order != Policy::kRandom && policy_.order != Policy::kTtl &&
+      kept < scanned / 2) {
     DropWarmerThanUsual(static_cast<size_t>(total) / scanned);
   }
   KeepColdest(kept);
   std::ranges::sort(candidates_, {}, &Candidate::coldness);
+}
+
+void VictimPool::SampleDirectory(const engine::View& view) {
+  for (size_t i = 0; i < kDirectoryShards && std::ssize(candidates_) < window_keys_; ++i) {
+    directory_.VisitShard(
+        [&](std::string_view key, const KeyFacts& facts) { return Add(view, key, facts); });
+  }
 }
 
 void VictimPool::Scan(const engine::View& view, int db, int64_t wanted) {
@@ -112,29 +122,29 @@ void VictimPool::Scan(const engine::View& view, int db, int64_t wanted) {
     const std::string_view key = it->key(), value = it->value();
     if (by_index) {
       meta_key = types::PrefixBytes(prefix).append(key.substr(begin.size() + sizeof(uint64_t)));
-      if (view.Get(Family::kMeta, meta_key, &record)) Add(view, db, meta_key, record);
+      if (view.Get(Family::kMeta, meta_key, &record))
+        Add(view, meta_key, KeyFacts::Of(meta_key, record));
     } else {
-      Add(view, db, key, value);
+      Add(view, key, KeyFacts::Of(key, value));
     }
     budget -= std::ssize(key) + std::ssize(value) + std::ssize(record);
   }
   position = it->Valid() ? it->key() : begin;
 }
 
-void VictimPool::Add(const engine::View& view, int db, std::string_view meta_key,
-                     std::string_view record) {
-  const types::Header header = types::Record::TakeHeader(&record);
-  const std::string_view key = types::UserKeyOf(meta_key);
-  if ((policy_.only_volatile && !header.deadline_ms) || IsExempt(settings_, db, key)) return;
+bool VictimPool::Add(const engine::View& view, std::string_view meta_key, const KeyFacts& facts) {
+  if (policy_.only_volatile && facts.deadline_ms == 0) return false;
+  if (IsExempt(settings_, 0, types::UserKeyOf(meta_key)) &&
+      static_cast<uint8_t>(meta_key[0]) == types::PrefixOf(view, 0)) {
+    return true;
+  }
   uint64_t rank = 0;
   if (policy_.order == Policy::kRandom) rank = random_.Uniform(kUnused);
-  if (policy_.order == Policy::kTtl) rank = static_cast<uint64_t>(INT64_MAX - *header.deadline_ms);
-  if (view.Expired(header.deadline_ms)) rank = kExpired;
-  candidates_.push_back({{rank, ~header.version},
-                         types::LogicalBytes(key, header, record),
-                         keys_.size(),
-                         meta_key.size()});
+  if (policy_.order == Policy::kTtl) rank = static_cast<uint64_t>(INT64_MAX - facts.deadline_ms);
+  if (facts.deadline_ms != 0 && view.Expired(facts.deadline_ms)) rank = kExpired;
+  candidates_.push_back({{rank, ~facts.version}, facts.bytes, keys_.size(), meta_key.size()});
   keys_.append(meta_key);
+  return true;
 }
 
 void VictimPool::RateByUsage(int64_t now_ms) {

@@ -2,7 +2,8 @@
 //
 // Keys are stored in hash order, so a sequential scan is a random sample at a fraction of the cost
 // of seeks. The pool scans a window, keeps the coldest of every maxmemory-samples keys, and hands
-// them out over several rounds. The next window continues where this one ended. One thread.
+// them out over several rounds. The next window continues where this one ended. Small data sets
+// are sampled from a KeyDirectory instead. One thread.
 #pragma once
 
 #include <array>
@@ -15,6 +16,7 @@
 
 #include "base/random.h"
 #include "engine/core/cluster_settings.h"
+#include "evict/key_directory.h"
 #include "evict/policy.h"
 #include "evict/usage_table.h"
 
@@ -24,8 +26,8 @@ inline constexpr int64_t kWindowKeys = 16384;
 
 class VictimPool {
  public:
-  VictimPool(UsageTable* usage, uint64_t seed, int64_t window_keys = kWindowKeys)
-      : usage_(usage), random_(seed), window_keys_(window_keys) {}
+  VictimPool(UsageTable* usage, WriteFeed* writes, uint64_t seed, int64_t window_keys = kWindowKeys)
+      : usage_(usage), directory_(writes), random_(seed), window_keys_(window_keys) {}
 
   // The arguments of an eviction item (limit.h) that brings `used_bytes` down to the target, or a
   // part of the way. `insist` is for the round after one that evicted nothing: a key that is
@@ -50,13 +52,16 @@ class VictimPool {
   // `share` is the part of the data that has to go.
   void Refill(const engine::View& view, double share, int64_t now_ms);
   void Scan(const engine::View& view, int db, int64_t wanted);
-  void Add(const engine::View& view, int db, std::string_view meta_key, std::string_view record);
+  void SampleDirectory(const engine::View& view);
+  // False: the policy does not cover the key.
+  bool Add(const engine::View& view, std::string_view meta_key, const KeyFacts& facts);
   void RateByUsage(int64_t now_ms);
   void KeepColdest(size_t count);
   void DropWarmerThanUsual(size_t windows);
   bool WasUsedSinceRefill(const Candidate& candidate, int64_t now_ms) const;
 
   UsageTable* const usage_;
+  KeyDirectory directory_;
   Random random_;
   const int64_t window_keys_;
   engine::ClusterSettings settings_;

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "engine/core/metered_view.h"
 #include "evict/limit.h"
 #include "evict/node_state.h"
 #include "evict/victims.h"
@@ -12,9 +13,11 @@
 #include "replica/state/settings_item.h"
 #include "server/dispatch/eviction_gate.h"
 #include "tests/support/command_harness.h"
+#include "tests/support/scratch.h"
 #include "types/core/conversion.h"
 #include "types/core/keyspace_rows.h"
 #include "types/core/logical_size.h"
+#include "types/string_value.h"
 #include "types/tree/whole_trees.h"
 
 namespace metastore::evict {
@@ -116,7 +119,7 @@ class EvictionTest : public test::CommandTest {
   Random random_{1};
   NodeState state_{clock_ms_};
   TableRecorder uses_{&state_.usage};
-  VictimPool pool_{&state_.usage, 1};
+  VictimPool pool_{&state_.usage, &state_.writes, 1};
 };
 
 TEST_F(EvictionTest, TheSizeFollowsEveryKindOfWrite) {
@@ -221,7 +224,7 @@ TEST_F(EvictionTest, ALateItemSparesWhatHasChanged) {
 TEST_F(EvictionTest, HotKeysWithOneHashTagSurviveAlthoughTheyFillWindows) {
   ForKeys("SET", "cold", 1500, {"v"});
   ForKeys("SET", "{a}", 300, {"v"});
-  VictimPool pool(&state_.usage, 1, /*window_keys=*/50);
+  VictimPool pool(&state_.usage, &state_.writes, 1, /*window_keys=*/50);
   for (int i = 0; i < 10; ++i) {
     Limit("allkeys-lru", 96);
     EvictAll(&pool);
@@ -294,6 +297,39 @@ TEST_F(EvictionTest, OnlyAChangedDeclarationTakesEffect) {
   EXPECT_EQ(declare(2, {{"maxmemory", "100"}}), 100);
   EXPECT_EQ(declare(1, {}), 100);
   EXPECT_EQ(declare(2, {}), 0);
+}
+
+TEST(KeyDirectoryTest, VictimsStayExactWithoutScanningAgain) {
+  const engine::ScratchDirectory scratch;
+  engine::EngineOptions options;
+  options.directory = scratch.path();
+  const std::unique_ptr<engine::Engine> engine = std::move(*engine::Engine::Open(options));
+  engine::Txn& txn = engine->txn();
+  txn.Put(
+      engine::Family::kSystem, engine::kClusterSettingsKey,
+      engine::EncodeSettingValues({{"maxmemory", "5300"}, {"maxmemory-policy", "allkeys-lrm"}}));
+  txn.LoadClusterSettings();
+  NodeState state(0);
+  VictimPool pool(&state.usage, &state.writes, 1);
+  int scans = 0;
+  for (int i = 1000; i < 3000; ++i) {
+    txn.BeginEntry(static_cast<uint64_t>(i), 1, 1);
+    types::PutString(txn, 0, to_string(i), "v");
+    if (i % 50 != 49) continue;
+    types::PutString(txn, 0, "1000", "v");
+    if (i == 1999) state.writes.Close();
+    state.writes.BeforeCommit(*engine);
+    engine->Commit();
+    state.writes.AfterCommit();
+    const engine::MeteredView view(txn);
+    const Strings args = pool.Choose(view, types::LogicalBytes(view), false, int64_t{i} * 1000);
+    scans += view.steps() > 1000;
+    ApplyEvictItem(txn, std::vector<std::string_view>(args.begin(), args.end()));
+  }
+  EXPECT_EQ(scans, 6) << "three before the directory is complete, and again after Close";
+  for (int i = 1000; i < 3000; ++i) {
+    EXPECT_EQ(types::Exists(txn, 0, to_string(i)), i == 1000 || i >= 2902) << i;
+  }
 }
 
 TEST(FailoverTest, WaitsForItsTargetUntilTheTimeout) {

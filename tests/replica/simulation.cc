@@ -216,7 +216,8 @@ class Run : public DriverOutputs {
   // Of every other node's clients: what is gathered for them may change nothing.
   engine::Interest interest_;
   evict::NodeState eviction_{0};
-  evict::VictimPool victims_{&eviction_.usage, /*seed=*/1};
+  evict::WriteFeed no_writes_;  // never opens, so the pool scans
+  evict::VictimPool victims_{&eviction_.usage, &no_writes_, /*seed=*/1};
   StateMachine state_machine_;
   raft::Index shown_ = 0;
   std::deque<PendingWrite> writes_;

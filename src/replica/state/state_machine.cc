@@ -106,7 +106,10 @@ void StateMachine::Reload() {
   tokens_->Load(txn);
   engine_->txn().LoadClusterSettings();
   engine_->txn().set_has_census(types::Census::Load(txn).has_value());
-  if (eviction_ != nullptr) eviction_->usage.NoteGap(clock_->BootNs() / 1'000'000);
+  if (eviction_ != nullptr) {
+    eviction_->usage.NoteGap(clock_->BootNs() / 1'000'000);
+    eviction_->writes.Close();
+  }
   size_rebased_ = true;
   PublishEviction();
   engine_->txn().events().PublishMachineVersion(settings_.machine_version);
@@ -214,7 +217,10 @@ void StateMachine::ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* 
   if (reader.version() >= engine::kCurrentRedis) {
     engine_->txn().digest().State(std::to_string(types::LogicalBytes(engine_->txn())));
   }
-  if (engine_->txn().databases().prefix != databases.prefix) must_commit_ = true;
+  if (engine_->txn().databases().prefix != databases.prefix) {
+    must_commit_ = true;
+    if (eviction_ != nullptr) eviction_->writes.Close();
+  }
 }
 
 void StateMachine::ApplySettings(const EntryReader& reader) {
@@ -583,7 +589,9 @@ bool StateMachine::Commit(bool may_wait) {
   txn.Put(
       Family::kSystem, engine::kAppliedKey,
       engine::EncodeApplied({applied_.index, applied_.term, entry_time_ms_, txn.digest().value()}));
+  if (eviction_ != nullptr) eviction_->writes.BeforeCommit(*engine_);
   if (!engine_->Commit(may_wait)) return false;
+  if (eviction_ != nullptr) eviction_->writes.AfterCommit();
   dirty_ = false;
   must_commit_ = false;
   return true;

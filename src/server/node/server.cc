@@ -31,7 +31,9 @@ void ConfigureObservers(Server& server, const Limits& limits) {
   server.large_replies().SetLimits(limits.large_reply_bytes, limits.large_reply_log_length);
   server.key_profile().EnableSlots(limits.slot_stats);
   evict::NodeState* eviction = server.replica().eviction();
-  if (eviction != nullptr) eviction->usage.SetCapacity(limits.usage_table_bytes);
+  if (eviction == nullptr) return;
+  eviction->usage.SetCapacity(limits.usage_table_bytes);
+  eviction->writes.SetCapacity(limits.usage_table_bytes);
 }
 
 }  // namespace
