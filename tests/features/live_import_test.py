@@ -18,7 +18,7 @@ import redis
 
 from generators.geo import DISTANCES
 from generators.mix import Mix
-from servers import HOST, ROOT, Servers, ask, free_ports, metastore_binary
+from servers import HOST, ROOT, Servers, ask, end_on_signals, free_ports, metastore_binary
 
 REDIS_8 = ROOT / "build/peers/redis/bin/redis-server"
 VALKEY = ROOT / "build/peers/valkey/bin/valkey-server"
@@ -274,13 +274,24 @@ class ImportTest(Case):
 
         write(500)
         run(source, "FUNCTION", "LOAD", "REPLACE", LIBRARY)
+        # The reference is a real replica, because a master does not propagate every change: a
+        # BITFIELD whose writes all overflow still grows the string.
+        replica = self.servers.redis("replica", ["--replicaof", HOST, str(source.port)],
+                                     source.command[0])
+
+        def assert_same_as_replica():
+            end = info(source)["master_repl_offset"]
+            until(lambda: info(replica)["master_link_status"] == "up"
+                  and info(replica)["slave_repl_offset"] >= end)
+            self.assert_same(replica, "--ttl-tolerance", 0)
+
         self.follow(source)
         for _ in range(ROUNDS):
             self.await_sync(source)
-            self.assert_same(source, "--ttl-tolerance", 0)
+            assert_same_as_replica()
             write(200)
         self.assertEqual(run(self.node, "SLAVEOF", "NO", "ONE"), b"OK")
-        self.assert_same(source)
+        assert_same_as_replica()
 
     def test_random_commands_on_the_installed_redis_with_a_snapshot_on_disk(self):
         self.check_random_commands(self.redis("--repl-diskless-sync", "no"), older=True)
@@ -376,6 +387,13 @@ class ImportTest(Case):
         self.await_alarm("import_failed", "'ARSET odd'")
         self.follow(source, "FLUSH")
         self.await_alarm("import_failed", "the key 'odd' in database 0 is not supported: array")
+
+    def test_a_key_with_the_name_of_the_change_stream_stops_the_import(self):
+        source = self.redis()
+        run(source, "SET", "changes", 1)
+        run(self.node, "CONFIG", "SET", "change-stream", "changes")
+        self.follow(source)
+        self.await_alarm("import_failed", "'changes' has the name of the change stream")
 
     def test_a_restored_backup_does_not_follow_the_source(self):
         source = self.redis()
@@ -518,4 +536,5 @@ class MigrateTest(Case):
 
 
 if __name__ == "__main__":
+    end_on_signals()
     unittest.main()

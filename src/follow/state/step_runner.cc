@@ -228,7 +228,12 @@ class StepRunner {
     if (const Status status = RunHandler(spec, 0, args); !status.ok()) {
       return Explain(fmt::format("the snapshot before byte {}", step.number), status);
     }
-    progress_.snapshot_keys = types::FindLoad(txn_, id).value().stored;
+    const types::Load load = types::FindLoad(txn_, id).value();
+    if (load.kept > 0) {
+      return Status::Corruption(
+          fmt::format("the source's key '{}' has the name of the change stream", load.first_kept));
+    }
+    progress_.snapshot_keys = load.stored;
     progress_.snapshot_read_bytes = step.number;
     return Status::Ok();
   }
