@@ -1,4 +1,4 @@
-"""Compares ONCE SET with SET, and lock cycles with etcd's, on three nodes of this machine."""
+"""Compares ONCE SET with SET, and lock cycles with etcd's, with all nodes on this machine."""
 
 import argparse
 import itertools
@@ -21,11 +21,11 @@ def compare(label: str, base: Callable[[], float], subject: Callable[[], float])
     print(f"| {label} | {first:,.0f} | {second:,.0f} | {second / first:.2f} |", flush=True)
 
 
-def bench_once(seconds: float) -> None:
+def bench_once(seconds: float, nodes: int) -> None:
     print("| Clients × pipeline | SET/s | ONCE SET/s | Ratio |\n|---|---|---|---|")
     runs = itertools.count(1)
     with servers.Servers() as group:
-        cluster = Driver(group.metastore(3))
+        cluster = Driver(group.metastore(nodes))
 
         def load(clients: int, depth: int, once: bool) -> float:
             run = next(runs)
@@ -43,7 +43,7 @@ def bench_once(seconds: float) -> None:
                     lambda: load(clients, depth, True))
 
 
-def bench_locks(seconds: float) -> None:
+def bench_locks(seconds: float, nodes: int) -> None:
     def load(port: int, clients: int, *options: str) -> float:
         return float(subprocess.check_output(
             [str(TOOLS / "lockload"), f"-endpoint={servers.HOST}:{port}", f"-clients={clients}",
@@ -51,7 +51,7 @@ def bench_locks(seconds: float) -> None:
 
     print("| Clients | etcd cycles/s | metaStore cycles/s | Ratio |\n|---|---|---|---|")
     with etcd.Servers() as group:
-        theirs, ours = group.etcd(), Driver(group.metastore(3))
+        theirs, ours = group.etcd(nodes), Driver(group.metastore(nodes))
         for clients in (1, 50, 500):
             compare(str(clients), lambda: load(etcd.leader(theirs).port, clients, "-etcd"),
                     lambda: load(ours.port, clients))
@@ -62,10 +62,11 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--only", choices=benchmarks)
     parser.add_argument("--seconds", type=float, default=2, help="of each run")
+    parser.add_argument("--nodes", type=int, default=3)
     options = parser.parse_args()
     servers.end_on_signals()
     for name in [options.only] if options.only else benchmarks:
-        benchmarks[name](options.seconds)
+        benchmarks[name](options.seconds, options.nodes)
         print()
 
 
