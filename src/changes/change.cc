@@ -1,9 +1,9 @@
 #include "changes/change.h"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
+#include "base/coding.h"
 #include "base/format.h"
 #include "base/parse.h"
 #include "changes/stream_settings.h"
@@ -13,25 +13,15 @@ namespace {
 
 constexpr std::string_view kEvents[] = {"set", "del", "expired", "evicted", "flushdb", "swapdb"};
 
-class FieldList {
- public:
-  void Add(std::string_view name, std::string_view value) {
-    words_[size_++] = name;
-    words_[size_++] = value;
-  }
-  void Add(std::string_view name, int64_t value) {
-    char* digits = digits_[size_ / 2];
-    Add(name, std::string_view(digits, FormatInt64(value, digits)));
-  }
-  types::StreamFields words() const { return {words_.data(), size_}; }
+void PutField(std::string* out, std::string_view name, std::string_view value) {
+  PutBytes(out, name);
+  PutBytes(out, value);
+}
 
- private:
-  static constexpr size_t kMaxFields = 8;
-
-  std::array<std::string_view, 2 * kMaxFields> words_;
-  char digits_[kMaxFields][kMaxInt64Chars];
-  size_t size_ = 0;
-};
+void PutField(std::string* out, std::string_view name, int64_t value) {
+  char digits[kMaxInt64Chars];
+  PutField(out, name, std::string_view(digits, FormatInt64(value, digits)));
+}
 
 bool ParseField(std::string_view name, std::string_view text, Change* change) {
   if (name == "db") return ParseInt64(text, &change->db);
@@ -56,17 +46,17 @@ std::optional<Change> Change::Parse(types::StreamFields fields) {
   return change;
 }
 
-void Change::AppendTo(types::WritableStream* stream, types::StreamId id) const {
-  FieldList fields;
-  fields.Add("db", db);
-  fields.Add("key", key);
-  fields.Add("event", event);
-  fields.Add("revision", revision);
-  if (!type.empty()) fields.Add("type", type);
-  if (expires_at_ms) fields.Add("expires_at_ms", *expires_at_ms);
-  if (value) fields.Add("value", *value);
-  if (other_db) fields.Add("other_db", *other_db);
-  stream->Append(id, fields.words());
+size_t Change::AppendTo(std::string* out) const {
+  PutField(out, "db", db);
+  PutField(out, "key", key);
+  const size_t key_offset = out->size() - key.size();
+  PutField(out, "event", event);
+  PutField(out, "revision", revision);
+  if (!type.empty()) PutField(out, "type", type);
+  if (expires_at_ms) PutField(out, "expires_at_ms", *expires_at_ms);
+  if (value) PutField(out, "value", *value);
+  if (other_db) PutField(out, "other_db", *other_db);
+  return key_offset;
 }
 
 std::optional<types::Stream> FindStream(const engine::View& view, std::string* key) {

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "engine/core/view.h"
@@ -17,7 +18,8 @@ namespace metastore::changes {
 struct Change {
   // Nullopt for an entry that AppendTo did not write.
   static std::optional<Change> Parse(types::StreamFields fields);
-  void AppendTo(types::WritableStream* stream, types::StreamId id) const;
+  // Appends the encoded fields. Returns the offset in *out at which the key starts.
+  size_t AppendTo(std::string* out) const;
 
   bool is_of_database() const { return event == "flushdb" || event == "swapdb"; }
 

@@ -121,12 +121,13 @@ void StreamWriter::Append() {
   if (pending_.empty()) return;
 
   types::WritableStream stream = OpenStream();
-  const std::string_view bytes = bytes_;
-  for (auto& [change, offset, key_bytes, value_bytes] : pending_) {
-    change.key = bytes.substr(offset, key_bytes);
-    if (change.value) change.value = bytes.substr(offset + key_bytes, value_bytes);
-    change.AppendTo(&stream, NextId());
+  std::vector<std::string_view> entries(pending_.size());
+  std::string_view bytes = bytes_;
+  for (size_t i = entries.size(); i-- > 0; bytes.remove_suffix(entries[i].size())) {
+    entries[i] = bytes.substr(pending_[i].offset);
   }
+  stream.AppendEncoded(NextId(), entries);
+  last_id_ = stream.info().last_id;
   stream.TrimToLength(settings_.max_length, UINT64_MAX);
   stream.Save();
   pending_.clear();
@@ -138,8 +139,7 @@ void StreamWriter::Append() {
 }
 
 bool StreamWriter::MayDefer(std::span<const std::string_view> args) const {
-  return !stream_was_written_ &&
-         pending_.size() * kEntryOverheadBytes + bytes_.size() < kMaxDeferredBytes &&
+  return !stream_was_written_ && bytes_.size() < kMaxDeferredBytes &&
          std::ranges::find(args, stream_key()) == args.end();
 }
 
@@ -181,7 +181,7 @@ bool StreamWriter::StreamIsIntact() {
 }
 
 void StreamWriter::RollBackTo(uint64_t revision) {
-  while (!pending_.empty() && std::cmp_greater(pending_.back().change.revision, revision)) {
+  while (!pending_.empty() && pending_.back().revision > revision) {
     DropLast();
   }
   may_replace_last_ = false;
@@ -194,23 +194,23 @@ bool StreamWriter::ShouldRecord(int db, std::string_view key) {
 }
 
 void StreamWriter::Add(Change change) {
-  const std::string_view key = std::exchange(change.key, {});
-  const std::string_view value = change.value ? std::exchange(*change.value, {}) : "";
+  const size_t bytes = change.key.size() + change.value.value_or("").size();
   // The command pays for its entries now, while it can still be rolled back.
-  MemoryBudget::Write(0, kEntryOverheadBytes + key.size() + value.size());
-  txn_->CountMade(key.size() + value.size());
+  MemoryBudget::Write(0, kEntryOverheadBytes + bytes);
+  txn_->CountMade(bytes);
 
   // A command such as SINTERSTORE deletes its destination before it writes it.
   const bool is_write = change.event == "set" || change.event == "del";
   if (std::exchange(may_replace_last_, is_write) && is_write) {
     const Pending& last = pending_.back();
-    if (last.change.db == change.db && bytes_.compare(last.offset, last.key_bytes, key) == 0) {
+    if (last.db == change.db && bytes_.compare(last.key_offset, last.key_bytes, change.key) == 0) {
       DropLast();
     }
   }
   change.revision = static_cast<int64_t>(txn_->last_revision());
-  pending_.push_back({change, bytes_.size(), key.size(), value.size()});
-  bytes_.append(key).append(value);
+  const size_t offset = bytes_.size();
+  const size_t key_offset = change.AppendTo(&bytes_);
+  pending_.push_back({txn_->last_revision(), change.db, offset, key_offset, change.key.size()});
 }
 
 void StreamWriter::DropLast() {

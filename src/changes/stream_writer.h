@@ -55,12 +55,12 @@ class StreamWriter final : public engine::ChangeRecorder {
   void RollBackTo(uint64_t revision) override;
 
  private:
-  // The key and the value are copied to bytes_, from `offset` on.
   struct Pending {
-    Change change;
-    size_t offset;
+    uint64_t revision;
+    int64_t db;
+    size_t offset;  // of the encoded entry in bytes_
+    size_t key_offset;
     size_t key_bytes;
-    size_t value_bytes;
   };
 
   // Also notes a write to the stream itself.

@@ -340,6 +340,29 @@ void WritableStream::Append(StreamId id, StreamFields fields) {
   info_.last_id = info_.top_id = id;
 }
 
+void WritableStream::AppendEncoded(StreamId first, std::span<const std::string_view> encoded) {
+  CHECK(first > info_.last_id);
+  CHECK(!encoded.empty());
+  if (!header_.spread()) Spread();
+  const std::string prefix = EntryPrefix(info_.renewed);
+  std::string keys;
+  for (size_t i = 0; i < encoded.size(); ++i) {
+    info_.last_id = info_.top_id = {first.ms, first.seq + i};
+    PutBigId(&keys.append(prefix), info_.last_id);
+  }
+  const size_t key_bytes = keys.size() / encoded.size();
+  std::vector<engine::Page::Entry> rows(encoded.size());
+  for (size_t i = 0; i < rows.size(); ++i) {
+    rows[i] = {std::string_view(keys).substr(i * key_bytes, key_bytes), encoded[i]};
+    if (!header_.paged) entries().Put(rows[i].key, rows[i].value);
+  }
+  if (header_.paged) entries().tree().Append(rows);
+  if (header_.count == 0) info_.first_id = first;
+  header_.count += rows.size();
+  header_.Grew(0);
+  info_.entries_added += rows.size();
+}
+
 void WritableStream::Spread() {
   const std::string packed = std::exchange(packed_, {});
   collection_.Spread();

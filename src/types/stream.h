@@ -210,6 +210,8 @@ class WritableStream : public Stream {
 
   // The id must be above last_id. Counts as added.
   void Append(StreamId id, StreamFields fields);
+  // The same for one or more entries with consecutive ids, each in the form of EncodeFields.
+  void AppendEncoded(StreamId first, std::span<const std::string_view> encoded);
   // False when it is not there. Raises max_deleted_id.
   bool Erase(StreamId id);
   // Remove the oldest entries until `length` are left, or none is below `id`, but not more than

@@ -89,6 +89,28 @@ bool WritableTree::Put(std::string_view key, std::string_view value) {
   return false;
 }
 
+void WritableTree::Append(std::span<const Page::Entry> rows) {
+  for (std::string run; !rows.empty(); run.clear()) {
+    Path path;
+    Find(rows[0].key, &path);
+    CHECK(path.rightmost);
+    CHECK_EQ(path.row.index, path.leaf->size());
+    const size_t leaf_bytes = path.leaf->bytes();
+    uint64_t count = 0, weight = 0;
+    // The row that overfills the leaf starts the next one.
+    do {
+      const Page::Entry& row = rows[count++];
+      const std::string reference = StoreIfLarge(row.value);
+      (reference.empty() ? row : Page::Entry{row.key, reference, true}).AppendTo(&run);
+      weight += row.weight();
+    } while (count < rows.size() && leaf_bytes + run.size() <= kMaxLeafBytes);
+    const size_t bytes = Edit(path.row.number, {PageEdit::kSplice, path.row.index, 0, run});
+    CountAlong(path, PageEdit::kAddRows, count, weight);
+    if (bytes > kMaxLeafBytes) SplitUpwards(path, End::kBack);
+    rows = rows.subspan(count);
+  }
+}
+
 bool WritableTree::Erase(std::string_view key) {
   Path path;
   Find(key, &path);

@@ -7,6 +7,7 @@
 
 #include <array>
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -30,6 +31,8 @@ class WritableTree : public Tree {
 
   // True if the key is new.
   bool Put(std::string_view key, std::string_view value);
+  // Puts rows in ascending order above all present keys, with one edit per leaf.
+  void Append(std::span<const engine::Page::Entry> rows);
   // False if there is no such row.
   bool Erase(std::string_view key);
 
