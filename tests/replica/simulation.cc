@@ -17,6 +17,7 @@
 #include "tests/replica/collection_load.h"
 #include "tests/replica/import_load.h"
 #include "tests/replica/witness.h"
+#include "tests/support/change_audit.h"
 #include "tests/support/presence_load.h"
 #include "tools/check.h"
 #include "types/core/conversion.h"
@@ -738,6 +739,9 @@ class Simulation {
     const testing_support::MemoryEngine& engine = disks_[id - 1]->engine;
     load_.Judge(*engine.NewView(runs_[id - 1]->WallMs()));
     if (!load_.failure().empty()) Fail(load_.failure());
+    testing_support::ChangeAudit audit;
+    if (const std::string wrong = audit.Check(*engine.NewView(0)); !wrong.empty()) Fail(wrong);
+    result_.recorded_changes = audit.changes();
     for (int prefix = 0; prefix < 255; ++prefix) {
       result_.spread += engine.NewView(0)->Counts(static_cast<uint8_t>(prefix)).spread;
     }
@@ -1106,6 +1110,15 @@ void Run::ProposeExpiry() {
   for (int64_t& floor_ms : expiry_floors_ms_) {
     if (simulation_->options().free_floors) break;
     floor_ms = std::min(floor_ms, disk_->engine.txn().now_ms());
+  }
+  if (simulation_->options().change_stream && !changes::FindStream(*view) &&
+      engine::ReadEntrySettings(*view).machine_version >= engine::kCoordination) {
+    const std::string body = SettingsBatch(
+        SettingsAction::kSet, id_, {{"change-stream", "changes"}, {"change-stream-values", "yes"}});
+    std::string_view rest = body;
+    Item item;
+    CHECK_OK(TakeItem(&rest, &item));
+    batch.Add(item.kind, 2, 0, item.args);
   }
   if (types::NeedsConversion(*view) || types::Census::Load(*view)) {
     batch.Add(ItemKind::kConvert, 2, 0, {});

@@ -40,8 +40,9 @@ struct SimulationOptions {
   bool changes = false;   // of the membership, of all kinds, at any node
   bool presence = false;  // blocked clients and subscribers; not with collections
   bool collections = false;
-  bool live_import = false;  // instead of clients (import_load.h)
-  bool witness = false;      // with collections: one more replica, on RocksDB (witness.h)
+  bool live_import = false;    // instead of clients (import_load.h)
+  bool witness = false;        // with collections: one more replica, on RocksDB (witness.h)
+  bool change_stream = false;  // with collections: it must account for every key in the end
   // Only node 1's wall clock is wrong, by up to a year. Otherwise all clocks jump.
   bool one_bad_clock = false;
   // Faults to plant, to show that the judge sees them:
@@ -75,6 +76,7 @@ struct SimulationResult {
   int reclaims = 0;             // proposed
   int64_t spread = 0;           // collections, in the end
   int64_t keys = 0;             // in the end
+  uint64_t recorded_changes = 0;
 };
 
 SimulationResult RunSimulation(const SimulationOptions& options);

@@ -99,6 +99,7 @@ TEST(ReplicaSimulationTest, CollectionsAreTheSameEverywhereAndHoldWhatWasAcknowl
     SimulationOptions options;
     options.seed = seed;
     options.collections = true;
+    options.change_stream = seed % 3 == 1;
     options.nodes = seed % 4 == 0 ? 5 : seed % 7 == 0 ? 1 : 3;
     options.changes = seed % 5 == 0;
     options.steps = seed % 3 == 0 ? 15000 : 6000;
@@ -113,6 +114,7 @@ TEST(ReplicaSimulationTest, CollectionsAreTheSameEverywhereAndHoldWhatWasAcknowl
     sum.expired_keys += result.expired_keys;
     sum.expired_fields += result.expired_fields;
     sum.evicted_keys += result.evicted_keys;
+    sum.recorded_changes += result.recorded_changes;
     sum.conversions += result.conversions;
     sum.reclaims += result.reclaims;
     sum.keys += result.keys;
@@ -133,6 +135,7 @@ TEST(ReplicaSimulationTest, CollectionsAreTheSameEverywhereAndHoldWhatWasAcknowl
     EXPECT_GT(sum.reads, 100);
     EXPECT_GT(sum.crashes, 10);
     EXPECT_GT(sum.snapshots, 0);
+    EXPECT_GT(sum.recorded_changes, 0u);
     EXPECT_GT(sum.expired_keys, 100u);
     EXPECT_GT(sum.expired_fields, 100u);
     EXPECT_GT(sum.evicted_keys, 0U);
@@ -150,6 +153,7 @@ TEST(ReplicaSimulationTest, AReplicaOnRocksDbThatIsKilledHoldsTheSameAndAnswersT
     options.seed = seed;
     options.collections = true;
     options.witness = true;
+    options.change_stream = seed % 3 == 2;
     options.steps = 15000;
     options.nodes = seed % 4 == 0 ? 1 : 3;
     options.changes = seed % 5 == 0;
