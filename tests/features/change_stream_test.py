@@ -142,6 +142,25 @@ class ChangeStreamTest(unittest.TestCase):
                 self.client.config_set("change-stream", key)
         self.assertEqual(self.client.config_get("change-stream"), {"change-stream": "changes"})
 
+    def test_a_member_of_a_group_can_detect_a_gap(self):
+        self.run_all("XGROUP CREATE changes group $", "CONFIG SET change-stream-maxlen 2")
+        for command, step in (("MSET a 1 b 1", 1), ("MSET a 1 b 1 c 1", 2)):
+            self.run_all(command)
+            transaction = connect(self.nodes[2]).pipeline().xinfo_groups("changes")
+            [group], [(_, read)] = transaction.xreadgroup("group", "c", {"changes": ">"}).execute()
+            self.assertEqual(sequence(read[0][0]) - sequence(group["last-delivered-id"]), step)
+
+    def test_an_import_has_one_entry_per_key_and_spares_the_stream(self):
+        source = connect(self.servers.redis())
+        source.mset({"text": "v", "changes": "v"})
+        source.rpush("large", *(f"{i:01000}" for i in range(1000)))
+        source.save()
+        subprocess.run([servers.metastore_binary(), "import",
+                        self.servers.directory / "redis/dump.rdb",
+                        "--url", f"{servers.HOST}:{self.nodes[0].port}"],
+                       check=True, capture_output=True)
+        self.assertCountEqual(self.take(), ["set text", "set large"])
+
     def test_every_omission_shows_as_a_gap(self):
         self.run_all("CONFIG SET change-stream-maxlen 2", "MSET a 1 b 1")
         self.assertEqual(self.take(), ["set a", "set b"])

@@ -201,6 +201,19 @@ class KeysTest(KeysApi):
         self.client.set("a", 2)
         self.assertEqual([next_event(resumed) for _ in range(3)], [*events[3:], next_event(key)])
 
+    def test_watchers_that_resume_during_writes_get_each_change_once(self):
+        starts = []
+        for batch in range(10):
+            starts.append(self.call(404, "GET /-/keys/none").headers["MetaStore-Event-ID"])
+            self.client.mset({"k": batch, **dict.fromkeys(range(2000), "")})
+        watches = {}
+        for batch in (0, 7, 3, 9, 1, 8, 2, 6, 4, 5):
+            watches[batch] = self.call(200, f"GET /-/keys/k?watch&after={starts[batch]}")
+            self.client.incr("k")
+        for batch, watch in watches.items():
+            for value in range(batch, 20):
+                self.assertEqual(next_event(watch)["value"], str(value))
+
     def test_a_slow_watcher_misses_nothing_or_is_told(self):
         fast, slow, lost = (self.call(200, "GET /-/keys?watch") for _ in range(3))
         ids = []

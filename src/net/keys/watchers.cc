@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -17,12 +18,8 @@ using changes::ReadChanges;
 using changes::ReadEnd;
 using types::StreamId;
 
-bool Concerns(const Change& change, const WatchRequest& request, const commands::User& user) {
-  if (change.is_of_database()) return change.db == 0 || change.other_db == 0;
-  return change.db == 0 &&
-         (request.is_prefix ? change.key.starts_with(request.key) : change.key == request.key) &&
-         MaySee(user, change.key);
-}
+// What a permission check counts towards kMaxWatchOutputBytes.
+constexpr size_t kCheckBytes = 64;
 
 std::string FormatEvent(StreamId id, const Change& change) {
   JsonObject json;
@@ -51,13 +48,15 @@ void Watchers::Add(uint64_t id, WatchConnection* connection, WatchRequest reques
   watcher.output += FormatPosition(request.after);
   watcher.request = std::move(request);
   watcher.client = std::move(client);
-  behind_.push_back(id);
+  if (!Authorize(&watcher)) return;
+  Wait(&watcher);
+  Send(&watcher);
 }
 
 void Watchers::Remove(uint64_t id) {
   const auto found = watchers_.find(id);
   if (found == watchers_.end()) return;
-  SetState(&found->second, State::kBackedUp);
+  Detach(&found->second);
   server_->clients().Remove(found->second.client.get());
   watchers_.erase(found);
   if (watchers_.empty()) server_->replica().interest().AddKeys(-1);
@@ -65,7 +64,7 @@ void Watchers::Remove(uint64_t id) {
 
 void Watchers::OnDrained(uint64_t id) {
   Watcher& watcher = watchers_.at(id);
-  if (watcher.state == State::kBackedUp) SetState(&watcher, State::kBehind);
+  if (watcher.group == nullptr) Wait(&watcher);
 }
 
 void Watchers::EndAll(std::string_view why) {
@@ -88,105 +87,107 @@ void Watchers::Run() {
   const std::unique_ptr<engine::View> view = server_->replica().NewView();
   // After taking the View, so that no change is sent under rules that were revoked before it.
   CheckAccess();
-  if (const std::optional<types::Stream> stream = changes::FindStream(*view, &stream_key_)) {
-    ServeCaughtUp(*stream);
-    return ServeBehind(*stream);
-  }
-  ForEach([this](Watcher* watcher) { End(watcher, "gone", kMissedChangesError); });
-  behind_.clear();
+  const std::optional<types::Stream> stream = changes::FindStream(*view, &stream_key_);
+  if (!stream)
+    return ForEach([this](Watcher* watcher) { End(watcher, "gone", kMissedChangesError); });
+  if (!live_.empty()) stream_changed_ = Serve(*stream, &live_) == ReadEnd::kStopped;
+  if (live_.empty()) live_.position = stream->info().last_id;
+  // Twice the pace of the live group, which it could otherwise never reach under load.
+  Sweep(*stream);
+  Sweep(*stream);
+  PickUp(&live_);
 }
 
-void Watchers::ServeCaughtUp(const types::Stream& stream) {
-  if (by_key_.empty() && by_prefix_.empty()) position_ = stream.info().last_id;
-  std::vector<Watcher*> receivers, served;
+ReadEnd Watchers::Serve(const types::Stream& stream, Group* group) {
+  std::vector<Watcher*> served;
   size_t count = 0, bytes = 0;
-  const ReadEnd end = ReadChanges(stream, &position_, [&](StreamId id, const Change& change) {
-    bool has_room = ++count < kMaxWatchedChanges;
-    FindReceivers(change, &receivers);
-    const std::string event = receivers.empty() ? "" : FormatEvent(id, change);
-    for (Watcher* watcher : receivers) {
-      if (bytes >= kMaxWatchOutputBytes) {
-        SetState(watcher, State::kBehind);
+  const ReadEnd end = ReadChanges(stream, &group->position, [&](StreamId id, const Change& change) {
+    PickUp(group);
+    bool go_on = ++count < kMaxWatchedChanges && id.seq != live_.position.seq;
+    bytes += change.key.size() + change.value.value_or("").size();
+    if (change.db != 0 && change.other_db != 0) return go_on && bytes < kMaxWatchOutputBytes;
+    std::string event;
+    for (Watcher* watcher : change.is_of_database() ? group->Find() : group->Find(change.key)) {
+      bytes += kCheckBytes;
+      if (!change.is_of_database() && !MaySee(*watcher->user, change.key)) continue;
+      if (bytes >= 2 * kMaxWatchOutputBytes && !event.empty()) {
+        Wait(watcher);
         continue;
       }
+      if (event.empty()) event = FormatEvent(id, change);
       if (watcher->output.empty()) served.push_back(watcher);
       watcher->output += event;
       bytes += event.size();
-      has_room = has_room && watcher->output.size() < kWatchChunkBytes;
+      go_on = go_on && watcher->output.size() < kWatchChunkBytes;
     }
-    return has_room && bytes < kMaxWatchOutputBytes / 2;
+    return go_on && bytes < kMaxWatchOutputBytes;
   });
   for (Watcher* watcher : served) Send(watcher);
-  stream_changed_ = end == ReadEnd::kStopped;
-  if (end != ReadEnd::kGap) return;
-  ForEach([this](Watcher* watcher) {
-    if (watcher->state == State::kCaughtUp) End(watcher, "gone", kMissedChangesError);
-  });
-  position_ = stream.info().last_id;
+  if (end != ReadEnd::kGap) return end;
+  for (Watcher* watcher : group->Find()) End(watcher, "gone", kMissedChangesError);
+  return end;
 }
 
-void Watchers::ServeBehind(const types::Stream& stream) {
-  size_t count = 0, bytes = 0;
-  const auto has_room = [&] { return count < kMaxWatchedChanges && bytes < kMaxWatchOutputBytes; };
-  for (size_t left = behind_.size(); left > 0 && has_room(); --left) {
-    const uint64_t id = behind_.front();
-    behind_.pop_front();
-    if (!watchers_.contains(id)) continue;
-    Watcher* watcher = &watchers_.at(id);
-    if (watcher->user == nullptr && !Authorize(watcher)) continue;
-    if (watcher->connection->IsBackedUp()) {
-      SetState(watcher, State::kBackedUp);
-      continue;
-    }
-    WatchRequest& request = watcher->request;
-    const ReadEnd end = ReadChanges(stream, &request.after, [&](StreamId at, const Change& change) {
-      ++count;
-      bytes += change.key.size() + change.value.value_or("").size();
-      if (Concerns(change, request, *watcher->user)) watcher->output += FormatEvent(at, change);
-      return has_room() && watcher->output.size() < kWatchChunkBytes && at != position_;
-    });
-    if (end == ReadEnd::kGap) {
-      End(watcher, "gone", kMissedChangesError);
-      continue;
-    }
-    SetState(watcher, request.after == position_ ? State::kCaughtUp : State::kBehind);
-    Send(watcher);
+// An empty sweep moves on to the next waiting watcher before it starts over, so none starves.
+void Watchers::Sweep(const types::Stream& stream) {
+  if (sweep_.empty()) {
+    const auto is_behind = [this](auto it) {
+      return it != waiting_.end() && it->first < live_.position.seq;
+    };
+    auto next = waiting_.lower_bound({sweep_.position.seq + 1, 0});
+    if (!is_behind(next)) next = waiting_.begin();
+    if (!is_behind(next)) return;
+    sweep_.position = watchers_.at(next->second).request.after;
+    PickUp(&sweep_);
   }
+  Serve(stream, &sweep_);
+  if (sweep_.position.seq != live_.position.seq) return;
+  for (Watcher* watcher : sweep_.Find()) Wait(watcher);
 }
 
-void Watchers::FindReceivers(const Change& change, std::vector<Watcher*>* receivers) const {
-  receivers->clear();
-  const auto search = [&](const Index& index, std::string_view name) {
+std::vector<Watchers::Watcher*> Watchers::Group::Find(std::optional<std::string_view> key) const {
+  std::vector<Watcher*> found;
+  const auto search = [&](const Index& index, size_t length) {
     auto [it, end] =
-        change.is_of_database() ? std::pair(index.begin(), index.end()) : index.equal_range(name);
-    for (; it != end; ++it) {
-      for (Watcher* watcher : it->second) {
-        if (Concerns(change, watcher->request, *watcher->user)) receivers->push_back(watcher);
-      }
-    }
+        key ? index.equal_range(key->substr(0, length)) : std::pair(index.begin(), index.end());
+    for (; it != end; ++it) found.insert(found.end(), it->second.begin(), it->second.end());
   };
-  search(by_key_, change.key);
-  for (const auto& [length, index] : by_prefix_) {
-    if (length > change.key.size() && !change.is_of_database()) break;
-    search(index, change.key.substr(0, length));
+  search(by_key, std::string_view::npos);
+  for (const auto& [length, index] : by_prefix) {
+    if (key && length > key->size()) break;
+    search(index, length);
+  }
+  return found;
+}
+
+void Watchers::PickUp(Group* group) {
+  const uint64_t seq = group->position.seq;
+  for (auto it = waiting_.lower_bound({seq, 0}); it != waiting_.end() && it->first == seq;
+       it = waiting_.erase(it)) {
+    Watcher* watcher = &watchers_.at(it->second);
+    const std::string& key = watcher->request.key;
+    Index& index = watcher->request.is_prefix ? group->by_prefix[key.size()] : group->by_key;
+    index[key].insert(watcher);
+    watcher->group = group;
   }
 }
 
-void Watchers::SetState(Watcher* watcher, State state) {
-  const State before = std::exchange(watcher->state, state);
-  if (state == State::kBehind) behind_.push_back(watcher->id);
-  if (before != State::kCaughtUp && state != State::kCaughtUp) return;
+void Watchers::Wait(Watcher* watcher) {
+  Detach(watcher);
+  waiting_.emplace(watcher->request.after.seq, watcher->id);
+}
+
+void Watchers::Detach(Watcher* watcher) {
   WatchRequest& request = watcher->request;
-  Index& index = request.is_prefix ? by_prefix_[request.key.size()] : by_key_;
-  std::set<Watcher*>& same = index[request.key];
-  if (state == State::kCaughtUp) {
-    same.insert(watcher);
-    return;
-  }
-  request.after = position_;
-  same.erase(watcher);
-  if (same.empty()) index.erase(request.key);
-  if (index.empty() && request.is_prefix) by_prefix_.erase(request.key.size());
+  waiting_.erase({request.after.seq, watcher->id});
+  Group* group = std::exchange(watcher->group, nullptr);
+  if (group == nullptr) return;
+  request.after = group->position;
+  Index& index = request.is_prefix ? group->by_prefix[request.key.size()] : group->by_key;
+  const auto same = index.find(request.key);
+  same->second.erase(watcher);
+  if (same->second.empty()) index.erase(same);
+  if (index.empty() && request.is_prefix) group->by_prefix.erase(request.key.size());
 }
 
 void Watchers::Send(Watcher* watcher) {
@@ -195,9 +196,7 @@ void Watchers::Send(Watcher* watcher) {
   // A connection outlives its watcher, and is not backed up once it is closed.
   WatchConnection* connection = watcher->connection;
   connection->SendEvents(std::exchange(watcher->output, {}));
-  if (connection->IsBackedUp() && watcher->state == State::kCaughtUp) {
-    SetState(watcher, State::kBackedUp);
-  }
+  if (connection->IsBackedUp()) Detach(watcher);
 }
 
 void Watchers::End(Watcher* watcher, std::string_view error, std::string_view why) {
@@ -230,12 +229,22 @@ void Watchers::CheckAccess() {
   ForEach([this](Watcher* watcher) { Authorize(watcher); });
 }
 
+// A node whose disk is full or hangs still hears from the leader, but falls behind the majority.
+bool Watchers::NodeIsCurrent() {
+  const replica::ReplicaInfo info = server_->replica().Info();
+  const bool has_advanced = std::exchange(applied_index_, info.applied_index) != info.applied_index;
+  const bool is_behind =
+      info.commit_index > info.applied_index ||
+      std::ranges::any_of(info.copies, [&](uint64_t index) { return index > info.applied_index; });
+  return info.leader != 0 && (has_advanced || !is_behind);
+}
+
 void Watchers::Tick(int64_t now_ms) {
   now_ms_ = now_ms;
-  if (watchers_.empty() || server_->replica().Info().leader != 0) leader_seen_ms_ = now_ms;
+  if (watchers_.empty() || NodeIsCurrent()) current_at_ms_ = now_ms;
   if (watchers_.empty()) return;
-  if (now_ms - leader_seen_ms_ >= server_->config().settings()->request_timeout_ms) {
-    return EndAll("this node has no leader and may miss changes; resume on another node");
+  if (now_ms - current_at_ms_ >= server_->config().settings()->request_timeout_ms) {
+    return EndAll("this node has no leader or cannot apply the log; resume on another node");
   }
   CheckAccess();
   ForEach([this](Watcher* watcher) {
@@ -243,8 +252,8 @@ void Watchers::Tick(int64_t now_ms) {
       return End(watcher, "service_unavailable", "closed by CLIENT KILL");
     }
     if (now_ms_ - watcher->sent_ms < kWatchHeartbeatMs || watcher->connection->IsBackedUp()) return;
-    watcher->output +=
-        FormatPosition(watcher->state == State::kCaughtUp ? position_ : watcher->request.after);
+    watcher->output += FormatPosition(watcher->group != nullptr ? watcher->group->position
+                                                                : watcher->request.after);
     Send(watcher);
   });
 }

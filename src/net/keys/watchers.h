@@ -1,19 +1,21 @@
 // Watchers: turns the change stream into server-sent events.
 //
-// Watchers that are caught up share one position, so each change is read and formatted once and
-// costs nothing for those that it does not concern. One that resumes or reads slowly has a position
-// of its own and is served from the stream as its socket drains: no queue grows. Loop thread only.
+// Watchers at the same position form a group, for which each change is read and formatted once. One
+// group follows the end of the stream. Another sweeps over older entries and picks up the watchers
+// that resumed or read slowly, so a thousand of them catch up in one pass and no queue grows.
+// Loop thread only.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "changes/change.h"
@@ -25,9 +27,9 @@ namespace metastore::net {
 
 // Keeps proxies from closing an idle watch, and its Last-Event-ID within retention.
 inline constexpr int64_t kWatchHeartbeatMs = 5000;
-// Work per event-loop iteration, for the shared position and for all others together.
+// Work per event-loop iteration and group.
 inline constexpr size_t kMaxWatchedChanges = 4096;
-inline constexpr size_t kMaxWatchOutputBytes = 8 << 20;
+inline constexpr size_t kMaxWatchOutputBytes = 4 << 20;  // the last change may double it
 // Sent to one watcher at a time, plus one event.
 inline constexpr size_t kWatchChunkBytes = 32 << 10;
 
@@ -56,6 +58,7 @@ class Watchers : public server::EventListener {
  public:
   explicit Watchers(server::Server* server) : server_(server) {}
 
+  // The stream must continue without a gap at `request.after`.
   // `client` stands for the watcher in CLIENT LIST, CLIENT KILL and maxclients.
   void Add(uint64_t id, WatchConnection* connection, WatchRequest request,
            std::unique_ptr<server::Session> client);
@@ -66,30 +69,43 @@ class Watchers : public server::EventListener {
   size_t size() const { return watchers_.size(); }
 
   size_t Handle(const engine::Event& event) override;
-  bool HasRunnable() const { return stream_changed_ || !behind_.empty(); }
+  bool HasRunnable() const { return stream_changed_ || !waiting_.empty() || !sweep_.empty(); }
   // Once per event-loop iteration.
   void Run();
   // Sends heartbeats, and ends the watches that this node must not continue.
   void Tick(int64_t now_ms);
 
  private:
-  enum class State : uint8_t { kCaughtUp, kBehind, kBackedUp };
+  struct Group;
+  // It is in a group, or in waiting_, or backed up.
   struct Watcher {
     uint64_t id = 0;
     WatchConnection* connection = nullptr;
-    WatchRequest request;  // `after` is its position, unless it is caught up
+    WatchRequest request;  // outside a group, `after` is its position
     std::unique_ptr<server::Session> client;
-    server::UserRef user;  // null until its first turn
-    State state = State::kBehind;
+    server::UserRef user;
+    Group* group = nullptr;
     std::string output;
     int64_t sent_ms = 0;
   };
   using Index = std::map<std::string, std::set<Watcher*>, std::less<>>;
+  struct Group {
+    bool empty() const { return by_key.empty() && by_prefix.empty(); }
+    // The members that watch the key, or all of them.
+    std::vector<Watcher*> Find(std::optional<std::string_view> key = {}) const;
 
-  void ServeCaughtUp(const types::Stream& stream);
-  void ServeBehind(const types::Stream& stream);
-  void FindReceivers(const changes::Change& change, std::vector<Watcher*>* receivers) const;
-  void SetState(Watcher* watcher, State state);
+    types::StreamId position;
+    Index by_key;
+    std::map<size_t, Index> by_prefix;  // by its length
+  };
+
+  changes::ReadEnd Serve(const types::Stream& stream, Group* group);
+  void Sweep(const types::Stream& stream);
+  // Adds the watchers that wait at the group's position.
+  void PickUp(Group* group);
+  void Wait(Watcher* watcher);
+  void Detach(Watcher* watcher);
+  bool NodeIsCurrent();
   // These three may remove the watcher.
   void Send(Watcher* watcher);
   void End(Watcher* watcher, std::string_view error, std::string_view why);
@@ -100,18 +116,17 @@ class Watchers : public server::EventListener {
 
   server::Server* const server_;
   std::map<uint64_t, Watcher> watchers_;
-  std::deque<uint64_t> behind_;
-  // Of those that are caught up.
-  types::StreamId position_;
-  Index by_key_;
-  std::map<size_t, Index> by_prefix_;  // by its length
+  Group live_;
+  Group sweep_;
+  std::set<std::pair<uint64_t, uint64_t>> waiting_;  // sequence number and watcher ID
 
   std::string stream_key_;
   bool stream_changed_ = false;
   uint64_t users_version_ = 0;
   uint64_t limits_version_ = 0;
   int64_t now_ms_ = 0;
-  int64_t leader_seen_ms_ = 0;
+  int64_t current_at_ms_ = 0;
+  uint64_t applied_index_ = 0;
 };
 
 }  // namespace metastore::net
