@@ -70,6 +70,7 @@ int StatusOfError(std::string_view line) {
   for (const auto& [prefix, code] : kErrorPrefixes) {
     if (line.starts_with(prefix)) return code;
   }
+  if (line.ends_with("upgrade all members first")) return 503;
   const bool too_large = line.find("exceeds maximum allowed size") != std::string_view::npos;
   return too_large ? 413 : 500;
 }
