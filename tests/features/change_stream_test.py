@@ -155,7 +155,7 @@ class ChangeStreamTest(unittest.TestCase):
         source.mset({"text": "v", "changes": "v"})
         source.rpush("large", *(f"{i:01000}" for i in range(1000)))
         source.save()
-        subprocess.run([servers.metastore_binary(), "import",
+        subprocess.run([servers.metastore_binary(), "import", "--keep-existing",
                         self.servers.directory / "redis/dump.rdb",
                         "--url", f"{servers.HOST}:{self.nodes[0].port}"],
                        check=True, capture_output=True)

@@ -204,7 +204,7 @@ class KeysTest(KeysApi):
     def test_watchers_that_resume_during_writes_get_each_change_once(self):
         starts = []
         for batch in range(10):
-            starts.append(self.call(404, "GET /-/keys/none").headers["MetaStore-Event-ID"])
+            starts.append(self.call(200, "GET /-/keys?prefix={none}").json["event_id"])
             self.client.mset({"k": batch, **dict.fromkeys(range(2000), "")})
         watches = {}
         for batch in (0, 7, 3, 9, 1, 8, 2, 6, 4, 5):
