@@ -19,23 +19,39 @@ NEW_CXX := $(filter %.cc %.h,$(NEW_FILES))
 NEW_PYTHON := $(filter %.py,$(NEW_FILES))
 # A header is checked together with its .cc file if that is new too, and on its own otherwise.
 TIDY_UNITS := $(filter-out $(patsubst %.cc,%.h,$(filter %.cc,$(NEW_CXX))),$(NEW_CXX))
+# clang-tidy spends most of its time in the standard headers, so it checks groups of files, as in
+# mk/unity.mk. A group that fails is checked again file by file.
+ifneq ($(filter run-lint,$(MAKECMDGOALS)),)
+$(shell mkdir -p $(LINT) && python3 tools/unity.py $(LINT) $(TIDY_UNITS) | sed s/^/TIDY_/ > $(LINT)/units.mk)
+include $(LINT)/units.mk
+endif
+SPACE := $() $()
 
-run-lint: lint-format lint-python $(TIDY_UNITS:%=$(LINT)/%.tidy)
+run-lint: lint-format lint-python \
+  $(sort $(foreach f,$(TIDY_UNITS),$(or $(TIDY_UNIT_$(f):.o=.tidy),$(LINT)/$(f).tidy)))
 lint-format:
 	@clang-format-14 --dry-run --Werror $(NEW_CXX) </dev/null
 lint-python:
 	@/usr/bin/python3 -m flake8 $(NEW_PYTHON)
-	@/usr/bin/python3 -m mypy --disallow-untyped-defs --follow-imports=silent --ignore-missing-imports \
+	@/usr/bin/python3 -m mypy --disallow-untyped-defs --follow-imports=silent --disable-error-code=import \
 	  --cache-dir=$(LINT)/mypy $(filter-out tests/%,$(NEW_PYTHON))
 
+# Reports findings in the files $(1), and runs $(2) if there are any.
+define tidy
+@mkdir -p $(@D)
+@echo "TIDY $(1)"
++@clang-tidy-14 --quiet $(TIDY_FLAGS) $< \
+  --header-filter='$(subst $(SPACE),|,$(filter $(1) $(1:.cc=.h),$(NEW_CXX)))' \
+  -- $(LINT_FLAGS) -Werror=thread-safety >$@.log 2>&1 || { $(2); }
+@clang++-14 $(LINT_FLAGS) -xc++ -w -MM -MP -MT $@ -MF $@.d $<
+@touch $@
+endef
 $(LINT)/%.h.tidy: TIDY_FLAGS := --extra-arg-before=-xc++-header
 $(LINT)/%.tidy: % .clang-tidy mk/lint.mk | $(PROTO_HEADERS)
-	@mkdir -p $(@D)
-	@echo "TIDY $<"
-	@clang-tidy-14 --quiet $(TIDY_FLAGS) --header-filter='$(filter $(basename $<).h,$(NEW_CXX))' $< \
-	  -- $(LINT_FLAGS) -Werror=thread-safety >$@.log 2>&1 || { cat $@.log; exit 1; }
-	@clang++-14 $(LINT_FLAGS) -xc++ -w -MM -MP -MT $@ -MF $@.d $<
-	@touch $@
+	$(call tidy,$<,cat $@.log; exit 1)
+GROUP = $(TIDY_FILES_$(@:.tidy=.o))
+$(LINT)/%.unit.tidy: $(LINT)/%.unit.cc .clang-tidy mk/lint.mk | $(PROTO_HEADERS)
+	$(call tidy,$(GROUP),$(AGAIN) NEW_FILES='$(NEW_CXX)' $(GROUP:%=$(LINT)/%.tidy))
 
 # Adds the formatting and clang's warnings, -Wthread-safety above all, for the exempt files.
 lint-all: lint
