@@ -57,6 +57,8 @@ help:
 	@echo "make bench-coordination  ONCE SET next to SET, and lock cycles next to etcd"
 	@echo "make soak          20 minutes of churn, with plots of throughput, p99, memory and disk"
 	@echo "make bench-live-import  throughput of REPLICAOF, and the pause at cutover"
+	@echo "make bench-wakeups latency of a push that wakes a client of the same or another node"
+	@echo "make bench-script-limit  what script-steps allows, next to what Redis runs in 5 s"
 	@echo "make bench-storage bytes written, reads beyond the caches, restart; next to RocksDB's db_bench"
 	@echo "make bench-eviction hit ratio next to Redis; throughput while evicting"
 	@echo "make bench-changes SET with the change stream; watch latency next to etcd"

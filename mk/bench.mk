@@ -66,6 +66,12 @@ demo: deps
 bench-live-import: bench-tools
 	/usr/bin/python3 bench/live_import.py $(ARGS)
 
+.PHONY: bench-wakeups bench-script-limit
+bench-wakeups: all
+	/usr/bin/python3 bench/wakeups.py
+bench-script-limit: all test-deps
+	/usr/bin/python3 bench/script_limit.py
+
 .PHONY: bench-storage
 bench-storage: test-deps
 	$(call install_packages,rocksdb-tools)

@@ -26,6 +26,10 @@ using script::Host;
 
 Status Error(std::string line) { return errors::Custom(line); }
 
+// A command's first lookup takes less time than it counts for. Without this, a limit that admits
+// a loop of commands would let a loop of plain Lua run twice as long.
+constexpr uint64_t kFreeStepsPerCall = 150;
+
 constexpr std::string_view kFlagsOption = "flags=";
 constexpr std::string_view kScriptFlags[] = {"no-writes", "allow-oom", "allow-stale", "no-cluster",
                                              "allow-cross-slot-keys"};
@@ -181,7 +185,10 @@ class Scripting::Caller final : public Host {
     return Answer::kReplied;
   }
 
-  uint64_t work() const override { return work_; }
+  uint64_t work() const override {
+    if (view_.machine_version() < engine::kCurrentRedis) return work_;
+    return work_ - std::min(work_, kFreeStepsPerCall);
+  }
 
   Result<bool> MayCall(Args args) override {
     const NamedCommand command = Find(args);

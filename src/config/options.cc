@@ -282,7 +282,7 @@ constexpr OptionSpec kOptions[] = {
     {"change-stream-maxlen", kInteger, &Settings::change_stream_maxlen, "1000000",
      Range(1, int64_t{1} << 40, "entries"), kClusterWide,
      "Length of the change stream; older entries are trimmed, even if unread."},
-    {"script-steps", kInteger, &Settings::script_steps, "100000000",
+    {"script-steps", kInteger, &Settings::script_steps, "1500000000",
      Range(100000, INT64_MAX, "instructions"), kAtRunTime,
      "A script that exceeds this is stopped and rolled back; the leader's value applies."},
     {"script-memory", kMemory, &Settings::script_memory_bytes, "256mb",

@@ -31,6 +31,8 @@ struct Interface {
   // A lua_Hook that counts instructions.
   static void OnCount(lua_State* lua, lua_Debug*);
 
+  // Whether `load` may hold this much text outside of the arena.
+  static bool MayGather(lua_State* lua, size_t bytes);
   // Compiles the text and pushes the function; false: the error.
   static bool CompileText(lua_State* lua, std::string_view text, const char* chunk);
 

@@ -1,6 +1,7 @@
 // The table `redis` of scripts and of function libraries.
 #include <openssl/sha.h>
 
+#include <algorithm>
 #include <array>
 #include <cmath>
 #include <lua5.1/lua.hpp>
@@ -21,6 +22,7 @@ constexpr uint64_t kStepsPerCall = 20;
 
 // It is written to a file.
 constexpr uint64_t kStepsPerLine = 500;
+constexpr size_t kMaxLogLineBytes = 1 << 20;
 
 constexpr int kReplicationFlags = 3;  // REPL_AOF and REPL_REPLICA
 struct Constant {
@@ -187,7 +189,8 @@ int Interface::Log(lua_State* lua) {
     if (text == nullptr) continue;
     Charge(lua, size);
     if (i > 2) line += ' ';
-    line.append(text, size);
+    if (line.size() < kMaxLogLineBytes)
+      line.append(text, std::min(size, kMaxLogLineBytes - line.size()));
   }
   if (Of(lua).host_ != nullptr) Of(lua).host_->Log(static_cast<int>(level), line);
   return 0;

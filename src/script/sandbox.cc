@@ -78,6 +78,8 @@ int Load(lua_State* lua) {
     if (piece == nullptr) return luaL_error(lua, "reader function must return a string");
     if (size == 0) break;
     Charge(lua, size);
+    if (!Interface::MayGather(lua, text.size() + size))
+      return luaL_error(lua, "the chunk exceeds script-memory");
     text.append(piece, size);
     lua_pop(lua, 1);
   }
@@ -204,6 +206,10 @@ void Interface::OpenBase(lua_State* lua) {
   lua_getglobal(lua, "collectgarbage");
   lua_pushcclosure(lua, CollectGarbage, 1);
   lua_setglobal(lua, "collectgarbage");
+}
+
+bool Interface::MayGather(lua_State* lua, size_t bytes) {
+  return Of(lua).dialect_ == Dialect::kRedis7 || bytes <= Of(lua).limits().memory_bytes / 2;
 }
 
 void Interface::OpenOs(lua_State* lua) {

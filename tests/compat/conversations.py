@@ -10,8 +10,8 @@ generators/conversations.py.
 
 A step is over when the client that spoke has its replies, or waits according to CLIENT LIST, and a
 message of an observer has gone through the log, behind which comes whatever the step caused. What
-differs then is looked at again for --patience seconds, since XREAD is answered after the write
-that wakes it. Nothing comes between the commands of one step, so these show whether a write's
+differs then is looked at again for --patience seconds, since another thread or node may still be
+sending it. Nothing comes between the commands of one step, so these show whether a write's
 consequences are complete when its reply arrives.
 
 TESTED may list the nodes of a cluster, separated by commas. The clients are then spread over them.

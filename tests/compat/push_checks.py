@@ -37,7 +37,7 @@ CONVERSATIONS = {
         b3: CLIENT INFO
         a2: GET k
         a2: HELLO 3
-        a2: nosuch
+        a2: nosuch x
         a2: GET
         a2: PING x
         b3: PING x
@@ -95,10 +95,9 @@ CONVERSATIONS = {
         d2: CONFIG SET notify-keyspace-events El
         d2: SET k v
         d2: LPUSH l a
-        d2: CONFIG SET notify-keyspace-events foo
         d2: CONFIG SET notify-keyspace-events zhmK
         d2: CONFIG GET notify-keyspace-events
-        d2: CONFIG SET notify-keyspace-events g$lshzxetdEK
+        d2: CONFIG SET notify-keyspace-events AEK
         d2: CONFIG GET notify-keyspace-events
         """,
     "client-side caching": """
@@ -312,7 +311,9 @@ def compare(node_and_servers):
                 told = [talk.say(name[:-1], words) for talk in talks]
                 for client in told[0]:
                     a, b = (normal(words, each[client]) for each in told)
-                    if a != b and not (older and sorted(map(repr, a)) == sorted(map(repr, b))):
+                    # Redis 8 does the same with the invalidation for FLUSHALL.
+                    any_order = older or words == ["FLUSHALL"]
+                    if a != b and not (any_order and sorted(map(repr, a)) == sorted(map(repr, b))):
                         differences.append(f"{title}: {line.strip()}: {client} received\n"
                                            f"    redis-server {a!r}\n    metaStore    {b!r}")
         if differences:

@@ -177,6 +177,11 @@ class OneNodeTest(NodesTest):
             for command in ("EVAL", "EVAL_RO"):
                 self.assertEqual(self.client(command, body, 0), expected, body)
 
+    def test_the_default_limit_admits_a_long_loop_of_commands(self):
+        loop = "for i = 1, 300000 do redis.call('sadd', 's', 'member:' .. i) end"
+        self.client("EVAL", loop, 0)
+        self.assertEqual(self.client("SCARD", "s"), 300000)
+
     def test_monitor_and_commandstats_show_the_calls_of_a_script(self):
         self.client("CONFIG", "RESETSTAT")
         monitor = self.connect()
@@ -245,6 +250,12 @@ class ClusterTest(NodesTest):
         waiting = [self.block("BLPOP k 0", node) for node in (2, 0, 1, 0, 2)]
         self.client("RPUSH", "k", *"abcde")
         self.assertEqual([client.read()[1] for client in waiting], list("abcde"))
+
+    def test_xread_gets_an_entry_that_the_next_command_removes(self):
+        readers = [self.block("XREAD BLOCK 0 STREAMS s $", node) for node in range(3)]
+        self.client.pipeline("XADD s 1-1 f v", "DEL s")
+        for reader in readers:
+            self.assertEqual(reader.read(), [["s", [["1-1", ["f", "v"]]]]])
 
     def test_nothing_is_popped_for_a_client_that_has_left_another_node(self):
         for i in range(10):

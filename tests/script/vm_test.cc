@@ -277,6 +277,8 @@ TEST_F(VmTest, AScriptThatWantsTooMuchMemoryIsStopped) {
       "(script-memory)\r\n";
   EXPECT_EQ(Run("return string.rep('x', 2e7)"), stopped);
   EXPECT_EQ(Run("local t = {} while true do t[#t + 1] = {} end"), stopped);
+  EXPECT_NE(Run("local s = (' '):rep(2^16) load(function() return s end)").find("script-memory"),
+            std::string::npos);
   EXPECT_EQ(Run("local s = 'x' while true do s = s .. s end"), stopped);
   EXPECT_EQ(Run("local s = pcall(string.rep, 'x', 2e7) return s"), stopped);
   // What is garbage does not count.

@@ -109,8 +109,15 @@ bool Presence::IsThisRun() const {
 
 void Presence::BeginEntry(uint64_t index) {
   engine_->txn().events().set_subscribers(&status_.subscribers());
+  if (!waits_.empty() || status_.readers().any()) engine_->txn().events().set_key_observer(this);
+  status_.readers().BeginEntry();
   waits_.BeginEntry(index);
   vouches_ = false;
+}
+
+void Presence::OnTouch(int db, std::string_view key) {
+  waits_.OnTouch(db, key);
+  status_.readers().OnTouch(db, key);
 }
 
 void Presence::BeginBatch(uint64_t node, uint64_t incarnation) {
@@ -135,6 +142,7 @@ bool Presence::AddWait(const WaitRequest& request, const commands::CommandSpec& 
                        int protocol) {
   if (engine_->txn().machine_version() < engine::kCurrentRedis) return false;
   RecordRun();
+  engine_->txn().events().set_key_observer(this);
   return waits_.Add({.id = {batch_node_, request.id},
                      .db = db,
                      .protocol = protocol,
@@ -197,9 +205,9 @@ void Presence::Forget(uint64_t node) {
 
 void Presence::EndEntry() {
   Serve();
-  waits_.EndEntry();
   engine::Events& events = engine_->txn().events();
   events.set_subscribers(nullptr);
+  events.set_key_observer(nullptr);
   changed_ |= waits_.TakeChanged();
   if (std::exchange(changed_, false) && Publish() && events.listeners() != nullptr)
     events.PresenceChanged();

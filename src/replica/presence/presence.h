@@ -22,7 +22,7 @@ namespace metastore::replica {
 // Validates the records of Presence and of the wait queues.
 Status CheckPresence(const engine::View& view);
 
-class Presence {
+class Presence : private engine::KeyObserver {
  public:
   Presence(engine::Engine* engine, uint64_t node, uint64_t incarnation,
            commands::CommandFinder find_command, WaitQueues::Runner run);
@@ -37,10 +37,15 @@ class Presence {
   bool AddWait(const WaitRequest& request, const commands::CommandSpec& spec, int db, int protocol);
   void Apply(const PresenceReport& report);
   // See WaitQueues::Serve.
-  bool Serve() { return waits_.Serve(vouches_ ? batch_node_ : 0); }
+  bool Serve() {
+    if (status_.readers().has_woken()) status_.readers().Serve(engine_->txn());
+    return waits_.Serve(vouches_ ? batch_node_ : 0);
+  }
   void EndEntry();
 
  private:
+  void OnTouch(int db, std::string_view key) override;
+  void OnTouchDatabase(int db) override { waits_.OnTouchDatabase(db); }
   void RecordRun();
   void SetSubscribers(const engine::ChannelCount& count);
   void DropSubscribers(uint64_t node);

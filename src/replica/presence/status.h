@@ -9,6 +9,7 @@
 
 #include "base/mutex.h"
 #include "engine/core/subscriber_counts.h"
+#include "replica/presence/stream_readers.h"
 
 namespace metastore::replica {
 
@@ -32,6 +33,8 @@ class PresenceStatus {
   uint64_t node() const { return node_; }
   const engine::SubscriberCounts& subscribers() const { return subscribers_; }
   engine::SubscriberCounts& subscribers() { return subscribers_; }
+  // The I/O threads add and remove these.
+  StreamReaders& readers() const { return readers_; }
 
   // Changes with the summary.
   uint64_t version() const { return version_.load(); }
@@ -48,6 +51,7 @@ class PresenceStatus {
  private:
   const uint64_t node_;
   engine::SubscriberCounts subscribers_;
+  mutable StreamReaders readers_;
   std::atomic<uint64_t> version_{0};
   mutable Mutex mutex_;
   Summary summary_ GUARDED_BY(mutex_);

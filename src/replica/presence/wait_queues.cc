@@ -61,23 +61,16 @@ void WaitQueues::Reload() {
 void WaitQueues::BeginEntry(uint64_t index) {
   index_ = index;
   served_bytes_ = 0;
-  ObserveKeys();
-}
-
-void WaitQueues::EndEntry() { txn().events().set_key_observer(nullptr); }
-
-void WaitQueues::ObserveKeys() {
-  if (!queues_.empty()) txn().events().set_key_observer(this);
 }
 
 void WaitQueues::OnTouch(int db, std::string_view key) {
-  const auto found = queues_.find(KeyOrder::KeyView(db, key));
+  const auto found = queues_.find(WaitKeyView(db, key));
   if (found == queues_.end() || std::exchange(found->second.touched, true)) return;
   touched_.push_back(&found->second);
 }
 
 void WaitQueues::OnTouchDatabase(int db) {
-  for (auto it = queues_.lower_bound(KeyOrder::KeyView(db, ""));
+  for (auto it = queues_.lower_bound(WaitKeyView(db, ""));
        it != queues_.end() && it->first.first == db; ++it) {
     if (!std::exchange(it->second.touched, true)) touched_.push_back(&it->second);
   }
@@ -121,7 +114,6 @@ bool WaitQueues::Add(Wait wait) {
   const Member& member = Index(std::move(wait));
   for (const std::string& key : member.exposed) Expose(key, true);
   for (Queue* queue : member.queues) MakeReady(queue);
-  ObserveKeys();
   return true;
 }
 

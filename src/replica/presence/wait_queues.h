@@ -41,7 +41,7 @@ size_t WaitBytes(commands::Args args);
 inline constexpr std::string_view kLostWaitReply =
     "-UNKNOWNOUTCOME the node lost contact with the cluster; the command may have been applied\r\n";
 
-class WaitQueues : private engine::KeyObserver {
+class WaitQueues : public engine::KeyObserver {
  public:
   // Runs the command and returns its reply. Its effects stay only if `keep` accepts the reply.
   // Returns nothing if the entry has no capacity left.
@@ -55,7 +55,8 @@ class WaitQueues : private engine::KeyObserver {
   void set_own_node(uint64_t node) { own_node_ = node; }
   void Reload();
   void BeginEntry(uint64_t index);
-  void EndEntry();
+  void OnTouch(int db, std::string_view key) override;
+  void OnTouchDatabase(int db) override;
 
   // False: a limit is reached.
   bool Add(Wait wait);
@@ -70,6 +71,7 @@ class WaitQueues : private engine::KeyObserver {
     return (!touched_.empty() || !ready_.empty()) && ServeReady(voucher);
   }
 
+  bool empty() const { return queues_.empty(); }
   bool Has(uint64_t node) const;
   uint64_t oldest_round() const { return open_.empty() ? 0 : open_.begin()->first.first; }
   uint64_t newest_round() const { return open_.empty() ? 0 : open_.rbegin()->first.first; }
@@ -98,17 +100,9 @@ class WaitQueues : private engine::KeyObserver {
     bool ready = false;
     bool called = false;  // this node knows that the round needs it; not replicated
   };
-  struct KeyOrder {
-    using is_transparent = void;
-    using KeyView = std::pair<int, std::string_view>;
-    bool operator()(const KeyView& a, const KeyView& b) const { return a < b; }
-  };
   enum class Offer : uint8_t { kNothing, kUnconfirmed, kEnded };
 
   engine::Txn& txn() { return engine_->txn(); }
-  void OnTouch(int db, std::string_view key) override;
-  void OnTouchDatabase(int db) override;
-  void ObserveKeys();
 
   Member& Index(Wait wait);
   // An empty reply means that the command has not run.
@@ -130,7 +124,7 @@ class WaitQueues : private engine::KeyObserver {
   const Runner run_;
 
   std::map<WaitId, Member> members_;
-  std::map<WaitKey, Queue, KeyOrder> queues_;
+  std::map<WaitKey, Queue, WaitKeyOrder> queues_;
   std::map<std::pair<uint64_t, uint64_t>, Queue*> open_;  // by the round's index and order
   std::map<std::string, size_t> exposed_;                 // reference counts
   std::map<uint64_t, uint64_t> served_;                   // by node

@@ -42,6 +42,11 @@ struct Wait {
 };
 
 using WaitKey = std::pair<int, std::string>;  // database and key
+using WaitKeyView = std::pair<int, std::string_view>;
+struct WaitKeyOrder {
+  using is_transparent = void;
+  bool operator()(const WaitKeyView& a, const WaitKeyView& b) const { return a < b; }
+};
 
 // The serving of one key's queue after a write.
 struct Round {

@@ -26,6 +26,7 @@ std::optional<std::string> StateMachine::RunQueued(
   engine::Txn& txn = engine_->txn();
   if (txn.weight().bytes() >= engine::kMaxEntryWeight / 2 || budget_.half_spent()) return {};
   const Item command = {.protocol = wait.protocol, .db = wait.db, .args = wait.Args()};
+  txn.set_out_of_memory(false);  // it was admitted when it began to wait
   const commands::EntryBudget budget = budget_;
   const uint64_t changes = changes_;
   engine::SavePoint save_point(&txn);

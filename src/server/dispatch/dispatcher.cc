@@ -102,6 +102,7 @@ Dispatcher::Dispatcher(Server* server, replica::Lane lane, LoopStats* stats)
   AddListener(&tracking_);
   AddListener(waits_.listener());
   AddListener(waits_.queue_listener());
+  AddListener(waits_.stream_listener());
   AddListener(&pushes_);
   pubsub_.set_on_change([this](Session* session) { presence_.OnSubscriptionsChanged(session); });
   BeginTurn();
@@ -414,6 +415,7 @@ void Dispatcher::Try(const Waiter& waiter) {
     const Status allowed = permissions_.Check(session, *waiter.command, args);
     if (!allowed.ok()) return waits_.Refuse(session, allowed);
   }
+  if (waits_.AnswerIfRead(session)) return;
   session->argument_bytes = ArgumentBytes(args);
   if (waiter.command->spec->handler.write == nullptr) {
     reads_.Add({session, waiter.slot, waiter.command, waiter.db, waiter.protocol, waiter.track},

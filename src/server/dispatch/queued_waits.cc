@@ -78,8 +78,10 @@ bool QueuedWaits::NothingCanBeServed() {
 
 size_t QueuedWaits::Handle(const engine::Event& event) {
   if (event.kind != engine::EventKind::kWaitEnded) return 0;
+  const uint64_t id = ReadBig64(event.key.data());
+  if (id >= replica::kFirstStreamReaderId) return 0;
   ++ended_waits_;
-  const auto found = entries_.find(ReadBig64(event.key.data()));
+  const auto found = entries_.find(id);
   if (found == entries_.end()) return 0;
   if (found->second.waiter->under_way) {
     found->second.early_reply = event.message;

@@ -24,7 +24,10 @@ Waits::Waits(Server* server, const TurnClock* turn, LoopSessions* sessions, Exec
       batches_(batches),
       blocked_(&server->replica().interest()),
       queued_(&server->queued_wait_ids, turn, batches, reporter,
-              [this](Waiter* waiter, std::string_view reply) { OnLeftQueue(waiter, reply); }) {}
+              [this](Waiter* waiter, std::string_view reply) { OnLeftQueue(waiter, reply); }),
+      streams_(server->replica().presence(), [this](Waiter* waiter) {
+        if (!waiter->under_way) to_requeue_.emplace(waiter->number, waiter);
+      }) {}
 
 const Waiter& Waits::Begin(Session* session, const Command* command,
                            const commands::Blocking& blocking, int64_t timeout_ms, Args args,
@@ -89,6 +92,13 @@ void Waits::CountAsBlocked(Session* session) {
   server_->blocked_clients.fetch_add(1);
 }
 
+bool Waits::AnswerIfRead(Session* session) {
+  const std::string_view reply = streams_.ReplyFor(*session->waiter);
+  if (reply.empty()) return false;
+  Answer(session, reply);
+  return true;
+}
+
 uint64_t Waits::BeginTry(Session* session) {
   Waiter* waiter = session->waiter.get();
   if (waiter->replicated && !queued_.Open(waiter)) blocked_.MakeLocal(waiter);
@@ -131,7 +141,7 @@ bool Waits::TryEnded(Session* session, BatchOutcome outcome, std::string_view re
     queued_.OnQueued(&waiter);
   } else if (waiter.end != Waiter::End::kNone) {
     Stop(&waiter, waiter.end);
-  } else if (waiter.replicated) {
+  } else if (waiter.replicated || !streams_.ReplyFor(waiter).empty()) {
     to_requeue_.emplace(waiter.number, &waiter);
   } else if (std::exchange(waiter.again, false)) {
     blocked_.TouchKeysOf(waiter);
@@ -144,6 +154,8 @@ bool Waits::TryEnded(Session* session, const engine::View& view, Args args,
   Waiter& waiter = *session->waiter;
   if (waiter.first_try) {
     waiter.other_args = commands::ArgsToWaitWith(*waiter.blocking, view, waiter.db, args);
+    if (commands::FoundNothing(reply) && session->kind() == SessionKind::kResp)
+      streams_.Add(&waiter);
   }
   return TryEnded(session, BatchOutcome::kApplied, reply);
 }
@@ -195,13 +207,18 @@ void Waits::End(Session* session, std::string_view reply) {
   const std::vector<std::string_view> args(waiter.args.begin(), waiter.args.end());
   executor_->Count(*session, *waiter.command, args, reply, waiter.ran_ns);
   CHECK_EQ(waiter.wait_id, 0u);
-  to_requeue_.erase(waiter.number);
-  claiming_.erase(waiter.number);
+  Unlist(waiter);
   blocked_.Remove(session->waiter.get());
   if (session->blocked) server_->blocked_clients.fetch_sub(1);
   session->blocked = false;
   session->standing_bytes.Add(-session->waiter->bytes);
   session->waiter.reset();
+}
+
+void Waits::Unlist(const Waiter& waiter) {
+  to_requeue_.erase(waiter.number);
+  claiming_.erase(waiter.number);
+  streams_.Remove(waiter);
 }
 
 void Waits::EndOfTurn() {
@@ -242,8 +259,7 @@ std::vector<Waiter*> Waits::TakeReady() {
     return *view;
   });
   for (const auto& [number, waiter] : std::exchange(to_requeue_, {})) {
-    waiter->under_way = true;
-    ready.push_back(waiter);
+    if (!std::exchange(waiter->under_way, true)) ready.push_back(waiter);
   }
   return ready;
 }
@@ -258,8 +274,7 @@ void Waits::Close(Session* session) {
   if (session->waiter == nullptr) return;
   if (session->waiter->for_lock()) LeaveLockQueue(*session->waiter);
   if (session->waiter->wait_id != 0) queued_.Abandon(session->waiter.get());
-  to_requeue_.erase(session->waiter->number);
-  claiming_.erase(session->waiter->number);
+  Unlist(*session->waiter);
   blocked_.Remove(session->waiter.get());
   if (session->blocked) server_->blocked_clients.fetch_sub(1);
   // A try that is in flight stands, like a reply that Redis has sent to a client that is gone.

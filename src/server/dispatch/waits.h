@@ -19,6 +19,7 @@
 #include "engine/core/view.h"
 #include "replica/state/replica.h"
 #include "server/dispatch/queued_waits.h"
+#include "server/dispatch/stream_waits.h"
 #include "server/node/server.h"
 #include "server/session/blocked.h"
 #include "server/session/copies.h"
@@ -44,6 +45,7 @@ class Waits {
   // What is told of the keys that are written.
   EventListener* listener() { return &blocked_; }
   EventListener* queue_listener() { return &queued_; }
+  EventListener* stream_listener() { return &streams_; }
 
   // The command is to have its first try at once.
   const Waiter& Begin(Session* session, const Command* command, const commands::Blocking& blocking,
@@ -52,6 +54,8 @@ class Waits {
   void Begin(Session* session, const Command* command, commands::Args args, const CopiesWait& wait,
              std::string reply);
 
+  // Answers a client whose XREAD has already run in apply. False: it needs a try.
+  bool AnswerIfRead(Session* session);
   // Comes before each try of a write. Returns the ID under which it may join the replicated
   // queues, or 0.
   uint64_t BeginTry(Session* session);
@@ -97,6 +101,7 @@ class Waits {
   void Stop(Waiter* waiter, Waiter::End end);
   // Pending entries become claimable as time passes, which no event announces.
   void PollClaims();
+  void Unlist(const Waiter& waiter);
   void OnLeftQueue(Waiter* waiter, std::string_view reply);
 
   Server* const server_;
@@ -106,6 +111,7 @@ class Waits {
   Batches* const batches_;
   BlockedClients blocked_;
   QueuedWaits queued_;
+  StreamWaits streams_;
   std::map<uint64_t, Waiter*> to_requeue_;  // by Waiter::number
   std::map<uint64_t, Waiter*> claiming_;    // the same; they run XREADGROUP with CLAIM
   int64_t poll_claims_at_ns_ = 0;

@@ -45,6 +45,7 @@ class Handoffs(Topic):
             [b"BLMPOP", b"0", b"1", keys[0], b"RIGHT", b"COUNT", b"1"],
             [b"BLMOVE", *self.LISTS[at:at + 2], b"LEFT", b"RIGHT", b"0"],
             [b"BZPOPMIN", b"z", b"0"],
+            [b"XREAD", b"BLOCK", b"0", b"STREAMS", b"x", b"$"],
             [b"XREADGROUP", b"GROUP", rng.choice([b"g", b"h"]), b"me", b"BLOCK", b"0",
              b"STREAMS", b"s", b">"],
         ])
@@ -57,6 +58,7 @@ class Handoffs(Topic):
             (4, lambda: ([b"RPUSH", key] + [self.element() for _ in range(rng.randrange(1, 3))],
                          rng.choice([lists, [[b"LPOP", key]], [[b"DEL", *self.LISTS]]]))),
             (1, lambda: ([b"ZADD", b"z", b"1", self.element()], [[b"ZCARD", b"z"]])),
+            (1, lambda: ([b"XADD", b"x", self.element(), b"f", b"v"], [[b"DEL", b"x"]])),
             (1, lambda: ([b"XADD", b"s", self.element(), b"f", b"v"],
                          [[b"XPENDING", b"s", b"g"], [b"XPENDING", b"s", b"h"]])),
         ])
