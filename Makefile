@@ -49,6 +49,7 @@ help:
 	@echo "make object-storage-test  backups through rclone to a local SeaweedFS, and back"
 	@echo "make torture       real processes under every fault for MINUTES (10)"
 	@echo "make sim           the simulators for SEEDS seeds (100000), then every broken rule"
+	@echo "make ageing-test   step counts after a million operations on 10 million elements"
 	@echo "make fuzz          every fuzzer for FUZZ_SECONDS (60)"
 	@echo "make bench         bench-types and bench-strings; tables and plots go to docs/bench"
 	@echo "make bench-types   each data type and BullMQ, fresh and aged, next to Redis and Valkey"

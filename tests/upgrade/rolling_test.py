@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import random
 import re
 import threading
 import unittest
@@ -9,12 +10,16 @@ from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import dataset
+from differential import Connection
 from failover_checks import until
+from generators.mix import Mix
 from nodes import Nodes, check, info, released_binary
-from servers import ROOT, ask, end_on_signals, metastore_binary
+from servers import HOST, ROOT, ask, end_on_signals, metastore_binary
 
 LOAD_DB = 3  # not among dataset.DATABASES
 WRITES_PER_STEP = 100
+# Puts a command's reply into the replicated state, where the digest covers it.
+STORE_REPLY = b"redis.call('SET', 'reply', cmsgpack.pack(redis.pcall(unpack(ARGV))))"
 
 
 def newest_machine_version():
@@ -108,6 +113,27 @@ class RollingUpgradeTest(unittest.TestCase):
         for node in self.nodes:
             check(new, node.data)
         print(f"{4 * sum(self.acknowledged)} writes acknowledged without an error")
+
+    def test_new_commands_wait_for_the_last_member(self):
+        node = self.nodes[0] = self.running.replace(self.nodes[0], metastore_binary())
+        self.lead(0)
+        new_commands = ("DELIFEQ k v", "ONCE token INCR n", "REVISION k", "ACL SETUSER u +hgetex",
+                        "CONFIG SET maxmemory 1gb", "CONFIG SET change-stream changes")
+        for line in new_commands:
+            self.assertRegex(ask(node.port, line, 60), "^-.*upgrade", line)
+        connection = Connection(f"{HOST}:{node.port}", node.name)
+        self.addCleanup(connection.socket.close)
+        for valkey in (False, True):
+            for command in Mix(random.Random(1), current=True, valkey=valkey).batch(4000):
+                connection.call("EVAL", STORE_REPLY, 0, *command)
+                connection.call(*command)
+        connection.call("FLUSHALL")
+        dataset.write(node, "mixed")
+        self.assert_replicas_agree()
+        for index in (1, 2):
+            self.nodes[index] = self.running.replace(self.nodes[index], metastore_binary())
+        for line in new_commands:
+            self.assertNotRegex(ask(node.port, line, 60), "^-", line)
 
 
 if __name__ == "__main__":
