@@ -11,7 +11,7 @@ from typing import Any
 from driver import ROOT, Driver  # first: it puts tests/compat on the path
 
 import measure
-import redis
+import redis  # type: ignore
 import servers
 
 POLICIES = ("allkeys-lru", "allkeys-lfu")
@@ -79,7 +79,7 @@ def while_evicting(args: argparse.Namespace) -> None:
         for (name, load), depth in itertools.product(loads.items(), (1, 16)):
             rounds = [[throughput(port, args, "--depth", depth, "--seed", seed, *load.split())
                        for port in ports] for seed in itertools.islice(seeds, args.rounds)]
-            off, on = map(statistics.median, zip(*rounds))
+            off, on = (statistics.median(one[i] for one in rounds) for i in (0, 1))
             print(f"{name}, pipeline {depth}: {off:,.0f}/s without a limit, {on:,.0f}/s evicting, "
                   f"{on / off:.2f}x", flush=True)
 
@@ -103,10 +103,10 @@ def main() -> None:
     parser.add_argument("--baseline", help="instead, compare with this binary, without a limit")
     parser.add_argument("--load", type=Path, default=ROOT / "build/release/bench/load")
     parser.add_argument("--policy", default=POLICIES[0])
-    parser.add_argument("--keys", type=int, default=200_000, help="that fit the limit")
+    parser.add_argument("--keys", type=int, default=100_000, help="that fit the limit")
     parser.add_argument("--nodes", type=int, default=3)
-    parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--seconds", type=float, default=1)
+    parser.add_argument("--rounds", type=int, default=7)
+    parser.add_argument("--seconds", type=float, default=0.5)
     args = parser.parse_args()
     servers.end_on_signals()
     if args.baseline:

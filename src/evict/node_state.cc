@@ -24,6 +24,7 @@ void NodeState::Publish(const engine::Txn& txn, bool rebased) {
                       !out_of_memory && !txn.follows_source();
   const int64_t slack = SlackBytes(limit);
   const int64_t highest = std::max(limit, used) + slack;
+  if (rebased && !evicts) writes.Close();
   if (evicts) {
     ceiling_bytes = rebased ? highest : std::clamp(ceiling_bytes.load(), limit + slack, highest);
   } else {
