@@ -18,7 +18,6 @@ import measure
 from driver import ROOT, Driver, servers
 
 VALUE_BYTES = 1000
-MEGABYTES_PER_SECOND = 64  # the default of backup-rate
 
 
 def load(port: int, *arguments: object) -> Any:
@@ -37,9 +36,10 @@ def wait_for(condition: Callable[[], object]) -> None:
 class Trial:
     def __init__(self, running: Any, options: argparse.Namespace, scheduled: bool) -> None:
         self.store: Path = running.directory / "store"
-        self.seconds = options.megabytes / MEGABYTES_PER_SECOND
+        self.seconds = options.megabytes / options.rate
         extra = ["--backup-dir", str(self.store), "--log-archive", "yes",
                  "--log-archive-interval", "1000"] if scheduled else []
+        extra += ["--backup-rate", f"{options.rate}mb"]
         self.driver = Driver(running.metastore(options.nodes, extra=extra))
         load(self.driver.port, "--in-order", 1, "--keys", (options.megabytes << 20) // VALUE_BYTES,
              "--size", VALUE_BYTES, "--depth", 256, "--clients", 2, "SET", "data:{key}", "{value}")
@@ -75,7 +75,8 @@ def main() -> None:
     parser.add_argument("--kinds", nargs="+", choices=kinds, default=kinds)
     parser.add_argument("--clients", nargs="+", type=int, default=[1, 50])
     parser.add_argument("--nodes", type=int, default=3)
-    parser.add_argument("--megabytes", type=int, default=192)
+    parser.add_argument("--megabytes", type=int, default=128)
+    parser.add_argument("--rate", type=int, default=64, help="backup-rate in MB/s")
     parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_args()
     servers.end_on_signals()
