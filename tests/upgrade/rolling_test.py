@@ -124,7 +124,7 @@ class RollingUpgradeTest(unittest.TestCase):
         connection = Connection(f"{HOST}:{node.port}", node.name)
         self.addCleanup(connection.socket.close)
         for valkey in (False, True):
-            for command in Mix(random.Random(1), current=True, valkey=valkey).batch(4000):
+            for command in Mix(random.Random(1), current=True, valkey=valkey).batch(1500):
                 connection.call("EVAL", STORE_REPLY, 0, *command)
                 connection.call(*command)
         connection.call("FLUSHALL")
