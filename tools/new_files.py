@@ -7,7 +7,7 @@ is used instead of git history so that shallow clones and source archives give t
 
 from pathlib import Path
 
-FOLDERS = ("src", "tests", "bench", "tools")
+FOLDERS = ("src", "tests", "bench", "tools", "examples")
 SUFFIXES = (".cc", ".h", ".py")
 
 

@@ -3,7 +3,7 @@
 #include <sstream>
 
 #include "commands/core/keys.h"
-#include "commands/stream_handlers.h"
+#include "commands/streams/stream_handlers.h"
 #include "tests/support/check_value.h"
 #include "tests/support/command_harness.h"
 #include "tests/support/unpaged.h"

@@ -5,7 +5,7 @@
 
 #include "commands/core/errors.h"
 #include "commands/stream_arguments.h"
-#include "commands/stream_handlers.h"
+#include "commands/streams/stream_handlers.h"
 #include "resp/writer.h"
 #include "server/dispatch/batches.h"
 #include "server/dispatch/executor.h"

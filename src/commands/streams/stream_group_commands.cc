@@ -8,7 +8,7 @@
 #include "commands/core/integers.h"
 #include "commands/core/notify.h"
 #include "commands/stream_arguments.h"
-#include "commands/stream_handlers.h"
+#include "commands/streams/stream_handlers.h"
 
 namespace metastore::commands {
 namespace {

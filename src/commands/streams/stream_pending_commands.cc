@@ -11,7 +11,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/integers.h"
 #include "commands/stream_arguments.h"
-#include "commands/stream_handlers.h"
+#include "commands/streams/stream_handlers.h"
 
 namespace metastore::commands {
 namespace {

@@ -10,7 +10,7 @@
 #include "commands/core/integers.h"
 #include "commands/core/notify.h"
 #include "commands/stream_arguments.h"
-#include "commands/stream_handlers.h"
+#include "commands/streams/stream_handlers.h"
 #include "types/stream.h"
 #include "types/stream_producers.h"
 #include "types/stream_references.h"

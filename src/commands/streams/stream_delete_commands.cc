@@ -6,7 +6,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/notify.h"
 #include "commands/stream_arguments.h"
-#include "commands/stream_handlers.h"
+#include "commands/streams/stream_handlers.h"
 #include "types/stream_references.h"
 
 namespace metastore::commands {

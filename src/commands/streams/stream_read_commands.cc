@@ -12,7 +12,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/integers.h"
 #include "commands/stream_arguments.h"
-#include "commands/stream_handlers.h"
+#include "commands/streams/stream_handlers.h"
 #include "types/stream_claims.h"
 
 namespace metastore::commands {

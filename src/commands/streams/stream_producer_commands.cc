@@ -6,7 +6,7 @@
 #include "base/parse.h"
 #include "commands/core/errors.h"
 #include "commands/stream_arguments.h"
-#include "commands/stream_handlers.h"
+#include "commands/streams/stream_handlers.h"
 #include "types/stream_producers.h"
 
 namespace metastore::commands {

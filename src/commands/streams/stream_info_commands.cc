@@ -7,7 +7,7 @@
 #include "commands/core/help.h"
 #include "commands/core/integers.h"
 #include "commands/stream_arguments.h"
-#include "commands/stream_handlers.h"
+#include "commands/streams/stream_handlers.h"
 #include "types/stream_producers.h"
 
 namespace metastore::commands {
