@@ -111,6 +111,15 @@ class ChangeStreamTest(unittest.TestCase):
                          ["flushdb 0", "set 0", "swapdb 0 3", "set 0", "flushdb 0", "flushdb 3"])
         self.assertEqual(len(self.other.xreadgroup("group", "c", {"changes": ">"})[0][1]), 206)
 
+    def test_a_swap_does_not_replace_a_key_named_like_the_stream(self):
+        connect(self.nodes[0], db=1).set("changes", "mine")
+        for pair in ((0, 1), (1, 0)):
+            with self.assertRaisesRegex(redis.ResponseError, "name of the change stream"):
+                self.client.swapdb(*pair)
+        self.run_all("SWAPDB 0 0", "SWAPDB 1 2")
+        self.assertEqual(connect(self.nodes[1], db=2).get("changes"), b"mine")
+        self.assertEqual(self.take(["event", "db"]), ["set 1", "swapdb 1"])
+
     def test_blocked_consumers_wake_and_see_the_pops_of_other_blocked_clients(self):
         self.client.xgroup_create("changes", "group")
         waiting = []
