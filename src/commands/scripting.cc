@@ -83,6 +83,13 @@ constexpr char kLegacyMathSuffix[] = " with legacy math functions";
 constexpr std::string_view kWriteInReadOnly =
     "ERR Can not execute a script with write flag using *_ro command.";
 
+// The refusal is a status and not a reply, so that ONCE can tell it from a script's own error.
+Status CheckMaxmemory(const engine::Txn& txn, const auto& flags) {
+  const bool refused =
+      txn.out_of_memory() && flags.declared && !flags.no_writes && !flags.allow_oom;
+  return refused ? errors::Custom(engine::kOutOfMemoryError) : Status::Ok();
+}
+
 }  // namespace
 
 bool DeclaresNoWrites(std::string_view source) {
@@ -361,9 +368,6 @@ Result<const Scripting::Compiled*> Scripting::Find(const engine::View& view,
 
 void Scripting::RunInLog(WriteContext& ctx, const Compiled& compiled, const script::Call& call,
                          Flags flags, resp::Writer& reply) {
-  if (ctx.txn().out_of_memory() && flags.declared && !flags.no_writes && !flags.allow_oom) {
-    return reply.Error(engine::kOutOfMemoryError);
-  }
   Caller caller(this, &ctx, flags);
   script::Call seeded = call;
   seeded.seed = ctx.txn().random().Next();
@@ -384,6 +388,7 @@ Status Scripting::Eval(WriteContext& ctx, const types::ScriptId& id, const std::
   const Result<const Compiled*> compiled = Find(ctx.txn(), id, source);
   if (!compiled.ok()) return compiled.status();
   if (source != nullptr) types::StoreEvaluatedScript(ctx.txn(), id, *source, &oldest_script_);
+  RETURN_IF_ERROR(CheckMaxmemory(ctx.txn(), (*compiled)->flags));
   RunInLog(ctx, **compiled,
            {.name = (*compiled)->name,
             .is_function = false,
@@ -475,15 +480,16 @@ Status Scripting::CallFunction(WriteContext& ctx, Args args, resp::Writer& reply
   if (!parameters.ok()) return parameters.status();
   const Result<const Compiled*> library = FindLibrary(ctx.txn(), *place);
   if (!library.ok()) return library.status();
+  const Flags flags = {.declared = true,
+                       .no_writes = Contains(place->flags, "no-writes"),
+                       .allow_oom = Contains(place->flags, "allow-oom")};
+  RETURN_IF_ERROR(CheckMaxmemory(ctx.txn(), flags));
   RunInLog(ctx, **library,
            {.name = place->name,
             .is_function = true,
             .keys = parameters->keys,
             .args = parameters->args},
-           {.declared = true,
-            .no_writes = Contains(place->flags, "no-writes"),
-            .allow_oom = Contains(place->flags, "allow-oom")},
-           reply);
+           flags, reply);
   return Status::Ok();
 }
 

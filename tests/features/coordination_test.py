@@ -191,6 +191,29 @@ class CoordinationTest(unittest.TestCase):
         self.a("CONFIG SET maxmemory 0")
         self.assertEqual(self.b(f"ONCE during IFLOCK memory {token} INCR n"), 1)
 
+    def test_a_script_that_maxmemory_refuses_keeps_its_token(self):
+        self.addCleanup(self.a, "CONFIG SET maxmemory 0")
+        body = "return redis.call('incr', 'n')"
+        self.a("FUNCTION LOAD",
+               f"#!lua name=oom\nredis.register_function('f', function() {body} end)")
+        self.addCleanup(self.a, "FUNCTION DELETE oom")
+        calls = (("ONCE oom-function FCALL f 0",), ("ONCE oom-script EVAL", f"#!lua\n{body}", 0))
+        self.a("CONFIG SET maxmemory 1")
+        wait_until(lambda: "maxmemory" in self.a("SET probe 1"))
+        for call in calls:
+            self.assertIn("maxmemory", self.a(*call))
+        self.a("CONFIG SET maxmemory 0")
+        self.assertEqual([self.b(*call) for call in calls * 2], [1, 2, 1, 2])
+
+    def test_a_script_that_a_live_import_refuses_keeps_its_token(self):
+        source = self.servers.redis()
+        self.addCleanup(self.a, "REPLICAOF NO ONE FORCE")
+        call = ("ONCE cutover EVAL", "return redis.call('incr', 'n')", 0)
+        self.assertEqual(self.a(f"REPLICAOF {servers.HOST} {source.port} FLUSH"), "OK")
+        self.assertIn("read only", self.a(*call))
+        self.assertEqual(self.a("REPLICAOF NO ONE FORCE"), "OK")
+        self.assertEqual([self.a(*call), self.b(*call)], [1, 1])
+
     def test_tokens_locks_and_revisions_arrive_with_a_snapshot(self):
         leader = self.leader()
         client, lagging = Client(self.nodes[leader]), (leader + 1) % 3

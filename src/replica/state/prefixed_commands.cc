@@ -102,6 +102,11 @@ void StateMachine::RunPrefixed(const Item& item, const CommandSpec& spec, bool o
   const size_t start = out->size();
   // `room_bytes` depends on reads that only the client's node runs.
   RunOnce(item, Fingerprint(inner, find_command_, 0), out, [&] {
+    // The script would fail at its first write, and retries after the cutover would get that error.
+    if (engine_->txn().follows_source() && (inner_spec.flags & commands::kRunsScript) != 0) {
+      AppendError(commands::errors::ReadOnly(), out);
+      return false;
+    }
     RunCommand(inner, inner_spec, own, kMaxWholeReplyBytes, out);
     return !IsRefusal(write_status_);
   });
