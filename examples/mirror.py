@@ -10,7 +10,7 @@ import sys
 import time
 from typing import Any
 
-import redis
+import redis  # type: ignore[import]
 
 
 def sequence(entry_id: bytes) -> int:
