@@ -8,6 +8,7 @@ from generators.hashes import Hashes
 from generators.hyperloglogs import Hyperloglogs
 from generators.large import Large
 from generators.lists import Lists
+from generators.older import older_differs
 from generators.scripts import Scripts
 from generators.sets import Sets
 from generators.sort import Sort
@@ -66,6 +67,8 @@ class Mix:
                 if junk:
                     made[i] = self.with_mistake(made[i], junk)
             for command in made:
+                if self.words.older and older_differs(command):
+                    continue
                 commands.append(command)
                 # Redis stores a string whose deadline has passed, and counts it until it looks.
                 if command[0].upper() == b"SET" and len(command) > 1:

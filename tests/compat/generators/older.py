@@ -1,4 +1,4 @@
-"""Redis 7.0 as the reference: what it says in another way than 7.2, which metaStore follows."""
+"""Redis 7.0 or Valkey as the reference: where they differ from Redis 8.8, which metaStore follows."""
 
 import re
 
@@ -16,6 +16,20 @@ def is_older(connection):
 
 def is_valkey(connection):
     return b"valkey_version:" in connection.call("INFO", "server")[1]
+
+
+def older_differs(command):
+    """Whether the command may have another effect or reply in Redis 7.0."""
+    words = [word.upper() for word in command]
+    pairs = list(zip(words, words[1:]))
+    if words[0] in (b"BITCOUNT", b"BITPOS"):  # it accepts an invalid range for a missing key
+        bounds = b" ".join([b"", *words[2 if words[0] == b"BITCOUNT" else 3:]])
+        return not re.fullmatch(rb"(( 0| -?[1-9][0-9]{0,9}){2}( BIT| BYTE)?)?", bounds)
+    if words[0].startswith((b"EVAL", b"FCALL")) and {b"BITCOUNT", b"BITPOS", b"BLOCK"} & set(words):
+        return True
+    if words[0] == b"SET":  # it stores a key whose expiry time has passed
+        return any(len(time) < {b"EXAT": 10, b"PXAT": 13}.get(unit, 0) for unit, time in pairs)
+    return (b"RETRYCOUNT", b"9223372036854775807") in pairs  # its count overflows
 
 
 def alike(reply):
