@@ -58,6 +58,8 @@ rdb::Source SourceOf(const InputFile& file, Progress& progress) {
 // `redis-cli --rdb -` cannot remove SYNC's end mark from a pipe.
 bool OnlyEndMarkIsLeft(rdb::Input& in) {
   std::string_view rest;
+  // Peeking past the end marks the input as exhausted, which would make short commands look cut.
+  if (!in.Peek(1, &rest) || HexDigit(rest[0]) < 0) return false;
   return !in.Peek(rdb::kEndMarkBytes + 1, &rest) && in.Peek(rdb::kEndMarkBytes, &rest) &&
          std::ranges::all_of(rest, [](char c) { return HexDigit(c) >= 0; });
 }

@@ -150,6 +150,12 @@ class ImportTest(Case):
         self.load(DUMP.read_bytes() + aof("DEL mine", "FLUSHALL", "SET theirs 1"))
         self.assertCountEqual(self.call("KEYS *"), [b"mine", b"theirs"])
 
+    def test_a_short_command_after_a_preamble_is_not_taken_for_a_truncated_one(self):
+        for flags in ((), ("--allow-truncated",)):
+            self.call("FLUSHALL")
+            self.load(DUMP.read_bytes() + aof("SET last 1"), *flags)
+            self.assertEqual(self.call("GET last"), b"1")
+
     def test_damage_is_located_and_nothing_is_imported(self):
         whole = DUMP.read_bytes()
         in_key = whole.index(b"\x06intset") + 10
