@@ -106,6 +106,8 @@ Status CatchUp(const Node& node, const Import& started, size_t source) {
   if (!end.ok()) {
     log::warn("cannot confirm the final offset of {}: {}", name, Printable(end.status().message()));
   }
+  // A source that rejects the probe is alive, and may have taken writes since the link broke.
+  const bool was_rejected = end.code() == Code::kReply || end.code() == Code::kInvalidArgument;
   const auto began = steady_clock::now();
   auto moved_at = began;
   for (uint64_t offset = 0;; std::this_thread::sleep_for(kCatchUpPollInterval)) {
@@ -116,6 +118,10 @@ Status CatchUp(const Node& node, const Import& started, size_t source) {
     if (!current || current->plan.generation != started.plan.generation) return Status::Ok();
     RETURN_IF_ERROR(CheckCutover(*current));
     const Progress& progress = current->progress[source];
+    if (was_rejected && progress.link != LinkState::kUp) {
+      return Refusal("TRYAGAIN", name,
+                     "the link is down and the final offset is unknown: " + end.status().message());
+    }
     const auto now = steady_clock::now();
     if (std::exchange(offset, progress.offset) != progress.offset) moved_at = now;
     const uint64_t wanted = end.ok() ? end->offset : progress.source_offset;

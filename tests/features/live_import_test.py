@@ -338,6 +338,18 @@ class ImportTest(Case):
         self.servers.kill(source)
         self.assertEqual(script(self.node, "REPLICAOF NO ONE; ONCE t INCR k"), [b"OK", 3])
 
+    def test_no_cutover_while_a_running_source_rejects_the_link(self):
+        source = self.redis()
+        run(source, "ACL", "SETUSER", "copier", "on", ">old", "+psync", "+replconf", "+info")
+        self.follow(source, "AUTH2", "copier", "old")
+        self.await_sync(source)
+        script(source, "ACL SETUSER copier resetpass >new; CLIENT KILL USER copier; SET late 1")
+        self.await_alarm("import_link_down", "WRONGPASS")
+        self.assertRegex(ask(self.node.port, "REPLICAOF NO ONE"), "^-TRYAGAIN.*WRONGPASS")
+        self.follow(source, "AUTH2", "copier", "new")
+        self.await_sync(source)
+        self.assertEqual(script(self.node, "REPLICAOF NO ONE; GET late"), [b"OK", b"1"])
+
     def test_a_lost_backlog_reloads_but_a_source_that_lost_its_data_does_not(self):
         source = self.redis("--repl-backlog-size", 16384)
         run(source, "SET", "old", 1)
