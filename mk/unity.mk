@@ -1,18 +1,13 @@
-# Unity builds, which are faster from scratch. UNITY names the trees whose files are compiled in
-# groups: `tests`, `src` or both. `make test` groups only the tests, so that it checks the server as
-# `make` builds it.
+# Files are compiled in groups, which halves the time of a full build. UNITY names the trees that
+# this applies to. With `UNITY=`, or without Python, each file is compiled by itself.
 
-ifneq ($(filter test,$(MAKECMDGOALS)),)
-export UNITY ?= tests
-else ifneq ($(filter asan tsan,$(MAKECMDGOALS)),)
 export UNITY ?= src tests
-endif
 
 own_objects = $(patsubst %.cc,$(BUILD)/%.o,$(1:src/%=%))
 # The objects that hold the sources $(1).
 objects = $(sort $(foreach f,$(1),$(or $(UNIT_$(f)),$(call own_objects,$(f)))))
 
-ifneq ($(and $(UNITY),$(shell command -v python3)),)
+ifneq ($(and $(UNITY),$(filter-out clean help deps stop-cluster,$(or $(MAKECMDGOALS),all)),$(shell command -v python3)),)
 UNITY_SOURCES := $(foreach tree,$(UNITY),$(call files_in,$(tree)/*,*.cc))
 UNITY_LIST := $(BUILD)/units-$(firstword $(shell echo $(UNITY_SOURCES) | cksum)).mk
 $(UNITY_LIST): tools/unity.py $(UNITY_SOURCES)
@@ -21,8 +16,10 @@ $(UNITY_LIST): tools/unity.py $(UNITY_SOURCES)
 include $(UNITY_LIST)
 endif
 
-# g++ takes an included source for a header, and warns about its anonymous namespace.
-UNIT_CXXFLAGS := $(if $(findstring clang,$(shell $(CXX) --version 2>/dev/null)),,-Wno-subobject-linkage)
+# g++ takes an included source for a header, and warns about its anonymous namespace. It also
+# inlines less in a large unit than in a small one.
+UNIT_CXXFLAGS := $(if $(findstring clang,$(shell $(CXX) --version 2>/dev/null)),,\
+	-Wno-subobject-linkage --param=inline-unit-growth=120)
 define compile_unit
 @echo "CXX $(CONFIG) $(FILES_$@)"
 +@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(UNIT_CXXFLAGS) $(1) -MMD -MP -c -o $@ $< 2>$@.log || { \

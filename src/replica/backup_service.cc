@@ -7,6 +7,7 @@
 
 #include "backup/checkpoint.h"
 #include "backup/text.h"
+#include "base/last_words.h"
 #include "base/log.h"
 #include "commands/core/errors.h"
 #include "disk/file.h"
