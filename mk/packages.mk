@@ -1,6 +1,6 @@
 # The Debian packages that each job needs.
 
-BUILD_PACKAGES := g++ make pkgconf librocksdb-dev libgflags-dev libsnappy-dev liblz4-dev libzstd-dev \
+BUILD_PACKAGES := g++ make pkgconf python3 librocksdb-dev libgflags-dev libsnappy-dev liblz4-dev libzstd-dev \
 	libbz2-dev zlib1g-dev libevent-dev libspdlog-dev libfmt-dev \
 	libprotobuf-dev protobuf-compiler libjemalloc-dev libxxhash-dev libssl-dev \
 	liblua5.1-0-dev libisal-dev liblzf-dev libmpfr-dev libsleef-dev

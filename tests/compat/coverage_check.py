@@ -12,7 +12,7 @@ from servers import HOST
 EXCLUDED_GROUPS = {b"array", b"module"}
 # Modules, and commands that assign slots, move them or manage the cluster bus.
 EXCLUDED = re.compile(
-    rb"module\|(load|loadex|unload)|trimslots|cluster\|((add|del)slots(range)?|flushslots?|setslot"
+    rb"module\|(load|loadex)|trimslots|cluster\|((add|del)slots(range)?|flushslots?|setslot"
     rb"|syncslots|.*migrat.*|bumpepoch|set-config-epoch|meet|forget|replicate|reset)")
 
 

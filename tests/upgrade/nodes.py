@@ -17,7 +17,7 @@ def released_binary():
 
 
 def info(node, field):
-    return re.search(rf"^{field}:(.*)\r$", servers.ask(node.port, "INFO raft", 60), re.M)[1]
+    return re.search(rf"^{field}:(.*)\r$", servers.ask(node.port, "INFO server raft", 60), re.M)[1]
 
 
 def check(binary, directory):

@@ -121,6 +121,7 @@ class RollingUpgradeTest(unittest.TestCase):
                         "CONFIG SET maxmemory 1gb", "CONFIG SET change-stream changes")
         for line in new_commands:
             self.assertRegex(ask(node.port, line, 60), "^-.*upgrade", line)
+        self.assertEqual(info(node, "redis_version"), "7.2.4")
         connection = Connection(f"{HOST}:{node.port}", node.name)
         self.addCleanup(connection.socket.close)
         for valkey in (False, True):
@@ -134,6 +135,7 @@ class RollingUpgradeTest(unittest.TestCase):
             self.nodes[index] = self.running.replace(self.nodes[index], metastore_binary())
         for line in new_commands:
             self.assertNotRegex(ask(node.port, line, 60), "^-", line)
+        self.assertEqual(info(node, "redis_version"), "8.8.0")
 
 
 if __name__ == "__main__":

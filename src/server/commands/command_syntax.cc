@@ -256,6 +256,7 @@ constexpr CommandSyntax kSyntaxes[] = {
     {"migrate",
      "host port:integer key destination-db:integer timeout:integer [COPY@3.0.0] [REPLACE@3.0.0] "
      "[authentication(AUTH password|AUTH2 (username password))] [KEYS key#1...]"},
+    {"module|unload", "name"},
     {"move", "key db"},
     {"mset", "data(key value)..."},
     {"msetex",

@@ -113,7 +113,7 @@ Status Hello(LocalContext& ctx, Args args, Writer& reply) {
   reply.Bulk("server");
   reply.Bulk("redis");
   reply.Bulk("version");
-  reply.Bulk(kRedisVersion);
+  reply.Bulk(AnnouncedRedisVersion(ctx.server()));
   reply.Bulk("proto");
   reply.Integer(session.protocol);
   reply.Bulk("id");

@@ -516,6 +516,10 @@ Status ModuleList(LocalContext&, Args, Writer& reply) {
   return Status::Ok();
 }
 
+Status ModuleUnload(LocalContext&, Args, Writer&) {
+  return Error("ERR Error unloading module: no such module with that name");
+}
+
 Status ModuleHelp(LocalContext&, Args, Writer& reply) {
   WriteHelp("MODULE", {"LIST", "    Return a list of loaded modules."}, reply);
   return Status::Ok();
@@ -593,6 +597,9 @@ constexpr CommandSpec kModuleSubcommands[] = {
               "Lists the subcommands."),
     LocalSpec("list", 2, kAdmin | kNoscript, 0, ModuleList, kGroup, "4.0.0", "O(1)",
               "Is empty: there are no modules."),
+    Since(engine::kCurrentRedis,
+          LocalSpec("unload", 3, kAdmin | kNoscript | kNoAsyncLoading, 0, ModuleUnload, kGroup,
+                    "4.0.0", "O(1)", "Fails: there are no modules.")),
 };
 
 constexpr CommandSpec kTable[] = {

@@ -95,7 +95,7 @@ void ServerSection(const Source& s, Text* out) {
   struct utsname system = {};
   ::uname(&system);
   const int64_t uptime = s.server.uptime_s();
-  out->Field("redis_version", kRedisVersion);
+  out->Field("redis_version", AnnouncedRedisVersion(s.server));
   out->Field("redis_git_sha1", "00000000");
   out->Field("redis_git_dirty", 0);
   out->Field("redis_build_id", "0");
@@ -523,6 +523,13 @@ std::string InfoText(Server& server, std::span<const std::string_view> sections,
     section.write(source, &text);
   }
   return text.text();
+}
+
+std::string_view AnnouncedRedisVersion(Server& server) {
+  const replica::Replica& replica = server.replica();
+  const bool is_current = replica.interest().machine_version() >= engine::kCurrentRedis ||
+                          replica.Info().machine_version >= engine::kCurrentRedis;
+  return is_current ? kRedisVersion : kFirstScriptRedisVersion.text;
 }
 
 }  // namespace metastore::server
