@@ -22,7 +22,7 @@ COMMENT_OR_LITERAL = re.compile(
 ANONYMOUS_NAMESPACE = re.compile(r"^namespace \{$(.*?)^\}  // namespace$", re.S | re.M)
 TYPE = re.compile(r"(?:class|struct|union|enum class|enum|namespace) (\w+)")
 FUNCTION_OR_VARIABLE = re.compile(r"[\w:*& ]+[ *&](\w+) ?[(\[={;]")
-FOUND_BY_NAME = {"PrintTo"}  # GoogleTest looks these up
+USED_BY_GTEST = {"PrintTo", "Message"}
 
 
 def declared_name(line: str) -> str:
@@ -48,7 +48,7 @@ class Source:
             r"^using [\w:]*::(\w+);|^namespace (\w+) = .*", code, re.M)}
         private = {declared_name(line) for body in ANONYMOUS_NAMESPACE.findall(code)
                    for line in body.splitlines()} - {""} - self.imports.keys()
-        self.pinned = private & (FOUND_BY_NAME | set(
+        self.pinned = private & (USED_BY_GTEST | set(
             re.findall(r"(?:\.|->|::|TEST_[FP]\(|TYPED_TEST\()(\w+)", code)) | set(
             re.findall(r"(\w+)\([^;{]*\boverride\b", code)))
         self.renamed = private - self.pinned

@@ -37,8 +37,9 @@ class Publisher {
         lost_ = true;
         return;
       }
-      // Its own node's subscriber, and that one's pattern.
-      if (reply.kind != Reply::Kind::kInteger || reply.integer != 2) {
+      // A channel and a pattern on each node. The killed node counts for a while.
+      if (reply.kind != Reply::Kind::kInteger ||
+          (reply.integer != 2 * kNodes && reply.integer != 2 * (kNodes - 1))) {
         fault_ = reply.ToString();
         return;
       }

@@ -38,6 +38,8 @@ std::vector<std::string> Lines(const std::shared_ptr<const CommitEvents>& events
       case EventKind::kDenied:
         lines.push_back("denied " + key + " " + std::string(event.message));
         break;
+      default:
+        ADD_FAILURE() << "an unexpected kind of event";
     }
   }
   return lines;

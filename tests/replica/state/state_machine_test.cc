@@ -630,7 +630,8 @@ TEST(StateMachineTest, AnEntryThatWroteMuchRefusesFurtherCommands) {
   machine.Commit();
   ASSERT_EQ(replies.size(), 2u);
   uint64_t start = 0, done = 0, refused = 0;
-  for (const auto& [end, ns] : replies[0].reply.ends) {
+  for (const BatchReply::End& each : replies[0].reply.ends) {
+    const size_t end = each.at;
     std::string_view reply = replies[0].reply.bytes;
     reply = reply.substr(start, end - start);
     start = end;
