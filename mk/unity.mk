@@ -22,7 +22,7 @@ UNIT_CXXFLAGS := $(if $(findstring clang,$(shell $(CXX) --version 2>/dev/null)),
 	-Wno-subobject-linkage --param=inline-unit-growth=120)
 define compile_unit
 @echo "CXX $(CONFIG) $(FILES_$@)"
-+@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(UNIT_CXXFLAGS) $(1) -MMD -MP -c -o $@ $< 2>$@.log || { \
+@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(UNIT_CXXFLAGS) $(1) -MMD -MP -c -o $@ $< 2>$@.log || { \
   echo "compiling these files one by one; see $@.log" && \
   $(AGAIN) $(call own_objects,$(FILES_$@)) && \
   $(CXX) -r -nostdlib -o $@ $(call own_objects,$(FILES_$@)) && \

@@ -42,7 +42,7 @@ class Source:
         code = COMMENT_OR_LITERAL.sub(lambda m: m[0] if m[0] == "// namespace" else "", text)
         self.path = path
         self.includes = re.findall(r'^#include (?:<.*>|".*\.h")', text, re.M)
-        self.alone = re.search(r"^#(?!include|pragma once)|^extern |^int main\(", code, re.M) is not None
+        self.alone = bool(re.search(r"^#(?!include|pragma once)|^extern |^int main\(", code, re.M))
         self.directives = set(re.findall(r"^using (?:namespace|enum) (?!std)\S+", code, re.M))
         self.imports = {m[1] or m[2]: m[0] for m in re.finditer(
             r"^using [\w:]*::(\w+);|^namespace (\w+) = .*", code, re.M)}

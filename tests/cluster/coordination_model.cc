@@ -26,7 +26,8 @@ bool ReturnsNumber(const Operation& operation, Object* object) {
   if (!IsKnown(operation)) return true;
   if (!operation.result) return false;
   const int64_t before = std::exchange(object->number, std::stoll(*operation.result));
-  return std::exchange(object->number_is_current, true) ? object->number == before : object->number > before;
+  return std::exchange(object->number_is_current, true) ? object->number == before
+                                                        : object->number > before;
 }
 
 // The lock expires only when an operation cannot be explained otherwise.
@@ -34,7 +35,8 @@ Operation::Step MakeStep(const std::function<bool(const Operation&, Object*)>& a
   return [apply](const Operation& operation, std::optional<std::string>* state) {
     Object before;
     if (*state) {
-      std::istringstream(**state) >> before.value >> before.owner >> before.number >> before.number_is_current >> before.expires_ns;
+      std::istringstream(**state) >> before.value >> before.owner >> before.number >>
+          before.number_is_current >> before.expires_ns;
     }
     Object after = before;
     if (!apply(operation, &after)) {
@@ -43,7 +45,8 @@ Operation::Step MakeStep(const std::function<bool(const Operation&, Object*)>& a
       if (operation.return_ns < before.expires_ns || !apply(operation, &after)) return false;
     }
     std::ostringstream text;
-    text << after.value << ' ' << after.owner << ' ' << after.number << ' ' << after.number_is_current << ' ' << after.expires_ns;
+    text << after.value << ' ' << after.owner << ' ' << after.number << ' '
+         << after.number_is_current << ' ' << after.expires_ns;
     *state = text.str();
     return true;
   };
@@ -59,7 +62,8 @@ Operation::Step Revision() {
 
 Operation::Step SwapIfRevision(int64_t revision, const std::string& value) {
   return MakeStep([=](const Operation& operation, Object* key) {
-    const bool holds = key->value == kNoValue ? revision == 0 : key->number_is_current && key->number == revision;
+    const bool holds =
+        key->value == kNoValue ? revision == 0 : key->number_is_current && key->number == revision;
     if (!holds) return Returns(operation, {});
     key->number_is_current = false;
     return Returns(operation, std::exchange(key->value, value));

@@ -32,9 +32,11 @@ class CoordinationTest : public testing::Test {
   std::string Apply(BatchBuilder* batch) {
     std::string data;
     replica::BeginEntry(now_ms_, /*seed=*/++index_, &data, {}, version_);
-    const replica::BatchHeader header = {.node = 1, .incarnation = 1, .seq = index_, .count = batch->count()};
+    const replica::BatchHeader header = {
+        .node = 1, .incarnation = 1, .seq = index_, .count = batch->count()};
     data += EncodeBatch(header, batch->Take());
-    const raft::Entry entry = {1, index_, raft::EntryType::kNormal, std::make_shared<const std::string>(data)};
+    const raft::Entry entry = {1, index_, raft::EntryType::kNormal,
+                               std::make_shared<const std::string>(data)};
     std::vector<replica::LaneReply> replies;
     replica::StateMachine other(&other_engine_, 2, 7, server::FindCommandSpec);
     for (replica::StateMachine* machine : {&machine_, &other}) {
@@ -43,7 +45,8 @@ class CoordinationTest : public testing::Test {
     }
     std::string reply;
     std::istringstream words(replies.at(0).reply.bytes);
-    for (std::string word; words >> word && !reply.starts_with('-');) reply += (reply.empty() ? "" : " ") + word;
+    for (std::string word; words >> word && !reply.starts_with('-');)
+      reply += (reply.empty() ? "" : " ") + word;
     return reply;
   }
   BatchBuilder Build(const std::vector<std::string>& lines) const {
@@ -53,7 +56,8 @@ class CoordinationTest : public testing::Test {
       std::istringstream in(line);
       for (std::string word; in >> word;) words.push_back(word);
       const std::vector<std::string_view> args(words.begin(), words.end());
-      const bool reads = FindSubcommand(server::FindCommandSpec(args[0]), args)->handler.read != nullptr;
+      const bool reads =
+          FindSubcommand(server::FindCommandSpec(args[0]), args)->handler.read != nullptr;
       batch.Add(reads ? ItemKind::kRead : ItemKind::kWrite, protocol_, db_, args);
     }
     return batch;
@@ -144,7 +148,8 @@ TEST_F(CoordinationTest, StoredRepliesDoNotDependOnTheNode) {
   settings.encoding_limits.set_max_listpack_entries = 0;
   machine_.set_own_client_settings(settings);
   Run("SADD s a b c d e f g h");
-  const std::vector<std::string> lines = {"ONCE t", "SRANDMEMBER s -20", "OBJECT ENCODING s", "SPOP s", "PUBLISH c m", "DUMP s"};
+  const std::vector<std::string> lines = {"ONCE t", "SRANDMEMBER s -20", "OBJECT ENCODING s",
+                                          "SPOP s", "PUBLISH c m",       "DUMP s"};
   const std::string first = Exec(lines);
   EXPECT_TRUE(first.starts_with("*6 +OK *20")) << first;
   EXPECT_EQ(Exec(lines), first);
@@ -152,7 +157,8 @@ TEST_F(CoordinationTest, StoredRepliesDoNotDependOnTheNode) {
 }
 
 TEST_F(CoordinationTest, InvalidPrefixesInTheLogAreErrors) {
-  for (const char* line : {"ONCE t NOSUCH", "ONCE t SET k", "ONCE t GET k", "ONCE t LOCK X", "ONCE t ONCE u DEL k", "IFREV k x DEL k", "ONCE t IFREV k 0"}) {
+  for (const char* line : {"ONCE t NOSUCH", "ONCE t SET k", "ONCE t GET k", "ONCE t LOCK X",
+                           "ONCE t ONCE u DEL k", "IFREV k x DEL k", "ONCE t IFREV k 0"}) {
     EXPECT_EQ(Run(line), "-ERR") << line;
   }
   EXPECT_TRUE(Exec({"ONCE t", "ONCE t INCR n"}).starts_with("*2 +OK -ERR"));
@@ -167,11 +173,20 @@ TEST_F(CoordinationTest, ARevisionGrowsWithEveryChange) {
   version_ = engine::kCoordination;
   int64_t last = std::stoll(Number("REVISION k"));
   EXPECT_EQ(last, 1);
-  const std::vector<std::string> changes[] = {
-      {"SWAPDB 0 1"}, {"SWAPDB 0 1"}, {"APPEND k x"}, {"EXPIRE k 9"}, {"PERSIST k"}, {"RENAME renamed k"},
-      {"COPY copied k REPLACE"}, {"SETRANGE k 100000 x"}, {"SETBIT k 7 0"},
-      {"DEL k", "HSET k f " + std::string(20'000, 'v')}, {"HSET k f w"}, {"HEXPIRE k 9 FIELDS 1 f"},
-      {"FLUSHALL", "RPUSH k " + std::string(20'000, 'v')}, {"LSET k 0 w"}};
+  const std::vector<std::string> changes[] = {{"SWAPDB 0 1"},
+                                              {"SWAPDB 0 1"},
+                                              {"APPEND k x"},
+                                              {"EXPIRE k 9"},
+                                              {"PERSIST k"},
+                                              {"RENAME renamed k"},
+                                              {"COPY copied k REPLACE"},
+                                              {"SETRANGE k 100000 x"},
+                                              {"SETBIT k 7 0"},
+                                              {"DEL k", "HSET k f " + std::string(20'000, 'v')},
+                                              {"HSET k f w"},
+                                              {"HEXPIRE k 9 FIELDS 1 f"},
+                                              {"FLUSHALL", "RPUSH k " + std::string(20'000, 'v')},
+                                              {"LSET k 0 w"}};
   for (const std::vector<std::string>& change : changes) {
     Exec(change);
     const int64_t revision = std::stoll(Number("REVISION k"));
@@ -225,7 +240,9 @@ TEST_F(CoordinationTest, OnlyItsOwnerOrItsTtlEndsALock) {
 }
 
 TEST_F(CoordinationTest, WaitersKeepTheirOrderAndSilentOnesLoseTheirPlaces) {
-  const auto ask = [this](const std::string& owner) { return Run("LOCK ACQUIRE l " + owner + " 9000 QUEUE")[0] == ':'; };
+  const auto ask = [this](const std::string& owner) {
+    return Run("LOCK ACQUIRE l " + owner + " 9000 QUEUE")[0] == ':';
+  };
   EXPECT_TRUE(ask("holder"));
   for (const char* owner : {"dead", "gone", "z", "a"}) EXPECT_FALSE(ask(owner));
   Run("LOCK RELEASE l holder");
@@ -265,7 +282,8 @@ TEST(TokenStoreTest, OneEntryStoresABoundedAmount) {
   const std::string reply(kMaxStoredReplyBytes, '+');
   TokenStore store;
   std::string token = "t";
-  for (; store.Admit(txn, limits, {"user", token}).ok(); token += 't') store.Add(txn, {"user", token}, reply);
+  for (; store.Admit(txn, limits, {"user", token}).ok(); token += 't')
+    store.Add(txn, {"user", token}, reply);
   store.EndEntry(txn);
   EXPECT_EQ(TokenQueue::Read(txn).tokens, kMaxEntryTokenBytes / kMaxStoredReplyBytes);
   EXPECT_TRUE(store.Admit(txn, limits, {"user", token}).ok());
