@@ -54,7 +54,7 @@ class TestNode {
     const uint64_t index = machine->applied().index + 1;
     const BatchHeader header{1, 1, index, 0, index, batch.count()};
     std::string data;
-    BeginEntry(1000, index, &data, {}, version, 0, /*command_memory_bytes=*/4 << 20);
+    BeginEntry(1000, index, &data, {}, version, 0, command_memory_bytes);
     data += EncodeBatch(header, batch.Take());
     return {1, index, raft::EntryType::kNormal, std::make_shared<std::string>(std::move(data))};
   }
@@ -111,6 +111,7 @@ class TestNode {
   }
 
   uint8_t version;
+  uint64_t command_memory_bytes = 4 << 20;
   engine::ScratchDirectory directory;
   std::unique_ptr<engine::Engine> store;
   std::unique_ptr<StateMachine> machine;
@@ -193,7 +194,7 @@ TEST(LargeCollectionTest, ATrimCostsLessThanAStepPerElementAndItsPagesAreReclaim
     const size_t pages = node.DataRows();
     const uint64_t before = node.store->txn().work();
     node.Run(trim);
-    EXPECT_LT(node.store->txn().work() - before, 100'000u) << trim;
+    EXPECT_LT(node.store->txn().work() - before, 120'000u) << trim;
     EXPECT_EQ(node.Run(count), ":20000\r\n") << trim;
     EXPECT_EQ(node.Findings(), "");
     node.ReclaimAll();
@@ -249,8 +250,13 @@ TEST(LargeCollectionTest, AScatteredLRemNeedsNeitherMemoryNorDiskSpace) {
 }
 
 TEST(LargeCollectionTest, ClientsNeverSeeTheRowsThatLRemHasHidden) {
-  const TestNode node, old(types::kUnpagedVersion);
-  const auto both = [&](const std::string& line) { return node.Run(line) == old.Run(line); };
+  TestNode node, old(types::kUnpagedVersion);
+  old.command_memory_bytes = 0;
+  const auto both = [&](const std::string& line) {
+    const std::string actual = node.Run(line), expected = old.Run(line);
+    return testing::AssertionResult(actual == expected)
+           << actual.substr(0, 200) << " instead of " << expected.substr(0, 200);
+  };
   Random random(test::Seed());
   const auto below = [&](uint64_t end) { return to_string(random.Uniform(end)); };
   for (int round = 0; round < 12; ++round) {

@@ -13,6 +13,7 @@
 #include "replica/state/state_machine.h"
 #include "tests/replica/collection_load.h"
 #include "tests/support/scratch.h"
+#include "types/core/logical_size.h"
 #include "types/inspect.h"
 
 namespace metastore::replica {
@@ -121,11 +122,13 @@ class MemoryBudgetTest : public testing::Test {
       ASSERT_LE(budget_bytes, kAmpleBytes);
       Run({"DEL missing"}, budget_bytes);  // a new budget is itself a change of the state
       engine::EffectDigest digest = own_.engine->txn().digest();
+      const auto logical_bytes = types::LogicalBytes(own_.engine->txn());
       const std::string reply = Run({line}, budget_bytes);
       if (reply[0] != '-') break;
       ASSERT_THAT(reply, StartsWith(kRefused));
       digest.Entry(index_);
       digest.State(engine::EncodeDatabases(own_.engine->txn().databases()));
+      if (version_ >= engine::kCurrentRedis) digest.State(std::to_string(logical_bytes));
       EXPECT_EQ(own_.engine->txn().digest().value(), digest.value());
       EXPECT_FALSE(had_events_);
       EXPECT_EQ(Contents(), contents);

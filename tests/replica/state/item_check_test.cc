@@ -83,7 +83,7 @@ TEST(ItemCheckTest, WhatNoReplicaCouldRunIsRefused) {
   EXPECT_FALSE(Accepts(Batch({{ItemKind::kExpireFields, {"123456789key"}}})));
   EXPECT_FALSE(Accepts(Batch({{ItemKind::kExpireFields, {"12345678", "1000"}}})));
   EXPECT_FALSE(Accepts(Batch({{ItemKind::kExpireFields, {"123456789key", "soon"}}})));
-  EXPECT_FALSE(Accepts(Batch({{static_cast<ItemKind>(9), {"SET", "k", "v"}}})));
+  EXPECT_FALSE(Accepts(Batch({{static_cast<ItemKind>(99), {"SET", "k", "v"}}})));
   EXPECT_FALSE(Accepts(Batch({{ItemKind::kWrite, {"SET", "k", "v"}}}, 4)));
   EXPECT_FALSE(Accepts(Batch({{ItemKind::kWrite, {"SET", "k", "v"}}}, 2, 16)));
   // The good item before it does not save it.
