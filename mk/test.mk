@@ -16,11 +16,11 @@ unit: test-deps
 	+@$(AGAIN) run-unit
 
 # One optimized build, with assertions on; `make asan` and `make tsan` build their own.
-# The client checks mostly wait, so the unit tests compile in the CPU time that they leave. The cluster
-# tests depend on election and lease timing, and run with no compiler beside them.
+# The client checks mostly wait, so the unit tests compile in the CPU time that they leave. The goal
+# ALSO, if one is given, runs in the same way during the cluster tests.
 test: test-deps
 	+@$(AGAIN) all docs-test $(BUILD)/tests/cluster_test references
-	+@$(AGAIN) cluster-test
+	+@tools/overlap.sh '$(AGAIN) cluster-test' '$(if $(ALSO),$(AGAIN) $(ALSO),true)'
 	+@tools/overlap.sh '$(AGAIN) client-tests' '$(AGAIN) unit-binaries replay-binaries'
 	+@$(AGAIN) run-unit replay-corpus
 

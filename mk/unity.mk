@@ -11,8 +11,8 @@ ifneq ($(and $(UNITY),$(filter-out clean help deps stop-cluster,$(or $(MAKECMDGO
 UNITY_SOURCES := $(foreach tree,$(UNITY),$(call files_in,$(tree)/*,*.cc))
 UNITY_LIST := $(BUILD)/units-$(firstword $(shell echo $(UNITY_SOURCES) | cksum)).mk
 $(UNITY_LIST): tools/unity.py $(UNITY_SOURCES)
-	@mkdir -p $(@D) && rm -f $(BUILD)/units-*.mk
-	@python3 $< $(BUILD) $(UNITY_SOURCES) > $@.new && mv $@.new $@
+	@mkdir -p $(@D) && rm -f $(filter-out $@,$(wildcard $(BUILD)/units-*.mk))
+	@python3 $< $(BUILD) $(UNITY_SOURCES) > $@.$$$$ && mv $@.$$$$ $@
 include $(UNITY_LIST)
 endif
 
