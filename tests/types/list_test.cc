@@ -243,8 +243,11 @@ TEST_F(ListTest, RandomOperationsAgreeWithADequeInAllForms) {
   }
   for (int seen : forms) EXPECT_GT(seen, 5 * kRounds);
   // Nothing is left of what the lists were.
-  for (int round = 0; round < kRounds; ++round)
+  for (int round = 0; round < kRounds; ++round) {
+    // Only the newest version has counted its keys' sizes.
+    txn_.set_machine_version(round % 2 == 0 ? kUnpagedVersion : engine::kMachineVersion);
     WritableKey(txn_, 0, "k" + std::to_string(round)).Delete();
+  }
   for (int i = 0; i < 100 && NeedsReclaim(txn_); ++i) {
     txn_.NextEntry(1'000'000'000'000);
     Reclaim(txn_);
