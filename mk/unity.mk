@@ -10,10 +10,12 @@ objects = $(sort $(foreach f,$(1),$(or $(UNIT_$(f)),$(call own_objects,$(f)))))
 ifneq ($(and $(UNITY),$(filter-out clean help deps stop-cluster,$(or $(MAKECMDGOALS),all)),$(shell command -v python3)),)
 UNITY_SOURCES := $(foreach tree,$(UNITY),$(call files_in,$(tree)/*,*.cc))
 UNITY_LIST := $(BUILD)/units-$(firstword $(shell echo $(UNITY_SOURCES) | cksum)).mk
-$(UNITY_LIST): tools/unity.py $(UNITY_SOURCES)
-	@mkdir -p $(@D) && rm -f $(filter-out $@,$(wildcard $(BUILD)/units-*.mk))
-	@python3 $< $(BUILD) $(UNITY_SOURCES) > $@.$$$$ && mv $@.$$$$ $@
-include $(UNITY_LIST)
+# Not a rule, because make would restart after it and lose the flags from the environment.
+ifneq ($(shell find tools/unity.py $(UNITY_SOURCES) -newer $(UNITY_LIST) 2>&1),)
+$(shell mkdir -p $(BUILD) && rm -f $(filter-out $(UNITY_LIST),$(wildcard $(BUILD)/units-*.mk)) && \
+  python3 tools/unity.py $(BUILD) $(UNITY_SOURCES) > $(UNITY_LIST).$$$$ && mv $(UNITY_LIST).$$$$ $(UNITY_LIST))
+endif
+-include $(UNITY_LIST)
 endif
 
 # g++ takes an included source for a header, and warns about its anonymous namespace. It also

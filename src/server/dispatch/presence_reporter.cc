@@ -57,7 +57,11 @@ void PresenceReporter::AwaitBarrier(Session* session) {
 
 // Without peers, every later command follows the report in this node's own session.
 void PresenceReporter::OnSubscriptionsChanged(Session* session) {
-  if (active() && HasPeersAndLeader()) AwaitBarrier(session);
+  if (status_ == nullptr || (!active() && Cluster().machine_version < engine::kCurrentRedis))
+    return;
+  // A node that has just started may know neither the leader nor the version yet.
+  const bool is_starting = !Cluster().peers.empty() && Cluster().leader_changes == 0;
+  if (is_starting || HasPeersAndLeader()) AwaitBarrier(session);
 }
 
 bool PresenceReporter::CatchUp(Session* session) {
@@ -103,9 +107,9 @@ void PresenceReporter::Submit(const Subscriptions::Report& report) {
 void PresenceReporter::EndOfTurn() {
   if (status_ == nullptr) return;
   if (lane_ == 0 && turn_->boot_ns() >= maintain_at_ns_) Maintain();
-  if (!active()) return;
+  if (!active()) return held_.EndOfTurn(summary().oldest_round, barriers_answered_);
   ReportSubscribers();
-  if (wants_barrier_) Submit({});
+  if (wants_barrier_ && !server_->subscriptions().invalid()) Submit({});
   if (server_->pause_mode() == PauseMode::kNone) {
     Confirm();
   } else {
