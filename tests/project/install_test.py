@@ -42,7 +42,8 @@ class InstallTest(unittest.TestCase):
         options = (ROOT / "docs/options.md").read_text()
         manual = (prefix / "share/man/man1/metaStore.1").read_text().replace("\\-", "-")
         self.assertEqual(re.findall(r"^\\fB--([\w-]+)\\fR \(default", manual, re.M),
-                         re.findall(r"^\| `([\w-]+)` .* \| (?:yes|no) \| ", options, re.M))
+                         re.findall(r"^\| `([\w-]+)` .* \| (?:yes|no|cluster-wide) \| ",
+                                    options, re.M))
 
     def test_warnings_are_errors_only_in_development(self):
         for goal, expected in (("all", False), ("install", False), ("unit-binaries", True)):
