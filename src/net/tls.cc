@@ -63,7 +63,18 @@ struct SocketBio {
   static int Write(BIO* bio, const char* from, int size) {
     auto* stream = static_cast<TlsStream*>(BIO_get_data(bio));
     BIO_clear_retry_flags(bio);
-    const ssize_t n = ::send(stream->fd_, from, static_cast<size_t>(size), MSG_NOSIGNAL);
+    std::string& held = stream->key_update_;
+    // OpenSSL decrypts nothing while its own key update waits for a full socket. So the update is
+    // accepted at once, and sent before the record that follows it.
+    if (stream->established_ && SSL_in_init(stream->ssl_.get()) && held.empty()) {
+      held.assign(from, static_cast<size_t>(size));
+      return size;
+    }
+    ssize_t n = 0;
+    while (!held.empty() && (n = ::send(stream->fd_, held.data(), held.size(), MSG_NOSIGNAL)) > 0) {
+      held.erase(0, static_cast<size_t>(n));
+    }
+    if (held.empty()) n = ::send(stream->fd_, from, static_cast<size_t>(size), MSG_NOSIGNAL);
     if (n < 0 && (errno == EAGAIN || errno == EINTR)) BIO_set_retry_write(bio);
     return static_cast<int>(n);
   }

@@ -85,6 +85,7 @@ class TlsStream {
   SslPointer ssl_;
   const bool requires_certificate_;
   std::string_view received_;  // from the socket, and not yet decrypted
+  std::string key_update_;     // encrypted, and not yet sent
   bool begun_ = false;
   bool established_ = false;
   bool ended_ = false;

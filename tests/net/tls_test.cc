@@ -410,6 +410,36 @@ struct Pair {
   bool resumed = false;
 };
 
+TEST(TlsStreamTest, ReceivesWhileItsKeyUpdateWaitsForAFullSocket) {
+  Pair pair;
+  const auto server = SharedTls().credentials.AcceptClient(pair.fds[0]);
+  const SslPointer client(SSL_new(SharedClientContext()));
+  SSL_set_fd(client.get(), pair.fds[1]);
+  SSL_set_connect_state(client.get());
+  for (int i = 0; i < 10 && !server->established(); ++i) {
+    SSL_do_handshake(client.get());
+    server->ShakeHands();
+  }
+  ASSERT_TRUE(server->established());
+  char buffer[TlsStream::kLeastRoom] = {};
+  ASSERT_LT(SSL_read(client.get(), buffer, 1), 0);  // takes the server's tickets
+  ASSERT_EQ(SSL_key_update(client.get(), SSL_KEY_UPDATE_REQUESTED), 1);
+  ASSERT_EQ(SSL_write(client.get(), "first", 5), 5);
+  ASSERT_EQ(server->Receive(buffer, sizeof buffer), 5);
+  // The client discards these bytes below TLS.
+  while (::send(pair.fds[0], buffer, sizeof buffer, 0) > 0) continue;
+  ASSERT_EQ(Send(pair.fds[0], server.get(), "reply"), -1);
+  ASSERT_EQ(errno, EAGAIN);
+
+  ASSERT_EQ(SSL_write(client.get(), "second", 6), 6);
+  ASSERT_EQ(server->Receive(buffer, sizeof buffer), 6);
+
+  while (::recv(pair.fds[1], buffer, sizeof buffer, 0) > 0) continue;
+  ASSERT_EQ(Send(pair.fds[0], server.get(), "reply"), 5);
+  ASSERT_EQ(SSL_read(client.get(), buffer, sizeof buffer), 5);
+  EXPECT_EQ(std::string_view(buffer, 5), "reply");
+}
+
 TEST(TlsCredentialsTest, ASessionOfAClientIsNoneBetweenNodes) {
   TestTls& tls = SharedTls();
   TlsCredentials credentials;
