@@ -12,6 +12,7 @@
 #include <ctime>
 #include <filesystem>
 #include <sstream>
+#include <utility>
 
 #include "base/check.h"
 #include "config/settings.h"
@@ -23,6 +24,8 @@ namespace {
 constexpr size_t kReceiveBytes = 64 << 10;
 // Sent by one Send, so that a client that takes as fast as we encrypt leaves others their turn.
 constexpr size_t kMaxSendBytes = 1 << 20;
+// One record, and the replies to key updates. A peer that requests more without reading is closed.
+constexpr size_t kMaxUnsentBytes = 64 << 10;
 
 // The first error in OpenSSL's queue, of which the others are consequences. It is empty afterwards.
 std::string TakeReason() {
@@ -63,20 +66,17 @@ struct SocketBio {
   static int Write(BIO* bio, const char* from, int size) {
     auto* stream = static_cast<TlsStream*>(BIO_get_data(bio));
     BIO_clear_retry_flags(bio);
-    std::string& held = stream->key_update_;
-    // OpenSSL decrypts nothing while its own key update waits for a full socket. So the update is
-    // accepted at once, and sent before the record that follows it.
-    if (stream->established_ && SSL_in_init(stream->ssl_.get()) && held.empty()) {
-      held.assign(from, static_cast<size_t>(size));
-      return size;
+    const ssize_t n =
+        stream->Flush() ? ::send(stream->fd_, from, static_cast<size_t>(size), MSG_NOSIGNAL) : -1;
+    if (n < 0 && errno != EAGAIN && errno != EINTR) return -1;
+    if (!stream->established_) {
+      if (n < 0) BIO_set_retry_write(bio);
+      return static_cast<int>(n);
     }
-    ssize_t n = 0;
-    while (!held.empty() && (n = ::send(stream->fd_, held.data(), held.size(), MSG_NOSIGNAL)) > 0) {
-      held.erase(0, static_cast<size_t>(n));
-    }
-    if (held.empty()) n = ::send(stream->fd_, from, static_cast<size_t>(size), MSG_NOSIGNAL);
-    if (n < 0 && (errno == EAGAIN || errno == EINTR)) BIO_set_retry_write(bio);
-    return static_cast<int>(n);
+    // OpenSSL fails if a key update arrives while it has an unfinished write, so it never gets one.
+    if (stream->unsent_.size() > kMaxUnsentBytes) return -1;
+    stream->unsent_.append(from + std::max<ssize_t>(n, 0), from + size);
+    return size;
   }
 
   static long Control(BIO*, int command, long, void*) { return command == BIO_CTRL_FLUSH ? 1 : 0; }
@@ -170,8 +170,7 @@ ssize_t TlsStream::Receive(char* to, size_t room) {
   const int error = SSL_get_error(ssl_.get(), result);
   ended_ = error == SSL_ERROR_ZERO_RETURN;
   if (error != SSL_ERROR_WANT_READ && !ended_) {
-    // Behind the handshake reading never waits for writing: the answer to a key update leaves with
-    // the next Send.
+    // After the handshake, reading never waits for writing: see SocketBio::Write.
     Break(error);
     return -1;
   }
@@ -179,6 +178,16 @@ ssize_t TlsStream::Receive(char* to, size_t room) {
   // A part of a record, or something of TLS's own.
   errno = EAGAIN;
   return -1;
+}
+
+bool TlsStream::Flush() {
+  while (!unsent_.empty()) {
+    const ssize_t n = ::send(fd_, unsent_.data(), unsent_.size(), MSG_NOSIGNAL);
+    if (n < 0) return false;
+    unsent_.erase(0, static_cast<size_t>(n));
+    if (unsent_.empty()) unsent_.shrink_to_fit();
+  }
+  return true;
 }
 
 ssize_t TlsStream::Send(const iovec* pieces, int count) {
@@ -199,21 +208,23 @@ ssize_t TlsStream::Send(const iovec* pieces, int count) {
       }
     }
     if (size == 0) break;
-    Begin();
-    const int result = SSL_write(ssl_.get(), from, static_cast<int>(size));
-    if (result <= 0) {
-      const int error = SSL_get_error(ssl_.get(), result);
-      if (error != SSL_ERROR_WANT_WRITE) {
+    if (encrypted_ == 0) {
+      Begin();
+      const int result = SSL_write(ssl_.get(), from, static_cast<int>(size));
+      if (result <= 0) {
         // Also for one that has sent half of a key update, which nobody does by accident.
-        Break(error);
+        Break(SSL_get_error(ssl_.get(), result));
         return -1;
       }
-      if (sent > 0) break;
-      errno = EAGAIN;
+      encrypted_ = static_cast<size_t>(result);
+    }
+    if (encrypted_ > size) {  // the caller has dropped output that was partly sent
+      Break(SSL_ERROR_SYSCALL);
       return -1;
     }
-    sent += static_cast<size_t>(result);
-    offset += static_cast<size_t>(result);
+    if (!Flush()) return sent > 0 ? static_cast<ssize_t>(sent) : -1;
+    sent += encrypted_;
+    offset += std::exchange(encrypted_, 0);
     while (pieces != end && offset >= pieces->iov_len) offset -= pieces++->iov_len;
   }
   return static_cast<ssize_t>(sent);

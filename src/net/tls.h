@@ -80,12 +80,15 @@ class TlsStream {
   friend struct SocketBio;
   void Begin();
   void Break(int ssl_error);
+  // False, with errno set, if unsent bytes remain.
+  bool Flush();
 
   const int fd_;
   SslPointer ssl_;
   const bool requires_certificate_;
   std::string_view received_;  // from the socket, and not yet decrypted
-  std::string key_update_;     // encrypted, and not yet sent
+  std::string unsent_;         // records that the socket has not taken yet
+  size_t encrypted_ = 0;       // offered bytes that are in those records, and not yet reported
   bool begun_ = false;
   bool established_ = false;
   bool ended_ = false;

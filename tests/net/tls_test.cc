@@ -410,7 +410,7 @@ struct Pair {
   bool resumed = false;
 };
 
-TEST(TlsStreamTest, ReceivesWhileItsKeyUpdateWaitsForAFullSocket) {
+TEST(TlsStreamTest, ReceivesKeyUpdatesWhileItsSocketIsFull) {
   Pair pair;
   const auto server = SharedTls().credentials.AcceptClient(pair.fds[0]);
   const SslPointer client(SSL_new(SharedClientContext()));
@@ -431,8 +431,11 @@ TEST(TlsStreamTest, ReceivesWhileItsKeyUpdateWaitsForAFullSocket) {
   ASSERT_EQ(Send(pair.fds[0], server.get(), "reply"), -1);
   ASSERT_EQ(errno, EAGAIN);
 
-  ASSERT_EQ(SSL_write(client.get(), "second", 6), 6);
-  ASSERT_EQ(server->Receive(buffer, sizeof buffer), 6);
+  for (int i = 0; i < 3; ++i) {
+    ASSERT_EQ(SSL_key_update(client.get(), SSL_KEY_UPDATE_REQUESTED), 1);
+    ASSERT_EQ(SSL_write(client.get(), "second", 6), 6);
+    ASSERT_EQ(server->Receive(buffer, sizeof buffer), 6);
+  }
 
   while (::recv(pair.fds[1], buffer, sizeof buffer, 0) > 0) continue;
   ASSERT_EQ(Send(pair.fds[0], server.get(), "reply"), 5);
