@@ -23,8 +23,6 @@ constexpr int64_t kDiscoveryTimeoutMs = 5000;
 constexpr int64_t kCutoverProbeTimeoutMs = 2000;
 constexpr milliseconds kCatchUpTimeout(5000);
 constexpr milliseconds kCatchUpPollInterval(2);
-// If a source cannot report its offset, its stream must stand still for this long.
-constexpr milliseconds kQuietPeriod(300);
 constexpr size_t kMaxHostBytes = 255;
 
 // Host names appear in INFO, logs and metric labels.
@@ -99,18 +97,19 @@ Status Refusal(std::string_view prefix, const std::string& source, const std::st
       prefix, source, Printable(cause)));
 }
 
+// Succeeds when the import has reached the end of the source's stream, or the source is gone. An
+// idle link proves neither: a large command or a slow commit also keeps the offset still.
 Status CatchUp(const Node& node, const Import& started, size_t source) {
   const std::string name = started.SourceName(source);
   const Result<Position> end = AskEnd(node, started.plan, source);
   if (end.code() == Code::kCorruption) return Refusal("ERR", name, end.status().message());
-  if (!end.ok()) {
-    log::warn("cannot confirm the final offset of {}: {}", name, Printable(end.status().message()));
+  const std::string unknown_end = "its final offset is unknown: " + end.status().message();
+  // A source that rejects the probe is alive, and may have writes that the import lacks.
+  if (end.code() == Code::kReply || end.code() == Code::kInvalidArgument) {
+    return Refusal("TRYAGAIN", name, unknown_end);
   }
-  // A source that rejects the probe is alive, and may have taken writes since the link broke.
-  const bool was_rejected = end.code() == Code::kReply || end.code() == Code::kInvalidArgument;
-  const auto began = steady_clock::now();
-  auto moved_at = began;
-  for (uint64_t offset = 0;; std::this_thread::sleep_for(kCatchUpPollInterval)) {
+  const auto deadline = steady_clock::now() + kCatchUpTimeout;
+  for (;; std::this_thread::sleep_for(kCatchUpPollInterval)) {
     const auto read = ReadCurrent(node.log);
     RETURN_IF_ERROR(read.status());
     const std::optional<Import>& current = *read;
@@ -118,24 +117,21 @@ Status CatchUp(const Node& node, const Import& started, size_t source) {
     if (!current || current->plan.generation != started.plan.generation) return Status::Ok();
     RETURN_IF_ERROR(CheckCutover(*current));
     const Progress& progress = current->progress[source];
-    if (was_rejected && progress.link != LinkState::kUp) {
-      return Refusal("TRYAGAIN", name,
-                     "the link is down and the final offset is unknown: " + end.status().message());
-    }
-    const auto now = steady_clock::now();
-    if (std::exchange(offset, progress.offset) != progress.offset) moved_at = now;
+    // A link reports its error after all commands that it has decoded. Without an error, a link
+    // that is down has yet to be tried by a new leader.
+    const bool is_broken = progress.link == LinkState::kDown && !progress.error.empty();
+    const bool is_final = end.ok() ? end->replication_id == progress.replication_id : is_broken;
     const uint64_t wanted = end.ok() ? end->offset : progress.source_offset;
-    // Without an error, a link that is down has yet to be tried by a new leader.
-    const bool is_paused = node.log->replica().DiskNearlyFull() ||
-                           (progress.link == LinkState::kDown && progress.error.empty());
-    const bool is_final = end.ok() ? end->replication_id == progress.replication_id
-                                   : !is_paused && now - moved_at >= kQuietPeriod;
-    if (is_final && offset >= wanted) return Status::Ok();
-    if (now - began >= kCatchUpTimeout || node.log->stopping()) {
-      return Refusal("TRYAGAIN", name,
-                     fmt::format("the import has not caught up ({}, offset {} of {})",
-                                 progress.Phase(), offset, std::max(offset, wanted)));
+    if (is_final && progress.offset >= wanted) {
+      if (!end.ok()) log::warn("cutting over from {} although {}", name, Printable(unknown_end));
+      return Status::Ok();
     }
+    if (steady_clock::now() < deadline && !node.log->stopping()) continue;
+    if (!end.ok() && !is_broken) return Refusal("TRYAGAIN", name, unknown_end);
+    return Refusal(
+        "TRYAGAIN", name,
+        fmt::format("the import has not caught up ({}, offset {} of {})", progress.Phase(),
+                    progress.offset, std::max(progress.offset, wanted)));
   }
 }
 

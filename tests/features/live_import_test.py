@@ -168,6 +168,9 @@ class Case(unittest.TestCase):
                     == sum(info(source)["master_repl_offset"] for source in sources))
         until(reached)
 
+    def await_cutover(self):
+        until(lambda: run(self.node, "REPLICAOF", "NO", "ONE") == b"OK")
+
     def await_alarm(self, name, text):
         until(lambda: any(name in line and text in line
                           for line in page(self.node, "/-/status.txt").splitlines()))
@@ -241,9 +244,10 @@ class FailoverTest(Case):
         self.assertRaises(concurrent.futures.TimeoutError, cutover.result, 0.05)
         self.kill(leader)
         gate.allowance = math.inf
+        # A slow election can outlast the command's timeouts.
         if cutover.result() != b"OK":
-            self.assertIn("TRYAGAIN", cutover.result())
-            until(lambda: run(self.node, "REPLICAOF", "NO", "ONE") == b"OK")
+            self.assertRegex(cutover.result(), "TRYAGAIN|CLUSTERDOWN|UNKNOWNOUTCOME")
+            self.await_cutover()
 
         self.assertEqual(info(source, "stats")["sync_full"], full_syncs)
         self.assert_same(source)
@@ -343,12 +347,29 @@ class ImportTest(Case):
         run(source, "ACL", "SETUSER", "copier", "on", ">old", "+psync", "+replconf", "+info")
         self.follow(source, "AUTH2", "copier", "old")
         self.await_sync(source)
-        script(source, "ACL SETUSER copier resetpass >new; CLIENT KILL USER copier; SET late 1")
+        run(source, "ACL", "SETUSER", "copier", "-info")
+        self.assertRegex(run(self.node, "REPLICAOF", "NO", "ONE"), "^TRYAGAIN.*NOPERM")
+        script(source, "ACL SETUSER copier +info resetpass >new; CLIENT KILL USER copier;"
+                       "SET late 1")
         self.await_alarm("import_link_down", "WRONGPASS")
         self.assertRegex(ask(self.node.port, "REPLICAOF NO ONE"), "^-TRYAGAIN.*WRONGPASS")
         self.follow(source, "AUTH2", "copier", "new")
         self.await_sync(source)
         self.assertEqual(script(self.node, "REPLICAOF NO ONE; GET late"), [b"OK", b"1"])
+
+    def test_no_cutover_from_an_unreachable_source_while_its_link_can_deliver_writes(self):
+        source = self.redis()
+        gate = self.gate(source)
+        self.follow(gate)
+        self.await_sync(source)
+        gate.listener.shutdown(socket.SHUT_RDWR)
+        cutover = self.pool.submit(run, self.node, "REPLICAOF", "NO", "ONE")
+        self.assertRaises(concurrent.futures.TimeoutError, cutover.result, 0.5)
+        self.assertEqual(script(source, "SET late 1; WAIT 1 30000"), [b"OK", 1])
+        gate.cut()
+        self.assertIn(cutover.result()[:8], (b"OK", "TRYAGAIN"))
+        self.await_cutover()
+        self.assertEqual(run(self.node, "INCR", "late"), 2)
 
     def test_a_lost_backlog_reloads_but_a_source_that_lost_its_data_does_not(self):
         source = self.redis("--repl-backlog-size", 16384)
