@@ -31,6 +31,20 @@ Status AtOffset(uint64_t offset, const Status& status) {
   return Status::Corruption("at offset " + std::to_string(offset) + ": " + status.message());
 }
 
+Status CannotReplay(std::string_view command, const std::string& cause) {
+  return Status::Corruption("the command " + rdb::QuoteName(command) + " " + cause +
+                            "; import an RDB file of the same server instead");
+}
+
+// For a COPY that has run without an error.
+int DestinationOfCopy(commands::Args args, int selected_db) {
+  auto db = static_cast<uint64_t>(selected_db);
+  for (size_t i = 3; i + 1 < args.size(); ++i) {
+    if (EqualsIgnoreCase(args[i], "DB")) ParseUint64(args[i + 1], &db);
+  }
+  return static_cast<int>(db);
+}
+
 }  // namespace
 
 AofReplay::AofReplay(const Options& options, backup::TemporaryDirectory directory)
@@ -119,9 +133,20 @@ Status AofReplay::Run(rdb::Input& in, bool may_be_truncated) {
   return Status::Ok();
 }
 
-Status AofReplay::Skip(commands::Args args, const std::string& type) {
+Status AofReplay::Skip(int db, std::string_view key, const std::string& type) {
+  if (db < engine::kDatabases) types::WritableKey(NextEntry(), db, key).Delete();
   options_.has_skipped_keys = true;
-  return options_.visitor->OnUnsupported({db_, args.size() > 1 ? args[1] : "", std::nullopt}, type);
+  return options_.visitor->OnUnsupported({db, key, std::nullopt}, type);
+}
+
+// Only a command that writes a key of an unsupported type can be left out. Without any other, keys
+// that the source has changed or deleted would be imported with their old values.
+Status AofReplay::SkipUnknownCommand(commands::Args args) {
+  if (args.size() == 1 || EqualsIgnoreCase(args[0], "TRIMSLOTS") ||
+      (db_ < engine::kDatabases && types::Exists(NextEntry(), db_, args[1]))) {
+    return CannotReplay(args[0], "is not supported, and may change keys of supported types");
+  }
+  return Skip(db_, args[1], "written by " + rdb::QuoteName(args[0]));
 }
 
 Status AofReplay::RunCommand(const std::vector<std::string_view>& args) {
@@ -133,11 +158,10 @@ Status AofReplay::RunCommand(const std::vector<std::string_view>& args) {
     db_ = static_cast<int>(db);
     return Status::Ok();
   }
-  if (options_.find_command(args[0]) == nullptr)
-    return Skip(args, "written by " + rdb::QuoteName(args[0]));
+  if (options_.find_command(args[0]) == nullptr) return SkipUnknownCommand(args);
   const bool has_db = db_ < engine::kDatabases;
   if (!has_db && !is("FLUSHALL") && !is("FUNCTION") && !is("SWAPDB"))
-    return Skip(args, "in a database above 15");
+    return Skip(db_, args.size() > 1 ? args[1] : "", "in a database above 15");
   const auto spec =
       commands::FindSourceCommand(options_.find_command, args, engine::kMachineVersion);
   if (spec.ok() && *spec == nullptr) return Status::Ok();
@@ -146,24 +170,22 @@ Status AofReplay::RunCommand(const std::vector<std::string_view>& args) {
   std::string reply;
   resp::Writer writer(&reply, 2);
   const Status status = spec.ok() ? (*spec)->handler.write(ctx, args, writer) : spec.status();
+  // An AOF holds only the copies that succeeded.
+  if (status.ok() && options_.has_skipped_keys && is("COPY") && reply == ":0\r\n") {
+    return Skip(DestinationOfCopy(args, db_), args[2], "copied from " + rdb::QuoteName(args[1]));
+  }
   if (status.ok()) return status;
-  const auto skip_new_value = [&](size_t key_at, const std::string& type) {
-    types::WritableKey(ctx.txn(), db_, args[key_at]).Delete();
-    return Skip(commands::Args(args).subspan(key_at - 1), type);
-  };
   if (status.code() == Code::kNoSuchKey && options_.has_skipped_keys &&
       (is("RENAME") || is("RENAMENX"))) {
-    return skip_new_value(2, "renamed from " + rdb::QuoteName(args[1]));
+    return Skip(db_, args[2], "renamed from " + rdb::QuoteName(args[1]));
   }
   if ((is("RESTORE") || is("RESTORE-ASKING")) && spec.ok() && types::HasValidFooter(args[3])) {
     const Status parsed = types::DumpedValue::Parse(args[3]).status();
-    if (parsed.code() == Code::kInvalidArgument) return skip_new_value(1, parsed.message());
+    if (parsed.code() == Code::kInvalidArgument) return Skip(db_, args[1], parsed.message());
   }
   reply.clear();
   commands::WriteError(status, writer);
-  return Status::Corruption("the command " + rdb::QuoteName(args[0]) + " failed (" +
-                            reply.substr(1, reply.size() - 3) +
-                            "); import an RDB file of the same server instead");
+  return CannotReplay(args[0], "failed (" + reply.substr(1, reply.size() - 3) + ")");
 }
 
 Status AofReplay::WriteFile(const rdb::Sink& sink) {

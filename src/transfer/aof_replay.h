@@ -43,7 +43,9 @@ class AofReplay {
   engine::Txn& NextEntry();
   Status CommitIfLarge();
   Status RunCommand(const std::vector<std::string_view>& args);
-  Status Skip(commands::Args args, const std::string& type);
+  Status SkipUnknownCommand(commands::Args args);
+  // Reports the key as unsupported, and deletes its earlier value.
+  Status Skip(int db, std::string_view key, const std::string& type);
 
   Options options_;
   const backup::TemporaryDirectory directory_;

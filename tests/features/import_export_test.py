@@ -103,9 +103,10 @@ class Case(unittest.TestCase):
 
     def wait_until(self, condition):
         deadline = time.monotonic() + 60
-        while not condition():
+        while not (result := condition()):
             self.assertLess(time.monotonic(), deadline)
             time.sleep(0.02)
+        return result
 
 
 class ImportTest(Case):
@@ -186,10 +187,18 @@ class ImportTest(Case):
         self.assertEqual(self.call("DBSIZE"), 0)
         commands = aof("JSON.SET j . 1", "SET k 1", "RENAME j k")
         commands += b"".join(redis.Connection().pack_command("RESTORE", "r", 0, array))
+        commands += aof("SELECT 1", "SET c 1", "SELECT 0", "COPY array c DB 1 REPLACE")
         commands += aof("SELECT 16", "SET far 1")
         output = self.load(path.read_bytes() + commands, "--skip-unsupported")
-        self.assertIn("6 unsupported", output)
+        self.assertIn('key "c" of database 1: copied from "array"', output)
+        self.assertIn("imported 1 key; skipped 0 expired, 0 existing, 7 unsupported", output)
         self.assertEqual(self.call("KEYS *"), [b"plain"])
+
+    def test_an_unknown_command_that_changes_supported_keys_is_never_skipped(self):
+        for unknown in ("TRIMSLOTS RANGES 1 0 16383", "RENAMED-DEL k", "RENAMED-FLUSHALL"):
+            output = self.load(aof("SET k 1", unknown), "--skip-unsupported", code=1)
+            self.assertIn(f'offset 27: the command "{unknown.split()[0]}" is not supported', output)
+        self.assertEqual(self.call("DBSIZE"), 0)
 
     def test_existing_keys_are_replaced_only_on_request(self):
         self.call("SET list mine")
@@ -206,7 +215,10 @@ class ImportTest(Case):
         summary = subprocess.check_output(
             command("import", "--dry-run", DUMP, *url(self.node.port)), stderr=terminal)
         self.assertIn(b"database 15: 1 key (string 1)", summary)
-        self.assertIn(b"####] 100%", os.read(screen, 4096))
+        shown = b""
+        while b"####] 100%" not in shown:
+            self.assertTrue(select.select([screen], [], [], 60)[0], shown)
+            shown += os.read(screen, 4096)
         self.assertEqual(self.call("DBSIZE"), 0)
 
     def test_import_and_export_need_access_to_all_keys(self):
@@ -347,7 +359,8 @@ class FailureTest(Case):
 
     def test_the_import_resumes_within_a_key_after_the_leader_is_killed(self):
         process = self.start_import()
-        (leader,) = [node for node in self.nodes if Client(node)("ROLE")[0] == b"master"]
+        leader = self.wait_until(lambda: next(
+            (node for node in self.nodes if Client(node)("ROLE")[0] == b"master"), None))
         self.node, stopped = [node for node in self.nodes if node is not leader]
         self.running.stop([stopped])
         self.running.kill(leader)
