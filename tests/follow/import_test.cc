@@ -6,8 +6,10 @@
 #include "follow/state/step_runner.h"
 #include "follow/stream_decoder.h"
 #include "replica/state/state_machine.h"
+#include "server/node/import_report.h"
 #include "tests/support/memory_engine.h"
 #include "types/core/keyspace.h"
+#include "types/core/loads.h"
 
 namespace metastore::follow {
 namespace {
@@ -198,6 +200,35 @@ TEST_F(ImportTest, ReloadingAMergedSourceDeletesOnlyItsSlotsInBoundedSteps) {
   Stream(command + '\n');
   EXPECT_EQ(LoadEmptySnapshot(), 2);
   EXPECT_EQ(types::DatabaseCounts(*engine_.NewView(0), 0).keys, others);
+}
+
+TEST_F(ImportTest, ASnapshotContinuesAfterALongPause) {
+  Start();
+  Steps steps(3);
+  Step{Kind::kBeginSnapshot, "id"}.AppendTo(&steps[0]);
+  Step{Kind::kChunk}.AppendTo(&steps[1]);
+  Step{Kind::kEndSnapshot}.AppendTo(&steps[2]);
+  Send({steps[0]});
+  now_ms_ += 2 * types::kLoadTimeoutMs;
+  Apply(ItemKind::kReclaim, {});
+  EXPECT_FALSE(types::HasAbandonedLoads(*engine_.NewView(now_ms_)));
+  EXPECT_EQ(Propose(StepsRequest(steps, 0)), ":3\r\n");
+  EXPECT_EQ(Position().Phase(), "streaming");
+}
+
+TEST_F(ImportTest, AnOldSampleIsNotReportedAsTheLag) {
+  Start();
+  Steps steps(2);
+  Step{Kind::kResume, "id"}.AppendTo(&steps[0]);
+  Step{Kind::kLag, {}, 7, 7}.AppendTo(&steps[1]);
+  Send({steps[0]});
+  now_ms_ += 2 * server::kMaxLagSampleAgeMs;
+  Propose(StepsRequest(steps, 0));
+  const auto lag_after = [this](int64_t ms) {
+    return server::ReadImportForReport(*engine_.NewView(now_ms_ + ms))->progress[0].lag_bytes;
+  };
+  EXPECT_EQ(lag_after(server::kMaxLagSampleAgeMs), 7);
+  EXPECT_EQ(lag_after(server::kMaxLagSampleAgeMs + 1), -1);
 }
 
 TEST_F(ImportTest, DamagedRequestsGetAReplyAndLeaveReadableRecords) {

@@ -95,6 +95,7 @@ class StepRunner {
       case Step::Kind::kLag:
         if (step.extra != Step::kUnknownLag) progress_.source_offset = step.number;
         progress_.lag_bytes = static_cast<int64_t>(step.extra);
+        if (progress_.lag_bytes >= 0) progress_.updated_ms = txn_.wall_ms();
         return Status::Ok();
       case Step::Kind::kDown:
         progress_.link = LinkState::kDown;
@@ -203,8 +204,6 @@ class StepRunner {
 
   Status Purge() {
     const std::string slots = ReadPlan(txn_).value().sources[source_].slots;
-    // Keeps the load from timing out during a long purge.
-    types::BeginLoad(txn_, LoadId(source_));
     for (; progress_.unpurged_dbs > 0; --progress_.unpurged_dbs) {
       const int db = static_cast<int>(progress_.unpurged_dbs) - 1;
       std::vector<std::string> keys;

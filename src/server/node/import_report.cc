@@ -9,6 +9,15 @@ namespace metastore::server {
 using follow::LinkState;
 using follow::Progress;
 
+std::optional<follow::Import> ReadImportForReport(const engine::View& view) {
+  std::optional<follow::Import> current = follow::ReadImport(view);
+  if (!current) return current;
+  for (Progress& progress : current->progress) {
+    if (view.wall_ms() - progress.updated_ms > kMaxLagSampleAgeMs) progress.lag_bytes = -1;
+  }
+  return current;
+}
+
 std::vector<std::string> ImportInfoLines(const follow::Import& current, int64_t now_ms) {
   bool up = true;
   bool loading = false;

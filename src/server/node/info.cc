@@ -313,7 +313,7 @@ void SyncFields(const replica::ReplicaInfo& info, Text* out) {
 void ReplicationSection(const Source& s, Text* out) {
   s.server.replica().AwaitShown();
   const std::unique_ptr<engine::View> view = s.server.replica().NewView();
-  if (const std::optional<follow::Import> current = follow::ReadImport(*view)) {
+  if (const std::optional<follow::Import> current = ReadImportForReport(*view)) {
     for (const std::string& line : ImportInfoLines(*current, view->wall_ms())) out->Line(line);
     return;
   }

@@ -159,7 +159,7 @@ Overview CollectOverview(Server& server) {
   overview.alarms = overview.raft.alarms;
   AddClusterAlarms(&overview);
   AddNodeAlarms(&overview);
-  overview.live_import = follow::ReadImport(*view);
+  overview.live_import = ReadImportForReport(*view);
   if (overview.live_import) AddImportAlarms(*overview.live_import, &overview.alarms);
   return overview;
 }

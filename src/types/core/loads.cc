@@ -33,6 +33,14 @@ std::vector<std::string> LoadsTouchedBy(const engine::View& view, int64_t time_m
   return ids;
 }
 
+// A live import pauses for as long as disk space is low, and ends its own loads.
+std::vector<std::string> AbandonedLoads(const engine::View& view) {
+  std::vector<std::string> ids = LoadsTouchedBy(view, view.now_ms() - kLoadTimeoutMs);
+  std::string plan;
+  if (!ids.empty() && view.Get(Family::kSystem, engine::kFollowPrefix, &plan)) ids.clear();
+  return ids;
+}
+
 }  // namespace
 
 std::optional<Load> Load::Decode(std::string_view value) {
@@ -70,12 +78,10 @@ void SaveLoad(engine::Txn& txn, std::string_view id, Load load) {
 
 size_t CountLoads(const engine::View& view) { return LoadsTouchedBy(view, INT64_MAX).size(); }
 
-bool HasAbandonedLoads(const engine::View& view) {
-  return !LoadsTouchedBy(view, view.now_ms() - kLoadTimeoutMs).empty();
-}
+bool HasAbandonedLoads(const engine::View& view) { return !AbandonedLoads(view).empty(); }
 
 void EndAbandonedLoads(engine::Txn& txn) {
-  for (const std::string& id : LoadsTouchedBy(txn, txn.now_ms() - kLoadTimeoutMs)) EndLoad(txn, id);
+  for (const std::string& id : AbandonedLoads(txn)) EndLoad(txn, id);
 }
 
 }  // namespace metastore::types
