@@ -2,6 +2,7 @@
 
 import os
 import random
+import re
 import shutil
 import subprocess
 import time
@@ -27,7 +28,7 @@ def leader_of(nodes):
 
 class ArchiveTest(BackupCase):
     def test_a_follower_streams_into_a_restore_but_not_without_a_quorum(self):
-        nodes = self.servers.metastore(3, extra=["--request-timeout", "1500"])
+        nodes = self.servers.metastore(3)
         leader = leader_of(nodes)
         follower = next(node for node in nodes if node is not leader)
         fill(connect(leader), 1)
@@ -39,8 +40,9 @@ class ArchiveTest(BackupCase):
         self.assertTrue(list(self.directory.glob("restored-1/db/*/*.blob")))
 
         for node in nodes:
-            if node is not follower:
-                self.servers.kill(node)
+            self.servers.kill(node)
+        follower.command += ["--request-timeout", "100"]
+        self.servers.restart(follower)
         self.assertIn("CLUSTERDOWN", self.tool(*command[1:], code=1))
 
     def test_a_backup_needs_a_user_who_may_read_all_keys(self):
@@ -201,19 +203,19 @@ class PointInTimeTest(BackupCase):
             connect(node).set(key, 1)
             await_archive(node)
         self.servers.stop([node])
-        second, third = self.position_of("second"), self.position_of("third")
+        third = self.position_of("third")
         source = ("--from", self.store)
         for until, error in (("1", "no backup from before"), ("@1", "no backup from before"),
                              ("9999", "does not reach"), (f"@{time.time()}", "does not reach"),
                              (third + "0", "has no command")):
             self.assertIn(error, self.refused_restore(*source, "--until", until))
         next(p for p in self.store.glob("*/*/log/*") if b"second" in p.read_bytes()).unlink()
-        self.assertIn("has a gap", self.refused_restore(*source))
+        before_gap = re.search(r"has a gap.*--until (\d+)", self.refused_restore(*source))[1]
         self.assertIn("has a gap", self.refused_restore(*source, "--until", third))
         self.assertIn("has a gap", self.tool("check", *source, code=1))
         self.assertRegex(self.tool("log", *source, code=1), "(?s)SET third 1.*has a gap")
         self.assertIn("\ngap ", self.tool("restore", *source, "--list"))
-        self.assertEqual(self.restore(*source, "--until", second).keys(), [b"first"])
+        self.assertEqual(self.restore(*source, "--until", before_gap).keys(), [b"first"])
 
     def test_the_log_of_a_forked_directory_is_detected(self):
         (node,) = self.start_archiving()
