@@ -21,7 +21,8 @@ inline constexpr int kStagingDb = -1;
 inline constexpr std::string_view kLoadPrefix = "il";
 inline constexpr std::string_view kStagedPrefix = "iv";
 
-// Reclaim ends a load that has had no chunk for this long. A constant of the state machine.
+// Reclaim ends a load that has had no chunk for this long, except during a live import. A constant
+// of the state machine.
 inline constexpr int64_t kLoadTimeoutMs = 10 * 60 * 1000;
 
 struct Load {
