@@ -121,6 +121,14 @@ class OneNodeTest(NodesTest):
         self.disconnect(self.block("BLPOP k 0"))
         self.assertEqual(self.client.pipeline("RPUSH k x", "LLEN k"), [1, 1])
 
+    def test_a_write_right_after_a_kill_or_an_unblock_keeps_its_element(self):
+        for command in ("KILL ID", "UNBLOCK") * 3:
+            waiting = self.block("BLPOP k 0")
+            replies = self.client.pipeline(f"CLIENT {command} {waiting.id}", "RPUSH k x", "LPOP k")
+            self.assertEqual(replies, [1, 1, "x"], command)
+            if command == "UNBLOCK":
+                self.assertIsNone(waiting.read())
+
     def test_a_permission_that_is_revoked_during_the_wait_is_enforced(self):
         self.client(*"ACL SETUSER worker on nopass ~* +@all".split())
         worker = self.connect()

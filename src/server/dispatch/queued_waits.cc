@@ -27,6 +27,7 @@ bool QueuedWaits::Open(Waiter* waiter) {
   waiter->wait_id = ids_->Open();
   if (waiter->wait_id == 0) return false;
   entries_[waiter->wait_id].waiter = waiter;
+  waiter->session->queued_wait_id = waiter->wait_id;
   return true;
 }
 
@@ -59,6 +60,7 @@ void QueuedWaits::Cancel(Entry* entry) {
 void QueuedWaits::Remove(Waiter* waiter) {
   if (entries_.at(waiter->wait_id).cancellation == 0) ids_->Close();
   entries_.erase(std::exchange(waiter->wait_id, 0));
+  waiter->session->queued_wait_id = 0;
 }
 
 void QueuedWaits::Finish(Waiter* waiter, std::string_view reply) {

@@ -66,6 +66,7 @@ void ClientRegistry::Remove(Session* session) {
   const auto it = clients_.find(session->id());
   if (it == clients_.end()) return;
   CHECK_EQ(it->second.session, session);
+  wait_ids_->CancelEarly(session->queued_wait_id.exchange(0));
   clients_.erase(it);
   if (session->kind() == SessionKind::kResp) count_.fetch_sub(1, std::memory_order_relaxed);
 }
@@ -97,7 +98,7 @@ size_t ClientRegistry::Kill(Session* self, const std::function<bool(const Sessio
       continue;
     }
     client.session->kill_requested.store(true, std::memory_order_relaxed);
-    if (client.waker != nullptr) client.waker->WakeForKill(id);
+    Interrupt(client);
   }
   return killed;
 }
@@ -108,8 +109,15 @@ bool ClientRegistry::Unblock(uint64_t id, bool with_error) {
   if (found == clients_.end() || !found->second.session->blocked) return false;
   const Waiter::End end = with_error ? Waiter::End::kError : Waiter::End::kTimeout;
   found->second.session->unblock_requested.store(static_cast<uint8_t>(end));
-  if (found->second.waker != nullptr) found->second.waker->WakeForKill(id);
+  Interrupt(found->second);
   return true;
+}
+
+// The loop is woken first, or it could see the wait end without a reason and queue it again.
+void ClientRegistry::Interrupt(const Client& client) {
+  const uint64_t wait_id = client.session->queued_wait_id.exchange(0);
+  if (client.waker != nullptr) client.waker->WakeForKill(client.session->id());
+  wait_ids_->CancelEarly(wait_id);
 }
 
 void ClientRegistry::SetName(Session* session, std::string_view name) {

@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "base/mutex.h"
+#include "server/node/queued_wait_ids.h"
 #include "server/session/session.h"
 
 namespace metastore::server {
@@ -36,6 +37,10 @@ std::string FormatClient(const Session& session, int64_t now_ms);
 
 class ClientRegistry {
  public:
+  // Remove, Kill and Unblock cancel a client's wait in `wait_ids` before they return, because the
+  // next write can enter the log before the client's loop reacts. It outlives the object.
+  explicit ClientRegistry(QueuedWaitIds* wait_ids) : wait_ids_(wait_ids) {}
+
   // Numbers start at 1 and are never used twice.
   uint64_t NextId() { return next_id_.fetch_add(1, std::memory_order_relaxed); }
 
@@ -67,6 +72,10 @@ class ClientRegistry {
     LoopWaker* waker;
   };
 
+  // Interrupts the client on its own loop, which finds a request in the session.
+  void Interrupt(const Client& client);
+
+  QueuedWaitIds* const wait_ids_;
   std::atomic<uint64_t> next_id_{1};
   std::atomic<size_t> count_{0};
   mutable Mutex mutex_;

@@ -14,6 +14,12 @@ uint64_t QueuedWaitIds::Cancel(uint64_t id) {
   return last_serial_;
 }
 
+void QueuedWaitIds::CancelEarly(uint64_t id) {
+  if (id == 0) return;
+  ++size_;
+  Cancel(id);
+}
+
 QueuedWaitIds::Cancellations QueuedWaitIds::ForBatch(bool vouches) {
   const MutexLock lock(mutex_);
   if (vouches) ++vouching_;

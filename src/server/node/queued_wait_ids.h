@@ -27,6 +27,9 @@ class QueuedWaitIds {
   void Close() { --size_; }
   // Returns the serial number of the cancellation.
   uint64_t Cancel(uint64_t id);
+  // Keeps later batches from serving a wait whose loop has yet to call Close or Cancel. Ignores 0.
+  // Each wait can add one such cancellation beyond the limit.
+  void CancelEarly(uint64_t id);
 
   struct Cancellations {
     std::vector<uint64_t> ids;

@@ -145,7 +145,7 @@ class Server {
   Config* const config_;
   const Clock* const clock_;
   const CommandTable* const commands_;
-  ClientRegistry clients_;
+  ClientRegistry clients_{&queued_wait_ids};
   Subscriptions subscriptions_;
   Monitors monitors_;
   SlowLog slow_log_;

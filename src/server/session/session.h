@@ -154,6 +154,8 @@ class Session {
   std::atomic<uint8_t> unblock_requested{0};
   // Set by ClientRegistry::Kill from any thread; the owning loop is woken and closes.
   std::atomic<bool> kill_requested{false};
+  // Its ID in QueuedWaitIds, or 0. The owning loop sets it; ClientRegistry takes it to cancel it.
+  std::atomic<uint64_t> queued_wait_id{0};
 
   // --- commands under way: taken and not answered (owning loop) -------------------------------
   uint32_t in_log = 0;         // Batches counts them

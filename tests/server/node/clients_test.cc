@@ -20,7 +20,8 @@ TEST(ClientsTest, TheLineOfAClientHasRedissFields) {
   session.peer_address = "127.0.0.1:5";
   session.local_address = "127.0.0.1:6";
   session.fd = 9;
-  ClientRegistry registry;
+  QueuedWaitIds wait_ids;
+  ClientRegistry registry(&wait_ids);
   registry.Add(&session, nullptr);
   registry.SetName(&session, "worker");
   registry.SetLibName(&session, "lib");
@@ -36,7 +37,8 @@ TEST(ClientsTest, TheLineOfAClientHasRedissFields) {
 }
 
 TEST(ClientsTest, KillWakesTheLoopsOfTheChosenAndClosesTheCallerAfterItsReply) {
-  ClientRegistry registry;
+  QueuedWaitIds wait_ids;
+  ClientRegistry registry(&wait_ids);
   Wakes wakes;
   Session self(registry.NextId(), SessionKind::kResp, 0);
   Session other(registry.NextId(), SessionKind::kResp, 0);
@@ -56,6 +58,28 @@ TEST(ClientsTest, KillWakesTheLoopsOfTheChosenAndClosesTheCallerAfterItsReply) {
   registry.VisitAll([&left](const Session& client) { left.push_back(client.id()); });
   EXPECT_EQ(left, (std::vector<uint64_t>{self.id(), third.id()}));
   EXPECT_EQ(registry.count(), 2u);
+}
+
+TEST(ClientsTest, AWaitIsCancelledBeforeItsLoopReactsToAKillAnUnblockOrARemoval) {
+  QueuedWaitIds wait_ids;
+  ClientRegistry registry(&wait_ids);
+  Session killed(1, SessionKind::kResp, 0), unblocked(2, SessionKind::kResp, 0),
+      removed(3, SessionKind::kResp, 0), spared(4, SessionKind::kResp, 0);
+  for (Session* session : {&killed, &unblocked, &removed, &spared}) {
+    registry.Add(session, nullptr);
+    session->blocked = true;
+    session->queued_wait_id = wait_ids.Open();
+  }
+  registry.Kill(nullptr, [&](const Session& client) { return &client == &killed; });
+  EXPECT_TRUE(registry.Unblock(unblocked.id(), /*with_error=*/false));
+  registry.Remove(&removed);
+  registry.Remove(&killed);
+
+  const QueuedWaitIds::Cancellations cancellations = wait_ids.ForBatch(/*vouches=*/false);
+  EXPECT_EQ(cancellations.ids, (std::vector<uint64_t>{1, 2, 3}));
+  wait_ids.OnApplied(cancellations.last_serial);
+  for (int i = 0; i < 4; ++i) wait_ids.Close();
+  EXPECT_TRUE(wait_ids.empty());
 }
 
 }  // namespace
