@@ -7,6 +7,9 @@
 namespace metastore {
 namespace {
 
+constexpr uint64_t kWorkPerCall = 4;
+thread_local uint64_t thread_work = 0;
+
 // Matches the pattern's element at *p, which is not '*', against one character and moves *p behind
 // the element whatever the outcome.
 bool MatchOne(std::string_view pattern, size_t* p, char c, bool ignore_case) {
@@ -51,12 +54,10 @@ bool MatchOne(std::string_view pattern, size_t* p, char c, bool ignore_case) {
   return match != inverted;
 }
 
-}  // namespace
-
 // Only the last '*' is ever tried again: every other element takes exactly one character, so a
 // longer match of an earlier '*' leaves less text for the same rest and cannot succeed where the
 // last one failed. Redis's recursion finds the same answers.
-bool GlobMatch(std::string_view pattern, std::string_view text, bool ignore_case) {
+bool Match(std::string_view pattern, std::string_view text, bool ignore_case, uint64_t* work) {
   if (text.empty()) return pattern.empty();
   size_t p = 0;
   size_t t = 0;
@@ -65,19 +66,22 @@ bool GlobMatch(std::string_view pattern, std::string_view text, bool ignore_case
   size_t star_t = 0;  // where its rest was last tried
   while (true) {
     if (t == text.size()) {
-      while (p < pattern.size() && pattern[p] == '*') ++p;
+      for (; p < pattern.size() && pattern[p] == '*'; ++p) ++*work;
       if (p == pattern.size()) return true;
       return false;  // a later try of the rest would have even less text
     }
     if (p < pattern.size() && pattern[p] == '*') {
-      while (p < pattern.size() && pattern[p] == '*') ++p;
+      for (; p < pattern.size() && pattern[p] == '*'; ++p) ++*work;
       if (p == pattern.size()) return true;
       seen_star = true;
       star_p = p;
       star_t = t;
       continue;
     }
-    if (p < pattern.size() && MatchOne(pattern, &p, text[t], ignore_case)) {
+    const size_t element = p;
+    const bool matches = p < pattern.size() && MatchOne(pattern, &p, text[t], ignore_case);
+    *work += p - element;
+    if (matches) {
       ++t;
       continue;
     }
@@ -86,5 +90,16 @@ bool GlobMatch(std::string_view pattern, std::string_view text, bool ignore_case
     t = ++star_t;
   }
 }
+
+}  // namespace
+
+bool GlobMatch(std::string_view pattern, std::string_view text, bool ignore_case) {
+  uint64_t work = kWorkPerCall;
+  const bool matches = Match(pattern, text, ignore_case, &work);
+  thread_work += work;
+  return matches;
+}
+
+uint64_t GlobWork() { return thread_work; }
 
 }  // namespace metastore

@@ -1,6 +1,7 @@
 // PUBLISH and SPUBLISH. A message is a write command: its place in the log is its order for the
 // subscribers of every node, and it is sent when and only when it commits.
 #include "commands/core/command_spec.h"
+#include "commands/core/glob_meter.h"
 #include "engine/core/subscriber_counts.h"
 
 namespace metastore::commands {
@@ -11,8 +12,7 @@ int64_t CountReceivers(WriteContext& ctx, bool shard, std::string_view channel) 
   if (!ctx.in_script()) return ctx.Receivers(shard, channel);
   const engine::SubscriberCounts* subscribers = ctx.events().subscribers();
   if (subscribers == nullptr || !ctx.Has(engine::kCurrentRedis)) return 0;
-  const size_t pattern_bytes = shard ? 0 : subscribers->Bytes(engine::ChannelKind::kPattern);
-  ctx.txn().CountMade(pattern_bytes * (1 + channel.size() / 4));
+  const GlobMeter meter(&ctx.txn());
   return subscribers->Receivers(shard, channel);
 }
 

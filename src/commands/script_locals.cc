@@ -8,6 +8,7 @@
 #include "base/redis_version.h"
 #include "commands/blocking.h"
 #include "commands/core/errors.h"
+#include "commands/core/glob_meter.h"
 #include "commands/core/integers.h"
 #include "commands/debug_replies.h"
 
@@ -70,8 +71,9 @@ Status ScriptPubsub(const engine::View& view, const engine::SubscriberCounts& su
   if (args.size() > 3) return errors::BadSubcommand("PUBSUB", args[1]);
   if (name == "numpat") kind = ChannelKind::kPattern;
   const std::string_view pattern = args.size() == 3 ? args[2] : "";
-  view.CountMade(subscribers.Bytes(kind) * (16 + pattern.size()));
+  const GlobMeter meter(&view);
   const std::set<std::string> names = subscribers.Names(kind, pattern);
+  for (const std::string& found : names) view.CountMade(found.size());
   if (kind == ChannelKind::kPattern) {
     reply.Integer(static_cast<int64_t>(names.size()));
     return Status::Ok();

@@ -168,6 +168,19 @@ class OneNodeTest(NodesTest):
         self.client("EVAL", announce, 0)
         self.assertEqual([int(listener.read()[2]) for _ in range(100)], list(range(1, 101)))
 
+    def test_a_script_is_charged_for_the_patterns_as_far_as_they_are_compared(self):
+        self.addCleanup(self.client, "CONFIG", "SET", *self.client("CONFIG", "GET", "script-steps"))
+        self.client("CONFIG", "SET", "script-steps", 10_000_000)
+        listener = self.subscribe("PSUBSCRIBE " + " ".join(f"room:{i}:*" for i in range(1000)))
+        self.addCleanup(self.disconnect, listener)
+        self.subscribe("SUBSCRIBE " + " ".join(f"room:{i}" for i in range(1000)))
+        for call in ("'publish', string.rep('a', 40), 'x'", "'pubsub', 'channels', 'a*'"):
+            self.client("EVAL", f"for i = 1, 1000 do redis.call({call}) end", 0)
+        self.addCleanup(self.disconnect, self.subscribe("PSUBSCRIBE *" + "a" * 1000 + "b"))
+        with self.assertRaisesRegex(redis.ResponseError, "script-steps"):
+            self.client("EVAL", "for i = 1, 1000 do redis.call('publish', ARGV[1], 'x') end", 0,
+                        "a" * 2000)
+
     def test_scripts_may_call_info_wait_xread_debug_protocol_and_the_clock(self):
         self.client("SET", "k", "v")
         version = self.client("INFO", "server").partition("redis_version:")[2].split()[0]

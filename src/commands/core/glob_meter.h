@@ -1,0 +1,28 @@
+// GlobMeter: charges the glob patterns that are matched during its life to a script's steps. The
+// worst case of a match is thousands of times its usual cost, so no estimate suits both.
+#pragma once
+
+#include <cstdint>
+
+#include "base/glob.h"
+#include "engine/core/view.h"
+
+namespace metastore::commands {
+
+class GlobMeter {
+ public:
+  // The view outlives the object.
+  explicit GlobMeter(const engine::View* view) : view_(view), before_(GlobWork()) {}
+  ~GlobMeter() { view_->CountMade((GlobWork() - before_) * kBytesPerWork); }
+  GlobMeter(const GlobMeter&) = delete;
+  GlobMeter& operator=(const GlobMeter&) = delete;
+
+ private:
+  // Half a step. A constant of the state machine.
+  static constexpr uint64_t kBytesPerWork = 8;
+
+  const engine::View* const view_;
+  const uint64_t before_;
+};
+
+}  // namespace metastore::commands
