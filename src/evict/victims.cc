@@ -21,6 +21,8 @@ constexpr size_t kMaxItemBytes = 1 << 20;
 constexpr size_t kMaxMedians = 63;
 // If fewer than one in so many keys are volatile, they are found through the expiry index.
 constexpr int64_t kSparseRatio = 8;
+// A view that is one part in so many below the limit is too old to be sampled.
+constexpr int64_t kUnseenRatio = 10;
 
 constexpr uint64_t kExpired = UINT64_MAX;
 constexpr uint64_t kUnused = kExpired - 1;
@@ -45,6 +47,9 @@ std::vector<std::string> VictimPool::Choose(const engine::View& view, int64_t us
   if (!policy.evicts() || limit == 0 || used_bytes <= limit) return {};
   int64_t excess_bytes = used_bytes - TargetBytes(limit);
   const bool fresh = insist || candidates_.empty() || now_ms - filled_ms_ > kMaxPoolAgeMs;
+  // `used_bytes` can include an entry that the view lacks. If that entry brought much of the data,
+  // a sample without it may hold only hot keys, so the choice is left to the next round.
+  if (fresh && UsedBytes(view, settings_) < limit - limit / kUnseenRatio) return {};
   if (fresh)
     Refill(view, static_cast<double>(excess_bytes) / static_cast<double>(used_bytes), now_ms);
   std::vector<std::string> args;

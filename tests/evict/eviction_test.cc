@@ -272,6 +272,18 @@ TEST_F(EvictionTest, IdleTimeAllowsForUsesThatWereNotRecorded) {
   EXPECT_EQ(Call({"OBJECT", "IDLETIME", "k"}), test::Int(4));
 }
 
+TEST_F(EvictionTest, NothingIsChosenFromAViewThatLacksTheBurstThatExceededTheLimit) {
+  ForKeys("SET", "hot", 50, {"v"});
+  Limit("allkeys-lfu", 400);
+  ForKeys("GET", "hot", 50);
+  EXPECT_EQ(pool_.Choose(txn_, limit() + 1, false, clock_ms_), Strings());
+
+  ForKeys("SET", "new", 200, {"v"});
+  EvictAll(&pool_);
+  EXPECT_LE(Size(), limit());
+  EXPECT_EQ(Survivors("hot", 50), 50);
+}
+
 TEST_F(EvictionTest, WritesWaitForEvictionUnlessItHasStalled) {
   Call({"SET", "k", "v"});
   Limit("allkeys-lru", 100);
