@@ -202,8 +202,10 @@ class ClusterTest(unittest.TestCase):
         self.assertEqual(call.config_get("maxmemory"), {"maxmemory": "200000"})
         events = self.enterContext(client(self.reader).pubsub())
         events.subscribe("__keyevent@0__:evicted")
+        self.assertEqual(events.get_message(timeout=30)["type"], "subscribe")
         hot = [f"hot{i}" for i in range(50)]
         fill(self.leader, "hot", len(hot))
+        self.assertEqual(call.exists(*hot), len(hot))  # a key's creation resets its counter
         client(self.reader).mget(hot)
         until(lambda: all(call.object("freq", key) > 5 for key in hot))
         self.assertEqual(raw(self.heir, "CLUSTER FAILOVER"), "+OK")
@@ -216,8 +218,8 @@ class ClusterTest(unittest.TestCase):
         self.assertEqual(call.exists(*hot), len(hot))
         evicted = 1550 - call.dbsize()
         self.assertEqual(call.info()["evicted_keys"], evicted)
-        names = {events.get_message(timeout=30)["data"] for _ in range(1 + evicted)}
-        self.assertEqual((len(names), call.exists(*names)), (1 + evicted, 0))
+        names = {events.get_message(timeout=30)["data"] for _ in range(evicted)}
+        self.assertEqual((len(names), call.exists(*names)), (evicted, 0))
         self.assertIn("-ERR", raw(self.heir, "SHUTDOWN SAFE"))
 
         again = self.servers.restart(self.leader)

@@ -68,9 +68,10 @@ class NodesTest(unittest.TestCase):
 
     def setUp(self):
         def leader_comes_first():
+            flushed = all(servers.ask(node.port, "FLUSHALL", DEADLINE_S) == "+OK"
+                          for node in self.nodes)
             self.nodes.sort(key=lambda node: "master" not in servers.ask(node.port, "ROLE"))
-            return all(servers.ask(node.port, "FLUSHALL", DEADLINE_S) == "+OK"
-                       for node in self.nodes)
+            return flushed and "master" in servers.ask(self.nodes[0].port, "ROLE")
         wait_until(leader_comes_first)
         self.client = self.connect()
 
@@ -98,8 +99,18 @@ class NodesTest(unittest.TestCase):
         return client
 
     def check_expiry_pauses(self, client):
-        client.pipeline("MULTI", "SET k v PX 300", "CLIENT PAUSE 60000 WRITE", "EXEC")
+        def set_active_expiry(enabled):
+            for node in self.nodes:
+                servers.ask(node.port, f"DEBUG SET-ACTIVE-EXPIRE {enabled}")
+
+        set_active_expiry(0)  # until the leader knows of the pause, however long that takes
+        self.addCleanup(set_active_expiry, 1)
+        client.pipeline("SET k v PX 1")
+        client("CLIENT", "PAUSE", 60000, "WRITE")
         self.addCleanup(client, "CLIENT", "UNPAUSE")
+        client("SCRIPT", "LOAD", "return 1")  # follows the node's report of the pause in the log
+        self.client("DBSIZE")  # waits until the leader has applied both
+        set_active_expiry(1)
         wait_until(lambda: client("GET", "k") is None)
         time.sleep(0.3)  # three passes of the expirer
         self.assertEqual(client("DBSIZE"), 1)
@@ -296,7 +307,9 @@ class ClusterTest(NodesTest):
         wait_until(lambda: self.client("PUBSUB", "NUMSUB", "away")[1] == 1)
 
     def test_timeouts_and_subscriptions_need_no_quorum(self):
-        timed = self.block("BLPOP k 1", 2)
+        timed = self.connect(2)
+        timed.send("BLPOP", "k", 1)
+        wait_until(lambda: " flags=b" in self.listing(timed, 2) or timed.connection.can_read())
         with frozen(*self.nodes[:2]):
             self.subscribe("SUBSCRIBE alone", 2)
             self.assertIsNone(timed.read())
