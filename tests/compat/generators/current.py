@@ -296,6 +296,8 @@ def valkey_differs(command):
         return True
     if any(a.upper() == b"LIMIT" and b.startswith(b"-") for a, b in zip(command, command[1:])):
         return True
+    if command[0] == b"SCAN" and command[-1] == b"nosuch":  # it refuses an unknown type
+        return True
     # Valkey checks the time before the key, and takes fewer spellings of a number.
     if b"GETEX" in command and any(word in JUNK for word in command):
         return True
