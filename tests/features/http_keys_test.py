@@ -167,6 +167,17 @@ class KeysTest(KeysApi):
             for name in ("key_base64", "value_base64"):
                 self.assertEqual(base64.b64decode(event[name]), raw)
 
+    def test_a_huge_key_is_abbreviated(self):
+        watch = self.call(200, "GET /-/keys?watch")
+        longest = "k" * (128 << 10)
+        self.client.mset({longest: 1, longest + "k": 1})
+        listed = self.call(200, "GET /-/keys?prefix=k").json["keys"]
+        for whole, cut in ((next_event(watch), next_event(watch)), sorted(listed, key=len)):
+            self.assertEqual(whole["key"], longest)
+            self.assertNotIn("key", cut)
+            self.assertEqual(base64.b64decode(cut["key_start_base64"]), b"k" * 1024)
+            self.assertEqual(cut["key_length"], len(longest) + 1)
+
     def test_a_retry_with_an_idempotency_key_gets_the_first_result(self):
         tag = self.call(204, "PUT /k", "old").headers["ETag"]
         for number, (line, condition) in enumerate([

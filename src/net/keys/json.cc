@@ -10,6 +10,8 @@
 namespace metastore::net {
 namespace {
 
+constexpr size_t kKeyStartBytes = 1024;
+
 // The length of the UTF-8 character that begins the text; 0 if it is invalid.
 size_t CharacterBytes(std::string_view text) {
   constexpr uint32_t kLowestOfLength[] = {0, 0, 0x80, 0x800, 0x10000};
@@ -82,6 +84,12 @@ void JsonObject::AddText(std::string_view name, std::string_view text) {
 void JsonObject::AddBytes(std::string_view name, std::string_view bytes) {
   if (IsUtf8(bytes)) return AddText(name, bytes);
   AddText(std::string(name).append("_base64"), Base64(bytes));
+}
+
+void JsonObject::AddKey(std::string_view key) {
+  if (key.size() <= kMaxJsonKeyBytes) return AddBytes("key", key);
+  AddText("key_start_base64", Base64(key.substr(0, kKeyStartBytes)));
+  AddNumber("key_length", static_cast<int64_t>(key.size()));
 }
 
 void JsonObject::AddJson(std::string_view name, std::string_view json) {
