@@ -104,6 +104,7 @@ class StateCheck {
   void KnowCollection(uint64_t id);
   void SeeCollection(std::string_view prefix);
   void CheckCounts();
+  void CheckChangeStream();
   void NameExpiryDifferences();
 
   engine::StoppedNode* const node_;
@@ -506,6 +507,18 @@ void StateCheck::CheckCounts() {
   }
 }
 
+// A node does not start without it. The options must decode.
+void StateCheck::CheckChangeStream() {
+  const std::string key = engine::ReadClusterSettings(node_->view()).change_stream;
+  if (key.empty()) return;
+  const std::string record =
+      node_->Get(Family::kMeta, types::MetaKey(databases_.prefix[0], key)).value_or("");
+  std::string_view bytes = record;
+  const std::optional<types::Header> header = ParseHeader(&bytes);
+  if (header && header->type == types::Type::kStream && !header->deadline_ms) return;
+  findings_->Add("system", "the change stream is on, but its key is not a stream without a TTL");
+}
+
 void StateCheck::Run(const std::optional<engine::Identity>& identity) {
   bool read = node_->ForEach(Family::kSystem, [&](std::string_view key, std::string_view value) {
     Hash(Family::kSystem, key, value);
@@ -563,6 +576,7 @@ void StateCheck::Run(const std::optional<engine::Identity>& identity) {
     findings_->Add("collection", "elements of a collection that no key has, or that two keys have");
   }
   CheckCounts();
+  if (findings_->total() == 0) CheckChangeStream();
 }
 
 // Reads a proposal to its end.

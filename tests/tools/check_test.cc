@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "base/coding.h"
+#include "engine/core/cluster_settings.h"
 #include "engine/core/system_keys.h"
 #include "engine/engine.h"
 #include "replica/state/proposal.h"
@@ -233,6 +234,17 @@ TEST_F(CheckTest, ARevisionOfTheFuture) {
   });
   EXPECT_EQ(Finding(),
             "damage: record: the key \"k1\" (prefix 0) has a revision above the latest, 22");
+}
+
+TEST_F(CheckTest, AChangeStreamWhoseKeyIsMissingOrOfAnotherType) {
+  for (const char* key : {"missing", "k1"}) {
+    ChangeState([key](Txn& txn) {
+      txn.Put(Family::kSystem, engine::kClusterSettingsKey,
+              engine::EncodeSettingValues({{"change-stream", key}}));
+    });
+    EXPECT_EQ(Finding(),
+              "damage: system: the change stream is on, but its key is not a stream without a TTL");
+  }
 }
 
 TEST_F(CheckTest, ADeadlineThatTheExpiryIndexHasNot) {
