@@ -205,6 +205,13 @@ TEST_F(CoordinationTest, TheLargestRaisedRevisionIsExactInLua) {
   EXPECT_EQ(Run("EVAL return(redis.call('revision','k')) 0"), ":4503599627370497");
 }
 
+TEST_F(CoordinationTest, RaisingTheRevisionChangesTheDigest) {
+  Run("RAISEREV 1000");
+  EXPECT_EQ(machine_.changes(), 1u);  // it counts the commands that changed the digest
+  EXPECT_EQ(Run("RAISEREV 0"), ":1000");
+  EXPECT_EQ(machine_.changes(), 1u);
+}
+
 TEST_F(CoordinationTest, AFailedConditionStopsItsCommandOrTransaction) {
   EXPECT_EQ(Run("IFREV k 0 INCR k"), ":1");
   const std::string guard = "IFREV k " + Number("REVISION k");

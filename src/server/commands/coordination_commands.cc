@@ -11,6 +11,7 @@
 #include "commands/core/keys.h"
 #include "coordination/lock.h"
 #include "coordination/prefix.h"
+#include "engine/core/system_keys.h"
 #include "server/dispatch/local_spec.h"
 #include "types/core/keyspace_rows.h"
 #include "types/core/revision.h"
@@ -57,7 +58,11 @@ Status Revision(ReadContext& ctx, Args args, Writer& reply) {
 Status RaiseRevision(WriteContext& ctx, Args args, Writer& reply) {
   const Result<int64_t> minimum = ParseBetween("the revision", args[1], 0, kMaxRaisedRevision);
   if (!minimum.ok()) return minimum.status();
-  ctx.txn().RaiseRevision(static_cast<uint64_t>(*minimum));
+  if (const auto revision = static_cast<uint64_t>(*minimum); revision > ctx.txn().last_revision()) {
+    ctx.txn().RaiseRevision(revision);
+    // Other commands reach the digest through the rows that hold their revisions.
+    ctx.txn().digest().State(engine::EncodeRevision(revision));
+  }
   reply.Integer(static_cast<int64_t>(ctx.txn().last_revision()));
   return Status::Ok();
 }
