@@ -28,7 +28,8 @@ def load(node: str, prefix: str) -> tuple[dict[str, str], str]:
     pages = [json.load(get(node, prefix=prefix, values="true"))]
     while "cursor" in pages[-1]:
         pages.append(json.load(get(node, prefix=prefix, values="true", cursor=pages[-1]["cursor"])))
-    settings = {item["key"]: item.get("value") for page in pages for item in page["keys"]}
+    items = (item for page in pages for item in page["keys"] if "key" in item)  # not key_base64
+    settings = {item["key"]: item.get("value") for item in items}
     return settings, pages[0].get("event_id", "0-0")
 
 

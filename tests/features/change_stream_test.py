@@ -280,7 +280,7 @@ class FaultTest(unittest.TestCase):
 
     def test_the_configuration_watch_survives_its_node(self):
         client = connect(self.nodes[2])
-        client.mset({"config/a": 1, "other": 1})
+        client.mset({"config/a": 1, b"config/\xff": 1, "other": 1})
         urls = [f"http://{servers.HOST}:{node.http_port}" for node in self.nodes]
         example = self.enterContext(subprocess.Popen(
             ["timeout", "60", sys.executable, servers.ROOT / "examples/config_watch.py", "config/",
