@@ -106,10 +106,12 @@ class Servers:
     def __enter__(self):
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix=self.prefix, dir=self.parent))
         self.all = []
+        self.reservations = contextlib.ExitStack()
         return self
 
     def __exit__(self, *_):
         self.stop(self.all)
+        self.reservations.close()
         shutil.rmtree(self.directory, ignore_errors=True)
 
     def metastore(self, count=1, name="one", extra=()):
@@ -117,6 +119,11 @@ class Servers:
         if not os.access(metastore_binary(), os.X_OK):
             raise SystemExit(f"{metastore_binary()} is not there: build it, or name it in METASTORE")
         ports = free_ports(3 * count)
+        # Keeps tests that run in parallel from taking a port while its node starts or is down.
+        for port in ports:
+            reservation = self.reservations.enter_context(socket.socket())
+            reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            reservation.bind((HOST, port))
         peers, redis_ports, http_ports = (ports[i::3] for i in range(3))
         cluster = ",".join(f"http://{HOST}:{port}" for port in peers)
         nodes = []
