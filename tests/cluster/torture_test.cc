@@ -110,9 +110,9 @@ class RegisterTorture : public Torture {
   }
 
   void UseLock(const std::string& owner, Random* random, Client* client) {
-    // Less than the TTL, since the nodes only estimate each other's clocks.
+    // Far less than the TTL: a leader that misjudged its peers' clocks under load steps forward.
     constexpr int64_t kHeldNs = 100'000'000;
-    const std::string ttl_ms = "200";
+    const std::string ttl_ms = "500";
     const int64_t second = NowMs() / 1000;
     const std::string key = "l" + std::to_string(second);
     std::vector<std::string> acquire = {"LOCK", "ACQUIRE", key, owner, ttl_ms};
@@ -131,7 +131,7 @@ class RegisterTorture : public Torture {
     if (!client->connected()) return;
     Record(key, {"IFLOCK", key, std::to_string(fence), "GETSET", key, owner},
            model::SwapIfLocked(fence, owner), client);
-    if (!client->connected() || random->OneIn(16)) return;
+    if (!client->connected() || random->OneIn(32)) return;
     Record(key, {"LOCK", "RELEASE", key, owner}, model::Release(owner), client);
   }
 

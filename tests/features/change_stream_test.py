@@ -196,8 +196,10 @@ class FaultTest(unittest.TestCase):
         self.random = random.Random(33)
 
     def leader(self):
-        connect(self.nodes[0]).get("any")
-        return int(connect(self.nodes[0]).info("raft")["raft_leader"]) - 1
+        client = connect(self.nodes[0])
+        while not (leader := int(client.info("raft")["raft_leader"])):
+            client.get("any")  # waits for an election
+        return leader - 1
 
     def write(self, index, rounds=10):
         pipeline = connect(self.nodes[index % 3]).pipeline(transaction=False)
@@ -221,6 +223,7 @@ class FaultTest(unittest.TestCase):
         try:
             yield
             client = connect(self.nodes[0])
+            client.get("any")  # INFO alone may not show the writes through other nodes yet
             wait_for(lambda: not any(db["expires"] for db in client.info("keyspace").values()))
             wait_for(lambda: mirror.position == client.xinfo_stream("changes")["last-generated-id"])
         finally:
@@ -248,13 +251,17 @@ class FaultTest(unittest.TestCase):
             self.write(first + 1, rounds=30)
             crash.join()
             survivor = connect(self.nodes[first - 1], db=1)
-            for _ in range(40):
-                survivor.set("filler", b"x" * (1 << 20))
+            survivor.set("filler", "")
+            missed = survivor.info("raft")["raft_commit_index"]
+            # Either survivor may lead when the node returns, and each compacts its log on its own.
+            wait_for(lambda: survivor.set("filler", b"x" * (1 << 20)) and all(
+                connect(self.nodes[first - i]).info("raft")["raft_log_first"] > missed + 1
+                for i in (1, 2)))
             survivor.flushdb()
             self.write(first + 2)
             self.nodes[first] = self.servers.restart(self.nodes[first])
             self.write(first)
-            self.assertGreater(connect(self.nodes[first]).info()["raft_snapshots_installed"], 0)
+            wait_for(lambda: connect(self.nodes[first]).info()["raft_snapshots_installed"] > 0)
 
             paused = self.leader()
             self.nodes[paused].process.send_signal(signal.SIGSTOP)

@@ -74,7 +74,14 @@ class CoordinationTest(unittest.TestCase):
         return redis.Redis(servers.HOST, self.nodes[index].port).info(section)
 
     def leader(self):
-        return next(i for i in range(3) if self.info(i, "raft")["raft_role"] == "leader")
+        leaders = []
+
+        def elected():
+            leaders.extend(i for i in range(3) if self.info(i, "raft")["raft_role"] == "leader")
+            return leaders
+
+        wait_until(elected)
+        return leaders[0]
 
     @contextlib.contextmanager
     def killed(self, index):
@@ -221,8 +228,10 @@ class CoordinationTest(unittest.TestCase):
             token = client("LOCK ACQUIRE snapshot o 600000")
             client("ONCE snapshot INCR n")
             written = self.info(leader, "raft")["raft_commit_index"]
-            wait_until(lambda: client("SET filler", "x" * 500000)
-                       and self.info(leader, "raft")["raft_log_first"] > written + 1)
+            wait_until(lambda: client("SET filler", "x" * 500000) and all(
+                self.info(i, "raft")["raft_log_first"] > written + 1
+                for i in range(3) if i != lagging))
+        wait_until(lambda: self.info(lagging, "raft")["raft_snapshots_installed"] > 0)
         restored = Client(self.nodes[lagging])
         self.assertEqual(restored("ONCE snapshot INCR n"), 1)
         self.assertEqual(restored(f"IFLOCK snapshot {token} INCR n"), 2)

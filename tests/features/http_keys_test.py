@@ -30,6 +30,14 @@ def validated(text, schema):
     return value
 
 
+def wait_until(condition):
+    deadline = time.monotonic() + 60
+    while not condition():
+        if time.monotonic() > deadline:
+            raise TimeoutError("the condition never held")
+        time.sleep(0.01)
+
+
 def next_block(response):
     return dict(line[:-1].decode().split(": ", 1) for line in iter(response.readline, b"\n"))
 
@@ -42,12 +50,10 @@ def next_event(response):
 
 
 class KeysApi(unittest.TestCase):
-    OPTIONS = []
-
     @classmethod
     def setUpClass(cls):
         cls.servers = cls.enterClassContext(servers.Servers())
-        cls.nodes = cls.servers.metastore(3, extra=cls.OPTIONS)
+        cls.nodes = cls.servers.metastore(3)
         cls.client = redis.Redis(servers.HOST, cls.nodes[0].port, socket_timeout=20)
 
     def setUp(self):
@@ -295,8 +301,6 @@ class KeysTest(KeysApi):
 
 
 class OutageTest(KeysApi):
-    OPTIONS = ["--request-timeout", "1500"]
-
     def test_heartbeats_advance_the_position_and_a_node_without_a_leader_ends_its_watches(self):
         alone, stopped = (self.call(200, "GET /-/keys/k?watch", node=node) for node in (0, 1))
         self.client.set("other", 1)
@@ -304,8 +308,9 @@ class OutageTest(KeysApi):
         self.assertEqual(next_block(alone), {"id": self.call(200, "GET /-/keys").json["event_id"]})
         self.servers.stop(self.nodes[1:])
         self.assertIn("shutting down", next_event(stopped)["message"])
-        self.assertIn("no leader", next_event(alone)["message"])
+        wait_until(lambda: self.client.info("raft")["raft_leader"] == 0)
         self.assertEqual(self.call(503, "GET /-/keys?watch").json["error"], "clusterdown")
+        self.assertIn("no leader", next_event(alone)["message"])
 
 
 if __name__ == "__main__":
