@@ -46,7 +46,7 @@ inline void PutBytes(std::string* out, std::string_view bytes) {
 
 // The Take functions cut a field from the front of *in. They return false, and leave *in in an
 // unspecified place, when the bytes end early or a varint is longer than 10 bytes.
-inline bool TakeVarint(std::string_view* in, uint64_t* v) {
+inline bool TakeLongVarint(std::string_view* in, uint64_t* v) {
   uint64_t result = 0;
   for (size_t i = 0; i < in->size() && i < 10; ++i) {
     uint64_t byte = static_cast<unsigned char>((*in)[i]);
@@ -59,6 +59,12 @@ inline bool TakeVarint(std::string_view* in, uint64_t* v) {
     }
   }
   return false;
+}
+[[gnu::always_inline]] inline bool TakeVarint(std::string_view* in, uint64_t* v) {
+  if (in->empty() || static_cast<uint8_t>(in->front()) >= 0x80) return TakeLongVarint(in, v);
+  *v = static_cast<uint8_t>(in->front());
+  in->remove_prefix(1);
+  return true;
 }
 inline bool TakeByte(std::string_view* in, uint8_t* v) {
   if (in->empty()) return false;
@@ -78,10 +84,10 @@ inline bool TakeBig32(std::string_view* in, uint32_t* v) {
   in->remove_prefix(4);
   return true;
 }
-inline bool TakeBytes(std::string_view* in, std::string_view* bytes) {
+[[gnu::always_inline]] inline bool TakeBytes(std::string_view* in, std::string_view* bytes) {
   uint64_t size;
   if (!TakeVarint(in, &size) || size > in->size()) return false;
-  *bytes = in->substr(0, size);
+  *bytes = {in->data(), size};
   in->remove_prefix(size);
   return true;
 }
