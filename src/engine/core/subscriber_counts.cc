@@ -92,11 +92,4 @@ std::set<std::string> SubscriberCounts::Names(ChannelKind kind, std::string_view
   return names;
 }
 
-size_t SubscriberCounts::Bytes(ChannelKind kind) const {
-  const MutexLock lock(mutex_);
-  size_t bytes = 0;
-  for (const auto& [node, tables] : nodes_) bytes += tables[static_cast<size_t>(kind)].bytes;
-  return bytes;
-}
-
 }  // namespace metastore::engine

@@ -45,8 +45,6 @@ class SubscriberCounts {
   int64_t Receivers(bool shard, std::string_view channel, uint64_t except = 0) const;
   std::set<std::string> Names(ChannelKind kind, std::string_view pattern,
                               uint64_t except = 0) const;
-  // The size of all names of a kind with their overhead, which measures the work of a search.
-  size_t Bytes(ChannelKind kind) const;
 
  private:
   struct Table {
