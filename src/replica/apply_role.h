@@ -29,7 +29,7 @@
 namespace metastore::replica {
 
 // A turn that brings what is applied and not committed to this size is committed.
-inline constexpr size_t kMaxHiddenBytes = 32 << 10;
+inline constexpr size_t kMaxHiddenBytes = 128 << 10;
 // A commit takes less, unless the disk hangs. Who waits for one is an io loop, and does nothing
 // else.
 inline constexpr std::chrono::milliseconds kMaxShowWait(100);
@@ -157,6 +157,7 @@ class ApplyRole {
   void CheckOwnSession() const;
   void SetShown(raft::Index index);
   bool HasNews() const;
+  void CountApplied();
   void DeliverReplies();
   void PublishUsers();
   void TellMembership();

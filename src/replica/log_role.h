@@ -55,6 +55,7 @@ class LogRole {
   bool TryWrite();
   // Has the role's thread do what waits.
   void Call() { strand_.CallIfWaiting(); }
+  bool syncs_are_quick() const { return syncs_are_quick_.load(std::memory_order_relaxed); }
   bool waits_for_room() const { return waits_for_room_.load(); }
   uint64_t syncs() const { return syncs_.load(); }
   const PublishedHistogram& sync_latency() const { return sync_latency_; }

@@ -183,6 +183,7 @@ class ThreadedReplica : public Replica,
     Submit(kFirstTimeLane + lane, ticket, batch.Take(), 1);
   }
   void EndTurn(bool is_idle) override { is_idle ? AdvanceAlone() : Advance(); }
+  bool SyncsAreQuick() const override { return log_role_.syncs_are_quick(); }
   bool MayReadNow() override {
     // The lease first: while it holds, no other node can have acknowledged anything that the
     // commit index read after it does not cover.

@@ -211,15 +211,23 @@ TEST_F(ApplyRoleTest, ForAHangingDiskIsWaitedOnceAndNotLong) {
 }
 
 TEST_F(ApplyRoleTest, MuchIsCommittedWithoutBeingAskedFor) {
-  const std::string value(kMaxHiddenBytes / 8, 'x');
+  const std::string value(4 << 10, 'x');
   raft::Index index = 0;
-  while (role_->shown() == 0 && index < 10) {
+  while (role_->shown() == 0 && index < kMaxHiddenBytes / value.size() + 2) {
     ++index;
     role_->Apply({EntryWith(index, {"APPEND", "key" + std::to_string(index), value})});
     EXPECT_TRUE(role_->TryApply());
   }
   EXPECT_EQ(role_->shown(), index);
   EXPECT_GT(index, 2u);
+}
+
+TEST_F(ApplyRoleTest, ALargeEntryIsAnsweredBeforeTheNextIsApplied) {
+  const std::string value(3 << 10, 'x');
+  outputs_.on_reply = [this] { EXPECT_EQ(role_->applied(), outputs_.replies); };
+  role_->Apply({EntryWith(1, {"APPEND", "key", value}), EntryWith(2, {"APPEND", "key", value})});
+  EXPECT_TRUE(role_->TryApply());
+  EXPECT_EQ(outputs_.replies, 2u);
 }
 
 TEST_F(ApplyRoleTest, WhoListensHearsOfAWriteBehindItsCommit) {

@@ -29,6 +29,7 @@ class FakeReplica : public replica::Replica {
   // --- what the test steers --------------------------------------------------------------------
   // Answer within Submit and RequestRead. The sinks then only hand over, as the real ones.
   bool at_once = false;
+  bool syncs_are_quick = false;
   std::atomic<bool> may_read_now{true};
   replica::BackupInfo backup;  // what LastBackup tells
   std::atomic<bool> disk_nearly_full{false};
@@ -81,6 +82,7 @@ class FakeReplica : public replica::Replica {
   replica::ReplicaInfo Info() const override;
   engine::EngineStats EngineStats() const override { return {}; }
   bool DiskNearlyFull() const override { return disk_nearly_full; }
+  bool SyncsAreQuick() const override { return syncs_are_quick; }
   void SetActiveExpire(bool) override {}
   void SetOwnClientSettings(const replica::OwnClientSettings&) override {}
   void SetScriptLimits(const script::Limits&) override {}

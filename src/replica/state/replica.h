@@ -303,6 +303,8 @@ class Replica {
   // At the end of each turn of the loop: has done what it has submitted and requested. `is_idle`:
   // the loop has nothing else to do; then this thread does what is brief, a sync among it.
   virtual void EndTurn(bool is_idle) { (void)is_idle; }
+  // Whether the log's last sync took under a millisecond.
+  virtual bool SyncsAreQuick() const { return false; }
 
   virtual std::unique_ptr<engine::View> NewView() const = 0;
   // For who takes a View without permission: behind it a View shows all that this node has

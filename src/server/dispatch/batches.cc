@@ -46,6 +46,10 @@ Batches::Batches(replica::Replica* replica, replica::Lane lane, const TurnClock*
 void Batches::Add(commands::Args args, Target&& target) {
   const Session& session = *target.session;
   const uint64_t bytes = session.argument_bytes;
+  if (IsWorthASync(kEarlyBatchItems) && open_.targets.back().session != &session) {
+    Close();
+    replica_->EndTurn(/*is_idle=*/false);
+  }
   Open(bytes);
   builder_.Add(target.read ? ItemKind::kRead : ItemKind::kWrite, session.protocol, session.db, args,
                UserFor(session, *target.command));
@@ -131,7 +135,12 @@ void Batches::Count(uint64_t bytes, Target&& target, Batch* batch) {
 
 void Batches::EndOfTurn() {
   all_wait_ = false;
-  if (builder_.count() > 0 && !group_commit_->Waits(builder_.bytes())) Close();
+  if (builder_.count() == 0) return;
+  if (IsWorthASync(kEarlyBatchItems / 2) || !group_commit_->Waits(builder_.bytes())) Close();
+}
+
+bool Batches::IsWorthASync(uint32_t items) const {
+  return builder_.count() >= items && replica_->SyncsAreQuick();
 }
 
 void Batches::Close() {

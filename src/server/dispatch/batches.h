@@ -29,6 +29,10 @@ namespace metastore::server {
 // A batch is handed over when it reaches either; one command may be larger.
 inline constexpr size_t kMaxBatchBytes = 1 << 20;
 inline constexpr uint32_t kMaxBatchItems = 4096;
+// While syncs are quick, a batch of so many items is submitted before the next client's commands
+// are parsed, and one of half as many waits for no other. Parsing, syncing and applying then
+// overlap for different clients.
+inline constexpr uint32_t kEarlyBatchItems = 256;
 // Reads in the log that are under way, per loop.
 inline constexpr uint32_t kMaxReadsInLog = 256;
 // The pause before a failed report is sent again.
@@ -109,6 +113,7 @@ class Batches {
   void Open(uint64_t bytes);
   void Added(uint64_t bytes, Target&& target);
   void Count(uint64_t bytes, Target&& target, Batch* batch);
+  bool IsWorthASync(uint32_t items) const;
   void Close();
   // Submits the newest batch, with the node's cancellations as its first item.
   void Submit(replica::BatchBuilder* items, bool vouches);

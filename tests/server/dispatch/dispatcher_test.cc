@@ -410,6 +410,22 @@ TEST_F(DispatcherTest, LargeTurnsAreCutIntoBatches) {
   replica_.ApplyAll();
 }
 
+TEST_F(DispatcherTest, ALargeBatchIsSubmittedBetweenTwoClientsOnlyWhileSyncsAreQuick) {
+  auto first = NewSession(), second = NewSession();
+  for (const bool quick : {false, true}) {
+    replica_.syncs_are_quick = quick;
+    for (uint32_t i = 0; i <= kEarlyBatchItems; ++i) ASSERT_TRUE(Send(first, {"DEL", "k"}));
+    EXPECT_EQ(replica_.submitted(), 0u);
+    ASSERT_TRUE(Send(second, {"DEL", "k"}));
+    EXPECT_EQ(replica_.submitted(), quick ? 1u : 0u);
+    dispatcher_->EndOfTurn();
+    EXPECT_EQ(replica_.submitted(), quick ? 2u : 1u);
+    replica_.ApplyAll();
+    EXPECT_EQ(Replies(first).size(), 4 * (kEarlyBatchItems + 1));
+    EXPECT_EQ(Replies(second), ":0\r\n");
+  }
+}
+
 TEST_F(DispatcherTest, ArityAuthAndUnknownNamesAreRefusedWithRedissWords) {
   auto session = NewSession();
   ASSERT_TRUE(Send(session, {"GET"}));
