@@ -91,6 +91,15 @@ class SnapshotView final : public View {
     recent_id = id;
     return recent = std::move(page);
   }
+  bool PeekRecord(std::string_view key, std::string* value) const override {
+    return shared_->database().records().Get(Family::kMeta, key, shared_->commit(), value);
+  }
+  PageRef PeekPage(const PageId& id) const override {
+    return shared_->database().pages().cache().Peek(id, shared_->commit());
+  }
+  void PrefetchPages(std::span<const PageId> ids) const override {
+    shared_->database().pages().cache().Prefetch(ids);
+  }
   void ReadAhead(std::vector<std::string_view> keys) const override {
     prefetched_.Read(shared_->database(), shared_->read_options(), std::move(keys));
   }

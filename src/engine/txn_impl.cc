@@ -16,6 +16,8 @@ namespace {
 // Of what is remembered of Family::kSystem: records, and bytes of each with its key.
 constexpr size_t kMaxKeptSystemRecords = 1000;
 constexpr size_t kMaxKeptSystemBytes = 1 << 10;
+// The record of a large collection is much smaller.
+constexpr size_t kMaxPeekedBytes = 1 << 10;
 // Memory for more writes than that is given back after their turn.
 constexpr size_t kKeptPlaces = 1 << 17;
 
@@ -170,6 +172,15 @@ bool TxnImpl::Get(Family family, std::string_view key, std::string* value) const
 PageRef TxnImpl::GetPage(const PageId& id) const {
   meter_.Move(0);
   return pages_.Get(id);
+}
+
+bool TxnImpl::PeekRecord(std::string_view key, std::string* value) const {
+  const Overlay::Write* write = overlay(Family::kMeta).Find(key);
+  if (write == nullptr)
+    return database_->records().Get(Family::kMeta, key, RecordCache::kNow, value);
+  if (!write->value || write->value->size() > kMaxPeekedBytes) return false;
+  *value = *write->value;
+  return true;
 }
 
 bool TxnImpl::Find(Family family, std::string_view key, std::string* value) const {

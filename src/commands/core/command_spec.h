@@ -159,6 +159,13 @@ struct Handler {
   constexpr Handler(LocalHandler h) : local(h) {}  // NOLINT
 };
 
+enum class Searches : uint8_t {
+  kNothing,
+  kElement,       // the field or member that follows the key
+  kRankedMember,  // the same, and its row in score order
+  kScoredMember,  // the same for the last argument, which follows a score
+};
+
 struct CommandSpec {
   std::string_view name;  // lower case; a subcommand's own name without its container's
   int arity = 0;          // Redis's: counts the name; negative is "at least"
@@ -182,7 +189,14 @@ struct CommandSpec {
   uint8_t machine_version = 0;  // see Since
   // Set for ONCE, IFREV and IFLOCK: another command may start at this argument (prefix.h).
   uint8_t inner_at = 0;
+  Searches searches = Searches::kNothing;  // see Finds
 };
+
+// Marks a command that looks up an element of its first key, so that pipelines can prefetch it.
+constexpr CommandSpec Finds(Searches searches, CommandSpec spec) {
+  spec.searches = searches;
+  return spec;
+}
 
 // Marks a command that came with a state-machine version. It stays out of the log until all members
 // support that version, and scripts and ACL rules in older entries do not know it.

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/memory_budget.h"
+#include "base/prefetch.h"
 #include "engine/core/txn.h"
 
 namespace metastore::engine {
@@ -255,21 +256,29 @@ std::optional<uint64_t> Page::WeightOf(size_t first, size_t end) const {
   return sum;
 }
 
+// Without branches, which the processor could not predict.
+size_t Page::SearchHeads(uint64_t head, size_t first) const {
+  size_t at = first;
+  for (size_t count = size() - first; count > 1; count -= count / 2) {
+    at += slots_[at + count / 2].head < head ? count / 2 : 0;
+  }
+  return at + (slots_[at].head < head ? 1 : 0);
+}
+
+void Page::PrefetchEntry(std::string_view key) const {
+  if (slots_.empty()) return;
+  const Slot& slot = slots_[std::min(SearchHeads(HeadOf(key), 0), size() - 1)];
+  Prefetch(&heap_[slot.offset], 2 * key.size());
+  Prefetch(heap_.data() + heap_.size());
+}
+
 size_t Page::Search(std::string_view key, size_t first, bool skip_equal) const {
   if (first == size()) return first;
-  // Without branches, which the processor could not predict.
-  const auto first_not_below = [&](uint64_t head) {
-    size_t at = first;
-    for (size_t count = size() - first; count > 1; count -= count / 2) {
-      at += slots_[at + count / 2].head < head ? count / 2 : 0;
-    }
-    return at + (slots_[at].head < head ? 1 : 0);
-  };
   const uint64_t head = HeadOf(key);
-  size_t low = first_not_below(head);
+  size_t low = SearchHeads(head, first);
   if (low == size() || slots_[low].head != head) return low;
   const bool is_unique = low + 1 == size() || slots_[low + 1].head != head;
-  for (size_t high = is_unique ? low + 1 : first_not_below(head + 1); low < high;) {
+  for (size_t high = is_unique ? low + 1 : SearchHeads(head + 1, first); low < high;) {
     const size_t middle = (low + high) / 2;
     if ((*this)[middle].key.compare(key) < (skip_equal ? 1 : 0)) {
       low = middle + 1;

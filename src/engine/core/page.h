@@ -99,6 +99,8 @@ class Page {
   }
   // What a search reads first, for prefetching.
   const void* search_address() const { return slots_.data(); }
+  // Starts loading what a search for the key, and an insertion of it, read after the slots.
+  void PrefetchEntry(std::string_view key) const;
 
   // In a branch, use ChildNumber and ChildRows instead of the value.
   Entry operator[](size_t index) const { return Parse(heap_.data() + slots_[index].offset); }
@@ -157,6 +159,8 @@ class Page {
     return {heap_.data() + slots_[index].offset, value.data() + value.size()};
   }
   void AppendEntries(size_t first, size_t end, std::string* out) const;
+  // The first entry from `first` on whose head is not below `head`. `first` is below size().
+  size_t SearchHeads(uint64_t head, size_t first) const;
   // The first entry from `first` on that is not below the key, or above it if `skip_equal`.
   size_t Search(std::string_view key, size_t first, bool skip_equal) const;
   // Drops the bytes of removed entries, and leaves capacity for at least so many more.

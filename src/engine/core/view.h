@@ -10,12 +10,14 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "engine/core/machine_version.h"
+#include "engine/core/page.h"
 
 namespace metastore::engine {
 
@@ -49,9 +51,6 @@ struct LogTime {
   int64_t expiry_offset_ms = 0;  // the expiry clock minus the wall clock; never negative
 };
 
-class Page;
-struct PageId;
-
 class Iterator {
  public:
   virtual ~Iterator() = default;
@@ -81,6 +80,12 @@ class View {
   // waits for memory or for a disk, and some of it passes before they are needed. No effect but
   // that; it counts as no work. Not in two threads at once, nor beside a Get.
   virtual void ReadAhead(std::vector<std::string_view> /*keys*/) const {}
+
+  // For prefetching. These look only at memory, count as no work and may miss what exists.
+  virtual bool PeekRecord(std::string_view /*key*/, std::string* /*value*/) const { return false; }
+  virtual std::shared_ptr<const Page> PeekPage(const PageId& /*id*/) const { return nullptr; }
+  // Starts loading what a search of these pages reads first into the processor's cache.
+  virtual void PrefetchPages(std::span<const PageId> /*ids*/) const {}
 
   // Iterates over [lower, upper) in byte order; an empty upper means no bound. Starts invalid:
   // Seek first. Invalid after a step past either end, too. It must not outlive the View; a Txn must

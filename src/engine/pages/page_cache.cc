@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "base/prefetch.h"
+
 namespace metastore::engine {
 namespace {
 
@@ -11,14 +13,11 @@ constexpr uint64_t kMaxPreviousAge = 2;
 // Evicting in slot order would crowd the remaining entries into long probe sequences.
 constexpr size_t kClockStride = 0x9e3779b1;
 
-constexpr size_t kTypicalSlotBytes = 512;
-
-// Overlaps cache misses that following the pointers would serialize.
-void Prefetch(const void* address, size_t bytes) {
-  constexpr size_t kCacheLineBytes = 64;
-  for (size_t at = 0; at < bytes; at += kCacheLineBytes) {
-    __builtin_prefetch(reinterpret_cast<const void*>(reinterpret_cast<uintptr_t>(address) + at));
-  }
+// Overlaps the cache misses that following the pointers would serialize.
+void PrefetchPage(const Page* page, const void* search_address) {
+  constexpr size_t kReferenceCountBytes = 16, kTypicalSlotBytes = 512;
+  Prefetch(page, kReferenceCountBytes + sizeof(Page), -ptrdiff_t{kReferenceCountBytes});
+  Prefetch(search_address, kTypicalSlotBytes);
 }
 
 size_t MemoryOf(const std::shared_ptr<Page>& page) {
@@ -50,20 +49,44 @@ void PageCache::Resize(size_t capacity_bytes) {
   }
 }
 
+PageRef PageCache::Cached::Share(uint64_t commit) {
+  if (page == nullptr || since - previous_age > commit) return nullptr;
+  viewed |= commit != kLatest;
+  return since <= commit ? page : previous;
+}
+
 PageRef PageCache::Get(const PageId& id, uint64_t commit) {
   Shard& shard = ShardOf(id);
   const MutexLock lock(shard.mutex);
   Cached* cached = shard.table.Find(id);
-  if (cached == nullptr || cached->page == nullptr ||
-      cached->since - cached->previous_age > commit) {
-    return nullptr;
-  }
-  Prefetch(cached->page.get(), sizeof(Page));
-  Prefetch(cached->search_address, kTypicalSlotBytes);
+  if (cached == nullptr) return nullptr;
+  PrefetchPage(cached->page.get(), cached->search_address);
+  PageRef page = cached->Share(commit);
+  if (page == nullptr) return nullptr;
   ++shard.stats.hits;
   cached->referenced = true;
-  cached->viewed |= commit != kLatest;
-  return cached->since <= commit ? cached->page : cached->previous;
+  return page;
+}
+
+PageRef PageCache::Peek(const PageId& id, uint64_t commit) {
+  Shard& shard = ShardOf(id);
+  const MutexLock lock(shard.mutex);
+  Cached* cached = shard.table.Find(id);
+  return cached == nullptr ? nullptr : cached->Share(commit);
+}
+
+void PageCache::Prefetch(std::span<const PageId> ids) {
+  for (const PageId& id : ids) {
+    Shard& shard = ShardOf(id);
+    const MutexLock lock(shard.mutex);
+    shard.table.Prefetch(id);
+  }
+  for (const PageId& id : ids) {
+    Shard& shard = ShardOf(id);
+    const MutexLock lock(shard.mutex);
+    const Cached* cached = shard.table.Find(id);
+    if (cached != nullptr) PrefetchPage(cached->page.get(), cached->search_address);
+  }
 }
 
 void PageCache::Fill(const PageId& id, StoredPage stored, uint64_t commit) {

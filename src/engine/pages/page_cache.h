@@ -8,6 +8,7 @@
 #include <array>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <vector>
 
 #include "base/mutex.h"
@@ -31,6 +32,10 @@ class PageCache {
 
   // Null on a miss.
   PageRef Get(const PageId& id, uint64_t commit);
+  // The same, but it does not count as a use.
+  PageRef Peek(const PageId& id, uint64_t commit);
+  // See View::PrefetchPages.
+  void Prefetch(std::span<const PageId> ids);
   // Offers a page that was read from RocksDB at that commit.
   void Fill(const PageId& id, StoredPage stored, uint64_t commit);
 
@@ -58,6 +63,8 @@ class PageCache {
     bool referenced = false;
 
     size_t memory_bytes() const;
+    // The version that is current at `commit`, or null.
+    PageRef Share(uint64_t commit);
   };
   struct alignas(64) Shard {
     mutable Mutex mutex;

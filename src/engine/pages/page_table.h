@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/prefetch.h"
 #include "engine/core/page.h"
 
 namespace metastore::engine {
@@ -22,6 +23,8 @@ class PageTable {
   size_t memory_bytes() const { return slots_.size() * sizeof(Slot); }
   // Any number names a slot.
   Slot& slot(size_t number) { return slots_[number & (slots_.size() - 1)]; }
+
+  void Prefetch(const PageId& id) { metastore::Prefetch(&slot(id.Hash()), sizeof(Slot)); }
 
   T* Find(const PageId& id) {
     Slot& found = slot(Probe(id));

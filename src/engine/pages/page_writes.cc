@@ -26,6 +26,23 @@ PageRef PageWrites::Get(const PageId& id) {
   return change.decoded.page;
 }
 
+PageRef PageWrites::Peek(const PageId& id) {
+  const size_t* position = positions_.Find(id);
+  if (position == nullptr) return store_->cache().Peek(id, PageCache::kLatest);
+  return changes_[*position].decoded.page;
+}
+
+void PageWrites::Prefetch(std::span<const PageId> ids) {
+  for (const PageId& id : ids) positions_.Prefetch(id);
+  // The cache keeps the slot address of a page that was taken for an edit.
+  store_->cache().Prefetch(ids);
+  for (const PageId& id : ids) {
+    const size_t* position = positions_.Find(id);
+    if (position == nullptr) continue;
+    metastore::Prefetch(changes_[*position].decoded.page.get(), sizeof(Page));
+  }
+}
+
 PageWrites::Change& PageWrites::Touch(const PageId& id) {
   const size_t* position = positions_.Find(id);
   if (position == nullptr) {

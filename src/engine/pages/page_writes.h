@@ -8,6 +8,7 @@
 #include <rocksdb/write_batch.h>
 
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -26,6 +27,9 @@ class PageWrites {
   void Attach(PageStore* store) { store_ = store; }
 
   PageRef Get(const PageId& id);
+  // See View::PeekPage and View::PrefetchPages.
+  PageRef Peek(const PageId& id);
+  void Prefetch(std::span<const PageId> ids);
   // Returns the new Page::bytes.
   size_t Edit(const PageId& id, const PageEdit& edit);
   // Deletes the changed pages whose keys are in [from, to).

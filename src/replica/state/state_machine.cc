@@ -294,7 +294,7 @@ void StateMachine::Touch(raft::NodeId node) {
   }
 }
 
-void StateMachine::ReadAhead(EntryReader* reader, bool own) {
+void StateMachine::ReadAhead(EntryReader* reader, bool own, size_t position) {
   for (size_t i = 0; i < commands::ReadAhead::kCommands; ++i) {
     if (!reader->NextItem(&item_).ok()) break;
     if (ahead_.full()) continue;
@@ -302,7 +302,9 @@ void StateMachine::ReadAhead(EntryReader* reader, bool own) {
     if (item_.args.empty()) continue;  // which is damage, for whoever applies it to report
     commands::Args args = item_.args;
     const commands::CommandSpec* spec = coordination::SkipPrefixes(&args, find_command_);
-    if (spec != nullptr) ahead_.Add(engine_->txn(), *spec, item_.db, args);
+    if (spec == nullptr) continue;
+    ahead_.Add(engine_->txn(), *spec, item_.db, args);
+    ahead_.AddElement(engine_->txn(), *spec, item_.db, args, position + i);
   }
   ahead_.Read(engine_->txn());
 }
@@ -312,16 +314,17 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
   std::string* const bytes = own ? &reply->bytes : &unsent_;
   uint32_t count = 0;
   EntryReader ahead = *reader;
-  ReadAhead(&ahead, own);
+  ahead_.BeginBatch();
+  ReadAhead(&ahead, own, 0);
   for (;;) {
     if (count % commands::ReadAhead::kCommands == 0) {
-      ReadAhead(&ahead, own);
+      ReadAhead(&ahead, own, count + commands::ReadAhead::kCommands);
       if (own) command_began_ns_ = clock_->BootNs();
     }
     Status next = reader->NextItem(&item_);
     if (next.code() == Code::kNotFound) break;
     CHECK_OK(next);
-    ++count;
+    ahead_.Reach(engine_->txn(), count++);
     if (change_stream_->has_pending()) AppendChangesBefore(item_);
     if (item_.kind == ItemKind::kPresence) {
       RunItem(item_, own, bytes);

@@ -154,7 +154,7 @@ class StateMachine {
   void ApplySettings(const EntryReader& reader);
   void ApplyBatches(EntryReader* reader, std::vector<LaneReply>* replies);
   // Of the next commands of the batch, which it takes.
-  void ReadAhead(EntryReader* reader, bool own);
+  void ReadAhead(EntryReader* reader, bool own, size_t position);
   // `reply`: to this node's own session; to others null.
   void ApplyBatch(const BatchHeader& header, EntryReader* reader, BatchReply* reply);
   void AppendChangesBefore(const Item& item);

@@ -95,9 +95,13 @@ Status CheckElements(const engine::View& view, const CollectionHeader& header,
 std::string ElementKey(std::string_view name) {
   std::string key;
   key.reserve(kRowHead + name.size());
-  PutBig64(&key, HashOf(name));
-  key.append(name);
+  AppendElementKey(name, &key);
   return key;
+}
+
+void AppendElementKey(std::string_view name, std::string* key) {
+  PutBig64(key, HashOf(name));
+  key->append(name);
 }
 
 std::string_view ElementName(std::string_view key) {

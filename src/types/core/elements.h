@@ -167,6 +167,7 @@ Status CheckElements(
 
 // The key of an element in the Rows of a spread set, hash or sorted set, and the reverse.
 std::string ElementKey(std::string_view name);
+void AppendElementKey(std::string_view name, std::string* key);
 std::string_view ElementName(std::string_view key);
 
 // For a detached row of a sorted set's scores. The member stays if it has been added again.
