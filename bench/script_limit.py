@@ -28,6 +28,18 @@ LOOPS = {
     "ZADD": (100_000, "redis.call('zadd', 'zset', i, i)"),
     "RPUSH": (100_000, "redis.call('rpush', 'list', 'v')"),
     "XADD": (100_000, "redis.call('xadd', 'stream', '*', 'f', 'v')"),
+    "ZSCORE": (100_000, "redis.call('zscore', 'zset', 1)"),
+    "EXISTS of 10 keys": (50_000, "redis.call('exists', 1, 2, 3, 4, 5, 6, 7, 8, 9, 10)"),
+    "MGET of 10 keys": (50_000, "redis.call('mget', 1, 2, 3, 4, 5, 6, 7, 8, 9, 10)"),
+    "DEL of 5 missing keys": (50_000, "redis.call('del', 'a', 'b', 'c', 'd', 'e')"),
+    "RANDOMKEY": (20_000, "redis.call('randomkey')"),
+    "SCAN": (20_000, "redis.call('scan', 0)"),
+    "KEYS": (20, "redis.call('keys', 'none*')"),
+    "APPEND": (100_000, "redis.call('append', 'text', 'v')"),
+    "SETBIT": (100_000, "redis.call('setbit', 'bits', i, 1)"),
+    "BITCOUNT": (50_000, "redis.call('bitcount', 'text')"),
+    "PFADD": (100_000, "redis.call('pfadd', 'visitors', i)"),
+    "PFCOUNT": (20_000, "redis.call('pfcount', 'visitors')"),
 }
 
 
@@ -43,15 +55,15 @@ def main() -> None:
     with servers.Servers() as running:
         reference, (node,) = running.redis(), running.metastore()
         limit = int(servers.ask(node.port, "CONFIG GET script-steps").split()[-1])
-        print("| Loop | Redis in 5 s, millions | Allowed, millions | Seconds until the limit |")
+        print("| Loop | Redis in 5 s, millions | Allowed, times that | Seconds until the limit |")
         print("|---|--:|--:|--:|")
         for name, (count, body) in LOOPS.items():
             loop = f"local x = 0 for i = 1, {count} do {body} end"
             redis_s, _ = run(reference.port, loop)
             own_s, clock = run(node.port, loop + " return tostring(os.clock())")
             runs = limit / (float(clock) * STEPS_PER_CLOCK_SECOND)
-            print(f"| {name} | {count * THRESHOLD_S / redis_s / 1e6:.1f} "
-                  f"| {count * runs / 1e6:.1f} | {own_s * runs:.1f} |")
+            print(f"| {name} | {count * THRESHOLD_S / redis_s / 1e6:.3g} "
+                  f"| {runs * redis_s / THRESHOLD_S:.1f} | {own_s * runs:.1f} |")
 
 
 if __name__ == "__main__":

@@ -70,7 +70,8 @@ bench-live-import: bench-tools
 bench-wakeups: all
 	/usr/bin/python3 bench/wakeups.py
 bench-script-limit: all test-deps
-	/usr/bin/python3 bench/script_limit.py
+	+@$(AGAIN) build/peers/redis
+	REDIS_SERVER=$$(ls build/peers/redis/bin/redis-server 2>/dev/null) /usr/bin/python3 bench/script_limit.py
 
 .PHONY: bench-storage
 bench-storage: test-deps

@@ -26,10 +26,6 @@ using script::Host;
 
 Status Error(std::string line) { return errors::Custom(line); }
 
-// A command's first lookup takes less time than it counts for. Without this, a limit that admits
-// a loop of commands would let a loop of plain Lua run twice as long.
-constexpr uint64_t kFreeStepsPerCall = 150;
-
 constexpr std::string_view kFlagsOption = "flags=";
 constexpr std::string_view kScriptFlags[] = {"no-writes", "allow-oom", "allow-stale", "no-cluster",
                                              "allow-cross-slot-keys"};
@@ -157,7 +153,7 @@ class Scripting::Caller final : public Host {
     const engine::MeteredView view(view_);
     Finish(ScriptLocals{view, scripting_->subscribers_}.Run(command, args, &db_, reply),
            reply.out(), reply);
-    work_ = view.steps();
+    work_ = view.script_steps();
     return Answer::kReplied;
   }
 
@@ -174,9 +170,9 @@ class Scripting::Caller final : public Host {
       WriteContext ctx(write_->txn(), db_);
       ctx.set_own(write_->own());
       ctx.set_in_script();
-      const uint64_t before = write_->txn().work();
+      const uint64_t before = write_->txn().script_steps();
       Finish(handler.write(ctx, args, reply), out, reply);
-      work_ = write_->txn().work() - before;
+      work_ = write_->txn().script_steps() - before;
     } else {
       // Draws differ from call to call, and those of a script in the log are the same on every
       // replica.
@@ -185,17 +181,14 @@ class Scripting::Caller final : public Host {
       ctx.set_in_script();
       RunWhole(*spec, ctx, args, protocol, kMaxWholeReplyBytes, out);
       // Before what only the client's own node reads.
-      work_ = view.steps();
+      work_ = view.script_steps();
       if (spec->name == "lcs") work_ += Size(args[1]) * Size(args[2]) / 4;
       if (write_ != nullptr && write_->own()) NotifyMisses(ctx, *spec, args, &write_->events());
     }
     return Answer::kReplied;
   }
 
-  uint64_t work() const override {
-    if (view_.machine_version() < engine::kCurrentRedis) return work_;
-    return work_ - std::min(work_, kFreeStepsPerCall);
-  }
+  uint64_t work() const override { return work_; }
 
   Result<bool> MayCall(Args args) override {
     const NamedCommand command = Find(args);

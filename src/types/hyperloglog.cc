@@ -118,11 +118,13 @@ uint64_t Estimate(const Histogram& histogram) {
   return static_cast<uint64_t>(x86::ToInt64(std::round(kAlpha * kCount * kCount / z)));
 }
 
-uint64_t EstimateOf(const HllRegisters& registers) {
+Histogram HistogramOf(const HllRegisters& registers) {
   Histogram histogram{};
   for (uint8_t rank : registers) ++histogram[rank];
-  return Estimate(histogram);
+  return histogram;
 }
+
+uint64_t EstimateOf(const HllRegisters& registers) { return Estimate(HistogramOf(registers)); }
 
 // --- a value -------------------------------------------------------------------------------------
 
@@ -328,9 +330,16 @@ Result<uint64_t> CountHyperloglog(const View& view, int db, std::string_view key
     }
     return count;
   }
+  // A read cannot store the count in the value as Redis does, so each thread keeps its last one.
+  thread_local std::string last_value;
+  thread_local Histogram last_histogram;
+  if (value == last_value) return Estimate(last_histogram);
   HllRegisters registers{};
   RETURN_IF_ERROR(RaiseTo(value, &registers));
-  return EstimateOf(registers);
+  if (value.size() > kDenseBytes) return EstimateOf(registers);
+  last_value = value;
+  last_histogram = HistogramOf(registers);
+  return Estimate(last_histogram);
 }
 
 Result<uint64_t> CountHyperloglogs(const View& view, int db,

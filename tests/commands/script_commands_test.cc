@@ -73,6 +73,18 @@ TEST_F(ScriptCommandsTest, WhatCommandsReadIsCountedToTheScript) {
   }
 }
 
+// Redis runs each of these calls in under a microsecond, which is 300 steps of the default limit.
+TEST_F(ScriptCommandsTest, CallsThatAreCheapInRedisCostFewSteps) {
+  scripting_.set_limits({.steps = 300'000, .memory_bytes = 32 << 20});
+  Run({"SETRANGE", "s", "10000", "x"});
+  for (const char* call :
+       {"'EXISTS', 'a', 'b', 'c', 'd', 'e', 'f', 'g', 'h', 'i', 'j'",
+        "'DEL', 'a', 'b', 'c', 'd', 'e'", "'APPEND', 's', 'x'", "'BITCOUNT', 's'"}) {
+    const std::string script = std::string("for i = 1, 1000 do redis.call(") + call + ") end";
+    EXPECT_FALSE(Run({"EVAL", script, "0"}).IsError()) << call;
+  }
+}
+
 TEST_F(ScriptCommandsTest, LibrariesOfAPayloadHaveTheStepsOfOne) {
   std::vector<std::string> codes;
   for (const char* name : {"a", "b", "c"}) {

@@ -19,7 +19,7 @@ class GlobMeter {
 
  private:
   // Half a step. A constant of the state machine.
-  static constexpr uint64_t kBytesPerWork = 8;
+  static constexpr uint64_t kBytesPerWork = 256;
 
   const engine::View* const view_;
   const uint64_t before_;

@@ -16,11 +16,23 @@ namespace metastore::engine {
 class ReadMeter {
  public:
   uint64_t steps() const { return steps_; }
-  void Lookup(size_t bytes) { steps_ += 200 + bytes / 16; }
-  void Move(size_t bytes) { steps_ += 20 + bytes / 16; }
+  // What scripts are charged. From state machine 8 it follows Redis's costs, so that one limit
+  // admits any loop that Redis finishes in time.
+  uint64_t script_steps(uint8_t machine_version) const {
+    return machine_version >= kCurrentRedis ? redis_steps_ : steps_;
+  }
+  void Lookup(size_t bytes) {
+    steps_ += 200 + bytes / 16;
+    redis_steps_ += 6 + bytes / 512;
+  }
+  void Move(size_t bytes) {
+    steps_ += 20 + bytes / 16;
+    redis_steps_ += 3 + bytes / 512;
+  }
 
  private:
   uint64_t steps_ = 0;
+  uint64_t redis_steps_ = 0;
 };
 
 class MeteredIterator final : public Iterator {
@@ -49,6 +61,7 @@ class MeteredView final : public View {
  public:
   explicit MeteredView(const View& base) : base_(base) { ShareTimeOf(base); }
   uint64_t steps() const { return meter_.steps(); }
+  uint64_t script_steps() const { return meter_.script_steps(machine_version()); }
 
   bool Get(Family family, std::string_view key, std::string* value) const override {
     const bool found = base_.Get(family, key, value);

@@ -81,6 +81,7 @@ class Txn : public View {
   virtual void PopSavePoint() = 0;
   // Grows with what is read and written between SetSavePoint and its end, as a ReadMeter counts.
   uint64_t work() const { return meter_.steps(); }
+  uint64_t script_steps() const { return meter_.script_steps(machine_version()); }
   void CountMade(size_t bytes) const override { meter_.Move(bytes); }
   // While one lives nothing counts: of what a node reads for its own clients alone, other replicas
   // know nothing.
