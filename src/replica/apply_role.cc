@@ -263,9 +263,7 @@ void ApplyRole::Do(std::vector<raft::Entry>& entries) {
       AwaitRoomForEvents();
     } else if (entry.Size() > kLoneCommandBytes && !replies_.empty() && !HasNews()) {
       // These clients send their next commands while the following entries are applied.
-      hides_.store(true, std::memory_order_release);
-      CountApplied();
-      DeliverReplies();
+      FinishTurn();
     }
   }
 }
@@ -316,14 +314,6 @@ bool ApplyRole::HasNews() const {
          state_machine_.topology().epoch != told_epoch_;
 }
 
-// Before the replies: who has one finds it counted.
-void ApplyRole::CountApplied() {
-  applied_.store(state_machine_.applied().index, std::memory_order_release);
-  changes_.store(state_machine_.changes(), std::memory_order_relaxed);
-  expired_keys_.store(state_machine_.expired_keys(), std::memory_order_relaxed);
-  expired_fields_.store(state_machine_.expired_fields(), std::memory_order_relaxed);
-}
-
 void ApplyRole::DeliverReplies() {
   for (LaneReply& reply : replies_) outputs_->Deliver(reply.lane, std::move(reply.reply));
   replies_.clear();
@@ -339,7 +329,11 @@ void ApplyRole::FinishTurn() {
                        state_machine_.uncommitted_bytes() < kMaxHiddenBytes;
     // Who finds it applied must find that there is something to show.
     if (may_hide) hides_.store(hides, std::memory_order_release);
-    CountApplied();
+    // Before the replies: who has one finds it counted.
+    applied_.store(now.index, std::memory_order_release);
+    changes_.store(state_machine_.changes(), std::memory_order_relaxed);
+    expired_keys_.store(state_machine_.expired_keys(), std::memory_order_relaxed);
+    expired_fields_.store(state_machine_.expired_fields(), std::memory_order_relaxed);
     if (may_hide) DeliverReplies();
     if (hides) return;
     if (!state_machine_.Commit(own_thread_.IsHere())) {

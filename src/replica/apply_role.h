@@ -157,7 +157,6 @@ class ApplyRole {
   void CheckOwnSession() const;
   void SetShown(raft::Index index);
   bool HasNews() const;
-  void CountApplied();
   void DeliverReplies();
   void PublishUsers();
   void TellMembership();
