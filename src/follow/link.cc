@@ -139,7 +139,6 @@ class Attempt {
     auto heard_at = steady_clock::now();
     while (!cancelled_()) {
       Acknowledge();
-      RETURN_IF_ERROR(write_status_);
       const Result<size_t> decoded = decoder.Decode(source_->buffered());
       RETURN_IF_ERROR(decoded.status());
       source_->Consume(*decoded);
@@ -148,6 +147,8 @@ class Attempt {
       RETURN_IF_ERROR(heard.status());
       if (*heard) {
         heard_at = steady_clock::now();
+      } else if (!write_status_.ok()) {
+        return write_status_;  // only now: a source that has died may have sent commands before
       } else if (steady_clock::now() - heard_at > milliseconds(endpoint_.timeout_ms)) {
         return Status::IoError("the source has sent nothing within repl-timeout");
       } else {
