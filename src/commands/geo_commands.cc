@@ -22,6 +22,9 @@
 namespace metastore::commands {
 namespace {
 
+// What a script is charged for testing a point against one edge: a quarter of a step.
+constexpr size_t kVertexWorkBytes = 128;
+
 using types::GeoPoint;
 using types::GeoShape;
 using types::ScoredMember;
@@ -386,7 +389,8 @@ std::vector<Match> FindMatches(const engine::View& view, const SortedSet& set, c
     range.max = static_cast<double>(scores.end);
     range.max_open = true;
     set.Walk(range, types::Direction::kForward, 0, [&](std::string_view member, double score) {
-      if (!query.shape.vertices.empty()) view.CountMade(query.shape.vertices.size());
+      if (!query.shape.vertices.empty())
+        view.CountMade(query.shape.vertices.size() * kVertexWorkBytes);
       const GeoPoint point = types::DecodeGeo(score);
       const std::optional<double> distance = query.shape.DistanceWithin(point);
       if (!distance) return true;

@@ -106,7 +106,7 @@ Status ScriptLocals::Run(const NamedCommand& command, Args args, int* db,
   }
   if (name == "wait") return ScriptWait(args, reply);
   if (name == "info") {
-    constexpr size_t kInfoWorkBytes = 16 << 10;
+    constexpr size_t kInfoWorkBytes = 512 << 10;
     view.CountMade(kInfoWorkBytes);
     reply.Verbatim(ScriptInfo(view, args.subspan(1)));
   } else if (name == "time") {
