@@ -101,8 +101,11 @@ TEST_F(TlsTest, RedisCliFindsTheOthersByTlsAndCertificatesAreRenewed) {
     return RedisCli(port.number(), {"CLUSTER", "SLOTS"}).find("\n" + port.text() + "\n") !=
            std::string::npos;
   }));
-  EXPECT_EQ(RedisCli(port.number(), {"SENTINEL", "GET-MASTER-ADDR-BY-NAME", "m"}),
-            "127.0.0.1\n" + port.text() + "\n");
+  // The leader is recorded in a later entry than its address.
+  ASSERT_TRUE(WaitFor([&] {
+    return RedisCli(port.number(), {"SENTINEL", "GET-MASTER-ADDR-BY-NAME", "m"}) ==
+           "127.0.0.1\n" + port.text() + "\n";
+  }));
   EXPECT_EQ(Client(cluster.node(0).redis_port())
                 .Run({"SENTINEL", "GET-MASTER-ADDR-BY-NAME", "m"})
                 .elements.at(1)
