@@ -153,10 +153,11 @@ def big_keys(server):
     cli(server, "FLUSHALL")
     cli(server, "MSET", "cli:small", "x", "cli:middle", "x" * 100)
     cli(server, "-x", "SET", "cli:big", stdin=b"x" * 100_000)
-    report = cli(server, "--bigkeys").decode()
+    # Older versions of redis-cli put single quotes around the key.
+    report = cli(server, "--bigkeys").decode().replace("'", "")
     contains(report, "Sampled 3 keys in the keyspace!", "report")
-    contains(report, "Biggest string found '\"cli:big\"' has 100000 bytes", "report")
-    contains(cli(server, "--memkeys").decode(), "Biggest string found '\"cli:big\"'", "--memkeys")
+    contains(report, 'Biggest string found "cli:big" has 100000 bytes', "report")
+    contains(cli(server, "--memkeys").decode().replace("'", ""), 'Biggest string found "cli:big"', "--memkeys")
     cli(server, "DEL", "cli:small", "cli:middle", "cli:big")
 
 

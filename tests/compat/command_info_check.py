@@ -21,8 +21,9 @@ OTHER_FLAGS = [(rb"[ps]?subscribe", {b"denyoom"}), (rb"wait(aof)?", {b"blocking"
                (rb"cluster\|.*", {b"loading"}), (rb"waitaof", {b"noscript"})]
 # These accept more arguments than in Redis. MIGRATE has no keys unless its options are valid.
 OTHER_SYNTAX = {b"script|debug", b"replicaof", b"slaveof", b"migrate"}
-# Their keys are described differently by Redis 7.0.
-CHANGED_KEYS = {b"pfmerge", b"sinterstore", b"zrank", b"zrevrank"}
+# Their keys are described differently by Redis 7.0, or by the security updates of distributions.
+CHANGED_KEYS = {b"pfmerge", b"sinterstore", b"zrank", b"zrevrank", b"georadius", b"georadiusbymember",
+                b"xread", b"xreadgroup"}
 
 # Words that decide where keys are, and others.
 WORDS = [b"STORE", b"STOREDIST", b"STREAMS", b"LIMIT", b"GET", b"BY", b"WEIGHTS", b"AGGREGATE", b"COUNT",

@@ -205,6 +205,9 @@ class Run:
         if not self.listener:
             return True
         reference, tested = self.listener.take(pair)
+        if self.older:  # Redis 7.0 creates a consumer only when it has something to deliver
+            reference, tested = ([event for event in events if b"xgroup-createconsumer" not in b" ".join(event)]
+                                 for events in (reference, tested))
         if reference == tested:
             return True
         i = 0

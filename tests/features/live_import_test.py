@@ -37,6 +37,10 @@ def until(condition):
     return result
 
 
+# Newer versions of redis-py remove these from the message.
+STRIPPED_CODES = {"TryAgainError": "TRYAGAIN ", "ClusterDownError": "CLUSTERDOWN "}
+
+
 def pipeline(server, commands):
     """Returns the replies on a new connection, with errors as text."""
     connection = redis.Connection(HOST, server.port, socket_timeout=60)
@@ -47,7 +51,7 @@ def pipeline(server, commands):
             try:
                 replies.append(connection.read_response())
             except redis.ResponseError as error:
-                replies.append(str(error))
+                replies.append(STRIPPED_CODES.get(type(error).__name__, "") + str(error))
         return replies
     finally:
         connection.disconnect()
@@ -62,7 +66,7 @@ def script(server, text):
 
 
 def info(server, section="replication"):
-    return redis.client.parse_info(run(server, "INFO", section))
+    return redis.Redis().response_callbacks["INFO"](run(server, "INFO", section))
 
 
 def progress(node, source=0):

@@ -3,7 +3,9 @@ require 'sidekiq'
 require 'sidekiq/api'
 require 'sidekiq/scheduled'
 
-Redis.silence_deprecations = true
+# From version 7 on, Sidekiq has another client library, and its scheduler takes the configuration.
+BEFORE_7 = Sidekiq::VERSION.to_i < 7
+Redis.silence_deprecations = true if BEFORE_7
 
 def journal(line)
   File.open(ENV['JOB_JOURNAL'], 'a') { |file| file.syswrite("#{line}\n") }
@@ -30,7 +32,7 @@ Sidekiq.configure_server do |config|
     Thread.new do
       loop do
         Sidekiq::RetrySet.new.retry_all
-        Sidekiq::Scheduled::Enq.new.enqueue_jobs
+        Sidekiq::Scheduled::Enq.new(*([config] unless BEFORE_7)).enqueue_jobs
         sleep 0.2
       end
     rescue StandardError => error

@@ -10,8 +10,10 @@ ENCODINGS = {b"listpack", b"quicklist", b"hashtable"}
 
 
 def is_older(connection):
+    """Whether it is a Redis before 8.8, such as a distribution's. All are treated like 7.0."""
     text = connection.call("INFO", "server")[1]
-    return re.search(rb"redis_version:(\d+)\.(\d+)", text).groups() < (b"7", b"2")
+    version = tuple(map(int, re.search(rb"redis_version:(\d+)\.(\d+)", text).groups()))
+    return version < (8, 8) and not is_valkey(connection)
 
 
 def is_valkey(connection):
@@ -19,9 +21,13 @@ def is_valkey(connection):
 
 
 def older_differs(command):
-    """Whether the command may have another effect or reply in Redis 7.0."""
+    """Whether the command may have another effect or reply in Redis 7.0 or 8.0."""
     words = [word.upper() for word in command]
     pairs = list(zip(words, words[1:]))
+    if words[0].startswith((b"Z", b"GEO", b"EVAL")) and b" 1" in words:  # Redis 8.0 refuses the space
+        return True
+    if b"LREM" in words and b"-9223372036854775808" in words:  # Redis 8.0 refuses this count
+        return True
     if words[0] in (b"BITCOUNT", b"BITPOS"):  # it accepts an invalid range for a missing key
         bounds = b" ".join([b"", *words[2 if words[0] == b"BITCOUNT" else 3:]])
         return not re.fullmatch(rb"(( 0| -?[1-9][0-9]{0,9}){2}( BIT| BYTE)?)?", bounds)

@@ -39,7 +39,7 @@ class Sort(Group):
     def sorted_agree(self, command, a, b, tolerance_ms):
         if command[1:2] == [PROBE]:
             self.refuses = a == NO_NUMBERS
-        if a == NO_NUMBERS and (self.refuses or not self.words.older and command[1] == TARGET):
+        if a == NO_NUMBERS and (self.refuses or command[1] == TARGET):
             return True  # a stored GET leaves empty strings
         if a == b or a[0] != "*" or b[0] != "*":
             return a == b
@@ -54,7 +54,8 @@ class Sort(Group):
     def element(self):
         element = self.rng.choice(TEXTS if self.rng.randrange(30) == 0 else ELEMENTS)
         # Current servers no longer take these for numbers.
-        return b"4" if element in (b"", b" 4") and not self.words.older else element
+        # Redis 8.0 also refuses hexadecimal ones.
+        return b"4" if element in (b"", b" 4") or self.words.older and element == b"0x10" else element
 
     def fill(self):
         rng = self.rng

@@ -19,7 +19,7 @@ class Words:
 
     def __init__(self, rng):
         self.rng = rng
-        self.older = False  # the reference is a Redis of before 7.2
+        self.older = False  # the reference is a Redis of before 8.8
         self.valkey = False
         self.stream_clock = 100  # IDs grow with the run, so that most are above the last one
         # The keys that the group whose turn it is uses most, and those of all groups.
