@@ -163,7 +163,8 @@ void RunScript(const std::string& directory, const std::string& donor, Report* r
     auto source = Must(engine::CheckpointSource::Open(donor));
     const std::string in = directory + "/snapshot-in";
     auto sink = Must(engine::CheckpointSink::Open(in, source->manifest()));
-    engine::CheckpointPosition position;
+    // Not the first file, if that is the empty log that newer versions of RocksDB add.
+    engine::CheckpointPosition position = sink->position();
     while (!sink->complete()) {
       const engine::CheckpointPosition at = position;
       Must(sink->Write(at, Must(source->Next(&position))));
@@ -231,7 +232,7 @@ class StorageFaultTest : public testing::Test {
       while (!end) {
         const int nth = next.fetch_add(kStride);
         ++runs;
-        if (!RunOne({nth, error})) end = true;
+        if (!RunOne({nth, error}) || HasFailure()) end = true;
       }
     };
     std::thread other(work);
