@@ -33,9 +33,6 @@ struct Operands {
   double second;
   double first;
 };
-inline double Remainder(Operands x) {
-  return WithX86Nan(std::fmod(x.first, x.second), x.first, x.second);
-}
 inline double Scale(Operands x) { return std::ldexp(x.first, static_cast<int>(x.second)); }
 
 // An argument of string.format, which casts it to the type that its conversion needs.
@@ -66,7 +63,6 @@ struct FormatArgument {
 #define sqrt metastore::lua_numbers::SquareRoot
 #define floor metastore::lua_numbers::Floor
 #define ceil metastore::lua_numbers::Ceil
-#define fmod(a, b) metastore::lua_numbers::Remainder({b, a})
 #define ldexp(x, exponent) metastore::lua_numbers::Scale({static_cast<double>(exponent), x})
 #endif
 

@@ -5,6 +5,8 @@
 #include <lua5.1/lua.hpp>
 
 #include "base/algorithms/elementary.h"
+#include "base/algorithms/x86_numbers.h"
+#include "base/check.h"
 #include "script/libraries.h"
 
 namespace metastore::script {
@@ -67,6 +69,30 @@ int ApplyToTwo(lua_State* lua) {
   return 1;
 }
 
+// Which NaN Lua's own function returns depends on the compiler that built the library. This one
+// matches Debian 12's, also in the order of its argument checks.
+int Remainder(lua_State* lua) {
+  const double divisor = luaL_checknumber(lua, 2);
+  const double dividend = luaL_checknumber(lua, 1);
+  const double remainder = std::fmod(dividend, divisor);
+  lua_pushnumber(lua, std::isnan(remainder) ? x86::NanOf(dividend, divisor) : remainder);
+  return 1;
+}
+
+// Changes the closure in place. A new one would move all later objects of the arena, and with them
+// the order of pairs() in released state machines.
+void ReplaceFunction(lua_State* lua, const char* name, lua_CFunction function) {
+  struct Closure {
+    void* header[4];
+    lua_CFunction function;
+  };
+  lua_getfield(lua, -1, name);
+  auto* closure = static_cast<Closure*>(const_cast<void*>(lua_topointer(lua, -1)));
+  CHECK(closure->function == lua_tocfunction(lua, -1));
+  closure->function = function;
+  lua_pop(lua, 1);
+}
+
 }  // namespace
 
 void SeedRandom(lua_State* lua, int32_t seed) {
@@ -96,6 +122,7 @@ void OpenMath(lua_State* lua) {
   lua_pushcfunction(lua, luaopen_math);
   lua_call(lua, 0, 0);
   luaL_register(lua, "math", kSameEverywhere);
+  ReplaceFunction(lua, "fmod", Remainder);
   lua_newuserdata(lua, sizeof(uint64_t));
   lua_pushvalue(lua, -1);
   lua_rawseti(lua, LUA_REGISTRYINDEX, kRandomPlace);
