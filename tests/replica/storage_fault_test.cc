@@ -268,7 +268,11 @@ class StorageFaultTest : public testing::Test {
     EXPECT_EQ(report.find("AFTER A FAILED SYNC"), std::string::npos) << name << "\n" << report;
     EXPECT_EQ(report.find("UNSYNCED"), std::string::npos) << name << "\n" << report;
     if (finished) {
-      EXPECT_EQ(report.find("WHILE IT ENDS"), std::string::npos) << name << "\n" << report;
+      // A full disk is not fatal for a flush. Its next attempt writes and syncs new files.
+      const bool flushed_again = fault.error == ENOSPC && report.find("/db/") != std::string::npos;
+      EXPECT_TRUE(flushed_again || report.find("WHILE IT ENDS") == std::string::npos)
+          << name << "\n"
+          << report;
       EXPECT_NE(report.find("entry 22\n"), std::string::npos) << name << "\n" << report;
     }
     std::string wrong = Judge(directory, report);
