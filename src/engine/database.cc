@@ -48,7 +48,11 @@ rocksdb::CompressionType FastCompression() {
 class StopOnError : public rocksdb::EventListener {
  public:
   void OnBackgroundError(rocksdb::BackgroundErrorReason, rocksdb::Status* error) override {
-    CHECK_MSG(!error->IsCorruption() && (!error->IsIOError() || FoundNoSpace(*error)),
+    // Newer versions of RocksDB can deadlock when they repeat a flush that failed to sync its
+    // directory, so that is fatal on a full disk too.
+    const bool may_retry =
+        FoundNoSpace(*error) && error->ToString().find("fsync: a directory") == std::string::npos;
+    CHECK_MSG(!error->IsCorruption() && (!error->IsIOError() || may_retry),
               "the state machine's database failed in the background: " + error->ToString());
   }
 };
