@@ -1,7 +1,8 @@
 # Running the tests.
 
 # Neither RocksDB nor libstdc++ is instrumented: what they do for each other looks like a race.
-export TSAN_OPTIONS ?= suppressions=tests/support/tsan.supp:ignore_noninstrumented_modules=1
+# A server must exit at its first report, because the cluster tests do not search its log.
+export TSAN_OPTIONS ?= suppressions=tests/support/tsan.supp:ignore_noninstrumented_modules=1:halt_on_error=1
 .PHONY: test unit asan tsan unit-binaries run-unit cluster-test torture compat-test sim
 unit-binaries: $(UNIT_TESTS:%=$(BUILD)/tests/%_test)
 # As many at once as there are jobs, the longest first; what one prints comes whole at its end.
