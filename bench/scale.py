@@ -25,7 +25,8 @@ def written_bytes(driver: Driver) -> int:
     servers.ask(driver.port, "SAVE", 120)  # flushes
     measure.wait_until_idle(driver.pids)
     fields = Path(f"/proc/{driver.pids[0]}/io").read_text().split()
-    return int(fields[fields.index("write_bytes:") + 1])
+    # write_bytes would count a whole folio of the page cache, up to 2 MB, for each sync of the log.
+    return int(fields[fields.index("wchar:") + 1])
 
 
 def beyond_caches() -> None:
