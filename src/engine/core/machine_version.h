@@ -28,6 +28,8 @@ inline constexpr uint8_t kMigration = 7;
 inline constexpr uint8_t kCurrentRedis = 8;
 // Retry tokens, revisions, locks and the change stream.
 inline constexpr uint8_t kCoordination = 9;
-inline constexpr uint8_t kMachineVersion = kCoordination;
+// Long scripts can be aborted, and background work and the change stream are bounded.
+inline constexpr uint8_t kBoundedWork = 10;
+inline constexpr uint8_t kMachineVersion = kBoundedWork;
 
 }  // namespace metastore::engine
