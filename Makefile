@@ -18,7 +18,7 @@ AGAIN := $(MAKE) --no-print-directory
 LAYERS := net/peer net net/keys server/commands server/dispatch server/pubsub server/node server/session
 LAYERS += compare follow config transfer tools replica replica/state replica/presence follow/state
 LAYERS += coordination commands/streams commands acl commands/core rdb script evict changes types
-LAYERS += types/core types/tree backup engine engine/pages engine/core wal disk raft client resp
+LAYERS += types/core types/tree backup engine engine/flush engine/pages engine/core wal disk raft client resp
 LAYERS += base base/algorithms
 
 .DEFAULT_GOAL := all

@@ -7,6 +7,7 @@
 #include <fstream>
 #include <optional>
 #include <string_view>
+#include <vector>
 
 #include "base/algorithms/crc32c.h"
 #include "base/coding.h"
@@ -30,6 +31,58 @@ bool HasChecksum(std::string_view bytes, const char* stored) {
   return std::rotr(Crc32c(bytes), 15) + kCrcMask == __builtin_bswap32(ReadBig32(stored));
 }
 
+bool RefersToBlobsUpTo(const rocksdb::SstFileMetaData& table, uint64_t blob_file) {
+  return table.oldest_blob_file_number != 0 && table.oldest_blob_file_number <= blob_file;
+}
+
+// What one collection rewrites: the blob files up to that number, and the key range of the tables
+// that refer to them.
+struct Victims {
+  uint64_t last_blob_file = 0;
+  std::string first_key, last_key;
+};
+
+// While the share is above 0, compactions move the values out of that share of the blob files,
+// oldest first.
+Status SetCollectedShare(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family, double share) {
+  const rocksdb::Status status =
+      db->SetOptions(family, {{"enable_blob_garbage_collection", share > 0 ? "true" : "false"},
+                              {"blob_garbage_collection_age_cutoff", std::to_string(share)}});
+  // The options take effect even if their file does not fit on the disk, and nothing reads it.
+  if (status.ToString().find(rocksdb::Status::NoSpace().ToString()) != std::string::npos) {
+    return Status::Ok();
+  }
+  return FromRocks(status, "cannot configure the collection of blob files");
+}
+
+// Compacts the tables in the range into the next level that has any, which reveals the values that
+// they have overwritten. The last level is rewritten in place.
+Status CompactLevel(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family, const Victims& victims,
+                    size_t level) {
+  rocksdb::ColumnFamilyMetaData meta;
+  db->GetColumnFamilyMetaData(family, &meta);
+  const size_t last_level = meta.levels.size() - 1;
+  std::vector<std::string> inputs;
+  for (const rocksdb::SstFileMetaData& table : meta.levels[level].files) {
+    const bool in_range =
+        table.largestkey >= victims.first_key && table.smallestkey <= victims.last_key;
+    if (level == last_level ? RefersToBlobsUpTo(table, victims.last_blob_file) : in_range) {
+      inputs.push_back(table.name);
+    }
+  }
+  if (inputs.empty()) return Status::Ok();
+  size_t output = std::min(level + 1, last_level);
+  while (output < last_level && meta.levels[output].files.empty()) ++output;
+  rocksdb::CompactionOptions options;
+  options.compression = rocksdb::kDisableCompressionOption;  // the family's own
+  options.output_file_size_limit = db->GetOptions(family).target_file_size_base;
+  const rocksdb::Status status =
+      db->CompactFiles(options, family, inputs, static_cast<int>(output));
+  // Any other refusal means that a background compaction has the files.
+  const bool failed = status.IsIOError() || status.IsCorruption();
+  return failed ? FromRocks(status, "cannot compact blob files") : Status::Ok();
+}
+
 }  // namespace
 
 Status CollectBlobGarbage(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family, bool urgent) {
@@ -45,30 +98,27 @@ Status CollectBlobGarbage(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family, 
     live += meta.blob_files[files].total_blob_bytes - meta.blob_files[files].garbage_blob_bytes;
   }
   if (files == 0) return Status::Ok();
-  // The key range of the tables that refer to these files.
-  std::optional<std::string> first;
-  std::string last;
+  const uint64_t last_blob_file = meta.blob_files[files - 1].blob_file_number;
+  std::optional<Victims> victims;
   for (const rocksdb::LevelMetaData& level : meta.levels) {
     for (const rocksdb::SstFileMetaData& table : level.files) {
-      const uint64_t oldest = table.oldest_blob_file_number;
-      if (oldest == 0 || oldest > meta.blob_files[files - 1].blob_file_number) continue;
-      if (!first || table.smallestkey < *first) first = table.smallestkey;
-      last = std::max(last, table.largestkey);
+      if (!RefersToBlobsUpTo(table, last_blob_file)) continue;
+      if (!victims) victims = Victims{last_blob_file, table.smallestkey, table.largestkey};
+      victims->first_key = std::min(victims->first_key, table.smallestkey);
+      victims->last_key = std::max(victims->last_key, table.largestkey);
     }
   }
-  if (!first) return Status::Ok();
-  rocksdb::CompactRangeOptions options;
-  options.exclusive_manual_compaction = false;
-  options.allow_write_stall = true;
-  options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
-  options.blob_garbage_collection_policy = rocksdb::BlobGarbageCollectionPolicy::kForce;
-  options.blob_garbage_collection_age_cutoff = std::min(
-      1.0, (static_cast<double>(files) + 0.5) / static_cast<double>(meta.blob_files.size()));
-  const rocksdb::Slice from = *first, to = last;
-  const rocksdb::Status status = db->CompactRange(options, family, &from, &to);
-  // Any other refusal is temporary.
-  const bool failed = status.IsIOError() || status.IsCorruption();
-  return failed ? FromRocks(status, "cannot compact blob files") : Status::Ok();
+  if (!victims) return Status::Ok();
+
+  // A compaction of the whole range would be one call, but it can flush (flush/flush_guard.h).
+  const double share =
+      (static_cast<double>(files) + 0.5) / static_cast<double>(meta.blob_files.size());
+  Status status = SetCollectedShare(db, family, std::min(1.0, share));
+  for (size_t level = 0; status.ok() && level < meta.levels.size(); ++level) {
+    status = CompactLevel(db, family, *victims, level);
+  }
+  const Status reset = SetCollectedShare(db, family, 0);
+  return status.ok() ? reset : status;
 }
 
 Status VerifyBlobFile(const std::string& path) {

@@ -14,6 +14,7 @@
 #include "base/check.h"
 #include "disk/file.h"
 #include "engine/blob_files.h"
+#include "engine/flush/stamps.h"
 #include "engine/generation.h"
 #include "engine/manifest_check.h"
 #include "engine/pages/page_store.h"
@@ -83,7 +84,10 @@ class ReadOnlyRocks {
           path + "/" + blob.blob_file_name.substr(blob.blob_file_name.rfind('/') + 1));
       if (!verified.ok()) findings->Add("file", verified.message());
     }
-    return findings->total() == before;
+    if (findings->total() != before) return false;
+    const Status whole = Stamps().Load(db_.get(), handles_);
+    if (!whole.ok()) findings->Add("torn", whole.message());
+    return whole.ok();
   }
 
   rocksdb::DB* db() const { return db_.get(); }
@@ -110,13 +114,13 @@ class StoppedIterator final : public Iterator {
                   std::string_view lower, std::string_view upper)
       : findings_(findings),
         lower_(lower),
-        upper_(upper),
+        upper_(upper.empty() ? kStampKey : upper),
         lower_slice_(lower_),
         upper_slice_(upper_) {
     rocksdb::ReadOptions options;
     options.fill_cache = false;
     options.iterate_lower_bound = &lower_slice_;
-    if (!upper_.empty()) options.iterate_upper_bound = &upper_slice_;
+    options.iterate_upper_bound = &upper_slice_;
     iterator_.reset(rocks.db()->NewIterator(options, rocks.family(static_cast<size_t>(family))));
   }
   ~StoppedIterator() override {
@@ -265,7 +269,7 @@ bool StoppedNodeImpl::ForEach(Family family, const VisitRecord& visit) {
   std::unique_ptr<rocksdb::Iterator> it(
       database_.db()->NewIterator(options, database_.family(static_cast<size_t>(family))));
   uint64_t records = 0;
-  for (it->SeekToFirst(); it->Valid(); it->Next()) {
+  for (it->SeekToFirst(); it->Valid() && it->key() != kStampKey; it->Next()) {
     visit(ToView(it->key()), ToView(it->value()));
     if (++records % kProgressRecords == 0) {
       progress_("state machine: " + std::to_string(records) + " records of a family");

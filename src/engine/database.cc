@@ -4,7 +4,6 @@
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/listener.h>
 #include <rocksdb/table.h>
-#include <rocksdb/utilities/checkpoint.h>
 #include <rocksdb/utilities/table_properties_collectors.h>
 
 #include <algorithm>
@@ -31,10 +30,6 @@ namespace {
 constexpr auto kNoSpaceRetry = std::chrono::milliseconds(100);
 constexpr int kNoSpaceRetriesPerWarning = 10;
 constexpr int kMaxWriteBuffers = 4;
-// In newer versions of RocksDB a stalled write waits for the recovery from a full disk, whose flush
-// waits for that write. To avoid the deadlock, automatic recovery is off there, and Resume never
-// runs during a write.
-constexpr bool kResumeManually = ROCKSDB_MAJOR >= 8;
 
 rocksdb::CompressionType FastCompression() {
   for (rocksdb::CompressionType type : rocksdb::GetSupportedCompressions()) {
@@ -57,21 +52,6 @@ class StopOnError : public rocksdb::EventListener {
   }
 };
 
-class NoAutomaticRecovery : public rocksdb::EventListener {
- public:
-  // Resume does not clear a compaction's soft error. RocksDB retries the compaction anyway.
-  void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* error) override {
-    if (reason == rocksdb::BackgroundErrorReason::kCompaction && error->IsNoSpace() &&
-        error->severity() == rocksdb::Status::kSoftError) {
-      *error = rocksdb::Status::OK();
-    }
-  }
-  void OnErrorRecoveryBegin(rocksdb::BackgroundErrorReason, rocksdb::Status,
-                            bool* automatic) override {
-    *automatic = false;
-  }
-};
-
 rocksdb::Options DatabaseWideOptions(const DatabaseOptions& given) {
   rocksdb::Options options;
   SetCommonOptions(&options);
@@ -80,19 +60,12 @@ rocksdb::Options DatabaseWideOptions(const DatabaseOptions& given) {
   if (given.env) options.env = given.env;
   options.sst_file_manager = NewFileManager(options.env);
   options.listeners.push_back(std::make_shared<StopOnError>());
-  if (kResumeManually) options.listeners.push_back(std::make_shared<NoAutomaticRecovery>());
-  // The Raft log is the WAL. Without one, only an atomic flush leaves the families in step.
-  options.atomic_flush = true;
+  FlushGuard::Configure(&options);
   // The apply role alone writes.
   options.allow_concurrent_memtable_write = false;
   options.db_write_buffer_size = given.write_buffer_bytes;
   options.max_background_jobs = std::max(2, given.background_threads);
   options.max_open_files = given.max_open_files;
-  // Our destructor decides, as an old generation needs none.
-  options.avoid_flush_during_shutdown = true;
-  // A flush that found no room is tried again every second until there is.
-  options.max_bgerror_resume_count = INT32_MAX;
-  options.bgerror_resume_retry_interval = 1'000'000;
   return options;
 }
 
@@ -173,6 +146,8 @@ Result<std::unique_ptr<Database>> Database::Open(const std::string& path,
   }
   if (!status.ok()) return FromRocks(status, "cannot open the database " + path);
   std::copy(handles.begin(), handles.end(), database->families_.begin());
+  database->guard_.Attach(database->db(), handles);
+  RETURN_IF_ERROR(database->stamps_.Load(database->db(), handles));
   database->pages_.Attach(database->db(), database->family(Family::kData));
   database->dead_space_.Find(*database);
   return database;
@@ -219,13 +194,13 @@ class DatabaseIterator : public Iterator {
                    std::string_view lower, std::string_view upper)
       : database_(database),
         lower_(lower),
-        upper_(upper),
+        upper_(upper.empty() ? kStampKey : upper),
         lower_slice_(lower_),
         upper_slice_(upper_) {
     rocksdb::ReadOptions options;
     options.snapshot = snapshot;
     options.iterate_lower_bound = &lower_slice_;
-    if (!upper_.empty()) options.iterate_upper_bound = &upper_slice_;
+    options.iterate_upper_bound = &upper_slice_;
     const ReadWatch watch(&read_error_);
     iterator_.reset(database->db()->NewIterator(options, database->family(family)));
   }
@@ -284,22 +259,6 @@ bool Database::HasRoomToFlush() const {
          bytes >= kMaxWriteBuffers * write_buffer_bytes_;
 }
 
-rocksdb::Status Database::WriteOnce(const rocksdb::WriteOptions& options,
-                                    rocksdb::WriteBatch* batch) {
-  std::unique_lock lock(resume_mutex_, std::defer_lock);
-  if (kResumeManually && !lock.try_lock()) {
-    if (options.no_slowdown) return rocksdb::Status::Incomplete();
-    lock.lock();
-  }
-  return db_->Write(options, batch);
-}
-
-bool Database::Resume() {
-  std::unique_lock lock(resume_mutex_, std::defer_lock);
-  if (kResumeManually) lock.lock();
-  return db_->Resume().ok();
-}
-
 bool Database::Write(rocksdb::WriteBatch* batch, std::span<const std::string_view> meta_keys,
                      bool may_wait) {
   rocksdb::WriteOptions options;
@@ -307,7 +266,7 @@ bool Database::Write(rocksdb::WriteBatch* batch, std::span<const std::string_vie
   options.no_slowdown = !may_wait;
   for (int retries = 0, with_room = 0;; ++retries) {
     AnnounceInserts(meta_keys);
-    rocksdb::Status status = WriteOnce(options, batch);
+    rocksdb::Status status = guard_.Write(options, batch);
     AnnounceInserts({});
     if (status.ok()) return true;
     // RocksDB refuses a write before it touches a memtable, so the batch can be given again.
@@ -327,7 +286,7 @@ bool Database::Write(rocksdb::WriteBatch* batch, std::span<const std::string_vie
                 status.ToString());
     }
     std::this_thread::sleep_for(kNoSpaceRetry);
-    Resume();
+    guard_.ResumeAfterFullDisk();
   }
 }
 
@@ -344,33 +303,14 @@ uint64_t Database::FilesAtLevel(size_t level) const {
 }
 
 Status Database::Flush() {
-  rocksdb::FlushOptions options;
-  options.wait = true;
-  options.allow_write_stall = true;
-  std::vector<rocksdb::ColumnFamilyHandle*> families(families_.begin(), families_.end());
-  rocksdb::Status status = db_->Flush(options, families);
-  if (FoundNoSpace(status)) {
-    if (kResumeManually) {
-      if (Resume()) status = db_->Flush(options, families);
-    } else if (HasRoomToFlush()) {
-      Resume();
-    }
-  }
+  rocksdb::Status status = guard_.FlushAll();
+  if (FoundNoSpace(status) && guard_.ResumeAfterFullDisk()) status = guard_.FlushAll();
   return FromRocks(status, "cannot flush the database " + path_);
 }
 
 Status Database::Checkpoint(const std::string& directory) {
-  // RocksDB's own flush for a checkpoint takes the families that hold something at that moment, and
-  // a write under way may have reached some of them only: data without its applied index, say. A
-  // flush of all families waits for writes. Without a WAL nothing else is in the copy.
   RETURN_IF_ERROR(Flush());
-  std::string what = "cannot make the checkpoint " + directory;
-  rocksdb::Checkpoint* checkpoint = nullptr;
-  rocksdb::Status status = rocksdb::Checkpoint::Create(db_.get(), &checkpoint);
-  std::unique_ptr<rocksdb::Checkpoint> owned(checkpoint);
-  constexpr uint64_t kNoFlush = UINT64_MAX;
-  if (status.ok()) status = checkpoint->CreateCheckpoint(directory, kNoFlush);
-  return FromRocks(status, what);
+  return FromRocks(guard_.CopyFlushed(directory), "cannot make the checkpoint " + directory);
 }
 
 }  // namespace metastore::engine

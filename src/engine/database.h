@@ -11,7 +11,6 @@
 #include <array>
 #include <atomic>
 #include <memory>
-#include <mutex>
 #include <span>
 #include <string>
 #include <string_view>
@@ -19,6 +18,8 @@
 #include "base/status.h"
 #include "engine/core/view.h"
 #include "engine/dead_space.h"
+#include "engine/flush/flush_guard.h"
+#include "engine/flush/stamps.h"
 #include "engine/multi_get.h"
 #include "engine/pages/page_store.h"
 #include "engine/record_cache.h"
@@ -84,6 +85,7 @@ class Database {
   Readers& readers() const { return *readers_; }
 
   DeadSpace& dead_space() { return dead_space_; }
+  Stamps& stamps() { return stamps_; }
 
   void RemoveOnClose() { remove_on_close_ = true; }
   bool remove_on_close() const { return remove_on_close_; }
@@ -99,9 +101,6 @@ class Database {
         pages_(options.page_cache_bytes),
         readers_(options.readers) {}
   bool HasRoomToFlush() const;
-  rocksdb::Status WriteOnce(const rocksdb::WriteOptions& options, rocksdb::WriteBatch* batch);
-  // Clears the error of a full disk, if the memtables can now be flushed.
-  bool Resume();
   // A failed read or write is the end of the process.
   [[noreturn]] void Fail(const char* doing, const rocksdb::Status& status) const;
   friend class DatabaseIterator;
@@ -116,7 +115,8 @@ class Database {
   mutable PageStore pages_;
   const std::shared_ptr<Readers> readers_;
   DeadSpace dead_space_;
-  std::mutex resume_mutex_;  // see kResumeManually
+  FlushGuard guard_;
+  Stamps stamps_;
   std::atomic<bool> remove_on_close_ = false;
   std::atomic<bool> is_stopping_ = false;
 };

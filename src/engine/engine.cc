@@ -205,6 +205,8 @@ class EngineImpl final : public Engine {
     if (large) batch_ = rocksdb::WriteBatch(txn_.bytes() + kKeptBatchBytes);
     txn_.Build(&batch_, commit);
     if (large) txn_.DropValues();
+    // Older binaries would report the stamps as damage.
+    if (txn_.machine_version() >= kBoundedWork) database_->stamps().AddTo(&batch_);
     if (txn_.databases_changed() || !txn_.pages().empty()) {
       // A snapshot taken after the write would not match the database map and the page cache until
       // they are updated. Views get this one meanwhile.
@@ -212,6 +214,7 @@ class EngineImpl final : public Engine {
       TakeSnapshot();
     }
     if (!database_->Write(&batch_, txn_.meta_keys(), may_wait)) return false;
+    database_->stamps().OnWritten();
     txn_.pages().Publish(commit);
     commit_.store(commit);
     std::shared_ptr<const SharedSnapshot> old;
