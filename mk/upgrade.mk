@@ -1,24 +1,28 @@
-# Compatibility with the last release. RELEASED_METASTORE may name an existing binary of it.
+# Compatibility with the releases. RELEASE_<commit> may name an existing binary of one.
 
 .PHONY: fixtures-test upgrade-test upgrade-fixtures
-RELEASED_COMMIT := 6639289
-RELEASED_TREE := build/released-$(RELEASED_COMMIT)
-export RELEASED_METASTORE ?= $(RELEASED_TREE)/metaStore
+RELEASE_6639289 ?= build/released-6639289/metaStore
+RELEASE_1ced316 ?= build/released-1ced316/metaStore
+# The binary that a single run upgrades from.
+export RELEASED_METASTORE ?= $(RELEASE_6639289)
 
-$(RELEASED_TREE)/metaStore:
-	@git cat-file -e $(RELEASED_COMMIT) || { echo "Commit $(RELEASED_COMMIT) is not in this clone." \
-	  "Run 'git fetch --unshallow', or set RELEASED_METASTORE to its binary." >&2; exit 1; }
+build/released-%/metaStore:
+	@git cat-file -e $* || { echo "Commit $* is not in this clone." \
+	  "Run 'git fetch --unshallow', or set RELEASE_$* to its binary." >&2; exit 1; }
 	@mkdir -p $(@D)
-	git archive $(RELEASED_COMMIT) Makefile src | tar -x -C $(@D)
+	git archive $* | tar -x -C $(@D)
 	+@$(AGAIN) -C $(@D) CONFIG=release CCACHE=$(CCACHE)
 
 fixtures-test: $(BUILD)/metaStore
 	$(PYTHON_TEST) tests/upgrade/fixtures_test.py
+	$(PYTHON_TEST) tests/upgrade/version9_fixtures_test.py
 
 upgrade-test: test-deps
-	+@$(AGAIN) $(BUILD)/metaStore $(RELEASED_METASTORE)
+	+@$(AGAIN) $(BUILD)/metaStore $(RELEASED_METASTORE) $(RELEASE_1ced316)
 	$(PYTHON_TEST) tests/upgrade/rolling_test.py
+	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/rolling_test.py
 
 upgrade-fixtures: test-deps
-	+@$(AGAIN) $(RELEASED_METASTORE)
+	+@$(AGAIN) $(RELEASED_METASTORE) $(RELEASE_1ced316)
 	$(PYTHON_TEST) tests/upgrade/make_fixtures.py
+	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/make_version9_fixtures.py

@@ -26,11 +26,11 @@ def check(binary, directory):
 
 
 class Nodes(servers.Servers):
-    def single(self, binary, directory):
+    def single(self, binary, directory, extra=()):
         port, http_port, peer_port = servers.free_ports(3)
         command = [binary, "--data-dir", str(directory), "--cluster", PEER_URL,
                    "--peer-listen", f"{servers.HOST}:{peer_port}",
-                   "--redis-port", str(port), "--port", str(http_port)]
+                   "--redis-port", str(port), "--port", str(http_port), *extra]
         return self._serving(self._start(directory.name, command, port, http_port))
 
     def replace(self, node, binary):

@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import dataset
+import version9
 from differential import Connection
 from failover_checks import until
 from generators.mix import Mix
@@ -20,6 +21,12 @@ LOAD_DB = 3  # not among dataset.DATABASES
 WRITES_PER_STEP = 100
 # Puts a command's reply into the replicated state, where the digest covers it.
 STORE_REPLY = b"redis.call('SET', 'reply', cmsgpack.pack(redis.pcall(unpack(ARGV))))"
+# By the state-machine version that introduced them.
+NEW_COMMANDS = {
+    8: ("DELIFEQ k v", "ACL SETUSER u +hgetex", "CONFIG SET maxmemory 1gb"),
+    9: ("ONCE token INCR n", "REVISION k", "CONFIG SET change-stream changes"),
+    10: ("CONFIG SET change-stream-max-bytes 64mb",),
+}
 
 
 def newest_machine_version():
@@ -35,6 +42,7 @@ class RollingUpgradeTest(unittest.TestCase):
         with mock.patch.dict(os.environ, METASTORE=released_binary()):
             self.nodes = self.running.metastore(3)
         self.acknowledged = [0] * len(self.nodes)
+        (self.released_version,) = self.versions()
 
     def client(self, index, reader_index, done):
         """Any error, lost or repeated write, or stale read on another node fails the test."""
@@ -103,10 +111,9 @@ class RollingUpgradeTest(unittest.TestCase):
         old, new = released_binary(), metastore_binary()
         with self.load(range(3)):
             dataset.write(self.nodes[0], "released")
-        released_version = self.versions()
         for index, binary in ((0, new), (0, old), (0, new), (1, new)):
             self.replace(index, binary)
-            self.assertEqual(self.versions(), released_version)
+            self.assertEqual(self.versions(), {self.released_version})
         self.replace(2, new)
         self.assertEqual(self.versions(), {newest_machine_version()})
         self.running.stop(self.nodes)
@@ -114,14 +121,30 @@ class RollingUpgradeTest(unittest.TestCase):
             check(new, node.data)
         print(f"{4 * sum(self.acknowledged)} writes acknowledged without an error")
 
+    def test_tokens_locks_and_the_change_stream_survive(self):
+        if self.released_version < 9:
+            self.skipTest("the release has none of these")
+        version9.configure(self.nodes[0])
+        for index in range(3):
+            version9.write(self.nodes[index], f"before{index}")
+            before = version9.describe(self.nodes[index])
+            self.nodes[index] = self.running.replace(self.nodes[index], metastore_binary())
+            self.lead(index)
+            for node in self.nodes:
+                self.assertEqual(version9.describe(node), before)
+                version9.assert_usable(self, node, f"before{index}")
+        self.assertEqual(self.versions(), {newest_machine_version()})
+        self.assert_replicas_agree()
+
     def test_new_commands_wait_for_the_last_member(self):
         node = self.nodes[0] = self.running.replace(self.nodes[0], metastore_binary())
         self.lead(0)
-        new_commands = ("DELIFEQ k v", "ONCE token INCR n", "REVISION k", "ACL SETUSER u +hgetex",
-                        "CONFIG SET maxmemory 1gb", "CONFIG SET change-stream changes")
+        new_commands = [line for version, lines in NEW_COMMANDS.items() for line in lines
+                        if self.released_version < version <= newest_machine_version()]
         for line in new_commands:
             self.assertRegex(ask(node.port, line, 60), "^-.*upgrade", line)
-        self.assertEqual(info(node, "redis_version"), "7.2.4")
+        self.assertEqual(info(node, "redis_version"),
+                         "7.2.4" if self.released_version < 8 else "8.8.0")
         connection = Connection(f"{HOST}:{node.port}", node.name)
         self.addCleanup(connection.socket.close)
         for valkey in (False, True):
