@@ -25,7 +25,7 @@ LAYERS += base base/algorithms
 .PHONY: clean help
 
 include mk/toolchain.mk mk/packages.mk mk/build.mk mk/run.mk mk/docs.mk
-include mk/test_build.mk mk/fuzz.mk mk/test.mk mk/upgrade.mk mk/bench.mk mk/lint.mk
+include mk/test_build.mk mk/fuzz.mk mk/test.mk mk/upgrade.mk mk/demanding.mk mk/bench.mk mk/lint.mk
 include mk/lua.mk mk/arm64.mk mk/install.mk mk/monitoring.mk mk/deploy.mk mk/backup.mk mk/transfer.mk
 
 clean:
@@ -44,13 +44,15 @@ help:
 	@echo "make compat-test   client libraries, job queues and comparisons with Redis and Valkey"
 	@echo "make asan, tsan    unit and cluster tests under sanitizers"
 	@echo "make test-random   unit, cluster and client tests with new random seeds"
-	@echo "make upgrade-test  build the last release and upgrade three nodes from it under load"
+	@echo "make upgrade-test  build both releases and upgrade three nodes from each under load"
 	@echo "make browser-test  the status page in Chromium"
 	@echo "make alerts-test   the alert rules and dashboard queries, with promtool"
 	@echo "make arm64-test    cross-build for arm64; golden logs and a mixed cluster under qemu-user"
 	@echo "make deploy-test   lint and render deploy/, and run the result in namespaces"
 	@echo "make object-storage-test  backups through rclone to a local SeaweedFS, and back"
-	@echo "make torture       real processes under every fault for MINUTES (10)"
+	@echo "make torture       real processes under every fault and demanding clients for MINUTES (10)"
+	@echo "make demanding-test  large pipelines, slow readers, endless scripts and TTL storms"
+	@echo "make acceptance-test a million keys and 50,000 BullMQ jobs through a script kill and a crash"
 	@echo "make sim           the simulators for SEEDS seeds (100000), then every broken rule"
 	@echo "make ageing-test   step counts after a million operations on 10 million elements"
 	@echo "make fuzz          every fuzzer for FUZZ_SECONDS (60)"

@@ -30,6 +30,7 @@ client-tests:
 	+@$(AGAIN) fixtures-test
 	+@$(AGAIN) project-test
 	+@$(AGAIN) features-test
+	+@$(AGAIN) demanding-test
 	+@$(AGAIN) compat-test
 
 # Debian's interpreter, because it is the one that has python3-redis.
@@ -85,10 +86,13 @@ $(CLUSTER_RUNS): run-cluster-%:
 	@GTEST_TOTAL_SHARDS=$(words $(CLUSTER_SHARDS)) GTEST_SHARD_INDEX=$* METASTORE=$(BUILD)/metaStore \
 	  $(BUILD)/tests/cluster_test --gtest_brief=1
 
-# A quarter of the time for each of the tests: two loads, on three and on five nodes.
+# Half of the time for the demanding clients, and an eighth for each of the tests with faults: two
+# loads, on three and on five nodes.
 torture: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore $(BUILD)/tests/cluster_test
-	METASTORE=$(BUILD)/metaStore TORTURE_SECONDS=$$(( $(or $(MINUTES),10) * 15 )) \
+	+@TORTURE_SECONDS=$$(( $(or $(MINUTES),10) * 30 )) \
+	  TORTURE_SEED=$(or $(TORTURE_SEED),$(RANDOM_SEED)) $(AGAIN) demanding-test
+	METASTORE=$(BUILD)/metaStore TORTURE_SECONDS=$$(( $(or $(MINUTES),10) * 15 / 2 )) \
 	  TORTURE_SEED=$(or $(TORTURE_SEED),$(RANDOM_SEED)) \
 	  $(BUILD)/tests/cluster_test --gtest_filter='TortureTest.*'
 
