@@ -124,6 +124,7 @@ class RollingUpgradeTest(unittest.TestCase):
     def test_tokens_locks_and_the_change_stream_survive(self):
         if self.released_version < 9:
             self.skipTest("the release has none of these")
+        dataset.write(self.nodes[0], "released")
         version9.configure(self.nodes[0])
         for index in range(3):
             version9.write(self.nodes[index], f"before{index}")
