@@ -70,6 +70,26 @@ class MemoryBudget {
     return rows * (1 + kWriteCopies) * (kElementBytes + row_bytes);
   }
   static bool CurrentIsExceeded() { return current_ != nullptr && current_->exceeded_; }
+  // For work that is abandoned by a decision of the log: some replicas may have exceeded the budget
+  // before they stopped, and others not.
+  static void ClearExceeded() {
+    if (current_ != nullptr) current_->exceeded_ = false;
+  }
+
+  // What the current budget has been charged. A rollback restores it.
+  struct Charges {
+    uint64_t held_bytes = 0;
+    uint64_t written_bytes = 0;
+  };
+  static Charges CurrentCharges() {
+    if (current_ == nullptr) return {0, 0};
+    return {current_->held_bytes_, current_->written_bytes_};
+  }
+  static void RestoreCharges(const Charges& charges) {
+    if (current_ == nullptr) return;
+    current_->held_bytes_ = charges.held_bytes;
+    current_->written_bytes_ = charges.written_bytes;
+  }
 
   // Releases what was held during its lifetime. Writes stay charged.
   class Temporaries {

@@ -189,7 +189,9 @@ void StreamWriter::RollBackTo(uint64_t revision) {
 
 bool StreamWriter::ShouldRecord(int db, std::string_view key) {
   if (db != 0 || key != settings_.key) return settings_.Covers(key);
-  stream_was_written_ = true;
+  if (!std::exchange(stream_was_written_, true)) {
+    txn_->OnRollback([this] { stream_was_written_ = false; });
+  }
   return false;
 }
 

@@ -77,8 +77,8 @@ int64_t Overlay::Set(std::string_view key, std::optional<std::string> value) {
     const uint32_t position = static_cast<uint32_t>(slots_[i]) - 1;
     if (!levels_.empty() && position < levels_.back().writes &&
         write.saved_for != levels_.back().number) {
+      replaced_.push_back({position, std::move(write.value), write.saved_for});
       write.saved_for = levels_.back().number;
-      replaced_.emplace_back(position, std::move(write.value));
     }
     write.value = std::move(value);
     return value_size - old_size;
@@ -106,7 +106,9 @@ void Overlay::RollBack() {
   const Level level = levels_.back();
   levels_.pop_back();
   for (; replaced_.size() > level.replaced; replaced_.pop_back()) {
-    writes_[replaced_.back().first].value = std::move(replaced_.back().second);
+    Replaced& replaced = replaced_.back();
+    writes_[replaced.position].value = std::move(replaced.value);
+    writes_[replaced.position].saved_for = replaced.saved_for;
   }
   // Newest first: no probe for an older key passes the slot of a newer one.
   for (; writes_.size() > level.writes; writes_.pop_back()) {

@@ -58,6 +58,12 @@ class Overlay {
     levels_.pop_back();
     if (levels_.empty()) replaced_.clear();
   }
+  // Whether Set has made or replaced this element of writes() since the innermost KeepReplaced.
+  bool IsRecent(const Write& write) const {
+    if (levels_.empty()) return false;
+    return write.saved_for >= levels_.back().number ||
+           static_cast<size_t>(&write - writes_.data()) >= levels_.back().writes;
+  }
 
   // Frees the values and keeps the keys. Only Clear may follow.
   void DropValues();
@@ -110,8 +116,13 @@ class Overlay {
   };
   std::vector<Level> levels_;
   uint64_t last_level_ = 0;
-  // Positions and their earlier values. A key that is written repeatedly is kept once per level.
-  std::vector<std::pair<uint32_t, std::optional<std::string>>> replaced_;
+  // A key that is written repeatedly is kept once per level.
+  struct Replaced {
+    uint32_t position;
+    std::optional<std::string> value;
+    uint64_t saved_for;
+  };
+  std::vector<Replaced> replaced_;
 };
 
 }  // namespace metastore::engine

@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 #include "base/memory_budget.h"
-#include "engine/core/change_recorder.h"
 #include "engine/core/system_keys.h"
 #include "engine/rocks.h"
 
@@ -26,12 +25,13 @@ constexpr size_t kKeptPlaces = 1 << 17;
 class TxnIterator final : public Iterator {
  public:
   TxnIterator(std::unique_ptr<Iterator> base, const Overlay* overlay, std::string_view lower,
-              std::string_view upper)
+              std::string_view upper, ReadMeter* skips)
       : base_(std::move(base)),
         overlay_(overlay),
         order_(overlay->Sorted()),
         lower_(lower),
-        upper_(upper) {}
+        upper_(upper),
+        skips_(skips) {}
 
   bool Valid() const override { return place_ != Place::kNone; }
   void Seek(std::string_view key) override {
@@ -113,6 +113,7 @@ class TxnIterator final : public Iterator {
         place_ = order == 0 ? Place::kBoth : Place::kOverlay;
         return;
       }
+      if (skips_ != nullptr && overlay_->IsRecent(*gathered_)) skips_->Skip(1);
       if (order == 0) StepBase();
       StepGathered();
     }
@@ -124,6 +125,7 @@ class TxnIterator final : public Iterator {
   Overlay::Order::const_iterator next_;
   const Overlay::Write* gathered_ = nullptr;  // at next_, where that is within the bounds
   std::string lower_, upper_;
+  ReadMeter* const skips_;  // may be null
   bool forward_ = true;
   Place place_ = Place::kNone;
 };
@@ -153,6 +155,7 @@ void TxnImpl::Attach(const Database* database) {
   }
   expiry_offset_ms_ = ReadEntrySettings(*this).expiry_offset_ms;
   last_revision_ = committed_revision_ = ReadRevision(*this, kRevisionKey);
+  LoadBorrowedVersions();
   std::unique_ptr<Iterator> it =
       database->NewIterator(nullptr, Family::kSystem, kCountsPrefix, PrefixEnd(kCountsPrefix));
   for (it->Seek(kCountsPrefix); it->Valid(); it->Next()) {
@@ -222,21 +225,17 @@ void TxnImpl::KeepSystem(std::string_view key, std::optional<std::string> value)
 
 std::unique_ptr<Iterator> TxnImpl::NewIterator(Family family, std::string_view lower,
                                                std::string_view upper) const {
-  std::unique_ptr<Iterator> it = database_->NewIterator(nullptr, family, lower, upper);
-  if (!overlay(family).empty()) {
-    it = std::make_unique<TxnIterator>(std::move(it), &overlay(family), lower, upper);
-  }
-  if (!save_points_.empty()) it = std::make_unique<MeteredIterator>(std::move(it), &meter_);
-  return it;
+  return OpenIterator(family, lower, upper, &meter_);
 }
 
-void TxnImpl::BeginEntry(uint64_t index, int64_t now_ms, uint64_t seed) {
-  CHECK_LT(index, uint64_t{1} << (64 - kVersionCounterBits));
-  index_ = index;
-  now_ms_ = now_ms;
-  versions_ = 0;
-  weight_.Begin();
-  random_ = Random(seed);
+std::unique_ptr<Iterator> TxnImpl::OpenIterator(Family family, std::string_view lower,
+                                                std::string_view upper, ReadMeter* skips) const {
+  std::unique_ptr<Iterator> it = database_->NewIterator(nullptr, family, lower, upper);
+  if (!overlay(family).empty()) {
+    it = std::make_unique<TxnIterator>(std::move(it), &overlay(family), lower, upper, skips);
+  }
+  if (in_save_point()) it = std::make_unique<MeteredIterator>(std::move(it), &meter_);
+  return it;
 }
 
 bool TxnImpl::SeekOften(Family family, std::string_view from, std::string_view begin,
@@ -250,11 +249,13 @@ bool TxnImpl::SeekOften(Family family, std::string_view from, std::string_view b
       return false;
     }
     meter_.Move(row->second.value.size());
+    meter_.Compute(row->first.size() / kBytesPerScriptStep);
     *key = row->first;
     *value = row->second.value;
     return true;
   }
-  const std::unique_ptr<Iterator> it = NewIterator(family, prefix, PrefixEnd(prefix));
+  // A replica that has the row in its cache skips nothing, so none is charged for that.
+  const std::unique_ptr<Iterator> it = OpenIterator(family, prefix, PrefixEnd(prefix), nullptr);
   it->Seek(std::max(from, begin));
   if (!it->Valid()) return false;
   *key = it->key();
@@ -270,13 +271,14 @@ bool TxnImpl::LastOften(Family family, std::string_view prefix, std::string_view
       row != nullptr && row->first.starts_with(prefix)) {
     meter_.Lookup(0);
     meter_.Move(row->second.value.size());
+    meter_.Compute(row->first.size() / kBytesPerScriptStep);
     *key = row->first;
     *value = row->second.value;
     return true;
   }
   const std::string_view known = sought_.EmptyBefore(family, behind);
   const std::unique_ptr<Iterator> it =
-      NewIterator(family, prefix, std::min({std::string_view(behind), end, known}));
+      OpenIterator(family, prefix, std::min({std::string_view(behind), end, known}), nullptr);
   it->SeekForPrev(behind);
   if (!it->Valid()) return false;
   *key = it->key();
@@ -318,7 +320,7 @@ size_t TxnImpl::StoreEdit(const PageId& id, const PageEdit& edit) {
 
 void TxnImpl::DeleteDeadRange(Family family, std::string_view from, std::string_view to) {
   CHECK_LT(from, to);
-  CHECK(save_points_.empty());
+  CHECK(!in_save_point());
   // Ranges stand at the front of the batch: what was gathered before must not outlive them.
   if (!overlay(family).empty()) {
     const Overlay::Order& order = overlay(family).Sorted();
@@ -337,30 +339,19 @@ void TxnImpl::DeleteDeadRange(Family family, std::string_view from, std::string_
   bytes_ += static_cast<int64_t>(from.size() + to.size() + sizeof(DeadRange));
 }
 
-void TxnImpl::SetSavePoint() {
+void TxnImpl::SaveRows() {
   for (Overlay& overlay : overlays_) overlay.KeepReplaced();
   pages_.SetSavePoint();
-  if (changes_ != nullptr) changes_->BeginCommand();
-  if (save_points_.empty()) replaced_counts_.clear();
-  save_points_.push_back({digest_.value(), last_revision_, events_.size(), bytes_, databases_,
-                          databases_changed_, any_counts_changed_, replaced_counts_.size(),
-                          removals_.size()});
+  if (saved_rows_.empty()) replaced_counts_.clear();
+  saved_rows_.push_back(
+      {bytes_, databases_, databases_changed_, any_counts_changed_, replaced_counts_.size()});
 }
 
-void TxnImpl::RollbackToSavePoint() {
-  CHECK(!save_points_.empty());
-  const Saved& saved = save_points_.back();
-  // The weight counts a large value once per key, so writing the dropped values again would be
-  // free. The budget still bounds the entry.
-  if (MemoryBudget::CurrentIsExceeded()) weight_.Begin();
+void TxnImpl::RollBackRows() {
+  const SavedRows& saved = saved_rows_.back();
   for (Overlay& overlay : overlays_) overlay.RollBack();
   pages_.RollbackToSavePoint();
   sought_.Clear();
-  digest_.Restore(saved.digest);
-  last_revision_ = saved.revision;
-  if (changes_ != nullptr) changes_->RollBackTo(last_revision_);
-  events_.Truncate(saved.events);
-  removals_.resize(saved.removals);
   bytes_ = saved.bytes;
   databases_ = saved.databases;
   databases_changed_ = saved.databases_changed;
@@ -370,14 +361,13 @@ void TxnImpl::RollbackToSavePoint() {
     counts_changed_[replaced.prefix] = replaced.changed;
   }
   any_counts_changed_ = saved.any_counts_changed;
-  save_points_.pop_back();
+  saved_rows_.pop_back();
 }
 
-void TxnImpl::PopSavePoint() {
-  CHECK(!save_points_.empty());
+void TxnImpl::KeepRows() {
   for (Overlay& overlay : overlays_) overlay.ForgetReplaced();
   pages_.PopSavePoint();
-  save_points_.pop_back();
+  saved_rows_.pop_back();
 }
 
 void TxnImpl::SetDatabases(const DatabaseMap& map) {
@@ -386,21 +376,15 @@ void TxnImpl::SetDatabases(const DatabaseMap& map) {
 }
 
 void TxnImpl::SetCounts(uint8_t prefix, KeyCounts counts) {
-  if (!save_points_.empty() &&
+  if (in_save_point() &&
       std::ranges::none_of(
-          std::span(replaced_counts_).subspan(save_points_.back().replaced_counts),
+          std::span(replaced_counts_).subspan(saved_rows_.back().replaced_counts),
           [&](const ReplacedCounts& replaced) { return replaced.prefix == prefix; })) {
     replaced_counts_.push_back({prefix, counts_[prefix], counts_changed_[prefix]});
   }
   counts_[prefix] = counts;
   counts_changed_[prefix] = true;
   any_counts_changed_ = true;
-}
-
-uint64_t TxnImpl::NewVersion() {
-  CHECK_GT(index_, 0u);
-  CHECK_LT(versions_, uint64_t{1} << kVersionCounterBits);
-  return index_ << kVersionCounterBits | versions_++;
 }
 
 bool TxnImpl::empty() const {

@@ -39,7 +39,6 @@ class TxnImpl final : public Txn {
   const DatabaseMap& databases() const override { return databases_; }
   KeyCounts Counts(uint8_t prefix) const override { return counts_[prefix]; }
 
-  void BeginEntry(uint64_t index, int64_t now_ms, uint64_t seed) override;
   bool SeekOften(Family family, std::string_view from, std::string_view begin, size_t prefix_bytes,
                  std::string* key, std::string* value) override;
   bool LastOften(Family family, std::string_view prefix, std::string_view end, std::string* key,
@@ -47,13 +46,8 @@ class TxnImpl final : public Txn {
   void Put(Family family, std::string_view key, std::string value) override;
   void Delete(Family family, std::string_view key) override;
   void DeleteDeadRange(Family family, std::string_view from, std::string_view to) override;
-  void SetSavePoint() override;
-  void RollbackToSavePoint() override;
-  void PopSavePoint() override;
   void SetDatabases(const DatabaseMap& map) override;
   void SetCounts(uint8_t prefix, KeyCounts counts) override;
-  uint64_t NewVersion() override;
-  Random& random() override { return random_; }
   size_t bytes() const override { return static_cast<size_t>(bytes_); }
 
   bool empty() const;
@@ -80,6 +74,12 @@ class TxnImpl final : public Txn {
 
  private:
   size_t StoreEdit(const PageId& id, const PageEdit& edit) override;
+  void SaveRows() override;
+  void RollBackRows() override;
+  void KeepRows() override;
+  // `skips` is charged for the rows that skipped_rows counts, unless it is null.
+  std::unique_ptr<Iterator> OpenIterator(Family family, std::string_view lower,
+                                         std::string_view upper, ReadMeter* skips) const;
   bool Find(Family family, std::string_view key, std::string* value) const;
   bool FindSystem(std::string_view key, std::string* value) const;
   void KeepSystem(std::string_view key, std::optional<std::string> value) const;
@@ -107,18 +107,14 @@ class TxnImpl final : public Txn {
   uint64_t committed_revision_ = kFirstRevision;
 
   // What is no write of an overlay, as it was.
-  struct Saved {
-    uint64_t digest;
-    uint64_t revision;
-    size_t events;
+  struct SavedRows {
     int64_t bytes;
     DatabaseMap databases;
     bool databases_changed;
     bool any_counts_changed;
     size_t replaced_counts;
-    size_t removals;
   };
-  std::vector<Saved> save_points_;  // innermost last
+  std::vector<SavedRows> saved_rows_;  // innermost last
   // Those that have changed since, each once per save point.
   struct ReplacedCounts {
     uint8_t prefix;
@@ -126,9 +122,6 @@ class TxnImpl final : public Txn {
     bool changed;
   };
   std::vector<ReplacedCounts> replaced_counts_;
-  uint64_t index_ = 0;
-  uint64_t versions_ = 0;  // given out in this entry
-  Random random_{0};
 };
 
 }  // namespace metastore::engine

@@ -111,6 +111,7 @@ class StateCheck {
   Findings* const findings_;
   engine::Applied applied_;
   uint64_t membership_index_ = 0;
+  uint64_t first_unborrowed_entry_ = 0;
   uint64_t last_revision_ = engine::kFirstRevision;
   bool has_sizes_ = false;
   std::optional<types::Census> census_;
@@ -147,6 +148,11 @@ void StateCheck::CheckSystem(std::string_view key, std::string_view value,
   const std::string_view rest = key.substr(1);
   const auto prefix = rest.size() == 1 ? static_cast<uint8_t>(rest[0]) : uint8_t{255};
   switch (key[0]) {
+    case 'V':
+      if (!rest.empty() || !TakeBig64(&value, &first_unborrowed_entry_) || !value.empty()) {
+        bad("the record of borrowed versions does not decode");
+      }
+      return;
     case 'a': {
       std::optional<engine::Applied> applied = engine::DecodeApplied(value);
       if (!rest.empty() || !applied) return bad("the applied index does not decode");
@@ -337,7 +343,8 @@ void StateCheck::CheckMeta(std::string_view key, std::string_view value) {
       findings_->Add("record", KeyName(prefix, user_key) + " has a revision above the latest, " +
                                    std::to_string(last_revision_));
     }
-  } else if (header->version == 0 || engine::EntryOf(header->version) > applied_.index) {
+  } else if (header->version == 0 || engine::EntryOf(header->version) >=
+                                         std::max(applied_.index + 1, first_unborrowed_entry_)) {
     findings_->Add("record", KeyName(prefix, user_key) + " was written by entry " +
                                  std::to_string(engine::EntryOf(header->version)) +
                                  ", and the last entry applied is " +

@@ -119,6 +119,7 @@ std::optional<FunctionPlace> DecodeFunction(std::string_view value) {
 void DropOldestScripts(engine::Txn& txn, uint64_t next, uint64_t* oldest) {
   const std::vector<std::string> order =
       KeysFrom(txn, engine::kScriptOrderPrefix, OrderKey(*oldest));
+  txn.OnRollback([oldest, before = *oldest] { *oldest = before; });
   *oldest =
       order.empty() ? next : ReadBig64(order.front().data() + engine::kScriptOrderPrefix.size());
   for (size_t i = 0; i + kMaxEvaluatedScripts <= order.size(); ++i) {

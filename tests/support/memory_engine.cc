@@ -155,14 +155,6 @@ std::unique_ptr<engine::Iterator> MemoryTxn::NewIterator(Family family, std::str
                                           &writes_[f]);
 }
 
-void MemoryTxn::BeginEntry(uint64_t index, int64_t now_ms, uint64_t seed) {
-  entry_index_ = index;
-  counter_ = 0;
-  weight_.Begin();
-  now_ms_ = now_ms;
-  random_ = Random(seed);
-}
-
 bool MemoryTxn::SeekOften(Family family, std::string_view from, std::string_view begin,
                           size_t prefix_bytes, std::string* key, std::string* value) {
   const std::string_view prefix = from.substr(0, prefix_bytes);
@@ -221,22 +213,13 @@ void MemoryTxn::DeleteDeadRange(Family family, std::string_view from, std::strin
   table.erase(table.lower_bound(from), table.lower_bound(to));
 }
 
-void MemoryTxn::SetSavePoint() {
-  if (changes_ != nullptr) changes_->BeginCommand();
-  saved_.push_back({gathered_, bytes_, last_revision_, digest_, events_.size(), removals_.size()});
-}
+void MemoryTxn::SaveRows() { saved_.push_back({gathered_, bytes_}); }
 
-void MemoryTxn::RollbackToSavePoint() {
+void MemoryTxn::RollBackRows() {
   for (uint64_t& writes : writes_) ++writes;
   gathered_ = std::move(saved_.back().gathered);
   bytes_ = saved_.back().bytes;
-  last_revision_ = saved_.back().revision;
-  if (changes_ != nullptr) changes_->RollBackTo(last_revision_);
-  digest_ = saved_.back().digest;
-  events_.Truncate(saved_.back().events);
-  removals_.resize(saved_.back().removals);
   saved_.pop_back();
-  if (MemoryBudget::CurrentIsExceeded()) weight_.Begin();
 }
 
 void MemoryTxn::SetDatabases(const engine::DatabaseMap& map) {
@@ -276,6 +259,7 @@ void MemoryTxn::Restart() {
   now_ms_ = known ? engine::DecodeApplied(record)->now_ms : 0;
   expiry_offset_ms_ = engine::ReadEntrySettings(*this).expiry_offset_ms;
   last_revision_ = engine::ReadRevision(*this, engine::kRevisionKey);
+  LoadBorrowedVersions();
 }
 
 Tables& MemoryTxn::Own() {

@@ -73,7 +73,6 @@ class MemoryTxn : public MemoryReader<engine::Txn> {
   std::unique_ptr<engine::Iterator> NewIterator(Family family, std::string_view lower,
                                                 std::string_view upper) const override;
 
-  void BeginEntry(uint64_t index, int64_t now_ms, uint64_t seed) override;
   bool SeekOften(Family family, std::string_view from, std::string_view begin, size_t prefix_bytes,
                  std::string* key, std::string* value) override;
   bool LastOften(Family family, std::string_view prefix, std::string_view end, std::string* key,
@@ -81,13 +80,8 @@ class MemoryTxn : public MemoryReader<engine::Txn> {
   void Put(Family family, std::string_view key, std::string value) override;
   void Delete(Family family, std::string_view key) override;
   void DeleteDeadRange(Family family, std::string_view from, std::string_view to) override;
-  void SetSavePoint() override;
-  void RollbackToSavePoint() override;
-  void PopSavePoint() override { saved_.pop_back(); }
   void SetDatabases(const engine::DatabaseMap& map) override;
   void SetCounts(uint8_t prefix, engine::KeyCounts counts) override;
-  uint64_t NewVersion() override { return entry_index_ << 24 | counter_++; }
-  Random& random() override { return random_; }
   size_t bytes() const override { return bytes_; }
 
   void Commit();
@@ -96,6 +90,9 @@ class MemoryTxn : public MemoryReader<engine::Txn> {
 
  private:
   size_t StoreEdit(const engine::PageId& id, const engine::PageEdit& edit) override;
+  void SaveRows() override;
+  void RollBackRows() override;
+  void KeepRows() override { saved_.pop_back(); }
   Tables& Own();
   // To write.
   Gathered& Gather(Family family);
@@ -104,17 +101,10 @@ class MemoryTxn : public MemoryReader<engine::Txn> {
   std::shared_ptr<Tables>* const tables_;
   std::array<Gathered, engine::kFamilyCount> gathered_;
   std::array<uint64_t, engine::kFamilyCount> writes_{};
-  uint64_t entry_index_ = 0;
-  uint64_t counter_ = 0;
-  Random random_{0};
   size_t bytes_ = 0;
   struct Saved {
     std::array<Gathered, engine::kFamilyCount> gathered;
     size_t bytes = 0;
-    uint64_t revision = 0;
-    engine::EffectDigest digest;
-    size_t events = 0;
-    size_t removals = 0;
   };
   std::vector<Saved> saved_;
 };

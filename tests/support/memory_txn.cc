@@ -121,14 +121,6 @@ std::unique_ptr<engine::Iterator> MemoryTxn::NewIterator(engine::Family family,
   return std::make_unique<TableIterator>(tables_[f], erased_[f], lower, upper, writes_[f], &steps_);
 }
 
-void MemoryTxn::BeginEntry(uint64_t index, int64_t now_ms, uint64_t seed) {
-  index_ = index;
-  now_ms_ = now_ms;
-  versions_ = 0;
-  random_ = Random(seed);
-  weight_.Begin();
-}
-
 bool MemoryTxn::SeekOften(engine::Family family, std::string_view from, std::string_view begin,
                           size_t prefix_bytes, std::string* key, std::string* value) {
   const std::string_view prefix = from.substr(0, prefix_bytes);
@@ -200,19 +192,17 @@ void MemoryTxn::DeleteDeadRange(engine::Family family, std::string_view from, st
   rows(family).erase(rows(family).lower_bound(from), rows(family).lower_bound(to));
 }
 
-void MemoryTxn::SetSavePoint() {
-  saved_ = {tables_, erased_, databases_, counts_, digest_, events_.size()};
-}
+void MemoryTxn::SaveRows() { saved_.push_back({tables_, erased_, databases_, counts_}); }
 
-void MemoryTxn::RollbackToSavePoint() {
+void MemoryTxn::RollBackRows() {
   for (uint64_t& writes : writes_) ++writes;
   sought_.Clear();
-  tables_ = std::move(saved_.tables);
-  erased_ = std::move(saved_.erased);
-  databases_ = saved_.databases;
-  counts_ = saved_.counts;
-  digest_ = saved_.digest;
-  events_.Truncate(saved_.events);
+  Saved& saved = saved_.back();
+  tables_ = std::move(saved.tables);
+  erased_ = std::move(saved.erased);
+  databases_ = saved.databases;
+  counts_ = saved.counts;
+  saved_.pop_back();
 }
 
 void MemoryTxn::SetCounts(uint8_t prefix, engine::KeyCounts counts) {

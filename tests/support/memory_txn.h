@@ -34,7 +34,7 @@ class MemoryTxn final : public engine::Txn {
   std::string Dump() const;
 
   // The next entry of the log.
-  void NextEntry(int64_t now_ms) { BeginEntry(index_ + 1, now_ms, index_ + 1); }
+  void NextEntry(int64_t now_ms) { BeginEntry(entry_index() + 1, now_ms, entry_index() + 1); }
   void set_now_ms(int64_t now_ms) { now_ms_ = now_ms; }
   // Point reads, seeks and steps since the last call.
   uint64_t TakeReads() { return std::exchange(steps_.reads, 0); }
@@ -55,7 +55,6 @@ class MemoryTxn final : public engine::Txn {
   const engine::DatabaseMap& databases() const override { return databases_; }
   engine::KeyCounts Counts(uint8_t prefix) const override { return counts_[prefix]; }
 
-  void BeginEntry(uint64_t index, int64_t now_ms, uint64_t seed) override;
   bool SeekOften(engine::Family family, std::string_view from, std::string_view begin,
                  size_t prefix_bytes, std::string* key, std::string* value) override;
   bool LastOften(engine::Family family, std::string_view prefix, std::string_view end,
@@ -63,13 +62,8 @@ class MemoryTxn final : public engine::Txn {
   void Put(engine::Family family, std::string_view key, std::string value) override;
   void Delete(engine::Family family, std::string_view key) override;
   void DeleteDeadRange(engine::Family family, std::string_view from, std::string_view to) override;
-  void SetSavePoint() override;
-  void RollbackToSavePoint() override;
-  void PopSavePoint() override {}
   void SetDatabases(const engine::DatabaseMap& map) override { databases_ = map; }
   void SetCounts(uint8_t prefix, engine::KeyCounts counts) override;
-  uint64_t NewVersion() override { return index_ << 24 | versions_++; }
-  Random& random() override { return random_; }
   size_t bytes() const override { return 0; }
 
  private:
@@ -82,6 +76,9 @@ class MemoryTxn final : public engine::Txn {
   class TableIterator;
 
   size_t StoreEdit(const engine::PageId& id, const engine::PageEdit& edit) override;
+  void SaveRows() override;
+  void RollBackRows() override;
+  void KeepRows() override { saved_.pop_back(); }
   // To write.
   Table& rows(engine::Family family);
 
@@ -94,18 +91,13 @@ class MemoryTxn final : public engine::Txn {
   std::shared_ptr<std::atomic<uint64_t>> ahead_ = std::make_shared<std::atomic<uint64_t>>(0);
   engine::DatabaseMap databases_;
   std::array<engine::KeyCounts, 256> counts_{};
-  uint64_t index_ = 0;
-  uint64_t versions_ = 0;
-  Random random_{0};
   struct Saved {
     std::array<Table, engine::kFamilyCount> tables;
     std::array<Erased, engine::kFamilyCount> erased;
     engine::DatabaseMap databases;
     std::array<engine::KeyCounts, 256> counts{};
-    engine::EffectDigest digest;
-    size_t events = 0;
   };
-  Saved saved_;
+  std::vector<Saved> saved_;
 };
 
 }  // namespace metastore::test

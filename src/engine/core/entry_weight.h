@@ -11,6 +11,7 @@
 #include <string_view>
 #include <unordered_map>
 #include <utility>
+#include <vector>
 
 #include "engine/core/table_hash.h"
 #include "engine/core/view.h"
@@ -28,6 +29,7 @@ class EntryWeight {
   void Begin() {
     bytes_ = 0;
     if (!large_.empty()) large_.clear();
+    replaced_.clear();
   }
   uint64_t bytes() const { return bytes_; }
 
@@ -36,19 +38,42 @@ class EntryWeight {
     bytes_ += kWriteBytes + key.size() + value_bytes;
     const bool large = value_bytes >= kLargeBytes;
     if (!large && large_.empty()) return;
-    const auto old = large_.find(Key(family, key));
-    if (old == large_.end()) {
-      if (large) large_.emplace(OwnKey(family, key), value_bytes);
-      return;
+    auto old = large_.find(Key(family, key));
+    const bool is_new = old == large_.end();
+    if (is_new && !large) return;
+    if (is_new) old = large_.emplace(OwnKey(family, key), Large()).first;
+    Large& value = old->second;
+    if (saving_ && std::exchange(value.epoch, epoch_) != epoch_) {
+      replaced_.push_back({&*old, value.bytes, is_new});
     }
-    bytes_ -= old->second;
-    if (large) {
-      old->second = value_bytes;
-    } else {
-      large_.erase(old);
-    }
+    bytes_ -= std::exchange(value.bytes, large ? value_bytes : 0);
   }
   void Delete(Family family, std::string_view key) { Put(family, key, 0); }
+
+  // For save points, which may nest. Begin invalidates all marks.
+  struct Mark {
+    uint64_t bytes;
+    size_t replaced;
+  };
+  Mark Save() {
+    saving_ = true;
+    ++epoch_;
+    return {bytes_, replaced_.size()};
+  }
+  void RollBack(const Mark& mark) {
+    for (; replaced_.size() > mark.replaced; replaced_.pop_back()) {
+      const Replaced& replaced = replaced_.back();
+      replaced.value->second.bytes = replaced.bytes;
+      if (replaced.was_new) large_.erase(large_.find(replaced.value->first));
+    }
+    bytes_ = mark.bytes;
+    ++epoch_;
+  }
+  // Call it when the outermost save point has ended.
+  void ForgetSaved() {
+    saving_ = false;
+    replaced_.clear();
+  }
 
  private:
   static constexpr size_t kLargeBytes = 2 << 10;
@@ -67,8 +92,22 @@ class EntryWeight {
     bool operator()(const Key& a, const Key& b) const { return a == b; }
   };
 
+  struct Large {
+    uint64_t bytes = 0;  // 0: the value is no longer large
+    uint64_t epoch = 0;  // the last one in which replaced_ has kept an earlier size
+  };
+  using LargeValues = std::unordered_map<OwnKey, Large, Hash, Equal>;
+  struct Replaced {
+    LargeValues::value_type* value;
+    uint64_t bytes;
+    bool was_new;
+  };
+
   uint64_t bytes_ = 0;
-  std::unordered_map<OwnKey, uint64_t, Hash, Equal> large_;  // the large values
+  LargeValues large_;
+  bool saving_ = false;
+  uint64_t epoch_ = 0;  // changes with each Save and RollBack
+  std::vector<Replaced> replaced_;
 };
 
 }  // namespace metastore::engine

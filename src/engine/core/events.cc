@@ -97,12 +97,14 @@ void Events::AddMessage(EventKind kind, std::string_view channel, std::string_vi
   Add(kind, 0, channel, message);
 }
 
-void Events::Truncate(size_t size) {
+void Events::RollBack(const Mark& mark) {
   vacated_ = false;
-  if (this->size() <= size) return;
+  everything_ = mark.everything;
+  lost_ = mark.lost;
+  if (size() <= mark.size) return;
   overflowed_reader_ = Origin();
-  if (size == 0) return gathered_.reset();
-  gathered_->records_.resize(size);
+  if (mark.size == 0) return gathered_.reset();
+  gathered_->records_.resize(mark.size);
   gathered_->bytes_.resize(gathered_->records_.back().end);
 }
 

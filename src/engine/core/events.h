@@ -176,7 +176,7 @@ class CommitEvents {
 inline constexpr size_t kMaxCommitEventBytes = 64 << 20;
 
 // Sees every Touch, on every replica and whether or not a client listens. Unlike events, these
-// calls may therefore affect the state. They are not taken back at a rollback.
+// calls may therefore affect the state. An observer undoes them through Txn::OnRollback.
 class KeyObserver {
  public:
   virtual ~KeyObserver() = default;
@@ -290,10 +290,14 @@ class Events {
     Events* const events_;
   };
 
-  // How much is gathered, and back to that: of a script whose effects are taken back. That
-  // something was too much to be kept stays so.
   size_t size() const { return gathered_ == nullptr ? 0 : gathered_->size(); }
-  void Truncate(size_t size);
+  // For save points. Subscribers lose nothing through messages that were rolled back.
+  struct Mark {
+    size_t size;
+    bool everything, lost;
+  };
+  Mark mark() const { return {size(), everything_, lost_}; }
+  void RollBack(const Mark& mark);
 
   // Of memory, for the limit of an apply turn.
   size_t bytes() const { return gathered_ == nullptr ? 0 : gathered_->bytes(); }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -12,6 +13,8 @@
 
 namespace metastore::engine {
 
+inline constexpr size_t kBytesPerScriptStep = 512;
+
 // In steps of some nanoseconds.
 class ReadMeter {
  public:
@@ -19,27 +22,52 @@ class ReadMeter {
   // What scripts are charged. From state machine 8 it follows Redis's costs, so that one limit
   // admits any loop that Redis finishes in time.
   uint64_t script_steps(uint8_t machine_version) const {
+    if (machine_version >= kBoundedWork) {
+      return redis_steps_ + computed_steps_ + skipped_rows_ * kStepsPerSkippedRow;
+    }
     return machine_version >= kCurrentRedis ? redis_steps_ : steps_;
   }
+  uint64_t skipped_rows() const { return skipped_rows_; }
   void Lookup(size_t bytes) {
     steps_ += 200 + bytes / 16;
-    redis_steps_ += 6 + bytes / 512;
+    redis_steps_ += 6 + bytes / kBytesPerScriptStep;
   }
   void Move(size_t bytes) {
     steps_ += 20 + bytes / 16;
-    redis_steps_ += 3 + bytes / 512;
+    redis_steps_ += 3 + bytes / kBytesPerScriptStep;
+  }
+  void Compute(uint64_t steps) { computed_steps_ += steps; }
+  void Skip(uint64_t rows) { skipped_rows_ += rows; }
+
+ private:
+  static constexpr uint64_t kStepsPerSkippedRow = 1;
+
+  uint64_t steps_ = 0;
+  uint64_t redis_steps_ = 0;
+  uint64_t computed_steps_ = 0;
+  uint64_t skipped_rows_ = 0;
+};
+
+// Calls a function after every kReads reads, so that it can end a long command by throwing.
+class ReadPoll {
+ public:
+  static constexpr uint32_t kReads = 1024;
+
+  explicit ReadPoll(std::function<void()> poll) : poll_(std::move(poll)) {}
+  void OnRead() {
+    if (++reads_ % kReads == 0 && poll_) poll_();
   }
 
  private:
-  uint64_t steps_ = 0;
-  uint64_t redis_steps_ = 0;
+  const std::function<void()> poll_;
+  uint32_t reads_ = 0;
 };
 
 class MeteredIterator final : public Iterator {
  public:
-  // The meter must outlive it.
-  MeteredIterator(std::unique_ptr<Iterator> base, ReadMeter* meter)
-      : base_(std::move(base)), meter_(meter) {
+  // The meter and the poll, which may be null, must outlive it.
+  MeteredIterator(std::unique_ptr<Iterator> base, ReadMeter* meter, ReadPoll* poll = nullptr)
+      : base_(std::move(base)), meter_(meter), poll_(poll) {
     meter_->Lookup(0);
   }
   bool Valid() const override { return base_->Valid(); }
@@ -51,38 +79,58 @@ class MeteredIterator final : public Iterator {
   std::string_view value() const override { return base_->value(); }
 
  private:
-  void Count() { meter_->Move(base_->Valid() ? base_->value().size() : 0); }
+  void Count() {
+    if (poll_ != nullptr) poll_->OnRead();
+    if (!base_->Valid()) return meter_->Move(0);
+    meter_->Move(base_->value().size());
+    meter_->Compute(base_->key().size() / kBytesPerScriptStep);
+  }
 
   const std::unique_ptr<Iterator> base_;
   ReadMeter* const meter_;
+  ReadPoll* const poll_;
 };
 
 class MeteredView final : public View {
  public:
-  explicit MeteredView(const View& base) : base_(base) { ShareTimeOf(base); }
+  explicit MeteredView(const View& base, std::function<void()> poll = {})
+      : base_(base), skipped_before_(base.skipped_rows()), poll_(std::move(poll)) {
+    ShareTimeOf(base);
+  }
   uint64_t steps() const { return meter_.steps(); }
-  uint64_t script_steps() const { return meter_.script_steps(machine_version()); }
+  uint64_t script_steps() const {
+    ReadMeter meter = meter_;
+    meter.Skip(base_.skipped_rows() - skipped_before_);
+    return meter.script_steps(machine_version());
+  }
 
   bool Get(Family family, std::string_view key, std::string* value) const override {
+    poll_.OnRead();
     const bool found = base_.Get(family, key, value);
     meter_.Lookup(found ? value->size() : 0);
     return found;
   }
   std::unique_ptr<Iterator> NewIterator(Family family, std::string_view lower,
                                         std::string_view upper) const override {
-    return std::make_unique<MeteredIterator>(base_.NewIterator(family, lower, upper), &meter_);
+    return std::make_unique<MeteredIterator>(base_.NewIterator(family, lower, upper), &meter_,
+                                             &poll_);
   }
   std::shared_ptr<const Page> GetPage(const PageId& id) const override {
+    poll_.OnRead();
     meter_.Move(0);
     return base_.GetPage(id);
   }
   void CountMade(size_t bytes) const override { meter_.Move(bytes); }
+  void CountSteps(uint64_t steps) const override { meter_.Compute(steps); }
+  uint64_t skipped_rows() const override { return base_.skipped_rows(); }
   const DatabaseMap& databases() const override { return base_.databases(); }
   KeyCounts Counts(uint8_t prefix) const override { return base_.Counts(prefix); }
 
  private:
   const View& base_;
+  const uint64_t skipped_before_;
   mutable ReadMeter meter_;
+  mutable ReadPoll poll_;
 };
 
 }  // namespace metastore::engine

@@ -7,13 +7,17 @@
 // met a limit.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
+#include "base/memory_budget.h"
 #include "base/random.h"
 #include "engine/core/effect_digest.h"
 #include "engine/core/entry_weight.h"
@@ -24,7 +28,8 @@
 
 namespace metastore::engine {
 
-// What Txn::NewVersion gives: the index of the entry, and so many bits that count within it.
+// What Txn::NewVersion gives: the index of the entry, and so many bits that count within it. An
+// entry that uses up its versions borrows those of the next ones, so EntryOf is an upper bound.
 inline constexpr int kVersionCounterBits = 24;
 inline uint64_t EntryOf(uint64_t version) { return version >> kVersionCounterBits; }
 
@@ -39,7 +44,8 @@ class Txn : public View {
  public:
   // Called by the state machine before the commands of an entry: its index, the leader's time
   // stamp and the leader's seed. Handlers take time and chance from here only.
-  virtual void BeginEntry(uint64_t index, int64_t now_ms, uint64_t seed) = 0;
+  void BeginEntry(uint64_t index, int64_t now_ms, uint64_t seed);
+  uint64_t entry_index() const { return entry_index_; }
 
   void set_machine_version(uint8_t version) { machine_version_ = version; }
   void set_expiry_offset_ms(int64_t offset_ms) { expiry_offset_ms_ = offset_ms; }
@@ -74,15 +80,29 @@ class Txn : public View {
   virtual void DeleteDeadRange(Family family, std::string_view from, std::string_view to) = 0;
 
   // RollbackToSavePoint takes back what was written since SetSavePoint, and the events of it.
-  // Either that or PopSavePoint, which keeps it, follows; save points may be nested.
-  // DeleteDeadRange may not be called meanwhile.
-  virtual void SetSavePoint() = 0;
-  virtual void RollbackToSavePoint() = 0;
-  virtual void PopSavePoint() = 0;
+  // Either that or PopSavePoint, which keeps it, follows; save points may be nested. Neither
+  // DeleteDeadRange nor types::JournalRemovals may be called meanwhile.
+  //
+  // From state machine 10 on a rollback leaves no trace, so replicas may roll back at different
+  // points: it also restores the versions, the random stream, the entry's weight and the charges
+  // of the current MemoryBudget. Older entries keep what the abandoned work did to those.
+  void SetSavePoint();
+  void RollbackToSavePoint();
+  void PopSavePoint();
+  // For replicated state that is kept in memory outside the Txn: a rollback calls `undo`, newest
+  // first, from state machine 10 on. Register an action per change of that state, not per write.
+  template <class Undo>
+  void OnRollback(Undo undo) {
+    if (in_save_point() && machine_version() >= kBoundedWork) {
+      undo_actions_.emplace_back(std::move(undo));
+    }
+  }
   // Grows with what is read and written between SetSavePoint and its end, as a ReadMeter counts.
   uint64_t work() const { return meter_.steps(); }
   uint64_t script_steps() const { return meter_.script_steps(machine_version()); }
   void CountMade(size_t bytes) const override { meter_.Move(bytes); }
+  void CountSteps(uint64_t steps) const override { meter_.Compute(steps); }
+  uint64_t skipped_rows() const override { return meter_.skipped_rows(); }
   // While one lives nothing counts: of what a node reads for its own clients alone, other replicas
   // know nothing.
   class Uncounted {
@@ -106,9 +126,9 @@ class Txn : public View {
                        counts.spread + more.spread, counts.bytes + more.bytes});
   }
 
-  // A number that no other write of the cluster's history has.
-  // Modification indexes and collection ids are made of it.
-  virtual uint64_t NewVersion() = 0;
+  // A number above that of every write that took effect. Modification indexes and collection ids
+  // are made of it. It may write, and the numbers of writes that were rolled back are used again.
+  uint64_t NewVersion();
 
   // The counter of types/core/revision.h.
   uint64_t NewRevision() { return ++last_revision_; }
@@ -117,7 +137,7 @@ class Txn : public View {
     if (minimum > last_revision_) last_revision_ = minimum;
   }
 
-  virtual Random& random() = 0;
+  Random& random() { return random_; }
 
   // The reference is valid until LoadClusterSettings, which reads the stored values again.
   const ClusterSettings& cluster_settings() const {
@@ -154,6 +174,11 @@ class Txn : public View {
     ChangeRecorder* const recorder;
   };
 
+  // The earliest expiry time that was indexed since the last call. It is a lower bound for this
+  // node's expiry job, so a rollback need not restore it.
+  int64_t TakeEarliestDeadline() { return std::exchange(earliest_deadline_ms_, INT64_MAX); }
+  void NoteDeadline(int64_t ms) { earliest_deadline_ms_ = std::min(earliest_deadline_ms_, ms); }
+
   // Not yet in the journal of types/core/watch.h.
   std::vector<uint64_t>& removals() { return removals_; }
 
@@ -162,6 +187,13 @@ class Txn : public View {
 
  protected:
   virtual size_t StoreEdit(const PageId& id, const PageEdit& edit) = 0;
+  // The save point of what a subclass holds: rows, pages, the database map and the key counts.
+  virtual void SaveRows() = 0;
+  virtual void RollBackRows() = 0;
+  virtual void KeepRows() = 0;
+  bool in_save_point() const { return !save_points_.empty(); }
+  // Call it when the stored state has been replaced.
+  void LoadBorrowedVersions();
 
   uint64_t last_revision_ = kFirstRevision;
   bool follows_source_ = false;
@@ -173,12 +205,35 @@ class Txn : public View {
   mutable ReadMeter meter_;
 
  private:
+  struct Saved {
+    uint64_t digest;
+    uint64_t last_revision;
+    uint64_t first_unborrowed_entry;
+    size_t removals;
+    Events::Mark events;
+    // The rest is restored from state machine 10 on.
+    uint64_t next_version;
+    Random random;
+    EntryWeight::Mark weight;
+    MemoryBudget::Charges charges;
+    size_t undo_actions;
+  };
+
   static const ClusterSettings& DefaultClusterSettings();
+  void EndSavePoint();
+
+  uint64_t entry_index_ = 0;
+  uint64_t next_version_ = 0;
+  uint64_t first_unborrowed_entry_ = 0;  // as stored under kBorrowedVersionsKey
+  Random random_{0};
+  std::vector<Saved> save_points_;  // innermost last
+  std::vector<std::function<void()>> undo_actions_;
 
   // A shared_ptr can hold an incomplete type.
   std::shared_ptr<const ClusterSettings> cluster_settings_;
   bool out_of_memory_ = false;
   bool has_census_ = false;
+  int64_t earliest_deadline_ms_ = INT64_MAX;
 };
 
 }  // namespace metastore::engine

@@ -96,6 +96,12 @@ class View {
   // Bytes that were put together, of rows and of the gaps between them: they count as work as those
   // that are read do.
   virtual void CountMade(size_t /*bytes*/) const {}
+  // Computation that the rows and bytes read do not reflect, in script steps. It counts from state
+  // machine 10 on.
+  virtual void CountSteps(uint64_t /*steps*/) const {}
+  // Grows with each deleted row that an iterator steps over. A Txn counts only the rows deleted
+  // since its innermost save point, because replicas differ in which older ones they still hold.
+  virtual uint64_t skipped_rows() const { return 0; }
 
   virtual const DatabaseMap& databases() const = 0;
   virtual KeyCounts Counts(uint8_t prefix) const = 0;

@@ -65,15 +65,23 @@ void WaitQueues::BeginEntry(uint64_t index) {
 
 void WaitQueues::OnTouch(int db, std::string_view key) {
   const auto found = queues_.find(WaitKeyView(db, key));
-  if (found == queues_.end() || std::exchange(found->second.touched, true)) return;
-  touched_.push_back(&found->second);
+  if (found != queues_.end()) MarkTouched(&found->second);
 }
 
 void WaitQueues::OnTouchDatabase(int db) {
   for (auto it = queues_.lower_bound(WaitKeyView(db, ""));
        it != queues_.end() && it->first.first == db; ++it) {
-    if (!std::exchange(it->second.touched, true)) touched_.push_back(&it->second);
+    MarkTouched(&it->second);
   }
+}
+
+void WaitQueues::MarkTouched(Queue* queue) {
+  if (std::exchange(queue->touched, true)) return;
+  touched_.push_back(queue);
+  txn().OnRollback([this] {
+    touched_.back()->touched = false;
+    touched_.pop_back();
+  });
 }
 
 WaitQueues::Member& WaitQueues::Index(Wait added) {

@@ -109,6 +109,7 @@ class WaitQueues : public engine::KeyObserver {
   void End(Member* member, std::string_view reply);
   void Expose(const std::string& key, bool more);
 
+  void MarkTouched(Queue* queue);
   void MakeReady(Queue* queue);
   // Starts or extends a round for each key that was written.
   void StartRounds(const Round& cause);

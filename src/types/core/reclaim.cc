@@ -266,7 +266,7 @@ void Reclaim(Txn& txn) {
   const auto& live = txn.databases().prefix;
   for (DeadPrefix& dead : DeadPrefixes(txn)) {
     // Not twice in an entry.
-    if (engine::EntryOf(dead.version) == engine::EntryOf(now)) continue;
+    if (engine::EntryOf(dead.version) >= txn.entry_index()) continue;
     CHECK(std::find(live.begin(), live.end(), dead.prefix) == live.end());
     Advance(txn, now, &dead);
   }
