@@ -64,6 +64,7 @@ class Transfer {
   struct Sent {
     std::string_view key;
     uint64_t version;
+    std::optional<uint64_t> groups;
   };
 
   Status SendAll(const std::vector<std::string_view>& keys) {
@@ -136,7 +137,9 @@ class Transfer {
     if (migration_.replace || attempt_ > 0) args.emplace_back("REPLACE");
     target_->Send(args);
     sent_bytes_ += key.size() + payload->size();
-    sent_.push_back({key, types::WatchToken(view, migration_.db, key)});
+    sent_.push_back(
+        {key, types::WatchToken(view, migration_.db, key),
+         migration_.copy ? std::nullopt : types::GroupsToken(view, migration_.db, key)});
     if (deadline_ms || attempt_ > 0) sent_deadlines_ms_[key] = deadline_ms;
     return Status::Ok();
   }
@@ -165,7 +168,7 @@ class Transfer {
       if (reply->IsError() || reply->text != "OK") {
         Note(TargetError(Status(Code::kReply, reply->text)));
       } else if (!migration_.copy) {
-        deletions.emplace_back(sent.key, DeleteIfUnchanged(sent.key, sent.version));
+        deletions.emplace_back(sent.key, DeleteIfUnchanged(sent));
       }
     }
     for (auto& [key, pending] : deletions) {
@@ -180,12 +183,15 @@ class Transfer {
     return broken;
   }
 
-  LogAccess::Pending DeleteIfUnchanged(std::string_view key, uint64_t version) const {
+  LogAccess::Pending DeleteIfUnchanged(const Sent& sent) const {
+    const std::string key(sent.key);
+    std::vector<replica::WatchedKey> watched = {{migration_.db, sent.version, key}};
+    if (sent.groups) watched.push_back({migration_.db, *sent.groups, key});
     const std::string_view args[] = {"DEL", key};
     replica::BatchBuilder deletion;
     deletion.Add(replica::ItemKind::kWrite, /*protocol=*/2, migration_.db, args);
     replica::BatchBuilder batch;
-    batch.AddTransaction(/*protocol=*/2, {{migration_.db, version, std::string(key)}}, &deletion);
+    batch.AddTransaction(/*protocol=*/2, watched, &deletion);
     return node_.log->Submit(std::move(batch));
   }
 

@@ -571,6 +571,35 @@ class MigrateTest(Case):
         self.assertEqual(run(target, "MGET", "a", "b"), [b"2", b"1"])
         self.assertEqual(run(self.node, "DBSIZE"), 0)
 
+    def test_changes_of_consumer_groups_during_the_transfer_reach_the_target(self):
+        changes = ["XREADGROUP GROUP g c STREAMS {} >", "XREADGROUP GROUP g c NOACK STREAMS {} >",
+                   "XREADGROUP GROUP g c STREAMS {} 0", "XACK {} g 1", "XCLAIM {} g other 0 1",
+                   "XCLAIM {} g c 0 1 RETRYCOUNT 9", "XAUTOCLAIM {} g other 0 0",
+                   "XGROUP SETID {} g 0", "XGROUP CREATECONSUMER {} g other",
+                   "XGROUP DELCONSUMER {} g c", "XGROUP CREATE {} other 0", "XGROUP DESTROY {} g"]
+        keys = [f"s{number}" for number in range(len(changes))]
+
+        def groups(server, key):
+            return (run(server, "XINFO", "GROUPS", key), run(server, "XPENDING", key, "g"))
+
+        target = self.redis()
+        gate = self.gate(target, b"RESTORE")
+        gate.allowance = 0
+        for key in keys:
+            script(self.node, f"XADD {key} 1 f v; XADD {key} 2 f v; XGROUP CREATE {key} g 0; "
+                              f"XREADGROUP GROUP g c COUNT 1 STREAMS {key} >")
+        moved = self.pool.submit(self.migrate, gate, "KEYS", *keys)
+        until(lambda: run(target, "DBSIZE") == len(keys))
+        for key, change in zip(keys, changes):
+            script(self.node, change.format(key))
+        expected = [groups(self.node, key) for key in keys]
+        gate.allowance = math.inf
+        self.assertEqual(moved.result(), b"OK")
+        self.assertEqual([groups(target, key) for key in keys], expected)
+        for key in ("s2", "s5"):
+            self.assertGreater(run(target, "XPENDING", key, "g", "-", "+", 1)[0][3], 1)
+        self.assertEqual(run(self.node, "DBSIZE"), 0)
+
 
 if __name__ == "__main__":
     end_on_signals()

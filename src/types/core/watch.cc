@@ -14,6 +14,7 @@
 #include "engine/core/system_keys.h"
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"
+#include "types/core/rows.h"
 
 namespace metastore::types {
 namespace {
@@ -28,7 +29,8 @@ constexpr uint64_t kDropMark = 1 << 16;
 
 // Bits of a token. Before state machine 4 that of a missing key is 0, the start of the journal.
 constexpr uint64_t kMissing = uint64_t{1} << 63;
-constexpr uint64_t kExpired = uint64_t{1} << 62;  // its record was still stored
+constexpr uint64_t kExpired = uint64_t{1} << 62;            // its record was still stored
+constexpr uint64_t kGroups = kMissing | uint64_t{1} << 61;  // the other bits are a hash
 
 uint64_t PositionOf(uint64_t token) { return token & (kExpired - 1); }
 
@@ -128,10 +130,31 @@ uint64_t WatchToken(const engine::View& view, int db, std::string_view key) {
   return kMissing | (expired ? kExpired : 0) | ReadHead(view).count;
 }
 
+std::optional<uint64_t> GroupsToken(const engine::View& view, int db, std::string_view key) {
+  const std::optional<Record> record = Peek(view, db, key);
+  // A stream that gets its first group or producer is spread, which changes its version.
+  if (!record || record->header().type != Type::kStream || record->collection_id() == 0 ||
+      engine::ReadEntrySettings(view).machine_version < engine::kBoundedWork) {
+    return std::nullopt;
+  }
+  std::string_view payload = record->payload();
+  const auto row = Rows(view, CollectionHeader::Take(&payload), TreeKind::kGroups).NewIterator();
+  uint64_t hash = 0;
+  for (row->Seek({}); row->Valid(); row->Next()) {
+    hash = XXH3_64bits_withSeed(row->key().data(), row->key().size(), hash);
+    hash = XXH3_64bits_withSeed(row->value().data(), row->value().size(), hash);
+  }
+  return kGroups | hash;
+}
+
 bool AreUnchanged(const engine::View& view, std::span<const Watched> keys) {
   std::vector<Watched> missing;
   uint64_t oldest = UINT64_MAX;
   for (const Watched& key : keys) {
+    if ((key.token & kGroups) == kGroups && view.machine_version() >= engine::kBoundedWork) {
+      if (GroupsToken(view, key.db, key.key) != key.token) return false;
+      continue;
+    }
     const uint64_t version = (key.token & kMissing) != 0 ? 0 : key.token;
     if (VersionOf(view, key.db, key.key) != version) return false;
     if (version != 0) continue;

@@ -9,6 +9,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string_view>
 
@@ -28,6 +29,10 @@ struct Watched {
 
 // The key's version, or for a missing key the position of the journal.
 uint64_t WatchToken(const engine::View& view, int db, std::string_view key);
+// A stream's consumer groups and idempotent producers change without its version, as WATCH and
+// revisions require. To notice those changes too, watch the key a second time with this token, a
+// hash of their rows. Nullopt if the key has no such rows, or before state machine 10.
+std::optional<uint64_t> GroupsToken(const engine::View& view, int db, std::string_view key);
 // With a Txn, call JournalRemovals first.
 bool AreUnchanged(const engine::View& view, std::span<const Watched> keys);
 
