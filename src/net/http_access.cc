@@ -16,6 +16,9 @@
 namespace metastore::net {
 namespace {
 
+constexpr std::string_view kForeignOriginError =
+    "a foreign Origin may not change state; add it to http-allowed-origins";
+
 bool IsListed(const std::vector<std::string>& list, std::string_view name) {
   return std::any_of(list.begin(), list.end(), [name](const std::string& entry) {
     return entry == "*" || EqualsIgnoreCase(entry, name);
@@ -76,6 +79,8 @@ HttpAccess Authenticate(const server::Users& users, const server::Limits& limits
 
 }  // namespace
 
+HttpResponse ForeignOriginRefusal() { return HttpResponse::Text(403, kForeignOriginError); }
+
 HttpAccess CheckAccess(server::Server& server, HttpPeer peer, const HttpRequest& request) {
   const auto settings = server.config().settings();
   const HttpTarget target = SplitTarget(request.target);
@@ -89,15 +94,23 @@ HttpAccess CheckAccess(server::Server& server, HttpPeer peer, const HttpRequest&
   if (!IsAllowedHost(settings->http_allowed_hosts, host)) {
     return Refuse(403, "this Host is not allowed; add it to http-allowed-hosts");
   }
-  if (!request.is_read() && request.origin && !IsSameOrigin(*request.origin, host, peer.uses_tls) &&
-      !IsListed(settings->http_allowed_origins, *request.origin)) {
-    return Refuse(403, "a foreign Origin may not change state; add it to http-allowed-origins");
+  const bool foreign = !request.is_read() && request.origin &&
+                       !IsSameOrigin(*request.origin, host, peer.uses_tls) &&
+                       !IsListed(settings->http_allowed_origins, *request.origin);
+  // A browser sends these to another origin only after a preflight, which this server never grants.
+  // They therefore come from a program, or through a proxy that has granted it.
+  const bool preflighted = request.method == "PUT" || request.method == "DELETE";
+  if (foreign && !(preflighted && target.is_key() && settings->http_allowed_origins.empty())) {
+    return Refuse(403, kForeignOriginError);
   }
   if (!peer.is_local && server::RefusesRemoteClients(server)) {
     return Refuse(403, server::kProtectedModeError);
   }
   if (target.route() == kHealthRoute) return {};
-  return Authenticate(*server.users(), server.limits(), request.authorization.value_or(""));
+  HttpAccess access =
+      Authenticate(*server.users(), server.limits(), request.authorization.value_or(""));
+  access.has_foreign_origin = foreign;
+  return access;
 }
 
 std::optional<HttpResponse> CheckPermission(const commands::User& user,

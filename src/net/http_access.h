@@ -21,7 +21,11 @@ struct HttpAccess {
   std::optional<HttpResponse> refusal;
   server::UserRef user;  // null with a refusal, and for /-/health and the probes
   bool is_anonymous = false;
+  // Such a request may write a key, but not change the membership.
+  bool has_foreign_origin = false;
 };
+
+HttpResponse ForeignOriginRefusal();
 
 // Checks the certificate, Host, Origin, protected mode and Basic credentials against the users that
 // this node has applied. A request without credentials runs as `default`.

@@ -16,6 +16,7 @@ std::string EntityTagOf(std::string_view value);
 bool HasValidConditions(const HttpRequest& request);
 
 // 304 or 412 if a condition fails, otherwise 0. `tag` is empty unless the key holds a string.
+// A malformed condition is ignored, so a write must pass HasValidConditions first.
 int FailedConditionStatus(const HttpRequest& request, bool exists, std::string_view tag);
 
 }  // namespace metastore::net

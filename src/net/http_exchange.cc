@@ -165,7 +165,7 @@ void HttpExchange::RouteKey(std::string_view path, bool may_name_member) {
   if (is_put() && request_.content_range) {
     return Finish(400, "PUT does not support Content-Range; send the whole value");
   }
-  if (!HasValidConditions(request_)) {
+  if (!request_.is_read() && !HasValidConditions(request_)) {
     return Finish(400, "If-Match and If-None-Match take * or entity tags in double quotes");
   }
   if (query_ && query_->watch) return RouteWatch();
@@ -196,6 +196,7 @@ void HttpExchange::CheckAmbiguity() {
 
 void HttpExchange::ChangeMembership() {
   const bool adds = request_.method == "POST";
+  if (access_.has_foreign_origin) return Finish(ForeignOriginRefusal());
   if (!users_were_known_) return Finish(503, server::kUsersUnknownError);
   if (!Require({"raft", adds ? "add" : "remove", std::to_string(member_)})) return;
   if (request_.is_conditional())

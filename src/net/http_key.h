@@ -22,6 +22,8 @@ struct HttpTarget {
   std::string_view query() const { return route() == path ? "" : path.substr(route().size() + 1); }
   // These routes take query parameters and report errors in JSON.
   bool is_keys_api() const { return route() == kKeysRoute || route().starts_with("/-/keys/"); }
+  // DELETE /<number> may still turn out to name a member.
+  bool is_key() const { return is_keys_api() || !route().starts_with("/-/"); }
   // Open to every client, so their responses reveal nothing but the verdict.
   bool is_probe() const { return route() == kLiveRoute || route() == kReadyRoute; }
   // Monitoring routes, which answer without a quorum.

@@ -313,8 +313,37 @@ TEST_P(HttpTest, ConditionsOnEntityTags) {
   EXPECT_EQ(Request("PUT", "/k", "c", "If-None-Match: " + tag + "\r\n").status, 503);
 }
 
-TEST_P(HttpTest, AForeignOriginChangesNothing) {
+TEST_P(HttpTest, AReadIgnoresMalformedConditions) {
   Start();
+  ASSERT_EQ(Request("PUT", "/k", "v").status, 204);
+  for (const std::string header : {"If-None-Match", "If-Match"}) {
+    for (const char* value : {"unquoted", "\"open", ""}) {
+      const std::string line = header + ": " + value + "\r\n";
+      EXPECT_EQ(Request("GET", "/k", "", line).body, "v") << line;
+      EXPECT_EQ(Request("GET", "/absent", "", line).status, 404) << line;
+      EXPECT_EQ(Request("DELETE", "/k", "", line).status, 400) << line;
+    }
+  }
+}
+
+TEST_P(HttpTest, WithoutAListAForeignOriginWritesKeysButChangesNoMember) {
+  Start();
+  const std::string origin = "Origin: https://other\r\n";
+  for (const char* path : {"/k", "/-/keys/k", "/77"}) {
+    EXPECT_EQ(Request("PUT", path, "v", origin).status, 204) << path;
+    EXPECT_EQ(Request("DELETE", path, "", origin).status, 204) << path;
+    EXPECT_EQ(Request("POST", path, "", origin).status, 403) << path;
+  }
+  for (const char* path : {"/1", "/-/members/1"}) {
+    EXPECT_EQ(Request("DELETE", path, "", origin).status, 403) << path;
+    EXPECT_EQ(Request("POST", path, "", origin).status, 403) << path;
+  }
+  EXPECT_TRUE(node_->replica.changes.empty());
+}
+
+TEST_P(HttpTest, WithAListAForeignOriginChangesNothing) {
+  Start();
+  Configure("http-allowed-origins", "https://listed");
   for (const std::string origin :
        {"https://other", "null", "https://h:81", "https://h.other", ""}) {
     for (const char* method : {"PUT", "POST", "DELETE"}) {
