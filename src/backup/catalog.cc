@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "backup/checkpoint.h"
+#include "backup/log_cursor.h"
 #include "backup/repository.h"
 
 namespace metastore::backup {
@@ -88,9 +89,8 @@ Result<Catalog> Catalog::Open(const std::vector<std::string>& paths) {
   for (const Repository& repository : clusters[*key]) {
     const Result<std::vector<std::string>> manifests = repository.Manifests();
     if (!manifests.ok()) return manifests.status();
-    if (!catalog.named_backup) {
-      catalog.manifests.insert(catalog.manifests.end(), manifests->begin(), manifests->end());
-    }
+    auto& paths_of_kind = catalog.named_backup ? catalog.other_manifests : catalog.manifests;
+    paths_of_kind.insert(paths_of_kind.end(), manifests->begin(), manifests->end());
     const Result<std::vector<Segment>> segments = repository.Segments();
     if (!segments.ok()) return segments.status();
     catalog.segments.insert(catalog.segments.end(), segments->begin(), segments->end());
@@ -121,6 +121,18 @@ Result<Backup> Catalog::ChooseBackup(const std::optional<LogPoint>& until) const
   if (!oldest) return Status::InvalidArgument("there is no backup to replay the archived log on");
   return Status::InvalidArgument("there is no backup from before " + until->ToString() +
                                  "; the oldest is of " + oldest->manifest.Describe());
+}
+
+Status Catalog::CheckNothingNewer(raft::Index reached) const {
+  for (const std::string& path : other_manifests) {
+    // Naming a backup is the way around a damaged manifest.
+    const Result<Backup> backup = OpenStoredBackup(path);
+    if (!backup.ok() || backup->manifest.index <= reached) continue;
+    return Status::Corruption(GapError(reached + 1, backup->manifest.index).message() + ", but " +
+                              path + " has their effects. Restore that backup, or use --until " +
+                              std::to_string(reached + 1));
+  }
+  return Status::Ok();
 }
 
 }  // namespace metastore::backup

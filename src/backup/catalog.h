@@ -17,11 +17,15 @@ struct Catalog {
   static Result<Catalog> Open(const std::vector<std::string>& paths);
   // The newest backup that holds nothing from `until` on.
   Result<Backup> ChooseBackup(const std::optional<LogPoint>& until) const;
+  // An error if another backup in the directories holds entries after `reached`, which proves that
+  // the end of the archived log is missing.
+  Status CheckNothingNewer(raft::Index reached) const;
 
   std::string cluster_key;
   std::optional<Backup> named_backup;
   std::vector<std::string> manifests;
-  std::vector<Segment> segments;  // of all nodes, by first index
+  std::vector<std::string> other_manifests;  // in place of `manifests` if a backup is named
+  std::vector<Segment> segments;             // of all nodes, by first index
 };
 
 }  // namespace metastore::backup

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <tuple>
+#include <vector>
 
 #include "backup/log_cursor.h"
 #include "backup/repository.h"
@@ -99,6 +100,67 @@ struct EntryPrinter {
   replica::BatchHeader batch = {};
 };
 
+// Lowers segment->last to the last entry that can be read, which may be none.
+Status KeepIntactPart(Segment* segment, std::string_view cluster_key) {
+  const Result<std::unique_ptr<SegmentReader>> reader = OpenSegment(*segment, cluster_key);
+  Status status = reader.status();
+  segment->last = segment->first - 1;
+  int64_t last_ms = 0;
+  while (status.ok() && !(*reader)->done()) {
+    const Result<raft::Entry> entry = (*reader)->Next();
+    status = entry.status();
+    if (!entry.ok()) break;
+    segment->last = entry->index;
+    const Result<std::optional<int64_t>> time_ms = EntryTime(*entry);
+    if (time_ms.ok()) last_ms = time_ms->value_or(last_ms);
+  }
+  if (!status.ok()) segment->end_ms = last_ms;
+  return status;
+}
+
+// Unbroken ranges in log order, each as one segment.
+std::vector<Segment> Join(const std::vector<Segment>& segments) {
+  std::vector<Segment> ranges;
+  for (const Segment& segment : segments) {
+    if (segment.last < segment.first) continue;
+    if (ranges.empty() || segment.first > ranges.back().last + 1) {
+      ranges.push_back(segment);
+    } else if (segment.last > ranges.back().last) {
+      ranges.back().last = segment.last;
+      ranges.back().end_ms = std::max(ranges.back().end_ms, segment.end_ms);
+    }
+  }
+  return ranges;
+}
+
+Status ListRanges(const Catalog& catalog, const replica::PrintLine& print) {
+  if (catalog.segments.empty()) return Status::Ok();
+  std::vector<Segment> intact = catalog.segments;
+  for (Segment& segment : intact) {
+    const Status read = KeepIntactPart(&segment, catalog.cluster_key);
+    if (!read.ok()) print("damage  " + read.message());
+  }
+  const std::vector<Segment> claimed = Join(catalog.segments), ranges = Join(intact);
+  raft::Index next = claimed.front().first;
+  const auto print_gap_before = [&](raft::Index index) {
+    if (next < index) print(fmt::format("gap     entries {} to {}", next, index - 1));
+  };
+  for (const Segment& range : ranges) {
+    print_gap_before(range.first);
+    print(fmt::format("log     entries {} to {}, until {}", range.first, range.last,
+                      FormatTime(range.end_ms)));
+    next = range.last + 1;
+  }
+  print_gap_before(claimed.back().last + 1);
+  const auto same = [](const Segment& a, const Segment& b) {
+    return a.first == b.first && a.last == b.last;
+  };
+  if (std::ranges::equal(claimed, ranges, same)) return Status::Ok();
+  return Status::Corruption(
+      "the log archive is damaged, and some entries have no intact copy; add another node's "
+      "archive with --from");
+}
+
 }  // namespace
 
 Status ListBackups(const Catalog& catalog, const replica::PrintLine& print) {
@@ -115,19 +177,8 @@ Status ListBackups(const Catalog& catalog, const replica::PrintLine& print) {
       status = backup.status();
     }
   }
-  const auto end = catalog.segments.end();
-  for (auto next = catalog.segments.begin(); next != end;) {
-    const auto first = next;
-    auto last = next;
-    for (; next != end && next->first <= last->last + 1; ++next) {
-      if (next->last > last->last) last = next;
-    }
-    print(fmt::format("log     entries {} to {}, until {}", first->first, last->last,
-                      FormatTime(last->end_ms)));
-    if (next != end)
-      print(fmt::format("gap     entries {} to {}", last->last + 1, next->first - 1));
-  }
-  return status;
+  const Status log = ListRanges(catalog, print);
+  return status.ok() ? log : status;
 }
 
 Status ListLog(const Catalog& catalog, const LogFilter& filter,

@@ -10,7 +10,8 @@
 
 namespace metastore::backup {
 
-// A line for each backup, each unbroken range of the log, and each gap.
+// A line for each backup, each damaged segment, each unbroken range of the log, and each gap. Reads
+// the whole log, and fails if damage has left an entry without an intact copy.
 Status ListBackups(const Catalog& catalog, const replica::PrintLine& print);
 
 struct LogFilter {

@@ -2,16 +2,20 @@
 // subcommands against running clusters.
 #include <gtest/gtest.h>
 
+#include <filesystem>
 #include <map>
 
 #include "backup/catalog.h"
 #include "backup/checkpoint.h"
 #include "backup/log_cursor.h"
 #include "backup/scheduler.h"
+#include "base/random.h"
 #include "disk/file.h"
 #include "replica/state/proposal.h"
 #include "tests/support/fake_clock.h"
 #include "tests/support/scratch.h"
+#include "tests/support/seed.h"
+#include "tools/backup_listing.h"
 #include "tools/replay.h"
 
 namespace metastore::backup {
@@ -245,6 +249,49 @@ TEST_F(RepositoryTest, AnotherNodesSegmentsBridgeGapsAndDamage) {
   AddSegment("node-2", 2, 5);
   AddSegment("node-2", 6, 8);
   EXPECT_EQ(ReadLog(), "123456789");
+}
+
+TEST_F(RepositoryTest, AShorterCopyDoesNotHideDamageAtTheEndOfTheArchive) {
+  const std::string damaged = AddSegment("node-1", 1, 6);
+  engine::FlipBit(damaged, engine::ReadWhole(damaged).size() / 2, 0);
+  AddSegment("node-2", 1, 4);
+  EXPECT_EQ(ReadLog(), "1234!");
+  AddSegment("node-2", 5, 5);
+  EXPECT_EQ(ReadLog(), "12345!");
+  AddSegment("node-2", 6, 6);
+  EXPECT_EQ(ReadLog(), "123456");
+}
+
+TEST_F(RepositoryTest, WhateverIsDamagedTheLogIsReadToItsClaimedEndOrFails) {
+  Random random(test::Seed());
+  Store(BackupOf({}));
+  for (int round = 0; round < 100; ++round) {
+    raft::Index claimed = 0;
+    for (const char* node : {"node-1", "node-2", "node-3"}) {
+      std::filesystem::remove_all(root_ / node + "/log");
+      AddSegment(node, 1, 1);
+      const raft::Index end = 2 + random.Uniform(8);
+      for (raft::Index first = 2, last = 0; first <= end; first = last + 1) {
+        last = first + random.Uniform(end - first + 1);
+        const uint64_t fault = random.Uniform(6);
+        if (fault == 0) continue;
+        const std::string path = AddSegment(node, first, last);
+        claimed = std::max(claimed, last);
+        const size_t offset = random.Uniform(engine::ReadWhole(path).size());
+        if (fault == 1) engine::FlipBit(path, offset, 0);
+        if (fault == 2) std::filesystem::resize_file(path, offset);
+      }
+    }
+    const std::string whole = std::string("123456789").substr(0, std::max<size_t>(claimed, 1));
+    const std::string read = ReadLog();
+    ASSERT_TRUE(read == whole || read.find('!') != std::string::npos) << round << ": " << read;
+    // The listing fails only for damage, and shows a gap exactly where reading fails.
+    std::string listing;
+    const Status listed = ListBackups(*Catalog::Open({root_.path()}),
+                                      [&](const std::string& line) { listing += line + "\n"; });
+    ASSERT_EQ(listing.find("\ngap ") == std::string::npos, read == whole) << listing;
+    ASSERT_TRUE(listed.ok() || read != whole) << listing;
+  }
 }
 
 class BackupJobsTest : public ::testing::Test {
