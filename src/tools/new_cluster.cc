@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "disk/data_directory.h"
+#include "disk/file.h"
 #include "engine/core/system_keys.h"
 #include "engine/engine.h"
 #include "raft/membership.h"
@@ -80,6 +81,8 @@ Result<std::string> MakeNewCluster(const NewClusterOptions& options) {
   alone.voters = {identity.node_id};
   alone.peers = {peer};
 
+  RETURN_IF_ERROR(
+      engine::WriteFileAtomically(options.data_dir + "/" + engine::kNewClusterMark, ""));
   // Before it can lead: the members that it had must not follow it.
   RETURN_IF_ERROR((*directory)->EnterNewCluster());
   RETURN_IF_ERROR(RecordAddition(at, log->get()));

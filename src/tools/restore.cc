@@ -98,6 +98,7 @@ Result<Rebuilt> Rebuild(const Catalog& catalog, const RestoreSource& source,
   RETURN_IF_ERROR(Replay(catalog, manifest, source.until, source.find_command, directory, &state));
   const auto applied = engine::DecodeApplied(state.ReadFlushed(engine::kAppliedKey).value_or(""));
   if (!applied) return Status::Corruption(base->name + " has no applied index");
+  if (!source.until) RETURN_IF_ERROR(catalog.CheckNothingNewer(applied->index));
   RETURN_IF_ERROR(engine::WriteFileAtomically(
       directory + "/" + engine::kBackupMark,
       engine::EncodeIdentity(CatchUpWithSession(state, manifest.identity))));
@@ -119,7 +120,8 @@ Result<std::string> Restore(const RestoreSource& source, replica::NewClusterOpti
   RETURN_IF_ERROR(ClaimTarget(directory));
   Result<std::string> report = RestoreClaimed(*catalog, source, std::move(target));
   if (report.ok()) return report;
-  for (const char* name : {"IDENTITY", engine::kBackupMark, "raft", "db", "LOCK"}) {
+  for (const char* name :
+       {"IDENTITY", engine::kBackupMark, engine::kNewClusterMark, "raft", "db", "LOCK"}) {
     if (engine::RemoveTree(directory + "/" + name).ok()) continue;
     return Status(report.code(),
                   report.status().message() + "; remove what is left in " + directory);

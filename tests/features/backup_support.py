@@ -95,11 +95,11 @@ class BackupCase(unittest.TestCase):
                   "--peer-url", f"http://{servers.HOST}:{peer}", **options)
         return self.start_restored(name)
 
-    def start_restored(self, name):
+    def start_restored(self, name, extra=()):
         """Checks that the node accepts writes, and returns a client."""
         port, http = servers.free_ports(2)
         command = [servers.metastore_binary(), "--data-dir", str(self.directory / name),
-                   "--redis-port", str(port), "--port", str(http)]
+                   "--redis-port", str(port), "--port", str(http), *extra]
         node = self.servers.restart(servers.Server(name, None, port, http, None, command))
         self.assertEqual(connect(node, db=15).incr("written"), 1)
         return connect(node)

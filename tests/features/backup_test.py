@@ -11,8 +11,8 @@ import unittest
 import redis
 
 import servers
-from backup_support import (BackupCase, await_archive, connect, contents, eventually, fill,
-                            has_alarm, url)
+from backup_support import (BackupCase, await_archive, await_backup, connect, contents, eventually,
+                            fill, has_alarm, url)
 
 
 def flip_byte(path):
@@ -90,6 +90,44 @@ class ArchiveTest(BackupCase):
             client.connection_pool.disconnect()
         eventually(lambda: late.info("persistence")["backup_downloads"] == 0)
         self.assertEqual(os.listdir(node.data / "backup.tmp"), [])
+
+
+class RestoredOptionsTest(BackupCase):
+    DECLARED = {"change-stream": "changes", "maxmemory": "1073741824", "once-retention": "86400"}
+    FLAGS = [word for name, value in DECLARED.items() for word in ("--" + name, value)]
+
+    def options_of(self, client):
+        return {name: client.config_get(name)[name] for name in self.DECLARED}
+
+    def restart_last(self, flags):
+        node = self.servers.all[-1]
+        self.servers.stop([node])
+        node.command[7:] = flags
+        client = connect(self.servers.restart(node))
+        client.get("barrier")
+        return client
+
+    def test_options_survive_a_restore_and_later_starts_without_flags(self):
+        (node,) = self.start_archiving(extra=self.FLAGS)
+        self.servers.stop([node])
+        restored = self.restore("--from", self.store)
+        self.assertEqual(self.options_of(restored), self.DECLARED)
+        restored.set("later", 1)
+        self.assertEqual(restored.xrevrange("changes", count=1)[0][1][b"key"], b"later")
+        self.assertEqual(self.options_of(self.restart_last([])), self.DECLARED)
+        # Declarations of the new cluster work as in any other.
+        self.restart_last(["--maxmemory", "2gb"])
+        self.assertEqual(self.options_of(self.restart_last([])), {**self.DECLARED, "maxmemory": "0"})
+
+    def test_after_new_cluster_only_a_changed_flag_overrides_an_option(self):
+        nodes = self.servers.metastore(2, "node", self.FLAGS)
+        connect(nodes[0]).config_set("once-retention", 5)
+        connect(nodes[1]).get("barrier")
+        self.servers.stop(nodes)
+        self.tool("new-cluster", "--data-dir", nodes[0].data)
+        client = self.start_restored("node-1", ["--once-retention", "86400", "--maxmemory", "2gb"])
+        expected = {"change-stream": "changes", "maxmemory": "2147483648", "once-retention": "5"}
+        self.assertEqual(self.options_of(client), expected)
 
 
 class SaveTest(BackupCase):
@@ -216,6 +254,38 @@ class PointInTimeTest(BackupCase):
         self.assertRegex(self.tool("log", *source, code=1), "(?s)SET third 1.*has a gap")
         self.assertIn("\ngap ", self.tool("restore", *source, "--list"))
         self.assertEqual(self.restore(*source, "--until", before_gap).keys(), [b"first"])
+
+    def test_a_shorter_copy_does_not_hide_a_damaged_last_segment(self):
+        (node,) = self.start_archiving()
+        connect(node).set("first", 1)
+        await_archive(node)
+        connect(node).set("second", 1)
+        self.servers.stop([node])
+        source = ("--from", self.store)
+        *_, shorter, last = sorted(self.store.glob("*/*/log/*"))
+        twin = last.parent.parent.with_name("node-2") / "log"
+        twin.mkdir(parents=True)
+        shutil.copy(shorter, twin)
+        # This file claims the entries of both, and cannot deliver the last ones.
+        shorter.rename(shorter.with_name(shorter.name[:17] + last.name[17:]))
+        last.unlink()
+        stop = re.search(r"is damaged.*no intact copy.*--until (\d+)", self.refused_restore(*source))[1]
+        self.assertIn("is damaged", self.tool("log", *source, code=1))
+        self.assertIn("is damaged", self.tool("check", *source, "--checksums-only", code=1))
+        self.assertIn(f"\ngap     entries {stop} to", self.tool("restore", *source, "--list", code=1))
+        self.restore(*source, "--until", stop)
+
+    def test_a_newer_backup_proves_that_the_end_of_the_log_is_missing(self):
+        (node,) = self.servers.metastore()
+        archive = self.directory / "archive"
+        self.tool("backup", "--url", url(node), "--output", archive)
+        connect(node).set("later", 1)
+        self.servers.stop([node])
+        node.command += ["--backup-dir", str(self.store)]
+        await_backup(self.servers.restart(node))
+        source = ("--from", archive, "--from", self.store)
+        stop = re.search(r"has a gap.*--until (\d+)", self.refused_restore(*source))[1]
+        self.assertEqual(self.restore(*source, "--until", stop).keys(), [])
 
     def test_the_log_of_a_forked_directory_is_detected(self):
         (node,) = self.start_archiving()

@@ -34,15 +34,8 @@ bool Holds(const SettingValues& values, const std::string& name, const std::stri
 // Also deletes the declarations of former members.
 std::vector<SettingValues> OtherDeclarations(engine::Txn& txn, const raft::Membership* members,
                                              raft::NodeId node) {
-  std::vector<raft::NodeId> nodes;
-  {
-    const std::string first = DeclarationKey(0);
-    const auto it = txn.NewIterator(engine::Family::kSystem, first,
-                                    engine::PrefixEnd(engine::kClusterSettingsKey));
-    for (it->Seek(first); it->Valid(); it->Next()) nodes.push_back(ReadBig64(&it->key()[1]));
-  }
   std::vector<SettingValues> others;
-  for (const raft::NodeId other : nodes) {
+  for (const raft::NodeId other : DeclaringNodes(txn)) {
     if (other == node) continue;
     if (members == nullptr || raft::IsMember(*members, other)) {
       others.push_back(DeclarationOf(txn, other));
@@ -90,6 +83,15 @@ std::string SettingsBatch(SettingsAction action, raft::NodeId node, const Settin
 
 SettingValues DeclarationOf(const engine::View& view, raft::NodeId node) {
   return engine::ReadSettingValues(view, DeclarationKey(node));
+}
+
+std::vector<raft::NodeId> DeclaringNodes(const engine::View& view) {
+  std::vector<raft::NodeId> nodes;
+  const std::string first = DeclarationKey(0);
+  const auto it = view.NewIterator(engine::Family::kSystem, first,
+                                   engine::PrefixEnd(engine::kClusterSettingsKey));
+  for (it->Seek(first); it->Valid(); it->Next()) nodes.push_back(ReadBig64(&it->key()[1]));
+  return nodes;
 }
 
 Status CheckSettingsItem(commands::Args args) {

@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "base/status.h"
 #include "commands/core/context.h"
@@ -20,13 +21,15 @@ namespace metastore::replica {
 enum class SettingsAction : char {
   kSet = 's',      // CONFIG SET
   kDeclare = 'd',  // a node has started with these values
-  kRecord = 'r',   // CONFIG REWRITE has saved them; only the declaration changes
+  kRecord = 'r',   // only the declaration changes, as after CONFIG REWRITE or a restore
 };
 
 // A batch of one item, which gets a reply.
 std::string SettingsBatch(SettingsAction action, raft::NodeId node,
                           const engine::SettingValues& values);
 engine::SettingValues DeclarationOf(const engine::View& view, raft::NodeId node);
+// The nodes that have a declaration, former members included.
+std::vector<raft::NodeId> DeclaringNodes(const engine::View& view);
 
 Status CheckSettingsItem(commands::Args args);
 // `members` is null until the membership first changes: a node that joined later and replays the

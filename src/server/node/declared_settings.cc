@@ -1,12 +1,15 @@
 #include "server/node/declared_settings.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/log.h"
 #include "commands/core/command_table.h"
 #include "config/config.h"
 #include "config/loader.h"
 #include "config/option_values.h"
+#include "disk/data_directory.h"
+#include "disk/file.h"
 #include "replica/state/settings_item.h"
 
 namespace metastore::server {
@@ -29,7 +32,10 @@ uint8_t ClusterOptionsVersion(const Command& command, commands::Args args) {
 }
 
 DeclaredSettings::DeclaredSettings(const Config* config, raft::NodeId node)
-    : config_(config), node_(node) {
+    : config_(config),
+      node_(node),
+      mark_path_(config->settings()->data_dir + "/" + engine::kNewClusterMark),
+      inherits_(engine::ReadSmallFile(mark_path_, 0).code() != Code::kNotFound) {
   for (const auto& [option, in_file] : config->loaded().given) {
     if (option->change != OptionChange::kClusterWide) continue;
     declared_.emplace(option->name, FormatValue(*option, config->loaded().settings));
@@ -58,15 +64,49 @@ bool DeclaredSettings::Store(replica::Replica* replica, int64_t now_ns) {
     return now_ns >= await_version_until_ns_;
   }
   const std::unique_ptr<engine::View> view = replica->NewView();
+  if (inherits_ && !DropInherited(replica, *view, now_ns)) return false;
   if (replica::DeclarationOf(*view, node_) == declared_) {
     WarnOfOverrides(*view);
     stored_ = true;
-  } else if (now_ns >= submit_at_ns_) {
-    submit_at_ns_ = now_ns + config_->settings()->request_timeout_ms * 1'000'000;
+  } else if (MaySubmit(now_ns)) {
     replica->Submit(replica::kNoLane, /*ticket=*/0,
                     SettingsBatch(SettingsAction::kDeclare, node_, declared_), 1);
   }
   return stored_;
+}
+
+bool DeclaredSettings::DropInherited(replica::Replica* replica, const engine::View& view,
+                                     int64_t now_ns) {
+  std::string items;
+  uint32_t count = 0;
+  for (const raft::NodeId node : replica::DeclaringNodes(view)) {
+    engine::SettingValues kept = replica::DeclarationOf(view, node);
+    const size_t dropped = std::erase_if(kept, [&, &declared = declared_](const auto& option) {
+      return node != node_ || !declared.contains(option.first);
+    });
+    if (dropped == 0) continue;
+    items += SettingsBatch(SettingsAction::kRecord, node, kept);
+    ++count;
+  }
+  if (count > 0) {
+    if (MaySubmit(now_ns)) replica->Submit(replica::kNoLane, /*ticket=*/0, std::move(items), count);
+    return false;
+  }
+  inherits_ = false;
+  submit_at_ns_ = 0;
+  for (const auto& [name, value] : engine::ReadSettingValues(view, engine::kClusterSettingsKey)) {
+    if (!declared_.contains(name)) log::info("keeping {} '{}' of the former cluster", name, value);
+  }
+  Status removed = engine::RemoveTree(mark_path_);
+  if (removed.ok()) removed = engine::SyncDirectory(config_->settings()->data_dir);
+  if (!removed.ok()) log::warn("{}", removed.message());
+  return true;
+}
+
+bool DeclaredSettings::MaySubmit(int64_t now_ns) {
+  if (now_ns < submit_at_ns_) return false;
+  submit_at_ns_ = now_ns + config_->settings()->request_timeout_ms * 1'000'000;
+  return true;
 }
 
 void DeclaredSettings::WarnOfOverrides(const engine::View& view) const {

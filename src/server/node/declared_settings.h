@@ -1,9 +1,14 @@
 // DeclaredSettings: brings the cluster-wide options of this node's file, environment and flags into
 // the replicated state. replica/state/settings_item.h decides which take effect. Any thread.
+//
+// Removing a declaration normally restores the default. After a restore or new-cluster, though, the
+// stored declarations describe the configuration files of another cluster. The first start drops
+// those that it does not repeat, and their values stay in force as if CONFIG SET had set them.
 #pragma once
 
 #include <atomic>
 #include <cstdint>
+#include <string>
 
 #include "base/mutex.h"
 #include "engine/core/cluster_settings.h"
@@ -34,13 +39,19 @@ class DeclaredSettings {
 
  private:
   uint8_t NeededVersion() const REQUIRES(mutex_);
+  // Returns true once no declaration of a former cluster is left.
+  bool DropInherited(replica::Replica* replica, const engine::View& view, int64_t now_ns)
+      REQUIRES(mutex_);
+  bool MaySubmit(int64_t now_ns) REQUIRES(mutex_);
   void WarnOfOverrides(const engine::View& view) const REQUIRES(mutex_);
 
   const Config* const config_;
   const raft::NodeId node_;
+  const std::string mark_path_;
   std::atomic<bool> stored_{false};
   Mutex mutex_;
   engine::SettingValues declared_ GUARDED_BY(mutex_);
+  bool inherits_ GUARDED_BY(mutex_);
   int64_t submit_at_ns_ GUARDED_BY(mutex_) = 0;
   int64_t await_version_until_ns_ GUARDED_BY(mutex_) = 0;
 };
