@@ -26,7 +26,8 @@ constexpr int64_t kUnseenRatio = 10;
 
 constexpr uint64_t kExpired = UINT64_MAX;
 constexpr uint64_t kUnused = kExpired - 1;
-constexpr int kIdleBits = 48;
+constexpr int kIdleBits = 40;
+constexpr int64_t kMaxPeriodsAtZero = 1 << 20;
 
 int64_t EligibleKeys(const engine::View& view, int db, Policy policy) {
   const engine::KeyCounts counts = types::DatabaseCounts(view, db);
@@ -159,7 +160,10 @@ void VictimPool::RateByUsage(int64_t now_ms) {
   const std::vector<types::Usage> usages = usage_->Find(ids, now_ms);
   for (size_t i = 0; i < usages.size(); ++i) {
     const types::Usage& usage = usages[i];
-    const uint64_t rarity = policy_.order == Policy::kLfu ? UINT8_MAX - usage.frequency : 0;
+    // Counting below zero keeps the order of keys through a long pause or downtime.
+    const int64_t below_zero = std::min(usage.periods_at_zero, kMaxPeriodsAtZero);
+    const auto rarity = static_cast<uint64_t>(
+        policy_.order == Policy::kLfu ? UINT8_MAX - usage.frequency + below_zero : 0);
     uint64_t& rank = candidates_[i].coldness.first;
     rank = std::max(
         rank, usage.known ? rarity << kIdleBits | static_cast<uint64_t>(usage.idle_ms) : kUnused);

@@ -13,6 +13,7 @@
 #include "base/thread_role.h"
 #include "commands/core/errors.h"
 #include "evict/evictor.h"
+#include "evict/usage_exchange.h"
 #include "raft/membership.h"
 #include "replica/apply_role.h"
 #include "replica/backup_service.h"
@@ -449,7 +450,7 @@ class ThreadedReplica : public Replica,
     transport_->AcceptForwards(driver_->WantsForwards());
     if (now_ns_ - last_expire_ns_ >= expire_interval_ns_) StartExpiry();
     if (now_ns_ - last_info_ns_ >= kInfoIntervalNs) {
-      ShareKeyUses();
+      usage_exchange_.OnTick(node.membership(), interest().machine_version(), now_ns_ / 1'000'000);
       if (leads_ && eviction_.must_evict) evictor_.Wake();
       if (const auto target = failover_.Poll(node.GetStatus(), now_ns_)) {
         driver_->TransferLeadership(*target);
@@ -483,18 +484,9 @@ class ThreadedReplica : public Replica,
     }
   }
 
-  void ShareKeyUses() {
-    const std::string report = eviction_.usage.TakeReport();
-    if (interest().machine_version() < engine::kCurrentRedis) {
-      return eviction_.usage.NoteGap(now_ns_ / 1'000'000);  // older peers report no reads
-    }
-    if (report.empty()) return;
-    for (const raft::Peer& peer : driver_->node().membership().peers) {
-      if (peer.id == options_.driver.raft.id) continue;
-      // Heartbeats must not queue behind it.
-      transport_->Send(peer.id, wire::Channel::kAppend,
-                       wire::MakeFrame(wire::FrameType::kKeyUses, report));
-    }
+  void SendKeyUses(raft::NodeId to, std::string_view body) {
+    // Heartbeats must not queue behind it.
+    transport_->Send(to, wire::Channel::kAppend, wire::MakeFrame(wire::FrameType::kKeyUses, body));
   }
 
   void ExpectWrite(size_t bytes) {
@@ -614,7 +606,7 @@ class ThreadedReplica : public Replica,
       case wire::FrameType::kCopies:
         return peer_reports_.OnFrame(from, frame, now_ns_);
       case wire::FrameType::kKeyUses:
-        return eviction_.usage.MergeReport(frame.body, now_ns_ / 1'000'000);
+        return usage_exchange_.OnFrame(from, frame.body, now_ns_ / 1'000'000);
       case wire::FrameType::kChange: {
         Result<wire::AskedChange> asked = wire::DecodeChange(frame.body);
         if (!asked.ok()) return false;
@@ -981,6 +973,9 @@ class ThreadedReplica : public Replica,
   bool running_ = false;  // main thread
 
   evict::NodeState eviction_{clock_->BootNs() / 1'000'000};
+  evict::UsageExchange usage_exchange_{
+      &eviction_.usage, options_.driver.raft.id, options_.driver.seed,
+      [this](raft::NodeId to, std::string_view body) { SendKeyUses(to, body); }};
   Strand<RaftEvent> raft_;
   LogRole log_role_;
   ApplyRole apply_role_;

@@ -262,6 +262,17 @@ TEST_F(EvictionTest, FrequenciesReachPeersAndDecay) {
   EXPECT_EQ(Call({"EVAL", "return redis.call('OBJECT', 'FREQ', 'k')", "0"}), test::Int(0));
 }
 
+TEST_F(EvictionTest, FrequentKeysOutlastOthersAfterAllCountersHaveDecayed) {
+  Configure({{"maxmemory-policy", "allkeys-lfu"}, {"lfu-log-factor", "0"}});
+  for (int i = 0; i < 10; ++i) ForKeys("SET", "hot", 20, {"v"});
+  ForKeys("SET", "new", 60, {"v"});
+  clock_ms_ += 3'600'000;
+  Limit("allkeys-lfu", 70);
+  EvictAll(&pool_);
+  EXPECT_EQ(Survivors("hot", 20), 20);
+  EXPECT_LT(Survivors("new", 60), 60);
+}
+
 TEST_F(EvictionTest, IdleTimeAllowsForUsesThatWereNotRecorded) {
   Call({"SET", "k", "v"});
   clock_ms_ += 100'000;

@@ -1,5 +1,6 @@
 """maxmemory, cluster-wide options and the administration commands, on running nodes."""
 
+import os
 import re
 import socket
 import subprocess
@@ -15,6 +16,7 @@ sys.path.insert(0, str(servers.ROOT / "tests" / "upgrade"))
 import nodes as upgrade  # noqa: E402
 
 OOM = "-OOM command not allowed when used memory > 'maxmemory'."
+COUNTING = ("--maxmemory-policy", "allkeys-lfu", "--lfu-log-factor", "0", "--lfu-decay-time", "0")
 VALKEY, REDIS = (servers.ROOT / f"build/peers/{name}/bin/redis-server"
                  for name in ("valkey", "redis"))
 
@@ -116,6 +118,44 @@ class SingleNodeTest(unittest.TestCase):
         call.config_set("maxmemory-policy", "noeviction")
         call.restore("copy", 0, call.dump("hot"), replace=True, idletime=1000)
         until(lambda: call.object("idletime", "copy") >= 1000)
+
+    def test_every_key_of_a_large_read_counts_as_used(self):
+        call = self.start(*COUNTING)
+        keys = [f"k{i}" for i in range(40)]
+        call.mset(dict.fromkeys(keys, "v" * 20000))
+        call.mget(keys)
+        self.assertEqual([call.object("freq", key) for key in keys], [6] * 40)
+        call.pipeline().mget(keys).execute()
+        call.eval_ro("return redis.call('MGET', unpack(KEYS))", 40, *keys)
+        call.eval("return redis.call('MGET', unpack(KEYS))", 40, *keys)
+        call.pipeline(transaction=False).set("other", 1).mget(keys).execute()
+        call.touch(*keys)
+        self.assertEqual([call.object("freq", key) for key in keys], [11] * 40)
+        raw(self.node, "CLIENT NO-TOUCH ON", "MGET " + " ".join(keys))
+        self.assertEqual(call.object("freq", keys[-1]), 11)
+
+    def test_counters_survive_a_restart_and_a_crash(self):
+        call = self.start(*COUNTING)
+        raw(self.node, "SET first v", *["GET first"] * 10)
+        self.servers.stop([self.node])
+        self.node = self.servers.restart(self.node)
+        call = client(self.node)
+        until(lambda: raw(self.node, "EXISTS first") == ":1")
+        self.assertEqual(call.object("freq", "first"), 15)
+
+        raw(self.node, "SET second v")
+        call.get("second")
+        until(lambda: call.object("idletime", "second") >= 1)
+        raw(self.node, *["GET second"] * 20)
+        directory = self.node.command[self.node.command.index("--data-dir") + 1]
+        for _ in range(2):  # the first save may have begun before the reads
+            saved = os.stat(directory + "/USAGE").st_mtime_ns
+            call.get("first")
+            until(lambda: os.stat(directory + "/USAGE").st_mtime_ns != saved)
+        self.servers.kill(self.node)
+        self.node = self.servers.restart(self.node)
+        until(lambda: raw(self.node, "EXISTS second") == ":1")
+        self.assertEqual(client(self.node).object("freq", "second"), 26)
 
     def test_logs_and_profiles(self):
         call = self.start("--slowlog-log-slower-than", "0", "--commandlog-reply-larger-than", "90k",
@@ -224,6 +264,16 @@ class ClusterTest(unittest.TestCase):
 
         again = self.servers.restart(self.leader)
         until(lambda: raw(again, "DEBUG DIGEST") == raw(self.heir, "DEBUG DIGEST"))
+
+    def test_a_node_learns_the_reads_that_it_has_missed(self):
+        call = client(self.reader)
+        call.execute_command("CONFIG", "SET", *(word.lstrip("-") for word in COUNTING))
+        call.set("hot", "v")
+        self.servers.kill(self.heir)
+        for _ in range(10):
+            call.get("hot")
+        again = self.servers.restart(self.heir)
+        until(lambda: raw(again, "OBJECT FREQ hot") == ":15")
 
     def test_slots_and_failover(self):
         until(lambda: all(raw(node, "CLUSTER SLOTS").startswith("*3") for node in self.nodes))

@@ -2,6 +2,7 @@
 
 #include "commands/core/budgeted.h"
 #include "commands/core/errors.h"
+#include "types/core/key_uses.h"
 
 namespace metastore::commands {
 namespace {
@@ -33,6 +34,7 @@ bool RunBounded(const CommandSpec& spec, ReadContext& context, Args args, int pr
     *status = RunBudgetedRead(spec, context, args, writer);
     return true;
   } catch (const HandlerLeft&) {
+    if (in_a_moment) types::UseRecorder::Retract();  // the stream that follows counts them
     return false;
   }
 }

@@ -26,6 +26,7 @@ struct Usage {
   int64_t idle_ms = 0;    // since the last recorded use
   // The same, but lowered so that it also allows for uses that were not recorded.
   int64_t certain_idle_ms = 0;
+  int64_t periods_at_zero = 0;  // of decay, since the frequency reached 0
 };
 
 inline constexpr int kUsageIdBits = 40;
@@ -38,13 +39,14 @@ inline uint64_t UsageId(std::string_view meta_key) {
 // Buffers the uses of one thread role.
 class UseRecorder {
  public:
-  // Surrounds one command, which must not switch fibers. `recorder` may be null.
+  // Surrounds one command, or one slice of a command that runs on a fiber. `recorder` may be null.
   class Scope {
    public:
     Scope(UseRecorder* recorder, bool counts) : outer_(std::exchange(current_, recorder)) {
       if (recorder == nullptr) return;
       recorder->counts_ = counts && recorder->enabled_;
       recorder->last_id_ = kNoId;
+      recorder->scope_begin_ = recorder->size_;
     }
     ~Scope() { current_ = outer_; }
     Scope(const Scope&) = delete;
@@ -57,6 +59,10 @@ class UseRecorder {
   static void Note(std::string_view meta_key, Use::Kind kind, uint32_t value = 0) {
     if (current_ != nullptr && current_->counts_) current_->Add({UsageId(meta_key), kind, value});
   }
+  // For a command that will run again from its start: drops its uses that are still buffered.
+  static void Retract() {
+    if (current_ != nullptr) current_->size_ = current_->scope_begin_;
+  }
   static Usage UsageOf(std::string_view meta_key) {
     if (current_ == nullptr) return {};
     current_->Flush();
@@ -64,6 +70,7 @@ class UseRecorder {
   }
 
   void Flush() {
+    scope_begin_ = 0;
     if (size_ > 0) Store(std::span(uses_).first(std::exchange(size_, 0)));
   }
 
@@ -89,6 +96,7 @@ class UseRecorder {
   bool counts_ = false;
   uint64_t last_id_ = kNoId;
   size_t size_ = 0;
+  size_t scope_begin_ = 0;  // in uses_
   std::array<Use, kMaxBufferedUses> uses_;
 };
 
