@@ -7,9 +7,12 @@
 namespace metastore::changes {
 
 StreamSettings StreamSettings::Of(const engine::ClusterSettings& cluster) {
-  return {cluster.change_stream, cluster.change_stream_keys, cluster.change_stream_values,
+  return {cluster.change_stream,
+          cluster.change_stream_keys,
+          cluster.change_stream_values,
           static_cast<uint64_t>(cluster.change_stream_max_value_bytes),
-          static_cast<uint64_t>(cluster.change_stream_maxlen)};
+          static_cast<uint64_t>(cluster.change_stream_maxlen),
+          static_cast<uint64_t>(cluster.change_stream_max_bytes)};
 }
 
 bool StreamSettings::Covers(std::string_view changed_key) const {

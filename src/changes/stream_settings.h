@@ -28,6 +28,7 @@ struct StreamSettings {
   bool values = false;
   uint64_t max_value_bytes = 0;
   uint64_t max_length = 0;
+  uint64_t max_bytes = 0;  // from state machine 10 on
 };
 
 }  // namespace metastore::changes

@@ -170,6 +170,11 @@ bool Stream::HasAfter(StreamId id) const {
   return found;
 }
 
+uint64_t Stream::EntriesBeyondBytes(uint64_t max_bytes) const {
+  if (!header_.paged) return 0;
+  return Tree(*view_, header_.id, TreeKind::kElements).RowsBeyondWeight(max_bytes);
+}
+
 StreamId Stream::LastEntry() const {
   StreamId last;
   ForEachReverse(kMinStreamId, kMaxStreamId, [&](StreamId id, StreamFields) {

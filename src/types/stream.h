@@ -139,6 +139,10 @@ class Stream {
   const StreamHeader& info() const { return info_; }
   const CollectionHeader& header() const { return header_; }
 
+  // How many of the oldest entries must go to leave a logical size of at most `max_bytes`. Always 0
+  // unless the stream is paged.
+  uint64_t EntriesBeyondBytes(uint64_t max_bytes) const;
+
   // Entries from `first` to `last`, both included.
   void ForEach(StreamId first, StreamId last, const VisitStreamEntry& visit) const;
   void ForEachReverse(StreamId first, StreamId last, const VisitStreamEntry& visit) const;

@@ -34,6 +34,7 @@ constexpr Field kFields[] = {
     {"change-stream-values", kCoordination, &ClusterSettings::change_stream_values},
     {"change-stream-max-value", kCoordination, &ClusterSettings::change_stream_max_value_bytes},
     {"change-stream-maxlen", kCoordination, &ClusterSettings::change_stream_maxlen},
+    {"change-stream-max-bytes", kBoundedWork, &ClusterSettings::change_stream_max_bytes},
 };
 
 const Field* FindField(std::string_view name) {

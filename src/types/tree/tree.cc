@@ -75,6 +75,23 @@ uint64_t Tree::Rank(std::string_view key) const {
   return leaf == nullptr ? 0 : before + leaf->LowerBound(key);
 }
 
+uint64_t Tree::RowsBeyondWeight(uint64_t max_weight) const {
+  PageRef page = view_->GetPage(root_);
+  if (page == nullptr || page->weight() <= max_weight) return 0;
+  uint64_t excess = page->weight() - max_weight;
+  for (uint64_t rows = 0;;) {
+    size_t index = 0;
+    for (; index + 1 < page->size(); ++index) {
+      const uint64_t weight = page->WeightOf(index, index + 1).value_or(0);
+      if (weight >= excess) break;
+      excess -= weight;
+    }
+    if (page->leaf()) return rows + index + 1;
+    rows += page->RowsBefore(index);
+    page = Read(page->ChildNumber(index));
+  }
+}
+
 TreeCursor Tree::At(uint64_t rank) const {
   TreeCursor cursor(*this);
   cursor.MoveTo(rank);

@@ -76,5 +76,35 @@ TEST_F(ChangeStreamTest, NoCommandChangesAKeyWithoutAnEntry) {
   EXPECT_GT(audit.changes(), 1000u);
 }
 
+TEST_F(ChangeStreamTest, TheStreamKeepsTheNewestEntriesThatFitInItsBytes) {
+  const auto limit_to = [&](uint64_t bytes) {
+    Apply(SettingsBatch(SettingsAction::kSet, 2,
+                        {{"change-stream", "changes"},
+                         {"change-stream-values", "yes"},
+                         {"change-stream-max-bytes", std::to_string(bytes)}}),
+          1);
+  };
+  const auto stream_bytes = [&] {
+    return types::Peek(*engine_->NewView(kNowMs), 0, "changes")->header().tree_bytes;
+  };
+  constexpr uint64_t kLargestEntryBytes = 1200;
+  limit_to(256 << 10);
+  for (size_t round = 0; round < 40; ++round) {
+    BatchBuilder batch;
+    for (size_t i = 0; i < 50; ++i) {
+      const std::string value((round * 50 + i) * 37 % 1000, 'v');
+      batch.Add(ItemKind::kWrite, 2, 0, std::vector<std::string_view>{"SET", "k", value});
+    }
+    Apply(batch.Take(), 50);
+    ASSERT_LE(stream_bytes(), 256U << 10);
+    ASSERT_TRUE(round < 15 || stream_bytes() > (256 << 10) - kLargestEntryBytes);
+  }
+  limit_to(64 << 10);
+  EXPECT_LE(stream_bytes(), 64U << 10);
+  EXPECT_GT(stream_bytes(), (64 << 10) - kLargestEntryBytes);
+  const std::unique_ptr<engine::View> view = engine_->NewView(kNowMs);
+  EXPECT_EQ(changes::FindStream(*view)->LastEntry().seq, 2000U);
+}
+
 }  // namespace
 }  // namespace metastore::replica
