@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/parse.h"
+#include "config/memory_total.h"
 #include "engine/core/events.h"
 
 namespace metastore::server {
@@ -239,6 +240,11 @@ Status SetValue(const OptionSpec& option, std::string_view text, Settings* setti
   if (option.change == OptionChange::kClusterWide &&
       text.size() > engine::kMaxClusterSettingBytes) {
     return Bad(fmt::format("argument must not exceed {} bytes", engine::kMaxClusterSettingBytes));
+  }
+  if ((option.type == kMemory || option.type == kMemoryOrShare) && EqualsIgnoreCase(text, "auto")) {
+    const auto member = std::get<int64_t Settings::*>(option.member);
+    if (const auto bytes = AutoSize(member, MemoryLimit()))
+      return SetNumber(option, *bytes, settings);
   }
   switch (option.type) {
     case kInteger: {

@@ -28,15 +28,19 @@
 #include "config/environment.h"
 #include "config/limits.h"
 #include "config/loader.h"
+#include "config/memory_total.h"
 #include "config/shared_options.h"
 #include "disk/data_directory.h"
 #include "disk/file.h"
 #include "engine/core/system_keys.h"
 #include "engine/engine.h"
+#include "evict/node_state.h"
+#include "evict/usage_file.h"
 #include "follow/service.h"
 #include "main/backup_commands.h"
 #include "main/compare_command.h"
 #include "main/founding.h"
+#include "main/memory_watch.h"
 #include "main/own_address.h"
 #include "main/pid_file.h"
 #include "main/service_notification.h"
@@ -52,6 +56,7 @@
 #include "replica/state/recovery.h"
 #include "replica/threaded_replica.h"
 #include "script/arena_space.h"
+#include "script/compiled_cache.h"
 #include "server/node/declared_settings.h"
 #include "server/node/declared_users.h"
 #include "server/node/server.h"
@@ -118,6 +123,13 @@ size_t WithinMemory(std::string_view option, int64_t bytes) {
   if (static_cast<uint64_t>(bytes) <= limit) return static_cast<size_t>(bytes);
   log::warn("{} exceeds the memory of this process; using {} bytes, set it lower", option, limit);
   return limit;
+}
+
+void SetMemoryBudgets(const server::Settings& settings) {
+  MemoryBudget::SetReadPoolBytes(static_cast<uint64_t>(settings.command_memory_bytes));
+  script::CompiledCache::SetCapacity(server::CompiledScriptBytes(settings));
+  const std::string warning = server::MemoryTotalWarning(settings, server::MemoryLimit());
+  if (!warning.empty()) log::warn("{}", warning);
 }
 
 replica::DriverOptions MakeDriverOptions(const server::Settings& settings, raft::NodeId id,
@@ -208,6 +220,7 @@ int Main(const std::vector<std::string>& flags) {
   }
   settings = (*config)->settings();
   log::info("data directory {}", settings->data_dir);
+  SetMemoryBudgets(*settings);
   const Status scripts_fit =
       script::ArenaSpace::Probe(server::LimitsOf(*settings).script.memory_bytes);
   if (!scripts_fit.ok()) return Fail(scripts_fit);
@@ -283,7 +296,6 @@ int Main(const std::vector<std::string>& flags) {
                          .large_reply_bytes = limits.large_reply_bytes};
   options.driver.script_limits = limits.script;
   options.driver.command_memory_bytes = static_cast<uint64_t>(settings->command_memory_bytes);
-  MemoryBudget::SetReadPoolBytes(options.driver.command_memory_bytes);
   options.master_name = settings->sentinel_master_name;
   options.master_by_tls = settings->tls_cluster;
   options.find_command = server::FindCommandSpec;
@@ -374,6 +386,9 @@ int Main(const std::vector<std::string>& flags) {
                             .settings = [&config] { return (*config)->settings(); },
                             .settings_at_start = settings});
   server.outbound = &outbound;
+  const MemoryWatch memory_watch(config->get());
+  std::optional<evict::UsageKeeper> usage_keeper(std::in_place, settings->data_dir,
+                                                 &replica->eviction()->usage, clock);
   Status started = replica->Start();
   if (started.ok()) started = loops.Start();
   if (!started.ok()) {
@@ -400,6 +415,7 @@ int Main(const std::vector<std::string>& flags) {
   loops.Stop(kStopGraceMs);
   outbound.Stop();
   replica->Stop();
+  usage_keeper.reset();
   if (removed) {
     log::error(
         "this node was removed from the cluster; its data directory {} can be deleted, and with an "

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "config/memory_total.h"
 #include "net/http_connection.h"
 #include "net/io_loop.h"
 #include "server/dispatch/local_access.h"
@@ -118,8 +119,12 @@ bool HttpServer::TakeGetSlot() {
   return true;
 }
 
+size_t HttpServer::MaxBufferedBytes() const {
+  return server::HttpBodyBytes(loop_->dispatcher().limits().client_memory_bytes);
+}
+
 bool HttpServer::MayReceive(const HttpConnection& connection) const {
-  return buffered_bytes_ <= kMaxHttpBufferedBytes || connection.body().empty() ||
+  return buffered_bytes_ <= MaxBufferedBytes() || connection.body().empty() ||
          LargestBody() == &connection;
 }
 
@@ -136,7 +141,7 @@ HttpConnection* HttpServer::LargestBody() const {
 void HttpServer::ResumeReading() {
   bool others_wait = false;
   for (const auto& [id, connection] : connections_) {
-    if (buffered_bytes_ <= kMaxHttpBufferedBytes / 2) connection->Unpause();
+    if (buffered_bytes_ <= MaxBufferedBytes() / 2) connection->Unpause();
     others_wait = others_wait || connection->paused();
   }
   if (!others_wait) return;

@@ -22,10 +22,8 @@ namespace metastore::net {
 class HttpConnection;
 class IoLoop;
 
-// Bytes of bodies that have arrived and are not yet answered, of all connections. Above it only
-// the connection that has received most goes on being read.
-inline constexpr size_t kMaxHttpBufferedBytes = size_t{256} << 20;
-// While others wait for that memory, that connection is closed if it sends nothing for this long.
+// While others wait for memory, the largest body is dropped if its client sends nothing for this
+// long.
 inline constexpr int64_t kHttpStallMs = 10'000;
 // GETs in flight: each may bring a value of any size before the loop checks what is unsent.
 inline constexpr size_t kMaxHttpGets = 32;
@@ -73,6 +71,9 @@ class HttpServer {
   static void OnAcceptError(evconnlistener*, void* self);
   static void OnTick(evutil_socket_t, short, void* self);
   std::vector<HttpConnection*> AllConnections() const;
+  // Bytes of bodies that have arrived and are not yet answered, of all connections. Above it only
+  // the connection that has received most goes on being read.
+  size_t MaxBufferedBytes() const;
   HttpConnection* LargestBody() const;  // null without connections
   void ResumeReading();
   void UpdateAccepting();

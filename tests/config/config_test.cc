@@ -47,13 +47,14 @@ TEST(ConfigTest, FlagsWinOverTheFile) {
 TEST(ConfigTest, GetTakesPatternsAndAnswersEachOptionOnce) {
   Config config;
   std::string_view patterns[] = {"max*", "MAXCLIENTS", "save"};
-  std::vector<Config::Pair> expected = {{"max-inflight-bytes", "67108864"},
-                                        {"maxclients", "10000"},
-                                        {"maxmemory", "0"},
-                                        {"maxmemory-clients", "1073741824"},
-                                        {"maxmemory-policy", "noeviction"},
-                                        {"maxmemory-samples", "5"},
-                                        {"save", ""}};
+  std::vector<Config::Pair> expected = {
+      {"max-inflight-bytes", std::to_string(config.settings()->max_inflight_bytes)},
+      {"maxclients", "10000"},
+      {"maxmemory", "0"},
+      {"maxmemory-clients", std::to_string(config.settings()->client_memory_bytes)},
+      {"maxmemory-policy", "noeviction"},
+      {"maxmemory-samples", "5"},
+      {"save", ""}};
   EXPECT_EQ(config.Get(patterns), expected);
 }
 

@@ -1,0 +1,118 @@
+#include "config/memory_total.h"
+
+#include <algorithm>
+#include <string>
+
+#include "evict/key_directory.h"
+#include "script/arena.h"
+#include "script/compiled_cache.h"
+
+namespace metastore::server {
+namespace {
+
+constexpr uint64_t kMegabyte = 1 << 20;
+// The program, stacks, compactions, peer connections and the threads of slow scripts.
+constexpr uint64_t kBaseBytes = 96 * kMegabyte;
+// Receive buffers, fiber stacks and what a Lua arena keeps between scripts.
+constexpr uint64_t kIoThreadBytes = 6 * kMegabyte;
+// A command is held as a batch, as an entry, in the log's write buffer and in frames to peers.
+constexpr uint64_t kInflightCopies = 4;
+constexpr uint64_t kMaxHttpBodyBytes = 256 * kMegabyte;
+// Larger sizes count as this one, so that the sum cannot overflow.
+constexpr int64_t kMaxCountedBytes = int64_t{1} << 56;
+
+// The defaults leave space for the most threads that io-threads chooses by itself.
+constexpr int64_t kAssumedIoThreads = 8;
+constexpr uint64_t kUsablePercent = 95;
+constexpr uint64_t kFullScale = 1 << 16;
+// Below this scale a node would be too limited to be useful, so it warns instead.
+constexpr uint64_t kMinScale = kFullScale / 4;
+
+struct AutoOption {
+  int64_t Settings::*member;
+  uint64_t percent;
+  uint64_t max_bytes = UINT64_MAX;
+  uint64_t min_bytes = kMegabyte;
+};
+
+constexpr AutoOption kAutoOptions[] = {
+    {&Settings::record_cache_bytes, 10},
+    {&Settings::page_cache_bytes, 10},
+    {&Settings::block_cache_bytes, 10},
+    {&Settings::usage_table_bytes, 3},
+    {&Settings::command_memory_bytes, 20, UINT64_MAX, 4 * kMegabyte},
+    {&Settings::client_memory_bytes, 20, 1024 * kMegabyte},
+    {&Settings::output_memory_bytes, 4, 128 * kMegabyte},
+    {&Settings::write_buffer_bytes, 4, 64 * kMegabyte},
+    {&Settings::log_cache_bytes, 2, 64 * kMegabyte},
+    {&Settings::max_inflight_bytes, 2, 64 * kMegabyte},
+};
+
+uint64_t Bytes(int64_t size) { return static_cast<uint64_t>(std::min(size, kMaxCountedBytes)); }
+
+Settings ScaledDefaults(uint64_t memory_bytes, uint64_t scale) {
+  Settings settings;
+  settings.io_threads = kAssumedIoThreads;
+  settings.script_memory_bytes = static_cast<int64_t>(script::Limits().memory_bytes);
+  for (const AutoOption& option : kAutoOptions) {
+    const uint64_t full = std::min(memory_bytes / 100 * option.percent, option.max_bytes);
+    const uint64_t scaled = scale == kFullScale ? full : full / kFullScale * scale;
+    settings.*option.member = static_cast<int64_t>(std::max(scaled, option.min_bytes));
+  }
+  return settings;
+}
+
+}  // namespace
+
+uint64_t CompiledScriptBytes(const Settings& settings) {
+  return std::min(script::kMaxCompiledBytes, Bytes(settings.command_memory_bytes) / 2);
+}
+
+uint64_t HttpBodyBytes(uint64_t client_memory_bytes) {
+  if (client_memory_bytes == 0) return kMaxHttpBodyBytes;
+  return std::min(kMaxHttpBodyBytes, client_memory_bytes / 4);
+}
+
+uint64_t MemoryTotal(const Settings& settings) {
+  if (settings.client_memory_bytes == 0) return 0;
+  const uint64_t caches = Bytes(settings.record_cache_bytes) + Bytes(settings.page_cache_bytes) +
+                          Bytes(settings.block_cache_bytes);
+  const uint64_t usage = Bytes(settings.usage_table_bytes);
+  const uint64_t indexes = usage + std::min<uint64_t>(usage, evict::kMaxDirectoryBytes) +
+                           Bytes(settings.once_max_bytes) / 2;
+  const uint64_t writes = 2 * Bytes(settings.write_buffer_bytes) + Bytes(settings.log_cache_bytes) +
+                          kInflightCopies * Bytes(settings.max_inflight_bytes);
+  const uint64_t clients = Bytes(settings.client_memory_bytes) +
+                           Bytes(settings.output_memory_bytes) +
+                           HttpBodyBytes(Bytes(settings.client_memory_bytes));
+  const uint64_t command = Bytes(settings.command_memory_bytes);
+  const uint64_t scripts =
+      std::min(Bytes(settings.script_memory_bytes), command) + CompiledScriptBytes(settings);
+  return caches + indexes + writes + clients + 2 * command + scripts + kBaseBytes +
+         kIoThreadBytes * Bytes(settings.io_threads);
+}
+
+std::optional<int64_t> AutoSize(int64_t Settings::*option, uint64_t memory_bytes) {
+  if (std::ranges::count(kAutoOptions, option, &AutoOption::member) == 0) return std::nullopt;
+  const uint64_t usable_bytes = memory_bytes / 100 * kUsablePercent;
+  uint64_t scale = kMinScale;
+  for (uint64_t step = kFullScale / 2; step > 0; step /= 2) {
+    const uint64_t larger = scale + step;
+    if (larger <= kFullScale && MemoryTotal(ScaledDefaults(memory_bytes, larger)) <= usable_bytes) {
+      scale = larger;
+    }
+  }
+  return ScaledDefaults(memory_bytes, scale).*option;
+}
+
+std::string MemoryTotalWarning(const Settings& settings, uint64_t memory_bytes) {
+  const uint64_t total = MemoryTotal(settings);
+  if (total == 0) return "maxmemory-clients is 0, so clients can exhaust the memory of this node";
+  if (total <= memory_bytes) return {};
+  return "the memory options add up to " + std::to_string(total / kMegabyte) +
+         " MB, but this process may use only " + std::to_string(memory_bytes / kMegabyte) +
+         " MB and could be killed under load; lower the caches, command-memory or "
+         "maxmemory-clients";
+}
+
+}  // namespace metastore::server

@@ -1,0 +1,35 @@
+// MemoryWatch: returns the allocator's free pages to the system when the node nears its memory
+// total. The allocator keeps them for minutes, which is fast, but no option accounts for them.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+
+#include "base/memory.h"
+#include "base/ticker.h"
+#include "config/config.h"
+#include "config/memory_total.h"
+
+namespace metastore {
+
+class MemoryWatch {
+ public:
+  // The configuration outlives the object.
+  explicit MemoryWatch(const server::Config* config)
+      : ticker_("memory", kInterval, [config] { Check(*config->settings()); }) {}
+
+ private:
+  static constexpr std::chrono::milliseconds kInterval{100};
+
+  static void Check(const server::Settings& settings) {
+    uint64_t limit = server::MemoryTotal(settings);
+    if (limit == 0 || limit > server::MemoryLimit()) limit = server::MemoryLimit();
+    const server::MemoryInfo memory = server::ReadMemoryInfo(/*mapped_bytes=*/0);
+    const bool has_much_free = memory.resident_bytes > memory.active_bytes + limit / 8;
+    if (memory.resident_bytes > limit / 2 && has_much_free) server::PurgeMemory();
+  }
+
+  Ticker ticker_;
+};
+
+}  // namespace metastore
