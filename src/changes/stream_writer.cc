@@ -102,11 +102,19 @@ void StreamWriter::StartStream() {
 void StreamWriter::StoreLastId() {
   types::WritableStream stream = OpenStream();
   stream.set_last_id(last_id_);
-  stream.TrimToLength(settings_.max_length, UINT64_MAX);
+  Trim(stream);
   stream.Save();
   std::string record;
   types::PutBigId(&record, last_id_);
   txn_->Put(Family::kSystem, engine::kLastChangeKey, std::move(record));
+}
+
+void StreamWriter::Trim(types::WritableStream& stream) const {
+  uint64_t length = settings_.max_length;
+  if (txn_->machine_version() >= engine::kBoundedWork) {
+    length = std::min(length, stream.size() - stream.EntriesBeyondBytes(settings_.max_bytes));
+  }
+  stream.TrimToLength(length, UINT64_MAX);
 }
 
 void StreamWriter::Append() {
@@ -128,7 +136,7 @@ void StreamWriter::Append() {
   }
   stream.AppendEncoded(NextId(), entries);
   last_id_ = stream.info().last_id;
-  stream.TrimToLength(settings_.max_length, UINT64_MAX);
+  Trim(stream);
   stream.Save();
   pending_.clear();
   bytes_.clear();

@@ -69,6 +69,7 @@ class StreamWriter final : public engine::ChangeRecorder {
   void DropLast();
   types::StreamId NextId();
   types::WritableStream OpenStream();
+  void Trim(types::WritableStream& stream) const;
   void StoreLastId();
   void StartStream();
 
