@@ -35,6 +35,7 @@ class UsageTest : public testing::Test {
   UsageTest() {
     Configure(first_);
     Configure(second_);
+    members_.voters = {1, 2};
     members_.peers.resize(2);
     members_.peers[0].id = 1;
     members_.peers[1].id = 2;
