@@ -19,6 +19,7 @@ fixtures-test: $(BUILD)/metaStore
 
 upgrade-test: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore $(RELEASED_METASTORE) $(RELEASE_1ced316)
+	$(PYTHON_TEST) tests/upgrade/runaways_test.py
 	$(PYTHON_TEST) tests/upgrade/rolling_test.py
 	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/rolling_test.py
 
@@ -26,3 +27,4 @@ upgrade-fixtures: test-deps
 	+@$(AGAIN) $(RELEASED_METASTORE) $(RELEASE_1ced316)
 	$(PYTHON_TEST) tests/upgrade/make_fixtures.py
 	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/make_version9_fixtures.py
+	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/make_runaways_fixture.py

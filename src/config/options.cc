@@ -70,7 +70,8 @@ constexpr OptionSpec kOptions[] = {
     {"http-allowed-hosts", kList, &Settings::http_allowed_hosts, "", kAny, kAtRunTime,
      "Values of the Host header that HTTP serves, as host or host:port; empty: any."},
     {"http-allowed-origins", kList, &Settings::http_allowed_origins, "", kAny, kAtRunTime,
-     "Foreign origins that may change state over HTTP, as scheme://host[:port]; *: any."},
+     "Foreign origins that may change state over HTTP, as scheme://host[:port]; *: any. "
+     "If empty, any origin may PUT and DELETE keys."},
     {"aclfile", kText, &Settings::aclfile, "", kAny, kAtStart,
      "File of `user` lines; changes are stored in the cluster at start and by ACL LOAD."},
     {"acllog-max-len", kInteger, &Settings::acl_log_entries, "128", Range(0, 100000, "entries"),
