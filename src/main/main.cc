@@ -376,6 +376,7 @@ int Main(const std::vector<std::string>& flags) {
       static_cast<mode_t>(std::strtoul(settings->unixsocketperm.c_str(), nullptr, 8));
   io_options.http_by_tls = settings->tls_http;
   io_options.tls = &tls;
+  io_options.spill_directory = settings->data_dir;
   io_options.http_port = static_cast<int>(settings->http_port);
   io_options.http_connections = static_cast<size_t>(descriptors.http);
   io_options.tcp_backlog = static_cast<int>(settings->tcp_backlog);

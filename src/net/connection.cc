@@ -1,11 +1,13 @@
 #include "net/connection.h"
 
 #include <errno.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 #include "base/check.h"
 #include "base/log.h"
@@ -18,9 +20,17 @@ namespace {
 constexpr size_t kMinInputBytes = 16 << 10;
 // Received for one command in one turn, so that one client's large value leaves others their turn.
 constexpr size_t kMaxReceiveBytes = 4 << 20;
-// What a client may send behind a command that waits: so far its end is seen at once.
-constexpr size_t kMaxInputWhileWaiting = 256 << 10;
+// A backlog of this size shows that the client does not read before it has written everything. It
+// is also the limit for a client that has not logged in.
+constexpr size_t kSmallBacklogBytes = 256 << 10;
+// Fewer unread bytes than these are not worth a write to disk.
+constexpr size_t kMinSpillBytes = 16 << 10;
+// Closing with unread input resets the connection, and the client might lose its last replies. So
+// input is discarded for this long first.
+constexpr int64_t kLingerMs = 2000;
 constexpr int kMaxPieces = 64;
+
+bool ShouldRetry() { return errno == EAGAIN || errno == EINTR; }
 
 }  // namespace
 
@@ -44,6 +54,13 @@ void InputBuffer::Append(std::string_view bytes) {
   if (bytes.empty()) return;
   std::memcpy(Reserve(bytes.size()), bytes.data(), bytes.size());
   end_ += bytes.size();
+}
+
+void InputBuffer::Refill(server::OutputBuffer* backlog) {
+  iovec piece = {};
+  if (backlog->Gather(&piece, 1) != 1) return;
+  Append({static_cast<const char*>(piece.iov_base), piece.iov_len});
+  backlog->Consume(piece.iov_len);
 }
 
 void InputBuffer::Consume(size_t n) {
@@ -141,13 +158,9 @@ void Connection::ReceiveTlsEnd() {
 
 void Connection::Receive() {
   if (closed()) return;
-  if (session_->waiter != nullptr && !half_closed_) return ReceiveWhileWaiting();
-  // A stall ends within microseconds as a rule, so the event is taken off only when bytes come.
-  if (stalled_ || half_closed_) return SetReading(false);
-  if (!MayServe()) {
-    SetReading(false);
-    return Stall();
-  }
+  if (IsAbandoned()) return Close();
+  if (session_->close_after_reply) return DiscardInput();
+  if (stalled_ || !MayServe()) return ReceiveWhileStalled();
   bool own_buffer = !input_.empty();
   char* to = loop_->receive_buffer();
   size_t room = kReceiveBytes;
@@ -158,55 +171,129 @@ void Connection::Receive() {
     to = input_.Reserve(std::max(wanted, tls_ == nullptr ? 1024 : TlsStream::kLeastRoom));
     room = std::min(input_.room(), kMaxReceiveBytes);
   }
-  ssize_t n = net::Receive(fd_, tls_.get(), to, room);
-  if (n < 0) {
-    if (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR) return;
-    return Close();
-  }
-  if (n == 0) {
-    // The client may still read: what it sent is answered first.
-    half_closed_ = true;
-    SetReading(false);
-    return CloseIfDone();
-  }
-  loop_->stats().bytes_in.Add(static_cast<uint64_t>(n));
-  session_->bytes_in.Add(static_cast<uint64_t>(n));
+  const std::string_view bytes = ReceiveInto(to, room);
+  if (bytes.empty()) return;
   if (own_buffer) {
-    input_.Filled(static_cast<size_t>(n));
+    input_.Filled(bytes.size());
     size_t consumed = Parse(input_.view());
     if (closed()) return;
     input_.Consume(consumed);
   } else {
-    std::string_view bytes(to, static_cast<size_t>(n));
     size_t consumed = Parse(bytes);
     if (closed()) return;
     if (!session_->close_after_reply) input_.Append(bytes.substr(consumed));
   }
   Publish();
   if (input_.size() > loop_->dispatcher().limits().client_query_buffer_bytes) {
-    log::warn("client {} {} closed: its query buffer exceeds client-query-buffer-limit",
-              session_->id(), session_->peer_address);
-    loop_->stats().query_limit_disconnections.Add(1);
-    return Close();
+    return CloseForInput("its query buffer exceeds client-query-buffer-limit");
   }
   ReceiveTlsEnd();
 }
 
-// A client that has gone must not be given what others wait for, so its bytes are taken, and left
-// for later, though none of its commands is.
-void Connection::ReceiveWhileWaiting() {
+std::string_view Connection::ReceiveInto(char* to, size_t room) {
+  const ssize_t n = net::Receive(fd_, tls_.get(), to, room);
+  if (n > 0) {
+    loop_->stats().bytes_in.Add(static_cast<uint64_t>(n));
+    session_->bytes_in.Add(static_cast<uint64_t>(n));
+    return {to, static_cast<size_t>(n)};
+  }
+  if (n == 0) {
+    // The client may still read: what it sent is answered first.
+    input_ended_ = true;
+    SetReading(false);
+    CloseIfDone();
+  } else if (!ShouldRetry()) {
+    Close();
+  }
+  return {};
+}
+
+void Connection::ReceiveWhileStalled() {
   Stall();
-  if (input_.size() >= kMaxInputWhileWaiting) return SetReading(false);
-  char* to = input_.Reserve(tls_ == nullptr ? kMinInputBytes : TlsStream::kLeastRoom);
-  const ssize_t n = net::Receive(fd_, tls_.get(), to, input_.room());
-  if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR)) return;
-  // As in Redis, whoever sends no more while it waits waits no more.
-  if (n <= 0) return Close();
-  loop_->stats().bytes_in.Add(static_cast<uint64_t>(n));
-  session_->bytes_in.Add(static_cast<uint64_t>(n));
-  input_.Filled(static_cast<size_t>(n));
+  // A stall ends within microseconds as a rule, so the event is taken off only when bytes come.
+  if (input_ended_ || !MustReadAhead()) return SetReading(false);
+  busy_ms_ = loop_->dispatcher().now_ms();
+  if (backlog_.bytes() >= kSmallBacklogBytes && session_->authenticated && WaitsForReader() &&
+      !session_->output().empty() &&
+      unread_bytes() < loop_->dispatcher().limits().output_memory_bytes) {
+    set_aside_.Splice(&session_->output());
+    return;
+  }
+  if (IsBacklogFull()) {
+    // It could disconnect unnoticed and then be given what others wait for.
+    if (session_->blocked) {
+      return CloseForInput(
+          "it is blocked, and its further input reaches client-query-buffer-limit or "
+          "maxmemory-clients");
+    }
+    return SetReading(false);
+  }
+  const std::string_view bytes = ReceiveInto(loop_->receive_buffer(), kReceiveBytes);
+  if (closed()) return;
+  if (IsAbandoned()) return Close();
+  backlog_.Append(bytes);
   Publish();
-  ReceiveTlsEnd();
+}
+
+void Connection::DiscardInput() {
+  const ssize_t n = ::recv(fd_, loop_->receive_buffer(), kReceiveBytes, 0);
+  if (n < 0 && !ShouldRetry()) return Close();
+  has_discarded_ = has_discarded_ || n > 0;
+  if (n != 0) return;
+  input_ended_ = true;
+  SetReading(false);
+  CloseIfDone();
+}
+
+// Whether no further command runs before the client reads.
+bool Connection::WaitsForReader() const {
+  return writing_ && (session_->output().bytes() > server::kMaxReplyBytes / 2 ||
+                      (unsent_ >= kMinSpillBytes && loop_->TooMuchUnsent()));
+}
+
+bool Connection::MustReadAhead() const {
+  // Most first tries succeed at once, so little is read behind one.
+  if (session_->waiter != nullptr && backlog_.bytes() < kSmallBacklogBytes) return true;
+  return session_->blocked || session_->waits_for == server::Session::WaitsFor::kPause ||
+         WaitsForReader();
+}
+
+// The client may be gone, so it must not be given what others wait for. It may also still read, so
+// a try that is under way gets its reply.
+void Connection::CancelWait() {
+  session_->waiter->end = server::Waiter::End::kInputEnded;
+  loop_->server().queued_wait_ids.CancelEarly(session_->queued_wait_id.exchange(0));
+}
+
+// As in Redis, a blocked client that stops sending stops waiting. Earlier replies are sent first.
+bool Connection::IsAbandoned() const {
+  return input_ended_ && session_->blocked && unread_bytes() == 0;
+}
+
+bool Connection::IsBacklogFull() const {
+  const size_t bytes = input_.size() + backlog_.bytes();
+  if (bytes >= loop_->dispatcher().limits().client_query_buffer_bytes) return true;
+  return backlog_.bytes() >= kSmallBacklogBytes &&
+         (!session_->authenticated || loop_->IsMemoryNearlyFull());
+}
+
+void Connection::WatchInput() {
+  if (session_->close_after_reply && !input_ended_) return SetReading(true);
+  if (!input_ended_) {
+    if (!MustReadAhead() || (!session_->blocked && IsBacklogFull())) return;
+    SetReading(true);
+  }
+  // The socket reports neither of these.
+  if (input_ended_ ? IsAbandoned() : tls_ != nullptr && tls_->ended()) {
+    SetReading(true);
+    event_active(&read_event_, EV_READ, 0);
+  }
+}
+
+void Connection::CloseForInput(std::string_view reason) {
+  log::warn("client {} {} closed: {}", session_->id(), session_->peer_address, reason);
+  loop_->stats().query_limit_disconnections.Add(1);
+  Close();
 }
 
 size_t Connection::Parse(std::string_view bytes) {
@@ -216,8 +303,7 @@ size_t Connection::Parse(std::string_view bytes) {
   size_t done = 0;
   while (true) {
     if (session_->close_after_reply) {
-      half_closed_ = true;
-      SetReading(false);
+      backlog_.Clear();
       return bytes.size();
     }
     if (done == bytes.size()) return done;
@@ -251,12 +337,11 @@ size_t Connection::Parse(std::string_view bytes) {
 }
 
 bool Connection::MayServe() {
-  if (unsent_ > 0 && loop_->TooMuchUnsent()) return false;
+  if (unsent_ >= kMinSpillBytes && loop_->TooMuchUnsent()) return false;
   return loop_->dispatcher().MayServe(session_.get());
 }
 
 void Connection::Stall() {
-  if (session_->waiter != nullptr && !half_closed_) SetReading(true);
   if (stalled_) return;
   stalled_ = true;
   loop_->AddStalled(this);
@@ -265,13 +350,15 @@ void Connection::Stall() {
 void Connection::Resume() {
   if (closed() || !stalled_) return;
   stalled_ = false;
-  if (!input_.empty()) {
-    size_t consumed = Parse(input_.view());
-    if (closed()) return;
-    input_.Consume(consumed);
-    Publish();
+  input_.Consume(Parse(input_.view()));
+  if (!stalled_ && !backlog_.empty()) {
+    // One part in a turn, as if it came from the socket.
+    input_.Refill(&backlog_);
+    input_.Consume(Parse(input_.view()));
   }
-  if (!half_closed_ && !stalled_) {
+  Publish();
+  if (!backlog_.empty()) Stall();
+  if (!input_ended_ && (!stalled_ || session_->close_after_reply)) {
     SetReading(true);
     ReceiveTlsEnd();
     if (closed()) return;
@@ -279,26 +366,56 @@ void Connection::Resume() {
   CloseIfDone();
 }
 
+bool Connection::Send(server::OutputBuffer* output) {
+  struct iovec pieces[kMaxPieces];
+  const int count = output->Gather(pieces, kMaxPieces, {loop_->receive_buffer(), kReceiveBytes});
+  if (count < 0) {
+    log::warn("client {} {} closed: its replies could not be read back from disk", session_->id(),
+              session_->peer_address);
+    Close();
+    return false;
+  }
+  const ssize_t n = net::Send(fd_, tls_.get(), pieces, count);
+  if (n < 0 && !ShouldRetry()) Close();
+  if (n <= 0) return !closed();
+  output->Consume(static_cast<size_t>(n));
+  loop_->stats().bytes_out.Add(static_cast<uint64_t>(n));
+  session_->bytes_out.Add(static_cast<uint64_t>(n));
+  busy_ms_ = loop_->dispatcher().now_ms();
+  input_full_since_ms_ = -1;
+  return true;
+}
+
+void Connection::CountUnsent() {
+  const size_t bytes = set_aside_.resident_bytes() + session_->output().resident_bytes();
+  loop_->AddUnsent(std::exchange(unsent_, bytes), bytes);
+}
+
+bool Connection::Spill() {
+  // Messages keep coming whether or not a client reads, so a file would only delay its end.
+  if (loop_->spill_file() == nullptr || session_->subscriptions() > 0 || session_->monitor) {
+    return false;
+  }
+  CountUnsent();
+  const size_t before = unsent_;
+  set_aside_.Spill(loop_->spill_file());
+  session_->output().Spill(loop_->spill_file());
+  CountUnsent();
+  Publish();
+  return unsent_ < before;
+}
+
 void Connection::Flush() {
   if (closed()) return;
-  server::OutputBuffer& output = session_->output();
   const int64_t now_ms = loop_->dispatcher().now_ms();
   const bool held = session_->hold != server::Session::Hold::kNone;
-  if (!output.empty() && !held) {
-    struct iovec pieces[kMaxPieces];
-    ssize_t n = net::Send(fd_, tls_.get(), pieces, output.Gather(pieces, kMaxPieces));
-    if (n < 0) {
-      if (errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR) return Close();
-      n = 0;
-    }
-    output.Consume(static_cast<size_t>(n));
-    loop_->stats().bytes_out.Add(static_cast<uint64_t>(n));
-    session_->bytes_out.Add(static_cast<uint64_t>(n));
-    if (n > 0) busy_ms_ = now_ms;
+  if (unread_bytes() > 0 && !held &&
+      !Send(set_aside_.empty() ? &session_->output() : &set_aside_)) {
+    return;
   }
-  loop_->AddUnsent(unsent_, output.bytes());
-  unsent_ = output.bytes();
-  SetWriting(unsent_ > 0 && !held);
+  CountUnsent();
+  if (unsent_ >= kMinSpillBytes && loop_->TooMuchUnsent()) Spill();
+  SetWriting(unread_bytes() > 0 && !held);
   Publish();
   if (OverOutputLimits(now_ms)) {
     log::warn("client {} {} closed: it exceeds client-output-buffer-limit", session_->id(),
@@ -313,7 +430,7 @@ bool Connection::OverOutputLimits(int64_t now_ms) {
   const server::Limits& limits = loop_->dispatcher().limits();
   const server::OutputLimit& limit =
       session_->subscriptions() > 0 ? limits.pubsub_output : limits.output;
-  size_t bytes = session_->reply_bytes();
+  size_t bytes = set_aside_.bytes() + session_->reply_bytes();
   if (session_->cut_off) return true;
   if (limit.hard_bytes > 0 && bytes > limit.hard_bytes) return true;
   if (limit.soft_bytes == 0 || bytes <= limit.soft_bytes) {
@@ -325,20 +442,51 @@ bool Connection::OverOutputLimits(int64_t now_ms) {
 }
 
 void Connection::CloseIfDone() {
-  if (!half_closed_ && !session_->close_after_reply) return;
+  if (!input_ended_ && !session_->close_after_reply) return;
+  if (input_ended_ && session_->waiter != nullptr) {
+    CancelWait();
+    return Stall();
+  }
   if (stalled_ && !session_->close_after_reply) return;  // commands are left
-  if (session_->has_slots() || !session_->output().empty()) return;
-  Close();
+  if (session_->has_slots() || unread_bytes() > 0) return;
+  if (input_ended_ || session_->commands == 0) return Close();
+  if (lingers_since_ms_ >= 0) return;
+  int waiting_bytes = 0;
+  if (!has_discarded_ && (::ioctl(fd_, FIONREAD, &waiting_bytes) != 0 || waiting_bytes == 0)) {
+    return Close();
+  }
+  lingers_since_ms_ = loop_->dispatcher().now_ms();
+  tls_.reset();
+  ::shutdown(fd_, SHUT_WR);
+  SetReading(true);
 }
 
 void Connection::Finish() {
-  half_closed_ = true;
-  SetReading(false);
   session_->close_after_reply = true;
+  if (tls_ == nullptr || tls_->established()) SetReading(!input_ended_);
   CloseIfDone();
 }
 
 void Connection::Sweep(int64_t now_ms) {
+  if (lingers_since_ms_ >= 0) {
+    if (now_ms - lingers_since_ms_ >= kLingerMs) Close();
+    return;
+  }
+  if (stalled_ && !input_ended_ && WaitsForReader() && IsBacklogFull()) {
+    if (input_full_since_ms_ < 0) input_full_since_ms_ = now_ms;
+    // The socket becomes writable only after a slow client has read much of its buffer.
+    Flush();
+    if (closed()) return;
+    if (input_full_since_ms_ >= 0 && now_ms - input_full_since_ms_ >= kFullInputTimeoutMs) {
+      return CloseForInput(
+          session_->authenticated
+              ? "it does not read its replies, and its pipeline reaches client-query-buffer-limit "
+                "or maxmemory-clients"
+              : "it does not read its replies and has not logged in");
+    }
+  } else {
+    input_full_since_ms_ = -1;
+  }
   if (tls_ != nullptr && !tls_->established()) {
     if (now_ms - handshake_began_ms_ > kHandshakeTimeoutMs) Close();
     return;
@@ -357,16 +505,18 @@ void Connection::Sweep(int64_t now_ms) {
     return Close();
   }
   if (OverOutputLimits(now_ms)) {
+    log::warn("client {} {} closed: it exceeds client-output-buffer-limit", session_->id(),
+              session_->peer_address);
     loop_->stats().output_limit_disconnections.Add(1);
     Close();
   }
 }
 
 void Connection::Publish() {
-  session_->query_bytes = input_.size();
-  session_->query_capacity = input_.capacity() + parser_.memory();
-  session_->output_bytes = session_->output().bytes();
-  session_->output_memory = session_->output().memory();
+  session_->query_bytes = input_.size() + backlog_.bytes();
+  session_->query_capacity = input_.capacity() + backlog_.memory() + parser_.memory();
+  session_->output_bytes = unread_bytes();
+  session_->output_memory = set_aside_.memory() + session_->output().memory();
   session_->outstanding_count = session_->slot_count();
   const uint64_t memory = session_->memory();
   loop_->AddMemory(memory_, memory);

@@ -2,7 +2,11 @@
 //
 // An idle connection has no input buffer: bytes are received into the loop's buffer and parsed
 // there, and only the rest of an unfinished command is copied to a buffer of its own.
-// A client that does not read its replies, or has too much under way, is not read.
+//
+// While a client's commands wait for this node, its socket is not read. That is not an option while
+// they wait for the client itself: many clients write a whole pipeline before they read a reply,
+// and a blocked client must be seen to disconnect. Such a client's input goes to a backlog. When
+// that grows, its unread replies are set aside, up to output-memory, so that more commands run.
 #pragma once
 
 #include <event2/event.h>
@@ -21,6 +25,9 @@ namespace metastore::net {
 
 class IoLoop;
 
+// A client whose input is at its limit is closed when it has read nothing for this long.
+inline constexpr int64_t kFullInputTimeoutMs = 5000;
+
 // Bytes of unfinished commands. Grows by what arrived, not by what was announced.
 class InputBuffer {
  public:
@@ -34,6 +41,8 @@ class InputBuffer {
   size_t capacity() const { return capacity_; }
   std::string_view view() const { return {data_ + begin_, end_ - begin_}; }
   void Append(std::string_view bytes);
+  // Moves the next part of `backlog` here.
+  void Refill(server::OutputBuffer* backlog);
   // Room for at least n bytes behind the end; then fill it and say Filled.
   char* Reserve(size_t n);
   size_t room() const { return capacity_ - end_; }
@@ -62,6 +71,11 @@ class Connection {
   void Flush();
   // Whether commands that were left, or further bytes, can be taken now.
   bool MayServe();
+  // For a stalled connection, after each turn: reads on if the stall will not end by itself.
+  void WatchInput();
+  // Moves unread replies to disk. Returns whether that has freed memory.
+  bool Spill();
+  // Bytes of unread replies in memory.
   size_t unsent() const { return unsent_; }
   uint64_t memory() const { return memory_; }
   // Goes on after a stall.
@@ -84,7 +98,20 @@ class Connection {
   void ShakeHands();
   void Receive();
   void ReceiveTlsEnd();
-  void ReceiveWhileWaiting();
+  // Returns the bytes that have arrived, if any. Handles errors and the end of the input.
+  std::string_view ReceiveInto(char* to, size_t room);
+  void ReceiveWhileStalled();
+  void DiscardInput();
+  bool WaitsForReader() const;
+  bool MustReadAhead() const;
+  void CancelWait();
+  bool IsAbandoned() const;
+  bool IsBacklogFull() const;
+  void CloseForInput(std::string_view reason);
+  // Sends from the front of the buffer. Returns false if the connection was closed.
+  bool Send(server::OutputBuffer* output);
+  void CountUnsent();
+  size_t unread_bytes() const { return set_aside_.bytes() + session_->output().bytes(); }
   // Parses and dispatches from the front; returns the bytes consumed.
   size_t Parse(std::string_view bytes);
   void Stall();
@@ -101,14 +128,19 @@ class Connection {
   std::unique_ptr<server::Session> session_;
   resp::Parser parser_;
   InputBuffer input_;
+  server::OutputBuffer backlog_;    // input that follows input_; empty unless stalled_
+  server::OutputBuffer set_aside_;  // replies that precede the session's output
   struct event read_event_;
   struct event write_event_;
   bool reading_ = false;
   bool writing_ = false;
   bool stalled_ = false;
-  bool half_closed_ = false;  // the client sends no more, or we take no more
-  size_t unsent_ = 0;         // after the last Flush
-  uint64_t memory_ = 0;       // the session's, as the loop counts it
+  bool input_ended_ = false;
+  bool has_discarded_ = false;        // input that came after the last command was taken
+  int64_t lingers_since_ms_ = -1;     // everything is sent, and the client is about to close
+  int64_t input_full_since_ms_ = -1;  // and the client has read nothing
+  size_t unsent_ = 0;                 // after the last Flush
+  uint64_t memory_ = 0;               // the session's, as the loop counts it
   int64_t over_soft_since_ms_ = -1;
   int64_t busy_ms_ = 0;  // when it was last sent something, or seen to wait for it
 };

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/log.h"
 #include "net/http_key.h"
 #include "net/io_loop.h"
 
@@ -92,6 +93,8 @@ void HttpConnection::Receive() {
     if (n == 0 || (n < 0 && !ShouldRetry())) Close();
     return;
   }
+  if (state_ == State::kSending && !input_ended_) return ReadAhead();
+  if (!backlog_.empty()) return SetReading(false);
   if (state_ == State::kReceiving && !http_->MayReceive(*this)) state_ = State::kPaused;
   // Removing the event only when it fires saves two system calls on most requests.
   if (state_ != State::kReceiving || !input_.empty()) return SetReading(false);
@@ -104,6 +107,27 @@ void HttpConnection::Receive() {
   input_.Append(bytes.substr(Parse(bytes)));
 }
 
+void HttpConnection::ReadAhead() {
+  if (IsBacklogFull()) return SetReading(false);
+  const ssize_t n = net::Receive(fd_, tls_.get(), loop_->receive_buffer(), kReceiveBytes);
+  if (n < 0 && ShouldRetry()) return;
+  if (n < 0) return Close();
+  const auto size = static_cast<size_t>(n);
+  loop_->stats().bytes_in.Add(size);
+  if (size == 0) {
+    input_ended_ = true;
+  } else if (keep_alive_) {
+    backlog_.Append(std::string_view(loop_->receive_buffer(), size));
+    loop_->http_backlog_bytes() += size;
+  } else {
+    has_unread_request_ = true;
+  }
+}
+
+bool HttpConnection::IsBacklogFull() const {
+  return keep_alive_ && loop_->http_backlog_bytes() >= kMaxHttpBacklogBytes;
+}
+
 size_t HttpConnection::Parse(std::string_view bytes) {
   std::string_view rest = bytes;
   while (state_ == State::kReceiving) {
@@ -111,7 +135,7 @@ size_t HttpConnection::Parse(std::string_view bytes) {
     switch (parser_.Next(&rest, &piece)) {
       case HttpParser::Event::kNeedMore:
         SetReading(true);
-        if (tls_ != nullptr && tls_->ended()) {
+        if (tls_ != nullptr && tls_->ended() && backlog_.empty()) {
           Close();
         } else if (std::exchange(owes_continue_, false)) {
           out_head_ += "HTTP/1.1 100 Continue\r\n\r\n";
@@ -162,8 +186,18 @@ void HttpConnection::Refuse(HttpResponse response) {
 void HttpConnection::Resume() {
   // scheduled_ stays set meanwhile, since the next step follows right here.
   if (state_ == State::kAdmitting && !loop_->dispatcher().AwaitsUsers()) Admit();
-  if (state_ == State::kReceiving) input_.Consume(Parse(input_.view()));
+  if (state_ == State::kReceiving) {
+    if (input_.empty()) {
+      input_.Refill(&backlog_);
+      loop_->http_backlog_bytes() -= input_.size();
+    }
+    input_.Consume(Parse(input_.view()));
+  }
   scheduled_ = false;
+  if (state_ == State::kReceiving && !backlog_.empty()) {
+    Schedule();
+    http_->RunAgain();
+  }
   if (state_ == State::kAdmitting) Schedule();
   if (!serving()) return;
   exchange_->Advance();
@@ -271,6 +305,7 @@ void HttpConnection::Flush() {
   }
   SetUnsent(out_head_.size() + out_body_.size() - out_body_offset_);
   SetWriting(unsent_ > 0);
+  if (unsent_ > 0 && state_ == State::kSending) SetReading(true);
   if (unsent_ == 0 && state_ == State::kSending) EndResponse();
   if (unsent_ == 0 && state_ == State::kWatching) {
     if (out_head_.capacity() > kIdleWatchBufferBytes) out_head_.shrink_to_fit();
@@ -291,7 +326,7 @@ void HttpConnection::EndResponse() {
   }
   state_ = State::kReceiving;
   parser_ = HttpParser();
-  if (input_.empty() && (tls_ == nullptr || !tls_->ended())) return;
+  if (input_.empty() && backlog_.empty() && (tls_ == nullptr || !tls_->ended())) return;
   // The socket will not report what has been received already.
   Schedule();
   http_->RunAgain();
@@ -303,6 +338,19 @@ void HttpConnection::CheckTimeouts() {
     return FollowExchange();
   }
   if (paused() || state_ == State::kAdmitting) return;
+  if (state_ == State::kSending && !input_ended_ && !reading_) {
+    // The backlog was full. Flush reads on, and shows whether a slow client has made room.
+    Flush();
+    if (state_ == State::kSending && IsBacklogFull() && !backlog_.empty() &&
+        http_->NowMs() - progress_ms_ >= kFullInputTimeoutMs) {
+      log::warn(
+          "an HTTP client closed: it does not read its response, and pipelined requests exceed {} "
+          "MB",
+          kMaxHttpBacklogBytes >> 20);
+      loop_->stats().query_limit_disconnections.Add(1);
+      return Close();
+    }
+  }
   int64_t timeout_ms = kHttpIdleTimeoutMs;
   if (state_ == State::kHandshake || peer_.lacks_certificate) {
     timeout_ms = kHttpHandshakeTimeoutMs;
@@ -318,6 +366,8 @@ void HttpConnection::Close() {
   exchange_.reset();
   DropBody();
   SetUnsent(0);
+  loop_->http_backlog_bytes() -= backlog_.bytes();
+  backlog_.Clear();
   std::string().swap(out_body_);
   tls_.reset();
   ::close(fd_);

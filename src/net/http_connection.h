@@ -1,7 +1,8 @@
 // HttpConnection: the socket of one HTTP client, which is served one request at a time.
 //
-// Nothing is read between the end of a request and the end of its response. So a complete request
-// runs even if its client has gone, and pipelining needs no queue. Loop thread only.
+// Nothing is read while a request is served, so a complete request runs even if its client has
+// gone. Pipelined requests are read ahead only while a response waits for the client, which may not
+// read before it has written all of them. Loop thread only.
 #pragma once
 
 #include <event2/event.h>
@@ -26,6 +27,8 @@ inline constexpr int64_t kHttpHandshakeTimeoutMs = 3000;
 // The rest of a refused request is discarded for this long. Closing with unread input resets the
 // connection, and the client might lose the response.
 inline constexpr int64_t kHttpLingerMs = 5000;
+// Requests that are read ahead, for all connections together.
+inline constexpr size_t kMaxHttpBacklogBytes = 64 << 20;
 
 class HttpConnection final : public WatchConnection {
  public:
@@ -77,6 +80,8 @@ class HttpConnection final : public WatchConnection {
   static void OnEvent(evutil_socket_t fd, short what, void* self);
   void ShakeHands();
   void Receive();
+  void ReadAhead();
+  bool IsBacklogFull() const;
   // Returns the number of bytes consumed.
   size_t Parse(std::string_view bytes);
   void Admit();
@@ -107,7 +112,9 @@ class HttpConnection final : public WatchConnection {
   bool writing_ = false;
   bool scheduled_ = false;
 
-  InputBuffer input_;  // unparsed; at most one receive
+  InputBuffer input_;             // unparsed; at most one receive
+  server::OutputBuffer backlog_;  // follows input_
+  bool input_ended_ = false;      // behind backlog_
   HttpParser parser_;
   InputBuffer body_;
   bool keeps_body_ = false;

@@ -18,20 +18,27 @@ namespace {
 
 constexpr struct timeval kTick = {0, 100 * 1000};
 constexpr int64_t kSweepNs = 1000 * 1000 * 1000;
+// How far the totals of the node may lag behind each loop.
+constexpr uint64_t kTotalStepBytes = 4 << 10;
 
 Connection* Owner(server::Session* session) { return static_cast<Connection*>(session->owner()); }
 
 }  // namespace
 
-IoLoop::IoLoop(server::Server* server, replica::Lane lane, const TlsCredentials* tls)
+IoLoop::IoLoop(server::Server* server, replica::Lane lane, const TlsCredentials* tls,
+               UnreadReplies* unread)
     : server_(server),
       tls_(tls),
+      unread_(unread),
       stats_(server->AddLoop()),
       dispatcher_(server, lane, stats_),
       base_(event_base_new()),
       wake_fd_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)),
       mailbox_([this] { Wake(); }),
-      receive_buffer_(new char[kReceiveBytes]) {
+      receive_buffer_(new char[kReceiveBytes]),
+      unsent_(&unread->unsent_bytes, kTotalStepBytes),
+      memory_(&server->client_memory, kTotalStepBytes),
+      output_memory_bytes_(dispatcher_.limits().output_memory_bytes) {
   CHECK(base_ != nullptr);
   CHECK_MSG(wake_fd_ >= 0, "eventfd: out of descriptors");
   event_assign(&wake_event_, base_, wake_fd_, EV_READ | EV_PERSIST, &OnWake, this);
@@ -80,13 +87,11 @@ void IoLoop::WakeByDescriptor() {
 }
 
 void IoLoop::Deliver(replica::BatchReply reply) {
-  mailed_bytes_.fetch_add(reply.bytes.size(), std::memory_order_relaxed);
+  unread_->mailed_bytes.fetch_add(reply.bytes.size(), std::memory_order_relaxed);
   mailbox_.Put(std::move(reply));
 }
 bool IoLoop::HasRoomForReplies(size_t bytes) const {
-  return bytes + mailed_bytes_.load(std::memory_order_relaxed) +
-             published_unsent_.load(std::memory_order_relaxed) <=
-         published_limit_.load(std::memory_order_relaxed);
+  return bytes + unread_->mailed_bytes + unread_->unsent_bytes <= 2 * output_memory_bytes_;
 }
 void IoLoop::Deliver(replica::ReadPermission permission) { mailbox_.Put(permission); }
 void IoLoop::Deliver(std::shared_ptr<const engine::CommitEvents> events) {
@@ -205,9 +210,8 @@ bool IoLoop::TakeLeftMail() {
 
 bool IoLoop::Take(Message& message) {
   if (auto* reply = std::get_if<replica::BatchReply>(&message)) {
-    size_t bytes = reply->bytes.size();
+    taken_reply_bytes_ += reply->bytes.size();
     dispatcher_.Handle(std::move(*reply));
-    mailed_bytes_.fetch_sub(bytes, std::memory_order_relaxed);
   } else if (auto* permission = std::get_if<replica::ReadPermission>(&message)) {
     dispatcher_.Handle(*permission);
   } else if (auto* events = std::get_if<std::shared_ptr<const engine::CommitEvents>>(&message)) {
@@ -259,63 +263,59 @@ void IoLoop::ResumeStalled() {
   if (http_) http_->Retry();
 }
 
-size_t IoLoop::UnsentLimit() const {
-  return dispatcher_.limits().output_memory_bytes / static_cast<size_t>(server_->loops());
+IoLoop::LargestClient IoLoop::FindLargestClient(uint64_t (*size_of)(const server::Session&)) const {
+  LargestClient largest;
+  server_->clients().VisitAll([&](const server::Session& client) {
+    if (const uint64_t bytes = size_of(client); bytes > largest.bytes) {
+      largest = {client.id(), bytes};
+    }
+  });
+  return largest;
 }
 
-bool IoLoop::MustCloseReader() const {
-  const size_t limit = 2 * UnsentLimit();
-  if (unsent_bytes_ <= limit) return false;
-  size_t most = http_ == nullptr ? 0 : http_->MostUnsent();
-  for (const auto& [id, connection] : connections_) most = std::max(most, connection->unsent());
-  // One client may have a string of any length to receive: else nobody could ever read that.
-  return unsent_bytes_ - std::min(most, commands::kMaxStringBytes) > limit;
-}
-
-void IoLoop::CloseWorstReader() {
-  Connection* worst = nullptr;
-  for (const auto& [id, connection] : connections_) {
-    if (worst == nullptr || connection->unsent() > worst->unsent()) worst = connection.get();
+void IoLoop::LimitUnsent() {
+  const uint64_t limit = 2 * dispatcher_.limits().output_memory_bytes;
+  while (unsent_.total() > limit && unsent_.own() > 0) {
+    if (http_ != nullptr) unread_->most_http_bytes = http_->MostUnsent();
+    const LargestClient largest = FindLargestClient(
+        [](const server::Session& client) -> uint64_t { return client.output_memory; });
+    const auto found = connections_.find(largest.id);
+    if (found != connections_.end() && found->second->Spill()) continue;
+    // One client may have a string of any length to receive: else nobody could ever read that.
+    const uint64_t most = std::max<uint64_t>(largest.bytes, unread_->most_http_bytes);
+    if (unsent_.total() <= limit + std::min<uint64_t>(most, commands::kMaxStringBytes)) return;
+    if (http_ != nullptr && http_->CloseWorstReader(largest.bytes)) continue;
+    if (found == connections_.end() || largest.bytes < most) return;
+    log::warn(
+        "client {} {} closed: unread replies exceed twice output-memory and it holds the most, {} "
+        "bytes",
+        largest.id, found->second->session()->peer_address, found->second->unsent());
+    stats_->output_limit_disconnections.Add(1);
+    found->second->Close();
   }
-  if (http_ != nullptr && http_->CloseWorstReader(worst == nullptr ? 0 : worst->unsent())) return;
-  CHECK(worst != nullptr);
-  log::warn(
-      "client {} {} closed: unread replies exceed twice output-memory and it holds the most, {} "
-      "bytes",
-      worst->session()->id(), worst->session()->peer_address, worst->unsent());
-  stats_->output_limit_disconnections.Add(1);
-  worst->Close();
+  if (http_ != nullptr && unread_->most_http_bytes != 0) unread_->most_http_bytes = 0;
 }
 
-void IoLoop::PublishMemory() {
-  if (memory_ == published_memory_) return;
-  server_->client_memory.fetch_add(memory_ - published_memory_, std::memory_order_relaxed);
-  published_memory_ = memory_;
-}
-
-// The loop that has to give something up is one above the average: there always is one.
-bool IoLoop::HasTooMuchMemory() const {
+bool IoLoop::IsMemoryNearlyFull() const {
+  role_.Assert();
   const uint64_t limit = dispatcher_.limits().client_memory_bytes;
-  const uint64_t all = server_->client_memory.load(std::memory_order_relaxed);
-  return limit > 0 && all > limit && memory_ * static_cast<uint64_t>(server_->loops()) >= all;
+  return limit > 0 && memory_.total() > limit - limit / 16;
 }
 
 void IoLoop::LimitMemory() {
-  PublishMemory();
-  while (HasTooMuchMemory()) {
-    Connection* largest = nullptr;
-    for (const auto& [id, connection] : connections_) {
-      if (connection->closed() || connection->session()->no_evict) continue;
-      if (largest == nullptr || connection->memory() > largest->memory())
-        largest = connection.get();
-    }
-    if (largest == nullptr) return;
+  const uint64_t limit = dispatcher_.limits().client_memory_bytes;
+  while (limit > 0 && memory_.total() > limit) {
+    const LargestClient largest = FindLargestClient(
+        [](const server::Session& client) { return client.no_evict ? 0 : client.memory(); });
+    const auto found = connections_.find(largest.id);
+    // Another loop may have closed a client in the meantime.
+    if (found == connections_.end() || memory_.total() <= limit) return;
+    if (found->second->Spill()) continue;
     log::warn(
         "client {} {} closed: clients exceed maxmemory-clients and it holds the most, {} bytes",
-        largest->session()->id(), largest->session()->peer_address, largest->memory());
+        largest.id, found->second->session()->peer_address, largest.bytes);
     stats_->evicted_clients.Add(1);
-    largest->Close();
-    PublishMemory();
+    found->second->Close();
   }
 }
 
@@ -328,7 +328,8 @@ void IoLoop::SendReplies() {
       Owner(session)->Flush();
     }
   }
-  while (MustCloseReader()) CloseWorstReader();
+  if (taken_reply_bytes_ > 0) unread_->mailed_bytes -= std::exchange(taken_reply_bytes_, 0);
+  LimitUnsent();
 }
 
 bool IoLoop::EndOfTurn() {
@@ -344,8 +345,7 @@ bool IoLoop::EndOfTurn() {
     return false;
   }
   handshakes_ = 0;
-  published_unsent_.store(unsent_bytes_, std::memory_order_relaxed);
-  published_limit_.store(2 * UnsentLimit(), std::memory_order_relaxed);
+  output_memory_bytes_.store(dispatcher_.limits().output_memory_bytes, std::memory_order_relaxed);
   // A closed connection leaves the lists before it is deleted.
   size_t kept = 0;
   for (Connection* connection : stalled_) {
@@ -353,6 +353,7 @@ bool IoLoop::EndOfTurn() {
     if (connection->MayServe()) {
       runnable_.push_back(connection);
     } else {
+      connection->WatchInput();
       stalled_[kept++] = connection;
     }
   }
@@ -369,17 +370,17 @@ void IoLoop::AddStalled(Connection* connection) {
 
 void IoLoop::AddUnsent(size_t before, size_t after) {
   role_.Assert();
-  unsent_bytes_ += after - before;
+  unsent_.Set(unsent_.own() + after - before);
 }
 
 void IoLoop::AddMemory(uint64_t before, uint64_t after) {
   role_.Assert();
-  memory_ += after - before;
+  memory_.Set(memory_.own() + after - before);
 }
 
 bool IoLoop::TooMuchUnsent() const {
   role_.Assert();
-  return unsent_bytes_ > UnsentLimit();
+  return unsent_.total() > dispatcher_.limits().output_memory_bytes;
 }
 
 void IoLoop::Remove(Connection* connection) {
@@ -434,9 +435,17 @@ IoLoops::IoLoops(server::Server* server, const IoOptions& options)
   if (options.tls != nullptr) {
     server->certificate_expiry_s = [tls = options.tls] { return tls->ExpiryTimeS(); };
   }
+  if (!options.spill_directory.empty()) {
+    Result<std::shared_ptr<SpillFile>> file = SpillFile::Open(options.spill_directory);
+    if (file.ok()) {
+      unread_.file = std::move(*file);
+    } else {
+      log::warn("unread replies cannot be moved to disk: {}", file.status().message());
+    }
+  }
   for (int i = 0; i < options.threads; ++i) {
     auto lane = static_cast<replica::Lane>(i);
-    loops_.push_back(std::make_unique<IoLoop>(server, lane, options.tls));
+    loops_.push_back(std::make_unique<IoLoop>(server, lane, options.tls, &unread_));
     server->replica().SetLane(lane, loops_.back().get());
   }
 }

@@ -21,6 +21,8 @@
 #include "base/mailbox.h"
 #include "base/mutex.h"
 #include "base/relay.h"
+#include "base/shared_total.h"
+#include "base/spill_file.h"
 #include "base/status.h"
 #include "base/thread_role.h"
 #include "net/http_server.h"
@@ -40,10 +42,20 @@ inline constexpr size_t kMaxWaitingEventBytes = 4 << 20;
 // Received into, then parsed in place; what remains of it is copied to the connection.
 inline constexpr size_t kReceiveBytes = 128 << 10;
 
+// Where the unread replies of all loops are.
+struct UnreadReplies {
+  std::atomic<uint64_t> mailed_bytes{0};  // on their way from apply to a connection
+  std::atomic<uint64_t> unsent_bytes{0};  // in the memory of connections
+  // The most that one HTTP client holds, while unsent_bytes is over its limit.
+  std::atomic<uint64_t> most_http_bytes{0};
+  std::shared_ptr<SpillFile> file;  // may be null
+};
+
 class IoLoop : public replica::LaneSink, public server::LoopWaker {
  public:
   // `tls` is null where no port speaks it.
-  IoLoop(server::Server* server, replica::Lane lane, const TlsCredentials* tls);
+  IoLoop(server::Server* server, replica::Lane lane, const TlsCredentials* tls,
+         UnreadReplies* unread);
   ~IoLoop() override;
 
   // --- any thread ------------------------------------------------------------------------------
@@ -79,8 +91,13 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   void Remove(Connection* connection);
   void AddUnsent(size_t before, size_t after);
   void AddMemory(uint64_t before, uint64_t after);
-  // This loop's share of output-memory is used up: clients that have unread replies must wait.
+  // The node's output-memory is used up: unread replies go to disk, or their clients must wait.
   bool TooMuchUnsent() const;
+  SpillFile* spill_file() const { return unread_->file.get(); }
+  // Clients are close to maxmemory-clients: no more input is read ahead.
+  bool IsMemoryNearlyFull() const;
+  // Pipelined requests that HTTP connections have read ahead.
+  size_t& http_backlog_bytes() { return http_backlog_bytes_; }
 
   // Loop 0 only; before Start. They live on this loop's thread.
   void set_listener(std::unique_ptr<Listener> listener) { listener_ = std::move(listener); }
@@ -122,13 +139,17 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   // So that a turn comes when the first of the clients that wait has waited long enough.
   void ArmDeadline();
   void ResumeStalled() REQUIRES(role_);
-  size_t UnsentLimit() const;
-  bool MustCloseReader() const REQUIRES(role_);
-  void CloseWorstReader() REQUIRES(role_);
+  struct LargestClient {
+    uint64_t id = 0;
+    uint64_t bytes = 0;
+  };
+  // Searches the clients of all loops. Only its own loop may close the result; if that loop is
+  // idle, it does so at its next tick.
+  LargestClient FindLargestClient(uint64_t (*size_of)(const server::Session&)) const;
+  // Keeps unread replies within twice output-memory.
+  void LimitUnsent() REQUIRES(role_);
   // What maxmemory-clients says.
   void LimitMemory() REQUIRES(role_);
-  bool HasTooMuchMemory() const REQUIRES(role_);
-  void PublishMemory() REQUIRES(role_);
   void Tick() REQUIRES(role_);
   bool Drained() const REQUIRES(role_);
   bool TakeEvents(const engine::CommitEvents& events) REQUIRES(role_);
@@ -141,6 +162,7 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
 
   server::Server* const server_;
   const TlsCredentials* const tls_;
+  UnreadReplies* const unread_;
   server::LoopStats* const stats_;
   server::Dispatcher dispatcher_;
   ThreadRole role_;
@@ -169,14 +191,12 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   std::vector<Connection*> runnable_ GUARDED_BY(role_);
   std::vector<server::Session*> dirty_ GUARDED_BY(role_);
   int handshakes_ = 0;  // steps in this turn
-  size_t unsent_bytes_ GUARDED_BY(role_) = 0;
-  uint64_t memory_ GUARDED_BY(role_) = 0;            // of its clients
-  uint64_t published_memory_ GUARDED_BY(role_) = 0;  // of that, in Server::client_memory
-  // What the apply role asks about: replies in the mailbox, and a copy of unsent_bytes_ with the
-  // limit it is held against.
-  std::atomic<size_t> mailed_bytes_{0};
-  std::atomic<size_t> published_unsent_{0};
-  std::atomic<size_t> published_limit_{SIZE_MAX};
+  SharedTotal unsent_ GUARDED_BY(role_);
+  SharedTotal memory_ GUARDED_BY(role_);  // of its clients
+  // Replies taken from the mailbox in this turn, which unsent_ does not include yet.
+  size_t taken_reply_bytes_ GUARDED_BY(role_) = 0;
+  size_t http_backlog_bytes_ = 0;
+  std::atomic<size_t> output_memory_bytes_;  // the option, for the apply role
   int64_t last_sweep_ns_ GUARDED_BY(role_) = 0;
 
   // The loop's own thread has put something into the mailbox, and nothing into wake_fd_.
@@ -202,6 +222,7 @@ struct IoOptions {
   // Loaded, where TLS is spoken; outlives the loops.
   const TlsCredentials* tls = nullptr;
   int tcp_backlog = 511;
+  std::string spill_directory;     // for unread replies beyond output-memory; empty: none
   size_t http_connections = 1024;  // open at once; each may hold one body
 };
 
@@ -229,6 +250,7 @@ class IoLoops {
 
   server::Server* const server_;
   const IoOptions options_;
+  UnreadReplies unread_;
   std::vector<std::unique_ptr<IoLoop>> loops_;
   int redis_port_ = 0;
   int tls_port_ = 0;

@@ -181,6 +181,7 @@ void Waits::Stop(Waiter* waiter, Waiter::End end) {
   waiter->end = end;
   if (waiter->under_way) return;
   if (waiter->wait_id != 0) return queued_.Leave(waiter);
+  if (end == Waiter::End::kInputEnded) return;
   Answer(waiter->session,
          end == Waiter::End::kError ? kUnblockedError : std::string_view(waiter->nothing));
 }

@@ -245,7 +245,10 @@ void Tracking::EndOfTurn() {
   }
   Listen();
   if (keys_.empty()) return;
-  for (const uint64_t most = MaxKeys(); keys_.size() > most;) {
+  // A loop may exceed its share as long as the node is within the limit.
+  const uint64_t share = MaxKeys();
+  while (keys_.size() > share &&
+         static_cast<uint64_t>(server_->tracking_totals.keys) > limits_->tracking_table_max_keys) {
     Invalidate(std::string(keys_.front().name), Origin());
   }
 }

@@ -1,15 +1,18 @@
 // Bytes on their way to one client: a list of chunks, so that a large reply is moved in as it is
 // and a slow client's backlog is never copied to grow. Empty buffers hold no memory beyond
-// kKeptBytes. io role.
+// kKeptBytes. Chunks may be on disk. io role.
 #pragma once
 
 #include <sys/uio.h>
 
 #include <cstddef>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
+
+#include "base/spill_file.h"
 
 namespace metastore::server {
 
@@ -26,6 +29,8 @@ class OutputBuffer {
 
   bool empty() const { return bytes_ == 0; }
   size_t bytes() const { return bytes_; }
+  // Those of them that are not on disk.
+  size_t resident_bytes() const { return bytes_ - spilled_bytes_; }
   // Memory held, sent parts of chunks included.
   size_t memory() const;
 
@@ -37,29 +42,47 @@ class OutputBuffer {
   void Append(std::string&& bytes);
   // Bytes that many clients are sent are kept once.
   void Append(const std::shared_ptr<const std::string>& bytes);
+  void Append(std::shared_ptr<const SpilledBytes> bytes);
+  // Takes all chunks of `other`. Unless this buffer is empty, none of them may be partly sent.
+  void Splice(OutputBuffer* other);
 
-  // Fills up to `max` pieces of the front, in order; returns how many.
-  int Gather(struct iovec* pieces, int max) const;
+  // Moves the chunks to disk, as far as the file takes them.
+  void Spill(SpillFile* file);
+
+  // Fills up to `max` pieces of the front, in order; returns how many, or -1 after a disk error.
+  // Chunks on disk are read into `scratch`, as far as they fit.
+  int Gather(struct iovec* pieces, int max, std::span<char> scratch = {}) const;
   // Drops the first n bytes, which have been sent.
   void Consume(size_t n);
   void Clear();
 
-  // Everything, as one string; the buffer is empty afterwards.
+  // Everything, as one string; the buffer is empty afterwards. After a disk error the result is an
+  // error reply.
   std::string TakeAll();
 
  private:
-  // Either is empty.
+  // At most one member is in use.
   struct Chunk {
-    std::string own;
-    std::shared_ptr<const std::string> shared;
+    std::string own = {};
+    std::shared_ptr<const std::string> shared = {};
+    std::shared_ptr<const SpilledBytes> spilled = {};
+
+    bool is_own() const { return shared == nullptr && spilled == nullptr; }
     const std::string& bytes() const { return shared != nullptr ? *shared : own; }
+    size_t size() const { return spilled != nullptr ? spilled->size() : bytes().size(); }
+    size_t memory() const { return shared != nullptr ? shared->size() : own.capacity(); }
   };
+
+  void Push(Chunk chunk);
 
   std::vector<Chunk> chunks_;
   size_t first_ = 0;       // chunks before it are sent
   size_t first_sent_ = 0;  // bytes of chunks_[first_] that are sent
   size_t bytes_ = 0;       // unsent, without what was appended to Tail() since Tail()
   size_t tail_start_ = 0;
+  size_t sealed_memory_ = 0;  // of the chunks from first_ on, except the last, which may grow
+  size_t spilled_bytes_ = 0;  // the part of bytes_ that is on disk
+  size_t next_to_spill_ = 0;  // chunks before it are sent, empty or on disk
 };
 
 }  // namespace metastore::server

@@ -1,0 +1,141 @@
+#include "base/spill_file.h"
+
+#include <fcntl.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdlib>
+#include <iterator>
+#include <system_error>
+#include <tuple>
+#include <utility>
+
+#include "base/check.h"
+#include "base/log.h"
+
+namespace metastore {
+namespace {
+
+// Bounds the search for a free range. The file grows if none of these is large enough.
+constexpr int kMaxGapsSearched = 32;
+// Smaller ranges are only reused; their blocks are freed when the file becomes empty.
+constexpr size_t kMinHoleBytes = size_t{32} << 10;
+
+std::string LastError() { return std::generic_category().message(errno); }
+
+}  // namespace
+
+SpilledBytes::SpilledBytes(std::shared_ptr<SpillFile> file, uint64_t offset, size_t size)
+    : file_(std::move(file)), offset_(offset), size_(size) {}
+
+SpilledBytes::~SpilledBytes() { file_->Release(offset_, size_); }
+
+bool SpilledBytes::Read(size_t from, std::span<char> to) const {
+  CHECK_LE(from + to.size(), size_);
+  while (!to.empty()) {
+    const ssize_t n = ::pread(file_->fd_, to.data(), to.size(), static_cast<off_t>(offset_ + from));
+    if (n < 0 && errno == EINTR) continue;
+    if (n <= 0) return false;
+    from += static_cast<size_t>(n);
+    to = to.subspan(static_cast<size_t>(n));
+  }
+  return true;
+}
+
+Result<std::shared_ptr<SpillFile>> SpillFile::Open(const std::string& directory) {
+  int fd = ::open(directory.c_str(), O_TMPFILE | O_RDWR | O_CLOEXEC, S_IRUSR | S_IWUSR);
+  if (fd < 0) {
+    // Not every file system supports O_TMPFILE.
+    std::string path = directory + "/spill-XXXXXX";
+    fd = ::mkostemp(path.data(), O_CLOEXEC);
+    if (fd < 0) {
+      return Status::IoError("cannot create a temporary file in " + directory + ": " + LastError());
+    }
+    ::unlink(path.c_str());
+  }
+  return std::make_shared<SpillFile>(fd);
+}
+
+SpillFile::~SpillFile() { ::close(fd_); }
+
+std::shared_ptr<const SpilledBytes> SpillFile::Write(std::string_view bytes) {
+  CHECK(!bytes.empty());
+  struct statvfs disk = {};
+  if (::fstatvfs(fd_, &disk) == 0 &&
+      used_bytes() + 2 * bytes.size() > uint64_t{disk.f_bavail} * disk.f_frsize) {
+    Warn("they would take more than half of the free space");
+    return nullptr;
+  }
+  uint64_t offset = 0;
+  {
+    const MutexLock lock(mutex_);
+    offset = Allocate(bytes.size());
+  }
+  auto spilled = std::make_shared<const SpilledBytes>(shared_from_this(), offset, bytes.size());
+  while (!bytes.empty()) {
+    const ssize_t n = ::pwrite(fd_, bytes.data(), bytes.size(), static_cast<off_t>(offset));
+    if (n < 0 && errno == EINTR) continue;
+    if (n <= 0) {
+      Warn(LastError());
+      return nullptr;
+    }
+    offset += static_cast<size_t>(n);
+    bytes.remove_prefix(static_cast<size_t>(n));
+  }
+  return spilled;
+}
+
+uint64_t SpillFile::used_bytes() const {
+  const MutexLock lock(mutex_);
+  return used_bytes_;
+}
+
+uint64_t SpillFile::Allocate(size_t size) {
+  used_bytes_ += size;
+  auto gap = gaps_.begin();
+  for (int i = 0; i < kMaxGapsSearched && gap != gaps_.end(); ++i, ++gap) {
+    const auto [offset, room] = *gap;
+    if (room < size) continue;
+    gaps_.erase(gap);
+    if (room > size) gaps_.emplace(offset + size, room - size);
+    return offset;
+  }
+  return std::exchange(end_, end_ + size);
+}
+
+void SpillFile::Release(uint64_t offset, size_t size) {
+  // This and the truncation below only save space, so their failure is harmless.
+  if (size >= kMinHoleBytes) {
+    std::ignore = ::fallocate(fd_, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                              static_cast<off_t>(offset), static_cast<off_t>(size));
+  }
+  const MutexLock lock(mutex_);
+  used_bytes_ -= size;
+  uint64_t end = offset + size;
+  auto next = gaps_.lower_bound(offset);
+  if (next != gaps_.end() && next->first == end) {
+    end += next->second;
+    next = gaps_.erase(next);
+  }
+  if (next != gaps_.begin() && std::prev(next)->first + std::prev(next)->second == offset) {
+    offset = std::prev(next)->first;
+    gaps_.erase(std::prev(next));
+  }
+  if (end < end_) {
+    gaps_.emplace(offset, end - offset);
+    return;
+  }
+  end_ = offset;
+  if (end_ == 0) std::ignore = ::ftruncate(fd_, 0);
+}
+
+void SpillFile::Warn(std::string_view reason) {
+  const MutexLock lock(mutex_);
+  const auto now = std::chrono::steady_clock::now();
+  if (now < next_warning_) return;
+  next_warning_ = now + std::chrono::minutes(1);
+  log::warn("cannot move unread replies to disk: {}", reason);
+}
+
+}  // namespace metastore
