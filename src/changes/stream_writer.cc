@@ -18,6 +18,8 @@ using types::StreamId;
 // Constants of the state machine.
 constexpr size_t kEntryOverheadBytes = 192;
 constexpr size_t kMaxDeferredBytes = 1 << 20;
+// After a restore, consumers hold IDs of lost entries. None of them may precede the next ID by one.
+constexpr uint64_t kSkippedByRaise = uint64_t{1} << 32;
 constexpr uint64_t kMaxAdoptedSequence = uint64_t{1} << 52;
 
 // Nullopt unless the key holds a stream without a TTL.
@@ -126,8 +128,15 @@ void StreamWriter::Append() {
     StoreLastId();
   }
   stream_was_written_ = may_replace_last_ = false;
-  if (pending_.empty()) return;
+  if (!pending_.empty()) AppendPending();
+  if (std::exchange(gap_is_due_, false)) {
+    NextId();
+    last_id_.seq += kSkippedByRaise;
+    StoreLastId();
+  }
+}
 
+void StreamWriter::AppendPending() {
   types::WritableStream stream = OpenStream();
   std::vector<std::string_view> entries(pending_.size());
   std::string_view bytes = bytes_;
@@ -147,7 +156,7 @@ void StreamWriter::Append() {
 }
 
 bool StreamWriter::MayDefer(std::span<const std::string_view> args) const {
-  return !stream_was_written_ && bytes_.size() < kMaxDeferredBytes &&
+  return !stream_was_written_ && !gap_is_due_ && bytes_.size() < kMaxDeferredBytes &&
          std::ranges::find(args, stream_key()) == args.end();
 }
 
@@ -179,6 +188,10 @@ void StreamWriter::OnFlush(int db) {
 
 void StreamWriter::OnSwap(int db, int other_db) {
   Add({.db = db, .event = "swapdb", .other_db = other_db});
+}
+
+void StreamWriter::OnAllRevised() {
+  if (!std::exchange(gap_is_due_, true)) txn_->OnRollback([this] { gap_is_due_ = false; });
 }
 
 bool StreamWriter::StreamIsIntact() {

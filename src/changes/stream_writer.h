@@ -40,7 +40,7 @@ class StreamWriter final : public engine::ChangeRecorder {
   void FollowSettings();
   void Append();
 
-  bool has_pending() const { return !pending_.empty() || stream_was_written_; }
+  bool has_pending() const { return !pending_.empty() || stream_was_written_ || gap_is_due_; }
   // Whether Append may wait until after a command that touches only keys among its arguments.
   bool MayDefer(std::span<const std::string_view> args) const;
 
@@ -50,6 +50,7 @@ class StreamWriter final : public engine::ChangeRecorder {
   void OnRemove(int db, std::string_view key, engine::Removal cause) override;
   void OnFlush(int db) override;
   void OnSwap(int db, int other_db) override;
+  void OnAllRevised() override;
   void BeginCommand() override { may_replace_last_ = false; }
   bool StreamIsIntact() override;
   void RollBackTo(uint64_t revision) override;
@@ -72,6 +73,7 @@ class StreamWriter final : public engine::ChangeRecorder {
   void Trim(types::WritableStream& stream) const;
   void StoreLastId();
   void StartStream();
+  void AppendPending();
 
   engine::Txn* const txn_;
   StreamSettings settings_;
@@ -80,6 +82,7 @@ class StreamWriter final : public engine::ChangeRecorder {
   std::string bytes_;
   bool may_replace_last_ = false;
   bool stream_was_written_ = false;  // by others, since the last Append
+  bool gap_is_due_ = false;
 };
 
 }  // namespace metastore::changes

@@ -31,6 +31,8 @@ class ChangeRecorder {
   virtual void OnRemove(int db, std::string_view key, Removal cause) = 0;
   virtual void OnFlush(int db) = 0;
   virtual void OnSwap(int db, int other_db) = 0;
+  // RAISEREV has given every key a new revision.
+  virtual void OnAllRevised() = 0;
 
   // Until the next call, consecutive writes of one key are one change.
   virtual void BeginCommand() = 0;

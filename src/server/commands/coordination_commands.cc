@@ -11,7 +11,7 @@
 #include "commands/core/keys.h"
 #include "coordination/lock.h"
 #include "coordination/prefix.h"
-#include "engine/core/system_keys.h"
+#include "coordination/raise_revision.h"
 #include "server/dispatch/local_spec.h"
 #include "types/core/keyspace_rows.h"
 #include "types/core/revision.h"
@@ -58,12 +58,8 @@ Status Revision(ReadContext& ctx, Args args, Writer& reply) {
 Status RaiseRevision(WriteContext& ctx, Args args, Writer& reply) {
   const Result<int64_t> minimum = ParseBetween("the revision", args[1], 0, kMaxRaisedRevision);
   if (!minimum.ok()) return minimum.status();
-  if (const auto revision = static_cast<uint64_t>(*minimum); revision > ctx.txn().last_revision()) {
-    ctx.txn().RaiseRevision(revision);
-    // Other commands reach the digest through the rows that hold their revisions.
-    ctx.txn().digest().State(engine::EncodeRevision(revision));
-  }
-  reply.Integer(static_cast<int64_t>(ctx.txn().last_revision()));
+  const uint64_t raised = coordination::RaiseRevision(ctx.txn(), static_cast<uint64_t>(*minimum));
+  reply.Integer(static_cast<int64_t>(raised));
   return Status::Ok();
 }
 
@@ -278,7 +274,7 @@ constexpr CommandSpec kSpecs[] = {
         ContainerSpec("lock", kGroup, kSince, "Fair locks with fencing tokens.", kLockSpecs)),
     PrefixRow("once", 2, Once, "Runs a write at most once; a retry returns the first reply."),
     Row("raiserev", 2, commands::kWrite | commands::kAdmin | commands::kNoscript, {}, RaiseRevision,
-        "Makes future revisions and fencing tokens exceed a number."),
+        "Invalidates all revisions and locks, and continues above a number."),
     Row("revision", 2, kFastRead, {1, 1, 1}, Revision,
         "Returns a number that grows with every change of a key."),
 };

@@ -9,6 +9,8 @@
 namespace metastore::types {
 namespace {
 
+constexpr int kAllDatabases = 0xff;
+
 std::string KeyOf(int db) { return std::string(engine::kRevisionKey) + static_cast<char>(db); }
 
 }  // namespace
@@ -19,6 +21,17 @@ uint64_t DatabaseRevision(const engine::View& view, int db) {
 
 void ReviseDatabase(engine::Txn& txn, int db) {
   txn.Put(engine::Family::kSystem, KeyOf(db), engine::EncodeRevision(txn.last_revision()));
+}
+
+void ReviseAllKeys(engine::Txn& txn) {
+  txn.NewRevision();
+  for (int db = 0; db < engine::kDatabases; ++db) ReviseDatabase(txn, db);
+  ReviseDatabase(txn, kAllDatabases);
+}
+
+uint64_t LastRevisionOfAll(const engine::View& view) {
+  const uint64_t revision = DatabaseRevision(view, kAllDatabases);
+  return revision == engine::kFirstRevision ? 0 : revision;
 }
 
 uint64_t RevisionOf(const engine::View& view, int db, std::string_view key) {

@@ -2,7 +2,8 @@
 // cluster (Txn::NewRevision), so a deleted key needs no tombstone to continue with a higher number.
 //
 //   'l'        value := revision:be64    the counter; the Txn writes it with each commit
-//   'l' db:u8  value := revision:be64    the last SWAPDB of that database
+//   'l' db:u8  value := revision:be64    the last SWAPDB of that database, or RAISEREV
+//   'l' 0xff   value := revision:be64    the last RAISEREV, from state machine 10 on
 #pragma once
 
 #include <cstdint>
@@ -20,7 +21,8 @@ inline constexpr uint64_t kRevisionBit = uint64_t{1} << 62;
 
 inline bool HasRevision(const Header& header) { return (header.version & kRevisionBit) != 0; }
 
-// The revision of the record's last write. Clients see RevisionOf, which also counts SWAPDB.
+// The revision of the record's last write. Clients see RevisionOf, which also counts SWAPDB
+// and RAISEREV.
 inline uint64_t WrittenRevision(const Header& header) {
   return HasRevision(header) ? header.version ^ kRevisionBit : engine::kFirstRevision;
 }
@@ -29,6 +31,10 @@ inline uint64_t WrittenRevision(const Header& header) {
 uint64_t DatabaseRevision(const engine::View& view, int db);
 // Gives all keys of the database the revision txn.last_revision().
 void ReviseDatabase(engine::Txn& txn, int db);
+// Gives the keys of all databases a new revision.
+void ReviseAllKeys(engine::Txn& txn);
+// The revision of the last ReviseAllKeys, or 0.
+uint64_t LastRevisionOfAll(const engine::View& view);
 
 // 0 if the key does not exist.
 uint64_t RevisionOf(const engine::View& view, int db, std::string_view key);

@@ -14,6 +14,7 @@
 #include "engine/core/system_keys.h"
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"
+#include "types/core/revision.h"
 #include "types/core/rows.h"
 
 namespace metastore::types {
@@ -59,6 +60,12 @@ Head ReadHead(const engine::View& view) {
 
 bool HasJournal(const engine::View& view) {
   return engine::ReadEntrySettings(view).machine_version >= engine::kGuardedApply;
+}
+
+// 0 for a missing key. RAISEREV changes it without writing the key's record.
+uint64_t WatchedVersion(const engine::View& view, int db, std::string_view key) {
+  const uint64_t version = VersionOf(view, db, key);
+  return version == 0 ? 0 : version + LastRevisionOfAll(view);
 }
 
 bool IsStored(const engine::View& view, std::string_view meta_key) {
@@ -124,7 +131,7 @@ class Removals {
 }  // namespace
 
 uint64_t WatchToken(const engine::View& view, int db, std::string_view key) {
-  const uint64_t version = VersionOf(view, db, key);
+  const uint64_t version = WatchedVersion(view, db, key);
   if (version != 0 || !HasJournal(view)) return version;
   const bool expired = IsStored(view, MetaKey(PrefixOf(view, db), key));
   return kMissing | (expired ? kExpired : 0) | ReadHead(view).count;
@@ -156,7 +163,7 @@ bool AreUnchanged(const engine::View& view, std::span<const Watched> keys) {
       continue;
     }
     const uint64_t version = (key.token & kMissing) != 0 ? 0 : key.token;
-    if (VersionOf(view, key.db, key.key) != version) return false;
+    if (WatchedVersion(view, key.db, key.key) != version) return false;
     if (version != 0) continue;
     missing.push_back(key);
     oldest = std::min(oldest, PositionOf(key.token));
