@@ -189,10 +189,6 @@ Status FunctionStats(ReadContext& ctx, Args, resp::Writer& reply) {
   return Status::Ok();
 }
 
-Status FunctionKill(ReadContext&, Args, resp::Writer&) {
-  return errors::Custom("NOTBUSY No scripts in execution right now.");
-}
-
 Status FunctionHelp(server::LocalContext&, Args, resp::Writer& reply) {
   WriteHelp("FUNCTION",
             {
@@ -205,7 +201,7 @@ Status FunctionHelp(server::LocalContext&, Args, resp::Writer& reply) {
                 "STATS",
                 "    Counts libraries and functions.",
                 "KILL",
-                "    Functions end by their limits: script-steps and script-memory.",
+                "    Ends the running function without effect, even if it has written.",
                 "FLUSH [ASYNC|SYNC]",
                 "    Deletes all libraries.",
                 "DUMP",
@@ -229,8 +225,8 @@ constexpr CommandSpec kSubcommands[] = {
               "Deletes all libraries."),
     ScriptRow("help", 2, kLoading | kStale, FunctionHelp, "7.0.0", "O(1)",
               "Lists the subcommands."),
-    ScriptRow("kill", 2, kNoscript | kAllowBusy, FunctionKill, "7.0.0", "O(1)",
-              "Functions end by their limits."),
+    ScriptRow("kill", 2, kNoscript | kAllowBusy, KillHandler(), "7.0.0", "O(1)",
+              "Ends the running function without effect."),
     ScriptRow("list", -2, kNoscript, FunctionList, "7.0.0", "O(N) in the functions.",
               "Lists the libraries."),
     ScriptRow("load", -3, kChange | kDenyOom, FunctionLoad, "7.0.0", "O(N) in the code's length.",

@@ -57,11 +57,6 @@ Status ScriptFlush(WriteContext& ctx, Args args, resp::Writer& reply) {
   return Status::Ok();
 }
 
-// Who gets an answer is not waiting for a script; all replicas run it, and its limits end it.
-Status ScriptKill(ReadContext&, Args, resp::Writer&) {
-  return errors::Custom("NOTBUSY No scripts in execution right now.");
-}
-
 template <class Context>
 Status ScriptDebug(Context&, Args args, resp::Writer& reply) {
   if (args.size() > 4) return errors::WrongArity("script|debug");
@@ -89,7 +84,7 @@ Status ScriptHelp(server::LocalContext&, Args, resp::Writer& reply) {
                 "FLUSH [ASYNC|SYNC]",
                 "    Discards all scripts.",
                 "KILL",
-                "    Scripts end by their limits: script-steps and script-memory.",
+                "    Ends the running script without effect, even if it has written.",
                 "LOAD <script>",
                 "    Makes a script known without running it.",
                 "SHOW <sha1>",
@@ -115,8 +110,8 @@ constexpr CommandSpec kSubcommands[] = {
     ScriptRow("flush", -2, kNoscript, ScriptFlush, "2.6.0", "O(N) in the scripts known.",
               "Discards all scripts."),
     ScriptRow("help", 2, kLoading | kStale, ScriptHelp, "5.0.0", "O(1)", "Lists the subcommands."),
-    ScriptRow("kill", 2, kNoscript | kAllowBusy, ScriptKill, "2.6.0", "O(1)",
-              "Scripts end by their limits."),
+    ScriptRow("kill", 2, kNoscript | kAllowBusy, KillHandler(), "2.6.0", "O(1)",
+              "Ends the running script without effect."),
     ScriptRow("load", 3, kNoscript | kStale, ScriptLoad, "2.6.0", "O(N) in the script's length.",
               "Makes a script known without running it."),
     Since(engine::kCurrentRedis,
@@ -142,6 +137,9 @@ constexpr CommandSpec kTable[] = {
 };
 
 }  // namespace
+
+Status NotBusy() { return errors::Custom("NOTBUSY No scripts in execution right now."); }
+Status KillScriptInLog(ReadContext&, Args, resp::Writer&) { return NotBusy(); }
 
 bool IsFlushMode(Args args) {
   if (args.size() == 2) return true;

@@ -47,6 +47,18 @@ constexpr CommandSpec ScriptContainer(std::string_view name, std::string_view si
   return spec;
 }
 
+// SCRIPT KILL and FUNCTION KILL run on the client's node (server/commands/script_kill.cc). Older
+// nodes put them into the log as reads, which find no script running.
+Status KillScript(server::LocalContext& ctx, Args args, resp::Writer& reply);
+Status KillScriptInLog(ReadContext& ctx, Args args, resp::Writer& reply);
+Status NotBusy();
+constexpr Handler KillHandler() {
+  Handler handler;
+  handler.read = KillScriptInLog;
+  handler.local = KillScript;
+  return handler;
+}
+
 // "ASYNC", "SYNC" or nothing behind FLUSH: it is as quick either way.
 bool IsFlushMode(Args args);
 

@@ -86,6 +86,14 @@ Status CheckMaxmemory(const engine::Txn& txn, const auto& flags) {
   return refused ? errors::Custom(engine::kOutOfMemoryError) : Status::Ok();
 }
 
+// See kLongScriptSteps. A slow read of the keyspace that names no key walks over all keys.
+uint64_t WeightOf(const CommandSpec& spec, Args args) {
+  const bool walks = (spec.categories & kAclKeyspace) != 0 &&
+                     (spec.flags & (kReadonly | kFast)) == kReadonly &&
+                     FindKeys(spec, args).empty();
+  return walks ? kKeyspaceWalkWeight : kCallWeight;
+}
+
 }  // namespace
 
 bool DeclaresNoWrites(std::string_view source) {
@@ -125,6 +133,10 @@ class Scripting::Caller final : public Host {
       out->clear();
       resp::Writer(out, protocol).Error("OOM the script exceeds command-memory");
       return Answer::kStop;
+    } catch (const Interrupted&) {
+      out->clear();
+      resp::Writer(out, protocol).Error("ERR the script was interrupted");
+      return Answer::kStop;
     }
   }
 
@@ -142,6 +154,7 @@ class Scripting::Caller final : public Host {
       reply.Error(refusal);
       return Answer::kReplied;
     }
+    call_weight_ += WeightOf(*command.spec, args);
     trace.Begin(command, db_, args);
     const Answer answer =
         local ? RunLocal(command, args, reply) : RunHandler(command.spec, args, protocol, out);
@@ -176,11 +189,15 @@ class Scripting::Caller final : public Host {
     } else {
       // Draws differ from call to call, and those of a script in the log are the same on every
       // replica.
-      const engine::MeteredView view(view_);
+      bool polls = true;
+      const engine::MeteredView view(view_, [this, &polls] {
+        if (polls) PollInCommand();
+      });
       ReadContext ctx(view, db_, write_ != nullptr ? write_->txn().random().Next() : seeds_.Next());
       ctx.set_in_script();
       RunWhole(*spec, ctx, args, protocol, kMaxWholeReplyBytes, out);
       // Before what only the client's own node reads.
+      polls = false;
       work_ = view.script_steps();
       if (spec->name == "lcs") work_ += Size(args[1]) * Size(args[2]) / 4;
       if (write_ != nullptr && write_->own()) NotifyMisses(ctx, *spec, args, &write_->events());
@@ -189,6 +206,15 @@ class Scripting::Caller final : public Host {
   }
 
   uint64_t work() const override { return work_; }
+
+  void set_watcher(ScriptWatcher* watcher) { watcher_ = watcher; }
+  ScriptProgress Progress(uint64_t steps) const {
+    return {steps, steps + call_weight_ > kLongScriptSteps};
+  }
+  bool MayContinue(uint64_t steps) noexcept override {
+    steps_ = steps;
+    return watcher_ == nullptr || watcher_->MayContinue(Progress(steps));
+  }
 
   Result<bool> MayCall(Args args) override {
     const NamedCommand command = Find(args);
@@ -204,6 +230,14 @@ class Scripting::Caller final : public Host {
   }
 
  private:
+  struct Interrupted {};
+
+  // Lets a read of many rows make its script long, and be ended in the middle.
+  void PollInCommand() {
+    call_weight_ += kCallWeight;
+    if (!MayContinue(steps_)) throw Interrupted();
+  }
+
   NamedCommand Find(Args args) const {
     const CommandSpec* command = scripting_->find_command_(args[0]);
     if (command == nullptr || command->machine_version > view_.machine_version()) return {};
@@ -276,8 +310,11 @@ class Scripting::Caller final : public Host {
   const bool read_only_;
   // A script is not refused halfway: it was checked at its start, or it has already written.
   bool may_exceed_maxmemory_ = false;
-  Random seeds_{0};    // of the calls where there is no entry
-  uint64_t work_ = 0;  // of the last command
+  Random seeds_{0};     // of the calls where there is no entry
+  uint64_t work_ = 0;   // of the last command
+  uint64_t steps_ = 0;  // at the last MayContinue
+  uint64_t call_weight_ = 0;
+  ScriptWatcher* watcher_ = nullptr;
 };
 
 void Scripting::SetMachineVersion(uint8_t version) {
@@ -289,7 +326,7 @@ void Scripting::SetMachineVersion(uint8_t version) {
   vm_.reset();
 }
 
-const Scripting::Compiled* Scripting::Kept(const std::string& key) {
+Scripting::Compiled* Scripting::Kept(const std::string& key) {
   const auto found =
       MathScope::IsPortable() ? compiled_.find(key) : compiled_.find(key + kLegacyMathSuffix);
   if (found == compiled_.end()) return nullptr;
@@ -304,7 +341,7 @@ const Scripting::Compiled* Scripting::Keep(std::string key, Compiled compiled) {
     const auto oldest = std::min_element(
         compiled_.begin(), compiled_.end(),
         [](const auto& a, const auto& b) { return a.second.last_use < b.second.last_use; });
-    compiled_bytes_ -= oldest->second.image.size();
+    compiled_bytes_ -= oldest->second.image.size() + oldest->second.source.size();
     compiled_.erase(oldest);
   }
   compiled.last_use = ++uses_;
@@ -359,15 +396,37 @@ Result<const Scripting::Compiled*> Scripting::Find(const engine::View& view,
   return Compile(id, *stored);
 }
 
+const std::string* Scripting::ReadOnlySource(const types::ScriptId& id) {
+  const Compiled* kept = Kept(std::string(id.data(), id.size()));
+  return kept == nullptr || kept->source.empty() ? nullptr : &kept->source;
+}
+
+Result<script::End> Scripting::Run(const Compiled& compiled, const script::Call& call,
+                                   Caller* caller, ScriptWatcher* watcher, resp::Writer& reply) {
+  if (watcher == nullptr) return vm().Run(compiled.image, call, limits_, caller, reply);
+  caller->set_watcher(watcher);
+  watcher->Begin(call.name, call.is_function);
+  if (!watcher->MayContinue({})) return watcher->End({}, {});
+  script::End end = script::End::kStopped;
+  try {
+    end = vm().Run(compiled.image, call, limits_, caller, reply);
+  } catch (const MemoryBudget::Exceeded&) {
+    // The budget remains exceeded, so the command fails unless the watcher decides otherwise.
+  }
+  const std::string limit_error = MemoryBudget::CurrentIsExceeded() ? "" : vm().LimitError();
+  RETURN_IF_ERROR(watcher->End(caller->Progress(vm().steps()), limit_error));
+  return end;
+}
+
 void Scripting::RunInLog(WriteContext& ctx, const Compiled& compiled, const script::Call& call,
                          Flags flags, resp::Writer& reply) {
   Caller caller(this, &ctx, flags);
   script::Call seeded = call;
-  seeded.seed = ctx.txn().random().Next();
   engine::SavePoint save_point(&ctx.txn());
-  if (vm().Run(compiled.image, seeded, limits_, &caller, reply) != script::End::kStopped) {
-    save_point.Keep();
-  }
+  seeded.seed = ctx.txn().random().Next();
+  const Result<script::End> end = Run(compiled, seeded, &caller, write_watcher_, reply);
+  if (!end.ok()) throw ScriptAborted{end.status()};
+  if (*end != script::End::kStopped) save_point.Keep();
 }
 
 Status Scripting::Eval(WriteContext& ctx, const types::ScriptId& id, const std::string_view* source,
@@ -399,15 +458,17 @@ Status Scripting::Eval(ReadContext& ctx, const types::ScriptId& id, const std::s
   if (!compiled.ok()) return compiled.status();
   if ((*compiled)->flags.declared && !(*compiled)->flags.no_writes)
     return errors::Custom(kWriteInReadOnly);
+  if (source != nullptr && (*compiled)->source.empty()) {
+    Kept(std::string(id.data(), id.size()))->source = *source;
+    compiled_bytes_ += source->size();
+  }
   Caller caller(this, ctx);
-  vm().Run((*compiled)->image,
-           {.name = (*compiled)->name,
-            .is_function = false,
-            .keys = parameters->keys,
-            .args = parameters->args,
-            .seed = ++uses_},
-           limits_, &caller, reply);
-  return Status::Ok();
+  const script::Call call = {.name = (*compiled)->name,
+                             .is_function = false,
+                             .keys = parameters->keys,
+                             .args = parameters->args,
+                             .seed = ctx.random().Next()};
+  return Run(**compiled, call, &caller, read_watcher_, reply).status();
 }
 
 // --- functions -------------------------------------------------------------------------------
@@ -496,14 +557,12 @@ Status Scripting::CallFunction(ReadContext& ctx, Args args, resp::Writer& reply)
   const Result<const Compiled*> library = FindLibrary(ctx.view(), *place);
   if (!library.ok()) return library.status();
   Caller caller(this, ctx);
-  vm().Run((*library)->image,
-           {.name = place->name,
-            .is_function = true,
-            .keys = parameters->keys,
-            .args = parameters->args,
-            .seed = ++uses_},
-           limits_, &caller, reply);
-  return Status::Ok();
+  const script::Call call = {.name = place->name,
+                             .is_function = true,
+                             .keys = parameters->keys,
+                             .args = parameters->args,
+                             .seed = ctx.random().Next()};
+  return Run(**library, call, &caller, read_watcher_, reply).status();
 }
 
 }  // namespace metastore::commands

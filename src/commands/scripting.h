@@ -17,6 +17,7 @@
 
 #include "commands/core/command_spec.h"
 #include "commands/script_trace.h"
+#include "commands/script_watcher.h"
 #include "script/vm.h"
 #include "types/script_store.h"
 
@@ -40,6 +41,10 @@ class Scripting {
   // For PUBSUB. The pointer outlives the object.
   void set_subscribers(const engine::SubscriberCounts* subscribers) { subscribers_ = subscribers; }
   ScriptTrace& trace() { return trace_; }
+  // For scripts that may write, and for those that only read. Each is null or outlives its runs.
+  // With the first, a write command may throw ScriptAborted.
+  void set_write_watcher(ScriptWatcher* watcher) { write_watcher_ = watcher; }
+  void set_read_watcher(ScriptWatcher* watcher) { read_watcher_ = watcher; }
 
   // EVAL and EVALSHA: args are numkeys, the keys and the arguments. Without a source the id must be
   // one that the state knows. A script that meets a limit has no effects.
@@ -48,6 +53,9 @@ class Scripting {
   // EVAL_RO and EVALSHA_RO. A source is known to this thread from then on.
   Status Eval(ReadContext& ctx, const types::ScriptId& id, const std::string_view* source,
               Args args, resp::Writer& reply);
+
+  // The source of a script that is known to this thread because EVAL_RO has run it; null if none.
+  const std::string* ReadOnlySource(const types::ScriptId& id);
 
   // Compiles the script; the error says why it is none.
   Status Check(const types::ScriptId& id, std::string_view source);
@@ -70,6 +78,7 @@ class Scripting {
   struct Compiled {
     std::string name;  // of a script: its SHA-1
     std::string image;
+    std::string source;  // only if EVAL_RO has run it
     Flags flags;
     uint64_t last_use = 0;
   };
@@ -81,11 +90,14 @@ class Scripting {
                                const std::string_view* source);
   Result<const Compiled*> FindLibrary(const engine::View& view, const types::FunctionPlace& place);
   const Compiled* Keep(std::string key, Compiled compiled);
-  const Compiled* Kept(const std::string& key);
+  Compiled* Kept(const std::string& key);
   script::Vm& vm() {
     if (vm_ == nullptr) vm_ = std::make_unique<script::Vm>(dialect_);
     return *vm_;
   }
+  // The watcher's error, if any, replaces the reply, which may be incomplete then.
+  Result<script::End> Run(const Compiled& compiled, const script::Call& call, Caller* caller,
+                          ScriptWatcher* watcher, resp::Writer& reply);
   // Runs it in the transaction, and takes back what it did where it met a limit.
   void RunInLog(WriteContext& ctx, const Compiled& compiled, const script::Call& call, Flags flags,
                 resp::Writer& reply);
@@ -95,6 +107,8 @@ class Scripting {
   script::Dialect dialect_ = script::Dialect::kRedis8;
   const engine::SubscriberCounts* subscribers_ = nullptr;
   ScriptTrace trace_;
+  ScriptWatcher* write_watcher_ = nullptr;
+  ScriptWatcher* read_watcher_ = nullptr;
   std::unique_ptr<script::Vm> vm_;  // made with the first script: it takes many addresses
   std::unordered_map<std::string, Compiled> compiled_;
   size_t compiled_bytes_ = 0;

@@ -50,6 +50,7 @@ Limits LimitsOf(const Settings& settings) {
   limits.script = {static_cast<uint64_t>(settings.script_steps),
                    static_cast<uint64_t>(settings.script_memory_bytes)};
   limits.script = limits.script.Within(static_cast<uint64_t>(settings.command_memory_bytes));
+  limits.script_timeout_ms = settings.script_timeout_ms;
   limits.cluster_enabled = settings.cluster_enabled;
   return limits;
 }

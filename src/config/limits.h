@@ -66,6 +66,7 @@ struct Limits {
 
   // Of each script.
   script::Limits script;
+  int64_t script_timeout_ms = 0;  // 0: none
 
   bool cluster_enabled = false;
 };

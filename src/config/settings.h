@@ -151,6 +151,7 @@ struct Settings : engine::ClusterSettings {
   // Scripts.
   int64_t script_steps = 0;
   int64_t script_memory_bytes = 0;
+  int64_t script_timeout_ms = 0;
 
   // What OBJECT ENCODING shows.
   int64_t hash_max_listpack_entries = 0;

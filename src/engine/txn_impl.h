@@ -65,6 +65,11 @@ class TxnImpl final : public Txn {
   }
   // Forgets what was gathered: it is in the database now.
   void Clear();
+  void Discard() override {
+    Txn::Discard();
+    pages_.Clear();
+    Clear();
+  }
 
   struct DeadRange {
     Family family;

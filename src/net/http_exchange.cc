@@ -110,7 +110,7 @@ void HttpExchange::RouteStatus(std::string_view route) {
     return Finish(std::move(response));
   }
   const replica::ReplicaInfo info = loop_->server().replica().Info();
-  if (info.leader == 0 || !info.alarms.empty()) return FinishProbe(false);
+  if (info.leader == 0 || FailsProbes(info)) return FinishProbe(false);
   deadline_ms_ = http_->NowMs() + kHealthTimeoutMs;
   // WATCH looks a key up as any read does, but counts no miss and sends no notification.
   Run(Step::kProbe, {"WATCH", kHealthRoute});

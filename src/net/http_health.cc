@@ -2,6 +2,8 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
+
 namespace metastore::net {
 namespace {
 
@@ -21,6 +23,10 @@ std::string JsonString(std::string_view text) {
 
 }  // namespace
 
+bool FailsProbes(const replica::ReplicaInfo& info) {
+  return std::ranges::any_of(info.alarms, &replica::Alarm::fails_probes);
+}
+
 HttpResponse HealthResponse(const replica::ReplicaInfo& info, bool read_succeeded) {
   std::string alarms;
   for (const replica::Alarm& alarm : info.alarms) {
@@ -29,7 +35,7 @@ HttpResponse HealthResponse(const replica::ReplicaInfo& info, bool read_succeede
                           JsonString(alarm.message));
   }
   if (!alarms.empty()) alarms += ']';
-  const bool healthy = read_succeeded && alarms.empty();
+  const bool healthy = read_succeeded && !FailsProbes(info);
   HttpResponse response = HttpResponse::Text(
       healthy ? 200 : 503,
       fmt::format(R"({{"status":"{}","id":{},"role":"{}","leader":{},"term":{},"applied":{}{}}})",
@@ -40,7 +46,7 @@ HttpResponse HealthResponse(const replica::ReplicaInfo& info, bool read_succeede
 }
 
 HttpResponse ReadyResponse(const replica::ReplicaInfo& info, bool read_succeeded) {
-  if (!info.alarms.empty()) return HttpResponse::Text(503, "not ready: an alarm is raised");
+  if (FailsProbes(info)) return HttpResponse::Text(503, "not ready: an alarm is raised");
   if (read_succeeded) return HttpResponse::Text(200, "ready");
   return HttpResponse::Text(
       503, info.leader == raft::kNoNode ? "not ready: no leader" : "not ready: reads time out");

@@ -6,6 +6,9 @@
 
 namespace metastore::net {
 
+// Whether an alarm is raised that makes the node unhealthy.
+bool FailsProbes(const replica::ReplicaInfo& info);
+
 // One line of JSON; 200 only if a read has just succeeded and there is no alarm.
 HttpResponse HealthResponse(const replica::ReplicaInfo& info, bool read_succeeded);
 // The same verdict as fixed text, for clients that are not authenticated in any way.

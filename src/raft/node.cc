@@ -376,6 +376,15 @@ Result<Membership> Node::MembershipAt(Index index) const {
   return impl_->memberships_.At(index);
 }
 
+std::vector<Entry> Node::ReadCommitted(Index from, size_t max_bytes) const {
+  const Index end = std::min(impl_->commit_, impl_->log_.persisted_index()) + 1;
+  if (from >= end) return {};
+  Result<std::vector<Entry>> entries = impl_->log_.Read(from, end, max_bytes);
+  if (entries.code() == Code::kNotFound) return {};
+  CHECK_OK(entries.status());
+  return std::move(*entries);
+}
+
 Result<Term> Node::TermAt(Index index) const {
   if (!impl_->log_.Has(index)) return Status::NotFound();
   return impl_->log_.TermAt(index);

@@ -201,6 +201,9 @@ class Node {
   // cut at `index`. Not cut, not beyond the end: else kNotFound.
   Result<Membership> MembershipAt(Index index) const;
   Result<Term> TermAt(Index index) const;
+  // Committed entries from `from` on that are on the own disk, whether or not they were handed out:
+  // one, and as many more as fit in max_bytes. Empty if there is none, or the log was cut there.
+  std::vector<Entry> ReadCommitted(Index from, size_t max_bytes) const;
   NodeStatus GetStatus() const;
 
  private:

@@ -87,6 +87,10 @@ ApplyRole::ApplyRole(const ApplyRoleOptions& options, engine::Engine* engine, co
     return lane >= lanes_.size() || lanes_[lane]->HasRoomForReplies(bytes);
   });
   state_machine_.set_interest(interest);
+  if (options.scripts != nullptr) {
+    state_machine_.set_referee(&options.scripts->log(),
+                               &read_watch_.emplace(&options.scripts->reads()));
+  }
   if (options.eviction != nullptr) state_machine_.set_eviction(options.eviction);
   state_machine_.set_own_client_settings(options.own_clients);
   state_machine_.set_master_name(options.master_name, options.master_by_tls);
@@ -108,6 +112,10 @@ void ApplyRole::Start(const std::vector<LaneSink*>& lanes) {
 
 void ApplyRole::Stop() {
   stopping_ = true;
+  if (options_.scripts != nullptr) {
+    options_.scripts->log().Abandon();
+    read_watch_->Cancel();
+  }
   strand_.Close();
   thread_.join();
 }
@@ -121,17 +129,24 @@ int64_t ApplyRole::CpuNs() {
 }
 
 void ApplyRole::Apply(std::vector<raft::Entry> entries) {
+  if (options_.scripts != nullptr) options_.scripts->log().OnCommitted(entries, shown());
   backlog_.OnCommitted(entries);
   strand_.Add(std::move(entries));
 }
 void ApplyRole::GrantRead(raft::Index index, Lane lane, uint64_t ticket) {
-  if (lane < lanes_.size()) backlog_.OnGrant(index, lane, ticket);
+  if (lane < lanes_.size() && (index <= readable() || !backlog_.OnGrant(index, lane, ticket))) {
+    return outputs_->Deliver(lane, ReadPermission{ticket, true});
+  }
   strand_.Add(GrantTask{index, lane, ticket});
 }
 void ApplyRole::Abandon(uint64_t seq, Lane lane, BatchReply reply) {
   strand_.Add(AbandonTask{seq, lane, std::move(reply)});
 }
-void ApplyRole::Install(const raft::SnapshotMetadata& snapshot) { strand_.Put(snapshot); }
+void ApplyRole::Install(const raft::SnapshotMetadata& snapshot) {
+  // A script may be waiting for a verdict that the snapshot has replaced.
+  if (options_.scripts != nullptr) options_.scripts->log().Abandon();
+  strand_.Put(snapshot);
+}
 void ApplyRole::FindExpired(int64_t now_ms, bool may_convert, bool expires) {
   strand_.Put([=, this] { CollectExpired(now_ms, may_convert, expires); });
 }
@@ -181,6 +196,11 @@ bool ApplyRole::IsSlow() const {
 }
 
 void ApplyRole::ReleaseReads(raft::Term sole_term) {
+  if (const raft::Index through = readable(); through > shown()) {
+    for (auto& [lane, permission] : backlog_.ReleaseThrough(through)) {
+      outputs_->Deliver(lane, std::move(permission));
+    }
+  }
   if (!IsSlow()) return;
   // Asked after the grants are known: a reply sent before one of those reads must be visible.
   const auto observable = [&](raft::Term term) {
@@ -242,20 +262,34 @@ void ApplyRole::Do(std::vector<Task>& tasks) {
   busy_ns_.store(busy_ns() + took_ns, std::memory_order_relaxed);
 }
 
+// Reads of keys that were just written would otherwise wait for a long entry. Under load, when
+// entries and their effects are large, a commit for each would cost throughput. A script may never
+// end, so it always gets one.
+bool ApplyRole::MustShowBefore(const raft::Entry& entry) const {
+  if (state_machine_.applied().index == shown() || !own_thread_.IsHere()) return false;
+  const bool is_quiet =
+      std::min(entry.Size(), state_machine_.uncommitted_bytes()) <= kLoneCommandBytes;
+  return is_quiet ? !replica::IsBrief(entry, options_.find_command)
+                  : HasScript(entry, options_.find_command);
+}
+
 void ApplyRole::Do(std::vector<raft::Entry>& entries) {
   for (const raft::Entry& entry : entries) {
-    // Reads of keys that were just written would otherwise wait for a long entry. Under load,
-    // when entries and their effects are large, a commit for each would cost throughput.
-    const bool is_quiet =
-        std::min(entry.Size(), state_machine_.uncommitted_bytes()) <= kLoneCommandBytes;
-    if (state_machine_.applied().index != shown() && own_thread_.IsHere() && is_quiet &&
-        !replica::IsBrief(entry, options_.find_command)) {
+    if (abandoned_) return;
+    if (MustShowBefore(entry)) {
       must_show_ = true;
       FinishTurn();
     }
     // A source may store deadlines that have already passed.
     if (engine_->txn().follows_source()) expiry_floors_ms_ = {};
-    state_machine_.Apply(entry, &replies_);
+    try {
+      state_machine_.Apply(entry, &replies_);
+    } catch (const EntryAbandoned&) {
+      log::info("leaving the script in entry {} unfinished", entry.index);
+      replies_.clear();
+      abandoned_ = true;
+      return;
+    }
     CheckOwnSession();
     if (state_machine_.must_commit() || state_machine_.uncommitted_bytes() >= kMaxTurnBytes ||
         state_machine_.event_bytes() >= kMaxTurnBytes) {
@@ -292,6 +326,8 @@ void ApplyRole::Do(raft::SnapshotMetadata& snapshot) {
   must_show_ = true;
   FinishTurn();
   log::info("installing the snapshot at index {}", snapshot.index);
+  abandoned_ = false;
+  if (options_.scripts != nullptr) options_.scripts->log().Resume();
   CHECK_OK(engine_->Install(options_.snapshot_directory));
   state_machine_.Reload();
   CheckOwnSession();
@@ -322,6 +358,7 @@ void ApplyRole::DeliverReplies() {
 
 // Another thread than the role's own does not wait for the disk.
 void ApplyRole::FinishTurn() {
+  if (abandoned_) return;
   const raft::Position now = state_machine_.applied();
   if (now.index != shown_.load(std::memory_order_relaxed)) {
     const bool may_hide = !HasNews();

@@ -5,12 +5,14 @@
 // so nobody can miss what anybody was told. While nobody reads, several turns share a commit.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <thread>
 #include <variant>
@@ -22,6 +24,7 @@
 #include "base/thread_role.h"
 #include "engine/engine.h"
 #include "raft/types.h"
+#include "replica/scripts/supervisor.h"
 #include "replica/state/apply_backlog.h"
 #include "replica/state/replica.h"
 #include "replica/state/state_machine.h"
@@ -62,6 +65,7 @@ struct ApplyRoleOptions {
   OwnClientSettings own_clients;
   CommandFinder find_command = nullptr;
   evict::NodeState* eviction = nullptr;
+  ScriptSupervisor* scripts = nullptr;  // null: scripts cannot be interrupted
   // Called by the role's thread after each turn.
   std::function<void()> after_turn;
 };
@@ -120,6 +124,12 @@ class ApplyRole {
   raft::Index applied() const { return applied_.load(std::memory_order_acquire); }
   // What a View that is taken now shows.
   raft::Index shown() const { return shown_.load(std::memory_order_acquire); }
+  // A View that is taken now serves the reads whose read index is at most this.
+  raft::Index readable() const {
+    return options_.scripts == nullptr
+               ? shown()
+               : std::max(shown(), options_.scripts->log().readable_through());
+  }
   // Time spent applying so far, which a replay would take again.
   int64_t busy_ns() const { return busy_ns_.load(std::memory_order_relaxed); }
   uint64_t changes() const { return changes_.load(std::memory_order_relaxed); }
@@ -153,6 +163,7 @@ class ApplyRole {
   void Do(ShowTask&) { must_show_ = true; }
   void Do(raft::SnapshotMetadata& snapshot);
   void Do(std::function<void()>& work);
+  bool MustShowBefore(const raft::Entry& entry) const;
   void FinishTurn();
   void CheckOwnSession() const;
   void SetShown(raft::Index index);
@@ -174,10 +185,13 @@ class ApplyRole {
   ThreadRole own_thread_;
 
   // The rest, but for the atomics, belongs to whoever plays the role.
+  std::optional<ReadScripts::Watch> read_watch_;
   StateMachine state_machine_;
   std::vector<LaneReply> replies_;
   std::vector<GrantTask> grants_;
   bool must_show_ = false;  // the turn ends with a commit
+  // An entry was left unfinished. Nothing is applied or committed until a snapshot is installed.
+  bool abandoned_ = false;
   raft::Index told_membership_ = 0;
   uint64_t told_epoch_ = 0;
   // Where the next search for what is due begins, of keys and of fields.

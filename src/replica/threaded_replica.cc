@@ -25,6 +25,7 @@
 #include "replica/peer.pb.h"
 #include "replica/peer_reports.h"
 #include "replica/published_info.h"
+#include "replica/scripts/supervisor.h"
 #include "replica/snapshot_transfer.h"
 #include "replica/state/failover.h"
 #include "replica/state/replacement.h"
@@ -106,6 +107,7 @@ class ThreadedReplica : public Replica,
                      .own_clients = options.own_clients,
                      .find_command = options.find_command,
                      .eviction = &eviction_,
+                     .scripts = &scripts_,
                      .after_turn = [this] { Advance(); }},
                     engine, clock, &interest(), this),
         worker_({.directory = options.directory,
@@ -191,7 +193,7 @@ class ThreadedReplica : public Replica,
     if (!LeaseHolds()) return false;
     const raft::Index commit = commit_.load(std::memory_order_acquire);
     if (apply_role_.shown() < commit) apply_role_.Show();
-    return apply_role_.shown() >= commit;
+    return apply_role_.readable() >= commit;
   }
   void RequestRead(Lane lane, uint64_t ticket) override {
     if (!open_reads_.Open({lane, ticket, clock_->BootNs()})) {
@@ -243,6 +245,7 @@ class ThreadedReplica : public Replica,
     info.applied_index = apply_role_.applied();
     if (info.applied_index < options_.driver.raft.hard_state.commit_index) info.loading = true;
     log_role_.sync_latency().AddTo(&info.log_sync_latency);
+    if (std::optional<Alarm> alarm = scripts_.CurrentAlarm()) info.alarms.push_back(*alarm);
     info.log_syncs = log_role_.syncs();
     info.log_bytes_written = log_role_.bytes_written();
     info.log_disk_bytes = log_role_.disk_bytes();
@@ -310,6 +313,7 @@ class ThreadedReplica : public Replica,
   }
   bool AbortFailover() override { return failover_.Abort(); }
   evict::NodeState* eviction() override { return &eviction_; }
+  ScriptSupervisor* scripts() override { return &scripts_; }
   void TransferLeadership(raft::NodeId target) override {
     PostBack([this, target] { driver_->TransferLeadership(target); });
   }
@@ -390,6 +394,24 @@ class ThreadedReplica : public Replica,
     return options;
   }
 
+  ScriptSupervisor::Options MakeSupervisorOptions() {
+    ScriptSupervisor::Options options;
+    options.request_timeout_ns = options_.driver.request_timeout_ns;
+    options.wake = [this] { transport_->Wake(); };
+    options.submit = [this](std::string batch) {
+      driver_->Submit(kNoLane, 0, std::move(batch), 1);
+    };
+    options.broadcast = [this](std::string_view message) {
+      if (interest().machine_version() < engine::kBoundedWork) return;
+      for (const raft::Peer& peer : driver_->node().membership().peers) {
+        if (peer.id == options_.driver.raft.id) continue;
+        transport_->Send(peer.id, wire::Channel::kRaft,
+                         wire::MakeFrame(wire::FrameType::kScripts, message));
+      }
+    };
+    return options;
+  }
+
   bool LeaseHolds() const {
     int64_t until = lease_until_.load(std::memory_order_acquire);
     return until == INT64_MAX || (until > 0 && clock_->BootNs() < until);
@@ -442,6 +464,7 @@ class ThreadedReplica : public Replica,
     ReadClock();  // behind it: an entry may not be older than its commands
     Take(events);
     sender_->OnTime(now_ns_);
+    scripts_.OnTurn(driver_->node(), driver_->script_limits().steps, apply_role_.shown());
     driver_->Pump();
     const raft::Node& node = driver_->node();
     const bool alone =
@@ -607,6 +630,8 @@ class ThreadedReplica : public Replica,
         return peer_reports_.OnFrame(from, frame, now_ns_);
       case wire::FrameType::kKeyUses:
         return usage_exchange_.OnFrame(from, frame.body, now_ns_ / 1'000'000);
+      case wire::FrameType::kScripts:
+        return scripts_.OnFrame(from, frame.body);
       case wire::FrameType::kChange: {
         Result<wire::AskedChange> asked = wire::DecodeChange(frame.body);
         if (!asked.ok()) return false;
@@ -976,6 +1001,7 @@ class ThreadedReplica : public Replica,
   evict::UsageExchange usage_exchange_{
       &eviction_.usage, options_.driver.raft.id, options_.driver.seed,
       [this](raft::NodeId to, std::string_view body) { SendKeyUses(to, body); }};
+  ScriptSupervisor scripts_{MakeSupervisorOptions(), clock_};
   Strand<RaftEvent> raft_;
   LogRole log_role_;
   ApplyRole apply_role_;

@@ -52,6 +52,7 @@ enum class FrameType : uint8_t {
   kChallenge = 16,  // the body is a nonce (net/peer/peer_auth.h)
   kProof = 17,      // the body is a sequence of HMACs
   kKeyUses = 20,    // the body is a report of evict/usage_table.h
+  kScripts = 24,    // the body is a message of replica/scripts/supervisor.h
 };
 
 // A whole frame around `body`.

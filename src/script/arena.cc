@@ -22,6 +22,7 @@ constexpr size_t kClasses = kSmallClasses + 22 * kSteps;
 constexpr uint64_t kKeptBytes = 4 << 20;
 // An instruction's worth of copying.
 constexpr size_t kBytesPerStep = 16;
+constexpr uint64_t kStepsPerCheckpoint = 8192;
 
 struct SizeClass {
   size_t index;
@@ -82,7 +83,7 @@ void* Arena::Take(size_t size) {
   if (end > std::min(limits_.memory_bytes, kMaxBytes)) {
     // A table may be half resized now, and must not be gone on with.
     out_of_memory_ = true;
-    steps_ = std::max(steps_, limits_.steps + 1);
+    Exhaust();
     return nullptr;
   }
   if (end > touched_) Touch(end);
@@ -119,7 +120,18 @@ void* Arena::Allocate(void* arena, void* block, size_t old_size, size_t new_size
 void Arena::Begin(const Limits& limits) {
   limits_ = limits;
   steps_ = 0;
+  checkpoint_ = std::min(kStepsPerCheckpoint, limits_.steps);
   out_of_memory_ = false;
+}
+
+bool Arena::PassCheckpoint() {
+  if (steps_ > limits_.steps) return false;
+  if (!MayContinue()) {
+    Exhaust();
+    return false;
+  }
+  checkpoint_ = std::min(steps_ + kStepsPerCheckpoint, limits_.steps);
+  return true;
 }
 
 std::string Arena::Image() const { return std::string(base_, head().top); }

@@ -10,6 +10,7 @@
 // since.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -43,6 +44,7 @@ class Arena {
 
   // Reserves addresses, not memory.
   Arena();
+  virtual ~Arena() = default;
   Arena(const Arena&) = delete;
   Arena& operator=(const Arena&) = delete;
 
@@ -57,8 +59,10 @@ class Arena {
   // False: the script has taken all its steps.
   bool Charge(uint64_t steps) {
     steps_ += steps;
-    return steps_ <= limits_.steps;
+    return steps_ <= checkpoint_ || PassCheckpoint();
   }
+  // Uses up the remaining steps, which ends the script.
+  void Exhaust() { steps_ = std::max(steps_, limits_.steps + 1); }
   uint64_t steps() const { return steps_; }
   const Limits& limits() const { return limits_; }
   // An allocation met the memory limit since Begin.
@@ -72,8 +76,13 @@ class Arena {
   // An image of this arena, not of another.
   void Restore(std::string_view image);
 
+ protected:
+  // Called by Charge every few thousand steps. False ends the script.
+  virtual bool MayContinue() { return true; }
+
  private:
   struct Head;
+  bool PassCheckpoint();
   Head& head() const { return *reinterpret_cast<Head*>(base_); }
   void* Take(size_t size);
   void Return(void* block, size_t size);
@@ -84,6 +93,7 @@ class Arena {
   char* const base_;
   Limits limits_;
   uint64_t steps_ = 0;
+  uint64_t checkpoint_ = 0;  // at most limits_.steps
   bool out_of_memory_ = false;
   uint64_t touched_ = 0;  // bytes from base_ that may have memory
 };

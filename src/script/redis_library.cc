@@ -152,6 +152,7 @@ int Interface::RunCommand(lua_State* lua, bool raises) {
     vm.stop_reason_ = vm.scratch_.substr(1, vm.scratch_.size() - 3);
     Charge(lua, vm.limits().steps);  // it does not return
   }
+  if (!vm.MayContinue()) vm.Exhaust();
   Charge(lua, vm.host_->work());
   // The arguments may fill the stack, and the reply needs a part of it.
   lua_settop(lua, 0);

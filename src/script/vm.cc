@@ -69,6 +69,10 @@ bool IsLibraryName(std::string_view name) {
   });
 }
 
+std::string StepLimitError(uint64_t steps) {
+  return "ERR the script was stopped after " + std::to_string(steps) + " steps (script-steps)";
+}
+
 Vm& Interface::Of(lua_State* lua) {
   void* arena;
   lua_getallocf(lua, &arena);
@@ -194,8 +198,7 @@ std::string Vm::WhyStopped() const {
     return "ERR the script was stopped: it needs more than " +
            std::to_string(limits().memory_bytes) + " bytes of memory (script-memory)";
   }
-  return "ERR the script was stopped after " + std::to_string(limits().steps) +
-         " steps (script-steps)";
+  return StepLimitError(limits().steps);
 }
 
 std::string Vm::TakeError(std::string_view name) {

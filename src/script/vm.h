@@ -36,6 +36,8 @@ class Host {
                       std::string* reply) noexcept = 0;
   // Steps that the last command took beside its reply.
   virtual uint64_t work() const { return 0; }
+  // Asked after each command and every few thousand steps. False ends the run as a limit does.
+  virtual bool MayContinue(uint64_t /*steps*/) noexcept { return true; }
   // redis.acl_check_cmd. kNotFound: there is no such command.
   virtual Result<bool> MayCall(std::span<const std::string_view> args) = 0;
   // redis.log; 0 debug, 1 verbose, 2 notice, 3 warning.
@@ -78,6 +80,8 @@ enum class Dialect : uint8_t {
 // os.clock counts steps, since replicas have no common clock.
 inline constexpr uint64_t kStepsPerClockSecond = 200'000'000;
 
+std::string StepLimitError(uint64_t steps);
+
 // One thread at a time. The state is made with the first script.
 class Vm final : private Arena {
  public:
@@ -98,10 +102,13 @@ class Vm final : private Arena {
           resp::Writer& reply);
 
   using Arena::steps;
+  // The error of the last run if it met one of its Limits, and otherwise empty.
+  std::string LimitError() const { return stopped() && stop_reason_.empty() ? WhyStopped() : ""; }
 
  private:
   friend struct Interface;  // what Lua calls
 
+  bool MayContinue() override { return host_ == nullptr || host_->MayContinue(steps()); }
   void Prepare();
   void Begin(std::string_view image, const Limits& limits);
   // The error that stands on the stack, as Redis words it. `name`: of what has run.

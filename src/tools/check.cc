@@ -19,6 +19,7 @@
 #include "raft/types.h"
 #include "replica/presence/presence.h"
 #include "replica/state/proposal.h"
+#include "replica/verdicts/dropped_commands.h"
 #include "tools/check_log.h"
 #include "types/core/collection.h"
 #include "types/core/conversion.h"
@@ -241,6 +242,11 @@ void StateCheck::CheckSystem(std::string_view key, std::string_view value,
       return;
     case 'o':
       return;  // see CheckTokens
+    case 'D':
+      if (!rest.empty() || !replica::CheckDroppedCommands(node_->view()).ok()) {
+        bad("the record of dropped commands does not decode");
+      }
+      return;
     case 'h':
     case 'y':
       return;  // CheckPresence reads them together

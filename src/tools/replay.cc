@@ -9,6 +9,7 @@
 #include "replica/disk_room.h"
 #include "replica/state/proposal.h"
 #include "replica/state/state_machine.h"
+#include "tools/archive_referee.h"
 
 namespace metastore::backup {
 namespace {
@@ -19,17 +20,33 @@ constexpr uint64_t kMinFreeBytes = 128 << 20;
 
 class Replayer {
  public:
-  Replayer(engine::Engine* engine, commands::CommandFinder find_command, std::string directory)
+  Replayer(const Catalog* catalog, engine::Engine* engine, commands::CommandFinder find_command,
+           std::string directory)
       : engine_(engine),
+        find_command_(find_command),
         directory_(std::move(directory)),
-        machine_(engine, raft::kNoNode, 0, find_command) {}
+        referee_(catalog),
+        machine_(engine, raft::kNoNode, 0, find_command) {
+    machine_.set_referee(&referee_);
+  }
 
   raft::Index applied() const { return machine_.applied().index; }
 
+  // kNotFound: the archive ends before the verdict on a script of the entry. The committed state is
+  // then that of the entry before, and Commit must not follow.
   Status Apply(const raft::Entry& entry, std::optional<uint64_t> digest) {
     if (entry.term < machine_.applied().term) return Diverged(entry.index);
     std::vector<replica::LaneReply> no_replies;
-    machine_.Apply(entry, &no_replies);
+    if (replica::HasScript(entry, find_command_)) Commit();
+    try {
+      machine_.Apply(entry, &no_replies);
+    } catch (const replica::EntryAbandoned&) {
+      if (referee_.read_status().code() == Code::kNotFound) return Status::NotFound();
+      return Status::Corruption(fmt::format(
+          "the outcome of a script in entry {} is unknown: {}. Add another node's archive with "
+          "--from, or use --until {}",
+          entry.index, referee_.read_status().message(), entry.index));
+    }
     if (digest && *digest != engine_->txn().digest().value()) return Diverged(entry.index);
     if (!machine_.must_commit() && machine_.uncommitted_bytes() < kCommitBytes) return Status::Ok();
     if (replica::FreeDiskBytes(directory_) < kMinFreeBytes) {
@@ -54,7 +71,9 @@ class Replayer {
   }
 
   engine::Engine* const engine_;
+  const commands::CommandFinder find_command_;
   const std::string directory_;
+  ArchiveReferee referee_;
   replica::StateMachine machine_;
 };
 
@@ -112,7 +131,7 @@ Result<raft::Entry> KeepFirstCommands(const raft::Entry& entry, uint64_t count) 
 Status Replay(const Catalog& catalog, const Manifest& base, const std::optional<LogPoint>& until,
               commands::CommandFinder find_command, const std::string& directory,
               engine::Engine* engine) {
-  Replayer replayer(engine, find_command, directory);
+  Replayer replayer(&catalog, engine, find_command, directory);
   if (replayer.applied() != base.index) {
     return Status::Corruption("the backup's data does not match its manifest");
   }
@@ -134,12 +153,15 @@ Status Replay(const Catalog& catalog, const Manifest& base, const std::optional<
     if (!time_ms.ok()) return time_ms.status();
     last_ms = time_ms->value_or(last_ms);
     if (end.time_ms && last_ms >= *end.time_ms) break;
-    if (entry->index == end.index) {
-      const Result<raft::Entry> part = KeepFirstCommands(*entry, end.command - 1);
-      RETURN_IF_ERROR(part.ok() ? replayer.Apply(*part, std::nullopt) : part.status());
-      break;
+    const bool is_last = entry->index == end.index;
+    const Result<raft::Entry> part = is_last ? KeepFirstCommands(*entry, end.command - 1) : entry;
+    RETURN_IF_ERROR(part.status());
+    const Status applied = replayer.Apply(*part, is_last ? std::nullopt : cursor.digest());
+    if (applied.code() == Code::kNotFound) {
+      return until ? NotReached(end, entry->index - 1, last_ms) : engine->Flush();
     }
-    RETURN_IF_ERROR(replayer.Apply(*entry, cursor.digest()));
+    RETURN_IF_ERROR(applied);
+    if (is_last) break;
   }
   replayer.Commit();
   return engine->Flush();

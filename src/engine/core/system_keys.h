@@ -2,6 +2,7 @@
 // apply through a Txn, so it is part of the replicated state, of flushes and of snapshots.
 //
 //   borrowed    := 'V'              value := index:be64 (entries below it have no versions left)
+//   dropped     := 'D'              value := bytes (src/replica/verdicts/dropped_commands.h)
 //   applied     := 'a'              value := index:be64 term:be64 now_ms:be64 digest:be64
 //   census      := 'b'              value := bytes (src/types/core/logical_size.h)
 //   dead coll.  := 'c' order:be64   value := bytes (what src/types needs to remove the elements)
@@ -44,6 +45,7 @@
 
 namespace metastore::engine {
 
+inline constexpr std::string_view kDroppedCommandsKey = "D";
 inline constexpr std::string_view kAppliedKey = "a";
 inline constexpr std::string_view kBorrowedVersionsKey = "V";
 inline constexpr std::string_view kCensusKey = "b";

@@ -182,6 +182,9 @@ class Txn : public View {
   // Not yet in the journal of types/core/watch.h.
   std::vector<uint64_t>& removals() { return removals_; }
 
+  // Drops all that was gathered. Only a shutdown or Engine::Install may follow.
+  virtual void Discard() { removals_.clear(); }
+
   // Bytes gathered since the last commit, for the state machine's turn limit.
   virtual size_t bytes() const = 0;
 

@@ -151,6 +151,10 @@ void PageWrites::Publish(uint64_t commit) {
     change.decoded.edit_bytes = change.IsWrittenWhole() ? 0 : static_cast<uint32_t>(edit_bytes);
     store_->cache().Publish(change.id, std::move(change.decoded), commit);
   }
+  Clear();
+}
+
+void PageWrites::Clear() {
   changes_.clear();
   if (changes_.capacity() > kMaxKeptChanges) {
     changes_.shrink_to_fit();

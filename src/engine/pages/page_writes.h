@@ -47,6 +47,8 @@ class PageWrites {
   void AddTo(rocksdb::WriteBatch* batch);
   // After the batch is written: moves the pages to the cache and forgets the edits.
   void Publish(uint64_t commit);
+  // Forgets the edits.
+  void Clear();
 
  private:
   struct Change {

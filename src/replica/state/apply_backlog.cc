@@ -48,6 +48,7 @@ void BusyKeys::Add(const Item& item, commands::CommandFinder find_command) {
     case ItemKind::kSweep:
     case ItemKind::kPresence:
     case ItemKind::kTopology:
+    case ItemKind::kVerdict:
       return;
     case ItemKind::kEvict:
     case ItemKind::kExpire:
@@ -121,15 +122,30 @@ void ApplyBacklog::OnShown(raft::Index index) {
   const MutexLock lock(mutex_);
   shown_ = index;
   while (!entries_.empty() && entries_.front().index <= index) entries_.pop_front();
+  std::erase_if(waiting_, [index](const auto& grant) { return grant.second.index <= index; });
   busy_ = nullptr;
   analysed_ = grants_since_shown_ = 0;
 }
 
-void ApplyBacklog::OnGrant(raft::Index index, Lane lane, uint64_t ticket) {
+bool ApplyBacklog::OnGrant(raft::Index index, Lane lane, uint64_t ticket) {
   const MutexLock lock(mutex_);
-  if (++grants_since_shown_ > kMaxQueuedGrants) return;
+  if (index <= shown_) return false;
+  if (++grants_since_shown_ > kMaxQueuedGrants) return true;
+  waiting_.push_back({lane, {index, ticket}});
   Grant& grant = grants_[lane];
   grant = {std::max(grant.index, index), std::max(grant.ticket, ticket)};
+  return true;
+}
+
+std::vector<std::pair<Lane, ReadPermission>> ApplyBacklog::ReleaseThrough(raft::Index index) {
+  const MutexLock lock(mutex_);
+  std::vector<std::pair<Lane, ReadPermission>> released;
+  std::erase_if(waiting_, [&](const std::pair<Lane, Grant>& grant) {
+    if (grant.second.index > index) return false;
+    released.push_back({grant.first, {.ticket = grant.second.ticket, .granted = true}});
+    return true;
+  });
+  return released;
 }
 
 std::vector<std::pair<Lane, ReadPermission>> ApplyBacklog::Release(

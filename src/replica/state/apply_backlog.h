@@ -47,7 +47,10 @@ class ApplyBacklog {
 
   void OnCommitted(const std::vector<raft::Entry>& entries);
   void OnShown(raft::Index index);
-  void OnGrant(raft::Index index, Lane lane, uint64_t ticket);
+  // False: the visible state already serves the read.
+  bool OnGrant(raft::Index index, Lane lane, uint64_t ticket);
+  // Full permissions for the waiting reads whose read index is at most `index`, each returned once.
+  std::vector<std::pair<Lane, ReadPermission>> ReleaseThrough(raft::Index index);
 
   // Partial permissions for the reads that are waiting. `observable` gets the first entry's term
   // and returns the last index whose effects a client may have seen. Reads may precede later
@@ -66,6 +69,7 @@ class ApplyBacklog {
   raft::Index shown_ GUARDED_BY(mutex_) = 0;
   std::deque<raft::Entry> entries_ GUARDED_BY(mutex_);
   std::map<Lane, Grant> grants_ GUARDED_BY(mutex_);  // the latest of each lane
+  std::vector<std::pair<Lane, Grant>> waiting_ GUARDED_BY(mutex_);
   size_t grants_since_shown_ GUARDED_BY(mutex_) = 0;
   // Of the first `analysed_` entries. Shared with the lanes, so it is copied before a change.
   std::shared_ptr<const BusyKeys> busy_ GUARDED_BY(mutex_);

@@ -6,6 +6,7 @@
 #include "evict/limit.h"
 #include "replica/presence/items.h"
 #include "replica/state/settings_item.h"
+#include "replica/verdicts/verdict.h"
 #include "types/core/keyspace.h"
 
 namespace metastore::replica {
@@ -70,6 +71,11 @@ Result<const commands::CommandSpec*> CheckItem(const Item& item, CommandFinder f
   if (item.kind == ItemKind::kFollow) return nullptr;  // apply tolerates any arguments
   if (item.kind == ItemKind::kTransaction) {
     RETURN_IF_ERROR(CheckTransaction(item, find_command));
+    return nullptr;
+  }
+  if (item.kind == ItemKind::kVerdict) {
+    if (item.args.size() != 1 || !DecodeVerdictRecord(item.args[0]))
+      return Bad("a malformed verdict");
     return nullptr;
   }
   if (item.kind == ItemKind::kWait) return CheckWait(item, find_command);

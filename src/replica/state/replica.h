@@ -48,6 +48,7 @@ enum class ItemKind : uint8_t {
   kWait = 12,      // a blocking write that may join a wait queue; from state machine 8
   kPresence = 13,  // a report on a node's clients, without a reply; from state machine 8
   kSweep = 14,     // removes expired ONCE tokens, locks and lock waiters; from state machine 9
+  kVerdict = 15,   // decides a long script (replica/verdicts/verdict.h); from state machine 10
 };
 
 // A key that a transaction depends on.
@@ -111,7 +112,8 @@ struct OwnClientSettings {
 };
 
 class BusyKeys;
-class PresenceStatus;  // replica/presence/status.h
+class ScriptSupervisor;  // replica/scripts/supervisor.h
+class PresenceStatus;    // replica/presence/status.h
 
 struct ReadPermission {
   uint64_t ticket = 0;
@@ -164,6 +166,7 @@ struct PeerInfo {
 struct Alarm {
   std::string name;     // snake_case and stable, for monitoring
   std::string message;  // one line: the cause and the remedy
+  bool fails_probes = true;
 };
 
 // A snapshot that this node is sending or receiving.
@@ -338,6 +341,7 @@ class Replica {
   virtual bool AbortFailover() { return false; }
   // Null in test doubles.
   virtual evict::NodeState* eviction() { return nullptr; }
+  virtual ScriptSupervisor* scripts() { return nullptr; }
   // On any node; a follower asks the leader. `done` is called in the raft role, exactly once.
   virtual void ChangeMembership(MembershipChange change,
                                 std::function<void(const ChangeResult&)> done) = 0;

@@ -98,12 +98,15 @@ void StateMachine::Reload() {
   topology_ = {};
   sessions_.clear();
   digest_points_.clear();
+  touched_sessions_.clear();
+  must_commit_ = storing_reply_ = false;
   engine_->txn().digest().Restore(0);
   const engine::Txn& txn = engine_->txn();
   settings_ = engine::ReadEntrySettings(txn);
   engine_->txn().set_follows_source(follow::IsFollowing(txn));
   tokens_ = std::make_unique<coordination::TokenStore>();
   tokens_->Load(txn);
+  gate_.dropped().Load(txn);
   engine_->txn().LoadClusterSettings();
   engine_->txn().set_has_census(types::Census::Load(txn).has_value());
   if (eviction_ != nullptr) {
@@ -170,7 +173,16 @@ bool StateMachine::Abandon(uint64_t seq) {
 void StateMachine::Apply(const raft::Entry& entry, std::vector<LaneReply>* replies) {
   engine_->txn().digest().Entry(entry.index);
   if (eviction_ != nullptr) uses_.Begin(clock_->BootNs());
-  ApplyEntry(entry, replies);
+  const uint64_t own_seq = own_seq_;
+  try {
+    ApplyEntry(entry, replies);
+  } catch (const EntryAbandoned&) {
+    own_seq_ = own_seq;  // its batches remain unanswered
+    engine_->txn().Discard();
+    engine_->txn().set_changes(nullptr);
+    change_stream_ = std::make_unique<changes::StreamWriter>(&engine_->txn());
+    throw;
+  }
   PublishEviction();
   if (entry.index % kDigestInterval == 0) {
     digest_points_.push_back({entry.index, engine_->txn().digest().value()});
@@ -208,7 +220,9 @@ void StateMachine::ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* 
   const engine::DatabaseMap databases = engine_->txn().databases();
   scripting_.SetMachineVersion(reader.version());
   presence_->BeginEntry(entry.index);
+  gate_.BeginEntry(entry.index, reader.version());
   ApplyBatches(&reader, replies);
+  gate_.dropped().EndEntry(engine_->txn(), [this](const Drop& drop) { return IsPast(drop); });
   if (engine_->txn().changes() != nullptr) AppendChanges();
   presence_->EndEntry();
   tokens_->EndEntry(engine_->txn());
@@ -244,6 +258,14 @@ void StateMachine::EndSessionsOfStrangers() {
     session.ended = true;
     Touch(node);
   }
+}
+
+bool StateMachine::IsPast(const Drop& drop) const {
+  const auto found = sessions_.find(drop.node);
+  if (found == sessions_.end()) return false;
+  const SessionState& session = found->second;
+  if (session.incarnation != drop.incarnation) return session.incarnation > drop.incarnation;
+  return session.seq >= drop.seq || session.ended;
 }
 
 void StateMachine::ApplyBatches(EntryReader* reader, std::vector<LaneReply>* replies) {
@@ -313,6 +335,7 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
   const bool own = reply != nullptr;
   std::string* const bytes = own ? &reply->bytes : &unsent_;
   uint32_t count = 0;
+  DroppedCommands::Command command = {header.node, header.incarnation, header.lane, header.ticket};
   EntryReader ahead = *reader;
   ahead_.BeginBatch();
   ReadAhead(&ahead, own, 0);
@@ -329,6 +352,15 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
     if (item_.kind == ItemKind::kPresence) {
       RunItem(item_, own, bytes);
       presence_->Serve();
+      continue;
+    }
+    const bool dropped = !gate_.dropped().empty() && gate_.dropped().Contains(command);
+    ++command.number;
+    if (dropped) {
+      if (!own) continue;
+      resp::Writer(bytes, item_.protocol)
+          .Error("ERR the command was dropped: its client was killed");
+      reply->ends.push_back({bytes->size()});
       continue;
     }
     const auto number = static_cast<uint32_t>(own ? reply->ends.size() : 0);
@@ -369,6 +401,7 @@ void StateMachine::RunItem(const Item& item, bool own, std::string* out) {
   // The scope of an item that is not a command covers the keys that it deletes or imports.
   const types::UseRecorder::Scope uses(&uses_, /*counts=*/true);
   const evict::OutOfMemoryScope out_of_memory(&txn);
+  if (item.kind == ItemKind::kVerdict) return;  // the Referee has read it in advance
   if (item.kind == ItemKind::kEvict) return Evict(item);
   if (item.kind == ItemKind::kSettings) return ChangeSettings(item, out);
   if (item.kind == ItemKind::kFollow) {
@@ -556,8 +589,13 @@ void StateMachine::RunWrite(const Item& item, const commands::CommandSpec& spec,
   context.set_scripting(&scripting_);
   context.set_user(user);
   const bool full = txn.weight().bytes() >= engine::kMaxEntryWeight;
-  const Status status =
-      full ? commands::errors::EntryTooLarge() : budget_.RunWrite(spec, context, item.args, reply);
+  Status status;
+  try {
+    status = full ? commands::errors::EntryTooLarge()
+                  : budget_.RunWrite(spec, context, item.args, reply);
+  } catch (const commands::ScriptAborted& aborted) {
+    status = aborted.error;
+  }
   if (!status.ok()) {
     out->resize(start);
     commands::WriteError(status, reply);

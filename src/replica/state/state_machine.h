@@ -25,6 +25,7 @@
 #include "replica/state/item_check.h"
 #include "replica/state/proposal.h"
 #include "replica/state/replica.h"
+#include "replica/verdicts/script_gate.h"
 
 namespace metastore::coordination {
 class TokenStore;
@@ -90,6 +91,15 @@ class StateMachine {
   void set_interest(const engine::Interest* interest) {
     engine_->txn().events().set_interest(interest);
     engine_->txn().events().PublishMachineVersion(settings_.machine_version);
+  }
+
+  // Without a referee, every script runs to its end, as if its verdict were a commit. With one,
+  // Apply may throw EntryAbandoned, after which only Reload on a new state may follow. `reads`
+  // watches the read-only scripts of this node's transactions, and may be null.
+  void set_referee(Referee* referee, commands::ScriptWatcher* reads = nullptr) {
+    gate_.set_referee(referee);
+    scripting_.set_write_watcher(&gate_);
+    scripting_.set_read_watcher(reads);
   }
 
   // Where key usage and the size of the data are published.
@@ -161,6 +171,7 @@ class StateMachine {
   void AppendChanges();
   void Touch(raft::NodeId node);
   void EndSessionsOfStrangers();
+  bool IsPast(const Drop& drop) const;
   // `own`: its client is connected to this node. A read changes nothing and runs there only.
   void RunItem(const Item& item, bool own, std::string* out);
   void Evict(const Item& item);
@@ -201,6 +212,7 @@ class StateMachine {
   const CommandFinder find_command_;
   const Clock* const clock_;
   commands::Scripting scripting_;
+  ScriptGate gate_;
   std::unique_ptr<Presence> presence_;
   // Of this node's own reads in the log. They must not draw from the entry's chance: other replicas
   // skip them, and the writes behind them would draw something else there.

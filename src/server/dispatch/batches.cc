@@ -8,6 +8,7 @@
 #include "base/coding.h"
 #include "coordination/prefix.h"
 #include "replica/presence/items.h"
+#include "replica/scripts/verdict_index.h"
 
 namespace metastore::server {
 namespace {
@@ -26,6 +27,17 @@ std::optional<std::string_view> UserFor(const Session& session, const Command& c
   }
   if (user == nullptr || (command.spec->categories & commands::kAclScripting) == 0) return {};
   return user->name();
+}
+
+// A prefix may stand before a script.
+bool MayRunScript(const Command& command) {
+  return (command.spec->flags & commands::kRunsScript) != 0 ||
+         coordination::IsPrefix(*command.spec);
+}
+
+bool MayRunScript(const Batches::Target& target) {
+  return MayRunScript(*target.command) ||
+         std::ranges::any_of(target.queued, [](auto& item) { return MayRunScript(*item.command); });
 }
 
 void AddReport(std::string_view report, replica::BatchBuilder* batch) {
@@ -93,6 +105,25 @@ void Batches::Report(const std::vector<std::string>& items, bool vouches,
   batch.counted_bytes = builder.bytes() + kCommandOverheadBytes;
   bytes_ += batch.counted_bytes;
   Submit(&builder, vouches);
+}
+
+void Batches::DropScripts(const Session& session) {
+  if (session.in_log == 0 || replica_->interest().machine_version() < engine::kBoundedWork) return;
+  Close();
+  replica::DropRequest request = {lane_, {}};
+  std::vector<replica::CommandRange>& ranges = request.commands;
+  for (const Batch& batch : batches_) {
+    for (uint64_t i = 0; batch.is_write && i < batch.targets.size(); ++i) {
+      const Target& target = batch.targets[i];
+      if (target.session != &session || (ranges.empty() && !MayRunScript(target))) continue;
+      const bool extends = !ranges.empty() && ranges.back().ticket == batch.ticket &&
+                           ranges.back().first + ranges.back().count == i;
+      if (!extends) ranges.push_back({batch.ticket, i, 0});
+      ++ranges.back().count;
+    }
+  }
+  if (ranges.empty()) return;
+  replica_->Submit(replica::kNoLane, 0, replica::VerdictBatch(EncodeDropRequest(request)), 1);
 }
 
 void Batches::Ask(const std::function<void(replica::Replica&, replica::Lane, uint64_t ticket)>& ask,

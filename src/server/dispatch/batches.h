@@ -82,6 +82,9 @@ class Batches {
   // Submits items of kPresence at once, ahead of the open batch.
   void Report(const std::vector<std::string>& items, bool vouches,
               std::function<void(bool applied)> done);
+  // Asks all replicas to skip the session's commands in the log, from its first script on. That
+  // takes effect only while they wait behind a long script (replica/verdicts/referee.h).
+  void DropScripts(const Session& session);
   // Submits the open batch.
   void Flush() { Close(); }
   // What is answered like a batch of one write: LocalContext::AnswerLater.

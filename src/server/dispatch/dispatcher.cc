@@ -347,6 +347,10 @@ bool Dispatcher::TakeRead(Session* session, const Command* command, Args args) {
   if (session->in_log > 0) {
     // Apply must not build a reply of any size.
     const bool large = (flags & commands::kLargeReply) != 0;
+    // A read-only script would hold up apply for as long as it runs.
+    if ((command->spec->categories & commands::kAclScripting) != 0) {
+      return Postpone(session, WaitsFor::kLog);
+    }
     // Nor does it know of CLIENT NO-TOUCH.
     if (large || session->no_touch || !batches_.HasRoomForRead())
       return Postpone(session, WaitsFor::kLog);
@@ -716,6 +720,7 @@ void Dispatcher::Close(std::unique_ptr<Session> session) {
   server_->clients().Remove(closed);
   if (closed->monitor) server_->monitors().Remove(closed->id());
   if (closed->waits_for == WaitsFor::kPause) server_->blocked_clients.fetch_sub(1);
+  if (closed->kill_requested) batches_.DropScripts(*closed);
   reads_.streams().Close(closed);
   pubsub_.Forget(closed);
   presence_.Close(closed);

@@ -1,5 +1,6 @@
 #include "server/dispatch/executor.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -16,6 +17,7 @@
 #include "server/dispatch/permissions.h"
 #include "server/dispatch/reply_stream.h"
 #include "server/node/key_profile.h"
+#include "server/scripts/script_threads.h"
 #include "server/session/session.h"
 #include "types/core/keyspace.h"
 
@@ -44,10 +46,13 @@ Executor::Executor(Server* server, const Limits* limits, LoopStats* stats,
       pubsub_(pubsub),
       tracking_(tracking),
       pushes_(pushes),
-      scripting_([server](std::string_view name) {
+      find_command_([server](std::string_view name) {
         const Command* command = server->commands().Find(name);
         return command == nullptr ? nullptr : command->spec;
-      }) {
+      }),
+      scripting_(find_command_),
+      slice_(&server->clock()) {
+  if (server->replica().scripts() != nullptr) scripting_.set_read_watcher(&slice_);
   misses_.set_interest(&server->replica().interest());
   evict::NodeState* eviction = server->replica().eviction();
   if (eviction != nullptr) uses_ = evict::TableRecorder(&eviction->usage);
@@ -105,9 +110,16 @@ Executor::Outcome Executor::Run(const engine::View& view, const QueuedRead& read
   const types::UseRecorder::Scope uses(&uses_, CountsAsUse(*read.session, spec));
   bool complete = true;
   Status status;
+  slice_.Reset();
   if ((spec.flags & commands::kExecutes) != 0) {
-    if (!RunTransaction(view, read, time_is_logged, out)) return Outcome::kMetOverdue;
+    const Outcome outcome = RunTransaction(view, read, time_is_logged, out);
+    if (outcome != Outcome::kReplied) return outcome;
     time_is_logged = true;  // it cannot run again
+  } else if (read.session->script_job != nullptr) {
+    const ReadResults results = TakeJobResults(read);
+    if (results.met_overdue && !time_is_logged) return Outcome::kMetOverdue;
+    EndTrace(read, results);
+    out->append(results.replies);
   } else if ((spec.flags & commands::kLargeReply) != 0) {
     commands::ReadContext context(view, read.db, read.seed);
     context.set_encoding_limits(&limits_->encoding);
@@ -125,12 +137,15 @@ Executor::Outcome Executor::Run(const engine::View& view, const QueuedRead& read
       for (std::string_view key : args.subspan(1)) types::Exists(view, read.db, key);
     }
   }
-  const bool runs_again = view.TakeMetOverdue() && !time_is_logged;
-  EndTrace(read, runs_again);
-  if (runs_again) {
+  ReadResults trace;
+  TakeTrace(view, &trace);
+  if (slice_.expired() || (trace.met_overdue && !time_is_logged)) {
     out->resize(start);
-    return Outcome::kMetOverdue;
+    if (!slice_.expired()) return Outcome::kMetOverdue;
+    StartJob(read, args);
+    return Outcome::kSlow;
   }
+  if (!trace.calls.empty() || trace.events != nullptr) EndTrace(read, trace);
   if ((spec.flags & commands::kWatches) != 0) {
     transactions_->Watch(read.session, view, read.db, args.subspan(1));
   }
@@ -159,15 +174,13 @@ void Executor::RunHere(LocalContext* context, const Transaction::Queued& queued,
   stats_->CountError(std::string_view(*out).substr(start));
 }
 
-// The reads run first and have no effects, so that the transaction can still be run again.
-bool Executor::RunTransaction(const engine::View& view, const QueuedRead& exec, bool time_is_logged,
-                              std::string* out) {
+ReadResults Executor::RunQueuedReads(const engine::View& view, const QueuedRead& exec) {
   const Transaction& open = *exec.session->transaction;
-  const bool holds = open.Holds(view);
-  std::string replies;
-  std::vector<replica::BatchReply::End> ends;
+  ReadResults results;
+  results.holds = open.Holds(view);
+  std::string& replies = results.replies;
   Random seeds(exec.seed);
-  for (size_t i = 0; holds && i < open.size(); ++i) {
+  for (size_t i = 0; results.holds && !slice_.expired() && i < open.size(); ++i) {
     const Transaction::Queued queued = open.at(i);
     if (!queued.in_log()) continue;
     const types::UseRecorder::Scope uses(&uses_, CountsAsUse(*exec.session, *queued.command->spec));
@@ -178,23 +191,35 @@ bool Executor::RunTransaction(const engine::View& view, const QueuedRead& exec, 
     const int64_t start_ns = server_->clock().BootNs();
     commands::RunWhole(*queued.command->spec, context, queued.args, exec.protocol,
                        commands::RoomBehind(replies.size()), &replies);
-    ends.push_back({replies.size(), server_->clock().BootNs() - start_ns});
+    results.ends.push_back({replies.size(), server_->clock().BootNs() - start_ns});
   }
-  const bool runs_again = view.TakeMetOverdue() && !time_is_logged;
-  EndTrace(exec, runs_again);
-  if (runs_again) return false;
+  TakeTrace(view, &results);
+  return results;
+}
+
+// The reads run first and have no effects, so that the transaction can still be run again.
+Executor::Outcome Executor::RunTransaction(const engine::View& view, const QueuedRead& exec,
+                                           bool time_is_logged, std::string* out) {
+  const ReadResults results =
+      exec.session->script_job != nullptr ? TakeJobResults(exec) : RunQueuedReads(view, exec);
+  if (slice_.expired()) {
+    StartJob(exec, {});
+    return Outcome::kSlow;
+  }
+  if (results.met_overdue && !time_is_logged) return Outcome::kMetOverdue;
+  EndTrace(exec, results);
 
   const std::unique_ptr<Transaction> transaction = transactions_->Take(exec.session);
   resp::Writer writer(out, exec.protocol);
-  if (!holds) {
+  if (!results.holds) {
     writer.NullArray();
-    return true;
+    return Outcome::kReplied;
   }
   const size_t begin = out->size();
   writer.Array(transaction->size());
   LocalContext local = NewContext(exec.session);
   local.set_in_transaction();
-  auto end = ends.begin();
+  auto end = results.ends.begin();
   size_t taken = 0;
   for (size_t i = 0; i < transaction->size(); ++i) {
     const Transaction::Queued queued = transaction->at(i);
@@ -208,7 +233,7 @@ bool Executor::RunTransaction(const engine::View& view, const QueuedRead& exec, 
     }
     if (exec.track) tracking_->Remember(exec.session, *command.spec, queued.args);
     if (room_bytes > 0) {
-      out->append(replies, taken, end->at - taken);
+      out->append(results.replies, taken, end->at - taken);
     } else {
       commands::WriteError(commands::ReplyTooLarge(), writer);
     }
@@ -216,7 +241,7 @@ bool Executor::RunTransaction(const engine::View& view, const QueuedRead& exec, 
     NotifyMisses(view, queued.db, command, queued.args);
     taken = (end++)->at;
   }
-  return true;
+  return Outcome::kReplied;
 }
 
 std::string Executor::FinishTransaction(Session* session, std::string_view replies) {
@@ -240,13 +265,62 @@ std::string Executor::FinishTransaction(Session* session, std::string_view repli
   return joined;
 }
 
-void Executor::EndTrace(const QueuedRead& read, bool runs_again) {
+void Executor::StartJob(const QueuedRead& read, Args args) {
+  Session* session = read.session;
+  ScriptJob::Input input;
+  input.view = server_->replica().NewView();
+  const auto add = [&](const commands::CommandSpec* spec, int db, Args words) {
+    input.reads.push_back({spec, db, {words.begin(), words.end()}});
+    if ((spec->categories & commands::kAclScripting) == 0) return;
+    const std::optional<types::ScriptId> id = types::ParseScriptId(words[1]);
+    const std::string* source = id ? scripting_.ReadOnlySource(*id) : nullptr;
+    if (source != nullptr && std::ranges::count(input.sources, *source) == 0) {
+      input.sources.push_back(*source);
+    }
+  };
+  if ((read.command->spec->flags & commands::kExecutes) == 0) {
+    add(read.command->spec, read.db, args);
+  } else {
+    const Transaction& open = *session->transaction;
+    input.holds = open.Holds(*input.view);
+    for (size_t i = 0; i < open.size(); ++i) {
+      const Transaction::Queued queued = open.at(i);
+      if (queued.in_log()) add(queued.command->spec, queued.db, queued.args);
+    }
+  }
+  input.protocol = read.protocol;
+  input.seed = read.seed;
+  input.counts_uses = !session->no_touch;
+  if (session->restricted_user() != nullptr) input.user = session->user;
+  input.limits = *limits_;
+  input.find_command = find_command_;
+  input.name = slice_.name();
+  input.is_function = slice_.is_function();
+  input.on_done = [clients = &server_->clients(), id = session->id()] {
+    clients->Visit(id, [id](Session*, LoopWaker* waker) {
+      if (waker != nullptr) waker->WakeForKill(id);  // without a request, it only starts a turn
+    });
+  };
+  session->script_job = server_->script_threads().Start(
+      std::make_shared<ScriptJob>(std::move(input), &server_->replica(), &server_->clock()));
+}
+
+ReadResults Executor::TakeJobResults(const QueuedRead& read) {
+  if (read.track) tracking_->OnMissedEvents();
+  return std::exchange(read.session->script_job, nullptr)->TakeResults();
+}
+
+void Executor::TakeTrace(const engine::View& view, ReadResults* results) {
+  results->met_overdue = view.TakeMetOverdue();
   if (!scripting_.trace().has_stats() && script_events_.size() == 0) return;
-  const std::vector<commands::CallStats> calls = scripting_.trace().TakeStats();
-  const std::shared_ptr<const engine::CommitEvents> events = script_events_.Take(0);
+  results->calls = scripting_.trace().TakeStats();
+  results->events = script_events_.Take(0);
   script_events_.set_origin(kThisLoop);
-  if (runs_again) return;
-  CountCalls(calls);
+}
+
+void Executor::EndTrace(const QueuedRead& read, const ReadResults& results) {
+  CountCalls(results.calls);
+  const engine::CommitEvents* events = results.events.get();
   for (size_t i = 0; events != nullptr && i < events->size(); ++i) {
     const engine::Event event = (*events)[i];
     if (event.kind == engine::EventKind::kCall) pushes_->ShowCall(event);

@@ -17,6 +17,8 @@
 #include "server/node/server.h"
 #include "server/pubsub/pubsub.h"
 #include "server/pubsub/tracking.h"
+#include "server/scripts/script_job.h"
+#include "server/scripts/time_slice.h"
 #include "server/session/open_transactions.h"
 #include "server/session/queued_read.h"
 
@@ -45,6 +47,7 @@ class Executor {
     kReplied,
     kLarge,       // the reply has to be streamed
     kMetOverdue,  // see View::TakeMetOverdue; never if `time_is_logged`
+    kSlow,        // it continues as Session::script_job; run it again when that is done
   };
   // The same for a read, also for EXEC. Unless kReplied, *out is as it was.
   Outcome Run(const engine::View& view, const QueuedRead& read, commands::Args args,
@@ -77,11 +80,16 @@ class Executor {
  private:
   // What the log has no part in: a local command, or one that is refused.
   void RunHere(LocalContext* context, const Transaction::Queued& queued, std::string* out);
-  // False: kMetOverdue, and the transaction is still open.
-  bool RunTransaction(const engine::View& view, const QueuedRead& exec, bool time_is_logged,
-                      std::string* out);
-  // Passes on what the scripts of the read have called, unless the read has to run again.
-  void EndTrace(const QueuedRead& read, bool runs_again);
+  // Unless kReplied, the transaction is still open.
+  Outcome RunTransaction(const engine::View& view, const QueuedRead& exec, bool time_is_logged,
+                         std::string* out);
+  ReadResults RunQueuedReads(const engine::View& view, const QueuedRead& exec);
+  // Collects what the reads that have just run on the View leave besides their replies.
+  void TakeTrace(const engine::View& view, ReadResults* results);
+  ReadResults TakeJobResults(const QueuedRead& read);
+  // Passes on what the scripts of the read have called.
+  void EndTrace(const QueuedRead& read, const ReadResults& results);
+  void StartJob(const QueuedRead& read, commands::Args args);
   void AddMisses(const engine::View& view, int db, const Command& command, commands::Args args);
 
   Server* const server_;
@@ -91,7 +99,9 @@ class Executor {
   PubSub* const pubsub_;
   Tracking* const tracking_;
   Pushes* const pushes_;
+  const commands::Scripting::Finder find_command_;
   commands::Scripting scripting_;
+  TimeSlice slice_;
   engine::Events misses_;
   evict::TableRecorder uses_;
   engine::Events script_events_;

@@ -1,5 +1,7 @@
 #include "server/dispatch/parked_reads.h"
 
+#include "server/scripts/script_job.h"
+
 namespace metastore::server {
 
 using Place = QueuedRead::Place;
@@ -20,6 +22,7 @@ bool ParkedReads::MayRun(const ReadGroup& parked) const {
   const QueuedRead& first = parked.at(0);
   const Session& session = *first.session;
   if (session.closed()) return true;
+  if (session.script_job != nullptr && !session.script_job->done()) return false;
   if (first.awaits_time && first.time_ticket > time_answered_) return false;
   // What was queued before they were parked, in this turn, runs into the park first.
   return session.IsFirst(first.slot) && session.reads_waiting == 0 &&

@@ -215,6 +215,10 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedR
                                         ? Executor::Outcome::kLarge
                                         : executor_->Run(*view, read, args_, time_is_logged, out);
   if (outcome == Executor::Outcome::kMetOverdue) return false;
+  if (outcome == Executor::Outcome::kSlow) {
+    parked_.Park(read, args_, turn_->boot_ns());
+    return true;
+  }
   const int64_t start_ns = std::exchange(*clock_ns, server_->clock().BootNs());
   const int64_t ns = *clock_ns - start_ns;
   if (is_try) Waits::TryTook(session, ns);
@@ -286,6 +290,7 @@ void Reads::Refuse(const QueuedRead& read) {
   resp::Writer(&error, 2).Error(kReadRefusedError);
   Session* session = read.session;
   if (read.place == Place::kTaken) streams_.GivePlaceBack();
+  session->script_job.reset();
   const bool is_try = IsTry(*session, read.slot);
   if (!is_try) stats_->Count(*read.command, 0, error);
   if ((read.command->spec->flags & commands::kExecutes) != 0) executor_->DropTransaction(session);

@@ -8,8 +8,10 @@
 #include "base/memory.h"
 #include "evict/node_state.h"
 #include "replica/presence/status.h"
+#include "replica/scripts/supervisor.h"
 #include "server/node/declared_users.h"
 #include "server/node/key_profile.h"
+#include "server/scripts/script_threads.h"
 
 namespace metastore::server {
 namespace {
@@ -30,6 +32,9 @@ void ConfigureObservers(Server& server, const Limits& limits) {
   server.large_requests().SetLimits(limits.large_request_bytes, limits.large_request_log_length);
   server.large_replies().SetLimits(limits.large_reply_bytes, limits.large_reply_log_length);
   server.key_profile().EnableSlots(limits.slot_stats);
+  if (replica::ScriptSupervisor* scripts = server.replica().scripts()) {
+    scripts->reads().set_timeout_ms(limits.script_timeout_ms);
+  }
   evict::NodeState* eviction = server.replica().eviction();
   if (eviction == nullptr) return;
   eviction->usage.SetCapacity(limits.usage_table_bytes);
@@ -50,7 +55,8 @@ Server::Server(replica::Replica* replica, Config* config, const Clock* clock,
       start_wall_ms_(clock->WallMs()),
       start_boot_ns_(clock->BootNs()),
       startup_memory_bytes_(ReadMemoryInfo(0).allocated_bytes),
-      limits_(limits) {
+      limits_(limits),
+      script_threads_(std::make_unique<ScriptThreads>()) {
   baseline_.commands.resize(commands->size());
   ConfigureObservers(*this, limits);
   replica->latency_events().SetThreshold(limits.latency_threshold_ms);

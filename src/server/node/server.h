@@ -36,6 +36,7 @@ class Config;            // config/config.h
 class DeclaredUsers;     // server/node/declared_users.h
 class DeclaredSettings;  // server/node/declared_settings.h
 class KeyProfile;        // server/node/key_profile.h
+class ScriptThreads;     // server/scripts/script_threads.h
 struct Settings;
 
 // Of client-side caching, all loops together, for INFO.
@@ -65,6 +66,7 @@ class Server {
   SlowLog& slow_log() { return slow_log_; }
   SlowLog& large_requests() { return large_requests_; }
   SlowLog& large_replies() { return large_replies_; }
+  ScriptThreads& script_threads() { return *script_threads_; }
   KeyProfile& key_profile() { return *key_profile_; }
   // For LATENCY: a command of this node's clients ran so long.
   void Ran(const Command& command, int64_t ns) {
@@ -170,6 +172,7 @@ class Server {
   std::atomic<bool> shutdown_{false};
   std::atomic<int64_t> pause_until_ms_{0};
   std::atomic<PauseMode> pause_mode_{PauseMode::kNone};
+  std::unique_ptr<ScriptThreads> script_threads_;  // last: its jobs use the members above
 };
 
 }  // namespace metastore::server

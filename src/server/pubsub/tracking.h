@@ -79,6 +79,9 @@ class Tracking : public EventListener {
   // The same for the events of a read-only script that has run on that View.
   void Remember(Session* session, const engine::Event& event);
 
+  // A read has run on a View that is older than events which were already handled.
+  void OnMissedEvents() { missed_reads_ = true; }
+
   // Brings the table back to its limit. Never before the replies to what was remembered are in the
   // outputs: a client must not be told of a key in front of the value that it then keeps.
   void EndOfTurn();

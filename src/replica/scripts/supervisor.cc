@@ -1,0 +1,154 @@
+#include "replica/scripts/supervisor.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/log.h"
+
+namespace metastore::replica {
+namespace {
+
+constexpr int64_t kCheckIntervalNs = 20'000'000;
+// Peers hear of a read-only script once it has run this long.
+constexpr int64_t kReportAfterNs = 50'000'000;
+constexpr int64_t kReportIntervalNs = 1'000'000'000;
+constexpr int64_t kReportValidNs = 3 * kReportIntervalNs;
+// Of the log, in one iteration of the raft role.
+constexpr size_t kReadAheadBytes = 4 << 20;
+constexpr size_t kMaxShownNameBytes = 128;
+
+std::string_view ReplyTo(KillOutcome outcome) {
+  switch (outcome) {
+    case KillOutcome::kKilled:
+      return "+OK\r\n";
+    case KillOutcome::kNotBusy:
+      break;
+    case KillOutcome::kCommitted:
+      return "-UNKILLABLE Another node has already completed the script, so this node has to "
+             "complete it too.\r\n";
+    case KillOutcome::kOldVersion:
+      return "-UNKILLABLE The script was logged before all nodes were upgraded, and ends only at "
+             "script-steps.\r\n";
+    case KillOutcome::kNoQuorum:
+      return "-UNKNOWNOUTCOME no answer within the request timeout; the script may still be "
+             "killed\r\n";
+  }
+  return "-NOTBUSY No scripts in execution right now.\r\n";
+}
+
+}  // namespace
+
+ScriptSupervisor::ScriptSupervisor(Options options, const Clock* clock)
+    : options_(std::move(options)), clock_(clock), log_(clock, options_.wake), reads_(clock) {}
+
+void ScriptSupervisor::OnTurn(const raft::Node& node, uint64_t steps, raft::Index shown) {
+  ReadAhead(node, shown);
+  // Entries carry the limit of the leader that made them. The current leader's applies too, so that
+  // lowering it helps with scripts that are already in the log.
+  const bool leads = node.role() == raft::Role::kLeader;
+  const LogScripts::Limits limits = {reads_.timeout_ms(), leads ? steps : UINT64_MAX};
+  if (std::optional<std::string> batch = log_.Poll(limits, shown)) {
+    options_.submit(std::move(*batch));
+  }
+  if (must_kill_at_peers_.exchange(false)) options_.broadcast("k");
+  const int64_t now_ns = clock_->BootNs();
+  if (now_ns < next_check_ns_) return;
+  next_check_ns_ = now_ns + kCheckIntervalNs;
+  TellPeers(now_ns);
+  LogAlarm();
+}
+
+void ScriptSupervisor::ReadAhead(const raft::Node& node, raft::Index shown) {
+  const std::optional<raft::Index> wanted = log_.WantedIndex();
+  if (!wanted) return;
+  const std::vector<raft::Entry> entries = node.ReadCommitted(*wanted, kReadAheadBytes);
+  if (entries.empty()) return;
+  log_.OnCommitted(entries, shown);
+  if (entries.back().index < node.commit_index()) options_.wake();
+}
+
+void ScriptSupervisor::TellPeers(int64_t now_ns) {
+  const std::optional<RunningScript> oldest = reads_.Oldest();
+  if (!oldest || now_ns - oldest->began_ns < kReportAfterNs) {
+    if (std::exchange(reported_ns_, std::nullopt)) options_.broadcast("n");
+  } else if (!reported_ns_ || now_ns - *reported_ns_ >= kReportIntervalNs) {
+    reported_ns_ = now_ns;
+    options_.broadcast("r");
+  }
+}
+
+bool ScriptSupervisor::OnFrame(raft::NodeId from, std::string_view frame) {
+  if (frame == "k") {
+    reads_.KillAll();
+    return true;
+  }
+  if (frame != "r" && frame != "n") return false;
+  busy_until_ns_[from] = frame == "r" ? clock_->BootNs() + kReportValidNs : 0;
+  int64_t latest_ns = 0;
+  for (const auto& [peer, until_ns] : busy_until_ns_) latest_ns = std::max(latest_ns, until_ns);
+  peers_busy_until_ns_.store(latest_ns);
+  return true;
+}
+
+bool ScriptSupervisor::KillReadScripts() {
+  const bool at_peers = clock_->BootNs() < peers_busy_until_ns_.load();
+  if (at_peers) {
+    must_kill_at_peers_.store(true);
+    options_.wake();
+  }
+  return reads_.KillAll() || at_peers;
+}
+
+void ScriptSupervisor::Kill(const std::function<void(std::string_view)>& reply) {
+  // Under load there is usually a short script in the log, which ends before it can be killed.
+  const auto done = [this, reply](KillOutcome outcome) {
+    if (outcome == KillOutcome::kNotBusy && KillReadScripts()) outcome = KillOutcome::kKilled;
+    reply(ReplyTo(outcome));
+  };
+  if (!log_.Kill(clock_->BootNs() + options_.request_timeout_ns, done)) done(KillOutcome::kNotBusy);
+}
+
+bool ScriptSupervisor::KillWithoutWaiting() {
+  const std::optional<RunningScript> running = log_.running();
+  if (!running || clock_->BootNs() - running->began_ns < kReportAfterNs) return KillReadScripts();
+  Kill([](std::string_view) {});
+  return true;
+}
+
+std::optional<RunningScript> ScriptSupervisor::Running() const {
+  std::optional<RunningScript> running = log_.running();
+  return running ? running : reads_.Oldest();
+}
+
+std::optional<Alarm> ScriptSupervisor::CurrentAlarm() const {
+  const int64_t now_ns = clock_->BootNs();
+  const auto is_late = [now_ns](const std::optional<RunningScript>& script) {
+    return script && now_ns - script->began_ns >= kScriptAlarmNs;
+  };
+  std::optional<RunningScript> script = log_.running();
+  const bool writes = is_late(script);
+  if (!writes) script = reads_.Oldest();
+  if (!is_late(script)) return std::nullopt;
+  return Alarm{
+      .name = "script_running",
+      .message = fmt::format(
+          "The {}{} {} has been running for {} s{}. {} KILL on any node ends it without effect.",
+          writes ? "" : "read-only ", script->is_function ? "function" : "script",
+          std::string_view(script->name).substr(0, kMaxShownNameBytes),
+          (now_ns - script->began_ns) / 1'000'000'000, writes ? ", and all writes wait for it" : "",
+          script->is_function ? "FUNCTION" : "SCRIPT"),
+      // All nodes raise it together, and the operator needs one of them to send the kill.
+      .fails_probes = false};
+}
+
+void ScriptSupervisor::LogAlarm() {
+  const std::optional<Alarm> alarm = CurrentAlarm();
+  const std::optional<RunningScript> running = alarm ? Running() : std::nullopt;
+  if (!running || clock_->BootNs() - running->began_ns < kScriptAlarmNs) return;
+  if (std::exchange(logged_began_ns_, running->began_ns) == running->began_ns) return;
+  log::warn("{}", alarm->message);
+}
+
+}  // namespace metastore::replica

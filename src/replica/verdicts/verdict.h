@@ -1,0 +1,64 @@
+// The log records that decide long scripts (docs/scripting.md). Each is the only argument of a
+// kVerdict item, and such an item is the only one of its batch.
+//
+//   commit := 'c' entry:varint number:varint
+//   abort  := 'a' entry:varint number:varint error:bytes
+//   drop   := 'd' lane:varint (ticket:varint first:varint count:varint)*
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+namespace metastore::replica {
+
+inline constexpr size_t kMaxVerdictErrorBytes = 512;
+
+// A run of a script that may write: its log entry, and how many such runs precede it there.
+struct RunId {
+  uint64_t entry = 0;
+  uint64_t number = 0;
+  friend bool operator==(const RunId&, const RunId&) = default;
+  friend bool operator<(const RunId& a, const RunId& b) {
+    return a.entry != b.entry ? a.entry < b.entry : a.number < b.number;
+  }
+};
+
+// Only a node that has seen the run become long proposes one. The first in the log counts.
+struct Verdict {
+  RunId run;
+  std::string error;  // the reply of an aborted script; empty for a commit
+  bool aborts() const { return !error.empty(); }
+};
+
+// Consecutive commands of a batch. Items without a reply are not numbered.
+struct CommandRange {
+  uint64_t ticket = 0;
+  uint64_t first = 0;
+  uint64_t count = 0;
+};
+
+// The commands of a killed client, which the record's own node has submitted before.
+struct DropRequest {
+  uint64_t lane = 0;
+  std::vector<CommandRange> commands;
+};
+
+// A DropRequest and the batch that carried it.
+struct Drop {
+  uint64_t node = 0;
+  uint64_t incarnation = 0;
+  uint64_t seq = 0;
+  DropRequest request;
+};
+
+std::string EncodeVerdict(const Verdict& verdict);
+std::string EncodeDropRequest(const DropRequest& request);
+// Empty if the record is malformed.
+std::optional<std::variant<Verdict, DropRequest>> DecodeVerdictRecord(std::string_view record);
+
+}  // namespace metastore::replica
