@@ -290,6 +290,10 @@ constexpr OptionSpec kOptions[] = {
     {"script-steps", kInteger, &Settings::script_steps, "1500000000",
      Range(100000, INT64_MAX, "instructions"), kAtRunTime,
      "A script that exceeds this is stopped and rolled back; the leader's value applies."},
+    {"script-timeout", kInteger, &Settings::script_timeout_ms, "600000",
+     Range(0, INT32_MAX, "milliseconds"), kAtRunTime,
+     "A script that no node has completed in this time is stopped and rolled back; the smallest "
+     "value of any node applies. 0 turns it off."},
     {"script-memory", kMemory, &Settings::script_memory_bytes, "256mb",
      Range(4 << 20, static_cast<int64_t>(script::Arena::kMaxBytes), "bytes"), kAtRunTime,
      "A script whose Lua heap exceeds this is stopped and rolled back; the leader's value "
@@ -355,7 +359,7 @@ constexpr std::pair<std::string_view, std::string_view> kTopics[] = {
 
 constexpr std::string_view kNoReplicas =
     "Redis replicas cannot attach; a write waits for a majority.";
-constexpr std::string_view kNeverBusy = "script-steps limits scripts; clients never get BUSY.";
+constexpr std::string_view kNeverBusy = "Clients never get BUSY; see script-timeout.";
 constexpr std::string_view kFollowersWrite = "Every node accepts writes.";
 constexpr std::string_view kNeverStale =
     "Without a quorum, reads fail instead of returning stale data.";
