@@ -12,7 +12,9 @@ namespace metastore::commands {
 // are pessimistic, because a call may wait for the disk and a walk over the keyspace may skip any
 // number of tombstones. These are constants of state machine 10.
 inline constexpr uint64_t kLongScriptSteps = 2'000'000;
-inline constexpr uint64_t kCallWeight = 2'000;
+inline constexpr uint64_t kCallWeight = 1'000;
+inline constexpr uint64_t kWeightPerCommandStep = 64;
+inline constexpr uint64_t kWeightPerReadPoll = 100'000;  // engine::ReadPoll
 inline constexpr uint64_t kKeyspaceWalkWeight = 500'000;
 
 // If `is_long` holds at any point of a run, it holds at the end of that run on every replica.

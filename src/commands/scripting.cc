@@ -159,6 +159,7 @@ class Scripting::Caller final : public Host {
     const Answer answer =
         local ? RunLocal(command, args, reply) : RunHandler(command.spec, args, protocol, out);
     trace.End(command, *out);
+    call_weight_ += work_ * kWeightPerCommandStep;
     return answer;
   }
 
@@ -234,7 +235,7 @@ class Scripting::Caller final : public Host {
 
   // Lets a read of many rows make its script long, and be ended in the middle.
   void PollInCommand() {
-    call_weight_ += kCallWeight;
+    call_weight_ += kWeightPerReadPoll;
     if (!MayContinue(steps_)) throw Interrupted();
   }
 

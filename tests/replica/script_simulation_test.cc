@@ -250,6 +250,47 @@ class ScriptSimulation {
   std::unique_ptr<ScriptReplica> replicas_[kReplicas];
 };
 
+// Pins state machine 10: the records, the stored drop requests, the replies and the digest.
+TEST(ScriptSimulationTest, AKnownLogWithVerdictsHasKnownResults) {
+  std::vector<raft::Entry> log;
+  const auto append = [&log](uint32_t count, std::string body) {
+    std::string data;
+    BeginEntry(1000, 7, &data, {}, engine::kBoundedWork);
+    const uint64_t index = log.size() + 1;
+    data += EncodeBatch({1, 1, index, 0, index, count}, std::move(body));
+    log.push_back({1, index, raft::EntryType::kNormal, std::make_shared<const std::string>(data)});
+  };
+  const auto eval = [&append](const std::string& rest) {
+    const std::string source = "for i = 1, 4 do redis.call('SCAN', 0) end " + rest;
+    BatchBuilder batch;
+    batch.Add(ItemKind::kWrite, 2, 0, std::vector<std::string_view>{"EVAL", source, "0"});
+    append(1, batch.Take());
+  };
+  using namespace std::string_view_literals;
+  eval("redis.call('INCR', 'n') while true do end");
+  eval("return redis.call('INCRBY', 'n', 10)");
+  eval("return redis.call('INCRBY', 'n', 100)");
+  append(1, VerdictBatch("d\0\2\0\1"sv));
+  append(1, VerdictBatch("a\1\0ERR killed"sv));
+  append(1, VerdictBatch("c\1\0"sv));
+  append(1, VerdictBatch("c\3\0"sv));
+
+  testing_support::MemoryEngine engine;
+  const SteppedClock clock;
+  ScriptReplica replica(1, &engine, &clock, &log, 1);
+  replica.Receive(log.size());
+  while (replica.shown() < 1) replica.Step();
+  std::string record;
+  ASSERT_TRUE(engine.txn().Get(engine::Family::kSystem, "D", &record));
+  EXPECT_EQ(record, "\1\1\4\5d\0\2\0\1"sv);
+  while (replica.shown() < log.size()) replica.Step();
+  EXPECT_EQ(replica.replies[0].reply.bytes, "-ERR killed\r\n");
+  EXPECT_EQ(replica.replies[1].reply.bytes,
+            "-ERR the command was dropped: its client was killed\r\n");
+  EXPECT_EQ(replica.replies[2].reply.bytes, ":100\r\n");
+  EXPECT_EQ(engine.txn().digest().value(), 0u);
+}
+
 TEST(ScriptSimulationTest, ReplicasAgreeWhereverTheyAbortAScript) {
   int committed = 0, aborted = 0, dropped = 0, snapshots = 0;
   for (uint64_t seed = 1; seed <= 20 && !HasFailure(); ++seed) {

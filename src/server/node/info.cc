@@ -17,6 +17,7 @@
 #include "coordination/token_store.h"
 #include "evict/limit.h"
 #include "evict/node_state.h"
+#include "replica/scripts/supervisor.h"
 #include "server/node/import_report.h"
 #include "server/node/server.h"
 #include "server/node/topology.h"
@@ -404,6 +405,18 @@ void RaftSection(const Source& s, Text* out) {
   }
 }
 
+void ScriptsSection(const Source& source, Text* out) {
+  replica::ScriptSupervisor* scripts = source.server.replica().scripts();
+  if (scripts == nullptr) return;
+  if (const std::optional<replica::RunningScript> running = scripts->Running()) {
+    out->Field("running_script", running->name);
+    out->Field("running_script_ms",
+               (source.server.clock().BootNs() - running->began_ns) / 1'000'000);
+  }
+  out->Field("running_read_only_scripts", scripts->reads().size());
+  out->Field("aborted_scripts", scripts->log().aborted());
+}
+
 void CpuSection(const Source&, Text* out) {
   struct rusage self = {}, children = {};
   ::getrusage(RUSAGE_SELF, &self);
@@ -487,6 +500,7 @@ constexpr Section kSections[] = {
     {"stats", "Stats", true, StatsSection},
     {"replication", "Replication", true, ReplicationSection},
     {"raft", "Raft", true, RaftSection},
+    {"scripts", "Scripts", false, ScriptsSection},
     {"cpu", "CPU", true, CpuSection},
     {"modules", "Modules", true, NoSection},
     {"commandstats", "Commandstats", false, CommandStatsSection},
