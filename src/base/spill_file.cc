@@ -86,11 +86,6 @@ std::shared_ptr<const SpilledBytes> SpillFile::Write(std::string_view bytes) {
   return spilled;
 }
 
-uint64_t SpillFile::used_bytes() const {
-  const MutexLock lock(mutex_);
-  return used_bytes_;
-}
-
 uint64_t SpillFile::Allocate(size_t size) {
   used_bytes_ += size;
   auto gap = gaps_.begin();

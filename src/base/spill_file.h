@@ -3,6 +3,7 @@
 // Any thread.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -48,7 +49,7 @@ class SpillFile : public std::enable_shared_from_this<SpillFile> {
 
   // Returns null if the write fails, or if the file would take more than half of the free space.
   std::shared_ptr<const SpilledBytes> Write(std::string_view bytes);
-  uint64_t used_bytes() const;
+  uint64_t used_bytes() const { return used_bytes_; }
 
  private:
   friend class SpilledBytes;
@@ -63,7 +64,7 @@ class SpillFile : public std::enable_shared_from_this<SpillFile> {
   // The sizes of the free ranges below end_, by offset. No two of them are adjacent.
   std::map<uint64_t, uint64_t> gaps_ GUARDED_BY(mutex_);
   uint64_t end_ GUARDED_BY(mutex_) = 0;
-  uint64_t used_bytes_ GUARDED_BY(mutex_) = 0;
+  std::atomic<uint64_t> used_bytes_{0};
   std::chrono::steady_clock::time_point next_warning_ GUARDED_BY(mutex_);
 };
 

@@ -20,14 +20,14 @@ namespace {
 constexpr size_t kMinInputBytes = 16 << 10;
 // Received for one command in one turn, so that one client's large value leaves others their turn.
 constexpr size_t kMaxReceiveBytes = 4 << 20;
-// A backlog of this size shows that the client does not read before it has written everything. It
-// is also the limit for a client that has not logged in.
+// The backlog that any client may have, even before it has logged in.
 constexpr size_t kSmallBacklogBytes = 256 << 10;
 // Fewer unread bytes than these are not worth a write to disk.
 constexpr size_t kMinSpillBytes = 16 << 10;
 // Closing with unread input resets the connection, and the client might lose its last replies. So
 // input is discarded for this long first.
 constexpr int64_t kLingerMs = 2000;
+constexpr size_t kLargeCommandBytes = 1 << 20;
 constexpr int kMaxPieces = 64;
 
 bool ShouldRetry() { return errno == EAGAIN || errno == EINTR; }
@@ -213,9 +213,7 @@ void Connection::ReceiveWhileStalled() {
   // A stall ends within microseconds as a rule, so the event is taken off only when bytes come.
   if (input_ended_ || !MustReadAhead()) return SetReading(false);
   busy_ms_ = loop_->dispatcher().now_ms();
-  if (backlog_.bytes() >= kSmallBacklogBytes && session_->authenticated && WaitsForReader() &&
-      !session_->output().empty() &&
-      unread_bytes() < loop_->dispatcher().limits().output_memory_bytes) {
+  if (ShouldSetRepliesAside()) {
     set_aside_.Splice(&session_->output());
     return;
   }
@@ -258,6 +256,13 @@ bool Connection::MustReadAhead() const {
          WaitsForReader();
 }
 
+// Of requests and replies, whichever takes less room grows first.
+bool Connection::ShouldSetRepliesAside() const {
+  return session_->authenticated && WaitsForReader() && !session_->output().empty() &&
+         unread_bytes() < loop_->dispatcher().limits().output_memory_bytes &&
+         (unread_bytes() < backlog_.bytes() || IsBacklogFull());
+}
+
 // The client may be gone, so it must not be given what others wait for. It may also still read, so
 // a try that is under way gets its reply.
 void Connection::CancelWait() {
@@ -280,7 +285,8 @@ bool Connection::IsBacklogFull() const {
 void Connection::WatchInput() {
   if (session_->close_after_reply && !input_ended_) return SetReading(true);
   if (!input_ended_) {
-    if (!MustReadAhead() || (!session_->blocked && IsBacklogFull())) return;
+    if (!MustReadAhead() || (!session_->blocked && IsBacklogFull() && !ShouldSetRepliesAside()))
+      return;
     SetReading(true);
   }
   // The socket reports neither of these.
@@ -338,6 +344,8 @@ size_t Connection::Parse(std::string_view bytes) {
 
 bool Connection::MayServe() {
   if (unsent_ >= kMinSpillBytes && loop_->TooMuchUnsent()) return false;
+  // A large command is most likely a write, which would only wait in memory.
+  if (input_.size() >= kLargeCommandBytes && loop_->dispatcher().overloaded()) return false;
   return loop_->dispatcher().MayServe(session_.get());
 }
 

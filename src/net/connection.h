@@ -104,6 +104,7 @@ class Connection {
   void DiscardInput();
   bool WaitsForReader() const;
   bool MustReadAhead() const;
+  bool ShouldSetRepliesAside() const;
   void CancelWait();
   bool IsAbandoned() const;
   bool IsBacklogFull() const;

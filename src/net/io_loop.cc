@@ -90,6 +90,10 @@ void IoLoop::Deliver(replica::BatchReply reply) {
   unread_->mailed_bytes.fetch_add(reply.bytes.size(), std::memory_order_relaxed);
   mailbox_.Put(std::move(reply));
 }
+SpillFile* IoLoop::SpillFileFor(size_t bytes) const {
+  const bool fits = bytes + unread_->mailed_bytes + unread_->unsent_bytes <= output_memory_bytes_;
+  return fits ? nullptr : spill_file();
+}
 bool IoLoop::HasRoomForReplies(size_t bytes) const {
   return bytes + unread_->mailed_bytes + unread_->unsent_bytes <= 2 * output_memory_bytes_;
 }
@@ -346,6 +350,8 @@ bool IoLoop::EndOfTurn() {
   }
   handshakes_ = 0;
   output_memory_bytes_.store(dispatcher_.limits().output_memory_bytes, std::memory_order_relaxed);
+  dispatcher_.set_reads_avoid_log(spill_file() != nullptr &&
+                                  spill_file()->used_bytes() / 2 > output_memory_bytes_);
   // A closed connection leaves the lists before it is deleted.
   size_t kept = 0;
   for (Connection* connection : stalled_) {

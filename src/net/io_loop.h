@@ -63,6 +63,7 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   void Deliver(replica::ReadPermission permission) override;
   void Deliver(std::shared_ptr<const engine::CommitEvents> events) override;
   void AwaitRoomForEvents() override;
+  SpillFile* SpillFileFor(size_t bytes) const override;
   bool HasRoomForReplies(size_t bytes) const override;
   void WakeForKill(uint64_t session_id) override;
   void Send(uint64_t session_id, const server::Push& push) override;

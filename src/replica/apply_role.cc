@@ -83,9 +83,8 @@ ApplyRole::ApplyRole(const ApplyRoleOptions& options, engine::Engine* engine, co
       clock_(clock),
       outputs_(outputs),
       state_machine_(engine, options.node, options.incarnation, options.find_command, clock) {
-  state_machine_.set_reply_room([this](Lane lane, size_t bytes) {
-    return lane >= lanes_.size() || lanes_[lane]->HasRoomForReplies(bytes);
-  });
+  state_machine_.set_lanes(
+      [this](Lane lane) { return lane < lanes_.size() ? lanes_[lane] : nullptr; });
   state_machine_.set_interest(interest);
   if (options.scripts != nullptr) {
     state_machine_.set_referee(&options.scripts->log(),

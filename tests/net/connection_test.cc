@@ -203,8 +203,11 @@ TEST_P(ConnectionTest, ClientsBeyondMaxclientsAreRefused) {
   EXPECT_EQ(node.server->Stats().connections_rejected, 1u);
 }
 
-TEST_P(ConnectionTest, AClientThatDoesNotReadIsNotServedAndHoldsLittleMemory) {
-  Node node;
+TEST_P(ConnectionTest, AClientThatDoesNotReadIsServedOnlyWithinItsLimits) {
+  server::Limits limits;
+  limits.client_query_buffer_bytes = 1 << 20;
+  limits.output_memory_bytes = 1 << 20;
+  Node node(limits);
   node.Start();
   Socket slow(node.port(), 64 << 10);
   std::string bytes = Command({"FILL", "100000", std::string(50000, 'p')});
@@ -215,8 +218,8 @@ TEST_P(ConnectionTest, AClientThatDoesNotReadIsNotServedAndHoldsLittleMemory) {
     ASSERT_LT(sent, 256u << 20) << "the server goes on reading";
   }
   node.server->clients().VisitAll([](const server::Session& client) {
-    EXPECT_LE(client.output_bytes, server::kMaxReplyBytes + 200000);
-    EXPECT_LE(client.total_memory(), 1u << 20);
+    EXPECT_LE(client.output_bytes, 2u << 20);
+    EXPECT_LE(client.total_memory(), 6u << 20);
   });
   // Others are served, and so is the slow one when it reads.
   Socket other(node.port());
@@ -228,10 +231,17 @@ TEST_P(ConnectionTest, AClientThatDoesNotReadIsNotServedAndHoldsLittleMemory) {
   }
 }
 
-TEST_P(ConnectionTest, OneLongReplyIsReadWhateverOutputMemorySays) {
+TEST_P(ConnectionTest, WithoutADiskOneLongReplyIsReadWhateverOutputMemorySays) {
   server::Limits limits;
   limits.output_memory_bytes = 1 << 20;
   Node node(limits);
+  IoOptions options;
+  options.bind = {"127.0.0.1"};
+  options.redis_port = by_tls() ? -1 : 0;
+  options.tls_port = by_tls() ? 0 : -1;
+  options.http_port = -1;
+  options.tls = by_tls() ? &SharedTls().credentials : nullptr;
+  node.loops = std::make_unique<IoLoops>(node.server.get(), options);
   node.Start();
   const size_t length = 50'000'000;
   const std::string header = "$50000000\r\n";

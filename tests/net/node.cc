@@ -88,6 +88,7 @@ Node::Node(const server::Limits& limits, int threads, const TlsCredentials* tls,
       std::make_unique<server::Server>(&replica, &config, clock, &test::TestCommands(), limits);
   IoOptions options;
   options.threads = threads;
+  options.spill_directory = testing::TempDir();
   options.bind = {"127.0.0.1"};
   options.redis_port = tls == nullptr ? 0 : -1;
   options.tls_port = tls == nullptr ? -1 : 0;

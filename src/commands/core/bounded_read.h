@@ -2,8 +2,8 @@
 // transactions.
 //
 // The replies of a transaction are made whole and leave as one. Once they take kMaxWholeReplyBytes,
-// further reads are refused. Writes run all the same, for all replicas must do them and only the
-// client's node knows the replies; of theirs the short ones are kept.
+// further reads are refused. Writes run all the same, and their replies are kept, on disk if need
+// be (replica/state/reply_keeper.h).
 #pragma once
 
 #include <algorithm>
@@ -34,8 +34,8 @@ bool RunBounded(const CommandSpec& spec, ReadContext& context, Args args, int pr
 void RunWhole(const CommandSpec& spec, ReadContext& context, Args args, int protocol,
               size_t room_bytes, std::string* out);
 
-// Of a command that ran without room: its reply, which *out has from `start` on, gives way to an
-// error where it is long. What says OK, or why the command failed, is not.
+// Of a local command that ran without room: its reply, which *out has from `start` on, gives way to
+// an error where it is long. What says OK, or why the command failed, is not.
 void DropLongReply(size_t start, std::string* out);
 
 // RunWhole's error.

@@ -89,8 +89,8 @@ Status InvalidExpireTime(std::string_view command) {
 
 Status NoRoomForReply() {
   return Custom(
-      "ERR the reply was dropped: the unread replies of all clients exceed output-memory. The "
-      "command took effect");
+      "ERR the reply was dropped: the unread replies of all clients exceed output-memory, and the "
+      "disk has no room for them. The command took effect");
 }
 
 Status EntryTooLarge() {

@@ -73,7 +73,7 @@ void StateMachine::RunOnce(const Item& once, uint64_t fingerprint, std::string* 
 
 bool StateMachine::ConditionHolds(const Item& item, const CommandSpec& spec, std::string* out) {
   const size_t start = out->size();
-  RunWrite(item, spec, /*own=*/false, /*user=*/nullptr, kMaxWholeReplyBytes, out);
+  RunWrite(item, spec, /*own=*/false, /*user=*/nullptr, out);
   if ((*out)[start] == '-') return false;
   out->resize(start);
   return true;
@@ -99,7 +99,6 @@ void StateMachine::RunPrefixed(const Item& item, const CommandSpec& spec, bool o
     if (ConditionHolds(item, spec, out)) RunCommand(inner, inner_spec, own, room_bytes, out);
     return;
   }
-  const size_t start = out->size();
   // `room_bytes` depends on reads that only the client's node runs.
   RunOnce(item, Fingerprint(inner, find_command_, 0), out, [&] {
     // The script would fail at its first write, and retries after the cutover would get that error.
@@ -110,7 +109,6 @@ void StateMachine::RunPrefixed(const Item& item, const CommandSpec& spec, bool o
     RunCommand(inner, inner_spec, own, kMaxWholeReplyBytes, out);
     return !IsRefusal(write_status_);
   });
-  if (room_bytes == 0) commands::DropLongReply(start, out);
 }
 
 void StateMachine::RunGuardedTransaction(const Item& transaction, bool own, std::string* out) {

@@ -28,6 +28,11 @@ namespace metastore::evict {
 struct NodeState;
 }
 
+namespace metastore {
+class SpillFile;  // base/spill_file.h
+class SpilledBytes;
+}  // namespace metastore
+
 namespace metastore::replica {
 
 // What one command of a batch is to apply.
@@ -102,6 +107,8 @@ struct BatchReply {
   std::vector<End> ends;
   std::vector<Slow> slow;
   std::vector<commands::CallStats> script_calls;
+  // Replies on disk, for which `bytes` has placeholders (reply_keeper.h).
+  std::vector<std::shared_ptr<const SpilledBytes>> spilled;
 };
 
 // What concerns the commands of this node's clients alone: no replica's state depends on it.
@@ -136,9 +143,10 @@ class LaneSink {
   // Apply role: called after a commit; returns when the loop has room for the events of another.
   // What it makes of them may be much more than they are, so it must be able to hold apply back.
   virtual void AwaitRoomForEvents() {}
-  // Whether another reply may be held for the clients of this loop, beside that many bytes more. A
-  // committed command cannot wait for them to read; past it, its client gets an error in place of
-  // the reply.
+  // Where replies go if that many more bytes of them are too many for memory; otherwise null.
+  virtual SpillFile* SpillFileFor(size_t /*bytes*/) const { return nullptr; }
+  // Whether memory takes that many more bytes of replies that the disk has not taken. If not, the
+  // client gets an error in place of its reply.
   virtual bool HasRoomForReplies(size_t bytes) const {
     (void)bytes;
     return true;

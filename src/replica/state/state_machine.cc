@@ -31,9 +31,6 @@ namespace {
 
 using engine::Family;
 
-// Smaller replies always have room: the number of commands under way bounds them.
-constexpr size_t kLargeReplyBytes = 16 << 10;
-
 // Of one kExpireFields item: a hash may have any number of fields that are due at once. A constant
 // of the state machine. What is left stays due, and is proposed again.
 constexpr size_t kMaxExpiredFields = 1000;
@@ -334,6 +331,7 @@ void StateMachine::ReadAhead(EntryReader* reader, bool own, size_t position) {
 void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, BatchReply* reply) {
   const bool own = reply != nullptr;
   std::string* const bytes = own ? &reply->bytes : &unsent_;
+  reply_keeper_.BeginBatch(header.lane, reply);
   uint32_t count = 0;
   DroppedCommands::Command command = {header.node, header.incarnation, header.lane, header.ticket};
   EntryReader ahead = *reader;
@@ -375,14 +373,7 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
     const size_t start = bytes->size();
     const int64_t began_ns = command_began_ns_;
     RunItem(item_, own, bytes);
-    const size_t size = bytes->size() - start;
-    const size_t counted = undelivered_bytes_ + size - std::min(size, commands::kMaxStringBytes);
-    if (size >= kLargeReplyBytes && reply_room_ && !reply_room_(header.lane, counted)) {
-      bytes->resize(start);
-      resp::Writer error(bytes, item_.protocol);
-      commands::WriteError(commands::errors::NoRoomForReply(), error);
-    }
-    undelivered_bytes_ += bytes->size() - start;
+    reply_keeper_.Keep(start, item_.kind == ItemKind::kTransaction);
     reply->ends.push_back({bytes->size(), command_began_ns_ - began_ns});
     reply->ends.back().wakes = presence_->Serve();
     for (commands::SlowCommand& slow : slow_) reply->slow.push_back({number, std::move(slow)});
@@ -518,13 +509,17 @@ void StateMachine::RunTransaction(const Item& transaction, bool own, std::string
     return;
   }
   std::string replies;
+  size_t reply_bytes = 0;  // including those that are not in `replies` any more
   size_t count = 0;
   std::string_view items = transaction.args[1];
   for (Item item; TakeItem(&items, &item).ok(); ++count) {
     if (item.kind == ItemKind::kRead && !own && !storing_reply_) continue;
     Result<const commands::CommandSpec*> spec = CheckItem(item, find_command_);
     CHECK_OK(spec.status());
-    RunCommand(item, **spec, own, commands::RoomBehind(replies.size()), &replies);
+    const size_t start = replies.size();
+    RunCommand(item, **spec, own, commands::RoomBehind(reply_bytes), &replies);
+    reply_bytes += replies.size() - start;
+    reply_keeper_.KeepElement(start, &replies);
   }
   reply.Array(count);
   reply.Raw(replies);
@@ -548,7 +543,7 @@ void StateMachine::RunCommand(const Item& item, const commands::CommandSpec& spe
   } else {
     const engine::EffectDigest& digest = engine_->txn().digest();
     const uint64_t before = digest.value();
-    RunWrite(item, spec, own, user ? &*user : nullptr, room_bytes, out);
+    RunWrite(item, spec, own, user ? &*user : nullptr, out);
     if (digest.value() != before) ++changes_;
   }
   if (!own) return;
@@ -575,7 +570,7 @@ void StateMachine::RunRead(const Item& item, const commands::CommandSpec& spec,
 }
 
 void StateMachine::RunWrite(const Item& item, const commands::CommandSpec& spec, bool own,
-                            const commands::User* user, size_t room_bytes, std::string* out) {
+                            const commands::User* user, std::string* out) {
   engine::Txn& txn = engine_->txn();
   resp::Writer reply(out, item.protocol);
   const size_t start = out->size();
@@ -601,7 +596,6 @@ void StateMachine::RunWrite(const Item& item, const commands::CommandSpec& spec,
     commands::WriteError(status, reply);
   }
   if (storing_reply_) write_status_ = status;
-  if (room_bytes == 0) commands::DropLongReply(start, out);
 }
 
 bool StateMachine::Commit(bool may_wait) {

@@ -25,6 +25,7 @@
 #include "replica/state/item_check.h"
 #include "replica/state/proposal.h"
 #include "replica/state/replica.h"
+#include "replica/state/reply_keeper.h"
 #include "replica/verdicts/script_gate.h"
 
 namespace metastore::coordination {
@@ -76,10 +77,7 @@ class StateMachine {
                CommandFinder find_command, const Clock* clock = SystemClock());
   ~StateMachine();
 
-  // Asked before a large reply is kept: whether a lane may hold it beside that many bytes more.
-  // They are those before it, and what it has beyond the length of the longest string.
-  using ReplyRoom = std::function<bool(Lane lane, size_t bytes)>;
-  void set_reply_room(ReplyRoom room) { reply_room_ = std::move(room); }
+  void set_lanes(ReplyKeeper::FindLane find_lane) { reply_keeper_.set_lanes(std::move(find_lane)); }
   void set_own_client_settings(const OwnClientSettings& settings) { own_clients_ = settings; }
 
   // What Sentinel's clients call the cluster, and whether they are told the ports for TLS.
@@ -111,7 +109,7 @@ class StateMachine {
   // differ from the others.
   void Apply(const raft::Entry& entry, std::vector<LaneReply>* replies);
   // The replies so far are their lanes' business now.
-  void OnRepliesDelivered() { undelivered_bytes_ = 0; }
+  void OnRepliesDelivered() { reply_keeper_.OnDelivered(); }
   // False only when it `may_wait` for no disk, and then nothing is visible yet (Engine::Commit).
   bool Commit(bool may_wait = true);
   // What the last Commit tells beside the replies; null if nothing.
@@ -191,7 +189,7 @@ class StateMachine {
   void RunRead(const Item& item, const commands::CommandSpec& spec, const commands::User* user,
                size_t room_bytes, std::string* out);
   void RunWrite(const Item& item, const commands::CommandSpec& spec, bool own,
-                const commands::User* user, size_t room_bytes, std::string* out);
+                const commands::User* user, std::string* out);
 
   // These are in prefixed_commands.cc.
   void RunPrefixed(const Item& item, const commands::CommandSpec& spec, bool own, size_t room_bytes,
@@ -249,12 +247,11 @@ class StateMachine {
   evict::NodeState* eviction_ = nullptr;
   evict::TableRecorder uses_;
   bool size_rebased_ = true;  // see NodeState::Publish
-  ReplyRoom reply_room_;
+  ReplyKeeper reply_keeper_;
   OwnClientSettings own_clients_;
   std::string master_name_;
   bool master_by_tls_ = false;
-  size_t undelivered_bytes_ = 0;  // of replies
-  std::string unsent_;            // replies of other nodes' commands go here and are forgotten
+  std::string unsent_;  // replies of other nodes' commands go here and are forgotten
 };
 
 }  // namespace metastore::replica

@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "commands/blocking.h"
 #include "commands/core/errors.h"
+#include "replica/state/reply_keeper.h"
 #include "resp/parser.h"
 #include "resp/value.h"
 #include "resp/writer.h"
@@ -30,6 +31,28 @@ constexpr int64_t kHttpWarningIntervalNs = 60'000'000'000;
 
 // What RESP adds to a request for each argument, at most.
 constexpr size_t kMaxFramingBytes = 32;
+
+// How far the node's sums of bytes in flight may lag behind each loop.
+constexpr uint64_t kInflightStepBytes = 16 << 10;
+
+// The reply, with the parts that are on disk in place of their placeholders.
+OutputBuffer WithSpilledParts(const replica::BatchReply& batch, std::string_view reply,
+                              bool is_transaction) {
+  OutputBuffer parts;
+  std::string_view rest = reply;
+  const bool has_elements = is_transaction && EnterReplies(&rest);
+  parts.Append(reply.substr(0, reply.size() - rest.size()));
+  while (!rest.empty()) {
+    const std::string_view value =
+        has_elements ? resp::TakeEncoded(&rest) : std::exchange(rest, {});
+    if (std::shared_ptr<const SpilledBytes> spilled = replica::FindSpilled(batch, value)) {
+      parts.Append(std::move(spilled));
+    } else {
+      parts.Append(value);
+    }
+  }
+  return parts;
+}
 
 void Profile(Server* server, const Command& command, Args args, Batches::Target* target) {
   if (!server->key_profile().active()) return;
@@ -79,6 +102,8 @@ Dispatcher::Dispatcher(Server* server, replica::Lane lane, LoopStats* stats)
     : server_(server),
       lane_(lane),
       stats_(stats),
+      bytes_in_log_(&server->bytes_in_log, kInflightStepBytes),
+      bytes_of_reads_(&server->bytes_of_reads, kInflightStepBytes),
       turn_(&server->clock()),
       batches_(&server->replica(), lane, &turn_, &group_commit_, stats, &server->queued_wait_ids),
       presence_(server, lane, &turn_, &sessions_, &batches_),
@@ -125,9 +150,14 @@ void Dispatcher::TakeLimits() {
   limits_version_ = version;
   limits_ = server_->limits();
   const size_t loops = static_cast<size_t>(std::max(1, server_->loops()));
-  inflight_limit_ = limits_.max_inflight_bytes / loops;
+  guaranteed_bytes_ = limits_.max_inflight_bytes / 4 / loops;
   executor_.TakeLimits();
-  reads_.streams().SetPlaces(limits_.output_memory_bytes, loops);
+  reads_.streams().SetPlaces(limits_.output_memory_bytes);
+}
+
+bool Dispatcher::IsOverLimit(SharedTotal* bytes, uint64_t own) const {
+  bytes->Set(own);
+  return own > guaranteed_bytes_ && bytes->total() >= limits_.max_inflight_bytes;
 }
 
 void Dispatcher::EndOfTurn() {
@@ -144,6 +174,8 @@ void Dispatcher::EndOfTurn() {
   stats_->blocking_keys = waits_.keys();
   stats_->timed_waits = waits_.timed();
   stats_->turns.Add(1);
+  bytes_in_log_.Set(batches_.counted_bytes());
+  bytes_of_reads_.Set(reads_.counted_bytes());
   turn_.End();
 }
 
@@ -160,7 +192,7 @@ int64_t Dispatcher::now_ms() {
 // --- taking commands -------------------------------------------------------------------------
 
 bool Dispatcher::MayServe(Session* session) {
-  if (session->close_after_reply || overloaded() || !session->HasRoomForReplies()) return false;
+  if (session->close_after_reply || !session->HasRoomForReplies()) return false;
   if (session->slot_count() >= kMaxSlots || session->reads_parked) return false;
   if (session->stream() != nullptr || session->waiter != nullptr) return false;
   if (session->hold == Session::Hold::kAll) return false;
@@ -172,6 +204,9 @@ bool Dispatcher::MayServe(Session* session) {
       break;
     case WaitsFor::kEviction:
       if (AwaitsEviction()) return false;
+      break;
+    case WaitsFor::kRoomInLog:
+      if (overloaded()) return false;
       break;
     case WaitsFor::kSettings:
       if (session->in_log > 0 ||
@@ -309,6 +344,9 @@ bool Dispatcher::TakeBlocking(Session* session, const Command* command,
                               const commands::Blocking& blocking, int64_t timeout_ms, Args args) {
   // It is the only one of its session while it waits.
   if (session->has_slots()) return Postpone(session, WaitsFor::kReplies);
+  if (command->spec->handler.write != nullptr && overloaded()) {
+    return Postpone(session, WaitsFor::kRoomInLog);
+  }
   const bool track = Taken(session, command, args);
   Try(waits_.Begin(session, command, blocking, timeout_ms, args, track));
   return true;
@@ -317,6 +355,7 @@ bool Dispatcher::TakeBlocking(Session* session, const Command* command,
 bool Dispatcher::TakeWrite(Session* session, const Command* command, Args args) {
   // The session's earlier reads must not see this write.
   if (session->has_reads()) return Postpone(session, WaitsFor::kReads);
+  if (overloaded()) return Postpone(session, WaitsFor::kRoomInLog);
   if ((command->spec->flags & commands::kChangesUsers) != 0) {
     return TakeUserChange(session, command, args);
   }
@@ -352,13 +391,18 @@ bool Dispatcher::TakeRead(Session* session, const Command* command, Args args) {
       return Postpone(session, WaitsFor::kLog);
     }
     // Nor does it know of CLIENT NO-TOUCH.
-    if (large || session->no_touch || !batches_.HasRoomForRead())
+    if (large || session->no_touch || !batches_.HasRoomForRead() || reads_avoid_log_ ||
+        overloaded())
       return Postpone(session, WaitsFor::kLog);
     const bool track = Taken(session, command, args);
     AddToBatch(session, command, args, /*read=*/true, track);
     return true;
   }
-  if (session->reads_queued >= kMaxReadsQueued) return Postpone(session, WaitsFor::kReads);
+  // Every client may have one read under way, so the parked reads of others cannot hold it up.
+  if (session->reads_queued >= kMaxReadsQueued ||
+      (session->has_reads() && IsOverLimit(&bytes_of_reads_, reads_.counted_bytes()))) {
+    return Postpone(session, WaitsFor::kReads);
+  }
   const bool track = Taken(session, command, args);
   AddRead(session, command, args, track);
   // MULTI, EXEC and UNWATCH behind it must find what it watches.
@@ -560,6 +604,7 @@ bool Dispatcher::TakeExec(Session* session, const Command* command, Args args) {
   }
   if (session->has_reads()) return Postpone(session, WaitsFor::kReads);
   if (writes && AwaitsEviction()) return Postpone(session, WaitsFor::kEviction);
+  if (writes && overloaded()) return Postpone(session, WaitsFor::kRoomInLog);
   if (!writes && session->in_log > 0) return Postpone(session, WaitsFor::kLog);
   const bool track = Taken(session, command, args);
   for (size_t i = 0; i < transaction.size() && server_->monitors().any(); ++i) {
@@ -652,7 +697,7 @@ void Dispatcher::Handle(replica::BatchReply reply) {
     if (!target.queued.empty()) CountQueued(target, bytes);
     batches_.Answered(target);
     if (applied && reply.ends[i].wakes && !bytes.empty()) presence_.AwaitRounds(session);
-    Answer(target, reply.outcome, bytes, count == 1 ? &reply.bytes : nullptr);
+    Answer(target, reply, bytes, count == 1 ? &reply.bytes : nullptr);
     sessions_.Release(session);
   }
   if (batch.is_write) {
@@ -670,10 +715,10 @@ void Dispatcher::CountQueued(const Batches::Target& exec, std::string_view reply
   }
 }
 
-void Dispatcher::Answer(const Batches::Target& target, BatchOutcome outcome, std::string_view reply,
-                        std::string* whole) {
+void Dispatcher::Answer(const Batches::Target& target, const replica::BatchReply& batch,
+                        std::string_view reply, std::string* whole) {
   Session* session = target.session;
-  if (IsTry(*session, target.slot) && waits_.TryEnded(session, outcome, reply)) {
+  if (IsTry(*session, target.slot) && waits_.TryEnded(session, batch.outcome, reply)) {
     if (session->waiter != nullptr) group_commit_.Gone(&session->pace);
     return;
   }
@@ -685,7 +730,10 @@ void Dispatcher::Answer(const Batches::Target& target, BatchOutcome outcome, std
     reply = joined;
     whole = &joined;
   }
-  if (!target.after.empty()) {
+  if (!batch.spilled.empty()) {
+    session->Fill(target.slot, WithSpilledParts(batch, reply, !target.queued.empty()),
+                  target.after);
+  } else if (!target.after.empty()) {
     session->Fill(target.slot, reply, target.after);
   } else if (whole != nullptr && reply.size() >= OutputBuffer::kMoveBytes) {
     session->Fill(target.slot, std::move(*whole));

@@ -22,6 +22,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/shared_total.h"
 #include "server/dispatch/admission.h"
 #include "server/dispatch/batches.h"
 #include "server/dispatch/eviction_gate.h"
@@ -75,8 +76,11 @@ class Dispatcher {
   bool AwaitsUsers() { return !KnowsUsers() && !permissions_.has_no_answer(); }
   // Whether a command of this session would be taken as far as can be known without seeing it.
   bool MayServe(Session* session);
-  // No session is served: too many bytes are under way. Falls with answers.
-  bool overloaded() const { return inflight_bytes() >= inflight_limit_; }
+  // No command enters the log: too many bytes are under way there. Falls with answers.
+  bool overloaded() { return IsOverLimit(&bytes_in_log_, batches_.counted_bytes()); }
+  // While many replies are on disk, a read waits for its client's writes instead of following them
+  // into the log, where its reply is made whether or not the client reads.
+  void set_reads_avoid_log(bool avoid) { reads_avoid_log_ = avoid; }
 
   // Hands over the batch, unless that is to wait for others (group_commit.h), and serves the reads.
   void EndOfTurn();
@@ -133,6 +137,8 @@ class Dispatcher {
  private:
   void BeginTurn();
   void TakeLimits();
+  // Sets this loop's part of a sum, and compares the sum with max-inflight-bytes.
+  bool IsOverLimit(SharedTotal* bytes, uint64_t own) const;
 
   // What is replied to a command that may not run. It breaks an open transaction, and an EXEC, as
   // one with arguments, ends it.
@@ -172,8 +178,8 @@ class Dispatcher {
   // What the node itself answers to a command, in its place among the session's replies.
   void Answer(Session* session, std::string_view reply);
   // The answer to a command that was in the log. `whole`: null, or the string that consists of it.
-  void Answer(const Batches::Target& target, replica::BatchOutcome outcome, std::string_view reply,
-              std::string* whole);
+  void Answer(const Batches::Target& target, const replica::BatchReply& batch,
+              std::string_view reply, std::string* whole);
 
   Server* const server_;
   const replica::Lane lane_;
@@ -181,7 +187,11 @@ class Dispatcher {
 
   Limits limits_;
   uint64_t limits_version_ = 0;
-  uint64_t inflight_limit_ = 0;  // this loop's share of max-inflight-bytes
+  // What this loop may have under way whatever the others have, so that none is starved.
+  uint64_t guaranteed_bytes_ = 0;
+  SharedTotal bytes_in_log_;
+  SharedTotal bytes_of_reads_;
+  bool reads_avoid_log_ = false;
   int64_t next_http_warning_ns_ = 0;
   TurnClock turn_;
   GroupCommit group_commit_;

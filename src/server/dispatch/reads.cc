@@ -31,7 +31,7 @@ Reads::Reads(Server* server, replica::Lane lane, const TurnClock* turn, GroupCom
       waits_(waits),
       executor_(executor),
       stats_(stats),
-      streams_(&server->clock(), &executor->encoding_limits(), sessions,
+      streams_(&server->clock(), &executor->encoding_limits(), sessions, &server->stream_places,
                [this](const ReplyStream& stream) { CountStream(stream); }),
       parked_(&streams_),
       seeds_(static_cast<uint64_t>(server->clock().BootNs()) + lane) {}

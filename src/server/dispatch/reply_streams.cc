@@ -8,14 +8,13 @@
 
 namespace metastore::server {
 
-void ReplyStreams::SetPlaces(uint64_t output_memory_bytes, size_t loops) {
-  const size_t streams = std::min<size_t>(kMaxStreams, output_memory_bytes / 2 / kStreamBytes);
-  max_places_ = std::max<size_t>(1, streams / loops);
+void ReplyStreams::SetPlaces(uint64_t output_memory_bytes) {
+  max_places_ = std::min<size_t>(kMaxStreams, output_memory_bytes / 2 / kStreamBytes);
 }
 
 bool ReplyStreams::TakePlace() {
   if (!has_place()) return false;
-  ++places_;
+  places_.Set(places_.own() + 1);
   return true;
 }
 

@@ -11,6 +11,7 @@
 
 #include "base/clock.h"
 #include "base/fiber.h"
+#include "base/shared_total.h"
 #include "commands/core/command_spec.h"
 #include "engine/core/view.h"
 #include "resp/writer.h"
@@ -33,15 +34,19 @@ class ReplyStreams {
   // The pointers outlive the object.
   // `on_end` is called once for each stream, also if its client is gone.
   ReplyStreams(const Clock* clock, const types::EncodingLimits* encoding, LoopSessions* sessions,
-               std::function<void(const ReplyStream&)> on_end)
-      : clock_(clock), encoding_(encoding), sessions_(sessions), on_end_(std::move(on_end)) {}
+               std::atomic<uint64_t>* node_places, std::function<void(const ReplyStream&)> on_end)
+      : clock_(clock),
+        encoding_(encoding),
+        sessions_(sessions),
+        on_end_(std::move(on_end)),
+        places_(node_places, /*step=*/1) {}
 
-  // This loop's share of the node's.
-  void SetPlaces(uint64_t output_memory_bytes, size_t loops);
-  bool has_place() const { return places_ < max_places_; }
+  void SetPlaces(uint64_t output_memory_bytes);
+  // The places belong to the node, but every loop may have one.
+  bool has_place() const { return places_.own() == 0 || places_.total() < max_places_; }
   // A place, if there is one: for a stream, or for a read that will become one.
   bool TakePlace();
-  void GivePlaceBack() { --places_; }
+  void GivePlaceBack() { places_.Set(places_.own() - 1); }
 
   // The read has a place, and its reply is the next that its session is due. The stream begins at
   // the end of this turn or in a later one.
@@ -69,7 +74,7 @@ class ReplyStreams {
   FiberStacks stacks_;
   std::deque<std::unique_ptr<ReplyStream>> streams_;  // the front one goes on next
   uint64_t bytes_ = 0;
-  size_t places_ = 0;  // taken
+  SharedTotal places_;  // taken
   size_t max_places_ = 1;
 };
 

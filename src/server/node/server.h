@@ -141,6 +141,10 @@ class Server {
   TrackingTotals tracking_totals;
   std::atomic<int64_t> blocked_clients{0};
   std::atomic<uint64_t> client_memory{0};  // Session::memory of all, as of the loops' last turns
+  // Sums over all loops (base/shared_total.h).
+  std::atomic<uint64_t> bytes_in_log{0};    // of unanswered commands that enter the log
+  std::atomic<uint64_t> bytes_of_reads{0};  // of the other unanswered commands
+  std::atomic<uint64_t> stream_places{0};
 
  private:
   replica::Replica* const replica_;

@@ -68,6 +68,21 @@ void Session::Fill(uint64_t number, std::string_view reply, std::string_view pus
   Fill(number, std::string(reply).append(pushes));
 }
 
+void Session::Fill(uint64_t number, OutputBuffer reply, std::string_view pushes) {
+  CHECK_LT(number - first_slot_, slot_count_);
+  Slot& slot = At(number);
+  CHECK(!slot.ready);
+  slot.ready = true;
+  if (slot.drop) reply.Clear();
+  reply.Append(pushes);
+  if (number == first_slot_) {
+    output_.Splice(&reply);
+    return FirstIsReady();
+  }
+  slot_bytes_ += reply.bytes();
+  slot.parts = std::make_unique<OutputBuffer>(std::move(reply));
+}
+
 void Session::Push(const std::shared_ptr<const std::string>& bytes) {
   if (stream_ == nullptr) return output_.Append(bytes);
   if (held_ == nullptr) held_ = std::make_unique<OutputBuffer>();
@@ -89,6 +104,10 @@ void Session::FirstIsReady() {
     slot_bytes_ -= slot.reply.size();
     output_.Append(std::move(slot.reply));
     slot.reply.clear();
+    if (const std::unique_ptr<OutputBuffer> parts = std::move(slot.parts)) {
+      slot_bytes_ -= parts->bytes();
+      output_.Splice(parts.get());
+    }
     ++first_slot_;
     --slot_count_;
   }

@@ -177,6 +177,7 @@ class Session {
     kReplies,
     kUsers,
     kEviction,
+    kRoomInLog,
     kSettings
   };
   WaitsFor waits_for = WaitsFor::kNothing;
@@ -228,6 +229,8 @@ class Session {
   void Fill(uint64_t slot, std::string&& reply);
   // `pushes` stand behind the reply, and are sent also where that is not.
   void Fill(uint64_t slot, std::string_view reply, std::string_view pushes);
+  // The same for a reply of which parts are on disk.
+  void Fill(uint64_t slot, OutputBuffer reply, std::string_view pushes);
 
   // The reply for the first slot may also be written to the output itself, if that does not drop
   // it; then FirstIsReady is said in place of Fill.
@@ -250,6 +253,7 @@ class Session {
  private:
   struct Slot {
     std::string reply;
+    std::unique_ptr<OutputBuffer> parts;  // in place of `reply`
     bool ready = false;
     bool drop = false;
   };

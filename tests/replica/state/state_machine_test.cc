@@ -736,15 +736,22 @@ TEST(StateMachineTest, TheRepliesOfATransactionAreBoundedAndItsWritesAreDone) {
   EXPECT_EQ(engine.txn().digest().value(), other.txn().digest().value());
 }
 
-TEST(StateMachineTest, ALargeReplyWithoutRoomIsAnErrorAndTheCommandTakesEffect) {
+TEST(StateMachineTest, ALargeReplyWithoutRoomInMemoryOrOnDiskIsAnErrorAndTheCommandTakesEffect) {
   testing_support::MemoryEngine engine;
   StateMachine machine(&engine, 1, 1, FindCommand);
   const std::string value(100 << 10, 'v');
-  size_t asked = 0;
-  machine.set_reply_room([&](Lane lane, size_t bytes) {
+  struct SmallLane : LaneSink {
+    void Deliver(BatchReply /*reply*/) override {}
+    void Deliver(ReadPermission /*permission*/) override {}
+    bool HasRoomForReplies(size_t bytes) const override {
+      asked = bytes;
+      return bytes < 50 << 10;
+    }
+    mutable size_t asked = 0;
+  } sink;
+  machine.set_lanes([&](Lane lane) {
     EXPECT_EQ(lane, 3u);
-    asked = bytes;
-    return bytes < 50 << 10;
+    return &sink;
   });
   BatchBuilder builder;
   using Words = std::vector<std::string_view>;
@@ -762,8 +769,8 @@ TEST(StateMachineTest, ALargeReplyWithoutRoomIsAnErrorAndTheCommandTakesEffect) 
   ASSERT_EQ(replies.size(), 1u);
   const BatchReply& reply = replies[0].reply;
   ASSERT_EQ(reply.ends.size(), 4u);
-  EXPECT_GT(asked, 100u << 10);
-  EXPECT_LT(asked, 150u << 10);
+  EXPECT_GT(sink.asked, 100u << 10);
+  EXPECT_LT(sink.asked, 150u << 10);
   std::string_view getdel =
       std::string_view(reply.bytes).substr(reply.ends[1].at, reply.ends[2].at - reply.ends[1].at);
   EXPECT_TRUE(getdel.starts_with("-ERR the reply was dropped")) << getdel;

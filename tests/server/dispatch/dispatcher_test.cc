@@ -354,18 +354,38 @@ TEST_F(DispatcherTest, ReadsInTheLogAreBounded) {
   EXPECT_TRUE(Send(session, {"GET", "k"}));
 }
 
-TEST_F(DispatcherTest, NothingIsTakenWhileTooManyBytesAreUnderWay) {
+TEST_F(DispatcherTest, NothingEntersTheLogWhileTooManyBytesAreUnderWay) {
   Limits limits;
   limits.max_inflight_bytes = 1000;
   Make(limits);
   auto session = NewSession();
   auto other = NewSession();
   ASSERT_TRUE(Send(session, {"SET", "k", std::string(2000, 'x')}));
-  EXPECT_FALSE(Send(session, {"PING"}));
-  EXPECT_FALSE(Send(other, {"PING"}));
+  EXPECT_FALSE(Send(session, {"GET", "k"})) << "it would follow the write into the log";
+  EXPECT_TRUE(Send(other, {"PING"}));
+  EXPECT_TRUE(Send(other, {"GET", "k"}));
+  dispatcher_->EndOfTurn();
+  EXPECT_EQ(other->output().TakeAll(), "+PONG\r\n$-1\r\n");
+  EXPECT_FALSE(Send(other, {"SET", "k", "v"}));
+  EXPECT_FALSE(dispatcher_->MayServe(&*other));
+  replica_.ApplyAll();
+  EXPECT_TRUE(Send(other, {"SET", "k", "v"}));
+}
+
+TEST_F(DispatcherTest, OneLoopMayUseWhatTheOthersLeaveOfTheBytesUnderWay) {
+  Limits limits;
+  limits.max_inflight_bytes = 1 << 20;
+  Make(limits);
+  for (int i = 1; i < 16; ++i) server_->AddLoop();
+  server_->SetLimits(limits);
+  auto session = NewSession();
+  const std::string value(100 << 10, 'v');
+  for (int i = 0; i < 5; ++i) ASSERT_TRUE(Send(session, {"SET", "k", value})) << i;
+  server_->bytes_in_log += 1 << 20;
+  EXPECT_FALSE(Send(session, {"SET", "k", value}));
   dispatcher_->EndOfTurn();
   replica_.ApplyAll();
-  EXPECT_TRUE(Send(other, {"PING"}));
+  EXPECT_TRUE(Send(session, {"SET", "k", value})) << "no loop is starved";
 }
 
 TEST_F(DispatcherTest, AClientWithManyUnsentBytesIsNotServedUntilHalfIsGone) {
