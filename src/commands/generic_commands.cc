@@ -7,12 +7,12 @@
 #include <vector>
 
 #include "base/check.h"
-#include "base/glob.h"
 #include "base/memory_budget.h"
 #include "base/parse.h"
 #include "commands/core/command_spec.h"
 #include "commands/core/errors.h"
 #include "commands/core/expire_time.h"
+#include "commands/core/glob_meter.h"
 #include "commands/core/help.h"
 #include "commands/core/integers.h"
 #include "commands/core/notify.h"
@@ -251,7 +251,7 @@ Status Keys(ReadContext& ctx, Args args, resp::Writer& reply) {
     size_t count = 0;
     types::Scan(ctx.view(), ctx.db(), 0, UINT64_MAX, [&](std::string_view key, const Header&) {
       reply.Step();
-      if (!all && !GlobMatch(pattern, key)) return;
+      if (!all && !MatchScanned(ctx.view(), pattern, key)) return;
       reply.Bulk(key);
       ++count;
     });
@@ -269,7 +269,7 @@ Status Scan(ReadContext& ctx, Args args, resp::Writer& reply) {
   const uint64_t next = types::Scan(
       ctx.view(), ctx.db(), *cursor, options->count,
       [&](std::string_view key, const Header& header) {
-        if (!options->Match(key)) return;
+        if (!options->Match(ctx.view(), key)) return;
         if (options->type && !EqualsIgnoreCase(*options->type, types::TypeName(header.type))) {
           return;
         }

@@ -379,6 +379,7 @@ void Sort(const Query& query, std::vector<Match>* matches) {
 }
 
 std::vector<Match> FindMatches(const engine::View& view, const SortedSet& set, const Query& query) {
+  constexpr uint64_t kStepsPerCandidate = 8;  // a constant of the state machine
   size_t most_held = 0;
   std::vector<Match> matches;
   const auto found_enough = [&] { return query.any && matches.size() >= query.count; };
@@ -389,6 +390,7 @@ std::vector<Match> FindMatches(const engine::View& view, const SortedSet& set, c
     range.max = static_cast<double>(scores.end);
     range.max_open = true;
     set.Walk(range, types::Direction::kForward, 0, [&](std::string_view member, double score) {
+      view.CountSteps(kStepsPerCandidate);
       if (!query.shape.vertices.empty())
         view.CountMade(query.shape.vertices.size() * kVertexWorkBytes);
       const GeoPoint point = types::DecodeGeo(score);

@@ -309,7 +309,7 @@ Status HScan(ReadContext& ctx, Args args, resp::Writer& reply) {
     if (!options.ok()) return options.status();
     next =
         (*hash)->Scan(*cursor, options->count, [&](std::string_view field, std::string_view value) {
-          if (!options->Match(field)) return true;
+          if (!options->Match(ctx.view(), field)) return true;
           MemoryBudget::HoldElement(field.size());
           found.emplace_back(field);
           if (!options->novalues) {

@@ -134,7 +134,7 @@ Status SScan(ReadContext& ctx, Args args, resp::Writer& reply) {
     Result<ScanOptions> options = ParseScanOptions(args.subspan(3), ScanExtra::kNone);
     if (!options.ok()) return options.status();
     next = (*set)->Scan(*cursor, options->count, [&](std::string_view member) {
-      if (options->Match(member)) {
+      if (options->Match(ctx.view(), member)) {
         MemoryBudget::HoldElement(member.size());
         found.emplace_back(member);
       }

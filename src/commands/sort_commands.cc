@@ -237,6 +237,8 @@ Result<std::vector<std::string>> Sorted(const engine::View& view, int db, std::s
     options.by_bytes = true;
   }
   MemoryBudget::Hold(size * MemoryBudget::kElementBytes);
+  constexpr uint64_t kStepsPerElement = 12;  // a constant of the state machine
+  view.CountSteps(size * kStepsPerElement);
   std::vector<Item> items;
   items.reserve(size);
   for (std::string& element : source->Elements(0, size, false)) {

@@ -446,7 +446,7 @@ Status ZScan(ReadContext& ctx, Args args, resp::Writer& reply) {
     with_scores = !options->novalues;
     compact = types::SortedSetEncoding((*set)->header(), ctx.encoding_limits()) == "listpack";
     next = (*set)->Scan(*cursor, options->count, [&](std::string_view member, double score) {
-      if (options->Match(member)) {
+      if (options->Match(ctx.view(), member)) {
         MemoryBudget::HoldElement(member.size());
         found.push_back({std::string(member), score});
       }

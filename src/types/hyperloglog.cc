@@ -1,6 +1,7 @@
 #include "types/hyperloglog.h"
 
 #include <algorithm>
+#include <array>
 #include <bit>
 #include <cmath>
 #include <cstring>
@@ -175,7 +176,9 @@ Status RaiseTo(std::string_view value, HllRegisters* registers) {
   for (size_t at = kHeaderBytes; at < value.size();) {
     const std::optional<HllRun> run = HllRun::Read(value, at);
     if (!run || index + run->length > kHllRegisters) return Corrupt();
-    for (int end = index + run->length; index < end; ++index) {
+    const int end = index + run->length;
+    if (run->rank == 0) index = end;
+    for (; index < end; ++index) {
       uint8_t& rank = (*registers)[static_cast<size_t>(index)];
       rank = std::max(rank, static_cast<uint8_t>(run->rank));
     }
@@ -273,6 +276,11 @@ void Store(WritableKey* key, const Sketch& sketch) {
 }
 
 // Raises registers to those of the key, if there is one.
+// Script steps for a union, and for each dense value in it. A sparse one costs a step per byte.
+// Constants of the state machine.
+constexpr uint64_t kUnionSteps = 500;
+constexpr uint64_t kDenseSteps = 200;
+
 Status RaiseToKey(const View& view, int db, std::string_view key, HllRegisters* registers,
                   bool* dense) {
   Result<String> found = FindHyperloglog(view, db, key);
@@ -280,8 +288,33 @@ Status RaiseToKey(const View& view, int db, std::string_view key, HllRegisters* 
   if (!found.ok()) return found.status();
   const std::string_view value = found->Read();
   *dense |= IsDense(value);
+  view.CountSteps(IsDense(value) ? kDenseSteps : value.size());
   return RaiseTo(value, registers);
 }
+
+// A read cannot store the count in the value as Redis does, so each thread keeps its last few.
+class RecentHistograms {
+ public:
+  const Histogram* Find(std::string_view value) const {
+    const auto* found = std::ranges::find(recent_, value, &Recent::value);
+    return found == recent_.end() ? nullptr : &found->histogram;
+  }
+  const Histogram& Add(std::string_view value, const Histogram& histogram) {
+    Recent& oldest = recent_[added_++ % recent_.size()];
+    oldest.value = value;
+    return oldest.histogram = histogram;
+  }
+
+ private:
+  static constexpr size_t kMaxValues = 32;
+  struct Recent {
+    std::string value;
+    Histogram histogram{};
+  };
+
+  std::array<Recent, kMaxValues> recent_;
+  size_t added_ = 0;
+};
 
 }  // namespace
 
@@ -330,20 +363,17 @@ Result<uint64_t> CountHyperloglog(const View& view, int db, std::string_view key
     }
     return count;
   }
-  // A read cannot store the count in the value as Redis does, so each thread keeps its last one.
-  thread_local std::string last_value;
-  thread_local Histogram last_histogram;
-  if (value == last_value) return Estimate(last_histogram);
+  thread_local RecentHistograms recent;
+  if (const Histogram* known = recent.Find(value)) return Estimate(*known);
   HllRegisters registers{};
   RETURN_IF_ERROR(RaiseTo(value, &registers));
   if (value.size() > kDenseBytes) return EstimateOf(registers);
-  last_value = value;
-  last_histogram = HistogramOf(registers);
-  return Estimate(last_histogram);
+  return Estimate(recent.Add(value, HistogramOf(registers)));
 }
 
 Result<uint64_t> CountHyperloglogs(const View& view, int db,
                                    std::span<const std::string_view> keys) {
+  view.CountSteps(kUnionSteps);
   HllRegisters registers{};
   bool dense = false;
   for (std::string_view key : keys) RETURN_IF_ERROR(RaiseToKey(view, db, key, &registers, &dense));
@@ -352,6 +382,7 @@ Result<uint64_t> CountHyperloglogs(const View& view, int db,
 
 Status MergeHyperloglogs(Txn& txn, int db, std::string_view target,
                          std::span<const std::string_view> sources) {
+  txn.CountSteps(kUnionSteps);
   HllRegisters registers{};
   bool dense = false;
   RETURN_IF_ERROR(RaiseToKey(txn, db, target, &registers, &dense));

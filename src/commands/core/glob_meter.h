@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string_view>
 
 #include "base/glob.h"
 #include "engine/core/view.h"
@@ -24,5 +25,18 @@ class GlobMeter {
   const engine::View* const view_;
   const uint64_t before_;
 };
+
+// GlobMatch for a row of a scan. The charge for the row covers a short match.
+inline bool MatchScanned(const engine::View& view, std::string_view pattern,
+                         std::string_view name) {
+  // Constants of the state machine.
+  constexpr uint64_t kCoveredWork = 32;
+  constexpr uint64_t kWorkPerStep = 4;
+  const uint64_t covered = GlobWork() + kCoveredWork;
+  const bool matches = GlobMatch(pattern, name);
+  if (const uint64_t work = GlobWork(); work > covered)
+    view.CountSteps((work - covered) / kWorkPerStep);
+  return matches;
+}
 
 }  // namespace metastore::commands

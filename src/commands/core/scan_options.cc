@@ -1,8 +1,8 @@
 #include "commands/core/scan_options.h"
 
-#include "base/glob.h"
 #include "base/parse.h"
 #include "commands/core/errors.h"
+#include "commands/core/glob_meter.h"
 
 namespace metastore::commands {
 
@@ -23,8 +23,8 @@ Result<uint64_t> ParseCursor(std::string_view text) {
   return negative ? 0 - cursor : cursor;
 }
 
-bool ScanOptions::Match(std::string_view name) const {
-  return !pattern || GlobMatch(*pattern, name);
+bool ScanOptions::Match(const engine::View& view, std::string_view name) const {
+  return !pattern || MatchScanned(view, *pattern, name);
 }
 
 Result<ScanOptions> ParseScanOptions(Args args, ScanExtra extra) {

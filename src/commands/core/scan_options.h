@@ -20,7 +20,7 @@ struct ScanOptions {
   std::optional<std::string_view> type;     // SCAN's TYPE
   bool novalues = false;                    // HSCAN's NOVALUES, ZSCAN's NOSCORES
 
-  bool Match(std::string_view name) const;
+  bool Match(const engine::View& view, std::string_view name) const;
 };
 
 // Which options a command has beyond MATCH and COUNT.

@@ -283,7 +283,7 @@ Status ClusterScan(commands::ReadContext& ctx, Args args, Writer& reply) {
       std::max(*cursor, static_cast<uint64_t>(slot.value_or(0)) << kCursorSlotShift);
   std::vector<std::string> keys;
   const auto visit = [&](std::string_view key, const types::Header& header) {
-    if ((slot && KeySlot(key) != *slot) || !options->Match(key)) return;
+    if ((slot && KeySlot(key) != *slot) || !options->Match(ctx.view(), key)) return;
     if (options->type && !EqualsIgnoreCase(*options->type, types::TypeName(header.type))) return;
     MemoryBudget::HoldElement(key.size());
     keys.emplace_back(key);

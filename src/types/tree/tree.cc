@@ -112,7 +112,11 @@ void TreeCursor::Seek(std::string_view key) {
 
 bool TreeCursor::LoadLeaf() {
   // Scripts are charged for a scan by the leaf.
-  if (leaf_ != nullptr) tree_.view_->CountMade(leaf_->bytes());
+  if (leaf_ != nullptr) {
+    tree_.view_->CountMade(leaf_->bytes());
+    tree_.view_->CountSteps(uncharged_moves_);
+  }
+  uncharged_moves_ = 0;
   leaf_ = tree_.view_->GetPage(tree_.root_);
   if (leaf_ == nullptr || rank_ >= leaf_->rows()) {
     leaf_ = nullptr;

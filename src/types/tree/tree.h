@@ -105,6 +105,7 @@ class TreeCursor {
     if (leaf_ == nullptr || rank - leaf_rank_ >= leaf_->size()) [[unlikely]] {
       if (!LoadLeaf()) return;
     }
+    ++uncharged_moves_;
     entry_ = (*leaf_)[rank - leaf_rank_];
   }
   void Seek(std::string_view key);
@@ -117,6 +118,7 @@ class TreeCursor {
   engine::PageRef leaf_;
   uint64_t leaf_rank_ = 0;  // of its first row
   uint64_t rank_ = 0;
+  uint64_t uncharged_moves_ = 0;  // since the last LoadLeaf
   engine::Page::Entry entry_;
   mutable std::string external_;
   mutable uint64_t external_rank_ = UINT64_MAX;
