@@ -17,7 +17,7 @@ AGAIN := $(MAKE) --no-print-directory
 # of src/ without its subfolders; a nested layer is listed by its path.
 LAYERS := net/peer net net/keys server/commands server/dispatch server/pubsub server/node
 LAYERS += server/scripts server/session
-LAYERS += compare follow config transfer tools replica replica/scripts replica/state
+LAYERS += compare follow config transfer tools replica replica/jobs replica/scripts replica/state
 LAYERS += replica/verdicts replica/presence follow/state
 LAYERS += coordination commands/streams commands acl commands/core rdb script evict changes types
 LAYERS += types/core types/tree backup engine engine/flush engine/pages engine/core wal disk raft client resp

@@ -182,7 +182,13 @@ void WritableLock::Erase(const std::string& key) {
 
 uint64_t CountClaims(const engine::View& view) { return Deadlines(view).size(); }
 
-bool HasExpiredClaims(const engine::View& view) {
+uint64_t CountExpiredClaims(const engine::View& view) {
+  std::string first_live;
+  PutBig64(&first_live, static_cast<uint64_t>(view.now_ms()) + 1);
+  return Deadlines(view).Rank(first_live);
+}
+
+static bool HasExpiredClaims(const engine::View& view) {
   const TreeCursor first = Deadlines(view).At(0);
   return first.Valid() && static_cast<int64_t>(ReadBig64(first.key().data())) <= view.now_ms();
 }

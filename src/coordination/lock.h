@@ -100,7 +100,7 @@ class WritableLock : public Lock {
 };
 
 uint64_t CountClaims(const engine::View& view);
-bool HasExpiredClaims(const engine::View& view);
+uint64_t CountExpiredClaims(const engine::View& view);
 // Removes a bounded number of expired claims, which wakes the next waiters.
 void SweepLocks(engine::Txn& txn);
 

@@ -223,12 +223,27 @@ void TokenStore::EndEntry(engine::Txn& txn) {
   txn.Put(Family::kSystem, kTokensPrefix, std::move(value));
 }
 
-bool HasTokensToSweep(const engine::View& view) {
+uint64_t CountTokensToSweep(const engine::View& view) {
   constexpr int64_t kDelayMs = 1000;
+  const int64_t now_ms = view.now_ms() - kDelayMs;
   const TokenQueue queue = TokenQueue::Read(view);
-  return queue.tokens > 0 &&
-         queue.MayHaveExpired(view.now_ms() - kDelayMs,
-                              TokenLimits::Of(engine::ReadClusterSettings(view)));
+  if (queue.tokens == 0) return 0;
+  const TokenLimits limits = TokenLimits::Of(engine::ReadClusterSettings(view));
+  if (!queue.MayHaveExpired(now_ms, limits)) return 0;
+  // Chunks are in time order, so a binary search finds the first that has not expired.
+  uint64_t low = queue.first;
+  std::string chunk;
+  for (uint64_t high = queue.next; low < high;) {
+    const uint64_t middle = low + (high - low) / 2;
+    CHECK_MSG(view.Get(Family::kSystem, ChunkKey(middle), &chunk), std::string(kDamaged));
+    if (now_ms - static_cast<int64_t>(ReadBig64(chunk.data())) > limits.retention_ms) {
+      low = middle + 1;
+    } else {
+      high = middle;
+    }
+  }
+  // Even with none expired, a sweep has to bring TokenQueue::oldest_ms up to date.
+  return std::max<uint64_t>(1, queue.tokens * (low - queue.first) / (queue.next - queue.first));
 }
 
 Status CheckTokens(const engine::View& view) {

@@ -90,8 +90,8 @@ class TokenStore {
   uint64_t entry_bytes_ = 0;
 };
 
-// For the leader. It lets expired tokens gather for a second, so that one entry removes many.
-bool HasTokensToSweep(const engine::View& view);
+// An estimate of the tokens that expired over a second ago. The delay lets one entry remove many.
+uint64_t CountTokensToSweep(const engine::View& view);
 
 // For the offline check.
 Status CheckTokens(const engine::View& view);

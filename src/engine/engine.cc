@@ -2,6 +2,7 @@
 
 #include <rocksdb/cache.h>
 #include <rocksdb/db.h>
+#include <rocksdb/perf_context.h>
 #include <rocksdb/statistics.h>
 
 #include <algorithm>
@@ -106,6 +107,9 @@ class SnapshotView final : public View {
   std::unique_ptr<Iterator> NewIterator(Family family, std::string_view lower,
                                         std::string_view upper) const override {
     return shared_->database().NewIterator(shared_->snapshot(), family, lower, upper);
+  }
+  uint64_t skipped_rows() const override {
+    return rocksdb::get_perf_context()->internal_delete_skipped_count;
   }
   const DatabaseMap& databases() const override { return shared_->databases(); }
   KeyCounts Counts(uint8_t prefix) const override {
@@ -254,6 +258,10 @@ class EngineImpl final : public Engine {
   Result<bool> CompactDeletions(bool urgent) override {
     std::shared_ptr<Database> database = this->database();
     return database->dead_space().tombstones().CompactOne(*database, urgent);
+  }
+  Result<uint64_t> CountTombstones() override {
+    std::shared_ptr<Database> database = this->database();
+    return database->dead_space().tombstones().Count(*database);
   }
   Status CollectBlobs(bool urgent) override {
     std::shared_ptr<Database> database = this->database();

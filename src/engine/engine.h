@@ -94,6 +94,8 @@ class Engine {
   // Compacts one file per family with tombstones, if a good share of the data is dead, or any when
   // `urgent`. False: there is none left. Same thread.
   virtual Result<bool> CompactDeletions(bool /*urgent*/) { return false; }
+  // The tombstones that a flush and CompactDeletions would remove without urgency. Same thread.
+  virtual Result<uint64_t> CountTombstones() { return uint64_t{0}; }
   // Frees some of the space that overwritten and deleted large values occupy. Same thread.
   virtual Status CollectBlobs(bool /*urgent*/) { return Status::Ok(); }
 

@@ -18,7 +18,21 @@ constexpr uint64_t kManyDeletions = 10'000;
 // What a deletion is assumed to free in a family that has blob files.
 constexpr uint64_t kBlobBytesPerDeletion = 64 << 10;
 
-struct Survey {
+bool HasLiveSnapshotBelow(rocksdb::DB* db, rocksdb::SequenceNumber sequence) {
+  uint64_t oldest = 0;
+  db->GetIntProperty(rocksdb::DB::Properties::kOldestSnapshotSequence, &oldest);
+  return oldest != 0 && oldest < sequence;
+}
+
+}  // namespace
+
+struct Tombstones::Survey {
+  bool IsWorthAPass(const State& state) const {
+    return state.compacting || deletions * kDeadShare >= rows ||
+           state.dead_bytes * kDeadShare >= bytes ||
+           std::min(blob_bytes, deletions * kBlobBytesPerDeletion) * kDeadShare >= bytes;
+  }
+
   uint64_t rows = 0;
   uint64_t bytes = 0;
   uint64_t blob_bytes = 0;
@@ -26,36 +40,59 @@ struct Survey {
   uint64_t deletions = 0;
   std::string file;  // the topmost with a tombstone
   int output_level = 0;
+  // Files of the last level that are worth rewriting by themselves, and their tombstones.
+  std::string stranded_file;
+  uint64_t stranded_deletions = 0;
+  int last_level = 0;
 };
 
-Result<Survey> SurveyFamily(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family) {
-  rocksdb::TablePropertiesCollection tables;
-  RETURN_IF_ERROR(FromRocks(db->GetPropertiesOfAllTables(family, &tables), "cannot read a table"));
+Result<Tombstones::Survey> Tombstones::SurveyFamily(const Database& database, Family family) {
+  rocksdb::DB* db = database.db();
   rocksdb::ColumnFamilyMetaData meta;
-  db->GetColumnFamilyMetaData(family, &meta);
+  db->GetColumnFamilyMetaData(database.family(family), &meta);
+  std::map<std::string, Table>& tables = families_[static_cast<size_t>(family)].tables;
+  const auto has_new_file = [&](const rocksdb::LevelMetaData& level) {
+    return std::ranges::any_of(level.files, [&](const rocksdb::SstFileMetaData& file) {
+      return !tables.contains(file.db_path + file.name);
+    });
+  };
+  if (std::ranges::any_of(meta.levels, has_new_file)) {
+    rocksdb::TablePropertiesCollection all;
+    RETURN_IF_ERROR(FromRocks(db->GetPropertiesOfAllTables(database.family(family), &all),
+                              "cannot read a table"));
+    tables.clear();
+    for (const auto& [path, table] : all) tables[path] = {table->num_entries, table->num_deletions};
+  }
   Survey survey;
   survey.bytes = meta.size;
   survey.blob_bytes = meta.blob_file_size;
-  int next_level = meta.levels.back().level;  // the nearest below that has files
+  survey.last_level = meta.levels.back().level;
+  int next_level = survey.last_level;  // the nearest below that has files
   for (auto level = meta.levels.rbegin(); level != meta.levels.rend(); ++level) {
     // Level 0 lists its newest file first, and compacting that takes the older ones along.
     for (auto file = level->files.rbegin(); file != level->files.rend(); ++file) {
-      const auto table = tables.find(file->db_path + file->name);
-      if (table == tables.end()) continue;
-      survey.rows += table->second->num_entries;
-      if (level->level == next_level || table->second->num_deletions == 0) continue;
-      survey.deletions += table->second->num_deletions;
-      survey.file = file->name;
-      survey.output_level = next_level;
+      const auto found = tables.find(file->db_path + file->name);
+      if (found == tables.end()) continue;
+      const Table& table = found->second;
+      survey.rows += table.rows;
+      if (table.deletions == 0) continue;
+      if (level->level != survey.last_level) {
+        survey.deletions += table.deletions;
+        survey.file = file->name;
+        survey.output_level = next_level;
+      } else if (table.deletions * kDeadShare >= table.rows &&
+                 !HasLiveSnapshotBelow(db, file->largest_seqno)) {
+        survey.stranded_deletions += table.deletions;
+        survey.stranded_file = file->name;
+      }
     }
     if (!level->files.empty()) next_level = level->level;
   }
   return survey;
 }
 
-}  // namespace
-
-bool Tombstones::HasManyUnflushed(const Database& database) {
+// 0 unless they are worth a flush.
+uint64_t Tombstones::CountUnflushed(const Database& database) const {
   using Properties = rocksdb::DB::Properties;
   uint64_t deletions = 0;
   uint64_t rows = 0;
@@ -63,8 +100,24 @@ bool Tombstones::HasManyUnflushed(const Database& database) {
   database.db()->GetAggregatedIntProperty(Properties::kEstimateNumKeys, &rows);
   const bool many = deletions >= kManyDeletions || deletions * kDeadShare > rows ||
                     new_dead_bytes_ >= DeadSpace::kLeastBytes;
+  return many ? std::max<uint64_t>(deletions, 1) : 0;
+}
+
+bool Tombstones::HasManyUnflushed(const Database& database) {
+  const bool many = CountUnflushed(database) > 0;
   if (many) new_dead_bytes_ = 0;
   return many;
+}
+
+Result<uint64_t> Tombstones::Count(const Database& database) {
+  uint64_t count = CountUnflushed(database);
+  for (size_t i = 0; i < families_.size(); ++i) {
+    const Result<Survey> survey = SurveyFamily(database, static_cast<Family>(i));
+    if (!survey.ok()) return survey.status();
+    if (survey->IsWorthAPass(families_[i])) count += survey->deletions;
+    count += survey->stranded_deletions;
+  }
+  return count;
 }
 
 Result<bool> Tombstones::CompactOne(const Database& database, bool urgent) {
@@ -80,24 +133,17 @@ Result<bool> Tombstones::CompactOne(const Database& database, bool urgent) {
 Result<bool> Tombstones::CompactOne(const Database& database, Family family, bool urgent) {
   State& state = families_[static_cast<size_t>(family)];
   rocksdb::ColumnFamilyHandle* handle = database.family(family);
-  const Result<Survey> survey = SurveyFamily(database.db(), handle);
+  const Result<Survey> survey = SurveyFamily(database, family);
   if (!survey.ok()) return survey.status();
-  if (survey->file.empty()) {
-    if (state.compacting) state = {};
-    return false;
-  }
-  state.compacting =
-      state.compacting || survey->deletions * kDeadShare >= survey->rows ||
-      state.dead_bytes * kDeadShare >= survey->bytes ||
-      std::min(survey->blob_bytes, survey->deletions * kBlobBytesPerDeletion) * kDeadShare >=
-          survey->bytes ||
-      urgent;
-  if (!state.compacting) return false;
+  if (survey->file.empty() && state.compacting) state.dead_bytes = 0;
+  state.compacting = !survey->file.empty() && (urgent || survey->IsWorthAPass(state));
+  const std::string& file = state.compacting ? survey->file : survey->stranded_file;
+  if (file.empty()) return false;
+  const int level = state.compacting ? survey->output_level : survey->last_level;
   rocksdb::CompactionOptions options;
   options.compression = rocksdb::kDisableCompressionOption;  // the family's own
   options.output_file_size_limit = database.db()->GetOptions(handle).target_file_size_base;
-  const rocksdb::Status status =
-      database.db()->CompactFiles(options, handle, {survey->file}, survey->output_level);
+  const rocksdb::Status status = database.db()->CompactFiles(options, handle, {file}, level);
   // Any other refusal means that a background compaction has the files.
   if (status.IsIOError() || status.IsCorruption()) return FromRocks(status, "cannot compact");
   return true;

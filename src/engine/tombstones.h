@@ -1,11 +1,14 @@
 // Tombstones: compacts deletions down to the last level, where they and the rows they cover vanish.
 //
 // RocksDB compacts when new data arrives, so a node that has only deleted would keep the space, and
-// its scans would keep stepping over dead rows. One thread at a time.
+// its scans would keep stepping over dead rows. It also moves a file that overlaps nothing into the
+// last level as it is, tombstones included, and never looks at it again. One thread at a time.
 #pragma once
 
 #include <array>
 #include <cstdint>
+#include <map>
+#include <string>
 
 #include "base/status.h"
 #include "engine/core/view.h"
@@ -22,16 +25,25 @@ class Tombstones {
     new_dead_bytes_ += bytes;
   }
 
-  // See Engine::HasManyDeletions and Engine::CompactDeletions.
+  // See Engine::HasManyDeletions, CompactDeletions and CountTombstones.
   bool HasManyUnflushed(const Database& database);
   Result<bool> CompactOne(const Database& database, bool urgent);
+  Result<uint64_t> Count(const Database& database);
 
  private:
+  struct Table {
+    uint64_t rows = 0;
+    uint64_t deletions = 0;
+  };
+  struct Survey;
   struct State {
     uint64_t dead_bytes = 0;
-    bool compacting = false;  // until no tombstone is left above the last level
+    bool compacting = false;              // until no tombstone is left above the last level
+    std::map<std::string, Table> tables;  // by path; reading their properties may need the disk
   };
 
+  uint64_t CountUnflushed(const Database& database) const;
+  Result<Survey> SurveyFamily(const Database& database, Family family);
   Result<bool> CompactOne(const Database& database, Family family, bool urgent);
 
   std::array<State, kFamilyCount> families_;

@@ -16,12 +16,6 @@ constexpr int64_t kMaxHeadroomBytes = 1 << 20;
 
 constexpr size_t kReadAheadVictims = 32;
 
-bool IsOverLimit(const engine::Txn& txn) {
-  const engine::ClusterSettings& settings = txn.cluster_settings();
-  return settings.maxmemory_bytes > 0 && !txn.follows_source() &&
-         UsedBytes(txn, settings) > settings.maxmemory_bytes;
-}
-
 void ReadAhead(const engine::Txn& txn, std::span<const std::string_view> args, size_t* next) {
   std::vector<std::string_view> keys;
   for (; *next < args.size() && keys.size() < kReadAheadVictims; *next += 2) {
@@ -47,6 +41,12 @@ int64_t UsedBytes(const engine::View& view, const engine::ClusterSettings& setti
 
 int64_t TargetBytes(int64_t maxmemory_bytes) {
   return maxmemory_bytes - std::min(maxmemory_bytes / kHeadroomDivisor, kMaxHeadroomBytes);
+}
+
+bool IsOverLimit(const engine::Txn& txn) {
+  const engine::ClusterSettings& settings = txn.cluster_settings();
+  return settings.maxmemory_bytes > 0 && !txn.follows_source() &&
+         UsedBytes(txn, settings) > settings.maxmemory_bytes;
 }
 
 bool IsOutOfMemory(const engine::Txn& txn) {

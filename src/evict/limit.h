@@ -24,6 +24,7 @@ int64_t UsedBytes(const engine::View& view, const engine::ClusterSettings& setti
 // Eviction continues to slightly below the limit, so that one entry makes space for many writes.
 int64_t TargetBytes(int64_t maxmemory_bytes);
 
+bool IsOverLimit(const engine::Txn& txn);
 // Whether the data exceeds the limit and the policy has nothing to evict.
 bool IsOutOfMemory(const engine::Txn& txn);
 

@@ -17,7 +17,7 @@ void NodeState::Publish(const engine::Txn& txn, bool rebased) {
   const int64_t limit = std::min(settings.maxmemory_bytes, INT64_MAX / 2);
   if (limit == 0 && !rebased) return;
   const int64_t used = UsedBytes(txn, settings);
-  has_limit = limit > 0;
+  limit_bytes = limit;
   used_bytes = used;
   out_of_memory = IsOutOfMemory(txn);
   const bool evicts = limit > 0 && Policy::Named(settings.maxmemory_policy).evicts() &&

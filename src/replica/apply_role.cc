@@ -10,39 +10,21 @@
 #include "base/check.h"
 #include "base/last_words.h"
 #include "base/log.h"
-#include "coordination/lock.h"
 #include "coordination/prefix.h"
-#include "coordination/token_store.h"
 #include "raft/mixed_copies.h"
 #include "replica/presence/items.h"
 #include "replica/worker.h"
-#include "types/core/conversion.h"
-#include "types/core/keyspace.h"
-#include "types/core/logical_size.h"
 
 namespace metastore::replica {
 namespace {
 
 // One turn is committed at the latest when it has gathered this much.
 constexpr size_t kMaxTurnBytes = 4 << 20;
-constexpr uint64_t kExpirySearchesFromFloor = 600;
 // What another thread than the role's applies.
 constexpr size_t kBriefBytes = 8 << 10;
 constexpr int64_t kBriefNs = 1'000'000;
 constexpr size_t kLoneCommandBytes = 2 << 10;
 constexpr int64_t kSlowNs = 5'000'000;
-
-void AddExpired(ItemKind kind, const std::vector<types::ExpiredKey>& due, BatchBuilder* batch) {
-  std::vector<std::string> deadlines;
-  deadlines.reserve(due.size());
-  std::vector<std::string_view> args;
-  for (const types::ExpiredKey& key : due) {
-    deadlines.push_back(std::to_string(key.deadline_ms));
-    args.push_back(key.meta_key);
-    args.push_back(deadlines.back());
-  }
-  if (!args.empty()) batch->Add(kind, 2, 0, args);
-}
 
 // Redis calls it fast, or it is O(1) and no more is to be said of it: a call of HSCAN may look for
 // long. A value may still be huge, which only the time tells. Not SWAPDB, after which no entry may
@@ -145,9 +127,6 @@ void ApplyRole::Install(const raft::SnapshotMetadata& snapshot) {
   // A script may be waiting for a verdict that the snapshot has replaced.
   if (options_.scripts != nullptr) options_.scripts->log().Abandon();
   strand_.Put(snapshot);
-}
-void ApplyRole::FindExpired(int64_t now_ms, bool may_convert, bool expires) {
-  strand_.Put([=, this] { CollectExpired(now_ms, may_convert, expires); });
 }
 void ApplyRole::SetOwnClientSettings(const OwnClientSettings& settings) {
   strand_.Put([this, settings] { state_machine_.set_own_client_settings(settings); });
@@ -279,8 +258,6 @@ void ApplyRole::Do(std::vector<raft::Entry>& entries) {
       must_show_ = true;
       FinishTurn();
     }
-    // A source may store deadlines that have already passed.
-    if (engine_->txn().follows_source()) expiry_floors_ms_ = {};
     try {
       state_machine_.Apply(entry, &replies_);
     } catch (const EntryAbandoned&) {
@@ -330,7 +307,6 @@ void ApplyRole::Do(raft::SnapshotMetadata& snapshot) {
   CHECK_OK(engine_->Install(options_.snapshot_directory));
   state_machine_.Reload();
   CheckOwnSession();
-  expiry_floors_ms_ = {};
   CHECK_EQ(state_machine_.applied().index, snapshot.index);
   TellMembership();
   TellTopology();
@@ -427,38 +403,6 @@ void ApplyRole::TellTopology() {
   if (state_machine_.topology().epoch == told_epoch_) return;
   told_epoch_ = state_machine_.topology().epoch;
   outputs_->OnAppliedTopology(MakeClusterState());
-}
-
-void ApplyRole::CollectExpired(int64_t now_ms, bool may_convert, bool expires) {
-  BatchBuilder batch;
-  {
-    std::unique_ptr<engine::View> view = engine_->NewView(now_ms);
-    const size_t limit = expires ? kMaxExpiredPerBatch : 0;
-    // From time to time from the start, so that nothing can be missed for long.
-    if (++expiry_searches_ % kExpirySearchesFromFloor == 0) expiry_floors_ms_ = {};
-    if (!engine_->txn().follows_source()) {
-      AddExpired(ItemKind::kExpire,
-                 types::CollectExpired(*view, view->now_ms(), limit, &expiry_floors_ms_[0]),
-                 &batch);
-      AddExpired(ItemKind::kExpireFields,
-                 types::CollectExpiredFields(*view, view->now_ms(), limit, &expiry_floors_ms_[1]),
-                 &batch);
-    }
-    for (int64_t& floor_ms : expiry_floors_ms_) {
-      floor_ms = std::min(floor_ms, engine_->txn().now_ms());
-    }
-    const bool reclaims = types::NeedsReclaim(*view);
-    const bool converts =
-        types::NeedsConversion(*view) ? may_convert : types::Census::Load(*view).has_value();
-    if (converts) batch.Add(ItemKind::kConvert, 2, 0, {});
-    const bool sweeps =
-        coordination::HasExpiredClaims(*view) || coordination::HasTokensToSweep(*view);
-    if (sweeps) batch.Add(ItemKind::kSweep, 2, 0, {});
-    reclaims_.store(sweeps || reclaims || converts, std::memory_order_relaxed);
-    if (reclaims) batch.Add(ItemKind::kReclaim, 2, 0, {});
-  }
-  const uint32_t count = batch.count();
-  outputs_->OnExpiredFound(batch.Take(), count);
 }
 
 }  // namespace metastore::replica

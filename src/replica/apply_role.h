@@ -1,12 +1,10 @@
 // ApplyRole: runs the state machine over what is committed and answers this node's clients from it.
-// It also looks for keys that are due.
 //
 // An answer does not wait for the commit to the engine: it is settled by the log. Who reads does,
 // so nobody can miss what anybody was told. While nobody reads, several turns share a commit.
 #pragma once
 
 #include <algorithm>
-#include <array>
 #include <atomic>
 #include <chrono>
 #include <cstdint>
@@ -36,8 +34,6 @@ inline constexpr size_t kMaxHiddenBytes = 128 << 10;
 // A commit takes less, unless the disk hangs. Who waits for one is an io loop, and does nothing
 // else.
 inline constexpr std::chrono::milliseconds kMaxShowWait(100);
-// A batch of keys that are due holds at most so many.
-inline constexpr size_t kMaxExpiredPerBatch = 1000;
 
 // Called by whoever plays the role: must only hand the value over.
 class ApplyOutputs {
@@ -52,8 +48,6 @@ class ApplyOutputs {
   virtual void OnAppliedMembership(const AppliedMembership& membership) = 0;
   virtual void OnAppliedTopology(std::shared_ptr<const ClusterState> state) = 0;
   virtual void OnDigests(std::vector<DigestPoint> points) = 0;
-  // What is due, as a batch for the log; `count` 0: nothing is.
-  virtual void OnExpiredFound(std::string batch, uint32_t count) = 0;
 };
 
 struct ApplyRoleOptions {
@@ -92,8 +86,6 @@ class ApplyRole {
   void GrantRead(raft::Index index, Lane lane, uint64_t ticket);
   void Abandon(uint64_t seq, Lane lane, BatchReply reply);
   void Install(const raft::SnapshotMetadata& snapshot);
-  // `now_ms` is on the expiry clock. Converting a collection needs disk space for a copy of it.
-  void FindExpired(int64_t now_ms, bool may_convert = true, bool expires = true);
   void SetOwnClientSettings(const OwnClientSettings& settings);
 
   // Commits what clients were answered and nobody can see yet. If another thread is at work it is
@@ -135,8 +127,6 @@ class ApplyRole {
   uint64_t changes() const { return changes_.load(std::memory_order_relaxed); }
   uint64_t expired_keys() const { return expired_keys_.load(std::memory_order_relaxed); }
   uint64_t expired_fields() const { return expired_fields_.load(std::memory_order_relaxed); }
-  // Whether the last FindExpired met something to reclaim: there may be more than one item takes.
-  bool reclaims() const { return reclaims_.load(std::memory_order_relaxed); }
 
  private:
   struct GrantTask {
@@ -172,7 +162,6 @@ class ApplyRole {
   void PublishUsers();
   void TellMembership();
   void TellTopology();
-  void CollectExpired(int64_t now_ms, bool may_convert, bool expires);
 
   const ApplyRoleOptions options_;
   engine::Engine* const engine_;
@@ -194,9 +183,6 @@ class ApplyRole {
   bool abandoned_ = false;
   raft::Index told_membership_ = 0;
   uint64_t told_epoch_ = 0;
-  // Where the next search for what is due begins, of keys and of fields.
-  std::array<int64_t, 2> expiry_floors_ms_{};
-  uint64_t expiry_searches_ = 0;
   bool awaits_room_for_events_ = false;
   bool was_quick_ = true;  // the last turn
 
@@ -210,7 +196,6 @@ class ApplyRole {
   std::atomic<uint64_t> changes_{0};
   std::atomic<uint64_t> expired_keys_{0};
   std::atomic<uint64_t> expired_fields_{0};
-  std::atomic<bool> reclaims_{false};
   std::atomic<int64_t> busy_ns_{0};
   std::atomic<int64_t> working_since_ns_{INT64_MAX};
   std::atomic<bool> stopping_{false};

@@ -12,12 +12,14 @@
 #include "base/strand.h"
 #include "base/thread_role.h"
 #include "commands/core/errors.h"
-#include "evict/evictor.h"
 #include "evict/usage_exchange.h"
 #include "raft/membership.h"
 #include "replica/apply_role.h"
 #include "replica/backup_service.h"
+#include "replica/callbacks.h"
 #include "replica/history_watch.h"
+#include "replica/job_thread.h"
+#include "replica/jobs/all_jobs.h"
 #include "replica/known_peers.h"
 #include "replica/lease_promise.h"
 #include "replica/log_role.h"
@@ -35,21 +37,11 @@
 namespace metastore::replica {
 namespace {
 
-// Batches that this node makes for itself (expiry, topology) come back on no io loop's lane.
-constexpr Lane kInternalLane = 1 << 20;
-constexpr Lane kTopologyLane = kInternalLane + 1;
-constexpr Lane kBackupLane = kInternalLane + 2;
-constexpr Lane kEvictLane = kInternalLane + 10;
-constexpr Lane kWhenCurrentLane = kInternalLane + 11;
-// Plus the lane that called LogTime.
-constexpr Lane kFirstTimeLane = 2 * kInternalLane;
+// Answers to the requests that this node makes for itself go to callbacks.
+constexpr Lane kOwnLane = kNoLane + 1;
 constexpr int64_t kTimeoutIntervalNs = 250'000'000;
 // Apply counts as computing, not as stuck, while it uses this much CPU time per interval.
 constexpr int64_t kComputingCpuNs = kTimeoutIntervalNs / 100;
-constexpr int64_t kExpireIntervalNs = 100'000'000;
-// While batches come back full: clients can set more deadlines, or delete more collections, in an
-// interval than one batch holds.
-constexpr int64_t kExpireBusyIntervalNs = 5'000'000;
 constexpr int64_t kInfoIntervalNs = 20'000'000;
 constexpr int64_t kTopologyIntervalNs = 20'000'000;
 
@@ -165,6 +157,9 @@ class ThreadedReplica : public Replica,
     topology_watch_.OnApplied(cluster);
     // Answers to the changes that an earlier run asked for must not be taken for this one's.
     next_change_ = options.driver.seed;
+    eviction_.wake = [this] {
+      if (leads_) jobs_.Wake();
+    };
   }
 
   ~ThreadedReplica() override { Stop(); }
@@ -183,7 +178,11 @@ class ThreadedReplica : public Replica,
   void LogTime(Lane lane, uint64_t ticket) override {
     BatchBuilder batch;
     batch.Add(ItemKind::kExpire, 2, 0, {});
-    Submit(kFirstTimeLane + lane, ticket, batch.Take(), 1);
+    const uint64_t own_ticket = own_writes_.Add([=, this](const BatchReply& reply) {
+      const bool applied = reply.outcome == BatchOutcome::kApplied;
+      Route(lane, ReadPermission{ticket, applied, /*logs_time=*/true});
+    });
+    Submit(kOwnLane, own_ticket, batch.Take(), 1);
   }
   void EndTurn(bool is_idle) override { is_idle ? AdvanceAlone() : Advance(); }
   bool SyncsAreQuick() const override { return log_role_.syncs_are_quick(); }
@@ -212,13 +211,7 @@ class ThreadedReplica : public Replica,
     return engine_->NewView(PreferOwnClock(clock_->WallMs(), estimate_ms));
   }
   void SubmitWhenCurrent(Lane lane, uint64_t ticket, std::function<std::string()> reply) override {
-    uint64_t number = 0;
-    {
-      const MutexLock lock(when_current_mutex_);
-      number = ++when_current_tickets_;
-      when_current_[number] = [=, this] { AnswerInSteps(lane, ticket, reply); };
-    }
-    RequestRead(kWhenCurrentLane, number);
+    RequestOwnRead([=, this](const ReadPermission&) { AnswerInSteps(lane, ticket, reply); });
   }
   void SubmitReload(Lane lane, uint64_t ticket) override {
     worker_.Post([=, this] {
@@ -314,6 +307,7 @@ class ThreadedReplica : public Replica,
   bool AbortFailover() override { return failover_.Abort(); }
   evict::NodeState* eviction() override { return &eviction_; }
   ScriptSupervisor* scripts() override { return &scripts_; }
+  const jobs::Board* job_board() const override { return &jobs_.board(); }
   void TransferLeadership(raft::NodeId target) override {
     PostBack([this, target] { driver_->TransferLeadership(target); });
   }
@@ -329,8 +323,8 @@ class ThreadedReplica : public Replica,
     MakeRaftRole();
     log_role_.Start();
     apply_role_.Start(lanes_);
-    evictor_.Start();
     raft_thread_ = std::thread([this] { RaftMain(); });
+    jobs_.Start();
     backups_.Start();
     return Status::Ok();
   }
@@ -345,7 +339,7 @@ class ThreadedReplica : public Replica,
   void Stop() override {
     if (!running_) return;
     running_ = false;
-    evictor_.Stop();
+    jobs_.Stop();
     PostBack([this] {
       driver_->Abandon();
       transport_->Stop();
@@ -361,8 +355,23 @@ class ThreadedReplica : public Replica,
   }
 
  private:
+  void RequestOwnRead(Callbacks<ReadPermission>::Callback done) {
+    RequestRead(kOwnLane, own_reads_.Add(std::move(done)));
+  }
+  // Unlike a client's write, this does not time out while apply is busy.
+  void Propose(BatchBuilder items, const std::function<void()>& done) {
+    const uint64_t ticket = own_writes_.Add([done](const BatchReply&) { done(); });
+    const uint32_t count = items.count();
+    raft_.Add(SubmitEvent{kOwnLane, ticket, items.Take(), count});
+    Advance();
+  }
+
   void RequestBackupRead(uint64_t ticket) {
-    PostBack([this, ticket] { RequestRead(kBackupLane, ticket); });
+    PostBack([this, ticket] {
+      RequestOwnRead([this, ticket](const ReadPermission& permission) {
+        backups_.OnReadPermission({ticket, permission.granted});
+      });
+    });
   }
 
   void AnswerInSteps(Lane lane, uint64_t ticket, const std::function<std::string()>& step) {
@@ -370,28 +379,25 @@ class ThreadedReplica : public Replica,
     if (reply.empty()) return worker_.Post([=, this] { AnswerInSteps(lane, ticket, step); });
     Answer(lane, ticket, [&](resp::Writer& writer) { writer.Raw(reply); });
   }
-  std::function<void()> TakeWhenCurrent(uint64_t number) {
-    const MutexLock lock(when_current_mutex_);
-    auto waiting = when_current_.extract(number);
-    CHECK(!waiting.empty());
-    return std::move(waiting.mapped());
-  }
 
-  evict::EvictorOptions MakeEvictorOptions() {
-    evict::EvictorOptions options;
-    options.seed = options_.driver.seed;
-    options.leads = [this] { return leads_ && !interest().IsExpiryPaused(clock_->WallMs()); };
-    options.new_view = [this] {
-      apply_role_.AwaitShown();
-      return NewView();
-    };
-    options.propose = [this](const std::vector<std::string>& args) {
-      BatchBuilder batch;
-      batch.Add(ItemKind::kEvict, 2, 0, std::vector<std::string_view>(args.begin(), args.end()));
-      raft_.Add(SubmitEvent{kEvictLane, 0, batch.Take(), 1});
-      Advance();
-    };
-    return options;
+  JobThreadOptions MakeJobThreadOptions() {
+    return {.conditions = [this] { return JobConditions(); },
+            .propose = [this](BatchBuilder items, auto done) { Propose(std::move(items), done); },
+            .run_locally = [this](auto work, auto done) { worker_.Post([=] { work(), done(); }); }};
+  }
+  jobs::Conditions JobConditions() {
+    const bool leads = leads_;
+    if (leads) apply_role_.AwaitShown();
+    const int64_t now_ns = clock_->BootNs();
+    // Both terms are rounded, so their sum can be a millisecond ahead.
+    return {.now_ns = now_ns,
+            .expiry_clock_ms = now_ns / 1'000'000 + expiry_distance_ms_.load() - 1,
+            .logged_ms = engine_->NewView(0)->now_ms(),
+            .applied = apply_role_.shown(),
+            .may_propose = leads && !interest().IsExpiryPaused(clock_->WallMs()),
+            .active_expire = active_expire_,
+            .own_disk_nearly_full = worker_.disk_nearly_full(),
+            .cluster_disk_nearly_full = DiskNearlyFull()};
   }
 
   ScriptSupervisor::Options MakeSupervisorOptions() {
@@ -471,10 +477,8 @@ class ThreadedReplica : public Replica,
         node.membership().peers.size() == 1 && node.membership_index() <= apply_role_.shown();
     apply_role_.ReleaseReads(alone ? node.term() : 0);
     transport_->AcceptForwards(driver_->WantsForwards());
-    if (now_ns_ - last_expire_ns_ >= expire_interval_ns_) StartExpiry();
     if (now_ns_ - last_info_ns_ >= kInfoIntervalNs) {
       usage_exchange_.OnTick(node.membership(), interest().machine_version(), now_ns_ / 1'000'000);
-      if (leads_ && eviction_.must_evict) evictor_.Wake();
       if (const auto target = failover_.Poll(node.GetStatus(), now_ns_)) {
         driver_->TransferLeadership(*target);
       }
@@ -528,7 +532,9 @@ class ThreadedReplica : public Replica,
     BatchBuilder batch;
     const std::vector<std::string_view> args(words->begin(), words->end());
     batch.Add(ItemKind::kTopology, 2, 0, args);
-    driver_->Submit(kTopologyLane, 0, batch.Take(), 1);
+    const uint64_t ticket = own_writes_.Add(
+        [this](const BatchReply&) { PostBack([this] { topology_watch_.OnAnswered(now_ns_); }); });
+    driver_->Submit(kOwnLane, ticket, batch.Take(), 1);
     driver_->Pump();
   }
 
@@ -852,6 +858,7 @@ class ThreadedReplica : public Replica,
     log::info("became {} at term {}{}", raft::RoleName(role), term, known);
     if (role != raft::Role::kLeader) sender_->CancelAll();
     leads_.store(role == raft::Role::kLeader);
+    jobs_.Wake();
     PublishInfo();
   }
 
@@ -888,21 +895,6 @@ class ThreadedReplica : public Replica,
     driver_->OnFlushed(flushed, std::min(keep_after, backups_.HoldLog(flushed)));
   }
 
-  // Asks the apply role for keys that are due; what it finds comes back as a batch like any other.
-  void StartExpiry() {
-    last_expire_ns_ = now_ns_;
-    if (interest().IsExpiryPaused(clock_->WallMs())) return;
-    // maxmemory depends on the census, and on reclaiming evicted collections.
-    const bool expires = active_expire_.load();
-    if (!(expires || eviction_.has_limit) || !leads_.load() || expiry_under_way_) return;
-    const uint64_t expired = apply_role_.expired_keys() + apply_role_.expired_fields();
-    const bool more = expired - expired_before_ >= kMaxExpiredPerBatch || apply_role_.reclaims();
-    expire_interval_ns_ = more ? kExpireBusyIntervalNs : kExpireIntervalNs;
-    expired_before_ = expired;
-    expiry_under_way_ = true;
-    apply_role_.FindExpired(driver_->ExpiryClockMs(), /*may_convert=*/!DiskNearlyFull(), expires);
-  }
-
   // --- apply role ------------------------------------------------------------------------------
   void OnApplied(raft::Position position, uint64_t own_seq) override {
     raft_.Add(AppliedEvent{position, own_seq});
@@ -930,13 +922,6 @@ class ThreadedReplica : public Replica,
       for (const DigestPoint& point : points) peer_reports_.OnApplied(point);
     });
   }
-  void OnExpiredFound(std::string batch, uint32_t count) override {
-    if (count == 0) {
-      PostBack([this] { expiry_under_way_ = false; });
-    } else {
-      raft_.Put(SubmitEvent{kInternalLane, 0, std::move(batch), count});
-    }
-  }
 
   // --- any role --------------------------------------------------------------------------------
   void PostBack(std::function<void()> done) { raft_.Put(std::move(done)); }
@@ -955,20 +940,10 @@ class ThreadedReplica : public Replica,
   }
   void Route(Lane lane, BatchReply reply) {
     if (lane == kNoLane) return;
-    if (lane >= kFirstTimeLane) {
-      const bool applied = reply.outcome == BatchOutcome::kApplied;
-      Route(lane - kFirstTimeLane, ReadPermission{reply.ticket, applied, /*logs_time=*/true});
-    } else if (lane == kInternalLane) {
-      PostBack([this] { expiry_under_way_ = false; });
-    } else if (lane == kEvictLane) {
-      evictor_.OnAnswered();
-    } else if (lane == kTopologyLane) {
-      PostBack([this] { topology_watch_.OnAnswered(now_ns_); });
-    } else {
-      CHECK_LT(lane, lanes_.size());
-      info_.CountOutcome(reply.outcome);
-      lanes_[lane]->Deliver(std::move(reply));
-    }
+    if (lane == kOwnLane) return own_writes_.Call(reply);
+    CHECK_LT(lane, lanes_.size());
+    info_.CountOutcome(reply.outcome);
+    lanes_[lane]->Deliver(std::move(reply));
   }
   // Of what is answered like a batch of one command.
   void Answer(Lane lane, uint64_t ticket, const std::function<void(resp::Writer&)>& write) {
@@ -983,8 +958,7 @@ class ThreadedReplica : public Replica,
     if (open_reads_.Close(lane, permission.ticket)) Route(lane, permission);
   }
   void Route(Lane lane, ReadPermission permission) {
-    if (lane == kWhenCurrentLane) return TakeWhenCurrent(permission.ticket)();
-    if (lane == kBackupLane) return backups_.OnReadPermission(permission);
+    if (lane == kOwnLane) return own_reads_.Call(permission);
     CHECK_LT(lane, lanes_.size());
     lanes_[lane]->Deliver(permission);
   }
@@ -1008,11 +982,14 @@ class ThreadedReplica : public Replica,
   Worker worker_;
   BackupService backups_;
   PublishedInfo info_;
-  evict::Evictor evictor_{MakeEvictorOptions(), &eviction_, clock_};
+  JobThread jobs_{MakeJobThreadOptions(), engine_,
+                  jobs::MakeAllJobs({.engine = engine_,
+                                     .eviction = &eviction_,
+                                     .writes = &eviction_.writes,
+                                     .seed = options_.driver.seed})};
   Failover failover_;
-  Mutex when_current_mutex_;
-  std::map<uint64_t, std::function<void()>> when_current_ GUARDED_BY(when_current_mutex_);
-  uint64_t when_current_tickets_ GUARDED_BY(when_current_mutex_) = 0;
+  Callbacks<ReadPermission> own_reads_;
+  Callbacks<BatchReply> own_writes_;
   OpenRequests open_reads_;
   OpenRequests open_writes_;
 
@@ -1033,9 +1010,6 @@ class ThreadedReplica : public Replica,
   int64_t apply_cpu_ns_ = 0;
   uint64_t warned_transfers_ = 0;
   int64_t warned_offset_ms_ = 0;
-  int64_t last_expire_ns_ = 0;
-  int64_t expire_interval_ns_ = kExpireIntervalNs;
-  uint64_t expired_before_ = 0;
   int64_t last_info_ns_ = 0;
   int64_t last_topology_ns_ = 0;
   KnownPeers known_peers_;
@@ -1043,7 +1017,6 @@ class ThreadedReplica : public Replica,
   LeasePromise promise_;
   HistoryWatch history_watch_;
   TopologyWatch topology_watch_;
-  bool expiry_under_way_ = false;
   bool removed_ = false;
   uint64_t next_change_ = 1;
   std::map<uint64_t, std::function<void(const ChangeResult&)>> change_answers_;

@@ -1,5 +1,6 @@
 // Worker: a thread for what takes long and nobody waits for. It does the disk work of snapshots,
-// flushes the engine to bound replay, gives space back, and looks whether the disk has room.
+// runs the local steps of background jobs, flushes the engine to bound replay, and checks whether
+// the disk has free space.
 #pragma once
 
 #include <atomic>
@@ -13,6 +14,7 @@
 #include "base/mailbox.h"
 #include "engine/engine.h"
 #include "raft/types.h"
+#include "replica/state/full_disk.h"
 
 namespace metastore::replica {
 
@@ -21,15 +23,10 @@ inline constexpr int64_t kMaintenanceIntervalNs = 500'000'000;
 // this age.
 inline constexpr int64_t kMaxReplayNs = 5'000'000'000;
 inline constexpr int64_t kMaxUnflushedNs = 600'000'000'000;
-// Many deletions are flushed and compacted after this pause in writes, or at this age.
-inline constexpr int64_t kQuietNs = 3'000'000'000;
-inline constexpr int64_t kMaxDeletionAgeNs = 30'000'000'000;
+// The same age while the disk is nearly full.
+inline constexpr int64_t kMaxUnflushedWhenFullNs = 3'000'000'000;
 // After this long without a write the log gives up its spare files.
 inline constexpr int64_t kIdleNs = 30'000'000'000;
-
-// For the result of a flush or compaction. True: it succeeded. False: the disk is full, so try
-// again later. Any other failure stops the node.
-bool SurviveIfFull(const Status& status);
 
 struct WorkerOptions {
   std::string directory;  // on the disk that is looked at
@@ -79,15 +76,12 @@ class Worker {
   Mailbox<std::function<void()>> inbox_;
   std::thread thread_;
   int64_t last_maintenance_ns_ = 0;
-  uint64_t maintenances_ = 0;
   uint64_t log_bytes_at_flush_ = 0;
   raft::Index last_flushed_ = 0;
   int64_t flushed_ns_ = 0;  // when nothing was unflushed, or the last flush was noticed
   int64_t busy_ns_at_flush_ = 0;
   raft::Index last_applied_ = 0;
-  int64_t applied_ns_ = 0;          // when that changed
-  bool compacts_deletions_ = true;  // an earlier run may have left some
-  bool wrote_since_compaction_ = false;
+  int64_t applied_ns_ = 0;  // when that changed
   std::atomic<bool> disk_nearly_full_{false};
 };
 

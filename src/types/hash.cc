@@ -544,12 +544,42 @@ Result<std::string> IncrementFieldByFloat(engine::Txn& txn, int db, std::string_
   return text;
 }
 
+uint64_t CountExpiredFields(const engine::View& view, std::string_view meta_key) {
+  std::string bytes;
+  if (!view.Get(engine::Family::kMeta, meta_key, &bytes)) return 0;
+  const Record record(std::move(bytes));
+  if (!record.header().field_deadline_ms) return 0;
+  std::string_view rest = record.payload();
+  const CollectionHeader header = CollectionHeader::Take(&rest);
+  const int64_t now_ms = view.now_ms();
+  if (header.paged) return Tree(view, header.id, TreeKind::kDeadlines).Rank(DueRow(now_ms + 1, {}));
+  uint64_t due = 0;
+  if (header.spread()) {
+    const auto it = DueRows(view, header, *record.header().field_deadline_ms);
+    for (; it->Valid() && due < kMaxExpiredFieldsPerItem && DueTime(it->key()) <= now_ms;
+         it->Next()) {
+      ++due;
+    }
+    return due;
+  }
+  Elements(view, header, rest).ForEach([&](std::string_view, std::string_view value) {
+    const std::optional<int64_t> deadline_ms = TakeDeadline(header, &value);
+    if (deadline_ms && *deadline_ms <= now_ms) ++due;
+    return true;
+  });
+  return due;
+}
+
 size_t DeleteExpiredFields(engine::Txn& txn, std::string_view meta_key, int64_t field_deadline_ms,
                            size_t limit) {
   const std::optional<KeyPlace> place = FindPlace(txn, meta_key);
   if (!place || field_deadline_ms > txn.now_ms()) return 0;
   Result<WritableHash> hash = WritableHash::Open(txn, place->db, place->key);
-  if (!hash.ok() || hash->field_deadline_ms() != field_deadline_ms) return 0;
+  if (!hash.ok()) return 0;
+  const bool is_due = txn.machine_version() >= engine::kBoundedWork
+                          ? hash->field_deadline_ms().value_or(INT64_MAX) <= txn.now_ms()
+                          : hash->field_deadline_ms() == field_deadline_ms;
+  if (!is_due) return 0;
   const size_t erased = hash->EraseExpired(limit);
   const bool empty = hash->size() == 0;
   hash->Save();

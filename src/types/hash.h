@@ -169,8 +169,16 @@ Result<int64_t> IncrementField(engine::Txn& txn, int db, std::string_view key,
 Result<std::string> IncrementFieldByFloat(engine::Txn& txn, int db, std::string_view key,
                                           std::string_view field, Float80 delta);
 
-// Erases fields that have expired, at most `limit` of them, if that is still the hash's field
-// deadline and it has passed for this entry. How many there were; the key goes with the last one.
+// A constant of the state machine. Any number of fields may be due at once; those that an expiry
+// item leaves are proposed again.
+inline constexpr size_t kMaxExpiredFieldsPerItem = 1000;
+
+// The fields that are due by the view's time. An unpaged hash is counted up to one item's worth.
+uint64_t CountExpiredFields(const engine::View& view, std::string_view meta_key);
+
+// Erases up to `limit` expired fields and returns their number; the key goes with its last field.
+// Before state machine 10, the hash's earliest field deadline must still be the given one, so
+// several items in a row could not work on one hash.
 size_t DeleteExpiredFields(engine::Txn& txn, std::string_view meta_key, int64_t field_deadline_ms,
                            size_t limit);
 

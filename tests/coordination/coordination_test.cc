@@ -113,10 +113,10 @@ TEST_F(CoordinationTest, ATokenOutlivesFlushesUntilItsRetentionEnds) {
   EXPECT_EQ(Run("ONCE old INCR n"), ":11");
   EXPECT_EQ(Run("ONCE new INCR n"), ":2");
   now_ms_ += 400'000;
-  EXPECT_TRUE(HasTokensToSweep(*engine_.NewView(now_ms_)));
+  EXPECT_GT(CountTokensToSweep(*engine_.NewView(now_ms_)), 0U);
   Sweep();
   EXPECT_EQ(TokenQueue::Read(engine_.txn()).bytes, 0u);
-  EXPECT_FALSE(HasTokensToSweep(*engine_.NewView(now_ms_)));
+  EXPECT_EQ(CountTokensToSweep(*engine_.NewView(now_ms_)), 0U);
 }
 
 TEST_F(CoordinationTest, AnErrorIsStoredButARefusalIsNot) {

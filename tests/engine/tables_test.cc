@@ -111,5 +111,21 @@ TEST_F(TablesTest, DeletionsAreCompactedOnceTheyAreWorthIt) {
   EXPECT_TRUE(Files().empty());
 }
 
+// RocksDB moves a file into the last level unchanged if it overlaps nothing there.
+TEST_F(TablesTest, TombstonesInTheLastLevelAreCompactedOnceNoSnapshotNeedsThem) {
+  Tombstones& tombstones = database_->dead_space().tombstones();
+  const rocksdb::Snapshot* snapshot = database_->db()->GetSnapshot();
+  Delete(0, kRows);
+  CompactDeletions(/*urgent=*/false);
+  EXPECT_FALSE(Files().empty());
+  EXPECT_EQ(*tombstones.Count(*database_), 0U);
+  // RocksDB would react to the release, which it does not do for a moved file.
+  ASSERT_TRUE(database_->db()->SetOptions(family(), {{"disable_auto_compactions", "true"}}).ok());
+  database_->db()->ReleaseSnapshot(snapshot);
+  EXPECT_EQ(*tombstones.Count(*database_), kRows);
+  CompactDeletions(/*urgent=*/false);
+  EXPECT_TRUE(Files().empty());
+}
+
 }  // namespace
 }  // namespace metastore::engine

@@ -64,7 +64,6 @@ class Outputs : public ApplyOutputs {
   void OnAppliedMembership(const AppliedMembership&) override {}
   void OnAppliedTopology(std::shared_ptr<const ClusterState>) override {}
   void OnDigests(std::vector<DigestPoint>) override {}
-  void OnExpiredFound(std::string, uint32_t) override {}
 
   std::atomic<uint64_t> replies = 0;
   std::atomic<int> permissions = 0;
@@ -281,16 +280,6 @@ TEST_F(ApplyRoleTest, WhoIsAnsweredFindsTheExpiredKeysCounted) {
   role_->Start({});
   role_->Stop();
   EXPECT_EQ(counted, 1u);
-}
-
-TEST_F(ApplyRoleTest, WhoFindsSomethingToReclaimTellsThatThereMayBeMore) {
-  const std::string spread(types::kMaxPackedWhole + 1, 'x');
-  role_->Apply({EntryWith(1, {"SET", "key", spread}), EntryWith(2, {"DEL", "key"})});
-  EXPECT_FALSE(role_->reclaims());
-  role_->FindExpired(/*now_ms=*/0);
-  role_->Start({});
-  role_->Stop();
-  EXPECT_TRUE(role_->reclaims());
 }
 
 }  // namespace

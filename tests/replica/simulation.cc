@@ -7,10 +7,9 @@
 
 #include "base/parse.h"
 #include "commands/core/command_spec.h"
-#include "coordination/lock.h"
-#include "coordination/token_store.h"
-#include "evict/victims.h"
 #include "raft/membership.h"
+#include "replica/jobs/all_jobs.h"
+#include "replica/jobs/scheduler.h"
 #include "replica/known_peers.h"
 #include "replica/state/item_check.h"
 #include "replica/state/settings_item.h"
@@ -128,7 +127,7 @@ struct Op {
   int64_t seen_expired_ms = 0;  // the latest deadline that a read had found expired by then
   // Where set, nothing of the above counts.
   std::shared_ptr<const CollectionLoad::Operation> on_collections = nullptr;
-  bool expiry = false;  // a batch that the node makes for itself
+  std::optional<size_t> job = {};  // a step of background work
 };
 
 // One running node; gone at a crash.
@@ -207,8 +206,9 @@ class Run : public DriverOutputs {
   void ServeRead(uint64_t ticket);
   void RequestRead(uint64_t ticket, Op op);
   void StartOpOnCollections(Random& random);
-  void ProposeExpiry();
-  void AddEviction(const engine::View& view, BatchBuilder* batch);
+  void RunJobs(Random& random);
+  void StartStep(size_t job, jobs::Step step);
+  void ChangeSettings(Random& random);
   int64_t WallMs() const;
 
   Simulation* const simulation_;
@@ -218,7 +218,17 @@ class Run : public DriverOutputs {
   engine::Interest interest_;
   evict::NodeState eviction_{0};
   evict::WriteFeed no_writes_;  // never opens, so the pool scans
-  evict::VictimPool victims_{&eviction_.usage, &no_writes_, /*seed=*/1};
+  // Searches never start over, so a floor that is too high leaves keys behind for the judge.
+  jobs::Scheduler scheduler_{
+      &disk_->engine,
+      jobs::MakeAllJobs({.engine = &disk_->engine,
+                         .eviction = &eviction_,
+                         .writes = &no_writes_,
+                         .seed = 1,
+                         .keys_per_share = 2,
+                         .rewind_interval_ns = INT64_MAX}),
+      [this](size_t job, jobs::Step step) { StartStep(job, std::move(step)); }};
+  std::vector<size_t> ended_steps_;  // of local jobs
   StateMachine state_machine_;
   raft::Index shown_ = 0;
   std::deque<PendingWrite> writes_;
@@ -233,9 +243,6 @@ class Run : public DriverOutputs {
   uint64_t next_ticket_ = 1;
   raft::Index commit_ = 0;
   int64_t lease_until_ns_ = 0;
-  int64_t last_expiry_ns_ = 0;
-  bool expiry_under_way_ = false;
-  int64_t expiry_floors_ms_[2] = {0, 0};  // of keys and of fields
   std::unique_ptr<RaftDriver> driver_;
 };
 
@@ -351,7 +358,7 @@ class Simulation {
     Raise(op.key, length);
   }
   void OnUnknown(const Op& op) {
-    if (op.expiry) return;
+    if (op.job) return;
     ++result_.unknown;
     if (op.on_collections) {
       op.on_collections->done(BatchOutcome::kUnknown, {});
@@ -379,6 +386,7 @@ class Simulation {
   void OnConvert() { ++result_.conversions; }
   void OnReclaim() { ++result_.reclaims; }
   CollectionLoad& load() { return load_; }
+  bool healing() const { return healing_; }
   bool all_due() const { return all_due_; }
   // Whether the records of a node fit together, at whatever index it is.
   void CheckRecords(raft::NodeId id) {
@@ -967,10 +975,7 @@ void Run::OnReply(const BatchReply& reply) {
   }
   Op op = it->second;
   appends_.erase(it);
-  if (op.expiry) {
-    expiry_under_way_ = false;
-    return;
-  }
+  if (op.job) return scheduler_.OnStepEnded(*op.job);
   switch (reply.outcome) {
     case BatchOutcome::kApplied: {
       if (op.on_collections) {
@@ -1030,7 +1035,6 @@ void Run::ApplySome(Random& random) {
     state_machine_.Reload();
     shown_ = snapshot.index;
     simulation_->CheckRecords(id_);
-    std::fill(std::begin(expiry_floors_ms_), std::end(expiry_floors_ms_), 0);
     driver_->OnState(*disk_->engine.NewView(0));
     driver_->OnInstalled(snapshot, state_machine_.own_seq());
     ServeGranted();
@@ -1048,7 +1052,7 @@ void Run::ApplySome(Random& random) {
   for (LaneReply& reply : replies) OnReply(reply.reply);
   if (state_machine_.must_commit() || !grants_.empty() || random.OneIn(2)) Show();
   ServeGranted();
-  if (simulation_->options().collections) ProposeExpiry();
+  if (simulation_->options().collections) RunJobs(random);
 }
 
 void Run::Show() {
@@ -1060,82 +1064,63 @@ void Run::Show() {
   driver_->OnApplied(state_machine_.applied(), state_machine_.own_seq());
 }
 
-// Sets maxmemory just below the size now and then, and evicts outside database 0, whose keys the
-// judge follows. LRU and LFU would depend on the real clock.
-void Run::AddEviction(const engine::View& view, BatchBuilder* batch) {
-  if (engine::ReadEntrySettings(view).machine_version < engine::kCurrentRedis) return;
-  if (next_ticket_ % 4 != 0) return;
-  const int64_t bytes = types::LogicalBytes(view);
-  const std::vector<std::string> chosen =
-      victims_.Choose(view, bytes, /*insist=*/false, simulation_->now_ns() / 1'000'000);
-  std::vector<std::string_view> args;
-  for (size_t i = 0; i < chosen.size(); i += 2) {
-    const std::optional<types::KeyPlace> place = types::FindPlace(view, chosen[i]);
-    if (place && place->db != 0) args.insert(args.end(), {chosen[i], chosen[i + 1]});
+// Turns the change stream on, and sets maxmemory just below the size now and then. LRU and LFU
+// would depend on the real clock.
+void Run::ChangeSettings(Random& random) {
+  if (driver_->node().role() != raft::Role::kLeader || !random.OneIn(16)) return;
+  const std::unique_ptr<engine::View> view = disk_->engine.NewView(0);
+  const uint8_t version = engine::ReadEntrySettings(*view).machine_version;
+  const auto set = [this](const engine::SettingValues& values) {
+    driver_->Submit(0, kTopologyTicket, SettingsBatch(SettingsAction::kSet, id_, values), 1);
+  };
+  if (simulation_->options().change_stream && version >= engine::kCoordination &&
+      !changes::FindStream(*view)) {
+    set({{"change-stream", "changes"}, {"change-stream-values", "yes"}});
   }
-  batch->Add(ItemKind::kEvict, 2, 0, args);
-  const std::string change = SettingsBatch(
-      SettingsAction::kDeclare, id_,
-      {{"maxmemory", std::to_string(bytes * 99 / 100)}, {"maxmemory-policy", "allkeys-random"}});
-  std::string_view rest = change;
-  Item item;
-  CHECK_OK(TakeItem(&rest, &item));
-  batch->Add(item.kind, 2, 0, item.args);
+  if (simulation_->options().seed % 4 < 2 || version < engine::kCurrentRedis) return;
+  if (eviction_.limit_bytes > 0) {
+    set({{"maxmemory", "0"}});
+  } else if (!simulation_->healing()) {
+    set({{"maxmemory", std::to_string(types::LogicalBytes(*view) * 99 / 100)},
+         {"maxmemory-policy", "allkeys-random"}});
+  }
 }
 
-// As the apply role does it for the leader (threaded_replica.cc, CollectExpired).
-void Run::ProposeExpiry() {
-  constexpr int64_t kIntervalNs = 100'000'000;
-  constexpr size_t kLimit = 20;
-  const int64_t now_ns = simulation_->now_ns();
-  if (driver_->node().role() != raft::Role::kLeader || expiry_under_way_) return;
-  if (now_ns - last_expiry_ns_ < kIntervalNs) return;
-  last_expiry_ns_ = now_ns;
-  Show();
-  BatchBuilder batch;
-  std::unique_ptr<engine::View> view = disk_->engine.NewView(driver_->ExpiryClockMs());
-  auto add = [&batch](ItemKind kind, const std::vector<types::ExpiredKey>& due) {
-    std::vector<std::string> words;
-    for (const types::ExpiredKey& key : due) {
-      words.push_back(key.meta_key);
-      words.push_back(std::to_string(key.deadline_ms));
-    }
-    std::vector<std::string_view> args(words.begin(), words.end());
-    if (!args.empty()) batch.Add(kind, 2, 0, args);
-  };
-  add(ItemKind::kExpire,
-      types::CollectExpired(*view, view->now_ms(), kLimit, &expiry_floors_ms_[0]));
-  add(ItemKind::kExpireFields,
-      types::CollectExpiredFields(*view, view->now_ms(), kLimit, &expiry_floors_ms_[1]));
-  for (int64_t& floor_ms : expiry_floors_ms_) {
-    if (simulation_->options().free_floors) break;
-    floor_ms = std::min(floor_ms, disk_->engine.txn().now_ms());
+void Run::RunJobs(Random& random) {
+  ChangeSettings(random);
+  for (const size_t job : std::exchange(ended_steps_, {})) scheduler_.OnStepEnded(job);
+  const bool leads = driver_->node().role() == raft::Role::kLeader;
+  if (leads && random.OneIn(2)) Show();
+  const int64_t ahead_ms = simulation_->options().free_floors ? CollectionLoad::kMaxNearMs : 0;
+  scheduler_.Run({.now_ns = simulation_->now_ns(),
+                  .expiry_clock_ms = driver_->ExpiryClockMs() + ahead_ms,
+                  .logged_ms = disk_->engine.NewView(0)->now_ms() + ahead_ms,
+                  .applied = shown_,
+                  .may_propose = leads});
+}
+
+void Run::StartStep(size_t job, jobs::Step step) {
+  if (step.local_work) {
+    step.local_work();
+    return ended_steps_.push_back(job);
   }
-  if (simulation_->options().change_stream && !changes::FindStream(*view) &&
-      engine::ReadEntrySettings(*view).machine_version >= engine::kCoordination) {
-    const std::string body = SettingsBatch(
-        SettingsAction::kSet, id_, {{"change-stream", "changes"}, {"change-stream-values", "yes"}});
-    std::string_view rest = body;
-    Item item;
-    CHECK_OK(TakeItem(&rest, &item));
+  const std::unique_ptr<engine::View> view = disk_->engine.NewView(0);
+  const std::string planned = step.items.Take();
+  std::string_view rest = planned;
+  BatchBuilder batch;
+  for (Item item; TakeItem(&rest, &item).ok();) {
+    if (item.kind == ItemKind::kConvert) simulation_->OnConvert();
+    if (item.kind == ItemKind::kReclaim) simulation_->OnReclaim();
+    // The judge follows the keys of database 0, so they are not evicted.
+    for (size_t i = item.args.size(); item.kind == ItemKind::kEvict && i > 0; i -= 2) {
+      const auto victim = item.args.begin() + static_cast<ptrdiff_t>(i - 2);
+      const std::optional<types::KeyPlace> place = types::FindPlace(*view, *victim);
+      if (!place || place->db == 0) item.args.erase(victim, victim + 2);
+    }
     batch.Add(item.kind, 2, 0, item.args);
   }
-  if (types::NeedsConversion(*view) || types::Census::Load(*view)) {
-    batch.Add(ItemKind::kConvert, 2, 0, {});
-    simulation_->OnConvert();
-  }
-  if (coordination::HasExpiredClaims(*view) || coordination::HasTokensToSweep(*view)) {
-    batch.Add(ItemKind::kSweep, 2, 0, {});
-  }
-  if (types::NeedsReclaim(*view)) {
-    batch.Add(ItemKind::kReclaim, 2, 0, {});
-    simulation_->OnReclaim();
-  }
-  if (batch.count() == 0) return;
-  if (simulation_->options().seed % 4 >= 2) AddEviction(*view, &batch);
-  expiry_under_way_ = true;
   const uint64_t ticket = next_ticket_++;
-  appends_[ticket].expiry = true;
+  appends_[ticket].job = job;
   const uint32_t count = batch.count();
   driver_->Submit(0, ticket, batch.Take(), count);
 }
@@ -1263,7 +1248,9 @@ void Run::StartOps(Random& random) {
   }
   const bool collections = simulation_->options().collections;
   const size_t clients = collections ? kCollectionClientsPerNode : kClientsPerNode;
-  if (appends_.size() + reads_.size() >= clients) return;
+  const auto is_client = [](const auto& append) { return !append.second.job; };
+  if (std::ranges::count_if(appends_, is_client) + reads_.size() >= clients) return;
+  if (simulation_->now_ns() < scheduler_.board().hold_writes_until_ns) return;
   if (collections && !random.OneIn(8)) return StartOpOnCollections(random);
   Op op;
   op.key = static_cast<int>(random.Uniform(kKeys));

@@ -64,7 +64,7 @@ TEST_F(WorkerTest, FlushesAlsoByWorkByAgeAndUnderDiskPressure) {
   raft::Index index = 0;
   for (const Case c :
        {Case{kMaxReplayNs - 1, kMaxUnflushedNs / 2, 0, false}, Case{kMaxReplayNs, 0, 0, true},
-        Case{0, kMaxUnflushedNs, 0, true}, Case{0, kQuietNs, UINT64_MAX, true}}) {
+        Case{0, kMaxUnflushedNs, 0, true}, Case{0, kMaxUnflushedWhenFullNs, UINT64_MAX, true}}) {
     const std::string applied = engine::EncodeApplied({++index, 2, 0});
     engine_.txn().Put(engine::Family::kSystem, engine::kAppliedKey, applied);
     engine_.Commit();

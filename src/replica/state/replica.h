@@ -35,6 +35,10 @@ class SpilledBytes;
 
 namespace metastore::replica {
 
+namespace jobs {
+struct Board;
+}
+
 // What one command of a batch is to apply.
 enum class ItemKind : uint8_t {
   kWrite = 0,  // runs on every replica
@@ -350,6 +354,7 @@ class Replica {
   // Null in test doubles.
   virtual evict::NodeState* eviction() { return nullptr; }
   virtual ScriptSupervisor* scripts() { return nullptr; }
+  virtual const jobs::Board* job_board() const { return nullptr; }
   // On any node; a follower asks the leader. `done` is called in the raft role, exactly once.
   virtual void ChangeMembership(MembershipChange change,
                                 std::function<void(const ChangeResult&)> done) = 0;

@@ -31,10 +31,6 @@ namespace {
 
 using engine::Family;
 
-// Of one kExpireFields item: a hash may have any number of fields that are due at once. A constant
-// of the state machine. What is left stays due, and is proposed again.
-constexpr size_t kMaxExpiredFields = 1000;
-
 // session value    := incarnation:be64 seq:be64 ended:(nothing | 0x01)
 // membership value := index:be64 membership      (the entry that brought it; 0: the first one)
 
@@ -103,6 +99,7 @@ void StateMachine::Reload() {
   engine_->txn().set_follows_source(follow::IsFollowing(txn));
   tokens_ = std::make_unique<coordination::TokenStore>();
   tokens_->Load(txn);
+  expired_first_ = {};
   gate_.dropped().Load(txn);
   engine_->txn().LoadClusterSettings();
   engine_->txn().set_has_census(types::Census::Load(txn).has_value());
@@ -159,6 +156,7 @@ void StateMachine::PublishEviction() {
   if (eviction_ == nullptr) return;
   uses_.Flush();
   eviction_->Publish(engine_->txn(), std::exchange(size_rebased_, false));
+  if (eviction_->out_of_memory) eviction_->expiry_floor_ms = expired_first_.FloorMs(engine_->txn());
 }
 
 bool StateMachine::Abandon(uint64_t seq) {
@@ -217,6 +215,7 @@ void StateMachine::ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* 
   const engine::DatabaseMap databases = engine_->txn().databases();
   scripting_.SetMachineVersion(reader.version());
   presence_->BeginEntry(entry.index);
+  expired_first_.BeginEntry();
   gate_.BeginEntry(entry.index, reader.version());
   ApplyBatches(&reader, replies);
   gate_.dropped().EndEntry(engine_->txn(), [this](const Drop& drop) { return IsPast(drop); });
@@ -394,6 +393,7 @@ void StateMachine::RunItem(const Item& item, bool own, std::string* out) {
   const evict::OutOfMemoryScope out_of_memory(&txn);
   if (item.kind == ItemKind::kVerdict) return;  // the Referee has read it in advance
   if (item.kind == ItemKind::kEvict) return Evict(item);
+  if (txn.out_of_memory()) DeleteExpiredFirst(item);
   if (item.kind == ItemKind::kSettings) return ChangeSettings(item, out);
   if (item.kind == ItemKind::kFollow) {
     const uint64_t revision = txn.last_revision();
@@ -412,7 +412,7 @@ void StateMachine::RunItem(const Item& item, bool own, std::string* out) {
     return;
   }
   if (item.kind == ItemKind::kExpireFields) {
-    size_t left = kMaxExpiredFields;
+    size_t left = types::kMaxExpiredFieldsPerItem;
     for (size_t i = 0; i < item.args.size() && left > 0; i += 2) {
       int64_t deadline_ms;
       CHECK(ParseInt64(item.args[i + 1], &deadline_ms));
@@ -453,6 +453,7 @@ void StateMachine::RunItem(const Item& item, bool own, std::string* out) {
 }
 
 void StateMachine::Evict(const Item& item) {
+  if (!DeleteExpiredFirst(item)) return;
   engine::Txn& txn = engine_->txn();
   const int64_t bytes_before = evict::UsedBytes(txn, txn.cluster_settings());
   const uint64_t keys = evict::ApplyEvictItem(txn, item.args);

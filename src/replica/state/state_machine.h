@@ -19,6 +19,7 @@
 #include "commands/scripting.h"
 #include "engine/core/system_keys.h"
 #include "engine/engine.h"
+#include "evict/expired_first.h"
 #include "evict/node_state.h"
 #include "raft/types.h"
 #include "replica/state/divergence.h"
@@ -172,6 +173,8 @@ class StateMachine {
   bool IsPast(const Drop& drop) const;
   // `own`: its client is connected to this node. A read changes nothing and runs there only.
   void RunItem(const Item& item, bool own, std::string* out);
+  // Updates Txn::out_of_memory. False: expired data remains, so nothing may be evicted.
+  bool DeleteExpiredFirst(const Item& item);
   void Evict(const Item& item);
   void ChangeSettings(const Item& item, std::string* out);
   void PublishEviction();
@@ -245,6 +248,7 @@ class StateMachine {
   std::vector<commands::SlowCommand> slow_;  // of the item that runs
   commands::ReadAhead ahead_;
   evict::NodeState* eviction_ = nullptr;
+  evict::ExpiredFirst expired_first_;
   evict::TableRecorder uses_;
   bool size_rebased_ = true;  // see NodeState::Publish
   ReplyKeeper reply_keeper_;

@@ -513,7 +513,8 @@ void Dispatcher::Enqueue(Session* session, const Command* command, Args args) {
     refusal = kTransactionTooLargeError;
   } else if (eviction_.out_of_memory() && (command->spec->flags & commands::kDenyOom) != 0 &&
              (session->transaction->size() == 0 || !HasGuardAt(*session->transaction, 0)) &&
-             session->in_log == 0 && server_->replica().MayReadNow() && eviction_.out_of_memory()) {
+             session->in_log == 0 && server_->replica().MayReadNow() &&
+             eviction_.IsOutOfMemory(*server_->replica().NewView())) {
     // Only a node that is up to date can tell this early. Otherwise EXEC is refused in apply,
     // where a retry under ONCE gets its first reply instead.
     refusal = engine::kOutOfMemoryError;

@@ -1,30 +1,38 @@
-// Backpressure for maxmemory: holds writes back while they would run too far ahead of eviction.
-// I/O role.
+// Backpressure from background work: holds writes back while they would run too far ahead of
+// eviction, and while the scheduler throttles them. Held writes have no timeout. I/O role.
 #pragma once
 
 #include <cstdint>
 
+#include "evict/expired_first.h"
 #include "evict/node_state.h"
+#include "replica/jobs/board.h"
 
 namespace metastore::server {
 
 class EvictionGate {
  public:
-  // `state` may be null.
-  explicit EvictionGate(const evict::NodeState* state) : state_(state) {}
+  // Both may be null.
+  explicit EvictionGate(const evict::NodeState* state, const replica::jobs::Board* jobs = nullptr)
+      : state_(state), jobs_(jobs) {}
 
   bool out_of_memory() const { return state_ != nullptr && state_->out_of_memory; }
+  // The same, unless apply could make space by deleting what has expired.
+  bool IsOutOfMemory(const engine::View& view) const {
+    return out_of_memory() && !evict::HasExpiredData(view, state_->expiry_floor_ms);
+  }
 
   // `inflight_bytes` are those of this loop's unanswered writes.
   bool HoldsWrites(uint64_t inflight_bytes, int64_t now_ns) {
+    if (jobs_ != nullptr && now_ns < jobs_->hold_writes_until_ns) return Poll(now_ns);
     if (state_ == nullptr ||
         state_->used_bytes + static_cast<int64_t>(inflight_bytes) <= state_->ceiling_bytes) {
       holding_ = false;
       return false;
     }
-    if (const uint64_t evicted = state_->evicted_keys; !holding_ || evicted != evicted_keys_) {
+    if (const uint64_t progress = state_->progress(); !holding_ || progress != progress_) {
       holding_ = true;
-      evicted_keys_ = evicted;
+      progress_ = progress;
       progress_ns_ = now_ns;
     }
     // Without a quorum nothing is evicted, and the writes must get their errors.
@@ -36,7 +44,7 @@ class EvictionGate {
            waited_ms < kMaxChangeWaitMs && Poll(now_ns);
   }
 
-  // Eviction sends no message to the loops, so a loop that holds clients back polls.
+  // Background work sends no message to the loops, so a loop that holds clients back polls.
   int64_t deadline_ns(int64_t now_ns) const {
     return now_ns < poll_until_ns_ ? now_ns + kPollNs : INT64_MAX;
   }
@@ -53,8 +61,9 @@ class EvictionGate {
   }
 
   const evict::NodeState* const state_;
+  const replica::jobs::Board* const jobs_;
   bool holding_ = false;
-  uint64_t evicted_keys_ = 0;
+  uint64_t progress_ = 0;
   int64_t progress_ns_ = 0;
   int64_t poll_until_ns_ = 0;
 };

@@ -17,6 +17,7 @@
 #include "coordination/token_store.h"
 #include "evict/limit.h"
 #include "evict/node_state.h"
+#include "replica/jobs/board.h"
 #include "replica/scripts/supervisor.h"
 #include "server/node/import_report.h"
 #include "server/node/server.h"
@@ -273,6 +274,12 @@ void StatsSection(const Source& s, Text* out) {
   out->Field("once_tokens", tokens.tokens);
   out->Field("once_bytes", tokens.bytes);
   out->Field("lock_claims", coordination::CountClaims(*state));
+  if (const replica::jobs::Board* board = s.server.replica().job_board()) {
+    for (const replica::jobs::Board::Row& row : board->rows) {
+      out->Field("backlog_" + std::string(row.job), row.backlog.load());
+    }
+    out->Field("writes_throttled_ms", static_cast<uint64_t>(board->throttled_ns / 1'000'000));
+  }
   out->Field("evicted_clients", stats.evicted_clients);
   out->Field("keyspace_hits", stats.keyspace_hits);
   out->Field("keyspace_misses", stats.keyspace_misses);

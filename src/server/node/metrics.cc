@@ -10,6 +10,7 @@
 #include "coordination/token_store.h"
 #include "evict/limit.h"
 #include "evict/node_state.h"
+#include "replica/jobs/board.h"
 #include "server/node/overview.h"
 
 namespace metastore::server {
@@ -88,6 +89,16 @@ void NodeMetrics(const Overview& overview, Text& text) {
   for (const replica::Alarm& alarm : overview.alarms) {
     text.Sample("alarm", Label("name", alarm.name), uint64_t{1});
   }
+}
+
+void JobMetrics(const replica::jobs::Board& board, Text& text) {
+  text.Type("backlog", "gauge", "Background work that is waiting, in the unit of each job.");
+  for (const replica::jobs::Board::Row& row : board.rows) {
+    text.Sample("backlog", Label("task", row.job), row.backlog.load());
+  }
+  text.Type("writes_throttled_seconds_total", "counter",
+            "Time for which writes were held so that background work could catch up.");
+  text.Sample("writes_throttled_seconds_total", "", static_cast<double>(board.throttled_ns) / 1e9);
 }
 
 void CoordinationMetrics(const engine::View& view, Text& text) {
@@ -299,6 +310,7 @@ std::string MetricsText(Server& server) {
   text.Gauge("disk_nearly_full", "1 while writes that may grow the data are refused.",
              server.DiskNearlyFull() ? 1 : 0);
   NodeMetrics(overview, text);
+  if (const replica::jobs::Board* board = server.replica().job_board()) JobMetrics(*board, text);
   CoordinationMetrics(*server.replica().NewView(), text);
   ReplicationMetrics(overview, text);
   if (overview.live_import) ImportMetrics(*overview.live_import, text);

@@ -257,7 +257,9 @@ void WritableKey::Follow(bool exists, const Header& header, uint64_t collection_
   const auto index = [this](char tag, std::optional<int64_t> from, std::optional<int64_t> to) {
     if (from == to) return;
     if (from) txn_.Delete(Family::kIndex, ExpiryKey(tag, meta_key_, *from));
-    if (to) txn_.Put(Family::kIndex, ExpiryKey(tag, meta_key_, *to), "");
+    if (!to) return;
+    txn_.Put(Family::kIndex, ExpiryKey(tag, meta_key_, *to), "");
+    txn_.NoteDeadline(*to);
   };
   index(kExpiryTag, deadline_ms_, header.deadline_ms);
   index(kFieldExpiryTag, field_deadline_ms_, header.field_deadline_ms);

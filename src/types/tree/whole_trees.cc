@@ -168,8 +168,8 @@ void DeleteTrees(engine::Txn& txn, uint64_t collection, TreeKinds kinds) {
   }
 }
 
-bool HasDetached(const engine::View& view) {
-  return Tree(view, kDetachedId, TreeKind::kElements).size() > 0;
+uint64_t CountDetached(const engine::View& view) {
+  return Tree(view, kDetachedId, TreeKind::kElements).size();
 }
 
 void SweepDetached(engine::Txn& txn, const VisitDetached& on_score) {
