@@ -26,6 +26,8 @@
 namespace metastore::replica {
 namespace {
 
+constexpr uint64_t kChangeStreamBytes = 8 << 10;
+
 constexpr int64_t kTickNs = 10'000'000;
 constexpr int kKeys = 3;
 constexpr int64_t kYearMs = int64_t{365} * 86'400'000;
@@ -748,7 +750,13 @@ class Simulation {
     load_.Judge(*engine.NewView(runs_[id - 1]->WallMs()));
     if (!load_.failure().empty()) Fail(load_.failure());
     testing_support::ChangeAudit audit;
-    if (const std::string wrong = audit.Check(*engine.NewView(0)); !wrong.empty()) Fail(wrong);
+    if (options().bounded_changes) {
+      const std::optional<types::Record> stream = types::Peek(*engine.NewView(0), 0, "changes");
+      if (stream && stream->header().tree_bytes > kChangeStreamBytes)
+        Fail("the change stream exceeds its limit");
+    } else if (const std::string wrong = audit.Check(*engine.NewView(0)); !wrong.empty()) {
+      Fail(wrong);
+    }
     result_.recorded_changes = audit.changes();
     for (int prefix = 0; prefix < 255; ++prefix) {
       result_.spread += engine.NewView(0)->Counts(static_cast<uint8_t>(prefix)).spread;
@@ -1073,9 +1081,12 @@ void Run::ChangeSettings(Random& random) {
   const auto set = [this](const engine::SettingValues& values) {
     driver_->Submit(0, kTopologyTicket, SettingsBatch(SettingsAction::kSet, id_, values), 1);
   };
-  if (simulation_->options().change_stream && version >= engine::kCoordination &&
-      !changes::FindStream(*view)) {
-    set({{"change-stream", "changes"}, {"change-stream-values", "yes"}});
+  const bool bounded = simulation_->options().bounded_changes;
+  if (simulation_->options().change_stream && !changes::FindStream(*view) &&
+      version >= (bounded ? engine::kBoundedWork : engine::kCoordination)) {
+    engine::SettingValues values = {{"change-stream", "changes"}, {"change-stream-values", "yes"}};
+    if (bounded) values["change-stream-max-bytes"] = std::to_string(kChangeStreamBytes);
+    set(values);
   }
   if (simulation_->options().seed % 4 < 2 || version < engine::kCurrentRedis) return;
   if (eviction_.limit_bytes > 0) {

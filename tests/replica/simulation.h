@@ -40,9 +40,10 @@ struct SimulationOptions {
   bool changes = false;   // of the membership, of all kinds, at any node
   bool presence = false;  // blocked clients and subscribers; not with collections
   bool collections = false;
-  bool live_import = false;    // instead of clients (import_load.h)
-  bool witness = false;        // with collections: one more replica, on RocksDB (witness.h)
-  bool change_stream = false;  // with collections: it must account for every key in the end
+  bool live_import = false;      // instead of clients (import_load.h)
+  bool witness = false;          // with collections: one more replica, on RocksDB (witness.h)
+  bool change_stream = false;    // with collections: it must account for every key in the end
+  bool bounded_changes = false;  // or it is trimmed by size, and must stay within that
   // Only node 1's wall clock is wrong, by up to a year. Otherwise all clocks jump.
   bool one_bad_clock = false;
   // Faults to plant, to show that the judge sees them:

@@ -100,6 +100,7 @@ TEST(ReplicaSimulationTest, CollectionsAreTheSameEverywhereAndHoldWhatWasAcknowl
     options.seed = seed;
     options.collections = true;
     options.change_stream = seed % 3 == 1;
+    options.bounded_changes = seed % 6 == 4;
     options.nodes = seed % 4 == 0 ? 5 : seed % 7 == 0 ? 1 : 3;
     options.changes = seed % 5 == 0;
     options.steps = seed % 3 == 0 ? 15000 : 6000;
