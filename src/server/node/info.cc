@@ -13,6 +13,8 @@
 #include "base/parse.h"
 #include "base/version.h"
 #include "config/config.h"
+#include "config/memory_total.h"
+#include "config/option_values.h"
 #include "coordination/lock.h"
 #include "coordination/token_store.h"
 #include "evict/limit.h"
@@ -170,6 +172,8 @@ void MemorySection(const Source& s, Text* out) {
   out->Field("allocator_active", memory.active_bytes);
   out->Field("allocator_resident", memory.resident_bytes);
   out->Bytes("total_system_memory", memory.system_bytes);
+  out->Bytes("total_memory_budget",
+             MemoryTotal(WithClusterSettings(*s.server.config().settings(), shared)));
   out->Bytes("maxmemory", static_cast<uint64_t>(shared.maxmemory_bytes));
   out->Field("maxmemory_policy", shared.maxmemory_policy);
   const evict::NodeState* eviction = s.server.replica().eviction();

@@ -6,6 +6,9 @@
 
 #include "base/redis_version.h"
 #include "base/version.h"
+#include "config/config.h"
+#include "config/memory_total.h"
+#include "config/option_values.h"
 #include "coordination/lock.h"
 #include "coordination/token_store.h"
 #include "evict/limit.h"
@@ -311,6 +314,8 @@ std::string MetricsText(Server& server) {
              server.DiskNearlyFull() ? 1 : 0);
   NodeMetrics(overview, text);
   if (const replica::jobs::Board* board = server.replica().job_board()) JobMetrics(*board, text);
+  text.Gauge("memory_budget_bytes", "The bound on resident memory that the options give; 0: none.",
+             MemoryTotal(WithClusterSettings(*server.config().settings(), shared)));
   CoordinationMetrics(*server.replica().NewView(), text);
   ReplicationMetrics(overview, text);
   if (overview.live_import) ImportMetrics(*overview.live_import, text);
