@@ -322,35 +322,23 @@ void Scripting::SetMachineVersion(uint8_t version) {
   const script::Dialect dialect =
       version >= engine::kCurrentRedis ? script::Dialect::kRedis8 : script::Dialect::kRedis7;
   if (std::exchange(dialect_, dialect) == dialect) return;
-  compiled_.clear();
-  compiled_bytes_ = 0;
+  compiled_.Clear();
   vm_.reset();
 }
 
-Scripting::Compiled* Scripting::Kept(const std::string& key) {
-  const auto found =
-      MathScope::IsPortable() ? compiled_.find(key) : compiled_.find(key + kLegacyMathSuffix);
-  if (found == compiled_.end()) return nullptr;
-  found->second.last_use = ++uses_;
-  return &found->second;
+Scripting::CompiledRef Scripting::Kept(const std::string& key) {
+  return std::static_pointer_cast<Compiled>(
+      MathScope::IsPortable() ? compiled_.Find(key) : compiled_.Find(key + kLegacyMathSuffix));
 }
 
-const Scripting::Compiled* Scripting::Keep(std::string key, Compiled compiled) {
-  if (!MathScope::IsPortable()) key += kLegacyMathSuffix;
-  compiled_bytes_ += compiled.image.size();
-  while (compiled_bytes_ > kMaxCompiledBytes && !compiled_.empty()) {
-    const auto oldest = std::min_element(
-        compiled_.begin(), compiled_.end(),
-        [](const auto& a, const auto& b) { return a.second.last_use < b.second.last_use; });
-    compiled_bytes_ -= oldest->second.image.size() + oldest->second.source.size();
-    compiled_.erase(oldest);
-  }
-  compiled.last_use = ++uses_;
-  return &compiled_.insert_or_assign(std::move(key), std::move(compiled)).first->second;
+Scripting::CompiledRef Scripting::Keep(const std::string& key, CompiledRef compiled) {
+  compiled_.Keep(MathScope::IsPortable() ? key : key + kLegacyMathSuffix, compiled,
+                 compiled->image.size() + compiled->source.size());
+  return compiled;
 }
 
-Result<const Scripting::Compiled*> Scripting::Compile(const types::ScriptId& id,
-                                                      std::string_view source) {
+Result<Scripting::CompiledRef> Scripting::Compile(const types::ScriptId& id,
+                                                  std::string_view source) {
   Compiled compiled;
   if (source.starts_with("#!")) {
     const std::optional<Shebang> shebang = TakeShebang(source);
@@ -379,7 +367,7 @@ Result<const Scripting::Compiled*> Scripting::Compile(const types::ScriptId& id,
   if (!image.ok()) return image.status();
   compiled.name = types::ToHex(id);
   compiled.image = std::move(*image);
-  return Keep(std::string(id.data(), id.size()), std::move(compiled));
+  return Keep(std::string(id.data(), id.size()), std::make_shared<Compiled>(std::move(compiled)));
 }
 
 Status Scripting::Check(const types::ScriptId& id, std::string_view source) {
@@ -387,19 +375,19 @@ Status Scripting::Check(const types::ScriptId& id, std::string_view source) {
   return Compile(id, source).status();
 }
 
-Result<const Scripting::Compiled*> Scripting::Find(const engine::View& view,
-                                                   const types::ScriptId& id,
-                                                   const std::string_view* source) {
-  if (const Compiled* kept = Kept(std::string(id.data(), id.size()))) return kept;
+Result<Scripting::CompiledRef> Scripting::Find(const engine::View& view, const types::ScriptId& id,
+                                               const std::string_view* source) {
+  if (CompiledRef kept = Kept(std::string(id.data(), id.size()))) return kept;
   if (source != nullptr) return Compile(id, *source);
   const std::optional<std::string> stored = types::ScriptSource(view, id);
   if (!stored) return Error("NOSCRIPT No matching script. Please use EVAL.");
   return Compile(id, *stored);
 }
 
-const std::string* Scripting::ReadOnlySource(const types::ScriptId& id) {
-  const Compiled* kept = Kept(std::string(id.data(), id.size()));
-  return kept == nullptr || kept->source.empty() ? nullptr : &kept->source;
+std::shared_ptr<const std::string> Scripting::ReadOnlySource(const types::ScriptId& id) {
+  CompiledRef kept = Kept(std::string(id.data(), id.size()));
+  if (kept == nullptr || kept->source.empty()) return nullptr;
+  return {kept, &kept->source};
 }
 
 Result<script::End> Scripting::Run(const Compiled& compiled, const script::Call& call,
@@ -438,7 +426,7 @@ Status Scripting::Eval(WriteContext& ctx, const types::ScriptId& id, const std::
   if (source == nullptr && !types::ScriptExists(ctx.txn(), id)) {
     return Error("NOSCRIPT No matching script. Please use EVAL.");
   }
-  const Result<const Compiled*> compiled = Find(ctx.txn(), id, source);
+  const Result<CompiledRef> compiled = Find(ctx.txn(), id, source);
   if (!compiled.ok()) return compiled.status();
   if (source != nullptr) types::StoreEvaluatedScript(ctx.txn(), id, *source, &oldest_script_);
   RETURN_IF_ERROR(CheckMaxmemory(ctx.txn(), (*compiled)->flags));
@@ -455,13 +443,13 @@ Status Scripting::Eval(ReadContext& ctx, const types::ScriptId& id, const std::s
                        Args args, resp::Writer& reply) {
   const Result<Parameters> parameters = SplitParameters(args, Status(Code::kNotInteger));
   if (!parameters.ok()) return parameters.status();
-  const Result<const Compiled*> compiled = Find(ctx.view(), id, source);
+  const Result<CompiledRef> compiled = Find(ctx.view(), id, source);
   if (!compiled.ok()) return compiled.status();
   if ((*compiled)->flags.declared && !(*compiled)->flags.no_writes)
     return errors::Custom(kWriteInReadOnly);
   if (source != nullptr && (*compiled)->source.empty()) {
-    Kept(std::string(id.data(), id.size()))->source = *source;
-    compiled_bytes_ += source->size();
+    (*compiled)->source = *source;
+    Keep(std::string(id.data(), id.size()), *compiled);
   }
   Caller caller(this, ctx);
   const script::Call call = {.name = (*compiled)->name,
@@ -512,11 +500,11 @@ Result<types::Library> Scripting::LoadLibrary(std::string_view code) {
   return library;
 }
 
-Result<const Scripting::Compiled*> Scripting::FindLibrary(const engine::View& view,
-                                                          const types::FunctionPlace& place) {
+Result<Scripting::CompiledRef> Scripting::FindLibrary(const engine::View& view,
+                                                      const types::FunctionPlace& place) {
   // No script's key is of this length.
   const std::string key = "library " + place.library + " " + std::to_string(place.version);
-  if (const Compiled* kept = Kept(key)) return kept;
+  if (CompiledRef kept = Kept(key)) return kept;
   const std::optional<types::Library> library = types::FindLibrary(view, place.library);
   CHECK_MSG(library.has_value(), "a function without its library");
   std::vector<script::Function> functions;
@@ -524,7 +512,7 @@ Result<const Scripting::Compiled*> Scripting::FindLibrary(const engine::View& vi
   if (!image.ok()) return image.status();
   Compiled compiled;
   compiled.image = std::move(*image);
-  return Keep(key, std::move(compiled));
+  return Keep(key, std::make_shared<Compiled>(std::move(compiled)));
 }
 
 Status Scripting::CallFunction(WriteContext& ctx, Args args, resp::Writer& reply) {
@@ -533,7 +521,7 @@ Status Scripting::CallFunction(WriteContext& ctx, Args args, resp::Writer& reply
   const Result<Parameters> parameters =
       SplitParameters(args.subspan(1), Error("ERR Bad number of keys provided"));
   if (!parameters.ok()) return parameters.status();
-  const Result<const Compiled*> library = FindLibrary(ctx.txn(), *place);
+  const Result<CompiledRef> library = FindLibrary(ctx.txn(), *place);
   if (!library.ok()) return library.status();
   const Flags flags = {.declared = true,
                        .no_writes = Contains(place->flags, "no-writes"),
@@ -555,7 +543,7 @@ Status Scripting::CallFunction(ReadContext& ctx, Args args, resp::Writer& reply)
       SplitParameters(args.subspan(1), Error("ERR Bad number of keys provided"));
   if (!parameters.ok()) return parameters.status();
   if (!Contains(place->flags, "no-writes")) return errors::Custom(kWriteInReadOnly);
-  const Result<const Compiled*> library = FindLibrary(ctx.view(), *place);
+  const Result<CompiledRef> library = FindLibrary(ctx.view(), *place);
   if (!library.ok()) return library.status();
   Caller caller(this, ctx);
   const script::Call call = {.name = place->name,

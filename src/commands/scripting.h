@@ -11,20 +11,17 @@
 #include <memory>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
 #include "commands/core/command_spec.h"
 #include "commands/script_trace.h"
 #include "commands/script_watcher.h"
+#include "script/compiled_cache.h"
 #include "script/vm.h"
 #include "types/script_store.h"
 
 namespace metastore::commands {
-
-// Compiled scripts and libraries take about so much memory per thread.
-inline constexpr size_t kMaxCompiledBytes = 64 << 20;
 
 // Whether the script's shebang line has the flag no-writes.
 bool DeclaresNoWrites(std::string_view source);
@@ -55,7 +52,7 @@ class Scripting {
               Args args, resp::Writer& reply);
 
   // The source of a script that is known to this thread because EVAL_RO has run it; null if none.
-  const std::string* ReadOnlySource(const types::ScriptId& id);
+  std::shared_ptr<const std::string> ReadOnlySource(const types::ScriptId& id);
 
   // Compiles the script; the error says why it is none.
   Status Check(const types::ScriptId& id, std::string_view source);
@@ -80,17 +77,18 @@ class Scripting {
     std::string image;
     std::string source;  // only if EVAL_RO has run it
     Flags flags;
-    uint64_t last_use = 0;
   };
+  // Another thread may evict it from the cache while it runs.
+  using CompiledRef = std::shared_ptr<Compiled>;
   class Caller;
 
-  Result<const Compiled*> Compile(const types::ScriptId& id, std::string_view source);
+  Result<CompiledRef> Compile(const types::ScriptId& id, std::string_view source);
   // Finds the compiled script, or compiles it. kReply: NOSCRIPT, or why it cannot be.
-  Result<const Compiled*> Find(const engine::View& view, const types::ScriptId& id,
-                               const std::string_view* source);
-  Result<const Compiled*> FindLibrary(const engine::View& view, const types::FunctionPlace& place);
-  const Compiled* Keep(std::string key, Compiled compiled);
-  Compiled* Kept(const std::string& key);
+  Result<CompiledRef> Find(const engine::View& view, const types::ScriptId& id,
+                           const std::string_view* source);
+  Result<CompiledRef> FindLibrary(const engine::View& view, const types::FunctionPlace& place);
+  CompiledRef Keep(const std::string& key, CompiledRef compiled);
+  CompiledRef Kept(const std::string& key);
   script::Vm& vm() {
     if (vm_ == nullptr) vm_ = std::make_unique<script::Vm>(dialect_);
     return *vm_;
@@ -110,8 +108,7 @@ class Scripting {
   ScriptWatcher* write_watcher_ = nullptr;
   ScriptWatcher* read_watcher_ = nullptr;
   std::unique_ptr<script::Vm> vm_;  // made with the first script: it takes many addresses
-  std::unordered_map<std::string, Compiled> compiled_;
-  size_t compiled_bytes_ = 0;
+  script::CompiledCache compiled_;
   uint64_t uses_ = 0;
   // Scripts of the log never become older than this, whatever state a snapshot brings.
   uint64_t oldest_script_ = 0;
