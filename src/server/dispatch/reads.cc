@@ -60,7 +60,7 @@ void Reads::EndOfTurn() {
   if (time_wanted_ > time_requested_ && parked_.time_answered() == time_requested_) {
     replica_->LogTime(lane_, ++time_requested_);
   }
-  streams_.Resume();
+  streams_.Resume(&executor_->uses());
 }
 
 ReadGroup Reads::TakeNext() {

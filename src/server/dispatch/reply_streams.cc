@@ -26,7 +26,7 @@ void ReplyStreams::Begin(const QueuedRead& read, commands::Args args,
   streams_.push_back(std::move(stream));
 }
 
-void ReplyStreams::Resume() {
+void ReplyStreams::Resume(evict::TableRecorder* uses) {
   if (streams_.empty()) return;
   int64_t before_ns = clock_->BootNs();
   const int64_t end_ns = before_ns + kStreamTurnNs;
@@ -37,8 +37,13 @@ void ReplyStreams::Resume() {
       streams_.push_back(std::move(stream));
       continue;
     }
-    stream->Run();
     Session* session = stream->session();
+    {
+      uses->Begin(before_ns);
+      const types::UseRecorder::Scope scope(uses, /*counts=*/!session->no_touch);
+      stream->Run();
+      uses->Flush();
+    }
     sessions_->MarkDirty(session);
     const int64_t after_ns = clock_->BootNs();
     const int64_t ns = after_ns - std::exchange(before_ns, after_ns);

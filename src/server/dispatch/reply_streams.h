@@ -14,6 +14,7 @@
 #include "base/shared_total.h"
 #include "commands/core/command_spec.h"
 #include "engine/core/view.h"
+#include "evict/usage_table.h"
 #include "resp/writer.h"
 #include "server/dispatch/reply_stream.h"
 #include "server/session/loop_sessions.h"
@@ -53,7 +54,7 @@ class ReplyStreams {
   void Begin(const QueuedRead& read, commands::Args args,
              const std::shared_ptr<const engine::View>& view);
   // Those whose clients have room go on.
-  void Resume();
+  void Resume(evict::TableRecorder* uses);
   bool MayResume() const;
   // The session's client has taken next to nothing for kStreamStallNs: it is to be closed.
   bool IsStalled(const Session& session) const;
