@@ -209,6 +209,7 @@ void StateMachine::ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* 
   engine_->txn().set_machine_version(reader.version());
   engine_->txn().digest().set_covers_system(reader.version() >= engine::kGuardedApply);
   ApplySettings(reader);
+  if (eviction_ != nullptr) uses_.SetLogAge(clock_->WallMs() - engine_->txn().wall_ms());
   const MathScope math(reader.version() >= engine::kPortableMath ? PortableMath() : LegacyMath());
   budget_ = commands::EntryBudget(reader.command_memory_bytes());
   scripting_.set_limits(reader.script_limits().Within(reader.command_memory_bytes()));
