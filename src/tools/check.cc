@@ -522,14 +522,22 @@ void StateCheck::CheckCounts() {
 
 // A node does not start without it. The options must decode.
 void StateCheck::CheckChangeStream() {
-  const std::string key = engine::ReadClusterSettings(node_->view()).change_stream;
+  const engine::ClusterSettings settings = engine::ReadClusterSettings(node_->view());
+  const std::string& key = settings.change_stream;
   if (key.empty()) return;
   const std::string record =
       node_->Get(Family::kMeta, types::MetaKey(databases_.prefix[0], key)).value_or("");
   std::string_view bytes = record;
   const std::optional<types::Header> header = ParseHeader(&bytes);
-  if (header && header->type == types::Type::kStream && !header->deadline_ms) return;
-  findings_->Add("system", "the change stream is on, but its key is not a stream without a TTL");
+  if (!header || header->type != types::Type::kStream || header->deadline_ms) {
+    findings_->Add("system", "the change stream is on, but its key is not a stream without a TTL");
+    return;
+  }
+  // The default limit applies only from the first change after an upgrade.
+  if (header->tree_bytes > static_cast<uint64_t>(settings.change_stream_max_bytes) &&
+      settings.change_stream_max_bytes != engine::ClusterSettings().change_stream_max_bytes) {
+    findings_->Add("system", "the change stream is larger than change-stream-max-bytes");
+  }
 }
 
 void StateCheck::Run(const std::optional<engine::Identity>& identity) {

@@ -15,6 +15,7 @@
 #include "types/hash.h"
 #include "types/list.h"
 #include "types/set.h"
+#include "types/stream.h"
 #include "types/string_value.h"
 #include "wal/log_store.h"
 
@@ -245,6 +246,20 @@ TEST_F(CheckTest, AChangeStreamWhoseKeyIsMissingOrOfAnotherType) {
     EXPECT_EQ(Finding(),
               "damage: system: the change stream is on, but its key is not a stream without a TTL");
   }
+}
+
+TEST_F(CheckTest, AChangeStreamAboveItsLimitInBytes) {
+  ChangeState([](Txn& txn) {
+    txn.BeginEntry(kEntries, /*now_ms=*/1000, /*seed=*/0);
+    Result<types::WritableStream> stream = types::WritableStream::Open(txn, 0, "changes");
+    const std::string value(70'000, 'v');
+    stream->Append({1, 1}, std::vector<std::string_view>{"value", value});
+    stream->Save();
+    txn.Put(Family::kSystem, engine::kClusterSettingsKey,
+            engine::EncodeSettingValues(
+                {{"change-stream", "changes"}, {"change-stream-max-bytes", "65536"}}));
+  });
+  EXPECT_EQ(Finding(), "damage: system: the change stream is larger than change-stream-max-bytes");
 }
 
 TEST_F(CheckTest, ADeadlineThatTheExpiryIndexHasNot) {
