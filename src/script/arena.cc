@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "script/heap_loan.h"
 
 namespace metastore::script {
 namespace {
@@ -80,7 +81,8 @@ void* Arena::Take(size_t size) {
   void*& free = head().free[wanted.index];
   if (free != nullptr) return std::exchange(free, *static_cast<void**>(free));
   const uint64_t end = head().top + wanted.bytes;
-  if (end > std::min(limits_.memory_bytes, kMaxBytes)) {
+  if (end > std::min(limits_.memory_bytes, kMaxBytes) ||
+      (end > touched_ && !HeapLoan::Cover(this, end))) {
     // A table may be half resized now, and must not be gone on with.
     out_of_memory_ = true;
     Exhaust();
@@ -136,11 +138,17 @@ bool Arena::PassCheckpoint() {
 
 std::string Arena::Image() const { return std::string(base_, head().top); }
 
-void Arena::Restore(std::string_view image) {
+void Arena::Shrink() {
   if (touched_ > kKeptBytes) {
     space_.Shrink(kKeptBytes, touched_);
     touched_ = kKeptBytes;
   }
+}
+
+void Arena::Restore(std::string_view image) {
+  Shrink();
+  // The state must be whole even if the budget is exceeded; the read fails when it ends.
+  if (image.size() > touched_) HeapLoan::Cover(this, image.size());
   Touch(image.size());
   std::memcpy(base_, image.data(), image.size());
 }

@@ -75,6 +75,8 @@ class Arena {
   std::string Image() const;
   // An image of this arena, not of another.
   void Restore(std::string_view image);
+  // Returns all but a few megabytes to the system. The state is unusable until Restore.
+  void Shrink();
 
  protected:
   // Called by Charge every few thousand steps. False ends the script.

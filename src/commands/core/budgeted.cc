@@ -1,11 +1,13 @@
 #include "commands/core/budgeted.h"
 
+#include <optional>
 #include <string>
 
 #include "base/memory_budget.h"
 #include "commands/core/errors.h"
 #include "engine/core/change_recorder.h"
 #include "engine/core/save_point.h"
+#include "script/heap_loan.h"
 
 namespace metastore::commands {
 namespace {
@@ -35,6 +37,8 @@ Status RunBudgetedRead(const CommandSpec& spec, ReadContext& context, Args args,
                        resp::Writer& reply) {
   if (context.in_script()) return spec.handler.read(context, args, reply);
   MemoryBudget budget = MemoryBudget::ForRead();
+  std::optional<script::HeapLoan> heap;
+  if ((spec.categories & kAclScripting) != 0) heap.emplace();
   Status status = RunUntilExceeded(spec.handler.read, context, args, reply);
   if (budget.exceeded()) {
     status = OverBudget(MemoryBudget::ReadPoolBytes(), ", shared by all running reads");

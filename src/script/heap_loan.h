@@ -1,0 +1,40 @@
+// HeapLoan: charges the Lua heap of a read-only script to the budget that all reads of the node
+// share, and returns the heap to the system when the read ends. Scripts in the log run without a
+// loan, because their outcome must not depend on what else a node is doing.
+#pragma once
+
+#include <cstdint>
+#include <utility>
+
+namespace metastore::script {
+
+class Arena;
+
+// It is in force on this thread until it is destroyed. The read's MemoryBudget and the Arena must
+// outlive it.
+class HeapLoan {
+ public:
+  HeapLoan() : outer_(std::exchange(current_, this)) {}
+  ~HeapLoan();
+  HeapLoan(const HeapLoan&) = delete;
+  HeapLoan& operator=(const HeapLoan&) = delete;
+
+  // For an arena that is about to grow to `bytes`. False if the budget is exceeded.
+  static bool Cover(Arena* arena, uint64_t bytes) {
+    return current_ == nullptr || bytes <= current_->covered_bytes_ || current_->Grow(arena, bytes);
+  }
+
+ private:
+  // Small scripts run even while other reads hold the whole budget.
+  static constexpr uint64_t kFreeBytes = 1 << 20;
+  static constexpr uint64_t kStepBytes = 256 << 10;
+
+  bool Grow(Arena* arena, uint64_t bytes);
+
+  static constinit inline thread_local HeapLoan* current_ = nullptr;
+  HeapLoan* const outer_;
+  Arena* arena_ = nullptr;
+  uint64_t covered_bytes_ = kFreeBytes;
+};
+
+}  // namespace metastore::script
