@@ -273,7 +273,7 @@ void Executor::StartJob(const QueuedRead& read, Args args) {
     input.reads.push_back({spec, db, {words.begin(), words.end()}});
     if ((spec->categories & commands::kAclScripting) == 0) return;
     const std::optional<types::ScriptId> id = types::ParseScriptId(words[1]);
-    const std::string* source = id ? scripting_.ReadOnlySource(*id) : nullptr;
+    const auto source = id ? scripting_.ReadOnlySource(*id) : nullptr;
     if (source != nullptr && std::ranges::count(input.sources, *source) == 0) {
       input.sources.push_back(*source);
     }
