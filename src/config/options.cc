@@ -150,8 +150,7 @@ constexpr OptionSpec kOptions[] = {
      "Limit on commands in flight; above it the node applies backpressure."},
     {"output-memory", kMemory, &Settings::output_memory_bytes, "auto",
      Range(1 << 20, kMaxBytes, "bytes"), kAtStart,
-     "Limit on all unread replies: backpressure above it, and the largest client closed at twice "
-     "it."},
+     "Memory for all unread replies. Above it, reads wait and the replies to writes go to disk."},
     {"tracking-table-max-keys", kInteger, &Settings::tracking_table_max_keys, "1000000",
      Range(0, INT64_MAX, "keys"), kAtRunTime,
      "Keys tracked for client-side caching; above it the oldest are invalidated. 0 means no "

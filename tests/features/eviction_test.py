@@ -145,7 +145,7 @@ class SingleNodeTest(unittest.TestCase):
 
         raw(self.node, "SET second v")
         call.get("second")
-        until(lambda: call.object("idletime", "second") >= 1)
+        time.sleep(1.1)  # uses are dated in seconds, and the reads must be newer than the write
         raw(self.node, *["GET second"] * 20)
         directory = self.node.command[self.node.command.index("--data-dir") + 1]
         for _ in range(2):  # the first save may have begun before the reads

@@ -30,7 +30,7 @@ class MemoryTotalTest(unittest.TestCase):
         total = memory["total_memory_budget"]
         self.assertLess(total, memory["total_system_memory"])
         self.assertNotIn("memory options add up", node.log_tail(100))
-        with urllib.request.urlopen(f"http://{servers.HOST}:{node.http_port}/metrics") as metrics:
+        with urllib.request.urlopen(f"http://{servers.HOST}:{node.http_port}/-/metrics") as metrics:
             self.assertIn(f"metastore_memory_budget_bytes {total}\n", metrics.read().decode())
         call.config_set("record-cache", 0)
         self.assertLess(call.info("memory")["total_memory_budget"], total)
