@@ -117,7 +117,8 @@ class RestoredOptionsTest(BackupCase):
         self.assertEqual(self.options_of(self.restart_last([])), self.DECLARED)
         # Declarations of the new cluster work as in any other.
         self.restart_last(["--maxmemory", "2gb"])
-        self.assertEqual(self.options_of(self.restart_last([])), {**self.DECLARED, "maxmemory": "0"})
+        self.assertEqual(self.options_of(self.restart_last([])),
+                         {**self.DECLARED, "maxmemory": "0"})
 
     def test_after_new_cluster_only_a_changed_flag_overrides_an_option(self):
         nodes = self.servers.metastore(2, "node", self.FLAGS)
@@ -269,10 +270,12 @@ class PointInTimeTest(BackupCase):
         # This file claims the entries of both, and cannot deliver the last ones.
         shorter.rename(shorter.with_name(shorter.name[:17] + last.name[17:]))
         last.unlink()
-        stop = re.search(r"is damaged.*no intact copy.*--until (\d+)", self.refused_restore(*source))[1]
+        refusal = self.refused_restore(*source)
+        stop = re.search(r"is damaged.*no intact copy.*--until (\d+)", refusal)[1]
         self.assertIn("is damaged", self.tool("log", *source, code=1))
         self.assertIn("is damaged", self.tool("check", *source, "--checksums-only", code=1))
-        self.assertIn(f"\ngap     entries {stop} to", self.tool("restore", *source, "--list", code=1))
+        self.assertIn(f"\ngap     entries {stop} to",
+                      self.tool("restore", *source, "--list", code=1))
         self.restore(*source, "--until", stop)
 
     def test_a_newer_backup_proves_that_the_end_of_the_log_is_missing(self):

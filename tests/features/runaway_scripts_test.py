@@ -166,8 +166,10 @@ class SingleNodeTest(RunawayCase):
                            ("EVAL", ENDLESS, 0), ("INCR", "after"))
         victim_id = victim.read_response()
         eventually(lambda: client(node).info("raft")["raft_commit_index"] > before)
-        bystander = self.send(node, ("EVAL", LONG, 1, "n"))
+        before = client(node).info("raft")["raft_commit_index"]
         client(node).client_kill_filter(_id=victim_id)
+        eventually(lambda: client(node).info("raft")["raft_commit_index"] > before)
+        bystander = self.send(node, ("EVAL", LONG, 1, "n"))
         self.kill(node)
         self.assert_fails(caller, KILLED)
         self.assertEqual(bystander.read_response(), "3000")
