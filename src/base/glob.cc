@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/glob_poll.h"
 #include "base/parse.h"
 
 namespace metastore {
@@ -86,6 +87,7 @@ bool Match(std::string_view pattern, std::string_view text, bool ignore_case, ui
       continue;
     }
     if (!seen_star) return false;
+    GlobPoll::Add(1 + p - star_p);
     p = star_p;
     t = ++star_t;
   }

@@ -5,6 +5,7 @@
 
 #include "acl/user.h"
 #include "base/algorithms/elementary.h"
+#include "base/glob_poll.h"
 #include "base/log.h"
 #include "base/memory_budget.h"
 #include "base/parse.h"
@@ -191,9 +192,11 @@ class Scripting::Caller final : public Host {
       // Draws differ from call to call, and those of a script in the log are the same on every
       // replica.
       bool polls = true;
-      const engine::MeteredView view(view_, [this, &polls] {
+      const auto poll = [this, &polls] {
         if (polls) PollInCommand();
-      });
+      };
+      const engine::MeteredView view(view_, poll);
+      const GlobPoll glob_poll(poll);
       ReadContext ctx(view, db_, write_ != nullptr ? write_->txn().random().Next() : seeds_.Next());
       ctx.set_in_script();
       RunWhole(*spec, ctx, args, protocol, kMaxWholeReplyBytes, out);

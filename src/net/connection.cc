@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "commands/core/errors.h"
 #include "net/io_loop.h"
+#include "server/scripts/script_threads.h"
 
 namespace metastore::net {
 namespace {
@@ -253,7 +254,7 @@ bool Connection::MustReadAhead() const {
   // Most first tries succeed at once, so little is read behind one.
   if (session_->waiter != nullptr && backlog_.bytes() < kSmallBacklogBytes) return true;
   return session_->blocked || session_->waits_for == server::Session::WaitsFor::kPause ||
-         WaitsForReader();
+         session_->script_job != nullptr || WaitsForReader();
 }
 
 // Of requests and replies, whichever takes less room grows first.
@@ -479,6 +480,12 @@ void Connection::Sweep(int64_t now_ms) {
   if (lingers_since_ms_ >= 0) {
     if (now_ms - lingers_since_ms_ >= kLingerMs) Close();
     return;
+  }
+  if (session_->script_job != nullptr) {
+    // A client that has stopped sending may still read, so its script runs until others need the
+    // thread.
+    if (input_ended_ && loop_->server().script_threads().IsFull()) return Close();
+    WatchInput();
   }
   if (stalled_ && !input_ended_ && WaitsForReader() && IsBacklogFull()) {
     if (input_full_since_ms_ < 0) input_full_since_ms_ = now_ms;

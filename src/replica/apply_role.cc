@@ -115,7 +115,8 @@ void ApplyRole::Apply(std::vector<raft::Entry> entries) {
   strand_.Add(std::move(entries));
 }
 void ApplyRole::GrantRead(raft::Index index, Lane lane, uint64_t ticket) {
-  if (lane < lanes_.size() && (index <= readable() || !backlog_.OnGrant(index, lane, ticket))) {
+  const bool overtakes_script = index > shown() && index <= readable();
+  if (overtakes_script || (lane < lanes_.size() && !backlog_.OnGrant(index, lane, ticket))) {
     return outputs_->Deliver(lane, ReadPermission{ticket, true});
   }
   strand_.Add(GrantTask{index, lane, ticket});

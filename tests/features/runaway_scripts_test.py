@@ -157,6 +157,21 @@ class SingleNodeTest(RunawayCase):
             for command in ("EVAL", "EVAL_RO"):
                 self.assert_fails(self.send(node, (command, source, 0)), "script-timeout")
 
+    def test_a_script_is_killed_inside_one_slow_command(self):
+        (node,) = self.start(1)
+        client(node).set("a" * 2000000, 1)
+        caller = self.run_away(node, "redis.call('KEYS', '*' .. string.rep('a', 1e6) .. 'b')")
+        self.kill(node)
+        self.assert_fails(caller, KILLED)
+
+    def test_the_scripts_of_clients_that_left_give_up_their_threads(self):
+        (node,) = self.start(1)
+        callers = [self.send(node, ("EVAL_RO", ENDLESS_READ, 0)) for _ in range(16)]
+        eventually(lambda: client(node).info("scripts")["running_read_only_scripts"] == 16)
+        for caller in callers:
+            caller.disconnect()
+        self.assertEqual(client(node).eval_ro("for i = 1, 5000000 do end return 1", 0), 1)
+
     def test_killing_a_client_drops_its_commands_from_the_first_script_on(self):
         (node,) = self.start(1)
         caller = self.run_away(node)

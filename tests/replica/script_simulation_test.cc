@@ -288,7 +288,7 @@ TEST(ScriptSimulationTest, AKnownLogWithVerdictsHasKnownResults) {
   EXPECT_EQ(replica.replies[1].reply.bytes,
             "-ERR the command was dropped: its client was killed\r\n");
   EXPECT_EQ(replica.replies[2].reply.bytes, ":100\r\n");
-  EXPECT_EQ(engine.txn().digest().value(), 0u);
+  EXPECT_EQ(engine.txn().digest().value(), 14947573041868020466u);
 }
 
 TEST(ScriptSimulationTest, ReplicasAgreeWhereverTheyAbortAScript) {

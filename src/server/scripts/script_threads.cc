@@ -36,6 +36,11 @@ std::shared_ptr<ScriptJob> ScriptThreads::Start(std::shared_ptr<ScriptJob> job) 
   return {pointer, [job = std::move(job)](ScriptJob*) { job->Cancel(); }};
 }
 
+bool ScriptThreads::IsFull() {
+  const MutexLock lock(mutex_);
+  return waiting_.size() + running_.size() > kMaxScriptThreads;
+}
+
 std::shared_ptr<ScriptJob> ScriptThreads::Next() {
   const MutexLock lock(mutex_);
   while (waiting_.empty() && !stopping_) changed_.Wait(mutex_);

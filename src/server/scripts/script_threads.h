@@ -27,6 +27,8 @@ class ScriptThreads {
 
   // The job is cancelled when the last copy of the returned pointer is destroyed.
   std::shared_ptr<ScriptJob> Start(std::shared_ptr<ScriptJob> job);
+  // Whether jobs wait because all threads are busy.
+  bool IsFull();
 
  private:
   void Main();

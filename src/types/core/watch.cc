@@ -65,7 +65,8 @@ bool HasJournal(const engine::View& view) {
 // 0 for a missing key. RAISEREV changes it without writing the key's record.
 uint64_t WatchedVersion(const engine::View& view, int db, std::string_view key) {
   const uint64_t version = VersionOf(view, db, key);
-  return version == 0 ? 0 : version + LastRevisionOfAll(view);
+  if (version == 0 || view.machine_version() < engine::kBoundedWork) return version;
+  return version + LastRevisionOfAll(view);
 }
 
 bool IsStored(const engine::View& view, std::string_view meta_key) {
