@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "base/glob_poll.h"
 #include "base/parse.h"
 
 namespace metastore {

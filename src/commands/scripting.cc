@@ -5,7 +5,7 @@
 
 #include "acl/user.h"
 #include "base/algorithms/elementary.h"
-#include "base/glob_poll.h"
+#include "base/glob.h"
 #include "base/log.h"
 #include "base/memory_budget.h"
 #include "base/parse.h"

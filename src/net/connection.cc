@@ -458,7 +458,8 @@ void Connection::CloseIfDone() {
   }
   if (stalled_ && !session_->close_after_reply) return;  // commands are left
   if (session_->has_slots() || unread_bytes() > 0) return;
-  if (input_ended_ || session_->commands == 0) return Close();
+  // A subscriber that lingered would still be counted by PUBLISH and PUBSUB.
+  if (input_ended_ || session_->commands == 0 || session_->subscriptions() > 0) return Close();
   if (lingers_since_ms_ >= 0) return;
   int waiting_bytes = 0;
   if (!has_discarded_ && (::ioctl(fd_, FIONREAD, &waiting_bytes) != 0 || waiting_bytes == 0)) {

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <fstream>
 #include <map>
@@ -95,7 +96,11 @@ TEST(RecordCacheTest, TheKeysThatAreMissingAreThoseThatGetDoesNotFind) {
   }
   EXPECT_GT(not_found.size(), 1000u);
   EXPECT_LT(not_found.size(), 9000u);
-  EXPECT_EQ(missing, not_found);
+  // FindMissing compares only hashes, whose seed is random, so it may take a key for another.
+  std::ranges::sort(missing);
+  std::ranges::sort(not_found);
+  EXPECT_TRUE(std::ranges::includes(not_found, missing));
+  EXPECT_GE(missing.size() + 2, not_found.size());
 }
 
 TEST(RecordCacheTest, ACacheOfNoBytesKeepsNothing) {

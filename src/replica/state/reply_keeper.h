@@ -12,7 +12,7 @@
 #include <string_view>
 #include <utility>
 
-#include "base/spill_file.h"
+#include "disk/spill_file.h"
 #include "replica/state/replica.h"
 
 namespace metastore::replica {

@@ -12,7 +12,7 @@
 #include <string_view>
 #include <vector>
 
-#include "base/spill_file.h"
+#include "disk/spill_file.h"
 
 namespace metastore::server {
 

@@ -1,4 +1,4 @@
-#include "replica/job_thread.h"
+#include "replica/jobs/job_thread.h"
 
 #include <sys/prctl.h>
 

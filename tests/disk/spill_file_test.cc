@@ -1,4 +1,4 @@
-#include "base/spill_file.h"
+#include "disk/spill_file.h"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
