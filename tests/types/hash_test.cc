@@ -511,7 +511,17 @@ TEST_F(HashTest, TheKeyGoesWithItsLastField) {
 }
 
 // The expirer looked at a moment of the past: its proposal is for what was then.
+TEST_F(HashTest, AProposalThatIsOutOfDateDeletesOnlyWhatIsDue) {
+  Fill("k", 3);
+  Expire("k", "f1", kStartMs + 10);
+  Expire("k", "f2", kStartMs + 30);
+  txn_.set_now_ms(kStartMs + 20);
+  EXPECT_EQ(DeleteExpiredFields(txn_, MetaKey(0, "k"), kStartMs + 5, 9), 1u);
+  EXPECT_EQ(DeleteExpiredFields(txn_, MetaKey(0, "k"), kStartMs + 5, 9), 0u);
+}
+
 TEST_F(HashTest, AProposalThatIsOutOfDateDeletesNothing) {
+  txn_.set_machine_version(engine::kCoordination);
   Fill("k", 3);
   Expire("k", "f1", kStartMs + 10);
   const std::string meta_key = MetaKey(0, "k");

@@ -730,8 +730,7 @@ TEST(StateMachineTest, TheRepliesOfATransactionAreBoundedAndItsWritesAreDone) {
   for (int i = 0; i < 3; ++i) EXPECT_TRUE(values[i] == resp::Value::Bulk(value)) << i;
   EXPECT_TRUE(values[3].IsError());
   EXPECT_EQ(values[4], resp::Value::SimpleString("OK"));
-  EXPECT_TRUE(values[5].IsError());
-  EXPECT_TRUE(values[5].text.ends_with("The command took effect")) << values[5].text;
+  EXPECT_TRUE(values[5] == resp::Value::Bulk(value)) << "a write keeps its reply";
   EXPECT_EQ(values[6], resp::Value::Integer(0));
   EXPECT_EQ(engine.txn().digest().value(), other.txn().digest().value());
 }
