@@ -81,7 +81,8 @@ bool DeclaredSettings::DropInherited(replica::Replica* replica, const engine::Vi
   uint32_t count = 0;
   for (const raft::NodeId node : replica::DeclaringNodes(view)) {
     engine::SettingValues kept = replica::DeclarationOf(view, node);
-    const size_t dropped = std::erase_if(kept, [&, &declared = declared_](const auto& option) {
+    const auto& declared = declared_;
+    const size_t dropped = std::erase_if(kept, [&](const auto& option) {
       return node != node_ || !declared.contains(option.first);
     });
     if (dropped == 0) continue;
