@@ -41,7 +41,8 @@ std::string RandomValue(Random* random, size_t bytes) {
 class LimitedCluster : public Cluster {
  public:
   explicit LimitedCluster(int nodes)
-      : Cluster(nodes, {"--record-cache", "160mb", "--block-cache", "128mb"}) {
+      : Cluster(nodes,
+                {"--record-cache", "160mb", "--block-cache", "128mb", "--output-memory", "128mb"}) {
     // A node that breaks its promise must not take the machine with it: past 3 GB its allocations
     // fail.
     for (int n = 0; n < nodes; ++n) {

@@ -81,11 +81,11 @@ bool DeclaredSettings::DropInherited(replica::Replica* replica, const engine::Vi
   uint32_t count = 0;
   for (const raft::NodeId node : replica::DeclaringNodes(view)) {
     engine::SettingValues kept = replica::DeclarationOf(view, node);
-    const auto& declared = declared_;
-    const size_t dropped = std::erase_if(kept, [&](const auto& option) {
-      return node != node_ || !declared.contains(option.first);
-    });
-    if (dropped == 0) continue;
+    const size_t before = kept.size();
+    for (auto it = kept.begin(); it != kept.end();) {
+      it = node == node_ && declared_.contains(it->first) ? std::next(it) : kept.erase(it);
+    }
+    if (kept.size() == before) continue;
     items += SettingsBatch(SettingsAction::kRecord, node, kept);
     ++count;
   }
