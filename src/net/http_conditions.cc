@@ -43,11 +43,11 @@ bool HasValidConditions(const HttpRequest& request) {
 
 int FailedConditionStatus(const HttpRequest& request, bool exists, std::string_view tag) {
   if (request.if_match &&
-      !Matches(*request.if_match, exists, tag, /*accept_weak=*/false).value_or(true)) {
+      !Matches(*request.if_match, exists, tag, /*accept_weak=*/false).value_or(request.is_read())) {
     return 412;
   }
-  if (request.if_none_match &&
-      Matches(*request.if_none_match, exists, tag, /*accept_weak=*/true).value_or(false)) {
+  if (request.if_none_match && Matches(*request.if_none_match, exists, tag, /*accept_weak=*/true)
+                                   .value_or(!request.is_read())) {
     return request.is_read() ? 304 : 412;
   }
   return 0;

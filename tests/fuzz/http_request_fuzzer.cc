@@ -23,8 +23,8 @@ std::string Transcript(std::string_view bytes, size_t step) {
         break;
       case HttpParser::Event::kHead:
         transcript += parser.request().method + parser.request().target;
-        // A malformed condition never lets a request through.
-        FUZZ_CHECK(HasValidConditions(parser.request()) ||
+        // A malformed condition never lets a write through.
+        FUZZ_CHECK(parser.request().is_read() || HasValidConditions(parser.request()) ||
                    FailedConditionStatus(parser.request(), true, "\"a\"") != 0);
         break;
       case HttpParser::Event::kBody:
