@@ -265,7 +265,7 @@ bool Connection::ShouldSetRepliesAside() const {
 }
 
 // The client may be gone, so it must not be given what others wait for. It may also still read, so
-// a try that is under way gets its reply.
+// a try that is in flight gets its reply.
 void Connection::CancelWait() {
   session_->waiter->end = server::Waiter::End::kInputEnded;
   loop_->server().queued_wait_ids.CancelEarly(session_->queued_wait_id.exchange(0));

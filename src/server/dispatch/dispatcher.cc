@@ -398,7 +398,7 @@ bool Dispatcher::TakeRead(Session* session, const Command* command, Args args) {
     AddToBatch(session, command, args, /*read=*/true, track);
     return true;
   }
-  // Every client may have one read under way, so the parked reads of others cannot hold it up.
+  // Every client may have one read in flight, so the parked reads of others cannot hold it up.
   if (session->reads_queued >= kMaxReadsQueued ||
       (session->has_reads() && IsOverLimit(&bytes_of_reads_, reads_.counted_bytes()))) {
     return Postpone(session, WaitsFor::kReads);

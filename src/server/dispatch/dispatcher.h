@@ -76,7 +76,7 @@ class Dispatcher {
   bool AwaitsUsers() { return !KnowsUsers() && !permissions_.has_no_answer(); }
   // Whether a command of this session would be taken as far as can be known without seeing it.
   bool MayServe(Session* session);
-  // No command enters the log: too many bytes are under way there. Falls with answers.
+  // No command enters the log: too many bytes are in flight there. Falls with answers.
   bool overloaded() { return IsOverLimit(&bytes_in_log_, batches_.counted_bytes()); }
   // While many replies are on disk, a read waits for its client's writes instead of following them
   // into the log, where its reply is made whether or not the client reads.
@@ -187,7 +187,7 @@ class Dispatcher {
 
   Limits limits_;
   uint64_t limits_version_ = 0;
-  // What this loop may have under way whatever the others have, so that none is starved.
+  // What this loop may have in flight whatever the others have, so that none is starved.
   uint64_t guaranteed_bytes_ = 0;
   SharedTotal bytes_in_log_;
   SharedTotal bytes_of_reads_;

@@ -60,7 +60,7 @@ struct Waiter {
   // It uses the replicated queues (server/dispatch/queued_waits.h), so key events do not wake it.
   bool replicated = false;
   uint64_t wait_id = 0;  // 0: it is in no replicated queue, nor on its way there
-  // What ends the wait, once no try is under way. With kInputEnded, its connection is closed.
+  // What ends the wait, once no try is in flight. With kInputEnded, its connection is closed.
   enum class End : uint8_t { kNone, kTimeout, kError, kInputEnded } end = End::kNone;
 
   bool for_lock() const { return blocking != nullptr && blocking->lock; }
