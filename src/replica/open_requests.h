@@ -36,4 +36,28 @@ class OpenRequests {
   size_t overdue_ GUARDED_BY(mutex_) = 0;            // at the front
 };
 
+// Tells a slow apply thread from a stuck one by the CPU time that it uses. A committed write keeps
+// its reply until apply has computed nothing for a whole request timeout, so neither a long script
+// nor the sync of its verdict times out the writes that wait for it.
+class StallDetector {
+ public:
+  // Between two samples, apply must use this share of the time to count as computing.
+  static constexpr int64_t kComputingPercent = 1;
+
+  // `cpu_ns` is the thread's total CPU time. Returns how long it has not been computing.
+  int64_t Sample(int64_t now_ns, int64_t cpu_ns) {
+    if ((cpu_ns - cpu_ns_) * 100 >= (now_ns - sampled_ns_) * kComputingPercent) {
+      computed_ns_ = now_ns;
+    }
+    sampled_ns_ = now_ns;
+    cpu_ns_ = cpu_ns;
+    return now_ns - computed_ns_;
+  }
+
+ private:
+  int64_t sampled_ns_ = 0;
+  int64_t cpu_ns_ = 0;
+  int64_t computed_ns_ = 0;
+};
+
 }  // namespace metastore::replica

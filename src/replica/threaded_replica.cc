@@ -40,8 +40,6 @@ namespace {
 // Answers to the requests that this node makes for itself go to callbacks.
 constexpr Lane kOwnLane = kNoLane + 1;
 constexpr int64_t kTimeoutIntervalNs = 250'000'000;
-// Apply counts as computing, not as stuck, while it uses this much CPU time per interval.
-constexpr int64_t kComputingCpuNs = kTimeoutIntervalNs / 100;
 constexpr int64_t kInfoIntervalNs = 20'000'000;
 constexpr int64_t kTopologyIntervalNs = 20'000'000;
 
@@ -502,9 +500,8 @@ class ThreadedReplica : public Replica,
     for (const OpenRequests::Request& read : open_reads_.Expire(began_ns)) {
       Route(read.lane, ReadPermission{read.ticket, false});
     }
-    // A committed write that is only slow to compute keeps its reply.
-    const int64_t cpu_ns = apply_role_.CpuNs();
-    if (cpu_ns - std::exchange(apply_cpu_ns_, cpu_ns) >= kComputingCpuNs) return;
+    const int64_t stalled_ns = apply_stall_.Sample(now_ns_, apply_role_.CpuNs());
+    if (stalled_ns < options_.driver.request_timeout_ns) return;
     // Later than the driver, which may know that the write was not applied.
     for (const OpenRequests::Request& write : open_writes_.Expire(began_ns - kTimeoutIntervalNs)) {
       Fail(write.lane, write.ticket, BatchOutcome::kUnknown);
@@ -1007,7 +1004,7 @@ class ThreadedReplica : public Replica,
   int64_t now_ns_ = 0;
   int64_t started_ns_ = 0;
   int64_t last_timeouts_ns_ = 0;
-  int64_t apply_cpu_ns_ = 0;
+  StallDetector apply_stall_;
   uint64_t warned_transfers_ = 0;
   int64_t warned_offset_ms_ = 0;
   int64_t last_info_ns_ = 0;

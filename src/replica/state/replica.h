@@ -29,7 +29,7 @@ struct NodeState;
 }
 
 namespace metastore {
-class SpillFile;  // base/spill_file.h
+class SpillFile;  // disk/spill_file.h
 class SpilledBytes;
 }  // namespace metastore
 
