@@ -18,10 +18,30 @@ int64_t DeadlineOf(const engine::Iterator& row) {
 
 int64_t After(int64_t ms) { return std::clamp<int64_t>(ms, 0, INT64_MAX - 1) + 1; }
 
+ExpiredKey KeyOf(const engine::Iterator& row, uint8_t prefix) {
+  return {PrefixBytes(prefix).append(row.key().substr(kHashOffset)), DeadlineOf(row)};
+}
+
+// The last rows of [from, to), oldest first.
+std::vector<ExpiredKey> Newest(const engine::View& view, uint8_t prefix, const std::string& from,
+                               const std::string& to, size_t limit) {
+  std::vector<ExpiredKey> keys;
+  if (from >= to) return keys;
+  const auto rows = view.NewIterator(engine::Family::kIndex, from, to);
+  rows->SeekForPrev(to);
+  for (size_t bytes = 0; rows->Valid() && keys.size() < limit && bytes < ExpiryQueue::kMaxKeyBytes;
+       rows->Prev()) {
+    keys.push_back(KeyOf(*rows, prefix));
+    bytes += rows->key().size();
+  }
+  std::ranges::reverse(keys);
+  return keys;
+}
+
 void Take(engine::Iterator& rows, uint8_t prefix, size_t limit, std::vector<ExpiredKey>* out) {
   for (size_t bytes = 0; rows.Valid() && limit > 0 && bytes < ExpiryQueue::kMaxKeyBytes;
        rows.Next(), --limit) {
-    out->push_back({PrefixBytes(prefix).append(rows.key().substr(kHashOffset)), DeadlineOf(rows)});
+    out->push_back(KeyOf(rows, prefix));
     bytes += rows.key().size();
   }
 }
@@ -90,12 +110,10 @@ std::vector<ExpiredKey> ExpiryQueue::Fairest(const engine::View& view, int64_t l
     int64_t& recent_ms = due.database->recent_ms;
     recent_ms = std::max(recent_ms, After(next.deadline_ms));
     const std::string recent = KeyAt(due.prefix, {recent_ms});
-    due.rows->Seek(recent);
-    std::vector<ExpiredKey> later;
-    Take(*due.rows, due.prefix, half, &later);
-    // What does not fit of one millisecond is left to the front, so it cannot block this search.
-    recent_ms =
-        After(due.rows->Valid() ? later.back().deadline_ms : std::min(view.now_ms(), logged_ms));
+    // The newest rows are taken and the rest is left to the front, so no storm blocks this search.
+    std::vector<ExpiredKey> later =
+        Newest(view, due.prefix, recent, KeyAt(due.prefix, {After(view.now_ms())}), half);
+    recent_ms = After(std::min(view.now_ms(), logged_ms));
     const std::string from = KeyAt(due.prefix, next);
     const auto front = view.NewIterator(engine::Family::kIndex, from, recent);
     front->Seek(from);

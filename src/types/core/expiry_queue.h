@@ -33,7 +33,7 @@ class ExpiryQueue {
   // Up to `limit` rows, by database and then oldest first. The result depends on the view alone.
   std::vector<ExpiredKey> Oldest(const engine::View& view, int64_t logged_ms, size_t limit);
   // About `limit` rows, chosen so that a large backlog delays no other key for long: databases get
-  // equal parts, and half of each part goes to rows that became due after those at the front.
+  // equal parts, and half of each part goes to rows that became due most recently.
   std::vector<ExpiredKey> Fairest(const engine::View& view, int64_t logged_ms, size_t limit);
   // See QueueLength for the precision.
   uint64_t Count(const engine::View& view, int64_t logged_ms);

@@ -47,6 +47,14 @@ TEST_F(SchedulerTest, AnIdleSearchDoesNotWalkOverExpiryTimesThatWereRemoved) {
   EXPECT_EQ(TombstonesSkippedBy([this] { Ticks(5, 100); }), 0U);
 }
 
+TEST_F(SchedulerTest, ABacklogWithManyExpiryTimesDoesNotDelayALaterKey) {
+  for (int ms = 1; ms <= 300; ++ms) SetExpiring(10, ms);
+  Write({"SET", "timer", "v", "PX", "305"});
+  Tick(310);
+  EXPECT_FALSE(IsStored("timer"));
+  EXPECT_GT(StoredKeys(), 2000);
+}
+
 TEST_F(SchedulerTest, ALargeBacklogDoesNotDelayOtherKeys) {
   SetExpiring(3000, 1);
   Write({"SET", "timer", "v", "PX", "5"});
