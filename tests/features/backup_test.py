@@ -120,6 +120,14 @@ class RestoredOptionsTest(BackupCase):
         self.assertEqual(self.options_of(self.restart_last([])),
                          {**self.DECLARED, "maxmemory": "0"})
 
+    def test_the_former_clusters_flags_change_nothing_on_a_later_start(self):
+        (node,) = self.start_archiving(extra=self.FLAGS)
+        connect(node).config_set("once-retention", 5)
+        self.servers.stop([node])
+        self.restore("--from", self.store).set("later", 1)
+        self.assertEqual(self.options_of(self.restart_last(list(self.FLAGS))),
+                         {**self.DECLARED, "once-retention": "5"})
+
     def test_after_new_cluster_only_a_changed_flag_overrides_an_option(self):
         nodes = self.servers.metastore(2, "node", self.FLAGS)
         connect(nodes[0]).config_set("once-retention", 5)

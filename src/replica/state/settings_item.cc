@@ -36,7 +36,7 @@ std::vector<SettingValues> OtherDeclarations(engine::Txn& txn, const raft::Membe
                                              raft::NodeId node) {
   std::vector<SettingValues> others;
   for (const raft::NodeId other : DeclaringNodes(txn)) {
-    if (other == node) continue;
+    if (other == node || other == kFormerCluster) continue;
     if (members == nullptr || raft::IsMember(*members, other)) {
       others.push_back(DeclarationOf(txn, other));
     } else {
@@ -54,12 +54,17 @@ void Declare(engine::Txn& txn, const raft::Membership* members, raft::NodeId nod
     return std::ranges::any_of(others,
                                [&](const auto& other) { return Holds(other, name, value); });
   };
+  SettingValues inherited = DeclarationOf(txn, kFormerCluster);
+  const size_t inherited_count = inherited.size();
   for (const auto& [name, value] : declared) {
     // A node that joins with a copy of another member's file changes nothing.
-    const bool known =
-        before.contains(name) ? Holds(before, name, value) : others_declare(name, value);
+    const bool known = before.contains(name)
+                           ? Holds(before, name, value)
+                           : others_declare(name, value) || Holds(inherited, name, value);
     if (!known) (*values)[name] = value;
+    inherited.erase(name);
   }
+  if (inherited.size() != inherited_count) Store(txn, DeclarationKey(kFormerCluster), inherited);
   // A value returns to the default when its last declaration is removed.
   for (const auto& [name, value] : before) {
     if (!declared.contains(name) && Holds(*values, name, value) && !others_declare(name, value)) {

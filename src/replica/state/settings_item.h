@@ -18,6 +18,10 @@
 
 namespace metastore::replica {
 
+// After a restore, this id holds what the former cluster's members declared, until a member
+// declares the option. Starting a node with one of their files then changes nothing.
+inline constexpr raft::NodeId kFormerCluster = raft::kNoNode;
+
 enum class SettingsAction : char {
   kSet = 's',      // CONFIG SET
   kDeclare = 'd',  // a node has started with these values

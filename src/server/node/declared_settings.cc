@@ -79,8 +79,11 @@ bool DeclaredSettings::DropInherited(replica::Replica* replica, const engine::Vi
                                      int64_t now_ns) {
   std::string items;
   uint32_t count = 0;
+  engine::SettingValues former;
   for (const raft::NodeId node : replica::DeclaringNodes(view)) {
+    if (node == replica::kFormerCluster) continue;
     engine::SettingValues kept = replica::DeclarationOf(view, node);
+    former.insert(kept.begin(), kept.end());
     const size_t before = kept.size();
     for (auto it = kept.begin(); it != kept.end();) {
       it = node == node_ && declared_.contains(it->first) ? std::next(it) : kept.erase(it);
@@ -90,6 +93,13 @@ bool DeclaredSettings::DropInherited(replica::Replica* replica, const engine::Vi
     ++count;
   }
   if (count > 0) {
+    former.merge(replica::DeclarationOf(view, replica::kFormerCluster));
+    const engine::SettingValues own = replica::DeclarationOf(view, node_);
+    std::erase_if(former, [&](const auto& option) {
+      return declared_.contains(option.first) && own.contains(option.first);
+    });
+    items += SettingsBatch(SettingsAction::kRecord, replica::kFormerCluster, former);
+    ++count;
     if (MaySubmit(now_ns)) replica->Submit(replica::kNoLane, /*ticket=*/0, std::move(items), count);
     return false;
   }
