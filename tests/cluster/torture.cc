@@ -65,12 +65,16 @@ int64_t NowNs() {
       .count();
 }
 
+static std::string IoThreads(uint64_t seed) {
+  return std::to_string(EnvNumber("TORTURE_IO_THREADS", 1 + static_cast<int>((seed - 1) % 16)));
+}
+
 Torture::Torture(int members, int seconds, uint64_t seed)
     : members_(members),
       seconds_(seconds),
       random_(seed),
       cluster_(members + 1, {"--disk-reserve", "48mb", "--log-retain", "1mb", "--log-flush", "4mb",
-                             "--request-timeout", "3000"}),
+                             "--request-timeout", "3000", "--io-threads", IoThreads(seed)}),
       proxy_(&cluster_),
       spare_(members),
       up_(static_cast<size_t>(members) + 1) {}
