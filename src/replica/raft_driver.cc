@@ -545,6 +545,12 @@ void RaftDriver::ForwardWaiting() {
   std::vector<std::string> batches;
   size_t bytes = 0;
   while (const std::string* batch = pending_.Next()) {
+    // A full link would drop the batch, and every retry starts from the oldest unapplied one. While
+    // a long script holds up apply, the newest batches, a kill among them, would never get through.
+    if (!out_->MayForward(followed_leader_, bytes + batch->size())) {
+      forward_progress_ns_ = now_ns_;
+      break;
+    }
     bytes += batch->size();
     batches.push_back(*batch);
     pending_.Advance();

@@ -67,6 +67,8 @@ class DriverOutputs {
  public:
   virtual ~DriverOutputs() = default;
   virtual void SendRaft(const raft::Message& message) = 0;
+  // Whether the link to the leader would take batches of this total size now.
+  virtual bool MayForward(raft::NodeId leader, size_t bytes) = 0;
   virtual void SendForward(raft::NodeId leader, std::vector<std::string> batches) = 0;
   // One durable write; writes are made in the order of the calls. Answered by OnPersisted.
   virtual void Write(uint64_t persist_number, engine::LogWrite write) = 0;

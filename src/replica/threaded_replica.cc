@@ -772,6 +772,10 @@ class ThreadedReplica : public Replica,
     transport_->Send(message.to, appends ? wire::Channel::kAppend : wire::Channel::kRaft,
                      std::move(frame), std::move(rest));
   }
+  bool MayForward(raft::NodeId leader, size_t bytes) override {
+    // The margin covers the frame's own bytes.
+    return transport_->HasCapacity(leader, wire::Channel::kForward, bytes + kMaxForwardBytes);
+  }
   void SendForward(raft::NodeId leader, std::vector<std::string> batches) override {
     peer::Forward forward;
     for (std::string& batch : batches) *forward.add_batches() = std::move(batch);

@@ -106,6 +106,8 @@ class Transport {
   // lost. `rest` is the end of a frame that others hold too.
   virtual void Send(raft::NodeId to, wire::Channel channel, std::string frame,
                     std::shared_ptr<const std::string> rest = nullptr) = 0;
+  // Whether the link's queue would take a frame of this size now.
+  virtual bool HasCapacity(raft::NodeId to, wire::Channel channel, size_t bytes) const = 0;
   // Sends what the sockets take now. The loop does the rest, and at the end of each of its turns
   // this too.
   virtual void Flush() = 0;

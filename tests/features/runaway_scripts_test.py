@@ -25,6 +25,10 @@ def sha(source):
     return hashlib.sha1(source.encode()).hexdigest()
 
 
+def is_follower(node):
+    return client(node).info("raft")["raft_role"] != "leader"
+
+
 def running(node):
     return client(node).info("scripts").get("running_script")
 
@@ -97,12 +101,15 @@ class ClusterTest(RunawayCase):
 
     def test_the_verdict_is_found_behind_more_writes_than_raft_hands_out(self):
         nodes = self.start(3, "--max-inflight-bytes", "256mb", "--request-timeout", "60000")
-        caller = self.run_away(nodes[0], seen_on=nodes)
-        before = client(nodes[0]).info("raft")["raft_commit_index"]
-        writers = [self.send(nodes[0], ("SET", i, "v" * (5 << 20))) for i in range(16)]
-        eventually(lambda: client(nodes[0]).info("raft")["raft_commit_index"] >= before + 16)
-        self.assertEqual(client(nodes[1]).get("ready"), "1")
-        self.kill(nodes[1])
+        *_, first, second = sorted(nodes, key=is_follower)
+        caller = self.run_away(first, seen_on=nodes)
+        before = client(first).info("raft")["raft_commit_index"]
+        # This is also more than the link from a follower to the leader holds.
+        writers = [self.send(first, ("SET", i, "v" * (5 << 20))) for i in range(16)]
+        eventually(lambda: client(first).info("raft")["raft_log_bytes_written"] > 80 << 20
+                   and client(first).info("raft")["raft_commit_index"] >= before + 16)
+        self.assertEqual(client(second).get("ready"), "1")
+        self.kill(first)
         self.assert_fails(caller, KILLED)
         self.assertEqual([writer.read_response() for writer in writers], ["OK"] * 16)
 

@@ -69,7 +69,16 @@ class Leader : public DriverOutputs, public raft::LogReader {
     applied_ = {entries.back().term, entries.back().index};
   }
   void SendRaft(const raft::Message& message) override { sent_.push_back(message); }
-  void SendForward(raft::NodeId, std::vector<std::string>) override {}
+  bool MayForward(raft::NodeId, size_t bytes) override { return bytes <= link_capacity; }
+  void SendForward(raft::NodeId, std::vector<std::string> batches) override {
+    for (const std::string& batch : batches) {
+      BatchHeader header;
+      CHECK_OK(ReadBatch(batch, &header));
+      if (batch.size() > link_capacity) continue;
+      link_capacity -= batch.size();
+      forwarded.push_back(header.seq);
+    }
+  }
   void GrantRead(raft::Index, Lane, uint64_t) override {}
   void RefuseRead(Lane, uint64_t) override {}
   void Answer(Lane, uint64_t, BatchReply) override {}
@@ -87,6 +96,9 @@ class Leader : public DriverOutputs, public raft::LogReader {
   void OnRoleChange(raft::Role, raft::Term, raft::NodeId) override {}
   uint8_t MachineVersion(uint8_t unheard) const override { return unheard; }
   bool HasListeners() const override { return false; }
+
+  size_t link_capacity = SIZE_MAX;
+  std::vector<uint64_t> forwarded;
 
  private:
   int64_t now_ns_ = 1'000'000'000;
@@ -221,6 +233,25 @@ TEST(RaftDriverTest, ARepeatedForwardIsLoggedAgainOnlyAfterAGap) {
   EXPECT_EQ(logged, (std::vector<uint64_t>{1, 2, 4, 3, 4}));
 }
 
+TEST(RaftDriverTest, AFollowerForwardsMoreThanItsLinkHoldsWhileNothingIsApplied) {
+  Leader node;
+  GrowToThree(&node);
+  raft::Message heartbeat;
+  heartbeat.type = raft::MessageType::kHeartbeat;
+  heartbeat.from = 2;
+  heartbeat.to = 1;
+  heartbeat.term = node.driver().node().term() + 1;
+  node.driver().OnRaftMessage(heartbeat);
+  for (uint64_t ticket = 1; ticket <= 5; ++ticket) {
+    node.driver().Submit(0, ticket, std::string(1000, 'v'), 1);
+  }
+  for (int i = 0; i < 3; ++i) {
+    node.link_capacity = 2500;
+    node.Turn();
+  }
+  EXPECT_EQ(node.forwarded, (std::vector<uint64_t>{1, 2, 3, 4, 5}));
+}
+
 TEST(RaftDriverTest, AFounderThatIsDownDoesNotLowerTheVersionOfANewCluster) {
   EXPECT_EQ(Leader().driver().MachineVersion(), engine::kMachineVersion);
 }
@@ -233,6 +264,15 @@ TEST(LeasePromiseTest, TheRecordGrowsAtOnceAndShrinksAfterTheOldPromiseHasRunOut
   EXPECT_EQ(shorter.recorded_ticks(), 500);
   EXPECT_EQ(shorter.NextRecord(501), "55");
   EXPECT_EQ(shorter.NextRecord(502), std::nullopt);
+}
+
+TEST(StallDetectorTest, AWaitAfterALongScriptCountsFromTheEndOfTheScript) {
+  constexpr int64_t kMs = 1'000'000;
+  StallDetector stall;
+  EXPECT_EQ(stall.Sample(60'000 * kMs, 50'000 * kMs), 0);
+  EXPECT_EQ(stall.Sample(60'250 * kMs, 50'000 * kMs), 250 * kMs);
+  EXPECT_EQ(stall.Sample(60'500 * kMs, 50'002 * kMs), 500 * kMs);
+  EXPECT_EQ(stall.Sample(60'750 * kMs, 50'005 * kMs), 0);
 }
 
 TEST(OpenRequestsTest, EachRequestIsAnsweredOnceAndOverdueOnesAreBounded) {

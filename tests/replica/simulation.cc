@@ -138,6 +138,7 @@ class Run : public DriverOutputs {
   Run(Simulation* simulation, raft::NodeId id, Disk* disk);
 
   void SendRaft(const raft::Message& message) override;
+  bool MayForward(raft::NodeId, size_t) override { return ++forward_attempts_ % 7 != 0; }
   void SendForward(raft::NodeId leader, std::vector<std::string> batches) override;
   void Write(uint64_t persist_number, engine::LogWrite write) override {
     writes_.push_back({persist_number, std::move(write)});
@@ -244,6 +245,7 @@ class Run : public DriverOutputs {
   std::set<uint64_t> changes_;
   uint64_t next_ticket_ = 1;
   raft::Index commit_ = 0;
+  uint64_t forward_attempts_ = 0;
   int64_t lease_until_ns_ = 0;
   std::unique_ptr<RaftDriver> driver_;
 };

@@ -66,6 +66,9 @@ class PeerLinks::Link {
   bool is_up() const { return is_up_; }
 
   // --- whoever plays the raft role -------------------------------------------------------------
+  bool HasCapacity(size_t bytes) const {
+    return queue_.empty() || queue_bytes_ + bytes <= kMaxLinkQueueBytes;
+  }
   // False: dropped.
   bool Put(std::string&& frame, std::shared_ptr<const std::string>&& rest);
   // False: the loop has to go on.
@@ -353,7 +356,7 @@ void PeerLinks::Link::Fail() {
 bool PeerLinks::Link::Put(std::string&& frame, std::shared_ptr<const std::string>&& rest) {
   if (!is_up_) return false;
   const size_t bytes = frame.size() + (rest ? rest->size() : 0);
-  if (!queue_.empty() && queue_bytes_ + bytes > kMaxLinkQueueBytes) return false;
+  if (!HasCapacity(bytes)) return false;
   queue_bytes_ += bytes;
   queue_.push_back({std::move(frame), nullptr});
   if (rest) queue_.push_back({{}, std::move(rest)});
@@ -427,6 +430,12 @@ void PeerLinks::Send(raft::NodeId to, Channel channel, std::string&& frame,
   if (peer == peers_.end()) return;
   Link& link = peer->second->links[static_cast<size_t>(channel)];
   has_unsent_ |= link.Put(std::move(frame), std::move(rest));
+}
+
+bool PeerLinks::HasCapacity(raft::NodeId to, Channel channel, size_t bytes) const {
+  const auto peer = peers_.find(to);
+  return peer == peers_.end() ||
+         peer->second->links[static_cast<size_t>(channel)].HasCapacity(bytes);
 }
 
 bool PeerLinks::Flush() {

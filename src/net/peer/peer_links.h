@@ -28,6 +28,7 @@ class PeerLinks {
   // These are as in replica::Transport.
   void Send(raft::NodeId to, replica::wire::Channel channel, std::string&& frame,
             std::shared_ptr<const std::string>&& rest);
+  bool HasCapacity(raft::NodeId to, replica::wire::Channel channel, size_t bytes) const;
   // Returns who is no longer the member that it was.
   std::vector<raft::NodeId> SetPeers(const std::map<raft::NodeId, replica::PeerAddress>& addresses);
 

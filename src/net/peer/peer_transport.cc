@@ -69,6 +69,9 @@ class PeerTransport : public replica::Transport {
             std::shared_ptr<const std::string> rest) override {
     links_.Send(to, channel, std::move(frame), std::move(rest));
   }
+  bool HasCapacity(raft::NodeId to, Channel channel, size_t bytes) const override {
+    return links_.HasCapacity(to, channel, bytes);
+  }
   void Flush() override {
     if (!links_.Flush()) Wake();
   }
