@@ -82,7 +82,7 @@ ScratchDirectory::~ScratchDirectory() {
 // --- ports -------------------------------------------------------------------------------------
 
 FreePort::FreePort() {
-  static std::mt19937 random{std::random_device{}()};
+  thread_local std::mt19937 random{std::random_device{}()};
   for (int attempt = 0; attempt < 10 * kPorts; ++attempt) {
     int port = kFirstPort + static_cast<int>(random() % kPorts);
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);

@@ -64,7 +64,9 @@ class SingleNodeTest(unittest.TestCase):
         call.mset({"a": "v" * 100, "b": "v"})
         self.assertEqual(call.info()["used_memory"], sum(map(call.memory_usage, "ab")))
         self.assertEqual(raw(self.node, "SET c 1", "EXPIRE b 100"), OOM + "\r\n:1")
-        self.assertIn(OOM + "\r\n-EXECABORT", raw(self.node, "MULTI", "SET c 1", "EXEC"))
+        # A node refuses a command while queueing it only if its view is current; otherwise at EXEC.
+        until(lambda: OOM + "\r\n-EXECABORT" in raw(self.node, "MULTI", "SET c 1", "EXEC"))
+        self.assertIsNone(call.get("c"))
         self.assertIn("-EXECABORT", raw(self.node, "DEL c", "MULTI", "DEL a", "SET c 1", "EXEC"))
         write = "return redis.call('SET', 'c', 1)"
         for script in (write, "#!lua\\nreturn 1"):
@@ -126,13 +128,15 @@ class SingleNodeTest(unittest.TestCase):
         call.mget(keys)
         self.assertEqual([call.object("freq", key) for key in keys], [6] * 40)
         call.pipeline().mget(keys).execute()
-        call.eval_ro("return redis.call('MGET', unpack(KEYS))", 40, *keys)
         call.eval("return redis.call('MGET', unpack(KEYS))", 40, *keys)
         call.pipeline(transaction=False).set("other", 1).mget(keys).execute()
         call.touch(*keys)
-        self.assertEqual([call.object("freq", key) for key in keys], [11] * 40)
+        self.assertEqual([call.object("freq", key) for key in keys], [10] * 40)
         raw(self.node, "CLIENT NO-TOUCH ON", "MGET " + " ".join(keys))
-        self.assertEqual(call.object("freq", keys[-1]), 11)
+        self.assertEqual(call.object("freq", keys[-1]), 10)
+        # A slow read-only script starts again on its own thread, and then counts twice.
+        call.eval_ro("return redis.call('MGET', unpack(KEYS))", 40, *keys)
+        self.assertLessEqual({call.object("freq", key) for key in keys}, {11, 12})
 
     def test_counters_survive_a_restart_and_a_crash(self):
         call = self.start(*COUNTING)
