@@ -94,10 +94,9 @@ bool DeclaredSettings::DropInherited(replica::Replica* replica, const engine::Vi
   }
   if (count > 0) {
     former.merge(replica::DeclarationOf(view, replica::kFormerCluster));
-    const engine::SettingValues own = replica::DeclarationOf(view, node_);
-    std::erase_if(former, [&](const auto& option) {
-      return declared_.contains(option.first) && own.contains(option.first);
-    });
+    for (const auto& [name, value] : replica::DeclarationOf(view, node_)) {
+      if (declared_.contains(name)) former.erase(name);
+    }
     items += SettingsBatch(SettingsAction::kRecord, replica::kFormerCluster, former);
     ++count;
     if (MaySubmit(now_ns)) replica->Submit(replica::kNoLane, /*ticket=*/0, std::move(items), count);
