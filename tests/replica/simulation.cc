@@ -138,7 +138,7 @@ class Run : public DriverOutputs {
   Run(Simulation* simulation, raft::NodeId id, Disk* disk);
 
   void SendRaft(const raft::Message& message) override;
-  bool MayForward(raft::NodeId, size_t) override { return ++forward_attempts_ % 7 != 0; }
+  bool MayForward(raft::NodeId, size_t) override;
   void SendForward(raft::NodeId leader, std::vector<std::string> batches) override;
   void Write(uint64_t persist_number, engine::LogWrite write) override {
     writes_.push_back({persist_number, std::move(write)});
@@ -916,6 +916,10 @@ Run::Run(Simulation* simulation, raft::NodeId id, Disk* disk)
 }
 
 void Run::SendRaft(const raft::Message& message) { simulation_->SendRaft(message); }
+// The runs that change the membership also have a link that is full now and then.
+bool Run::MayForward(raft::NodeId, size_t) {
+  return !simulation_->options().changes || ++forward_attempts_ % 7 != 0;
+}
 void Run::SendForward(raft::NodeId leader, std::vector<std::string> batches) {
   simulation_->SendForward(id_, leader, std::move(batches));
 }
