@@ -54,7 +54,8 @@ void Declare(engine::Txn& txn, const raft::Membership* members, raft::NodeId nod
     return std::ranges::any_of(others,
                                [&](const auto& other) { return Holds(other, name, value); });
   };
-  SettingValues inherited = DeclarationOf(txn, kFormerCluster);
+  SettingValues inherited;
+  if (txn.machine_version() >= engine::kBoundedWork) inherited = DeclarationOf(txn, kFormerCluster);
   const size_t inherited_count = inherited.size();
   for (const auto& [name, value] : declared) {
     // A node that joins with a copy of another member's file changes nothing.
