@@ -1,6 +1,6 @@
 // What the steps of a command cost: taking it from a client's bytes, its way into the log and to
 // the other nodes, apply, reads and replies. All of it is the server's own code, on real files, in
-// one thread. docs/performance.md says how to run it.
+// one thread. docs/operating/performance.md says how to run it.
 //
 //   micro [--benchmark_…] [keys]      keys to begin with, a million by default
 #include <benchmark/benchmark.h>

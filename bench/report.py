@@ -109,7 +109,7 @@ def write(bench, loads, binary):
     plots = {f"{name}-{kind}.svg": draw(groups) for kind, (draw, groups) in plots.items() if groups}
     marks, reached = results.marks()
     parts = ["# Results of `make bench`" + (" ARGS=--large" if options.large else ""),
-             "Written by `bench/bench.py`; [performance.md](../performance.md) describes the method.",
+             "Written by `bench/bench.py`; [performance.md](../operating/performance.md) describes the method.",
              conditions(options, binary)]
     if any(ETCD in load.servers for load in loads) and ETCD not in bench.nodes:
         parts.append("etcd is left out: its packages or its load tool are not there.")

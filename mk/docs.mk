@@ -1,6 +1,6 @@
 # The files that are generated from the tables of options and commands.
 
-GENERATED := conf/metastore.conf docs/options.md docs/commands.md
+GENERATED := conf/metastore.conf docs/operating/options.md docs/using/commands.md
 
 .PHONY: docs docs-test
 docs: $(BUILD)/reference

@@ -1,4 +1,4 @@
-# Installation and packages (docs/installing.md), and their tests on other systems.
+# Installation and packages (docs/operating/installing.md), and their tests on other systems.
 
 .PHONY: install deb dist
 SERVER := $(or $(PREBUILT),$(BUILD)/metaStore)

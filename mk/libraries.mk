@@ -36,7 +36,7 @@ if [ -n "$$missing" ]; then \
   if command -v apt-get >/dev/null; then \
     echo "Run 'make deps' to install the Debian packages, then run 'make' again." >&2; \
   else \
-    echo "Install them with their development files, or set PKG_CONFIG_PATH (docs/installing.md)." >&2; \
+    echo "Install them with their development files, or set PKG_CONFIG_PATH (docs/operating/installing.md)." >&2; \
   fi; exit 1; \
 fi
 endef

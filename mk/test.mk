@@ -37,6 +37,7 @@ client-tests:
 PYTHON_TEST := METASTORE=$(BUILD)/metaStore PYTHONPATH=tests/compat:tools /usr/bin/python3
 project-test: $(BUILD)/metaStore
 	$(PYTHON_TEST) tests/project/readme_test.py
+	$(PYTHON_TEST) tests/project/docs_test.py
 	$(PYTHON_TEST) tests/project/tools_test.py
 	$(PYTHON_TEST) tests/project/monitoring_test.py
 	$(PYTHON_TEST) tests/project/install_test.py

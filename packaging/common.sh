@@ -28,7 +28,7 @@ install_files() {
   cp -R --no-preserve=mode README.md docs conf "$doc"
   if [ -d deploy/monitoring ]; then cp -R --parents --no-preserve=mode deploy/monitoring "$doc"; fi
   if [ -d deploy/backup ]; then install -D -t "$doc/deploy/backup" deploy/backup/upload.sh; fi
-  awk -v version="$VERSION" -f packaging/man_page.awk docs/options.md packaging/metaStore.1.in \
+  awk -v version="$VERSION" -f packaging/man_page.awk docs/operating/options.md packaging/metaStore.1.in \
     >"$man/metaStore.1"
 }
 

@@ -1,4 +1,4 @@
-# Usage: awk -v version=V -f man_page.awk docs/options.md metaStore.1.in
+# Usage: awk -v version=V -f man_page.awk docs/operating/options.md metaStore.1.in
 # Prints the man page, with the tables of the option reference in place of @OPTIONS@.
 
 function roff(text) {

@@ -122,12 +122,13 @@ int main(int argc, char** argv) {
   const std::string_view file = argc == 2 ? argv[1] : "";
   if (file == "conf/metastore.conf") {
     metastore::server::PrintConfiguration();
-  } else if (file == "docs/options.md") {
+  } else if (file == "docs/operating/options.md") {
     metastore::server::PrintOptions();
-  } else if (file == "docs/commands.md") {
+  } else if (file == "docs/using/commands.md") {
     metastore::server::PrintCommands();
   } else {
-    std::cerr << "usage: reference conf/metastore.conf | docs/options.md | docs/commands.md\n";
+    std::cerr << "usage: reference conf/metastore.conf | docs/operating/options.md | "
+                 "docs/using/commands.md\n";
     return 2;
   }
   return 0;

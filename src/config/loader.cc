@@ -306,7 +306,7 @@ void Loader::ReadNamedFiles() {
   for (const char* pattern : {"*.rdb", "*.aof", "*/*.aof"}) {
     const Result<std::vector<std::string>> found = Matches(fs::path(settings.data_dir) / pattern);
     if (!found.ok() || found->empty()) continue;
-    Warn("", found->front() + " is not loaded; use metaStore import (docs/migration.md)");
+    Warn("", found->front() + " is not loaded; use metaStore import (docs/operating/migration.md)");
   }
 }
 

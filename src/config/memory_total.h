@@ -1,5 +1,6 @@
 // The memory total: the bound on a node's resident memory that follows from its options, and the
-// default sizes that keep it within the memory that the node has. docs/memory.md has the formula.
+// default sizes that keep it within the memory that the node has. docs/operating/memory.md has the
+// formula.
 #pragma once
 
 #include <cstdint>

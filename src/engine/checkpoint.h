@@ -16,7 +16,7 @@ namespace metastore::engine {
 
 inline constexpr size_t kCheckpointChunkBytes = 256 << 10;
 
-// manifest bytes: see docs/encoding.md. Opaque to the transport.
+// manifest bytes: see docs/internals/encoding.md. Opaque to the transport.
 struct CheckpointPosition {
   uint32_t file = 0;
   uint64_t offset = 0;

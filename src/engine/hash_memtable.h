@@ -1,4 +1,5 @@
-// A memtable for keys that begin with a hash, as those of Family::kMeta do (docs/encoding.md).
+// A memtable for keys that begin with a hash, as those of Family::kMeta do
+// (docs/internals/encoding.md).
 //
 // RocksDB's own memtable is a skip list: with a million keys an insertion compares some 25 entries,
 // and most of these wait for memory. Where the order of the keys is that of a hash, the place of a

@@ -1,5 +1,5 @@
-// The arrows of inclusion point down only (docs/architecture.md): every #include in src/ is checked
-// against the list of what its folder may see.
+// The arrows of inclusion point down only (docs/internals/architecture.md): every #include in src/
+// is checked against the list of what its folder may see.
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -266,7 +266,7 @@ TEST_F(MembershipFaultTest, TheLeaderDiesInTheMiddleOfAJointChange) {
   }
 }
 
-// Small here; docs/performance.md has the figures of a gigabyte and more.
+// Small here; docs/operating/performance.md has the figures of a gigabyte and more.
 TEST_F(MembershipFaultTest, StateMovesToSeveralNewNodesAtOnceAndOneIsKilledMeanwhile) {
   Cluster cluster(5);
   const int megabytes = EnvNumber("MOVE_MB", 24);

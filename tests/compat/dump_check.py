@@ -293,7 +293,7 @@ def compare(node_and_servers):
 
 
 def move(node_and_servers):
-    """The lines of docs/migration.md, with the addresses in place."""
+    """The lines of docs/operating/migration.md, with the addresses in place."""
     node, running = node_and_servers
     server = running.redis("reference-move", ["--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0"])
     try:
@@ -307,7 +307,7 @@ def move(node_and_servers):
         for i in range(2000):
             old.call("ZADD", f"zset:{i % 700}", i, f"member {i}")
         old.call("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 1 end)")
-        with open(os.path.join(os.path.dirname(__file__), "../../docs/migration.md"), encoding="utf-8") as manual:
+        with open(os.path.join(os.path.dirname(__file__), "../../docs/operating/migration.md"), encoding="utf-8") as manual:
             lines = re.search(r"## Import[^#]*?\n\n((?: {4}.*\n)+)", manual.read())[1]
         lines = (lines.replace("-h OLD", f"-h {HOST} -p {server.port}").replace("NEW:6379", f"{HOST}:{node.port}")
                  .replace("metaStore", metastore_binary()).replace("dump.rdb", str(running.directory / "moved.rdb")))

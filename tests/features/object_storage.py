@@ -1,4 +1,4 @@
-"""Runs the object storage commands of docs/backup.md against a local SeaweedFS.
+"""Runs the object storage commands of docs/operating/backup.md against a local SeaweedFS.
 
 `make object-storage-test` installs rclone and SeaweedFS. Everything runs in a network namespace
 that has only a loopback interface, and sees none of the user's credentials.
@@ -22,7 +22,7 @@ import private_network  # noqa: E402
 
 S3_PORT = 8333
 KEY, SECRET = "test-key", "test-secret"
-SECTION = (servers.ROOT / "docs/backup.md").read_text().split("## Object storage")[1].split("##")[0]
+SECTION = (servers.ROOT / "docs/operating/backup.md").read_text().split("## Object storage")[1].split("##")[0]
 REMOTE, STREAM_OUT, STREAM_IN, UPLOAD, DOWNLOAD = re.findall(r"```sh\n(.*?)```", SECTION, re.S)
 
 

@@ -39,7 +39,7 @@ class InstallTest(unittest.TestCase):
         prefix = self.directory / "my tools"
         self.assertTrue((prefix / "bin/metaStore").exists())
         self.assertTrue((prefix / "etc/metastore/metastore.conf").exists())
-        options = (ROOT / "docs/options.md").read_text()
+        options = (ROOT / "docs/operating/options.md").read_text()
         manual = (prefix / "share/man/man1/metaStore.1").read_text().replace("\\-", "-")
         self.assertEqual(re.findall(r"^\\fB--([\w-]+)\\fR \(default", manual, re.M),
                          re.findall(r"^\| `([\w-]+)` .* \| (?:yes|no|cluster-wide) \| ",

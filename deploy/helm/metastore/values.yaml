@@ -1,4 +1,4 @@
-# Raising this adds members. Before lowering it, see docs/containers.md.
+# Raising this adds members. Before lowering it, see docs/operating/containers.md.
 replicas: 3
 
 image:
@@ -30,7 +30,7 @@ persistence:
 # Whether a pod that has lost its volume rejoins without an operator.
 replaceEmptyMember: true
 
-# Further options from docs/options.md, such as `log-level: debug`.
+# Further options from docs/operating/options.md, such as `log-level: debug`.
 config: {}
 # Further variables, in the form of a container's `env`.
 extraEnv: []

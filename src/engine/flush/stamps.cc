@@ -22,7 +22,7 @@ Status Torn(rocksdb::DB* db, const std::string& cause) {
   return Status::Corruption(
       "the state in " + db->GetName() + " is torn: " + cause +
       ", so replaying the log would repeat or lose writes. Replace this node with an empty one if "
-      "the others have a quorum, or else restore a backup (docs/recovery.md)");
+      "the others have a quorum, or else restore a backup (docs/operating/recovery.md)");
 }
 
 // Empty if the family has no stamp.

@@ -1,5 +1,5 @@
 // WaitQueues: the blocked clients of all nodes, per key in order of arrival. The state machine runs
-// their commands right after the write that wakes them (docs/blocking.md).
+// their commands right after the write that wakes them (docs/using/messaging.md).
 //
 // Only a client's own node knows whether it is still connected, so a wait is served only if that
 // node vouches for it. A write starts a round for its key, with the word of the writer's node. If

@@ -1,5 +1,5 @@
-// The log records that decide long scripts (docs/scripting.md). Each is the only argument of a
-// kVerdict item, and such an item is the only one of its batch.
+// The log records that decide long scripts (docs/using/scripting.md). Each is the only argument of
+// a kVerdict item, and such an item is the only one of its batch.
 //
 //   commit := 'c' entry:varint number:varint
 //   abort  := 'a' entry:varint number:varint error:bytes
