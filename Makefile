@@ -12,17 +12,6 @@ endif
 # What needs a set-up first calls make again, so that the compiler is there when rules are read.
 AGAIN := $(MAKE) --no-print-directory
 
-# Upper layers first: the linker reads left to right. This order is design, not taste:
-# tests/base/layers_test.cc checks that includes point only to the right. A layer is a folder
-# of src/ without its subfolders; a nested layer is listed by its path.
-LAYERS := net/peer net net/keys server/commands server/dispatch server/pubsub server/node
-LAYERS += server/scripts server/session
-LAYERS += compare follow config transfer tools replica replica/jobs replica/scripts replica/state
-LAYERS += replica/verdicts replica/presence follow/state
-LAYERS += coordination commands/streams commands acl commands/core rdb script evict changes types
-LAYERS += types/core types/tree backup engine engine/flush engine/pages engine/core wal disk raft client resp
-LAYERS += base base/algorithms
-
 .DEFAULT_GOAL := all
 .PHONY: clean help
 

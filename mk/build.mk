@@ -1,10 +1,12 @@
-# The server: one static library per layer, and src/main.
+# The server: one static library for each folder of src, and cli/main.cc.
 
 # The files that match the pattern $(2) in the folder $(1) and its direct subfolders.
 files_in = $(wildcard $(1)/$(2) $(1)/*/$(2))
 
-LIBS := $(LAYERS:%=$(BUILD)/lib%.a)
-# A group, because the table of all commands is declared in a low layer and defined in a high one.
+MAIN := src/cli/main.cc
+FOLDERS := $(patsubst src/%/,%,$(sort $(dir $(call files_in,src/*,*.cc))))
+LIBS := $(FOLDERS:%=$(BUILD)/lib%.a)
+# A group, because the table of all commands is declared in a low tier and defined in a high one.
 LINK_INPUTS = -Wl,--start-group $^ -Wl,--end-group
 PROTO_HEADERS := $(patsubst src/%.proto,$(BUILD)/%.pb.h,$(call files_in,src/*,*.proto))
 
@@ -20,7 +22,7 @@ endif
 
 # See src/engine/blob_files.cc.
 $(BUILD)/metaStore: private override LDFLAGS += -Wl,--wrap=_ZN7rocksdb6crc32c6ExtendEjPKcm
-$(BUILD)/metaStore: $(call objects,$(wildcard src/main/*.cc)) $(LIBS)
+$(BUILD)/metaStore: $(call objects,$(MAIN)) $(LIBS)
 	@echo "LINK $@"
 	@$(CXX) $(LDFLAGS) -o $@ $(LINK_INPUTS) $(or $(ROCKSDB_$(CONFIG)),$(ROCKSDB)) $(LDLIBS)
 
@@ -34,9 +36,9 @@ $(1).a: $(2) $(1).list
 	@rm -f $$@ && ar rcs $$@ $(2)
 endef
 .PHONY: FORCE
-objects_of = $(call objects,$(wildcard src/$(1)/*.cc)) \
+objects_of = $(call objects,$(filter-out $(MAIN),$(wildcard src/$(1)/*.cc))) \
 	$(patsubst src/%.proto,$(BUILD)/%.pb.o,$(wildcard src/$(1)/*.proto))
-$(foreach l,$(LAYERS),$(eval $(call library,$(BUILD)/lib$(l),$(call objects_of,$(l)))))
+$(foreach l,$(FOLDERS),$(eval $(call library,$(BUILD)/lib$(l),$(call objects_of,$(l)))))
 
 $(BUILD)/%.o: src/%.cc | $(COMMON) $(PROTO_HEADERS)
 	@mkdir -p $(@D)

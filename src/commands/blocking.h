@@ -34,11 +34,11 @@ struct Blocking {
   bool takes = true;
   // It fails when there is no such key any more, or one of another type.
   bool needs_key = false;
-  // LOCK ACQUIRE name owner ttl WAIT timeout. It waits for its turn (coordination/lock.h).
+  // LOCK ACQUIRE name owner ttl WAIT timeout. It waits for its turn (machine/coordination/lock.h).
   bool lock = false;
 };
 
-// Whether its clients wait in the replicated queues (replica/presence/wait_queues.h).
+// Whether its clients wait in the replicated queues (machine/presence/wait_queues.h).
 bool UsesWaitQueue(const CommandSpec& spec);
 // Whether the reply of a blocking command means that it found nothing.
 inline bool FoundNothing(std::string_view reply) {

@@ -19,7 +19,7 @@
 #include "commands/core/scan_options.h"
 #include "engine/core/change_recorder.h"
 #include "engine/core/cluster_settings.h"
-#include "evict/policy.h"
+#include "engine/core/eviction_policy.h"
 #include "types/core/key_uses.h"
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"

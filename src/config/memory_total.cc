@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <string>
 
-#include "evict/key_directory.h"
+#include "machine/evict/key_directory.h"
 #include "script/arena.h"
 #include "script/compiled_cache.h"
 

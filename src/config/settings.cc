@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "base/cores.h"
-#include "replica/state/membership_change.h"
-#include "replica/state/topology.h"
+#include "machine/membership_change.h"
+#include "machine/topology.h"
 
 namespace metastore::server {
 namespace {

@@ -1,6 +1,6 @@
 // The options that should have the same value on every node and are neither replicated nor
 // negotiated. A difference loses no data, but clients would see behaviour that depends on the node
-// or on the leader, so peers compare them (replica/peer_reports.h).
+// or on the leader, so peers compare them (replica/peers/peer_reports.h).
 #pragma once
 
 #include <string>

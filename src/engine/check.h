@@ -1,6 +1,6 @@
 // Reads a stopped node's directory without changing a byte of it: the identity, the
 // checksums of all files, and the records of the state machine. What is wrong goes to Findings;
-// what the records mean is for the layers above (tools/check.h).
+// what the records mean is for the layers above (cli/tools/check.h).
 #pragma once
 
 #include <cstdint>

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "config/config.h"
+#include "machine/membership_change.h"
 #include "net/http_conditions.h"
 #include "net/http_connection.h"
 #include "net/http_health.h"
@@ -15,7 +16,6 @@
 #include "net/http_status.h"
 #include "net/io_loop.h"
 #include "net/keys/listing.h"
-#include "replica/state/membership_change.h"
 #include "resp/value.h"
 #include "server/node/metrics.h"
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "net/http_response.h"
-#include "replica/state/replica.h"
+#include "replica/replica.h"
 
 namespace metastore::net {
 

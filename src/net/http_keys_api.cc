@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
-#include "changes/change.h"
-#include "changes/stream_settings.h"
 #include "commands/core/errors.h"
 #include "engine/core/system_keys.h"
+#include "machine/changes/change.h"
+#include "machine/changes/stream_settings.h"
 #include "net/http_access.h"
 #include "resp/writer.h"
 #include "types/core/revision.h"

@@ -1,5 +1,6 @@
 // The words of Raft (Ongaro, "Consensus: Bridging Theory and Practice", 2014): entries, hard
-// state, membership, messages. Plain values; replica/wire.cc gives them their bytes on the wire.
+// state, membership, messages. Plain values; replica/peers/wire.cc gives them their bytes on the
+// wire.
 #pragma once
 
 #include <cstdint>

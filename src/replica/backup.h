@@ -15,8 +15,8 @@
 #include "base/mutex.h"
 #include "base/status.h"
 #include "engine/engine.h"
-#include "replica/state/replica.h"
-#include "replica/worker.h"
+#include "replica/replica.h"
+#include "replica/roles/worker.h"
 
 namespace metastore::replica {
 

@@ -11,7 +11,7 @@
 #include "base/log.h"
 #include "commands/core/errors.h"
 #include "disk/file.h"
-#include "replica/disk_room.h"
+#include "replica/roles/disk_room.h"
 
 namespace metastore::replica {
 namespace {

@@ -16,8 +16,8 @@
 #include "backup/scheduler.h"
 #include "base/mutex.h"
 #include "replica/backup.h"
-#include "replica/state/replica.h"
-#include "replica/worker.h"
+#include "replica/replica.h"
+#include "replica/roles/worker.h"
 #include "resp/writer.h"
 
 namespace metastore::replica {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "engine/core/machine_version.h"
-#include "replica/state/proposal.h"
+#include "machine/proposal.h"
 
 namespace metastore::replica {
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/mutex.h"
-#include "replica/state/replica.h"
+#include "replica/replica.h"
 
 namespace metastore::replica {
 

@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "replica/state/proposal.h"
-#include "replica/state/replica.h"
+#include "machine/proposal.h"
+#include "replica/replica.h"
 
 namespace metastore::replica {
 

@@ -10,10 +10,10 @@
 #include <vector>
 
 #include "base/mutex.h"
+#include "replica/peers/snapshot_transfer.h"
+#include "replica/peers/transport.h"
 #include "replica/raft_driver.h"
-#include "replica/snapshot_transfer.h"
-#include "replica/state/replica.h"
-#include "replica/transport.h"
+#include "replica/replica.h"
 
 namespace metastore::replica {
 

@@ -15,13 +15,13 @@
 
 #include "base/clock.h"
 #include "base/random.h"
+#include "machine/membership_change.h"
+#include "machine/proposal.h"
 #include "raft/node.h"
 #include "replica/entry_stamper.h"
 #include "replica/pending.h"
+#include "replica/replica.h"
 #include "replica/slow_disk_watch.h"
-#include "replica/state/membership_change.h"
-#include "replica/state/proposal.h"
-#include "replica/state/replica.h"
 #include "wal/log_store.h"
 
 namespace metastore::replica {

@@ -18,11 +18,11 @@
 #include "backup/options.h"
 #include "base/clock.h"
 #include "engine/engine.h"
+#include "machine/state_machine.h"
+#include "replica/peers/transport.h"
 #include "replica/raft_driver.h"
-#include "replica/state/replica.h"
-#include "replica/state/state_machine.h"
+#include "replica/replica.h"
 #include "replica/topology_watch.h"
-#include "replica/transport.h"
 #include "wal/log_store.h"
 
 namespace metastore::replica {

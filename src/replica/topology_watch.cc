@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "machine/membership_change.h"
 #include "raft/membership.h"
-#include "replica/state/membership_change.h"
 
 namespace metastore::replica {
 namespace {

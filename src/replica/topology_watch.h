@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
+#include "machine/topology.h"
 #include "raft/node.h"
-#include "replica/state/topology.h"
 
 namespace metastore::replica {
 

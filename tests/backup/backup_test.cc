@@ -10,13 +10,13 @@
 #include "backup/log_cursor.h"
 #include "backup/scheduler.h"
 #include "base/random.h"
+#include "cli/tools/backup_listing.h"
+#include "cli/tools/replay.h"
 #include "disk/file.h"
-#include "replica/state/proposal.h"
+#include "machine/proposal.h"
 #include "tests/support/fake_clock.h"
 #include "tests/support/scratch.h"
 #include "tests/support/seed.h"
-#include "tools/backup_listing.h"
-#include "tools/replay.h"
 
 namespace metastore::backup {
 namespace {

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
-#include <iterator>
 #include <map>
 #include <set>
 #include <sstream>
@@ -18,37 +17,43 @@ namespace {
 // Path below src/ → its text.
 using Sources = std::map<std::string, std::string>;
 
-// The Makefile's LAYERS, the topmost first.
-const std::vector<std::string>& Layers() {
-  static const std::vector<std::string> layers = [] {
-    std::vector<std::string> found = {"main"};
-    std::ifstream makefile("Makefile");
-    for (std::string line; std::getline(makefile, line);) {
-      if (!line.starts_with("LAYERS ")) continue;
-      std::istringstream words(line.substr(line.find('=') + 1));
-      found.insert(found.end(), std::istream_iterator<std::string>(words), {});
-    }
-    return found;
-  }();
-  return layers;
-}
+// The top-level folders of src/, lowest tier first. A subfolder belongs to its parent.
+const std::vector<std::set<std::string>> kTiers = {
+    {"base", "resp"},
+    {"raft", "disk", "wal", "engine", "script", "client"},
+    {"types", "rdb", "acl", "commands"},
+    {"machine"},
+    {"replica", "backup", "migration"},
+    {"config", "server", "net"},
+    {"cli"},
+};
 
-// Layers().size() if the folder is no layer.
-size_t DepthOf(const std::string& folder) {
-  return std::find(Layers().begin(), Layers().end(), folder) - Layers().begin();
+// What a folder may include of its own tier.
+const std::map<std::string, std::set<std::string>> kMayIncludeInTier = {
+    {"resp", {"base"}},      {"wal", {"raft", "disk"}},
+    {"engine", {"disk"}},    {"rdb", {"types"}},
+    {"acl", {"commands"}},   {"commands", {"types", "rdb", "acl"}},
+    {"replica", {"backup"}}, {"migration", {"replica", "backup"}},
+    {"server", {"config"}},  {"net", {"server", "config"}},
+};
+
+// kTiers.size() if the folder is in no tier.
+size_t TierOf(const std::string& top) {
+  return std::ranges::find_if(kTiers, [&](const auto& tier) { return tier.contains(top); }) -
+         kTiers.begin();
 }
 
 // Lower folders that a top-level folder must not know all the same.
 const std::map<std::string, std::set<std::string>> kMustNotInclude = {
     {"raft", {"resp"}},
-    {"disk", {"raft", "resp"}},
+    {"disk", {"resp"}},
     {"wal", {"resp"}},
-    {"engine", {"wal", "raft", "resp"}},
-    {"types", {"wal", "disk", "raft", "resp"}},
+    {"engine", {"resp"}},
+    {"types", {"wal", "disk", "raft", "resp", "script"}},
     {"rdb", {"wal", "disk", "raft", "resp", "script"}},
-    {"script", {"types", "engine", "wal", "disk", "raft"}},
     {"acl", {"wal", "disk", "raft"}},
     {"commands", {"wal", "disk", "raft"}},
+    {"machine", {"wal"}},
 };
 
 std::string FolderOf(const std::string& path) { return std::filesystem::path(path).parent_path(); }
@@ -71,11 +76,15 @@ bool MayInclude(const std::string& path, const std::string& include) {
   const std::string included = include.substr(1, include.size() - 2);
   if (TopOf(included) == "event2") return TopOf(path) == "net";
   if (TopOf(included) == "rocksdb") return TopOf(path) == "engine";
-  const size_t depth = DepthOf(FolderOf(included));
-  if (include[0] == '<') return depth == Layers().size();  // ours are quoted
-  const auto banned = kMustNotInclude.find(TopOf(path));
-  if (banned != kMustNotInclude.end() && banned->second.contains(TopOf(included))) return false;
-  return depth < Layers().size() && DepthOf(FolderOf(path)) <= depth;
+  const std::string from = TopOf(path), to = TopOf(included);
+  const bool is_ours = TierOf(to) < kTiers.size() && included != to;
+  if (include[0] == '<') return !is_ours;  // ours are quoted
+  if (!is_ours || TierOf(from) == kTiers.size()) return false;
+  const auto lists = [&](const auto& table) {
+    return table.contains(from) && table.at(from).contains(to);
+  };
+  if (TierOf(to) == TierOf(from)) return to == from || lists(kMayIncludeInTier);
+  return TierOf(to) < TierOf(from) && !lists(kMustNotInclude);
 }
 
 std::vector<std::string> Violations(const Sources& sources) {
@@ -119,14 +128,14 @@ TEST(LayersTest, EveryFolderOfTheSourceHasItsPlaceAndAboutFortyFilesAtMost) {
   std::map<std::string, int> files;
   for (const auto& [path, text] : ReadSources()) ++files[FolderOf(path)];
   for (const auto& [folder, count] : files) {
-    EXPECT_LT(DepthOf(folder), Layers().size()) << folder;
+    EXPECT_LT(TierOf(TopOf(folder)), kTiers.size()) << folder;
     EXPECT_LE(count, 42) << folder;
   }
 }
 
 TEST(LayersTest, AnIncludeThatPointsUpIsFound) {
   EXPECT_EQ(Violations({{"base/a.h", "#include \"raft/node.h\"\n"},
-                        {"commands/a.cc", "#include \"replica/state/replica.h\"\n"},
+                        {"commands/a.cc", "#include \"replica/replica.h\"\n"},
                         {"engine/engine.cc", "#include \"raft/types.h\"\n"},
                         {"engine/x.cc", "#include \"wal/log.h\"\n"},
                         {"raft/a.cc", "#include \"resp/writer.h\"\n"},
@@ -136,7 +145,7 @@ TEST(LayersTest, AnIncludeThatPointsUpIsFound) {
                         {"types/b.h", "#include <engine/core/view.h>\n"}}),
             (std::vector<std::string>{
                 "base/a.h: \"raft/node.h\"",
-                "commands/a.cc: \"replica/state/replica.h\"",
+                "commands/a.cc: \"replica/replica.h\"",
                 "engine/engine.cc: \"raft/types.h\"",
                 "engine/x.cc: \"wal/log.h\"",
                 "raft/a.cc: \"resp/writer.h\"",

@@ -9,7 +9,7 @@
 
 #include "base/check.h"
 #include "replica/peer.pb.h"
-#include "replica/wire.h"
+#include "replica/peers/wire.h"
 
 namespace metastore::cluster_test {
 namespace {

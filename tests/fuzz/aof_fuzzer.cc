@@ -1,8 +1,8 @@
 // An append-only file or its manifest. A command must encode to the bytes that it was read from,
 // and a manifest must not name a file outside its directory.
+#include "migration/transfer/aof_reader.h"
 #include "resp/writer.h"
 #include "tests/fuzz/fuzzer.h"
-#include "transfer/aof_reader.h"
 
 using namespace metastore;
 

@@ -8,8 +8,8 @@
 #include "backup/archive.h"
 #include "backup/segment.h"
 #include "backup/text.h"
+#include "cli/tools/replay.h"
 #include "tests/fuzz/fuzzer.h"
-#include "tools/replay.h"
 
 namespace metastore::backup {
 namespace {

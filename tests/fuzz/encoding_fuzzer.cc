@@ -5,8 +5,8 @@
 
 #include "disk/data_directory.h"
 #include "engine/core/system_keys.h"
+#include "machine/topology.h"
 #include "raft/types.h"
-#include "replica/state/topology.h"
 #include "tests/fuzz/fuzzer.h"
 #include "tests/support/memory_txn.h"
 #include "types/core/keyspace.h"

@@ -8,8 +8,8 @@
 
 #include "base/parse.h"
 #include "commands/core/command_table.h"
-#include "replica/state/item_check.h"
-#include "replica/state/state_machine.h"
+#include "machine/item_check.h"
+#include "machine/state_machine.h"
 #include "tests/fuzz/fuzzer.h"
 #include "tests/support/memory_engine.h"
 

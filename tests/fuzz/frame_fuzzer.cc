@@ -2,7 +2,7 @@
 // stream itself or the body of a well-formed frame, which a fuzzer could not find for the checksum.
 #include <string>
 
-#include "replica/wire.h"
+#include "replica/peers/wire.h"
 #include "tests/fuzz/fuzzer.h"
 
 namespace wire = metastore::replica::wire;

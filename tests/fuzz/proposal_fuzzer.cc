@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "replica/state/proposal.h"
+#include "machine/proposal.h"
 #include "tests/fuzz/fuzzer.h"
 
 using metastore::Code;

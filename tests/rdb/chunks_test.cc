@@ -2,11 +2,11 @@
 #include <gtest/gtest.h>
 
 #include "disk/file.h"
+#include "migration/transfer/spool.h"
 #include "rdb/piece.h"
 #include "rdb/rdb_format.h"
 #include "tests/support/memory_txn.h"
 #include "tests/support/rdb_loading.h"
-#include "transfer/spool.h"
 
 namespace metastore::rdb {
 namespace {

@@ -9,9 +9,9 @@
 #include "commands/core/command_table.h"
 #include "commands/core/context.h"
 #include "commands/core/errors.h"
+#include "machine/item_check.h"
 #include "rdb/chunk.h"
 #include "rdb/piece.h"
-#include "replica/state/item_check.h"
 #include "resp/writer.h"
 #include "server/commands/transfer_commands.h"
 

@@ -3,7 +3,7 @@
 //
 // Most are drawn from templates over a few keys of databases 1 and 2: every type, in its packed and
 // in its spread form, renamed, copied, moved, expired, flushed. Of them only the replicas' bytes
-// are judged: the same everywhere, and whole (tools/check.h).
+// are judged: the same everywhere, and whole (cli/tools/check.h).
 //
 // The others have keys of their own in database 0, such that every reply says something about what
 // must be there in the end:
@@ -29,7 +29,7 @@
 #include "base/random.h"
 #include "commands/core/command_spec.h"
 #include "engine/core/view.h"
-#include "replica/state/replica.h"
+#include "replica/replica.h"
 #include "resp/value.h"
 
 namespace metastore::replica {

@@ -6,7 +6,7 @@
 #include <memory>
 #include <string>
 
-#include "replica/state/proposal.h"
+#include "machine/proposal.h"
 
 namespace metastore::replica {
 namespace {

@@ -6,8 +6,8 @@
 #include <string>
 
 #include "base/random.h"
-#include "follow/state/records.h"
-#include "follow/state/steps.h"
+#include "machine/follow/records.h"
+#include "machine/follow/steps.h"
 #include "tests/replica/collection_load.h"
 
 namespace metastore::replica {

@@ -6,15 +6,15 @@
 #include <set>
 
 #include "base/parse.h"
+#include "cli/tools/check.h"
 #include "commands/core/read_ahead.h"
 #include "engine/blob_files.h"
-#include "replica/state/apply_backlog.h"
-#include "replica/state/state_machine.h"
+#include "machine/state_machine.h"
+#include "replica/roles/apply_backlog.h"
 #include "tests/replica/collection_load.h"
 #include "tests/support/scratch.h"
 #include "tests/support/seed.h"
 #include "tests/support/unpaged.h"
-#include "tools/check.h"
 #include "types/core/conversion.h"
 
 namespace metastore::replica {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/parse.h"
-#include "replica/state/state_machine.h"
+#include "machine/state_machine.h"
 #include "tests/replica/collection_load.h"
 #include "tests/support/scratch.h"
 #include "types/core/logical_size.h"

@@ -14,8 +14,8 @@
 
 #include "base/random.h"
 #include "commands/core/command_table.h"
+#include "machine/state_machine.h"
 #include "replica/scripts/log_scripts.h"
-#include "replica/state/state_machine.h"
 #include "tests/support/memory_engine.h"
 #include "types/core/keyspace.h"
 

@@ -21,8 +21,8 @@
 #include <vector>
 
 #include "base/random.h"
+#include "machine/state_machine.h"
 #include "replica/raft_driver.h"
-#include "replica/state/state_machine.h"
 #include "tests/support/memory_engine.h"
 
 namespace metastore::replica {

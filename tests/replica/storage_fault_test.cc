@@ -19,14 +19,14 @@
 #include <thread>
 
 #include "base/coding.h"
+#include "cli/tools/check.h"
 #include "disk/data_directory.h"
 #include "engine/checkpoint.h"
 #include "engine/core/system_keys.h"
 #include "engine/engine.h"
-#include "replica/state/recovery.h"
+#include "replica/recovery.h"
 #include "tests/replica/failing_disk.h"
 #include "tests/support/scratch.h"
-#include "tools/check.h"
 #include "types/core/keyspace.h"
 #include "types/string_value.h"
 #include "wal/log_store.h"

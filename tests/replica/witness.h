@@ -9,8 +9,8 @@
 
 #include "base/random.h"
 #include "engine/engine.h"
+#include "machine/state_machine.h"
 #include "raft/types.h"
-#include "replica/state/state_machine.h"
 #include "tests/support/memory_engine.h"
 #include "tests/support/scratch.h"
 

@@ -15,8 +15,8 @@
 
 #include "commands/core/command_table.h"
 #include "engine/engine.h"
-#include "replica/state/proposal.h"
-#include "replica/state/state_machine.h"
+#include "machine/proposal.h"
+#include "machine/state_machine.h"
 #include "resp/parser.h"
 #include "tests/support/scratch.h"
 #include "types/core/keyspace.h"

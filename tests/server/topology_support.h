@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "replica/state/replica.h"
+#include "replica/replica.h"
 
 namespace metastore::server {
 

@@ -8,7 +8,7 @@
 #include <optional>
 #include <string>
 
-#include "changes/change.h"
+#include "machine/changes/change.h"
 
 namespace metastore::testing_support {
 

@@ -15,8 +15,8 @@
 
 #include "commands/core/command_table.h"
 #include "commands/scripting.h"
-#include "replica/state/proposal.h"
-#include "replica/state/replica.h"
+#include "machine/proposal.h"
+#include "replica/replica.h"
 #include "tests/support/memory_txn.h"
 
 namespace metastore::test {

@@ -1,4 +1,4 @@
-// Batches of waits, pushes and reports on clients, for the tests of replica/presence.
+// Batches of waits, pushes and reports on clients, for the tests of machine/presence.
 #pragma once
 
 #include <cstdint>
@@ -9,8 +9,8 @@
 
 #include "base/coding.h"
 #include "base/random.h"
-#include "replica/presence/items.h"
-#include "replica/state/replica.h"
+#include "machine/presence/items.h"
+#include "replica/replica.h"
 
 namespace metastore::replica {
 

@@ -3,7 +3,7 @@
 //
 // The replies of a transaction are made whole and leave as one. Once they take kMaxWholeReplyBytes,
 // further reads are refused. Writes run all the same, and their replies are kept, on disk if need
-// be (replica/state/reply_keeper.h).
+// be (machine/reply_keeper.h).
 #pragma once
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 // ChangeRecorder: receives every change of the keyspace while the change stream is on
-// (changes/stream_writer.h). Unlike Events, what it records becomes replicated state, so all
-// replicas must make the same calls. Apply role.
+// (machine/changes/stream_writer.h). Unlike Events, what it records becomes replicated state, so
+// all replicas must make the same calls. Apply role.
 #pragma once
 
 #include <cstdint>

@@ -107,7 +107,7 @@ class Interest {
 };
 
 // The command that caused an event, where its client is one of this node's: its place in a batch of
-// an io loop (replica/state/replica.h).
+// an io loop (replica/replica.h).
 struct Origin {
   static constexpr uint32_t kElsewhere = UINT32_MAX;
   uint32_t lane = kElsewhere;

@@ -5,7 +5,7 @@
 // Whoever changes what a command writes adds a version here, asks Txn::machine_version for it and
 // keeps the way of before. The same holds for what a writing command reads: by that scripts are
 // ended. The leader writes entries of the newest version that all members know
-// (replica/known_peers.h). tests/server/known_log_test.cc holds each version still.
+// (replica/peers/known_peers.h). tests/server/known_log_test.cc holds each version still.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // SubscriberCounts: the subscriptions of every node as the log records them, indexed in memory.
-// The apply role changes them (replica/presence/presence.h); any thread may read them.
+// The apply role changes them (machine/presence/presence.h); any thread may read them.
 #pragma once
 
 #include <array>

@@ -2,34 +2,33 @@
 // apply through a Txn, so it is part of the replicated state, of flushes and of snapshots.
 //
 //   borrowed    := 'V'              value := index:be64 (entries below it have no versions left)
-//   dropped     := 'D'              value := bytes (src/replica/verdicts/dropped_commands.h)
+//   dropped     := 'D'              value := bytes (src/machine/verdicts/dropped_commands.h)
 //   applied     := 'a'              value := index:be64 term:be64 now_ms:be64 digest:be64
 //   census      := 'b'              value := bytes (src/types/core/logical_size.h)
 //   dead coll.  := 'c' order:be64   value := bytes (what src/types needs to remove the elements)
 //   dead floor  := 'c'              value := order:be64 (src/types/keyspace)
 //   dead prefix := 'd' prefix:u8    value := bytes (how far its removal is)
-//   options     := 'e' [node:be64]  value := bytes (src/replica/state/settings_item.h)
+//   options     := 'e' [node:be64]  value := bytes (src/machine/settings_item.h)
 //   library     := 'f' name         value := bytes (src/types/script_store)
 //   function    := 'g' name         value := bytes (src/types/script_store)
-//   wait queues := 'h' bytes        value := bytes (src/replica/presence/wait_queues.h)
-//   live import := 'j' [source:u8]  value := bytes (src/follow/state/records.h)
+//   wait queues := 'h' bytes        value := bytes (src/machine/presence/wait_queues.h)
+//   live import := 'j' [source:u8]  value := bytes (src/machine/follow/records.h)
 //   settings    := 'k'              value := version:u8 expiry_offset_ms:varint memory:varint
 //                                            history_id:be64
 //   revisions   := 'l' [db:u8]      value := revision:be64 (src/types/core/revision.h)
 //   databases   := 'm'              value := prefix:u8 × 16
 //   counts      := 'n' prefix:u8    value := keys:varint expiring:varint spread:varint
-//   [bytes:varint] ONCE tokens := 'o' [chunk:be64] value := bytes (src/coordination/token_store.h)
-//   script      := 'p' sha1:20      value := order:be64 (0: it was loaded, and stays)
-//   source      := 'q' sha1:20      value := bytes
-//   script order := 'r' order:be64  value := sha1:20
-//   session     := 's' node:be64    value := bytes (src/replica)
+//   [bytes:varint] ONCE tokens := 'o' [chunk:be64] value := bytes
+//   (src/machine/coordination/token_store.h) script      := 'p' sha1:20      value := order:be64
+//   (0: it was loaded, and stays) source      := 'q' sha1:20      value := bytes script order :=
+//   'r' order:be64  value := sha1:20 session     := 's' node:be64    value := bytes (src/replica)
 //   topology    := 't'              value := bytes (src/replica)
 //   user        := 'u' name         value := bytes (src/acl/user.h)
 //   membership  := 'v'              value := bytes (src/replica)
 //   removals    := 'w' [slot:be32]  value := bytes (src/types/core/watch.h)
 //   conversion  := 'x'              value := bytes (src/types/core/conversion.h)
-//   presence    := 'y' bytes        value := bytes (src/replica/presence/presence.h)
-//   last change := 'z'              value := ms:be64 seq:be64 (src/changes/stream_writer.h)
+//   presence    := 'y' bytes        value := bytes (src/machine/presence/presence.h)
+//   last change := 'z'              value := ms:be64 seq:be64 (src/machine/changes/stream_writer.h)
 //
 // Databases and counts are written by the Txn itself (SetDatabases, SetCounts), never by Put.
 #pragma once

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "base/algorithms/crc16.h"
-#include "changes/change.h"
 #include "commands/core/command_table.h"
+#include "machine/changes/change.h"
 #include "net/keys/json.h"
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"

@@ -18,7 +18,7 @@
 #include <utility>
 #include <vector>
 
-#include "changes/change.h"
+#include "machine/changes/change.h"
 #include "server/node/server.h"
 #include "server/session/event_listener.h"
 #include "server/session/session.h"

@@ -9,11 +9,11 @@
 #include <cstring>
 
 #include "base/clock.h"
+#include "machine/membership_change.h"
 #include "net/peer/peer_auth.h"
 #include "net/peer/resolver.h"
 #include "replica/peer.pb.h"
-#include "replica/state/membership_change.h"
-#include "replica/wire.h"
+#include "replica/peers/wire.h"
 
 namespace metastore::net {
 namespace {

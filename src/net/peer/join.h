@@ -10,7 +10,7 @@
 #include "base/status.h"
 #include "net/tls.h"
 #include "raft/types.h"
-#include "replica/state/replacement.h"
+#include "replica/peers/replacement.h"
 
 namespace metastore::net {
 

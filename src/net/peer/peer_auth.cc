@@ -8,7 +8,7 @@
 #include <array>
 
 #include "base/check.h"
-#include "replica/wire.h"
+#include "replica/peers/wire.h"
 
 namespace metastore::net {
 namespace {

@@ -10,7 +10,7 @@
 
 #include "net/peer/peer_loop.h"
 #include "replica/peer.pb.h"
-#include "replica/wire.h"
+#include "replica/peers/wire.h"
 
 namespace metastore::net {
 

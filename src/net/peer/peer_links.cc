@@ -12,8 +12,8 @@
 #include <utility>
 
 #include "base/log.h"
+#include "machine/membership_change.h"
 #include "net/peer/peer_auth.h"
-#include "replica/state/membership_change.h"
 
 namespace metastore::net {
 

@@ -15,8 +15,8 @@
 #include "net/peer/peer_hello.h"
 #include "net/peer/peer_loop.h"
 #include "net/peer/resolver.h"
-#include "replica/transport.h"
-#include "replica/wire.h"
+#include "replica/peers/transport.h"
+#include "replica/peers/wire.h"
 
 namespace metastore::net {
 

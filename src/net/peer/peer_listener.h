@@ -16,7 +16,7 @@
 #include "net/peer/peer_hello.h"
 #include "net/peer/peer_links.h"
 #include "net/peer/peer_loop.h"
-#include "replica/wire.h"
+#include "replica/peers/wire.h"
 
 namespace metastore::net {
 

@@ -12,7 +12,7 @@
 
 #include "net/peer/peer_transport.h"
 #include "net/tls.h"
-#include "replica/transport.h"
+#include "replica/peers/transport.h"
 
 namespace metastore::net {
 

@@ -16,7 +16,7 @@
 #include "base/status.h"
 #include "net/peer/resolver.h"
 #include "net/tls.h"
-#include "replica/transport.h"
+#include "replica/peers/transport.h"
 
 namespace metastore::net {
 

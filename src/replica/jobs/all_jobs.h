@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "engine/engine.h"
-#include "evict/node_state.h"
+#include "machine/evict/node_state.h"
 #include "replica/jobs/job.h"
 
 namespace metastore::replica::jobs {

@@ -8,9 +8,9 @@
 
 #include "base/check.h"
 #include "base/coding.h"
-#include "coordination/lock.h"
-#include "coordination/token_store.h"
 #include "engine/core/system_keys.h"
+#include "machine/coordination/lock.h"
+#include "machine/coordination/token_store.h"
 #include "replica/jobs/all_jobs.h"
 #include "types/core/conversion.h"
 #include "types/core/keyspace.h"

@@ -4,8 +4,8 @@
 #include <atomic>
 #include <utility>
 
+#include "replica/full_disk.h"
 #include "replica/jobs/all_jobs.h"
-#include "replica/state/full_disk.h"
 
 namespace metastore::replica::jobs {
 namespace {

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "evict/victims.h"
+#include "machine/evict/victims.h"
 #include "replica/jobs/all_jobs.h"
 
 namespace metastore::replica::jobs {

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "follow/state/records.h"
+#include "machine/follow/records.h"
 #include "replica/jobs/all_jobs.h"
 #include "replica/jobs/scheduler.h"
 #include "types/core/expiry_queue.h"

@@ -8,7 +8,7 @@
 
 #include "engine/core/view.h"
 #include "raft/types.h"
-#include "replica/state/replica.h"
+#include "replica/replica.h"
 
 namespace metastore::replica::jobs {
 

@@ -15,9 +15,9 @@
 
 #include "base/clock.h"
 #include "base/mutex.h"
+#include "machine/verdicts/referee.h"
 #include "replica/scripts/running_script.h"
 #include "replica/scripts/verdict_index.h"
-#include "replica/verdicts/referee.h"
 
 namespace metastore::replica {
 

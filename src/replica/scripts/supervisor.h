@@ -16,9 +16,9 @@
 
 #include "base/clock.h"
 #include "raft/node.h"
+#include "replica/replica.h"
 #include "replica/scripts/log_scripts.h"
 #include "replica/scripts/read_scripts.h"
-#include "replica/state/replica.h"
 
 namespace metastore::replica {
 

@@ -3,8 +3,8 @@
 #include <utility>
 
 #include "base/check.h"
-#include "coordination/prefix.h"
-#include "replica/state/proposal.h"
+#include "machine/coordination/prefix.h"
+#include "machine/proposal.h"
 
 namespace metastore::replica {
 namespace {

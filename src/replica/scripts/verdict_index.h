@@ -8,8 +8,8 @@
 #include <string>
 
 #include "commands/core/command_spec.h"
+#include "machine/verdicts/referee.h"
 #include "raft/types.h"
-#include "replica/verdicts/referee.h"
 
 namespace metastore::replica {
 

@@ -12,7 +12,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
 #include "config/config.h"
-#include "coordination/prefix.h"
+#include "machine/coordination/prefix.h"
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
 #include "server/dispatch/permissions.h"

@@ -6,7 +6,7 @@
 
 #include "config/config.h"
 #include "config/option_values.h"
-#include "replica/state/settings_item.h"
+#include "machine/settings_item.h"
 #include "server/dispatch/version_gate.h"
 #include "server/node/declared_settings.h"
 

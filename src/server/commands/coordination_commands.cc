@@ -1,5 +1,5 @@
 // ONCE, revisions, conditions and locks. The handler of a prefix only tests its condition; the
-// state machine runs the command after it (replica/state/prefixed_commands.cc).
+// state machine runs the command after it (machine/prefixed_commands.cc).
 #include <algorithm>
 #include <optional>
 #include <string>
@@ -9,9 +9,9 @@
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
-#include "coordination/lock.h"
-#include "coordination/prefix.h"
-#include "coordination/raise_revision.h"
+#include "machine/coordination/lock.h"
+#include "machine/coordination/prefix.h"
+#include "machine/coordination/raise_revision.h"
 #include "server/dispatch/local_spec.h"
 #include "types/core/keyspace_rows.h"
 #include "types/core/revision.h"

@@ -1,9 +1,9 @@
 // REPLICAOF and MIGRATE. They wait for other servers, so they run on threads of follow::Service.
 #include "base/parse.h"
 #include "commands/core/errors.h"
-#include "follow/control.h"
-#include "follow/migrate.h"
-#include "follow/service.h"
+#include "migration/follow/control.h"
+#include "migration/follow/migrate.h"
+#include "migration/follow/service.h"
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
 

@@ -5,7 +5,7 @@
 
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
-#include "replica/presence/status.h"
+#include "machine/presence/status.h"
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
 #include "server/pubsub/pubsub.h"

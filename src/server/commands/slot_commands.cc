@@ -13,7 +13,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/scan_options.h"
 #include "config/config.h"
-#include "evict/limit.h"
+#include "machine/evict/limit.h"
 #include "server/commands/admin_commands.h"
 #include "server/dispatch/local_context.h"
 #include "server/node/key_profile.h"

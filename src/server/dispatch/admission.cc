@@ -5,7 +5,7 @@
 #include "base/parse.h"
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
-#include "coordination/prefix.h"
+#include "machine/coordination/prefix.h"
 #include "server/dispatch/local_access.h"
 #include "server/session/open_transactions.h"
 

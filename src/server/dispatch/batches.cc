@@ -6,8 +6,8 @@
 
 #include "base/check.h"
 #include "base/coding.h"
-#include "coordination/prefix.h"
-#include "replica/presence/items.h"
+#include "machine/coordination/prefix.h"
+#include "machine/presence/items.h"
 #include "replica/scripts/verdict_index.h"
 
 namespace metastore::server {

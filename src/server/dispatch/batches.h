@@ -15,7 +15,7 @@
 
 #include "commands/core/command_table.h"
 #include "engine/core/events.h"
-#include "replica/state/replica.h"
+#include "replica/replica.h"
 #include "server/node/key_profile.h"
 #include "server/node/queued_wait_ids.h"
 #include "server/node/stats.h"
@@ -83,7 +83,7 @@ class Batches {
   void Report(const std::vector<std::string>& items, bool vouches,
               std::function<void(bool applied)> done);
   // Asks all replicas to skip the session's commands in the log, from its first script on. That
-  // takes effect only while they wait behind a long script (replica/verdicts/referee.h).
+  // takes effect only while they wait behind a long script (machine/verdicts/referee.h).
   void DropScripts(const Session& session);
   // Submits the open batch.
   void Flush() { Close(); }

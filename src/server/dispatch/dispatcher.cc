@@ -9,7 +9,7 @@
 #include "base/log.h"
 #include "commands/blocking.h"
 #include "commands/core/errors.h"
-#include "replica/state/reply_keeper.h"
+#include "machine/reply_keeper.h"
 #include "resp/parser.h"
 #include "resp/value.h"
 #include "resp/writer.h"

@@ -4,8 +4,8 @@
 
 #include <cstdint>
 
-#include "evict/expired_first.h"
-#include "evict/node_state.h"
+#include "machine/evict/expired_first.h"
+#include "machine/evict/node_state.h"
 #include "replica/jobs/board.h"
 
 namespace metastore::server {

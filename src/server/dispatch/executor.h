@@ -11,7 +11,7 @@
 #include "config/limits.h"
 #include "engine/core/events.h"
 #include "engine/core/view.h"
-#include "evict/usage_table.h"
+#include "machine/evict/usage_table.h"
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/pushes.h"
 #include "server/node/server.h"

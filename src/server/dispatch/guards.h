@@ -1,9 +1,9 @@
-// The rules for queueing commands in a transaction that has guards (coordination/prefix.h).
+// The rules for queueing commands in a transaction that has guards (machine/coordination/prefix.h).
 #pragma once
 
 #include <string_view>
 
-#include "coordination/prefix.h"
+#include "machine/coordination/prefix.h"
 #include "server/session/transaction.h"
 
 namespace metastore::server {

@@ -10,7 +10,7 @@
 
 #include "base/check.h"
 #include "engine/core/view.h"
-#include "replica/state/replica.h"
+#include "replica/replica.h"
 #include "server/node/clients.h"
 #include "server/node/server.h"
 #include "server/pubsub/pubsub.h"

@@ -7,7 +7,7 @@
 #include "commands/blocking.h"
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
-#include "coordination/prefix.h"
+#include "machine/coordination/prefix.h"
 #include "server/node/declared_settings.h"
 #include "server/node/declared_users.h"
 #include "server/session/open_transactions.h"

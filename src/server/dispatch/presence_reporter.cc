@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "replica/presence/items.h"
+#include "machine/presence/items.h"
 
 namespace metastore::server {
 namespace {

@@ -1,12 +1,12 @@
 // PresenceReporter: keeps the replicated record of this node's blocked clients and subscribers
-// (replica/presence/presence.h) up to date, and holds the replies that depend on it. The first loop
+// (machine/presence/presence.h) up to date, and holds the replies that depend on it. The first loop
 // also does the node's periodic work. Owning loop only.
 #pragma once
 
 #include <cstdint>
 #include <string>
 
-#include "replica/presence/status.h"
+#include "machine/presence/status.h"
 #include "server/dispatch/batches.h"
 #include "server/dispatch/held_replies.h"
 #include "server/node/server.h"

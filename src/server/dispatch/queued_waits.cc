@@ -4,8 +4,8 @@
 #include <vector>
 
 #include "base/coding.h"
-#include "replica/presence/items.h"
-#include "replica/presence/wait_queues.h"
+#include "machine/presence/items.h"
+#include "machine/presence/wait_queues.h"
 
 namespace metastore::server {
 

@@ -1,4 +1,4 @@
-// QueuedWaits: this loop's clients in the replicated wait queues (replica/presence/wait_queues.h).
+// QueuedWaits: this loop's clients in the replicated wait queues (machine/presence/wait_queues.h).
 //
 // A wait enters with a try that finds nothing, and leaves with an event that carries its reply. To
 // leave earlier it must be cancelled through the log, since a write in flight may still serve it.

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "replica/state/apply_backlog.h"
+#include "replica/roles/apply_backlog.h"
 #include "resp/writer.h"
 
 namespace metastore::server {

@@ -21,7 +21,7 @@
 #include "commands/core/command_spec.h"
 #include "commands/core/read_ahead.h"
 #include "engine/core/view.h"
-#include "replica/state/replica.h"
+#include "replica/replica.h"
 #include "server/dispatch/executor.h"
 #include "server/dispatch/parked_reads.h"
 #include "server/dispatch/read_group.h"

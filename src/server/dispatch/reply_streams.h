@@ -14,7 +14,7 @@
 #include "base/shared_total.h"
 #include "commands/core/command_spec.h"
 #include "engine/core/view.h"
-#include "evict/usage_table.h"
+#include "machine/evict/usage_table.h"
 #include "resp/writer.h"
 #include "server/dispatch/reply_stream.h"
 #include "server/session/loop_sessions.h"

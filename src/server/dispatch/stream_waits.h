@@ -10,8 +10,8 @@
 #include <utility>
 
 #include "base/coding.h"
-#include "replica/presence/status.h"
-#include "replica/presence/wait_queues.h"
+#include "machine/presence/status.h"
+#include "machine/presence/wait_queues.h"
 #include "server/session/blocked.h"
 #include "server/session/event_listener.h"
 

@@ -10,7 +10,7 @@
 #include "base/status.h"
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
-#include "replica/state/replica.h"
+#include "replica/replica.h"
 
 namespace metastore::server {
 

@@ -17,7 +17,7 @@
 
 #include "commands/blocking.h"
 #include "engine/core/view.h"
-#include "replica/state/replica.h"
+#include "replica/replica.h"
 #include "server/dispatch/queued_waits.h"
 #include "server/dispatch/stream_waits.h"
 #include "server/node/server.h"

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "commands/core/command_table.h"
-#include "replica/state/replica.h"
+#include "replica/replica.h"
 #include "server/session/transaction.h"
 
 namespace metastore::server {

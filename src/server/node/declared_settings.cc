@@ -10,7 +10,7 @@
 #include "config/option_values.h"
 #include "disk/data_directory.h"
 #include "disk/file.h"
-#include "replica/state/settings_item.h"
+#include "machine/settings_item.h"
 
 namespace metastore::server {
 namespace {

@@ -1,5 +1,5 @@
 // DeclaredSettings: brings the cluster-wide options of this node's file, environment and flags into
-// the replicated state. replica/state/settings_item.h decides which take effect. Any thread.
+// the replicated state. machine/settings_item.h decides which take effect. Any thread.
 //
 // Removing a declaration normally restores the default. After a restore or new-cluster, though, the
 // stored declarations describe the configuration files of another cluster. The first start drops
@@ -12,7 +12,7 @@
 
 #include "base/mutex.h"
 #include "engine/core/cluster_settings.h"
-#include "replica/state/replica.h"
+#include "replica/replica.h"
 
 namespace metastore::server {
 

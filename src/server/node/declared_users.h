@@ -15,7 +15,7 @@
 #include "base/mutex.h"
 #include "base/status.h"
 #include "config/user_lines.h"
-#include "replica/state/replica.h"
+#include "replica/replica.h"
 
 namespace metastore::server {
 

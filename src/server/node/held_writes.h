@@ -8,7 +8,7 @@
 
 #include "base/mutex.h"
 #include "commands/core/command_spec.h"
-#include "replica/state/replica.h"
+#include "replica/replica.h"
 
 namespace metastore::server {
 

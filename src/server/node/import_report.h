@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "follow/state/records.h"
-#include "replica/state/replica.h"
+#include "machine/follow/records.h"
+#include "replica/replica.h"
 
 namespace metastore::server {
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/memory.h"
-#include "follow/state/records.h"
+#include "machine/follow/records.h"
 #include "server/node/server.h"
 
 namespace metastore::server {

@@ -16,7 +16,7 @@
 #include "base/mutex.h"
 #include "commands/core/command_table.h"
 #include "config/limits.h"
-#include "replica/state/replica.h"
+#include "replica/replica.h"
 #include "server/node/clients.h"
 #include "server/node/held_writes.h"
 #include "server/node/monitors.h"
@@ -27,7 +27,7 @@
 #include "server/node/users.h"
 
 namespace metastore::follow {
-class Service;  // follow/service.h
+class Service;  // migration/follow/service.h
 }
 
 namespace metastore::server {

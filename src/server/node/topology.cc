@@ -5,8 +5,8 @@
 #include <array>
 
 #include "config/settings.h"
+#include "machine/membership_change.h"
 #include "raft/membership.h"
-#include "replica/state/membership_change.h"
 
 namespace metastore::server {
 namespace {

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "base/algorithms/crc16.h"  // kSlots
-#include "replica/state/replica.h"
+#include "replica/replica.h"
 
 namespace metastore::server {
 

@@ -5,9 +5,9 @@
 
 #include "base/random.h"
 #include "commands/core/bounded_read.h"
-#include "evict/node_state.h"
-#include "evict/usage_table.h"
-#include "replica/presence/status.h"
+#include "machine/evict/node_state.h"
+#include "machine/evict/usage_table.h"
+#include "machine/presence/status.h"
 #include "replica/scripts/supervisor.h"
 
 namespace metastore::server {

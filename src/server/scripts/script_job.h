@@ -16,8 +16,8 @@
 #include "config/limits.h"
 #include "engine/core/events.h"
 #include "engine/core/view.h"
+#include "replica/replica.h"
 #include "replica/scripts/read_scripts.h"
-#include "replica/state/replica.h"
 
 namespace metastore::server {
 

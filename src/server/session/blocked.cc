@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "coordination/lock.h"
+#include "machine/coordination/lock.h"
 #include "types/core/collection.h"
 #include "types/core/keyspace.h"
 

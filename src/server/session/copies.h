@@ -7,7 +7,7 @@
 
 #include <cstdint>
 
-#include "replica/state/replica.h"
+#include "replica/replica.h"
 #include "resp/writer.h"
 
 namespace metastore::server {

@@ -13,7 +13,7 @@
 #include "commands/core/command_table.h"
 #include "commands/core/context.h"
 #include "engine/core/view.h"
-#include "replica/state/replica.h"
+#include "replica/replica.h"
 
 namespace metastore::server {
 

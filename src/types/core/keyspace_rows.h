@@ -1,5 +1,5 @@
 // The keys of the keyspace's rows, as keyspace.cc describes them, for those who walk over them,
-// write them and check them: keyspace.cc, keyspace_walks.cc, reclaim.cc and tools/check.cc. All
+// write them and check them: keyspace.cc, keyspace_walks.cc, reclaim.cc and cli/tools/check.cc. All
 // others take keyspace.h.
 #pragma once
 

@@ -1,5 +1,5 @@
 // Expired data causes neither an OOM error nor an eviction, however far background expiry lags.
-#include "evict/expired_first.h"
+#include "machine/evict/expired_first.h"
 
 #include <gtest/gtest.h>
 

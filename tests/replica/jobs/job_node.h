@@ -11,10 +11,10 @@
 #include <utility>
 #include <vector>
 
+#include "machine/settings_item.h"
+#include "machine/state_machine.h"
 #include "replica/jobs/all_jobs.h"
 #include "replica/jobs/scheduler.h"
-#include "replica/state/settings_item.h"
-#include "replica/state/state_machine.h"
 #include "tests/replica/collection_load.h"
 #include "tests/support/scratch.h"
 #include "tests/support/words.h"

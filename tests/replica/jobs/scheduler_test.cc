@@ -5,8 +5,8 @@
 
 #include <algorithm>
 
-#include "coordination/lock.h"
-#include "coordination/token_store.h"
+#include "machine/coordination/lock.h"
+#include "machine/coordination/token_store.h"
 #include "server/dispatch/eviction_gate.h"
 #include "tests/replica/jobs/job_node.h"
 #include "types/core/conversion.h"

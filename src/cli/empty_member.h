@@ -1,0 +1,29 @@
+// replace-empty-member: what a node with an empty data directory does before it takes part in Raft.
+// It cannot tell a first start from a lost disk, so it asks the others. It founds a cluster only if
+// all of them are empty too, and otherwise waits until a leader has added it as a new member.
+#pragma once
+
+#include <csignal>
+#include <string>
+
+#include "base/status.h"
+#include "cli/founding.h"
+#include "config/settings.h"
+#include "net/peer/join.h"
+#include "wal/log_store.h"
+
+namespace metastore {
+
+// Takes the `founding` of a founder, and changes it if the node has been added instead. Blocks
+// until either is decided, or one of `signals` sets *interrupted.
+Status FoundOrReplace(const server::Settings& settings, const net::JoinCredentials& credentials,
+                      const sigset_t& signals, Founding* founding, bool* interrupted);
+
+// Records a completed replacement, if there is one, in the new log. Call it at every start: after a
+// crash, an identity beside an empty log would pass for a founder's.
+Status FinishReplacement(const std::string& data_dir, engine::LogStore* log);
+
+// Discards an unfinished replacement when the node starts in another way.
+Status ForgetReplacement(const std::string& data_dir);
+
+}  // namespace metastore

@@ -1,0 +1,201 @@
+#include "cli/founding.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <vector>
+
+#include "base/log.h"
+#include "cli/empty_member.h"
+#include "cli/own_address.h"
+#include "disk/data_directory.h"
+#include "disk/file.h"
+#include "net/listener.h"
+#include "net/peer/join.h"
+#include "raft/membership.h"
+#include "replica/peers/known_peers.h"
+#include "replica/recovery.h"
+#include "server/dispatch/permissions.h"
+
+namespace metastore {
+namespace {
+
+constexpr int kJoinTimeoutMs = 30'000;
+constexpr int kJoinRetryMs = 1000;
+
+// Nodes that are started with the same list form the cluster of this name.
+std::string ClusterName(const std::vector<std::string>& cluster) {
+  std::string name;
+  for (const std::string& url : cluster) name += (name.empty() ? "" : ",") + url;
+  return name;
+}
+
+std::vector<std::string> Urls(const raft::Membership& membership) {
+  std::vector<std::string> urls;
+  for (const raft::Peer& peer : membership.peers) urls.push_back(peer.url);
+  return urls;
+}
+
+// Asks one member after the other until one answers. False: the wait was interrupted by a signal.
+bool AskUntilAnswered(const std::vector<std::string>& members, const std::string& own_url,
+                      const net::JoinCredentials& credentials, const sigset_t& signals,
+                      Result<net::JoinAnswer>* answer) {
+  std::string told;
+  for (size_t i = 0;; ++i) {
+    *answer = net::AskToJoin(members[i % members.size()], own_url, credentials, kJoinTimeoutMs);
+    if (answer->code() != Code::kUnavailable) return true;
+    if (answer->status().message() != told) {
+      told = answer->status().message();
+      log::warn("{}; asking again", told);
+    }
+    timespec wait{kJoinRetryMs / 1000, kJoinRetryMs % 1000 * 1'000'000};
+    if (sigtimedwait(&signals, nullptr, &wait) > 0) return false;
+  }
+}
+
+Status TryPort(const std::vector<std::string>& hosts, int64_t port, const std::string& flag) {
+  if (port == 0) return Status::Ok();
+  int bound = static_cast<int>(port);
+  const Result<std::vector<int>> sockets = net::OpenListeningSockets(hosts, &bound, 1);
+  if (!sockets.ok()) {
+    return Status::IoError(sockets.status().message() + "; see " + flag +
+                           ". This node has not joined");
+  }
+  for (const int fd : *sockets) close(fd);
+  return Status::Ok();
+}
+
+// A node that has itself added and then fails to start would stay behind as a dead learner.
+Status CheckCanRun(const server::Settings& settings, const std::string& url) {
+  RETURN_IF_ERROR(TryPort(settings.bind, settings.redis_port, "--redis-port"));
+  RETURN_IF_ERROR(TryPort(settings.bind, settings.tls_port, "--tls-port"));
+  RETURN_IF_ERROR(TryPort(settings.bind, settings.http_port, "--port"));
+  std::string host;
+  uint16_t port = 0;
+  RETURN_IF_ERROR(PeerListenAddress(settings, url, &host, &port));
+  RETURN_IF_ERROR(TryPort({host}, port, settings.join_url().empty() ? "--cluster" : "--peer-url"));
+  RETURN_IF_ERROR(engine::CreateDirectories(settings.data_dir));
+  if (access(settings.data_dir.c_str(), W_OK) == 0) return Status::Ok();
+  return engine::ErrnoStatus("write to", settings.data_dir, errno);
+}
+
+}  // namespace
+
+bool SaysOwnUrl(const server::Settings& settings) {
+  return !settings.join_url().empty() ||
+         settings.cluster != std::vector<std::string>{server::kDefaultPeerUrl};
+}
+
+Status FindCluster(const server::Settings& settings, const net::TlsCredentials* tls,
+                   const sigset_t& signals, Founding* founding, bool* interrupted) {
+  const std::vector<std::string>& list = settings.cluster;
+  const bool asks_for_id = !settings.join_url().empty();
+  founding->id = static_cast<raft::NodeId>(settings.id);
+  founding->url = asks_for_id ? settings.peer_url : list[founding->id - 1];
+  for (size_t i = 0; i < list.size() && !asks_for_id; ++i) founding->seeds[i + 1] = list[i];
+  Result<engine::Identity> known = engine::DataDirectory::Peek(settings.data_dir);
+  if (known.ok()) {
+    // Who names no cluster starts what the directory holds.
+    if (!SaysOwnUrl(settings) || asks_for_id) founding->id = known->node_id;
+    return Status::Ok();
+  }
+  if (known.code() != Code::kNotFound) return known.status();
+  founding->joins = settings.joins();
+  if (!settings.joins()) founding->cluster = ClusterName(list);
+  *interrupted = !AwaitOwnNames(settings, founding->url, signals);
+  if (*interrupted) return Status::Ok();
+  const net::JoinCredentials credentials{
+      tls, settings.cluster_secrets, settings.join_user,
+      settings.join_password.empty() ? settings.requirepass : settings.join_password};
+  if (settings.replace_empty_member && SaysOwnUrl(settings)) {
+    RETURN_IF_ERROR(CheckCanRun(settings, founding->url));
+    return FoundOrReplace(settings, credentials, signals, founding, interrupted);
+  }
+  RETURN_IF_ERROR(ForgetReplacement(settings.data_dir));
+  if (!settings.joins()) return Status::Ok();
+  std::vector<std::string> members = {settings.join_url()};
+  if (!asks_for_id) {
+    members = list;
+    members.erase(members.begin() + static_cast<ptrdiff_t>(founding->id) - 1);
+    if (members.empty()) {
+      return Status::InvalidArgument(
+          "--join needs a member to contact: list the members in --cluster");
+    }
+  }
+  Result<net::JoinAnswer> answer = Status::NotFound();
+  if (asks_for_id) RETURN_IF_ERROR(CheckCanRun(settings, founding->url));
+  // The first request adds nobody, and shows whether the two sides accept each other.
+  *interrupted = !AskUntilAnswered(members, "", credentials, signals, &answer) ||
+                 (asks_for_id && answer.ok() &&
+                  !AskUntilAnswered(members, settings.peer_url, credentials, signals, &answer));
+  if (*interrupted) return Status::Ok();
+  if (!answer.ok()) return answer.status();
+  founding->cluster = answer->cluster;
+  if (asks_for_id) founding->id = answer->id;
+  for (const auto& [id, url] : answer->members) founding->seeds[id] = url;
+  return Status::Ok();
+}
+
+// A new cluster begins with the list as its membership. Later the log says who is a member. A list
+// that says otherwise may be newer than what this node has heard of its own move, or older than the
+// last change; only one that names nobody of this cluster is a mistake.
+Status EnterCluster(const server::Settings& settings, const Founding& founding,
+                    const engine::Engine& engine, engine::LogStore* log) {
+  RETURN_IF_ERROR(FinishReplacement(settings.data_dir, log));
+  if (founding.joins) return log->PutRecord(replica::kJoinedRecord, "1");
+  raft::Membership known = replica::KnownMembership(engine, *log);
+  if (known.voters.empty() && log->last_index() == 0 && !log->GetRecord(replica::kJoinedRecord)) {
+    // The first start was interrupted.
+    if (settings.joins()) return log->PutRecord(replica::kJoinedRecord, "1");
+    for (raft::NodeId id = 1; id <= settings.cluster.size(); ++id) {
+      known.voters.push_back(id);
+      known.peers.push_back({id, settings.cluster[id - 1], false, {}});
+    }
+    return log->Bootstrap(known);
+  }
+  const raft::Peer* own = raft::FindPeer(known, founding.id);
+  if (own == nullptr || !SaysOwnUrl(settings)) return Status::Ok();
+  const std::vector<std::string> urls = Urls(known);
+  const std::vector<std::string> named = settings.join_url().empty()
+                                             ? settings.cluster
+                                             : std::vector<std::string>{settings.join_url()};
+  if (own->url != founding.url &&
+      std::none_of(named.begin(), named.end(), [&urls](const std::string& url) {
+        return std::find(urls.begin(), urls.end(), url) != urls.end();
+      })) {
+    return Status::InvalidArgument(
+        "data directory " + settings.data_dir + " belongs to cluster " + ClusterName(urls) +
+        ", where node " + std::to_string(founding.id) + " is at " + own->url + " and not at " +
+        founding.url + "; correct --cluster or choose another --data-dir");
+  }
+  if (own->url != founding.url) {
+    log::warn(
+        "this node serves its peers at {}; when it last ran, the cluster knew it at {}: unless "
+        "that has been done, update the address (RAFT ADD {} {})",
+        founding.url, own->url, founding.id, founding.url);
+  } else if (settings.join_url().empty() && urls != settings.cluster) {
+    log::info("--cluster applies only when a cluster is founded; the members are {}",
+              ClusterName(urls));
+  }
+  return Status::Ok();
+}
+
+Status AdmitJoin(server::Server* server, const std::string& user, const std::string& password) {
+  if (!server->knows_users) return Status(Code::kUnavailable);
+  const auto users = server->users();
+  const server::UserRef joiner =
+      users->Authenticate(server->limits(), user.empty() ? commands::kDefaultUser : user, password);
+  if (joiner == nullptr) {
+    return Status::InvalidArgument(
+        "the cluster requires authentication: set join-user and join-password, or cluster-secret");
+  }
+  const std::array<std::string_view, 2> add = {"raft", "add"};
+  if (server::MayRun(*joiner, *server->commands().Find(add[0])->FindSubcommand(add[1]), add)) {
+    return Status::Ok();
+  }
+  return Status::InvalidArgument("join-user is not allowed to run RAFT ADD");
+}
+
+}  // namespace metastore

@@ -1,0 +1,99 @@
+// TokenStore: the tokens of ONCE and their replies. Apply role.
+//
+// Tokens expire in the order of their arrival and are rarely read, so they are stored as a queue of
+// chunks. A new token costs an append and a probe of an index in memory, which Load rebuilds. That
+// index cannot roll back: do not change the store under a save point.
+//
+//   'o'             value := first:varint next:varint tokens:varint bytes:varint oldest_ms:varint
+//   'o' chunk:be64  value := time_ms:be64 record+
+//   record := user:bytes token:bytes fingerprint:be64 protocol:u8 reply:bytes
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "base/status.h"
+#include "engine/core/cluster_settings.h"
+#include "engine/core/txn.h"
+#include "engine/core/view.h"
+#include "machine/coordination/token_index.h"
+
+namespace metastore::coordination {
+
+// Constants of the state machine.
+inline constexpr size_t kMaxTokenBytes = 256;
+inline constexpr size_t kMaxStoredReplyBytes = 1 << 20;
+// Counted for each token in addition to its record. It covers the token's share of the index.
+inline constexpr uint64_t kTokenOverheadBytes = 32;
+// The Txn holds an entry's records in memory, outside the budget of its commands.
+inline constexpr uint64_t kMaxEntryTokenBytes = 32 << 20;
+
+struct TokenLimits {
+  int64_t retention_ms = 0;
+  uint64_t max_bytes = 0;
+
+  static TokenLimits Of(const engine::ClusterSettings& settings) {
+    return {std::min(settings.once_retention_seconds, INT64_MAX / 1000) * 1000,
+            static_cast<uint64_t>(settings.once_max_bytes)};
+  }
+};
+
+struct OnceRequest {
+  std::string_view user;
+  std::string_view token;
+  uint64_t fingerprint = 0;  // of the command
+  uint8_t protocol = 2;
+};
+
+struct TokenQueue {
+  uint64_t first = 0;  // the chunks are [first, next)
+  uint64_t next = 0;
+  uint64_t tokens = 0;
+  uint64_t bytes = 0;
+  uint64_t oldest_ms = 0;  // no chunk is older
+
+  static TokenQueue Read(const engine::View& view);
+  bool MayHaveExpired(int64_t now_ms, const TokenLimits& limits) const {
+    return first < next && now_ms - static_cast<int64_t>(oldest_ms) > limits.retention_ms;
+  }
+};
+
+class TokenStore {
+ public:
+  void Load(const engine::View& view);
+
+  // Returns the first reply to a known token, which is valid until the next call. Returns an empty
+  // reply if the command is to run, and an error for the client if it must not.
+  Result<std::string_view> Admit(engine::Txn& txn, const TokenLimits& limits,
+                                 const OnceRequest& request);
+  // Records the reply to a request that Admit has just let run.
+  void Add(engine::Txn& txn, const OnceRequest& request, std::string_view reply);
+
+  // Removes a bounded number of expired tokens.
+  void Sweep(engine::Txn& txn, const TokenLimits& limits);
+  // Writes what is still buffered.
+  void EndEntry(engine::Txn& txn);
+
+ private:
+  std::string_view ReadChunk(const engine::View& view, uint64_t number);
+  void CloseChunk(engine::Txn& txn);
+  void DropOldestIfExpired(engine::Txn& txn, const TokenLimits& limits);
+
+  TokenQueue queue_;
+  bool queue_changed_ = false;
+  TokenIndex index_;
+  std::string open_chunk_;  // its number is queue_.next
+  std::string read_chunk_;
+  uint64_t entry_bytes_ = 0;
+};
+
+// An estimate of the tokens that expired over a second ago. The delay lets one entry remove many.
+uint64_t CountTokensToSweep(const engine::View& view);
+
+// For the offline check.
+Status CheckTokens(const engine::View& view);
+
+}  // namespace metastore::coordination

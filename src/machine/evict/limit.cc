@@ -1,0 +1,98 @@
+#include "machine/evict/limit.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "engine/core/eviction_policy.h"
+#include "types/core/keyspace.h"
+#include "types/core/logical_size.h"
+
+namespace metastore::evict {
+namespace {
+
+// Constants of the state machine.
+constexpr int64_t kHeadroomDivisor = 100;
+constexpr int64_t kMaxHeadroomBytes = 1 << 20;
+
+constexpr size_t kReadAheadVictims = 32;
+
+void ReadAhead(const engine::Txn& txn, std::span<const std::string_view> args, size_t* next) {
+  std::vector<std::string_view> keys;
+  for (; *next < args.size() && keys.size() < kReadAheadVictims; *next += 2) {
+    keys.push_back(args[*next]);
+  }
+  txn.ReadAhead(std::move(keys));
+}
+
+}  // namespace
+
+bool IsExempt(const engine::ClusterSettings& settings, int db, std::string_view key) {
+  return db == 0 && !key.empty() && key == settings.change_stream;
+}
+
+int64_t UsedBytes(const engine::View& view, const engine::ClusterSettings& settings) {
+  int64_t bytes = types::LogicalBytes(view);
+  if (settings.change_stream.empty()) return bytes;
+  if (const auto stream = types::Peek(view, 0, settings.change_stream)) {
+    bytes -= types::LogicalBytes(settings.change_stream, stream->header(), stream->payload());
+  }
+  return std::max<int64_t>(bytes, 0);
+}
+
+int64_t TargetBytes(int64_t maxmemory_bytes) {
+  return maxmemory_bytes - std::min(maxmemory_bytes / kHeadroomDivisor, kMaxHeadroomBytes);
+}
+
+bool IsOverLimit(const engine::Txn& txn) {
+  const engine::ClusterSettings& settings = txn.cluster_settings();
+  return settings.maxmemory_bytes > 0 && !txn.follows_source() &&
+         UsedBytes(txn, settings) > settings.maxmemory_bytes;
+}
+
+bool IsOutOfMemory(const engine::Txn& txn) {
+  if (txn.cluster_settings().maxmemory_bytes == 0) return false;
+  const Policy policy = Policy::Named(txn.cluster_settings().maxmemory_policy);
+  const auto has_volatile = [&](uint8_t prefix) { return txn.Counts(prefix).expiring > 0; };
+  const bool can_evict =
+      policy.evicts() &&
+      (!policy.only_volatile || std::ranges::any_of(txn.databases().prefix, has_volatile));
+  return !can_evict && IsOverLimit(txn);
+}
+
+Status CheckEvictItem(std::span<const std::string_view> args) {
+  bool valid = args.size() % 2 == 0 && args.size() <= 2 * kMaxVictimsPerItem;
+  for (size_t i = 0; valid && i < args.size(); i += 2) {
+    valid = args[i].size() >= types::kMetaKeyHead && args[i + 1].size() == sizeof(uint64_t);
+  }
+  return valid ? Status::Ok() : Status::Corruption("an eviction with invalid victims");
+}
+
+uint64_t ApplyEvictItem(engine::Txn& txn, std::span<const std::string_view> args) {
+  const engine::ClusterSettings& settings = txn.cluster_settings();
+  const Policy policy = Policy::Named(settings.maxmemory_policy);
+  if (!policy.evicts() || !IsOverLimit(txn)) return 0;
+  int64_t excess_bytes = UsedBytes(txn, settings) - TargetBytes(settings.maxmemory_bytes);
+  uint64_t evicted = 0;
+  size_t ahead = 0;
+  ReadAhead(txn, args, &ahead);
+  for (size_t i = 0; i < args.size() && excess_bytes > 0; i += 2) {
+    if (i / 2 % kReadAheadVictims == 0) ReadAhead(txn, args, &ahead);
+    const std::optional<types::KeyPlace> place = types::FindPlace(txn, args[i]);
+    if (!place || IsExempt(settings, place->db, place->key)) continue;
+    const auto prefix = static_cast<uint8_t>(args[i][0]);
+    const int64_t bytes_before = txn.Counts(prefix).bytes;
+    types::WritableKey key(txn, place->db, place->key);  // which deletes it if it has expired
+    const types::Record* record = key.found();
+    const uint64_t version = ReadBig64(args[i + 1].data());
+    if (record != nullptr && (version == 0 || version == record->header().version) &&
+        (!policy.only_volatile || record->header().deadline_ms)) {
+      key.Delete(engine::Removal::kEvicted);
+      txn.events().Notify(engine::kNotifyEvicted, "evicted", place->db, place->key);
+      ++evicted;
+    }
+    excess_bytes -= bytes_before - txn.Counts(prefix).bytes;
+  }
+  return evicted;
+}
+
+}  // namespace metastore::evict

@@ -1,0 +1,75 @@
+// The log items of a live import. An item of kind kFollow has one argument, a request:
+//
+//   request := kStart plan:bytes                 replies +OK
+//            | kStop generation force            replies +OK
+//            | kAttach generation source token   replies with the encoded Progress
+//            | kSteps source token first step*   replies with the number of steps applied so far
+//   step    := kind number extra body:bytes      (all numbers are varints)
+//
+// A link attaches with a new token, which fences every earlier link, and numbers its steps from 0.
+// Apply runs only the next step, so a link can resend whatever has an unknown outcome.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "machine/follow/fields.h"
+
+namespace metastore::follow {
+
+// Stored in the log: never renumber.
+enum class Request : uint8_t { kStart = 0, kStop = 1, kAttach = 2, kSteps = 3 };
+
+template <class... Fields>
+std::string EncodeRequest(Request request, const Fields&... fields) {
+  std::string out;
+  PutFields(&out, request, fields...);
+  return out;
+}
+
+struct Step {
+  // Stored in the log: never renumber.
+  enum class Kind : uint8_t {
+    kCommands = 0,       // body: commands, applied atomically; number, extra: offset, db after them
+    kBeginSnapshot = 1,  // body: replication ID; number: size in bytes, or 0
+    kPurge = 2,          // deletes a merged source's earlier copy; repeats until that is done
+    kChunk = 3,          // body: rdb/chunk.h; number: bytes of the snapshot read so far
+    kEndSnapshot = 4,    // number, extra: the offset and db at which the stream starts
+    kResume = 5,         // body: replication ID, which changes when the source fails over
+    kInvalidate = 6,     // the source needs a new snapshot
+    kLag = 7,            // number: the source's offset; extra: the lag in bytes
+    kDown = 8,           // body: the cause; the link retries
+    kFail = 9,           // body: the cause; the import waits for an operator
+  };
+
+  static constexpr uint64_t kUnknownLag = UINT64_MAX;
+
+  void AppendTo(std::string* out) const { PutFields(out, kind, number, extra, body); }
+  bool TakeFrom(std::string_view* in) { return TakeFields(in, kind, number, extra, body); }
+
+  Kind kind = Kind::kCommands;
+  std::string_view body = {};
+  uint64_t number = 0;
+  uint64_t extra = 0;
+};
+
+//   command := db argc arg:bytes*
+inline void AppendCommand(uint64_t db, std::span<const std::string_view> args, std::string* out) {
+  PutFields(out, db, args.size());
+  for (const std::string_view arg : args) PutBytes(out, arg);
+}
+
+inline bool TakeCommand(std::string_view* in, uint64_t* db, std::vector<std::string_view>* args) {
+  size_t count = 0;
+  if (!TakeFields(in, *db, count) || count == 0 || count > in->size()) return false;
+  args->resize(count);
+  for (std::string_view& arg : *args) {
+    if (!TakeBytes(in, &arg)) return false;
+  }
+  return true;
+}
+
+}  // namespace metastore::follow

@@ -1,0 +1,128 @@
+#include "machine/item_check.h"
+
+#include "base/parse.h"
+#include "commands/blocking.h"
+#include "commands/core/keys.h"
+#include "machine/evict/limit.h"
+#include "machine/presence/items.h"
+#include "machine/settings_item.h"
+#include "machine/verdicts/verdict.h"
+#include "types/core/keyspace.h"
+
+namespace metastore::replica {
+namespace {
+
+Status Bad(const std::string& what) { return Status::Corruption(what); }
+
+Status CheckTransaction(const Item& transaction, CommandFinder find_command) {
+  if (transaction.args.size() != 2) return Bad("a transaction that does not have two parts");
+  std::string_view keys = transaction.args[0];
+  for (WatchedKeyView watched;;) {
+    Status next = TakeWatchedKey(&keys, &watched);
+    if (next.code() == Code::kNotFound) break;
+    RETURN_IF_ERROR(next);
+  }
+  std::string_view items = transaction.args[1];
+  for (Item item;;) {
+    Status next = TakeItem(&items, &item);
+    if (next.code() == Code::kNotFound) return Status::Ok();
+    RETURN_IF_ERROR(next);
+    if (item.kind != ItemKind::kWrite && item.kind != ItemKind::kRead) {
+      return Bad("a transaction with an item that is not a command");
+    }
+    RETURN_IF_ERROR(CheckItem(item, find_command).status());
+  }
+}
+
+Result<const commands::CommandSpec*> CheckWait(const Item& item, CommandFinder find_command) {
+  const std::optional<WaitRequest> request = DecodeWaitRequest(item.args);
+  if (!request) return Bad("a malformed wait");
+  const commands::CommandSpec* spec = find_command(request->command[0]);
+  if (spec == nullptr || !commands::UsesWaitQueue(*spec) ||
+      !commands::ArityFits(*spec, request->command)) {
+    return Bad("a wait whose command cannot block");
+  }
+  return spec;
+}
+
+}  // namespace
+
+Result<const commands::CommandSpec*> CheckItem(const Item& item, CommandFinder find_command) {
+  if (item.kind == ItemKind::kReclaim || item.kind == ItemKind::kConvert) return nullptr;
+  if (item.kind == ItemKind::kSweep) return nullptr;
+  if (item.kind == ItemKind::kExpire || item.kind == ItemKind::kExpireFields) {
+    // args := (meta key, deadline in ms as text)*
+    if (item.args.size() % 2 != 0) return Bad("an expiry without its deadline");
+    for (size_t i = 0; i < item.args.size(); i += 2) {
+      int64_t deadline_ms;
+      if (item.args[i].size() < types::kMetaKeyHead) return Bad("an expiry with an invalid key");
+      if (!ParseInt64(item.args[i + 1], &deadline_ms)) return Bad("an expiry with an invalid time");
+    }
+    return nullptr;
+  }
+  if (item.kind == ItemKind::kEvict) {
+    RETURN_IF_ERROR(evict::CheckEvictItem(item.args));
+    return nullptr;
+  }
+  if (item.kind == ItemKind::kSettings) {
+    RETURN_IF_ERROR(CheckSettingsItem(item.args));
+    return nullptr;
+  }
+  if (item.kind == ItemKind::kFollow) return nullptr;  // apply tolerates any arguments
+  if (item.kind == ItemKind::kTransaction) {
+    RETURN_IF_ERROR(CheckTransaction(item, find_command));
+    return nullptr;
+  }
+  if (item.kind == ItemKind::kVerdict) {
+    if (item.args.size() != 1 || !DecodeVerdictRecord(item.args[0]))
+      return Bad("a malformed verdict");
+    return nullptr;
+  }
+  if (item.kind == ItemKind::kWait) return CheckWait(item, find_command);
+  if (item.kind == ItemKind::kPresence) {
+    if (!DecodeReport(item.args)) return Bad("a malformed report on a node's clients");
+    return nullptr;
+  }
+  if (item.kind == ItemKind::kTopology) {
+    RETURN_IF_ERROR(CheckTopologyItem(item.args));
+    return nullptr;
+  }
+  if (item.args.empty()) return Bad("a command without a name");
+  const commands::CommandSpec* spec =
+      commands::FindSubcommand(find_command(item.args[0]), item.args);
+  const std::string name(item.args[0].substr(0, 64));
+  if (spec == nullptr || (spec->handler.write == nullptr && spec->handler.read == nullptr)) {
+    return Bad("a command that this version does not know: " + name + "; upgrade this node");
+  }
+  const int argc = static_cast<int>(item.args.size());
+  if (spec->arity > 0 ? argc != spec->arity : argc < -spec->arity) {
+    return Bad(name + " with " + std::to_string(argc) + " arguments");
+  }
+  const commands::Handler& handler = spec->handler;
+  const bool runs =
+      item.kind == ItemKind::kWrite
+          ? handler.write != nullptr
+          : handler.read != nullptr && (handler.is_read == nullptr || handler.is_read(item.args));
+  if (!runs) return Bad(name + " as the wrong kind of item");
+  return spec;
+}
+
+Status CheckForwardedBatch(std::string_view batch, raft::NodeId from, CommandFinder find_command) {
+  BatchHeader header;
+  RETURN_IF_ERROR(ReadBatch(batch, &header));
+  if (header.node != from) return Bad("a batch of node " + std::to_string(header.node));
+  EntryReader reader(batch);
+  RETURN_IF_ERROR(reader.NextBatch(&header));
+  Item item;
+  uint32_t count = 0;
+  for (;; ++count) {
+    Status next = reader.NextItem(&item);
+    if (next.code() == Code::kNotFound) break;
+    RETURN_IF_ERROR(next);
+    RETURN_IF_ERROR(CheckItem(item, find_command).status());
+    if (item.kind == ItemKind::kTopology) RETURN_IF_ERROR(CheckTopologySpeaker(item.args, from));
+  }
+  return count == header.count ? Status::Ok() : Bad("a batch with the wrong number of items");
+}
+
+}  // namespace metastore::replica

@@ -1,0 +1,165 @@
+// The part of StateMachine that applies ONCE, IFREV and IFLOCK (machine/coordination/prefix.h).
+//
+// Ordinarily a reply matters only on its client's node. Under ONCE it is replicated state, so while
+// storing_reply_ is set every replica runs commands, reads included, as it does for a script.
+#include <xxhash.h>
+
+#include <string>
+
+#include "acl/user.h"
+#include "base/memory_budget.h"
+#include "commands/core/bounded_read.h"
+#include "commands/core/errors.h"
+#include "machine/coordination/prefix.h"
+#include "machine/coordination/token_store.h"
+#include "machine/state_machine.h"
+
+namespace metastore::replica {
+namespace {
+
+using commands::CommandSpec;
+using commands::kMaxWholeReplyBytes;
+
+// Distinguishes a transaction of one command from that command.
+constexpr uint64_t kTransactionSeed = 1 << 8;
+
+// The command's name may differ in case between attempts.
+uint64_t Fingerprint(const Item& item, CommandFinder find, uint64_t hash) {
+  const std::string_view name = find(item.args[0])->name;
+  hash = XXH3_64bits_withSeed(name.data(), name.size(), hash + static_cast<uint64_t>(item.db));
+  for (const std::string_view arg : commands::Args(item.args).subspan(1)) {
+    hash = XXH3_64bits_withSeed(arg.data(), arg.size(), hash);
+  }
+  return hash;
+}
+
+// Whether a command was turned away before it had any effect, for a reason that the client is
+// expected to outwait or repair. Such a command does not use up its token.
+bool IsRefusal(const Status& status) {
+  if (status.ok()) return false;
+  const std::string& message = status.message();
+  return message.starts_with("OOM ") || message.starts_with("NOSCRIPT ") ||
+         message.starts_with("READONLY ") || message == commands::errors::EntryTooLarge().message();
+}
+
+void AppendError(const Status& status, std::string* out) {
+  resp::Writer reply(out, 2);
+  commands::WriteError(status, reply);
+}
+
+}  // namespace
+
+template <class Run>
+void StateMachine::RunOnce(const Item& once, uint64_t fingerprint, std::string* out, Run run) {
+  if (storing_reply_)
+    return AppendError(commands::errors::Custom("ERR ONCE cannot be nested"), out);
+  engine::Txn& txn = engine_->txn();
+  const coordination::OnceRequest request = {once.user.value_or(commands::kDefaultUser),
+                                             once.args[1], fingerprint,
+                                             static_cast<uint8_t>(once.protocol)};
+  const Result<std::string_view> first =
+      tokens_->Admit(txn, coordination::TokenLimits::Of(txn.cluster_settings()), request);
+  if (!first.ok()) return AppendError(first.status(), out);
+  if (!first->empty()) {
+    out->append(*first);
+    return;
+  }
+  const size_t start = out->size();
+  storing_reply_ = true;
+  const bool uses_token = run();
+  storing_reply_ = false;
+  if (uses_token) tokens_->Add(txn, request, std::string_view(*out).substr(start));
+}
+
+bool StateMachine::ConditionHolds(const Item& item, const CommandSpec& spec, std::string* out) {
+  const size_t start = out->size();
+  RunWrite(item, spec, /*own=*/false, /*user=*/nullptr, out);
+  if ((*out)[start] == '-') return false;
+  out->resize(start);
+  return true;
+}
+
+void StateMachine::RunPrefixed(const Item& item, const CommandSpec& spec, bool own,
+                               size_t room_bytes, std::string* out) {
+  const Status valid = coordination::CheckPrefix(spec, item.args, find_command_);
+  if (!valid.ok()) return AppendError(valid, out);
+  const commands::Args args = coordination::InnerArgs(spec, item.args);
+  // RunGuardedTransaction has tested a guard already.
+  if (args.empty()) return resp::Writer(out, item.protocol).Ok();
+
+  const CommandSpec& inner_spec = *commands::FindSubcommand(find_command_(args[0]), args);
+  Item inner = item;
+  inner.args.assign(args.begin(), args.end());
+  // Admission has checked everything but the calls of a script.
+  if (!coordination::IsPrefix(inner_spec) &&
+      (inner_spec.categories & commands::kAclScripting) == 0) {
+    inner.user.reset();
+  }
+  if (!coordination::IsOnce(spec)) {
+    if (ConditionHolds(item, spec, out)) RunCommand(inner, inner_spec, own, room_bytes, out);
+    return;
+  }
+  // `room_bytes` depends on reads that only the client's node runs.
+  RunOnce(item, Fingerprint(inner, find_command_, 0), out, [&] {
+    // The script would fail at its first write, and retries after the cutover would get that error.
+    if (engine_->txn().follows_source() && (inner_spec.flags & commands::kRunsScript) != 0) {
+      AppendError(commands::errors::ReadOnly(), out);
+      return false;
+    }
+    RunCommand(inner, inner_spec, own, kMaxWholeReplyBytes, out);
+    return !IsRefusal(write_status_);
+  });
+}
+
+void StateMachine::RunGuardedTransaction(const Item& transaction, bool own, std::string* out) {
+  std::string_view items = transaction.args[1];
+  Item guard;
+  const auto take_guard = [&]() -> const CommandSpec* {
+    if (!TakeItem(&items, &guard).ok()) return nullptr;
+    const CommandSpec* found = find_command_(guard.args[0]);
+    return coordination::IsGuard(*found, guard.args) ? found : nullptr;
+  };
+  const CommandSpec* spec = take_guard();
+  const auto run = [&] {
+    for (; spec != nullptr; spec = take_guard()) {
+      if (!ConditionHolds(guard, *spec, out)) return !IsRefusal(write_status_);
+    }
+    const size_t start = out->size();
+    RunTransaction(transaction, own, out);
+    // An error or null means that no command has run.
+    return (*out)[start] == '*' && (*out)[start + 1] != '-';
+  };
+  if (spec == nullptr || !coordination::IsOnce(*spec)) {
+    run();
+    return;
+  }
+  const Item once = guard;
+  uint64_t fingerprint = kTransactionSeed;
+  std::string_view rest = items;
+  for (Item item; TakeItem(&rest, &item).ok();)
+    fingerprint = Fingerprint(item, find_command_, ~fingerprint);
+  spec = take_guard();
+  RunOnce(once, fingerprint, out, run);
+}
+
+void StateMachine::RunStoredRead(const Item& item, const CommandSpec& spec, size_t room_bytes,
+                                 std::string* out) {
+  if ((spec.flags & commands::kNoscript) != 0) {
+    return AppendError(commands::errors::Custom("ERR this command is not allowed under ONCE"), out);
+  }
+  engine::Txn& txn = engine_->txn();
+  commands::ReadContext context(txn, item.db, txn.random().Next());
+  context.set_in_script();
+  const size_t start = out->size();
+  try {
+    MemoryBudget budget(settings_.command_memory_bytes == 0 ? UINT64_MAX
+                                                            : settings_.command_memory_bytes);
+    commands::RunWhole(spec, context, item.args, item.protocol, room_bytes, out);
+  } catch (const MemoryBudget::Exceeded&) {
+    out->resize(start);
+    AppendError(
+        commands::errors::Custom("OOM the read exceeds command-memory; read less at a time"), out);
+  }
+}
+
+}  // namespace metastore::replica

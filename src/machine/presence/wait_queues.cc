@@ -1,0 +1,294 @@
+#include "machine/presence/wait_queues.h"
+
+#include "acl/user_store.h"
+#include "base/check.h"
+#include "commands/core/keys.h"
+#include "commands/stream_arguments.h"
+#include "types/core/keyspace.h"
+
+namespace metastore::replica {
+namespace {
+
+std::optional<types::Type> TypeAt(const engine::View& view, const WaitKey& key) {
+  const std::optional<types::Record> record = types::Find(view, key.first, key.second);
+  if (!record) return std::nullopt;
+  return record->header().type;
+}
+
+}  // namespace
+
+size_t WaitBytes(commands::Args args) {
+  constexpr size_t kArgumentOverheadBytes = 256;
+  size_t bytes = 0;
+  for (const std::string_view arg : args) bytes += 3 * arg.size() + kArgumentOverheadBytes;
+  return bytes;
+}
+
+WaitQueues::WaitQueues(engine::Engine* engine, commands::CommandFinder find_command, Runner run)
+    : engine_(engine), find_command_(find_command), run_(std::move(run)) {}
+
+WaitQueues::~WaitQueues() = default;
+
+void WaitQueues::Reload() {
+  Result<WaitRecords> records = ReadWaitRecords(txn(), find_command_);
+  CHECK_OK(records.status());
+  const std::map<WaitId, Member> before = std::exchange(members_, {});
+  const bool served_own = records->served[own_node_] != served_[own_node_];
+  served_ = std::move(records->served);
+  queues_.clear();
+  open_.clear();
+  exposed_.clear();
+  users_.clear();
+  bytes_ = 0;
+  for (Wait& wait : records->waits) {
+    for (const std::string& key : Index(std::move(wait)).exposed) ++exposed_[key];
+  }
+  for (const auto& [key, round] : records->rounds) {
+    const auto found = queues_.find(key);
+    CHECK_MSG(found != queues_.end(), "the wait queues hold a round for a key without waits");
+    found->second.round = found->second.stored = round;
+    open_[{round.index, round.order}] = &found->second;
+    ++exposed_[key.second];
+    ++calls_;
+  }
+  for (const auto& [id, member] : before) {
+    if (id.node != own_node_ || members_.contains(id)) continue;
+    txn().events().WaitEnded(id.id, served_own ? kLostWaitReply : "");
+    ++ended_waits_;
+  }
+}
+
+void WaitQueues::BeginEntry(uint64_t index) {
+  index_ = index;
+  served_bytes_ = 0;
+}
+
+void WaitQueues::OnTouch(int db, std::string_view key) {
+  const auto found = queues_.find(WaitKeyView(db, key));
+  if (found != queues_.end()) MarkTouched(&found->second);
+}
+
+void WaitQueues::OnTouchDatabase(int db) {
+  for (auto it = queues_.lower_bound(WaitKeyView(db, ""));
+       it != queues_.end() && it->first.first == db; ++it) {
+    MarkTouched(&it->second);
+  }
+}
+
+void WaitQueues::MarkTouched(Queue* queue) {
+  if (std::exchange(queue->touched, true)) return;
+  touched_.push_back(queue);
+  txn().OnRollback([this] {
+    touched_.back()->touched = false;
+    touched_.pop_back();
+  });
+}
+
+WaitQueues::Member& WaitQueues::Index(Wait added) {
+  Member& member = members_[added.id];
+  member.wait = std::move(added);
+  const Wait& wait = member.wait;
+  const std::vector<std::string_view> args = wait.Args();
+  member.blocking = commands::BlockingOf(*wait.spec);
+  member.bytes = WaitBytes(args) + wait.user.size();
+  bytes_ += member.bytes;
+  for (std::string& key : commands::KeysWaitedFor(*member.blocking, *wait.spec, args)) {
+    auto& [name, queue] = *queues_.try_emplace({wait.db, std::move(key)}).first;
+    queue.key = &name;
+    queue.members[wait.order] = &member;
+    ++queue.nodes[wait.id.node];
+    queue.consumers += member.blocking->needs_key;
+    member.queues.push_back(&queue);
+  }
+  if (const auto keys = commands::FindKeys(*wait.spec, args); keys.size() > 1) {
+    for (const commands::KeyUse& key : keys) {
+      member.exposed.emplace_back(args[static_cast<size_t>(key.position)]);
+    }
+  }
+  // With CLAIM, one consumer may find entries where another of its group does not.
+  if (member.blocking->needs_key && !commands::FindReadOption(args, "CLAIM")) {
+    const std::optional<size_t> at = commands::FindReadOption(args, "GROUP");
+    if (at && *at + 1 < args.size()) member.group = args[*at + 1];
+  }
+  return member;
+}
+
+bool WaitQueues::Add(Wait wait) {
+  const size_t bytes = WaitBytes(wait.Args()) + wait.user.size();
+  if (bytes > kMaxWaitBytes || bytes_ + bytes > kMaxWaitQueueBytes) return false;
+  if (members_.contains(wait.id)) return false;
+  wait.order = txn().NewVersion();
+  PutWait(txn(), wait);
+  const Member& member = Index(std::move(wait));
+  for (const std::string& key : member.exposed) Expose(key, true);
+  for (Queue* queue : member.queues) MakeReady(queue);
+  return true;
+}
+
+void WaitQueues::End(Member* member, std::string_view reply) {
+  const WaitId id = member->wait.id;
+  DeleteWait(txn(), id);
+  if (!reply.empty()) PutServed(txn(), id.node, ++served_[id.node]);
+  if (id.node == own_node_) {
+    txn().events().WaitEnded(id.id, reply);
+    ++ended_waits_;
+  }
+  for (const std::string& key : member->exposed) Expose(key, false);
+  for (Queue* queue : member->queues) {
+    queue->members.erase(member->wait.order);
+    if (--queue->nodes[id.node] == 0) queue->nodes.erase(id.node);
+    queue->consumers -= member->blocking->needs_key;
+    MakeReady(queue);
+  }
+  bytes_ -= member->bytes;
+  members_.erase(id);
+  changed_ = true;
+}
+
+void WaitQueues::Expose(const std::string& key, bool more) {
+  const size_t count = more ? exposed_[key]++ : --exposed_[key];
+  if (count > 0) return;
+  SetExposed(txn(), key, more);
+  if (!more) exposed_.erase(key);
+}
+
+void WaitQueues::Cancel(WaitId id) {
+  if (const auto found = members_.find(id); found != members_.end()) End(&found->second, {});
+}
+
+bool WaitQueues::Has(uint64_t node) const {
+  const auto first = members_.lower_bound({node, 0});
+  return first != members_.end() && first->first.node == node;
+}
+
+void WaitQueues::CancelAll(uint64_t node) {
+  while (Has(node)) End(&members_.lower_bound({node, 0})->second, {});
+}
+
+void WaitQueues::Confirm(uint64_t node, uint64_t index) {
+  for (const auto& [position, queue] : open_) {
+    if (position.first > index) break;
+    if (queue->round.vouched.insert(node).second) MakeReady(queue);
+  }
+}
+
+void WaitQueues::GiveUp(uint64_t index) {
+  std::set<uint64_t> silent;
+  for (const auto& [position, queue] : open_) {
+    if (position.first > index) break;
+    for (const auto& [node, waits] : queue->nodes) {
+      if (!queue->round.vouched.contains(node)) silent.insert(node);
+    }
+  }
+  for (const uint64_t node : silent) CancelAll(node);
+}
+
+void WaitQueues::MakeReady(Queue* queue) {
+  if (!std::exchange(queue->ready, true)) ready_.push_back(queue);
+}
+
+void WaitQueues::StartRounds(const Round& cause) {
+  for (Queue* queue : touched_) {
+    queue->touched = false;
+    Round& round = queue->round;
+    if (&round == &cause) continue;
+    // A chain of BLMOVEs keeps the index of the first write, whose reply waits for all of it.
+    if (round.index == 0 || cause.index < round.index) round.index = cause.index;
+    round.vouched.insert(cause.vouched.begin(), cause.vouched.end());
+    MakeReady(queue);
+  }
+  touched_.clear();
+}
+
+bool WaitQueues::ServeReady(uint64_t voucher) {
+  changed_ = true;
+  txn().events().set_origin({});
+  Round cause;
+  cause.index = index_;
+  if (voucher != 0) cause.vouched.insert(voucher);
+  StartRounds(cause);
+  bool left_open = false;
+  for (; !ready_.empty(); ready_.pop_front()) {
+    Queue* queue = ready_.front();
+    if (queue->round.index != 0 && ServeQueue(queue)) queue->round = {};
+    left_open |= queue->round.index != 0;
+    StoreRound(queue);
+    queue->ready = false;
+    if (queue->members.empty()) queues_.erase(queues_.find(*queue->key));
+  }
+  return left_open;
+}
+
+bool WaitQueues::ServeQueue(Queue* queue) {
+  std::optional<types::Type> type = TypeAt(txn(), *queue->key);
+  std::set<std::string_view> drained_groups;
+  for (auto next = queue->members.begin(); next != queue->members.end();) {
+    if (type != types::Type::kList && type != types::Type::kZset && queue->consumers == 0) break;
+    Member* member = (next++)->second;
+    const bool may_proceed = member->blocking->needs_key ? !drained_groups.contains(member->group)
+                                                         : type == member->blocking->waits_for;
+    if (!may_proceed) continue;
+    switch (OfferTo(member, queue->round)) {
+      case Offer::kUnconfirmed:
+        return false;
+      case Offer::kNothing:
+        if (!member->group.empty()) drained_groups.insert(member->group);
+        break;
+      case Offer::kEnded:
+        type = TypeAt(txn(), *queue->key);
+        break;
+    }
+  }
+  return true;
+}
+
+WaitQueues::Offer WaitQueues::OfferTo(Member* member, const Round& round) {
+  const bool vouched = round.vouched.contains(member->wait.id.node);
+  // A pop is sure to find an element. Only running XREADGROUP shows whether it finds an entry.
+  if (!vouched && !member->blocking->needs_key) return Offer::kUnconfirmed;
+  bool kept = vouched && IsPermitted(member->wait);
+  const std::optional<std::string> reply = run_(member->wait, [&](std::string_view result) {
+    return kept = kept && !commands::FoundNothing(result) &&
+                  served_bytes_ + result.size() <= kMaxServedBytesPerEntry;
+  });
+  if (reply && kept) {
+    served_bytes_ += reply->size();
+    StartRounds(round);
+    End(member, *reply);
+    return Offer::kEnded;
+  }
+  for (Queue* queue : touched_) queue->touched = false;
+  touched_.clear();
+  if (reply && commands::FoundNothing(*reply)) return Offer::kNothing;
+  if (!vouched) return Offer::kUnconfirmed;
+  End(member, {});  // its node retries it, or reports the missing permission
+  return Offer::kEnded;
+}
+
+bool WaitQueues::IsPermitted(const Wait& wait) {
+  auto cached = users_.find(wait.user);
+  if (cached == users_.end()) {
+    std::optional<commands::User> user = commands::FindUser(txn(), wait.user, find_command_);
+    if (!user) return false;
+    cached = users_.emplace(wait.user, std::move(*user)).first;
+  }
+  return cached->second.Check({wait.spec, nullptr}, wait.Args()).ok();
+}
+
+void WaitQueues::StoreRound(Queue* queue) {
+  Round& round = queue->round;
+  const bool open = round.index != 0;
+  const bool needs_this_node =
+      open && queue->nodes.contains(own_node_) && !round.vouched.contains(own_node_);
+  if (needs_this_node && !queue->called) ++calls_;
+  queue->called = needs_this_node;
+  if (round == queue->stored) return;
+  if (open != (queue->stored.index != 0)) Expose(queue->key->second, open);
+  if (open && round.order == 0) round.order = txn().NewVersion();
+  open_.erase({queue->stored.index, queue->stored.order});
+  if (open) open_[{round.index, round.order}] = queue;
+  PutRound(txn(), *queue->key, round);
+  queue->stored = round;
+}
+
+}  // namespace metastore::replica

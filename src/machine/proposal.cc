@@ -1,0 +1,187 @@
+#include "machine/proposal.h"
+
+#include <cstdlib>
+
+#include "base/coding.h"
+#include "base/last_words.h"
+
+namespace metastore::replica {
+namespace {
+
+constexpr size_t kLargeArgBytes = 64 << 10;
+constexpr uint8_t kHasUser = 0x80;
+
+Status Bad(const char* what) { return Status::Corruption(std::string("proposal: ") + what); }
+
+bool TakeHeader(std::string_view* in, BatchHeader* header) {
+  uint64_t lane, count;
+  if (!TakeVarint(in, &header->node) || !TakeVarint(in, &header->incarnation) ||
+      !TakeVarint(in, &header->seq) || !TakeVarint(in, &lane) || !TakeVarint(in, &header->ticket) ||
+      !TakeVarint(in, &count)) {
+    return false;
+  }
+  if (lane > UINT32_MAX || count > UINT32_MAX) return false;
+  header->lane = static_cast<Lane>(lane);
+  header->count = static_cast<uint32_t>(count);
+  return true;
+}
+
+}  // namespace
+
+void BatchBuilder::Add(ItemKind kind, int protocol, int db, commands::Args args,
+                       std::optional<std::string_view> user) {
+  body_.push_back(static_cast<char>(static_cast<uint8_t>(kind) | (user ? kHasUser : 0)));
+  body_.push_back(static_cast<char>(protocol));
+  body_.push_back(static_cast<char>(db));
+  if (user) PutBytes(&body_, *user);
+  PutVarint(&body_, args.size());
+  for (std::string_view arg : args) {
+    // With room for the header, or all would have to move once more.
+    if (arg.size() >= kLargeArgBytes) {
+      body_.reserve(body_.size() + arg.size() + kMaxBatchHeaderBytes);
+    }
+    PutBytes(&body_, arg);
+  }
+  ++count_;
+}
+
+void BatchBuilder::AddTransaction(int protocol, const std::vector<WatchedKey>& watched,
+                                  BatchBuilder* commands) {
+  std::string keys;
+  for (const WatchedKey& key : watched) {
+    keys.push_back(static_cast<char>(key.db));
+    PutBig64(&keys, key.version);
+    PutBytes(&keys, key.key);
+  }
+  const std::string items = commands->Take();
+  const std::string_view args[] = {keys, items};
+  Add(ItemKind::kTransaction, protocol, 0, args);
+}
+
+std::string BatchBuilder::Take() {
+  count_ = 0;
+  std::string body = std::move(body_);
+  body_.clear();
+  return body;
+}
+
+std::string EncodeBatch(const BatchHeader& header, std::string body) {
+  std::string fields;
+  PutVarint(&fields, header.node);
+  PutVarint(&fields, header.incarnation);
+  PutVarint(&fields, header.seq);
+  PutVarint(&fields, header.lane);
+  PutVarint(&fields, header.ticket);
+  PutVarint(&fields, header.count);
+  std::string size;
+  PutVarint(&size, fields.size() + body.size());
+  body.insert(0, size + fields);
+  return body;
+}
+
+void BeginEntry(int64_t now_ms, uint64_t seed, std::string* entry,
+                const script::Limits& script_limits, uint8_t version, int64_t expiry_offset_ms,
+                uint64_t command_memory_bytes) {
+  entry->push_back(static_cast<char>(version));
+  PutBig64(entry, static_cast<uint64_t>(now_ms));
+  PutBig64(entry, seed);
+  PutVarint(entry, script_limits.steps);
+  PutVarint(entry, script_limits.memory_bytes);
+  if (version < engine::kGuardedApply) return;
+  PutVarint(entry, static_cast<uint64_t>(expiry_offset_ms));
+  PutVarint(entry, command_memory_bytes);
+}
+
+bool IsOfNewerProgram(std::string_view entry) {
+  return !entry.empty() && static_cast<uint8_t>(entry[0]) > engine::kMachineVersion;
+}
+
+Status EntryReader::ReadHeader() {
+  uint64_t now_ms;
+  if (!TakeByte(&rest_, &version_)) return Bad("empty");
+  if (version_ < engine::kOldestMachineVersion || version_ > engine::kMachineVersion) {
+    return Bad("written by another version, which this node does not know");
+  }
+  if (!TakeBig64(&rest_, &now_ms) || !TakeBig64(&rest_, &seed_) ||
+      !TakeVarint(&rest_, &script_limits_.steps) ||
+      !TakeVarint(&rest_, &script_limits_.memory_bytes)) {
+    return Bad("short header");
+  }
+  now_ms_ = static_cast<int64_t>(now_ms);
+  if (version_ < engine::kGuardedApply) return Status::Ok();
+  uint64_t offset_ms;
+  if (!TakeVarint(&rest_, &offset_ms) || !TakeVarint(&rest_, &command_memory_bytes_)) {
+    return Bad("short header");
+  }
+  if (offset_ms > INT64_MAX) return Bad("a negative expiry offset");
+  expiry_offset_ms_ = static_cast<int64_t>(offset_ms);
+  return Status::Ok();
+}
+
+engine::EntrySettings EntryReader::SettingsAfter(const engine::EntrySettings& before) const {
+  const bool names_history = before.history_id == 0 && version_ >= engine::kGuardedApply;
+  return {version_, expiry_offset_ms_, command_memory_bytes_,
+          names_history ? seed_ : before.history_id};
+}
+
+void EntryReader::ReadHeaderOrEnd() {
+  if (IsOfNewerProgram(rest_)) {
+    EndProcess(EXIT_FAILURE,
+               "the log holds commands of a newer metaStore: start this node with the version that "
+               "the others run, nothing is lost");
+  }
+  CHECK_OK(ReadHeader());
+}
+
+Status EntryReader::NextBatch(BatchHeader* header) {
+  if (rest_.empty()) return Status::NotFound();
+  if (!TakeBytes(&rest_, &items_) || !TakeHeader(&items_, header)) return Bad("short batch");
+  return Status::Ok();
+}
+
+Status EntryReader::NextItem(Item* item) { return TakeItem(&items_, item); }
+
+Status TakeItem(std::string_view* in, Item* item) {
+  if (in->empty()) return Status::NotFound();
+  uint8_t kind, protocol, db;
+  uint64_t argc;
+  if (!TakeByte(in, &kind) || !TakeByte(in, &protocol) || !TakeByte(in, &db)) {
+    return Bad("short item");
+  }
+  item->user.reset();
+  if ((kind & kHasUser) != 0 && !TakeBytes(in, &item->user.emplace())) return Bad("short user");
+  kind &= static_cast<uint8_t>(~kHasUser);
+  if (!TakeVarint(in, &argc)) return Bad("short item");
+  if (kind > static_cast<uint8_t>(ItemKind::kVerdict)) return Bad("unknown kind of item");
+  if (protocol != 2 && protocol != 3) return Bad("unknown protocol");
+  if (db >= engine::kDatabases) return Bad("database out of range");
+  if (argc > in->size()) return Bad("more arguments than bytes");
+  item->kind = static_cast<ItemKind>(kind);
+  item->protocol = protocol;
+  item->db = db;
+  item->args.resize(argc);
+  for (std::string_view& arg : item->args) {
+    if (!TakeBytes(in, &arg)) return Bad("short argument");
+  }
+  return Status::Ok();
+}
+
+Status TakeWatchedKey(std::string_view* in, WatchedKeyView* watched) {
+  if (in->empty()) return Status::NotFound();
+  uint8_t db;
+  if (!TakeByte(in, &db) || !TakeBig64(in, &watched->version) || !TakeBytes(in, &watched->key)) {
+    return Bad("short watched key");
+  }
+  if (db >= engine::kDatabases) return Bad("watched key in an invalid database");
+  watched->db = db;
+  return Status::Ok();
+}
+
+Status ReadBatch(std::string_view batch, BatchHeader* header) {
+  std::string_view fields;
+  if (!TakeBytes(&batch, &fields) || !TakeHeader(&fields, header)) return Bad("short batch");
+  if (!batch.empty()) return Bad("trailing bytes after the batch");
+  return Status::Ok();
+}
+
+}  // namespace metastore::replica

@@ -1,0 +1,131 @@
+#include "machine/settings_item.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "base/coding.h"
+#include "engine/core/system_keys.h"
+#include "machine/batch.h"
+#include "machine/changes/stream_writer.h"
+#include "raft/membership.h"
+
+namespace metastore::replica {
+
+using engine::SettingValues;
+
+namespace {
+
+std::string DeclarationKey(raft::NodeId node) {
+  std::string key(engine::kClusterSettingsKey);
+  PutBig64(&key, node);
+  return key;
+}
+
+void Store(engine::Txn& txn, std::string_view key, const SettingValues& values) {
+  if (values.empty()) return txn.Delete(engine::Family::kSystem, key);
+  txn.Put(engine::Family::kSystem, key, engine::EncodeSettingValues(values));
+}
+
+bool Holds(const SettingValues& values, const std::string& name, const std::string& value) {
+  const auto found = values.find(name);
+  return found != values.end() && found->second == value;
+}
+
+// Also deletes the declarations of former members.
+std::vector<SettingValues> OtherDeclarations(engine::Txn& txn, const raft::Membership* members,
+                                             raft::NodeId node) {
+  std::vector<SettingValues> others;
+  for (const raft::NodeId other : DeclaringNodes(txn)) {
+    if (other == node || other == kFormerCluster) continue;
+    if (members == nullptr || raft::IsMember(*members, other)) {
+      others.push_back(DeclarationOf(txn, other));
+    } else {
+      Store(txn, DeclarationKey(other), {});
+    }
+  }
+  return others;
+}
+
+void Declare(engine::Txn& txn, const raft::Membership* members, raft::NodeId node,
+             const SettingValues& declared, SettingValues* values) {
+  const SettingValues before = DeclarationOf(txn, node);
+  const std::vector<SettingValues> others = OtherDeclarations(txn, members, node);
+  const auto others_declare = [&](const std::string& name, const std::string& value) {
+    return std::ranges::any_of(others,
+                               [&](const auto& other) { return Holds(other, name, value); });
+  };
+  SettingValues inherited;
+  if (txn.machine_version() >= engine::kBoundedWork) inherited = DeclarationOf(txn, kFormerCluster);
+  const size_t inherited_count = inherited.size();
+  for (const auto& [name, value] : declared) {
+    // A node that joins with a copy of another member's file changes nothing.
+    const bool known = before.contains(name)
+                           ? Holds(before, name, value)
+                           : others_declare(name, value) || Holds(inherited, name, value);
+    if (!known) (*values)[name] = value;
+    inherited.erase(name);
+  }
+  if (inherited.size() != inherited_count) Store(txn, DeclarationKey(kFormerCluster), inherited);
+  // A value returns to the default when its last declaration is removed.
+  for (const auto& [name, value] : before) {
+    if (!declared.contains(name) && Holds(*values, name, value) && !others_declare(name, value)) {
+      values->erase(name);
+    }
+  }
+}
+
+}  // namespace
+
+std::string SettingsBatch(SettingsAction action, raft::NodeId node, const SettingValues& values) {
+  const std::string letter(1, static_cast<char>(action));
+  std::string id;
+  PutBig64(&id, node);
+  const std::string encoded = engine::EncodeSettingValues(values);
+  const std::string_view args[] = {letter, id, encoded};
+  BatchBuilder batch;
+  batch.Add(ItemKind::kSettings, /*protocol=*/2, /*db=*/0, args);
+  return batch.Take();
+}
+
+SettingValues DeclarationOf(const engine::View& view, raft::NodeId node) {
+  return engine::ReadSettingValues(view, DeclarationKey(node));
+}
+
+std::vector<raft::NodeId> DeclaringNodes(const engine::View& view) {
+  std::vector<raft::NodeId> nodes;
+  const std::string first = DeclarationKey(0);
+  const auto it = view.NewIterator(engine::Family::kSystem, first,
+                                   engine::PrefixEnd(engine::kClusterSettingsKey));
+  for (it->Seek(first); it->Valid(); it->Next()) nodes.push_back(ReadBig64(&it->key()[1]));
+  return nodes;
+}
+
+Status CheckSettingsItem(commands::Args args) {
+  const bool valid = args.size() == 3 && (args[0] == "s" || args[0] == "d" || args[0] == "r") &&
+                     args[1].size() == sizeof(uint64_t) && engine::DecodeSettingValues(args[2]);
+  return valid ? Status::Ok() : Status::Corruption("an invalid change of cluster-wide options");
+}
+
+Status ApplySettingsItem(engine::Txn& txn, commands::Args args, const raft::Membership* members) {
+  const auto action = static_cast<SettingsAction>(args[0][0]);
+  const raft::NodeId node = ReadBig64(args[1].data());
+  const SettingValues given = *engine::DecodeSettingValues(args[2]);
+  SettingValues values = engine::ReadSettingValues(txn, engine::kClusterSettingsKey);
+  for (const auto& [name, value] : given) {
+    if (engine::ClusterSettingVersion(name) > txn.machine_version()) {
+      return {Code::kReply,
+              "ERR '" + name + "' needs a newer state machine: upgrade all members first"};
+    }
+    if (action == SettingsAction::kSet) values[name] = value;
+  }
+  if (action == SettingsAction::kDeclare) Declare(txn, members, node, given, &values);
+  if (const auto key = values.find("change-stream"); key != values.end()) {
+    if (Status status = changes::CheckStreamKey(txn, key->second); !status.ok()) return status;
+  }
+  if (action != SettingsAction::kSet) Store(txn, DeclarationKey(node), given);
+  Store(txn, engine::kClusterSettingsKey, values);
+  txn.LoadClusterSettings();
+  return Status::Ok();
+}
+
+}  // namespace metastore::replica

@@ -1,0 +1,637 @@
+#include "machine/state_machine.h"
+
+#include <algorithm>
+
+#include "acl/user_store.h"
+#include "base/algorithms/elementary.h"
+#include "base/coding.h"
+#include "base/parse.h"
+#include "commands/core/bounded_read.h"
+#include "commands/core/errors.h"
+#include "commands/core/notify.h"
+#include "engine/core/system_keys.h"
+#include "machine/changes/stream_writer.h"
+#include "machine/coordination/lock.h"
+#include "machine/coordination/prefix.h"
+#include "machine/coordination/token_store.h"
+#include "machine/evict/limit.h"
+#include "machine/follow/requests.h"
+#include "machine/presence/presence.h"
+#include "machine/settings_item.h"
+#include "raft/membership.h"
+#include "resp/writer.h"
+#include "types/core/conversion.h"
+#include "types/core/keyspace.h"
+#include "types/core/logical_size.h"
+#include "types/core/watch.h"
+#include "types/hash.h"
+
+namespace metastore::replica {
+namespace {
+
+using engine::Family;
+
+// session value    := incarnation:be64 seq:be64 ended:(nothing | 0x01)
+// membership value := index:be64 membership      (the entry that brought it; 0: the first one)
+
+}  // namespace
+
+StateMachine::StateMachine(engine::Engine* engine, raft::NodeId node, uint64_t incarnation,
+                           CommandFinder find_command, const Clock* clock)
+    : engine_(engine),
+      node_(node),
+      incarnation_(incarnation),
+      find_command_(find_command),
+      clock_(clock),
+      scripting_(find_command),
+      read_seeds_(incarnation) {
+  presence_ = std::make_unique<Presence>(
+      engine, node, incarnation, find_command,
+      [this](const Wait& wait, const WaitQueues::Keep& keep) { return RunQueued(wait, keep); });
+  scripting_.set_subscribers(&presence().subscribers());
+  change_stream_ = std::make_unique<changes::StreamWriter>(&engine->txn());
+  // The engine may outlive an earlier state machine and its Interest, to which Reload publishes.
+  engine_->txn().events().set_interest(nullptr);
+  Reload();
+}
+
+StateMachine::~StateMachine() = default;
+
+bool AppliedMembership::IsWithout(raft::NodeId id, raft::Position added) const {
+  const raft::Peer* member = raft::FindPeer(membership, id);
+  return index > added.index && (member == nullptr || member->added != added);
+}
+
+raft::Position StateMachine::DecodeApplied(std::string_view record) {
+  std::optional<engine::Applied> applied = engine::DecodeApplied(record);
+  CHECK(applied.has_value());
+  return {applied->term, applied->index};
+}
+
+AppliedMembership StateMachine::DecodeMembership(std::string_view record) {
+  AppliedMembership applied;
+  CHECK(TakeBig64(&record, &applied.index));
+  Result<raft::Membership> membership = raft::DecodeMembership(record);
+  CHECK_OK(membership.status());
+  applied.membership = std::move(*membership);
+  return applied;
+}
+
+void StateMachine::AdoptMembership(const raft::Membership& membership) {
+  if (!membership_.membership.voters.empty() || membership.voters.empty()) return;
+  membership_ = {0, membership};
+  membership_dirty_ = true;
+}
+
+void StateMachine::Reload() {
+  CHECK_EQ(uncommitted_bytes(), 0u);
+  applied_ = {};
+  entry_time_ms_ = 0;
+  membership_ = {};
+  topology_ = {};
+  sessions_.clear();
+  digest_points_.clear();
+  touched_sessions_.clear();
+  must_commit_ = storing_reply_ = false;
+  engine_->txn().digest().Restore(0);
+  const engine::Txn& txn = engine_->txn();
+  settings_ = engine::ReadEntrySettings(txn);
+  engine_->txn().set_follows_source(follow::IsFollowing(txn));
+  tokens_ = std::make_unique<coordination::TokenStore>();
+  tokens_->Load(txn);
+  expired_first_ = {};
+  gate_.dropped().Load(txn);
+  engine_->txn().LoadClusterSettings();
+  engine_->txn().set_has_census(types::Census::Load(txn).has_value());
+  if (eviction_ != nullptr) {
+    eviction_->usage.NoteGap(clock_->BootNs() / 1'000'000);
+    eviction_->writes.Close();
+  }
+  size_rebased_ = true;
+  PublishEviction();
+  engine_->txn().events().PublishMachineVersion(settings_.machine_version);
+  presence_->Reload();
+  change_stream_->Load();
+  scripting_.trace().Attach(&engine_->txn().events(), clock_);
+  std::string record;
+  if (!txn.Get(Family::kSystem, engine::kAppliedKey, &record)) return;
+  applied_ = DecodeApplied(record);
+  const engine::Applied applied = *engine::DecodeApplied(record);
+  entry_time_ms_ = applied.now_ms;
+  engine_->txn().digest().Restore(applied.digest);
+  if (txn.Get(Family::kSystem, engine::kMembershipKey, &record)) {
+    membership_ = DecodeMembership(record);
+  }
+  if (txn.Get(Family::kSystem, engine::kTopologyKey, &record)) {
+    std::optional<Topology> topology = DecodeTopology(record);
+    CHECK(topology.has_value());
+    topology_ = std::move(*topology);
+  }
+  const std::string first(engine::kSessionPrefix);
+  auto it = txn.NewIterator(Family::kSystem, first, engine::PrefixEnd(first));
+  for (it->Seek(first); it->Valid(); it->Next()) {
+    std::string_view key = it->key().substr(first.size());
+    std::string_view value = it->value();
+    raft::NodeId node;
+    CHECK(TakeBig64(&key, &node));
+    SessionState& session = sessions_[node];
+    CHECK(TakeBig64(&value, &session.incarnation));
+    CHECK(TakeBig64(&value, &session.seq));
+    session.ended = !value.empty();
+  }
+  auto own = sessions_.find(node_);
+  if (own != sessions_.end() && own->second.incarnation == incarnation_) {
+    own_seq_ = std::max(own_seq_, own->second.seq);
+  }
+  abandoned_.erase(abandoned_.begin(), abandoned_.upper_bound(own_seq_));
+}
+
+void StateMachine::set_eviction(evict::NodeState* state) {
+  eviction_ = state;
+  uses_ = evict::TableRecorder(&state->usage);
+  PublishEviction();
+}
+
+void StateMachine::PublishEviction() {
+  if (eviction_ == nullptr) return;
+  uses_.Flush();
+  eviction_->Publish(engine_->txn(), std::exchange(size_rebased_, false));
+  if (eviction_->out_of_memory) eviction_->expiry_floor_ms = expired_first_.FloorMs(engine_->txn());
+}
+
+bool StateMachine::Abandon(uint64_t seq) {
+  if (seq <= own_seq_) return false;
+  abandoned_.insert(seq);
+  return true;
+}
+
+void StateMachine::Apply(const raft::Entry& entry, std::vector<LaneReply>* replies) {
+  engine_->txn().digest().Entry(entry.index);
+  if (eviction_ != nullptr) uses_.Begin(clock_->BootNs());
+  const uint64_t own_seq = own_seq_;
+  try {
+    ApplyEntry(entry, replies);
+  } catch (const EntryAbandoned&) {
+    own_seq_ = own_seq;  // its batches remain unanswered
+    engine_->txn().Discard();
+    engine_->txn().set_changes(nullptr);
+    change_stream_ = std::make_unique<changes::StreamWriter>(&engine_->txn());
+    throw;
+  }
+  PublishEviction();
+  if (entry.index % kDigestInterval == 0) {
+    digest_points_.push_back({entry.index, engine_->txn().digest().value()});
+  }
+}
+
+void StateMachine::ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* replies) {
+  CHECK_EQ(entry.index, applied_.index + 1);
+  CHECK_GE(entry.term, applied_.term);
+  applied_ = {entry.term, entry.index};
+  dirty_ = true;
+  if (entry.type == raft::EntryType::kConfChange) {
+    membership_ = {entry.index, raft::MembershipOf(entry)};
+    membership_dirty_ = true;
+    ApplyMembership(membership_.membership, &topology_);
+    topology_dirty_ = true;
+    EndSessionsOfStrangers();
+    return;
+  }
+  std::string_view data = entry.Data();
+  if (data.empty()) return;  // the no-op of a term
+  EntryReader reader(data);
+  reader.ReadHeaderOrEnd();
+  // The leader's clock may be behind that of the leader before it; time in the log never goes
+  // back, or a key that had expired could live again.
+  entry_time_ms_ = std::max(entry_time_ms_, reader.now_ms());
+  CHECK(!must_commit_);
+  engine_->txn().BeginEntry(entry.index, entry_time_ms_, reader.seed());
+  engine_->txn().set_machine_version(reader.version());
+  engine_->txn().digest().set_covers_system(reader.version() >= engine::kGuardedApply);
+  ApplySettings(reader);
+  if (eviction_ != nullptr) uses_.SetLogAge(clock_->WallMs() - engine_->txn().wall_ms());
+  const MathScope math(reader.version() >= engine::kPortableMath ? PortableMath() : LegacyMath());
+  budget_ = commands::EntryBudget(reader.command_memory_bytes());
+  scripting_.set_limits(reader.script_limits().Within(reader.command_memory_bytes()));
+  const engine::DatabaseMap databases = engine_->txn().databases();
+  scripting_.SetMachineVersion(reader.version());
+  presence_->BeginEntry(entry.index);
+  expired_first_.BeginEntry();
+  gate_.BeginEntry(entry.index, reader.version());
+  ApplyBatches(&reader, replies);
+  gate_.dropped().EndEntry(engine_->txn(), [this](const Drop& drop) { return IsPast(drop); });
+  if (engine_->txn().changes() != nullptr) AppendChanges();
+  presence_->EndEntry();
+  tokens_->EndEntry(engine_->txn());
+  types::JournalRemovals(engine_->txn());
+  engine_->txn().digest().State(engine::EncodeDatabases(engine_->txn().databases()));
+  if (reader.version() >= engine::kCurrentRedis) {
+    engine_->txn().digest().State(std::to_string(types::LogicalBytes(engine_->txn())));
+  }
+  if (engine_->txn().databases().prefix != databases.prefix) {
+    must_commit_ = true;
+    if (eviction_ != nullptr) eviction_->writes.Close();
+  }
+}
+
+void StateMachine::ApplySettings(const EntryReader& reader) {
+  const engine::EntrySettings settings = reader.SettingsAfter(settings_);
+  if (reader.version() < engine::kGuardedApply || settings == settings_) return;
+  engine::Txn& txn = engine_->txn();
+  if (settings_.machine_version < engine::kPagedCollections) types::RequestConversion(txn);
+  if (settings_.machine_version < engine::kCurrentRedis &&
+      settings.machine_version >= engine::kCurrentRedis) {
+    types::BeginCensus(txn);
+  }
+  settings_ = settings;
+  txn.events().PublishMachineVersion(settings.machine_version);
+  txn.set_expiry_offset_ms(settings.expiry_offset_ms);
+  txn.Put(Family::kSystem, engine::kEntrySettingsKey, engine::EncodeEntrySettings(settings));
+}
+
+void StateMachine::EndSessionsOfStrangers() {
+  for (auto& [node, session] : sessions_) {
+    if (session.ended || raft::IsMember(membership_.membership, node)) continue;
+    session.ended = true;
+    Touch(node);
+  }
+}
+
+bool StateMachine::IsPast(const Drop& drop) const {
+  const auto found = sessions_.find(drop.node);
+  if (found == sessions_.end()) return false;
+  const SessionState& session = found->second;
+  if (session.incarnation != drop.incarnation) return session.incarnation > drop.incarnation;
+  return session.seq >= drop.seq || session.ended;
+}
+
+void StateMachine::ApplyBatches(EntryReader* reader, std::vector<LaneReply>* replies) {
+  for (;;) {
+    BatchHeader header;
+    Status next = reader->NextBatch(&header);
+    if (next.code() == Code::kNotFound) return;
+    CHECK_OK(next);
+    SessionState& session = sessions_[header.node];
+    const bool own = header.node == node_ && header.incarnation == incarnation_;
+    if (header.incarnation < session.incarnation && !session.ended) {  // of an earlier run
+      outlived_ |= own;
+      continue;
+    }
+    // The end of the old run is part of the state even if nothing of the new one is applied here,
+    // or a replica that reads its state anew would go on with the old run.
+    if (header.incarnation != session.incarnation) {
+      session = {header.incarnation, 0, false};
+      Touch(header.node);
+    }
+    // A repeat is skipped, and so is a batch behind a gap: the missing ones are on their way from
+    // the same node, followed by this one again.
+    if (header.seq != session.seq + 1) continue;
+    session.seq = header.seq;
+    session.ended = false;
+    presence_->BeginBatch(header.node, header.incarnation);
+    Touch(header.node);
+    if (!own) {
+      ApplyBatch(header, reader, nullptr);
+      continue;
+    }
+    own_seq_ = header.seq;
+    LaneReply answer;
+    answer.lane = header.lane;
+    answer.reply.ticket = header.ticket;
+    ApplyBatch(header, reader, &answer.reply);
+    // An empty batch took the place of one whose client has had its answer; so may its original,
+    // when a leader had it in time.
+    bool abandoned = abandoned_.erase(header.seq) > 0;
+    if (header.count > 0 && !abandoned) replies->push_back(std::move(answer));
+  }
+}
+
+void StateMachine::Touch(raft::NodeId node) {
+  if (std::find(touched_sessions_.begin(), touched_sessions_.end(), node) ==
+      touched_sessions_.end()) {
+    touched_sessions_.push_back(node);
+  }
+}
+
+void StateMachine::ReadAhead(EntryReader* reader, bool own, size_t position) {
+  for (size_t i = 0; i < commands::ReadAhead::kCommands; ++i) {
+    if (!reader->NextItem(&item_).ok()) break;
+    if (ahead_.full()) continue;
+    if (item_.kind != ItemKind::kWrite && !(item_.kind == ItemKind::kRead && own)) continue;
+    if (item_.args.empty()) continue;  // which is damage, for whoever applies it to report
+    commands::Args args = item_.args;
+    const commands::CommandSpec* spec = coordination::SkipPrefixes(&args, find_command_);
+    if (spec == nullptr) continue;
+    ahead_.Add(engine_->txn(), *spec, item_.db, args);
+    ahead_.AddElement(engine_->txn(), *spec, item_.db, args, position + i);
+  }
+  ahead_.Read(engine_->txn());
+}
+
+void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, BatchReply* reply) {
+  const bool own = reply != nullptr;
+  std::string* const bytes = own ? &reply->bytes : &unsent_;
+  reply_keeper_.BeginBatch(header.lane, reply);
+  uint32_t count = 0;
+  DroppedCommands::Command command = {header.node, header.incarnation, header.lane, header.ticket};
+  EntryReader ahead = *reader;
+  ahead_.BeginBatch();
+  ReadAhead(&ahead, own, 0);
+  for (;;) {
+    if (count % commands::ReadAhead::kCommands == 0) {
+      ReadAhead(&ahead, own, count + commands::ReadAhead::kCommands);
+      if (own) command_began_ns_ = clock_->BootNs();
+    }
+    Status next = reader->NextItem(&item_);
+    if (next.code() == Code::kNotFound) break;
+    CHECK_OK(next);
+    ahead_.Reach(engine_->txn(), count++);
+    if (change_stream_->has_pending()) AppendChangesBefore(item_);
+    if (item_.kind == ItemKind::kPresence) {
+      RunItem(item_, own, bytes);
+      presence_->Serve();
+      continue;
+    }
+    const bool dropped = !gate_.dropped().empty() && gate_.dropped().Contains(command);
+    ++command.number;
+    if (dropped) {
+      if (!own) continue;
+      resp::Writer(bytes, item_.protocol)
+          .Error("ERR the command was dropped: its client was killed");
+      reply->ends.push_back({bytes->size()});
+      continue;
+    }
+    const auto number = static_cast<uint32_t>(own ? reply->ends.size() : 0);
+    engine_->txn().events().set_origin(own ? engine::Origin{header.lane, number, header.ticket}
+                                           : engine::Origin());
+    if (!own) {
+      RunItem(item_, own, bytes);
+      bytes->clear();
+      presence_->Serve();
+      continue;
+    }
+    const size_t start = bytes->size();
+    const int64_t began_ns = command_began_ns_;
+    RunItem(item_, own, bytes);
+    reply_keeper_.Keep(start, item_.kind == ItemKind::kTransaction);
+    reply->ends.push_back({bytes->size(), command_began_ns_ - began_ns});
+    reply->ends.back().wakes = presence_->Serve();
+    for (commands::SlowCommand& slow : slow_) reply->slow.push_back({number, std::move(slow)});
+    slow_.clear();
+  }
+  CHECK_EQ(count, header.count);
+  if (change_stream_->has_pending()) AppendChanges();
+  if (own) reply->script_calls = scripting_.trace().TakeStats();
+}
+
+void StateMachine::RunItem(const Item& item, bool own, std::string* out) {
+  if (item.kind == ItemKind::kRead && !own) return;
+  engine::Txn& txn = engine_->txn();
+  Result<const commands::CommandSpec*> spec = CheckItem(item, find_command_);
+  CHECK_MSG(spec.ok(), "the log holds " + spec.status().message());
+  // The scope of an item that is not a command covers the keys that it deletes or imports.
+  const types::UseRecorder::Scope uses(&uses_, /*counts=*/true);
+  const evict::OutOfMemoryScope out_of_memory(&txn);
+  if (item.kind == ItemKind::kVerdict) return;  // the Referee has read it in advance
+  if (item.kind == ItemKind::kEvict) return Evict(item);
+  if (txn.out_of_memory()) DeleteExpiredFirst(item);
+  if (item.kind == ItemKind::kSettings) return ChangeSettings(item, out);
+  if (item.kind == ItemKind::kFollow) {
+    const uint64_t revision = txn.last_revision();
+    follow::ApplyRequest({txn, budget_, scripting_, find_command_}, item.args, out);
+    changes_ += txn.last_revision() - revision;
+    return;
+  }
+  const bool expires = item.kind == ItemKind::kExpire || item.kind == ItemKind::kExpireFields;
+  if (expires && txn.follows_source()) return;
+  if (item.kind == ItemKind::kExpire) {
+    for (size_t i = 0; i < item.args.size(); i += 2) {
+      int64_t deadline_ms;
+      CHECK(ParseInt64(item.args[i + 1], &deadline_ms));
+      if (types::DeleteIfExpired(txn, item.args[i], deadline_ms)) ++expired_keys_;
+    }
+    return;
+  }
+  if (item.kind == ItemKind::kExpireFields) {
+    size_t left = types::kMaxExpiredFieldsPerItem;
+    for (size_t i = 0; i < item.args.size() && left > 0; i += 2) {
+      int64_t deadline_ms;
+      CHECK(ParseInt64(item.args[i + 1], &deadline_ms));
+      const size_t erased = types::DeleteExpiredFields(txn, item.args[i], deadline_ms, left);
+      left -= erased;
+      expired_fields_ += erased;
+    }
+    return;
+  }
+  if (item.kind == ItemKind::kReclaim) {
+    types::Reclaim(txn);
+    must_commit_ = true;
+    return;
+  }
+  if (item.kind == ItemKind::kConvert) {
+    types::ConvertSome(txn);
+    size_rebased_ = true;
+    return types::ContinueCensus(txn);
+  }
+  if (item.kind == ItemKind::kSweep) {
+    tokens_->Sweep(txn, coordination::TokenLimits::Of(txn.cluster_settings()));
+    return coordination::SweepLocks(txn);
+  }
+  if (item.kind == ItemKind::kPresence) return presence_->Apply(*DecodeReport(item.args));
+  if (item.kind == ItemKind::kWait) return RunOrQueue(item, **spec, own, out);
+  if (item.kind == ItemKind::kTopology) {
+    const Topology before = topology_;
+    if (!ApplyTopologyItem(item.args, &topology_)) return;
+    txn.digest().State(EncodeTopology(topology_));
+    topology_dirty_ = true;
+    if (const auto moved = SwitchMasterMessage(before, topology_, master_by_tls_)) {
+      txn.events().Publish("+switch-master", master_name_ + " " + *moved);
+    }
+    return;
+  }
+  if (item.kind == ItemKind::kTransaction) return RunGuardedTransaction(item, own, out);
+  RunCommand(item, **spec, own, commands::kMaxWholeReplyBytes, out);
+}
+
+void StateMachine::Evict(const Item& item) {
+  if (!DeleteExpiredFirst(item)) return;
+  engine::Txn& txn = engine_->txn();
+  const int64_t bytes_before = evict::UsedBytes(txn, txn.cluster_settings());
+  const uint64_t keys = evict::ApplyEvictItem(txn, item.args);
+  if (eviction_ == nullptr) return;
+  eviction_->CountEvicted(keys, bytes_before - evict::UsedBytes(txn, txn.cluster_settings()));
+}
+
+void StateMachine::ChangeSettings(const Item& item, std::string* out) {
+  resp::Writer reply(out, item.protocol);
+  const Status status = ApplySettingsItem(
+      engine_->txn(), item.args, membership_.index == 0 ? nullptr : &membership_.membership);
+  change_stream_->FollowSettings();
+  status.ok() ? reply.Ok() : commands::WriteError(status, reply);
+  size_rebased_ = true;
+}
+
+bool StateMachine::HasCommandWith(uint32_t flag, const Item& transaction) const {
+  std::string_view items = transaction.args[1];
+  for (Item item; TakeItem(&items, &item).ok();) {
+    commands::Args args = item.args;
+    const commands::CommandSpec* spec = coordination::SkipPrefixes(&args, find_command_);
+    spec = commands::FindSubcommand(spec, args);
+    if (spec != nullptr && (spec->flags & flag) != 0) return true;
+  }
+  return false;
+}
+
+void StateMachine::RunTransaction(const Item& transaction, bool own, std::string* out) {
+  resp::Writer reply(out, transaction.protocol);
+  // Half of what an entry may write is left for it at least, so one that writes less is never cut
+  // in two by what others wrote.
+  if (engine_->txn().weight().bytes() >= engine::kMaxEntryWeight / 2 || budget_.half_spent()) {
+    commands::WriteError(commands::errors::EntryTooLarge(), reply);
+    return;
+  }
+  if (engine_->txn().follows_source() && HasCommandWith(commands::kWrite, transaction)) {
+    reply.Error("EXECABORT Transaction discarded because of: " +
+                commands::errors::ReadOnly().message());
+    return;
+  }
+  if (engine_->txn().out_of_memory() && HasCommandWith(commands::kDenyOom, transaction)) {
+    reply.Error("EXECABORT Transaction discarded because of: " +
+                std::string(engine::kOutOfMemoryError));
+    return;
+  }
+  std::vector<types::Watched> watched;
+  std::string_view keys = transaction.args[0];
+  for (WatchedKeyView key; TakeWatchedKey(&keys, &key).ok();) {
+    watched.push_back({key.db, key.version, key.key});
+  }
+  if (!watched.empty()) types::JournalRemovals(engine_->txn());
+  if (!types::AreUnchanged(engine_->txn(), watched)) {
+    reply.NullArray();
+    return;
+  }
+  std::string replies;
+  size_t reply_bytes = 0;  // including those that are not in `replies` any more
+  size_t count = 0;
+  std::string_view items = transaction.args[1];
+  for (Item item; TakeItem(&items, &item).ok(); ++count) {
+    if (item.kind == ItemKind::kRead && !own && !storing_reply_) continue;
+    Result<const commands::CommandSpec*> spec = CheckItem(item, find_command_);
+    CHECK_OK(spec.status());
+    const size_t start = replies.size();
+    RunCommand(item, **spec, own, commands::RoomBehind(reply_bytes), &replies);
+    reply_bytes += replies.size() - start;
+    reply_keeper_.KeepElement(start, &replies);
+  }
+  reply.Array(count);
+  reply.Raw(replies);
+}
+
+void StateMachine::RunCommand(const Item& item, const commands::CommandSpec& spec, bool own,
+                              size_t room_bytes, std::string* out) {
+  if (coordination::IsPrefix(spec)) return RunPrefixed(item, spec, own, room_bytes, out);
+  const types::UseRecorder::Scope uses(&uses_, (spec.flags & commands::kAdmin) == 0);
+  const size_t start = out->size();
+  // Who is gone by now may do nothing.
+  std::optional<commands::User> user;
+  if (item.user) {
+    user = commands::FindUser(engine_->txn(), *item.user, find_command_);
+    if (!user) user.emplace(std::string(*item.user));
+  }
+  if (item.kind == ItemKind::kRead && storing_reply_) {
+    RunStoredRead(item, spec, room_bytes, out);
+  } else if (item.kind == ItemKind::kRead) {
+    RunRead(item, spec, user ? &*user : nullptr, room_bytes, out);
+  } else {
+    const engine::EffectDigest& digest = engine_->txn().digest();
+    const uint64_t before = digest.value();
+    RunWrite(item, spec, own, user ? &*user : nullptr, out);
+    if (digest.value() != before) ++changes_;
+  }
+  if (!own) return;
+  commands::NotifyReads(spec, item.args, &engine_->txn().events());
+  const int64_t began_ns = std::exchange(command_began_ns_, clock_->BootNs());
+  const int64_t ns = command_began_ns_ - began_ns;
+  // Where passwords are, hashed as they may be, nobody looks for slow commands.
+  const bool secret = (spec.flags & commands::kChangesUsers) != 0;
+  const auto reply_bytes = static_cast<int64_t>(out->size() - start);
+  if ((ns >= own_clients_.slow_ns || reply_bytes >= own_clients_.large_reply_bytes) && !secret) {
+    slow_.emplace_back(ns, item.args).reply_bytes = reply_bytes;
+  }
+}
+
+void StateMachine::RunRead(const Item& item, const commands::CommandSpec& spec,
+                           const commands::User* user, size_t room_bytes, std::string* out) {
+  engine::Txn& txn = engine_->txn();
+  commands::ReadContext context(txn, item.db, read_seeds_.Next());
+  context.set_encoding_limits(&own_clients_.encoding_limits);
+  context.set_scripting(&scripting_);
+  context.set_user(user);
+  commands::RunWhole(spec, context, item.args, item.protocol, room_bytes, out);
+  commands::NotifyMisses(context, spec, item.args, &txn.events());
+}
+
+void StateMachine::RunWrite(const Item& item, const commands::CommandSpec& spec, bool own,
+                            const commands::User* user, std::string* out) {
+  engine::Txn& txn = engine_->txn();
+  resp::Writer reply(out, item.protocol);
+  const size_t start = out->size();
+  if (txn.follows_source() && (spec.flags & commands::kWrite) != 0) {
+    write_status_ = commands::errors::ReadOnly();
+    return commands::WriteError(write_status_, reply);
+  }
+  commands::WriteContext context(txn, item.db);
+  context.set_own(own);
+  if (storing_reply_) context.set_in_script();
+  context.set_scripting(&scripting_);
+  context.set_user(user);
+  const bool full = txn.weight().bytes() >= engine::kMaxEntryWeight;
+  Status status;
+  try {
+    status = full ? commands::errors::EntryTooLarge()
+                  : budget_.RunWrite(spec, context, item.args, reply);
+  } catch (const commands::ScriptAborted& aborted) {
+    status = aborted.error;
+  }
+  if (!status.ok()) {
+    out->resize(start);
+    commands::WriteError(status, reply);
+  }
+  if (storing_reply_) write_status_ = status;
+}
+
+bool StateMachine::Commit(bool may_wait) {
+  if (!dirty_) return true;
+  engine::Txn& txn = engine_->txn();
+  for (raft::NodeId node : touched_sessions_) {
+    const SessionState& session = sessions_[node];
+    std::string value;
+    PutBig64(&value, session.incarnation);
+    PutBig64(&value, session.seq);
+    if (session.ended) value.push_back('\1');
+    txn.Put(Family::kSystem, engine::SessionKey(node), std::move(value));
+  }
+  touched_sessions_.clear();
+  if (membership_dirty_) {
+    std::string value;
+    PutBig64(&value, membership_.index);
+    value += raft::EncodeMembership(membership_.membership);
+    txn.Put(Family::kSystem, engine::kMembershipKey, std::move(value));
+    membership_dirty_ = false;
+  }
+  if (topology_dirty_) {
+    txn.Put(Family::kSystem, engine::kTopologyKey, EncodeTopology(topology_));
+    topology_dirty_ = false;
+  }
+  txn.Put(
+      Family::kSystem, engine::kAppliedKey,
+      engine::EncodeApplied({applied_.index, applied_.term, entry_time_ms_, txn.digest().value()}));
+  if (eviction_ != nullptr) eviction_->writes.BeforeCommit(*engine_);
+  if (!engine_->Commit(may_wait)) return false;
+  if (eviction_ != nullptr) eviction_->writes.AfterCommit();
+  dirty_ = false;
+  must_commit_ = false;
+  return true;
+}
+
+}  // namespace metastore::replica

@@ -1,0 +1,262 @@
+// StateMachine: applies committed entries to the engine, in log order, each batch once. From the
+// same log every replica computes the same bytes: time and chance come from the entry, and
+// nothing that changes it looks at the node's own configuration or clock. apply role.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/clock.h"
+#include "base/random.h"
+#include "commands/core/budgeted.h"
+#include "commands/core/command_spec.h"
+#include "commands/core/read_ahead.h"
+#include "commands/scripting.h"
+#include "engine/core/system_keys.h"
+#include "engine/engine.h"
+#include "machine/batch.h"
+#include "machine/divergence.h"
+#include "machine/evict/expired_first.h"
+#include "machine/evict/node_state.h"
+#include "machine/item_check.h"
+#include "machine/proposal.h"
+#include "machine/reply_keeper.h"
+#include "machine/topology.h"
+#include "machine/verdicts/script_gate.h"
+#include "raft/types.h"
+
+namespace metastore::coordination {
+class TokenStore;
+}
+
+namespace metastore::changes {
+class StreamWriter;
+}
+
+namespace metastore::replica {
+
+// The place of a node's session in the replicated state.
+struct SessionState {
+  uint64_t incarnation = 0;
+  uint64_t seq = 0;  // the last one applied
+  // The node was removed. Added again it has another disk as a rule, whose numbers say nothing
+  // about this one's, so any other incarnation may follow. The same one may go on, though: a node
+  // that was cut off can be removed and added again without hearing of it, and then hands over
+  // anew what was applied before.
+  bool ended = false;
+  friend bool operator==(const SessionState&, const SessionState&) = default;
+};
+
+// Who belonged to the cluster when an entry was applied: part of the state, so that a snapshot
+// carries the membership of its own index.
+struct AppliedMembership {
+  raft::Index index = 0;  // the entry that brought it; 0: the cluster was founded with it
+  raft::Membership membership;
+
+  // Whether the member that the entry `added` brought has left. Another one of the same id may have
+  // been there before, whose end a new node meets in its log, and another may be there now.
+  bool IsWithout(raft::NodeId id, raft::Position added) const;
+};
+
+class Presence;  // machine/presence/presence.h
+struct Wait;
+
+struct LaneReply {
+  Lane lane = 0;
+  BatchReply reply;
+};
+
+class StateMachine {
+ public:
+  // `node` and `incarnation` name this node's own session: its batches get replies. The clock only
+  // tells how long their commands ran.
+  StateMachine(engine::Engine* engine, raft::NodeId node, uint64_t incarnation,
+               CommandFinder find_command, const Clock* clock = SystemClock());
+  ~StateMachine();
+
+  void set_lanes(ReplyKeeper::FindLane find_lane) { reply_keeper_.set_lanes(std::move(find_lane)); }
+  void set_own_client_settings(const OwnClientSettings& settings) { own_clients_ = settings; }
+
+  // What Sentinel's clients call the cluster, and whether they are told the ports for TLS.
+  void set_master_name(std::string name, bool by_tls = false) {
+    master_name_ = std::move(name);
+    master_by_tls_ = by_tls;
+  }
+  // What this node's clients listen for.
+  void set_interest(const engine::Interest* interest) {
+    engine_->txn().events().set_interest(interest);
+    engine_->txn().events().PublishMachineVersion(settings_.machine_version);
+  }
+
+  // Without a referee, every script runs to its end, as if its verdict were a commit. With one,
+  // Apply may throw EntryAbandoned, after which only Reload on a new state may follow. `reads`
+  // watches the read-only scripts of this node's transactions, and may be null.
+  void set_referee(Referee* referee, commands::ScriptWatcher* reads = nullptr) {
+    gate_.set_referee(referee);
+    scripting_.set_write_watcher(&gate_);
+    scripting_.set_read_watcher(reads);
+  }
+
+  // Where key usage and the size of the data are published.
+  void set_eviction(evict::NodeState* state);
+
+  // Applies one entry into the engine's Txn; the effects are visible after Commit. The replies,
+  // added to *replies, may leave before it if whoever reads behind them waits for it. CHECKs that
+  // entries come in order and that every byte of them makes sense: a replica that skipped one would
+  // differ from the others.
+  void Apply(const raft::Entry& entry, std::vector<LaneReply>* replies);
+  // The replies so far are their lanes' business now.
+  void OnRepliesDelivered() { reply_keeper_.OnDelivered(); }
+  // False only when it `may_wait` for no disk, and then nothing is visible yet (Engine::Commit).
+  bool Commit(bool may_wait = true);
+  // What the last Commit tells beside the replies; null if nothing.
+  std::shared_ptr<const engine::CommitEvents> TakeEvents() {
+    return engine_->txn().events().Take(applied_.index);
+  }
+  // True: Commit before the next Apply. A database that gets a new physical prefix, or whose old
+  // one is reclaimed, may not share a WriteBatch with other entries (types::FlushDatabase).
+  bool must_commit() const { return must_commit_; }
+  // Gathered since the last Commit.
+  size_t uncommitted_bytes() const { return engine_->txn().bytes(); }
+  size_t event_bytes() const { return engine_->txn().events().bytes(); }
+
+  // The client of this node's batch `seq` gets no more than kUnknown. True: tell it so, and Apply
+  // will give no reply for it. False: Apply has given the reply.
+  bool Abandon(uint64_t seq);
+
+  // Reads its own state anew, after the engine installed a snapshot.
+  void Reload();
+  // The events of such an installation: all keys may be others, and messages are missing.
+  std::shared_ptr<const engine::CommitEvents> TakeReplacement() {
+    engine_->txn().events().Replaced();
+    return TakeEvents();
+  }
+
+  // The digests at multiples of kDigestInterval since the last call.
+  std::vector<DigestPoint> TakeDigestPoints() { return std::exchange(digest_points_, {}); }
+
+  raft::Position applied() const { return applied_; }
+  const AppliedMembership& membership() const { return membership_; }
+  const Topology& topology() const { return topology_; }
+  const PresenceStatus& presence() const;  // any thread
+  // The membership that the cluster was founded with, where none is known.
+  void AdoptMembership(const raft::Membership& membership);
+  // What is applied of this node's own session.
+  uint64_t own_seq() const { return own_seq_; }
+  // A later run of this node than the present one has written to the log.
+  bool outlived() const { return outlived_; }
+  uint64_t expired_keys() const { return expired_keys_; }
+  uint64_t changes() const { return changes_; }  // write commands that had an effect
+  uint64_t expired_fields() const { return expired_fields_; }
+
+  // The position that an engine::kAppliedKey record holds (also of a checkpoint).
+  static raft::Position DecodeApplied(std::string_view record);
+  // What an engine::kMembershipKey record holds.
+  static AppliedMembership DecodeMembership(std::string_view record);
+
+ private:
+  void ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* replies);
+  void ApplySettings(const EntryReader& reader);
+  void ApplyBatches(EntryReader* reader, std::vector<LaneReply>* replies);
+  // Of the next commands of the batch, which it takes.
+  void ReadAhead(EntryReader* reader, bool own, size_t position);
+  // `reply`: to this node's own session; to others null.
+  void ApplyBatch(const BatchHeader& header, EntryReader* reader, BatchReply* reply);
+  void AppendChangesBefore(const Item& item);
+  void AppendChanges();
+  void Touch(raft::NodeId node);
+  void EndSessionsOfStrangers();
+  bool IsPast(const Drop& drop) const;
+  // `own`: its client is connected to this node. A read changes nothing and runs there only.
+  void RunItem(const Item& item, bool own, std::string* out);
+  // Updates Txn::out_of_memory. False: expired data remains, so nothing may be evicted.
+  bool DeleteExpiredFirst(const Item& item);
+  void Evict(const Item& item);
+  void ChangeSettings(const Item& item, std::string* out);
+  void PublishEviction();
+  bool HasCommandWith(uint32_t flag, const Item& transaction) const;
+  void RunTransaction(const Item& item, bool own, std::string* out);
+  // For kWait. The reply is empty if the command has joined the wait queues.
+  void RunOrQueue(const Item& item, const commands::CommandSpec& spec, bool own, std::string* out);
+  // A WaitQueues::Runner.
+  std::optional<std::string> RunQueued(const Wait& wait,
+                                       const std::function<bool(std::string_view reply)>& keep);
+  // `room_bytes`: for its reply (commands/core/bounded_read.h).
+  void RunCommand(const Item& item, const commands::CommandSpec& spec, bool own, size_t room_bytes,
+                  std::string* out);
+  // `user`: commands::ReadContext::user.
+  void RunRead(const Item& item, const commands::CommandSpec& spec, const commands::User* user,
+               size_t room_bytes, std::string* out);
+  void RunWrite(const Item& item, const commands::CommandSpec& spec, bool own,
+                const commands::User* user, std::string* out);
+
+  // These are in prefixed_commands.cc.
+  void RunPrefixed(const Item& item, const commands::CommandSpec& spec, bool own, size_t room_bytes,
+                   std::string* out);
+  // RunTransaction, after the transaction's guards if it has any.
+  void RunGuardedTransaction(const Item& transaction, bool own, std::string* out);
+  // If not, the error is appended to *out.
+  bool ConditionHolds(const Item& item, const commands::CommandSpec& spec, std::string* out);
+  // For a new token, `run` appends the reply to *out and returns whether to store it.
+  template <class Run>
+  void RunOnce(const Item& once, uint64_t fingerprint, std::string* out, Run run);
+  void RunStoredRead(const Item& item, const commands::CommandSpec& spec, size_t room_bytes,
+                     std::string* out);
+
+  engine::Engine* const engine_;
+  const raft::NodeId node_;
+  const uint64_t incarnation_;
+  const CommandFinder find_command_;
+  const Clock* const clock_;
+  commands::Scripting scripting_;
+  ScriptGate gate_;
+  std::unique_ptr<Presence> presence_;
+  // Of this node's own reads in the log. They must not draw from the entry's chance: other replicas
+  // skip them, and the writes behind them would draw something else there.
+  Random read_seeds_;
+
+  raft::Position applied_;
+  int64_t entry_time_ms_ = 0;
+  engine::EntrySettings settings_;
+  std::unique_ptr<changes::StreamWriter> change_stream_;
+  commands::EntryBudget budget_;
+  std::unique_ptr<coordination::TokenStore> tokens_;
+  bool storing_reply_ = false;  // the running command is under ONCE
+  Status write_status_;         // of the last write under ONCE
+  AppliedMembership membership_;
+  bool membership_dirty_ = false;
+  Topology topology_;
+  bool topology_dirty_ = false;
+  std::map<raft::NodeId, SessionState> sessions_;
+  std::vector<raft::NodeId> touched_sessions_;
+  uint64_t own_seq_ = 0;
+  bool outlived_ = false;
+  std::set<uint64_t> abandoned_;  // of this node's session, not applied
+  bool dirty_ = false;
+  bool must_commit_ = false;
+  uint64_t changes_ = 0;
+  uint64_t expired_keys_ = 0;
+  uint64_t expired_fields_ = 0;
+  std::vector<DigestPoint> digest_points_;
+  Item item_;  // reused
+  // Of the batch of this node's own that is applied now.
+  int64_t command_began_ns_ = 0;
+  std::vector<commands::SlowCommand> slow_;  // of the item that runs
+  commands::ReadAhead ahead_;
+  evict::NodeState* eviction_ = nullptr;
+  evict::ExpiredFirst expired_first_;
+  evict::TableRecorder uses_;
+  bool size_rebased_ = true;  // see NodeState::Publish
+  ReplyKeeper reply_keeper_;
+  OwnClientSettings own_clients_;
+  std::string master_name_;
+  bool master_by_tls_ = false;
+  std::string unsent_;  // replies of other nodes' commands go here and are forgotten
+};
+
+}  // namespace metastore::replica

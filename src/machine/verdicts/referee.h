@@ -1,0 +1,44 @@
+// Referee: tells the state machine what later log entries say about the script that it runs. A live
+// node reads them as they commit; point-in-time recovery reads them from the archive.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "commands/script_watcher.h"
+#include "machine/verdicts/verdict.h"
+
+namespace metastore::replica {
+
+struct ScriptRun {
+  RunId id;
+  std::string_view name;
+  bool is_function = false;
+  bool abortable = false;  // entries before state machine 10 have no verdicts
+};
+
+struct Ruling {
+  std::string error;  // empty: the script's own outcome stands
+  // The requests between the script's entry and its verdict. No replica has gone past the script
+  // without knowing them, so all replicas skip the same commands.
+  std::vector<Drop> drops = {};
+  // No verdict will arrive: the node is stopping, or a snapshot replaces its state.
+  bool abandons = false;
+};
+
+// Thrown out of StateMachine::Apply for Ruling::abandons. The Txn holds part of the entry and must
+// never be committed.
+struct EntryAbandoned {};
+
+// The calls are those of commands::ScriptWatcher. Apply role.
+class Referee {
+ public:
+  virtual ~Referee() = default;
+  virtual void Begin(const ScriptRun& run) = 0;
+  virtual bool MayContinue(const commands::ScriptProgress& progress) = 0;
+  // Waits for the verdict if the run is long and abortable.
+  virtual Ruling End(const commands::ScriptProgress& progress, std::string_view limit_error) = 0;
+};
+
+}  // namespace metastore::replica

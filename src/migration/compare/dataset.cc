@@ -1,0 +1,117 @@
+#include "migration/compare/dataset.h"
+
+#include <fmt/core.h>
+
+#include <sstream>
+
+#include "base/parse.h"
+#include "client/server_info.h"
+
+namespace metastore::compare {
+namespace {
+
+constexpr std::string_view kKeysPerScan = "256";
+
+}  // namespace
+
+Result<resp::Value> Dataset::Shard::Call(client::Client::ArgList args) const {
+  Result<resp::Value> reply = client->Call(args);
+  if (reply.code() != Code::kReply) return reply;
+  return Status(Code::kReply, fmt::format("{} refused {}: {}", client->endpoint().Name(),
+                                          *args.begin(), reply.status().message()));
+}
+
+Status Dataset::AddShard(const client::Endpoint& endpoint, const std::string& slots) {
+  auto connected = client::Client::Connect(endpoint);
+  if (connected.ok()) shards_.push_back({std::move(*connected), slots});
+  return connected.status();
+}
+
+Status Dataset::Connect(const client::Endpoint& endpoint, bool whole_cluster) {
+  RETURN_IF_ERROR(AddShard(endpoint, ""));
+  if (!whole_cluster) return Status::Ok();
+  const Result<resp::Value> reply = shards_[0].Call({"CLUSTER", "NODES"});
+  RETURN_IF_ERROR(reply.status());
+  const auto nodes = client::ParseClusterNodes(reply->text, endpoint.host);
+  RETURN_IF_ERROR(nodes.status());
+  shards_.clear();
+  for (const client::Master& master : nodes->masters) {
+    client::Endpoint address = endpoint;
+    address.host = master.host;
+    address.port = master.port;
+    RETURN_IF_ERROR(AddShard(address, master.slots));
+  }
+  return Status::Ok();
+}
+
+Status Dataset::ListDatabases(std::set<uint64_t>* databases) {
+  for (const Shard& shard : shards_) {
+    // A linearizable read first, because INFO on a metaStore follower may be behind.
+    RETURN_IF_ERROR(shard.Call({"DBSIZE"}).status());
+    const Result<resp::Value> info = shard.Call({"INFO", "keyspace"});
+    RETURN_IF_ERROR(info.status());
+    std::istringstream lines(info->text);
+    for (std::string line; std::getline(lines, line);) {
+      uint64_t db = 0;
+      if (line.starts_with("db") && ParseUint64(line.substr(2, line.find(':') - 2), &db)) {
+        databases->insert(db);
+      }
+    }
+  }
+  return Status::Ok();
+}
+
+Result<Dataset::Libraries> Dataset::ListLibraries() {
+  Libraries libraries;
+  for (const Shard& shard : shards_) {
+    const Result<resp::Value> list = shard.Call({"FUNCTION", "LIST", "WITHCODE"});
+    RETURN_IF_ERROR(list.status());
+    for (const resp::Value& library : list->children) {
+      libraries[FieldOf(library, "library_name").text].insert(
+          FieldOf(library, "library_code").text);
+    }
+  }
+  return libraries;
+}
+
+Status Dataset::Select(uint64_t db) {
+  for (Shard& shard : shards_) {
+    Status status = shard.Call({"SELECT", std::to_string(db)}).status();
+    shard.has_database = !status.message().ends_with("is out of range") &&
+                         !status.message().ends_with("not allowed in cluster mode");
+    if (!status.ok() && shard.has_database) return status;
+  }
+  return Status::Ok();
+}
+
+Status Dataset::Scan(const std::string& pattern, const std::function<Status(const Keys&)>& visit) {
+  for (const Shard& shard : shards_) {
+    if (!shard.has_database) continue;
+    std::string cursor = "0";
+    do {
+      auto page = shard.Call({"SCAN", cursor, "MATCH", pattern, "COUNT", kKeysPerScan});
+      RETURN_IF_ERROR(page.status());
+      if (page->children.size() != 2) return Status::IoError("cannot parse the reply to SCAN");
+      cursor = page->children[0].text;
+      Keys keys;
+      for (resp::Value& key : page->children[1].children) keys.push_back(std::move(key.text));
+      RETURN_IF_ERROR(visit(keys));
+    } while (cursor != "0");
+  }
+  return Status::Ok();
+}
+
+Result<std::vector<Fingerprint>> Dataset::Read(const Keys& keys, Depth depth) {
+  std::vector<Fingerprint> prints;
+  for (const std::string& key : keys) prints.push_back({key});
+  for (const Shard& shard : shards_) {
+    std::vector<Fingerprint*> owned;
+    for (Fingerprint& print : prints) {
+      if (shard.has_database && client::OwnsKey(shard.slots, print.key)) owned.push_back(&print);
+    }
+    RETURN_IF_ERROR(TakeFingerprints(shard.client.get(), owned, depth));
+  }
+  return prints;
+}
+
+}  // namespace metastore::compare

@@ -1,0 +1,17 @@
+// Starts and ends a live import. Both calls block and run on any node. They return the text of a
+// simple-string reply, or a status whose message is the error line.
+#pragma once
+
+#include <string>
+
+#include "migration/follow/sources.h"
+
+namespace metastore::follow {
+
+// `plan` has one source. With `whole_cluster`, the masters of its Redis Cluster replace it.
+Result<std::string> StartImport(const Node& node, Plan plan, bool whole_cluster);
+
+// Unless forced, first waits for everything that the sources had written at the time of the call.
+Result<std::string> CutOver(const Node& node, bool force);
+
+}  // namespace metastore::follow

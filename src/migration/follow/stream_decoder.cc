@@ -1,0 +1,94 @@
+#include "migration/follow/stream_decoder.h"
+
+#include <fmt/core.h>
+
+#include "base/parse.h"
+#include "commands/core/keys.h"
+#include "machine/follow/records.h"
+
+namespace metastore::follow {
+namespace {
+
+constexpr size_t kMaxIdleCommandBytes = 1 << 20;
+
+}  // namespace
+
+Status ForeignKey(std::string_view key) {
+  return Status::Corruption(fmt::format(
+      "the source sent the key '{}' of another master's slot, so the Redis Cluster was resharded",
+      Printable(key, 64)));
+}
+
+StreamDecoder::StreamDecoder(const Options& options, EmitStep emit)
+    : options_(options), emit_(std::move(emit)), offset_(options.offset), db_(options.db) {}
+
+Result<size_t> StreamDecoder::Decode(std::string_view bytes) {
+  using Parsed = resp::Parser::Result;
+  for (size_t at = 0;;) {
+    size_t consumed = 0;
+    const Parsed parsed = parser_.Next(bytes.substr(at), &consumed, &args_);
+    if (parsed == Parsed::kError) return Invalid(parser_.error());
+    if (parsed == Parsed::kTooLong) {
+      return Invalid(fmt::format("a command has more than {} arguments", resp::kMaxArgs));
+    }
+    const size_t command_bytes = parsed == Parsed::kCommand ? consumed : bytes.size() - at;
+    if (commands_.size() + command_bytes > options_.max_step_bytes) {
+      return Invalid(
+          fmt::format("a command or transaction exceeds {} bytes", options_.max_step_bytes));
+    }
+    at += consumed;
+    offset_ += consumed;
+    if (parsed == Parsed::kNeedMore) return at;
+    RETURN_IF_ERROR(OnCommand());
+  }
+}
+
+Status StreamDecoder::OnCommand() {
+  const auto is = [name = args_[0]](std::string_view other) {
+    return name.size() == other.size() && EqualsIgnoreCase(name, other);
+  };
+  if (is("SELECT")) {
+    if (args_.size() != 2 || !ParseUint64(args_[1], &db_)) return Invalid("invalid SELECT");
+  } else if (is("MULTI") || is("EXEC")) {
+    if (in_transaction_ == is("MULTI")) return Invalid("MULTI and EXEC do not match");
+    in_transaction_ = !in_transaction_;
+  } else if (!is("PING") && !is("REPLCONF")) {
+    if (!options_.slots.empty()) RETURN_IF_ERROR(AdaptToMerge());
+    AppendCommand(db_, args_, &commands_);
+  }
+  if (in_transaction_) return Status::Ok();
+  Status emitted = emit_({Step::Kind::kCommands, commands_, offset_, db_});
+  commands_.clear();
+  if (commands_.capacity() > kMaxIdleCommandBytes) commands_.shrink_to_fit();
+  return emitted;
+}
+
+// Keeps one master's commands from affecting the keys of the others.
+Status StreamDecoder::AdaptToMerge() {
+  const commands::CommandSpec* command = options_.find_command(args_[0]);
+  const commands::CommandSpec* spec = commands::FindSubcommand(command, args_);
+  if (spec == nullptr || !commands::ArityFits(*spec, args_))
+    return Status::Ok();  // apply reports it
+  if (spec->name == "flushall" || spec->name == "flushdb" || spec->name == "swapdb") {
+    return Status(Code::kBusy);
+  }
+  if (command->name == "function") {
+    // Each master has its own copy of the libraries.
+    if (spec->name == "load") args_ = {args_[0], args_[1], "REPLACE", args_.back()};
+    if (spec->name == "restore" && !EqualsIgnoreCase(args_.back(), "FLUSH")) {
+      args_ = {args_[0], args_[1], args_[2], "REPLACE"};
+    }
+  }
+  for (const commands::KeyUse& use : commands::FindKeys(*spec, args_)) {
+    const std::string_view key = args_[static_cast<size_t>(use.position)];
+    if (!client::OwnsKey(options_.slots, key)) return ForeignKey(key);
+  }
+  return Status::Ok();
+}
+
+Status StreamDecoder::Invalid(std::string_view cause) const {
+  return Status::Corruption(
+      fmt::format("cannot import the replication stream at offset {}: {}", offset_, cause));
+}
+
+}  // namespace metastore::follow

@@ -1,0 +1,99 @@
+#include "migration/transfer/export.h"
+
+#include <algorithm>
+
+#include "backup/files.h"
+#include "backup/text.h"
+#include "client/client.h"
+#include "migration/transfer/inventory.h"
+#include "migration/transfer/progress.h"
+#include "migration/transfer/scratch_file.h"
+#include "rdb/rdb_format.h"
+
+namespace metastore::transfer {
+namespace {
+
+Status WouldLose(const std::string& what) {
+  return Status::InvalidArgument(what + "; choose another --target, or use --allow-loss");
+}
+
+Status WriteOutput(const std::string& path, const std::function<Status(const rdb::Sink&)>& write) {
+  constexpr size_t kMagicBytes = 9;
+  backup::OutputFile file;
+  RETURN_IF_ERROR(file.Open(path));
+  std::string magic;
+  {
+    Progress progress("exporting", 0);
+    RETURN_IF_ERROR(write([&](std::string_view bytes) {
+      RETURN_IF_ERROR(CheckInterrupt());
+      if (bytes.empty()) return Status::Ok();
+      magic += bytes.substr(0, kMagicBytes - magic.size());
+      progress.Add(bytes.size());
+      return file.Write(bytes);
+    }));
+  }
+  RETURN_IF_ERROR(file.Commit());
+  PrintNotice("exported " + backup::FormatSize(file.size()) + " in RDB version " +
+              magic.substr(kMagicBytes - 2));
+  return Status::Ok();
+}
+
+// Returns the mark that will follow the file.
+Result<std::string> RequestFile(client::Client& client, const rdb::FileOptions& options) {
+  const std::string version = std::to_string(options.version);
+  std::vector<std::string_view> args = {
+      "REPLCONF", "capa", "eof", "rdb-only", "1", "rdb-allow-loss", options.allow_loss ? "1" : "0"};
+  if (options.version != 0) {
+    args.push_back("rdb-version");
+    args.push_back(version);
+  }
+  RETURN_IF_ERROR(client.Call(args).status());
+  client.Send({"SYNC"});
+  const Result<std::string> line = client.ReadLine();
+  if (!line.ok()) return line.status();
+  constexpr std::string_view kLossy = "-LOSSY ", kMarked = "$EOF:";
+  if (line->starts_with(kLossy)) return WouldLose(line->substr(kLossy.size()));
+  if (line->starts_with(kMarked)) return line->substr(kMarked.size());
+  return Status(Code::kReply, client.endpoint().Name() + " refused SYNC: " + rdb::QuoteName(*line));
+}
+
+Status Download(client::Client& client, const std::string& mark, const rdb::Sink& sink) {
+  // The last bytes received may be the mark, which is no part of the file.
+  std::string held;
+  rdb::Input in([&](char* buffer, size_t size) -> Result<size_t> {
+    Result<size_t> read = client.Read(buffer, size);
+    if (!read.ok()) return read;
+    held.append(buffer, *read);
+    const size_t ready = held.size() - std::min(held.size(), mark.size());
+    RETURN_IF_ERROR(sink(std::string_view(held).substr(0, ready)));
+    held.erase(0, ready);
+    return read;
+  });
+  Inventory inventory;
+  RETURN_IF_ERROR(rdb::ReadFile(in, inventory));
+  if (in.Skip(mark.size()) && in.buffered().empty() && held == mark) return Status::Ok();
+  RETURN_IF_ERROR(in.source_status());
+  return Status::Corruption("the node sent unexpected bytes after the file");
+}
+
+}  // namespace
+
+Status ExportNode(const client::Endpoint& endpoint, const rdb::FileOptions& options,
+                  const std::string& path) {
+  const auto client = client::Client::Connect(endpoint, backup::WasInterrupted);
+  if (!client.ok()) return client.status();
+  return WriteOutput(path, [&](const rdb::Sink& sink) {
+    const Result<std::string> mark = RequestFile(**client, options);
+    return mark.ok() ? Download(**client, *mark, sink) : mark.status();
+  });
+}
+
+Status ExportView(const engine::View& view, const rdb::FileOptions& options,
+                  const std::string& path) {
+  return WriteOutput(path, [&](const rdb::Sink& sink) {
+    const Status status = rdb::WriteFile(view, options, sink);
+    return status.code() == Code::kInvalidArgument ? WouldLose(status.message()) : status;
+  });
+}
+
+}  // namespace metastore::transfer

@@ -1,0 +1,220 @@
+#include "migration/transfer/import.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <filesystem>
+#include <optional>
+
+#include "base/parse.h"
+#include "migration/transfer/aof_replay.h"
+#include "migration/transfer/inventory.h"
+#include "migration/transfer/progress.h"
+#include "migration/transfer/redis_files.h"
+#include "migration/transfer/spool.h"
+#include "migration/transfer/uploader.h"
+#include "rdb/rdb_format.h"
+
+namespace metastore::transfer {
+namespace {
+
+struct InputFile {
+  std::string path;
+  backup::ByteSource bytes;
+  uint64_t size = 0;  // 0 for a pipe
+};
+
+// All are opened first, because a rewrite by a running server deletes them.
+Result<std::vector<InputFile>> OpenInputFiles(const std::string& path) {
+  const Result<std::vector<std::string>> paths = InputFilesOf(path);
+  if (!paths.ok()) return paths.status();
+  std::vector<InputFile> files;
+  for (const std::string& name : *paths) {
+    Result<backup::ByteSource> bytes = backup::OpenInput(name);
+    if (!bytes.ok()) return bytes.status();
+    std::error_code error;
+    const uint64_t size = std::filesystem::file_size(name, error);
+    files.push_back({name, std::move(*bytes), error ? 0 : size});
+  }
+  return files;
+}
+
+rdb::Source SourceOf(const InputFile& file, Progress& progress) {
+  return [&file, &progress, rest = std::string_view()](char* buffer,
+                                                       size_t size) mutable -> Result<size_t> {
+    if (rest.empty()) {
+      const Result<std::string_view> bytes = file.bytes();
+      if (!bytes.ok()) return bytes.status();
+      rest = *bytes;
+      progress.Add(rest.size());
+    }
+    const size_t copied = rest.copy(buffer, size);
+    rest.remove_prefix(copied);
+    return copied;
+  };
+}
+
+// `redis-cli --rdb -` cannot remove SYNC's end mark from a pipe.
+bool OnlyEndMarkIsLeft(rdb::Input& in) {
+  std::string_view rest;
+  // Peeking past the end marks the input as exhausted, which would make short commands look cut.
+  if (!in.Peek(1, &rest) || HexDigit(rest[0]) < 0) return false;
+  return !in.Peek(rdb::kEndMarkBytes + 1, &rest) && in.Peek(rdb::kEndMarkBytes, &rest) &&
+         std::ranges::all_of(rest, [](char c) { return HexDigit(c) >= 0; });
+}
+
+// Fills a Spool with the final state that the input describes.
+class InputReader final : public Inventory {
+ public:
+  explicit InputReader(const ImportOptions& options)
+      : options_(options),
+        scripting_(options.find_command),
+        spool_(std::in_place, options.temp_dir) {}
+
+  Status Read(const std::vector<InputFile>& files) {
+    RETURN_IF_ERROR(ReadFiles(files));
+    if (unsupported() > 0 && !options_.skip_unsupported) {
+      return Status::InvalidArgument(CountKeys(unsupported()) +
+                                     " cannot be stored; --skip-unsupported imports the rest");
+    }
+    if (replay_ != nullptr) RETURN_IF_ERROR(SpoolReplayedState());
+    return spool_->Finish();
+  }
+  Spool& spool() { return *spool_; }
+
+  Status OnPiece(const rdb::KeyHeader& key, const rdb::Piece& piece) override {
+    RETURN_IF_ERROR(Inventory::OnPiece(key, piece));
+    return spool_->AddPiece(key, piece);
+  }
+
+  Status OnLibrary(std::string_view code) override {
+    RETURN_IF_ERROR(Inventory::OnLibrary(code));
+    const Status loaded = scripting_.LoadLibrary(code).status();
+    if (loaded.ok()) return spool_->AddLibrary(code);
+    return Status::Corruption(fmt::format(
+        "at offset {}: the library {} does not load: {}", input_->offset(),
+        rdb::QuoteName(code.substr(0, code.find('\n'))), rdb::QuoteName(loaded.message())));
+  }
+
+ private:
+  Status ReadFiles(const std::vector<InputFile>& files) {
+    uint64_t total_bytes = 0;
+    for (const InputFile& file : files) total_bytes += file.size;
+    Progress progress("reading", total_bytes);
+    for (const InputFile& file : files) {
+      rdb::Input in(SourceOf(file, progress));
+      Status status = ReadOneFile(in, &file == &files.front(), &file == &files.back());
+      // Usually a failed copy or download. A manifest may list empty files.
+      if (status.ok() && in.offset() == 0 && file.path == options_.path) {
+        status = Status::Corruption("at offset 0: the file is empty");
+      }
+      if (status.code() == Code::kCorruption)
+        return Status::Corruption(file.path + ": " + status.message());
+      RETURN_IF_ERROR(status);
+    }
+    return Status::Ok();
+  }
+
+  Status ReadRdb(rdb::Input& in) {
+    input_ = &in;
+    Status status = rdb::ReadFile(in, *this);
+    input_ = nullptr;
+    return status;
+  }
+
+  Status ReadOneFile(rdb::Input& in, bool is_first, bool is_last) {
+    if (is_first && rdb::StartsWithMagic(in)) {
+      RETURN_IF_ERROR(ReadRdb(in));
+      if (OnlyEndMarkIsLeft(in)) return in.source_status();
+    }
+    if (std::string_view next; !in.Peek(1, &next)) return in.source_status();
+    if (replay_ == nullptr) RETURN_IF_ERROR(StartReplay());
+    return replay_->Run(in, is_last && options_.allow_truncated);
+  }
+
+  Status StartReplay() {
+    auto replay =
+        AofReplay::Open({options_.temp_dir, options_.find_command, this, unsupported() > 0});
+    if (!replay.ok()) return replay.status();
+    replay_ = std::move(*replay);
+    RETURN_IF_ERROR(spool_->Finish());
+    Progress progress("preparing", spool_->bytes());
+    RETURN_IF_ERROR(spool_->Drain([&](const std::string& chunk) {
+      progress.Add(chunk.size());
+      return replay_->LoadChunk(chunk);
+    }));
+    spool_.emplace(options_.temp_dir);
+    ResetCounts();
+    return Status::Ok();
+  }
+
+  Status SpoolReplayedState() {
+    ScratchFile file(options_.temp_dir);
+    Progress progress("packing", 0);
+    RETURN_IF_ERROR(replay_->WriteFile([&](std::string_view bytes) {
+      progress.Add(bytes.size());
+      return file.Append(bytes);
+    }));
+    replay_.reset();
+    rdb::Input in(file.ReadFrom(0), file.size());
+    return ReadRdb(in);
+  }
+
+  const ImportOptions& options_;
+  commands::Scripting scripting_;
+  std::optional<Spool> spool_;
+  std::unique_ptr<AofReplay> replay_;
+  const rdb::Input* input_ = nullptr;  // during ReadRdb
+};
+
+Status Upload(Spool& spool, Uploader& uploader) {
+  Progress progress("loading", spool.bytes());
+  RETURN_IF_ERROR(spool.Drain([&](std::string chunk) {
+    progress.Add(chunk.size());
+    return uploader.Add(std::move(chunk));
+  }));
+  return uploader.Finish();
+}
+
+void PrintSummary(const std::string& text) {
+  std::fputs(text.c_str(), stdout);
+  std::fflush(stdout);
+}
+
+}  // namespace
+
+Status Import(const ImportOptions& options) {
+  const Result<std::vector<InputFile>> files = OpenInputFiles(options.path);
+  if (!files.ok()) return files.status();
+  Uploader uploader(options.endpoint, options.replace);
+  if (!options.dry_run) RETURN_IF_ERROR(uploader.Probe());
+  InputReader input(options);
+  Status status = input.Read(*files);
+  if (status.ok()) PrintSummary(input.Describe());
+  if (status.ok() && !options.dry_run) status = uploader.Begin(input.highest_db());
+  if (!status.ok()) return {status.code(), status.message() + ". Nothing was imported"};
+  if (options.dry_run) {
+    PrintSummary(fmt::format("dry run: {} can be imported\n", CountKeys(input.keys())));
+    return Status::Ok();
+  }
+  status = Upload(input.spool(), uploader);
+  const types::Load& totals = uploader.totals();
+  if (!status.ok()) {
+    return {status.code(), fmt::format("{}. Imported at least {} of {}, each of them whole; run "
+                                       "again with --keep-existing to add the rest",
+                                       status.message(), totals.stored, CountKeys(input.keys()))};
+  }
+  PrintSummary(fmt::format("imported {}; skipped {} expired, {} existing, {} unsupported\n",
+                           CountKeys(totals.stored), totals.expired, totals.kept,
+                           input.unsupported()));
+  if (totals.kept == 0 || options.keep_existing) return Status::Ok();
+  const std::string name = rdb::QuoteName(totals.first_kept);
+  if (options.replace)
+    return {Code::kAlreadyExists, name + " is the change stream, and was not replaced"};
+  return {Code::kAlreadyExists,
+          "existing keys or libraries, such as " + name +
+              ", were not replaced; use --replace to overwrite them, or --keep-existing"};
+}
+
+}  // namespace metastore::transfer

@@ -1,0 +1,60 @@
+#include "migration/transfer/progress.h"
+
+#include <fmt/core.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <utility>
+
+#include "backup/text.h"
+
+namespace metastore::transfer {
+namespace {
+
+constexpr char kEraseLine[] = "\r\033[K";
+constexpr uint64_t kBarWidth = 24;
+
+bool OnTerminal() {
+  static const bool on_terminal = isatty(STDERR_FILENO) != 0;
+  return on_terminal;
+}
+
+}  // namespace
+
+Progress::Progress(std::string phase, uint64_t total_bytes)
+    : phase_(std::move(phase)), total_bytes_(total_bytes) {}
+
+Progress::~Progress() {
+  if (!OnTerminal()) return;
+  Show();
+  std::fputc('\n', stderr);
+}
+
+void Progress::Add(uint64_t bytes) {
+  done_bytes_ += bytes;
+  if (Time::now() - shown_ >= std::chrono::milliseconds(OnTerminal() ? 100 : 10'000)) Show();
+}
+
+void Progress::Show() {
+  shown_ = Time::now();
+  const double seconds = std::max(std::chrono::duration<double>(shown_ - start_).count(), 1e-3);
+  const auto per_second = static_cast<uint64_t>(static_cast<double>(done_bytes_) / seconds);
+  std::string line = fmt::format("{:<10}", phase_);
+  if (total_bytes_ > 0) {
+    const uint64_t percent = 100 * std::min(done_bytes_, total_bytes_) / total_bytes_;
+    line += fmt::format("[{:<{}}] {:3}% ", std::string(percent * kBarWidth / 100, '#'), kBarWidth,
+                        percent);
+  }
+  line += fmt::format("{}, {}/s", backup::FormatSize(done_bytes_), backup::FormatSize(per_second));
+  if (done_bytes_ < total_bytes_ && per_second > 0) {
+    line += fmt::format(", {} s left", (total_bytes_ - done_bytes_) / per_second + 1);
+  }
+  std::fputs((OnTerminal() ? kEraseLine + line : line + "\n").c_str(), stderr);
+}
+
+void PrintNotice(const std::string& line) {
+  std::fprintf(stderr, "%s%s\n", OnTerminal() ? kEraseLine : "", line.c_str());
+}
+
+}  // namespace metastore::transfer

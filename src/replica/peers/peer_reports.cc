@@ -1,0 +1,208 @@
+#include "replica/peers/peer_reports.h"
+
+#include <cstdlib>
+#include <utility>
+
+#include "base/check.h"
+#include "base/log.h"
+#include "raft/membership.h"
+#include "raft/mixed_copies.h"
+#include "replica/peer.pb.h"
+
+namespace metastore::replica {
+namespace {
+
+constexpr uint32_t kDigestVersion = 1;
+
+}  // namespace
+
+bool PeerReports::OnFrame(raft::NodeId from, const wire::Frame& frame, int64_t now_ns) {
+  const char* const data = frame.body.data();
+  const int size = static_cast<int>(frame.body.size());
+  if (frame.type == wire::FrameType::kDiskState) {
+    peer::DiskState report;
+    if (!report.ParseFromArray(data, size)) return false;
+    disk_reports_.OnReport(from, report.nearly_full(), now_ns);
+    CompareClocks(from, report.wall_ms(), now_ns);
+    CompareOptions(from, {report.shared_options().begin(), report.shared_options().end()});
+    if (options_.on_report) {
+      options_.on_report(from, report.wall_ms(), report.command_memory_bytes());
+    }
+  } else if (frame.type == wire::FrameType::kStateDigest) {
+    peer::StateDigest report;
+    if (!report.ParseFromArray(data, size)) return false;
+    if (report.version() != kDigestVersion) return true;
+    divergence_.OnReport(from, {report.index(), report.digest()});
+  } else {
+    CHECK(frame.type == wire::FrameType::kCopies);
+    peer::Copies report;
+    if (!report.ParseFromArray(data, size)) return false;
+    copies_term_ = report.term();
+    told_copies_.assign(report.synced().begin(), report.synced().end());
+  }
+  return true;
+}
+
+std::string PeerReports::MakeReport(bool disk_nearly_full) const {
+  peer::DiskState report;
+  report.set_nearly_full(disk_nearly_full);
+  report.set_wall_ms(clock_->WallMs());
+  report.set_command_memory_bytes(options_.command_memory_bytes);
+  if (options_.shared_options) {
+    for (const std::string& option : options_.shared_options()) report.add_shared_options(option);
+  }
+  return report.SerializeAsString();
+}
+
+void PeerReports::OnLinkUp(raft::NodeId peer, bool disk_nearly_full) {
+  send_(peer, wire::MakeFrame(wire::FrameType::kDiskState, MakeReport(disk_nearly_full)));
+}
+
+// An option that the peer's version does not report is no difference.
+void PeerReports::CompareOptions(raft::NodeId peer, const std::vector<std::string>& theirs) {
+  if (!options_.shared_options) return;
+  std::string names;
+  for (const std::string& own : options_.shared_options()) {
+    const std::string name = own.substr(0, own.find(' '));
+    for (const std::string& other : theirs) {
+      if (other != own && other.starts_with(name + " "))
+        names += (names.empty() ? "" : ", ") + name;
+    }
+  }
+  if (names.empty()) {
+    other_options_.erase(peer);
+  } else if (std::exchange(other_options_[peer], names) != names) {
+    log::warn("node {} differs from this node in {}; use the same values on every node", peer,
+              names);
+  }
+}
+
+void PeerReports::CompareClocks(raft::NodeId peer, int64_t wall_ms, int64_t now_ns) {
+  const int64_t ahead_ms = wall_ms - clock_->WallMs();
+  if (ahead_ms >= -kMaxClockDifferenceMs) {
+    behind_since_ns_.erase(peer);
+  } else if (now_ns - behind_since_ns_.try_emplace(peer, now_ns).first->second < kClockBehindNs) {
+    return;
+  }
+  if (std::abs(ahead_ms) <= kMaxClockDifferenceMs) {
+    other_clocks_.erase(peer);
+  } else if (other_clocks_.insert(peer).second) {
+    log::warn(
+        "the clock of node {} is {} ms {} this one's: synchronize the clocks; "
+        "keys expire by the majority's time",
+        peer, std::abs(ahead_ms), ahead_ms > 0 ? "ahead of" : "behind");
+  }
+}
+
+std::optional<raft::NodeId> PeerReports::OnTurn(const raft::Node& node, bool disk_nearly_full,
+                                                int64_t now_ns) {
+  const bool is_due = now_ns - last_report_ns_ >= kReportIntervalNs;
+  std::optional<raft::NodeId> successor;
+  if (is_due) successor = TellDisk(node, disk_nearly_full, now_ns);
+  ForgetWhoLeft(node.membership());
+  SendDigests(node);
+  if (is_due) {
+    CompareDigests(node);
+    last_report_ns_ = now_ns;
+  }
+  return successor;
+}
+
+std::optional<raft::NodeId> PeerReports::TellDisk(const raft::Node& node, bool nearly_full,
+                                                  int64_t now_ns) {
+  SendToAll(node, wire::FrameType::kDiskState, MakeReport(nearly_full));
+  auto is_gone = [&node](raft::NodeId peer) { return !raft::IsMember(node.membership(), peer); };
+  std::erase_if(other_clocks_, is_gone);
+  std::erase_if(behind_since_ns_, [&](const auto& behind) { return is_gone(behind.first); });
+  clocks_differ_.store(other_clocks_.size());
+  std::erase_if(other_options_, [&](const auto& other) { return is_gone(other.first); });
+  options_differ_.store(other_options_.size());
+  majority_nearly_full_.store(
+      disk_reports_.MajorityNearlyFull(node.membership(), node.id(), nearly_full, now_ns),
+      std::memory_order_relaxed);
+  if (!nearly_full || node.role() != raft::Role::kLeader) return std::nullopt;
+  std::optional<raft::NodeId> successor = disk_reports_.Successor(node.GetStatus(), now_ns);
+  if (successor) {
+    log::info("transferring leadership to node {}: it has free disk space and this node does not",
+              *successor);
+  }
+  return successor;
+}
+
+void PeerReports::SendDigests(const raft::Node& node) {
+  for (const DigestPoint& point : divergence_.TakeReports()) {
+    peer::StateDigest report;
+    report.set_index(point.index);
+    report.set_digest(point.digest);
+    report.set_version(kDigestVersion);
+    SendToAll(node, wire::FrameType::kStateDigest, report.SerializeAsString());
+  }
+}
+
+// Another node may come under the id of one that has left, and at once.
+void PeerReports::ForgetWhoLeft(const raft::Membership& now) {
+  if (now == membership_) return;
+  const raft::Membership before = std::exchange(membership_, now);
+  for (raft::NodeId id : raft::Members(before)) {
+    const raft::Peer* old = raft::FindPeer(before, id);
+    const raft::Peer* present = raft::FindPeer(now, id);
+    const bool is_other = old != nullptr && present != nullptr && old->added != present->added;
+    if (raft::IsMember(now, id) && !is_other) continue;
+    divergence_.Forget(id);
+    told_differing_.erase(id);
+  }
+}
+
+void PeerReports::CompareDigests(const raft::Node& node) {
+  if (node.role() == raft::Role::kLeader) divergence_.Ask();
+  DivergenceWatch::Verdict verdict = divergence_.Judge(node.membership(), node.id());
+  // Not at once: the others are to hear what this node computed.
+  CHECK_MSG(!verdict.wrong || !found_wrong_,
+            "this node's state differs from that of a majority at index " +
+                std::to_string(*verdict.wrong) +
+                ": keep its data directory for analysis and add the node again with an empty one");
+  found_wrong_ = verdict.wrong.has_value();
+  // Terms may be equal by chance where the past of the log is not, so Raft sees nothing. Clients
+  // must not go on finding two states where no majority can say who is right.
+  const bool undecided =
+      verdict.differing.contains(node.leader()) && !verdict.refuted.contains(node.leader());
+  undecided_ns_ = undecided ? undecided_ns_ + kReportIntervalNs : 0;
+  if (undecided_ns_ >= kUndecidedNs) {
+    raft::StopForMixedCopies("the state of this node differs from that of node " +
+                             std::to_string(node.leader()) + ", which leads");
+  }
+  for (raft::NodeId peer : verdict.differing) {
+    if (!told_differing_.insert(peer).second) continue;
+    log::error("the state of node {} differs from this node's", peer);
+  }
+  state_compared_index_.store(verdict.compared);
+  state_differs_.store(verdict.differing.size());
+}
+
+std::vector<raft::Index> PeerReports::Copies(const raft::NodeStatus& status, int64_t now_ns) {
+  if (status.role != raft::Role::kLeader) {
+    sent_copies_.clear();
+    return copies_term_ == status.term ? told_copies_ : std::vector<raft::Index>();
+  }
+  std::vector<raft::Index> copies;
+  for (const raft::PeerStatus& peer : status.peers) copies.push_back(peer.match_index);
+  if (copies != sent_copies_ || now_ns - last_copies_ns_ >= kReportIntervalNs) {
+    sent_copies_ = copies;
+    last_copies_ns_ = now_ns;
+    peer::Copies report;
+    report.set_term(status.term);
+    for (raft::Index index : copies) report.add_synced(index);
+    const std::string frame = wire::MakeFrame(wire::FrameType::kCopies, report);
+    for (const raft::PeerStatus& peer : status.peers) send_(peer.id, frame);
+  }
+  return copies;
+}
+
+void PeerReports::SendToAll(const raft::Node& node, wire::FrameType type, const std::string& body) {
+  const std::string frame = wire::MakeFrame(type, body);
+  for (raft::NodeId peer : raft::Members(node.membership())) {
+    if (peer != node.id()) send_(peer, frame);
+  }
+}
+
+}  // namespace metastore::replica

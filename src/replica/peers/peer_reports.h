@@ -1,0 +1,111 @@
+// PeerReports: what the nodes tell each other beside Raft, and what this one makes of it. Once a
+// second each says whether its disk has room (disk_room.h), and they compare what they have
+// computed (divergence.h) and their clocks; the leader says how far each has synced the log.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/clock.h"
+#include "machine/divergence.h"
+#include "raft/node.h"
+#include "replica/peers/wire.h"
+#include "replica/roles/disk_room.h"
+
+namespace metastore::replica {
+
+inline constexpr int64_t kReportIntervalNs = 1'000'000'000;
+inline constexpr int64_t kMaxClockDifferenceMs = 1000;
+// A report that comes late makes its sender's clock look behind. So all of this time must say so.
+inline constexpr int64_t kClockBehindNs = 3'000'000'000;
+
+// A node whose state differs from the leader's stops after this time, though no majority has said
+// who is right. With one it stops at once.
+inline constexpr int64_t kUndecidedNs = 10'000'000'000;
+
+struct PeerReportsOptions {
+  uint64_t command_memory_bytes = 0;
+  // The options that should be the same on every node, each as "name value".
+  std::function<std::vector<std::string>()> shared_options = nullptr;
+  std::function<void(raft::NodeId peer, int64_t wall_ms, uint64_t command_memory_bytes)> on_report =
+      nullptr;
+};
+
+class PeerReports {
+ public:
+  // On the raft channel.
+  using Send = std::function<void(raft::NodeId to, const std::string& frame)>;
+
+  PeerReports(const Clock* clock, Send send, PeerReportsOptions options = {})
+      : clock_(clock), send_(std::move(send)), options_(std::move(options)) {}
+
+  // --- raft role -------------------------------------------------------------------------------
+  // False: it makes no sense.
+  bool OnFrame(raft::NodeId from, const wire::Frame& frame, int64_t now_ns);
+  // Reports to the peer at once: as a leader it needs the clocks of a majority.
+  void OnLinkUp(raft::NodeId peer, bool disk_nearly_full);
+  // Of this node's state: see DivergenceWatch.
+  void OnApplied(DigestPoint point) { divergence_.OnApplied(point); }
+  void OnInstalled() { divergence_.OnInstalled(); }
+  // Says what is due. Ends the process when this node's state is wrong. The result: who is to lead
+  // instead of this node, whose disk has no room.
+  std::optional<raft::NodeId> OnTurn(const raft::Node& node, bool disk_nearly_full, int64_t now_ns);
+  // ReplicaInfo::copies. The leader tells them to the others when they have changed.
+  std::vector<raft::Index> Copies(const raft::NodeStatus& status, int64_t now_ns);
+
+  // --- any thread ------------------------------------------------------------------------------
+  bool majority_nearly_full() const {
+    return majority_nearly_full_.load(std::memory_order_relaxed);
+  }
+  // See ReplicaInfo.
+  raft::Index state_compared_index() const { return state_compared_index_.load(); }
+  uint64_t state_differs() const { return state_differs_.load(); }
+  uint64_t clocks_differ() const { return clocks_differ_.load(); }
+  uint64_t options_differ() const { return options_differ_.load(); }
+
+ private:
+  std::string MakeReport(bool disk_nearly_full) const;
+  void CompareOptions(raft::NodeId peer, const std::vector<std::string>& theirs);
+  void CompareClocks(raft::NodeId peer, int64_t wall_ms, int64_t now_ns);
+  std::optional<raft::NodeId> TellDisk(const raft::Node& node, bool nearly_full, int64_t now_ns);
+  void ForgetWhoLeft(const raft::Membership& now);
+  void SendDigests(const raft::Node& node);
+  void CompareDigests(const raft::Node& node);
+  void SendToAll(const raft::Node& node, wire::FrameType type, const std::string& body);
+
+  const Clock* const clock_;
+  const Send send_;
+  const PeerReportsOptions options_;
+  int64_t last_report_ns_ = 0;
+  DiskReports disk_reports_;
+  DivergenceWatch divergence_;
+  bool found_wrong_ = false;
+  // For so long the leader's state has differed and nobody could say who is right. Counted by
+  // reports: a node that stood still has not heard what the others say.
+  int64_t undecided_ns_ = 0;
+  std::set<raft::NodeId> told_differing_;
+  raft::Membership membership_;  // in which divergence_ was told who has left
+  std::set<raft::NodeId> other_clocks_;
+  std::map<raft::NodeId, std::string> other_options_;  // the names of those that differ
+  std::map<raft::NodeId, int64_t> behind_since_ns_;    // clocks that have looked behind since then
+  // What the leader of a term said last, and what this node said last as the leader.
+  raft::Term copies_term_ = 0;
+  std::vector<raft::Index> told_copies_;
+  std::vector<raft::Index> sent_copies_;
+  int64_t last_copies_ns_ = 0;
+
+  std::atomic<bool> majority_nearly_full_{false};
+  std::atomic<raft::Index> state_compared_index_{0};
+  std::atomic<uint64_t> state_differs_{0};
+  std::atomic<uint64_t> clocks_differ_{0};
+  std::atomic<uint64_t> options_differ_{0};
+};
+
+}  // namespace metastore::replica

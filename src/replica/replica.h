@@ -1,0 +1,253 @@
+// Replica: one node's share of the replicated state machine, as the server sees it. Commands go in
+// as batches and come back as replies in order; reads ask for permission and then use a View.
+// Behind it run the raft, log and apply roles.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/histogram.h"
+#include "base/latency_events.h"
+#include "base/status.h"
+#include "engine/core/events.h"
+#include "engine/engine.h"
+#include "machine/batch.h"
+#include "machine/membership_change.h"
+#include "machine/topology.h"
+#include "raft/types.h"
+#include "script/arena.h"
+
+namespace metastore::evict {
+struct NodeState;
+}
+
+namespace metastore::replica {
+
+namespace jobs {
+struct Board;
+}
+
+class ScriptSupervisor;  // replica/scripts/supervisor.h
+class PresenceStatus;    // machine/presence/status.h
+
+struct PeerInfo {
+  raft::NodeId id = 0;
+  std::string address;  // host:port of the peer port
+  std::string state;    // "probe", "replicate", "snapshot", "down", or "" on a follower
+  raft::Index match_index = 0;
+  uint64_t lag_bytes = 0;        // of the log that it lacks, about; on the leader
+  int64_t last_contact_ms = -1;  // since the last message from it; -1: never
+  int64_t linked_since_ms = 0;   // wall clock; 0: there is no connection to it
+  bool learner = false;
+  bool promote = false;  // a learner that becomes a voter when it has caught up
+  raft::Index next_index = 0;
+};
+
+// A condition that needs an operator.
+struct Alarm {
+  std::string name;     // snake_case and stable, for monitoring
+  std::string message;  // one line: the cause and the remedy
+  bool fails_probes = true;
+};
+
+// A snapshot that this node is sending or receiving.
+struct SnapshotProgress {
+  enum class Phase : uint8_t { kPreparing, kSending, kWaitingForSpace, kReceiving, kInstalling };
+  bool is_incoming() const { return phase >= Phase::kWaitingForSpace; }
+
+  Phase phase = Phase::kPreparing;
+  raft::NodeId peer = 0;
+  uint64_t done_bytes = 0;
+  uint64_t total_bytes = 0;  // 0 while it is being prepared
+};
+
+// For INFO, metrics, ROLE, health. A copy.
+struct ReplicaInfo {
+  std::vector<Alarm> alarms;
+  uint64_t options_differ = 0;        // peers that disagree on an option that should be the same
+  int64_t expiry_offset_ms = 0;       // how far the expiry clock is ahead of the wall clock
+  uint64_t command_memory_bytes = 0;  // the smallest command-memory of any member
+  raft::NodeId id = 0;
+  std::string name;  // TopologyNode::name of this node
+  raft::Role role = raft::Role::kFollower;
+  raft::NodeId leader = 0;
+  raft::Term term = 0;
+  bool has_lease = false;  // it leads, and most of the others have said so lately
+  raft::Index commit_index = 0;
+  raft::Index applied_index = 0;
+  raft::Index log_first = 0;
+  raft::Index log_last = 0;
+  uint64_t pending_batches = 0;
+  uint64_t pending_bytes = 0;
+  uint64_t log_syncs = 0;
+  uint64_t log_bytes_written = 0;
+  uint64_t log_disk_bytes = 0;
+  uint64_t snapshots_sent = 0;
+  uint64_t snapshots_installed = 0;
+  uint64_t snapshots_failed = 0;  // outgoing ones
+  std::vector<SnapshotProgress> snapshots;
+  bool loading = false;  // replaying the log after a start, or installing a snapshot
+  bool transferring_leadership = false;
+  bool failover_pending = false;  // see Replica::StartFailover
+  Histogram log_sync_latency;
+  // Batches of this node's clients that failed, by BatchOutcome.
+  uint64_t proposals_not_applied = 0;
+  uint64_t proposals_unknown = 0;
+  uint64_t leader_changes = 0;
+  uint64_t expired_keys = 0;
+  uint64_t expired_fields = 0;
+  raft::Index state_compared_index = 0;  // the last one at which a peer had the same state
+  uint64_t state_differs = 0;            // peers whose state differed when last compared
+  // The newest one that all members know (engine/core/machine_version.h).
+  uint8_t machine_version = engine::kMachineVersion;
+  uint64_t clocks_differ = 0;  // peers whose clock is more than a second from this one's
+  std::string address;         // of this node's peer port; empty: it has none
+  bool learner = false;
+  bool joint = false;  // a change of several voters is under way
+  raft::Index membership_index = 0;
+  std::vector<PeerInfo> peers;  // without this node
+  // How far each node but the leader has synced the log, in id order; a follower knows what the
+  // leader told it last, within a second when a message was lost. Empty: no leader is known.
+  std::vector<raft::Index> copies;
+  std::shared_ptr<const ClusterState> cluster = std::make_shared<ClusterState>();  // as applied
+};
+
+// Of StartBackup, in wall clock time.
+struct BackupInfo {
+  int64_t started_ms = 0;  // of the one being made; 0: none is
+  int64_t last_ms = 0;     // when the last one was ready; before the first: when the node started
+  int64_t last_took_ms = -1;  // -1: there was none
+  bool last_failed = false;
+  int64_t stored_ms = 0;  // when the one on disk was made, also by an earlier run; 0: there is none
+  uint64_t changes_since = 0;  // applied writes that changed data, since last_ms
+  uint64_t held_bytes = 0;     // disk space that removing the one on disk would free
+
+  // Downloads, scheduled backups and the log archive.
+  uint64_t downloads = 0;    // in progress
+  int64_t scheduled_ms = 0;  // when the newest backup in backup-dir was taken; 0: there is none
+  uint64_t scheduled_copied_bytes = 0;  // since the start
+  bool scheduled_failed = false;
+  bool archives_log = false;
+  bool archive_failed = false;
+  raft::Index archived_index = 0;
+  std::vector<Alarm> alarms;
+};
+
+class Replica {
+ public:
+  virtual ~Replica() = default;
+
+  // What the clients of this node listen for; the io loops keep it.
+  engine::Interest& interest() { return interest_; }
+  const engine::Interest& interest() const { return interest_; }
+
+  // What took this node too long.
+  LatencyEvents& latency_events() { return latency_events_; }
+
+  // --- io role -------------------------------------------------------------------------------
+  // Sinks must be set for all lanes before Start and outlive the Replica.
+  virtual void SetLane(Lane lane, LaneSink* sink) = 0;
+
+  // Hands a batch over. Exactly one BatchReply with this ticket comes back, batches of one lane in
+  // the order of their Submits unless an outcome is not kApplied. The caller limits the bytes it
+  // has under way (its share of max-inflight-bytes); Submit never blocks and never refuses.
+  virtual void Submit(Lane lane, uint64_t ticket, std::string body, uint32_t count) = 0;
+
+  // True: a View taken from now on is linearizable for every read that arrived before the call
+  // (lease held, and what is applied and visible has reached the commit index). Costs a few atomic
+  // loads, and behind a write a commit to the engine.
+  virtual bool MayReadNow() = 0;
+  // Otherwise: asks; exactly one ReadPermission with this ticket comes back, and a View taken then
+  // serves every read that arrived before this call.
+  virtual void RequestRead(Lane lane, uint64_t ticket) = 0;
+  // No read waits for this ticket any more. Its answer may still come.
+  virtual void CancelRead(Lane /*lane*/, uint64_t /*ticket*/) {}
+  // Commits an entry, so that the time in the log catches up with the clock (View::Expired).
+  // Exactly one ReadPermission with this ticket and `logs_time` comes back.
+  virtual void LogTime(Lane lane, uint64_t ticket) = 0;
+
+  // A copy in the data directory (backup.h) of all that was acknowledged before this call, by any
+  // node. False: one is being made.
+  virtual bool StartBackup() = 0;
+  // The same, and the answer as a batch of one command when it is ready.
+  virtual void SubmitBackup(Lane lane, uint64_t ticket) = 0;
+  // BGSAVE CANCEL. False: there is nothing to cancel.
+  virtual bool CancelBackup() { return false; }
+  // ARCHIVE BEGIN and ARCHIVE NEXT, answered the same way. The download ends when `owner` expires.
+  virtual void BeginDownload(Lane, uint64_t /*ticket*/, std::weak_ptr<const void> /*owner*/) {}
+  virtual void ContinueDownload(Lane, uint64_t /*ticket*/, std::weak_ptr<const void> /*owner*/) {}
+
+  // Calls `reply`, on any thread, once a View is linearizable or no quorum has answered in time.
+  // Its result arrives as a batch of one command. While that is empty, the worker calls it again.
+  virtual void SubmitWhenCurrent(Lane, uint64_t /*ticket*/,
+                                 std::function<std::string()> /*reply*/) {}
+  // Flushes the state and empties the caches; answered the same way.
+  virtual void SubmitReload(Lane, uint64_t /*ticket*/) {}
+
+  // At the end of each turn of the loop: has done what it has submitted and requested. `is_idle`:
+  // the loop has nothing else to do; then this thread does what is brief, a sync among it.
+  virtual void EndTurn(bool is_idle) { (void)is_idle; }
+  // Whether the log's last sync took under a millisecond.
+  virtual bool SyncsAreQuick() const { return false; }
+
+  virtual std::unique_ptr<engine::View> NewView() const = 0;
+  // For who takes a View without permission: behind it a View shows all that this node has
+  // answered, unless the disk hangs.
+  virtual void AwaitShown() {}
+
+  // --- any thread ----------------------------------------------------------------------------
+  virtual BackupInfo LastBackup() const = 0;
+  // Events that are no commit's, for the clients of this node alone.
+  virtual void Tell(const std::shared_ptr<const engine::CommitEvents>& events) = 0;
+  // Answers a ticket of LocalContext::AnswerLater with one encoded reply.
+  virtual void Reply(Lane, uint64_t /*ticket*/, std::string_view /*reply*/) {}
+  // Null if blocked clients and subscribers are not replicated.
+  virtual const PresenceStatus* presence() const { return nullptr; }
+  virtual ReplicaInfo Info() const = 0;
+  virtual engine::EngineStats EngineStats() const = 0;
+  // Below the disk reserve: commands that may grow the data are to be refused.
+  virtual bool DiskNearlyFull() const = 0;
+  virtual void SetActiveExpire(bool on) = 0;  // DEBUG SET-ACTIVE-EXPIRE
+  virtual void SetOwnClientSettings(const OwnClientSettings& settings) = 0;
+  // For the scripts of the entries that this node makes as the leader.
+  virtual void SetScriptLimits(const script::Limits& limits) = 0;
+  virtual void ResizeCaches(size_t /*block_bytes*/, size_t /*record_bytes*/,
+                            size_t /*page_bytes*/) {}
+  virtual void SetSnapshotRate(uint64_t /*bytes_per_second*/) {}
+  virtual void TransferLeadership(raft::NodeId target) = 0;  // 0: any
+  // Waits up to `timeout_ms` (0: without limit) for the target to catch up, and then transfers.
+  // False: a failover is already in progress.
+  virtual bool StartFailover(raft::NodeId /*target*/, int64_t /*timeout_ms*/) { return false; }
+  // False: none is in progress.
+  virtual bool AbortFailover() { return false; }
+  // Null in test doubles.
+  virtual evict::NodeState* eviction() { return nullptr; }
+  virtual ScriptSupervisor* scripts() { return nullptr; }
+  virtual const jobs::Board* job_board() const { return nullptr; }
+  // On any node; a follower asks the leader. `done` is called in the raft role, exactly once.
+  virtual void ChangeMembership(MembershipChange change,
+                                std::function<void(const ChangeResult&)> done) = 0;
+  // The same with the answer as a batch of one command: +OK, the id of the node added, or an error.
+  // io role.
+  virtual void SubmitChange(Lane lane, uint64_t ticket, MembershipChange change) = 0;
+
+  // --- main thread ---------------------------------------------------------------------------
+  virtual Status Start() = 0;
+  // Hands leadership to the most caught-up peer; returns when this node no longer leads, or after
+  // a second, or at once when there is nobody else.
+  virtual void HandOver() = 0;
+  // Flushes and stops the threads. Waiting batches are answered kUnknown or
+  // kNotApplied.
+  virtual void Stop() = 0;
+
+ private:
+  engine::Interest interest_;
+  LatencyEvents latency_events_;
+};
+
+}  // namespace metastore::replica

@@ -1,0 +1,409 @@
+#include "replica/roles/apply_role.h"
+
+#include <pthread.h>
+#include <sys/prctl.h>
+
+#include <algorithm>
+#include <ctime>
+#include <utility>
+
+#include "base/check.h"
+#include "base/last_words.h"
+#include "base/log.h"
+#include "machine/coordination/prefix.h"
+#include "machine/presence/items.h"
+#include "raft/mixed_copies.h"
+#include "replica/roles/worker.h"
+
+namespace metastore::replica {
+namespace {
+
+// One turn is committed at the latest when it has gathered this much.
+constexpr size_t kMaxTurnBytes = 4 << 20;
+// What another thread than the role's applies.
+constexpr size_t kBriefBytes = 8 << 10;
+constexpr int64_t kBriefNs = 1'000'000;
+constexpr size_t kLoneCommandBytes = 2 << 10;
+constexpr int64_t kSlowNs = 5'000'000;
+
+// Redis calls it fast, or it is O(1) and no more is to be said of it: a call of HSCAN may look for
+// long. A value may still be huge, which only the time tells. Not SWAPDB, after which no entry may
+// follow before the commit.
+bool IsBrief(const Item& item, CommandFinder find_command) {
+  if (item.kind == ItemKind::kPresence) {
+    const std::optional<PresenceReport> report = DecodeReport(item.args);
+    return report && report->op <= PresenceOp::kConfirm;
+  }
+  if (item.kind != ItemKind::kWrite && item.kind != ItemKind::kRead) return false;
+  commands::Args args = item.args;
+  const commands::CommandSpec* spec = coordination::SkipPrefixes(&args, find_command);
+  if (spec != nullptr && spec->name == "lock") return true;
+  return spec != nullptr && (spec->categories & commands::kAclDangerous) == 0 &&
+         ((spec->flags & commands::kFast) != 0 || spec->complexity == "O(1)");
+}
+
+bool IsBrief(const raft::Entry& entry, CommandFinder find_command) {
+  if (entry.type != raft::EntryType::kNormal) return false;
+  if (entry.Data().empty()) return true;
+  EntryReader reader(entry.Data());
+  reader.ReadHeaderOrEnd();
+  Item item;
+  for (BatchHeader header; reader.NextBatch(&header).ok();) {
+    while (reader.NextItem(&item).ok()) {
+      if (!IsBrief(item, find_command)) return false;
+    }
+  }
+  return true;
+}
+
+}  // namespace
+
+ApplyRole::ApplyRole(const ApplyRoleOptions& options, engine::Engine* engine, const Clock* clock,
+                     const engine::Interest* interest, ApplyOutputs* outputs)
+    : options_(options),
+      engine_(engine),
+      clock_(clock),
+      outputs_(outputs),
+      state_machine_(engine, options.node, options.incarnation, options.find_command, clock) {
+  state_machine_.set_lanes(
+      [this](Lane lane) { return lane < lanes_.size() ? lanes_[lane] : nullptr; });
+  state_machine_.set_interest(interest);
+  if (options.scripts != nullptr) {
+    state_machine_.set_referee(&options.scripts->log(),
+                               &read_watch_.emplace(&options.scripts->reads()));
+  }
+  if (options.eviction != nullptr) state_machine_.set_eviction(options.eviction);
+  state_machine_.set_own_client_settings(options.own_clients);
+  state_machine_.set_master_name(options.master_name, options.master_by_tls);
+  applied_.store(state_machine_.applied().index);
+  shown_.store(state_machine_.applied().index);
+  backlog_.OnShown(shown());
+}
+
+void ApplyRole::AdoptMembership(const raft::Membership& membership) {
+  state_machine_.AdoptMembership(membership);
+  told_membership_ = state_machine_.membership().index;
+  told_epoch_ = state_machine_.topology().epoch;
+}
+
+void ApplyRole::Start(const std::vector<LaneSink*>& lanes) {
+  lanes_ = lanes;
+  thread_ = std::thread([this] { Main(); });
+}
+
+void ApplyRole::Stop() {
+  stopping_ = true;
+  if (options_.scripts != nullptr) {
+    options_.scripts->log().Abandon();
+    read_watch_->Cancel();
+  }
+  strand_.Close();
+  thread_.join();
+}
+
+int64_t ApplyRole::CpuNs() {
+  clockid_t clock;
+  timespec used;
+  CHECK_EQ(pthread_getcpuclockid(thread_.native_handle(), &clock), 0);
+  CHECK_EQ(clock_gettime(clock, &used), 0);
+  return used.tv_sec * int64_t{1'000'000'000} + used.tv_nsec;
+}
+
+void ApplyRole::Apply(std::vector<raft::Entry> entries) {
+  if (options_.scripts != nullptr) options_.scripts->log().OnCommitted(entries, shown());
+  backlog_.OnCommitted(entries);
+  strand_.Add(std::move(entries));
+}
+void ApplyRole::GrantRead(raft::Index index, Lane lane, uint64_t ticket) {
+  const bool overtakes_script = index > shown() && index <= readable();
+  if (overtakes_script || (lane < lanes_.size() && !backlog_.OnGrant(index, lane, ticket))) {
+    return outputs_->Deliver(lane, ReadPermission{ticket, true});
+  }
+  strand_.Add(GrantTask{index, lane, ticket});
+}
+void ApplyRole::Abandon(uint64_t seq, Lane lane, BatchReply reply) {
+  strand_.Add(AbandonTask{seq, lane, std::move(reply)});
+}
+void ApplyRole::Install(const raft::SnapshotMetadata& snapshot) {
+  // A script may be waiting for a verdict that the snapshot has replaced.
+  if (options_.scripts != nullptr) options_.scripts->log().Abandon();
+  strand_.Put(snapshot);
+}
+void ApplyRole::SetOwnClientSettings(const OwnClientSettings& settings) {
+  strand_.Put([this, settings] { state_machine_.set_own_client_settings(settings); });
+}
+
+void ApplyRole::Main() {
+  prctl(PR_SET_NAME, "apply");
+  own_thread_.Bind();
+  while (strand_.Await()) {
+    strand_.Enter();
+    AwaitRoomForEvents();  // of a turn that another thread had
+    Do(strand_.TakeAll());
+    AwaitRoomForEvents();
+    strand_.Leave();
+    options_.after_turn();
+  }
+  strand_.Enter();
+  must_show_ = true;
+  FinishTurn();
+  strand_.Leave();
+}
+
+void ApplyRole::Show() {
+  if (!hides_.load(std::memory_order_acquire)) return;
+  ShowSoon();
+  if (!TryApply()) Call();
+}
+void ApplyRole::ShowSoon() {
+  if (hides_.exchange(false)) strand_.Add(ShowTask{});
+}
+void ApplyRole::AwaitShown(std::chrono::milliseconds at_most) {
+  const raft::Index answered = applied();
+  if (shown() >= answered) return;
+  Show();
+  const auto deadline = std::chrono::steady_clock::now() + at_most;
+  MutexLock lock(shown_mutex_);
+  while (shown() < answered && shown() != hangs_at_) {
+    const raft::Index before = shown();
+    if (!shown_changed_.WaitUntil(shown_mutex_, deadline)) hangs_at_ = before;
+  }
+}
+
+bool ApplyRole::IsSlow() const {
+  return clock_->BootNs() - kSlowNs >= working_since_ns_.load(std::memory_order_relaxed);
+}
+
+void ApplyRole::ReleaseReads(raft::Term sole_term) {
+  if (const raft::Index through = readable(); through > shown()) {
+    for (auto& [lane, permission] : backlog_.ReleaseThrough(through)) {
+      outputs_->Deliver(lane, std::move(permission));
+    }
+  }
+  if (!IsSlow()) return;
+  // Asked after the grants are known: a reply sent before one of those reads must be visible.
+  const auto observable = [&](raft::Term term) {
+    return term == sole_term ? applied() : UINT64_MAX;
+  };
+  for (auto& [lane, permission] : backlog_.Release(observable))
+    lanes_[lane]->Deliver(std::move(permission));
+}
+
+void ApplyRole::SetShown(raft::Index index) {
+  {
+    MutexLock lock(shown_mutex_);
+    shown_.store(index, std::memory_order_release);
+  }
+  backlog_.OnShown(index);
+  shown_changed_.NotifyAll();
+}
+
+// What loops make of events may be much more than they are: nothing more is applied until they have
+// taken them. Another thread, which might be theirs, leaves the wait and all else to the role's.
+void ApplyRole::AwaitRoomForEvents() {
+  if (!own_thread_.IsHere()) return;
+  if (!std::exchange(awaits_room_for_events_, false)) return;
+  for (LaneSink* lane : lanes_) lane->AwaitRoomForEvents();
+}
+
+bool ApplyRole::TryApply() {
+  size_t bytes = 0;
+  return strand_.TryDo(
+      [this, &bytes](const Task& task) {
+        if (const auto* entries = std::get_if<std::vector<raft::Entry>>(&task)) {
+          for (const raft::Entry& entry : *entries) bytes += entry.Size();
+        }
+        return bytes <= kBriefBytes && !awaits_room_for_events_ && was_quick_ && IsBrief(task);
+      },
+      [this](std::vector<Task>& tasks) { Do(tasks); });
+}
+
+bool ApplyRole::IsBrief(const Task& task) const {
+  if (const auto* entries = std::get_if<std::vector<raft::Entry>>(&task)) {
+    return std::all_of(entries->begin(), entries->end(), [this](const raft::Entry& entry) {
+      return replica::IsBrief(entry, options_.find_command);
+    });
+  }
+  return std::holds_alternative<GrantTask>(task) || std::holds_alternative<AbandonTask>(task) ||
+         std::holds_alternative<ShowTask>(task);
+}
+
+void ApplyRole::Do(std::vector<Task>& tasks) {
+  const int64_t began_ns = clock_->BootNs();
+  working_since_ns_.store(began_ns, std::memory_order_relaxed);
+  for (Task& task : tasks) {
+    std::visit([this](auto& t) { Do(t); }, task);
+  }
+  FinishTurn();
+  working_since_ns_.store(INT64_MAX, std::memory_order_relaxed);
+  const int64_t took_ns = clock_->BootNs() - began_ns;
+  was_quick_ = took_ns < kBriefNs;
+  busy_ns_.store(busy_ns() + took_ns, std::memory_order_relaxed);
+}
+
+// Reads of keys that were just written would otherwise wait for a long entry. Under load, when
+// entries and their effects are large, a commit for each would cost throughput. A script may never
+// end, so it always gets one.
+bool ApplyRole::MustShowBefore(const raft::Entry& entry) const {
+  if (state_machine_.applied().index == shown() || !own_thread_.IsHere()) return false;
+  const bool is_quiet =
+      std::min(entry.Size(), state_machine_.uncommitted_bytes()) <= kLoneCommandBytes;
+  return is_quiet ? !replica::IsBrief(entry, options_.find_command)
+                  : HasScript(entry, options_.find_command);
+}
+
+void ApplyRole::Do(std::vector<raft::Entry>& entries) {
+  for (const raft::Entry& entry : entries) {
+    if (abandoned_) return;
+    if (MustShowBefore(entry)) {
+      must_show_ = true;
+      FinishTurn();
+    }
+    try {
+      state_machine_.Apply(entry, &replies_);
+    } catch (const EntryAbandoned&) {
+      log::info("leaving the script in entry {} unfinished", entry.index);
+      replies_.clear();
+      abandoned_ = true;
+      return;
+    }
+    CheckOwnSession();
+    if (state_machine_.must_commit() || state_machine_.uncommitted_bytes() >= kMaxTurnBytes ||
+        state_machine_.event_bytes() >= kMaxTurnBytes) {
+      FinishTurn();
+      AwaitRoomForEvents();
+    } else if (entry.Size() > kLoneCommandBytes && !replies_.empty() && !HasNews()) {
+      // These clients send their next commands while the following entries are applied.
+      FinishTurn();
+    }
+  }
+}
+
+// Before anybody is answered: the replies would be those to other commands.
+void ApplyRole::CheckOwnSession() const {
+  if (state_machine_.outlived()) {
+    raft::StopForOldCopy("the log holds entries from a later run of this node");
+  }
+  if (state_machine_.own_seq() > made_seq_.load(std::memory_order_acquire)) {
+    raft::StopForOldCopy("the log holds commands of this run of the node that it never accepted");
+  }
+}
+
+void ApplyRole::Do(AbandonTask& task) {
+  if (state_machine_.Abandon(task.seq)) outputs_->Deliver(task.lane, std::move(task.reply));
+}
+
+void ApplyRole::Do(std::function<void()>& work) {
+  must_show_ = true;
+  FinishTurn();
+  work();
+}
+
+void ApplyRole::Do(raft::SnapshotMetadata& snapshot) {
+  must_show_ = true;
+  FinishTurn();
+  log::info("installing the snapshot at index {}", snapshot.index);
+  abandoned_ = false;
+  if (options_.scripts != nullptr) options_.scripts->log().Resume();
+  CHECK_OK(engine_->Install(options_.snapshot_directory));
+  state_machine_.Reload();
+  CheckOwnSession();
+  CHECK_EQ(state_machine_.applied().index, snapshot.index);
+  TellMembership();
+  TellTopology();
+  engine_->txn().events().PublishUsers();
+  applied_.store(snapshot.index, std::memory_order_release);
+  SetShown(snapshot.index);
+  outputs_->Deliver(state_machine_.TakeReplacement());
+  outputs_->OnInstalled(snapshot, state_machine_.own_seq());
+}
+
+// Whether what is applied tells others than those whose commands it ran. They look at once.
+bool ApplyRole::HasNews() const {
+  return state_machine_.must_commit() || engine_->txn().events().bytes() > 0 ||
+         engine_->txn().events().touches_users() ||
+         state_machine_.membership().index != told_membership_ ||
+         state_machine_.topology().epoch != told_epoch_;
+}
+
+void ApplyRole::DeliverReplies() {
+  for (LaneReply& reply : replies_) outputs_->Deliver(reply.lane, std::move(reply.reply));
+  replies_.clear();
+  state_machine_.OnRepliesDelivered();
+}
+
+// Another thread than the role's own does not wait for the disk.
+void ApplyRole::FinishTurn() {
+  if (abandoned_) return;
+  const raft::Position now = state_machine_.applied();
+  if (now.index != shown_.load(std::memory_order_relaxed)) {
+    const bool may_hide = !HasNews();
+    const bool hides = may_hide && !must_show_ && grants_.empty() &&
+                       state_machine_.uncommitted_bytes() < kMaxHiddenBytes;
+    // Who finds it applied must find that there is something to show.
+    if (may_hide) hides_.store(hides, std::memory_order_release);
+    // Before the replies: who has one finds it counted.
+    applied_.store(now.index, std::memory_order_release);
+    changes_.store(state_machine_.changes(), std::memory_order_relaxed);
+    expired_keys_.store(state_machine_.expired_keys(), std::memory_order_relaxed);
+    expired_fields_.store(state_machine_.expired_fields(), std::memory_order_relaxed);
+    if (may_hide) DeliverReplies();
+    if (hides) return;
+    if (!state_machine_.Commit(own_thread_.IsHere())) {
+      strand_.Put([] {});  // which only the own thread does, and finishes this turn before
+      return;
+    }
+    if (engine_->txn().events().touches_users()) PublishUsers();
+    // Before anybody finds it shown: who begins to listen then need not hear of it.
+    const std::shared_ptr<const engine::CommitEvents> events = state_machine_.TakeEvents();
+    SetShown(now.index);
+    TellTopology();
+    if (events != nullptr) {
+      awaits_room_for_events_ = true;
+      outputs_->Deliver(events);
+    }
+    DeliverReplies();
+    outputs_->OnApplied(now, state_machine_.own_seq());
+    TellMembership();
+    std::vector<DigestPoint> points = state_machine_.TakeDigestPoints();
+    if (!points.empty()) outputs_->OnDigests(std::move(points));
+  }
+  must_show_ = false;
+  std::erase_if(grants_, [this, &now](const GrantTask& grant) {
+    if (grant.index > now.index) return false;
+    outputs_->Deliver(grant.lane, ReadPermission{grant.ticket, true});
+    return true;
+  });
+}
+
+// A node that is killed and starts again serves clients while it applies the end of its log once
+// more. Meanwhile it must not let in who was let in before a change that it has told of.
+void ApplyRole::PublishUsers() {
+  while (!SurviveIfFull(engine_->Flush())) {
+    if (stopping_) EndProcess(EXIT_SUCCESS, "stopped while the disk was full: nothing is lost");
+    std::this_thread::sleep_for(std::chrono::nanoseconds(kMaintenanceIntervalNs));
+  }
+  engine_->txn().events().PublishUsers();
+}
+
+void ApplyRole::TellMembership() {
+  if (state_machine_.membership().index == told_membership_) return;
+  told_membership_ = state_machine_.membership().index;
+  outputs_->OnAppliedMembership(state_machine_.membership());
+}
+
+std::shared_ptr<const ClusterState> ApplyRole::MakeClusterState() const {
+  auto state = std::make_shared<ClusterState>();
+  state->topology = state_machine_.topology();
+  state->membership = state_machine_.membership().membership;
+  return state;
+}
+
+// To the clients as soon as it can be seen, and then to those who decide what is to be changed.
+void ApplyRole::TellTopology() {
+  if (state_machine_.topology().epoch == told_epoch_) return;
+  told_epoch_ = state_machine_.topology().epoch;
+  outputs_->OnAppliedTopology(MakeClusterState());
+}
+
+}  // namespace metastore::replica

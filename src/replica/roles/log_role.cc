@@ -1,0 +1,164 @@
+#include "replica/roles/log_role.h"
+
+#include <sys/prctl.h>
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "base/check.h"
+#include "base/log.h"
+#include "replica/roles/disk_room.h"
+
+namespace metastore::replica {
+namespace {
+
+// What another thread than the role's writes.
+constexpr size_t kLittleBytes = 8 << 10;
+constexpr int64_t kQuickSyncNs = 1'000'000;
+// The system is asked so often for the room on the disk: meanwhile no disk takes more than
+// kMinLogFloorBytes.
+constexpr int64_t kAskDiskNs = 1'000'000;
+// How often a log that waits for room looks for it.
+constexpr auto kRoomInterval = std::chrono::milliseconds(100);
+
+uint64_t BytesOf(const engine::LogWrite& write) {
+  uint64_t bytes = 0;
+  for (const raft::Entry& entry : write.entries) bytes += entry.Size();
+  return bytes;
+}
+
+void Merge(engine::LogWrite next, engine::LogWrite* gathered) {
+  if (next.hard_state) gathered->hard_state = next.hard_state;
+  if (next.snapshot) gathered->snapshot = std::move(next.snapshot);
+  if (next.entries.empty()) return;
+  std::vector<raft::Entry>& entries = gathered->entries;
+  while (!entries.empty() && entries.back().index >= next.entries.front().index) {
+    entries.pop_back();
+  }
+  std::move(next.entries.begin(), next.entries.end(), std::back_inserter(entries));
+}
+
+}  // namespace
+
+void LogRole::Start() {
+  thread_ = std::thread([this] { Main(); });
+}
+
+void LogRole::Stop() {
+  // Closed first: nobody may write what came behind something that is dropped.
+  strand_.Close();
+  stopping_.store(true);
+  thread_.join();
+}
+
+void LogRole::Write(uint64_t persist_number, engine::LogWrite write) {
+  strand_.Add(WriteTask{persist_number, std::move(write)});
+}
+void LogRole::Compact(raft::Position upto, const raft::Membership& membership) {
+  strand_.Put(CompactTask{upto, membership});
+}
+void LogRole::PutRecord(std::string name, std::string value) {
+  strand_.Put(RecordTask{std::move(name), std::move(value)});
+}
+
+bool LogRole::TryWrite() {
+  if (strand_.empty()) return false;
+  const bool may = syncs_are_quick_.load(std::memory_order_relaxed) && HasRoom(kLittleBytes);
+  uint64_t bytes = 0;
+  return strand_.TryDo(
+      [may, &bytes](const Task& task) {
+        const WriteTask* write = std::get_if<WriteTask>(&task);
+        if (write != nullptr) bytes += BytesOf(write->write);
+        return may && write != nullptr && bytes <= kLittleBytes;
+      },
+      [this](std::vector<Task>& tasks) { Do(tasks); });
+}
+
+void LogRole::Main() {
+  prctl(PR_SET_NAME, "log");
+  while (strand_.Await()) {
+    strand_.Enter();
+    std::vector<Task>& tasks = strand_.TakeAll();
+    const bool has_room = WaitForRoom(tasks);
+    if (has_room) Do(tasks);
+    strand_.Leave();
+    if (!has_room) return;
+    options_.after_turn();
+  }
+}
+
+bool LogRole::WaitForRoom(const std::vector<Task>& tasks) {
+  uint64_t bytes = 0;
+  for (const Task& task : tasks) {
+    if (const WriteTask* write = std::get_if<WriteTask>(&task)) bytes += BytesOf(write->write);
+  }
+  if (HasRoom(bytes)) return true;
+  CHECK_OK(log_->ReleaseSpares());
+  log::error("the disk is full ({} bytes free): the log waits for free space",
+             FreeDiskBytes(options_.directory));
+  waits_for_room_.store(true);
+  while (!HasRoom(bytes)) {
+    if (stopping_.load()) return false;
+    std::this_thread::sleep_for(kRoomInterval);
+  }
+  waits_for_room_.store(false);
+  log::info("log writes resume ({} bytes free)", FreeDiskBytes(options_.directory));
+  return true;
+}
+
+bool LogRole::HasRoom(uint64_t bytes) {
+  const uint64_t floor =
+      std::clamp(options_.disk_reserve_bytes / 2, kMinLogFloorBytes, kMaxLogFloorBytes);
+  const int64_t now_ns = clock_->BootNs();
+  if (now_ns - asked_disk_ns_.load(std::memory_order_acquire) >= kAskDiskNs) {
+    free_disk_bytes_.store(FreeDiskBytes(options_.directory), std::memory_order_relaxed);
+    asked_disk_ns_.store(now_ns, std::memory_order_release);
+  }
+  const uint64_t free = free_disk_bytes_.load(std::memory_order_relaxed);
+  return free >= floor && free - floor >= bytes;
+}
+
+void LogRole::Do(std::vector<Task>& tasks) {
+  engine::LogWrite gathered;
+  uint64_t persist_number = 0;
+  auto write_gathered = [&] {
+    if (persist_number == 0) return;
+    bytes_written_ += BytesOf(gathered);
+    const int64_t began_ns = clock_->BootNs();
+    CHECK_OK(log_->Append(gathered));
+    const int64_t took_ns = clock_->BootNs() - began_ns;
+    syncs_are_quick_.store(took_ns < kQuickSyncNs, std::memory_order_relaxed);
+    options_.latency_events->Took(LatencyEvent::kLogSync, took_ns, *clock_);
+    sync_latency_.Record(static_cast<uint64_t>(took_ns) / 1000);
+    ++syncs_;
+    options_.on_persisted(persist_number);
+    gathered = {};
+    persist_number = 0;
+  };
+  for (Task& task : tasks) {
+    if (CompactTask* compact = std::get_if<CompactTask>(&task)) {
+      write_gathered();
+      CHECK_OK(log_->Compact(compact->upto, compact->membership));
+      options_.on_compacted(compact->upto.index);
+      continue;
+    }
+    if (std::holds_alternative<ReleaseTask>(task)) {
+      CHECK_OK(log_->ReleaseSpares());
+      continue;
+    }
+    if (RecordTask* record = std::get_if<RecordTask>(&task)) {
+      CHECK_OK(log_->PutRecord(record->name, record->value));
+      continue;
+    }
+    WriteTask& write = std::get<WriteTask>(task);
+    // Writes that wait are made durable by one sync.
+    if (write.write.snapshot) write_gathered();
+    Merge(std::move(write.write), &gathered);
+    persist_number = write.persist_number;
+    if (gathered.snapshot) write_gathered();
+  }
+  write_gathered();
+}
+
+}  // namespace metastore::replica
