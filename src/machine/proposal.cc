@@ -96,12 +96,21 @@ bool IsOfNewerProgram(std::string_view entry) {
   return !entry.empty() && static_cast<uint8_t>(entry[0]) > engine::kMachineVersion;
 }
 
+Status CheckReleased(uint8_t version) {
+  if (!engine::IsUnreleasedVersion(version)) return Status::Ok();
+  return Status::InvalidArgument(
+      "the data is of state-machine version " + std::to_string(version) +
+      ", which no release wrote: run commit 1ced316 on all nodes until they write version 9, stop "
+      "them cleanly, and then upgrade");
+}
+
 Status EntryReader::ReadHeader() {
   uint64_t now_ms;
   if (!TakeByte(&rest_, &version_)) return Bad("empty");
   if (version_ < engine::kOldestMachineVersion || version_ > engine::kMachineVersion) {
     return Bad("written by another version, which this node does not know");
   }
+  RETURN_IF_ERROR(CheckReleased(version_));
   if (!TakeBig64(&rest_, &now_ms) || !TakeBig64(&rest_, &seed_) ||
       !TakeVarint(&rest_, &script_limits_.steps) ||
       !TakeVarint(&rest_, &script_limits_.memory_bytes)) {
@@ -130,7 +139,9 @@ void EntryReader::ReadHeaderOrEnd() {
                "the log holds commands of a newer metaStore: start this node with the version that "
                "the others run, nothing is lost");
   }
-  CHECK_OK(ReadHeader());
+  const Status header = ReadHeader();
+  if (header.code() == Code::kInvalidArgument) EndProcess(EXIT_FAILURE, header.message());
+  CHECK_OK(header);
 }
 
 Status EntryReader::NextBatch(BatchHeader* header) {

@@ -2,7 +2,7 @@
 // of one node took in one turn.
 //
 //   entry  := version:u8 now_ms:be64 seed:be64 steps:varint memory:varint
-//             [expiry_offset_ms:varint command_memory:varint] batch*      (from version 4 on)
+//             [expiry_offset_ms:varint command_memory:varint] batch*      (from version 9 on)
 //             (the version is the state machine's, see engine/core/machine_version.h; steps and
 //             memory limit each script; the leader's configuration says how far)
 //   batch  := size:varint  node:varint incarnation:varint seq:varint
@@ -80,6 +80,8 @@ Status TakeWatchedKey(std::string_view* in, WatchedKeyView* watched);
 
 // This program does not know how the entry is to be read, let alone computed.
 bool IsOfNewerProgram(std::string_view entry);
+// Fails, with the remedy, for a version that only development builds wrote.
+Status CheckReleased(uint8_t version);
 
 // Reads an entry front to back. Every Next… that meets bytes that break the grammar says
 // kCorruption; the end is kNotFound. Views point into the entry.

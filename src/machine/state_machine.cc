@@ -5,7 +5,7 @@
 #include "acl/user_store.h"
 #include "base/algorithms/elementary.h"
 #include "base/coding.h"
-#include "base/parse.h"
+#include "base/last_words.h"
 #include "commands/core/bounded_read.h"
 #include "commands/core/errors.h"
 #include "commands/core/notify.h"
@@ -96,6 +96,9 @@ void StateMachine::Reload() {
   engine_->txn().digest().Restore(0);
   const engine::Txn& txn = engine_->txn();
   settings_ = engine::ReadEntrySettings(txn);
+  if (const Status released = CheckReleased(settings_.machine_version); !released.ok()) {
+    EndProcess(EXIT_FAILURE, released.message());
+  }
   engine_->txn().set_follows_source(follow::IsFollowing(txn));
   tokens_ = std::make_unique<coordination::TokenStore>();
   tokens_->Load(txn);
@@ -238,9 +241,8 @@ void StateMachine::ApplySettings(const EntryReader& reader) {
   const engine::EntrySettings settings = reader.SettingsAfter(settings_);
   if (reader.version() < engine::kGuardedApply || settings == settings_) return;
   engine::Txn& txn = engine_->txn();
-  if (settings_.machine_version < engine::kPagedCollections) types::RequestConversion(txn);
-  if (settings_.machine_version < engine::kCurrentRedis &&
-      settings.machine_version >= engine::kCurrentRedis) {
+  if (settings_.machine_version < engine::kPagedCollections) {
+    types::RequestConversion(txn);
     types::BeginCensus(txn);
   }
   settings_ = settings;

@@ -158,11 +158,11 @@ TEST_F(PresenceTest, ScriptsInOlderEntriesKeepTheirResults) {
   const char* const scripts[] = {"os.clock()", "redis.call('info')", "redis.call('wait',0,0)",
                                  "redis.call('xread','block',0,'streams','s','$')",
                                  "assert(redis.REDIS_VERSION~='7.2.4')"};
-  for (const uint8_t version : {engine::kMigration, engine::kCurrentRedis}) {
+  for (const uint8_t version : {engine::kMovesScores, engine::kCurrentRedis}) {
     version_ = version;
     for (const char* script : scripts) {
       EXPECT_EQ(Run("EVAL " + std::string(script) + " 0")[0],
-                version == engine::kMigration ? '-' : '$')
+                version == engine::kMovesScores ? '-' : '$')
           << script;
     }
   }

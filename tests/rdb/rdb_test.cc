@@ -274,7 +274,7 @@ TEST_F(RdbTest, AFooterOfAnotherVersionOrSumIsRefused) {
   EXPECT_TRUE(HasValidFooter(Sealed("\x01", 12)));
   for (uint16_t version : {13, 14, 80}) {
     EXPECT_TRUE(HasValidFooter(Sealed("\x01", version)));
-    EXPECT_FALSE(HasValidFooter(Sealed("\x01", version), engine::kPortableMath));
+    EXPECT_FALSE(HasValidFooter(Sealed("\x01", version), engine::kMovesScores));
   }
   for (uint16_t version : {15, 79, 81}) EXPECT_FALSE(HasValidFooter(Sealed("\x01", version)));
   for (size_t size = 0; size < 10; ++size) EXPECT_FALSE(HasValidFooter(std::string(size, '\0')));

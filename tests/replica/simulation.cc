@@ -1154,7 +1154,7 @@ uint8_t Run::MachineVersion(uint8_t) const {
   const SimulationOptions& options = simulation_->options();
   const bool is_old =
       options.collections && options.seed % 2 == 1 && simulation_->now_ns() < 8'000'000'000;
-  return is_old ? engine::kGuardedApply : engine::kMachineVersion;
+  return is_old ? engine::kMovesScores : engine::kMachineVersion;
 }
 
 void Run::ServeGranted() {

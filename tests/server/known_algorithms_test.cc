@@ -64,6 +64,7 @@ raft::Entry EntryFor(const char* workload, uint64_t index, uint8_t version) {
 
 TEST(KnownAlgorithmsTest, EveryVersionComputesTheRecordedResults) {
   for (uint8_t version = 2; version <= engine::kMachineVersion; ++version) {
+    if (engine::IsUnreleasedVersion(version)) continue;
     const engine::ScratchDirectory directory;
     const auto engine = std::move(*engine::Engine::Open({.directory = directory.path()}));
     replica::StateMachine machine(engine.get(), 1, 1, FindCommandSpec);
@@ -107,6 +108,7 @@ TEST(KnownAlgorithmsTest, NumbersDependOnlyOnTheVersionOfTheEntry) {
   std::vector<replica::LaneReply> replies;
   uint64_t index = 0;
   for (uint8_t version = 2; version <= engine::kMachineVersion; ++version) {
+    if (engine::IsUnreleasedVersion(version)) continue;
     for (const KnownNumbers& known : kNumbers) {
       SCOPED_TRACE(std::string(known.workload) + " in version " + std::to_string(version));
       machine.Apply(EntryOf({"EVAL", script, "1", known.workload}, ++index, version), &replies);

@@ -102,7 +102,7 @@ TEST(KnownLogTest, EachVersionComputesWhatItAlwaysDid) {
   std::string renewed;
   std::deque<Machine> machines;
   for (int v = engine::kOldestMachineVersion; v <= engine::kMachineVersion; ++v) {
-    machines.emplace_back(static_cast<uint8_t>(v));
+    if (!engine::IsUnreleasedVersion(v)) machines.emplace_back(static_cast<uint8_t>(v));
   }
   int number = 0, commands = 0, before = 1;
   for (std::string line; std::getline(text, line); renewed += line + "\n") {

@@ -439,6 +439,7 @@ TEST_P(KnownLogScenarioTest, EachVersionComputesTheRecordedDigestsAndReplies) {
   std::string older;
   for (int version = std::stoi(text.substr(since + 7)); version <= engine::kMachineVersion;
        ++version) {
+    if (engine::IsUnreleasedVersion(version)) continue;
     ScenarioRun run(version);
     run.Play(text);
     if (version < kFirstTranscript) {

@@ -8,7 +8,7 @@
 
 namespace metastore::types {
 
-inline constexpr uint8_t kUnpagedVersion = engine::kPagedCollections - 1;
+inline constexpr uint8_t kUnpagedVersion = engine::kMovesScores;
 
 inline std::string ElementRow(uint64_t id, std::string_view name) {
   return ElementPrefix(engine::Family::kData, id) + ElementKey(name);

@@ -679,7 +679,11 @@ int CheckDataDirectory(const CheckOptions& options, const PrintLine& print,
   if (!node.is_backup()) {
     log = engine::CheckLog(options.data_dir, &findings, progress,
                            [&](raft::Position at, raft::EntryType type, std::string_view data) {
-                             newer |= type == raft::EntryType::kNormal && IsOfNewerProgram(data);
+                             const bool has_version =
+                                 type == raft::EntryType::kNormal && !data.empty();
+                             newer |= has_version && IsOfNewerProgram(data);
+                             // The release that wrote version 9 may have left these in its log.
+                             if (has_version && engine::IsUnreleasedVersion(data[0])) return;
                              if (!newer) CheckEntry(at, type, data, &findings);
                            });
   }

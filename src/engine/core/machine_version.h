@@ -15,21 +15,29 @@ namespace metastore::engine {
 inline constexpr uint8_t kOldestMachineVersion = 2;
 // A score that changes is moved (WritableRanked::Move) where it was erased and put.
 inline constexpr uint8_t kMovesScores = 3;
-// Entries carry a memory budget for commands and the offset of the expiry clock. WATCH detects a
-// key that was created and deleted again, and the digest covers users, functions and databases.
-inline constexpr uint8_t kGuardedApply = 4;
-// Collections are stored in trees of pages, and those in rows are converted in the background.
-inline constexpr uint8_t kPagedCollections = 5;
-// Floating-point results come from libraries that agree on every architecture.
-inline constexpr uint8_t kPortableMath = 6;
-// Keys are imported in chunks, and the cluster can follow a Redis server.
-inline constexpr uint8_t kMigration = 7;
-// The commands of Redis 8 and Valkey 9, eviction, and cluster-wide settings and subscriber counts.
-inline constexpr uint8_t kCurrentRedis = 8;
+
+// Version 9 has several names, so that a condition says which of its changes it is about.
 // Retry tokens, revisions, locks and the change stream.
 inline constexpr uint8_t kCoordination = 9;
+// Entries carry a memory budget for commands and the offset of the expiry clock. WATCH detects a
+// key that was created and deleted again, and the digest covers users, functions and databases.
+inline constexpr uint8_t kGuardedApply = kCoordination;
+// Collections are stored in trees of pages, and those in rows are converted in the background.
+inline constexpr uint8_t kPagedCollections = kCoordination;
+// Floating-point results come from libraries that agree on every architecture.
+inline constexpr uint8_t kPortableMath = kCoordination;
+// Keys are imported in chunks, and the cluster can follow a Redis server.
+inline constexpr uint8_t kMigration = kCoordination;
+// The commands of Redis 8 and Valkey 9, eviction, and cluster-wide settings and subscriber counts.
+inline constexpr uint8_t kCurrentRedis = kCoordination;
+
 // Long scripts can be aborted, and background work and the change stream are bounded.
 inline constexpr uint8_t kBoundedWork = 10;
 inline constexpr uint8_t kMachineVersion = kBoundedWork;
+
+// No release wrote versions 4 to 8, and this binary cannot compute them.
+constexpr bool IsUnreleasedVersion(int version) {
+  return version > kMovesScores && version < kCoordination;
+}
 
 }  // namespace metastore::engine

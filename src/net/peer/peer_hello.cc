@@ -93,6 +93,9 @@ void PeerHello::Accept(const peer::Hello& hello) const {
   // Builds from before there was a second one do not say it.
   greeting.machine_version = static_cast<uint8_t>(std::clamp<uint32_t>(
       hello.machine_version(), engine::kOldestMachineVersion, engine::kMachineVersion));
+  if (engine::IsUnreleasedVersion(greeting.machine_version)) {
+    greeting.machine_version = engine::kMovesScores;
+  }
   loop_->handler->OnGreeting(hello.from(), greeting);
 }
 

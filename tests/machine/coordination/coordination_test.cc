@@ -165,7 +165,7 @@ TEST_F(CoordinationTest, InvalidPrefixesInTheLogAreErrors) {
 }
 
 TEST_F(CoordinationTest, ARevisionGrowsWithEveryChange) {
-  version_ = engine::kCoordination - 1;
+  version_ = engine::kMovesScores;
   Run("MSET k old renamed old copied old");
   db_ = 1;
   Run("SET k swapped");

@@ -129,7 +129,7 @@ TEST_F(SchedulerTest, AFollowerProposesNothingButSlowsItsOwnWriters) {
 TEST_F(SchedulerTest, ActiveExpireNoStopsOnlyExpiry) {
   node_.active_expire = false;
   const Command push = [](const std::string& number) { return Strings{"RPUSH", "list", number}; };
-  version_ = engine::kGuardedApply;
+  version_ = engine::kMovesScores;
   WriteMany(3000, push);
   version_ = engine::kMachineVersion;
   Configure({{"once-retention", "1"}});
