@@ -31,14 +31,15 @@ enum class ItemKind : uint8_t {
   // behind the other, none of them if a watched key is another version by then.
   kTransaction = 5,
   kTopology = 6,   // where a node serves clients, or who leads and who is there (topology.h)
-  kConvert = 7,    // a step of types/core/conversion.h; from state machine 5
-  kFollow = 9,     // a step of a live import (machine/follow/steps.h); from state machine 7
-  kEvict = 10,     // victims that the leader chose (machine/evict/limit.h); from state machine 8
-  kSettings = 11,  // cluster-wide options (settings_item.h); from state machine 8
-  kWait = 12,      // a blocking write that may join a wait queue; from state machine 8
-  kPresence = 13,  // a report on a node's clients, without a reply; from state machine 8
+  kConvert = 7,    // a step of types/core/conversion.h; from state machine 9
+  kFollow = 9,     // a step of a live import (machine/follow/steps.h); from state machine 9
+  kEvict = 10,     // victims that the leader chose (machine/evict/limit.h); from state machine 9
+  kSettings = 11,  // cluster-wide options (settings_item.h); from state machine 9
+  kWait = 12,      // a blocking write that may join a wait queue; from state machine 9
+  kPresence = 13,  // a report on a node's clients, without a reply; from state machine 9
   kSweep = 14,     // removes expired ONCE tokens, locks and lock waiters; from state machine 9
   kVerdict = 15,   // decides a long script (machine/verdicts/verdict.h); from state machine 10
+  kLast = kVerdict,
 };
 
 // A key that a transaction depends on.

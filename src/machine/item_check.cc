@@ -1,13 +1,12 @@
 #include "machine/item_check.h"
 
-#include "base/parse.h"
 #include "commands/blocking.h"
 #include "commands/core/keys.h"
 #include "machine/evict/limit.h"
+#include "machine/feature.h"
 #include "machine/presence/items.h"
 #include "machine/settings_item.h"
-#include "machine/verdicts/verdict.h"
-#include "types/core/keyspace.h"
+#include "machine/topology.h"
 
 namespace metastore::replica {
 namespace {
@@ -45,48 +44,7 @@ Result<const commands::CommandSpec*> CheckWait(const Item& item, CommandFinder f
   return spec;
 }
 
-}  // namespace
-
-Result<const commands::CommandSpec*> CheckItem(const Item& item, CommandFinder find_command) {
-  if (item.kind == ItemKind::kReclaim || item.kind == ItemKind::kConvert) return nullptr;
-  if (item.kind == ItemKind::kSweep) return nullptr;
-  if (item.kind == ItemKind::kExpire || item.kind == ItemKind::kExpireFields) {
-    // args := (meta key, deadline in ms as text)*
-    if (item.args.size() % 2 != 0) return Bad("an expiry without its deadline");
-    for (size_t i = 0; i < item.args.size(); i += 2) {
-      int64_t deadline_ms;
-      if (item.args[i].size() < types::kMetaKeyHead) return Bad("an expiry with an invalid key");
-      if (!ParseInt64(item.args[i + 1], &deadline_ms)) return Bad("an expiry with an invalid time");
-    }
-    return nullptr;
-  }
-  if (item.kind == ItemKind::kEvict) {
-    RETURN_IF_ERROR(evict::CheckEvictItem(item.args));
-    return nullptr;
-  }
-  if (item.kind == ItemKind::kSettings) {
-    RETURN_IF_ERROR(CheckSettingsItem(item.args));
-    return nullptr;
-  }
-  if (item.kind == ItemKind::kFollow) return nullptr;  // apply tolerates any arguments
-  if (item.kind == ItemKind::kTransaction) {
-    RETURN_IF_ERROR(CheckTransaction(item, find_command));
-    return nullptr;
-  }
-  if (item.kind == ItemKind::kVerdict) {
-    if (item.args.size() != 1 || !DecodeVerdictRecord(item.args[0]))
-      return Bad("a malformed verdict");
-    return nullptr;
-  }
-  if (item.kind == ItemKind::kWait) return CheckWait(item, find_command);
-  if (item.kind == ItemKind::kPresence) {
-    if (!DecodeReport(item.args)) return Bad("a malformed report on a node's clients");
-    return nullptr;
-  }
-  if (item.kind == ItemKind::kTopology) {
-    RETURN_IF_ERROR(CheckTopologyItem(item.args));
-    return nullptr;
-  }
+Result<const commands::CommandSpec*> CheckCommand(const Item& item, CommandFinder find_command) {
   if (item.args.empty()) return Bad("a command without a name");
   const commands::CommandSpec* spec =
       commands::FindSubcommand(find_command(item.args[0]), item.args);
@@ -105,6 +63,42 @@ Result<const commands::CommandSpec*> CheckItem(const Item& item, CommandFinder f
           : handler.read != nullptr && (handler.is_read == nullptr || handler.is_read(item.args));
   if (!runs) return Bad(name + " as the wrong kind of item");
   return spec;
+}
+
+Status CheckFeatureItem(const Item& item) {
+  const RegisteredItem* registered = FindItemType(item.kind);
+  if (registered == nullptr) return Bad("an unknown kind of item");
+  return registered->type.check == nullptr ? Status::Ok() : registered->type.check(item.args);
+}
+
+Result<const commands::CommandSpec*> WithoutCommand(const Status& checked) {
+  RETURN_IF_ERROR(checked);
+  return nullptr;
+}
+
+}  // namespace
+
+Result<const commands::CommandSpec*> CheckItem(const Item& item, CommandFinder find_command) {
+  switch (item.kind) {
+    case ItemKind::kWrite:
+    case ItemKind::kRead:
+      return CheckCommand(item, find_command);
+    case ItemKind::kWait:
+      return CheckWait(item, find_command);
+    case ItemKind::kTransaction:
+      return WithoutCommand(CheckTransaction(item, find_command));
+    case ItemKind::kEvict:
+      return WithoutCommand(evict::CheckEvictItem(item.args));
+    case ItemKind::kSettings:
+      return WithoutCommand(CheckSettingsItem(item.args));
+    case ItemKind::kTopology:
+      return WithoutCommand(CheckTopologyItem(item.args));
+    case ItemKind::kPresence:
+      if (!DecodeReport(item.args)) return Bad("a malformed report on a node's clients");
+      return nullptr;
+    default:
+      return WithoutCommand(CheckFeatureItem(item));
+  }
 }
 
 Status CheckForwardedBatch(std::string_view batch, raft::NodeId from, CommandFinder find_command) {

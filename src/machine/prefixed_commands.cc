@@ -10,8 +10,8 @@
 #include "base/memory_budget.h"
 #include "commands/core/bounded_read.h"
 #include "commands/core/errors.h"
+#include "machine/coordination/coordination.h"
 #include "machine/coordination/prefix.h"
-#include "machine/coordination/token_store.h"
 #include "machine/state_machine.h"
 
 namespace metastore::replica {
@@ -57,8 +57,8 @@ void StateMachine::RunOnce(const Item& once, uint64_t fingerprint, std::string* 
   const coordination::OnceRequest request = {once.user.value_or(commands::kDefaultUser),
                                              once.args[1], fingerprint,
                                              static_cast<uint8_t>(once.protocol)};
-  const Result<std::string_view> first =
-      tokens_->Admit(txn, coordination::TokenLimits::Of(txn.cluster_settings()), request);
+  const Result<std::string_view> first = coordination_->tokens().Admit(
+      txn, coordination::TokenLimits::Of(txn.cluster_settings()), request);
   if (!first.ok()) return AppendError(first.status(), out);
   if (!first->empty()) {
     out->append(*first);
@@ -68,7 +68,7 @@ void StateMachine::RunOnce(const Item& once, uint64_t fingerprint, std::string* 
   storing_reply_ = true;
   const bool uses_token = run();
   storing_reply_ = false;
-  if (uses_token) tokens_->Add(txn, request, std::string_view(*out).substr(start));
+  if (uses_token) coordination_->tokens().Add(txn, request, std::string_view(*out).substr(start));
 }
 
 bool StateMachine::ConditionHolds(const Item& item, const CommandSpec& spec, std::string* out) {

@@ -11,11 +11,10 @@
 #include "commands/core/notify.h"
 #include "engine/core/system_keys.h"
 #include "machine/changes/stream_writer.h"
-#include "machine/coordination/lock.h"
+#include "machine/coordination/coordination.h"
 #include "machine/coordination/prefix.h"
-#include "machine/coordination/token_store.h"
 #include "machine/evict/limit.h"
-#include "machine/follow/requests.h"
+#include "machine/follow/records.h"
 #include "machine/presence/presence.h"
 #include "machine/settings_item.h"
 #include "raft/membership.h"
@@ -24,7 +23,6 @@
 #include "types/core/keyspace.h"
 #include "types/core/logical_size.h"
 #include "types/core/watch.h"
-#include "types/hash.h"
 
 namespace metastore::replica {
 namespace {
@@ -48,6 +46,10 @@ StateMachine::StateMachine(engine::Engine* engine, raft::NodeId node, uint64_t i
   presence_ = std::make_unique<Presence>(
       engine, node, incarnation, find_command,
       [this](const Wait& wait, const WaitQueues::Keep& keep) { return RunQueued(wait, keep); });
+  for (const auto& feature : features_) {
+    if (auto* found = dynamic_cast<coordination::Coordination*>(feature.get()))
+      coordination_ = found;
+  }
   scripting_.set_subscribers(&presence().subscribers());
   change_stream_ = std::make_unique<changes::StreamWriter>(&engine->txn());
   // The engine may outlive an earlier state machine and its Interest, to which Reload publishes.
@@ -92,7 +94,7 @@ void StateMachine::Reload() {
   sessions_.clear();
   digest_points_.clear();
   touched_sessions_.clear();
-  must_commit_ = storing_reply_ = false;
+  tally_.must_commit = storing_reply_ = false;
   engine_->txn().digest().Restore(0);
   const engine::Txn& txn = engine_->txn();
   settings_ = engine::ReadEntrySettings(txn);
@@ -100,8 +102,7 @@ void StateMachine::Reload() {
     EndProcess(EXIT_FAILURE, released.message());
   }
   engine_->txn().set_follows_source(follow::IsFollowing(txn));
-  tokens_ = std::make_unique<coordination::TokenStore>();
-  tokens_->Load(txn);
+  for (const auto& feature : features_) feature->Load(txn);
   expired_first_ = {};
   gate_.dropped().Load(txn);
   engine_->txn().LoadClusterSettings();
@@ -110,7 +111,7 @@ void StateMachine::Reload() {
     eviction_->usage.NoteGap(clock_->BootNs() / 1'000'000);
     eviction_->writes.Close();
   }
-  size_rebased_ = true;
+  tally_.size_rebased = true;
   PublishEviction();
   engine_->txn().events().PublishMachineVersion(settings_.machine_version);
   presence_->Reload();
@@ -158,7 +159,7 @@ void StateMachine::set_eviction(evict::NodeState* state) {
 void StateMachine::PublishEviction() {
   if (eviction_ == nullptr) return;
   uses_.Flush();
-  eviction_->Publish(engine_->txn(), std::exchange(size_rebased_, false));
+  eviction_->Publish(engine_->txn(), std::exchange(tally_.size_rebased, false));
   if (eviction_->out_of_memory) eviction_->expiry_floor_ms = expired_first_.FloorMs(engine_->txn());
 }
 
@@ -207,7 +208,7 @@ void StateMachine::ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* 
   // The leader's clock may be behind that of the leader before it; time in the log never goes
   // back, or a key that had expired could live again.
   entry_time_ms_ = std::max(entry_time_ms_, reader.now_ms());
-  CHECK(!must_commit_);
+  CHECK(!tally_.must_commit);
   engine_->txn().BeginEntry(entry.index, entry_time_ms_, reader.seed());
   engine_->txn().set_machine_version(reader.version());
   engine_->txn().digest().set_covers_system(reader.version() >= engine::kGuardedApply);
@@ -225,14 +226,14 @@ void StateMachine::ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* 
   gate_.dropped().EndEntry(engine_->txn(), [this](const Drop& drop) { return IsPast(drop); });
   if (engine_->txn().changes() != nullptr) AppendChanges();
   presence_->EndEntry();
-  tokens_->EndEntry(engine_->txn());
+  for (const auto& feature : features_) feature->EndEntry(engine_->txn());
   types::JournalRemovals(engine_->txn());
   engine_->txn().digest().State(engine::EncodeDatabases(engine_->txn().databases()));
   if (reader.version() >= engine::kCurrentRedis) {
     engine_->txn().digest().State(std::to_string(types::LogicalBytes(engine_->txn())));
   }
   if (engine_->txn().databases().prefix != databases.prefix) {
-    must_commit_ = true;
+    tally_.must_commit = true;
     if (eviction_ != nullptr) eviction_->writes.Close();
   }
 }
@@ -394,65 +395,37 @@ void StateMachine::RunItem(const Item& item, bool own, std::string* out) {
   // The scope of an item that is not a command covers the keys that it deletes or imports.
   const types::UseRecorder::Scope uses(&uses_, /*counts=*/true);
   const evict::OutOfMemoryScope out_of_memory(&txn);
-  if (item.kind == ItemKind::kVerdict) return;  // the Referee has read it in advance
-  if (item.kind == ItemKind::kEvict) return Evict(item);
-  if (txn.out_of_memory()) DeleteExpiredFirst(item);
-  if (item.kind == ItemKind::kSettings) return ChangeSettings(item, out);
-  if (item.kind == ItemKind::kFollow) {
-    const uint64_t revision = txn.last_revision();
-    follow::ApplyRequest({txn, budget_, scripting_, find_command_}, item.args, out);
-    changes_ += txn.last_revision() - revision;
-    return;
+  if (txn.out_of_memory() && item.kind != ItemKind::kEvict) DeleteExpiredFirst(item);
+  switch (item.kind) {
+    case ItemKind::kWrite:
+    case ItemKind::kRead:
+      return RunCommand(item, **spec, own, commands::kMaxWholeReplyBytes, out);
+    case ItemKind::kTransaction:
+      return RunGuardedTransaction(item, own, out);
+    case ItemKind::kWait:
+      return RunOrQueue(item, **spec, own, out);
+    case ItemKind::kPresence:
+      return presence_->Apply(*DecodeReport(item.args));
+    case ItemKind::kEvict:
+      return Evict(item);
+    case ItemKind::kSettings:
+      return ChangeSettings(item, out);
+    case ItemKind::kTopology:
+      return ChangeTopology(item);
+    default:
+      return features_[FindItemType(item.kind)->feature]->Apply(
+          item, {txn, budget_, scripting_, find_command_, tally_, out});
   }
-  const bool expires = item.kind == ItemKind::kExpire || item.kind == ItemKind::kExpireFields;
-  if (expires && txn.follows_source()) return;
-  if (item.kind == ItemKind::kExpire) {
-    for (size_t i = 0; i < item.args.size(); i += 2) {
-      int64_t deadline_ms;
-      CHECK(ParseInt64(item.args[i + 1], &deadline_ms));
-      if (types::DeleteIfExpired(txn, item.args[i], deadline_ms)) ++expired_keys_;
-    }
-    return;
+}
+
+void StateMachine::ChangeTopology(const Item& item) {
+  const Topology before = topology_;
+  if (!ApplyTopologyItem(item.args, &topology_)) return;
+  engine_->txn().digest().State(EncodeTopology(topology_));
+  topology_dirty_ = true;
+  if (const auto moved = SwitchMasterMessage(before, topology_, master_by_tls_)) {
+    engine_->txn().events().Publish("+switch-master", master_name_ + " " + *moved);
   }
-  if (item.kind == ItemKind::kExpireFields) {
-    size_t left = types::kMaxExpiredFieldsPerItem;
-    for (size_t i = 0; i < item.args.size() && left > 0; i += 2) {
-      int64_t deadline_ms;
-      CHECK(ParseInt64(item.args[i + 1], &deadline_ms));
-      const size_t erased = types::DeleteExpiredFields(txn, item.args[i], deadline_ms, left);
-      left -= erased;
-      expired_fields_ += erased;
-    }
-    return;
-  }
-  if (item.kind == ItemKind::kReclaim) {
-    types::Reclaim(txn);
-    must_commit_ = true;
-    return;
-  }
-  if (item.kind == ItemKind::kConvert) {
-    types::ConvertSome(txn);
-    size_rebased_ = true;
-    return types::ContinueCensus(txn);
-  }
-  if (item.kind == ItemKind::kSweep) {
-    tokens_->Sweep(txn, coordination::TokenLimits::Of(txn.cluster_settings()));
-    return coordination::SweepLocks(txn);
-  }
-  if (item.kind == ItemKind::kPresence) return presence_->Apply(*DecodeReport(item.args));
-  if (item.kind == ItemKind::kWait) return RunOrQueue(item, **spec, own, out);
-  if (item.kind == ItemKind::kTopology) {
-    const Topology before = topology_;
-    if (!ApplyTopologyItem(item.args, &topology_)) return;
-    txn.digest().State(EncodeTopology(topology_));
-    topology_dirty_ = true;
-    if (const auto moved = SwitchMasterMessage(before, topology_, master_by_tls_)) {
-      txn.events().Publish("+switch-master", master_name_ + " " + *moved);
-    }
-    return;
-  }
-  if (item.kind == ItemKind::kTransaction) return RunGuardedTransaction(item, own, out);
-  RunCommand(item, **spec, own, commands::kMaxWholeReplyBytes, out);
 }
 
 void StateMachine::Evict(const Item& item) {
@@ -470,7 +443,7 @@ void StateMachine::ChangeSettings(const Item& item, std::string* out) {
       engine_->txn(), item.args, membership_.index == 0 ? nullptr : &membership_.membership);
   change_stream_->FollowSettings();
   status.ok() ? reply.Ok() : commands::WriteError(status, reply);
-  size_rebased_ = true;
+  tally_.size_rebased = true;
 }
 
 bool StateMachine::HasCommandWith(uint32_t flag, const Item& transaction) const {
@@ -548,7 +521,7 @@ void StateMachine::RunCommand(const Item& item, const commands::CommandSpec& spe
     const engine::EffectDigest& digest = engine_->txn().digest();
     const uint64_t before = digest.value();
     RunWrite(item, spec, own, user ? &*user : nullptr, out);
-    if (digest.value() != before) ++changes_;
+    if (digest.value() != before) ++tally_.changes;
   }
   if (!own) return;
   commands::NotifyReads(spec, item.args, &engine_->txn().events());
@@ -632,7 +605,7 @@ bool StateMachine::Commit(bool may_wait) {
   if (!engine_->Commit(may_wait)) return false;
   if (eviction_ != nullptr) eviction_->writes.AfterCommit();
   dirty_ = false;
-  must_commit_ = false;
+  tally_.must_commit = false;
   return true;
 }
 

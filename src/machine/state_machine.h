@@ -23,6 +23,7 @@
 #include "machine/divergence.h"
 #include "machine/evict/expired_first.h"
 #include "machine/evict/node_state.h"
+#include "machine/feature.h"
 #include "machine/item_check.h"
 #include "machine/proposal.h"
 #include "machine/reply_keeper.h"
@@ -31,7 +32,7 @@
 #include "raft/types.h"
 
 namespace metastore::coordination {
-class TokenStore;
+class Coordination;
 }
 
 namespace metastore::changes {
@@ -64,6 +65,7 @@ struct AppliedMembership {
 };
 
 class Presence;  // machine/presence/presence.h
+class PresenceStatus;
 struct Wait;
 
 struct LaneReply {
@@ -120,7 +122,7 @@ class StateMachine {
   }
   // True: Commit before the next Apply. A database that gets a new physical prefix, or whose old
   // one is reclaimed, may not share a WriteBatch with other entries (types::FlushDatabase).
-  bool must_commit() const { return must_commit_; }
+  bool must_commit() const { return tally_.must_commit; }
   // Gathered since the last Commit.
   size_t uncommitted_bytes() const { return engine_->txn().bytes(); }
   size_t event_bytes() const { return engine_->txn().events().bytes(); }
@@ -150,9 +152,9 @@ class StateMachine {
   uint64_t own_seq() const { return own_seq_; }
   // A later run of this node than the present one has written to the log.
   bool outlived() const { return outlived_; }
-  uint64_t expired_keys() const { return expired_keys_; }
-  uint64_t changes() const { return changes_; }  // write commands that had an effect
-  uint64_t expired_fields() const { return expired_fields_; }
+  uint64_t expired_keys() const { return tally_.expired_keys; }
+  uint64_t changes() const { return tally_.changes; }  // write commands that had an effect
+  uint64_t expired_fields() const { return tally_.expired_fields; }
 
   // The position that an engine::kAppliedKey record holds (also of a checkpoint).
   static raft::Position DecodeApplied(std::string_view record);
@@ -178,6 +180,7 @@ class StateMachine {
   bool DeleteExpiredFirst(const Item& item);
   void Evict(const Item& item);
   void ChangeSettings(const Item& item, std::string* out);
+  void ChangeTopology(const Item& item);
   void PublishEviction();
   bool HasCommandWith(uint32_t flag, const Item& transaction) const;
   void RunTransaction(const Item& item, bool own, std::string* out);
@@ -225,9 +228,10 @@ class StateMachine {
   engine::EntrySettings settings_;
   std::unique_ptr<changes::StreamWriter> change_stream_;
   commands::EntryBudget budget_;
-  std::unique_ptr<coordination::TokenStore> tokens_;
-  bool storing_reply_ = false;  // the running command is under ONCE
-  Status write_status_;         // of the last write under ONCE
+  FeatureList features_ = MakeFeatures();
+  coordination::Coordination* coordination_ = nullptr;  // ONCE wraps other commands
+  bool storing_reply_ = false;                          // the running command is under ONCE
+  Status write_status_;                                 // of the last write under ONCE
   AppliedMembership membership_;
   bool membership_dirty_ = false;
   Topology topology_;
@@ -238,10 +242,7 @@ class StateMachine {
   bool outlived_ = false;
   std::set<uint64_t> abandoned_;  // of this node's session, not applied
   bool dirty_ = false;
-  bool must_commit_ = false;
-  uint64_t changes_ = 0;
-  uint64_t expired_keys_ = 0;
-  uint64_t expired_fields_ = 0;
+  ApplyTally tally_;
   std::vector<DigestPoint> digest_points_;
   Item item_;  // reused
   // Of the batch of this node's own that is applied now.
@@ -251,7 +252,6 @@ class StateMachine {
   evict::NodeState* eviction_ = nullptr;
   evict::ExpiredFirst expired_first_;
   evict::TableRecorder uses_;
-  bool size_rebased_ = true;  // see NodeState::Publish
   ReplyKeeper reply_keeper_;
   OwnClientSettings own_clients_;
   std::string master_name_;

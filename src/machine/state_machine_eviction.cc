@@ -16,8 +16,8 @@ bool StateMachine::DeleteExpiredFirst(const Item& item) {
   const evict::ExpiredFirst::Outcome outcome = expired_first_.MakeSpace(txn);
   txn.events().set_origin(origin);
   if (outcome.keys + outcome.fields == 0 && !outcome.incomplete) return true;
-  expired_keys_ += outcome.keys;
-  expired_fields_ += outcome.fields;
+  tally_.expired_keys += outcome.keys;
+  tally_.expired_fields += outcome.fields;
   if (eviction_ != nullptr) eviction_->expired_for_space += outcome.keys + outcome.fields;
   txn.set_out_of_memory(!outcome.incomplete && evict::IsOutOfMemory(txn));
   return !outcome.incomplete;

@@ -28,7 +28,7 @@ std::optional<std::string> StateMachine::RunQueued(
   const Item command = {.protocol = wait.protocol, .db = wait.db, .args = wait.Args()};
   txn.set_out_of_memory(false);  // it was admitted when it began to wait
   const commands::EntryBudget budget = budget_;
-  const uint64_t changes = changes_;
+  const uint64_t changes = tally_.changes;
   engine::SavePoint save_point(&txn);
   std::string reply;
   RunCommand(command, *wait.spec, /*own=*/false, commands::kMaxWholeReplyBytes, &reply);
@@ -36,7 +36,7 @@ std::optional<std::string> StateMachine::RunQueued(
     save_point.Keep();
   } else {
     budget_ = budget;
-    changes_ = changes;
+    tally_.changes = changes;
   }
   return reply;
 }

@@ -15,11 +15,10 @@
 #include "engine/core/cluster_settings.h"
 #include "engine/core/system_keys.h"
 #include "machine/coordination/lock.h"
-#include "machine/coordination/token_store.h"
-#include "machine/follow/records.h"
+#include "machine/feature.h"
 #include "machine/presence/presence.h"
 #include "machine/proposal.h"
-#include "machine/verdicts/dropped_commands.h"
+#include "machine/topology.h"
 #include "raft/types.h"
 #include "types/core/collection.h"
 #include "types/core/conversion.h"
@@ -146,6 +145,9 @@ void StateCheck::CheckSystem(std::string_view key, std::string_view value,
                              const std::optional<engine::Identity>& identity) {
   const auto bad = [&](const std::string& what) { findings_->Add("system", what); };
   if (key.empty()) return bad("a record has no name");
+  for (const auto& feature : Features()) {
+    if (!feature->RecordPrefix().empty() && key.starts_with(feature->RecordPrefix())) return;
+  }
   const std::string_view rest = key.substr(1);
   const auto prefix = rest.size() == 1 ? static_cast<uint8_t>(rest[0]) : uint8_t{255};
   switch (key[0]) {
@@ -240,19 +242,9 @@ void StateCheck::CheckSystem(std::string_view key, std::string_view value,
       if (rest.empty()) last_revision_ = ReadBig64(value.data());
       if (ReadBig64(value.data()) > last_revision_) bad("a database has a future revision");
       return;
-    case 'o':
-      return;  // see CheckTokens
-    case 'D':
-      if (!rest.empty() || !replica::CheckDroppedCommands(node_->view()).ok()) {
-        bad("the record of dropped commands does not decode");
-      }
-      return;
     case 'h':
     case 'y':
       return;  // CheckPresence reads them together
-    case 'j':
-      if (!follow::IsImportRecord(key, value)) bad("a record of the live import does not decode");
-      return;
     case 'w':
       if (!types::IsJournalRecord(key, value)) bad("the journal of removals does not decode");
       return;
@@ -556,11 +548,9 @@ void StateCheck::Run(const std::optional<engine::Identity>& identity) {
     return findings_->Add("collection", "the queue of detached pages has " + detached.message());
   }
   KnowCollection(coordination::kLockTreesId);
-  if (const Status locks = coordination::CheckLocks(node_->view()); !locks.ok()) {
-    findings_->Add("system", "the locks have " + locks.message());
-  }
-  if (const Status tokens = coordination::CheckTokens(node_->view()); !tokens.ok()) {
-    findings_->Add("system", tokens.message());
+  for (const auto& feature : Features()) {
+    for (const std::string& problem : feature->Check(node_->view()))
+      findings_->Add("system", problem);
   }
   if (membership_index_ > applied_.index) {
     findings_->Add("system", "the membership is of entry " + std::to_string(membership_index_) +

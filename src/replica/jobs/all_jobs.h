@@ -1,4 +1,5 @@
-// The list of background jobs. A new job adds a factory here and a line to MakeAllJobs.
+// The list of background jobs. Those that need only the replicated state come from
+// Feature::AddJobs.
 #pragma once
 
 #include <cstdint>
@@ -7,7 +8,7 @@
 
 #include "engine/engine.h"
 #include "machine/evict/node_state.h"
-#include "replica/jobs/job.h"
+#include "machine/feature.h"
 
 namespace metastore::replica::jobs {
 
@@ -29,11 +30,6 @@ struct JobOptions {
 std::unique_ptr<Job> MakeKeyExpiryJob(const JobOptions& options);
 std::unique_ptr<Job> MakeFieldExpiryJob(const JobOptions& options);
 std::unique_ptr<Job> MakeEvictionJob(const JobOptions& options);
-std::unique_ptr<Job> MakeReclaimJob();
-std::unique_ptr<Job> MakeTrimJob();
-std::unique_ptr<Job> MakeConversionJob();
-std::unique_ptr<Job> MakeLockSweepJob();
-std::unique_ptr<Job> MakeTokenSweepJob();
 std::unique_ptr<Job> MakeCompactionJob(const JobOptions& options);
 
 inline std::vector<std::unique_ptr<Job>> MakeAllJobs(const JobOptions& options) {
@@ -41,11 +37,7 @@ inline std::vector<std::unique_ptr<Job>> MakeAllJobs(const JobOptions& options) 
   jobs.push_back(MakeKeyExpiryJob(options));
   jobs.push_back(MakeFieldExpiryJob(options));
   jobs.push_back(MakeEvictionJob(options));
-  jobs.push_back(MakeReclaimJob());
-  jobs.push_back(MakeTrimJob());
-  jobs.push_back(MakeConversionJob());
-  jobs.push_back(MakeLockSweepJob());
-  jobs.push_back(MakeTokenSweepJob());
+  for (const auto& feature : Features()) feature->AddJobs(&jobs);
   jobs.push_back(MakeCompactionJob(options));
   return jobs;
 }

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "engine/engine.h"
+#include "machine/job.h"
 #include "replica/jobs/board.h"
-#include "replica/jobs/job.h"
 #include "replica/jobs/throttle.h"
 
 namespace metastore::replica::jobs {

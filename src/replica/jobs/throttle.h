@@ -8,7 +8,7 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "replica/jobs/job.h"
+#include "machine/job.h"
 
 namespace metastore::replica::jobs {
 

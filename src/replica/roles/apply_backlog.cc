@@ -5,6 +5,7 @@
 #include "commands/core/keys.h"
 #include "engine/core/cluster_settings.h"
 #include "machine/coordination/prefix.h"
+#include "machine/feature.h"
 #include "machine/item_check.h"
 #include "machine/presence/wait_records.h"
 #include "types/core/keyspace.h"
@@ -41,21 +42,17 @@ void BusyKeys::Add(const Item& item, commands::CommandFinder find_command) {
   const Result<const commands::CommandSpec*> checked = CheckItem(item, find_command);
   all_ |= !checked.ok();
   if (all_) return;
+  const RegisteredItem* registered = FindItemType(item.kind);
+  if (item.kind == ItemKind::kEvict ||
+      (registered != nullptr && registered->type.touches == Touches::kEveryOtherArgument)) {
+    for (size_t i = 0; i < item.args.size(); i += 2)
+      AddKey(item.args[i].substr(types::kMetaKeyHead));
+    return;
+  }
   switch (item.kind) {
     case ItemKind::kRead:
-    case ItemKind::kReclaim:
-    case ItemKind::kConvert:
-    case ItemKind::kSweep:
     case ItemKind::kPresence:
     case ItemKind::kTopology:
-    case ItemKind::kVerdict:
-      return;
-    case ItemKind::kEvict:
-    case ItemKind::kExpire:
-    case ItemKind::kExpireFields:
-      for (size_t i = 0; i < item.args.size(); i += 2) {
-        AddKey(item.args[i].substr(types::kMetaKeyHead));
-      }
       return;
     case ItemKind::kWait:
       for (const std::string_view argument : item.args) AddKey(argument);
@@ -65,9 +62,8 @@ void BusyKeys::Add(const Item& item, commands::CommandFinder find_command) {
       for (Item inner; TakeItem(&items, &inner).ok();) Add(inner, find_command);
       return;
     }
-    case ItemKind::kSettings:
-    case ItemKind::kFollow:
-      all_ = true;
+    default:
+      all_ = registered == nullptr || registered->type.touches == Touches::kAllKeys;
       return;
     case ItemKind::kWrite:
       break;

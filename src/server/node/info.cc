@@ -15,10 +15,9 @@
 #include "config/config.h"
 #include "config/memory_total.h"
 #include "config/option_values.h"
-#include "machine/coordination/lock.h"
-#include "machine/coordination/token_store.h"
 #include "machine/evict/limit.h"
 #include "machine/evict/node_state.h"
+#include "machine/feature.h"
 #include "replica/jobs/board.h"
 #include "replica/scripts/supervisor.h"
 #include "server/node/import_report.h"
@@ -274,10 +273,10 @@ void StatsSection(const Source& s, Text* out) {
   out->Field("evicted_keys",
              eviction == nullptr ? 0 : eviction->evicted_keys - eviction->evicted_keys_at_reset);
   const std::unique_ptr<engine::View> state = s.server.replica().NewView();
-  const coordination::TokenQueue tokens = coordination::TokenQueue::Read(*state);
-  out->Field("once_tokens", tokens.tokens);
-  out->Field("once_bytes", tokens.bytes);
-  out->Field("lock_claims", coordination::CountClaims(*state));
+  for (const auto& feature : replica::Features()) {
+    for (const replica::Statistic& each : feature->Statistics(*state))
+      out->Field(each.name, each.value);
+  }
   if (const replica::jobs::Board* board = s.server.replica().job_board()) {
     for (const replica::jobs::Board::Row& row : board->rows) {
       out->Field("backlog_" + std::string(row.job), row.backlog.load());

@@ -9,10 +9,9 @@
 #include "config/config.h"
 #include "config/memory_total.h"
 #include "config/option_values.h"
-#include "machine/coordination/lock.h"
-#include "machine/coordination/token_store.h"
 #include "machine/evict/limit.h"
 #include "machine/evict/node_state.h"
+#include "machine/feature.h"
 #include "replica/jobs/board.h"
 #include "server/node/overview.h"
 
@@ -104,13 +103,13 @@ void JobMetrics(const replica::jobs::Board& board, Text& text) {
   text.Sample("writes_throttled_seconds_total", "", static_cast<double>(board.throttled_ns) / 1e9);
 }
 
-void CoordinationMetrics(const engine::View& view, Text& text) {
-  const coordination::TokenQueue tokens = coordination::TokenQueue::Read(view);
-  text.Gauge("once_tokens", "Stored ONCE tokens.", tokens.tokens);
-  text.Gauge("once_bytes", "Space that ONCE tokens take.", tokens.bytes);
+void FeatureMetrics(const engine::View& view, Text& text) {
+  for (const auto& feature : replica::Features()) {
+    for (const replica::Statistic& each : feature->Statistics(view))
+      text.Gauge(each.name, each.help, each.value);
+  }
   text.Gauge("once_max_bytes", "Space at which new ONCE tokens are refused.",
              static_cast<uint64_t>(engine::ReadClusterSettings(view).once_max_bytes));
-  text.Gauge("lock_claims", "Holders and waiters of all locks.", coordination::CountClaims(view));
 }
 
 void ImportMetrics(const follow::Import& current, Text& text) {
@@ -316,7 +315,7 @@ std::string MetricsText(Server& server) {
   if (const replica::jobs::Board* board = server.replica().job_board()) JobMetrics(*board, text);
   text.Gauge("memory_budget_bytes", "The bound on resident memory that the options give; 0: none.",
              MemoryTotal(WithClusterSettings(*server.config().settings(), shared)));
-  CoordinationMetrics(*server.replica().NewView(), text);
+  FeatureMetrics(*server.replica().NewView(), text);
   ReplicationMetrics(overview, text);
   if (overview.live_import) ImportMetrics(*overview.live_import, text);
   SnapshotMetrics(raft, text);

@@ -7,8 +7,8 @@
 #include <string_view>
 
 #include "engine/core/view.h"
+#include "machine/batch.h"
 #include "raft/types.h"
-#include "replica/replica.h"
 
 namespace metastore::replica::jobs {
 

@@ -1,0 +1,128 @@
+#include "machine/cleanup/cleanup.h"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+
+#include "base/check.h"
+#include "base/coding.h"
+#include "base/parse.h"
+#include "engine/core/system_keys.h"
+#include "machine/cleanup_job.h"
+#include "types/core/conversion.h"
+#include "types/core/keyspace.h"
+#include "types/core/logical_size.h"
+#include "types/core/reclaim_backlog.h"
+#include "types/hash.h"
+#include "types/tree/whole_trees.h"
+
+namespace metastore::replica {
+namespace {
+
+using jobs::Backlog;
+using jobs::CleanupJob;
+using jobs::JobTraits;
+using jobs::Round;
+
+// What one item removes, roughly.
+constexpr uint64_t kCollectionsPerItem = 256;
+constexpr uint64_t kSubtreesPerItem = 64;
+
+// The keys that a scan in storage order has yet to reach; keys are spread evenly over the hashes.
+uint64_t KeysFrom(const engine::View& view, std::string position) {
+  position.resize(types::kMetaKeyHead);
+  const auto at = static_cast<uint8_t>(position[0]);
+  constexpr int kFractionBits = 16;
+  const uint64_t left = ~ReadBig64(position.data() + 1) >> (64 - kFractionBits);
+  uint64_t keys = 0;
+  for (const uint8_t prefix : view.databases().prefix) {
+    const auto count = static_cast<uint64_t>(view.Counts(prefix).keys);
+    if (prefix >= at) keys += prefix > at ? count : count * left >> kFractionBits;
+  }
+  return std::max<uint64_t>(keys, 1);
+}
+
+Backlog MeasureConversion(const Round& round) {
+  std::string record;
+  if (round.view.Get(engine::Family::kSystem, engine::kConversionKey, &record)) {
+    const std::optional<types::Conversion> conversion = types::Conversion::Decode(record);
+    CHECK_MSG(conversion.has_value(), "the record of the conversion is damaged");
+    // A collection is copied before its old rows are freed.
+    return {KeysFrom(round.view, conversion->meta_key), round.node.applied,
+            round.node.cluster_disk_nearly_full};
+  }
+  const std::optional<types::Census> census = types::Census::Load(round.view);
+  return Steady(round, census ? KeysFrom(round.view, census->next) : 0);
+}
+
+// args := (meta key, deadline in ms as text)*
+Status CheckExpiries(commands::Args args) {
+  if (args.size() % 2 != 0) return Status::Corruption("an expiry without its deadline");
+  for (size_t i = 0; i < args.size(); i += 2) {
+    if (args[i].size() < types::kMetaKeyHead)
+      return Status::Corruption("an expiry with an invalid key");
+    int64_t deadline_ms = 0;
+    if (!ParseInt64(args[i + 1], &deadline_ms))
+      return Status::Corruption("an expiry with an invalid time");
+  }
+  return Status::Ok();
+}
+
+void Expire(const Item& item, engine::Txn& txn, ApplyTally& tally) {
+  if (txn.follows_source()) return;
+  size_t fields_left = types::kMaxExpiredFieldsPerItem;
+  for (size_t i = 0; i < item.args.size() && fields_left > 0; i += 2) {
+    int64_t deadline_ms = 0;
+    CHECK(ParseInt64(item.args[i + 1], &deadline_ms));
+    if (item.kind == ItemKind::kExpireFields) {
+      const size_t erased = types::DeleteExpiredFields(txn, item.args[i], deadline_ms, fields_left);
+      fields_left -= erased;
+      tally.expired_fields += erased;
+    } else if (types::DeleteIfExpired(txn, item.args[i], deadline_ms)) {
+      ++tally.expired_keys;
+    }
+  }
+}
+
+class Cleanup final : public Feature {
+ public:
+  std::vector<ItemType> ItemTypes() const override {
+    return {{ItemKind::kExpire, Touches::kEveryOtherArgument, CheckExpiries},
+            {ItemKind::kExpireFields, Touches::kEveryOtherArgument, CheckExpiries},
+            {ItemKind::kReclaim},
+            {ItemKind::kConvert}};
+  }
+
+  void Apply(const Item& item, const ItemContext& context) override {
+    if (item.kind == ItemKind::kReclaim) {
+      types::Reclaim(context.txn);
+      context.tally.must_commit = true;
+    } else if (item.kind == ItemKind::kConvert) {
+      types::ConvertSome(context.txn);
+      context.tally.size_rebased = true;
+      types::ContinueCensus(context.txn);
+    } else {
+      Expire(item, context.txn, context.tally);
+    }
+  }
+
+  void AddJobs(std::vector<std::unique_ptr<jobs::Job>>* jobs) const override {
+    jobs->push_back(std::make_unique<CleanupJob>(
+        JobTraits{.name = "reclaim", .unit = kCollectionsPerItem}, ItemKind::kReclaim,
+        [length = types::QueueLength()](const Round& round) mutable {
+          return Steady(round, types::CountUnreclaimed(round.view, &length));
+        }));
+    jobs->push_back(std::make_unique<CleanupJob>(
+        JobTraits{.name = "trim", .unit = kSubtreesPerItem}, ItemKind::kReclaim,
+        [](const Round& round) { return Steady(round, types::CountDetached(round.view)); }));
+    // Writers add nothing to this backlog.
+    jobs->push_back(std::make_unique<CleanupJob>(JobTraits{.name = "conversion", .scales = false},
+                                                 ItemKind::kConvert, MeasureConversion));
+  }
+};
+
+}  // namespace
+
+std::unique_ptr<Feature> MakeCleanup() { return std::make_unique<Cleanup>(); }
+
+}  // namespace metastore::replica
