@@ -29,6 +29,7 @@ help:
 	@echo "make deps          install the packages the build needs"
 	@echo "make cluster       three nodes on this machine; make stop-cluster stops them"
 	@echo "make demo          cut off the primary of Redis + Sentinel and of metaStore; count lost writes"
+	@echo "make quick-test    the short unit tests and the links of the manual"
 	@echo "make unit          the tests that start no processes"
 	@echo "make cluster-test  real processes with crashes, pauses and misbehaving clients"
 	@echo "make features-test import, backups, eviction, locks and the change stream, end to end"

@@ -19,11 +19,23 @@ unit: test-deps
 # One optimized build, with assertions on; `make asan` and `make tsan` build their own.
 # The client checks mostly wait, so the unit tests compile in the CPU time that they leave. The goal
 # ALSO, if one is given, runs in the same way during the cluster tests.
+test: SHELL := /bin/bash
 test: test-deps
+	@mkdir -p $(BUILD)
+	+@set -o pipefail; $(AGAIN) run-tests 2>&1 | tee $(BUILD)/test.log
+	@python3 tools/skips.py $(BUILD)/test.log
+.PHONY: run-tests quick-test
+run-tests:
 	+@$(AGAIN) all docs-test $(BUILD)/tests/cluster_test references
 	+@tools/overlap.sh '$(AGAIN) cluster-test' '$(if $(ALSO),$(AGAIN) $(ALSO),true)'
 	+@tools/overlap.sh '$(AGAIN) client-tests' '$(AGAIN) unit-binaries replay-binaries'
 	+@$(AGAIN) run-unit replay-corpus
+
+# For contributors: the unit tests that take seconds, and the links of the manual.
+quick-test: test-deps
+	+@$(AGAIN) $(QUICK_TESTS:%=$(BUILD)/tests/%_test)
+	+@$(AGAIN) --output-sync=target $(QUICK_TESTS:%=run-unit-%)
+	python3 tests/project/docs_test.py
 
 .PHONY: client-tests project-test test-random
 client-tests:
@@ -36,11 +48,11 @@ client-tests:
 # Debian's interpreter, because it is the one that has python3-redis.
 PYTHON_TEST := METASTORE=$(BUILD)/metaStore PYTHONPATH=tests/compat:tools /usr/bin/python3
 project-test: $(BUILD)/metaStore
-	$(PYTHON_TEST) tests/project/readme_test.py
-	$(PYTHON_TEST) tests/project/docs_test.py
-	$(PYTHON_TEST) tests/project/tools_test.py
-	$(PYTHON_TEST) tests/project/monitoring_test.py
-	$(PYTHON_TEST) tests/project/install_test.py
+	$(PYTHON_TEST) tests/project/readme_test.py -v
+	$(PYTHON_TEST) tests/project/docs_test.py -v
+	$(PYTHON_TEST) tests/project/tools_test.py -v
+	$(PYTHON_TEST) tests/project/monitoring_test.py -v
+	$(PYTHON_TEST) tests/project/install_test.py -v
 
 # End-to-end tests, one file per feature. Those that need the current Redis or Valkey are skipped
 # where these cannot be installed.
@@ -50,7 +62,7 @@ features-test: $(BUILD)/metaStore
 	+@$(AGAIN) references
 	+@$(AGAIN) --output-sync=target $(FEATURE_RUNS)
 $(FEATURE_RUNS): run-feature-%:
-	$(PYTHON_TEST) tests/features/$*_test.py
+	$(PYTHON_TEST) tests/features/$*_test.py -v
 
 # `make test` uses fixed seeds. This target and `make torture` use new ones, and print them.
 RANDOM_SEED = $(shell shuf -i 1-2000000000 -n 1)
@@ -111,7 +123,7 @@ build/peers/%: FORCE_REFERENCE
 	  rm -rf $@; mkdir -p $(@D); \
 	  timeout 300 micromamba create -y -p $(abspath $@) --override-channels -c conda-forge \
 	    '$*-server=$(REFERENCE_$*)' >$@.log 2>&1 </dev/null; } || { rm -rf $@; \
-	  echo "micromamba did not install $* $(REFERENCE_$*) (see $@.log): continuing without it"; }
+	  echo "skip  comparisons with $* $(REFERENCE_$*): micromamba did not install it (see $@.log)"; }
 references:
 	+@$(AGAIN) build/peers/redis
 	+@$(AGAIN) build/peers/valkey

@@ -4,8 +4,9 @@ TEST_DIRS := $(sort $(foreach f,$(call files_in,tests/*,*_test.cc),$(word 2,$(su
 UNIT_TESTS := $(filter-out cluster,$(TEST_DIRS))
 # More time makes these look deeper.
 LONG_TESTS := raft types replica
+QUICK_TESTS := $(filter-out $(LONG_TESTS),$(UNIT_TESTS))
 
-# What tests share may use any layer: of a library the linker takes only what a test needs.
+# What tests share may use any tier: of a library the linker takes only what a test needs.
 SUPPORT := $(BUILD)/tests/libsupport
 SUPPORT_OBJS := $(patsubst %.cc,$(BUILD)/%.o,$(wildcard tests/support/*.cc))
 $(eval $(call library,$(SUPPORT),$(SUPPORT_OBJS)))

@@ -14,8 +14,8 @@ build/released-%/metaStore:
 	+@$(AGAIN) -C $(@D) CONFIG=release CCACHE=$(CCACHE)
 
 fixtures-test: $(BUILD)/metaStore
-	$(PYTHON_TEST) tests/upgrade/fixtures_test.py
-	$(PYTHON_TEST) tests/upgrade/version9_fixtures_test.py
+	$(PYTHON_TEST) tests/upgrade/fixtures_test.py -v
+	$(PYTHON_TEST) tests/upgrade/version9_fixtures_test.py -v
 
 upgrade-test: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore $(RELEASED_METASTORE) $(RELEASE_1ced316)
