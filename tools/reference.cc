@@ -7,6 +7,7 @@
 #include "commands/core/categories.h"
 #include "commands/core/command_table.h"
 #include "config/options.h"
+#include "server/commands/command_syntax.h"
 
 namespace metastore::server {
 namespace {
@@ -55,7 +56,11 @@ void PrintOptions() {
       << kGenerated
       << "# Options\n\n"
          "Set an option with a flag (`--name value`) or in a file (`--config FILE`); see\n"
-         "[conf/metastore.conf](../conf/metastore.conf). `CONFIG SET` changes one node only.\n";
+         "[conf/metastore.conf](../../conf/metastore.conf).\n\n"
+         "The column CONFIG SET shows whether an option can change while the node runs:\n\n"
+         "- `no`: the node reads the option only when it starts.\n"
+         "- `yes`: `CONFIG SET` changes it on the connected node only. Repeat it on each node.\n"
+         "- `cluster-wide`: `CONFIG SET` is ordered through Raft and changes it on every node.\n";
   for (const OptionSpec& option : Options()) {
     if (!TopicStartedBy(option).empty()) {
       std::cout << "\n## " << TopicStartedBy(option)
@@ -84,8 +89,10 @@ void PrintCommand(const Command& command) {
   const char* route = spec.handler.local != nullptr ? "node" : "read";
   if (spec.handler.write != nullptr) route = "log";
   std::cout << "| `";
-  if (command.parent != nullptr) std::cout << command.parent->full_name << ' ';
-  std::cout << spec.name << "` | " << route << " |";
+  for (const char c : Usage(command.full_name, ArgumentsOf(command.full_name))) {
+    std::cout << (c == '|' ? "\\" : "") << c;
+  }
+  std::cout << "` | " << route << " |";
   for (const commands::CategoryName& category : commands::CategoryNames()) {
     if ((commands::CategoriesOf(spec) & category.bit) != 0) std::cout << ' ' << category.name;
   }
@@ -98,8 +105,10 @@ void PrintCommands() {
       << "# Commands\n\n"
          "The route is `log` for a command that is ordered through Raft, `read` for a "
          "linearizable\n"
-         "read, and `node` for one that the connected node handles. `COMMAND DOCS name` shows the\n"
-         "arguments; [compatibility.md](compatibility.md) lists the differences from Redis.\n";
+         "read, and `node` for one that the connected node handles.\n"
+         "[compatibility.md](compatibility.md) lists the differences from Redis.\n\n"
+         "In the syntax, `<name>` is a value that you supply, `[x]` is optional, `(x | y)` is a\n"
+         "choice, and `x...` may be repeated.\n";
   std::map<std::string_view, std::map<std::string, const Command*>> groups;
   const CommandTable& table = CommandTable::All();
   for (uint32_t i = 0; i < table.size(); ++i) {

@@ -285,7 +285,7 @@ constexpr CommandSpec BitfieldRow() {
   CommandSpec row =
       Row("bitfield", -2, kWrite | kDenyOom, Bitfield,
           {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate | kKeyVariableFlags,
-           "This command allows both access and modification of the key"},
+           "GET operations read the key; SET and INCRBY operations also write it"},
           "3.2.0", "O(1) for each field that is read, and O(N) in the new value if one is written.",
           "Reads, sets and increments integers of any width within a string.");
   row.find_keys = FindBitfieldKeys;
@@ -295,9 +295,9 @@ constexpr CommandSpec BitfieldRow() {
 constexpr CommandSpec kTable[] = {
     Row("setbit", 4, kWrite | kDenyOom, SetBit, {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate},
         "2.2.0", "O(N) in the length of the new value.",
-        "Sets or clears a bit of a string and returns the one before it."),
+        "Sets or clears one bit of a string and returns its previous value."),
     Row("getbit", 3, kReadonly | kFast, GetBit, {kFirst, KeyAccess::kRO, kKeyAccess}, "2.2.0",
-        "O(1)", "Returns a bit of a string."),
+        "O(1)", "Returns the bit at an offset in a string."),
     BitfieldRow(),
     Row("bitfield_ro", -2, kReadonly | kFast, BitfieldReadOnly,
         {kFirst, KeyAccess::kRO, kKeyAccess}, "6.0.0", "O(1) for each field.",
@@ -317,7 +317,8 @@ constexpr CommandSpec kTable[] = {
     Row("bitcount", -2, kReadonly, BitCount, {kFirst, KeyAccess::kRO, kKeyAccess}, "2.6.0",
         "O(N) in the bytes counted.", "Counts the bits of a string that are set."),
     Row("bitpos", -3, kReadonly, BitPos, {kFirst, KeyAccess::kRO, kKeyAccess}, "2.8.7",
-        "O(N) in the bytes looked at.", "Finds the first bit of a string that is set, or clear.")};
+        "O(N) in the bytes looked at.",
+        "Returns the position of a string's first 1 bit or first 0 bit.")};
 
 }  // namespace
 

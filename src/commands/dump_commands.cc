@@ -137,17 +137,16 @@ constexpr std::string_view kRestoreComplexity = "O(N) in the size of the value."
 constexpr CommandSpec RestoreAsking() {
   CommandSpec spec =
       Row("restore-asking", -4, kWrite | kDenyOom | kAsking, kAclKeyspace | kAclDangerous, Restore,
-          kStores, "3.0.0", kRestoreComplexity,
-          "Stores a value from its serialized form, as tools for Redis Cluster do.");
+          kStores, "3.0.0", kRestoreComplexity, "Works like RESTORE; Redis Cluster tools send it.");
   spec.group = "server";
   return spec;
 }
 
 constexpr CommandSpec kTable[] = {
     Row("dump", 2, kReadonly, kAclKeyspace, Dump, kReads, "2.6.0", "O(N) in the size of the value.",
-        "Returns a value in Redis's serialized form."),
+        "Serializes a key's value in the format that RESTORE accepts."),
     Row("restore", -4, kWrite | kDenyOom, kAclKeyspace | kAclDangerous, Restore, kStores, "2.6.0",
-        kRestoreComplexity, "Stores a value from its serialized form."),
+        kRestoreComplexity, "Stores a value that DUMP serialized."),
     RestoreAsking(),
 };
 

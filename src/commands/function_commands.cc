@@ -189,50 +189,27 @@ Status FunctionStats(ReadContext& ctx, Args, resp::Writer& reply) {
   return Status::Ok();
 }
 
-Status FunctionHelp(server::LocalContext&, Args, resp::Writer& reply) {
-  WriteHelp("FUNCTION",
-            {
-                "LOAD [REPLACE] <FUNCTION CODE>",
-                "    Adds a library, whose first line is #!lua name=<library name>.",
-                "DELETE <LIBRARY NAME>",
-                "    Deletes a library with its functions.",
-                "LIST [LIBRARYNAME PATTERN] [WITHCODE]",
-                "    Lists the libraries and their functions.",
-                "STATS",
-                "    Counts libraries and functions.",
-                "KILL",
-                "    Ends the running function without effect, even if it has written.",
-                "FLUSH [ASYNC|SYNC]",
-                "    Deletes all libraries.",
-                "DUMP",
-                "    Returns all libraries as a payload for RESTORE.",
-                "RESTORE <PAYLOAD> [FLUSH|APPEND|REPLACE]",
-                "    Adds the libraries of a payload: instead of all others, beside them (the "
-                "default), or in",
-                "    place of those of the same name.",
-            },
-            reply);
-  return Status::Ok();
-}
-
 constexpr uint32_t kChange = kWrite | kNoscript;
 
 constexpr CommandSpec kSubcommands[] = {
-    ScriptRow("delete", 3, kChange, FunctionDelete, "7.0.0", "O(1)", "Deletes a library."),
+    ScriptRow("delete", 3, kChange, FunctionDelete, "7.0.0", "O(1)",
+              "Unloads one library, with all functions that it registered."),
     ScriptRow("dump", 2, kNoscript, FunctionDump, "7.0.0", "O(N) in the libraries.",
-              "Returns all libraries as a payload."),
+              "Returns a payload from which FUNCTION RESTORE recreates all libraries."),
     ScriptRow("flush", -2, kChange, FunctionFlush, "7.0.0", "O(N) in the functions.",
-              "Deletes all libraries."),
-    ScriptRow("help", 2, kLoading | kStale, FunctionHelp, "7.0.0", "O(1)",
-              "Lists the subcommands."),
+              "Unloads every function library."),
+    ScriptRow("help", 2, kLoading | kStale, WriteHelp, "7.0.0", "O(1)",
+              "Lists the subcommands with their syntax."),
     ScriptRow("kill", 2, kNoscript | kAllowBusy, KillHandler(), "7.0.0", "O(1)",
-              "Ends the running function without effect."),
+              "Stops the running function and rolls back its writes."),
     ScriptRow("list", -2, kNoscript, FunctionList, "7.0.0", "O(N) in the functions.",
-              "Lists the libraries."),
+              "Lists the loaded libraries with their functions, and optionally their source code."),
     ScriptRow("load", -3, kChange | kDenyOom, FunctionLoad, "7.0.0", "O(N) in the code's length.",
-              "Adds a library of functions."),
+              "Loads a function library, whose first line must be #!lua name=<library>."),
     ScriptRow("restore", -3, kChange | kDenyOom, FunctionRestore, "7.0.0",
-              "O(N) in the libraries of the payload.", "Adds the libraries of a payload."),
+              "O(N) in the libraries of the payload.",
+              "Loads the libraries in a FUNCTION DUMP payload. APPEND, the default, adds them; "
+              "REPLACE overwrites those of the same name; FLUSH first deletes all others."),
     ScriptRow("stats", 2, kNoscript | kAllowBusy, FunctionStats, "7.0.0", "O(N) in the libraries.",
               "Counts libraries and functions."),
 };
@@ -241,12 +218,12 @@ constexpr std::string_view kDepends = "Depends on the function.";
 
 constexpr CommandSpec kTable[] = {
     CallRow("fcall", false, Handler(WriteHandler(FCall<WriteContext>)), "7.0.0", kDepends,
-            "Calls a function.",
-            "We cannot tell how the keys will be used so we assume the worst, RW and UPDATE"),
+            "Runs a function from a loaded library.",
+            "The script may read or write any of its declared keys"),
     CallRow("fcall_ro", true, Handler(ReadHandler(FCall<ReadContext>)), "7.0.0", kDepends,
-            "Calls a function that only reads.",
-            "We cannot tell how the keys will be used so we assume the worst, RO and ACCESS"),
-    ScriptContainer("function", "7.0.0", "Commands about libraries of functions.", kSubcommands),
+            "Works like FCALL, but the function may not write.",
+            "The script may read any of its declared keys"),
+    ScriptContainer("function", "7.0.0", "Manages function libraries.", kSubcommands),
 };
 
 }  // namespace

@@ -387,26 +387,6 @@ Status ObjectRefCount(ReadContext& ctx, Args args, resp::Writer& reply) {
   return Status::Ok();
 }
 
-Status ObjectHelp(server::LocalContext&, Args, resp::Writer& reply) {
-  WriteHelp("OBJECT",
-            {
-                "ENCODING <key>",
-                "    Return the kind of internal representation used in order to store the value",
-                "    associated with a <key>.",
-                "FREQ <key>",
-                "    Return the access frequency index of the <key>. The returned integer is",
-                "    proportional to the logarithm of the recent access frequency of the key.",
-                "IDLETIME <key>",
-                "    Return the idle time of the <key>, that is the approximated number of",
-                "    seconds elapsed since the last access to the key.",
-                "REFCOUNT <key>",
-                "    Return the number of references of the value associated with the specified",
-                "    <key>.",
-            },
-            reply);
-  return Status::Ok();
-}
-
 constexpr KeyRange kFirst{1, 1, 1};
 constexpr KeyRange kSecond{2, 2, 1};
 constexpr KeyRange kFirstTwo{1, 2, 1};
@@ -449,8 +429,8 @@ constexpr CommandSpec kObjectSubcommands[] = {
            "Returns the encoding that Redis would use for the value."),
     KeyRow("freq", 3, kReadonly, ObjectFreq, kObjectKey, "4.0.0", "O(1)",
            "Returns a key's logarithmic access counter, under an LFU policy."),
-    Row("help", 2, kLoading | kStale, kAclKeyspace, ObjectHelp, "generic", "6.2.0", "O(1)",
-        "Lists the subcommands."),
+    Row("help", 2, kLoading | kStale, kAclKeyspace, WriteHelp, "generic", "6.2.0", "O(1)",
+        "Lists the subcommands with their syntax."),
     KeyRow("idletime", 3, kReadonly, ObjectIdleTime, kObjectKey, "2.2.3", "O(1)",
            "Returns the seconds since a key was last used on any node."),
     KeyRow("refcount", 3, kReadonly, ObjectRefCount, kObjectKey, "2.2.3", "O(1)",
@@ -458,15 +438,15 @@ constexpr CommandSpec kObjectSubcommands[] = {
 
 constexpr CommandSpec kTable[] = {
     KeyRow("del", -2, kWrite, Del, {kAll, KeyAccess::kRM, kKeyDelete}, "1.0.0", kPerKey,
-           "Deletes keys, whatever they hold."),
+           "Deletes the given keys, of any type, and returns how many existed."),
     KeyRow("unlink", -2, kWrite | kFast, Del, {kAll, KeyAccess::kRM, kKeyDelete}, "4.0.0", kPerKey,
-           "The same as DEL, which never waits for the size of a value here."),
+           "Works like DEL; neither takes longer for a large value."),
     KeyRow("exists", -2, kReadonly | kFast, Exists, {kAll, KeyAccess::kRO, 0}, "1.0.0", kPerKey,
-           "Counts how many of the keys named exist."),
+           "Counts how many of the given keys exist."),
     KeyRow("touch", -2, kReadonly | kFast, Touch, {kAll, KeyAccess::kRO, 0}, "3.2.1", kPerKey,
            "Marks keys as used, and returns how many exist."),
     KeyRow("type", 2, kReadonly | kFast, Type, {kFirst, KeyAccess::kRO, 0}, "1.0.0", "O(1)",
-           "Names the type of a key's value."),
+           "Returns a key's data type, or none if the key does not exist."),
     KeyRow("expire", -3, kWrite | kFast, Expire, {kFirst, KeyAccess::kRW, kKeyUpdate}, "1.0.0",
            "O(1)", "Sets a key's TTL in seconds."),
     KeyRow("pexpire", -3, kWrite | kFast, PExpire, {kFirst, KeyAccess::kRW, kKeyUpdate}, "2.6.0",
@@ -487,33 +467,33 @@ constexpr CommandSpec kTable[] = {
            "O(1)", "Removes a key's TTL."),
     TwoKeyRow("rename", 3, kWrite, Rename, {kFirst, KeyAccess::kRW, kKeyAccess | kKeyDelete},
               {kSecond, KeyAccess::kOW, kKeyUpdate}, "1.0.0", "O(1)",
-              "Gives a key another name, replacing a key of that name."),
+              "Changes a key's name, replacing any key that has the new name."),
     TwoKeyRow("renamenx", 3, kWrite | kFast, RenameNx,
               {kFirst, KeyAccess::kRW, kKeyAccess | kKeyDelete},
               {kSecond, KeyAccess::kOW, kKeyInsert}, "1.0.0", "O(1)",
-              "Gives a key another name unless a key of that name exists."),
+              "Changes a key's name, unless a key with the new name exists."),
     TwoKeyRow("copy", -3, kWrite | kDenyOom, Copy, {kFirst, KeyAccess::kRO, kKeyAccess},
               {kSecond, KeyAccess::kOW, kKeyUpdate}, "6.2.0", "O(N) in the size of the value.",
-              "Copies a key with its expiry to another name or database."),
+              "Copies a key and its TTL to another name or database."),
     KeyRow("move", 3, kWrite | kFast, Move, {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate},
            "1.0.0", "O(1)", "Moves a key to another database unless it exists there."),
     Row("keys", 2, kReadonly | kLargeReply, kAclKeyspace | kAclDangerous, Keys, "generic", "1.0.0",
         "O(N) in the number of keys of the database.",
-        "Lists the keys that match a pattern, all at once."),
+        "Lists every key that matches a glob pattern, in a single reply."),
     Row("scan", -2, kReadonly, kAclKeyspace, Scan, "generic", "2.8.0", "O(N) in COUNT for a call.",
-        "Lists keys in steps; a cursor is good on every node."),
+        "Iterates over keys in batches; a cursor is valid on every node."),
     Row("randomkey", 1, kReadonly, kAclKeyspace, RandomKey, "generic", "1.0.0", "O(1)",
-        "Returns some key."),
+        "Picks a key of the current database at random."),
     Container("object", -2, "generic", "2.2.3", "Depends on the subcommand.",
-              "Looks at how a value is stored.", kObjectSubcommands),
+              "Reports a key's encoding and usage.", kObjectSubcommands),
     Row("dbsize", 1, kReadonly | kFast, kAclKeyspace, DbSize, "server", "1.0.0", "O(1)",
-        "Returns the number of keys in the database."),
+        "Counts the current database's keys."),
     Row("flushdb", -1, kWrite, kAclKeyspace | kAclDangerous, FlushDb, "server", "1.0.0",
-        kFlushComplexity, "Deletes all keys of the database."),
+        kFlushComplexity, "Empties the current database."),
     Row("flushall", -1, kWrite, kAclKeyspace | kAclDangerous, FlushAll, "server", "1.0.0",
-        kFlushComplexity, "Deletes all keys of all databases."),
+        kFlushComplexity, "Empties every database."),
     Row("swapdb", 3, kWrite | kFast, kAclKeyspace | kAclDangerous, SwapDb, "server", "4.0.0",
-        "O(1)", "Exchanges two databases.")};
+        "O(1)", "Exchanges the contents of two databases.")};
 
 }  // namespace
 

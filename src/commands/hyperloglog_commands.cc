@@ -93,13 +93,11 @@ constexpr KeyRange kFromSecond{2, -1, 1};
 
 constexpr CommandSpec kTable[] = {
     Row("pfadd", -2, kWrite | kDenyOom | kFast, kFirst, PfAdd, "O(1) for each element.",
-        "Adds elements to a HyperLogLog, which it creates when there is none.",
+        "Records elements in a HyperLogLog, creating it if needed.",
         {kFirst, KeyAccess::kRW, kKeyInsert}),
     Row("pfcount", -2, kReadonly, kAll, PfCount, "O(N) in the number of keys.",
-        "Estimates how many different elements were added to HyperLogLogs.",
-        {kAll, KeyAccess::kRW, kKeyAccess,
-         "RW because it may change the internal representation of the key, and propagate to "
-         "replicas"}),
+        "Estimates the number of distinct elements in the union of HyperLogLogs.",
+        {kAll, KeyAccess::kRW, kKeyAccess, "Declared as a write for compatibility with Redis"}),
     Row("pfmerge", -2, kWrite | kDenyOom, kAll, PfMerge, "O(N) in the number of keys.",
         "Merges HyperLogLogs into the first one.",
         {kFirst, KeyAccess::kRW, kKeyAccess | kKeyInsert},
@@ -107,7 +105,7 @@ constexpr CommandSpec kTable[] = {
     Row("pfdebug", 3, kWrite | kDenyOom | kAdmin, kSecond, PfDebug, "N/A",
         "Shows how a HyperLogLog is stored.", {kSecond, KeyAccess::kRW, kKeyAccess}),
     Row("pfselftest", 1, kAdmin, {}, PfSelfTest, "N/A",
-        "Checks the implementation of HyperLogLogs.", {})};
+        "Runs a self-test of the HyperLogLog implementation.", {})};
 
 }  // namespace
 

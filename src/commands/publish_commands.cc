@@ -43,14 +43,16 @@ constexpr CommandSpec Row(std::string_view name, WriteHandler handler, std::stri
 }
 
 constexpr CommandSpec ShardRow() {
-  CommandSpec spec = Row("spublish", SPublish, "7.0.0", "Sends a message to a shard channel.");
+  CommandSpec spec = Row("spublish", SPublish, "7.0.0",
+                         "Delivers a message to a shard channel's subscribers on all nodes.");
   spec.keys = {1, 1, 1};
   spec.key_specs[0] = {{1, 1, 1}, KeyAccess::kNone, kKeyNotKey};
   return spec;
 }
 
-constexpr CommandSpec kTable[] = {Row("publish", Publish, "2.0.0", "Sends a message to a channel."),
-                                  ShardRow()};
+constexpr CommandSpec kTable[] = {
+    Row("publish", Publish, "2.0.0", "Delivers a message to a channel's subscribers on all nodes."),
+    ShardRow()};
 
 }  // namespace
 

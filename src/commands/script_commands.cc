@@ -74,26 +74,6 @@ Status ScriptDebug(Context&, Args args, resp::Writer& reply) {
   return errors::Custom("ERR Use SCRIPT DEBUG YES/SYNC/NO");
 }
 
-Status ScriptHelp(server::LocalContext&, Args, resp::Writer& reply) {
-  WriteHelp("SCRIPT",
-            {
-                "DEBUG (YES|SYNC|NO) [<engine>]",
-                "    There is no debugger: only NO is taken.",
-                "EXISTS <sha1> [<sha1> ...]",
-                "    Returns which of the scripts are known, on every node.",
-                "FLUSH [ASYNC|SYNC]",
-                "    Discards all scripts.",
-                "KILL",
-                "    Ends the running script without effect, even if it has written.",
-                "LOAD <script>",
-                "    Makes a script known without running it.",
-                "SHOW <sha1>",
-                "    Returns the source of a script.",
-            },
-            reply);
-  return Status::Ok();
-}
-
 // Older members reject the engine argument in the log, so that form is answered locally.
 constexpr Handler DebugHandler() {
   Handler handler;
@@ -104,36 +84,37 @@ constexpr Handler DebugHandler() {
 }
 
 constexpr CommandSpec kSubcommands[] = {
-    ScriptRow("debug", -3, kNoscript, DebugHandler(), "3.2.0", "O(1)", "There is no debugger."),
+    ScriptRow("debug", -3, kNoscript, DebugHandler(), "3.2.0", "O(1)",
+              "Accepts only NO, because there is no script debugger."),
     ScriptRow("exists", -3, kNoscript, ScriptExists, "2.6.0", "O(N) in the scripts asked for.",
-              "Returns which scripts are known."),
+              "Reports, for each SHA-1, whether that script is cached."),
     ScriptRow("flush", -2, kNoscript, ScriptFlush, "2.6.0", "O(N) in the scripts known.",
-              "Discards all scripts."),
-    ScriptRow("help", 2, kLoading | kStale, ScriptHelp, "5.0.0", "O(1)", "Lists the subcommands."),
+              "Empties the script cache on all nodes."),
+    ScriptRow("help", 2, kLoading | kStale, WriteHelp, "5.0.0", "O(1)",
+              "Lists the subcommands with their syntax."),
     ScriptRow("kill", 2, kNoscript | kAllowBusy, KillHandler(), "2.6.0", "O(1)",
-              "Ends the running script without effect."),
+              "Stops the running script and rolls back its writes."),
     ScriptRow("load", 3, kNoscript | kStale, ScriptLoad, "2.6.0", "O(N) in the script's length.",
-              "Makes a script known without running it."),
+              "Caches a script on all nodes without running it, and returns its SHA-1."),
     Since(engine::kCurrentRedis,
           ScriptRow("show", 3, kNoscript | kStale, ScriptShow, "8.0.0",
-                    "O(N) in the script's length.", "Returns the source of a script.")),
+                    "O(N) in the script's length.", "Returns the source code of a cached script.")),
 };
 
 constexpr std::string_view kDepends = "Depends on the script.";
-constexpr std::string_view kAnyUse =
-    "We cannot tell how the keys will be used so we assume the worst, RW and UPDATE";
-constexpr std::string_view kAnyRead =
-    "We cannot tell how the keys will be used so we assume the worst, RO and ACCESS";
+constexpr std::string_view kAnyUse = "The script may read or write any of its declared keys";
+constexpr std::string_view kAnyRead = "The script may read any of its declared keys";
 
 constexpr CommandSpec kTable[] = {
-    CallRow("eval", false, Eval, "2.6.0", kDepends, "Runs a Lua script.", kAnyUse),
+    CallRow("eval", false, Eval, "2.6.0", kDepends, "Runs the given Lua source code atomically.",
+            kAnyUse),
     CallRow("evalsha", false, Handler(WriteHandler(EvalSha<WriteContext>)), "2.6.0", kDepends,
-            "Runs a Lua script that is known, by its SHA-1."),
-    CallRow("eval_ro", true, EvalRo, "7.0.0", kDepends, "Runs a Lua script that only reads.",
-            kAnyRead),
+            "Runs a cached Lua script, identified by its SHA-1."),
+    CallRow("eval_ro", true, EvalRo, "7.0.0", kDepends,
+            "Works like EVAL, but the script may not write.", kAnyRead),
     CallRow("evalsha_ro", true, Handler(ReadHandler(EvalSha<ReadContext>)), "7.0.0", kDepends,
-            "Runs a Lua script that is known and only reads, by its SHA-1."),
-    ScriptContainer("script", "2.6.0", "Commands about the scripts that are known.", kSubcommands),
+            "Works like EVALSHA, but the script may not write."),
+    ScriptContainer("script", "2.6.0", "Manages cached Lua scripts.", kSubcommands),
 };
 
 }  // namespace

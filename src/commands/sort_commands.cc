@@ -324,13 +324,10 @@ Status SortRo(ReadContext& ctx, Args args, resp::Writer& reply) {
 
 constexpr KeySpec kSource{{1, 1, 1}, KeyAccess::kRO, kKeyAccess};
 constexpr KeySpec kTarget = UnknownKeys(
-    KeyAccess::kOW, kKeyUpdate,
-    "For the optional STORE keyword. It is marked 'unknown' because the keyword can appear "
-    "anywhere in the argument array");
-constexpr KeySpec kPatterns = UnknownKeys(
-    KeyAccess::kRO, kKeyAccess,
-    "For the optional BY/GET keyword. It is marked 'unknown' because the key names derive from the "
-    "content of the key we sort");
+    KeyAccess::kOW, kKeyUpdate, "The destination follows STORE, which has no fixed position");
+constexpr KeySpec kPatterns =
+    UnknownKeys(KeyAccess::kRO, kKeyAccess,
+                "BY and GET patterns expand to key names only when the elements are read");
 
 // The last STORE counts. Like Redis this looks at the name behind it, too.
 std::vector<KeyUse> FindSortKeys(Args args) {
@@ -363,7 +360,7 @@ constexpr CommandSpec kTable[] = {
      "generic",
      "1.0.0",
      kSortComplexity,
-     "Returns or stores the sorted elements of a list, a set or a sorted set.",
+     "Orders a collection's elements by value or by other keys, and returns or stores the result.",
      {},
      {kSource, kPatterns, kTarget},
      FindSortKeys},
@@ -376,7 +373,7 @@ constexpr CommandSpec kTable[] = {
      "generic",
      "7.0.0",
      kSortComplexity,
-     "Returns the sorted elements of a list, a set or a sorted set.",
+     "Works like SORT, without the STORE option.",
      {},
      {kSource, kPatterns}}};
 

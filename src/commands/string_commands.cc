@@ -476,9 +476,9 @@ constexpr CommandSpec SetRow() {
   CommandSpec row =
       Row("set", -3, kWrite | kDenyOom, Set,
           {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate | kKeyVariableFlags,
-           "RW and ACCESS due to the optional `GET` argument"},
+           "SET reads the old value only if GET is given"},
           "1.0.0", "O(1)",
-          "Stores a string, replacing a value of any type; takes conditions and an expiry.");
+          "Stores a string, replacing a value of any type, with optional conditions and a TTL.");
   row.find_keys = FindSetKeys;
   return row;
 }
@@ -491,9 +491,10 @@ std::vector<KeyUse> FindDelExKeys(Args args) {
 }
 
 constexpr CommandSpec DelExRow() {
-  CommandSpec row = Row(
-      "delex", -2, kWrite | kFast, DelEx, {kFirst, KeyAccess::kRW, kKeyDelete | kKeyVariableFlags},
-      "8.4.0", kCompareComplexity, "Deletes a key; takes a condition on its value or digest.");
+  CommandSpec row =
+      Row("delex", -2, kWrite | kFast, DelEx,
+          {kFirst, KeyAccess::kRW, kKeyDelete | kKeyVariableFlags}, "8.4.0", kCompareComplexity,
+          "Deletes a key, optionally only if its value or digest meets a condition.");
   row.find_keys = FindDelExKeys;
   return row;
 }
@@ -503,7 +504,7 @@ constexpr CommandSpec MSetExRow() {
   keys.range.step = 2;
   CommandSpec row = Row("msetex", -4, kWrite | kDenyOom | kMovableKeys, MSetEx, keys, "8.4.0",
                         "O(N) in the number of keys.",
-                        "Stores several strings at once; takes a condition and an expiry.");
+                        "Stores several strings atomically, with an optional condition and TTL.");
   row.keys = {};
   return row;
 }
@@ -511,69 +512,73 @@ constexpr CommandSpec MSetExRow() {
 constexpr CommandSpec kTable[] = {
     SetRow(),
     Row("get", 2, kReadonly | kFast, Get, {kFirst, KeyAccess::kRO, kKeyAccess}, "1.0.0", "O(1)",
-        "Returns a string."),
+        "Reads a string; a missing key gives null."),
     Row("getex", -2, kWrite | kFast, GetEx,
         {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate,
-         "RW and UPDATE because it changes the TTL"},
-        "6.2.0", "O(1)", "Returns a string and sets or removes its expiry."),
+         "Counts as a write, since the options can set or remove an expiry time"},
+        "6.2.0", "O(1)", "Reads a string and sets or removes its TTL."),
     Row("getdel", 2, kWrite | kFast, GetDel, {kFirst, KeyAccess::kRW, kKeyAccess | kKeyDelete},
-        "6.2.0", "O(1)", "Returns a string and deletes it."),
+        "6.2.0", "O(1)", "Reads a string and deletes its key in the same step."),
     Row("getset", 3, kWrite | kDenyOom | kFast, GetSet,
         {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "1.0.0", "O(1)",
-        "Stores a string and returns the one before it."),
+        "Replaces a string and returns its previous value."),
     Row("mget", -2, kReadonly | kLargeReply | kFast, MGet, {kAll, KeyAccess::kRO, kKeyAccess},
-        "1.0.0", "O(N) in the number of keys.",
-        "Returns the strings of several keys at one moment."),
+        "1.0.0", "O(N) in the number of keys.", "Reads several strings from one consistent view."),
     Row("mset", -3, kWrite | kDenyOom, MSet, {kPairs, KeyAccess::kOW, kKeyUpdate}, "1.0.1",
-        "O(N) in the number of keys.", "Stores several strings at once."),
+        "O(N) in the number of keys.", "Stores several strings atomically."),
     Row("msetnx", -3, kWrite | kDenyOom, MSetNx, {kPairs, KeyAccess::kOW, kKeyInsert}, "1.0.1",
         "O(N) in the number of keys.",
-        "Stores several strings at once, unless one of the keys exists."),
+        "Stores several strings atomically, unless any of the keys exists."),
     Row("setnx", 3, kWrite | kDenyOom | kFast, SetNx, {kFirst, KeyAccess::kOW, kKeyInsert}, "1.0.0",
         "O(1)", "Stores a string unless the key exists."),
     Row("setex", 4, kWrite | kDenyOom, SetEx, {kFirst, KeyAccess::kOW, kKeyUpdate}, "2.0.0", "O(1)",
-        "Stores a string that expires after some seconds."),
+        "Stores a string with a TTL in seconds."),
     Row("psetex", 4, kWrite | kDenyOom, PSetEx, {kFirst, KeyAccess::kOW, kKeyUpdate}, "2.6.0",
-        "O(1)", "Stores a string that expires after some milliseconds."),
+        "O(1)", "Stores a string with a TTL in milliseconds."),
     Row("append", 3, kWrite | kDenyOom | kFast, Append, {kFirst, KeyAccess::kRW, kKeyInsert},
-        "2.0.0", kRewriteComplexity, "Adds bytes to the end of a string."),
+        "2.0.0", kRewriteComplexity,
+        "Adds bytes to the end of a string and returns the new length."),
     Row("strlen", 2, kReadonly | kFast, StrLen, {kFirst, KeyAccess::kRO, 0}, "2.2.0", "O(1)",
-        "Returns the length of a string in bytes."),
+        "Returns a string's size in bytes."),
     Row("setrange", 4, kWrite | kDenyOom, SetRange, {kFirst, KeyAccess::kRW, kKeyUpdate}, "2.2.0",
-        kRewriteComplexity, "Overwrites a string from an offset on; zero bytes fill a gap."),
+        kRewriteComplexity,
+        "Overwrites a string starting at an offset, padding any gap with zero bytes."),
     Row("getrange", 4, kReadonly, GetRange, {kFirst, KeyAccess::kRO, kKeyAccess}, "2.4.0",
-        kRangeComplexity, "Returns the part of a string between two positions."),
+        kRangeComplexity, "Reads the bytes of a string between two offsets."),
     Row("substr", 4, kReadonly, GetRange, {kFirst, KeyAccess::kRO, kKeyAccess}, "1.0.0",
-        kRangeComplexity, "The old name of GETRANGE."),
+        kRangeComplexity, "Works like GETRANGE, of which it is the former name."),
     Row("incr", 2, kWrite | kDenyOom | kFast, Incr,
         {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "1.0.0", "O(1)",
-        "Adds one to an integer; an absent key counts as 0."),
+        "Adds 1 to an integer; a missing key counts as 0."),
     Row("decr", 2, kWrite | kDenyOom | kFast, Decr,
         {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "1.0.0", "O(1)",
-        "Takes one from an integer; an absent key counts as 0."),
+        "Subtracts 1 from an integer; a missing key counts as 0."),
     Row("incrby", 3, kWrite | kDenyOom | kFast, IncrBy,
         {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "1.0.0", "O(1)",
-        "Adds a number to an integer; an absent key counts as 0."),
+        "Adds a number to an integer; a missing key counts as 0."),
     Row("decrby", 3, kWrite | kDenyOom | kFast, DecrBy,
         {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "1.0.0", "O(1)",
-        "Takes a number from an integer; an absent key counts as 0."),
+        "Subtracts a number from an integer; a missing key counts as 0."),
     Row("incrbyfloat", 3, kWrite | kDenyOom | kFast, IncrByFloat,
         {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "2.6.0", "O(1)",
-        "Adds a floating-point number to a number; an absent key counts as 0."),
+        "Adds a floating-point number to a stored number; a missing key counts as 0."),
     Since(engine::kCurrentRedis, MSetExRow()),
     Since(engine::kCurrentRedis, DelExRow()),
     Since(engine::kCurrentRedis,
           Row("delifeq", 3, kWrite | kFast, DelIfEq, {kFirst, KeyAccess::kRM, kKeyDelete}, "9.0.0",
               kCompareComplexity, "Deletes a string if it has the given value.")),
+    Since(
+        engine::kCurrentRedis,
+        Row("digest", 2, kReadonly | kFast, Digest, {kFirst, KeyAccess::kRO, kKeyAccess}, "8.4.0",
+            kCompareComplexity, "Computes a string's XXH3 digest, for use with IFDEQ and IFDNE.")),
     Since(engine::kCurrentRedis,
-          Row("digest", 2, kReadonly | kFast, Digest, {kFirst, KeyAccess::kRO, kKeyAccess}, "8.4.0",
-              kCompareComplexity, "Returns the XXH3 hash of a string.")),
-    Since(engine::kCurrentRedis, Row("increx", -2, kWrite | kDenyOom | kFast, IncrEx,
-                                     {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "8.8.0",
-                                     "O(1)", "Adds to a number within bounds; takes an expiry.")),
+          Row("increx", -2, kWrite | kDenyOom | kFast, IncrEx,
+              {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "8.8.0", "O(1)",
+              "Adds to a stored number, with optional bounds and a TTL.")),
     Row("lcs", -3, kReadonly, Lcs, {kFirstTwo, KeyAccess::kRO, kKeyAccess}, "7.0.0",
         "O(N*M) for strings of N and M bytes.",
-        "Finds the longest common subsequence of two strings.")};
+        "Compares two strings and returns their longest common subsequence, or its length or "
+        "positions.")};
 
 }  // namespace
 

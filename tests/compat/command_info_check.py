@@ -50,6 +50,12 @@ def without_order(reply):
     return kind, value
 
 
+def without_notes(specifications):
+    """The notes of key specifications are prose, which each server words itself."""
+    return [{name: without_order(value) for name, value in fields_of(each).items()
+             if name != b"notes"} for each in specifications[1]]
+
+
 def names_of(connection):
     return {name for _, name in ask(connection, [[b"COMMAND", b"LIST"]])[0][1]}
 
@@ -61,6 +67,8 @@ def info_differences(reference, node, names, skipped):
                    if re.fullmatch(commands, name)}
         for i, field in FIELDS.items():
             if field in ("flags", "categories") and set(a[i][1]) ^ set(b[i][1]) <= ignored:
+                continue
+            if field == "key specifications" and without_notes(a[i]) == without_notes(b[i]):
                 continue
             if field not in skipped and without_order(a[i]) != without_order(b[i]):
                 yield f"{name.decode()}: {field}: redis-server {a[i]!r}, metaStore {b[i]!r}"

@@ -40,6 +40,7 @@ import dump_check
 import failover_checks
 import push_checks
 import servers
+import wording_check
 
 
 class Report:
@@ -115,6 +116,7 @@ def main():
             report.run_all(nodes[0])
             report.run(command_info_check.CHECK, (nodes[0], running))
             report.run(coverage_check.CHECK, (nodes[0], running))
+            report.run(wording_check.CHECK, (nodes[0], running))
             report.run(dump_check.CHECK, (nodes[0], running))
             report.run(dump_check.MOVE_CHECK, (nodes[0], running))
             report.run(push_checks.CHECK, (nodes[0], running))

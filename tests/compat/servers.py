@@ -152,6 +152,15 @@ class Servers:
         self._wait_for(server, "PING", "+PONG")
         return server
 
+    def sentinel(self, name, binary):
+        """A real Sentinel that monitors nothing."""
+        (port,) = free_ports(1)
+        config = self.directory / f"{name}.conf"
+        config.write_text(f"bind {HOST}\nport {port}\ndir {self.directory}\n")
+        server = self._start(name, [binary, str(config), "--sentinel"], port, 0)
+        self._wait_for(server, "PING", "+PONG")
+        return server
+
     def bare(self, program):
         """Three processes of bench/bare.cc, of which the first one takes the load."""
         ports = free_ports(3)

@@ -1,15 +1,12 @@
-// HELP, which commands with subcommands have.
+// HELP, which every command with subcommands has. The reply is generated from the command table and
+// the syntax table, so it is defined next to them, in server/commands/help.cc.
 #pragma once
 
-#include <initializer_list>
-#include <string_view>
-
-#include "resp/writer.h"
+#include "commands/core/context.h"
 
 namespace metastore::commands {
 
-// The reply of `<CONTAINER> HELP`: Redis's first and last lines around these.
-void WriteHelp(std::string_view container, std::initializer_list<std::string_view> lines,
-               resp::Writer& reply);
+// The handler of `<CONTAINER> HELP`: the syntax and the summary of each subcommand of args[0].
+Status WriteHelp(server::LocalContext& ctx, Args args, resp::Writer& reply);
 
 }  // namespace metastore::commands

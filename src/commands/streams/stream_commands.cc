@@ -7,6 +7,7 @@
 #include "base/parse.h"
 #include "commands/core/command_spec.h"
 #include "commands/core/errors.h"
+#include "commands/core/help.h"
 #include "commands/core/integers.h"
 #include "commands/core/notify.h"
 #include "commands/stream_arguments.h"
@@ -399,9 +400,19 @@ constexpr CommandSpec ReadRow(std::string_view name, int arity, uint32_t flags, 
           [](Args args) { return FindStreamKeys(args, kSearchFrom); }};
 }
 
-constexpr CommandSpec Help(Handler handler) {
-  return {"help",  2,      kLoading | kStale,        kAclStream, {}, handler, "stream",
-          "5.0.0", "O(1)", "Lists the subcommands.", {},         {}};
+constexpr CommandSpec HelpRow() {
+  return {"help",
+          2,
+          kLoading | kStale,
+          kAclStream,
+          {},
+          WriteHelp,
+          "stream",
+          "5.0.0",
+          "O(1)",
+          "Lists the subcommands with their syntax.",
+          {},
+          {}};
 }
 
 constexpr CommandSpec Container(std::string_view name, std::string_view summary,
@@ -420,27 +431,32 @@ constexpr KeySpec kRemoveSecond{kSecond, KeyAccess::kRW, kKeyDelete};
 
 constexpr CommandSpec kInfoSubcommands[] = {
     Row("consumers", 4, kReadonly, XInfoConsumers, kReadSecond, "5.0.0",
-        "O(N) in the consumers of the group.", "Lists the consumers of a group."),
+        "O(N) in the consumers of the group.",
+        "Lists a group's consumers with their pending counts and idle times."),
     Row("groups", 3, kReadonly, XInfoGroups, kReadSecond, "5.0.0",
-        "O(N) in the groups of the stream.", "Lists the groups of a stream."),
-    Help(XInfoHelp),
+        "O(N) in the groups of the stream.",
+        "Lists a stream's groups with their read positions and lag."),
+    HelpRow(),
     Row("stream", -3, kReadonly, XInfoStream, kReadSecond, "5.0.0",
-        "O(1); FULL: O(N) in what it lists.", "Describes a stream."),
+        "O(1); FULL: O(N) in what it lists.",
+        "Reports a stream's length and IDs; FULL adds its entries, groups and consumers."),
 };
 
 constexpr CommandSpec kGroupSubcommands[] = {
     Row("create", -5, kWrite | kDenyOom, XGroupCreate, kInsertSecond, "5.0.0",
-        "O(1); the first group of a small stream costs its entries.", "Creates a consumer group."),
+        "O(1); the first group of a small stream costs its entries.",
+        "Adds a consumer group that reads after the given ID; MKSTREAM creates a missing stream."),
     Row("createconsumer", 5, kWrite | kDenyOom, XGroupCreateConsumer, kInsertSecond, "6.2.0",
-        "O(1)", "Creates a consumer in a group."),
+        "O(1)", "Adds a named consumer to an existing group."),
     Row("delconsumer", 5, kWrite, XGroupDelConsumer, kRemoveSecond, "5.0.0",
         "O(N) in the pending entries of the consumer.",
-        "Deletes a consumer with its pending entries."),
+        "Removes a consumer and discards its pending entries."),
     Row("destroy", 4, kWrite, XGroupDestroy, kRemoveSecond, "5.0.0",
-        "O(N) in the pending entries and consumers of the group.", "Deletes a consumer group."),
-    Help(XGroupHelp),
+        "O(N) in the pending entries and consumers of the group.",
+        "Removes a group with its consumers and pending entries."),
+    HelpRow(),
     Row("setid", -5, kWrite, XGroupSetId, kUpdateSecond, "5.0.0", "O(1)",
-        "Sets the last id that a group has been given."),
+        "Moves a group's read position to the given ID."),
 };
 
 constexpr std::string_view kPerIdAndGroup =
@@ -448,38 +464,36 @@ constexpr std::string_view kPerIdAndGroup =
 
 constexpr CommandSpec kTable[] = {
     Row("xadd", -5, kWrite | kDenyOom | kFast, XAdd,
-        {kFirst, KeyAccess::kRW, kKeyUpdate,
-         "UPDATE instead of INSERT because of the optional trimming feature"},
+        {kFirst, KeyAccess::kRW, kKeyUpdate, "MAXLEN and MINID can delete existing entries"},
         "5.0.0", "O(1), and O(N) in the entries that it trims.", "Appends an entry to a stream."),
     Row("xlen", 2, kReadonly | kFast, XLen, {kFirst, KeyAccess::kRO, 0}, "5.0.0", "O(1)",
-        "Returns the number of entries of a stream."),
+        "Counts a stream's entries."),
     Row("xrange", -4, kReadonly | kLargeReply, XRange, kRead, "5.0.0",
-        "O(N) in the entries returned.", "Returns the entries within an interval of ids."),
+        "O(N) in the entries returned.", "Reads the stream entries between two IDs, oldest first."),
     Row("xrevrange", -4, kReadonly | kLargeReply, XRevRange, kRead, "5.0.0",
-        "O(N) in the entries returned.",
-        "Returns the entries within an interval of ids, the latest first."),
+        "O(N) in the entries returned.", "Reads the stream entries between two IDs, newest first."),
     ReadRow<1>("xread", -4, kReadonly | kLargeReply, XRead, "O(N) in the entries returned.",
-               "Returns the entries of streams after a given id for each."),
+               "Reads the entries after a given ID from each stream, optionally blocking until one "
+               "arrives."),
     ReadRow<4>("xreadgroup", -7, kWrite, XReadGroup, "O(N) in the entries returned.",
-               "Returns entries to a consumer of a group, new ones or those that it has not "
-               "acknowledged."),
+               "Delivers new entries to a group's consumer, or rereads its unacknowledged ones."),
     Row("xdel", -3, kWrite | kFast, XDel, kRemove, "5.0.0", "O(1) for each id.",
-        "Deletes entries of a stream."),
+        "Deletes stream entries by ID."),
     Row("xtrim", -4, kWrite, XTrim, kRemove, "5.0.0", "O(N) in the entries deleted.",
         "Deletes the oldest entries of a stream."),
     Row("xsetid", -3, kWrite | kDenyOom | kFast, XSetId, kUpdate, "5.0.0", "O(1)",
-        "Sets the last id of a stream."),
-    Container("xinfo", "Looks at a stream, its groups or their consumers.", kInfoSubcommands),
+        "Overwrites the ID that a stream records as its latest."),
+    Container("xinfo", "Inspects a stream, its groups or their consumers.", kInfoSubcommands),
     Container("xgroup", "Changes the groups of a stream or their consumers.", kGroupSubcommands),
     Row("xack", -4, kWrite | kFast, XAck, kUpdate, "5.0.0", "O(1) for each id.",
-        "Acknowledges entries, which are not pending any more."),
+        "Acknowledges entries, removing them from a group's pending list."),
     Row("xpending", -3, kReadonly, XPending, kRead, "5.0.0",
         "O(N) in the entries returned, or in the consumers of the group.",
         "Returns the pending entries of a group, or a summary of them."),
     Row("xclaim", -6, kWrite | kFast, XClaim, kUpdate, "5.0.0", "O(1) for each id.",
-        "Makes a consumer the owner of pending entries."),
+        "Reassigns the given pending entries to a consumer."),
     Row("xautoclaim", -6, kWrite | kFast, XAutoClaim, kRemove, "6.2.0", "O(COUNT)",
-        "Makes a consumer the owner of pending entries that have been idle for long."),
+        "Scans a group's pending entries and reassigns those idle for long enough to a consumer."),
     Since(engine::kCurrentRedis,
           Row("xdelex", -5, kWrite | kFast, XDelEx, kRemove, "8.2.0", kPerIdAndGroup,
               "Deletes entries, with a policy for those that groups reference.")),

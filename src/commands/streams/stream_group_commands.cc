@@ -4,7 +4,6 @@
 
 #include "base/parse.h"
 #include "commands/core/errors.h"
-#include "commands/core/help.h"
 #include "commands/core/integers.h"
 #include "commands/core/notify.h"
 #include "commands/stream_arguments.h"
@@ -136,28 +135,6 @@ Status XGroupDelConsumer(WriteContext& ctx, Args args, resp::Writer& reply) {
     Notify(ctx, engine::kNotifyStream, "xgroup-delconsumer", args[2]);
   }
   reply.Integer(static_cast<int64_t>(pending));
-  return Status::Ok();
-}
-
-Status XGroupHelp(server::LocalContext&, Args, resp::Writer& reply) {
-  WriteHelp("XGROUP",
-            {
-                "CREATE <key> <groupname> <id|$> [option]",
-                "    Create a new consumer group. Options are:",
-                "    * MKSTREAM",
-                "      Create the empty stream if it does not exist.",
-                "    * ENTRIESREAD entries_read",
-                "      Set the group's entries_read counter (internal use).",
-                "CREATECONSUMER <key> <groupname> <consumer>",
-                "    Create a new consumer in the specified group.",
-                "DELCONSUMER <key> <groupname> <consumer>",
-                "    Remove the specified consumer.",
-                "DESTROY <key> <groupname>",
-                "    Remove the specified group.",
-                "SETID <key> <groupname> <id|$> [ENTRIESREAD entries_read]",
-                "    Set the current group ID and entries_read counter.",
-            },
-            reply);
   return Status::Ok();
 }
 

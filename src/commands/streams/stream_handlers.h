@@ -31,7 +31,6 @@ Status XGroupSetId(WriteContext& ctx, Args args, resp::Writer& reply);
 Status XGroupDestroy(WriteContext& ctx, Args args, resp::Writer& reply);
 Status XGroupCreateConsumer(WriteContext& ctx, Args args, resp::Writer& reply);
 Status XGroupDelConsumer(WriteContext& ctx, Args args, resp::Writer& reply);
-Status XGroupHelp(server::LocalContext& ctx, Args args, resp::Writer& reply);
 // WritableGroup::TouchConsumer, of which subscribers hear when the consumer is new.
 uint64_t TouchConsumer(WriteContext& ctx, std::string_view key, types::WritableGroup& group,
                        std::string_view name);
@@ -55,6 +54,5 @@ Status XIdmpRecord(WriteContext& ctx, Args args, resp::Writer& reply);
 Status XInfoStream(ReadContext& ctx, Args args, resp::Writer& reply);
 Status XInfoGroups(ReadContext& ctx, Args args, resp::Writer& reply);
 Status XInfoConsumers(ReadContext& ctx, Args args, resp::Writer& reply);
-Status XInfoHelp(server::LocalContext& ctx, Args args, resp::Writer& reply);
 
 }  // namespace metastore::commands

@@ -4,7 +4,6 @@
 
 #include "base/parse.h"
 #include "commands/core/errors.h"
-#include "commands/core/help.h"
 #include "commands/core/integers.h"
 #include "commands/stream_arguments.h"
 #include "commands/streams/stream_handlers.h"
@@ -218,20 +217,6 @@ Status XInfoConsumers(ReadContext& ctx, Args args, resp::Writer& reply) {
     ReplyPair("inactive", active ? time_since(consumer.active_ms) : -1, reply);
     return true;
   });
-  return Status::Ok();
-}
-
-Status XInfoHelp(server::LocalContext&, Args, resp::Writer& reply) {
-  WriteHelp("XINFO",
-            {
-                "CONSUMERS <key> <groupname>",
-                "    Show consumers of <groupname>.",
-                "GROUPS <key>",
-                "    Show the stream consumer groups.",
-                "STREAM <key> [FULL [COUNT <count>]",
-                "    Show information about the stream.",
-            },
-            reply);
   return Status::Ok();
 }
 

@@ -301,42 +301,9 @@ Status AclGenPass(LocalContext&, Args args, Writer& reply) {
   return Status::Ok();
 }
 
-Status AclHelp(LocalContext&, Args, Writer& reply) {
-  WriteHelp("ACL",
-            {"CAT [<category>]",
-             "    List all commands that belong to <category>, or all command categories",
-             "    when no category is specified.",
-             "DELUSER <username> [<username> ...]",
-             "    Delete a list of users.",
-             "DRYRUN <username> <command> [<arg> ...]",
-             "    Returns whether the user can execute the given command without executing the "
-             "command.",
-             "GETUSER <username>",
-             "    Get the user's details.",
-             "GENPASS [<bits>]",
-             "    Generate a secure 256-bit user password. The optional `bits` argument can",
-             "    be used to specify a different size.",
-             "LIST",
-             "    Show users details in config file format.",
-             "LOAD",
-             "    Reload users from the ACL file.",
-             "LOG [<count> | RESET]",
-             "    Show the ACL log entries.",
-             "SAVE",
-             "    Save the current config to the ACL file.",
-             "SETUSER <username> <attribute> [<attribute> ...]",
-             "    Create or modify a user with the specified attributes.",
-             "USERS",
-             "    List all the registered usernames.",
-             "WHOAMI",
-             "    Return the current connection username."},
-            reply);
-  return Status::Ok();
-}
-
 // --- the table -------------------------------------------------------------------------------
 
-constexpr std::string_view kPerUser = "O(N). Where N is the number of configured users.";
+constexpr std::string_view kPerUser = "O(N) in the user count.";
 constexpr uint32_t kOwn = kNoscript | kAnyTime;
 // A change of the same client that is under way shows.
 constexpr uint32_t kOthers = kOwn | kAdmin | kAfterReplies;
@@ -356,33 +323,33 @@ constexpr CommandSpec Sealed(CommandSpec spec) {
 
 constexpr CommandSpec kSubcommands[] = {
     LocalSpec("cat", -2, kOwn, 0, AclCat, "server", "6.0.0",
-              "O(1) since the categories and commands are a fixed set.",
-              "Lists the categories of commands, or the commands of one."),
-    Change("deluser", AclDelUser, "O(1) amortized time considering the typical user.",
-           "Deletes users and closes their connections."),
+              "O(N) in the size of the command table.",
+              "Lists the ACL category names, or the commands that one category contains."),
+    Change("deluser", AclDelUser, "O(1) for each user given.",
+           "Removes the given users and disconnects their clients."),
     LocalSpec("dryrun", -4, kOthers, 0, AclDryRun, "server", "7.0.0", "O(1).",
-              "Returns whether a user may run a command, without running it."),
+              "Checks a user's permissions for a command without running it."),
     LocalSpec("genpass", -2, kOwn, 0, AclGenPass, "server", "6.0.0", "O(1)",
-              "Makes a random password."),
-    LocalSpec("getuser", 3, kOthers, 0, AclGetUser, "server", "6.0.0",
-              "O(N). Where N is the number of password, command and pattern rules that the user "
-              "has.",
-              "Shows the rules of a user."),
-    LocalSpec("help", 2, kAnyTime, 0, AclHelp, "server", "6.0.0", "O(1)", "Lists the subcommands."),
+              "Returns a random password in hexadecimal, 256 bits long by default."),
+    LocalSpec("getuser", 3, kOthers, 0, AclGetUser, "server", "6.0.0", "O(N) in the user's rules.",
+              "Returns one user's flags, password hashes and permissions."),
+    LocalSpec("help", 2, kAnyTime, 0, WriteHelp, "server", "6.0.0", "O(1)",
+              "Lists the subcommands with their syntax."),
     LocalSpec("list", 2, kOthers, 0, AclList, "server", "6.0.0", kPerUser,
-              "Shows the rules of all users."),
+              "Lists every user with its rules, as lines of an aclfile."),
     LocalSpec("load", 2, kOthers, 0, AclLoad, "server", "6.0.0", kPerUser,
               "Replaces the cluster's users with those of this node's aclfile."),
     LocalSpec("log", -2, kOthers, 0, AclLogCommand, "server", "6.0.0",
-              "O(N) with N being the number of entries shown.",
-              "Shows commands and logins that this node has refused."),
+              "O(N) in the entries returned.",
+              "Lists the commands and logins that this node denied; RESET clears the list."),
     LocalSpec("save", 2, kOthers, 0, AclSave, "server", "6.0.0", kPerUser,
               "Writes all users to this node's aclfile."),
-    Sealed(Change("setuser", AclSetUser, "O(N). Where N is the number of rules provided.",
-                  "Makes a user, or changes the rules of one.")),
-    LocalSpec("users", 2, kOthers, 0, AclUsers, "server", "6.0.0", kPerUser, "Lists the users."),
+    Sealed(Change("setuser", AclSetUser, "O(N) in the rules given.",
+                  "Applies rules to a user, creating the user if needed.")),
+    LocalSpec("users", 2, kOthers, 0, AclUsers, "server", "6.0.0", kPerUser,
+              "Lists the names of all users."),
     LocalSpec("whoami", 2, kOwn, 0, AclWhoAmI, "server", "6.0.0", "O(1)",
-              "Names the user of the connection."),
+              "Returns the user that this connection is logged in as."),
 };
 
 constexpr CommandSpec kTable[] = {

@@ -48,14 +48,6 @@ Status ArchiveNext(LocalContext& ctx, Args args, resp::Writer&) {
   return Status::Ok();
 }
 
-Status ArchiveHelp(LocalContext&, Args, resp::Writer& reply) {
-  WriteHelp("ARCHIVE",
-            {"BEGIN", "    Take a backup and return the first piece of its archive.", "NEXT",
-             "    Return the next piece, or an empty string at the end."},
-            reply);
-  return Status::Ok();
-}
-
 // kAfterReplies limits a pipelining client to one piece in flight.
 constexpr uint32_t kFlags =
     commands::kAdmin | commands::kNoscript | commands::kNoMulti | commands::kAfterReplies;
@@ -63,16 +55,17 @@ constexpr uint32_t kFlags =
 constexpr CommandSpec kSubcommands[] = {
     Since(engine::kMigration,
           LocalSpec("begin", 2, kFlags, 0, ArchiveBegin, "server", "0.1.0", "O(1)",
-                    "Takes a backup and returns the first piece of its archive.")),
-    Since(engine::kMigration, LocalSpec("help", 2, kAnyTime, 0, ArchiveHelp, "server", "0.1.0",
-                                        "O(1)", "Lists the subcommands of ARCHIVE.")),
-    Since(engine::kMigration, LocalSpec("next", 2, kFlags, 0, ArchiveNext, "server", "0.1.0",
-                                        "O(1)", "Returns the next piece of the archive.")),
+                    "Takes a backup and returns the first chunk of its archive.")),
+    Since(engine::kMigration, LocalSpec("help", 2, kAnyTime, 0, WriteHelp, "server", "0.1.0",
+                                        "O(1)", "Lists the subcommands with their syntax.")),
+    Since(engine::kMigration,
+          LocalSpec("next", 2, kFlags, 0, ArchiveNext, "server", "0.1.0", "O(1)",
+                    "Returns the next chunk of the archive, or an empty string at the end.")),
 };
 
 constexpr CommandSpec kSpecs[] = {
-    Since(engine::kMigration, ContainerSpec("archive", "server", "0.1.0",
-                                            "Commands that download a backup.", kSubcommands)),
+    Since(engine::kMigration,
+          ContainerSpec("archive", "server", "0.1.0", "Downloads a backup.", kSubcommands)),
 };
 
 }  // namespace

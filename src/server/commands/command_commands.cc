@@ -361,19 +361,6 @@ void WriteField(std::string_view name, std::string_view value, Writer& reply) {
   reply.Bulk(value);
 }
 
-// What people are shown in place of the name, where that is another.
-std::string_view DisplayTextOf(std::string_view name) {
-  constexpr std::pair<std::string_view, std::string_view> kTexts[] = {
-      {"addr", "ip:port"},        {"by-pattern", "pattern"}, {"entriesread", "entries-read"},
-      {"get-pattern", "pattern"}, {"laddr", "ip:port"},      {"old-format", "ip:port"},
-      {"storedistkey", "key"},    {"storekey", "key"},
-  };
-  for (const auto& [other, text] : kTexts) {
-    if (name == other) return text;
-  }
-  return name;
-}
-
 void WriteArguments(const std::vector<Argument>& arguments, Writer& reply) {
   reply.Bulk("arguments");
   reply.Array(arguments.size());
@@ -490,46 +477,30 @@ Status CommandGetKeysAndFlags(LocalContext& ctx, Args args, Writer& reply) {
   return Status::Ok();
 }
 
-Status CommandHelp(LocalContext&, Args, Writer& reply) {
-  WriteHelp("COMMAND",
-            {"(no subcommand)", "    Return details about all Redis commands.", "COUNT",
-             "    Return the total number of commands in this Redis server.", "LIST",
-             "    Return a list of all commands in this Redis server.", "INFO [<command-name> ...]",
-             "    Return details about multiple Redis commands.",
-             "    If no command names are given, documentation details for all",
-             "    commands are returned.", "DOCS [<command-name> ...]",
-             "    Return documentation details about multiple Redis commands.",
-             "    If no command names are given, documentation details for all",
-             "    commands are returned.", "GETKEYS <full-command>",
-             "    Return the keys from a full Redis command.", "GETKEYSANDFLAGS <full-command>",
-             "    Return the keys and the access flags from a full Redis command."},
-            reply);
-  return Status::Ok();
-}
-
 // --- the tables ----------------------------------------------------------------------------------
 
-constexpr std::string_view kAllComplexity = "O(N) where N is the total number of Redis commands";
-constexpr std::string_view kLookUpComplexity = "O(N) where N is the number of commands to look up";
-constexpr std::string_view kArgsComplexity =
-    "O(N) where N is the number of arguments to the command";
+constexpr std::string_view kAllComplexity = "O(N) in the size of the command table.";
+constexpr std::string_view kLookUpComplexity = "O(N) in the commands reported.";
+constexpr std::string_view kArgsComplexity = "O(N) in the arguments given.";
 
 constexpr CommandSpec kCommandSubcommands[] = {
     LocalSpec("count", 2, kAnyTime, kAclConnection, CommandCount, "server", "2.8.13", "O(1)",
-              "Counts the commands."),
+              "Returns how many commands this server supports."),
     LocalSpec("docs", -2, kAnyTime, kAclConnection, CommandDocs, "server", "7.0.0",
-              kLookUpComplexity, "Describes commands for people."),
+              kLookUpComplexity,
+              "Returns the summary and syntax of the given commands, or of all."),
     LocalSpec("getkeys", -3, kAnyTime, kAclConnection, CommandGetKeysCommand, "server", "2.8.13",
-              kArgsComplexity, "Returns which arguments of a command are keys."),
+              kArgsComplexity, "Returns the arguments of a command line that are keys."),
     LocalSpec("getkeysandflags", -3, kAnyTime, kAclConnection, CommandGetKeysAndFlags, "server",
               "7.0.0", kArgsComplexity,
-              "Returns which arguments of a command are keys and what it does with them."),
-    LocalSpec("help", 2, kAnyTime, kAclConnection, CommandHelp, "server", "5.0.0", "O(1)",
-              "Lists the subcommands."),
+              "Returns the arguments of a command line that are keys, and how each is accessed."),
+    LocalSpec("help", 2, kAnyTime, kAclConnection, WriteHelp, "server", "5.0.0", "O(1)",
+              "Lists the subcommands with their syntax."),
     LocalSpec("info", -2, kAnyTime, kAclConnection, CommandInfo, "server", "2.8.13",
-              kLookUpComplexity, "Describes commands for clients."),
+              kLookUpComplexity,
+              "Returns the arity, flags and key positions of the given commands, or of all."),
     LocalSpec("list", -2, kAnyTime, kAclConnection, CommandList, "server", "7.0.0", kAllComplexity,
-              "Lists the names of commands."),
+              "Lists command names, optionally filtered by ACL category or pattern."),
 };
 
 constexpr CommandSpec WithSubcommands(CommandSpec spec, std::span<const CommandSpec> subcommands) {
@@ -538,9 +509,10 @@ constexpr CommandSpec WithSubcommands(CommandSpec spec, std::span<const CommandS
 }
 
 constexpr CommandSpec kTable[] = {
-    WithSubcommands(LocalSpec("command", -1, kAnyTime, kAclConnection, CommandAll, "server",
-                              "2.8.13", kAllComplexity, "Describes all commands for clients."),
-                    kCommandSubcommands),
+    WithSubcommands(
+        LocalSpec("command", -1, kAnyTime, kAclConnection, CommandAll, "server", "2.8.13",
+                  kAllComplexity, "Returns the arity, flags and key positions of every command."),
+        kCommandSubcommands),
 };
 
 }  // namespace

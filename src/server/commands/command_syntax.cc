@@ -602,6 +602,38 @@ class Parser {
   std::string_view rest_;
 };
 
+std::string Format(const Argument& argument);
+
+// The argument without its token, its repetition and its brackets.
+std::string FormatBody(const Argument& argument) {
+  if (argument.type == "pure-token") return "";
+  if (argument.arguments.empty()) return "<" + std::string(DisplayTextOf(argument.name)) + ">";
+  const bool is_choice = argument.type == "oneof";
+  std::string text;
+  for (Argument member : argument.arguments) {
+    if (is_choice) member.optional = false;
+    if (!text.empty()) text += is_choice ? " | " : " ";
+    text += Format(member);
+  }
+  return text;
+}
+
+std::string Format(const Argument& argument) {
+  std::string text = FormatBody(argument);
+  const bool is_choice = argument.type == "oneof";
+  const bool repeats_body = argument.multiple && !argument.multiple_token;
+  // The brackets of an optional choice delimit it, unless a token or dots stand inside them.
+  const bool is_delimited = argument.optional && argument.token.empty() && !repeats_body;
+  if (is_choice ? !is_delimited : repeats_body && argument.type == "block") text = "(" + text + ")";
+  if (repeats_body) text += "...";
+  if (!argument.token.empty()) {
+    text = std::string(argument.token) + (text.empty() ? "" : " ") + text;
+  }
+  if (argument.optional) text = "[" + text + "]";
+  if (argument.multiple_token) text += "...";
+  return text;
+}
+
 }  // namespace
 
 std::span<const CommandSyntax> CommandSyntaxes() { return kSyntaxes; }
@@ -609,7 +641,33 @@ std::span<const CommandSyntax> CommandSyntaxes() { return kSyntaxes; }
 std::vector<Argument> ArgumentsOf(std::string_view command) {
   auto syntax = std::ranges::lower_bound(kSyntaxes, command, {}, &CommandSyntax::command);
   if (syntax == std::end(kSyntaxes) || syntax->command != command) return {};
-  return Parser(syntax->arguments).All();
+  return ParseSyntax(syntax->arguments);
+}
+
+std::vector<Argument> ParseSyntax(std::string_view syntax) {
+  if (syntax.empty()) return {};
+  return Parser(syntax).All();
+}
+
+std::string_view DisplayTextOf(std::string_view name) {
+  constexpr std::pair<std::string_view, std::string_view> kTexts[] = {
+      {"addr", "ip:port"},        {"by-pattern", "pattern"}, {"entriesread", "entries-read"},
+      {"get-pattern", "pattern"}, {"laddr", "ip:port"},      {"old-format", "ip:port"},
+      {"storedistkey", "key"},    {"storekey", "key"},
+  };
+  for (const auto& [other, text] : kTexts) {
+    if (name == other) return text;
+  }
+  return name;
+}
+
+std::string Usage(std::string_view name, const std::vector<Argument>& arguments) {
+  std::string text;
+  for (const char c : name) {
+    text += c == '|' ? ' ' : static_cast<char>(c >= 'a' && c <= 'z' ? c - 'a' + 'A' : c);
+  }
+  for (const Argument& argument : arguments) text += " " + Format(argument);
+  return text;
 }
 
 }  // namespace metastore::server

@@ -1,4 +1,4 @@
-// What arguments each command takes, as COMMAND DOCS tells it. redis-cli makes its hints of that.
+// What arguments each command takes, for COMMAND DOCS, HELP and the command reference.
 #pragma once
 
 #include <optional>
@@ -32,5 +32,13 @@ std::span<const CommandSyntax> CommandSyntaxes();
 
 // Parsed anew each time: it is rarely asked for.
 std::vector<Argument> ArgumentsOf(std::string_view command);
+// Requires a valid line in the notation of command_syntax.cc, or an empty one.
+std::vector<Argument> ParseSyntax(std::string_view syntax);
+
+// The placeholder that readers see for an argument; usually its name.
+std::string_view DisplayTextOf(std::string_view name);
+
+// The syntax for readers: "client|pause" gives "CLIENT PAUSE <timeout> [WRITE | ALL]".
+std::string Usage(std::string_view name, const std::vector<Argument>& arguments);
 
 }  // namespace metastore::server

@@ -62,40 +62,19 @@ Status LogReset(LocalContext& ctx, Args args, Writer& reply) {
   return Status::Ok();
 }
 
-Status SlowlogHelp(LocalContext&, Args, Writer& reply) {
-  WriteHelp("SLOWLOG",
-            {"GET [<count>]",
-             "    Return top <count> entries from the slowlog (default: 10, -1 mean all).",
-             "    Entries are made of:",
-             "    id, timestamp, time in microseconds, arguments array, client IP and port,",
-             "    client name", "LEN", "    Return the length of the slowlog.", "RESET",
-             "    Reset the slowlog."},
-            reply);
-  return Status::Ok();
-}
-
-Status CommandLogHelp(LocalContext&, Args, Writer& reply) {
-  WriteHelp("COMMANDLOG",
-            {"GET <count> (SLOW|LARGE-REQUEST|LARGE-REPLY)",
-             "    Show the latest entries, or all for -1. Each has an id, a Unix time,",
-             "    microseconds or bytes, the arguments, and the client's address and name.",
-             "LEN (SLOW|LARGE-REQUEST|LARGE-REPLY)", "    Count the entries.",
-             "RESET (SLOW|LARGE-REQUEST|LARGE-REPLY)", "    Discard the entries."},
-            reply);
-  return Status::Ok();
-}
-
 constexpr std::string_view kGroup = "server";
 constexpr uint32_t kSlowlogFlags = kAdmin | kAnyTime;
 constexpr CommandSpec kSlowlogSubcommands[] = {
-    LocalSpec("get", -2, kSlowlogFlags, 0, LogGet, kGroup, "2.2.12", "O(1)",
-              "Shows the last commands that ran for long."),
-    LocalSpec("help", 2, kAnyTime, 0, SlowlogHelp, kGroup, "6.2.0", "O(1)",
-              "Lists the subcommands."),
+    LocalSpec(
+        "get", -2, kSlowlogFlags, 0, LogGet, kGroup, "2.2.12", "O(1)",
+        "Returns the latest slow commands: 10 by default, or all for -1. Each has an ID, a Unix "
+        "time, a duration in microseconds, the arguments, and the client's address and name."),
+    LocalSpec("help", 2, kAnyTime, 0, WriteHelp, kGroup, "6.2.0", "O(1)",
+              "Lists the subcommands with their syntax."),
     LocalSpec("len", 2, kSlowlogFlags, 0, LogLen, kGroup, "2.2.12", "O(1)",
-              "Counts the slow commands that are kept."),
+              "Counts the recorded slow commands."),
     LocalSpec("reset", 2, kSlowlogFlags, 0, LogReset, kGroup, "2.2.12", "O(1)",
-              "Discards the slow commands."),
+              "Discards the recorded slow commands."),
 };
 
 constexpr CommandSpec Row(std::string_view name, int arity, uint32_t flags, LocalHandler handler,
@@ -105,19 +84,22 @@ constexpr CommandSpec Row(std::string_view name, int arity, uint32_t flags, Loca
 }
 
 constexpr CommandSpec kCommandLogSubcommands[] = {
-    Row("get", 4, kSlowlogFlags, LogGet, "Shows the latest slow or large commands."),
-    Row("help", 2, kAnyTime, CommandLogHelp, "Lists the subcommands."),
+    Row("get", 4, kSlowlogFlags, LogGet,
+        "Returns the latest entries of a command log, or all for -1. Each has an ID, a Unix time, "
+        "microseconds or bytes, the arguments, and the client's address and name."),
+    Row("help", 2, kAnyTime, WriteHelp, "Lists the subcommands with their syntax."),
     Row("len", 3, kSlowlogFlags, LogLen, "Counts the entries of a command log."),
     Row("reset", 3, kSlowlogFlags, LogReset, "Empties a command log."),
 };
 
 constexpr CommandSpec kTable[] = {
-    ContainerSpec("slowlog", kGroup, "2.2.12", "Commands about slow commands.",
+    ContainerSpec("slowlog", kGroup, "2.2.12", "Reads or clears the log of slow commands.",
                   kSlowlogSubcommands),
     Since(engine::kCurrentRedis,
-          ContainerSpec("commandlog", kGroup, "8.1.0",
-                        "Commands about slow commands, large requests and large replies.",
-                        kCommandLogSubcommands)),
+          ContainerSpec(
+              "commandlog", kGroup, "8.1.0",
+              "Reads or clears the logs of slow commands, large requests and large replies.",
+              kCommandLogSubcommands)),
 };
 
 }  // namespace

@@ -163,26 +163,6 @@ Status LockInfo(ReadContext& ctx, Args args, Writer& reply) {
   return Status::Ok();
 }
 
-Status LockHelp(LocalContext&, Args, Writer& reply) {
-  WriteHelp(
-      "LOCK",
-      {
-          "ACQUIRE <name> <owner> <ttl-ms> [WAIT <timeout-ms>] [QUEUE]",
-          "    Returns a fencing token, or null if the lock is taken. WAIT blocks (0: without",
-          "    a timeout). QUEUE keeps a place in the queue for 5 seconds without blocking.",
-          "RENEW <name> <owner> <ttl-ms>",
-          "    Extends the owner's lock and returns its token, or null if it is lost.",
-          "RELEASE <name> <owner>",
-          "    Releases the lock if the owner holds it.",
-          "CANCEL <name> <owner>",
-          "    Gives up the owner's place in the queue.",
-          "INFO <name>",
-          "    Returns the owner, token, remaining TTL and number of waiters.",
-      },
-      reply);
-  return Status::Ok();
-}
-
 // The keys of the conditions and of the final command.
 std::vector<KeyUse> KeysAfterPrefix(Args args) {
   const CommandSpec* spec = FindCommandSpec(args[0]);
@@ -257,26 +237,30 @@ constexpr CommandSpec ConditionRow(std::string_view name, commands::Handler hand
 
 constexpr CommandSpec kLockSpecs[] = {
     LockRow("acquire", -5, kFastWrite | commands::kBlocking, LockAcquire,
-            "Acquires a lock with a TTL and returns its fencing token."),
-    LockRow("cancel", 4, kFastWrite, LockCancel, "Gives up a place in a lock's queue."),
-    Row("help", 2, kAnyTime, {}, LockHelp, "Lists the subcommands."),
+            "Acquires a lock with a TTL and returns its fencing token, or null if the lock is "
+            "taken. WAIT blocks (0 means no timeout); QUEUE keeps a place in the queue for 5 "
+            "seconds without blocking."),
+    LockRow("cancel", 4, kFastWrite, LockCancel, "Removes the owner from a lock's wait queue."),
+    Row("help", 2, kAnyTime, {}, WriteHelp, "Lists the subcommands with their syntax."),
     LockRow("info", 3, kFastRead, LockInfo,
             "Returns a lock's owner, token, TTL and number of waiters."),
     LockRow("release", 4, kFastWrite, LockRelease, "Releases a lock if the owner holds it."),
-    LockRow("renew", 5, kFastWrite, LockRenew, "Extends a lock if the owner holds it."),
+    LockRow("renew", 5, kFastWrite, LockRenew,
+            "Extends the owner's lock and returns its token, or null if the lock was lost."),
 };
 
 constexpr CommandSpec kSpecs[] = {
-    ConditionRow("iflock", IfLock, "Runs a write only while a lock is held with a fencing token."),
-    ConditionRow("ifrev", IfRevision, "Runs a write only if a key has a revision."),
+    ConditionRow("iflock", IfLock,
+                 "Runs a write only while a lock is held with the given fencing token."),
+    ConditionRow("ifrev", IfRevision, "Runs a write only if a key has the given revision."),
     commands::Since(
         engine::kCoordination,
         ContainerSpec("lock", kGroup, kSince, "Fair locks with fencing tokens.", kLockSpecs)),
     PrefixRow("once", 2, Once, "Runs a write at most once; a retry returns the first reply."),
     Row("raiserev", 2, commands::kWrite | commands::kAdmin | commands::kNoscript, {}, RaiseRevision,
-        "Invalidates all revisions and locks, and continues above a number."),
+        "Invalidates all revisions and locks; later revisions are greater than the given number."),
     Row("revision", 2, kFastRead, {1, 1, 1}, Revision,
-        "Returns a number that grows with every change of a key."),
+        "Returns a key's revision, which increases with every change to the key."),
 };
 
 }  // namespace

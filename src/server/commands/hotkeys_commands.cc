@@ -161,18 +161,6 @@ Status Get(LocalContext& ctx, Args, Writer& reply) {
   return Status::Ok();
 }
 
-Status Help(LocalContext&, Args, Writer& reply) {
-  WriteHelp(
-      "HOTKEYS",
-      {"START METRICS <count> [CPU] [NET] [COUNT <keys>] [DURATION <seconds>]",
-       "      [SAMPLE <ratio>] [SLOTS <count> <slot> ...]",
-       "    Measure what this node's clients spend on each key.", "STOP",
-       "    End the measurement and keep its result.", "GET",
-       "    Show the totals and the most expensive keys.", "RESET", "    Discard the result."},
-      reply);
-  return Status::Ok();
-}
-
 constexpr CommandSpec Row(std::string_view name, int arity, LocalHandler handler,
                           std::string_view summary,
                           uint32_t flags = kAdmin | kNoscript | kAfterReplies) {
@@ -183,15 +171,15 @@ constexpr CommandSpec Row(std::string_view name, int arity, LocalHandler handler
 
 constexpr CommandSpec kSubcommands[] = {
     Row("get", 2, Get, "Shows the keys that cost the most CPU time and network bytes."),
-    Row("help", 2, Help, "Lists the subcommands.", kAnyTime),
-    Row("reset", 2, Reset, "Discards the measurement."),
+    Row("help", 2, WriteHelp, "Lists the subcommands with their syntax.", kAnyTime),
+    Row("reset", 2, Reset, "Discards the result of the measurement."),
     Row("start", -2, Start, "Starts measuring the cost of keys on this node."),
-    Row("stop", 2, Stop, "Stops measuring."),
+    Row("stop", 2, Stop, "Stops the measurement and keeps its result."),
 };
 
 constexpr CommandSpec kTable[] = {
     Since(engine::kCurrentRedis, ContainerSpec("hotkeys", "server", "8.6.0",
-                                               "Commands that find expensive keys.", kSubcommands)),
+                                               "Finds the most expensive keys.", kSubcommands)),
 };
 
 }  // namespace

@@ -207,21 +207,6 @@ Status ShowHistogram(LocalContext& ctx, Args args, Writer& reply) {
   return Status::Ok();
 }
 
-Status Help(LocalContext&, Args, Writer& reply) {
-  WriteHelp("LATENCY",
-            {"DOCTOR", "    Return a human readable latency analysis report.", "GRAPH <event>",
-             "    Return an ASCII latency graph for the <event> class.", "HISTORY <event>",
-             "    Return time-latency samples for the <event> class.", "LATEST",
-             "    Return the latest latency samples for all events.", "RESET [<event> ...]",
-             "    Reset latency data of one or more <event> classes.",
-             "    (default: reset all data for all event classes)", "HISTOGRAM [COMMAND ...]",
-             "    Return a cumulative distribution of latencies in the format of a histogram for "
-             "the specified command names.",
-             "    If no commands are specified then all histograms are replied."},
-            reply);
-  return Status::Ok();
-}
-
 // --- the table -----------------------------------------------------------------------------------
 
 constexpr std::string_view kGroup = "server";
@@ -231,21 +216,22 @@ constexpr CommandSpec kSubcommands[] = {
     LocalSpec("doctor", 2, kAdminFlags, 0, Doctor, kGroup, "2.8.13", "O(1)",
               "Reports latency events with advice."),
     LocalSpec("graph", 3, kAdminFlags, 0, Graph, kGroup, "2.8.13", "O(1)",
-              "Draws the latest samples of an event."),
-    LocalSpec("help", 2, kAnyTime, 0, Help, kGroup, "2.8.13", "O(1)", "Lists the subcommands."),
+              "Plots an event's recent latency samples as text."),
+    LocalSpec("help", 2, kAnyTime, 0, WriteHelp, kGroup, "2.8.13", "O(1)",
+              "Lists the subcommands with their syntax."),
     LocalSpec("histogram", -2, kAdminFlags, 0, ShowHistogram, kGroup, "7.0.0",
-              "O(N) where N is the number of commands with latency information being retrieved.",
-              "Shows how long commands took."),
+              "O(N) in the commands reported.",
+              "Returns the distribution of execution times for the given commands, or for all."),
     LocalSpec("history", 3, kAdminFlags, 0, ShowHistory, kGroup, "2.8.13", "O(1)",
-              "Shows the samples of an event."),
+              "Lists an event's recorded latency samples."),
     LocalSpec("latest", 2, kAdminFlags, 0, Latest, kGroup, "2.8.13", "O(1)",
-              "Shows the last sample of each event, and its worst."),
+              "Lists each event's most recent and highest latency."),
     LocalSpec("reset", -2, kAdminFlags, 0, Reset, kGroup, "2.8.13", "O(1)",
-              "Discards the samples of some events, or of all."),
+              "Discards the samples of the given events, or of all."),
 };
 
 constexpr CommandSpec kTable[] = {
-    ContainerSpec("latency", kGroup, "2.8.13", "Commands about latency events.", kSubcommands),
+    ContainerSpec("latency", kGroup, "2.8.13", "Reports recorded latency events.", kSubcommands),
 };
 
 }  // namespace

@@ -136,8 +136,10 @@ Status Migrate(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
 constexpr uint32_t kRunsAlone = kNoscript | kNoMulti | kAfterReplies;
 
 constexpr CommandSpec ReplicaOfRow(std::string_view name, std::string_view since) {
-  return LocalSpec(name, -3, kAdmin | kStale | kNoAsyncLoading | kRunsAlone, 0, ReplicaOf, "server",
-                   since, "O(1)", "Makes the cluster follow a Redis server, or cuts over.");
+  return LocalSpec(
+      name, -3, kAdmin | kStale | kNoAsyncLoading | kRunsAlone, 0, ReplicaOf, "server", since,
+      "O(1)",
+      "Makes the cluster replicate from a Redis server; NO ONE stops that and allows writes.");
 }
 
 constexpr CommandSpec MigrateRow() {

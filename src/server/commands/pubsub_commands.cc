@@ -146,21 +146,6 @@ Status PubsubNumPat(LocalContext& ctx, Args, Writer& reply) {
   reply.Integer(static_cast<int64_t>(SubscribedNames(ctx, ChannelKind::kPattern, "").size()));
   return Status::Ok();
 }
-Status PubsubHelp(LocalContext&, Args, Writer& reply) {
-  WriteHelp("PUBSUB",
-            {"CHANNELS [<pattern>]",
-             "    Return the currently active channels matching a <pattern> (default: '*').",
-             "NUMPAT", "    Return number of subscriptions to patterns.", "NUMSUB [<channel> ...]",
-             "    Return the number of subscribers for the specified channels, excluding",
-             "    pattern subscriptions(default: no channels).", "SHARDCHANNELS [<pattern>]",
-             "    Return the currently active shard level channels matching a <pattern> (default: "
-             "'*').",
-             "SHARDNUMSUB [<shardchannel> ...]",
-             "    Return the number of subscribers for the specified shard level channel(s)"},
-            reply);
-  return Status::Ok();
-}
-
 constexpr std::string_view kGroup = "pubsub";
 constexpr uint32_t kSubscribe = kPubsub | kNoscript | kAnyTime | kAfterReplies;
 constexpr uint32_t kLook = kPubsub | kAnyTime;
@@ -182,32 +167,32 @@ constexpr CommandSpec ShardRow(std::string_view name, int arity, LocalHandler ha
 constexpr CommandSpec kPubsubTable[] = {
     LocalSpec("channels", -2, kLook, 0, PubsubChannels, kGroup, "2.8.0", "O(N) in the channels.",
               "Lists channels that have subscribers."),
-    LocalSpec("help", 2, kAnyTime, 0, PubsubHelp, kGroup, "6.2.0", "O(1)",
-              "Lists the subcommands."),
+    LocalSpec("help", 2, kAnyTime, 0, WriteHelp, kGroup, "6.2.0", "O(1)",
+              "Lists the subcommands with their syntax."),
     LocalSpec("numpat", 2, kLook, 0, PubsubNumPat, kGroup, "2.8.0", "O(N) in the patterns.",
               "Counts the patterns that have subscribers."),
     LocalSpec("numsub", -2, kLook, 0, PubsubNumSub, kGroup, "2.8.0",
               "O(N log(C)) in the N names given and all C of the node.",
-              "Counts the subscribers of channels."),
+              "Counts each given channel's subscribers, not including those of patterns."),
     LocalSpec("shardchannels", -2, kLook, 0, PubsubShardChannels, kGroup, "7.0.0",
               "O(N) in the channels.", "Lists shard channels that have subscribers."),
     LocalSpec("shardnumsub", -2, kLook, 0, PubsubShardNumSub, kGroup, "7.0.0",
               "O(N log(C)) in the N names given and all C of the node.",
-              "Counts the subscribers of shard channels."),
+              "Counts each given shard channel's subscribers."),
 };
 
 constexpr CommandSpec kTable[] = {
-    Row("subscribe", -2, SubscribeToChannels, "2.0.0", "Listens for messages on channels."),
+    Row("subscribe", -2, SubscribeToChannels, "2.0.0", "Subscribes to the given channels."),
     Row("unsubscribe", -1, UnsubscribeFromChannels, "2.0.0",
-        "Listens no more on channels, or on any of them."),
+        "Unsubscribes from the given channels, or from all."),
     Row("psubscribe", -2, SubscribeToPatterns, "2.0.0",
-        "Listens for messages on channels that match patterns."),
+        "Subscribes to all channels that match the given glob patterns."),
     Row("punsubscribe", -1, UnsubscribeFromPatterns, "2.0.0",
-        "Listens no more for patterns, or for any of them."),
+        "Unsubscribes from the given patterns, or from all."),
     ShardRow("ssubscribe", -2, SubscribeToShards, "7.0.0",
-             "Listens for messages on shard channels."),
+             "Subscribes to the given shard channels."),
     ShardRow("sunsubscribe", -1, UnsubscribeFromShards, "7.0.0",
-             "Listens no more on shard channels, or on any of them."),
+             "Unsubscribes from the given shard channels, or from all."),
     ContainerSpec("pubsub", kGroup, "2.8.0", "Shows what clients are subscribed to.", kPubsubTable),
 };
 

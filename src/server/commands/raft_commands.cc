@@ -169,45 +169,33 @@ Status RaftStatus(LocalContext& ctx, Args, resp::Writer& reply) {
   return Status::Ok();
 }
 
-Status RaftHelp(LocalContext&, Args, resp::Writer& reply) {
-  WriteHelp("RAFT",
-            {"ADD <id> <url> [LEARNER]",
-             "    Add a node, as a learner that becomes a voter when it has caught up.", "MEMBERS",
-             "    List the members of the cluster.", "PROMOTE <id>",
-             "    Make a learner a voter when it has caught up.",
-             "RECONFIGURE [ADD <id> <url> [LEARNER]] ... [REMOVE <id>] ...",
-             "    Several changes as one.", "REMOVE <id> [<id> ...]", "    Remove nodes. They end.",
-             "STATUS", "    Return the status of this node and its peers.", "TRANSFER [<id>]",
-             "    Hand leadership to that node, or to the best one."},
-            reply);
-  return Status::Ok();
-}
-
 // Their replies come from the cluster later: EXEC could not wait for them.
 constexpr uint32_t kAdministers = kAdmin | kNoscript | kNoMulti;
 constexpr uint32_t kDangerous = kAclAdmin | kAclSlow | kAclDangerous;
 
 constexpr CommandSpec kRaftSubcommands[] = {
-    LocalSpec("add", -4, kAdministers, kDangerous, RaftAdd, "server", "0.1.0", "O(1)",
-              "Adds a node to the cluster."),
-    LocalSpec("help", 2, kAnyTime, kAclSlow, RaftHelp, "server", "0.1.0", "O(1)",
-              "Returns helpful text about the different subcommands."),
+    LocalSpec(
+        "add", -4, kAdministers, kDangerous, RaftAdd, "server", "0.1.0", "O(1)",
+        "Adds a node as a learner. Without LEARNER, it becomes a voter once it has caught up."),
+    LocalSpec("help", 2, kAnyTime, kAclSlow, WriteHelp, "server", "0.1.0", "O(1)",
+              "Lists the subcommands with their syntax."),
     LocalSpec("members", 2, kAdmin | kAnyTime, kDangerous, RaftMembers, "server", "0.1.0", "O(N)",
               "Returns the members of the cluster."),
     LocalSpec("promote", 3, kAdministers, kDangerous, RaftPromote, "server", "0.1.0", "O(1)",
-              "Makes a learner a voter."),
+              "Promotes a learner to a voter once it has caught up."),
     LocalSpec("reconfigure", -4, kAdministers, kDangerous, RaftReconfigure, "server", "0.1.0",
-              "O(N)", "Adds and removes several nodes at once."),
+              "O(N)", "Adds and removes several nodes in one membership change."),
     LocalSpec("remove", -3, kAdministers, kDangerous, RaftRemove, "server", "0.1.0", "O(N)",
-              "Removes nodes from the cluster."),
+              "Removes nodes from the cluster; the removed nodes exit."),
     LocalSpec("status", 2, kAdmin | kAnyTime, kDangerous, RaftStatus, "server", "0.1.0", "O(N)",
               "Returns the status of this node and its peers."),
     LocalSpec("transfer", -2, kAdministers, kDangerous, RaftTransfer, "server", "0.1.0", "O(1)",
-              "Transfers leadership."),
+              "Transfers leadership to the given node, or to the best candidate."),
 };
 
 constexpr CommandSpec kSpecs[] = {
-    ContainerSpec("raft", "server", "0.1.0", "A container for cluster commands.", kRaftSubcommands),
+    ContainerSpec("raft", "server", "0.1.0", "Inspects and changes Raft membership and leadership.",
+                  kRaftSubcommands),
 };
 
 }  // namespace

@@ -221,41 +221,14 @@ Status Failover(LocalContext& ctx, Args, Writer&) {
   return Status::Ok();
 }
 
-Status Help(LocalContext&, Args, Writer& reply) {
-  WriteHelp("SENTINEL",
-            {"CKQUORUM <master-name>",
-             "    Check if the current Sentinel configuration is able to reach the quorum",
-             "    needed to failover a master and the majority needed to authorize the",
-             "    failover.",
-             "GET-MASTER-ADDR-BY-NAME <master-name>",
-             "    Return the ip and port number of the master with that name.",
-             "FAILOVER <master-name>",
-             "    Manually failover a master node without asking for agreement from other",
-             "    Sentinels",
-             "MASTER <master-name>",
-             "    Show the state and info of the specified master.",
-             "MASTERS",
-             "    Show a list of monitored masters and their state.",
-             "GET-PRIMARY-ADDR-BY-NAME, PRIMARY, PRIMARIES",
-             "    Valkey's names for the subcommands above.",
-             "MYID",
-             "    Return the ID of the Sentinel instance.",
-             "REPLICAS <master-name>",
-             "    Show a list of replicas for this master and their state.",
-             "SENTINELS <master-name>",
-             "    Show a list of Sentinel instances for this master and their state."},
-            reply);
-  return Status::Ok();
-}
-
 using namespace commands;  // NOLINT: the names of flags and categories fill the tables
 
 constexpr std::string_view kGroup = "sentinel";
-constexpr std::string_view kPerNode = "O(N) where N is the number of nodes";
+constexpr std::string_view kPerNode = "O(N) in the cluster's size.";
 
 constexpr CommandSpec kSubcommands[] = {
     LocalSpec("ckquorum", 3, kAdmin, 0, CheckQuorum, kGroup, "2.8.4", kPerNode,
-              "Returns whether this node reaches a majority."),
+              "Reports whether this node can reach a majority."),
     LocalSpec("failover", 3, kAdmin | kNoMulti, 0, Failover, kGroup, "2.8.4", "O(1)",
               "Transfers leadership to another node."),
     LocalSpec("get-master-addr-by-name", 3, kAdmin, 0, GetMasterAddress, kGroup, "2.8.4", "O(1)",
@@ -263,27 +236,30 @@ constexpr CommandSpec kSubcommands[] = {
     Since(engine::kCurrentRedis,
           LocalSpec("get-primary-addr-by-name", 3, kAdmin, 0, GetMasterAddress, kGroup, "8.0.0",
                     "O(1)", "Returns the leader's address.")),
-    LocalSpec("help", 2, kAnyTime, 0, Help, kGroup, "6.2.0", "O(1)", "Lists the subcommands."),
-    LocalSpec("master", 3, kAdmin, 0, Master, kGroup, "2.8.4", "O(1)", "Describes the leader."),
+    LocalSpec("help", 2, kAnyTime, 0, WriteHelp, kGroup, "6.2.0", "O(1)",
+              "Lists the subcommands with their syntax."),
+    LocalSpec("master", 3, kAdmin, 0, Master, kGroup, "2.8.4", "O(1)",
+              "Returns the leader's address and state."),
     LocalSpec("masters", 2, kAdmin, 0, Masters, kGroup, "2.8.4", "O(1)",
-              "Describes the leader, under the name that is configured."),
+              "Lists the leader under the name set by sentinel-master-name."),
     LocalSpec("myid", 2, kAdmin, 0, MyId, kGroup, "6.2.0", "O(1)",
-              "Returns the name of this node."),
+              "Returns this node's 40-character ID."),
     Since(engine::kCurrentRedis,
           LocalSpec("primaries", 2, kAdmin, 0, Masters, kGroup, "8.0.0", "O(1)",
-                    "Describes the leader, under the name that is configured.")),
+                    "Lists the leader under the name set by sentinel-master-name.")),
     Since(engine::kCurrentRedis, LocalSpec("primary", 3, kAdmin, 0, Master, kGroup, "8.0.0", "O(1)",
-                                           "Describes the leader.")),
+                                           "Returns the leader's address and state.")),
     LocalSpec("replicas", 3, kAdmin, 0, Replicas, kGroup, "5.0.0", kPerNode,
-              "Describes the nodes that follow."),
+              "Lists the followers with their addresses and state."),
     LocalSpec("sentinels", 3, kAdmin, 0, Sentinels, kGroup, "2.8.4", kPerNode,
-              "Describes the other nodes, which answer as this one."),
+              "Lists the other nodes, each of which also acts as a Sentinel."),
     LocalSpec("slaves", 3, kAdmin, 0, Replicas, kGroup, "2.8.0", kPerNode,
-              "Describes the nodes that follow."),
+              "Lists the followers with their addresses and state."),
 };
 
 constexpr CommandSpec kTable[] = {
-    ContainerSpec("sentinel", kGroup, "2.8.4", "Commands of Redis Sentinel.", kSubcommands),
+    ContainerSpec("sentinel", kGroup, "2.8.4", "Lets Sentinel clients discover the leader.",
+                  kSubcommands),
 };
 
 }  // namespace

@@ -131,17 +131,6 @@ Status ConfigResetStat(LocalContext& ctx, Args, Writer& reply) {
   return Status::Ok();
 }
 
-Status ConfigHelp(LocalContext&, Args, Writer& reply) {
-  WriteHelp(
-      "CONFIG",
-      {"GET <pattern>", "    Return parameters matching the glob-like <pattern> and their values.",
-       "SET <directive> <value>", "    Set the configuration <directive> to <value>.", "RESETSTAT",
-       "    Reset statistics reported by the INFO command.", "REWRITE",
-       "    Rewrite the configuration file."},
-      reply);
-  return Status::Ok();
-}
-
 // --- INFO, TIME, ROLE ----------------------------------------------------------------------------
 
 Status Info(LocalContext& ctx, Args args, Writer& reply) {
@@ -336,23 +325,7 @@ Status DebugRead(ReadContext& ctx, Args args, Writer& reply) {
 
 Status Debug(LocalContext& ctx, Args args, Writer& reply) {
   if (IsDebugReply(args)) return WriteDebugReply(args, reply, /*in_script=*/ctx.in_transaction());
-  if (args.size() == 2 && EqualsIgnoreCase(args[1], "HELP")) {
-    WriteHelp(
-        "DEBUG",
-        {"DIGEST", "    Output a hex signature representing the current DB content.",
-         "DIGEST-VALUE <key> [<key> ...]",
-         "    Output a hex signature of the values of all the specified keys.", "OBJECT <key>",
-         "    Show low level info about `key` and associated value.", "ERROR <text>",
-         "    Reply with the text as an error.", "PROTOCOL <type>",
-         "    Reply with a sample of a RESP type, such as double, map, attrib or push.",
-         "RELOAD [option ...]", "    Flush this node's data to disk and empty its caches.",
-         "SET-ACTIVE-EXPIRE <0|1>",
-         "    Setting it to 0 disables expiring keys in background when they are not",
-         "    accessed (otherwise the Redis behavior). Setting it to 1 reenables back the",
-         "    default.", "SLEEP <seconds>", "    Stop the server for <seconds>. Decimals allowed."},
-        reply);
-    return Status::Ok();
-  }
+  if (args.size() == 2 && EqualsIgnoreCase(args[1], "HELP")) return WriteHelp(ctx, args, reply);
   if (EqualsIgnoreCase(args[1], "RELOAD")) {
     for (std::string_view option : args.subspan(2)) {
       if (!EqualsIgnoreCase(option, "MERGE") && !EqualsIgnoreCase(option, "NOFLUSH") &&
@@ -496,19 +469,6 @@ Status MemoryUsage(ReadContext& ctx, Args args, Writer& reply) {
   return Status::Ok();
 }
 
-Status MemoryHelp(LocalContext&, Args, Writer& reply) {
-  WriteHelp("MEMORY",
-            {"DOCTOR", "    Return memory problems reports.", "MALLOC-STATS",
-             "    Return internal statistics report from the memory allocator.", "PURGE",
-             "    Attempt to purge dirty pages for reclamation by the allocator.", "STATS",
-             "    Return information about the memory usage of the server.",
-             "USAGE <key> [SAMPLES <count>]",
-             "    Return memory in bytes used by <key> and its value. Nested values are",
-             "    sampled up to <count> times (default: 5, 0 means sample all)."},
-            reply);
-  return Status::Ok();
-}
-
 // --- the rest ------------------------------------------------------------------------------------
 
 Status ModuleList(LocalContext&, Args, Writer& reply) {
@@ -518,11 +478,6 @@ Status ModuleList(LocalContext&, Args, Writer& reply) {
 
 Status ModuleUnload(LocalContext&, Args, Writer&) {
   return Error("ERR Error unloading module: no such module with that name");
-}
-
-Status ModuleHelp(LocalContext&, Args, Writer& reply) {
-  WriteHelp("MODULE", {"LIST", "    Return a list of loaded modules."}, reply);
-  return Status::Ok();
 }
 
 Status Lolwut(LocalContext&, Args, Writer& reply) {
@@ -541,18 +496,16 @@ constexpr uint32_t kSaveFlags = kAdmin | kNoscript | kNoAsyncLoading | kAfterRep
 constexpr uint32_t kAdminFast = kNoscript | kAnyTime | kFast;
 
 constexpr CommandSpec kConfigSubcommands[] = {
-    LocalSpec("get", -3, kAdminFlags, 0, ConfigGet, kGroup, "2.0.0",
-              "O(N) when N is the number of configuration parameters provided",
-              "Shows options and their values."),
-    LocalSpec("help", 2, kAnyTime, 0, ConfigHelp, kGroup, "5.0.0", "O(1)",
-              "Lists the subcommands."),
+    LocalSpec("get", -3, kAdminFlags, 0, ConfigGet, kGroup, "2.0.0", "O(N) in the options given.",
+              "Returns the options whose names match the glob patterns, with their values."),
+    LocalSpec("help", 2, kAnyTime, 0, WriteHelp, kGroup, "5.0.0", "O(1)",
+              "Lists the subcommands with their syntax."),
     LocalSpec("resetstat", 2, kAdminFlags, 0, ConfigResetStat, kGroup, "2.0.0", "O(1)",
-              "Sets the counters of INFO to 0."),
+              "Zeroes the counters that INFO shows."),
     LocalSpec("rewrite", 2, kAdminFlags, 0, ConfigRewrite, kGroup, "2.8.0", "O(1)",
-              "Writes the options to the configuration file."),
-    LocalSpec("set", -4, kAdminFlags, 0, ConfigSet, kGroup, "2.0.0",
-              "O(N) when N is the number of configuration parameters provided",
-              "Changes options of this node or of the cluster."),
+              "Saves the current option values in this node's configuration file."),
+    LocalSpec("set", -4, kAdminFlags, 0, ConfigSet, kGroup, "2.0.0", "O(N) in the options given.",
+              "Changes options on this node or, for cluster-wide options, on every node."),
 };
 
 constexpr CommandSpec MemoryUsageSpec() {
@@ -572,7 +525,8 @@ constexpr CommandSpec MemoryUsageSpec() {
 
 constexpr CommandSpec DebugSpec() {
   CommandSpec spec = LocalSpec("debug", -2, kAdminFlags | kAfterReplies, 0, Debug, kGroup, "1.0.0",
-                               "Depends on subcommand.", "Commands for tests.");
+                               "Depends on subcommand.",
+                               "Runs a diagnostic or test action; DEBUG HELP lists them.");
   spec.handler.read = DebugRead;
   spec.handler.is_read = IsDebugRead;
   return spec;
@@ -581,55 +535,57 @@ constexpr CommandSpec DebugSpec() {
 constexpr CommandSpec kMemorySubcommands[] = {
     LocalSpec("doctor", 2, 0, 0, MemoryDoctor, kGroup, "4.0.0", "O(1)",
               "Lists the options that limit memory use."),
-    LocalSpec("help", 2, kAnyTime, 0, MemoryHelp, kGroup, "4.0.0", "O(1)",
-              "Lists the subcommands."),
+    LocalSpec("help", 2, kAnyTime, 0, WriteHelp, kGroup, "4.0.0", "O(1)",
+              "Lists the subcommands with their syntax."),
     LocalSpec("malloc-stats", 2, 0, 0, MemoryMallocStats, kGroup, "4.0.0", "O(1)",
-              "Shows the allocator's figures."),
+              "Returns the memory allocator's own report."),
     LocalSpec("purge", 2, 0, 0, MemoryPurge, kGroup, "4.0.0",
               "Depends on how much memory is allocated, could be slow",
-              "Gives free memory back to the system."),
-    LocalSpec("stats", 2, 0, 0, MemoryStats, kGroup, "4.0.0", "O(1)", "Shows what uses memory."),
+              "Releases free memory to the operating system."),
+    LocalSpec("stats", 2, 0, 0, MemoryStats, kGroup, "4.0.0", "O(1)",
+              "Breaks down this node's memory use."),
     MemoryUsageSpec(),
 };
 
 constexpr CommandSpec kModuleSubcommands[] = {
-    LocalSpec("help", 2, kAnyTime, 0, ModuleHelp, kGroup, "5.0.0", "O(1)",
-              "Lists the subcommands."),
+    LocalSpec("help", 2, kAnyTime, 0, WriteHelp, kGroup, "5.0.0", "O(1)",
+              "Lists the subcommands with their syntax."),
     LocalSpec("list", 2, kAdmin | kNoscript, 0, ModuleList, kGroup, "4.0.0", "O(1)",
-              "Is empty: there are no modules."),
+              "Returns an empty list, because modules are not supported."),
     Since(engine::kCurrentRedis,
           LocalSpec("unload", 3, kAdmin | kNoscript | kNoAsyncLoading, 0, ModuleUnload, kGroup,
-                    "4.0.0", "O(1)", "Fails: there are no modules.")),
+                    "4.0.0", "O(1)", "Always fails, because modules are not supported.")),
 };
 
 constexpr CommandSpec kTable[] = {
-    ContainerSpec("config", kGroup, "2.0.0", "Commands about options.", kConfigSubcommands),
+    ContainerSpec("config", kGroup, "2.0.0", "Reads and changes options.", kConfigSubcommands),
     LocalSpec("info", -1, kAnyTime, kAclDangerous, Info, kGroup, "1.0.0", "O(1)",
-              "Describes this node."),
+              "Reports this node's state and counters, by section."),
     LocalSpec("time", 1, kAnyTime | kFast, 0, Time, kGroup, "2.6.0", "O(1)",
-              "Returns this node's time."),
+              "Reads this node's clock, as Unix seconds and microseconds."),
     LocalSpec("monitor", 1, kAdmin | kNoscript | kAnyTime | kAfterReplies, 0, Monitor, kGroup,
-              "1.0.0", "O(1) for each command.", "Shows every command that this node takes."),
+              "1.0.0", "O(1) for each command.", "Streams every command that this node receives."),
     LocalSpec("role", 1, kAdminFast, kAclAdmin | kAclDangerous, Role, kGroup, "2.8.12", "O(1)",
-              "Returns whether this node leads, and who its peers are."),
+              "Reports whether this node is the leader, and lists its peers."),
     LocalSpec("lastsave", 1, kAnyTime | kFast, kAclAdmin | kAclDangerous, LastSave, kGroup, "1.0.0",
-              "O(1)", "Returns when the last backup was made."),
+              "O(1)", "Returns the Unix time of the most recent backup."),
     LocalSpec("save", 1, kSaveFlags | kNoMulti, 0, Save, kGroup, "1.0.0", "O(1)",
-              "Writes a backup into the data directory, and replies when it is there."),
+              "Writes a backup to the data directory and replies when it is complete."),
     LocalSpec("bgsave", -1, kSaveFlags, 0, BgSave, kGroup, "1.0.0", "O(1)",
-              "Begins to write a backup into the data directory."),
+              "Starts writing a backup to the data directory in the background."),
     LocalSpec("bgrewriteaof", 1, kSaveFlags, 0, BgRewriteAof, kGroup, "1.0.0", "O(1)",
-              "Does nothing: the log is truncated automatically."),
+              "Has no effect, because the Raft log is truncated automatically."),
     LocalSpec("shutdown", -1, kAdminFlags | kNoMulti | kAllowBusy, 0, Shutdown, kGroup, "1.0.0",
               "O(1)", "Transfers leadership and stops this node."),
     DebugSpec(),
     Since(engine::kCurrentRedis,
           LocalSpec("failover", -1, kAdmin | kNoscript | kStale, 0, Failover, kGroup, "6.2.0",
                     "O(1)", "Transfers leadership once the target has caught up.")),
-    ContainerSpec("memory", kGroup, "4.0.0", "Commands about memory.", kMemorySubcommands),
-    ContainerSpec("module", kGroup, "4.0.0", "Commands about modules.", kModuleSubcommands),
+    ContainerSpec("memory", kGroup, "4.0.0", "Reports memory use.", kMemorySubcommands),
+    ContainerSpec("module", kGroup, "4.0.0", "Exists for compatibility; modules are not supported.",
+                  kModuleSubcommands),
     LocalSpec("lolwut", -1, kReadonly | kFast, 0, Lolwut, kGroup, "5.0.0", "O(1)",
-              "Shows the version."),
+              "Prints the server's version."),
 };
 
 }  // namespace

@@ -66,22 +66,23 @@ constexpr CommandSpec WatchSpec() {
   spec.group = kGroup;
   spec.since = "2.2.0";
   spec.complexity = "O(1) for every key.";
-  spec.summary = "Aborts the next EXEC if any of the keys changes before it.";
+  spec.summary = "Makes the next EXEC fail if any of the given keys changes first.";
   spec.key_specs[0] = {{1, -1, 1}, commands::KeyAccess::kRO, 0};
   return spec;
 }
 
 constexpr CommandSpec kSpecs[] = {
     LocalSpec("discard", 1, kQuick | commands::kNeverQueued, commands::kAclTransaction, Discard,
-              kGroup, "2.0.0", "O(N), when N is the number of queued commands",
-              "Discards the commands that were queued."),
+              kGroup, "2.0.0", "O(N) in the queued commands.",
+              "Leaves MULTI without running the queued commands."),
     LocalSpec("exec", 1, kAlways | commands::kSkipSlowlog | commands::kExecutes,
               commands::kAclTransaction, ExecWithoutMulti, kGroup, "1.2.0",
-              "Depends on commands in the transaction", "Runs the commands that were queued."),
+              "Depends on commands in the transaction",
+              "Runs the commands queued since MULTI as one atomic transaction."),
     LocalSpec("multi", 1, kQuick | commands::kNeverQueued, commands::kAclTransaction, Multi, kGroup,
               "1.2.0", "O(1)", "Queues the commands that follow until EXEC."),
     LocalSpec("unwatch", 1, kQuick, commands::kAclTransaction, Unwatch, kGroup, "2.2.0", "O(1)",
-              "Stops watching all keys."),
+              "Cancels every WATCH of this connection."),
     WatchSpec(),
 };
 

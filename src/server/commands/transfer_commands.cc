@@ -61,20 +61,6 @@ Status ImportEnd(WriteContext& ctx, Args args, Writer& reply) {
   return Status::Ok();
 }
 
-Status ImportHelp(LocalContext&, Args, Writer& reply) {
-  WriteHelp("IMPORT",
-            {
-                "BEGIN <id>",
-                "    Starts an import. `metaStore import` sends these commands.",
-                "CHUNK <id> <number> (KEEP|REPLACE) <data>",
-                "    Stores the next chunk, and ignores one that is sent again.",
-                "END <id>",
-                "    Ends an import, and discards its incomplete key.",
-            },
-            reply);
-  return Status::Ok();
-}
-
 Status RefuseReplica() {
   return Custom(
       "ERR metaStore does not replicate to Redis or Valkey. For a one-time copy, use metaStore "
@@ -165,19 +151,23 @@ constexpr uint32_t kImports = kTransfer | commands::kWrite;
 
 constexpr CommandSpec kImportSubcommands[] = {
     TransferRow("begin", 3, kImports | commands::kDenyOom, ImportBegin, "7.0.0",
-                "O(N) in the imports.", "Starts an import."),
+                "O(N) in the imports.", "Starts an import; metaStore import sends this command."),
     TransferRow("chunk", 6, kImports | commands::kDenyOom, ImportChunk, "7.0.0",
-                "O(N) in the size of the chunk.", "Stores the next chunk of an import."),
-    TransferRow("end", 3, kImports, ImportEnd, "7.0.0", "O(1)", "Ends an import."),
-    TransferRow("help", 2, kAnyTime, ImportHelp, "7.0.0", "O(1)", "Lists the subcommands."),
+                "O(N) in the size of the chunk.",
+                "Stores the next chunk of an import; a repeated chunk is ignored."),
+    TransferRow("end", 3, kImports, ImportEnd, "7.0.0", "O(1)",
+                "Ends an import and discards its incomplete key, if any."),
+    TransferRow("help", 2, kAnyTime, WriteHelp, "7.0.0", "O(1)",
+                "Lists the subcommands with their syntax."),
 };
 
 constexpr CommandSpec kTransferTable[] = {
-    commands::Since(engine::kMigration,
-                    ContainerSpec("import", "server", "7.0.0",
-                                  "Commands that metaStore import sends.", kImportSubcommands)),
+    commands::Since(
+        engine::kMigration,
+        ContainerSpec("import", "server", "7.0.0", "Receives the data that metaStore import sends.",
+                      kImportSubcommands)),
     TransferRow("psync", -3, kTransfer | commands::kNoAsyncLoading, PSync, "2.8.0", "O(1)",
-                "Refuses a replica."),
+                "Always fails, because Redis replicas cannot attach."),
     TransferRow("replconf", -1,
                 commands::kAdmin | commands::kNoscript | kAnyTime | commands::kAllowBusy, ReplConf,
                 "3.0.0", "O(1)", "Sets the options of SYNC."),

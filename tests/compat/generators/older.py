@@ -54,4 +54,4 @@ def alike(reply):
         return kind, float(value)
     if DIGEST.fullmatch(value) or value in ENCODINGS:
         return kind, b""
-    return kind, LINE_OF_OBJECT.sub(b"", value).replace(b"Prints this help.", b"Print this help.")
+    return kind, LINE_OF_OBJECT.sub(b"", value)

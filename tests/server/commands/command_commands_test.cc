@@ -1,5 +1,7 @@
 #include <algorithm>
 
+#include "commands/core/command_table.h"
+#include "server/commands/command_syntax.h"
 #include "tests/server/handler_test.h"
 
 namespace metastore::server {
@@ -30,10 +32,10 @@ TEST_F(CommandCommandsTest, InfoHasRedisTenElements) {
                           Value::Array({}), Value::Array({key_spec}), Value::Array({})}));
 }
 
-TEST_F(CommandCommandsTest, KeySpecificationsHaveRedissNotes) {
+TEST_F(CommandCommandsTest, KeySpecificationsHaveNotes) {
   for (const auto& [name, notes] : std::vector<std::pair<std::string, std::string>>{
-           {"set", "RW and ACCESS due to the optional `GET` argument"},
-           {"bitfield", "This command allows both access and modification of the key"}}) {
+           {"set", "SET reads the old value only if GET is given"},
+           {"bitfield", "GET operations read the key; SET and INCRBY operations also write it"}}) {
     Value info = Run({"COMMAND", "INFO", name}).children[0];
     const std::vector<Value>& spec = info.children[8].children[0].children;
     ASSERT_EQ(spec.size(), 8u) << name;
@@ -190,15 +192,30 @@ TEST_F(CommandCommandsTest, AclShowsDefaultAndNeverItsPassword) {
   EXPECT_EQ(Run({"ACL", "LOG", "x"}), Error("ERR value is not an integer or out of range"));
 }
 
-TEST_F(CommandCommandsTest, HelpBeginsAndEndsAsInRedis) {
-  for (const char* container :
-       {"CLIENT", "CONFIG", "COMMAND", "ACL", "LATENCY", "SLOWLOG", "MEMORY", "MODULE", "DEBUG"}) {
-    std::vector<Value> lines = Run({container, "HELP"}).children;
-    ASSERT_GE(lines.size(), 3u) << container;
-    EXPECT_EQ(lines[0].text,
-              std::string(container) + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:");
-    EXPECT_EQ(lines.back().text, "    Print this help.");
+TEST_F(CommandCommandsTest, HelpShowsTheSyntaxAndSummaryOfEverySubcommand) {
+  for (const auto& container : CommandTable::All().commands()) {
+    const Command* help = container->FindSubcommand("help");
+    if (help == nullptr || (help->spec->flags & commands::kNeedsCluster) != 0) continue;
+    std::string text;
+    for (const Value& line : Run({container->full_name, "HELP"}).children) {
+      EXPECT_LE(line.text.size(), 80u) << line.text;
+      text += line.text.substr(line.text.find_first_not_of(' ')) + " ";
+    }
+    for (const auto& subcommand : container->subcommands) {
+      const std::string topic = Usage(subcommand->spec->name, ArgumentsOf(subcommand->full_name)) +
+                                " " + std::string(subcommand->spec->summary);
+      EXPECT_NE(text.find(topic), text.npos) << subcommand->full_name;
+    }
   }
+}
+
+TEST_F(CommandCommandsTest, DebugHelpListsItsActionsAfterAHeading) {
+  const std::vector<Value> lines = Run({"debug", "help"}).children;
+  ASSERT_GE(lines.size(), 4u);
+  EXPECT_EQ(lines[0].text, "DEBUG <subcommand> takes one of these forms:");
+  EXPECT_EQ(lines[1].text, "DIGEST");
+  EXPECT_TRUE(lines[2].text.starts_with("    Returns"));
+  EXPECT_EQ(lines[3].text, "DIGEST-VALUE [<key>...]");
 }
 
 }  // namespace

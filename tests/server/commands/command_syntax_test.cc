@@ -61,6 +61,16 @@ Length LengthOf(const std::vector<Argument>& arguments) {
   return sum;
 }
 
+TEST(CommandSyntaxTest, UsageMarksOptionsChoicesAndRepetition) {
+  const auto usage = [](std::string_view name) { return Usage(name, ArgumentsOf(name)); };
+  EXPECT_EQ(usage("dbsize"), "DBSIZE");
+  EXPECT_EQ(usage("client|pause"), "CLIENT PAUSE <timeout> [WRITE | ALL]");
+  EXPECT_EQ(usage("client|reply"), "CLIENT REPLY (ON | OFF | SKIP)");
+  EXPECT_EQ(usage("hset"), "HSET <key> (<field> <value>)...");
+  EXPECT_EQ(usage("pfadd"), "PFADD <key> [<element>...]");
+  EXPECT_EQ(usage("bitfield_ro"), "BITFIELD_RO <key> [GET <encoding> <offset>]...");
+}
+
 // A command without its line is found here, as is an argument that was forgotten.
 TEST(CommandSyntaxTest, EveryCommandTakesAsManyArgumentsAsItsAritySays) {
   // Redis does not document what these take.
