@@ -133,8 +133,9 @@ class Generic(Group):
             (0.3, lambda: [b"SWAPDB", b"%d" % rng.randrange(DATABASES), b"%d" % rng.randrange(DATABASES)]),
             (0.2, lambda: [b"FLUSHDB"] + rng.choice([[], [b"ASYNC"], [b"sync"]])),
             (0.1, lambda: [b"FLUSHALL"] + rng.choice([[], [b"async"], [b"SYNC"]])),
+            (0.2, lambda: [b"OBJECT", b"HELP"]),
             (1, lambda: [rng.choice([b"NOSUCHCOMMAND", b"GETT", b"\xff", b"", b"OBJECT"])] + words.keys(0, 3)),
-            (1, lambda: [b"OBJECT", rng.choice([b"NOSUCH", b"ENCODING", b""])] + words.keys(0, 2)),
+            (1, lambda: [b"OBJECT", rng.choice([b"NOSUCH", b"ENCODING", b"HELP", b""])] + words.keys(0, 2)),
             (1, lambda: [b"SCAN", rng.choice([b"x", b"-", b"1x", b"18446744073709551616"])]),
             (1, lambda: [b"SCAN", b"0", b"COUNT", rng.choice([b"0", b"-1", b"x", b"", b"1.5"])]),
         ]

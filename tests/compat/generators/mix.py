@@ -21,6 +21,16 @@ GROUPS = [Strings, Bitmaps, Hyperloglogs, Hashes, Lists, Sets, SortedSets, Strea
           Generic, Scripts]
 
 
+def ignoring_help(rule):
+    """Each server words its own HELP, so any two lists agree. Other replies go to `rule`."""
+    def agrees(command, a, b, tolerance_ms):
+        if a[0] == b[0] == "*" and command[1].upper() == b"HELP":
+            return True
+        return rule(command, a, b, tolerance_ms) if rule else a == b
+
+    return agrees
+
+
 class Mix:
     def __init__(self, rng, names=None, older=False, current=False, valkey=False):
         """`current` adds the commands that came after Redis 7.2."""
@@ -38,6 +48,8 @@ class Mix:
         self.rules = {}
         for group in self.groups:
             self.rules.update(group.rules())
+        for container in (b"OBJECT", b"XGROUP", b"XINFO"):
+            self.rules[container] = ignoring_help(self.rules.get(container))
         self.scans = [group for group in self.groups if group.scan]
 
     def with_mistake(self, command, junk):

@@ -90,12 +90,13 @@ class Scripts(Group):
         return [word for word in junk if b"\0" not in word and b"\n" not in word]
 
     def inner(self):
-        """A few commands whose replies must be the same: errors may quote what is no text,
-        and Redis counts a string whose deadline had passed until it looks."""
+        """A few commands whose replies must be the same: errors may quote what is no text, HELP is
+        refused in scripts, and Redis counts a string whose deadline had passed until it looks."""
         while True:
             self.maker = self.rng.choice(self.groups)
             made = [command for command in self.maker.commands()
                     if command[0].upper() not in self.ruled and
+                    b"HELP" not in [word.upper() for word in command] and
                     not (command[0].upper() == b"SET" and len(command) > 3) and
                     not (self.words.older and TIMEOUT in command) and
                     not any(byte < 32 or byte == 127 for word in command for byte in word)]

@@ -204,7 +204,7 @@ class Streams(Group):
             [word(b"STREAM"), key], [word(b"STREAM"), key, word(b"FULL")],
             [word(b"STREAM"), key, word(b"FULL"), word(b"COUNT"), rng.choice([b"0", b"1", b"5", b"-1"])],
             [word(b"GROUPS"), key], [word(b"GROUPS"), key], [word(b"CONSUMERS"), key, self.group()],
-            [word(b"STREAM"), key, b"FULL", b"x"], [b"nosuch", key]])
+            [word(b"HELP")], [word(b"STREAM"), key, b"FULL", b"x"], [b"nosuch", key]])
 
     def set_id(self):
         rng = self.rng
@@ -227,7 +227,7 @@ class Streams(Group):
             (6, self.create_group),
             (5, self.change_group),
             (0.5, lambda: [b"XGROUP", b"DESTROY", words.key(), self.group()]),
-            (0.2, lambda: [b"XGROUP", rng.choice([b"nosuch", b"CREATE"])] + words.keys(0, 2)),
+            (0.2, lambda: [b"XGROUP", rng.choice([b"HELP", b"nosuch", b"CREATE"])] + words.keys(0, 2)),
             (8, lambda: [b"XACK", words.key(), self.group()] + self.ids()),
             (8, self.claim),
             (6, self.auto_claim),
