@@ -50,16 +50,15 @@ const Membership& Node::Impl::Deciding() {
 void Node::Impl::OnMembershipChanged() {
   if (role_ != Role::kLeader) return;
   const Membership& membership = memberships_.current();
-  std::vector<Progress> peers;
+  std::vector<Follower> peers;
   for (NodeId id : Members(membership)) {
     if (id == id_) continue;
-    Progress* known = FindPeer(id);
+    Follower* known = FindPeer(id);
     if (known != nullptr) {
       peers.push_back(std::move(*known));
     } else {
-      peers.emplace_back();
-      peers.back().id = id;
-      peers.back().next = log_.last_index() + 1;
+      const PipelineLimits limits{config_.max_inflight_bytes, config_.max_inflight_appends};
+      peers.push_back({id, FollowerLog(log_.last_index(), limits)});
     }
     peers.back().learner = !IsVoter(membership, id);
   }
@@ -83,7 +82,7 @@ void Node::Impl::StepDownIfRemoved() {
   news_are_late_ = true;
   FlushAppends();
   // The others need not wait for their timeouts.
-  const Progress* successor = BestSuccessor();
+  const Follower* successor = BestSuccessor();
   if (successor != nullptr) SendTimeoutNow(successor->id);
   BecomeFollower(term_, kNoNode);
 }

@@ -27,16 +27,15 @@ void Node::Impl::TickLeader() {
   }
   if (++election_elapsed_ >= config_.election_ticks + grace_ticks_) {
     election_elapsed_ = 0;
-    VoteResult quorum = QuorumVote(memberships_.current(), [this](NodeId id) {
-      if (id == id_) return Ballot::kGranted;
-      Progress* peer = FindPeer(id);
-      return peer != nullptr && peer->active ? Ballot::kGranted : Ballot::kRefused;
-    });
-    if (quorum != VoteResult::kWon) {
+    const auto in_contact = [this](NodeId id) {
+      const Follower* peer = FindPeer(id);
+      return id == id_ || (peer != nullptr && peer->active);
+    };
+    if (!IsQuorum(memberships_.current(), in_contact)) {
       BecomeFollower(term_, kNoNode);
       return;
     }
-    for (Progress& peer : peers_) peer.was_active = std::exchange(peer.active, false);
+    for (Follower& peer : peers_) peer.was_active = std::exchange(peer.active, false);
   }
   if (++heartbeat_elapsed_ >= HeartbeatTicks()) StartRound();
 }
@@ -44,7 +43,7 @@ void Node::Impl::TickLeader() {
 // A peer with a shorter election timeout needs heartbeats proportionally more often.
 int Node::Impl::HeartbeatTicks() const {
   int64_t shortest = config_.election_ticks;
-  for (const Progress& peer : peers_) {
+  for (const Follower& peer : peers_) {
     if (peer.promise_ticks > 0) shortest = std::min<int64_t>(shortest, peer.promise_ticks);
   }
   return static_cast<int>(config_.heartbeat_ticks * shortest / config_.election_ticks);
@@ -61,14 +60,14 @@ void Node::Impl::StartRound() {
   rounds_.push_back({last_round_, ticks_});
   if (rounds_.size() > kMaxRounds) rounds_.pop_front();
   leader_reads_.OnRoundStarted(last_round_);
-  for (Progress& peer : peers_) {
+  for (Follower& peer : peers_) {
     Message m;
     m.type = MessageType::kHeartbeat;
     m.to = peer.id;
     m.context = last_round_;
     m.grace_ticks = grace_ticks_;
     // What the peer is known to hold: a heartbeat does not check that the logs match.
-    m.commit_index = std::min(commit_, peer.match);
+    m.commit_index = std::min(commit_, peer.log.match_index());
     if (Breaks(Fault::kHeartbeatCommitsUnmatched)) m.commit_index = commit_;
     Send(std::move(m));
   }
@@ -78,7 +77,7 @@ void Node::Impl::StartRound() {
 void Node::Impl::OnRoundsConfirmed() {
   uint64_t round = QuorumValue(memberships_.current(), [this](NodeId id) -> uint64_t {
     if (id == id_) return last_round_;
-    Progress* peer = FindPeer(id);
+    Follower* peer = FindPeer(id);
     return peer == nullptr ? 0 : peer->acked_round;
   });
   if (round > confirmed_round_) {
@@ -101,7 +100,7 @@ void Node::Impl::ExtendLease() {
   const auto own = static_cast<uint64_t>(config_.election_ticks);
   const uint64_t promised = QuorumValue(memberships_.current(), [&](NodeId id) -> uint64_t {
     if (id == id_ || Breaks(Fault::kLeaseIgnoresPromises)) return own;
-    const Progress* peer = FindPeer(id);
+    const Follower* peer = FindPeer(id);
     if (peer == nullptr || peer->acked_round < confirmed_round_) return 0;
     return std::min(own, static_cast<uint64_t>(peer->promise_ticks));
   });
@@ -135,11 +134,14 @@ void Node::Impl::HandleHeartbeat(const Message& m) {
 
 void Node::Impl::HandleHeartbeatReply(const Message& m) {
   if (role_ != Role::kLeader) return;
-  Progress* peer = FindPeer(m.from);
+  Follower* peer = FindPeer(m.from);
   if (peer == nullptr) return;
   peer->active = true;
-  if (m.context > peer->acked_round) peer->promise_ticks = m.promise_ticks;
-  peer->OnHeartbeatReply(m.context, log_.last_index());
+  if (m.context > peer->acked_round) {
+    peer->acked_round = m.context;
+    peer->promise_ticks = m.promise_ticks;
+  }
+  peer->log.OnHeartbeatReply(log_.last_index());
   timeout_now_sent_ = false;  // It may have been lost: once more, if the transfer still waits.
   flush_needed_ = true;
   OnRoundsConfirmed();
@@ -160,7 +162,7 @@ int Node::Impl::LeaseRemaining() const {
 
 void Node::Impl::TellAtOnce(NodeId id) {
   if (role_ != Role::kLeader) return;
-  Progress* peer = FindPeer(id);
+  Follower* peer = FindPeer(id);
   if (peer != nullptr && std::exchange(peer->news_can_wait, false)) flush_needed_ = true;
 }
 
@@ -236,7 +238,7 @@ Status Node::Impl::TransferLeadership(NodeId target) {
   if (target == id_) return Status::Ok();
   const Membership& membership = memberships_.current();
   if (target == kNoNode) {
-    const Progress* best = BestSuccessor();
+    const Follower* best = BestSuccessor();
     if (best == nullptr) return Status(Code::kUnavailable, "no voter could take over");
     target = best->id;
   } else if (!IsVoter(membership, target)) {
@@ -250,12 +252,12 @@ Status Node::Impl::TransferLeadership(NodeId target) {
   return Status::Ok();
 }
 
-const Progress* Node::Impl::BestSuccessor() const {
-  const Progress* best = nullptr;
-  for (const Progress& peer : peers_) {
+const Follower* Node::Impl::BestSuccessor() const {
+  const Follower* best = nullptr;
+  for (const Follower& peer : peers_) {
     if (peer.learner) continue;
-    if (best == nullptr ||
-        std::pair(peer.Alive(), peer.match) > std::pair(best->Alive(), best->match)) {
+    if (best == nullptr || std::pair(peer.Alive(), peer.log.match_index()) >
+                               std::pair(best->Alive(), best->log.match_index())) {
       best = &peer;
     }
   }
@@ -264,9 +266,9 @@ const Progress* Node::Impl::BestSuccessor() const {
 
 void Node::Impl::MaybeSendTimeoutNow() {
   if (transferee_ == kNoNode || timeout_now_sent_) return;
-  Progress* peer = FindPeer(transferee_);
+  Follower* peer = FindPeer(transferee_);
   // Without the whole log it would lose the election (thesis 3.10).
-  if (peer == nullptr || peer->match < log_.last_index()) return;
+  if (peer == nullptr || peer->log.match_index() < log_.last_index()) return;
   SendTimeoutNow(transferee_);
 }
 

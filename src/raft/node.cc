@@ -266,9 +266,9 @@ NodeStatus Node::Impl::GetStatus() const {
   status.first_index = log_.first_index();
   status.last_index = log_.last_index();
   status.transferring_leadership = transferee_ != kNoNode;
-  for (const Progress& peer : peers_) {
-    status.peers.push_back({peer.id, ProgressStateName(peer.state), peer.match, peer.next,
-                            peer.Alive(), peer.learner});
+  for (const Follower& peer : peers_) {
+    status.peers.push_back({peer.id, peer.log.Describe(), peer.log.match_index(),
+                            peer.log.next_index(), peer.Alive(), peer.learner});
   }
   return status;
 }

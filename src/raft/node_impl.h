@@ -10,11 +10,11 @@
 #include <vector>
 
 #include "base/random.h"
+#include "raft/follower.h"
 #include "raft/invariants.h"
 #include "raft/log.h"
 #include "raft/membership.h"
 #include "raft/node.h"
-#include "raft/progress.h"
 #include "raft/quorum.h"
 #include "raft/read_index.h"
 
@@ -67,12 +67,12 @@ struct Node::Impl {
   bool IsPromotable() const;
 
   // replication.cc
-  Progress* FindPeer(NodeId id);
+  Follower* FindPeer(NodeId id);
   void ResetPeers();
   void FlushAppends();
-  void SendAppends(Progress& peer);
-  bool SendOneAppend(Progress& peer, bool with_entries, bool only_news = false);
-  void SendSnapshot(Progress& peer);
+  void SendAppends(Follower& peer);
+  bool SendAppend(Follower& peer, AppendKind kind);
+  void SendSnapshot(Follower& peer);
   void HandleAppend(Message m);
   void CheckCommittedMatches(const Message& append) const;
   void AppendFromLeader(std::vector<Entry> entries);
@@ -101,7 +101,7 @@ struct Node::Impl {
   void AskLeaderForReads();
   void RefuseReads();
   Status TransferLeadership(NodeId target);
-  const Progress* BestSuccessor() const;
+  const Follower* BestSuccessor() const;
   void MaybeSendTimeoutNow();
   void SendTimeoutNow(NodeId to);
 
@@ -163,7 +163,7 @@ struct Node::Impl {
   std::vector<Vote> votes_;
 
   // Leader.
-  std::vector<Progress> peers_;  // sorted by id, without this node
+  std::vector<Follower> peers_;  // sorted by id, without this node
   bool flush_needed_ = false;    // some peer may have something to be sent
   bool news_wait_ = false;       // a commit that some peer has not heard of, for the end of a write
   bool news_are_late_ = false;   // they have waited for a tick

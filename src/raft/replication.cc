@@ -10,8 +10,8 @@
 
 namespace metastore::raft {
 
-Progress* Node::Impl::FindPeer(NodeId id) {
-  for (Progress& peer : peers_) {
+Follower* Node::Impl::FindPeer(NodeId id) {
+  for (Follower& peer : peers_) {
     if (peer.id == id) return &peer;
   }
   return nullptr;
@@ -24,88 +24,55 @@ void Node::Impl::ResetPeers() {
 
 void Node::Impl::FlushAppends() {
   flush_needed_ = false;
-  for (Progress& peer : peers_) SendAppends(peer);
+  for (Follower& peer : peers_) SendAppends(peer);
   news_are_late_ = false;
   MaybeSendTimeoutNow();
 }
 
-void Node::Impl::SendAppends(Progress& peer) {
-  while (true) {
-    bool has_entries = peer.next <= log_.last_index();
-    bool has_news = peer.commit_sent < std::min(commit_, peer.next - 1);
-    switch (peer.state) {
-      case ProgressState::kSnapshot:
-        return;
-      case ProgressState::kProbe:
-        if (peer.paused || (peer.match >= log_.last_index() && !has_news)) return;
-        // A probe is repeated after each heartbeat, and a large entry takes longer than that.
-        SendOneAppend(peer, has_entries && !peer.probed_with_large_entry);
-        return;
-      case ProgressState::kReplicate: {
-        const Inflights& inflights = peer.inflights;
-        bool has_room = inflights.empty() || (inflights.bytes() < config_.max_inflight_bytes &&
-                                              inflights.count() < config_.max_inflight_appends);
-        if (peer.resend) {
-          peer.resend = false;
-          if (!SendOneAppend(peer, false)) return;
-        } else if (has_entries && has_room) {
-          if (!SendOneAppend(peer, true)) return;
-        } else if (has_news && !news_are_late_ &&
-                   (peer.news_can_wait || log_.persisted_index() < log_.last_index())) {
-          // Entries may follow, at once when the own write has ended, and take the news along.
-          news_wait_ = true;
-          return;
-        } else if (has_news) {
-          if (!SendOneAppend(peer, false, /*only_news=*/true)) return;
-        } else {
-          return;
-        }
-      }
+void Node::Impl::SendAppends(Follower& peer) {
+  while (const auto kind = peer.log.NextAppend(log_.last_index(), commit_)) {
+    if (kind == AppendKind::kCommit && !news_are_late_ &&
+        (peer.news_can_wait || log_.persisted_index() < log_.last_index())) {
+      // Entries may follow as soon as the leader's own write ends, and carry the commit index.
+      news_wait_ = true;
+      return;
+    }
+    if (!SendAppend(peer, *kind)) {
+      SendSnapshot(peer);
+      return;
     }
   }
 }
 
-bool Node::Impl::SendOneAppend(Progress& peer, bool with_entries, bool only_news) {
+// Returns false if the log no longer holds what the append needs.
+bool Node::Impl::SendAppend(Follower& peer, AppendKind kind) {
+  const Index next = peer.log.next_index();
+  if (!log_.Has(next - 1)) return false;
   Message m;
-  m.no_reply = only_news;
   m.type = MessageType::kAppend;
   m.to = peer.id;
-  m.log_index = peer.next - 1;
-  if (!log_.Has(m.log_index)) {
-    SendSnapshot(peer);
-    return false;
-  }
+  m.log_index = next - 1;
   m.log_term = log_.TermAt(m.log_index);
   m.commit_index = commit_;
+  m.no_reply = kind == AppendKind::kCommit;
   size_t bytes = 0;
-  if (with_entries) {
+  if (kind == AppendKind::kEntries) {
     Result<std::vector<Entry>> entries =
-        log_.Read(peer.next, log_.last_index() + 1, config_.max_append_bytes);
+        log_.Read(next, log_.last_index() + 1, config_.max_append_bytes);
     // The storage may be cut before OnCompacted says so.
-    if (entries.code() == Code::kNotFound) {
-      SendSnapshot(peer);
-      return false;
-    }
+    if (entries.code() == Code::kNotFound) return false;
     CHECK_OK(entries.status());
     CHECK(!entries->empty());
-    CHECK_EQ(entries->front().index, peer.next);
+    CHECK_EQ(entries->front().index, next);
     m.entries = std::move(*entries);
     for (const Entry& entry : m.entries) bytes += entry.Size();
   }
-  Index last = m.log_index + m.entries.size();
-  peer.commit_sent = std::max(peer.commit_sent, std::min(commit_, last));
-  if (peer.state == ProgressState::kProbe) {
-    peer.paused = true;
-    peer.probed_with_large_entry |= bytes > config_.max_inflight_bytes;
-  } else if (!m.entries.empty()) {
-    peer.next = last + 1;
-    peer.inflights.Add(last, bytes);
-  }
+  peer.log.OnAppendSent(m.entries.size(), bytes, commit_);
   Send(std::move(m));
   return true;
 }
 
-void Node::Impl::SendSnapshot(Progress& peer) {
+void Node::Impl::SendSnapshot(Follower& peer) {
   // A transfer to a node that does not answer would only fail.
   if (!peer.active) return;
   Message m;
@@ -113,11 +80,12 @@ void Node::Impl::SendSnapshot(Progress& peer) {
   m.to = peer.id;
   // The least that the snapshot must hold. When the storage is cut before OnCompacted says so, that
   // is the entry which could not be read.
-  m.snapshot.index = std::max(log_.start().index, log_.Has(peer.next) ? peer.next : 0);
+  const Index next = peer.log.next_index();
+  m.snapshot.index = std::max(log_.start().index, log_.Has(next) ? next : 0);
   m.snapshot.term = log_.TermAt(m.snapshot.index);
   m.snapshot.membership = memberships_.At(m.snapshot.index);
   m.commit_index = commit_;
-  peer.BecomeSnapshot(m.snapshot.index);
+  peer.log.OnTransferStarted(m.snapshot.index);
   Send(std::move(m));
 }
 
@@ -188,7 +156,7 @@ void Node::Impl::AppendFromLeader(std::vector<Entry> entries) {
 
 void Node::Impl::HandleAppendReply(const Message& m) {
   if (role_ != Role::kLeader) return;
-  Progress* peer = FindPeer(m.from);
+  Follower* peer = FindPeer(m.from);
   if (peer == nullptr) return;
   peer->active = true;
   peer->news_can_wait = m.news_can_wait;
@@ -198,7 +166,7 @@ void Node::Impl::HandleAppendReply(const Message& m) {
     // rules out those whose term is above the hint's. Together they skip whole terms at a time.
     Index candidate = log_.LastNotAbove(m.reject_hint, m.log_term).index;
     if (m.reject_hint < log_.start().index) candidate = m.reject_hint;
-    peer->OnRejected(m.log_index, candidate);
+    peer->log.OnRefused(m.log_index, candidate);
     return;
   }
   if (m.log_index > log_.last_index()) {
@@ -207,15 +175,14 @@ void Node::Impl::HandleAppendReply(const Message& m) {
                        " and this node, which leads, has none above " +
                        std::to_string(log_.last_index()));
   }
-  peer->probed_with_large_entry = false;
-  if (peer->OnAccepted(m.log_index)) MaybeCommit();
+  if (peer->log.OnAcknowledged(m.log_index)) MaybeCommit();
 }
 
 void Node::Impl::MaybeCommit() {
   Index index = QuorumValue(Deciding(), [this](NodeId id) -> uint64_t {
     if (id == id_) return log_.persisted_index();
-    Progress* peer = FindPeer(id);
-    return peer == nullptr ? 0 : peer->match;
+    Follower* peer = FindPeer(id);
+    return peer == nullptr ? 0 : peer->log.match_index();
   });
   // An entry of an earlier term on a majority can still be overwritten: only one of the own term
   // commits by counting, and takes those before it along (5.4.2).
@@ -252,13 +219,8 @@ void Node::Impl::HandleInstallSnapshot(const Message& m) {
 
 void Node::Impl::OnSnapshotSent(NodeId id, bool ok, Index snapshot_index) {
   if (role_ != Role::kLeader) return;
-  Progress* peer = FindPeer(id);
-  if (peer == nullptr || peer->state != ProgressState::kSnapshot) return;
-  peer->pending_snapshot = ok ? snapshot_index : 0;
-  peer->BecomeProbe();
-  // The next answer of the peer starts the flow again. After a failure that keeps the next
-  // transfer from following at once; after a success its log may not be ready yet.
-  peer->paused = true;
+  Follower* peer = FindPeer(id);
+  if (peer != nullptr) peer->log.OnTransferEnded(ok ? snapshot_index : 0);
 }
 
 }  // namespace metastore::raft
