@@ -101,107 +101,144 @@ int FindOrMatch(lua_State* lua, bool find) {
 int Find(lua_State* lua) { return FindOrMatch(lua, true); }
 int Match(lua_State* lua) { return FindOrMatch(lua, false); }
 
-// The function that gmatch returns. Upvalues: the text, the pattern, where the next match may
-// begin.
-int NextMatch(lua_State* lua) {
-  size_t size;
-  const char* const text = lua_tolstring(lua, lua_upvalueindex(1), &size);
-  PatternMatcher matcher(lua, {text, size}, lua_tostring(lua, lua_upvalueindex(2)));
-  const auto from = static_cast<size_t>(lua_tointeger(lua, lua_upvalueindex(3)));
-  const Found found = FirstMatch(matcher, {text, size}, from, /*anchored=*/false);
-  if (found.start == nullptr) return 0;
-  lua_pushinteger(lua, static_cast<lua_Integer>(found.resume));
-  lua_replace(lua, lua_upvalueindex(3));
-  return matcher.PushCaptures(found.start, found.end);
+// The string or number at a stack index, valid while it stays there. Null data for other types.
+std::string_view StringInSlot(lua_State* lua, int index) {
+  size_t size = 0;
+  const char* text = lua_tolstring(lua, index, &size);
+  return {text, size};
 }
 
-int GMatch(lua_State* lua) {
-  CheckString(lua, 1);
-  CheckString(lua, 2);
-  lua_settop(lua, 2);
-  lua_pushinteger(lua, 0);
-  lua_pushcclosure(lua, NextMatch, 3);
-  return 1;
+// string.gmatch (Lua 5.1 Reference Manual, 5.4): a Scan that is suspended after each match. Its
+// state is in the upvalues of the iterator, whose number counts toward the script's memory.
+class SuspendedScan {
+ public:
+  static int Start(lua_State* lua) {
+    for (const int argument : {kText, kPattern}) CheckString(lua, argument);
+    lua_settop(lua, kPattern);
+    lua_pushnil(lua);  // kOffset: reads as 0 until the first match
+    lua_pushcclosure(lua, Resume, kOffset);
+    return 1;
+  }
+
+ private:
+  enum Upvalue : int { kText = 1, kPattern, kOffset };
+
+  static int Resume(lua_State* lua) {
+    const std::string_view text = StringInSlot(lua, lua_upvalueindex(kText));
+    PatternMatcher matcher(lua, text, StringInSlot(lua, lua_upvalueindex(kPattern)).data());
+    const auto offset = static_cast<size_t>(lua_tonumber(lua, lua_upvalueindex(kOffset)));
+    const Found found = FirstMatch(matcher, text, offset, /*anchored=*/false);
+    if (found.start == nullptr) return 0;
+    lua_pushnumber(lua, static_cast<lua_Number>(found.resume));
+    lua_replace(lua, lua_upvalueindex(kOffset));
+    return matcher.PushCaptures(found.start, found.end);
+  }
+};
+
+// A replacement string of gsub is a sequence of pieces:
+//
+//   piece := bytes other than '%' | '%' digit | '%' other byte, which stands for that byte
+struct TemplatePiece {
+  std::string_view literal;  // empty for a reference
+  int reference = 0;         // 0 is the whole match, 1 to 9 are captures
+};
+
+// Removes the first piece from `rest`, which is not empty.
+TemplatePiece TakePiece(std::string_view& rest) {
+  const auto take = [&rest](size_t size) {
+    const std::string_view taken = rest.substr(0, size);
+    rest.remove_prefix(taken.size());
+    return taken;
+  };
+  if (!rest.starts_with('%')) return {take(rest.find('%'))};
+  const std::string_view escaped = take(2).substr(1);
+  // The manual leaves a final '%' open. Scripts in Redis get a NUL for it.
+  if (escaped.empty()) return {std::string_view("\0", 1)};
+  if (escaped[0] >= '0' && escaped[0] <= '9') return {{}, escaped[0] - '0'};
+  return {escaped};
 }
 
-// --- gsub ----------------------------------------------------------------------------------------
+// Writes the result of string.gsub (Lua 5.1 Reference Manual, 5.4). The sizes of the writes decide
+// when the buffer grows, which is charged: literal text goes byte by byte, and values go whole.
+class Substitution {
+ public:
+  static constexpr int kReplacement = 3;  // the argument of gsub
 
-void AppendTop(lua_State* lua, Bytes& out) {
-  size_t size;
-  const char* text = lua_tolstring(lua, -1, &size);
-  out.Append(text, size);
-  lua_pop(lua, 1);
-}
+  Substitution(lua_State* lua, PatternMatcher& matcher, Bytes& out)
+      : lua_(lua), matcher_(matcher), out_(out) {}
 
-// A replacement that is a string: %0 to %9 are the match and its captures, %x is x.
-void AppendTemplate(lua_State* lua, Bytes& out, PatternMatcher& matcher, const char* start,
-                    const char* end) {
-  size_t size;
-  const char* text = lua_tolstring(lua, 3, &size);
-  Charge(lua, size / kBytesPerStep);
-  for (size_t i = 0; i < size; ++i) {
-    if (text[i] != '%') {
-      out.push_back(text[i]);
-      continue;
-    }
-    // Of a % at the end it is the NUL behind it.
-    const char c = text[++i];
-    if (c < '0' || c > '9') {
-      out.push_back(c);
-    } else if (c == '0') {
-      out.Append(start, static_cast<size_t>(end - start));
+  // `match` is the matcher's last match.
+  void Replace(std::string_view match) {
+    if (lua_isstring(lua_, kReplacement)) {
+      Expand(StringInSlot(lua_, kReplacement), match);
     } else {
-      matcher.PushCapture(c - '1', start, end);
-      AppendTop(lua, out);
+      PushAnswerFor(match);
+      WriteValue(match);
     }
   }
-}
 
-void AppendReplacement(lua_State* lua, Bytes& out, PatternMatcher& matcher, const char* start,
-                       const char* end) {
-  switch (lua_type(lua, 3)) {
-    case LUA_TFUNCTION: {
-      lua_pushvalue(lua, 3);
-      const int captures = matcher.PushCaptures(start, end);
-      lua_call(lua, captures, 1);
-      break;
+ private:
+  void Expand(std::string_view rest, std::string_view match) {
+    Charge(lua_, rest.size() / kBytesPerStep);
+    while (!rest.empty()) {
+      const TemplatePiece piece = TakePiece(rest);
+      if (!piece.literal.empty()) {
+        for (const char byte : piece.literal) out_.push_back(byte);
+      } else if (piece.reference == 0) {
+        Append(out_, match);
+      } else {
+        matcher_.PushCapture(piece.reference - 1, match.data(), match.data() + match.size());
+        WriteValue(match);
+      }
     }
-    case LUA_TTABLE:
-      matcher.PushCapture(0, start, end);
-      lua_gettable(lua, 3);
-      break;
-    default:
-      return AppendTemplate(lua, out, matcher, start, end);
   }
-  if (!lua_toboolean(lua, -1)) {
-    lua_pop(lua, 1);
-    out.Append(start, static_cast<size_t>(end - start));
-    return;
+
+  // A table is indexed with the first capture; a function is called with all captures.
+  void PushAnswerFor(std::string_view match) {
+    const char* const end = match.data() + match.size();
+    if (lua_istable(lua_, kReplacement)) {
+      matcher_.PushCapture(0, match.data(), end);
+      lua_gettable(lua_, kReplacement);
+    } else {
+      lua_pushvalue(lua_, kReplacement);
+      lua_call(lua_, matcher_.PushCaptures(match.data(), end), 1);
+    }
   }
-  if (!lua_isstring(lua, -1)) {
-    luaL_error(lua, "invalid replacement value (a %s)", luaL_typename(lua, -1));
+
+  // Pops a value and writes it. False and nil stand for the match itself.
+  void WriteValue(std::string_view match) {
+    const std::string_view text = lua_toboolean(lua_, -1) ? StringInSlot(lua_, -1) : match;
+    if (text.data() == nullptr) {
+      luaL_error(lua_, "invalid replacement value (a %s)", luaL_typename(lua_, -1));
+    }
+    Append(out_, text);
+    lua_pop(lua_, 1);
   }
-  AppendTop(lua, out);
-}
+
+  lua_State* const lua_;
+  PatternMatcher& matcher_;
+  Bytes& out_;
+};
 
 int GSub(lua_State* lua) {
   const std::string_view text = CheckString(lua, 1);
   const char* pattern = CheckString(lua, 2).data();
-  const int type = lua_type(lua, 3);
+  const int type = lua_type(lua, Substitution::kReplacement);
   // Of 32 bits, as Lua's own.
   const int most =
       static_cast<int>(luaL_optinteger(lua, 4, static_cast<lua_Integer>(text.size() + 1)));
   luaL_argcheck(
       lua,
-      type == LUA_TNUMBER || type == LUA_TSTRING || type == LUA_TFUNCTION || type == LUA_TTABLE, 3,
-      "string/function/table expected");
+      type == LUA_TNUMBER || type == LUA_TSTRING || type == LUA_TFUNCTION || type == LUA_TTABLE,
+      Substitution::kReplacement, "string/function/table expected");
   const bool anchored = *pattern == '^';
   if (anchored) ++pattern;
   PatternMatcher matcher(lua, text, pattern);
   Bytes out(lua);
+  Substitution substitution(lua, matcher, out);
   int count = 0;
   const auto replace = [&](const char* start, const char* end) {
-    AppendReplacement(lua, out, matcher, start, end);
+    substitution.Replace({start, end});
     return ++count < most;
   };
   // Copying byte by byte fixes when the buffer grows, which is charged to the script.
@@ -213,8 +250,6 @@ int GSub(lua_State* lua) {
   lua_pushinteger(lua, count);
   return 2;
 }
-
-// --- The others ----------------------------------------------------------------------------------
 
 int Repeat(lua_State* lua) {
   const std::string_view text = CheckString(lua, 1);
@@ -257,7 +292,7 @@ int Byte(lua_State* lua) {
 
 void OpenString(lua_State* lua) {
   static const luaL_Reg kOwn[] = {
-      {"find", Find}, {"match", Match}, {"gmatch", GMatch},
+      {"find", Find}, {"match", Match}, {"gmatch", SuspendedScan::Start},
       {"gsub", GSub}, {"rep", Repeat},  {nullptr, nullptr},
   };
   static const luaL_Reg kCharged[] = {

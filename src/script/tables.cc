@@ -87,48 +87,71 @@ int Concat(lua_State* lua) {
   return 1;
 }
 
+// maxn, foreach and foreachi charge a step per element as they reach it, so that a script stops at
+// the same element on every replica. The linked library offers no place for that charge.
+
+// Offers the pairs of the table in argument 1 to `accept`, in the order of next(), until it returns
+// true. `accept` gets the stack index of the key; the value is in the slot above.
+bool FindPair(lua_State* lua, const auto& accept) {
+  const int key = lua_gettop(lua) + 1;
+  // The first lua_settop adds the nil that starts a traversal; the others leave the last key.
+  for (lua_settop(lua, key); lua_next(lua, 1) != 0; lua_settop(lua, key)) {
+    Charge(lua, 1);
+    if (accept(key)) return true;
+  }
+  return false;
+}
+
+// The same for the indexes from 1 to `length`. `accept` gets the index.
+bool FindIndex(lua_State* lua, int length, const auto& accept) {
+  const int top = lua_gettop(lua);
+  for (int visited = 0; visited < length; lua_settop(lua, top)) {
+    Charge(lua, 1);
+    if (accept(++visited)) return true;
+  }
+  return false;
+}
+
+// Makes an `accept` that calls the script's function, argument 2, with the two values that
+// `push_element` pushes. A result other than nil accepts the element and stays on top of the stack.
+// The height of the stack at the call decides when Lua grows it, so it must not change.
+auto AskScript(lua_State* lua, auto push_element) {
+  luaL_checktype(lua, 2, LUA_TFUNCTION);
+  return [lua, push_element](int element) {
+    lua_pushvalue(lua, 2);
+    push_element(element);
+    lua_call(lua, 2, 1);
+    return !lua_isnil(lua, -1);
+  };
+}
+
+// table.maxn: the largest positive numeric key, or 0 (Lua 5.1 Reference Manual, 5.5).
 int LargestKey(lua_State* lua) {
   luaL_checktype(lua, 1, LUA_TTABLE);
   double largest = 0;
-  lua_pushnil(lua);
-  while (lua_next(lua, 1) != 0) {
-    Charge(lua, 1);
-    lua_pop(lua, 1);
-    if (lua_type(lua, -1) == LUA_TNUMBER) largest = std::max(largest, lua_tonumber(lua, -1));
-  }
+  FindPair(lua, [lua, &largest](int key) {
+    if (lua_type(lua, key) == LUA_TNUMBER) largest = std::max(largest, lua_tonumber(lua, key));
+    return false;
+  });
   lua_pushnumber(lua, largest);
   return 1;
 }
 
-// Both call the function with each key and value until it returns something.
+// table.foreach and table.foreachi return the function's first result that is not nil, or nothing.
 int ForEach(lua_State* lua) {
   luaL_checktype(lua, 1, LUA_TTABLE);
-  luaL_checktype(lua, 2, LUA_TFUNCTION);
-  lua_pushnil(lua);
-  while (lua_next(lua, 1) != 0) {
-    Charge(lua, 1);
-    lua_pushvalue(lua, 2);
-    lua_pushvalue(lua, -3);
-    lua_pushvalue(lua, -3);
-    lua_call(lua, 2, 1);
-    if (!lua_isnil(lua, -1)) return 1;
-    lua_pop(lua, 2);
-  }
-  return 0;
+  const auto push_pair = [lua](int key) {
+    for (const int slot : {key, key + 1}) lua_pushvalue(lua, slot);
+  };
+  return FindPair(lua, AskScript(lua, push_pair)) ? 1 : 0;
 }
 int ForEachIndex(lua_State* lua) {
   const int length = Length(lua);
-  luaL_checktype(lua, 2, LUA_TFUNCTION);
-  for (int i = 1; i <= length; ++i) {
-    Charge(lua, 1);
-    lua_pushvalue(lua, 2);
-    lua_pushinteger(lua, i);
-    lua_rawgeti(lua, 1, i);
-    lua_call(lua, 2, 1);
-    if (!lua_isnil(lua, -1)) return 1;
-    lua_pop(lua, 1);
-  }
-  return 0;
+  const auto push_element = [lua](int index) {
+    lua_pushinteger(lua, index);
+    lua_rawgeti(lua, 1, index);
+  };
+  return FindIndex(lua, length, AskScript(lua, push_element)) ? 1 : 0;
 }
 
 }  // namespace
