@@ -29,14 +29,24 @@ TEST(ProposalTest, AnEntryHasTheseBytes) {
                                1 + 8 + 8 + 2 + 1 + 6 + 10));
 }
 
-TEST(ProposalTest, AHeaderOfVersion4HasTheExpiryOffsetAndTheBudget) {
+TEST(ProposalTest, AHeaderOfVersion9HasTheExpiryOffsetAndTheBudget) {
   std::string entry;
-  BeginEntry(1, 2, &entry, {.steps = 0x11, .memory_bytes = 0x22}, /*version=*/4, 0x33, 0x44);
-  EXPECT_EQ(entry, std::string("\x04\0\0\0\0\0\0\0\x01\0\0\0\0\0\0\0\x02\x11\x22\x33\x44", 21));
+  BeginEntry(1, 2, &entry, {.steps = 0x11, .memory_bytes = 0x22}, /*version=*/9, 0x33, 0x44);
+  EXPECT_EQ(entry, std::string("\x09\0\0\0\0\0\0\0\x01\0\0\0\0\0\0\0\x02\x11\x22\x33\x44", 21));
   EntryReader reader(entry);
   ASSERT_TRUE(reader.ReadHeader().ok());
   EXPECT_EQ(reader.expiry_offset_ms(), 0x33);
   EXPECT_EQ(reader.command_memory_bytes(), 0x44u);
+}
+
+TEST(ProposalTest, AVersionThatNoReleaseWroteIsRefusedWithTheRemedy) {
+  for (uint8_t version = 2; version <= engine::kMachineVersion; ++version) {
+    std::string entry;
+    BeginEntry(1, 2, &entry, {}, version);
+    const Status header = EntryReader(entry).ReadHeader();
+    EXPECT_EQ(header.ok(), version < 4 || version > 8) << int{version};
+    EXPECT_EQ(header.message().find("run commit 1ced316") == std::string::npos, header.ok());
+  }
 }
 
 TEST(ProposalTest, ATransactionHasTheseBytes) {

@@ -27,7 +27,7 @@ class EntryStamperTest : public ::testing::Test {
     }
     stamper_.Update(members_);
   }
-  void Commit(engine::LogTime time, uint8_t version = 4, uint64_t memory_bytes = 0) {
+  void Commit(engine::LogTime time, uint8_t version = 9, uint64_t memory_bytes = 0) {
     std::string data;
     BeginEntry(time.now_ms, 0, &data, {}, version, time.expiry_offset_ms, memory_bytes);
     stamper_.OnCommitted({1, 1, raft::EntryType::kNormal, std::make_shared<std::string>(data)});
@@ -38,7 +38,7 @@ class EntryStamperTest : public ::testing::Test {
     for (int i = 0; i < 10 * seconds; ++i) {
       boot_ms_ += 100;
       Sample(errors);
-      time = stamper_.Now(4);
+      time = stamper_.Now(9);
       stamper_.OnProposed(time);
       Commit(time);
     }
@@ -117,7 +117,7 @@ TEST_F(EntryStamperTest, DowntimeCountsAlsoWithAnOffset) {
 }
 
 TEST_F(EntryStamperTest, TheBudgetIsTheSmallestMembersAlsoWhileThatIsDown) {
-  Commit({TrueMs(), 0}, 4, 100);
+  Commit({TrueMs(), 0}, 9, 100);
   stamper_.OnReport(2, TrueMs(), 500);
   EXPECT_EQ(stamper_.CommandMemoryBytes(members_), 100U);
   stamper_.OnReport(3, TrueMs(), 700);

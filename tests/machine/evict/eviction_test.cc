@@ -135,12 +135,11 @@ TEST_F(EvictionTest, TheCensusMeasuresOlderDataInBoundedStepsWhileItChanges) {
   txn_.set_machine_version(engine::kMovesScores);
   RandomWrites(300);
   ForKeys("SET", "plain", 300, {std::string(10'000, 'v')});
-  txn_.set_machine_version(engine::kMovesScores);
-  types::RequestConversion(txn_);
-  while (types::NeedsConversion(txn_)) types::ConvertSome(txn_);
   for (int i = 0; i < 1500; ++i) Call({"SADD", "big0", to_string(i) + std::string(1000, 'm')});
   txn_.set_machine_version(engine::kMachineVersion);
+  types::RequestConversion(txn_);
   types::BeginCensus(txn_);
+  while (types::NeedsConversion(txn_)) types::ConvertSome(txn_);
   int steps = 0;
   for (; txn_.has_census(); ++steps) {
     ASSERT_LT(steps, 100);
