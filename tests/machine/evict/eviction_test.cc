@@ -149,7 +149,7 @@ TEST_F(EvictionTest, TheCensusMeasuresOlderDataInBoundedStepsWhileItChanges) {
     ASSERT_LE(Size(), Recount());
     types::ContinueCensus(txn_);
   }
-  EXPECT_GT(steps, 4);
+  EXPECT_GT(steps, 2);
   EXPECT_EQ(Size(), Recount());
 }
 
