@@ -22,7 +22,8 @@ import private_network  # noqa: E402
 
 S3_PORT = 8333
 KEY, SECRET = "test-key", "test-secret"
-SECTION = (servers.ROOT / "docs/operating/backup.md").read_text().split("## Object storage")[1].split("##")[0]
+PAGE = (servers.ROOT / "docs/operating/backup.md").read_text()
+SECTION = PAGE.split("## Object storage")[1].split("##")[0]
 REMOTE, STREAM_OUT, STREAM_IN, UPLOAD, DOWNLOAD = re.findall(r"```sh\n(.*?)```", SECTION, re.S)
 
 
