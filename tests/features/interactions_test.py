@@ -1,6 +1,7 @@
 """What clients notice of each other: blocked clients, subscriber counts, scripts and pauses."""
 
 import contextlib
+import os
 import pathlib
 import signal
 import subprocess
@@ -28,6 +29,8 @@ def wait_until(condition):
 def frozen(*nodes):
     for node in nodes:
         node.process.send_signal(signal.SIGSTOP)
+        # The signal takes effect later, and a node could still answer its peers until then.
+        os.waitid(os.P_PID, node.pid, os.WSTOPPED)
     try:
         yield
     finally:
