@@ -99,7 +99,7 @@ struct BatchReply {
 
 // What concerns the commands of this node's clients alone: no replica's state depends on it.
 struct OwnClientSettings {
-  types::EncodingLimits encoding_limits;  // for reads that ride in the log
+  types::EncodingLimits encoding_limits;  // for reads ordered through Raft
   int64_t slow_ns = INT64_MAX;
   int64_t large_reply_bytes = INT64_MAX;  // such a command is reported like a slow one
 };
