@@ -356,7 +356,7 @@ int Main(const std::vector<std::string>& flags) {
   }
 
   const Clock* clock = SystemClock();
-  std::unique_ptr<replica::Replica> replica = replica::MakeThreadedReplica(
+  std::unique_ptr<replica::OwnedReplica> replica = replica::MakeThreadedReplica(
       options, clock, engine->get(), log_store->get(), transport->get());
   server::Server server(replica.get(), config->get(), clock, &server::CommandTable::All(), limits);
   server.knows_users = false;

@@ -86,13 +86,11 @@ void BackupService::SubmitSave(Lane lane, uint64_t ticket) {
   if (!StartSave(answer)) answer(commands::errors::SaveInProgress());
 }
 
-void BackupService::BeginDownload(Lane lane, uint64_t ticket,
-                                  const backup::Downloads::Owner& owner) {
+void BackupService::BeginDownload(Lane lane, uint64_t ticket, backup::Downloads::Owner owner) {
   downloads_.Begin(owner, ReplyWithPiece(lane, ticket));
 }
 
-void BackupService::ContinueDownload(Lane lane, uint64_t ticket,
-                                     const backup::Downloads::Owner& owner) {
+void BackupService::ContinueDownload(Lane lane, uint64_t ticket, backup::Downloads::Owner owner) {
   downloads_.Continue(owner, ReplyWithPiece(lane, ticket));
 }
 
@@ -167,7 +165,7 @@ std::string BackupService::HeldSpaceMessage() const {
          "/backup or run SAVE again.";
 }
 
-BackupInfo BackupService::info() const {
+BackupInfo BackupService::Summary() const {
   BackupInfo info = saves_.info();
   info.held_bytes = held_bytes_;
   info.downloads = downloads_.size();

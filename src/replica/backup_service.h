@@ -35,7 +35,7 @@ struct BackupServiceOptions {
   std::function<uint64_t(raft::Index)> log_bytes_after;
 };
 
-class BackupService {
+class BackupService : public BackupControl {
  public:
   BackupService(BackupServiceOptions options, engine::Engine* engine, const engine::LogStore* log,
                 Worker* worker, const Clock* clock);
@@ -45,13 +45,15 @@ class BackupService {
   void Start();
   void Stop();
 
-  // Any thread; see the corresponding members of Replica.
-  bool StartSave(Backups::Done done = [](const Status&) {});
-  void SubmitSave(Lane lane, uint64_t ticket);
-  bool CancelSave() { return saves_.Cancel(); }
-  void BeginDownload(Lane lane, uint64_t ticket, const backup::Downloads::Owner& owner);
-  void ContinueDownload(Lane lane, uint64_t ticket, const backup::Downloads::Owner& owner);
-  BackupInfo info() const;
+  // Any thread.
+  bool StartSave() override {
+    return StartSave([](const Status&) {});
+  }
+  void SubmitSave(Lane lane, uint64_t ticket) override;
+  bool CancelSave() override { return saves_.Cancel(); }
+  void BeginDownload(Lane lane, uint64_t ticket, backup::Downloads::Owner owner) override;
+  void ContinueDownload(Lane lane, uint64_t ticket, backup::Downloads::Owner owner) override;
+  BackupInfo Summary() const override;
   void OnReadPermission(const ReadPermission& permission);
 
   // Raft role. The log could be truncated up to `flushed`, but must keep the entries after the
@@ -64,6 +66,7 @@ class BackupService {
   void WatchDisk();
 
  private:
+  bool StartSave(Backups::Done done);
   void ReadBarrier(std::function<void(bool granted)> done);
   backup::Downloads::Done ReplyWithPiece(Lane lane, uint64_t ticket);
   raft::Index KeepLogAfter();

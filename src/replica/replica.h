@@ -32,6 +32,7 @@ namespace jobs {
 struct Board;
 }
 
+class Failover;          // replica/failover.h
 class ScriptSupervisor;  // replica/scripts/supervisor.h
 class PresenceStatus;    // machine/presence/status.h
 
@@ -93,7 +94,7 @@ struct ReplicaInfo {
   std::vector<SnapshotProgress> snapshots;
   bool loading = false;  // replaying the log after a start, or installing a snapshot
   bool transferring_leadership = false;
-  bool failover_pending = false;  // see Replica::StartFailover
+  bool failover_pending = false;  // see replica/failover.h
   Histogram log_sync_latency;
   // Batches of this node's clients that failed, by BatchOutcome.
   uint64_t proposals_not_applied = 0;
@@ -117,7 +118,7 @@ struct ReplicaInfo {
   std::shared_ptr<const ClusterState> cluster = std::make_shared<ClusterState>();  // as applied
 };
 
-// Of StartBackup, in wall clock time.
+// Of BackupControl::StartSave, in wall clock time.
 struct BackupInfo {
   int64_t started_ms = 0;  // of the one being made; 0: none is
   int64_t last_ms = 0;     // when the last one was ready; before the first: when the node started
@@ -136,6 +137,32 @@ struct BackupInfo {
   bool archive_failed = false;
   raft::Index archived_index = 0;
   std::vector<Alarm> alarms;
+};
+
+// The backups of a node. Any thread. A request with a lane is answered as a batch of one command.
+class BackupControl {
+ public:
+  virtual ~BackupControl() = default;
+  // A copy in the data directory (backup.h) of all that was acknowledged before this call, by any
+  // node. False: one is being made.
+  virtual bool StartSave() = 0;
+  // The same, answered when the copy is ready.
+  virtual void SubmitSave(Lane lane, uint64_t ticket) = 0;
+  // BGSAVE CANCEL. False: there is nothing to cancel.
+  virtual bool CancelSave() = 0;
+  // ARCHIVE BEGIN and ARCHIVE NEXT. The download ends when `owner` expires.
+  virtual void BeginDownload(Lane lane, uint64_t ticket, std::weak_ptr<const void> owner) = 0;
+  virtual void ContinueDownload(Lane lane, uint64_t ticket, std::weak_ptr<const void> owner) = 0;
+  virtual BackupInfo Summary() const = 0;
+};
+
+// The options that can change while a node runs. Those that are not set stay as they are.
+struct OptionChanges {
+  std::optional<bool> active_expire = {};
+  std::optional<OwnClientSettings> own_clients = {};
+  std::optional<script::Limits> script_limits = {};  // of the entries that this node makes
+  std::optional<engine::CacheSizes> caches = {};
+  std::optional<uint64_t> snapshot_bytes_per_second = {};
 };
 
 class Replica {
@@ -166,84 +193,52 @@ class Replica {
   // serves every read that arrived before this call.
   virtual void RequestRead(Lane lane, uint64_t ticket) = 0;
   // No read waits for this ticket any more. Its answer may still come.
-  virtual void CancelRead(Lane /*lane*/, uint64_t /*ticket*/) {}
+  virtual void CancelRead(Lane lane, uint64_t ticket) = 0;
   // Commits an entry, so that the time in the log catches up with the clock (View::Expired).
   // Exactly one ReadPermission with this ticket and `logs_time` comes back.
   virtual void LogTime(Lane lane, uint64_t ticket) = 0;
 
-  // A copy in the data directory (backup.h) of all that was acknowledged before this call, by any
-  // node. False: one is being made.
-  virtual bool StartBackup() = 0;
-  // The same, and the answer as a batch of one command when it is ready.
-  virtual void SubmitBackup(Lane lane, uint64_t ticket) = 0;
-  // BGSAVE CANCEL. False: there is nothing to cancel.
-  virtual bool CancelBackup() { return false; }
-  // ARCHIVE BEGIN and ARCHIVE NEXT, answered the same way. The download ends when `owner` expires.
-  virtual void BeginDownload(Lane, uint64_t /*ticket*/, std::weak_ptr<const void> /*owner*/) {}
-  virtual void ContinueDownload(Lane, uint64_t /*ticket*/, std::weak_ptr<const void> /*owner*/) {}
-
   // Calls `reply`, on any thread, once a View is linearizable or no quorum has answered in time.
   // Its result arrives as a batch of one command. While that is empty, the worker calls it again.
-  virtual void SubmitWhenCurrent(Lane, uint64_t /*ticket*/,
-                                 std::function<std::string()> /*reply*/) {}
+  virtual void SubmitWhenCurrent(Lane lane, uint64_t ticket,
+                                 std::function<std::string()> reply) = 0;
   // Flushes the state and empties the caches; answered the same way.
-  virtual void SubmitReload(Lane, uint64_t /*ticket*/) {}
+  virtual void SubmitReload(Lane lane, uint64_t ticket) = 0;
 
   // At the end of each turn of the loop: has done what it has submitted and requested. `is_idle`:
   // the loop has nothing else to do; then this thread does what is brief, a sync among it.
-  virtual void EndTurn(bool is_idle) { (void)is_idle; }
+  virtual void EndTurn(bool is_idle) = 0;
   // Whether the log's last sync took under a millisecond.
-  virtual bool SyncsAreQuick() const { return false; }
+  virtual bool SyncsAreQuick() const = 0;
 
   virtual std::unique_ptr<engine::View> NewView() const = 0;
   // For who takes a View without permission: behind it a View shows all that this node has
   // answered, unless the disk hangs.
-  virtual void AwaitShown() {}
+  virtual void AwaitShown() = 0;
 
   // --- any thread ----------------------------------------------------------------------------
-  virtual BackupInfo LastBackup() const = 0;
   // Events that are no commit's, for the clients of this node alone.
   virtual void Tell(const std::shared_ptr<const engine::CommitEvents>& events) = 0;
   // Answers a ticket of LocalContext::AnswerLater with one encoded reply.
-  virtual void Reply(Lane, uint64_t /*ticket*/, std::string_view /*reply*/) {}
-  // Null if blocked clients and subscribers are not replicated.
-  virtual const PresenceStatus* presence() const { return nullptr; }
+  virtual void Reply(Lane lane, uint64_t ticket, std::string_view reply) = 0;
   virtual ReplicaInfo Info() const = 0;
   virtual engine::EngineStats EngineStats() const = 0;
   // Below the disk reserve: commands that may grow the data are to be refused.
   virtual bool DiskNearlyFull() const = 0;
-  virtual void SetActiveExpire(bool on) = 0;  // DEBUG SET-ACTIVE-EXPIRE
-  virtual void SetOwnClientSettings(const OwnClientSettings& settings) = 0;
-  // For the scripts of the entries that this node makes as the leader.
-  virtual void SetScriptLimits(const script::Limits& limits) = 0;
-  virtual void ResizeCaches(size_t /*block_bytes*/, size_t /*record_bytes*/,
-                            size_t /*page_bytes*/) {}
-  virtual void SetSnapshotRate(uint64_t /*bytes_per_second*/) {}
-  virtual void TransferLeadership(raft::NodeId target) = 0;  // 0: any
-  // Waits up to `timeout_ms` (0: without limit) for the target to catch up, and then transfers.
-  // False: a failover is already in progress.
-  virtual bool StartFailover(raft::NodeId /*target*/, int64_t /*timeout_ms*/) { return false; }
-  // False: none is in progress.
-  virtual bool AbortFailover() { return false; }
-  // Null in test doubles.
-  virtual evict::NodeState* eviction() { return nullptr; }
-  virtual ScriptSupervisor* scripts() { return nullptr; }
-  virtual const jobs::Board* job_board() const { return nullptr; }
+  virtual void ChangeOptions(const OptionChanges& changes) = 0;
   // On any node; a follower asks the leader. `done` is called in the raft role, exactly once.
   virtual void ChangeMembership(MembershipChange change,
                                 std::function<void(const ChangeResult&)> done) = 0;
   // The same with the answer as a batch of one command: +OK, the id of the node added, or an error.
-  // io role.
-  virtual void SubmitChange(Lane lane, uint64_t ticket, MembershipChange change) = 0;
+  void SubmitChange(Lane lane, uint64_t ticket, MembershipChange change);
 
-  // --- main thread ---------------------------------------------------------------------------
-  virtual Status Start() = 0;
-  // Hands leadership to the most caught-up peer; returns when this node no longer leads, or after
-  // a second, or at once when there is nobody else.
-  virtual void HandOver() = 0;
-  // Flushes and stops the threads. Waiting batches are answered kUnknown or
-  // kNotApplied.
-  virtual void Stop() = 0;
+  // The parts that have an interface of their own. A pointer is null if the replica lacks the part.
+  virtual BackupControl& backups() = 0;
+  virtual Failover& failover() = 0;
+  virtual const PresenceStatus* presence() const = 0;
+  virtual evict::NodeState* eviction() = 0;
+  virtual ScriptSupervisor* scripts() = 0;
+  virtual const jobs::Board* job_board() const = 0;
 
  private:
   engine::Interest interest_;

@@ -11,7 +11,6 @@
 #include "base/log.h"
 #include "base/strand.h"
 #include "base/thread_role.h"
-#include "commands/core/errors.h"
 #include "machine/evict/usage_exchange.h"
 #include "raft/membership.h"
 #include "replica/backup_service.h"
@@ -66,7 +65,7 @@ using RaftEvent =
     std::variant<SubmitEvent, ReadEvent, PersistedEvent, AppliedEvent, std::function<void()>>;
 constexpr size_t kLongEvent = 4;
 
-class ThreadedReplica : public Replica,
+class ThreadedReplica : public OwnedReplica,
                         private DriverOutputs,
                         private TransportHandler,
                         private ApplyOutputs {
@@ -263,52 +262,20 @@ class ThreadedReplica : public Replica,
       driver_->ChangeMembership(options_.driver.raft.id, ticket, std::move(change));
     });
   }
-  void SubmitChange(Lane lane, uint64_t ticket, MembershipChange change) override {
-    ChangeMembership(std::move(change), [this, lane, ticket](const ChangeResult& result) {
-      Answer(lane, ticket, [&](resp::Writer& writer) {
-        if (!result.status.ok()) {
-          commands::WriteError(result.status, writer);
-        } else if (result.added != 0) {
-          writer.Integer(static_cast<int64_t>(result.added));
-        } else {
-          writer.Ok();
-        }
-      });
+  void ChangeOptions(const OptionChanges& changes) override {
+    if (changes.active_expire) active_expire_.store(*changes.active_expire);
+    if (changes.own_clients) apply_role_.SetOwnClientSettings(*changes.own_clients);
+    if (changes.caches) engine_->ResizeCaches(*changes.caches);
+    PostBack([this, changes] {
+      if (changes.script_limits) driver_->set_script_limits(*changes.script_limits);
+      if (changes.snapshot_bytes_per_second) sender_->SetRate(*changes.snapshot_bytes_per_second);
     });
   }
-  bool StartBackup() override { return backups_.StartSave(); }
-  void SubmitBackup(Lane lane, uint64_t ticket) override { backups_.SubmitSave(lane, ticket); }
-  bool CancelBackup() override { return backups_.CancelSave(); }
-  void BeginDownload(Lane lane, uint64_t ticket, std::weak_ptr<const void> owner) override {
-    backups_.BeginDownload(lane, ticket, owner);
-  }
-  void ContinueDownload(Lane lane, uint64_t ticket, std::weak_ptr<const void> owner) override {
-    backups_.ContinueDownload(lane, ticket, owner);
-  }
-  BackupInfo LastBackup() const override { return backups_.info(); }
-  void SetActiveExpire(bool on) override { active_expire_.store(on); }
-  void SetOwnClientSettings(const OwnClientSettings& settings) override {
-    apply_role_.SetOwnClientSettings(settings);
-  }
-  void SetScriptLimits(const script::Limits& limits) override {
-    PostBack([this, limits] { driver_->set_script_limits(limits); });
-  }
-  void ResizeCaches(size_t block_bytes, size_t record_bytes, size_t page_bytes) override {
-    engine_->ResizeCaches({block_bytes, record_bytes, page_bytes});
-  }
-  void SetSnapshotRate(uint64_t bytes_per_second) override {
-    PostBack([this, bytes_per_second] { sender_->SetRate(bytes_per_second); });
-  }
-  bool StartFailover(raft::NodeId target, int64_t timeout_ms) override {
-    return failover_.Start(target, timeout_ms, clock_->BootNs());
-  }
-  bool AbortFailover() override { return failover_.Abort(); }
+  BackupControl& backups() override { return backups_; }
+  Failover& failover() override { return failover_; }
   evict::NodeState* eviction() override { return &eviction_; }
   ScriptSupervisor* scripts() override { return &scripts_; }
   const jobs::Board* job_board() const override { return &jobs_.board(); }
-  void TransferLeadership(raft::NodeId target) override {
-    PostBack([this, target] { driver_->TransferLeadership(target); });
-  }
 
   // --- Replica, main thread --------------------------------------------------------------------
   Status Start() override {
@@ -330,7 +297,7 @@ class ThreadedReplica : public Replica,
   void HandOver() override {
     const ReplicaInfo info = info_.Get();
     if (info.role != raft::Role::kLeader || info.peers.empty()) return;
-    TransferLeadership(raft::kNoNode);
+    PostBack([this] { driver_->TransferLeadership(raft::kNoNode); });
     info_.AwaitEndOfLead(std::chrono::seconds(1));
   }
 
@@ -1030,9 +997,9 @@ class ThreadedReplica : public Replica,
 
 }  // namespace
 
-std::unique_ptr<Replica> MakeThreadedReplica(const ThreadedReplicaOptions& options,
-                                             const Clock* clock, engine::Engine* engine,
-                                             engine::LogStore* log, Transport* transport) {
+std::unique_ptr<OwnedReplica> MakeThreadedReplica(const ThreadedReplicaOptions& options,
+                                                  const Clock* clock, engine::Engine* engine,
+                                                  engine::LogStore* log, Transport* transport) {
   return std::make_unique<ThreadedReplica>(options, clock, engine, log, transport);
 }
 

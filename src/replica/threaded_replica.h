@@ -50,10 +50,21 @@ struct ThreadedReplicaOptions {
   std::function<std::vector<std::string>()> shared_options;  // see PeerReportsOptions
 };
 
+// What the owner of a replica does with it, on the main thread.
+class OwnedReplica : public Replica {
+ public:
+  virtual Status Start() = 0;
+  // Hands leadership to the most caught-up peer; returns when this node no longer leads, or after
+  // a second, or at once when there is nobody else.
+  virtual void HandOver() = 0;
+  // Flushes and stops the threads. Waiting batches are answered kUnknown or kNotApplied.
+  virtual void Stop() = 0;
+};
+
 // All pointers must outlive the replica. The engine and log must be consistent with each other:
 // call RecoverLog first.
-std::unique_ptr<Replica> MakeThreadedReplica(const ThreadedReplicaOptions& options,
-                                             const Clock* clock, engine::Engine* engine,
-                                             engine::LogStore* log, Transport* transport);
+std::unique_ptr<OwnedReplica> MakeThreadedReplica(const ThreadedReplicaOptions& options,
+                                                  const Clock* clock, engine::Engine* engine,
+                                                  engine::LogStore* log, Transport* transport);
 
 }  // namespace metastore::replica

@@ -23,7 +23,9 @@ class SteeredReplica : public test::FakeReplica {
   explicit SteeredReplica(const CommandTable* commands);
   ~SteeredReplica() override;
   replica::ReplicaInfo Info() const override;
-  void SetActiveExpire(bool on) override { active_expire = on; }
+  void ChangeOptions(const replica::OptionChanges& options) override {
+    active_expire = options.active_expire.value_or(active_expire);
+  }
   replica::ReplicaInfo info = FakeReplica::Info();
   bool active_expire = true;
 };

@@ -129,12 +129,10 @@ void FakeReplica::ChangeMembership(replica::MembershipChange change,
   done(change_result);
 }
 
-void FakeReplica::SubmitChange(replica::Lane lane, uint64_t ticket,
-                               replica::MembershipChange change) {
-  changes.push_back(std::move(change));
+void FakeReplica::Reply(replica::Lane lane, uint64_t ticket, std::string_view encoded) {
   replica::BatchReply reply;
   reply.ticket = ticket;
-  reply.bytes = "+OK\r\n";
+  reply.bytes = encoded;
   reply.ends.push_back({.at = reply.bytes.size()});
   sinks_[lane]->Deliver(std::move(reply));
 }

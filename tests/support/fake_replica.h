@@ -16,12 +16,13 @@
 #include "commands/core/command_table.h"
 #include "commands/scripting.h"
 #include "machine/proposal.h"
+#include "replica/failover.h"
 #include "replica/replica.h"
 #include "tests/support/memory_txn.h"
 
 namespace metastore::test {
 
-class FakeReplica : public replica::Replica {
+class FakeReplica : public replica::Replica, private replica::BackupControl {
  public:
   explicit FakeReplica(const server::CommandTable* commands);
   ~FakeReplica() override;
@@ -31,7 +32,7 @@ class FakeReplica : public replica::Replica {
   bool at_once = false;
   bool syncs_are_quick = false;
   std::atomic<bool> may_read_now{true};
-  replica::BackupInfo backup;  // what LastBackup tells
+  replica::BackupInfo backup;  // what backups().Summary() returns
   std::atomic<bool> disk_nearly_full{false};
   // Of at_once: what the answers say.
   std::atomic<replica::BatchOutcome> outcome{replica::BatchOutcome::kApplied};
@@ -66,12 +67,7 @@ class FakeReplica : public replica::Replica {
   void Submit(replica::Lane lane, uint64_t ticket, std::string body, uint32_t count) override;
   void ChangeMembership(replica::MembershipChange change,
                         std::function<void(const replica::ChangeResult&)> done) override;
-  void SubmitChange(replica::Lane lane, uint64_t ticket, replica::MembershipChange change) override;
-  bool StartBackup() override { return backup.started_ms == 0; }
-  void SubmitBackup(replica::Lane lane, uint64_t ticket) override {
-    SubmitChange(lane, ticket, {});
-  }
-  replica::BackupInfo LastBackup() const override { return backup; }
+  void Reply(replica::Lane lane, uint64_t ticket, std::string_view encoded) override;
   bool MayReadNow() override { return may_read_now; }
   void RequestRead(replica::Lane lane, uint64_t ticket) override;
   void LogTime(replica::Lane lane, uint64_t ticket) override {
@@ -83,13 +79,18 @@ class FakeReplica : public replica::Replica {
   engine::EngineStats EngineStats() const override { return {}; }
   bool DiskNearlyFull() const override { return disk_nearly_full; }
   bool SyncsAreQuick() const override { return syncs_are_quick; }
-  void SetActiveExpire(bool) override {}
-  void SetOwnClientSettings(const replica::OwnClientSettings&) override {}
-  void SetScriptLimits(const script::Limits&) override {}
-  void TransferLeadership(raft::NodeId) override {}
-  Status Start() override { return Status::Ok(); }
-  void HandOver() override {}
-  void Stop() override {}
+  void CancelRead(replica::Lane, uint64_t) override {}
+  void SubmitWhenCurrent(replica::Lane, uint64_t, std::function<std::string()>) override {}
+  void SubmitReload(replica::Lane, uint64_t) override {}
+  void EndTurn(bool) override {}
+  void AwaitShown() override {}
+  void ChangeOptions(const replica::OptionChanges&) override {}
+  replica::BackupControl& backups() override { return *this; }
+  replica::Failover& failover() override { return failover_; }
+  const replica::PresenceStatus* presence() const override { return nullptr; }
+  evict::NodeState* eviction() override { return nullptr; }
+  replica::ScriptSupervisor* scripts() override { return nullptr; }
+  const replica::jobs::Board* job_board() const override { return nullptr; }
 
  private:
   struct Batch {
@@ -105,6 +106,14 @@ class FakeReplica : public replica::Replica {
   void RunTransaction(const replica::Item& transaction, bool own, std::string* out);
   void RunCommand(const replica::Item& item, bool own, std::string* out);
 
+  bool StartSave() override { return backup.started_ms == 0; }
+  void SubmitSave(replica::Lane lane, uint64_t ticket) override { Reply(lane, ticket, "+OK\r\n"); }
+  bool CancelSave() override { return false; }
+  void BeginDownload(replica::Lane, uint64_t, std::weak_ptr<const void>) override {}
+  void ContinueDownload(replica::Lane, uint64_t, std::weak_ptr<const void>) override {}
+  replica::BackupInfo Summary() const override { return backup; }
+
+  replica::Failover failover_;
   const server::CommandTable* const commands_;
   commands::Scripting scripting_;
   std::vector<replica::LaneSink*> sinks_;

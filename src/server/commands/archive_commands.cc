@@ -34,7 +34,7 @@ Status ArchiveBegin(LocalContext& ctx, Args args, resp::Writer&) {
   // This also ends the client's previous download.
   const auto owner = ctx.session().download = std::make_shared<char>();
   ctx.AnswerLater([owner](replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
-    replica.BeginDownload(lane, ticket, owner);
+    replica.backups().BeginDownload(lane, ticket, owner);
   });
   return Status::Ok();
 }
@@ -43,7 +43,7 @@ Status ArchiveNext(LocalContext& ctx, Args args, resp::Writer&) {
   RETURN_IF_ERROR(CheckMayReadAllKeys(ctx, args));
   ctx.AnswerLater([owner = ctx.session().download](replica::Replica& replica, replica::Lane lane,
                                                    uint64_t ticket) {
-    replica.ContinueDownload(lane, ticket, owner);
+    replica.backups().ContinueDownload(lane, ticket, owner);
   });
   return Status::Ok();
 }

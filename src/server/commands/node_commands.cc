@@ -9,6 +9,7 @@
 #include "commands/core/errors.h"
 #include "config/config.h"
 #include "raft/membership.h"
+#include "replica/failover.h"
 #include "server/commands/admin_commands.h"
 #include "server/dispatch/local_context.h"
 #include "server/node/topology.h"
@@ -93,13 +94,14 @@ Result<raft::NodeId> FailoverTarget(LocalContext& ctx, const FailoverOptions& op
 
 Status Failover(LocalContext& ctx, Args args, Writer& reply) {
   if (args.size() == 2 && EqualsIgnoreCase(args[1], "ABORT")) {
-    if (!ctx.replica().AbortFailover()) return Custom("ERR No failover in progress.");
+    if (!ctx.replica().failover().Abort()) return Custom("ERR No failover in progress.");
   } else {
     FailoverOptions options;
     RETURN_IF_ERROR(ParseFailover(args, &options));
     const Result<raft::NodeId> target = FailoverTarget(ctx, options);
     if (!target.ok()) return target.status();
-    if (!ctx.replica().StartFailover(*target, options.timeout_ms)) {
+    if (!ctx.replica().failover().Start(*target, options.timeout_ms,
+                                        ctx.server().clock().BootNs())) {
       return Custom("ERR FAILOVER already in progress.");
     }
   }

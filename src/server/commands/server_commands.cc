@@ -77,16 +77,26 @@ Status CheckCacheSizes(const Settings& before, const Settings& now) {
                              " bytes that this process may use; choose a smaller size");
 }
 
-void ResizeCaches(replica::Replica& replica, const Settings& before, const Settings& now) {
-  if (now.block_cache_bytes == before.block_cache_bytes &&
-      now.record_cache_bytes == before.record_cache_bytes &&
-      now.page_cache_bytes == before.page_cache_bytes) {
-    return;
+replica::OptionChanges ReplicaChanges(const Settings& before, const Settings& now,
+                                      const Limits& limits) {
+  replica::OptionChanges changes;
+  if (before.active_expire != now.active_expire) changes.active_expire = now.active_expire;
+  changes.own_clients = replica::OwnClientSettings{.encoding_limits = limits.encoding,
+                                                   .slow_ns = limits.slow_ns,
+                                                   .large_reply_bytes = limits.large_reply_bytes};
+  changes.script_limits = limits.script;
+  if (now.block_cache_bytes != before.block_cache_bytes ||
+      now.record_cache_bytes != before.record_cache_bytes ||
+      now.page_cache_bytes != before.page_cache_bytes) {
+    // A size given at start may be above the limit.
+    const auto capped = [](int64_t bytes) { return std::min<uint64_t>(bytes, MemoryLimit()); };
+    changes.caches = {capped(now.block_cache_bytes), capped(now.record_cache_bytes),
+                      capped(now.page_cache_bytes)};
   }
-  // A size given at start may be above the limit.
-  const auto capped = [](int64_t bytes) { return std::min<uint64_t>(bytes, MemoryLimit()); };
-  replica.ResizeCaches(capped(now.block_cache_bytes), capped(now.record_cache_bytes),
-                       capped(now.page_cache_bytes));
+  if (before.snapshot_bytes_per_s != now.snapshot_bytes_per_s) {
+    changes.snapshot_bytes_per_second = static_cast<uint64_t>(now.snapshot_bytes_per_s);
+  }
+  return changes;
 }
 
 Status ConfigSet(LocalContext& ctx, Args args, Writer& reply) {
@@ -105,17 +115,7 @@ Status ConfigSet(LocalContext& ctx, Args args, Writer& reply) {
     const Limits limits = LimitsOf(now);
     server.SetLimits(limits);
     if (before.log_level != now.log_level) CHECK_OK(log::SetLevel(now.log_level));
-    if (before.active_expire != now.active_expire) {
-      server.replica().SetActiveExpire(now.active_expire);
-    }
-    server.replica().SetOwnClientSettings({.encoding_limits = limits.encoding,
-                                           .slow_ns = limits.slow_ns,
-                                           .large_reply_bytes = limits.large_reply_bytes});
-    server.replica().SetScriptLimits(limits.script);
-    ResizeCaches(server.replica(), before, now);
-    if (before.snapshot_bytes_per_s != now.snapshot_bytes_per_s) {
-      server.replica().SetSnapshotRate(static_cast<uint64_t>(now.snapshot_bytes_per_s));
-    }
+    server.replica().ChangeOptions(ReplicaChanges(before, now, limits));
     return Status::Ok();
   };
   const Result<engine::SettingValues> shared = ClusterChanges(ctx, args);
@@ -182,14 +182,14 @@ Status Role(LocalContext& ctx, Args, Writer& reply) {
 // replica/backup.h.
 Status Save(LocalContext& ctx, Args, Writer&) {
   ctx.AnswerLater([](replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
-    replica.SubmitBackup(lane, ticket);
+    replica.backups().SubmitSave(lane, ticket);
   });
   return Status::Ok();
 }
 
 Status BgSave(LocalContext& ctx, Args args, Writer& reply) {
   if (args.size() == 2 && EqualsIgnoreCase(args[1], "CANCEL")) {
-    if (!ctx.replica().CancelBackup()) {
+    if (!ctx.replica().backups().CancelSave()) {
       return commands::errors::Custom(
           "ERR Background saving is currently not in progress or scheduled");
     }
@@ -199,7 +199,7 @@ Status BgSave(LocalContext& ctx, Args args, Writer& reply) {
   if (args.size() > 2 || (args.size() == 2 && !EqualsIgnoreCase(args[1], "SCHEDULE"))) {
     return Syntax();
   }
-  if (!ctx.replica().StartBackup()) return commands::errors::SaveInProgress();
+  if (!ctx.replica().backups().StartSave()) return commands::errors::SaveInProgress();
   reply.SimpleString("Background saving started");
   return Status::Ok();
 }
@@ -211,7 +211,7 @@ Status BgRewriteAof(LocalContext&, Args, Writer& reply) {
 }
 
 Status LastSave(LocalContext& ctx, Args, Writer& reply) {
-  reply.Integer(ctx.replica().LastBackup().last_ms / 1000);
+  reply.Integer(ctx.replica().backups().Summary().last_ms / 1000);
   return Status::Ok();
 }
 
@@ -355,7 +355,7 @@ Status Debug(LocalContext& ctx, Args args, Writer& reply) {
   } else if (EqualsIgnoreCase(args[1], "SET-DISABLE-DENY-SCRIPTS")) {
     // Test suites send it before their scripts call DEBUG PROTOCOL, which needs no switch here.
   } else if (EqualsIgnoreCase(args[1], "SET-ACTIVE-EXPIRE")) {
-    ctx.replica().SetActiveExpire(args[2] != "0");
+    ctx.replica().ChangeOptions({.active_expire = args[2] != "0"});
   } else {
     return errors::BadSubcommand("DEBUG", args[1]);
   }

@@ -96,7 +96,7 @@ const Command* Admission::Find(Session* session, Args args, Status* refusal) con
         "context");
   } else if ((spec.flags & (commands::kDenyOom | commands::kRunsScript)) != 0 &&
              server_->DiskNearlyFull()) {
-    *refusal = DiskFullError(server_->replica().LastBackup().held_bytes);
+    *refusal = DiskFullError(server_->replica().backups().Summary().held_bytes);
   } else if (spec.machine_version == 0 || (*refusal = versions_->Check(*command)).ok()) {
     if (!coordination::IsPrefix(spec) || (*refusal = AdmitInner(session, *command, args)).ok()) {
       return command;

@@ -209,7 +209,7 @@ void MemorySection(const Source& s, Text* out) {
 // backups.
 void PersistenceSection(const Source& s, Text* out) {
   const engine::EngineStats engine = s.server.replica().EngineStats();
-  const replica::BackupInfo backup = s.server.replica().LastBackup();
+  const replica::BackupInfo backup = s.server.replica().backups().Summary();
   out->Field("loading", s.replica.loading ? 1 : 0);
   out->Field("async_loading", 0);
   out->Field("rdb_changes_since_last_save", backup.changes_since);

@@ -130,7 +130,7 @@ Overview CollectOverview(Server& server) {
   overview.members = MembersOf(overview.raft);
   // The commit index is published less often than the applied index.
   overview.raft.commit_index = std::max(overview.raft.commit_index, overview.raft.applied_index);
-  overview.backup = replica.LastBackup();
+  overview.backup = replica.backups().Summary();
   overview.engine = replica.EngineStats();
   overview.stats = server.Stats();
   overview.certificate_expiry_s = server.certificate_expiry_s();
