@@ -14,10 +14,10 @@
 
 #include "engine/core/txn.h"
 #include "engine/database.h"
+#include "engine/legacy/seek_cache.h"
 #include "engine/overlay.h"
 #include "engine/pages/page_writes.h"
 #include "engine/prefetched_records.h"
-#include "engine/seek_cache.h"
 
 namespace metastore::engine {
 

@@ -31,7 +31,7 @@ enum class ItemKind : uint8_t {
   // behind the other, none of them if a watched key is another version by then.
   kTransaction = 5,
   kTopology = 6,   // where a node serves clients, or who leads and who is there (topology.h)
-  kConvert = 7,    // a step of types/core/conversion.h; from state machine 9
+  kConvert = 7,    // a step of types/legacy/conversion.h; from state machine 9
   kFollow = 9,     // a step of a live import (machine/follow/steps.h); from state machine 9
   kEvict = 10,     // victims that the leader chose (machine/evict/limit.h); from state machine 9
   kSettings = 11,  // cluster-wide options (settings_item.h); from state machine 9

@@ -19,10 +19,10 @@
 #include "machine/settings_item.h"
 #include "raft/membership.h"
 #include "resp/writer.h"
-#include "types/core/conversion.h"
 #include "types/core/keyspace.h"
 #include "types/core/logical_size.h"
 #include "types/core/watch.h"
+#include "types/legacy/conversion.h"
 
 namespace metastore::replica {
 namespace {

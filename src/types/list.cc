@@ -8,7 +8,7 @@
 #include "base/coding.h"
 #include "base/memory_budget.h"
 #include "engine/core/system_keys.h"
-#include "types/core/conversion.h"
+#include "types/legacy/conversion.h"
 
 namespace metastore::types {
 

@@ -23,7 +23,7 @@
 #include "base/status.h"
 #include "types/core/collection.h"
 #include "types/core/encoding.h"
-#include "types/core/ranked.h"
+#include "types/legacy/ranked.h"
 #include "types/tree/list_tree.h"
 
 namespace metastore::types {

@@ -29,7 +29,7 @@
 #include "base/status.h"
 #include "types/core/elements.h"
 #include "types/core/encoding.h"
-#include "types/core/ranked.h"
+#include "types/legacy/ranked.h"
 #include "types/tree/writable_tree.h"
 
 namespace metastore::types {

@@ -7,7 +7,7 @@
 #include "tests/support/check_value.h"
 #include "tests/support/command_harness.h"
 #include "tests/support/unpaged.h"
-#include "types/core/conversion.h"
+#include "types/legacy/conversion.h"
 #include "types/stream_claims.h"
 #include "types/stream_rows.h"
 

@@ -14,6 +14,7 @@
 #include "commands/core/command_spec.h"
 #include "engine/core/system_keys.h"
 #include "resp/value.h"
+#include "tests/support/backlog.h"
 #include "tests/support/memory_engine.h"
 #include "types/core/keyspace.h"
 #include "types/core/watch.h"

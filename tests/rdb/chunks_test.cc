@@ -5,6 +5,7 @@
 #include "migration/transfer/spool.h"
 #include "rdb/piece.h"
 #include "rdb/rdb_format.h"
+#include "tests/support/backlog.h"
 #include "tests/support/memory_txn.h"
 #include "tests/support/rdb_loading.h"
 

@@ -12,10 +12,11 @@
 #include "machine/state_machine.h"
 #include "replica/roles/apply_backlog.h"
 #include "tests/replica/collection_load.h"
+#include "tests/support/backlog.h"
 #include "tests/support/scratch.h"
 #include "tests/support/seed.h"
 #include "tests/support/unpaged.h"
-#include "types/core/conversion.h"
+#include "types/legacy/conversion.h"
 
 namespace metastore::replica {
 namespace {

@@ -17,11 +17,12 @@
 #include "tests/replica/collection_load.h"
 #include "tests/replica/import_load.h"
 #include "tests/replica/witness.h"
+#include "tests/support/backlog.h"
 #include "tests/support/change_audit.h"
 #include "tests/support/presence_load.h"
-#include "types/core/conversion.h"
 #include "types/core/keyspace.h"
 #include "types/core/logical_size.h"
+#include "types/legacy/conversion.h"
 
 namespace metastore::replica {
 namespace {

@@ -18,6 +18,7 @@
 #include "machine/proposal.h"
 #include "machine/state_machine.h"
 #include "resp/parser.h"
+#include "tests/support/backlog.h"
 #include "tests/support/scratch.h"
 #include "types/core/keyspace.h"
 

@@ -29,6 +29,7 @@
 #include "machine/proposal.h"
 #include "machine/settings_item.h"
 #include "machine/state_machine.h"
+#include "tests/support/backlog.h"
 #include "tests/support/scratch.h"
 #include "types/core/keyspace.h"
 #include "types/core/watch.h"

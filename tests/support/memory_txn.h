@@ -16,7 +16,7 @@
 
 #include "base/random.h"
 #include "engine/core/txn.h"
-#include "engine/seek_cache.h"
+#include "engine/legacy/seek_cache.h"
 
 namespace metastore::test {
 

@@ -9,6 +9,7 @@
 
 #include "base/coding.h"
 #include "base/format.h"
+#include "tests/support/backlog.h"
 #include "tests/support/chance.h"
 #include "tests/support/memory_txn.h"
 #include "tests/support/sanitized.h"

@@ -10,6 +10,7 @@
 
 #include "base/coding.h"
 #include "base/random.h"
+#include "tests/support/backlog.h"
 #include "tests/support/counting_view.h"
 #include "tests/support/memory_txn.h"
 #include "tests/support/sanitized.h"

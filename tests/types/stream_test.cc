@@ -10,6 +10,7 @@
 #include "base/coding.h"
 #include "base/random.h"
 #include "engine/core/system_keys.h"
+#include "tests/support/backlog.h"
 #include "tests/support/memory_txn.h"
 #include "tests/support/seed.h"
 #include "tests/support/unpaged.h"

@@ -26,7 +26,7 @@
 //   user        := 'u' name         value := bytes (src/acl/user.h)
 //   membership  := 'v'              value := bytes (src/replica)
 //   removals    := 'w' [slot:be32]  value := bytes (src/types/core/watch.h)
-//   conversion  := 'x'              value := bytes (src/types/core/conversion.h)
+//   conversion  := 'x'              value := bytes (src/types/legacy/conversion.h)
 //   presence    := 'y' bytes        value := bytes (src/machine/presence/presence.h)
 //   last change := 'z'              value := ms:be64 seq:be64 (src/machine/changes/stream_writer.h)
 //

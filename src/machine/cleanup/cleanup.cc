@@ -9,11 +9,11 @@
 #include "base/parse.h"
 #include "engine/core/system_keys.h"
 #include "machine/cleanup_job.h"
-#include "types/core/conversion.h"
 #include "types/core/keyspace.h"
 #include "types/core/logical_size.h"
 #include "types/core/reclaim_backlog.h"
 #include "types/hash.h"
+#include "types/legacy/conversion.h"
 #include "types/tree/whole_trees.h"
 
 namespace metastore::replica {

@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "engine/core/system_keys.h"
-#include "types/core/conversion.h"
 #include "types/core/keyspace_rows.h"
+#include "types/legacy/conversion.h"
 #include "types/tree/list_tree.h"
 #include "types/tree/writable_tree.h"
 

@@ -251,15 +251,10 @@ void FlushDatabase(Txn& txn, int db) {
   change.Finish();
 }
 
-bool NeedsReclaim(const View& view) {
-  return !DeadPrefixes(view).empty() || !DeadCollections(view, 1).empty() || HasDetached(view) ||
-         HasAbandonedLoads(view);
-}
-
 void Reclaim(Txn& txn) {
   RemoveDeadCollections(txn);
-  if (txn.machine_version() >= engine::kMigration) EndAbandonedLoads(txn);
   if (txn.machine_version() >= engine::kPagedCollections) {
+    EndAbandonedLoads(txn);
     SweepDetached(txn, [&](uint64_t id, std::string_view place) { EraseIfStale(txn, id, place); });
   }
   const uint64_t now = txn.NewVersion();

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "engine/core/system_keys.h"
-#include "types/core/conversion.h"
+#include "types/legacy/conversion.h"
 
 namespace metastore::types {
 namespace {

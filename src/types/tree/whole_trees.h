@@ -19,7 +19,6 @@ void CopyTrees(engine::Txn& txn, uint64_t from, uint64_t to, TreeKinds kinds);
 void DeleteTrees(engine::Txn& txn, uint64_t collection, TreeKinds kinds);
 
 uint64_t CountDetached(const engine::View& view);
-inline bool HasDetached(const engine::View& view) { return CountDetached(view) > 0; }
 // Deletes a bounded number of detached pages. `on_score` sees each deleted row of a kScores tree.
 using VisitDetached = std::function<void(uint64_t collection, std::string_view key)>;
 void SweepDetached(engine::Txn& txn, const VisitDetached& on_score);

@@ -12,11 +12,12 @@
 #include "machine/settings_item.h"
 #include "replica/failover.h"
 #include "server/dispatch/eviction_gate.h"
+#include "tests/support/backlog.h"
 #include "tests/support/command_harness.h"
 #include "tests/support/scratch.h"
-#include "types/core/conversion.h"
 #include "types/core/keyspace_rows.h"
 #include "types/core/logical_size.h"
+#include "types/legacy/conversion.h"
 #include "types/string_value.h"
 #include "types/tree/whole_trees.h"
 

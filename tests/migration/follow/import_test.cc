@@ -7,6 +7,7 @@
 #include "machine/state_machine.h"
 #include "migration/follow/stream_decoder.h"
 #include "server/node/import_report.h"
+#include "tests/support/backlog.h"
 #include "tests/support/memory_engine.h"
 #include "types/core/keyspace.h"
 #include "types/core/loads.h"

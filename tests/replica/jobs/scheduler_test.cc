@@ -9,9 +9,10 @@
 #include "machine/coordination/token_store.h"
 #include "server/dispatch/eviction_gate.h"
 #include "tests/replica/jobs/job_node.h"
-#include "types/core/conversion.h"
+#include "tests/support/backlog.h"
 #include "types/core/expiry_queue.h"
 #include "types/core/logical_size.h"
+#include "types/legacy/conversion.h"
 
 namespace metastore::replica::jobs {
 namespace {

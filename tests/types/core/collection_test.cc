@@ -10,6 +10,7 @@
 
 #include "base/coding.h"
 #include "engine/engine.h"
+#include "tests/support/backlog.h"
 #include "tests/support/chance.h"
 #include "tests/support/memory_engine.h"
 #include "tests/support/memory_txn.h"
@@ -18,7 +19,7 @@
 #include "tests/support/seed.h"
 #include "tests/support/unpaged.h"
 #include "types/core/elements.h"
-#include "types/core/ranked.h"
+#include "types/legacy/ranked.h"
 #include "types/string_value.h"
 
 namespace metastore::types {

@@ -8,9 +8,11 @@
 #include "base/algorithms/crc16.h"
 #include "engine/core/system_keys.h"
 #include "engine/engine.h"
+#include "tests/support/backlog.h"
 #include "tests/support/memory_txn.h"
 #include "tests/support/scratch.h"
 #include "tests/support/seed.h"
+#include "types/core/expiry_queue.h"
 #include "types/string.h"
 
 namespace metastore::types {
@@ -326,30 +328,26 @@ TEST_F(KeyspaceTest, CollectExpiredListsTheLongestDueOfAllDatabases) {
 }
 
 TEST_F(KeyspaceTest, TheSearchForWhatIsDueBeginsWhereTheFirstDeadlineIs) {
-  int64_t floor_ms = 0;
-  EXPECT_TRUE(CollectExpired(txn_, kNow, 10, &floor_ms).empty());
-  EXPECT_EQ(floor_ms, INT64_MAX);
+  ExpiryQueue queue(ExpiryQueue::Of::kKeys);
+  const auto count_due = [&] { return queue.Oldest(txn_, txn_.now_ms(), 10).size(); };
   Set(0, "a", "v", kNow + 10);
   Set(3, "b", "v", kNow + 20);
-  floor_ms = 0;
-  EXPECT_TRUE(CollectExpired(txn_, kNow, 10, &floor_ms).empty());
-  EXPECT_EQ(floor_ms, kNow + 10);
+  EXPECT_EQ(count_due(), 0u);
+  txn_.set_now_ms(kNow + 10);
+  EXPECT_EQ(count_due(), 1u);
   txn_.TakeReads();
-  EXPECT_EQ(CollectExpired(txn_, kNow + 10, 10, &floor_ms).size(), 1u);
-  EXPECT_EQ(floor_ms, kNow + 10) << "it may be proposed again";
+  EXPECT_EQ(count_due(), 1u) << "it may be proposed again";
   const uint64_t reads = txn_.TakeReads();
   // They stand for the remains of deleted rows.
   for (int i = 1; i < 1000; ++i) {
-    std::string row = std::string("e") + '\0';
-    PutBig64(&row, static_cast<uint64_t>(kNow - i));
-    txn_.Put(Family::kIndex, row + std::string(8, '\0') + "gone", "");
+    txn_.Put(Family::kIndex, ExpiryKey(kExpiryTag, MetaKey(0, "gone"), kNow - i), "");
   }
-  EXPECT_EQ(CollectExpired(txn_, kNow + 10, 10, &floor_ms).size(), 1u);
+  EXPECT_EQ(count_due(), 1u);
   EXPECT_EQ(txn_.TakeReads(), reads);
-  txn_.set_now_ms(kNow + 10);
   EXPECT_TRUE(DeleteIfExpired(txn_, MetaKey(0, "a"), kNow + 10));
-  EXPECT_TRUE(CollectExpired(txn_, kNow + 10, 10, &floor_ms).empty());
-  EXPECT_EQ(floor_ms, kNow + 20);
+  EXPECT_EQ(count_due(), 0u);
+  txn_.set_now_ms(kNow + 20);
+  EXPECT_EQ(count_due(), 1u);
 }
 
 TEST_F(KeyspaceTest, DeleteIfExpiredDeletesOnlyWhatIsStillDue) {

@@ -1,4 +1,4 @@
-#include "engine/seek_cache.h"
+#include "engine/legacy/seek_cache.h"
 
 #include <iterator>
 

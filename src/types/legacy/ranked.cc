@@ -1,4 +1,4 @@
-#include "types/core/ranked.h"
+#include "types/legacy/ranked.h"
 
 #include <utility>
 #include <vector>
@@ -7,8 +7,8 @@
 #include "base/coding.h"
 #include "base/memory_budget.h"
 #include "engine/core/system_keys.h"
-#include "types/core/conversion.h"
 #include "types/core/keyspace.h"
+#include "types/legacy/conversion.h"
 
 namespace metastore::types {
 namespace {

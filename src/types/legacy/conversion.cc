@@ -1,4 +1,4 @@
-#include "types/core/conversion.h"
+#include "types/legacy/conversion.h"
 
 #include <algorithm>
 #include <utility>

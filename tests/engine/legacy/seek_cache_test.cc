@@ -1,6 +1,6 @@
 // The cache of searches alone, and under a Txn: whatever is written, taken back or installed, it
 // finds what an iterator does.
-#include "engine/seek_cache.h"
+#include "engine/legacy/seek_cache.h"
 
 #include <gtest/gtest.h>
 
