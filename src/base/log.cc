@@ -11,13 +11,14 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <bit>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
 #include <memory>
 #include <mutex>
 #include <utility>
+
+#include "base/text/json.h"
 
 namespace metastore::log {
 namespace {
@@ -31,21 +32,6 @@ int OpenLog(const std::string& file) {
   return open(file.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0644);
 }
 
-// The length of the well-formed multi-byte UTF-8 character that starts `text`, or 0.
-size_t Utf8Length(std::string_view text) {
-  const auto first = static_cast<unsigned char>(text[0]);
-  const auto length = static_cast<size_t>(std::countl_one(first));
-  if (length < 2 || length > 4 || length > text.size()) return 0;
-  uint32_t code = first & (0x7fU >> length);
-  for (const char c : text.substr(1, length - 1)) {
-    if ((c & 0xc0) != 0x80) return 0;
-    code = code << 6 | static_cast<uint32_t>(c & 0x3f);
-  }
-  constexpr uint32_t kSmallest[] = {0x80, 0x800, 0x10000};
-  const bool is_surrogate = code >= 0xd800 && code <= 0xdfff;
-  return code < kSmallest[length - 2] || code > 0x10ffff || is_surrogate ? 0 : length;
-}
-
 // The message as the content of a JSON string. It is truncated here, so that the object stays
 // whole.
 class JsonMessage : public spdlog::custom_flag_formatter {
@@ -55,14 +41,7 @@ class JsonMessage : public spdlog::custom_flag_formatter {
     constexpr size_t kReserveBytes = 16;  // for one escape and the end of the object
     std::string_view rest(message.payload.data(), message.payload.size());
     while (!rest.empty() && line.size() + kReserveBytes < kMaxLineBytes) {
-      const auto byte = static_cast<unsigned char>(rest[0]);
-      const size_t length = std::max<size_t>(1, Utf8Length(rest));
-      std::string piece(rest.substr(0, length));
-      if (byte == '"' || byte == '\\') line.push_back('\\');
-      if (byte < ' ') piece = fmt::format("\\u{:04x}", byte);
-      if (byte >= 0x80 && length == 1) piece = fmt::format("\\\\x{:02x}", byte);
-      line.append(piece);
-      rest.remove_prefix(length);
+      line.append(TakeJsonCharacter(&rest, JsonStyle::kLog));
     }
   }
   std::unique_ptr<custom_flag_formatter> clone() const override {

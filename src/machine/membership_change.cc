@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "base/parse.h"
+#include "base/text/url.h"
 #include "raft/membership.h"
 
 namespace metastore::replica {
@@ -59,20 +59,16 @@ Status Add(const MembershipChange::Add& add, raft::Position at, raft::Membership
 }  // namespace
 
 bool SplitUrl(const std::string& url, std::string* host, uint16_t* port) {
-  constexpr std::string_view kScheme = "http://";
-  if (url.compare(0, kScheme.size(), kScheme) != 0) return false;
-  std::string rest = url.substr(kScheme.size());
-  while (!rest.empty() && rest.back() == '/') rest.pop_back();
-  size_t colon = rest.rfind(':');
-  if (colon == std::string::npos || colon == 0) return false;
-  int64_t number;
-  if (!ParseInt64(rest.substr(colon + 1), &number) || number < 1 || number > 65535) return false;
-  *host = rest.substr(0, colon);
-  for (char c : *host) {
-    if (c <= ' ' || c >= 0x7f || c == '/' || c == '@' || c == '?' || c == '#') return false;
+  const Url parts(url);
+  if (parts.scheme != "http" || parts.credentials || parts.host.empty() ||
+      parts.PortNumber() == 0 || parts.path.find_first_not_of('/') != url.npos) {
+    return false;
   }
-  if (host->size() > 2 && host->front() == '[') *host = host->substr(1, host->size() - 2);
-  *port = static_cast<uint16_t>(number);
+  for (char c : parts.host) {
+    if (c <= ' ' || c >= 0x7f || c == '?' || c == '#') return false;
+  }
+  *host = parts.HostName();
+  *port = parts.PortNumber();
   return true;
 }
 

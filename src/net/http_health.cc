@@ -1,24 +1,18 @@
 #include "net/http_health.h"
 
-#include <fmt/core.h>
-
 #include <algorithm>
+
+#include "base/text/json.h"
 
 namespace metastore::net {
 namespace {
 
 // Alarms may quote a peer, whose text need not be UTF-8, so only printable ASCII is left unescaped.
-std::string JsonString(std::string_view text) {
-  std::string json = "\"";
-  for (const char c : text) {
-    if (c == '"' || c == '\\') json += '\\';
-    if (c >= ' ' && c < 0x7f) {
-      json += c;
-    } else {
-      json += fmt::format("\\u{:04x}", static_cast<unsigned char>(c));
-    }
-  }
-  return json + '"';
+std::string AlarmJson(const replica::Alarm& alarm) {
+  JsonObject json(JsonStyle::kAscii);
+  json.AddText("name", alarm.name);
+  json.AddText("message", alarm.message);
+  return json.Finish();
 }
 
 }  // namespace
@@ -28,19 +22,16 @@ bool FailsProbes(const replica::ReplicaInfo& info) {
 }
 
 HttpResponse HealthResponse(const replica::ReplicaInfo& info, bool read_succeeded) {
-  std::string alarms;
-  for (const replica::Alarm& alarm : info.alarms) {
-    alarms += alarms.empty() ? R"(,"alarms":[)" : ",";
-    alarms += fmt::format(R"({{"name":{},"message":{}}})", JsonString(alarm.name),
-                          JsonString(alarm.message));
-  }
-  if (!alarms.empty()) alarms += ']';
   const bool healthy = read_succeeded && !FailsProbes(info);
-  HttpResponse response = HttpResponse::Text(
-      healthy ? 200 : 503,
-      fmt::format(R"({{"status":"{}","id":{},"role":"{}","leader":{},"term":{},"applied":{}{}}})",
-                  healthy ? "ok" : "unavailable", info.id, raft::RoleName(info.role), info.leader,
-                  info.term, info.applied_index, alarms));
+  JsonObject json;
+  json.AddText("status", healthy ? "ok" : "unavailable");
+  json.AddNumber("id", info.id);
+  json.AddText("role", raft::RoleName(info.role));
+  json.AddNumber("leader", info.leader);
+  json.AddNumber("term", info.term);
+  json.AddNumber("applied", info.applied_index);
+  if (!info.alarms.empty()) json.AddJson("alarms", JsonArray(info.alarms, AlarmJson));
+  HttpResponse response = HttpResponse::Text(healthy ? 200 : 503, json.Finish());
   response.content_type = "application/json";
   return response;
 }

@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "base/parse.h"
+#include "base/text/json.h"
 #include "engine/core/change_recorder.h"
 #include "engine/core/txn.h"
-#include "net/keys/json.h"
 #include "server/session/open_transactions.h"
 
 namespace metastore::net {

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/text/json.h"
 #include "script/arena.h"
 #include "script/arena_vector.h"
 #include "script/json_codec.h"
@@ -153,29 +154,15 @@ class Encoder {
     out_.push_back('"');
     size_t plain = 0;  // where what needs no escape, and is not written yet, begins
     for (size_t i = 0; i < size; ++i) {
-      char escape[7];
-      const size_t escape_size = Escape(static_cast<unsigned char>(text[i]), escape);
-      if (escape_size == 0) continue;
+      if (IsPlainInJson(text[i]) || static_cast<unsigned char>(text[i]) >= 0x80) continue;
+      std::string_view byte(text + i, 1);
+      const std::string escape = TakeJsonCharacter(&byte, JsonStyle::kCjson);
       out_.Append(text + plain, i - plain);
-      out_.Append(escape, escape_size);
+      out_.Append(escape.data(), escape.size());
       plain = i + 1;
     }
     out_.Append(text + plain, size - plain);
     out_.push_back('"');
-  }
-
-  // 0: the character stands for itself.
-  static size_t Escape(unsigned char c, char* out) {
-    if (c >= 0x20 && c != '"' && c != '\\' && c != '/' && c != 0x7f) return 0;
-    static constexpr std::string_view kPlain = "\"\\/\b\f\n\r\t";
-    static constexpr std::string_view kLetters = "\"\\/bfnrt";
-    const size_t letter = kPlain.find(static_cast<char>(c));
-    if (letter == std::string_view::npos) {
-      return static_cast<size_t>(std::snprintf(out, 7, "\\u%04x", c));
-    }
-    out[0] = '\\';
-    out[1] = kLetters[letter];
-    return 2;
   }
 
   // Of the value on the top of the stack.

@@ -30,7 +30,7 @@ std::pair<uint64_t, uint64_t> CursorRange(std::string_view prefix) {
 std::string Describe(const engine::View& view, std::string_view key, const types::Header& header,
                      uint64_t database_revision, bool with_value) {
   JsonObject json;
-  json.AddKey(key);
+  AddKey(key, &json);
   json.AddText("type", types::TypeName(header.type));
   json.AddNumber("revision",
                  static_cast<int64_t>(std::max(types::WrittenRevision(header), database_revision)));

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/parse.h"
+#include "base/text/encodings.h"
 
 namespace metastore::net {
 namespace {
@@ -117,23 +118,6 @@ Result<types::StreamId> ParseEventId(std::string_view text) {
     return Status::InvalidArgument("an event ID has the form 1700000000000-42");
   }
   return id;
-}
-
-bool PercentDecode(std::string_view text, std::string* bytes) {
-  bytes->reserve(text.size());
-  for (size_t i = 0; i < text.size(); ++i) {
-    if (text[i] != '%') {
-      bytes->push_back(text[i]);
-      continue;
-    }
-    if (text.size() - i < 3) return false;
-    const int high = HexDigit(text[i + 1]);
-    const int low = HexDigit(text[i + 2]);
-    if (high < 0 || low < 0) return false;
-    bytes->push_back(static_cast<char>(high << 4 | low));
-    i += 2;
-  }
-  return true;
 }
 
 }  // namespace metastore::net

@@ -31,7 +31,4 @@ struct KeysQuery {
 
 Result<types::StreamId> ParseEventId(std::string_view text);
 
-// Appends to *bytes. False if a "%" is not followed by two hexadecimal digits.
-bool PercentDecode(std::string_view text, std::string* bytes);
-
 }  // namespace metastore::net

@@ -24,7 +24,7 @@ constexpr size_t kCheckBytes = 64;
 std::string FormatEvent(StreamId id, const Change& change) {
   JsonObject json;
   json.AddText("event", change.event);
-  if (!change.is_of_database()) json.AddKey(change.key);
+  if (!change.is_of_database()) AddKey(change.key, &json);
   json.AddNumber("revision", change.revision);
   if (!change.type.empty()) json.AddText("type", change.type);
   if (change.expires_at_ms) json.AddNumber("expires_at_ms", *change.expires_at_ms);

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/text/json.h"
 #include "base/version.h"
 #include "server/node/topology.h"
 
@@ -248,33 +249,27 @@ std::string TableText(const Table& table) {
 }
 
 std::string Quoted(std::string_view text) {
-  std::string json = "\"";
-  for (const char c : Printable(text)) {
-    if (c == '"' || c == '\\') json += '\\';
-    json += c;
-  }
-  return json + '"';
-}
-
-template <class Items, class ToJson>
-std::string JsonArray(const Items& items, ToJson to_json) {
-  std::string json = "[";
-  for (const auto& item : items) json.append(json.size() > 1 ? "," : "").append(to_json(item));
-  return json + ']';
+  std::string json;
+  AppendJsonString(Printable(text), JsonStyle::kAscii, &json);
+  return json;
 }
 
 std::string CellJson(const Cell& cell) {
-  std::string json = fmt::format(R"({{"text":{})", Quoted(cell.text));
-  if (!cell.tone.empty()) json += fmt::format(R"(,"tone":"{}")", cell.tone);
-  if (cell.fraction >= 0) json += fmt::format(R"(,"fraction":{:.4f})", cell.fraction);
-  return json + '}';
+  JsonObject json;
+  json.AddText("text", Printable(cell.text));
+  if (!cell.tone.empty()) json.AddText("tone", cell.tone);
+  if (cell.fraction >= 0) json.AddJson("fraction", fmt::format("{:.4f}", cell.fraction));
+  return json.Finish();
 }
 
 std::string TableJson(const Table& table) {
-  return fmt::format(R"({{"id":"{}","title":"{}","columns":{},"rows":{}}})", table.id, table.title,
-                     JsonArray(table.columns, Quoted), JsonArray(table.rows, [](const Row& row) {
-                       return JsonArray(row, CellJson);
-                     }));
+  JsonObject json;
+  json.AddText("id", table.id);
+  json.AddText("title", table.title);
+  json.AddJson("columns", JsonArray(table.columns, Quoted));
+  json.AddJson("rows",
+               JsonArray(table.rows, [](const Row& row) { return JsonArray(row, CellJson); }));
+  return json.Finish();
 }
 
 std::string BucketsJson(const Histogram& histogram) {
