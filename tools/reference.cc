@@ -89,7 +89,7 @@ void PrintCommand(const Command& command) {
   const char* route = spec.handler.local != nullptr ? "node" : "read";
   if (spec.handler.write != nullptr) route = "log";
   std::cout << "| `";
-  for (const char c : Usage(command.full_name, ArgumentsOf(command.full_name))) {
+  for (const char c : Usage(command.full_name, ParseSyntax(command.spec->syntax))) {
     std::cout << (c == '|' ? "\\" : "") << c;
   }
   std::cout << "` | " << route << " |";

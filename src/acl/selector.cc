@@ -45,24 +45,6 @@ NamedCommand FindByFullName(CommandFinder find, std::string_view name) {
   return {};
 }
 
-// The arguments that are channels. Other commands name none.
-struct ChannelUse {
-  std::string_view command;
-  bool several;
-  bool are_patterns;
-};
-constexpr ChannelUse kChannelUses[] = {
-    {"publish", false, false},   {"spublish", false, false}, {"subscribe", true, false},
-    {"ssubscribe", true, false}, {"psubscribe", true, true},
-};
-const ChannelUse* ChannelsOf(const NamedCommand& command) {
-  if ((command.spec->flags & kPubsub) == 0 || command.container != nullptr) return nullptr;
-  for (const ChannelUse& use : kChannelUses) {
-    if (use.command == command.spec->name) return &use;
-  }
-  return nullptr;
-}
-
 // FindKeys looks behind the first word that a key may follow, as Redis's COMMAND GETKEYS does, but
 // of several the last one counts: GEORADIUS … STORE a STORE b. So each of them is looked at.
 std::vector<KeyUse> KeysToCheck(const CommandSpec& spec, Args args) {
@@ -319,9 +301,9 @@ Verdict Selector::Check(const NamedCommand& command, Args args) const {
   if (!ArityFits(*command.spec, args)) return {};
   if (!all_keys_) {
     // SYNC and IMPORT access keys that their arguments do not name.
-    if (command.spec->name == "sync" && std::ranges::none_of(keys_, kReadsAnyKey))
+    if (command.spec->Has(Trait::kSendsSnapshot) && std::ranges::none_of(keys_, kReadsAnyKey))
       return {Denial::kCommand};
-    if (command.container != nullptr && command.container->name == "import")
+    if (command.container != nullptr && command.container->Has(Trait::kImportsKeys))
       return {Denial::kCommand};
     for (const KeyUse& key : KeysToCheck(*command.spec, args)) {
       const std::string_view name = args[static_cast<size_t>(key.position)];
@@ -329,10 +311,10 @@ Verdict Selector::Check(const NamedCommand& command, Args args) const {
     }
   }
   if (all_channels_) return {};
-  const ChannelUse* channels = ChannelsOf(command);
-  if (channels == nullptr) return {};
-  for (size_t i = 1; i < (channels->several ? args.size() : 2); ++i) {
-    if (!AllowsChannel(args[i], channels->are_patterns)) {
+  const bool are_patterns = command.spec->Has(Trait::kNamesPatterns);
+  if (!are_patterns && !command.spec->Has(Trait::kNamesChannels)) return {};
+  for (size_t i = 1; i < (command.spec->arity < 0 ? args.size() : 2); ++i) {
+    if (!AllowsChannel(args[i], are_patterns)) {
       return {Denial::kChannel, static_cast<int>(i)};
     }
   }

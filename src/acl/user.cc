@@ -251,7 +251,7 @@ Verdict User::Check(const NamedCommand& command, Args args) const {
     }
   }
   if (!allowed) return relevant;
-  if (!command.spec->name.starts_with("sort") || command.container != nullptr) return {};
+  if (!command.spec->Has(Trait::kReadsByPattern)) return {};
   const Denial denial = SortDenial(args);
   if (denial == Denial::kNone) return {};
   const bool reads_all = std::any_of(

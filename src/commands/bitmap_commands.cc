@@ -1,4 +1,4 @@
-// The bitmap group. Before state machine 8, BITCOUNT and BITPOS checked the key before their
+// The bitmap group. Before state machine 9, BITCOUNT and BITPOS checked the key before their
 // arguments, so a missing key hid an invalid argument.
 #include <optional>
 #include <vector>
@@ -259,11 +259,11 @@ Status BitfieldReadOnly(ReadContext& ctx, Args args, resp::Writer& reply) {
 
 constexpr KeyRange kFirst{1, 1, 1};
 
-constexpr CommandSpec Row(std::string_view name, int arity, uint32_t flags, Handler handler,
+constexpr CommandSpec Row(Signature signature, int arity, uint32_t flags, Handler handler,
                           KeySpec keys, std::string_view since, std::string_view complexity,
                           std::string_view summary) {
-  return {name,     arity, flags,      kAclBitmap, keys.range, handler,
-          "bitmap", since, complexity, summary,    {},         {keys, {}}};
+  return {signature, arity, flags,      kAclBitmap, keys.range, handler,
+          "bitmap",  since, complexity, summary,    {},         {keys, {}}};
 }
 
 // BITFIELD only reads where all that it does is GET.
@@ -283,7 +283,10 @@ std::vector<KeyUse> FindBitfieldKeys(Args args) {
 
 constexpr CommandSpec BitfieldRow() {
   CommandSpec row =
-      Row("bitfield", -2, kWrite | kDenyOom, Bitfield,
+      Row("bitfield key [operation(GET get-block(encoding offset)|write([OVERFLOW "
+          "overflow-block(WRAP|SAT|FAIL)] write-operation(SET set-block(encoding offset "
+          "value:integer)|INCRBY incrby-block(encoding offset increment))))]...",
+          -2, kWrite | kDenyOom, Bitfield,
           {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate | kKeyVariableFlags,
            "GET operations read the key; SET and INCRBY operations also write it"},
           "3.2.0", "O(1) for each field that is read, and O(N) in the new value if one is written.",
@@ -293,16 +296,17 @@ constexpr CommandSpec BitfieldRow() {
 }
 
 constexpr CommandSpec kTable[] = {
-    Row("setbit", 4, kWrite | kDenyOom, SetBit, {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate},
-        "2.2.0", "O(N) in the length of the new value.",
+    Row("setbit key offset value:integer", 4, kWrite | kDenyOom, SetBit,
+        {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "2.2.0",
+        "O(N) in the length of the new value.",
         "Sets or clears one bit of a string and returns its previous value."),
-    Row("getbit", 3, kReadonly | kFast, GetBit, {kFirst, KeyAccess::kRO, kKeyAccess}, "2.2.0",
-        "O(1)", "Returns the bit at an offset in a string."),
+    Row("getbit key offset", 3, kReadonly | kFast, GetBit, {kFirst, KeyAccess::kRO, kKeyAccess},
+        "2.2.0", "O(1)", "Returns the bit at an offset in a string."),
     BitfieldRow(),
-    Row("bitfield_ro", -2, kReadonly | kFast, BitfieldReadOnly,
-        {kFirst, KeyAccess::kRO, kKeyAccess}, "6.0.0", "O(1) for each field.",
+    Row("bitfield_ro key [GET get-block(encoding offset)]...", -2, kReadonly | kFast,
+        BitfieldReadOnly, {kFirst, KeyAccess::kRO, kKeyAccess}, "6.0.0", "O(1) for each field.",
         "Reads integers of any width within a string."),
-    {"bitop",
+    {"bitop operation(AND|OR|XOR|NOT|DIFF|DIFF1|ANDOR|ONE) destkey key#1...",
      -4,
      kWrite | kDenyOom,
      kAclBitmap,
@@ -314,10 +318,11 @@ constexpr CommandSpec kTable[] = {
      "Stores a bitwise combination of strings.",
      {},
      {{{2, 2, 1}, KeyAccess::kOW, kKeyUpdate}, {{3, -1, 1}, KeyAccess::kRO, kKeyAccess}}},
-    Row("bitcount", -2, kReadonly, BitCount, {kFirst, KeyAccess::kRO, kKeyAccess}, "2.6.0",
-        "O(N) in the bytes counted.", "Counts the bits of a string that are set."),
-    Row("bitpos", -3, kReadonly, BitPos, {kFirst, KeyAccess::kRO, kKeyAccess}, "2.8.7",
-        "O(N) in the bytes looked at.",
+    Row("bitcount key [range(start end [unit(BYTE|BIT)@7.0.0])]", -2, kReadonly, BitCount,
+        {kFirst, KeyAccess::kRO, kKeyAccess}, "2.6.0", "O(N) in the bytes counted.",
+        "Counts the bits of a string that are set."),
+    Row("bitpos key bit [range(start [end-unit-block(end [unit(BYTE|BIT)@7.0.0])])]", -3, kReadonly,
+        BitPos, {kFirst, KeyAccess::kRO, kKeyAccess}, "2.8.7", "O(N) in the bytes looked at.",
         "Returns the position of a string's first 1 bit or first 0 bit.")};
 
 }  // namespace

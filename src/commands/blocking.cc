@@ -1,7 +1,5 @@
 #include "commands/blocking.h"
 
-#include <algorithm>
-#include <iterator>
 #include <set>
 
 #include "base/algorithms/float80.h"
@@ -12,25 +10,6 @@
 #include "types/stream.h"
 
 namespace metastore::commands {
-namespace {
-
-using types::Type;
-
-constexpr Blocking kTable[] = {
-    {"blpop", Type::kList, -1},
-    {"brpop", Type::kList, -1},
-    {"blmpop", Type::kList, 1},
-    {"blmove", Type::kList, 5, true},
-    {"brpoplpush", Type::kList, 3, true},
-    {"bzpopmin", Type::kZset, -1},
-    {"bzpopmax", Type::kZset, -1},
-    {"bzmpop", Type::kZset, 1},
-    {"xread", Type::kStream, 0, false, false},
-    {"xreadgroup", Type::kStream, 0, false, false, true},
-    {.name = "acquire", .waits_for = {}, .timeout_at = 6, .takes = false, .lock = true},
-};
-
-}  // namespace
 
 Result<int64_t> ParseTimeout(std::string_view text) {
   const std::optional<Float80> seconds = Float80::Parse(text);
@@ -49,21 +28,16 @@ Status ParseTimeoutMs(std::string_view text, int64_t* timeout_ms) {
   return *timeout_ms > kMaxTimeoutMs ? errors::Custom("ERR timeout is out of range") : Status::Ok();
 }
 
-const Blocking* BlockingOf(const CommandSpec& spec) {
-  if ((spec.flags & Flag::kBlocking) == 0) return nullptr;
-  const Blocking* found =
-      std::find_if(std::begin(kTable), std::end(kTable),
-                   [&spec](const Blocking& blocking) { return blocking.name == spec.name; });
-  return found == std::end(kTable) ? nullptr : found;
-}
-
 bool UsesWaitQueue(const CommandSpec& spec) {
   constexpr uint32_t kTypes = kAclList | kAclSortedSet | kAclStream;
   return spec.handler.write != nullptr && (spec.categories & kTypes) != 0 &&
          BlockingOf(spec) != nullptr;
 }
 
-bool HasBlockOption(Args args) { return FindReadOptionBeforeClaim(args, "BLOCK").has_value(); }
+bool HasBlockOption(const CommandSpec& spec, Args args) {
+  return spec.blocking != nullptr && spec.blocking->timeout_at == 0 &&
+         FindReadOptionBeforeClaim(args, "BLOCK").has_value();
+}
 
 std::optional<int64_t> TimeoutMs(const Blocking& blocking, Args args) {
   if (blocking.lock) {
@@ -103,7 +77,7 @@ std::map<size_t, std::string> ArgsToWaitWith(const Blocking& blocking, const eng
                                              int db, Args args) {
   std::map<size_t, std::string> last_ids;
   const std::optional<size_t> at = FindReadOption(args, "STREAMS");
-  if (blocking.name != "xread" || !at) return last_ids;
+  if (!blocking.pins_ids || !at) return last_ids;
   const size_t streams = (args.size() - *at - 1) / 2;
   for (size_t key = *at + 1; key <= *at + streams; ++key) {
     const std::string_view id = args[key + streams];

@@ -25,15 +25,15 @@ Result<int64_t> ParseTimeout(std::string_view text);
 Status ParseTimeoutMs(std::string_view text, int64_t* timeout_ms);
 
 struct Blocking {
-  std::string_view name;
-  types::Type waits_for;
+  types::Type waits_for = {};
   // The index of the timeout; negative from the end; 0: behind the word BLOCK, in milliseconds.
-  int timeout_at;
+  int timeout_at = 0;
   bool first_key_only = false;  // the others are not waited for
   // What one client gets is gone for the others. Else all that wait are served.
   bool takes = true;
   // It fails when there is no such key any more, or one of another type.
   bool needs_key = false;
+  bool pins_ids = false;  // see ArgsToWaitWith
   // LOCK ACQUIRE name owner ttl WAIT timeout. It waits for its turn (machine/coordination/lock.h).
   bool lock = false;
 };
@@ -46,9 +46,9 @@ inline bool FoundNothing(std::string_view reply) {
 }
 
 // Null for a command that never waits.
-const Blocking* BlockingOf(const CommandSpec& spec);
-// XREAD and XREADGROUP with BLOCK, which scripts could not call before state machine 8.
-bool HasBlockOption(Args args);
+inline const Blocking* BlockingOf(const CommandSpec& spec) { return spec.blocking; }
+// XREAD and XREADGROUP with BLOCK, which scripts could not call before state machine 9.
+bool HasBlockOption(const CommandSpec& spec, Args args);
 // 0: without end; none: with these arguments it does not wait, or they are wrong.
 std::optional<int64_t> TimeoutMs(const Blocking& blocking, Args args);
 std::vector<std::string> KeysWaitedFor(const Blocking& blocking, const CommandSpec& spec,

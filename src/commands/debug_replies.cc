@@ -61,7 +61,7 @@ constexpr struct {
 }  // namespace
 
 bool IsDebugReply(Args args) {
-  return args.size() == 3 && EqualsIgnoreCase(args[0], "DEBUG") &&
+  return args.size() == 3 &&
          (EqualsIgnoreCase(args[1], "PROTOCOL") || EqualsIgnoreCase(args[1], "ERROR"));
 }
 

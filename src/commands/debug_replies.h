@@ -6,6 +6,7 @@
 
 namespace metastore::commands {
 
+// Requires the arguments of DEBUG.
 bool IsDebugReply(Args args);
 // A script gets neither attributes nor pushes.
 Status WriteDebugReply(Args args, resp::Writer& reply, bool in_script);

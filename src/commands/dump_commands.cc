@@ -114,11 +114,10 @@ constexpr KeyRange kFirst{1, 1, 1};
 constexpr KeySpec kReads{kFirst, KeyAccess::kRO, kKeyAccess};
 constexpr KeySpec kStores{kFirst, KeyAccess::kOW, kKeyUpdate};
 
-constexpr CommandSpec Row(std::string_view name, int arity, uint32_t flags, uint32_t categories,
+constexpr CommandSpec Row(Signature signature, int arity, uint32_t flags, uint32_t categories,
                           Handler handler, KeySpec key, std::string_view since,
                           std::string_view complexity, std::string_view summary) {
-  CommandSpec spec;
-  spec.name = name;
+  CommandSpec spec{signature};
   spec.arity = arity;
   spec.flags = flags;
   spec.categories = categories;
@@ -136,16 +135,22 @@ constexpr std::string_view kRestoreComplexity = "O(N) in the size of the value."
 
 constexpr CommandSpec RestoreAsking() {
   CommandSpec spec =
-      Row("restore-asking", -4, kWrite | kDenyOom | kAsking, kAclKeyspace | kAclDangerous, Restore,
-          kStores, "3.0.0", kRestoreComplexity, "Works like RESTORE; Redis Cluster tools send it.");
+      Row("restore-asking key ttl serialized-value [REPLACE@3.0.0] [ABSTTL@5.0.0] [IDLETIME "
+          "seconds@5.0.0] [FREQ frequency@5.0.0]",
+          -4, kWrite | kDenyOom | kAsking, kAclKeyspace | kAclDangerous, Restore, kStores, "3.0.0",
+          kRestoreComplexity, "Works like RESTORE; Redis Cluster tools send it.");
   spec.group = "server";
   return spec;
 }
 
 constexpr CommandSpec kTable[] = {
-    Row("dump", 2, kReadonly, kAclKeyspace, Dump, kReads, "2.6.0", "O(N) in the size of the value.",
-        "Serializes a key's value in the format that RESTORE accepts."),
-    Row("restore", -4, kWrite | kDenyOom, kAclKeyspace | kAclDangerous, Restore, kStores, "2.6.0",
+    Row("dump key", 2, kReadonly, kAclKeyspace, Dump, kReads, "2.6.0",
+        "O(N) in the size of the value.",
+        "Serializes a key's value in the format that RESTORE accepts.")
+        .Tips("nondeterministic_output"),
+    Row("restore key ttl serialized-value [REPLACE@3.0.0] [ABSTTL@5.0.0] [IDLETIME seconds@5.0.0] "
+        "[FREQ frequency@5.0.0]",
+        -4, kWrite | kDenyOom, kAclKeyspace | kAclDangerous, Restore, kStores, "2.6.0",
         kRestoreComplexity, "Stores a value that DUMP serialized."),
     RestoreAsking(),
 };

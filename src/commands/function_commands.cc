@@ -192,35 +192,50 @@ Status FunctionStats(ReadContext& ctx, Args, resp::Writer& reply) {
 constexpr uint32_t kChange = kWrite | kNoscript;
 
 constexpr CommandSpec kSubcommands[] = {
-    ScriptRow("delete", 3, kChange, FunctionDelete, "7.0.0", "O(1)",
-              "Unloads one library, with all functions that it registered."),
+    ScriptRow("delete library-name", 3, kChange, FunctionDelete, "7.0.0", "O(1)",
+              "Unloads one library, with all functions that it registered.")
+        .With(Trait::kDeletesLibrary)
+        .Tips("request_policy:all_shards response_policy:all_succeeded"),
     ScriptRow("dump", 2, kNoscript, FunctionDump, "7.0.0", "O(N) in the libraries.",
               "Returns a payload from which FUNCTION RESTORE recreates all libraries."),
-    ScriptRow("flush", -2, kChange, FunctionFlush, "7.0.0", "O(N) in the functions.",
-              "Unloads every function library."),
+    ScriptRow("flush [flush-type(ASYNC|SYNC)]", -2, kChange, FunctionFlush, "7.0.0",
+              "O(N) in the functions.", "Unloads every function library.")
+        .Tips("request_policy:all_shards response_policy:all_succeeded"),
     ScriptRow("help", 2, kLoading | kStale, WriteHelp, "7.0.0", "O(1)",
               "Lists the subcommands with their syntax."),
     ScriptRow("kill", 2, kNoscript | kAllowBusy, KillHandler(), "7.0.0", "O(1)",
-              "Stops the running function and rolls back its writes."),
-    ScriptRow("list", -2, kNoscript, FunctionList, "7.0.0", "O(N) in the functions.",
-              "Lists the loaded libraries with their functions, and optionally their source code."),
-    ScriptRow("load", -3, kChange | kDenyOom, FunctionLoad, "7.0.0", "O(N) in the code's length.",
-              "Loads a function library, whose first line must be #!lua name=<library>."),
-    ScriptRow("restore", -3, kChange | kDenyOom, FunctionRestore, "7.0.0",
-              "O(N) in the libraries of the payload.",
+              "Stops the running function and rolls back its writes.")
+        .Tips("request_policy:all_shards response_policy:one_succeeded"),
+    ScriptRow("list [LIBRARYNAME library-name-pattern] [WITHCODE]", -2, kNoscript, FunctionList,
+              "7.0.0", "O(N) in the functions.",
+              "Lists the loaded libraries with their functions, and optionally their source code.")
+        .Tips("nondeterministic_output_order"),
+    ScriptRow("load [REPLACE] function-code", -3, kChange | kDenyOom, FunctionLoad, "7.0.0",
+              "O(N) in the code's length.",
+              "Loads a function library, whose first line must be #!lua name=<library>.")
+        .With(Trait::kLoadsLibrary)
+        .Tips("request_policy:all_shards response_policy:all_succeeded"),
+    ScriptRow("restore serialized-value [policy(FLUSH|APPEND|REPLACE)]", -3, kChange | kDenyOom,
+              FunctionRestore, "7.0.0", "O(N) in the libraries of the payload.",
               "Loads the libraries in a FUNCTION DUMP payload. APPEND, the default, adds them; "
-              "REPLACE overwrites those of the same name; FLUSH first deletes all others."),
+              "REPLACE overwrites those of the same name; FLUSH first deletes all others.")
+        .With(Trait::kRestoresLibraries)
+        .Tips("request_policy:all_shards response_policy:all_succeeded"),
     ScriptRow("stats", 2, kNoscript | kAllowBusy, FunctionStats, "7.0.0", "O(N) in the libraries.",
-              "Counts libraries and functions."),
+              "Counts libraries and functions.")
+        .Tips("nondeterministic_output request_policy:all_shards response_policy:special"),
 };
 
 constexpr std::string_view kDepends = "Depends on the function.";
 
 constexpr CommandSpec kTable[] = {
-    CallRow("fcall", false, Handler(WriteHandler(FCall<WriteContext>)), "7.0.0", kDepends,
+    CallRow("fcall function numkeys [key...] [arg...]", false,
+            Handler(WriteHandler(FCall<WriteContext>)), "7.0.0", kDepends,
             "Runs a function from a loaded library.",
-            "The script may read or write any of its declared keys"),
-    CallRow("fcall_ro", true, Handler(ReadHandler(FCall<ReadContext>)), "7.0.0", kDepends,
+            "The script may read or write any of its declared keys")
+        .With(Trait::kScriptByName),
+    CallRow("fcall_ro function numkeys [key...] [arg...]", true,
+            Handler(ReadHandler(FCall<ReadContext>)), "7.0.0", kDepends,
             "Works like FCALL, but the function may not write.",
             "The script may read any of its declared keys"),
     ScriptContainer("function", "7.0.0", "Manages function libraries.", kSubcommands),

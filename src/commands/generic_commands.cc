@@ -397,103 +397,139 @@ constexpr std::string_view kFlushComplexity = "O(1); the space is reclaimed in t
 
 constexpr KeySpec kObjectKey{kSecond, KeyAccess::kRO, 0};
 
-constexpr CommandSpec Row(std::string_view name, int arity, uint32_t flags, uint32_t categories,
+constexpr CommandSpec Row(Signature signature, int arity, uint32_t flags, uint32_t categories,
                           Handler handler, std::string_view group, std::string_view since,
                           std::string_view complexity, std::string_view summary) {
-  return {name, arity, flags, categories, {}, handler, group, since, complexity, summary, {}, {}};
+  return {signature, arity, flags,      categories, {}, handler,
+          group,     since, complexity, summary,    {}, {}};
 }
 
-constexpr CommandSpec KeyRow(std::string_view name, int arity, uint32_t flags, Handler handler,
+constexpr CommandSpec KeyRow(Signature signature, int arity, uint32_t flags, Handler handler,
                              KeySpec keys, std::string_view since, std::string_view complexity,
                              std::string_view summary) {
-  return {name,      arity, flags,      kAclKeyspace, keys.range, handler,
+  return {signature, arity, flags,      kAclKeyspace, keys.range, handler,
           "generic", since, complexity, summary,      {},         {keys, {}}};
 }
 
-constexpr CommandSpec TwoKeyRow(std::string_view name, int arity, uint32_t flags, Handler handler,
+constexpr CommandSpec TwoKeyRow(Signature signature, int arity, uint32_t flags, Handler handler,
                                 KeySpec source, KeySpec target, std::string_view since,
                                 std::string_view complexity, std::string_view summary) {
-  return {name,      arity, flags,      kAclKeyspace, kFirstTwo, handler,
+  return {signature, arity, flags,      kAclKeyspace, kFirstTwo, handler,
           "generic", since, complexity, summary,      {},        {source, target}};
 }
 
-constexpr CommandSpec Container(std::string_view name, int arity, std::string_view group,
+constexpr CommandSpec Container(Signature signature, int arity, std::string_view group,
                                 std::string_view since, std::string_view complexity,
                                 std::string_view summary,
                                 std::span<const CommandSpec> subcommands) {
-  return {name, arity, 0, 0, {}, {}, group, since, complexity, summary, subcommands, {}};
+  return {signature, arity, 0, 0, {}, {}, group, since, complexity, summary, subcommands, {}};
 }
 
 constexpr CommandSpec kObjectSubcommands[] = {
-    KeyRow("encoding", 3, kReadonly, ObjectEncoding, kObjectKey, "2.2.3", "O(1)",
-           "Returns the encoding that Redis would use for the value."),
-    KeyRow("freq", 3, kReadonly, ObjectFreq, kObjectKey, "4.0.0", "O(1)",
-           "Returns a key's logarithmic access counter, under an LFU policy."),
+    KeyRow("encoding key", 3, kReadonly, ObjectEncoding, kObjectKey, "2.2.3", "O(1)",
+           "Returns the encoding that Redis would use for the value.")
+        .With(Trait::kNoKeyMiss)
+        .Tips("nondeterministic_output"),
+    KeyRow("freq key", 3, kReadonly, ObjectFreq, kObjectKey, "4.0.0", "O(1)",
+           "Returns a key's logarithmic access counter, under an LFU policy.")
+        .With(Trait::kNoKeyMiss)
+        .Tips("nondeterministic_output"),
     Row("help", 2, kLoading | kStale, kAclKeyspace, WriteHelp, "generic", "6.2.0", "O(1)",
         "Lists the subcommands with their syntax."),
-    KeyRow("idletime", 3, kReadonly, ObjectIdleTime, kObjectKey, "2.2.3", "O(1)",
-           "Returns the seconds since a key was last used on any node."),
-    KeyRow("refcount", 3, kReadonly, ObjectRefCount, kObjectKey, "2.2.3", "O(1)",
-           "Returns the reference count that Redis would show.")};
+    KeyRow("idletime key", 3, kReadonly, ObjectIdleTime, kObjectKey, "2.2.3", "O(1)",
+           "Returns the seconds since a key was last used on any node.")
+        .With(Trait::kNoKeyMiss)
+        .Tips("nondeterministic_output"),
+    KeyRow("refcount key", 3, kReadonly, ObjectRefCount, kObjectKey, "2.2.3", "O(1)",
+           "Returns the reference count that Redis would show.")
+        .With(Trait::kNoKeyMiss)
+        .Tips("nondeterministic_output")};
 
 constexpr CommandSpec kTable[] = {
-    KeyRow("del", -2, kWrite, Del, {kAll, KeyAccess::kRM, kKeyDelete}, "1.0.0", kPerKey,
-           "Deletes the given keys, of any type, and returns how many existed."),
-    KeyRow("unlink", -2, kWrite | kFast, Del, {kAll, KeyAccess::kRM, kKeyDelete}, "4.0.0", kPerKey,
-           "Works like DEL; neither takes longer for a large value."),
-    KeyRow("exists", -2, kReadonly | kFast, Exists, {kAll, KeyAccess::kRO, 0}, "1.0.0", kPerKey,
-           "Counts how many of the given keys exist."),
-    KeyRow("touch", -2, kReadonly | kFast, Touch, {kAll, KeyAccess::kRO, 0}, "3.2.1", kPerKey,
-           "Marks keys as used, and returns how many exist."),
-    KeyRow("type", 2, kReadonly | kFast, Type, {kFirst, KeyAccess::kRO, 0}, "1.0.0", "O(1)",
+    KeyRow("del key...", -2, kWrite, Del, {kAll, KeyAccess::kRM, kKeyDelete}, "1.0.0", kPerKey,
+           "Deletes the given keys, of any type, and returns how many existed.")
+        .Tips("request_policy:multi_shard response_policy:agg_sum"),
+    KeyRow("unlink key...", -2, kWrite | kFast, Del, {kAll, KeyAccess::kRM, kKeyDelete}, "4.0.0",
+           kPerKey, "Works like DEL; neither takes longer for a large value.")
+        .Tips("request_policy:multi_shard response_policy:agg_sum"),
+    KeyRow("exists key...", -2, kReadonly | kFast, Exists, {kAll, KeyAccess::kRO, 0}, "1.0.0",
+           kPerKey, "Counts how many of the given keys exist.")
+        .With(Trait::kInternalToHttp, Trait::kCountsKeys)
+        .Tips("request_policy:multi_shard response_policy:agg_sum"),
+    KeyRow("touch key...", -2, kReadonly | kFast, Touch, {kAll, KeyAccess::kRO, 0}, "3.2.1",
+           kPerKey, "Marks keys as used, and returns how many exist.")
+        .With(Trait::kTouches)
+        .Tips("request_policy:multi_shard response_policy:agg_sum"),
+    KeyRow("type key", 2, kReadonly | kFast, Type, {kFirst, KeyAccess::kRO, 0}, "1.0.0", "O(1)",
            "Returns a key's data type, or none if the key does not exist."),
-    KeyRow("expire", -3, kWrite | kFast, Expire, {kFirst, KeyAccess::kRW, kKeyUpdate}, "1.0.0",
-           "O(1)", "Sets a key's TTL in seconds."),
-    KeyRow("pexpire", -3, kWrite | kFast, PExpire, {kFirst, KeyAccess::kRW, kKeyUpdate}, "2.6.0",
-           "O(1)", "Sets a key's TTL in milliseconds."),
-    KeyRow("expireat", -3, kWrite | kFast, ExpireAt, {kFirst, KeyAccess::kRW, kKeyUpdate}, "1.2.0",
-           "O(1)", "Sets a key to expire at a Unix time in seconds."),
-    KeyRow("pexpireat", -3, kWrite | kFast, PExpireAt, {kFirst, KeyAccess::kRW, kKeyUpdate},
-           "2.6.0", "O(1)", "Sets a key to expire at a Unix time in milliseconds."),
-    KeyRow("ttl", 2, kReadonly | kFast, Ttl, {kFirst, KeyAccess::kRO, kKeyAccess}, "1.0.0", "O(1)",
-           "Returns the seconds until a key expires."),
-    KeyRow("pttl", 2, kReadonly | kFast, PTtl, {kFirst, KeyAccess::kRO, kKeyAccess}, "2.6.0",
-           "O(1)", "Returns the milliseconds until a key expires."),
-    KeyRow("expiretime", 2, kReadonly | kFast, ExpireTime, {kFirst, KeyAccess::kRO, kKeyAccess},
+    KeyRow("expire key seconds [condition(NX|XX|GT|LT)@7.0.0]", -3, kWrite | kFast, Expire,
+           {kFirst, KeyAccess::kRW, kKeyUpdate}, "1.0.0", "O(1)", "Sets a key's TTL in seconds."),
+    KeyRow("pexpire key milliseconds [condition(NX|XX|GT|LT)@7.0.0]", -3, kWrite | kFast, PExpire,
+           {kFirst, KeyAccess::kRW, kKeyUpdate}, "2.6.0", "O(1)",
+           "Sets a key's TTL in milliseconds."),
+    KeyRow("expireat key unix-time-seconds [condition(NX|XX|GT|LT)@7.0.0]", -3, kWrite | kFast,
+           ExpireAt, {kFirst, KeyAccess::kRW, kKeyUpdate}, "1.2.0", "O(1)",
+           "Sets a key to expire at a Unix time in seconds."),
+    KeyRow("pexpireat key unix-time-milliseconds [condition(NX|XX|GT|LT)@7.0.0]", -3,
+           kWrite | kFast, PExpireAt, {kFirst, KeyAccess::kRW, kKeyUpdate}, "2.6.0", "O(1)",
+           "Sets a key to expire at a Unix time in milliseconds."),
+    KeyRow("ttl key", 2, kReadonly | kFast, Ttl, {kFirst, KeyAccess::kRO, kKeyAccess}, "1.0.0",
+           "O(1)", "Returns the seconds until a key expires.")
+        .Tips("nondeterministic_output"),
+    KeyRow("pttl key", 2, kReadonly | kFast, PTtl, {kFirst, KeyAccess::kRO, kKeyAccess}, "2.6.0",
+           "O(1)", "Returns the milliseconds until a key expires.")
+        .Tips("nondeterministic_output"),
+    KeyRow("expiretime key", 2, kReadonly | kFast, ExpireTime, {kFirst, KeyAccess::kRO, kKeyAccess},
            "7.0.0", "O(1)", "Returns the Unix time in seconds at which a key expires."),
-    KeyRow("pexpiretime", 2, kReadonly | kFast, PExpireTime, {kFirst, KeyAccess::kRO, kKeyAccess},
-           "7.0.0", "O(1)", "Returns the Unix time in milliseconds at which a key expires."),
-    KeyRow("persist", 2, kWrite | kFast, Persist, {kFirst, KeyAccess::kRW, kKeyUpdate}, "2.2.0",
+    KeyRow("pexpiretime key", 2, kReadonly | kFast, PExpireTime,
+           {kFirst, KeyAccess::kRO, kKeyAccess}, "7.0.0", "O(1)",
+           "Returns the Unix time in milliseconds at which a key expires."),
+    KeyRow("persist key", 2, kWrite | kFast, Persist, {kFirst, KeyAccess::kRW, kKeyUpdate}, "2.2.0",
            "O(1)", "Removes a key's TTL."),
-    TwoKeyRow("rename", 3, kWrite, Rename, {kFirst, KeyAccess::kRW, kKeyAccess | kKeyDelete},
+    TwoKeyRow("rename key newkey#1", 3, kWrite, Rename,
+              {kFirst, KeyAccess::kRW, kKeyAccess | kKeyDelete},
               {kSecond, KeyAccess::kOW, kKeyUpdate}, "1.0.0", "O(1)",
-              "Changes a key's name, replacing any key that has the new name."),
-    TwoKeyRow("renamenx", 3, kWrite | kFast, RenameNx,
+              "Changes a key's name, replacing any key that has the new name.")
+        .With(Trait::kBrief),
+    TwoKeyRow("renamenx key newkey#1", 3, kWrite | kFast, RenameNx,
               {kFirst, KeyAccess::kRW, kKeyAccess | kKeyDelete},
               {kSecond, KeyAccess::kOW, kKeyInsert}, "1.0.0", "O(1)",
               "Changes a key's name, unless a key with the new name exists."),
-    TwoKeyRow("copy", -3, kWrite | kDenyOom, Copy, {kFirst, KeyAccess::kRO, kKeyAccess},
-              {kSecond, KeyAccess::kOW, kKeyUpdate}, "6.2.0", "O(N) in the size of the value.",
+    TwoKeyRow("copy source destination#1 [DB destination-db] [REPLACE]", -3, kWrite | kDenyOom,
+              Copy, {kFirst, KeyAccess::kRO, kKeyAccess}, {kSecond, KeyAccess::kOW, kKeyUpdate},
+              "6.2.0", "O(N) in the size of the value.",
               "Copies a key and its TTL to another name or database."),
-    KeyRow("move", 3, kWrite | kFast, Move, {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate},
-           "1.0.0", "O(1)", "Moves a key to another database unless it exists there."),
-    Row("keys", 2, kReadonly | kLargeReply, kAclKeyspace | kAclDangerous, Keys, "generic", "1.0.0",
-        "O(N) in the number of keys of the database.",
-        "Lists every key that matches a glob pattern, in a single reply."),
-    Row("scan", -2, kReadonly, kAclKeyspace, Scan, "generic", "2.8.0", "O(N) in COUNT for a call.",
-        "Iterates over keys in batches; a cursor is valid on every node."),
+    KeyRow("move key db", 3, kWrite | kFast, Move,
+           {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "1.0.0", "O(1)",
+           "Moves a key to another database unless it exists there."),
+    Row("keys pattern", 2, kReadonly | kLargeReply, kAclKeyspace | kAclDangerous, Keys, "generic",
+        "1.0.0", "O(N) in the number of keys of the database.",
+        "Lists every key that matches a glob pattern, in a single reply.")
+        .Tips("request_policy:all_shards nondeterministic_output_order"),
+    Row("scan cursor [MATCH pattern] [COUNT count] [TYPE type@6.0.0]", -2, kReadonly, kAclKeyspace,
+        Scan, "generic", "2.8.0", "O(N) in COUNT for a call.",
+        "Iterates over keys in batches; a cursor is valid on every node.")
+        .Tips("nondeterministic_output request_policy:special response_policy:special"),
     Row("randomkey", 1, kReadonly, kAclKeyspace, RandomKey, "generic", "1.0.0", "O(1)",
-        "Picks a key of the current database at random."),
+        "Picks a key of the current database at random.")
+        .With(Trait::kBrief)
+        .Tips("request_policy:all_shards response_policy:special nondeterministic_output"),
     Container("object", -2, "generic", "2.2.3", "Depends on the subcommand.",
               "Reports a key's encoding and usage.", kObjectSubcommands),
     Row("dbsize", 1, kReadonly | kFast, kAclKeyspace, DbSize, "server", "1.0.0", "O(1)",
-        "Counts the current database's keys."),
-    Row("flushdb", -1, kWrite, kAclKeyspace | kAclDangerous, FlushDb, "server", "1.0.0",
-        kFlushComplexity, "Empties the current database."),
-    Row("flushall", -1, kWrite, kAclKeyspace | kAclDangerous, FlushAll, "server", "1.0.0",
-        kFlushComplexity, "Empties every database."),
-    Row("swapdb", 3, kWrite | kFast, kAclKeyspace | kAclDangerous, SwapDb, "server", "4.0.0",
-        "O(1)", "Exchanges the contents of two databases.")};
+        "Counts the current database's keys.")
+        .Tips("request_policy:all_shards response_policy:agg_sum"),
+    Row("flushdb [flush-type(ASYNC@4.0.0|SYNC@6.2.0)]", -1, kWrite, kAclKeyspace | kAclDangerous,
+        FlushDb, "server", "1.0.0", kFlushComplexity, "Empties the current database.")
+        .With(Trait::kReplacesDatabase)
+        .Tips("request_policy:all_shards response_policy:all_succeeded"),
+    Row("flushall [flush-type(ASYNC@4.0.0|SYNC@6.2.0)]", -1, kWrite, kAclKeyspace | kAclDangerous,
+        FlushAll, "server", "1.0.0", kFlushComplexity, "Empties every database.")
+        .With(Trait::kReplacesDatabase)
+        .Tips("request_policy:all_shards response_policy:all_succeeded"),
+    Row("swapdb index1 index2", 3, kWrite | kFast, kAclKeyspace | kAclDangerous, SwapDb, "server",
+        "4.0.0", "O(1)", "Exchanges the contents of two databases.")
+        .With(Trait::kReplacesDatabase)};
 
 }  // namespace
 

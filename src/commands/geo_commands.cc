@@ -494,17 +494,17 @@ constexpr KeySpec kWrites{kFirst, KeyAccess::kOW, kKeyUpdate};
 constexpr std::string_view kSearchComplexity =
     "O(N+log(M)) in the N members of the boxes around the shape and all M.";
 
-constexpr CommandSpec Row(std::string_view name, int arity, uint32_t flags, Handler handler,
+constexpr CommandSpec Row(Signature signature, int arity, uint32_t flags, Handler handler,
                           KeySpec key, std::string_view since, std::string_view complexity,
                           std::string_view summary) {
-  return {name,  arity, flags,      kAclGeo, key.range, handler,
-          "geo", since, complexity, summary, {},        {key}};
+  return {signature, arity, flags,      kAclGeo, key.range, handler,
+          "geo",     since, complexity, summary, {},        {key}};
 }
 
 // Those that store where a word says so. It is looked for behind the arguments that must be there.
-constexpr CommandSpec StoringRow(std::string_view name, int arity, Handler handler,
+constexpr CommandSpec StoringRow(Signature signature, int arity, Handler handler,
                                  std::string_view since, std::string_view summary) {
-  CommandSpec row = Row(name, arity, kWrite | kDenyOom | kMovableKeys, handler, kRead, since,
+  CommandSpec row = Row(signature, arity, kWrite | kDenyOom | kMovableKeys, handler, kRead, since,
                         kSearchComplexity, summary);
   row.key_specs[1] = KeysBehind("STORE", -arity, 0, 0, KeyAccess::kOW, kKeyUpdate);
   row.key_specs[2] = KeysBehind("STOREDIST", -arity, 0, 0, KeyAccess::kOW, kKeyUpdate);
@@ -512,26 +512,45 @@ constexpr CommandSpec StoringRow(std::string_view name, int arity, Handler handl
 }
 
 constexpr CommandSpec kTable[] = {
-    Row("geoadd", -5, kWrite | kDenyOom, GeoAdd, {kFirst, KeyAccess::kRW, kKeyUpdate}, "3.2.0",
+    Row("geoadd key [condition(NX|XX)@6.2.0] [CH:change@6.2.0] data(longitude latitude member)...",
+        -5, kWrite | kDenyOom, GeoAdd, {kFirst, KeyAccess::kRW, kKeyUpdate}, "3.2.0",
         "O(log(N)) for each place.",
         "Adds members with coordinates to a sorted set, or updates their coordinates."),
-    Row("geodist", -4, kReadonly, GeoDist, kRead, "3.2.0", "O(1)",
-        "Computes how far apart two members are."),
-    Row("geohash", -2, kReadonly, GeoHash, kRead, "3.2.0", "O(1) for each place.",
+    Row("geodist key member1 member2 [unit(M|KM|FT|MI)]", -4, kReadonly, GeoDist, kRead, "3.2.0",
+        "O(1)", "Computes how far apart two members are.")
+        .With(Trait::kBrief),
+    Row("geohash key [member...]", -2, kReadonly, GeoHash, kRead, "3.2.0", "O(1) for each place.",
         "Encodes the positions of members as geohash strings."),
-    Row("geopos", -2, kReadonly, GeoPos, kRead, "3.2.0", "O(1) for each place.",
+    Row("geopos key [member...]", -2, kReadonly, GeoPos, kRead, "3.2.0", "O(1) for each place.",
         "Returns the coordinates of the given members."),
-    StoringRow("georadius", -6, GeoRadius, "3.2.0",
-               "Returns or stores the members within a radius of a point."),
-    Row("georadius_ro", -6, kReadonly, GeoRadiusRo, kRead, "3.2.10", kSearchComplexity,
+    StoringRow("georadius key longitude latitude radius unit(M|KM|FT|MI) [WITHCOORD] [WITHDIST] "
+               "[WITHHASH] [count-block(COUNT count [ANY@6.2.0])] [order(ASC|DESC)] [store(STORE "
+               "storekey#1|STOREDIST storedistkey#2)]",
+               -6, GeoRadius, "3.2.0", "Returns or stores the members within a radius of a point."),
+    Row("georadius_ro key longitude latitude radius unit(M|KM|FT|MI) [WITHCOORD] [WITHDIST] "
+        "[WITHHASH] [count-block(COUNT count [ANY@6.2.0])] [order(ASC|DESC)]",
+        -6, kReadonly, GeoRadiusRo, kRead, "3.2.10", kSearchComplexity,
         "Returns the members within a radius of a point."),
-    StoringRow("georadiusbymember", -5, GeoRadiusByMember, "3.2.0",
+    StoringRow("georadiusbymember key member radius unit(M|KM|FT|MI) [WITHCOORD] [WITHDIST] "
+               "[WITHHASH] [count-block(COUNT count [ANY])] [order(ASC|DESC)] [store(STORE "
+               "storekey#1|STOREDIST storedistkey#2)]",
+               -5, GeoRadiusByMember, "3.2.0",
                "Returns or stores the members within a radius of another member."),
-    Row("georadiusbymember_ro", -5, kReadonly, GeoRadiusByMemberRo, kRead, "3.2.10",
-        kSearchComplexity, "Returns the members within a radius of another member."),
-    Row("geosearch", -7, kReadonly, GeoSearch, kRead, "6.2.0", kSearchComplexity,
+    Row("georadiusbymember_ro key member radius unit(M|KM|FT|MI) [WITHCOORD] [WITHDIST] [WITHHASH] "
+        "[count-block(COUNT count [ANY])] [order(ASC|DESC)]",
+        -5, kReadonly, GeoRadiusByMemberRo, kRead, "3.2.10", kSearchComplexity,
+        "Returns the members within a radius of another member."),
+    Row("geosearch key [from(FROMMEMBER member|FROMLONLAT fromlonlat(longitude latitude))] "
+        "by(circle(BYRADIUS radius unit(M|KM|FT|MI))|box(BYBOX width height "
+        "unit(M|KM|FT|MI))|polygon(BYPOLYGON num-vertices:integer vertices(longitude "
+        "latitude)...)) [order(ASC|DESC)] [count-block(COUNT count [ANY])] [WITHCOORD] [WITHDIST] "
+        "[WITHHASH]",
+        -7, kReadonly, GeoSearch, kRead, "6.2.0", kSearchComplexity,
         "Returns the members located in a circle, a box or a polygon."),
-    {"geosearchstore",
+    {"geosearchstore destination source#1 [from(FROMMEMBER member|FROMLONLAT fromlonlat(longitude "
+     "latitude))] by(circle(BYRADIUS radius unit(M|KM|FT|MI))|box(BYBOX width height "
+     "unit(M|KM|FT|MI))|polygon(BYPOLYGON num-vertices:integer vertices(longitude latitude)...)) "
+     "[order(ASC|DESC)] [count-block(COUNT count [ANY])] [STOREDIST]",
      -8,
      kWrite | kDenyOom,
      kAclGeo,

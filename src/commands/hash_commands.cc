@@ -520,81 +520,108 @@ constexpr KeySpec kChanges{kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate};
 constexpr std::string_view kPerField = "O(N) in the number of fields given.";
 constexpr std::string_view kWhole = "O(N) in the size of the hash.";
 
-constexpr CommandSpec Row(std::string_view name, int arity, uint32_t flags, Handler handler,
+constexpr CommandSpec Row(Signature signature, int arity, uint32_t flags, Handler handler,
                           KeySpec keys, std::string_view since, std::string_view complexity,
                           std::string_view summary) {
-  return {name,   arity, flags,      kAclHash, keys.range, handler,
-          "hash", since, complexity, summary,  {},         {keys, {}}};
+  return {signature, arity, flags,      kAclHash, keys.range, handler,
+          "hash",    since, complexity, summary,  {},         {keys, {}}};
 }
 
 constexpr CommandSpec kTable[] = {
-    Finds(Searches::kElement,
-          Row("hset", -4, kWrite | kDenyOom | kFast, HSet, kUpdates, "2.0.0", kPerField,
-              "Sets fields of a hash and returns how many are new.")),
-    Finds(Searches::kElement, Row("hsetnx", 4, kWrite | kDenyOom | kFast, HSetNx, kInserts, "2.0.0",
-                                  "O(1)", "Sets a hash field unless it already exists.")),
-    Finds(Searches::kElement, Row("hmset", -4, kWrite | kDenyOom | kFast, HMSet, kUpdates, "2.0.0",
-                                  kPerField, "Works like HSET, but replies OK.")),
-    Finds(Searches::kElement, Row("hget", 3, kReadonly | kFast, HGet, kReads, "2.0.0", "O(1)",
-                                  "Reads one hash field.")),
-    Finds(Searches::kElement,
-          Row("hmget", -3, kReadonly | kLargeReply | kFast, HMGet, kReads, "2.0.0", kPerField,
-              "Reads several hash fields; a missing field gives null.")),
-    Row("hgetall", 2, kReadonly | kLargeReply, HGetAll, kReads, "2.0.0", kWhole,
-        "Reads a whole hash as pairs of field and value."),
-    Row("hkeys", 2, kReadonly | kLargeReply, HKeys, kReads, "2.0.0", kWhole,
-        "Lists a hash's field names."),
-    Row("hvals", 2, kReadonly | kLargeReply, HVals, kReads, "2.0.0", kWhole,
-        "Lists a hash's values without their field names."),
-    Row("hlen", 2, kReadonly | kFast, HLen, kLooks, "2.0.0", "O(1)", "Counts a hash's fields."),
-    Finds(Searches::kElement, Row("hstrlen", 3, kReadonly | kFast, HStrLen, kLooks, "3.2.0", "O(1)",
-                                  "Returns the size in bytes of a hash field's value.")),
-    Finds(Searches::kElement, Row("hexists", 3, kReadonly | kFast, HExists, kLooks, "2.0.0", "O(1)",
-                                  "Returns 1 if a hash has the given field, otherwise 0.")),
-    Finds(Searches::kElement, Row("hdel", -3, kWrite | kFast, HDel, kDeletes, "2.0.0", kPerField,
-                                  "Deletes hash fields; deleting the last field deletes the key.")),
-    Since(engine::kCurrentRedis,
-          Row("hgetdel", -5, kWrite | kFast, HGetDel,
-              {kFirst, KeyAccess::kRW, kKeyAccess | kKeyDelete}, "8.0.0", kPerField,
-              "Reads hash fields and deletes them in the same step.")),
-    Since(engine::kCurrentRedis,
-          Row("hgetex", -5, kWrite | kFast, HGetEx,
-              {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate,
-               "Counts as a write, since the options can set or remove an expiry time"},
-              "8.0.0", kPerField, "Reads hash fields and sets or removes their TTL.")),
-    Since(engine::kCurrentRedis,
-          Row("hsetex", -6, kWrite | kDenyOom | kFast, HSetEx, kUpdates, "8.0.0", kPerField,
-              "Sets hash fields, with optional conditions and a TTL.")),
-    Finds(Searches::kElement,
-          Row("hincrby", 4, kWrite | kDenyOom | kFast, HIncrBy, kChanges, "2.0.0", "O(1)",
-              "Adds an integer to a hash field; a missing field counts as 0.")),
-    Finds(Searches::kElement,
-          Row("hincrbyfloat", 4, kWrite | kDenyOom | kFast, HIncrByFloat, kChanges, "2.6.0", "O(1)",
-              "Adds a floating-point number to a hash field; a missing field counts as 0.")),
-    Row("hrandfield", -2, kReadonly | kLargeReply, HRandField, kReads, "6.2.0",
-        "O(N) in the number of fields returned.",
-        "Picks hash fields at random, optionally with their values."),
-    Row("hscan", -3, kReadonly, HScan, kReads, "2.8.0",
-        "O(1) for every call, O(N) for a whole iteration.",
-        "Reads a hash in batches, using a cursor."),
-    Row("hexpire", -6, kWrite | kFast, HExpire, kUpdates, "7.4.0", kPerField,
+    Row("hset key data(field value)...", -4, kWrite | kDenyOom | kFast, HSet, kUpdates, "2.0.0",
+        kPerField, "Sets fields of a hash and returns how many are new.")
+        .Finds(Searches::kElement),
+    Row("hsetnx key field value", 4, kWrite | kDenyOom | kFast, HSetNx, kInserts, "2.0.0", "O(1)",
+        "Sets a hash field unless it already exists.")
+        .Finds(Searches::kElement),
+    Row("hmset key data(field value)...", -4, kWrite | kDenyOom | kFast, HMSet, kUpdates, "2.0.0",
+        kPerField, "Works like HSET, but replies OK.")
+        .Finds(Searches::kElement),
+    Row("hget key field", 3, kReadonly | kFast, HGet, kReads, "2.0.0", "O(1)",
+        "Reads one hash field.")
+        .Finds(Searches::kElement),
+    Row("hmget key field...", -3, kReadonly | kLargeReply | kFast, HMGet, kReads, "2.0.0",
+        kPerField, "Reads several hash fields; a missing field gives null.")
+        .Finds(Searches::kElement),
+    Row("hgetall key", 2, kReadonly | kLargeReply, HGetAll, kReads, "2.0.0", kWhole,
+        "Reads a whole hash as pairs of field and value.")
+        .Tips("nondeterministic_output_order"),
+    Row("hkeys key", 2, kReadonly | kLargeReply, HKeys, kReads, "2.0.0", kWhole,
+        "Lists a hash's field names.")
+        .Tips("nondeterministic_output_order"),
+    Row("hvals key", 2, kReadonly | kLargeReply, HVals, kReads, "2.0.0", kWhole,
+        "Lists a hash's values without their field names.")
+        .Tips("nondeterministic_output_order"),
+    Row("hlen key", 2, kReadonly | kFast, HLen, kLooks, "2.0.0", "O(1)", "Counts a hash's fields."),
+    Row("hstrlen key field", 3, kReadonly | kFast, HStrLen, kLooks, "3.2.0", "O(1)",
+        "Returns the size in bytes of a hash field's value.")
+        .Finds(Searches::kElement),
+    Row("hexists key field", 3, kReadonly | kFast, HExists, kLooks, "2.0.0", "O(1)",
+        "Returns 1 if a hash has the given field, otherwise 0.")
+        .Finds(Searches::kElement),
+    Row("hdel key field...", -3, kWrite | kFast, HDel, kDeletes, "2.0.0", kPerField,
+        "Deletes hash fields; deleting the last field deletes the key.")
+        .Finds(Searches::kElement),
+    Row("hgetdel key FIELDS fields(numfields field...)", -5, kWrite | kFast, HGetDel,
+        {kFirst, KeyAccess::kRW, kKeyAccess | kKeyDelete}, "8.0.0", kPerField,
+        "Reads hash fields and deletes them in the same step.")
+        .Since(engine::kCurrentRedis),
+    Row("hgetex key [expiration(EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT "
+        "unix-time-milliseconds|PERSIST)] FIELDS fields(numfields field...)",
+        -5, kWrite | kFast, HGetEx,
+        {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate,
+         "Counts as a write, since the options can set or remove an expiry time"},
+        "8.0.0", kPerField, "Reads hash fields and sets or removes their TTL.")
+        .Since(engine::kCurrentRedis),
+    Row("hsetex key [key-condition(NX|XX)] [condition(FNX|FXX)] [expiration(EX seconds|PX "
+        "milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|KEEPTTL)] FIELDS "
+        "fields(numfields data(field value)...)",
+        -6, kWrite | kDenyOom | kFast, HSetEx, kUpdates, "8.0.0", kPerField,
+        "Sets hash fields, with optional conditions and a TTL.")
+        .Since(engine::kCurrentRedis),
+    Row("hincrby key field increment", 4, kWrite | kDenyOom | kFast, HIncrBy, kChanges, "2.0.0",
+        "O(1)", "Adds an integer to a hash field; a missing field counts as 0.")
+        .Finds(Searches::kElement),
+    Row("hincrbyfloat key field increment:double", 4, kWrite | kDenyOom | kFast, HIncrByFloat,
+        kChanges, "2.6.0", "O(1)",
+        "Adds a floating-point number to a hash field; a missing field counts as 0.")
+        .Finds(Searches::kElement),
+    Row("hrandfield key [options(count [WITHVALUES])]", -2, kReadonly | kLargeReply, HRandField,
+        kReads, "6.2.0", "O(N) in the number of fields returned.",
+        "Picks hash fields at random, optionally with their values.")
+        .Tips("nondeterministic_output"),
+    Row("hscan key cursor [MATCH pattern] [COUNT count] [NOVALUES]", -3, kReadonly, HScan, kReads,
+        "2.8.0", "O(1) for every call, O(N) for a whole iteration.",
+        "Reads a hash in batches, using a cursor.")
+        .Tips("nondeterministic_output"),
+    Row("hexpire key seconds [condition(NX|XX|GT|LT)] FIELDS fields(numfields field...)", -6,
+        kWrite | kFast, HExpire, kUpdates, "7.4.0", kPerField,
         "Sets the TTL of hash fields in seconds."),
-    Row("hpexpire", -6, kWrite | kFast, HPExpire, kUpdates, "7.4.0", kPerField,
+    Row("hpexpire key milliseconds [condition(NX|XX|GT|LT)] FIELDS fields(numfields field...)", -6,
+        kWrite | kFast, HPExpire, kUpdates, "7.4.0", kPerField,
         "Sets the TTL of hash fields in milliseconds."),
-    Row("hexpireat", -6, kWrite | kFast, HExpireAt, kUpdates, "7.4.0", kPerField,
+    Row("hexpireat key unix-time-seconds [condition(NX|XX|GT|LT)] FIELDS fields(numfields "
+        "field...)",
+        -6, kWrite | kFast, HExpireAt, kUpdates, "7.4.0", kPerField,
         "Makes hash fields expire at a Unix time in seconds."),
-    Row("hpexpireat", -6, kWrite | kFast, HPExpireAt, kUpdates, "7.4.0", kPerField,
+    Row("hpexpireat key unix-time-milliseconds [condition(NX|XX|GT|LT)] FIELDS fields(numfields "
+        "field...)",
+        -6, kWrite | kFast, HPExpireAt, kUpdates, "7.4.0", kPerField,
         "Makes hash fields expire at a Unix time in milliseconds."),
-    Row("httl", -5, kReadonly | kFast, HTtl, kReads, "7.4.0", kPerField,
-        "Returns the seconds until hash fields expire."),
-    Row("hpttl", -5, kReadonly | kFast, HPTtl, kReads, "7.4.0", kPerField,
-        "Returns the milliseconds until hash fields expire."),
-    Row("hexpiretime", -5, kReadonly | kFast, HExpireTime, kReads, "7.4.0", kPerField,
+    Row("httl key FIELDS fields(numfields field...)", -5, kReadonly | kFast, HTtl, kReads, "7.4.0",
+        kPerField, "Returns the seconds until hash fields expire.")
+        .Tips("nondeterministic_output"),
+    Row("hpttl key FIELDS fields(numfields field...)", -5, kReadonly | kFast, HPTtl, kReads,
+        "7.4.0", kPerField, "Returns the milliseconds until hash fields expire.")
+        .Tips("nondeterministic_output"),
+    Row("hexpiretime key FIELDS fields(numfields field...)", -5, kReadonly | kFast, HExpireTime,
+        kReads, "7.4.0", kPerField,
         "Returns the Unix time in seconds at which hash fields expire."),
-    Row("hpexpiretime", -5, kReadonly | kFast, HPExpireTime, kReads, "7.4.0", kPerField,
+    Row("hpexpiretime key FIELDS fields(numfields field...)", -5, kReadonly | kFast, HPExpireTime,
+        kReads, "7.4.0", kPerField,
         "Returns the Unix time in milliseconds at which fields expire."),
-    Row("hpersist", -5, kWrite | kFast, HPersist, kUpdates, "7.4.0", kPerField,
-        "Removes the TTL of hash fields.")};
+    Row("hpersist key FIELDS fields(numfields field...)", -5, kWrite | kFast, HPersist, kUpdates,
+        "7.4.0", kPerField, "Removes the TTL of hash fields.")};
 
 }  // namespace
 

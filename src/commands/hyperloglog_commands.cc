@@ -79,10 +79,10 @@ Status PfSelfTest(server::LocalContext&, Args, resp::Writer& reply) {
   return Status::Ok();
 }
 
-constexpr CommandSpec Row(std::string_view name, int arity, uint32_t flags, KeyRange keys,
+constexpr CommandSpec Row(Signature signature, int arity, uint32_t flags, KeyRange keys,
                           Handler handler, std::string_view complexity, std::string_view summary,
                           KeySpec first, KeySpec second = {}) {
-  return {name,          arity,   flags,      kAclHyperloglog, keys, handler,
+  return {signature,     arity,   flags,      kAclHyperloglog, keys, handler,
           "hyperloglog", "2.8.9", complexity, summary,         {},   {first, second}};
 }
 
@@ -92,17 +92,18 @@ constexpr KeyRange kAll{1, -1, 1};
 constexpr KeyRange kFromSecond{2, -1, 1};
 
 constexpr CommandSpec kTable[] = {
-    Row("pfadd", -2, kWrite | kDenyOom | kFast, kFirst, PfAdd, "O(1) for each element.",
-        "Records elements in a HyperLogLog, creating it if needed.",
+    Row("pfadd key [element...]", -2, kWrite | kDenyOom | kFast, kFirst, PfAdd,
+        "O(1) for each element.", "Records elements in a HyperLogLog, creating it if needed.",
         {kFirst, KeyAccess::kRW, kKeyInsert}),
-    Row("pfcount", -2, kReadonly, kAll, PfCount, "O(N) in the number of keys.",
+    Row("pfcount key...", -2, kReadonly, kAll, PfCount, "O(N) in the number of keys.",
         "Estimates the number of distinct elements in the union of HyperLogLogs.",
-        {kAll, KeyAccess::kRW, kKeyAccess, "Declared as a write for compatibility with Redis"}),
-    Row("pfmerge", -2, kWrite | kDenyOom, kAll, PfMerge, "O(N) in the number of keys.",
-        "Merges HyperLogLogs into the first one.",
+        {kAll, KeyAccess::kRW, kKeyAccess, "Declared as a write for compatibility with Redis"})
+        .With(Trait::kSkippedInImport),
+    Row("pfmerge destkey [sourcekey#1...]", -2, kWrite | kDenyOom, kAll, PfMerge,
+        "O(N) in the number of keys.", "Merges HyperLogLogs into the first one.",
         {kFirst, KeyAccess::kRW, kKeyAccess | kKeyInsert},
         {kFromSecond, KeyAccess::kRO, kKeyAccess}),
-    Row("pfdebug", 3, kWrite | kDenyOom | kAdmin, kSecond, PfDebug, "N/A",
+    Row("pfdebug subcommand key", 3, kWrite | kDenyOom | kAdmin, kSecond, PfDebug, "N/A",
         "Shows how a HyperLogLog is stored.", {kSecond, KeyAccess::kRW, kKeyAccess}),
     Row("pfselftest", 1, kAdmin, {}, PfSelfTest, "N/A",
         "Runs a self-test of the HyperLogLog implementation.", {})};

@@ -494,78 +494,99 @@ constexpr std::string_view kEditComplexity =
     "O(N) in the elements from the head to the place; the first one far from both ends of a large "
     "list reads all of it.";
 
-constexpr CommandSpec Row(std::string_view name, int arity, uint32_t flags, Handler handler,
+constexpr Blocking kPopsList{types::Type::kList, -1};
+constexpr Blocking kPopsLists{types::Type::kList, 1};
+constexpr Blocking kMoves{types::Type::kList, 5, /*first_key_only=*/true};
+constexpr Blocking kMovesTail{types::Type::kList, 3, /*first_key_only=*/true};
+
+constexpr CommandSpec Row(Signature signature, int arity, uint32_t flags, Handler handler,
                           KeySpec keys, std::string_view since, std::string_view complexity,
                           std::string_view summary) {
-  return {name,    arity,  flags, kAclList,   keys.counted ? KeyRange() : keys.range,
-          handler, "list", since, complexity, summary,
-          {},      {keys}};
+  return {signature, arity,  flags, kAclList,   keys.counted ? KeyRange() : keys.range,
+          handler,   "list", since, complexity, summary,
+          {},        {keys}};
 }
 
-constexpr CommandSpec MoveRow(std::string_view name, int arity, uint32_t flags, Handler handler,
+constexpr CommandSpec MoveRow(Signature signature, int arity, uint32_t flags, Handler handler,
                               std::string_view since, std::string_view summary) {
-  return {name,     arity,     kWrite | kDenyOom | flags,
-          kAclList, kFirstTwo, handler,
-          "list",   since,     "O(1)",
-          summary,  {},        {kPops, kPushesSecond}};
+  return {signature, arity,     kWrite | kDenyOom | flags,
+          kAclList,  kFirstTwo, handler,
+          "list",    since,     "O(1)",
+          summary,   {},        {kPops, kPushesSecond}};
 }
 
 constexpr CommandSpec kTable[] = {
-    Row("lpush", -3, kWrite | kDenyOom | kFast, LPush, kInserts, "1.0.0", kPushComplexity,
-        "Pushes elements onto the head of a list, one at a time."),
-    Row("rpush", -3, kWrite | kDenyOom | kFast, RPush, kInserts, "1.0.0", kPushComplexity,
-        "Pushes elements onto the tail of a list."),
-    Row("lpushx", -3, kWrite | kDenyOom | kFast, LPushX, kInserts, "2.2.0", kPushComplexity,
-        "Works like LPUSH, but only if the list exists."),
-    Row("rpushx", -3, kWrite | kDenyOom | kFast, RPushX, kInserts, "2.2.0", kPushComplexity,
-        "Works like RPUSH, but only if the list exists."),
-    Row("lpop", -2, kWrite | kFast, LPop, kPops, "1.0.0", kPopComplexity,
+    Row("lpush key element...", -3, kWrite | kDenyOom | kFast, LPush, kInserts, "1.0.0",
+        kPushComplexity, "Pushes elements onto the head of a list, one at a time."),
+    Row("rpush key element...", -3, kWrite | kDenyOom | kFast, RPush, kInserts, "1.0.0",
+        kPushComplexity, "Pushes elements onto the tail of a list."),
+    Row("lpushx key element...", -3, kWrite | kDenyOom | kFast, LPushX, kInserts, "2.2.0",
+        kPushComplexity, "Works like LPUSH, but only if the list exists."),
+    Row("rpushx key element...", -3, kWrite | kDenyOom | kFast, RPushX, kInserts, "2.2.0",
+        kPushComplexity, "Works like RPUSH, but only if the list exists."),
+    Row("lpop key [count@6.2.0]", -2, kWrite | kFast, LPop, kPops, "1.0.0", kPopComplexity,
         "Pops elements from the head of a list."),
-    Row("rpop", -2, kWrite | kFast, RPop, kPops, "1.0.0", kPopComplexity,
+    Row("rpop key [count@6.2.0]", -2, kWrite | kFast, RPop, kPops, "1.0.0", kPopComplexity,
         "Pops elements from the tail of a list."),
-    Row("llen", 2, kReadonly | kFast, LLen, {kFirst, KeyAccess::kRO, 0}, "1.0.0", "O(1)",
+    Row("llen key", 2, kReadonly | kFast, LLen, {kFirst, KeyAccess::kRO, 0}, "1.0.0", "O(1)",
         "Counts a list's elements."),
-    Row("lindex", 3, kReadonly, LIndex, kReads, "1.0.0",
+    Row("lindex key index", 3, kReadonly, LIndex, kReads, "1.0.0",
         "O(1); O(log N) in a large list that was edited in its middle.",
         "Reads the list element at an index."),
-    Row("lset", 4, kWrite | kDenyOom, LSet, kUpdates, "1.0.0",
+    Row("lset key index element", 4, kWrite | kDenyOom, LSet, kUpdates, "1.0.0",
         "O(1); O(log N) in a large list that was edited in its middle.",
         "Replaces the list element at an index."),
-    Row("linsert", 5, kWrite | kDenyOom, LInsert, kInserts, "2.2.0", kEditComplexity,
+    Row("linsert key where(BEFORE|AFTER) pivot element", 5, kWrite | kDenyOom, LInsert, kInserts,
+        "2.2.0", kEditComplexity,
         "Adds an element to a list next to the first occurrence of a pivot value."),
-    Row("lrange", 4, kReadonly | kLargeReply, LRange, kReads, "1.0.0",
+    Row("lrange key start stop", 4, kReadonly | kLargeReply, LRange, kReads, "1.0.0",
         "O(N) in the elements returned.", "Returns the list elements between two indexes."),
-    Row("lrem", 4, kWrite, LRem, kDeletes, "1.0.0", kEditComplexity,
+    Row("lrem key count element", 4, kWrite, LRem, kDeletes, "1.0.0", kEditComplexity,
         "Deletes occurrences of a value from a list, starting at either end."),
-    Row("ltrim", 4, kWrite, LTrim, kDeletes, "1.0.0",
+    Row("ltrim key start stop", 4, kWrite, LTrim, kDeletes, "1.0.0",
         "O(log N); the removed elements are deleted in the background.",
         "Keeps only the list elements between two indexes."),
-    Row("lpos", -3, kReadonly, LPos, kReads, "6.0.6", "O(N) in the elements compared.",
+    Row("lpos key element [RANK rank] [COUNT num-matches] [MAXLEN len]", -3, kReadonly, LPos,
+        kReads, "6.0.6", "O(N) in the elements compared.",
         "Searches a list for a value and returns the indexes at which it occurs."),
     MoveRow(
-        "lmove", 5, 0, LMove, "6.2.0",
-        "Pops an element from either end of a list and pushes it onto the same or another list."),
-    MoveRow("rpoplpush", 3, 0, RPopLPush, "1.2.0",
-            "Moves the tail of a list to the head of the same or another list."),
-    Row("lmpop", -4, kWrite | kMovableKeys, LMPop,
+        "lmove source destination#1 wherefrom(LEFT|RIGHT) whereto(LEFT|RIGHT)", 5, 0, LMove,
+        "6.2.0",
+        "Pops an element from either end of a list and pushes it onto the same or another list.")
+        .With(Trait::kBrief),
+    MoveRow("rpoplpush source destination#1", 3, 0, RPopLPush, "1.2.0",
+            "Moves the tail of a list to the head of the same or another list.")
+        .With(Trait::kBrief),
+    Row("lmpop numkeys key... where(LEFT|RIGHT) [COUNT count]", -4, kWrite | kMovableKeys, LMPop,
         CountedKeys(1, KeyAccess::kRW, kKeyAccess | kKeyDelete), "7.0.0",
         "O(N+M) for N keys and M elements removed.",
         "Pops elements from the first non-empty list."),
-    Row("blpop", -3, kWrite | kBlocking, BLPop, kPopsAny, "2.0.0", "O(N) in the number of keys.",
+    Row("blpop key... timeout", -3, kWrite | kBlocking, BLPop, kPopsAny, "2.0.0",
+        "O(N) in the number of keys.",
         "Pops the head of the first non-empty list, blocking until there is one or the timeout "
-        "expires."),
-    Row("brpop", -3, kWrite | kBlocking, BRPop, kPopsAny, "2.0.0", "O(N) in the number of keys.",
+        "expires.")
+        .Blocks(&kPopsList),
+    Row("brpop key... timeout", -3, kWrite | kBlocking, BRPop, kPopsAny, "2.0.0",
+        "O(N) in the number of keys.",
         "Pops the tail of the first non-empty list, blocking until there is one or the timeout "
-        "expires."),
-    MoveRow("blmove", 6, kBlocking, BLMove, "6.2.0",
-            "Works like LMOVE, but blocks until the source has an element or the timeout expires."),
+        "expires.")
+        .Blocks(&kPopsList),
+    MoveRow("blmove source destination#1 wherefrom(LEFT|RIGHT) whereto(LEFT|RIGHT) timeout", 6,
+            kBlocking, BLMove, "6.2.0",
+            "Works like LMOVE, but blocks until the source has an element or the timeout expires.")
+        .With(Trait::kBrief)
+        .Blocks(&kMoves),
     MoveRow(
-        "brpoplpush", 4, kBlocking, BRPopLPush, "2.2.0",
-        "Works like RPOPLPUSH, but blocks until the source has an element or the timeout expires."),
-    Row("blmpop", -5, kWrite | kBlocking | kMovableKeys, BLMPop,
+        "brpoplpush source destination#1 timeout", 4, kBlocking, BRPopLPush, "2.2.0",
+        "Works like RPOPLPUSH, but blocks until the source has an element or the timeout expires.")
+        .With(Trait::kBrief)
+        .Blocks(&kMovesTail),
+    Row("blmpop timeout numkeys key... where(LEFT|RIGHT) [COUNT count]", -5,
+        kWrite | kBlocking | kMovableKeys, BLMPop,
         CountedKeys(2, KeyAccess::kRW, kKeyAccess | kKeyDelete), "7.0.0",
         "O(N+M) for N keys and M elements removed.",
-        "Works like LMPOP, but blocks until a list has an element or the timeout expires.")};
+        "Works like LMPOP, but blocks until a list has an element or the timeout expires.")
+        .Blocks(&kPopsLists)};
 
 }  // namespace
 

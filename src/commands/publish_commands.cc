@@ -28,10 +28,9 @@ Status SPublish(WriteContext& ctx, Args args, resp::Writer& reply) {
   return Status::Ok();
 }
 
-constexpr CommandSpec Row(std::string_view name, WriteHandler handler, std::string_view since,
+constexpr CommandSpec Row(Signature signature, WriteHandler handler, std::string_view since,
                           std::string_view summary) {
-  CommandSpec spec;
-  spec.name = name;
+  CommandSpec spec{signature};
   spec.arity = 3;
   spec.flags = kPubsub | kLoading | kStale | kFast;
   spec.handler = handler;
@@ -43,16 +42,17 @@ constexpr CommandSpec Row(std::string_view name, WriteHandler handler, std::stri
 }
 
 constexpr CommandSpec ShardRow() {
-  CommandSpec spec = Row("spublish", SPublish, "7.0.0",
+  CommandSpec spec = Row("spublish shardchannel message", SPublish, "7.0.0",
                          "Delivers a message to a shard channel's subscribers on all nodes.");
   spec.keys = {1, 1, 1};
   spec.key_specs[0] = {{1, 1, 1}, KeyAccess::kNone, kKeyNotKey};
   return spec;
 }
 
-constexpr CommandSpec kTable[] = {
-    Row("publish", Publish, "2.0.0", "Delivers a message to a channel's subscribers on all nodes."),
-    ShardRow()};
+constexpr CommandSpec kTable[] = {Row("publish channel message", Publish, "2.0.0",
+                                      "Delivers a message to a channel's subscribers on all nodes.")
+                                      .With(Trait::kNamesChannels),
+                                  ShardRow().With(Trait::kNamesChannels)};
 
 }  // namespace
 

@@ -2,6 +2,7 @@
 #include "base/parse.h"
 #include "commands/core/errors.h"
 #include "commands/core/help.h"
+#include "commands/script_locals.h"
 #include "commands/script_table.h"
 #include "commands/scripting.h"
 
@@ -84,21 +85,30 @@ constexpr Handler DebugHandler() {
 }
 
 constexpr CommandSpec kSubcommands[] = {
-    ScriptRow("debug", -3, kNoscript, DebugHandler(), "3.2.0", "O(1)",
-              "Accepts only NO, because there is no script debugger."),
-    ScriptRow("exists", -3, kNoscript, ScriptExists, "2.6.0", "O(N) in the scripts asked for.",
-              "Reports, for each SHA-1, whether that script is cached."),
-    ScriptRow("flush", -2, kNoscript, ScriptFlush, "2.6.0", "O(N) in the scripts known.",
-              "Empties the script cache on all nodes."),
+    ScriptRow("debug mode(YES|SYNC|NO) [engine]", -3, kNoscript, DebugHandler(), "3.2.0", "O(1)",
+              "Accepts only NO, because there is no script debugger.")
+        .With(Trait::kFixedArityInScripts),
+    ScriptRow("exists sha1...", -3, kNoscript, ScriptExists, "2.6.0",
+              "O(N) in the scripts asked for.",
+              "Reports, for each SHA-1, whether that script is cached.")
+        .Tips("request_policy:all_shards response_policy:agg_logical_and"),
+    ScriptRow("flush [flush-type(ASYNC|SYNC)@6.2.0]", -2, kNoscript, ScriptFlush, "2.6.0",
+              "O(N) in the scripts known.", "Empties the script cache on all nodes.")
+        .With(Trait::kCachesScripts)
+        .Tips("request_policy:all_nodes response_policy:all_succeeded"),
     ScriptRow("help", 2, kLoading | kStale, WriteHelp, "5.0.0", "O(1)",
               "Lists the subcommands with their syntax."),
     ScriptRow("kill", 2, kNoscript | kAllowBusy, KillHandler(), "2.6.0", "O(1)",
-              "Stops the running script and rolls back its writes."),
-    ScriptRow("load", 3, kNoscript | kStale, ScriptLoad, "2.6.0", "O(N) in the script's length.",
-              "Caches a script on all nodes without running it, and returns its SHA-1."),
-    Since(engine::kCurrentRedis,
-          ScriptRow("show", 3, kNoscript | kStale, ScriptShow, "8.0.0",
-                    "O(N) in the script's length.", "Returns the source code of a cached script.")),
+              "Stops the running script and rolls back its writes.")
+        .Tips("request_policy:all_shards response_policy:one_succeeded"),
+    ScriptRow("load script", 3, kNoscript | kStale, ScriptLoad, "2.6.0",
+              "O(N) in the script's length.",
+              "Caches a script on all nodes without running it, and returns its SHA-1.")
+        .With(Trait::kCachesScripts)
+        .Tips("request_policy:all_nodes response_policy:all_succeeded"),
+    ScriptRow("show sha1", 3, kNoscript | kStale, ScriptShow, "8.0.0",
+              "O(N) in the script's length.", "Returns the source code of a cached script.")
+        .Since(engine::kCurrentRedis),
 };
 
 constexpr std::string_view kDepends = "Depends on the script.";
@@ -106,13 +116,16 @@ constexpr std::string_view kAnyUse = "The script may read or write any of its de
 constexpr std::string_view kAnyRead = "The script may read any of its declared keys";
 
 constexpr CommandSpec kTable[] = {
-    CallRow("eval", false, Eval, "2.6.0", kDepends, "Runs the given Lua source code atomically.",
-            kAnyUse),
-    CallRow("evalsha", false, Handler(WriteHandler(EvalSha<WriteContext>)), "2.6.0", kDepends,
-            "Runs a cached Lua script, identified by its SHA-1."),
-    CallRow("eval_ro", true, EvalRo, "7.0.0", kDepends,
+    CallRow("eval script numkeys [key...] [arg...]", false, Eval, "2.6.0", kDepends,
+            "Runs the given Lua source code atomically.", kAnyUse),
+    CallRow("evalsha sha1 numkeys [key...] [arg...]", false,
+            Handler(WriteHandler(EvalSha<WriteContext>)), "2.6.0", kDepends,
+            "Runs a cached Lua script, identified by its SHA-1.")
+        .With(Trait::kScriptBySha),
+    CallRow("eval_ro script numkeys [key...] [arg...]", true, EvalRo, "7.0.0", kDepends,
             "Works like EVAL, but the script may not write.", kAnyRead),
-    CallRow("evalsha_ro", true, Handler(ReadHandler(EvalSha<ReadContext>)), "7.0.0", kDepends,
+    CallRow("evalsha_ro sha1 numkeys [key...] [arg...]", true,
+            Handler(ReadHandler(EvalSha<ReadContext>)), "7.0.0", kDepends,
             "Works like EVALSHA, but the script may not write."),
     ScriptContainer("script", "2.6.0", "Manages cached Lua scripts.", kSubcommands),
 };

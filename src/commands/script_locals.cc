@@ -28,7 +28,7 @@ std::string KeyspaceFields(const engine::View& view) {
   return fields;
 }
 
-std::string ScriptInfo(const engine::View& view, Args sections) {
+std::string InfoText(const engine::View& view, Args sections) {
   const auto names = [&](std::string_view name) {
     return std::ranges::any_of(sections,
                                [&](std::string_view word) { return EqualsIgnoreCase(word, name); });
@@ -48,32 +48,28 @@ std::string ScriptInfo(const engine::View& view, Args sections) {
   return text;
 }
 
-Status ScriptWait(Args args, resp::Writer& reply) {
-  int64_t copies, timeout_ms;
-  if (!ParseInt64(args[1], &copies)) return Status(Code::kNotInteger);
-  RETURN_IF_ERROR(ParseTimeoutMs(args[2], &timeout_ms));
-  reply.Integer(0);  // the progress of other nodes is not in the log
+const engine::SubscriberCounts& SubscribersOf(const ScriptLocals& ctx) {
+  static const engine::SubscriberCounts kNone{};
+  return ctx.subscribers != nullptr ? *ctx.subscribers : kNone;
+}
+
+Status CountSubscribers(const ScriptLocals& ctx, ChannelKind kind, Args args, resp::Writer& reply) {
+  reply.Array(2 * (args.size() - 2));
+  for (const std::string_view channel : args.subspan(2)) {
+    ctx.view.CountMade(channel.size());
+    reply.Bulk(channel);
+    reply.Integer(SubscribersOf(ctx).Subscribers(kind, channel));
+  }
   return Status::Ok();
 }
 
-Status ScriptPubsub(const engine::View& view, const engine::SubscriberCounts& subscribers,
-                    std::string_view name, Args args, resp::Writer& reply) {
-  ChannelKind kind = name.starts_with("shard") ? ChannelKind::kShard : ChannelKind::kPlain;
-  if (name.ends_with("numsub")) {
-    reply.Array(2 * (args.size() - 2));
-    for (const std::string_view channel : args.subspan(2)) {
-      view.CountMade(channel.size());
-      reply.Bulk(channel);
-      reply.Integer(subscribers.Subscribers(kind, channel));
-    }
-    return Status::Ok();
-  }
+// Patterns are only counted.
+Status ListChannels(const ScriptLocals& ctx, ChannelKind kind, Args args, resp::Writer& reply) {
   if (args.size() > 3) return errors::BadSubcommand("PUBSUB", args[1]);
-  if (name == "numpat") kind = ChannelKind::kPattern;
   const std::string_view pattern = args.size() == 3 ? args[2] : "";
-  const GlobMeter meter(&view);
-  const std::set<std::string> names = subscribers.Names(kind, pattern);
-  for (const std::string& found : names) view.CountMade(found.size());
+  const GlobMeter meter(&ctx.view);
+  const std::set<std::string> names = SubscribersOf(ctx).Names(kind, pattern);
+  for (const std::string& found : names) ctx.view.CountMade(found.size());
   if (kind == ChannelKind::kPattern) {
     reply.Integer(static_cast<int64_t>(names.size()));
     return Status::Ok();
@@ -85,48 +81,76 @@ Status ScriptPubsub(const engine::View& view, const engine::SubscriberCounts& su
 
 }  // namespace
 
-bool ScriptLocals::Has(const NamedCommand& command, Args args) const {
-  const std::string_view name = command.spec->name;
-  const bool current = view.machine_version() >= engine::kCurrentRedis;
-  if (current && IsDebugReply(args)) return true;
-  if (command.container != nullptr) {
-    return current && command.container->name == "pubsub" && name != "help";
-  }
-  return name == "ping" || name == "echo" || name == "time" || name == "select" ||
-         (current && (name == "info" || name == "wait"));
+bool RunsAsScriptLocal(const CommandSpec& spec, Args args, const engine::View& view) {
+  return spec.in_script != nullptr && view.machine_version() >= spec.in_script_version &&
+         (!spec.Has(Trait::kDebugs) || IsDebugReply(args));
 }
 
-Status ScriptLocals::Run(const NamedCommand& command, Args args, int* db,
-                         resp::Writer& reply) const {
-  const std::string_view name = command.spec->name;
-  if (IsDebugReply(args)) return WriteDebugReply(args, reply, /*in_script=*/true);
-  if (command.container != nullptr) {
-    const engine::SubscriberCounts none{};
-    return ScriptPubsub(view, subscribers != nullptr ? *subscribers : none, name, args, reply);
-  }
-  if (name == "wait") return ScriptWait(args, reply);
-  if (name == "info") {
-    constexpr size_t kInfoWorkBytes = 512 << 10;
-    view.CountMade(kInfoWorkBytes);
-    reply.Verbatim(ScriptInfo(view, args.subspan(1)));
-  } else if (name == "time") {
-    reply.Array(2);
-    reply.BulkInteger(view.wall_ms() / 1000);
-    reply.BulkInteger(view.wall_ms() % 1000 * 1000);
-  } else if (name == "select") {
-    const Result<int> selected = ParseInt(args[1]);
-    if (!selected.ok()) return selected.status();
-    if (*selected < 0 || *selected >= engine::kDatabases) {
-      return errors::Custom("ERR DB index is out of range");
-    }
-    *db = *selected;
-    reply.Ok();
-  } else if (args.size() > 1) {
+// Also answers PING, which may have no argument.
+Status ScriptEcho(const ScriptLocals&, Args args, resp::Writer& reply) {
+  if (args.size() > 1) {
     reply.Bulk(args[1]);
   } else {
     reply.SimpleString("PONG");
   }
   return Status::Ok();
+}
+
+Status ScriptTime(const ScriptLocals& ctx, Args, resp::Writer& reply) {
+  reply.Array(2);
+  reply.BulkInteger(ctx.view.wall_ms() / 1000);
+  reply.BulkInteger(ctx.view.wall_ms() % 1000 * 1000);
+  return Status::Ok();
+}
+
+Status ScriptSelect(const ScriptLocals& ctx, Args args, resp::Writer& reply) {
+  const Result<int> selected = ParseInt(args[1]);
+  if (!selected.ok()) return selected.status();
+  if (*selected < 0 || *selected >= engine::kDatabases) {
+    return errors::Custom("ERR DB index is out of range");
+  }
+  *ctx.db = *selected;
+  reply.Ok();
+  return Status::Ok();
+}
+
+Status ScriptInfo(const ScriptLocals& ctx, Args args, resp::Writer& reply) {
+  constexpr size_t kInfoWorkBytes = 512 << 10;
+  ctx.view.CountMade(kInfoWorkBytes);
+  reply.Verbatim(InfoText(ctx.view, args.subspan(1)));
+  return Status::Ok();
+}
+
+Status ScriptWait(const ScriptLocals&, Args args, resp::Writer& reply) {
+  int64_t copies, timeout_ms;
+  if (!ParseInt64(args[1], &copies)) return Status(Code::kNotInteger);
+  RETURN_IF_ERROR(ParseTimeoutMs(args[2], &timeout_ms));
+  reply.Integer(0);  // the progress of other nodes is not in the log
+  return Status::Ok();
+}
+
+Status ScriptDebugReply(const ScriptLocals&, Args args, resp::Writer& reply) {
+  return WriteDebugReply(args, reply, /*in_script=*/true);
+}
+
+Status ScriptChannels(const ScriptLocals& ctx, Args args, resp::Writer& reply) {
+  return ListChannels(ctx, ChannelKind::kPlain, args, reply);
+}
+
+Status ScriptShardChannels(const ScriptLocals& ctx, Args args, resp::Writer& reply) {
+  return ListChannels(ctx, ChannelKind::kShard, args, reply);
+}
+
+Status ScriptNumPat(const ScriptLocals& ctx, Args args, resp::Writer& reply) {
+  return ListChannels(ctx, ChannelKind::kPattern, args, reply);
+}
+
+Status ScriptNumSub(const ScriptLocals& ctx, Args args, resp::Writer& reply) {
+  return CountSubscribers(ctx, ChannelKind::kPlain, args, reply);
+}
+
+Status ScriptShardNumSub(const ScriptLocals& ctx, Args args, resp::Writer& reply) {
+  return CountSubscribers(ctx, ChannelKind::kShard, args, reply);
 }
 
 }  // namespace metastore::commands

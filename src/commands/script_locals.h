@@ -3,19 +3,31 @@
 // needs a new state-machine version.
 #pragma once
 
-#include "acl/selector.h"
-#include "commands/core/context.h"
+#include "commands/core/command_spec.h"
 #include "engine/core/subscriber_counts.h"
 
 namespace metastore::commands {
 
 struct ScriptLocals {
-  bool Has(const NamedCommand& command, Args args) const;
-  // Requires Has. SELECT changes *db. Work is counted on the view.
-  Status Run(const NamedCommand& command, Args args, int* db, resp::Writer& reply) const;
-
-  const engine::View& view;
+  const engine::View& view;                     // counts the work
   const engine::SubscriberCounts* subscribers;  // null: there are none
+  int* db;                                      // SELECT changes it
 };
+
+// Whether the script gets its reply from spec.in_script.
+bool RunsAsScriptLocal(const CommandSpec& spec, Args args, const engine::View& view);
+
+// The handlers for CommandSpec::InScripts.
+Status ScriptEcho(const ScriptLocals& ctx, Args args, resp::Writer& reply);
+Status ScriptTime(const ScriptLocals& ctx, Args args, resp::Writer& reply);
+Status ScriptSelect(const ScriptLocals& ctx, Args args, resp::Writer& reply);
+Status ScriptInfo(const ScriptLocals& ctx, Args args, resp::Writer& reply);
+Status ScriptWait(const ScriptLocals& ctx, Args args, resp::Writer& reply);
+Status ScriptDebugReply(const ScriptLocals& ctx, Args args, resp::Writer& reply);
+Status ScriptChannels(const ScriptLocals& ctx, Args args, resp::Writer& reply);
+Status ScriptShardChannels(const ScriptLocals& ctx, Args args, resp::Writer& reply);
+Status ScriptNumPat(const ScriptLocals& ctx, Args args, resp::Writer& reply);
+Status ScriptNumSub(const ScriptLocals& ctx, Args args, resp::Writer& reply);
+Status ScriptShardNumSub(const ScriptLocals& ctx, Args args, resp::Writer& reply);
 
 }  // namespace metastore::commands

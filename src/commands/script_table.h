@@ -8,11 +8,10 @@
 
 namespace metastore::commands {
 
-constexpr CommandSpec ScriptRow(std::string_view name, int arity, uint32_t flags, Handler handler,
+constexpr CommandSpec ScriptRow(Signature signature, int arity, uint32_t flags, Handler handler,
                                 std::string_view since, std::string_view complexity,
                                 std::string_view summary) {
-  CommandSpec spec;
-  spec.name = name;
+  CommandSpec spec{signature};
   spec.arity = arity;
   spec.flags = flags;
   spec.categories = kAclScripting;
@@ -25,10 +24,10 @@ constexpr CommandSpec ScriptRow(std::string_view name, int arity, uint32_t flags
 }
 
 // EVAL and FCALL with all their kin: what is run, numkeys, keys, arguments.
-constexpr CommandSpec CallRow(std::string_view name, bool read_only, Handler handler,
+constexpr CommandSpec CallRow(Signature signature, bool read_only, Handler handler,
                               std::string_view since, std::string_view complexity,
                               std::string_view summary, std::string_view key_notes = {}) {
-  CommandSpec spec = ScriptRow(name, -3,
+  CommandSpec spec = ScriptRow(signature, -3,
                                kNoscript | kStale | kSkipMonitor | kNoMandatoryKeys | kMovableKeys |
                                    (read_only ? kReadonly : kRunsScript),
                                handler, since, complexity, summary);
@@ -38,10 +37,10 @@ constexpr CommandSpec CallRow(std::string_view name, bool read_only, Handler han
   return spec;
 }
 
-constexpr CommandSpec ScriptContainer(std::string_view name, std::string_view since,
+constexpr CommandSpec ScriptContainer(Signature signature, std::string_view since,
                                       std::string_view summary,
                                       std::span<const CommandSpec> subcommands) {
-  CommandSpec spec = ScriptRow(name, -2, 0, {}, since, "Depends on the subcommand.", summary);
+  CommandSpec spec = ScriptRow(signature, -2, 0, {}, since, "Depends on the subcommand.", summary);
   spec.categories = 0;
   spec.subcommands = subcommands;
   return spec;

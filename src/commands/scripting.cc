@@ -145,8 +145,7 @@ class Scripting::Caller final : public Host {
     work_ = 0;
     resp::Writer reply(out, protocol);
     const NamedCommand command = Find(args);
-    const bool local = command.spec != nullptr && command.spec->handler.local != nullptr &&
-                       ScriptLocals{view_, nullptr}.Has(command, args);
+    const bool local = command.spec != nullptr && RunsAsScriptLocal(*command.spec, args, view_);
     std::string refusal = Refusal(command.spec, local, args);
     if (refusal.empty() && user_ != nullptr) refusal = Denial(command, args);
     ScriptTrace& trace = scripting_->trace_;
@@ -166,7 +165,7 @@ class Scripting::Caller final : public Host {
 
   Answer RunLocal(const NamedCommand& command, Args args, resp::Writer& reply) {
     const engine::MeteredView view(view_);
-    Finish(ScriptLocals{view, scripting_->subscribers_}.Run(command, args, &db_, reply),
+    Finish(command.spec->in_script({view, scripting_->subscribers_, &db_}, args, reply),
            reply.out(), reply);
     work_ = view.script_steps();
     return Answer::kReplied;
@@ -203,7 +202,7 @@ class Scripting::Caller final : public Host {
       // Before what only the client's own node reads.
       polls = false;
       work_ = view.script_steps();
-      if (spec->name == "lcs") work_ += Size(args[1]) * Size(args[2]) / 4;
+      if (spec->Has(Trait::kComparesStrings)) work_ += Size(args[1]) * Size(args[2]) / 4;
       if (write_ != nullptr && write_->own()) NotifyMisses(ctx, *spec, args, &write_->events());
     }
     return Answer::kReplied;
@@ -267,9 +266,8 @@ class Scripting::Caller final : public Host {
     const bool container = handler.write == nullptr && handler.read == nullptr &&
                            handler.local == nullptr && !spec->subcommands.empty();
     if (container && args.size() > 1) return "ERR Unknown Redis command called from script";
-    // Before state machine 8, SCRIPT DEBUG took no engine.
-    const bool has_engine = spec->name == "debug" && spec->group == "scripting" && args.size() > 3;
-    if (container || has_engine || !ArityFits(*spec, args)) {
+    const bool too_many = spec->Has(Trait::kFixedArityInScripts) && std::ssize(args) > -spec->arity;
+    if (container || too_many || !ArityFits(*spec, args)) {
       return "ERR Wrong number of args calling Redis command from script";
     }
     const bool read =
@@ -287,8 +285,7 @@ class Scripting::Caller final : public Host {
         write_->txn().out_of_memory()) {
       return std::string(engine::kOutOfMemoryError);
     }
-    if (view_.machine_version() < engine::kCurrentRedis && spec->name.starts_with("xread") &&
-        HasBlockOption(args)) {
+    if (view_.machine_version() < engine::kCurrentRedis && HasBlockOption(*spec, args)) {
       return "ERR " + std::string(args[0]) +
              " command is not allowed with BLOCK option from scripts";
     }

@@ -370,42 +370,47 @@ constexpr std::string_view kPerMember = "O(N) in the number of members given.";
 constexpr std::string_view kAllSets = "O(N) in the sizes of all sets, times the number of them.";
 constexpr std::string_view kSmallest = "O(N*M) in the smallest set and the number of sets.";
 
-constexpr CommandSpec Row(std::string_view name, int arity, uint32_t flags, Handler handler,
+constexpr CommandSpec Row(Signature signature, int arity, uint32_t flags, Handler handler,
                           KeySpec keys, std::string_view since, std::string_view complexity,
                           std::string_view summary) {
-  return {name,  arity, flags,      kAclSet, keys.range, handler,
-          "set", since, complexity, summary, {},         {keys, {}}};
+  return {signature, arity, flags,      kAclSet, keys.range, handler,
+          "set",     since, complexity, summary, {},         {keys, {}}};
 }
 
-constexpr CommandSpec StoreRow(std::string_view name, Handler handler, std::string_view complexity,
+constexpr CommandSpec StoreRow(Signature signature, Handler handler, std::string_view complexity,
                                std::string_view summary) {
-  return {name,    -3,         kWrite | kDenyOom,
-          kAclSet, {1, -1, 1}, handler,
-          "set",   "1.0.0",    complexity,
-          summary, {},         {{kFirst, KeyAccess::kOW, kKeyUpdate}, kSources}};
+  return {signature, -3,         kWrite | kDenyOom,
+          kAclSet,   {1, -1, 1}, handler,
+          "set",     "1.0.0",    complexity,
+          summary,   {},         {{kFirst, KeyAccess::kOW, kKeyUpdate}, kSources}};
 }
 
 constexpr CommandSpec kTable[] = {
-    Finds(Searches::kElement,
-          Row("sadd", -3, kWrite | kDenyOom | kFast, SAdd, kInserts, "1.0.0", kPerMember,
-              "Adds members to a set and returns how many are new.")),
-    Finds(Searches::kElement,
-          Row("srem", -3, kWrite | kFast, SRem, kDeletes, "1.0.0", kPerMember,
-              "Deletes set members; deleting the last member deletes the key.")),
-    Row("smembers", 2, kReadonly | kLargeReply, SMembers, kReads, "1.0.0",
-        "O(N) in the size of the set.", "Reads a whole set."),
-    Row("scard", 2, kReadonly | kFast, SCard, kLooks, "1.0.0", "O(1)", "Counts a set's members."),
-    Finds(Searches::kElement,
-          Row("sismember", 3, kReadonly | kFast, SIsMember, kLooks, "1.0.0", "O(1)",
-              "Returns 1 if a set contains the given member, otherwise 0.")),
-    Finds(Searches::kElement, Row("smismember", -3, kReadonly | kFast, SMIsMember, kReads, "6.2.0",
-                                  kPerMember, "Works like SISMEMBER for several members.")),
-    Row("spop", -2, kWrite | kFast, SPop, kPops, "1.0.0", "O(N) in the number of members returned.",
-        "Pops randomly chosen members from a set."),
-    Row("srandmember", -2, kReadonly | kLargeReply, SRandMember, kReads, "1.0.0",
+    Row("sadd key member...", -3, kWrite | kDenyOom | kFast, SAdd, kInserts, "1.0.0", kPerMember,
+        "Adds members to a set and returns how many are new.")
+        .Finds(Searches::kElement),
+    Row("srem key member...", -3, kWrite | kFast, SRem, kDeletes, "1.0.0", kPerMember,
+        "Deletes set members; deleting the last member deletes the key.")
+        .Finds(Searches::kElement),
+    Row("smembers key", 2, kReadonly | kLargeReply, SMembers, kReads, "1.0.0",
+        "O(N) in the size of the set.", "Reads a whole set.")
+        .Tips("nondeterministic_output_order"),
+    Row("scard key", 2, kReadonly | kFast, SCard, kLooks, "1.0.0", "O(1)",
+        "Counts a set's members."),
+    Row("sismember key member", 3, kReadonly | kFast, SIsMember, kLooks, "1.0.0", "O(1)",
+        "Returns 1 if a set contains the given member, otherwise 0.")
+        .Finds(Searches::kElement),
+    Row("smismember key member...", -3, kReadonly | kFast, SMIsMember, kReads, "6.2.0", kPerMember,
+        "Works like SISMEMBER for several members.")
+        .Finds(Searches::kElement),
+    Row("spop key [count@3.2.0]", -2, kWrite | kFast, SPop, kPops, "1.0.0",
+        "O(N) in the number of members returned.", "Pops randomly chosen members from a set.")
+        .Tips("nondeterministic_output"),
+    Row("srandmember key [count@2.6.0]", -2, kReadonly | kLargeReply, SRandMember, kReads, "1.0.0",
         "O(N) in the number of members returned.",
-        "Picks set members at random without removing them."),
-    {"smove",
+        "Picks set members at random without removing them.")
+        .Tips("nondeterministic_output"),
+    {"smove source destination#1 member",
      4,
      kWrite | kFast,
      kAclSet,
@@ -417,12 +422,14 @@ constexpr CommandSpec kTable[] = {
      "Atomically removes a member from the source set and adds it to the destination.",
      {},
      {kPops, {{2, 2, 1}, KeyAccess::kRW, kKeyInsert}}},
-    Row("sscan", -3, kReadonly, SScan, kReads, "2.8.0",
+    Row("sscan key cursor [MATCH pattern] [COUNT count]", -3, kReadonly, SScan, kReads, "2.8.0",
         "O(1) for every call, O(N) for a whole iteration.",
-        "Reads a set in batches, using a cursor."),
-    Row("sinter", -2, kReadonly | kLargeReply, SInter, kReadsAll, "1.0.0", kSmallest,
-        "Returns the members common to all given sets."),
-    {"sintercard",
+        "Reads a set in batches, using a cursor.")
+        .Tips("nondeterministic_output"),
+    Row("sinter key...", -2, kReadonly | kLargeReply, SInter, kReadsAll, "1.0.0", kSmallest,
+        "Returns the members common to all given sets.")
+        .Tips("nondeterministic_output_order"),
+    {"sintercard numkeys key... [LIMIT limit]",
      -3,
      kReadonly | kMovableKeys,
      kAclSet,
@@ -434,15 +441,17 @@ constexpr CommandSpec kTable[] = {
      "Counts the members common to all given sets, up to an optional limit.",
      {},
      {CountedKeys(1, KeyAccess::kRO, kKeyAccess)}},
-    Row("sunion", -2, kReadonly | kLargeReply, SUnion, kReadsAll, "1.0.0", kAllSets,
-        "Returns the members that are in at least one of the given sets."),
-    Row("sdiff", -2, kReadonly | kLargeReply, SDiff, kReadsAll, "1.0.0", kAllSets,
-        "Returns the members of the first set that are in none of the others."),
-    StoreRow("sinterstore", SInterStore, kSmallest,
+    Row("sunion key...", -2, kReadonly | kLargeReply, SUnion, kReadsAll, "1.0.0", kAllSets,
+        "Returns the members that are in at least one of the given sets.")
+        .Tips("nondeterministic_output_order"),
+    Row("sdiff key...", -2, kReadonly | kLargeReply, SDiff, kReadsAll, "1.0.0", kAllSets,
+        "Returns the members of the first set that are in none of the others.")
+        .Tips("nondeterministic_output_order"),
+    StoreRow("sinterstore destination key#1...", SInterStore, kSmallest,
              "Stores the result of SINTER under a destination key."),
-    StoreRow("sunionstore", SUnionStore, kAllSets,
+    StoreRow("sunionstore destination key#1...", SUnionStore, kAllSets,
              "Stores the result of SUNION under a destination key."),
-    StoreRow("sdiffstore", SDiffStore, kAllSets,
+    StoreRow("sdiffstore destination key#1...", SDiffStore, kAllSets,
              "Stores the result of SDIFF under a destination key.")};
 
 }  // namespace

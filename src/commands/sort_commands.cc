@@ -350,32 +350,39 @@ constexpr uint32_t kSortCategories = kAclSet | kAclSortedSet | kAclList | kAclDa
 constexpr std::string_view kSortComplexity =
     "O(N+M*log(M)) in the N elements and the M that are returned.";
 
+constexpr CommandSpec Row(Signature signature, uint32_t flags, Handler handler,
+                          std::string_view since, std::string_view summary) {
+  return CommandSpec{signature,
+                     -2,
+                     flags | kMovableKeys,
+                     kSortCategories,
+                     kSource.range,
+                     handler,
+                     "generic",
+                     since,
+                     kSortComplexity,
+                     summary,
+                     {},
+                     {kSource, kPatterns}}
+      .With(Trait::kReadsByPattern);
+}
+
+constexpr CommandSpec SortRow() {
+  CommandSpec row =
+      Row("sort key [BY by-pattern#1] [LIMIT limit(offset count)] [GET get-pattern#1]... "
+          "[order(ASC|DESC)] [ALPHA:sorting] [STORE destination#2]",
+          kWrite | kDenyOom, Sort, "1.0.0",
+          "Orders a collection's elements by value or by other keys, and returns or stores the "
+          "result.");
+  row.key_specs[2] = kTarget;
+  row.find_keys = FindSortKeys;
+  return row;
+}
+
 constexpr CommandSpec kTable[] = {
-    {"sort",
-     -2,
-     kWrite | kDenyOom | kMovableKeys,
-     kSortCategories,
-     kSource.range,
-     Sort,
-     "generic",
-     "1.0.0",
-     kSortComplexity,
-     "Orders a collection's elements by value or by other keys, and returns or stores the result.",
-     {},
-     {kSource, kPatterns, kTarget},
-     FindSortKeys},
-    {"sort_ro",
-     -2,
-     kReadonly | kMovableKeys,
-     kSortCategories,
-     kSource.range,
-     SortRo,
-     "generic",
-     "7.0.0",
-     kSortComplexity,
-     "Works like SORT, without the STORE option.",
-     {},
-     {kSource, kPatterns}}};
+    SortRow(), Row("sort_ro key [BY by-pattern#1] [LIMIT limit(offset count)] [GET "
+                   "get-pattern#1]... [order(ASC|DESC)] [ALPHA:sorting]",
+                   kReadonly, SortRo, "7.0.0", "Works like SORT, without the STORE option.")};
 
 }  // namespace
 

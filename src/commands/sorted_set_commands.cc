@@ -479,60 +479,67 @@ constexpr std::string_view kRemovals = "O(log(N)+M) for M members removed.";
 constexpr std::string_view kAllSets = "O(N) in the sizes of all sources, sorted: O(M*log(M)).";
 constexpr std::string_view kSmallest = "O(N*K) in the smallest of K sources, sorted: O(M*log(M)).";
 
-constexpr CommandSpec Row(std::string_view name, int arity, uint32_t flags, Handler handler,
+constexpr Blocking kPopsMember{types::Type::kZset, -1};
+constexpr Blocking kPopsMembers{types::Type::kZset, 1};
+
+constexpr CommandSpec Row(Signature signature, int arity, uint32_t flags, Handler handler,
                           KeySpec keys, std::string_view since, std::string_view complexity,
                           std::string_view summary) {
-  return {name,         arity, flags,      kAclSortedSet, keys.range, handler,
+  return {signature,    arity, flags,      kAclSortedSet, keys.range, handler,
           "sorted-set", since, complexity, summary,       {},         {keys}};
 }
 
-constexpr CommandSpec CountedRow(std::string_view name, int arity, uint32_t flags, Handler handler,
+constexpr CommandSpec CountedRow(Signature signature, int arity, uint32_t flags, Handler handler,
                                  KeySpec keys, std::string_view since, std::string_view complexity,
                                  std::string_view summary) {
-  return {name,         arity, flags | kMovableKeys, kAclSortedSet, {}, handler,
+  return {signature,    arity, flags | kMovableKeys, kAclSortedSet, {}, handler,
           "sorted-set", since, complexity,           summary,       {}, {keys}};
 }
 
-constexpr CommandSpec StoreRow(std::string_view name, Handler handler, std::string_view since,
+constexpr CommandSpec StoreRow(Signature signature, Handler handler, std::string_view since,
                                std::string_view complexity, std::string_view summary) {
-  return {name,          -4,     kWrite | kDenyOom | kMovableKeys,
+  return {signature,     -4,     kWrite | kDenyOom | kMovableKeys,
           kAclSortedSet, kFirst, handler,
           "sorted-set",  since,  complexity,
           summary,       {},     {kTarget, CountedKeys(2, KeyAccess::kRO, kKeyAccess)}};
 }
 
 constexpr CommandSpec kTable[] = {
-    Finds(Searches::kScoredMember,
-          Row("zadd", -4, kWrite | kDenyOom | kFast, ZAdd, {kFirst, KeyAccess::kRW, kKeyUpdate},
-              "1.2.0", kPerMember,
-              "Sets the scores of sorted-set members, adding those that are new.")),
-    Finds(Searches::kScoredMember,
-          Row("zincrby", 4, kWrite | kDenyOom | kFast, ZIncrBy,
-              {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "1.2.0", kLogarithmic,
-              "Adds a number to a member's score; a missing member counts as 0.")),
-    Finds(Searches::kRankedMember,
-          Row("zrem", -3, kWrite | kFast, ZRem, kDeletes, "1.2.0", kPerMember,
-              "Deletes sorted-set members; deleting the last member deletes the key.")),
-    Finds(Searches::kElement, Row("zscore", 3, kReadonly | kFast, ZScore, kReads, "1.2.0", "O(1)",
-                                  "Reads one member's score.")),
-    Finds(Searches::kElement,
-          Row("zmscore", -3, kReadonly | kFast, ZMScore, kReads, "6.2.0",
-              "O(1) for each member given.", "Works like ZSCORE for several members.")),
-    Row("zcard", 2, kReadonly | kFast, ZCard, {kFirst, KeyAccess::kRO, 0}, "1.2.0", "O(1)",
+    Row("zadd key [condition(NX|XX)@3.0.2] [comparison(GT|LT)@6.2.0] [CH:change@3.0.2] "
+        "[INCR:increment@3.0.2] data(score member)...",
+        -4, kWrite | kDenyOom | kFast, ZAdd, {kFirst, KeyAccess::kRW, kKeyUpdate}, "1.2.0",
+        kPerMember, "Sets the scores of sorted-set members, adding those that are new.")
+        .Finds(Searches::kScoredMember),
+    Row("zincrby key increment member", 4, kWrite | kDenyOom | kFast, ZIncrBy,
+        {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "1.2.0", kLogarithmic,
+        "Adds a number to a member's score; a missing member counts as 0.")
+        .Finds(Searches::kScoredMember),
+    Row("zrem key member...", -3, kWrite | kFast, ZRem, kDeletes, "1.2.0", kPerMember,
+        "Deletes sorted-set members; deleting the last member deletes the key.")
+        .Finds(Searches::kRankedMember),
+    Row("zscore key member", 3, kReadonly | kFast, ZScore, kReads, "1.2.0", "O(1)",
+        "Reads one member's score.")
+        .Finds(Searches::kElement),
+    Row("zmscore key member...", -3, kReadonly | kFast, ZMScore, kReads, "6.2.0",
+        "O(1) for each member given.", "Works like ZSCORE for several members.")
+        .Finds(Searches::kElement),
+    Row("zcard key", 2, kReadonly | kFast, ZCard, {kFirst, KeyAccess::kRO, 0}, "1.2.0", "O(1)",
         "Counts a sorted set's members."),
-    Row("zcount", 4, kReadonly | kFast, ZCount, kReads, "2.0.0", kLogarithmic,
-        "Counts the sorted-set members between two scores."),
-    Row("zlexcount", 4, kReadonly | kFast, ZLexCount, kReads, "2.8.9", kLogarithmic,
+    Row("zcount key min:double max:double", 4, kReadonly | kFast, ZCount, kReads, "2.0.0",
+        kLogarithmic, "Counts the sorted-set members between two scores."),
+    Row("zlexcount key min max", 4, kReadonly | kFast, ZLexCount, kReads, "2.8.9", kLogarithmic,
         "Counts the sorted-set members between two strings, in byte order."),
-    Finds(Searches::kRankedMember,
-          Row("zrank", -3, kReadonly | kFast, ZRank, kReads, "2.0.0", kLogarithmic,
-              "Returns a member's rank, where the lowest score has rank 0.")),
-    Finds(Searches::kRankedMember,
-          Row("zrevrank", -3, kReadonly | kFast, ZRevRank, kReads, "2.0.0", kLogarithmic,
-              "Returns a member's rank, where the highest score has rank 0.")),
-    Row("zrange", -4, kReadonly | kLargeReply, ZRange, kReads, "1.2.0", kRange,
+    Row("zrank key member [WITHSCORE]", -3, kReadonly | kFast, ZRank, kReads, "2.0.0", kLogarithmic,
+        "Returns a member's rank, where the lowest score has rank 0.")
+        .Finds(Searches::kRankedMember),
+    Row("zrevrank key member [WITHSCORE]", -3, kReadonly | kFast, ZRevRank, kReads, "2.0.0",
+        kLogarithmic, "Returns a member's rank, where the highest score has rank 0.")
+        .Finds(Searches::kRankedMember),
+    Row("zrange key start:string stop:string [sortby(BYSCORE|BYLEX)@6.2.0] [REV@6.2.0] [LIMIT "
+        "limit(offset count)@6.2.0] [WITHSCORES]",
+        -4, kReadonly | kLargeReply, ZRange, kReads, "1.2.0", kRange,
         "Reads the sorted-set members between two ranks, scores or strings."),
-    {"zrangestore",
+    {"zrangestore dst src#1 min max [sortby(BYSCORE|BYLEX)] [REV] [LIMIT limit(offset count)]",
      -5,
      kWrite | kDenyOom,
      kAclSortedSet,
@@ -544,66 +551,83 @@ constexpr CommandSpec kTable[] = {
      "Stores the result of ZRANGE under a destination key.",
      {},
      {kTarget, {{2, 2, 1}, KeyAccess::kRO, kKeyAccess}}},
-    Row("zrangebyscore", -4, kReadonly | kLargeReply, ZRangeByScore, kReads, "1.0.5", kRange,
+    Row("zrangebyscore key min:double max:double [WITHSCORES@2.0.0] [LIMIT limit(offset count)]",
+        -4, kReadonly | kLargeReply, ZRangeByScore, kReads, "1.0.5", kRange,
         "Reads the sorted-set members between two scores, lowest first."),
-    Row("zrevrangebyscore", -4, kReadonly | kLargeReply, ZRevRangeByScore, kReads, "2.2.0", kRange,
+    Row("zrevrangebyscore key max:double min:double [WITHSCORES] [LIMIT limit(offset count)]", -4,
+        kReadonly | kLargeReply, ZRevRangeByScore, kReads, "2.2.0", kRange,
         "Reads the sorted-set members between two scores, highest first."),
-    Row("zrangebylex", -4, kReadonly | kLargeReply, ZRangeByLex, kReads, "2.8.9", kRange,
+    Row("zrangebylex key min max [LIMIT limit(offset count)]", -4, kReadonly | kLargeReply,
+        ZRangeByLex, kReads, "2.8.9", kRange,
         "Reads the sorted-set members between two strings, in byte order."),
-    Row("zrevrangebylex", -4, kReadonly | kLargeReply, ZRevRangeByLex, kReads, "2.8.9", kRange,
+    Row("zrevrangebylex key max min [LIMIT limit(offset count)]", -4, kReadonly | kLargeReply,
+        ZRevRangeByLex, kReads, "2.8.9", kRange,
         "Reads the sorted-set members between two strings, in descending byte order."),
-    Row("zrevrange", -4, kReadonly | kLargeReply, ZRevRange, kReads, "1.2.0", kRange,
-        "Reads the sorted-set members between two ranks, highest score first."),
-    Row("zremrangebyrank", 4, kWrite, ZRemRangeByRank, kDeletes, "2.0.0", kRemovals,
+    Row("zrevrange key start stop [WITHSCORES]", -4, kReadonly | kLargeReply, ZRevRange, kReads,
+        "1.2.0", kRange, "Reads the sorted-set members between two ranks, highest score first."),
+    Row("zremrangebyrank key start stop", 4, kWrite, ZRemRangeByRank, kDeletes, "2.0.0", kRemovals,
         "Deletes the sorted-set members between two ranks."),
-    Row("zremrangebyscore", 4, kWrite, ZRemRangeByScore, kDeletes, "1.2.0", kRemovals,
-        "Deletes the sorted-set members between two scores."),
-    Row("zremrangebylex", 4, kWrite, ZRemRangeByLex, kDeletes, "2.8.9", kRemovals,
+    Row("zremrangebyscore key min:double max:double", 4, kWrite, ZRemRangeByScore, kDeletes,
+        "1.2.0", kRemovals, "Deletes the sorted-set members between two scores."),
+    Row("zremrangebylex key min max", 4, kWrite, ZRemRangeByLex, kDeletes, "2.8.9", kRemovals,
         "Deletes the sorted-set members between two strings, in byte order."),
-    Row("zpopmin", -2, kWrite | kFast, ZPopMin, {kFirst, KeyAccess::kRW, kPops}, "5.0.0", kRemovals,
-        "Pops a sorted set's lowest-scored members."),
-    Row("zpopmax", -2, kWrite | kFast, ZPopMax, {kFirst, KeyAccess::kRW, kPops}, "5.0.0", kRemovals,
-        "Pops a sorted set's highest-scored members."),
-    CountedRow("zmpop", -4, kWrite, ZMPop, CountedKeys(1, KeyAccess::kRW, kPops), "7.0.0",
-               kRemovals,
+    Row("zpopmin key [count]", -2, kWrite | kFast, ZPopMin, {kFirst, KeyAccess::kRW, kPops},
+        "5.0.0", kRemovals, "Pops a sorted set's lowest-scored members."),
+    Row("zpopmax key [count]", -2, kWrite | kFast, ZPopMax, {kFirst, KeyAccess::kRW, kPops},
+        "5.0.0", kRemovals, "Pops a sorted set's highest-scored members."),
+    CountedRow("zmpop numkeys key... where(MIN|MAX) [COUNT count]", -4, kWrite, ZMPop,
+               CountedKeys(1, KeyAccess::kRW, kPops), "7.0.0", kRemovals,
                "Pops the lowest- or highest-scored members of the first non-empty sorted set."),
-    Row("bzpopmin", -3, kWrite | kBlocking | kFast, BZPopMin, {kAllButLast, KeyAccess::kRW, kPops},
-        "5.0.0", kLogarithmic,
+    Row("bzpopmin key... timeout", -3, kWrite | kBlocking | kFast, BZPopMin,
+        {kAllButLast, KeyAccess::kRW, kPops}, "5.0.0", kLogarithmic,
         "Pops the lowest-scored member of the first non-empty sorted set, blocking until there is "
-        "one or the timeout expires."),
-    Row("bzpopmax", -3, kWrite | kBlocking | kFast, BZPopMax, {kAllButLast, KeyAccess::kRW, kPops},
-        "5.0.0", kLogarithmic,
+        "one or the timeout expires.")
+        .Blocks(&kPopsMember),
+    Row("bzpopmax key... timeout", -3, kWrite | kBlocking | kFast, BZPopMax,
+        {kAllButLast, KeyAccess::kRW, kPops}, "5.0.0", kLogarithmic,
         "Pops the highest-scored member of the first non-empty sorted set, blocking until there is "
-        "one or the timeout expires."),
+        "one or the timeout expires.")
+        .Blocks(&kPopsMember),
     CountedRow(
-        "bzmpop", -5, kWrite | kBlocking, BZMPop, CountedKeys(2, KeyAccess::kRW, kPops), "7.0.0",
-        kRemovals,
-        "Works like ZMPOP, but blocks until a sorted set has a member or the timeout expires."),
-    CountedRow("zunion", -3, kReadonly, ZUnion, CountedKeys(1, KeyAccess::kRO, kKeyAccess), "6.2.0",
-               kAllSets,
+        "bzmpop timeout numkeys key... where(MIN|MAX) [COUNT count]", -5, kWrite | kBlocking,
+        BZMPop, CountedKeys(2, KeyAccess::kRW, kPops), "7.0.0", kRemovals,
+        "Works like ZMPOP, but blocks until a sorted set has a member or the timeout expires.")
+        .Blocks(&kPopsMembers),
+    CountedRow("zunion numkeys key... [WEIGHTS weight...] [AGGREGATE "
+               "aggregate(SUM|MIN|MAX|COUNT@8.8.0)] [WITHSCORES]",
+               -3, kReadonly, ZUnion, CountedKeys(1, KeyAccess::kRO, kKeyAccess), "6.2.0", kAllSets,
                "Returns the members that are in at least one of the given sorted sets, combining "
                "their scores."),
-    CountedRow("zinter", -3, kReadonly, ZInter, CountedKeys(1, KeyAccess::kRO, kKeyAccess), "6.2.0",
+    CountedRow("zinter numkeys key... [WEIGHTS weight...] [AGGREGATE "
+               "aggregate(SUM|MIN|MAX|COUNT@8.8.0)] [WITHSCORES]",
+               -3, kReadonly, ZInter, CountedKeys(1, KeyAccess::kRO, kKeyAccess), "6.2.0",
                kSmallest,
                "Returns the members common to all given sorted sets, combining their scores."),
-    CountedRow("zdiff", -3, kReadonly, ZDiff, CountedKeys(1, KeyAccess::kRO, kKeyAccess), "6.2.0",
-               kAllSets,
+    CountedRow("zdiff numkeys key... [WITHSCORES]", -3, kReadonly, ZDiff,
+               CountedKeys(1, KeyAccess::kRO, kKeyAccess), "6.2.0", kAllSets,
                "Returns the members of the first sorted set that are in none of the others."),
-    StoreRow("zunionstore", ZUnionStore, "2.0.0", kAllSets,
+    StoreRow("zunionstore destination numkeys key#1... [WEIGHTS weight...] [AGGREGATE "
+             "aggregate(SUM|MIN|MAX|COUNT@8.8.0)]",
+             ZUnionStore, "2.0.0", kAllSets,
              "Stores the result of ZUNION under a destination key."),
-    StoreRow("zinterstore", ZInterStore, "2.0.0", kSmallest,
+    StoreRow("zinterstore destination numkeys key#1... [WEIGHTS weight...] [AGGREGATE "
+             "aggregate(SUM|MIN|MAX|COUNT@8.8.0)]",
+             ZInterStore, "2.0.0", kSmallest,
              "Stores the result of ZINTER under a destination key."),
-    StoreRow("zdiffstore", ZDiffStore, "6.2.0", kAllSets,
+    StoreRow("zdiffstore destination numkeys key#1...", ZDiffStore, "6.2.0", kAllSets,
              "Stores the result of ZDIFF under a destination key."),
-    CountedRow("zintercard", -3, kReadonly, ZInterCard, CountedKeys(1, KeyAccess::kRO, kKeyAccess),
-               "7.0.0", "O(N*K) in the smallest of K sources.",
+    CountedRow("zintercard numkeys key... [LIMIT limit]", -3, kReadonly, ZInterCard,
+               CountedKeys(1, KeyAccess::kRO, kKeyAccess), "7.0.0",
+               "O(N*K) in the smallest of K sources.",
                "Counts the members common to all given sorted sets, up to an optional limit."),
-    Row("zrandmember", -2, kReadonly | kLargeReply, ZRandMember, kReads, "6.2.0",
-        "O(M*log(N)) for M members returned.",
-        "Picks sorted-set members at random, optionally with their scores."),
-    Row("zscan", -3, kReadonly, ZScan, kReads, "2.8.0",
-        "O(1) for every call, O(N) for a whole iteration.",
-        "Reads a sorted set in batches, using a cursor.")};
+    Row("zrandmember key [options(count [WITHSCORES])]", -2, kReadonly | kLargeReply, ZRandMember,
+        kReads, "6.2.0", "O(M*log(N)) for M members returned.",
+        "Picks sorted-set members at random, optionally with their scores.")
+        .Tips("nondeterministic_output"),
+    Row("zscan key cursor [MATCH pattern] [COUNT count] [NOSCORES]", -3, kReadonly, ZScan, kReads,
+        "2.8.0", "O(1) for every call, O(N) for a whole iteration.",
+        "Reads a sorted set in batches, using a cursor.")
+        .Tips("nondeterministic_output")};
 
 }  // namespace
 

@@ -13,14 +13,15 @@ Result<const CommandSpec*> FindSourceCommand(CommandFinder find_command, Args ar
   const CommandSpec* spec = FindSubcommand(command, args);
   if (spec != nullptr &&
       std::max(command->machine_version, spec->machine_version) <= machine_version) {
-    const bool changes_data = (spec->flags & (kWrite | kPubsub)) != 0 || command->name == "script";
-    if (changes_data && command->name != "import" && spec->handler.write != nullptr &&
+    const bool changes_data =
+        (spec->flags & (kWrite | kPubsub)) != 0 || spec->Has(Trait::kCachesScripts);
+    if (changes_data && !command->Has(Trait::kImportsKeys) && spec->handler.write != nullptr &&
         (spec->flags & (kRunsScript | kChangesUsers)) == 0) {
       if (!ArityFits(*spec, args)) return errors::WrongArity(command->name);
       return spec;
     }
     // Redis propagates PFCOUNT only because it caches the count in the value.
-    if (spec->name == "pfcount" || spec->name == "ping") return nullptr;
+    if (spec->Has(Trait::kSkippedInImport)) return nullptr;
   }
   return errors::Custom("ERR the command is not supported in an import");
 }

@@ -455,11 +455,11 @@ constexpr std::string_view kRangeComplexity = "O(N) in the bytes returned.";
 constexpr std::string_view kCompareComplexity = "O(N) in the length of the value.";
 constexpr std::string_view kRewriteComplexity = "O(N) in the length of the new value.";
 
-constexpr CommandSpec Row(std::string_view name, int arity, uint32_t flags, Handler handler,
+constexpr CommandSpec Row(Signature signature, int arity, uint32_t flags, Handler handler,
                           KeySpec keys, std::string_view since, std::string_view complexity,
                           std::string_view summary) {
-  return {name,     arity, flags,      kAclString, keys.range, handler,
-          "string", since, complexity, summary,    {},         {keys, {}}};
+  return {signature, arity, flags,      kAclString, keys.range, handler,
+          "string",  since, complexity, summary,    {},         {keys, {}}};
 }
 
 // SET reads the key where GET asks for the old value.
@@ -474,7 +474,11 @@ std::vector<KeyUse> FindSetKeys(Args args) {
 
 constexpr CommandSpec SetRow() {
   CommandSpec row =
-      Row("set", -3, kWrite | kDenyOom, Set,
+      Row("set key value [condition(NX|XX|IFEQ ifeq-value@8.4.0|IFNE ifne-value@8.4.0|IFDEQ "
+          "ifdeq-digest:integer@8.4.0|IFDNE ifdne-digest:integer@8.4.0)@2.6.12] [GET@6.2.0] "
+          "[expiration(EX seconds@2.6.12|PX milliseconds@2.6.12|EXAT unix-time-seconds@6.2.0|PXAT "
+          "unix-time-milliseconds@6.2.0|KEEPTTL@6.0.0)]",
+          -3, kWrite | kDenyOom, Set,
           {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate | kKeyVariableFlags,
            "SET reads the old value only if GET is given"},
           "1.0.0", "O(1)",
@@ -492,8 +496,10 @@ std::vector<KeyUse> FindDelExKeys(Args args) {
 
 constexpr CommandSpec DelExRow() {
   CommandSpec row =
-      Row("delex", -2, kWrite | kFast, DelEx,
-          {kFirst, KeyAccess::kRW, kKeyDelete | kKeyVariableFlags}, "8.4.0", kCompareComplexity,
+      Row("delex key [condition(IFEQ ifeq-value|IFNE ifne-value|IFDEQ ifdeq-digest:integer|IFDNE "
+          "ifdne-digest:integer)]",
+          -2, kWrite | kFast, DelEx, {kFirst, KeyAccess::kRW, kKeyDelete | kKeyVariableFlags},
+          "8.4.0", kCompareComplexity,
           "Deletes a key, optionally only if its value or digest meets a condition.");
   row.find_keys = FindDelExKeys;
   return row;
@@ -502,83 +508,101 @@ constexpr CommandSpec DelExRow() {
 constexpr CommandSpec MSetExRow() {
   KeySpec keys = CountedKeys(1, KeyAccess::kOW, kKeyUpdate);
   keys.range.step = 2;
-  CommandSpec row = Row("msetex", -4, kWrite | kDenyOom | kMovableKeys, MSetEx, keys, "8.4.0",
-                        "O(N) in the number of keys.",
-                        "Stores several strings atomically, with an optional condition and TTL.");
+  CommandSpec row = Row(
+      "msetex numkeys data(key value)... [condition(NX|XX)] [expiration(EX seconds|PX "
+      "milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|KEEPTTL)]",
+      -4, kWrite | kDenyOom | kMovableKeys, MSetEx, keys, "8.4.0", "O(N) in the number of keys.",
+      "Stores several strings atomically, with an optional condition and TTL.");
   row.keys = {};
   return row;
 }
 
 constexpr CommandSpec kTable[] = {
-    SetRow(),
-    Row("get", 2, kReadonly | kFast, Get, {kFirst, KeyAccess::kRO, kKeyAccess}, "1.0.0", "O(1)",
+    SetRow().With(Trait::kBrief),
+    Row("get key", 2, kReadonly | kFast, Get, {kFirst, KeyAccess::kRO, kKeyAccess}, "1.0.0", "O(1)",
         "Reads a string; a missing key gives null."),
-    Row("getex", -2, kWrite | kFast, GetEx,
+    Row("getex key [expiration(EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT "
+        "unix-time-milliseconds|PERSIST)]",
+        -2, kWrite | kFast, GetEx,
         {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate,
          "Counts as a write, since the options can set or remove an expiry time"},
         "6.2.0", "O(1)", "Reads a string and sets or removes its TTL."),
-    Row("getdel", 2, kWrite | kFast, GetDel, {kFirst, KeyAccess::kRW, kKeyAccess | kKeyDelete},
+    Row("getdel key", 2, kWrite | kFast, GetDel, {kFirst, KeyAccess::kRW, kKeyAccess | kKeyDelete},
         "6.2.0", "O(1)", "Reads a string and deletes its key in the same step."),
-    Row("getset", 3, kWrite | kDenyOom | kFast, GetSet,
+    Row("getset key value", 3, kWrite | kDenyOom | kFast, GetSet,
         {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "1.0.0", "O(1)",
         "Replaces a string and returns its previous value."),
-    Row("mget", -2, kReadonly | kLargeReply | kFast, MGet, {kAll, KeyAccess::kRO, kKeyAccess},
-        "1.0.0", "O(N) in the number of keys.", "Reads several strings from one consistent view."),
-    Row("mset", -3, kWrite | kDenyOom, MSet, {kPairs, KeyAccess::kOW, kKeyUpdate}, "1.0.1",
-        "O(N) in the number of keys.", "Stores several strings atomically."),
-    Row("msetnx", -3, kWrite | kDenyOom, MSetNx, {kPairs, KeyAccess::kOW, kKeyInsert}, "1.0.1",
-        "O(N) in the number of keys.",
+    Row("mget key...", -2, kReadonly | kLargeReply | kFast, MGet,
+        {kAll, KeyAccess::kRO, kKeyAccess}, "1.0.0", "O(N) in the number of keys.",
+        "Reads several strings from one consistent view.")
+        .With(Trait::kValuePerKey)
+        .Tips("request_policy:multi_shard"),
+    Row("mset data(key value)...", -3, kWrite | kDenyOom, MSet,
+        {kPairs, KeyAccess::kOW, kKeyUpdate}, "1.0.1", "O(N) in the number of keys.",
+        "Stores several strings atomically.")
+        .Tips("request_policy:multi_shard response_policy:all_succeeded"),
+    Row("msetnx data(key value)...", -3, kWrite | kDenyOom, MSetNx,
+        {kPairs, KeyAccess::kOW, kKeyInsert}, "1.0.1", "O(N) in the number of keys.",
         "Stores several strings atomically, unless any of the keys exists."),
-    Row("setnx", 3, kWrite | kDenyOom | kFast, SetNx, {kFirst, KeyAccess::kOW, kKeyInsert}, "1.0.0",
-        "O(1)", "Stores a string unless the key exists."),
-    Row("setex", 4, kWrite | kDenyOom, SetEx, {kFirst, KeyAccess::kOW, kKeyUpdate}, "2.0.0", "O(1)",
-        "Stores a string with a TTL in seconds."),
-    Row("psetex", 4, kWrite | kDenyOom, PSetEx, {kFirst, KeyAccess::kOW, kKeyUpdate}, "2.6.0",
-        "O(1)", "Stores a string with a TTL in milliseconds."),
-    Row("append", 3, kWrite | kDenyOom | kFast, Append, {kFirst, KeyAccess::kRW, kKeyInsert},
-        "2.0.0", kRewriteComplexity,
+    Row("setnx key value", 3, kWrite | kDenyOom | kFast, SetNx,
+        {kFirst, KeyAccess::kOW, kKeyInsert}, "1.0.0", "O(1)",
+        "Stores a string unless the key exists."),
+    Row("setex key seconds value", 4, kWrite | kDenyOom, SetEx,
+        {kFirst, KeyAccess::kOW, kKeyUpdate}, "2.0.0", "O(1)",
+        "Stores a string with a TTL in seconds.")
+        .With(Trait::kBrief),
+    Row("psetex key milliseconds value", 4, kWrite | kDenyOom, PSetEx,
+        {kFirst, KeyAccess::kOW, kKeyUpdate}, "2.6.0", "O(1)",
+        "Stores a string with a TTL in milliseconds.")
+        .With(Trait::kBrief),
+    Row("append key value", 3, kWrite | kDenyOom | kFast, Append,
+        {kFirst, KeyAccess::kRW, kKeyInsert}, "2.0.0", kRewriteComplexity,
         "Adds bytes to the end of a string and returns the new length."),
-    Row("strlen", 2, kReadonly | kFast, StrLen, {kFirst, KeyAccess::kRO, 0}, "2.2.0", "O(1)",
+    Row("strlen key", 2, kReadonly | kFast, StrLen, {kFirst, KeyAccess::kRO, 0}, "2.2.0", "O(1)",
         "Returns a string's size in bytes."),
-    Row("setrange", 4, kWrite | kDenyOom, SetRange, {kFirst, KeyAccess::kRW, kKeyUpdate}, "2.2.0",
-        kRewriteComplexity,
+    Row("setrange key offset value", 4, kWrite | kDenyOom, SetRange,
+        {kFirst, KeyAccess::kRW, kKeyUpdate}, "2.2.0", kRewriteComplexity,
         "Overwrites a string starting at an offset, padding any gap with zero bytes."),
-    Row("getrange", 4, kReadonly, GetRange, {kFirst, KeyAccess::kRO, kKeyAccess}, "2.4.0",
-        kRangeComplexity, "Reads the bytes of a string between two offsets."),
-    Row("substr", 4, kReadonly, GetRange, {kFirst, KeyAccess::kRO, kKeyAccess}, "1.0.0",
-        kRangeComplexity, "Works like GETRANGE, of which it is the former name."),
-    Row("incr", 2, kWrite | kDenyOom | kFast, Incr,
+    Row("getrange key start end", 4, kReadonly, GetRange, {kFirst, KeyAccess::kRO, kKeyAccess},
+        "2.4.0", kRangeComplexity, "Reads the bytes of a string between two offsets."),
+    Row("substr key start end", 4, kReadonly, GetRange, {kFirst, KeyAccess::kRO, kKeyAccess},
+        "1.0.0", kRangeComplexity, "Works like GETRANGE, of which it is the former name."),
+    Row("incr key", 2, kWrite | kDenyOom | kFast, Incr,
         {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "1.0.0", "O(1)",
         "Adds 1 to an integer; a missing key counts as 0."),
-    Row("decr", 2, kWrite | kDenyOom | kFast, Decr,
+    Row("decr key", 2, kWrite | kDenyOom | kFast, Decr,
         {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "1.0.0", "O(1)",
         "Subtracts 1 from an integer; a missing key counts as 0."),
-    Row("incrby", 3, kWrite | kDenyOom | kFast, IncrBy,
+    Row("incrby key increment", 3, kWrite | kDenyOom | kFast, IncrBy,
         {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "1.0.0", "O(1)",
         "Adds a number to an integer; a missing key counts as 0."),
-    Row("decrby", 3, kWrite | kDenyOom | kFast, DecrBy,
+    Row("decrby key decrement", 3, kWrite | kDenyOom | kFast, DecrBy,
         {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "1.0.0", "O(1)",
         "Subtracts a number from an integer; a missing key counts as 0."),
-    Row("incrbyfloat", 3, kWrite | kDenyOom | kFast, IncrByFloat,
+    Row("incrbyfloat key increment:double", 3, kWrite | kDenyOom | kFast, IncrByFloat,
         {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "2.6.0", "O(1)",
         "Adds a floating-point number to a stored number; a missing key counts as 0."),
-    Since(engine::kCurrentRedis, MSetExRow()),
-    Since(engine::kCurrentRedis, DelExRow()),
-    Since(engine::kCurrentRedis,
-          Row("delifeq", 3, kWrite | kFast, DelIfEq, {kFirst, KeyAccess::kRM, kKeyDelete}, "9.0.0",
-              kCompareComplexity, "Deletes a string if it has the given value.")),
-    Since(
-        engine::kCurrentRedis,
-        Row("digest", 2, kReadonly | kFast, Digest, {kFirst, KeyAccess::kRO, kKeyAccess}, "8.4.0",
-            kCompareComplexity, "Computes a string's XXH3 digest, for use with IFDEQ and IFDNE.")),
-    Since(engine::kCurrentRedis,
-          Row("increx", -2, kWrite | kDenyOom | kFast, IncrEx,
-              {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "8.8.0", "O(1)",
-              "Adds to a stored number, with optional bounds and a TTL.")),
-    Row("lcs", -3, kReadonly, Lcs, {kFirstTwo, KeyAccess::kRO, kKeyAccess}, "7.0.0",
-        "O(N*M) for strings of N and M bytes.",
+    MSetExRow()
+        .Since(engine::kCurrentRedis)
+        .Tips("request_policy:multi_shard response_policy:all_succeeded"),
+    DelExRow().Since(engine::kCurrentRedis),
+    Row("delifeq key value", 3, kWrite | kFast, DelIfEq, {kFirst, KeyAccess::kRM, kKeyDelete},
+        "9.0.0", kCompareComplexity, "Deletes a string if it has the given value.")
+        .Since(engine::kCurrentRedis),
+    Row("digest key", 2, kReadonly | kFast, Digest, {kFirst, KeyAccess::kRO, kKeyAccess}, "8.4.0",
+        kCompareComplexity, "Computes a string's XXH3 digest, for use with IFDEQ and IFDNE.")
+        .Since(engine::kCurrentRedis),
+    Row("increx key [increment(BYFLOAT float:double|BYINT integer:integer)] [SATURATE] [LBOUND "
+        "lowerbound] [UBOUND upperbound] [expiration(EX seconds|PX milliseconds|EXAT "
+        "unix-time-seconds|PXAT unix-time-milliseconds|PERSIST)] [ENX]",
+        -2, kWrite | kDenyOom | kFast, IncrEx, {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate},
+        "8.8.0", "O(1)", "Adds to a stored number, with optional bounds and a TTL.")
+        .Since(engine::kCurrentRedis),
+    Row("lcs key1 key2 [LEN] [IDX] [MINMATCHLEN min-match-len] [WITHMATCHLEN]", -3, kReadonly, Lcs,
+        {kFirstTwo, KeyAccess::kRO, kKeyAccess}, "7.0.0", "O(N*M) for strings of N and M bytes.",
         "Compares two strings and returns their longest common subsequence, or its length or "
-        "positions.")};
+        "positions.")
+        .With(Trait::kComparesStrings)};
 
 }  // namespace
 

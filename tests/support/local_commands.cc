@@ -7,6 +7,7 @@
 #include "base/status.h"
 #include "commands/core/command_spec.h"
 #include "commands/core/errors.h"
+#include "commands/script_locals.h"
 #include "server/dispatch/local_context.h"
 #include "types/core/keyspace.h"
 
@@ -103,6 +104,7 @@ Status Look(commands::ReadContext& context, commands::Args args, resp::Writer& r
 std::span<const commands::CommandSpec> LocalCommands() {
   using commands::CommandSpec;
   using commands::LocalHandler;
+  using commands::Trait;
   auto spec = [](std::string_view name, int arity, LocalHandler handler, uint32_t flags = 0) {
     CommandSpec made;
     made.name = name;
@@ -121,11 +123,17 @@ std::span<const commands::CommandSpec> LocalCommands() {
   };
   static const CommandSpec box[] = {spec("item", 3, &Ping)};
   static const CommandSpec specs[] = {
-      spec("ping", -1, &Ping),
-      spec("auth", 2, &Auth, commands::kNoAuth),
-      spec("select", 2, &Select),
+      spec("ping", -1, &Ping)
+          .With(Trait::kRepeatable, Trait::kWhileSubscribed)
+          .InScripts(commands::ScriptEcho),
+      spec("auth", 2, &Auth, commands::kNoAuth)
+          .With(Trait::kLogsIn)
+          .Redacts([](commands::Args, size_t i) { return i > 0; }),
+      spec("select", 2, &Select)
+          .With(Trait::kSelects, Trait::kRepeatable)
+          .InScripts(commands::ScriptSelect),
       spec("reply", 2, &Reply),
-      spec("quit", -1, &Quit, commands::kNeverQueued),
+      spec("quit", -1, &Quit, commands::kNeverQueued).With(Trait::kWhileSubscribed),
       spec("lone", 1, &Ping, commands::kNoMulti),
       spec("fill", -2, &Fill),
       large("large", 3, &Large),

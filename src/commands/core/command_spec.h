@@ -9,11 +9,12 @@
 #include <vector>
 
 #include "base/status.h"
+#include "commands/core/command_traits.h"
 #include "commands/core/context.h"
 
 namespace metastore::commands {
 
-// COMMAND INFO's flags, by Redis's names.
+// COMMAND INFO's flags, by Redis's names. The word is full: a new property is a Trait.
 enum Flag : uint32_t {
   kWrite = 1 << 0,
   kReadonly = 1 << 1,
@@ -166,44 +167,99 @@ enum class Searches : uint8_t {
   kScoredMember,  // the same for the last argument, which follows a score
 };
 
-struct CommandSpec {
+// The first string of a row: the name, then the arguments in the notation that
+// server/commands/command_syntax.cc explains, as in "getrange key start end".
+struct Signature {
+  constexpr Signature() = default;
+  constexpr Signature(const char* text) : name(text) {  // NOLINT: conversion is the point
+    size_t end = 0;
+    while (end < name.size() && name[end] != ' ') ++end;
+    if (end < name.size()) syntax = name.substr(end + 1);
+    name = name.substr(0, end);
+  }
+
   std::string_view name;  // lower case; a subcommand's own name without its container's
-  int arity = 0;          // Redis's: counts the name; negative is "at least"
+  std::string_view syntax;
+};
+
+struct Blocking;      // commands/blocking.h
+struct ScriptLocals;  // commands/script_locals.h
+using ScriptHandler = Status (*)(const ScriptLocals&, Args, resp::Writer&);
+
+struct CommandSpec : Signature {
+  int arity = 0;  // Redis's: counts the name; negative is "at least"
   uint32_t flags = 0;
   uint32_t categories = 0;
-  KeyRange keys;
-  Handler handler;         // none for a pure container
-  std::string_view group;  // "string", "generic", "server", ...
-  std::string_view since;  // Redis version
-  std::string_view complexity;
-  std::string_view summary;
-  std::span<const CommandSpec> subcommands;
+  KeyRange keys = {};
+  Handler handler = {};         // none for a pure container
+  std::string_view group = {};  // "string", "generic", "server", ...
+  std::string_view since = {};  // Redis version
+  std::string_view complexity = {};
+  std::string_view summary = {};
+  std::span<const CommandSpec> subcommands = {};
   // Several when their uses differ (COPY, RENAME); empty: derived from keys and flags.
-  KeySpec key_specs[3];
+  KeySpec key_specs[3] = {};
   // Where the specifications cannot say it: the keys of a command of the right arity; none for a
   // command that is no valid one.
   std::vector<KeyUse> (*find_keys)(Args args) = nullptr;
   // Of one with kChangesUsers that takes passwords: the arguments as the log may hold them, or why
   // it cannot run.
   Result<std::vector<std::string>> (*seal)(Args args) = nullptr;
-  uint8_t machine_version = 0;  // see Since
   // Set for ONCE, IFREV and IFLOCK: another command may start at this argument (prefix.h).
   uint8_t inner_at = 0;
-  Searches searches = Searches::kNothing;  // see Finds
+  // The functions below set and explain the remaining fields.
+  uint8_t machine_version = 0;
+  Searches searches = Searches::kNothing;
+  uint8_t in_script_version = 0;
+  uint64_t traits = 0;
+  ScriptHandler in_script = nullptr;
+  const Blocking* blocking = nullptr;
+  bool (*is_secret)(Args args, size_t i) = nullptr;
+  std::string_view tips = {};
+
+ private:
+  static_assert(static_cast<int>(Trait::kCount) <= 64);
+  static constexpr uint64_t Bit(Trait trait) { return uint64_t{1} << static_cast<int>(trait); }
+
+  template <class T>
+  constexpr CommandSpec Set(T CommandSpec::*field, T value) const {
+    CommandSpec copy = *this;
+    copy.*field = value;
+    return copy;
+  }
+
+ public:
+  constexpr bool Has(Trait trait) const { return (traits & Bit(trait)) != 0; }
+
+  // Each of these returns a changed copy, so that a row can chain them.
+  template <class... Traits>
+  constexpr CommandSpec With(Traits... added) const {
+    return Set(&CommandSpec::traits, (traits | ... | Bit(added)));
+  }
+  // The command came with a state-machine version. It stays out of the log until all members
+  // support that version, and scripts and ACL rules in older entries do not know it.
+  constexpr CommandSpec Since(uint8_t version) const {
+    return Set(&CommandSpec::machine_version, version);
+  }
+  // It looks up an element of its first key, which pipelines can prefetch.
+  constexpr CommandSpec Finds(Searches what) const { return Set(&CommandSpec::searches, what); }
+  // From `version` on, scripts may call this local command, and `run` answers them.
+  constexpr CommandSpec InScripts(ScriptHandler run, uint8_t version = 0) const {
+    return Set(&CommandSpec::in_script, run).Set(&CommandSpec::in_script_version, version);
+  }
+  // How a command with kBlocking waits.
+  constexpr CommandSpec Blocks(const Blocking* how) const {
+    return Set(&CommandSpec::blocking, how);
+  }
+  // MONITOR and the command logs hide the arguments for which `test` is true.
+  constexpr CommandSpec Redacts(bool (*test)(Args args, size_t i)) const {
+    return Set(&CommandSpec::is_secret, test);
+  }
+  // What a proxy or a cluster client may assume: the tips of COMMAND INFO, separated by spaces.
+  constexpr CommandSpec Tips(std::string_view words) const {
+    return Set(&CommandSpec::tips, words);
+  }
 };
-
-// Marks a command that looks up an element of its first key, so that pipelines can prefetch it.
-constexpr CommandSpec Finds(Searches searches, CommandSpec spec) {
-  spec.searches = searches;
-  return spec;
-}
-
-// Marks a command that came with a state-machine version. It stays out of the log until all members
-// support that version, and scripts and ACL rules in older entries do not know it.
-constexpr CommandSpec Since(uint8_t machine_version, CommandSpec spec) {
-  spec.machine_version = machine_version;
-  return spec;
-}
 
 // Finds a command by name in any case; null when there is none.
 using CommandFinder = const CommandSpec* (*)(std::string_view name);

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/parse.h"
+#include "commands/blocking.h"
 #include "commands/core/command_spec.h"
 #include "commands/core/errors.h"
 #include "commands/core/help.h"
@@ -374,18 +375,23 @@ Status XLen(ReadContext& ctx, Args args, resp::Writer& reply) {
 constexpr KeyRange kFirst{1, 1, 1};
 constexpr KeyRange kSecond{2, 2, 1};
 
-constexpr CommandSpec Row(std::string_view name, int arity, uint32_t flags, Handler handler,
+constexpr Blocking kReadsStreams{
+    .waits_for = types::Type::kStream, .takes = false, .pins_ids = true};
+constexpr Blocking kReadsAsGroup{
+    .waits_for = types::Type::kStream, .takes = false, .needs_key = true};
+
+constexpr CommandSpec Row(Signature signature, int arity, uint32_t flags, Handler handler,
                           KeySpec keys, std::string_view since, std::string_view complexity,
                           std::string_view summary) {
-  return {name,     arity, flags,      kAclStream, keys.range, handler,
-          "stream", since, complexity, summary,    {},         {keys, {}}};
+  return {signature, arity, flags,      kAclStream, keys.range, handler,
+          "stream",  since, complexity, summary,    {},         {keys, {}}};
 }
 
 // The keys stand behind a word, so first, last and step say nothing.
 template <int kSearchFrom>
-constexpr CommandSpec ReadRow(std::string_view name, int arity, uint32_t flags, Handler handler,
+constexpr CommandSpec ReadRow(Signature signature, int arity, uint32_t flags, Handler handler,
                               std::string_view complexity, std::string_view summary) {
-  return {name,
+  return {signature,
           arity,
           flags | kBlocking | kMovableKeys,
           kAclStream,
@@ -415,10 +421,10 @@ constexpr CommandSpec HelpRow() {
           {}};
 }
 
-constexpr CommandSpec Container(std::string_view name, std::string_view summary,
+constexpr CommandSpec Container(Signature signature, std::string_view summary,
                                 std::span<const CommandSpec> subcommands) {
-  return {name,    -2,          0, 0, {}, {}, "stream", "5.0.0", "Depends on the subcommand.",
-          summary, subcommands, {}};
+  return {signature, -2,          0, 0, {}, {}, "stream", "5.0.0", "Depends on the subcommand.",
+          summary,   subcommands, {}};
 }
 
 constexpr KeySpec kRead{kFirst, KeyAccess::kRO, kKeyAccess};
@@ -430,32 +436,35 @@ constexpr KeySpec kUpdateSecond{kSecond, KeyAccess::kRW, kKeyUpdate};
 constexpr KeySpec kRemoveSecond{kSecond, KeyAccess::kRW, kKeyDelete};
 
 constexpr CommandSpec kInfoSubcommands[] = {
-    Row("consumers", 4, kReadonly, XInfoConsumers, kReadSecond, "5.0.0",
+    Row("consumers key group", 4, kReadonly, XInfoConsumers, kReadSecond, "5.0.0",
         "O(N) in the consumers of the group.",
-        "Lists a group's consumers with their pending counts and idle times."),
-    Row("groups", 3, kReadonly, XInfoGroups, kReadSecond, "5.0.0",
+        "Lists a group's consumers with their pending counts and idle times.")
+        .Tips("nondeterministic_output"),
+    Row("groups key", 3, kReadonly, XInfoGroups, kReadSecond, "5.0.0",
         "O(N) in the groups of the stream.",
         "Lists a stream's groups with their read positions and lag."),
     HelpRow(),
-    Row("stream", -3, kReadonly, XInfoStream, kReadSecond, "5.0.0",
-        "O(1); FULL: O(N) in what it lists.",
+    Row("stream key [full-block(FULL [COUNT count])]", -3, kReadonly, XInfoStream, kReadSecond,
+        "5.0.0", "O(1); FULL: O(N) in what it lists.",
         "Reports a stream's length and IDs; FULL adds its entries, groups and consumers."),
 };
 
 constexpr CommandSpec kGroupSubcommands[] = {
-    Row("create", -5, kWrite | kDenyOom, XGroupCreate, kInsertSecond, "5.0.0",
+    Row("create key group id-selector(id|$:new-id) [MKSTREAM] [ENTRIESREAD entriesread]", -5,
+        kWrite | kDenyOom, XGroupCreate, kInsertSecond, "5.0.0",
         "O(1); the first group of a small stream costs its entries.",
         "Adds a consumer group that reads after the given ID; MKSTREAM creates a missing stream."),
-    Row("createconsumer", 5, kWrite | kDenyOom, XGroupCreateConsumer, kInsertSecond, "6.2.0",
-        "O(1)", "Adds a named consumer to an existing group."),
-    Row("delconsumer", 5, kWrite, XGroupDelConsumer, kRemoveSecond, "5.0.0",
+    Row("createconsumer key group consumer", 5, kWrite | kDenyOom, XGroupCreateConsumer,
+        kInsertSecond, "6.2.0", "O(1)", "Adds a named consumer to an existing group."),
+    Row("delconsumer key group consumer", 5, kWrite, XGroupDelConsumer, kRemoveSecond, "5.0.0",
         "O(N) in the pending entries of the consumer.",
         "Removes a consumer and discards its pending entries."),
-    Row("destroy", 4, kWrite, XGroupDestroy, kRemoveSecond, "5.0.0",
+    Row("destroy key group", 4, kWrite, XGroupDestroy, kRemoveSecond, "5.0.0",
         "O(N) in the pending entries and consumers of the group.",
         "Removes a group with its consumers and pending entries."),
     HelpRow(),
-    Row("setid", -5, kWrite, XGroupSetId, kUpdateSecond, "5.0.0", "O(1)",
+    Row("setid key group id-selector(id|$:new-id) [ENTRIESREAD entriesread]", -5, kWrite,
+        XGroupSetId, kUpdateSecond, "5.0.0", "O(1)",
         "Moves a group's read position to the given ID."),
 };
 
@@ -463,52 +472,81 @@ constexpr std::string_view kPerIdAndGroup =
     "O(1) for each id; with DELREF or ACKED, for each id and group.";
 
 constexpr CommandSpec kTable[] = {
-    Row("xadd", -5, kWrite | kDenyOom | kFast, XAdd,
+    Row("xadd key [NOMKSTREAM@6.2.0] [condition(KEEPREF|DELREF|ACKED)] [idmp(IDMPAUTO pid|IDMP "
+        "idmp(pid iid))@8.6.0] [trim(strategy(MAXLEN|MINID@6.2.0) "
+        "[operator(=:equal|~:approximately)] threshold [LIMIT count@6.2.0])] "
+        "id-selector(*:auto-id|id) data(field value)...",
+        -5, kWrite | kDenyOom | kFast, XAdd,
         {kFirst, KeyAccess::kRW, kKeyUpdate, "MAXLEN and MINID can delete existing entries"},
-        "5.0.0", "O(1), and O(N) in the entries that it trims.", "Appends an entry to a stream."),
-    Row("xlen", 2, kReadonly | kFast, XLen, {kFirst, KeyAccess::kRO, 0}, "5.0.0", "O(1)",
+        "5.0.0", "O(1), and O(N) in the entries that it trims.", "Appends an entry to a stream.")
+        .Tips("nondeterministic_output"),
+    Row("xlen key", 2, kReadonly | kFast, XLen, {kFirst, KeyAccess::kRO, 0}, "5.0.0", "O(1)",
         "Counts a stream's entries."),
-    Row("xrange", -4, kReadonly | kLargeReply, XRange, kRead, "5.0.0",
-        "O(N) in the entries returned.", "Reads the stream entries between two IDs, oldest first."),
-    Row("xrevrange", -4, kReadonly | kLargeReply, XRevRange, kRead, "5.0.0",
-        "O(N) in the entries returned.", "Reads the stream entries between two IDs, newest first."),
-    ReadRow<1>("xread", -4, kReadonly | kLargeReply, XRead, "O(N) in the entries returned.",
+    Row("xrange key start:string end:string [COUNT count]", -4, kReadonly | kLargeReply, XRange,
+        kRead, "5.0.0", "O(N) in the entries returned.",
+        "Reads the stream entries between two IDs, oldest first."),
+    Row("xrevrange key end:string start:string [COUNT count]", -4, kReadonly | kLargeReply,
+        XRevRange, kRead, "5.0.0", "O(N) in the entries returned.",
+        "Reads the stream entries between two IDs, newest first."),
+    ReadRow<1>("xread [COUNT count] [BLOCK milliseconds] STREAMS streams(key... id...)", -4,
+               kReadonly | kLargeReply, XRead, "O(N) in the entries returned.",
                "Reads the entries after a given ID from each stream, optionally blocking until one "
-               "arrives."),
-    ReadRow<4>("xreadgroup", -7, kWrite, XReadGroup, "O(N) in the entries returned.",
-               "Delivers new entries to a group's consumer, or rereads its unacknowledged ones."),
-    Row("xdel", -3, kWrite | kFast, XDel, kRemove, "5.0.0", "O(1) for each id.",
+               "arrives.")
+        .Blocks(&kReadsStreams),
+    ReadRow<4>("xreadgroup GROUP group-block(group consumer) [COUNT count] [BLOCK milliseconds] "
+               "[CLAIM min-idle-time:integer] [NOACK] STREAMS streams(key... id...)",
+               -7, kWrite, XReadGroup, "O(N) in the entries returned.",
+               "Delivers new entries to a group's consumer, or rereads its unacknowledged ones.")
+        .Blocks(&kReadsAsGroup),
+    Row("xdel key id...", -3, kWrite | kFast, XDel, kRemove, "5.0.0", "O(1) for each id.",
         "Deletes stream entries by ID."),
-    Row("xtrim", -4, kWrite, XTrim, kRemove, "5.0.0", "O(N) in the entries deleted.",
-        "Deletes the oldest entries of a stream."),
-    Row("xsetid", -3, kWrite | kDenyOom | kFast, XSetId, kUpdate, "5.0.0", "O(1)",
+    Row("xtrim key trim(strategy(MAXLEN|MINID@6.2.0) [operator(=:equal|~:approximately)] threshold "
+        "[LIMIT count@6.2.0] [condition(KEEPREF|DELREF|ACKED)])",
+        -4, kWrite, XTrim, kRemove, "5.0.0", "O(N) in the entries deleted.",
+        "Deletes the oldest entries of a stream.")
+        .Tips("nondeterministic_output"),
+    Row("xsetid key last-id [ENTRIESADDED entries-added@7.0.0] [MAXDELETEDID max-deleted-id@7.0.0]",
+        -3, kWrite | kDenyOom | kFast, XSetId, kUpdate, "5.0.0", "O(1)",
         "Overwrites the ID that a stream records as its latest."),
     Container("xinfo", "Inspects a stream, its groups or their consumers.", kInfoSubcommands),
     Container("xgroup", "Changes the groups of a stream or their consumers.", kGroupSubcommands),
-    Row("xack", -4, kWrite | kFast, XAck, kUpdate, "5.0.0", "O(1) for each id.",
+    Row("xack key group id...", -4, kWrite | kFast, XAck, kUpdate, "5.0.0", "O(1) for each id.",
         "Acknowledges entries, removing them from a group's pending list."),
-    Row("xpending", -3, kReadonly, XPending, kRead, "5.0.0",
+    Row("xpending key group [filters([IDLE min-idle-time:integer@6.2.0] start:string end:string "
+        "count [consumer])]",
+        -3, kReadonly, XPending, kRead, "5.0.0",
         "O(N) in the entries returned, or in the consumers of the group.",
-        "Returns the pending entries of a group, or a summary of them."),
-    Row("xclaim", -6, kWrite | kFast, XClaim, kUpdate, "5.0.0", "O(1) for each id.",
-        "Reassigns the given pending entries to a consumer."),
-    Row("xautoclaim", -6, kWrite | kFast, XAutoClaim, kRemove, "6.2.0", "O(COUNT)",
-        "Scans a group's pending entries and reassigns those idle for long enough to a consumer."),
-    Since(engine::kCurrentRedis,
-          Row("xdelex", -5, kWrite | kFast, XDelEx, kRemove, "8.2.0", kPerIdAndGroup,
-              "Deletes entries, with a policy for those that groups reference.")),
-    Since(engine::kCurrentRedis, Row("xackdel", -6, kWrite | kFast, XAckDel,
-                                     {kFirst, KeyAccess::kRW, kKeyUpdate | kKeyDelete}, "8.2.0",
-                                     kPerIdAndGroup, "Acknowledges entries and deletes them.")),
-    Since(engine::kCurrentRedis,
-          Row("xnack", -7, kWrite | kFast, XNack, kUpdate, "8.8.0", "O(1) for each id.",
-              "Releases pending entries, so that any consumer can claim them at once.")),
-    Since(engine::kCurrentRedis,
-          Row("xcfgset", -2, kWrite | kFast, XCfgSet, kUpdate, "8.6.0", "O(1)",
-              "Sets how many idempotent IDs a stream remembers, and for how long.")),
-    Since(engine::kCurrentRedis,
-          Row("xidmprecord", 5, kWrite | kDenyOom | kFast, XIdmpRecord, kUpdate, "8.6.2", "O(1)",
-              "Records the idempotent ID of an existing entry.")),
+        "Returns the pending entries of a group, or a summary of them.")
+        .Tips("nondeterministic_output"),
+    Row("xclaim key group consumer min-idle-time id... [IDLE ms] [TIME unix-time-milliseconds] "
+        "[RETRYCOUNT count] [FORCE] [JUSTID] [LASTID lastid]",
+        -6, kWrite | kFast, XClaim, kUpdate, "5.0.0", "O(1) for each id.",
+        "Reassigns the given pending entries to a consumer.")
+        .Tips("nondeterministic_output"),
+    Row("xautoclaim key group consumer min-idle-time start:string [COUNT count] [JUSTID]", -6,
+        kWrite | kFast, XAutoClaim, kRemove, "6.2.0", "O(COUNT)",
+        "Scans a group's pending entries and reassigns those idle for long enough to a consumer.")
+        .Tips("nondeterministic_output"),
+    Row("xdelex key [condition(KEEPREF|DELREF|ACKED)] IDS ids(numids:integer id...)", -5,
+        kWrite | kFast, XDelEx, kRemove, "8.2.0", kPerIdAndGroup,
+        "Deletes entries, with a policy for those that groups reference.")
+        .Since(engine::kCurrentRedis),
+    Row("xackdel key group [condition(KEEPREF|DELREF|ACKED)] IDS ids(numids:integer id...)", -6,
+        kWrite | kFast, XAckDel, {kFirst, KeyAccess::kRW, kKeyUpdate | kKeyDelete}, "8.2.0",
+        kPerIdAndGroup, "Acknowledges entries and deletes them.")
+        .Since(engine::kCurrentRedis),
+    Row("xnack key group mode(SILENT|FAIL|FATAL) IDS ids(numids:integer id...) [RETRYCOUNT count] "
+        "[FORCE]",
+        -7, kWrite | kFast, XNack, kUpdate, "8.8.0", "O(1) for each id.",
+        "Releases pending entries, so that any consumer can claim them at once.")
+        .Since(engine::kCurrentRedis),
+    Row("xcfgset key [IDMP-DURATION idmp-duration:integer] [IDMP-MAXSIZE idmp-maxsize:integer]", -2,
+        kWrite | kFast, XCfgSet, kUpdate, "8.6.0", "O(1)",
+        "Sets how many idempotent IDs a stream remembers, and for how long.")
+        .Since(engine::kCurrentRedis),
+    Row("xidmprecord key pid iid stream-id", 5, kWrite | kDenyOom | kFast, XIdmpRecord, kUpdate,
+        "8.6.2", "O(1)", "Records the idempotent ID of an existing entry.")
+        .Since(engine::kCurrentRedis),
 };
 
 }  // namespace

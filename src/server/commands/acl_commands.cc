@@ -308,9 +308,9 @@ constexpr uint32_t kOwn = kNoscript | kAnyTime;
 // A change of the same client that is under way shows.
 constexpr uint32_t kOthers = kOwn | kAdmin | kAfterReplies;
 
-constexpr CommandSpec Change(std::string_view name, WriteHandler handler,
-                             std::string_view complexity, std::string_view summary) {
-  CommandSpec spec = LocalSpec(name, -3, kOwn | kAdmin | kChangesUsers, 0, nullptr, "server",
+constexpr CommandSpec Change(Signature signature, WriteHandler handler, std::string_view complexity,
+                             std::string_view summary) {
+  CommandSpec spec = LocalSpec(signature, -3, kOwn | kAdmin | kChangesUsers, 0, nullptr, "server",
                                "6.0.0", complexity, summary);
   spec.handler = Handler(handler);
   return spec;
@@ -322,16 +322,18 @@ constexpr CommandSpec Sealed(CommandSpec spec) {
 }
 
 constexpr CommandSpec kSubcommands[] = {
-    LocalSpec("cat", -2, kOwn, 0, AclCat, "server", "6.0.0",
+    LocalSpec("cat [category]", -2, kOwn, 0, AclCat, "server", "6.0.0",
               "O(N) in the size of the command table.",
               "Lists the ACL category names, or the commands that one category contains."),
-    Change("deluser", AclDelUser, "O(1) for each user given.",
-           "Removes the given users and disconnects their clients."),
-    LocalSpec("dryrun", -4, kOthers, 0, AclDryRun, "server", "7.0.0", "O(1).",
-              "Checks a user's permissions for a command without running it."),
-    LocalSpec("genpass", -2, kOwn, 0, AclGenPass, "server", "6.0.0", "O(1)",
+    Change("deluser username...", AclDelUser, "O(1) for each user given.",
+           "Removes the given users and disconnects their clients.")
+        .Tips("request_policy:all_nodes response_policy:all_succeeded"),
+    LocalSpec("dryrun username command [arg...]", -4, kOthers, 0, AclDryRun, "server", "7.0.0",
+              "O(1).", "Checks a user's permissions for a command without running it."),
+    LocalSpec("genpass [bits]", -2, kOwn, 0, AclGenPass, "server", "6.0.0", "O(1)",
               "Returns a random password in hexadecimal, 256 bits long by default."),
-    LocalSpec("getuser", 3, kOthers, 0, AclGetUser, "server", "6.0.0", "O(N) in the user's rules.",
+    LocalSpec("getuser username", 3, kOthers, 0, AclGetUser, "server", "6.0.0",
+              "O(N) in the user's rules.",
               "Returns one user's flags, password hashes and permissions."),
     LocalSpec("help", 2, kAnyTime, 0, WriteHelp, "server", "6.0.0", "O(1)",
               "Lists the subcommands with their syntax."),
@@ -339,13 +341,15 @@ constexpr CommandSpec kSubcommands[] = {
               "Lists every user with its rules, as lines of an aclfile."),
     LocalSpec("load", 2, kOthers, 0, AclLoad, "server", "6.0.0", kPerUser,
               "Replaces the cluster's users with those of this node's aclfile."),
-    LocalSpec("log", -2, kOthers, 0, AclLogCommand, "server", "6.0.0",
-              "O(N) in the entries returned.",
+    LocalSpec("log [operation(count:integer|RESET)]", -2, kOthers, 0, AclLogCommand, "server",
+              "6.0.0", "O(N) in the entries returned.",
               "Lists the commands and logins that this node denied; RESET clears the list."),
     LocalSpec("save", 2, kOthers, 0, AclSave, "server", "6.0.0", kPerUser,
-              "Writes all users to this node's aclfile."),
-    Sealed(Change("setuser", AclSetUser, "O(N) in the rules given.",
-                  "Applies rules to a user, creating the user if needed.")),
+              "Writes all users to this node's aclfile.")
+        .Tips("request_policy:all_nodes response_policy:all_succeeded"),
+    Sealed(Change("setuser username [rule...]", AclSetUser, "O(N) in the rules given.",
+                  "Applies rules to a user, creating the user if needed."))
+        .Tips("request_policy:all_nodes response_policy:all_succeeded"),
     LocalSpec("users", 2, kOthers, 0, AclUsers, "server", "6.0.0", kPerUser,
               "Lists the names of all users."),
     LocalSpec("whoami", 2, kOwn, 0, AclWhoAmI, "server", "6.0.0", "O(1)",

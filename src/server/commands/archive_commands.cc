@@ -53,19 +53,20 @@ constexpr uint32_t kFlags =
     commands::kAdmin | commands::kNoscript | commands::kNoMulti | commands::kAfterReplies;
 
 constexpr CommandSpec kSubcommands[] = {
-    Since(engine::kMigration,
-          LocalSpec("begin", 2, kFlags, 0, ArchiveBegin, "server", "0.1.0", "O(1)",
-                    "Takes a backup and returns the first chunk of its archive.")),
-    Since(engine::kMigration, LocalSpec("help", 2, kAnyTime, 0, WriteHelp, "server", "0.1.0",
-                                        "O(1)", "Lists the subcommands with their syntax.")),
-    Since(engine::kMigration,
-          LocalSpec("next", 2, kFlags, 0, ArchiveNext, "server", "0.1.0", "O(1)",
-                    "Returns the next chunk of the archive, or an empty string at the end.")),
+    LocalSpec("begin", 2, kFlags, 0, ArchiveBegin, "server", "0.1.0", "O(1)",
+              "Takes a backup and returns the first chunk of its archive.")
+        .Since(engine::kMigration),
+    LocalSpec("help", 2, kAnyTime, 0, WriteHelp, "server", "0.1.0", "O(1)",
+              "Lists the subcommands with their syntax.")
+        .Since(engine::kMigration),
+    LocalSpec("next", 2, kFlags, 0, ArchiveNext, "server", "0.1.0", "O(1)",
+              "Returns the next chunk of the archive, or an empty string at the end.")
+        .Since(engine::kMigration),
 };
 
 constexpr CommandSpec kSpecs[] = {
-    Since(engine::kMigration,
-          ContainerSpec("archive", "server", "0.1.0", "Downloads a backup.", kSubcommands)),
+    ContainerSpec("archive", "server", "0.1.0", "Downloads a backup.", kSubcommands)
+        .Since(engine::kMigration),
 };
 
 }  // namespace

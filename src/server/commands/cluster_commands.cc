@@ -299,80 +299,97 @@ constexpr std::string_view kGroup = "cluster";
 constexpr std::string_view kPerNode = "O(N) in the cluster's size.";
 constexpr uint32_t kPlain = kStale | kNeedsCluster;
 
-constexpr CommandSpec SlotRead(std::string_view name, int arity, ReadHandler handler,
+constexpr CommandSpec SlotRead(Signature signature, int arity, ReadHandler handler,
                                std::string_view complexity, std::string_view summary) {
   CommandSpec spec =
-      LocalSpec(name, arity, kPlain, 0, nullptr, kGroup, "3.0.0", complexity, summary);
+      LocalSpec(signature, arity, kPlain, 0, nullptr, kGroup, "3.0.0", complexity, summary);
   spec.handler = Handler(handler);
   return spec;
 }
 
 constexpr uint32_t kAdminister = kPlain | kAdmin | kNoAsyncLoading;
 
-constexpr CommandSpec CurrentRow(std::string_view name, int arity, uint32_t flags, Handler handler,
+constexpr CommandSpec CurrentRow(Signature signature, int arity, uint32_t flags, Handler handler,
                                  std::string_view since, std::string_view summary,
                                  std::string_view complexity = "O(1)", uint32_t categories = 0) {
-  CommandSpec spec = LocalSpec(name, arity, flags | kNeedsCluster, categories, nullptr, kGroup,
+  CommandSpec spec = LocalSpec(signature, arity, flags | kNeedsCluster, categories, nullptr, kGroup,
                                since, complexity, summary);
   spec.handler = handler;
-  return Since(engine::kCurrentRedis, spec);
+  return spec.Since(engine::kCurrentRedis);
 }
 
 constexpr CommandSpec kClusterSubcommands[] = {
     CurrentRow("bumpepoch", 2, kAdminister, ClusterBumpEpoch, "3.0.0",
-               "Returns the configuration epoch, which all nodes share, without changing it."),
+               "Returns the configuration epoch, which all nodes share, without changing it.")
+        .Tips("nondeterministic_output"),
     CurrentRow("cancelslotmigrations", 2, kAdminister, ClusterCancelSlotMigrations, "9.0.0",
                "Always fails, because slots are never migrated."),
     CurrentRow(
-        "failover", -2, kAdminister, ClusterFailover, "3.0.0",
-        "Transfers leadership to this node. A majority is required, even with FORCE or TAKEOVER."),
-    CurrentRow("flushslot", -3, kWrite | kAdmin | kNoAsyncLoading, ClusterFlushSlot, "9.0.0",
-               "Deletes the keys of a slot.", "O(N) in the keys of the slot.", kAclKeyspace),
-    CurrentRow("forget", 3, kAdminister, ClusterForget, "3.0.0",
+        "failover [options(FORCE|TAKEOVER)]", -2, kAdminister, ClusterFailover, "3.0.0",
+        "Transfers leadership to this node. A majority is required, even with FORCE or TAKEOVER.")
+        .With(Trait::kMovesLeader),
+    CurrentRow("flushslot slot [flush-type(ASYNC|SYNC)]", -3, kWrite | kAdmin | kNoAsyncLoading,
+               ClusterFlushSlot, "9.0.0", "Deletes the keys of a slot.",
+               "O(N) in the keys of the slot.", kAclKeyspace),
+    CurrentRow("forget node-id", 3, kAdminister, ClusterForget, "3.0.0",
                "Always fails; remove a member with RAFT REMOVE."),
     CurrentRow("getslotmigrations", 2, kAdminister, ClusterGetSlotMigrations, "9.0.0",
                "Returns an empty list, because slots are never migrated."),
-    CurrentRow("meet", -4, kAdminister, ClusterMeet, "3.0.0",
+    CurrentRow("meet ip port:integer [cluster-bus-port:integer@4.0.0]", -4, kAdminister,
+               ClusterMeet, "3.0.0",
                "Succeeds if the address belongs to a member; add members with RAFT ADD."),
-    CurrentRow("replicate", 3, kAdminister, ClusterReplicate, "3.0.0",
+    CurrentRow("replicate node-id", 3, kAdminister, ClusterReplicate, "3.0.0",
                "Succeeds without effect if the given node is the leader."),
-    CurrentRow("reset", -2, kPlain | kAdmin | kNoscript, ClusterReset, "3.0.0",
-               "Always fails; remove a member with RAFT REMOVE."),
+    CurrentRow("reset [reset-type(HARD|SOFT)]", -2, kPlain | kAdmin | kNoscript, ClusterReset,
+               "3.0.0", "Always fails; remove a member with RAFT REMOVE."),
     CurrentRow("saveconfig", 2, kAdminister, ClusterSaveConfig, "3.0.0",
                "Has no effect, because the topology is always on disk."),
-    CurrentRow("set-config-epoch", 3, kAdminister, ClusterSetConfigEpoch, "3.0.0",
-               "Always fails, because the epoch is never zero."),
-    CurrentRow("slot-stats", -4, kAnyTime | kAfterReplies, ClusterSlotStats, "8.2.0",
+    CurrentRow("set-config-epoch config-epoch:integer", 3, kAdminister, ClusterSetConfigEpoch,
+               "3.0.0", "Always fails, because the epoch is never zero."),
+    CurrentRow("slot-stats filter(SLOTSRANGE slotsrange(start-slot:integer "
+               "end-slot:integer)|ORDERBY orderby(metric [LIMIT limit] [order(ASC|DESC)]))",
+               -4, kAnyTime | kAfterReplies, ClusterSlotStats, "8.2.0",
                "Reports the key count and load of this node's slots.",
-               "O(N) in the keys of the slots."),
-    LocalSpec("count-failure-reports", 3, kPlain | kAdmin, 0, ClusterCountFailureReports, kGroup,
-              "3.0.0", kPerNode, "Returns 0: no node reports failures of another."),
-    SlotRead("countkeysinslot", 3, ClusterCountKeysInSlot, "O(N) in the slot's keys.",
+               "O(N) in the keys of the slots.")
+        .Tips("nondeterministic_output request_policy:all_shards"),
+    LocalSpec("count-failure-reports node-id", 3, kPlain | kAdmin, 0, ClusterCountFailureReports,
+              kGroup, "3.0.0", kPerNode, "Returns 0: no node reports failures of another.")
+        .Tips("nondeterministic_output"),
+    SlotRead("countkeysinslot slot", 3, ClusterCountKeysInSlot, "O(N) in the slot's keys.",
              "Counts the keys that hash to a slot."),
-    SlotRead("getkeysinslot", 4, ClusterGetKeysInSlot, "O(N) in the keys returned.",
-             "Lists up to the given number of keys that hash to a slot."),
+    SlotRead("getkeysinslot slot count", 4, ClusterGetKeysInSlot, "O(N) in the keys returned.",
+             "Lists up to the given number of keys that hash to a slot.")
+        .Tips("nondeterministic_output"),
     LocalSpec("help", 2, kAnyTime | kNeedsCluster, 0, WriteHelp, kGroup, "5.0.0", "O(1)",
               "Lists the subcommands with their syntax."),
     LocalSpec("info", 2, kPlain, 0, ClusterInfo, kGroup, "3.0.0", "O(1)",
-              "Reports the cluster's health, size and epoch."),
-    LocalSpec("keyslot", 3, kPlain, 0, ClusterKeySlot, kGroup, "3.0.0", "O(N) in the key's length.",
-              "Computes the slot to which a key hashes."),
+              "Reports the cluster's health, size and epoch.")
+        .Tips("nondeterministic_output"),
+    LocalSpec("keyslot key:string", 3, kPlain, 0, ClusterKeySlot, kGroup, "3.0.0",
+              "O(N) in the key's length.", "Computes the slot to which a key hashes."),
     LocalSpec("links", 2, kPlain, 0, ClusterLinks, kGroup, "7.0.0", kPerNode,
-              "Lists this node's connections to others."),
+              "Lists this node's connections to others.")
+        .Tips("nondeterministic_output"),
     LocalSpec("myid", 2, kPlain, 0, ClusterMyId, kGroup, "3.0.0", "O(1)",
               "Returns this node's 40-character ID."),
     LocalSpec("myshardid", 2, kPlain, 0, ClusterMyShardId, kGroup, "7.2.0", "O(1)",
-              "Returns the ID shared by all nodes in this node's shard."),
+              "Returns the ID shared by all nodes in this node's shard.")
+        .Tips("nondeterministic_output"),
     LocalSpec("nodes", 2, kPlain, 0, ClusterNodes, kGroup, "3.0.0", kPerNode,
-              "Lists each node's ID, address, role and slots, one node per line."),
-    LocalSpec("replicas", 3, kPlain | kAdmin, 0, ClusterReplicas, kGroup, "5.0.0", kPerNode,
-              "Lists the nodes that are shown as replicas of the given node."),
+              "Lists each node's ID, address, role and slots, one node per line.")
+        .Tips("nondeterministic_output"),
+    LocalSpec("replicas node-id", 3, kPlain | kAdmin, 0, ClusterReplicas, kGroup, "5.0.0", kPerNode,
+              "Lists the nodes that are shown as replicas of the given node.")
+        .Tips("nondeterministic_output"),
     LocalSpec("shards", 2, kAnyTime | kNeedsCluster, 0, ClusterShards, kGroup, "7.0.0", kPerNode,
-              "Lists each shard's slots, nodes and their health."),
-    LocalSpec("slaves", 3, kPlain | kAdmin, 0, ClusterReplicas, kGroup, "3.0.0", kPerNode,
-              "Lists the nodes that are shown as replicas of the given node."),
+              "Lists each shard's slots, nodes and their health.")
+        .Tips("nondeterministic_output"),
+    LocalSpec("slaves node-id", 3, kPlain | kAdmin, 0, ClusterReplicas, kGroup, "3.0.0", kPerNode,
+              "Lists the nodes that are shown as replicas of the given node.")
+        .Tips("nondeterministic_output"),
     LocalSpec("slots", 2, kAnyTime | kNeedsCluster, 0, ClusterSlots, kGroup, "3.0.0", kPerNode,
-              "Lists each slot range and the nodes that serve it."),
+              "Lists each slot range and the nodes that serve it.")
+        .Tips("nondeterministic_output"),
 };
 
 constexpr uint32_t kOfConnection = kFast | kNeedsCluster;
@@ -380,7 +397,8 @@ constexpr uint32_t kOfConnection = kFast | kNeedsCluster;
 constexpr CommandSpec kTable[] = {
     ContainerSpec("cluster", kGroup, "3.0.0", "Describes the topology to Redis Cluster clients.",
                   kClusterSubcommands),
-    CurrentRow("clusterscan", -2, kReadonly, ClusterScan, "9.1.0",
+    CurrentRow("clusterscan cursor:string [MATCH pattern] [COUNT count] [TYPE type] [SLOT slot]",
+               -2, kReadonly, ClusterScan, "9.1.0",
                "Iterates over the keys of the cluster or of a slot.", "O(COUNT) for each call.",
                kAclKeyspace),
     LocalSpec("asking", 1, kOfConnection, kAclConnection, Asking, kGroup, "3.0.0", "O(1)",

@@ -60,129 +60,12 @@ constexpr Name kEffectNames[] = {
     {kKeyNotKey, "not_key"},
 };
 
-// What a proxy or a client of a cluster may assume, in Redis's words, separated by spaces.
-struct Tips {
-  std::string_view command;
-  std::string_view words;
-};
-constexpr Tips kTips[] = {
-    {"acl|deluser", "request_policy:all_nodes response_policy:all_succeeded"},
-    {"acl|save", "request_policy:all_nodes response_policy:all_succeeded"},
-    {"acl|setuser", "request_policy:all_nodes response_policy:all_succeeded"},
-    {"client|info", "nondeterministic_output"},
-    {"client|list", "nondeterministic_output"},
-    {"client|setinfo", "request_policy:all_nodes response_policy:all_succeeded"},
-    {"client|setname", "request_policy:all_nodes response_policy:all_succeeded"},
-    {"cluster|bumpepoch", "nondeterministic_output"},
-    {"cluster|count-failure-reports", "nondeterministic_output"},
-    {"cluster|getkeysinslot", "nondeterministic_output"},
-    {"cluster|info", "nondeterministic_output"},
-    {"cluster|links", "nondeterministic_output"},
-    {"cluster|myshardid", "nondeterministic_output"},
-    {"cluster|nodes", "nondeterministic_output"},
-    {"cluster|replicas", "nondeterministic_output"},
-    {"cluster|shards", "nondeterministic_output"},
-    {"cluster|slaves", "nondeterministic_output"},
-    {"cluster|slot-stats", "nondeterministic_output request_policy:all_shards"},
-    {"cluster|slots", "nondeterministic_output"},
-    {"command", "nondeterministic_output_order"},
-    {"command|docs", "nondeterministic_output_order"},
-    {"command|info", "nondeterministic_output_order"},
-    {"command|list", "nondeterministic_output_order"},
-    {"config|resetstat", "request_policy:all_nodes response_policy:all_succeeded"},
-    {"config|rewrite", "request_policy:all_nodes response_policy:all_succeeded"},
-    {"config|set", "request_policy:all_nodes response_policy:all_succeeded"},
-    {"dbsize", "request_policy:all_shards response_policy:agg_sum"},
-    {"del", "request_policy:multi_shard response_policy:agg_sum"},
-    {"dump", "nondeterministic_output"},
-    {"exists", "request_policy:multi_shard response_policy:agg_sum"},
-    {"flushall", "request_policy:all_shards response_policy:all_succeeded"},
-    {"flushdb", "request_policy:all_shards response_policy:all_succeeded"},
-    {"function|delete", "request_policy:all_shards response_policy:all_succeeded"},
-    {"function|flush", "request_policy:all_shards response_policy:all_succeeded"},
-    {"function|kill", "request_policy:all_shards response_policy:one_succeeded"},
-    {"function|list", "nondeterministic_output_order"},
-    {"function|load", "request_policy:all_shards response_policy:all_succeeded"},
-    {"function|restore", "request_policy:all_shards response_policy:all_succeeded"},
-    {"function|stats", "nondeterministic_output request_policy:all_shards response_policy:special"},
-    {"hgetall", "nondeterministic_output_order"},
-    {"hkeys", "nondeterministic_output_order"},
-    {"hotkeys|get", "nondeterministic_output request_policy:special response_policy:special"},
-    {"hotkeys|reset", "request_policy:special"},
-    {"hotkeys|start", "request_policy:special"},
-    {"hotkeys|stop", "request_policy:special"},
-    {"hpttl", "nondeterministic_output"},
-    {"hrandfield", "nondeterministic_output"},
-    {"hscan", "nondeterministic_output"},
-    {"httl", "nondeterministic_output"},
-    {"hvals", "nondeterministic_output_order"},
-    {"info", "nondeterministic_output request_policy:all_shards response_policy:special"},
-    {"keys", "request_policy:all_shards nondeterministic_output_order"},
-    {"lastsave", "nondeterministic_output"},
-    {"latency|doctor", "nondeterministic_output request_policy:all_nodes response_policy:special"},
-    {"latency|graph", "nondeterministic_output request_policy:all_nodes response_policy:special"},
-    {"latency|histogram",
-     "nondeterministic_output request_policy:all_nodes response_policy:special"},
-    {"latency|history", "nondeterministic_output request_policy:all_nodes response_policy:special"},
-    {"latency|latest", "nondeterministic_output request_policy:all_nodes response_policy:special"},
-    {"latency|reset", "request_policy:all_nodes response_policy:agg_sum"},
-    {"memory|doctor", "nondeterministic_output request_policy:all_shards response_policy:special"},
-    {"memory|malloc-stats",
-     "nondeterministic_output request_policy:all_shards response_policy:special"},
-    {"memory|purge", "request_policy:all_shards response_policy:all_succeeded"},
-    {"memory|stats", "nondeterministic_output request_policy:all_shards response_policy:special"},
-    {"mget", "request_policy:multi_shard"},
-    {"migrate", "nondeterministic_output"},
-    {"module|list", "nondeterministic_output_order"},
-    {"mset", "request_policy:multi_shard response_policy:all_succeeded"},
-    {"msetex", "request_policy:multi_shard response_policy:all_succeeded"},
-    {"object|encoding", "nondeterministic_output"},
-    {"object|freq", "nondeterministic_output"},
-    {"object|idletime", "nondeterministic_output"},
-    {"object|refcount", "nondeterministic_output"},
-    {"ping", "request_policy:all_shards response_policy:all_succeeded"},
-    {"pttl", "nondeterministic_output"},
-    {"randomkey", "request_policy:all_shards response_policy:special nondeterministic_output"},
-    {"scan", "nondeterministic_output request_policy:special response_policy:special"},
-    {"script|exists", "request_policy:all_shards response_policy:agg_logical_and"},
-    {"script|flush", "request_policy:all_nodes response_policy:all_succeeded"},
-    {"script|kill", "request_policy:all_shards response_policy:one_succeeded"},
-    {"script|load", "request_policy:all_nodes response_policy:all_succeeded"},
-    {"sdiff", "nondeterministic_output_order"},
-    {"sinter", "nondeterministic_output_order"},
-    {"slowlog|get", "request_policy:all_nodes nondeterministic_output"},
-    {"slowlog|len", "request_policy:all_nodes response_policy:agg_sum nondeterministic_output"},
-    {"slowlog|reset", "request_policy:all_nodes response_policy:all_succeeded"},
-    {"smembers", "nondeterministic_output_order"},
-    {"spop", "nondeterministic_output"},
-    {"srandmember", "nondeterministic_output"},
-    {"sscan", "nondeterministic_output"},
-    {"sunion", "nondeterministic_output_order"},
-    {"time", "nondeterministic_output"},
-    {"touch", "request_policy:multi_shard response_policy:agg_sum"},
-    {"ttl", "nondeterministic_output"},
-    {"unlink", "request_policy:multi_shard response_policy:agg_sum"},
-    {"wait", "request_policy:all_shards response_policy:agg_min"},
-    {"waitaof", "request_policy:all_shards response_policy:agg_min"},
-    {"xadd", "nondeterministic_output"},
-    {"xautoclaim", "nondeterministic_output"},
-    {"xclaim", "nondeterministic_output"},
-    {"xinfo|consumers", "nondeterministic_output"},
-    {"xpending", "nondeterministic_output"},
-    {"xtrim", "nondeterministic_output"},
-    {"zrandmember", "nondeterministic_output"},
-    {"zscan", "nondeterministic_output"},
-};
-
-std::vector<std::string_view> TipsOf(std::string_view full_name) {
+std::vector<std::string_view> TipsOf(const CommandSpec& spec) {
   std::vector<std::string_view> tips;
-  for (const Tips& entry : kTips) {
-    if (entry.command != full_name) continue;
-    for (std::string_view rest = entry.words; !rest.empty();) {
-      size_t end = std::min(rest.find(' '), rest.size());
-      tips.push_back(rest.substr(0, end));
-      rest.remove_prefix(std::min(end + 1, rest.size()));
-    }
+  for (std::string_view rest = spec.tips; !rest.empty();) {
+    size_t end = std::min(rest.find(' '), rest.size());
+    tips.push_back(rest.substr(0, end));
+    rest.remove_prefix(std::min(end + 1, rest.size()));
   }
   return tips;
 }
@@ -314,7 +197,7 @@ void WriteInfo(const Command& command, Writer& reply) {
   for (const CategoryName& category : CategoryNames()) {
     if (categories & category.bit) reply.SimpleString("@" + std::string(category.name));
   }
-  std::vector<std::string_view> tips = TipsOf(command.full_name);
+  std::vector<std::string_view> tips = TipsOf(spec);
   reply.Set(tips.size());
   for (std::string_view tip : tips) reply.Bulk(tip);
   std::vector<KeySpec> key_specs = KeySpecsOf(spec);
@@ -387,7 +270,7 @@ void WriteArguments(const std::vector<Argument>& arguments, Writer& reply) {
 
 void WriteDocs(const Command& command, Writer& reply) {
   const CommandSpec& spec = *command.spec;
-  const std::vector<Argument> arguments = ArgumentsOf(command.full_name);
+  const std::vector<Argument> arguments = ParseSyntax(spec.syntax);
   reply.Bulk(command.full_name);
   reply.Map(4 + !arguments.empty() + !command.subcommands.empty());
   WriteField("summary", spec.summary, reply);
@@ -486,21 +369,26 @@ constexpr std::string_view kArgsComplexity = "O(N) in the arguments given.";
 constexpr CommandSpec kCommandSubcommands[] = {
     LocalSpec("count", 2, kAnyTime, kAclConnection, CommandCount, "server", "2.8.13", "O(1)",
               "Returns how many commands this server supports."),
-    LocalSpec("docs", -2, kAnyTime, kAclConnection, CommandDocs, "server", "7.0.0",
-              kLookUpComplexity,
-              "Returns the summary and syntax of the given commands, or of all."),
-    LocalSpec("getkeys", -3, kAnyTime, kAclConnection, CommandGetKeysCommand, "server", "2.8.13",
-              kArgsComplexity, "Returns the arguments of a command line that are keys."),
-    LocalSpec("getkeysandflags", -3, kAnyTime, kAclConnection, CommandGetKeysAndFlags, "server",
-              "7.0.0", kArgsComplexity,
+    LocalSpec("docs [command-name...]", -2, kAnyTime, kAclConnection, CommandDocs, "server",
+              "7.0.0", kLookUpComplexity,
+              "Returns the summary and syntax of the given commands, or of all.")
+        .Tips("nondeterministic_output_order"),
+    LocalSpec("getkeys command [arg...]", -3, kAnyTime, kAclConnection, CommandGetKeysCommand,
+              "server", "2.8.13", kArgsComplexity,
+              "Returns the arguments of a command line that are keys."),
+    LocalSpec("getkeysandflags command [arg...]", -3, kAnyTime, kAclConnection,
+              CommandGetKeysAndFlags, "server", "7.0.0", kArgsComplexity,
               "Returns the arguments of a command line that are keys, and how each is accessed."),
     LocalSpec("help", 2, kAnyTime, kAclConnection, WriteHelp, "server", "5.0.0", "O(1)",
               "Lists the subcommands with their syntax."),
-    LocalSpec("info", -2, kAnyTime, kAclConnection, CommandInfo, "server", "2.8.13",
-              kLookUpComplexity,
-              "Returns the arity, flags and key positions of the given commands, or of all."),
-    LocalSpec("list", -2, kAnyTime, kAclConnection, CommandList, "server", "7.0.0", kAllComplexity,
-              "Lists command names, optionally filtered by ACL category or pattern."),
+    LocalSpec("info [command-name...]", -2, kAnyTime, kAclConnection, CommandInfo, "server",
+              "2.8.13", kLookUpComplexity,
+              "Returns the arity, flags and key positions of the given commands, or of all.")
+        .Tips("nondeterministic_output_order"),
+    LocalSpec("list [FILTERBY filterby(MODULE module-name|ACLCAT category|PATTERN pattern)]", -2,
+              kAnyTime, kAclConnection, CommandList, "server", "7.0.0", kAllComplexity,
+              "Lists command names, optionally filtered by ACL category or pattern.")
+        .Tips("nondeterministic_output_order"),
 };
 
 constexpr CommandSpec WithSubcommands(CommandSpec spec, std::span<const CommandSpec> subcommands) {
@@ -512,7 +400,8 @@ constexpr CommandSpec kTable[] = {
     WithSubcommands(
         LocalSpec("command", -1, kAnyTime, kAclConnection, CommandAll, "server", "2.8.13",
                   kAllComplexity, "Returns the arity, flags and key positions of every command."),
-        kCommandSubcommands),
+        kCommandSubcommands)
+        .Tips("nondeterministic_output_order"),
 };
 
 }  // namespace

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <optional>
-#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -22,17 +21,8 @@ struct Argument {
   std::vector<Argument> arguments;
 };
 
-struct CommandSyntax {
-  std::string_view command;    // "get", "client|list"
-  std::string_view arguments;  // in the notation that command_syntax.cc explains
-};
-
-// Of each command that takes arguments.
-std::span<const CommandSyntax> CommandSyntaxes();
-
-// Parsed anew each time: it is rarely asked for.
-std::vector<Argument> ArgumentsOf(std::string_view command);
-// Requires a valid line in the notation of command_syntax.cc, or an empty one.
+// Requires a valid line in the notation of command_syntax.cc, or an empty one. The result is not
+// cached, because it is rarely needed.
 std::vector<Argument> ParseSyntax(std::string_view syntax);
 
 // The placeholder that readers see for an argument; usually its name.

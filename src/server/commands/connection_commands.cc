@@ -9,6 +9,7 @@
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
 #include "commands/core/integers.h"
+#include "commands/script_locals.h"
 #include "server/commands/client_filter.h"
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
@@ -473,13 +474,22 @@ Status ClientUnblock(LocalContext& ctx, Args args, Writer& reply) {
   return Status::Ok();
 }
 
+bool IsAuthSecret(Args, size_t i) { return i > 0; }
+
+bool IsHelloSecret(Args args, size_t i) {
+  for (size_t word = 2; word < i; ++word) {
+    if (EqualsIgnoreCase(args[word], "AUTH") && i - word <= 2) return true;
+  }
+  return false;
+}
+
 constexpr CommandSpec kClientSubcommands[] = {
     LocalSpec(
-        "caching", 3, kOwn, kAclConnection, ClientCaching, kGroup, "6.0.0", "O(1)",
+        "caching mode(YES|NO)", 3, kOwn, kAclConnection, ClientCaching, kGroup, "6.0.0", "O(1)",
         "Sets whether the keys read by the next command are tracked, in OPTIN or OPTOUT mode."),
-    Since(engine::kCurrentRedis,
-          LocalSpec("capa", -3, kOwn | kAllowBusy, kAclConnection, ClientCapa, kGroup, "8.0.0",
-                    "O(1)", "Declares what the client supports.")),
+    LocalSpec("capa capability...", -3, kOwn | kAllowBusy, kAclConnection, ClientCapa, kGroup,
+              "8.0.0", "O(1)", "Declares what the client supports.")
+        .Since(engine::kCurrentRedis),
     LocalSpec("getname", 2, kOwn, kAclConnection, ClientGetName, kGroup, "2.6.9", "O(1)",
               "Returns the name that CLIENT SETNAME assigned, or null."),
     LocalSpec(
@@ -489,58 +499,102 @@ constexpr CommandSpec kClientSubcommands[] = {
               "Lists the subcommands with their syntax."),
     LocalSpec("id", 2, kOwn, kAclConnection, ClientId, kGroup, "5.0.0", "O(1)",
               "Returns this connection's numeric ID."),
-    Since(engine::kCurrentRedis,
-          LocalSpec("import-source", 3, kOwn, kAclConnection, ClientImportSource, kGroup, "8.1.0",
-                    "O(1)", "Accepts only OFF; use REPLICAOF to follow another server.")),
+    LocalSpec("import-source enabled(ON|OFF)", 3, kOwn, kAclConnection, ClientImportSource, kGroup,
+              "8.1.0", "O(1)", "Accepts only OFF; use REPLICAOF to follow another server.")
+        .Since(engine::kCurrentRedis),
     LocalSpec("info", 2, kOwn, kAclConnection, ClientInfoCommand, kGroup, "6.2.0", "O(1)",
-              "Returns this connection's line of CLIENT LIST."),
+              "Returns this connection's line of CLIENT LIST.")
+        .Tips("nondeterministic_output"),
     LocalSpec(
-        "kill", -3, kOthers, kAclConnection, ClientKill, kGroup, "2.4.0", kPerClient,
+        "kill filter(old-format|new-format([ID client-id@2.8.12]|[TYPE "
+        "client-type(NORMAL|MASTER@3.2.0|PRIMARY|SLAVE|REPLICA@5.0.0|PUBSUB)@2.8.12]|[USER "
+        "username]|[ADDR addr]|[LADDR laddr@6.2.0]|[SKIPME skipme(YES|NO)]|[MAXAGE "
+        "maxage:integer]|[IDLE idle:integer]|[NAME name:string]|[LIB-NAME "
+        "lib-name:string]|[LIB-VER lib-ver:string]|[IP ip:string]|[DB db:integer]|[FLAGS "
+        "flags:string]|[CAPA capa:string]|[NOT-NAME not-name:string]|[NOT-LIB-NAME "
+        "not-lib-name:string]|[NOT-LIB-VER not-lib-ver:string]|[NOT-IP not-ip:string]|[NOT-DB "
+        "not-db:integer]|[NOT-FLAGS not-flags:string]|[NOT-CAPA not-capa:string]|[NOT-ID "
+        "not-client-id:integer...]|[NOT-TYPE not-type]|[NOT-USER not-user]|[NOT-ADDR "
+        "not-addr]|[NOT-LADDR not-laddr])...)",
+        -3, kOthers, kAclConnection, ClientKill, kGroup, "2.4.0", kPerClient,
         "Disconnects the clients that match all given filters. The prefix NOT- negates a filter."),
-    LocalSpec("list", -2, kOthers, kAclConnection, ClientList, kGroup, "2.4.0", kPerClient,
-              "Lists this node's connections, or those that match all given filters."),
-    LocalSpec("no-evict", 3, kOthers, kAclConnection, ClientNoEvict, kGroup, "7.0.0", "O(1)",
-              "Exempts the connection from maxmemory-clients."),
-    LocalSpec("no-touch", 3, kOwn | kAfterReplies, kAclConnection, ClientNoTouch, kGroup, "7.2.0",
-              "O(1)",
+    LocalSpec(
+        "list [TYPE client-type(NORMAL|MASTER|REPLICA|PUBSUB)@5.0.0] [ID client-id...@6.2.0] [USER "
+        "username] [ADDR addr] [LADDR laddr] [SKIPME skipme(YES|NO)] [MAXAGE maxage:integer] [IDLE "
+        "idle:integer] [NAME name:string] [LIB-NAME lib-name:string] [LIB-VER lib-ver:string] [IP "
+        "ip:string] [DB db:integer] [FLAGS flags:string] [CAPA capa:string] [NOT-NAME "
+        "not-name:string] [NOT-LIB-NAME not-lib-name:string] [NOT-LIB-VER not-lib-ver:string] "
+        "[NOT-IP not-ip:string] [NOT-DB not-db:integer] [NOT-FLAGS not-flags:string] [NOT-CAPA "
+        "not-capa:string] [NOT-ID not-client-id:integer...] [NOT-TYPE not-type] [NOT-USER "
+        "not-user] [NOT-ADDR not-addr] [NOT-LADDR not-laddr]",
+        -2, kOthers, kAclConnection, ClientList, kGroup, "2.4.0", kPerClient,
+        "Lists this node's connections, or those that match all given filters.")
+        .Tips("nondeterministic_output"),
+    LocalSpec("no-evict enabled(ON|OFF)", 3, kOthers, kAclConnection, ClientNoEvict, kGroup,
+              "7.0.0", "O(1)", "Exempts the connection from maxmemory-clients."),
+    LocalSpec("no-touch enabled(ON|OFF)", 3, kOwn | kAfterReplies, kAclConnection, ClientNoTouch,
+              kGroup, "7.2.0", "O(1)",
               "Sets whether this connection's reads update the access times and counters of keys."),
-    LocalSpec("pause", -3, kOthers, kAclConnection, ClientPause, kGroup, "3.0.0", "O(1)",
+    LocalSpec("pause timeout:integer [mode(WRITE|ALL)@6.2.0]", -3, kOthers, kAclConnection,
+              ClientPause, kGroup, "3.0.0", "O(1)",
               "Delays all commands, or only writes, from this node's clients for a number of "
               "milliseconds."),
-    LocalSpec("reply", 3, kOwn, kAclConnection, ClientReply, kGroup, "3.2.0", "O(1)",
-              "Turns replies to this connection on or off, or skips the next one."),
-    LocalSpec("setinfo", 4, kOwn, kAclConnection, ClientSetInfo, kGroup, "7.2.0", "O(1)",
-              "Records the name or version of the client library."),
-    LocalSpec("setname", 3, kOwn, kAclConnection, ClientSetName, kGroup, "2.6.9", "O(1)",
-              "Labels this connection with a name that CLIENT LIST shows."),
-    LocalSpec("tracking", -3, kOwn | kAfterReplies, kAclConnection, ClientTracking, kGroup, "6.0.0",
+    LocalSpec("reply action(ON|OFF|SKIP)", 3, kOwn, kAclConnection, ClientReply, kGroup, "3.2.0",
+              "O(1)", "Turns replies to this connection on or off, or skips the next one."),
+    LocalSpec("setinfo attr(LIB-NAME libname|LIB-VER libver)", 4, kOwn, kAclConnection,
+              ClientSetInfo, kGroup, "7.2.0", "O(1)",
+              "Records the name or version of the client library.")
+        .Tips("request_policy:all_nodes response_policy:all_succeeded"),
+    LocalSpec("setname connection-name", 3, kOwn, kAclConnection, ClientSetName, kGroup, "2.6.9",
+              "O(1)", "Labels this connection with a name that CLIENT LIST shows.")
+        .Tips("request_policy:all_nodes response_policy:all_succeeded"),
+    LocalSpec("tracking status(ON|OFF) [REDIRECT client-id] [PREFIX prefix]... [BCAST] [OPTIN] "
+              "[OPTOUT] [NOLOOP]",
+              -3, kOwn | kAfterReplies, kAclConnection, ClientTracking, kGroup, "6.0.0",
               "O(1); O(N) in the prefixes given.",
               "Enables or disables invalidation messages for keys that the connection has read."),
     LocalSpec("trackinginfo", 2, kOwn, kAclConnection, ClientTrackingInfo, kGroup, "6.2.0", "O(1)",
               "Returns the connection's tracking settings."),
-    LocalSpec("unblock", -3, kOthers, kAclConnection, ClientUnblock, kGroup, "5.0.0", "O(1)",
+    LocalSpec("unblock client-id [unblock-type(TIMEOUT|ERROR)]", -3, kOthers, kAclConnection,
+              ClientUnblock, kGroup, "5.0.0", "O(1)",
               "Ends another client's blocking command, with a timeout reply or an error."),
     LocalSpec("unpause", 2, kOthers, kAclConnection, ClientUnpause, kGroup, "6.2.0",
               "O(N) in the clients that resume.", "Cancels CLIENT PAUSE."),
 };
 
 constexpr CommandSpec kTable[] = {
-    LocalSpec("ping", -1, kFast, kAclConnection, Ping, kGroup, "1.0.0", "O(1)",
-              "Replies with PONG, or with its argument."),
-    LocalSpec("echo", 2, kAnyTime | kFast, kAclConnection, Echo, kGroup, "1.0.0", "O(1)",
-              "Replies with its argument."),
-    LocalSpec("hello", -1, kAlways | kAfterReplies, kAclConnection, Hello, kGroup, "6.0.0", "O(1)",
-              "Selects the RESP version, optionally logs in, and returns the server's properties."),
-    LocalSpec("auth", -2, kAlways | kAfterReplies, kAclConnection, Auth, kGroup, "1.0.0", "O(1)",
-              "Logs the connection in with a password and an optional user name."),
+    LocalSpec("ping [message]", -1, kFast, kAclConnection, Ping, kGroup, "1.0.0", "O(1)",
+              "Replies with PONG, or with its argument.")
+        .With(Trait::kRepeatable, Trait::kWhileSubscribed, Trait::kSkippedInImport)
+        .InScripts(ScriptEcho)
+        .Tips("request_policy:all_shards response_policy:all_succeeded"),
+    LocalSpec("echo message", 2, kAnyTime | kFast, kAclConnection, Echo, kGroup, "1.0.0", "O(1)",
+              "Replies with its argument.")
+        .With(Trait::kRepeatable)
+        .InScripts(ScriptEcho),
+    LocalSpec("hello [arguments(protover [AUTH auth(username password)] [SETNAME clientname])]", -1,
+              kAlways | kAfterReplies, kAclConnection, Hello, kGroup, "6.0.0", "O(1)",
+              "Selects the RESP version, optionally logs in, and returns the server's properties.")
+        .With(Trait::kLogsIn)
+        .Redacts(IsHelloSecret),
+    LocalSpec("auth [username@6.0.0] password", -2, kAlways | kAfterReplies, kAclConnection, Auth,
+              kGroup, "1.0.0", "O(1)",
+              "Logs the connection in with a password and an optional user name.")
+        .With(Trait::kLogsIn)
+        .Redacts(IsAuthSecret),
     LocalSpec("quit", -1, kAlways | kNeverQueued, kAclConnection, Quit, kGroup, "1.0.0", "O(1)",
-              "Replies OK and then disconnects the client."),
+              "Replies OK and then disconnects the client.")
+        .With(Trait::kWhileSubscribed),
     LocalSpec("reset", 1, kAlways | kNeverQueued | kAfterReplies, kAclConnection, Reset, kGroup,
-              "6.2.0", "O(1)", "Restores the connection's initial state."),
-    LocalSpec("select", 2, kAnyTime | kFast, kAclConnection, Select, kGroup, "1.0.0", "O(1)",
-              "Switches this connection to another database."),
+              "6.2.0", "O(1)", "Restores the connection's initial state.")
+        .With(Trait::kWhileSubscribed),
+    LocalSpec("select index", 2, kAnyTime | kFast, kAclConnection, Select, kGroup, "1.0.0", "O(1)",
+              "Switches this connection to another database.")
+        .With(Trait::kSelects, Trait::kRepeatable)
+        .InScripts(ScriptSelect),
     ContainerSpec("client", kGroup, "2.4.0", "Inspects and controls client connections.",
-                  kClientSubcommands),
+                  kClientSubcommands)
+        .With(Trait::kKeepsCaching),
 };
 
 }  // namespace

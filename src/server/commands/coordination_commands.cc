@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/parse.h"
+#include "commands/blocking.h"
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
@@ -192,10 +193,12 @@ constexpr KeySpec kConditionKey = {{1, 1, 1}, KeyAccess::kRO, commands::kKeyAcce
 constexpr KeySpec kInnerKeys =
     commands::UnknownKeys(KeyAccess::kRW, kReadAndUpdate, "The keys of the command that follows");
 
-constexpr CommandSpec Row(std::string_view name, int arity, uint32_t flags, commands::KeyRange keys,
-                          commands::Handler handler, std::string_view summary) {
-  CommandSpec spec;
-  spec.name = name;
+constexpr commands::Blocking kWaitsForLock{.timeout_at = 6, .takes = false, .lock = true};
+
+constexpr CommandSpec Row(commands::Signature signature, int arity, uint32_t flags,
+                          commands::KeyRange keys, commands::Handler handler,
+                          std::string_view summary) {
+  CommandSpec spec{signature};
   spec.arity = arity;
   spec.flags = flags;
   spec.keys = keys;
@@ -204,21 +207,21 @@ constexpr CommandSpec Row(std::string_view name, int arity, uint32_t flags, comm
   spec.since = kSince;
   spec.complexity = "O(1)";
   spec.summary = summary;
-  return commands::Since(engine::kCoordination, spec);
+  return spec.Since(engine::kCoordination);
 }
 
-constexpr CommandSpec LockRow(std::string_view name, int arity, uint32_t flags,
+constexpr CommandSpec LockRow(commands::Signature signature, int arity, uint32_t flags,
                               commands::Handler handler, std::string_view summary) {
-  CommandSpec spec = Row(name, arity, flags, {2, 2, 1}, handler, summary);
+  CommandSpec spec = Row(signature, arity, flags, {2, 2, 1}, handler, summary);
   spec.complexity = "O(log N) in the holders and waiters of all locks.";
   return spec;
 }
 
-constexpr CommandSpec PrefixRow(std::string_view name, uint8_t inner_at, commands::Handler handler,
-                                std::string_view summary) {
+constexpr CommandSpec PrefixRow(commands::Signature signature, uint8_t inner_at,
+                                commands::Handler handler, std::string_view summary) {
   constexpr uint32_t kFlags =
       commands::kWrite | commands::kNoscript | commands::kMovableKeys | commands::kNoMandatoryKeys;
-  CommandSpec spec = Row(name, -inner_at, kFlags, {}, handler, summary);
+  CommandSpec spec = Row(signature, -inner_at, kFlags, {}, handler, summary);
   spec.complexity = "That of the command that follows.";
   spec.inner_at = inner_at;
   spec.key_specs[0] = kInnerKeys;
@@ -226,9 +229,9 @@ constexpr CommandSpec PrefixRow(std::string_view name, uint8_t inner_at, command
   return spec;
 }
 
-constexpr CommandSpec ConditionRow(std::string_view name, commands::Handler handler,
+constexpr CommandSpec ConditionRow(commands::Signature signature, commands::Handler handler,
                                    std::string_view summary) {
-  CommandSpec spec = PrefixRow(name, 3, handler, summary);
+  CommandSpec spec = PrefixRow(signature, 3, handler, summary);
   spec.keys = kConditionKey.range;
   spec.key_specs[0] = kConditionKey;
   spec.key_specs[1] = kInnerKeys;
@@ -236,30 +239,39 @@ constexpr CommandSpec ConditionRow(std::string_view name, commands::Handler hand
 }
 
 constexpr CommandSpec kLockSpecs[] = {
-    LockRow("acquire", -5, kFastWrite | commands::kBlocking, LockAcquire,
+    LockRow("acquire name:key owner ttl-ms:integer [WAIT timeout-ms:integer] [QUEUE]", -5,
+            kFastWrite | commands::kBlocking, LockAcquire,
             "Acquires a lock with a TTL and returns its fencing token, or null if the lock is "
             "taken. WAIT blocks (0 means no timeout); QUEUE keeps a place in the queue for 5 "
-            "seconds without blocking."),
-    LockRow("cancel", 4, kFastWrite, LockCancel, "Removes the owner from a lock's wait queue."),
+            "seconds without blocking.")
+        .Blocks(&kWaitsForLock),
+    LockRow("cancel name:key owner", 4, kFastWrite, LockCancel,
+            "Removes the owner from a lock's wait queue."),
     Row("help", 2, kAnyTime, {}, WriteHelp, "Lists the subcommands with their syntax."),
-    LockRow("info", 3, kFastRead, LockInfo,
+    LockRow("info name:key", 3, kFastRead, LockInfo,
             "Returns a lock's owner, token, TTL and number of waiters."),
-    LockRow("release", 4, kFastWrite, LockRelease, "Releases a lock if the owner holds it."),
-    LockRow("renew", 5, kFastWrite, LockRenew,
+    LockRow("release name:key owner", 4, kFastWrite, LockRelease,
+            "Releases a lock if the owner holds it."),
+    LockRow("renew name:key owner ttl-ms:integer", 5, kFastWrite, LockRenew,
             "Extends the owner's lock and returns its token, or null if the lock was lost."),
 };
 
 constexpr CommandSpec kSpecs[] = {
-    ConditionRow("iflock", IfLock,
+    ConditionRow("iflock name:key token:integer [call(command [arg...])]", IfLock,
                  "Runs a write only while a lock is held with the given fencing token."),
-    ConditionRow("ifrev", IfRevision, "Runs a write only if a key has the given revision."),
-    commands::Since(
-        engine::kCoordination,
-        ContainerSpec("lock", kGroup, kSince, "Fair locks with fencing tokens.", kLockSpecs)),
-    PrefixRow("once", 2, Once, "Runs a write at most once; a retry returns the first reply."),
-    Row("raiserev", 2, commands::kWrite | commands::kAdmin | commands::kNoscript, {}, RaiseRevision,
-        "Invalidates all revisions and locks; later revisions are greater than the given number."),
-    Row("revision", 2, kFastRead, {1, 1, 1}, Revision,
+    ConditionRow("ifrev key revision:integer [call(command [arg...])]", IfRevision,
+                 "Runs a write only if a key has the given revision."),
+    ContainerSpec("lock", kGroup, kSince, "Fair locks with fencing tokens.", kLockSpecs)
+        .Since(engine::kCoordination)
+        .With(commands::Trait::kBrief),
+    PrefixRow("once token [call(command [arg...])]", 2, Once,
+              "Runs a write at most once; a retry returns the first reply.")
+        .With(commands::Trait::kStoresReply),
+    Row("raiserev revision:integer", 2, commands::kWrite | commands::kAdmin | commands::kNoscript,
+        {}, RaiseRevision,
+        "Invalidates all revisions and locks; later revisions are greater than the given number.")
+        .With(commands::Trait::kBrief),
+    Row("revision key", 2, kFastRead, {1, 1, 1}, Revision,
         "Returns a key's revision, which increases with every change to the key."),
 };
 

@@ -21,37 +21,10 @@ struct Topic {
   std::string_view summary;
 };
 
-// DEBUG parses its first argument itself. As rows of the command table, these would become visible
-// to COMMAND and to ACL rules.
-constexpr struct {
-  std::string_view name;
-  std::string_view syntax;  // in the notation of command_syntax.cc
-  std::string_view summary;
-} kDebugActions[] = {
-    {"DIGEST", "", "Returns one checksum over all keys and values, for comparing servers."},
-    {"DIGEST-VALUE", "[key...]", "Returns a checksum of each given key's value."},
-    {"ERROR", "text", "Replies with the text as an error."},
-    {"HELP", "", "Lists the subcommands with their syntax."},
-    {"OBJECT", "key", "Returns a key's encoding, stored size and idle time."},
-    {"PROTOCOL", "type", "Returns a sample of a RESP type, such as double, map, attrib or push."},
-    {"RELOAD", "[MERGE] [NOFLUSH] [NOSAVE]",
-     "Flushes this node's data to disk and empties its caches."},
-    {"SET-ACTIVE-EXPIRE", "enabled(0|1)",
-     "Turns the background deletion of expired keys off (0) or on (1)."},
-    {"SLEEP", "seconds", "Blocks this connection's event loop; the time may have a fraction."},
-};
-
-std::vector<Topic> TopicsOf(const server::Command& container) {
+std::vector<Topic> TopicsOf(std::span<const CommandSpec> subcommands) {
   std::vector<Topic> topics;
-  if (container.full_name == "debug") {
-    for (const auto& [name, syntax, summary] : kDebugActions) {
-      topics.push_back({server::Usage(name, server::ParseSyntax(syntax)), summary});
-    }
-  }
-  for (const auto& subcommand : container.subcommands) {
-    const CommandSpec& spec = *subcommand->spec;
-    topics.push_back(
-        {server::Usage(spec.name, server::ArgumentsOf(subcommand->full_name)), spec.summary});
+  for (const CommandSpec& spec : subcommands) {
+    topics.push_back({server::Usage(spec.name, server::ParseSyntax(spec.syntax)), spec.summary});
   }
   std::ranges::sort(topics, {}, &Topic::usage);
   return topics;
@@ -74,9 +47,14 @@ void AppendWrapped(std::string_view text, std::string_view indent, std::string_v
 Status WriteHelp(server::LocalContext& ctx, Args args, resp::Writer& reply) {
   const server::Command* container = ctx.commands().Find(args[0]);
   CHECK(container != nullptr);
-  std::vector<std::string> lines = {server::Usage(container->full_name, {}) +
+  return WriteHelpOf(container->full_name, container->spec->subcommands, reply);
+}
+
+Status WriteHelpOf(std::string_view name, std::span<const CommandSpec> subcommands,
+                   resp::Writer& reply) {
+  std::vector<std::string> lines = {server::Usage(name, {}) +
                                     " <subcommand> takes one of these forms:"};
-  for (const Topic& topic : TopicsOf(*container)) {
+  for (const Topic& topic : TopicsOf(subcommands)) {
     AppendWrapped(topic.usage, "", kSyntaxIndent, &lines);
     AppendWrapped(topic.summary, kSummaryIndent, kSummaryIndent, &lines);
   }

@@ -161,25 +161,31 @@ Status Get(LocalContext& ctx, Args, Writer& reply) {
   return Status::Ok();
 }
 
-constexpr CommandSpec Row(std::string_view name, int arity, LocalHandler handler,
+constexpr CommandSpec Row(Signature signature, int arity, LocalHandler handler,
                           std::string_view summary,
-                          uint32_t flags = kAdmin | kNoscript | kAfterReplies) {
-  return Since(engine::kCurrentRedis,
-               LocalSpec(name, arity, flags, 0, handler, "server",
-                         name == "help" ? "8.6.1" : "8.6.0", "O(1)", summary));
+                          uint32_t flags = kAdmin | kNoscript | kAfterReplies,
+                          std::string_view since = "8.6.0") {
+  return LocalSpec(signature, arity, flags, 0, handler, "server", since, "O(1)", summary)
+      .Since(engine::kCurrentRedis);
 }
 
 constexpr CommandSpec kSubcommands[] = {
-    Row("get", 2, Get, "Shows the keys that cost the most CPU time and network bytes."),
-    Row("help", 2, WriteHelp, "Lists the subcommands with their syntax.", kAnyTime),
-    Row("reset", 2, Reset, "Discards the result of the measurement."),
-    Row("start", -2, Start, "Starts measuring the cost of keys on this node."),
-    Row("stop", 2, Stop, "Stops the measurement and keeps its result."),
+    Row("get", 2, Get, "Shows the keys that cost the most CPU time and network bytes.")
+        .Tips("nondeterministic_output request_policy:special response_policy:special"),
+    Row("help", 2, WriteHelp, "Lists the subcommands with their syntax.", kAnyTime, "8.6.1"),
+    Row("reset", 2, Reset, "Discards the result of the measurement.")
+        .Tips("request_policy:special"),
+    Row("start METRICS metrics(count [CPU] [NET]) [COUNT k:integer] [DURATION seconds] [SAMPLE "
+        "ratio:integer] [SLOTS slots(count slot...)]",
+        -2, Start, "Starts measuring the cost of keys on this node.")
+        .Tips("request_policy:special"),
+    Row("stop", 2, Stop, "Stops the measurement and keeps its result.")
+        .Tips("request_policy:special"),
 };
 
 constexpr CommandSpec kTable[] = {
-    Since(engine::kCurrentRedis, ContainerSpec("hotkeys", "server", "8.6.0",
-                                               "Finds the most expensive keys.", kSubcommands)),
+    ContainerSpec("hotkeys", "server", "8.6.0", "Finds the most expensive keys.", kSubcommands)
+        .Since(engine::kCurrentRedis),
 };
 
 }  // namespace

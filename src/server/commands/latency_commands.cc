@@ -214,20 +214,26 @@ constexpr uint32_t kAdminFlags = kAdmin | kNoscript | kAnyTime;
 
 constexpr CommandSpec kSubcommands[] = {
     LocalSpec("doctor", 2, kAdminFlags, 0, Doctor, kGroup, "2.8.13", "O(1)",
-              "Reports latency events with advice."),
-    LocalSpec("graph", 3, kAdminFlags, 0, Graph, kGroup, "2.8.13", "O(1)",
-              "Plots an event's recent latency samples as text."),
+              "Reports latency events with advice.")
+        .Tips("nondeterministic_output request_policy:all_nodes response_policy:special"),
+    LocalSpec("graph event", 3, kAdminFlags, 0, Graph, kGroup, "2.8.13", "O(1)",
+              "Plots an event's recent latency samples as text.")
+        .Tips("nondeterministic_output request_policy:all_nodes response_policy:special"),
     LocalSpec("help", 2, kAnyTime, 0, WriteHelp, kGroup, "2.8.13", "O(1)",
               "Lists the subcommands with their syntax."),
-    LocalSpec("histogram", -2, kAdminFlags, 0, ShowHistogram, kGroup, "7.0.0",
+    LocalSpec("histogram [command...]", -2, kAdminFlags, 0, ShowHistogram, kGroup, "7.0.0",
               "O(N) in the commands reported.",
-              "Returns the distribution of execution times for the given commands, or for all."),
-    LocalSpec("history", 3, kAdminFlags, 0, ShowHistory, kGroup, "2.8.13", "O(1)",
-              "Lists an event's recorded latency samples."),
+              "Returns the distribution of execution times for the given commands, or for all.")
+        .Tips("nondeterministic_output request_policy:all_nodes response_policy:special"),
+    LocalSpec("history event", 3, kAdminFlags, 0, ShowHistory, kGroup, "2.8.13", "O(1)",
+              "Lists an event's recorded latency samples.")
+        .Tips("nondeterministic_output request_policy:all_nodes response_policy:special"),
     LocalSpec("latest", 2, kAdminFlags, 0, Latest, kGroup, "2.8.13", "O(1)",
-              "Lists each event's most recent and highest latency."),
-    LocalSpec("reset", -2, kAdminFlags, 0, Reset, kGroup, "2.8.13", "O(1)",
-              "Discards the samples of the given events, or of all."),
+              "Lists each event's most recent and highest latency.")
+        .Tips("nondeterministic_output request_policy:all_nodes response_policy:special"),
+    LocalSpec("reset [event...]", -2, kAdminFlags, 0, Reset, kGroup, "2.8.13", "O(1)",
+              "Discards the samples of the given events, or of all.")
+        .Tips("request_policy:all_nodes response_policy:agg_sum"),
 };
 
 constexpr CommandSpec kTable[] = {

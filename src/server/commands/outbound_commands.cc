@@ -135,18 +135,25 @@ Status Migrate(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
 
 constexpr uint32_t kRunsAlone = kNoscript | kNoMulti | kAfterReplies;
 
-constexpr CommandSpec ReplicaOfRow(std::string_view name, std::string_view since) {
+bool IsRemoteSecret(Args args, size_t i) {
+  return i > 3 &&
+         (EqualsIgnoreCase(args[i - 1], "AUTH") || EqualsIgnoreCase(args[i - 1], "AUTH2") ||
+          EqualsIgnoreCase(args[i - 2], "AUTH2"));
+}
+
+constexpr CommandSpec ReplicaOfRow(Signature signature, std::string_view since) {
   return LocalSpec(
-      name, -3, kAdmin | kStale | kNoAsyncLoading | kRunsAlone, 0, ReplicaOf, "server", since,
+      signature, -3, kAdmin | kStale | kNoAsyncLoading | kRunsAlone, 0, ReplicaOf, "server", since,
       "O(1)",
       "Makes the cluster replicate from a Redis server; NO ONE stops that and allows writes.");
 }
 
 constexpr CommandSpec MigrateRow() {
-  CommandSpec spec =
-      LocalSpec("migrate", -6, kWrite | kMovableKeys | kRunsAlone, kAclKeyspace | kAclDangerous,
-                Migrate, "generic", "2.6.0", "O(N) in the size of the values.",
-                "Moves or copies keys to another server.");
+  CommandSpec spec = LocalSpec(
+      "migrate host port:integer key destination-db:integer timeout:integer [COPY@3.0.0] "
+      "[REPLACE@3.0.0] [authentication(AUTH password|AUTH2 (username password))] [KEYS key#1...]",
+      -6, kWrite | kMovableKeys | kRunsAlone, kAclKeyspace | kAclDangerous, Migrate, "generic",
+      "2.6.0", "O(N) in the size of the values.", "Moves or copies keys to another server.");
   spec.keys = {kMigrateKey, kMigrateKey, 1};
   spec.key_specs[0] = {spec.keys, KeyAccess::kRW, kKeyAccess | kKeyDelete};
   spec.key_specs[1] = KeysBehind("KEYS", -2, -1, 0, KeyAccess::kRW, kKeyAccess | kKeyDelete);
@@ -155,9 +162,17 @@ constexpr CommandSpec MigrateRow() {
 }
 
 constexpr CommandSpec kTable[] = {
-    Since(engine::kMigration, ReplicaOfRow("replicaof", "5.0.0")),
-    Since(engine::kMigration, ReplicaOfRow("slaveof", "1.0.0")),
-    Since(engine::kMigration, MigrateRow()),
+    ReplicaOfRow("replicaof args((host port:integer [FLUSH] [CLUSTER] [TLS] [SNI name] "
+                 "[authentication(AUTH password|AUTH2 (username password))])|(NO (ONE) [FORCE]))",
+                 "5.0.0")
+        .Since(engine::kMigration)
+        .Redacts(IsRemoteSecret),
+    ReplicaOfRow("slaveof args((host port:integer [FLUSH] [CLUSTER] [TLS] [SNI name] "
+                 "[authentication(AUTH password|AUTH2 (username password))])|(NO (ONE) [FORCE]))",
+                 "1.0.0")
+        .Since(engine::kMigration)
+        .Redacts(IsRemoteSecret),
+    MigrateRow().Since(engine::kMigration).Redacts(IsRemoteSecret).Tips("nondeterministic_output"),
 };
 
 }  // namespace

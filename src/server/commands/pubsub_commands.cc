@@ -5,6 +5,7 @@
 
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
+#include "commands/script_locals.h"
 #include "machine/presence/status.h"
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
@@ -150,48 +151,58 @@ constexpr std::string_view kGroup = "pubsub";
 constexpr uint32_t kSubscribe = kPubsub | kNoscript | kAnyTime | kAfterReplies;
 constexpr uint32_t kLook = kPubsub | kAnyTime;
 
-constexpr CommandSpec Row(std::string_view name, int arity, LocalHandler handler,
+constexpr CommandSpec Row(Signature signature, int arity, LocalHandler handler,
                           std::string_view since, std::string_view summary) {
-  return LocalSpec(name, arity, kSubscribe, 0, handler, kGroup, since,
-                   "O(N log(C)) in the N names given and all C of the node.", summary);
+  return LocalSpec(signature, arity, kSubscribe, 0, handler, kGroup, since,
+                   "O(N log(C)) in the N names given and all C of the node.", summary)
+      .With(Trait::kWhileSubscribed);
 }
 
-constexpr CommandSpec ShardRow(std::string_view name, int arity, LocalHandler handler,
+constexpr CommandSpec ShardRow(Signature signature, int arity, LocalHandler handler,
                                std::string_view since, std::string_view summary) {
-  CommandSpec spec = Row(name, arity, handler, since, summary);
+  CommandSpec spec = Row(signature, arity, handler, since, summary);
   spec.keys = {1, -1, 1};
   spec.key_specs[0] = {{1, -1, 1}, KeyAccess::kNone, kKeyNotKey};
   return spec;
 }
 
 constexpr CommandSpec kPubsubTable[] = {
-    LocalSpec("channels", -2, kLook, 0, PubsubChannels, kGroup, "2.8.0", "O(N) in the channels.",
-              "Lists channels that have subscribers."),
+    LocalSpec("channels [pattern]", -2, kLook, 0, PubsubChannels, kGroup, "2.8.0",
+              "O(N) in the channels.", "Lists channels that have subscribers.")
+        .InScripts(ScriptChannels, engine::kCurrentRedis),
     LocalSpec("help", 2, kAnyTime, 0, WriteHelp, kGroup, "6.2.0", "O(1)",
               "Lists the subcommands with their syntax."),
     LocalSpec("numpat", 2, kLook, 0, PubsubNumPat, kGroup, "2.8.0", "O(N) in the patterns.",
-              "Counts the patterns that have subscribers."),
-    LocalSpec("numsub", -2, kLook, 0, PubsubNumSub, kGroup, "2.8.0",
+              "Counts the patterns that have subscribers.")
+        .InScripts(ScriptNumPat, engine::kCurrentRedis),
+    LocalSpec("numsub [channel...]", -2, kLook, 0, PubsubNumSub, kGroup, "2.8.0",
               "O(N log(C)) in the N names given and all C of the node.",
-              "Counts each given channel's subscribers, not including those of patterns."),
-    LocalSpec("shardchannels", -2, kLook, 0, PubsubShardChannels, kGroup, "7.0.0",
-              "O(N) in the channels.", "Lists shard channels that have subscribers."),
-    LocalSpec("shardnumsub", -2, kLook, 0, PubsubShardNumSub, kGroup, "7.0.0",
+              "Counts each given channel's subscribers, not including those of patterns.")
+        .InScripts(ScriptNumSub, engine::kCurrentRedis),
+    LocalSpec("shardchannels [pattern]", -2, kLook, 0, PubsubShardChannels, kGroup, "7.0.0",
+              "O(N) in the channels.", "Lists shard channels that have subscribers.")
+        .InScripts(ScriptShardChannels, engine::kCurrentRedis),
+    LocalSpec("shardnumsub [shardchannel...]", -2, kLook, 0, PubsubShardNumSub, kGroup, "7.0.0",
               "O(N log(C)) in the N names given and all C of the node.",
-              "Counts each given shard channel's subscribers."),
+              "Counts each given shard channel's subscribers.")
+        .InScripts(ScriptShardNumSub, engine::kCurrentRedis),
 };
 
 constexpr CommandSpec kTable[] = {
-    Row("subscribe", -2, SubscribeToChannels, "2.0.0", "Subscribes to the given channels."),
-    Row("unsubscribe", -1, UnsubscribeFromChannels, "2.0.0",
+    Row("subscribe channel...", -2, SubscribeToChannels, "2.0.0",
+        "Subscribes to the given channels.")
+        .With(Trait::kNamesChannels),
+    Row("unsubscribe [channel...]", -1, UnsubscribeFromChannels, "2.0.0",
         "Unsubscribes from the given channels, or from all."),
-    Row("psubscribe", -2, SubscribeToPatterns, "2.0.0",
-        "Subscribes to all channels that match the given glob patterns."),
-    Row("punsubscribe", -1, UnsubscribeFromPatterns, "2.0.0",
+    Row("psubscribe pattern...", -2, SubscribeToPatterns, "2.0.0",
+        "Subscribes to all channels that match the given glob patterns.")
+        .With(Trait::kNamesPatterns),
+    Row("punsubscribe [pattern...]", -1, UnsubscribeFromPatterns, "2.0.0",
         "Unsubscribes from the given patterns, or from all."),
-    ShardRow("ssubscribe", -2, SubscribeToShards, "7.0.0",
-             "Subscribes to the given shard channels."),
-    ShardRow("sunsubscribe", -1, UnsubscribeFromShards, "7.0.0",
+    ShardRow("ssubscribe shardchannel...", -2, SubscribeToShards, "7.0.0",
+             "Subscribes to the given shard channels.")
+        .With(Trait::kNamesChannels),
+    ShardRow("sunsubscribe [shardchannel...]", -1, UnsubscribeFromShards, "7.0.0",
              "Unsubscribes from the given shard channels, or from all."),
     ContainerSpec("pubsub", kGroup, "2.8.0", "Shows what clients are subscribed to.", kPubsubTable),
 };

@@ -175,22 +175,24 @@ constexpr uint32_t kDangerous = kAclAdmin | kAclSlow | kAclDangerous;
 
 constexpr CommandSpec kRaftSubcommands[] = {
     LocalSpec(
-        "add", -4, kAdministers, kDangerous, RaftAdd, "server", "0.1.0", "O(1)",
+        "add id:integer url [LEARNER]", -4, kAdministers, kDangerous, RaftAdd, "server", "0.1.0",
+        "O(1)",
         "Adds a node as a learner. Without LEARNER, it becomes a voter once it has caught up."),
     LocalSpec("help", 2, kAnyTime, kAclSlow, WriteHelp, "server", "0.1.0", "O(1)",
               "Lists the subcommands with their syntax."),
     LocalSpec("members", 2, kAdmin | kAnyTime, kDangerous, RaftMembers, "server", "0.1.0", "O(N)",
               "Returns the members of the cluster."),
-    LocalSpec("promote", 3, kAdministers, kDangerous, RaftPromote, "server", "0.1.0", "O(1)",
-              "Promotes a learner to a voter once it has caught up."),
-    LocalSpec("reconfigure", -4, kAdministers, kDangerous, RaftReconfigure, "server", "0.1.0",
-              "O(N)", "Adds and removes several nodes in one membership change."),
-    LocalSpec("remove", -3, kAdministers, kDangerous, RaftRemove, "server", "0.1.0", "O(N)",
-              "Removes nodes from the cluster; the removed nodes exit."),
+    LocalSpec("promote id:integer", 3, kAdministers, kDangerous, RaftPromote, "server", "0.1.0",
+              "O(1)", "Promotes a learner to a voter once it has caught up."),
+    LocalSpec("reconfigure change(ADD (id:integer url [LEARNER])|REMOVE id:integer)...", -4,
+              kAdministers, kDangerous, RaftReconfigure, "server", "0.1.0", "O(N)",
+              "Adds and removes several nodes in one membership change."),
+    LocalSpec("remove id:integer...", -3, kAdministers, kDangerous, RaftRemove, "server", "0.1.0",
+              "O(N)", "Removes nodes from the cluster; the removed nodes exit."),
     LocalSpec("status", 2, kAdmin | kAnyTime, kDangerous, RaftStatus, "server", "0.1.0", "O(N)",
               "Returns the status of this node and its peers."),
-    LocalSpec("transfer", -2, kAdministers, kDangerous, RaftTransfer, "server", "0.1.0", "O(1)",
-              "Transfers leadership to the given node, or to the best candidate."),
+    LocalSpec("transfer [id:integer]", -2, kAdministers, kDangerous, RaftTransfer, "server",
+              "0.1.0", "O(1)", "Transfers leadership to the given node, or to the best candidate."),
 };
 
 constexpr CommandSpec kSpecs[] = {

@@ -227,33 +227,35 @@ constexpr std::string_view kGroup = "sentinel";
 constexpr std::string_view kPerNode = "O(N) in the cluster's size.";
 
 constexpr CommandSpec kSubcommands[] = {
-    LocalSpec("ckquorum", 3, kAdmin, 0, CheckQuorum, kGroup, "2.8.4", kPerNode,
+    LocalSpec("ckquorum master-name", 3, kAdmin, 0, CheckQuorum, kGroup, "2.8.4", kPerNode,
               "Reports whether this node can reach a majority."),
-    LocalSpec("failover", 3, kAdmin | kNoMulti, 0, Failover, kGroup, "2.8.4", "O(1)",
-              "Transfers leadership to another node."),
-    LocalSpec("get-master-addr-by-name", 3, kAdmin, 0, GetMasterAddress, kGroup, "2.8.4", "O(1)",
-              "Returns the leader's address."),
-    Since(engine::kCurrentRedis,
-          LocalSpec("get-primary-addr-by-name", 3, kAdmin, 0, GetMasterAddress, kGroup, "8.0.0",
-                    "O(1)", "Returns the leader's address.")),
+    LocalSpec("failover master-name", 3, kAdmin | kNoMulti, 0, Failover, kGroup, "2.8.4", "O(1)",
+              "Transfers leadership to another node.")
+        .With(Trait::kMovesLeader),
+    LocalSpec("get-master-addr-by-name master-name", 3, kAdmin, 0, GetMasterAddress, kGroup,
+              "2.8.4", "O(1)", "Returns the leader's address."),
+    LocalSpec("get-primary-addr-by-name primary-name", 3, kAdmin, 0, GetMasterAddress, kGroup,
+              "8.0.0", "O(1)", "Returns the leader's address.")
+        .Since(engine::kCurrentRedis),
     LocalSpec("help", 2, kAnyTime, 0, WriteHelp, kGroup, "6.2.0", "O(1)",
               "Lists the subcommands with their syntax."),
-    LocalSpec("master", 3, kAdmin, 0, Master, kGroup, "2.8.4", "O(1)",
+    LocalSpec("master master-name", 3, kAdmin, 0, Master, kGroup, "2.8.4", "O(1)",
               "Returns the leader's address and state."),
     LocalSpec("masters", 2, kAdmin, 0, Masters, kGroup, "2.8.4", "O(1)",
               "Lists the leader under the name set by sentinel-master-name."),
     LocalSpec("myid", 2, kAdmin, 0, MyId, kGroup, "6.2.0", "O(1)",
               "Returns this node's 40-character ID."),
-    Since(engine::kCurrentRedis,
-          LocalSpec("primaries", 2, kAdmin, 0, Masters, kGroup, "8.0.0", "O(1)",
-                    "Lists the leader under the name set by sentinel-master-name.")),
-    Since(engine::kCurrentRedis, LocalSpec("primary", 3, kAdmin, 0, Master, kGroup, "8.0.0", "O(1)",
-                                           "Returns the leader's address and state.")),
-    LocalSpec("replicas", 3, kAdmin, 0, Replicas, kGroup, "5.0.0", kPerNode,
+    LocalSpec("primaries", 2, kAdmin, 0, Masters, kGroup, "8.0.0", "O(1)",
+              "Lists the leader under the name set by sentinel-master-name.")
+        .Since(engine::kCurrentRedis),
+    LocalSpec("primary primary-name", 3, kAdmin, 0, Master, kGroup, "8.0.0", "O(1)",
+              "Returns the leader's address and state.")
+        .Since(engine::kCurrentRedis),
+    LocalSpec("replicas master-name", 3, kAdmin, 0, Replicas, kGroup, "5.0.0", kPerNode,
               "Lists the followers with their addresses and state."),
-    LocalSpec("sentinels", 3, kAdmin, 0, Sentinels, kGroup, "2.8.4", kPerNode,
+    LocalSpec("sentinels master-name", 3, kAdmin, 0, Sentinels, kGroup, "2.8.4", kPerNode,
               "Lists the other nodes, each of which also acts as a Sentinel."),
-    LocalSpec("slaves", 3, kAdmin, 0, Replicas, kGroup, "2.8.0", kPerNode,
+    LocalSpec("slaves master-name", 3, kAdmin, 0, Replicas, kGroup, "2.8.0", kPerNode,
               "Lists the followers with their addresses and state."),
 };
 

@@ -20,6 +20,7 @@
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
 #include "commands/debug_replies.h"
+#include "commands/script_locals.h"
 #include "config/config.h"
 #include "server/commands/admin_commands.h"
 #include "server/commands/cluster_options.h"
@@ -323,9 +324,31 @@ Status DebugRead(ReadContext& ctx, Args args, Writer& reply) {
   return Status::Ok();
 }
 
+constexpr CommandSpec Action(Signature signature, std::string_view summary) {
+  return LocalSpec(signature, 0, 0, 0, nullptr, {}, {}, {}, summary);
+}
+
+// Only DEBUG HELP reads these. As subcommands they would be visible to COMMAND and to ACL rules.
+constexpr CommandSpec kDebugActions[] = {
+    Action("digest", "Returns one checksum over all keys and values, for comparing servers."),
+    Action("digest-value [key...]", "Returns a checksum of each given key's value."),
+    Action("error text", "Replies with the text as an error."),
+    Action("help", "Lists the subcommands with their syntax."),
+    Action("object key", "Returns a key's encoding, stored size and idle time."),
+    Action("protocol type",
+           "Returns a sample of a RESP type, such as double, map, attrib or push."),
+    Action("reload [MERGE] [NOFLUSH] [NOSAVE]",
+           "Flushes this node's data to disk and empties its caches."),
+    Action("set-active-expire enabled(0|1)",
+           "Turns the background deletion of expired keys off (0) or on (1)."),
+    Action("sleep seconds", "Blocks this connection's event loop; the time may have a fraction."),
+};
+
 Status Debug(LocalContext& ctx, Args args, Writer& reply) {
   if (IsDebugReply(args)) return WriteDebugReply(args, reply, /*in_script=*/ctx.in_transaction());
-  if (args.size() == 2 && EqualsIgnoreCase(args[1], "HELP")) return WriteHelp(ctx, args, reply);
+  if (args.size() == 2 && EqualsIgnoreCase(args[1], "HELP")) {
+    return WriteHelpOf("debug", kDebugActions, reply);
+  }
   if (EqualsIgnoreCase(args[1], "RELOAD")) {
     for (std::string_view option : args.subspan(2)) {
       if (!EqualsIgnoreCase(option, "MERGE") && !EqualsIgnoreCase(option, "NOFLUSH") &&
@@ -495,22 +518,36 @@ constexpr uint32_t kAdminFlags = kAdmin | kNoscript | kAnyTime;
 constexpr uint32_t kSaveFlags = kAdmin | kNoscript | kNoAsyncLoading | kAfterReplies;
 constexpr uint32_t kAdminFast = kNoscript | kAnyTime | kFast;
 
+bool IsSecretOption(Args args, size_t i) {
+  for (const std::string_view option :
+       {"requirepass", "cluster-secret", "masterauth", "join-password", "tls-key-file-pass"}) {
+    if (i > 2 && EqualsIgnoreCase(args[i - 1], option)) return true;
+  }
+  return false;
+}
+
 constexpr CommandSpec kConfigSubcommands[] = {
-    LocalSpec("get", -3, kAdminFlags, 0, ConfigGet, kGroup, "2.0.0", "O(N) in the options given.",
+    LocalSpec("get parameter...", -3, kAdminFlags, 0, ConfigGet, kGroup, "2.0.0",
+              "O(N) in the options given.",
               "Returns the options whose names match the glob patterns, with their values."),
     LocalSpec("help", 2, kAnyTime, 0, WriteHelp, kGroup, "5.0.0", "O(1)",
               "Lists the subcommands with their syntax."),
     LocalSpec("resetstat", 2, kAdminFlags, 0, ConfigResetStat, kGroup, "2.0.0", "O(1)",
-              "Zeroes the counters that INFO shows."),
+              "Zeroes the counters that INFO shows.")
+        .Tips("request_policy:all_nodes response_policy:all_succeeded"),
     LocalSpec("rewrite", 2, kAdminFlags, 0, ConfigRewrite, kGroup, "2.8.0", "O(1)",
-              "Saves the current option values in this node's configuration file."),
-    LocalSpec("set", -4, kAdminFlags, 0, ConfigSet, kGroup, "2.0.0", "O(N) in the options given.",
-              "Changes options on this node or, for cluster-wide options, on every node."),
+              "Saves the current option values in this node's configuration file.")
+        .Tips("request_policy:all_nodes response_policy:all_succeeded"),
+    LocalSpec("set data(parameter value)...", -4, kAdminFlags, 0, ConfigSet, kGroup, "2.0.0",
+              "O(N) in the options given.",
+              "Changes options on this node or, for cluster-wide options, on every node.")
+        .With(Trait::kSetsOptions)
+        .Redacts(IsSecretOption)
+        .Tips("request_policy:all_nodes response_policy:all_succeeded"),
 };
 
 constexpr CommandSpec MemoryUsageSpec() {
-  CommandSpec spec;
-  spec.name = "usage";
+  CommandSpec spec{"usage key [SAMPLES count]"};
   spec.arity = -3;
   spec.flags = kReadonly;
   spec.keys = {2, 2, 1};
@@ -534,16 +571,20 @@ constexpr CommandSpec DebugSpec() {
 
 constexpr CommandSpec kMemorySubcommands[] = {
     LocalSpec("doctor", 2, 0, 0, MemoryDoctor, kGroup, "4.0.0", "O(1)",
-              "Lists the options that limit memory use."),
+              "Lists the options that limit memory use.")
+        .Tips("nondeterministic_output request_policy:all_shards response_policy:special"),
     LocalSpec("help", 2, kAnyTime, 0, WriteHelp, kGroup, "4.0.0", "O(1)",
               "Lists the subcommands with their syntax."),
     LocalSpec("malloc-stats", 2, 0, 0, MemoryMallocStats, kGroup, "4.0.0", "O(1)",
-              "Returns the memory allocator's own report."),
+              "Returns the memory allocator's own report.")
+        .Tips("nondeterministic_output request_policy:all_shards response_policy:special"),
     LocalSpec("purge", 2, 0, 0, MemoryPurge, kGroup, "4.0.0",
               "Depends on how much memory is allocated, could be slow",
-              "Releases free memory to the operating system."),
+              "Releases free memory to the operating system.")
+        .Tips("request_policy:all_shards response_policy:all_succeeded"),
     LocalSpec("stats", 2, 0, 0, MemoryStats, kGroup, "4.0.0", "O(1)",
-              "Breaks down this node's memory use."),
+              "Breaks down this node's memory use.")
+        .Tips("nondeterministic_output request_policy:all_shards response_policy:special"),
     MemoryUsageSpec(),
 };
 
@@ -551,40 +592,50 @@ constexpr CommandSpec kModuleSubcommands[] = {
     LocalSpec("help", 2, kAnyTime, 0, WriteHelp, kGroup, "5.0.0", "O(1)",
               "Lists the subcommands with their syntax."),
     LocalSpec("list", 2, kAdmin | kNoscript, 0, ModuleList, kGroup, "4.0.0", "O(1)",
-              "Returns an empty list, because modules are not supported."),
-    Since(engine::kCurrentRedis,
-          LocalSpec("unload", 3, kAdmin | kNoscript | kNoAsyncLoading, 0, ModuleUnload, kGroup,
-                    "4.0.0", "O(1)", "Always fails, because modules are not supported.")),
+              "Returns an empty list, because modules are not supported.")
+        .Tips("nondeterministic_output_order"),
+    LocalSpec("unload name", 3, kAdmin | kNoscript | kNoAsyncLoading, 0, ModuleUnload, kGroup,
+              "4.0.0", "O(1)", "Always fails, because modules are not supported.")
+        .Since(engine::kCurrentRedis),
 };
 
 constexpr CommandSpec kTable[] = {
     ContainerSpec("config", kGroup, "2.0.0", "Reads and changes options.", kConfigSubcommands),
-    LocalSpec("info", -1, kAnyTime, kAclDangerous, Info, kGroup, "1.0.0", "O(1)",
-              "Reports this node's state and counters, by section."),
+    LocalSpec("info [section...]", -1, kAnyTime, kAclDangerous, Info, kGroup, "1.0.0", "O(1)",
+              "Reports this node's state and counters, by section.")
+        .InScripts(ScriptInfo, engine::kCurrentRedis)
+        .Tips("nondeterministic_output request_policy:all_shards response_policy:special"),
     LocalSpec("time", 1, kAnyTime | kFast, 0, Time, kGroup, "2.6.0", "O(1)",
-              "Reads this node's clock, as Unix seconds and microseconds."),
+              "Reads this node's clock, as Unix seconds and microseconds.")
+        .InScripts(ScriptTime)
+        .Tips("nondeterministic_output"),
     LocalSpec("monitor", 1, kAdmin | kNoscript | kAnyTime | kAfterReplies, 0, Monitor, kGroup,
               "1.0.0", "O(1) for each command.", "Streams every command that this node receives."),
     LocalSpec("role", 1, kAdminFast, kAclAdmin | kAclDangerous, Role, kGroup, "2.8.12", "O(1)",
               "Reports whether this node is the leader, and lists its peers."),
     LocalSpec("lastsave", 1, kAnyTime | kFast, kAclAdmin | kAclDangerous, LastSave, kGroup, "1.0.0",
-              "O(1)", "Returns the Unix time of the most recent backup."),
+              "O(1)", "Returns the Unix time of the most recent backup.")
+        .Tips("nondeterministic_output"),
     LocalSpec("save", 1, kSaveFlags | kNoMulti, 0, Save, kGroup, "1.0.0", "O(1)",
               "Writes a backup to the data directory and replies when it is complete."),
-    LocalSpec("bgsave", -1, kSaveFlags, 0, BgSave, kGroup, "1.0.0", "O(1)",
-              "Starts writing a backup to the data directory in the background."),
+    LocalSpec("bgsave [operation(SCHEDULE@3.2.2|CANCEL)]", -1, kSaveFlags, 0, BgSave, kGroup,
+              "1.0.0", "O(1)", "Starts writing a backup to the data directory in the background."),
     LocalSpec("bgrewriteaof", 1, kSaveFlags, 0, BgRewriteAof, kGroup, "1.0.0", "O(1)",
               "Has no effect, because the Raft log is truncated automatically."),
-    LocalSpec("shutdown", -1, kAdminFlags | kNoMulti | kAllowBusy, 0, Shutdown, kGroup, "1.0.0",
-              "O(1)", "Transfers leadership and stops this node."),
-    DebugSpec(),
-    Since(engine::kCurrentRedis,
-          LocalSpec("failover", -1, kAdmin | kNoscript | kStale, 0, Failover, kGroup, "6.2.0",
-                    "O(1)", "Transfers leadership once the target has caught up.")),
+    LocalSpec("shutdown [save-selector(NOSAVE|SAVE)] [NOW@7.0.0] [FORCE@7.0.0] [ABORT@7.0.0] "
+              "[SAFE] [FAILOVER]",
+              -1, kAdminFlags | kNoMulti | kAllowBusy, 0, Shutdown, kGroup, "1.0.0", "O(1)",
+              "Transfers leadership and stops this node."),
+    DebugSpec().With(Trait::kDebugs).InScripts(ScriptDebugReply, engine::kCurrentRedis),
+    LocalSpec("failover [TO target(host port:integer [FORCE])] [ABORT] [TIMEOUT milliseconds]", -1,
+              kAdmin | kNoscript | kStale, 0, Failover, kGroup, "6.2.0", "O(1)",
+              "Transfers leadership once the target has caught up.")
+        .Since(engine::kCurrentRedis)
+        .With(Trait::kMovesLeader),
     ContainerSpec("memory", kGroup, "4.0.0", "Reports memory use.", kMemorySubcommands),
     ContainerSpec("module", kGroup, "4.0.0", "Exists for compatibility; modules are not supported.",
                   kModuleSubcommands),
-    LocalSpec("lolwut", -1, kReadonly | kFast, 0, Lolwut, kGroup, "5.0.0", "O(1)",
+    LocalSpec("lolwut [VERSION version]", -1, kReadonly | kFast, 0, Lolwut, kGroup, "5.0.0", "O(1)",
               "Prints the server's version."),
 };
 

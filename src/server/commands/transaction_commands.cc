@@ -56,8 +56,7 @@ constexpr uint32_t kAlways = commands::kNoscript | kAnyTime;
 constexpr uint32_t kQuick = kAlways | commands::kFast | commands::kAllowBusy;
 
 constexpr CommandSpec WatchSpec() {
-  CommandSpec spec;
-  spec.name = "watch";
+  CommandSpec spec{"watch key..."};
   spec.arity = -2;
   spec.flags = kQuick | commands::kWatches;
   spec.categories = commands::kAclTransaction;
@@ -78,12 +77,14 @@ constexpr CommandSpec kSpecs[] = {
     LocalSpec("exec", 1, kAlways | commands::kSkipSlowlog | commands::kExecutes,
               commands::kAclTransaction, ExecWithoutMulti, kGroup, "1.2.0",
               "Depends on commands in the transaction",
-              "Runs the commands queued since MULTI as one atomic transaction."),
+              "Runs the commands queued since MULTI as one atomic transaction.")
+        .With(commands::Trait::kInternalToHttp),
     LocalSpec("multi", 1, kQuick | commands::kNeverQueued, commands::kAclTransaction, Multi, kGroup,
-              "1.2.0", "O(1)", "Queues the commands that follow until EXEC."),
+              "1.2.0", "O(1)", "Queues the commands that follow until EXEC.")
+        .With(commands::Trait::kInternalToHttp, commands::Trait::kKeepsCaching),
     LocalSpec("unwatch", 1, kQuick, commands::kAclTransaction, Unwatch, kGroup, "2.2.0", "O(1)",
               "Cancels every WATCH of this connection."),
-    WatchSpec(),
+    WatchSpec().With(commands::Trait::kInternalToHttp),
 };
 
 }  // namespace

@@ -137,43 +137,46 @@ Status Sync(commands::ReadContext& ctx, Args args, Writer& reply) {
   return Status::Ok();
 }
 
-constexpr CommandSpec TransferRow(std::string_view name, int arity, uint32_t flags,
+constexpr CommandSpec TransferRow(commands::Signature signature, int arity, uint32_t flags,
                                   commands::Handler handler, std::string_view since,
                                   std::string_view complexity, std::string_view summary) {
   CommandSpec spec =
-      LocalSpec(name, arity, flags, 0, nullptr, "server", since, complexity, summary);
+      LocalSpec(signature, arity, flags, 0, nullptr, "server", since, complexity, summary);
   spec.handler = handler;
-  return commands::Since(engine::kMigration, spec);
+  return spec.Since(engine::kMigration);
 }
 
 constexpr uint32_t kTransfer = commands::kAdmin | commands::kNoscript | commands::kNoMulti;
 constexpr uint32_t kImports = kTransfer | commands::kWrite;
 
 constexpr CommandSpec kImportSubcommands[] = {
-    TransferRow("begin", 3, kImports | commands::kDenyOom, ImportBegin, "7.0.0",
+    TransferRow("begin id:string", 3, kImports | commands::kDenyOom, ImportBegin, "7.0.0",
                 "O(N) in the imports.", "Starts an import; metaStore import sends this command."),
-    TransferRow("chunk", 6, kImports | commands::kDenyOom, ImportChunk, "7.0.0",
+    TransferRow("chunk id:string number:integer existing(KEEP|REPLACE) data:string", 6,
+                kImports | commands::kDenyOom, ImportChunk, "7.0.0",
                 "O(N) in the size of the chunk.",
                 "Stores the next chunk of an import; a repeated chunk is ignored."),
-    TransferRow("end", 3, kImports, ImportEnd, "7.0.0", "O(1)",
+    TransferRow("end id:string", 3, kImports, ImportEnd, "7.0.0", "O(1)",
                 "Ends an import and discards its incomplete key, if any."),
     TransferRow("help", 2, kAnyTime, WriteHelp, "7.0.0", "O(1)",
                 "Lists the subcommands with their syntax."),
 };
 
 constexpr CommandSpec kTransferTable[] = {
-    commands::Since(
-        engine::kMigration,
-        ContainerSpec("import", "server", "7.0.0", "Receives the data that metaStore import sends.",
-                      kImportSubcommands)),
-    TransferRow("psync", -3, kTransfer | commands::kNoAsyncLoading, PSync, "2.8.0", "O(1)",
+    ContainerSpec("import", "server", "7.0.0", "Receives the data that metaStore import sends.",
+                  kImportSubcommands)
+        .Since(engine::kMigration)
+        .With(commands::Trait::kImportsKeys),
+    TransferRow("psync replicationid:string offset:integer", -3,
+                kTransfer | commands::kNoAsyncLoading, PSync, "2.8.0", "O(1)",
                 "Always fails, because Redis replicas cannot attach."),
     TransferRow("replconf", -1,
                 commands::kAdmin | commands::kNoscript | kAnyTime | commands::kAllowBusy, ReplConf,
                 "3.0.0", "O(1)", "Sets the options of SYNC."),
     TransferRow("sync", 1, kTransfer | commands::kNoAsyncLoading | commands::kLargeReply, Sync,
                 "1.0.0", "O(N) in the size of the data.",
-                "Sends an RDB file, after REPLCONF rdb-only 1."),
+                "Sends an RDB file, after REPLCONF rdb-only 1.")
+        .With(commands::Trait::kSendsSnapshot),
 };
 
 }  // namespace

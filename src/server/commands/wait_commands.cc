@@ -2,6 +2,7 @@
 #include "base/parse.h"
 #include "commands/blocking.h"
 #include "commands/core/errors.h"
+#include "commands/script_locals.h"
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
 #include "server/session/copies.h"
@@ -45,11 +46,15 @@ Status WaitAof(LocalContext& ctx, Args args, Writer& reply) {
 }
 
 constexpr CommandSpec kTable[] = {
-    LocalSpec("wait", 3, kAfterReplies, kAclConnection, Wait, "generic", "3.0.0", "O(1)",
-              "Waits until a number of other nodes hold the client's acknowledged writes."),
-    LocalSpec("waitaof", 4, kNoscript | kAfterReplies, kAclConnection, WaitAof, "generic", "7.2.0",
-              "O(1)",
-              "Waits until a number of other nodes have synced the client's writes to disk."),
+    LocalSpec("wait numreplicas timeout:integer", 3, kAfterReplies, kAclConnection, Wait, "generic",
+              "3.0.0", "O(1)",
+              "Waits until a number of other nodes hold the client's acknowledged writes.")
+        .InScripts(ScriptWait, engine::kCurrentRedis)
+        .Tips("request_policy:all_shards response_policy:agg_min"),
+    LocalSpec("waitaof numlocal numreplicas timeout:integer", 4, kNoscript | kAfterReplies,
+              kAclConnection, WaitAof, "generic", "7.2.0", "O(1)",
+              "Waits until a number of other nodes have synced the client's writes to disk.")
+        .Tips("request_policy:all_shards response_policy:agg_min"),
 };
 
 }  // namespace

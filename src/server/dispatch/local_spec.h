@@ -11,12 +11,11 @@
 namespace metastore::server {
 
 // A row for a command without keys that the node answers itself.
-constexpr commands::CommandSpec LocalSpec(std::string_view name, int arity, uint32_t flags,
+constexpr commands::CommandSpec LocalSpec(commands::Signature signature, int arity, uint32_t flags,
                                           uint32_t categories, commands::LocalHandler handler,
                                           std::string_view group, std::string_view since,
                                           std::string_view complexity, std::string_view summary) {
-  commands::CommandSpec spec;
-  spec.name = name;
+  commands::CommandSpec spec{signature};
   spec.arity = arity;
   spec.flags = flags;
   spec.categories = categories;
@@ -28,11 +27,10 @@ constexpr commands::CommandSpec LocalSpec(std::string_view name, int arity, uint
   return spec;
 }
 
-constexpr commands::CommandSpec ContainerSpec(std::string_view name, std::string_view group,
+constexpr commands::CommandSpec ContainerSpec(commands::Signature signature, std::string_view group,
                                               std::string_view since, std::string_view summary,
                                               std::span<const commands::CommandSpec> subcommands) {
-  commands::CommandSpec spec;
-  spec.name = name;
+  commands::CommandSpec spec{signature};
   spec.arity = -2;
   spec.group = group;
   spec.since = since;

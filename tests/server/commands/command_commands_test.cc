@@ -202,8 +202,9 @@ TEST_F(CommandCommandsTest, HelpShowsTheSyntaxAndSummaryOfEverySubcommand) {
       text += line.text.substr(line.text.find_first_not_of(' ')) + " ";
     }
     for (const auto& subcommand : container->subcommands) {
-      const std::string topic = Usage(subcommand->spec->name, ArgumentsOf(subcommand->full_name)) +
-                                " " + std::string(subcommand->spec->summary);
+      const std::string topic =
+          Usage(subcommand->spec->name, ParseSyntax(subcommand->spec->syntax)) + " " +
+          std::string(subcommand->spec->summary);
       EXPECT_NE(text.find(topic), text.npos) << subcommand->full_name;
     }
   }

@@ -62,7 +62,9 @@ Length LengthOf(const std::vector<Argument>& arguments) {
 }
 
 TEST(CommandSyntaxTest, UsageMarksOptionsChoicesAndRepetition) {
-  const auto usage = [](std::string_view name) { return Usage(name, ArgumentsOf(name)); };
+  const auto usage = [](std::string_view name) {
+    return Usage(name, ParseSyntax(CommandTable::All().FindByFullName(name)->spec->syntax));
+  };
   EXPECT_EQ(usage("dbsize"), "DBSIZE");
   EXPECT_EQ(usage("client|pause"), "CLIENT PAUSE <timeout> [WRITE | ALL]");
   EXPECT_EQ(usage("client|reply"), "CLIENT REPLY (ON | OFF | SKIP)");
@@ -71,7 +73,7 @@ TEST(CommandSyntaxTest, UsageMarksOptionsChoicesAndRepetition) {
   EXPECT_EQ(usage("bitfield_ro"), "BITFIELD_RO <key> [GET <encoding> <offset>]...");
 }
 
-// A command without its line is found here, as is an argument that was forgotten.
+// A command without its syntax is found here, as is an argument that was forgotten.
 TEST(CommandSyntaxTest, EveryCommandTakesAsManyArgumentsAsItsAritySays) {
   // Redis does not document what these take.
   const std::set<std::string> undocumented = {"debug", "psync", "quit", "replconf"};
@@ -79,18 +81,10 @@ TEST(CommandSyntaxTest, EveryCommandTakesAsManyArgumentsAsItsAritySays) {
     if (undocumented.count(command.full_name)) return;
     // The arities of the references do not follow from their syntax either.
     if (command.full_name.starts_with("geosearch") || command.full_name == "hotkeys|start") return;
-    const Length length = LengthOf(ArgumentsOf(command.full_name));
+    const Length length = LengthOf(ParseSyntax(command.spec->syntax));
     const int least = name_words + length.least;
     EXPECT_EQ(length.open ? -least : least, command.spec->arity) << command.full_name;
   });
-}
-
-TEST(CommandSyntaxTest, EverySyntaxIsThatOfACommand) {
-  std::set<std::string_view> names;
-  ForEachCommand([&](const Command& command, int) { names.insert(command.full_name); });
-  for (const CommandSyntax& syntax : CommandSyntaxes()) {
-    EXPECT_EQ(names.count(syntax.command), 1u) << syntax.command;
-  }
 }
 
 void Collect(const std::vector<Argument>& arguments, std::set<int>* key_specs,
@@ -106,7 +100,7 @@ TEST(CommandSyntaxTest, KeysAreThoseOfTheKeySpecifications) {
   ForEachCommand([&](const Command& command, int) {
     std::set<int> used, there;
     std::set<std::string_view> types;
-    Collect(ArgumentsOf(command.full_name), &used, &types);
+    Collect(ParseSyntax(command.spec->syntax), &used, &types);
     const std::vector<commands::KeySpec> specs = commands::KeySpecsOf(*command.spec);
     for (size_t i = 0; i < specs.size(); ++i) {
       if (command.spec->inner_at != 0 && specs[i].search == commands::KeySearch::kUnknown) continue;
@@ -119,9 +113,9 @@ TEST(CommandSyntaxTest, KeysAreThoseOfTheKeySpecifications) {
 TEST(CommandSyntaxTest, TypesAreRediss) {
   std::set<int> key_specs;
   std::set<std::string_view> types;
-  for (const CommandSyntax& syntax : CommandSyntaxes()) {
-    Collect(ArgumentsOf(syntax.command), &key_specs, &types);
-  }
+  ForEachCommand([&](const Command& command, int) {
+    Collect(ParseSyntax(command.spec->syntax), &key_specs, &types);
+  });
   EXPECT_EQ(types, (std::set<std::string_view>{"block", "double", "integer", "key", "oneof",
                                                "pattern", "pure-token", "string", "unix-time"}));
 }

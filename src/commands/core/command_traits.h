@@ -1,0 +1,55 @@
+// What the rest of the server needs to know about a command beyond its Redis flags. Code outside a
+// command's handler asks CommandSpec::Has, and never compares names. No reply shows a trait.
+#pragma once
+
+#include <cstdint>
+
+namespace metastore::commands {
+
+enum class Trait : uint8_t {
+  // Not kFast, but short enough to be applied on the calling thread.
+  kBrief,
+
+  // Connections and transactions.
+  kSelects,          // changes the database of the commands that follow
+  kRepeatable,       // a local command that a retry under ONCE may run again
+  kStoresReply,      // the prefix that keeps its command's reply for retries
+  kWhileSubscribed,  // allowed to RESP2 subscribers
+  kKeepsCaching,     // does not use up CLIENT CACHING; a container's applies to its subcommands
+  kSendsSnapshot,    // reads every key, with the options that REPLCONF has set
+  kSetsOptions,      // takes pairs of option and value
+
+  // Permissions.
+  kLogsIn,
+  kDebugs,          // needs enable-debug-command; scripts get only its fixed replies
+  kMovesLeader,     // acts on the cluster although its handler is local
+  kInternalToHttp,  // HTTP sends it for its clients, which need no permission for it
+  kImportsKeys,     // a container whose subcommands write keys that their arguments do not name
+  kReadsByPattern,  // reads keys through BY and GET patterns
+  kNamesChannels,   // its first argument is a channel, or all are if their number varies
+  kNamesPatterns,   // its arguments are channel patterns
+
+  // Key usage and statistics.
+  kTouches,      // counts as a use even under CLIENT NO-TOUCH
+  kNoKeyMiss,    // sends no keymiss event
+  kCountsKeys,   // replies with the number of its keys that exist
+  kValuePerKey,  // replies with a value or null for each key
+
+  // Scripts.
+  kScriptBySha,          // args[1] identifies a cached script
+  kScriptByName,         // args[1] names a function
+  kCachesScripts,        // writes the script cache and no data
+  kComparesStrings,      // is charged for the product of the sizes of its two strings
+  kFixedArityInScripts,  // scripts may not pass its optional arguments
+
+  // In the replication stream or AOF of a Redis server.
+  kSkippedInImport,   // is propagated although it changes no data here
+  kReplacesDatabase,  // would affect the keys of other masters
+  kLoadsLibrary,
+  kRestoresLibraries,
+  kDeletesLibrary,
+
+  kCount,
+};
+
+}  // namespace metastore::commands
