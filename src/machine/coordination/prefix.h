@@ -12,7 +12,7 @@ inline constexpr int kMaxPrefixes = 16;
 
 inline bool IsPrefix(const commands::CommandSpec& spec) { return spec.inner_at != 0; }
 inline bool IsOnce(const commands::CommandSpec& spec) {
-  return IsPrefix(spec) && spec.name == "once";
+  return spec.Has(commands::Trait::kStoresReply);
 }
 inline bool IsGuard(const commands::CommandSpec& spec, commands::Args args) {
   return IsPrefix(spec) && args.size() == spec.inner_at;

@@ -145,8 +145,7 @@ class StepRunner {
         commands::FindSourceCommand(context_.find_command, args_, txn_.machine_version());
     if (!spec.ok() || *spec == nullptr) return spec.status();
     // Every master of a Redis Cluster sends FUNCTION DELETE for its own copy of the library.
-    if ((*spec)->name == "delete" && (*spec)->group == "scripting" &&
-        !types::FindLibrary(txn_, args_.back())) {
+    if ((*spec)->Has(commands::Trait::kDeletesLibrary) && !types::FindLibrary(txn_, args_.back())) {
       return Status::Ok();
     }
     return RunHandler(**spec, static_cast<int>(db), args_);

@@ -69,15 +69,13 @@ Status StreamDecoder::AdaptToMerge() {
   const commands::CommandSpec* spec = commands::FindSubcommand(command, args_);
   if (spec == nullptr || !commands::ArityFits(*spec, args_))
     return Status::Ok();  // apply reports it
-  if (spec->name == "flushall" || spec->name == "flushdb" || spec->name == "swapdb") {
-    return Status(Code::kBusy);
+  if (spec->Has(commands::Trait::kReplacesDatabase)) return Status(Code::kBusy);
+  // Each master has its own copy of the libraries.
+  if (spec->Has(commands::Trait::kLoadsLibrary)) {
+    args_ = {args_[0], args_[1], "REPLACE", args_.back()};
   }
-  if (command->name == "function") {
-    // Each master has its own copy of the libraries.
-    if (spec->name == "load") args_ = {args_[0], args_[1], "REPLACE", args_.back()};
-    if (spec->name == "restore" && !EqualsIgnoreCase(args_.back(), "FLUSH")) {
-      args_ = {args_[0], args_[1], args_[2], "REPLACE"};
-    }
+  if (spec->Has(commands::Trait::kRestoresLibraries) && !EqualsIgnoreCase(args_.back(), "FLUSH")) {
+    args_ = {args_[0], args_[1], args_[2], "REPLACE"};
   }
   for (const commands::KeyUse& use : commands::FindKeys(*spec, args_)) {
     const std::string_view key = args_[static_cast<size_t>(use.position)];

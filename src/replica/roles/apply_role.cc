@@ -26,9 +26,8 @@ constexpr int64_t kBriefNs = 1'000'000;
 constexpr size_t kLoneCommandBytes = 2 << 10;
 constexpr int64_t kSlowNs = 5'000'000;
 
-// Redis calls it fast, or it is O(1) and no more is to be said of it: a call of HSCAN may look for
-// long. A value may still be huge, which only the time tells. Not SWAPDB, after which no entry may
-// follow before the commit.
+// A brief command may still meet a huge value, which only its running time reveals. SWAPDB is fast
+// but excluded as dangerous: no entry may follow it before the commit.
 bool IsBrief(const Item& item, CommandFinder find_command) {
   if (item.kind == ItemKind::kPresence) {
     const std::optional<PresenceReport> report = DecodeReport(item.args);
@@ -37,9 +36,8 @@ bool IsBrief(const Item& item, CommandFinder find_command) {
   if (item.kind != ItemKind::kWrite && item.kind != ItemKind::kRead) return false;
   commands::Args args = item.args;
   const commands::CommandSpec* spec = coordination::SkipPrefixes(&args, find_command);
-  if (spec != nullptr && spec->name == "lock") return true;
   return spec != nullptr && (spec->categories & commands::kAclDangerous) == 0 &&
-         ((spec->flags & commands::kFast) != 0 || spec->complexity == "O(1)");
+         ((spec->flags & commands::kFast) != 0 || spec->Has(commands::Trait::kBrief));
 }
 
 bool IsBrief(const raft::Entry& entry, CommandFinder find_command) {

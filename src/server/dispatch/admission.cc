@@ -30,12 +30,8 @@ std::string UnknownCommand(Args args) {
 
 // In RESP2 a message cannot be told from a reply, so subscribers may do little else.
 bool MayRunWhileSubscribed(const Session& session, const Command& command) {
-  if (session.protocol != 2 || session.subscriptions() == 0) return true;
-  for (std::string_view name : {"subscribe", "unsubscribe", "psubscribe", "punsubscribe",
-                                "ssubscribe", "sunsubscribe", "ping", "quit", "reset"}) {
-    if (command.full_name == name) return true;
-  }
-  return false;
+  return session.protocol != 2 || session.subscriptions() == 0 ||
+         command.spec->Has(commands::Trait::kWhileSubscribed);
 }
 
 Status DiskFullError(uint64_t backup_held_bytes) {
@@ -82,8 +78,7 @@ const Command* Admission::Find(Session* session, Args args, Status* refusal) con
   } else if (!permissions_->MayDoEverything(*session) &&
              !(*refusal = permissions_->Check(session, *command, args)).ok()) {
     // It says why.
-  } else if ((spec.flags & commands::kAdmin) != 0 && command->full_name == "debug" &&
-             !MayDebug(*server_, *session)) {
+  } else if (spec.Has(commands::Trait::kDebugs) && !MayDebug(*server_, *session)) {
     *refusal = errors::Custom(kDebugDisabledError);
   } else if ((spec.flags & commands::kNeedsCluster) != 0 && !limits_->cluster_enabled) {
     *refusal = errors::Custom("ERR This instance has cluster support disabled");

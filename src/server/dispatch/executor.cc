@@ -28,7 +28,8 @@ using commands::Args;
 namespace {
 
 bool CountsAsUse(const Session& session, const commands::CommandSpec& spec) {
-  return session.no_touch ? spec.name == "touch" : (spec.flags & commands::kAdmin) == 0;
+  return session.no_touch ? spec.Has(commands::Trait::kTouches)
+                          : (spec.flags & commands::kAdmin) == 0;
 }
 
 }  // namespace

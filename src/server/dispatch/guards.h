@@ -17,8 +17,7 @@ inline bool HasGuardAt(const Transaction& transaction, size_t i) {
 inline bool MayRunUnderOnce(const Command& command) {
   const commands::CommandSpec& spec = *command.spec;
   if (coordination::IsOnce(spec) || (spec.flags & commands::kAdmin) != 0) return false;
-  if (spec.handler.local != nullptr)
-    return spec.name == "select" || spec.name == "ping" || spec.name == "echo";
+  if (spec.handler.local != nullptr) return spec.Has(commands::Trait::kRepeatable);
   return spec.handler.write != nullptr || (spec.flags & commands::kNoscript) == 0;
 }
 

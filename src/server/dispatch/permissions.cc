@@ -37,20 +37,18 @@ constexpr std::string_view kHeldError =
 // Reads and writes, and changes of members and of the leader.
 bool RunsInCluster(const Command& command) {
   const commands::Handler& handler = command.spec->handler;
-  return handler.read != nullptr || handler.write != nullptr || command.spec->name == "failover" ||
+  return handler.read != nullptr || handler.write != nullptr ||
+         command.spec->Has(commands::Trait::kMovesLeader) ||
          (command.parent != nullptr && (command.spec->flags & commands::kNoMulti) != 0);
 }
 
-bool LogsIn(const Command& command) {
-  return command.full_name == "auth" || command.full_name == "hello";
-}
+bool LogsIn(const Command& command) { return command.spec->Has(commands::Trait::kLogsIn); }
 
 // HTTP builds conditions, health checks and the check of DELETE /<member> from these commands.
 // Its clients cannot send them, and need permissions only for GET, SET and DEL.
 bool IsInternalToHttp(const Session& session, const Command& command) {
-  if (session.kind() != SessionKind::kHttp) return false;
-  const std::string& name = command.full_name;
-  return name == "watch" || name == "multi" || name == "exec" || name == "exists";
+  return session.kind() == SessionKind::kHttp &&
+         command.spec->Has(commands::Trait::kInternalToHttp);
 }
 
 Status NotAuthenticated() { return errors::Custom("NOAUTH Authentication required."); }

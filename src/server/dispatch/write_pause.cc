@@ -14,12 +14,14 @@ bool IsPausedAsWrite(replica::Replica& replica, const Command& command, commands
   if (spec.handler.write == nullptr) {
     return (spec.flags & (commands::kMayReplicate | commands::kWrite)) != 0;
   }
-  const std::string& name = command.full_name;
-  if (name == "eval") return !commands::DeclaresNoWrites(args[1]);
-  if (name != "evalsha" && name != "fcall") return name != "script|load" && name != "script|flush";
+  using commands::Trait;
+  if ((spec.flags & commands::kRunsScript) == 0) return !spec.Has(Trait::kCachesScripts);
+  if (!spec.Has(Trait::kScriptBySha) && !spec.Has(Trait::kScriptByName)) {
+    return !commands::DeclaresNoWrites(args[1]);
+  }
   replica.AwaitShown();
   const auto view = replica.NewView();
-  if (name == "fcall") {
+  if (spec.Has(Trait::kScriptByName)) {
     const std::optional<types::FunctionPlace> function = types::FindFunction(*view, args[1]);
     return !function || std::ranges::count(function->flags, std::string("no-writes")) == 0;
   }

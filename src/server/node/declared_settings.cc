@@ -24,7 +24,7 @@ constexpr int64_t kAwaitVersionNs = 500'000'000;
 
 uint8_t ClusterOptionsVersion(const Command& command, commands::Args args) {
   uint8_t version = 0;
-  for (size_t i = 2; command.full_name == "config|set" && i < args.size(); i += 2) {
+  for (size_t i = 2; command.spec->Has(commands::Trait::kSetsOptions) && i < args.size(); i += 2) {
     const OptionSpec* option = FindOption(args[i]);
     if (option != nullptr) version = std::max(version, engine::ClusterSettingVersion(option->name));
   }

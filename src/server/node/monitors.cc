@@ -4,7 +4,6 @@
 
 #include <algorithm>
 
-#include "base/parse.h"
 #include "commands/core/command_table.h"
 
 namespace metastore::server {
@@ -31,25 +30,7 @@ void AppendQuoted(std::string_view bytes, std::string* line) {
 }  // namespace
 
 bool IsSecret(const Command& command, commands::Args args, size_t i) {
-  if (command.full_name == "auth") return i > 0;
-  if (command.full_name == "config|set") {
-    return i > 2 && (EqualsIgnoreCase(args[i - 1], "requirepass") ||
-                     EqualsIgnoreCase(args[i - 1], "cluster-secret") ||
-                     EqualsIgnoreCase(args[i - 1], "masterauth") ||
-                     EqualsIgnoreCase(args[i - 1], "join-password") ||
-                     EqualsIgnoreCase(args[i - 1], "tls-key-file-pass"));
-  }
-  if (command.full_name == "migrate" || command.full_name == "replicaof" ||
-      command.full_name == "slaveof") {
-    return i > 3 &&
-           (EqualsIgnoreCase(args[i - 1], "AUTH") || EqualsIgnoreCase(args[i - 1], "AUTH2") ||
-            EqualsIgnoreCase(args[i - 2], "AUTH2"));
-  }
-  if (command.full_name != "hello") return false;
-  for (size_t word = 2; word < i; ++word) {
-    if (EqualsIgnoreCase(args[word], "AUTH") && i - word <= 2) return true;
-  }
-  return false;
+  return command.spec->is_secret != nullptr && command.spec->is_secret(args, i);
 }
 
 void Monitors::Add(uint64_t session_id) {

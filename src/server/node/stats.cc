@@ -133,14 +133,14 @@ void LoopStats::Count(const Command& command, uint32_t argc, std::string_view re
   // "no such key" in TYPE (none), TTL and its like (-2), EXISTS (a lower number) and MGET (nulls).
   uint64_t keys = 1;
   uint64_t misses = 0;
-  if (command.full_name == "exists") {
+  if (command.spec->Has(commands::Trait::kCountsKeys)) {
     keys = argc - 1;
     uint64_t found = 0;
     for (size_t i = 1; i < reply.size() && reply[i] >= '0' && reply[i] <= '9'; ++i) {
       found = found * 10 + static_cast<uint64_t>(reply[i] - '0');
     }
     misses = keys - std::min(found, keys);
-  } else if (command.full_name == "mget") {
+  } else if (command.spec->Has(commands::Trait::kValuePerKey)) {
     keys = argc - 1;
     misses = std::min<uint64_t>(CountNulls(reply), keys);
   } else if (reply[0] == '_' || reply.substr(0, 3) == "$-1" || reply == "+none\r\n" ||

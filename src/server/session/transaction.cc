@@ -24,8 +24,8 @@ void Transaction::Queue(const Command* command, Args args, int databases) {
   const Kind kind = KindOf(command->spec->handler, args);
   // What SELECT will refuse changes nothing.
   int64_t db = 0;
-  const bool selects =
-      command->full_name == "select" && ParseInt64(args[1], &db) && db >= 0 && db < databases;
+  const bool selects = command->spec->Has(commands::Trait::kSelects) && ParseInt64(args[1], &db) &&
+                       db >= 0 && db < databases;
   queue_.push_back({command, kind, /*verdict=*/{}, db_, selects, ends_.size(), args.size()});
   if (selects) db_ = static_cast<int>(db);
   for (std::string_view arg : args) {
