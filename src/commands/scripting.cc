@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "acl/user.h"
-#include "base/algorithms/elementary.h"
 #include "base/glob.h"
 #include "base/log.h"
 #include "base/memory_budget.h"
@@ -72,10 +71,6 @@ Result<Parameters> SplitParameters(Args args, const Status& no_number) {
 bool Contains(const std::vector<std::string>& flags, std::string_view flag) {
   return std::find(flags.begin(), flags.end(), flag) != flags.end();
 }
-
-// An image holds folded constants and whatever a library computed while loading, so images made
-// with the legacy math functions are cached under their own keys.
-constexpr char kLegacyMathSuffix[] = " with legacy math functions";
 
 constexpr std::string_view kWriteInReadOnly =
     "ERR Can not execute a script with write flag using *_ro command.";
@@ -322,18 +317,17 @@ void Scripting::SetMachineVersion(uint8_t version) {
   const script::Dialect dialect =
       version >= engine::kCurrentRedis ? script::Dialect::kRedis8 : script::Dialect::kRedis7;
   if (std::exchange(dialect_, dialect) == dialect) return;
+  // The math functions change at the same version, and an image holds constants folded with them.
   compiled_.Clear();
   vm_.reset();
 }
 
 Scripting::CompiledRef Scripting::Kept(const std::string& key) {
-  return std::static_pointer_cast<Compiled>(
-      MathScope::IsPortable() ? compiled_.Find(key) : compiled_.Find(key + kLegacyMathSuffix));
+  return std::static_pointer_cast<Compiled>(compiled_.Find(key));
 }
 
 Scripting::CompiledRef Scripting::Keep(const std::string& key, CompiledRef compiled) {
-  compiled_.Keep(MathScope::IsPortable() ? key : key + kLegacyMathSuffix, compiled,
-                 compiled->image.size() + compiled->source.size());
+  compiled_.Keep(key, compiled, compiled->image.size() + compiled->source.size());
   return compiled;
 }
 

@@ -146,7 +146,6 @@ const MathKernels& PortableMath() { return kSleef; }
 
 MathScope::MathScope(const MathKernels& kernels) : previous_(std::exchange(selected, &kernels)) {}
 MathScope::~MathScope() { selected = previous_; }
-bool MathScope::IsPortable() { return selected == &kSleef; }
 
 uint64_t MathFingerprint() {
   constexpr int kSamples = 2000;

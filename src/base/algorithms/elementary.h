@@ -50,7 +50,7 @@ class MathKernels {
 
 // SLEEF. This is the default of every thread.
 const MathKernels& PortableMath();
-// The results of state machines 2 to 5, computed by the x87 unit where there is one.
+// The results of state machines 2 and 3, computed by the x87 unit where there is one.
 const MathKernels& LegacyMath();
 // The same results computed in software, as LegacyMath() does on other processors.
 const MathKernels& EmulatedLegacyMath();
@@ -63,8 +63,6 @@ class MathScope {
   ~MathScope();
   MathScope(const MathScope&) = delete;
   MathScope& operator=(const MathScope&) = delete;
-
-  static bool IsPortable();
 
  private:
   const MathKernels* const previous_;
