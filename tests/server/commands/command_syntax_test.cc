@@ -87,6 +87,15 @@ TEST(CommandSyntaxTest, EveryCommandTakesAsManyArgumentsAsItsAritySays) {
   });
 }
 
+TEST(CommandSyntaxTest, TheDeclarationsOfARowAgree) {
+  ForEachCommand([](const Command& command, int) {
+    SCOPED_TRACE(command.full_name);
+    const commands::CommandSpec& spec = *command.spec;
+    EXPECT_EQ((spec.flags & commands::kBlocking) != 0, spec.blocking != nullptr);
+    EXPECT_TRUE(spec.in_script == nullptr || spec.handler.local != nullptr);
+  });
+}
+
 void Collect(const std::vector<Argument>& arguments, std::set<int>* key_specs,
              std::set<std::string_view>* types) {
   for (const Argument& argument : arguments) {
