@@ -8,7 +8,6 @@
 #include "commands/core/errors.h"
 #include "commands/function_commands.h"
 #include "commands/scripting.h"
-#include "engine/core/change_recorder.h"
 #include "engine/core/save_point.h"
 #include "rdb/chunk.h"
 #include "rdb/piece.h"
@@ -89,8 +88,7 @@ class ChunkLoader {
 
   // Whether to store the key. Otherwise it is counted here.
   bool Admit(const KeyHeader& key, WritableKey* target, bool expired = false) {
-    const bool is_change_stream =
-        txn_.changes() != nullptr && key.db == 0 && key.name == txn_.changes()->stream_key();
+    const bool is_change_stream = txn_.observers().IsOwned(key.db, key.name);
     const bool exists = target->found() != nullptr;
     const bool keep = is_change_stream || (exists && existing_ == Existing::kKeep);
     if (!expired && !txn_.Expired(DeadlineOf(key))) {

@@ -17,7 +17,6 @@
 #include "commands/core/integers.h"
 #include "commands/core/notify.h"
 #include "commands/core/scan_options.h"
-#include "engine/core/change_recorder.h"
 #include "engine/core/cluster_settings.h"
 #include "engine/core/eviction_policy.h"
 #include "types/core/key_uses.h"
@@ -326,9 +325,9 @@ Status SwapDb(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (!b.ok()) return errors::Custom("ERR invalid second DB index");
   if (!IsDatabase(*a) || !IsDatabase(*b)) return DatabaseOutOfRange();
   // The change stream stays in database 0, where it would replace a key of the same name.
-  const engine::ChangeRecorder* changes = ctx.txn().changes();
+  const engine::KeyOwner* changes = ctx.txn().observers().owner();
   if (changes != nullptr && (*a == 0) != (*b == 0) &&
-      types::Exists(ctx.txn(), std::max(*a, *b), changes->stream_key())) {
+      types::Exists(ctx.txn(), std::max(*a, *b), changes->key())) {
     return errors::Custom(
         "ERR SWAPDB would lose a key that has the name of the change stream; rename it first");
   }

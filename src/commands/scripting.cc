@@ -13,8 +13,9 @@
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
 #include "commands/core/notify.h"
+#include "commands/core/write_rules.h"
 #include "commands/script_locals.h"
-#include "engine/core/change_recorder.h"
+#include "engine/core/cluster_settings.h"
 #include "engine/core/metered_view.h"
 #include "engine/core/save_point.h"
 #include "types/string.h"
@@ -78,7 +79,7 @@ constexpr std::string_view kWriteInReadOnly =
 // The refusal is a status and not a reply, so that ONCE can tell it from a script's own error.
 Status CheckMaxmemory(const engine::Txn& txn, const auto& flags) {
   const bool refused =
-      txn.out_of_memory() && flags.declared && !flags.no_writes && !flags.allow_oom;
+      RulesOf(txn).out_of_memory && flags.declared && !flags.no_writes && !flags.allow_oom;
   return refused ? errors::Custom(engine::kOutOfMemoryError) : Status::Ok();
 }
 
@@ -175,7 +176,7 @@ class Scripting::Caller final : public Host {
         reply.Error("ERR the script was stopped: it has written 1 GB, the limit for one script");
         return Answer::kStop;
       }
-      if (write_->txn().changes() != nullptr) write_->txn().changes()->BeginCommand();
+      write_->txn().observers().Notify(&engine::KeyObserver::BeginCommand);
       WriteContext ctx(write_->txn(), db_);
       ctx.set_own(write_->own());
       ctx.set_in_script();
@@ -273,11 +274,11 @@ class Scripting::Caller final : public Host {
     if (read_only_ && handler.write != nullptr) {
       return "ERR Write commands are not allowed from read-only scripts.";
     }
-    if (write_ != nullptr && write_->txn().follows_source() && (spec->flags & kWrite) != 0) {
+    if (write_ != nullptr && RulesOf(write_->txn()).follows_source && (spec->flags & kWrite) != 0) {
       return errors::ReadOnly().message();
     }
     if (handler.write != nullptr && (spec->flags & kDenyOom) != 0 && !may_exceed_maxmemory_ &&
-        write_->txn().out_of_memory()) {
+        RulesOf(write_->txn()).out_of_memory) {
       return std::string(engine::kOutOfMemoryError);
     }
     if (view_.machine_version() < engine::kCurrentRedis && HasBlockOption(*spec, args)) {

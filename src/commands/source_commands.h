@@ -1,6 +1,6 @@
 // Commands that another server has already run: those of a replication stream or an append-only
 // file. The caller handles SELECT, MULTI and EXEC, and runs the rest under Txn::SuspendExpiry
-// and Txn::follows_source, which admits the forms that Redis accepts only from its master.
+// and WriteRules::follows_source, which admits the forms that Redis accepts only from its master.
 #pragma once
 
 #include <cstdint>

@@ -20,7 +20,8 @@ class SpilledBytes;
 
 namespace metastore::replica {
 
-// What one command of a batch is to apply.
+// What one item of a batch is. The state machine itself runs the kinds for which IsCommandKind
+// holds, and features register the others. A new feature declares a free number in its own folder.
 enum class ItemKind : uint8_t {
   kWrite = 0,  // runs on every replica
   kRead = 1,   // a read behind unanswered writes of its connection: runs on the accepting node only
@@ -39,8 +40,12 @@ enum class ItemKind : uint8_t {
   kPresence = 13,  // a report on a node's clients, without a reply; from state machine 9
   kSweep = 14,     // removes expired ONCE tokens, locks and lock waiters; from state machine 9
   kVerdict = 15,   // decides a long script (machine/verdicts/verdict.h); from state machine 10
-  kLast = kVerdict,
 };
+inline constexpr size_t kItemKinds = 128;
+
+inline bool IsCommandKind(ItemKind kind) {
+  return kind == ItemKind::kWrite || kind == ItemKind::kRead || kind == ItemKind::kTransaction;
+}
 
 // A key that a transaction depends on.
 struct WatchedKey {

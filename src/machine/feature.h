@@ -2,54 +2,61 @@
 // job scheduler, INFO and `metaStore check` know only this interface and the list in features.cc.
 //
 // Each state machine has its own instances, on which it calls the non-const methods in the apply
-// role. The const methods are called on shared instances, from any thread.
+// role. The const methods are called on shared instances without a Host, from any thread.
 #pragma once
 
+#include <array>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "base/by_type.h"
 #include "base/status.h"
 #include "commands/core/command_spec.h"
-#include "engine/core/txn.h"
+#include "engine/engine.h"
 #include "machine/job.h"
+#include "machine/node_statistics.h"
 #include "machine/proposal.h"
+#include "machine/system_records.h"
 
 namespace metastore::commands {
 class EntryBudget;
 class Scripting;
 }  // namespace metastore::commands
 
+namespace metastore::types {
+class UseRecorder;
+}
+
 namespace metastore::replica {
 
+class Feature;
+class FeatureSet;
+struct AppliedMembership;
+
 // Which keys an item may change. Reads of other keys need not wait for it.
-enum class Touches : uint8_t { kNoKeys, kEveryOtherArgument, kAllKeys };
+enum class Touches : uint8_t { kNoKeys, kEveryOtherArgument, kEveryArgument, kAllKeys };
+
+struct ItemToCheck {
+  commands::Args args;
+  commands::CommandFinder find_command;
+  raft::NodeId sender;  // kNoNode unless a peer has just forwarded the item
+};
+
+template <auto Check>
+Status CheckArguments(const ItemToCheck& item) {
+  return Check(item.args);
+}
 
 struct ItemType {
   ItemKind kind;
   Touches touches = Touches::kNoKeys;
   // Runs before the item enters the log, and again in apply. Null: any arguments are valid.
-  Status (*check)(commands::Args args) = nullptr;
-};
-
-// What items report to the state machine.
-struct ApplyTally {
-  uint64_t changes = 0;  // writes that had an effect
-  uint64_t expired_keys = 0;
-  uint64_t expired_fields = 0;
-  bool must_commit = false;  // before the next entry
-  bool size_rebased = true;  // see evict::NodeState::Publish
-};
-
-struct ItemContext {
-  engine::Txn& txn;
-  commands::EntryBudget& budget;
-  commands::Scripting& scripting;
-  commands::CommandFinder find_command;
-  ApplyTally& tally;
-  std::string* reply;
+  Status (*check)(const ItemToCheck& item) = nullptr;
+  bool has_reply = true;  // false: it takes no place among the replies of its batch
 };
 
 // A number for INFO stats, and a Prometheus gauge of the same name.
@@ -59,38 +66,111 @@ struct Statistic {
   uint64_t value = 0;
 };
 
+// What a state machine shares with its features.
+struct Host {
+  // Runs the AfterItem hooks.
+  bool Settle() const;
+
+  engine::Engine& engine;
+  const raft::NodeId node;
+  const uint64_t incarnation;
+  const commands::CommandFinder find_command;
+  const Clock& clock;
+  commands::Scripting& scripting;
+  commands::EntryBudget& budget;
+  NodeStatistics& statistics;
+  const AppliedMembership& membership;
+  const FeatureSet& features;
+  const std::function<void(const Item&, const commands::CommandSpec&, bool own, std::string* reply)>
+      run_command;
+
+  std::vector<Feature*> item_watchers = {};  // see Feature::WatchItems
+  types::UseRecorder* uses = nullptr;        // receives the keys that items use
+  bool must_commit = false;                  // before the next entry
+  bool size_rebased = true;                  // the size of the data has changed without a write
+};
+
 class Feature {
  public:
   virtual ~Feature() = default;
 
   virtual std::vector<ItemType> ItemTypes() const { return {}; }
-  // The item is of one of those types, and has passed its check.
-  virtual void Apply(const Item& /*item*/, const ItemContext& /*context*/) {}
+  // The item is of one of those types, and has passed its check. `own`: this node proposed it.
+  virtual void Apply(const Item& item, bool own, std::string* reply);
+
+  virtual void Attach(Host* host) { host_ = host; }
   // Called at start and after a snapshot was installed.
-  virtual void Load(const engine::View& /*view*/) {}
-  virtual void EndEntry(engine::Txn& /*txn*/) {}
+  virtual void Load() {}
+  virtual void OnMembershipChanged() {}
+  virtual void OnSettingsChanged() {}
+
+  // Key observers and item watchers last for one entry, so BeginEntry is the place to add them.
+  virtual void BeginEntry() {}
+  virtual void BeginBatch(const BatchHeader& /*header*/) {}
+  virtual void EndEntry() {}
+  // Nodes commit at different points, so these two must not affect the digest.
+  virtual void BeforeCommit() {}
+  virtual void AfterCommit() {}
+
+  // The next three are called only after WatchItems, because they add to the cost of every command.
+  // This one precedes each item, even one that this node skips. `next` is null after a batch.
+  virtual void BetweenItems(const Item* /*next*/) {}
+  virtual void BeforeItem(const Item& /*item*/) {}
+  // True: the item has left something for a blocked client that is not served yet.
+  virtual bool AfterItem() { return false; }
 
   virtual void AddJobs(std::vector<std::unique_ptr<jobs::Job>>* /*jobs*/) const {}
   virtual std::vector<Statistic> Statistics(const engine::View& /*view*/) const { return {}; }
 
-  // The names of the feature's records in Family::kSystem begin with this. Empty: it has none.
-  virtual std::string_view RecordPrefix() const { return {}; }
-  // For `metaStore check`: returns a description of each problem in the feature's state.
+  virtual std::vector<RecordType> RecordTypes() const { return {}; }
+  // For `metaStore check`: describes each problem that no single record shows.
   virtual std::vector<std::string> Check(const engine::View& /*view*/) const { return {}; }
+
+ protected:
+  Host& host() const { return *host_; }
+  engine::Txn& txn() const { return host_->engine.txn(); }
+  void WatchItems();
+
+ private:
+  Host* host_ = nullptr;
 };
 
-using FeatureList = std::vector<std::unique_ptr<Feature>>;
+// One instance of each feature, in the order in which their hooks run.
+class FeatureSet {
+ public:
+  struct RegisteredItem {
+    ItemType type;
+    Feature* feature = nullptr;
+  };
 
-// New instances of all features, in the order in which their hooks run.
-FeatureList MakeFeatures();
+  template <class F>
+  void Add() {
+    Register(&Get<F>());
+  }
+  template <class F>
+  F& Get() const {
+    return by_type_.Get<F>();
+  }
+  // Null if no feature has this kind of item.
+  const RegisteredItem* Find(ItemKind kind) const {
+    const RegisteredItem& item = items_.at(static_cast<size_t>(kind));
+    return item.feature == nullptr ? nullptr : &item;
+  }
+  auto begin() const { return features_.begin(); }
+  auto end() const { return features_.end(); }
+
+ private:
+  void Register(Feature* feature);
+
+  ByType by_type_;
+  std::vector<Feature*> features_;
+  std::array<RegisteredItem, kItemKinds> items_{};
+};
+
+FeatureSet MakeFeatures();
 // The shared instances.
-const FeatureList& Features();
-
-struct RegisteredItem {
-  ItemType type;
-  size_t feature = 0;  // the position in a FeatureList
-};
-// Null if no feature has this kind of item.
-const RegisteredItem* FindItemType(ItemKind kind);
+const FeatureSet& Features();
+// For tests: `add`, which may be null, extends the list. No other thread may be using features.
+void SetExtraFeatures(void (*add)(FeatureSet* features));
 
 }  // namespace metastore::replica

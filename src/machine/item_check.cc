@@ -1,12 +1,7 @@
 #include "machine/item_check.h"
 
-#include "commands/blocking.h"
 #include "commands/core/keys.h"
-#include "machine/evict/limit.h"
 #include "machine/feature.h"
-#include "machine/presence/items.h"
-#include "machine/settings_item.h"
-#include "machine/topology.h"
 
 namespace metastore::replica {
 namespace {
@@ -33,17 +28,6 @@ Status CheckTransaction(const Item& transaction, CommandFinder find_command) {
   }
 }
 
-Result<const commands::CommandSpec*> CheckWait(const Item& item, CommandFinder find_command) {
-  const std::optional<WaitRequest> request = DecodeWaitRequest(item.args);
-  if (!request) return Bad("a malformed wait");
-  const commands::CommandSpec* spec = find_command(request->command[0]);
-  if (spec == nullptr || !commands::UsesWaitQueue(*spec) ||
-      !commands::ArityFits(*spec, request->command)) {
-    return Bad("a wait whose command cannot block");
-  }
-  return spec;
-}
-
 Result<const commands::CommandSpec*> CheckCommand(const Item& item, CommandFinder find_command) {
   if (item.args.empty()) return Bad("a command without a name");
   const commands::CommandSpec* spec =
@@ -65,40 +49,21 @@ Result<const commands::CommandSpec*> CheckCommand(const Item& item, CommandFinde
   return spec;
 }
 
-Status CheckFeatureItem(const Item& item) {
-  const RegisteredItem* registered = FindItemType(item.kind);
-  if (registered == nullptr) return Bad("an unknown kind of item");
-  return registered->type.check == nullptr ? Status::Ok() : registered->type.check(item.args);
-}
-
-Result<const commands::CommandSpec*> WithoutCommand(const Status& checked) {
-  RETURN_IF_ERROR(checked);
-  return nullptr;
-}
-
 }  // namespace
 
-Result<const commands::CommandSpec*> CheckItem(const Item& item, CommandFinder find_command) {
-  switch (item.kind) {
-    case ItemKind::kWrite:
-    case ItemKind::kRead:
-      return CheckCommand(item, find_command);
-    case ItemKind::kWait:
-      return CheckWait(item, find_command);
-    case ItemKind::kTransaction:
-      return WithoutCommand(CheckTransaction(item, find_command));
-    case ItemKind::kEvict:
-      return WithoutCommand(evict::CheckEvictItem(item.args));
-    case ItemKind::kSettings:
-      return WithoutCommand(CheckSettingsItem(item.args));
-    case ItemKind::kTopology:
-      return WithoutCommand(CheckTopologyItem(item.args));
-    case ItemKind::kPresence:
-      if (!DecodeReport(item.args)) return Bad("a malformed report on a node's clients");
-      return nullptr;
-    default:
-      return WithoutCommand(CheckFeatureItem(item));
+Result<const commands::CommandSpec*> CheckItem(const Item& item, CommandFinder find_command,
+                                               raft::NodeId sender) {
+  if (item.kind == ItemKind::kTransaction) {
+    RETURN_IF_ERROR(CheckTransaction(item, find_command));
+    return nullptr;
   }
+  if (IsCommandKind(item.kind)) return CheckCommand(item, find_command);
+  const FeatureSet::RegisteredItem* registered = Features().Find(item.kind);
+  if (registered == nullptr) return Bad("an unknown kind of item");
+  if (registered->type.check != nullptr) {
+    RETURN_IF_ERROR(registered->type.check({item.args, find_command, sender}));
+  }
+  return nullptr;
 }
 
 Status CheckForwardedBatch(std::string_view batch, raft::NodeId from, CommandFinder find_command) {
@@ -113,8 +78,7 @@ Status CheckForwardedBatch(std::string_view batch, raft::NodeId from, CommandFin
     Status next = reader.NextItem(&item);
     if (next.code() == Code::kNotFound) break;
     RETURN_IF_ERROR(next);
-    RETURN_IF_ERROR(CheckItem(item, find_command).status());
-    if (item.kind == ItemKind::kTopology) RETURN_IF_ERROR(CheckTopologySpeaker(item.args, from));
+    RETURN_IF_ERROR(CheckItem(item, find_command, from).status());
   }
   return count == header.count ? Status::Ok() : Bad("a batch with the wrong number of items");
 }

@@ -13,7 +13,8 @@ using commands::CommandFinder;
 
 // The command of a kWrite or kRead item, nullptr for the other kinds. kCorruption: it, or an item
 // of a transaction, cannot run.
-Result<const commands::CommandSpec*> CheckItem(const Item& item, CommandFinder find_command);
+Result<const commands::CommandSpec*> CheckItem(const Item& item, CommandFinder find_command,
+                                               raft::NodeId sender = raft::kNoNode);
 
 // Is this what `from` may forward: one whole batch of its own, each item of which can run?
 // kCorruption says what is wrong.

@@ -10,6 +10,8 @@
 #include "base/memory_budget.h"
 #include "commands/core/bounded_read.h"
 #include "commands/core/errors.h"
+#include "commands/core/write_rules.h"
+#include "engine/core/cluster_settings.h"
 #include "machine/coordination/coordination.h"
 #include "machine/coordination/prefix.h"
 #include "machine/state_machine.h"
@@ -57,8 +59,9 @@ void StateMachine::RunOnce(const Item& once, uint64_t fingerprint, std::string* 
   const coordination::OnceRequest request = {once.user.value_or(commands::kDefaultUser),
                                              once.args[1], fingerprint,
                                              static_cast<uint8_t>(once.protocol)};
-  const Result<std::string_view> first = coordination_->tokens().Admit(
-      txn, coordination::TokenLimits::Of(txn.cluster_settings()), request);
+  coordination::TokenStore& tokens = features_.Get<coordination::Coordination>().tokens();
+  const Result<std::string_view> first =
+      tokens.Admit(txn, coordination::TokenLimits::Of(engine::SettingsOf(txn)), request);
   if (!first.ok()) return AppendError(first.status(), out);
   if (!first->empty()) {
     out->append(*first);
@@ -68,7 +71,7 @@ void StateMachine::RunOnce(const Item& once, uint64_t fingerprint, std::string* 
   storing_reply_ = true;
   const bool uses_token = run();
   storing_reply_ = false;
-  if (uses_token) coordination_->tokens().Add(txn, request, std::string_view(*out).substr(start));
+  if (uses_token) tokens.Add(txn, request, std::string_view(*out).substr(start));
 }
 
 bool StateMachine::ConditionHolds(const Item& item, const CommandSpec& spec, std::string* out) {
@@ -102,7 +105,8 @@ void StateMachine::RunPrefixed(const Item& item, const CommandSpec& spec, bool o
   // `room_bytes` depends on reads that only the client's node runs.
   RunOnce(item, Fingerprint(inner, find_command_, 0), out, [&] {
     // The script would fail at its first write, and retries after the cutover would get that error.
-    if (engine_->txn().follows_source() && (inner_spec.flags & commands::kRunsScript) != 0) {
+    if (commands::RulesOf(engine_->txn()).follows_source &&
+        (inner_spec.flags & commands::kRunsScript) != 0) {
       AppendError(commands::errors::ReadOnly(), out);
       return false;
     }

@@ -4,6 +4,7 @@
 
 #include "base/coding.h"
 #include "base/last_words.h"
+#include "machine/feature.h"
 
 namespace metastore::replica {
 namespace {
@@ -163,7 +164,9 @@ Status TakeItem(std::string_view* in, Item* item) {
   if ((kind & kHasUser) != 0 && !TakeBytes(in, &item->user.emplace())) return Bad("short user");
   kind &= static_cast<uint8_t>(~kHasUser);
   if (!TakeVarint(in, &argc)) return Bad("short item");
-  if (kind > static_cast<uint8_t>(ItemKind::kLast)) return Bad("unknown kind of item");
+  if (!IsCommandKind(ItemKind{kind}) && Features().Find(ItemKind{kind}) == nullptr) {
+    return Bad("unknown kind of item");
+  }
   if (protocol != 2 && protocol != 3) return Bad("unknown protocol");
   if (db >= engine::kDatabases) return Bad("database out of range");
   if (argc > in->size()) return Bad("more arguments than bytes");

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "base/coding.h"
+#include "engine/core/cluster_settings.h"
 #include "engine/core/system_keys.h"
 #include "machine/batch.h"
 #include "machine/changes/stream_writer.h"
@@ -124,7 +125,7 @@ Status ApplySettingsItem(engine::Txn& txn, commands::Args args, const raft::Memb
   }
   if (action != SettingsAction::kSet) Store(txn, DeclarationKey(node), given);
   Store(txn, engine::kClusterSettingsKey, values);
-  txn.LoadClusterSettings();
+  engine::LoadClusterSettings(txn);
   return Status::Ok();
 }
 

@@ -9,16 +9,13 @@
 #include "commands/core/bounded_read.h"
 #include "commands/core/errors.h"
 #include "commands/core/notify.h"
+#include "commands/core/write_rules.h"
+#include "engine/core/cluster_settings.h"
 #include "engine/core/system_keys.h"
-#include "machine/changes/stream_writer.h"
-#include "machine/coordination/coordination.h"
 #include "machine/coordination/prefix.h"
-#include "machine/evict/limit.h"
-#include "machine/follow/records.h"
-#include "machine/presence/presence.h"
-#include "machine/settings_item.h"
 #include "raft/membership.h"
 #include "resp/writer.h"
+#include "types/core/key_uses.h"
 #include "types/core/keyspace.h"
 #include "types/core/logical_size.h"
 #include "types/core/watch.h"
@@ -42,16 +39,23 @@ StateMachine::StateMachine(engine::Engine* engine, raft::NodeId node, uint64_t i
       find_command_(find_command),
       clock_(clock),
       scripting_(find_command),
-      read_seeds_(incarnation) {
-  presence_ = std::make_unique<Presence>(
-      engine, node, incarnation, find_command,
-      [this](const Wait& wait, const WaitQueues::Keep& keep) { return RunQueued(wait, keep); });
-  for (const auto& feature : features_) {
-    if (auto* found = dynamic_cast<coordination::Coordination*>(feature.get()))
-      coordination_ = found;
-  }
-  scripting_.set_subscribers(&presence().subscribers());
-  change_stream_ = std::make_unique<changes::StreamWriter>(&engine->txn());
+      read_seeds_(incarnation),
+      statistics_{CommandTimer(clock)},
+      host_{
+          *engine,
+          node,
+          incarnation,
+          find_command,
+          *clock,
+          scripting_,
+          budget_,
+          statistics_,
+          membership_,
+          features_,
+          [this](const Item& item, const commands::CommandSpec& spec, bool own, std::string* out) {
+            RunCommand(item, spec, own, commands::kMaxWholeReplyBytes, out);
+          }} {
+  for (Feature* feature : features_) feature->Attach(&host_);
   // The engine may outlive an earlier state machine and its Interest, to which Reload publishes.
   engine_->txn().events().set_interest(nullptr);
   Reload();
@@ -90,32 +94,19 @@ void StateMachine::Reload() {
   applied_ = {};
   entry_time_ms_ = 0;
   membership_ = {};
-  topology_ = {};
   sessions_.clear();
   digest_points_.clear();
   touched_sessions_.clear();
-  tally_.must_commit = storing_reply_ = false;
+  host_.must_commit = storing_reply_ = false;
   engine_->txn().digest().Restore(0);
   const engine::Txn& txn = engine_->txn();
   settings_ = engine::ReadEntrySettings(txn);
   if (const Status released = CheckReleased(settings_.machine_version); !released.ok()) {
     EndProcess(EXIT_FAILURE, released.message());
   }
-  engine_->txn().set_follows_source(follow::IsFollowing(txn));
-  for (const auto& feature : features_) feature->Load(txn);
-  expired_first_ = {};
+  for (Feature* feature : features_) feature->Load();
   gate_.dropped().Load(txn);
-  engine_->txn().LoadClusterSettings();
-  engine_->txn().set_has_census(types::Census::Load(txn).has_value());
-  if (eviction_ != nullptr) {
-    eviction_->usage.NoteGap(clock_->BootNs() / 1'000'000);
-    eviction_->writes.Close();
-  }
-  tally_.size_rebased = true;
-  PublishEviction();
   engine_->txn().events().PublishMachineVersion(settings_.machine_version);
-  presence_->Reload();
-  change_stream_->Load();
   scripting_.trace().Attach(&engine_->txn().events(), clock_);
   std::string record;
   if (!txn.Get(Family::kSystem, engine::kAppliedKey, &record)) return;
@@ -125,11 +116,6 @@ void StateMachine::Reload() {
   engine_->txn().digest().Restore(applied.digest);
   if (txn.Get(Family::kSystem, engine::kMembershipKey, &record)) {
     membership_ = DecodeMembership(record);
-  }
-  if (txn.Get(Family::kSystem, engine::kTopologyKey, &record)) {
-    std::optional<Topology> topology = DecodeTopology(record);
-    CHECK(topology.has_value());
-    topology_ = std::move(*topology);
   }
   const std::string first(engine::kSessionPrefix);
   auto it = txn.NewIterator(Family::kSystem, first, engine::PrefixEnd(first));
@@ -150,19 +136,6 @@ void StateMachine::Reload() {
   abandoned_.erase(abandoned_.begin(), abandoned_.upper_bound(own_seq_));
 }
 
-void StateMachine::set_eviction(evict::NodeState* state) {
-  eviction_ = state;
-  uses_ = evict::TableRecorder(&state->usage);
-  PublishEviction();
-}
-
-void StateMachine::PublishEviction() {
-  if (eviction_ == nullptr) return;
-  uses_.Flush();
-  eviction_->Publish(engine_->txn(), std::exchange(tally_.size_rebased, false));
-  if (eviction_->out_of_memory) eviction_->expiry_floor_ms = expired_first_.FloorMs(engine_->txn());
-}
-
 bool StateMachine::Abandon(uint64_t seq) {
   if (seq <= own_seq_) return false;
   abandoned_.insert(seq);
@@ -171,18 +144,16 @@ bool StateMachine::Abandon(uint64_t seq) {
 
 void StateMachine::Apply(const raft::Entry& entry, std::vector<LaneReply>* replies) {
   engine_->txn().digest().Entry(entry.index);
-  if (eviction_ != nullptr) uses_.Begin(clock_->BootNs());
   const uint64_t own_seq = own_seq_;
   try {
     ApplyEntry(entry, replies);
   } catch (const EntryAbandoned&) {
     own_seq_ = own_seq;  // its batches remain unanswered
     engine_->txn().Discard();
-    engine_->txn().set_changes(nullptr);
-    change_stream_ = std::make_unique<changes::StreamWriter>(&engine_->txn());
+    engine_->txn().observers().Clear();
     throw;
   }
-  PublishEviction();
+  engine_->txn().observers().Clear();
   if (entry.index % kDigestInterval == 0) {
     digest_points_.push_back({entry.index, engine_->txn().digest().value()});
   }
@@ -196,8 +167,7 @@ void StateMachine::ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* 
   if (entry.type == raft::EntryType::kConfChange) {
     membership_ = {entry.index, raft::MembershipOf(entry)};
     membership_dirty_ = true;
-    ApplyMembership(membership_.membership, &topology_);
-    topology_dirty_ = true;
+    for (Feature* feature : features_) feature->OnMembershipChanged();
     EndSessionsOfStrangers();
     return;
   }
@@ -208,34 +178,28 @@ void StateMachine::ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* 
   // The leader's clock may be behind that of the leader before it; time in the log never goes
   // back, or a key that had expired could live again.
   entry_time_ms_ = std::max(entry_time_ms_, reader.now_ms());
-  CHECK(!tally_.must_commit);
+  CHECK(!host_.must_commit);
   engine_->txn().BeginEntry(entry.index, entry_time_ms_, reader.seed());
   engine_->txn().set_machine_version(reader.version());
   engine_->txn().digest().set_covers_system(reader.version() >= engine::kGuardedApply);
   ApplySettings(reader);
-  if (eviction_ != nullptr) uses_.SetLogAge(clock_->WallMs() - engine_->txn().wall_ms());
   const MathScope math(reader.version() >= engine::kPortableMath ? PortableMath() : LegacyMath());
   budget_ = commands::EntryBudget(reader.command_memory_bytes());
   scripting_.set_limits(reader.script_limits().Within(reader.command_memory_bytes()));
   const engine::DatabaseMap databases = engine_->txn().databases();
   scripting_.SetMachineVersion(reader.version());
-  presence_->BeginEntry(entry.index);
-  expired_first_.BeginEntry();
+  host_.item_watchers.clear();
+  for (Feature* feature : features_) feature->BeginEntry();
   gate_.BeginEntry(entry.index, reader.version());
   ApplyBatches(&reader, replies);
   gate_.dropped().EndEntry(engine_->txn(), [this](const Drop& drop) { return IsPast(drop); });
-  if (engine_->txn().changes() != nullptr) AppendChanges();
-  presence_->EndEntry();
-  for (const auto& feature : features_) feature->EndEntry(engine_->txn());
+  for (Feature* feature : features_) feature->EndEntry();
   types::JournalRemovals(engine_->txn());
   engine_->txn().digest().State(engine::EncodeDatabases(engine_->txn().databases()));
   if (reader.version() >= engine::kCurrentRedis) {
     engine_->txn().digest().State(std::to_string(types::LogicalBytes(engine_->txn())));
   }
-  if (engine_->txn().databases().prefix != databases.prefix) {
-    tally_.must_commit = true;
-    if (eviction_ != nullptr) eviction_->writes.Close();
-  }
+  if (engine_->txn().databases().prefix != databases.prefix) host_.must_commit = true;
 }
 
 void StateMachine::ApplySettings(const EntryReader& reader) {
@@ -291,7 +255,7 @@ void StateMachine::ApplyBatches(EntryReader* reader, std::vector<LaneReply>* rep
     if (header.seq != session.seq + 1) continue;
     session.seq = header.seq;
     session.ended = false;
-    presence_->BeginBatch(header.node, header.incarnation);
+    for (Feature* feature : features_) feature->BeginBatch(header);
     Touch(header.node);
     if (!own) {
       ApplyBatch(header, reader, nullptr);
@@ -343,16 +307,16 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
   for (;;) {
     if (count % commands::ReadAhead::kCommands == 0) {
       ReadAhead(&ahead, own, count + commands::ReadAhead::kCommands);
-      if (own) command_began_ns_ = clock_->BootNs();
+      if (own) statistics_.timer.Restart();
     }
     Status next = reader->NextItem(&item_);
     if (next.code() == Code::kNotFound) break;
     CHECK_OK(next);
     ahead_.Reach(engine_->txn(), count++);
-    if (change_stream_->has_pending()) AppendChangesBefore(item_);
-    if (item_.kind == ItemKind::kPresence) {
+    for (Feature* watcher : host_.item_watchers) watcher->BetweenItems(&item_);
+    if (!IsCommandKind(item_.kind) && !features_.Find(item_.kind)->type.has_reply) {
       RunItem(item_, own, bytes);
-      presence_->Serve();
+      host_.Settle();
       continue;
     }
     const bool dropped = !gate_.dropped().empty() && gate_.dropped().Contains(command);
@@ -370,80 +334,31 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
     if (!own) {
       RunItem(item_, own, bytes);
       bytes->clear();
-      presence_->Serve();
+      host_.Settle();
       continue;
     }
     const size_t start = bytes->size();
-    const int64_t began_ns = command_began_ns_;
     RunItem(item_, own, bytes);
     reply_keeper_.Keep(start, item_.kind == ItemKind::kTransaction);
-    reply->ends.push_back({bytes->size(), command_began_ns_ - began_ns});
-    reply->ends.back().wakes = presence_->Serve();
-    for (commands::SlowCommand& slow : slow_) reply->slow.push_back({number, std::move(slow)});
-    slow_.clear();
+    reply->ends.push_back({bytes->size()});
+    reply->ends.back().wakes = host_.Settle();
+    statistics_.timer.EndItem(reply);
   }
   CHECK_EQ(count, header.count);
-  if (change_stream_->has_pending()) AppendChanges();
+  for (Feature* watcher : host_.item_watchers) watcher->BetweenItems(nullptr);
   if (own) reply->script_calls = scripting_.trace().TakeStats();
 }
 
 void StateMachine::RunItem(const Item& item, bool own, std::string* out) {
   if (item.kind == ItemKind::kRead && !own) return;
-  engine::Txn& txn = engine_->txn();
   Result<const commands::CommandSpec*> spec = CheckItem(item, find_command_);
   CHECK_MSG(spec.ok(), "the log holds " + spec.status().message());
   // The scope of an item that is not a command covers the keys that it deletes or imports.
-  const types::UseRecorder::Scope uses(&uses_, /*counts=*/true);
-  const evict::OutOfMemoryScope out_of_memory(&txn);
-  if (txn.out_of_memory() && item.kind != ItemKind::kEvict) DeleteExpiredFirst(item);
-  switch (item.kind) {
-    case ItemKind::kWrite:
-    case ItemKind::kRead:
-      return RunCommand(item, **spec, own, commands::kMaxWholeReplyBytes, out);
-    case ItemKind::kTransaction:
-      return RunGuardedTransaction(item, own, out);
-    case ItemKind::kWait:
-      return RunOrQueue(item, **spec, own, out);
-    case ItemKind::kPresence:
-      return presence_->Apply(*DecodeReport(item.args));
-    case ItemKind::kEvict:
-      return Evict(item);
-    case ItemKind::kSettings:
-      return ChangeSettings(item, out);
-    case ItemKind::kTopology:
-      return ChangeTopology(item);
-    default:
-      return features_[FindItemType(item.kind)->feature]->Apply(
-          item, {txn, budget_, scripting_, find_command_, tally_, out});
-  }
-}
-
-void StateMachine::ChangeTopology(const Item& item) {
-  const Topology before = topology_;
-  if (!ApplyTopologyItem(item.args, &topology_)) return;
-  engine_->txn().digest().State(EncodeTopology(topology_));
-  topology_dirty_ = true;
-  if (const auto moved = SwitchMasterMessage(before, topology_, master_by_tls_)) {
-    engine_->txn().events().Publish("+switch-master", master_name_ + " " + *moved);
-  }
-}
-
-void StateMachine::Evict(const Item& item) {
-  if (!DeleteExpiredFirst(item)) return;
-  engine::Txn& txn = engine_->txn();
-  const int64_t bytes_before = evict::UsedBytes(txn, txn.cluster_settings());
-  const uint64_t keys = evict::ApplyEvictItem(txn, item.args);
-  if (eviction_ == nullptr) return;
-  eviction_->CountEvicted(keys, bytes_before - evict::UsedBytes(txn, txn.cluster_settings()));
-}
-
-void StateMachine::ChangeSettings(const Item& item, std::string* out) {
-  resp::Writer reply(out, item.protocol);
-  const Status status = ApplySettingsItem(
-      engine_->txn(), item.args, membership_.index == 0 ? nullptr : &membership_.membership);
-  change_stream_->FollowSettings();
-  status.ok() ? reply.Ok() : commands::WriteError(status, reply);
-  tally_.size_rebased = true;
+  const types::UseRecorder::Scope uses(host_.uses, /*counts=*/true);
+  for (Feature* watcher : host_.item_watchers) watcher->BeforeItem(item);
+  if (*spec != nullptr) return RunCommand(item, **spec, own, commands::kMaxWholeReplyBytes, out);
+  if (item.kind == ItemKind::kTransaction) return RunGuardedTransaction(item, own, out);
+  features_.Find(item.kind)->feature->Apply(item, own, out);
 }
 
 bool StateMachine::HasCommandWith(uint32_t flag, const Item& transaction) const {
@@ -465,12 +380,14 @@ void StateMachine::RunTransaction(const Item& transaction, bool own, std::string
     commands::WriteError(commands::errors::EntryTooLarge(), reply);
     return;
   }
-  if (engine_->txn().follows_source() && HasCommandWith(commands::kWrite, transaction)) {
+  if (commands::RulesOf(engine_->txn()).follows_source &&
+      HasCommandWith(commands::kWrite, transaction)) {
     reply.Error("EXECABORT Transaction discarded because of: " +
                 commands::errors::ReadOnly().message());
     return;
   }
-  if (engine_->txn().out_of_memory() && HasCommandWith(commands::kDenyOom, transaction)) {
+  if (commands::RulesOf(engine_->txn()).out_of_memory &&
+      HasCommandWith(commands::kDenyOom, transaction)) {
     reply.Error("EXECABORT Transaction discarded because of: " +
                 std::string(engine::kOutOfMemoryError));
     return;
@@ -505,7 +422,7 @@ void StateMachine::RunTransaction(const Item& transaction, bool own, std::string
 void StateMachine::RunCommand(const Item& item, const commands::CommandSpec& spec, bool own,
                               size_t room_bytes, std::string* out) {
   if (coordination::IsPrefix(spec)) return RunPrefixed(item, spec, own, room_bytes, out);
-  const types::UseRecorder::Scope uses(&uses_, (spec.flags & commands::kAdmin) == 0);
+  const types::UseRecorder::Scope uses(host_.uses, (spec.flags & commands::kAdmin) == 0);
   const size_t start = out->size();
   // Who is gone by now may do nothing.
   std::optional<commands::User> user;
@@ -521,18 +438,12 @@ void StateMachine::RunCommand(const Item& item, const commands::CommandSpec& spe
     const engine::EffectDigest& digest = engine_->txn().digest();
     const uint64_t before = digest.value();
     RunWrite(item, spec, own, user ? &*user : nullptr, out);
-    if (digest.value() != before) ++tally_.changes;
+    if (digest.value() != before) ++statistics_.changes;
   }
   if (!own) return;
   commands::NotifyReads(spec, item.args, &engine_->txn().events());
-  const int64_t began_ns = std::exchange(command_began_ns_, clock_->BootNs());
-  const int64_t ns = command_began_ns_ - began_ns;
-  // Where passwords are, hashed as they may be, nobody looks for slow commands.
-  const bool secret = (spec.flags & commands::kChangesUsers) != 0;
-  const auto reply_bytes = static_cast<int64_t>(out->size() - start);
-  if ((ns >= own_clients_.slow_ns || reply_bytes >= own_clients_.large_reply_bytes) && !secret) {
-    slow_.emplace_back(ns, item.args).reply_bytes = reply_bytes;
-  }
+  statistics_.timer.EndCommand(spec, item.args, static_cast<int64_t>(out->size() - start),
+                               own_clients_);
 }
 
 void StateMachine::RunRead(const Item& item, const commands::CommandSpec& spec,
@@ -551,7 +462,7 @@ void StateMachine::RunWrite(const Item& item, const commands::CommandSpec& spec,
   engine::Txn& txn = engine_->txn();
   resp::Writer reply(out, item.protocol);
   const size_t start = out->size();
-  if (txn.follows_source() && (spec.flags & commands::kWrite) != 0) {
+  if (commands::RulesOf(txn).follows_source && (spec.flags & commands::kWrite) != 0) {
     write_status_ = commands::errors::ReadOnly();
     return commands::WriteError(write_status_, reply);
   }
@@ -594,18 +505,14 @@ bool StateMachine::Commit(bool may_wait) {
     txn.Put(Family::kSystem, engine::kMembershipKey, std::move(value));
     membership_dirty_ = false;
   }
-  if (topology_dirty_) {
-    txn.Put(Family::kSystem, engine::kTopologyKey, EncodeTopology(topology_));
-    topology_dirty_ = false;
-  }
+  for (Feature* feature : features_) feature->BeforeCommit();
   txn.Put(
       Family::kSystem, engine::kAppliedKey,
       engine::EncodeApplied({applied_.index, applied_.term, entry_time_ms_, txn.digest().value()}));
-  if (eviction_ != nullptr) eviction_->writes.BeforeCommit(*engine_);
   if (!engine_->Commit(may_wait)) return false;
-  if (eviction_ != nullptr) eviction_->writes.AfterCommit();
+  for (Feature* feature : features_) feature->AfterCommit();
   dirty_ = false;
-  tally_.must_commit = false;
+  host_.must_commit = false;
   return true;
 }
 

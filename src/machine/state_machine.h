@@ -4,7 +4,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -21,8 +20,6 @@
 #include "engine/engine.h"
 #include "machine/batch.h"
 #include "machine/divergence.h"
-#include "machine/evict/expired_first.h"
-#include "machine/evict/node_state.h"
 #include "machine/feature.h"
 #include "machine/item_check.h"
 #include "machine/proposal.h"
@@ -31,12 +28,8 @@
 #include "machine/verdicts/script_gate.h"
 #include "raft/types.h"
 
-namespace metastore::coordination {
-class Coordination;
-}
-
-namespace metastore::changes {
-class StreamWriter;
+namespace metastore::evict {
+struct NodeState;
 }
 
 namespace metastore::replica {
@@ -64,9 +57,7 @@ struct AppliedMembership {
   bool IsWithout(raft::NodeId id, raft::Position added) const;
 };
 
-class Presence;  // machine/presence/presence.h
 class PresenceStatus;
-struct Wait;
 
 struct LaneReply {
   Lane lane = 0;
@@ -85,10 +76,7 @@ class StateMachine {
   void set_own_client_settings(const OwnClientSettings& settings) { own_clients_ = settings; }
 
   // What Sentinel's clients call the cluster, and whether they are told the ports for TLS.
-  void set_master_name(std::string name, bool by_tls = false) {
-    master_name_ = std::move(name);
-    master_by_tls_ = by_tls;
-  }
+  void set_master_name(std::string name, bool by_tls = false);
   // What this node's clients listen for.
   void set_interest(const engine::Interest* interest) {
     engine_->txn().events().set_interest(interest);
@@ -122,7 +110,7 @@ class StateMachine {
   }
   // True: Commit before the next Apply. A database that gets a new physical prefix, or whose old
   // one is reclaimed, may not share a WriteBatch with other entries (types::FlushDatabase).
-  bool must_commit() const { return tally_.must_commit; }
+  bool must_commit() const { return host_.must_commit; }
   // Gathered since the last Commit.
   size_t uncommitted_bytes() const { return engine_->txn().bytes(); }
   size_t event_bytes() const { return engine_->txn().events().bytes(); }
@@ -144,7 +132,7 @@ class StateMachine {
 
   raft::Position applied() const { return applied_; }
   const AppliedMembership& membership() const { return membership_; }
-  const Topology& topology() const { return topology_; }
+  const Topology& topology() const;
   const PresenceStatus& presence() const;  // any thread
   // The membership that the cluster was founded with, where none is known.
   void AdoptMembership(const raft::Membership& membership);
@@ -152,9 +140,9 @@ class StateMachine {
   uint64_t own_seq() const { return own_seq_; }
   // A later run of this node than the present one has written to the log.
   bool outlived() const { return outlived_; }
-  uint64_t expired_keys() const { return tally_.expired_keys; }
-  uint64_t changes() const { return tally_.changes; }  // write commands that had an effect
-  uint64_t expired_fields() const { return tally_.expired_fields; }
+  uint64_t expired_keys() const { return statistics_.expired_keys; }
+  uint64_t changes() const { return statistics_.changes; }  // write commands that had an effect
+  uint64_t expired_fields() const { return statistics_.expired_fields; }
 
   // The position that an engine::kAppliedKey record holds (also of a checkpoint).
   static raft::Position DecodeApplied(std::string_view record);
@@ -169,26 +157,13 @@ class StateMachine {
   void ReadAhead(EntryReader* reader, bool own, size_t position);
   // `reply`: to this node's own session; to others null.
   void ApplyBatch(const BatchHeader& header, EntryReader* reader, BatchReply* reply);
-  void AppendChangesBefore(const Item& item);
-  void AppendChanges();
   void Touch(raft::NodeId node);
   void EndSessionsOfStrangers();
   bool IsPast(const Drop& drop) const;
   // `own`: its client is connected to this node. A read changes nothing and runs there only.
   void RunItem(const Item& item, bool own, std::string* out);
-  // Updates Txn::out_of_memory. False: expired data remains, so nothing may be evicted.
-  bool DeleteExpiredFirst(const Item& item);
-  void Evict(const Item& item);
-  void ChangeSettings(const Item& item, std::string* out);
-  void ChangeTopology(const Item& item);
-  void PublishEviction();
   bool HasCommandWith(uint32_t flag, const Item& transaction) const;
   void RunTransaction(const Item& item, bool own, std::string* out);
-  // For kWait. The reply is empty if the command has joined the wait queues.
-  void RunOrQueue(const Item& item, const commands::CommandSpec& spec, bool own, std::string* out);
-  // A WaitQueues::Runner.
-  std::optional<std::string> RunQueued(const Wait& wait,
-                                       const std::function<bool(std::string_view reply)>& keep);
   // `room_bytes`: for its reply (commands/core/bounded_read.h).
   void RunCommand(const Item& item, const commands::CommandSpec& spec, bool own, size_t room_bytes,
                   std::string* out);
@@ -218,7 +193,6 @@ class StateMachine {
   const Clock* const clock_;
   commands::Scripting scripting_;
   ScriptGate gate_;
-  std::unique_ptr<Presence> presence_;
   // Of this node's own reads in the log. They must not draw from the entry's chance: other replicas
   // skip them, and the writes behind them would draw something else there.
   Random read_seeds_;
@@ -226,37 +200,26 @@ class StateMachine {
   raft::Position applied_;
   int64_t entry_time_ms_ = 0;
   engine::EntrySettings settings_;
-  std::unique_ptr<changes::StreamWriter> change_stream_;
   commands::EntryBudget budget_;
-  FeatureList features_ = MakeFeatures();
-  coordination::Coordination* coordination_ = nullptr;  // ONCE wraps other commands
-  bool storing_reply_ = false;                          // the running command is under ONCE
-  Status write_status_;                                 // of the last write under ONCE
+  bool storing_reply_ = false;  // the running command is under ONCE
+  Status write_status_;         // of the last write under ONCE
   AppliedMembership membership_;
   bool membership_dirty_ = false;
-  Topology topology_;
-  bool topology_dirty_ = false;
   std::map<raft::NodeId, SessionState> sessions_;
   std::vector<raft::NodeId> touched_sessions_;
   uint64_t own_seq_ = 0;
   bool outlived_ = false;
   std::set<uint64_t> abandoned_;  // of this node's session, not applied
   bool dirty_ = false;
-  ApplyTally tally_;
   std::vector<DigestPoint> digest_points_;
   Item item_;  // reused
-  // Of the batch of this node's own that is applied now.
-  int64_t command_began_ns_ = 0;
-  std::vector<commands::SlowCommand> slow_;  // of the item that runs
   commands::ReadAhead ahead_;
-  evict::NodeState* eviction_ = nullptr;
-  evict::ExpiredFirst expired_first_;
-  evict::TableRecorder uses_;
   ReplyKeeper reply_keeper_;
   OwnClientSettings own_clients_;
-  std::string master_name_;
-  bool master_by_tls_ = false;
   std::string unsent_;  // replies of other nodes' commands go here and are forgotten
+  NodeStatistics statistics_;
+  const FeatureSet features_ = MakeFeatures();
+  Host host_;
 };
 
 }  // namespace metastore::replica

@@ -7,7 +7,7 @@
 
 #include "base/parse.h"
 #include "base/text/json.h"
-#include "engine/core/change_recorder.h"
+#include "engine/core/cluster_settings.h"
 #include "engine/core/txn.h"
 #include "server/session/open_transactions.h"
 

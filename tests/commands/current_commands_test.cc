@@ -3,6 +3,7 @@
 #include <sstream>
 
 #include "commands/core/keys.h"
+#include "commands/core/write_rules.h"
 #include "commands/streams/stream_handlers.h"
 #include "tests/support/check_value.h"
 #include "tests/support/command_harness.h"
@@ -329,12 +330,12 @@ TEST_P(CurrentStreamTest, TheCheckFindsAMissingIndexRow) {
 }
 
 TEST_P(CurrentStreamTest, TheFormsThatAMasterSendsAreAccepted) {
-  txn_.set_follows_source(true);
+  commands::RulesOf(txn_).follows_source = true;
   Expect({{"XADD s IDMP p old 1-0 f v", "1-0"},
           {"XADD s IDMP p old * f v", "nil"},
           {"XADD s IDMP p a 1700000000000-5 f v", "1700000000000-5"},
           {"XTRIM s MAXLEN = 0 LIMIT 1", "2"}});
-  txn_.set_follows_source(false);
+  commands::RulesOf(txn_).follows_source = false;
   Expect({{"XADD s IDMP p a * f v", "1700000000000-5"}});
 }
 

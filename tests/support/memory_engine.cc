@@ -4,7 +4,6 @@
 
 #include "base/check.h"
 #include "base/memory_budget.h"
-#include "engine/core/change_recorder.h"
 #include "tests/support/edit_page.h"
 
 namespace metastore::testing_support {

@@ -9,16 +9,13 @@
 #include <string_view>
 #include <utility>
 
-#include "acl/user.h"
 #include "base/coding.h"
 #include "cli/tools/check_log.h"
 #include "engine/core/cluster_settings.h"
 #include "engine/core/system_keys.h"
 #include "machine/coordination/lock.h"
 #include "machine/feature.h"
-#include "machine/presence/presence.h"
 #include "machine/proposal.h"
-#include "machine/topology.h"
 #include "raft/types.h"
 #include "types/core/collection.h"
 #include "types/core/keyspace.h"
@@ -26,11 +23,9 @@
 #include "types/core/loads.h"
 #include "types/core/logical_size.h"
 #include "types/core/revision.h"
-#include "types/core/watch.h"
 #include "types/hash.h"
 #include "types/legacy/conversion.h"
 #include "types/list.h"
-#include "types/script_store.h"
 #include "types/set.h"
 #include "types/sorted_set.h"
 #include "types/stream.h"
@@ -89,9 +84,10 @@ class StateCheck {
   enum class Use : uint8_t { kNone, kLive, kDead, kRemoved };
 
   void Hash(Family family, std::string_view key, std::string_view value);
-  void CheckSystem(std::string_view key, std::string_view value,
-                   const std::optional<engine::Identity>& identity);
-  bool CheckLoad(std::string_view key, std::string_view value);
+  void CheckSystem(std::string_view key, std::string_view value);
+  void Remember(std::string_view prefix, std::string_view name, std::string_view value);
+  void CheckOwnSession(const engine::Identity& identity);
+  bool CheckStaged(std::string_view id, std::string_view value);
   void CheckMeta(std::string_view key, std::string_view value);
   Status CheckValue(uint8_t prefix, std::string_view meta_key, const types::Header& header,
                     std::string_view payload);
@@ -109,6 +105,7 @@ class StateCheck {
 
   engine::StoppedNode* const node_;
   Findings* const findings_;
+  const std::vector<RecordType> record_types_ = AllRecordTypes();
   engine::Applied applied_;
   uint64_t membership_index_ = 0;
   uint64_t first_unborrowed_entry_ = 0;
@@ -134,177 +131,72 @@ class StateCheck {
 // Of every record in its order but the applied index, so that two replicas that hold the same
 // bytes show the same, whichever entries without effects they have applied since.
 void StateCheck::Hash(Family family, std::string_view key, std::string_view value) {
-  if (family == Family::kSystem && key == "a") return;
+  if (family == Family::kSystem && key == engine::kAppliedKey) return;
   const uint64_t parts[] = {hash_, static_cast<uint64_t>(family),
                             XXH3_64bits(key.data(), key.size()),
                             XXH3_64bits(value.data(), value.size())};
   hash_ = XXH3_64bits(parts, sizeof(parts));
 }
 
-void StateCheck::CheckSystem(std::string_view key, std::string_view value,
-                             const std::optional<engine::Identity>& identity) {
+void StateCheck::CheckSystem(std::string_view key, std::string_view value) {
   const auto bad = [&](const std::string& what) { findings_->Add("system", what); };
   if (key.empty()) return bad("a record has no name");
-  for (const auto& feature : Features()) {
-    if (!feature->RecordPrefix().empty() && key.starts_with(feature->RecordPrefix())) return;
+  const auto type = std::ranges::find_if(
+      record_types_, [key](const RecordType& each) { return key.starts_with(each.prefix); });
+  if (type == record_types_.end()) return bad("a record has the unknown name " + Printable(key));
+  const std::string_view name = key.substr(type->prefix.size());
+  if (type->is_valid != nullptr && !type->is_valid({key, name, value})) {
+    return bad(fmt::format(fmt::runtime(type->problem), Printable(key)));
   }
-  const std::string_view rest = key.substr(1);
-  const auto prefix = rest.size() == 1 ? static_cast<uint8_t>(rest[0]) : uint8_t{255};
-  switch (key[0]) {
-    case 'V':
-      if (!rest.empty() || !TakeBig64(&value, &first_unborrowed_entry_) || !value.empty()) {
-        bad("the record of borrowed versions does not decode");
-      }
-      return;
-    case 'a': {
-      std::optional<engine::Applied> applied = engine::DecodeApplied(value);
-      if (!rest.empty() || !applied) return bad("the applied index does not decode");
-      applied_ = *applied;
-      return;
-    }
-    case 'b':
-      census_ = types::Census::Decode(value);
-      if (!rest.empty() || !census_) bad("the record of the census does not decode");
-      return;
-    case 'c': {
-      if (rest.empty() && value.size() == sizeof(uint64_t)) return;  // none is below that place
-      std::string_view order = rest;
-      uint64_t id;
-      if (!TakeBig64(&order, &id) || !order.empty()) {
-        return bad("the name of a dead collection does not decode");
-      }
-      uint8_t type;
-      const bool whole =
-          TakeByte(&value, &type) && (value.empty() || (TakeBig64(&value, &id) && value.empty()));
-      if (!whole) bad("the dead collection " + Printable(key) + " does not decode");
-      KnowCollection(id);
-      return;
-    }
-    case 'd': {
-      uint64_t version;
-      uint8_t stage;
-      if (prefix == 255 || !TakeByte(&value, &stage) || stage > 2 || !TakeBig64(&value, &version) ||
-          value.empty() != (stage != 2)) {
-        return bad("the dead database " + Printable(key) + " does not decode");
-      }
-      use_[prefix] = stage == 1 ? Use::kRemoved : Use::kDead;
-      next_meta_key_[prefix] = value;
-      return;
-    }
-    case 'e':
-      if ((!rest.empty() && rest.size() != sizeof(uint64_t)) ||
-          !engine::DecodeSettingValues(value)) {
-        bad("the cluster-wide options do not decode");
-      }
-      return;
-    case 'f':
-      if (!types::IsLibraryRecord(value)) bad("the library " + Printable(key) + " does not decode");
-      return;
-    case 'g':
-      if (!types::IsFunctionRecord(value)) {
-        bad("the function " + Printable(key) + " does not decode");
-      }
-      return;
-    case 'i':
-      if (!CheckLoad(key, value)) bad("the import " + Printable(key) + " does not decode");
-      return;
-    case 'p':
-    case 'r':
-      if (rest.size() + value.size() != sizeof(uint64_t) + sizeof(types::ScriptId)) {
-        bad("the script " + Printable(key) + " does not decode");
-      }
-      return;
-    case 'q':
-      if (const types::ScriptId id = types::ScriptIdOf(value);
-          rest != std::string_view(id.data(), id.size())) {
-        bad("the script " + Printable(key) + " has another source");
-      }
-      return;
-    case 'u': {
-      const auto no_commands = [](std::string_view) -> const commands::CommandSpec* {
-        return nullptr;
-      };
-      if (!commands::User::Decode(rest, value, no_commands)) {
-        bad("the user " + Printable(key) + " does not decode");
-      }
-      return;
-    }
-    case 'k':
-      if (!rest.empty() || !engine::DecodeEntrySettings(value)) {
-        return bad("the entry settings do not decode");
-      }
-      has_sizes_ = engine::DecodeEntrySettings(value)->machine_version >= engine::kCurrentRedis;
-      return;
-    case 'l':
-      if (rest.size() > 1 || value.size() != sizeof(uint64_t)) {
-        return bad("the revision " + Printable(key) + " does not decode");
-      }
-      if (rest.empty()) last_revision_ = ReadBig64(value.data());
-      if (ReadBig64(value.data()) > last_revision_) bad("a database has a future revision");
-      return;
-    case 'h':
-    case 'y':
-      return;  // CheckPresence reads them together
-    case 'w':
-      if (!types::IsJournalRecord(key, value)) bad("the journal of removals does not decode");
-      return;
-    case 'x': {
-      const std::optional<types::Conversion> conversion = types::Conversion::Decode(value);
-      if (!rest.empty() || !conversion) return bad("the record of the conversion does not decode");
-      if (conversion->target != 0) KnowCollection(conversion->target);
-      return;
-    }
-    case 'z':
-      if (!rest.empty() || value.size() != 2 * sizeof(uint64_t)) {
-        bad("the change stream's last ID does not decode");
-      }
-      return;
-    case 'm': {
-      std::optional<engine::DatabaseMap> map = engine::DecodeDatabases(value);
-      if (!rest.empty() || !map) return bad("the database map does not decode");
-      databases_ = *map;
-      return;
-    }
-    case 'n': {
-      std::optional<engine::KeyCounts> counts = engine::DecodeCounts(value);
-      if (prefix == 255 || !counts)
-        return bad("the key count " + Printable(key) + " does not decode");
-      stored_[prefix] = *counts;
-      return;
-    }
-    case 's': {
-      std::string_view id = rest;
-      uint64_t node, incarnation, seq;
-      if (!TakeBig64(&id, &node) || !id.empty() || !TakeBig64(&value, &incarnation) ||
-          !TakeBig64(&value, &seq) || (!value.empty() && value != "\1")) {
-        return bad("the session " + Printable(key) + " does not decode");
-      }
-      // One that ended is of the disk that this id had before its removal.
-      if (identity && node == identity->node_id && value.empty() &&
-          incarnation > engine::SessionOf(*identity)) {
-        bad("the session of this node is of a run that this disk has not had");
-      }
-      return;
-    }
-    case 't':
-      if (!rest.empty() || !DecodeTopology(value)) bad("the topology does not decode");
-      return;
-    case 'v':
-      if (!rest.empty() || !TakeBig64(&value, &membership_index_) ||
-          !raft::DecodeMembership(value).ok()) {
-        bad("the membership does not decode");
-      }
-      return;
-    default:
-      bad("a record has the unknown name " + Printable(key));
+  if (type->prefix == types::kStagedPrefix && !CheckStaged(name, value)) {
+    bad("the import " + Printable(key) + " does not decode");
+  }
+  Remember(type->prefix, name, value);
+}
+
+// Keeps what the keyspace is compared with. The record has passed its owner's check.
+void StateCheck::Remember(std::string_view prefix, std::string_view name, std::string_view value) {
+  if (prefix == engine::kBorrowedVersionsKey) {
+    first_unborrowed_entry_ = ReadBig64(value.data());
+  } else if (prefix == engine::kAppliedKey) {
+    applied_ = *engine::DecodeApplied(value);
+  } else if (prefix == engine::kMembershipKey) {
+    membership_index_ = ReadBig64(value.data());
+  } else if (prefix == engine::kCensusKey) {
+    census_ = types::Census::Decode(value);
+  } else if (prefix == engine::kEntrySettingsKey) {
+    has_sizes_ = engine::DecodeEntrySettings(value)->machine_version >= engine::kCurrentRedis;
+  } else if (prefix == engine::kDatabasesKey) {
+    databases_ = *engine::DecodeDatabases(value);
+  } else if (prefix == engine::kCountsPrefix) {
+    stored_[static_cast<uint8_t>(name[0])] = *engine::DecodeCounts(value);
+  } else if (prefix == engine::kDeadCollectionPrefix && !name.empty()) {
+    KnowCollection(ReadBig64(value.size() > 1 ? &value[1] : name.data()));
+  } else if (prefix == engine::kDeadDatabasePrefix) {
+    use_[static_cast<uint8_t>(name[0])] = value[0] == 1 ? Use::kRemoved : Use::kDead;
+    next_meta_key_[static_cast<uint8_t>(name[0])] = value.substr(1 + sizeof(uint64_t));
+  } else if (prefix == engine::kConversionKey) {
+    if (const uint64_t id = types::Conversion::Decode(value)->target; id != 0) KnowCollection(id);
+  } else if (prefix == engine::kRevisionKey) {
+    const uint64_t revision = ReadBig64(value.data());
+    if (name.empty()) last_revision_ = revision;
+    if (revision > last_revision_) findings_->Add("system", "a database has a future revision");
   }
 }
 
-bool StateCheck::CheckLoad(std::string_view key, std::string_view value) {
-  if (key.starts_with(types::kLoadPrefix)) return types::Load::Decode(value).has_value();
+void StateCheck::CheckOwnSession(const engine::Identity& identity) {
+  const std::string session =
+      node_->Get(Family::kSystem, engine::SessionKey(identity.node_id)).value_or("");
+  // A session that has ended is longer, and is of the disk that this id had before its removal.
+  if (session.size() == 2 * sizeof(uint64_t) &&
+      ReadBig64(session.data()) > engine::SessionOf(identity)) {
+    findings_->Add("system", "the session of this node is of a run that this disk has not had");
+  }
+}
+
+bool StateCheck::CheckStaged(std::string_view id, std::string_view value) {
   const std::optional<types::Header> header = ParseHeader(&value);
-  if (!header || !key.starts_with(types::kStagedPrefix)) return false;
-  const std::string_view id = key.substr(types::kStagedPrefix.size());
+  if (!header) return false;
   if (!node_->Get(Family::kSystem, std::string(types::kLoadPrefix).append(id))) return false;
   if (header->type == types::Type::kString) {
     if (header->form != types::StringForm::kSpread) return true;
@@ -535,12 +427,10 @@ void StateCheck::CheckChangeStream() {
 void StateCheck::Run(const std::optional<engine::Identity>& identity) {
   bool read = node_->ForEach(Family::kSystem, [&](std::string_view key, std::string_view value) {
     Hash(Family::kSystem, key, value);
-    CheckSystem(key, value, identity);
+    CheckSystem(key, value);
   });
   if (!read) return;
-  if (const Status presence = CheckPresence(node_->view()); !presence.ok()) {
-    findings_->Add("system", presence.message());
-  }
+  if (identity) CheckOwnSession(*identity);
   KnowCollection(types::kDetachedId);
   const Status detached =
       types::CheckTrees(node_->view(), types::kDetachedId, types::TreesOf(types::Type::kSet), true);
@@ -548,7 +438,7 @@ void StateCheck::Run(const std::optional<engine::Identity>& identity) {
     return findings_->Add("collection", "the queue of detached pages has " + detached.message());
   }
   KnowCollection(coordination::kLockTreesId);
-  for (const auto& feature : Features()) {
+  for (const Feature* feature : Features()) {
     for (const std::string& problem : feature->Check(node_->view()))
       findings_->Add("system", problem);
   }

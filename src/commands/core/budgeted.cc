@@ -5,7 +5,8 @@
 
 #include "base/memory_budget.h"
 #include "commands/core/errors.h"
-#include "engine/core/change_recorder.h"
+#include "commands/core/write_rules.h"
+#include "engine/core/cluster_settings.h"
 #include "engine/core/save_point.h"
 #include "script/heap_loan.h"
 
@@ -50,17 +51,17 @@ bool IsOverBudget(const Status& status) { return status.message().starts_with(kO
 
 Status EntryBudget::RunWrite(const CommandSpec& spec, WriteContext& context, Args args,
                              resp::Writer& reply) {
-  if (context.txn().out_of_memory() && (spec.flags & kDenyOom) != 0) {
+  if (RulesOf(context.txn()).out_of_memory && (spec.flags & kDenyOom) != 0) {
     return errors::Custom(engine::kOutOfMemoryError);
   }
-  engine::ChangeRecorder* const changes = context.txn().changes();
-  if (limit_bytes_ == 0 && changes == nullptr) return spec.handler.write(context, args, reply);
+  engine::KeyOwner* const owner = context.txn().observers().owner();
+  if (limit_bytes_ == 0 && owner == nullptr) return spec.handler.write(context, args, reply);
   MemoryBudget budget(limit_bytes_ == 0 ? UINT64_MAX : limit_bytes_ - written_bytes_);
   engine::SavePoint save_point(&context.txn());
   Status status = RunUntilExceeded(spec.handler.write, context, args, reply);
   if (!budget.exceeded()) {
-    if (changes != nullptr && !changes->StreamIsIntact())
-      return errors::Custom(engine::kStreamKeyError);
+    const std::string_view objection = owner == nullptr ? std::string_view() : owner->Objection();
+    if (!objection.empty()) return errors::Custom(objection);
     save_point.Keep();
     if (limit_bytes_ != 0) written_bytes_ += budget.written_bytes();
     return status;

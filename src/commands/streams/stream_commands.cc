@@ -11,6 +11,7 @@
 #include "commands/core/help.h"
 #include "commands/core/integers.h"
 #include "commands/core/notify.h"
+#include "commands/core/write_rules.h"
 #include "commands/stream_arguments.h"
 #include "commands/streams/stream_handlers.h"
 #include "types/stream.h"
@@ -49,7 +50,7 @@ Result<bool> TakeTrimOption(WriteContext& ctx, Args args, size_t* i, TrimOptions
     if (!limit.ok()) return limit.status();
     if (*limit < 0) return errors::Custom("ERR The LIMIT argument must be >= 0.");
     // A master replaces "~" by the exact outcome, but leaves the LIMIT in the command.
-    if (!ctx.txn().follows_source()) options->limit = static_cast<uint64_t>(*limit);
+    if (!RulesOf(ctx.txn()).follows_source) options->limit = static_cast<uint64_t>(*limit);
     return true;
   }
   const bool by_length = EqualsIgnoreCase(args[*i], "MAXLEN");
@@ -172,7 +173,7 @@ Result<AddOptions> ParseAdd(WriteContext& ctx, Args args) {
     options.id = *id;
   }
   // A master sends the ID that it generated.
-  if (!options.producer.empty() && options.id.ms && !ctx.txn().follows_source()) {
+  if (!options.producer.empty() && options.id.ms && !RulesOf(ctx.txn()).follows_source) {
     return errors::Custom(
         "ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs");
   }
@@ -230,7 +231,7 @@ Status XAdd(WriteContext& ctx, Args args, resp::Writer& reply) {
     const std::optional<StreamId> known =
         types::Producers(*stream).Find(options->producer, options->message_name);
     // A master leaves "*" only in a duplicate, whose original may have expired here.
-    if (known || ctx.txn().follows_source()) {
+    if (known || RulesOf(ctx.txn()).follows_source) {
       types::RecordDuplicate(&*stream);
       known ? ReplyId(*known, reply) : reply.Null();
       return Status::Ok();

@@ -5,6 +5,7 @@
 
 #include "base/parse.h"
 #include "commands/core/errors.h"
+#include "commands/core/write_rules.h"
 #include "commands/stream_arguments.h"
 #include "commands/streams/stream_handlers.h"
 #include "types/stream_producers.h"
@@ -71,7 +72,7 @@ Status XIdmpRecord(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (!stream->existed()) return Status(Code::kNoSuchKey);
   if (!stream->Contains(*id)) return errors::Custom("ERR No such message in stream");
   const std::optional<types::StreamId> known = types::Producers(*stream).Find(args[2], args[3]);
-  if (known && *known != *id && !ctx.txn().follows_source()) {
+  if (known && *known != *id && !RulesOf(ctx.txn()).follows_source) {
     return errors::Custom("ERR IID already exists for this producer with a different stream ID");
   }
   if (known != *id) {

@@ -118,13 +118,8 @@ ClusterSettings ReadClusterSettings(const View& view) {
   return settings;
 }
 
-const ClusterSettings& Txn::DefaultClusterSettings() {
-  static const ClusterSettings* const defaults = new ClusterSettings();
-  return *defaults;
-}
+const ClusterSettings& SettingsOf(const Txn& txn) { return txn.Attached<ClusterSettings>(); }
 
-void Txn::LoadClusterSettings() {
-  cluster_settings_ = std::make_shared<const ClusterSettings>(ReadClusterSettings(*this));
-}
+void LoadClusterSettings(Txn& txn) { txn.Attached<ClusterSettings>() = ReadClusterSettings(txn); }
 
 }  // namespace metastore::engine

@@ -1,6 +1,6 @@
 // The options that have one value for the whole cluster. They are replicated state: CONFIG SET and
-// the configuration file change them through the log, always between two commands. Apply reads
-// Txn::cluster_settings(), which costs a load; other threads call ReadClusterSettings.
+// the configuration file change them through the log, always between two commands. Apply calls
+// SettingsOf, which reads no record; other threads call ReadClusterSettings.
 //
 // An option needs a member here, a row in cluster_settings.cc, and a kClusterWide row in
 // config/options.cc. The defaults below are constants of the state machine.
@@ -16,12 +16,20 @@
 #include <string_view>
 #include <vector>
 
+#include "engine/core/system_keys.h"
 #include "engine/core/view.h"
 
 namespace metastore::engine {
 
-inline constexpr std::string_view kClusterSettingsKey = "e";
+class Txn;
+
 inline constexpr size_t kMaxClusterSettingBytes = 16 << 10;
+
+inline constexpr std::string_view kOutOfMemoryError =
+    "OOM command not allowed when used memory > 'maxmemory'.";
+inline constexpr std::string_view kStreamKeyError =
+    "ERR the change stream cannot be deleted, replaced, appended to or given a TTL while it is on, "
+    "so the command had no effect. Use XTRIM, or first CONFIG SET change-stream \"\"";
 
 struct ClusterSettings {
   int64_t maxmemory_bytes = 0;
@@ -54,5 +62,8 @@ std::optional<SettingValues> DecodeSettingValues(std::string_view record);
 SettingValues ReadSettingValues(const View& view, std::string_view system_key);
 
 ClusterSettings ReadClusterSettings(const View& view);
+// The values that the last LoadClusterSettings read.
+const ClusterSettings& SettingsOf(const Txn& txn);
+void LoadClusterSettings(Txn& txn);
 
 }  // namespace metastore::engine

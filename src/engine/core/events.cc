@@ -62,7 +62,7 @@ void Events::WaitEnded(uint64_t id, std::string_view reply) {
 }
 
 void Events::TouchDatabase(int db) {
-  if (key_observer_ != nullptr) key_observer_->OnTouchDatabase(db);
+  observers_.Notify(&KeyObserver::OnTouchDatabase, db);
   if (interest_ == nullptr) return;
   if (interest_->keys()) {
     Add(EventKind::kDatabase, db, {}, {});

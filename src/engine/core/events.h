@@ -15,6 +15,7 @@
 #include <string_view>
 #include <vector>
 
+#include "engine/core/key_observer.h"
 #include "engine/core/machine_version.h"
 
 namespace metastore::engine {
@@ -175,15 +176,6 @@ class CommitEvents {
 // What is kept of one commit: past it, changed keys become kEverything, and messages kLost.
 inline constexpr size_t kMaxCommitEventBytes = 64 << 20;
 
-// Sees every Touch, on every replica and whether or not a client listens. Unlike events, these
-// calls may therefore affect the state. An observer undoes them through Txn::OnRollback.
-class KeyObserver {
- public:
-  virtual ~KeyObserver() = default;
-  virtual void OnTouch(int db, std::string_view key) = 0;
-  virtual void OnTouchDatabase(int db) = 0;
-};
-
 // Gathers the events of one commit. Apply role.
 class Events {
  public:
@@ -191,7 +183,7 @@ class Events {
   void set_interest(const Interest* interest) { interest_ = interest; }
 
   const Interest* listeners() const { return interest_; }
-  void set_key_observer(KeyObserver* observer) { key_observer_ = observer; }
+  KeyObservers& observers() { return observers_; }
   // Replicated state; null without a state machine.
   const SubscriberCounts* subscribers() const { return subscribers_; }
   void set_subscribers(const SubscriberCounts* subscribers) { subscribers_ = subscribers; }
@@ -202,7 +194,7 @@ class Events {
 
   // A key was written or deleted.
   void Touch(int db, std::string_view key) {
-    if (key_observer_ != nullptr && !muted_) key_observer_->OnTouch(db, key);
+    if (!muted_) observers_.Notify(&KeyObserver::OnTouch, db, key);
     if (interest_ == nullptr || muted_) return;
     if (!interest_->keys()) {
       untold_ = true;
@@ -317,7 +309,7 @@ class Events {
   void Add(EventKind kind, int db, std::string_view key, std::string_view message);
 
   const Interest* interest_ = nullptr;
-  KeyObserver* key_observer_ = nullptr;
+  KeyObservers observers_;
   const SubscriberCounts* subscribers_ = nullptr;
   Origin origin_;
   Origin overflowed_reader_;

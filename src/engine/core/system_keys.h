@@ -1,34 +1,8 @@
 // The names of Family::kSystem: what a replica keeps beside the keyspace. All of it is written by
 // apply through a Txn, so it is part of the replicated state, of flushes and of snapshots.
 //
-//   borrowed    := 'V'              value := index:be64 (entries below it have no versions left)
-//   dropped     := 'D'              value := bytes (src/machine/verdicts/dropped_commands.h)
-//   applied     := 'a'              value := index:be64 term:be64 now_ms:be64 digest:be64
-//   census      := 'b'              value := bytes (src/types/core/logical_size.h)
-//   dead coll.  := 'c' order:be64   value := bytes (what src/types needs to remove the elements)
-//   dead floor  := 'c'              value := order:be64 (src/types/keyspace)
-//   dead prefix := 'd' prefix:u8    value := bytes (how far its removal is)
-//   options     := 'e' [node:be64]  value := bytes (src/machine/settings_item.h)
-//   library     := 'f' name         value := bytes (src/types/script_store)
-//   function    := 'g' name         value := bytes (src/types/script_store)
-//   wait queues := 'h' bytes        value := bytes (src/machine/presence/wait_queues.h)
-//   live import := 'j' [source:u8]  value := bytes (src/machine/follow/records.h)
-//   settings    := 'k'              value := version:u8 expiry_offset_ms:varint memory:varint
-//                                            history_id:be64
-//   revisions   := 'l' [db:u8]      value := revision:be64 (src/types/core/revision.h)
-//   databases   := 'm'              value := prefix:u8 × 16
-//   counts      := 'n' prefix:u8    value := keys:varint expiring:varint spread:varint
-//   [bytes:varint] ONCE tokens := 'o' [chunk:be64] value := bytes
-//   (src/machine/coordination/token_store.h) script      := 'p' sha1:20      value := order:be64
-//   (0: it was loaded, and stays) source      := 'q' sha1:20      value := bytes script order :=
-//   'r' order:be64  value := sha1:20 session     := 's' node:be64    value := bytes (src/replica)
-//   topology    := 't'              value := bytes (src/replica)
-//   user        := 'u' name         value := bytes (src/acl/user.h)
-//   membership  := 'v'              value := bytes (src/replica)
-//   removals    := 'w' [slot:be32]  value := bytes (src/types/core/watch.h)
-//   conversion  := 'x'              value := bytes (src/types/legacy/conversion.h)
-//   presence    := 'y' bytes        value := bytes (src/machine/presence/presence.h)
-//   last change := 'z'              value := ms:be64 seq:be64 (src/machine/changes/stream_writer.h)
+// docs/internals/encoding.md has the layout of each record. A new feature declares its prefix in
+// its own folder (machine/system_records.h).
 //
 // Databases and counts are written by the Txn itself (SetDatabases, SetCounts), never by Put.
 #pragma once
@@ -48,6 +22,7 @@ inline constexpr std::string_view kDroppedCommandsKey = "D";
 inline constexpr std::string_view kAppliedKey = "a";
 inline constexpr std::string_view kBorrowedVersionsKey = "V";
 inline constexpr std::string_view kCensusKey = "b";
+inline constexpr std::string_view kClusterSettingsKey = "e";
 inline constexpr std::string_view kEntrySettingsKey = "k";
 inline constexpr std::string_view kRevisionKey = "l";
 inline constexpr std::string_view kDatabasesKey = "m";

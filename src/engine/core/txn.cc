@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/coding.h"
-#include "engine/core/change_recorder.h"
 #include "engine/core/system_keys.h"
 
 namespace metastore::engine {
@@ -40,7 +39,7 @@ void Txn::LoadBorrowedVersions() {
 
 void Txn::SetSavePoint() {
   SaveRows();
-  if (changes_ != nullptr) changes_->BeginCommand();
+  observers().Notify(&KeyObserver::BeginCommand);
   save_points_.push_back({.digest = digest_.value(),
                           .last_revision = last_revision_,
                           .first_unborrowed_entry = first_unborrowed_entry_,
@@ -60,7 +59,7 @@ void Txn::RollbackToSavePoint() {
   digest_.Restore(saved.digest);
   last_revision_ = saved.last_revision;
   first_unborrowed_entry_ = saved.first_unborrowed_entry;
-  if (changes_ != nullptr) changes_->RollBackTo(last_revision_);
+  observers().Notify(&KeyObserver::RollBackTo, last_revision_);
   removals_.resize(saved.removals);
   events_.RollBack(saved.events);
   if (machine_version() >= kBoundedWork) {

@@ -7,7 +7,6 @@
 // met a limit.
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -17,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/by_type.h"
 #include "base/memory_budget.h"
 #include "base/random.h"
 #include "engine/core/effect_digest.h"
@@ -33,11 +33,6 @@ namespace metastore::engine {
 inline constexpr int kVersionCounterBits = 24;
 inline uint64_t EntryOf(uint64_t version) { return version >> kVersionCounterBits; }
 
-inline constexpr std::string_view kOutOfMemoryError =
-    "OOM command not allowed when used memory > 'maxmemory'.";
-
-struct ClusterSettings;
-class ChangeRecorder;
 struct PageEdit;
 
 class Txn : public View {
@@ -53,9 +48,6 @@ class Txn : public View {
   // While expiry is suspended, Expired is false for every positive deadline. Commands that another
   // server has already run need this: it decided what had expired. Resume before the next entry.
   void SuspendExpiry(bool suspend) { SetTime({suspend ? 0 : now_ms_, expiry_offset_ms_}, now_ms_); }
-  // Whether REPLICAOF is in force. Then only the source's commands may change or expire keys.
-  bool follows_source() const { return follows_source_; }
-  void set_follows_source(bool follows) { follows_source_ = follows; }
 
   // The first row from `from` on whose key begins with the same `prefix_bytes`; false: there is
   // none. It is what a new iterator would find, and counts as that, but it is kept in memory: for
@@ -139,18 +131,11 @@ class Txn : public View {
 
   Random& random() { return random_; }
 
-  // The reference is valid until LoadClusterSettings, which reads the stored values again.
-  const ClusterSettings& cluster_settings() const {
-    return cluster_settings_ != nullptr ? *cluster_settings_ : DefaultClusterSettings();
+  // State that an upper layer keeps in memory beside this Txn. Save points do not cover it.
+  template <class State>
+  State& Attached() const {
+    return attached_.Get<State>();
   }
-  void LoadClusterSettings();
-  // Whether the data exceeded maxmemory, with nothing to evict, when the current command, script or
-  // transaction began.
-  bool out_of_memory() const { return out_of_memory_; }
-  void set_out_of_memory(bool out) { out_of_memory_ = out; }
-  // Whether older data is still being measured (types/core/logical_size.h).
-  bool has_census() const { return has_census_; }
-  void set_has_census(bool has) { has_census_ = has; }
 
   // Of every Put, Delete and DeleteDeadRange. The state machine keeps it with the applied index.
   EffectDigest& digest() { return digest_; }
@@ -160,24 +145,7 @@ class Txn : public View {
   // What the commit tells this node's clients beside replies. No effect on what is written.
   Events& events() { return events_; }
 
-  // Null while the change stream is off.
-  ChangeRecorder* changes() const { return changes_; }
-  void set_changes(ChangeRecorder* recorder) { changes_ = recorder; }
-  // Keeps the writes of its scope out of the change stream.
-  struct Unrecorded {
-    explicit Unrecorded(Txn& of) : txn(of), recorder(of.changes_) { txn.changes_ = nullptr; }
-    ~Unrecorded() { txn.changes_ = recorder; }
-    Unrecorded(const Unrecorded&) = delete;
-    Unrecorded& operator=(const Unrecorded&) = delete;
-
-    Txn& txn;
-    ChangeRecorder* const recorder;
-  };
-
-  // The earliest expiry time that was indexed since the last call. It is a lower bound for this
-  // node's expiry job, so a rollback need not restore it.
-  int64_t TakeEarliestDeadline() { return std::exchange(earliest_deadline_ms_, INT64_MAX); }
-  void NoteDeadline(int64_t ms) { earliest_deadline_ms_ = std::min(earliest_deadline_ms_, ms); }
+  KeyObservers& observers() { return events_.observers(); }
 
   // Not yet in the journal of types/core/watch.h.
   std::vector<uint64_t>& removals() { return removals_; }
@@ -199,11 +167,9 @@ class Txn : public View {
   void LoadBorrowedVersions();
 
   uint64_t last_revision_ = kFirstRevision;
-  bool follows_source_ = false;
   EffectDigest digest_;
   EntryWeight weight_;
   Events events_;
-  ChangeRecorder* changes_ = nullptr;
   std::vector<uint64_t> removals_;
   mutable ReadMeter meter_;
 
@@ -222,7 +188,6 @@ class Txn : public View {
     size_t undo_actions;
   };
 
-  static const ClusterSettings& DefaultClusterSettings();
   void EndSavePoint();
 
   uint64_t entry_index_ = 0;
@@ -231,12 +196,7 @@ class Txn : public View {
   Random random_{0};
   std::vector<Saved> save_points_;  // innermost last
   std::vector<std::function<void()>> undo_actions_;
-
-  // A shared_ptr can hold an incomplete type.
-  std::shared_ptr<const ClusterSettings> cluster_settings_;
-  bool out_of_memory_ = false;
-  bool has_census_ = false;
-  int64_t earliest_deadline_ms_ = INT64_MAX;
+  ByType attached_;
 };
 
 }  // namespace metastore::engine

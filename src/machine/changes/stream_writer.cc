@@ -58,11 +58,7 @@ Status CheckStreamKey(const engine::View& view, std::string_view key) {
           "another key"};
 }
 
-void StreamWriter::Load() {
-  CHECK(!has_pending());
-  settings_ = StreamSettings::Read(*txn_);
-  txn_->set_changes(settings_.on() ? this : nullptr);
-  last_id_ = {};
+StreamWriter::StreamWriter(engine::Txn* txn) : txn_(txn), settings_(StreamSettings::Read(*txn)) {
   if (settings_.on()) {
     const std::optional<types::Stream> stream = FindLastingStream(*txn_, settings_.key);
     CHECK_MSG(stream.has_value(), "the change stream is on, but its key is missing");
@@ -75,10 +71,10 @@ void StreamWriter::Load() {
 
 // When other keys are recorded from here on, a sequence number is skipped: consumers see a gap.
 void StreamWriter::FollowSettings() {
-  StreamSettings next = StreamSettings::Of(txn_->cluster_settings());
+  StreamSettings next = StreamSettings::Of(engine::SettingsOf(*txn_));
   if (next == settings_) return;
   Append();
-  txn_->set_changes(nullptr);
+  const engine::KeyObservers::Bulk unrecorded(txn_->observers());
   const bool starts_over = next.key != settings_.key || next.patterns != settings_.patterns;
   if (starts_over && settings_.on()) {
     NextId();
@@ -88,7 +84,6 @@ void StreamWriter::FollowSettings() {
   if (!settings_.on()) return;
   if (starts_over) StartStream();
   StoreLastId();
-  txn_->set_changes(this);
 }
 
 void StreamWriter::StartStream() {
@@ -121,7 +116,7 @@ void StreamWriter::Trim(types::WritableStream& stream) const {
 
 void StreamWriter::Append() {
   if (!has_pending()) return;
-  const engine::Txn::Unrecorded unrecorded(*txn_);
+  const engine::KeyObservers::Bulk unrecorded(txn_->observers());
   // Commands cannot get here, because they are rolled back. No other item may stop the replicas.
   if (!StreamIsIntact()) {
     types::WritableKey(*txn_, 0, settings_.key).Delete();
@@ -157,7 +152,7 @@ void StreamWriter::AppendPending() {
 
 bool StreamWriter::MayDefer(std::span<const std::string_view> args) const {
   return !stream_was_written_ && !gap_is_due_ && bytes_.size() < kMaxDeferredBytes &&
-         std::ranges::find(args, stream_key()) == args.end();
+         std::ranges::find(args, settings_.key) == args.end();
 }
 
 void StreamWriter::OnPut(int db, std::string_view key, const types::Header& header,

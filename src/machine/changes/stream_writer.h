@@ -14,7 +14,6 @@
 #include <vector>
 
 #include "base/status.h"
-#include "engine/core/change_recorder.h"
 #include "engine/core/txn.h"
 #include "machine/changes/change.h"
 #include "machine/changes/stream_settings.h"
@@ -24,17 +23,11 @@ namespace metastore::changes {
 // An error reply if the key holds other data, and so cannot become the change stream.
 Status CheckStreamKey(const engine::View& view, std::string_view key);
 
-class StreamWriter final : public engine::ChangeRecorder {
+class StreamWriter final : public engine::KeyOwner {
  public:
-  explicit StreamWriter(engine::Txn* txn) : txn_(txn) {}
-  ~StreamWriter() override {
-    if (settings_.on() && txn_->changes() == this) txn_->set_changes(nullptr);
-  }
-  StreamWriter(const StreamWriter&) = delete;
-  StreamWriter& operator=(const StreamWriter&) = delete;
+  explicit StreamWriter(engine::Txn* txn);
 
-  // After a start or a snapshot. While the stream is on, this object is the Txn's recorder.
-  void Load();
+  bool on() const { return settings_.on(); }
 
   // No save point may be open for these two.
   void FollowSettings();
@@ -44,15 +37,16 @@ class StreamWriter final : public engine::ChangeRecorder {
   // Whether Append may wait until after a command that touches only keys among its arguments.
   bool MayDefer(std::span<const std::string_view> args) const;
 
-  std::string_view stream_key() const override { return settings_.key; }
+  std::string_view key() const override { return settings_.key; }
   void OnPut(int db, std::string_view key, const types::Header& header,
              std::string_view payload) override;
   void OnRemove(int db, std::string_view key, engine::Removal cause) override;
   void OnFlush(int db) override;
   void OnSwap(int db, int other_db) override;
   void OnAllRevised() override;
+  // Until the next call, consecutive writes of one key are one change.
   void BeginCommand() override { may_replace_last_ = false; }
-  bool StreamIsIntact() override;
+  std::string_view Objection() override { return StreamIsIntact() ? "" : engine::kStreamKeyError; }
   void RollBackTo(uint64_t revision) override;
 
  private:
@@ -64,6 +58,8 @@ class StreamWriter final : public engine::ChangeRecorder {
     size_t key_bytes;
   };
 
+  // False after a write that deleted or replaced the stream, appended to it or gave it a TTL.
+  bool StreamIsIntact();
   // Also notes a write to the stream itself.
   bool ShouldRecord(int db, std::string_view key);
   void Add(Change change);

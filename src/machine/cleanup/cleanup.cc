@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/coding.h"
 #include "base/parse.h"
+#include "commands/core/write_rules.h"
 #include "engine/core/system_keys.h"
 #include "machine/cleanup_job.h"
 #include "types/core/keyspace.h"
@@ -68,8 +69,8 @@ Status CheckExpiries(commands::Args args) {
   return Status::Ok();
 }
 
-void Expire(const Item& item, engine::Txn& txn, ApplyTally& tally) {
-  if (txn.follows_source()) return;
+void Expire(const Item& item, engine::Txn& txn, NodeStatistics& statistics) {
+  if (commands::RulesOf(txn).follows_source) return;
   size_t fields_left = types::kMaxExpiredFieldsPerItem;
   for (size_t i = 0; i < item.args.size() && fields_left > 0; i += 2) {
     int64_t deadline_ms = 0;
@@ -77,52 +78,73 @@ void Expire(const Item& item, engine::Txn& txn, ApplyTally& tally) {
     if (item.kind == ItemKind::kExpireFields) {
       const size_t erased = types::DeleteExpiredFields(txn, item.args[i], deadline_ms, fields_left);
       fields_left -= erased;
-      tally.expired_fields += erased;
+      statistics.expired_fields += erased;
     } else if (types::DeleteIfExpired(txn, item.args[i], deadline_ms)) {
-      ++tally.expired_keys;
+      ++statistics.expired_keys;
     }
   }
 }
 
-class Cleanup final : public Feature {
- public:
-  std::vector<ItemType> ItemTypes() const override {
-    return {{ItemKind::kExpire, Touches::kEveryOtherArgument, CheckExpiries},
-            {ItemKind::kExpireFields, Touches::kEveryOtherArgument, CheckExpiries},
-            {ItemKind::kReclaim},
-            {ItemKind::kConvert}};
-  }
+// Without a name, the record is the lower bound of the others.
+bool IsDeadCollection(SystemRecord record) {
+  if (record.name.empty()) return record.value.size() == sizeof(uint64_t);
+  return record.name.size() == sizeof(uint64_t) &&
+         (record.value.size() == 1 || record.value.size() == 1 + sizeof(uint64_t));
+}
 
-  void Apply(const Item& item, const ItemContext& context) override {
-    if (item.kind == ItemKind::kReclaim) {
-      types::Reclaim(context.txn);
-      context.tally.must_commit = true;
-    } else if (item.kind == ItemKind::kConvert) {
-      types::ConvertSome(context.txn);
-      context.tally.size_rebased = true;
-      types::ContinueCensus(context.txn);
-    } else {
-      Expire(item, context.txn, context.tally);
-    }
-  }
-
-  void AddJobs(std::vector<std::unique_ptr<jobs::Job>>* jobs) const override {
-    jobs->push_back(std::make_unique<CleanupJob>(
-        JobTraits{.name = "reclaim", .unit = kCollectionsPerItem}, ItemKind::kReclaim,
-        [length = types::QueueLength()](const Round& round) mutable {
-          return Steady(round, types::CountUnreclaimed(round.view, &length));
-        }));
-    jobs->push_back(std::make_unique<CleanupJob>(
-        JobTraits{.name = "trim", .unit = kSubtreesPerItem}, ItemKind::kReclaim,
-        [](const Round& round) { return Steady(round, types::CountDetached(round.view)); }));
-    // Writers add nothing to this backlog.
-    jobs->push_back(std::make_unique<CleanupJob>(JobTraits{.name = "conversion", .scales = false},
-                                                 ItemKind::kConvert, MeasureConversion));
-  }
-};
+bool IsDeadDatabase(SystemRecord record) {
+  uint8_t stage = 0;
+  uint64_t version = 0;
+  return NamesDatabasePrefix(record) && TakeByte(&record.value, &stage) && stage <= 2 &&
+         TakeBig64(&record.value, &version) && record.value.empty() == (stage != 2);
+}
 
 }  // namespace
 
-std::unique_ptr<Feature> MakeCleanup() { return std::make_unique<Cleanup>(); }
+std::vector<ItemType> Cleanup::ItemTypes() const {
+  return {{ItemKind::kExpire, Touches::kEveryOtherArgument, CheckArguments<CheckExpiries>},
+          {ItemKind::kExpireFields, Touches::kEveryOtherArgument, CheckArguments<CheckExpiries>},
+          {ItemKind::kReclaim},
+          {ItemKind::kConvert}};
+}
+
+void Cleanup::Apply(const Item& item, bool /*own*/, std::string* /*reply*/) {
+  if (item.kind == ItemKind::kReclaim) {
+    types::Reclaim(txn());
+    host().must_commit = true;
+  } else if (item.kind == ItemKind::kConvert) {
+    types::ConvertSome(txn());
+    host().size_rebased = true;
+    types::ContinueCensus(txn());
+  } else {
+    Expire(item, txn(), host().statistics);
+  }
+}
+
+void Cleanup::Load() { types::LoadCensus(txn()); }
+
+void Cleanup::AddJobs(std::vector<std::unique_ptr<jobs::Job>>* jobs) const {
+  jobs->push_back(std::make_unique<CleanupJob>(
+      JobTraits{.name = "reclaim", .unit = kCollectionsPerItem}, ItemKind::kReclaim,
+      [length = types::QueueLength()](const Round& round) mutable {
+        return Steady(round, types::CountUnreclaimed(round.view, &length));
+      }));
+  jobs->push_back(std::make_unique<CleanupJob>(
+      JobTraits{.name = "trim", .unit = kSubtreesPerItem}, ItemKind::kReclaim,
+      [](const Round& round) { return Steady(round, types::CountDetached(round.view)); }));
+  // Writers add nothing to this backlog.
+  jobs->push_back(std::make_unique<CleanupJob>(JobTraits{.name = "conversion", .scales = false},
+                                               ItemKind::kConvert, MeasureConversion));
+}
+
+std::vector<RecordType> Cleanup::RecordTypes() const {
+  return {
+      {engine::kDeadCollectionPrefix, IsDeadCollection, "the dead collection {} does not decode"},
+      {engine::kDeadDatabasePrefix, IsDeadDatabase, "the dead database {} does not decode"},
+      {engine::kCensusKey, IsSingle<types::Census::Decode>,
+       "the record of the census does not decode"},
+      {engine::kConversionKey, IsSingle<types::Conversion::Decode>,
+       "the record of the conversion does not decode"}};
+}
 
 }  // namespace metastore::replica

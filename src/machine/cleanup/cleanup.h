@@ -7,6 +7,13 @@
 
 namespace metastore::replica {
 
-std::unique_ptr<Feature> MakeCleanup();
+class Cleanup final : public Feature {
+ public:
+  std::vector<ItemType> ItemTypes() const override;
+  void Apply(const Item& item, bool own, std::string* reply) override;
+  void Load() override;
+  void AddJobs(std::vector<std::unique_ptr<jobs::Job>>* jobs) const override;
+  std::vector<RecordType> RecordTypes() const override;
+};
 
 }  // namespace metastore::replica

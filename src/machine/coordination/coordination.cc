@@ -1,5 +1,6 @@
 #include "machine/coordination/coordination.h"
 
+#include "engine/core/cluster_settings.h"
 #include "machine/cleanup_job.h"
 #include "machine/coordination/lock.h"
 
@@ -19,14 +20,14 @@ std::unique_ptr<replica::jobs::Job> MakeSweepJob(std::string_view name, uint64_t
 
 }  // namespace
 
-void Coordination::Apply(const replica::Item& /*item*/, const replica::ItemContext& context) {
-  tokens_->Sweep(context.txn, TokenLimits::Of(context.txn.cluster_settings()));
-  SweepLocks(context.txn);
+void Coordination::Apply(const replica::Item& /*item*/, bool /*own*/, std::string* /*reply*/) {
+  tokens_->Sweep(txn(), TokenLimits::Of(engine::SettingsOf(txn())));
+  SweepLocks(txn());
 }
 
-void Coordination::Load(const engine::View& view) {
+void Coordination::Load() {
   tokens_ = std::make_unique<TokenStore>();
-  tokens_->Load(view);
+  tokens_->Load(txn());
 }
 
 void Coordination::AddJobs(std::vector<std::unique_ptr<replica::jobs::Job>>* jobs) const {

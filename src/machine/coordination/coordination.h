@@ -12,12 +12,14 @@ class Coordination final : public replica::Feature {
   std::vector<replica::ItemType> ItemTypes() const override {
     return {{replica::ItemKind::kSweep}};
   }
-  void Apply(const replica::Item& item, const replica::ItemContext& context) override;
-  void Load(const engine::View& view) override;
-  void EndEntry(engine::Txn& txn) override { tokens_->EndEntry(txn); }
+  void Apply(const replica::Item& item, bool own, std::string* reply) override;
+  void Load() override;
+  void EndEntry() override { tokens_->EndEntry(txn()); }
   void AddJobs(std::vector<std::unique_ptr<replica::jobs::Job>>* jobs) const override;
   std::vector<replica::Statistic> Statistics(const engine::View& view) const override;
-  std::string_view RecordPrefix() const override { return engine::kTokensPrefix; }
+  std::vector<replica::RecordType> RecordTypes() const override {
+    return {{engine::kTokensPrefix}};
+  }
   std::vector<std::string> Check(const engine::View& view) const override;
 
   // Valid from Load to the next Load.

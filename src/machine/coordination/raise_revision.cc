@@ -1,6 +1,5 @@
 #include "machine/coordination/raise_revision.h"
 
-#include "engine/core/change_recorder.h"
 #include "engine/core/system_keys.h"
 #include "machine/coordination/lock.h"
 #include "types/core/revision.h"
@@ -36,7 +35,7 @@ uint64_t RaiseRevision(engine::Txn& txn, uint64_t minimum) {
   if (minimum == 0 || txn.machine_version() < engine::kBoundedWork) return raised;
   RemoveAllClaims(txn);
   if (HasKeys(txn)) types::ReviseAllKeys(txn);
-  if (txn.changes() != nullptr) txn.changes()->OnAllRevised();
+  txn.observers().Notify(&engine::KeyObserver::OnAllRevised);
   for (int db = 0; db < engine::kDatabases; ++db) txn.events().TouchDatabase(db);
   return raised;
 }

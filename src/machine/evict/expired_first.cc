@@ -4,6 +4,7 @@
 #include <array>
 #include <vector>
 
+#include "engine/core/cluster_settings.h"
 #include "machine/evict/limit.h"
 #include "types/hash.h"
 
@@ -18,19 +19,31 @@ constexpr size_t kExpiredPerRound = 64;
 
 }  // namespace
 
-void ExpiredFirst::FollowWrites(engine::Txn& txn) {
-  const int64_t earliest_ms = txn.TakeEarliestDeadline();
-  if (earliest_ms == INT64_MAX) return;
-  keys_.Rewind(earliest_ms);
-  fields_.Rewind(earliest_ms);
+void ExpiredFirst::BeginEntry(engine::Txn& txn) {
+  removed_ = key_bytes_ = 0;
+  if (has_floors_) txn.observers().Add(this);
+}
+
+void ExpiredFirst::OnPut(int /*db*/, std::string_view /*key*/, const types::Header& header,
+                         std::string_view /*payload*/) {
+  earliest_key_ms_ = std::min(earliest_key_ms_, header.deadline_ms.value_or(INT64_MAX));
+  earliest_field_ms_ = std::min(earliest_field_ms_, header.field_deadline_ms.value_or(INT64_MAX));
+}
+
+void ExpiredFirst::FollowWrites() {
+  has_floors_ = true;
+  if (earliest_key_ms_ != INT64_MAX) keys_.Rewind(earliest_key_ms_);
+  if (earliest_field_ms_ != INT64_MAX) fields_.Rewind(earliest_field_ms_);
+  earliest_key_ms_ = earliest_field_ms_ = INT64_MAX;
 }
 
 ExpiredFirst::Outcome ExpiredFirst::MakeSpace(engine::Txn& txn) {
   Outcome outcome;
   if (txn.machine_version() < engine::kBoundedWork || !IsOverLimit(txn)) return outcome;
-  const engine::ClusterSettings& settings = txn.cluster_settings();
+  const engine::ClusterSettings& settings = engine::SettingsOf(txn);
+  txn.observers().Add(this);
   do {
-    FollowWrites(txn);
+    FollowWrites();
     const bool exhausted =
         removed_ >= kMaxExpiredPerEntry || key_bytes_ >= kMaxExpiredKeyBytesPerEntry;
     const std::vector<ExpiredKey> keys =
@@ -60,7 +73,7 @@ ExpiredFirst::Outcome ExpiredFirst::MakeSpace(engine::Txn& txn) {
 
 int64_t ExpiredFirst::FloorMs(engine::Txn& txn) {
   if (txn.machine_version() < engine::kBoundedWork) return INT64_MAX;
-  FollowWrites(txn);
+  FollowWrites();
   keys_.Oldest(txn, txn.now_ms(), 0);
   fields_.Oldest(txn, txn.now_ms(), 0);
   return std::min(keys_.FloorMs(txn), fields_.FloorMs(txn));

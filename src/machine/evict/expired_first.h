@@ -16,7 +16,7 @@ namespace metastore::evict {
 inline constexpr uint64_t kMaxExpiredPerEntry = 16384;
 inline constexpr uint64_t kMaxExpiredKeyBytesPerEntry = 4 << 20;
 
-class ExpiredFirst {
+class ExpiredFirst : private engine::KeyObserver {
  public:
   struct Outcome {
     uint64_t keys = 0;
@@ -25,7 +25,7 @@ class ExpiredFirst {
     bool incomplete = false;
   };
 
-  void BeginEntry() { removed_ = key_bytes_ = 0; }
+  void BeginEntry(engine::Txn& txn);
   // If the data exceeds maxmemory, deletes expired data until it is down to TargetBytes. Not under
   // a save point.
   Outcome MakeSpace(engine::Txn& txn);
@@ -33,10 +33,17 @@ class ExpiredFirst {
   int64_t FloorMs(engine::Txn& txn);
 
  private:
-  void FollowWrites(engine::Txn& txn);
+  void OnPut(int db, std::string_view key, const types::Header& header,
+             std::string_view payload) override;
+  void FollowWrites();
 
   types::ExpiryQueue keys_{types::ExpiryQueue::Of::kKeys};
   types::ExpiryQueue fields_{types::ExpiryQueue::Of::kFields};
+  // Until the queues are first searched, no write can fall below their floors.
+  bool has_floors_ = false;
+  // The earliest expiry times written since FollowWrites. A rollback need not restore these bounds.
+  int64_t earliest_key_ms_ = INT64_MAX;
+  int64_t earliest_field_ms_ = INT64_MAX;
   uint64_t removed_ = 0;
   uint64_t key_bytes_ = 0;
 };

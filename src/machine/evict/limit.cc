@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <vector>
 
+#include "commands/core/write_rules.h"
+#include "engine/core/cluster_settings.h"
 #include "engine/core/eviction_policy.h"
 #include "types/core/keyspace.h"
 #include "types/core/logical_size.h"
@@ -44,14 +46,14 @@ int64_t TargetBytes(int64_t maxmemory_bytes) {
 }
 
 bool IsOverLimit(const engine::Txn& txn) {
-  const engine::ClusterSettings& settings = txn.cluster_settings();
-  return settings.maxmemory_bytes > 0 && !txn.follows_source() &&
+  const engine::ClusterSettings& settings = engine::SettingsOf(txn);
+  return settings.maxmemory_bytes > 0 && !commands::RulesOf(txn).follows_source &&
          UsedBytes(txn, settings) > settings.maxmemory_bytes;
 }
 
 bool IsOutOfMemory(const engine::Txn& txn) {
-  if (txn.cluster_settings().maxmemory_bytes == 0) return false;
-  const Policy policy = Policy::Named(txn.cluster_settings().maxmemory_policy);
+  if (engine::SettingsOf(txn).maxmemory_bytes == 0) return false;
+  const Policy policy = Policy::Named(engine::SettingsOf(txn).maxmemory_policy);
   const auto has_volatile = [&](uint8_t prefix) { return txn.Counts(prefix).expiring > 0; };
   const bool can_evict =
       policy.evicts() &&
@@ -68,7 +70,7 @@ Status CheckEvictItem(std::span<const std::string_view> args) {
 }
 
 uint64_t ApplyEvictItem(engine::Txn& txn, std::span<const std::string_view> args) {
-  const engine::ClusterSettings& settings = txn.cluster_settings();
+  const engine::ClusterSettings& settings = engine::SettingsOf(txn);
   const Policy policy = Policy::Named(settings.maxmemory_policy);
   if (!policy.evicts() || !IsOverLimit(txn)) return 0;
   int64_t excess_bytes = UsedBytes(txn, settings) - TargetBytes(settings.maxmemory_bytes);

@@ -28,21 +28,6 @@ bool IsOverLimit(const engine::Txn& txn);
 // Whether the data exceeds the limit and the policy has nothing to evict.
 bool IsOutOfMemory(const engine::Txn& txn);
 
-// Sets Txn::out_of_memory for one item. Only one node runs a read item, so it must not outlast
-// that.
-class OutOfMemoryScope {
- public:
-  explicit OutOfMemoryScope(engine::Txn* txn) : txn_(txn) {
-    txn->set_out_of_memory(IsOutOfMemory(*txn));
-  }
-  ~OutOfMemoryScope() { txn_->set_out_of_memory(false); }
-  OutOfMemoryScope(const OutOfMemoryScope&) = delete;
-  OutOfMemoryScope& operator=(const OutOfMemoryScope&) = delete;
-
- private:
-  engine::Txn* const txn_;
-};
-
 Status CheckEvictItem(std::span<const std::string_view> args);
 // Returns the number of evicted keys.
 uint64_t ApplyEvictItem(engine::Txn& txn, std::span<const std::string_view> args);

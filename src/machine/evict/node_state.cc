@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "commands/core/write_rules.h"
+#include "engine/core/cluster_settings.h"
 #include "machine/evict/limit.h"
 
 namespace metastore::evict {
@@ -12,7 +14,7 @@ int64_t SlackBytes(int64_t maxmemory_bytes) {
 }
 
 void NodeState::Publish(const engine::Txn& txn, bool rebased) {
-  const engine::ClusterSettings& settings = txn.cluster_settings();
+  const engine::ClusterSettings& settings = engine::SettingsOf(txn);
   if (rebased) usage.Configure(settings);
   const int64_t limit = std::min(settings.maxmemory_bytes, INT64_MAX / 2);
   if (limit == 0 && !rebased) return;
@@ -21,7 +23,7 @@ void NodeState::Publish(const engine::Txn& txn, bool rebased) {
   used_bytes = used;
   out_of_memory = IsOutOfMemory(txn);
   const bool evicts = limit > 0 && Policy::Named(settings.maxmemory_policy).evicts() &&
-                      !out_of_memory && !txn.follows_source();
+                      !out_of_memory && !commands::RulesOf(txn).follows_source;
   const int64_t slack = SlackBytes(limit);
   const int64_t highest = std::max(limit, used) + slack;
   if (rebased && !evicts) writes.Close();

@@ -1,6 +1,7 @@
 // LiveImport: registers the replicated side of REPLICAOF with the state machine.
 #pragma once
 
+#include "commands/core/write_rules.h"
 #include "engine/core/system_keys.h"
 #include "machine/feature.h"
 #include "machine/follow/requests.h"
@@ -13,23 +14,19 @@ class LiveImport final : public replica::Feature {
     return {{replica::ItemKind::kFollow, replica::Touches::kAllKeys}};
   }
 
-  void Apply(const replica::Item& item, const replica::ItemContext& context) override {
-    const uint64_t revision = context.txn.last_revision();
-    ApplyRequest({context.txn, context.budget, context.scripting, context.find_command}, item.args,
-                 context.reply);
-    context.tally.changes += context.txn.last_revision() - revision;
+  void Apply(const replica::Item& item, bool /*own*/, std::string* reply) override {
+    const uint64_t revision = txn().last_revision();
+    ApplyRequest({txn(), host().budget, host().scripting, host().find_command}, item.args, reply);
+    host().statistics.changes += txn().last_revision() - revision;
   }
 
-  std::string_view RecordPrefix() const override { return engine::kFollowPrefix; }
+  void Load() override { commands::RulesOf(txn()).follows_source = IsFollowing(txn()); }
 
-  std::vector<std::string> Check(const engine::View& view) const override {
-    const std::string first(RecordPrefix());
-    const auto it = view.NewIterator(engine::Family::kSystem, first, engine::PrefixEnd(first));
-    for (it->Seek(first); it->Valid(); it->Next()) {
-      if (!IsImportRecord(it->key(), it->value()))
-        return {"a record of the live import does not decode"};
-    }
-    return {};
+  std::vector<replica::RecordType> RecordTypes() const override {
+    const auto is_valid = [](replica::SystemRecord record) {
+      return IsImportRecord(record.key, record.value);
+    };
+    return {{engine::kFollowPrefix, is_valid, "a record of the live import does not decode"}};
   }
 };
 

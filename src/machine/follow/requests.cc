@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "commands/core/errors.h"
-#include "engine/core/change_recorder.h"
+#include "commands/core/write_rules.h"
 #include "machine/follow/steps.h"
 #include "types/core/keyspace.h"
 #include "types/script_store.h"
@@ -21,7 +21,8 @@ Status Superseded() { return Custom("ERR another REPLICAOF has changed the impor
 bool HoldsData(engine::Txn& txn) {
   int64_t keys = 0;
   for (int db = 0; db < engine::kDatabases; ++db) keys += types::DatabaseCounts(txn, db).keys;
-  if (txn.changes() != nullptr && types::Exists(txn, 0, txn.changes()->stream_key())) --keys;
+  const engine::KeyOwner* owner = txn.observers().owner();
+  if (owner != nullptr && types::Exists(txn, 0, owner->key())) --keys;
   return keys > 0 || !types::AllLibraries(txn).empty();
 }
 
@@ -70,7 +71,7 @@ Status Start(engine::Txn& txn, std::string_view in, resp::Writer& reply) {
     progress.error.clear();
     WriteProgress(txn, source, progress);
   }
-  txn.set_follows_source(true);
+  commands::RulesOf(txn).follows_source = true;
   reply.Ok();
   return Status::Ok();
 }
@@ -83,7 +84,7 @@ Status Stop(engine::Txn& txn, std::string_view in, resp::Writer& reply) {
     if (current->plan.generation != generation) return Superseded();
     if (!force) RETURN_IF_ERROR(CheckCutover(*current));
     EraseImport(txn, current->plan);
-    txn.set_follows_source(false);
+    commands::RulesOf(txn).follows_source = false;
   }
   reply.Ok();
   return Status::Ok();

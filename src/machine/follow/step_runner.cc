@@ -6,7 +6,6 @@
 #include "commands/core/errors.h"
 #include "commands/core/read_ahead.h"
 #include "commands/source_commands.h"
-#include "engine/core/change_recorder.h"
 #include "engine/core/save_point.h"
 #include "machine/follow/steps.h"
 #include "types/core/keyspace.h"
@@ -153,7 +152,7 @@ class StepRunner {
 
   Status RunHandler(const CommandSpec& spec, int db, Args args) {
     if (txn_.weight().bytes() >= engine::kMaxEntryWeight) return commands::errors::EntryTooLarge();
-    if (txn_.changes() != nullptr) txn_.changes()->BeginCommand();
+    txn_.observers().Notify(&engine::KeyObserver::BeginCommand);
     commands::WriteContext ctx(txn_, db);
     ctx.set_scripting(&context_.scripting);
     reply_.clear();
@@ -207,7 +206,7 @@ class StepRunner {
       const int db = static_cast<int>(progress_.unpurged_dbs) - 1;
       std::vector<std::string> keys;
       const auto collect = [&](std::string_view key, const types::Header& /*header*/) {
-        if (db == 0 && txn_.changes() != nullptr && key == txn_.changes()->stream_key()) return;
+        if (txn_.observers().IsOwned(db, key)) return;
         if (client::OwnsKey(slots, key)) keys.emplace_back(key);
       };
       progress_.purge_cursor =

@@ -7,6 +7,12 @@
 #include "base/check.h"
 #include "base/coding.h"
 #include "base/parse.h"
+#include "commands/blocking.h"
+#include "commands/core/budgeted.h"
+#include "commands/core/keys.h"
+#include "commands/core/write_rules.h"
+#include "commands/scripting.h"
+#include "engine/core/save_point.h"
 #include "engine/core/system_keys.h"
 
 namespace metastore::replica {
@@ -65,6 +71,20 @@ const commands::CommandSpec* FindCollectionCommand(std::string_view name) {
   return nullptr;
 }
 
+Status CheckWait(const ItemToCheck& item) {
+  const std::optional<WaitRequest> request = DecodeWaitRequest(item.args);
+  if (!request) return Status::Corruption("a malformed wait");
+  const commands::CommandSpec* spec = item.find_command(request->command[0]);
+  const bool blocks = spec != nullptr && commands::UsesWaitQueue(*spec) &&
+                      commands::ArityFits(*spec, request->command);
+  return blocks ? Status::Ok() : Status::Corruption("a wait whose command cannot block");
+}
+
+Status CheckClientReport(const ItemToCheck& item) {
+  if (DecodeReport(item.args)) return Status::Ok();
+  return Status::Corruption("a malformed report on a node's clients");
+}
+
 }  // namespace
 
 Status CheckPresence(const engine::View& view) {
@@ -84,49 +104,71 @@ Status CheckPresence(const engine::View& view) {
   return Status::Corruption("the wait queues hold a round for a key without waits");
 }
 
-Presence::Presence(engine::Engine* engine, uint64_t node, uint64_t incarnation,
-                   commands::CommandFinder find_command, WaitQueues::Runner run)
-    : engine_(engine),
-      node_(node),
-      incarnation_(incarnation),
-      waits_(engine, find_command, std::move(run)),
-      status_(node) {}
+std::vector<std::string> Presence::Check(const engine::View& view) const {
+  const Status status = CheckPresence(view);
+  if (status.ok()) return {};
+  return {status.message()};
+}
 
-void Presence::Reload() {
+std::vector<ItemType> Presence::ItemTypes() const {
+  return {{ItemKind::kWait, Touches::kEveryArgument, CheckWait},
+          {ItemKind::kPresence, Touches::kNoKeys, CheckClientReport, /*has_reply=*/false}};
+}
+
+void Presence::Attach(Host* host) {
+  Feature::Attach(host);
+  waits_.emplace(
+      &host->engine, host->find_command,
+      [this](const Wait& wait, const WaitQueues::Keep& keep) { return RunQueued(wait, keep); });
+  status_.emplace(host->node);
+  host->scripting.set_subscribers(&status_->subscribers());
+}
+
+void Presence::Load() {
   runs_.clear();
-  status_.subscribers().Clear();
-  CHECK_OK(ReadPresence(engine_->txn(), &runs_, &status_.subscribers()));
-  waits_.Reload();
-  waits_.set_own_node(IsThisRun() ? node_ : 0);
+  status_->subscribers().Clear();
+  CHECK_OK(ReadPresence(txn(), &runs_, &status_->subscribers()));
+  waits_->Reload();
+  waits_->set_own_node(IsThisRun() ? host().node : 0);
   ++resets_;
   Publish();
 }
 
 bool Presence::IsThisRun() const {
-  const auto run = runs_.find(node_);
-  return run != runs_.end() && run->second == incarnation_;
+  const auto run = runs_.find(host().node);
+  return run != runs_.end() && run->second == host().incarnation;
 }
 
-void Presence::BeginEntry(uint64_t index) {
-  engine_->txn().events().set_subscribers(&status_.subscribers());
-  if (!waits_.empty() || status_.readers().any()) engine_->txn().events().set_key_observer(this);
-  status_.readers().BeginEntry();
-  waits_.BeginEntry(index);
+void Presence::BeginEntry() {
+  txn().events().set_subscribers(&status_->subscribers());
+  if (!waits_->empty() || status_->readers().any()) WatchKeys();
+  status_->readers().BeginEntry();
+  waits_->BeginEntry(txn().entry_index());
   vouches_ = false;
+}
+
+void Presence::WatchKeys() {
+  txn().observers().Add(this);
+  WatchItems();
+}
+
+bool Presence::Serve() {
+  if (status_->readers().has_woken()) status_->readers().Serve(txn());
+  return waits_->Serve(vouches_ ? batch_node_ : 0);
 }
 
 void Presence::OnTouch(int db, std::string_view key) {
-  waits_.OnTouch(db, key);
-  status_.readers().OnTouch(db, key);
+  waits_->OnTouch(db, key);
+  status_->readers().OnTouch(db, key);
 }
 
-void Presence::BeginBatch(uint64_t node, uint64_t incarnation) {
-  batch_node_ = node;
-  batch_incarnation_ = incarnation;
+void Presence::BeginBatch(const BatchHeader& header) {
+  batch_node_ = header.node;
+  batch_incarnation_ = header.incarnation;
   vouches_ = false;
-  const auto run = runs_.find(node);
-  if (run == runs_.end() || run->second == incarnation) return;
-  Forget(node);
+  const auto run = runs_.find(header.node);
+  if (run == runs_.end() || run->second == header.incarnation) return;
+  Forget(header.node);
   runs_.erase(run);
   RecordRun();
   Serve();
@@ -134,37 +176,72 @@ void Presence::BeginBatch(uint64_t node, uint64_t incarnation) {
 
 void Presence::RecordRun() {
   if (!runs_.emplace(batch_node_, batch_incarnation_).second) return;
-  PutNumber(engine_->txn(), RunKey(batch_node_), batch_incarnation_);
-  waits_.set_own_node(IsThisRun() ? node_ : 0);
+  PutNumber(txn(), RunKey(batch_node_), batch_incarnation_);
+  waits_->set_own_node(IsThisRun() ? host().node : 0);
 }
 
 bool Presence::AddWait(const WaitRequest& request, const commands::CommandSpec& spec, int db,
                        int protocol) {
-  if (engine_->txn().machine_version() < engine::kCurrentRedis) return false;
+  if (txn().machine_version() < engine::kCurrentRedis) return false;
   RecordRun();
-  engine_->txn().events().set_key_observer(this);
-  return waits_.Add({.id = {batch_node_, request.id},
-                     .db = db,
-                     .protocol = protocol,
-                     .user = std::string(request.user),
-                     .args = {request.command.begin(), request.command.end()},
-                     .spec = &spec});
+  WatchKeys();
+  return waits_->Add({.id = {batch_node_, request.id},
+                      .db = db,
+                      .protocol = protocol,
+                      .user = std::string(request.user),
+                      .args = {request.command.begin(), request.command.end()},
+                      .spec = &spec});
 }
 
-void Presence::Apply(const PresenceReport& report) {
-  engine::Txn& txn = engine_->txn();
-  if (txn.machine_version() < engine::kCurrentRedis) return;
+void Presence::Apply(const Item& item, bool own, std::string* reply) {
+  if (item.kind == ItemKind::kWait) return RunOrQueue(item, own, reply);
+  ApplyReport(*DecodeReport(item.args));
+}
+
+void Presence::RunOrQueue(const Item& item, bool own, std::string* out) {
+  const WaitRequest request = *DecodeWaitRequest(item.args);
+  const commands::CommandSpec& spec = *host().find_command(request.command[0]);
+  const Item command = {.protocol = item.protocol,
+                        .db = item.db,
+                        .args = {request.command.begin(), request.command.end()}};
+  const size_t start = out->size();
+  host().run_command(command, spec, own, out);
+  if (!commands::FoundNothing(std::string_view(*out).substr(start))) return;
+  if (AddWait(request, spec, item.db, item.protocol)) out->resize(start);
+}
+
+std::optional<std::string> Presence::RunQueued(const Wait& wait, const WaitQueues::Keep& keep) {
+  if (txn().weight().bytes() >= engine::kMaxEntryWeight / 2 || host().budget.half_spent())
+    return {};
+  const Item command = {.protocol = wait.protocol, .db = wait.db, .args = wait.Args()};
+  commands::RulesOf(txn()).out_of_memory = false;  // it was admitted when it began to wait
+  const commands::EntryBudget budget = host().budget;
+  const uint64_t changes = host().statistics.changes;
+  engine::SavePoint save_point(&txn());
+  std::string reply;
+  host().run_command(command, *wait.spec, /*own=*/false, &reply);
+  if (keep(reply)) {
+    save_point.Keep();
+  } else {
+    host().budget = budget;
+    host().statistics.changes = changes;
+  }
+  return reply;
+}
+
+void Presence::ApplyReport(const PresenceReport& report) {
+  if (txn().machine_version() < engine::kCurrentRedis) return;
   switch (report.op) {
     case PresenceOp::kVouch:
       vouches_ = true;
       [[fallthrough]];
     case PresenceOp::kCancel:
-      for (const uint64_t id : report.numbers) waits_.Cancel({batch_node_, id});
+      for (const uint64_t id : report.numbers) waits_->Cancel({batch_node_, id});
       return;
     case PresenceOp::kConfirm:
-      return waits_.Confirm(batch_node_, report.numbers[0]);
+      return waits_->Confirm(batch_node_, report.numbers[0]);
     case PresenceOp::kGiveUp:
-      return waits_.GiveUp(report.numbers[0]);
+      return waits_->GiveUp(report.numbers[0]);
     case PresenceOp::kForget:
       for (const uint64_t node : report.numbers) Forget(node);
       return;
@@ -174,63 +251,62 @@ void Presence::Apply(const PresenceReport& report) {
       for (const ChannelCount& count : report.counts) SetSubscribers(count);
       return;
     case PresenceOp::kPause:
-      if (const engine::Interest* interest = txn.events().listeners()) {
-        interest->PauseExpiryForPeer(txn.wall_ms() + kPauseLeaseMs);
+      if (const engine::Interest* interest = txn().events().listeners()) {
+        interest->PauseExpiryForPeer(txn().wall_ms() + kPauseLeaseMs);
       }
       return;
   }
 }
 
 void Presence::SetSubscribers(const ChannelCount& count) {
-  if (!status_.subscribers().Set(batch_node_, count)) return;
+  if (!status_->subscribers().Set(batch_node_, count)) return;
   RecordRun();
   changed_ = true;
   const std::string key = SubscribersKey(batch_node_, count);
-  if (count.clients == 0) return engine_->txn().Delete(Family::kSystem, key);
-  PutNumber(engine_->txn(), key, count.clients);
+  if (count.clients == 0) return txn().Delete(Family::kSystem, key);
+  PutNumber(txn(), key, count.clients);
 }
 
 void Presence::DropSubscribers(uint64_t node) {
-  for (const ChannelCount& count : status_.subscribers().Remove(node)) {
-    engine_->txn().Delete(Family::kSystem, SubscribersKey(node, count));
+  for (const ChannelCount& count : status_->subscribers().Remove(node)) {
+    txn().Delete(Family::kSystem, SubscribersKey(node, count));
   }
   changed_ = true;
 }
 
 void Presence::Forget(uint64_t node) {
-  waits_.CancelAll(node);
+  waits_->CancelAll(node);
   DropSubscribers(node);
-  if (node == node_ && IsThisRun()) ++resets_;
+  if (node == host().node && IsThisRun()) ++resets_;
 }
 
 void Presence::EndEntry() {
   Serve();
-  engine::Events& events = engine_->txn().events();
+  engine::Events& events = txn().events();
   events.set_subscribers(nullptr);
-  events.set_key_observer(nullptr);
-  changed_ |= waits_.TakeChanged();
+  changed_ |= waits_->TakeChanged();
   if (std::exchange(changed_, false) && Publish() && events.listeners() != nullptr)
     events.PresenceChanged();
 }
 
 bool Presence::Publish() {
   PresenceStatus::Summary summary;
-  summary.oldest_round = waits_.oldest_round();
-  summary.newest_round = waits_.newest_round();
-  summary.calls = waits_.calls();
-  summary.ended_waits = waits_.ended_waits();
+  summary.oldest_round = waits_->oldest_round();
+  summary.newest_round = waits_->newest_round();
+  summary.calls = waits_->calls();
+  summary.ended_waits = waits_->ended_waits();
   summary.resets = resets_;
   for (const auto& [node, incarnation] : runs_) {
-    if (!waits_.Has(node) && !status_.subscribers().Has(node)) continue;
-    if (node != node_) summary.occupied.push_back(node);
-    if (node == node_) summary.has_earlier_run = incarnation != incarnation_;
+    if (!waits_->Has(node) && !status_->subscribers().Has(node)) continue;
+    if (node != host().node) summary.occupied.push_back(node);
+    if (node == host().node) summary.has_earlier_run = incarnation != host().incarnation;
   }
   if (summary == published_) return false;
   const bool round_ended =
       published_.oldest_round != 0 && summary.oldest_round != published_.oldest_round;
   const bool urgent = round_ended || summary.calls != published_.calls;
   published_ = std::move(summary);
-  status_.Publish(published_);
+  status_->Publish(published_);
   return urgent;
 }
 

@@ -10,9 +10,10 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 
 #include "base/status.h"
-#include "engine/engine.h"
+#include "machine/feature.h"
 #include "machine/presence/items.h"
 #include "machine/presence/status.h"
 #include "machine/presence/wait_queues.h"
@@ -22,30 +23,36 @@ namespace metastore::replica {
 // Validates the records of Presence and of the wait queues.
 Status CheckPresence(const engine::View& view);
 
-class Presence : private engine::KeyObserver {
+class Presence final : public Feature, private engine::KeyObserver {
  public:
-  Presence(engine::Engine* engine, uint64_t node, uint64_t incarnation,
-           commands::CommandFinder find_command, WaitQueues::Runner run);
+  const PresenceStatus& status() const { return *status_; }
 
-  const PresenceStatus& status() const { return status_; }
-  // Rebuilds the indexes from the state, at start and after a snapshot.
-  void Reload();
-
-  void BeginEntry(uint64_t index);
-  void BeginBatch(uint64_t node, uint64_t incarnation);
-  // Adds a wait of the batch's node. False: a limit is reached.
-  bool AddWait(const WaitRequest& request, const commands::CommandSpec& spec, int db, int protocol);
-  void Apply(const PresenceReport& report);
-  // See WaitQueues::Serve.
-  bool Serve() {
-    if (status_.readers().has_woken()) status_.readers().Serve(engine_->txn());
-    return waits_.Serve(vouches_ ? batch_node_ : 0);
+  std::vector<ItemType> ItemTypes() const override;
+  void Apply(const Item& item, bool own, std::string* reply) override;
+  void Attach(Host* host) override;
+  void Load() override;
+  void BeginEntry() override;
+  void BeginBatch(const BatchHeader& header) override;
+  bool AfterItem() override { return Serve(); }
+  void EndEntry() override;
+  std::vector<RecordType> RecordTypes() const override {
+    return {{engine::kWaitQueuesPrefix}, {engine::kPresencePrefix}};
   }
-  void EndEntry();
+  std::vector<std::string> Check(const engine::View& view) const override;
 
  private:
+  // The reply is empty if the command has joined the wait queues.
+  void RunOrQueue(const Item& item, bool own, std::string* out);
+  // A WaitQueues::Runner.
+  std::optional<std::string> RunQueued(const Wait& wait, const WaitQueues::Keep& keep);
+  // Adds a wait of the batch's node. False: a limit is reached.
+  bool AddWait(const WaitRequest& request, const commands::CommandSpec& spec, int db, int protocol);
+  void ApplyReport(const PresenceReport& report);
+  // See WaitQueues::Serve.
+  bool Serve();
+  void WatchKeys();
   void OnTouch(int db, std::string_view key) override;
-  void OnTouchDatabase(int db) override { waits_.OnTouchDatabase(db); }
+  void OnTouchDatabase(int db) override { waits_->OnTouchDatabase(db); }
   void RecordRun();
   void SetSubscribers(const engine::ChannelCount& count);
   void DropSubscribers(uint64_t node);
@@ -54,11 +61,8 @@ class Presence : private engine::KeyObserver {
   // True: the I/O threads have to act on the change.
   bool Publish();
 
-  engine::Engine* const engine_;
-  const uint64_t node_;
-  const uint64_t incarnation_;
-  WaitQueues waits_;
-  PresenceStatus status_;
+  std::optional<WaitQueues> waits_;  // both exist from Attach on
+  std::optional<PresenceStatus> status_;
   PresenceStatus::Summary published_;
   std::map<uint64_t, uint64_t> runs_;  // incarnations, by node
   uint64_t resets_ = 0;

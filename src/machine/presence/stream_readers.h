@@ -25,7 +25,7 @@ inline constexpr size_t kMaxStreamReadBytes = 64 << 10;  // of a reply
 // Their IDs start here, above those of queued waits.
 inline constexpr uint64_t kFirstStreamReaderId = uint64_t{1} << 63;
 
-class StreamReaders : public engine::KeyObserver {
+class StreamReaders {
  public:
   // Any thread. Add returns the ID of the kWaitEnded event that may bring the reply.
   uint64_t Add(Wait wait, const std::vector<std::string>& keys);
@@ -34,8 +34,7 @@ class StreamReaders : public engine::KeyObserver {
 
   // Apply role.
   void BeginEntry() { reads_left_ = kMaxStreamReadsPerEntry; }
-  void OnTouch(int db, std::string_view key) override;
-  void OnTouchDatabase(int /*db*/) override {}
+  void OnTouch(int db, std::string_view key);
   bool has_woken() const { return !woken_.empty(); }
   void Serve(engine::Txn& txn);
 

@@ -41,7 +41,7 @@ size_t WaitBytes(commands::Args args);
 inline constexpr std::string_view kLostWaitReply =
     "-UNKNOWNOUTCOME the node lost contact with the cluster; the command may have been applied\r\n";
 
-class WaitQueues : public engine::KeyObserver {
+class WaitQueues {
  public:
   // Runs the command and returns its reply. Its effects stay only if `keep` accepts the reply.
   // Returns nothing if the entry has no capacity left.
@@ -49,14 +49,14 @@ class WaitQueues : public engine::KeyObserver {
   using Runner = std::function<std::optional<std::string>(const Wait& wait, const Keep& keep)>;
 
   WaitQueues(engine::Engine* engine, commands::CommandFinder find_command, Runner run);
-  ~WaitQueues() override;
+  ~WaitQueues();
 
   // The waits of this node belong to this process and end with kWaitEnded events; 0: none do.
   void set_own_node(uint64_t node) { own_node_ = node; }
   void Reload();
   void BeginEntry(uint64_t index);
-  void OnTouch(int db, std::string_view key) override;
-  void OnTouchDatabase(int db) override;
+  void OnTouch(int db, std::string_view key);
+  void OnTouchDatabase(int db);
 
   // False: a limit is reached.
   bool Add(Wait wait);

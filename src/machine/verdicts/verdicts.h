@@ -12,10 +12,11 @@ namespace metastore::replica {
 class Verdicts final : public Feature {
  public:
   std::vector<ItemType> ItemTypes() const override {
-    return {{ItemKind::kVerdict, Touches::kNoKeys, CheckVerdict}};
+    return {{ItemKind::kVerdict, Touches::kNoKeys, CheckArguments<CheckVerdict>}};
   }
+  void Apply(const Item& /*item*/, bool /*own*/, std::string* /*reply*/) override {}
 
-  std::string_view RecordPrefix() const override { return engine::kDroppedCommandsKey; }
+  std::vector<RecordType> RecordTypes() const override { return {{engine::kDroppedCommandsKey}}; }
 
   std::vector<std::string> Check(const engine::View& view) const override {
     if (CheckDroppedCommands(view).ok()) return {};

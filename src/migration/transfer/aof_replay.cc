@@ -7,6 +7,7 @@
 #include "base/parse.h"
 #include "commands/chunk_loading.h"
 #include "commands/core/errors.h"
+#include "commands/core/write_rules.h"
 #include "commands/source_commands.h"
 #include "engine/core/save_point.h"
 #include "migration/transfer/aof_reader.h"
@@ -73,7 +74,7 @@ engine::Txn& AofReplay::NextEntry() {
   engine::Txn& txn = engine_->txn();
   txn.BeginEntry(++index_, now_ms_, /*seed=*/0);
   txn.SuspendExpiry(true);
-  txn.set_follows_source(true);
+  commands::RulesOf(txn).follows_source = true;
   txn.removals().clear();
   return txn;
 }

@@ -42,31 +42,27 @@ void BusyKeys::Add(const Item& item, commands::CommandFinder find_command) {
   const Result<const commands::CommandSpec*> checked = CheckItem(item, find_command);
   all_ |= !checked.ok();
   if (all_) return;
-  const RegisteredItem* registered = FindItemType(item.kind);
-  if (item.kind == ItemKind::kEvict ||
-      (registered != nullptr && registered->type.touches == Touches::kEveryOtherArgument)) {
-    for (size_t i = 0; i < item.args.size(); i += 2)
-      AddKey(item.args[i].substr(types::kMetaKeyHead));
+  if (item.kind == ItemKind::kRead) return;
+  if (item.kind == ItemKind::kTransaction) {
+    std::string_view items = item.args[1];
+    for (Item inner; TakeItem(&items, &inner).ok();) Add(inner, find_command);
     return;
   }
-  switch (item.kind) {
-    case ItemKind::kRead:
-    case ItemKind::kPresence:
-    case ItemKind::kTopology:
-      return;
-    case ItemKind::kWait:
-      for (const std::string_view argument : item.args) AddKey(argument);
-      return;
-    case ItemKind::kTransaction: {
-      std::string_view items = item.args[1];
-      for (Item inner; TakeItem(&items, &inner).ok();) Add(inner, find_command);
-      return;
+  if (item.kind != ItemKind::kWrite) {
+    switch (Features().Find(item.kind)->type.touches) {
+      case Touches::kNoKeys:
+        return;
+      case Touches::kEveryOtherArgument:
+        for (size_t i = 0; i < item.args.size(); i += 2)
+          AddKey(item.args[i].substr(types::kMetaKeyHead));
+        return;
+      case Touches::kEveryArgument:
+        for (const std::string_view argument : item.args) AddKey(argument);
+        return;
+      case Touches::kAllKeys:
+        all_ = true;
+        return;
     }
-    default:
-      all_ = registered == nullptr || registered->type.touches == Touches::kAllKeys;
-      return;
-    case ItemKind::kWrite:
-      break;
   }
   const commands::CommandSpec& spec = **checked;
   if (coordination::IsPrefix(spec)) {

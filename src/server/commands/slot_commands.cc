@@ -13,6 +13,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/scan_options.h"
 #include "config/config.h"
+#include "engine/core/cluster_settings.h"
 #include "machine/evict/limit.h"
 #include "server/commands/admin_commands.h"
 #include "server/dispatch/local_context.h"
@@ -262,7 +263,7 @@ Status ClusterFlushSlot(commands::WriteContext& ctx, Args args, Writer& reply) {
     return Status(Code::kSyntax);
   }
   for (const std::string& name : types::KeysInSlot(ctx.txn(), ctx.db(), *slot, UINT64_MAX)) {
-    if (evict::IsExempt(ctx.txn().cluster_settings(), ctx.db(), name)) continue;
+    if (evict::IsExempt(engine::SettingsOf(ctx.txn()), ctx.db(), name)) continue;
     types::WritableKey key(ctx.txn(), ctx.db(), name);
     if (key.found() == nullptr) continue;
     key.Delete();

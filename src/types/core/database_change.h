@@ -1,12 +1,9 @@
-// DatabaseChange: the scope of a flush or swap, which the change stream records as one entry.
-//
-// Changes of single keys are not recorded meanwhile. The stream's own key is taken out of database
-// 0 and put back afterwards, so it keeps its unread entries and consumer groups.
+// DatabaseChange: the scope of a flush or swap, which key observers see as one change. The key of a
+// KeyOwner is taken out of database 0 and put back afterwards, so it keeps its value.
 #pragma once
 
 #include <optional>
 
-#include "engine/core/change_recorder.h"
 #include "engine/core/txn.h"
 #include "types/core/keyspace.h"
 
@@ -14,25 +11,24 @@ namespace metastore::types {
 
 class DatabaseChange {
  public:
-  DatabaseChange(engine::Txn& txn, bool includes_database_0) : pause_(txn) {
-    if (pause_.recorder == nullptr || !includes_database_0) return;
-    WritableKey key(txn, 0, pause_.recorder->stream_key());
-    if (key.found() != nullptr) stream_ = *key.found();
+  DatabaseChange(engine::Txn& txn, bool includes_database_0) : txn_(txn), bulk_(txn.observers()) {
+    if (txn.observers().owner() == nullptr || !includes_database_0) return;
+    WritableKey key = OwnedKey();
+    if (key.found() != nullptr) kept_ = *key.found();
     key.Release();
   }
 
-  // Null if the change stream is off.
-  engine::ChangeRecorder* recorder() const { return pause_.recorder; }
-
   // Not part of the destructor, because it may exceed the memory budget.
   void Finish() {
-    if (!stream_) return;
-    WritableKey(pause_.txn, 0, recorder()->stream_key()).Put(stream_->header(), stream_->payload());
+    if (kept_) OwnedKey().Put(kept_->header(), kept_->payload());
   }
 
  private:
-  const engine::Txn::Unrecorded pause_;
-  std::optional<Record> stream_;
+  WritableKey OwnedKey() const { return {txn_, 0, txn_.observers().owner()->key()}; }
+
+  engine::Txn& txn_;
+  const engine::KeyObservers::Bulk bulk_;
+  std::optional<Record> kept_;
 };
 
 }  // namespace metastore::types

@@ -23,6 +23,7 @@ namespace metastore::types {
 
 using engine::Family;
 using engine::KeyCounts;
+using engine::KeyObserver;
 using engine::Txn;
 using engine::View;
 
@@ -257,9 +258,7 @@ void WritableKey::Follow(bool exists, const Header& header, uint64_t collection_
   const auto index = [this](char tag, std::optional<int64_t> from, std::optional<int64_t> to) {
     if (from == to) return;
     if (from) txn_.Delete(Family::kIndex, ExpiryKey(tag, meta_key_, *from));
-    if (!to) return;
-    txn_.Put(Family::kIndex, ExpiryKey(tag, meta_key_, *to), "");
-    txn_.NoteDeadline(*to);
+    if (to) txn_.Put(Family::kIndex, ExpiryKey(tag, meta_key_, *to), "");
   };
   index(kExpiryTag, deadline_ms_, header.deadline_ms);
   index(kFieldExpiryTag, field_deadline_ms_, header.field_deadline_ms);
@@ -315,7 +314,8 @@ void WritableKey::Put(const Header& header, std::string_view payload) {
   Follow(true, stored, id);
   if (has_new_id && Record::IsUnpaged(header, payload)) RequestConversion(txn_);
   Tell();
-  if (txn_.changes() != nullptr) txn_.changes()->OnPut(db_, UserKeyOf(meta_key_), stored, payload);
+  txn_.observers().NotifyUnlessBulk(&KeyObserver::OnPut, db_, UserKeyOf(meta_key_), stored,
+                                    payload);
   if (is_new) txn_.events().NotifyNew(db_, UserKeyOf(meta_key_));
 }
 
@@ -356,7 +356,7 @@ void WritableKey::Release(engine::Removal cause) {
   Count(0);
   UseRecorder::Note(meta_key_, Use::kRemove);
   Tell();
-  if (txn_.changes() != nullptr) txn_.changes()->OnRemove(db_, UserKeyOf(meta_key_), cause);
+  txn_.observers().NotifyUnlessBulk(&KeyObserver::OnRemove, db_, UserKeyOf(meta_key_), cause);
   found_.reset();
 }
 
@@ -424,7 +424,7 @@ void SwapDatabases(Txn& txn, int a, int b) {
   if (txn.machine_version() >= engine::kCoordination && a != b) {
     txn.NewRevision();
     for (int db : {a, b}) ReviseDatabase(txn, db);
-    if (change.recorder() != nullptr) change.recorder()->OnSwap(a, b);
+    txn.observers().Notify(&KeyObserver::OnSwap, a, b);
   }
   change.Finish();
   for (int db : {a, b}) txn.events().TouchDatabase(db);

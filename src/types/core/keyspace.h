@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "base/random.h"
-#include "engine/core/change_recorder.h"
+#include "engine/core/key_observer.h"
 #include "engine/core/txn.h"
 #include "engine/core/view.h"
 

@@ -81,6 +81,11 @@ bool WeighCollection(Txn& txn, std::string_view meta_key, const Record& record, 
   return true;
 }
 
+// Spares each write the lookup of the census record.
+struct CensusState {
+  bool running = false;
+};
+
 }  // namespace
 
 int64_t LogicalBytes(std::string_view key, const Header& header, std::string_view payload) {
@@ -139,7 +144,7 @@ std::optional<Census> Census::Load(const engine::View& view) {
 
 int64_t CountedBytes(const Txn& txn, std::string_view meta_key, const Record& record) {
   if (txn.machine_version() < engine::kCurrentRedis) return 0;
-  if (txn.has_census()) {
+  if (txn.Attached<CensusState>().running) {
     const Txn::Uncounted uncounted(txn);
     if (!Census::Load(txn)->HasCounted(meta_key, record.header())) return 0;
   }
@@ -152,8 +157,10 @@ void BeginCensus(Txn& txn) {
   if (has_keys) {
     txn.Put(Family::kSystem, engine::kCensusKey, Census{txn.NewVersion(), false, {}, {}}.Encode());
   }
-  txn.set_has_census(has_keys);
+  txn.Attached<CensusState>().running = has_keys;
 }
+
+void LoadCensus(Txn& txn) { txn.Attached<CensusState>().running = Census::Load(txn).has_value(); }
 
 void RepeatCensus(Txn& txn) {
   // An import that spans the upgrade can attach an unweighed tree after the census has ended.
@@ -181,7 +188,7 @@ void ContinueCensus(Txn& txn) {
   }
   if (census->next == PrefixBytes(kPrefixes)) {
     if (!std::exchange(census->again, false)) {
-      txn.set_has_census(false);
+      txn.Attached<CensusState>().running = false;
       return txn.Delete(Family::kSystem, engine::kCensusKey);
     }
     census->next.clear();

@@ -51,6 +51,8 @@ int64_t CountedBytes(const engine::Txn& txn, std::string_view meta_key, const Re
 
 // For the first entry of state machine 8 or later.
 void BeginCensus(engine::Txn& txn);
+// At start and after a snapshot.
+void LoadCensus(engine::Txn& txn);
 void RepeatCensus(engine::Txn& txn);
 // Does nothing until all collections are converted (conversion.h).
 void ContinueCensus(engine::Txn& txn);

@@ -247,7 +247,7 @@ void FlushDatabase(Txn& txn, int db) {
   DatabaseChange change(txn, db == 0);
   const bool had_keys = DatabaseCounts(txn, db).keys > 0;
   RemoveAllKeys(txn, db);
-  if (had_keys && change.recorder() != nullptr) change.recorder()->OnFlush(db);
+  if (had_keys) txn.observers().Notify(&engine::KeyObserver::OnFlush, db);
   change.Finish();
 }
 

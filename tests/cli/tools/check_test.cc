@@ -492,7 +492,7 @@ TEST_F(CheckTest, SystemRecordsThatMakeNoSense) {
   };
   EXPECT_EQ(finding_with("~~", "v"), "damage: system: a record has the unknown name \"~~\"");
   EXPECT_EQ(finding_with("c12", "v"),
-            "damage: system: the name of a dead collection does not decode");
+            "damage: system: the dead collection \"c12\" does not decode");
   EXPECT_EQ(finding_with("d\x40", "v"), "damage: system: the dead database \"d@\" does not decode");
   EXPECT_EQ(finding_with("v", "v"), "damage: system: the membership does not decode");
   EXPECT_EQ(finding_with("v", std::string("\0\0\0\0\0\0\0\x15", 8) + raft::EncodeMembership({})),

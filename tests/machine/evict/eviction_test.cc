@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "engine/core/cluster_settings.h"
 #include "engine/core/metered_view.h"
 #include "machine/evict/limit.h"
 #include "machine/evict/node_state.h"
@@ -52,7 +53,7 @@ class EvictionTest : public test::CommandTest {
     Configure({{"maxmemory-policy", policy}, {"maxmemory", to_string(Size() * percent / 100)}});
   }
   int64_t Size() const { return types::LogicalBytes(txn_); }
-  int64_t limit() const { return txn_.cluster_settings().maxmemory_bytes; }
+  int64_t limit() const { return engine::SettingsOf(txn_).maxmemory_bytes; }
   uint64_t Apply(const Strings& args) {
     const std::vector<std::string_view> views(args.begin(), args.end());
     CHECK_OK(CheckEvictItem(views));
@@ -142,7 +143,7 @@ TEST_F(EvictionTest, TheCensusMeasuresOlderDataInBoundedStepsWhileItChanges) {
   types::BeginCensus(txn_);
   while (types::NeedsConversion(txn_)) types::ConvertSome(txn_);
   int steps = 0;
-  for (; txn_.has_census(); ++steps) {
+  for (; types::Census::Load(txn_).has_value(); ++steps) {
     ASSERT_LT(steps, 100);
     RandomWrites(30);
     Call({"DEL", "plain" + to_string(steps)});
@@ -331,7 +332,7 @@ TEST(KeyDirectoryTest, VictimsStayExactWithoutScanningAgain) {
   txn.Put(
       engine::Family::kSystem, engine::kClusterSettingsKey,
       engine::EncodeSettingValues({{"maxmemory", "5300"}, {"maxmemory-policy", "allkeys-lrm"}}));
-  txn.LoadClusterSettings();
+  engine::LoadClusterSettings(txn);
   NodeState state(0);
   VictimPool pool(&state.usage, &state.writes, 1);
   int scans = 0;

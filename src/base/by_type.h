@@ -1,0 +1,31 @@
+// ByType: holds at most one object of each type, so that a lower layer can keep state for upper
+// layers without naming them. A lookup is an index into a vector.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <vector>
+
+namespace metastore {
+
+class ByType {
+ public:
+  // The first call for a type constructs the object. Only later calls may run concurrently.
+  template <class T>
+  T& Get() const {
+    if (kSlot<T> >= objects_.size()) objects_.resize(kSlot<T> + 1);
+    std::shared_ptr<void>& object = objects_[kSlot<T>];
+    if (object == nullptr) object = std::make_shared<T>();
+    return *static_cast<T*>(object.get());
+  }
+
+ private:
+  // Slots are assigned before main begins, so a static initializer must not call Get.
+  static inline size_t slots_ = 0;
+  template <class T>
+  static inline const size_t kSlot = slots_++;
+
+  mutable std::vector<std::shared_ptr<void>> objects_;  // a shared_ptr can destroy any type
+};
+
+}  // namespace metastore

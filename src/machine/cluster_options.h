@@ -1,0 +1,38 @@
+// ClusterOptions: registers the cluster-wide options (settings_item.h) with the state machine.
+#pragma once
+
+#include "commands/core/errors.h"
+#include "machine/feature.h"
+#include "machine/settings_item.h"
+#include "machine/state_machine.h"
+
+namespace metastore::replica {
+
+class ClusterOptions final : public Feature {
+ public:
+  std::vector<ItemType> ItemTypes() const override {
+    return {{ItemKind::kSettings, Touches::kAllKeys, CheckArguments<CheckSettingsItem>}};
+  }
+  std::vector<RecordType> RecordTypes() const override {
+    return {{engine::kClusterSettingsKey, IsValid, "the cluster-wide options do not decode"}};
+  }
+
+  void Load() override { engine::LoadClusterSettings(txn()); }
+
+  void Apply(const Item& item, bool /*own*/, std::string* out) override {
+    const AppliedMembership& applied = host().membership;
+    const Status status =
+        ApplySettingsItem(txn(), item.args, applied.index == 0 ? nullptr : &applied.membership);
+    for (Feature* feature : host().features) feature->OnSettingsChanged();
+    resp::Writer reply(out, item.protocol);
+    status.ok() ? reply.Ok() : commands::WriteError(status, reply);
+  }
+
+ private:
+  static bool IsValid(SystemRecord record) {
+    return (record.name.empty() || record.name.size() == sizeof(raft::NodeId)) &&
+           engine::DecodeSettingValues(record.value);
+  }
+};
+
+}  // namespace metastore::replica

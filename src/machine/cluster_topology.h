@@ -1,0 +1,70 @@
+// ClusterTopology: keeps the Topology (topology.h) in the replicated state.
+#pragma once
+
+#include <string>
+#include <utility>
+
+#include "machine/feature.h"
+#include "machine/state_machine.h"
+#include "machine/topology.h"
+
+namespace metastore::replica {
+
+class ClusterTopology final : public Feature {
+ public:
+  const Topology& topology() const { return topology_; }
+  void set_master_name(std::string name, bool by_tls) {
+    master_name_ = std::move(name);
+    master_by_tls_ = by_tls;
+  }
+
+  std::vector<ItemType> ItemTypes() const override {
+    return {{ItemKind::kTopology, Touches::kNoKeys, CheckReport}};
+  }
+  std::vector<RecordType> RecordTypes() const override {
+    return {{engine::kTopologyKey, IsSingle<DecodeTopology>, "the topology does not decode"}};
+  }
+
+  void Load() override {
+    topology_ = {};
+    std::string record;
+    if (!txn().Get(engine::Family::kSystem, engine::kTopologyKey, &record)) return;
+    std::optional<Topology> stored = DecodeTopology(record);
+    CHECK(stored.has_value());
+    topology_ = std::move(*stored);
+  }
+
+  void Apply(const Item& item, bool /*own*/, std::string* /*reply*/) override {
+    const Topology before = topology_;
+    if (!ApplyTopologyItem(item.args, &topology_)) return;
+    txn().digest().State(EncodeTopology(topology_));
+    dirty_ = true;
+    if (const auto moved = SwitchMasterMessage(before, topology_, master_by_tls_)) {
+      txn().events().Publish("+switch-master", master_name_ + " " + *moved);
+    }
+  }
+
+  void OnMembershipChanged() override {
+    ApplyMembership(host().membership.membership, &topology_);
+    dirty_ = true;
+  }
+
+  void BeforeCommit() override {
+    if (!std::exchange(dirty_, false)) return;
+    txn().Put(engine::Family::kSystem, engine::kTopologyKey, EncodeTopology(topology_));
+  }
+
+ private:
+  static Status CheckReport(const ItemToCheck& item) {
+    RETURN_IF_ERROR(CheckTopologyItem(item.args));
+    if (item.sender == raft::kNoNode) return Status::Ok();
+    return CheckTopologySpeaker(item.args, item.sender);
+  }
+
+  Topology topology_;
+  bool dirty_ = false;
+  std::string master_name_;
+  bool master_by_tls_ = false;
+};
+
+}  // namespace metastore::replica
