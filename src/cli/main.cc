@@ -23,16 +23,14 @@
 #include "base/memory.h"
 #include "base/memory_budget.h"
 #include "base/version.h"
-#include "cli/backup_commands.h"
-#include "cli/compare_command.h"
 #include "cli/founding.h"
 #include "cli/memory_watch.h"
 #include "cli/own_address.h"
 #include "cli/pid_file.h"
 #include "cli/service_notification.h"
-#include "cli/status_command.h"
-#include "cli/subcommands.h"
-#include "cli/transfer_subcommands.h"
+#include "cli/subcommands/command_line.h"
+#include "cli/subcommands/configuration.h"
+#include "cli/subcommands/table.h"
 #include "commands/core/command_table.h"
 #include "config/config.h"
 #include "config/environment.h"
@@ -78,10 +76,10 @@ constexpr int64_t kLeastDescriptors = 1024;
 // With so many files in a state, 32 MB each, nobody has more.
 constexpr int64_t kAllFiles = 16'384;
 
-int Fail(const Status& status) {
+int Fail(const Status& status, int exit_code = 1) {
   std::fprintf(stderr, "metaStore: %s\n", status.message().c_str());
   log::error("{}", status.message());
-  return 1;
+  return exit_code;
 }
 
 // FNV-1a: what peers compare.
@@ -176,29 +174,31 @@ std::string WaysIn(const net::IoLoops& loops, const std::string& unix_socket) {
   return text;
 }
 
-int Main(const std::vector<std::string>& flags) {
-  std::string text;
-  Result<std::unique_ptr<server::Config>> config =
-      server::Config::FromFlags(flags, &text, server::ProcessVariables());
-  if (!config.ok()) return RefuseConfiguration(config.status());
-  if (!text.empty()) {
-    std::fputs(text.c_str(), stdout);
-    return 0;
-  }
-  std::shared_ptr<const server::Settings> settings = (*config)->settings();
-  Status logging =
-      log::Init(settings->log_level, settings->log_file,
-                settings->log_format == "json" ? log::Format::kJson : log::Format::kText);
-  if (!logging.ok()) {
-    std::fprintf(stderr, "metaStore: %s\n", logging.message().c_str());
-    return kExitBadFlags;
-  }
+// The parts of a node below its server, in the order in which they are made.
+struct Node {
+  std::unique_ptr<server::Config> config;
+  std::shared_ptr<const server::Settings> settings;  // as at the start
   net::TlsCredentials tls;
-  const Status tls_loaded = tls.Load(*settings);
-  if (!tls_loaded.ok()) {
-    Fail(tls_loaded);
-    return kExitBadFlags;
-  }
+  sigset_t signals;
+  bool interrupted = false;  // a signal arrived during a wait at the start
+  Descriptors descriptors;
+  Founding founding;
+  std::unique_ptr<engine::DataDirectory> directory;
+  std::optional<PidFile> pid_file;
+  std::optional<server::DeclaredSettings> declared_settings;
+  server::DeclaredUsers declared_users;
+  std::unique_ptr<engine::Engine> engine;
+  uint64_t sector_bytes = 0;
+  std::unique_ptr<engine::LogStore> log_store;
+  std::atomic<bool> removed = false;
+  server::Server* admitting = nullptr;  // set before the transport runs
+  std::unique_ptr<replica::Transport> transport;
+  std::unique_ptr<replica::OwnedReplica> replica;
+
+  const net::TlsCredentials* peer_tls() const { return settings->tls_cluster ? &tls : nullptr; }
+};
+
+sigset_t BlockStopSignals() {
   // Signals come to this thread only, through a descriptor.
   sigset_t signals;
   sigemptyset(&signals);
@@ -208,189 +208,249 @@ int Main(const std::vector<std::string>& flags) {
   signal(SIGPIPE, SIG_IGN);
   // As in Redis: what rotates logs sends it, and so does a terminal that is closed.
   signal(SIGHUP, SIG_IGN);
+  return signals;
+}
 
-  log::info("metaStore {}, pid {}", kVersion, getpid());
-  for (const std::string& warning : (*config)->loaded().warnings) log::warn("{}", warning);
-  StartupWait id_wait(signals);
-  const Result<int64_t> own_id = FindOwnId(*settings, &id_wait);
-  if (id_wait.interrupted()) return 0;
-  const Status identified = own_id.ok() ? (*config)->SetFoundId(*own_id) : own_id.status();
-  if (!identified.ok()) {
-    Fail(identified);
-    return kExitBadFlags;
-  }
-  settings = (*config)->settings();
-  log::info("data directory {}", settings->data_dir);
-  SetMemoryBudgets(*settings);
-  const Status scripts_fit =
-      script::ArenaSpace::Probe(server::LimitsOf(*settings).script.memory_bytes);
-  if (!scripts_fit.ok()) return Fail(scripts_fit);
+Status SetOwnId(Node* node) {
+  StartupWait wait(node->signals);
+  const Result<int64_t> id = FindOwnId(*node->settings, &wait);
+  node->interrupted = wait.interrupted();
+  if (node->interrupted || !id.ok()) return id.status();
+  RETURN_IF_ERROR(node->config->SetFoundId(*id));
+  node->settings = node->config->settings();
+  return Status::Ok();
+}
+
+// Checks that the process has what a node needs, and shares it out.
+Status PrepareProcess(Node* node) {
+  const server::Settings& settings = *node->settings;
+  SetMemoryBudgets(settings);
+  RETURN_IF_ERROR(script::ArenaSpace::Probe(server::LimitsOf(settings).script.memory_bytes));
   if (MathFingerprint() != kPortableMathFingerprint) {
-    return Fail(Status::InvalidArgument(
+    return Status::InvalidArgument(
         "the installed SLEEF library computes unexpected results, so this replica would diverge: "
-        "install SLEEF 3.5.1 or 3.9.0"));
+        "install SLEEF 3.5.1 or 3.9.0");
   }
   const int64_t descriptor_limit = RaiseDescriptorLimit();
   if (descriptor_limit < kLeastDescriptors) {
-    return Fail(Status::IoError("only " + std::to_string(descriptor_limit) +
-                                " file descriptors may be open, and a node needs " +
-                                std::to_string(kLeastDescriptors) + " (ulimit -n)"));
+    return Status::IoError("only " + std::to_string(descriptor_limit) +
+                           " file descriptors may be open, and a node needs " +
+                           std::to_string(kLeastDescriptors) + " (ulimit -n)");
   }
   const Descriptors descriptors = ShareOut(descriptor_limit);
-  if (descriptors.clients < settings->maxclients) {
+  if (descriptors.clients < settings.maxclients) {
     log::warn("maxclients is {} instead of {}: only {} file descriptors may be open (ulimit -n)",
-              descriptors.clients, settings->maxclients, descriptor_limit);
+              descriptors.clients, settings.maxclients, descriptor_limit);
   }
-  (*config)->LimitClients(descriptors.clients);
-  settings = (*config)->settings();
+  node->config->LimitClients(descriptors.clients);
+  node->descriptors = descriptors;
+  node->settings = node->config->settings();
+  return Status::Ok();
+}
 
-  Founding founding;
-  bool interrupted = false;
-  const net::TlsCredentials* peer_tls = settings->tls_cluster ? &tls : nullptr;
-  Status founded = FindCluster(*settings, peer_tls, signals, &founding, &interrupted);
-  if (interrupted) return 0;
-  if (!founded.ok()) return Fail(founded);
-  const raft::NodeId id = founding.id;
-  Result<std::unique_ptr<engine::DataDirectory>> directory =
-      engine::DataDirectory::Open(settings->data_dir, founding.cluster, id);
-  if (!directory.ok()) return Fail(directory.status());
+Status OpenDirectory(Node* node) {
+  const server::Settings& settings = *node->settings;
+  const raft::NodeId id = node->founding.id;
+  auto directory = engine::DataDirectory::Open(settings.data_dir, node->founding.cluster, id);
+  RETURN_IF_ERROR(directory.status());
+  node->directory = std::move(*directory);
   // After the directory's lock, so that a second start cannot take the file from a running node.
-  const PidFile pid_file(settings->pidfile);
-  server::DeclaredSettings declared_settings(config->get(), id);
-  server::DeclaredUsers declared_users;
-  if (const Status opened = declared_users.Open(**config); !opened.ok()) return Fail(opened);
-  const engine::Identity& identity = (*directory)->identity();
-  log::info("node {} of cluster {}", id, identity.cluster_id);
+  node->pid_file.emplace(settings.pidfile);
+  node->declared_settings.emplace(node->config.get(), id);
+  RETURN_IF_ERROR(node->declared_users.Open(*node->config));
+  log::info("node {} of cluster {}", id, node->directory->identity().cluster_id);
+  return Status::Ok();
+}
 
+Status OpenStorage(Node* node) {
+  const server::Settings& settings = *node->settings;
   log::info("Starting with RocksDB persistent storage");
-  engine::EngineOptions engine_options;
-  engine_options.directory = settings->data_dir;
-  engine_options.record_cache_bytes = WithinMemory("record-cache", settings->record_cache_bytes);
-  engine_options.page_cache_bytes = WithinMemory("page-cache", settings->page_cache_bytes);
-  engine_options.block_cache_bytes = static_cast<size_t>(settings->block_cache_bytes);
-  engine_options.write_buffer_bytes = WithinMemory("write-buffer", settings->write_buffer_bytes);
-  if (descriptors.state_files < kAllFiles) {
-    engine_options.max_open_files = static_cast<int>(descriptors.state_files);
+  engine::EngineOptions options;
+  options.directory = settings.data_dir;
+  options.record_cache_bytes = WithinMemory("record-cache", settings.record_cache_bytes);
+  options.page_cache_bytes = WithinMemory("page-cache", settings.page_cache_bytes);
+  options.block_cache_bytes = static_cast<size_t>(settings.block_cache_bytes);
+  options.write_buffer_bytes = WithinMemory("write-buffer", settings.write_buffer_bytes);
+  if (node->descriptors.state_files < kAllFiles) {
+    options.max_open_files = static_cast<int>(node->descriptors.state_files);
   }
-  Result<std::unique_ptr<engine::Engine>> engine = engine::Engine::Open(engine_options);
-  if (!engine.ok()) return Fail(engine.status());
-  const uint64_t sector_bytes = engine::HasLargeSectors(settings->data_dir) ? 4096 : 512;
-  Result<std::unique_ptr<engine::LogStore>> log_store = engine::LogStore::Open(
-      {.directory = settings->data_dir, .physical_sector_bytes = sector_bytes});
-  if (!log_store.ok()) return Fail(log_store.status());
+  auto engine = engine::Engine::Open(options);
+  RETURN_IF_ERROR(engine.status());
+  node->engine = std::move(*engine);
+  node->sector_bytes = engine::HasLargeSectors(settings.data_dir) ? 4096 : 512;
+  auto log_store = engine::LogStore::Open(
+      {.directory = settings.data_dir, .physical_sector_bytes = node->sector_bytes});
+  RETURN_IF_ERROR(log_store.status());
+  node->log_store = std::move(*log_store);
+  return EnterCluster(settings, node->founding, *node->engine, node->log_store.get());
+}
 
-  Status entered = EnterCluster(*settings, founding, **engine, log_store->get());
-  if (!entered.ok()) return Fail(entered);
+replica::ThreadedReplicaOptions MakeReplicaOptions(Node* node) {
+  const server::Settings& settings = *node->settings;
+  const engine::Identity& identity = node->directory->identity();
+  const raft::NodeId id = node->founding.id;
   replica::ThreadedReplicaOptions options;
-  options.driver = MakeDriverOptions(*settings, id, engine::SessionOf(identity));
-  options.driver.log_sector_bytes = sector_bytes;
-  options.directory = settings->data_dir;
-  options.snapshot_bytes_per_second = static_cast<uint64_t>(settings->snapshot_bytes_per_s);
-  options.disk_reserve_bytes = static_cast<uint64_t>(settings->disk_reserve_bytes);
-  options.log_flush_bytes = static_cast<uint64_t>(settings->log_flush_bytes);
-  options.backup = MakeBackupOptions(*settings);
-  options.active_expire = settings->active_expire;
-  options.require_all_founders = settings->require_all_founders;
-  const server::Limits limits = server::LimitsOf(*settings);
+  options.driver = MakeDriverOptions(settings, id, engine::SessionOf(identity));
+  options.driver.log_sector_bytes = node->sector_bytes;
+  options.directory = settings.data_dir;
+  options.snapshot_bytes_per_second = static_cast<uint64_t>(settings.snapshot_bytes_per_s);
+  options.disk_reserve_bytes = static_cast<uint64_t>(settings.disk_reserve_bytes);
+  options.log_flush_bytes = static_cast<uint64_t>(settings.log_flush_bytes);
+  options.backup = MakeBackupOptions(settings);
+  options.active_expire = settings.active_expire;
+  options.require_all_founders = settings.require_all_founders;
+  const server::Limits limits = server::LimitsOf(settings);
   options.own_clients = {.encoding_limits = limits.encoding,
                          .slow_ns = limits.slow_ns,
                          .large_reply_bytes = limits.large_reply_bytes};
   options.driver.script_limits = limits.script;
-  options.driver.command_memory_bytes = static_cast<uint64_t>(settings->command_memory_bytes);
-  options.master_name = settings->sentinel_master_name;
-  options.master_by_tls = settings->tls_cluster;
+  options.driver.command_memory_bytes = static_cast<uint64_t>(settings.command_memory_bytes);
+  options.master_name = settings.sentinel_master_name;
+  options.master_by_tls = settings.tls_cluster;
   options.find_command = server::FindCommandSpec;
-  options.shared_options = [&config] { return server::SharedOptions(*(*config)->settings()); };
+  options.shared_options = [node] { return server::SharedOptions(*node->config->settings()); };
   options.topology.own.id = id;
   options.topology.own.name = server::NodeName(identity.cluster_id, id, identity.disk_incarnation);
-  options.topology.own.host = settings->cluster_announce_ip;
-  options.topology.own.port = static_cast<uint16_t>(settings->cluster_announce_port);
-  options.topology.own.tls_port = static_cast<uint16_t>(settings->cluster_announce_tls_port);
-  options.topology.down_after_ns = settings->election_timeout_ms * 1'000'000;
+  options.topology.own.host = settings.cluster_announce_ip;
+  options.topology.own.port = static_cast<uint16_t>(settings.cluster_announce_port);
+  options.topology.own.tls_port = static_cast<uint16_t>(settings.cluster_announce_tls_port);
+  options.topology.down_after_ns = settings.election_timeout_ms * 1'000'000;
   options.cluster = identity.cluster_id;
-  options.seeds = founding.seeds;
-  std::atomic<bool> removed = false;
-  options.on_removed = [&removed] {
-    removed = true;
+  options.seeds = node->founding.seeds;
+  options.on_removed = [node] {
+    node->removed = true;
     kill(getpid(), SIGTERM);
   };
-  Status recovered = replica::RecoverLog(**engine, log_store->get(), &options.driver.raft);
-  if (!recovered.ok()) return Fail(recovered);
-  const raft::Config& raft = options.driver.raft;
-  log::info("recovered term {}, commit index {}, applied index {}, log {}..{}",
-            raft.hard_state.term, raft.hard_state.commit_index, raft.applied_index,
-            raft.log_start.index + 1, raft.last_index);
+  return options;
+}
 
-  net::PeerTransportOptions transport_options;
-  transport_options.cluster_id = ClusterId(identity.cluster_id);
-  transport_options.id = id;
-  transport_options.disk_incarnation = identity.disk_incarnation;
-  transport_options.tick_ns = options.driver.tick_ns;
-  transport_options.tls = peer_tls;
-  transport_options.secrets = settings->cluster_secrets;
-  server::Server* admitting = nullptr;  // set before the transport runs
-  transport_options.admit_join = [&admitting](const std::string& user,
-                                              const std::string& password) {
-    return AdmitJoin(admitting, user, password);
+Status OpenTransport(Node* node) {
+  const server::Settings& settings = *node->settings;
+  const engine::Identity& identity = node->directory->identity();
+  const raft::NodeId id = node->founding.id;
+  net::PeerTransportOptions options;
+  options.cluster_id = ClusterId(identity.cluster_id);
+  options.id = id;
+  options.disk_incarnation = identity.disk_incarnation;
+  options.tick_ns = kTickMs * 1'000'000;
+  options.tls = node->peer_tls();
+  options.secrets = settings.cluster_secrets;
+  options.admit_join = [node](const std::string& user, const std::string& password) {
+    return AdmitJoin(node->admitting, user, password);
   };
-  const raft::Membership known = replica::KnownMembership(**engine, **log_store);
+  const raft::Membership known = replica::KnownMembership(*node->engine, *node->log_store);
   const raft::Peer* own = raft::FindPeer(known, id);
-  const bool as_known = own != nullptr && !SaysOwnUrl(*settings);
-  const std::string own_url = as_known ? own->url : founding.url;
-  const Status addressed = PeerListenAddress(*settings, own_url, &transport_options.listen_host,
-                                             &transport_options.listen_port);
-  if (!addressed.ok()) return Fail(addressed);
-  if (!AwaitOwnNames(*settings, own_url, signals)) return 0;
-  CheckAnnouncedAddresses(*settings, own_url);
+  const bool as_known = own != nullptr && !SaysOwnUrl(settings);
+  const std::string own_url = as_known ? own->url : node->founding.url;
+  RETURN_IF_ERROR(PeerListenAddress(settings, own_url, &options.listen_host, &options.listen_port));
+  node->interrupted = !AwaitOwnNames(settings, own_url, node->signals);
+  if (node->interrupted) return Status::Ok();
+  CheckAnnouncedAddresses(settings, own_url);
   // A founder that is alone, and was never told an address for peers, listens when it gets one.
-  transport_options.listen = SaysOwnUrl(*settings) ||
-                             (as_known && own->url != server::kDefaultPeerUrl) ||
-                             (*log_store)->GetRecord(replica::kJoinedRecord) ||
-                             !(raft::IsOnlyVoter(known, id) && known.learners.empty());
-  Result<std::unique_ptr<replica::Transport>> transport = net::MakePeerTransport(transport_options);
-  if (!transport.ok()) return Fail(transport.status());
+  options.listen = SaysOwnUrl(settings) || (as_known && own->url != server::kDefaultPeerUrl) ||
+                   node->log_store->GetRecord(replica::kJoinedRecord) ||
+                   !(raft::IsOnlyVoter(known, id) && known.learners.empty());
+  Result<std::unique_ptr<replica::Transport>> transport = net::MakePeerTransport(options);
+  if (!transport.ok()) return transport.status();
   // A node made by new-cluster expects others to join, but can serve without its default peer port.
   if (own != nullptr && own->added.index != 0) {
     const Status listening = (*transport)->Listen();
     if (!listening.ok()) log::warn("no node can join: {}", listening.message());
   }
+  node->transport = std::move(*transport);
+  return Status::Ok();
+}
 
+// Makes every part of *node, unless it is interrupted.
+Status OpenNode(Node* node) {
+  log::info("data directory {}", node->settings->data_dir);
+  RETURN_IF_ERROR(PrepareProcess(node));
+  const Status founded = FindCluster(*node->settings, node->peer_tls(), node->signals,
+                                     &node->founding, &node->interrupted);
+  if (node->interrupted || !founded.ok()) return founded;
+  RETURN_IF_ERROR(OpenDirectory(node));
+  RETURN_IF_ERROR(OpenStorage(node));
+  replica::ThreadedReplicaOptions options = MakeReplicaOptions(node);
+  RETURN_IF_ERROR(replica::RecoverLog(*node->engine, node->log_store.get(), &options.driver.raft));
+  const raft::Config& raft = options.driver.raft;
+  log::info("recovered term {}, commit index {}, applied index {}, log {}..{}",
+            raft.hard_state.term, raft.hard_state.commit_index, raft.applied_index,
+            raft.log_start.index + 1, raft.last_index);
+  RETURN_IF_ERROR(OpenTransport(node));
+  if (node->interrupted) return Status::Ok();
+  node->replica = replica::MakeThreadedReplica(options, SystemClock(), node->engine.get(),
+                                               node->log_store.get(), node->transport.get());
+  return Status::Ok();
+}
+
+net::IoOptions MakeIoOptions(Node* node) {
+  const server::Settings& settings = *node->settings;
+  net::IoOptions options;
+  options.threads = static_cast<int>(settings.io_threads);
+  options.bind = settings.bind;
+  options.redis_port = settings.redis_port == 0 ? -1 : static_cast<int>(settings.redis_port);
+  options.tls_port = settings.tls_port == 0 ? -1 : static_cast<int>(settings.tls_port);
+  options.unix_socket = settings.unixsocket;
+  options.unix_socket_mode =
+      static_cast<mode_t>(std::strtoul(settings.unixsocketperm.c_str(), nullptr, 8));
+  options.http_by_tls = settings.tls_http;
+  options.tls = &node->tls;
+  options.spill_directory = settings.data_dir;
+  options.http_port = static_cast<int>(settings.http_port);
+  options.http_connections = static_cast<size_t>(node->descriptors.http);
+  options.tcp_backlog = static_cast<int>(settings.tcp_backlog);
+  return options;
+}
+
+void AnnounceReadiness(const Node& node, const net::IoLoops& loops) {
+  const server::Settings& settings = *node.settings;
+  log::info("serving Redis clients on {}, {} {}", WaysIn(loops, settings.unixsocket),
+            settings.tls_http ? "HTTPS" : "HTTP",
+            settings.http_port < 0 ? "off" : "on port " + std::to_string(loops.http_port()));
+  if (node.directory->created()) {
+    transfer::WarnAboutRedisFiles(settings.data_dir, loops.redis_port(), loops.tls_port());
+  }
+
+  // Readiness needs no quorum, or starting the first founder would wait for the others.
+  NotifyServiceManager("READY=1");
+}
+
+void AwaitStopSignal(const Node& node) {
+  int signal_number = 0;
+  sigwait(&node.signals, &signal_number);
+  log::info("stopping{}", node.removed              ? ": removed from the cluster"
+                          : signal_number == SIGINT ? " on SIGINT"
+                                                    : " on SIGTERM");
+  NotifyServiceManager("STOPPING=1");
+}
+
+// Serves clients until a signal arrives, and returns the exit code.
+int Serve(Node* node) {
+  const server::Settings& settings = *node->settings;
+  server::Config* const config = node->config.get();
+  replica::OwnedReplica* const replica = node->replica.get();
   const Clock* clock = SystemClock();
-  std::unique_ptr<replica::OwnedReplica> replica = replica::MakeThreadedReplica(
-      options, clock, engine->get(), log_store->get(), transport->get());
-  server::Server server(replica.get(), config->get(), clock, &server::CommandTable::All(), limits);
+  server::Server server(replica, config, clock, &server::CommandTable::All(),
+                        server::LimitsOf(settings));
   server.knows_users = false;
-  server.declared_users = &declared_users;
-  server.declared_settings = &declared_settings;
-  admitting = &server;
+  server.declared_users = &node->declared_users;
+  server.declared_settings = &*node->declared_settings;
+  node->admitting = &server;
   // SHUTDOWN ends the node the way SIGTERM does.
   server.SetShutdownHook([] { kill(getpid(), SIGTERM); });
-  server.SetTlsHook([&tls](const server::Settings& now) { return tls.Load(now); });
+  server.SetTlsHook([node](const server::Settings& now) { return node->tls.Load(now); });
 
-  net::IoOptions io_options;
-  io_options.threads = static_cast<int>(settings->io_threads);
-  io_options.bind = settings->bind;
-  io_options.redis_port = settings->redis_port == 0 ? -1 : static_cast<int>(settings->redis_port);
-  io_options.tls_port = settings->tls_port == 0 ? -1 : static_cast<int>(settings->tls_port);
-  io_options.unix_socket = settings->unixsocket;
-  io_options.unix_socket_mode =
-      static_cast<mode_t>(std::strtoul(settings->unixsocketperm.c_str(), nullptr, 8));
-  io_options.http_by_tls = settings->tls_http;
-  io_options.tls = &tls;
-  io_options.spill_directory = settings->data_dir;
-  io_options.http_port = static_cast<int>(settings->http_port);
-  io_options.http_connections = static_cast<size_t>(descriptors.http);
-  io_options.tcp_backlog = static_cast<int>(settings->tcp_backlog);
+  const net::IoOptions io_options = MakeIoOptions(node);
   net::IoLoops loops(&server, io_options);
   follow::Service outbound(
-      replica.get(), static_cast<replica::Lane>(io_options.threads),
-      {.cluster = identity.cluster_id,
+      replica, static_cast<replica::Lane>(io_options.threads),
+      {.cluster = node->directory->identity().cluster_id,
        .find_command = server::FindCommandSpec,
-       .defaults = [&config] { return server::OutboundDefaults(*(*config)->settings()); },
-       .defaults_at_start = server::OutboundDefaults(*settings)});
+       .defaults = [config] { return server::OutboundDefaults(*config->settings()); },
+       .defaults_at_start = server::OutboundDefaults(settings)});
   server.outbound = &outbound;
-  const MemoryWatch memory_watch(config->get());
-  std::optional<evict::UsageKeeper> usage_keeper(std::in_place, settings->data_dir,
+  const MemoryWatch memory_watch(config);
+  std::optional<evict::UsageKeeper> usage_keeper(std::in_place, settings.data_dir,
                                                  &replica->eviction()->usage, clock);
   Status started = replica->Start();
   if (started.ok()) started = loops.Start();
@@ -399,35 +459,47 @@ int Main(const std::vector<std::string>& flags) {
     return Fail(started);
   }
   outbound.Start();
-  log::info("serving Redis clients on {}, {} {}", WaysIn(loops, settings->unixsocket),
-            settings->tls_http ? "HTTPS" : "HTTP",
-            settings->http_port < 0 ? "off" : "on port " + std::to_string(loops.http_port()));
-  if ((*directory)->created()) {
-    transfer::WarnAboutRedisFiles(settings->data_dir, loops.redis_port(), loops.tls_port());
-  }
-
-  // Readiness needs no quorum, or starting the first founder would wait for the others.
-  NotifyServiceManager("READY=1");
-  int signal_number = 0;
-  sigwait(&signals, &signal_number);
-  log::info("stopping{}", removed                   ? ": removed from the cluster"
-                          : signal_number == SIGINT ? " on SIGINT"
-                                                    : " on SIGTERM");
-  NotifyServiceManager("STOPPING=1");
+  AnnounceReadiness(*node, loops);
+  AwaitStopSignal(*node);
   replica->HandOver();
   loops.Stop(kStopGraceMs);
   outbound.Stop();
   replica->Stop();
   usage_keeper.reset();
-  if (removed) {
+  if (node->removed) {
     log::error(
         "this node was removed from the cluster; its data directory {} can be deleted, and with an "
         "empty one the node can be added again",
-        settings->data_dir);
+        settings.data_dir);
     return kExitRemoved;
   }
   log::info("stopped");
   return 0;
+}
+
+int Main(const std::vector<std::string>& flags) {
+  Node node;
+  if (const auto exit_code = cli::ReadConfiguration(flags, &node.config)) return *exit_code;
+  node.settings = node.config->settings();
+  Status status =
+      log::Init(node.settings->log_level, node.settings->log_file,
+                node.settings->log_format == "json" ? log::Format::kJson : log::Format::kText);
+  if (!status.ok()) {
+    std::fprintf(stderr, "metaStore: %s\n", status.message().c_str());
+    return cli::kExitBadFlags;
+  }
+  status = node.tls.Load(*node.settings);
+  if (!status.ok()) return Fail(status, cli::kExitBadFlags);
+  node.signals = BlockStopSignals();
+
+  log::info("metaStore {}, pid {}", kVersion, getpid());
+  for (const std::string& warning : node.config->loaded().warnings) log::warn("{}", warning);
+  status = SetOwnId(&node);
+  if (node.interrupted) return 0;
+  if (!status.ok()) return Fail(status, cli::kExitBadFlags);
+  status = OpenNode(&node);
+  if (node.interrupted) return 0;
+  return status.ok() ? Serve(&node) : Fail(status);
 }
 
 // A process may be started without standard streams. The next file or socket would take their
@@ -440,32 +512,14 @@ void OpenStandardStreams() {
   if (fd >= 0) close(fd);
 }
 
-struct Subcommand {
-  std::string_view name;
-  int (*run)(const std::vector<std::string>& args);
-};
-constexpr Subcommand kSubcommands[] = {
-    {"backup", BackupMain},
-    {"check", CheckMain},
-    {"check-config", CheckConfigMain},
-    {"compare", CompareMain},
-    {"export", ExportMain},
-    {"import", ImportMain},
-    {"log", LogMain},
-    {"new-cluster", NewClusterMain},
-    {"restore", RestoreMain},
-    {"status", StatusMain},
-};
-
 }  // namespace
 }  // namespace metastore
 
 int main(int argc, char** argv) {
   metastore::OpenStandardStreams();
-  for (const auto& [name, run] : metastore::kSubcommands) {
-    if (argc > 1 && name == argv[1]) return run(std::vector<std::string>(argv + 2, argv + argc));
-  }
+  const std::vector<std::string> args(argv + std::min(argc, 1), argv + argc);
+  if (const auto exit_code = metastore::cli::RunSubcommand(args)) return *exit_code;
   // Lua would take a want of memory for an error of the script that runs: on this replica alone.
   std::set_new_handler([] { metastore::CheckFailed(__FILE__, __LINE__, "out of memory"); });
-  return metastore::Main(std::vector<std::string>(argv + 1, argv + argc));
+  return metastore::Main(args);
 }

@@ -15,17 +15,6 @@ namespace {
 
 std::string HelpText() {
   std::string text =
-      "Usage: metaStore [REDIS_CONF] [--option value] ...\n"
-      "       metaStore check-config ...            validates the same arguments and exits\n"
-      "       metaStore check --data-dir DIR        verifies a stopped node's directory\n"
-      "       metaStore new-cluster --data-dir DIR  creates a cluster from it or a backup\n"
-      "       metaStore backup --output FILE        downloads a backup from a running node\n"
-      "       metaStore restore --from PATH ...     restores a backup, or a point in time\n"
-      "       metaStore log --from DIR              lists the commands in the log archive\n"
-      "       metaStore compare URL URL             compares the data of two servers\n"
-      "       metaStore import PATH                 loads an RDB file or AOF into a cluster\n"
-      "       metaStore export --output FILE        writes an RDB file for Redis or Valkey\n"
-      "       metaStore status [URL]                shows the status of a running node\n\n"
       "A Redis-protocol store replicated with Raft. Without options it runs one node on\n"
       "127.0.0.1, RESP on port 6379 and HTTP on port 12380, with its data in data/1.\n\n"
       "The variable METASTORE_DATA_DIR sets --data-dir, and so on; with the suffix _FILE it\n"

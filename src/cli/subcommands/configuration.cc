@@ -1,0 +1,70 @@
+#include "cli/subcommands/configuration.h"
+
+#include <cstdio>
+
+#include "cli/subcommands/command_line.h"
+#include "cli/subcommands/table.h"
+#include "config/loader.h"
+#include "config/option_values.h"
+#include "config/text_file.h"
+#include "net/tls.h"
+
+namespace metastore::cli {
+namespace {
+
+// Prints the options that differ from their defaults, and the names of the users.
+void PrintConfiguration(const server::Loaded& loaded) {
+  const server::Settings defaults = server::Defaults();
+  for (const server::OptionSpec& option : server::Options()) {
+    const std::string value = server::FormatFileValue(option, loaded.settings);
+    if (value == server::FormatFileValue(option, defaults)) continue;
+    const std::string name(option.name == "port" ? option.alias : option.name);
+    const bool is_secret =
+        name.find("pass") != name.npos || name.ends_with("secret") || name == "masterauth";
+    std::printf("%s %s\n", name.c_str(), is_secret ? "(hidden)" : value.c_str());
+  }
+  for (const auto& [name, line] : loaded.users)
+    std::printf("user %s\n", server::Quoted(name).c_str());
+}
+
+int RefuseConfiguration(const Status& status) {
+  const std::string message = status.message();
+  for (std::string_view rest = message; !rest.empty();) {
+    std::fprintf(stderr, "metaStore: %s\n", std::string(server::TakeLine(&rest)).c_str());
+  }
+  return kExitBadFlags;
+}
+
+int RunCheckConfig(CommandLine* line) {
+  std::unique_ptr<server::Config> config;
+  if (const auto exit_code = ReadConfiguration(line->args(), &config)) return *exit_code;
+  net::TlsCredentials tls;
+  const Status tls_loaded = tls.Load(*config->settings());
+  if (!tls_loaded.ok()) return RefuseConfiguration(tls_loaded);
+  for (const std::string& warning : config->loaded().warnings) {
+    std::fprintf(stderr, "metaStore: warning: %s\n", warning.c_str());
+  }
+  PrintConfiguration(config->loaded());
+  std::puts("configuration OK");
+  return 0;
+}
+
+}  // namespace
+
+const Subcommand kCheckConfig = {
+    "check-config", "validates the arguments of a node without starting it", "", RunCheckConfig};
+
+std::optional<int> ReadConfiguration(const std::vector<std::string>& args,
+                                     std::unique_ptr<server::Config>* config) {
+  std::string text;
+  auto read = server::Config::FromFlags(args, &text, server::ProcessVariables());
+  if (!read.ok()) return RefuseConfiguration(read.status());
+  *config = std::move(*read);
+  if (text.empty()) return std::nullopt;
+  // The help of the options, unlike the version, follows the list of subcommands.
+  if (!text.starts_with("metaStore ")) text.insert(0, Overview() + "\n");
+  std::fputs(text.c_str(), stdout);
+  return 0;
+}
+
+}  // namespace metastore::cli

@@ -1,0 +1,36 @@
+// The command line of `metaStore log`; tools/backup_listing.h does the work.
+#include "cli/subcommands/command_line.h"
+#include "cli/subcommands/stored_data.h"
+#include "cli/subcommands/table.h"
+#include "cli/tools/backup_listing.h"
+#include "commands/core/command_table.h"
+
+namespace metastore::cli {
+namespace {
+
+constexpr char kUsage[] =
+    "Usage: metaStore log --from DIR [--since POINT] [--until POINT] [--match PATTERN]\n"
+    "\n"
+    "Lists the write commands in the log archive. The first column is the position to give to\n"
+    "metaStore restore --until for the state just before that command.\n";
+
+int RunLog(CommandLine* line) {
+  Arguments from;
+  backup::LogFilter filter;
+  line->Add("--from DIR", Into(&from), "a backup-dir; repeat it to add those of other nodes")
+      .required = true;
+  line->Add("--since POINT", Into(&filter.since), "start at this point");
+  line->Add("--until POINT", Into(&filter.until), "stop just before this point");
+  line->Add("--match PATTERN", Into(&filter.pattern),
+            "a case-insensitive glob for the command's name or any argument");
+  if (const auto exit_code = line->Parse(kPointHelp)) return *exit_code;
+  const Result<backup::Catalog> catalog = backup::Catalog::Open(from);
+  if (!catalog.ok()) return line->Finish(catalog.status());
+  return line->Finish(ListLog(*catalog, filter, server::FindCommandSpec, PrintLine, PrintNote));
+}
+
+}  // namespace
+
+const Subcommand kLog = {"log", "lists the commands in the log archive", kUsage, RunLog};
+
+}  // namespace metastore::cli

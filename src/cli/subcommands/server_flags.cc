@@ -1,0 +1,86 @@
+#include "cli/subcommands/server_flags.h"
+
+#include <cstdlib>
+#include <fstream>
+
+#include "base/parse.h"
+
+namespace metastore::cli {
+namespace {
+
+constexpr uint64_t kMaxTimeoutS = 1'000'000;
+constexpr uint16_t kHttpPort = 12380;
+constexpr int64_t kHttpTimeoutMs = 10'000;
+
+Status ReadPassword(const std::string& path, std::string* password) {
+  std::ifstream file(path);
+  if (!std::getline(file, *password)) {
+    return Status::InvalidArgument("the password file " + path + " is unreadable or empty");
+  }
+  if (password->ends_with('\r')) password->pop_back();
+  return Status::Ok();
+}
+
+}  // namespace
+
+ServerFlags::ServerFlags(CommandLine* line, client::Protocol protocol, const std::string& side)
+    : protocol_(protocol), prefix_(side.empty() ? "--" : "--" + side + "-") {
+  const bool is_http = protocol == client::Protocol::kHttp;
+  line->BeginGroup(side.empty() ? "Connection options" : "Options for the " + side);
+  const auto add = [&](const char* syntax, std::string* value, const char* help) {
+    const auto take = [this, value](const std::string& text) {
+      is_given_ = true;
+      *value = text;
+      return Status::Ok();
+    };
+    line->Add(prefix_ + syntax, take, help).may_be_empty = is_http;
+  };
+  add("url URL", &url,
+      is_http ? "http://HOST:PORT, or https://HOST:PORT with tls-http (127.0.0.1:12380)"
+              : "redis://HOST:PORT, or rediss://HOST:PORT for TLS (127.0.0.1:6379)");
+  add("user NAME", &user_, "the ACL user");
+  add("password-file FILE", &password_file_,
+      "the password; REDISCLI_AUTH or the URL can also supply it");
+  add("cacert FILE", &tls_.ca_file, "the CA of the server's certificate (the system's CAs)");
+  add("cert FILE", &tls_.certificate_file, "a client certificate");
+  add("key FILE", &tls_.key_file, "its private key");
+  add("sni NAME", &tls_.server_name, "the name in the server's certificate (HOST)");
+  add("timeout SECONDS", &timeout_,
+      is_http ? "the longest wait for the response; 0 for no limit (10)"
+              : "the longest wait for the server; 0 for no limit (60)");
+}
+
+Result<client::Endpoint> ServerFlags::Resolve() const {
+  const bool is_http = protocol_ == client::Protocol::kHttp;
+  client::Endpoint endpoint;
+  if (is_http) {
+    endpoint.port = kHttpPort;
+    endpoint.timeout_ms = kHttpTimeoutMs;
+  }
+  endpoint.tls = tls_;
+  const bool has_certificate = !tls_.certificate_file.empty();
+  const bool has_tls_flags = has_certificate || !tls_.ca_file.empty() || !tls_.server_name.empty();
+  endpoint.uses_tls = has_tls_flags;
+  if (const char* password = std::getenv("REDISCLI_AUTH")) endpoint.password = password;
+  if (!url.empty()) RETURN_IF_ERROR(client::ParseUrl(url, &endpoint, protocol_));
+  // As in its first release, `status` ignores the TLS flags that it does not use.
+  const bool checks_tls_flags = !is_http || (endpoint.uses_tls && has_certificate);
+  if (checks_tls_flags && has_certificate == tls_.key_file.empty()) {
+    return Status::InvalidArgument(prefix_ + "cert and " + prefix_ + "key must be given together");
+  }
+  if (checks_tls_flags && has_tls_flags && !endpoint.uses_tls) {
+    return Status::InvalidArgument("TLS options need a rediss:// URL");
+  }
+  if (!user_.empty()) endpoint.user = user_;
+  if (!password_file_.empty()) RETURN_IF_ERROR(ReadPassword(password_file_, &endpoint.password));
+  if (!timeout_.empty()) {
+    uint64_t seconds = 0;
+    if (!ParseUint64(timeout_, &seconds) || seconds > kMaxTimeoutS) {
+      return Status::InvalidArgument(prefix_ + "timeout needs a number of seconds");
+    }
+    endpoint.timeout_ms = static_cast<int64_t>(seconds) * 1000;
+  }
+  return endpoint;
+}
+
+}  // namespace metastore::cli

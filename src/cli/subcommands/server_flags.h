@@ -1,0 +1,36 @@
+// ServerFlags: the flags with which every subcommand names a server and its credentials.
+#pragma once
+
+#include <string>
+
+#include "cli/subcommands/command_line.h"
+#include "client/endpoint.h"
+
+namespace metastore::cli {
+
+class ServerFlags {
+ public:
+  // Adds the flags to *line as a group of their own. With a `side` such as "source", they are
+  // --source-url, --source-user and so on.
+  explicit ServerFlags(CommandLine* line, client::Protocol protocol = client::Protocol::kResp,
+                       const std::string& side = "");
+  ServerFlags(const ServerFlags&) = delete;
+  ServerFlags& operator=(const ServerFlags&) = delete;
+
+  // After CommandLine::Parse. Resolve also reads the password file and REDISCLI_AUTH.
+  bool IsGiven() const { return is_given_; }
+  Result<client::Endpoint> Resolve() const;
+
+  std::string url;  // public, so that an operand can set it too
+
+ private:
+  const client::Protocol protocol_;
+  const std::string prefix_;
+  bool is_given_ = false;
+  std::string user_;
+  std::string password_file_;
+  std::string timeout_;
+  client::TlsOptions tls_;
+};
+
+}  // namespace metastore::cli

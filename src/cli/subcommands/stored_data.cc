@@ -1,0 +1,46 @@
+#include "cli/subcommands/stored_data.h"
+
+#include <unistd.h>
+
+#include <cstdlib>
+#include <new>
+
+#include "backup/files.h"
+#include "base/log.h"
+#include "machine/membership_change.h"
+
+namespace metastore::cli {
+
+TakeValue Into(std::optional<backup::LogPoint>* point) {
+  return [point](const std::string& value) {
+    const Result<backup::LogPoint> parsed = backup::LogPoint::Parse(value);
+    if (parsed.ok()) *point = *parsed;
+    return parsed.status();
+  };
+}
+
+TakeValue IntoPeerUrl(std::string* url) {
+  return [url](const std::string& value) {
+    std::string host;
+    uint16_t port = 0;
+    *url = value;
+    if (replica::SplitUrl(value, &host, &port)) return Status::Ok();
+    return Status::InvalidArgument("'" + value + "' is not of the form http://HOST:PORT");
+  };
+}
+
+// /tmp is often held in memory.
+std::string DefaultTempDirectory() {
+  const char* named = std::getenv("TMPDIR");
+  if (named != nullptr && *named != '\0') return named;
+  return access("/var/tmp", W_OK) == 0 ? "/var/tmp" : "/tmp";
+}
+
+void PrepareForReplay() {
+  CHECK_OK(log::SetLevel("warn"));
+  backup::FailReadsOnInterrupt();
+  // As in a node: a script must not see a failed allocation as its own error.
+  std::set_new_handler([] { CheckFailed(__FILE__, __LINE__, "out of memory"); });
+}
+
+}  // namespace metastore::cli
