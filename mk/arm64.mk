@@ -24,7 +24,7 @@ arm64-test:
 arm64-binaries: $(ARM64_SYSROOT)/complete
 	+@$(AGAIN) CONFIG=arm64 CXX='aarch64-linux-gnu-g++ --sysroot=$(ARM64_SYSROOT)' \
 	  CXXFLAGS_arm64='$(ARM64_CXXFLAGS) -Wno-psabi' \
-	  PKG_CONFIG='env PKG_CONFIG_LIBDIR=$(ARM64_LIBDIR)/pkgconfig PKG_CONFIG_SYSROOT_DIR=$(ARM64_SYSROOT) pkg-config' \
+	  PKG_CONFIG='env PKG_CONFIG_LIBDIR=$(ARM64_LIBDIR)/pkgconfig:$(ARM64_SYSROOT)/usr/share/pkgconfig PKG_CONFIG_SYSROOT_DIR=$(ARM64_SYSROOT) pkg-config' \
 	  build/arm64/metaStore build/arm64/tests/portability_test
 
 $(BUILD)/tests/portability_test: $(ARM64_TESTS:%.cc=$(BUILD)/%.o) $(LIBS)

@@ -11,10 +11,12 @@ destination = "$(DESTDIR)$(patsubst ~/%,$(HOME)/%,$(1))"
 install: $(SERVER)
 	@packaging/install.sh $< $(call destination,$(PREFIX)) $(call destination,$(SYSCONFDIR))
 
+PACKAGING_deb := debhelper
+PACKAGING_dist := dpkg-dev patchelf
 # One rule installs the packages for both, because apt cannot run twice at once.
 .PHONY: package-inputs
 package-inputs:
-	$(call install_packages,$(BUILD_PACKAGES) dpkg-dev patchelf)
+	$(call install_packages,$(BUILD_PACKAGES) $(foreach goal,$(MAKECMDGOALS),$(PACKAGING_$(goal))))
 	+@$(AGAIN) $(SERVER)
 deb dist: package-inputs
 	@packaging/make_$@.sh $(SERVER) "$(DIST_DIR)"
@@ -26,7 +28,7 @@ PLATFORM := PLATFORM_DIR="$(PLATFORM_DIR)" tests/platform/run.sh
 .PHONY: platform-deps package-test deb-test dist-test git-install-test
 .PHONY: platform-test debian13-test rocksdb11-test snapshot-exchange-test
 platform-deps:
-	$(call install_packages,$(BUILD_PACKAGES) $(TEST_PACKAGES) debootstrap git iproute2 lintian systemd)
+	$(call install_packages,$(BUILD_PACKAGES) $(TEST_PACKAGES) debootstrap git iproute2 lintian patchelf systemd)
 
 package-test:
 	+@set -e; for check in deb dist git-install; do $(AGAIN) $$check-test; done

@@ -51,6 +51,7 @@ project-test: $(BUILD)/metaStore
 	$(PYTHON_TEST) tests/project/readme_test.py -v
 	$(PYTHON_TEST) tests/project/docs_test.py -v
 	$(PYTHON_TEST) tests/project/tools_test.py -v
+	$(PYTHON_TEST) tests/project/command_line_test.py -v
 	$(PYTHON_TEST) tests/project/monitoring_test.py -v
 	$(PYTHON_TEST) tests/project/install_test.py -v
 

@@ -45,6 +45,24 @@ class InstallTest(unittest.TestCase):
                          re.findall(r"^\| `([\w-]+)` .* \| (?:yes|no|cluster-wide) \| ",
                                     options, re.M))
 
+    def test_the_package_installs_a_service_that_it_does_not_start(self):
+        subprocess.run(["packaging/make_deb.sh", "/bin/true", self.directory], cwd=ROOT, check=True,
+                       env={**os.environ, "DEB_VERSION": "1:2.3-4"})
+        package = self.directory / "package"
+        (archive,) = self.directory.glob("metastore_2.3-4_*.deb")
+        subprocess.run(["dpkg-deb", "--raw-extract", archive, package], check=True)
+        control = {path.name: path.read_text() for path in (package / "DEBIAN").iterdir()}
+        self.assertEqual(control["conffiles"], "/etc/metastore/metastore.conf\n")
+        self.assertRegex(control["control"], r"Version: 1:2\.3-4\n(?s:.*)Depends: adduser, libc6")
+        self.assertRegex(control["control"], r"Built-Using: lua5\.1 .*, rocksdb ")
+        self.assertEqual(re.findall(r"deb-systemd-invoke (\S+)", control["postinst"]),
+                         ["try-restart"])
+        self.assertEqual(re.findall(r"deb-systemd-invoke (\S+)", control["prerm"]), ["stop"])
+        self.assertEqual(len(list(package.glob("**/systemd/system/metastore.service"))), 1)
+        self.assertTrue((package / "usr/share/doc/metastore/docs/operating/options.md").exists())
+        self.assertTrue(os.access(package / "usr/share/doc/metastore/deploy/backup/upload.sh",
+                                  os.X_OK))
+
     def test_warnings_are_errors_only_in_development(self):
         for goal, expected in (("all", False), ("install", False), ("unit-binaries", True)):
             commands = make("--dry-run", f"BUILD={self.directory}", goal).stdout

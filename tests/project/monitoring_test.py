@@ -173,13 +173,14 @@ class MonitoringTest(NodesTest):
         password_file = self.servers.directory / "password"
         password_file.write_text("p\r\n")
         self.assert_status(status(url, "--password-file", password_file), 0, re.escape(shown))
+        self.assert_status(status("--url", url.replace("//", "//:p@")), 0, re.escape(shown))
         self.assert_status(status(url), 2, "password is missing or wrong")
         self.assert_status(status(url, "--user", "reader", password="r"), 2, "no permissions")
         restricted = status(url, "--user", "watcher", password="w")
         self.assert_status(restricted, 0, r"SET \(details need")
         self.assertNotIn("private", restricted[1])
         self.assert_status(status("--port", node.port), 2, "use the node's HTTP port")
-        self.assert_status(status(url, "--user"), 2, "bad option --user")
+        self.assert_status(status(url, "--user"), 2, "--user needs a value")
         self.servers.stop([node])
         self.assert_status(status(url), 2, "cannot connect .*Connection refused")
 
@@ -199,8 +200,10 @@ class MonitoringTest(NodesTest):
         url = f"https://{servers.HOST}:{node.http_port}"
         flags = ["--cacert", certificate, "--cert", certificate, "--key", key]
         self.assert_status(status(url, *flags), 1, "expires in 7[12] h")
-        self.assert_status(status(url), 2, "certificate verify failed")
-        self.assert_status(status(f"localhost:{node.http_port}", *flags), 2, "verify failed")
+        self.assert_status(status(url), 2, "self-signed certificate; check the CA")
+        by_name = f"localhost:{node.http_port}"
+        self.assert_status(status(by_name, *flags), 2, "hostname mismatch")
+        self.assert_status(status(by_name, *flags, "--sni", servers.HOST), 1, "expires in")
         self.assert_status(status(url, *flags[:2]), 2, "requires a client certificate")
         issue(90)
         connect(node).config_set("tls-cert-file", certificate)
