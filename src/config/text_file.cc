@@ -1,6 +1,5 @@
 #include "config/text_file.h"
 
-#include <fmt/core.h>
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -10,23 +9,13 @@
 #include <fstream>
 #include <optional>
 
+#include "base/text/encodings.h"
+
 namespace metastore::server {
 namespace {
 
 constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 constexpr size_t kMaxVisibleBytes = 100;
-
-void AppendUtf8(uint32_t code, std::string* text) {
-  if (code < 0x80) {
-    *text += static_cast<char>(code);
-    return;
-  }
-  int following = 1;
-  if (code >= 0x800) ++following;
-  if (code >= 0x10000) ++following;
-  *text += static_cast<char>((0xff80U >> following) | (code >> (6 * following)));
-  while (following-- > 0) *text += static_cast<char>(0x80 | ((code >> (6 * following)) & 0x3f));
-}
 
 // Not iconv, whose UTF-16 module is missing from minimal images.
 std::optional<std::string> FromUtf16(std::string_view bytes, bool big_endian) {
@@ -101,13 +90,6 @@ std::string_view TakeLine(std::string_view* text) {
   return line;
 }
 
-std::string Visible(std::string_view text) {
-  std::string shown;
-  for (const char c : text.substr(0, kMaxVisibleBytes)) {
-    const auto byte = static_cast<uint8_t>(c);
-    shown += byte >= ' ' && byte < 0x7f ? std::string(1, c) : fmt::format("\\x{:02x}", byte);
-  }
-  return text.size() > kMaxVisibleBytes ? shown + "..." : shown;
-}
+std::string Visible(std::string_view text) { return PrintableAscii(text, kMaxVisibleBytes); }
 
 }  // namespace metastore::server

@@ -1,13 +1,12 @@
 #include "net/http_access.h"
 
-#include <openssl/evp.h>
-
 #include <algorithm>
 #include <string>
 #include <vector>
 
 #include "base/check.h"
 #include "base/parse.h"
+#include "base/text/encodings.h"
 #include "config/config.h"
 #include "net/http_key.h"
 #include "server/dispatch/local_access.h"
@@ -36,20 +35,6 @@ bool IsAllowedHost(const std::vector<std::string>& allowed, std::string_view hos
 bool IsSameOrigin(std::string_view origin, const std::string& host, bool uses_tls) {
   return EqualsIgnoreCase(origin, "https://" + host) ||
          (!uses_tls && EqualsIgnoreCase(origin, "http://" + host));
-}
-
-// Empty if the text is not base64. Padding is optional.
-std::string DecodeBase64(std::string_view text) {
-  std::vector<unsigned char> padded(text.begin(), text.end());
-  while (!padded.empty() && padded.back() == '=') padded.pop_back();
-  const int length = static_cast<int>(padded.size() * 3 / 4);
-  if (length == 0) return "";
-  while (padded.size() % 4 != 0) padded.push_back('=');
-  std::vector<unsigned char> bytes(padded.size());
-  if (EVP_DecodeBlock(bytes.data(), padded.data(), static_cast<int>(padded.size())) < length) {
-    return "";
-  }
-  return {bytes.begin(), bytes.begin() + length};
 }
 
 HttpAccess Refuse(int status, std::string_view why) {

@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "base/parse.h"
+#include "base/text/encodings.h"
 #include "script/arena.h"
 #include "script/arena_vector.h"
 #include "script/json_codec.h"
@@ -228,16 +229,9 @@ class Decoder {
       if (code >= 0xdc00 || !TakeUnit(&low) || low < 0xdc00 || low >= 0xe000) return false;
       code = 0x10000 + ((code - 0xd800) << 10) + (low - 0xdc00);
     }
-    if (code < 0x80) {
-      string_.push_back(static_cast<char>(code));
-      return true;
-    }
-    const int rest = code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;  // bytes after the first
-    const uint32_t marks[] = {0, 0xc0, 0xe0, 0xf0};
-    string_.push_back(static_cast<char>(marks[rest] | code >> (6 * rest)));
-    for (int i = rest - 1; i >= 0; --i) {
-      string_.push_back(static_cast<char>(0x80 | (code >> (6 * i) & 0x3f)));
-    }
+    std::string character;
+    AppendUtf8(code, &character);
+    for (const char c : character) string_.push_back(c);
     return true;
   }
   bool TakeUnit(uint32_t* unit) {
@@ -245,10 +239,8 @@ class Decoder {
     if (escape.size() < 6 || !escape.starts_with("\\u")) return false;
     *unit = 0;
     for (char c : escape.substr(2)) {
-      const char lower = ToLowerAscii(c);
-      const bool digit = c >= '0' && c <= '9';
-      if (!digit && (lower < 'a' || lower > 'f')) return false;
-      *unit = *unit << 4 | static_cast<uint32_t>(digit ? c - '0' : lower - 'a' + 10);
+      if (HexDigit(c) < 0) return false;
+      *unit = *unit << 4 | static_cast<uint32_t>(HexDigit(c));
     }
     at_ += 6;
     return true;

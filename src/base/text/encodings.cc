@@ -1,9 +1,10 @@
 #include "base/text/encodings.h"
 
+#include <fmt/core.h>
 #include <openssl/evp.h>
 
 #include <bit>
-#include <cstdint>
+#include <vector>
 
 #include "base/parse.h"
 
@@ -33,6 +34,18 @@ bool IsUtf8(std::string_view text) {
   return true;
 }
 
+void AppendUtf8(uint32_t code, std::string* text) {
+  if (code < 0x80) {
+    *text += static_cast<char>(code);
+    return;
+  }
+  int following = 1;
+  if (code >= 0x800) ++following;
+  if (code >= 0x10000) ++following;
+  *text += static_cast<char>((0xff80U >> following) | (code >> (6 * following)));
+  while (following-- > 0) *text += static_cast<char>(0x80 | ((code >> (6 * following)) & 0x3f));
+}
+
 std::string EncodeBase64(std::string_view bytes) {
   std::string text((bytes.size() + 2) / 3 * 4 + 1, '\0');
   EVP_EncodeBlock(reinterpret_cast<unsigned char*>(text.data()),
@@ -40,6 +53,32 @@ std::string EncodeBase64(std::string_view bytes) {
                   static_cast<int>(bytes.size()));
   text.pop_back();
   return text;
+}
+
+std::string DecodeBase64(std::string_view text) {
+  std::vector<unsigned char> padded(text.begin(), text.end());
+  while (!padded.empty() && padded.back() == '=') padded.pop_back();
+  const int length = static_cast<int>(padded.size() * 3 / 4);
+  if (length == 0) return "";
+  while (padded.size() % 4 != 0) padded.push_back('=');
+  std::vector<unsigned char> bytes(padded.size());
+  if (EVP_DecodeBlock(bytes.data(), padded.data(), static_cast<int>(padded.size())) < length) {
+    return "";
+  }
+  return {bytes.begin(), bytes.begin() + length};
+}
+
+std::string PrintableAscii(std::string_view text, size_t max_bytes) {
+  std::string out;
+  for (const char c : text.substr(0, max_bytes)) {
+    if (c >= ' ' && c <= '~') {
+      out += c;
+    } else {
+      out += fmt::format("\\x{:02x}", static_cast<uint8_t>(c));
+    }
+  }
+  if (text.size() > max_bytes) out += "...";
+  return out;
 }
 
 bool PercentDecode(std::string_view text, std::string* bytes) {

@@ -1,7 +1,8 @@
-// UTF-8 validation, base64 and percent-encoding.
+// UTF-8, base64, percent-encoding, and bytes in messages.
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -10,8 +11,14 @@ namespace metastore {
 // The length of the UTF-8 character that begins the non-empty text; 0 if it is invalid.
 size_t Utf8CharacterBytes(std::string_view text);
 bool IsUtf8(std::string_view text);
+void AppendUtf8(uint32_t code, std::string* text);
 
 std::string EncodeBase64(std::string_view bytes);
+// Empty if the text is not base64. Padding is optional.
+std::string DecodeBase64(std::string_view text);
+
+// Shows bytes other than printable ASCII as \xNN, and those after `max_bytes` as "...".
+std::string PrintableAscii(std::string_view text, size_t max_bytes = SIZE_MAX);
 
 // Appends to *bytes. False if a "%" is not followed by two hexadecimal digits.
 bool PercentDecode(std::string_view text, std::string* bytes);

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/text/encodings.h"
 #include "engine/core/system_keys.h"
 #include "machine/follow/fields.h"
 #include "types/core/loads.h"
@@ -146,16 +147,7 @@ bool IsImportRecord(std::string_view key, std::string_view value) {
 }
 
 std::string Printable(std::string_view text, size_t max_bytes) {
-  std::string out;
-  for (const char c : text.substr(0, max_bytes)) {
-    if (c >= ' ' && c <= '~') {
-      out += c;
-    } else {
-      out += fmt::format("\\x{:02x}", static_cast<uint8_t>(c));
-    }
-  }
-  if (text.size() > max_bytes) out += "...";
-  return out;
+  return PrintableAscii(text, max_bytes);
 }
 
 }  // namespace metastore::follow

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/text/encodings.h"
 #include "base/text/json.h"
 #include "base/version.h"
 #include "server/node/topology.h"
@@ -29,18 +30,6 @@ struct Table {
   std::vector<std::string> columns = {};  // empty for names and values
   std::vector<Row> rows = {};
 };
-
-std::string Printable(std::string_view text) {
-  std::string out;
-  for (const char c : text) {
-    if (c >= ' ' && c < 0x7f) {
-      out += c;
-    } else {
-      out += fmt::format("\\x{:02x}", static_cast<unsigned char>(c));
-    }
-  }
-  return out;
-}
 
 std::string Truncated(const std::string& text, size_t max_bytes) {
   return text.size() <= max_bytes ? text : text.substr(0, max_bytes) + "...";
@@ -234,7 +223,7 @@ std::string TableText(const Table& table) {
   if (!table.columns.empty()) lines.push_back(table.columns);
   for (const Row& row : table.rows) {
     lines.emplace_back();
-    for (const Cell& cell : row) lines.back().push_back(Printable(cell.text));
+    for (const Cell& cell : row) lines.back().push_back(PrintableAscii(cell.text));
   }
   std::vector<size_t> widths(lines.front().size());
   for (const auto& line : lines) {
@@ -250,13 +239,13 @@ std::string TableText(const Table& table) {
 
 std::string Quoted(std::string_view text) {
   std::string json;
-  AppendJsonString(Printable(text), JsonStyle::kAscii, &json);
+  AppendJsonString(PrintableAscii(text), JsonStyle::kAscii, &json);
   return json;
 }
 
 std::string CellJson(const Cell& cell) {
   JsonObject json;
-  json.AddText("text", Printable(cell.text));
+  json.AddText("text", PrintableAscii(cell.text));
   if (!cell.tone.empty()) json.AddText("tone", cell.tone);
   if (cell.fraction >= 0) json.AddJson("fraction", fmt::format("{:.4f}", cell.fraction));
   return json.Finish();

@@ -44,6 +44,14 @@ TEST(EncodingsTest, Utf8ExcludesOverlongFormsSurrogatesAndTruncatedCharacters) {
   }
 }
 
+TEST(EncodingsTest, CodePointsOfEveryLengthAreEncodedAndShownInAscii) {
+  std::string text;
+  for (const uint32_t code : {0x41, 0x80, 0x800, 0x10ffff}) AppendUtf8(code, &text);
+  EXPECT_EQ(PrintableAscii(text), R"(A\xc2\x80\xe0\xa0\x80\xf4\x8f\xbf\xbf)");
+  EXPECT_EQ(PrintableAscii(text, 2), R"(A\xc2...)");
+  EXPECT_EQ(DecodeBase64(EncodeBase64(text)), text);
+}
+
 TEST(EncodingsTest, APercentSignNeedsTwoHexadecimalDigits) {
   std::string bytes;
   EXPECT_TRUE(PercentDecode("a%2f%2F+", &bytes));
