@@ -106,17 +106,9 @@ int64_t DueTime(std::string_view row) {
 }  // namespace
 
 Hash::Hash(const engine::View& view, Record record, const EncodingLimits& limits)
-    : view_(&view), record_(std::move(record)) {
-  std::string_view rest = record_.payload();
-  header_ = CollectionHeader::Take(&rest);
-  rest_bytes_ = rest.size();
+    : FoundCollection(view, std::move(record)) {
   sorts_ =
       IsNumbered(header_) && MayKeepOrder(header_) && HashEncoding(header_, limits) != "hashtable";
-}
-
-std::string_view Hash::rest() const {
-  const std::string_view payload = record_.payload();
-  return payload.substr(payload.size() - rest_bytes_);
 }
 
 Result<Hash> Hash::Find(const engine::View& view, int db, std::string_view key,
@@ -267,10 +259,9 @@ WritableHash::WritableHash(WritableElements elements)
     : elements_(std::move(elements)),
       has_deadlines_(field_deadline_ms().has_value()),
       first_deadline_ms_(field_deadline_ms().value_or(INT64_MAX)) {
-  if (!header().spread()) return;
+  if (!IsNumbered(header())) return;
   std::string_view rest = elements_.collection().rest();
-  CHECK_MSG(TakeCounter(&rest, IsNumbered(header()) ? &last_number_ : &erased_) && rest.empty(),
-            "a hash's record is damaged");
+  CHECK_MSG(TakeCounter(&rest, &last_number_) && rest.empty(), "a hash's record is damaged");
 }
 
 WritableRows WritableHash::due_rows() const { return {txn(), header(), TreeKind::kDeadlines}; }
@@ -371,14 +362,8 @@ void WritableHash::PutDueRows() {
   due_rows_changed_ = true;
 }
 
-bool WritableHash::EraseElement(std::string_view field) {
-  if (!elements_.Erase(field)) return false;
-  if (header().unpaged()) ++erased_;
-  return true;
-}
-
 void WritableHash::Remove(std::string_view field, std::optional<int64_t> old_deadline_ms) {
-  EraseElement(field);
+  elements_.Erase(field);
   if (!old_deadline_ms || !header().spread()) return;
   due_rows().Delete(DueRow(*old_deadline_ms, field));
   due_rows_changed_ = true;
@@ -399,7 +384,7 @@ bool WritableHash::SetValue(std::string_view field, std::string_view value) {
 }
 
 bool WritableHash::Erase(std::string_view field) {
-  if (!has_deadlines_) return EraseElement(field);
+  if (!has_deadlines_) return elements_.Erase(field);
   const Field old = Find(field);
   if (old.exists) Remove(field, old.deadline_ms);
   return old.live;
@@ -481,37 +466,10 @@ std::optional<int64_t> WritableHash::EarliestDeadline() const {
   return DueTime(first->key());
 }
 
-void WritableHash::Renew() {
-  erased_ = 0;
-  std::vector<Element> fields;
-  uint64_t bytes = 0;
-  Elements(txn(), header(), {}).ForEach([&](std::string_view field, std::string_view value) {
-    bytes += field.size() + value.size();
-    if (bytes > kMaxRenewedBytes) return false;
-    const std::string& name = stored_.emplace_front(field);
-    fields.push_back({name, stored_.emplace_front(value)});
-    return true;
-  });
-  if (bytes > kMaxRenewedBytes) return;
-  // Renewal is optional, so it must not push a small removal over the budget.
-  if (!MemoryBudget::Fits(2 * MemoryBudget::RewriteBytes(size(), bytes / size()))) return;
-  const uint64_t peak_bytes = header().peak_bytes;
-  elements_.Clear();
-  for (const Element& one : fields) elements_.Insert(size(), one.name, one.value);
-  header().peak_bytes = peak_bytes;
-  if (header().spread() && has_deadlines_) PutDueRows();
-}
-
 void WritableHash::Save() {
-  if (header().spread() && size() > 0 && erased_ >= kMinErased && IsMostlyErased(size(), erased_)) {
-    Renew();
-  }
+  if (header().unpaged()) return SaveUnpaged();
   std::string rest;
-  if (IsNumbered(header())) {
-    PutVarint(&rest, last_number_);
-    return elements_.collection().Save(rest, EarliestDeadline());
-  }
-  if (erased_ != 0) PutVarint(&rest, erased_);
+  if (IsNumbered(header())) PutVarint(&rest, last_number_);
   elements_.Save(EarliestDeadline(), rest);
 }
 
@@ -548,20 +506,16 @@ uint64_t CountExpiredFields(const engine::View& view, std::string_view meta_key)
   std::string bytes;
   if (!view.Get(engine::Family::kMeta, meta_key, &bytes)) return 0;
   const Record record(std::move(bytes));
-  if (!record.header().field_deadline_ms) return 0;
+  const int64_t now_ms = view.now_ms();
+  const int64_t first_ms = record.header().field_deadline_ms.value_or(INT64_MAX);
+  if (first_ms > now_ms) return 0;
   std::string_view rest = record.payload();
   const CollectionHeader header = CollectionHeader::Take(&rest);
-  const int64_t now_ms = view.now_ms();
-  if (header.paged) return Tree(view, header.id, TreeKind::kDeadlines).Rank(DueRow(now_ms + 1, {}));
-  uint64_t due = 0;
   if (header.spread()) {
-    const auto it = DueRows(view, header, *record.header().field_deadline_ms);
-    for (; it->Valid() && due < kMaxExpiredFieldsPerItem && DueTime(it->key()) <= now_ms;
-         it->Next()) {
-      ++due;
-    }
-    return due;
+    return Rows(view, header, TreeKind::kDeadlines)
+        .Count(DueRow(first_ms, {}), DueRow(now_ms + 1, {}), kMaxExpiredFieldsPerItem);
   }
+  uint64_t due = 0;
   Elements(view, header, rest).ForEach([&](std::string_view, std::string_view value) {
     const std::optional<int64_t> deadline_ms = TakeDeadline(header, &value);
     if (deadline_ms && *deadline_ms <= now_ms) ++due;

@@ -3,13 +3,13 @@
 //
 //   element := field -> deadline_ms:varint value
 //   due     := deadline_ms:be64 field -> empty          TreeKind::kDeadlines (types/core/rows.h)
-//   spread rest := empty; unpaged: [erased:varint] (collection.h, kRenewErased)
+//   spread rest := empty; unpaged: see types/legacy/unpaged_elements.cc
 //
 // A spread hash has a due row for each field with a deadline, a packed one is read whole anyway.
 // The record's field deadline is the earliest of them, so the expirer finds the hashes that have
 // something due as it finds keys. Reads hide what has expired; only writes remove it.
 //
-// A packed hash is in insertion order. From state machine 8, one that is spread while it is within
+// A packed hash is in insertion order. From state machine 9, one that is spread while it is within
 // the limits below numbers its fields, and readers sort by that. Past the limits new numbers are 0.
 //
 //   numbered element := field -> (2 * number + has_deadline):varint [deadline_ms:varint] value
@@ -37,16 +37,14 @@ inline constexpr uint64_t kMaxOrderedFieldBytes = 256;  // of a name or a value
 
 // The reading side. Fields whose deadline has passed are hidden, but counted until they are
 // deleted, as in Redis.
-class Hash {
+class Hash : public FoundCollection {
  public:
   // kNotFound, kWrongType. Walks are in insertion order where Redis's are under `limits`.
   static Result<Hash> Find(const engine::View& view, int db, std::string_view key,
                            const EncodingLimits& limits = kDefaultEncodingLimits);
 
-  uint64_t size() const { return header_.count; }
   // If not, all that are counted are shown.
   bool HasExpiredFields() const;
-  const CollectionHeader& header() const { return header_; }
   bool Get(std::string_view field, std::string* value) const;
   // False when there is no such field; none: it stays.
   bool GetDeadline(std::string_view field, std::optional<int64_t>* deadline_ms) const;
@@ -65,14 +63,9 @@ class Hash {
   Hash(const engine::View& view, Record record, const EncodingLimits& limits);
   void ForEachInOrder(const VisitElement& visit) const;
   Elements elements() const { return Elements(*view_, header_, rest()); }
-  std::string_view rest() const;
   // Whether so few are wanted that drawing them costs less than a walk over all.
   bool IsSmallShare(uint64_t count) const;
 
-  const engine::View* view_;
-  Record record_;
-  CollectionHeader header_;
-  size_t rest_bytes_;
   bool sorts_;  // by the numbers of the fields
 };
 
@@ -141,15 +134,16 @@ class WritableHash {
   bool Put(std::string_view field, std::string_view value, std::optional<int64_t> deadline_ms,
            std::optional<int64_t> old_deadline_ms);
   void Remove(std::string_view field, std::optional<int64_t> old_deadline_ms);
-  bool EraseElement(std::string_view field);
   // The element's value, which lives until Save.
   std::string_view Encode(std::string_view field, std::string_view value,
                           std::optional<int64_t> deadline_ms);
   uint64_t NumberFor(std::string_view field);
   void SpreadNumbered();
   void PutDueRows();
-  void Renew();
   std::optional<int64_t> EarliestDeadline() const;
+  // In types/legacy.
+  void SaveUnpaged();
+  void Renew();
 
   WritableElements elements_;
   std::forward_list<std::string> stored_;  // the bytes of elements until Save
@@ -157,7 +151,6 @@ class WritableHash {
   bool has_deadlines_;
   bool due_rows_changed_ = false;
   int64_t first_deadline_ms_;  // no field has an earlier one
-  uint64_t erased_ = 0;
   uint64_t last_number_ = 0;
 };
 

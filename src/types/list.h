@@ -1,21 +1,13 @@
-// Lists. A paged list is a ListTree, and its record has no rest.
-//
-// An unpaged one (types/core/rows.h) has a row for each element, in the order of their positions:
-// numbers that begin in the middle of their range and leave room between neighbours. While it is
-// only pushed, popped and trimmed the positions are kListStep apart, so that the row of an index is
-// computed: the list is dense. After an insertion or removal in its middle it is counted: its rows
-// have counts (ranked.h), which find an index in O(log n).
+// Lists. A paged list is a ListTree, and its record has no rest. For an unpaged one, see
+// types/legacy/unpaged_list.h.
 //
 //   packed rest := element:bytes × count
-//   spread rest := head:be64 [tail:be64]         positions of the ends; the tail's when counted
-//   row         := position:be64 → element       Ranked's, in Family::kData
-//   traits      := bit 1 counted, bit 2 may have filters
+//   traits      := bit 2 may have filters
 #pragma once
 
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,62 +15,26 @@
 #include "base/status.h"
 #include "types/core/collection.h"
 #include "types/core/encoding.h"
-#include "types/legacy/ranked.h"
-#include "types/tree/list_tree.h"
+#include "types/legacy/unpaged.h"
 
 namespace metastore::types {
-
-// What a push adds to the position of an end: 2^47 of them find room on either side.
-inline constexpr uint64_t kListStep = uint64_t{1} << 16;
-inline constexpr uint64_t kListStart = uint64_t{1} << 63;
 
 // False stops the walk. The bytes live as long as the call.
 using VisitListElement = std::function<bool(std::string_view element)>;
 
-// Positions of the first and the last row of a spread list.
-struct ListEnds {
-  uint64_t head = kListStart;
-  uint64_t tail = kListStart;
-};
-
-// The rows of a spread list, for reading. Walks start at a row that is there and end with the last
-// one: next to the ends of a queue lie the remains of what was popped, and are never walked over.
-class ListRows {
- public:
-  ListRows(const engine::View& view, const CollectionHeader& header, const ListEnds& ends)
-      : view_(view), header_(header), ends_(ends) {}
-
-  Ranked::Cursor CursorAt(uint64_t index) const;  // there must be such a row
-  bool At(uint64_t index, std::string* element) const;
-  void ForEach(uint64_t start, uint64_t limit, bool reverse, const VisitListElement& visit) const;
-
- private:
-  const engine::View& view_;
-  const CollectionHeader& header_;
-  const ListEnds ends_;
-};
-
 // The reading side.
-class List {
+class List : public FoundCollection {
  public:
   // kNotFound, kWrongType.
   static Result<List> Find(const engine::View& view, int db, std::string_view key);
 
-  uint64_t size() const { return header_.count; }
-  const CollectionHeader& header() const { return header_; }
   // False behind the end.
   bool At(uint64_t index, std::string* element) const;
   // From index `start` on at most `limit` elements, towards the tail or, reversed, the head.
   void ForEach(uint64_t start, uint64_t limit, bool reverse, const VisitListElement& visit) const;
 
  private:
-  List(const engine::View& view, Record record);
-  std::string_view rest() const;
-
-  const engine::View* view_;
-  Record record_;
-  CollectionHeader header_;
-  size_t rest_bytes_;
+  using FoundCollection::FoundCollection;
 };
 
 // "listpack" or "quicklist", about as Redis would hold it under these limits. There a list that
@@ -97,8 +53,8 @@ class WritableList {
   bool At(uint64_t index, std::string* element) const;
   void ForEach(uint64_t start, uint64_t limit, bool reverse, const VisitListElement& visit) const;
 
-  void PushFront(std::string_view element) { Push(element, true); }
-  void PushBack(std::string_view element) { Push(element, false); }
+  void PushFront(std::string_view element) { Insert(0, element); }
+  void PushBack(std::string_view element) { Insert(size(), element); }
   // Removes and returns the first or the last element; there must be one.
   std::string PopFront() { return Pop(true); }
   std::string PopBack() { return Pop(false); }
@@ -121,34 +77,17 @@ class WritableList {
   CollectionHeader& header() { return collection_.header(); }
   const CollectionHeader& header() const { return collection_.header(); }
   bool spread() const { return header().spread(); }
-  bool counted() const;
   engine::Txn& txn() const { return collection_.txn(); }
-  ListRows rows() const { return ListRows(txn(), header(), ends_); }
-  WritableRanked ranked() const;
-  WritableListTree tree();
-
-  void Push(std::string_view element, bool front);
+  // Calls `edit` with the rows of a spread list, in the layout that they have.
+  template <class Edit>
+  auto EditRows(Edit edit);
   std::string Pop(bool front);
-  void PutRow(uint64_t position, std::string_view element);
-  void DeleteRow(uint64_t position);
-  // The element was put into its place.
-  void Added(std::string_view element);
-  // Starts anew with these elements alone. The rows that there are go with the record.
-  void Rebuild(std::vector<std::string> elements);
-  void Count();
-  // Of rows in ascending order, of which not all may go.
-  void EraseRows(const std::vector<uint64_t>& positions);
-  void RemoveRows(const std::vector<uint64_t>& positions);
-  // False: too much would move, or there is no room for it.
-  bool InsertByShift(uint64_t index, std::string_view element);
-  bool RemoveByShift(const std::vector<uint64_t>& positions);
-  void InsertBetween(uint64_t index, std::string_view element);
-  void MakeRoom(uint64_t position);
 
   WritableCollection collection_;
-  ListEnds ends_;                        // when spread
-  std::deque<std::string_view> packed_;  // else; Save sees whether it must be spread now
-  std::vector<std::string> owned_;       // bytes of elements until Save
+  std::deque<std::string_view> packed_;  // Save sees whether it must be spread now
+  // Of an unpaged list, which a large removal turns into a packed one with its own elements.
+  ListEnds ends_;
+  std::vector<std::string> owned_;
 };
 
 // For the offline check: what a list has that it must not have. `rest`: behind the header.

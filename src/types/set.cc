@@ -7,6 +7,7 @@
 #include "base/coding.h"
 #include "base/memory_budget.h"
 #include "base/parse.h"
+#include "types/legacy/unpaged.h"
 #include "types/tree/writable_tree.h"
 
 namespace metastore::types {
@@ -41,17 +42,6 @@ VisitElement Names(const VisitMember& visit) {
 
 }  // namespace
 
-Set::Set(const engine::View& view, Record record) : view_(&view), record_(std::move(record)) {
-  std::string_view rest = record_.payload();
-  header_ = CollectionHeader::Take(&rest);
-  rest_bytes_ = rest.size();
-}
-
-std::string_view Set::rest() const {
-  const std::string_view payload = record_.payload();
-  return payload.substr(payload.size() - rest_bytes_);
-}
-
 Result<Set> Set::Find(const engine::View& view, int db, std::string_view key) {
   Result<Record> record = FindCollection(view, db, key, Type::kSet);
   if (!record.ok()) return record.status();
@@ -74,7 +64,7 @@ bool Set::PackedIntegers() const {
 
 void Set::PickAny(uint64_t count, Random& random, const VisitMember& visit) const {
   bool go_on = true;
-  if (header_.paged || (header_.spread() && count < size() / kDrawRows)) {
+  if (header_.paged || count < DrawsPerWalk(header_)) {
     for (; count > 0 && go_on; --count) {
       elements().Pick(random, [&](std::string_view member, std::string_view) {
         go_on = visit(member);
@@ -119,13 +109,6 @@ std::string_view SetEncoding(const CollectionHeader& header, const EncodingLimit
              : "hashtable";
 }
 
-WritableSet::WritableSet(WritableElements elements) : elements_(std::move(elements)) {
-  const WritableCollection& collection = elements_.collection();
-  if (!collection.header().unpaged()) return;
-  std::string_view rest = collection.rest();
-  CHECK_MSG(TakeVarint(&rest, &erased_) && rest.empty(), "a set's record is damaged");
-}
-
 Result<WritableSet> WritableSet::Open(engine::Txn& txn, int db, std::string_view key) {
   Result<WritableCollection> opened = WritableCollection::Open(txn, db, key, Type::kSet);
   if (!opened.ok()) return opened.status();
@@ -154,12 +137,6 @@ void WritableSet::AddNew(std::string_view member) {
   elements_.Insert(integers ? PlaceOf(packed, member) : packed.size(), member, {});
 }
 
-bool WritableSet::Remove(std::string_view member) {
-  if (!elements_.Erase(member)) return false;
-  if (elements_.collection().header().unpaged()) ++erased_;
-  return true;
-}
-
 std::string WritableSet::PopRandom() {
   WritableCollection& set = elements_.collection();
   const uint64_t rank = set.txn().random().Uniform(set.header().count--);
@@ -170,29 +147,8 @@ std::string WritableSet::PopRandom() {
 }
 
 void WritableSet::Save() {
-  const bool spread = elements_.collection().header().spread();
-  // Renewal is optional, so it must not push a small removal over the budget.
-  if (spread && size() > 0 && IsMostlyErased(size(), erased_) &&
-      MemoryBudget::Fits(
-          2 * MemoryBudget::RewriteBytes(size(), elements_.collection().header().peak_bytes))) {
-    Renew();
-  }
-  std::string rest;
-  PutVarint(&rest, erased_);
-  elements_.Save(std::nullopt, rest);
-}
-
-void WritableSet::Renew() {
-  const WritableCollection& collection = elements_.collection();
-  Elements(collection.txn(), collection.header(), {})
-      .ForEach([&](std::string_view member, std::string_view) {
-        MemoryBudget::HoldElement(member.size());
-        renewed_.emplace_back(member);
-        return true;
-      });
-  elements_.Clear();
-  erased_ = 0;
-  for (const std::string& member : renewed_) AddNew(member);
+  if (elements_.collection().header().unpaged()) return SaveUnpaged();
+  elements_.Save();
 }
 
 void WritableSet::DisableIntset() { elements_.collection().header().traits |= kOtherThanIntegers; }
@@ -268,10 +224,8 @@ Result<std::vector<std::string>> PopMembers(engine::Txn& txn, int db, std::strin
 Status CheckSet(const engine::View& view, const CollectionHeader& collection,
                 std::string_view rest) {
   const bool integers = (collection.traits & kOtherThanIntegers) == 0;
-  if (collection.unpaged()) {
-    uint64_t erased = 0;
-    if (!TakeVarint(&rest, &erased))
-      return Status::Corruption("a spread set's record is truncated");
+  if (uint64_t erased = 0; collection.unpaged() && !TakeVarint(&rest, &erased)) {
+    return Status::Corruption("a spread set's record is truncated");
   }
   std::optional<int64_t> last;
   return CheckElements(view, collection, rest,

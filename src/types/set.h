@@ -2,13 +2,14 @@
 // numbers while all of them are integers, as Redis's intsets show them.
 //
 //   traits      := bit 1: a member was no integer
-//   spread rest := empty; unpaged: erased:varint (collection.h, kRenewErased)
+//   spread rest := empty; unpaged: see types/legacy/unpaged_elements.cc
 #pragma once
 
 #include <cstdint>
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/random.h"
@@ -22,13 +23,11 @@ namespace metastore::types {
 using VisitMember = std::function<bool(std::string_view member)>;
 
 // The reading side.
-class Set {
+class Set : public FoundCollection {
  public:
   // kNotFound, kWrongType.
   static Result<Set> Find(const engine::View& view, int db, std::string_view key);
 
-  uint64_t size() const { return header_.count; }
-  const CollectionHeader& header() const { return header_; }
   bool Contains(std::string_view member) const { return elements().Contains(member); }
   void ForEach(const VisitMember& visit) const;
   // SCAN's contract (keyspace.h, Scan).
@@ -46,14 +45,8 @@ class Set {
   void PickAny(uint64_t count, Random& random, const VisitMember& visit) const;
 
  private:
-  Set(const engine::View& view, Record record);
+  using FoundCollection::FoundCollection;
   Elements elements() const { return Elements(*view_, header_, rest()); }
-  std::string_view rest() const;
-
-  const engine::View* view_;
-  Record record_;
-  CollectionHeader header_;
-  size_t rest_bytes_;
 };
 
 // Walks of several sets at once, at least one, in the order of the command; none of them is held in
@@ -79,7 +72,7 @@ class WritableSet {
   bool Contains(std::string_view member) const { return elements_.Contains(member); }
   // True when the member is new.
   bool Add(std::string_view member);
-  bool Remove(std::string_view member);
+  bool Remove(std::string_view member) { return elements_.Erase(member); }
   // The same for a member that the caller knows to be new.
   void AddNew(std::string_view member);
   // As if all members of `other` had been in this set for a moment: the encoding remembers it.
@@ -91,15 +84,14 @@ class WritableSet {
  private:
   friend Result<std::vector<std::string>> PopMembers(engine::Txn& txn, int db, std::string_view key,
                                                      uint64_t count);
-  explicit WritableSet(WritableElements elements);
+  explicit WritableSet(WritableElements elements) : elements_(std::move(elements)) {}
   void Saw(std::string_view member);
   // Of a paged set.
   std::string PopRandom();
-  void Renew();
+  // In types/legacy.
+  void SaveUnpaged();
 
   WritableElements elements_;
-  uint64_t erased_ = 0;
-  std::vector<std::string> renewed_;  // bytes of members until Save
 };
 
 // Takes `count` members out, every subset as likely as any other; all of them when there are not

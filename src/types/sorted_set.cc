@@ -7,20 +7,29 @@
 
 #include "base/memory_budget.h"
 #include "types/core/sorted_set_rows.h"
+#include "types/legacy/unpaged_sorted_set.h"
+#include "types/tree/tree.h"
 
 namespace metastore::types {
-
-using engine::Family;
 
 namespace {
 
 // How many draws are gathered to be answered by one walk.
 constexpr uint64_t kDrawsAtOnce = 16384;
 
-template <class Cursor>
-bool Show(const Cursor& cursor, const VisitScored& visit) {
-  return visit(MemberOf(cursor.key()), ScoreAt(cursor.key(), cursor.value()));
-}
+class PagedPlaces : public Tree {
+ public:
+  PagedPlaces(const engine::View& view, uint64_t id) : Tree(view, id, TreeKind::kScores) {}
+
+  TreeCursor StartWalk(uint64_t rank, Direction) const { return At(rank); }
+  void Visit(std::span<const uint64_t> ranks, const VisitScored& visit) const {
+    TreeCursor cursor(*this);
+    for (uint64_t rank : ranks) {
+      cursor.MoveTo(rank);
+      if (!VisitPlace(cursor, visit)) return;
+    }
+  }
+};
 
 // Scores whose order is first, ..., end - 1.
 uint64_t FirstOrder(const ScoreRange& range) {
@@ -100,18 +109,6 @@ std::string_view SortedSetEncoding(const CollectionHeader& header, const Encodin
              : "skiplist";
 }
 
-SortedSet::SortedSet(const engine::View& view, Record record)
-    : view_(&view), record_(std::move(record)) {
-  std::string_view rest = record_.payload();
-  header_ = CollectionHeader::Take(&rest);
-  rest_bytes_ = rest.size();
-}
-
-std::string_view SortedSet::rest() const {
-  const std::string_view payload = record_.payload();
-  return payload.substr(payload.size() - rest_bytes_);
-}
-
 Result<SortedSet> SortedSet::Find(const engine::View& view, int db, std::string_view key) {
   Result<Record> record = FindCollection(view, db, key, Type::kZset);
   if (!record.ok()) return record.status();
@@ -123,13 +120,14 @@ double SortedSet::ScoreOf(std::string_view value) {
   return std::bit_cast<double>(ReadBig64(value.data()));
 }
 
-Ranked SortedSet::places() const {
-  const SpreadRest rest = TakeSpreadRest(this->rest());
-  return Ranked(*view_, Family::kIndex, header_.id, rest.low, rest.high);
+template <class Read>
+auto SortedSet::ReadPlaces(Read read) const {
+  if (header_.unpaged()) return read(UnpagedPlaces(*view_, header_, Fences::Of(header_, rest())));
+  return read(PagedPlaces(*view_, header_.id));
 }
 
 uint64_t SortedSet::RankOf(std::string_view place) const {
-  return header_.paged ? scores().Rank(place) : places().Rank(place);
+  return ReadPlaces([&](const auto& places) { return places.Rank(place); });
 }
 
 std::vector<Element> SortedSet::Packed() const {
@@ -178,11 +176,11 @@ SortedSet::Bounds SortedSet::BoundsOf(const SortedSetRange& range) const {
     return bounds;
   }
   // Where the scores differ, as if all were the first one's.
-  const auto order_at = [](const auto& cursor) {
-    CHECK(cursor.Valid());
-    return std::string(cursor.key().substr(0, kScoreBytes));
-  };
-  const std::string score = header_.paged ? order_at(scores().At(0)) : order_at(places().First());
+  const std::string score = ReadPlaces([](const auto& places) {
+    const auto first = places.StartWalk(0, Direction::kForward);
+    CHECK(first.Valid());
+    return std::string(first.key().substr(0, kScoreBytes));
+  });
   if (lex.min.kind == LexBound::Kind::kMember) {
     bounds.low.append(score).append(lex.min.member);
     if (lex.min.open) bounds.low.push_back('\0');
@@ -219,7 +217,7 @@ uint64_t SortedSet::Count(const SortedSetRange& range) const {
 void SortedSet::Walk(const SortedSetRange& range, Direction direction, uint64_t skip,
                      const VisitScored& visit) const {
   if (header_.unpaged() && skip == 0 && !std::holds_alternative<RankRange>(range)) {
-    return WalkBounds(BoundsOf(range), direction, visit);
+    return WalkUnpaged(BoundsOf(range), direction, visit);
   }
   RankRange ranks = RanksOf(range, direction);
   if (skip >= ranks.end - ranks.first) return;
@@ -229,23 +227,6 @@ void SortedSet::Walk(const SortedSetRange& range, Direction direction, uint64_t 
     ranks.end -= skip;
   }
   WalkRanks(ranks, direction, visit);
-}
-
-void SortedSet::WalkBounds(const Bounds& bounds, Direction direction,
-                           const VisitScored& visit) const {
-  if (bounds.end && *bounds.end <= bounds.low) return;
-  const Ranked ranked = places();
-  if (direction == Direction::kForward) {
-    for (Ranked::Cursor cursor = ranked.LowerBound(bounds.low); cursor.Valid(); cursor.Next()) {
-      if (bounds.end && cursor.key() >= *bounds.end) return;
-      if (!Show(cursor, visit)) return;
-    }
-    return;
-  }
-  Ranked::Cursor cursor = bounds.end ? ranked.Before(*bounds.end) : ranked.Last();
-  for (; cursor.Valid() && cursor.key() >= bounds.low; cursor.Prev()) {
-    if (!Show(cursor, visit)) return;
-  }
 }
 
 // The ranks are within the set.
@@ -261,18 +242,13 @@ void SortedSet::WalkRanks(const RankRange& ranks, Direction direction,
     }
     return;
   }
-  const auto walk = [&](auto cursor) {
+  ReadPlaces([&](const auto& places) {
+    auto cursor = places.StartWalk(forward ? ranks.first : ranks.end - 1, direction);
     for (uint64_t left = ranks.end - ranks.first;; forward ? cursor.Next() : cursor.Prev()) {
       CHECK_MSG(cursor.Valid(), "a sorted set has fewer members than it counts");
-      if (!Show(cursor, visit) || --left == 0) return;
+      if (!VisitPlace(cursor, visit) || --left == 0) return;
     }
-  };
-  const uint64_t start = forward ? ranks.first : ranks.end - 1;
-  if (header_.paged) return walk(scores().At(start));
-  const Ranked ranked = places();
-  walk(forward && ranks.first == 0              ? ranked.First()
-       : !forward && ranks.end == header_.count ? ranked.Last()
-                                                : ranked.At(start));
+  });
 }
 
 uint64_t SortedSet::Scan(uint64_t cursor, uint64_t limit, const VisitScored& visit) const {
@@ -283,27 +259,7 @@ uint64_t SortedSet::Scan(uint64_t cursor, uint64_t limit, const VisitScored& vis
 
 // Ascending, each within the set.
 void SortedSet::VisitRanks(const std::vector<uint64_t>& ranks, const VisitScored& visit) const {
-  if (ranks.empty()) return;
-  if (header_.paged) {
-    TreeCursor cursor(scores());
-    for (uint64_t rank : ranks) {
-      cursor.MoveTo(rank);
-      if (!Show(cursor, visit)) return;
-    }
-    return;
-  }
-  const Ranked ranked = places();
-  uint64_t at = ranks.front();
-  Ranked::Cursor cursor = ranked.At(at);
-  for (uint64_t rank : ranks) {
-    if (rank - at > kDrawRows) {
-      cursor = ranked.At(rank);
-      at = rank;
-    }
-    for (; at < rank; ++at) cursor.Next();
-    CHECK_MSG(cursor.Valid(), "a sorted set has fewer members than it counts");
-    if (!Show(cursor, visit)) return;
-  }
+  if (!ranks.empty()) ReadPlaces([&](const auto& places) { places.Visit(ranks, visit); });
 }
 
 void SortedSet::PickDistinct(uint64_t count, Random random, const VisitScored& visit) const {
@@ -358,16 +314,21 @@ void SortedSet::PickAny(uint64_t count, Random random, const VisitScored& visit)
 
 Status CheckSortedSet(const engine::View& view, const CollectionHeader& collection,
                       std::string_view rest) {
-  std::string low, high;
-  if (collection.unpaged()) {
-    std::optional<SpreadRest> parsed = ParseSpreadRest(rest);
-    if (!parsed) return Status::Corruption("a spread sorted set's record that does not decode");
-    low = parsed->low;
-    high = parsed->high;
-    rest = {};
-  }
-  const Ranked places(view, Family::kIndex, collection.id);
-  const Tree scores(view, collection.id, TreeKind::kScores);
+  if (collection.unpaged()) return UnpagedPlaces::CheckSet(view, collection, rest);
+  const PagedPlaces places(view, collection.id);
+  return CheckMembers(
+      view, collection, rest,
+      [&](std::string_view place, std::string* sign) { return places.Get(place, sign); },
+      [&](uint64_t* count) {
+        *count = places.size();
+        return Status::Ok();
+      });
+}
+
+Status CheckMembers(const engine::View& view, const CollectionHeader& collection,
+                    std::string_view rest,
+                    const std::function<bool(std::string_view place, std::string* sign)>& get_place,
+                    const std::function<Status(uint64_t* places)>& count_places) {
   std::optional<ScoredMember> last;
   const auto check = [&](std::string_view member, std::string_view value) -> Status {
     if (value.size() != kScoreBytes) return Status::Corruption("a score that does not decode");
@@ -375,9 +336,7 @@ Status CheckSortedSet(const engine::View& view, const CollectionHeader& collecti
     if (std::isnan(one.score)) return Status::Corruption("a score that is not a number");
     if (collection.spread()) {
       std::string sign;
-      const std::string place = PlaceOf(member, one.score);
-      if (!(collection.paged ? scores.Get(place, &sign)
-                             : view.Get(Family::kIndex, places.RowKey(place), &sign))) {
+      if (!get_place(PlaceOf(member, one.score), &sign)) {
         return Status::Corruption("a member without its place");
       }
       if (sign != SignOf(one.score)) return Status::Corruption("a place with another score's sign");
@@ -390,17 +349,11 @@ Status CheckSortedSet(const engine::View& view, const CollectionHeader& collecti
   RETURN_IF_ERROR(CheckElements(view, collection, rest, check));
   if (!collection.spread()) return Status::Ok();
   // Each member has its place, so there are others only if there are more.
-  uint64_t rows = collection.paged ? scores.size() : 0;
-  if (!collection.paged) RETURN_IF_ERROR(places.Check(&rows));
-  if (rows != collection.count) {
-    return Status::Corruption(std::to_string(rows) + " places for " +
-                              std::to_string(collection.count) + " members");
-  }
-  if (collection.paged) return Status::Ok();
-  if (Fence(places.First().key()) != low || Fence(places.Last().key()) != high) {
-    return Status::Corruption("first or last scores that differ from its record");
-  }
-  return Status::Ok();
+  uint64_t rows = 0;
+  RETURN_IF_ERROR(count_places(&rows));
+  if (rows == collection.count) return Status::Ok();
+  return Status::Corruption(std::to_string(rows) + " places for " +
+                            std::to_string(collection.count) + " members");
 }
 
 }  // namespace metastore::types

@@ -2,13 +2,11 @@
 // the order of their bytes.
 //
 //   element     := member -> score:be64                   IEEE 754         (types/core/elements.h)
-//   place       := order:be64 member -> sign                TreeKind::kScores; unpaged: ranked.h
+//   place       := order:be64 member -> sign                TreeKind::kScores
 //   order       := the score's bits: below 0 all of them flipped, else the highest one; that of -0
 //                  is that of 0
 //   sign        := '-' where the score is -0, else nothing
-//   spread rest := empty; unpaged: erased:varint low:bytes high:bytes
-//   erased      := places that were erased since those that are there were written
-//   low, high   := the first and the last place, at most 128 bytes of each
+//   spread rest := empty; unpaged: see types/legacy/unpaged_sorted_set.h
 //
 // A packed sorted set keeps its elements in their order. A spread one has them by name, and a place
 // for each beside them, whose counts give ranks without a walk.
@@ -29,8 +27,7 @@
 #include "base/status.h"
 #include "types/core/elements.h"
 #include "types/core/encoding.h"
-#include "types/legacy/ranked.h"
-#include "types/tree/writable_tree.h"
+#include "types/legacy/unpaged.h"
 
 namespace metastore::types {
 
@@ -71,13 +68,11 @@ using SortedSetRange = std::variant<RankRange, ScoreRange, LexRange>;
 enum class Direction : uint8_t { kForward, kBackward };
 
 // The reading side.
-class SortedSet {
+class SortedSet : public FoundCollection {
  public:
   // kNotFound, kWrongType.
   static Result<SortedSet> Find(const engine::View& view, int db, std::string_view key);
 
-  uint64_t size() const { return header_.count; }
-  const CollectionHeader& header() const { return header_; }
   std::optional<double> Score(std::string_view member) const;
   // In ascending order.
   std::optional<uint64_t> Rank(std::string_view member) const;
@@ -106,26 +101,22 @@ class SortedSet {
     std::string low;
     std::optional<std::string> end;
   };
-  SortedSet(const engine::View& view, Record record);
+  using FoundCollection::FoundCollection;
   Elements elements() const { return Elements(*view_, header_, rest()); }
-  Ranked places() const;
-  Tree scores() const { return {*view_, header_.id, TreeKind::kScores}; }
+  // Calls `read` with the places of a spread set, in the layout that they have.
+  template <class Read>
+  auto ReadPlaces(Read read) const;
   uint64_t RankOf(std::string_view place) const;
-  std::string_view rest() const;
   std::vector<Element> Packed() const;
   Bounds BoundsOf(const SortedSetRange& range) const;
   RankRange RanksOf(const SortedSetRange& range, Direction direction) const;
   void WalkRanks(const RankRange& ranks, Direction direction, const VisitScored& visit) const;
-  void WalkBounds(const Bounds& bounds, Direction direction, const VisitScored& visit) const;
   void VisitRanks(const std::vector<uint64_t>& ranks, const VisitScored& visit) const;
+  // In types/legacy.
+  void WalkUnpaged(const Bounds& bounds, Direction direction, const VisitScored& visit) const;
 
   friend uint64_t RemoveRange(engine::Txn& txn, int db, std::string_view key,
                               const SortedSetRange& range);
-
-  const engine::View* view_;
-  Record record_;
-  CollectionHeader header_;
-  size_t rest_bytes_;
 };
 
 // "listpack" or "skiplist", as Redis would hold it under these limits.
@@ -160,31 +151,23 @@ class WritableSortedSet {
   CollectionHeader& header() { return elements_.collection().header(); }
   const CollectionHeader& header() const { return elements_.collection().header(); }
   engine::Txn& txn() const { return elements_.collection().txn(); }
-  WritableRanked places() const;
-  WritableTree scores() const { return {txn(), header().id, TreeKind::kScores}; }
-  // For a set that is being spread. An unpaged one needs CountAll afterwards.
-  void PutPlace(std::string_view member, double score);
+  // Calls `edit` with the places of a spread set, in the layout that they have.
+  template <class Edit>
+  auto EditPlaces(Edit edit);
   // Of a paged set.
   void EraseRanks(const RankRange& ranks);
   void InsertPacked(size_t position, std::string_view member, double score);
   // A spread set's element, whose place is written beside it.
   void PutRow(std::string_view member, double score);
-  void Include(std::string_view place);
-  void ForgetPlace(std::string_view place);
-  void EraseRun(std::span<const ScoredMember> members);
-  // From an end of a spread set.
-  ScoredMember PopOne(Direction direction);
   // Instead of all that is there. Sorted; it must live until Save.
   void Rewrite(std::span<const ScoredMember> members);
   std::vector<ScoredMember> All() const;
+  // In types/legacy.
+  void SaveUnpaged();
 
   WritableElements elements_;
   std::forward_list<std::array<char, 8>> scores_;  // bytes of packed values until Save
-  std::vector<ScoredMember> renewed_;              // and of members
-  // Of a spread set, as in its record; narrowed by Save where an end was erased.
-  uint64_t erased_ = 0;
-  std::string low_, high_;
-  bool low_erased_ = false, high_erased_ = false;
+  Fences fences_;                                  // of an unpaged set
 };
 
 // Instead of whatever the key holds, an expiry included; no members leave no key. They come in any
@@ -206,6 +189,12 @@ std::vector<ScoredMember> PopMembers(engine::Txn& txn, int db, std::string_view 
 // For the offline check.
 Status CheckSortedSet(const engine::View& view, const CollectionHeader& collection,
                       std::string_view rest);
+
+// The part of it that all layouts share. Only a spread set has places to get and to count.
+Status CheckMembers(const engine::View& view, const CollectionHeader& collection,
+                    std::string_view rest,
+                    const std::function<bool(std::string_view place, std::string* sign)>& get_place,
+                    const std::function<Status(uint64_t* places)>& count_places);
 
 // (score, member), as everything here is sorted.
 bool StandsBefore(const ScoredMember& a, const ScoredMember& b);

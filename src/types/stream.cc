@@ -14,20 +14,10 @@ namespace metastore::types {
 
 namespace {
 
-// Ids that a trim gathers before it removes their rows: a Txn is not written during a walk.
-constexpr size_t kTrimStep = 4096;
-
 template <class T>
 T Sound(std::optional<T> decoded) {
   CHECK_MSG(decoded.has_value(), "a stream's row is damaged");
   return std::move(*decoded);
-}
-
-// Renewal is optional, so it must not push a small removal over the budget.
-bool MayRenew(uint64_t entries) {
-  constexpr uint64_t kRowsPerEntry = 5;  // at most two deleted and two written, and a margin
-  return MemoryBudget::Fits(MemoryBudget::RewriteBytes(kRowsPerEntry * entries, 0) +
-                            MemoryBudget::kWriteCopies * kMaxRenewedBytes);
 }
 
 }  // namespace
@@ -359,9 +349,8 @@ void WritableStream::AppendEncoded(StreamId first, std::span<const std::string_v
   std::vector<engine::Page::Entry> rows(encoded.size());
   for (size_t i = 0; i < rows.size(); ++i) {
     rows[i] = {std::string_view(keys).substr(i * key_bytes, key_bytes), encoded[i]};
-    if (!header_.paged) entries().Put(rows[i].key, rows[i].value);
   }
-  if (header_.paged) entries().tree().Append(rows);
+  entries().Append(rows);
   if (header_.count == 0) info_.first_id = first;
   header_.count += rows.size();
   header_.Grew(0);
@@ -400,7 +389,7 @@ bool WritableStream::Erase(StreamId id) {
   entries().Delete(EntryKey(id));
   --header_.count;
   if (id != info_.first_id) {
-    if (!header_.paged) ++info_.erased;
+    ++erased_;
     top_id_is_old_ |= id == info_.top_id;
     return true;
   }
@@ -413,56 +402,15 @@ bool WritableStream::Erase(StreamId id) {
   return true;
 }
 
-// Writes the entries of a spread stream anew, unless they are too long for that.
-void WritableStream::Renew() {
-  info_.erased = 0;
-  const std::string old = EntryPrefix(info_.renewed);
-  std::vector<std::pair<std::string, std::string>> rows;
-  uint64_t bytes = 0;
-  {
-    const std::string begin = EntryKey(info_.first_id);
-    auto it = entries().NewIterator(begin, EntryKey(info_.top_id).append(1, '\0'));
-    for (it->Seek(begin); it->Valid(); it->Next()) {
-      bytes += it->value().size();
-      if (bytes > kMaxRenewedBytes) return;
-      rows.emplace_back(it->key().substr(old.size()), it->value());
-    }
-  }
-  const std::string renewed = EntryPrefix(++info_.renewed);
-  for (auto& [id, fields] : rows) {
-    entries().Delete(old + id);
-    entries().Put(renewed + id, fields);
-  }
-}
-
 uint64_t WritableStream::TrimWhile(uint64_t most, const std::function<bool(StreamId id)>& take) {
+  if (header_.unpaged()) return TrimUnpaged(most, take);
   uint64_t removed = 0;
-  if (!header_.spread()) {
-    bool taking = true;
-    Repack([&](StreamId id) {
-      taking = taking && removed < most && take(id);
-      removed += taking;
-      return !taking;
-    });
-    return removed;
-  }
-  for (bool more = true; more;) {
-    std::vector<StreamId> ids;
-    StreamId next;
-    more = false;
-    ForEach(kMinStreamId, kMaxStreamId, [&](StreamId id, StreamFields) {
-      next = id;
-      if (removed + ids.size() >= most || !take(id)) return false;
-      more = ids.size() == kTrimStep;
-      if (more) return false;
-      ids.push_back(id);
-      return true;
-    });
-    for (StreamId id : ids) entries().Delete(EntryKey(id));
-    removed += ids.size();
-    header_.count -= ids.size();
-    info_.first_id = header_.count == 0 ? kMinStreamId : next;
-  }
+  bool taking = true;
+  Repack([&](StreamId id) {
+    taking = taking && removed < most && take(id);
+    removed += taking;
+    return !taking;
+  });
   return removed;
 }
 
@@ -523,39 +471,31 @@ bool WritableStream::CreateGroup(std::string_view name, StreamId last_id, int64_
 bool WritableStream::DestroyGroup(std::string_view name) {
   const std::optional<StreamGroup> group = FindGroup(name);
   if (!group) return false;
-  std::vector<std::string> rows = {GroupKey(name)};
   const uint64_t pending = PendingNumber(*group);
   std::vector<std::string> prefixes = {RowKey(kConsumerName, group->number),
                                        RowKey(kConsumer, group->number), RowKey(kPending, pending),
                                        RowKey(kPendingOf, pending)};
   if (group->last_order != 0) prefixes.push_back(RowKey(kClaimQueue, group->number));
-  for (const std::string& begin : prefixes) {
-    if (header_.paged) {
-      WritableTree tree = groups().tree();
+  if (header_.unpaged()) {
+    DeleteUnpagedGroup(name, prefixes);
+  } else {
+    WritableTree tree = groups().tree();
+    for (const std::string& begin : prefixes) {
       tree.EraseRanks(tree.Rank(begin), tree.Rank(engine::PrefixEnd(begin)));
-      continue;
     }
-    auto it = groups().NewIterator(begin, engine::PrefixEnd(begin));
-    for (it->Seek(begin); it->Valid(); it->Next()) {
-      MemoryBudget::HoldElement(sizeof header_.id + it->key().size());
-      rows.emplace_back(it->key());
-    }
+    tree.Erase(GroupKey(name));
   }
-  for (const std::string& row : rows) groups().Delete(row);
   --info_.groups;
   return true;
 }
 
 void WritableStream::Save() {
   if (header_.count == 0) {
-    info_.erased = 0;
+    info_.erased = erased_ = 0;
     info_.top_id = info_.last_id;
   } else {
     if (top_id_is_old_) info_.top_id = LastEntry();
-    if (!header_.paged && info_.erased >= kMinErased &&
-        IsMostlyErased(header_.count, info_.erased) && MayRenew(header_.count)) {
-      Renew();
-    }
+    if (header_.unpaged()) TidyUnpaged();
   }
   collection_.header() = header_;
   std::string rest;
@@ -628,7 +568,7 @@ uint64_t WritableGroup::DeleteConsumer(uint64_t number) {
     stream_.groups().Delete(stream_.PendingOfKey(state_, number, id));
   }
   CHECK_EQ(ids.size(), gone.pending);
-  CountErased(ids.size());
+  erased_ += ids.size();
   stream_.groups().Delete(stream_.ConsumerNameKey(state_.number, gone.name));
   stream_.groups().Delete(stream_.ConsumerKey(state_.number, number));
   consumers_.erase(number);
@@ -653,7 +593,7 @@ void WritableGroup::PutPending(StreamId id, const std::optional<PendingEntry>& o
     if (old) {
       --PendingCountOf(old->consumer);
       stream_.groups().Delete(stream_.PendingOfKey(state_, old->consumer, id));
-      CountErased(1);
+      ++erased_;
     }
     ++PendingCountOf(pending.consumer);
     stream_.groups().Put(stream_.PendingOfKey(state_, pending.consumer, id), {});
@@ -687,37 +627,8 @@ bool WritableGroup::ErasePending(StreamId id) {
   stream_.groups().Delete(stream_.PendingKey(state_, id));
   stream_.groups().Delete(stream_.PendingOfKey(state_, pending->consumer, id));
   if (pending->queued) stream_.groups().Delete(ClaimQueueKey(state_.number, id, *pending));
-  CountErased(1);
+  ++erased_;
   return true;
-}
-
-// The lowest pending entry is looked for once in a while, not whenever one is acknowledged.
-void WritableGroup::CountErased(uint64_t pending) {
-  if (stream_.header_.paged) return;
-  const uint64_t before = state_.erased / kMinErased;
-  state_.erased += pending;
-  low_id_is_old_ |= state_.erased / kMinErased != before;
-}
-
-// Writes the pending entries anew.
-void WritableGroup::Renew() {
-  std::vector<std::pair<StreamId, PendingEntry>> all;
-  stream_.ForEachPending(state_, kMinStreamId, kMaxStreamId,
-                         [&](StreamId id, const PendingEntry& pending) {
-                           all.emplace_back(id, pending);
-                           return true;
-                         });
-  StreamGroup renewed = state_;
-  renewed.erased = 0;
-  renewed.low_id = kMinStreamId;
-  ++renewed.renewed;
-  for (const auto& [id, pending] : all) {
-    stream_.groups().Delete(stream_.PendingKey(state_, id));
-    stream_.groups().Delete(stream_.PendingOfKey(state_, pending.consumer, id));
-    stream_.groups().Put(stream_.PendingKey(renewed, id), EncodePending(pending));
-    stream_.groups().Put(stream_.PendingOfKey(renewed, pending.consumer, id), {});
-  }
-  state_ = renewed;
 }
 
 void WritableGroup::Advance(StreamId id) {
@@ -732,18 +643,7 @@ void WritableGroup::Advance(StreamId id) {
 }
 
 void WritableGroup::Save() {
-  if (!stream_.header_.paged && state_.erased >= kMinErased &&
-      IsMostlyErased(state_.pending, state_.erased) && MayRenew(state_.pending)) {
-    Renew();
-  } else if (low_id_is_old_) {
-    StreamId low;
-    stream_.ForEachPending(state_, kMinStreamId, kMaxStreamId,
-                           [&](StreamId id, const PendingEntry&) {
-                             low = id;
-                             return false;
-                           });
-    state_.low_id = low;
-  }
+  if (stream_.header_.unpaged()) TidyUnpaged();
   for (const auto& [number, consumer] : consumers_) {
     stream_.groups().Put(stream_.ConsumerKey(state_.number, number), EncodeConsumer(consumer));
   }

@@ -31,7 +31,7 @@
 //
 // stream_producers.h describes the rows of idempotent producers.
 //
-// `erased`, `renewed` and `low` change only in unpaged streams (collection.h, kRenewErased).
+// `erased`, `renewed` and `low` change only in unpaged streams (types/legacy/unpaged_stream.cc).
 #pragma once
 
 #include <algorithm>
@@ -257,9 +257,14 @@ class WritableStream : public Stream {
   // Removes the first entries of those that `take` wants, in order, while it wants them.
   uint64_t TrimWhile(uint64_t most, const std::function<bool(StreamId id)>& take);
   void Repack(const std::function<bool(StreamId id)>& keep);
+  // In types/legacy.
+  uint64_t TrimUnpaged(uint64_t most, const std::function<bool(StreamId id)>& take);
+  void DeleteUnpagedGroup(std::string_view name, std::span<const std::string> prefixes);
+  void TidyUnpaged();
   void Renew();
 
   WritableCollection collection_;
+  uint64_t erased_ = 0;  // entries after the first one, by this object
   bool top_id_is_old_ = false;
 };
 
@@ -308,14 +313,15 @@ class WritableGroup {
   WritableGroup(WritableStream& stream, std::string_view name, const StreamGroup& state)
       : stream_(stream), name_(name), state_(state) {}
   uint64_t& PendingCountOf(uint64_t owner);
-  void CountErased(uint64_t pending);
+  // In types/legacy.
+  void TidyUnpaged();
   void Renew();
 
   WritableStream& stream_;
   std::string name_;
   StreamGroup state_;
   std::map<uint64_t, StreamConsumer> consumers_;  // those that were looked at
-  bool low_id_is_old_ = false;
+  uint64_t erased_ = 0;                           // pending entries, by this object
 };
 
 // For the offline check: whether a stream's entries, groups and pending entries are whole and fit

@@ -124,14 +124,7 @@ std::optional<StreamId> Producers::Find(std::string_view producer, std::string_v
 }
 
 uint64_t Producers::CountFrom(std::string_view producer, StreamId id) const {
-  const std::string begin = ProducerBegin(producer, id), end = ProducerEnd(producer);
-  if (stream_.header().paged) {
-    const Tree tree(stream_.view(), stream_.header().id, TreeKind::kGroups);
-    return tree.Rank(end) - tree.Rank(begin);
-  }
-  uint64_t count = 0;
-  for (const auto it = SeekRange(stream_.groups(), begin, end); it->Valid(); it->Next()) ++count;
-  return count;
+  return stream_.groups().Count(ProducerBegin(producer, id), ProducerEnd(producer));
 }
 
 void Producers::ForEach(const std::function<void(std::string_view, uint64_t)>& visit) const {
@@ -189,7 +182,7 @@ void WritableProducers::Remember(const ProducerMessage& message) {
 }
 
 void WritableProducers::Clear() {
-  if (!stream_.header().paged) {
+  if (stream_.header().unpaged()) {
     while (ForgetFirst(RowKey(kMessageByAge), TagEnd(kMessageByAge))) {
     }
     return;

@@ -28,7 +28,7 @@ inline constexpr uint64_t kMaxStringBytes = uint64_t{512} << 20;
 // Of a string that is written as a whole, which is mostly read so, too:
 inline constexpr uint64_t kMaxPackedWhole = 128 << 10;
 inline constexpr uint64_t kWholeRowBytes = 16 << 10;
-// From state machine 5, one between this size and kMaxPackedWhole has a single row (kSingleRow).
+// From state machine 9, one between this size and kMaxPackedWhole has a single row (kSingleRow).
 // Overwriting it, or changing its expiry, then does not read the value.
 inline constexpr uint64_t kMinSingleRow = 16 << 10;
 // Of one that outgrows its record as it is changed in part:

@@ -6,12 +6,11 @@
 #include "base/memory_budget.h"
 #include "types/core/rows.h"
 #include "types/core/sorted_set_rows.h"
+#include "types/legacy/unpaged_sorted_set.h"
 #include "types/sorted_set.h"
 #include "types/tree/whole_trees.h"
 
 namespace metastore::types {
-
-using engine::Family;
 
 namespace {
 
@@ -19,11 +18,56 @@ namespace {
 // write leaves must not depend on a node's configuration.
 constexpr EncodingLimits kRedisLimits;
 
-// A constant of the state machine.
+// Constants of the state machine. A range removal may copy what stays if so many times more goes.
+constexpr uint64_t kRemovedPerCopied = 4;
 constexpr uint64_t kMaxErasedBytesAtOnce = 256 << 10;
 
 // As types/core/elements.cc counts a packed element.
 constexpr uint64_t PackedBytes(size_t member_bytes) { return member_bytes + kScoreBytes + 2; }
+
+class WritablePagedPlaces {
+ public:
+  explicit WritablePagedPlaces(WritableElements& elements)
+      : elements_(elements),
+        txn_(elements.collection().txn()),
+        header_(elements.collection().header()),
+        tree_(txn_, header_.id, TreeKind::kScores) {}
+
+  // For a set that is being spread.
+  void Fill(std::string_view member, double score) {
+    tree_.Put(PlaceOf(member, score), SignOf(score));
+  }
+  static void EndFill() {}
+
+  // The member's element has been written already.
+  void Set(std::string_view member, double score, std::optional<double> old) {
+    if (old) CHECK(tree_.Erase(PlaceOf(member, *old)));
+    Fill(member, score);
+    // Each addition pays for one removal, so stale members cannot outrun the background sweep.
+    if (!old && (header_.traits & kMayHaveStale) != 0) {
+      SweepOneScore(txn_, header_.id,
+                    [this](uint64_t id, std::string_view place) { EraseIfStale(txn_, id, place); });
+    }
+  }
+
+  // These also erase the member's element.
+  void Remove(std::string_view member, double score) {
+    CHECK(tree_.Erase(PlaceOf(member, score)));
+    CHECK(elements_.Erase(member));
+  }
+  ScoredMember Pop(Direction direction) {
+    std::string place, sign;
+    tree_.TakeAt(direction == Direction::kForward ? 0 : header_.count - 1, &place, &sign);
+    CHECK(elements_.Erase(MemberOf(place)));
+    return {std::string(MemberOf(place)), ScoreAt(place, sign)};
+  }
+
+ private:
+  WritableElements& elements_;
+  engine::Txn& txn_;
+  const CollectionHeader& header_;
+  WritableTree tree_;
+};
 
 }  // namespace
 
@@ -33,16 +77,14 @@ Result<WritableSortedSet> WritableSortedSet::Open(engine::Txn& txn, int db, std:
   return WritableSortedSet(WritableElements(std::move(*opened)));
 }
 
-WritableSortedSet::WritableSortedSet(WritableElements elements) : elements_(std::move(elements)) {
-  if (!header().unpaged()) return;
-  const SpreadRest rest = TakeSpreadRest(elements_.collection().rest());
-  erased_ = rest.erased;
-  low_ = rest.low;
-  high_ = rest.high;
-}
+WritableSortedSet::WritableSortedSet(WritableElements elements)
+    : elements_(std::move(elements)),
+      fences_(Fences::Of(header(), elements_.collection().rest())) {}
 
-WritableRanked WritableSortedSet::places() const {
-  return WritableRanked(txn(), Family::kIndex, header().id, low_, high_);
+template <class Edit>
+auto WritableSortedSet::EditPlaces(Edit edit) {
+  if (header().unpaged()) return edit(WritableUnpagedPlaces(elements_.collection(), fences_));
+  return edit(WritablePagedPlaces(elements_));
 }
 
 std::optional<double> WritableSortedSet::Score(std::string_view member) const {
@@ -70,34 +112,9 @@ WritableSortedSet::Change WritableSortedSet::Set(std::string_view member, double
                  std::pair(wanted, member);
         });
     InsertPacked(static_cast<size_t>(place - packed.begin()), member, score);
-  } else if (header().paged) {
-    PutRow(member, score);
-    if (old) CHECK(scores().Erase(PlaceOf(member, *old)));
-    PutPlace(member, score);
-    header().count = grown.count;
-    // Each addition pays for one removal, so stale members cannot outrun the background sweep.
-    if (!old && (header().traits & kMayHaveStale) != 0) {
-      SweepOneScore(txn(), header().id, [this](uint64_t id, std::string_view place) {
-        EraseIfStale(txn(), id, place);
-      });
-    }
   } else {
     PutRow(member, score);
-    const std::string place = PlaceOf(member, score);
-    const std::string old_place = old ? PlaceOf(member, *old) : std::string();
-    const bool moves = old && txn().machine_version() >= engine::kMovesScores;
-    // In this order, or a script would come to its last step elsewhere: what is read counts, too.
-    if (old && !moves) {
-      places().Erase(old_place);
-      ForgetPlace(old_place);
-    }
-    Include(place);
-    if (moves) {
-      places().Move(old_place, place, SignOf(score));
-      ForgetPlace(old_place);
-    } else {
-      places().Insert(place, SignOf(score));
-    }
+    EditPlaces([&](auto&& places) { places.Set(member, score, old); });
     header().count = grown.count;
   }
   header().peak_count = grown.peak_count;
@@ -111,18 +128,10 @@ void WritableSortedSet::InsertPacked(size_t position, std::string_view member, d
   elements_.Insert(position, member, {value.data(), value.size()});
   if (!header().spread()) return;
   // It has become too large, and its elements rows: their places follow.
-  for (const ScoredMember& one : All()) PutPlace(one.member, one.score);
-  if (!header().paged) places().CountAll();
-}
-
-void WritableSortedSet::PutPlace(std::string_view member, double score) {
-  const std::string place = PlaceOf(member, score);
-  if (header().paged) {
-    scores().Put(place, SignOf(score));
-    return;
-  }
-  Include(place);
-  txn().Put(Family::kIndex, places().RowKey(place), std::string(SignOf(score)));
+  EditPlaces([&](auto&& places) {
+    for (const ScoredMember& one : All()) places.Fill(one.member, one.score);
+    places.EndFill();
+  });
 }
 
 void WritableSortedSet::PutRow(std::string_view member, double score) {
@@ -130,57 +139,27 @@ void WritableSortedSet::PutRow(std::string_view member, double score) {
   WritableRows(txn(), header()).Put(ElementKey(member), {value.data(), value.size()});
 }
 
-void WritableSortedSet::Include(std::string_view place) {
-  const std::string_view fence = Fence(place);
-  if (low_.empty() || fence < low_) low_ = fence;
-  if (fence > high_) high_ = fence;
-}
-
-void WritableSortedSet::ForgetPlace(std::string_view place) {
-  ++erased_;
-  low_erased_ |= Fence(place) == low_;
-  high_erased_ |= Fence(place) == high_;
-}
-
 bool WritableSortedSet::Remove(std::string_view member) {
   if (!header().spread()) return elements_.Erase(member);
   const std::optional<double> score = Score(member);
   if (!score) return false;
-  if (header().paged) {
-    CHECK(scores().Erase(PlaceOf(member, *score)));
-    return elements_.Erase(member);
-  }
-  const ScoredMember one{std::string(member), *score};
-  EraseRun({&one, 1});
+  EditPlaces([&](auto&& places) { places.Remove(member, *score); });
   return true;
 }
 
 void WritableSortedSet::EraseRanks(const RankRange& ranks) {
+  WritableTree scores(txn(), header().id, TreeKind::kScores);
   const uint64_t count = ranks.end - ranks.first;
   if (count > kMaxErasedAtOnce || count * header().peak_bytes > kMaxErasedBytesAtOnce) {
-    scores().DetachRanks(ranks.first, ranks.end);
+    scores.DetachRanks(ranks.first, ranks.end);
     header().traits |= kMayHaveStale;
     header().count -= count;
     return;
   }
-  for (TreeCursor it = scores().At(ranks.first); it.rank() < ranks.end; it.Next()) {
+  for (TreeCursor it = scores.At(ranks.first); it.rank() < ranks.end; it.Next()) {
     CHECK(elements_.Erase(MemberOf(it.key())));
   }
-  scores().EraseRanks(ranks.first, ranks.end);
-}
-
-// Neighbours, in their order, of an unpaged set.
-void WritableSortedSet::EraseRun(std::span<const ScoredMember> members) {
-  std::vector<std::string> run;
-  run.reserve(members.size());
-  for (const ScoredMember& one : members) {
-    WritableRows(txn(), header()).Delete(ElementKey(one.member));
-    MemoryBudget::HoldElement(one.member.size());
-    run.push_back(PlaceOf(one.member, one.score));
-  }
-  places().EraseRun(run);
-  for (const std::string& place : run) ForgetPlace(place);
-  header().count -= members.size();
+  scores.EraseRanks(ranks.first, ranks.end);
 }
 
 std::vector<ScoredMember> WritableSortedSet::All() const {
@@ -196,10 +175,7 @@ std::vector<ScoredMember> WritableSortedSet::All() const {
 
 void WritableSortedSet::Rewrite(std::span<const ScoredMember> members) {
   elements_.Clear();
-  erased_ = 0;
-  low_.clear();
-  high_.clear();
-  low_erased_ = high_erased_ = false;
+  fences_ = {};
   CollectionHeader& header = this->header();
   uint64_t bytes = 0;
   for (const ScoredMember& one : members) {
@@ -218,25 +194,18 @@ void WritableSortedSet::Rewrite(std::span<const ScoredMember> members) {
     return;
   }
   elements_.collection().Spread();
-  for (const ScoredMember& one : members) {
-    PutRow(one.member, score_of(one));
-    PutPlace(one.member, score_of(one));
-  }
-  if (!header.paged) places().CountAll();
+  EditPlaces([&](auto&& places) {
+    for (const ScoredMember& one : members) {
+      PutRow(one.member, score_of(one));
+      places.Fill(one.member, score_of(one));
+    }
+    places.EndFill();
+  });
 }
 
 void WritableSortedSet::Save() {
-  // Renewal is optional, so it must not push a small removal over the budget.
-  if (header().spread() && size() > 0 && IsMostlyErased(size(), erased_) &&
-      MemoryBudget::Fits(4 * MemoryBudget::RewriteBytes(size(), header().peak_bytes))) {
-    renewed_ = All();
-    std::sort(renewed_.begin(), renewed_.end(), StandsBefore);
-    Rewrite(renewed_);
-  }
-  if (!header().unpaged()) return elements_.Save();
-  if (size() > 0 && low_erased_) low_ = Fence(places().FirstRow().key);
-  if (size() > 0 && high_erased_) high_ = Fence(places().LastRow().key);
-  elements_.Save(std::nullopt, EncodeSpreadRest({erased_, low_, high_}));
+  if (header().unpaged()) return SaveUnpaged();
+  elements_.Save();
 }
 
 void StoreSortedSet(engine::Txn& txn, int db, std::string_view key,
@@ -275,7 +244,7 @@ uint64_t RemoveRange(engine::Txn& txn, int db, std::string_view key, const Sorte
     members.push_back({std::string(member), score});
     return true;
   };
-  bool by_staying = found->header().spread() && count / kRenewErased >= size - count;
+  bool by_staying = found->header().spread() && count / kRemovedPerCopied >= size - count;
   if (found->header().paged) {
     // Copying a small remainder is cheaper than sweeping the stale members.
     by_staying &= size - count <= kMaxErasedAtOnce &&
@@ -300,28 +269,13 @@ uint64_t RemoveRange(engine::Txn& txn, int db, std::string_view key, const Sorte
   Result<WritableSortedSet> set = WritableSortedSet::Open(txn, db, key);
   if (by_staying) {
     set->Rewrite(members);
-  } else if (set->header().spread()) {
-    set->EraseRun(members);
+  } else if (set->header().unpaged()) {
+    WritableUnpagedPlaces(set->elements_.collection(), set->fences_).EraseRun(members);
   } else {
     for (const ScoredMember& one : members) CHECK(set->elements_.Erase(one.member));
   }
   set->Save();
   return count;
-}
-
-ScoredMember WritableSortedSet::PopOne(Direction direction) {
-  if (header().paged) {
-    std::string place, sign;
-    scores().TakeAt(direction == Direction::kForward ? 0 : size() - 1, &place, &sign);
-    CHECK(elements_.Erase(MemberOf(place)));
-    return {std::string(MemberOf(place)), ScoreAt(place, sign)};
-  }
-  const WritableRanked ranked = places();
-  const auto [place, sign] =
-      direction == Direction::kForward ? ranked.FirstRow() : ranked.LastRow();
-  ScoredMember one{std::string(MemberOf(place)), ScoreAt(place, sign)};
-  EraseRun({&one, 1});
-  return one;
 }
 
 std::vector<ScoredMember> PopMembers(engine::Txn& txn, int db, std::string_view key,
@@ -330,7 +284,7 @@ std::vector<ScoredMember> PopMembers(engine::Txn& txn, int db, std::string_view 
   if (count == 1) {
     Result<WritableSortedSet> set = WritableSortedSet::Open(txn, db, key);
     if (set->size() > 1 && set->header().spread()) {
-      popped.push_back(set->PopOne(direction));
+      popped.push_back(set->EditPlaces([&](auto&& places) { return places.Pop(direction); }));
       set->Save();
       return popped;
     }

@@ -1,10 +1,11 @@
-// For tests of collections in the layout of state machines 2 to 4.
+// For tests of collections in the layout of state machines 2 and 3.
 #pragma once
 
 #include <string>
 #include <string_view>
 
 #include "types/core/elements.h"
+#include "types/legacy/unpaged.h"
 
 namespace metastore::types {
 

@@ -18,6 +18,7 @@
 #include "tests/support/sanitized.h"
 #include "tests/support/seed.h"
 #include "tests/support/unpaged.h"
+#include "types/legacy/ranked.h"
 
 namespace metastore::types {
 namespace {

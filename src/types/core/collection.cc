@@ -48,6 +48,13 @@ Result<Record> FindCollection(const engine::View& view, int db, std::string_view
   return std::move(*record);
 }
 
+FoundCollection::FoundCollection(const engine::View& view, Record record)
+    : view_(&view), record_(std::move(record)) {
+  std::string_view rest = record_.payload();
+  header_ = CollectionHeader::Take(&rest);
+  header_bytes_ = record_.payload().size() - rest.size();
+}
+
 Result<WritableCollection> WritableCollection::Open(engine::Txn& txn, int db, std::string_view key,
                                                     Type type) {
   WritableCollection collection(txn, db, key, type);

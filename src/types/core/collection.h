@@ -25,18 +25,6 @@ namespace metastore::types {
 inline constexpr uint64_t kMaxPackedElements = 128;
 inline constexpr uint64_t kMaxPackedBytes = 2048;
 
-// For unpaged collections only. Their scans step over tombstones, so a small one is rewritten after
-// this many times its size was erased. Entries of state machines 2 to 4 depend on it.
-inline constexpr uint64_t kRenewErased = 4;
-inline constexpr uint64_t kMaxRenewed = 16384;
-constexpr bool IsMostlyErased(uint64_t left, uint64_t erased) {
-  return left <= kMaxRenewed && erased / kRenewErased >= left;
-}
-// Rows that may be long wait until more is in the way, and stay where they are when they have more
-// bytes than that.
-inline constexpr uint64_t kMinErased = 1024;
-inline constexpr uint64_t kMaxRenewedBytes = uint64_t{1} << 20;
-
 struct CollectionHeader {
   uint8_t traits = 0;  // without kSpread and kPaged
   uint64_t id = 0;     // 0: packed
@@ -64,6 +52,26 @@ struct CollectionHeader {
 // The record of a collection of that type. kNotFound, kWrongType.
 Result<Record> FindCollection(const engine::View& view, int db, std::string_view key, Type type);
 
+// A collection open for reading: its record, and the header that begins it.
+class FoundCollection {
+ public:
+  FoundCollection(const engine::View& view, Record record);
+
+  uint64_t size() const { return header_.count; }
+  const CollectionHeader& header() const { return header_; }
+
+ protected:
+  // What follows the header in the record.
+  std::string_view rest() const { return record_.payload().substr(header_bytes_); }
+
+  const engine::View* view_;
+  Record record_;
+  CollectionHeader header_;
+
+ private:
+  size_t header_bytes_;
+};
+
 // A collection open for writing: its key, and the header that Save writes back. An absent key is
 // an empty collection.
 class WritableCollection {
@@ -76,6 +84,10 @@ class WritableCollection {
   bool existed() const { return key_.found() != nullptr; }
   // What stood behind the header when it was opened. Good until Save or a move of this object.
   std::string_view rest() const;
+  // The same, but empty if the collection was still packed when it was opened.
+  std::string_view spread_rest() const {
+    return existed() && key_.found()->collection_id() != 0 ? rest() : std::string_view();
+  }
   engine::Txn& txn() const { return key_.txn(); }
   std::optional<int64_t> deadline_ms() const;
   std::optional<int64_t> field_deadline_ms() const;

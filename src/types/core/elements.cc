@@ -13,6 +13,7 @@
 #include "base/memory_budget.h"
 #include "types/core/rows.h"
 #include "types/core/sorted_set_rows.h"
+#include "types/legacy/unpaged.h"
 
 namespace metastore::types {
 
@@ -22,10 +23,6 @@ namespace {
 constexpr size_t kRowHead = 8;
 // As in keyspace_rows.h: SCAN's cursors have 53 bits.
 constexpr int kCursorShift = 64 - 53;
-// How many elements a draw looks at on average, and the most that it expects: with a mean of 16
-// more than 64 come in fewer than one draw of 10^17.
-constexpr uint64_t kMeanBucket = 16;
-constexpr uint64_t kMaxBucket = 64;
 // A cursor steps over so many rows before it seeks: a seek costs about as much.
 constexpr int kStepsBeforeSeek = 8;
 
@@ -152,13 +149,7 @@ void Elements::ForEach(const VisitElement& visit) const {
     }
     return;
   }
-  if (header_.spread()) {
-    auto it = Rows(view_, header_).NewIterator();
-    for (it->Seek({}); it->Valid(); it->Next()) {
-      if (!visit(ElementName(it->key()), it->value())) return;
-    }
-    return;
-  }
+  if (header_.unpaged()) return ForEachUnpaged(visit);
   std::string_view rest = rest_;
   for (Element element; TakeElement(&rest, &element);) {
     if (!visit(element.name, element.value)) return;
@@ -196,31 +187,10 @@ void Elements::Pick(Random& random, const VisitElement& visit) const {
     });
     return;
   }
-  if (header_.paged) {
-    const TreeCursor it =
-        Tree(view_, header_.id, TreeKind::kElements).At(random.Uniform(header_.count));
-    visit(ElementName(it.key()), it.value());
-    return;
-  }
-  // Few hashes begin with given random bits. Retrying in proportion to their number is uniform.
-  const int bits = std::bit_width(header_.count / kMeanBucket);
-  auto it = Rows(view_, header_).NewIterator();
-  for (;;) {
-    // The bucket's elements, and whether it comes up as often as it has of them.
-    const uint64_t bucket = bits == 0 ? 0 : random.Next() >> (64 - bits);
-    const uint64_t width = bits == 0 ? 0 : uint64_t{1} << (64 - bits);
-    const uint64_t first = bucket * width;
-    const std::string begin = RowBound(first);
-    uint64_t size = 0;
-    for (it->Seek(begin); it->Valid(); it->Next(), ++size) {
-      if (bits != 0 && RowHash(it->key()) - first >= width) break;
-    }
-    uint64_t place = random.Uniform(bits == 0 ? size : std::max(size, kMaxBucket));
-    if (place >= size) continue;
-    for (it->Seek(begin); place > 0; --place) it->Next();
-    visit(ElementName(it->key()), it->value());
-    return;
-  }
+  if (header_.unpaged()) return PickUnpaged(random, visit);
+  const TreeCursor it =
+      Tree(view_, header_.id, TreeKind::kElements).At(random.Uniform(header_.count));
+  visit(ElementName(it.key()), it.value());
 }
 
 void Elements::PickDistinct(uint64_t limit, Random& random, const VisitElement& visit) const {
@@ -237,27 +207,14 @@ void Elements::PickDistinct(uint64_t limit, Random& random, const VisitElement& 
     }
     return;
   }
-  if (!header_.spread() || limit > header_.count / kDrawRows) {
-    // A large share: one walk over all costs less than as many draws.
-    const std::vector<uint64_t> chosen = RandomSubset(header_.count, limit, random);
-    size_t next = 0;
-    uint64_t place = 0;
-    ForEach([&](std::string_view name, std::string_view value) {
-      if (place++ != chosen[next]) return true;
-      return visit(name, value) && ++next < chosen.size();
-    });
-    return;
-  }
-  std::set<std::string, std::less<>> drawn;
-  bool go_on = true;
-  while (go_on && drawn.size() < limit) {
-    Pick(random, [&](std::string_view name, std::string_view value) {
-      if (!drawn.emplace(name).second) return true;
-      MemoryBudget::HoldElement(name.size());
-      go_on = visit(name, value);
-      return true;
-    });
-  }
+  if (limit <= DrawsPerWalk(header_)) return PickDistinctUnpaged(limit, random, visit);
+  const std::vector<uint64_t> chosen = RandomSubset(header_.count, limit, random);
+  size_t next = 0;
+  uint64_t place = 0;
+  ForEach([&](std::string_view name, std::string_view value) {
+    if (place++ != chosen[next]) return true;
+    return visit(name, value) && ++next < chosen.size();
+  });
 }
 
 ElementCursor::ElementCursor(const Elements& elements, PlaceOf place_of) {
@@ -393,6 +350,7 @@ bool WritableElements::Erase(std::string_view name) {
   CollectionHeader& header = collection_.header();
   if (header.spread()) {
     if (!WritableRows(collection_.txn(), header).Erase(ElementKey(name))) return false;
+    ++erased_;
   } else {
     const size_t i = FindPacked(name);
     if (i == packed_.size()) return false;
@@ -433,7 +391,7 @@ void WritableElements::Clear() {
 void WritableElements::Save(std::optional<int64_t> field_deadline_ms,
                             std::string_view spread_rest) {
   if (collection_.header().spread()) {
-    collection_.Save(collection_.header().paged ? "" : spread_rest, field_deadline_ms);
+    collection_.Save(spread_rest, field_deadline_ms);
     return;
   }
   std::string rest;

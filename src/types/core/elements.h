@@ -29,10 +29,6 @@
 
 namespace metastore::types {
 
-// A draw from an unpaged collection costs as much as walking over so many of its rows: 40 µs
-// against 0.3 µs each, in a set of 200,000 members.
-inline constexpr uint64_t kDrawRows = 128;
-
 // A bit of CollectionHeader::traits: the collection may have stale members.
 inline constexpr uint8_t kMayHaveStale = 0x20;
 
@@ -69,6 +65,10 @@ class Elements {
  private:
   friend class ElementCursor;
   bool HasStale() const;
+  // In types/legacy.
+  void ForEachUnpaged(const VisitElement& visit) const;
+  void PickUnpaged(Random& random, const VisitElement& visit) const;
+  void PickDistinctUnpaged(uint64_t limit, Random& random, const VisitElement& visit) const;
 
   const engine::View& view_;
   const CollectionHeader header_;
@@ -135,6 +135,8 @@ class WritableElements {
   // The same for a new name, in front of a packed element; at the end when spread.
   void Insert(size_t position, std::string_view name, std::string_view value);
   bool Erase(std::string_view name);
+  // How many elements this object has erased while the collection was spread.
+  uint64_t erased() const { return erased_; }
 
   // While packed.
   const std::vector<Element>& packed() const { return packed_; }
@@ -156,6 +158,7 @@ class WritableElements {
   WritableCollection collection_;
   std::vector<Element> packed_;
   uint64_t packed_bytes_ = 0;
+  uint64_t erased_ = 0;
 };
 
 // For the offline check: whether the elements are what their header says, each in its place and

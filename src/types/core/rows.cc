@@ -1,10 +1,8 @@
 #include "types/core/rows.h"
 
 #include <algorithm>
-#include <utility>
 
-#include "engine/core/system_keys.h"
-#include "types/legacy/conversion.h"
+#include "types/legacy/unpaged_rows.h"
 
 namespace metastore::types {
 namespace {
@@ -35,64 +33,46 @@ class TreeIterator final : public engine::Iterator {
   const std::string lower_, upper_;
 };
 
-class PrefixedIterator final : public engine::Iterator {
- public:
-  PrefixedIterator(std::unique_ptr<engine::Iterator> base, std::string prefix)
-      : base_(std::move(base)), prefix_(std::move(prefix)) {}
-
-  bool Valid() const override { return base_->Valid(); }
-  void Seek(std::string_view key) override { base_->Seek(std::string(prefix_).append(key)); }
-  void SeekForPrev(std::string_view key) override {
-    base_->SeekForPrev(std::string(prefix_).append(key));
-  }
-  void Next() override { base_->Next(); }
-  void Prev() override { base_->Prev(); }
-  std::string_view key() const override { return base_->key().substr(prefix_.size()); }
-  std::string_view value() const override { return base_->value(); }
-
- private:
-  const std::unique_ptr<engine::Iterator> base_;
-  const std::string prefix_;
-};
-
 }  // namespace
 
 bool Rows::Get(std::string_view key, std::string* value) const {
-  if (paged_) return Tree(view_, id_, kind_).Get(key, value);
-  std::string unused;
-  return view_.Get(family(), FullKey(key), value != nullptr ? value : &unused);
+  return paged_ ? Tree(view_, id_, kind_).Get(key, value)
+                : UnpagedRows(id_, kind_).Get(view_, key, value);
 }
 
 std::unique_ptr<engine::Iterator> Rows::NewIterator(std::string_view lower,
                                                     std::string_view upper) const {
-  if (paged_) return std::make_unique<TreeIterator>(Tree(view_, id_, kind_), lower, upper);
-  const std::string end = upper.empty() ? engine::PrefixEnd(FullKey({})) : FullKey(upper);
-  return std::make_unique<PrefixedIterator>(view_.NewIterator(family(), FullKey(lower), end),
-                                            FullKey({}));
+  return paged_ ? std::make_unique<TreeIterator>(Tree(view_, id_, kind_), lower, upper)
+                : UnpagedRows(id_, kind_).NewIterator(view_, lower, upper);
+}
+
+uint64_t Rows::Count(std::string_view begin, std::string_view end, uint64_t enough) const {
+  const Tree tree(view_, id_, kind_);
+  return paged_ ? tree.Rank(end) - tree.Rank(begin)
+                : UnpagedRows(id_, kind_).Count(view_, begin, end, enough);
 }
 
 void WritableRows::Put(std::string_view key, std::string_view value) {
-  if (!paged_) return PutUnpaged(txn_, family(), FullKey(key), std::string(value));
+  if (!paged_) return UnpagedRows(id_, kind_).Put(txn_, key, value);
   tree().Put(key, value);
 }
 
+void WritableRows::Append(std::span<const engine::Page::Entry> rows) {
+  if (paged_) return tree().Append(rows);
+  for (const engine::Page::Entry& row : rows) Put(row.key, row.value);
+}
+
 void WritableRows::Delete(std::string_view key) {
-  if (!paged_) return DeleteUnpaged(txn_, family(), FullKey(key));
+  if (!paged_) return UnpagedRows(id_, kind_).Delete(txn_, key);
   tree().Erase(key);
 }
 
 bool WritableRows::Upsert(std::string_view key, std::string_view value) {
-  if (paged_) return tree().Put(key, value);
-  const bool is_new = !Get(key, nullptr);
-  Put(key, value);
-  return is_new;
+  return paged_ ? tree().Put(key, value) : UnpagedRows(id_, kind_).Upsert(txn_, key, value);
 }
 
 bool WritableRows::Erase(std::string_view key) {
-  if (paged_) return tree().Erase(key);
-  if (!Get(key, nullptr)) return false;
-  Delete(key);
-  return true;
+  return paged_ ? tree().Erase(key) : UnpagedRows(id_, kind_).Erase(txn_, key);
 }
 
 }  // namespace metastore::types

@@ -1,11 +1,11 @@
 // Rows: one ordered map of a spread collection, whichever way it is stored.
 //
-// From state machine 5 it is a Tree. A collection that was spread earlier has one RocksDB row per
-// key, below ElementPrefix, until it is converted (conversion.h). Keys here lack that prefix.
+// It is a Tree unless the collection is unpaged (types/legacy/unpaged_rows.h).
 #pragma once
 
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -26,15 +26,10 @@ class Rows {
   // As View::NewIterator.
   std::unique_ptr<engine::Iterator> NewIterator(std::string_view lower = {},
                                                 std::string_view upper = {}) const;
+  // The rows from `begin` on and below `end`. The count may stop once it reaches `enough`.
+  uint64_t Count(std::string_view begin, std::string_view end, uint64_t enough = UINT64_MAX) const;
 
  protected:
-  engine::Family family() const {
-    return kind_ == TreeKind::kDeadlines ? engine::Family::kIndex : engine::Family::kData;
-  }
-  std::string FullKey(std::string_view key) const {
-    return ElementPrefix(family(), id_).append(key);
-  }
-
   const engine::View& view_;
   const uint64_t id_;
   const bool paged_;
@@ -52,6 +47,8 @@ class WritableRows : public Rows {
   // The same, but they return whether the key was new, or present.
   bool Upsert(std::string_view key, std::string_view value);
   bool Erase(std::string_view key);
+  // As WritableTree::Append.
+  void Append(std::span<const engine::Page::Entry> rows);
 
   // Only for a paged collection.
   WritableTree tree() const { return {txn_, id_, kind_}; }

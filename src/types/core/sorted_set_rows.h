@@ -7,7 +7,6 @@
 #include <cmath>
 #include <cstdint>
 #include <cstring>
-#include <optional>
 #include <string>
 #include <string_view>
 
@@ -18,7 +17,6 @@ namespace metastore::types {
 
 inline constexpr size_t kScoreBytes = 8;
 inline constexpr char kMinusZero = '-';
-inline constexpr size_t kFenceBytes = 128;
 
 inline uint64_t OrderOf(double score) {
   const uint64_t bits = std::bit_cast<uint64_t>(score + 0.0);  // -0 + 0 is 0
@@ -57,36 +55,9 @@ inline double ScoreAt(std::string_view place, std::string_view sign) {
   return sign.empty() ? ScoreOfOrder(ReadBig64(place.data())) : -0.0;
 }
 
-// What the record knows of a place.
-inline std::string_view Fence(std::string_view place) { return place.substr(0, kFenceBytes); }
-
-struct SpreadRest {
-  uint64_t erased = 0;
-  std::string_view low, high;
-};
-
-inline std::optional<SpreadRest> ParseSpreadRest(std::string_view rest) {
-  SpreadRest parsed;
-  if (!TakeVarint(&rest, &parsed.erased) || !TakeBytes(&rest, &parsed.low) ||
-      !TakeBytes(&rest, &parsed.high) || !rest.empty()) {
-    return std::nullopt;
-  }
-  return parsed;
-}
-
-inline SpreadRest TakeSpreadRest(std::string_view rest) {
-  std::optional<SpreadRest> parsed = ParseSpreadRest(rest);
-  CHECK_MSG(parsed.has_value(), "a sorted set's record is damaged");
-  return *parsed;
-}
-
-inline std::string EncodeSpreadRest(const SpreadRest& parsed) {
-  std::string rest;
-  rest.reserve(16 + parsed.low.size() + parsed.high.size());
-  PutVarint(&rest, parsed.erased);
-  PutBytes(&rest, parsed.low);
-  PutBytes(&rest, parsed.high);
-  return rest;
+template <class Cursor, class Visit>
+bool VisitPlace(const Cursor& cursor, const Visit& visit) {
+  return visit(MemberOf(cursor.key()), ScoreAt(cursor.key(), cursor.value()));
 }
 
 }  // namespace metastore::types

@@ -1,4 +1,5 @@
-// Converts the collections that state machines 2 to 4 stored as rows into trees, in the background.
+// Converts the collections that state machines 2 and 3 stored as rows into trees, in the
+// background.
 //
 // The leader proposes bounded steps, which scan the keyspace and copy one collection at a time. The
 // rows stay authoritative, and writes to them are repeated in the copy. When the copy is complete,

@@ -1,4 +1,4 @@
-// For unpaged collections only (rows.h); a Tree keeps its own counts.
+// For unpaged collections only (unpaged.h); a Tree keeps its own counts.
 //
 // Rows in the order of their keys that can be counted: how many stand before a key, which one
 // stands at a place. Sorted sets have their scores in one, lists that were edited in the middle

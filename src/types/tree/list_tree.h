@@ -27,6 +27,7 @@ class ListTree {
   // The part of the tree's weight (engine/core/page.h) that the filters hide.
   uint64_t hidden_weight() const { return hidden_weight_; }
   TreeCursor At(uint64_t index) const { return rows_.At(RankOf(index)); }
+  void Get(uint64_t index, std::string* value) const { value->assign(At(index).value()); }
   // Moves to the next visible row.
   void Step(TreeCursor* cursor, bool reverse) const {
     do {
