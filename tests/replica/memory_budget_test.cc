@@ -13,6 +13,7 @@
 #include "machine/state_machine.h"
 #include "tests/replica/collection_load.h"
 #include "tests/support/scratch.h"
+#include "tests/support/unpaged.h"
 #include "types/core/logical_size.h"
 #include "types/inspect.h"
 
@@ -100,6 +101,19 @@ class MemoryBudgetTest : public testing::Test {
          "XREADGROUP GROUP g c STREAMS stream >"});
   }
 
+  // Creates the keys in version 3, so that collections are unpaged, and then moves to version 9.
+  // No leader proposes their conversion. Versions never go back, so this must come first.
+  void FillUnpaged(const Lines& keys) {
+    version_ = types::kUnpagedVersion;
+    for (const std::string& key : keys) Fill(key);
+    version_ = engine::kPagedCollections;
+  }
+
+  bool IsUnpaged(const std::string& key) {
+    const std::optional<types::Record> record = types::Find(own_.engine->txn(), 0, key);
+    return record && types::Record::IsUnpaged(record->header(), record->payload());
+  }
+
   // A digest of the rows and the key count.
   uint64_t Contents() {
     engine::EffectDigest digest;
@@ -114,7 +128,7 @@ class MemoryBudgetTest : public testing::Test {
   }
 
   // Doubles the budget until the command succeeds, so that it is interrupted in each of its phases.
-  void ExpectRefusedUntilItFits(const std::string& line) {
+  void ExpectRefusedUntilItFits(const std::string& line, bool must_be_refused) {
     SCOPED_TRACE(line);
     const uint64_t contents = Contents();
     uint64_t budget_bytes = kSmallBytes;
@@ -128,13 +142,12 @@ class MemoryBudgetTest : public testing::Test {
       ASSERT_THAT(reply, StartsWith(kRefused));
       digest.Entry(index_);
       digest.State(engine::EncodeDatabases(own_.engine->txn().databases()));
-      if (version_ >= engine::kCurrentRedis) digest.State(std::to_string(logical_bytes));
+      digest.State(std::to_string(logical_bytes));
       EXPECT_EQ(own_.engine->txn().digest().value(), digest.value());
       EXPECT_FALSE(had_events_);
       EXPECT_EQ(Contents(), contents);
     }
-    // Trees edit and trim without copying.
-    if (version_ < engine::kPagedCollections || line.starts_with("COPY")) {
+    if (must_be_refused) {
       EXPECT_GT(budget_bytes, kSmallBytes);
     }
   }
@@ -180,10 +193,23 @@ TEST_P(GrowingWriteTest, IsRolledBackWhereverTheBudgetEnds) {
     version_ = version;
     for (const std::string& line : kGrowingWrites.at(GetParam())) {
       Fill(GetParam());
-      ExpectRefusedUntilItFits(line);
+      // Trees edit and trim without copying.
+      ExpectRefusedUntilItFits(line, line.starts_with("COPY"));
     }
   }
 }
+
+TEST_P(GrowingWriteTest, OnDataOfVersion3IsRolledBackWhereverTheBudgetEnds) {
+  const std::string key = GetParam();
+  FillUnpaged({key});
+  ASSERT_EQ(Run({"RENAME " + key + " original"}), "+OK\r\n");
+  for (const std::string& line : kGrowingWrites.at(key)) {
+    Run({"DEL to " + key, "COPY original " + key});  // a copy keeps the layout
+    ASSERT_EQ(IsUnpaged(key), key != "string");
+    ExpectRefusedUntilItFits(line, true);
+  }
+}
+
 INSTANTIATE_TEST_SUITE_P(Types, GrowingWriteTest,
                          testing::Values("list", "set", "hash", "zset", "geo", "stream", "string"));
 
@@ -272,13 +298,14 @@ TEST_F(MemoryBudgetTest, RepeatingARefusedWriteDoesNotMakeItCheaper) {
 }
 
 TEST_F(MemoryBudgetTest, LTrimDeletesRowsWhenItCannotAffordToCopyTheRest) {
-  Fill("list");
+  FillUnpaged({"list"});
   EXPECT_EQ(Run({"LTRIM list -190 -1", "LLEN list"}, 2 * kSmallBytes), "+OK\r\n:190\r\n");
   EXPECT_THAT(Run({"LINDEX list 0"}), HasSubstr(Element(211)));
+  EXPECT_TRUE(IsUnpaged("list"));
 }
 
 TEST_F(MemoryBudgetTest, RemovingOneElementNeverPaysForARenewal) {
-  for (const char* key : {"set", "zset", "hash"}) Fill(key);
+  FillUnpaged({"set", "zset", "hash"});
   for (int i = 1; i <= kElements; ++i) {
     ASSERT_EQ(
         Run({"SREM set " + Element(i), "ZREM zset " + Element(i), "HDEL hash " + std::to_string(i)},
