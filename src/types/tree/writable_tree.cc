@@ -146,7 +146,7 @@ void WritableTree::TakeAt(uint64_t rank, std::string* key, std::string* value) {
 std::string WritableTree::ChildValue(uint64_t number, const Page& page, size_t first,
                                      size_t end) const {
   return EncodeChild(number, page.RowsBefore(end) - page.RowsBefore(first),
-                     weighs() ? page.WeightOf(first, end) : std::nullopt);
+                     page.WeightOf(first, end));
 }
 
 void WritableTree::Recount(uint64_t parent, size_t index) {
@@ -158,7 +158,7 @@ void WritableTree::Recount(uint64_t parent, size_t index) {
 void WritableTree::CountAlong(const Path& path, PageEdit::Kind kind, uint64_t rows,
                               uint64_t weight) {
   std::string data;
-  if (weighs()) PutVarint(&data, weight);
+  PutVarint(&data, weight);
   for (size_t i = 0; i < path.depth; ++i) {
     Edit(path.branches[i].number, {kind, path.branches[i].index, rows, data});
   }
@@ -222,8 +222,8 @@ void WritableTree::Insert(const Path& path, std::string_view key, std::string_vi
 void WritableTree::Replace(const Path& path, std::string_view value) {
   const Page::Entry old = (*path.leaf)[path.row.index];
   const uint64_t before = old.weight(), after = Page::Entry{old.key, value}.weight();
-  if (weighs() && after > before) CountAlong(path, PageEdit::kAddRows, 0, after - before);
-  if (weighs() && after < before) CountAlong(path, PageEdit::kSubtractRows, 0, before - after);
+  if (after > before) CountAlong(path, PageEdit::kAddRows, 0, after - before);
+  if (after < before) CountAlong(path, PageEdit::kSubtractRows, 0, before - after);
   const bool external = value.size() > kMaxInlineValueBytes;
   std::string reference;
   if (old.external && external) {
@@ -373,11 +373,7 @@ bool WritableTree::MergeWithNext(uint64_t parent, size_t index) {
   const size_t left_size = left->size();
   Edit(left_number,
        {PageEdit::kSplice, left_size, 0, Encode(joint).append(right->Slice(1, right->size()))});
-  if (weighs()) {
-    Recount(parent, index);
-  } else {
-    Edit(parent, {PageEdit::kAddRows, index, right->rows()});
-  }
+  Recount(parent, index);
   Edit(parent, {PageEdit::kSplice, index + 1, 1});
   Edit(right_number, {PageEdit::kDelete});
   // The children at the joint have become neighbours.

@@ -80,7 +80,6 @@ class WritableTree : public Tree {
   size_t Edit(uint64_t number, const engine::PageEdit& edit) {
     return txn_->EditPage(IdOf(number), edit);
   }
-  bool weighs() const { return txn_->machine_version() >= engine::kCurrentRedis; }
   // The branch value for a child that holds the entries [first, end) of `page`.
   std::string ChildValue(uint64_t number, const engine::Page& page, size_t first, size_t end) const;
   // Takes the rows and the weight of a branch entry from its child.
