@@ -262,8 +262,7 @@ void StateCheck::CheckSize(std::string_view key, const types::Header& header,
   if (!census_ || census_->HasCounted(key, header)) {
     found_[prefix].bytes += types::LogicalBytes(types::UserKeyOf(key), header, payload);
   }
-  const types::TreeWeight weight = types::WeightOf(node_->view(), header, payload);
-  if (!census_ && (!weight.complete || weight.bytes != header.tree_bytes)) {
+  if (!census_ && types::WeightOf(node_->view(), header, payload) != header.tree_bytes) {
     findings_->Add("value", KeyName(prefix, types::UserKeyOf(key)) + " has a wrong logical size");
   }
 }

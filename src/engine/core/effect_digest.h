@@ -2,7 +2,7 @@
 // Replicas that applied the same log have the same digest at the same index; a difference means
 // that one of them computed something else. It costs two hashes of a write and no reading.
 //
-// Before state machine 4 Family::kSystem is left out. From then on only the records that are
+// Before state machine 9 Family::kSystem is left out. From then on only the records that are
 // written once per commit are, because nodes commit at different points.
 #pragma once
 

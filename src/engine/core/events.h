@@ -66,7 +66,7 @@ class Interest {
   // For apply, after the commit.
   void UsersChanged() const { users_version_.fetch_add(1, std::memory_order_acq_rel); }
 
-  // The state-machine version that this node has applied, or 0 before version 4. All members
+  // The state-machine version that this node has applied, or 0 before version 9. All members
   // support it, and no later entry has a lower one.
   uint8_t machine_version() const { return machine_version_.load(std::memory_order_acquire); }
   void SetMachineVersion(uint8_t version) const {

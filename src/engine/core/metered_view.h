@@ -19,7 +19,7 @@ inline constexpr size_t kBytesPerScriptStep = 512;
 class ReadMeter {
  public:
   uint64_t steps() const { return steps_; }
-  // What scripts are charged. From state machine 8 it follows Redis's costs, so that one limit
+  // What scripts are charged. From state machine 9 it follows Redis's costs, so that one limit
   // admits any loop that Redis finishes in time.
   uint64_t script_steps(uint8_t machine_version) const {
     if (machine_version >= kBoundedWork) {

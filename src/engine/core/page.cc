@@ -73,7 +73,6 @@ Page::Page(const Page& other)
       children_(other.children_),
       rows_(other.rows_),
       weight_(other.weight_),
-      unweighed_(other.unweighed_),
       allocated_(other.allocated_) {
   slots_.reserve(other.slots_.capacity());
   heap_.reserve(other.heap_.capacity());
@@ -119,7 +118,6 @@ bool Page::Apply(const PageEdit& edit) {
       heap_.clear();
       children_.clear();
       weight_ = rows_ = bytes_ = 0;
-      unweighed_ = 0;
       level_ = static_cast<uint8_t>(edit.index);
       allocated_ = edit.amount;
       return Splice(0, 0, edit.data);
@@ -239,11 +237,7 @@ bool Page::AddRows(const PageEdit& edit, int sign) {
 
 void Page::CountWeight(size_t index, int sign) {
   const uint64_t weight = WeightAt(index);
-  if (weight == kUnweighed) {
-    unweighed_ += sign;
-  } else {
-    weight_ += static_cast<uint64_t>(sign) * weight;
-  }
+  if (weight != kUnweighed) weight_ += static_cast<uint64_t>(sign) * weight;
 }
 
 std::optional<uint64_t> Page::WeightOf(size_t first, size_t end) const {

@@ -9,8 +9,8 @@
 //   value := in a branch: child:be64 rows:be64 [weight:be64]
 //   edit  := kind:u8 index:varint amount:varint data:bytes
 //
-// The weight of a subtree is the logical size of its rows. Branch entries have one from state
-// machine 8 on; if an entry has one, so do all entries below it.
+// The weight of a subtree is the logical size of its rows. Every release writes it. A branch
+// entry lacks it only in data that development builds wrote and commit 1ced316 then upgraded.
 #pragma once
 
 #include <cstdint>
@@ -115,10 +115,9 @@ class Page {
   // Leaf entries in the whole subtree, and before the entry `index`.
   uint64_t rows() const { return leaf() ? size() : rows_; }
   uint64_t RowsBefore(size_t index) const;
-  // Of the whole subtree. Unless weighed(), it omits the children that have no weight yet.
+  // Of the whole subtree. It omits the children that have no weight.
   uint64_t weight() const { return weight_; }
-  bool weighed() const { return unweighed_ == 0; }
-  // Of the entries [first, end); none if one of them has no weight yet.
+  // Of the entries [first, end); none if one of them has no weight.
   std::optional<uint64_t> WeightOf(size_t first, size_t end) const;
 
   // The rest is for branches. An entry's key is its child's lower bound; the first is ignored.
@@ -180,7 +179,6 @@ class Page {
   std::vector<Child> children_;  // of a branch
   uint64_t rows_ = 0;
   uint64_t weight_ = 0;
-  int unweighed_ = 0;  // children
   uint64_t allocated_ = 0;
 };
 

@@ -104,12 +104,12 @@ inline std::optional<Applied> DecodeApplied(std::string_view value) {
 }
 
 // The parts of the last entry's header that the next leader starts from. Stored from state machine
-// 4 on, whenever they change.
+// 9 on, whenever they change.
 struct EntrySettings {
   uint8_t machine_version = 0;
   int64_t expiry_offset_ms = 0;
   uint64_t command_memory_bytes = 0;  // 0: no budget
-  // The seed of the first entry of version 4. Tells apart clusters founded from the same list.
+  // The seed of the first entry of version 9. Tells apart clusters founded from the same list.
   uint64_t history_id = 0;
   friend bool operator==(const EntrySettings&, const EntrySettings&) = default;
 };

@@ -41,7 +41,7 @@ struct KeyCounts {
   int64_t keys = 0;      // expired ones that are not yet deleted included, as in Redis
   int64_t expiring = 0;  // keys that have an expiry
   int64_t spread = 0;    // collections that have elements outside of their record
-  int64_t bytes = 0;     // logical size (types/core/logical_size.h); from state machine 8
+  int64_t bytes = 0;     // logical size (types/core/logical_size.h); from state machine 9
   friend bool operator==(const KeyCounts&, const KeyCounts&) = default;
 };
 

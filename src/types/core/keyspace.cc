@@ -300,9 +300,7 @@ void WritableKey::Put(const Header& header, std::string_view payload) {
                        : txn_.NewVersion();
   if (txn_.machine_version() >= engine::kCurrentRedis) {
     const Txn::Uncounted uncounted(txn_);
-    const TreeWeight weight = id == 0 ? TreeWeight() : WeightOf(txn_, header, payload);
-    stored.tree_bytes = weight.bytes;
-    if (!weight.complete && id != collection_id_) RepeatCensus(txn_);
+    stored.tree_bytes = id == 0 ? 0 : WeightOf(txn_, header, payload);
     Count(LogicalBytes(UserKeyOf(meta_key_), stored, payload));
   }
   // `payload` may point into found_, which therefore stays.

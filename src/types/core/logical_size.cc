@@ -8,7 +8,6 @@
 #include "types/core/keyspace_rows.h"
 #include "types/legacy/conversion.h"
 #include "types/tree/list_tree.h"
-#include "types/tree/writable_tree.h"
 
 namespace metastore::types {
 
@@ -68,17 +67,18 @@ Records ReadRecords(const Txn& txn, std::string* position) {
   return records;
 }
 
-// The record is counted already. It keeps its version, so clients notice nothing.
-bool WeighCollection(Txn& txn, std::string_view meta_key, const Record& record, int64_t* budget) {
+// Records the weight of a converted collection, and returns the bytes that this costs the step. The
+// record is counted already. It keeps its version, so clients notice nothing.
+int64_t WeighCollection(Txn& txn, std::string_view meta_key, const Record& record) {
   Header header = record.header();
-  if (!WritableTree(txn, record.collection_id(), WeighedTree(header.type)).Weigh(budget)) {
-    return false;
+  header.tree_bytes = WeightOf(txn, header, record.payload());
+  if (header.tree_bytes != record.header().tree_bytes) {
+    txn.Put(Family::kMeta, meta_key, Record::Encode(header, record.payload()));
+    AddBytes(txn, meta_key, static_cast<int64_t>(header.tree_bytes - record.header().tree_bytes));
   }
-  header.tree_bytes = WeightOf(txn, header, record.payload()).bytes;
-  if (header.tree_bytes == record.header().tree_bytes) return true;
-  txn.Put(Family::kMeta, meta_key, Record::Encode(header, record.payload()));
-  AddBytes(txn, meta_key, static_cast<int64_t>(header.tree_bytes - record.header().tree_bytes));
-  return true;
+  const engine::PageRef root =
+      txn.GetPage(RootOf(record.collection_id(), WeighedTree(header.type)));
+  return root == nullptr ? 0 : static_cast<int64_t>(std::max(root->bytes(), kMaxLeafBytes));
 }
 
 // Spares each write the lookup of the census record.
@@ -101,23 +101,23 @@ int64_t LogicalBytes(const engine::View& view) {
   return bytes;
 }
 
-TreeWeight WeightOf(const engine::View& view, const Header& header, std::string_view payload) {
-  if (!IsPaged(header, payload)) return {};
+uint64_t WeightOf(const engine::View& view, const Header& header, std::string_view payload) {
+  if (!IsPaged(header, payload)) return 0;
   const uint64_t id = Record::CollectionId(header, payload);
   const engine::PageRef root = view.GetPage(RootOf(id, WeighedTree(header.type)));
-  if (root == nullptr) return {};
+  if (root == nullptr) return 0;
   uint64_t bytes = root->weight();
   // A paged list has traits of its own only if it may have filters.
   if (header.type == Type::kList && static_cast<uint8_t>(payload[0]) != (kSpread | kPaged)) {
     bytes -= std::min(bytes, ListTree(view, id, /*size=*/0, true).hidden_weight());
   }
-  return {bytes, root->weighed()};
+  return bytes;
 }
 
 std::string Census::Encode() const {
   std::string value;
   PutBig64(&value, since);
-  value.push_back(static_cast<char>(again));
+  value.push_back('\0');
   PutBytes(&value, counted_below);
   PutBytes(&value, next);
   return value;
@@ -125,13 +125,13 @@ std::string Census::Encode() const {
 
 std::optional<Census> Census::Decode(std::string_view value) {
   uint64_t since = 0;
-  uint8_t again = 0;
+  uint8_t unused = 0;
   std::string_view counted_below, next;
-  if (!TakeBig64(&value, &since) || !TakeByte(&value, &again) ||
+  if (!TakeBig64(&value, &since) || !TakeByte(&value, &unused) ||
       !TakeBytes(&value, &counted_below) || !TakeBytes(&value, &next) || !value.empty()) {
     return std::nullopt;
   }
-  return Census{since, again != 0, std::string(counted_below), std::string(next)};
+  return Census{since, std::string(counted_below), std::string(next)};
 }
 
 std::optional<Census> Census::Load(const engine::View& view) {
@@ -155,19 +155,12 @@ void BeginCensus(Txn& txn) {
   bool has_keys = false;
   for (uint8_t prefix = 0; prefix < kPrefixes; ++prefix) has_keys |= txn.Counts(prefix).keys > 0;
   if (has_keys) {
-    txn.Put(Family::kSystem, engine::kCensusKey, Census{txn.NewVersion(), false, {}, {}}.Encode());
+    txn.Put(Family::kSystem, engine::kCensusKey, Census{txn.NewVersion(), {}, {}}.Encode());
   }
   txn.Attached<CensusState>().running = has_keys;
 }
 
 void LoadCensus(Txn& txn) { txn.Attached<CensusState>().running = Census::Load(txn).has_value(); }
-
-void RepeatCensus(Txn& txn) {
-  // An import that spans the upgrade can attach an unweighed tree after the census has ended.
-  Census census = Census::Load(txn).value_or(Census());
-  census.again = !census.next.empty();
-  txn.Put(Family::kSystem, engine::kCensusKey, census.Encode());
-}
 
 void ContinueCensus(Txn& txn) {
   std::optional<Census> census = Census::Load(txn);
@@ -182,16 +175,15 @@ void ContinueCensus(Txn& txn) {
   for (const auto& [meta_key, record] : records) {
     if (!IsPaged(record.header(), record.payload())) continue;
     const bool stays = records[0].first.starts_with(meta_key.substr(0, kMetaKeyHead));
-    if ((budget > 0 || stays) && WeighCollection(txn, meta_key, record, &budget)) continue;
-    census->next = meta_key.substr(0, kMetaKeyHead);
-    break;
+    if (budget <= 0 && !stays) {
+      census->next = meta_key.substr(0, kMetaKeyHead);
+      break;
+    }
+    budget -= WeighCollection(txn, meta_key, record);
   }
   if (census->next == PrefixBytes(kPrefixes)) {
-    if (!std::exchange(census->again, false)) {
-      txn.Attached<CensusState>().running = false;
-      return txn.Delete(Family::kSystem, engine::kCensusKey);
-    }
-    census->next.clear();
+    txn.Attached<CensusState>().running = false;
+    return txn.Delete(Family::kSystem, engine::kCensusKey);
   }
   txn.Put(Family::kSystem, engine::kCensusKey, census->Encode());
 }

@@ -1,10 +1,10 @@
 // The logical size of the data, which maxmemory bounds. A key's size follows from its record alone,
 // and WritableKey keeps the sum for each database (KeyCounts::bytes).
 //
-// Records from before state machine 8 are added by a census, whose bounded steps the leader
+// Records from before state machine 9 are added by a census, whose bounded steps the leader
 // proposes. Until it ends the sum is too low, so no key is evicted or refused by mistake.
 //
-//   Family::kSystem 'b' := since:be64 again:u8 counted_below:bytes next:bytes     absent: finished
+//   Family::kSystem 'b' := since:be64 0:u8 counted_below:bytes next:bytes     absent: finished
 #pragma once
 
 #include <cstdint>
@@ -24,16 +24,11 @@ int64_t LogicalBytes(std::string_view key, const Header& header, std::string_vie
 // Of all databases, in O(1).
 int64_t LogicalBytes(const engine::View& view);
 
-struct TreeWeight {
-  uint64_t bytes = 0;
-  bool complete = true;  // false: the census has yet to weigh a part
-};
 // For Header::tree_bytes; zero unless the record is of a paged collection. Reads the root.
-TreeWeight WeightOf(const engine::View& view, const Header& header, std::string_view payload);
+uint64_t WeightOf(const engine::View& view, const Header& header, std::string_view payload);
 
 struct Census {
   uint64_t since = 0;  // records from this version on were counted when they were written
-  bool again = false;  // another pass follows, for a tree that was renamed or copied
   // Positions among the meta keys: a prefix and a hash.
   std::string counted_below;
   std::string next;
@@ -49,11 +44,10 @@ struct Census {
 // The record's share of KeyCounts::bytes.
 int64_t CountedBytes(const engine::Txn& txn, std::string_view meta_key, const Record& record);
 
-// For the first entry of state machine 8 or later.
+// For the first entry of state machine 9 or later.
 void BeginCensus(engine::Txn& txn);
 // At start and after a snapshot.
 void LoadCensus(engine::Txn& txn);
-void RepeatCensus(engine::Txn& txn);
 // Does nothing until all collections are converted (conversion.h).
 void ContinueCensus(engine::Txn& txn);
 

@@ -28,7 +28,7 @@ constexpr size_t kMarkBytes = 8;
 constexpr uint64_t kKeyMark = uint64_t{1} << 63;
 constexpr uint64_t kDropMark = 1 << 16;
 
-// Bits of a token. Before state machine 4 that of a missing key is 0, the start of the journal.
+// Bits of a token. Before state machine 9 that of a missing key is 0, the start of the journal.
 constexpr uint64_t kMissing = uint64_t{1} << 63;
 constexpr uint64_t kExpired = uint64_t{1} << 62;            // its record was still stored
 constexpr uint64_t kGroups = kMissing | uint64_t{1} << 61;  // the other bits are a hash

@@ -63,7 +63,7 @@ class Tree {
   // How many rows have a smaller key.
   uint64_t Rank(std::string_view key) const;
   // How many of the first rows must go to leave at most this weight (engine/core/page.h). Subtrees
-  // that have no weight yet count as empty.
+  // that have no weight count as empty.
   uint64_t RowsBeyondWeight(uint64_t max_weight) const;
 
   // A cursor past the last row is invalid.

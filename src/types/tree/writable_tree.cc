@@ -164,22 +164,6 @@ void WritableTree::CountAlong(const Path& path, PageEdit::Kind kind, uint64_t ro
   }
 }
 
-bool WritableTree::Weigh(int64_t* budget_bytes) {
-  return txn_->GetPage(root_) == nullptr || WeighBelow(root_.number, budget_bytes);
-}
-
-bool WritableTree::WeighBelow(uint64_t number, int64_t* budget_bytes) {
-  *budget_bytes -= static_cast<int64_t>(std::max(Read(number)->bytes(), kMaxLeafBytes));
-  for (size_t i = 0; !Read(number)->weighed(); ++i) {
-    if (Read(number)->WeightOf(i, i + 1)) continue;
-    const uint64_t child = Read(number)->ChildNumber(i);
-    if (!WeighBelow(child, budget_bytes)) return false;
-    Recount(number, i);
-    if (*budget_bytes <= 0) break;
-  }
-  return Read(number)->weighed();
-}
-
 uint64_t WritableTree::Allocate() {
   Edit(root_.number, {PageEdit::kAllocate});
   return root_.number + Read(root_.number)->allocated();

@@ -50,10 +50,6 @@ class WritableTree : public Tree {
   // Queues such a page for SweepDetached.
   void Detach(uint64_t number);
 
-  // Gives weights to the branch entries of earlier state machines, and deducts the bytes that it
-  // reads from the budget. True when all entries have one.
-  bool Weigh(int64_t* budget_bytes);
-
  private:
   enum class End : uint8_t { kNone, kFront, kBack };
   // The way from the root to a row.
@@ -85,7 +81,6 @@ class WritableTree : public Tree {
   // Takes the rows and the weight of a branch entry from its child.
   void Recount(uint64_t parent, size_t index);
   void CountAlong(const Path& path, engine::PageEdit::Kind kind, uint64_t rows, uint64_t weight);
-  bool WeighBelow(uint64_t number, int64_t* budget_bytes);
   uint64_t Allocate();
   uint64_t CopyToNewPage(const engine::Page& page, size_t first, size_t end);
   // Returns the reference if the value needs a row of its own, and otherwise nothing.
