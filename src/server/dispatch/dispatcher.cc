@@ -125,9 +125,7 @@ Dispatcher::Dispatcher(Server* server, replica::Lane lane, LoopStats* stats)
   AddListener(&permissions_);
   AddListener(&pubsub_);
   AddListener(&tracking_);
-  AddListener(waits_.listener());
-  AddListener(waits_.queue_listener());
-  AddListener(waits_.stream_listener());
+  AddListener(&waits_);
   AddListener(&pushes_);
   pubsub_.set_on_change([this](Session* session) { presence_.OnSubscriptionsChanged(session); });
   BeginTurn();
@@ -459,14 +457,14 @@ void Dispatcher::Try(const Waiter& waiter) {
   std::vector<std::string_view> args(waiter.args.begin(), waiter.args.end());
   for (const auto& [place, arg] : waiter.other_args) args[place] = arg;
   Session* session = waiter.session;
-  if (!waiter.first_try && !permissions_.MayDoEverything(*session)) {
+  if (session->blocked && !permissions_.MayDoEverything(*session)) {
     const Status allowed = permissions_.Check(session, *waiter.command, args);
     if (!allowed.ok()) return waits_.Refuse(session, allowed);
   }
   if (waits_.AnswerIfRead(session)) return;
   session->argument_bytes = ArgumentBytes(args);
   if (waiter.command->spec->handler.write == nullptr) {
-    reads_.Add({session, waiter.slot, waiter.command, waiter.db, waiter.protocol, waiter.track},
+    reads_.Add({session, waiter.slot, waiter.command, waiter.db, session->protocol, waiter.track},
                args);
   } else if (const uint64_t wait_id = waits_.BeginTry(session); wait_id != 0) {
     batches_.AddWait(wait_id, args,

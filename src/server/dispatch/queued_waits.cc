@@ -23,43 +23,43 @@ bool QueuedWaits::Accepts(const commands::CommandSpec& spec, commands::Args args
 }
 
 bool QueuedWaits::Open(Waiter* waiter) {
-  CHECK_EQ(waiter->wait_id, 0u);
-  waiter->wait_id = ids_->Open();
-  if (waiter->wait_id == 0) return false;
-  entries_[waiter->wait_id].waiter = waiter;
-  waiter->session->queued_wait_id = waiter->wait_id;
+  CHECK(waiter->Is<waiting::Unqueued>());
+  const uint64_t id = ids_->Open();
+  if (id == 0) return false;
+  waiter->state = waiting::Joining{id};
+  waiters_[id] = waiter;
+  waiter->session->queued_wait_id = id;
   return true;
 }
 
 void QueuedWaits::OnQueued(Waiter* waiter) {
-  const std::optional<std::string> reply = std::move(entries_.at(waiter->wait_id).early_reply);
-  if (reply) return Finish(waiter, *reply);
+  const waiting::Joining joined = std::get<waiting::Joining>(std::move(waiter->state));
+  waiter->state = waiting::Queued{joined.id};
+  if (joined.early_reply) return Finish(waiter, *joined.early_reply);
   if (waiter->end != Waiter::End::kNone) Leave(waiter);
 }
 
-void QueuedWaits::OnNotQueued(Waiter* waiter) { Remove(waiter); }
-
 void QueuedWaits::Leave(Waiter* waiter) {
-  Cancel(&entries_.at(waiter->wait_id));
+  Cancel(waiter);
   if (NothingCanBeServed()) Finish(waiter, {});
 }
 
 void QueuedWaits::Abandon(Waiter* waiter) {
-  // The cancellation must not overtake a try that is still in the open batch.
-  if (waiter->under_way) batches_->Flush();
-  Cancel(&entries_.at(waiter->wait_id));
+  Cancel(waiter);
   Remove(waiter);
 }
 
-void QueuedWaits::Cancel(Entry* entry) {
-  if (entry->cancellation != 0) return;
-  last_cancellation_ = entry->cancellation = ids_->Cancel(entry->waiter->wait_id);
+void QueuedWaits::Cancel(Waiter* waiter) {
+  if (waiter->Is<waiting::Leaving>()) return;
+  last_cancellation_ = ids_->Cancel(waiter->wait_id());
+  waiter->state = waiting::Leaving{waiter->wait_id(), last_cancellation_};
   report_at_ns_ = turn_->boot_ns();
 }
 
 void QueuedWaits::Remove(Waiter* waiter) {
-  if (entries_.at(waiter->wait_id).cancellation == 0) ids_->Close();
-  entries_.erase(std::exchange(waiter->wait_id, 0));
+  if (!waiter->Is<waiting::Leaving>()) ids_->Close();
+  CHECK_EQ(waiters_.erase(waiter->wait_id()), 1u);
+  waiter->state = waiting::Unqueued{};
   waiter->session->queued_wait_id = 0;
 }
 
@@ -83,12 +83,12 @@ size_t QueuedWaits::Handle(const engine::Event& event) {
   const uint64_t id = ReadBig64(event.key.data());
   if (id >= replica::kFirstStreamReaderId) return 0;
   ++ended_waits_;
-  const auto found = entries_.find(id);
-  if (found == entries_.end()) return 0;
-  if (found->second.waiter->under_way) {
-    found->second.early_reply = event.message;
+  const auto found = waiters_.find(id);
+  if (found == waiters_.end()) return 0;
+  if (auto* joining = std::get_if<waiting::Joining>(&found->second->state)) {
+    joining->early_reply = event.message;
   } else {
-    Finish(found->second.waiter, event.message);
+    Finish(found->second, event.message);
   }
   return event.message.size();
 }
@@ -108,10 +108,9 @@ void QueuedWaits::EndOfTurn() {
 void QueuedWaits::OnReportFailed(uint64_t last_cancellation) {
   report_at_ns_ = turn_->boot_ns() + kReportRetryNs;
   std::vector<Waiter*> leaving;
-  for (const auto& [id, entry] : entries_) {
-    if (entry.cancellation != 0 && entry.cancellation <= last_cancellation) {
-      leaving.push_back(entry.waiter);
-    }
+  for (const auto& [id, waiter] : waiters_) {
+    const auto* state = std::get_if<waiting::Leaving>(&waiter->state);
+    if (state != nullptr && state->cancellation <= last_cancellation) leaving.push_back(waiter);
   }
   const std::string_view reply = NothingCanBeServed() ? "" : replica::kLostWaitReply;
   for (Waiter* waiter : leaving) {

@@ -12,12 +12,11 @@
 #include "base/coding.h"
 #include "machine/presence/status.h"
 #include "machine/presence/wait_queues.h"
-#include "server/session/blocked.h"
-#include "server/session/event_listener.h"
+#include "server/session/session.h"
 
 namespace metastore::server {
 
-class StreamWaits : public EventListener {
+class StreamWaits {
  public:
   // `status` may be null.
   StreamWaits(const replica::PresenceStatus* status, std::function<void(Waiter*)> on_reply)
@@ -28,7 +27,7 @@ class StreamWaits : public EventListener {
     if (status_ == nullptr || waiter->track) return;
     replica::Wait wait;
     wait.db = waiter->db;
-    wait.protocol = waiter->protocol;
+    wait.protocol = waiter->session->protocol;
     wait.spec = waiter->command->spec;
     wait.args = waiter->args;
     for (const auto& [place, arg] : waiter->other_args) wait.args[place] = arg;
@@ -50,7 +49,7 @@ class StreamWaits : public EventListener {
     return found == entries_.end() ? std::string_view() : found->second.reply;
   }
 
-  size_t Handle(const engine::Event& event) override {
+  size_t Handle(const engine::Event& event) {
     if (event.kind != engine::EventKind::kWaitEnded) return 0;
     const auto found = waiters_.find(ReadBig64(event.key.data()));
     if (found == waiters_.end()) return 0;

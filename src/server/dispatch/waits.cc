@@ -1,5 +1,6 @@
 #include "server/dispatch/waits.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
@@ -26,22 +27,34 @@ Waits::Waits(Server* server, const TurnClock* turn, LoopSessions* sessions, Exec
       queued_(&server->queued_wait_ids, turn, batches, reporter,
               [this](Waiter* waiter, std::string_view reply) { OnLeftQueue(waiter, reply); }),
       streams_(server->replica().presence(), [this](Waiter* waiter) {
-        if (!waiter->under_way) to_requeue_.emplace(waiter->number, waiter);
+        if (waiter->Is<waiting::Watching>()) to_try_.emplace(waiter->number, waiter);
       }) {}
+
+Waiter* Waits::NewWaiter(Session* session, const Command* command, Args args, int64_t timeout_ms) {
+  session->waiter = std::make_unique<Waiter>();
+  Waiter* waiter = session->waiter.get();
+  waiter->session = session;
+  waiter->command = command;
+  waiter->db = session->db;
+  waiter->slot = session->AddSlot();
+  waiter->args.assign(args.begin(), args.end());
+  waiter->number = next_number_++;
+  constexpr int64_t kNsPerMs = 1'000'000;
+  // A wait of centuries has no end.
+  if (timeout_ms > 0 && timeout_ms < (INT64_MAX - turn_->boot_ns()) / kNsPerMs) {
+    waiter->deadline_ns = turn_->boot_ns() + timeout_ms * kNsPerMs;
+    deadlines_.emplace(waiter->deadline_ns, waiter);
+  }
+  return waiter;
+}
 
 const Waiter& Waits::Begin(Session* session, const Command* command,
                            const commands::Blocking& blocking, int64_t timeout_ms, Args args,
                            bool track) {
-  auto waiter = std::make_unique<Waiter>();
-  waiter->session = session;
-  waiter->command = command;
+  Waiter* waiter = NewWaiter(session, command, args, timeout_ms);
   waiter->blocking = &blocking;
-  waiter->db = session->db;
-  waiter->protocol = session->protocol;
-  waiter->slot = session->AddSlot();
   waiter->track = track;
-  waiter->replicated = queued_.Accepts(*command->spec, args);
-  waiter->args.assign(args.begin(), args.end());
+  if (queued_.Accepts(*command->spec, args)) waiter->state = waiting::Unqueued{};
   if (blocking.lock) waiter->args.emplace_back("QUEUE");
   waiter->keys = commands::KeysWaitedFor(blocking, *command->spec, args);
   // Each argument is a string of its own, and each key the name of a queue, too.
@@ -49,42 +62,21 @@ const Waiter& Waits::Begin(Session* session, const Command* command,
   constexpr uint64_t kQueueBytes = 256;
   waiter->bytes = ArgumentBytes(args) + args.size() * kStringBytes;
   for (const std::string& key : waiter->keys) waiter->bytes += 2 * key.size() + kQueueBytes;
-  waiter->deadline_ns = DeadlineOf(timeout_ms);
-  Enter(std::move(waiter));
+  session->standing_bytes.Add(waiter->bytes);
+  blocked_.Add(waiter);
   if (blocking.needs_key && commands::FindReadOption(args, "CLAIM")) {
-    claiming_.emplace(session->waiter->number, session->waiter.get());
+    claiming_.emplace(waiter->number, waiter);
   }
-  return *session->waiter;
+  return *waiter;
 }
 
 void Waits::Begin(Session* session, const Command* command, Args args, const CopiesWait& wait,
                   std::string reply) {
-  auto waiter = std::make_unique<Waiter>();
-  waiter->session = session;
-  waiter->command = command;
-  waiter->protocol = session->protocol;
-  waiter->slot = session->AddSlot();
-  waiter->args.assign(args.begin(), args.end());
-  waiter->copies = wait;
-  waiter->under_way = false;
-  waiter->nothing = std::move(reply);
-  waiter->deadline_ns = DeadlineOf(wait.timeout_ms);
-  Enter(std::move(waiter));
+  Waiter* waiter = NewWaiter(session, command, args, wait.timeout_ms);
+  waiter->state = wait;
+  waiter->timeout_reply = std::move(reply);
+  for_copies_.emplace(waiter->number, waiter);
   CountAsBlocked(session);
-}
-
-int64_t Waits::DeadlineOf(int64_t timeout_ms) const {
-  constexpr int64_t kNsPerMs = 1'000'000;
-  // A wait of centuries has no end.
-  if (timeout_ms <= 0 || timeout_ms >= (INT64_MAX - turn_->boot_ns()) / kNsPerMs) return 0;
-  return turn_->boot_ns() + timeout_ms * kNsPerMs;
-}
-
-void Waits::Enter(std::unique_ptr<Waiter> waiter) {
-  Session* session = waiter->session;
-  session->standing_bytes.Add(waiter->bytes);
-  session->waiter = std::move(waiter);
-  blocked_.Add(session->waiter.get());
 }
 
 void Waits::CountAsBlocked(Session* session) {
@@ -101,58 +93,62 @@ bool Waits::AnswerIfRead(Session* session) {
 
 uint64_t Waits::BeginTry(Session* session) {
   Waiter* waiter = session->waiter.get();
-  if (waiter->replicated && !queued_.Open(waiter)) blocked_.MakeLocal(waiter);
-  return waiter->wait_id;
+  if (waiter->Is<waiting::Unqueued>() && !queued_.Open(waiter)) blocked_.MakeLocal(waiter);
+  return waiter->wait_id();
 }
 
 bool Waits::TryEnded(Session* session, BatchOutcome outcome, std::string_view reply) {
-  Waiter& waiter = *session->waiter;
-  const bool queued = waiter.wait_id != 0 && reply.empty();
-  const bool nothing = queued || commands::FoundNothing(reply);
-  const bool applied = outcome == BatchOutcome::kApplied;
-  waiter.under_way = false;
-  if (session->closed()) {
+  Waiter* waiter = session->waiter.get();
+  CHECK(waiter->in_flight());
+  if (waiter->Is<waiting::Orphaned>()) {
     session->waiter.reset();
     return true;
   }
-  if (waiter.wait_id != 0 && !queued) {
-    outcome == BatchOutcome::kUnknown ? queued_.Abandon(&waiter) : queued_.OnNotQueued(&waiter);
+  const bool joining = waiter->Is<waiting::Joining>();
+  const bool queued = joining && reply.empty();
+  if (joining && !queued) {
+    outcome == BatchOutcome::kUnknown ? queued_.Abandon(waiter) : queued_.Remove(waiter);
   }
-  if (waiter.replicated && nothing && !queued) {
-    blocked_.MakeLocal(&waiter);
-    waiter.again = true;
-  }
-  const bool first = std::exchange(waiter.first_try, false);
-  if (applied && nothing) {
-    if (first) {
-      // Though a BLMOVE that may not wait, in a transaction, replies the null of a string.
-      waiter.nothing = waiter.protocol == 2 ? "*-1\r\n" : "_\r\n";
-      if (waiter.for_lock()) waiter.nothing = reply;
-      CountAsBlocked(session);
-    }
-  } else if (outcome == BatchOutcome::kNotApplied && !first) {
+  if (outcome == BatchOutcome::kNotApplied && session->blocked) {
     // There is no leader for the moment. The client has been waiting before and does not mind.
-    waiter.again = true;
-  } else {
+    AwaitNextTry(waiter, /*stale=*/true);
+    return true;
+  }
+  if (outcome != BatchOutcome::kApplied || !(queued || commands::FoundNothing(reply))) {
     End(session, reply);
     return false;
   }
-  if (queued) {
-    queued_.OnQueued(&waiter);
-  } else if (waiter.end != Waiter::End::kNone) {
-    Stop(&waiter, waiter.end);
-  } else if (waiter.replicated || !streams_.ReplyFor(waiter).empty()) {
-    to_requeue_.emplace(waiter.number, &waiter);
-  } else if (std::exchange(waiter.again, false)) {
-    blocked_.TouchKeysOf(waiter);
+  if (!session->blocked) {
+    // Though a BLMOVE that may not wait, in a transaction, replies the null of a string.
+    waiter->timeout_reply = session->protocol == 2 ? "*-1\r\n" : "_\r\n";
+    if (waiter->for_lock()) waiter->timeout_reply = reply;
+    CountAsBlocked(session);
   }
+  if (queued) {
+    queued_.OnQueued(waiter);
+    return true;
+  }
+  // The queues have refused it, and key events were not watched during this try.
+  if (joining) blocked_.MakeLocal(waiter);
+  AwaitNextTry(waiter, joining || std::get<waiting::Trying>(waiter->state).stale);
   return true;
+}
+
+void Waits::AwaitNextTry(Waiter* waiter, bool stale) {
+  if (waiter->is_local()) waiter->state = waiting::Watching{};
+  if (waiter->end != Waiter::End::kNone) {
+    Stop(waiter, waiter->end);
+  } else if (waiter->Is<waiting::Unqueued>() || !streams_.ReplyFor(*waiter).empty()) {
+    to_try_.emplace(waiter->number, waiter);
+  } else if (stale) {
+    blocked_.TouchKeysOf(*waiter);
+  }
 }
 
 bool Waits::TryEnded(Session* session, const engine::View& view, Args args,
                      std::string_view reply) {
   Waiter& waiter = *session->waiter;
-  if (waiter.first_try) {
+  if (!session->blocked) {
     waiter.other_args = commands::ArgsToWaitWith(*waiter.blocking, view, waiter.db, args);
     if (commands::FoundNothing(reply) && session->kind() == SessionKind::kResp)
       streams_.Add(&waiter);
@@ -179,22 +175,21 @@ void Waits::LeaveLockQueue(const Waiter& waiter) {
 
 void Waits::Stop(Waiter* waiter, Waiter::End end) {
   waiter->end = end;
-  if (waiter->under_way) return;
-  if (waiter->wait_id != 0) return queued_.Leave(waiter);
+  if (waiter->in_flight()) return;
+  if (waiter->wait_id() != 0) return queued_.Leave(waiter);
   if (end == Waiter::End::kInputEnded) return;
   Answer(waiter->session,
-         end == Waiter::End::kError ? kUnblockedError : std::string_view(waiter->nothing));
+         end == Waiter::End::kError ? kUnblockedError : std::string_view(waiter->timeout_reply));
 }
 
 void Waits::OnLeftQueue(Waiter* waiter, std::string_view reply) {
   if (!reply.empty()) return Answer(waiter->session, reply);
-  if (waiter->end != Waiter::End::kNone) return Stop(waiter, waiter->end);
-  to_requeue_.emplace(waiter->number, waiter);
+  AwaitNextTry(waiter, /*stale=*/false);
 }
 
 void Waits::Refuse(Session* session, const Status& why) {
   std::string line;
-  resp::Writer writer(&line, session->waiter->protocol);
+  resp::Writer writer(&line, session->protocol);
   commands::WriteError(why, writer);
   // Others may have what it was to get.
   blocked_.TouchKeysOf(*session->waiter);
@@ -207,60 +202,78 @@ void Waits::End(Session* session, std::string_view reply) {
   const Waiter& waiter = *session->waiter;
   const std::vector<std::string_view> args(waiter.args.begin(), waiter.args.end());
   executor_->Count(*session, *waiter.command, args, reply, waiter.ran_ns);
-  CHECK_EQ(waiter.wait_id, 0u);
-  Unlist(waiter);
-  blocked_.Remove(session->waiter.get());
-  if (session->blocked) server_->blocked_clients.fetch_sub(1);
+  CHECK_EQ(waiter.wait_id(), 0u);
+  Unlist(session->waiter.get());
   session->blocked = false;
-  session->standing_bytes.Add(-session->waiter->bytes);
+  session->standing_bytes.Add(-waiter.bytes);
   session->waiter.reset();
 }
 
-void Waits::Unlist(const Waiter& waiter) {
-  to_requeue_.erase(waiter.number);
-  claiming_.erase(waiter.number);
-  streams_.Remove(waiter);
+void Waits::Unlist(Waiter* waiter) {
+  to_try_.erase(waiter->number);
+  claiming_.erase(waiter->number);
+  for_copies_.erase(waiter->number);
+  deadlines_.erase({waiter->deadline_ns, waiter});
+  streams_.Remove(*waiter);
+  blocked_.Remove(waiter);
+  if (waiter->session->blocked) server_->blocked_clients.fetch_sub(1);
+}
+
+int64_t Waits::next_deadline_ns() const {
+  return std::min({deadlines_.empty() ? INT64_MAX : deadlines_.begin()->first,
+                   blocked_.next_refresh_ns(), queued_.next_deadline_ns(),
+                   claiming_.empty() ? INT64_MAX : poll_claims_at_ns_,
+                   for_copies_.empty() ? INT64_MAX : poll_copies_at_ns_});
 }
 
 void Waits::EndOfTurn() {
   const int64_t now_ns = turn_->boot_ns();
   blocked_.RefreshLockWaiters(now_ns);
-  if (now_ns >= blocked_.next_look_ns()) {
-    const replica::ReplicaInfo info = server_->replica().Info();
-    for (Waiter* waiter : blocked_.TakeWaitersForCopies(now_ns)) {
-      waiter->nothing.clear();
-      resp::Writer writer(&waiter->nothing, waiter->protocol);
-      waiter->copies->WriteReply(info, writer);
-      if (waiter->copies->Reached(info)) Answer(waiter->session, waiter->nothing);
-    }
+  if (!for_copies_.empty() && now_ns >= poll_copies_at_ns_) PollCopies();
+  while (!deadlines_.empty() && deadlines_.begin()->first <= now_ns) {
+    Stop(deadlines_.extract(deadlines_.begin()).value().second, Waiter::End::kTimeout);
   }
-  for (Waiter* waiter : blocked_.TakeExpired(now_ns)) Stop(waiter, Waiter::End::kTimeout);
   if (!claiming_.empty() && now_ns >= poll_claims_at_ns_) PollClaims();
   queued_.EndOfTurn();
+}
+
+void Waits::PollCopies() {
+  poll_copies_at_ns_ = turn_->boot_ns() + kCopiesLookNs;
+  const replica::ReplicaInfo info = server_->replica().Info();
+  for (auto next = for_copies_.begin(); next != for_copies_.end();) {
+    Waiter* waiter = (next++)->second;  // Answer erases it.
+    const CopiesWait& wait = std::get<CopiesWait>(waiter->state);
+    waiter->timeout_reply.clear();
+    resp::Writer writer(&waiter->timeout_reply, waiter->session->protocol);
+    wait.WriteReply(info, writer);
+    if (wait.Reached(info)) Answer(waiter->session, waiter->timeout_reply);
+  }
 }
 
 void Waits::PollClaims() {
   const std::unique_ptr<engine::View> view = server_->replica().NewView();
   for (const auto& [number, waiter] : claiming_) {
-    if (waiter->under_way || waiter->end != Waiter::End::kNone) continue;
+    if (waiter->in_flight() || waiter->end != Waiter::End::kNone) continue;
     const std::vector<std::string_view> args(waiter->args.begin(), waiter->args.end());
     if (!commands::MayClaim(*view, waiter->db, args)) continue;
     // Leaving the queue is followed by another try.
-    waiter->wait_id != 0 ? queued_.Leave(waiter) : blocked_.TouchKeysOf(*waiter);
+    waiter->wait_id() != 0 ? queued_.Leave(waiter) : blocked_.TouchKeysOf(*waiter);
   }
   poll_claims_at_ns_ = server_->clock().BootNs() + kClaimPollNs;
 }
 
 std::vector<Waiter*> Waits::TakeReady() {
-  if (!blocked_.any_touched() && to_requeue_.empty()) return {};
+  if (!blocked_.any_touched() && to_try_.empty()) return {};
   if (server_->pause_mode() != PauseMode::kNone) return {};
   std::unique_ptr<engine::View> view;
   std::vector<Waiter*> ready = blocked_.TakeReady([this, &view]() -> const engine::View& {
     view = server_->replica().NewView();
     return *view;
   });
-  for (const auto& [number, waiter] : std::exchange(to_requeue_, {})) {
-    if (!std::exchange(waiter->under_way, true)) ready.push_back(waiter);
+  for (const auto& [number, waiter] : std::exchange(to_try_, {})) {
+    if (waiter->in_flight()) continue;  // A key event has made it ready, too.
+    if (waiter->is_local()) waiter->state = waiting::Trying{};
+    ready.push_back(waiter);
   }
   return ready;
 }
@@ -272,14 +285,17 @@ void Waits::Unblock(Session* session) {
 }
 
 void Waits::Close(Session* session) {
-  if (session->waiter == nullptr) return;
-  if (session->waiter->for_lock()) LeaveLockQueue(*session->waiter);
-  if (session->waiter->wait_id != 0) queued_.Abandon(session->waiter.get());
-  Unlist(*session->waiter);
-  blocked_.Remove(session->waiter.get());
-  if (session->blocked) server_->blocked_clients.fetch_sub(1);
+  Waiter* waiter = session->waiter.get();
+  if (waiter == nullptr) return;
+  if (waiter->for_lock()) LeaveLockQueue(*waiter);
+  // The cancellation must not overtake a try that is still in the open batch.
+  if (waiter->Is<waiting::Joining>()) batches_->Flush();
+  const bool in_flight = waiter->in_flight();
+  if (waiter->wait_id() != 0) queued_.Abandon(waiter);
+  Unlist(waiter);
   // A try that is in flight stands, like a reply that Redis has sent to a client that is gone.
-  if (!session->waiter->under_way) session->waiter.reset();
+  waiter->state = waiting::Orphaned{};
+  if (!in_flight) session->waiter.reset();
 }
 
 }  // namespace metastore::server

@@ -1,18 +1,17 @@
 // Waits: the clients of an io loop that wait, from their command to its answer: for something to
 // come to a key (BLPOP and its like), or for other nodes (WAIT).
 //
-// One that waits for keys has tries: its command runs like any other, in the log or on a View, and
-// the wait goes on while it gets nothing. Which of the clients is to be tried, and when, is told by
-// BlockedClients. A write normally needs only its first try, which leaves it in the replicated
-// queues (QueuedWaits). For the statistics and SLOWLOG all tries are one command, which ends with
-// the wait. Owning loop only.
+// A command that waits for keys runs like any other, in the log or on a View, and the wait goes on
+// while these tries get nothing. server/session/waiter.h names the states. For the statistics and
+// SLOWLOG all tries are one command, which ends with the wait. Owning loop only.
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "commands/blocking.h"
@@ -36,16 +35,15 @@ inline constexpr std::string_view kUnblockedError =
 
 inline constexpr int64_t kClaimPollNs = 20'000'000;
 
-class Waits {
+class Waits : public EventListener {
  public:
   // The pointers outlive the object.
   Waits(Server* server, const TurnClock* turn, LoopSessions* sessions, Executor* executor,
         Batches* batches, PresenceReporter* reporter);
 
-  // What is told of the keys that are written.
-  EventListener* listener() { return &blocked_; }
-  EventListener* queue_listener() { return &queued_; }
-  EventListener* stream_listener() { return &streams_; }
+  size_t Handle(const engine::Event& event) override {
+    return blocked_.Handle(event) + queued_.Handle(event) + streams_.Handle(event);
+  }
 
   // The command is to have its first try at once.
   const Waiter& Begin(Session* session, const Command* command, const commands::Blocking& blocking,
@@ -74,13 +72,10 @@ class Waits {
   void EndOfTurn();
   // Those that are to be tried now, in their order.
   std::vector<Waiter*> TakeReady();
-  int64_t next_deadline_ns() const {
-    return std::min({blocked_.next_deadline_ns(), queued_.next_deadline_ns(),
-                     claiming_.empty() ? INT64_MAX : poll_claims_at_ns_});
-  }
+  int64_t next_deadline_ns() const;
   // That clients wait for.
   size_t keys() const { return blocked_.keys(); }
-  size_t timed() const { return blocked_.timed(); }
+  size_t timed() const { return deadlines_.size(); }
 
   // The client may not say any more what it waits with.
   void Refuse(Session* session, const Status& why);
@@ -90,8 +85,10 @@ class Waits {
   void Close(Session* session);
 
  private:
-  int64_t DeadlineOf(int64_t timeout_ms) const;  // 0: none
-  void Enter(std::unique_ptr<Waiter> waiter);
+  Waiter* NewWaiter(Session* session, const Command* command, commands::Args args,
+                    int64_t timeout_ms);
+  // The try of a waiter that is in no replicated queue has not ended the wait.
+  void AwaitNextTry(Waiter* waiter, bool stale);
   // It is not served at once: from now on it counts as blocked.
   void CountAsBlocked(Session* session);
   void Answer(Session* session, std::string_view reply);
@@ -101,7 +98,8 @@ class Waits {
   void Stop(Waiter* waiter, Waiter::End end);
   // Pending entries become claimable as time passes, which no event announces.
   void PollClaims();
-  void Unlist(const Waiter& waiter);
+  void PollCopies();
+  void Unlist(Waiter* waiter);
   void OnLeftQueue(Waiter* waiter, std::string_view reply);
 
   Server* const server_;
@@ -112,9 +110,13 @@ class Waits {
   BlockedClients blocked_;
   QueuedWaits queued_;
   StreamWaits streams_;
-  std::map<uint64_t, Waiter*> to_requeue_;  // by Waiter::number
+  std::map<uint64_t, Waiter*> to_try_;      // by Waiter::number
   std::map<uint64_t, Waiter*> claiming_;    // the same; they run XREADGROUP with CLAIM
+  std::map<uint64_t, Waiter*> for_copies_;  // the same; they run WAIT or WAITAOF
+  std::set<std::pair<int64_t, Waiter*>> deadlines_;
   int64_t poll_claims_at_ns_ = 0;
+  int64_t poll_copies_at_ns_ = 0;
+  uint64_t next_number_ = 1;
 };
 
 }  // namespace metastore::server

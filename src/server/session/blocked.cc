@@ -1,6 +1,5 @@
 #include "server/session/blocked.h"
 
-#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -39,11 +38,8 @@ std::string NextOwner(const engine::View& view, int db, std::string_view name) {
 BlockedClients::~BlockedClients() { interest_->AddKeys(-static_cast<int>(count_)); }
 
 void BlockedClients::Add(Waiter* waiter) {
-  waiter->number = next_number_++;
   if (waiter->for_lock()) for_locks_.insert(waiter);
-  if (waiter->copies) {
-    for_copies_.emplace(waiter->number, waiter);
-  } else if (!waiter->replicated) {
+  if (waiter->is_local()) {
     interest_->AddKeys(1);
     ++count_;
   }
@@ -53,7 +49,6 @@ void BlockedClients::Add(Waiter* waiter) {
     queue.readers += !waiter->blocking->takes;
     queue.for_lock += waiter->for_lock();
   }
-  if (waiter->deadline_ns != 0) deadlines_.emplace(waiter->deadline_ns, waiter);
 }
 
 void BlockedClients::Remove(Waiter* waiter) {
@@ -70,22 +65,16 @@ void BlockedClients::Remove(Waiter* waiter) {
       Touch(*found);
     }
   }
-  if (waiter->deadline_ns != 0) deadlines_.erase({waiter->deadline_ns, waiter});
-  if (for_copies_.erase(waiter->number) > 0 || waiter->replicated) return;
+  if (!waiter->is_local()) return;
   --count_;
   interest_->AddKeys(-1);
 }
 
 void BlockedClients::MakeLocal(Waiter* waiter) {
-  CHECK(waiter->replicated);
-  waiter->replicated = false;
+  CHECK(waiter->Is<waiting::Unqueued>());
+  waiter->state = waiting::Trying{};
   interest_->AddKeys(1);
   ++count_;
-}
-
-int64_t BlockedClients::next_deadline_ns() const {
-  const int64_t deadline_ns = deadlines_.empty() ? INT64_MAX : deadlines_.begin()->first;
-  return std::min({deadline_ns, next_look_ns(), for_locks_.empty() ? INT64_MAX : next_refresh_ns_});
 }
 
 void BlockedClients::RefreshLockWaiters(int64_t now_ns) {
@@ -93,13 +82,6 @@ void BlockedClients::RefreshLockWaiters(int64_t now_ns) {
   next_refresh_ns_ = now_ns + coordination::kPlaceRefreshMs * 1'000'000;
   refresh_due_ = !for_locks_.empty();
   for (const Waiter* waiter : for_locks_) TouchKeysOf(*waiter);
-}
-
-std::vector<Waiter*> BlockedClients::TakeWaitersForCopies(int64_t now_ns) {
-  last_look_ns_ = now_ns;
-  std::vector<Waiter*> waiters;
-  for (const auto& [number, waiter] : for_copies_) waiters.push_back(waiter);
-  return waiters;
 }
 
 void BlockedClients::Touch(Queues::value_type& queue) {
@@ -126,7 +108,7 @@ std::vector<Waiter*> BlockedClients::TakeReady(
     for (auto& [number, waiter] : waiting->second.waiters) {
       // Thousands may wait for one element.
       if (left == 0 && waiting->second.readers == 0) break;
-      if (waiter->replicated) continue;
+      if (!waiter->is_local()) continue;
       const bool takes = waiter->blocking->takes;
       // A consumer group may be gone with its stream, and its clients are told.
       const bool fits =
@@ -135,28 +117,14 @@ std::vector<Waiter*> BlockedClients::TakeReady(
               : content.type == waiter->blocking->waits_for || waiter->blocking->needs_key;
       if (!fits || (takes && left == 0)) continue;
       if (takes) --left;
-      if (waiter->under_way) {
-        waiter->again = true;
-      } else {
-        waiter->under_way = true;
-        ready.push_back(waiter);
-      }
+      const bool in_flight = waiter->in_flight();
+      waiter->state = waiting::Trying{.stale = in_flight};
+      if (!in_flight) ready.push_back(waiter);
     }
   }
   touched_.clear();
   refresh_due_ = false;
   return ready;
-}
-
-std::vector<Waiter*> BlockedClients::TakeExpired(int64_t now_ns) {
-  std::vector<Waiter*> expired;
-  while (!deadlines_.empty() && deadlines_.begin()->first <= now_ns) {
-    Waiter* waiter = deadlines_.begin()->second;
-    deadlines_.erase(deadlines_.begin());
-    waiter->deadline_ns = 0;
-    expired.push_back(waiter);
-  }
-  return expired;
 }
 
 size_t BlockedClients::Handle(const engine::Event& event) {

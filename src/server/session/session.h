@@ -17,10 +17,10 @@
 #include "acl/user.h"
 #include "base/published.h"
 #include "engine/core/events.h"
-#include "server/session/blocked.h"
 #include "server/session/group_commit.h"
 #include "server/session/output_buffer.h"
 #include "server/session/transaction.h"
+#include "server/session/waiter.h"
 
 namespace metastore::server {
 
@@ -87,7 +87,7 @@ class Session {
   const commands::User* restricted_user() const { return cleared == 0 ? user.get() : nullptr; }
   // Between MULTI or WATCH and the end of it.
   std::unique_ptr<Transaction> transaction;
-  // While its client waits for a key (blocked.h).
+  // While its client is in a blocking command.
   std::unique_ptr<Waiter> waiter;
   // Set by ARCHIVE BEGIN. The replica watches it through a weak pointer.
   std::shared_ptr<const void> download;
