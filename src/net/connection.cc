@@ -458,14 +458,15 @@ void Connection::CloseIfDone() {
   }
   if (stalled_ && !session_->close_after_reply) return;  // commands are left
   if (session_->has_slots() || unread_bytes() > 0) return;
-  // A subscriber that lingered would still be counted by PUBLISH and PUBSUB.
-  if (input_ended_ || session_->commands == 0 || session_->subscriptions() > 0) return Close();
+  if (input_ended_ || session_->commands == 0) return Close();
   if (lingers_since_ms_ >= 0) return;
   int waiting_bytes = 0;
   if (!has_discarded_ && (::ioctl(fd_, FIONREAD, &waiting_bytes) != 0 || waiting_bytes == 0)) {
     return Close();
   }
   lingers_since_ms_ = loop_->dispatcher().now_ms();
+  loop_->server().lingering_sockets.fetch_add(1);
+  loop_->dispatcher().Unregister(session_.get());
   tls_.reset();
   ::shutdown(fd_, SHUT_WR);
   SetReading(true);
@@ -547,14 +548,12 @@ void Connection::Close() {
   unsent_ = 0;
   loop_->AddMemory(memory_, 0);
   memory_ = 0;
-  // Out of the registry before the descriptor's number can be used again.
-  server::Session* session = session_.get();
-  loop_->server().clients().Remove(session);
-  tls_.reset();
-  ::close(fd_);
-  fd_ = -1;
+  if (lingers_since_ms_ >= 0) loop_->server().lingering_sockets.fetch_sub(1);
+  // The client is removed before its peer sees the end and its descriptor is reused.
   loop_->Remove(this);
   loop_->dispatcher().Close(std::move(session_));
+  tls_.reset();
+  ::close(std::exchange(fd_, -1));
 }
 
 }  // namespace metastore::net

@@ -210,7 +210,8 @@ void Listener::Accept(Socket* socket) {
 void Listener::Welcome(int fd, bool by_tls) {
   home_->stats().connections_received.Add(1);
   server::Limits limits = server_->limits();
-  if (server_->clients().count() >= static_cast<size_t>(std::max<int64_t>(0, limits.maxclients))) {
+  const size_t sockets = server_->clients().count() + server_->lingering_sockets;
+  if (sockets >= static_cast<size_t>(std::max<int64_t>(0, limits.maxclients))) {
     static constexpr char kRefusal[] = "-ERR max number of clients reached\r\n";
     // One try: the socket's buffer is empty, and a client that is refused is owed no more; nor a
     // handshake.

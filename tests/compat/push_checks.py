@@ -262,15 +262,7 @@ class Talk:
                     replies.append(self.comparable(words, reply))
         except (ServerFailure, OSError):
             replies.append("the end")
-            self.await_removal(name)
         return replies
-
-    def await_removal(self, name):
-        """A client can see its connection end before the server has removed it."""
-        number = self.ids[name]
-        number = number if isinstance(number, bytes) else str(number)
-        while self.clients["d2"].call("CLIENT", "LIST", "ID", number)[1].strip():
-            pass
 
     def say(self, name, words):
         connection = self.client(name)

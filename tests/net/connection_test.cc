@@ -2,8 +2,10 @@
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -152,6 +154,46 @@ TEST_P(ConnectionTest, QuitClosesAfterTheRepliesBeforeIt) {
   Socket socket(node.port());
   socket.Send("SET k v\r\nGET k\r\nQUIT\r\nPING\r\n");
   EXPECT_EQ(socket.ReceiveAll(), "+OK\r\n$1\r\nv\r\n+OK\r\n");
+}
+
+// Sends a write, `commands` and QUIT, and `late_input` before any of them is answered. Late input
+// keeps the socket half open until the client closes its side. Returns the replies.
+std::string Quit(net::Node* node, net::Socket* socket, const std::string& commands,
+                 std::string_view late_input) {
+  const int on = 1;
+  EXPECT_EQ(::setsockopt(socket->fd(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on), 0);
+  const uint64_t submitted = node->replica.total_submitted();
+  socket->Send("SET k v\r\n" + commands + "QUIT\r\n");
+  while (node->replica.total_submitted() == submitted) std::this_thread::yield();
+  if (!late_input.empty()) socket->Send(late_input);
+  node->replica.Apply();
+  return socket->ReceiveAll();
+}
+
+TEST_P(ConnectionTest, AClientIsRemovedBeforeItSeesTheEndOfItsConnection) {
+  Node node;
+  node.replica.at_once = false;
+  node.Start();
+  for (const char* late_input : {"", "PING\r\n"}) {
+    for (const char* commands : {"", "SUBSCRIBE news\r\n"}) {
+      Socket socket(node.port());
+      EXPECT_TRUE(Quit(&node, &socket, commands, late_input).ends_with("\r\n+OK\r\n"));
+      EXPECT_EQ(node.server->clients().count(), 0u);
+      EXPECT_EQ(node.server->subscriptions().Count(server::ChannelKind::kPlain), 0u);
+    }
+  }
+}
+
+TEST_P(ConnectionTest, AHalfOpenSocketCountsTowardMaxclients) {
+  server::Limits limits;
+  limits.maxclients = 1;
+  Node node(limits);
+  node.replica.at_once = false;
+  node.Start();
+  Socket quits(node.port());
+  EXPECT_EQ(Quit(&node, &quits, "", "PING\r\n"), "+OK\r\n+OK\r\n");
+  Socket next(node.port());
+  EXPECT_EQ(next.ReceiveAll(), by_tls() ? "" : "-ERR max number of clients reached\r\n");
 }
 
 // What a browser sends for a web page that wants to reach the node behind its reader's firewall.

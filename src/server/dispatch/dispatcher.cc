@@ -761,18 +761,24 @@ bool Dispatcher::Handle(const engine::CommitEvents& events, size_t* next) {
   return true;
 }
 
+void Dispatcher::Unregister(Session* session) {
+  server_->clients().Remove(session);
+  if (session->monitor) server_->monitors().Remove(session->id());
+  if (std::exchange(session->waits_for, WaitsFor::kNothing) == WaitsFor::kPause) {
+    server_->blocked_clients.fetch_sub(1);
+  }
+  pubsub_.Forget(session);
+  presence_.Close(session);
+  tracking_.Close(session);
+  transactions_.End(session);
+}
+
 void Dispatcher::Close(std::unique_ptr<Session> session) {
   Session* closed = session.get();
   CHECK(!closed->closed());
-  server_->clients().Remove(closed);
-  if (closed->monitor) server_->monitors().Remove(closed->id());
-  if (closed->waits_for == WaitsFor::kPause) server_->blocked_clients.fetch_sub(1);
   if (closed->kill_requested) batches_.DropScripts(*closed);
   reads_.streams().Close(closed);
-  pubsub_.Forget(closed);
-  presence_.Close(closed);
-  tracking_.Close(closed);
-  transactions_.End(closed);
+  Unregister(closed);
   waits_.Close(closed);
   group_commit_.Gone(&closed->pace);
   sessions_.Close(std::move(session));

@@ -121,7 +121,10 @@ class Dispatcher {
   // is in the list once. Closed ones are left out.
   void TakeDirty(std::vector<Session*>* sessions) { sessions_.TakeDirty(sessions); }
 
-  // The client is gone. Answers that are still due are dropped when they come.
+  // Removes the client from all that other clients can see. It must come before the peer can
+  // observe the end of the connection, and may be repeated.
+  void Unregister(Session* session);
+  // The client is gone: unregisters it. Answers that are still due are dropped when they come.
   void Close(std::unique_ptr<Session> session);
 
   // Commands handed over or waiting for a View, of all sessions.

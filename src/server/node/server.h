@@ -140,6 +140,8 @@ class Server {
   QueuedWaitIds queued_wait_ids;
   TrackingTotals tracking_totals;
   std::atomic<int64_t> blocked_clients{0};
+  // Of clients that are gone, while their last input is discarded. They count toward maxclients.
+  std::atomic<size_t> lingering_sockets{0};
   std::atomic<uint64_t> client_memory{0};  // Session::memory of all, as of the loops' last turns
   // Sums over all loops (base/shared_total.h).
   std::atomic<uint64_t> bytes_in_log{0};    // of unanswered commands that enter the log
