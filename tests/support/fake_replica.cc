@@ -1,15 +1,40 @@
 #include "tests/support/fake_replica.h"
 
-#include <optional>
-
-#include "acl/user_store.h"
 #include "base/check.h"
-#include "commands/core/errors.h"
-#include "resp/writer.h"
-#include "types/core/keyspace.h"
+#include "machine/state_machine.h"
+#include "tests/support/fake_clock.h"
+#include "tests/support/local_commands.h"
+#include "tests/support/memory_engine.h"
 
 namespace metastore::test {
 namespace {
+
+using testing_support::MemoryView;
+using testing_support::Tables;
+
+constexpr raft::NodeId kThisNode = 1;
+constexpr raft::NodeId kOtherNode = 2;
+constexpr uint64_t kIncarnation = 1;
+
+commands::CommandFinder FinderOf(const server::CommandTable* table) {
+  if (table == &server::CommandTable::All()) return server::FindCommandSpec;
+  CHECK(table == &TestCommands());
+  return [](std::string_view name) {
+    const server::Command* command = TestCommands().Find(name);
+    return command == nullptr ? nullptr : command->spec;
+  };
+}
+
+class ReadAheadCounter : public MemoryView {
+ public:
+  ReadAheadCounter(std::shared_ptr<const Tables> tables, int64_t now_ms,
+                   std::atomic<uint64_t>* keys)
+      : MemoryView(std::move(tables), now_ms), keys_(keys) {}
+  void ReadAhead(std::vector<std::string_view> keys) const override { *keys_ += keys.size(); }
+
+ private:
+  std::atomic<uint64_t>* const keys_;
+};
 
 std::string Line(const replica::Item& item) {
   std::string line = item.kind == replica::ItemKind::kRead ? "read" : "write";
@@ -43,13 +68,40 @@ void Read(const std::string& body, uint32_t count, Visit visit) {
 
 }  // namespace
 
+struct FakeReplica::State {
+  explicit State(commands::CommandFinder find_command)
+      : machine(&engine, kThisNode, kIncarnation, find_command, &clock) {}
+
+  std::vector<replica::LaneReply> Commit(std::string_view batches) {
+    const raft::Index index = machine.applied().index + 1;
+    std::string data;
+    replica::BeginEntry(clock.WallMs(), /*seed=*/index, &data);
+    data += batches;
+    std::vector<replica::LaneReply> replies;
+    machine.Apply(
+        {.term = 1, .index = index, .data = std::make_shared<const std::string>(std::move(data))},
+        &replies);
+    CHECK(machine.Commit());
+    machine.OnRepliesDelivered();
+    visible.reset();
+    return replies;
+  }
+
+  FakeClock clock;
+  testing_support::MemoryEngine engine;
+  replica::StateMachine machine;
+  uint64_t own_seq = 0;
+  uint64_t other_seq = 0;
+  // The Views of one commit share a copy, because other threads read them while the engine writes.
+  std::shared_ptr<const Tables> visible;
+};
+
 FakeReplica::FakeReplica(const server::CommandTable* commands)
-    : commands_(commands), scripting_([this](std::string_view name) {
-        const server::Command* command = commands_->Find(name);
-        return command == nullptr ? nullptr : command->spec;
-      }) {
-  txn_.events().set_interest(&interest());
-  scripting_.trace().Attach(&txn_.events(), SystemClock());
+    : state_(std::make_unique<State>(FinderOf(commands))) {
+  state_->machine.set_lanes([this](replica::Lane lane) { return sinks_[lane]; });
+  // The first entry brings the current version of the state machine into force.
+  state_->Commit({});
+  state_->machine.set_interest(&interest());
 }
 
 FakeReplica::~FakeReplica() = default;
@@ -110,12 +162,13 @@ void FakeReplica::SetLane(replica::Lane lane, replica::LaneSink* sink) {
 
 void FakeReplica::Submit(replica::Lane lane, uint64_t ticket, std::string body, uint32_t count) {
   CHECK_GT(count, 0u);
-  ++total_submitted_;
   Batch batch{lane, ticket, std::move(body), count};
   if (!at_once) {
     batches_.push_back(std::move(batch));
+    ++total_submitted_;  // Another thread that sees this may apply the batch.
     return;
   }
+  ++total_submitted_;
   replica::BatchReply reply;
   reply.ticket = ticket;
   reply.outcome = outcome;
@@ -149,14 +202,20 @@ void FakeReplica::RequestRead(replica::Lane lane, uint64_t ticket) {
 std::unique_ptr<engine::View> FakeReplica::NewView() const {
   std::lock_guard<std::mutex> lock(mutex_);
   ++views_;
-  return std::make_unique<MemoryTxn>(txn_);
+  if (state_->visible == nullptr)
+    state_->visible = std::make_shared<Tables>(state_->engine.tables());
+  return std::make_unique<ReadAheadCounter>(state_->visible, state_->clock.WallMs(), &keys_ahead_);
+}
+
+const replica::PresenceStatus* FakeReplica::presence() const {
+  return has_presence ? &state_->machine.presence() : nullptr;
 }
 
 replica::ReplicaInfo FakeReplica::Info() const {
   replica::ReplicaInfo info;
-  info.id = 1;
+  info.id = kThisNode;
   info.role = raft::Role::kLeader;
-  info.leader = 1;
+  info.leader = kThisNode;
   info.term = 1;
   info.has_lease = may_read_now;
   info.applied_index = applied;
@@ -165,82 +224,22 @@ replica::ReplicaInfo FakeReplica::Info() const {
 }
 
 replica::BatchReply FakeReplica::RunAndTell(const Batch& batch) {
-  replica::BatchReply reply;
+  std::vector<replica::LaneReply> replies;
   std::shared_ptr<const engine::CommitEvents> events;
   {
     std::lock_guard<std::mutex> lock(mutex_);
-    reply = Run(batch);
-    events = txn_.events().Take(++applied_);
+    const replica::BatchHeader header = {.node = batch.own ? kThisNode : kOtherNode,
+                                         .incarnation = kIncarnation,
+                                         .seq = ++(batch.own ? state_->own_seq : state_->other_seq),
+                                         .lane = batch.lane,
+                                         .ticket = batch.ticket,
+                                         .count = batch.count};
+    replies = state_->Commit(replica::EncodeBatch(header, batch.body));
+    events = state_->machine.TakeEvents();
   }
   Tell(events);
-  return reply;
-}
-
-replica::BatchReply FakeReplica::Run(const Batch& batch) {
-  replica::BatchReply reply;
-  reply.ticket = batch.ticket;
-  txn_.NextEntry(txn_.now_ms());
-  Read(batch.body, batch.count, [this, &batch, &reply](const replica::Item& item) {
-    engine::Origin origin;
-    if (batch.own) {
-      origin = {batch.lane, static_cast<uint32_t>(reply.ends.size()), batch.ticket};
-    }
-    txn_.events().set_origin(origin);
-    if (item.kind == replica::ItemKind::kTransaction) {
-      RunTransaction(item, batch.own, &reply.bytes);
-    } else {
-      RunCommand(item, batch.own, &reply.bytes);
-    }
-    reply.ends.push_back({.at = reply.bytes.size()});
-  });
-  reply.script_calls = scripting_.trace().TakeStats();
-  return reply;
-}
-
-void FakeReplica::RunTransaction(const replica::Item& transaction, bool own, std::string* out) {
-  resp::Writer writer(out, transaction.protocol);
-  std::string_view keys = transaction.args[0];
-  for (replica::WatchedKeyView key; replica::TakeWatchedKey(&keys, &key).ok();) {
-    if (types::VersionOf(txn_, key.db, key.key) != key.version) return writer.NullArray();
-  }
-  std::string replies;
-  size_t count = 0;
-  std::string_view items = transaction.args[1];
-  for (replica::Item item; replica::TakeItem(&items, &item).ok(); ++count) {
-    RunCommand(item, own, &replies);
-  }
-  writer.Array(count);
-  writer.Raw(replies);
-}
-
-void FakeReplica::RunCommand(const replica::Item& item, bool own, std::string* out) {
-  const server::Command* command = commands_->Find(item.args[0]);
-  CHECK(command != nullptr);
-  if (!command->subcommands.empty()) command = command->FindSubcommand(item.args.at(1));
-  const size_t start = out->size();
-  resp::Writer writer(out, item.protocol);
-  Status status;
-  std::optional<commands::User> user;
-  if (item.user) {
-    user = commands::FindUser(txn_, *item.user, server::FindCommandSpec);
-  }
-  if (item.kind == replica::ItemKind::kWrite) {
-    commands::WriteContext context(txn_, item.db);
-    context.set_own(own);
-    context.set_scripting(&scripting_);
-    context.set_user(user ? &*user : nullptr);
-    status = command->spec->handler.write(context, item.args, writer);
-  } else {
-    commands::ReadContext context(txn_, item.db, ++reads_);
-    context.set_scripting(&scripting_);
-    context.set_user(user ? &*user : nullptr);
-    status = command->spec->handler.read(context, item.args, writer);
-    commands::NotifyReads(*command->spec, item.args, &txn_.events());
-  }
-  if (!status.ok()) {
-    out->resize(start);
-    commands::WriteError(status, writer);
-  }
+  CHECK_EQ(replies.size(), batch.own ? 1u : 0u);
+  return batch.own ? std::move(replies[0].reply) : replica::BatchReply();
 }
 
 }  // namespace metastore::test

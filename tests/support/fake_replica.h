@@ -1,5 +1,5 @@
-// A Replica without Raft: one node's state in maps, and answers that come when the test says so,
-// or at once. It applies batches with the handlers of a command table.
+// A Replica without Raft: the real StateMachine on an engine in maps, and answers that come when
+// the test says so, or at once. Each batch is one entry, and time stands still.
 #pragma once
 
 #include <atomic>
@@ -14,16 +14,15 @@
 #include <vector>
 
 #include "commands/core/command_table.h"
-#include "commands/scripting.h"
 #include "machine/proposal.h"
 #include "replica/failover.h"
 #include "replica/replica.h"
-#include "tests/support/memory_txn.h"
 
 namespace metastore::test {
 
 class FakeReplica : public replica::Replica, private replica::BackupControl {
  public:
+  // `commands` is CommandTable::All() or TestCommands().
   explicit FakeReplica(const server::CommandTable* commands);
   ~FakeReplica() override;
 
@@ -31,6 +30,8 @@ class FakeReplica : public replica::Replica, private replica::BackupControl {
   // Answer within Submit and RequestRead. The sinks then only hand over, as the real ones.
   bool at_once = false;
   bool syncs_are_quick = false;
+  // Loops that are made from now on use the replicated wait queues and subscriber counts.
+  bool has_presence = false;
   std::atomic<bool> may_read_now{true};
   replica::BackupInfo backup;  // what backups().Summary() returns
   std::atomic<bool> disk_nearly_full{false};
@@ -47,7 +48,7 @@ class FakeReplica : public replica::Replica, private replica::BackupControl {
   uint64_t total_submitted() const { return total_submitted_; }
   size_t asked() const { return asked_.size(); }
   size_t views() const { return views_; }
-  uint64_t keys_ahead() const { return txn_.keys_ahead(); }
+  uint64_t keys_ahead() const { return keys_ahead_; }  // that Views were asked to read ahead
   // Items of the batches that wait, in order, as "kind:NAME arg arg".
   std::vector<std::string> Waiting() const;
   // Applies the oldest batch, and answers it or not.
@@ -87,7 +88,7 @@ class FakeReplica : public replica::Replica, private replica::BackupControl {
   void ChangeOptions(const replica::OptionChanges&) override {}
   replica::BackupControl& backups() override { return *this; }
   replica::Failover& failover() override { return failover_; }
-  const replica::PresenceStatus* presence() const override { return nullptr; }
+  const replica::PresenceStatus* presence() const override;
   evict::NodeState* eviction() override { return nullptr; }
   replica::ScriptSupervisor* scripts() override { return nullptr; }
   const replica::jobs::Board* job_board() const override { return nullptr; }
@@ -100,11 +101,9 @@ class FakeReplica : public replica::Replica, private replica::BackupControl {
     uint32_t count = 0;
     bool own = true;
   };
+  struct State;
 
   replica::BatchReply RunAndTell(const Batch& batch);
-  replica::BatchReply Run(const Batch& batch);
-  void RunTransaction(const replica::Item& transaction, bool own, std::string* out);
-  void RunCommand(const replica::Item& item, bool own, std::string* out);
 
   bool StartSave() override { return backup.started_ms == 0; }
   void SubmitSave(replica::Lane lane, uint64_t ticket) override { Reply(lane, ticket, "+OK\r\n"); }
@@ -114,14 +113,11 @@ class FakeReplica : public replica::Replica, private replica::BackupControl {
   replica::BackupInfo Summary() const override { return backup; }
 
   replica::Failover failover_;
-  const server::CommandTable* const commands_;
-  commands::Scripting scripting_;
   std::vector<replica::LaneSink*> sinks_;
   mutable std::mutex mutex_;
   mutable size_t views_ = 0;
-  MemoryTxn txn_;
-  uint64_t applied_ = 0;
-  uint64_t reads_ = 0;
+  mutable std::atomic<uint64_t> keys_ahead_ = 0;
+  const std::unique_ptr<State> state_;  // under mutex_
   std::atomic<uint64_t> total_submitted_ = 0;
   std::deque<Batch> batches_;
   std::deque<std::pair<replica::Lane, uint64_t>> asked_;
