@@ -1,6 +1,7 @@
 #include "commands/core/errors.h"
 #include "resp/writer.h"
 #include "tests/server/handler_test.h"
+#include "tests/support/memory_txn.h"
 #include "tests/server/topology_support.h"
 #include "types/core/keyspace.h"
 #include "types/string_value.h"
