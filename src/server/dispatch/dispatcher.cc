@@ -277,7 +277,7 @@ bool Dispatcher::Dispatch(Session* session, Args args) {
       return TakeBlocking(session, command, *blocking, *timeout_ms, args);
     }
   }
-  if ((flags & commands::kAdmin) != 0 && command->full_name == "sync") [[unlikely]] {
+  if (command->spec->Has(commands::Trait::kSendsSnapshot)) [[unlikely]] {
     return TakeRead(session, command, SyncArguments(session->sync));
   }
   return write ? TakeWrite(session, command, args) : TakeRead(session, command, args);
@@ -308,8 +308,9 @@ bool Dispatcher::Taken(Session* session, const Command* command, Args args) {
   // EXEC shows what was queued.
   if (!queued && command->spec->handler.local == nullptr) Show(*session, *command, args);
   // CLIENT CACHING stays for the command behind the CLIENT commands, and for a whole transaction.
-  if (!session->tracking || command->full_name.starts_with("client|")) return false;
-  if (queued || command->full_name == "multi") return false;
+  if (!session->tracking || queued) return false;
+  const Command* outer = command->parent != nullptr ? command->parent : command;
+  if (outer->spec->Has(commands::Trait::kKeepsCaching)) return false;
   return tracking_.Takes(session, *command->spec);
 }
 
@@ -651,8 +652,8 @@ void Dispatcher::Handle(replica::BatchReply reply) {
   const bool applied = reply.outcome == BatchOutcome::kApplied;
   if (applied) {
     if (reply.ends.size() != count) {
-      // It submits a command for each user, and takes the reply of the first.
-      CHECK(count == 1 && batch.targets[0].command->full_name == "acl|load");
+      // ACL LOAD submits a command for each user, and takes the reply of the first.
+      CHECK(count == 1 && batch.targets[0].command->spec->handler.local != nullptr);
       reply.bytes.resize(reply.ends[0].at);
       reply.slow.clear();
     }
