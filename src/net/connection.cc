@@ -264,13 +264,6 @@ bool Connection::ShouldSetRepliesAside() const {
          (unread_bytes() < backlog_.bytes() || IsBacklogFull());
 }
 
-// The client may be gone, so it must not be given what others wait for. It may also still read, so
-// a try that is in flight gets its reply.
-void Connection::CancelWait() {
-  session_->waiter->end = server::Waiter::End::kInputEnded;
-  loop_->server().queued_wait_ids.CancelEarly(session_->queued_wait_id.exchange(0));
-}
-
 // As in Redis, a blocked client that stops sending stops waiting. Earlier replies are sent first.
 bool Connection::IsAbandoned() const {
   return input_ended_ && session_->blocked && unread_bytes() == 0;
@@ -300,6 +293,12 @@ void Connection::WatchInput() {
 void Connection::CloseForInput(std::string_view reason) {
   log::warn("client {} {} closed: {}", session_->id(), session_->peer_address, reason);
   loop_->stats().query_limit_disconnections.Add(1);
+  Close();
+}
+
+void Connection::CloseForOutput(std::string_view reason) {
+  log::warn("client {} {} closed: {}", session_->id(), session_->peer_address, reason);
+  loop_->stats().output_limit_disconnections.Add(1);
   Close();
 }
 
@@ -426,12 +425,7 @@ void Connection::Flush() {
   if (unsent_ >= kMinSpillBytes && loop_->TooMuchUnsent()) Spill();
   SetWriting(unread_bytes() > 0 && !held);
   Publish();
-  if (OverOutputLimits(now_ms)) {
-    log::warn("client {} {} closed: it exceeds client-output-buffer-limit", session_->id(),
-              session_->peer_address);
-    loop_->stats().output_limit_disconnections.Add(1);
-    return Close();
-  }
+  if (OverOutputLimits(now_ms)) return CloseForOutput("it exceeds client-output-buffer-limit");
   CloseIfDone();
 }
 
@@ -453,7 +447,10 @@ bool Connection::OverOutputLimits(int64_t now_ms) {
 void Connection::CloseIfDone() {
   if (!input_ended_ && !session_->close_after_reply) return;
   if (input_ended_ && session_->waiter != nullptr) {
-    CancelWait();
+    // The client may be gone, so it must not be given what others wait for. It may also still read,
+    // so a try that is in flight gets its reply.
+    session_->waiter->end = server::Waiter::End::kInputEnded;
+    loop_->server().queued_wait_ids.CancelEarly(session_->queued_wait_id.exchange(0));
     return Stall();
   }
   if (stalled_ && !session_->close_after_reply) return;  // commands are left
@@ -516,17 +513,10 @@ void Connection::Sweep(int64_t now_ms) {
   const int64_t silent_since_ms = std::max<int64_t>(session_->last_command_ms, busy_ms_);
   if (timeout_s > 0 && now_ms - silent_since_ms > timeout_s * 1000) return Close();
   if (loop_->dispatcher().Stalled(*session_)) {
-    log::warn("client {} {} closed: it read almost none of a large reply for {} s", session_->id(),
-              session_->peer_address, server::kStreamStallNs / 1'000'000'000);
-    loop_->stats().output_limit_disconnections.Add(1);
-    return Close();
+    return CloseForOutput("it read almost none of a large reply for " +
+                          std::to_string(server::kStreamStallNs / 1'000'000'000) + " s");
   }
-  if (OverOutputLimits(now_ms)) {
-    log::warn("client {} {} closed: it exceeds client-output-buffer-limit", session_->id(),
-              session_->peer_address);
-    loop_->stats().output_limit_disconnections.Add(1);
-    Close();
-  }
+  if (OverOutputLimits(now_ms)) CloseForOutput("it exceeds client-output-buffer-limit");
 }
 
 void Connection::Publish() {

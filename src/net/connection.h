@@ -105,10 +105,10 @@ class Connection {
   bool WaitsForReader() const;
   bool MustReadAhead() const;
   bool ShouldSetRepliesAside() const;
-  void CancelWait();
   bool IsAbandoned() const;
   bool IsBacklogFull() const;
   void CloseForInput(std::string_view reason);
+  void CloseForOutput(std::string_view reason);
   // Sends from the front of the buffer. Returns false if the connection was closed.
   bool Send(server::OutputBuffer* output);
   void CountUnsent();

@@ -223,8 +223,7 @@ bool Dispatcher::MayServe(Session* session) {
       if (session->has_slots()) return false;
       break;
     case WaitsFor::kUsers:
-      if (!permissions_.KnowsUsers() && !permissions_.has_no_answer()) return false;
-      if (versions_.waiting()) return false;
+      if (AwaitsUsers() || versions_.waiting()) return false;
       break;
   }
   session->waits_for = WaitsFor::kNothing;
@@ -520,17 +519,13 @@ void Dispatcher::Enqueue(Session* session, const Command* command, Args args) {
   } else {
     refusal = GuardRefusal(*session->transaction, *command, args);
   }
-  if (!refusal.empty()) {
+  const auto refuse = [this, session](const Status& why) {
     session->transaction->Break();
-    ReplyError(session, errors::Custom(refusal));
-    return;
-  }
+    ReplyError(session, why);
+  };
+  if (!refusal.empty()) return refuse(errors::Custom(refusal));
   const SealedArgs sealed(*command->spec, args);
-  if (!sealed.status().ok()) {
-    session->transaction->Break();
-    ReplyError(session, sealed.status());
-    return;
-  }
+  if (!sealed.status().ok()) return refuse(sealed.status());
   Taken(session, command, args);
   session->transaction->Queue(command, sealed.args(),
                               limits_.cluster_enabled ? 1 : engine::kDatabases);

@@ -196,8 +196,6 @@ void Waits::Refuse(Session* session, const Status& why) {
   Answer(session, line);
 }
 
-void Waits::TryTook(Session* session, int64_t ns) { session->waiter->ran_ns += ns; }
-
 void Waits::End(Session* session, std::string_view reply) {
   const Waiter& waiter = *session->waiter;
   const std::vector<std::string_view> args(waiter.args.begin(), waiter.args.end());
@@ -265,11 +263,8 @@ void Waits::PollClaims() {
 std::vector<Waiter*> Waits::TakeReady() {
   if (!blocked_.any_touched() && to_try_.empty()) return {};
   if (server_->pause_mode() != PauseMode::kNone) return {};
-  std::unique_ptr<engine::View> view;
-  std::vector<Waiter*> ready = blocked_.TakeReady([this, &view]() -> const engine::View& {
-    view = server_->replica().NewView();
-    return *view;
-  });
+  std::vector<Waiter*> ready;
+  if (blocked_.any_touched()) ready = blocked_.TakeReady(*server_->replica().NewView());
   for (const auto& [number, waiter] : std::exchange(to_try_, {})) {
     if (waiter->in_flight()) continue;  // A key event has made it ready, too.
     if (waiter->is_local()) waiter->state = waiting::Trying{};

@@ -58,7 +58,7 @@ class Waits : public EventListener {
   // queues, or 0.
   uint64_t BeginTry(Session* session);
   // To be said before what it has come to.
-  static void TryTook(Session* session, int64_t ns);
+  static void TryTook(Session* session, int64_t ns) { session->waiter->ran_ns += ns; }
   // What a try has come to. True: the client goes on waiting, or has been answered, or is gone;
   // false: the wait is over, and the reply is for the client.
   bool TryEnded(Session* session, replica::BatchOutcome outcome, std::string_view reply);

@@ -47,7 +47,6 @@ void BlockedClients::Add(Waiter* waiter) {
     Queue& queue = by_key_[{waiter->db, key}];
     queue.waiters.emplace(waiter->number, waiter);
     queue.readers += !waiter->blocking->takes;
-    queue.for_lock += waiter->for_lock();
   }
 }
 
@@ -58,7 +57,6 @@ void BlockedClients::Remove(Waiter* waiter) {
     CHECK(found != by_key_.end());
     CHECK_EQ(found->second.waiters.erase(waiter->number), 1u);
     found->second.readers -= !waiter->blocking->takes;
-    found->second.for_lock -= waiter->for_lock();
     if (found->second.waiters.empty()) {
       by_key_.erase(found);
     } else if (count_ > 0) {
@@ -93,27 +91,25 @@ void BlockedClients::TouchKeysOf(const Waiter& waiter) {
   for (const std::string& key : waiter.keys) Touch(*by_key_.find(KeyView(waiter.db, key)));
 }
 
-std::vector<Waiter*> BlockedClients::TakeReady(
-    const std::function<const engine::View&()>& new_view) {
+std::vector<Waiter*> BlockedClients::TakeReady(const engine::View& view) {
   std::vector<Waiter*> ready;
-  if (touched_.empty()) return ready;
-  const engine::View& view = new_view();
   for (const Key& key : touched_) {
     const auto waiting = by_key_.find(key);
     if (waiting == by_key_.end() || !std::exchange(waiting->second.touched, false)) continue;
-    const Content content = Look(view, key.first, key.second);
+    const auto& [db, name] = key;
+    const Content content = Look(view, db, name);
     uint64_t left = content.elements;
-    const std::string next_owner =
-        waiting->second.for_lock > 0 ? NextOwner(view, key.first, key.second) : "";
+    std::optional<std::string> next_owner;
     for (auto& [number, waiter] : waiting->second.waiters) {
       // Thousands may wait for one element.
       if (left == 0 && waiting->second.readers == 0) break;
       if (!waiter->is_local()) continue;
+      if (waiter->for_lock() && !next_owner) next_owner = NextOwner(view, db, name);
       const bool takes = waiter->blocking->takes;
       // A consumer group may be gone with its stream, and its clients are told.
       const bool fits =
           waiter->for_lock()
-              ? refresh_due_ || next_owner.empty() || next_owner == waiter->lock_owner()
+              ? refresh_due_ || next_owner->empty() || *next_owner == waiter->lock_owner()
               : content.type == waiter->blocking->waits_for || waiter->blocking->needs_key;
       if (!fits || (takes && left == 0)) continue;
       if (takes) --left;

@@ -44,9 +44,8 @@ class BlockedClients : public EventListener {
   // Something may have come to its keys since its last try began.
   void TouchKeysOf(const Waiter& waiter);
   bool any_touched() const { return !touched_.empty(); }
-  // The waiters to be tried now, in their order; they are Trying then. `new_view` is asked for
-  // at most one View.
-  std::vector<Waiter*> TakeReady(const std::function<const engine::View&()>& view);
+  // The waiters to be tried now, in their order; they are Trying then.
+  std::vector<Waiter*> TakeReady(const engine::View& view);
 
   // Makes the waiters for locks ready whenever their places in the queues need refreshing.
   void RefreshLockWaiters(int64_t now_ns);
@@ -57,20 +56,14 @@ class BlockedClients : public EventListener {
  private:
   using Key = std::pair<int, std::string>;  // database and name
   using KeyView = std::pair<int, std::string_view>;
-  struct Less {
+  struct Less : std::less<KeyView> {
     using is_transparent = void;
-    template <class A, class B>
-    bool operator()(const A& a, const B& b) const {
-      if (a.first != b.first) return a.first < b.first;
-      return std::string_view(a.second) < std::string_view(b.second);
-    }
   };
 
   struct Queue {
     std::map<uint64_t, Waiter*> waiters;
     size_t readers = 0;  // of these, who take nothing from the others
     bool touched = false;
-    size_t for_lock = 0;  // waiters
   };
   using Queues = std::map<Key, Queue, Less>;
   void Touch(Queues::value_type& queue);
