@@ -4,9 +4,9 @@
 #include <vector>
 
 #include "base/parse.h"
-#include "commands/core/command_spec.h"
 #include "commands/core/errors.h"
 #include "commands/core/notify.h"
+#include "commands/core/rows.h"
 #include "types/bitmap.h"
 
 namespace metastore::commands {
@@ -257,14 +257,7 @@ Status BitfieldReadOnly(ReadContext& ctx, Args args, resp::Writer& reply) {
   return ReplyFields(types::ReadBitfield(ctx.view(), ctx.db(), args[1], *operations), reply);
 }
 
-constexpr KeyRange kFirst{1, 1, 1};
-
-constexpr CommandSpec Row(Signature signature, int arity, uint32_t flags, Handler handler,
-                          KeySpec keys, std::string_view since, std::string_view complexity,
-                          std::string_view summary) {
-  return {signature, arity, flags,      kAclBitmap, keys.range, handler,
-          "bitmap",  since, complexity, summary,    {},         {keys, {}}};
-}
+constexpr RowMaker Row{kAclBitmap, "bitmap"};
 
 // BITFIELD only reads where all that it does is GET.
 std::vector<KeyUse> FindBitfieldKeys(Args args) {
@@ -296,15 +289,14 @@ constexpr CommandSpec BitfieldRow() {
 }
 
 constexpr CommandSpec kTable[] = {
-    Row("setbit key offset value:integer", 4, kWrite | kDenyOom, SetBit,
-        {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "2.2.0",
+    Row("setbit key offset value:integer", 4, kWrite | kDenyOom, SetBit, kChanges, "2.2.0",
         "O(N) in the length of the new value.",
         "Sets or clears one bit of a string and returns its previous value."),
-    Row("getbit key offset", 3, kReadonly | kFast, GetBit, {kFirst, KeyAccess::kRO, kKeyAccess},
-        "2.2.0", "O(1)", "Returns the bit at an offset in a string."),
+    Row("getbit key offset", 3, kReadonly | kFast, GetBit, kReads, "2.2.0", "O(1)",
+        "Returns the bit at an offset in a string."),
     BitfieldRow(),
     Row("bitfield_ro key [GET get-block(encoding offset)]...", -2, kReadonly | kFast,
-        BitfieldReadOnly, {kFirst, KeyAccess::kRO, kKeyAccess}, "6.0.0", "O(1) for each field.",
+        BitfieldReadOnly, kReads, "6.0.0", "O(1) for each field.",
         "Reads integers of any width within a string."),
     {"bitop operation(AND|OR|XOR|NOT|DIFF|DIFF1|ANDOR|ONE) destkey key#1...",
      -4,
@@ -318,11 +310,10 @@ constexpr CommandSpec kTable[] = {
      "Stores a bitwise combination of strings.",
      {},
      {{{2, 2, 1}, KeyAccess::kOW, kKeyUpdate}, {{3, -1, 1}, KeyAccess::kRO, kKeyAccess}}},
-    Row("bitcount key [range(start end [unit(BYTE|BIT)@7.0.0])]", -2, kReadonly, BitCount,
-        {kFirst, KeyAccess::kRO, kKeyAccess}, "2.6.0", "O(N) in the bytes counted.",
-        "Counts the bits of a string that are set."),
+    Row("bitcount key [range(start end [unit(BYTE|BIT)@7.0.0])]", -2, kReadonly, BitCount, kReads,
+        "2.6.0", "O(N) in the bytes counted.", "Counts the bits of a string that are set."),
     Row("bitpos key bit [range(start [end-unit-block(end [unit(BYTE|BIT)@7.0.0])])]", -3, kReadonly,
-        BitPos, {kFirst, KeyAccess::kRO, kKeyAccess}, "2.8.7", "O(N) in the bytes looked at.",
+        BitPos, kReads, "2.8.7", "O(N) in the bytes looked at.",
         "Returns the position of a string's first 1 bit or first 0 bit.")};
 
 }  // namespace

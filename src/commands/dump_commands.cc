@@ -1,8 +1,8 @@
 // DUMP and RESTORE: values in Redis's serialized form.
 #include "base/parse.h"
-#include "commands/core/command_spec.h"
 #include "commands/core/errors.h"
 #include "commands/core/notify.h"
+#include "commands/core/rows.h"
 #include "rdb/rdb.h"
 #include "rdb/rdb_format.h"
 #include "types/core/key_uses.h"
@@ -110,25 +110,11 @@ Status Restore(WriteContext& ctx, Args args, resp::Writer& reply) {
   return Status::Ok();
 }
 
-constexpr KeyRange kFirst{1, 1, 1};
-constexpr KeySpec kReads{kFirst, KeyAccess::kRO, kKeyAccess};
-constexpr KeySpec kStores{kFirst, KeyAccess::kOW, kKeyUpdate};
-
 constexpr CommandSpec Row(Signature signature, int arity, uint32_t flags, uint32_t categories,
                           Handler handler, KeySpec key, std::string_view since,
                           std::string_view complexity, std::string_view summary) {
-  CommandSpec spec{signature};
-  spec.arity = arity;
-  spec.flags = flags;
-  spec.categories = categories;
-  spec.keys = key.range;
-  spec.handler = handler;
-  spec.group = "generic";
-  spec.since = since;
-  spec.complexity = complexity;
-  spec.summary = summary;
-  spec.key_specs[0] = key;
-  return spec;
+  return RowMaker{categories, "generic"}(signature, arity, flags, handler, key, since, complexity,
+                                         summary);
 }
 
 constexpr std::string_view kRestoreComplexity = "O(N) in the size of the value.";

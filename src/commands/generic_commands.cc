@@ -1,7 +1,6 @@
 // The generic group, and those of the server group that are about the keyspace. Options are
 // checked in Redis's order, because a client sees only the first of several mistakes.
 #include <algorithm>
-#include <array>
 #include <optional>
 #include <string>
 #include <vector>
@@ -9,13 +8,13 @@
 #include "base/check.h"
 #include "base/memory_budget.h"
 #include "base/parse.h"
-#include "commands/core/command_spec.h"
 #include "commands/core/errors.h"
 #include "commands/core/expire_time.h"
 #include "commands/core/glob_meter.h"
 #include "commands/core/help.h"
 #include "commands/core/integers.h"
 #include "commands/core/notify.h"
+#include "commands/core/rows.h"
 #include "commands/core/scan_options.h"
 #include "engine/core/cluster_settings.h"
 #include "engine/core/eviction_policy.h"
@@ -87,14 +86,6 @@ Status RenameUnless(WriteContext& ctx, Args args, bool keep_existing, resp::Writ
   }
   keep_existing ? reply.Integer(rename ? 1 : 0) : reply.Ok();
   return Status::Ok();
-}
-
-Status Rename(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return RenameUnless(ctx, args, false, reply);
-}
-
-Status RenameNx(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return RenameUnless(ctx, args, true, reply);
 }
 
 Status Copy(WriteContext& ctx, Args args, resp::Writer& reply) {
@@ -194,16 +185,16 @@ Status SetExpiry(WriteContext& ctx, Args args, ExpireUnit unit, std::string_view
 }
 
 Status Expire(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return SetExpiry(ctx, args, {.seconds = true, .absolute = false}, "expire", reply);
+  return SetExpiry(ctx, args, kSeconds, "expire", reply);
 }
 Status PExpire(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return SetExpiry(ctx, args, {.seconds = false, .absolute = false}, "pexpire", reply);
+  return SetExpiry(ctx, args, kMilliseconds, "pexpire", reply);
 }
 Status ExpireAt(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return SetExpiry(ctx, args, {.seconds = true, .absolute = true}, "expireat", reply);
+  return SetExpiry(ctx, args, kUnixSeconds, "expireat", reply);
 }
 Status PExpireAt(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return SetExpiry(ctx, args, {.seconds = false, .absolute = true}, "pexpireat", reply);
+  return SetExpiry(ctx, args, kUnixMilliseconds, "pexpireat", reply);
 }
 
 Status Persist(WriteContext& ctx, Args args, resp::Writer& reply) {
@@ -228,19 +219,6 @@ Status ShowExpiry(ReadContext& ctx, Args args, ExpireUnit unit, resp::Writer& re
   if (unit.seconds) time = time / 1000 + (time % 1000 >= 500 ? 1 : 0);
   reply.Integer(time);
   return Status::Ok();
-}
-
-Status Ttl(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return ShowExpiry(ctx, args, {.seconds = true, .absolute = false}, reply);
-}
-Status PTtl(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return ShowExpiry(ctx, args, {.seconds = false, .absolute = false}, reply);
-}
-Status ExpireTime(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return ShowExpiry(ctx, args, {.seconds = true, .absolute = true}, reply);
-}
-Status PExpireTime(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return ShowExpiry(ctx, args, {.seconds = false, .absolute = true}, reply);
 }
 
 Status Keys(ReadContext& ctx, Args args, resp::Writer& reply) {
@@ -386,11 +364,6 @@ Status ObjectRefCount(ReadContext& ctx, Args args, resp::Writer& reply) {
   return Status::Ok();
 }
 
-constexpr KeyRange kFirst{1, 1, 1};
-constexpr KeyRange kSecond{2, 2, 1};
-constexpr KeyRange kFirstTwo{1, 2, 1};
-constexpr KeyRange kAll{1, -1, 1};
-
 constexpr std::string_view kPerKey = "O(N) in the number of keys.";
 constexpr std::string_view kFlushComplexity = "O(1); the space is reclaimed in the background.";
 
@@ -403,19 +376,7 @@ constexpr CommandSpec Row(Signature signature, int arity, uint32_t flags, uint32
           group,     since, complexity, summary,    {}, {}};
 }
 
-constexpr CommandSpec KeyRow(Signature signature, int arity, uint32_t flags, Handler handler,
-                             KeySpec keys, std::string_view since, std::string_view complexity,
-                             std::string_view summary) {
-  return {signature, arity, flags,      kAclKeyspace, keys.range, handler,
-          "generic", since, complexity, summary,      {},         {keys, {}}};
-}
-
-constexpr CommandSpec TwoKeyRow(Signature signature, int arity, uint32_t flags, Handler handler,
-                                KeySpec source, KeySpec target, std::string_view since,
-                                std::string_view complexity, std::string_view summary) {
-  return {signature, arity, flags,      kAclKeyspace, kFirstTwo, handler,
-          "generic", since, complexity, summary,      {},        {source, target}};
-}
+constexpr RowMaker KeyRow{kAclKeyspace, "generic"};
 
 constexpr CommandSpec Container(Signature signature, int arity, std::string_view group,
                                 std::string_view since, std::string_view complexity,
@@ -459,47 +420,40 @@ constexpr CommandSpec kTable[] = {
            kPerKey, "Marks keys as used, and returns how many exist.")
         .With(Trait::kTouches)
         .Tips("request_policy:multi_shard response_policy:agg_sum"),
-    KeyRow("type key", 2, kReadonly | kFast, Type, {kFirst, KeyAccess::kRO, 0}, "1.0.0", "O(1)",
+    KeyRow("type key", 2, kReadonly | kFast, Type, kLooks, "1.0.0", "O(1)",
            "Returns a key's data type, or none if the key does not exist."),
     KeyRow("expire key seconds [condition(NX|XX|GT|LT)@7.0.0]", -3, kWrite | kFast, Expire,
-           {kFirst, KeyAccess::kRW, kKeyUpdate}, "1.0.0", "O(1)", "Sets a key's TTL in seconds."),
+           kUpdates, "1.0.0", "O(1)", "Sets a key's TTL in seconds."),
     KeyRow("pexpire key milliseconds [condition(NX|XX|GT|LT)@7.0.0]", -3, kWrite | kFast, PExpire,
-           {kFirst, KeyAccess::kRW, kKeyUpdate}, "2.6.0", "O(1)",
-           "Sets a key's TTL in milliseconds."),
+           kUpdates, "2.6.0", "O(1)", "Sets a key's TTL in milliseconds."),
     KeyRow("expireat key unix-time-seconds [condition(NX|XX|GT|LT)@7.0.0]", -3, kWrite | kFast,
-           ExpireAt, {kFirst, KeyAccess::kRW, kKeyUpdate}, "1.2.0", "O(1)",
-           "Sets a key to expire at a Unix time in seconds."),
+           ExpireAt, kUpdates, "1.2.0", "O(1)", "Sets a key to expire at a Unix time in seconds."),
     KeyRow("pexpireat key unix-time-milliseconds [condition(NX|XX|GT|LT)@7.0.0]", -3,
-           kWrite | kFast, PExpireAt, {kFirst, KeyAccess::kRW, kKeyUpdate}, "2.6.0", "O(1)",
+           kWrite | kFast, PExpireAt, kUpdates, "2.6.0", "O(1)",
            "Sets a key to expire at a Unix time in milliseconds."),
-    KeyRow("ttl key", 2, kReadonly | kFast, Ttl, {kFirst, KeyAccess::kRO, kKeyAccess}, "1.0.0",
-           "O(1)", "Returns the seconds until a key expires.")
+    KeyRow("ttl key", 2, kReadonly | kFast, Bind<ShowExpiry, kSeconds>(), kReads, "1.0.0", "O(1)",
+           "Returns the seconds until a key expires.")
         .Tips("nondeterministic_output"),
-    KeyRow("pttl key", 2, kReadonly | kFast, PTtl, {kFirst, KeyAccess::kRO, kKeyAccess}, "2.6.0",
+    KeyRow("pttl key", 2, kReadonly | kFast, Bind<ShowExpiry, kMilliseconds>(), kReads, "2.6.0",
            "O(1)", "Returns the milliseconds until a key expires.")
         .Tips("nondeterministic_output"),
-    KeyRow("expiretime key", 2, kReadonly | kFast, ExpireTime, {kFirst, KeyAccess::kRO, kKeyAccess},
+    KeyRow("expiretime key", 2, kReadonly | kFast, Bind<ShowExpiry, kUnixSeconds>(), kReads,
            "7.0.0", "O(1)", "Returns the Unix time in seconds at which a key expires."),
-    KeyRow("pexpiretime key", 2, kReadonly | kFast, PExpireTime,
-           {kFirst, KeyAccess::kRO, kKeyAccess}, "7.0.0", "O(1)",
-           "Returns the Unix time in milliseconds at which a key expires."),
-    KeyRow("persist key", 2, kWrite | kFast, Persist, {kFirst, KeyAccess::kRW, kKeyUpdate}, "2.2.0",
-           "O(1)", "Removes a key's TTL."),
-    TwoKeyRow("rename key newkey#1", 3, kWrite, Rename,
-              {kFirst, KeyAccess::kRW, kKeyAccess | kKeyDelete},
-              {kSecond, KeyAccess::kOW, kKeyUpdate}, "1.0.0", "O(1)",
-              "Changes a key's name, replacing any key that has the new name.")
+    KeyRow("pexpiretime key", 2, kReadonly | kFast, Bind<ShowExpiry, kUnixMilliseconds>(), kReads,
+           "7.0.0", "O(1)", "Returns the Unix time in milliseconds at which a key expires."),
+    KeyRow("persist key", 2, kWrite | kFast, Persist, kUpdates, "2.2.0", "O(1)",
+           "Removes a key's TTL."),
+    KeyRow("rename key newkey#1", 3, kWrite, Bind<RenameUnless, /*keep_existing=*/false>(), kPops,
+           {kSecond, KeyAccess::kOW, kKeyUpdate}, "1.0.0", "O(1)",
+           "Changes a key's name, replacing any key that has the new name.")
         .With(Trait::kBrief),
-    TwoKeyRow("renamenx key newkey#1", 3, kWrite | kFast, RenameNx,
-              {kFirst, KeyAccess::kRW, kKeyAccess | kKeyDelete},
-              {kSecond, KeyAccess::kOW, kKeyInsert}, "1.0.0", "O(1)",
-              "Changes a key's name, unless a key with the new name exists."),
-    TwoKeyRow("copy source destination#1 [DB destination-db] [REPLACE]", -3, kWrite | kDenyOom,
-              Copy, {kFirst, KeyAccess::kRO, kKeyAccess}, {kSecond, KeyAccess::kOW, kKeyUpdate},
-              "6.2.0", "O(N) in the size of the value.",
-              "Copies a key and its TTL to another name or database."),
-    KeyRow("move key db", 3, kWrite | kFast, Move,
-           {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "1.0.0", "O(1)",
+    KeyRow("renamenx key newkey#1", 3, kWrite | kFast, Bind<RenameUnless, /*keep_existing=*/true>(),
+           kPops, {kSecond, KeyAccess::kOW, kKeyInsert}, "1.0.0", "O(1)",
+           "Changes a key's name, unless a key with the new name exists."),
+    KeyRow("copy source destination#1 [DB destination-db] [REPLACE]", -3, kWrite | kDenyOom, Copy,
+           kReads, {kSecond, KeyAccess::kOW, kKeyUpdate}, "6.2.0", "O(N) in the size of the value.",
+           "Copies a key and its TTL to another name or database."),
+    KeyRow("move key db", 3, kWrite | kFast, Move, kChanges, "1.0.0", "O(1)",
            "Moves a key to another database unless it exists there."),
     Row("keys pattern", 2, kReadonly | kLargeReply, kAclKeyspace | kAclDangerous, Keys, "generic",
         "1.0.0", "O(N) in the number of keys of the database.",

@@ -13,9 +13,10 @@
 #include "base/format.h"
 #include "base/memory_budget.h"
 #include "base/parse.h"
-#include "commands/core/command_spec.h"
 #include "commands/core/errors.h"
 #include "commands/core/notify.h"
+#include "commands/core/rows.h"
+#include "commands/sorted_set_handlers.h"
 #include "types/geo.h"
 #include "types/sorted_set.h"
 
@@ -30,15 +31,6 @@ using types::GeoShape;
 using types::ScoredMember;
 using types::SortedSet;
 using types::WritableSortedSet;
-
-// None where there is no such key. kWrongType.
-Result<std::optional<SortedSet>> FindPlaces(const engine::View& view, int db,
-                                            std::string_view key) {
-  Result<SortedSet> found = SortedSet::Find(view, db, key);
-  if (found.ok()) return std::optional<SortedSet>(std::move(*found));
-  if (found.code() == Code::kNotFound) return std::optional<SortedSet>();
-  return found.status();
-}
 
 Result<GeoPoint> ParsePoint(std::string_view longitude, std::string_view latitude) {
   GeoPoint point;
@@ -121,7 +113,7 @@ Status GeoAdd(WriteContext& ctx, Args args, resp::Writer& reply) {
 // A reply for each member: what `show` makes of its score, or of none.
 template <class Show>
 Status ForEachMember(ReadContext& ctx, Args args, resp::Writer& reply, const Show& show) {
-  Result<std::optional<SortedSet>> set = FindPlaces(ctx.view(), ctx.db(), args[1]);
+  Result<std::optional<SortedSet>> set = FindSortedSet(ctx.view(), ctx.db(), args[1]);
   if (!set.ok()) return set.status();
   reply.Array(args.size() - 2);
   for (std::string_view member : args.subspan(2)) {
@@ -150,7 +142,7 @@ Status GeoDist(ReadContext& ctx, Args args, resp::Writer& reply) {
     if (!unit.ok()) return unit.status();
     metres_per_unit = *unit;
   }
-  Result<std::optional<SortedSet>> set = FindPlaces(ctx.view(), ctx.db(), args[1]);
+  Result<std::optional<SortedSet>> set = FindSortedSet(ctx.view(), ctx.db(), args[1]);
   if (!set.ok()) return set.status();
   std::optional<double> from, to;
   if (*set) {
@@ -428,7 +420,7 @@ void Show(const std::vector<Match>& matches, const Query& query, resp::Writer& r
 Status RunSearch(const engine::View& view, int db, Args args, Search search, Query* query,
                  std::vector<Match>* matches) {
   const std::string_view key = args[search == Search::kSearchStore ? 2 : 1];
-  Result<std::optional<SortedSet>> set = FindPlaces(view, db, key);
+  Result<std::optional<SortedSet>> set = FindSortedSet(view, db, key);
   if (!set.ok()) return set.status();
   Result<Query> parsed = ParseQuery(view, args, search, *set);
   if (!parsed.ok()) return parsed.status();
@@ -460,51 +452,20 @@ Status StoreSearch(WriteContext& ctx, Args args, Search search, resp::Writer& re
                                                     ? match.distance / query.shape.metres_per_unit
                                                     : match.score});
   }
-  const size_t size = members.size();
-  reply.Integer(static_cast<int64_t>(size));
-  StoreNotice notice(ctx, *query.target);
-  types::StoreSortedSet(ctx.txn(), ctx.db(), *query.target, std::move(members));
-  notice.Tell(engine::kNotifyZset,
-              search == Search::kSearchStore ? "geosearchstore" : "georadiusstore", size == 0);
+  StoreMembers(ctx, *query.target, std::move(members),
+               search == Search::kSearchStore ? "geosearchstore" : "georadiusstore", reply);
   return Status::Ok();
 }
 
-Status GeoRadius(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return StoreSearch(ctx, args, Search::kRadius, reply);
-}
-Status GeoRadiusRo(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return ReadSearch(ctx, args, Search::kRadiusReadOnly, reply);
-}
-Status GeoRadiusByMember(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return StoreSearch(ctx, args, Search::kByMember, reply);
-}
-Status GeoRadiusByMemberRo(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return ReadSearch(ctx, args, Search::kByMemberReadOnly, reply);
-}
-Status GeoSearch(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return ReadSearch(ctx, args, Search::kSearch, reply);
-}
-Status GeoSearchStore(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return StoreSearch(ctx, args, Search::kSearchStore, reply);
-}
-
-constexpr KeyRange kFirst{1, 1, 1};
-constexpr KeySpec kRead{kFirst, KeyAccess::kRO, kKeyAccess};
-constexpr KeySpec kWrites{kFirst, KeyAccess::kOW, kKeyUpdate};
 constexpr std::string_view kSearchComplexity =
     "O(N+log(M)) in the N members of the boxes around the shape and all M.";
 
-constexpr CommandSpec Row(Signature signature, int arity, uint32_t flags, Handler handler,
-                          KeySpec key, std::string_view since, std::string_view complexity,
-                          std::string_view summary) {
-  return {signature, arity, flags,      kAclGeo, key.range, handler,
-          "geo",     since, complexity, summary, {},        {key}};
-}
+constexpr RowMaker Row{kAclGeo, "geo"};
 
 // Those that store where a word says so. It is looked for behind the arguments that must be there.
 constexpr CommandSpec StoringRow(Signature signature, int arity, Handler handler,
                                  std::string_view since, std::string_view summary) {
-  CommandSpec row = Row(signature, arity, kWrite | kDenyOom | kMovableKeys, handler, kRead, since,
+  CommandSpec row = Row(signature, arity, kWrite | kDenyOom | kMovableKeys, handler, kReads, since,
                         kSearchComplexity, summary);
   row.key_specs[1] = KeysBehind("STORE", -arity, 0, 0, KeyAccess::kOW, kKeyUpdate);
   row.key_specs[2] = KeysBehind("STOREDIST", -arity, 0, 0, KeyAccess::kOW, kKeyUpdate);
@@ -513,55 +474,48 @@ constexpr CommandSpec StoringRow(Signature signature, int arity, Handler handler
 
 constexpr CommandSpec kTable[] = {
     Row("geoadd key [condition(NX|XX)@6.2.0] [CH:change@6.2.0] data(longitude latitude member)...",
-        -5, kWrite | kDenyOom, GeoAdd, {kFirst, KeyAccess::kRW, kKeyUpdate}, "3.2.0",
-        "O(log(N)) for each place.",
+        -5, kWrite | kDenyOom, GeoAdd, kUpdates, "3.2.0", "O(log(N)) for each place.",
         "Adds members with coordinates to a sorted set, or updates their coordinates."),
-    Row("geodist key member1 member2 [unit(M|KM|FT|MI)]", -4, kReadonly, GeoDist, kRead, "3.2.0",
+    Row("geodist key member1 member2 [unit(M|KM|FT|MI)]", -4, kReadonly, GeoDist, kReads, "3.2.0",
         "O(1)", "Computes how far apart two members are.")
         .With(Trait::kBrief),
-    Row("geohash key [member...]", -2, kReadonly, GeoHash, kRead, "3.2.0", "O(1) for each place.",
+    Row("geohash key [member...]", -2, kReadonly, GeoHash, kReads, "3.2.0", "O(1) for each place.",
         "Encodes the positions of members as geohash strings."),
-    Row("geopos key [member...]", -2, kReadonly, GeoPos, kRead, "3.2.0", "O(1) for each place.",
+    Row("geopos key [member...]", -2, kReadonly, GeoPos, kReads, "3.2.0", "O(1) for each place.",
         "Returns the coordinates of the given members."),
     StoringRow("georadius key longitude latitude radius unit(M|KM|FT|MI) [WITHCOORD] [WITHDIST] "
                "[WITHHASH] [count-block(COUNT count [ANY@6.2.0])] [order(ASC|DESC)] [store(STORE "
                "storekey#1|STOREDIST storedistkey#2)]",
-               -6, GeoRadius, "3.2.0", "Returns or stores the members within a radius of a point."),
+               -6, Bind<StoreSearch, Search::kRadius>(), "3.2.0",
+               "Returns or stores the members within a radius of a point."),
     Row("georadius_ro key longitude latitude radius unit(M|KM|FT|MI) [WITHCOORD] [WITHDIST] "
         "[WITHHASH] [count-block(COUNT count [ANY@6.2.0])] [order(ASC|DESC)]",
-        -6, kReadonly, GeoRadiusRo, kRead, "3.2.10", kSearchComplexity,
-        "Returns the members within a radius of a point."),
+        -6, kReadonly, Bind<ReadSearch, Search::kRadiusReadOnly>(), kReads, "3.2.10",
+        kSearchComplexity, "Returns the members within a radius of a point."),
     StoringRow("georadiusbymember key member radius unit(M|KM|FT|MI) [WITHCOORD] [WITHDIST] "
                "[WITHHASH] [count-block(COUNT count [ANY])] [order(ASC|DESC)] [store(STORE "
                "storekey#1|STOREDIST storedistkey#2)]",
-               -5, GeoRadiusByMember, "3.2.0",
+               -5, Bind<StoreSearch, Search::kByMember>(), "3.2.0",
                "Returns or stores the members within a radius of another member."),
     Row("georadiusbymember_ro key member radius unit(M|KM|FT|MI) [WITHCOORD] [WITHDIST] [WITHHASH] "
         "[count-block(COUNT count [ANY])] [order(ASC|DESC)]",
-        -5, kReadonly, GeoRadiusByMemberRo, kRead, "3.2.10", kSearchComplexity,
-        "Returns the members within a radius of another member."),
+        -5, kReadonly, Bind<ReadSearch, Search::kByMemberReadOnly>(), kReads, "3.2.10",
+        kSearchComplexity, "Returns the members within a radius of another member."),
     Row("geosearch key [from(FROMMEMBER member|FROMLONLAT fromlonlat(longitude latitude))] "
         "by(circle(BYRADIUS radius unit(M|KM|FT|MI))|box(BYBOX width height "
         "unit(M|KM|FT|MI))|polygon(BYPOLYGON num-vertices:integer vertices(longitude "
         "latitude)...)) [order(ASC|DESC)] [count-block(COUNT count [ANY])] [WITHCOORD] [WITHDIST] "
         "[WITHHASH]",
-        -7, kReadonly, GeoSearch, kRead, "6.2.0", kSearchComplexity,
+        -7, kReadonly, Bind<ReadSearch, Search::kSearch>(), kReads, "6.2.0", kSearchComplexity,
         "Returns the members located in a circle, a box or a polygon."),
-    {"geosearchstore destination source#1 [from(FROMMEMBER member|FROMLONLAT fromlonlat(longitude "
-     "latitude))] by(circle(BYRADIUS radius unit(M|KM|FT|MI))|box(BYBOX width height "
-     "unit(M|KM|FT|MI))|polygon(BYPOLYGON num-vertices:integer vertices(longitude latitude)...)) "
-     "[order(ASC|DESC)] [count-block(COUNT count [ANY])] [STOREDIST]",
-     -8,
-     kWrite | kDenyOom,
-     kAclGeo,
-     {1, 2, 1},
-     GeoSearchStore,
-     "geo",
-     "6.2.0",
-     kSearchComplexity,
-     "Stores the members located in a circle, a box or a polygon.",
-     {},
-     {kWrites, {{2, 2, 1}, KeyAccess::kRO, kKeyAccess}}}};
+    Row("geosearchstore destination source#1 [from(FROMMEMBER member|FROMLONLAT "
+        "fromlonlat(longitude "
+        "latitude))] by(circle(BYRADIUS radius unit(M|KM|FT|MI))|box(BYBOX width height "
+        "unit(M|KM|FT|MI))|polygon(BYPOLYGON num-vertices:integer vertices(longitude "
+        "latitude)...)) "
+        "[order(ASC|DESC)] [count-block(COUNT count [ANY])] [STOREDIST]",
+        -8, kWrite | kDenyOom, Bind<StoreSearch, Search::kSearchStore>(), kStores, kReadsSecond,
+        "6.2.0", kSearchComplexity, "Stores the members located in a circle, a box or a polygon.")};
 
 }  // namespace
 

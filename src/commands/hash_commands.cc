@@ -1,18 +1,17 @@
 // The hash group. Arguments and the key are looked at in Redis's order, because a client sees only
 // the first of several mistakes.
-#include <cmath>
 #include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "base/memory_budget.h"
 #include "base/parse.h"
-#include "commands/core/command_spec.h"
+#include "commands/core/collections.h"
 #include "commands/core/errors.h"
 #include "commands/core/expire_time.h"
 #include "commands/core/integers.h"
 #include "commands/core/notify.h"
+#include "commands/core/rows.h"
 #include "commands/core/scan_options.h"
 #include "commands/hash_arguments.h"
 #include "types/hash.h"
@@ -23,15 +22,9 @@ namespace {
 using types::Hash;
 using types::WritableHash;
 
-// A reply that may be much larger than what is stored ends here, and is an error.
-constexpr uint64_t kMaxReplyBytes = kMaxStringBytes;
-
 // The hash, nothing where the key is absent, or the error.
 Result<std::optional<Hash>> Find(ReadContext& ctx, std::string_view key) {
-  Result<Hash> found = Hash::Find(ctx.view(), ctx.db(), key, ctx.encoding_limits());
-  if (found.ok()) return std::optional<Hash>(std::move(*found));
-  if (found.code() == Code::kNotFound) return std::optional<Hash>();
-  return found.status();
+  return IfPresent(Hash::Find(ctx.view(), ctx.db(), key, ctx.encoding_limits()));
 }
 
 Status SetFields(WriteContext& ctx, Args args, std::string_view command, int64_t* added) {
@@ -122,8 +115,8 @@ Status HGetAll(ReadContext& ctx, Args args, resp::Writer& reply) {
   return Status::Ok();
 }
 
-Status ReplyOneOfEach(ReadContext& ctx, std::string_view key, bool values, resp::Writer& reply) {
-  Result<std::optional<Hash>> hash = Find(ctx, key);
+Status ReplyOneOfEach(ReadContext& ctx, Args args, bool values, resp::Writer& reply) {
+  Result<std::optional<Hash>> hash = Find(ctx, args[1]);
   if (!hash.ok()) return hash.status();
   WriteCounted(reply, resp::Aggregate::kArray, ShownFields(*hash), [&] {
     size_t count = 0;
@@ -135,14 +128,6 @@ Status ReplyOneOfEach(ReadContext& ctx, std::string_view key, bool values, resp:
     return count;
   });
   return Status::Ok();
-}
-
-Status HKeys(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return ReplyOneOfEach(ctx, args[1], false, reply);
-}
-
-Status HVals(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return ReplyOneOfEach(ctx, args[1], true, reply);
 }
 
 Status HLen(ReadContext& ctx, Args args, resp::Writer& reply) {
@@ -249,52 +234,15 @@ Status OneRandomField(ReadContext& ctx, std::string_view key, resp::Writer& repl
 
 Status HRandField(ReadContext& ctx, Args args, resp::Writer& reply) {
   if (args.size() == 2) return OneRandomField(ctx, args[1], reply);
-  const Result<int64_t> parsed = ParseEitherWay(args[2]);
-  if (!parsed.ok()) return parsed.status();
-  const int64_t count = *parsed;
-  const bool with_values = args.size() == 4 && EqualsIgnoreCase(args[3], "WITHVALUES");
-  if (args.size() > 4 || (args.size() == 4 && !with_values)) return Status(Code::kSyntax);
-  if (with_values && (count > INT64_MAX / 2 || count < -INT64_MAX / 2)) {
-    return errors::Custom("ERR value is out of range");
-  }
+  const Result<RandomDraw> draw = ParseRandomDraw(args, "WITHVALUES");
+  if (!draw.ok()) return draw.status();
   Result<std::optional<Hash>> hash = Find(ctx, args[1]);
   if (!hash.ok()) return hash.status();
-
-  const bool nested = with_values && reply.protocol() == 3;
-  size_t drawn = 0;
-  bool too_large = false;
-  size_t position = 0;  // of a reply that is limited
-  const auto show = [&](std::string_view field, std::string_view value) {
-    if (nested) reply.Array(2);
-    reply.Bulk(field);
-    if (with_values) reply.Bulk(value);
-    ++drawn;
-    too_large = count < 0 && reply.Position() - position > kMaxReplyBytes;
-    return !too_large;
+  const auto pick = [&](uint64_t count, bool distinct, const auto& show) {
+    distinct ? (*hash)->PickDistinct(count, ctx.random(), show)
+             : (*hash)->PickAny(count, draw->with_values, ctx.random(), show);
   };
-  if (count >= 0) {
-    WriteCounted(reply, resp::Aggregate::kArray, [&] {
-      drawn = 0;
-      if (*hash && count > 0) {
-        (*hash)->PickDistinct(static_cast<uint64_t>(count), ctx.random(), show);
-      }
-      return with_values && !nested ? drawn * 2 : drawn;
-    });
-    return Status::Ok();
-  }
-  position = reply.Position();
-  if (*hash) {
-    constexpr int64_t kLeastFieldBytes = 6;  // "$0", no bytes, two line ends
-    too_large = -count > static_cast<int64_t>(kMaxReplyBytes) / kLeastFieldBytes;
-    if (!too_large) {
-      (*hash)->PickAny(static_cast<uint64_t>(-count), with_values, ctx.random(), show);
-    }
-  }
-  if (too_large) {
-    return errors::Custom("ERR the reply would be too large: ask for fewer fields");
-  }
-  reply.ArrayAt(position, with_values && !nested ? drawn * 2 : drawn);
-  return Status::Ok();
+  return ReplyRandomDraw<std::string_view>(*draw, hash->has_value(), "fields", reply, pick);
 }
 
 Status HScan(ReadContext& ctx, Args args, resp::Writer& reply) {
@@ -364,11 +312,6 @@ Status ExpireFields(WriteContext& ctx, Args args, ExpireUnit unit, std::string_v
   return Status::Ok();
 }
 
-constexpr ExpireUnit kSeconds{.seconds = true, .absolute = false};
-constexpr ExpireUnit kMilliseconds{.seconds = false, .absolute = false};
-constexpr ExpireUnit kUnixSeconds{.seconds = true, .absolute = true};
-constexpr ExpireUnit kUnixMilliseconds{.seconds = false, .absolute = true};
-
 Status HExpire(WriteContext& ctx, Args args, resp::Writer& reply) {
   return ExpireFields(ctx, args, kSeconds, "hexpire", reply);
 }
@@ -405,19 +348,6 @@ Status ShowDeadlines(ReadContext& ctx, Args args, ExpireUnit unit, resp::Writer&
     }
   }
   return Status::Ok();
-}
-
-Status HTtl(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return ShowDeadlines(ctx, args, kSeconds, reply);
-}
-Status HPTtl(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return ShowDeadlines(ctx, args, kMilliseconds, reply);
-}
-Status HExpireTime(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return ShowDeadlines(ctx, args, kUnixSeconds, reply);
-}
-Status HPExpireTime(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return ShowDeadlines(ctx, args, kUnixMilliseconds, reply);
 }
 
 Status HPersist(WriteContext& ctx, Args args, resp::Writer& reply) {
@@ -509,23 +439,10 @@ Status HSetEx(WriteContext& ctx, Args args, resp::Writer& reply) {
   return Status::Ok();
 }
 
-constexpr KeyRange kFirst{1, 1, 1};
-constexpr KeySpec kReads{kFirst, KeyAccess::kRO, kKeyAccess};
-constexpr KeySpec kLooks{kFirst, KeyAccess::kRO, 0};  // tells about values without showing them
-constexpr KeySpec kUpdates{kFirst, KeyAccess::kRW, kKeyUpdate};
-constexpr KeySpec kInserts{kFirst, KeyAccess::kRW, kKeyInsert};
-constexpr KeySpec kDeletes{kFirst, KeyAccess::kRW, kKeyDelete};
-constexpr KeySpec kChanges{kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate};
-
 constexpr std::string_view kPerField = "O(N) in the number of fields given.";
 constexpr std::string_view kWhole = "O(N) in the size of the hash.";
 
-constexpr CommandSpec Row(Signature signature, int arity, uint32_t flags, Handler handler,
-                          KeySpec keys, std::string_view since, std::string_view complexity,
-                          std::string_view summary) {
-  return {signature, arity, flags,      kAclHash, keys.range, handler,
-          "hash",    since, complexity, summary,  {},         {keys, {}}};
-}
+constexpr RowMaker Row{kAclHash, "hash"};
 
 constexpr CommandSpec kTable[] = {
     Row("hset key data(field value)...", -4, kWrite | kDenyOom | kFast, HSet, kUpdates, "2.0.0",
@@ -546,11 +463,11 @@ constexpr CommandSpec kTable[] = {
     Row("hgetall key", 2, kReadonly | kLargeReply, HGetAll, kReads, "2.0.0", kWhole,
         "Reads a whole hash as pairs of field and value.")
         .Tips("nondeterministic_output_order"),
-    Row("hkeys key", 2, kReadonly | kLargeReply, HKeys, kReads, "2.0.0", kWhole,
-        "Lists a hash's field names.")
+    Row("hkeys key", 2, kReadonly | kLargeReply, Bind<ReplyOneOfEach, /*values=*/false>(), kReads,
+        "2.0.0", kWhole, "Lists a hash's field names.")
         .Tips("nondeterministic_output_order"),
-    Row("hvals key", 2, kReadonly | kLargeReply, HVals, kReads, "2.0.0", kWhole,
-        "Lists a hash's values without their field names.")
+    Row("hvals key", 2, kReadonly | kLargeReply, Bind<ReplyOneOfEach, /*values=*/true>(), kReads,
+        "2.0.0", kWhole, "Lists a hash's values without their field names.")
         .Tips("nondeterministic_output_order"),
     Row("hlen key", 2, kReadonly | kFast, HLen, kLooks, "2.0.0", "O(1)", "Counts a hash's fields."),
     Row("hstrlen key field", 3, kReadonly | kFast, HStrLen, kLooks, "3.2.0", "O(1)",
@@ -562,9 +479,8 @@ constexpr CommandSpec kTable[] = {
     Row("hdel key field...", -3, kWrite | kFast, HDel, kDeletes, "2.0.0", kPerField,
         "Deletes hash fields; deleting the last field deletes the key.")
         .Finds(Searches::kElement),
-    Row("hgetdel key FIELDS fields(numfields field...)", -5, kWrite | kFast, HGetDel,
-        {kFirst, KeyAccess::kRW, kKeyAccess | kKeyDelete}, "8.0.0", kPerField,
-        "Reads hash fields and deletes them in the same step.")
+    Row("hgetdel key FIELDS fields(numfields field...)", -5, kWrite | kFast, HGetDel, kPops,
+        "8.0.0", kPerField, "Reads hash fields and deletes them in the same step.")
         .Since(engine::kCurrentRedis),
     Row("hgetex key [expiration(EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT "
         "unix-time-milliseconds|PERSIST)] FIELDS fields(numfields field...)",
@@ -608,17 +524,19 @@ constexpr CommandSpec kTable[] = {
         "field...)",
         -6, kWrite | kFast, HPExpireAt, kUpdates, "7.4.0", kPerField,
         "Makes hash fields expire at a Unix time in milliseconds."),
-    Row("httl key FIELDS fields(numfields field...)", -5, kReadonly | kFast, HTtl, kReads, "7.4.0",
-        kPerField, "Returns the seconds until hash fields expire.")
+    Row("httl key FIELDS fields(numfields field...)", -5, kReadonly | kFast,
+        Bind<ShowDeadlines, kSeconds>(), kReads, "7.4.0", kPerField,
+        "Returns the seconds until hash fields expire.")
         .Tips("nondeterministic_output"),
-    Row("hpttl key FIELDS fields(numfields field...)", -5, kReadonly | kFast, HPTtl, kReads,
-        "7.4.0", kPerField, "Returns the milliseconds until hash fields expire.")
+    Row("hpttl key FIELDS fields(numfields field...)", -5, kReadonly | kFast,
+        Bind<ShowDeadlines, kMilliseconds>(), kReads, "7.4.0", kPerField,
+        "Returns the milliseconds until hash fields expire.")
         .Tips("nondeterministic_output"),
-    Row("hexpiretime key FIELDS fields(numfields field...)", -5, kReadonly | kFast, HExpireTime,
-        kReads, "7.4.0", kPerField,
+    Row("hexpiretime key FIELDS fields(numfields field...)", -5, kReadonly | kFast,
+        Bind<ShowDeadlines, kUnixSeconds>(), kReads, "7.4.0", kPerField,
         "Returns the Unix time in seconds at which hash fields expire."),
-    Row("hpexpiretime key FIELDS fields(numfields field...)", -5, kReadonly | kFast, HPExpireTime,
-        kReads, "7.4.0", kPerField,
+    Row("hpexpiretime key FIELDS fields(numfields field...)", -5, kReadonly | kFast,
+        Bind<ShowDeadlines, kUnixMilliseconds>(), kReads, "7.4.0", kPerField,
         "Returns the Unix time in milliseconds at which fields expire."),
     Row("hpersist key FIELDS fields(numfields field...)", -5, kWrite | kFast, HPersist, kUpdates,
         "7.4.0", kPerField, "Removes the TTL of hash fields.")};

@@ -1,17 +1,17 @@
 // The list group. Blocking commands act at once: where there is nothing to take they reply what a
 // timeout would.
 #include <algorithm>
-#include <cmath>
 #include <cstdint>
 #include <optional>
 #include <string>
 
 #include "base/parse.h"
 #include "commands/blocking.h"
-#include "commands/core/command_spec.h"
+#include "commands/core/collections.h"
 #include "commands/core/errors.h"
 #include "commands/core/integers.h"
 #include "commands/core/notify.h"
+#include "commands/core/rows.h"
 #include "types/list.h"
 
 namespace metastore::commands {
@@ -26,13 +26,6 @@ Result<End> ParseEnd(std::string_view text) {
   if (EqualsIgnoreCase(text, "LEFT")) return End::kLeft;
   if (EqualsIgnoreCase(text, "RIGHT")) return End::kRight;
   return Status(Code::kSyntax);
-}
-
-// A number of at least `least`; `error` where it is less, or none.
-Result<uint64_t> ParseAtLeast(std::string_view text, int64_t least, std::string_view error) {
-  int64_t value;
-  if (!ParseInt64(text, &value) || value < least) return errors::Custom(error);
-  return static_cast<uint64_t>(value);
 }
 
 void NotifyPush(WriteContext& ctx, End end, std::string_view key) {
@@ -57,22 +50,6 @@ Status Push(WriteContext& ctx, Args args, End end, bool only_existing, resp::Wri
   list->Save();
   NotifyPush(ctx, end, args[1]);
   return Status::Ok();
-}
-
-Status LPush(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return Push(ctx, args, End::kLeft, false, reply);
-}
-
-Status RPush(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return Push(ctx, args, End::kRight, false, reply);
-}
-
-Status LPushX(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return Push(ctx, args, End::kLeft, true, reply);
-}
-
-Status RPushX(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return Push(ctx, args, End::kRight, true, reply);
 }
 
 std::string PopOne(WritableList& list, End end) {
@@ -412,51 +389,18 @@ Status BlockingPop(WriteContext& ctx, Args args, End end, resp::Writer& reply) {
   return Status::Ok();
 }
 
-Status BLPop(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return BlockingPop(ctx, args, End::kLeft, reply);
-}
-
-Status BRPop(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return BlockingPop(ctx, args, End::kRight, reply);
-}
-
-struct MultiplePop {
-  Args keys;
-  End end = End::kLeft;
-  uint64_t count = 1;
-};
-
-// `args`: numkeys key... LEFT|RIGHT [COUNT count].
-Result<MultiplePop> ParseMultiplePop(Args args) {
-  Result<uint64_t> keys = ParseAtLeast(args[0], 1, "ERR numkeys should be greater than 0");
-  if (!keys.ok()) return keys.status();
-  if (*keys >= args.size() - 1) return Status(Code::kSyntax);
-  MultiplePop pop;
-  pop.keys = args.subspan(1, *keys);
-  Result<End> end = ParseEnd(args[*keys + 1]);
-  if (!end.ok()) return end.status();
-  pop.end = *end;
-  const Args options = args.subspan(*keys + 2);
-  if (options.empty()) return pop;
-  if (options.size() == 1 || !EqualsIgnoreCase(options[0], "COUNT")) return Status(Code::kSyntax);
-  Result<uint64_t> count = ParseAtLeast(options[1], 1, "ERR count should be greater than 0");
-  if (!count.ok()) return count.status();
-  if (options.size() > 2) return Status(Code::kSyntax);
-  pop.count = *count;
-  return pop;
-}
-
 // Elements of the first list that is there: [key, [element...]].
 Status PopFirst(WriteContext& ctx, const MultiplePop& pop, resp::Writer& reply) {
+  const End end = pop.from_back ? End::kRight : End::kLeft;
   for (std::string_view key : pop.keys) {
     Result<WritableList> list = WritableList::Open(ctx.txn(), ctx.db(), key);
     if (!list.ok()) return list.status();
     if (!list->existed()) continue;
     reply.Array(2);
     reply.Bulk(key);
-    PopSome(*list, pop.end, pop.count, reply);
+    PopSome(*list, end, pop.count, reply);
     list->Save();
-    NotifyPop(ctx, pop.end, key);
+    NotifyPop(ctx, end, key);
     return Status::Ok();
   }
   reply.NullArray();
@@ -464,29 +408,19 @@ Status PopFirst(WriteContext& ctx, const MultiplePop& pop, resp::Writer& reply) 
 }
 
 Status LMPop(WriteContext& ctx, Args args, resp::Writer& reply) {
-  Result<MultiplePop> pop = ParseMultiplePop(args.subspan(1));
+  Result<MultiplePop> pop = ParseMultiplePop(args.subspan(1), "LEFT", "RIGHT");
   if (!pop.ok()) return pop.status();
   return PopFirst(ctx, *pop, reply);
 }
 
 Status BLMPop(WriteContext& ctx, Args args, resp::Writer& reply) {
-  Result<MultiplePop> pop = ParseMultiplePop(args.subspan(2));
+  Result<MultiplePop> pop = ParseMultiplePop(args.subspan(2), "LEFT", "RIGHT");
   if (!pop.ok()) return pop.status();
   RETURN_IF_ERROR(ParseTimeout(args[1]).status());
   return PopFirst(ctx, *pop, reply);
 }
 
-constexpr KeyRange kFirst{1, 1, 1};
-constexpr KeyRange kFirstTwo{1, 2, 1};
-constexpr KeyRange kAllButLast{1, -2, 1};
-
-constexpr KeySpec kReads{kFirst, KeyAccess::kRO, kKeyAccess};
-constexpr KeySpec kInserts{kFirst, KeyAccess::kRW, kKeyInsert};
-constexpr KeySpec kUpdates{kFirst, KeyAccess::kRW, kKeyUpdate};
-constexpr KeySpec kDeletes{kFirst, KeyAccess::kRW, kKeyDelete};
-constexpr KeySpec kPops{kFirst, KeyAccess::kRW, kKeyAccess | kKeyDelete};
 constexpr KeySpec kPopsAny{kAllButLast, KeyAccess::kRW, kKeyAccess | kKeyDelete};
-constexpr KeySpec kPushesSecond{{2, 2, 1}, KeyAccess::kRW, kKeyInsert};
 
 constexpr std::string_view kPushComplexity = "O(1) for each element.";
 constexpr std::string_view kPopComplexity = "O(N) in the elements removed.";
@@ -499,36 +433,29 @@ constexpr Blocking kPopsLists{types::Type::kList, 1};
 constexpr Blocking kMoves{types::Type::kList, 5, /*first_key_only=*/true};
 constexpr Blocking kMovesTail{types::Type::kList, 3, /*first_key_only=*/true};
 
-constexpr CommandSpec Row(Signature signature, int arity, uint32_t flags, Handler handler,
-                          KeySpec keys, std::string_view since, std::string_view complexity,
-                          std::string_view summary) {
-  return {signature, arity,  flags, kAclList,   keys.counted ? KeyRange() : keys.range,
-          handler,   "list", since, complexity, summary,
-          {},        {keys}};
-}
+constexpr RowMaker Row{kAclList, "list"};
 
 constexpr CommandSpec MoveRow(Signature signature, int arity, uint32_t flags, Handler handler,
                               std::string_view since, std::string_view summary) {
-  return {signature, arity,     kWrite | kDenyOom | flags,
-          kAclList,  kFirstTwo, handler,
-          "list",    since,     "O(1)",
-          summary,   {},        {kPops, kPushesSecond}};
+  return Row(signature, arity, kWrite | kDenyOom | flags, handler, kPops, kInsertsSecond, since,
+             "O(1)", summary);
 }
 
 constexpr CommandSpec kTable[] = {
-    Row("lpush key element...", -3, kWrite | kDenyOom | kFast, LPush, kInserts, "1.0.0",
-        kPushComplexity, "Pushes elements onto the head of a list, one at a time."),
-    Row("rpush key element...", -3, kWrite | kDenyOom | kFast, RPush, kInserts, "1.0.0",
-        kPushComplexity, "Pushes elements onto the tail of a list."),
-    Row("lpushx key element...", -3, kWrite | kDenyOom | kFast, LPushX, kInserts, "2.2.0",
-        kPushComplexity, "Works like LPUSH, but only if the list exists."),
-    Row("rpushx key element...", -3, kWrite | kDenyOom | kFast, RPushX, kInserts, "2.2.0",
-        kPushComplexity, "Works like RPUSH, but only if the list exists."),
+    Row("lpush key element...", -3, kWrite | kDenyOom | kFast, Bind<Push, End::kLeft, false>(),
+        kInserts, "1.0.0", kPushComplexity,
+        "Pushes elements onto the head of a list, one at a time."),
+    Row("rpush key element...", -3, kWrite | kDenyOom | kFast, Bind<Push, End::kRight, false>(),
+        kInserts, "1.0.0", kPushComplexity, "Pushes elements onto the tail of a list."),
+    Row("lpushx key element...", -3, kWrite | kDenyOom | kFast, Bind<Push, End::kLeft, true>(),
+        kInserts, "2.2.0", kPushComplexity, "Works like LPUSH, but only if the list exists."),
+    Row("rpushx key element...", -3, kWrite | kDenyOom | kFast, Bind<Push, End::kRight, true>(),
+        kInserts, "2.2.0", kPushComplexity, "Works like RPUSH, but only if the list exists."),
     Row("lpop key [count@6.2.0]", -2, kWrite | kFast, LPop, kPops, "1.0.0", kPopComplexity,
         "Pops elements from the head of a list."),
     Row("rpop key [count@6.2.0]", -2, kWrite | kFast, RPop, kPops, "1.0.0", kPopComplexity,
         "Pops elements from the tail of a list."),
-    Row("llen key", 2, kReadonly | kFast, LLen, {kFirst, KeyAccess::kRO, 0}, "1.0.0", "O(1)",
+    Row("llen key", 2, kReadonly | kFast, LLen, kLooks, "1.0.0", "O(1)",
         "Counts a list's elements."),
     Row("lindex key index", 3, kReadonly, LIndex, kReads, "1.0.0",
         "O(1); O(log N) in a large list that was edited in its middle.",
@@ -561,13 +488,13 @@ constexpr CommandSpec kTable[] = {
         CountedKeys(1, KeyAccess::kRW, kKeyAccess | kKeyDelete), "7.0.0",
         "O(N+M) for N keys and M elements removed.",
         "Pops elements from the first non-empty list."),
-    Row("blpop key... timeout", -3, kWrite | kBlocking, BLPop, kPopsAny, "2.0.0",
-        "O(N) in the number of keys.",
+    Row("blpop key... timeout", -3, kWrite | kBlocking, Bind<BlockingPop, End::kLeft>(), kPopsAny,
+        "2.0.0", "O(N) in the number of keys.",
         "Pops the head of the first non-empty list, blocking until there is one or the timeout "
         "expires.")
         .Blocks(&kPopsList),
-    Row("brpop key... timeout", -3, kWrite | kBlocking, BRPop, kPopsAny, "2.0.0",
-        "O(N) in the number of keys.",
+    Row("brpop key... timeout", -3, kWrite | kBlocking, Bind<BlockingPop, End::kRight>(), kPopsAny,
+        "2.0.0", "O(N) in the number of keys.",
         "Pops the tail of the first non-empty list, blocking until there is one or the timeout "
         "expires.")
         .Blocks(&kPopsList),

@@ -8,10 +8,11 @@
 
 #include "base/memory_budget.h"
 #include "base/parse.h"
-#include "commands/core/command_spec.h"
+#include "commands/core/collections.h"
 #include "commands/core/errors.h"
 #include "commands/core/integers.h"
 #include "commands/core/notify.h"
+#include "commands/core/rows.h"
 #include "commands/core/scan_options.h"
 #include "types/set.h"
 
@@ -22,17 +23,11 @@ using types::Set;
 using types::VisitMember;
 using types::WritableSet;
 
-// A reply that may be much larger than what is stored ends here, and is an error.
-constexpr uint64_t kMaxReplyBytes = kMaxStringBytes;
-
 Status OutOfRange() { return errors::Custom("ERR value is out of range, must be positive"); }
 
 // The set, nothing where the key is absent, or the error.
 Result<std::optional<Set>> Find(const engine::View& view, int db, std::string_view key) {
-  Result<Set> found = Set::Find(view, db, key);
-  if (found.ok()) return std::optional<Set>(std::move(*found));
-  if (found.code() == Code::kNotFound) return std::optional<Set>();
-  return found.status();
+  return IfPresent(Set::Find(view, db, key));
 }
 
 Status SAdd(WriteContext& ctx, Args args, resp::Writer& reply) {
@@ -208,18 +203,15 @@ Status SRandMember(ReadContext& ctx, Args args, resp::Writer& reply) {
     return Status::Ok();
   }
   const size_t position = reply.Position();
-  constexpr int64_t kLeastMemberBytes = 6;  // "$0", no bytes, two line ends
-  bool too_large = -count > static_cast<int64_t>(kMaxReplyBytes) / kLeastMemberBytes;
+  bool too_large = -count > kMaxDrawElements;
   if (!too_large) {
     (*set)->PickAny(static_cast<uint64_t>(-count), random, [&](std::string_view member) {
       reply.Bulk(member);
-      too_large = reply.Position() - position > kMaxReplyBytes;
+      too_large = reply.Position() - position > kMaxDrawBytes;
       return !too_large;
     });
   }
-  if (too_large) {
-    return errors::Custom("ERR the reply would be too large: ask for fewer members");
-  }
+  if (too_large) return DrawTooLarge("members");
   reply.ArrayAt(position, static_cast<size_t>(-count));
   return Status::Ok();
 }
@@ -311,15 +303,6 @@ Status Store(WriteContext& ctx, Args args, Algebra algebra, std::string_view eve
   return Status::Ok();
 }
 
-Status SInter(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return Combine(ctx, args, Algebra::kInter, reply);
-}
-Status SUnion(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return Combine(ctx, args, Algebra::kUnion, reply);
-}
-Status SDiff(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return Combine(ctx, args, Algebra::kDiff, reply);
-}
 Status SInterStore(WriteContext& ctx, Args args, resp::Writer& reply) {
   return Store(ctx, args, Algebra::kInter, "sinterstore", reply);
 }
@@ -357,32 +340,19 @@ Status SInterCard(ReadContext& ctx, Args args, resp::Writer& reply) {
   return Status::Ok();
 }
 
-constexpr KeyRange kFirst{1, 1, 1};
-constexpr KeySpec kReads{kFirst, KeyAccess::kRO, kKeyAccess};
-constexpr KeySpec kLooks{kFirst, KeyAccess::kRO, 0};  // tells about members without showing them
 constexpr KeySpec kReadsAll{{1, -1, 1}, KeyAccess::kRO, kKeyAccess};
-constexpr KeySpec kInserts{kFirst, KeyAccess::kRW, kKeyInsert};
-constexpr KeySpec kDeletes{kFirst, KeyAccess::kRW, kKeyDelete};
-constexpr KeySpec kPops{kFirst, KeyAccess::kRW, kKeyAccess | kKeyDelete};
 constexpr KeySpec kSources{{2, -1, 1}, KeyAccess::kRO, kKeyAccess};
 
 constexpr std::string_view kPerMember = "O(N) in the number of members given.";
 constexpr std::string_view kAllSets = "O(N) in the sizes of all sets, times the number of them.";
 constexpr std::string_view kSmallest = "O(N*M) in the smallest set and the number of sets.";
 
-constexpr CommandSpec Row(Signature signature, int arity, uint32_t flags, Handler handler,
-                          KeySpec keys, std::string_view since, std::string_view complexity,
-                          std::string_view summary) {
-  return {signature, arity, flags,      kAclSet, keys.range, handler,
-          "set",     since, complexity, summary, {},         {keys, {}}};
-}
+constexpr RowMaker Row{kAclSet, "set"};
 
 constexpr CommandSpec StoreRow(Signature signature, Handler handler, std::string_view complexity,
                                std::string_view summary) {
-  return {signature, -3,         kWrite | kDenyOom,
-          kAclSet,   {1, -1, 1}, handler,
-          "set",     "1.0.0",    complexity,
-          summary,   {},         {{kFirst, KeyAccess::kOW, kKeyUpdate}, kSources}};
+  return Row(signature, -3, kWrite | kDenyOom, handler, kStores, kSources, "1.0.0", complexity,
+             summary);
 }
 
 constexpr CommandSpec kTable[] = {
@@ -410,42 +380,24 @@ constexpr CommandSpec kTable[] = {
         "O(N) in the number of members returned.",
         "Picks set members at random without removing them.")
         .Tips("nondeterministic_output"),
-    {"smove source destination#1 member",
-     4,
-     kWrite | kFast,
-     kAclSet,
-     {1, 2, 1},
-     SMove,
-     "set",
-     "1.0.0",
-     "O(1)",
-     "Atomically removes a member from the source set and adds it to the destination.",
-     {},
-     {kPops, {{2, 2, 1}, KeyAccess::kRW, kKeyInsert}}},
+    Row("smove source destination#1 member", 4, kWrite | kFast, SMove, kPops, kInsertsSecond,
+        "1.0.0", "O(1)",
+        "Atomically removes a member from the source set and adds it to the destination."),
     Row("sscan key cursor [MATCH pattern] [COUNT count]", -3, kReadonly, SScan, kReads, "2.8.0",
         "O(1) for every call, O(N) for a whole iteration.",
         "Reads a set in batches, using a cursor.")
         .Tips("nondeterministic_output"),
-    Row("sinter key...", -2, kReadonly | kLargeReply, SInter, kReadsAll, "1.0.0", kSmallest,
-        "Returns the members common to all given sets.")
+    Row("sinter key...", -2, kReadonly | kLargeReply, Bind<Combine, Algebra::kInter>(), kReadsAll,
+        "1.0.0", kSmallest, "Returns the members common to all given sets.")
         .Tips("nondeterministic_output_order"),
-    {"sintercard numkeys key... [LIMIT limit]",
-     -3,
-     kReadonly | kMovableKeys,
-     kAclSet,
-     {},
-     SInterCard,
-     "set",
-     "7.0.0",
-     kSmallest,
-     "Counts the members common to all given sets, up to an optional limit.",
-     {},
-     {CountedKeys(1, KeyAccess::kRO, kKeyAccess)}},
-    Row("sunion key...", -2, kReadonly | kLargeReply, SUnion, kReadsAll, "1.0.0", kAllSets,
-        "Returns the members that are in at least one of the given sets.")
+    Row("sintercard numkeys key... [LIMIT limit]", -3, kReadonly | kMovableKeys, SInterCard,
+        CountedKeys(1, KeyAccess::kRO, kKeyAccess), "7.0.0", kSmallest,
+        "Counts the members common to all given sets, up to an optional limit."),
+    Row("sunion key...", -2, kReadonly | kLargeReply, Bind<Combine, Algebra::kUnion>(), kReadsAll,
+        "1.0.0", kAllSets, "Returns the members that are in at least one of the given sets.")
         .Tips("nondeterministic_output_order"),
-    Row("sdiff key...", -2, kReadonly | kLargeReply, SDiff, kReadsAll, "1.0.0", kAllSets,
-        "Returns the members of the first set that are in none of the others.")
+    Row("sdiff key...", -2, kReadonly | kLargeReply, Bind<Combine, Algebra::kDiff>(), kReadsAll,
+        "1.0.0", kAllSets, "Returns the members of the first set that are in none of the others.")
         .Tips("nondeterministic_output_order"),
     StoreRow("sinterstore destination key#1...", SInterStore, kSmallest,
              "Stores the result of SINTER under a destination key."),

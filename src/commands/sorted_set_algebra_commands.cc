@@ -7,7 +7,6 @@
 #include "base/memory_budget.h"
 #include "base/parse.h"
 #include "commands/core/errors.h"
-#include "commands/core/notify.h"
 #include "commands/sorted_set_handlers.h"
 #include "types/sorted_set_algebra.h"
 
@@ -153,12 +152,7 @@ Status Store(WriteContext& ctx, Args args, Algebra algebra, std::string_view com
       Parse(ctx.txn(), ctx.db(), args.subspan(2), algebra, Outcome::kStored, command);
   if (!combination.ok()) return combination.status();
   // The target may be one of the sources: the result is whole before anything is written.
-  std::vector<ScoredMember> members = MembersOf(*combination);
-  const size_t size = members.size();
-  reply.Integer(static_cast<int64_t>(size));
-  StoreNotice notice(ctx, args[1]);
-  types::StoreSortedSet(ctx.txn(), ctx.db(), args[1], std::move(members));
-  notice.Tell(engine::kNotifyZset, command, size == 0);
+  StoreMembers(ctx, args[1], MembersOf(*combination), command, reply);
   return Status::Ok();
 }
 

@@ -1,7 +1,6 @@
 // The sorted-set group; ranges and the combinations of several sorted sets stand in files of their
 // own. Arguments and the key are looked at in Redis's order, because a client sees only the first
 // of several mistakes.
-#include <algorithm>
 #include <charconv>
 #include <cmath>
 #include <optional>
@@ -14,10 +13,11 @@
 #include "base/memory_budget.h"
 #include "base/parse.h"
 #include "commands/blocking.h"
-#include "commands/core/command_spec.h"
+#include "commands/core/collections.h"
 #include "commands/core/errors.h"
 #include "commands/core/integers.h"
 #include "commands/core/notify.h"
+#include "commands/core/rows.h"
 #include "commands/core/scan_options.h"
 #include "commands/sorted_set_handlers.h"
 
@@ -30,28 +30,24 @@ using types::WritableSortedSet;
 
 Result<std::optional<SortedSet>> FindSortedSet(const engine::View& view, int db,
                                                std::string_view key) {
-  Result<SortedSet> found = SortedSet::Find(view, db, key);
-  if (found.ok()) return std::optional<SortedSet>(std::move(*found));
-  if (found.code() == Code::kNotFound) return std::optional<SortedSet>();
-  return found.status();
+  return IfPresent(SortedSet::Find(view, db, key));
+}
+
+void StoreMembers(WriteContext& ctx, std::string_view key, std::vector<ScoredMember> members,
+                  std::string_view event, resp::Writer& reply) {
+  const size_t size = members.size();
+  reply.Integer(static_cast<int64_t>(size));
+  StoreNotice notice(ctx, key);
+  types::StoreSortedSet(ctx.txn(), ctx.db(), key, std::move(members));
+  notice.Tell(engine::kNotifyZset, event, size == 0);
 }
 
 namespace {
 
 using Change = WritableSortedSet::Change;
 
-// A reply that may be much larger than what is stored ends here, and is an error.
-constexpr uint64_t kMaxReplyBytes = kMaxStringBytes;
-
 Result<std::optional<SortedSet>> Find(ReadContext& ctx, std::string_view key) {
   return FindSortedSet(ctx.view(), ctx.db(), key);
-}
-
-// A whole number of at least `least`; `error` where it is less, or none.
-Result<int64_t> ParseAtLeast(std::string_view text, int64_t least, std::string_view error) {
-  int64_t value;
-  if (!ParseInt64(text, &value) || value < least) return errors::Custom(error);
-  return value;
 }
 
 // --- ZADD, ZINCRBY, ZREM -----------------------------------------------------------------------
@@ -248,9 +244,9 @@ Result<std::string_view> FirstOf(WriteContext& ctx, Args keys) {
 
 Status Pop(WriteContext& ctx, Args args, Direction direction, resp::Writer& reply) {
   if (args.size() > 3) return Status(Code::kSyntax);
-  int64_t count = 1;
+  uint64_t count = 1;
   if (args.size() == 3) {
-    Result<int64_t> parsed =
+    Result<uint64_t> parsed =
         ParseAtLeast(args[2], 0, "ERR value is out of range, must be positive");
     if (!parsed.ok()) return parsed.status();
     count = *parsed;
@@ -258,20 +254,11 @@ Status Pop(WriteContext& ctx, Args args, Direction direction, resp::Writer& repl
   Result<std::optional<SortedSet>> set = FindSortedSet(ctx.txn(), ctx.db(), args[1]);
   if (!set.ok()) return set.status();
   std::vector<ScoredMember> popped;
-  if (*set && count > 0) {
-    popped = PopMembers(ctx, args[1], direction, static_cast<uint64_t>(count));
-  }
+  if (*set && count > 0) popped = PopMembers(ctx, args[1], direction, count);
   const bool nested = reply.protocol() == 3 && args.size() == 3;
   reply.Array(nested ? popped.size() : 2 * popped.size());
   ShowMembers(popped, nested, reply);
   return Status::Ok();
-}
-
-Status ZPopMin(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return Pop(ctx, args, Direction::kForward, reply);
-}
-Status ZPopMax(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return Pop(ctx, args, Direction::kBackward, reply);
 }
 
 // Acts at once: nothing to pop is what a timeout would reply.
@@ -290,53 +277,15 @@ Status BlockingPop(WriteContext& ctx, Args args, Direction direction, resp::Writ
   return Status::Ok();
 }
 
-Status BZPopMin(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return BlockingPop(ctx, args, Direction::kForward, reply);
-}
-Status BZPopMax(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return BlockingPop(ctx, args, Direction::kBackward, reply);
-}
-
-struct PopFromMany {
-  Args keys;
-  Direction direction = Direction::kForward;
-  uint64_t count = 1;
-};
-
-// `args` begin with the number of keys.
-Result<PopFromMany> ParsePopFromMany(Args args) {
-  PopFromMany pop;
-  Result<int64_t> numkeys = ParseAtLeast(args[0], 1, "ERR numkeys should be greater than 0");
-  if (!numkeys.ok()) return numkeys.status();
-  if (*numkeys >= static_cast<int64_t>(args.size()) - 1) return Status(Code::kSyntax);
-  pop.keys = args.subspan(1, static_cast<size_t>(*numkeys));
-  const Args rest = args.subspan(1 + pop.keys.size());
-  if (EqualsIgnoreCase(rest[0], "MAX")) {
-    pop.direction = Direction::kBackward;
-  } else if (!EqualsIgnoreCase(rest[0], "MIN")) {
-    return Status(Code::kSyntax);
-  }
-  bool counted = false;
-  for (size_t i = 1; i < rest.size(); i += 2) {
-    if (counted || !EqualsIgnoreCase(rest[i], "COUNT") || i + 1 >= rest.size()) {
-      return Status(Code::kSyntax);
-    }
-    Result<int64_t> count = ParseAtLeast(rest[i + 1], 1, "ERR count should be greater than 0");
-    if (!count.ok()) return count.status();
-    pop.count = static_cast<uint64_t>(*count);
-    counted = true;
-  }
-  return pop;
-}
-
-Status DoPopFromMany(WriteContext& ctx, const PopFromMany& pop, resp::Writer& reply) {
+Status DoPopFromMany(WriteContext& ctx, const MultiplePop& pop, resp::Writer& reply) {
   Result<std::string_view> key = FirstOf(ctx, pop.keys);
   if (key.code() == Code::kNotFound) {
     reply.NullArray();
     return Status::Ok();
   }
   if (!key.ok()) return key.status();
-  const std::vector<ScoredMember> popped = PopMembers(ctx, *key, pop.direction, pop.count);
+  const Direction direction = pop.from_back ? Direction::kBackward : Direction::kForward;
+  const std::vector<ScoredMember> popped = PopMembers(ctx, *key, direction, pop.count);
   reply.Array(2);
   reply.Bulk(*key);
   reply.Array(popped.size());
@@ -345,13 +294,13 @@ Status DoPopFromMany(WriteContext& ctx, const PopFromMany& pop, resp::Writer& re
 }
 
 Status ZMPop(WriteContext& ctx, Args args, resp::Writer& reply) {
-  Result<PopFromMany> pop = ParsePopFromMany(args.subspan(1));
+  Result<MultiplePop> pop = ParseMultiplePop(args.subspan(1), "MIN", "MAX");
   if (!pop.ok()) return pop.status();
   return DoPopFromMany(ctx, *pop, reply);
 }
 
 Status BZMPop(WriteContext& ctx, Args args, resp::Writer& reply) {
-  Result<PopFromMany> pop = ParsePopFromMany(args.subspan(2));
+  Result<MultiplePop> pop = ParseMultiplePop(args.subspan(2), "MIN", "MAX");
   if (!pop.ok()) return pop.status();
   RETURN_IF_ERROR(ParseTimeout(args[1]).status());
   return DoPopFromMany(ctx, *pop, reply);
@@ -375,50 +324,15 @@ Status OneRandomMember(ReadContext& ctx, std::string_view key, resp::Writer& rep
 
 Status ZRandMember(ReadContext& ctx, Args args, resp::Writer& reply) {
   if (args.size() == 2) return OneRandomMember(ctx, args[1], reply);
-  const Result<int64_t> parsed = ParseEitherWay(args[2]);
-  if (!parsed.ok()) return parsed.status();
-  const int64_t count = *parsed;
-  const bool with_scores = args.size() == 4 && EqualsIgnoreCase(args[3], "WITHSCORES");
-  if (args.size() > 4 || (args.size() == 4 && !with_scores)) return Status(Code::kSyntax);
-  if (with_scores && (count > INT64_MAX / 2 || count < -INT64_MAX / 2)) {
-    return errors::Custom("ERR value is out of range");
-  }
+  const Result<RandomDraw> draw = ParseRandomDraw(args, "WITHSCORES");
+  if (!draw.ok()) return draw.status();
   Result<std::optional<SortedSet>> set = Find(ctx, args[1]);
   if (!set.ok()) return set.status();
-
-  const bool nested = with_scores && reply.protocol() == 3;
-  size_t drawn = 0;
-  bool too_large = false;
-  size_t position = 0;  // of a reply that is limited
-  const auto show = [&](std::string_view member, double score) {
-    if (nested) reply.Array(2);
-    reply.Bulk(member);
-    if (with_scores) reply.Double(score);
-    ++drawn;
-    too_large = count < 0 && reply.Position() - position > kMaxReplyBytes;
-    return !too_large;
+  const auto pick = [&](uint64_t count, bool distinct, const auto& show) {
+    distinct ? (*set)->PickDistinct(count, ctx.random(), show)
+             : (*set)->PickAny(count, ctx.random(), show);
   };
-  if (count >= 0) {
-    WriteCounted(reply, resp::Aggregate::kArray, [&] {
-      drawn = 0;
-      if (*set && count > 0) {
-        (*set)->PickDistinct(static_cast<uint64_t>(count), ctx.random(), show);
-      }
-      return with_scores && !nested ? drawn * 2 : drawn;
-    });
-    return Status::Ok();
-  }
-  position = reply.Position();
-  if (*set) {
-    constexpr int64_t kLeastMemberBytes = 6;  // "$0", no bytes, two line ends
-    too_large = -count > static_cast<int64_t>(kMaxReplyBytes) / kLeastMemberBytes;
-    if (!too_large) (*set)->PickAny(static_cast<uint64_t>(-count), ctx.random(), show);
-  }
-  if (too_large) {
-    return errors::Custom("ERR the reply would be too large: ask for fewer members");
-  }
-  reply.ArrayAt(position, with_scores && !nested ? drawn * 2 : drawn);
-  return Status::Ok();
+  return ReplyRandomDraw<double>(*draw, set->has_value(), "members", reply, pick);
 }
 
 // Of ZSCAN alone: what is not in its compact form Redis shows with 17 digits, 0.10000000000000001.
@@ -465,13 +379,6 @@ Status ZScan(ReadContext& ctx, Args args, resp::Writer& reply) {
 
 // --- the table ---------------------------------------------------------------------------------
 
-constexpr KeyRange kFirst{1, 1, 1};
-constexpr KeyRange kAllButLast{1, -2, 1};
-constexpr uint8_t kPops = kKeyAccess | kKeyDelete;
-constexpr KeySpec kReads{kFirst, KeyAccess::kRO, kKeyAccess};
-constexpr KeySpec kTarget{kFirst, KeyAccess::kOW, kKeyUpdate};
-constexpr KeySpec kDeletes{kFirst, KeyAccess::kRW, kKeyDelete};
-
 constexpr std::string_view kLogarithmic = "O(log(N))";
 constexpr std::string_view kPerMember = "O(log(N)) for each member given.";
 constexpr std::string_view kRange = "O(log(N)+M) for M members returned.";
@@ -482,37 +389,28 @@ constexpr std::string_view kSmallest = "O(N*K) in the smallest of K sources, sor
 constexpr Blocking kPopsMember{types::Type::kZset, -1};
 constexpr Blocking kPopsMembers{types::Type::kZset, 1};
 
-constexpr CommandSpec Row(Signature signature, int arity, uint32_t flags, Handler handler,
-                          KeySpec keys, std::string_view since, std::string_view complexity,
-                          std::string_view summary) {
-  return {signature,    arity, flags,      kAclSortedSet, keys.range, handler,
-          "sorted-set", since, complexity, summary,       {},         {keys}};
-}
+constexpr RowMaker Row{kAclSortedSet, "sorted-set"};
 
 constexpr CommandSpec CountedRow(Signature signature, int arity, uint32_t flags, Handler handler,
                                  KeySpec keys, std::string_view since, std::string_view complexity,
                                  std::string_view summary) {
-  return {signature,    arity, flags | kMovableKeys, kAclSortedSet, {}, handler,
-          "sorted-set", since, complexity,           summary,       {}, {keys}};
+  return Row(signature, arity, flags | kMovableKeys, handler, keys, since, complexity, summary);
 }
 
 constexpr CommandSpec StoreRow(Signature signature, Handler handler, std::string_view since,
                                std::string_view complexity, std::string_view summary) {
-  return {signature,     -4,     kWrite | kDenyOom | kMovableKeys,
-          kAclSortedSet, kFirst, handler,
-          "sorted-set",  since,  complexity,
-          summary,       {},     {kTarget, CountedKeys(2, KeyAccess::kRO, kKeyAccess)}};
+  return Row(signature, -4, kWrite | kDenyOom | kMovableKeys, handler, kStores,
+             CountedKeys(2, KeyAccess::kRO, kKeyAccess), since, complexity, summary);
 }
 
 constexpr CommandSpec kTable[] = {
     Row("zadd key [condition(NX|XX)@3.0.2] [comparison(GT|LT)@6.2.0] [CH:change@3.0.2] "
         "[INCR:increment@3.0.2] data(score member)...",
-        -4, kWrite | kDenyOom | kFast, ZAdd, {kFirst, KeyAccess::kRW, kKeyUpdate}, "1.2.0",
-        kPerMember, "Sets the scores of sorted-set members, adding those that are new.")
+        -4, kWrite | kDenyOom | kFast, ZAdd, kUpdates, "1.2.0", kPerMember,
+        "Sets the scores of sorted-set members, adding those that are new.")
         .Finds(Searches::kScoredMember),
-    Row("zincrby key increment member", 4, kWrite | kDenyOom | kFast, ZIncrBy,
-        {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "1.2.0", kLogarithmic,
-        "Adds a number to a member's score; a missing member counts as 0.")
+    Row("zincrby key increment member", 4, kWrite | kDenyOom | kFast, ZIncrBy, kChanges, "1.2.0",
+        kLogarithmic, "Adds a number to a member's score; a missing member counts as 0.")
         .Finds(Searches::kScoredMember),
     Row("zrem key member...", -3, kWrite | kFast, ZRem, kDeletes, "1.2.0", kPerMember,
         "Deletes sorted-set members; deleting the last member deletes the key.")
@@ -523,7 +421,7 @@ constexpr CommandSpec kTable[] = {
     Row("zmscore key member...", -3, kReadonly | kFast, ZMScore, kReads, "6.2.0",
         "O(1) for each member given.", "Works like ZSCORE for several members.")
         .Finds(Searches::kElement),
-    Row("zcard key", 2, kReadonly | kFast, ZCard, {kFirst, KeyAccess::kRO, 0}, "1.2.0", "O(1)",
+    Row("zcard key", 2, kReadonly | kFast, ZCard, kLooks, "1.2.0", "O(1)",
         "Counts a sorted set's members."),
     Row("zcount key min:double max:double", 4, kReadonly | kFast, ZCount, kReads, "2.0.0",
         kLogarithmic, "Counts the sorted-set members between two scores."),
@@ -539,18 +437,10 @@ constexpr CommandSpec kTable[] = {
         "limit(offset count)@6.2.0] [WITHSCORES]",
         -4, kReadonly | kLargeReply, ZRange, kReads, "1.2.0", kRange,
         "Reads the sorted-set members between two ranks, scores or strings."),
-    {"zrangestore dst src#1 min max [sortby(BYSCORE|BYLEX)] [REV] [LIMIT limit(offset count)]",
-     -5,
-     kWrite | kDenyOom,
-     kAclSortedSet,
-     {1, 2, 1},
-     ZRangeStore,
-     "sorted-set",
-     "6.2.0",
-     "O(log(N)+M) for M members stored.",
-     "Stores the result of ZRANGE under a destination key.",
-     {},
-     {kTarget, {{2, 2, 1}, KeyAccess::kRO, kKeyAccess}}},
+    Row("zrangestore dst src#1 min max [sortby(BYSCORE|BYLEX)] [REV] [LIMIT limit(offset count)]",
+        -5, kWrite | kDenyOom, ZRangeStore, kStores, kReadsSecond, "6.2.0",
+        "O(log(N)+M) for M members stored.",
+        "Stores the result of ZRANGE under a destination key."),
     Row("zrangebyscore key min:double max:double [WITHSCORES@2.0.0] [LIMIT limit(offset count)]",
         -4, kReadonly | kLargeReply, ZRangeByScore, kReads, "1.0.5", kRange,
         "Reads the sorted-set members between two scores, lowest first."),
@@ -571,26 +461,28 @@ constexpr CommandSpec kTable[] = {
         "1.2.0", kRemovals, "Deletes the sorted-set members between two scores."),
     Row("zremrangebylex key min max", 4, kWrite, ZRemRangeByLex, kDeletes, "2.8.9", kRemovals,
         "Deletes the sorted-set members between two strings, in byte order."),
-    Row("zpopmin key [count]", -2, kWrite | kFast, ZPopMin, {kFirst, KeyAccess::kRW, kPops},
-        "5.0.0", kRemovals, "Pops a sorted set's lowest-scored members."),
-    Row("zpopmax key [count]", -2, kWrite | kFast, ZPopMax, {kFirst, KeyAccess::kRW, kPops},
+    Row("zpopmin key [count]", -2, kWrite | kFast, Bind<Pop, Direction::kForward>(), kPops, "5.0.0",
+        kRemovals, "Pops a sorted set's lowest-scored members."),
+    Row("zpopmax key [count]", -2, kWrite | kFast, Bind<Pop, Direction::kBackward>(), kPops,
         "5.0.0", kRemovals, "Pops a sorted set's highest-scored members."),
     CountedRow("zmpop numkeys key... where(MIN|MAX) [COUNT count]", -4, kWrite, ZMPop,
-               CountedKeys(1, KeyAccess::kRW, kPops), "7.0.0", kRemovals,
+               CountedKeys(1, KeyAccess::kRW, kKeyAccess | kKeyDelete), "7.0.0", kRemovals,
                "Pops the lowest- or highest-scored members of the first non-empty sorted set."),
-    Row("bzpopmin key... timeout", -3, kWrite | kBlocking | kFast, BZPopMin,
-        {kAllButLast, KeyAccess::kRW, kPops}, "5.0.0", kLogarithmic,
+    Row("bzpopmin key... timeout", -3, kWrite | kBlocking | kFast,
+        Bind<BlockingPop, Direction::kForward>(),
+        {kAllButLast, KeyAccess::kRW, kKeyAccess | kKeyDelete}, "5.0.0", kLogarithmic,
         "Pops the lowest-scored member of the first non-empty sorted set, blocking until there is "
         "one or the timeout expires.")
         .Blocks(&kPopsMember),
-    Row("bzpopmax key... timeout", -3, kWrite | kBlocking | kFast, BZPopMax,
-        {kAllButLast, KeyAccess::kRW, kPops}, "5.0.0", kLogarithmic,
+    Row("bzpopmax key... timeout", -3, kWrite | kBlocking | kFast,
+        Bind<BlockingPop, Direction::kBackward>(),
+        {kAllButLast, KeyAccess::kRW, kKeyAccess | kKeyDelete}, "5.0.0", kLogarithmic,
         "Pops the highest-scored member of the first non-empty sorted set, blocking until there is "
         "one or the timeout expires.")
         .Blocks(&kPopsMember),
     CountedRow(
         "bzmpop timeout numkeys key... where(MIN|MAX) [COUNT count]", -5, kWrite | kBlocking,
-        BZMPop, CountedKeys(2, KeyAccess::kRW, kPops), "7.0.0", kRemovals,
+        BZMPop, CountedKeys(2, KeyAccess::kRW, kKeyAccess | kKeyDelete), "7.0.0", kRemovals,
         "Works like ZMPOP, but blocks until a sorted set has a member or the timeout expires.")
         .Blocks(&kPopsMembers),
     CountedRow("zunion numkeys key... [WEIGHTS weight...] [AGGREGATE "

@@ -4,6 +4,7 @@
 
 #include <optional>
 #include <string_view>
+#include <vector>
 
 #include "base/status.h"
 #include "commands/core/context.h"
@@ -14,6 +15,10 @@ namespace metastore::commands {
 // The sorted set, nothing where the key is absent, or the error.
 Result<std::optional<types::SortedSet>> FindSortedSet(const engine::View& view, int db,
                                                       std::string_view key);
+
+// Replaces `key` with a sorted set of `members`, announces `event` and replies with their number.
+void StoreMembers(WriteContext& ctx, std::string_view key, std::vector<types::ScoredMember> members,
+                  std::string_view event, resp::Writer& reply);
 
 // sorted_set_ranges.cc
 Status ZRange(ReadContext& ctx, Args args, resp::Writer& reply);

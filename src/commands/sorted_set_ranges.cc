@@ -275,11 +275,7 @@ Status ZRangeStore(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (query->range.by != By::kRank || members.size() <= kCompactMembers) {
     types::DropFirstSigns(&members);
   }
-  const size_t size = members.size();
-  reply.Integer(static_cast<int64_t>(size));
-  StoreNotice notice(ctx, args[1]);
-  types::StoreSortedSet(ctx.txn(), ctx.db(), args[1], std::move(members));
-  notice.Tell(engine::kNotifyZset, "zrangestore", size == 0);
+  StoreMembers(ctx, args[1], std::move(members), "zrangestore", reply);
   return Status::Ok();
 }
 

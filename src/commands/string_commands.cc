@@ -1,15 +1,14 @@
 // The string group. Options are checked in Redis's order, because a client sees only the first of
 // several mistakes.
-#include <array>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "base/parse.h"
-#include "commands/core/command_spec.h"
 #include "commands/core/errors.h"
 #include "commands/core/expire_time.h"
 #include "commands/core/notify.h"
+#include "commands/core/rows.h"
 #include "commands/string_handlers.h"
 #include "types/string.h"
 
@@ -446,21 +445,13 @@ Status Lcs(ReadContext& ctx, Args args, resp::Writer& reply) {
   return Status::Ok();
 }
 
-constexpr KeyRange kFirst{1, 1, 1};
-constexpr KeyRange kAll{1, -1, 1};
 constexpr KeyRange kPairs{1, -1, 2};
-constexpr KeyRange kFirstTwo{1, 2, 1};
 
 constexpr std::string_view kRangeComplexity = "O(N) in the bytes returned.";
 constexpr std::string_view kCompareComplexity = "O(N) in the length of the value.";
 constexpr std::string_view kRewriteComplexity = "O(N) in the length of the new value.";
 
-constexpr CommandSpec Row(Signature signature, int arity, uint32_t flags, Handler handler,
-                          KeySpec keys, std::string_view since, std::string_view complexity,
-                          std::string_view summary) {
-  return {signature, arity, flags,      kAclString, keys.range, handler,
-          "string",  since, complexity, summary,    {},         {keys, {}}};
-}
+constexpr RowMaker Row{kAclString, "string"};
 
 // SET reads the key where GET asks for the old value.
 std::vector<KeyUse> FindSetKeys(Args args) {
@@ -508,18 +499,16 @@ constexpr CommandSpec DelExRow() {
 constexpr CommandSpec MSetExRow() {
   KeySpec keys = CountedKeys(1, KeyAccess::kOW, kKeyUpdate);
   keys.range.step = 2;
-  CommandSpec row = Row(
+  return Row(
       "msetex numkeys data(key value)... [condition(NX|XX)] [expiration(EX seconds|PX "
       "milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|KEEPTTL)]",
       -4, kWrite | kDenyOom | kMovableKeys, MSetEx, keys, "8.4.0", "O(N) in the number of keys.",
       "Stores several strings atomically, with an optional condition and TTL.");
-  row.keys = {};
-  return row;
 }
 
 constexpr CommandSpec kTable[] = {
     SetRow().With(Trait::kBrief),
-    Row("get key", 2, kReadonly | kFast, Get, {kFirst, KeyAccess::kRO, kKeyAccess}, "1.0.0", "O(1)",
+    Row("get key", 2, kReadonly | kFast, Get, kReads, "1.0.0", "O(1)",
         "Reads a string; a missing key gives null."),
     Row("getex key [expiration(EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT "
         "unix-time-milliseconds|PERSIST)]",
@@ -527,10 +516,9 @@ constexpr CommandSpec kTable[] = {
         {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate,
          "Counts as a write, since the options can set or remove an expiry time"},
         "6.2.0", "O(1)", "Reads a string and sets or removes its TTL."),
-    Row("getdel key", 2, kWrite | kFast, GetDel, {kFirst, KeyAccess::kRW, kKeyAccess | kKeyDelete},
-        "6.2.0", "O(1)", "Reads a string and deletes its key in the same step."),
-    Row("getset key value", 3, kWrite | kDenyOom | kFast, GetSet,
-        {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "1.0.0", "O(1)",
+    Row("getdel key", 2, kWrite | kFast, GetDel, kPops, "6.2.0", "O(1)",
+        "Reads a string and deletes its key in the same step."),
+    Row("getset key value", 3, kWrite | kDenyOom | kFast, GetSet, kChanges, "1.0.0", "O(1)",
         "Replaces a string and returns its previous value."),
     Row("mget key...", -2, kReadonly | kLargeReply | kFast, MGet,
         {kAll, KeyAccess::kRO, kKeyAccess}, "1.0.0", "O(N) in the number of keys.",
@@ -547,40 +535,33 @@ constexpr CommandSpec kTable[] = {
     Row("setnx key value", 3, kWrite | kDenyOom | kFast, SetNx,
         {kFirst, KeyAccess::kOW, kKeyInsert}, "1.0.0", "O(1)",
         "Stores a string unless the key exists."),
-    Row("setex key seconds value", 4, kWrite | kDenyOom, SetEx,
-        {kFirst, KeyAccess::kOW, kKeyUpdate}, "2.0.0", "O(1)",
+    Row("setex key seconds value", 4, kWrite | kDenyOom, SetEx, kStores, "2.0.0", "O(1)",
         "Stores a string with a TTL in seconds.")
         .With(Trait::kBrief),
-    Row("psetex key milliseconds value", 4, kWrite | kDenyOom, PSetEx,
-        {kFirst, KeyAccess::kOW, kKeyUpdate}, "2.6.0", "O(1)",
+    Row("psetex key milliseconds value", 4, kWrite | kDenyOom, PSetEx, kStores, "2.6.0", "O(1)",
         "Stores a string with a TTL in milliseconds.")
         .With(Trait::kBrief),
-    Row("append key value", 3, kWrite | kDenyOom | kFast, Append,
-        {kFirst, KeyAccess::kRW, kKeyInsert}, "2.0.0", kRewriteComplexity,
-        "Adds bytes to the end of a string and returns the new length."),
-    Row("strlen key", 2, kReadonly | kFast, StrLen, {kFirst, KeyAccess::kRO, 0}, "2.2.0", "O(1)",
+    Row("append key value", 3, kWrite | kDenyOom | kFast, Append, kInserts, "2.0.0",
+        kRewriteComplexity, "Adds bytes to the end of a string and returns the new length."),
+    Row("strlen key", 2, kReadonly | kFast, StrLen, kLooks, "2.2.0", "O(1)",
         "Returns a string's size in bytes."),
-    Row("setrange key offset value", 4, kWrite | kDenyOom, SetRange,
-        {kFirst, KeyAccess::kRW, kKeyUpdate}, "2.2.0", kRewriteComplexity,
+    Row("setrange key offset value", 4, kWrite | kDenyOom, SetRange, kUpdates, "2.2.0",
+        kRewriteComplexity,
         "Overwrites a string starting at an offset, padding any gap with zero bytes."),
-    Row("getrange key start end", 4, kReadonly, GetRange, {kFirst, KeyAccess::kRO, kKeyAccess},
-        "2.4.0", kRangeComplexity, "Reads the bytes of a string between two offsets."),
-    Row("substr key start end", 4, kReadonly, GetRange, {kFirst, KeyAccess::kRO, kKeyAccess},
-        "1.0.0", kRangeComplexity, "Works like GETRANGE, of which it is the former name."),
-    Row("incr key", 2, kWrite | kDenyOom | kFast, Incr,
-        {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "1.0.0", "O(1)",
+    Row("getrange key start end", 4, kReadonly, GetRange, kReads, "2.4.0", kRangeComplexity,
+        "Reads the bytes of a string between two offsets."),
+    Row("substr key start end", 4, kReadonly, GetRange, kReads, "1.0.0", kRangeComplexity,
+        "Works like GETRANGE, of which it is the former name."),
+    Row("incr key", 2, kWrite | kDenyOom | kFast, Incr, kChanges, "1.0.0", "O(1)",
         "Adds 1 to an integer; a missing key counts as 0."),
-    Row("decr key", 2, kWrite | kDenyOom | kFast, Decr,
-        {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "1.0.0", "O(1)",
+    Row("decr key", 2, kWrite | kDenyOom | kFast, Decr, kChanges, "1.0.0", "O(1)",
         "Subtracts 1 from an integer; a missing key counts as 0."),
-    Row("incrby key increment", 3, kWrite | kDenyOom | kFast, IncrBy,
-        {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "1.0.0", "O(1)",
+    Row("incrby key increment", 3, kWrite | kDenyOom | kFast, IncrBy, kChanges, "1.0.0", "O(1)",
         "Adds a number to an integer; a missing key counts as 0."),
-    Row("decrby key decrement", 3, kWrite | kDenyOom | kFast, DecrBy,
-        {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "1.0.0", "O(1)",
+    Row("decrby key decrement", 3, kWrite | kDenyOom | kFast, DecrBy, kChanges, "1.0.0", "O(1)",
         "Subtracts a number from an integer; a missing key counts as 0."),
-    Row("incrbyfloat key increment:double", 3, kWrite | kDenyOom | kFast, IncrByFloat,
-        {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate}, "2.6.0", "O(1)",
+    Row("incrbyfloat key increment:double", 3, kWrite | kDenyOom | kFast, IncrByFloat, kChanges,
+        "2.6.0", "O(1)",
         "Adds a floating-point number to a stored number; a missing key counts as 0."),
     MSetExRow()
         .Since(engine::kCurrentRedis)
@@ -589,14 +570,14 @@ constexpr CommandSpec kTable[] = {
     Row("delifeq key value", 3, kWrite | kFast, DelIfEq, {kFirst, KeyAccess::kRM, kKeyDelete},
         "9.0.0", kCompareComplexity, "Deletes a string if it has the given value.")
         .Since(engine::kCurrentRedis),
-    Row("digest key", 2, kReadonly | kFast, Digest, {kFirst, KeyAccess::kRO, kKeyAccess}, "8.4.0",
-        kCompareComplexity, "Computes a string's XXH3 digest, for use with IFDEQ and IFDNE.")
+    Row("digest key", 2, kReadonly | kFast, Digest, kReads, "8.4.0", kCompareComplexity,
+        "Computes a string's XXH3 digest, for use with IFDEQ and IFDNE.")
         .Since(engine::kCurrentRedis),
     Row("increx key [increment(BYFLOAT float:double|BYINT integer:integer)] [SATURATE] [LBOUND "
         "lowerbound] [UBOUND upperbound] [expiration(EX seconds|PX milliseconds|EXAT "
         "unix-time-seconds|PXAT unix-time-milliseconds|PERSIST)] [ENX]",
-        -2, kWrite | kDenyOom | kFast, IncrEx, {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate},
-        "8.8.0", "O(1)", "Adds to a stored number, with optional bounds and a TTL.")
+        -2, kWrite | kDenyOom | kFast, IncrEx, kChanges, "8.8.0", "O(1)",
+        "Adds to a stored number, with optional bounds and a TTL.")
         .Since(engine::kCurrentRedis),
     Row("lcs key1 key2 [LEN] [IDX] [MINMATCHLEN min-match-len] [WITHMATCHLEN]", -3, kReadonly, Lcs,
         {kFirstTwo, KeyAccess::kRO, kKeyAccess}, "7.0.0", "O(N*M) for strings of N and M bytes.",

@@ -17,6 +17,11 @@ struct ExpireUnit {
   friend bool operator==(const ExpireUnit&, const ExpireUnit&) = default;
 };
 
+inline constexpr ExpireUnit kSeconds{.seconds = true, .absolute = false};
+inline constexpr ExpireUnit kMilliseconds{.seconds = false, .absolute = false};
+inline constexpr ExpireUnit kUnixSeconds{.seconds = true, .absolute = true};
+inline constexpr ExpireUnit kUnixMilliseconds{.seconds = false, .absolute = true};
+
 // Of the options EX, PX, EXAT and PXAT; none for any other word.
 std::optional<ExpireUnit> ExpireUnitOf(std::string_view option);
 

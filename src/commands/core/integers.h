@@ -16,6 +16,13 @@ inline Result<int64_t> ParseInteger(std::string_view text) {
   return value;
 }
 
+// Fails with `error` if the text is not a number of at least `least`, which is not negative.
+inline Result<uint64_t> ParseAtLeast(std::string_view text, int64_t least, std::string_view error) {
+  int64_t value;
+  if (!ParseInt64(text, &value) || value < least) return errors::Custom(error);
+  return static_cast<uint64_t>(value);
+}
+
 // One whose negative is a number, too: a count or a rank from the other end.
 inline Result<int64_t> ParseEitherWay(std::string_view text) {
   int64_t value;

@@ -6,11 +6,11 @@
 
 #include "base/parse.h"
 #include "commands/blocking.h"
-#include "commands/core/command_spec.h"
 #include "commands/core/errors.h"
 #include "commands/core/help.h"
 #include "commands/core/integers.h"
 #include "commands/core/notify.h"
+#include "commands/core/rows.h"
 #include "commands/core/write_rules.h"
 #include "commands/stream_arguments.h"
 #include "commands/streams/stream_handlers.h"
@@ -373,20 +373,12 @@ Status XLen(ReadContext& ctx, Args args, resp::Writer& reply) {
   return Status::Ok();
 }
 
-constexpr KeyRange kFirst{1, 1, 1};
-constexpr KeyRange kSecond{2, 2, 1};
-
 constexpr Blocking kReadsStreams{
     .waits_for = types::Type::kStream, .takes = false, .pins_ids = true};
 constexpr Blocking kReadsAsGroup{
     .waits_for = types::Type::kStream, .takes = false, .needs_key = true};
 
-constexpr CommandSpec Row(Signature signature, int arity, uint32_t flags, Handler handler,
-                          KeySpec keys, std::string_view since, std::string_view complexity,
-                          std::string_view summary) {
-  return {signature, arity, flags,      kAclStream, keys.range, handler,
-          "stream",  since, complexity, summary,    {},         {keys, {}}};
-}
+constexpr RowMaker Row{kAclStream, "stream"};
 
 // The keys stand behind a word, so first, last and step say nothing.
 template <int kSearchFrom>
@@ -408,18 +400,8 @@ constexpr CommandSpec ReadRow(Signature signature, int arity, uint32_t flags, Ha
 }
 
 constexpr CommandSpec HelpRow() {
-  return {"help",
-          2,
-          kLoading | kStale,
-          kAclStream,
-          {},
-          WriteHelp,
-          "stream",
-          "5.0.0",
-          "O(1)",
-          "Lists the subcommands with their syntax.",
-          {},
-          {}};
+  return Row("help", 2, kLoading | kStale, WriteHelp, {}, "5.0.0", "O(1)",
+             "Lists the subcommands with their syntax.");
 }
 
 constexpr CommandSpec Container(Signature signature, std::string_view summary,
@@ -428,35 +410,30 @@ constexpr CommandSpec Container(Signature signature, std::string_view summary,
           summary,   subcommands, {}};
 }
 
-constexpr KeySpec kRead{kFirst, KeyAccess::kRO, kKeyAccess};
-constexpr KeySpec kUpdate{kFirst, KeyAccess::kRW, kKeyUpdate};
-constexpr KeySpec kRemove{kFirst, KeyAccess::kRW, kKeyDelete};
-constexpr KeySpec kReadSecond{kSecond, KeyAccess::kRO, kKeyAccess};
-constexpr KeySpec kInsertSecond{kSecond, KeyAccess::kRW, kKeyInsert};
 constexpr KeySpec kUpdateSecond{kSecond, KeyAccess::kRW, kKeyUpdate};
 constexpr KeySpec kRemoveSecond{kSecond, KeyAccess::kRW, kKeyDelete};
 
 constexpr CommandSpec kInfoSubcommands[] = {
-    Row("consumers key group", 4, kReadonly, XInfoConsumers, kReadSecond, "5.0.0",
+    Row("consumers key group", 4, kReadonly, XInfoConsumers, kReadsSecond, "5.0.0",
         "O(N) in the consumers of the group.",
         "Lists a group's consumers with their pending counts and idle times.")
         .Tips("nondeterministic_output"),
-    Row("groups key", 3, kReadonly, XInfoGroups, kReadSecond, "5.0.0",
+    Row("groups key", 3, kReadonly, XInfoGroups, kReadsSecond, "5.0.0",
         "O(N) in the groups of the stream.",
         "Lists a stream's groups with their read positions and lag."),
     HelpRow(),
-    Row("stream key [full-block(FULL [COUNT count])]", -3, kReadonly, XInfoStream, kReadSecond,
+    Row("stream key [full-block(FULL [COUNT count])]", -3, kReadonly, XInfoStream, kReadsSecond,
         "5.0.0", "O(1); FULL: O(N) in what it lists.",
         "Reports a stream's length and IDs; FULL adds its entries, groups and consumers."),
 };
 
 constexpr CommandSpec kGroupSubcommands[] = {
     Row("create key group id-selector(id|$:new-id) [MKSTREAM] [ENTRIESREAD entriesread]", -5,
-        kWrite | kDenyOom, XGroupCreate, kInsertSecond, "5.0.0",
+        kWrite | kDenyOom, XGroupCreate, kInsertsSecond, "5.0.0",
         "O(1); the first group of a small stream costs its entries.",
         "Adds a consumer group that reads after the given ID; MKSTREAM creates a missing stream."),
     Row("createconsumer key group consumer", 5, kWrite | kDenyOom, XGroupCreateConsumer,
-        kInsertSecond, "6.2.0", "O(1)", "Adds a named consumer to an existing group."),
+        kInsertsSecond, "6.2.0", "O(1)", "Adds a named consumer to an existing group."),
     Row("delconsumer key group consumer", 5, kWrite, XGroupDelConsumer, kRemoveSecond, "5.0.0",
         "O(N) in the pending entries of the consumer.",
         "Removes a consumer and discards its pending entries."),
@@ -481,13 +458,13 @@ constexpr CommandSpec kTable[] = {
         {kFirst, KeyAccess::kRW, kKeyUpdate, "MAXLEN and MINID can delete existing entries"},
         "5.0.0", "O(1), and O(N) in the entries that it trims.", "Appends an entry to a stream.")
         .Tips("nondeterministic_output"),
-    Row("xlen key", 2, kReadonly | kFast, XLen, {kFirst, KeyAccess::kRO, 0}, "5.0.0", "O(1)",
+    Row("xlen key", 2, kReadonly | kFast, XLen, kLooks, "5.0.0", "O(1)",
         "Counts a stream's entries."),
     Row("xrange key start:string end:string [COUNT count]", -4, kReadonly | kLargeReply, XRange,
-        kRead, "5.0.0", "O(N) in the entries returned.",
+        kReads, "5.0.0", "O(N) in the entries returned.",
         "Reads the stream entries between two IDs, oldest first."),
     Row("xrevrange key end:string start:string [COUNT count]", -4, kReadonly | kLargeReply,
-        XRevRange, kRead, "5.0.0", "O(N) in the entries returned.",
+        XRevRange, kReads, "5.0.0", "O(N) in the entries returned.",
         "Reads the stream entries between two IDs, newest first."),
     ReadRow<1>("xread [COUNT count] [BLOCK milliseconds] STREAMS streams(key... id...)", -4,
                kReadonly | kLargeReply, XRead, "O(N) in the entries returned.",
@@ -499,37 +476,37 @@ constexpr CommandSpec kTable[] = {
                -7, kWrite, XReadGroup, "O(N) in the entries returned.",
                "Delivers new entries to a group's consumer, or rereads its unacknowledged ones.")
         .Blocks(&kReadsAsGroup),
-    Row("xdel key id...", -3, kWrite | kFast, XDel, kRemove, "5.0.0", "O(1) for each id.",
+    Row("xdel key id...", -3, kWrite | kFast, XDel, kDeletes, "5.0.0", "O(1) for each id.",
         "Deletes stream entries by ID."),
     Row("xtrim key trim(strategy(MAXLEN|MINID@6.2.0) [operator(=:equal|~:approximately)] threshold "
         "[LIMIT count@6.2.0] [condition(KEEPREF|DELREF|ACKED)])",
-        -4, kWrite, XTrim, kRemove, "5.0.0", "O(N) in the entries deleted.",
+        -4, kWrite, XTrim, kDeletes, "5.0.0", "O(N) in the entries deleted.",
         "Deletes the oldest entries of a stream.")
         .Tips("nondeterministic_output"),
     Row("xsetid key last-id [ENTRIESADDED entries-added@7.0.0] [MAXDELETEDID max-deleted-id@7.0.0]",
-        -3, kWrite | kDenyOom | kFast, XSetId, kUpdate, "5.0.0", "O(1)",
+        -3, kWrite | kDenyOom | kFast, XSetId, kUpdates, "5.0.0", "O(1)",
         "Overwrites the ID that a stream records as its latest."),
     Container("xinfo", "Inspects a stream, its groups or their consumers.", kInfoSubcommands),
     Container("xgroup", "Changes the groups of a stream or their consumers.", kGroupSubcommands),
-    Row("xack key group id...", -4, kWrite | kFast, XAck, kUpdate, "5.0.0", "O(1) for each id.",
+    Row("xack key group id...", -4, kWrite | kFast, XAck, kUpdates, "5.0.0", "O(1) for each id.",
         "Acknowledges entries, removing them from a group's pending list."),
     Row("xpending key group [filters([IDLE min-idle-time:integer@6.2.0] start:string end:string "
         "count [consumer])]",
-        -3, kReadonly, XPending, kRead, "5.0.0",
+        -3, kReadonly, XPending, kReads, "5.0.0",
         "O(N) in the entries returned, or in the consumers of the group.",
         "Returns the pending entries of a group, or a summary of them.")
         .Tips("nondeterministic_output"),
     Row("xclaim key group consumer min-idle-time id... [IDLE ms] [TIME unix-time-milliseconds] "
         "[RETRYCOUNT count] [FORCE] [JUSTID] [LASTID lastid]",
-        -6, kWrite | kFast, XClaim, kUpdate, "5.0.0", "O(1) for each id.",
+        -6, kWrite | kFast, XClaim, kUpdates, "5.0.0", "O(1) for each id.",
         "Reassigns the given pending entries to a consumer.")
         .Tips("nondeterministic_output"),
     Row("xautoclaim key group consumer min-idle-time start:string [COUNT count] [JUSTID]", -6,
-        kWrite | kFast, XAutoClaim, kRemove, "6.2.0", "O(COUNT)",
+        kWrite | kFast, XAutoClaim, kDeletes, "6.2.0", "O(COUNT)",
         "Scans a group's pending entries and reassigns those idle for long enough to a consumer.")
         .Tips("nondeterministic_output"),
     Row("xdelex key [condition(KEEPREF|DELREF|ACKED)] IDS ids(numids:integer id...)", -5,
-        kWrite | kFast, XDelEx, kRemove, "8.2.0", kPerIdAndGroup,
+        kWrite | kFast, XDelEx, kDeletes, "8.2.0", kPerIdAndGroup,
         "Deletes entries, with a policy for those that groups reference.")
         .Since(engine::kCurrentRedis),
     Row("xackdel key group [condition(KEEPREF|DELREF|ACKED)] IDS ids(numids:integer id...)", -6,
@@ -538,14 +515,14 @@ constexpr CommandSpec kTable[] = {
         .Since(engine::kCurrentRedis),
     Row("xnack key group mode(SILENT|FAIL|FATAL) IDS ids(numids:integer id...) [RETRYCOUNT count] "
         "[FORCE]",
-        -7, kWrite | kFast, XNack, kUpdate, "8.8.0", "O(1) for each id.",
+        -7, kWrite | kFast, XNack, kUpdates, "8.8.0", "O(1) for each id.",
         "Releases pending entries, so that any consumer can claim them at once.")
         .Since(engine::kCurrentRedis),
     Row("xcfgset key [IDMP-DURATION idmp-duration:integer] [IDMP-MAXSIZE idmp-maxsize:integer]", -2,
-        kWrite | kFast, XCfgSet, kUpdate, "8.6.0", "O(1)",
+        kWrite | kFast, XCfgSet, kUpdates, "8.6.0", "O(1)",
         "Sets how many idempotent IDs a stream remembers, and for how long.")
         .Since(engine::kCurrentRedis),
-    Row("xidmprecord key pid iid stream-id", 5, kWrite | kDenyOom | kFast, XIdmpRecord, kUpdate,
+    Row("xidmprecord key pid iid stream-id", 5, kWrite | kDenyOom | kFast, XIdmpRecord, kUpdates,
         "8.6.2", "O(1)", "Records the idempotent ID of an existing entry.")
         .Since(engine::kCurrentRedis),
 };
