@@ -1,6 +1,5 @@
 #include "replica/pending.h"
 
-#include <algorithm>
 #include <utility>
 
 namespace metastore::replica {

@@ -175,43 +175,6 @@ ParseResult ValueReader::ReadAggregate(char type, std::string_view count, Value*
   return ParseResult::kValue;
 }
 
-void AppendQuoted(std::string_view bytes, std::string* out) {
-  constexpr char kHex[] = "0123456789abcdef";
-  out->push_back('"');
-  for (char c : bytes) {
-    unsigned char byte = static_cast<unsigned char>(c);
-    switch (c) {
-      case '\\':
-      case '"':
-        out->push_back('\\');
-        out->push_back(c);
-        break;
-      case '\n':
-        out->append("\\n");
-        break;
-      case '\r':
-        out->append("\\r");
-        break;
-      case '\t':
-        out->append("\\t");
-        break;
-      case '\a':
-        out->append("\\a");
-        break;
-      case '\b':
-        out->append("\\b");
-        break;
-      default:
-        if (byte >= ' ' && byte <= '~') {
-          out->push_back(c);
-        } else {
-          out->append({'\\', 'x', kHex[byte >> 4], kHex[byte & 15]});
-        }
-    }
-  }
-  out->push_back('"');
-}
-
 void Append(const Value& value, const std::string& indent, std::string* out);
 
 // Elements are numbered "1) "; what follows the first line of each is indented by that much.
@@ -347,6 +310,24 @@ std::string_view TakeEncoded(std::string_view* in) {
     if (type == '|') ++left;
   }
   return whole.substr(0, whole.size() - in->size());
+}
+
+void AppendQuoted(std::string_view bytes, std::string* out) {
+  constexpr std::string_view kBytes = "\\\"\n\r\t\a\b";
+  constexpr std::string_view kLetters = "\\\"nrtab";
+  constexpr std::string_view kHex = "0123456789abcdef";
+  out->push_back('"');
+  for (char c : bytes) {
+    const auto byte = static_cast<unsigned char>(c);
+    if (const size_t at = kBytes.find(c); at != kBytes.npos) {
+      out->append({'\\', kLetters[at]});
+    } else if (byte >= ' ' && byte <= '~') {
+      out->push_back(c);
+    } else {
+      out->append({'\\', 'x', kHex[byte >> 4], kHex[byte & 15]});
+    }
+  }
+  out->push_back('"');
 }
 
 std::string ToString(const Value& value) {

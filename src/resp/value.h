@@ -67,6 +67,9 @@ ParseResult ParseValue(std::string_view* in, Value* value, std::string* error = 
 // and moves *in behind it.
 std::string_view TakeEncoded(std::string_view* in);
 
+// Appends the bytes in double quotes, with the escapes of redis-cli and MONITOR.
+void AppendQuoted(std::string_view bytes, std::string* out);
+
 // As redis-cli prints it: (integer) 1, "text" with escapes, 1) 2) … indented.
 std::string ToString(const Value& value);
 

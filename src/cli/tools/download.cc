@@ -1,6 +1,5 @@
 #include "cli/tools/download.h"
 
-#include <memory>
 #include <utility>
 
 #include "backup/archive.h"

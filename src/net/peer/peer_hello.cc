@@ -70,7 +70,7 @@ std::optional<peer::Refusal> PeerHello::Check(const peer::Hello& hello) const {
   } else if (without_it) {
     refusal.set_reason(from + " is not a member of the cluster (RAFT ADD makes it one)");
   } else if (!replaced && !loop_->handler->KnowsDisk(hello.from(), hello.disk_incarnation())) {
-    // A history from before version 4 has no id to compare.
+    // A history from before version 9 has no id to compare.
     refusal.set_other_history(own.has_history && own.history_id == 0 && HasHistory(hello));
     if (refusal.other_history()) loop_->handler->OnContact(hello.from(), {.other_history = true});
     refusal.set_reason(from +

@@ -129,12 +129,9 @@ Status AclList(LocalContext& ctx, Args, Writer& reply) {
 }
 
 void WriteRules(const Selector& selector, Writer& reply) {
-  reply.Bulk("commands");
-  reply.Bulk(selector.DescribeCommands());
-  reply.Bulk("keys");
-  reply.Bulk(selector.DescribeKeys());
-  reply.Bulk("channels");
-  reply.Bulk(selector.DescribeChannels());
+  WriteField("commands", selector.DescribeCommands(), reply);
+  WriteField("keys", selector.DescribeKeys(), reply);
+  WriteField("channels", selector.DescribeChannels(), reply);
 }
 
 Status AclGetUser(LocalContext& ctx, Args args, Writer& reply) {
@@ -202,26 +199,17 @@ Status AclLogCommand(LocalContext& ctx, Args args, Writer& reply) {
   reply.Array(entries.size());
   for (const AclLogEntry& entry : entries) {
     reply.Map(10);
-    reply.Bulk("count");
-    reply.Integer(static_cast<int64_t>(entry.count));
-    reply.Bulk("reason");
-    reply.Bulk(entry.reason);
-    reply.Bulk("context");
-    reply.Bulk(entry.context);
-    reply.Bulk("object");
-    reply.Bulk(entry.object);
-    reply.Bulk("username");
-    reply.Bulk(entry.user);
+    WriteField("count", static_cast<int64_t>(entry.count), reply);
+    WriteField("reason", entry.reason, reply);
+    WriteField("context", entry.context, reply);
+    WriteField("object", entry.object, reply);
+    WriteField("username", entry.user, reply);
     reply.Bulk("age-seconds");
     reply.Double(static_cast<double>(ctx.now_ms() - entry.updated_ms) / 1000);
-    reply.Bulk("client-info");
-    reply.Bulk(entry.client);
-    reply.Bulk("entry-id");
-    reply.Integer(static_cast<int64_t>(entry.id));
-    reply.Bulk("timestamp-created");
-    reply.Integer(entry.created_ms);
-    reply.Bulk("timestamp-last-updated");
-    reply.Integer(entry.updated_ms);
+    WriteField("client-info", entry.client, reply);
+    WriteField("entry-id", static_cast<int64_t>(entry.id), reply);
+    WriteField("timestamp-created", entry.created_ms, reply);
+    WriteField("timestamp-last-updated", entry.updated_ms, reply);
   }
   return Status::Ok();
 }
@@ -275,8 +263,7 @@ Status AclCat(LocalContext& ctx, Args args, Writer& reply) {
       if ((CategoriesOf(*command.spec) & wanted) != 0) names.push_back(command.full_name);
     }
   }
-  reply.Array(names.size());
-  for (std::string_view name : names) reply.Bulk(name);
+  WriteStrings(names, reply);
   return Status::Ok();
 }
 

@@ -18,11 +18,8 @@
 namespace metastore::server {
 namespace {
 
-using commands::Args;
-using commands::CommandSpec;
-using commands::ReadContext;
+using namespace commands;  // NOLINT: the names of flags and categories fill the tables
 using resp::Writer;
-namespace errors = commands::errors;
 
 Status Error(std::string_view line) { return errors::Custom(line); }
 
@@ -155,24 +152,14 @@ Status ClusterSlots(LocalContext& ctx, Args, Writer& reply) {
 
 void WriteShardsNode(const Source& source, const NodeView& node, Writer& reply) {
   reply.Map(6 + (node.plain_port != 0) + (node.tls_port != 0));
-  reply.Bulk("id");
-  reply.Bulk(node.name);
-  if (node.plain_port != 0) {
-    reply.Bulk("port");
-    reply.Integer(node.plain_port);
-  }
-  if (node.tls_port != 0) {
-    reply.Bulk("tls-port");
-    reply.Integer(node.tls_port);
-  }
-  reply.Bulk("ip");
-  reply.Bulk(node.host);
-  reply.Bulk("endpoint");
-  reply.Bulk(node.host);
-  reply.Bulk("role");
-  reply.Bulk(node.replica ? "replica" : "master");
-  reply.Bulk("replication-offset");
-  reply.Integer(static_cast<int64_t>(node.self ? source.info.applied_index : node.match_index));
+  WriteField("id", node.name, reply);
+  if (node.plain_port != 0) WriteField("port", node.plain_port, reply);
+  if (node.tls_port != 0) WriteField("tls-port", node.tls_port, reply);
+  WriteField("ip", node.host, reply);
+  WriteField("endpoint", node.host, reply);
+  WriteField("role", node.replica ? "replica" : "master", reply);
+  WriteField("replication-offset",
+             static_cast<int64_t>(node.self ? source.info.applied_index : node.match_index), reply);
   reply.Bulk("health");
   const bool loading = node.self && source.info.loading;
   reply.Bulk(node.down ? "fail" : loading ? "loading" : "online");
@@ -208,18 +195,12 @@ Status ClusterLinks(LocalContext& ctx, Args, Writer& reply) {
   reply.Array(nodes.size());
   for (const NodeView& node : nodes) {
     reply.Map(6);
-    reply.Bulk("direction");
-    reply.Bulk("to");
-    reply.Bulk("node");
-    reply.Bulk(node.name);
-    reply.Bulk("create-time");
-    reply.Integer(node.linked_since_ms);
-    reply.Bulk("events");
-    reply.Bulk("rw");
-    reply.Bulk("send-buffer-allocated");
-    reply.Integer(0);
-    reply.Bulk("send-buffer-used");
-    reply.Integer(0);
+    WriteField("direction", "to", reply);
+    WriteField("node", node.name, reply);
+    WriteField("create-time", node.linked_since_ms, reply);
+    WriteField("events", "rw", reply);
+    WriteField("send-buffer-allocated", 0, reply);
+    WriteField("send-buffer-used", 0, reply);
   }
   return Status::Ok();
 }
@@ -254,13 +235,13 @@ Status ClusterGetKeysInSlot(ReadContext& ctx, Args args, Writer& reply) {
   if (slot < 0 || slot >= kSlots || count < 0) return Error("ERR Invalid slot or number of keys");
   const std::vector<std::string> keys =
       types::KeysInSlot(ctx.view(), ctx.db(), static_cast<int>(slot), static_cast<uint64_t>(count));
-  reply.Array(keys.size());
-  for (const std::string& key : keys) reply.Bulk(key);
+  WriteStrings(keys, reply);
   return Status::Ok();
 }
 
-// The topology is replicated state, and so is durable already.
-Status ClusterSaveConfig(LocalContext&, Args, Writer& reply) {
+// CLUSTER SAVECONFIG has nothing to do, because the topology is replicated state and is durable
+// already. Neither has ASKING, which precedes a redirected command, because no node redirects.
+Status ReplyOk(LocalContext&, Args, Writer& reply) {
   reply.Ok();
   return Status::Ok();
 }
@@ -286,14 +267,6 @@ Status ReadWrite(LocalContext& ctx, Args, Writer& reply) {
   reply.Ok();
   return Status::Ok();
 }
-
-// Said before a command that another node redirected, which none does.
-Status Asking(LocalContext&, Args, Writer& reply) {
-  reply.Ok();
-  return Status::Ok();
-}
-
-using namespace commands;  // NOLINT: the names of flags and categories fill the tables
 
 constexpr std::string_view kGroup = "cluster";
 constexpr std::string_view kPerNode = "O(N) in the cluster's size.";
@@ -342,7 +315,7 @@ constexpr CommandSpec kClusterSubcommands[] = {
                "Succeeds without effect if the given node is the leader."),
     CurrentRow("reset [reset-type(HARD|SOFT)]", -2, kPlain | kAdmin | kNoscript, ClusterReset,
                "3.0.0", "Always fails; remove a member with RAFT REMOVE."),
-    CurrentRow("saveconfig", 2, kAdminister, ClusterSaveConfig, "3.0.0",
+    CurrentRow("saveconfig", 2, kAdminister, ReplyOk, "3.0.0",
                "Has no effect, because the topology is always on disk."),
     CurrentRow("set-config-epoch config-epoch:integer", 3, kAdminister, ClusterSetConfigEpoch,
                "3.0.0", "Always fails, because the epoch is never zero."),
@@ -401,7 +374,7 @@ constexpr CommandSpec kTable[] = {
                -2, kReadonly, ClusterScan, "9.1.0",
                "Iterates over the keys of the cluster or of a slot.", "O(COUNT) for each call.",
                kAclKeyspace),
-    LocalSpec("asking", 1, kOfConnection, kAclConnection, Asking, kGroup, "3.0.0", "O(1)",
+    LocalSpec("asking", 1, kOfConnection, kAclConnection, ReplyOk, kGroup, "3.0.0", "O(1)",
               "Has no effect, because nodes never redirect clients."),
     LocalSpec("readonly", 1, kOfConnection | kAnyTime, kAclConnection, ReadOnly, kGroup, "3.0.0",
               "O(1)", "Marks this connection as reading from replicas."),

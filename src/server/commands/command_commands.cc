@@ -113,15 +113,9 @@ void WriteKeyFlags(KeyAccess access, uint8_t effects, Writer& reply) {
 // A map of a type's name and its numbers; `fields` of them follow.
 void BeginTyped(std::string_view type, size_t fields, Writer& reply) {
   reply.Map(2);
-  reply.Bulk("type");
-  reply.Bulk(type);
+  WriteField("type", type, reply);
   reply.Bulk("spec");
   reply.Map(fields);
-}
-
-void WriteField(std::string_view name, int value, Writer& reply) {
-  reply.Bulk(name);
-  reply.Integer(value);
 }
 
 void WriteBeginSearch(const KeySpec& spec, Writer& reply) {
@@ -132,8 +126,7 @@ void WriteBeginSearch(const KeySpec& spec, Writer& reply) {
       return;
     case KeySearch::kKeyword:
       BeginTyped("keyword", 2, reply);
-      reply.Bulk("keyword");
-      reply.Bulk(spec.keyword);
+      WriteField("keyword", spec.keyword, reply);
       WriteField("startfrom", spec.range.first, reply);
       return;
     case KeySearch::kUnknown:
@@ -164,10 +157,7 @@ void WriteFindKeys(const KeySpec& spec, Writer& reply) {
 
 void WriteKeySpec(const KeySpec& spec, Writer& reply) {
   reply.Map(spec.notes.empty() ? 3 : 4);
-  if (!spec.notes.empty()) {
-    reply.Bulk("notes");
-    reply.Bulk(spec.notes);
-  }
+  if (!spec.notes.empty()) WriteField("notes", spec.notes, reply);
   reply.Bulk("flags");
   WriteKeyFlags(spec.access, spec.effects, reply);
   reply.Bulk("begin_search");
@@ -239,11 +229,6 @@ Status CommandCount(LocalContext& ctx, Args, Writer& reply) {
 
 // --- COMMAND DOCS ------------------------------------------------------------------------------
 
-void WriteField(std::string_view name, std::string_view value, Writer& reply) {
-  reply.Bulk(name);
-  reply.Bulk(value);
-}
-
 void WriteArguments(const std::vector<Argument>& arguments, Writer& reply) {
   reply.Bulk("arguments");
   reply.Array(arguments.size());
@@ -301,11 +286,6 @@ Status CommandDocs(LocalContext& ctx, Args args, Writer& reply) {
 
 // --- COMMAND LIST, GETKEYS ---------------------------------------------------------------------
 
-void WriteNames(const std::vector<std::string_view>& names, Writer& reply) {
-  reply.Array(names.size());
-  for (std::string_view name : names) reply.Bulk(name);
-}
-
 Status CommandList(LocalContext& ctx, Args args, Writer& reply) {
   enum class Filter { kNone, kModule, kCategory, kPattern } filter = Filter::kNone;
   if (args.size() == 5 && EqualsIgnoreCase(args[2], "FILTERBY")) {
@@ -324,7 +304,7 @@ Status CommandList(LocalContext& ctx, Args args, Writer& reply) {
     }
     if (listed) names.push_back(command.full_name);
   });
-  WriteNames(names, reply);
+  WriteStrings(names, reply);
   return Status::Ok();
 }
 

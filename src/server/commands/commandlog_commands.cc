@@ -42,8 +42,7 @@ Status LogGet(LocalContext& ctx, Args args, Writer& reply) {
     reply.Integer(static_cast<int64_t>(entry.id));
     reply.Integer(entry.unix_s);
     reply.Integer(entry.command.ns / unit);
-    reply.Array(entry.command.args.size());
-    for (const std::string& arg : entry.command.args) reply.Bulk(arg);
+    WriteStrings(entry.command.args, reply);
     reply.Bulk(entry.client_address);
     reply.Bulk(entry.client_name);
   }

@@ -19,10 +19,8 @@
 namespace metastore::server {
 namespace {
 
-using commands::Args;
-using commands::CommandSpec;
+using namespace commands;  // NOLINT: the names of flags and categories fill the tables
 using resp::Writer;
-namespace errors = commands::errors;
 
 Status Syntax() { return Status(Code::kSyntax); }
 Status Error(std::string_view line) { return errors::Custom(line); }
@@ -111,18 +109,13 @@ Status Hello(LocalContext& ctx, Args args, Writer& reply) {
   reply.set_protocol(session.protocol);
 
   reply.Map(7);
-  reply.Bulk("server");
-  reply.Bulk("redis");
-  reply.Bulk("version");
-  reply.Bulk(AnnouncedRedisVersion(ctx.server()));
-  reply.Bulk("proto");
-  reply.Integer(session.protocol);
-  reply.Bulk("id");
-  reply.Integer(static_cast<int64_t>(session.id()));
-  reply.Bulk("mode");
-  reply.Bulk(ctx.server().limits().cluster_enabled ? "cluster" : "standalone");
-  reply.Bulk("role");
-  reply.Bulk(ctx.replica().Info().role == raft::Role::kLeader ? "master" : "replica");
+  WriteField("server", "redis", reply);
+  WriteField("version", AnnouncedRedisVersion(ctx.server()), reply);
+  WriteField("proto", session.protocol, reply);
+  WriteField("id", static_cast<int64_t>(session.id()), reply);
+  WriteField("mode", ctx.server().limits().cluster_enabled ? "cluster" : "standalone", reply);
+  WriteField("role", ctx.replica().Info().role == raft::Role::kLeader ? "master" : "replica",
+             reply);
   reply.Bulk("modules");
   reply.Array(0);
   return Status::Ok();
@@ -440,8 +433,7 @@ Status ClientTrackingInfo(LocalContext& ctx, Args, Writer& reply) {
   reply.Bulk("flags");
   reply.Set(flags.size());
   for (std::string_view flag : flags) reply.Bulk(flag);
-  reply.Bulk("redirect");
-  reply.Integer(session.redirect);
+  WriteField("redirect", session.redirect, reply);
   reply.Bulk("prefixes");
   reply.Array(options == nullptr ? 0 : options->prefixes.size());
   for (size_t i = 0; options != nullptr && i < options->prefixes.size(); ++i) {
@@ -449,8 +441,6 @@ Status ClientTrackingInfo(LocalContext& ctx, Args, Writer& reply) {
   }
   return Status::Ok();
 }
-
-using namespace commands;  // NOLINT: the names of flags and categories fill the tables
 
 constexpr uint32_t kOwn = kNoscript | kAnyTime;
 constexpr uint32_t kOthers = kOwn | kAdmin;

@@ -159,8 +159,7 @@ Status LockInfo(ReadContext& ctx, Args args, Writer& reply) {
   WriteToken(holder ? holder->number : 0, reply);
   reply.Bulk("ttl");
   holder ? reply.Integer(std::max<int64_t>(0, holder->deadline_ms - ctx.now_ms())) : reply.Null();
-  reply.Bulk("waiters");
-  reply.Integer(static_cast<int64_t>(lock.CountWaiters()));
+  WriteField("waiters", static_cast<int64_t>(lock.CountWaiters()), reply);
   return Status::Ok();
 }
 

@@ -170,8 +170,8 @@ void WriteTimes(const Command& command, const LatencyBuckets& times, Writer& rep
   const auto filled = times.size() - static_cast<size_t>(std::count(times.begin(), times.end(), 0));
   reply.Bulk(command.full_name);
   reply.Map(2);
-  reply.Bulk("calls");
-  reply.Integer(static_cast<int64_t>(std::accumulate(times.begin(), times.end(), uint64_t{0})));
+  WriteField("calls",
+             static_cast<int64_t>(std::accumulate(times.begin(), times.end(), uint64_t{0})), reply);
   reply.Bulk("histogram_usec");
   reply.Map(filled);
   int64_t below = 0;

@@ -39,56 +39,39 @@ int64_t CountFor(const Session& session, ChannelKind kind) {
 }
 
 // Each channel is answered by a push of its own.
-Status Subscribe(LocalContext& ctx, Args args, ChannelKind kind, Writer& reply) {
+template <ChannelKind kKind>
+Status Subscribe(LocalContext& ctx, Args args, Writer& reply) {
+  // As in Redis, which takes the other two there for the sake of old programs.
+  if (kKind == ChannelKind::kShard && ctx.in_transaction()) {
+    return errors::Custom("ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client");
+  }
   for (std::string_view channel : args.subspan(1)) {
-    ctx.pubsub().Subscribe(&ctx.session(), kind, channel);
+    ctx.pubsub().Subscribe(&ctx.session(), kKind, channel);
     reply.Push(3);
-    reply.Bulk(WordsOf(kind).subscribe);
+    reply.Bulk(WordsOf(kKind).subscribe);
     reply.Bulk(channel);
-    reply.Integer(CountFor(ctx.session(), kind));
+    reply.Integer(CountFor(ctx.session(), kKind));
   }
   return Status::Ok();
 }
 
-Status Unsubscribe(LocalContext& ctx, Args args, ChannelKind kind, Writer& reply) {
+template <ChannelKind kKind>
+Status Unsubscribe(LocalContext& ctx, Args args, Writer& reply) {
   const auto tell = [&](const std::string_view* channel) {
     reply.Push(3);
-    reply.Bulk(WordsOf(kind).unsubscribe);
+    reply.Bulk(WordsOf(kKind).unsubscribe);
     channel != nullptr ? reply.Bulk(*channel) : reply.Null();
-    reply.Integer(CountFor(ctx.session(), kind));
+    reply.Integer(CountFor(ctx.session(), kKind));
   };
-  const std::vector<std::string> all = ctx.pubsub().ChannelsOf(&ctx.session(), kind);
+  const std::vector<std::string> all = ctx.pubsub().ChannelsOf(&ctx.session(), kKind);
   std::vector<std::string_view> channels(args.begin() + 1, args.end());
   if (channels.empty()) channels.assign(all.begin(), all.end());
   for (std::string_view channel : channels) {
-    ctx.pubsub().Unsubscribe(&ctx.session(), kind, channel);
+    ctx.pubsub().Unsubscribe(&ctx.session(), kKind, channel);
     tell(&channel);
   }
   if (channels.empty()) tell(nullptr);
   return Status::Ok();
-}
-
-Status SubscribeToChannels(LocalContext& ctx, Args args, Writer& reply) {
-  return Subscribe(ctx, args, ChannelKind::kPlain, reply);
-}
-Status SubscribeToPatterns(LocalContext& ctx, Args args, Writer& reply) {
-  return Subscribe(ctx, args, ChannelKind::kPattern, reply);
-}
-Status SubscribeToShards(LocalContext& ctx, Args args, Writer& reply) {
-  // As in Redis, which takes the other two there for the sake of old programs.
-  if (ctx.in_transaction()) {
-    return commands::errors::Custom("ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client");
-  }
-  return Subscribe(ctx, args, ChannelKind::kShard, reply);
-}
-Status UnsubscribeFromChannels(LocalContext& ctx, Args args, Writer& reply) {
-  return Unsubscribe(ctx, args, ChannelKind::kPlain, reply);
-}
-Status UnsubscribeFromPatterns(LocalContext& ctx, Args args, Writer& reply) {
-  return Unsubscribe(ctx, args, ChannelKind::kPattern, reply);
-}
-Status UnsubscribeFromShards(LocalContext& ctx, Args args, Writer& reply) {
-  return Unsubscribe(ctx, args, ChannelKind::kShard, reply);
 }
 
 // --- PUBSUB --------------------------------------------------------------------------------------
@@ -110,39 +93,28 @@ std::set<std::string> SubscribedNames(LocalContext& ctx, ChannelKind kind,
   return names;
 }
 
-Status ListChannels(LocalContext& ctx, Args args, ChannelKind kind, Writer& reply) {
+template <ChannelKind kKind>
+Status ListChannels(LocalContext& ctx, Args args, Writer& reply) {
   if (args.size() > 3) return errors::BadSubcommand("PUBSUB", args[1]);
-  const std::set<std::string> names = SubscribedNames(ctx, kind, args.size() == 3 ? args[2] : "");
-  reply.Array(names.size());
-  for (const std::string& name : names) reply.Bulk(name);
+  const std::set<std::string> names = SubscribedNames(ctx, kKind, args.size() == 3 ? args[2] : "");
+  WriteStrings(names, reply);
   return Status::Ok();
 }
 
-Status CountSubscribers(LocalContext& ctx, Args args, ChannelKind kind, Writer& reply) {
+template <ChannelKind kKind>
+Status CountSubscribers(LocalContext& ctx, Args args, Writer& reply) {
   const replica::PresenceStatus* others = OtherNodes(ctx);
   reply.Array(2 * (args.size() - 2));
   for (std::string_view channel : args.subspan(2)) {
     reply.Bulk(channel);
-    int64_t clients = ctx.server().subscriptions().Subscribers(kind, channel);
+    int64_t clients = ctx.server().subscriptions().Subscribers(kKind, channel);
     if (others != nullptr)
-      clients += others->subscribers().Subscribers(kind, channel, others->node());
+      clients += others->subscribers().Subscribers(kKind, channel, others->node());
     reply.Integer(clients);
   }
   return Status::Ok();
 }
 
-Status PubsubChannels(LocalContext& ctx, Args args, Writer& reply) {
-  return ListChannels(ctx, args, ChannelKind::kPlain, reply);
-}
-Status PubsubShardChannels(LocalContext& ctx, Args args, Writer& reply) {
-  return ListChannels(ctx, args, ChannelKind::kShard, reply);
-}
-Status PubsubNumSub(LocalContext& ctx, Args args, Writer& reply) {
-  return CountSubscribers(ctx, args, ChannelKind::kPlain, reply);
-}
-Status PubsubShardNumSub(LocalContext& ctx, Args args, Writer& reply) {
-  return CountSubscribers(ctx, args, ChannelKind::kShard, reply);
-}
 Status PubsubNumPat(LocalContext& ctx, Args, Writer& reply) {
   reply.Integer(static_cast<int64_t>(SubscribedNames(ctx, ChannelKind::kPattern, "").size()));
   return Status::Ok();
@@ -167,42 +139,42 @@ constexpr CommandSpec ShardRow(Signature signature, int arity, LocalHandler hand
 }
 
 constexpr CommandSpec kPubsubTable[] = {
-    LocalSpec("channels [pattern]", -2, kLook, 0, PubsubChannels, kGroup, "2.8.0",
-              "O(N) in the channels.", "Lists channels that have subscribers.")
+    LocalSpec("channels [pattern]", -2, kLook, 0, ListChannels<ChannelKind::kPlain>, kGroup,
+              "2.8.0", "O(N) in the channels.", "Lists channels that have subscribers.")
         .InScripts(ScriptChannels, engine::kCurrentRedis),
     LocalSpec("help", 2, kAnyTime, 0, WriteHelp, kGroup, "6.2.0", "O(1)",
               "Lists the subcommands with their syntax."),
     LocalSpec("numpat", 2, kLook, 0, PubsubNumPat, kGroup, "2.8.0", "O(N) in the patterns.",
               "Counts the patterns that have subscribers.")
         .InScripts(ScriptNumPat, engine::kCurrentRedis),
-    LocalSpec("numsub [channel...]", -2, kLook, 0, PubsubNumSub, kGroup, "2.8.0",
-              "O(N log(C)) in the N names given and all C of the node.",
+    LocalSpec("numsub [channel...]", -2, kLook, 0, CountSubscribers<ChannelKind::kPlain>, kGroup,
+              "2.8.0", "O(N log(C)) in the N names given and all C of the node.",
               "Counts each given channel's subscribers, not including those of patterns.")
         .InScripts(ScriptNumSub, engine::kCurrentRedis),
-    LocalSpec("shardchannels [pattern]", -2, kLook, 0, PubsubShardChannels, kGroup, "7.0.0",
-              "O(N) in the channels.", "Lists shard channels that have subscribers.")
+    LocalSpec("shardchannels [pattern]", -2, kLook, 0, ListChannels<ChannelKind::kShard>, kGroup,
+              "7.0.0", "O(N) in the channels.", "Lists shard channels that have subscribers.")
         .InScripts(ScriptShardChannels, engine::kCurrentRedis),
-    LocalSpec("shardnumsub [shardchannel...]", -2, kLook, 0, PubsubShardNumSub, kGroup, "7.0.0",
-              "O(N log(C)) in the N names given and all C of the node.",
+    LocalSpec("shardnumsub [shardchannel...]", -2, kLook, 0, CountSubscribers<ChannelKind::kShard>,
+              kGroup, "7.0.0", "O(N log(C)) in the N names given and all C of the node.",
               "Counts each given shard channel's subscribers.")
         .InScripts(ScriptShardNumSub, engine::kCurrentRedis),
 };
 
 constexpr CommandSpec kTable[] = {
-    Row("subscribe channel...", -2, SubscribeToChannels, "2.0.0",
+    Row("subscribe channel...", -2, Subscribe<ChannelKind::kPlain>, "2.0.0",
         "Subscribes to the given channels.")
         .With(Trait::kNamesChannels),
-    Row("unsubscribe [channel...]", -1, UnsubscribeFromChannels, "2.0.0",
+    Row("unsubscribe [channel...]", -1, Unsubscribe<ChannelKind::kPlain>, "2.0.0",
         "Unsubscribes from the given channels, or from all."),
-    Row("psubscribe pattern...", -2, SubscribeToPatterns, "2.0.0",
+    Row("psubscribe pattern...", -2, Subscribe<ChannelKind::kPattern>, "2.0.0",
         "Subscribes to all channels that match the given glob patterns.")
         .With(Trait::kNamesPatterns),
-    Row("punsubscribe [pattern...]", -1, UnsubscribeFromPatterns, "2.0.0",
+    Row("punsubscribe [pattern...]", -1, Unsubscribe<ChannelKind::kPattern>, "2.0.0",
         "Unsubscribes from the given patterns, or from all."),
-    ShardRow("ssubscribe shardchannel...", -2, SubscribeToShards, "7.0.0",
+    ShardRow("ssubscribe shardchannel...", -2, Subscribe<ChannelKind::kShard>, "7.0.0",
              "Subscribes to the given shard channels.")
         .With(Trait::kNamesChannels),
-    ShardRow("sunsubscribe [shardchannel...]", -1, UnsubscribeFromShards, "7.0.0",
+    ShardRow("sunsubscribe [shardchannel...]", -1, Unsubscribe<ChannelKind::kShard>, "7.0.0",
              "Unsubscribes from the given shard channels, or from all."),
     ContainerSpec("pubsub", kGroup, "2.8.0", "Shows what clients are subscribed to.", kPubsubTable),
 };

@@ -1,5 +1,4 @@
 // RAFT: who belongs to the cluster and how its members are, and changes of that.
-#include <array>
 
 #include "base/parse.h"
 #include "commands/core/errors.h"
@@ -106,12 +105,9 @@ Status RaftTransfer(LocalContext& ctx, Args args, resp::Writer&) {
 void WriteMember(resp::Writer& reply, raft::NodeId id, const std::string& address, bool learner,
                  bool promote) {
   reply.Map(3);
-  reply.Bulk("id");
-  reply.Integer(static_cast<int64_t>(id));
-  reply.Bulk("url");
-  reply.Bulk(address.empty() ? "" : "http://" + address);
-  reply.Bulk("role");
-  reply.Bulk(!learner ? "voter" : promote ? "learner, to be promoted" : "learner");
+  WriteField("id", static_cast<int64_t>(id), reply);
+  WriteField("url", address.empty() ? "" : "http://" + address, reply);
+  WriteField("role", !learner ? "voter" : promote ? "learner, to be promoted" : "learner", reply);
 }
 
 Status RaftMembers(LocalContext& ctx, Args, resp::Writer& reply) {
@@ -132,13 +128,11 @@ Status RaftMembers(LocalContext& ctx, Args, resp::Writer& reply) {
 Status RaftStatus(LocalContext& ctx, Args, resp::Writer& reply) {
   replica::ReplicaInfo info = ctx.replica().Info();
   auto number = [&reply](std::string_view name, uint64_t value) {
-    reply.Bulk(name);
-    reply.Integer(static_cast<int64_t>(value));
+    WriteField(name, static_cast<int64_t>(value), reply);
   };
   reply.Map(11);
   number("id", info.id);
-  reply.Bulk("role");
-  reply.Bulk(raft::RoleName(info.role));
+  WriteField("role", raft::RoleName(info.role), reply);
   number("term", info.term);
   number("leader", info.leader);
   number("commit_index", info.commit_index);
@@ -153,15 +147,11 @@ Status RaftStatus(LocalContext& ctx, Args, resp::Writer& reply) {
   for (const replica::PeerInfo& peer : info.peers) {
     reply.Map(leads ? 8 : 4);
     number("id", peer.id);
-    reply.Bulk("url");
-    reply.Bulk("http://" + peer.address);
-    reply.Bulk("role");
-    reply.Bulk(peer.learner ? "learner" : "voter");
-    reply.Bulk("last_contact_ms");
-    reply.Integer(peer.last_contact_ms);
+    WriteField("url", "http://" + peer.address, reply);
+    WriteField("role", peer.learner ? "learner" : "voter", reply);
+    WriteField("last_contact_ms", peer.last_contact_ms, reply);
     if (!leads) continue;
-    reply.Bulk("state");
-    reply.Bulk(peer.state);
+    WriteField("state", peer.state, reply);
     number("match_index", peer.match_index);
     number("lag_entries", info.log_last - std::min(info.log_last, peer.match_index));
     number("lag_bytes", peer.lag_bytes);

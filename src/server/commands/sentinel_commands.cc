@@ -16,10 +16,8 @@
 namespace metastore::server {
 namespace {
 
-using commands::Args;
-using commands::CommandSpec;
+using namespace commands;  // NOLINT: the names of flags and categories fill the tables
 using resp::Writer;
-namespace errors = commands::errors;
 
 // A member that was heard so lately can be reached: they all speak to each other every second.
 constexpr int64_t kHeardMs = 2500;
@@ -220,8 +218,6 @@ Status Failover(LocalContext& ctx, Args, Writer&) {
   ctx.ChangeMembership(std::move(change));
   return Status::Ok();
 }
-
-using namespace commands;  // NOLINT: the names of flags and categories fill the tables
 
 constexpr std::string_view kGroup = "sentinel";
 constexpr std::string_view kPerNode = "O(N) in the cluster's size.";

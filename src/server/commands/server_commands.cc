@@ -1,12 +1,13 @@
 // Commands about the server: CONFIG, INFO, ROLE, SHUTDOWN, MEMORY, DEBUG and so on. Those that
 // Redis has for things that are otherwise here (SAVE, MEMORY) answer what is true of this server in
 // the form that tools read.
+#include <spdlog/fmt/fmt.h>
+
 #include <algorithm>
 #include <chrono>
 #include <cinttypes>
 #include <cstdio>
 #include <cstdlib>
-#include <numeric>
 #include <optional>
 #include <string>
 #include <thread>
@@ -280,13 +281,7 @@ bool IsDebugRead(Args args) {
 }
 
 std::string Hex(const types::DataDigest& digest) {
-  static constexpr char kDigits[] = "0123456789abcdef";
-  std::string text;
-  for (unsigned char byte : digest) {
-    text += kDigits[byte >> 4];
-    text += kDigits[byte & 15];
-  }
-  return text;
+  return fmt::format("{:02x}", fmt::join(digest, ""));
 }
 
 // In the shape that tools take apart. The address is the modification index, the length what is
@@ -458,10 +453,7 @@ Status MemoryStats(LocalContext& ctx, Args, Writer& reply) {
       {"fragmentation", ratio(memory.resident_bytes, memory.allocated_bytes)},
   };
   reply.Map(std::size(fields) + std::size(ratios));
-  for (const auto& [name, value] : fields) {
-    reply.Bulk(name);
-    reply.Integer(value);
-  }
+  for (const auto& [name, value] : fields) WriteField(name, value, reply);
   for (const auto& [name, value] : ratios) {
     reply.Bulk(name);
     reply.Double(value);

@@ -45,4 +45,20 @@ inline constexpr uint32_t kAnyTime = commands::kLoading | commands::kStale;
 
 using commands::WriteHelp;
 
+// One pair of a map in a reply.
+inline void WriteField(std::string_view name, int64_t value, resp::Writer& reply) {
+  reply.Bulk(name);
+  reply.Integer(value);
+}
+inline void WriteField(std::string_view name, std::string_view value, resp::Writer& reply) {
+  reply.Bulk(name);
+  reply.Bulk(value);
+}
+
+template <class Strings>
+void WriteStrings(const Strings& strings, resp::Writer& reply) {
+  reply.Array(strings.size());
+  for (std::string_view each : strings) reply.Bulk(each);
+}
+
 }  // namespace metastore::server

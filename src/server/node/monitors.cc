@@ -2,32 +2,10 @@
 
 #include <spdlog/fmt/fmt.h>
 
-#include <algorithm>
-
 #include "commands/core/command_table.h"
+#include "resp/value.h"
 
 namespace metastore::server {
-namespace {
-
-// As Redis shows bytes.
-void AppendQuoted(std::string_view bytes, std::string* line) {
-  constexpr std::string_view kBytes = "\\\"\n\r\t\a\b";
-  constexpr std::string_view kLetters = "\\\"nrtab";
-  line->push_back('"');
-  for (char c : bytes) {
-    if (const size_t at = kBytes.find(c); at != kBytes.npos) {
-      line->push_back('\\');
-      line->push_back(kLetters[at]);
-    } else if (c >= ' ' && c < 0x7f) {
-      line->push_back(c);
-    } else {
-      *line += fmt::format("\\x{:02x}", static_cast<unsigned char>(c));
-    }
-  }
-  line->push_back('"');
-}
-
-}  // namespace
 
 bool IsSecret(const Command& command, commands::Args args, size_t i) {
   return command.spec->is_secret != nullptr && command.spec->is_secret(args, i);
@@ -59,7 +37,7 @@ std::string MonitorLine(int64_t now_ms, int db, std::string_view address, const 
       fmt::format("+{}.{:06} [{} {}]", now_ms / 1000, now_ms % 1000 * 1000, db, address);
   for (size_t i = 0; i < args.size(); ++i) {
     line.push_back(' ');
-    AppendQuoted(IsSecret(command, args, i) ? kRedacted : args[i], &line);
+    resp::AppendQuoted(IsSecret(command, args, i) ? kRedacted : args[i], &line);
   }
   return line.append("\r\n");
 }

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "acl/user_store.h"
-#include "base/check.h"
 #include "base/memory.h"
 #include "machine/evict/node_state.h"
 #include "machine/presence/status.h"
@@ -18,12 +17,8 @@ namespace {
 
 std::string MakeRunId() {
   std::random_device device;
-  static constexpr char kDigits[] = "0123456789abcdef";
-  std::string id;
-  while (id.size() < 40) {
-    uint32_t word = device();
-    for (int i = 0; i < 8; ++i, word >>= 4) id.push_back(kDigits[word & 15]);
-  }
+  std::string id(40, '0');
+  for (char& digit : id) digit = "0123456789abcdef"[device() & 15];
   return id;
 }
 
@@ -32,6 +27,8 @@ void ConfigureObservers(Server& server, const Limits& limits) {
   server.large_requests().SetLimits(limits.large_request_bytes, limits.large_request_log_length);
   server.large_replies().SetLimits(limits.large_reply_bytes, limits.large_reply_log_length);
   server.key_profile().EnableSlots(limits.slot_stats);
+  server.replica().latency_events().SetThreshold(limits.latency_threshold_ms);
+  server.replica().interest().SetNotifyClasses(limits.notify_classes);
   if (replica::ScriptSupervisor* scripts = server.replica().scripts()) {
     scripts->reads().set_timeout_ms(limits.script_timeout_ms);
   }
@@ -59,9 +56,7 @@ Server::Server(replica::Replica* replica, Config* config, const Clock* clock,
       script_threads_(std::make_unique<ScriptThreads>()) {
   baseline_.commands.resize(commands->size());
   ConfigureObservers(*this, limits);
-  replica->latency_events().SetThreshold(limits.latency_threshold_ms);
   engine::Interest& interest = replica->interest();
-  interest.SetNotifyClasses(limits.notify_classes);
   monitors_.set_interest(&interest);
   // Cluster clients add up the counts of the nodes themselves.
   const replica::PresenceStatus* others = limits.cluster_enabled ? nullptr : replica->presence();
@@ -85,8 +80,6 @@ void Server::SetLimits(const Limits& limits) {
   MutexLock lock(mutex_);
   limits_ = limits;
   ConfigureObservers(*this, limits);
-  replica_->latency_events().SetThreshold(limits.latency_threshold_ms);
-  replica_->interest().SetNotifyClasses(limits.notify_classes);
   limits_version_.fetch_add(1, std::memory_order_release);
 }
 

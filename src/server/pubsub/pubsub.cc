@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "base/check.h"
 #include "base/glob.h"
 #include "config/limits.h"
 #include "resp/writer.h"

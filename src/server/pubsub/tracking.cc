@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/check.h"
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
 #include "config/limits.h"

@@ -1,6 +1,5 @@
 #include "server/session/transaction.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "base/parse.h"
