@@ -76,9 +76,12 @@ int64_t WeighCollection(Txn& txn, std::string_view meta_key, const Record& recor
     txn.Put(Family::kMeta, meta_key, Record::Encode(header, record.payload()));
     AddBytes(txn, meta_key, static_cast<int64_t>(header.tree_bytes - record.header().tree_bytes));
   }
-  const engine::PageRef root =
-      txn.GetPage(RootOf(record.collection_id(), WeighedTree(header.type)));
-  return root == nullptr ? 0 : static_cast<int64_t>(std::max(root->bytes(), kMaxLeafBytes));
+  const engine::PageId root_id = RootOf(record.collection_id(), WeighedTree(header.type));
+  const engine::PageRef root = txn.GetPage(root_id);
+  if (root == nullptr) return 0;
+  // Version 9 reads the root three more times, and the work of a released entry must not change.
+  for (int i = 0; i < 3; ++i) txn.GetPage(root_id);
+  return static_cast<int64_t>(std::max(root->bytes(), kMaxLeafBytes));
 }
 
 // Spares each write the lookup of the census record.
