@@ -1,6 +1,5 @@
 // Changes of membership (thesis 4). One at a time; joint unless a single voter comes or goes; the
 // leader ends a joint configuration by itself as soon as it is committed.
-#include <algorithm>
 #include <utility>
 
 #include "raft/node_impl.h"

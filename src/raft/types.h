@@ -110,8 +110,6 @@ enum class MessageType : uint8_t {
   kSnapshotStatus,   // local: the transfer to `from` ended (reject = it failed)
 };
 
-std::string_view MessageTypeName(MessageType type);
-
 // One message between two nodes. Fields a type does not use are zero.
 struct Message {
   MessageType type = MessageType::kHeartbeat;

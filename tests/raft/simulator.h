@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "base/random.h"
-#include "raft/invariants.h"
 #include "raft/node.h"
 #include "tests/raft/memory_storage.h"
+#include "tests/support/cluster_invariants.h"
 
 namespace metastore::raft {
 

@@ -39,9 +39,9 @@
 #include <utility>
 #include <vector>
 
-#include "raft/invariants.h"
 #include "raft/node.h"
 #include "tests/raft/memory_storage.h"
+#include "tests/support/cluster_invariants.h"
 
 namespace metastore::raft {
 
