@@ -8,6 +8,7 @@
 
 #include "base/coding.h"
 #include "base/parse.h"
+#include "base/text/encodings.h"
 #include "commands/core/errors.h"
 
 namespace metastore::commands {
@@ -66,12 +67,7 @@ Denial SortDenial(Args args) {
 std::string HashPassword(std::string_view password) {
   std::array<unsigned char, SHA256_DIGEST_LENGTH> digest;
   SHA256(reinterpret_cast<const unsigned char*>(password.data()), password.size(), digest.data());
-  std::string hex;
-  for (unsigned char byte : digest) {
-    hex += "0123456789abcdef"[byte >> 4];
-    hex += "0123456789abcdef"[byte & 15];
-  }
-  return hex;
+  return EncodeHex(digest);
 }
 
 User User::Default() {

@@ -70,11 +70,6 @@ class MemoryBudget {
     return rows * (1 + kWriteCopies) * (kElementBytes + row_bytes);
   }
   static bool CurrentIsExceeded() { return current_ != nullptr && current_->exceeded_; }
-  // For work that is abandoned by a decision of the log: some replicas may have exceeded the budget
-  // before they stopped, and others not.
-  static void ClearExceeded() {
-    if (current_ != nullptr) current_->exceeded_ = false;
-  }
 
   // What the current budget has been charged. A rollback restores it.
   struct Charges {

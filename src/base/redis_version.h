@@ -14,6 +14,6 @@ struct ScriptRedisVersion {
   int number;  // a byte for each part
 };
 inline constexpr ScriptRedisVersion kFirstScriptRedisVersion = {"7.2.4", 0x00070204};
-inline constexpr ScriptRedisVersion kScriptRedisVersion = {"8.8.0", 0x00080800};  // from version 8
+inline constexpr ScriptRedisVersion kScriptRedisVersion = {"8.8.0", 0x00080800};  // from version 9
 
 }  // namespace metastore

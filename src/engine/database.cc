@@ -10,7 +10,6 @@
 #include <chrono>
 #include <cstdlib>
 #include <thread>
-#include <utility>
 #include <vector>
 
 #include "base/check.h"

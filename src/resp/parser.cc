@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/parse.h"
+#include "base/text/encodings.h"
 
 namespace metastore::resp {
 namespace {
@@ -12,14 +13,6 @@ namespace {
 // What a connection keeps of its working memory after a large command.
 constexpr size_t kKeptSpans = 1024;
 constexpr size_t kKeptUnquotedBytes = 4096;
-
-// The byte itself, or \xHH: an error line must stay one line.
-std::string Printable(char c) {
-  if (c >= ' ' && c <= '~') return std::string(1, c);
-  constexpr char kHex[] = "0123456789abcdef";
-  unsigned char byte = static_cast<unsigned char>(c);
-  return {'\\', 'x', kHex[byte >> 4], kHex[byte & 15]};
-}
 
 }  // namespace
 
@@ -103,7 +96,7 @@ Parser::Result Parser::ReadMultibulk(std::string_view buffer) {
       }
       if (end + 2 > buffer.size()) return Result::kNeedMore;
       if (buffer[position_] != '$') {
-        return Fail("expected '$', got '" + Printable(buffer[position_]) + "'");
+        return Fail("expected '$', got '" + PrintableAscii({&buffer[position_], 1}) + "'");
       }
       int64_t size;
       if (!ParseInt64(buffer.substr(position_ + 1, end - position_ - 1), &size) || size < 0 ||

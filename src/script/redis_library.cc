@@ -11,6 +11,7 @@
 #include "base/algorithms/x86_numbers.h"
 #include "base/format.h"
 #include "base/redis_version.h"
+#include "base/text/encodings.h"
 #include "script/interface.h"
 #include "script/values.h"
 
@@ -66,11 +67,7 @@ int Sha1Hex(lua_State* lua) {
   Charge(lua, 50 + size);
   std::array<unsigned char, SHA_DIGEST_LENGTH> digest;
   SHA1(reinterpret_cast<const unsigned char*>(text == nullptr ? "" : text), size, digest.data());
-  std::string hex;
-  for (unsigned char byte : digest) {
-    hex += "0123456789abcdef"[byte >> 4];
-    hex += "0123456789abcdef"[byte & 15];
-  }
+  const std::string hex = EncodeHex(digest);
   lua_pushlstring(lua, hex.data(), hex.size());
   return 1;
 }

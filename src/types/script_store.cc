@@ -10,6 +10,8 @@
 #include "base/check.h"
 #include "base/coding.h"
 #include "base/memory_budget.h"
+#include "base/parse.h"
+#include "base/text/encodings.h"
 #include "engine/core/system_keys.h"
 
 namespace metastore::types {
@@ -150,26 +152,14 @@ ScriptId ScriptIdOf(std::string_view source) {
 }
 
 std::string ToHex(const ScriptId& id) {
-  std::string hex;
-  for (char c : id) {
-    const auto byte = static_cast<unsigned char>(c);
-    hex += "0123456789abcdef"[byte >> 4];
-    hex += "0123456789abcdef"[byte & 15];
-  }
-  return hex;
+  return EncodeHex({reinterpret_cast<const unsigned char*>(id.data()), id.size()});
 }
 
 std::optional<ScriptId> ParseScriptId(std::string_view hex) {
   ScriptId id;
   if (hex.size() != 2 * id.size()) return std::nullopt;
-  const auto digit = [](char c) {
-    if (c >= '0' && c <= '9') return c - '0';
-    if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-    return -1;
-  };
   for (size_t i = 0; i < id.size(); ++i) {
-    const int high = digit(hex[2 * i]), low = digit(hex[2 * i + 1]);
+    const int high = HexDigit(hex[2 * i]), low = HexDigit(hex[2 * i + 1]);
     if (high < 0 || low < 0) return std::nullopt;
     id[i] = static_cast<char>(high << 4 | low);
   }

@@ -1,7 +1,6 @@
 #include "types/stream.h"
 
 #include <algorithm>
-#include <set>
 #include <utility>
 
 #include "base/check.h"

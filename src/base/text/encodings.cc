@@ -46,6 +46,16 @@ void AppendUtf8(uint32_t code, std::string* text) {
   while (following-- > 0) *text += static_cast<char>(0x80 | ((code >> (6 * following)) & 0x3f));
 }
 
+std::string EncodeHex(std::span<const unsigned char> bytes) {
+  constexpr std::string_view kDigits = "0123456789abcdef";
+  std::string text;
+  for (const unsigned char byte : bytes) {
+    text += kDigits[byte >> 4];
+    text += kDigits[byte & 15];
+  }
+  return text;
+}
+
 std::string EncodeBase64(std::string_view bytes) {
   std::string text((bytes.size() + 2) / 3 * 4 + 1, '\0');
   EVP_EncodeBlock(reinterpret_cast<unsigned char*>(text.data()),

@@ -1,8 +1,9 @@
-// UTF-8, base64, percent-encoding, and bytes in messages.
+// UTF-8, hexadecimal, base64, percent-encoding, and bytes in messages.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -12,6 +13,9 @@ namespace metastore {
 size_t Utf8CharacterBytes(std::string_view text);
 bool IsUtf8(std::string_view text);
 void AppendUtf8(uint32_t code, std::string* text);
+
+// Two lowercase digits for each byte.
+std::string EncodeHex(std::span<const unsigned char> bytes);
 
 std::string EncodeBase64(std::string_view bytes);
 // Empty if the text is not base64. Padding is optional.

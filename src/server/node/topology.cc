@@ -4,6 +4,7 @@
 
 #include <array>
 
+#include "base/text/encodings.h"
 #include "config/settings.h"
 #include "machine/membership_change.h"
 #include "raft/membership.h"
@@ -111,13 +112,7 @@ std::string NodeName(std::string_view cluster, raft::NodeId id, uint64_t disk_in
   text += ' ' + std::to_string(id) + ' ' + std::to_string(disk_incarnation);
   std::array<unsigned char, SHA_DIGEST_LENGTH> hash;
   SHA1(reinterpret_cast<const unsigned char*>(text.data()), text.size(), hash.data());
-  static constexpr char kDigits[] = "0123456789abcdef";
-  std::string name;
-  for (unsigned char byte : hash) {
-    name.push_back(kDigits[byte >> 4]);
-    name.push_back(kDigits[byte & 15]);
-  }
-  return name;
+  return EncodeHex(hash);
 }
 
 }  // namespace metastore::server
