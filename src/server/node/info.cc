@@ -77,13 +77,6 @@ class Text {
   std::string text_;
 };
 
-const replica::PeerInfo* FindPeer(const replica::ReplicaInfo& info, raft::NodeId id) {
-  for (const replica::PeerInfo& peer : info.peers) {
-    if (peer.id == id) return &peer;
-  }
-  return nullptr;
-}
-
 double Seconds(const struct timeval& time) {
   return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_usec) / 1e6;
 }

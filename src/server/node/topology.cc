@@ -14,13 +14,6 @@ namespace {
 
 using replica::TopologyNode;
 
-const replica::PeerInfo* FindPeer(const replica::ReplicaInfo& info, raft::NodeId id) {
-  for (const replica::PeerInfo& peer : info.peers) {
-    if (peer.id == id) return &peer;
-  }
-  return nullptr;
-}
-
 uint16_t PeerPort(const raft::Membership& membership, raft::NodeId id) {
   const raft::Peer* peer = raft::FindPeer(membership, id);
   std::string host;
@@ -52,6 +45,13 @@ const NodeView* ClusterView::Find(raft::NodeId id) const {
 const NodeView* ClusterView::FindName(std::string_view name) const {
   for (const NodeView& node : nodes) {
     if (node.name == name) return &node;
+  }
+  return nullptr;
+}
+
+const replica::PeerInfo* FindPeer(const replica::ReplicaInfo& info, raft::NodeId id) {
+  for (const replica::PeerInfo& peer : info.peers) {
+    if (peer.id == id) return &peer;
   }
   return nullptr;
 }

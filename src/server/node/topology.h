@@ -60,6 +60,9 @@ struct ClusterView {
   const NodeView* FindName(std::string_view name) const;
 };
 
+// Null for this node itself and for one that is not a member.
+const replica::PeerInfo* FindPeer(const replica::ReplicaInfo& info, raft::NodeId id);
+
 SlotsMode SlotsModeOf(const Settings& settings);
 // With the ports for clients that speak TLS, or the others.
 ClusterView ViewCluster(const replica::ReplicaInfo& info, SlotsMode mode, bool by_tls);
