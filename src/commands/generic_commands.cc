@@ -184,19 +184,6 @@ Status SetExpiry(WriteContext& ctx, Args args, ExpireUnit unit, std::string_view
   return Status::Ok();
 }
 
-Status Expire(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return SetExpiry(ctx, args, kSeconds, "expire", reply);
-}
-Status PExpire(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return SetExpiry(ctx, args, kMilliseconds, "pexpire", reply);
-}
-Status ExpireAt(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return SetExpiry(ctx, args, kUnixSeconds, "expireat", reply);
-}
-Status PExpireAt(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return SetExpiry(ctx, args, kUnixMilliseconds, "pexpireat", reply);
-}
-
 Status Persist(WriteContext& ctx, Args args, resp::Writer& reply) {
   WritableKey key(ctx.txn(), ctx.db(), args[1]);
   bool had_deadline = key.found() != nullptr && key.found()->header().deadline_ms.has_value();
@@ -320,7 +307,8 @@ Status ObjectEncoding(ReadContext& ctx, Args args, resp::Writer& reply) {
   return Status::Ok();
 }
 
-Status ObjectUsage(ReadContext& ctx, std::string_view key, bool frequency, resp::Writer& reply) {
+Status ObjectUsage(ReadContext& ctx, Args args, bool frequency, resp::Writer& reply) {
+  const std::string_view key = args[2];
   if (!types::Exists(ctx.view(), ctx.db(), key)) {
     reply.Null();
     return Status::Ok();
@@ -342,14 +330,6 @@ Status ObjectUsage(ReadContext& ctx, std::string_view key, bool frequency, resp:
       ctx.in_script() ? types::Usage() : types::UseRecorder::UsageOf(meta_key);
   reply.Integer(frequency ? usage.frequency : usage.certain_idle_ms / 1000);
   return Status::Ok();
-}
-
-Status ObjectFreq(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return ObjectUsage(ctx, args[2], /*frequency=*/true, reply);
-}
-
-Status ObjectIdleTime(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return ObjectUsage(ctx, args[2], /*frequency=*/false, reply);
 }
 
 Status ObjectRefCount(ReadContext& ctx, Args args, resp::Writer& reply) {
@@ -390,14 +370,14 @@ constexpr CommandSpec kObjectSubcommands[] = {
            "Returns the encoding that Redis would use for the value.")
         .With(Trait::kNoKeyMiss)
         .Tips("nondeterministic_output"),
-    KeyRow("freq key", 3, kReadonly, ObjectFreq, kObjectKey, "4.0.0", "O(1)",
-           "Returns a key's logarithmic access counter, under an LFU policy.")
+    KeyRow("freq key", 3, kReadonly, Bind<ObjectUsage, /*frequency=*/true>(), kObjectKey, "4.0.0",
+           "O(1)", "Returns a key's logarithmic access counter, under an LFU policy.")
         .With(Trait::kNoKeyMiss)
         .Tips("nondeterministic_output"),
     Row("help", 2, kLoading | kStale, kAclKeyspace, WriteHelp, "generic", "6.2.0", "O(1)",
         "Lists the subcommands with their syntax."),
-    KeyRow("idletime key", 3, kReadonly, ObjectIdleTime, kObjectKey, "2.2.3", "O(1)",
-           "Returns the seconds since a key was last used on any node.")
+    KeyRow("idletime key", 3, kReadonly, Bind<ObjectUsage, /*frequency=*/false>(), kObjectKey,
+           "2.2.3", "O(1)", "Returns the seconds since a key was last used on any node.")
         .With(Trait::kNoKeyMiss)
         .Tips("nondeterministic_output"),
     KeyRow("refcount key", 3, kReadonly, ObjectRefCount, kObjectKey, "2.2.3", "O(1)",
@@ -422,15 +402,18 @@ constexpr CommandSpec kTable[] = {
         .Tips("request_policy:multi_shard response_policy:agg_sum"),
     KeyRow("type key", 2, kReadonly | kFast, Type, kLooks, "1.0.0", "O(1)",
            "Returns a key's data type, or none if the key does not exist."),
-    KeyRow("expire key seconds [condition(NX|XX|GT|LT)@7.0.0]", -3, kWrite | kFast, Expire,
-           kUpdates, "1.0.0", "O(1)", "Sets a key's TTL in seconds."),
-    KeyRow("pexpire key milliseconds [condition(NX|XX|GT|LT)@7.0.0]", -3, kWrite | kFast, PExpire,
-           kUpdates, "2.6.0", "O(1)", "Sets a key's TTL in milliseconds."),
+    KeyRow("expire key seconds [condition(NX|XX|GT|LT)@7.0.0]", -3, kWrite | kFast,
+           Bind<SetExpiry, kSeconds, Name("expire")>(), kUpdates, "1.0.0", "O(1)",
+           "Sets a key's TTL in seconds."),
+    KeyRow("pexpire key milliseconds [condition(NX|XX|GT|LT)@7.0.0]", -3, kWrite | kFast,
+           Bind<SetExpiry, kMilliseconds, Name("pexpire")>(), kUpdates, "2.6.0", "O(1)",
+           "Sets a key's TTL in milliseconds."),
     KeyRow("expireat key unix-time-seconds [condition(NX|XX|GT|LT)@7.0.0]", -3, kWrite | kFast,
-           ExpireAt, kUpdates, "1.2.0", "O(1)", "Sets a key to expire at a Unix time in seconds."),
+           Bind<SetExpiry, kUnixSeconds, Name("expireat")>(), kUpdates, "1.2.0", "O(1)",
+           "Sets a key to expire at a Unix time in seconds."),
     KeyRow("pexpireat key unix-time-milliseconds [condition(NX|XX|GT|LT)@7.0.0]", -3,
-           kWrite | kFast, PExpireAt, kUpdates, "2.6.0", "O(1)",
-           "Sets a key to expire at a Unix time in milliseconds."),
+           kWrite | kFast, Bind<SetExpiry, kUnixMilliseconds, Name("pexpireat")>(), kUpdates,
+           "2.6.0", "O(1)", "Sets a key to expire at a Unix time in milliseconds."),
     KeyRow("ttl key", 2, kReadonly | kFast, Bind<ShowExpiry, kSeconds>(), kReads, "1.0.0", "O(1)",
            "Returns the seconds until a key expires.")
         .Tips("nondeterministic_output"),

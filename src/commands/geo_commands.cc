@@ -509,11 +509,9 @@ constexpr CommandSpec kTable[] = {
         -7, kReadonly, Bind<ReadSearch, Search::kSearch>(), kReads, "6.2.0", kSearchComplexity,
         "Returns the members located in a circle, a box or a polygon."),
     Row("geosearchstore destination source#1 [from(FROMMEMBER member|FROMLONLAT "
-        "fromlonlat(longitude "
-        "latitude))] by(circle(BYRADIUS radius unit(M|KM|FT|MI))|box(BYBOX width height "
-        "unit(M|KM|FT|MI))|polygon(BYPOLYGON num-vertices:integer vertices(longitude "
-        "latitude)...)) "
-        "[order(ASC|DESC)] [count-block(COUNT count [ANY])] [STOREDIST]",
+        "fromlonlat(longitude latitude))] by(circle(BYRADIUS radius unit(M|KM|FT|MI))|box(BYBOX "
+        "width height unit(M|KM|FT|MI))|polygon(BYPOLYGON num-vertices:integer vertices(longitude "
+        "latitude)...)) [order(ASC|DESC)] [count-block(COUNT count [ANY])] [STOREDIST]",
         -8, kWrite | kDenyOom, Bind<StoreSearch, Search::kSearchStore>(), kStores, kReadsSecond,
         "6.2.0", kSearchComplexity, "Stores the members located in a circle, a box or a polygon.")};
 

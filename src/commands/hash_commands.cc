@@ -312,19 +312,6 @@ Status ExpireFields(WriteContext& ctx, Args args, ExpireUnit unit, std::string_v
   return Status::Ok();
 }
 
-Status HExpire(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return ExpireFields(ctx, args, kSeconds, "hexpire", reply);
-}
-Status HPExpire(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return ExpireFields(ctx, args, kMilliseconds, "hpexpire", reply);
-}
-Status HExpireAt(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return ExpireFields(ctx, args, kUnixSeconds, "hexpireat", reply);
-}
-Status HPExpireAt(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return ExpireFields(ctx, args, kUnixMilliseconds, "hpexpireat", reply);
-}
-
 Status ShowDeadlines(ReadContext& ctx, Args args, ExpireUnit unit, resp::Writer& reply) {
   Result<std::optional<Hash>> hash = Find(ctx, args[1]);
   if (!hash.ok()) return hash.status();
@@ -511,19 +498,19 @@ constexpr CommandSpec kTable[] = {
         "Reads a hash in batches, using a cursor.")
         .Tips("nondeterministic_output"),
     Row("hexpire key seconds [condition(NX|XX|GT|LT)] FIELDS fields(numfields field...)", -6,
-        kWrite | kFast, HExpire, kUpdates, "7.4.0", kPerField,
-        "Sets the TTL of hash fields in seconds."),
+        kWrite | kFast, Bind<ExpireFields, kSeconds, Name("hexpire")>(), kUpdates, "7.4.0",
+        kPerField, "Sets the TTL of hash fields in seconds."),
     Row("hpexpire key milliseconds [condition(NX|XX|GT|LT)] FIELDS fields(numfields field...)", -6,
-        kWrite | kFast, HPExpire, kUpdates, "7.4.0", kPerField,
-        "Sets the TTL of hash fields in milliseconds."),
+        kWrite | kFast, Bind<ExpireFields, kMilliseconds, Name("hpexpire")>(), kUpdates, "7.4.0",
+        kPerField, "Sets the TTL of hash fields in milliseconds."),
     Row("hexpireat key unix-time-seconds [condition(NX|XX|GT|LT)] FIELDS fields(numfields "
         "field...)",
-        -6, kWrite | kFast, HExpireAt, kUpdates, "7.4.0", kPerField,
-        "Makes hash fields expire at a Unix time in seconds."),
+        -6, kWrite | kFast, Bind<ExpireFields, kUnixSeconds, Name("hexpireat")>(), kUpdates,
+        "7.4.0", kPerField, "Makes hash fields expire at a Unix time in seconds."),
     Row("hpexpireat key unix-time-milliseconds [condition(NX|XX|GT|LT)] FIELDS fields(numfields "
         "field...)",
-        -6, kWrite | kFast, HPExpireAt, kUpdates, "7.4.0", kPerField,
-        "Makes hash fields expire at a Unix time in milliseconds."),
+        -6, kWrite | kFast, Bind<ExpireFields, kUnixMilliseconds, Name("hpexpireat")>(), kUpdates,
+        "7.4.0", kPerField, "Makes hash fields expire at a Unix time in milliseconds."),
     Row("httl key FIELDS fields(numfields field...)", -5, kReadonly | kFast,
         Bind<ShowDeadlines, kSeconds>(), kReads, "7.4.0", kPerField,
         "Returns the seconds until hash fields expire.")

@@ -2,9 +2,9 @@
 #include <string>
 
 #include "base/parse.h"
-#include "commands/core/command_spec.h"
 #include "commands/core/errors.h"
 #include "commands/core/notify.h"
+#include "commands/core/rows.h"
 #include "types/hyperloglog.h"
 
 namespace metastore::commands {
@@ -86,15 +86,12 @@ constexpr CommandSpec Row(Signature signature, int arity, uint32_t flags, KeyRan
           "hyperloglog", "2.8.9", complexity, summary,         {},   {first, second}};
 }
 
-constexpr KeyRange kFirst{1, 1, 1};
-constexpr KeyRange kSecond{2, 2, 1};
-constexpr KeyRange kAll{1, -1, 1};
 constexpr KeyRange kFromSecond{2, -1, 1};
 
 constexpr CommandSpec kTable[] = {
     Row("pfadd key [element...]", -2, kWrite | kDenyOom | kFast, kFirst, PfAdd,
         "O(1) for each element.", "Records elements in a HyperLogLog, creating it if needed.",
-        {kFirst, KeyAccess::kRW, kKeyInsert}),
+        kInserts),
     Row("pfcount key...", -2, kReadonly, kAll, PfCount, "O(N) in the number of keys.",
         "Estimates the number of distinct elements in the union of HyperLogLogs.",
         {kAll, KeyAccess::kRW, kKeyAccess, "Declared as a write for compatibility with Redis"})

@@ -96,14 +96,6 @@ Status Pop(WriteContext& ctx, Args args, End end, std::string_view command, resp
   return Status::Ok();
 }
 
-Status LPop(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return Pop(ctx, args, End::kLeft, "lpop", reply);
-}
-
-Status RPop(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return Pop(ctx, args, End::kRight, "rpop", reply);
-}
-
 Status LLen(ReadContext& ctx, Args args, resp::Writer& reply) {
   Result<List> list = List::Find(ctx.view(), ctx.db(), args[1]);
   if (!list.ok() && list.code() != Code::kNotFound) return list.status();
@@ -315,13 +307,13 @@ Status LPos(ReadContext& ctx, Args args, resp::Writer& reply) {
   return Status::Ok();
 }
 
-// Replies `nothing` when the source is absent; only then the target may be of any type.
-Status Move(WriteContext& ctx, std::string_view source_key, std::string_view target_key, End from,
-            End to, void (resp::Writer::*nothing)(), resp::Writer& reply) {
+// Replies null when the source is absent; only then the target may be of any type.
+Status Move(WriteContext& ctx, Args args, End from, End to, resp::Writer& reply) {
+  const std::string_view source_key = args[1], target_key = args[2];
   Result<WritableList> source = WritableList::Open(ctx.txn(), ctx.db(), source_key);
   if (!source.ok()) return source.status();
   if (!source->existed()) {
-    (reply.*nothing)();
+    reply.Null();
     return Status::Ok();
   }
   const auto push = [to](WritableList& list, std::string_view element) {
@@ -350,11 +342,7 @@ Status LMove(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (!from.ok()) return from.status();
   Result<End> to = ParseEnd(args[4]);
   if (!to.ok()) return to.status();
-  return Move(ctx, args[1], args[2], *from, *to, &resp::Writer::Null, reply);
-}
-
-Status RPopLPush(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return Move(ctx, args[1], args[2], End::kRight, End::kLeft, &resp::Writer::Null, reply);
+  return Move(ctx, args, *from, *to, reply);
 }
 
 Status BLMove(WriteContext& ctx, Args args, resp::Writer& reply) {
@@ -363,12 +351,12 @@ Status BLMove(WriteContext& ctx, Args args, resp::Writer& reply) {
   Result<End> to = ParseEnd(args[4]);
   if (!to.ok()) return to.status();
   RETURN_IF_ERROR(ParseTimeout(args[5]).status());
-  return Move(ctx, args[1], args[2], *from, *to, &resp::Writer::Null, reply);
+  return Move(ctx, args, *from, *to, reply);
 }
 
 Status BRPopLPush(WriteContext& ctx, Args args, resp::Writer& reply) {
   RETURN_IF_ERROR(ParseTimeout(args[3]).status());
-  return Move(ctx, args[1], args[2], End::kRight, End::kLeft, &resp::Writer::Null, reply);
+  return Move(ctx, args, End::kRight, End::kLeft, reply);
 }
 
 // One element of the first list that is there: [key, element].
@@ -451,10 +439,10 @@ constexpr CommandSpec kTable[] = {
         kInserts, "2.2.0", kPushComplexity, "Works like LPUSH, but only if the list exists."),
     Row("rpushx key element...", -3, kWrite | kDenyOom | kFast, Bind<Push, End::kRight, true>(),
         kInserts, "2.2.0", kPushComplexity, "Works like RPUSH, but only if the list exists."),
-    Row("lpop key [count@6.2.0]", -2, kWrite | kFast, LPop, kPops, "1.0.0", kPopComplexity,
-        "Pops elements from the head of a list."),
-    Row("rpop key [count@6.2.0]", -2, kWrite | kFast, RPop, kPops, "1.0.0", kPopComplexity,
-        "Pops elements from the tail of a list."),
+    Row("lpop key [count@6.2.0]", -2, kWrite | kFast, Bind<Pop, End::kLeft, Name("lpop")>(), kPops,
+        "1.0.0", kPopComplexity, "Pops elements from the head of a list."),
+    Row("rpop key [count@6.2.0]", -2, kWrite | kFast, Bind<Pop, End::kRight, Name("rpop")>(), kPops,
+        "1.0.0", kPopComplexity, "Pops elements from the tail of a list."),
     Row("llen key", 2, kReadonly | kFast, LLen, kLooks, "1.0.0", "O(1)",
         "Counts a list's elements."),
     Row("lindex key index", 3, kReadonly, LIndex, kReads, "1.0.0",
@@ -481,7 +469,7 @@ constexpr CommandSpec kTable[] = {
         "6.2.0",
         "Pops an element from either end of a list and pushes it onto the same or another list.")
         .With(Trait::kBrief),
-    MoveRow("rpoplpush source destination#1", 3, 0, RPopLPush, "1.2.0",
+    MoveRow("rpoplpush source destination#1", 3, 0, Bind<Move, End::kRight, End::kLeft>(), "1.2.0",
             "Moves the tail of a list to the head of the same or another list.")
         .With(Trait::kBrief),
     Row("lmpop numkeys key... where(LEFT|RIGHT) [COUNT count]", -4, kWrite | kMovableKeys, LMPop,

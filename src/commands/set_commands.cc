@@ -303,16 +303,6 @@ Status Store(WriteContext& ctx, Args args, Algebra algebra, std::string_view eve
   return Status::Ok();
 }
 
-Status SInterStore(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return Store(ctx, args, Algebra::kInter, "sinterstore", reply);
-}
-Status SUnionStore(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return Store(ctx, args, Algebra::kUnion, "sunionstore", reply);
-}
-Status SDiffStore(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return Store(ctx, args, Algebra::kDiff, "sdiffstore", reply);
-}
-
 Status SInterCard(ReadContext& ctx, Args args, resp::Writer& reply) {
   int64_t keys;
   if (!ParseInt64(args[1], &keys) || keys < 1) {
@@ -399,12 +389,14 @@ constexpr CommandSpec kTable[] = {
     Row("sdiff key...", -2, kReadonly | kLargeReply, Bind<Combine, Algebra::kDiff>(), kReadsAll,
         "1.0.0", kAllSets, "Returns the members of the first set that are in none of the others.")
         .Tips("nondeterministic_output_order"),
-    StoreRow("sinterstore destination key#1...", SInterStore, kSmallest,
+    StoreRow("sinterstore destination key#1...",
+             Bind<Store, Algebra::kInter, Name("sinterstore")>(), kSmallest,
              "Stores the result of SINTER under a destination key."),
-    StoreRow("sunionstore destination key#1...", SUnionStore, kAllSets,
+    StoreRow("sunionstore destination key#1...",
+             Bind<Store, Algebra::kUnion, Name("sunionstore")>(), kAllSets,
              "Stores the result of SUNION under a destination key."),
-    StoreRow("sdiffstore destination key#1...", SDiffStore, kAllSets,
-             "Stores the result of SDIFF under a destination key.")};
+    StoreRow("sdiffstore destination key#1...", Bind<Store, Algebra::kDiff, Name("sdiffstore")>(),
+             kAllSets, "Stores the result of SDIFF under a destination key.")};
 
 }  // namespace
 

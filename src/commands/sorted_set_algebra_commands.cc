@@ -17,7 +17,6 @@ using types::Aggregate;
 using types::ScoredMember;
 using types::ScoredSource;
 
-enum class Algebra : uint8_t { kUnion, kInter, kDiff };
 enum class Outcome : uint8_t { kShown, kStored, kCounted };
 
 struct Combination {
@@ -128,8 +127,10 @@ std::vector<ScoredMember> MembersOf(const Combination& combination) {
   return members;
 }
 
-Status Show(ReadContext& ctx, Args args, Algebra algebra, std::string_view command,
-            resp::Writer& reply) {
+}  // namespace
+
+Status ShowCombination(ReadContext& ctx, Args args, Algebra algebra, std::string_view command,
+                       resp::Writer& reply) {
   Result<Combination> combination =
       Parse(ctx.view(), ctx.db(), args.subspan(1), algebra, Outcome::kShown, command);
   if (!combination.ok()) return combination.status();
@@ -146,35 +147,14 @@ Status Show(ReadContext& ctx, Args args, Algebra algebra, std::string_view comma
   return Status::Ok();
 }
 
-Status Store(WriteContext& ctx, Args args, Algebra algebra, std::string_view command,
-             resp::Writer& reply) {
+Status StoreCombination(WriteContext& ctx, Args args, Algebra algebra, std::string_view command,
+                        resp::Writer& reply) {
   Result<Combination> combination =
       Parse(ctx.txn(), ctx.db(), args.subspan(2), algebra, Outcome::kStored, command);
   if (!combination.ok()) return combination.status();
   // The target may be one of the sources: the result is whole before anything is written.
   StoreMembers(ctx, args[1], MembersOf(*combination), command, reply);
   return Status::Ok();
-}
-
-}  // namespace
-
-Status ZUnion(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return Show(ctx, args, Algebra::kUnion, "zunion", reply);
-}
-Status ZInter(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return Show(ctx, args, Algebra::kInter, "zinter", reply);
-}
-Status ZDiff(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return Show(ctx, args, Algebra::kDiff, "zdiff", reply);
-}
-Status ZUnionStore(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return Store(ctx, args, Algebra::kUnion, "zunionstore", reply);
-}
-Status ZInterStore(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return Store(ctx, args, Algebra::kInter, "zinterstore", reply);
-}
-Status ZDiffStore(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return Store(ctx, args, Algebra::kDiff, "zdiffstore", reply);
 }
 
 Status ZInterCard(ReadContext& ctx, Args args, resp::Writer& reply) {

@@ -207,13 +207,6 @@ Status Rank(ReadContext& ctx, Args args, Direction direction, std::string_view c
   return Status::Ok();
 }
 
-Status ZRank(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return Rank(ctx, args, Direction::kForward, "zrank", reply);
-}
-Status ZRevRank(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return Rank(ctx, args, Direction::kBackward, "zrevrank", reply);
-}
-
 // --- ZPOPMIN and its like ----------------------------------------------------------------------
 
 std::vector<ScoredMember> PopMembers(WriteContext& ctx, std::string_view key, Direction direction,
@@ -423,15 +416,17 @@ constexpr CommandSpec kTable[] = {
         .Finds(Searches::kElement),
     Row("zcard key", 2, kReadonly | kFast, ZCard, kLooks, "1.2.0", "O(1)",
         "Counts a sorted set's members."),
-    Row("zcount key min:double max:double", 4, kReadonly | kFast, ZCount, kReads, "2.0.0",
-        kLogarithmic, "Counts the sorted-set members between two scores."),
-    Row("zlexcount key min max", 4, kReadonly | kFast, ZLexCount, kReads, "2.8.9", kLogarithmic,
-        "Counts the sorted-set members between two strings, in byte order."),
-    Row("zrank key member [WITHSCORE]", -3, kReadonly | kFast, ZRank, kReads, "2.0.0", kLogarithmic,
+    Row("zcount key min:double max:double", 4, kReadonly | kFast, Bind<CountRange, By::kScore>(),
+        kReads, "2.0.0", kLogarithmic, "Counts the sorted-set members between two scores."),
+    Row("zlexcount key min max", 4, kReadonly | kFast, Bind<CountRange, By::kLex>(), kReads,
+        "2.8.9", kLogarithmic, "Counts the sorted-set members between two strings, in byte order."),
+    Row("zrank key member [WITHSCORE]", -3, kReadonly | kFast,
+        Bind<Rank, Direction::kForward, Name("zrank")>(), kReads, "2.0.0", kLogarithmic,
         "Returns a member's rank, where the lowest score has rank 0.")
         .Finds(Searches::kRankedMember),
-    Row("zrevrank key member [WITHSCORE]", -3, kReadonly | kFast, ZRevRank, kReads, "2.0.0",
-        kLogarithmic, "Returns a member's rank, where the highest score has rank 0.")
+    Row("zrevrank key member [WITHSCORE]", -3, kReadonly | kFast,
+        Bind<Rank, Direction::kBackward, Name("zrevrank")>(), kReads, "2.0.0", kLogarithmic,
+        "Returns a member's rank, where the highest score has rank 0.")
         .Finds(Searches::kRankedMember),
     Row("zrange key start:string stop:string [sortby(BYSCORE|BYLEX)@6.2.0] [REV@6.2.0] [LIMIT "
         "limit(offset count)@6.2.0] [WITHSCORES]",
@@ -442,24 +437,28 @@ constexpr CommandSpec kTable[] = {
         "O(log(N)+M) for M members stored.",
         "Stores the result of ZRANGE under a destination key."),
     Row("zrangebyscore key min:double max:double [WITHSCORES@2.0.0] [LIMIT limit(offset count)]",
-        -4, kReadonly | kLargeReply, ZRangeByScore, kReads, "1.0.5", kRange,
-        "Reads the sorted-set members between two scores, lowest first."),
+        -4, kReadonly | kLargeReply, Bind<ShowRange, By::kScore, Direction::kForward>(), kReads,
+        "1.0.5", kRange, "Reads the sorted-set members between two scores, lowest first."),
     Row("zrevrangebyscore key max:double min:double [WITHSCORES] [LIMIT limit(offset count)]", -4,
-        kReadonly | kLargeReply, ZRevRangeByScore, kReads, "2.2.0", kRange,
-        "Reads the sorted-set members between two scores, highest first."),
+        kReadonly | kLargeReply, Bind<ShowRange, By::kScore, Direction::kBackward>(), kReads,
+        "2.2.0", kRange, "Reads the sorted-set members between two scores, highest first."),
     Row("zrangebylex key min max [LIMIT limit(offset count)]", -4, kReadonly | kLargeReply,
-        ZRangeByLex, kReads, "2.8.9", kRange,
+        Bind<ShowRange, By::kLex, Direction::kForward>(), kReads, "2.8.9", kRange,
         "Reads the sorted-set members between two strings, in byte order."),
     Row("zrevrangebylex key max min [LIMIT limit(offset count)]", -4, kReadonly | kLargeReply,
-        ZRevRangeByLex, kReads, "2.8.9", kRange,
+        Bind<ShowRange, By::kLex, Direction::kBackward>(), kReads, "2.8.9", kRange,
         "Reads the sorted-set members between two strings, in descending byte order."),
-    Row("zrevrange key start stop [WITHSCORES]", -4, kReadonly | kLargeReply, ZRevRange, kReads,
-        "1.2.0", kRange, "Reads the sorted-set members between two ranks, highest score first."),
-    Row("zremrangebyrank key start stop", 4, kWrite, ZRemRangeByRank, kDeletes, "2.0.0", kRemovals,
+    Row("zrevrange key start stop [WITHSCORES]", -4, kReadonly | kLargeReply,
+        Bind<ShowRange, By::kRank, Direction::kBackward>(), kReads, "1.2.0", kRange,
+        "Reads the sorted-set members between two ranks, highest score first."),
+    Row("zremrangebyrank key start stop", 4, kWrite,
+        Bind<RemoveRange, By::kRank, Name("zremrangebyrank")>(), kDeletes, "2.0.0", kRemovals,
         "Deletes the sorted-set members between two ranks."),
-    Row("zremrangebyscore key min:double max:double", 4, kWrite, ZRemRangeByScore, kDeletes,
-        "1.2.0", kRemovals, "Deletes the sorted-set members between two scores."),
-    Row("zremrangebylex key min max", 4, kWrite, ZRemRangeByLex, kDeletes, "2.8.9", kRemovals,
+    Row("zremrangebyscore key min:double max:double", 4, kWrite,
+        Bind<RemoveRange, By::kScore, Name("zremrangebyscore")>(), kDeletes, "1.2.0", kRemovals,
+        "Deletes the sorted-set members between two scores."),
+    Row("zremrangebylex key min max", 4, kWrite,
+        Bind<RemoveRange, By::kLex, Name("zremrangebylex")>(), kDeletes, "2.8.9", kRemovals,
         "Deletes the sorted-set members between two strings, in byte order."),
     Row("zpopmin key [count]", -2, kWrite | kFast, Bind<Pop, Direction::kForward>(), kPops, "5.0.0",
         kRemovals, "Pops a sorted set's lowest-scored members."),
@@ -487,26 +486,29 @@ constexpr CommandSpec kTable[] = {
         .Blocks(&kPopsMembers),
     CountedRow("zunion numkeys key... [WEIGHTS weight...] [AGGREGATE "
                "aggregate(SUM|MIN|MAX|COUNT@8.8.0)] [WITHSCORES]",
-               -3, kReadonly, ZUnion, CountedKeys(1, KeyAccess::kRO, kKeyAccess), "6.2.0", kAllSets,
+               -3, kReadonly, Bind<ShowCombination, Algebra::kUnion, Name("zunion")>(),
+               CountedKeys(1, KeyAccess::kRO, kKeyAccess), "6.2.0", kAllSets,
                "Returns the members that are in at least one of the given sorted sets, combining "
                "their scores."),
     CountedRow("zinter numkeys key... [WEIGHTS weight...] [AGGREGATE "
                "aggregate(SUM|MIN|MAX|COUNT@8.8.0)] [WITHSCORES]",
-               -3, kReadonly, ZInter, CountedKeys(1, KeyAccess::kRO, kKeyAccess), "6.2.0",
-               kSmallest,
+               -3, kReadonly, Bind<ShowCombination, Algebra::kInter, Name("zinter")>(),
+               CountedKeys(1, KeyAccess::kRO, kKeyAccess), "6.2.0", kSmallest,
                "Returns the members common to all given sorted sets, combining their scores."),
-    CountedRow("zdiff numkeys key... [WITHSCORES]", -3, kReadonly, ZDiff,
+    CountedRow("zdiff numkeys key... [WITHSCORES]", -3, kReadonly,
+               Bind<ShowCombination, Algebra::kDiff, Name("zdiff")>(),
                CountedKeys(1, KeyAccess::kRO, kKeyAccess), "6.2.0", kAllSets,
                "Returns the members of the first sorted set that are in none of the others."),
     StoreRow("zunionstore destination numkeys key#1... [WEIGHTS weight...] [AGGREGATE "
              "aggregate(SUM|MIN|MAX|COUNT@8.8.0)]",
-             ZUnionStore, "2.0.0", kAllSets,
+             Bind<StoreCombination, Algebra::kUnion, Name("zunionstore")>(), "2.0.0", kAllSets,
              "Stores the result of ZUNION under a destination key."),
     StoreRow("zinterstore destination numkeys key#1... [WEIGHTS weight...] [AGGREGATE "
              "aggregate(SUM|MIN|MAX|COUNT@8.8.0)]",
-             ZInterStore, "2.0.0", kSmallest,
+             Bind<StoreCombination, Algebra::kInter, Name("zinterstore")>(), "2.0.0", kSmallest,
              "Stores the result of ZINTER under a destination key."),
-    StoreRow("zdiffstore destination numkeys key#1...", ZDiffStore, "6.2.0", kAllSets,
+    StoreRow("zdiffstore destination numkeys key#1...",
+             Bind<StoreCombination, Algebra::kDiff, Name("zdiffstore")>(), "6.2.0", kAllSets,
              "Stores the result of ZDIFF under a destination key."),
     CountedRow("zintercard numkeys key... [LIMIT limit]", -3, kReadonly, ZInterCard,
                CountedKeys(1, KeyAccess::kRO, kKeyAccess), "7.0.0",

@@ -2,6 +2,7 @@
 // sorted_set_commands.cc.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string_view>
 #include <vector>
@@ -21,26 +22,22 @@ void StoreMembers(WriteContext& ctx, std::string_view key, std::vector<types::Sc
                   std::string_view event, resp::Writer& reply);
 
 // sorted_set_ranges.cc
+enum class By : uint8_t { kRank, kScore, kLex };
 Status ZRange(ReadContext& ctx, Args args, resp::Writer& reply);
-Status ZRangeByScore(ReadContext& ctx, Args args, resp::Writer& reply);
-Status ZRangeByLex(ReadContext& ctx, Args args, resp::Writer& reply);
-Status ZRevRange(ReadContext& ctx, Args args, resp::Writer& reply);
-Status ZRevRangeByScore(ReadContext& ctx, Args args, resp::Writer& reply);
-Status ZRevRangeByLex(ReadContext& ctx, Args args, resp::Writer& reply);
+// The older forms of ZRANGE, whose names fix the kind of range and the direction.
+Status ShowRange(ReadContext& ctx, Args args, By by, types::Direction direction,
+                 resp::Writer& reply);
 Status ZRangeStore(WriteContext& ctx, Args args, resp::Writer& reply);
-Status ZCount(ReadContext& ctx, Args args, resp::Writer& reply);
-Status ZLexCount(ReadContext& ctx, Args args, resp::Writer& reply);
-Status ZRemRangeByRank(WriteContext& ctx, Args args, resp::Writer& reply);
-Status ZRemRangeByScore(WriteContext& ctx, Args args, resp::Writer& reply);
-Status ZRemRangeByLex(WriteContext& ctx, Args args, resp::Writer& reply);
+Status CountRange(ReadContext& ctx, Args args, By by, resp::Writer& reply);
+Status RemoveRange(WriteContext& ctx, Args args, By by, std::string_view event,
+                   resp::Writer& reply);
 
 // sorted_set_algebra_commands.cc
-Status ZUnion(ReadContext& ctx, Args args, resp::Writer& reply);
-Status ZInter(ReadContext& ctx, Args args, resp::Writer& reply);
-Status ZDiff(ReadContext& ctx, Args args, resp::Writer& reply);
-Status ZUnionStore(WriteContext& ctx, Args args, resp::Writer& reply);
-Status ZInterStore(WriteContext& ctx, Args args, resp::Writer& reply);
-Status ZDiffStore(WriteContext& ctx, Args args, resp::Writer& reply);
+enum class Algebra : uint8_t { kUnion, kInter, kDiff };
+Status ShowCombination(ReadContext& ctx, Args args, Algebra algebra, std::string_view command,
+                       resp::Writer& reply);
+Status StoreCombination(WriteContext& ctx, Args args, Algebra algebra, std::string_view command,
+                        resp::Writer& reply);
 Status ZInterCard(ReadContext& ctx, Args args, resp::Writer& reply);
 
 }  // namespace metastore::commands

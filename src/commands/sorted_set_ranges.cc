@@ -28,8 +28,6 @@ using types::SortedSetRange;
 // come.
 constexpr size_t kCompactMembers = types::EncodingLimits().zset_max_listpack_entries;
 
-enum class By : uint8_t { kRank, kScore, kLex };
-
 // strtod's form of what stands before the first zero byte: leading spaces and nothing at all, which
 // is 0, are good, and what is too large is infinite.
 bool ParseScoreBound(std::string_view text, double* score, bool* open) {
@@ -214,48 +212,14 @@ Status Show(ReadContext& ctx, Args args, const RangeForm& form, resp::Writer& re
   return Status::Ok();
 }
 
-Status Count(ReadContext& ctx, Args args, By by, resp::Writer& reply) {
-  Result<ParsedRange> range = ParseRange(by, args[2], args[3]);
-  if (!range.ok()) return range.status();
-  Result<std::optional<SortedSet>> set = FindSortedSet(ctx.view(), ctx.db(), args[1]);
-  if (!set.ok()) return set.status();
-  reply.Integer(*set ? static_cast<int64_t>((*set)->Count(range->In((*set)->size()))) : 0);
-  return Status::Ok();
-}
-
-Status Remove(WriteContext& ctx, Args args, By by, std::string_view event, resp::Writer& reply) {
-  Result<ParsedRange> range = ParseRange(by, args[2], args[3]);
-  if (!range.ok()) return range.status();
-  Result<std::optional<SortedSet>> set = FindSortedSet(ctx.txn(), ctx.db(), args[1]);
-  if (!set.ok()) return set.status();
-  uint64_t removed = 0;
-  if (*set) {
-    removed = types::RemoveRange(ctx.txn(), ctx.db(), args[1], range->In((*set)->size()));
-  }
-  if (removed > 0) NotifyRemoval(ctx, engine::kNotifyZset, event, args[1]);
-  reply.Integer(static_cast<int64_t>(removed));
-  return Status::Ok();
-}
-
 }  // namespace
 
 Status ZRange(ReadContext& ctx, Args args, resp::Writer& reply) {
   return Show(ctx, args, {}, reply);
 }
-Status ZRangeByScore(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return Show(ctx, args, {By::kScore, Direction::kForward}, reply);
-}
-Status ZRangeByLex(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return Show(ctx, args, {By::kLex, Direction::kForward}, reply);
-}
-Status ZRevRange(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return Show(ctx, args, {By::kRank, Direction::kBackward}, reply);
-}
-Status ZRevRangeByScore(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return Show(ctx, args, {By::kScore, Direction::kBackward}, reply);
-}
-Status ZRevRangeByLex(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return Show(ctx, args, {By::kLex, Direction::kBackward}, reply);
+
+Status ShowRange(ReadContext& ctx, Args args, By by, Direction direction, resp::Writer& reply) {
+  return Show(ctx, args, {by, direction}, reply);
 }
 
 Status ZRangeStore(WriteContext& ctx, Args args, resp::Writer& reply) {
@@ -279,20 +243,28 @@ Status ZRangeStore(WriteContext& ctx, Args args, resp::Writer& reply) {
   return Status::Ok();
 }
 
-Status ZCount(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return Count(ctx, args, By::kScore, reply);
+Status CountRange(ReadContext& ctx, Args args, By by, resp::Writer& reply) {
+  Result<ParsedRange> range = ParseRange(by, args[2], args[3]);
+  if (!range.ok()) return range.status();
+  Result<std::optional<SortedSet>> set = FindSortedSet(ctx.view(), ctx.db(), args[1]);
+  if (!set.ok()) return set.status();
+  reply.Integer(*set ? static_cast<int64_t>((*set)->Count(range->In((*set)->size()))) : 0);
+  return Status::Ok();
 }
-Status ZLexCount(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return Count(ctx, args, By::kLex, reply);
-}
-Status ZRemRangeByRank(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return Remove(ctx, args, By::kRank, "zremrangebyrank", reply);
-}
-Status ZRemRangeByScore(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return Remove(ctx, args, By::kScore, "zremrangebyscore", reply);
-}
-Status ZRemRangeByLex(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return Remove(ctx, args, By::kLex, "zremrangebylex", reply);
+
+Status RemoveRange(WriteContext& ctx, Args args, By by, std::string_view event,
+                   resp::Writer& reply) {
+  Result<ParsedRange> range = ParseRange(by, args[2], args[3]);
+  if (!range.ok()) return range.status();
+  Result<std::optional<SortedSet>> set = FindSortedSet(ctx.txn(), ctx.db(), args[1]);
+  if (!set.ok()) return set.status();
+  uint64_t removed = 0;
+  if (*set) {
+    removed = types::RemoveRange(ctx.txn(), ctx.db(), args[1], range->In((*set)->size()));
+  }
+  if (removed > 0) NotifyRemoval(ctx, engine::kNotifyZset, event, args[1]);
+  reply.Integer(static_cast<int64_t>(removed));
+  return Status::Ok();
 }
 
 }  // namespace metastore::commands

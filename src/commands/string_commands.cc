@@ -148,23 +148,14 @@ Status SetNx(WriteContext& ctx, Args args, resp::Writer& reply) {
   return Status::Ok();
 }
 
-Status SetWithTime(WriteContext& ctx, Args args, bool seconds, std::string_view command,
+Status SetWithTime(WriteContext& ctx, Args args, ExpireUnit unit, std::string_view command,
                    resp::Writer& reply) {
-  Result<int64_t> deadline =
-      PositiveDeadline(args[2], {.seconds = seconds, .absolute = false}, ctx.txn(), command);
+  Result<int64_t> deadline = PositiveDeadline(args[2], unit, ctx.txn(), command);
   if (!deadline.ok()) return deadline.status();
   types::PutString(ctx.txn(), ctx.db(), args[1], args[3], *deadline);
   NotifySet(ctx, args[1], *deadline);
   reply.Ok();
   return Status::Ok();
-}
-
-Status SetEx(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return SetWithTime(ctx, args, true, "setex", reply);
-}
-
-Status PSetEx(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return SetWithTime(ctx, args, false, "psetex", reply);
 }
 
 Status Get(ReadContext& ctx, Args args, resp::Writer& reply) {
@@ -334,33 +325,25 @@ Status GetRange(ReadContext& ctx, Args args, resp::Writer& reply) {
   return Status::Ok();
 }
 
-Status Increment(WriteContext& ctx, std::string_view key, int64_t delta, resp::Writer& reply) {
-  Result<int64_t> value = types::IncrementString(ctx.txn(), ctx.db(), key, delta);
+Status Increment(WriteContext& ctx, Args args, int64_t delta, resp::Writer& reply) {
+  Result<int64_t> value = types::IncrementString(ctx.txn(), ctx.db(), args[1], delta);
   if (!value.ok()) return value.status();
-  Notify(ctx, engine::kNotifyString, "incrby", key);
+  Notify(ctx, engine::kNotifyString, "incrby", args[1]);
   reply.Integer(*value);
   return Status::Ok();
-}
-
-Status Incr(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return Increment(ctx, args[1], 1, reply);
-}
-
-Status Decr(WriteContext& ctx, Args args, resp::Writer& reply) {
-  return Increment(ctx, args[1], -1, reply);
 }
 
 Status IncrBy(WriteContext& ctx, Args args, resp::Writer& reply) {
   int64_t delta;
   if (!ParseInt64(args[2], &delta)) return Status(Code::kNotInteger);
-  return Increment(ctx, args[1], delta, reply);
+  return Increment(ctx, args, delta, reply);
 }
 
 Status DecrBy(WriteContext& ctx, Args args, resp::Writer& reply) {
   int64_t delta;
   if (!ParseInt64(args[2], &delta)) return Status(Code::kNotInteger);
   if (delta == INT64_MIN) return errors::Custom("ERR decrement would overflow");
-  return Increment(ctx, args[1], -delta, reply);
+  return Increment(ctx, args, -delta, reply);
 }
 
 Status IncrByFloat(WriteContext& ctx, Args args, resp::Writer& reply) {
@@ -535,10 +518,12 @@ constexpr CommandSpec kTable[] = {
     Row("setnx key value", 3, kWrite | kDenyOom | kFast, SetNx,
         {kFirst, KeyAccess::kOW, kKeyInsert}, "1.0.0", "O(1)",
         "Stores a string unless the key exists."),
-    Row("setex key seconds value", 4, kWrite | kDenyOom, SetEx, kStores, "2.0.0", "O(1)",
+    Row("setex key seconds value", 4, kWrite | kDenyOom,
+        Bind<SetWithTime, kSeconds, Name("setex")>(), kStores, "2.0.0", "O(1)",
         "Stores a string with a TTL in seconds.")
         .With(Trait::kBrief),
-    Row("psetex key milliseconds value", 4, kWrite | kDenyOom, PSetEx, kStores, "2.6.0", "O(1)",
+    Row("psetex key milliseconds value", 4, kWrite | kDenyOom,
+        Bind<SetWithTime, kMilliseconds, Name("psetex")>(), kStores, "2.6.0", "O(1)",
         "Stores a string with a TTL in milliseconds.")
         .With(Trait::kBrief),
     Row("append key value", 3, kWrite | kDenyOom | kFast, Append, kInserts, "2.0.0",
@@ -552,9 +537,9 @@ constexpr CommandSpec kTable[] = {
         "Reads the bytes of a string between two offsets."),
     Row("substr key start end", 4, kReadonly, GetRange, kReads, "1.0.0", kRangeComplexity,
         "Works like GETRANGE, of which it is the former name."),
-    Row("incr key", 2, kWrite | kDenyOom | kFast, Incr, kChanges, "1.0.0", "O(1)",
+    Row("incr key", 2, kWrite | kDenyOom | kFast, Bind<Increment, 1>(), kChanges, "1.0.0", "O(1)",
         "Adds 1 to an integer; a missing key counts as 0."),
-    Row("decr key", 2, kWrite | kDenyOom | kFast, Decr, kChanges, "1.0.0", "O(1)",
+    Row("decr key", 2, kWrite | kDenyOom | kFast, Bind<Increment, -1>(), kChanges, "1.0.0", "O(1)",
         "Subtracts 1 from an integer; a missing key counts as 0."),
     Row("incrby key increment", 3, kWrite | kDenyOom | kFast, IncrBy, kChanges, "1.0.0", "O(1)",
         "Adds a number to an integer; a missing key counts as 0."),

@@ -1,7 +1,8 @@
-// What the command tables of the data types are written with: the usual key specifications, and
+// Building blocks for the command tables of the data types: the usual key specifications, and
 // functions that make rows and handlers.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <string_view>
 
@@ -49,6 +50,17 @@ struct RowMaker {
     row.key_specs[1] = others;
     return row;
   }
+};
+
+// A string as an option of Bind, such as the command's name for errors and notifications.
+template <size_t Size>
+struct Name {
+  constexpr explicit Name(const char (&literal)[Size]) {
+    for (size_t i = 0; i < Size; ++i) text[i] = literal[i];
+  }
+  constexpr operator std::string_view() const { return {text, Size - 1}; }  // NOLINT
+
+  char text[Size] = {};
 };
 
 template <class Context, class... Parameters>
