@@ -13,6 +13,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "disk/file.h"
 
 namespace metastore {
 namespace {
@@ -73,15 +74,9 @@ std::shared_ptr<const SpilledBytes> SpillFile::Write(std::string_view bytes) {
     offset = Allocate(bytes.size());
   }
   auto spilled = std::make_shared<const SpilledBytes>(shared_from_this(), offset, bytes.size());
-  while (!bytes.empty()) {
-    const ssize_t n = ::pwrite(fd_, bytes.data(), bytes.size(), static_cast<off_t>(offset));
-    if (n < 0 && errno == EINTR) continue;
-    if (n <= 0) {
-      Warn(LastError());
-      return nullptr;
-    }
-    offset += static_cast<size_t>(n);
-    bytes.remove_prefix(static_cast<size_t>(n));
+  if (!engine::WriteAt(fd_, offset, bytes)) {
+    Warn(LastError());
+    return nullptr;
   }
   return spilled;
 }

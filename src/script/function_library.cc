@@ -12,11 +12,6 @@ namespace {
 constexpr std::string_view kFlags[] = {"no-writes", "allow-oom", "allow-stale", "no-cluster",
                                        "allow-cross-slot-keys"};
 
-int Raise(lua_State* lua, std::string_view line) {
-  PushError(lua, line);
-  return lua_error(lua);
-}
-
 std::string_view TextAt(lua_State* lua, int index) {
   size_t size;
   const char* text = lua_tolstring(lua, index, &size);

@@ -35,12 +35,6 @@ constexpr Constant kConstants[] = {
     {"REPL_AOF", 1},  {"REPL_SLAVE", 2},  {"REPL_REPLICA", 2}, {"REPL_ALL", 3},
 };
 
-// Raises {err = line}, to which Interface::ExplainError adds the place.
-int Raise(lua_State* lua, std::string_view line) {
-  PushError(lua, line);
-  return lua_error(lua);
-}
-
 int ReplyField(lua_State* lua, const char* field) {
   if (lua_gettop(lua) != 1 || lua_type(lua, 1) != LUA_TSTRING) {
     PushError(lua, "ERR wrong number or type of arguments");

@@ -281,6 +281,11 @@ void PushError(lua_State* lua, std::string_view line) {
   lua_setfield(lua, -2, "err");
 }
 
+int Raise(lua_State* lua, std::string_view line) {
+  PushError(lua, line);
+  return lua_error(lua);
+}
+
 void WriteValue(lua_State* lua, int protocol, resp::Writer& reply) {
   ValueWriter(lua, protocol, reply).Write();
 }

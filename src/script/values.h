@@ -16,6 +16,8 @@ bool PushReply(lua_State* lua, std::string_view reply);
 
 // Pushes {err = line}, where a line without an error code gets "ERR".
 void PushError(lua_State* lua, std::string_view line);
+// Raises {err = line}, to which Interface::ExplainError adds the place.
+int Raise(lua_State* lua, std::string_view line);
 
 // Writes the value on top of the stack, and leaves it there. `protocol` is what the script has
 // chosen with redis.setresp. Charges the script for it and raises an error where it becomes too

@@ -31,7 +31,7 @@ std::string OrderKey(uint64_t order) {
 
 std::string FunctionKey(std::string_view name) {
   std::string key(engine::kFunctionPrefix);
-  for (char c : name) key.push_back(c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c);
+  for (char c : name) key.push_back(ToLowerAscii(c));
   return key;
 }
 std::string LibraryKey(std::string_view name) {
