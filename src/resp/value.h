@@ -24,7 +24,6 @@ enum class Type : uint8_t {
   kBigNumber,
   kVerbatim,
 };
-std::string_view TypeName(Type type);
 
 struct Value {
   Type type = Type::kNull;
@@ -69,8 +68,5 @@ std::string_view TakeEncoded(std::string_view* in);
 
 // Appends the bytes in double quotes, with the escapes of redis-cli and MONITOR.
 void AppendQuoted(std::string_view bytes, std::string* out);
-
-// As redis-cli prints it: (integer) 1, "text" with escapes, 1) 2) … indented.
-std::string ToString(const Value& value);
 
 }  // namespace metastore::resp

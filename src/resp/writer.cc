@@ -52,12 +52,6 @@ void AppendBulk(std::string* out, std::string_view bytes) {
   out->append("\r\n", 2);
 }
 
-template <class String>
-void AppendCommand(std::string* out, std::span<const String> args) {
-  AppendHeader(out, '*', static_cast<int64_t>(args.size()));
-  for (const String& arg : args) AppendBulk(out, arg);
-}
-
 }  // namespace
 
 void Writer::SimpleString(std::string_view line) {
@@ -230,11 +224,5 @@ bool Writer::EndCounted(Aggregate kind, size_t size) {
   Written();
   return whole;
 }
-
-void WriteCommand(std::string* out, std::span<const std::string_view> args) {
-  AppendCommand(out, args);
-}
-
-void WriteCommand(std::string* out, std::span<const std::string> args) { AppendCommand(out, args); }
 
 }  // namespace metastore::resp

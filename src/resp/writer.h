@@ -150,8 +150,4 @@ void WriteCounted(Writer& reply, Aggregate kind, Walk walk) {
   WriteCounted(reply, kind, std::nullopt, walk);
 }
 
-// Appends a request in the form clients send it: an array of bulk strings.
-void WriteCommand(std::string* out, std::span<const std::string_view> args);
-void WriteCommand(std::string* out, std::span<const std::string> args);
-
 }  // namespace metastore::resp

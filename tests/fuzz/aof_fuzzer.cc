@@ -3,6 +3,7 @@
 #include "migration/transfer/aof_reader.h"
 #include "resp/writer.h"
 #include "tests/fuzz/fuzzer.h"
+#include "tests/support/resp_text.h"
 
 using namespace metastore;
 

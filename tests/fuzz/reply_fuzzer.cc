@@ -4,6 +4,7 @@
 
 #include "resp/value.h"
 #include "tests/fuzz/fuzzer.h"
+#include "tests/support/resp_text.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace metastore;

@@ -8,6 +8,7 @@
 #include "resp/parser.h"
 #include "resp/writer.h"
 #include "tests/fuzz/fuzzer.h"
+#include "tests/support/resp_text.h"
 
 namespace metastore {
 namespace {

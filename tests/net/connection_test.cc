@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "tests/net/node.h"
+#include "tests/support/resp_text.h"
 
 namespace metastore::net {
 namespace {

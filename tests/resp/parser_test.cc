@@ -8,6 +8,7 @@
 #include "base/random.h"
 #include "resp/writer.h"
 #include "tests/resp/feed.h"
+#include "tests/support/resp_text.h"
 #include "tests/support/seed.h"
 
 namespace metastore::resp {

@@ -8,6 +8,8 @@
 #include <limits>
 #include <string>
 
+#include "tests/support/resp_text.h"
+
 namespace metastore::resp {
 namespace {
 

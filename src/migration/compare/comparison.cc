@@ -14,7 +14,11 @@ constexpr std::chrono::milliseconds kRecheckDelay(100);
 constexpr size_t kMaxSuspects = 10'000;
 constexpr size_t kKeysPerRead = 256;
 
-std::string Quoted(const std::string& name) { return resp::ToString(resp::Value::Bulk(name)); }
+std::string Quoted(const std::string& name) {
+  std::string quoted;
+  resp::AppendQuoted(name, &quoted);
+  return quoted;
+}
 
 class Comparison {
  public:
