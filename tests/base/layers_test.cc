@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <fstream>
 #include <map>
+#include <regex>
 #include <set>
 #include <sstream>
 #include <string>
@@ -131,6 +132,45 @@ TEST(LayersTest, EveryFolderOfTheSourceHasItsPlaceAndAboutFortyFilesAtMost) {
     EXPECT_LT(TierOf(TopOf(folder)), kTiers.size()) << folder;
     EXPECT_LE(count, 42) << folder;
   }
+}
+
+// The lines that compare a command's name or documentation, or keep its name in a variable.
+std::vector<std::string> NameComparisons(const Sources& sources) {
+  const std::regex pattern(
+      R"re((full_name|complexity|(spec|command|container)\)?(\.|->)(name|group|summary)))re"
+      R"re(( [=!]= |\.(starts|ends)_with\())re"
+      R"re(|[=!]= [\w.>-]*(full_name|spec(\.|->)name)\b)re"
+      R"re(|\bname = [\w.>-]*(full_name|spec(\.|->)name);)re");
+  std::vector<std::string> found;
+  for (const auto& [path, text] : sources) {
+    if (path == "commands/core/command_table.cc") continue;  // looks commands up by name
+    std::istringstream lines(text);
+    for (std::string line; std::getline(lines, line);) {
+      const auto has = [&](const char* word) { return line.find(word) != std::string::npos; };
+      // The expression is too slow for every line.
+      const bool may_match = has("full_name") || has("complexity") || has(".name") ||
+                             has(">name") || has("group ") || has("summary ");
+      if (may_match && std::regex_search(line, pattern)) {
+        found.emplace_back(path).append(": ").append(line);
+      }
+    }
+  }
+  return found;
+}
+
+TEST(LayersTest, BehaviourFollowsTraitsAndNotCommandNames) {
+  EXPECT_EQ(NameComparisons(ReadSources()), std::vector<std::string>{})
+      << "declare a trait in commands/core/command_traits.h";
+}
+
+TEST(LayersTest, AComparisonOfACommandNameIsFound) {
+  for (const char* line :
+       {"command->full_name == kMulti", "(*spec)->name != kDelete",
+        "command.spec->name.starts_with(kSort)", "spec->complexity == kConstant",
+        "blocking.name == spec.name", "const std::string& name = command.full_name;"}) {
+    EXPECT_EQ(NameComparisons({{"a.cc", line}}).size(), 1u) << line;
+  }
+  EXPECT_TRUE(NameComparisons({{"a.cc", "reply.Bulk(command.full_name);"}}).empty());
 }
 
 TEST(LayersTest, AnIncludeThatPointsUpIsFound) {
