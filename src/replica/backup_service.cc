@@ -12,6 +12,7 @@
 #include "commands/core/errors.h"
 #include "disk/file.h"
 #include "replica/roles/disk_room.h"
+#include "resp/writer.h"
 
 namespace metastore::replica {
 namespace {
@@ -39,15 +40,14 @@ BackupService::BackupService(BackupServiceOptions options, engine::Engine* engin
                              const engine::LogStore* log, Worker* worker, const Clock* clock)
     : options_(std::move(options)),
       worker_(worker),
-      node_{
-          .options = options_.backup,
-          .data_directory = options_.directory,
-          .engine = engine,
-          .log = log,
-          .clock = clock,
-          .headroom_bytes = HeadroomBytes(options_),
-          .free_bytes = FreeDiskBytes,
-          .read_barrier = [this](std::function<void(bool)> done) { ReadBarrier(std::move(done)); }},
+      node_{.options = options_.backup,
+            .data_directory = options_.directory,
+            .engine = engine,
+            .log = log,
+            .clock = clock,
+            .headroom_bytes = HeadroomBytes(options_),
+            .free_bytes = FreeDiskBytes,
+            .read_barrier = options_.read_barrier},
       saves_(options_.directory, engine, worker, clock, options_.changes) {}
 
 void BackupService::Start() {
@@ -73,15 +73,16 @@ void BackupService::Stop() {
 
 bool BackupService::StartSave(Backups::Done done) {
   if (!saves_.Begin(std::move(done))) return false;
-  ReadBarrier([this](bool granted) { saves_.Write(granted); });
+  options_.read_barrier([this](bool granted) { saves_.Write(granted); });
   return true;
 }
 
 void BackupService::SubmitSave(Lane lane, uint64_t ticket) {
   const auto answer = [this, lane, ticket](const Status& status) {
-    options_.answer(lane, ticket, [&](resp::Writer& reply) {
-      status.ok() ? reply.Ok() : commands::WriteError(status, reply);
-    });
+    std::string encoded;
+    resp::Writer reply(&encoded, 2);
+    status.ok() ? reply.Ok() : commands::WriteError(status, reply);
+    options_.replies->Reply(lane, ticket, std::move(encoded));
   };
   if (!StartSave(answer)) answer(commands::errors::SaveInProgress());
 }
@@ -96,31 +97,11 @@ void BackupService::ContinueDownload(Lane lane, uint64_t ticket, backup::Downloa
 
 backup::Downloads::Done BackupService::ReplyWithPiece(Lane lane, uint64_t ticket) {
   return [this, lane, ticket](const Result<std::string>& piece) {
-    options_.answer(lane, ticket, [&](resp::Writer& reply) {
-      piece.ok() ? reply.Bulk(*piece) : commands::WriteError(piece.status(), reply);
-    });
+    std::string encoded;
+    resp::Writer reply(&encoded, 2);
+    piece.ok() ? reply.Bulk(*piece) : commands::WriteError(piece.status(), reply);
+    options_.replies->Reply(lane, ticket, std::move(encoded));
   };
-}
-
-void BackupService::ReadBarrier(std::function<void(bool)> done) {
-  uint64_t ticket = 0;
-  {
-    MutexLock lock(mutex_);
-    ticket = ++last_ticket_;
-    barriers_[ticket] = std::move(done);
-  }
-  options_.request_read(ticket);
-}
-
-void BackupService::OnReadPermission(const ReadPermission& permission) {
-  std::function<void(bool)> done;
-  {
-    MutexLock lock(mutex_);
-    auto waiting = barriers_.extract(permission.ticket);
-    CHECK(!waiting.empty());
-    done = std::move(waiting.mapped());
-  }
-  done(permission.granted);
 }
 
 raft::Index BackupService::HoldLog(raft::Position flushed) {

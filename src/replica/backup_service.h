@@ -5,7 +5,6 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <optional>
 #include <string>
 
@@ -14,11 +13,10 @@
 #include "backup/log_archiver.h"
 #include "backup/node.h"
 #include "backup/scheduler.h"
-#include "base/mutex.h"
 #include "replica/backup.h"
 #include "replica/replica.h"
+#include "replica/reply_router.h"
 #include "replica/roles/worker.h"
-#include "resp/writer.h"
 
 namespace metastore::replica {
 
@@ -27,10 +25,10 @@ struct BackupServiceOptions {
   std::string directory;  // the node's data directory
   uint64_t disk_reserve_bytes = 0;
   uint64_t log_flush_bytes = 0;
-  // These three are called on any thread.
-  std::function<uint64_t()> changes;                  // see Backups
-  std::function<void(uint64_t ticket)> request_read;  // answered by OnReadPermission
-  std::function<void(Lane, uint64_t ticket, const std::function<void(resp::Writer&)>&)> answer;
+  // These two are called on any thread.
+  std::function<uint64_t()> changes;  // see Backups
+  std::function<void(std::function<void(bool granted)>)> read_barrier;
+  ReplyRouter* replies = nullptr;
   // The size of the Raft log after that entry. Called in the raft role.
   std::function<uint64_t(raft::Index)> log_bytes_after;
 };
@@ -54,7 +52,6 @@ class BackupService : public BackupControl {
   void BeginDownload(Lane lane, uint64_t ticket, backup::Downloads::Owner owner) override;
   void ContinueDownload(Lane lane, uint64_t ticket, backup::Downloads::Owner owner) override;
   BackupInfo Summary() const override;
-  void OnReadPermission(const ReadPermission& permission);
 
   // Raft role. The log could be truncated up to `flushed`, but must keep the entries after the
   // result. An archive that is too far behind loses that claim.
@@ -67,7 +64,6 @@ class BackupService : public BackupControl {
 
  private:
   bool StartSave(Backups::Done done);
-  void ReadBarrier(std::function<void(bool granted)> done);
   backup::Downloads::Done ReplyWithPiece(Lane lane, uint64_t ticket);
   raft::Index KeepLogAfter();
   bool SaveFillsDisk() const { return held_bytes_ > 0 && worker_->disk_nearly_full(); }
@@ -92,10 +88,6 @@ class BackupService : public BackupControl {
   raft::Position flushed_;
   raft::Index kept_after_ = UINT64_MAX;
   int64_t polled_ns_ = 0;
-
-  Mutex mutex_;
-  uint64_t last_ticket_ GUARDED_BY(mutex_) = 0;
-  std::map<uint64_t, std::function<void(bool)>> barriers_ GUARDED_BY(mutex_);
 };
 
 }  // namespace metastore::replica

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/log.h"
 #include "raft/membership.h"
 
 namespace metastore::replica {
@@ -41,15 +42,15 @@ std::shared_ptr<const ClusterState> PublishedInfo::SetCluster(
   return std::exchange(info_.cluster, std::move(state));
 }
 
-void PublishedInfo::SetAlarms(std::vector<Alarm> alarms) {
-  MutexLock lock(mutex_);
-  info_.alarms = std::move(alarms);
-}
-
-void PublishedInfo::CountOutcome(BatchOutcome outcome) {
-  if (outcome == BatchOutcome::kApplied) return;
-  MutexLock lock(mutex_);
-  ++(outcome == BatchOutcome::kUnknown ? info_.proposals_unknown : info_.proposals_not_applied);
+void PublishedInfo::WarnOfChanges(const RaftDriver& driver) {
+  const uint64_t transfers = driver.slow_disk_transfers();
+  if (std::exchange(warned_transfers_, transfers) != transfers) {
+    log::warn("transferring leadership: this node's disk syncs much more slowly than its peers'");
+  }
+  const int64_t offset_ms = driver.stamper().logged().expiry_offset_ms;
+  if (std::exchange(warned_offset_ms_, offset_ms) != offset_ms) {
+    log::warn("the wall clock was stepped; the expiry clock runs {} ms ahead of it", offset_ms);
+  }
 }
 
 void PublishedInfo::PublishSnapshots(const RaftDriver& driver, const SnapshotSender& sender,
@@ -63,8 +64,9 @@ void PublishedInfo::PublishSnapshots(const RaftDriver& driver, const SnapshotSen
 }
 
 void PublishedInfo::Publish(const RaftDriver& driver, const raft::NodeStatus& status,
-                            std::vector<raft::Index> copies, uint8_t machine_version,
+                            std::vector<raft::Index> copies, std::vector<Alarm> alarms,
                             int64_t now_ns) {
+  WarnOfChanges(driver);
   const raft::Membership& membership = driver.node().membership();
   const raft::Peer* own = raft::FindPeer(membership, status.id);
   MutexLock lock(mutex_);
@@ -72,7 +74,8 @@ void PublishedInfo::Publish(const RaftDriver& driver, const raft::NodeStatus& st
   info_.leader = status.leader;
   info_.term = status.term;
   info_.commit_index = status.commit_index;
-  info_.machine_version = machine_version;
+  info_.machine_version = driver.MachineVersion();
+  info_.alarms = std::move(alarms);
   info_.expiry_offset_ms = driver.stamper().logged().expiry_offset_ms;
   info_.command_memory_bytes = driver.stamper().CommandMemoryBytes(membership);
   info_.log_first = status.first_index;

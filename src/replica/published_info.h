@@ -25,23 +25,22 @@ class PublishedInfo {
   ReplicaInfo Get() const;
   // Returns when this node does not lead, or after `timeout`.
   void AwaitEndOfLead(std::chrono::nanoseconds timeout) const;
-  void CountOutcome(BatchOutcome outcome);
   // Returns what it replaces.
   std::shared_ptr<const ClusterState> SetCluster(std::shared_ptr<const ClusterState> state);
 
   // --- raft role -------------------------------------------------------------------------------
   void Publish(const RaftDriver& driver, const raft::NodeStatus& status,
-               std::vector<raft::Index> copies, uint8_t machine_version, int64_t now_ns);
+               std::vector<raft::Index> copies, std::vector<Alarm> alarms, int64_t now_ns);
   void PublishSnapshots(const RaftDriver& driver, const SnapshotSender& sender,
                         const SnapshotReceiver& receiver);
   // The next Publish shows it.
   void OnLinkUp(raft::NodeId peer, int64_t wall_ms) { linked_since_ms_[peer] = wall_ms; }
-  void SetAlarms(std::vector<Alarm> alarms);
   void OnLinkDown(raft::NodeId peer) { linked_since_ms_.erase(peer); }
   void OnSnapshotSent(bool ok) { ++(ok ? snapshots_sent_ : snapshots_failed_); }
   void OnSnapshotInstalled() { ++snapshots_installed_; }
 
  private:
+  void WarnOfChanges(const RaftDriver& driver);
   std::vector<PeerInfo> DescribePeers(const RaftDriver& driver, const raft::NodeStatus& status,
                                       int64_t now_ns) const;
 
@@ -50,6 +49,8 @@ class PublishedInfo {
   uint64_t snapshots_sent_ = 0;
   uint64_t snapshots_failed_ = 0;
   uint64_t snapshots_installed_ = 0;
+  uint64_t warned_transfers_ = 0;
+  int64_t warned_offset_ms_ = 0;
 
   mutable Mutex mutex_;
   mutable CondVar published_;

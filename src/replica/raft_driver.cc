@@ -20,10 +20,12 @@ constexpr int64_t kStallsPerLargeWrite = 4;
 }  // namespace
 
 RaftDriver::RaftDriver(const DriverOptions& options, const raft::LogReader* log, int64_t now_ns,
-                       DriverOutputs* out)
+                       DriverOutputs* out, PeerOutputs* peers, WorkOutputs* work)
     : options_(options),
       log_(log),
       out_(out),
+      peers_(peers),
+      work_(work),
       node_(options.raft, log),
       pending_(options.raft.id, options.incarnation),
       random_(options.seed),
@@ -230,7 +232,7 @@ void RaftDriver::OnFlushed(raft::Position flushed, raft::Index keep_after) {
   Result<raft::Membership> membership = node_.MembershipAt(upto.index);
   if (!membership.ok()) return;
   compacted_ = upto.index;
-  out_->Compact(upto, *membership);
+  work_->Compact(upto, *membership);
 }
 
 void RaftDriver::OnCompacted(raft::Index upto) {
@@ -245,8 +247,8 @@ void RaftDriver::TransferLeadership(raft::NodeId target) {
 
 void RaftDriver::ChangeMembership(raft::NodeId origin, uint64_t ticket, MembershipChange change) {
   if (changes_.size() >= kMaxChanges) {
-    out_->AnswerChange(origin, ticket,
-                       {{Code::kBusy, "too many membership changes are in progress"}, 0});
+    peers_->AnswerChange(origin, ticket,
+                         {{Code::kBusy, "too many membership changes are in progress"}, 0});
     return;
   }
   Change added;
@@ -268,7 +270,7 @@ void RaftDriver::OnChangeAnswer(uint64_t ticket, const ChangeResult& result) {
   ChangeResult answer = result;
   if (found->again && result.status.code() == Code::kNotFound) answer.status = Status::Ok();
   changes_.erase(found);
-  out_->AnswerChange(options_.raft.id, ticket, answer);
+  peers_->AnswerChange(options_.raft.id, ticket, answer);
 }
 
 void RaftDriver::PumpChanges() {
@@ -287,7 +289,7 @@ void RaftDriver::PumpChanges() {
   changes.swap(changes_);
   for (Change& change : changes) {
     if (PumpChange(change)) {
-      out_->AnswerChange(change.origin, change.ticket, change.result);
+      peers_->AnswerChange(change.origin, change.ticket, change.result);
     } else {
       changes_.push_back(std::move(change));
     }
@@ -317,7 +319,7 @@ bool RaftDriver::PumpChange(Change& change) {
       return true;
     }
     change.asked_at = node_.term();
-    out_->SendChange(node_.leader(), change.ticket, change.change);
+    peers_->SendChange(node_.leader(), change.ticket, change.change);
   }
   if (now_ns_ < change.deadline_ns) return false;
   if (change.asked_at != 0) {
@@ -389,7 +391,7 @@ void RaftDriver::Pump() {
   Pump(/*with_changes=*/true);
   if (node_.membership() != told_membership_) {
     told_membership_ = node_.membership();
-    out_->OnMembership(*told_membership_);
+    out_->OnMembership();
   }
 }
 
@@ -547,7 +549,7 @@ void RaftDriver::ForwardWaiting() {
   while (const std::string* batch = pending_.Next()) {
     // A full link would drop the batch, and every retry starts from the oldest unapplied one. While
     // a long script holds up apply, the newest batches, a kill among them, would never get through.
-    if (!out_->MayForward(followed_leader_, bytes + batch->size())) {
+    if (!peers_->MayForward(followed_leader_, bytes + batch->size())) {
       forward_progress_ns_ = now_ns_;
       break;
     }
@@ -555,12 +557,12 @@ void RaftDriver::ForwardWaiting() {
     batches.push_back(*batch);
     pending_.Advance();
     if (bytes >= kMaxForwardBytes) {
-      out_->SendForward(followed_leader_, std::move(batches));
+      peers_->SendForward(followed_leader_, std::move(batches));
       batches.clear();
       bytes = 0;
     }
   }
-  if (!batches.empty()) out_->SendForward(followed_leader_, std::move(batches));
+  if (!batches.empty()) peers_->SendForward(followed_leader_, std::move(batches));
 }
 
 void RaftDriver::AskReads() {
@@ -604,7 +606,7 @@ void RaftDriver::GrantConfirmedReads() {
   std::erase_if(confirmed_, [this](const std::pair<raft::Index, Read>& waiting) {
     const Read& read = waiting.second;
     if (waiting.first <= node_.commit_index()) {
-      out_->GrantRead(waiting.first, read.lane, read.ticket);
+      work_->GrantRead(waiting.first, read.lane, read.ticket);
     } else if (read.deadline_ns <= now_ns_) {
       out_->RefuseRead(read.lane, read.ticket);
     } else {
@@ -627,14 +629,14 @@ void RaftDriver::ObeyReady() {
       // The state comes first: a crash in between leaves a state machine ahead of the log, which
       // start-up repairs; the other way round would lose the entries the snapshot stands for.
       installing_ = true;
-      out_->Install(*ready.snapshot);
+      work_->Install(*ready.snapshot);
       held_ = std::move(ready);
       return;
     }
   }
   for (raft::Message& m : ready.messages) {
     if (m.type == raft::MessageType::kInstallSnapshot) {
-      out_->SendSnapshot(m.to);
+      work_->SendSnapshot(m.to);
     } else {
       Send(m);
     }
@@ -647,7 +649,7 @@ void RaftDriver::ObeyReady() {
     write.snapshot = ready.snapshot;
     if (writes_under_way_++ == 0) disk_watch_.OnWriteBegan(now_ns_);
     after_sync_.emplace_back(ready.persist_number, std::move(ready.messages_after_sync));
-    out_->Write(ready.persist_number, std::move(write));
+    work_->Write(ready.persist_number, std::move(write));
   } else {
     // Nothing to write, but earlier writes may be under way that these depend on.
     if (after_sync_.empty()) {
@@ -661,19 +663,19 @@ void RaftDriver::ObeyReady() {
   if (!ready.committed.empty()) {
     for (const raft::Entry& entry : ready.committed) stamper_.OnCommitted(entry);
     out_->PublishCommit(node_.commit_index());
-    out_->Apply(std::move(ready.committed));
+    work_->Apply(std::move(ready.committed));
   }
   FinishReads(ready.read_states);
 }
 
 void RaftDriver::Send(raft::Message& message) {
   if (message.type == raft::MessageType::kAppendReply) message.news_can_wait = !AwaitsCommits();
-  out_->SendRaft(message);
+  peers_->SendRaft(message);
 }
 
 bool RaftDriver::AwaitsCommits() const {
   return pending_.size() > 0 || !unasked_.empty() || !asked_.empty() || !confirmed_.empty() ||
-         out_->HasListeners();
+         work_->HasListeners();
 }
 
 void RaftDriver::MeterLog(const std::vector<raft::Entry>& entries) {
@@ -704,18 +706,18 @@ void RaftDriver::AnswerExpired(const std::vector<ExpiredBatch>& expired, bool lo
     BatchReply reply;
     reply.ticket = batch.ticket;
     reply.outcome = batch.outcome;
-    if (lost) {
-      out_->AnswerLost(batch.lane, std::move(reply));
+    if (lost || batch.seq == 0) {
+      out_->Answer(batch.lane, std::move(reply));
     } else {
-      out_->Answer(batch.lane, batch.seq, std::move(reply));
+      work_->Abandon(batch.seq, batch.lane, std::move(reply));
     }
   }
 }
 
 void RaftDriver::Abandon() {
   for (const Change& change : std::exchange(changes_, {})) {
-    out_->AnswerChange(change.origin, change.ticket,
-                       {{Code::kUnavailable, "the node is stopping"}, 0});
+    peers_->AnswerChange(change.origin, change.ticket,
+                         {{Code::kUnavailable, "the node is stopping"}, 0});
   }
   std::vector<ExpiredBatch> expired;
   pending_.ExpireAll(&expired);

@@ -1,7 +1,7 @@
 // RaftDriver: the raft role as a single-threaded state machine around raft::Node. It turns
 // waiting batches into entries, follows the leader with what is pending, pairs reads with read
 // points, and obeys each Ready in its order. It has no thread, clock or socket: time comes in,
-// work goes out through DriverOutputs, so that a simulator runs it as it is.
+// work goes out through three interfaces, so that a simulator runs it as it is.
 #pragma once
 
 #include <cstdint>
@@ -63,50 +63,63 @@ inline constexpr int64_t kMaxForwardRetryNs = 8'000'000'000;
 inline constexpr size_t kLargeWriteBytes = 8 << 20;
 inline constexpr int64_t kGraceNsPerByte = 15;
 
-class DriverOutputs {
+// What the driver sends to other nodes.
+class PeerOutputs {
  public:
-  virtual ~DriverOutputs() = default;
+  virtual ~PeerOutputs() = default;
   virtual void SendRaft(const raft::Message& message) = 0;
   // Whether the link to the leader would take batches of this total size now.
   virtual bool MayForward(raft::NodeId leader, size_t bytes) = 0;
   virtual void SendForward(raft::NodeId leader, std::vector<std::string> batches) = 0;
+  virtual void SendChange(raft::NodeId leader, uint64_t ticket, const MembershipChange& change) = 0;
+  virtual void AnswerChange(raft::NodeId origin, uint64_t ticket, const ChangeResult& result) = 0;
+};
+
+// What it asks of this node's log and state machine.
+class WorkOutputs {
+ public:
+  virtual ~WorkOutputs() = default;
   // One durable write; writes are made in the order of the calls. Answered by OnPersisted.
   virtual void Write(uint64_t persist_number, engine::LogWrite write) = 0;
   // Answered by OnApplied.
   virtual void Apply(std::vector<raft::Entry> entries) = 0;
   // Grant the read when `index` is applied.
   virtual void GrantRead(raft::Index index, Lane lane, uint64_t ticket) = 0;
-  virtual void RefuseRead(Lane lane, uint64_t ticket) = 0;
-  // `seq` 0: the batch is in no log, and nobody else answers it. Otherwise it may be applied at
-  // this moment: the apply role decides (StateMachine::Abandon).
-  virtual void Answer(Lane lane, uint64_t seq, BatchReply reply) = 0;
-  // The replies of this batch are lost in a snapshot: this is its only answer.
-  virtual void AnswerLost(Lane lane, BatchReply reply) = 0;
-  // What local readers need: the commit index their View must hold, told before anybody can hear
-  // of the entries below it, and the boot time until which this node surely leads.
-  virtual void PublishCommit(raft::Index commit_index) = 0;
-  virtual void PublishLease(int64_t lease_until_ns) = 0;
+  // The batch may be applied at this moment, so the apply role decides whether `reply` is its
+  // answer (StateMachine::Abandon).
+  virtual void Abandon(uint64_t seq, Lane lane, BatchReply reply) = 0;
   // The peer's next entry is cut; send it a snapshot, then say OnSnapshotSent.
   virtual void SendSnapshot(raft::NodeId peer) = 0;
   // Make the received snapshot the state; then OnInstalled.
   virtual void Install(const raft::SnapshotMetadata& snapshot) = 0;
   virtual void Compact(raft::Position upto, const raft::Membership& membership) = 0;
-  // The membership in force, which need not be committed yet.
-  virtual void OnMembership(const raft::Membership& membership) = 0;
-  virtual void SendChange(raft::NodeId leader, uint64_t ticket, const MembershipChange& change) = 0;
-  virtual void AnswerChange(raft::NodeId origin, uint64_t ticket, const ChangeResult& result) = 0;
+  // Clients of this node are to hear of what others write or publish.
+  virtual bool HasListeners() const = 0;
+};
+
+// What it reports to the rest of the raft role.
+class DriverOutputs {
+ public:
+  virtual ~DriverOutputs() = default;
+  virtual void RefuseRead(Lane lane, uint64_t ticket) = 0;
+  // The only answer of a batch that is in no log, or whose replies are lost in a snapshot.
+  virtual void Answer(Lane lane, BatchReply reply) = 0;
+  // What local readers need: the commit index their View must hold, told before anybody can hear
+  // of the entries below it, and the boot time until which this node surely leads.
+  virtual void PublishCommit(raft::Index commit_index) = 0;
+  virtual void PublishLease(int64_t lease_until_ns) = 0;
+  // The membership in force has changed. It need not be committed yet.
+  virtual void OnMembership() = 0;
   virtual void OnRoleChange(raft::Role role, raft::Term term, raft::NodeId leader) = 0;
   // The newest version of the state machine that all members know, taking `unheard` for those
   // that have not said.
   virtual uint8_t MachineVersion(uint8_t unheard) const = 0;
-  // Clients of this node are to hear of what others write or publish.
-  virtual bool HasListeners() const = 0;
 };
 
 class RaftDriver {
  public:
   RaftDriver(const DriverOptions& options, const raft::LogReader* log, int64_t now_ns,
-             DriverOutputs* out);
+             DriverOutputs* out, PeerOutputs* peers, WorkOutputs* work);
 
   // --- what happens; each may be called any number of times before a Pump ----------------------
   void OnTime(int64_t now_ns, int64_t wall_ms);
@@ -241,6 +254,8 @@ class RaftDriver {
   script::Limits script_limits_ = options_.script_limits;
   const raft::LogReader* const log_;
   DriverOutputs* const out_;
+  PeerOutputs* const peers_;
+  WorkOutputs* const work_;
   raft::Node node_;
   Pending pending_;
   Random random_;

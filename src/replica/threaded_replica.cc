@@ -3,44 +3,25 @@
 #include <sys/prctl.h>
 
 #include <atomic>
-#include <map>
 #include <thread>
 #include <utility>
 #include <variant>
 
-#include "base/log.h"
 #include "base/strand.h"
-#include "base/thread_role.h"
 #include "machine/evict/usage_exchange.h"
-#include "raft/membership.h"
 #include "replica/backup_service.h"
-#include "replica/callbacks.h"
-#include "replica/failover.h"
 #include "replica/jobs/all_jobs.h"
 #include "replica/jobs/job_thread.h"
-#include "replica/lease_promise.h"
-#include "replica/open_requests.h"
-#include "replica/peer.pb.h"
-#include "replica/peers/history_watch.h"
-#include "replica/peers/known_peers.h"
-#include "replica/peers/peer_reports.h"
-#include "replica/peers/replacement.h"
 #include "replica/peers/snapshot_transfer.h"
-#include "replica/published_info.h"
 #include "replica/roles/apply_role.h"
 #include "replica/roles/log_role.h"
 #include "replica/roles/worker.h"
 #include "replica/scripts/supervisor.h"
-#include "resp/writer.h"
 
 namespace metastore::replica {
 namespace {
 
-// Answers to the requests that this node makes for itself go to callbacks.
-constexpr Lane kOwnLane = kNoLane + 1;
-constexpr int64_t kTimeoutIntervalNs = 250'000'000;
-constexpr int64_t kInfoIntervalNs = 20'000'000;
-constexpr int64_t kTopologyIntervalNs = 20'000'000;
+constexpr int64_t kUsageIntervalNs = 20'000'000;
 
 // --- what comes to the raft role -----------------------------------------------------------------
 struct SubmitEvent {
@@ -65,10 +46,7 @@ using RaftEvent =
     std::variant<SubmitEvent, ReadEvent, PersistedEvent, AppliedEvent, std::function<void()>>;
 constexpr size_t kLongEvent = 4;
 
-class ThreadedReplica : public OwnedReplica,
-                        private DriverOutputs,
-                        private TransportHandler,
-                        private ApplyOutputs {
+class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutputs {
  public:
   ThreadedReplica(const ThreadedReplicaOptions& options, const Clock* clock, engine::Engine* engine,
                   engine::LogStore* log, Transport* transport)
@@ -78,16 +56,15 @@ class ThreadedReplica : public OwnedReplica,
         log_(log),
         transport_(transport),
         raft_([transport] { transport->Wake(); }),
-        log_role_({.directory = options.directory,
-                   .disk_reserve_bytes = options.disk_reserve_bytes,
-                   .on_persisted = [this](uint64_t number) { raft_.Add(PersistedEvent{number}); },
-                   .on_compacted =
-                       [this](raft::Index upto) {
-                         PostBack([this, upto] { driver_->OnCompacted(upto); });
-                       },
-                   .after_turn = [this] { Advance(); },
-                   .latency_events = &latency_events()},
-                  log, clock),
+        log_role_(
+            {.directory = options.directory,
+             .disk_reserve_bytes = options.disk_reserve_bytes,
+             .on_persisted = [this](uint64_t number) { raft_.Add(PersistedEvent{number}); },
+             .on_compacted =
+                 [this](raft::Index upto) { Post([this, upto] { driver().OnCompacted(upto); }); },
+             .after_turn = [this] { Advance(); },
+             .latency_events = &latency_events()},
+            log, clock),
         apply_role_({.node = options.driver.raft.id,
                      .incarnation = options.driver.incarnation,
                      .snapshot_directory = options.directory + "/snapshot/in",
@@ -107,7 +84,7 @@ class ThreadedReplica : public OwnedReplica,
                        return std::max(log_role_.bytes_written(),
                                        log_role_.syncs() * options_.driver.log_sector_bytes);
                      },
-                 .post_back = [this](auto done) { PostBack(std::move(done)); },
+                 .post_back = [this](auto done) { Post(std::move(done)); },
                  .on_flushed = [this](raft::Position flushed) { OnFlushed(flushed); },
                  .applied_index = [this] { return apply_role_.shown(); },
                  .apply_busy_ns = [this] { return apply_role_.busy_ns(); },
@@ -119,41 +96,14 @@ class ThreadedReplica : public OwnedReplica,
                   .disk_reserve_bytes = options.disk_reserve_bytes,
                   .log_flush_bytes = options.log_flush_bytes,
                   .changes = [this] { return apply_role_.changes(); },
-                  .request_read = [this](uint64_t ticket) { RequestBackupRead(ticket); },
-                  .answer = [this](auto lane, auto id, auto& write) { Answer(lane, id, write); },
-                  .log_bytes_after = [this](auto index) { return driver_->LogBytesBehind(index); }},
+                  .read_barrier = [this](auto done) { ReadBarrier(std::move(done)); },
+                  .replies = &replies_,
+                  .log_bytes_after = [this](auto index) { return driver().LogBytesBehind(index); }},
                  engine, log, &worker_, clock),
-        info_(options.driver.raft.id, options.topology.own.name, transport),
-        known_peers_(KnownPeersOptions{
-            .self = options.driver.raft.id,
-            .seeds = options.seeds,
-            .get_record = [log](const std::string& name) { return log->GetRecord(name); },
-            .put_record =
-                [this](std::string name, std::string value) {
-                  log_role_.PutRecord(std::move(name), std::move(value));
-                }}),
-        peer_reports_(clock,
-                      [transport](raft::NodeId to, const std::string& frame) {
-                        transport->Send(to, wire::Channel::kRaft, frame);
-                      },
-                      {.command_memory_bytes = options.driver.command_memory_bytes,
-                       .shared_options = options.shared_options,
-                       .on_report =
-                           [this](raft::NodeId peer, int64_t wall_ms, uint64_t memory_bytes) {
-                             ReadClock();
-                             driver_->OnReport(peer, wall_ms, memory_bytes);
-                           }}),
-        promise_(log->GetRecord(kPromiseRecord), options.driver.raft.election_ticks),
-        history_watch_(options.driver.raft.id, options.require_all_founders, clock->BootNs()),
-        topology_watch_(options.topology),
         active_expire_(options.active_expire) {
     apply_role_.AdoptMembership(log->start_membership());
-    known_peers_.OnApplied(apply_role_.membership());
-    std::shared_ptr<const ClusterState> cluster = apply_role_.MakeClusterState();
-    info_.SetCluster(cluster);
-    topology_watch_.OnApplied(cluster);
-    // Answers to the changes that an earlier run asked for must not be taken for this one's.
-    next_change_ = options.driver.seed;
+    role_.Adopt(apply_role_.membership(), apply_role_.MakeClusterState());
+    RouteFrames();
     eviction_.wake = [this] {
       if (leads_) jobs_.Wake();
     };
@@ -162,50 +112,34 @@ class ThreadedReplica : public OwnedReplica,
   ~ThreadedReplica() override { Stop(); }
 
   // --- Replica, io role ------------------------------------------------------------------------
-  void SetLane(Lane lane, LaneSink* sink) override {
-    if (lanes_.size() <= lane) lanes_.resize(lane + 1);
-    lanes_[lane] = sink;
-  }
+  void SetLane(Lane lane, LaneSink* sink) override { replies_.SetLane(lane, sink); }
   void Submit(Lane lane, uint64_t ticket, std::string body, uint32_t count) override {
-    if (!open_writes_.Open({lane, ticket, clock_->BootNs()})) {
-      return Fail(lane, ticket, BatchOutcome::kNotApplied);
-    }
+    if (!replies_.OpenWrite(lane, ticket)) return;
     raft_.Add(SubmitEvent{lane, ticket, std::move(body), count});
   }
   void LogTime(Lane lane, uint64_t ticket) override {
     BatchBuilder batch;
     batch.Add(ItemKind::kExpire, 2, 0, {});
-    const uint64_t own_ticket = own_writes_.Add([=, this](const BatchReply& reply) {
-      const bool applied = reply.outcome == BatchOutcome::kApplied;
-      Route(lane, ReadPermission{ticket, applied, /*logs_time=*/true});
+    const ReplyAddress own = replies_.OwnWrite([=, this](const BatchReply& reply) {
+      replies_.OnTimeLogged(lane, ticket, reply.outcome == BatchOutcome::kApplied);
     });
-    Submit(kOwnLane, own_ticket, batch.Take(), 1);
+    Submit(own.lane, own.ticket, batch.Take(), 1);
   }
   void EndTurn(bool is_idle) override { is_idle ? AdvanceAlone() : Advance(); }
   bool SyncsAreQuick() const override { return log_role_.syncs_are_quick(); }
-  bool MayReadNow() override {
-    // The lease first: while it holds, no other node can have acknowledged anything that the
-    // commit index read after it does not cover.
-    if (!LeaseHolds()) return false;
-    const raft::Index commit = commit_.load(std::memory_order_acquire);
-    if (apply_role_.shown() < commit) apply_role_.Show();
-    return apply_role_.readable() >= commit;
-  }
+  bool MayReadNow() override { return role_.gate().MayReadNow(apply_role_); }
   void RequestRead(Lane lane, uint64_t ticket) override {
-    if (!open_reads_.Open({lane, ticket, clock_->BootNs()})) {
-      Route(lane, ReadPermission{ticket, false});
-    } else if (LeaseHolds()) {
-      apply_role_.GrantRead(commit_.load(std::memory_order_acquire), lane, ticket);
+    if (!replies_.OpenRead(lane, ticket)) return;
+    if (const std::optional<raft::Index> index = role_.gate().ReadIndex()) {
+      apply_role_.GrantRead(*index, lane, ticket);
       if (apply_role_.IsSlow()) transport_->Wake();
     } else {
       raft_.Add(ReadEvent{lane, ticket});
     }
   }
-  void CancelRead(Lane lane, uint64_t ticket) override { open_reads_.Close(lane, ticket); }
+  void CancelRead(Lane lane, uint64_t ticket) override { replies_.CancelRead(lane, ticket); }
   std::unique_ptr<engine::View> NewView() const override {
-    const int64_t estimate_ms =
-        clock_->BootNs() / 1'000'000 + expiry_distance_ms_.load(std::memory_order_relaxed);
-    return engine_->NewView(PreferOwnClock(clock_->WallMs(), estimate_ms));
+    return engine_->NewView(role_.gate().ViewTimeMs());
   }
   void SubmitWhenCurrent(Lane lane, uint64_t ticket, std::function<std::string()> reply) override {
     RequestOwnRead([=, this](const ReadPermission&) { AnswerInSteps(lane, ticket, reply); });
@@ -215,9 +149,8 @@ class ThreadedReplica : public OwnedReplica,
       apply_role_.AwaitShown();
       const bool flushed = SurviveIfFull(engine_->Flush());
       engine_->DropCaches();
-      Answer(lane, ticket, [&](resp::Writer& writer) {
-        flushed ? writer.Ok() : writer.Error("ERR cannot flush: the disk is full; free some space");
-      });
+      Reply(lane, ticket,
+            flushed ? "+OK\r\n" : "-ERR cannot flush: the disk is full; free some space\r\n");
     });
   }
   void AwaitShown() override { apply_role_.AwaitShown(); }
@@ -225,13 +158,11 @@ class ThreadedReplica : public OwnedReplica,
   // --- Replica, any thread ---------------------------------------------------------------------
   void Tell(const std::shared_ptr<const engine::CommitEvents>& events) override { Deliver(events); }
   void Reply(Lane lane, uint64_t ticket, std::string_view reply) override {
-    Answer(lane, ticket, [reply](resp::Writer& writer) { writer.Raw(reply); });
+    replies_.Reply(lane, ticket, std::string(reply));
   }
   const PresenceStatus* presence() const override { return &apply_role_.presence(); }
   ReplicaInfo Info() const override {
-    ReplicaInfo info = info_.Get();
-    info.has_lease = LeaseHolds();
-    info.failover_pending = failover_.pending();
+    ReplicaInfo info = role_.Info();
     info.applied_index = apply_role_.applied();
     if (info.applied_index < options_.driver.raft.hard_state.commit_index) info.loading = true;
     log_role_.sync_latency().AddTo(&info.log_sync_latency);
@@ -241,38 +172,26 @@ class ThreadedReplica : public OwnedReplica,
     info.log_disk_bytes = log_role_.disk_bytes();
     info.expired_keys = apply_role_.expired_keys();
     info.expired_fields = apply_role_.expired_fields();
-    info.state_compared_index = peer_reports_.state_compared_index();
-    info.state_differs = peer_reports_.state_differs();
-    info.clocks_differ = peer_reports_.clocks_differ();
-    info.options_differ = peer_reports_.options_differ();
     return info;
   }
   engine::EngineStats EngineStats() const override { return engine_->Stats(); }
   bool DiskNearlyFull() const override {
-    return worker_.disk_nearly_full() || peer_reports_.majority_nearly_full();
+    return worker_.disk_nearly_full() || role_.majority_nearly_full();
   }
-  void ChangeMembership(MembershipChange change,
-                        std::function<void(const ChangeResult&)> done) override {
-    PostBack([this, change = std::move(change), done = std::move(done)]() mutable {
-      // A node that was alone has not listened so far.
-      Status listening = change.add.empty() ? Status::Ok() : transport_->Listen();
-      if (!listening.ok()) return done({listening, 0});
-      uint64_t ticket = next_change_++;
-      change_answers_[ticket] = std::move(done);
-      driver_->ChangeMembership(options_.driver.raft.id, ticket, std::move(change));
-    });
+  void ChangeMembership(MembershipChange change, ChangeDone done) override {
+    role_.ChangeMembership(std::move(change), std::move(done));
   }
   void ChangeOptions(const OptionChanges& changes) override {
     if (changes.active_expire) active_expire_.store(*changes.active_expire);
     if (changes.own_clients) apply_role_.SetOwnClientSettings(*changes.own_clients);
     if (changes.caches) engine_->ResizeCaches(*changes.caches);
-    PostBack([this, changes] {
-      if (changes.script_limits) driver_->set_script_limits(*changes.script_limits);
-      if (changes.snapshot_bytes_per_second) sender_->SetRate(*changes.snapshot_bytes_per_second);
+    Post([this, changes] {
+      if (changes.script_limits) driver().set_script_limits(*changes.script_limits);
+      if (changes.snapshot_bytes_per_second) sender_.SetRate(*changes.snapshot_bytes_per_second);
     });
   }
   BackupControl& backups() override { return backups_; }
-  Failover& failover() override { return failover_; }
+  Failover& failover() override { return role_.failover(); }
   evict::NodeState* eviction() override { return &eviction_; }
   ScriptSupervisor* scripts() override { return &scripts_; }
   const jobs::Board* job_board() const override { return &jobs_.board(); }
@@ -280,14 +199,12 @@ class ThreadedReplica : public OwnedReplica,
   // --- Replica, main thread --------------------------------------------------------------------
   Status Start() override {
     CHECK(!running_);
-    if (const auto record = promise_.NextRecord(0)) {
-      RETURN_IF_ERROR(log_->PutRecord(kPromiseRecord, *record));
-    }
+    RETURN_IF_ERROR(role_.Start(log_, *engine_->NewView(0),
+                                std::bind_front(&engine::LogStore::PutRecord, log_)));
     running_ = true;
     worker_.Start();
-    MakeRaftRole();
     log_role_.Start();
-    apply_role_.Start(lanes_);
+    apply_role_.Start(replies_.lanes());
     raft_thread_ = std::thread([this] { RaftMain(); });
     jobs_.Start();
     backups_.Start();
@@ -295,18 +212,18 @@ class ThreadedReplica : public OwnedReplica,
   }
 
   void HandOver() override {
-    const ReplicaInfo info = info_.Get();
+    const ReplicaInfo info = role_.Info();
     if (info.role != raft::Role::kLeader || info.peers.empty()) return;
-    PostBack([this] { driver_->TransferLeadership(raft::kNoNode); });
-    info_.AwaitEndOfLead(std::chrono::seconds(1));
+    Post([this] { driver().TransferLeadership(raft::kNoNode); });
+    role_.published().AwaitEndOfLead(std::chrono::seconds(1));
   }
 
   void Stop() override {
     if (!running_) return;
     running_ = false;
     jobs_.Stop();
-    PostBack([this] {
-      driver_->Abandon();
+    Post([this] {
+      driver().Abandon();
       transport_->Stop();
     });
     raft_thread_.join();
@@ -321,28 +238,25 @@ class ThreadedReplica : public OwnedReplica,
 
  private:
   void RequestOwnRead(Callbacks<ReadPermission>::Callback done) {
-    RequestRead(kOwnLane, own_reads_.Add(std::move(done)));
+    const ReplyAddress own = replies_.OwnRead(std::move(done));
+    RequestRead(own.lane, own.ticket);
   }
   // Unlike a client's write, this does not time out while apply is busy.
   void Propose(BatchBuilder items, const std::function<void()>& done) {
-    const uint64_t ticket = own_writes_.Add([done](const BatchReply&) { done(); });
+    const ReplyAddress own = replies_.OwnWrite([done](const BatchReply&) { done(); });
     const uint32_t count = items.count();
-    raft_.Add(SubmitEvent{kOwnLane, ticket, items.Take(), count});
+    raft_.Add(SubmitEvent{own.lane, own.ticket, items.Take(), count});
     Advance();
   }
 
-  void RequestBackupRead(uint64_t ticket) {
-    PostBack([this, ticket] {
-      RequestOwnRead([this, ticket](const ReadPermission& permission) {
-        backups_.OnReadPermission({ticket, permission.granted});
-      });
-    });
+  void ReadBarrier(const std::function<void(bool granted)>& done) {
+    Post([this, done] { RequestOwnRead([done](const auto& answer) { done(answer.granted); }); });
   }
 
   void AnswerInSteps(Lane lane, uint64_t ticket, const std::function<std::string()>& step) {
-    const std::string reply = step();
+    std::string reply = step();
     if (reply.empty()) return worker_.Post([=, this] { AnswerInSteps(lane, ticket, step); });
-    Answer(lane, ticket, [&](resp::Writer& writer) { writer.Raw(reply); });
+    replies_.Reply(lane, ticket, std::move(reply));
   }
 
   JobThreadOptions MakeJobThreadOptions() {
@@ -356,7 +270,7 @@ class ThreadedReplica : public OwnedReplica,
     const int64_t now_ns = clock_->BootNs();
     // Both terms are rounded, so their sum can be a millisecond ahead.
     return {.now_ns = now_ns,
-            .expiry_clock_ms = now_ns / 1'000'000 + expiry_distance_ms_.load() - 1,
+            .expiry_clock_ms = role_.gate().ExpiryClockMs(now_ns) - 1,
             .logged_ms = engine_->NewView(0)->now_ms(),
             .applied = apply_role_.shown(),
             .may_propose = leads && !interest().IsExpiryPaused(clock_->WallMs()),
@@ -370,11 +284,11 @@ class ThreadedReplica : public OwnedReplica,
     options.request_timeout_ns = options_.driver.request_timeout_ns;
     options.wake = [this] { transport_->Wake(); };
     options.submit = [this](std::string batch) {
-      driver_->Submit(kNoLane, 0, std::move(batch), 1);
+      driver().Submit(kNoLane, 0, std::move(batch), 1);
     };
     options.broadcast = [this](std::string_view message) {
       if (interest().machine_version() < engine::kBoundedWork) return;
-      for (const raft::Peer& peer : driver_->node().membership().peers) {
+      for (const raft::Peer& peer : driver().node().membership().peers) {
         if (peer.id == options_.driver.raft.id) continue;
         transport_->Send(peer.id, wire::Channel::kRaft,
                          wire::MakeFrame(wire::FrameType::kScripts, message));
@@ -383,123 +297,64 @@ class ThreadedReplica : public OwnedReplica,
     return options;
   }
 
-  bool LeaseHolds() const {
-    int64_t until = lease_until_.load(std::memory_order_acquire);
-    return until == INT64_MAX || (until > 0 && clock_->BootNs() < until);
-  }
-
   // --- raft role -------------------------------------------------------------------------------
-  void MakeRaftRole() {
-    started_ns_ = now_ns_ = clock_->BootNs();
-    DriverOptions options = options_.driver;
-    options.raft.earlier_promise_ticks = promise_.recorded_ticks();
-    known_peers_.ReadAddition(&options);
-    driver_ =
-        std::make_unique<RaftDriver>(options, log_, now_ns_, static_cast<DriverOutputs*>(this));
-    ReadClock();
-    driver_->OnState(*engine_->NewView(0));
-    sender_ = std::make_unique<SnapshotSender>(
-        engine_, transport_, &worker_, options_.directory + "/snapshot/out",
-        options_.snapshot_bytes_per_second, [this](raft::NodeId peer, bool ok, raft::Index index) {
-          info_.OnSnapshotSent(ok);
-          driver_->OnSnapshotSent(peer, ok, index);
-        });
-    receiver_ = std::make_unique<SnapshotReceiver>(transport_, &worker_,
-                                                   options_.directory + "/snapshot/in",
-                                                   [this](const raft::SnapshotMetadata& snapshot) {
-                                                     return driver_->OnSnapshotReceived(snapshot);
-                                                   });
+  void RouteFrames() {
+    using enum wire::FrameType;
+    PeerRouter& peers = role_.peers();
+    peers.Handle({kSnapshotOffer, kSnapshotChunk, kSnapshotAck}, [this](auto from, auto& frame) {
+      if (frame.type == kSnapshotChunk) receiver_.OnChunk(from, frame.body);
+      if (frame.type == kSnapshotAck) sender_.OnAck(from, frame.body, role_.now_ns());
+      // The copy that is being installed lies where the next one would be written; the leader
+      // offers again.
+      if (frame.type == kSnapshotOffer && !driver().awaits_install()) {
+        receiver_.OnOffer(from, frame.body, driver().node().commit_index());
+      }
+      return true;
+    });
+    peers.Handle({kKeyUses}, [this](auto from, auto& frame) {
+      return usage_exchange_.OnFrame(from, frame.body, role_.now_ns() / 1'000'000);
+    });
+    peers.Handle({kScripts},
+                 [this](auto from, auto& frame) { return scripts_.OnFrame(from, frame.body); });
   }
 
   void RaftMain() {
     prctl(PR_SET_NAME, "raft");
-    transport_->Run(this);
+    transport_->Run(&role_);
     raft_.Close();
     raft_.Enter();
-    sender_->CancelAll();
+    sender_.CancelAll();
     raft_.Leave();
   }
 
-  void Enter() override ACQUIRE(raft_.at_work_) {
-    raft_.Enter();
-    raft_role_.Bind();
-  }
+  void Enter() override ACQUIRE(raft_.at_work_) { raft_.Enter(); }
   void Leave() override RELEASE(raft_.at_work_) {
     raft_.Leave();
     Advance();
   }
 
   void OnTurn() override REQUIRES(raft_.at_work_) {
-    raft_role_.Assert();
     std::vector<RaftEvent>& events = raft_.TakeAll();
-    ReadClock();  // behind it: an entry may not be older than its commands
+    role_.ReadClock();  // behind it: an entry may not be older than its commands
     Take(events);
-    sender_->OnTime(now_ns_);
-    scripts_.OnTurn(driver_->node(), driver_->script_limits().steps, apply_role_.shown());
-    driver_->Pump();
-    const raft::Node& node = driver_->node();
+    const raft::Node& node = driver().node();
+    sender_.OnTime(role_.now_ns());
+    scripts_.OnTurn(node, driver().script_limits().steps, apply_role_.shown());
+    role_.Turn();
     const bool alone =
         node.membership().peers.size() == 1 && node.membership_index() <= apply_role_.shown();
     apply_role_.ReleaseReads(alone ? node.term() : 0);
-    transport_->AcceptForwards(driver_->WantsForwards());
-    if (now_ns_ - last_info_ns_ >= kInfoIntervalNs) {
-      usage_exchange_.OnTick(node.membership(), interest().machine_version(), now_ns_ / 1'000'000);
-      if (const auto target = failover_.Poll(node.GetStatus(), now_ns_)) {
-        driver_->TransferLeadership(*target);
-      }
-      PublishInfo();
+    const int64_t now_ns = role_.now_ns();
+    if (now_ns - last_usage_ns_ >= kUsageIntervalNs) {
+      last_usage_ns_ = now_ns;
+      usage_exchange_.OnTick(node.membership(), interest().machine_version(), now_ns / 1'000'000);
     }
-    if (now_ns_ - last_topology_ns_ >= kTopologyIntervalNs) TellTopology();
-    std::optional<raft::NodeId> successor =
-        peer_reports_.OnTurn(driver_->node(), worker_.disk_nearly_full(), now_ns_);
-    if (successor) driver_->TransferLeadership(*successor);
-    if (now_ns_ - last_timeouts_ns_ >= kTimeoutIntervalNs) TimeOutRequests();
-    if (const auto flushed = backups_.PollLogHold(now_ns_)) OnFlushed(*flushed);
-    if (auto record = promise_.NextRecord((now_ns_ - started_ns_) / options_.driver.tick_ns)) {
-      log_role_.PutRecord(kPromiseRecord, std::move(*record));
-    }
-  }
-
-  // The driver times out what waits for a majority. This covers what waits for apply.
-  void TimeOutRequests() {
-    last_timeouts_ns_ = now_ns_;
-    const int64_t began_ns = now_ns_ - options_.driver.request_timeout_ns;
-    for (const OpenRequests::Request& read : open_reads_.Expire(began_ns)) {
-      Route(read.lane, ReadPermission{read.ticket, false});
-    }
-    const int64_t stalled_ns = apply_stall_.Sample(now_ns_, apply_role_.CpuNs());
-    if (stalled_ns < options_.driver.request_timeout_ns) return;
-    // Later than the driver, which may know that the write was not applied.
-    for (const OpenRequests::Request& write : open_writes_.Expire(began_ns - kTimeoutIntervalNs)) {
-      Fail(write.lane, write.ticket, BatchOutcome::kUnknown);
-    }
+    if (const auto flushed = backups_.PollLogHold(now_ns)) OnFlushed(*flushed);
   }
 
   void SendKeyUses(raft::NodeId to, std::string_view body) {
     // Heartbeats must not queue behind it.
     transport_->Send(to, wire::Channel::kAppend, wire::MakeFrame(wire::FrameType::kKeyUses, body));
-  }
-
-  void ExpectWrite(size_t bytes) {
-    if (!driver_->ExpectWrite(bytes)) return;
-    driver_->PumpBriefly();
-    transport_->Flush();
-  }
-
-  void TellTopology() {
-    last_topology_ns_ = now_ns_;
-    const raft::Node& node = driver_->node();
-    std::optional<std::vector<std::string>> words =
-        topology_watch_.Next(now_ns_, node.GetStatus(), node.membership(),
-                             [this](raft::NodeId id) { return transport_->LastContactNs(id); });
-    if (!words) return;
-    BatchBuilder batch;
-    const std::vector<std::string_view> args(words->begin(), words->end());
-    batch.Add(ItemKind::kTopology, 2, 0, args);
-    const uint64_t ticket = own_writes_.Add(
-        [this](const BatchReply&) { PostBack([this] { topology_watch_.OnAnswered(now_ns_); }); });
-    driver_->Submit(kOwnLane, ticket, batch.Take(), 1);
-    driver_->Pump();
   }
 
   void Take(std::vector<RaftEvent>& events) {
@@ -526,341 +381,68 @@ class ThreadedReplica : public OwnedReplica,
   void TryRaft() {
     raft_.TryDo([](const RaftEvent& event) { return event.index() != kLongEvent; },
                 [this](std::vector<RaftEvent>& events) {
-                  raft_role_.Bind();
-                  ReadClock();
+                  role_.ReadClock();
                   Take(events);
-                  driver_->PumpBriefly();
-                  transport_->Flush();
+                  role_.TurnBriefly();
                 });
   }
 
-  void ReadClock() {
-    now_ns_ = clock_->BootNs();
-    if (driver_->node().last_index() == 0) {
-      driver_->SetMayFound(history_watch_.MayFound(driver_->node().membership(), now_ns_));
-    }
-    driver_->OnTime(now_ns_, clock_->WallMs());
-  }
-
-  void On(SubmitEvent& e) {
-    ExpectWrite(e.body.size());
-    driver_->Submit(e.lane, e.ticket, std::move(e.body), e.count);
-  }
-  void On(ReadEvent& e) { driver_->RequestRead(e.lane, e.ticket); }
-  void On(PersistedEvent& e) { driver_->OnPersisted(e.persist_number); }
-  void On(AppliedEvent& e) { driver_->OnApplied(e.position, e.own_seq); }
+  void On(SubmitEvent& e) { role_.Submit(e.lane, e.ticket, std::move(e.body), e.count); }
+  void On(ReadEvent& e) { driver().RequestRead(e.lane, e.ticket); }
+  void On(PersistedEvent& e) { driver().OnPersisted(e.persist_number); }
+  void On(AppliedEvent& e) { driver().OnApplied(e.position, e.own_seq); }
   void On(std::function<void()>& f) { f(); }
 
-  bool OnFrame(raft::NodeId from, const wire::Frame& frame) override {
-    raft_role_.Assert();
-    // This node may have had no history yet when it accepted the peer.
-    if (HistoriesDiffer(known_peers_.HistoryId(from), driver_->stamper().logged().history_id))
-      return false;
-    switch (frame.type) {
-      case wire::FrameType::kRaft: {
-        Result<raft::Message> message = wire::DecodeRaft(frame.body);
-        if (!message.ok() || message->from != from) return false;
-        // The log waits for room: entries would only pile up. The leader sends them again.
-        if (log_role_.waits_for_room() && message->type == raft::MessageType::kAppend) return true;
-        ReadClock();
-        driver_->OnRaftMessage(std::move(*message));
-        return true;
-      }
-      case wire::FrameType::kForward: {
-        ExpectWrite(frame.body.size());
-        peer::Forward forward;
-        if (!forward.ParseFromArray(frame.body.data(), static_cast<int>(frame.body.size()))) {
-          return false;
-        }
-        for (std::string& batch : *forward.mutable_batches()) {
-          Status status = CheckForwardedBatch(batch, from, options_.find_command);
-          if (!status.ok()) {
-            log::error("node {} forwarded an invalid proposal: {}", from, status.message());
-            return false;
-          }
-          driver_->OnForward(std::move(batch));
-        }
-        return true;
-      }
-      case wire::FrameType::kSnapshotOffer:
-        // The copy that is being installed lies where the next one would be written; the leader
-        // offers again.
-        if (driver_->awaits_install()) return true;
-        receiver_->OnOffer(from, frame.body, driver_->node().commit_index());
-        return true;
-      case wire::FrameType::kSnapshotChunk:
-        receiver_->OnChunk(from, frame.body);
-        return true;
-      case wire::FrameType::kSnapshotAck:
-        sender_->OnAck(from, frame.body, now_ns_);
-        return true;
-      case wire::FrameType::kStateDigest:
-      case wire::FrameType::kDiskState:
-      case wire::FrameType::kCopies:
-        return peer_reports_.OnFrame(from, frame, now_ns_);
-      case wire::FrameType::kKeyUses:
-        return usage_exchange_.OnFrame(from, frame.body, now_ns_ / 1'000'000);
-      case wire::FrameType::kScripts:
-        return scripts_.OnFrame(from, frame.body);
-      case wire::FrameType::kChange: {
-        Result<wire::AskedChange> asked = wire::DecodeChange(frame.body);
-        if (!asked.ok()) return false;
-        driver_->ChangeMembership(from, asked->ticket, std::move(asked->change));
-        return true;
-      }
-      case wire::FrameType::kChangeAnswer: {
-        Result<wire::AnsweredChange> answered = wire::DecodeChangeAnswer(frame.body);
-        if (!answered.ok()) return false;
-        driver_->OnChangeAnswer(answered->ticket, answered->result);
-        return true;
-      }
-      case wire::FrameType::kHello:
-      case wire::FrameType::kRefusal:
-      case wire::FrameType::kJoin:
-      case wire::FrameType::kJoinAnswer:
-      case wire::FrameType::kPing:
-      case wire::FrameType::kChallenge:
-      case wire::FrameType::kProof:
-        return false;
-    }
-    return true;  // of a newer version; nothing here depends on it
+  // --- RaftHost --------------------------------------------------------------------------------
+  void Post(std::function<void()> work) override { raft_.Put(std::move(work)); }
+  std::optional<std::string> GetRecord(const std::string& name) const override {
+    return log_->GetRecord(name);
   }
-
-  // A node that wants in and may not know its id yet.
-  void OnJoin(uint64_t connection, std::string_view body) override {
-    peer::Join join;
-    if (!join.ParseFromArray(body.data(), static_cast<int>(body.size()))) return;
-    if (join.has_empty_id()) return AnswerEmptyNode(connection, join);
-    if (join.url().empty()) return AnswerJoin(connection, {});
-    MembershipChange change;
-    change.add.push_back({0, join.url(), join.learner()});
-    ChangeMembership(std::move(change), [this, connection](const ChangeResult& result) {
-      AnswerJoin(connection, result);
-    });
+  void PutRecord(std::string name, std::string value) override {
+    log_role_.PutRecord(std::move(name), std::move(value));
   }
-  void AnswerEmptyNode(uint64_t connection, const peer::Join& join) {
-    peer::JoinAnswer answer;
-    ChangeResult result;
-    if (!join.url().empty()) {
-      const Result<ReplacementStep> step = Replace({join.empty_id(),
-                                                    join.url(),
-                                                    join.learner(),
-                                                    join.membership_index(),
-                                                    {join.added_term(), join.added_index()}});
-      if (step.ok()) {
-        answer.set_added_index(step->added.index);
-        answer.set_added_term(step->added.term);
-        if (!step->target) result.added = step->id;
-      } else {
-        answer.set_wait_reason(step.status().message());
-      }
-    }
-    const raft::Node& node = driver_->node();
-    answer.set_from(options_.driver.raft.id);
-    answer.set_is_empty(node.term() == 0 && driver_->has_entered() &&
-                        !known_peers_.HasSeenDisk(join.empty_id()));
-    answer.set_leads(node.role() == raft::Role::kLeader);
-    answer.set_membership_index(node.membership_index());
-    AnswerJoin(connection, result, std::move(answer));
-  }
-  Result<ReplacementStep> Replace(const ReplacementRequest& request) {
-    ReadClock();
-    Result<ReplacementStep> step = PlanReplacement(
-        driver_->node(), request,
-        [this](raft::NodeId id) { return now_ns_ - transport_->LastContactNs(id); },
-        options_.driver.raft.election_ticks * options_.driver.tick_ns);
-    if (!step.ok() || !step->target) return step;
-    RETURN_IF_ERROR(driver_->ProposeMembership(*step->target));
-    log::warn("node {} has an empty disk; {}", step->id,
-              step->added.index == 0 ? "removing it" : "adding it as a learner");
-    return step;
-  }
-  void AnswerJoin(uint64_t connection, const ChangeResult& result, peer::JoinAnswer answer = {}) {
-    answer.set_error(result.status.ok() ? "" : result.status.message());
-    answer.set_cluster(options_.cluster);
-    answer.set_id(result.added);
-    for (const raft::Peer& peer : driver_->node().membership().peers) {
-      peer::Member* member = answer.add_members();
-      member->set_id(peer.id);
-      member->set_url(peer.url);
-      member->set_learner(!peer.promote && raft::IsLearner(driver_->node().membership(), peer.id));
-    }
-    transport_->AnswerJoin(connection, wire::MakeFrame(wire::FrameType::kJoinAnswer, answer));
-  }
-
-  Greeting GreetingTo(raft::NodeId peer) override {
-    Greeting greeting = known_peers_.GreetingTo(peer, driver_->node().membership());
-    greeting.has_history = driver_->node().last_index() > 0;
-    greeting.history_id = driver_->stamper().logged().history_id;
-    return greeting;
-  }
-  void OnContact(raft::NodeId peer, const PeerContact& contact) override {
-    history_watch_.OnContact(peer, contact, driver_->node().membership(), now_ns_);
-  }
-  void OnGreeting(raft::NodeId peer, const Greeting& greeting) override {
-    if (greeting.added && driver_->OnAdded(*greeting.added)) RecordAddition();
-    if (known_peers_.OnGreeting(peer, greeting)) SetPeers();
-  }
-  bool KnowsDisk(raft::NodeId peer, uint64_t disk_incarnation) override {
-    return known_peers_.KnowsDisk(peer, disk_incarnation, driver_->node().membership());
-  }
-  std::optional<raft::Index> NotAMember(raft::NodeId peer,
-                                        raft::Index peers_membership_index) override {
-    return known_peers_.NotAMember(peer, peers_membership_index, driver_->node().membership());
-  }
-  void OnNotAMember(raft::NodeId peer, raft::Index membership_index) override {
-    // It may be behind: then this node was added after what it knows. A node that never was a
-    // member waits to be added.
-    if (!driver_->added() || membership_index <= driver_->added()->index) return;
-    log::info("node {} reports that this node is no longer a member", peer);
-    Removed();
-  }
-  void Removed() {
-    if (removed_) return;
-    removed_ = true;
-    options_.on_removed();
-  }
-
-  void OnLinkUp(raft::NodeId peer, wire::Channel channel) override {
-    if (channel == wire::Channel::kForward) driver_->OnForwardLinkUp(peer);
-    if (channel != wire::Channel::kRaft) return;
-    info_.OnLinkUp(peer, clock_->WallMs());
-    peer_reports_.OnLinkUp(peer, worker_.disk_nearly_full());
-  }
-  void OnLinkDown(raft::NodeId peer, wire::Channel channel) override {
-    if (channel == wire::Channel::kRaft) info_.OnLinkDown(peer);
-  }
-
-  void SendRaft(const raft::Message& message) override {
-    // All appends, as one that overtakes another is refused.
-    const bool appends = message.type == raft::MessageType::kAppend;
-    std::shared_ptr<const std::string> rest;
-    std::string frame = wire::EncodeRaft(message, &rest);
-    transport_->Send(message.to, appends ? wire::Channel::kAppend : wire::Channel::kRaft,
-                     std::move(frame), std::move(rest));
-  }
-  bool MayForward(raft::NodeId leader, size_t bytes) override {
-    // The margin covers the frame's own bytes.
-    return transport_->HasCapacity(leader, wire::Channel::kForward, bytes + kMaxForwardBytes);
-  }
-  void SendForward(raft::NodeId leader, std::vector<std::string> batches) override {
-    peer::Forward forward;
-    for (std::string& batch : batches) *forward.add_batches() = std::move(batch);
-    transport_->Send(leader, wire::Channel::kForward,
-                     wire::MakeFrame(wire::FrameType::kForward, forward));
-  }
+  bool LogWaitsForRoom() const override { return log_role_.waits_for_room(); }
+  bool OwnDiskNearlyFull() const override { return worker_.disk_nearly_full(); }
+  int64_t ApplyCpuNs() override { return apply_role_.CpuNs(); }
   void Write(uint64_t persist_number, engine::LogWrite write) override {
     log_role_.Write(persist_number, std::move(write));
   }
   void Apply(std::vector<raft::Entry> entries) override {
-    apply_role_.SetMade(driver_->pending().last_seq());
+    apply_role_.SetMade(driver().pending().last_seq());
     apply_role_.Apply(std::move(entries));
   }
   void GrantRead(raft::Index index, Lane lane, uint64_t ticket) override {
     apply_role_.GrantRead(index, lane, ticket);
   }
-  void RefuseRead(Lane lane, uint64_t ticket) override {
-    Deliver(lane, ReadPermission{ticket, false});
-  }
-  void Answer(Lane lane, uint64_t seq, BatchReply reply) override {
-    if (seq == 0) {
-      Deliver(lane, std::move(reply));
-    } else {
-      apply_role_.Abandon(seq, lane, std::move(reply));
-    }
-  }
-  void AnswerLost(Lane lane, BatchReply reply) override { Deliver(lane, std::move(reply)); }
-  void PublishCommit(raft::Index commit_index) override {
-    expiry_distance_ms_.store(driver_->ExpiryClockMs() - now_ns_ / 1'000'000,
-                              std::memory_order_relaxed);
-    commit_.store(commit_index, std::memory_order_release);
-  }
-  void PublishLease(int64_t lease_until_ns) override {
-    lease_until_.store(lease_until_ns, std::memory_order_release);
+  void Abandon(uint64_t seq, Lane lane, BatchReply reply) override {
+    apply_role_.Abandon(seq, lane, std::move(reply));
   }
   void SendSnapshot(raft::NodeId peer) override {
-    sender_->Start(peer, driver_->node().term(), apply_role_.shown(), now_ns_);
+    sender_.Start(peer, driver().node().term(), apply_role_.shown(), role_.now_ns());
   }
   void Install(const raft::SnapshotMetadata& snapshot) override {
-    apply_role_.SetMade(driver_->pending().last_seq());
+    apply_role_.SetMade(driver().pending().last_seq());
     apply_role_.Install(snapshot);
   }
   void Compact(raft::Position upto, const raft::Membership& membership) override {
     log_role_.Compact(upto, membership);
   }
-  void OnMembership(const raft::Membership&) override {
-    SetPeers();
-    RecordAddition();
-    PublishInfo();
-  }
-  void SetPeers() {
-    transport_->SetPeers(known_peers_.UpdateAddresses(driver_->node().membership()));
-  }
-  void RecordAddition() { known_peers_.RecordAddition(driver_->added(), driver_->has_entered()); }
-  void SendChange(raft::NodeId leader, uint64_t ticket, const MembershipChange& change) override {
-    transport_->Send(leader, wire::Channel::kRaft, wire::EncodeChange({ticket, change}));
-  }
-  void AnswerChange(raft::NodeId origin, uint64_t ticket, const ChangeResult& result) override {
-    if (origin == options_.driver.raft.id) {
-      auto waiting = change_answers_.find(ticket);
-      CHECK(waiting != change_answers_.end());
-      std::function<void(const ChangeResult&)> done = std::move(waiting->second);
-      change_answers_.erase(waiting);
-      done(result);
-      return;
-    }
-    transport_->Send(origin, wire::Channel::kRaft, wire::EncodeChangeAnswer({ticket, result}));
-  }
-  void TakeAppliedMembership(const AppliedMembership& applied) {
-    known_peers_.OnApplied(applied);
-    if (driver_->added() && applied.IsWithout(options_.driver.raft.id, *driver_->added())) {
-      Removed();
-    }
-    SetPeers();
-  }
-
-  void OnRoleChange(raft::Role role, raft::Term term, raft::NodeId leader) override {
-    std::string known = leader == raft::kNoNode || role == raft::Role::kLeader
-                            ? std::string()
-                            : ", leader is node " + std::to_string(leader);
-    log::info("became {} at term {}{}", raft::RoleName(role), term, known);
-    if (role != raft::Role::kLeader) sender_->CancelAll();
-    leads_.store(role == raft::Role::kLeader);
-    jobs_.Wake();
-    PublishInfo();
-  }
-
-  uint8_t MachineVersion(uint8_t unheard) const override {
-    return known_peers_.MachineVersion(driver_->node().membership(), unheard);
-  }
   bool HasListeners() const override { return interest().keys() || interest().messages(); }
-
-  void PublishInfo() {
-    last_info_ns_ = now_ns_;
-    apply_role_.ShowSoon();  // nobody else may ask for long
-    WarnOfChanges();
-    info_.SetAlarms(history_watch_.Alarms(driver_->node().last_index() == 0, now_ns_));
-    const raft::NodeStatus status = driver_->node().GetStatus();
-    info_.PublishSnapshots(*driver_, *sender_, *receiver_);
-    info_.Publish(*driver_, status, peer_reports_.Copies(status, now_ns_),
-                  driver_->MachineVersion(), now_ns_);
+  void OnLeadership(bool leads) override {
+    if (!leads) sender_.CancelAll();
+    leads_.store(leads);
+    jobs_.Wake();
   }
-
-  void WarnOfChanges() {
-    const uint64_t transfers = driver_->slow_disk_transfers();
-    if (std::exchange(warned_transfers_, transfers) != transfers) {
-      log::warn("transferring leadership: this node's disk syncs much more slowly than its peers'");
-    }
-    const int64_t offset_ms = driver_->stamper().logged().expiry_offset_ms;
-    if (std::exchange(warned_offset_ms_, offset_ms) != offset_ms) {
-      log::warn("the wall clock was stepped; the expiry clock runs {} ms ahead of it", offset_ms);
-    }
+  void BeforePublish(PublishedInfo& info) override {
+    apply_role_.ShowSoon();  // nobody else may ask for long
+    info.PublishSnapshots(driver(), sender_, receiver_);
   }
 
   void OnFlushed(raft::Position flushed) {
     // Peers that fetch a snapshot can make the log long, but may not fill the disk.
-    raft::Index keep_after = worker_.disk_nearly_full() ? UINT64_MAX : sender_->KeepAfter(now_ns_);
-    driver_->OnFlushed(flushed, std::min(keep_after, backups_.HoldLog(flushed)));
+    raft::Index keep_after =
+        worker_.disk_nearly_full() ? UINT64_MAX : sender_.KeepAfter(role_.now_ns());
+    driver().OnFlushed(flushed, std::min(keep_after, backups_.HoldLog(flushed)));
   }
 
   // --- apply role ------------------------------------------------------------------------------
@@ -868,75 +450,34 @@ class ThreadedReplica : public OwnedReplica,
     raft_.Add(AppliedEvent{position, own_seq});
   }
   void OnInstalled(const raft::SnapshotMetadata& snapshot, uint64_t own_seq) override {
-    PostBack([this, snapshot, own_seq] {
-      info_.OnSnapshotInstalled();
-      peer_reports_.OnInstalled();
-      driver_->OnState(*engine_->NewView(0));
-      driver_->OnInstalled(snapshot, own_seq);
-    });
+    Post([=, this] { role_.OnInstalled(snapshot, own_seq, *engine_->NewView(0)); });
   }
   void OnAppliedMembership(const AppliedMembership& membership) override {
-    PostBack([this, membership] { TakeAppliedMembership(membership); });
+    Post([this, membership] { role_.OnAppliedMembership(membership); });
   }
   void OnAppliedTopology(std::shared_ptr<const ClusterState> state) override {
-    PostBack([this, state] { topology_watch_.OnApplied(state); });
-    const std::shared_ptr<const ClusterState> before = info_.SetCluster(state);
-    if (std::optional<std::string> moved = SwitchMasterMessage(before->topology, state->topology)) {
-      log::info("the leader's client address changed: {}", *moved);
-    }
+    role_.OnAppliedTopology(state);
   }
   void OnDigests(std::vector<DigestPoint> points) override {
-    PostBack([this, points = std::move(points)] {
-      for (const DigestPoint& point : points) peer_reports_.OnApplied(point);
+    Post([this, points = std::move(points)] {
+      for (const DigestPoint& point : points) role_.reports().OnApplied(point);
     });
   }
-
-  // --- any role --------------------------------------------------------------------------------
-  void PostBack(std::function<void()> done) { raft_.Put(std::move(done)); }
   void Deliver(const std::shared_ptr<const engine::CommitEvents>& events) override {
-    if (events == nullptr) return;
-    for (LaneSink* lane : lanes_) lane->Deliver(events);
+    replies_.Deliver(events);
   }
-  void Deliver(Lane lane, BatchReply reply) override {
-    if (open_writes_.Close(lane, reply.ticket)) Route(lane, std::move(reply));
-  }
-  void Fail(Lane lane, uint64_t ticket, BatchOutcome outcome) {
-    BatchReply reply;
-    reply.ticket = ticket;
-    reply.outcome = outcome;
-    Route(lane, std::move(reply));
-  }
-  void Route(Lane lane, BatchReply reply) {
-    if (lane == kNoLane) return;
-    if (lane == kOwnLane) return own_writes_.Call(reply);
-    CHECK_LT(lane, lanes_.size());
-    info_.CountOutcome(reply.outcome);
-    lanes_[lane]->Deliver(std::move(reply));
-  }
-  // Of what is answered like a batch of one command.
-  void Answer(Lane lane, uint64_t ticket, const std::function<void(resp::Writer&)>& write) {
-    BatchReply reply;
-    reply.ticket = ticket;
-    resp::Writer writer(&reply.bytes, 2);
-    write(writer);
-    reply.ends.push_back({.at = reply.bytes.size()});
-    Deliver(lane, std::move(reply));
-  }
+  void Deliver(Lane lane, BatchReply reply) override { replies_.Deliver(lane, std::move(reply)); }
   void Deliver(Lane lane, ReadPermission permission) override {
-    if (open_reads_.Close(lane, permission.ticket)) Route(lane, permission);
+    replies_.Deliver(lane, std::move(permission));
   }
-  void Route(Lane lane, ReadPermission permission) {
-    if (lane == kOwnLane) return own_reads_.Call(permission);
-    CHECK_LT(lane, lanes_.size());
-    lanes_[lane]->Deliver(permission);
-  }
+
+  RaftDriver& driver() { return role_.driver(); }
 
   const ThreadedReplicaOptions options_;
   const Clock* const clock_;
   engine::Engine* const engine_;
   engine::LogStore* const log_;
   Transport* const transport_;
-  std::vector<LaneSink*> lanes_;
   bool running_ = false;  // main thread
 
   evict::NodeState eviction_{clock_->BootNs() / 1'000'000};
@@ -945,49 +486,32 @@ class ThreadedReplica : public OwnedReplica,
       [this](raft::NodeId to, std::string_view body) { SendKeyUses(to, body); }};
   ScriptSupervisor scripts_{MakeSupervisorOptions(), clock_};
   Strand<RaftEvent> raft_;
+  RaftRole role_{options_, clock_, transport_, this};
+  ReplyRouter& replies_ = role_.replies();
   LogRole log_role_;
   ApplyRole apply_role_;
   Worker worker_;
   BackupService backups_;
-  PublishedInfo info_;
   JobThread jobs_{MakeJobThreadOptions(), engine_,
                   jobs::MakeAllJobs({.engine = engine_,
                                      .eviction = &eviction_,
                                      .writes = &eviction_.writes,
                                      .seed = options_.driver.seed})};
-  Failover failover_;
-  Callbacks<ReadPermission> own_reads_;
-  Callbacks<BatchReply> own_writes_;
-  OpenRequests open_reads_;
-  OpenRequests open_writes_;
-
-  // The read gate (MayReadNow).
-  std::atomic<int64_t> lease_until_{0};
-  std::atomic<raft::Index> commit_{0};
-  // The expiry clock minus the monotonic clock.
-  std::atomic<int64_t> expiry_distance_ms_{0};
 
   // raft role
-  ThreadRole raft_role_;
-  std::unique_ptr<RaftDriver> driver_;
-  std::unique_ptr<SnapshotSender> sender_;
-  std::unique_ptr<SnapshotReceiver> receiver_;
-  int64_t now_ns_ = 0;
-  int64_t started_ns_ = 0;
-  int64_t last_timeouts_ns_ = 0;
-  StallDetector apply_stall_;
-  uint64_t warned_transfers_ = 0;
-  int64_t warned_offset_ms_ = 0;
-  int64_t last_info_ns_ = 0;
-  int64_t last_topology_ns_ = 0;
-  KnownPeers known_peers_;
-  PeerReports peer_reports_;
-  LeasePromise promise_;
-  HistoryWatch history_watch_;
-  TopologyWatch topology_watch_;
-  bool removed_ = false;
-  uint64_t next_change_ = 1;
-  std::map<uint64_t, std::function<void(const ChangeResult&)>> change_answers_;
+  SnapshotSender sender_{engine_,
+                         transport_,
+                         &worker_,
+                         options_.directory + "/snapshot/out",
+                         options_.snapshot_bytes_per_second,
+                         [this](raft::NodeId peer, bool ok, raft::Index index) {
+                           role_.published().OnSnapshotSent(ok);
+                           driver().OnSnapshotSent(peer, ok, index);
+                         }};
+  SnapshotReceiver receiver_{
+      transport_, &worker_, options_.directory + "/snapshot/in",
+      [this](const auto& snapshot) { return driver().OnSnapshotReceived(snapshot); }};
+  int64_t last_usage_ns_ = 0;
 
   std::atomic<bool> active_expire_;
   std::atomic<bool> leads_{false};

@@ -3,51 +3,36 @@
 //   io ──Submit, RequestRead──▶ raft ──Write──▶ log ──OnPersisted──▶ raft ──Apply──▶ apply
 //   io ◀───────────────── replies, read permissions ────────────────────────────────── apply
 //
-// raft is a RaftDriver in the transport's loop; log_role.h appends and syncs, apply_role.h runs the
+// raft is a RaftRole in the transport's loop; log_role.h appends and syncs, apply_role.h runs the
 // state machine; a worker makes, sends and receives checkpoints, flushes, and looks at the disk.
 // Each role is a strand (base/strand.h): it has a thread, but whoever brings it something brief may
 // play it. The atomics of the read gate are all that roles share.
 #pragma once
 
-#include <functional>
-#include <map>
 #include <memory>
 #include <string>
-#include <vector>
 
 #include "backup/options.h"
 #include "base/clock.h"
 #include "engine/engine.h"
 #include "machine/state_machine.h"
-#include "replica/peers/transport.h"
-#include "replica/raft_driver.h"
 #include "replica/replica.h"
-#include "replica/topology_watch.h"
+#include "replica/roles/raft_role.h"
 #include "wal/log_store.h"
 
 namespace metastore::replica {
 
-struct ThreadedReplicaOptions {
-  DriverOptions driver;
-  std::string directory;  // the node's data directory
-  std::string cluster;    // the name that a node which joins is told
-  // Where to look for the cluster before this node knows its members: of a node that joins.
-  std::map<raft::NodeId, std::string> seeds;
-  // Called once, in the raft role, when this node has learned that it was removed.
-  std::function<void()> on_removed;
+struct ThreadedReplicaOptions : RaftRoleOptions {
+  std::string directory;                   // the node's data directory
   uint64_t snapshot_bytes_per_second = 0;  // 0: no limit
   uint64_t disk_reserve_bytes = 256 << 20;
   // The engine is flushed when the log above its flushed index grows past this.
   uint64_t log_flush_bytes = 256 << 20;
   backup::Options backup;
   bool active_expire = true;
-  bool require_all_founders = false;
   OwnClientSettings own_clients;
   std::string master_name;     // Sentinel's, in what subscribers of +switch-master are told
   bool master_by_tls = false;  // and whether they are told the ports for TLS
-  TopologyOptions topology;
-  CommandFinder find_command = nullptr;
-  std::function<std::vector<std::string>()> shared_options;  // see PeerReportsOptions
 };
 
 // What the owner of a replica does with it, on the main thread.

@@ -12,13 +12,16 @@ namespace metastore::replica {
 namespace {
 
 // A driver whose disk and state machine are done with everything at once.
-class Leader : public DriverOutputs, public raft::LogReader {
+class Leader : public DriverOutputs,
+               public PeerOutputs,
+               public WorkOutputs,
+               public raft::LogReader {
  public:
   Leader() {
     DriverOptions options;
     options.raft.id = 1;
     options.raft.membership = {{1}, {}, {}, {{1, "http://node:1", false, {}}}};
-    driver_ = std::make_unique<RaftDriver>(options, this, now_ns_, this);
+    driver_ = std::make_unique<RaftDriver>(options, this, now_ns_, this, this, this);
   }
   RaftDriver& driver() { return *driver_; }
 
@@ -81,14 +84,14 @@ class Leader : public DriverOutputs, public raft::LogReader {
   }
   void GrantRead(raft::Index, Lane, uint64_t) override {}
   void RefuseRead(Lane, uint64_t) override {}
-  void Answer(Lane, uint64_t, BatchReply) override {}
-  void AnswerLost(Lane, BatchReply) override {}
+  void Abandon(uint64_t, Lane, BatchReply) override {}
+  void Answer(Lane, BatchReply) override {}
   void PublishCommit(raft::Index) override {}
   void PublishLease(int64_t) override {}
   void SendSnapshot(raft::NodeId) override {}
   void Install(const raft::SnapshotMetadata&) override {}
   void Compact(raft::Position, const raft::Membership&) override {}
-  void OnMembership(const raft::Membership&) override {}
+  void OnMembership() override {}
   void SendChange(raft::NodeId, uint64_t, const MembershipChange&) override {}
   void AnswerChange(raft::NodeId, uint64_t ticket, const ChangeResult& result) override {
     answers_[ticket] = result.status;

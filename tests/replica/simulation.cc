@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "base/log.h"
 #include "base/parse.h"
 #include "cli/tools/check.h"
 #include "commands/core/command_spec.h"
@@ -13,7 +14,7 @@
 #include "raft/membership.h"
 #include "replica/jobs/all_jobs.h"
 #include "replica/jobs/scheduler.h"
-#include "replica/peers/known_peers.h"
+#include "replica/roles/raft_role.h"
 #include "tests/replica/collection_load.h"
 #include "tests/replica/import_load.h"
 #include "tests/replica/witness.h"
@@ -30,6 +31,7 @@ namespace {
 constexpr uint64_t kChangeStreamBytes = 8 << 10;
 
 constexpr int64_t kTickNs = 10'000'000;
+constexpr Lane kClientLane = 0;
 constexpr int kKeys = 3;
 constexpr int64_t kYearMs = int64_t{365} * 86'400'000;
 constexpr int kClientsPerNode = 3;
@@ -47,9 +49,8 @@ class Disk : public raft::LogReader {
   raft::Membership membership;
   std::vector<raft::Entry> entries;  // from start.index + 1
   uint64_t runs = 0;
-  uint64_t number = 0;                  // drawn with the disk
-  std::optional<raft::Position> added;  // the addition it belongs to, as peers say
-  bool has_entered = false;
+  uint64_t number = 0;  // drawn with the disk
+  std::map<std::string, std::string> records;
   testing_support::MemoryEngine engine;
 
   uint64_t Session() const { return (number << 20) + runs; }
@@ -95,8 +96,6 @@ class Disk : public raft::LogReader {
   }
 };
 
-// Of batches that no client waits for.
-constexpr uint64_t kTopologyTicket = 0;
 // Its records as the offline check reads them.
 class StoppedDisk : public engine::StoppedNode {
  public:
@@ -130,72 +129,34 @@ struct Op {
   int64_t seen_expired_ms = 0;  // the latest deadline that a read had found expired by then
   // Where set, nothing of the above counts.
   std::shared_ptr<const CollectionLoad::Operation> on_collections = nullptr;
-  std::optional<size_t> job = {};  // a step of background work
 };
 
-// One running node; gone at a crash.
-class Run : public DriverOutputs {
+// One running node; gone at a crash. It is the clock, the network, the log, the apply role and the
+// clients of a real RaftRole.
+class SimulatedNode : private RaftHost, private Transport, private Clock, private LaneSink {
  public:
-  Run(Simulation* simulation, raft::NodeId id, Disk* disk);
+  SimulatedNode(Simulation* simulation, raft::NodeId id, Disk* disk);
 
-  void SendRaft(const raft::Message& message) override;
-  bool MayForward(raft::NodeId, size_t) override;
-  void SendForward(raft::NodeId leader, std::vector<std::string> batches) override;
-  void Write(uint64_t persist_number, engine::LogWrite write) override {
-    writes_.push_back({persist_number, std::move(write)});
-  }
-  void Apply(std::vector<raft::Entry> entries) override {
-    for (raft::Entry& entry : entries) to_apply_.push_back(std::move(entry));
-  }
-  void GrantRead(raft::Index index, Lane, uint64_t ticket) override {
-    grants_.push_back({index, ticket});
-  }
-  void RefuseRead(Lane, uint64_t ticket) override;
-  void ReadClock();
-  void Answer(Lane, uint64_t seq, BatchReply reply) override;
-  void AnswerLost(Lane, BatchReply reply) override { OnReply(reply); }
-  void PublishCommit(raft::Index commit_index) override {
-    CHECK_GE(commit_index, commit_);
-    commit_ = commit_index;
-  }
-  void PublishLease(int64_t lease_until_ns) override { lease_until_ns_ = lease_until_ns; }
-  void SendSnapshot(raft::NodeId peer) override;
-  void Install(const raft::SnapshotMetadata& snapshot) override { to_install_ = snapshot; }
-  void Compact(raft::Position upto, const raft::Membership& membership) override {
-    disk_->Cut(upto, membership);
-    driver_->OnCompacted(upto.index);
-  }
-  void OnRoleChange(raft::Role, raft::Term, raft::NodeId) override {}
-  uint8_t MachineVersion(uint8_t) const override;
-  bool HasListeners() const override { return id_ % 2 == 0; }
-  void OnMembership(const raft::Membership&) override {
-    disk_->has_entered = driver_->has_entered();
-  }
-  void SendChange(raft::NodeId leader, uint64_t ticket, const MembershipChange& change) override;
-  void AnswerChange(raft::NodeId origin, uint64_t ticket, const ChangeResult& result) override;
-  std::optional<raft::Index> NotAMember(raft::NodeId peer, const Run* its_run) const {
-    return replica::NotAMember(state_machine_.membership(), id_, peer,
-                               its_run == nullptr ? 0 : its_run->membership_index(),
-                               driver_->node().membership());
-  }
-  // See Greeting.
-  raft::Index membership_index() const {
-    const AppliedMembership& applied = state_machine_.membership();
-    return raft::IsMember(applied.membership, id_) ? applied.index : 0;
-  }
+  RaftRole& role() { return *role_; }
+  void OnFrame(raft::NodeId from, std::string_view bytes);
+  void OnTurn() override;
   void AskChange(MembershipChange change);
+
+  // What ReadGate asks of the apply role.
+  raft::Index shown() const { return shown_; }
+  raft::Index readable() const { return shown_; }
+  void Show();
 
   void OnReply(const BatchReply& reply);
   void SyncSome(Random& random);
   void ApplySome(Random& random);
   void StartOps(Random& random);
-  void TellTopology(Random& random);
-  void Flush();
+  void FlushState();
   void ReceiveSnapshot(const raft::SnapshotMetadata& snapshot, testing_support::Tables tables);
   // Something is due, or left of what was deleted.
   bool NeedsExpiry() const;
-  bool Idle() const { return appends_.empty() && reads_.empty() && changes_.empty(); }
-  RaftDriver& driver() { return *driver_; }
+  bool Idle() const { return appends_.empty() && reads_.empty() && changes_ == 0; }
+  RaftDriver& driver() const { return role_->driver(); }
   // And visible.
   raft::Index applied() const { return shown_; }
 
@@ -205,7 +166,62 @@ class Run : public DriverOutputs {
     uint64_t number;
     engine::LogWrite write;
   };
-  void Show();
+
+  int64_t WallMs() const override;
+  int64_t BootNs() const override;
+
+  void Run(TransportHandler*) override {}
+  void Wake() override {}
+  void Stop() override {}
+  void SetPeers(const std::map<raft::NodeId, PeerAddress>& peers) override { peers_ = peers; }
+  Status Listen() override { return Status::Ok(); }
+  void AnswerJoin(uint64_t, std::string) override {}
+  void Send(raft::NodeId to, wire::Channel channel, std::string frame,
+            std::shared_ptr<const std::string> rest) override;
+  bool HasCapacity(raft::NodeId, wire::Channel, size_t) const override;
+  void Flush() override {}
+  void AcceptForwards(bool) override {}
+  int64_t LastContactNs(raft::NodeId peer) const override {
+    return contact_ns_.contains(peer) ? contact_ns_.at(peer) : 0;
+  }
+
+  void Enter() override {}
+  void Leave() override {}
+  void Post(std::function<void()> work) override { posted_.push_back(std::move(work)); }
+  std::optional<std::string> GetRecord(const std::string& name) const override {
+    if (!disk_->records.contains(name)) return std::nullopt;
+    return disk_->records[name];
+  }
+  void PutRecord(std::string name, std::string value) override { disk_->records[name] = value; }
+  bool LogWaitsForRoom() const override { return false; }
+  bool OwnDiskNearlyFull() const override { return false; }
+  int64_t ApplyCpuNs() override { return apply_cpu_ns_; }
+  void OnLeadership(bool) override {}
+  void BeforePublish(PublishedInfo&) override {}
+  void Write(uint64_t persist_number, engine::LogWrite write) override {
+    writes_.push_back({persist_number, std::move(write)});
+  }
+  void Apply(std::vector<raft::Entry> entries) override {
+    for (raft::Entry& entry : entries) to_apply_.push_back(std::move(entry));
+  }
+  void GrantRead(raft::Index index, Lane, uint64_t ticket) override {
+    grants_.push_back({index, ticket});
+  }
+  void Abandon(uint64_t seq, Lane lane, BatchReply reply) override;
+  void SendSnapshot(raft::NodeId peer) override;
+  void Install(const raft::SnapshotMetadata& snapshot) override { to_install_ = snapshot; }
+  void Compact(raft::Position upto, const raft::Membership& membership) override {
+    disk_->Cut(upto, membership);
+    driver().OnCompacted(upto.index);
+  }
+  bool HasListeners() const override { return id_ % 2 == 0; }
+
+  void Deliver(BatchReply reply) override { OnReply(reply); }
+  void Deliver(ReadPermission permission) override;
+
+  std::shared_ptr<const ClusterState> Cluster() const;
+  void ReportState();
+  void Submit(uint64_t ticket, Op op, BatchBuilder& batch);
   void ServeGranted();
   void ServeRead(uint64_t ticket);
   void RequestRead(uint64_t ticket, Op op);
@@ -213,7 +229,6 @@ class Run : public DriverOutputs {
   void RunJobs(Random& random);
   void StartStep(size_t job, jobs::Step step);
   void ChangeSettings(Random& random);
-  int64_t WallMs() const;
 
   Simulation* const simulation_;
   const raft::NodeId id_;
@@ -237,18 +252,24 @@ class Run : public DriverOutputs {
   raft::Index shown_ = 0;
   std::deque<PendingWrite> writes_;
   std::deque<raft::Entry> to_apply_;
-  std::deque<std::pair<uint64_t, BatchReply>> to_abandon_;
+  std::deque<std::pair<uint64_t, LaneReply>> to_abandon_;
   std::optional<raft::SnapshotMetadata> to_install_;
   testing_support::Tables received_;
   std::vector<std::pair<raft::Index, uint64_t>> grants_;
   std::map<uint64_t, Op> appends_;  // by ticket
   std::map<uint64_t, Op> reads_;
-  std::set<uint64_t> changes_;
+  int changes_ = 0;  // unanswered
   uint64_t next_ticket_ = 1;
-  raft::Index commit_ = 0;
-  uint64_t forward_attempts_ = 0;
-  int64_t lease_until_ns_ = 0;
-  std::unique_ptr<RaftDriver> driver_;
+  mutable uint64_t forward_attempts_ = 0;
+  std::map<raft::NodeId, PeerAddress> peers_;
+  std::map<raft::NodeId, int64_t> contact_ns_;
+  std::vector<std::function<void()>> posted_;
+  std::optional<int64_t> stale_clock_ns_;  // of late_clock
+  int64_t apply_cpu_ns_ = 0;
+  raft::Index reported_membership_ = 0;
+  uint64_t reported_epoch_ = 0;
+  bool removed_ = false;
+  std::optional<RaftRole> role_;
 };
 
 class Simulation {
@@ -260,8 +281,7 @@ class Simulation {
         raft::Membership& membership = disks_.back()->membership;
         membership.voters.push_back(static_cast<raft::NodeId>(v));
         membership.peers.push_back({static_cast<raft::NodeId>(v), Url(v), false, {}});
-        disks_.back()->added = raft::Position{};
-        disks_.back()->has_entered = true;
+        disks_.back()->records.erase(kJoinedRecord);
       }
     }
     runs_.resize(static_cast<size_t>(options.nodes));
@@ -299,20 +319,19 @@ class Simulation {
   // Long time-outs leave time to do wrong in.
   int election_ticks() const { return options_.seed % 2 == 0 ? 10 : 40; }
 
-  void SendRaft(const raft::Message& message) {
-    Mix(static_cast<uint64_t>(message.type) * 31 + message.to * 7 + message.term);
-    Deliver(message.from, message.to, [this, message](Run& run) {
-      if (!options_.late_clock) run.ReadClock();
-      if (const Run* sender = runs_[message.from - 1].get()) {
-        run.driver().OnReport(message.from, sender->WallMs(), CommandMemoryBytes(message.from));
-      }
-      run.driver().OnRaftMessage(message);
-    });
-  }
-  void SendForward(raft::NodeId from, raft::NodeId to, std::vector<std::string> batches) {
-    Deliver(from, to, [batches](Run& run) {
-      for (const std::string& batch : batches) run.driver().OnForward(batch);
-    });
+  static std::string Url(raft::NodeId id) { return "http://node:" + std::to_string(id); }
+
+  void SendFrame(raft::NodeId from, raft::NodeId to, std::string frame) {
+    Mix(frame.size() * 31 + to);
+    // A link never repeats a frame. Raft and forwarding cope with it, but changes need not.
+    std::string_view bytes = frame;
+    size_t wanted = 0;
+    const wire::FrameType type = wire::TakeFrame(&bytes, &wanted)->type;
+    const bool repeats = type == wire::FrameType::kRaft || type == wire::FrameType::kForward;
+    Deliver(
+        from, to,
+        [from, frame = std::move(frame)](SimulatedNode& run) { run.OnFrame(from, frame); },
+        repeats);
   }
   void SendSnapshot(raft::NodeId from, raft::NodeId to, const raft::SnapshotMetadata& snapshot,
                     testing_support::Tables tables) {
@@ -325,30 +344,15 @@ class Simulation {
     if (options_.lose_rows && !data.empty()) data.erase(std::prev(data.end()));
     ++result_.snapshots;
     bool lost = !healing_ && random_.OneIn(4);
-    Put({from, from, 0, 0, 0, [to, lost, snapshot](Run& run) {
+    Put({from, from, 0, 0, 0, [to, lost, snapshot](SimulatedNode& run) {
            run.driver().OnSnapshotSent(to, !lost, snapshot.index);
          }});
     if (lost) return;
     Put({from, to, 0, 0, 0,
          [snapshot, shared = std::make_shared<const testing_support::Tables>(std::move(tables))](
-             Run& run) { run.ReceiveSnapshot(snapshot, *shared); }});
+             SimulatedNode& run) { run.ReceiveSnapshot(snapshot, *shared); }});
   }
 
-  void SendChange(raft::NodeId from, raft::NodeId to, uint64_t ticket,
-                  const MembershipChange& change) {
-    Deliver(
-        from, to,
-        [from, ticket, change](Run& run) { run.driver().ChangeMembership(from, ticket, change); },
-        /*repeats=*/false);
-  }
-  void AnswerChange(raft::NodeId from, raft::NodeId to, uint64_t ticket,
-                    const ChangeResult& result) {
-    Deliver(
-        from, to, [ticket, result](Run& run) { run.driver().OnChangeAnswer(ticket, result); },
-        /*repeats=*/false);
-  }
-  // Tickets are drawn such that no run takes an answer to an earlier one's for its own.
-  uint64_t NewChangeTicket() { return next_change_++; }
   void OnChanged(const ChangeResult& result) {
     if (result.status.ok()) ++result_.changes;
   }
@@ -363,7 +367,6 @@ class Simulation {
     Raise(op.key, length);
   }
   void OnUnknown(const Op& op) {
-    if (op.job) return;
     ++result_.unknown;
     if (op.on_collections) {
       op.on_collections->done(BatchOutcome::kUnknown, {});
@@ -447,7 +450,7 @@ class Simulation {
     raft::NodeId from, to;
     uint64_t from_disk, to_disk;
     int64_t due_ns;
-    std::function<void(Run&)> act;
+    std::function<void(SimulatedNode&)> act;
   };
   struct Placed {
     int key;
@@ -464,7 +467,7 @@ class Simulation {
     }
   }
 
-  void CountExpired(const Run& run) {
+  void CountExpired(const SimulatedNode& run) {
     result_.expired_keys += run.state_machine_.expired_keys();
     result_.evicted_keys += run.eviction_.evicted_keys;
     result_.expired_fields += run.state_machine_.expired_fields();
@@ -478,12 +481,10 @@ class Simulation {
       came.push_back(std::move(packet));
       return true;
     });
-    for (Packet& packet : came) {
-      Arrive(packet);
-    }
-    if (!runs_[i]) return;
-    runs_[i]->ReadClock();
-    runs_[i]->driver().Pump();
+    if (options_.late_clock) runs_[i]->stale_clock_ns_ = runs_[i]->role().now_ns();
+    for (Packet& packet : came) Arrive(packet);
+    runs_[i]->stale_clock_ns_.reset();
+    runs_[i]->OnTurn();
   }
 
   bool Paused(size_t i) const { return !healing_ && now_ns_ < paused_until_ns_[i]; }
@@ -493,7 +494,7 @@ class Simulation {
     floor = std::max(floor, length);
   }
 
-  void Deliver(raft::NodeId from, raft::NodeId to, std::function<void(Run&)> act,
+  void Deliver(raft::NodeId from, raft::NodeId to, std::function<void(SimulatedNode&)> act,
                bool repeats = true) {
     if (cut_.contains({from, to})) return;
     if (!healing_) {
@@ -507,7 +508,7 @@ class Simulation {
     auto to = 1 + random_.Uniform(static_cast<uint64_t>(options_.nodes));
     if (to != from && runs_[from - 1])
       Deliver(
-          from, to, [](Run&) {}, /*repeats=*/false);
+          from, to, [](SimulatedNode&) {}, /*repeats=*/false);
   }
   void Put(Packet packet) {
     packet.from_disk = disks_[packet.from - 1]->number;
@@ -516,33 +517,53 @@ class Simulation {
   }
   // What the transport does: peers say first what they know of each other, and a stranger is told.
   void Arrive(const Packet& packet) {
-    Run* run = runs_[packet.to - 1].get();
+    SimulatedNode* run = runs_[packet.to - 1].get();
     if (run == nullptr || cut_.contains({packet.from, packet.to})) return;
     // Connections go with the disks between which they were.
     if (packet.from_disk != disks_[packet.from - 1]->number) return;
     if (packet.to_disk != disks_[packet.to - 1]->number) return;
-    if (packet.from != packet.to) {
-      Run* sender = runs_[packet.from - 1].get();
-      if (std::optional<raft::Index> since = run->NotAMember(packet.from, sender)) {
-        const std::optional<raft::Position>& added = disks_[packet.from - 1]->added;
-        if (sender != nullptr && added && *since > added->index) {
-          Remove(static_cast<int>(packet.from - 1));
-        }
-        return;
-      }
-      if (sender != nullptr) {
-        const raft::Peer* to = raft::FindPeer(sender->driver().node().membership(), packet.to);
-        if (to != nullptr && run->driver().OnAdded(to->added)) {
-          disks_[packet.to - 1]->added = to->added;
-          disks_[packet.to - 1]->has_entered = run->driver().has_entered();
-        }
-      }
-    }
+    if (packet.from != packet.to && !Greet(packet.from, *run)) return;
     packet.act(*run);
+  }
+  // False: `run` refuses the connection. The sender may have crashed since it sent the packet.
+  bool Greet(raft::NodeId from, SimulatedNode& run) {
+    SimulatedNode* sender = runs_[from - 1].get();
+    const Greeting hello = sender != nullptr ? GreetingOf(*sender, run.id_) : Greeting();
+    if (const auto since = run.role().NotAMember(from, hello.membership_index)) {
+      if (sender != nullptr) sender->role().OnNotAMember(run.id_, *since);
+      return false;
+    }
+    if (sender == nullptr) return true;
+    run.role().OnContact(from, {true, true, hello.has_history});
+    run.role().OnGreeting(from, hello);
+    return true;
+  }
+  // Every other run with collections is upgraded on the way, so that they are converted under
+  // faults.
+  Greeting GreetingOf(SimulatedNode& run, raft::NodeId to) const {
+    Greeting greeting = run.role().GreetingTo(to);
+    if (options_.collections && options_.seed % 2 == 1 && now_ns_ < 8'000'000'000) {
+      greeting.machine_version = engine::kMovesScores;
+    }
+    return greeting;
+  }
+  // The links of a node come up, after its start or a partition.
+  void Connect(raft::NodeId id) {
+    const auto link_up = [this](raft::NodeId from, raft::NodeId to) {
+      Deliver(from, to, [from](SimulatedNode& run) {
+        run.role().OnLinkUp(from, wire::Channel::kRaft);
+        run.role().OnLinkUp(from, wire::Channel::kForward);
+      });
+    };
+    for (raft::NodeId peer = 1; peer <= runs_.size(); ++peer) {
+      if (peer == id || !runs_[peer - 1]) continue;
+      link_up(id, peer);
+      link_up(peer, id);
+    }
   }
   // A node that has learned that it was removed ends, and somebody deletes its directory.
   void Remove(int i) {
-    std::unique_ptr<Run>& run = runs_[static_cast<size_t>(i)];
+    std::unique_ptr<SimulatedNode>& run = runs_[static_cast<size_t>(i)];
     if (run) {
       for (const auto& [ticket, op] : run->appends_) OnUnknown(op);
       CountExpired(*run);
@@ -553,6 +574,7 @@ class Simulation {
   }
   std::unique_ptr<Disk> NewDisk() {
     auto disk = std::make_unique<Disk>();
+    disk->records[kJoinedRecord] = "";
     // In no order: the next one's may be smaller.
     do {
       disk->number = 1 + random_.Uniform(1 << 20);
@@ -560,10 +582,9 @@ class Simulation {
     return disk;
   }
   int Founders() const { return options_.founders == 0 ? options_.nodes : options_.founders; }
-  static std::string Url(int id) { return "http://node:" + std::to_string(id); }
 
   // Some operator, at whatever node, wants something that need not make sense.
-  void AskForSomeChange(Run* run) {
+  void AskForSomeChange(SimulatedNode* run) {
     MembershipChange change;
     auto some = [this] {
       return static_cast<raft::NodeId>(1 + random_.Uniform(static_cast<uint64_t>(options_.nodes)));
@@ -572,7 +593,7 @@ class Simulation {
     uint64_t kind = random_.Uniform(10);
     const bool replaces = kind == 9;
     if (kind < 4 || replaces) {
-      change.add.push_back({id, Url(static_cast<int>(id)), random_.OneIn(4)});
+      change.add.push_back({id, Url(id), random_.OneIn(4)});
       if (!runs_[id - 1] && random_.OneIn(2)) StartNode(static_cast<int>(id - 1));
     }
     if (kind >= 4 && kind < 7) change.remove.push_back(id);
@@ -594,11 +615,13 @@ class Simulation {
     ++disk.runs;
     CheckRecords(static_cast<raft::NodeId>(i + 1));
     runs_[static_cast<size_t>(i)] =
-        std::make_unique<Run>(this, static_cast<raft::NodeId>(i + 1), &disk);
+        std::make_unique<SimulatedNode>(this, static_cast<raft::NodeId>(i + 1), &disk);
+    runs_[static_cast<size_t>(i)]->OnTurn();
+    Connect(static_cast<raft::NodeId>(i + 1));
   }
 
   void Crash(int i) {
-    std::unique_ptr<Run>& run = runs_[static_cast<size_t>(i)];
+    std::unique_ptr<SimulatedNode>& run = runs_[static_cast<size_t>(i)];
     // A write that was under way may have reached the disk, or not.
     if (!run->writes_.empty() && random_.OneIn(2))
       disks_[static_cast<size_t>(i)]->Append(run->writes_.front().write);
@@ -625,18 +648,20 @@ class Simulation {
     }
     int i = static_cast<int>(random_.Uniform(static_cast<uint64_t>(options_.nodes)));
     if (options_.changes && random_.OneIn(10)) Dial(static_cast<raft::NodeId>(i + 1));
-    Run* run = runs_[static_cast<size_t>(i)].get();
+    SimulatedNode* run = runs_[static_cast<size_t>(i)].get();
     if (run != nullptr && !Paused(static_cast<size_t>(i))) {
-      run->ReadClock();
+      run->role().ReadClock();
       run->SyncSome(random_);
       run->ApplySome(random_);
       if (faults && random_.OneIn(options_.collections ? 1 : 4)) run->StartOps(random_);
       if (faults && options_.changes && random_.OneIn(80)) AskForSomeChange(run);
-      if (options_.compaction && random_.OneIn(60)) run->Flush();
-      run->driver().Pump();
+      if (options_.compaction && random_.OneIn(60)) run->FlushState();
+      run->OnTurn();
+      if (run->removed_) Remove(i);
     }
     if (!faults) return;
     const uint64_t calm = options_.collections ? kCollectionCalm : 1;
+    if (options_.lease_races) return RaceForTheLease();
     if (options_.pauses && random_.OneIn(400 * calm)) {
       // All but one, then that one is cut off: what a single node did wrong after a pause would
       // need another to agree, and the leader must not hear of it.
@@ -644,7 +669,7 @@ class Simulation {
           election_ticks() / 2 + static_cast<int64_t>(random_.Uniform(2 * election_ticks()));
       alone_ = random_.Uniform(runs_.size());
       for (size_t leader = 0; leader < runs_.size(); ++leader) {
-        if (runs_[leader] && runs_[leader]->lease_until_ns_ > now_ns_) alone_ = leader;
+        if (runs_[leader] && runs_[leader]->role().gate().ReadIndex()) alone_ = leader;
       }
       for (int64_t& paused : paused_until_ns_) paused = now_ns_ + ticks * kTickNs;
       paused_until_ns_[alone_] = 0;
@@ -666,11 +691,8 @@ class Simulation {
     if (options_.partitions && random_.OneIn(200 * calm)) {
       if (random_.OneIn(2)) {
         cut_.clear();
-        for (std::unique_ptr<Run>& run : runs_) {
-          if (!run) continue;
-          for (int peer = 1; peer <= options_.nodes; ++peer) {
-            run->driver().OnForwardLinkUp(static_cast<raft::NodeId>(peer));
-          }
+        for (std::unique_ptr<SimulatedNode>& run : runs_) {
+          if (run) Connect(run->id_);
         }
       } else {
         auto from = 1 + random_.Uniform(static_cast<uint64_t>(options_.nodes));
@@ -679,8 +701,29 @@ class Simulation {
     }
     if (random_.OneIn(400 * calm) && runs_[static_cast<size_t>(i)] &&
         !Paused(static_cast<size_t>(i))) {
-      runs_[static_cast<size_t>(i)]->driver().TransferLeadership(
-          1 + random_.Uniform(static_cast<uint64_t>(options_.nodes)));
+      runs_[static_cast<size_t>(i)]->role().failover().Start(
+          1 + random_.Uniform(static_cast<uint64_t>(options_.nodes)), /*timeout_ms=*/500, now_ns_);
+    }
+  }
+
+  // Again and again the followers pause until their election timeouts are due, and the leader is
+  // cut off as soon as it has heard that they are back.
+  void RaceForTheLease() {
+    const int64_t election_ns = election_ticks() * kTickNs;
+    if (isolate_at_ns_ != 0) {
+      if (now_ns_ < isolate_at_ns_) return;
+      Isolate(alone_ + 1, now_ns_ >= isolate_at_ns_ + 3 * kTickNs);
+      if (now_ns_ < isolate_at_ns_ + election_ns) return;
+      isolate_at_ns_ = 0;
+      cut_.clear();
+    }
+    for (size_t i = 0; i < runs_.size() && isolate_at_ns_ == 0; ++i) {
+      if (!runs_[i]->role().gate().ReadIndex() || !random_.OneIn(30)) continue;
+      alone_ = i;
+      const auto percent = static_cast<int64_t>(80 + random_.Uniform(60));
+      isolate_at_ns_ = now_ns_ + election_ns * percent / 100;
+      std::ranges::fill(paused_until_ns_, isolate_at_ns_);
+      paused_until_ns_[i] = 0;
     }
   }
 
@@ -693,26 +736,26 @@ class Simulation {
   }
 
   bool Quiet() {
-    const Run* leader = nullptr;
-    for (std::unique_ptr<Run>& run : runs_) {
+    const SimulatedNode* leader = nullptr;
+    for (std::unique_ptr<SimulatedNode>& run : runs_) {
       if (!run) continue;
       if (!run->Idle()) return false;
       if (run->driver().node().role() != raft::Role::kLeader) continue;
-      if (leader == nullptr || run->driver().node().term() > leader->driver_->node().term()) {
+      if (leader == nullptr || run->driver().node().term() > leader->driver().node().term()) {
         leader = run.get();
       }
     }
     if (leader == nullptr || leader->applied() == 0) return false;
     if (options_.collections && leader->NeedsExpiry()) return false;
     const raft::Index applied = leader->applied();
-    const raft::Membership& membership = leader->driver_->node().membership();
+    const raft::Membership& membership = leader->driver().node().membership();
     if (raft::IsJoint(membership)) return false;
     for (const raft::Peer& peer : membership.peers) {
       if (peer.promote && raft::IsLearner(membership, peer.id)) return false;
     }
     members_ = raft::Members(membership);
     for (raft::NodeId id : members_) {
-      std::unique_ptr<Run>& run = runs_[id - 1];
+      std::unique_ptr<SimulatedNode>& run = runs_[id - 1];
       if (!run || run->applied() != applied || run->driver().pending().size() > 0) return false;
       // A new leader's no-op, and with it what lies below, may not be committed yet.
       if (run->driver().node().commit_index() != applied) return false;
@@ -764,7 +807,7 @@ class Simulation {
     for (int prefix = 0; prefix < 255; ++prefix) {
       result_.spread += engine.NewView(0)->Counts(static_cast<uint8_t>(prefix)).spread;
     }
-    for (std::unique_ptr<Run>& run : runs_) {
+    for (std::unique_ptr<SimulatedNode>& run : runs_) {
       if (run) CountExpired(*run);
     }
     if (!witness_) return;
@@ -844,14 +887,13 @@ class Simulation {
   const SimulationOptions options_;
   Random random_;
   std::set<uint64_t> disk_numbers_;
-  uint64_t next_change_ = 1;
   std::vector<raft::NodeId> members_;  // as of the last Quiet
   int64_t now_ns_ = 1'000'000'000;
   bool healing_ = false;
   bool all_due_ = false;
   int64_t seen_expired_ms_ = 0;
   std::vector<std::unique_ptr<Disk>> disks_;
-  std::vector<std::unique_ptr<Run>> runs_;
+  std::vector<std::unique_ptr<SimulatedNode>> runs_;
   std::vector<int64_t> paused_until_ns_;
   size_t alone_ = 0;
   int64_t isolate_at_ns_ = 0;
@@ -868,7 +910,7 @@ class Simulation {
   SimulationResult result_;
 };
 
-Run::Run(Simulation* simulation, raft::NodeId id, Disk* disk)
+SimulatedNode::SimulatedNode(Simulation* simulation, raft::NodeId id, Disk* disk)
     : simulation_(simulation),
       id_(id),
       disk_(disk),
@@ -892,7 +934,8 @@ Run::Run(Simulation* simulation, raft::NodeId id, Disk* disk)
         raft::SnapshotMetadata{applied.index, applied.term, state_machine_.membership().membership};
     disk->Append(write);
   }
-  DriverOptions options;
+  RaftRoleOptions role;
+  DriverOptions& options = role.driver;
   options.script_limits = {.steps = 100'000, .memory_bytes = 8 << 20};
   options.raft.id = id;
   options.raft.membership = disk->membership;
@@ -905,56 +948,76 @@ Run::Run(Simulation* simulation, raft::NodeId id, Disk* disk)
   options.raft.lease_ticks = options.raft.election_ticks * 9 / 10;
   options.raft.cache_bytes = 2000;
   options.incarnation = disk->Session();
-  options.added = disk->added;
-  options.has_entered = disk->has_entered;
-  options.seed = options.raft.seed + 7;
+  options.seed = disk->Session() << 20;  // no two runs share the ticket of a change
   options.request_timeout_ns = 800'000'000;
   options.log_retain_bytes = 1000;
   options.command_memory_bytes = CommandMemoryBytes(id);
-  driver_ = std::make_unique<RaftDriver>(options, disk, simulation->now_ns(), this);
-  ReadClock();
-  driver_->OnState(*disk->engine.NewView(0));
+  for (int i = 1; i <= simulation->options().nodes; ++i) role.seeds[i] = Simulation::Url(i);
+  role.on_removed = [this] { removed_ = true; };
+  role.topology.own = {id, std::string(kNodeNameSize, static_cast<char>('a' + id)), "host",
+                       static_cast<uint16_t>(1 + disk->runs % 3), false};
+  role.find_command = FindDataCommand;
+  role_.emplace(role, static_cast<Clock*>(this), static_cast<Transport*>(this),
+                static_cast<RaftHost*>(this));
+  role_->replies().SetLane(kClientLane, this);
+  role_->Adopt(state_machine_.membership(), Cluster());
+  reported_membership_ = state_machine_.membership().index;
+  reported_epoch_ = state_machine_.topology().epoch;
+  CHECK_OK(
+      role_->Start(disk, *disk->engine.NewView(0), [this](const auto& name, const auto& value) {
+        PutRecord(name, value);
+        return Status::Ok();
+      }));
+  role_->Enter();
 }
 
-void Run::SendRaft(const raft::Message& message) { simulation_->SendRaft(message); }
+void SimulatedNode::OnTurn() {
+  role_->ReadClock();
+  for (const auto& work : std::exchange(posted_, {})) work();
+  role_->Turn();
+}
+
+void SimulatedNode::Send(raft::NodeId to, wire::Channel, std::string frame,
+                         std::shared_ptr<const std::string> rest) {
+  if (rest != nullptr) frame += *rest;
+  if (peers_.contains(to)) simulation_->SendFrame(id_, to, std::move(frame));
+}
+void SimulatedNode::OnFrame(raft::NodeId from, std::string_view bytes) {
+  contact_ns_[from] = BootNs();
+  size_t wanted = 0;
+  if (!role_->OnFrame(from, *wire::TakeFrame(&bytes, &wanted))) {
+    simulation_->Fail("a frame of node " + std::to_string(from) + " was refused");
+  }
+}
 // The runs that change the membership also have a link that is full now and then.
-bool Run::MayForward(raft::NodeId, size_t) {
+bool SimulatedNode::HasCapacity(raft::NodeId, wire::Channel, size_t) const {
   return !simulation_->options().changes || ++forward_attempts_ % 7 != 0;
 }
-void Run::SendForward(raft::NodeId leader, std::vector<std::string> batches) {
-  simulation_->SendForward(id_, leader, std::move(batches));
-}
-void Run::SendSnapshot(raft::NodeId peer) {
+void SimulatedNode::SendSnapshot(raft::NodeId peer) {
   Show();
   raft::Position applied = state_machine_.applied();
   simulation_->SendSnapshot(id_, peer,
                             {applied.index, applied.term, state_machine_.membership().membership},
                             disk_->engine.tables());
 }
-void Run::ReceiveSnapshot(const raft::SnapshotMetadata& snapshot, testing_support::Tables tables) {
-  if (driver_->awaits_install()) return;
+void SimulatedNode::ReceiveSnapshot(const raft::SnapshotMetadata& snapshot,
+                                    testing_support::Tables tables) {
+  if (driver().awaits_install()) return;
   received_ = std::move(tables);
-  driver_->OnSnapshotReceived(snapshot);
+  driver().OnSnapshotReceived(snapshot);
 }
 
-void Run::SendChange(raft::NodeId leader, uint64_t ticket, const MembershipChange& change) {
-  simulation_->SendChange(id_, leader, ticket, change);
-}
-void Run::AnswerChange(raft::NodeId origin, uint64_t ticket, const ChangeResult& result) {
-  if (origin != id_) return simulation_->AnswerChange(id_, origin, ticket, result);
-  if (changes_.erase(ticket) == 0) simulation_->Fail("two answers to one change");
-  simulation_->OnChanged(result);
-}
-void Run::AskChange(MembershipChange change) {
-  const uint64_t ticket = simulation_->NewChangeTicket();
-  changes_.insert(ticket);
-  driver_->ChangeMembership(id_, ticket, std::move(change));
-}
-void Run::RefuseRead(Lane, uint64_t ticket) {
-  if (reads_.erase(ticket) == 0) simulation_->Fail("two answers to one read");
+void SimulatedNode::AskChange(MembershipChange change) {
+  ++changes_;
+  role_->ChangeMembership(std::move(change), [this](const ChangeResult& result) {
+    --changes_;
+    simulation_->OnChanged(result);
+  });
 }
 
-int64_t Run::WallMs() const {
+int64_t SimulatedNode::BootNs() const { return stale_clock_ns_.value_or(simulation_->now_ns()); }
+
+int64_t SimulatedNode::WallMs() const {
   // The wall clock of each node jumps every second, by up to an hour: it decides when keys expire,
   // and neither leases nor timeouts nor what is read. Collections expire, so there it jumps by less
   // than what they live, until the end, when all that is due has to go.
@@ -971,18 +1034,12 @@ int64_t Run::WallMs() const {
          static_cast<int64_t>(jump.Uniform(collections ? 700 : 3'600'000));
 }
 
-void Run::ReadClock() { driver_->OnTime(simulation_->now_ns(), WallMs()); }
-
-void Run::Answer(Lane, uint64_t seq, BatchReply reply) {
-  if (seq == 0 || simulation_->options().answer_twice) {
-    OnReply(reply);
-  } else {
-    to_abandon_.emplace_back(seq, std::move(reply));
-  }
+void SimulatedNode::Abandon(uint64_t seq, Lane lane, BatchReply reply) {
+  if (simulation_->options().answer_twice && lane == kClientLane) return OnReply(reply);
+  to_abandon_.emplace_back(seq, LaneReply{lane, std::move(reply)});
 }
 
-void Run::OnReply(const BatchReply& reply) {
-  if (reply.ticket == kTopologyTicket) return;
+void SimulatedNode::OnReply(const BatchReply& reply) {
   auto it = appends_.find(reply.ticket);
   if (it == appends_.end()) {
     simulation_->Fail("two answers to one command");
@@ -990,7 +1047,6 @@ void Run::OnReply(const BatchReply& reply) {
   }
   Op op = it->second;
   appends_.erase(it);
-  if (op.job) return scheduler_.OnStepEnded(*op.job);
   switch (reply.outcome) {
     case BatchOutcome::kApplied: {
       if (op.on_collections) {
@@ -1027,20 +1083,21 @@ void Run::OnReply(const BatchReply& reply) {
   }
 }
 
-void Run::SyncSome(Random& random) {
+void SimulatedNode::SyncSome(Random& random) {
   size_t count = random.Uniform(3);
   for (; count > 0 && !writes_.empty(); --count) {
     disk_->Append(writes_.front().write);
     uint64_t number = writes_.front().number;
     writes_.pop_front();
-    driver_->OnPersisted(number);
+    driver().OnPersisted(number);
   }
 }
 
-void Run::ApplySome(Random& random) {
+void SimulatedNode::ApplySome(Random& random) {
+  apply_cpu_ns_ += kTickNs;
   for (; !to_abandon_.empty(); to_abandon_.pop_front()) {
-    auto& [seq, reply] = to_abandon_.front();
-    if (state_machine_.Abandon(seq)) OnReply(reply);
+    auto& [seq, answer] = to_abandon_.front();
+    if (state_machine_.Abandon(seq)) role_->replies().Deliver(answer.lane, std::move(answer.reply));
   }
   if (to_install_ && to_apply_.empty()) {
     Show();
@@ -1050,8 +1107,8 @@ void Run::ApplySome(Random& random) {
     state_machine_.Reload();
     shown_ = snapshot.index;
     simulation_->CheckRecords(id_);
-    driver_->OnState(*disk_->engine.NewView(0));
-    driver_->OnInstalled(snapshot, state_machine_.own_seq());
+    ReportState();
+    role_->OnInstalled(snapshot, state_machine_.own_seq(), *disk_->engine.NewView(0));
     ServeGranted();
     return;
   }
@@ -1064,29 +1121,46 @@ void Run::ApplySome(Random& random) {
     if (state_machine_.must_commit()) break;
   }
   // Before anybody can see what they are told, who may have to wait for that.
-  for (LaneReply& reply : replies) OnReply(reply.reply);
+  for (LaneReply& reply : replies) role_->replies().Deliver(reply.lane, std::move(reply.reply));
   if (state_machine_.must_commit() || !grants_.empty() || random.OneIn(2)) Show();
   ServeGranted();
   if (simulation_->options().collections) RunJobs(random);
 }
 
-void Run::Show() {
+void SimulatedNode::Show() {
   if (shown_ == state_machine_.applied().index) return;
   state_machine_.Commit();
   state_machine_.TakeEvents();
   shown_ = state_machine_.applied().index;
   simulation_->OnDigest(shown_, disk_->engine.txn().digest().value());
-  driver_->OnApplied(state_machine_.applied(), state_machine_.own_seq());
+  driver().OnApplied(state_machine_.applied(), state_machine_.own_seq());
+  ReportState();
+}
+
+std::shared_ptr<const ClusterState> SimulatedNode::Cluster() const {
+  auto state = std::make_shared<ClusterState>();
+  state->topology = state_machine_.topology();
+  state->membership = state_machine_.membership().membership;
+  return state;
+}
+
+void SimulatedNode::ReportState() {
+  const uint64_t epoch = state_machine_.topology().epoch;
+  if (std::exchange(reported_epoch_, epoch) != epoch) role_->OnAppliedTopology(Cluster());
+  const AppliedMembership& applied = state_machine_.membership();
+  if (std::exchange(reported_membership_, applied.index) != applied.index) {
+    Post([this, applied] { role_->OnAppliedMembership(applied); });
+  }
 }
 
 // Turns the change stream on, and sets maxmemory just below the size now and then. LRU and LFU
 // would depend on the real clock.
-void Run::ChangeSettings(Random& random) {
-  if (driver_->node().role() != raft::Role::kLeader || !random.OneIn(16)) return;
+void SimulatedNode::ChangeSettings(Random& random) {
+  if (driver().node().role() != raft::Role::kLeader || !random.OneIn(16)) return;
   const std::unique_ptr<engine::View> view = disk_->engine.NewView(0);
   const uint8_t version = engine::ReadEntrySettings(*view).machine_version;
   const auto set = [this](const engine::SettingValues& values) {
-    driver_->Submit(0, kTopologyTicket, SettingsBatch(SettingsAction::kSet, id_, values), 1);
+    role_->Submit(kNoLane, 0, SettingsBatch(SettingsAction::kSet, id_, values), 1);
   };
   const bool bounded = simulation_->options().bounded_changes;
   if (simulation_->options().change_stream && !changes::FindStream(*view) &&
@@ -1104,20 +1178,20 @@ void Run::ChangeSettings(Random& random) {
   }
 }
 
-void Run::RunJobs(Random& random) {
+void SimulatedNode::RunJobs(Random& random) {
   ChangeSettings(random);
   for (const size_t job : std::exchange(ended_steps_, {})) scheduler_.OnStepEnded(job);
-  const bool leads = driver_->node().role() == raft::Role::kLeader;
+  const bool leads = driver().node().role() == raft::Role::kLeader;
   if (leads && random.OneIn(2)) Show();
   const int64_t ahead_ms = simulation_->options().free_floors ? CollectionLoad::kMaxNearMs : 0;
   scheduler_.Run({.now_ns = simulation_->now_ns(),
-                  .expiry_clock_ms = driver_->ExpiryClockMs() + ahead_ms,
+                  .expiry_clock_ms = driver().ExpiryClockMs() + ahead_ms,
                   .logged_ms = disk_->engine.NewView(0)->now_ms() + ahead_ms,
                   .applied = shown_,
                   .may_propose = leads});
 }
 
-void Run::StartStep(size_t job, jobs::Step step) {
+void SimulatedNode::StartStep(size_t job, jobs::Step step) {
   if (step.local_work) {
     step.local_work();
     return ended_steps_.push_back(job);
@@ -1137,40 +1211,37 @@ void Run::StartStep(size_t job, jobs::Step step) {
     }
     batch.Add(item.kind, 2, 0, item.args);
   }
-  const uint64_t ticket = next_ticket_++;
-  appends_[ticket].job = job;
+  const ReplyAddress own =
+      role_->replies().OwnWrite([this, job](const BatchReply&) { scheduler_.OnStepEnded(job); });
   const uint32_t count = batch.count();
-  driver_->Submit(0, ticket, batch.Take(), count);
+  role_->Submit(own.lane, own.ticket, batch.Take(), count);
 }
 
-bool Run::NeedsExpiry() const {
+bool SimulatedNode::NeedsExpiry() const {
   std::unique_ptr<engine::View> view = disk_->engine.NewView(WallMs());
   return types::NeedsReclaim(*view) || types::NeedsConversion(*view) ||
          types::Census::Load(*view) || !types::CollectExpired(*view, view->now_ms(), 1).empty() ||
          !types::CollectExpiredFields(*view, view->now_ms(), 1).empty();
 }
 
-// Every other run with collections is upgraded on the way, so that they are converted under faults.
-uint8_t Run::MachineVersion(uint8_t) const {
-  const SimulationOptions& options = simulation_->options();
-  const bool is_old =
-      options.collections && options.seed % 2 == 1 && simulation_->now_ns() < 8'000'000'000;
-  return is_old ? engine::kMovesScores : engine::kMachineVersion;
-}
-
-void Run::ServeGranted() {
+void SimulatedNode::ServeGranted() {
   std::vector<std::pair<raft::Index, uint64_t>> waiting;
   std::swap(waiting, grants_);
   for (const auto& [index, ticket] : waiting) {
     if (index > applied()) {
       grants_.push_back({index, ticket});
     } else {
-      ServeRead(ticket);
+      role_->replies().Deliver(kClientLane, ReadPermission{ticket, true});
     }
   }
 }
 
-void Run::ServeRead(uint64_t ticket) {
+void SimulatedNode::Deliver(ReadPermission permission) {
+  if (permission.granted) return ServeRead(permission.ticket);
+  if (reads_.erase(permission.ticket) == 0) simulation_->Fail("two answers to one read");
+}
+
+void SimulatedNode::ServeRead(uint64_t ticket) {
   auto it = reads_.find(ticket);
   if (it == reads_.end()) {
     simulation_->Fail("two answers to one read");
@@ -1178,12 +1249,11 @@ void Run::ServeRead(uint64_t ticket) {
   }
   Op op = it->second;
   reads_.erase(it);
-  if (applied() > 0 && !simulation_->options().break_reads) {
-    simulation_->JudgeExpiry(op, *disk_->engine.NewView(WallMs()));
-  }
+  const std::unique_ptr<engine::View> view = disk_->engine.NewView(
+      simulation_->options().expire_by_own_clock ? WallMs() : role_->gate().ViewTimeMs());
+  if (applied() > 0 && !simulation_->options().break_reads) simulation_->JudgeExpiry(op, *view);
   if (op.on_collections) {
     CollectionLoad::Replies replies;
-    std::unique_ptr<engine::View> view = disk_->engine.NewView(WallMs());
     for (const CollectionLoad::Words& words : op.on_collections->commands) {
       replies.push_back(CollectionLoad::Ask(*view, op.on_collections->db, words));
     }
@@ -1193,34 +1263,28 @@ void Run::ServeRead(uint64_t ticket) {
   simulation_->OnRead(op, simulation_->Value(static_cast<int>(id_ - 1), op.key));
 }
 
-// What a node adds to the log for itself.
-void Run::TellTopology(Random& random) {
-  const raft::Term term = driver_->node().term();
-  if (term == 0) return;
-  const raft::NodeId other = 1 + random.Uniform(5);
-  const TopologyNode self{id_, std::string(kNodeNameSize, 'a'), "host",
-                          static_cast<uint16_t>(1 + random.Uniform(3)), false};
-  const std::vector<std::string> words =
-      random.OneIn(2) ? AnnounceItem(self) : LeadItem(term, id_, {other});
-  const std::vector<std::string_view> args(words.begin(), words.end());
-  BatchBuilder builder;
-  builder.Add(ItemKind::kTopology, 2, 0, args);
-  driver_->Submit(0, kTopologyTicket, builder.Take(), 1);
+void SimulatedNode::Submit(uint64_t ticket, Op op, BatchBuilder& batch) {
+  appends_[ticket] = std::move(op);
+  if (!role_->replies().OpenWrite(kClientLane, ticket)) return;
+  const uint32_t count = batch.count();
+  role_->Submit(kClientLane, ticket, batch.Take(), count);
 }
 
-void Run::RequestRead(uint64_t ticket, Op op) {
+void SimulatedNode::RequestRead(uint64_t ticket, Op op) {
   op.seen_expired_ms = simulation_->seen_expired_ms();
   reads_[ticket] = std::move(op);
-  bool lease = lease_until_ns_ > simulation_->now_ns();
-  if (lease) Show();
-  if (simulation_->options().break_reads || (lease && applied() >= commit_)) {
-    ServeRead(ticket);
+  if (role_->gate().MayReadNow(*this) || simulation_->options().break_reads) {
+    return ServeRead(ticket);
+  }
+  if (!role_->replies().OpenRead(kClientLane, ticket)) return;
+  if (const std::optional<raft::Index> index = role_->gate().ReadIndex()) {
+    GrantRead(*index, kClientLane, ticket);
   } else {
-    driver_->RequestRead(0, ticket);
+    driver().RequestRead(kClientLane, ticket);
   }
 }
 
-void Run::StartOpOnCollections(Random& random) {
+void SimulatedNode::StartOpOnCollections(Random& random) {
   Op op;
   CollectionLoad& load = simulation_->load();
   const bool imports =
@@ -1243,31 +1307,28 @@ void Run::StartOpOnCollections(Random& random) {
   }
   const uint64_t ticket = next_ticket_++;
   if (operation.reads && !rides) return RequestRead(ticket, std::move(op));
-  appends_[ticket] = std::move(op);
-  const uint32_t count = builder.count();
-  driver_->Submit(0, ticket, builder.Take(), count);
+  Submit(ticket, std::move(op), builder);
 }
 
-void Run::StartOps(Random& random) {
-  if (random.OneIn(64)) TellTopology(random);
+void SimulatedNode::StartOps(Random& random) {
   if (simulation_->options().live_import) {
     simulation_->OnImported(CountImported(disk_->engine.txn()));
     const std::string request = NextImportRequest(disk_->engine.txn(), random);
     BatchBuilder batch;
     batch.Add(ItemKind::kFollow, 2, 0, std::vector<std::string_view>{request});
-    driver_->Submit(0, kTopologyTicket, batch.Take(), 1);
+    role_->Submit(kNoLane, 0, batch.Take(), 1);
     return;
   }
   if (simulation_->options().presence && random.OneIn(8)) {
     PresenceBatch batch;
     batch.AddRandom(random, applied()).AddRandom(random, applied());
     const uint32_t count = batch.builder.count();
-    driver_->Submit(0, kTopologyTicket, batch.builder.Take(), count);
+    role_->Submit(kNoLane, 0, batch.builder.Take(), count);
   }
   const bool collections = simulation_->options().collections;
   const size_t clients = collections ? kCollectionClientsPerNode : kClientsPerNode;
-  const auto is_client = [](const auto& append) { return !append.second.job; };
-  if (std::ranges::count_if(appends_, is_client) + reads_.size() >= clients) return;
+  // A leader whose clients all wait for a quorum would serve no read.
+  if (appends_.size() + reads_.size() >= clients && !simulation_->options().lease_races) return;
   if (simulation_->now_ns() < scheduler_.board().hold_writes_until_ns) return;
   if (collections && !random.OneIn(8)) return StartOpOnCollections(random);
   Op op;
@@ -1298,22 +1359,23 @@ void Run::StartOps(Random& random) {
     }
     builder.Add(ItemKind::kWrite, 2, 0, args);
   }
-  appends_[ticket] = op;
-  const uint32_t count = builder.count();
-  driver_->Submit(0, ticket, builder.Take(), count);
+  Submit(ticket, op, builder);
 }
 
-void Run::Flush() {
+void SimulatedNode::FlushState() {
   CHECK_OK(disk_->engine.Flush());
   std::optional<std::string> record = disk_->engine.ReadFlushed(engine::kAppliedKey);
-  if (record) driver_->OnFlushed(StateMachine::DecodeApplied(*record), UINT64_MAX);
+  if (record) driver().OnFlushed(StateMachine::DecodeApplied(*record), UINT64_MAX);
 }
 
 }  // namespace
 
 SimulationResult RunSimulation(const SimulationOptions& options) {
-  Simulation simulation(options);
-  return simulation.Go();
+  // Nodes would log every election and every jump of a clock.
+  CHECK_OK(log::SetLevel("critical"));
+  SimulationResult result = Simulation(options).Go();
+  CHECK_OK(log::SetLevel("info"));
+  return result;
 }
 
 }  // namespace metastore::replica

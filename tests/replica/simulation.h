@@ -1,4 +1,4 @@
-// Whole replicas (RaftDriver, StateMachine, sessions, real commands) in one thread, from one seed.
+// Whole replicas (RaftRole, StateMachine, sessions, real commands) in one thread, from one seed.
 //
 // The network loses, repeats, delays and reorders; nodes pause, crash and lose what was not synced,
 // come back with what was, have their logs cut and get snapshots, are added, removed and added
@@ -35,6 +35,8 @@ struct SimulationOptions {
   bool partitions = true;
   bool compaction = true;
   bool pauses = true;
+  // Instead of the faults above, followers pause and their leader is then cut off, over and over.
+  bool lease_races = false;
   // Nodes that found the cluster; the others are there to be added. 0: all.
   int founders = 0;
   bool changes = false;   // of the membership, of all kinds, at any node

@@ -61,6 +61,13 @@ TEST(ReplicaSimulationTest, AcknowledgedIsKeptOnceAndReadsAreNeverStale) {
   }
 }
 
+TEST(ReplicaSimulationTest, ALeaseOutlastsNoElectionAfterAPause) {
+  for (uint64_t seed = 1; seed <= FromEnvironment("SEEDS", 10); ++seed) {
+    const SimulationResult result = RunSimulation({.seed = seed, .lease_races = true});
+    ASSERT_TRUE(result.ok) << "seed " << seed << ": " << result.failure;
+  }
+}
+
 TEST(ReplicaSimulationTest, TheSameHoldsWhileNodesComeAndGo) {
   uint64_t first = FromEnvironment("SEED", FromEnvironment("FIRST", 1));
   uint64_t count = std::getenv("SEED") != nullptr ? 1 : FromEnvironment("SEEDS", kSeeds);
@@ -174,10 +181,10 @@ TEST(ReplicaSimulationTest, TheSameSeedGivesTheSameRun) {
   }
 }
 
-// Some seed of `seeds` from `first` on must show the fault that `plant` plants.
-void ExpectSeen(void (*plant)(SimulationOptions*), uint64_t seeds, uint64_t first = 1) {
+// Some seed up to `seeds` must show the fault that `plant` plants.
+void ExpectSeen(void (*plant)(SimulationOptions*), uint64_t seeds) {
   if (test::kSanitized) GTEST_SKIP() << "the release build looks for it";
-  for (uint64_t seed = first; seed < first + seeds; ++seed) {
+  for (uint64_t seed = 1; seed <= seeds; ++seed) {
     SimulationOptions options;
     options.seed = seed;
     plant(&options);
@@ -194,9 +201,8 @@ TEST(ReplicaSimulationTest, TheJudgeSeesReadsThatDoNotAskForAReadPoint) {
 }
 
 TEST(ReplicaSimulationTest, TheJudgeSeesMessagesHandledBeforeTheClockIsReadAfterAPause) {
-  // About one seed in ten thousand shows it; these hold one that does. Whoever changes what a seed
-  // means looks for another place.
-  ExpectSeen([](SimulationOptions* options) { options->late_clock = true; }, 200, 2900);
+  ExpectSeen([](SimulationOptions* options) { options->lease_races = options->late_clock = true; },
+             200);
 }
 
 TEST(ReplicaSimulationTest, TheJudgeSeesKeysExpiredByTheReadersOwnClock) {

@@ -23,16 +23,16 @@ std::string ToText(raft::Position position) {
 
 }  // namespace
 
-std::optional<raft::Index> NotAMember(const AppliedMembership& applied, raft::NodeId self,
-                                      raft::NodeId peer, raft::Index peers_membership_index,
-                                      const raft::Membership& in_force) {
-  if (peers_membership_index > applied.index) return std::nullopt;
+std::optional<raft::Index> KnownPeers::NotAMember(raft::NodeId peer,
+                                                  raft::Index peers_membership_index,
+                                                  const raft::Membership& in_force) const {
+  if (peers_membership_index > applied_.index) return std::nullopt;
   // Only who is a member itself can tell.
-  if (!raft::IsMember(applied.membership, self)) return std::nullopt;
-  if (raft::IsMember(applied.membership, peer) || raft::IsMember(in_force, peer)) {
+  if (!raft::IsMember(applied_.membership, options_.self)) return std::nullopt;
+  if (raft::IsMember(applied_.membership, peer) || raft::IsMember(in_force, peer)) {
     return std::nullopt;
   }
-  return applied.index;
+  return applied_.index;
 }
 
 void KnownPeers::OnApplied(AppliedMembership applied) {

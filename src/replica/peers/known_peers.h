@@ -30,11 +30,6 @@ struct KnownPeersOptions {
   std::function<void(std::string name, std::string value)> put_record;
 };
 
-// The entry that removed `peer`, for all that `self` has applied; see TransportHandler::NotAMember.
-std::optional<raft::Index> NotAMember(const AppliedMembership& applied, raft::NodeId self,
-                                      raft::NodeId peer, raft::Index peers_membership_index,
-                                      const raft::Membership& in_force);
-
 class KnownPeers {
  public:
   explicit KnownPeers(KnownPeersOptions options) : options_(std::move(options)) {}
@@ -49,9 +44,7 @@ class KnownPeers {
   // What the transport asks: see TransportHandler.
   Greeting GreetingTo(raft::NodeId peer, const raft::Membership& in_force) const;
   std::optional<raft::Index> NotAMember(raft::NodeId peer, raft::Index peers_membership_index,
-                                        const raft::Membership& in_force) const {
-    return replica::NotAMember(applied_, options_.self, peer, peers_membership_index, in_force);
-  }
+                                        const raft::Membership& in_force) const;
   bool KnowsDisk(raft::NodeId peer, uint64_t disk_incarnation, const raft::Membership& in_force);
   bool HasSeenDisk(raft::NodeId peer) const;
   // As in its last Greeting.

@@ -1,0 +1,93 @@
+#include "replica/reply_router.h"
+
+#include <utility>
+
+namespace metastore::replica {
+namespace {
+
+// Answers on this lane go to callbacks.
+constexpr Lane kOwnLane = kNoLane + 1;
+
+}  // namespace
+
+void ReplyRouter::SetLane(Lane lane, LaneSink* sink) {
+  if (lanes_.size() <= lane) lanes_.resize(lane + 1);
+  lanes_[lane] = sink;
+}
+
+ReplyAddress ReplyRouter::OwnWrite(Callbacks<BatchReply>::Callback done) {
+  return {kOwnLane, own_writes_.Add(std::move(done))};
+}
+
+ReplyAddress ReplyRouter::OwnRead(Callbacks<ReadPermission>::Callback done) {
+  return {kOwnLane, own_reads_.Add(std::move(done))};
+}
+
+bool ReplyRouter::OpenWrite(Lane lane, uint64_t ticket) {
+  if (open_writes_.Open({lane, ticket, clock_->BootNs()})) return true;
+  Fail(lane, ticket, BatchOutcome::kNotApplied);
+  return false;
+}
+
+bool ReplyRouter::OpenRead(Lane lane, uint64_t ticket) {
+  if (open_reads_.Open({lane, ticket, clock_->BootNs()})) return true;
+  Route(lane, ReadPermission{ticket, false});
+  return false;
+}
+
+void ReplyRouter::Deliver(Lane lane, BatchReply reply) {
+  if (open_writes_.Close(lane, reply.ticket)) Route(lane, std::move(reply));
+}
+
+void ReplyRouter::Deliver(Lane lane, ReadPermission permission) {
+  if (open_reads_.Close(lane, permission.ticket)) Route(lane, std::move(permission));
+}
+
+void ReplyRouter::Deliver(const std::shared_ptr<const engine::CommitEvents>& events) {
+  if (events == nullptr) return;
+  for (LaneSink* lane : lanes_) lane->Deliver(events);
+}
+
+void ReplyRouter::Reply(Lane lane, uint64_t ticket, std::string encoded) {
+  BatchReply reply;
+  reply.ticket = ticket;
+  reply.bytes = std::move(encoded);
+  reply.ends.push_back({.at = reply.bytes.size()});
+  Deliver(lane, std::move(reply));
+}
+
+void ReplyRouter::TimeOut(int64_t now_ns, int64_t apply_cpu_ns) {
+  const int64_t began_ns = now_ns - timeout_ns_;
+  for (const OpenRequests::Request& read : open_reads_.Expire(began_ns)) {
+    Route(read.lane, ReadPermission{read.ticket, false});
+  }
+  if (apply_stall_.Sample(now_ns, apply_cpu_ns) < timeout_ns_) return;
+  // Later than the driver, which may know that the write was not applied.
+  for (const OpenRequests::Request& write : open_writes_.Expire(began_ns - kIntervalNs)) {
+    Fail(write.lane, write.ticket, BatchOutcome::kUnknown);
+  }
+}
+
+void ReplyRouter::Fail(Lane lane, uint64_t ticket, BatchOutcome outcome) {
+  BatchReply reply;
+  reply.ticket = ticket;
+  reply.outcome = outcome;
+  Route(lane, std::move(reply));
+}
+
+void ReplyRouter::Route(Lane lane, BatchReply reply) {
+  if (lane == kNoLane) return;
+  if (lane == kOwnLane) return own_writes_.Call(reply);
+  CHECK_LT(lane, lanes_.size());
+  if (reply.outcome == BatchOutcome::kUnknown) ++unknown_;
+  if (reply.outcome == BatchOutcome::kNotApplied) ++not_applied_;
+  lanes_[lane]->Deliver(std::move(reply));
+}
+
+void ReplyRouter::Route(Lane lane, ReadPermission permission) {
+  if (lane == kOwnLane) return own_reads_.Call(permission);
+  CHECK_LT(lane, lanes_.size());
+  lanes_[lane]->Deliver(std::move(permission));
+}
+
+}  // namespace metastore::replica

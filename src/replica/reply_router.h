@@ -1,0 +1,80 @@
+// ReplyRouter: gives each request exactly one answer, at the lane or the callback that waits for
+// it, and in time even if the role that should answer is stuck on the disk. Any thread.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "base/clock.h"
+#include "machine/batch.h"
+#include "replica/callbacks.h"
+#include "replica/open_requests.h"
+
+namespace metastore::replica {
+
+// Where the answer to a request goes.
+struct ReplyAddress {
+  Lane lane = kNoLane;
+  uint64_t ticket = 0;
+};
+
+class ReplyRouter {
+ public:
+  ReplyRouter(const Clock* clock, int64_t request_timeout_ns)
+      : clock_(clock), timeout_ns_(request_timeout_ns) {}
+
+  // Before any request.
+  void SetLane(Lane lane, LaneSink* sink);
+  const std::vector<LaneSink*>& lanes() const { return lanes_; }
+
+  // The address for a request that this node makes for itself. Its answer calls `done`.
+  ReplyAddress OwnWrite(Callbacks<BatchReply>::Callback done);
+  ReplyAddress OwnRead(Callbacks<ReadPermission>::Callback done);
+
+  // Starts the timeout of a request. False: too many are overdue, so this one has been refused.
+  bool OpenWrite(Lane lane, uint64_t ticket);
+  bool OpenRead(Lane lane, uint64_t ticket);
+  void CancelRead(Lane lane, uint64_t ticket) { open_reads_.Close(lane, ticket); }
+
+  // An answer to a request that has timed out is dropped.
+  void Deliver(Lane lane, BatchReply reply);
+  void Deliver(Lane lane, ReadPermission permission);
+  // To all lanes.
+  void Deliver(const std::shared_ptr<const engine::CommitEvents>& events);
+  // Answers like a batch of one command.
+  void Reply(Lane lane, uint64_t ticket, std::string encoded);
+  // Answers Replica::LogTime, whose tickets are not those of reads.
+  void OnTimeLogged(Lane lane, uint64_t ticket, bool ok) {
+    Route(lane, ReadPermission{ticket, ok, /*logs_time=*/true});
+  }
+
+  // The driver times out what waits for a majority; this covers what waits for apply. Called in the
+  // raft role, every kIntervalNs.
+  static constexpr int64_t kIntervalNs = 250'000'000;
+  void TimeOut(int64_t now_ns, int64_t apply_cpu_ns);
+
+  // Batches of this node's clients that failed.
+  uint64_t not_applied() const { return not_applied_; }
+  uint64_t unknown() const { return unknown_; }
+
+ private:
+  void Fail(Lane lane, uint64_t ticket, BatchOutcome outcome);
+  void Route(Lane lane, BatchReply reply);
+  void Route(Lane lane, ReadPermission permission);
+
+  const Clock* const clock_;
+  const int64_t timeout_ns_;
+  std::vector<LaneSink*> lanes_;
+  Callbacks<ReadPermission> own_reads_;
+  Callbacks<BatchReply> own_writes_;
+  OpenRequests open_reads_;
+  OpenRequests open_writes_;
+  StallDetector apply_stall_;  // raft role
+  std::atomic<uint64_t> not_applied_{0};
+  std::atomic<uint64_t> unknown_{0};
+};
+
+}  // namespace metastore::replica

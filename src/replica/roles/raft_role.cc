@@ -1,0 +1,255 @@
+#include "replica/roles/raft_role.h"
+
+#include <utility>
+
+#include "base/log.h"
+
+namespace metastore::replica {
+namespace {
+
+constexpr int64_t kInfoIntervalNs = 20'000'000;
+constexpr int64_t kTopologyIntervalNs = 20'000'000;
+
+}  // namespace
+
+RaftRole::RaftRole(const RaftRoleOptions& options, const Clock* clock, Transport* transport,
+                   RaftHost* host)
+    : options_(options),
+      clock_(clock),
+      transport_(transport),
+      host_(host),
+      info_(options.driver.raft.id, options.topology.own.name, transport),
+      peers_({.self = options.driver.raft.id,
+              .first_change_ticket = options.driver.seed,
+              .find_command = options.find_command,
+              .read_clock = [this] { ReadClock(); },
+              .log_waits_for_room = [host] { return host->LogWaitsForRoom(); }},
+             transport),
+      known_peers_({.self = options.driver.raft.id,
+                    .seeds = options.seeds,
+                    .get_record = std::bind_front(&RaftHost::GetRecord, host),
+                    .put_record = std::bind_front(&RaftHost::PutRecord, host)}),
+      reports_(clock,
+               [transport](raft::NodeId to, const std::string& frame) {
+                 transport->Send(to, wire::Channel::kRaft, frame);
+               },
+               {.command_memory_bytes = options.driver.command_memory_bytes,
+                .shared_options = options.shared_options,
+                .on_report =
+                    [this](raft::NodeId peer, int64_t wall_ms, uint64_t memory_bytes) {
+                      ReadClock();
+                      driver_->OnReport(peer, wall_ms, memory_bytes);
+                    }}),
+      promise_(host->GetRecord(kPromiseRecord), options.driver.raft.election_ticks),
+      history_watch_(options.driver.raft.id, options.require_all_founders, clock->BootNs()) {
+  using enum wire::FrameType;
+  peers_.Handle({kStateDigest, kDiskState, kCopies}, [this](auto from, const wire::Frame& frame) {
+    return reports_.OnFrame(from, frame, now_ns_);
+  });
+}
+
+void RaftRole::Adopt(AppliedMembership membership, std::shared_ptr<const ClusterState> cluster) {
+  known_peers_.OnApplied(std::move(membership));
+  info_.SetCluster(cluster);
+  topology_watch_.OnApplied(std::move(cluster));
+}
+
+Status RaftRole::Start(
+    const raft::LogReader* log, const engine::View& state,
+    const std::function<Status(const std::string&, const std::string&)>& put_record) {
+  if (const auto record = promise_.NextRecord(0)) {
+    RETURN_IF_ERROR(put_record(kPromiseRecord, *record));
+  }
+  started_ns_ = now_ns_ = clock_->BootNs();
+  DriverOptions options = options_.driver;
+  options.raft.earlier_promise_ticks = promise_.recorded_ticks();
+  known_peers_.ReadAddition(&options);
+  DriverOutputs* const out = this;
+  driver_ = std::make_unique<RaftDriver>(options, log, now_ns_, out, &peers_, host_);
+  peers_.Attach(driver_.get());
+  joins_ = {.cluster = options_.cluster,
+            .election_timeout_ns = options.raft.election_ticks * options.tick_ns,
+            .driver = driver_.get(),
+            .known_peers = &known_peers_,
+            .transport = transport_,
+            .change_membership = std::bind_front(&RaftRole::ChangeMembership, this)};
+  ReadClock();
+  driver_->OnState(state);
+  return Status::Ok();
+}
+
+void RaftRole::ReadClock() {
+  now_ns_ = clock_->BootNs();
+  if (driver_->node().last_index() == 0) {
+    driver_->SetMayFound(history_watch_.MayFound(membership(), now_ns_));
+  }
+  driver_->OnTime(now_ns_, clock_->WallMs());
+}
+
+void RaftRole::Submit(Lane lane, uint64_t ticket, std::string body, uint32_t count) {
+  peers_.ExpectWrite(body.size());
+  driver_->Submit(lane, ticket, std::move(body), count);
+}
+
+void RaftRole::Turn() {
+  thread_.Assert();
+  driver_->Pump();
+  const raft::Node& node = driver_->node();
+  transport_->AcceptForwards(driver_->WantsForwards());
+  if (now_ns_ - last_info_ns_ >= kInfoIntervalNs) {
+    if (const auto target = failover_.Poll(node.GetStatus(), now_ns_)) {
+      driver_->TransferLeadership(*target);
+    }
+    Publish();
+  }
+  if (now_ns_ - last_topology_ns_ >= kTopologyIntervalNs) ProposeTopology();
+  if (const auto successor = reports_.OnTurn(node, host_->OwnDiskNearlyFull(), now_ns_)) {
+    driver_->TransferLeadership(*successor);
+  }
+  if (now_ns_ - last_timeouts_ns_ >= ReplyRouter::kIntervalNs) {
+    last_timeouts_ns_ = now_ns_;
+    replies_.TimeOut(now_ns_, host_->ApplyCpuNs());
+  }
+  if (auto record = promise_.NextRecord((now_ns_ - started_ns_) / options_.driver.tick_ns)) {
+    host_->PutRecord(kPromiseRecord, std::move(*record));
+  }
+}
+
+void RaftRole::TurnBriefly() {
+  thread_.Bind();
+  driver_->PumpBriefly();
+  transport_->Flush();
+}
+
+void RaftRole::OnAppliedMembership(const AppliedMembership& applied) {
+  known_peers_.OnApplied(applied);
+  if (driver_->added() && applied.IsWithout(options_.driver.raft.id, *driver_->added())) {
+    OnRemoved();
+  }
+  SetPeers();
+}
+
+void RaftRole::OnInstalled(const raft::SnapshotMetadata& snapshot, uint64_t own_seq,
+                           const engine::View& state) {
+  info_.OnSnapshotInstalled();
+  reports_.OnInstalled();
+  driver_->OnState(state);
+  driver_->OnInstalled(snapshot, own_seq);
+}
+
+ReplicaInfo RaftRole::Info() const {
+  ReplicaInfo info = info_.Get();
+  info.has_lease = gate_.ReadIndex().has_value();
+  info.failover_pending = failover_.pending();
+  info.proposals_not_applied = replies_.not_applied();
+  info.proposals_unknown = replies_.unknown();
+  info.state_compared_index = reports_.state_compared_index();
+  info.state_differs = reports_.state_differs();
+  info.clocks_differ = reports_.clocks_differ();
+  info.options_differ = reports_.options_differ();
+  return info;
+}
+
+void RaftRole::ChangeMembership(MembershipChange change, ChangeDone done) {
+  host_->Post([this, change = std::move(change), done = std::move(done)]() mutable {
+    peers_.ChangeMembership(std::move(change), std::move(done));
+  });
+}
+
+void RaftRole::OnAppliedTopology(const std::shared_ptr<const ClusterState>& state) {
+  host_->Post([this, state] { topology_watch_.OnApplied(state); });
+  const std::shared_ptr<const ClusterState> before = info_.SetCluster(state);
+  if (std::optional<std::string> moved = SwitchMasterMessage(before->topology, state->topology)) {
+    log::info("the leader's client address changed: {}", *moved);
+  }
+}
+
+void RaftRole::Enter() {
+  host_->Enter();
+  thread_.Bind();
+}
+
+bool RaftRole::OnFrame(raft::NodeId from, const wire::Frame& frame) {
+  thread_.Assert();
+  // This node may have had no history yet when it accepted the peer.
+  const uint64_t history_id = driver_->stamper().logged().history_id;
+  return !HistoriesDiffer(known_peers_.HistoryId(from), history_id) && peers_.OnFrame(from, frame);
+}
+
+void RaftRole::OnLinkUp(raft::NodeId peer, wire::Channel channel) {
+  if (channel == wire::Channel::kForward) driver_->OnForwardLinkUp(peer);
+  if (channel != wire::Channel::kRaft) return;
+  info_.OnLinkUp(peer, clock_->WallMs());
+  reports_.OnLinkUp(peer, host_->OwnDiskNearlyFull());
+}
+
+void RaftRole::OnLinkDown(raft::NodeId peer, wire::Channel channel) {
+  if (channel == wire::Channel::kRaft) info_.OnLinkDown(peer);
+}
+
+Greeting RaftRole::GreetingTo(raft::NodeId peer) {
+  Greeting greeting = known_peers_.GreetingTo(peer, membership());
+  greeting.has_history = driver_->node().last_index() > 0;
+  greeting.history_id = driver_->stamper().logged().history_id;
+  return greeting;
+}
+
+void RaftRole::OnGreeting(raft::NodeId peer, const Greeting& greeting) {
+  if (greeting.added && driver_->OnAdded(*greeting.added)) RecordAddition();
+  if (known_peers_.OnGreeting(peer, greeting)) SetPeers();
+}
+
+void RaftRole::OnNotAMember(raft::NodeId peer, raft::Index membership_index) {
+  // The peer may be behind: then this node was added after what it knows. A node that never was a
+  // member waits to be added.
+  if (!driver_->added() || membership_index <= driver_->added()->index) return;
+  log::info("node {} reports that this node is no longer a member", peer);
+  OnRemoved();
+}
+
+void RaftRole::OnJoin(uint64_t connection, std::string_view body) {
+  ReadClock();
+  joins_.OnJoin(connection, body, now_ns_);
+}
+
+void RaftRole::OnMembership() {
+  SetPeers();
+  RecordAddition();
+  Publish();
+}
+
+void RaftRole::OnRoleChange(raft::Role role, raft::Term term, raft::NodeId leader) {
+  const bool leads = role == raft::Role::kLeader;
+  log::info("became {} at term {}{}", raft::RoleName(role), term,
+            leader == raft::kNoNode || leads ? "" : ", leader is node " + std::to_string(leader));
+  host_->OnLeadership(leads);
+  Publish();
+}
+
+void RaftRole::OnRemoved() {
+  if (!std::exchange(removed_, true)) options_.on_removed();
+}
+
+void RaftRole::ProposeTopology() {
+  last_topology_ns_ = now_ns_;
+  const std::optional<std::vector<std::string>> words =
+      topology_watch_.Next(now_ns_, driver_->node().GetStatus(), membership(),
+                           [this](raft::NodeId id) { return transport_->LastContactNs(id); });
+  if (!words) return;
+  BatchBuilder batch;
+  batch.Add(ItemKind::kTopology, 2, 0, std::vector<std::string_view>(words->begin(), words->end()));
+  const ReplyAddress own = replies_.OwnWrite(
+      [this](const BatchReply&) { host_->Post([this] { topology_watch_.OnAnswered(now_ns_); }); });
+  driver_->Submit(own.lane, own.ticket, batch.Take(), 1);
+  driver_->Pump();
+}
+
+void RaftRole::Publish() {
+  last_info_ns_ = now_ns_;
+  host_->BeforePublish(info_);
+  const raft::NodeStatus status = driver_->node().GetStatus();
+  info_.Publish(*driver_, status, reports_.Copies(status, now_ns_),
+                history_watch_.Alarms(status.last_index == 0, now_ns_), now_ns_);
+}
+
+}  // namespace metastore::replica

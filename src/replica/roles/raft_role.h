@@ -1,0 +1,165 @@
+// RaftRole: a RaftDriver among its peers. It greets them, notices this node's removal, keeps the
+// read gate and the published state current, and runs the periodic duties. It has no thread, disk
+// or socket: ThreadedReplica and the simulator each supply a RaftHost and a Transport.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/thread_role.h"
+#include "replica/failover.h"
+#include "replica/lease_promise.h"
+#include "replica/peers/history_watch.h"
+#include "replica/peers/join_responder.h"
+#include "replica/peers/peer_reports.h"
+#include "replica/published_info.h"
+#include "replica/read_gate.h"
+#include "replica/reply_router.h"
+#include "replica/topology_watch.h"
+
+namespace metastore::replica {
+
+struct RaftRoleOptions {
+  DriverOptions driver;
+  std::string cluster;  // the name that a node which joins is told
+  // Where to look for the cluster before this node knows its members: of a node that joins.
+  std::map<raft::NodeId, std::string> seeds;
+  // Called once, in the raft role, when this node has learned that it was removed.
+  std::function<void()> on_removed;
+  bool require_all_founders = false;
+  TopologyOptions topology;
+  CommandFinder find_command = nullptr;
+  std::function<std::vector<std::string>()> shared_options;  // see PeerReportsOptions
+};
+
+// The node around the raft role. All but Post are called in that role.
+class RaftHost : public WorkOutputs {
+ public:
+  // See TransportHandler. OnTurn calls ReadClock, hands over what has happened, and calls Turn.
+  virtual void Enter() = 0;
+  virtual void Leave() = 0;
+  virtual void OnTurn() = 0;
+  // Runs `work` in a later OnTurn. Any thread.
+  virtual void Post(std::function<void()> work) = 0;
+  // See KnownPeersOptions.
+  virtual std::optional<std::string> GetRecord(const std::string& name) const = 0;
+  virtual void PutRecord(std::string name, std::string value) = 0;
+  virtual bool LogWaitsForRoom() const = 0;
+  virtual bool OwnDiskNearlyFull() const = 0;
+  virtual int64_t ApplyCpuNs() = 0;
+  virtual void OnLeadership(bool leads) = 0;
+  // The host adds what only it knows.
+  virtual void BeforePublish(PublishedInfo& info) = 0;
+};
+
+// Its methods belong to the raft role, unless a comment says otherwise.
+class RaftRole final : public TransportHandler, private DriverOutputs {
+ public:
+  RaftRole(const RaftRoleOptions& options, const Clock* clock, Transport* transport,
+           RaftHost* host);
+
+  // Before Start: the membership and the topology that the state machine holds.
+  void Adopt(AppliedMembership membership, std::shared_ptr<const ClusterState> cluster);
+  // Makes the driver. `put_record` returns when the record is durable.
+  Status Start(const raft::LogReader* log, const engine::View& state,
+               const std::function<Status(const std::string&, const std::string&)>& put_record);
+
+  RaftDriver& driver() const { return *driver_; }
+  PeerRouter& peers() { return peers_; }
+  PeerReports& reports() { return reports_; }
+  int64_t now_ns() const { return now_ns_; }  // as of ReadClock
+
+  void ReadClock();
+  void Submit(Lane lane, uint64_t ticket, std::string body, uint32_t count);
+  // Does what has become possible, and the periodic duties that are due.
+  void Turn();
+  // Only the first of those, for a thread other than the transport's.
+  void TurnBriefly();
+  void OnAppliedMembership(const AppliedMembership& applied);
+  void OnInstalled(const raft::SnapshotMetadata& snapshot, uint64_t own_seq,
+                   const engine::View& state);
+
+  // Any thread.
+  const ReadGate& gate() const { return gate_; }
+  ReplyRouter& replies() { return replies_; }
+  Failover& failover() { return failover_; }
+  PublishedInfo& published() { return info_; }
+  bool majority_nearly_full() const { return reports_.majority_nearly_full(); }
+  ReplicaInfo Info() const;
+  void ChangeMembership(MembershipChange change, ChangeDone done);
+  void OnAppliedTopology(const std::shared_ptr<const ClusterState>& state);
+
+  // TransportHandler.
+  void Enter() override;
+  void Leave() override { host_->Leave(); }
+  void OnTurn() override { host_->OnTurn(); }
+  bool OnFrame(raft::NodeId from, const wire::Frame& frame) override;
+  void OnLinkUp(raft::NodeId peer, wire::Channel channel) override;
+  void OnLinkDown(raft::NodeId peer, wire::Channel channel) override;
+  bool KnowsDisk(raft::NodeId peer, uint64_t disk_incarnation) override {
+    return known_peers_.KnowsDisk(peer, disk_incarnation, membership());
+  }
+  Greeting GreetingTo(raft::NodeId peer) override;
+  void OnGreeting(raft::NodeId peer, const Greeting& greeting) override;
+  std::optional<raft::Index> NotAMember(raft::NodeId peer, raft::Index peers_index) override {
+    return known_peers_.NotAMember(peer, peers_index, membership());
+  }
+  void OnNotAMember(raft::NodeId peer, raft::Index membership_index) override;
+  void OnContact(raft::NodeId peer, const PeerContact& contact) override {
+    history_watch_.OnContact(peer, contact, membership(), now_ns_);
+  }
+  void OnJoin(uint64_t connection, std::string_view body) override;
+
+ private:
+  void RefuseRead(Lane lane, uint64_t ticket) override {
+    replies_.Deliver(lane, ReadPermission{ticket, false});
+  }
+  void Answer(Lane lane, BatchReply reply) override { replies_.Deliver(lane, std::move(reply)); }
+  void PublishCommit(raft::Index commit_index) override {
+    gate_.PublishCommit(commit_index, driver_->ExpiryClockMs() - now_ns_ / 1'000'000);
+  }
+  void PublishLease(int64_t lease_until_ns) override { gate_.PublishLease(lease_until_ns); }
+  void OnMembership() override;
+  void OnRoleChange(raft::Role role, raft::Term term, raft::NodeId leader) override;
+  uint8_t MachineVersion(uint8_t unheard) const override {
+    return known_peers_.MachineVersion(membership(), unheard);
+  }
+
+  const raft::Membership& membership() const { return driver_->node().membership(); }
+  void SetPeers() { transport_->SetPeers(known_peers_.UpdateAddresses(membership())); }
+  void RecordAddition() { known_peers_.RecordAddition(driver_->added(), driver_->has_entered()); }
+  void OnRemoved();
+  void ProposeTopology();
+  void Publish();
+
+  const RaftRoleOptions options_;
+  const Clock* const clock_;
+  Transport* const transport_;
+  RaftHost* const host_;
+  ThreadRole thread_;
+  ReadGate gate_{clock_};
+  ReplyRouter replies_{clock_, options_.driver.request_timeout_ns};
+  Failover failover_;
+  PublishedInfo info_;
+  PeerRouter peers_;
+  KnownPeers known_peers_;
+  PeerReports reports_;
+  LeasePromise promise_;
+  HistoryWatch history_watch_;
+  TopologyWatch topology_watch_{options_.topology};
+  JoinResponder joins_;
+  std::unique_ptr<RaftDriver> driver_;
+  int64_t now_ns_ = 0;
+  int64_t started_ns_ = 0;
+  int64_t last_info_ns_ = 0;
+  int64_t last_topology_ns_ = 0;
+  int64_t last_timeouts_ns_ = 0;
+  bool removed_ = false;
+};
+
+}  // namespace metastore::replica
