@@ -24,8 +24,7 @@ Status Useless(std::string_view all, std::string_view reset, std::string_view wh
 }
 
 bool HasSpaces(std::string_view text) {
-  return std::any_of(text.begin(), text.end(),
-                     [](char c) { return c == ' ' || (c >= '\t' && c <= '\r') || c == '\0'; });
+  return std::ranges::any_of(text, [](char c) { return IsSpace(c) || c == '\0'; });
 }
 
 std::string Lower(std::string_view text) {
@@ -84,25 +83,16 @@ std::string ObjectOf(const Verdict& verdict, const NamedCommand& command, Args a
 
 Status Selector::SetRule(std::string_view rule, CommandFinder find) {
   const auto is = [rule](std::string_view word) { return EqualsIgnoreCase(rule, word); };
-  if (is("allkeys") || is("~*")) {
-    all_keys_ = true;
+  if (is("allkeys") || is("~*") || is("resetkeys")) {
+    all_keys_ = !is("resetkeys");
     keys_.clear();
   } else if (is("alldbs")) {
     // Valkey's rule for what always holds here.
-  } else if (is("resetkeys")) {
-    all_keys_ = false;
-    keys_.clear();
-  } else if (is("allchannels") || is("&*")) {
-    all_channels_ = true;
+  } else if (is("allchannels") || is("&*") || is("resetchannels")) {
+    all_channels_ = !is("resetchannels");
     channels_.clear();
-  } else if (is("resetchannels")) {
-    all_channels_ = false;
-    channels_.clear();
-  } else if (is("allcommands") || is("+@all")) {
-    all_commands_ = true;
-    commands_.clear();
-  } else if (is("nocommands") || is("-@all")) {
-    all_commands_ = false;
+  } else if (is("allcommands") || is("+@all") || is("nocommands") || is("-@all")) {
+    all_commands_ = is("allcommands") || is("+@all");
     commands_.clear();
   } else if (rule.starts_with('~') || rule.starts_with('%')) {
     return SetKeyRule(rule);
@@ -144,8 +134,7 @@ Status Selector::SetKeyRule(std::string_view rule) {
   }
   const std::string_view pattern = rule.substr(tilde + 1);
   if (HasSpaces(pattern)) return BadSyntax();
-  const auto same = std::find_if(keys_.begin(), keys_.end(),
-                                 [pattern](const KeyRule& key) { return key.pattern == pattern; });
+  const auto same = std::ranges::find(keys_, pattern, &KeyRule::pattern);
   if (same != keys_.end()) {
     same->access |= access;
   } else {
@@ -256,8 +245,7 @@ std::string Selector::Describe() const {
 
 bool Selector::AllowsEverything() const {
   return all_keys_ && all_channels_ && all_commands_ &&
-         std::all_of(commands_.begin(), commands_.end(),
-                     [](const CommandRule& rule) { return rule.allows; });
+         std::ranges::all_of(commands_, &CommandRule::allows);
 }
 
 bool Selector::AllowsCommand(const NamedCommand& command, Args args) const {

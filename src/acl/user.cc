@@ -1,5 +1,6 @@
 #include "acl/user.h"
 
+#include <openssl/crypto.h>
 #include <openssl/sha.h>
 
 #include <algorithm>
@@ -211,18 +212,13 @@ bool User::Accepts(std::string_view password) const {
   const std::string given = HashPassword(password);
   bool accepted = false;
   for (const std::string& hash : passwords_) {
-    unsigned difference = 0;
-    for (size_t i = 0; i < kHashChars; ++i) {
-      difference |= static_cast<unsigned char>(given[i] ^ hash[i]);
-    }
-    accepted |= difference == 0;
+    accepted |= CRYPTO_memcmp(given.data(), hash.data(), kHashChars) == 0;
   }
   return accepted;
 }
 
 bool User::MayDoEverything() const {
-  return std::any_of(selectors_.begin(), selectors_.end(),
-                     [](const Selector& selector) { return selector.AllowsEverything(); });
+  return std::ranges::any_of(selectors_, &Selector::AllowsEverything);
 }
 
 bool User::AllowsChannel(std::string_view channel, bool is_pattern) const {

@@ -10,8 +10,6 @@ namespace {
 
 std::string Name(raft::NodeId id) { return "node " + std::to_string(id); }
 
-void Erase(std::vector<raft::NodeId>* ids, raft::NodeId id) { std::erase(*ids, id); }
-
 raft::Peer* FindPeer(raft::Membership* membership, raft::NodeId id) {
   for (raft::Peer& peer : membership->peers) {
     if (peer.id == id) return &peer;
@@ -91,8 +89,8 @@ Result<raft::Membership> TargetOf(const raft::Membership& current, const Members
     }
   }
   for (raft::NodeId id : change.remove) {
-    Erase(&target.voters, id);
-    Erase(&target.learners, id);
+    std::erase(target.voters, id);
+    std::erase(target.learners, id);
   }
   if (target.voters.empty()) {
     return Status::InvalidArgument("the last voter cannot be removed");

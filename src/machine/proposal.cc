@@ -1,10 +1,12 @@
 #include "machine/proposal.h"
 
 #include <cstdlib>
+#include <utility>
 
 #include "base/coding.h"
 #include "base/last_words.h"
 #include "machine/feature.h"
+#include "machine/fields.h"
 
 namespace metastore::replica {
 namespace {
@@ -15,16 +17,8 @@ constexpr uint8_t kHasUser = 0x80;
 Status Bad(const char* what) { return Status::Corruption(std::string("proposal: ") + what); }
 
 bool TakeHeader(std::string_view* in, BatchHeader* header) {
-  uint64_t lane, count;
-  if (!TakeVarint(in, &header->node) || !TakeVarint(in, &header->incarnation) ||
-      !TakeVarint(in, &header->seq) || !TakeVarint(in, &lane) || !TakeVarint(in, &header->ticket) ||
-      !TakeVarint(in, &count)) {
-    return false;
-  }
-  if (lane > UINT32_MAX || count > UINT32_MAX) return false;
-  header->lane = static_cast<Lane>(lane);
-  header->count = static_cast<uint32_t>(count);
-  return true;
+  return TakeFields(in, header->node, header->incarnation, header->seq, header->lane,
+                    header->ticket, header->count);
 }
 
 }  // namespace
@@ -61,19 +55,13 @@ void BatchBuilder::AddTransaction(int protocol, const std::vector<WatchedKey>& w
 
 std::string BatchBuilder::Take() {
   count_ = 0;
-  std::string body = std::move(body_);
-  body_.clear();
-  return body;
+  return std::exchange(body_, {});
 }
 
 std::string EncodeBatch(const BatchHeader& header, std::string body) {
   std::string fields;
-  PutVarint(&fields, header.node);
-  PutVarint(&fields, header.incarnation);
-  PutVarint(&fields, header.seq);
-  PutVarint(&fields, header.lane);
-  PutVarint(&fields, header.ticket);
-  PutVarint(&fields, header.count);
+  PutFields(&fields, header.node, header.incarnation, header.seq, header.lane, header.ticket,
+            header.count);
   std::string size;
   PutVarint(&size, fields.size() + body.size());
   body.insert(0, size + fields);
@@ -86,11 +74,8 @@ void BeginEntry(int64_t now_ms, uint64_t seed, std::string* entry,
   entry->push_back(static_cast<char>(version));
   PutBig64(entry, static_cast<uint64_t>(now_ms));
   PutBig64(entry, seed);
-  PutVarint(entry, script_limits.steps);
-  PutVarint(entry, script_limits.memory_bytes);
-  if (version < engine::kGuardedApply) return;
-  PutVarint(entry, static_cast<uint64_t>(expiry_offset_ms));
-  PutVarint(entry, command_memory_bytes);
+  PutFields(entry, script_limits.steps, script_limits.memory_bytes);
+  if (version >= engine::kGuardedApply) PutFields(entry, expiry_offset_ms, command_memory_bytes);
 }
 
 bool IsOfNewerProgram(std::string_view entry) {
@@ -113,16 +98,13 @@ Status EntryReader::ReadHeader() {
   }
   RETURN_IF_ERROR(CheckReleased(version_));
   if (!TakeBig64(&rest_, &now_ms) || !TakeBig64(&rest_, &seed_) ||
-      !TakeVarint(&rest_, &script_limits_.steps) ||
-      !TakeVarint(&rest_, &script_limits_.memory_bytes)) {
+      !TakeFields(&rest_, script_limits_.steps, script_limits_.memory_bytes)) {
     return Bad("short header");
   }
   now_ms_ = static_cast<int64_t>(now_ms);
   if (version_ < engine::kGuardedApply) return Status::Ok();
   uint64_t offset_ms;
-  if (!TakeVarint(&rest_, &offset_ms) || !TakeVarint(&rest_, &command_memory_bytes_)) {
-    return Bad("short header");
-  }
+  if (!TakeFields(&rest_, offset_ms, command_memory_bytes_)) return Bad("short header");
   if (offset_ms > INT64_MAX) return Bad("a negative expiry offset");
   expiry_offset_ms_ = static_cast<int64_t>(offset_ms);
   return Status::Ok();

@@ -1,6 +1,7 @@
 #include "rdb/compact_forms.h"
 
 #include <cstring>
+#include <utility>
 
 #include "base/check.h"
 #include "base/format.h"
@@ -249,10 +250,8 @@ std::string ListpackWriter::Take() {
   const auto count = static_cast<uint16_t>(count_ < kUnknownCount ? count_ : kUnknownCount);
   std::memcpy(bytes_.data(), &size, sizeof size);
   std::memcpy(bytes_.data() + 4, &count, sizeof count);
-  std::string taken(kListpackHead, '\0');
-  taken.swap(bytes_);
   count_ = 0;
-  return taken;
+  return std::exchange(bytes_, std::string(kListpackHead, '\0'));
 }
 
 std::string MakeIntset(const std::vector<int64_t>& numbers) {

@@ -6,7 +6,7 @@
 
 #include "base/text/encodings.h"
 #include "engine/core/system_keys.h"
-#include "machine/follow/fields.h"
+#include "machine/fields.h"
 #include "types/core/loads.h"
 
 namespace metastore::follow {

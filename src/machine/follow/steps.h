@@ -16,7 +16,7 @@
 #include <string_view>
 #include <vector>
 
-#include "machine/follow/fields.h"
+#include "machine/fields.h"
 
 namespace metastore::follow {
 

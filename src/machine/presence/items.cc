@@ -1,22 +1,16 @@
 #include "machine/presence/items.h"
 
 #include "base/coding.h"
+#include "machine/fields.h"
 
 namespace metastore::replica {
 namespace {
 
 bool TakeCount(std::string_view* in, engine::ChannelCount* count) {
   uint8_t kind;
-  uint64_t clients;
-  std::string_view name;
-  if (!TakeByte(in, &kind) || kind >= engine::kChannelKinds || !TakeVarint(in, &clients) ||
-      clients > UINT32_MAX || !TakeBytes(in, &name)) {
-    return false;
-  }
+  if (!TakeByte(in, &kind) || kind >= engine::kChannelKinds) return false;
   count->kind = static_cast<engine::ChannelKind>(kind);
-  count->name = name;
-  count->clients = static_cast<uint32_t>(clients);
-  return true;
+  return TakeFields(in, count->clients, count->name);
 }
 
 }  // namespace
@@ -29,8 +23,7 @@ std::string EncodeReport(PresenceOp op, const std::vector<uint64_t>& numbers) {
 
 void AppendCount(const engine::ChannelCount& count, std::string* report) {
   report->push_back(static_cast<char>(count.kind));
-  PutVarint(report, count.clients);
-  PutBytes(report, count.name);
+  PutFields(report, count.clients, count.name);
 }
 
 std::optional<PresenceReport> DecodeReport(commands::Args args) {

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "base/check.h"
-#include "base/coding.h"
 #include "engine/core/system_keys.h"
+#include "machine/fields.h"
 
 namespace metastore::replica {
 namespace {
@@ -18,10 +18,7 @@ Result<std::vector<Drop>> ReadDrops(const engine::View& view) {
   for (std::string_view in = value; !in.empty();) {
     Drop& drop = drops.emplace_back();
     std::string_view record;
-    if (!TakeVarint(&in, &drop.node) || !TakeVarint(&in, &drop.incarnation) ||
-        !TakeVarint(&in, &drop.seq) || !TakeBytes(&in, &record)) {
-      return malformed;
-    }
+    if (!TakeFields(&in, drop.node, drop.incarnation, drop.seq, record)) return malformed;
     auto decoded = DecodeVerdictRecord(record);
     if (!decoded || !std::holds_alternative<DropRequest>(*decoded)) return malformed;
     drop.request = std::get<DropRequest>(std::move(*decoded));
@@ -80,10 +77,7 @@ void DroppedCommands::EndEntry(engine::Txn& txn, const IsPast& is_past) {
   std::string value;
   for (const auto& [batch, drop] : drops_) {
     Index(drop);
-    PutVarint(&value, drop.node);
-    PutVarint(&value, drop.incarnation);
-    PutVarint(&value, drop.seq);
-    PutBytes(&value, EncodeDropRequest(drop.request));
+    PutFields(&value, drop.node, drop.incarnation, drop.seq, EncodeDropRequest(drop.request));
   }
   txn.Put(engine::Family::kSystem, engine::kDroppedCommandsKey, std::move(value));
 }

@@ -1,13 +1,14 @@
 #include "machine/verdicts/verdict.h"
 
 #include "base/coding.h"
+#include "machine/fields.h"
 
 namespace metastore::replica {
 namespace {
 
 std::optional<Verdict> TakeVerdict(std::string_view in, bool aborts) {
   Verdict verdict;
-  if (!TakeVarint(&in, &verdict.run.entry) || !TakeVarint(&in, &verdict.run.number)) return {};
+  if (!TakeFields(&in, verdict.run.entry, verdict.run.number)) return {};
   if (in.empty() == aborts || in.size() > kMaxVerdictErrorBytes) return {};
   if (in.find_first_of("\r\n") != std::string_view::npos) return {};
   verdict.error = in;
@@ -19,8 +20,8 @@ std::optional<DropRequest> TakeDropRequest(std::string_view in) {
   if (!TakeVarint(&in, &request.lane)) return {};
   while (!in.empty()) {
     CommandRange& range = request.commands.emplace_back();
-    if (!TakeVarint(&in, &range.ticket) || !TakeVarint(&in, &range.first) ||
-        !TakeVarint(&in, &range.count) || range.first > UINT32_MAX || range.count > UINT32_MAX) {
+    if (!TakeFields(&in, range.ticket, range.first, range.count) || range.first > UINT32_MAX ||
+        range.count > UINT32_MAX) {
       return {};
     }
   }
@@ -31,8 +32,7 @@ std::optional<DropRequest> TakeDropRequest(std::string_view in) {
 
 std::string EncodeVerdict(const Verdict& verdict) {
   std::string record(1, verdict.aborts() ? 'a' : 'c');
-  PutVarint(&record, verdict.run.entry);
-  PutVarint(&record, verdict.run.number);
+  PutFields(&record, verdict.run.entry, verdict.run.number);
   return record + verdict.error;
 }
 
@@ -40,9 +40,7 @@ std::string EncodeDropRequest(const DropRequest& request) {
   std::string record(1, 'd');
   PutVarint(&record, request.lane);
   for (const CommandRange& range : request.commands) {
-    PutVarint(&record, range.ticket);
-    PutVarint(&record, range.first);
-    PutVarint(&record, range.count);
+    PutFields(&record, range.ticket, range.first, range.count);
   }
   return record;
 }

@@ -8,7 +8,7 @@
 
 #include "base/coding.h"
 
-namespace metastore::follow {
+namespace metastore {
 
 template <class Field>
 void PutField(std::string* out, const Field& field) {
@@ -45,4 +45,4 @@ bool TakeFields(std::string_view* in, Fields&... fields) {
   return (TakeField(in, fields) && ...);
 }
 
-}  // namespace metastore::follow
+}  // namespace metastore
