@@ -450,7 +450,7 @@ int Serve(Node* node) {
   server.outbound = &outbound;
   const MemoryWatch memory_watch(config);
   std::optional<evict::UsageKeeper> usage_keeper(std::in_place, settings.data_dir,
-                                                 &replica->eviction()->usage, clock);
+                                                 &replica->eviction().usage, clock);
   Status started = replica->Start();
   if (started.ok()) started = loops.Start();
   if (!started.ok()) {

@@ -236,9 +236,9 @@ class Replica {
   virtual BackupControl& backups() = 0;
   virtual Failover& failover() = 0;
   virtual const PresenceStatus* presence() const = 0;
-  virtual evict::NodeState* eviction() = 0;
+  virtual evict::NodeState& eviction() = 0;
   virtual ScriptSupervisor* scripts() = 0;
-  virtual const jobs::Board* job_board() const = 0;
+  virtual const jobs::Board& job_board() const = 0;
 
  private:
   engine::Interest interest_;

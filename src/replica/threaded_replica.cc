@@ -192,9 +192,9 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   }
   BackupControl& backups() override { return backups_; }
   Failover& failover() override { return role_.failover(); }
-  evict::NodeState* eviction() override { return &eviction_; }
+  evict::NodeState& eviction() override { return eviction_; }
   ScriptSupervisor* scripts() override { return &scripts_; }
-  const jobs::Board* job_board() const override { return &jobs_.board(); }
+  const jobs::Board& job_board() const override { return jobs_.board(); }
 
   // --- Replica, main thread --------------------------------------------------------------------
   Status Start() override {

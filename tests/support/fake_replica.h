@@ -14,8 +14,10 @@
 #include <vector>
 
 #include "commands/core/command_table.h"
+#include "machine/evict/node_state.h"
 #include "machine/proposal.h"
 #include "replica/failover.h"
+#include "replica/jobs/board.h"
 #include "replica/replica.h"
 
 namespace metastore::test {
@@ -89,9 +91,9 @@ class FakeReplica : public replica::Replica, private replica::BackupControl {
   replica::BackupControl& backups() override { return *this; }
   replica::Failover& failover() override { return failover_; }
   const replica::PresenceStatus* presence() const override;
-  evict::NodeState* eviction() override { return nullptr; }
+  evict::NodeState& eviction() override { return eviction_; }
   replica::ScriptSupervisor* scripts() override { return nullptr; }
-  const replica::jobs::Board* job_board() const override { return nullptr; }
+  const replica::jobs::Board& job_board() const override { return job_board_; }
 
  private:
   struct Batch {
@@ -113,6 +115,8 @@ class FakeReplica : public replica::Replica, private replica::BackupControl {
   replica::BackupInfo Summary() const override { return backup; }
 
   replica::Failover failover_;
+  evict::NodeState eviction_{0};
+  replica::jobs::Board job_board_;
   std::vector<replica::LaneSink*> sinks_;
   mutable std::mutex mutex_;
   mutable size_t views_ = 0;

@@ -199,7 +199,7 @@ class Dispatcher {
   TurnClock turn_;
   GroupCommit group_commit_;
 
-  EvictionGate eviction_{server_->replica().eviction(), server_->replica().job_board()};
+  EvictionGate eviction_{&server_->replica().eviction(), &server_->replica().job_board()};
   LoopSessions sessions_;
   Batches batches_;
   PresenceReporter presence_;

@@ -12,11 +12,11 @@ namespace metastore::server {
 
 class EvictionGate {
  public:
-  // Both may be null.
+  // Without `jobs`, only eviction holds writes back.
   explicit EvictionGate(const evict::NodeState* state, const replica::jobs::Board* jobs = nullptr)
       : state_(state), jobs_(jobs) {}
 
-  bool out_of_memory() const { return state_ != nullptr && state_->out_of_memory; }
+  bool out_of_memory() const { return state_->out_of_memory; }
   // The same, unless apply could make space by deleting what has expired.
   bool IsOutOfMemory(const engine::View& view) const {
     return out_of_memory() && !evict::HasExpiredData(view, state_->expiry_floor_ms);
@@ -25,8 +25,7 @@ class EvictionGate {
   // `inflight_bytes` are those of this loop's unanswered writes.
   bool HoldsWrites(uint64_t inflight_bytes, int64_t now_ns) {
     if (jobs_ != nullptr && now_ns < jobs_->hold_writes_until_ns) return Poll(now_ns);
-    if (state_ == nullptr ||
-        state_->used_bytes + static_cast<int64_t>(inflight_bytes) <= state_->ceiling_bytes) {
+    if (state_->used_bytes + static_cast<int64_t>(inflight_bytes) <= state_->ceiling_bytes) {
       holding_ = false;
       return false;
     }
@@ -40,8 +39,7 @@ class EvictionGate {
   }
   // A client that has lowered the limit expects its next command to see the effect.
   bool HoldsAfterChange(int64_t waited_ms, int64_t now_ns) {
-    return state_ != nullptr && state_->must_evict && waited_ms >= 0 &&
-           waited_ms < kMaxChangeWaitMs && Poll(now_ns);
+    return state_->must_evict && waited_ms >= 0 && waited_ms < kMaxChangeWaitMs && Poll(now_ns);
   }
 
   // Background work sends no message to the loops, so a loop that holds clients back polls.

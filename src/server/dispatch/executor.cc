@@ -52,11 +52,10 @@ Executor::Executor(Server* server, const Limits* limits, LoopStats* stats,
         return command == nullptr ? nullptr : command->spec;
       }),
       scripting_(find_command_),
-      slice_(&server->clock()) {
+      slice_(&server->clock()),
+      uses_(&server->replica().eviction().usage) {
   if (server->replica().scripts() != nullptr) scripting_.set_read_watcher(&slice_);
   misses_.set_interest(&server->replica().interest());
-  evict::NodeState* eviction = server->replica().eviction();
-  if (eviction != nullptr) uses_ = evict::TableRecorder(&eviction->usage);
   script_events_.set_interest(&server->replica().interest());
   script_events_.set_origin(kThisLoop);
   scripting_.trace().Attach(&script_events_, &server->clock());

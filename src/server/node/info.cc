@@ -168,8 +168,7 @@ void MemorySection(const Source& s, Text* out) {
              MemoryTotal(WithClusterSettings(*s.server.config().settings(), shared)));
   out->Bytes("maxmemory", static_cast<uint64_t>(shared.maxmemory_bytes));
   out->Field("maxmemory_policy", shared.maxmemory_policy);
-  const evict::NodeState* eviction = s.server.replica().eviction();
-  out->Field("mem_usage_table", eviction == nullptr ? 0 : eviction->usage.memory_bytes());
+  out->Field("mem_usage_table", s.server.replica().eviction().usage.memory_bytes());
   out->Field("mem_clients_normal", s.server.client_memory.load());
   out->Ratio("allocator_frag_ratio", memory.active_bytes, memory.allocated_bytes);
   out->Difference("allocator_frag_bytes", memory.active_bytes, memory.allocated_bytes);
@@ -262,20 +261,18 @@ void StatsSection(const Source& s, Text* out) {
   out->Field("sync_full", s.replica.snapshots_sent);
   out->Field("expired_keys", s.replica.expired_keys);
   out->Field("expired_subkeys", s.replica.expired_fields);
-  const evict::NodeState* eviction = s.server.replica().eviction();
-  out->Field("evicted_keys",
-             eviction == nullptr ? 0 : eviction->evicted_keys - eviction->evicted_keys_at_reset);
+  const evict::NodeState& eviction = s.server.replica().eviction();
+  out->Field("evicted_keys", eviction.evicted_keys - eviction.evicted_keys_at_reset);
   const std::unique_ptr<engine::View> state = s.server.replica().NewView();
   for (const auto& feature : replica::Features()) {
     for (const replica::Statistic& each : feature->Statistics(*state))
       out->Field(each.name, each.value);
   }
-  if (const replica::jobs::Board* board = s.server.replica().job_board()) {
-    for (const replica::jobs::Board::Row& row : board->rows) {
-      out->Field("backlog_" + std::string(row.job), row.backlog.load());
-    }
-    out->Field("writes_throttled_ms", static_cast<uint64_t>(board->throttled_ns / 1'000'000));
+  const replica::jobs::Board& board = s.server.replica().job_board();
+  for (const replica::jobs::Board::Row& row : board.rows) {
+    out->Field("backlog_" + std::string(row.job), row.backlog.load());
   }
+  out->Field("writes_throttled_ms", static_cast<uint64_t>(board.throttled_ns / 1'000'000));
   out->Field("evicted_clients", stats.evicted_clients);
   out->Field("keyspace_hits", stats.keyspace_hits);
   out->Field("keyspace_misses", stats.keyspace_misses);

@@ -278,9 +278,8 @@ std::string MetricsText(Server& server) {
              raft.alarms.size());
   text.Counter("raft_snapshots_installed_total", "Snapshots installed.", raft.snapshots_installed);
   text.Counter("expired_keys_total", "Keys deleted because they expired.", raft.expired_keys);
-  const evict::NodeState* eviction = server.replica().eviction();
   text.Counter("evicted_keys_total", "Keys evicted because of maxmemory.",
-               eviction == nullptr ? 0 : eviction->evicted_keys.load());
+               server.replica().eviction().evicted_keys.load());
   const std::unique_ptr<engine::View> data = server.replica().NewView();
   const engine::ClusterSettings shared = engine::ReadClusterSettings(*data);
   text.Gauge("logical_bytes", "Logical size of the data, which maxmemory bounds.",
@@ -312,7 +311,7 @@ std::string MetricsText(Server& server) {
   text.Gauge("disk_nearly_full", "1 while writes that may grow the data are refused.",
              server.DiskNearlyFull() ? 1 : 0);
   NodeMetrics(overview, text);
-  if (const replica::jobs::Board* board = server.replica().job_board()) JobMetrics(*board, text);
+  JobMetrics(server.replica().job_board(), text);
   text.Gauge("memory_budget_bytes", "The bound on resident memory that the options give; 0: none.",
              MemoryTotal(WithClusterSettings(*server.config().settings(), shared)));
   FeatureMetrics(*server.replica().NewView(), text);

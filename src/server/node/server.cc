@@ -32,10 +32,9 @@ void ConfigureObservers(Server& server, const Limits& limits) {
   if (replica::ScriptSupervisor* scripts = server.replica().scripts()) {
     scripts->reads().set_timeout_ms(limits.script_timeout_ms);
   }
-  evict::NodeState* eviction = server.replica().eviction();
-  if (eviction == nullptr) return;
-  eviction->usage.SetCapacity(limits.usage_table_bytes);
-  eviction->writes.SetCapacity(limits.usage_table_bytes);
+  evict::NodeState& eviction = server.replica().eviction();
+  eviction.usage.SetCapacity(limits.usage_table_bytes);
+  eviction.writes.SetCapacity(limits.usage_table_bytes);
 }
 
 }  // namespace
@@ -159,8 +158,8 @@ void Server::ResetStats() {
   for (const auto& loop : loop_stats_) loop->AddTo(&sum);
   baseline_ = std::move(sum);
   key_profile_->ResetSlots();
-  evict::NodeState* eviction = replica_->eviction();
-  if (eviction != nullptr) eviction->evicted_keys_at_reset = eviction->evicted_keys.load();
+  evict::NodeState& eviction = replica_->eviction();
+  eviction.evicted_keys_at_reset = eviction.evicted_keys.load();
 }
 
 void Server::Pause(PauseMode mode, int64_t until_wall_ms) {

@@ -44,8 +44,7 @@ void ScriptJob::RunReads() {
     // If it fails to compile now, the command that needs it reports that.
     static_cast<void>(scripting.Check(types::ScriptIdOf(source), source).ok());
   }
-  evict::NodeState* eviction = replica_->eviction();
-  evict::TableRecorder uses(eviction == nullptr ? nullptr : &eviction->usage);
+  evict::TableRecorder uses(&replica_->eviction().usage);
   uses.Begin(clock_->BootNs());
   Random seeds(input_.seed);
   for (const Read& read : input_.reads) {

@@ -87,7 +87,8 @@ TEST_F(SchedulerTest, OneHashGetsALargerShareWhenManyOfItsFieldsAreDue) {
 
 TEST_F(SchedulerTest, WritersThatOutrunTheLargestStepAreSlowed) {
   constexpr uint32_t kWritesPerStep = 2 * kMaxShares * kUnit;
-  server::EvictionGate gate(nullptr, &scheduler_.board());
+  const evict::NodeState no_limit(0);
+  server::EvictionGate gate(&no_limit, &scheduler_.board());
   int64_t most = 0;
   int admitted_late = 0;
   for (int step = 0; step < 150; ++step) {
