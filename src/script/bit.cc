@@ -1,7 +1,8 @@
 // bit: operations on the low 32 bits of numbers, whose results are signed.
 #include <algorithm>
+#include <bit>
 #include <cstdint>
-#include <cstring>
+#include <functional>
 #include <lua5.1/lua.hpp>
 
 #include "script/arena.h"
@@ -14,9 +15,7 @@ namespace {
 // the low ones of the sum. Beyond 2^51 it is no more than a number that is the same everywhere.
 uint32_t BitsOf(lua_State* lua, int argument) {
   const double sum = luaL_checknumber(lua, argument) + 0x1.8p52;
-  uint64_t bits;
-  std::memcpy(&bits, &sum, sizeof bits);
-  return static_cast<uint32_t>(bits);
+  return static_cast<uint32_t>(std::bit_cast<uint64_t>(sum));
 }
 
 int Return(lua_State* lua, uint32_t bits) {
@@ -30,21 +29,12 @@ int SwapBytes(lua_State* lua) { return Return(lua, __builtin_bswap32(BitsOf(lua,
 
 // Of one argument or more.
 template <class Operation>
-int Fold(lua_State* lua, Operation operation) {
+int Fold(lua_State* lua) {
   uint32_t bits = BitsOf(lua, 1);
   const int count = lua_gettop(lua);
   Charge(lua, static_cast<uint64_t>(count) / 8);
-  for (int i = 2; i <= count; ++i) bits = operation(bits, BitsOf(lua, i));
+  for (int i = 2; i <= count; ++i) bits = Operation()(bits, BitsOf(lua, i));
   return Return(lua, bits);
-}
-int And(lua_State* lua) {
-  return Fold(lua, [](uint32_t a, uint32_t b) { return a & b; });
-}
-int Or(lua_State* lua) {
-  return Fold(lua, [](uint32_t a, uint32_t b) { return a | b; });
-}
-int Xor(lua_State* lua) {
-  return Fold(lua, [](uint32_t a, uint32_t b) { return a ^ b; });
 }
 
 // Of the distance the low 5 bits count.
@@ -91,9 +81,9 @@ void OpenBit(lua_State* lua) {
       {"tobit", ToBit},
       {"tohex", ToHex},
       {"bnot", Not},
-      {"band", And},
-      {"bor", Or},
-      {"bxor", Xor},
+      {"band", Fold<std::bit_and<>>},
+      {"bor", Fold<std::bit_or<>>},
+      {"bxor", Fold<std::bit_xor<>>},
       {"lshift", ShiftLeft},
       {"rshift", ShiftRight},
       {"arshift", ShiftRightSigned},

@@ -1,8 +1,8 @@
 // cmsgpack: MessagePack as scripts of Redis write and read it, which is an early form of it: no
 // binary and no extended types. What has no form of its own is written as nil.
 #include <algorithm>
+#include <bit>
 #include <cmath>
-#include <cstring>
 #include <lua5.1/lua.hpp>
 #include <string_view>
 
@@ -81,13 +81,9 @@ class Packer {
       return PackInteger(static_cast<int64_t>(number));
     }
     if (const float half = static_cast<float>(number); half == number) {
-      uint32_t bits;
-      std::memcpy(&bits, &half, sizeof bits);
-      Put(0xca, bits, 4);
+      Put(0xca, std::bit_cast<uint32_t>(half), 4);
     } else {
-      uint64_t bits;
-      std::memcpy(&bits, &number, sizeof bits);
-      Put(0xcb, bits, 8);
+      Put(0xcb, std::bit_cast<uint64_t>(number), 8);
     }
   }
   void PackInteger(int64_t value) {
@@ -218,18 +214,10 @@ class Unpacker {
       case 0xc2:
       case 0xc3:
         return lua_pushboolean(lua_, mark == 0xc3);
-      case 0xca: {
-        const uint32_t bits = static_cast<uint32_t>(TakeBig(4));
-        float number;
-        std::memcpy(&number, &bits, sizeof number);
-        return lua_pushnumber(lua_, number);
-      }
-      case 0xcb: {
-        const uint64_t bits = TakeBig(8);
-        double number;
-        std::memcpy(&number, &bits, sizeof number);
-        return lua_pushnumber(lua_, number);
-      }
+      case 0xca:
+        return lua_pushnumber(lua_, std::bit_cast<float>(static_cast<uint32_t>(TakeBig(4))));
+      case 0xcb:
+        return lua_pushnumber(lua_, std::bit_cast<double>(TakeBig(8)));
       case 0xcc:
       case 0xcd:
       case 0xce:

@@ -15,8 +15,7 @@
 namespace metastore::commands {
 
 // stream_read_commands.cc
-Status XRange(ReadContext& ctx, Args args, resp::Writer& reply);
-Status XRevRange(ReadContext& ctx, Args args, resp::Writer& reply);
+Status XRange(ReadContext& ctx, Args args, bool reverse, resp::Writer& reply);
 Status XRead(ReadContext& ctx, Args args, resp::Writer& reply);
 Status XReadGroup(WriteContext& ctx, Args args, resp::Writer& reply);
 // The keys of the last two. `search_from` is where their key specification looks for the word

@@ -25,32 +25,6 @@ using types::StreamId;
 using types::WritableGroup;
 using types::WritableStream;
 
-Status RangeGeneric(ReadContext& ctx, Args args, bool reverse, resp::Writer& reply) {
-  Result<StreamId> first = ParseIntervalStart(args[reverse ? 3 : 2]);
-  if (!first.ok()) return first.status();
-  Result<StreamId> last = ParseIntervalEnd(args[reverse ? 2 : 3]);
-  if (!last.ok()) return last.status();
-  std::optional<uint64_t> count;
-  for (size_t i = 4; i < args.size(); i += 2) {
-    if (!EqualsIgnoreCase(args[i], "COUNT") || i + 1 == args.size()) return Status(Code::kSyntax);
-    Result<uint64_t> given = ParseCount(args[i + 1]);
-    if (!given.ok()) return given.status();
-    count = *given;
-  }
-  Result<Stream> stream = Stream::Find(ctx.view(), ctx.db(), args[1]);
-  if (stream.code() == Code::kNotFound) {
-    reply.Array(0);
-    return Status::Ok();
-  }
-  if (!stream.ok()) return stream.status();
-  if (count == 0) {
-    reply.NullArray();
-    return Status::Ok();
-  }
-  ReplyEntries(*stream, *first, *last, count.value_or(0), reply, reverse);
-  return Status::Ok();
-}
-
 // XREAD's and XREADGROUP's.
 struct ReadOptions {
   uint64_t count = 0;  // 0: all
@@ -296,12 +270,30 @@ Status CheckKeysWereFound(Args args, const ReadOptions& options) {
 
 }  // namespace
 
-Status XRange(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return RangeGeneric(ctx, args, false, reply);
-}
-
-Status XRevRange(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return RangeGeneric(ctx, args, true, reply);
+Status XRange(ReadContext& ctx, Args args, bool reverse, resp::Writer& reply) {
+  Result<StreamId> first = ParseIntervalStart(args[reverse ? 3 : 2]);
+  if (!first.ok()) return first.status();
+  Result<StreamId> last = ParseIntervalEnd(args[reverse ? 2 : 3]);
+  if (!last.ok()) return last.status();
+  std::optional<uint64_t> count;
+  for (size_t i = 4; i < args.size(); i += 2) {
+    if (!EqualsIgnoreCase(args[i], "COUNT") || i + 1 == args.size()) return Status(Code::kSyntax);
+    Result<uint64_t> given = ParseCount(args[i + 1]);
+    if (!given.ok()) return given.status();
+    count = *given;
+  }
+  Result<Stream> stream = Stream::Find(ctx.view(), ctx.db(), args[1]);
+  if (stream.code() == Code::kNotFound) {
+    reply.Array(0);
+    return Status::Ok();
+  }
+  if (!stream.ok()) return stream.status();
+  if (count == 0) {
+    reply.NullArray();
+    return Status::Ok();
+  }
+  ReplyEntries(*stream, *first, *last, count.value_or(0), reply, reverse);
+  return Status::Ok();
 }
 
 Status XRead(ReadContext& ctx, Args args, resp::Writer& reply) {

@@ -147,8 +147,7 @@ Status AclGetUser(LocalContext& ctx, Args args, Writer& reply) {
   reply.Set(flags.size());
   for (std::string_view flag : flags) reply.Bulk(flag);
   reply.Bulk("passwords");
-  reply.Array(user.password_hashes().size());
-  for (const std::string& hash : user.password_hashes()) reply.Bulk(hash);
+  WriteStrings(user.password_hashes(), reply);
   WriteRules(user.selectors()[0], reply);
   reply.Bulk("selectors");
   reply.Array(user.selectors().size() - 1);

@@ -256,14 +256,9 @@ Status ClusterCancelSlotMigrations(LocalContext&, Args, Writer&) {
 }
 
 // Reads are as good on this node as on any other: the connection only shows what it asked for.
-Status ReadOnly(LocalContext& ctx, Args, Writer& reply) {
-  ctx.session().readonly = true;
-  reply.Ok();
-  return Status::Ok();
-}
-
-Status ReadWrite(LocalContext& ctx, Args, Writer& reply) {
-  ctx.session().readonly = false;
+template <bool kOn>
+Status SetReadOnly(LocalContext& ctx, Args, Writer& reply) {
+  ctx.session().readonly = kOn;
   reply.Ok();
   return Status::Ok();
 }
@@ -376,10 +371,10 @@ constexpr CommandSpec kTable[] = {
                kAclKeyspace),
     LocalSpec("asking", 1, kOfConnection, kAclConnection, ReplyOk, kGroup, "3.0.0", "O(1)",
               "Has no effect, because nodes never redirect clients."),
-    LocalSpec("readonly", 1, kOfConnection | kAnyTime, kAclConnection, ReadOnly, kGroup, "3.0.0",
-              "O(1)", "Marks this connection as reading from replicas."),
-    LocalSpec("readwrite", 1, kOfConnection | kAnyTime, kAclConnection, ReadWrite, kGroup, "3.0.0",
-              "O(1)", "Cancels READONLY."),
+    LocalSpec("readonly", 1, kOfConnection | kAnyTime, kAclConnection, SetReadOnly<true>, kGroup,
+              "3.0.0", "O(1)", "Marks this connection as reading from replicas."),
+    LocalSpec("readwrite", 1, kOfConnection | kAnyTime, kAclConnection, SetReadOnly<false>, kGroup,
+              "3.0.0", "O(1)", "Cancels READONLY."),
 };
 
 }  // namespace

@@ -284,18 +284,12 @@ Status ClientImportSource(LocalContext&, Args args, Writer& reply) {
   return Status::Ok();
 }
 
-Status ClientNoEvict(LocalContext& ctx, Args args, Writer& reply) {
+// CLIENT NO-EVICT and CLIENT NO-TOUCH.
+template <auto kFlag>
+Status ClientSwitch(LocalContext& ctx, Args args, Writer& reply) {
   bool on;
   RETURN_IF_ERROR(OnOrOff(args[2], &on));
-  ctx.session().no_evict = on;
-  reply.Ok();
-  return Status::Ok();
-}
-
-Status ClientNoTouch(LocalContext& ctx, Args args, Writer& reply) {
-  bool on;
-  RETURN_IF_ERROR(OnOrOff(args[2], &on));
-  ctx.session().no_touch = on;
+  ctx.session().*kFlag = on;
   reply.Ok();
   return Status::Ok();
 }
@@ -435,10 +429,7 @@ Status ClientTrackingInfo(LocalContext& ctx, Args, Writer& reply) {
   for (std::string_view flag : flags) reply.Bulk(flag);
   WriteField("redirect", session.redirect, reply);
   reply.Bulk("prefixes");
-  reply.Array(options == nullptr ? 0 : options->prefixes.size());
-  for (size_t i = 0; options != nullptr && i < options->prefixes.size(); ++i) {
-    reply.Bulk(options->prefixes[i]);
-  }
+  options == nullptr ? reply.Array(0) : WriteStrings(options->prefixes, reply);
   return Status::Ok();
 }
 
@@ -520,10 +511,11 @@ constexpr CommandSpec kClientSubcommands[] = {
         -2, kOthers, kAclConnection, ClientList, kGroup, "2.4.0", kPerClient,
         "Lists this node's connections, or those that match all given filters.")
         .Tips("nondeterministic_output"),
-    LocalSpec("no-evict enabled(ON|OFF)", 3, kOthers, kAclConnection, ClientNoEvict, kGroup,
-              "7.0.0", "O(1)", "Exempts the connection from maxmemory-clients."),
-    LocalSpec("no-touch enabled(ON|OFF)", 3, kOwn | kAfterReplies, kAclConnection, ClientNoTouch,
-              kGroup, "7.2.0", "O(1)",
+    LocalSpec("no-evict enabled(ON|OFF)", 3, kOthers, kAclConnection,
+              ClientSwitch<&Session::no_evict>, kGroup, "7.0.0", "O(1)",
+              "Exempts the connection from maxmemory-clients."),
+    LocalSpec("no-touch enabled(ON|OFF)", 3, kOwn | kAfterReplies, kAclConnection,
+              ClientSwitch<&Session::no_touch>, kGroup, "7.2.0", "O(1)",
               "Sets whether this connection's reads update the access times and counters of keys."),
     LocalSpec("pause timeout:integer [mode(WRITE|ALL)@6.2.0]", -3, kOthers, kAclConnection,
               ClientPause, kGroup, "3.0.0", "O(1)",

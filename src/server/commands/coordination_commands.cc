@@ -197,15 +197,7 @@ constexpr commands::Blocking kWaitsForLock{.timeout_at = 6, .takes = false, .loc
 constexpr CommandSpec Row(commands::Signature signature, int arity, uint32_t flags,
                           commands::KeyRange keys, commands::Handler handler,
                           std::string_view summary) {
-  CommandSpec spec{signature};
-  spec.arity = arity;
-  spec.flags = flags;
-  spec.keys = keys;
-  spec.handler = handler;
-  spec.group = kGroup;
-  spec.since = kSince;
-  spec.complexity = "O(1)";
-  spec.summary = summary;
+  CommandSpec spec{signature, arity, flags, 0, keys, handler, kGroup, kSince, "O(1)", summary};
   return spec.Since(engine::kCoordination);
 }
 

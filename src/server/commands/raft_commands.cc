@@ -48,9 +48,7 @@ Status RaftAdd(LocalContext& ctx, Args args, resp::Writer&) {
 Status RaftRemove(LocalContext& ctx, Args args, resp::Writer&) {
   replica::MembershipChange change;
   for (std::string_view arg : args.subspan(2)) {
-    raft::NodeId id;
-    RETURN_IF_ERROR(ParseNode(arg, &id));
-    change.remove.push_back(id);
+    RETURN_IF_ERROR(ParseNode(arg, &change.remove.emplace_back()));
   }
   ctx.ChangeMembership(std::move(change));
   return Status::Ok();
@@ -58,9 +56,7 @@ Status RaftRemove(LocalContext& ctx, Args args, resp::Writer&) {
 
 Status RaftPromote(LocalContext& ctx, Args args, resp::Writer&) {
   replica::MembershipChange change;
-  raft::NodeId id;
-  RETURN_IF_ERROR(ParseNode(args[2], &id));
-  change.promote.push_back(id);
+  RETURN_IF_ERROR(ParseNode(args[2], &change.promote.emplace_back()));
   ctx.ChangeMembership(std::move(change));
   return Status::Ok();
 }
@@ -80,9 +76,7 @@ Status RaftReconfigure(LocalContext& ctx, Args args, resp::Writer&) {
       }
       change.add.push_back(std::move(add));
     } else if (EqualsIgnoreCase(args[i], "REMOVE") && i + 1 < args.size()) {
-      raft::NodeId id;
-      RETURN_IF_ERROR(ParseNode(args[i + 1], &id));
-      change.remove.push_back(id);
+      RETURN_IF_ERROR(ParseNode(args[i + 1], &change.remove.emplace_back()));
       i += 2;
     } else {
       return Status(Code::kSyntax);

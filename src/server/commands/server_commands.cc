@@ -5,21 +5,19 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cinttypes>
-#include <cstdio>
 #include <cstdlib>
 #include <optional>
 #include <string>
 #include <thread>
 #include <vector>
 
-#include "base/format.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/parse.h"
 #include "base/version.h"
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
+#include "commands/core/rows.h"
 #include "commands/debug_replies.h"
 #include "commands/script_locals.h"
 #include "config/config.h"
@@ -293,14 +291,10 @@ Status DebugObject(ReadContext& ctx, std::string_view key, Writer& reply) {
   constexpr int64_t kClockPeriod = 1 << 24;
   const std::string meta_key = types::MetaKey(types::PrefixOf(ctx.view(), ctx.db()), key);
   const int64_t idle_s = types::UseRecorder::UsageOf(meta_key).certain_idle_ms / 1000;
-  char text[200];
-  std::snprintf(text, sizeof text,
-                "Value at:0x%" PRIx64 " refcount:1 encoding:%s serializedlength:%" PRIu64
-                " lru:%" PRId64 " lru_seconds_idle:%" PRId64,
-                record->header().version,
-                std::string(types::EncodingName(*record, ctx.encoding_limits())).c_str(), bytes,
-                (ctx.now_ms() / 1000 - idle_s) % kClockPeriod, idle_s);
-  reply.SimpleString(text);
+  reply.SimpleString(fmt::format(
+      "Value at:0x{:x} refcount:1 encoding:{} serializedlength:{} lru:{} lru_seconds_idle:{}",
+      record->header().version, types::EncodingName(*record, ctx.encoding_limits()), bytes,
+      (ctx.now_ms() / 1000 - idle_s) % kClockPeriod, idle_s));
   return Status::Ok();
 }
 
@@ -393,11 +387,8 @@ Status MemoryDoctor(LocalContext&, Args, Writer& reply) {
 
 Status MemoryMallocStats(LocalContext&, Args, Writer& reply) {
   const MemoryInfo memory = ReadMemoryInfo(/*mapped_bytes=*/0);
-  std::string text(AllocatorName());
-  text += "\nallocated: " + FormatInt64(static_cast<int64_t>(memory.allocated_bytes));
-  text += "\nactive: " + FormatInt64(static_cast<int64_t>(memory.active_bytes));
-  text += "\nresident: " + FormatInt64(static_cast<int64_t>(memory.resident_bytes)) + '\n';
-  reply.Verbatim(text);
+  reply.Verbatim(fmt::format("{}\nallocated: {}\nactive: {}\nresident: {}\n", AllocatorName(),
+                             memory.allocated_bytes, memory.active_bytes, memory.resident_bytes));
   return Status::Ok();
 }
 
@@ -538,20 +529,6 @@ constexpr CommandSpec kConfigSubcommands[] = {
         .Tips("request_policy:all_nodes response_policy:all_succeeded"),
 };
 
-constexpr CommandSpec MemoryUsageSpec() {
-  CommandSpec spec{"usage key [SAMPLES count]"};
-  spec.arity = -3;
-  spec.flags = kReadonly;
-  spec.keys = {2, 2, 1};
-  spec.handler = Handler(MemoryUsage);
-  spec.group = kGroup;
-  spec.since = "4.0.0";
-  spec.complexity = "O(N) in the number of samples.";
-  spec.summary = "Returns the logical size of a key, which counts toward maxmemory.";
-  spec.key_specs[0] = {{2, 2, 1}, KeyAccess::kRO, 0};
-  return spec;
-}
-
 constexpr CommandSpec DebugSpec() {
   CommandSpec spec = LocalSpec("debug", -2, kAdminFlags | kAfterReplies, 0, Debug, kGroup, "1.0.0",
                                "Depends on subcommand.",
@@ -577,7 +554,9 @@ constexpr CommandSpec kMemorySubcommands[] = {
     LocalSpec("stats", 2, 0, 0, MemoryStats, kGroup, "4.0.0", "O(1)",
               "Breaks down this node's memory use.")
         .Tips("nondeterministic_output request_policy:all_shards response_policy:special"),
-    MemoryUsageSpec(),
+    RowMaker{0, kGroup}("usage key [SAMPLES count]", -3, kReadonly, MemoryUsage,
+                        {kSecond, KeyAccess::kRO, 0}, "4.0.0", "O(N) in the number of samples.",
+                        "Returns the logical size of a key, which counts toward maxmemory."),
 };
 
 constexpr CommandSpec kModuleSubcommands[] = {
