@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/coding.h"
 #include "base/parse.h"
+#include "machine/fields.h"
 #include "machine/membership_change.h"
 #include "raft/membership.h"
 
@@ -23,10 +24,11 @@ enum NodeFlag : uint8_t { kDown = 1, kHasTlsPort = 2 };
 
 Status Bad(const std::string& what) { return Status::Corruption("topology: " + what); }
 
-bool ParseNumber(std::string_view text, int64_t max, uint64_t* number, int64_t min = 1) {
+template <class Number>
+bool ParseNumber(std::string_view text, int64_t max, Number* number, int64_t min = 1) {
   int64_t parsed;
   if (!ParseInt64(text, &parsed) || parsed < min || parsed > max) return false;
-  *number = static_cast<uint64_t>(parsed);
+  *number = static_cast<Number>(parsed);
   return true;
 }
 
@@ -41,18 +43,15 @@ Status ParseAnnounce(commands::Args args, TopologyNode* node) {
   if (args.size() != kAnnounceArgs && !has_tls_port) {
     return Bad("an announcement that does not have five or six fields");
   }
-  uint64_t port, tls_port = 0;
   if (!ParseId(args[1], &node->id)) return Bad("an announcement with an invalid node id");
   if (!IsName(args[2])) return Bad("an announcement without a name");
   if (!IsClientHost(args[3])) return Bad("an announcement without a host");
-  if (!ParseNumber(args[4], UINT16_MAX, &port, has_tls_port ? 0 : 1) ||
-      (has_tls_port && !ParseNumber(args[5], UINT16_MAX, &tls_port))) {
+  if (!ParseNumber(args[4], UINT16_MAX, &node->port, has_tls_port ? 0 : 1) ||
+      (has_tls_port && !ParseNumber(args[5], UINT16_MAX, &node->tls_port))) {
     return Bad("an announcement without a port");
   }
   node->name = args[2];
   node->host = args[3];
-  node->port = static_cast<uint16_t>(port);
-  node->tls_port = static_cast<uint16_t>(tls_port);
   return Status::Ok();
 }
 
@@ -112,49 +111,38 @@ const TopologyNode* FindNode(const Topology& topology, raft::NodeId id) {
 
 std::string EncodeTopology(const Topology& topology) {
   std::string bytes;
-  PutVarint(&bytes, topology.epoch);
-  PutVarint(&bytes, topology.term);
-  PutVarint(&bytes, topology.leader);
+  PutFields(&bytes, topology.epoch, topology.term, topology.leader);
   for (const TopologyNode& node : topology.nodes) {
     PutVarint(&bytes, node.id);
     bytes.push_back(
         static_cast<char>((node.down ? kDown : 0) | (node.tls_port != 0 ? kHasTlsPort : 0)));
     PutVarint(&bytes, node.port);
     if (node.tls_port != 0) PutVarint(&bytes, node.tls_port);
-    PutBytes(&bytes, node.name);
-    PutBytes(&bytes, node.host);
+    PutFields(&bytes, node.name, node.host);
   }
   return bytes;
 }
 
 std::optional<Topology> DecodeTopology(std::string_view bytes) {
   Topology topology;
-  if (!TakeVarint(&bytes, &topology.epoch) || !TakeVarint(&bytes, &topology.term) ||
-      !TakeVarint(&bytes, &topology.leader)) {
-    return std::nullopt;
-  }
+  if (!TakeFields(&bytes, topology.epoch, topology.term, topology.leader)) return std::nullopt;
   while (!bytes.empty()) {
     TopologyNode node;
     uint8_t flags;
-    uint64_t port, tls_port = 0;
-    std::string_view name, host;
-    if (!TakeVarint(&bytes, &node.id) || !TakeByte(&bytes, &flags) ||
-        flags > (kDown | kHasTlsPort) || !TakeVarint(&bytes, &port) || port > UINT16_MAX) {
+    if (!TakeField(&bytes, node.id) || !TakeByte(&bytes, &flags) || flags > (kDown | kHasTlsPort) ||
+        !TakeField(&bytes, node.port)) {
       return std::nullopt;
     }
     const bool has_tls_port = (flags & kHasTlsPort) != 0;
-    if (has_tls_port && (!TakeVarint(&bytes, &tls_port) || tls_port == 0)) return std::nullopt;
-    if ((port == 0 && !has_tls_port) || tls_port > UINT16_MAX) return std::nullopt;
-    if (!TakeBytes(&bytes, &name) || !IsName(name) || !TakeBytes(&bytes, &host) ||
-        !IsClientHost(host)) {
+    if (has_tls_port && (!TakeField(&bytes, node.tls_port) || node.tls_port == 0))
+      return std::nullopt;
+    if (node.port == 0 && !has_tls_port) return std::nullopt;
+    if (!TakeFields(&bytes, node.name, node.host) || !IsName(node.name) ||
+        !IsClientHost(node.host)) {
       return std::nullopt;
     }
     if (!topology.nodes.empty() && topology.nodes.back().id >= node.id) return std::nullopt;
     node.down = (flags & kDown) != 0;
-    node.port = static_cast<uint16_t>(port);
-    node.tls_port = static_cast<uint16_t>(tls_port);
-    node.name = name;
-    node.host = host;
     topology.nodes.push_back(std::move(node));
   }
   return topology;
@@ -190,9 +178,7 @@ bool ApplyTopologyItem(commands::Args args, Topology* topology) {
   CHECK_OK(parsed.status());
   Topology changed = *topology;
   if (parsed->announces) {
-    auto place =
-        std::lower_bound(changed.nodes.begin(), changed.nodes.end(), parsed->speaker,
-                         [](const TopologyNode& node, raft::NodeId id) { return node.id < id; });
+    auto place = std::ranges::lower_bound(changed.nodes, parsed->speaker, {}, &TopologyNode::id);
     if (place == changed.nodes.end() || place->id != parsed->speaker) {
       changed.nodes.insert(place, parsed->node);
     } else {

@@ -183,8 +183,7 @@ void WritableLock::Erase(const std::string& key) {
 uint64_t CountClaims(const engine::View& view) { return Deadlines(view).size(); }
 
 uint64_t CountExpiredClaims(const engine::View& view) {
-  std::string first_live;
-  PutBig64(&first_live, static_cast<uint64_t>(view.now_ms()) + 1);
+  const std::string first_live = Big64(static_cast<uint64_t>(view.now_ms()) + 1);
   return Deadlines(view).Rank(first_live);
 }
 

@@ -7,6 +7,7 @@
 #include "commands/core/errors.h"
 #include "engine/core/system_keys.h"
 #include "engine/core/table_hash.h"
+#include "machine/fields.h"
 
 namespace metastore::coordination {
 namespace {
@@ -63,11 +64,9 @@ std::optional<TokenQueue> TryReadQueue(const engine::View& view) {
   std::string value;
   if (!view.Get(Family::kSystem, kTokensPrefix, &value)) return queue;
   std::string_view rest = value;
-  for (uint64_t* field :
-       {&queue.first, &queue.next, &queue.tokens, &queue.bytes, &queue.oldest_ms}) {
-    if (!TakeVarint(&rest, field)) return std::nullopt;
-  }
-  return rest.empty() ? std::optional(queue) : std::nullopt;
+  const bool complete =
+      TakeFields(&rest, queue.first, queue.next, queue.tokens, queue.bytes, queue.oldest_ms);
+  return complete && rest.empty() ? std::optional(queue) : std::nullopt;
 }
 
 // Visits the records of all chunks from the key `from` on. False unless they match the queue.
@@ -216,10 +215,7 @@ void TokenStore::EndEntry(engine::Txn& txn) {
   entry_bytes_ = 0;
   if (!open_chunk_.empty()) CloseChunk(txn);
   std::string value;
-  for (uint64_t field :
-       {queue_.first, queue_.next, queue_.tokens, queue_.bytes, queue_.oldest_ms}) {
-    PutVarint(&value, field);
-  }
+  PutFields(&value, queue_.first, queue_.next, queue_.tokens, queue_.bytes, queue_.oldest_ms);
   txn.Put(Family::kSystem, kTokensPrefix, std::move(value));
 }
 
