@@ -6,6 +6,7 @@
 #include "disk/data_directory.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <sys/file.h>
 #include <sys/random.h>
 #include <unistd.h>
@@ -29,10 +30,11 @@ constexpr int kLockPollMs = 20;
 constexpr size_t kMaxIdentityBytes = 8192;  // more than the longest cluster id and its lines
 constexpr size_t kMaxClusterIdBytes = 4096;
 
-std::string Format(const char* format, uint64_t value) {
-  char buffer[32];
-  std::snprintf(buffer, sizeof buffer, format, value);
-  return buffer;
+// Not the seeded generator: two directories must never draw the same number.
+uint64_t DrawUnique() {
+  uint64_t random = 0;
+  CHECK_EQ(::getrandom(&random, sizeof random, 0), static_cast<ssize_t>(sizeof random));
+  return random;
 }
 
 bool ValidClusterId(const std::string& id) {
@@ -44,22 +46,13 @@ bool HasBackupMark(const std::string& path) {
   return ReadSmallFile(path + "/" + kBackupMark, kMaxIdentityBytes).ok();
 }
 
-// Also one that is half-way to a node's directory.
-Status RefuseBackup(const std::string& path) {
-  if (!HasBackupMark(path)) return Status::Ok();
-  return Status::InvalidArgument(
-      path + " is a backup; create a cluster from it first: metaStore new-cluster --data-dir " +
-      path);
-}
-
 }  // namespace
 
 std::string EncodeIdentity(const Identity& identity) {
-  std::string text = "metastore-identity 1\ncluster " + identity.cluster_id + "\nnode " +
-                     std::to_string(identity.node_id) + "\ndisk " +
-                     Format("%016" PRIx64, identity.disk_incarnation) + "\nrun " +
-                     std::to_string(identity.run) + "\n";
-  return text + "crc32c " + Format("%08" PRIx64, Crc32c(text)) + "\n";
+  const std::string text =
+      fmt::format("metastore-identity 1\ncluster {}\nnode {}\ndisk {:016x}\nrun {}\n",
+                  identity.cluster_id, identity.node_id, identity.disk_incarnation, identity.run);
+  return text + fmt::format("crc32c {:08x}\n", Crc32c(text));
 }
 
 Result<Identity> DecodeIdentity(const std::string& text) {
@@ -119,16 +112,9 @@ Result<std::unique_ptr<DataDirectory>> DataDirectory::Open(const std::string& pa
   if (!locked.ok()) return locked;
   std::unique_ptr<DataDirectory> directory = std::move(*locked);
 
-  RETURN_IF_ERROR(RefuseBackup(path));
-  std::string file = path + "/IDENTITY";
   Identity& identity = directory->identity_;
-  Result<std::string> text = ReadSmallFile(file, kMaxIdentityBytes);
-  if (text.ok()) {
-    Result<Identity> read = DecodeIdentity(*text);
-    if (!read.ok()) {
-      return Status::Corruption("the identity file " + file +
-                                " is damaged: " + read.status().message());
-    }
+  Result<Identity> read = Peek(path);
+  if (read.ok()) {
     identity = std::move(*read);
     if (identity.node_id != node_id) {
       return Status::InvalidArgument(
@@ -141,7 +127,7 @@ Result<std::unique_ptr<DataDirectory>> DataDirectory::Open(const std::string& pa
                                      identity.cluster_id + ", not to cluster " + cluster_id +
                                      "; choose another --data-dir");
     }
-  } else if (text.code() == Code::kNotFound) {
+  } else if (read.code() == Code::kNotFound) {
     for (const char* data : {"raft", "db"}) {
       if (ListDirectory(path + "/" + data).ok()) {
         return Status::Corruption("data directory " + path + " holds data but no IDENTITY file");
@@ -150,11 +136,9 @@ Result<std::unique_ptr<DataDirectory>> DataDirectory::Open(const std::string& pa
     if (cluster_id.empty()) return Status::NotFound();
     identity.cluster_id = cluster_id;
     identity.node_id = node_id;
-    // Not the seeded generator: two directories must never draw the same number.
-    CHECK_EQ(::getrandom(&identity.disk_incarnation, sizeof identity.disk_incarnation, 0),
-             static_cast<ssize_t>(sizeof identity.disk_incarnation));
+    identity.disk_incarnation = DrawUnique();
   } else {
-    return text.status();
+    return read.status();
   }
   RETURN_IF_ERROR(directory->BeginRun());
   return directory;
@@ -189,9 +173,7 @@ Result<std::unique_ptr<DataDirectory>> DataDirectory::OpenStopped(const std::str
 }
 
 Status DataDirectory::EnterNewCluster() {
-  uint64_t random;
-  CHECK_EQ(::getrandom(&random, sizeof random, 0), static_cast<ssize_t>(sizeof random));
-  const std::string suffix = "#" + Format("%016" PRIx64, random);
+  const std::string suffix = fmt::format("#{:016x}", DrawUnique());
   std::string& cluster = identity_.cluster_id;
   cluster.resize(std::min({cluster.size(), cluster.find('#'), kMaxClusterIdBytes - suffix.size()}));
   cluster += suffix;
@@ -211,7 +193,12 @@ Status DataDirectory::MarkBackup(const std::string& path, const std::string& bac
 }
 
 Result<Identity> DataDirectory::Peek(const std::string& path) {
-  RETURN_IF_ERROR(RefuseBackup(path));
+  // Also one that is half-way to a node's directory.
+  if (HasBackupMark(path)) {
+    return Status::InvalidArgument(
+        path + " is a backup; create a cluster from it first: metaStore new-cluster --data-dir " +
+        path);
+  }
   Result<std::string> text = ReadSmallFile(path + "/IDENTITY", kMaxIdentityBytes);
   if (!text.ok()) return text.status();
   Result<Identity> identity = DecodeIdentity(*text);

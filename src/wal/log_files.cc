@@ -1,8 +1,9 @@
 #include "wal/log_files.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <charconv>
-#include <cstdio>
 #include <filesystem>
 #include <utility>
 
@@ -29,18 +30,14 @@ std::optional<uint32_t> NumberOf(std::string_view name) {
   return number;
 }
 
-struct SegmentHead {
-  uint64_t first_needed = 0;
-  Index last = 0;
-};
-
-Result<SegmentHead> ReadHead(const std::string& path, SegmentItems items) {
+// The number of the first file that the log needs, from the head of its last file.
+Result<uint64_t> ReadFirstNeeded(const std::string& path, SegmentItems items) {
   LogItem item;
-  SegmentHead head;
   if (items.Next(&item) && item.kind == kFileItem) {
     const std::string content = items.Content(item);
     std::string_view rest = content;
-    if (TakeVarint(&rest, &head.first_needed) && TakeVarint(&rest, &head.last)) return head;
+    uint64_t first_needed = 0, last = 0;
+    if (TakeVarint(&rest, &first_needed) && TakeVarint(&rest, &last)) return first_needed;
   }
   return DamagedAt(path, 0);
 }
@@ -157,9 +154,7 @@ Entry EntryTable::At(Index index) const {
 }
 
 std::string SegmentPath(const std::string& directory, uint32_t number) {
-  char name[16];
-  std::snprintf(name, sizeof name, "%06u", number);
-  return directory + "/" + name + std::string(kSuffix);
+  return fmt::format("{}/{:06}{}", directory, number, kSuffix);
 }
 
 Result<LogFiles> ReadLogFiles(const std::string& directory) {
@@ -202,11 +197,11 @@ Result<LogFiles> ReadLogFiles(const std::string& directory) {
     if (log.extent.end == 0) return missing(files.back());
   }
   const uint32_t last = files.back();
-  Result<SegmentHead> head =
-      ReadHead(SegmentPath(directory, last), SegmentItems(log.bytes, log.extent.end));
-  if (!head.ok()) return head.status();
+  const Result<uint64_t> first_needed =
+      ReadFirstNeeded(SegmentPath(directory, last), SegmentItems(log.bytes, log.extent.end));
+  if (!first_needed.ok()) return first_needed.status();
   size_t first = files.size() - 1;
-  while (first > 0 && files[first] > head->first_needed && files[first - 1] + 1 == files[first]) {
+  while (first > 0 && files[first] > *first_needed && files[first - 1] + 1 == files[first]) {
     --first;
   }
 

@@ -82,7 +82,9 @@ class StateCheck {
 
  private:
   enum class Use : uint8_t { kNone, kLive, kDead, kRemoved };
+  using CheckRow = void (StateCheck::*)(std::string_view key, std::string_view value);
 
+  bool Visit(Family family, CheckRow check);
   void Hash(Family family, std::string_view key, std::string_view value);
   void CheckSystem(std::string_view key, std::string_view value);
   void Remember(std::string_view prefix, std::string_view name, std::string_view value);
@@ -95,7 +97,7 @@ class StateCheck {
                          std::string_view rest) const;
   void CheckSize(std::string_view key, const types::Header& header, std::string_view payload);
   void CheckIndex(std::string_view key, std::string_view value);
-  void CheckData(std::string_view key);
+  void CheckData(std::string_view key, std::string_view value);
   void KnowSpread(uint8_t prefix, std::string_view meta_key, uint64_t id);
   void KnowCollection(uint64_t id);
   void SeeCollection(std::string_view prefix);
@@ -330,7 +332,7 @@ void StateCheck::CheckIndex(std::string_view key, std::string_view value) {
   expiries_there_ += XXH3_64bits(key.data(), key.size());
 }
 
-void StateCheck::CheckData(std::string_view key) {
+void StateCheck::CheckData(std::string_view key, std::string_view /*value*/) {
   if (key.size() < kCollectionIdBytes) {
     return findings_->Add("key", "an element belongs to no collection: " + Printable(key));
   }
@@ -387,8 +389,8 @@ void StateCheck::CheckCounts() {
   for (int i = 0; i < kPrefixes; ++i) {
     const auto p = static_cast<size_t>(i);
     // The counts of a flushed database are 0 at once, its keys go later.
-    if (use_[p] == Use::kLive) keys_ += found_[p].keys;
     if (use_[p] != Use::kLive) continue;
+    keys_ += found_[p].keys;
     const auto differs = [&](const char* what, int64_t stored, int64_t found) {
       if (stored == found) return;
       findings_->Add("count", "prefix " + std::to_string(i) + " holds " + std::to_string(found) +
@@ -423,12 +425,16 @@ void StateCheck::CheckChangeStream() {
   }
 }
 
-void StateCheck::Run(const std::optional<engine::Identity>& identity) {
-  bool read = node_->ForEach(Family::kSystem, [&](std::string_view key, std::string_view value) {
-    Hash(Family::kSystem, key, value);
-    CheckSystem(key, value);
+// Hashes and checks every row of a family. False: the family cannot be read.
+bool StateCheck::Visit(Family family, CheckRow check) {
+  return node_->ForEach(family, [&](std::string_view key, std::string_view value) {
+    Hash(family, key, value);
+    (this->*check)(key, value);
   });
-  if (!read) return;
+}
+
+void StateCheck::Run(const std::optional<engine::Identity>& identity) {
+  if (!Visit(Family::kSystem, &StateCheck::CheckSystem)) return;
   if (identity) CheckOwnSession(*identity);
   KnowCollection(types::kDetachedId);
   const Status detached =
@@ -455,20 +461,9 @@ void StateCheck::Run(const std::optional<engine::Identity>& identity) {
     }
     use_[prefix] = Use::kLive;
   }
-  const auto meta = [this](std::string_view key, std::string_view value) {
-    Hash(Family::kMeta, key, value);
-    CheckMeta(key, value);
-  };
-  const auto data = [this](std::string_view key, std::string_view value) {
-    Hash(Family::kData, key, value);
-    CheckData(key);
-  };
-  const auto index = [this](std::string_view key, std::string_view value) {
-    Hash(Family::kIndex, key, value);
-    CheckIndex(key, value);
-  };
-  if (!node_->ForEach(Family::kMeta, meta) || !node_->ForEach(Family::kData, data) ||
-      !node_->ForEach(Family::kIndex, index)) {
+  if (!Visit(Family::kMeta, &StateCheck::CheckMeta) ||
+      !Visit(Family::kData, &StateCheck::CheckData) ||
+      !Visit(Family::kIndex, &StateCheck::CheckIndex)) {
     return;
   }
   if (expiries_wanted_ != expiries_there_) NameExpiryDifferences();
