@@ -22,6 +22,7 @@
 #include "net/peer/peer_transport.h"
 #include "replica/peer.pb.h"
 #include "replica/peers/known_peers.h"
+#include "replica/recovery.h"
 
 namespace metastore {
 namespace {
@@ -238,7 +239,7 @@ class EmptyMember {
 }  // namespace
 
 Status FoundOrReplace(const server::Settings& settings, const net::JoinCredentials& credentials,
-                      const sigset_t& signals, Founding* founding, bool* interrupted) {
+                      StartupWait* wait, Founding* founding) {
   net::PeerTransportOptions options;
   options.id = founding->id;
   options.tls = credentials.tls;
@@ -249,10 +250,7 @@ Status FoundOrReplace(const server::Settings& settings, const net::JoinCredentia
   Result<std::unique_ptr<replica::Transport>> transport = net::MakePeerTransport(options);
   if (!transport.ok()) return transport.status();
   const EmptyResponder responder(std::move(*transport), *founding);
-  StartupWait wait(signals);
-  Status status = EmptyMember(settings, credentials, &wait, founding).Run(responder);
-  *interrupted = wait.interrupted();
-  return status;
+  return EmptyMember(settings, credentials, wait, founding).Run(responder);
 }
 
 Status FinishReplacement(const std::string& data_dir, engine::LogStore* log) {
@@ -260,13 +258,7 @@ Status FinishReplacement(const std::string& data_dir, engine::LogStore* log) {
   if (!progress.ok()) return progress.status();
   if (progress->added.index != 0 && log->hard_state().term == 0) {
     RETURN_IF_ERROR(log->PutRecord(replica::kJoinedRecord, "1"));
-    Status recorded;
-    replica::KnownPeersOptions options;
-    options.put_record = [&](const std::string& name, const std::string& value) {
-      recorded = log->PutRecord(name, value);
-    };
-    replica::KnownPeers(std::move(options)).RecordAddition(progress->added, /*has_entered=*/false);
-    RETURN_IF_ERROR(recorded);
+    RETURN_IF_ERROR(replica::RecordAddition(progress->added, /*has_entered=*/false, log));
     // The leader of an earlier term would count this node's replies as the removed voter's.
     engine::LogWrite write;
     write.hard_state = raft::HardState{.term = progress->added.term};

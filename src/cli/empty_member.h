@@ -3,7 +3,6 @@
 // all of them are empty too, and otherwise waits until a leader has added it as a new member.
 #pragma once
 
-#include <csignal>
 #include <string>
 
 #include "base/status.h"
@@ -15,9 +14,9 @@
 namespace metastore {
 
 // Takes the `founding` of a founder, and changes it if the node has been added instead. Blocks
-// until either is decided, or one of `signals` sets *interrupted.
+// until either is decided, or `wait` is interrupted.
 Status FoundOrReplace(const server::Settings& settings, const net::JoinCredentials& credentials,
-                      const sigset_t& signals, Founding* founding, bool* interrupted);
+                      StartupWait* wait, Founding* founding);
 
 // Records a completed replacement, if there is one, in the new log. Call it at every start: after a
 // crash, an identity beside an empty log would pass for a founder's.

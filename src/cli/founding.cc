@@ -9,7 +9,6 @@
 
 #include "base/log.h"
 #include "cli/empty_member.h"
-#include "cli/own_address.h"
 #include "disk/data_directory.h"
 #include "disk/file.h"
 #include "net/listener.h"
@@ -38,20 +37,21 @@ std::vector<std::string> Urls(const raft::Membership& membership) {
   return urls;
 }
 
-// Asks one member after the other until one answers. False: the wait was interrupted by a signal.
-bool AskUntilAnswered(const std::vector<std::string>& members, const std::string& own_url,
-                      const net::JoinCredentials& credentials, const sigset_t& signals,
-                      Result<net::JoinAnswer>* answer) {
+// Asks one member after the other until one answers or the wait is interrupted.
+Result<net::JoinAnswer> AskUntilAnswered(const std::vector<std::string>& members,
+                                         const std::string& own_url,
+                                         const net::JoinCredentials& credentials,
+                                         StartupWait* wait) {
   std::string told;
   for (size_t i = 0;; ++i) {
-    *answer = net::AskToJoin(members[i % members.size()], own_url, credentials, kJoinTimeoutMs);
-    if (answer->code() != Code::kUnavailable) return true;
-    if (answer->status().message() != told) {
-      told = answer->status().message();
+    Result<net::JoinAnswer> answer =
+        net::AskToJoin(members[i % members.size()], own_url, credentials, kJoinTimeoutMs);
+    if (answer.code() != Code::kUnavailable) return answer;
+    if (answer.status().message() != told) {
+      told = answer.status().message();
       log::warn("{}; asking again", told);
     }
-    timespec wait{kJoinRetryMs / 1000, kJoinRetryMs % 1000 * 1'000'000};
-    if (sigtimedwait(&signals, nullptr, &wait) > 0) return false;
+    if (!wait->Sleep(kJoinRetryMs)) return answer;
   }
 }
 
@@ -89,7 +89,7 @@ bool SaysOwnUrl(const server::Settings& settings) {
 }
 
 Status FindCluster(const server::Settings& settings, const net::TlsCredentials* tls,
-                   const sigset_t& signals, Founding* founding, bool* interrupted) {
+                   StartupWait* wait, Founding* founding) {
   const std::vector<std::string>& list = settings.cluster;
   const bool asks_for_id = !settings.join_url().empty();
   founding->id = static_cast<raft::NodeId>(settings.id);
@@ -104,14 +104,13 @@ Status FindCluster(const server::Settings& settings, const net::TlsCredentials* 
   if (known.code() != Code::kNotFound) return known.status();
   founding->joins = settings.joins();
   if (!settings.joins()) founding->cluster = ClusterName(list);
-  *interrupted = !AwaitOwnNames(settings, founding->url, signals);
-  if (*interrupted) return Status::Ok();
+  if (!AwaitOwnNames(settings, founding->url, wait)) return Status::Ok();
   const net::JoinCredentials credentials{
       tls, settings.cluster_secrets, settings.join_user,
       settings.join_password.empty() ? settings.requirepass : settings.join_password};
   if (settings.replace_empty_member && SaysOwnUrl(settings)) {
     RETURN_IF_ERROR(CheckCanRun(settings, founding->url));
-    return FoundOrReplace(settings, credentials, signals, founding, interrupted);
+    return FoundOrReplace(settings, credentials, wait, founding);
   }
   RETURN_IF_ERROR(ForgetReplacement(settings.data_dir));
   if (!settings.joins()) return Status::Ok();
@@ -124,13 +123,11 @@ Status FindCluster(const server::Settings& settings, const net::TlsCredentials* 
           "--join needs a member to contact: list the members in --cluster");
     }
   }
-  Result<net::JoinAnswer> answer = Status::NotFound();
   if (asks_for_id) RETURN_IF_ERROR(CheckCanRun(settings, founding->url));
   // The first request adds nobody, and shows whether the two sides accept each other.
-  *interrupted = !AskUntilAnswered(members, "", credentials, signals, &answer) ||
-                 (asks_for_id && answer.ok() &&
-                  !AskUntilAnswered(members, settings.peer_url, credentials, signals, &answer));
-  if (*interrupted) return Status::Ok();
+  Result<net::JoinAnswer> answer = AskUntilAnswered(members, "", credentials, wait);
+  if (asks_for_id && answer.ok())
+    answer = AskUntilAnswered(members, settings.peer_url, credentials, wait);
   if (!answer.ok()) return answer.status();
   founding->cluster = answer->cluster;
   if (asks_for_id) founding->id = answer->id;

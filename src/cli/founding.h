@@ -2,11 +2,11 @@
 // data directory belongs to.
 #pragma once
 
-#include <csignal>
 #include <map>
 #include <string>
 
 #include "base/status.h"
+#include "cli/own_address.h"
 #include "config/settings.h"
 #include "engine/engine.h"
 #include "net/tls.h"
@@ -29,9 +29,9 @@ struct Founding {
 bool SaysOwnUrl(const server::Settings& settings);
 
 // Before the data directory is opened. A node that joins waits here until a member answers, or
-// until one of `signals` sets *interrupted.
+// until `wait` is interrupted, which makes the result meaningless.
 Status FindCluster(const server::Settings& settings, const net::TlsCredentials* tls,
-                   const sigset_t& signals, Founding* founding, bool* interrupted);
+                   StartupWait* wait, Founding* founding);
 
 // Bootstraps an empty log, or checks that the options fit the stored membership.
 Status EnterCluster(const server::Settings& settings, const Founding& founding,

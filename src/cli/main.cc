@@ -179,7 +179,6 @@ struct Node {
   std::shared_ptr<const server::Settings> settings;  // as at the start
   net::TlsCredentials tls;
   sigset_t signals;
-  bool interrupted = false;  // a signal arrived during a wait at the start
   Descriptors descriptors;
   Founding founding;
   std::unique_ptr<engine::DataDirectory> directory;
@@ -210,11 +209,9 @@ sigset_t BlockStopSignals() {
   return signals;
 }
 
-Status SetOwnId(Node* node) {
-  StartupWait wait(node->signals);
-  const Result<int64_t> id = FindOwnId(*node->settings, &wait);
-  node->interrupted = wait.interrupted();
-  if (node->interrupted || !id.ok()) return id.status();
+Status SetOwnId(Node* node, StartupWait* wait) {
+  const Result<int64_t> id = FindOwnId(*node->settings, wait);
+  if (wait->interrupted() || !id.ok()) return id.status();
   RETURN_IF_ERROR(node->config->SetFoundId(*id));
   node->settings = node->config->settings();
   return Status::Ok();
@@ -323,7 +320,7 @@ replica::ThreadedReplicaOptions MakeReplicaOptions(Node* node) {
   return options;
 }
 
-Status OpenTransport(Node* node) {
+Status OpenTransport(Node* node, StartupWait* wait) {
   const server::Settings& settings = *node->settings;
   const engine::Identity& identity = node->directory->identity();
   const raft::NodeId id = node->founding.id;
@@ -342,8 +339,7 @@ Status OpenTransport(Node* node) {
   const bool as_known = own != nullptr && !SaysOwnUrl(settings);
   const std::string own_url = as_known ? own->url : node->founding.url;
   RETURN_IF_ERROR(PeerListenAddress(settings, own_url, &options.listen_host, &options.listen_port));
-  node->interrupted = !AwaitOwnNames(settings, own_url, node->signals);
-  if (node->interrupted) return Status::Ok();
+  if (!AwaitOwnNames(settings, own_url, wait)) return Status::Ok();
   CheckAnnouncedAddresses(settings, own_url);
   // A founder that is alone, and was never told an address for peers, listens when it gets one.
   options.listen = SaysOwnUrl(settings) || (as_known && own->url != server::kDefaultPeerUrl) ||
@@ -361,12 +357,11 @@ Status OpenTransport(Node* node) {
 }
 
 // Makes every part of *node, unless it is interrupted.
-Status OpenNode(Node* node) {
+Status OpenNode(Node* node, StartupWait* wait) {
   log::info("data directory {}", node->settings->data_dir);
   RETURN_IF_ERROR(PrepareProcess(node));
-  const Status founded = FindCluster(*node->settings, node->peer_tls(), node->signals,
-                                     &node->founding, &node->interrupted);
-  if (node->interrupted || !founded.ok()) return founded;
+  RETURN_IF_ERROR(FindCluster(*node->settings, node->peer_tls(), wait, &node->founding));
+  if (wait->interrupted()) return Status::Ok();
   RETURN_IF_ERROR(OpenDirectory(node));
   RETURN_IF_ERROR(OpenStorage(node));
   replica::ThreadedReplicaOptions options = MakeReplicaOptions(node);
@@ -375,8 +370,8 @@ Status OpenNode(Node* node) {
   log::info("recovered term {}, commit index {}, applied index {}, log {}..{}",
             raft.hard_state.term, raft.hard_state.commit_index, raft.applied_index,
             raft.log_start.index + 1, raft.last_index);
-  RETURN_IF_ERROR(OpenTransport(node));
-  if (node->interrupted) return Status::Ok();
+  RETURN_IF_ERROR(OpenTransport(node, wait));
+  if (wait->interrupted()) return Status::Ok();
   node->replica = replica::MakeThreadedReplica(options, SystemClock(), node->engine.get(),
                                                node->log_store.get(), node->transport.get());
   return Status::Ok();
@@ -493,11 +488,12 @@ int Main(const std::vector<std::string>& flags) {
 
   log::info("metaStore {}, pid {}", kVersion, getpid());
   for (const std::string& warning : node.config->loaded().warnings) log::warn("{}", warning);
-  status = SetOwnId(&node);
-  if (node.interrupted) return 0;
+  StartupWait wait(node.signals);
+  status = SetOwnId(&node, &wait);
+  if (wait.interrupted()) return 0;
   if (!status.ok()) return Fail(status, cli::kExitBadFlags);
-  status = OpenNode(&node);
-  if (node.interrupted) return 0;
+  status = OpenNode(&node, &wait);
+  if (wait.interrupted()) return 0;
   return status.ok() ? Serve(&node) : Fail(status);
 }
 

@@ -186,16 +186,14 @@ Status PeerListenAddress(const server::Settings& settings, const std::string& ur
   return Status::Ok();
 }
 
-bool AwaitOwnNames(const server::Settings& settings, const std::string& url,
-                   const sigset_t& signals) {
+bool AwaitOwnNames(const server::Settings& settings, const std::string& url, StartupWait* wait) {
   std::vector<std::string> hosts = settings.bind;
   hosts.push_back(HostOf(settings.peer_listen.empty() ? url : "http://" + settings.peer_listen));
-  StartupWait wait(signals);
   for (const std::string& host : hosts) {
     while (IsHostName(host) && Resolve(host).empty()) {
-      wait.Report("cannot listen on " + host +
-                  ": the name does not resolve yet; if this persists, check --cluster and --bind");
-      if (!wait.Sleep(kLookUpRetryMs)) return false;
+      wait->Report("cannot listen on " + host +
+                   ": the name does not resolve yet; if this persists, check --cluster and --bind");
+      if (!wait->Sleep(kLookUpRetryMs)) return false;
     }
   }
   return true;

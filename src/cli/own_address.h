@@ -11,7 +11,7 @@
 
 namespace metastore {
 
-// A wait of the main thread that one of the blocked `signals` ends.
+// The waits of the main thread during the start. One of the blocked `signals` ends all of them.
 class StartupWait {
  public:
   explicit StartupWait(const sigset_t& signals) : signals_(signals) {}
@@ -38,8 +38,7 @@ Status PeerListenAddress(const server::Settings& settings, const std::string& ur
                          std::string* host, uint16_t* port);
 
 // Waits until the names on which that node listens resolve. False: interrupted by a signal.
-bool AwaitOwnNames(const server::Settings& settings, const std::string& url,
-                   const sigset_t& signals);
+bool AwaitOwnNames(const server::Settings& settings, const std::string& url, StartupWait* wait);
 
 // Warns of each address that this node gives to clients or peers and does not listen on.
 void CheckAnnouncedAddresses(const server::Settings& settings, const std::string& url);

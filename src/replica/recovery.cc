@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "base/log.h"
 #include "engine/core/system_keys.h"
 #include "machine/state_machine.h"
+#include "replica/peers/known_peers.h"
 
 namespace metastore::replica {
 
@@ -66,6 +68,16 @@ raft::Membership KnownMembership(const engine::Engine& engine, const engine::Log
   std::optional<std::string> record = engine.ReadFlushed(engine::kMembershipKey);
   if (record) return StateMachine::DecodeMembership(*record).membership;
   return log.start_membership();
+}
+
+Status RecordAddition(raft::Position added, bool has_entered, engine::LogStore* log) {
+  Status recorded;
+  KnownPeersOptions options;
+  options.put_record = [&](const std::string& name, const std::string& value) {
+    recorded = log->PutRecord(name, value);
+  };
+  KnownPeers(std::move(options)).RecordAddition(added, has_entered);
+  return recorded;
 }
 
 }  // namespace metastore::replica

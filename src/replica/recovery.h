@@ -16,4 +16,7 @@ Status RecoverLog(const engine::Engine& engine, engine::LogStore* log, raft::Con
 // What is in force at the end of the log. Changes that came behind the last flush stand only there.
 raft::Membership KnownMembership(const engine::Engine& engine, const engine::LogStore& log);
 
+// Records the entry that added this node, as KnownPeers does while the node runs.
+Status RecordAddition(raft::Position added, bool has_entered, engine::LogStore* log);
+
 }  // namespace metastore::replica

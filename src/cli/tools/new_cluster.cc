@@ -9,7 +9,6 @@
 #include "engine/engine.h"
 #include "machine/state_machine.h"
 #include "raft/membership.h"
-#include "replica/peers/known_peers.h"
 #include "replica/recovery.h"
 #include "replica/roles/disk_room.h"
 #include "wal/log_store.h"
@@ -24,16 +23,6 @@ Status BeginLogOfBackup(const engine::Engine& engine, engine::LogStore* log) {
   engine::LogWrite write;
   write.hard_state = raft::HardState{.term = StateMachine::DecodeApplied(*applied).term};
   return log->Append(write);
-}
-
-Status RecordAddition(raft::Position at, engine::LogStore* log) {
-  Status recorded;
-  KnownPeersOptions options;
-  options.put_record = [&](const std::string& name, const std::string& value) {
-    recorded = log->PutRecord(name, value);
-  };
-  KnownPeers(std::move(options)).RecordAddition(at, /*has_entered=*/true);
-  return recorded;
 }
 
 }  // namespace
@@ -85,7 +74,7 @@ Result<std::string> MakeNewCluster(const NewClusterOptions& options) {
       engine::WriteFileAtomically(options.data_dir + "/" + engine::kNewClusterMark, ""));
   // Before it can lead: the members that it had must not follow it.
   RETURN_IF_ERROR((*directory)->EnterNewCluster());
-  RETURN_IF_ERROR(RecordAddition(at, log->get()));
+  RETURN_IF_ERROR(RecordAddition(at, /*has_entered=*/true, log->get()));
   engine::LogWrite write;
   write.hard_state = raft::HardState{.term = at.term,
                                      .voted_for = identity.node_id,
