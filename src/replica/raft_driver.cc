@@ -63,7 +63,9 @@ void RaftDriver::OnTime(int64_t now_ns, int64_t wall_ms) {
   int64_t enough = 4 * int64_t{options_.raft.election_ticks};
   if (missed > enough) last_tick_ns_ += (missed - enough) * options_.tick_ns;
   for (; last_tick_ns_ + options_.tick_ns <= now_ns; last_tick_ns_ += options_.tick_ns) {
-    if (has_entered_ && (may_found_ || node_.last_index() > 0)) node_.Tick();
+    // A node that may not found a cluster still counts time once it has a term. Otherwise its
+    // promise to a leader would never end, and it would not vote for a node that has a log.
+    if (has_entered_ && (MayCampaign() || node_.term() > 0)) node_.Tick();
   }
   if (grace_ns_ > 0 && now_ns >= grace_until_ns_) {
     grace_ns_ = 0;
@@ -669,6 +671,7 @@ void RaftDriver::ObeyReady() {
 }
 
 void RaftDriver::Send(raft::Message& message) {
+  if (message.type == raft::MessageType::kPreVote && !MayCampaign()) return;
   if (message.type == raft::MessageType::kAppendReply) message.news_can_wait = !AwaitsCommits();
   peers_->SendRaft(message);
 }

@@ -227,6 +227,7 @@ class RaftDriver {
   };
 
   void Pump(bool with_changes);
+  bool MayCampaign() const { return may_found_ || node_.last_index() > 0; }
   void LookForOwnAddition();
   bool IsRepeat(const BatchHeader& header);
   void FollowLeader();
