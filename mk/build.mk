@@ -10,7 +10,7 @@ LIBS := $(FOLDERS:%=$(BUILD)/lib%.a)
 LINK_INPUTS = -Wl,--start-group $^ -Wl,--end-group
 PROTO_HEADERS := $(patsubst src/%.proto,$(BUILD)/%.pb.h,$(call files_in,src/*,*.proto))
 
-include mk/unity.mk
+include mk/precompiled.mk mk/unity.mk
 
 .PHONY: all
 all: metaStore
@@ -40,10 +40,10 @@ objects_of = $(call objects,$(filter-out $(MAIN),$(wildcard src/$(1)/*.cc))) \
 	$(patsubst src/%.proto,$(BUILD)/%.pb.o,$(wildcard src/$(1)/*.proto))
 $(foreach l,$(FOLDERS),$(eval $(call library,$(BUILD)/lib$(l),$(call objects_of,$(l)))))
 
-$(BUILD)/%.o: src/%.cc | $(COMMON) $(PROTO_HEADERS)
+$(BUILD)/%.o: src/%.cc $(PRECOMPILED) | $(PROTO_HEADERS)
 	@mkdir -p $(@D)
 	@echo "CXX $(CONFIG) $<"
-	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(INCLUDE_COMMON) -MMD -MP -c -o $@ $<
+	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(PROFILE_FLAGS) -MMD -MP -c -o $@ $<
 
 # The files of the status page and the API description become string literals.
 PAGE_INCLUDES := $(patsubst %,$(BUILD)/net/status_page.%.inc,html css js) $(BUILD)/net/keys/openapi.json.inc

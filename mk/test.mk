@@ -6,34 +6,38 @@ export TSAN_OPTIONS ?= suppressions=tests/support/tsan.supp:ignore_noninstrument
 .PHONY: test unit asan tsan unit-binaries run-unit cluster-test torture compat-test sim
 unit-binaries: $(UNIT_TESTS:%=$(BUILD)/tests/%_test)
 # As many at once as there are jobs, the longest first; what one prints comes whole at its end.
-UNIT_RUNS := $(patsubst %,run-unit-%,$(filter $(LONG_TESTS),$(UNIT_TESTS)) $(filter-out $(LONG_TESTS),$(UNIT_TESTS)))
+UNIT_RUNS := $(patsubst %,run-unit-%,$(LONG_TESTS) $(QUICK_TESTS))
 .PHONY: $(UNIT_RUNS)
 run-unit: unit-binaries
 	+@$(AGAIN) --output-sync=target $(UNIT_RUNS)
-$(UNIT_RUNS): run-unit-%:
+$(UNIT_RUNS): run-unit-%: $(BUILD)/tests/%_test
 	@echo "== $* ($(CONFIG))"
 	@$(BUILD)/tests/$*_test --gtest_brief=1
 unit: test-deps
 	+@$(AGAIN) run-unit
 
 # One optimized build, with assertions on; `make asan` and `make tsan` build their own.
-# The client checks mostly wait, so the unit tests compile in the CPU time that they leave. The goal
-# ALSO, if one is given, runs in the same way during the cluster tests.
+# The client and cluster tests mostly wait. The CPU time that they leave goes to compiling, to the
+# unit tests that have no timeouts, and to the goal ALSO if one is given.
 test: SHELL := /bin/bash
 test: test-deps
 	@mkdir -p $(BUILD)
 	+@set -o pipefail; $(AGAIN) run-tests 2>&1 | tee $(BUILD)/test.log
 	@python3 tools/skips.py $(BUILD)/test.log
 .PHONY: run-tests quick-test
+UNTIMED_RUNS := run-unit-raft run-unit-types
+# With jobs of its own, so that it does not take those of the tests in the foreground.
+IN_BACKGROUND = MAKEFLAGS= $(AGAIN) -j$(JOBS) --output-sync=target CONFIG=$(CONFIG)
 run-tests:
-	+@$(AGAIN) all docs-test $(BUILD)/tests/cluster_test references
-	+@tools/overlap.sh '$(AGAIN) cluster-test' '$(if $(ALSO),$(AGAIN) $(ALSO),true)'
-	+@tools/overlap.sh '$(AGAIN) client-tests' '$(AGAIN) unit-binaries replay-binaries'
-	+@$(AGAIN) run-unit replay-corpus
+	+@$(AGAIN) all docs-test references
+	+@tools/overlap.sh '$(AGAIN) client-tests' \
+	  '$(IN_BACKGROUND) $(patsubst %,$(BUILD)/tests/%_test,cluster $(LONG_TESTS))'
+	+@tools/overlap.sh '$(AGAIN) cluster-test' \
+	  '$(IN_BACKGROUND) unit-binaries replay-corpus $(UNTIMED_RUNS) $(ALSO)'
+	+@$(AGAIN) --output-sync=target $(filter-out $(UNTIMED_RUNS),$(UNIT_RUNS))
 
 # For contributors: the unit tests that take seconds, and the links of the manual.
 quick-test: test-deps
-	+@$(AGAIN) $(QUICK_TESTS:%=$(BUILD)/tests/%_test)
 	+@$(AGAIN) --output-sync=target $(QUICK_TESTS:%=run-unit-%)
 	python3 tests/project/docs_test.py
 

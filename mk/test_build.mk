@@ -2,8 +2,8 @@
 
 TEST_DIRS := $(sort $(foreach f,$(call files_in,tests/*,*_test.cc),$(word 2,$(subst /, ,$(f)))))
 UNIT_TESTS := $(filter-out cluster,$(TEST_DIRS))
-# More time makes these look deeper.
-LONG_TESTS := raft types replica
+# These run for about a minute or more each. The longest comes first.
+LONG_TESTS := replica raft types engine net
 QUICK_TESTS := $(filter-out $(LONG_TESTS),$(UNIT_TESTS))
 
 # What tests share may use any tier: of a library the linker takes only what a test needs.
@@ -25,12 +25,7 @@ $(PRELOADS): $(BUILD)/tests/%.so: tests/preload/%.cc
 	@$(CXX) -std=c++20 -O2 -shared -fPIC -o $@ $<
 $(BUILD)/tests/cluster_test: | $(PRELOADS)
 
-# Optimizing the tests themselves takes longer than it saves, but where they count in depth, and what all use.
-TEST_CXXFLAGS_release := -O0
-TEST_CXXFLAGS_asan := -O0 -fno-sanitize=undefined
-$(LONG_TESTS:%=$(BUILD)/tests/%/%.o) $(BUILD)/tests/support/%.o $(BUILD)/common/tests.h.gch/long: TEST_CXXFLAGS_release :=
-$(BUILD)/tests/support/%.o: TEST_CXXFLAGS_asan :=
-$(BUILD)/tests/%.o: tests/%.cc | $(TEST_COMMON) $(PROTO_HEADERS)
+$(BUILD)/tests/%.o: tests/%.cc $(TEST_PRECOMPILED) | $(PROTO_HEADERS)
 	@mkdir -p $(@D)
 	@echo "CXX $(CONFIG) $<"
-	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(TEST_CXXFLAGS_$(CONFIG)) $(INCLUDE_TEST_COMMON) -MMD -MP -c -o $@ $<
+	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(PROFILE_FLAGS) -MMD -MP -c -o $@ $<

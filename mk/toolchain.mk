@@ -1,4 +1,4 @@
-# The compiler, its options for each configuration, and the precompiled headers.
+# The compiler and its options for each configuration.
 
 include mk/libraries.mk
 
@@ -52,27 +52,3 @@ LUA_WORK := strcoll _Z10luaO_str2dPKcPd _Z12luaS_newlstrP9lua_StatePKcm \
 	_Z10luaK_infixP9FuncState6BinOprP7expdesc
 LDFLAGS += $(LUA_WORK:%=-Wl,--wrap=%) -Wl,-u,__wrap_strcoll
 LDLIBS := $(LIBRARY_LDLIBS) $(USER_LDLIBS)
-
-# What most files include, parsed once: it makes a whole build a quarter shorter. ccache, which spares more,
-# would not know such files again, and clang has a way of its own.
-COMMON_HEADERS := algorithm array atomic charconv chrono cmath cstdint cstring deque functional map memory \
-	mutex optional random set span sstream string string_view thread unordered_map utility variant vector
-ifeq ($(CCACHE)$(filter clang%,$(CXX)),)
-COMMON := $(BUILD)/common/src.h.gch
-TEST_COMMON := $(BUILD)/common/tests.h.gch/short $(if $(filter release,$(CONFIG)),$(BUILD)/common/tests.h.gch/long)
-endif
-# What comes from there does not count as a system's header: g++ 12 sees overflows in std::string's own code.
-NO_FALSE_ALARMS := -Wno-array-bounds -Wno-restrict -Wno-stringop-overflow -Wno-stringop-overread
-INCLUDE_COMMON := $(if $(COMMON),-include $(BUILD)/common/src.h $(NO_FALSE_ALARMS))
-INCLUDE_TEST_COMMON := $(if $(COMMON),-include $(BUILD)/common/tests.h $(NO_FALSE_ALARMS))
-$(BUILD)/common/src.h: mk/toolchain.mk | $(BUILD)/packages.ok
-	@mkdir -p $(@D) && printf '#include <%s>\n' $(COMMON_HEADERS) > $@
-$(BUILD)/common/tests.h: mk/toolchain.mk | $(BUILD)/packages.ok
-	@mkdir -p $(@D) && printf '#include <%s>\n' $(COMMON_HEADERS) gtest/gtest.h > $@
-$(BUILD)/common/src.h.gch: $(BUILD)/common/src.h
-	@$(CXX) $(CPPFLAGS) $(CXXFLAGS) -x c++-header -o $@ $<
-.PRECIOUS: $(BUILD)/common/tests.h.gch/%
-# The compiler takes the one that was made with the options of the file.
-$(BUILD)/common/tests.h.gch/%: $(BUILD)/common/tests.h
-	@mkdir -p $(@D)
-	@$(CXX) $(CPPFLAGS) $(CXXFLAGS) $(TEST_CXXFLAGS_$(CONFIG)) -x c++-header -o $@ $<

@@ -24,13 +24,13 @@ UNIT_CXXFLAGS := $(if $(findstring clang,$(shell $(CXX) --version 2>/dev/null)),
 	-Wno-subobject-linkage --param=inline-unit-growth=120)
 define compile_unit
 @echo "CXX $(CONFIG) $(FILES_$@)"
-@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(UNIT_CXXFLAGS) $(1) -MMD -MP -c -o $@ $< 2>$@.log || { \
+@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(UNIT_CXXFLAGS) $(PROFILE_FLAGS) -MMD -MP -c -o $@ $< 2>$@.log || { \
   echo "compiling these files one by one; see $@.log" && \
   $(AGAIN) $(call own_objects,$(FILES_$@)) && \
   $(CXX) -r -nostdlib -o $@ $(call own_objects,$(FILES_$@)) && \
   $(CXX) $(CPPFLAGS) -std=c++20 -MM -MP -MT $@ -MF $(@:.o=.d) $<; }
 endef
-$(BUILD)/tests/%.unit.o: $(BUILD)/tests/%.unit.cc | $(TEST_COMMON) $(PROTO_HEADERS)
-	$(call compile_unit,$(TEST_CXXFLAGS_$(CONFIG)) $(INCLUDE_TEST_COMMON))
-$(BUILD)/%.unit.o: $(BUILD)/%.unit.cc | $(COMMON) $(PROTO_HEADERS)
-	$(call compile_unit,$(INCLUDE_COMMON))
+$(BUILD)/tests/%.unit.o: $(BUILD)/tests/%.unit.cc $(TEST_PRECOMPILED) | $(PROTO_HEADERS)
+	$(compile_unit)
+$(BUILD)/%.unit.o: $(BUILD)/%.unit.cc $(PRECOMPILED) | $(PROTO_HEADERS)
+	$(compile_unit)

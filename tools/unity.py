@@ -14,7 +14,7 @@ import re
 import sys
 from pathlib import Path
 
-MAX_FILES = 12
+MAX_FILES = 24
 
 COMMENT_OR_LITERAL = re.compile(
     r'''//[^\n]*|/\*.*?\*/|\bR"(\w*)\(.*?\)\1"|"(?:\\.|[^"\\\n])*"|(?<!\w)'(?:\\.|[^'\\\n])+\'''',

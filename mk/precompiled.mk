@@ -1,0 +1,41 @@
+# Each object belongs to a profile, which gives it an optimization level and a precompiled header.
+# A profile needs its own header, because g++ applies the options that a header was precompiled with.
+
+PROFILES := hot cold test simulation
+PROFILE := hot
+# Start-up, administration and the command-line tools gain nothing from -O2, which takes half as long again.
+COLD_FOLDERS := backup cli config migration/compare server/commands
+$(COLD_FOLDERS:%=$(BUILD)/%/%.o): PROFILE := cold
+# Optimizing a test takes longer than it saves, except for the simulators and the shared fixtures.
+$(BUILD)/tests/%.o: PROFILE := test
+$(patsubst %,$(BUILD)/tests/%/%.o,raft replica support types): PROFILE := simulation
+
+FLAGS_release_cold := -O1
+FLAGS_release_test := -O0
+FLAGS_release_simulation := -O1
+FLAGS_asan_test := -O0 -fno-sanitize=undefined
+PROFILE_FLAGS = $(FLAGS_$(CONFIG)_$(PROFILE))
+
+# The headers that most files include, directly or not.
+HEADERS_hot := algorithm array atomic charconv chrono cmath cstdint cstring deque filesystem fstream functional \
+	future map memory mutex optional random set span sstream string string_view thread unordered_map utility \
+	variant vector base/log.h commands/core/command_spec.h commands/core/context.h engine/engine.h
+HEADERS_cold := $(HEADERS_hot)
+HEADERS_test := $(HEADERS_hot) gtest/gtest.h
+HEADERS_simulation := $(HEADERS_test)
+
+# ccache does not cache what uses a precompiled header, and clang has a format of its own.
+ifeq ($(CCACHE)$(filter clang%,$(CXX)),)
+PRECOMPILED := $(BUILD)/common/hot.h.gch $(BUILD)/common/cold.h.gch
+TEST_PRECOMPILED := $(BUILD)/common/test.h.gch $(BUILD)/common/simulation.h.gch
+# Precompiled code does not count as a system header, and g++ 12 sees overflows in std::string.
+PROFILE_FLAGS += -include $(BUILD)/common/$(PROFILE).h \
+	-Wno-array-bounds -Wno-restrict -Wno-stringop-overflow -Wno-stringop-overread
+# By default g++ collects its garbage from 128 MB on, which takes a tenth of its time.
+PROFILE_FLAGS += --param=ggc-min-heapsize=1000000
+endif
+
+$(PROFILES:%=$(BUILD)/common/%.h): $(BUILD)/common/%.h: mk/precompiled.mk | $(BUILD)/packages.ok
+	@mkdir -p $(@D) && printf '#include <%s>\n' $(HEADERS_$*) > $@
+$(PROFILES:%=$(BUILD)/common/%.h.gch): $(BUILD)/common/%.h.gch: $(BUILD)/common/%.h
+	@$(CXX) $(CPPFLAGS) $(CXXFLAGS) $(FLAGS_$(CONFIG)_$*) -MMD -MP -x c++-header -o $@ $<
