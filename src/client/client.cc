@@ -67,7 +67,6 @@ Result<resp::Value> Client::Receive() {
   return value;
 }
 
-// resp::ParseValue restarts with each call, which would be quadratic for a large reply.
 Status Client::ReadValue(size_t depth, size_t* budget_bytes, resp::Value* value) {
   const Result<std::string> line = ReadLine();
   RETURN_IF_ERROR(line.status());

@@ -1,4 +1,4 @@
-// A reply as a tree: what a client sees. For tests and for comparing replies with another server's.
+// A reply as a tree: what a client sees.
 #pragma once
 
 #include <cstdint>
@@ -51,16 +51,6 @@ struct Value {
 
 // Aggregates within aggregates.
 inline constexpr size_t kMaxValueDepth = 128;
-inline constexpr int64_t kMaxValueBytes = int64_t{1} << 30;
-
-enum class ParseResult { kValue, kNeedMore, kError };
-
-// Reads one value from the front of *in and moves *in behind it. Otherwise *in stays: kNeedMore
-// where the bytes are only the beginning of a value, kError (with *error set, if given) where no
-// more bytes can make it one. RESP3 attributes are skipped. Needs memory only for bytes that are
-// there, and no stack by depth. It starts over at each call: hand it whole replies where it can
-// matter.
-ParseResult ParseValue(std::string_view* in, Value* value, std::string* error = nullptr);
 
 // The bytes of the value at the front of *in, which is whole and well-formed (what a Writer wrote),
 // and moves *in behind it.

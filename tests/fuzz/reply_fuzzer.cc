@@ -1,9 +1,10 @@
-// The reply parser of tests and tools. A value's every beginning must need more, reading it again
+// The reply parser of the tests. A value's every beginning must need more, reading it again
 // gives the same tree, and bytes behind it stay unread.
 #include <string>
 
 #include "resp/value.h"
 #include "tests/fuzz/fuzzer.h"
+#include "tests/support/reply_parser.h"
 #include "tests/support/resp_text.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {

@@ -16,6 +16,7 @@
 #include "resp/value.h"
 #include "tests/support/backlog.h"
 #include "tests/support/memory_engine.h"
+#include "tests/support/reply_parser.h"
 #include "types/core/keyspace.h"
 #include "types/core/watch.h"
 

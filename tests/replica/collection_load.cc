@@ -14,6 +14,7 @@
 #include "rdb/piece.h"
 #include "resp/writer.h"
 #include "server/commands/transfer_commands.h"
+#include "tests/support/reply_parser.h"
 #include "tests/support/resp_text.h"
 
 namespace metastore::replica {

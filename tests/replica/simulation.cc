@@ -21,6 +21,7 @@
 #include "tests/support/backlog.h"
 #include "tests/support/change_audit.h"
 #include "tests/support/presence_load.h"
+#include "tests/support/reply_parser.h"
 #include "types/core/keyspace.h"
 #include "types/core/logical_size.h"
 #include "types/legacy/conversion.h"

@@ -6,6 +6,7 @@
 
 #include "base/random.h"
 #include "resp/writer.h"
+#include "tests/support/reply_parser.h"
 #include "tests/support/resp_text.h"
 #include "tests/support/seed.h"
 

@@ -4,6 +4,7 @@
 #include "commands/core/errors.h"
 #include "resp/writer.h"
 #include "server/dispatch/local_context.h"
+#include "tests/support/reply_parser.h"
 
 namespace metastore::server {
 

@@ -7,6 +7,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
 #include "resp/writer.h"
+#include "tests/support/reply_parser.h"
 #include "tests/support/resp_text.h"
 #include "types/core/keyspace.h"
 #include "types/list.h"

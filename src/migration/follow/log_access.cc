@@ -2,7 +2,30 @@
 
 #include <chrono>
 
+#include "base/parse.h"
+
 namespace metastore::follow {
+namespace {
+
+// `bytes` is empty, or a whole RESP2 reply of the state machine.
+resp::Value Decode(std::string_view bytes) {
+  if (bytes.empty()) return resp::Value::Null();
+  const char type = bytes.front();
+  const std::string line(bytes.substr(1, bytes.find("\r\n") - 1));
+  if (type == '-') return resp::Value::Error(line);
+  if (type == '+') return resp::Value::SimpleString(line);
+  int64_t number = 0;
+  CHECK(ParseInt64(line, &number));
+  if (type == ':') return resp::Value::Integer(number);
+  if (number < 0) return resp::Value::Null();
+  bytes.remove_prefix(line.size() + 3);
+  if (type == '$') return resp::Value::Bulk(std::string(bytes.substr(0, number)));
+  resp::Value array = resp::Value::Array({});
+  while (number-- > 0) array.children.push_back(Decode(resp::TakeEncoded(&bytes)));
+  return array;
+}
+
+}  // namespace
 
 using replica::BatchOutcome;
 
@@ -42,9 +65,7 @@ Result<resp::Value> LogAccess::Await(Pending pending, const client::Cancelled& c
   if (reply.outcome == BatchOutcome::kNotApplied) {
     return Status(Code::kUnavailable, "CLUSTERDOWN no quorum; the command was not applied");
   }
-  resp::Value value;
-  std::string_view bytes = reply.bytes;
-  CHECK(bytes.empty() || resp::ParseValue(&bytes, &value) == resp::ParseResult::kValue);
+  resp::Value value = Decode(reply.bytes);
   if (value.IsError()) return Status(Code::kReply, std::move(value.text));
   return value;
 }

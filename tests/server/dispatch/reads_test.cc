@@ -4,6 +4,7 @@
 
 #include "resp/value.h"
 #include "tests/server/loop_test.h"
+#include "tests/support/reply_parser.h"
 
 namespace metastore::server {
 namespace {

@@ -12,6 +12,7 @@
 #include "tests/support/fake_clock.h"
 #include "tests/support/fake_replica.h"
 #include "tests/support/local_commands.h"
+#include "tests/support/reply_parser.h"
 
 namespace metastore::server {
 namespace {
