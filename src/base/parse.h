@@ -26,6 +26,9 @@ bool ParseMemorySize(std::string_view text, uint64_t* bytes);
 // quote is not closed, or something follows it at once.
 bool SplitWords(std::string_view line, std::vector<std::string>* words);
 
+// The non-empty parts of `text` between any of the separators.
+std::vector<std::string> SplitAtAny(std::string_view text, std::string_view separators);
+
 // The value of a hexadecimal digit, or -1.
 int HexDigit(char c);
 

@@ -1,6 +1,5 @@
 #include "commands/chunk_loading.h"
 
-#include <algorithm>
 #include <span>
 #include <vector>
 

@@ -5,7 +5,6 @@
 #include <string>
 #include <vector>
 
-#include "base/check.h"
 #include "base/memory_budget.h"
 #include "base/parse.h"
 #include "commands/core/errors.h"

@@ -12,7 +12,6 @@
 #include "commands/core/integers.h"
 #include "commands/core/notify.h"
 #include "commands/core/rows.h"
-#include "commands/core/scan_options.h"
 #include "commands/hash_arguments.h"
 #include "types/hash.h"
 
@@ -99,30 +98,17 @@ std::optional<size_t> ShownFields(const std::optional<Hash>& hash) {
   return hash->size();
 }
 
-Status HGetAll(ReadContext& ctx, Args args, resp::Writer& reply) {
+// HGETALL, HKEYS and HVALS.
+Status ReplyAll(ReadContext& ctx, Args args, bool fields, bool values, resp::Writer& reply) {
   Result<std::optional<Hash>> hash = Find(ctx, args[1]);
   if (!hash.ok()) return hash.status();
-  WriteCounted(reply, resp::Aggregate::kMap, ShownFields(*hash), [&] {
-    size_t pairs = 0;
-    if (!*hash) return pairs;
-    (*hash)->ForEach([&](std::string_view field, std::string_view value) {
-      reply.Bulk(field);
-      reply.Bulk(value);
-      return ++pairs > 0;
-    });
-    return pairs;
-  });
-  return Status::Ok();
-}
-
-Status ReplyOneOfEach(ReadContext& ctx, Args args, bool values, resp::Writer& reply) {
-  Result<std::optional<Hash>> hash = Find(ctx, args[1]);
-  if (!hash.ok()) return hash.status();
-  WriteCounted(reply, resp::Aggregate::kArray, ShownFields(*hash), [&] {
+  const auto aggregate = fields && values ? resp::Aggregate::kMap : resp::Aggregate::kArray;
+  WriteCounted(reply, aggregate, ShownFields(*hash), [&] {
     size_t count = 0;
     if (!*hash) return count;
     (*hash)->ForEach([&](std::string_view field, std::string_view value) {
-      reply.Bulk(values ? value : field);
+      if (fields) reply.Bulk(field);
+      if (values) reply.Bulk(value);
       return ++count > 0;
     });
     return count;
@@ -246,32 +232,15 @@ Status HRandField(ReadContext& ctx, Args args, resp::Writer& reply) {
 }
 
 Status HScan(ReadContext& ctx, Args args, resp::Writer& reply) {
-  Result<uint64_t> cursor = ParseCursor(args[2]);
-  if (!cursor.ok()) return cursor.status();
-  Result<std::optional<Hash>> hash = Find(ctx, args[1]);
-  if (!hash.ok()) return hash.status();
-  std::vector<std::string> found;
-  uint64_t next = 0;
-  if (*hash) {
-    Result<ScanOptions> options = ParseScanOptions(args.subspan(3), ScanExtra::kNovalues);
-    if (!options.ok()) return options.status();
-    next =
-        (*hash)->Scan(*cursor, options->count, [&](std::string_view field, std::string_view value) {
-          if (!options->Match(ctx.view(), field)) return true;
-          MemoryBudget::HoldElement(field.size());
-          found.emplace_back(field);
-          if (!options->novalues) {
-            MemoryBudget::HoldElement(value.size());
-            found.emplace_back(value);
-          }
-          return true;
-        });
-  }
-  reply.Array(2);
-  reply.Bulk(std::to_string(next));
-  reply.Array(found.size());
-  for (const std::string& bytes : found) reply.Bulk(bytes);
-  return Status::Ok();
+  const auto scan = [&](const Hash& hash, uint64_t cursor, ScanOptions& options, ScanPage& page) {
+    return hash.Scan(cursor, options.count, [&](std::string_view field, std::string_view value) {
+      if (!options.Match(ctx.view(), field)) return true;
+      page.Hold(field);
+      if (!options.novalues) page.Hold(value);
+      return true;
+    });
+  };
+  return ScanCollection(ctx, args, ScanExtra::kNovalues, Find, scan, reply);
 }
 
 constexpr int64_t kNoField = static_cast<int64_t>(types::FieldExpiry::kNoField);
@@ -447,13 +416,13 @@ constexpr CommandSpec kTable[] = {
     Row("hmget key field...", -3, kReadonly | kLargeReply | kFast, HMGet, kReads, "2.0.0",
         kPerField, "Reads several hash fields; a missing field gives null.")
         .Finds(Searches::kElement),
-    Row("hgetall key", 2, kReadonly | kLargeReply, HGetAll, kReads, "2.0.0", kWhole,
-        "Reads a whole hash as pairs of field and value.")
+    Row("hgetall key", 2, kReadonly | kLargeReply, Bind<ReplyAll, true, true>(), kReads, "2.0.0",
+        kWhole, "Reads a whole hash as pairs of field and value.")
         .Tips("nondeterministic_output_order"),
-    Row("hkeys key", 2, kReadonly | kLargeReply, Bind<ReplyOneOfEach, /*values=*/false>(), kReads,
+    Row("hkeys key", 2, kReadonly | kLargeReply, Bind<ReplyAll, true, /*values=*/false>(), kReads,
         "2.0.0", kWhole, "Lists a hash's field names.")
         .Tips("nondeterministic_output_order"),
-    Row("hvals key", 2, kReadonly | kLargeReply, Bind<ReplyOneOfEach, /*values=*/true>(), kReads,
+    Row("hvals key", 2, kReadonly | kLargeReply, Bind<ReplyAll, /*fields=*/false, true>(), kReads,
         "2.0.0", kWhole, "Lists a hash's values without their field names.")
         .Tips("nondeterministic_output_order"),
     Row("hlen key", 2, kReadonly | kFast, HLen, kLooks, "2.0.0", "O(1)", "Counts a hash's fields."),

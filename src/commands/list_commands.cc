@@ -359,53 +359,34 @@ Status BRPopLPush(WriteContext& ctx, Args args, resp::Writer& reply) {
   return Move(ctx, args, End::kRight, End::kLeft, reply);
 }
 
-// One element of the first list that is there: [key, element].
+// Pops from the first list that exists: [key, element], or [key, [element...]] with a count.
+Status PopFirst(WriteContext& ctx, Args keys, End end, std::optional<uint64_t> count,
+                resp::Writer& reply) {
+  for (std::string_view key : keys) {
+    Result<WritableList> list = WritableList::Open(ctx.txn(), ctx.db(), key);
+    if (!list.ok()) return list.status();
+    if (!list->existed()) continue;
+    reply.Array(2);
+    reply.Bulk(key);
+    count ? PopSome(*list, end, *count, reply) : reply.Bulk(PopOne(*list, end));
+    list->Save();
+    NotifyPop(ctx, end, key);
+    return Status::Ok();
+  }
+  reply.NullArray();
+  return Status::Ok();
+}
+
 Status BlockingPop(WriteContext& ctx, Args args, End end, resp::Writer& reply) {
   RETURN_IF_ERROR(ParseTimeout(args.back()).status());
-  for (std::string_view key : args.subspan(1, args.size() - 2)) {
-    Result<WritableList> list = WritableList::Open(ctx.txn(), ctx.db(), key);
-    if (!list.ok()) return list.status();
-    if (!list->existed()) continue;
-    reply.Array(2);
-    reply.Bulk(key);
-    reply.Bulk(PopOne(*list, end));
-    list->Save();
-    NotifyPop(ctx, end, key);
-    return Status::Ok();
-  }
-  reply.NullArray();
-  return Status::Ok();
+  return PopFirst(ctx, args.subspan(1, args.size() - 2), end, std::nullopt, reply);
 }
 
-// Elements of the first list that is there: [key, [element...]].
-Status PopFirst(WriteContext& ctx, const MultiplePop& pop, resp::Writer& reply) {
-  const End end = pop.from_back ? End::kRight : End::kLeft;
-  for (std::string_view key : pop.keys) {
-    Result<WritableList> list = WritableList::Open(ctx.txn(), ctx.db(), key);
-    if (!list.ok()) return list.status();
-    if (!list->existed()) continue;
-    reply.Array(2);
-    reply.Bulk(key);
-    PopSome(*list, end, pop.count, reply);
-    list->Save();
-    NotifyPop(ctx, end, key);
-    return Status::Ok();
-  }
-  reply.NullArray();
-  return Status::Ok();
-}
-
-Status LMPop(WriteContext& ctx, Args args, resp::Writer& reply) {
-  Result<MultiplePop> pop = ParseMultiplePop(args.subspan(1), "LEFT", "RIGHT");
+Status LMPop(WriteContext& ctx, Args args, bool blocking, resp::Writer& reply) {
+  Result<MultiplePop> pop = ParseMultiplePop(args.subspan(blocking ? 2 : 1), "LEFT", "RIGHT");
   if (!pop.ok()) return pop.status();
-  return PopFirst(ctx, *pop, reply);
-}
-
-Status BLMPop(WriteContext& ctx, Args args, resp::Writer& reply) {
-  Result<MultiplePop> pop = ParseMultiplePop(args.subspan(2), "LEFT", "RIGHT");
-  if (!pop.ok()) return pop.status();
-  RETURN_IF_ERROR(ParseTimeout(args[1]).status());
-  return PopFirst(ctx, *pop, reply);
+  if (blocking) RETURN_IF_ERROR(ParseTimeout(args[1]).status());
+  return PopFirst(ctx, pop->keys, pop->from_back ? End::kRight : End::kLeft, pop->count, reply);
 }
 
 constexpr KeySpec kPopsAny{kAllButLast, KeyAccess::kRW, kKeyAccess | kKeyDelete};
@@ -472,9 +453,9 @@ constexpr CommandSpec kTable[] = {
     MoveRow("rpoplpush source destination#1", 3, 0, Bind<Move, End::kRight, End::kLeft>(), "1.2.0",
             "Moves the tail of a list to the head of the same or another list.")
         .With(Trait::kBrief),
-    Row("lmpop numkeys key... where(LEFT|RIGHT) [COUNT count]", -4, kWrite | kMovableKeys, LMPop,
-        CountedKeys(1, KeyAccess::kRW, kKeyAccess | kKeyDelete), "7.0.0",
-        "O(N+M) for N keys and M elements removed.",
+    Row("lmpop numkeys key... where(LEFT|RIGHT) [COUNT count]", -4, kWrite | kMovableKeys,
+        Bind<LMPop, /*blocking=*/false>(), CountedKeys(1, KeyAccess::kRW, kKeyAccess | kKeyDelete),
+        "7.0.0", "O(N+M) for N keys and M elements removed.",
         "Pops elements from the first non-empty list."),
     Row("blpop key... timeout", -3, kWrite | kBlocking, Bind<BlockingPop, End::kLeft>(), kPopsAny,
         "2.0.0", "O(N) in the number of keys.",
@@ -497,7 +478,7 @@ constexpr CommandSpec kTable[] = {
         .With(Trait::kBrief)
         .Blocks(&kMovesTail),
     Row("blmpop timeout numkeys key... where(LEFT|RIGHT) [COUNT count]", -5,
-        kWrite | kBlocking | kMovableKeys, BLMPop,
+        kWrite | kBlocking | kMovableKeys, Bind<LMPop, /*blocking=*/true>(),
         CountedKeys(2, KeyAccess::kRW, kKeyAccess | kKeyDelete), "7.0.0",
         "O(N+M) for N keys and M elements removed.",
         "Works like LMPOP, but blocks until a list has an element or the timeout expires.")

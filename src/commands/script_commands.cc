@@ -2,7 +2,6 @@
 #include "base/parse.h"
 #include "commands/core/errors.h"
 #include "commands/core/help.h"
-#include "commands/script_locals.h"
 #include "commands/script_table.h"
 #include "commands/scripting.h"
 

@@ -31,16 +31,6 @@ constexpr std::string_view kFlagsOption = "flags=";
 constexpr std::string_view kScriptFlags[] = {"no-writes", "allow-oom", "allow-stale", "no-cluster",
                                              "allow-cross-slot-keys"};
 
-std::vector<std::string_view> Split(std::string_view text, char at) {
-  std::vector<std::string_view> parts;
-  while (!text.empty()) {
-    const size_t end = std::min(text.find(at), text.size());
-    if (end > 0) parts.push_back(text.substr(0, end));
-    text.remove_prefix(std::min(end + 1, text.size()));
-  }
-  return parts;
-}
-
 // The first line of a source, "#!lua …", without the rest, which keeps its line numbers.
 struct Shebang {
   std::vector<std::string> words;  // none: a quote is not closed
@@ -98,7 +88,7 @@ bool DeclaresNoWrites(std::string_view source) {
   const std::optional<Shebang> shebang = TakeShebang(source);
   return shebang && std::ranges::any_of(shebang->words, [](std::string_view word) {
            if (!word.starts_with(kFlagsOption)) return false;
-           return std::ranges::count(Split(word.substr(kFlagsOption.size()), ','),
+           return std::ranges::count(SplitAtAny(word.substr(kFlagsOption.size()), ","),
                                      std::string_view("no-writes")) > 0;
          });
 }
@@ -346,7 +336,7 @@ Result<Scripting::CompiledRef> Scripting::Compile(const types::ScriptId& id,
       if (!word.starts_with(kFlagsOption)) {
         return Error("ERR Unknown lua shebang option: " + std::string(word));
       }
-      for (std::string_view flag : Split(word.substr(kFlagsOption.size()), ',')) {
+      for (std::string_view flag : SplitAtAny(word.substr(kFlagsOption.size()), ",")) {
         if (std::find(std::begin(kScriptFlags), std::end(kScriptFlags), flag) ==
             std::end(kScriptFlags)) {
           return Error("ERR Unexpected flag in script shebang: " + std::string(flag));

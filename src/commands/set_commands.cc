@@ -13,7 +13,6 @@
 #include "commands/core/integers.h"
 #include "commands/core/notify.h"
 #include "commands/core/rows.h"
-#include "commands/core/scan_options.h"
 #include "types/set.h"
 
 namespace metastore::commands {
@@ -119,28 +118,14 @@ Status SMembers(ReadContext& ctx, Args args, resp::Writer& reply) {
 }
 
 Status SScan(ReadContext& ctx, Args args, resp::Writer& reply) {
-  Result<uint64_t> cursor = ParseCursor(args[2]);
-  if (!cursor.ok()) return cursor.status();
-  Result<std::optional<Set>> set = Find(ctx.view(), ctx.db(), args[1]);
-  if (!set.ok()) return set.status();
-  std::vector<std::string> found;
-  uint64_t next = 0;
-  if (*set) {
-    Result<ScanOptions> options = ParseScanOptions(args.subspan(3), ScanExtra::kNone);
-    if (!options.ok()) return options.status();
-    next = (*set)->Scan(*cursor, options->count, [&](std::string_view member) {
-      if (options->Match(ctx.view(), member)) {
-        MemoryBudget::HoldElement(member.size());
-        found.emplace_back(member);
-      }
+  const auto find = [](ReadContext& in, auto key) { return Find(in.view(), in.db(), key); };
+  const auto scan = [&](const Set& set, uint64_t cursor, ScanOptions& options, ScanPage& page) {
+    return set.Scan(cursor, options.count, [&](std::string_view member) {
+      if (options.Match(ctx.view(), member)) page.Hold(member);
       return true;
     });
-  }
-  reply.Array(2);
-  reply.Bulk(std::to_string(next));
-  reply.Array(found.size());
-  for (const std::string& member : found) reply.Bulk(member);
-  return Status::Ok();
+  };
+  return ScanCollection(ctx, args, ScanExtra::kNone, find, scan, reply);
 }
 
 Status SPop(WriteContext& ctx, Args args, resp::Writer& reply) {

@@ -18,7 +18,6 @@
 #include "commands/core/integers.h"
 #include "commands/core/notify.h"
 #include "commands/core/rows.h"
-#include "commands/core/scan_options.h"
 #include "commands/sorted_set_handlers.h"
 
 namespace metastore::commands {
@@ -270,33 +269,23 @@ Status BlockingPop(WriteContext& ctx, Args args, Direction direction, resp::Writ
   return Status::Ok();
 }
 
-Status DoPopFromMany(WriteContext& ctx, const MultiplePop& pop, resp::Writer& reply) {
-  Result<std::string_view> key = FirstOf(ctx, pop.keys);
+Status ZMPop(WriteContext& ctx, Args args, bool blocking, resp::Writer& reply) {
+  Result<MultiplePop> pop = ParseMultiplePop(args.subspan(blocking ? 2 : 1), "MIN", "MAX");
+  if (!pop.ok()) return pop.status();
+  if (blocking) RETURN_IF_ERROR(ParseTimeout(args[1]).status());
+  Result<std::string_view> key = FirstOf(ctx, pop->keys);
   if (key.code() == Code::kNotFound) {
     reply.NullArray();
     return Status::Ok();
   }
   if (!key.ok()) return key.status();
-  const Direction direction = pop.from_back ? Direction::kBackward : Direction::kForward;
-  const std::vector<ScoredMember> popped = PopMembers(ctx, *key, direction, pop.count);
+  const Direction direction = pop->from_back ? Direction::kBackward : Direction::kForward;
+  const std::vector<ScoredMember> popped = PopMembers(ctx, *key, direction, pop->count);
   reply.Array(2);
   reply.Bulk(*key);
   reply.Array(popped.size());
   ShowMembers(popped, true, reply);
   return Status::Ok();
-}
-
-Status ZMPop(WriteContext& ctx, Args args, resp::Writer& reply) {
-  Result<MultiplePop> pop = ParseMultiplePop(args.subspan(1), "MIN", "MAX");
-  if (!pop.ok()) return pop.status();
-  return DoPopFromMany(ctx, *pop, reply);
-}
-
-Status BZMPop(WriteContext& ctx, Args args, resp::Writer& reply) {
-  Result<MultiplePop> pop = ParseMultiplePop(args.subspan(2), "MIN", "MAX");
-  if (!pop.ok()) return pop.status();
-  RETURN_IF_ERROR(ParseTimeout(args[1]).status());
-  return DoPopFromMany(ctx, *pop, reply);
 }
 
 // --- ZRANDMEMBER, ZSCAN ------------------------------------------------------------------------
@@ -339,35 +328,19 @@ std::string ScannedScore(double score, bool compact) {
 }
 
 Status ZScan(ReadContext& ctx, Args args, resp::Writer& reply) {
-  Result<uint64_t> cursor = ParseCursor(args[2]);
-  if (!cursor.ok()) return cursor.status();
-  Result<std::optional<SortedSet>> set = Find(ctx, args[1]);
-  if (!set.ok()) return set.status();
-  std::vector<ScoredMember> found;
-  uint64_t next = 0;
-  bool compact = false, with_scores = true;
-  if (*set) {
-    Result<ScanOptions> options = ParseScanOptions(
-        args.subspan(3), ctx.Has(engine::kCurrentRedis) ? ScanExtra::kNoscores : ScanExtra::kNone);
-    if (!options.ok()) return options.status();
-    with_scores = !options->novalues;
-    compact = types::SortedSetEncoding((*set)->header(), ctx.encoding_limits()) == "listpack";
-    next = (*set)->Scan(*cursor, options->count, [&](std::string_view member, double score) {
-      if (options->Match(ctx.view(), member)) {
-        MemoryBudget::HoldElement(member.size());
-        found.push_back({std::string(member), score});
-      }
+  const auto scan = [&](const SortedSet& set, uint64_t cursor, ScanOptions& options,
+                        ScanPage& page) {
+    const bool compact =
+        types::SortedSetEncoding(set.header(), ctx.encoding_limits()) == "listpack";
+    return set.Scan(cursor, options.count, [&](std::string_view member, double score) {
+      if (!options.Match(ctx.view(), member)) return true;
+      page.Hold(member);
+      if (!options.novalues) page.elements.push_back(ScannedScore(score, compact));
       return true;
     });
-  }
-  reply.Array(2);
-  reply.Bulk(std::to_string(next));
-  reply.Array((with_scores ? 2 : 1) * found.size());
-  for (const ScoredMember& one : found) {
-    reply.Bulk(one.member);
-    if (with_scores) reply.Bulk(ScannedScore(one.score, compact));
-  }
-  return Status::Ok();
+  };
+  const ScanExtra extra = ctx.Has(engine::kCurrentRedis) ? ScanExtra::kNoscores : ScanExtra::kNone;
+  return ScanCollection(ctx, args, extra, Find, scan, reply);
 }
 
 // --- the table ---------------------------------------------------------------------------------
@@ -464,7 +437,8 @@ constexpr CommandSpec kTable[] = {
         kRemovals, "Pops a sorted set's lowest-scored members."),
     Row("zpopmax key [count]", -2, kWrite | kFast, Bind<Pop, Direction::kBackward>(), kPops,
         "5.0.0", kRemovals, "Pops a sorted set's highest-scored members."),
-    CountedRow("zmpop numkeys key... where(MIN|MAX) [COUNT count]", -4, kWrite, ZMPop,
+    CountedRow("zmpop numkeys key... where(MIN|MAX) [COUNT count]", -4, kWrite,
+               Bind<ZMPop, /*blocking=*/false>(),
                CountedKeys(1, KeyAccess::kRW, kKeyAccess | kKeyDelete), "7.0.0", kRemovals,
                "Pops the lowest- or highest-scored members of the first non-empty sorted set."),
     Row("bzpopmin key... timeout", -3, kWrite | kBlocking | kFast,
@@ -481,7 +455,8 @@ constexpr CommandSpec kTable[] = {
         .Blocks(&kPopsMember),
     CountedRow(
         "bzmpop timeout numkeys key... where(MIN|MAX) [COUNT count]", -5, kWrite | kBlocking,
-        BZMPop, CountedKeys(2, KeyAccess::kRW, kKeyAccess | kKeyDelete), "7.0.0", kRemovals,
+        Bind<ZMPop, /*blocking=*/true>(), CountedKeys(2, KeyAccess::kRW, kKeyAccess | kKeyDelete),
+        "7.0.0", kRemovals,
         "Works like ZMPOP, but blocks until a sorted set has a member or the timeout expires.")
         .Blocks(&kPopsMembers),
     CountedRow("zunion numkeys key... [WEIGHTS weight...] [AGGREGATE "

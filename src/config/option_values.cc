@@ -19,16 +19,6 @@ using enum OptionType;
 
 Status Bad(std::string why) { return Status::InvalidArgument(std::move(why)); }
 
-std::vector<std::string> SplitAtAny(std::string_view text, std::string_view separators) {
-  std::vector<std::string> words;
-  while (!text.empty()) {
-    size_t end = std::min(text.find_first_of(separators), text.size());
-    if (end > 0) words.emplace_back(text.substr(0, end));
-    text.remove_prefix(std::min(end + 1, text.size()));
-  }
-  return words;
-}
-
 struct Unit {
   std::string_view names;
   uint64_t factor;

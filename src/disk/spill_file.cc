@@ -8,7 +8,6 @@
 #include <cstdlib>
 #include <iterator>
 #include <system_error>
-#include <tuple>
 #include <utility>
 
 #include "base/check.h"

@@ -11,7 +11,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/check.h"
 #include "disk/file.h"
 #include "engine/blob_files.h"
 #include "engine/flush/stamps.h"

@@ -1,6 +1,5 @@
 #include "machine/item_check.h"
 
-#include "commands/core/keys.h"
 #include "machine/feature.h"
 
 namespace metastore::replica {

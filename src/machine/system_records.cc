@@ -1,7 +1,6 @@
 #include "machine/system_records.h"
 
 #include "acl/user.h"
-#include "base/coding.h"
 #include "engine/core/system_keys.h"
 #include "machine/feature.h"
 #include "raft/membership.h"

@@ -8,7 +8,6 @@
 #include "base/parse.h"
 #include "base/text/json.h"
 #include "engine/core/cluster_settings.h"
-#include "engine/core/txn.h"
 #include "server/session/open_transactions.h"
 
 namespace metastore::net {

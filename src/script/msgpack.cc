@@ -6,7 +6,6 @@
 #include <lua5.1/lua.hpp>
 #include <string_view>
 
-#include "base/coding.h"
 #include "script/arena.h"
 #include "script/arena_vector.h"
 #include "script/libraries.h"

@@ -1,7 +1,5 @@
 #include "wal/log_size.h"
 
-#include <string_view>
-
 #include "base/algorithms/crc32c.h"
 #include "base/coding.h"
 #include "disk/file.h"

@@ -7,7 +7,6 @@
 #include <array>
 #include <optional>
 #include <string_view>
-#include <utility>
 
 #include "base/coding.h"
 #include "cli/tools/check_log.h"

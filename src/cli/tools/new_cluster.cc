@@ -1,7 +1,6 @@
 #include "cli/tools/new_cluster.h"
 
 #include <memory>
-#include <utility>
 
 #include "disk/data_directory.h"
 #include "disk/file.h"

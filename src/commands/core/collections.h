@@ -7,9 +7,12 @@
 #include <string_view>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
+#include "base/memory_budget.h"
 #include "commands/core/context.h"
 #include "commands/core/integers.h"
+#include "commands/core/scan_options.h"
 
 namespace metastore::commands {
 
@@ -43,6 +46,39 @@ inline Result<MultiplePop> ParseMultiplePop(Args args, std::string_view front,
   if (options.size() > 2) return Status(Code::kSyntax);
   pop.count = *count;
   return pop;
+}
+
+// The elements that one call of HSCAN, SSCAN or ZSCAN returns.
+struct ScanPage {
+  // Charges the memory budget for the copy.
+  void Hold(std::string_view element) {
+    MemoryBudget::HoldElement(element.size());
+    elements.emplace_back(element);
+  }
+  std::vector<std::string> elements;
+};
+
+// Runs "command key cursor options...". If find(ctx, key) returns a collection,
+// scan(collection, cursor, options, page) fills the page and returns the next cursor.
+template <class Find, class Scan>
+Status ScanCollection(ReadContext& ctx, Args args, ScanExtra extra, const Find& find,
+                      const Scan& scan, resp::Writer& reply) {
+  const Result<uint64_t> cursor = ParseCursor(args[2]);
+  if (!cursor.ok()) return cursor.status();
+  const auto found = find(ctx, args[1]);
+  if (!found.ok()) return found.status();
+  ScanPage page;
+  uint64_t next = 0;
+  if (*found) {
+    Result<ScanOptions> options = ParseScanOptions(args.subspan(3), extra);
+    if (!options.ok()) return options.status();
+    next = scan(**found, *cursor, *options, page);
+  }
+  reply.Array(2);
+  reply.Bulk(std::to_string(next));
+  reply.Array(page.elements.size());
+  for (const std::string& element : page.elements) reply.Bulk(element);
+  return Status::Ok();
 }
 
 // A draw with repetitions can be much larger than what is stored. Beyond this size it is an error.

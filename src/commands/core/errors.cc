@@ -2,8 +2,6 @@
 
 #include <string>
 
-#include "base/parse.h"
-
 namespace metastore::commands {
 namespace {
 

@@ -1,6 +1,5 @@
 #include "machine/presence/presence.h"
 
-#include <set>
 #include <string>
 #include <utility>
 

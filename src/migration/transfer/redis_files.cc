@@ -1,7 +1,5 @@
 #include "migration/transfer/redis_files.h"
 
-#include <algorithm>
-
 #include "backup/files.h"
 #include "base/log.h"
 #include "disk/file.h"

@@ -56,9 +56,7 @@ constexpr CommandSpec kSubcommands[] = {
     LocalSpec("begin", 2, kFlags, 0, ArchiveBegin, "server", "0.1.0", "O(1)",
               "Takes a backup and returns the first chunk of its archive.")
         .Since(engine::kMigration),
-    LocalSpec("help", 2, kAnyTime, 0, WriteHelp, "server", "0.1.0", "O(1)",
-              "Lists the subcommands with their syntax.")
-        .Since(engine::kMigration),
+    HelpSpec("server", "0.1.0").Since(engine::kMigration),
     LocalSpec("next", 2, kFlags, 0, ArchiveNext, "server", "0.1.0", "O(1)",
               "Returns the next chunk of the archive, or an empty string at the end.")
         .Since(engine::kMigration),

@@ -328,8 +328,7 @@ constexpr CommandSpec kClusterSubcommands[] = {
     SlotRead("getkeysinslot slot count", 4, ClusterGetKeysInSlot, "O(N) in the keys returned.",
              "Lists up to the given number of keys that hash to a slot.")
         .Tips("nondeterministic_output"),
-    LocalSpec("help", 2, kAnyTime | kNeedsCluster, 0, WriteHelp, kGroup, "5.0.0", "O(1)",
-              "Lists the subcommands with their syntax."),
+    HelpSpec(kGroup, "5.0.0", 0, kNeedsCluster),
     LocalSpec("info", 2, kPlain, 0, ClusterInfo, kGroup, "3.0.0", "O(1)",
               "Reports the cluster's health, size and epoch.")
         .Tips("nondeterministic_output"),

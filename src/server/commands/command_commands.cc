@@ -2,7 +2,6 @@
 // the CommandSpec tables but the tips, which nothing else needs.
 #include <algorithm>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "base/glob.h"
@@ -318,24 +317,16 @@ Result<std::vector<KeyUse>> KeysOf(LocalContext& ctx, Args inner) {
   return CommandGetKeys(*command->spec, inner);
 }
 
-Status CommandGetKeysCommand(LocalContext& ctx, Args args, Writer& reply) {
-  Args inner = args.subspan(2);
-  Result<std::vector<KeyUse>> keys = KeysOf(ctx, inner);
-  if (!keys.ok()) return keys.status();
-  reply.Array(keys->size());
-  for (const KeyUse& key : *keys) reply.Bulk(inner[key.position]);
-  return Status::Ok();
-}
-
-Status CommandGetKeysAndFlags(LocalContext& ctx, Args args, Writer& reply) {
+template <bool WithFlags>
+Status WriteKeys(LocalContext& ctx, Args args, Writer& reply) {
   Args inner = args.subspan(2);
   Result<std::vector<KeyUse>> keys = KeysOf(ctx, inner);
   if (!keys.ok()) return keys.status();
   reply.Array(keys->size());
   for (const KeyUse& key : *keys) {
-    reply.Array(2);
+    if (WithFlags) reply.Array(2);
     reply.Bulk(inner[key.position]);
-    WriteKeyFlags(key.access, key.effects, reply);
+    if (WithFlags) WriteKeyFlags(key.access, key.effects, reply);
   }
   return Status::Ok();
 }
@@ -353,14 +344,12 @@ constexpr CommandSpec kCommandSubcommands[] = {
               "7.0.0", kLookUpComplexity,
               "Returns the summary and syntax of the given commands, or of all.")
         .Tips("nondeterministic_output_order"),
-    LocalSpec("getkeys command [arg...]", -3, kAnyTime, kAclConnection, CommandGetKeysCommand,
-              "server", "2.8.13", kArgsComplexity,
-              "Returns the arguments of a command line that are keys."),
-    LocalSpec("getkeysandflags command [arg...]", -3, kAnyTime, kAclConnection,
-              CommandGetKeysAndFlags, "server", "7.0.0", kArgsComplexity,
+    LocalSpec("getkeys command [arg...]", -3, kAnyTime, kAclConnection, WriteKeys<false>, "server",
+              "2.8.13", kArgsComplexity, "Returns the arguments of a command line that are keys."),
+    LocalSpec("getkeysandflags command [arg...]", -3, kAnyTime, kAclConnection, WriteKeys<true>,
+              "server", "7.0.0", kArgsComplexity,
               "Returns the arguments of a command line that are keys, and how each is accessed."),
-    LocalSpec("help", 2, kAnyTime, kAclConnection, WriteHelp, "server", "5.0.0", "O(1)",
-              "Lists the subcommands with their syntax."),
+    HelpSpec("server", "5.0.0", kAclConnection),
     LocalSpec("info [command-name...]", -2, kAnyTime, kAclConnection, CommandInfo, "server",
               "2.8.13", kLookUpComplexity,
               "Returns the arity, flags and key positions of the given commands, or of all.")

@@ -1,5 +1,4 @@
 // COMMANDLOG, and SLOWLOG, which is one of its three logs.
-#include <string>
 #include <vector>
 
 #include "base/parse.h"
@@ -73,8 +72,7 @@ constexpr CommandSpec kSlowlogSubcommands[] = {
         "Returns the latest slow commands: 10 by default, or all for -1. Each has an ID, a Unix "
         "time, a duration in microseconds, the arguments, and the client's address and name.")
         .Tips("request_policy:all_nodes nondeterministic_output"),
-    LocalSpec("help", 2, kAnyTime, 0, WriteHelp, kGroup, "6.2.0", "O(1)",
-              "Lists the subcommands with their syntax."),
+    HelpSpec(kGroup, "6.2.0"),
     LocalSpec("len", 2, kSlowlogFlags, 0, LogLen<kSlowlog>, kGroup, "2.2.12", "O(1)",
               "Counts the recorded slow commands.")
         .Tips("request_policy:all_nodes response_policy:agg_sum nondeterministic_output"),

@@ -476,8 +476,7 @@ constexpr CommandSpec kClientSubcommands[] = {
     LocalSpec(
         "getredir", 2, kOwn, kAclConnection, ClientGetRedir, kGroup, "6.0.0", "O(1)",
         "Returns the ID of the client that receives this connection's invalidation messages."),
-    LocalSpec("help", 2, kAnyTime, kAclConnection, WriteHelp, kGroup, "5.0.0", "O(1)",
-              "Lists the subcommands with their syntax."),
+    HelpSpec(kGroup, "5.0.0", kAclConnection),
     LocalSpec("id", 2, kOwn, kAclConnection, ClientId, kGroup, "5.0.0", "O(1)",
               "Returns this connection's numeric ID."),
     LocalSpec("import-source enabled(ON|OFF)", 3, kOwn, kAclConnection, ClientImportSource, kGroup,

@@ -219,8 +219,7 @@ constexpr CommandSpec kSubcommands[] = {
     LocalSpec("graph event", 3, kAdminFlags, 0, Graph, kGroup, "2.8.13", "O(1)",
               "Plots an event's recent latency samples as text.")
         .Tips("nondeterministic_output request_policy:all_nodes response_policy:special"),
-    LocalSpec("help", 2, kAnyTime, 0, WriteHelp, kGroup, "2.8.13", "O(1)",
-              "Lists the subcommands with their syntax."),
+    HelpSpec(kGroup, "2.8.13"),
     LocalSpec("histogram [command...]", -2, kAdminFlags, 0, ShowHistogram, kGroup, "7.0.0",
               "O(N) in the commands reported.",
               "Returns the distribution of execution times for the given commands, or for all.")

@@ -142,8 +142,7 @@ constexpr CommandSpec kPubsubTable[] = {
     LocalSpec("channels [pattern]", -2, kLook, 0, ListChannels<ChannelKind::kPlain>, kGroup,
               "2.8.0", "O(N) in the channels.", "Lists channels that have subscribers.")
         .InScripts(ScriptChannels, engine::kCurrentRedis),
-    LocalSpec("help", 2, kAnyTime, 0, WriteHelp, kGroup, "6.2.0", "O(1)",
-              "Lists the subcommands with their syntax."),
+    HelpSpec(kGroup, "6.2.0"),
     LocalSpec("numpat", 2, kLook, 0, PubsubNumPat, kGroup, "2.8.0", "O(N) in the patterns.",
               "Counts the patterns that have subscribers.")
         .InScripts(ScriptNumPat, engine::kCurrentRedis),

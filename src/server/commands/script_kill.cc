@@ -1,7 +1,6 @@
 // SCRIPT KILL and FUNCTION KILL. Either ends a script or a function.
 #include <string_view>
 
-#include "commands/core/errors.h"
 #include "commands/script_table.h"
 #include "replica/scripts/supervisor.h"
 #include "server/dispatch/local_context.h"

@@ -233,8 +233,7 @@ constexpr CommandSpec kSubcommands[] = {
     LocalSpec("get-primary-addr-by-name primary-name", 3, kAdmin, 0, GetMasterAddress, kGroup,
               "8.0.0", "O(1)", "Returns the leader's address.")
         .Since(engine::kCurrentRedis),
-    LocalSpec("help", 2, kAnyTime, 0, WriteHelp, kGroup, "6.2.0", "O(1)",
-              "Lists the subcommands with their syntax."),
+    HelpSpec(kGroup, "6.2.0"),
     LocalSpec("master master-name", 3, kAdmin, 0, Master, kGroup, "2.8.4", "O(1)",
               "Returns the leader's address and state."),
     LocalSpec("masters", 2, kAdmin, 0, Masters, kGroup, "2.8.4", "O(1)",

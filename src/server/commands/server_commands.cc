@@ -513,8 +513,7 @@ constexpr CommandSpec kConfigSubcommands[] = {
     LocalSpec("get parameter...", -3, kAdminFlags, 0, ConfigGet, kGroup, "2.0.0",
               "O(N) in the options given.",
               "Returns the options whose names match the glob patterns, with their values."),
-    LocalSpec("help", 2, kAnyTime, 0, WriteHelp, kGroup, "5.0.0", "O(1)",
-              "Lists the subcommands with their syntax."),
+    HelpSpec(kGroup, "5.0.0"),
     LocalSpec("resetstat", 2, kAdminFlags, 0, ConfigResetStat, kGroup, "2.0.0", "O(1)",
               "Zeroes the counters that INFO shows.")
         .Tips("request_policy:all_nodes response_policy:all_succeeded"),
@@ -542,8 +541,7 @@ constexpr CommandSpec kMemorySubcommands[] = {
     LocalSpec("doctor", 2, 0, 0, MemoryDoctor, kGroup, "4.0.0", "O(1)",
               "Lists the options that limit memory use.")
         .Tips("nondeterministic_output request_policy:all_shards response_policy:special"),
-    LocalSpec("help", 2, kAnyTime, 0, WriteHelp, kGroup, "4.0.0", "O(1)",
-              "Lists the subcommands with their syntax."),
+    HelpSpec(kGroup, "4.0.0"),
     LocalSpec("malloc-stats", 2, 0, 0, MemoryMallocStats, kGroup, "4.0.0", "O(1)",
               "Returns the memory allocator's own report.")
         .Tips("nondeterministic_output request_policy:all_shards response_policy:special"),
@@ -560,8 +558,7 @@ constexpr CommandSpec kMemorySubcommands[] = {
 };
 
 constexpr CommandSpec kModuleSubcommands[] = {
-    LocalSpec("help", 2, kAnyTime, 0, WriteHelp, kGroup, "5.0.0", "O(1)",
-              "Lists the subcommands with their syntax."),
+    HelpSpec(kGroup, "5.0.0"),
     LocalSpec("list", 2, kAdmin | kNoscript, 0, ModuleList, kGroup, "4.0.0", "O(1)",
               "Returns an empty list, because modules are not supported.")
         .Tips("nondeterministic_output_order"),

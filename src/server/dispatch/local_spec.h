@@ -15,16 +15,7 @@ constexpr commands::CommandSpec LocalSpec(commands::Signature signature, int ari
                                           uint32_t categories, commands::LocalHandler handler,
                                           std::string_view group, std::string_view since,
                                           std::string_view complexity, std::string_view summary) {
-  commands::CommandSpec spec{signature};
-  spec.arity = arity;
-  spec.flags = flags;
-  spec.categories = categories;
-  spec.handler = commands::Handler(handler);
-  spec.group = group;
-  spec.since = since;
-  spec.complexity = complexity;
-  spec.summary = summary;
-  return spec;
+  return {signature, arity, flags, categories, {}, handler, group, since, complexity, summary};
 }
 
 constexpr commands::CommandSpec ContainerSpec(commands::Signature signature, std::string_view group,
@@ -44,6 +35,12 @@ constexpr commands::CommandSpec ContainerSpec(commands::Signature signature, std
 inline constexpr uint32_t kAnyTime = commands::kLoading | commands::kStale;
 
 using commands::WriteHelp;
+
+constexpr commands::CommandSpec HelpSpec(std::string_view group, std::string_view since,
+                                         uint32_t categories = 0, uint32_t flags = 0) {
+  return LocalSpec("help", 2, kAnyTime | flags, categories, WriteHelp, group, since, "O(1)",
+                   "Lists the subcommands with their syntax.");
+}
 
 // One pair of a map in a reply.
 inline void WriteField(std::string_view name, int64_t value, resp::Writer& reply) {

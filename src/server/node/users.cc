@@ -1,7 +1,6 @@
 #include "server/node/users.h"
 
 #include <algorithm>
-#include <string>
 
 #include "base/check.h"
 
