@@ -109,7 +109,6 @@ class Scripting {
   ScriptWatcher* read_watcher_ = nullptr;
   std::unique_ptr<script::Vm> vm_;  // made with the first script: it takes many addresses
   script::CompiledCache compiled_;
-  uint64_t uses_ = 0;
   // Scripts of the log never become older than this, whatever state a snapshot brings.
   uint64_t oldest_script_ = 0;
 };
