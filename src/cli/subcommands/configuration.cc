@@ -28,7 +28,7 @@ void PrintConfiguration(const server::Loaded& loaded) {
 }
 
 int RefuseConfiguration(const Status& status) {
-  const std::string message = status.message();
+  const std::string& message = status.message();
   for (std::string_view rest = message; !rest.empty();) {
     std::fprintf(stderr, "metaStore: %s\n", std::string(server::TakeLine(&rest)).c_str());
   }
