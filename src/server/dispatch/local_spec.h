@@ -15,7 +15,16 @@ constexpr commands::CommandSpec LocalSpec(commands::Signature signature, int ari
                                           uint32_t categories, commands::LocalHandler handler,
                                           std::string_view group, std::string_view since,
                                           std::string_view complexity, std::string_view summary) {
-  return {signature, arity, flags, categories, {}, handler, group, since, complexity, summary};
+  commands::CommandSpec spec{signature};
+  spec.arity = arity;
+  spec.flags = flags;
+  spec.categories = categories;
+  spec.handler = commands::Handler(handler);
+  spec.group = group;
+  spec.since = since;
+  spec.complexity = complexity;
+  spec.summary = summary;
+  return spec;
 }
 
 constexpr commands::CommandSpec ContainerSpec(commands::Signature signature, std::string_view group,
