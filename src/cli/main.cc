@@ -381,6 +381,7 @@ net::IoOptions MakeIoOptions(Node* node) {
   options.bind = settings.bind;
   options.redis_port = settings.redis_port == 0 ? -1 : static_cast<int>(settings.redis_port);
   options.tls_port = settings.tls_port == 0 ? -1 : static_cast<int>(settings.tls_port);
+  if (settings.sentinel_port != 0) options.sentinel_port = static_cast<int>(settings.sentinel_port);
   options.unix_socket = settings.unixsocket;
   options.unix_socket_mode =
       static_cast<mode_t>(std::strtoul(settings.unixsocketperm.c_str(), nullptr, 8));
@@ -398,6 +399,7 @@ void AnnounceReadiness(const Node& node, const net::IoLoops& loops) {
   log::info("serving Redis clients on {}, {} {}", WaysIn(loops, settings.unixsocket),
             settings.tls_http ? "HTTPS" : "HTTP",
             settings.http_port < 0 ? "off" : "on port " + std::to_string(loops.http_port()));
+  if (settings.sentinel_port != 0) log::info("serving Sentinel on port {}", settings.sentinel_port);
   if (node.directory->created()) {
     transfer::WarnAboutRedisFiles(settings.data_dir, loops.redis_port(), loops.tls_port());
   }
@@ -424,6 +426,8 @@ int Serve(Node* node) {
   server::Server server(replica, config, clock, &server::CommandTable::All(),
                         server::LimitsOf(settings));
   server.knows_users = false;
+  replica->interest().sentinels().SetPort(node->founding.id,
+                                          static_cast<uint16_t>(settings.sentinel_port));
   server.declared_users = &node->declared_users;
   server.declared_settings = &*node->declared_settings;
   node->admitting = &server;

@@ -52,6 +52,7 @@ Limits LimitsOf(const Settings& settings) {
   limits.script = limits.script.Within(static_cast<uint64_t>(settings.command_memory_bytes));
   limits.script_timeout_ms = settings.script_timeout_ms;
   limits.cluster_enabled = settings.cluster_enabled;
+  limits.announces_master = settings.announce_role == "master";
   return limits;
 }
 

@@ -69,6 +69,7 @@ struct Limits {
   int64_t script_timeout_ms = 0;  // 0: none
 
   bool cluster_enabled = false;
+  bool announces_master = false;
 };
 
 Limits LimitsOf(const Settings& settings);

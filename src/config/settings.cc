@@ -1,6 +1,7 @@
 #include "config/settings.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/cores.h"
 #include "machine/membership_change.h"
@@ -85,6 +86,12 @@ Status CheckTogether(const Settings& s) {
   if (s.tls_port == s.http_port || (s.tls_port == s.redis_port && s.tls_port != 0)) {
     refuse("tls-port and " + std::string(s.tls_port == s.http_port ? "port" : "redis-port") +
            " are both " + std::to_string(s.tls_port));
+  }
+  for (const auto& [name, port] :
+       {std::pair("port", s.http_port), std::pair("redis-port", s.redis_port),
+        std::pair("tls-port", s.tls_port)}) {
+    if (port == 0 || port != s.sentinel_port) continue;
+    refuse("sentinel-port and " + std::string(name) + " are both " + std::to_string(port));
   }
   if (!s.cluster_announce_ip.empty() && !replica::IsClientHost(s.cluster_announce_ip)) {
     refuse("cluster-announce-ip: '" + s.cluster_announce_ip + "' is not a valid host");

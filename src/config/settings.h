@@ -119,6 +119,8 @@ struct Settings : engine::ClusterSettings {
   int64_t cluster_announce_port = 0;      // 0: no client comes without TLS
   int64_t cluster_announce_tls_port = 0;  // 0: none comes by TLS
   std::string sentinel_master_name;
+  int64_t sentinel_port = 0;  // 0: none
+  std::string announce_role;
 
   // Storage.
   int64_t block_cache_bytes = 0;

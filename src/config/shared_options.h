@@ -15,6 +15,7 @@ inline std::vector<std::string> SharedOptions(const Settings& settings) {
   const auto yes_no = [](bool value) { return std::string(value ? "yes" : "no"); };
   return {
       "active-expire " + yes_no(settings.active_expire),
+      "announce-role " + settings.announce_role,
       "cluster-enabled " + yes_no(settings.cluster_enabled),
       "cluster-slots " + settings.cluster_slots,
       "election-timeout " + std::to_string(settings.election_timeout_ms),

@@ -40,7 +40,7 @@ class ClusterTopology final : public Feature {
     txn().digest().State(EncodeTopology(topology_));
     dirty_ = true;
     if (const auto moved = SwitchMasterMessage(before, topology_, master_by_tls_)) {
-      txn().events().Publish("+switch-master", master_name_ + " " + *moved);
+      AnnounceSwitch(*moved);
     }
   }
 
@@ -59,6 +59,18 @@ class ClusterTopology final : public Feature {
     RETURN_IF_ERROR(CheckTopologyItem(item.args));
     if (item.sender == raft::kNoNode) return Status::Ok();
     return CheckTopologySpeaker(item.args, item.sender);
+  }
+
+  void AnnounceSwitch(const std::string& addresses) {
+    engine::Events& events = txn().events();
+    if (events.listeners() == nullptr) return;
+    const auto announce = [&](const std::string& name) {
+      events.Publish("+switch-master", name + " " + addresses);
+    };
+    announce(master_name_);
+    for (const auto& [name, asked_at] : events.listeners()->sentinels().names()) {
+      if (name != master_name_) announce(name);
+    }
   }
 
   Topology topology_;

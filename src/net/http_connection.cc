@@ -16,6 +16,11 @@
 namespace metastore::net {
 namespace {
 
+bool IsEventSource(const HttpRequest& request) {
+  return request.method == "GET" && request.accept &&
+         request.accept->starts_with(kEventStreamType) && SplitTarget(request.target).is_keys_api();
+}
+
 constexpr size_t kIdleWatchBufferBytes = 4 << 10;
 
 bool ShouldRetry() { return errno == EAGAIN || errno == EINTR; }
@@ -272,6 +277,11 @@ void HttpConnection::Respond(HttpResponse response) {
   progress_ms_ = http_->NowMs();
   keep_alive_ = request().keep_alive && !has_unread_request_ && !http_->stopping() &&
                 !peer_.lacks_certificate;
+  if (response.status == 503 && IsEventSource(request())) {
+    response.ConvertErrorToEventStream();
+    // Closing ends the stream, and lets a load balancer choose another node for the retry.
+    keep_alive_ = false;
+  }
   if (!keep_alive_ || request().is_http_1_0) {
     response.AddHeader("Connection", keep_alive_ ? "keep-alive" : "close");
   }

@@ -130,6 +130,16 @@ void HttpResponse::ConvertErrorToJson() {
   body = json.Finish() + '\n';
 }
 
+void HttpResponse::ConvertErrorToEventStream() {
+  error_code.clear();
+  ConvertErrorToJson();
+  status = 200;
+  content_type = kEventStreamType;
+  // It has no ID, so the client keeps its position.
+  body = "retry: 1000\nevent: error\ndata: " + body + '\n';
+  if (headers.find("Cache-Control:") == std::string::npos) AddHeader("Cache-Control", "no-store");
+}
+
 void HttpResponse::AddHeader(std::string_view name, std::string_view value) {
   headers.append(name).append(": ").append(value).append("\r\n");
 }

@@ -24,6 +24,9 @@ struct HttpResponse {
 
   // Replaces the text of an error by {"error": code, "message": text}.
   void ConvertErrorToJson();
+  // Replaces a 503 by an event stream that ends after an `error` event. A browser's EventSource
+  // reconnects when a stream ends, but gives up after any status other than 200.
+  void ConvertErrorToEventStream();
   bool is_event_stream() const { return content_type == kEventStreamType; }
 
   void AddHeader(std::string_view name, std::string_view value);

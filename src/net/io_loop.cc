@@ -472,9 +472,13 @@ Status IoLoops::Open(const char* flag, int port, int* bound, std::vector<int>* s
 }
 
 Status IoLoops::Start() {
-  std::vector<int> redis_sockets, tls_sockets, http_sockets;
+  std::vector<int> redis_sockets, tls_sockets, sentinel_sockets, http_sockets;
+  int sentinel_port = 0;
   Status opened = Open("--redis-port", options_.redis_port, &redis_port_, &redis_sockets);
   if (opened.ok()) opened = Open("--tls-port", options_.tls_port, &tls_port_, &tls_sockets);
+  if (opened.ok()) {
+    opened = Open("--sentinel-port", options_.sentinel_port, &sentinel_port, &sentinel_sockets);
+  }
   if (opened.ok() && !options_.unix_socket.empty()) {
     Result<int> socket =
         OpenUnixSocket(options_.unix_socket, options_.unix_socket_mode, options_.tcp_backlog);
@@ -485,12 +489,15 @@ Status IoLoops::Start() {
   if (!opened.ok()) {
     for (int fd : redis_sockets) ::close(fd);
     for (int fd : tls_sockets) ::close(fd);
+    for (int fd : sentinel_sockets) ::close(fd);
     return opened;
   }
   IoLoop* home = loops_[0].get();
   std::vector<IoLoop*> all;
   for (auto& loop : loops_) all.push_back(loop.get());
-  home->set_listener(std::make_unique<Listener>(server_, home, all, redis_sockets, tls_sockets));
+  auto listener = std::make_unique<Listener>(server_, home, all, redis_sockets, tls_sockets);
+  listener->AddSentinelSockets(sentinel_sockets, redis_port_ == 0 && tls_port_ != 0);
+  home->set_listener(std::move(listener));
   if (!http_sockets.empty()) {
     home->set_http(std::make_unique<HttpServer>(home, http_sockets, options_.http_connections,
                                                 options_.http_by_tls ? options_.tls : nullptr));

@@ -217,6 +217,7 @@ struct IoOptions {
   int redis_port = 6379;        // 0: any free port; -1: none
   int tls_port = -1;            // the same
   int http_port = 12380;        // the same
+  int sentinel_port = -1;       // the same; it uses TLS if only tls_port is open
   std::string unix_socket;      // a path; empty: none
   mode_t unix_socket_mode = 0;  // 0: as the umask says
   bool http_by_tls = false;

@@ -139,11 +139,16 @@ Listener::Listener(server::Server* server, IoLoop* home, std::vector<IoLoop*> lo
   for (int fd : tls_sockets) Add(fd, true);
 }
 
-void Listener::Add(int fd, bool tls) {
+void Listener::AddSentinelSockets(const std::vector<int>& sockets, bool tls) {
+  for (int fd : sockets) Add(fd, tls, /*sentinel=*/true);
+}
+
+void Listener::Add(int fd, bool tls, bool sentinel) {
   auto socket = std::make_unique<Socket>();
   socket->listener = this;
   socket->fd = fd;
   socket->tls = tls;
+  socket->sentinel = sentinel;
   event_assign(&socket->event, home_->base(), fd, EV_READ | EV_PERSIST, &OnAcceptable,
                socket.get());
   CHECK_EQ(event_add(&socket->event, nullptr), 0);
@@ -188,7 +193,7 @@ void Listener::Accept(Socket* socket) {
   for (int i = 0; i < kMaxAcceptsPerTurn; ++i) {
     int fd = ::accept4(socket->fd, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd >= 0) {
-      Welcome(fd, socket->tls);
+      Welcome(fd, socket->tls, socket->sentinel);
       continue;
     }
     if (errno == EAGAIN || errno == EWOULDBLOCK) return;
@@ -207,7 +212,7 @@ void Listener::Accept(Socket* socket) {
   }
 }
 
-void Listener::Welcome(int fd, bool by_tls) {
+void Listener::Welcome(int fd, bool by_tls, bool by_sentinel_port) {
   home_->stats().connections_received.Add(1);
   server::Limits limits = server_->limits();
   const size_t sockets = server_->clients().count() + server_->lingering_sockets;
@@ -244,6 +249,7 @@ void Listener::Welcome(int fd, bool by_tls) {
   session->local_address = LocalAddress(fd);
   session->fd = fd;
   session->by_tls = by_tls;
+  session->by_sentinel_port = by_sentinel_port;
   session->came_early = !server_->knows_users;
   session->authenticated = server_->users()->AreOpen(limits);
   if (!server::IsLocal(*session) && server::RefusesRemoteClients(*server_)) {

@@ -40,6 +40,8 @@ class Listener {
            const std::vector<int>& sockets, const std::vector<int>& tls_sockets);
   ~Listener();
 
+  // Takes over the sockets of sentinel-port.
+  void AddSentinelSockets(const std::vector<int>& sockets, bool tls);
   // Closes the sockets.
   void Stop();
 
@@ -48,13 +50,14 @@ class Listener {
     Listener* listener;
     int fd;
     bool tls;
+    bool sentinel;
     struct event event;
   };
   static void OnAcceptable(evutil_socket_t, short, void* socket);
   static void OnRested(evutil_socket_t, short, void* self);
   void Accept(Socket* socket);
-  void Add(int fd, bool tls);
-  void Welcome(int fd, bool by_tls);
+  void Add(int fd, bool tls, bool sentinel = false);
+  void Welcome(int fd, bool by_tls, bool by_sentinel_port);
   void Rest();
 
   server::Server* const server_;

@@ -486,7 +486,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
       [this](raft::NodeId to, std::string_view body) { SendKeyUses(to, body); }};
   ScriptSupervisor scripts_{MakeSupervisorOptions(), clock_};
   Strand<RaftEvent> raft_;
-  RaftRole role_{options_, clock_, transport_, this};
+  RaftRole role_{options_, clock_, transport_, this, &interest().sentinels()};
   ReplyRouter& replies_ = role_.replies();
   LogRole log_role_;
   ApplyRole apply_role_;

@@ -17,6 +17,7 @@
 
 #include "engine/core/key_observer.h"
 #include "engine/core/machine_version.h"
+#include "engine/core/sentinel_directory.h"
 
 namespace metastore::engine {
 
@@ -88,6 +89,8 @@ class Interest {
     return wall_ms < own_pause_ms_.load() || wall_ms < peer_pause_ms_.load();
   }
 
+  SentinelDirectory& sentinels() const { return sentinels_; }
+
   bool trackers() const { return trackers_.load(std::memory_order_relaxed) > 0; }
   bool monitors() const { return monitors_.load(std::memory_order_relaxed) > 0; }
   bool keys() const { return keys_.load(std::memory_order_relaxed) > 0; }
@@ -105,6 +108,7 @@ class Interest {
   mutable std::atomic<uint64_t> users_version_{1};
   mutable std::atomic<uint8_t> machine_version_{kMachineVersion};
   ReceiverCount receiver_count_;
+  mutable SentinelDirectory sentinels_;
 };
 
 // The command that caused an event, where its client is one of this node's: its place in a batch of

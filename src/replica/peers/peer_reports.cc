@@ -25,6 +25,12 @@ bool PeerReports::OnFrame(raft::NodeId from, const wire::Frame& frame, int64_t n
     disk_reports_.OnReport(from, report.nearly_full(), now_ns);
     CompareClocks(from, report.wall_ms(), now_ns);
     CompareOptions(from, {report.shared_options().begin(), report.shared_options().end()});
+    if (options_.sentinels != nullptr) {
+      engine::SentinelDirectory::Names names;
+      for (const auto& asked : report.master_names()) names[asked.name()] = asked.asked_at();
+      options_.sentinels->Merge(names);
+      options_.sentinels->SetPort(from, static_cast<uint16_t>(report.sentinel_port()));
+    }
     if (options_.on_report) {
       options_.on_report(from, report.wall_ms(), report.command_memory_bytes());
     }
@@ -51,7 +57,22 @@ std::string PeerReports::MakeReport(bool disk_nearly_full) const {
   if (options_.shared_options) {
     for (const std::string& option : options_.shared_options()) report.add_shared_options(option);
   }
+  if (options_.sentinels != nullptr) {
+    report.set_sentinel_port(options_.sentinels->PortOf(options_.self));
+    for (const auto& [name, asked_at] : options_.sentinels->names()) {
+      peer::DiskState::MasterName* asked = report.add_master_names();
+      asked->set_name(name);
+      asked->set_asked_at(asked_at);
+    }
+  }
   return report.SerializeAsString();
+}
+
+void PeerReports::ReportNewNames(const raft::Node& node, bool disk_nearly_full, int64_t now_ns) {
+  if (now_ns - last_early_report_ns_ < kEarlyReportIntervalNs) return;
+  last_early_report_ns_ = now_ns;
+  if (options_.sentinels == nullptr || !options_.sentinels->TakeNews()) return;
+  SendToAll(node, wire::FrameType::kDiskState, MakeReport(disk_nearly_full));
 }
 
 void PeerReports::OnLinkUp(raft::NodeId peer, bool disk_nearly_full) {
@@ -99,6 +120,7 @@ std::optional<raft::NodeId> PeerReports::OnTurn(const raft::Node& node, bool dis
   const bool is_due = now_ns - last_report_ns_ >= kReportIntervalNs;
   std::optional<raft::NodeId> successor;
   if (is_due) successor = TellDisk(node, disk_nearly_full, now_ns);
+  ReportNewNames(node, disk_nearly_full, now_ns);
   ForgetWhoLeft(node.membership());
   SendDigests(node);
   if (is_due) {

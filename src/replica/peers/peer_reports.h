@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "base/clock.h"
+#include "engine/core/sentinel_directory.h"
 #include "machine/divergence.h"
 #include "raft/node.h"
 #include "replica/peers/wire.h"
@@ -22,6 +23,8 @@
 namespace metastore::replica {
 
 inline constexpr int64_t kReportIntervalNs = 1'000'000'000;
+// A new master name is reported early, but at most once in this time.
+inline constexpr int64_t kEarlyReportIntervalNs = 20'000'000;
 inline constexpr int64_t kMaxClockDifferenceMs = 1000;
 // A report that comes late makes its sender's clock look behind. So all of this time must say so.
 inline constexpr int64_t kClockBehindNs = 3'000'000'000;
@@ -36,6 +39,8 @@ struct PeerReportsOptions {
   std::function<std::vector<std::string>()> shared_options = nullptr;
   std::function<void(raft::NodeId peer, int64_t wall_ms, uint64_t command_memory_bytes)> on_report =
       nullptr;
+  engine::SentinelDirectory* sentinels = nullptr;  // null: nothing is exchanged
+  raft::NodeId self = raft::kNoNode;
 };
 
 class PeerReports {
@@ -72,6 +77,7 @@ class PeerReports {
 
  private:
   std::string MakeReport(bool disk_nearly_full) const;
+  void ReportNewNames(const raft::Node& node, bool disk_nearly_full, int64_t now_ns);
   void CompareOptions(raft::NodeId peer, const std::vector<std::string>& theirs);
   void CompareClocks(raft::NodeId peer, int64_t wall_ms, int64_t now_ns);
   std::optional<raft::NodeId> TellDisk(const raft::Node& node, bool nearly_full, int64_t now_ns);
@@ -83,6 +89,7 @@ class PeerReports {
   const Clock* const clock_;
   const Send send_;
   const PeerReportsOptions options_;
+  int64_t last_early_report_ns_ = 0;
   int64_t last_report_ns_ = 0;
   DiskReports disk_reports_;
   DivergenceWatch divergence_;

@@ -13,7 +13,7 @@ constexpr int64_t kTopologyIntervalNs = 20'000'000;
 }  // namespace
 
 RaftRole::RaftRole(const RaftRoleOptions& options, const Clock* clock, Transport* transport,
-                   RaftHost* host)
+                   RaftHost* host, engine::SentinelDirectory* sentinels)
     : options_(options),
       clock_(clock),
       transport_(transport),
@@ -39,7 +39,9 @@ RaftRole::RaftRole(const RaftRoleOptions& options, const Clock* clock, Transport
                     [this](raft::NodeId peer, int64_t wall_ms, uint64_t memory_bytes) {
                       ReadClock();
                       driver_->OnReport(peer, wall_ms, memory_bytes);
-                    }}),
+                    },
+                .sentinels = sentinels,
+                .self = options.driver.raft.id}),
       promise_(host->GetRecord(kPromiseRecord), options.driver.raft.election_ticks),
       history_watch_(options.driver.raft.id, options.require_all_founders, clock->BootNs()) {
   using enum wire::FrameType;

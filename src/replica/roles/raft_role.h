@@ -60,8 +60,8 @@ class RaftHost : public WorkOutputs {
 // Its methods belong to the raft role, unless a comment says otherwise.
 class RaftRole final : public TransportHandler, private DriverOutputs {
  public:
-  RaftRole(const RaftRoleOptions& options, const Clock* clock, Transport* transport,
-           RaftHost* host);
+  RaftRole(const RaftRoleOptions& options, const Clock* clock, Transport* transport, RaftHost* host,
+           engine::SentinelDirectory* sentinels = nullptr);
 
   // Before Start: the membership and the topology that the state machine holds.
   void Adopt(AppliedMembership membership, std::shared_ptr<const ClusterState> cluster);

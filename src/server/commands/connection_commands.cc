@@ -14,6 +14,7 @@
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
 #include "server/dispatch/permissions.h"
+#include "server/node/announced_role.h"
 #include "server/node/info.h"
 
 namespace metastore::server {
@@ -108,14 +109,18 @@ Status Hello(LocalContext& ctx, Args args, Writer& reply) {
   session.protocol = static_cast<int>(protocol);
   reply.set_protocol(session.protocol);
 
-  reply.Map(7);
+  const Limits limits = ctx.server().limits();
+  const AnnouncedRole role =
+      AnnouncedRoleOf(ctx.replica().Info(), limits, session.by_sentinel_port);
+  reply.Map(role == AnnouncedRole::kSentinel ? 6 : 7);
   WriteField("server", "redis", reply);
   WriteField("version", AnnouncedRedisVersion(ctx.server()), reply);
   WriteField("proto", session.protocol, reply);
   WriteField("id", static_cast<int64_t>(session.id()), reply);
-  WriteField("mode", ctx.server().limits().cluster_enabled ? "cluster" : "standalone", reply);
-  WriteField("role", ctx.replica().Info().role == raft::Role::kLeader ? "master" : "replica",
-             reply);
+  WriteField("mode", AnnouncedMode(limits, session.by_sentinel_port), reply);
+  if (role != AnnouncedRole::kSentinel) {
+    WriteField("role", role == AnnouncedRole::kMaster ? "master" : "replica", reply);
+  }
   reply.Bulk("modules");
   reply.Array(0);
   return Status::Ok();

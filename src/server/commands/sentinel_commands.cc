@@ -130,6 +130,11 @@ void WriteSentinel(const Source& source, const NodeView& node, Writer& reply) {
   fields.Add("voted-leader-epoch", 0);
 }
 
+// Call this before looking the leader up, so that a later change is announced under the name.
+void RememberName(LocalContext& ctx, std::string_view name) {
+  ctx.replica().interest().sentinels().Ask(name);
+}
+
 // None before the first leader has told its address.
 bool HasMaster(const Source& source) { return source.view.Find(source.leader) != nullptr; }
 Status NoMaster() { return errors::Custom("ERR No such master with that name"); }
@@ -144,6 +149,7 @@ Status Masters(LocalContext& ctx, Args, Writer& reply) {
 }
 
 Status Master(LocalContext& ctx, Args args, Writer& reply) {
+  RememberName(ctx, args[2]);
   const Source source = Look(ctx);
   if (!HasMaster(source)) return NoMaster();
   WriteMaster(source, args[2], reply);
@@ -151,7 +157,8 @@ Status Master(LocalContext& ctx, Args args, Writer& reply) {
 }
 
 // SENTINEL REPLICAS and its older name, SENTINEL SLAVES.
-Status Replicas(LocalContext& ctx, Args, Writer& reply) {
+Status Replicas(LocalContext& ctx, Args args, Writer& reply) {
+  RememberName(ctx, args[2]);
   const Source source = Look(ctx);
   if (!HasMaster(source)) return NoMaster();
   const std::vector<NodeView> replicas = ReplicasOf(source.view, source.leader);
@@ -160,10 +167,16 @@ Status Replicas(LocalContext& ctx, Args, Writer& reply) {
   return Status::Ok();
 }
 
-Status Sentinels(LocalContext& ctx, Args, Writer& reply) {
+Status Sentinels(LocalContext& ctx, Args args, Writer& reply) {
+  RememberName(ctx, args[2]);
   const Source source = Look(ctx);
   if (!HasMaster(source)) return NoMaster();
-  const std::vector<NodeView> others = ReplicasOf(source.view, source.info.id);
+  std::vector<NodeView> others = ReplicasOf(source.view, source.info.id);
+  if (ctx.session().by_sentinel_port) {
+    // This client may accept only an address that identifies as a Sentinel.
+    for (NodeView& node : others) node.port = ctx.replica().interest().sentinels().PortOf(node.id);
+    std::erase_if(others, [](const NodeView& node) { return node.port == 0; });
+  }
   reply.Array(others.size());
   for (const NodeView& node : others) WriteSentinel(source, node, reply);
   return Status::Ok();
@@ -172,7 +185,8 @@ Status Sentinels(LocalContext& ctx, Args, Writer& reply) {
 // Null while this node knows no leader: clients then ask the next one, and again. The last leader's
 // address would hold them up at a node that is gone, or that leads no longer and does not know.
 // Null also until the log says who leads: who was told of one, and listens, is told of the next.
-Status GetMasterAddress(LocalContext& ctx, Args, Writer& reply) {
+Status GetMasterAddress(LocalContext& ctx, Args args, Writer& reply) {
+  RememberName(ctx, args[2]);
   const replica::ReplicaInfo info = ctx.replica().Info();
   const std::optional<ClientAddress> address = AddressOf(info, info.leader, ctx.session().by_tls);
   if (!address || info.cluster->topology.leader != info.leader) {

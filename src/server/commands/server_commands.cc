@@ -26,6 +26,7 @@
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
 #include "server/dispatch/permissions.h"
+#include "server/node/announced_role.h"
 #include "server/node/info.h"
 #include "server/node/topology.h"
 #include "types/core/key_uses.h"
@@ -134,7 +135,8 @@ Status ConfigResetStat(LocalContext& ctx, Args, Writer& reply) {
 // --- INFO, TIME, ROLE ----------------------------------------------------------------------------
 
 Status Info(LocalContext& ctx, Args args, Writer& reply) {
-  reply.Verbatim(InfoText(ctx.server(), args.subspan(1), ctx.session().by_tls));
+  const Session& session = ctx.session();
+  reply.Verbatim(InfoText(ctx.server(), args.subspan(1), session.by_tls, session.by_sentinel_port));
   return Status::Ok();
 }
 
@@ -150,9 +152,20 @@ Status Time(LocalContext& ctx, Args, Writer& reply) {
 Status Role(LocalContext& ctx, Args, Writer& reply) {
   const replica::ReplicaInfo info = ctx.replica().Info();
   const bool by_tls = ctx.session().by_tls;
-  if (info.role == raft::Role::kLeader) {
-    std::vector<NodeView> replicas =
-        ReplicasOf(ViewCluster(info, SlotsMode::kEven, by_tls), info.id);
+  const AnnouncedRole role =
+      AnnouncedRoleOf(info, ctx.server().limits(), ctx.session().by_sentinel_port);
+  if (role == AnnouncedRole::kSentinel) {
+    reply.Array(2);
+    reply.Bulk("sentinel");
+    reply.Array(1);
+    reply.Bulk(ctx.config().settings()->sentinel_master_name);
+    return Status::Ok();
+  }
+  if (role == AnnouncedRole::kMaster) {
+    std::vector<NodeView> replicas;
+    if (info.role == raft::Role::kLeader) {
+      replicas = ReplicasOf(ViewCluster(info, SlotsMode::kEven, by_tls), info.id);
+    }
     std::erase_if(replicas, [](const NodeView& node) { return node.down; });
     reply.Array(3);
     reply.Bulk("master");

@@ -20,6 +20,7 @@
 #include "machine/feature.h"
 #include "replica/jobs/board.h"
 #include "replica/scripts/supervisor.h"
+#include "server/node/announced_role.h"
 #include "server/node/import_report.h"
 #include "server/node/server.h"
 #include "server/node/topology.h"
@@ -36,6 +37,7 @@ struct Source {
   StatsSnapshot stats;
   MemoryInfo memory;
   bool by_tls = false;  // how the client came that asks
+  bool by_sentinel_port = false;
 };
 
 class Text {
@@ -95,7 +97,7 @@ void ServerSection(const Source& s, Text* out) {
   out->Field("redis_git_sha1", "00000000");
   out->Field("redis_git_dirty", 0);
   out->Field("redis_build_id", "0");
-  out->Field("redis_mode", s.server.limits().cluster_enabled ? "cluster" : "standalone");
+  out->Field("redis_mode", AnnouncedMode(s.server.limits(), s.by_sentinel_port));
   out->Field("metastore_version", kVersion);
   out->Field("os", fmt::format("{} {} {}", system.sysname, system.release, system.machine));
   out->Field("arch_bits", sizeof(void*) * 8);
@@ -106,7 +108,9 @@ void ServerSection(const Source& s, Text* out) {
   out->Field("run_id", s.server.run_id());
   const int tls_port = s.server.tls_port.load();
   const int redis_port = s.server.redis_port.load();
-  out->Field("tcp_port", redis_port != 0 ? redis_port : tls_port);
+  const int data_port = redis_port != 0 ? redis_port : tls_port;
+  out->Field("tcp_port",
+             s.by_sentinel_port ? s.server.config().settings()->sentinel_port : data_port);
   out->Field("http_port", s.server.http_port.load());
   out->Field("server_time_usec", s.server.clock().WallMs() * 1000);
   out->Field("uptime_in_seconds", uptime);
@@ -320,8 +324,10 @@ void ReplicationSection(const Source& s, Text* out) {
   }
   const replica::ReplicaInfo& info = s.replica;
   const bool leads = info.role == raft::Role::kLeader;
-  out->Field("role", leads ? "master" : "slave");
-  if (!leads) {
+  const bool is_master =
+      AnnouncedRoleOf(info, s.server.limits(), s.by_sentinel_port) == AnnouncedRole::kMaster;
+  out->Field("role", is_master ? "master" : "slave");
+  if (!is_master) {
     const replica::PeerInfo* leader = FindPeer(info, info.leader);
     const ClientAddress address =
         AddressOf(info, info.leader, s.by_tls).value_or(ClientAddress{"?", 0});
@@ -485,6 +491,20 @@ void KeyspaceSection(const Source& s, Text* out) {
   }
 }
 
+void SentinelSection(const Source& s, Text* out) {
+  const replica::ReplicaInfo& info = s.replica;
+  const ClusterView view = ViewCluster(info, SlotsMode::kLeader, s.by_tls);
+  const bool has_leader = info.leader != raft::kNoNode;
+  const NodeView* master = view.Find(has_leader ? info.leader : view.leader);
+  out->Field("sentinel_masters", master != nullptr ? 1 : 0);
+  out->Zeros({"sentinel_tilt", "sentinel_running_scripts", "sentinel_scripts_queue_length"});
+  if (master == nullptr) return;
+  out->Line(fmt::format("master0:name={},status={},address={}:{},slaves={},sentinels={}",
+                        s.server.config().settings()->sentinel_master_name,
+                        has_leader ? "ok" : "odown", master->host, master->port,
+                        view.nodes.size() - 1, view.nodes.size()));
+}
+
 struct Section {
   std::string_view name;
   std::string_view title;
@@ -510,6 +530,12 @@ constexpr Section kSections[] = {
     {"keyspace", "Keyspace", true, KeyspaceSection},
 };
 
+constexpr Section kSentinelSections[] = {
+    {"server", "Server", true, ServerSection},       {"clients", "Clients", true, ClientsSection},
+    {"stats", "Stats", true, StatsSection},          {"cpu", "CPU", true, CpuSection},
+    {"sentinel", "Sentinel", true, SentinelSection},
+};
+
 bool Wanted(const Section& section, std::span<const std::string_view> names) {
   if (names.empty()) return section.in_default;
   return std::any_of(names.begin(), names.end(), [&section](std::string_view name) {
@@ -526,11 +552,14 @@ uint64_t DatasetBytes(const MemoryInfo& memory, const engine::EngineStats& engin
                                               engine.record_cache_bytes + engine.page_cache_bytes);
 }
 
-std::string InfoText(Server& server, std::span<const std::string_view> sections, bool by_tls) {
-  Source source{server, server.replica().Info(), server.Stats(),
-                ReadMemoryInfo(server.replica().EngineStats().record_cache_bytes), by_tls};
+std::string InfoText(Server& server, std::span<const std::string_view> sections, bool by_tls,
+                     bool by_sentinel_port) {
+  Source source{server,         server.replica().Info(),
+                server.Stats(), ReadMemoryInfo(server.replica().EngineStats().record_cache_bytes),
+                by_tls,         by_sentinel_port};
+  using Sections = std::span<const Section>;
   Text text;
-  for (const Section& section : kSections) {
+  for (const Section& section : by_sentinel_port ? Sections(kSentinelSections) : kSections) {
     if (!Wanted(section, sections)) continue;
     if (!text.text().empty()) text.Line("");
     text.Line(fmt::format("# {}", section.title));

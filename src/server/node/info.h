@@ -18,9 +18,9 @@ class Server;
 struct MemoryInfo;
 
 // The text of INFO with these arguments (section names in any case; none: the default sections),
-// for a client that came by TLS or not.
+// for a client that came by TLS or not. The Sentinel port has only the sections of a Sentinel.
 std::string InfoText(Server& server, std::span<const std::string_view> sections,
-                     bool by_tls = false);
+                     bool by_tls = false, bool by_sentinel_port = false);
 
 // Of the allocated memory what holds data, which is a copy of what is on disk: caches, and
 // memtables until they are flushed.

@@ -128,6 +128,7 @@ class Session {
   int fd = -1;
   bool by_tls = false;
   bool by_unix_socket = false;
+  bool by_sentinel_port = false;
 
   // --- published for CLIENT LIST and limits ---------------------------------------------------
   Published<int64_t> created_ms;
