@@ -53,6 +53,10 @@ Limits LimitsOf(const Settings& settings) {
   limits.script_timeout_ms = settings.script_timeout_ms;
   limits.cluster_enabled = settings.cluster_enabled;
   limits.announces_master = settings.announce_role == "master";
+  if (settings.read_consistency == "local") {
+    const int64_t bound_ms = settings.read_max_staleness_ms;
+    limits.max_staleness = bound_ms < 0 ? kAnyStaleness : static_cast<MaxStaleness>(bound_ms);
+  }
   return limits;
 }
 

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "config/output_limit.h"
+#include "config/staleness.h"
 #include "script/arena.h"
 #include "types/core/encoding.h"
 
@@ -69,6 +70,9 @@ struct Limits {
   int64_t script_timeout_ms = 0;  // 0: none
 
   bool cluster_enabled = false;
+
+  // read-consistency and read-max-staleness.
+  MaxStaleness max_staleness = kLinearizable;
   bool announces_master = false;
 };
 

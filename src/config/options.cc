@@ -1,6 +1,7 @@
 #include "config/options.h"
 
 #include "base/parse.h"
+#include "config/staleness.h"
 #include "script/arena.h"
 
 namespace metastore::server {
@@ -134,6 +135,12 @@ constexpr OptionSpec kOptions[] = {
      "does."},
     {"tcp-keepalive", kInteger, &Settings::tcp_keepalive_s, "300", Range(0, INT32_MAX, "s"),
      kAtRunTime, "Idle time before TCP keepalive probes; 0 disables them."},
+    {"read-consistency", kChoice, &Settings::read_consistency, "linearizable",
+     OneOf("linearizable local"), kAtRunTime,
+     "Reads of clients that do not choose; local ones need no quorum and may be stale."},
+    {"read-max-staleness", kInteger, &Settings::read_max_staleness_ms, "-1",
+     Range(-1, kMaxStalenessBoundMs, "ms"), kAtRunTime,
+     "Bound on the staleness of reads under `read-consistency local`; -1 means no bound."},
     {"client-output-buffer-limit", kOutputLimits, &Settings::client_output_buffer_limit,
      "normal 0 0 0 replica 268435456 67108864 60 pubsub 33554432 8388608 60", kAny, kAtRunTime,
      "Per class, hard and soft limit and soft seconds for unread replies; 0 means no limit."},

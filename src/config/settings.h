@@ -84,6 +84,8 @@ struct Settings : engine::ClusterSettings {
   int64_t maxclients = 0;
   int64_t timeout_s = 0;
   int64_t tcp_keepalive_s = 0;
+  std::string read_consistency;
+  int64_t read_max_staleness_ms = 0;
   OutputLimits client_output_buffer_limit;
   int64_t client_query_buffer_bytes = 0;
   int64_t client_memory_bytes = 0;

@@ -17,6 +17,7 @@
 #include "net/io_loop.h"
 #include "net/keys/listing.h"
 #include "resp/value.h"
+#include "server/consistency/local_reads.h"
 #include "server/node/metrics.h"
 
 namespace metastore::net {
@@ -79,7 +80,11 @@ void HttpExchange::Route() {
   if (IsBrowserAtRoot(request_, target)) return Finish(RedirectToStatusPage());
   server::Dispatcher& dispatcher = loop_->dispatcher();
   const bool needs_users = !target.is_status() && !connection_->peer().lacks_certificate;
-  if (needs_users && dispatcher.AwaitsUsers()) return;
+  max_staleness_ = RequestedStaleness(target);
+  if (needs_users && dispatcher.AwaitsUsers() &&
+      !server::MayUseStoredUsers(loop_->server(), max_staleness_)) {
+    return;
+  }
   // The users may have changed since the head was checked.
   users_were_known_ = dispatcher.KnowsUsers();
   access_ = CheckAccess(loop_->server(), connection_->peer(), request_);
@@ -93,6 +98,19 @@ void HttpExchange::Route() {
   }
   if (route.starts_with("/-/")) return Finish(404);
   RouteKey(target.path, /*may_name_member=*/true);
+}
+
+// Probes, watches and the reads that decide a write are always linearizable.
+server::MaxStaleness HttpExchange::RequestedStaleness(const HttpTarget& target) const {
+  if (!request_.is_read() || target.is_status()) return server::kLinearizable;
+  const server::MaxStaleness by_default = loop_->dispatcher().limits().max_staleness;
+  if (!target.is_keys_api()) return by_default;
+  const bool wants_events = request_.accept && request_.accept->starts_with(kEventStreamType);
+  const bool has_key = target.route().size() > kKeysRoute.size() + 1;
+  const Result<KeysQuery> query =
+      KeysQuery::Parse(request_.method, has_key, wants_events, target.query());
+  if (!query.ok() || query->watch) return server::kLinearizable;
+  return query->max_staleness.value_or(by_default);
 }
 
 void HttpExchange::RouteStatus(std::string_view route) {
@@ -246,7 +264,8 @@ void HttpExchange::RunWrite(Step step, std::string_view condition) {
 }
 
 void HttpExchange::Offer() {
-  if ((step_ == Step::kGet || step_ == Step::kList) && users_were_known_ && !holds_get_slot_) {
+  const bool may_read = users_were_known_ || max_staleness_ == server::kAnyStaleness;
+  if ((step_ == Step::kGet || step_ == Step::kList) && may_read && !holds_get_slot_) {
     holds_get_slot_ = http_->TakeGetSlot();
     if (!holds_get_slot_) {
       if (deadline_ms_ != INT64_MAX) return;
@@ -271,6 +290,7 @@ void HttpExchange::OpenSession() {
       loop_->server().clients().NextId(), server::SessionKind::kHttp, loop_->dispatcher().now_ms());
   session_->set_owner(connection_);
   session_->user = access_.user;
+  session_->max_staleness = max_staleness_;
   if (users_were_known_ || step_ == Step::kProbe) return;
   session_->came_early = access_.is_anonymous;
   session_->logged_in_early = !access_.is_anonymous;
@@ -327,9 +347,29 @@ void HttpExchange::Handle(std::string reply) {
   }
 }
 
+std::unique_ptr<engine::View> HttpExchange::NewView() {
+  if (max_staleness_ == server::kLinearizable) return loop_->server().replica().NewView();
+  staleness_ms_ = server::StalenessMs(loop_->server());
+  // The read that came before has satisfied the bound, if need be by asking the cluster.
+  if (max_staleness_ != server::kAnyStaleness) {
+    staleness_ms_ = std::min<int64_t>(staleness_ms_.value_or(INT64_MAX), max_staleness_);
+  }
+  return server::NewLocalView(loop_->server());
+}
+
+void HttpExchange::AddStalenessHeader(HttpResponse* response) const {
+  if (max_staleness_ == server::kLinearizable) return;
+  response->AddHeader("MetaStore-Staleness-Ms",
+                      staleness_ms_ ? std::to_string(*staleness_ms_) : "unknown");
+}
+
 void HttpExchange::List() {
-  KeyPage page = ListKeys(*loop_->server().replica().NewView(), *access_.user, *query_);
-  if (!page.overdue_key || ++attempts_ > 1) return Finish(HttpResponse::Json(std::move(page.json)));
+  KeyPage page = ListKeys(*NewView(), *access_.user, *query_);
+  if (!page.overdue_key || ++attempts_ > 1) {
+    HttpResponse response = HttpResponse::Json(std::move(page.json));
+    AddStalenessHeader(&response);
+    return Finish(std::move(response));
+  }
   // Reading that key puts the current time into the log.
   key_ = std::move(*page.overdue_key);
   Run(Step::kList, {"WATCH", key_});
@@ -347,13 +387,14 @@ void HttpExchange::FinishWatch() {
 }
 
 void HttpExchange::OnValueWithHeaders(std::string reply) {
-  const std::unique_ptr<engine::View> view = loop_->server().replica().NewView();
+  const std::unique_ptr<engine::View> view = NewView();
   if (stamp_before_get_.version == 0 || stamp_before_get_ != KeyStamp::Of(*view, key_)) {
     reply = GetReplyOn(*view, key_);
     if (reply.starts_with('-')) return Finish(ErrorResponse(reply));
   }
   OnValue(std::move(reply));
   AddKeyHeaders(*view, key_, &*response_);
+  AddStalenessHeader(&*response_);
 }
 
 void HttpExchange::OnValue(std::string reply) {

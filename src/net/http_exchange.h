@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "net/http_access.h"
+#include "net/http_key.h"
 #include "net/http_keys_api.h"
 #include "net/http_parser.h"
 #include "net/http_response.h"
@@ -69,6 +70,7 @@ class HttpExchange {
   };
 
   void Route();
+  server::MaxStaleness RequestedStaleness(const HttpTarget& target) const;
   void RouteStatus(std::string_view route);
   void RouteMember(std::string_view id);
   void RouteKeysApi(std::string_view path, std::string_view query);
@@ -84,6 +86,9 @@ class HttpExchange {
   void OpenSession();
   void CloseSession();
   void Handle(std::string reply);
+  // For a response that follows a complete read.
+  std::unique_ptr<engine::View> NewView();
+  void AddStalenessHeader(HttpResponse* response) const;
   void List();
   void FinishWatch();
   void OnValueWithHeaders(std::string reply);
@@ -104,6 +109,8 @@ class HttpExchange {
   const HttpRequest& request_;
   HttpAccess access_;
   bool users_were_known_ = false;  // when access_ was decided
+  server::MaxStaleness max_staleness_ = server::kLinearizable;
+  std::optional<int64_t> staleness_ms_;  // of the last NewView of a local read
   std::string key_;
   std::optional<KeysQuery> query_;  // only under /-/keys
   std::string ttl_ms_;

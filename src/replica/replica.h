@@ -20,6 +20,7 @@
 #include "machine/membership_change.h"
 #include "machine/topology.h"
 #include "raft/types.h"
+#include "replica/freshness.h"
 #include "script/arena.h"
 
 namespace metastore::evict {
@@ -173,6 +174,9 @@ class Replica {
   engine::Interest& interest() { return interest_; }
   const engine::Interest& interest() const { return interest_; }
 
+  // How far the visible state may be behind the cluster.
+  Freshness& freshness() { return freshness_; }
+
   // What took this node too long.
   LatencyEvents& latency_events() { return latency_events_; }
 
@@ -215,6 +219,9 @@ class Replica {
   // For who takes a View without permission: behind it a View shows all that this node has
   // answered, unless the disk hangs.
   virtual void AwaitShown() = 0;
+  // The same for the writes of this node's own clients, and without a wait if they are visible.
+  // False: a View may still lack one.
+  virtual bool ShowAnsweredWrites() = 0;
 
   // --- any thread ----------------------------------------------------------------------------
   // Events that are no commit's, for the clients of this node alone.
@@ -242,6 +249,7 @@ class Replica {
 
  private:
   engine::Interest interest_;
+  Freshness freshness_;
   LatencyEvents latency_events_;
 };
 

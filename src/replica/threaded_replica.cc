@@ -154,6 +154,11 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
     });
   }
   void AwaitShown() override { apply_role_.AwaitShown(); }
+  bool ShowAnsweredWrites() override {
+    const raft::Index answered = answered_.load(std::memory_order_acquire);
+    if (apply_role_.shown() < answered) apply_role_.AwaitShown();
+    return apply_role_.shown() >= answered;
+  }
 
   // --- Replica, any thread ---------------------------------------------------------------------
   void Tell(const std::shared_ptr<const engine::CommitEvents>& events) override { Deliver(events); }
@@ -201,6 +206,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
     CHECK(!running_);
     RETURN_IF_ERROR(role_.Start(log_, *engine_->NewView(0),
                                 std::bind_front(&engine::LogStore::PutRecord, log_)));
+    recovered_at_ = std::max(apply_role_.shown(), options_.driver.raft.hard_state.commit_index);
     running_ = true;
     worker_.Start();
     log_role_.Start();
@@ -350,6 +356,20 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
       usage_exchange_.OnTick(node.membership(), interest().machine_version(), now_ns / 1'000'000);
     }
     if (const auto flushed = backups_.PollLogHold(now_ns)) OnFlushed(*flushed);
+    ConfirmFreshness(now_ns);
+  }
+
+  void ConfirmFreshness(int64_t now_ns) {
+    if (recovered_at_ != 0 && apply_role_.shown() >= recovered_at_) {
+      recovered_at_ = 0;
+      freshness().set_recovered();
+    }
+    if (!freshness().Ask(now_ns)) return;
+    const std::optional<raft::Index> index = role_.gate().ReadIndex();
+    if (index && apply_role_.readable() >= *index) return freshness().OnAnswer(now_ns, true);
+    RequestOwnRead([this, now_ns](const ReadPermission& answer) {
+      freshness().OnAnswer(now_ns, answer.granted);
+    });
   }
 
   void SendKeyUses(raft::NodeId to, std::string_view body) {
@@ -466,7 +486,10 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   void Deliver(const std::shared_ptr<const engine::CommitEvents>& events) override {
     replies_.Deliver(events);
   }
-  void Deliver(Lane lane, BatchReply reply) override { replies_.Deliver(lane, std::move(reply)); }
+  void Deliver(Lane lane, BatchReply reply) override {
+    answered_.store(apply_role_.applied(), std::memory_order_release);
+    replies_.Deliver(lane, std::move(reply));
+  }
   void Deliver(Lane lane, ReadPermission permission) override {
     replies_.Deliver(lane, std::move(permission));
   }
@@ -512,7 +535,9 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
       transport_, &worker_, options_.directory + "/snapshot/in",
       [this](const auto& snapshot) { return driver().OnSnapshotReceived(snapshot); }};
   int64_t last_usage_ns_ = 0;
+  raft::Index recovered_at_ = 0;  // see Freshness::recovered; 0: never, or already
 
+  std::atomic<raft::Index> answered_{0};  // covers every write whose reply has left apply
   std::atomic<bool> active_expire_;
   std::atomic<bool> leads_{false};
 

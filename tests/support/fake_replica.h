@@ -87,6 +87,7 @@ class FakeReplica : public replica::Replica, private replica::BackupControl {
   void SubmitReload(replica::Lane, uint64_t) override {}
   void EndTurn(bool) override {}
   void AwaitShown() override {}
+  bool ShowAnsweredWrites() override { return true; }
   void ChangeOptions(const replica::OptionChanges&) override {}
   replica::BackupControl& backups() override { return *this; }
   replica::Failover& failover() override { return failover_; }

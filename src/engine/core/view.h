@@ -130,6 +130,8 @@ class View {
   // Whether, since the last call, Expired spared a deadline that has passed by the reader's
   // estimate. The reader should then commit an entry and read again.
   bool TakeMetOverdue() const { return std::exchange(met_overdue_, false); }
+  // For a reader that cannot wait for an entry: Expired trusts the estimate from now on.
+  void ExpireByEstimate() { unlogged_ms_ = 0; }
 
  protected:
   void SetTime(LogTime logged, int64_t estimate_ms) {

@@ -79,6 +79,21 @@ void TakeTtl(Parameters& parameters, KeysQuery* query) {
   query->ttl_ms += 1000 * seconds;
 }
 
+void TakeConsistency(Parameters& parameters, KeysQuery* query) {
+  const std::optional<std::string> name = parameters.Take("consistency");
+  uint64_t bound_ms = server::kAnyStaleness;
+  parameters.TakeNumber("max_staleness_ms", 0, server::kMaxStalenessBoundMs, &bound_ms);
+  const bool bounded = bound_ms != server::kAnyStaleness;
+  if (name == "linearizable") {
+    if (bounded) parameters.Fail("max_staleness_ms applies only to consistency=local");
+    query->max_staleness = server::kLinearizable;
+  } else if (name && name != "local") {
+    parameters.Fail("consistency must be linearizable or local");
+  } else if (name || bounded) {
+    query->max_staleness = static_cast<server::MaxStaleness>(bound_ms);
+  }
+}
+
 void TakeReadOptions(Parameters& parameters, bool has_key, KeysQuery* query) {
   parameters.TakeFlag("watch", &query->watch);
   if (!has_key) query->prefix = parameters.Take("prefix").value_or("");
@@ -93,6 +108,7 @@ void TakeReadOptions(Parameters& parameters, bool has_key, KeysQuery* query) {
     parameters.TakeNumber("limit", 1, kMaxListedKeys, &query->limit);
     parameters.TakeFlag("values", &query->values);
   }
+  if (!query->watch) TakeConsistency(parameters, query);
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "base/status.h"
+#include "config/staleness.h"
 #include "types/stream.h"
 
 namespace metastore::net {
@@ -27,6 +28,7 @@ struct KeysQuery {
   bool values = false;
   bool watch = false;
   std::optional<types::StreamId> after;
+  std::optional<server::MaxStaleness> max_staleness;  // nothing: the node's default
 };
 
 Result<types::StreamId> ParseEventId(std::string_view text);

@@ -11,6 +11,7 @@
 #include "commands/core/integers.h"
 #include "commands/script_locals.h"
 #include "server/commands/client_filter.h"
+#include "server/consistency/local_reads.h"
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
 #include "server/dispatch/permissions.h"
@@ -159,6 +160,7 @@ Status Reset(LocalContext& ctx, Args, Writer& reply) {
   session.no_evict = false;
   session.no_touch = false;
   session.readonly = false;
+  session.max_staleness.reset();
   session.sync = {};
   session.transaction.reset();
   ctx.clients().SetName(&session, "");
@@ -476,6 +478,10 @@ constexpr CommandSpec kClientSubcommands[] = {
     LocalSpec("capa capability...", -3, kOwn | kAllowBusy, kAclConnection, ClientCapa, kGroup,
               "8.0.0", "O(1)", "Declares what the client supports.")
         .Since(engine::kCurrentRedis),
+    LocalSpec("consistency [mode(LINEARIZABLE|DEFAULT|bounded(LOCAL [MAXSTALENESS milliseconds]))]",
+              -2, kOwn, kAclConnection, ClientConsistency, kGroup, "0.1.0", "O(1)",
+              "Sets or returns whether this connection reads the node's own, possibly stale state.")
+        .Since(engine::kBoundedWork),
     LocalSpec("getname", 2, kOwn, kAclConnection, ClientGetName, kGroup, "2.6.9", "O(1)",
               "Returns the name that CLIENT SETNAME assigned, or null."),
     LocalSpec(

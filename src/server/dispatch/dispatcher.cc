@@ -13,6 +13,7 @@
 #include "resp/parser.h"
 #include "resp/value.h"
 #include "resp/writer.h"
+#include "server/consistency/local_reads.h"
 #include "server/dispatch/guards.h"
 #include "server/dispatch/sync_arguments.h"
 #include "server/dispatch/write_pause.h"
@@ -450,7 +451,9 @@ void Dispatcher::AddToBatch(Session* session, const Command* command, Args args,
 }
 
 void Dispatcher::AddRead(Session* session, const Command* command, Args args, bool track) {
-  reads_.Add({session, session->AddSlot(), command, session->db, session->protocol, track}, args);
+  reads_.Add({session, session->AddSlot(), command, session->db, session->protocol, track,
+              AcceptedStaleness(*session, *command->spec, limits_)},
+             args);
 }
 
 void Dispatcher::Try(const Waiter& waiter) {
@@ -464,7 +467,8 @@ void Dispatcher::Try(const Waiter& waiter) {
   if (waits_.AnswerIfRead(session)) return;
   session->argument_bytes = ArgumentBytes(args);
   if (waiter.command->spec->handler.write == nullptr) {
-    reads_.Add({session, waiter.slot, waiter.command, waiter.db, session->protocol, waiter.track},
+    reads_.Add({session, waiter.slot, waiter.command, waiter.db, session->protocol, waiter.track,
+                AcceptedStaleness(*session, *waiter.command->spec, limits_)},
                args);
   } else if (const uint64_t wait_id = waits_.BeginTry(session); wait_id != 0) {
     batches_.AddWait(wait_id, args,

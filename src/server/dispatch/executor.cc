@@ -14,6 +14,7 @@
 #include "machine/presence/status.h"
 #include "resp/value.h"
 #include "resp/writer.h"
+#include "server/consistency/local_reads.h"
 #include "server/dispatch/permissions.h"
 #include "server/dispatch/reply_stream.h"
 #include "server/node/key_profile.h"
@@ -268,7 +269,8 @@ std::string Executor::FinishTransaction(Session* session, std::string_view repli
 void Executor::StartJob(const QueuedRead& read, Args args) {
   Session* session = read.session;
   ScriptJob::Input input;
-  input.view = server_->replica().NewView();
+  input.view =
+      read.max_staleness == kLinearizable ? server_->replica().NewView() : NewLocalView(*server_);
   const auto add = [&](const commands::CommandSpec* spec, int db, Args words) {
     input.reads.push_back({spec, db, {words.begin(), words.end()}});
     if ((spec->categories & commands::kAclScripting) == 0) return;

@@ -8,6 +8,7 @@
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
 #include "machine/coordination/prefix.h"
+#include "server/consistency/local_reads.h"
 #include "server/node/declared_settings.h"
 #include "server/node/declared_users.h"
 #include "server/session/open_transactions.h"
@@ -40,6 +41,13 @@ bool RunsInCluster(const Command& command) {
   return handler.read != nullptr || handler.write != nullptr ||
          command.spec->Has(commands::Trait::kMovesLeader) ||
          (command.parent != nullptr && (command.spec->flags & commands::kNoMulti) != 0);
+}
+
+bool ReadsStoredState(Server& server, const Session& session, const Command& command, Args args) {
+  const commands::Handler& handler = command.spec->handler;
+  if (handler.read == nullptr || handler.write != nullptr) return false;
+  if (handler.is_read != nullptr && !handler.is_read(args)) return false;
+  return MayUseStoredUsers(server, AcceptedStaleness(session, *command.spec, server.limits()));
 }
 
 bool LogsIn(const Command& command) { return command.spec->Has(commands::Trait::kLogsIn); }
@@ -189,7 +197,8 @@ bool Permissions::TakeUser(Session* session) {
 
 Status Permissions::Check(Session* session, const Command& command, Args args) {
   const bool knows_users = KnowsUsers();
-  if (!knows_users && (RunsInCluster(command) || ClusterOptionsVersion(command, args) != 0)) {
+  if (!knows_users && (RunsInCluster(command) || ClusterOptionsVersion(command, args) != 0) &&
+      !ReadsStoredState(*server_, *session, command, args)) {
     if (!has_no_answer_) return Status(Code::kBusy);
     return errors::Custom(Hold(*session, command, args) ? kHeldError : kUsersUnknownError);
   }

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "replica/roles/apply_backlog.h"
 #include "resp/writer.h"
+#include "server/consistency/local_reads.h"
 
 namespace metastore::server {
 namespace {
@@ -40,12 +41,18 @@ void Reads::Add(QueuedRead read, commands::Args args) {
   read.seed = seeds_.Next();
   read.time_ticket = time_requested_ + 1;
   next_.Add(read, args, turn_->boot_ns());
+  may_have_local_ |= read.max_staleness != kLinearizable;
   ++read.session->reads_queued;
   ++reads_;
 }
 
 void Reads::EndOfTurn() {
+  const size_t added = next_.size();
   parked_.Unpark(&next_, turn_->boot_ns());
+  for (size_t i = added; i < next_.size(); ++i) {
+    may_have_local_ |= next_.at(i).max_staleness != kLinearizable;
+  }
+  if (std::exchange(may_have_local_, false)) RunLocalReads();
   if (!next_.empty()) {
     if (replica_->MayReadNow()) {
       // Good for the reads that wait for permission too: they arrived earlier. Running them first
@@ -70,6 +77,42 @@ ReadGroup Reads::TakeNext() {
     spare_groups_.pop_back();
   }
   return std::exchange(next_, std::move(spare));
+}
+
+void Reads::RunLocalReads() {
+  using Verdict = LocalReadGate::Verdict;
+  const LocalReadGate gate(*server_);
+  const auto decide = [&gate](const QueuedRead& read) {
+    const Session& session = *read.session;
+    if (session.reads_waiting > 0) return Verdict::kAskCluster;
+    const Verdict verdict = gate.Decide(read.max_staleness);
+    // A blocked client would try again at once, and a parked script must keep its job.
+    const bool must_wait = IsTry(session, read.slot) || session.reads_parked;
+    return verdict == Verdict::kRefuse && must_wait ? Verdict::kAskCluster : verdict;
+  };
+  size_t served = 0;
+  while (served < next_.size() && decide(next_.at(served)) == Verdict::kServe) ++served;
+  if (served == next_.size()) return Run(NewLocalView(*server_), TakeNext());
+
+  ReadGroup all = TakeNext();
+  ReadGroup local;
+  std::vector<QueuedRead> refused;
+  std::unordered_set<const Session*> held;  // a client's reads keep their order
+  for (size_t i = 0; i < all.size(); ++i) {
+    const QueuedRead& read = all.at(i);
+    const Verdict verdict = held.contains(read.session) ? Verdict::kAskCluster : decide(read);
+    if (verdict == Verdict::kRefuse) {
+      refused.push_back(read);
+      continue;
+    }
+    if (verdict == Verdict::kAskCluster) held.insert(read.session);
+    all.GetArgs(i, &args_);
+    (verdict == Verdict::kServe ? local : next_).Add(read, args_, all.start_ns());
+  }
+  Recycle(std::move(all));
+  // These go first, because a large reply begins only when all earlier ones are complete.
+  for (const QueuedRead& read : refused) RefuseWith(read, kTooStaleError);
+  if (!local.empty()) Run(NewLocalView(*server_), std::move(local));
 }
 
 void Reads::AskForPermission() {
@@ -285,9 +328,11 @@ void Reads::Refuse(ReadGroup group) {
   Recycle(std::move(group));
 }
 
-void Reads::Refuse(const QueuedRead& read) {
+void Reads::Refuse(const QueuedRead& read) { RefuseWith(read, kReadRefusedError); }
+
+void Reads::RefuseWith(const QueuedRead& read, std::string_view why) {
   std::string error;
-  resp::Writer(&error, 2).Error(kReadRefusedError);
+  resp::Writer(&error, 2).Error(why);
   Session* session = read.session;
   if (read.place == Place::kTaken) streams_.GivePlaceBack();
   session->script_job.reset();

@@ -7,7 +7,8 @@
 // a place. One whose reply may be of any size (kLargeReply) runs like the others while its reply is
 // short. Beyond that it becomes a ReplyStream, and the client's further reads are parked behind it.
 // A read that meets a key which is due by the clock, but not by the log, is parked until an entry
-// has brought the log's time up to date. Owning loop only.
+// has brought the log's time up to date. Local reads (server/consistency/local_reads.h) leave the
+// group first, and run on a View of their own. Owning loop only.
 #pragma once
 
 #include <cstddef>
@@ -68,6 +69,8 @@ class Reads {
     ReadGroup group;
   };
 
+  // Answers the reads of the turn that need no permission.
+  void RunLocalReads();
   void AskForPermission();
   // Runs the waiting reads that a partial permission covers.
   void Overtake(const replica::ReadPermission& permission);
@@ -85,6 +88,7 @@ class Reads {
   void ServeLarge(const std::shared_ptr<const engine::View>& view, QueuedRead read);
   void Refuse(ReadGroup group);
   void Refuse(const QueuedRead& read);
+  void RefuseWith(const QueuedRead& read, std::string_view why);
   void AwaitTime(QueuedRead read);
   // Looks up together what the next reads will look for, and moves *next behind them.
   void ReadAhead(const engine::View& view, const ReadGroup& group, size_t* next);
@@ -103,6 +107,7 @@ class Reads {
   LoopStats* const stats_;
 
   ReadGroup next_;               // for the end of this turn
+  bool may_have_local_ = false;  // in next_
   std::deque<Waiting> waiting_;  // for permission, in order of tickets
   uint64_t waiting_bytes_ = 0;
   uint64_t next_ticket_ = 1;

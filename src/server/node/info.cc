@@ -20,6 +20,7 @@
 #include "machine/feature.h"
 #include "replica/jobs/board.h"
 #include "replica/scripts/supervisor.h"
+#include "server/consistency/local_reads.h"
 #include "server/node/announced_role.h"
 #include "server/node/import_report.h"
 #include "server/node/server.h"
@@ -381,6 +382,7 @@ void RaftSection(const Source& s, Text* out) {
   out->Field("raft_term", info.term);
   out->Field("raft_commit_index", info.commit_index);
   out->Field("raft_applied_index", info.applied_index);
+  out->Field("raft_staleness_ms", StalenessMs(s.server).value_or(-1));
   out->Field("raft_log_first", info.log_first);
   out->Field("raft_log_last", info.log_last);
   out->Field("raft_log_syncs", info.log_syncs);

@@ -3,6 +3,8 @@
 
 #include <cstdint>
 
+#include "config/staleness.h"
+
 namespace metastore::server {
 
 struct Command;
@@ -14,7 +16,8 @@ struct QueuedRead {
   const Command* command;
   int db;
   int protocol;
-  bool track;         // for a client-side cache
+  bool track;  // for a client-side cache
+  MaxStaleness max_staleness = kLinearizable;
   uint64_t seed = 0;  // of what it draws
   // Among the streams (reply_streams.h), where the reply is known to be a large one.
   enum class Place : uint8_t { kNone, kWanted, kTaken } place = Place::kNone;

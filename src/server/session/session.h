@@ -10,12 +10,14 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "acl/user.h"
 #include "base/published.h"
+#include "config/staleness.h"
 #include "engine/core/events.h"
 #include "server/session/group_commit.h"
 #include "server/session/output_buffer.h"
@@ -93,6 +95,8 @@ class Session {
   std::shared_ptr<const void> download;
   ReplyMode reply_mode = ReplyMode::kOn;
   SyncOptions sync;
+  // CLIENT CONSISTENCY; nothing: the node's default.
+  std::optional<MaxStaleness> max_staleness;
   // Replies that are due are sent, then the connection is closed; nothing further is read.
   Published<bool> close_after_reply{false};
   Published<bool> no_evict{false};
