@@ -31,6 +31,11 @@ bool IsAllowedHost(const std::vector<std::string>& allowed, std::string_view hos
          IsListed(allowed, host.substr(0, colon));
 }
 
+// HTTP/1.0 does not require the header, and an absolute target takes its place.
+bool LacksHost(const HttpRequest& request, const HttpTarget& target) {
+  return !request.host && !request.is_http_1_0 && target.authority.empty();
+}
+
 // A plain port accepts https as well, since a proxy may have terminated TLS.
 bool IsSameOrigin(std::string_view origin, const std::string& host, bool uses_tls) {
   return EqualsIgnoreCase(origin, "https://" + host) ||
@@ -73,6 +78,11 @@ HttpAccess CheckAccess(server::Server& server, HttpPeer peer, const HttpRequest&
   if (target.is_probe()) return {};
   if (peer.lacks_certificate) {
     return Refuse(403, "this route requires a client certificate; see tls-auth-clients");
+  }
+  // Load balancers are often configured with a bare request line for their health checks.
+  if (LacksHost(request, target) && target.route() != kHealthRoute &&
+      !IsListed(settings->http_allowed_hosts, "*")) {
+    return Refuse(400, "an HTTP/1.1 request needs a Host header; send one, or use HTTP/1.0");
   }
   const std::string host =
       target.authority.empty() ? request.host.value_or("") : std::string(target.authority);

@@ -84,7 +84,6 @@ HttpResponse OpenWatch(const engine::View& view, std::optional<types::StreamId> 
   }
   HttpResponse response;
   response.content_type = kEventStreamType;
-  response.AddHeader("Cache-Control", "no-store");
   response.AddHeader("X-Accel-Buffering", "no");
   return response;
 }

@@ -142,6 +142,8 @@ HttpParser::Event HttpParser::ParseField(std::string_view line) {
       field = value;
     } else if (known.is_list) {
       field->append(",").append(value);
+    } else if (known.member == &HttpRequest::host) {
+      return Fail(400, "the Host header is repeated");
     } else if (*field != value) {
       return Fail(400, "a header that takes one value is repeated with another");
     }

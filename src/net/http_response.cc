@@ -152,6 +152,8 @@ void HttpResponse::AppendHead(int64_t now_ms, std::string* out) const {
   evutil_date_rfc1123(date, sizeof date, &utc);
   out->append("HTTP/1.1 ").append(std::to_string(status)).append(" ").append(ReasonOf(status));
   out->append("\r\nDate: ").append(date).append("\r\nX-Content-Type-Options: nosniff\r\n");
+  // A cached response would not be linearizable, and values can be secrets.
+  out->append("Cache-Control: no-store\r\n");
   if (is_event_stream()) {
     out->append("Content-Type: ").append(content_type).append("\r\n");
   } else if (status != 204 && status != 304) {

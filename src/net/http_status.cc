@@ -31,7 +31,6 @@ HttpResponse Content(std::string_view type, std::string_view body) {
   HttpResponse response;
   response.content_type = type;
   response.body = body;
-  response.AddHeader("Cache-Control", "no-store");
   response.AddHeader("Content-Security-Policy", kSecurityPolicy);
   return response;
 }

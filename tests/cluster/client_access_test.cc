@@ -41,8 +41,8 @@ std::string Talk(int port, const std::string& bytes, in_addr source = {}) {
 }
 
 std::string Request(const std::string& line, const std::string& headers, const std::string& body) {
-  return line + " HTTP/1.1\r\n" + headers + "Content-Length: " + std::to_string(body.size()) +
-         "\r\n\r\n" + body;
+  return line + " HTTP/1.1\r\nHost: h\r\n" + headers +
+         "Content-Length: " + std::to_string(body.size()) + "\r\n\r\n" + body;
 }
 
 int StatusOf(int port, const std::string& line, const std::string& headers,

@@ -383,12 +383,13 @@ TEST_P(HttpTest, APartialPutIsRefused) {
 TEST_P(HttpTest, ABodyNeverRunsAsARequest) {
   Start();
   EXPECT_EQ(Request("PUT", "/k", "v").status, 204);
-  const std::string inner = "DELETE /k HTTP/1.1\r\n\r\n";
+  const std::string inner = "DELETE /k HTTP/1.0\r\n\r\n";
   for (const std::string method : {"HEAD", "GET", "TRACE", "OPTIONS"}) {
     for (const std::string& framed :
          {"Content-Length: 22\r\n\r\n" + inner,
           "Transfer-Encoding: chunked\r\n\r\n16\r\n" + inner + "\r\n0\r\n\r\n"}) {
-      socket_->Send(method + " /k HTTP/1.1\r\n" + framed + "GET /k HTTP/1.1\r\n\r\n");
+      socket_->Send(method + " /k HTTP/1.1\r\nHost: h\r\n" + framed +
+                    "GET /k HTTP/1.1\r\nHost: h\r\n\r\n");
       EXPECT_EQ(ReceiveAnswer(method == "HEAD").Header("X-Content-Type-Options"), "nosniff");
       EXPECT_EQ(ReceiveAnswer().body, "v") << method;
     }
@@ -405,7 +406,7 @@ TEST_P(HttpTest, AmbiguousFramingClosesTheConnection) {
            "Transfer-Encoding: chunked\r\n\r\n1\r\nab\r\n0",
            "A: " + std::string(kMaxHttpHeaderBytes, 'a')}) {
     Reconnect();
-    socket_->Send("PUT /k HTTP/1.1\r\n" + headers + "\r\n\r\nPUT /k HTTP/1.1\r\n\r\n");
+    socket_->Send("PUT /k HTTP/1.1\r\nHost: h\r\n" + headers + "\r\n\r\nPUT /k HTTP/1.0\r\n\r\n");
     EXPECT_EQ(ReceiveAnswer().status, 400) << headers.substr(0, 60);
     EXPECT_EQ(socket_->ReceiveAll(), "");
   }
@@ -426,7 +427,7 @@ TEST_P(HttpTest, CredentialsAreCheckedBeforeTheBodyIsRead) {
   Start(limits);
   EXPECT_EQ(Request("PUT", "/k", "v", "authorization: bASIC  OnNlY3JldA==\r\n").status, 204);
   for (const std::string expect : {"", "Expect: 100-continue\r\n"}) {
-    socket_->Send("PUT /k HTTP/1.1\r\nContent-Length: 500000000\r\n" + expect + "\r\n");
+    socket_->Send("PUT /k HTTP/1.1\r\nHost: h\r\nContent-Length: 500000000\r\n" + expect + "\r\n");
     EXPECT_EQ(ReceiveAnswer().status, 401);
     Reconnect();
   }

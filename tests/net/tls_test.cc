@@ -246,7 +246,8 @@ TEST(TlsCredentialsTest, ClientsShowTheCertificateThatIsAskedFor) {
 std::string HttpStatus(const Node& node, const Authority::Files& files, const std::string& path) {
   const ContextPointer context(NewClientContext(SharedTls().authority, files));
   Socket socket(node.loops->http_port(), 0, context.get());
-  if (!socket.Say("GET " + path + " HTTP/1.1\r\n\r\n") || socket.Receive(9).empty()) return "";
+  if (!socket.Say("GET " + path + " HTTP/1.1\r\nHost: h\r\n\r\n")) return "";
+  if (socket.Receive(9).empty()) return "";
   return socket.Receive(3);
 }
 
