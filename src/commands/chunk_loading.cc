@@ -112,8 +112,17 @@ class ChunkLoader {
     return Status::Ok();
   }
 
+  // The change stream of an export describes the history of its source. The import itself is
+  // recorded in this cluster's stream, so the two do not conflict.
+  bool StagedValueIsSuperseded(const KeyHeader& key) const {
+    return txn_.machine_version() >= engine::kBoundedWork &&
+           txn_.observers().IsOwned(key.db, key.name) &&
+           txn_.observers().owner()->Recognizes(kStagingDb, id_);
+  }
+
   // Moves the staged record to its key, in O(1).
   void Publish(const KeyHeader& key) {
+    if (StagedValueIsSuperseded(key)) return WritableKey(txn_, kStagingDb, id_).Delete();
     WritableKey staged(txn_, kStagingDb, id_);
     WritableKey target(txn_, key.db, key.name);
     // A hash whose fields have all expired leaves no record.

@@ -1,8 +1,11 @@
 #include "rdb/file_reader.h"
 
 #include <algorithm>
+#include <bitset>
 #include <string>
+#include <utility>
 
+#include "base/algorithms/crc16.h"
 #include "engine/core/view.h"
 #include "rdb/decoder.h"
 #include "rdb/foreign_values.h"
@@ -15,7 +18,18 @@ namespace {
 constexpr size_t kHeaderBytes = 9;
 constexpr uint16_t kChecksumVersion = 5;
 
-Result<uint16_t> ReadVersion(Input& in) {
+struct FileVersion {
+  // Only Valkey's files get Valkey's types, however far Redis counts.
+  uint16_t for_values() const {
+    return is_valkey ? kValkey9Version : std::min(number, kReleasedEntriesVersion);
+  }
+  bool is_newer() const { return number > for_values(); }
+
+  uint16_t number = 0;
+  bool is_valkey = false;
+};
+
+Result<FileVersion> ReadVersion(Input& in) {
   const Status no_rdb = Status::Corruption("at offset 0: not the header of an RDB file");
   std::string_view header;
   if (!StartsWithMagic(in) || !in.Take(kHeaderBytes, &header)) {
@@ -27,36 +41,46 @@ Result<uint16_t> ReadVersion(Input& in) {
     if (digit < '0' || digit > '9') return no_rdb;
     version = static_cast<uint16_t>(10 * version + (digit - '0'));
   }
-  if (version == 0 || !IsReadableVersion(version) || is_valkey != (version == kValkey9Version)) {
-    return Status::Corruption("at offset 0: RDB version " + std::to_string(version) +
-                              " is not supported, only 1 to 14 of Redis and 80 of Valkey");
-  }
-  return version;
+  if (version == 0) return no_rdb;
+  return FileVersion{version, is_valkey};
 }
 
 class FileReader {
  public:
-  FileReader(Input& in, FileVisitor& visitor, uint16_t version, size_t piece_bytes)
+  FileReader(Input& in, FileVisitor& visitor, FileVersion version, size_t piece_bytes)
       : in_(in),
         visitor_(visitor),
         version_(version),
         decoder_(&in),
-        values_(&decoder_, {.rdb_version = version, .piece_bytes = piece_bytes},
+        values_(&decoder_, {.rdb_version = version.for_values(), .piece_bytes = piece_bytes},
                 [this](Piece& piece) { return Emit(piece); }) {}
 
   Status Run() {
+    if (version_.is_newer()) {
+      visitor_.OnWarning("RDB version " + std::to_string(version_.number) +
+                         " is newer than this binary; reading it as far as its types are known");
+    }
     for (uint8_t opcode = 0; in_.Byte(&opcode) && ReadItem(opcode);) {
       if (opcode == kRdbEnd) return Status::Ok();
     }
     RETURN_IF_ERROR(visitor_status_);
     RETURN_IF_ERROR(in_.source_status());
     std::string place = "at offset " + std::to_string(in_.offset());
-    if (in_value_)
-      place += ", in key " + QuoteName(name_) + " of database " + std::to_string(key_.db);
-    return Status::Corruption(place + ": " + std::string(decoder_.cause()));
+    if (in_value_) place += ", in " + DescribeKey();
+    const std::string error = place + ": " + std::string(decoder_.cause());
+    if (values_.met_unknown_type()) {
+      const std::string version = " of RDB version " + std::to_string(version_.number);
+      return visitor_.OnFault(FileFault::kUnknownType, Status::Corruption(error + version));
+    }
+    if (!has_wrong_checksum_) return Status::Corruption(error);
+    return visitor_.OnFault(FileFault::kWrongChecksum, Status::Corruption(error));
   }
 
  private:
+  std::string DescribeKey() const {
+    return "key " + QuoteName(name_) + " of database " + std::to_string(key_.db);
+  }
+
   bool Visited(Status status) {
     if (status.ok()) return true;
     visitor_status_ = std::move(status);
@@ -67,7 +91,7 @@ class FileReader {
     std::string_view text;
     switch (opcode) {
       case kRdbEnd:
-        return version_ < kChecksumVersion || VerifyChecksum();
+        return version_.number < kChecksumVersion || VerifyChecksum();
       case kRdbSelect:
         return ReadDatabase();
       case kRdbExpireSeconds:
@@ -83,15 +107,13 @@ class FileReader {
       case kRdbFrequency:
         return in_.Skip(1);
       case kRdbAuxiliary:
-        return ReadName() && decoder_.String(&text) && Visited(visitor_.OnAuxiliary(name_, text));
+        return ReadAuxiliary();
       case kRdbLibrary:
         return decoder_.String(&text) && Visited(visitor_.OnLibrary(text));
       case kRdbModuleData:
         return SkipModuleValue(decoder_, &name_) && Visited(visitor_.OnModuleData(name_));
       case kRdbKeyMetadataOrSlotImport:
-        return decoder_.Fail(version_ == kValkey9Version
-                                 ? "an unfinished slot migration; save again after it has ended"
-                                 : "a module's key metadata, which is not supported");
+        return version_.is_valkey ? ReadSlotImport() : ReadKeyMetadata();
       default:
         return ReadKey(opcode);
     }
@@ -101,6 +123,33 @@ class FileReader {
     std::string_view name;
     if (!decoder_.String(&name)) return false;
     name_ = name;
+    return true;
+  }
+
+  bool ReadAuxiliary() {
+    std::string_view value;
+    if (!ReadName() || !decoder_.String(&value)) return false;
+    if (name_ == "valkey-ver") values_.UseValkeyTypes();
+    return Visited(visitor_.OnAuxiliary(name_, value));
+  }
+
+  bool ReadKeyMetadata() {
+    if (!std::exchange(has_key_metadata_, true)) {
+      visitor_.OnWarning("ignoring the metadata that modules have attached to keys");
+    }
+    return SkipKeyMetadata(decoder_);
+  }
+
+  // job_name:string (first_slot last_slot)*
+  bool ReadSlotImport() {
+    uint64_t ranges = 0;
+    if (!decoder_.SkipString() || !decoder_.Count(&ranges)) return false;
+    for (uint64_t first = 0, last = 0; ranges > 0; --ranges) {
+      if (!decoder_.Length(&first) || !decoder_.Length(&last)) return false;
+      if (first > last || last >= kSlots) return decoder_.Fail("an invalid range of slots");
+      for (; first <= last; ++first) arriving_slots_.set(first);
+      has_arriving_slots_ = true;
+    }
     return true;
   }
 
@@ -119,10 +168,16 @@ class FileReader {
   }
 
   bool ReadKey(uint8_t type) {
+    // No key follows an unknown opcode.
+    if (type >= kLowestOpcode) return values_.Read(type);
     if (!ReadName()) return false;
     key_.name = name_;
     in_value_ = true;
     if (!values_.Read(type)) return false;
+    if (values_.corrected_counters()) {
+      visitor_.OnWarning(DescribeKey() +
+                         ": corrected counters that contradict the stream's entries");
+    }
     const std::string& unsupported = values_.unsupported();
     if (!unsupported.empty() && !Visited(visitor_.OnUnsupported(key_, unsupported))) return false;
     in_value_ = false;
@@ -131,8 +186,13 @@ class FileReader {
   }
 
   bool Emit(const Piece& piece) {
-    if (key_.db < engine::kDatabases) return Visited(visitor_.OnPiece(key_, piece));
-    const std::string type = std::string(types::TypeName(piece.type)) + " in a database above 15";
+    // Such a key may be outdated, and the shard that still owns its slot has the current value.
+    const bool is_arriving =
+        has_arriving_slots_ && arriving_slots_[static_cast<size_t>(KeySlot(key_.name))];
+    if (key_.db < engine::kDatabases && !is_arriving) return Visited(visitor_.OnPiece(key_, piece));
+    const std::string type =
+        std::string(types::TypeName(piece.type)) +
+        (is_arriving ? " of an unfinished slot migration" : " in a database above 15");
     return !piece.last || Visited(visitor_.OnUnsupported(key_, type));
   }
 
@@ -141,18 +201,22 @@ class FileReader {
     const uint64_t computed = in_.Checksum();
     uint64_t stored = 0;
     if (!in_.Little(8, &stored)) return false;
-    return stored == 0 || stored == computed ||
-           decoder_.Fail("the checksum does not match the data before it");
+    has_wrong_checksum_ = stored != 0 && stored != computed;
+    return !has_wrong_checksum_ || decoder_.Fail("the checksum does not match the data before it");
   }
 
   Input& in_;
   FileVisitor& visitor_;
-  const uint16_t version_;
+  const FileVersion version_;
   Decoder decoder_;
   ValueReader values_;
   KeyHeader key_;
   std::string name_;
   bool in_value_ = false;
+  bool has_key_metadata_ = false;
+  bool has_wrong_checksum_ = false;
+  bool has_arriving_slots_ = false;
+  std::bitset<kSlots> arriving_slots_;
   Status visitor_status_;
 };
 
@@ -164,7 +228,7 @@ bool StartsWithMagic(Input& in) {
 }
 
 Status ReadFile(Input& in, FileVisitor& visitor, size_t piece_bytes) {
-  const Result<uint16_t> version = ReadVersion(in);
+  const Result<FileVersion> version = ReadVersion(in);
   if (!version.ok()) return version.status();
   return FileReader(in, visitor, *version, piece_bytes).Run();
 }

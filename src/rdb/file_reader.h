@@ -1,5 +1,6 @@
-// Reads an RDB file of Redis (versions 1 to 14) or Valkey (80) front to back. It holds one piece of
-// one value at a time (piece.h), so the memory needed depends only on the largest element.
+// Reads an RDB file of Redis or Valkey front to back. It holds one piece of one value at a time
+// (piece.h), so the memory needed depends only on the largest element. A file of a newer version
+// than 14 (Redis) or 80 (Valkey) is read as far as its types are known.
 //
 //   file := ("REDIS" 4 digits | "VALKEY" 3 digits) (opcode ... | type:u8 key value)* 0xff crc:le64
 #pragma once
@@ -24,6 +25,12 @@ struct KeyHeader {
   std::optional<int64_t> expire_at_ms;  // Unix time, positive
 };
 
+// Faults after which the keys read so far can still be used.
+enum class FileFault : uint8_t {
+  kUnknownType,  // its size is unknown too, so nothing after it can be read
+  kWrongChecksum,
+};
+
 // Views are valid during the call. An error stops ReadFile, which returns it unchanged.
 class FileVisitor {
  public:
@@ -37,6 +44,10 @@ class FileVisitor {
   virtual Status OnUnsupported(const KeyHeader& key, std::string_view type) = 0;
   // A module's data outside the keyspace, such as index definitions. Returning Ok skips it.
   virtual Status OnModuleData(std::string_view /*module*/) { return Status::Ok(); }
+  // Something was corrected or ignored, and no key is lost.
+  virtual void OnWarning(std::string_view /*message*/) {}
+  // Ends the file in any case, and ReadFile returns the result. `error` says where and why.
+  virtual Status OnFault(FileFault /*fault*/, const Status& error) { return error; }
   // Such as "redis-ver" or "repl-stream-db".
   virtual Status OnAuxiliary(std::string_view /*name*/, std::string_view /*value*/) {
     return Status::Ok();

@@ -1,15 +1,11 @@
 #include "rdb/foreign_values.h"
 
 namespace metastore::rdb {
+namespace {
 
-bool SkipModuleValue(Decoder& decoder, std::string* type_name) {
-  constexpr std::string_view kAlphabet =
-      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+bool SkipModuleFields(Decoder& decoder, const std::string& owner) {
   enum Kind : uint64_t { kEnd, kSigned, kUnsigned, kFloat, kDouble, kString };
-  uint64_t id = 0, kind = 0;
-  if (!decoder.Length(&id)) return false;
-  type_name->clear();
-  for (int shift = 58; shift >= 10; shift -= 6) type_name->push_back(kAlphabet[id >> shift & 63]);
+  uint64_t kind = 0;
   for (bool ok = true; ok && decoder.Length(&kind);) {
     switch (kind) {
       case kEnd:
@@ -28,10 +24,33 @@ bool SkipModuleValue(Decoder& decoder, std::string* type_name) {
         ok = decoder.SkipString();
         break;
       default:
-        return decoder.Fail("invalid data of the module type " + *type_name);
+        return decoder.Fail("invalid data of " + owner);
     }
   }
   return false;
+}
+
+}  // namespace
+
+bool SkipModuleValue(Decoder& decoder, std::string* type_name) {
+  constexpr std::string_view kAlphabet =
+      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+  uint64_t id = 0;
+  if (!decoder.Length(&id)) return false;
+  type_name->clear();
+  for (int shift = 58; shift >= 10; shift -= 6) type_name->push_back(kAlphabet[id >> shift & 63]);
+  return SkipModuleFields(decoder, "the module type " + *type_name);
+}
+
+bool SkipKeyMetadata(Decoder& decoder) {
+  constexpr uint64_t kClassIdBytes = 4;
+  uint64_t classes = 0;
+  if (!decoder.Count(&classes)) return false;
+  for (; classes > 0; --classes) {
+    if (!decoder.in().Skip(kClassIdBytes) || !SkipModuleFields(decoder, "a module's key metadata"))
+      return false;
+  }
+  return true;
 }
 
 bool SkipArray(Decoder& decoder) {

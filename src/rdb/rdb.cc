@@ -43,10 +43,11 @@ bool HasValidFooter(std::string_view payload, uint8_t machine_version) {
   const uint16_t version = RdbVersionOf(payload);
   const bool known = machine_version >= engine::kMigration ? rdb::IsReadableVersion(version)
                                                            : version <= rdb::kFieldDeadlinesVersion;
+  if (!known && machine_version < engine::kBoundedWork) return false;
   uint64_t checksum = 0;
   const size_t covered = payload.size() - sizeof checksum;
   std::memcpy(&checksum, payload.data() + covered, sizeof checksum);
-  return known && Crc64(payload.substr(0, covered)) == checksum;
+  return Crc64(payload.substr(0, covered)) == checksum;
 }
 
 std::string DumpLibraries(const std::vector<std::string>& codes) {
@@ -73,19 +74,38 @@ Result<std::vector<std::string>> ParseLibraries(std::string_view payload) {
 
 Result<DumpedValue> DumpedValue::Parse(std::string_view payload, uint64_t max_bytes,
                                        uint8_t machine_version) {
-  rdb::Input in(BodyOf(payload));
+  const std::string_view body = BodyOf(payload);
+  const uint16_t label = RdbVersionOf(payload);
+  Result<DumpedValue> value = ParseAs(label, body, max_bytes, machine_version);
+  if (value.code() != Code::kCorruption || machine_version < engine::kBoundedWork ||
+      !body.starts_with(static_cast<char>(rdb::kRdbValkeyHashDeadlines)) ||
+      label >= rdb::kValkey9Version) {
+    return value;
+  }
+  // The type has two layouts, and a label that was lowered for an older server suggests either.
+  const uint16_t other =
+      label < rdb::kFieldDeadlinesVersion ? rdb::kFieldDeadlinesVersion : rdb::kValkey9Version;
+  return ParseAs(other, body, max_bytes, machine_version);
+}
+
+Result<DumpedValue> DumpedValue::ParseAs(uint16_t rdb_version, std::string_view body,
+                                         uint64_t max_bytes, uint8_t machine_version) {
+  rdb::Input in(body);
   rdb::Decoder decoder(&in, max_bytes);
   DumpedValue value;
   bool has_value = false;
-  rdb::ValueReader reader(&decoder, {RdbVersionOf(payload), machine_version},
-                          [&](rdb::Piece& piece) {
-                            std::swap(value.piece_, piece);
-                            has_value = true;
-                            return true;
-                          });
+  rdb::ValueReader reader(&decoder, {rdb_version, machine_version}, [&](rdb::Piece& piece) {
+    std::swap(value.piece_, piece);
+    has_value = true;
+    return true;
+  });
   uint8_t type = 0;
   if (!in.Byte(&type) || !reader.Read(type)) {
     if (decoder.over_limit()) return Status(Code::kStringTooLong);
+    if (reader.met_unknown_type() && !rdb::IsReadableVersion(rdb_version)) {
+      return Status::InvalidArgument("type " + std::to_string(type) + " of RDB version " +
+                                     std::to_string(rdb_version));
+    }
     return Status::Corruption(std::string(decoder.cause()));
   }
   if (in.left() > 0) return Status::Corruption("bytes after the value");

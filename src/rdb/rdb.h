@@ -36,7 +36,7 @@ Result<std::string> DumpValue(const engine::View& view, int db, std::string_view
                               const Record& record, const EncodingLimits& limits,
                               uint64_t max_bytes = kMaxPayloadBytes, uint16_t rdb_version = 0);
 
-// Whether the version is one that is known, and the checksum right.
+// Whether the checksum is right. Entries before kBoundedWork also need a known RDB version.
 bool HasValidFooter(std::string_view payload, uint8_t machine_version = engine::kMachineVersion);
 
 // What FUNCTION DUMP gives and FUNCTION RESTORE takes: the codes of libraries. kCorruption: it is
@@ -61,6 +61,8 @@ class DumpedValue {
 
  private:
   DumpedValue() = default;
+  static Result<DumpedValue> ParseAs(uint16_t rdb_version, std::string_view body,
+                                     uint64_t max_bytes, uint8_t machine_version);
 
   rdb::Piece piece_;
   rdb::Storage storage_;

@@ -23,6 +23,7 @@ inline constexpr uint16_t kIdempotenceVersion = 13;      // Redis 8.6
 inline constexpr uint16_t kReleasedEntriesVersion = 14;  // Redis 8.8
 inline constexpr uint16_t kValkey9Version = 80;
 
+// Whether every type of the version can be read.
 constexpr bool IsReadableVersion(uint64_t version) {
   return version <= kReleasedEntriesVersion || version == kValkey9Version;
 }
@@ -61,15 +62,17 @@ enum RdbType : uint8_t {
   kRdbStream2 = 19,  // and first id, highest erased id, entries added, entries read of groups
   kRdbSetListpack = 20,
   kRdbStream3 = 21,              // and times of activity of consumers
-  kRdbValkeyHashDeadlines = 22,  // only in version 80
-  kRdbHashDeadlines = 24,        // deadlines of fields
+  kRdbValkeyHashDeadlines = 22,  // the release candidates of Redis 7.4 gave 22 another layout
+  kRdbEarlyHashListpackDeadlines = 23,  // only in those candidates
+  kRdbHashDeadlines = 24,               // deadlines of fields
   kRdbHashListpackDeadlines = 25,
   kRdbStream4 = 26,  // and the state of XADD IDMP
   kRdbStream5 = 27,  // and the entries that XNACK released
   kRdbArray = 28,
 };
 
-// In a file these take the place of a type.
+// In a file, opcodes take the place of a type. They are numbered downwards, and types upwards.
+inline constexpr uint8_t kLowestOpcode = 128;
 enum Opcode : uint8_t {
   kRdbKeyMetadataOrSlotImport = 243,  // of Redis and Valkey, respectively
   kRdbSlotSizes = 244,

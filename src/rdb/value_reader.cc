@@ -32,7 +32,8 @@ ValueReader::ValueReader(Decoder* decoder, const Options& options, Emit emit)
       options_(options),
       back_lengths_(options.machine_version >= engine::kMigration ? BackLengths::kShortest
                                                                   : BackLengths::kPadded),
-      emit_(std::move(emit)) {}
+      emit_(std::move(emit)),
+      has_valkey_types_(options.rdb_version >= kValkey9Version) {}
 
 bool ValueReader::Read(uint8_t type) {
   ClearPiece();
@@ -40,17 +41,25 @@ bool ValueReader::Read(uint8_t type) {
   piece_.listpack_set = type == kRdbSetListpack;
   inline_ = Inline::kNothing;
   unsupported_.clear();
-  if (!IsKnown(type)) return decoder_.Fail("the unknown type " + std::to_string(type));
+  corrected_counters_ = false;
+  if (!IsKnown(type)) return FailUnknownType(type);
   if (!ReadValue(type)) return false;
   const bool is_empty = piece_.number == 0 && piece_.elements.empty() && !piece_.totals;
   return is_empty || EndPiece(true);
 }
 
 bool ValueReader::IsKnown(uint8_t type) const {
-  if (options_.rdb_version == kValkey9Version) return type <= kRdbValkeyHashDeadlines;
-  if (type == kRdbValkeyHashDeadlines) return false;
+  if (has_valkey_types_) return type <= kRdbValkeyHashDeadlines;
+  if (type == kRdbValkeyHashDeadlines || type == kRdbEarlyHashListpackDeadlines) {
+    return is_tolerant();
+  }
   return options_.machine_version >= engine::kMigration ||
          (type < kRdbStream4 && type != kRdbModule);
+}
+
+bool ValueReader::FailUnknownType(uint8_t type) {
+  met_unknown_type_ = true;
+  return decoder_.Fail("the unknown type " + std::to_string(type));
 }
 
 bool ValueReader::ReadValue(uint8_t type) {
@@ -91,7 +100,13 @@ bool ValueReader::ReadValue(uint8_t type) {
       return ReadRedisFieldDeadlines();
     case kRdbHashListpackDeadlines:
       return in_.Skip(8) && ReadCompact(Type::kHash, Form::kListpack, Inline::kDeadlines);
+    case kRdbEarlyHashListpackDeadlines:
+      return ReadCompact(Type::kHash, Form::kListpack, Inline::kDeadlines);
     case kRdbValkeyHashDeadlines:
+      // Redis had no field TTLs before this version, so older labels come from Valkey.
+      if (!has_valkey_types_ && options_.rdb_version >= kFieldDeadlinesVersion) {
+        return ReadCounted(Type::kHash, [this] { return TakeEarlyRedisField(); });
+      }
       return ReadCounted(Type::kHash, [this] { return TakeField() && TakeValkeyFieldDeadline(); });
     case kRdbStream1:
     case kRdbStream2:
@@ -109,7 +124,7 @@ bool ValueReader::ReadValue(uint8_t type) {
       unsupported_ = "array";
       return SkipArray(decoder_);
     default:
-      return decoder_.Fail("the unknown type " + std::to_string(type));
+      return FailUnknownType(type);
   }
 }
 
@@ -234,6 +249,14 @@ bool ValueReader::ReadRedisFieldDeadlines() {
     piece_.deadlines_ms.push_back(after == 0 ? 0 : earliest_ms + static_cast<int64_t>(after - 1));
     return true;
   });
+}
+
+bool ValueReader::TakeEarlyRedisField() {
+  uint64_t deadline_ms = 0;
+  if (!decoder_.Length(&deadline_ms) || !TakeField()) return false;
+  if (deadline_ms > INT64_MAX) return decoder_.Fail(kInvalidDeadline);
+  piece_.deadlines_ms.push_back(static_cast<int64_t>(deadline_ms));
+  return true;
 }
 
 bool ValueReader::TakeValkeyFieldDeadline() {

@@ -19,7 +19,8 @@ class ValueReader {
  public:
   struct Options {
     uint16_t rdb_version = 0;
-    // Entries before kMigration refuse the formats of Redis 8 and Valkey 9.
+    // Entries before kMigration refuse the formats of Redis 8 and Valkey 9. Those before
+    // kBoundedWork refuse the candidates of Redis 7.4 and streams with wrong counters.
     uint8_t machine_version = engine::kMachineVersion;
     // A piece ends at about this size. By default a value is one piece.
     uint64_t piece_bytes = Input::kUnknownSize;
@@ -33,6 +34,12 @@ class ValueReader {
   bool Read(uint8_t type);
   // If not empty, Read has skipped a value of this type.
   const std::string& unsupported() const { return unsupported_; }
+  // Read has failed before the value's first byte, because it does not know the type.
+  bool met_unknown_type() const { return met_unknown_type_; }
+  // Read has replaced counters of a stream that contradicted its entries.
+  bool corrected_counters() const { return corrected_counters_; }
+  // For data of Valkey that is labelled with a version of Redis.
+  void UseValkeyTypes() { has_valkey_types_ = true; }
 
  private:
   // Numbers that a compact form stores among its elements.
@@ -44,6 +51,8 @@ class ValueReader {
 
   bool ReadValue(uint8_t type);
   bool IsKnown(uint8_t type) const;
+  bool FailUnknownType(uint8_t type);
+  bool is_tolerant() const { return options_.machine_version >= engine::kBoundedWork; }
   bool ReadString();
   bool ReadCounted(types::Type type, const std::function<bool()>& read_one);
   bool ReadCompact(types::Type type, Form form, Inline numbers = Inline::kNothing);
@@ -56,6 +65,7 @@ class ValueReader {
   bool TakeBinaryScore();
   bool TakeTextScore();
   bool ReadRedisFieldDeadlines();
+  bool TakeEarlyRedisField();
   bool TakeValkeyFieldDeadline();
 
   bool ReadStream(uint8_t type);
@@ -92,12 +102,15 @@ class ValueReader {
   const Options options_;
   const BackLengths back_lengths_;
   const Emit emit_;
+  bool has_valkey_types_;
   Piece piece_;
   uint64_t bytes_ = 0;  // the weight of piece_
   Inline inline_ = Inline::kNothing;
   uint64_t stream_length_ = 0;
   types::StreamId last_entry_;
   std::string unsupported_;
+  bool met_unknown_type_ = false;
+  bool corrected_counters_ = false;
 };
 
 }  // namespace metastore::rdb

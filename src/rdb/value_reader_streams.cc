@@ -153,7 +153,12 @@ bool ValueReader::TakeStreamTotals(uint8_t type) {
   // XSETID can leave max_deleted_id above last_id.
   if (length != stream_length_ || totals.last_id < last_entry_ || totals.entries_added < length ||
       totals.entries_added > INT64_MAX) {
-    return decoder_.Fail("a stream whose counters contradict its entries");
+    if (!is_tolerant()) return decoder_.Fail("a stream whose counters contradict its entries");
+    // Servers load such a stream without counting its entries, and then save it as it is.
+    corrected_counters_ = true;
+    totals.last_id = std::max(totals.last_id, last_entry_);
+    if (type < kRdbStream2 || totals.entries_added > INT64_MAX) totals.entries_added = 0;
+    totals.entries_added = std::max(totals.entries_added, stream_length_);
   }
   piece_.totals = totals;
   return true;
@@ -166,7 +171,11 @@ bool ValueReader::TakeGroup(uint8_t type) {
   if (type >= kRdbStream2) {
     if (!decoder_.Length(&entries_read)) return false;
     group.entries_read = static_cast<int64_t>(entries_read);
-    if (*group.entries_read < types::kUnknownEntriesRead) return decoder_.Fail("a negative count");
+    if (*group.entries_read < types::kUnknownEntriesRead) {
+      if (!is_tolerant()) return decoder_.Fail("a negative count");
+      corrected_counters_ = true;
+      group.entries_read = types::kUnknownEntriesRead;
+    }
   }
   piece_.groups.push_back(std::move(group));
   if (!decoder_.Count(&pending) || !TakePendingEntries(pending)) return false;

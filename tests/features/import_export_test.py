@@ -163,7 +163,7 @@ class ImportTest(Case):
         for data, message in (
                 (whole[:in_key], r'offset \d+, in key "intset" of database 0: the data ends early'),
                 (whole.replace(b"no name", b"no game"), f"offset {len(whole)}: the checksum"),
-                (b"REDIS0099", "RDB version 99 is not supported"),
+                (b"REDIS00x9", "offset 0: not the header of an RDB file"),
                 (b"", "offset 0: the file is empty"),
                 (aof("SET a 1") + b"garbage\r\n", "offset 27: neither RDB data nor a command"),
                 (aof("SET a 1", "LPUSH a 1"), 'offset 27: the command "LPUSH" failed .WRONGTYPE')):

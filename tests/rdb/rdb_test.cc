@@ -276,7 +276,10 @@ TEST_F(RdbTest, AFooterOfAnotherVersionOrSumIsRefused) {
     EXPECT_TRUE(HasValidFooter(Sealed("\x01", version)));
     EXPECT_FALSE(HasValidFooter(Sealed("\x01", version), engine::kMovesScores));
   }
-  for (uint16_t version : {15, 79, 81}) EXPECT_FALSE(HasValidFooter(Sealed("\x01", version)));
+  for (uint16_t version : {15, 79, 81}) {
+    EXPECT_TRUE(HasValidFooter(Sealed("\x01", version)));
+    EXPECT_FALSE(HasValidFooter(Sealed("\x01", version), engine::kMigration));
+  }
   for (size_t size = 0; size < 10; ++size) EXPECT_FALSE(HasValidFooter(std::string(size, '\0')));
   std::string payload = Sealed(std::string("\0\1a", 3));
   ASSERT_TRUE(HasValidFooter(payload));
@@ -284,6 +287,23 @@ TEST_F(RdbTest, AFooterOfAnotherVersionOrSumIsRefused) {
     payload[i] ^= 1;
     EXPECT_FALSE(HasValidFooter(payload)) << i;
     payload[i] ^= 1;
+  }
+}
+
+TEST_F(RdbTest, EntriesBeforeVersion10RefuseWhatTheyDid) {
+  const std::pair<std::string_view, uint16_t> payloads[] = {
+      {"160101660176ffffffffffffffff", 11},  // Valkey's field TTLs
+      {"160101660176ffffffffffffffff", 12},
+      {"16010001660176", 12},  // those of a candidate of Redis 7.4
+      {"170f0f00000003008166028176020001ff", 12},
+      {"0f0002070100", 9},  // an empty stream of length 2
+  };
+  for (const auto& [hex, version] : payloads) {
+    const std::string payload = Sealed(FromHex(hex), version);
+    EXPECT_TRUE(DumpedValue::Parse(payload).ok()) << hex;
+    EXPECT_EQ(DumpedValue::Parse(payload, kMaxRestoredBytes, engine::kMigration).code(),
+              Code::kCorruption)
+        << hex;
   }
 }
 

@@ -30,9 +30,15 @@ int RunImport(CommandLine* line) {
   line->Add("--keep-existing", Into(&options.keep_existing),
             "keep them, as by default, but do not count that as a failure");
   line->Add("--skip-unsupported", Into(&options.skip_unsupported),
-            "leave out keys that metaStore cannot store, such as those of modules");
+            "leave out keys and libraries that metaStore cannot store");
   line->Add("--allow-truncated", Into(&options.allow_truncated),
             "drop an incomplete command or transaction at the end of an AOF");
+  line->Add("--drop-unreadable-tail", Into(&options.drop_unreadable_tail),
+            "drop all that follows damage in an AOF or an unknown RDB type");
+  line->Add("--skip-failed-commands", Into(&options.skip_failed_commands),
+            "leave out the commands of an AOF that fail or are unknown");
+  line->Add("--ignore-checksum", Into(&options.ignore_checksum),
+            "load an RDB file whose checksum is wrong; values may be damaged");
   line->Add("--temp-dir DIR", Into(&options.temp_dir),
             "holds a copy of the data meanwhile ($TMPDIR, or /var/tmp)");
   ServerFlags server(line);

@@ -44,6 +44,8 @@ class KeyOwner : public KeyObserver {
   virtual std::string_view key() const = 0;
   // The error with which the last command must be rolled back for what it did to the key, if any.
   virtual std::string_view Objection() = 0;
+  // Whether the value at this place is what the owner's key held in this or another cluster.
+  virtual bool Recognizes(int db, std::string_view key) const = 0;
 };
 
 // The observers of the current log entry. While there are none, a notification costs a branch.

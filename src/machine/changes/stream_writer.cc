@@ -69,6 +69,11 @@ StreamWriter::StreamWriter(engine::Txn* txn) : txn_(txn), settings_(StreamSettin
   }
 }
 
+bool StreamWriter::Recognizes(int db, std::string_view key) const {
+  const Result<types::Stream> stream = types::Stream::Find(*txn_, db, key);
+  return stream.ok() && HoldsChanges(*stream);
+}
+
 // When other keys are recorded from here on, a sequence number is skipped: consumers see a gap.
 void StreamWriter::FollowSettings() {
   StreamSettings next = StreamSettings::Of(engine::SettingsOf(*txn_));

@@ -47,6 +47,7 @@ class StreamWriter final : public engine::KeyOwner {
   // Until the next call, consecutive writes of one key are one change.
   void BeginCommand() override { may_replace_last_ = false; }
   std::string_view Objection() override { return StreamIsIntact() ? "" : engine::kStreamKeyError; }
+  bool Recognizes(int db, std::string_view key) const override;
   void RollBackTo(uint64_t revision) override;
 
  private:

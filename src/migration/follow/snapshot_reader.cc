@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include "base/log.h"
 #include "base/parse.h"
 #include "machine/follow/records.h"
 #include "rdb/chunk.h"
@@ -27,6 +28,7 @@ class SnapshotVisitor final : public rdb::FileVisitor {
     return Status::Corruption(fmt::format("the key '{}' in database {} is not supported: {}",
                                           Printable(key.name, 128), key.db, type));
   }
+  void OnWarning(std::string_view message) override { log::warn("live import: {}", message); }
   // A source that is itself a replica does not start its stream with SELECT.
   Status OnAuxiliary(std::string_view name, std::string_view value) override {
     if (name == "repl-stream-db") ParseUint64(value, &stream_db_);

@@ -1,5 +1,7 @@
 #include "migration/transfer/aof_replay.h"
 
+#include <fmt/core.h>
+
 #include <chrono>
 #include <filesystem>
 #include <optional>
@@ -26,6 +28,8 @@ constexpr size_t kCommitBytes = 1 << 20;
 constexpr size_t kCacheBytes = 16 << 20;
 // On a full disk the engine would wait forever.
 constexpr uint64_t kMinFreeBytes = 128 << 20;
+// Later ones are only counted.
+constexpr uint64_t kMaxListedFailures = 100;
 
 Status AtOffset(uint64_t offset, const Status& status) {
   if (status.code() != Code::kCorruption) return status;
@@ -33,8 +37,37 @@ Status AtOffset(uint64_t offset, const Status& status) {
 }
 
 Status CannotReplay(std::string_view command, const std::string& cause) {
-  return Status::Corruption("the command " + rdb::QuoteName(command) + " " + cause +
-                            "; import an RDB file of the same server instead");
+  return Status::Corruption("the command " + rdb::QuoteName(command) + " " + cause);
+}
+
+// Takes the rest of the input.
+bool OnlyZerosAreLeft(rdb::Input& in) {
+  bool only_zeros = true;
+  for (uint8_t byte = 0; in.Byte(&byte);) only_zeros = only_zeros && byte == 0;
+  return only_zeros;
+}
+
+// Decides about the bytes from `valid_bytes` on, which begin with a `unit`. `damage` is the error
+// at which parsing stopped, if any. After a power cut, a file can have its new size, but zeros in
+// place of the last blocks.
+Status DropTail(rdb::Input& in, uint64_t valid_bytes, const std::string& unit, const Status& damage,
+                AofReplay::Droppable droppable) {
+  const bool is_incomplete = OnlyZerosAreLeft(in);
+  RETURN_IF_ERROR(in.source_status());
+  const uint64_t bytes = in.offset() - valid_bytes;
+  if (is_incomplete && droppable == AofReplay::Droppable::kNothing) {
+    return AtOffset(valid_bytes,
+                    Status::Corruption("the file ends within this " + unit +
+                                       "; in the last file, --allow-truncated drops it"));
+  }
+  if (!is_incomplete && droppable != AofReplay::Droppable::kUnreadable) {
+    return Status::Corruption(
+        fmt::format("{}; in the last file, --drop-unreadable-tail drops the last {} bytes",
+                    damage.message(), bytes));
+  }
+  PrintNotice(fmt::format("dropped the {} {} at offset {}, and with it the last {} bytes",
+                          is_incomplete ? "incomplete" : "damaged", unit, valid_bytes, bytes));
+  return Status::Ok();
 }
 
 // For a COPY that has run without an error.
@@ -100,23 +133,23 @@ Status AofReplay::LoadChunk(std::string_view chunk) {
   return CommitIfLarge();
 }
 
-Status AofReplay::Run(rdb::Input& in, bool may_be_truncated) {
+Status AofReplay::Run(rdb::Input& in, Droppable droppable) {
   db_ = 0;
   std::optional<engine::SavePoint> transaction;
   uint64_t valid_bytes = in.offset();
   std::vector<std::string> args;
+  Status read;
   for (std::string_view next; in.Peek(1, &next);) {
     const uint64_t offset = in.offset();
-    const Status read = ReadAofCommand(in, &args);
-    if (in.exhausted()) break;
-    RETURN_IF_ERROR(AtOffset(offset, read));
+    read = AtOffset(offset, ReadAofCommand(in, &args));
+    if (!read.ok()) break;
     if (!args.empty() && !transaction && EqualsIgnoreCase(args[0], "MULTI")) {
       transaction.emplace(&engine_->txn());
     } else if (!args.empty() && transaction && EqualsIgnoreCase(args[0], "EXEC")) {
       transaction->Keep();
       transaction.reset();
     } else if (!args.empty()) {
-      RETURN_IF_ERROR(AtOffset(offset, RunCommand({args.begin(), args.end()})));
+      RETURN_IF_ERROR(RunOrSkip(offset, {args.begin(), args.end()}));
     }
     if (transaction) continue;
     valid_bytes = in.offset();
@@ -124,13 +157,20 @@ Status AofReplay::Run(rdb::Input& in, bool may_be_truncated) {
   }
   RETURN_IF_ERROR(in.source_status());
   if (valid_bytes == in.offset()) return Status::Ok();
-  const std::string unit = transaction ? "transaction" : "command";
-  if (!may_be_truncated) {
-    return AtOffset(valid_bytes,
-                    Status::Corruption("the file ends within this " + unit +
-                                       "; in the last file, --allow-truncated drops it"));
+  // The bytes of a command that the end of the file cuts short need not be zeros.
+  if (!read.ok() && in.exhausted()) in.Skip(in.buffered().size());
+  return DropTail(in, valid_bytes, transaction ? "transaction" : "command", read, droppable);
+}
+
+Status AofReplay::RunOrSkip(uint64_t offset, const std::vector<std::string_view>& args) {
+  Status status = AtOffset(offset, RunCommand(args));
+  if (status.code() != Code::kCorruption) return status;
+  if (!options_.skip_failed_commands) {
+    return Status::Corruption(status.message() +
+                              "; import an RDB file of the same server instead, or leave the "
+                              "command out with --skip-failed-commands");
   }
-  PrintNotice("dropped the incomplete " + unit + " at offset " + std::to_string(valid_bytes));
+  if (++failed_commands_ <= kMaxListedFailures) PrintNotice("skipped: " + status.message());
   return Status::Ok();
 }
 

@@ -28,20 +28,29 @@ class AofReplay {
     rdb::FileVisitor* visitor = nullptr;
     // Whether the base file had unsupported keys.
     bool has_skipped_keys = false;
+    bool skip_failed_commands = false;
   };
+  // What may be dropped at the end of a file. Each value includes those before it.
+  enum class Droppable : uint8_t {
+    kNothing,
+    kIncomplete,  // a last command or transaction, also if it ends in zero bytes
+    kUnreadable,  // all from the first command that does not parse
+  };
+
   static Result<std::unique_ptr<AofReplay>> Open(const Options& options);
 
   // For the base file.
   Status LoadChunk(std::string_view chunk);
-  // Runs the commands in the rest of `in`. kCorruption names the offset and cause. With
-  // `may_be_truncated`, an incomplete last command or transaction is dropped instead.
-  Status Run(rdb::Input& in, bool may_be_truncated);
+  // Runs the commands in the rest of `in`. kCorruption names the offset and cause.
+  Status Run(rdb::Input& in, Droppable droppable);
   Status WriteFile(const rdb::Sink& sink);
+  uint64_t failed_commands() const { return failed_commands_; }
 
  private:
   AofReplay(const Options& options, backup::TemporaryDirectory directory);
   engine::Txn& NextEntry();
   Status CommitIfLarge();
+  Status RunOrSkip(uint64_t offset, const std::vector<std::string_view>& args);
   Status RunCommand(const std::vector<std::string_view>& args);
   Status SkipUnknownCommand(commands::Args args);
   // Reports the key as unsupported, and deletes its earlier value.
@@ -54,6 +63,7 @@ class AofReplay {
   const int64_t now_ms_;
   uint64_t index_ = 0;
   uint64_t chunks_ = 0;
+  uint64_t failed_commands_ = 0;
   int db_ = 0;
 };
 

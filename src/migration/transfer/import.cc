@@ -89,22 +89,54 @@ class InputReader final : public Inventory {
   }
 
   Status OnLibrary(std::string_view code) override {
-    RETURN_IF_ERROR(Inventory::OnLibrary(code));
     const Status loaded = scripting_.LoadLibrary(code).status();
-    if (loaded.ok()) return spool_->AddLibrary(code);
-    return Status::Corruption(fmt::format(
-        "at offset {}: the library {} does not load: {}", input_->offset(),
-        rdb::QuoteName(code.substr(0, code.find('\n'))), rdb::QuoteName(loaded.message())));
+    if (loaded.ok()) {
+      RETURN_IF_ERROR(Inventory::OnLibrary(code));
+      return spool_->AddLibrary(code);
+    }
+    return Tolerate(fmt::format("at offset {}: the library {} does not load: {}", input_->offset(),
+                                rdb::QuoteName(code.substr(0, code.find('\n'))),
+                                rdb::QuoteName(loaded.message())),
+                    options_.skip_unsupported, "--skip-unsupported leaves it out");
+  }
+
+  Status OnFault(rdb::FileFault fault, const Status& error) override {
+    if (fault == rdb::FileFault::kWrongChecksum) {
+      return Tolerate(error.message(), options_.ignore_checksum,
+                      "--ignore-checksum imports values that may be damaged");
+    }
+    // The commands of later files would run without the keys that they change.
+    if (!in_last_file_) return error;
+    met_unknown_type_ = true;
+    return Tolerate(error.message(), options_.drop_unreadable_tail,
+                    fmt::format("--drop-unreadable-tail imports only the {} before it, without "
+                                "verifying the checksum",
+                                CountKeys(keys())));
   }
 
  private:
+  // `effect` names the option that accepts the fault, and what is lost by it.
+  Status Tolerate(const std::string& fault, bool accepted, const std::string& effect) {
+    if (!accepted) return Status::Corruption(fault + "; " + effect);
+    OnWarning(fault + "; " + effect);
+    return Status::Ok();
+  }
+
+  AofReplay::Droppable DroppableTail() const {
+    if (!in_last_file_) return AofReplay::Droppable::kNothing;
+    if (options_.drop_unreadable_tail) return AofReplay::Droppable::kUnreadable;
+    return options_.allow_truncated ? AofReplay::Droppable::kIncomplete
+                                    : AofReplay::Droppable::kNothing;
+  }
+
   Status ReadFiles(const std::vector<InputFile>& files) {
     uint64_t total_bytes = 0;
     for (const InputFile& file : files) total_bytes += file.size;
     Progress progress("reading", total_bytes);
     for (const InputFile& file : files) {
       rdb::Input in(SourceOf(file, progress));
-      Status status = ReadOneFile(in, &file == &files.front(), &file == &files.back());
+      in_last_file_ = &file == &files.back();
+      Status status = ReadOneFile(in, &file == &files.front());
       // Usually a failed copy or download. A manifest may list empty files.
       if (status.ok() && in.offset() == 0 && file.path == options_.path) {
         status = Status::Corruption("at offset 0: the file is empty");
@@ -123,19 +155,19 @@ class InputReader final : public Inventory {
     return status;
   }
 
-  Status ReadOneFile(rdb::Input& in, bool is_first, bool is_last) {
+  Status ReadOneFile(rdb::Input& in, bool is_first) {
     if (is_first && rdb::StartsWithMagic(in)) {
       RETURN_IF_ERROR(ReadRdb(in));
-      if (OnlyEndMarkIsLeft(in)) return in.source_status();
+      if (met_unknown_type_ || OnlyEndMarkIsLeft(in)) return in.source_status();
     }
     if (std::string_view next; !in.Peek(1, &next)) return in.source_status();
     if (replay_ == nullptr) RETURN_IF_ERROR(StartReplay());
-    return replay_->Run(in, is_last && options_.allow_truncated);
+    return replay_->Run(in, DroppableTail());
   }
 
   Status StartReplay() {
-    auto replay =
-        AofReplay::Open({options_.temp_dir, options_.find_command, this, unsupported() > 0});
+    auto replay = AofReplay::Open({options_.temp_dir, options_.find_command, this,
+                                   unsupported() > 0, options_.skip_failed_commands});
     if (!replay.ok()) return replay.status();
     replay_ = std::move(*replay);
     RETURN_IF_ERROR(spool_->Finish());
@@ -150,6 +182,9 @@ class InputReader final : public Inventory {
   }
 
   Status SpoolReplayedState() {
+    if (replay_->failed_commands() > 0) {
+      OnWarning(fmt::format("commands skipped: {}", replay_->failed_commands()));
+    }
     ScratchFile file(options_.temp_dir);
     Progress progress("packing", 0);
     RETURN_IF_ERROR(replay_->WriteFile([&](std::string_view bytes) {
@@ -166,6 +201,8 @@ class InputReader final : public Inventory {
   std::optional<Spool> spool_;
   std::unique_ptr<AofReplay> replay_;
   const rdb::Input* input_ = nullptr;  // during ReadRdb
+  bool in_last_file_ = false;
+  bool met_unknown_type_ = false;
 };
 
 Status Upload(Spool& spool, Uploader& uploader) {
@@ -208,6 +245,9 @@ Status Import(const ImportOptions& options) {
   PrintSummary(fmt::format("imported {}; skipped {} expired, {} existing, {} unsupported\n",
                            CountKeys(totals.stored), totals.expired, totals.kept,
                            input.unsupported()));
+  if (totals.stored + totals.expired + totals.kept < input.keys()) {
+    PrintSummary("left out the change stream in the input; the cluster continues its own\n");
+  }
   if (totals.kept == 0 || options.keep_existing) return Status::Ok();
   const std::string name = rdb::QuoteName(totals.first_kept);
   if (options.replace)

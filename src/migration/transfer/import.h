@@ -20,6 +20,9 @@ struct ImportOptions {
   bool keep_existing = false;  // existing keys are not an error
   bool skip_unsupported = false;
   bool allow_truncated = false;
+  bool drop_unreadable_tail = false;
+  bool skip_failed_commands = false;
+  bool ignore_checksum = false;
 };
 
 // Prints a summary to standard output.

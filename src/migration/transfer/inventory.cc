@@ -41,6 +41,10 @@ Status Inventory::OnModuleData(std::string_view module) {
   return Status::Ok();
 }
 
+void Inventory::OnWarning(std::string_view message) {
+  PrintNotice(fmt::format("warning: {}", message));
+}
+
 void Inventory::ResetCounts() {
   databases_.fill({});
   libraries_ = 0;

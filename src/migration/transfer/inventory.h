@@ -17,6 +17,7 @@ class Inventory : public rdb::FileVisitor {
   Status OnLibrary(std::string_view code) override;
   Status OnUnsupported(const rdb::KeyHeader& key, std::string_view type) override;
   Status OnModuleData(std::string_view module) override;
+  void OnWarning(std::string_view message) override;
 
   // Forgets all but the unsupported keys.
   void ResetCounts();
