@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <thread>
+#include <utility>
 
 #include "base/log.h"
 #include "base/parse.h"
@@ -24,6 +25,11 @@ constexpr milliseconds kMaxRetryDelay(1000);
 constexpr size_t kReplicationIdBytes = 40;
 // Valkey chooses the RDB format by the version that its replica reports.
 constexpr std::string_view kValkeyVersion = "9.1.0";
+
+// FAILOVER promotes the first replica whose acknowledged offset equals the master's, so this one
+// never reports an offset at which a command ends. WAIT still counts it, because WAIT appends a
+// GETACK to the stream. No command is one byte long, so 1 claims nothing.
+uint64_t IneligibleOffset(uint64_t committed) { return committed == 0 ? 1 : committed - 1; }
 
 // One connection, from attaching to the log until the first error.
 class Attempt {
@@ -169,7 +175,9 @@ class Attempt {
     if (phase_ == Phase::kSnapshot) {
       source_->SendRaw("\n");
     } else {
-      source_->Send({"REPLCONF", "ACK", std::to_string(acknowledged_offset_)});
+      const uint64_t offset =
+          is_shutting_down_ ? acknowledged_offset_ : IneligibleOffset(acknowledged_offset_);
+      source_->Send({"REPLCONF", "ACK", std::to_string(offset)});
     }
     write_status_ = source_->Flush();
   }
@@ -183,6 +191,10 @@ class Attempt {
     if (!end.ok()) {
       probe_.reset();
       return emit_({Step::Kind::kLag, {}, 0, Step::kUnknownLag});
+    }
+    // Only a new connection takes back an exact acknowledgement.
+    if (std::exchange(is_shutting_down_, end->is_shutting_down) && !end->is_shutting_down) {
+      return Status::IoError("the source has cancelled its shutdown");
     }
     return emit_({Step::Kind::kLag, {}, end->offset, std::max(end->offset, committed) - committed});
   }
@@ -208,6 +220,8 @@ class Attempt {
   Progress progress_;  // where the stream starts
   Phase phase_ = Phase::kHandshake;
   bool has_streamed_ = false;
+  // SHUTDOWN pauses writes until all replicas have acknowledged the exact offset.
+  bool is_shutting_down_ = false;
   std::unique_ptr<client::Client> source_;
   std::unique_ptr<client::Client> probe_;
   Status write_status_;

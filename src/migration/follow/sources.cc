@@ -48,12 +48,13 @@ Result<Position> ProbeSource(client::Client* source, std::string_view slots) {
       return Status::Corruption("the Redis Cluster was resharded during the import");
     }
   }
-  const Result<resp::Value> info = source->Call({"INFO", "replication"});
+  const Result<resp::Value> info = source->Call({"INFO"});
   RETURN_IF_ERROR(info.status());
   Position position = {std::string(client::InfoField(info->text, "master_replid"))};
   if (!ParseUint64(client::InfoField(info->text, "master_repl_offset"), &position.offset)) {
     return Status::IoError("INFO replication has no master_repl_offset");
   }
+  position.is_shutting_down = !client::InfoField(info->text, "shutdown_in_milliseconds").empty();
   return position;
 }
 

@@ -36,6 +36,7 @@ inline constexpr size_t kMaxControlReplyBytes = 4 << 20;
 struct Position {
   std::string replication_id;
   uint64_t offset = 0;
+  bool is_shutting_down = false;
 };
 
 // The end of the source's replication stream. kCorruption: a merged source no longer has `slots`.
