@@ -16,6 +16,7 @@ namespace metastore::cli {
   X(kBackup)                     \
   X(kRestore)                    \
   X(kLog)                        \
+  X(kMigrate)                    \
   X(kImport)                     \
   X(kExport)                     \
   X(kCompare)                    \

@@ -26,17 +26,41 @@ class Comparison {
       : source_(source), target_(target), options_(options) {}
 
   Result<Totals> Run() {
-    std::set<uint64_t> databases = {0};
-    for (Dataset* side : {source_, target_}) RETURN_IF_ERROR(side->ListDatabases(&databases));
-    for (const uint64_t db : databases) RETURN_IF_ERROR(CompareDatabase(db));
+    RETURN_IF_ERROR(options_.only_keys != nullptr ? CompareListedKeys() : CompareAllKeys());
     RETURN_IF_ERROR(CompareLibraries());
     return totals_;
   }
 
  private:
-  Status CompareDatabase(uint64_t db) {
+  Status CompareAllKeys() {
+    std::set<uint64_t> databases = {0};
+    for (Dataset* side : {source_, target_}) RETURN_IF_ERROR(side->ListDatabases(&databases));
+    for (const uint64_t db : databases) RETURN_IF_ERROR(CompareDatabase(db));
+    return Status::Ok();
+  }
+
+  Status CompareListedKeys() {
+    for (const auto& [db, keys] : *options_.only_keys) {
+      RETURN_IF_ERROR(Select(db));
+      Dataset::Keys batch;
+      for (const std::string& key : keys) {
+        batch.push_back(key);
+        if (batch.size() == kKeysPerRead) RETURN_IF_ERROR(OnNewKeys(std::exchange(batch, {})));
+      }
+      RETURN_IF_ERROR(OnNewKeys(batch));
+      RETURN_IF_ERROR(ReportSuspects());
+    }
+    return Status::Ok();
+  }
+
+  Status Select(uint64_t db) {
     db_ = db;
     for (Dataset* side : {source_, target_}) RETURN_IF_ERROR(side->Select(db));
+    return Status::Ok();
+  }
+
+  Status CompareDatabase(uint64_t db) {
+    RETURN_IF_ERROR(Select(db));
     RETURN_IF_ERROR(
         source_->Scan(options_.pattern, [this](const auto& keys) { return OnNewKeys(keys); }));
     RETURN_IF_ERROR(
@@ -62,6 +86,7 @@ class Comparison {
   }
 
   Status FindSuspects(const Dataset::Keys& keys) {
+    if (options_.check) RETURN_IF_ERROR(options_.check());
     const auto source = source_->Read(keys, Depth::kEverything);
     RETURN_IF_ERROR(source.status());
     const auto target = target_->Read(keys, Depth::kEverything);
@@ -84,6 +109,7 @@ class Comparison {
       RETURN_IF_ERROR(FindSuspects(keys));
     }
     for (const auto& [key, difference] : std::exchange(suspects_, {})) {
+      if (options_.on_different_key) options_.on_different_key(db_, key);
       Report(fmt::format("db {} key {}: {}", db_, Quoted(key), difference));
     }
     return Status::Ok();

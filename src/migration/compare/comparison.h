@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <string>
 
 #include "migration/compare/dataset.h"
@@ -16,12 +17,19 @@ struct Totals {
   uint64_t differences = 0;
 };
 
+using KeysByDatabase = std::map<uint64_t, Dataset::Keys>;
+
 struct Options {
   std::string pattern = "*";
   int64_t ttl_tolerance_ms = 1000;
   // Receives one printable line for each difference.
   std::function<void(const std::string&)> on_difference;
   std::function<void(const Totals&)> on_progress;
+  // The rest is optional. These keys are compared instead of all that match the pattern.
+  const KeysByDatabase* only_keys = nullptr;
+  std::function<void(uint64_t db, const std::string& key)> on_different_key;
+  // Called before each batch of keys. A failure ends the comparison.
+  std::function<Status()> check;
 };
 
 Result<Totals> Compare(Dataset* source, Dataset* target, const Options& options);

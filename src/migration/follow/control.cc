@@ -37,7 +37,6 @@ bool IsHostName(std::string_view host) {
 // Any node may come to lead, but CONFIG SET has changed only this one. Credentials from the
 // configuration file stay out of the log.
 void AdoptNodeOptions(const Node& node, Plan* plan) {
-  plan->uses_tls |= node.UsesTls();
   const client::Endpoint now = node.defaults();
   const bool changed =
       now.user != node.defaults_at_start.user || now.password != node.defaults_at_start.password;
@@ -136,8 +135,9 @@ Status CatchUp(const Node& node, const Import& started, size_t source) {
 
 }  // namespace
 
-Result<std::string> StartImport(const Node& node, Plan plan, bool whole_cluster) {
+Result<std::string> StartImport(const Node& node, Plan plan, bool whole_cluster, bool plaintext) {
   RETURN_IF_ERROR(RequireMachineVersion(node.log));
+  plan.uses_tls |= !plaintext && node.UsesTls();
   AdoptNodeOptions(node, &plan);
   if (const Status found = whole_cluster ? Discover(node, &plan) : Status::Ok(); !found.ok()) {
     return Custom("ERR cannot follow the Redis Cluster: " + Printable(found.message()));

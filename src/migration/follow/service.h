@@ -31,6 +31,9 @@ class Service {
   void Start();
   void Stop();
 
+  // The identity that all members share. Any thread.
+  const std::string& cluster() const { return node_.cluster; }
+
   // Runs the command and answers the ticket of LocalContext::AnswerLater. I/O role.
   void Run(Queue queue, Command command, replica::Lane lane, uint64_t ticket);
 

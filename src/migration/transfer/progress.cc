@@ -22,8 +22,8 @@ bool OnTerminal() {
 
 }  // namespace
 
-Progress::Progress(std::string phase, uint64_t total_bytes)
-    : phase_(std::move(phase)), total_bytes_(total_bytes) {}
+Progress::Progress(std::string phase, uint64_t total, Unit unit)
+    : phase_(std::move(phase)), total_(total), unit_(unit) {}
 
 Progress::~Progress() {
   if (!OnTerminal()) return;
@@ -31,24 +31,26 @@ Progress::~Progress() {
   std::fputc('\n', stderr);
 }
 
-void Progress::Add(uint64_t bytes) {
-  done_bytes_ += bytes;
+void Progress::Add(uint64_t amount) {
+  done_ += amount;
   if (Time::now() - shown_ >= std::chrono::milliseconds(OnTerminal() ? 100 : 10'000)) Show();
 }
 
 void Progress::Show() {
   shown_ = Time::now();
   const double seconds = std::max(std::chrono::duration<double>(shown_ - start_).count(), 1e-3);
-  const auto per_second = static_cast<uint64_t>(static_cast<double>(done_bytes_) / seconds);
+  const auto per_second = static_cast<uint64_t>(static_cast<double>(done_) / seconds);
   std::string line = fmt::format("{:<10}", phase_);
-  if (total_bytes_ > 0) {
-    const uint64_t percent = 100 * std::min(done_bytes_, total_bytes_) / total_bytes_;
+  if (total_ > 0) {
+    const uint64_t percent = 100 * std::min(done_, total_) / total_;
     line += fmt::format("[{:<{}}] {:3}% ", std::string(percent * kBarWidth / 100, '#'), kBarWidth,
                         percent);
   }
-  line += fmt::format("{}, {}/s", backup::FormatSize(done_bytes_), backup::FormatSize(per_second));
-  if (done_bytes_ < total_bytes_ && per_second > 0) {
-    line += fmt::format(", {} s left", (total_bytes_ - done_bytes_) / per_second + 1);
+  line += unit_ == Unit::kKeys
+              ? fmt::format("{} keys, {}/s", done_, per_second)
+              : fmt::format("{}, {}/s", backup::FormatSize(done_), backup::FormatSize(per_second));
+  if (done_ < total_ && per_second > 0) {
+    line += fmt::format(", {} s left", (total_ - done_) / per_second + 1);
   }
   std::fputs((OnTerminal() ? kEraseLine + line : line + "\n").c_str(), stderr);
 }

@@ -10,21 +10,24 @@ namespace metastore::transfer {
 
 class Progress {
  public:
+  enum class Unit : uint8_t { kBytes, kKeys };
+
   // A total of 0 is unknown.
-  Progress(std::string phase, uint64_t total_bytes);
+  Progress(std::string phase, uint64_t total, Unit unit = Unit::kBytes);
   ~Progress();
   Progress(const Progress&) = delete;
   Progress& operator=(const Progress&) = delete;
 
-  void Add(uint64_t bytes);
+  void Add(uint64_t amount);
 
  private:
   using Time = std::chrono::steady_clock;
   void Show();
 
   const std::string phase_;
-  const uint64_t total_bytes_;
-  uint64_t done_bytes_ = 0;
+  const uint64_t total_;
+  const Unit unit_;
+  uint64_t done_ = 0;
   const Time::time_point start_ = Time::now();
   Time::time_point shown_ = start_;
 };

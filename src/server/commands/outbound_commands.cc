@@ -67,6 +67,7 @@ Status ReplicaOf(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
   source.host = args[1];
   if (!ParseRemotePort(args[2], &source.port)) return Custom("ERR Invalid master port");
   bool whole_cluster = false;
+  bool plaintext = false;
   for (size_t i = 3; i < args.size(); ++i) {
     if (EqualsIgnoreCase(args[i], "FLUSH")) {
       plan.flush = true;
@@ -74,6 +75,8 @@ Status ReplicaOf(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
       whole_cluster = true;
     } else if (EqualsIgnoreCase(args[i], "TLS")) {
       plan.uses_tls = true;
+    } else if (EqualsIgnoreCase(args[i], "NOTLS")) {
+      plaintext = true;
     } else if (EqualsIgnoreCase(args[i], "SNI") && i + 1 < args.size()) {
       plan.uses_tls = true;
       plan.server_name = args[++i];
@@ -81,9 +84,11 @@ Status ReplicaOf(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
       return Status(Code::kSyntax);
     }
   }
-  return RunOutbound(ctx, Service::Queue::kControl, [plan, whole_cluster](const auto& node) {
-    return follow::StartImport(node, plan, whole_cluster);
-  });
+  if (plaintext && plan.uses_tls) return Status(Code::kSyntax);
+  return RunOutbound(ctx, Service::Queue::kControl,
+                     [plan, whole_cluster, plaintext](const auto& node) {
+                       return follow::StartImport(node, plan, whole_cluster, plaintext);
+                     });
 }
 
 // Returns the arguments that are keys. The handler and the ACL check must agree on them.
@@ -162,12 +167,12 @@ constexpr CommandSpec MigrateRow() {
 }
 
 constexpr CommandSpec kTable[] = {
-    ReplicaOfRow("replicaof args((host port:integer [FLUSH] [CLUSTER] [TLS] [SNI name] "
+    ReplicaOfRow("replicaof args((host port:integer [FLUSH] [CLUSTER] [TLS] [NOTLS] [SNI name] "
                  "[authentication(AUTH password|AUTH2 (username password))])|(NO (ONE) [FORCE]))",
                  "5.0.0")
         .Since(engine::kMigration)
         .Redacts(IsRemoteSecret),
-    ReplicaOfRow("slaveof args((host port:integer [FLUSH] [CLUSTER] [TLS] [SNI name] "
+    ReplicaOfRow("slaveof args((host port:integer [FLUSH] [CLUSTER] [TLS] [NOTLS] [SNI name] "
                  "[authentication(AUTH password|AUTH2 (username password))])|(NO (ONE) [FORCE]))",
                  "1.0.0")
         .Since(engine::kMigration)

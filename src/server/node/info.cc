@@ -18,6 +18,7 @@
 #include "machine/evict/limit.h"
 #include "machine/evict/node_state.h"
 #include "machine/feature.h"
+#include "migration/follow/service.h"
 #include "replica/jobs/board.h"
 #include "replica/scripts/supervisor.h"
 #include "server/consistency/local_reads.h"
@@ -380,6 +381,7 @@ void RaftSection(const Source& s, Text* out) {
   out->Field("raft_id", info.id);
   out->Field("raft_leader", info.leader);
   out->Field("raft_term", info.term);
+  if (s.server.outbound != nullptr) out->Field("raft_cluster_id", s.server.outbound->cluster());
   out->Field("raft_commit_index", info.commit_index);
   out->Field("raft_applied_index", info.applied_index);
   out->Field("raft_staleness_ms", StalenessMs(s.server).value_or(-1));

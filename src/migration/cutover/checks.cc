@@ -1,0 +1,93 @@
+#include "migration/cutover/checks.h"
+
+#include <fmt/core.h>
+
+#include <set>
+#include <string>
+
+#include "base/parse.h"
+#include "client/server_info.h"
+#include "migration/transfer/progress.h"
+
+namespace metastore::cutover {
+namespace {
+
+using client::InfoField;
+
+constexpr uint64_t kTargetDatabases = 16;
+constexpr uint64_t kAdvisedBacklogBytes = 16 << 20;
+
+Status CheckDatabases(const Server& master) {
+  for (const std::string& line : SplitAtAny(master.info, "\r\n")) {
+    if (!line.starts_with("db")) continue;
+    const uint64_t db = NumberIn(line.substr(2, line.find(':') - 2));
+    if (db < kTargetDatabases) continue;
+    return Status::InvalidArgument(
+        fmt::format("{} has keys in database {}, and metaStore has {} databases; move them first",
+                    master.endpoint.Name(), db, kTargetDatabases));
+  }
+  return Status::Ok();
+}
+
+// The warnings are advice, so a server that refuses a question just causes none.
+void FindMissingCommands(Remote* master, Remote* target, std::set<std::string>* warnings) {
+  constexpr std::string_view kPrefix = "cmdstat_";
+  const Result<resp::Value> statistics = master->Call({"INFO", "commandstats"});
+  if (!statistics.ok()) return;
+  for (const std::string& line : SplitAtAny(statistics->text, "\r\n")) {
+    if (!line.starts_with(kPrefix)) continue;
+    const std::string name = line.substr(kPrefix.size(), line.find_first_of("|:") - kPrefix.size());
+    const Result<resp::Value> known = target->Call({"COMMAND", "INFO", name});
+    if (known.ok() && known->children.size() == 1 && known->children[0].IsNull()) {
+      warnings->insert(fmt::format("the source has run '{}', which metaStore lacks", name));
+    }
+  }
+}
+
+void FindMissingUsers(Remote* master, Remote* target, std::set<std::string>* warnings) {
+  const Result<resp::Value> wanted = master->Call({"ACL", "USERS"});
+  const Result<resp::Value> present = target->Call({"ACL", "USERS"});
+  if (!wanted.ok() || !present.ok()) return;
+  std::set<std::string> missing;
+  for (const resp::Value& user : wanted->children) missing.insert(user.text);
+  for (const resp::Value& user : present->children) missing.erase(user.text);
+  for (const std::string& user : missing) {
+    std::string quoted;
+    resp::AppendQuoted(user, &quoted);
+    warnings->insert("the target lacks the ACL user " + quoted + "; users are not copied");
+  }
+}
+
+}  // namespace
+
+Status CheckTarget(Remote* target) {
+  const Result<std::string> info = target->Info();
+  RETURN_IF_ERROR(info.status());
+  if (InfoField(*info, "metastore_version").empty()) {
+    return Status::InvalidArgument("the target " + target->name() +
+                                   " is not a metaStore node; name the source first");
+  }
+  const Result<resp::Value> raft = target->Call({"INFO", "raft"});
+  RETURN_IF_ERROR(raft.status());
+  if (!InfoField(raft->text, "raft_cluster_id").empty()) return Status::Ok();
+  return Status::InvalidArgument("the target " + target->name() +
+                                 " runs an older version of metaStore; upgrade it first");
+}
+
+Status CheckSource(const Deployment& source, Remote* target) {
+  std::set<std::string> warnings;
+  for (const Server* master : source.Masters()) {
+    RETURN_IF_ERROR(CheckDatabases(*master));
+    Remote remote(master->endpoint);
+    FindMissingCommands(&remote, target, &warnings);
+    FindMissingUsers(&remote, target, &warnings);
+    if (NumberIn(InfoField(master->info, "repl_backlog_size")) < kAdvisedBacklogBytes) {
+      warnings.insert(
+          "the source's repl-backlog-size is below 16mb, so a broken link may need a new snapshot");
+    }
+  }
+  for (const std::string& warning : warnings) transfer::PrintNotice("Warning: " + warning + ".");
+  return Status::Ok();
+}
+
+}  // namespace metastore::cutover
