@@ -137,7 +137,6 @@ void HttpResponse::ConvertErrorToEventStream() {
   content_type = kEventStreamType;
   // It has no ID, so the client keeps its position.
   body = "retry: 1000\nevent: error\ndata: " + body + '\n';
-  if (headers.find("Cache-Control:") == std::string::npos) AddHeader("Cache-Control", "no-store");
 }
 
 void HttpResponse::AddHeader(std::string_view name, std::string_view value) {
