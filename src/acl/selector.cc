@@ -116,14 +116,13 @@ void Selector::RestoreRule(std::string_view rule, CommandFinder find) {
   commands_.push_back(std::move(unknown));
 }
 
-// "~pattern", or "%R~", "%W~" and "%RW~" before it.
+// "~pattern", or "%R~", "%W~" and "%RW~" before it. Without the tilde, the pattern is empty.
 Status Selector::SetKeyRule(std::string_view rule) {
   if (all_keys_) return Useless("allkeys", "resetkeys", "patterns");
   uint8_t access = kMayRead | kMayWrite;
-  const size_t tilde = rule.find('~');
+  const size_t tilde = std::min(rule.find('~'), rule.size());
   if (rule[0] == '%') {
     access = 0;
-    if (tilde == rule.npos) return BadSyntax();
     for (char letter : rule.substr(1, tilde - 1)) {
       const char lower = ToLowerAscii(letter);
       const uint8_t added = lower == 'r' ? kMayRead : lower == 'w' ? kMayWrite : 0;
@@ -132,7 +131,7 @@ Status Selector::SetKeyRule(std::string_view rule) {
     }
     if (access == 0) return BadSyntax();
   }
-  const std::string_view pattern = rule.substr(tilde + 1);
+  const std::string_view pattern = rule.substr(std::min(tilde + 1, rule.size()));
   if (HasSpaces(pattern)) return BadSyntax();
   const auto same = std::ranges::find(keys_, pattern, &KeyRule::pattern);
   if (same != keys_.end()) {

@@ -71,7 +71,8 @@ Status Scheduler::AwaitReadBarrier() {
       [answer](bool granted) { *answer = granted ? Answer::kGranted : Answer::kRefused; });
   while (*answer == Answer::kNone) RETURN_IF_ERROR(job_->Sleep(kBarrierPollNs));
   if (*answer == Answer::kGranted) return Status::Ok();
-  return {Code::kUnavailable, "there is no quorum, so this node's data may be stale"};
+  return {Code::kUnavailable,
+          "this node has no quorum or is still catching up, so its data may be stale"};
 }
 
 Status Scheduler::BackUp(const Repository& repository) {

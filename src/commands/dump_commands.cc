@@ -5,6 +5,7 @@
 #include "commands/core/rows.h"
 #include "rdb/rdb.h"
 #include "rdb/rdb_format.h"
+#include "types/core/expiry_counts.h"
 #include "types/core/key_uses.h"
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"
@@ -97,6 +98,7 @@ Status Restore(WriteContext& ctx, Args args, resp::Writer& reply) {
     types::WritableKey old(ctx.txn(), ctx.db(), key);
     const bool existed = old.found() != nullptr;
     old.Delete();
+    types::CountExpired(ctx.txn(), {.keys = 1});
     if (existed) Notify(ctx, engine::kNotifyGeneric, "del", key);
   } else {
     value->Store(ctx.txn(), ctx.db(), key, deadline_ms);

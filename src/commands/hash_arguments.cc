@@ -81,7 +81,9 @@ Result<FieldOptions> ParseFieldOptions(Args args, const engine::View& view, bool
     const std::string_view word = args[i];
     if (EqualsIgnoreCase(word, "FIELDS")) {
       if (!options.fields.empty()) return RepeatedFields();
-      if (i + 2 >= args.size()) return errors::WrongArity(command);
+      // From state machine 10, a count without fields gets the errors of TakeFieldList.
+      const size_t needed = view.machine_version() >= engine::kBoundedWork ? 1 : 2;
+      if (i + needed >= args.size()) return errors::WrongArity(command);
       RETURN_IF_ERROR(
           TakeFieldList(args, &i, sets ? 2 : 1, "ERR invalid number of fields", &options.fields));
     } else if (const auto unit = ExpireUnitOf(word); unit || EqualsIgnoreCase(word, no_time)) {

@@ -13,6 +13,7 @@
 #include "commands/core/notify.h"
 #include "commands/core/rows.h"
 #include "commands/hash_arguments.h"
+#include "types/core/expiry_counts.h"
 #include "types/hash.h"
 
 namespace metastore::commands {
@@ -148,11 +149,30 @@ bool ReplyField(const WritableHash& hash, std::string_view field, resp::Writer& 
   return exists;
 }
 
+// Deletes the expired ones among the fields that a command names, each followed by `width` - 1
+// other arguments, so that the key goes with its last field. True: the hash was saved, and the
+// command must start again.
+bool DeleteNamedExpired(WriteContext& ctx, std::string_view key, WritableHash& hash, Args fields,
+                        size_t width = 1) {
+  if (!ctx.Has(engine::kBoundedWork) || !ctx.txn().Expired(hash.field_deadline_ms())) return false;
+  const uint64_t size = hash.size();
+  for (size_t i = 0; i < fields.size(); i += width) {
+    std::optional<int64_t> deadline_ms;
+    if (!hash.GetDeadline(fields[i], &deadline_ms) && deadline_ms) hash.Erase(fields[i]);
+  }
+  if (hash.size() == size) return false;
+  types::CountExpired(ctx.txn(), {.fields = size - hash.size()});
+  hash.Save();
+  NotifyRemoval(ctx, engine::kNotifyHash, "hexpired", key);
+  return true;
+}
+
 Status HGetDel(WriteContext& ctx, Args args, resp::Writer& reply) {
   Result<WritableHash> hash = WritableHash::Open(ctx.txn(), ctx.db(), args[1]);
   if (!hash.ok()) return hash.status();
   const Result<Args> fields = ParseFields(args);
   if (!fields.ok()) return fields.status();
+  if (DeleteNamedExpired(ctx, args[1], *hash, *fields)) return HGetDel(ctx, args, reply);
   bool changed = false;
   reply.Array(fields->size());
   for (std::string_view field : *fields) {
@@ -173,6 +193,8 @@ Status HDel(WriteContext& ctx, Args args, resp::Writer& reply) {
   for (std::string_view field : args.subspan(2)) erased += hash->Erase(field) ? 1 : 0;
   // Fields that had expired are gone without being counted.
   if (hash->size() != size) {
+    const uint64_t expired = size - hash->size() - static_cast<uint64_t>(erased);
+    if (expired > 0) types::CountExpired(ctx.txn(), {.fields = expired});
     hash->Save();
     NotifyRemoval(ctx, engine::kNotifyHash, erased > 0 ? "hdel" : "hexpired", args[1]);
   }
@@ -233,12 +255,15 @@ Status HRandField(ReadContext& ctx, Args args, resp::Writer& reply) {
 
 Status HScan(ReadContext& ctx, Args args, resp::Writer& reply) {
   const auto scan = [&](const Hash& hash, uint64_t cursor, ScanOptions& options, ScanPage& page) {
-    return hash.Scan(cursor, options.count, [&](std::string_view field, std::string_view value) {
-      if (!options.Match(ctx.view(), field)) return true;
-      page.Hold(field);
-      if (!options.novalues) page.Hold(value);
-      return true;
-    });
+    const bool whole =
+        IsScannedWhole(ctx, types::HashEncoding(hash.header(), ctx.encoding_limits()));
+    return hash.Scan(whole ? 0 : cursor, whole ? UINT64_MAX : options.count,
+                     [&](std::string_view field, std::string_view value) {
+                       if (!options.Match(ctx.view(), field)) return true;
+                       page.Hold(field);
+                       if (!options.novalues) page.Hold(value);
+                       return true;
+                     });
   };
   return ScanCollection(ctx, args, ScanExtra::kNovalues, Find, scan, reply);
 }
@@ -262,6 +287,9 @@ Status ExpireFields(WriteContext& ctx, Args args, ExpireUnit unit, std::string_v
   if (!hash.ok()) return hash.status();
   const Result<ExpireFieldsOptions> options = ParseExpireFields(args, unit, ctx.txn(), command);
   if (!options.ok()) return options.status();
+  if (DeleteNamedExpired(ctx, args[1], *hash, options->fields)) {
+    return ExpireFields(ctx, args, unit, command, reply);
+  }
   if (hash->size() == 0) {
     ReplyNoFields(options->fields.size(), reply);
     return Status::Ok();
@@ -311,6 +339,7 @@ Status HPersist(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (!hash.ok()) return hash.status();
   Result<Args> fields = ParseFields(args);
   if (!fields.ok()) return fields.status();
+  if (DeleteNamedExpired(ctx, args[1], *hash, *fields)) return HPersist(ctx, args, reply);
   bool changed = false;
   reply.Array(fields->size());
   for (std::string_view field : *fields) {
@@ -337,6 +366,7 @@ Status HGetEx(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (!hash.ok()) return hash.status();
   const Result<FieldOptions> options = ParseGetFields(args, ctx.txn());
   if (!options.ok()) return options.status();
+  if (DeleteNamedExpired(ctx, args[1], *hash, options->fields)) return HGetEx(ctx, args, reply);
   bool changed = false;
   reply.Array(options->fields.size());
   for (std::string_view field : options->fields) {
@@ -371,6 +401,9 @@ Status HSetEx(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (!options.ok()) return options.status();
   Result<WritableHash> hash = WritableHash::Open(ctx.txn(), ctx.db(), args[1]);
   if (!hash.ok()) return hash.status();
+  if (DeleteNamedExpired(ctx, args[1], *hash, options->fields, /*width=*/2)) {
+    return HSetEx(ctx, args, reply);
+  }
   const bool sets = ConditionsHold(*hash, *options);
   reply.Integer(sets);
   if (!sets) return Status::Ok();
@@ -387,6 +420,7 @@ Status HSetEx(WriteContext& ctx, Args args, resp::Writer& reply) {
     }
   }
   hash->Save();
+  if (expired) types::CountExpired(ctx.txn(), {.fields = options->fields.size() / 2});
   if (expired && !existed) ctx.events().NotifyNew(ctx.db(), args[1]);
   Notify(ctx, engine::kNotifyHash, "hset", args[1]);
   if (options->deadline_ms) {

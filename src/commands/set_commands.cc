@@ -120,10 +120,12 @@ Status SMembers(ReadContext& ctx, Args args, resp::Writer& reply) {
 Status SScan(ReadContext& ctx, Args args, resp::Writer& reply) {
   const auto find = [](ReadContext& in, auto key) { return Find(in.view(), in.db(), key); };
   const auto scan = [&](const Set& set, uint64_t cursor, ScanOptions& options, ScanPage& page) {
-    return set.Scan(cursor, options.count, [&](std::string_view member) {
-      if (options.Match(ctx.view(), member)) page.Hold(member);
-      return true;
-    });
+    const bool whole = IsScannedWhole(ctx, types::SetEncoding(set.header(), ctx.encoding_limits()));
+    return set.Scan(whole ? 0 : cursor, whole ? UINT64_MAX : options.count,
+                    [&](std::string_view member) {
+                      if (options.Match(ctx.view(), member)) page.Hold(member);
+                      return true;
+                    });
   };
   return ScanCollection(ctx, args, ScanExtra::kNone, find, scan, reply);
 }

@@ -330,14 +330,19 @@ std::string ScannedScore(double score, bool compact) {
 Status ZScan(ReadContext& ctx, Args args, resp::Writer& reply) {
   const auto scan = [&](const SortedSet& set, uint64_t cursor, ScanOptions& options,
                         ScanPage& page) {
-    const bool compact =
-        types::SortedSetEncoding(set.header(), ctx.encoding_limits()) == "listpack";
-    return set.Scan(cursor, options.count, [&](std::string_view member, double score) {
+    const std::string_view encoding = types::SortedSetEncoding(set.header(), ctx.encoding_limits());
+    const bool compact = encoding == "listpack";
+    const auto visit = [&](std::string_view member, double score) {
       if (!options.Match(ctx.view(), member)) return true;
       page.Hold(member);
       if (!options.novalues) page.elements.push_back(ScannedScore(score, compact));
       return true;
-    });
+    };
+    if (!set.header().spread() || !IsScannedWhole(ctx, encoding)) {
+      return set.Scan(cursor, options.count, visit);
+    }
+    set.ForEach(visit);
+    return uint64_t{0};
   };
   const ScanExtra extra = ctx.Has(engine::kCurrentRedis) ? ScanExtra::kNoscores : ScanExtra::kNone;
   return ScanCollection(ctx, args, extra, Find, scan, reply);

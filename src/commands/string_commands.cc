@@ -10,6 +10,7 @@
 #include "commands/core/notify.h"
 #include "commands/core/rows.h"
 #include "commands/string_handlers.h"
+#include "types/core/expiry_counts.h"
 #include "types/string.h"
 
 namespace metastore::commands {
@@ -128,6 +129,7 @@ Status Set(WriteContext& ctx, Args args, resp::Writer& reply) {
       types::SetString(ctx.txn(), ctx.db(), args[1], args[2], options);
   if (!outcome.ok()) return outcome.status();
   if (outcome->stored && !expired) NotifySet(ctx, args[1], options.deadline_ms);
+  if (outcome->stored && expired) types::CountExpired(ctx.txn(), {.keys = 1});
   if (outcome->stored && deletes) Notify(ctx, engine::kNotifyGeneric, "del", args[1]);
   if (options.want_old ? outcome->old.has_value() : outcome->stored) {
     options.want_old ? reply.Bulk(*outcome->old) : reply.Ok();
@@ -279,6 +281,7 @@ Status MSetEx(WriteContext& ctx, Args args, resp::Writer& reply) {
     if (options.deadline_ms) Notify(ctx, engine::kNotifyGeneric, "expire", args[i]);
     Notify(ctx, engine::kNotifyString, "set", args[i]);
     if (ctx.txn().Expired(options.deadline_ms)) {
+      types::CountExpired(ctx.txn(), {.keys = 1});
       Notify(ctx, engine::kNotifyExpired, "expired", args[i]);
     }
   }

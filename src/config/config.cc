@@ -9,6 +9,7 @@
 #include "config/config_file.h"
 #include "config/environment.h"
 #include "config/flags.h"
+#include "config/inert_options.h"
 #include "config/option_values.h"
 #include "config/options.h"
 
@@ -132,7 +133,16 @@ std::vector<Config::Pair> Config::Get(std::span<const std::string_view> patterns
     }
   }
   for (const FixedOption& option : FixedOptions()) {
-    if (wanted(option.name)) pairs.emplace_back(option.name, option.value);
+    if (!wanted(option.name) || FindInertOption(option.name) != nullptr) continue;
+    pairs.emplace_back(option.name, option.value);
+  }
+  MutexLock lock(mutex_);
+  for (const InertOption& option : InertOptions()) {
+    const auto set = inert_values_.find(option.name);
+    for (std::string_view name : {option.name, option.alias}) {
+      if (name.empty() || !wanted(name)) continue;
+      pairs.emplace_back(name, set == inert_values_.end() ? option.default_value : set->second);
+    }
   }
   std::sort(pairs.begin(), pairs.end());
   return pairs;
@@ -142,10 +152,17 @@ Status Config::Set(std::span<const std::pair<std::string_view, std::string_view>
                    const std::function<Status(const Settings&, const Settings&)>& publish) {
   MutexLock lock(mutex_);
   Settings written = written_;
+  InertValues inert_values = inert_values_;
   for (size_t i = 0; i < pairs.size(); ++i) {
     const auto& [name, text] = pairs[i];
     for (size_t j = 0; j < i; ++j) {
       if (EqualsIgnoreCase(pairs[j].first, name)) return SetError(name, "duplicate parameter");
+    }
+    if (const InertOption* inert = FindInertOption(name)) {
+      Result<std::string> value = inert->Parse(text);
+      if (!value.ok()) return SetError(name, value.status().message());
+      inert_values[inert->name] = std::move(*value);
+      continue;
     }
     RETURN_IF_ERROR(SetOne(name, text, &written));
     if (written.maxclients > most_clients_) {
@@ -160,6 +177,7 @@ Status Config::Set(std::span<const std::pair<std::string_view, std::string_view>
     return {Code::kReply, "ERR CONFIG SET failed - " + settings.status().message()};
   }
   if (publish) RETURN_IF_ERROR(publish(*settings_, *settings));
+  inert_values_ = std::move(inert_values);
   written_ = std::move(written);
   settings_ = std::make_shared<const Settings>(std::move(*settings));
   return Status::Ok();

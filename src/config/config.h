@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <span>
 #include <string>
@@ -76,7 +77,11 @@ class Config {
 
   std::string file_;
   std::unique_ptr<Loaded> loaded_;
+  // By InertOption::name.
+  using InertValues = std::map<std::string_view, std::string>;
+
   mutable Mutex mutex_;
+  InertValues inert_values_ GUARDED_BY(mutex_);
   Settings written_ GUARDED_BY(mutex_);  // defaults that depend on others are still 0 or empty
   std::shared_ptr<const Settings> settings_ GUARDED_BY(mutex_);  // what they amount to
   int64_t most_clients_ GUARDED_BY(mutex_) = INT64_MAX;

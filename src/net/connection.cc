@@ -194,7 +194,7 @@ void Connection::Receive() {
 std::string_view Connection::ReceiveInto(char* to, size_t room) {
   const ssize_t n = net::Receive(fd_, tls_.get(), to, room);
   if (n > 0) {
-    loop_->stats().bytes_in.Add(static_cast<uint64_t>(n));
+    loop_->stats().CountReceived(static_cast<uint64_t>(n));
     session_->bytes_in.Add(static_cast<uint64_t>(n));
     return {to, static_cast<size_t>(n)};
   }
@@ -387,7 +387,7 @@ bool Connection::Send(server::OutputBuffer* output) {
   if (n < 0 && !ShouldRetry()) Close();
   if (n <= 0) return !closed();
   output->Consume(static_cast<size_t>(n));
-  loop_->stats().bytes_out.Add(static_cast<uint64_t>(n));
+  loop_->stats().CountSent(static_cast<uint64_t>(n));
   session_->bytes_out.Add(static_cast<uint64_t>(n));
   busy_ms_ = loop_->dispatcher().now_ms();
   input_full_since_ms_ = -1;

@@ -107,7 +107,7 @@ void HttpConnection::Receive() {
   if (n < 0 && ShouldRetry()) return;
   if (n <= 0) return Close();
   const std::string_view bytes(loop_->receive_buffer(), static_cast<size_t>(n));
-  loop_->stats().bytes_in.Add(bytes.size());
+  loop_->stats().CountReceived(bytes.size());
   if (!peer_.lacks_certificate) progress_ms_ = http_->NowMs();
   input_.Append(bytes.substr(Parse(bytes)));
 }
@@ -118,7 +118,7 @@ void HttpConnection::ReadAhead() {
   if (n < 0 && ShouldRetry()) return;
   if (n < 0) return Close();
   const auto size = static_cast<size_t>(n);
-  loop_->stats().bytes_in.Add(size);
+  loop_->stats().CountReceived(size);
   if (size == 0) {
     input_ended_ = true;
   } else if (keep_alive_) {
@@ -310,7 +310,7 @@ void HttpConnection::Flush() {
     const auto sent = static_cast<size_t>(n);
     out_body_offset_ += sent - std::min(sent, out_head_.size());
     out_head_.erase(0, sent);
-    loop_->stats().bytes_out.Add(sent);
+    loop_->stats().CountSent(sent);
     progress_ms_ = http_->NowMs();
   }
   SetUnsent(out_head_.size() + out_body_.size() - out_body_offset_);

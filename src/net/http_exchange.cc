@@ -16,6 +16,7 @@
 #include "net/http_status.h"
 #include "net/io_loop.h"
 #include "net/keys/listing.h"
+#include "replica/catch_up.h"
 #include "resp/value.h"
 #include "server/consistency/local_reads.h"
 #include "server/node/metrics.h"
@@ -215,7 +216,10 @@ void HttpExchange::CheckAmbiguity() {
 void HttpExchange::ChangeMembership() {
   const bool adds = request_.method == "POST";
   if (access_.has_foreign_origin) return Finish(ForeignOriginRefusal());
-  if (!users_were_known_) return Finish(503, server::kUsersUnknownError);
+  if (!users_were_known_) {
+    return Finish(503, replica::WithActualCause(server::kUsersUnknownError,
+                                                loop_->server().replica().Info()));
+  }
   if (!Require({"raft", adds ? "add" : "remove", std::to_string(member_)})) return;
   if (request_.is_conditional())
     return Finish(400, "If-Match and If-None-Match apply only to keys");
@@ -304,7 +308,8 @@ void HttpExchange::CloseSession() {
 void HttpExchange::CheckDeadline() {
   if (http_->NowMs() < deadline_ms_) return;
   if (step_ == Step::kProbe) return FinishProbe(false);
-  Finish(HttpResponse::OfCommandError(server::kNotAppliedError));
+  Finish(HttpResponse::OfCommandError(
+      replica::WithActualCause(server::kNotAppliedError, loop_->server().replica().Info())));
 }
 
 void HttpExchange::OnReply() {

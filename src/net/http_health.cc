@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text/json.h"
+#include "replica/catch_up.h"
 
 namespace metastore::net {
 namespace {
@@ -30,6 +31,7 @@ HttpResponse HealthResponse(const replica::ReplicaInfo& info, bool read_succeede
   json.AddNumber("leader", info.leader);
   json.AddNumber("term", info.term);
   json.AddNumber("applied", info.applied_index);
+  if (!read_succeeded && replica::IsCatchingUp(info)) json.AddText("reason", "catching_up");
   if (!info.alarms.empty()) json.AddJson("alarms", JsonArray(info.alarms, AlarmJson));
   HttpResponse response = HttpResponse::Text(healthy ? 200 : 503, json.Finish());
   response.content_type = "application/json";
@@ -39,6 +41,7 @@ HttpResponse HealthResponse(const replica::ReplicaInfo& info, bool read_succeede
 HttpResponse ReadyResponse(const replica::ReplicaInfo& info, bool read_succeeded) {
   if (FailsProbes(info)) return HttpResponse::Text(503, "not ready: an alarm is raised");
   if (read_succeeded) return HttpResponse::Text(200, "ready");
+  if (replica::IsCatchingUp(info)) return HttpResponse::Text(503, "not ready: catching up");
   return HttpResponse::Text(
       503, info.leader == raft::kNoNode ? "not ready: no leader" : "not ready: reads time out");
 }

@@ -13,6 +13,7 @@
 #include "base/format.h"
 #include "base/memory_budget.h"
 #include "base/parse.h"
+#include "types/core/expiry_counts.h"
 #include "types/core/rows.h"
 
 namespace metastore::types {
@@ -414,6 +415,7 @@ FieldExpiry WritableHash::Expire(std::string_view field, int64_t deadline_ms,
   if (!met) return FieldExpiry::kConditionNotMet;
   if (txn().Expired(deadline_ms)) {
     Remove(field, old.deadline_ms);
+    CountExpired(txn(), {.fields = 1});
     return FieldExpiry::kDeleted;
   }
   Put(field, old.value, deadline_ms, old.deadline_ms);

@@ -74,7 +74,7 @@ TEST(UserTest, WrongRulesAreToldInRedissWords) {
   EXPECT_EQ(ErrorOf({"-get|x"}), "Unknown command or category name in ACL");
   EXPECT_EQ(ErrorOf({"+xinfo|nope"}), "Unknown command or category name in ACL");
   EXPECT_EQ(ErrorOf({"+xinfo|stream|x"}), "Allowing first-arg of a subcommand is not supported");
-  for (const char* rule : {"foo", "+get|", "%X~a", "%~a", "%RR~a", "%R", "~a b", "&a b", "", "on)",
+  for (const char* rule : {"foo", "+get|", "%X~a", "%~a", "%RR~a", "%", "~a b", "&a b", "", "on)",
                            "(", "(on)", "(>p)"}) {
     EXPECT_EQ(ErrorOf({rule}), "Syntax error") << rule;
   }

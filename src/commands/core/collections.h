@@ -58,6 +58,12 @@ struct ScanPage {
   std::vector<std::string> elements;
 };
 
+// Redis ignores the cursor and COUNT for a collection in a compact encoding, and programs rely on
+// getting all of it in one page.
+inline bool IsScannedWhole(const ReadContext& ctx, std::string_view encoding) {
+  return ctx.Has(engine::kBoundedWork) && encoding != "hashtable" && encoding != "skiplist";
+}
+
 // Runs "command key cursor options...". If find(ctx, key) returns a collection,
 // scan(collection, cursor, options, page) fills the page and returns the next cursor.
 template <class Find, class Scan>

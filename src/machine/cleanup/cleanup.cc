@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "base/check.h"
 #include "base/coding.h"
@@ -10,6 +11,7 @@
 #include "commands/core/write_rules.h"
 #include "engine/core/system_keys.h"
 #include "machine/cleanup_job.h"
+#include "types/core/expiry_counts.h"
 #include "types/core/keyspace.h"
 #include "types/core/logical_size.h"
 #include "types/core/reclaim_backlog.h"
@@ -122,6 +124,12 @@ void Cleanup::Apply(const Item& item, bool /*own*/, std::string* /*reply*/) {
 }
 
 void Cleanup::Load() { types::LoadCensus(txn()); }
+
+void Cleanup::EndEntry() {
+  const types::ExpiryCounts counts = std::exchange(txn().Attached<types::ExpiryCounts>(), {});
+  host().statistics.expired_keys += counts.keys;
+  host().statistics.expired_fields += counts.fields;
+}
 
 void Cleanup::AddJobs(std::vector<std::unique_ptr<jobs::Job>>* jobs) const {
   jobs->push_back(std::make_unique<CleanupJob>(

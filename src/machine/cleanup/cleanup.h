@@ -12,6 +12,7 @@ class Cleanup final : public Feature {
   std::vector<ItemType> ItemTypes() const override;
   void Apply(const Item& item, bool own, std::string* reply) override;
   void Load() override;
+  void EndEntry() override;
   void AddJobs(std::vector<std::unique_ptr<jobs::Job>>* jobs) const override;
   std::vector<RecordType> RecordTypes() const override;
 };

@@ -13,6 +13,7 @@
 #include "commands/core/keys.h"
 #include "config/config.h"
 #include "machine/coordination/prefix.h"
+#include "replica/catch_up.h"
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
 #include "server/dispatch/permissions.h"
@@ -31,6 +32,21 @@ Status Error(std::string_view line) { return errors::Custom(line); }
 
 Status BadRule(std::string_view rule, const Status& why) {
   return Error("ERR Error in ACL SETUSER modifier '" + std::string(rule) + "': " + why.message());
+}
+
+// Rewrites "%RW" as "%RW~", also within a selector, because older members know only that form.
+std::string WithTildes(std::string_view rule) {
+  const bool is_selector = rule.size() >= 2 && rule.starts_with('(');
+  std::string_view rest = is_selector ? rule.substr(1, rule.size() - 2) : rule;
+  std::string words;
+  while (!rest.empty()) {
+    const std::string_view word = rest.substr(0, rest.find(' '));
+    words += word;
+    if (word.starts_with('%') && word.find('~') == std::string_view::npos) words += '~';
+    if (word.size() < rest.size()) words += ' ';
+    rest.remove_prefix(std::min(word.size() + 1, rest.size()));
+  }
+  return is_selector ? "(" + words + ")" : words;
 }
 
 // What is no rule of any user is refused here, where the client is told which of its words it is;
@@ -56,7 +72,7 @@ Result<std::vector<std::string>> SealSetUser(Args args) {
         return BadRule(rule, set);
       }
     }
-    sealed.push_back(std::move(rule));
+    sealed.push_back(WithTildes(rule));
   }
   return sealed;
 }
@@ -226,7 +242,9 @@ Status AclLoad(LocalContext& ctx, Args, Writer&) {
   const std::string path = ctx.config().settings()->aclfile;
   if (path.empty()) return NoAclFile();
   if (ctx.in_transaction()) return Error("ERR ACL LOAD is not allowed inside a transaction");
-  if (!ctx.server().knows_users) return Error(kUsersUnknownError);
+  if (!ctx.server().knows_users) {
+    return Error(replica::WithActualCause(kUsersUnknownError, ctx.replica().Info()));
+  }
   Result<replica::BatchBuilder> batch = ctx.server().declared_users->Load(path, *ctx.NewView());
   if (!batch.ok()) return FileError(batch.status());
   const uint32_t count = batch->count();
@@ -240,7 +258,9 @@ Status AclLoad(LocalContext& ctx, Args, Writer&) {
 Status AclSave(LocalContext& ctx, Args, Writer& reply) {
   const std::string path = ctx.config().settings()->aclfile;
   if (path.empty()) return NoAclFile();
-  if (!ctx.server().knows_users) return Error(kUsersUnknownError);
+  if (!ctx.server().knows_users) {
+    return Error(replica::WithActualCause(kUsersUnknownError, ctx.replica().Info()));
+  }
   const Status saved = ctx.server().declared_users->Save(path, *ctx.NewView());
   if (!saved.ok()) return FileError(saved);
   reply.Ok();

@@ -21,12 +21,14 @@
 #include "commands/debug_replies.h"
 #include "commands/script_locals.h"
 #include "config/config.h"
+#include "replica/catch_up.h"
 #include "server/commands/admin_commands.h"
 #include "server/commands/cluster_options.h"
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
 #include "server/dispatch/permissions.h"
 #include "server/node/announced_role.h"
+#include "server/node/data_estimates.h"
 #include "server/node/info.h"
 #include "server/node/topology.h"
 #include "types/core/key_uses.h"
@@ -108,7 +110,7 @@ Status ConfigSet(LocalContext& ctx, Args args, Writer& reply) {
   for (const auto& [name, value] : pairs) {
     // Whoever reaches a node that does not know its users yet could let himself in for good.
     if (server.knows_users || !EqualsIgnoreCase(name, "requirepass")) continue;
-    return Error(std::string(kUsersUnknownError));
+    return Error(replica::WithActualCause(kUsersUnknownError, server.replica().Info()));
   }
   auto publish = [&server, args](const Settings& before, const Settings& now) {
     RETURN_IF_ERROR(CheckCacheSizes(before, now));
@@ -425,11 +427,13 @@ Status MemoryStats(LocalContext& ctx, Args, Writer& reply) {
   const std::pair<std::string_view, int64_t> fields[] = {
       {"peak.allocated", memory.peak_resident_bytes},
       {"total.allocated", memory.allocated_bytes},
+      {"startup.allocated", ctx.server().startup_memory_bytes()},
       {"replication.backlog", 0},
       {"clients.slaves", 0},
       {"clients.normal", clients},
       {"cluster.links", 0},
       {"aof.buffer", ctx.replica().Info().pending_bytes},
+      {"lua.caches", StoredScripts(*view).source_bytes},
       {"engine.memtables", engine.memtable_bytes},
       {"engine.block-cache", engine.block_cache_bytes},
       {"engine.record-cache", engine.record_cache_bytes},

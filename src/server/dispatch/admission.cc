@@ -69,6 +69,8 @@ const Command* Admission::Find(Session* session, Args args, Status* refusal) con
     }
     command = subcommand;
   }
+  // ACL LOG and CLIENT LIST name a command that is refused, too.
+  session->last_command = command;
   const commands::CommandSpec& spec = *command->spec;
   const commands::Handler& handler = spec.handler;
   // A container without a subcommand has no handler.

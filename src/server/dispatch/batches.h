@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "commands/core/command_table.h"
+#include "commands/core/slow_command.h"
 #include "engine/core/events.h"
 #include "replica/replica.h"
 #include "server/node/key_profile.h"
@@ -55,7 +56,8 @@ class Batches {
     std::vector<Queued> queued = {};
     bool track = false;      // the keys that it reads go into a client-side cache
     std::string after = {};  // pushes that stand behind the reply
-    std::unique_ptr<ProfiledRequest> profiled = {};  // while the KeyProfile is active
+    std::unique_ptr<ProfiledRequest> profiled = {};     // while the KeyProfile is active
+    std::unique_ptr<commands::SlowCommand> asked = {};  // from Ask, for the command logs
   };
   struct Batch {
     uint64_t ticket = 0;

@@ -8,6 +8,7 @@
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
 #include "machine/coordination/prefix.h"
+#include "replica/catch_up.h"
 #include "server/consistency/local_reads.h"
 #include "server/node/declared_settings.h"
 #include "server/node/declared_users.h"
@@ -200,7 +201,8 @@ Status Permissions::Check(Session* session, const Command& command, Args args) {
   if (!knows_users && (RunsInCluster(command) || ClusterOptionsVersion(command, args) != 0) &&
       !ReadsStoredState(*server_, *session, command, args)) {
     if (!has_no_answer_) return Status(Code::kBusy);
-    return errors::Custom(Hold(*session, command, args) ? kHeldError : kUsersUnknownError);
+    if (Hold(*session, command, args)) return errors::Custom(kHeldError);
+    return errors::Custom(replica::WithActualCause(kUsersUnknownError, server_->replica().Info()));
   }
   // Who has been made a user elsewhere is not told that there is none; but without a quorum the
   // operators must get in.

@@ -10,6 +10,7 @@
 #include "base/status.h"
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
+#include "replica/catch_up.h"
 #include "replica/replica.h"
 
 namespace metastore::server {
@@ -31,7 +32,8 @@ class VersionGate {
     if (version <= replica_->interest().machine_version()) return Status::Ok();
     if (clock_->BootNs() < refuse_until_ns_) {
       if (committed_) return NeedsUpgrade(what, version);
-      return commands::errors::Custom("CLUSTERDOWN no quorum; the command was not applied");
+      return commands::errors::Custom(replica::WithActualCause(
+          "CLUSTERDOWN no quorum; the command was not applied", replica_->Info()));
     }
     if (!waiting_) replica_->LogTime(lane_, kTicket);
     waiting_ = true;

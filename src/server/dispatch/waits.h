@@ -75,6 +75,7 @@ class Waits : public EventListener {
   int64_t next_deadline_ns() const;
   // That clients wait for.
   size_t keys() const { return blocked_.keys(); }
+  size_t group_keys() const { return blocked_.group_keys(); }
   size_t timed() const { return deadlines_.size(); }
 
   // The client may not say any more what it waits with.

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "config/config.h"
+#include "replica/catch_up.h"
 #include "server/node/import_report.h"
 #include "types/core/keyspace.h"
 
@@ -58,6 +59,12 @@ void AddClusterAlarms(Overview* overview) {
     alarms.push_back({"no_leader",
                       "This node knows no leader and cannot serve reads or writes. Start or "
                       "reconnect a majority of the voters."});
+  }
+  if (replica::IsFarBehind(info)) {
+    alarms.push_back(
+        {"catching_up", fmt::format("This node is catching up with the cluster and has at least {} "
+                                    "entries left to apply. Use the other nodes until it is ready.",
+                                    replica::EntriesBehind(info))});
   }
   std::string down;
   for (const MemberOverview& member : overview->members) {

@@ -129,6 +129,8 @@ StatsSnapshot Server::Stats() const {
   sum.connections_rejected -= base.connections_rejected;
   sum.bytes_in -= base.bytes_in;
   sum.bytes_out -= base.bytes_out;
+  sum.socket_reads -= base.socket_reads;
+  sum.socket_writes -= base.socket_writes;
   sum.keyspace_hits -= base.keyspace_hits;
   sum.keyspace_misses -= base.keyspace_misses;
   sum.error_replies -= base.error_replies;
@@ -151,9 +153,18 @@ StatsSnapshot Server::Stats() const {
   return sum;
 }
 
+uint64_t Server::SinceReset(const replica::ReplicaInfo& info,
+                            uint64_t replica::ReplicaInfo::*counter) const {
+  MutexLock lock(mutex_);
+  // The reset may be later than `info`.
+  return info.*counter - std::min(info.*counter, replica_baseline_.*counter);
+}
+
 void Server::ResetStats() {
   StatsSnapshot sum;
+  replica::ReplicaInfo info = replica_->Info();
   MutexLock lock(mutex_);
+  replica_baseline_ = std::move(info);
   sum.commands.resize(commands_->size());
   for (const auto& loop : loop_stats_) loop->AddTo(&sum);
   baseline_ = std::move(sum);

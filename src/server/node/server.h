@@ -107,6 +107,9 @@ class Server {
   int loops() const;
   StatsSnapshot Stats() const;
   void ResetStats();  // CONFIG RESETSTAT
+  // What one of the replica's counters has gained since then. Metrics use the counter itself.
+  uint64_t SinceReset(const replica::ReplicaInfo& info,
+                      uint64_t replica::ReplicaInfo::*counter) const;
 
   // --- CLIENT PAUSE ----------------------------------------------------------------------------
   // A later call never shortens the pause, nor weakens its mode while it lasts, as in Redis.
@@ -170,6 +173,7 @@ class Server {
   Limits limits_ GUARDED_BY(mutex_);
   std::vector<std::unique_ptr<LoopStats>> loop_stats_ GUARDED_BY(mutex_);
   StatsSnapshot baseline_ GUARDED_BY(mutex_);  // what ResetStats takes off
+  replica::ReplicaInfo replica_baseline_ GUARDED_BY(mutex_);
   std::function<void()> shutdown_hook_ GUARDED_BY(mutex_);
   std::function<Status(const Settings&)> tls_hook_ GUARDED_BY(mutex_);
   std::shared_ptr<const Users> users_ GUARDED_BY(mutex_);

@@ -18,12 +18,20 @@ void SlowLog::SetLimits(int64_t slow_ns, size_t length) {
 
 void SlowLog::AddUnlessSecret(const Session& session, const Command& command, commands::Args args,
                               int64_t ns) {
-  if ((command.spec->flags & commands::kSkipSlowlog) != 0) return;
+  const std::unique_ptr<commands::SlowCommand> shown = Redacted(command, args);
+  if (shown == nullptr) return;
+  shown->ns = ns;
+  Add(session, std::move(*shown));
+}
+
+std::unique_ptr<commands::SlowCommand> SlowLog::Redacted(const Command& command,
+                                                         commands::Args args) {
+  if ((command.spec->flags & commands::kSkipSlowlog) != 0) return nullptr;
   std::vector<std::string_view> shown(args.begin(), args.end());
   for (size_t i = 0; i < shown.size(); ++i) {
     if (IsSecret(command, args, i)) shown[i] = kRedacted;
   }
-  Add(session, commands::SlowCommand(ns, shown));
+  return std::make_unique<commands::SlowCommand>(0, shown);
 }
 
 void SlowLog::Add(const Session& session, commands::SlowCommand command) {

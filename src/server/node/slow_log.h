@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -39,6 +40,9 @@ class SlowLog {
   void Took(const Session& session, const Command& command, commands::Args args, int64_t ns) {
     if (ns >= slow_ns_.load(std::memory_order_relaxed)) AddUnlessSecret(session, command, args, ns);
   }
+  // The command as an entry shows it, for a time that is known later. Null: it is never logged.
+  static std::unique_ptr<commands::SlowCommand> Redacted(const Command& command,
+                                                         commands::Args args);
   int64_t threshold() const { return slow_ns_.load(std::memory_order_relaxed); }
   void Add(const Session& session, commands::SlowCommand command);
 

@@ -99,6 +99,9 @@ void LoopStats::AddTo(StatsSnapshot* sum) const {
   sum->output_limit_disconnections += output_limit_disconnections;
   sum->evicted_clients += evicted_clients;
   sum->blocking_keys += blocking_keys;
+  sum->group_blocking_keys += group_blocking_keys;
+  sum->socket_reads += socket_reads;
+  sum->socket_writes += socket_writes;
   sum->timed_waits += timed_waits;
   sum->commands_per_s += commands_rate_.per_s;
   sum->bytes_in_per_s += bytes_in_rate_.per_s;

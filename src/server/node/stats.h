@@ -40,6 +40,8 @@ struct StatsSnapshot {
   uint64_t connections_rejected = 0;
   uint64_t bytes_in = 0;
   uint64_t bytes_out = 0;
+  uint64_t socket_reads = 0;
+  uint64_t socket_writes = 0;
   uint64_t keyspace_hits = 0;
   uint64_t keyspace_misses = 0;
   uint64_t error_replies = 0;
@@ -48,9 +50,10 @@ struct StatsSnapshot {
   uint64_t batches = 0;
   uint64_t query_limit_disconnections = 0;
   uint64_t output_limit_disconnections = 0;
-  uint64_t evicted_clients = 0;  // by maxmemory-clients
-  uint64_t blocking_keys = 0;    // now; one counts for each loop whose clients wait for it
-  uint64_t timed_waits = 0;      // clients that are blocked with a timeout now
+  uint64_t evicted_clients = 0;      // by maxmemory-clients
+  uint64_t blocking_keys = 0;        // now; one counts for each loop whose clients wait for it
+  uint64_t group_blocking_keys = 0;  // those of them that XREADGROUP waits for
+  uint64_t timed_waits = 0;          // clients that are blocked with a timeout now
   // In the last second or so.
   uint64_t commands_per_s = 0;
   uint64_t bytes_in_per_s = 0;
@@ -75,9 +78,19 @@ class LoopStats {
   Published<uint64_t> commands_processed, connections_received, connections_rejected, bytes_in,
       bytes_out, keyspace_hits, keyspace_misses, error_replies, http_requests, turns, batches,
       query_limit_disconnections, output_limit_disconnections, evicted_clients, blocking_keys,
-      timed_waits;
+      group_blocking_keys, timed_waits, socket_reads, socket_writes;
   PublishedHistogram read_latency, write_latency;
   PerCommand& command(uint32_t index) { return commands_[index]; }
+
+  // One read from a client's socket, and one write to it.
+  void CountReceived(uint64_t bytes) {
+    socket_reads.Add(1);
+    bytes_in.Add(bytes);
+  }
+  void CountSent(uint64_t bytes) {
+    socket_writes.Add(1);
+    bytes_out.Add(bytes);
+  }
 
   // A command that ran on this loop or in the log. `argc` counts for the keys that it looked up; an
   // empty reply tells nothing of them.

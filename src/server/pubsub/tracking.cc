@@ -243,13 +243,21 @@ void Tracking::EndOfTurn() {
     told_all_ = false;
   }
   Listen();
-  if (keys_.empty()) return;
   // A loop may exceed its share as long as the node is within the limit.
   const uint64_t share = MaxKeys();
   while (keys_.size() > share &&
          static_cast<uint64_t>(server_->tracking_totals.keys) > limits_->tracking_table_max_keys) {
     Invalidate(std::string(keys_.front().name), Origin());
   }
+  SendDeferred();
+}
+
+void Tracking::SendDeferred() {
+  for (const auto& [id, bytes] : after_commit_) {
+    const auto client = clients_.find(id);
+    if (client != clients_.end()) loop_->PushTo(client->second.session, bytes);
+  }
+  after_commit_.clear();
 }
 
 void Tracking::Remember(Session* session, const commands::CommandSpec& spec, commands::Args args) {
@@ -303,6 +311,9 @@ size_t Tracking::Send(Client& client, const Push& push, const Origin& origin) {
     loop_->PushAfterReply(origin, bytes);
   } else if (loop_->OriginOf(client.last_read) == session) {
     loop_->PushAfterReply(client.last_read, bytes);
+  } else if (session->queued_wait_id != 0) {
+    // This may be the effect of its own blocked command, whose reply is a later event.
+    after_commit_.emplace_back(session->id(), bytes);
   } else {
     loop_->PushTo(session, bytes);
   }
@@ -383,6 +394,7 @@ void Tracking::EndOfCommit(uint64_t) {
       Send(client, all ? *of_all : Encode(keys), own);
     }
   }
+  SendDeferred();
 }
 
 }  // namespace metastore::server

@@ -91,6 +91,7 @@ class Tracking : public EventListener {
 
  private:
   void Listen();
+  void SendDeferred();
   struct Client {
     Session* session;
     TrackingOptions options;
@@ -132,6 +133,8 @@ class Tracking : public EventListener {
   std::map<std::string, Prefix, std::less<>> prefixes_;
   bool told_all_ = false;      // in this commit, since the last read
   bool missed_reads_ = false;  // a script has read more keys than its events could name
+  // Invalidations for blocked clients, by client ID, until the end of the commit.
+  std::vector<std::pair<uint64_t, std::shared_ptr<const std::string>>> after_commit_;
 };
 
 }  // namespace metastore::server

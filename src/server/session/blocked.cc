@@ -47,6 +47,7 @@ void BlockedClients::Add(Waiter* waiter) {
     Queue& queue = by_key_[{waiter->db, key}];
     queue.waiters.emplace(waiter->number, waiter);
     queue.readers += !waiter->blocking->takes;
+    if (waiter->blocking->needs_key && queue.consumers++ == 0) ++group_keys_;
   }
 }
 
@@ -57,6 +58,7 @@ void BlockedClients::Remove(Waiter* waiter) {
     CHECK(found != by_key_.end());
     CHECK_EQ(found->second.waiters.erase(waiter->number), 1u);
     found->second.readers -= !waiter->blocking->takes;
+    if (waiter->blocking->needs_key && --found->second.consumers == 0) --group_keys_;
     if (found->second.waiters.empty()) {
       by_key_.erase(found);
     } else if (count_ > 0) {

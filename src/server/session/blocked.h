@@ -40,6 +40,8 @@ class BlockedClients : public EventListener {
   // The replicated queues have not accepted it, so key events wake it from now on.
   void MakeLocal(Waiter* waiter);
   size_t keys() const { return by_key_.size(); }
+  // Those of them whose deletion ends a wait, which is one for a consumer group.
+  size_t group_keys() const { return group_keys_; }
 
   // Something may have come to its keys since its last try began.
   void TouchKeysOf(const Waiter& waiter);
@@ -62,7 +64,8 @@ class BlockedClients : public EventListener {
 
   struct Queue {
     std::map<uint64_t, Waiter*> waiters;
-    size_t readers = 0;  // of these, who take nothing from the others
+    size_t readers = 0;    // of these, who take nothing from the others
+    size_t consumers = 0;  // of these, who read for a consumer group
     bool touched = false;
   };
   using Queues = std::map<Key, Queue, Less>;
@@ -75,6 +78,7 @@ class BlockedClients : public EventListener {
   std::set<const Waiter*> for_locks_;
   int64_t next_refresh_ns_ = 0;
   bool refresh_due_ = false;
+  size_t group_keys_ = 0;
   size_t count_ = 0;  // of the waiters that key events wake
 };
 

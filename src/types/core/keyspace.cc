@@ -10,6 +10,7 @@
 #include "base/memory_budget.h"
 #include "engine/core/system_keys.h"
 #include "types/core/database_change.h"
+#include "types/core/expiry_counts.h"
 #include "types/core/key_uses.h"
 #include "types/core/keyspace_rows.h"
 #include "types/core/loads.h"
@@ -221,7 +222,10 @@ uint64_t VersionOf(const View& view, int db, std::string_view key) {
 
 WritableKey::WritableKey(Txn& txn, int db, std::string_view key)
     : WritableKey(txn, db == kStagingDb ? StagedKey(key) : MetaKey(PrefixOf(txn, db), key), db) {
-  if (txn_.Expired(deadline_ms_)) Expire();
+  if (txn_.Expired(deadline_ms_)) {
+    Expire();
+    CountExpired(txn_, {.keys = 1});
+  }
   if (exists_ && db_ != kStagingDb) UseRecorder::Note(meta_key_, Use::kWrite);
 }
 
