@@ -21,6 +21,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
+#include "base/ticker.h"
 #include "base/version.h"
 #include "cli/founding.h"
 #include "cli/memory_watch.h"
@@ -186,7 +187,8 @@ struct Node {
   uint64_t sector_bytes = 0;
   std::unique_ptr<engine::LogStore> log_store;
   std::atomic<bool> removed = false;
-  server::Server* admitting = nullptr;  // set before the transport runs
+  std::atomic<uint64_t> commands_per_s = 0;  // for the reports to peers
+  server::Server* admitting = nullptr;       // set before the transport runs
   std::unique_ptr<replica::Transport> transport;
   std::unique_ptr<replica::OwnedReplica> replica;
 
@@ -302,6 +304,7 @@ replica::ThreadedReplicaOptions MakeReplicaOptions(Node* node) {
   options.master_by_tls = settings.tls_cluster;
   options.find_command = server::FindCommandSpec;
   options.shared_options = [node] { return server::SharedOptions(*node->config->settings()); };
+  options.commands_per_s = [node] { return node->commands_per_s.load(); };
   options.topology.own.id = id;
   options.topology.own.name = server::NodeName(identity.cluster_id, id, identity.disk_incarnation);
   options.topology.own.host = settings.cluster_announce_ip;
@@ -454,6 +457,9 @@ int Serve(Node* node) {
     return Fail(started);
   }
   outbound.Start();
+  const Ticker throughput_watch("throughput", std::chrono::seconds(1), [node, &server] {
+    node->commands_per_s = server.Stats().commands_per_s;
+  });
   AnnounceReadiness(*node, loops);
   AwaitStopSignal(*node);
   replica->HandOver();

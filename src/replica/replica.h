@@ -48,6 +48,9 @@ struct PeerInfo {
   bool learner = false;
   bool promote = false;  // a learner that becomes a voter when it has caught up
   raft::Index next_index = 0;
+  // Unknown while the peer is silent, or if its version does not report them.
+  std::optional<uint64_t> commands_per_s = std::nullopt;
+  std::optional<int64_t> round_trip_us = std::nullopt;
 };
 
 // A condition that needs an operator.

@@ -9,6 +9,8 @@ namespace metastore::cli {
 
 // In the order of the help.
 #define METASTORE_SUBCOMMANDS(X) \
+  X(kInit)                       \
+  X(kDoctor)                     \
   X(kStatus)                     \
   X(kCheckConfig)                \
   X(kCheck)                      \

@@ -14,6 +14,14 @@ namespace {
 
 constexpr uint32_t kDigestVersion = 1;
 
+PeerGauges::Report GaugesIn(const peer::DiskState& report, raft::NodeId receiver) {
+  PeerGauges::Report gauges = {report.sent_ns(), report.commands_per_s()};
+  for (const peer::DiskState::Echo& echo : report.echoes()) {
+    if (echo.node() == receiver) gauges.echo_ns = echo.ns();
+  }
+  return gauges;
+}
+
 }  // namespace
 
 bool PeerReports::OnFrame(raft::NodeId from, const wire::Frame& frame, int64_t now_ns) {
@@ -23,6 +31,7 @@ bool PeerReports::OnFrame(raft::NodeId from, const wire::Frame& frame, int64_t n
     peer::DiskState report;
     if (!report.ParseFromArray(data, size)) return false;
     disk_reports_.OnReport(from, report.nearly_full(), now_ns);
+    gauges_.OnReport(from, GaugesIn(report, options_.self), clock_->BootNs());
     CompareClocks(from, report.wall_ms(), now_ns);
     CompareOptions(from, {report.shared_options().begin(), report.shared_options().end()});
     if (options_.sentinels != nullptr) {
@@ -64,6 +73,13 @@ std::string PeerReports::MakeReport(bool disk_nearly_full) const {
       asked->set_name(name);
       asked->set_asked_at(asked_at);
     }
+  }
+  report.set_sent_ns(clock_->BootNs());
+  if (options_.commands_per_s) report.set_commands_per_s(options_.commands_per_s());
+  for (const auto& [node, ns] : gauges_.Echoes(report.sent_ns())) {
+    peer::DiskState::Echo* echo = report.add_echoes();
+    echo->set_node(node);
+    echo->set_ns(ns);
   }
   return report.SerializeAsString();
 }

@@ -17,6 +17,7 @@
 #include "engine/core/sentinel_directory.h"
 #include "machine/divergence.h"
 #include "raft/node.h"
+#include "replica/peers/peer_gauges.h"
 #include "replica/peers/wire.h"
 #include "replica/roles/disk_room.h"
 
@@ -41,6 +42,7 @@ struct PeerReportsOptions {
       nullptr;
   engine::SentinelDirectory* sentinels = nullptr;  // null: nothing is exchanged
   raft::NodeId self = raft::kNoNode;
+  std::function<uint64_t()> commands_per_s = nullptr;  // of this node's clients
 };
 
 class PeerReports {
@@ -74,6 +76,7 @@ class PeerReports {
   uint64_t state_differs() const { return state_differs_.load(); }
   uint64_t clocks_differ() const { return clocks_differ_.load(); }
   uint64_t options_differ() const { return options_differ_.load(); }
+  const PeerGauges& gauges() const { return gauges_; }
 
  private:
   std::string MakeReport(bool disk_nearly_full) const;
@@ -92,6 +95,7 @@ class PeerReports {
   int64_t last_early_report_ns_ = 0;
   int64_t last_report_ns_ = 0;
   DiskReports disk_reports_;
+  PeerGauges gauges_;
   DivergenceWatch divergence_;
   bool found_wrong_ = false;
   // For so long the leader's state has differed and nobody could say who is right. Counted by

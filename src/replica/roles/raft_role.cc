@@ -41,7 +41,8 @@ RaftRole::RaftRole(const RaftRoleOptions& options, const Clock* clock, Transport
                       driver_->OnReport(peer, wall_ms, memory_bytes);
                     },
                 .sentinels = sentinels,
-                .self = options.driver.raft.id}),
+                .self = options.driver.raft.id,
+                .commands_per_s = options.commands_per_s}),
       promise_(host->GetRecord(kPromiseRecord), options.driver.raft.election_ticks),
       history_watch_(options.driver.raft.id, options.require_all_founders, clock->BootNs()) {
   using enum wire::FrameType;
@@ -149,6 +150,11 @@ ReplicaInfo RaftRole::Info() const {
   info.state_differs = reports_.state_differs();
   info.clocks_differ = reports_.clocks_differ();
   info.options_differ = reports_.options_differ();
+  for (PeerInfo& peer : info.peers) {
+    const PeerGauges::Reading reading = reports_.gauges().Read(peer.id, clock_->BootNs());
+    peer.commands_per_s = reading.commands_per_s;
+    peer.round_trip_us = reading.round_trip_us;
+  }
   return info;
 }
 

@@ -35,6 +35,7 @@ struct RaftRoleOptions {
   TopologyOptions topology;
   CommandFinder find_command = nullptr;
   std::function<std::vector<std::string>()> shared_options;  // see PeerReportsOptions
+  std::function<uint64_t()> commands_per_s = nullptr;        // likewise
 };
 
 // The node around the raft role. All but Post are called in that role.

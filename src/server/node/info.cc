@@ -23,6 +23,7 @@
 #include "replica/scripts/supervisor.h"
 #include "server/consistency/local_reads.h"
 #include "server/node/announced_role.h"
+#include "server/node/diagnosis.h"
 #include "server/node/import_report.h"
 #include "server/node/server.h"
 #include "server/node/topology.h"
@@ -509,11 +510,16 @@ void SentinelSection(const Source& s, Text* out) {
                         view.nodes.size() - 1, view.nodes.size()));
 }
 
+void DiagnosisSection(const Source& s, Text* out) {
+  for (const std::string& line : DiagnosisLines(s.server)) out->Line(line);
+}
+
 struct Section {
   std::string_view name;
   std::string_view title;
   bool in_default;
   void (*write)(const Source&, Text*);
+  bool in_all = true;
 };
 // In Redis's order.
 constexpr Section kSections[] = {
@@ -532,6 +538,7 @@ constexpr Section kSections[] = {
     {"latencystats", "Latencystats", false, LatencyStatsSection},
     {"cluster", "Cluster", true, ClusterSection},
     {"keyspace", "Keyspace", true, KeyspaceSection},
+    {"diagnosis", "Diagnosis", false, DiagnosisSection, false},
 };
 
 constexpr Section kSentinelSections[] = {
@@ -543,7 +550,8 @@ constexpr Section kSentinelSections[] = {
 bool Wanted(const Section& section, std::span<const std::string_view> names) {
   if (names.empty()) return section.in_default;
   return std::any_of(names.begin(), names.end(), [&section](std::string_view name) {
-    if (EqualsIgnoreCase(name, "all") || EqualsIgnoreCase(name, "everything")) return true;
+    if (EqualsIgnoreCase(name, "all") || EqualsIgnoreCase(name, "everything"))
+      return section.in_all;
     if (EqualsIgnoreCase(name, "default")) return section.in_default;
     return EqualsIgnoreCase(name, section.name);
   });

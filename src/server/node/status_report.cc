@@ -73,11 +73,32 @@ Table Alarms(const Overview& overview) {
   return table;
 }
 
+// Of the member's own clients.
+std::optional<uint64_t> CommandsPerSecond(const Overview& overview, raft::NodeId id) {
+  if (id == overview.raft.id) return overview.stats.commands_per_s;
+  for (const replica::PeerInfo& peer : overview.raft.peers) {
+    if (peer.id == id) return peer.commands_per_s;
+  }
+  return std::nullopt;
+}
+
+std::string ClusterThroughput(const Overview& overview) {
+  uint64_t sum = 0;
+  bool is_complete = true;
+  for (const MemberOverview& member : overview.members) {
+    const std::optional<uint64_t> per_s = CommandsPerSecond(overview, member.id);
+    sum += per_s.value_or(0);
+    is_complete = is_complete && per_s.has_value();
+  }
+  return (is_complete ? "" : "at least ") + Count(sum);
+}
+
 Table Summary(const Overview& overview) {
   uint64_t keys = 0;
   for (const engine::KeyCounts& counts : overview.databases) keys += counts.keys;
   Table table = {"summary", "Summary"};
   table.rows = {
+      Row{{"Cluster commands/s"}, {ClusterThroughput(overview)}},
       Row{{"Commands/s"}, {Count(overview.stats.commands_per_s)}},
       Row{{"Keys"}, {Count(keys)}},
       Row{{"Clients"}, {Count(overview.clients)}},
@@ -89,11 +110,13 @@ Table Summary(const Overview& overview) {
 }
 
 Table Members(const Overview& overview) {
-  Table table = {"members",
-                 "Members",
-                 {"Node", "Role", "State", "Client address", "Peer address", "Lag (entries)"}};
+  Table table = {
+      "members",
+      "Members",
+      {"Node", "Role", "State", "Client address", "Peer address", "Lag (entries)", "Commands/s"}};
   for (const MemberOverview& member : overview.members) {
     const auto client = AddressOf(overview.raft, member.id, /*by_tls=*/false);
+    const std::optional<uint64_t> per_s = CommandsPerSecond(overview, member.id);
     table.rows.push_back({
         {std::to_string(member.id) + (member.id == overview.raft.id ? " (this node)" : "")},
         {std::string(member.role), member.id == overview.raft.leader ? "accent" : "plain"},
@@ -101,6 +124,7 @@ Table Members(const Overview& overview) {
         {client ? fmt::format("{}:{}", client->host, client->port) : "-"},
         {member.peer_address},
         {member.lag_entries ? Count(*member.lag_entries) : "unknown"},
+        {per_s ? Count(*per_s) : "unknown"},
     });
   }
   return table;

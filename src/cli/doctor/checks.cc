@@ -1,0 +1,305 @@
+#include "cli/doctor/checks.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <set>
+
+#include "base/glob.h"
+#include "base/parse.h"
+#include "base/text/url.h"
+#include "config/options.h"
+
+namespace metastore::doctor {
+namespace {
+
+using Nodes = std::vector<Node>;
+
+constexpr int64_t kMaxFsyncMedianUs = 10'000;
+constexpr int64_t kMaxFsyncP99Us = 100'000;
+// With fewer, the 99th percentile is just the slowest fsync.
+constexpr int64_t kMinFsyncsForP99 = 100;
+// Within this, the leader's own clock decides expiry.
+constexpr int64_t kMaxClockOffsetUs = 100'000;
+constexpr int64_t kRoundTripsPerElection = 10;
+constexpr int64_t kMinFreeDiskPercent = 15;
+constexpr int64_t kMaxMemoryPercent = 90;
+constexpr int64_t kMinMemoryLimitBytes = 512 << 20;
+constexpr int64_t kMaxBackupAgeIntervals = 2;
+
+// Options that identify a node, or that depend on its machine.
+constexpr std::string_view kPerNodeOptions[] = {"id",
+                                                "cluster",
+                                                "join*",
+                                                "peer-*",
+                                                "bind",
+                                                "*port",
+                                                "*-ip",
+                                                "*dir",
+                                                "*file",
+                                                "*-file-pass",
+                                                "unixsocket*",
+                                                "backup-*",
+                                                "log-archive*",
+                                                "io-threads",
+                                                "*-cache",
+                                                "write-buffer",
+                                                "*-memory",
+                                                "max-inflight-bytes",
+                                                "maxmemory-clients",
+                                                "usage-table",
+                                                "maxclients",
+                                                "require-all-founders"};
+
+std::string Ms(int64_t us) { return fmt::format("{:.1f} ms", static_cast<double>(us) / 1000); }
+std::string Mib(int64_t bytes) { return fmt::format("{} MiB", bytes >> 20); }
+int64_t Percent(int64_t part, int64_t whole) { return part / std::max<int64_t>(1, whole / 100); }
+
+int64_t NumericOption(const Node& node, const std::string& name) {
+  int64_t number = 0;
+  return ParseInt64(node.Option(name), &number) ? number : 0;
+}
+
+void Report(const Node& node, const std::string& problem, std::string remedy, Verdict* verdict) {
+  verdict->findings.push_back({"node " + node.id + ": " + problem, std::move(remedy)});
+}
+
+Verdict CheckMembers(const Nodes& members) {
+  Verdict verdict = {"members", fmt::format("{0} of {0} answer", members.size())};
+  int voters = 0;
+  for (const Node& node : members) {
+    if (node.Number("learner") == 0) ++voters;
+    if (node.error.empty()) continue;
+    Report(node, "not examined: " + node.error,
+           "Start the node, or check the firewall, its password, bind and cluster-announce-ip.",
+           &verdict);
+  }
+  if (voters < 3) {
+    verdict.findings.push_back({"with fewer than three voters, one failure stops the cluster",
+                                "Add nodes with --join until there are three."});
+  }
+  return verdict;
+}
+
+Verdict CheckAlarms(const Nodes& nodes) {
+  constexpr std::string_view kPrefix = "alarm_";
+  Verdict verdict = {"alarms", "none"};
+  for (const Node& node : nodes) {
+    for (const auto& [field, message] : node.fields) {
+      // An alarm's message includes its remedy.
+      if (field.starts_with(kPrefix)) Report(node, field.substr(kPrefix.size()), message, &verdict);
+    }
+  }
+  return verdict;
+}
+
+Verdict CheckFsync(const Nodes& nodes) {
+  Verdict verdict = {"fsync"};
+  int64_t slowest_us = 0;
+  for (const Node& node : nodes) {
+    const int64_t median_us = node.Number("fsync_p50_us");
+    const int64_t p99_us = node.Number("fsync_p99_us");
+    slowest_us = std::max(slowest_us, median_us);
+    const bool has_stalls = node.Number("fsyncs") >= kMinFsyncsForP99 && p99_us > kMaxFsyncP99Us;
+    if (median_us <= kMaxFsyncMedianUs && !has_stalls) continue;
+    Report(node, fmt::format("fsync takes {} (median) and {} (p99)", Ms(median_us), Ms(p99_us)),
+           "Every write waits for it. Move data-dir to an SSD that no other program keeps busy.",
+           &verdict);
+  }
+  verdict.measured = "median at most " + Ms(slowest_us);
+  return verdict;
+}
+
+Verdict CheckClocks(const Nodes& nodes) {
+  std::vector<const Node*> sorted;
+  for (const Node& node : nodes) sorted.push_back(&node);
+  std::sort(sorted.begin(), sorted.end(),
+            [](const Node* a, const Node* b) { return a->clock_offset_us < b->clock_offset_us; });
+  const Node& median = *sorted[sorted.size() / 2];
+  Verdict verdict = {
+      "clocks", "within " + Ms(sorted.back()->clock_offset_us - sorted.front()->clock_offset_us)};
+  for (const Node& node : nodes) {
+    const int64_t ahead_us = node.clock_offset_us - median.clock_offset_us;
+    if (std::abs(ahead_us) <= kMaxClockOffsetUs + node.clock_error_us + median.clock_error_us) {
+      continue;
+    }
+    Report(node,
+           fmt::format("its clock is {} {} that of node {}", Ms(std::abs(ahead_us)),
+                       ahead_us > 0 ? "ahead of" : "behind", median.id),
+           "Run NTP on every node, for example with: timedatectl set-ntp true", &verdict);
+  }
+  return verdict;
+}
+
+Verdict CheckRoundTrips(const Nodes& nodes) {
+  constexpr std::string_view kPrefix = "round_trip_us_";
+  Verdict verdict = {"round trips"};
+  int64_t longest_us = -1;
+  for (const Node& node : nodes) {
+    for (const auto& [field, value] : node.fields) {
+      if (!field.starts_with(kPrefix)) continue;
+      const int64_t us = node.Number(field);
+      longest_us = std::max(longest_us, us);
+      const int64_t needed_ms = us / 1000 * kRoundTripsPerElection;
+      if (needed_ms <= NumericOption(node, "election-timeout")) continue;
+      Report(node, fmt::format("{} to node {}", Ms(us), field.substr(kPrefix.size())),
+             fmt::format("Move the nodes closer, or set election-timeout to {} or more on all.",
+                         needed_ms),
+             &verdict);
+    }
+  }
+  verdict.measured = longest_us < 0 ? "none measured yet" : "at most " + Ms(longest_us);
+  return verdict;
+}
+
+Verdict CheckDisk(const Nodes& nodes) {
+  Verdict verdict = {"disk"};
+  int64_t least_bytes = INT64_MAX;
+  for (const Node& node : nodes) {
+    const int64_t free_bytes = node.Number("disk_free_bytes");
+    const int64_t percent = Percent(free_bytes, node.Number("disk_size_bytes"));
+    least_bytes = std::min(least_bytes, free_bytes);
+    if (percent < kMinFreeDiskPercent) {
+      Report(node, fmt::format("only {} ({}%) is free", Mib(free_bytes), percent),
+             "Enlarge the volume, delete keys, or move backup-dir to another volume.", &verdict);
+    } else if (free_bytes < node.Number("data_bytes")) {
+      Report(node, "a snapshot would not fit in the free " + Mib(free_bytes),
+             "Enlarge the volume to twice the size of the data.", &verdict);
+    }
+  }
+  verdict.measured = "at least " + Mib(least_bytes) + " free";
+  return verdict;
+}
+
+Verdict CheckMemory(const Nodes& nodes) {
+  Verdict verdict = {"memory"};
+  int64_t most_percent = 0;
+  for (const Node& node : nodes) {
+    const int64_t limit_bytes = node.Number("memory_limit_bytes");
+    const int64_t percent = Percent(node.Number("resident_bytes"), limit_bytes);
+    most_percent = std::max(most_percent, percent);
+    if (percent > kMaxMemoryPercent) {
+      Report(node, fmt::format("it uses {}% of {}", percent, Mib(limit_bytes)),
+             "Add memory, or lower record-cache, page-cache and block-cache.", &verdict);
+    } else if (limit_bytes < kMinMemoryLimitBytes) {
+      Report(node, "it may use only " + Mib(limit_bytes),
+             "Give it 512 MiB or more; the smallest member limits the commands of all.", &verdict);
+    }
+  }
+  verdict.measured = fmt::format("at most {}% in use", most_percent);
+  return verdict;
+}
+
+Verdict CheckOptions(const Nodes& nodes) {
+  Verdict verdict = {"options", "the same on all nodes"};
+  for (const server::OptionSpec& option : server::Options()) {
+    const std::string name(option.name);
+    const auto matches = [&name](std::string_view pattern) { return GlobMatch(pattern, name); };
+    if (name != "script-memory" && std::ranges::any_of(kPerNodeOptions, matches)) continue;
+    std::set<std::string> values;
+    std::string list;
+    for (const Node& node : nodes) {
+      if (!node.options.contains(name)) continue;
+      values.insert(node.Option(name));
+      list +=
+          fmt::format("{} '{}' on node {}", list.empty() ? ":" : ",", node.Option(name), node.id);
+    }
+    if (values.size() < 2) continue;
+    const bool is_secret = matches("*pass*") || matches("*secret") || name == "masterauth";
+    verdict.findings.push_back(
+        {name + " differs" + (is_secret ? "" : list),
+         option.change == server::OptionChange::kAtStart
+             ? "Put one value in every node's configuration, and restart one node at a time."
+             : "Run CONFIG SET with one value, and then CONFIG REWRITE, on every node."});
+  }
+  return verdict;
+}
+
+bool IsBeyondLoopback(std::string_view host) {
+  if (host.starts_with('-')) host.remove_prefix(1);
+  return !host.starts_with("127.") && host != "::1" && host != "localhost";
+}
+
+void CheckClientPorts(const Node& node, Verdict* verdict) {
+  if (std::ranges::none_of(SplitAtAny(node.Option("bind"), " "), IsBeyondLoopback)) return;
+  if (node.serves_anonymous_clients && node.Option("protected-mode") != "yes") {
+    Report(node, "clients on other hosts need no password",
+           "Set requirepass, or create users and run ACL SETUSER default off.", verdict);
+  }
+  if (NumericOption(node, "redis-port") > 0) {
+    Report(node, "Redis port " + node.Option("redis-port") + " is open without TLS",
+           "Set tls-port, move the clients to it, and set redis-port 0.", verdict);
+  }
+  if (NumericOption(node, "http-port") > 0 && node.Option("tls-http") != "yes") {
+    Report(node, "HTTP port " + node.Option("http-port") + " is open without TLS",
+           "Set tls-http yes.", verdict);
+  }
+  if (node.Option("enable-debug-command") == "yes") {
+    Report(node, "clients on other hosts may run DEBUG", "Set enable-debug-command no.", verdict);
+  }
+}
+
+void CheckPeerPort(const Node& node, Verdict* verdict) {
+  const auto listed = node.fields.find("peer_listen");
+  if (listed == node.fields.end() || listed->second.empty()) return;
+  const std::string& address = listed->second;
+  if (!IsBeyondLoopback(Url(address).HostName()) || node.Option("tls-cluster") == "yes") return;
+  if (node.Number("peers_need_secret") == 0) {
+    Report(node, "any host that reaches " + address + " can pose as a member",
+           "Set cluster-secret on all nodes, without the word none.", verdict);
+  }
+  Report(node, "peer traffic to " + address + " is not encrypted",
+         "Stop all nodes, and start them with tls-cluster yes.", verdict);
+}
+
+Verdict CheckPorts(const Nodes& nodes) {
+  Verdict verdict = {"ports", "each is on loopback, or needs TLS and credentials"};
+  for (const Node& node : nodes) {
+    CheckClientPorts(node, &verdict);
+    CheckPeerPort(node, &verdict);
+  }
+  return verdict;
+}
+
+Verdict CheckBackups(const Nodes& nodes) {
+  Verdict verdict = {"backups"};
+  int64_t newest_s = INT64_MAX;
+  size_t scheduled = 0;
+  for (const Node& node : nodes) {
+    if (node.Option("backup-dir").empty()) continue;
+    ++scheduled;
+    const int64_t age_s = node.Number("backup_age_s");
+    const bool has_backup = node.fields.contains("backup_age_s");
+    if (has_backup) newest_s = std::min(newest_s, age_s);
+    if (has_backup && age_s / kMaxBackupAgeIntervals <= NumericOption(node, "backup-interval")) {
+      continue;
+    }
+    Report(node, has_backup ? fmt::format("its last backup is {} s old", age_s) : "no backup yet",
+           "Check that backup-dir is writable and has free space; the node's log has the cause.",
+           &verdict);
+  }
+  if (scheduled < std::min<size_t>(2, nodes.size())) {
+    verdict.findings.push_back(
+        {scheduled == 0 ? "no node takes scheduled backups" : "only one node takes backups",
+         "Set backup-dir on at least two nodes, and restart them one at a time."});
+  }
+  verdict.measured = fmt::format("the newest is {} s old", newest_s);
+  return verdict;
+}
+
+}  // namespace
+
+std::vector<Verdict> Judge(const std::vector<Node>& members) {
+  std::vector<Verdict> verdicts = {CheckMembers(members)};
+  Nodes examined = members;
+  std::erase_if(examined, [](const Node& node) { return !node.error.empty(); });
+  if (examined.empty()) return verdicts;
+  for (const auto check : {CheckAlarms, CheckFsync, CheckClocks, CheckRoundTrips, CheckDisk,
+                           CheckMemory, CheckOptions, CheckPorts, CheckBackups}) {
+    verdicts.push_back(check(examined));
+  }
+  return verdicts;
+}
+
+}  // namespace metastore::doctor

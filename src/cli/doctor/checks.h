@@ -1,0 +1,25 @@
+// The checks of `metaStore doctor`: pure functions from a survey to findings and their remedies.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "cli/doctor/survey.h"
+
+namespace metastore::doctor {
+
+struct Finding {
+  std::string problem;
+  std::string remedy;
+};
+
+struct Verdict {
+  std::string subject;
+  std::string measured = {};  // shown if there is no finding
+  std::vector<Finding> findings = {};
+};
+
+// No text contains the value of a secret option.
+std::vector<Verdict> Judge(const std::vector<Node>& members);
+
+}  // namespace metastore::doctor

@@ -1,0 +1,36 @@
+// Collects what `metaStore doctor` judges. It connects only to the given node and to the client
+// address that this node reports for each member, and it changes nothing.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/status.h"
+#include "client/endpoint.h"
+
+namespace metastore::doctor {
+
+struct Node {
+  // Of INFO diagnosis. A missing field is 0.
+  int64_t Number(const std::string& field) const;
+  // Empty if the node does not have the option.
+  std::string Option(const std::string& name) const;
+
+  std::string id;
+  std::string address;
+  std::string error;  // why it could not be examined; the fields below are then empty
+  std::map<std::string, std::string> fields;
+  std::map<std::string, std::string> options;
+  // Its wall clock minus a monotonic clock of this machine, and the possible error of that.
+  int64_t clock_offset_us = 0;
+  int64_t clock_error_us = 0;
+  bool serves_anonymous_clients = false;
+};
+
+// Fails only if the node at `first` cannot be examined.
+Result<std::vector<Node>> Survey(const client::Endpoint& first);
+
+}  // namespace metastore::doctor

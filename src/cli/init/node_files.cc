@@ -1,0 +1,165 @@
+#include "cli/init/node_files.h"
+
+#include <fmt/core.h>
+#include <openssl/sha.h>
+
+#include <array>
+
+#include "base/text/encodings.h"
+#include "cli/init/certificates.h"
+
+namespace metastore::init {
+namespace {
+
+constexpr char kNodeTemplate[] = R"(# Node {id}, on {host}. `man metaStore` lists all options.
+id {id}
+cluster {cluster}
+require-all-founders yes
+data-dir {data}
+
+{listen}
+redis-port 0
+tls-port {tls_port}
+port {http_port}
+
+cluster-secret {secret}
+requirepass {password}
+user monitor on #{monitor_hash} +info
+protected-mode yes
+enable-debug-command no
+
+tls-cluster yes
+tls-http yes
+tls-cert-file {config}/node.crt
+tls-key-file {config}/node.key
+tls-ca-cert-file {config}/ca.crt
+# Clients authenticate with a password. Peers always need a certificate.
+tls-auth-clients no
+# Change this to import from a Redis that uses TLS.
+outbound-tls no
+
+backup-dir {backup}
+log-archive yes
+)";
+
+constexpr char kPrometheusTemplate[] = R"(global:
+  scrape_interval: 15s
+  evaluation_interval: 15s
+rule_files: [metastore/alerts.yml]
+scrape_configs:
+  - job_name: metastore
+    scheme: https
+    metrics_path: /-/metrics
+    tls_config:
+      ca_file: metastore/ca.crt
+    basic_auth:
+      username: monitor
+      password_file: metastore/monitor-password
+    static_configs:
+      - targets: [{}]
+)";
+
+constexpr char kInstallHead[] = R"(#!/bin/sh
+# Usage: install.sh [--prometheus]
+# Installs the files of this directory for metastore.service, and optionally for Prometheus.
+# A file that it replaces is kept with a numbered suffix.
+set -eu
+config={}
+data={}
+backup={}
+)";
+
+constexpr char kInstallBody[] = R"sh(rules=/usr/share/doc/metastore/deploy/monitoring/alerts.yml
+fail() { echo "install.sh: $*" >&2; exit 1; }
+cd "$(dirname "$0")"
+
+case "$*" in "" | --prometheus) ;; *) fail "the only option is --prometheus" ;; esac
+[ "$(id -u)" = 0 ] || fail "run it as root"
+id metastore >/dev/null 2>&1 || fail "there is no user metastore; install the package first"
+if ! cmp -s node.key "$config/node.key"; then
+  [ ! -e "$config/node.key" ] || fail "$config holds the key of another node; nothing was changed"
+  [ -z "$(ls -A "$data" 2>/dev/null)" ] || fail "$data holds another node's data; nothing was changed"
+fi
+if [ $# = 1 ]; then
+  id prometheus >/dev/null 2>&1 || fail "there is no user prometheus; install Prometheus first"
+  [ -e "$rules" ] || fail "$rules is missing; reinstall the package"
+fi
+
+# put OWNER DIRECTORY FILE...
+put() {
+  owner=$1 directory=$2
+  shift 2
+  [ -d "$directory" ] || install -d -o "$owner" -g "$owner" -m 750 "$directory"
+  for file; do
+    cmp -s "$file" "$directory/$file" ||
+      install --backup=numbered -o "$owner" -g "$owner" -m 600 "$file" "$directory"
+  done
+}
+
+put metastore "$config" node.key node.crt ca.crt password metastore.conf
+for path in "$data" "$backup"; do install -d -o metastore -g metastore -m 750 "$path"; done
+mkdir -p /etc/systemd/system/metastore.service.d
+{
+  echo "[Service]"
+  echo "ReadWritePaths=$config $data $backup"
+  if [ "$config" != /etc/metastore ]; then
+    echo "ExecStart="
+    echo "ExecStart=$(command -v metaStore || echo metaStore) --config $config/metastore.conf"
+  fi
+} >/etc/systemd/system/metastore.service.d/init.conf
+if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
+if [ $# = 1 ]; then
+  cp "$rules" alerts.yml
+  put prometheus /etc/prometheus/metastore ca.crt monitor-password alerts.yml
+  put prometheus /etc/prometheus prometheus.yml
+fi
+echo "Installed. Start the node with: systemctl enable --now metastore"
+)sh";
+
+std::string PasswordHash(const std::string& password) {
+  std::array<unsigned char, SHA256_DIGEST_LENGTH> hash = {};
+  SHA256(reinterpret_cast<const unsigned char*>(password.data()), password.size(), hash.data());
+  return EncodeHex(hash);
+}
+
+// On the machine itself, its name may stand for loopback or for the public side of a NAT.
+std::string ListenOptions(const std::string& host, uint64_t peer_port) {
+  if (IsIpAddress(host)) return "bind " + host;
+  return fmt::format("bind 0.0.0.0 -::\npeer-listen 0.0.0.0:{}", peer_port);
+}
+
+}  // namespace
+
+std::string Address(const std::string& host, uint64_t port) {
+  return (host.find(':') == host.npos ? host : "[" + host + "]") + ":" + std::to_string(port);
+}
+
+std::string NodeConfiguration(const Plan& plan, size_t index, const Secrets& secrets) {
+  std::string cluster;
+  for (const std::string& host : plan.hosts) {
+    cluster += (cluster.empty() ? "http://" : ",http://") + Address(host, plan.peer_port);
+  }
+  const std::string& host = plan.hosts[index];
+  return fmt::format(fmt::runtime(kNodeTemplate), fmt::arg("id", index + 1), fmt::arg("host", host),
+                     fmt::arg("cluster", cluster), fmt::arg("data", plan.data_dir),
+                     fmt::arg("listen", ListenOptions(host, plan.peer_port)),
+                     fmt::arg("tls_port", plan.tls_port), fmt::arg("http_port", plan.http_port),
+                     fmt::arg("secret", secrets.cluster_secret),
+                     fmt::arg("password", secrets.password),
+                     fmt::arg("monitor_hash", PasswordHash(secrets.monitor_password)),
+                     fmt::arg("config", plan.config_dir), fmt::arg("backup", plan.backup_dir));
+}
+
+std::string PrometheusConfiguration(const Plan& plan) {
+  std::string targets;
+  for (const std::string& host : plan.hosts) {
+    targets += (targets.empty() ? "'" : ", '") + Address(host, plan.http_port) + "'";
+  }
+  return fmt::format(kPrometheusTemplate, targets);
+}
+
+std::string InstallScript(const Plan& plan) {
+  return fmt::format(kInstallHead, plan.config_dir, plan.data_dir, plan.backup_dir) + kInstallBody;
+}
+
+}  // namespace metastore::init

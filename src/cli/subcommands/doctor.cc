@@ -1,0 +1,56 @@
+// The command line of `metaStore doctor`; doctor/survey.h and doctor/checks.h do the work.
+#include <fmt/core.h>
+
+#include "base/text/encodings.h"
+#include "cli/doctor/checks.h"
+#include "cli/subcommands/command_line.h"
+#include "cli/subcommands/server_flags.h"
+#include "cli/subcommands/table.h"
+
+namespace metastore::cli {
+namespace {
+
+constexpr char kUsage[] =
+    "Usage: metaStore doctor [URL] [connection options]\n"
+    "\n"
+    "Checks every member of a running cluster: alarms, fsync latency, clocks, peer round trips,\n"
+    "disk, memory, differing options, open ports and backups. Each finding has a remedy.\n"
+    "URL names the Redis port of any node. The user needs +info +time +config|get.\n"
+    "Exit code 0: no finding. 1: findings. 2: the cluster was not examined.\n";
+
+constexpr int kExitFindings = 1;
+constexpr int kExitNotExamined = 2;
+
+void PrintVerdict(const doctor::Verdict& verdict) {
+  if (verdict.findings.empty()) {
+    PrintLine(fmt::format("ok    {:13}{}", verdict.subject, verdict.measured));
+  }
+  for (const doctor::Finding& finding : verdict.findings) {
+    PrintLine(fmt::format("FIX   {:13}{}\n{:19}Remedy: {}", verdict.subject,
+                          PrintableAscii(finding.problem), "", PrintableAscii(finding.remedy)));
+  }
+}
+
+int RunDoctor(CommandLine* line) {
+  ServerFlags server(line);
+  line->AddOperand(&server.url);
+  if (const auto exit_code = line->Parse()) return *exit_code;
+  const Result<client::Endpoint> first = server.Resolve();
+  if (!first.ok()) return line->Refuse(first.status().message());
+  const Result<std::vector<doctor::Node>> members = doctor::Survey(*first);
+  if (!members.ok()) return line->Finish(members.status(), kExitNotExamined);
+  size_t findings = 0;
+  for (const doctor::Verdict& verdict : doctor::Judge(*members)) {
+    PrintVerdict(verdict);
+    findings += verdict.findings.size();
+  }
+  PrintLine(fmt::format("\nFindings: {}", findings));
+  return findings > 0 ? kExitFindings : line->Finish(Status::Ok(), kExitNotExamined);
+}
+
+}  // namespace
+
+const Subcommand kDoctor = {"doctor", "checks a running cluster and suggests remedies", kUsage,
+                            RunDoctor};
+
+}  // namespace metastore::cli

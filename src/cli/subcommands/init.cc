@@ -1,0 +1,61 @@
+// The command line of `metaStore init`; init/bundle.h does the work.
+#include <fmt/core.h>
+
+#include <array>
+
+#include "cli/init/bundle.h"
+#include "cli/init/node_files.h"
+#include "cli/subcommands/command_line.h"
+#include "cli/subcommands/table.h"
+
+namespace metastore::cli {
+namespace {
+
+constexpr char kUsage[] =
+    "Usage: metaStore init HOST... [options]\n"
+    "\n"
+    "Writes the configuration of a new cluster with one node on each HOST: a cluster secret, a\n"
+    "password, TLS certificates, scheduled backups, a log archive and a Prometheus job.\n"
+    "It contacts no host and overwrites nothing.\n";
+
+int RunInit(CommandLine* line) {
+  init::Plan plan;
+  std::string output = "cluster";
+  line->Add("--output DIR", Into(&output), "the directory to create (cluster)");
+  line->Add("--name NAME", Into(&plan.shared_names),
+            "a further name for all certificates, such as a load balancer's; repeatable");
+  line->BeginGroup("On the nodes");
+  line->Add("--config-dir DIR", Into(&plan.config_dir), "for these files (/etc/metastore)");
+  line->Add("--data-dir DIR", Into(&plan.data_dir), "for the data (/var/lib/metastore/data)");
+  line->Add("--backup-dir DIR", Into(&plan.backup_dir),
+            "for backups, best on another volume (/var/lib/metastore/backup)");
+  line->Add("--tls-port PORT", Into(&plan.tls_port), "for Redis clients (6379)");
+  line->Add("--peer-port PORT", Into(&plan.peer_port), "for the other nodes (12379)");
+  line->Add("--http-port PORT", Into(&plan.http_port), "for HTTPS (12380)");
+  std::array<std::string, init::kMaxHosts> hosts;
+  for (std::string& host : hosts) line->AddOperand(&host);
+  if (const auto exit_code = line->Parse()) return *exit_code;
+  for (const std::string& host : hosts) {
+    if (!host.empty()) plan.hosts.push_back(host);
+  }
+  if (const Status valid = init::Validate(plan); !valid.ok()) return line->Refuse(valid.message());
+  const Status written = init::WriteBundle(plan, output);
+  if (!written.ok()) return line->Finish(written);
+  if (plan.hosts.size() < 3) PrintNote("A cluster of fewer than three nodes survives no failure.");
+  PrintLine(fmt::format(
+      "Wrote {0}. Keep {0}/ca.key private: it signs the certificates of nodes.\n"
+      "Copy each host's directory to that host, and run there:\n"
+      "  sudo HOST/install.sh\n"
+      "  sudo systemctl enable --now metastore\n"
+      "The cluster is founded when all nodes run. Then check it:\n"
+      "  metaStore doctor rediss://{1} --cacert {0}/ca.crt --password-file {0}/password",
+      output, init::Address(plan.hosts.front(), plan.tls_port)));
+  return line->Finish(Status::Ok());
+}
+
+}  // namespace
+
+const Subcommand kInit = {"init", "writes the configuration of a new, secured cluster", kUsage,
+                          RunInit};
+
+}  // namespace metastore::cli
