@@ -8,6 +8,7 @@
 #include "engine/engine.h"
 #include "machine/state_machine.h"
 #include "raft/membership.h"
+#include "replica/peers/known_peers.h"
 #include "replica/recovery.h"
 #include "replica/roles/disk_room.h"
 #include "wal/log_store.h"
@@ -74,6 +75,7 @@ Result<std::string> MakeNewCluster(const NewClusterOptions& options) {
   // Before it can lead: the members that it had must not follow it.
   RETURN_IF_ERROR((*directory)->EnterNewCluster());
   RETURN_IF_ERROR(RecordAddition(at, /*has_entered=*/true, log->get()));
+  RETURN_IF_ERROR((*log)->PutRecord(kSeparatedRecord, std::to_string(at.index)));
   engine::LogWrite write;
   write.hard_state = raft::HardState{.term = at.term,
                                      .voted_for = identity.node_id,

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/parse.h"
 #include "raft/membership.h"
 
 namespace metastore::replica {
@@ -58,6 +59,13 @@ bool KnownPeers::OnGreeting(raft::NodeId peer, const Greeting& greeting) {
   return true;
 }
 
+bool KnownPeers::AppliedIsOfFormerCluster() const {
+  const std::optional<std::string> record =
+      options_.get_record ? options_.get_record(kSeparatedRecord) : std::nullopt;
+  uint64_t index = 0;
+  return record && ParseUint64(*record, &index) && applied_.index < index;
+}
+
 const std::map<raft::NodeId, PeerAddress>& KnownPeers::UpdateAddresses(
     const raft::Membership& in_force) {
   addresses_.clear();
@@ -70,9 +78,13 @@ const std::map<raft::NodeId, PeerAddress>& KnownPeers::UpdateAddresses(
   });
   for (const auto& [id, greeting] : strangers_) addresses_[id] = {greeting.url};
   // Whom a change removes is still spoken to until the change is committed: it may be the leader.
-  for (const raft::Membership* m : {&std::as_const(applied_.membership), &in_force}) {
-    for (const raft::Peer& peer : m->peers) addresses_[peer.id] = {peer.url, peer.added};
+  // The members of a former cluster may still be serving, and a call would raise their alarm.
+  if (!AppliedIsOfFormerCluster()) {
+    for (const raft::Peer& peer : applied_.membership.peers) {
+      addresses_[peer.id] = {peer.url, peer.added};
+    }
   }
+  for (const raft::Peer& peer : in_force.peers) addresses_[peer.id] = {peer.url, peer.added};
   addresses_.erase(options_.self);
   return addresses_;
 }

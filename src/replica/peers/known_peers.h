@@ -20,6 +20,9 @@ namespace metastore::replica {
 
 // In the log store of a node that entered a cluster which others had founded.
 inline constexpr char kJoinedRecord[] = "joined";
+// In the log store of a node made by new-cluster or restore: the index of the entry that made it
+// the only member. Earlier memberships are those of another cluster.
+inline constexpr char kSeparatedRecord[] = "separated";
 
 struct KnownPeersOptions {
   raft::NodeId self = raft::kNoNode;
@@ -62,6 +65,8 @@ class KnownPeers {
   void RecordAddition(const std::optional<raft::Position>& added, bool has_entered);
 
  private:
+  bool AppliedIsOfFormerCluster() const;
+
   const KnownPeersOptions options_;
   AppliedMembership applied_;
   std::map<raft::NodeId, PeerAddress> addresses_;
