@@ -1,18 +1,16 @@
 #include "backup/catalog.h"
 
 #include <algorithm>
-#include <map>
 #include <tuple>
 #include <utility>
 
 #include "backup/checkpoint.h"
+#include "backup/lineage.h"
 #include "backup/log_cursor.h"
 #include "backup/repository.h"
 
 namespace metastore::backup {
 namespace {
-
-using Clusters = std::map<std::string, std::vector<Repository>>;
 
 bool IsSingleBackup(const std::string& path) {
   return !IsDirectory(path) || Exists(path + "/" + engine::kBackupMark);
@@ -40,7 +38,20 @@ Status AddRepositories(const std::string& path, Clusters* clusters) {
   return status;
 }
 
-Result<std::string> ChooseCluster(const std::optional<Backup>& named, const Clusters& clusters) {
+// A line for each cluster but `skipped`.
+std::string ListClusters(const Clusters& clusters, const std::string& skipped = "") {
+  std::string lines;
+  for (const auto& [key, repositories] : clusters) {
+    if (key == skipped) continue;
+    lines += "\n  " + ParentOf(repositories.front().path());
+    const Result<Manifest> newest = repositories.front().Newest();
+    if (newest.ok()) lines += " (" + newest->Describe() + ")";
+  }
+  return lines;
+}
+
+Result<std::string> ChooseCluster(const std::optional<Backup>& named, const Clusters& clusters,
+                                  const std::optional<LogPoint>& point) {
   if (named) {
     std::string key = named->manifest.cluster_key();
     if (clusters.empty() || clusters.contains(key)) return key;
@@ -48,13 +59,9 @@ Result<std::string> ChooseCluster(const std::optional<Backup>& named, const Clus
                                    " and the archived log are from different clusters");
   }
   if (clusters.size() == 1) return clusters.begin()->first;
-  std::string message = "found backups of several clusters; give one of these as --from:";
-  for (const auto& [key, repositories] : clusters) {
-    message += "\n  " + ParentOf(repositories.front().path());
-    const Result<Manifest> newest = repositories.front().Newest();
-    if (newest.ok()) message += " (" + newest->Describe() + ")";
-  }
-  return Status::InvalidArgument(message);
+  if (const std::optional<std::string> key = ChooseInLineage(clusters, point)) return *key;
+  return Status::InvalidArgument("found backups of several clusters; give one of these as --from:" +
+                                 ListClusters(clusters));
 }
 
 bool Precedes(const Manifest& manifest, const std::optional<LogPoint>& point) {
@@ -68,7 +75,8 @@ bool IsOlder(const Manifest& a, const Manifest& b) {
 
 }  // namespace
 
-Result<Catalog> Catalog::Open(const std::vector<std::string>& paths) {
+Result<Catalog> Catalog::Open(const std::vector<std::string>& paths,
+                              const std::optional<LogPoint>& point) {
   CHECK(!paths.empty());
   Catalog catalog;
   Clusters clusters;
@@ -83,10 +91,16 @@ Result<Catalog> Catalog::Open(const std::vector<std::string>& paths) {
       return Status::InvalidArgument("--from names two backups; choose one");
     catalog.named_backup = std::move(*backup);
   }
-  const Result<std::string> key = ChooseCluster(catalog.named_backup, clusters);
+  const Result<std::string> key = ChooseCluster(catalog.named_backup, clusters, point);
   if (!key.ok()) return key.status();
   catalog.cluster_key = *key;
+  if (!catalog.named_backup && clusters.size() > 1) {
+    catalog.choice = "Using " + ParentOf(clusters[*key].front().path()) +
+                     ". For the data from before or after a restore, give one of these as --from:" +
+                     ListClusters(clusters, *key);
+  }
   for (const Repository& repository : clusters[*key]) {
+    catalog.is_archiving = catalog.is_archiving || Exists(repository.archiving_mark());
     const Result<std::vector<std::string>> manifests = repository.Manifests();
     if (!manifests.ok()) return manifests.status();
     auto& paths_of_kind = catalog.named_backup ? catalog.other_manifests : catalog.manifests;

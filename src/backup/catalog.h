@@ -13,8 +13,10 @@ namespace metastore::backup {
 
 struct Catalog {
   // A path is a directory with repositories, or a single backup: an archive, "-", a manifest or
-  // the directory that SAVE wrote. With a single backup, repositories supply only the log.
-  static Result<Catalog> Open(const std::vector<std::string>& paths);
+  // the directory that SAVE wrote. With a single backup, repositories supply only the log. `point`
+  // chooses between a cluster and those that were restored from it (backup/lineage.h).
+  static Result<Catalog> Open(const std::vector<std::string>& paths,
+                              const std::optional<LogPoint>& point = {});
   // The newest backup that holds nothing from `until` on.
   Result<Backup> ChooseBackup(const std::optional<LogPoint>& until) const;
   // An error if another backup in the directories holds entries after `reached`, which proves that
@@ -22,6 +24,8 @@ struct Catalog {
   Status CheckNothingNewer(raft::Index reached) const;
 
   std::string cluster_key;
+  std::string choice;         // for the operator, if the cluster was chosen among several
+  bool is_archiving = false;  // see Repository::archiving_mark
   std::optional<Backup> named_backup;
   std::vector<std::string> manifests;
   std::vector<std::string> other_manifests;  // in place of `manifests` if a backup is named

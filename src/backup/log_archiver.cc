@@ -52,7 +52,9 @@ void LogArchiver::Run() {
     failed = !status.ok();
     due_ns = now_ns + (failed ? std::min(kRetryNs, interval_ns) : interval_ns);
   }
-  job_->Report(CatchUp());
+  Status last = CatchUp();
+  if (last.ok() && !archiving_mark_.empty()) last = engine::RemoveTree(archiving_mark_);
+  job_->Report(last);
 }
 
 Status LogArchiver::CatchUp() {
@@ -93,6 +95,12 @@ Status LogArchiver::Resume(const Repository& repository, const std::string& clus
   last_segment_.clear();
   RETURN_IF_ERROR(engine::CreateDirectories(repository.log_directory()));
   RETURN_IF_ERROR(RemoveTemporaryFiles(repository.log_directory()));
+  archiving_mark_ = repository.archiving_mark();
+  if (!Exists(archiving_mark_)) {
+    OutputFile mark;
+    RETURN_IF_ERROR(mark.Open(archiving_mark_));
+    RETURN_IF_ERROR(mark.Commit());
+  }
   const Result<std::vector<Segment>> segments = repository.Segments();
   if (!segments.ok()) return segments.status();
   if (segments->empty()) {

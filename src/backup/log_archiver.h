@@ -40,6 +40,7 @@ class LogArchiver {
   Job* const job_;
   // Empty after a failure, which leaves the contents of the repository unknown.
   std::string last_segment_;
+  std::string archiving_mark_;  // empty until it has been written
   std::atomic<raft::Index> archived_{0};
   std::atomic<raft::Index> gapless_after_{0};
   std::atomic<bool> hurry_{false};

@@ -4,6 +4,7 @@
 //   backups/NUMBER-TIME.manifest   one per backup, written after its files
 //   files/SIZE-CRC-NAME            shared by the backups that contain them
 //   log/FIRST-LAST-MS.log          see segment.h
+//   ARCHIVING                      empty; see archiving_mark
 //
 // Files never change, and only that node writes here, so nodes can share a backup-dir without
 // locks. The object holds only the path. One thread may call Store and Prune while another adds
@@ -36,6 +37,9 @@ class Repository {
 
   const std::string& path() const { return path_; }
   std::string log_directory() const { return path_ + "/log"; }
+  // Exists while the node may have entries that the archive lacks: from its start until a shutdown
+  // that has archived them all.
+  std::string archiving_mark() const { return path_ + "/ARCHIVING"; }
   // Paths, oldest first.
   Result<std::vector<std::string>> Manifests() const;
   // In log order.

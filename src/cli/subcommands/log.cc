@@ -24,8 +24,10 @@ int RunLog(CommandLine* line) {
   line->Add("--match PATTERN", Into(&filter.pattern),
             "a case-insensitive glob for the command's name or any argument");
   if (const auto exit_code = line->Parse(kPointHelp)) return *exit_code;
-  const Result<backup::Catalog> catalog = backup::Catalog::Open(from);
+  const Result<backup::Catalog> catalog =
+      backup::Catalog::Open(from, filter.since ? filter.since : filter.until);
   if (!catalog.ok()) return line->Finish(catalog.status());
+  if (!catalog->choice.empty()) PrintNote(catalog->choice);
   return line->Finish(ListLog(*catalog, filter, server::FindCommandSpec, PrintLine, PrintNote));
 }
 

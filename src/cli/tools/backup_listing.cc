@@ -161,6 +161,24 @@ Status ListRanges(const Catalog& catalog, const replica::PrintLine& print) {
       "archive with --from");
 }
 
+// An operator who looks for a recent mistake must not conclude that it never happened.
+void NoteUnarchived(const Catalog& catalog, bool found_any, const replica::PrintLine& warn) {
+  const Segment& last =
+      *std::max_element(catalog.segments.begin(), catalog.segments.end(),
+                        [](const Segment& a, const Segment& b) { return a.last < b.last; });
+  const std::string end =
+      fmt::format("The archive ends at entry {} ({}).", last.last, FormatTime(last.end_ms));
+  if (catalog.is_archiving) {
+    warn(end +
+         " Later entries are not archived yet: a node is still running, or did not shut down "
+         "cleanly. A running node archives them every log-archive-interval.");
+  } else if (!found_any) {
+    warn(end +
+         " If the cluster has written more, those entries are not archived yet, or are missing "
+         "from this copy.");
+  }
+}
+
 }  // namespace
 
 Status ListBackups(const Catalog& catalog, const replica::PrintLine& print) {
@@ -188,12 +206,20 @@ Status ListLog(const Catalog& catalog, const LogFilter& filter,
     return Status::InvalidArgument(
         "there is no archived log; give the backup-dir of a node that runs with log-archive yes");
   }
-  EntryPrinter printer{filter, find_command, print};
+  bool found_any = false;
+  const replica::PrintLine print_found = [&](const std::string& line) {
+    found_any = true;
+    print(line);
+  };
+  EntryPrinter printer{filter, find_command, print_found};
   LogCursor cursor(&catalog, FirstIndex(catalog, filter.since));
   Status status;
   for (;;) {
     const Result<raft::Entry> entry = cursor.Next();
-    if (entry.code() == Code::kNotFound) return status;
+    if (entry.code() == Code::kNotFound) {
+      NoteUnarchived(catalog, found_any, warn);
+      return status;
+    }
     if (!entry.ok()) {
       warn(entry.status().message());
       status = Status::Corruption("the listing is incomplete");

@@ -21,7 +21,8 @@ struct LogFilter {
 };
 
 // A line for each write command, starting with its position. Gaps and damage go to `warn`; the
-// listing continues after them and fails at the end.
+// listing continues after them and fails at the end. `warn` also gets a note if the
+// listing reaches the end of an archive that may lack recent entries.
 Status ListLog(const Catalog& catalog, const LogFilter& filter,
                commands::CommandFinder find_command, const replica::PrintLine& print,
                const replica::PrintLine& warn);

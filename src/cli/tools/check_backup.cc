@@ -66,8 +66,9 @@ Status CheckRestore(const Catalog& catalog, const CheckBackupOptions& options,
 
 Status CheckAll(const CheckBackupOptions& options, const replica::PrintLine& print,
                 const replica::PrintLine& progress, Findings* findings) {
-  const Result<Catalog> catalog = Catalog::Open(options.source.from);
+  const Result<Catalog> catalog = Catalog::Open(options.source.from, options.source.until);
   if (!catalog.ok()) return catalog.status();
+  if (!catalog->choice.empty()) print(catalog->choice);
   const std::optional<Backup>& named = catalog->named_backup;
   if (!named && catalog->manifests.empty()) findings->Add("backup", "there is a log but no backup");
   raft::Index oldest = named ? named->manifest.index : UINT64_MAX;

@@ -93,27 +93,30 @@ Result<Rebuilt> Rebuild(const Catalog& catalog, const RestoreSource& source,
   const Result<std::unique_ptr<engine::Engine>> opened = OpenEngine(directory);
   if (!opened.ok()) return opened.status();
   engine::Engine& state = **opened;
+  engine::Identity identity = manifest.identity;
+  if (source.id != raft::kNoNode) identity.node_id = source.id;
   // The log may remove the node from its cluster.
-  const std::string first_url = PeerUrl(state, manifest.identity.node_id, "");
+  const std::string first_url = PeerUrl(state, identity.node_id, "");
   RETURN_IF_ERROR(Replay(catalog, manifest, source.until, source.find_command, directory, &state));
   const auto applied = engine::DecodeApplied(state.ReadFlushed(engine::kAppliedKey).value_or(""));
   if (!applied) return Status::Corruption(base->name + " has no applied index");
   if (!source.until) RETURN_IF_ERROR(catalog.CheckNothingNewer(applied->index));
-  RETURN_IF_ERROR(engine::WriteFileAtomically(
-      directory + "/" + engine::kBackupMark,
-      engine::EncodeIdentity(CatchUpWithSession(state, manifest.identity))));
+  RETURN_IF_ERROR(
+      engine::WriteFileAtomically(directory + "/" + engine::kBackupMark,
+                                  engine::EncodeIdentity(CatchUpWithSession(state, identity))));
 
   std::string summary = fmt::format("Unpacked {} ({}).", base->name, manifest.Describe());
+  if (!catalog.choice.empty()) summary.insert(0, catalog.choice + "\n");
   if (applied->index > manifest.index) {
     summary +=
         fmt::format("\nReplayed entries {} to {}; the last one was written at {}.",
                     manifest.index + 1, applied->index, FormatTime(state.NewView(0)->wall_ms()));
   }
-  return Rebuilt{summary, PeerUrl(state, manifest.identity.node_id, first_url)};
+  return Rebuilt{summary, PeerUrl(state, identity.node_id, first_url)};
 }
 
 Result<std::string> Restore(const RestoreSource& source, replica::NewClusterOptions target) {
-  const Result<Catalog> catalog = Catalog::Open(source.from);
+  const Result<Catalog> catalog = Catalog::Open(source.from, source.until);
   if (!catalog.ok()) return catalog.status();
   const std::string directory = target.data_dir;
   const bool existed = Exists(directory);
@@ -132,7 +135,7 @@ Result<std::string> Restore(const RestoreSource& source, replica::NewClusterOpti
 
 Result<std::unique_ptr<OpenedBackup>> OpenedBackup::Open(const RestoreSource& source,
                                                          const std::string& scratch_parent) {
-  const Result<Catalog> catalog = Catalog::Open(source.from);
+  const Result<Catalog> catalog = Catalog::Open(source.from, source.until);
   if (!catalog.ok()) return catalog.status();
   Result<TemporaryDirectory> directory = TemporaryDirectory::Create(scratch_parent);
   if (!directory.ok()) return directory.status();

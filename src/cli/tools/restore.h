@@ -21,11 +21,12 @@ struct RestoreSource {
   std::vector<std::string> from;       // see Catalog::Open
   std::optional<LogPoint> until = {};  // none: as far as the archive goes
   commands::CommandFinder find_command = nullptr;
+  raft::NodeId id = raft::kNoNode;  // of the restored node; none: that of the backup's node
 };
 
 struct Rebuilt {
   std::string summary;
-  std::string peer_url;  // of the node that took the backup
+  std::string peer_url;  // of the restored node's ID in the backup's cluster
 };
 
 // Writes the state into an empty `directory`, in the form that SAVE writes. The identity comes
