@@ -8,15 +8,16 @@
 
 #include <algorithm>
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <sstream>
-#include <thread>
 #include <utility>
 #include <vector>
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "cli/early_responder.h"
 #include "cli/own_address.h"
 #include "disk/file.h"
 #include "net/peer/peer_transport.h"
@@ -58,57 +59,29 @@ Status WriteProgress(const std::string& data_dir, const Progress& progress) {
       fmt::format("{:d} {} {}\n", progress.learner, progress.added.term, progress.added.index));
 }
 
-// Serves the peer port on its own thread, only to tell other empty nodes that this one is empty.
-class EmptyResponder final : private replica::TransportHandler {
+// Tells other empty nodes that this one is empty. The calls come from the responder's thread.
+class EmptyAnswers {
  public:
-  EmptyResponder(std::unique_ptr<replica::Transport> transport, Founding founding)
-      : transport_(std::move(transport)),
-        founding_(std::move(founding)),
-        thread_([this] { transport_->Run(this); }) {}
-  ~EmptyResponder() override {
-    transport_->Stop();
-    thread_.join();
+  explicit EmptyAnswers(Founding founding) : founding_(std::move(founding)) {}
+
+  std::string OnJoin(const peer::Join& join) const {
+    if (!join.has_empty_id()) return "";
+    peer::JoinAnswer answer;
+    answer.set_cluster(founding_.cluster);
+    answer.set_from(founding_.id);
+    answer.set_is_empty(!founding_.joins && unlisted_member_ == raft::kNoNode);
+    return replica::wire::MakeFrame(replica::wire::FrameType::kJoinAnswer, answer);
   }
-  EmptyResponder(const EmptyResponder&) = delete;
-  EmptyResponder& operator=(const EmptyResponder&) = delete;
+  void OnContact(raft::NodeId peer, const replica::PeerContact& contact) {
+    if (contact.has_history && !founding_.seeds.contains(peer)) unlisted_member_ = peer;
+  }
 
   // A node with data that has dialled this one, and that `cluster` does not list.
   raft::NodeId unlisted_member() const { return unlisted_member_; }
 
  private:
-  void OnJoin(uint64_t connection, std::string_view body) override {
-    peer::Join join;
-    if (!join.ParseFromArray(body.data(), static_cast<int>(body.size())) || !join.has_empty_id()) {
-      return transport_->AnswerJoin(connection, "");
-    }
-    peer::JoinAnswer answer;
-    answer.set_cluster(founding_.cluster);
-    answer.set_from(founding_.id);
-    answer.set_is_empty(!founding_.joins && unlisted_member_ == raft::kNoNode);
-    transport_->AnswerJoin(connection,
-                           replica::wire::MakeFrame(replica::wire::FrameType::kJoinAnswer, answer));
-  }
-  void OnContact(raft::NodeId peer, const replica::PeerContact& contact) override {
-    if (contact.has_history && !founding_.seeds.contains(peer)) unlisted_member_ = peer;
-  }
-
-  // The transport accepts no peer, so there is nothing else to handle.
-  void Enter() override {}
-  void Leave() override {}
-  void OnTurn() override {}
-  bool OnFrame(raft::NodeId, const replica::wire::Frame&) override { return false; }
-  void OnLinkUp(raft::NodeId, replica::wire::Channel) override {}
-  void OnLinkDown(raft::NodeId, replica::wire::Channel) override {}
-  bool KnowsDisk(raft::NodeId, uint64_t) override { return false; }
-  replica::Greeting GreetingTo(raft::NodeId) override { return {}; }
-  void OnGreeting(raft::NodeId, const replica::Greeting&) override {}
-  std::optional<raft::Index> NotAMember(raft::NodeId, raft::Index) override { return {}; }
-  void OnNotAMember(raft::NodeId, raft::Index) override {}
-
-  const std::unique_ptr<replica::Transport> transport_;
   const Founding founding_;
   std::atomic<raft::NodeId> unlisted_member_ = raft::kNoNode;
-  std::thread thread_;
 };
 
 // What one round of questions has shown.
@@ -131,11 +104,11 @@ class EmptyMember {
   EmptyMember(const server::Settings& settings, const net::JoinCredentials& credentials,
               StartupWait* wait, Founding* founding)
       : settings_(settings), credentials_(credentials), wait_(wait), founding_(founding) {
-    request_.id = settings.join_url().empty() ? founding->id : raft::kNoNode;
+    request_.id = settings.join_url().empty() || settings.id_is_set ? founding->id : raft::kNoNode;
     request_.url = founding->url;
   }
 
-  Status Run(const EmptyResponder& responder) {
+  Status Run(const EmptyAnswers& answers) {
     const Result<Progress> progress = ReadProgress(settings_.data_dir);
     if (!progress.ok()) return progress.status();
     request_.learner = progress->learner;
@@ -153,11 +126,13 @@ class EmptyMember {
                       "members, or run `metaStore new-cluster` if a majority has lost its data");
       } else if (!survey.unknown.empty()) {
         wait_->Report("this node is empty and another may have data: " + survey.unknown);
-      } else if (responder.unlisted_member() != raft::kNoNode) {
+      } else if (answers.unlisted_member() != raft::kNoNode) {
         wait_->Report(fmt::format("node {} has data and is not listed; add it to --cluster",
-                                  responder.unlisted_member()));
+                                  answers.unlisted_member()));
       } else if (founding_->joins) {
         wait_->Report("there is no cluster to join yet");
+      } else if (!settings_.restore_from.empty() && founding_->id != 1) {
+        wait_->Report("node 1 has not restored the backup yet");
       } else if (SystemClock()->BootNs() >= found_from_ns && !wait_->interrupted()) {
         log::info("all nodes are empty; founding a cluster");
         return ForgetReplacement(settings_.data_dir);
@@ -244,13 +219,14 @@ Status FoundOrReplace(const server::Settings& settings, const net::JoinCredentia
   options.id = founding->id;
   options.tls = credentials.tls;
   options.secrets = credentials.secrets;
-  options.accepts_peers = false;
   RETURN_IF_ERROR(
       PeerListenAddress(settings, founding->url, &options.listen_host, &options.listen_port));
-  Result<std::unique_ptr<replica::Transport>> transport = net::MakePeerTransport(options);
-  if (!transport.ok()) return transport.status();
-  const EmptyResponder responder(std::move(*transport), *founding);
-  return EmptyMember(settings, credentials, wait, founding).Run(responder);
+  EmptyAnswers answers(*founding);
+  const auto responder =
+      EarlyResponder::Start(options, {std::bind_front(&EmptyAnswers::OnJoin, &answers),
+                                      std::bind_front(&EmptyAnswers::OnContact, &answers)});
+  if (!responder.ok()) return responder.status();
+  return EmptyMember(settings, credentials, wait, founding).Run(answers);
 }
 
 Status FinishReplacement(const std::string& data_dir, engine::LogStore* log) {

@@ -14,7 +14,7 @@
 namespace metastore {
 
 // Takes the `founding` of a founder, and changes it if the node has been added instead. Blocks
-// until either is decided, or `wait` is interrupted.
+// until either is decided, or `wait` is interrupted. With restore-from, only member 1 founds.
 Status FoundOrReplace(const server::Settings& settings, const net::JoinCredentials& credentials,
                       StartupWait* wait, Founding* founding);
 

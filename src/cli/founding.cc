@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 #include "cli/empty_member.h"
+#include "cli/restore_at_start.h"
 #include "disk/data_directory.h"
 #include "disk/file.h"
 #include "net/listener.h"
@@ -81,6 +82,43 @@ Status CheckCanRun(const server::Settings& settings, const std::string& url) {
   return engine::ErrnoStatus("write to", settings.data_dir, errno);
 }
 
+// Member 1 restores once all members are known to be empty, and the others join it.
+Status RestoreOrJoin(const server::Settings& settings, const net::JoinCredentials& credentials,
+                     StartupWait* wait, Founding* founding) {
+  if (SaysOwnUrl(settings)) {
+    RETURN_IF_ERROR(CheckCanRun(settings, founding->url));
+    RETURN_IF_ERROR(FoundOrReplace(settings, credentials, wait, founding));
+    if (wait->interrupted()) return Status::Ok();
+  }
+  if (!founding->joins) {
+    RETURN_IF_ERROR(RestoreFirstMember(settings, wait));
+    founding->cluster.clear();
+  }
+  return MarkRestored(settings);
+}
+
+// Whether the cluster has yet to add the configured id. Fails if it is at odds with a member.
+Result<bool> LacksConfiguredId(const server::Settings& settings, const net::JoinAnswer& cluster) {
+  const auto own = static_cast<raft::NodeId>(settings.id);
+  for (const auto& [id, url] : cluster.members) {
+    if ((id == own) == (url == settings.peer_url)) continue;
+    return Status::InvalidArgument(fmt::format(
+        "cannot join as node {} at {}: node {} is a member at {}; correct id, or remove "
+        "it to get the next free one",
+        own, settings.peer_url, id, url));
+  }
+  return !cluster.members.contains(own);
+}
+
+// Members of release 6639289 assign the next free id, and do not say who they are.
+bool CanAddChosenId(const std::string& member_url, const net::JoinCredentials& credentials) {
+  const Result<net::JoinAnswer> answer =
+      net::AskToReplace(member_url, {}, credentials, kJoinTimeoutMs);
+  if (!answer.ok() || answer->from != raft::kNoNode) return true;
+  log::warn("{} runs a version that assigns the next free id, so id is ignored", member_url);
+  return false;
+}
+
 }  // namespace
 
 bool SaysOwnUrl(const server::Settings& settings) {
@@ -99,7 +137,7 @@ Status FindCluster(const server::Settings& settings, const net::TlsCredentials* 
   if (known.ok()) {
     // Who names no cluster starts what the directory holds.
     if (!SaysOwnUrl(settings) || asks_for_id) founding->id = known->node_id;
-    return Status::Ok();
+    return settings.restore_from.empty() ? Status::Ok() : CheckWasRestored(settings);
   }
   if (known.code() != Code::kNotFound) return known.status();
   founding->joins = settings.joins();
@@ -108,6 +146,7 @@ Status FindCluster(const server::Settings& settings, const net::TlsCredentials* 
   const net::JoinCredentials credentials{
       tls, settings.cluster_secrets, settings.join_user,
       settings.join_password.empty() ? settings.requirepass : settings.join_password};
+  if (!settings.restore_from.empty()) return RestoreOrJoin(settings, credentials, wait, founding);
   if (settings.replace_empty_member && SaysOwnUrl(settings)) {
     RETURN_IF_ERROR(CheckCanRun(settings, founding->url));
     return FoundOrReplace(settings, credentials, wait, founding);
@@ -126,6 +165,13 @@ Status FindCluster(const server::Settings& settings, const net::TlsCredentials* 
   if (asks_for_id) RETURN_IF_ERROR(CheckCanRun(settings, founding->url));
   // The first request adds nobody, and shows whether the two sides accept each other.
   Result<net::JoinAnswer> answer = AskUntilAnswered(members, "", credentials, wait);
+  if (asks_for_id && answer.ok() && settings.id_is_set) {
+    const Result<bool> lacks_id = LacksConfiguredId(settings, *answer);
+    if (!lacks_id.ok()) return lacks_id.status();
+    if (*lacks_id && CanAddChosenId(settings.join_url(), credentials)) {
+      return FoundOrReplace(settings, credentials, wait, founding);
+    }
+  }
   if (asks_for_id && answer.ok())
     answer = AskUntilAnswered(members, settings.peer_url, credentials, wait);
   if (!answer.ok()) return answer.status();

@@ -209,7 +209,7 @@ sigset_t BlockStopSignals() {
 }
 
 Status SetOwnId(Node* node, StartupWait* wait) {
-  const Result<int64_t> id = FindOwnId(*node->settings, wait);
+  const Result<int64_t> id = FindOwnId(*node->settings, node->peer_tls(), wait);
   if (wait->interrupted() || !id.ok()) return id.status();
   RETURN_IF_ERROR(node->config->SetFoundId(*id));
   node->settings = node->config->settings();
@@ -338,9 +338,10 @@ Status OpenTransport(Node* node, StartupWait* wait) {
   const raft::Peer* own = raft::FindPeer(known, id);
   const bool as_known = own != nullptr && !SaysOwnUrl(settings);
   const std::string own_url = as_known ? own->url : node->founding.url;
-  RETURN_IF_ERROR(PeerListenAddress(settings, own_url, &options.listen_host, &options.listen_port));
   if (!AwaitOwnNames(settings, own_url, wait)) return Status::Ok();
-  CheckAnnouncedAddresses(settings, own_url);
+  RETURN_IF_ERROR(
+      PeerListenAddress(settings, own_url, &options.listen_host, &options.listen_port, known));
+  CheckAnnouncedAddresses(settings, own_url, options.listen_host);
   // A founder that is alone, and was never told an address for peers, listens when it gets one.
   options.listen = SaysOwnUrl(settings) || (as_known && own->url != server::kDefaultPeerUrl) ||
                    node->log_store->GetRecord(replica::kJoinedRecord) ||

@@ -1,6 +1,7 @@
 #include "cli/own_address.h"
 
 #include <netdb.h>
+#include <netinet/in.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -17,6 +18,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/parse.h"
+#include "cli/first_member.h"
 #include "disk/data_directory.h"
 #include "machine/membership_change.h"
 #include "net/peer/resolver.h"
@@ -115,6 +117,73 @@ bool ListensOn(const std::vector<std::string>& listen, const std::string& host) 
   });
 }
 
+// Debian's installer maps the machine's name to 127.0.1.1, while other machines resolve it to an
+// address that they can reach. A listener takes the first local address of a name.
+bool IsMappedToLoopback(const std::string& host) {
+  if (!IsHostName(host) || IsSameHost(host, "localhost") || host.ends_with(".localhost")) {
+    return false;
+  }
+  for (const net::Address& address : net::LookUp(host, 0)) {
+    const std::string ip = IpText(reinterpret_cast<const sockaddr*>(&address.bytes));
+    if (IsLocal(ip)) return IsLoopback(ip);
+  }
+  return false;
+}
+
+bool HasRemoteMember(const server::Settings& settings, const raft::Membership& known) {
+  std::vector<std::string> urls = settings.cluster;
+  if (!settings.join_url().empty()) urls.push_back(settings.join_url());
+  for (const raft::Peer& peer : known.peers) urls.push_back(peer.url);
+  return std::any_of(urls.begin(), urls.end(), [](const std::string& url) {
+    const Ips ips = ResolveBriefly(HostOf(url));
+    return ips.empty() || std::none_of(ips.begin(), ips.end(), IsLoopback);
+  });
+}
+
+// "::" if it also accepts IPv4.
+std::string WildcardHost() {
+  const int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  if (fd < 0) return "0.0.0.0";
+  int only_v6 = 1;
+  socklen_t size = sizeof only_v6;
+  getsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &only_v6, &size);
+  close(fd);
+  return only_v6 == 0 && IsLocal("::1") ? "::" : "0.0.0.0";
+}
+
+void WarnOfLoopback(const std::string& host, std::string_view option) {
+  if (!IsMappedToLoopback(host)) return;
+  log::warn(
+      "{} is a loopback address on this machine, so other machines cannot connect to it; correct "
+      "/etc/hosts, or give {} an address that they reach",
+      host, option);
+}
+
+// Whether the node binds the very address of `url`, which no other node can hold at the same time.
+bool ListensAtUrl(const server::Settings& settings, const std::string& url) {
+  const Ips ips = ResolveBriefly(HostOf(url));
+  if (std::none_of(ips.begin(), ips.end(), IsLocal)) return false;
+  if (settings.peer_listen.empty()) return true;
+  std::string host;
+  uint16_t port = 0;
+  return replica::SplitUrl("http://" + settings.peer_listen, &host, &port) &&
+         url.ends_with(":" + std::to_string(port)) &&
+         (host == "::" || ListensOn({host}, HostOf(url)));
+}
+
+// For an empty node that matches no single member. Under a wrong ID it would found a second cluster
+// or evict the real member 1.
+Result<int64_t> DefaultId(const server::Settings& settings, const net::TlsCredentials* peer_tls,
+                          const std::string& host_name, StartupWait* wait) {
+  if (ListensAtUrl(settings, settings.cluster.front())) return settings.id;
+  if (settings.peer_listen.empty()) {
+    return Status::InvalidArgument("cannot tell which entry of cluster is this host (" + host_name +
+                                   "); add its URL to cluster, or set id or peer-url");
+  }
+  RETURN_IF_ERROR(ConfirmFirstMember(settings, peer_tls, wait));
+  return settings.id;
+}
+
 void WarnOfAddress(const std::string& what, std::string_view options) {
   log::warn("this node announces {} but does not listen there; unless it is forwarded, correct {}",
             what, options);
@@ -136,14 +205,22 @@ bool StartupWait::Sleep(int ms) {
   return !interrupted_;
 }
 
-Result<int64_t> FindOwnId(const server::Settings& settings, StartupWait* wait) {
+Result<int64_t> FindOwnId(const server::Settings& settings, const net::TlsCredentials* peer_tls,
+                          StartupWait* wait) {
   const std::vector<std::string>& cluster = settings.cluster;
-  if (settings.id_is_set || cluster.size() == 1 || !settings.join_url().empty()) return settings.id;
+  if (settings.id_is_set || !settings.join_url().empty()) return settings.id;
+  const bool is_alone = cluster.size() == 1;
+  // A sole member has no list to be missing from, or fails to bind an address that is not its own.
+  if (is_alone && (cluster[0] == server::kDefaultPeerUrl || settings.peer_listen.empty())) {
+    return settings.id;
+  }
   if (!settings.peer_url.empty()) {
     const auto own = std::find(cluster.begin(), cluster.end(), settings.peer_url);
     if (own != cluster.end()) return own - cluster.begin() + 1;
-    return Status::InvalidArgument("peer-url " + settings.peer_url +
-                                   " is not in cluster; write it as it is listed, or set id");
+    if (!is_alone) {
+      return Status::InvalidArgument("peer-url " + settings.peer_url +
+                                     " is not in cluster; write it as it is listed, or set id");
+    }
   }
   std::array<char, kMaxHostNameBytes + 1> name{};
   gethostname(name.data(), kMaxHostNameBytes);
@@ -158,30 +235,40 @@ Result<int64_t> FindOwnId(const server::Settings& settings, StartupWait* wait) {
       if (ips.empty() && IsHostName(host)) unresolved = host;
       return std::any_of(ips.begin(), ips.end(), IsLocal);
     });
-    if (ids.size() == 1) return ids[0];
+    if (ids.size() == 1 && !is_alone) return ids[0];
     const Result<engine::Identity> known = engine::DataDirectory::Peek(settings.data_dir);
     if (known.ok() && known->node_id <= cluster.size()) return static_cast<int64_t>(known->node_id);
-    if (!ids.empty() || unresolved.empty()) break;
+    // Opening the directory reports what is wrong with it.
+    if (known.code() != Code::kNotFound) return settings.id;
+    if (!ids.empty() || unresolved.empty() || is_alone) break;
     wait->Report(
         fmt::format("no member matches the host name {}, and {} does not resolve yet; "
                     "set id or peer-url to start without it",
                     name.data(), unresolved));
     if (!wait->Sleep(kLookUpRetryMs)) return settings.id;
   }
-  log::warn(
-      "{} members of cluster match this host ({}); assuming id 1, otherwise set id or peer-url",
-      ids.size(), name.data());
-  return settings.id;
+  Result<int64_t> id = DefaultId(settings, peer_tls, name.data(), wait);
+  if (id.ok() && !is_alone && !wait->interrupted()) {
+    log::warn(
+        "{} members of cluster match this host ({}); assuming id 1, whose URL leads to this node; "
+        "otherwise set id or peer-url",
+        ids.size(), name.data());
+  }
+  return id;
 }
 
 Status PeerListenAddress(const server::Settings& settings, const std::string& url,
-                         std::string* host, uint16_t* port) {
+                         std::string* host, uint16_t* port, const raft::Membership& known) {
   if (!replica::SplitUrl(url, host, port)) {
     return Status::InvalidArgument("this node has no peer address: name it in --cluster");
   }
   if (!settings.peer_listen.empty() &&
       !replica::SplitUrl("http://" + settings.peer_listen, host, port)) {
     return Status::InvalidArgument("--peer-listen must be host:port");
+  }
+  if (settings.peer_listen.empty() && IsMappedToLoopback(*host) &&
+      HasRemoteMember(settings, known)) {
+    *host = WildcardHost();
   }
   return Status::Ok();
 }
@@ -199,7 +286,16 @@ bool AwaitOwnNames(const server::Settings& settings, const std::string& url, Sta
   return true;
 }
 
-void CheckAnnouncedAddresses(const server::Settings& settings, const std::string& url) {
+void CheckAnnouncedAddresses(const server::Settings& settings, const std::string& url,
+                             const std::string& peer_host) {
+  for (const std::string& entry : settings.bind) WarnOfLoopback(entry, "bind");
+  WarnOfLoopback(peer_host, "peer-listen");
+  if (settings.peer_listen.empty() && peer_host != HostOf(url)) {
+    log::warn(
+        "{} is a loopback address on this machine, so the peer port listens on all addresses; "
+        "set peer-listen to choose one",
+        HostOf(url));
+  }
   const std::string host =
       settings.cluster_announce_ip.empty() ? HostOf(url) : settings.cluster_announce_ip;
   if ((settings.redis_port != 0 || settings.tls_port != 0) && !ListensOn(settings.bind, host)) {

@@ -8,6 +8,8 @@
 
 #include "base/status.h"
 #include "config/settings.h"
+#include "net/tls.h"
+#include "raft/types.h"
 
 namespace metastore {
 
@@ -30,17 +32,22 @@ class StartupWait {
 };
 
 // The `id` option if it is set. Otherwise the first of these that selects exactly one member:
-// peer-url, the host name, this machine's addresses, the data directory. Otherwise 1.
-Result<int64_t> FindOwnId(const server::Settings& settings, StartupWait* wait);
+// peer-url, the host name, this machine's addresses, the data directory. Otherwise 1, but only if
+// member 1's URL leads to this node.
+Result<int64_t> FindOwnId(const server::Settings& settings, const net::TlsCredentials* peer_tls,
+                          StartupWait* wait);
 
-// Where a node with the peer URL `url` listens for peers.
+// Where a node with the peer URL `url` listens for peers. That is on all addresses if this machine
+// maps the URL's name to loopback, and the options or `known` name a member on another machine.
 Status PeerListenAddress(const server::Settings& settings, const std::string& url,
-                         std::string* host, uint16_t* port);
+                         std::string* host, uint16_t* port, const raft::Membership& known = {});
 
 // Waits until the names on which that node listens resolve. False: interrupted by a signal.
 bool AwaitOwnNames(const server::Settings& settings, const std::string& url, StartupWait* wait);
 
-// Warns of each address that this node gives to clients or peers and does not listen on.
-void CheckAnnouncedAddresses(const server::Settings& settings, const std::string& url);
+// Warns of each address that this node gives to clients or peers and does not listen on, and of
+// names that make it listen on loopback. `peer_host` is from PeerListenAddress.
+void CheckAnnouncedAddresses(const server::Settings& settings, const std::string& url,
+                             const std::string& peer_host);
 
 }  // namespace metastore

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "backup/text.h"
 #include "base/cores.h"
 #include "machine/membership_change.h"
 #include "machine/topology.h"
@@ -97,6 +98,12 @@ Status CheckTogether(const Settings& s) {
     refuse("cluster-announce-ip: '" + s.cluster_announce_ip + "' is not a valid host");
   }
   if (s.log_archive && s.backup_dir.empty()) refuse("log-archive needs backup-dir");
+  if (!s.restore_from.empty() && s.joins()) refuse("restore-from needs cluster instead of join");
+  if (!s.restore_until.empty()) {
+    if (s.restore_from.empty()) refuse("restore-until needs restore-from");
+    const Status point = backup::LogPoint::Parse(s.restore_until).status();
+    if (!point.ok()) refuse("restore-until: " + point.message());
+  }
   if (s.sentinel_master_name.empty()) refuse("sentinel-master-name must not be empty");
   if (s.election_timeout_ms < 2 * s.heartbeat_interval_ms) {
     refuse("election-timeout must be at least twice heartbeat-interval");

@@ -135,6 +135,8 @@ struct Settings : engine::ClusterSettings {
   bool active_expire = false;
 
   // Scheduled backups and the log archive.
+  std::vector<std::string> restore_from;
+  std::string restore_until;
   std::string backup_dir;  // empty: neither
   int64_t backup_interval_s = 0;
   int64_t backup_keep = 0;

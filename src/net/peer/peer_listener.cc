@@ -361,7 +361,8 @@ void PeerListener::AnswerJoin(uint64_t connection, std::string_view frame) {
 
 void PeerListener::TakeHello(Connection* from, const peer::Hello& hello) {
   if (!loop_->options.accepts_peers) {
-    loop_->handler->OnContact(hello.from(), {.has_history = HasHistory(hello)});
+    loop_->handler->OnContact(hello.from(),
+                              {.has_history = HasHistory(hello), .called = hello.to()});
     return from->socket.Close();
   }
   if (const std::optional<peer::Refusal> refusal = hello_->Check(hello)) {

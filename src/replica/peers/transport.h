@@ -42,7 +42,8 @@ struct PeerContact {
   bool answered = false;
   bool accepted = false;  // by both sides
   bool has_history = false;
-  bool other_history = false;  // than this node's
+  bool other_history = false;           // than this node's
+  raft::NodeId called = raft::kNoNode;  // whom it dialled; only set while no peer is accepted
 };
 
 // A peer, as SetPeers names it.

@@ -1,0 +1,18 @@
+// Whether a node that matches no entry of `cluster` is member 1, which is the default ID. Behind
+// NAT or a port mapping its name and addresses say nothing, so it tests where member 1's URL leads.
+#pragma once
+
+#include "base/status.h"
+#include "cli/own_address.h"
+#include "config/settings.h"
+#include "net/tls.h"
+
+namespace metastore {
+
+// Listens on peer-listen until a connection that was meant for member 1 arrives, from this node or
+// from a peer. Fails if another node answers at that URL. The result is meaningless if `wait` is
+// interrupted.
+Status ConfirmFirstMember(const server::Settings& settings, const net::TlsCredentials* tls,
+                          StartupWait* wait);
+
+}  // namespace metastore
