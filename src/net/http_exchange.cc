@@ -17,6 +17,7 @@
 #include "net/io_loop.h"
 #include "net/keys/listing.h"
 #include "replica/catch_up.h"
+#include "replica/may_stop.h"
 #include "resp/value.h"
 #include "server/consistency/local_reads.h"
 #include "server/node/metrics.h"
@@ -117,6 +118,10 @@ server::MaxStaleness HttpExchange::RequestedStaleness(const HttpTarget& target) 
 void HttpExchange::RouteStatus(std::string_view route) {
   if (!request_.is_read()) return Finish(HttpResponse::MethodNotAllowed("GET, HEAD"));
   if (route == kLiveRoute) return Finish(200, "live");
+  if (route == kMayStopRoute) {
+    if (replica::MayStop(loop_->server().replica().Info())) return Finish(200, "may stop");
+    return Finish(503, "wait: another member is down or catching up");
+  }
   if (route.starts_with(kStatusRoute)) {
     if (Require({"info"})) Finish(StatusResponse(loop_->server(), *access_.user, route));
     return;

@@ -11,6 +11,7 @@ inline constexpr std::string_view kHealthRoute = "/-/health";
 inline constexpr std::string_view kMetricsRoute = "/-/metrics";
 inline constexpr std::string_view kLiveRoute = "/-/live";
 inline constexpr std::string_view kReadyRoute = "/-/ready";
+inline constexpr std::string_view kMayStopRoute = "/-/may-stop";
 inline constexpr std::string_view kStatusRoute = "/-/status";
 inline constexpr std::string_view kKeysRoute = "/-/keys";
 inline constexpr std::string_view kOpenApiRoute = "/-/openapi.json";
@@ -25,7 +26,9 @@ struct HttpTarget {
   // DELETE /<number> may still turn out to name a member.
   bool is_key() const { return is_keys_api() || !route().starts_with("/-/"); }
   // Open to every client, so their responses reveal nothing but the verdict.
-  bool is_probe() const { return route() == kLiveRoute || route() == kReadyRoute; }
+  bool is_probe() const {
+    return route() == kLiveRoute || route() == kReadyRoute || route() == kMayStopRoute;
+  }
   // Monitoring routes, which answer without a quorum.
   bool is_status() const {
     return is_probe() || route() == kHealthRoute || route() == kMetricsRoute ||
