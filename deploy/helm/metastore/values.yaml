@@ -54,6 +54,8 @@ service:
 
 # How long a pod may wait for its peers and open its data before it is restarted.
 startupSeconds: 3600
+# How long a deleted pod keeps running while another member is down.
+stopWaitSeconds: 604800
 clusterDomain: cluster.local
 # Set this if pods reach each other over IPv6.
 ipv6: false

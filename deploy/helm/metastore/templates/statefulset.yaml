@@ -10,6 +10,11 @@ spec:
   # No pod is ready without a quorum, so they cannot start one by one.
   podManagementPolicy: Parallel
   minReadySeconds: 5
+  # Kubernetes honours this only with its MaxUnavailableStatefulSet feature. Without it, an update
+  # deletes a pod although another is down, and the preStop hook keeps that pod running.
+  updateStrategy:
+    type: RollingUpdate
+    rollingUpdate: {maxUnavailable: 1}
   selector:
     matchLabels:
       {{- include "metastore.selector" . | nindent 6 }}
@@ -21,7 +26,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: {{ add .Values.stopWaitSeconds 60 }}
       securityContext: {{ toJson .Values.podSecurityContext }}
       imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
       nodeSelector: {{ toJson .Values.nodeSelector }}
@@ -54,16 +59,28 @@ spec:
             - {name: redis, containerPort: 6379}
             - {name: peer, containerPort: 12379}
             - {name: http, containerPort: 12380}
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  - sh
+                  - -c
+                  - {{ .Files.Get "files/pre-stop.sh" | quote }}
+                  - pre-stop.sh
+                  - {{ lower $scheme }}://127.0.0.1:12380/-/may-stop
+                  - "3"
           startupProbe:
             httpGet: {path: /-/live, port: http, scheme: {{ $scheme }}}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: {{ div .Values.startupSeconds 2 }}
+            terminationGracePeriodSeconds: 60
           livenessProbe:
             httpGet: {path: /-/live, port: http, scheme: {{ $scheme }}}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 60
           readinessProbe:
             httpGet: {path: /-/ready, port: http, scheme: {{ $scheme }}}
             periodSeconds: 3
