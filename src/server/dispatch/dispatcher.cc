@@ -10,6 +10,7 @@
 #include "commands/blocking.h"
 #include "commands/core/errors.h"
 #include "machine/reply_keeper.h"
+#include "replica/catch_up.h"
 #include "resp/parser.h"
 #include "resp/value.h"
 #include "resp/writer.h"
@@ -67,6 +68,16 @@ void AddToLogs(Server* server, const Session& session, commands::SlowCommand com
   if (command.reply_bytes < server->large_replies().threshold()) return;
   command.ns = command.reply_bytes;
   server->large_replies().Add(session, std::move(command));
+}
+
+// For a reply that is a single value. Whoever timed out did not know whether the node is only
+// behind.
+void NameActualCause(const replica::Replica& replica, replica::BatchReply* reply) {
+  const std::string_view line = reply->bytes;
+  if (!line.starts_with("-CLUSTERDOWN ")) return;
+  const std::string_view error = line.substr(1, line.find('\r') - 1);
+  reply->bytes = "-" + replica::WithActualCause(error, replica.Info()) + "\r\n";
+  if (!reply->ends.empty()) reply->ends[0].at = reply->bytes.size();
 }
 
 // The arguments of a command as the log may hold them.
@@ -171,6 +182,7 @@ void Dispatcher::EndOfTurn() {
   presence_.EndOfTurn();
   permissions_.KnowsUsers();  // it asks in time
   stats_->blocking_keys = waits_.keys();
+  stats_->group_blocking_keys = waits_.group_keys();
   stats_->timed_waits = waits_.timed();
   stats_->turns.Add(1);
   bytes_in_log_.Set(batches_.counted_bytes());
@@ -418,7 +430,10 @@ void Dispatcher::RunLocal(Session* session, const Command* command, Args args) {
   const size_t start = out->size();
   executor_.Run(&context, *command, args, out);
   if (const LocalContext::Ask ask = context.TakeAsk()) {
-    batches_.Ask(ask, {session, session->AddSlot(), command, static_cast<uint32_t>(args.size())});
+    Batches::Target target = {session, session->AddSlot(), command,
+                              static_cast<uint32_t>(args.size())};
+    target.asked = SlowLog::Redacted(*command, args);
+    batches_.Ask(ask, std::move(target));
     return;
   }
   if (const std::optional<CopiesWait> wait = context.TakeCopiesWait()) {
@@ -663,6 +678,7 @@ void Dispatcher::Handle(replica::BatchReply reply) {
         .Error(reply.outcome == BatchOutcome::kNotApplied ? kNotAppliedError
                                                           : kUnknownOutcomeError);
   }
+  if (!applied || (!batch.is_write && count == 1)) NameActualCause(server_->replica(), &reply);
   const auto elapsed_ns =
       static_cast<uint64_t>(std::max<int64_t>(0, turn_.boot_ns() - batch.start_ns));
   for (replica::BatchReply::Slow& slow : reply.slow) {
@@ -692,6 +708,11 @@ void Dispatcher::Handle(replica::BatchReply reply) {
         server_->Ran(*target.command, ran_ns);
         if (target.profiled) server_->key_profile().Record(*target.profiled, ran_ns, bytes.size());
       }
+    }
+    if (target.asked != nullptr) {
+      target.asked->ns = static_cast<int64_t>(elapsed_ns);
+      target.asked->reply_bytes = static_cast<int64_t>(bytes.size());
+      AddToLogs(server_, *session, std::move(*target.asked));
     }
     if (!target.queued.empty()) CountQueued(target, bytes);
     batches_.Answered(target);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "replica/catch_up.h"
 #include "replica/roles/apply_backlog.h"
 #include "resp/writer.h"
 #include "server/consistency/local_reads.h"
@@ -328,7 +329,9 @@ void Reads::Refuse(ReadGroup group) {
   Recycle(std::move(group));
 }
 
-void Reads::Refuse(const QueuedRead& read) { RefuseWith(read, kReadRefusedError); }
+void Reads::Refuse(const QueuedRead& read) {
+  RefuseWith(read, replica::WithActualCause(kReadRefusedError, replica_->Info()));
+}
 
 void Reads::RefuseWith(const QueuedRead& read, std::string_view why) {
   std::string error;

@@ -23,6 +23,7 @@
 #include "replica/scripts/supervisor.h"
 #include "server/consistency/local_reads.h"
 #include "server/node/announced_role.h"
+#include "server/node/data_estimates.h"
 #include "server/node/diagnosis.h"
 #include "server/node/import_report.h"
 #include "server/node/server.h"
@@ -134,6 +135,7 @@ void ClientsSection(const Source& s, Text* out) {
   out->Field("maxclients", s.server.limits().maxclients);
   out->Field("blocked_clients", s.server.blocked_clients.load());
   out->Field("total_blocking_keys", s.stats.blocking_keys);
+  out->Field("total_blocking_keys_on_nokey", s.stats.group_blocking_keys);
   out->Field("tracking_clients", s.server.tracking_totals.clients.load());
   uint64_t max_input = 0, max_output = 0;
   s.server.clients().VisitAll([&](const Session& client) {
@@ -167,6 +169,9 @@ void MemorySection(const Source& s, Text* out) {
   out->Field("used_memory_dataset", dataset);
   out->Ratio("used_memory_dataset_perc", dataset, memory.allocated_bytes, "%");
   out->Bytes("used_memory_lua", 0);  // a script's state ends with it
+  const ScriptTotals scripts = StoredScripts(*view);
+  out->Field("number_of_cached_scripts", scripts.count);
+  out->Bytes("used_memory_scripts", scripts.source_bytes);
   out->Field("allocator_allocated", memory.allocated_bytes);
   out->Field("allocator_active", memory.active_bytes);
   out->Field("allocator_resident", memory.resident_bytes);
@@ -265,9 +270,10 @@ void StatsSection(const Source& s, Text* out) {
   out->Field("instantaneous_input_kbps", kilobytes(stats.bytes_in_per_s));
   out->Field("instantaneous_output_kbps", kilobytes(stats.bytes_out_per_s));
   out->Field("rejected_connections", stats.connections_rejected);
-  out->Field("sync_full", s.replica.snapshots_sent);
-  out->Field("expired_keys", s.replica.expired_keys);
-  out->Field("expired_subkeys", s.replica.expired_fields);
+  out->Field("sync_full", s.server.SinceReset(s.replica, &replica::ReplicaInfo::snapshots_sent));
+  out->Field("expired_keys", s.server.SinceReset(s.replica, &replica::ReplicaInfo::expired_keys));
+  out->Field("expired_subkeys",
+             s.server.SinceReset(s.replica, &replica::ReplicaInfo::expired_fields));
   const evict::NodeState& eviction = s.server.replica().eviction();
   out->Field("evicted_keys", eviction.evicted_keys - eviction.evicted_keys_at_reset);
   const std::unique_ptr<engine::View> state = s.server.replica().NewView();
@@ -295,6 +301,8 @@ void StatsSection(const Source& s, Text* out) {
   out->Field("tracking_total_keys", s.server.tracking_totals.keys.load());
   out->Field("tracking_total_items", s.server.tracking_totals.items.load());
   out->Field("tracking_total_prefixes", s.server.tracking_totals.prefixes.load());
+  out->Field("total_reads_processed", stats.socket_reads);
+  out->Field("total_writes_processed", stats.socket_writes);
   out->Field("total_error_replies", stats.error_replies);
   for (std::string_view reason : {"auth", "cmd", "key", "channel"}) {
     out->Field("acl_access_denied_" + std::string(reason),
@@ -491,8 +499,9 @@ void KeyspaceSection(const Source& s, Text* out) {
   for (int db = 0; db < engine::kDatabases; ++db) {
     engine::KeyCounts counts = types::DatabaseCounts(*view, db);
     if (counts.keys == 0) continue;
-    out->Line(fmt::format("db{}:keys={},expires={},avg_ttl={}", db, counts.keys, counts.expiring,
-                          counts.expiring == 0 ? 0 : AverageTtlMs(*view, db)));
+    out->Line(fmt::format("db{}:keys={},expires={},avg_ttl={},subexpiry={}", db, counts.keys,
+                          counts.expiring, counts.expiring == 0 ? 0 : AverageTtlMs(*view, db),
+                          HashesWithExpiringFields(*view, db)));
   }
 }
 
