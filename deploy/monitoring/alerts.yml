@@ -134,3 +134,16 @@ groups:
         annotations:
           summary: The TLS certificate or its CA expires within 14 days.
           description: Renew it and run CONFIG SET tls-cert-file.
+      - alert: MetaStoreImportFailed
+        expr: max by (job) (metastore_alarm{name="import_failed"}) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: The live import has stopped, and the cluster stays read-only.
+          description: Fix the cause shown by metaStore status, and repeat REPLICAOF.
+      - alert: MetaStoreImportLinkDown
+        expr: max by (job) (metastore_alarm{name="import_link_down"}) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The live import cannot reach its source, so the copy is falling behind.
+          description: Check the source, the credentials and the TLS options.

@@ -306,3 +306,35 @@ tests:
             exp_annotations:
               summary: The TLS certificate or its CA expires within 14 days.
               description: Renew it and run CONFIG SET tls-cert-file.
+  - interval: 1m
+    input_series:
+      - series: metastore_alarm{name="no_leader",job="good"}
+        values: 1+0x40
+      - series: metastore_alarm{name="import_failed",job="bad",instance="1"}
+        values: 1+0x40
+      - series: metastore_alarm{name="import_failed",job="bad",instance="2"}
+        values: 1+0x40
+    alert_rule_test:
+      - alertname: MetaStoreImportFailed
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: bad}
+            exp_annotations:
+              summary: The live import has stopped, and the cluster stays read-only.
+              description: Fix the cause shown by metaStore status, and repeat REPLICAOF.
+  - interval: 1m
+    input_series:
+      - series: metastore_alarm{name="import_link_down",job="good"}
+        values: _x29 1 1 stale
+      - series: metastore_alarm{name="import_link_down",job="bad",instance="1"}
+        values: 1+0x40
+      - series: metastore_alarm{name="import_link_down",job="bad",instance="2"}
+        values: 1+0x40
+    alert_rule_test:
+      - alertname: MetaStoreImportLinkDown
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: bad}
+            exp_annotations:
+              summary: The live import cannot reach its source, so the copy is falling behind.
+              description: Check the source, the credentials and the TLS options.
