@@ -20,13 +20,42 @@ begin_package() {
   trap 'rm -rf "$work"' EXIT
 }
 
+# copy_with_links FILE DIRECTORY: copies a file of the repository, and all that its links lead to.
+copy_with_links() {
+  local link
+  [ -e "$1" ] && [ ! -e "$2/$1" ] || return 0
+  cp -R --parents --no-preserve=mode "$1" "$2"
+  [[ $1 = *.md ]] || return 0
+  for link in $(grep -oP '\]\((?!\w+:)\K[^)#\s]+' "$1" |
+    env -C "$(dirname "$1")" xargs -r realpath -ms --relative-to="$PWD"); do
+    copy_with_links "$link" "$2"
+  done
+}
+
+# install_unit DIRECTORY COMMAND CONFIG_DIRECTORY: the package's unit, for other paths.
+install_unit() {
+  local line config=${3//%/%%}
+  while IFS= read -r line; do
+    case $line in
+      ExecStart=*) line="ExecStart=\"${2//%/%%}\" --config \"$config/metastore.conf\"" ;;
+      ReadWritePaths=/etc/metastore) line="ReadWritePaths=\"$config\"" ;;
+    esac
+    printf '%s\n' "$line"
+  done <packaging/metastore.service >"$1/metastore.service"
+}
+
 # install_files BINARY PREFIX: everything but the configuration.
 install_files() {
-  local doc=$2/share/doc/metastore man=$2/share/man/man1
+  local doc=$2/share/doc/metastore man=$2/share/man/man1 manual file
   install -D -m 755 "$1" "$2/bin/metaStore"
   mkdir -p "$doc" "$man"
-  cp -R --no-preserve=mode README.md docs conf "$doc"
-  if [ -d deploy/monitoring ]; then cp -R --parents --no-preserve=mode deploy/monitoring "$doc"; fi
+  # The files are gathered apart, because those of an earlier installation must be replaced.
+  manual=$(mktemp -d)
+  for file in README.md $(find docs conf deploy/monitoring -type f) examples/*.py; do
+    copy_with_links "$file" "$manual"
+  done
+  cp -R --no-preserve=mode "$manual/." "$doc"
+  rm -rf "$manual"
   if [ -d deploy/backup ]; then install -D -t "$doc/deploy/backup" deploy/backup/upload.sh; fi
   awk -v version="$VERSION" -f packaging/man_page.awk docs/operating/options.md packaging/metaStore.1.in \
     >"$man/metaStore.1"

@@ -21,7 +21,8 @@ name=metastore-$VERSION-linux-$(uname -m)
 top=$work/$name
 install_files "$1" "$top"
 install -m 644 LICENSE "$top"
-install -m 644 packaging/metastore.service "$top/share/doc/metastore"
+# The tarball can be unpacked anywhere. systemd looks a bare name up in /usr/local/bin and /usr/bin.
+install_unit "$top/share/doc/metastore" metaStore /etc/metastore
 mkdir -p "$top/lib" "$top/licenses/common-licenses"
 cat >"$top/licenses/README" <<'END'
 Each line names a file with third-party code, its licence, and the Debian source package that it

@@ -2,6 +2,7 @@
 
 import os
 import re
+import shlex
 import shutil
 import socket
 import subprocess
@@ -10,6 +11,7 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
+import docs_test
 from servers import ROOT, Servers
 
 
@@ -27,18 +29,46 @@ class InstallTest(unittest.TestCase):
         result = make("install", "PREBUILT=/bin/true", *arguments, HOME=self.directory)
         self.assertEqual(result.returncode, 0, result.stdout)
 
+    def assert_links_work(self, manual):
+        links = [(f"{page.name}: {link}", target) for page in manual.rglob("*.md")
+                 for link, target, _ in docs_test.links(page)]
+        self.assertGreater(len(links), 100)
+        self.assertEqual([link for link, target in links if not target.exists()], [])
+
+    def command_of_unit(self, prefix):
+        unit = (prefix / "share/doc/metastore/metastore.service").read_text()
+        return shlex.split(re.search("^ExecStart=(.*)", unit, re.M)[1].replace("%%", "%"))
+
+    def test_the_tarball_has_a_whole_manual_and_a_unit_for_any_path(self):
+        subprocess.run(["packaging/make_dist.sh", "/bin/true", self.directory], cwd=ROOT,
+                       check=True)
+        (archive,) = self.directory.glob("*.tar.gz")
+        subprocess.run(["tar", "-xf", archive, "--strip-components=1", "-C", self.directory],
+                       check=True)
+        self.assert_links_work(self.directory / "share/doc/metastore")
+        self.assertEqual(self.command_of_unit(self.directory),
+                         ["metaStore", "--config", "/etc/metastore/metastore.conf"])
+
     def test_a_second_install_keeps_the_configuration(self):
         config = self.directory / "etc/metastore/metastore.conf"
         self.install(f"DESTDIR={self.directory}")
         config.write_text("maxclients 7\n")
+        readme = self.directory / "usr/local/share/doc/metastore/README.md"
+        readme.write_text("of an older version")
         self.install(f"DESTDIR={self.directory}")
         self.assertEqual(config.read_text(), "maxclients 7\n")
+        self.assertEqual(readme.read_text(), (ROOT / "README.md").read_text())
+        self.assertEqual(self.command_of_unit(self.directory / "usr/local"),
+                         ["/usr/local/bin/metaStore", "--config", "/etc/metastore/metastore.conf"])
 
     def test_a_private_prefix_holds_everything(self):
         self.install("PREFIX=~/my tools")
         prefix = self.directory / "my tools"
         self.assertTrue((prefix / "bin/metaStore").exists())
         self.assertTrue((prefix / "etc/metastore/metastore.conf").exists())
+        self.assertEqual(self.command_of_unit(prefix), [
+            f"{prefix}/bin/metaStore", "--config", f"{prefix}/etc/metastore/metastore.conf"])
+        self.assert_links_work(prefix / "share/doc/metastore")
         options = (ROOT / "docs/operating/options.md").read_text()
         manual = (prefix / "share/man/man1/metaStore.1").read_text().replace("\\-", "-")
         self.assertEqual(re.findall(r"^\\fB--([\w-]+)\\fR \(default", manual, re.M),
@@ -60,6 +90,8 @@ class InstallTest(unittest.TestCase):
         self.assertEqual(re.findall(r"deb-systemd-invoke (\S+)", control["prerm"]), ["stop"])
         self.assertEqual(len(list(package.glob("**/systemd/system/metastore.service"))), 1)
         self.assertTrue((package / "usr/share/doc/metastore/docs/operating/options.md").exists())
+        self.assert_links_work(package / "usr/share/doc/metastore")
+        self.assertTrue((package / "usr/share/doc/metastore/changelog.Debian.gz").exists())
         self.assertTrue(os.access(package / "usr/share/doc/metastore/deploy/backup/upload.sh",
                                   os.X_OK))
 
