@@ -60,6 +60,7 @@ void PrintOptions() {
          "The column CONFIG SET shows whether an option can change while the node runs:\n\n"
          "- `no`: the node reads the option only when it starts.\n"
          "- `yes`: `CONFIG SET` changes it on the connected node only. Repeat it on each node.\n"
+         "- `propagated`: `CONFIG SET` changes it at once, and the other nodes follow.\n"
          "- `cluster-wide`: `CONFIG SET` is ordered through Raft and changes it on every node.\n";
   for (const OptionSpec& option : Options()) {
     if (!TopicStartedBy(option).empty()) {
@@ -69,9 +70,10 @@ void PrintOptions() {
     }
     std::cout << "| `" << option.name << "` | `" << OrQuotes(option.default_value) << "` | "
               << Values(option) << " | "
-              << (option.change == OptionChange::kClusterWide ? "cluster-wide"
-                  : option.change == OptionChange::kAtRunTime ? "yes"
-                                                              : "no")
+              << (option.change == OptionChange::kClusterWide  ? "cluster-wide"
+                  : option.change == OptionChange::kPropagated ? "propagated"
+                  : option.change == OptionChange::kAtRunTime  ? "yes"
+                                                               : "no")
               << " | " << Cell(option.why);
     if (!option.alias.empty()) std::cout << " Alias: `" << option.alias << "`.";
     std::cout << " |\n";

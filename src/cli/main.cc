@@ -50,12 +50,16 @@
 #include "net/tls.h"
 #include "raft/membership.h"
 #include "replica/peers/known_peers.h"
+#include "replica/peers/peer_calls.h"
 #include "replica/recovery.h"
 #include "replica/threaded_replica.h"
 #include "script/arena_space.h"
 #include "script/compiled_cache.h"
+#include "server/commands/client_scope.h"
+#include "server/commands/cluster_options.h"
 #include "server/node/declared_settings.h"
 #include "server/node/declared_users.h"
+#include "server/node/propagated_settings.h"
 #include "server/node/server.h"
 #include "server/node/topology.h"
 #include "wal/log_store.h"
@@ -434,6 +438,10 @@ int Serve(Node* node) {
                                           static_cast<uint16_t>(settings.sentinel_port));
   server.declared_users = &node->declared_users;
   server.declared_settings = &*node->declared_settings;
+  server::PropagatedSettings propagated(&server, *node->engine->NewView(0),
+                                        server::PutOptionsInForce);
+  server.propagated_settings = &propagated;
+  server.clients().UseIdsOfNode(node->founding.id);
   node->admitting = &server;
   // SHUTDOWN ends the node the way SIGTERM does.
   server.SetShutdownHook([] { kill(getpid(), SIGTERM); });
@@ -458,6 +466,7 @@ int Serve(Node* node) {
     return Fail(started);
   }
   outbound.Start();
+  replica->peer_calls()->Start(std::bind_front(server::AnswerPeerCall, &server));
   const Ticker throughput_watch("throughput", std::chrono::seconds(1), [node, &server] {
     node->commands_per_s = server.Stats().commands_per_s;
   });

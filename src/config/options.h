@@ -29,7 +29,8 @@ enum class OptionType : uint8_t {
 enum class OptionChange : uint8_t {
   kAtStart,      // by flag or file only
   kAtRunTime,    // by CONFIG SET too
-  kClusterWide,  // the same, through the log (engine/core/cluster_settings.h)
+  kPropagated,   // the same, and the other nodes follow (server/node/propagated_settings.h)
+  kClusterWide,  // by CONFIG SET, through the log (engine/core/cluster_settings.h)
 };
 
 struct AllowedValues {

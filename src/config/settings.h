@@ -81,6 +81,7 @@ struct Settings : engine::ClusterSettings {
   // Clients.
   std::string requirepass;
   std::string aclfile;
+  std::string client_scope;
   int64_t maxclients = 0;
   int64_t timeout_s = 0;
   int64_t tcp_keepalive_s = 0;

@@ -17,18 +17,29 @@ class ClusterOptions final : public Feature {
     return {{engine::kClusterSettingsKey, IsValid, "the cluster-wide options do not decode"}};
   }
 
-  void Load() override { engine::LoadClusterSettings(txn()); }
+  void Load() override {
+    engine::LoadClusterSettings(txn());
+    TellNode();
+  }
 
   void Apply(const Item& item, bool /*own*/, std::string* out) override {
     const AppliedMembership& applied = host().membership;
     const Status status =
         ApplySettingsItem(txn(), item.args, applied.index == 0 ? nullptr : &applied.membership);
     for (Feature* feature : host().features) feature->OnSettingsChanged();
+    TellNode();
     resp::Writer reply(out, item.protocol);
     status.ok() ? reply.Ok() : commands::WriteError(status, reply);
   }
 
  private:
+  void TellNode() const {
+    const engine::Interest* interest = txn().events().listeners();
+    if (interest == nullptr || !interest->settings_listener()) return;
+    const engine::Txn::Uncounted uncounted(txn());
+    interest->settings_listener()(engine::ReadSettingValues(txn(), engine::kClusterSettingsKey));
+  }
+
   static bool IsValid(SystemRecord record) {
     return (record.name.empty() || record.name.size() == sizeof(raft::NodeId)) &&
            engine::DecodeSettingValues(record.value);

@@ -63,7 +63,9 @@ void Declare(engine::Txn& txn, const raft::Membership* members, raft::NodeId nod
     const bool known = before.contains(name)
                            ? Holds(before, name, value)
                            : others_declare(name, value) || Holds(inherited, name, value);
-    if (!known) (*values)[name] = value;
+    // A propagated option may differ between the nodes' files until CONFIG SET first changes it.
+    const bool is_per_node = engine::IsPropagatedSetting(name) && !values->contains(name);
+    if (!known && !is_per_node) (*values)[name] = value;
     inherited.erase(name);
   }
   if (inherited.size() != inherited_count) Store(txn, DeclarationKey(kFormerCluster), inherited);

@@ -34,6 +34,7 @@ struct Board;
 }
 
 class Failover;          // replica/failover.h
+class PeerCalls;         // replica/peers/peer_calls.h
 class ScriptSupervisor;  // replica/scripts/supervisor.h
 class PresenceStatus;    // machine/presence/status.h
 
@@ -248,6 +249,7 @@ class Replica {
   virtual const PresenceStatus* presence() const = 0;
   virtual evict::NodeState& eviction() = 0;
   virtual ScriptSupervisor* scripts() = 0;
+  virtual PeerCalls* peer_calls() { return nullptr; }
   virtual const jobs::Board& job_board() const = 0;
 
  private:

@@ -12,6 +12,7 @@
 #include "replica/backup_service.h"
 #include "replica/jobs/all_jobs.h"
 #include "replica/jobs/job_thread.h"
+#include "replica/peers/peer_calls.h"
 #include "replica/peers/snapshot_transfer.h"
 #include "replica/roles/apply_role.h"
 #include "replica/roles/log_role.h"
@@ -199,6 +200,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   Failover& failover() override { return role_.failover(); }
   evict::NodeState& eviction() override { return eviction_; }
   ScriptSupervisor* scripts() override { return &scripts_; }
+  PeerCalls* peer_calls() override { return &peer_calls_; }
   const jobs::Board& job_board() const override { return jobs_.board(); }
 
   // --- Replica, main thread --------------------------------------------------------------------
@@ -228,6 +230,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
     if (!running_) return;
     running_ = false;
     jobs_.Stop();
+    peer_calls_.Stop();
     Post([this] {
       driver().Abandon();
       transport_->Stop();
@@ -303,6 +306,26 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
     return options;
   }
 
+  PeerCalls::Options MakePeerCallOptions() {
+    PeerCalls::Options options;
+    options.first_call = options_.driver.seed;
+    options.post = [this](std::function<void()> work) { Post(std::move(work)); };
+    options.reachable_peers = [this] {
+      std::set<raft::NodeId> peers;
+      if (interest().machine_version() < engine::kBoundedWork) return peers;
+      for (const PeerInfo& peer : role_.Info().peers) {
+        if (peer.linked_since_ms > 0) peers.insert(peer.id);
+      }
+      return peers;
+    };
+    options.send = [this](raft::NodeId to, std::string_view body) {
+      // Heartbeats must not queue behind it.
+      transport_->Send(to, wire::Channel::kAppend,
+                       wire::MakeFrame(wire::FrameType::kPeerCall, body));
+    };
+    return options;
+  }
+
   // --- raft role -------------------------------------------------------------------------------
   void RouteFrames() {
     using enum wire::FrameType;
@@ -320,6 +343,8 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
     peers.Handle({kKeyUses}, [this](auto from, auto& frame) {
       return usage_exchange_.OnFrame(from, frame.body, role_.now_ns() / 1'000'000);
     });
+    peers.Handle({kPeerCall},
+                 [this](auto from, auto& frame) { return peer_calls_.OnFrame(from, frame.body); });
     peers.Handle({kScripts},
                  [this](auto from, auto& frame) { return scripts_.OnFrame(from, frame.body); });
   }
@@ -346,6 +371,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
     const raft::Node& node = driver().node();
     sender_.OnTime(role_.now_ns());
     scripts_.OnTurn(node, driver().script_limits().steps, apply_role_.shown());
+    peer_calls_.OnTurn(role_.now_ns());
     role_.Turn();
     const bool alone =
         node.membership().peers.size() == 1 && node.membership_index() <= apply_role_.shown();
@@ -511,6 +537,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   Strand<RaftEvent> raft_;
   RaftRole role_{options_, clock_, transport_, this, &interest().sentinels()};
   ReplyRouter& replies_ = role_.replies();
+  PeerCalls peer_calls_{MakePeerCallOptions(), clock_};
   LogRole log_role_;
   ApplyRole apply_role_;
   Worker worker_;

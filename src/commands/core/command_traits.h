@@ -17,6 +17,7 @@ enum class Trait : uint8_t {
   kWhileSubscribed,  // allowed to RESP2 subscribers
   kKeepsCaching,     // does not use up CLIENT CACHING; a container's applies to its subcommands
   kSendsSnapshot,    // reads every key, with the options that REPLCONF has set
+  kReachesPeers,     // a subcommand that peers may ask this node to run for their clients
   kSetsOptions,      // takes pairs of option and value
 
   // Permissions.

@@ -37,6 +37,32 @@ constexpr Field kFields[] = {
     {"change-stream-max-bytes", kBoundedWork, &ClusterSettings::change_stream_max_bytes},
 };
 
+// The state stores these as text for the nodes, and no replicated result depends on them.
+constexpr std::string_view kPropagatedNames[] = {
+    "notify-keyspace-events",
+    "client-scope",
+    "timeout",
+    "tcp-keepalive",
+    "client-output-buffer-limit",
+    "client-query-buffer-limit",
+    "proto-max-bulk-len",
+    "active-expire",
+    "script-steps",
+    "script-memory",
+    "hash-max-listpack-entries",
+    "hash-max-listpack-value",
+    "set-max-intset-entries",
+    "set-max-listpack-entries",
+    "set-max-listpack-value",
+    "zset-max-listpack-entries",
+    "zset-max-listpack-value",
+    "list-max-listpack-size",
+    "list-compress-depth",
+    "stream-node-max-bytes",
+    "stream-node-max-entries",
+    "hll-sparse-max-bytes",
+};
+
 const Field* FindField(std::string_view name) {
   const Field* found = std::ranges::find(kFields, name, &Field::name);
   return found == std::end(kFields) ? nullptr : found;
@@ -71,13 +97,20 @@ bool Parse(std::string_view text, std::vector<std::string>* words) {
 
 }  // namespace
 
+bool IsPropagatedSetting(std::string_view name) {
+  return std::ranges::count(kPropagatedNames, name) != 0;
+}
+
 bool ClusterSettings::Set(std::string_view name, std::string_view value) {
+  if (value.size() > kMaxClusterSettingBytes) return false;
+  if (IsPropagatedSetting(name)) return true;
   const Field* field = FindField(name);
-  return field != nullptr && value.size() <= kMaxClusterSettingBytes &&
+  return field != nullptr &&
          std::visit([&](auto member) { return Parse(value, &(this->*member)); }, field->member);
 }
 
 uint8_t ClusterSettingVersion(std::string_view name) {
+  if (IsPropagatedSetting(name)) return kBoundedWork;
   const Field* field = FindField(name);
   return field == nullptr ? 0 : field->machine_version;
 }

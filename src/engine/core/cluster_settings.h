@@ -3,7 +3,8 @@
 // SettingsOf, which reads no record; other threads call ReadClusterSettings.
 //
 // An option needs a member here, a row in cluster_settings.cc, and a kClusterWide row in
-// config/options.cc. The defaults below are constants of the state machine.
+// config/options.cc. The defaults below are constants of the state machine. A kPropagated option
+// shares the record, but needs only its name in cluster_settings.cc.
 //
 //   Family::kSystem 'e' := (name:bytes value:bytes)*      sorted; values as CONFIG GET shows them
 #pragma once
@@ -52,8 +53,9 @@ struct ClusterSettings {
   bool Set(std::string_view name, std::string_view value);
 };
 
-// The state-machine version that introduced the option, or 0 if it is not cluster-wide.
+// The state-machine version that introduced the option, or 0 if the log never holds it.
 uint8_t ClusterSettingVersion(std::string_view name);
+bool IsPropagatedSetting(std::string_view name);
 
 using SettingValues = std::map<std::string, std::string, std::less<>>;
 std::string EncodeSettingValues(const SettingValues& values);

@@ -15,6 +15,7 @@
 #include <string_view>
 #include <vector>
 
+#include "engine/core/cluster_settings.h"
 #include "engine/core/key_observer.h"
 #include "engine/core/machine_version.h"
 #include "engine/core/sentinel_directory.h"
@@ -82,6 +83,12 @@ class Interest {
     return receiver_count_ ? receiver_count_(shard, channel) : 0;
   }
 
+  // Hears of the stored options between two commands, whenever they may have changed. Set before
+  // the replica starts; apply calls it.
+  using SettingsListener = std::function<void(const SettingValues& stored)>;
+  void SetSettingsListener(SettingsListener listener) { settings_listener_ = std::move(listener); }
+  const SettingsListener& settings_listener() const { return settings_listener_; }
+
   // CLIENT PAUSE, on this node or a peer, keeps the leader from deleting keys on its own.
   void PauseExpiry(int64_t until_wall_ms) { own_pause_ms_.store(until_wall_ms); }
   void PauseExpiryForPeer(int64_t until_wall_ms) const { peer_pause_ms_.store(until_wall_ms); }
@@ -108,6 +115,7 @@ class Interest {
   mutable std::atomic<uint64_t> users_version_{1};
   mutable std::atomic<uint8_t> machine_version_{kMachineVersion};
   ReceiverCount receiver_count_;
+  SettingsListener settings_listener_;
   mutable SentinelDirectory sentinels_;
 };
 

@@ -53,6 +53,7 @@ enum class FrameType : uint8_t {
   kProof = 17,      // the body is a sequence of HMACs
   kKeyUses = 20,    // the body is a report of machine/evict/usage_table.h
   kScripts = 24,    // the body is a message of replica/scripts/supervisor.h
+  kPeerCall = 28,   // the body is a message of replica/peers/peer_calls.h
 };
 
 // A whole frame around `body`.

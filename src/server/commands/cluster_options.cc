@@ -9,6 +9,7 @@
 #include "machine/settings_item.h"
 #include "server/dispatch/version_gate.h"
 #include "server/node/declared_settings.h"
+#include "server/node/propagated_settings.h"
 
 namespace metastore::server {
 
@@ -21,17 +22,23 @@ const OptionSpec* FindClusterOption(std::string_view name) {
   return option != nullptr && option->change == OptionChange::kClusterWide ? option : nullptr;
 }
 
+// Null unless a CONFIG SET on another node changes the option here.
+const OptionSpec* FindReplicatedOption(std::string_view name) {
+  const OptionSpec* option = FindOption(name);
+  return option != nullptr && engine::ClusterSettingVersion(option->name) != 0 ? option : nullptr;
+}
+
 std::string GetReply(Server& server, const std::vector<Config::Pair>& pairs, int protocol) {
   const std::unique_ptr<engine::View> view = server.replica().NewView();
   const bool starting = server.declared_settings != nullptr && !server.knows_users;
-  const Settings shared =
-      WithClusterSettings({}, starting ? server.declared_settings->Expected(*view)
-                                       : engine::ReadClusterSettings(*view));
+  const Settings shared = WithClusterSettings(
+      *server.config().settings(),
+      starting ? server.declared_settings->Expected(*view) : engine::ReadClusterSettings(*view));
   std::string bytes;
   resp::Writer reply(&bytes, protocol);
   reply.Map(pairs.size());
   for (const auto& [name, value] : pairs) {
-    const OptionSpec* option = FindClusterOption(name);
+    const OptionSpec* option = FindReplicatedOption(name);
     reply.Bulk(name);
     reply.Bulk(option != nullptr ? FormatValue(*option, shared) : value);
   }
@@ -43,7 +50,7 @@ std::string GetReply(Server& server, const std::vector<Config::Pair>& pairs, int
 Status ConfigGet(LocalContext& ctx, Args args, resp::Writer& reply) {
   std::vector<Config::Pair> pairs = ctx.config().Get(args.subspan(2));
   const bool shared = std::ranges::any_of(
-      pairs, [](const Config::Pair& pair) { return FindClusterOption(pair.first) != nullptr; });
+      pairs, [](const Config::Pair& pair) { return FindReplicatedOption(pair.first) != nullptr; });
   const auto answer = [server = &ctx.server(), pairs = std::move(pairs),
                        protocol = reply.protocol()] { return GetReply(*server, pairs, protocol); };
   if (shared && !ctx.in_transaction() && !ctx.replica().MayReadNow() &&
@@ -94,9 +101,28 @@ Result<engine::SettingValues> ClusterChanges(LocalContext& ctx, Args args) {
   return changes;
 }
 
+engine::SettingValues PropagatedChanges(Args args, const Settings& now) {
+  engine::SettingValues changes;
+  for (size_t i = 2; i < args.size(); i += 2) {
+    const OptionSpec* option = FindOption(args[i]);
+    if (option == nullptr || option->change != OptionChange::kPropagated) continue;
+    changes.emplace(option->name, FormatValue(*option, now));
+  }
+  return changes;
+}
+
 void SubmitClusterChanges(LocalContext& ctx, const engine::SettingValues& changes,
-                          resp::Writer& reply) {
-  if (changes.empty()) return reply.Ok();
+                          const engine::SettingValues& propagated, resp::Writer& reply) {
+  PropagatedSettings* settings = ctx.server().propagated_settings;
+  const bool submitted = settings != nullptr && settings->Propose(propagated);
+  if (changes.empty()) {
+    if (!submitted || ctx.in_transaction()) return reply.Ok();
+    ctx.AnswerLater([settings](replica::Replica&, replica::Lane lane, uint64_t ticket) {
+      settings->ReplyWhenApplied(lane, ticket);
+    });
+    ctx.session().waits_for = Session::WaitsFor::kLog;
+    return;
+  }
   ctx.AnswerLater([changes](replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
     replica.Submit(lane, ticket,
                    SettingsBatch(replica::SettingsAction::kSet, raft::kNoNode, changes), 1);

@@ -1,4 +1,4 @@
-// The part of CONFIG that concerns cluster-wide options.
+// The part of CONFIG that concerns cluster-wide and propagated options.
 #pragma once
 
 #include "engine/core/cluster_settings.h"
@@ -12,8 +12,13 @@ Status ConfigRewrite(LocalContext& ctx, commands::Args args, resp::Writer& reply
 
 // The values of a CONFIG SET that have to go through the log, or why they cannot.
 Result<engine::SettingValues> ClusterChanges(LocalContext& ctx, commands::Args args);
-// Replies to CONFIG SET once they are applied.
+// The propagated options of a CONFIG SET, with the values that it has given them in `now`.
+engine::SettingValues PropagatedChanges(commands::Args args, const Settings& now);
+// Replies to CONFIG SET once both kinds are applied.
 void SubmitClusterChanges(LocalContext& ctx, const engine::SettingValues& changes,
-                          resp::Writer& reply);
+                          const engine::SettingValues& propagated, resp::Writer& reply);
+
+// Passes changed options to the parts of the node that use them.
+void PutOptionsInForce(Server& server, const Settings& before, const Settings& now);
 
 }  // namespace metastore::server

@@ -11,6 +11,7 @@
 #include "commands/core/integers.h"
 #include "commands/script_locals.h"
 #include "server/commands/client_filter.h"
+#include "server/commands/client_scope.h"
 #include "server/consistency/local_reads.h"
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
@@ -269,7 +270,7 @@ Status ClientKill(LocalContext& ctx, Args args, Writer& reply) {
     reply.Integer(static_cast<int64_t>(killed));
     return Status::Ok();
   }
-  if (killed == 0) return Error("ERR No such client");
+  if (killed == 0) return Error(kNoSuchClientError);
   reply.Ok();
   return Status::Ok();
 }
@@ -507,8 +508,9 @@ constexpr CommandSpec kClientSubcommands[] = {
         "not-db:integer]|[NOT-FLAGS not-flags:string]|[NOT-CAPA not-capa:string]|[NOT-ID "
         "not-client-id:integer...]|[NOT-TYPE not-type]|[NOT-USER not-user]|[NOT-ADDR "
         "not-addr]|[NOT-LADDR not-laddr])...)",
-        -3, kOthers, kAclConnection, ClientKill, kGroup, "2.4.0", kPerClient,
-        "Disconnects the clients that match all given filters. The prefix NOT- negates a filter."),
+        -3, kOthers, kAclConnection, InClientScope<ClientKill>, kGroup, "2.4.0", kPerClient,
+        "Disconnects the clients that match all given filters. The prefix NOT- negates a filter.")
+        .With(Trait::kReachesPeers),
     LocalSpec(
         "list [TYPE client-type(NORMAL|MASTER|REPLICA|PUBSUB)@5.0.0] [ID client-id...@6.2.0] [USER "
         "username] [ADDR addr] [LADDR laddr] [SKIPME skipme(YES|NO)] [MAXAGE maxage:integer] [IDLE "
@@ -518,8 +520,9 @@ constexpr CommandSpec kClientSubcommands[] = {
         "[NOT-IP not-ip:string] [NOT-DB not-db:integer] [NOT-FLAGS not-flags:string] [NOT-CAPA "
         "not-capa:string] [NOT-ID not-client-id:integer...] [NOT-TYPE not-type] [NOT-USER "
         "not-user] [NOT-ADDR not-addr] [NOT-LADDR not-laddr]",
-        -2, kOthers, kAclConnection, ClientList, kGroup, "2.4.0", kPerClient,
-        "Lists this node's connections, or those that match all given filters.")
+        -2, kOthers, kAclConnection, InClientScope<ClientList>, kGroup, "2.4.0", kPerClient,
+        "Lists the connections in client-scope, or those that match all given filters.")
+        .With(Trait::kReachesPeers)
         .Tips("nondeterministic_output"),
     LocalSpec("no-evict enabled(ON|OFF)", 3, kOthers, kAclConnection,
               ClientSwitch<&Session::no_evict>, kGroup, "7.0.0", "O(1)",
@@ -528,9 +531,10 @@ constexpr CommandSpec kClientSubcommands[] = {
               ClientSwitch<&Session::no_touch>, kGroup, "7.2.0", "O(1)",
               "Sets whether this connection's reads update the access times and counters of keys."),
     LocalSpec("pause timeout:integer [mode(WRITE|ALL)@6.2.0]", -3, kOthers, kAclConnection,
-              ClientPause, kGroup, "3.0.0", "O(1)",
-              "Delays all commands, or only writes, from this node's clients for a number of "
-              "milliseconds."),
+              InClientScope<ClientPause>, kGroup, "3.0.0", "O(1)",
+              "Delays all commands, or only writes, from clients in client-scope for a number of "
+              "milliseconds.")
+        .With(Trait::kReachesPeers),
     LocalSpec("reply action(ON|OFF|SKIP)", 3, kOwn, kAclConnection, ClientReply, kGroup, "3.2.0",
               "O(1)", "Turns replies to this connection on or off, or skips the next one."),
     LocalSpec("setinfo attr(LIB-NAME libname|LIB-VER libver)", 4, kOwn, kAclConnection,
@@ -548,10 +552,12 @@ constexpr CommandSpec kClientSubcommands[] = {
     LocalSpec("trackinginfo", 2, kOwn, kAclConnection, ClientTrackingInfo, kGroup, "6.2.0", "O(1)",
               "Returns the connection's tracking settings."),
     LocalSpec("unblock client-id [unblock-type(TIMEOUT|ERROR)]", -3, kOthers, kAclConnection,
-              ClientUnblock, kGroup, "5.0.0", "O(1)",
-              "Ends another client's blocking command, with a timeout reply or an error."),
-    LocalSpec("unpause", 2, kOthers, kAclConnection, ClientUnpause, kGroup, "6.2.0",
-              "O(N) in the clients that resume.", "Cancels CLIENT PAUSE."),
+              InClientScope<ClientUnblock>, kGroup, "5.0.0", "O(1)",
+              "Ends another client's blocking command, with a timeout reply or an error.")
+        .With(Trait::kReachesPeers),
+    LocalSpec("unpause", 2, kOthers, kAclConnection, InClientScope<ClientUnpause>, kGroup, "6.2.0",
+              "O(N) in the clients that resume.", "Cancels CLIENT PAUSE.")
+        .With(Trait::kReachesPeers),
 };
 
 constexpr CommandSpec kTable[] = {

@@ -112,19 +112,18 @@ Status ConfigSet(LocalContext& ctx, Args args, Writer& reply) {
     if (server.knows_users || !EqualsIgnoreCase(name, "requirepass")) continue;
     return Error(replica::WithActualCause(kUsersUnknownError, server.replica().Info()));
   }
-  auto publish = [&server, args](const Settings& before, const Settings& now) {
+  engine::SettingValues propagated;
+  auto publish = [&server, &propagated, args](const Settings& before, const Settings& now) {
     RETURN_IF_ERROR(CheckCacheSizes(before, now));
     RETURN_IF_ERROR(ReloadTls(server, args, now));
-    const Limits limits = LimitsOf(now);
-    server.SetLimits(limits);
-    if (before.log_level != now.log_level) CHECK_OK(log::SetLevel(now.log_level));
-    server.replica().ChangeOptions(ReplicaChanges(before, now, limits));
+    PutOptionsInForce(server, before, now);
+    propagated = PropagatedChanges(args, now);
     return Status::Ok();
   };
   const Result<engine::SettingValues> shared = ClusterChanges(ctx, args);
   if (!shared.ok()) return shared.status();
   RETURN_IF_ERROR(ctx.config().Set(pairs, publish));
-  SubmitClusterChanges(ctx, *shared, reply);
+  SubmitClusterChanges(ctx, *shared, propagated, reply);
   return Status::Ok();
 }
 
@@ -539,7 +538,7 @@ constexpr CommandSpec kConfigSubcommands[] = {
         .Tips("request_policy:all_nodes response_policy:all_succeeded"),
     LocalSpec("set data(parameter value)...", -4, kAdminFlags, 0, ConfigSet, kGroup, "2.0.0",
               "O(N) in the options given.",
-              "Changes options on this node or, for cluster-wide options, on every node.")
+              "Changes options on this node or, for cluster-wide and propagated ones, on all.")
         .With(Trait::kSetsOptions)
         .Redacts(IsSecretOption)
         .Tips("request_policy:all_nodes response_policy:all_succeeded"),
@@ -625,6 +624,13 @@ constexpr CommandSpec kTable[] = {
 };
 
 }  // namespace
+
+void PutOptionsInForce(Server& server, const Settings& before, const Settings& now) {
+  const Limits limits = LimitsOf(now);
+  server.SetLimits(limits);
+  if (before.log_level != now.log_level) CHECK_OK(log::SetLevel(now.log_level));
+  server.replica().ChangeOptions(ReplicaChanges(before, now, limits));
+}
 
 std::span<const CommandSpec> ServerCommands() { return kTable; }
 

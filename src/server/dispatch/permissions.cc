@@ -12,6 +12,7 @@
 #include "server/consistency/local_reads.h"
 #include "server/node/declared_settings.h"
 #include "server/node/declared_users.h"
+#include "server/node/propagated_settings.h"
 #include "server/session/open_transactions.h"
 
 namespace metastore::server {
@@ -123,6 +124,7 @@ bool Permissions::KnowsUsers() {
     DeclaredSettings* settings = server_->declared_settings;
     if (settings != nullptr && !settings->stored())
       settings->Store(&replica, server_->clock().BootNs());
+    if (server_->propagated_settings != nullptr) server_->propagated_settings->Poll();
     return true;
   }
   has_looked_again_ = false;
@@ -207,6 +209,10 @@ Status Permissions::Check(Session* session, const Command& command, Args args) {
   // Who has been made a user elsewhere is not told that there is none; but without a quorum the
   // operators must get in.
   if (!knows_users && !was_answered_ && LogsIn(command)) return Status(Code::kBusy);
+  // Only a client whose permissions are known may change the other nodes.
+  if (!knows_users && !was_answered_ && SetsPropagatedOption(command, args)) {
+    return Status(Code::kBusy);
+  }
   if ((knows_users && session->logged_in_early) || !TakeUser(session)) {
     Close(session);
     return NotAuthenticated();

@@ -41,7 +41,10 @@ class ClientRegistry {
   // next write can enter the log before the client's loop reacts. It outlives the object.
   explicit ClientRegistry(QueuedWaitIds* wait_ids) : wait_ids_(wait_ids) {}
 
-  // Numbers start at 1 and are never used twice.
+  // Gives each node a range of its own, so that an ID sent to another node cannot hit the wrong
+  // client. IDs stay below 2^53 for JavaScript. Before the first client.
+  void UseIdsOfNode(uint64_t node) { next_id_ = ((node - 1) % 8192 << 40) + 1; }
+  // Numbers are positive and never used twice in one run.
   uint64_t NextId() { return next_id_.fetch_add(1, std::memory_order_relaxed); }
 
   void Add(Session* session, LoopWaker* waker);

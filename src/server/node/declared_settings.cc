@@ -20,13 +20,25 @@ using replica::SettingsAction;
 // The first entry of a new cluster sets its version.
 constexpr int64_t kAwaitVersionNs = 500'000'000;
 
+engine::SettingValues KnownAtVersion(engine::SettingValues values, uint8_t version) {
+  std::erase_if(values, [version](const auto& value) {
+    return engine::ClusterSettingVersion(value.first) > version;
+  });
+  return values;
+}
+
+bool IsDeclarable(const OptionSpec& option) {
+  return option.change == OptionChange::kClusterWide || option.change == OptionChange::kPropagated;
+}
+
 }  // namespace
 
 uint8_t ClusterOptionsVersion(const Command& command, commands::Args args) {
   uint8_t version = 0;
   for (size_t i = 2; command.spec->Has(commands::Trait::kSetsOptions) && i < args.size(); i += 2) {
     const OptionSpec* option = FindOption(args[i]);
-    if (option != nullptr) version = std::max(version, engine::ClusterSettingVersion(option->name));
+    if (option == nullptr || option->change != OptionChange::kClusterWide) continue;
+    version = std::max(version, engine::ClusterSettingVersion(option->name));
   }
   return version;
 }
@@ -37,7 +49,7 @@ DeclaredSettings::DeclaredSettings(const Config* config, raft::NodeId node)
       mark_path_(config->settings()->data_dir + "/" + engine::kNewClusterMark),
       inherits_(engine::ReadSmallFile(mark_path_, 0).code() != Code::kNotFound) {
   for (const auto& [option, in_file] : config->loaded().given) {
-    if (option->change != OptionChange::kClusterWide) continue;
+    if (!IsDeclarable(*option)) continue;
     declared_.emplace(option->name, FormatValue(*option, config->loaded().settings));
   }
 }
@@ -53,7 +65,8 @@ uint8_t DeclaredSettings::NeededVersion() const {
 bool DeclaredSettings::Store(replica::Replica* replica, int64_t now_ns) {
   const MutexLock lock(mutex_);
   if (stored_) return true;
-  if (replica->interest().machine_version() < NeededVersion()) {
+  const uint8_t version = replica->interest().machine_version();
+  if (version < NeededVersion()) {
     if (await_version_until_ns_ == 0) {
       await_version_until_ns_ = now_ns + kAwaitVersionNs;
       log::info("the declared cluster-wide options apply once all members run this version");
@@ -61,18 +74,25 @@ bool DeclaredSettings::Store(replica::Replica* replica, int64_t now_ns) {
       nothing.Add(replica::ItemKind::kExpire, /*protocol=*/2, /*db=*/0, {});
       replica->Submit(replica::kNoLane, /*ticket=*/0, nothing.Take(), 1);
     }
-    return now_ns >= await_version_until_ns_;
+    if (now_ns < await_version_until_ns_) return false;
+    if (inherits_ || version == stored_at_version_) return true;
   }
+  // During an upgrade, an option that is too new must not hold back the others.
+  const engine::SettingValues known = KnownAtVersion(declared_, version);
   const std::unique_ptr<engine::View> view = replica->NewView();
   if (inherits_ && !DropInherited(replica, *view, now_ns)) return false;
-  if (replica::DeclarationOf(*view, node_) == declared_) {
-    WarnOfOverrides(*view);
-    stored_ = true;
-  } else if (MaySubmit(now_ns)) {
-    replica->Submit(replica::kNoLane, /*ticket=*/0,
-                    SettingsBatch(SettingsAction::kDeclare, node_, declared_), 1);
+  if (replica::DeclarationOf(*view, node_) == known) {
+    stored_at_version_ = version;
+    submit_at_ns_ = 0;
+    stored_ = known.size() == declared_.size();
+    if (stored_) WarnOfOverrides(*view);
+    return true;
   }
-  return stored_;
+  if (MaySubmit(now_ns)) {
+    replica->Submit(replica::kNoLane, /*ticket=*/0,
+                    SettingsBatch(SettingsAction::kDeclare, node_, known), 1);
+  }
+  return false;
 }
 
 bool DeclaredSettings::DropInherited(replica::Replica* replica, const engine::View& view,
@@ -120,7 +140,8 @@ bool DeclaredSettings::MaySubmit(int64_t now_ns) {
 }
 
 void DeclaredSettings::WarnOfOverrides(const engine::View& view) const {
-  const Settings in_force = WithClusterSettings({}, engine::ReadClusterSettings(view));
+  const Settings in_force =
+      WithClusterSettings(*config_->settings(), engine::ReadClusterSettings(view));
   for (const auto& [name, value] : declared_) {
     if (FormatValue(*FindOption(name), in_force) == value) continue;
     log::warn(
@@ -141,19 +162,23 @@ engine::ClusterSettings DeclaredSettings::Expected(const engine::View& view) {
 }
 
 void DeclaredSettings::OnRewrite(replica::Replica* replica, const engine::ClusterSettings& saved) {
-  const Settings now = WithClusterSettings({}, saved), defaults;
+  const Settings now = WithClusterSettings(*config_->settings(), saved), defaults = Defaults();
   const auto& given = config_->loaded().given;
   const MutexLock lock(mutex_);
   const engine::SettingValues before = declared_;
   for (const OptionSpec& option : Options()) {
     const bool overrides_file = given.contains(&option) && !given.at(&option);
-    if (option.change != OptionChange::kClusterWide || overrides_file) continue;
+    if (!IsDeclarable(option) || overrides_file) continue;
     const std::string name(option.name), value = FormatValue(option, now);
     if (declared_.contains(name) || value != FormatValue(option, defaults)) declared_[name] = value;
   }
-  if (declared_ == before || !stored_) return;
+  if (declared_ == before || !stored_at_version_) return;
+  const uint8_t version = replica->interest().machine_version();
+  const engine::SettingValues known = KnownAtVersion(declared_, version);
+  if (known.size() != declared_.size()) stored_ = false;
+  if (known == KnownAtVersion(before, version)) return;
   replica->Submit(replica::kNoLane, /*ticket=*/0,
-                  SettingsBatch(SettingsAction::kRecord, node_, declared_), 1);
+                  SettingsBatch(SettingsAction::kRecord, node_, known), 1);
 }
 
 }  // namespace metastore::server

@@ -1,5 +1,6 @@
-// DeclaredSettings: brings the cluster-wide options of this node's file, environment and flags into
-// the replicated state. machine/settings_item.h decides which take effect. Any thread.
+// DeclaredSettings: brings the cluster-wide and propagated options of this node's file, environment
+// and flags into the replicated state. machine/settings_item.h decides which take effect. Any
+// thread.
 //
 // Removing a declaration normally restores the default. After a restore or new-cluster, though, the
 // stored declarations describe the configuration files of another cluster. The first start drops
@@ -8,6 +9,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "base/mutex.h"
@@ -52,6 +54,8 @@ class DeclaredSettings {
   Mutex mutex_;
   engine::SettingValues declared_ GUARDED_BY(mutex_);
   bool inherits_ GUARDED_BY(mutex_);
+  // All declarations that this state-machine version knows are stored.
+  std::optional<uint8_t> stored_at_version_ GUARDED_BY(mutex_);
   int64_t submit_at_ns_ GUARDED_BY(mutex_) = 0;
   int64_t await_version_until_ns_ GUARDED_BY(mutex_) = 0;
 };

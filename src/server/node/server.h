@@ -32,11 +32,12 @@ class Service;  // migration/follow/service.h
 
 namespace metastore::server {
 
-class Config;            // config/config.h
-class DeclaredUsers;     // server/node/declared_users.h
-class DeclaredSettings;  // server/node/declared_settings.h
-class KeyProfile;        // server/node/key_profile.h
-class ScriptThreads;     // server/scripts/script_threads.h
+class Config;              // config/config.h
+class DeclaredUsers;       // server/node/declared_users.h
+class DeclaredSettings;    // server/node/declared_settings.h
+class PropagatedSettings;  // server/node/propagated_settings.h
+class KeyProfile;          // server/node/key_profile.h
+class ScriptThreads;       // server/scripts/script_threads.h
 struct Settings;
 
 // Of client-side caching, all loops together, for INFO.
@@ -93,8 +94,9 @@ class Server {
   // been told of changes that it has not applied yet, and a new node has none at all.
   std::atomic<bool> knows_users{true};
   HeldWrites held_writes;
-  DeclaredUsers* declared_users = nullptr;        // set before the loops start; null in tests
-  DeclaredSettings* declared_settings = nullptr;  // likewise
+  DeclaredUsers* declared_users = nullptr;            // set before the loops start; null in tests
+  DeclaredSettings* declared_settings = nullptr;      // likewise
+  PropagatedSettings* propagated_settings = nullptr;  // likewise
   const AclLog& acl_log() const { return acl_log_; }
   AclLog& acl_log() { return acl_log_; }
   // Of the owning loop.

@@ -1,0 +1,94 @@
+// PeerCalls: asks every reachable peer one question, outside the log, and collects the answers. It
+// needs no quorum. A peer that is slow, dead or too old to know the frame is left out of the
+// result.
+//
+//   frame := ('q' | 'a') call:be64 bytes       a request, or the answer to it
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <set>
+#include <string>
+#include <string_view>
+#include <thread>
+#include <vector>
+
+#include "base/clock.h"
+#include "base/mailbox.h"
+#include "raft/types.h"
+
+namespace metastore::replica {
+
+class PeerCalls {
+ public:
+  static constexpr int64_t kTimeoutNs = 1'000'000'000;
+  // Of this node's calls in flight, and of the peers' requests that wait for the responder.
+  static constexpr size_t kMaxCalls = 1024;
+  static constexpr size_t kMaxRequestBytes = 64 << 10;
+  // Half of a link's queue, which the answer shares with log entries.
+  static constexpr size_t kMaxAnswerBytes = 32 << 20;
+
+  using Answers = std::map<raft::NodeId, std::string>;
+  using Done = std::function<void(const Answers&)>;
+  using Responder = std::function<std::string(std::string_view request)>;
+
+  struct Options {
+    // Differs between runs, so that an answer to an earlier run is not taken for this one's.
+    uint64_t first_call = 0;
+    std::function<void(std::function<void()>)> post;  // runs work in the raft role; any thread
+    std::function<std::set<raft::NodeId>()> reachable_peers;         // raft role
+    std::function<void(raft::NodeId, std::string_view frame)> send;  // raft role
+  };
+
+  // The clock outlives the object.
+  PeerCalls(Options options, const Clock* clock);
+  ~PeerCalls() { Stop(); }
+
+  // --- main thread -----------------------------------------------------------------------------
+  // The responder gets a thread of its own, because a long answer must not delay heartbeats.
+  void Start(Responder responder);
+  void Stop();
+
+  // --- any thread ------------------------------------------------------------------------------
+  // `done` is called once, in the raft role, within kTimeoutNs. False, and no call of `done`:
+  // kMaxCalls are in flight.
+  bool Call(std::string request, Done done);
+
+  // --- raft role -------------------------------------------------------------------------------
+  // False: the frame is malformed.
+  bool OnFrame(raft::NodeId from, std::string_view frame);
+  void OnTurn(int64_t now_ns);
+
+ private:
+  struct OpenCall {
+    int64_t deadline_ns = 0;
+    std::set<raft::NodeId> awaited;
+    Answers answers;
+    Done done;
+  };
+  struct Request {
+    raft::NodeId from = raft::kNoNode;
+    uint64_t call = 0;
+    int64_t deadline_ns = 0;
+    std::string bytes;
+  };
+
+  void Begin(std::string_view request, Done done);
+  void Finish(uint64_t call);
+  void Respond(const Responder& responder);
+
+  const Options options_;
+  const Clock* const clock_;
+  std::atomic<size_t> calls_in_flight_{0};
+  std::atomic<size_t> requests_waiting_{0};
+  Mailbox<Request> requests_;
+  std::thread thread_;
+
+  // raft role
+  uint64_t next_call_;
+  std::map<uint64_t, OpenCall> open_;  // in the order of their deadlines
+};
+
+}  // namespace metastore::replica

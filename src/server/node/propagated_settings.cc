@@ -1,0 +1,121 @@
+#include "server/node/propagated_settings.h"
+
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include "base/log.h"
+#include "config/config.h"
+#include "config/option_values.h"
+#include "machine/settings_item.h"
+#include "server/node/declared_settings.h"
+#include "server/node/server.h"
+
+namespace metastore::server {
+namespace {
+
+constexpr int64_t kPendingPollNs = 20'000'000;
+
+std::optional<std::string> SettingIn(const engine::SettingValues& values, const std::string& name) {
+  const auto found = values.find(name);
+  return found == values.end() ? std::nullopt : std::optional(found->second);
+}
+
+}  // namespace
+
+bool SetsPropagatedOption(const Command& command, commands::Args args) {
+  for (size_t i = 2; command.spec->Has(commands::Trait::kSetsOptions) && i < args.size(); i += 2) {
+    const OptionSpec* option = FindOption(args[i]);
+    if (option != nullptr && option->change == OptionChange::kPropagated) return true;
+  }
+  return false;
+}
+
+PropagatedSettings::PropagatedSettings(Server* server, const engine::View& state,
+                                       PutInForce put_in_force)
+    : server_(server), put_in_force_(std::move(put_in_force)) {
+  for (const OptionSpec& option : Options()) {
+    if (option.change != OptionChange::kPropagated) continue;
+    CHECK_MSG(engine::ClusterSettingVersion(option.name) != 0,
+              "a propagated option is missing in engine/core/cluster_settings.cc");
+    at_start_.emplace(option.name, FormatValue(option, *server->config().settings()));
+  }
+  OnStored(engine::ReadSettingValues(state, engine::kClusterSettingsKey));
+  server->replica().interest().SetSettingsListener(
+      [this](const engine::SettingValues& stored) { OnStored(stored); });
+}
+
+bool PropagatedSettings::Propose(const engine::SettingValues& values) {
+  // A node that does not know the users yet may have let in a client that the others would refuse.
+  if (values.empty() || !server_->knows_users) return false;
+  const MutexLock lock(mutex_);
+  for (const auto& [name, value] : values) pending_[name] = value;
+  has_pending_ = true;
+  submit_at_ns_ = 0;
+  return TrySubmit(server_->clock().BootNs());
+}
+
+void PropagatedSettings::ReplyWhenApplied(replica::Lane lane, uint64_t ticket) {
+  const MutexLock lock(mutex_);
+  replies_.push_back({lane, ticket, server_->clock().BootNs() + kMaxReplyDelayNs});
+  if (pending_.empty()) ReplyUpTo(INT64_MAX);
+}
+
+void PropagatedSettings::OnStored(const engine::SettingValues& stored) {
+  const MutexLock lock(mutex_);
+  for (const auto& [name, own] : at_start_) {
+    const std::optional<std::string> value = SettingIn(stored, name);
+    const std::optional<std::string> pending = SettingIn(pending_, name);
+    if (pending ? pending != value : value == SettingIn(stored_, name)) continue;
+    pending_.erase(name);
+    Adopt(name, value.value_or(own));
+  }
+  stored_ = stored;
+  has_pending_ = !pending_.empty();
+  if (pending_.empty()) ReplyUpTo(INT64_MAX);
+}
+
+void PropagatedSettings::Retry() {
+  const int64_t now_ns = server_->clock().BootNs();
+  const MutexLock lock(mutex_);
+  if (now_ns < poll_at_ns_ || pending_.empty()) return;
+  poll_at_ns_ = now_ns + kPendingPollNs;
+  if (now_ns >= submit_at_ns_) TrySubmit(now_ns);
+  if (replies_.empty()) return;
+  ReplyUpTo(server_->replica().Info().leader == raft::kNoNode ? INT64_MAX : now_ns);
+}
+
+bool PropagatedSettings::TrySubmit(int64_t now_ns) {
+  replica::Replica& replica = server_->replica();
+  for (const auto& [name, value] : pending_) {
+    if (engine::ClusterSettingVersion(name) > replica.interest().machine_version()) return false;
+  }
+  // A declaration that followed in the log would replace the value.
+  const DeclaredSettings* declared = server_->declared_settings;
+  if (declared != nullptr && !declared->stored()) return false;
+  if (replica.Info().leader == raft::kNoNode) return false;
+  submit_at_ns_ = now_ns + server_->config().settings()->request_timeout_ms * 1'000'000;
+  replica.Submit(replica::kNoLane, /*ticket=*/0,
+                 SettingsBatch(replica::SettingsAction::kSet, raft::kNoNode, pending_), 1);
+  return true;
+}
+
+void PropagatedSettings::ReplyUpTo(int64_t deadline_ns) {
+  auto reply = replies_.begin();
+  for (; reply != replies_.end() && reply->deadline_ns <= deadline_ns; ++reply) {
+    server_->replica().Reply(reply->lane, reply->ticket, "+OK\r\n");
+  }
+  replies_.erase(replies_.begin(), reply);
+}
+
+void PropagatedSettings::Adopt(const std::string& name, const std::string& value) {
+  const std::pair<std::string_view, std::string_view> pair[] = {{name, value}};
+  const Status status =
+      server_->config().Set(pair, [this](const Settings& before, const Settings& now) {
+        put_in_force_(*server_, before, now);
+        return Status::Ok();
+      });
+  if (!status.ok()) log::warn("this node keeps its own value of {}: {}", name, status.message());
+}
+
+}  // namespace metastore::server
