@@ -1,0 +1,163 @@
+"""How a node finds its ID and its peer address, and when it may stop."""
+
+import contextlib
+import pathlib
+import socket
+import subprocess
+import sys
+import threading
+import unittest
+import urllib.error
+import urllib.request
+
+import servers
+from backup_support import connect, eventually
+from starting_support import StartingCase, flag
+
+FAST = ("--election-timeout", "400")
+CHART = ("--replace-empty-member", "yes", *FAST)
+
+
+class UnlistedNodeTest(StartingCase):
+    def unlisted(self, cluster, *flags):
+        (port,) = self.ports(1)
+        return self.launch(f"extra-{port}", "--cluster", cluster,
+                           "--peer-listen", f"{servers.HOST}:{port}", *flags)
+
+    def test_it_founds_nothing_next_to_a_single_node(self):
+        (node,) = self.servers.metastore(extra=FAST)
+        for flags in (CHART, ("--require-all-founders", "yes"), ()):
+            extra = self.unlisted(flag(node, "--cluster"), *flags)
+            self.assert_refused(extra, 2, "another node answers")
+            self.assertFalse(extra.data.exists())
+
+    def test_it_does_not_replace_node_1_while_that_is_down(self):
+        first, *_ = self.servers.metastore(3, extra=CHART)
+        self.servers.stop([first])
+        extra = self.unlisted(flag(first, "--cluster"), *CHART)
+        self.await_log(extra, "does not lead to it")
+        self.await_voter(self.servers.restart(first))
+        self.assert_refused(extra, 2, "another node answers")
+
+    def test_member_1_needs_no_id_on_a_shared_host(self):
+        urls = self.peer_urls(2)
+        self.await_log(self.launch("first", "--cluster", ",".join(urls)), "node 1 of cluster")
+
+    def test_member_1_needs_no_id_behind_a_port_mapping(self):
+        (inner,) = self.ports(1)
+        outer = self.enterContext(socket.create_server((servers.HOST, 0)))
+
+        def forward_first_frames():
+            while outer.fileno() >= 0:
+                with contextlib.suppress(OSError), outer.accept()[0] as caller:
+                    with socket.create_connection((servers.HOST, inner)) as target:
+                        target.sendall(caller.recv(4096))
+                        target.recv(4096)
+
+        threading.Thread(target=forward_first_frames, daemon=True).start()
+        node = self.launch("mapped", "--cluster", "http://%s:%d" % outer.getsockname(),
+                           "--peer-listen", f"{servers.HOST}:{inner}", *CHART)
+        self.await_voter(node)
+
+    def test_a_sole_member_needs_no_reachable_url(self):
+        self.await_voter(self.unlisted(self.peer_urls(1)[0], *FAST))
+
+
+class JoinTest(StartingCase):
+    def test_a_configured_id_is_used_unless_it_is_taken(self):
+        (first,) = self.servers.metastore(extra=FAST)
+        join = ("--join", flag(first, "--cluster"), "--peer-url", self.peer_urls(1)[0], *FAST)
+        self.assert_refused(self.launch("taken", *join, "--id", 1), 1, "node 1 is a member at")
+        node = self.launch("fifth", *join, "--id", 5)
+        self.await_voter(node)
+        self.await_log(node, "node 5 of cluster")
+
+
+class OwnMachineTest(StartingCase):
+    """Each node has its own /etc/hosts, and a network with only a loopback interface."""
+
+    ENTER = """
+import os, subprocess, sys
+sys.path.insert(0, sys.argv[1])
+import private_network
+os.environ[private_network.INSIDE] = "1"
+private_network.enter()
+for name in ("hosts", "nsswitch.conf"):
+    subprocess.run(["mount", "--bind", f"{sys.argv[2]}/{name}", f"/etc/{name}"], check=True)
+os.execv(sys.argv[3], sys.argv[3:])
+"""
+
+    def start(self, name, hosts, *flags):
+        (self.directory / "hosts").write_text(
+            "127.0.0.1 localhost\n127.0.1.1 a\n127.0.1.2 near\n192.0.2.2 b\n192.0.2.3 c\n")
+        (self.directory / "nsswitch.conf").write_text("hosts: files\n")
+        prefix = ["unshare", "--map-root-user", "--mount", "--net", sys.executable, "-c",
+                  self.ENTER, servers.ROOT / "tests/project", self.directory]
+        cluster = ("--cluster", ",".join(f"http://{host}:12379" for host in hosts))
+        return self.launch(name, *(cluster if hosts else ()), *flags, prefix=prefix)
+
+    def listens_everywhere(self, node):
+        self.await_log(node, "serving Redis clients")
+        rows = [line.split() for path in pathlib.Path(f"/proc/{node.pid}/net").glob("tcp*")
+                for line in path.read_text().splitlines()]
+        (address,) = (row[1] for row in rows if row[3] == "0A" and row[1].endswith(":305B"))
+        return int(address.split(":")[0], 16) == 0
+
+    def test_a_name_on_loopback_does_not_hide_the_peer_port(self):
+        node = self.start("listed", ["b", "a", "c"])
+        self.assertTrue(self.listens_everywhere(node))
+        self.await_log(node, "a is a loopback address on this machine")
+        self.servers.stop([node])
+        self.assertTrue(self.listens_everywhere(self.start("listed", [])))
+
+    def test_a_cluster_on_one_machine_stays_on_loopback_with_a_warning(self):
+        node = self.start("local", ["a", "near"], "--id", 1, "--bind", "a")
+        self.assertFalse(self.listens_everywhere(node))
+        for option in ("bind", "peer-listen"):
+            self.await_log(node, f"give {option} an address")
+
+    def test_a_machine_that_is_not_listed_does_not_start(self):
+        node = self.start("unlisted", ["b", "c"])
+        self.assert_refused(node, 2, "cannot tell which entry of cluster")
+        self.assertFalse(node.data.exists())
+
+
+class PreStopTest(StartingCase):
+    @staticmethod
+    def route(node):
+        return f"http://{servers.HOST}:{node.http_port}/-/may-stop"
+
+    def may_stop(self, node):
+        try:
+            return urllib.request.urlopen(self.route(node)).status == 200
+        except urllib.error.HTTPError as error:
+            self.assertEqual(error.code, 503)
+            return False
+
+    def hook(self, node):
+        script = servers.ROOT / "deploy/helm/metastore/files/pre-stop.sh"
+        process = subprocess.Popen(["sh", "-x", script, self.route(node), "0"], text=True,
+                                   stderr=subprocess.PIPE)
+        self.enterContext(process)
+        self.addCleanup(process.kill)
+        return process
+
+    def test_the_hook_waits_while_another_member_is_down(self):
+        down, *others = self.servers.metastore(3, extra=FAST)
+        connect(down).config_set("requirepass", "word")
+        eventually(lambda: all(map(self.may_stop, others)))
+        self.servers.kill(down)
+        eventually(lambda: not any(map(self.may_stop, others)))
+        hook = self.hook(others[0])
+        self.assertIn("+ sleep 1\n", hook.stderr)
+        self.assertEqual(self.hook(down).wait(60), 0)
+        down = self.servers._start(down.name, down.command, down.port, down.http_port)
+        self.assertEqual(hook.wait(60), 0)
+        for node in (down, others[1]):
+            self.servers.kill(node)
+        eventually(lambda: self.may_stop(others[0]))
+
+
+if __name__ == "__main__":
+    servers.end_on_signals()
+    unittest.main()
