@@ -8,6 +8,7 @@ x-node: &node
   environment:
     METASTORE_CLUSTER: http://node1:12379,http://node2:12379,http://node3:12379
     METASTORE_REPLACE_EMPTY_MEMBER: "yes"
+    METASTORE_ANNOUNCE_ROLE: master
     METASTORE_PEER_LISTEN: 0.0.0.0:12379
     METASTORE_REQUIREPASS_FILE: /run/secrets/password
     METASTORE_CLUSTER_SECRET_FILE: /run/secrets/cluster-secret

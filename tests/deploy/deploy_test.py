@@ -46,6 +46,12 @@ class LintTest(unittest.TestCase):
         version = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
         self.assertIn(f" {version} ", run(metastore_binary(), "--version"))
 
+    def test_pods_announce_a_master_unless_config_overrides_it(self):
+        for config, role in (({}, "master"), ({"announce-role": "raft"}, "raft")):
+            pod = of_kind(render({"config": config}), "StatefulSet")[0]["spec"]["template"]
+            self.assertIn({"name": "METASTORE_ANNOUNCE_ROLE", "value": role},
+                          pod["spec"]["containers"][0]["env"])
+
     def test_selectors_match_the_pods(self):
         objects = render({})
         pod = of_kind(objects, "StatefulSet")[0]["spec"]["template"]

@@ -54,6 +54,8 @@ tls-ca-cert-file: /etc/metastore/tls/ca.crt
 {{- define "metastore.env" -}}
 {{- $options := include "metastore.options" . | fromYaml -}}
 {{- $reserved := concat (keys $options) (list "id" "peer-url" "join" "requirepass" "cluster-secret") -}}
+{{- /* The Service gives all pods one address. `config` may override this. */ -}}
+{{- $_ := set $options "announce-role" "master" -}}
 {{- range $name, $value := .Values.config -}}
 {{- if has $name $reserved -}}
 {{- fail (printf "config.%s is managed by the chart; remove it and see values.yaml" $name) -}}
