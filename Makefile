@@ -17,6 +17,7 @@ AGAIN := $(MAKE) --no-print-directory
 
 include mk/toolchain.mk mk/packages.mk mk/build.mk mk/run.mk mk/docs.mk
 include mk/test_build.mk mk/fuzz.mk mk/test.mk mk/upgrade.mk mk/demanding.mk mk/bench.mk mk/lint.mk
+include mk/clients.mk
 include mk/lua.mk mk/arm64.mk mk/install.mk mk/monitoring.mk mk/deploy.mk mk/backup.mk mk/transfer.mk
 
 clean:
@@ -34,6 +35,7 @@ help:
 	@echo "make cluster-test  real processes with crashes, pauses and misbehaving clients"
 	@echo "make features-test import, backups, eviction, locks and the change stream, end to end"
 	@echo "make compat-test   client libraries, job queues and comparisons with Redis and Valkey"
+	@echo "make clients-test  GLIDE and other client libraries through a leader kill, with their pauses"
 	@echo "make asan, tsan    unit and cluster tests under sanitizers"
 	@echo "make test-random   unit, cluster and client tests with new random seeds"
 	@echo "make upgrade-test  build both releases and upgrade three nodes from each under load"

@@ -19,7 +19,7 @@ func connect(kind string, addresses []string) redis.Cmdable {
 	if kind == "go-cluster" {
 		return redis.NewClusterClient(&redis.ClusterOptions{Addrs: addresses})
 	}
-	return redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: addresses})
+	return redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "orders", SentinelAddrs: addresses})
 }
 
 func main() {

@@ -11,12 +11,14 @@ import shutil
 import subprocess
 import threading
 import time
+import typing
 
 import redis
 from redis.cluster import ClusterNode, RedisCluster
 from redis.sentinel import Sentinel
 
 import node_checks
+import servers
 from checks import TIMEOUT_S, Check, Failure, Skip, equal, output_of
 from python_checks import connect
 from servers import HOST
@@ -56,19 +58,31 @@ def leader_of(nodes):
     found = []
 
     def look():
-        found[:] = [node for node in nodes if (ask(node, "ROLE") or [b""])[0] == b"master"]
+        found[:] = [node for node in nodes if (ask(node, "INFO", "raft") or {}).get("raft_role") == "leader"]
         return len(found) == 1
 
     until(look, "one leader")
     return found[0]
 
 
+class Pause(typing.NamedTuple):
+    longest_ms: float  # between two acknowledged writes
+    errors: int
+
+
+def all_are_up(nodes):
+    """Every node tells Sentinel clients of a leader, and of all others as its live replicas."""
+    replies = [servers.ask(node.port, "SENTINEL REPLICAS mymaster") for node in nodes]
+    return all(reply.startswith(f"*{len(nodes) - 1}") and "s_down" not in reply for reply in replies)
+
+
 class Round:
     """One client writes key after key; the leader is killed when it has written some."""
 
-    def __init__(self, running, nodes):
+    def __init__(self, running, nodes, has_slots=True):
         self.running, self.nodes = running, nodes
-        until(lambda: agreed(nodes), "all slots with all nodes")
+        self.ports = [node.port for node in nodes]  # what a client in another language is given
+        until(lambda: agreed(nodes) if has_slots else all_are_up(nodes), "all nodes in service")
         connect(nodes[0]).flushall()
         # python3-redis 4.3 cannot make a connection anew to the first node that CLUSTER SLOTS names
         # ("cannot pickle '_thread.lock' object"), nor then look at the others, whatever the server.
@@ -98,7 +112,7 @@ class Round:
                 continue
             longest, last = max(longest, time.monotonic() - last), time.monotonic()
             written += 1
-        return written, f"longest gap {longest * 1000:.0f} ms, {errors} errors tried again"
+        return written, Pause(longest * 1000, errors)
 
     def expect(self, name, written):
         """Both other nodes have every acknowledged write, and one of them leads."""
@@ -161,7 +175,7 @@ def program(of, client):
     """A program in another language: it says when it wants the leader to be killed, and how it went."""
 
     def run(this):
-        command = [*of(), client, WRITES_AFTER, *(node.port for node in this.nodes)]
+        command = [*of(), client, WRITES_AFTER, *this.ports]
         process = subprocess.Popen([str(word) for word in command], stdout=subprocess.PIPE,
                                    stderr=subprocess.PIPE, text=True,
                                    env=dict(os.environ, NODE_PATH=str(node_checks.MODULES)))
@@ -184,7 +198,7 @@ def program(of, client):
             process.kill()
             process.wait()
         result = json.loads(out.splitlines()[-1])
-        return result["written"], f"longest gap {result['longestMs']} ms, {result['errors']} errors tried again"
+        return result["written"], Pause(result["longestMs"], result["errors"])
 
     return run
 
@@ -227,7 +241,8 @@ def check_of(title):
         try:
             written, told = drive(this)
             this.expect(key, written)
-            print(f"      {title}: {told}", flush=True)
+            print(f"      {title}: longest gap {told.longest_ms:.0f} ms, {told.errors} errors tried again",
+                  flush=True)
         finally:
             this.end()
 

@@ -1,5 +1,5 @@
 // Drives one Node.js client that finds the nodes by itself through the death of the leader:
-//   node node_failover.js ioredis-cluster|ioredis-sentinel|node-redis-cluster WRITES PORT...
+//   node node_failover.js ioredis[-cluster|-sentinel]|node-redis-cluster|glide[-cluster] WRITES PORT...
 // It writes that many keys, prints "kill", and as many again while the leader is killed. An error is
 // tried again, as a program would do. The last line says how it went.
 'use strict';
@@ -10,6 +10,16 @@ const LIMIT_MS = 30000;
 const HOST = '127.0.0.1';
 
 async function connect(kind, ports) {
+  if (kind.startsWith('glide')) {
+    const { GlideClient, GlideClusterClient, Logger } = require('@valkey/valkey-glide');
+    Logger.init('off');  // it would log to standard output
+    const addresses = ports.map((port) => ({ host: HOST, port }));
+    return (kind === 'glide' ? GlideClient : GlideClusterClient).createClient({ addresses });
+  }
+  if (kind === 'ioredis') {
+    const Redis = require('ioredis');
+    return new Redis(ports[0], HOST);
+  }
   if (kind === 'ioredis-cluster') {
     const { Cluster } = require('ioredis');
     return new Cluster(ports.map((port) => ({ host: HOST, port })));
@@ -29,7 +39,7 @@ async function main() {
   const [kind, count, ...ports] = process.argv.slice(2);
   const writes = Number(count);
   const client = await connect(kind, ports.map(Number));
-  client.on('error', () => {});  // the awaited command reports it
+  client.on?.('error', () => {});  // the awaited command reports it
   let errors = 0;
   let longestMs = 0;
   let last = Date.now();

@@ -1,0 +1,12 @@
+# Real client libraries through a leader kill (tests/clients). It needs npm.
+
+.PHONY: clients-test
+clients-test: test-deps build/clients/installed
+	+@$(AGAIN) $(BUILD)/metaStore
+	$(PYTHON_TEST) tests/clients/run.py $(ARGS)
+
+build/clients/installed: tests/clients/package.json tests/clients/package-lock.json
+	mkdir -p $(@D)
+	cp $^ $(@D)
+	cd $(@D) && npm ci --no-audit --no-fund --ignore-scripts
+	touch $@
