@@ -62,6 +62,36 @@ class LintTest(unittest.TestCase):
                       for selector in (apart["labelSelector"], budget["spec"]["selector"])]
         self.assertEqual(selectors, [pod["metadata"]["labels"]] * 4)
 
+    def test_the_service_monitor_finds_one_service_and_its_credentials(self):
+        self.assertEqual(of_kind(render({}), "ServiceMonitor"), [])
+        values = {"serviceMonitor": {"enabled": True, "labels": {"release": "prometheus"}}}
+        objects = render(values)
+        monitor, = of_kind(objects, "ServiceMonitor")
+        self.assertEqual(monitor["metadata"]["labels"]["release"], "prometheus")
+        endpoint, = monitor["spec"]["endpoints"]
+        selector = monitor["spec"]["selector"]["matchLabels"]
+        self.assertEqual([service["metadata"]["name"] for service in of_kind(objects, "Service")
+                          if selector.items() <= service["metadata"]["labels"].items()
+                          for port in service["spec"]["ports"] if port["name"] == endpoint["port"]],
+                         ["db-metastore"])
+        secrets = {item["metadata"]["name"]: item["data"] for item in of_kind(objects, "Secret")}
+        for reference in endpoint["basicAuth"].values():
+            self.assertIn(reference["key"], secrets[reference["name"]])
+        monitor, = of_kind(render({**values, **TLS}), "ServiceMonitor")
+        endpoint, = monitor["spec"]["endpoints"]
+        self.assertEqual((endpoint["scheme"], endpoint["tlsConfig"]["keySecret"]["name"]),
+                         ("https", "certificate"))
+
+    def test_backups_get_a_volume(self):
+        for claim, templates, shared in (("", ["data", "backup"], []), ("nfs", ["data"], ["nfs"])):
+            objects = render({"backup": {"enabled": True, "existingClaim": claim}})
+            spec = of_kind(objects, "StatefulSet")[0]["spec"]
+            self.assertEqual([item["metadata"]["name"] for item in spec["volumeClaimTemplates"]],
+                             templates)
+            self.assertEqual([volume["persistentVolumeClaim"]["claimName"]
+                              for volume in spec["template"]["spec"]["volumes"]
+                              if volume["name"] == "backup"], shared)
+
     def test_mistaken_values_are_named(self):
         for values, named in (({"tls": {"enabled": True}}, "tls.existingSecret"),
                               ({"replicas": 0}, "replicas"), ({"replica": 3}, "replica"),
@@ -164,6 +194,18 @@ class ChartTest(RunningTest):
         with contextlib.closing(connection):
             connection.request("GET", get["path"])
             return connection.getresponse().status == 200
+
+    def test_the_log_is_archived(self):
+        self.nodes = self.pods({"replicas": 1, "backup": {"enabled": True},
+                                "config": {"log-archive-interval": 100}})
+        pod, = self.nodes
+        mount, = (m for m in self.container["volumeMounts"] if m["name"] == "backup")
+        # A Container has only one writable volume.
+        (pod.root / mount["mountPath"].lstrip("/")).symlink_to(pod.volume.name)
+        pod.start()
+        self.assert_whole()
+        applied = self.ask(pod, "INFO", "raft")["raft_applied_index"]
+        self.until(lambda: self.ask(pod, "INFO", "persistence")["log_archive_index"] >= applied)
 
     def exercise(self, values):
         self.nodes = self.pods(values)

@@ -27,6 +27,25 @@ persistence:
   # Empty means the default class.
   storageClass: ""
 
+backup:
+  # Scheduled backups on a second volume. `config` can set backup-interval and backup-keep.
+  enabled: false
+  # Also archive every write there, for point-in-time recovery.
+  logArchive: true
+  # A ReadWriteMany claim for all pods. If empty, each pod gets a claim of this size and class.
+  existingClaim: ""
+  size: 20Gi
+  storageClass: ""
+
+serviceMonitor:
+  # Needs the Prometheus Operator.
+  enabled: false
+  interval: 15s
+  # The labels by which your Prometheus selects ServiceMonitors.
+  labels: {}
+  # A Secret with the `username` and `password` of a user who may run INFO. Empty means `default`.
+  existingSecret: ""
+
 # Whether a pod that has lost its volume rejoins without an operator.
 replaceEmptyMember: true
 

@@ -49,6 +49,10 @@ tls-cert-file: /etc/metastore/tls/tls.crt
 tls-key-file: /etc/metastore/tls/tls.key
 tls-ca-cert-file: /etc/metastore/tls/ca.crt
 {{- end }}
+{{- if .Values.backup.enabled }}
+backup-dir: /backup/metastore
+log-archive: {{ .Values.backup.logArchive }}
+{{- end }}
 {{- end -}}
 
 {{- define "metastore.env" -}}

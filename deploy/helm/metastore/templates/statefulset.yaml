@@ -94,6 +94,9 @@ spec:
               drop: [ALL]
           volumeMounts:
             - {name: data, mountPath: /data}
+            {{- if .Values.backup.enabled }}
+            - {name: backup, mountPath: /backup}
+            {{- end }}
             - {name: auth, mountPath: /etc/metastore/auth, readOnly: true}
             {{- if .Values.tls.enabled }}
             - {name: tls, mountPath: /etc/metastore/tls, readOnly: true}
@@ -107,6 +110,11 @@ spec:
           secret:
             secretName: {{ required "tls.enabled needs tls.existingSecret" .Values.tls.existingSecret | quote }}
         {{- end }}
+        {{- if and .Values.backup.enabled .Values.backup.existingClaim }}
+        - name: backup
+          persistentVolumeClaim:
+            claimName: {{ quote .Values.backup.existingClaim }}
+        {{- end }}
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -118,3 +126,15 @@ spec:
         resources:
           requests:
             storage: {{ quote .Values.persistence.size }}
+    {{- if and .Values.backup.enabled (not .Values.backup.existingClaim) }}
+    - metadata:
+        name: backup
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.backup.storageClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ quote .Values.backup.size }}
+    {{- end }}
