@@ -46,6 +46,12 @@ std::vector<const Server*> Deployment::Masters() const {
   return masters;
 }
 
+uint64_t Deployment::Keys() const {
+  uint64_t keys = 0;
+  for (const Server* master : Masters()) keys += CountKeys(master->info);
+  return keys;
+}
+
 std::string Deployment::Describe() const {
   const size_t masters = Masters().size();
   const size_t replicas = servers.size() - masters;

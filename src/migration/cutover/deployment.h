@@ -24,6 +24,7 @@ struct Server {
 
 struct Deployment {
   std::vector<const Server*> Masters() const;
+  uint64_t Keys() const;
   // Such as "1 master and 2 replicas, monitored by Sentinel as 'app'".
   std::string Describe() const;
   // kBusy if a server's role is not the expected one, as during a failover.

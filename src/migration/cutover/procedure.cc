@@ -120,9 +120,16 @@ class Procedure {
       RETURN_IF_ERROR(LiftFences(source_));
       return false;
     }
-    if (open_master.empty() && state_.links.empty()) return true;
+    if (!open_master.empty() || !state_.links.empty()) {
+      return Status::InvalidArgument(
+          "only part of the source is fenced, so both sides may have taken writes; use --rollback");
+    }
+    // A cluster that is founded again at the same addresses has the same tag.
+    const Result<std::string> info = target_.Info();
+    RETURN_IF_ERROR(info.status());
+    if (CountKeys(*info) > 0 || source_.Keys() == 0) return true;
     return Status::InvalidArgument(
-        "only part of the source is fenced, so both sides may have taken writes; use --rollback");
+        "the source is fenced, but the target is empty; use --rollback and migrate again");
   }
 
   Status CheckFenceable() const {
@@ -222,9 +229,7 @@ class Procedure {
 
   // Returns when the import is less than kRoundTime behind.
   Status CatchUp(bool shows_progress) {
-    uint64_t keys = 0;
-    for (const Server* master : source_.Masters()) keys += CountKeys(master->info);
-    if (shows_progress) bar_.emplace("importing", keys, transfer::Progress::Unit::kKeys);
+    if (shows_progress) bar_.emplace("importing", source_.Keys(), transfer::Progress::Unit::kKeys);
     Status status;
     for (bool reached = false; status.ok() && !reached;) {
       status = Retry([&] { return RunRound(&reached); });

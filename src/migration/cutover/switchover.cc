@@ -90,6 +90,7 @@ Status EndImport(Remote* target, Switchover::Deadline deadline) {
 // After a failure, returns whether the cutover has happened anyway, and otherwise lifts the fences.
 // A target that does not answer counts as not cut over: no application has been told to move yet.
 bool Settle(const Deployment& source, const client::Endpoint& endpoint, bool has_last_writes) {
+  std::this_thread::sleep_for(kInFlightDelay);
   if (has_last_writes) {
     Remote target(endpoint);
     const Result<TargetState> state = ReadTarget(&target);
@@ -97,9 +98,9 @@ bool Settle(const Deployment& source, const client::Endpoint& endpoint, bool has
   }
   Status lifted;
   for (int attempt = 0; attempt < kLiftAttempts; ++attempt) {
-    std::this_thread::sleep_for(kInFlightDelay);
     lifted = LiftFences(source);
     if (lifted.ok()) break;
+    std::this_thread::sleep_for(kInFlightDelay);
   }
   transfer::PrintNotice(lifted.ok() ? "The cutover was cancelled, and the source takes writes."
                                     : "The source may still refuse writes: " + lifted.message() +

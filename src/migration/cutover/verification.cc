@@ -28,9 +28,7 @@ Result<compare::KeysByDatabase> CompareAll(const Deployment& source,
                                            const client::Endpoint& target) {
   const Result<std::string> change_stream = Remote(target).Option("change-stream");
   RETURN_IF_ERROR(change_stream.status());
-  uint64_t total = 0;
-  for (const Server* master : source.Masters()) total += CountKeys(master->info);
-  transfer::Progress bar("comparing", total, transfer::Progress::Unit::kKeys);
+  transfer::Progress bar("comparing", source.Keys(), transfer::Progress::Unit::kKeys);
 
   compare::KeysByDatabase busy;
   size_t count = 0;

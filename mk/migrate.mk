@@ -1,0 +1,6 @@
+# `metaStore migrate` from real Sentinel set-ups and Redis Clusters, with failovers and kills.
+
+.PHONY: migrate-test
+migrate-test: all test-deps
+	+@$(AGAIN) -j1 build/peers/redis build/peers/valkey
+	$(PYTHON_TEST) tests/features/migrate_failovers.py -v

@@ -1,0 +1,146 @@
+"""`metaStore migrate` from Sentinel and Redis Cluster under load, with failovers and kills."""
+
+import itertools
+import os
+import signal
+import unittest
+
+from live_import_test import REDIS_8, VALKEY, info, progress, run, until
+from migrate_support import COUNTERS, MigrationCase, refuses_writes, settings
+from servers import end_on_signals
+
+
+class RedisTest(MigrationCase):
+    binary = REDIS_8
+    nodes_wanted = 3
+
+    def master_of(self, sentinel, servers):
+        port = int(run(sentinel, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "app")[1])
+        return next(server for server in servers if server.port == port)
+
+    def test_sentinel_stays_calm_and_its_next_master_refuses_writes(self):
+        servers = self.replicated(2)
+        sentinels = self.sentinels(3, servers[0], replicas=2, down_after_ms=3000)
+        load = self.load(servers)
+        self.assertIn("2 replicas, monitored by Sentinel", self.migrate(servers[0]))
+        hellos = info(servers[0], "commandstats")["cmdstat_publish"]["calls"]
+        # Three rounds of announcements take longer than down-after-milliseconds.
+        until(lambda: info(servers[0], "commandstats")["cmdstat_publish"]["calls"] >= hellos + 9)
+        self.assertIs(self.master_of(sentinels[0], servers), servers[0])
+        self.servers.kill(servers[0])
+        until(lambda: self.master_of(sentinels[0], servers) is not servers[0])
+        promoted = self.master_of(sentinels[0], servers)
+        self.assertTrue(refuses_writes(promoted))
+        self.assert_arrived(load)
+        until(lambda: self.start(sentinels[0], "--rollback", "--skip-unreachable").wait() == 0)
+        self.assertEqual(run(promoted, "SET", "back", 1), b"OK")
+
+    def test_sentinel_never_promotes_the_import_and_the_migration_follows_its_choice(self):
+        master, replica = self.replicated(1)
+        run(replica, "CONFIG", "SET", "replica-priority", 0)
+        self.migrate(master, "--no-cutover")
+        (sentinel,) = self.sentinels(1, master, replicas=1, down_after_ms=3000)
+        self.assertIn("NOGOODSLAVE", run(sentinel, "SENTINEL", "FAILOVER", "app"))
+        run(replica, "CONFIG", "SET", "replica-priority", 100)
+        self.servers.kill(master)
+        until(lambda: self.master_of(sentinel, [master, replica]) is replica)
+        load = self.load([replica])
+        self.migrate(sentinel, "--skip-unreachable", "--flush")
+        self.assert_arrived(load)
+
+    def test_a_cluster_fails_over_before_and_after_the_cutover(self):
+        masters, replicas = self.redis_cluster()
+        load = self.load(masters + replicas)
+        self.assertIn("3 masters and 3 replicas", self.migrate(replicas[1], "--no-cutover"))
+        run(replicas[0], "CLUSTER", "FAILOVER")
+        until(lambda: info(masters[0])["role"] == "slave")
+        self.migrate(masters[2])
+        run(replicas[1], "CLUSTER", "FAILOVER", "TAKEOVER")
+        until(lambda: info(masters[1])["role"] == "slave")
+        until(lambda: any(refuses_writes(replicas[1], key) for key in COUNTERS))
+        self.assert_arrived(load)
+        self.migrate(masters[0], "--rollback")
+        self.assertEqual([settings(server) for server in masters + replicas], [[b"0", b"10"]] * 6)
+
+    def test_a_planned_failover_promotes_the_real_replica(self):
+        (master,) = self.replicated(0)
+        self.migrate(master, "--no-cutover")
+        (replica,) = self.replicated(0)
+        run(replica, "REPLICAOF", "127.0.0.1", master.port)
+        load = self.load([master, replica])
+        until(lambda: info(replica)["master_link_status"] == "up")
+        self.assertEqual(run(master, "FAILOVER"), b"OK")
+        until(lambda: info(replica)["role"] == "master")
+        self.migrate(master)
+        self.assert_arrived(load)
+
+
+class ValkeyTest(RedisTest):
+    binary = VALKEY
+
+
+class KillTest(MigrationCase):
+    def test_a_kill_at_any_request_leaves_one_writable_side_with_all_writes(self):
+        master, replica = self.replicated(1)
+        run(master, "DEBUG", "POPULATE", 20)
+        source, target = self.tap(master), self.tap(self.node)
+        load = self.load([master])
+        is_cut_over = False
+        for fatal in itertools.count():
+            requests = itertools.count()
+
+            def kill(request):
+                # The request still arrives. Those of the import's link are not the command's.
+                if b"REPLCONF" not in request and next(requests) == fatal:
+                    process.kill()
+                return False
+            process = self.start(source, "--flush", target=target)
+            source.hook = target.hook = kill
+            output = process.communicate()[0]
+            if refuses_writes(master):
+                self.assertEqual(progress(self.node), {}, output)
+                self.assertNotEqual(settings(replica)[0], b"0", output)
+                self.assert_arrived(load)
+                is_cut_over = True
+                break
+            self.assertEqual([settings(master), settings(replica)], [[b"0", b"10"]] * 2, output)
+        self.assertTrue(is_cut_over and fatal > 20)
+        self.assertIn("is complete", self.migrate(master))
+
+    def test_the_guard_lifts_the_fence_of_a_stopped_command(self):
+        (master,) = self.replicated(0)
+        load = self.load([master])
+        target = self.tap(self.node)
+
+        def stop(request):
+            if refuses_writes(master):
+                target.hook = lambda request: False
+                os.kill(process.pid, signal.SIGSTOP)
+                stopped.append(True)
+        stopped = []
+        target.hook = stop
+        process = self.start(master, "--max-pause", 1, target=target)
+        until(lambda: stopped and not refuses_writes(master))
+        os.kill(process.pid, signal.SIGCONT)
+        self.assertEqual(process.wait(), 1)
+        self.migrate(master)
+        self.assert_arrived(load)
+
+    def test_the_fence_and_its_removal_survive_a_restart(self):
+        master = self.redis()
+        config = self.servers.directory / "redis.conf"
+        config.write_text("")
+        self.servers.kill(master)
+        master.command.insert(1, str(config))
+        for flags, is_fenced in (((), True), (("--rollback",), False)):
+            master = self.servers.restart(master)
+            self.migrate(master, *flags)
+            self.servers.kill(master)
+            master = self.servers.restart(master)
+            self.assertEqual(refuses_writes(master), is_fenced)
+            self.servers.kill(master)
+
+
+if __name__ == "__main__":
+    end_on_signals()
+    unittest.main()
