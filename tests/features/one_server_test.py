@@ -1,6 +1,7 @@
 """What clients require before they treat a node as their server: its role, a Sentinel that says so,
 +switch-master under their own name, and an event stream that a browser reopens."""
 
+import contextlib
 import http.client
 import json
 import socket
@@ -109,6 +110,28 @@ class SentinelPortTest(Nodes):
         node, port = self.with_sentinel_port(*self.servers.metastore(1))
         self.ask(node.port, "CONFIG", "SET", "requirepass", "secret")
         self.assertIn("NOAUTH", servers.ask(port, "SENTINEL MASTERS"))
+
+    def test_it_uses_tls_if_the_redis_port_is_closed(self):
+        node, port = self.with_sentinel_port(*self.servers.metastore(1))
+        self.servers.stop([node])
+        key, certificate = (str(self.servers.directory / name) for name in ("key", "certificate"))
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
+                        "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=node", "-keyout", key,
+                        "-out", certificate], capture_output=True, check=True)
+        node.command[node.command.index("--redis-port")] = "--tls-port"
+        process = self.enterContext(subprocess.Popen(
+            [*node.command, "--redis-port", "0", "--tls-auth-clients", "no", "--tls-key-file", key,
+             "--tls-cert-file", certificate], stdout=subprocess.DEVNULL))
+        self.addCleanup(process.kill)
+        client = self.enterContext(redis.Redis(servers.HOST, port, socket_timeout=60, ssl=True,
+                                               ssl_ca_certs=certificate))
+
+        def master():
+            with contextlib.suppress(redis.ConnectionError):
+                return client.execute_command("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "a")
+
+        self.assertEqual(int(wait_until(master)[1]), node.port)
+        self.assertEqual(client.info()["redis_mode"], "sentinel")
 
     def test_it_lists_the_sentinel_ports_of_the_nodes_that_have_one(self):
         first, second, third = self.servers.metastore(3)
