@@ -43,6 +43,7 @@ help:
 	@echo "make alerts-test   the alert rules and dashboard queries, with promtool"
 	@echo "make arm64-test    cross-build for arm64; golden logs and a mixed cluster under qemu-user"
 	@echo "make deploy-test   lint and render deploy/, and run the result in namespaces"
+	@echo "make migrate-test  metaStore migrate from Sentinel and Redis Cluster, under load"
 	@echo "make object-storage-test  backups through rclone to a local SeaweedFS, and back"
 	@echo "make torture       real processes under every fault and demanding clients for MINUTES (10)"
 	@echo "make demanding-test  large pipelines, slow readers, endless scripts and TTL storms"

@@ -3,11 +3,12 @@
 import itertools
 import os
 import signal
+import subprocess
 import unittest
 
 from live_import_test import REDIS_8, VALKEY, info, progress, run, until
 from migrate_support import COUNTERS, MigrationCase, refuses_writes, settings
-from servers import end_on_signals
+from servers import HOST, end_on_signals, free_ports
 
 
 class RedisTest(MigrationCase):
@@ -66,7 +67,7 @@ class RedisTest(MigrationCase):
         (master,) = self.replicated(0)
         self.migrate(master, "--no-cutover")
         (replica,) = self.replicated(0)
-        run(replica, "REPLICAOF", "127.0.0.1", master.port)
+        run(replica, "REPLICAOF", HOST, master.port)
         load = self.load([master, replica])
         until(lambda: info(replica)["master_link_status"] == "up")
         self.assertEqual(run(master, "FAILOVER"), b"OK")
@@ -77,6 +78,36 @@ class RedisTest(MigrationCase):
 
 class ValkeyTest(RedisTest):
     binary = VALKEY
+
+
+class CredentialsTest(MigrationCase):
+    def test_a_source_with_tls_and_a_password(self):
+        cert, key = (str(self.servers.directory / name) for name in ("cert.pem", "key.pem"))
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj",
+                        "/CN=source", "-out", cert, "-keyout", key],
+                       check=True, capture_output=True)
+        (port,) = free_ports(1)
+        master = self.redis("--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key,
+                            "--tls-auth-clients", "no")
+        run(master, "ACL", "SETUSER", "mover", "on", ">s3cret", "+@all", "~*", "&*")
+        load = self.load([master])
+        command = (f"rediss://mover:s3cret@{HOST}:{port}", "--source-cacert", cert,
+                   "--source-sni", "source", "--source-timeout", 3)
+        self.assertIn("signed certificate", self.migrate(*command, code=1))
+        run(self.node, "CONFIG", "SET", "outbound-ca-cert-file", cert)
+        self.migrate(*command)
+        self.assert_arrived(load)
+
+    def test_a_sentinel_with_its_own_password(self):
+        (master,) = self.replicated(0)
+        (sentinel,) = self.sentinels(1, master, replicas=0)
+        until(lambda: run(master, "PUBSUB", "NUMSUB", "__sentinel__:hello")[1])
+        run(sentinel, "ACL", "SETUSER", "default", ">watch")
+        self.assertIn("--sentinel-password-file", self.migrate(master, code=1))
+        password = self.servers.directory / "password"
+        password.write_text("watch\n")
+        self.migrate(sentinel, "--sentinel-password-file", password)
+        self.assertTrue(refuses_writes(master))
 
 
 class KillTest(MigrationCase):
