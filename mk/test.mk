@@ -68,6 +68,7 @@ features-test: $(BUILD)/metaStore
 	+@$(AGAIN) --output-sync=target $(FEATURE_RUNS)
 $(FEATURE_RUNS): run-feature-%:
 	$(PYTHON_TEST) tests/features/$*_test.py -v
+run-feature-local_reads: $(BUILD)/tests/shifted_clock.so
 
 # `make test` uses fixed seeds. This target and `make torture` use new ones, and print them.
 RANDOM_SEED = $(shell shuf -i 1-2000000000 -n 1)

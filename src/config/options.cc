@@ -379,7 +379,7 @@ constexpr std::string_view kNoReplicas =
 constexpr std::string_view kNeverBusy = "Clients never get BUSY; see script-timeout.";
 constexpr std::string_view kFollowersWrite = "Every node accepts writes.";
 constexpr std::string_view kNeverStale =
-    "Without a quorum, reads fail instead of returning stale data.";
+    "Without a quorum, reads fail unless they are local; see read-consistency.";
 constexpr std::string_view kMembers = "Members are changed by RAFT; any of them may lead.";
 
 // Where Redis has a value that says what is so here, that is the value, else Redis's default.

@@ -480,7 +480,7 @@ constexpr CommandSpec kClientSubcommands[] = {
               "8.0.0", "O(1)", "Declares what the client supports.")
         .Since(engine::kCurrentRedis),
     LocalSpec("consistency [mode(LINEARIZABLE|DEFAULT|bounded(LOCAL [MAXSTALENESS milliseconds]))]",
-              -2, kOwn, kAclConnection, ClientConsistency, kGroup, "0.1.0", "O(1)",
+              -2, kOwn | kAfterReplies, kAclConnection, ClientConsistency, kGroup, "0.1.0", "O(1)",
               "Sets or returns whether this connection reads the node's own, possibly stale state.")
         .Since(engine::kBoundedWork),
     LocalSpec("getname", 2, kOwn, kAclConnection, ClientGetName, kGroup, "2.6.9", "O(1)",
