@@ -1,5 +1,6 @@
 """Metrics, INFO and `metaStore status` of real nodes, and the files in deploy/monitoring."""
 
+import base64
 import json
 import os
 import random
@@ -45,6 +46,11 @@ def connect(node):
     return redis.Redis(servers.HOST, node.port)
 
 
+def documented_scrape_config():
+    page = (servers.ROOT / "docs/operating/monitoring.md").read_text()
+    return re.search(r"```yaml\n(rule_files:.*?)```", page, re.S)[1]
+
+
 class NodesTest(unittest.TestCase):
     def setUp(self):
         self.servers = self.enterContext(servers.Servers())
@@ -67,6 +73,19 @@ class MonitoringTest(NodesTest):
         for name in ("alerts.yml", "dashboard.json"):
             used = set(re.findall(r"metastore_(\w+)", (MONITORING / name).read_text()))
             self.assertEqual(used - known, set(), name)
+
+    def test_the_documented_scrape_works_with_a_password(self):
+        (node,) = self.servers.metastore()
+        connect(node).config_set("requirepass", "secret")
+        job = dict(re.findall(r"(\w+): (\S+)", documented_scrape_config()))
+        self.assertIn("password_file", job)
+        self.assertEqual(get(node, job["metrics_path"])[0], 401)
+        credentials = base64.b64encode(f"{job['username']}:secret".encode()).decode()
+        request = urllib.request.Request(
+            f"http://{servers.HOST}:{node.http_port}{job['metrics_path']}",
+            headers={"Authorization": "Basic " + credentials})
+        with urllib.request.urlopen(request) as response:
+            self.assertIn("raft_leader_id", parse_metrics(response.read().decode()))
 
     def test_changes_keys_and_backups_are_counted(self):
         (node,) = self.servers.metastore()
@@ -233,6 +252,11 @@ class PromtoolTest(NodesTest):
         path = self.servers.directory / "rules.yml"
         path.write_text(json.dumps({"groups": [{"name": "dashboard", "rules": rules}]}))
         self.promtool("check", "rules", path)
+
+    def test_the_documented_configuration_is_valid(self):
+        path = self.servers.directory / "prometheus.yml"
+        path.write_text(documented_scrape_config())
+        self.promtool("check", "config", "--syntax-only", path)
 
     def test_every_alert_has_a_test(self):
         self.assertEqual(
