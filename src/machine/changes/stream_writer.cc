@@ -70,7 +70,9 @@ StreamWriter::StreamWriter(engine::Txn* txn) : txn_(txn), settings_(StreamSettin
 }
 
 bool StreamWriter::Recognizes(int db, std::string_view key) const {
-  const Result<types::Stream> stream = types::Stream::Find(*txn_, db, key);
+  // Only writers can open a value that an import has staged.
+  if (types::WritableKey(*txn_, db, key).found() == nullptr) return false;
+  const Result<types::WritableStream> stream = types::WritableStream::Open(*txn_, db, key);
   return stream.ok() && HoldsChanges(*stream);
 }
 
