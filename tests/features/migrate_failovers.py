@@ -153,7 +153,9 @@ class KillTest(MigrationCase):
         process = self.start(master, "--max-pause", 1, target=target)
         until(lambda: stopped and not refuses_writes(master))
         os.kill(process.pid, signal.SIGCONT)
-        self.assertEqual(process.wait(), 1)
+        # It gives up at its deadline, or misses the fence and starts another cutover.
+        output = process.communicate()[0]
+        self.assertRegex(output, "(?s)cancelled.*(metaStore migrate: |has no fence)")
         self.migrate(master)
         self.assert_arrived(load)
 
