@@ -108,6 +108,7 @@ os.execv(sys.argv[3], sys.argv[3:])
         self.assertTrue(self.listens_everywhere(node))
         self.await_log(node, "a is a loopback address on this machine")
         self.servers.stop([node])
+        node.output.unlink()
         self.assertTrue(self.listens_everywhere(self.start("listed", [])))
 
     def test_a_cluster_on_one_machine_stays_on_loopback_with_a_warning(self):

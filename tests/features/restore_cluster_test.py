@@ -61,8 +61,7 @@ class RestoreClusterTest(StartingCase):
         self.assertEqual(len(list(self.store.iterdir())), 2)
         self.assertIn("Using ", self.tool("restore", "--from", self.store, "--list"))
         self.assertEqual(self.restore("--from", self.store).get("k"), b"second")
-        earlier = self.tool("log", "--from", self.store, "--until", stamp)
-        self.assertIn("SET k first", earlier)
+        self.assertIn("FLUSHALL", self.tool("log", "--from", self.store, "--since", stamp))
 
     def test_clusters_that_ran_at_the_same_time_need_a_choice(self):
         (old,) = self.start_archiving(extra=FAST)

@@ -42,7 +42,7 @@ class StartingCase(BackupCase):
             self.assertIsNone(node.process.poll(), node.log_tail())
             with contextlib.suppress(redis.RedisError):
                 return (connect(node).info("raft")["raft_role"] in ("leader", "follower")
-                        and connect(node, db=15).incr("written"))
+                        and connect(node, db=15).incr("voted"))
         eventually(votes)
 
 
