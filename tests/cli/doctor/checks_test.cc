@@ -1,0 +1,67 @@
+#include "cli/doctor/checks.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+namespace metastore::doctor {
+namespace {
+
+class DoctorChecksTest : public ::testing::Test {
+ protected:
+  DoctorChecksTest() {
+    for (size_t i = 0; i < nodes_.size(); ++i) {
+      nodes_[i].id = std::to_string(i + 1);
+      nodes_[i].fields = {{"disk_size_bytes", "1000000000"},
+                          {"disk_free_bytes", "400000000"},
+                          {"memory_limit_bytes", "1000000000"},
+                          {"backup_age_s", "60"}};
+      nodes_[i].options = {{"id", nodes_[i].id},
+                           {"backup-dir", "/backup"},
+                           {"backup-interval", "3600"},
+                           {"election-timeout", "550"}};
+    }
+  }
+
+  // The subject, problem and remedy of each finding.
+  std::string Findings() const {
+    std::string text;
+    for (const Verdict& verdict : Judge(nodes_)) {
+      for (const Finding& finding : verdict.findings) {
+        EXPECT_FALSE(finding.remedy.empty());
+        text += verdict.subject + ", " + finding.problem + ". " + finding.remedy + "\n";
+      }
+    }
+    return text;
+  }
+
+  std::vector<Node> nodes_ = std::vector<Node>(3);
+};
+
+TEST_F(DoctorChecksTest, AHealthyClusterHasNoFindings) { EXPECT_EQ(Findings(), ""); }
+
+TEST_F(DoctorChecksTest, EachFigureBeyondItsLimitNamesItsNode) {
+  const std::vector<std::vector<std::string>> cases = {
+      {"fsync_p50_us", "20000", "fsync, node 2"},
+      {"round_trip_us_3", "80000", "round trips, node 2: 80.0 ms to node 3"},
+      {"disk_free_bytes", "100000000", "disk, node 2: only 95 MiB (10%)"},
+      {"data_bytes", "500000000", "disk, node 2: a snapshot"},
+      {"resident_bytes", "950000000", "memory, node 2: it uses 95%"},
+      {"backup_age_s", "8000", "backups, node 2: its last backup is 8000 s old"},
+      {"peer_listen", "10.0.0.2:12379", "ports, node 2: any host"}};
+  const Node healthy = nodes_[1];
+  for (const auto& words : cases) {
+    nodes_[1] = healthy;
+    nodes_[1].fields[words[0]] = words[1];
+    EXPECT_THAT(Findings(), ::testing::StartsWith(words[2]));
+  }
+}
+
+TEST_F(DoctorChecksTest, AClockIsBlamedOnlyBeyondTheErrorOfItsReading) {
+  nodes_[0].clock_offset_us = -300'000;
+  EXPECT_THAT(Findings(), ::testing::StartsWith("clocks, node 1: its clock is 300.0 ms behind"));
+  nodes_[0].clock_error_us = 250'000;
+  EXPECT_EQ(Findings(), "");
+}
+
+}  // namespace
+}  // namespace metastore::doctor

@@ -1,0 +1,111 @@
+"""Boots copies of a Debian root with systemd-nspawn, on a bridge that has no route out."""
+
+import contextlib
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+import time
+
+INSIDE = "METASTORE_TEST_FIRST_DAY"
+BRIDGE = "10.78.0.100"
+PATIENCE_S = 180
+
+
+def run(*command, **options):
+    return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, **options).stdout
+
+
+def until(condition, errors=(OSError, subprocess.CalledProcessError)):
+    deadline = time.monotonic() + PATIENCE_S
+    while time.monotonic() < deadline:
+        with contextlib.suppress(*errors):
+            if result := condition():
+                return result
+        time.sleep(0.3)
+    result = condition()
+    assert result, "the condition never held"
+    return result
+
+
+def enter_private_network():
+    """Restarts this program in network and mount namespaces that end with it."""
+    if INSIDE not in os.environ:
+        if os.geteuid() != 0:
+            sys.exit("this test boots containers: run it as root")
+        os.execvpe("unshare", ["unshare", "--net", "--mount", sys.executable, *sys.argv],
+                   {**os.environ, INSIDE: "1"})
+    run("mount", "-t", "tmpfs", "tmpfs", "/run")  # for the state of systemd-nspawn
+    run("ip", "-batch", "-", input=f"""link set lo up
+        link add name hub0 type bridge
+        address add {BRIDGE}/24 dev hub0
+        link set hub0 up\n""")
+
+
+def systemd_cgroups():
+    """This process's groups in the hierarchies in which systemd tracks processes."""
+    lines = pathlib.Path("/proc/self/cgroup").read_text().splitlines()
+    own = dict(line.split(":", 2)[1:] for line in lines)
+    mounts = {"": own.get(""), "/unified": own.get(""), "/systemd": own.get("name=systemd")}
+    groups = [pathlib.Path(f"/sys/fs/cgroup{mount}{path}")
+              for mount, path in mounts.items() if path]
+    return [group for group in groups if (group / "cgroup.procs").exists()]
+
+
+def remove_cgroup(group):
+    for path, _, _ in os.walk(group, topdown=False):
+        os.rmdir(path)
+    return True
+
+
+class Machine:
+    """`cleanup` is an ExitStack. `hosts` maps all names to their addresses."""
+
+    def __init__(self, name, hosts, base, directory, cleanup):
+        self.name, self.address = name, hosts[name]
+        self.root, changes, work = (directory / name / part for part in ("root", "upper", "work"))
+        for path in (self.root, changes, work):
+            path.mkdir(parents=True)
+        run("mount", "-t", "overlay", "overlay", self.root,
+            "-o", f"lowerdir={base},upperdir={changes},workdir={work}")
+        cleanup.callback(run, "umount", self.root)
+        # Debian's installer maps the machine's own name to loopback.
+        names = {"localhost": "127.0.0.1", **hosts, name: "127.0.1.1"}
+        (self.root / "etc/hosts").write_text("".join(f"{a} {n}\n" for n, a in names.items()))
+        (self.root / "etc/hostname").write_text(name + "\n")
+        (self.root / "etc/resolv.conf").write_text("")
+        (self.root / "etc/machine-id").write_text(os.urandom(16).hex() + "\n")
+        # Without a systemd on the host, nothing else gives each machine a group of its own.
+        script = ""
+        for parent in systemd_cgroups():
+            group = parent / f"first-day-{os.getpid()}-{name}"
+            group.mkdir()
+            cleanup.callback(until, lambda group=group: remove_cgroup(group))
+            script += f"echo $$ >'{group}/cgroup.procs'; "
+        self.process = subprocess.Popen(
+            ["sh", "-ec", script + 'exec "$@"', "-", "systemd-nspawn", "--quiet", "--boot",
+             "--register=no", "--keep-unit", "--link-journal=no", "--resolv-conf=off",
+             "--console=pipe", "--network-bridge=hub0", "--machine", name, "-D", self.root],
+            stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
+        cleanup.callback(self.power_off)
+
+    def init_pid(self):
+        assert self.process.poll() is None, f"systemd-nspawn has exited for {self.name}"
+        return run("pgrep", "--exact", "--parent", str(self.process.pid), "systemd").strip()
+
+    def connect(self):
+        until(lambda: self.run("systemctl is-active multi-user.target", user="root"),
+              (subprocess.CalledProcessError,))
+        self.run(f"ip address add {self.address}/24 dev host0; ip link set host0 up", user="root")
+
+    def run(self, command, user="admin", check=True):
+        return subprocess.run(
+            ["nsenter", "--all", "--target", self.init_pid(), "env", "-i",
+             "/usr/sbin/runuser", "--login", user, "--command", command], check=check, text=True,
+            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+
+    def power_off(self):
+        if self.process.poll() is None:
+            os.kill(int(until(self.init_pid)), signal.SIGKILL)
+        self.process.wait()
