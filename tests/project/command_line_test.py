@@ -14,7 +14,7 @@ import redis
 import servers
 
 SUBCOMMANDS = {"backup", "check", "check-config", "compare", "export", "help", "import", "log",
-               "new-cluster", "restore", "status", "init", "doctor"}
+               "new-cluster", "restore", "status", "init", "doctor", "migrate"}
 
 
 class CommandLineTest(unittest.TestCase):
