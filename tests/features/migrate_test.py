@@ -26,6 +26,16 @@ class SourceFailoverTest(MigrationCase):
         until(lambda: run(replica, "INCR", "n") == count + 1)
         until(lambda: run(self.node, "GET", "n") == b"%d" % (count + 1))
 
+    def test_a_source_at_offset_zero_does_not_fail_over_to_the_import(self):
+        master = self.redis()
+        run(master, "CONFIG", "SET", "repl-diskless-sync", "yes", "repl-diskless-sync-delay", 3600,
+            "repl-ping-replica-period", 3600)
+        run(self.node, "REPLICAOF", HOST, master.port)
+        until(lambda: "slave0" in info(master))
+        self.assertEqual(info(master)["master_repl_offset"], 0)
+        self.assertEqual(run(master, "FAILOVER"), b"OK")
+        self.assertEqual(info(master)["master_failover_state"], "waiting-for-sync")
+
     def test_the_import_does_not_hold_up_a_shutdown(self):
         master = self.redis("--shutdown-timeout", 3600)
         self.follow(master)
@@ -110,6 +120,13 @@ class MigrateTest(MigrationCase):
         self.assertIn('lacks the ACL user "mover"', output)
         self.assertNotIn("s3cret", output)
         self.assertIn("is importing from", self.migrate(self.redis(), code=1))
+
+    def test_a_password_without_a_colon_is_not_printed(self):
+        master = self.redis()
+        run(master, "CONFIG", "SET", "requirepass", "s3cret")
+        output = self.migrate(f"redis://s3cret@{url(master)}", "--no-cutover")
+        self.assertIn(f"migrate redis://PASSWORD@{url(master)} ", output)
+        self.assertNotIn("s3cret", output)
 
     def test_a_replica_that_only_sentinel_knows_is_fenced(self):
         master, replica = self.replicated(1)

@@ -50,12 +50,18 @@ TakeValue IntoFirstLineOfFile(std::string* text) {
   };
 }
 
-// Quotes the argument for a shell, and leaves out the password of a URL.
-std::string ShellWord(std::string word) {
-  const size_t at = word.rfind('@');
-  const size_t scheme = word.find("://");
-  const size_t colon = word.find(':', scheme < at ? scheme + 3 : 0);
-  if (at != std::string::npos && colon < at) word.replace(colon + 1, at - colon - 1, "PASSWORD");
+// Without a colon, all that precedes the @ is the password.
+std::string WithoutPassword(std::string url) {
+  const size_t at = url.rfind('@');
+  if (at == std::string::npos) return url;
+  const size_t scheme = url.find("://");
+  const size_t credentials = scheme < at ? scheme + 3 : 0;
+  const size_t colon = url.find(':', credentials);
+  const size_t password = colon < at ? colon + 1 : credentials;
+  return url.replace(password, at - password, "PASSWORD");
+}
+
+std::string ShellWord(const std::string& word) {
   const auto is_plain = [](char c) {
     return std::isalnum(static_cast<unsigned char>(c)) != 0 ||
            std::string_view("-_./:@=,%+").find(c) != std::string_view::npos;
@@ -66,9 +72,17 @@ std::string ShellWord(std::string word) {
   return quoted + "'";
 }
 
-void PrintOutcome(cutover::Outcome outcome, const CommandLine& line, const std::string& target) {
+std::string PrintableCommand(const CommandLine& line, const std::string& source_url,
+                             const std::string& target_url) {
   std::string command = "metaStore migrate";
-  for (const std::string& arg : line.args()) command += " " + ShellWord(arg);
+  for (const std::string& arg : line.args()) {
+    const bool is_url = arg == source_url || arg == target_url;
+    command += " " + ShellWord(is_url ? WithoutPassword(arg) : arg);
+  }
+  return command;
+}
+
+void PrintOutcome(cutover::Outcome outcome, const std::string& command, const std::string& target) {
   if (outcome == cutover::Outcome::kImporting) {
     PrintLine(fmt::format(
         "The target follows the source, which still takes writes.\n"
@@ -133,7 +147,8 @@ int RunMigrate(CommandLine* line) {
   std::signal(SIGPIPE, SIG_IGN);
   if (rolls_back) return line->Finish(cutover::RollBack(options));
   const Result<cutover::Outcome> outcome = cutover::Migrate(options);
-  if (outcome.ok()) PrintOutcome(*outcome, *line, to->Name());
+  if (outcome.ok())
+    PrintOutcome(*outcome, PrintableCommand(*line, source.url, target.url), to->Name());
   return line->Finish(outcome.status());
 }
 

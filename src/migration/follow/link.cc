@@ -122,6 +122,8 @@ class Attempt {
     } else {
       source_->Send({"PSYNC", "?", "-1"});
     }
+    // The source counts a new replica as having acknowledged 0, which may be its own offset.
+    source_->Send({"REPLCONF", "ACK", std::to_string(IneligibleOffset(0))});
     return ReadNonEmptyLine(source_.get());
   }
 
