@@ -102,7 +102,8 @@ class SentinelPortTest(Nodes):
         self.assertEqual(self.ask(port, "ROLE"), ["sentinel", ["mymaster"]])
         self.assertEqual(self.ask(port, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "orders"),
                          [servers.HOST, str(node.port)])
-        for command in ("GET k", "SET k v", "FLUSHALL", "ONCE t SET k v"):
+        for command in ("GET k", "SET k v", "FLUSHALL", "ONCE t SET k v", "REPLICAOF NO ONE",
+                        f"MIGRATE {servers.HOST} {node.port} k 0 1000"):
             self.assertIn("not available on the Sentinel port", servers.ask(port, command))
         self.assertEqual(self.ask(node.port, "INFO")["redis_mode"], "cluster")
 
