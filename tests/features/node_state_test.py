@@ -106,6 +106,20 @@ class PropagatedOptionsTest(NodeStateCase):
         self.restart(2)
         self.await_values(EVENTS, ["xE"] * 3)
 
+    def test_setting_the_same_value_again_reaches_a_node_that_changed_only_itself(self):
+        self.client(self.nodes[0]).config_set("timeout", 200)
+        self.await_values("timeout", ["200"] * 3)
+        self.servers.stop(list(self.nodes))
+        self.nodes[0].command.extend(["--request-timeout", "1000"])
+        self.nodes[0] = self.servers.restart(self.nodes[0])
+        self.assertTrue(self.client(self.nodes[0]).config_set("timeout", 100))
+        self.nodes[1] = self.servers.restart(self.nodes[1])
+        self.restart(2)
+        until(lambda: all(servers.ask(node.port, "EXISTS absent", 30) == ":0"
+                          for node in self.nodes))
+        self.client(self.nodes[1]).config_set("timeout", 200)
+        self.await_values("timeout", ["200"] * 3)
+
 
 class ClientScopeTest(NodeStateCase):
     def setUp(self):

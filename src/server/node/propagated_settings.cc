@@ -46,9 +46,14 @@ PropagatedSettings::PropagatedSettings(Server* server, const engine::View& state
 }
 
 bool PropagatedSettings::Propose(const engine::SettingValues& values) {
-  // A node that does not know the users yet may have let in a client that the others would refuse.
-  if (values.empty() || !server_->knows_users) return false;
+  if (values.empty()) return false;
   const MutexLock lock(mutex_);
+  // A node that does not know the users yet may have let in a client that the others would refuse.
+  if (!server_->knows_users) {
+    // The cluster's values are no longer in force here, so OnStored must adopt them again.
+    for (const auto& [name, value] : values) stored_.erase(name);
+    return false;
+  }
   for (const auto& [name, value] : values) pending_[name] = value;
   has_pending_ = true;
   submit_at_ns_ = 0;
