@@ -41,8 +41,9 @@ class StartingCase(BackupCase):
         def votes():
             self.assertIsNone(node.process.poll(), node.log_tail())
             with contextlib.suppress(redis.RedisError):
-                return (connect(node).info("raft")["raft_role"] in ("leader", "follower")
-                        and connect(node, db=15).incr("voted"))
+                # The write comes first: a node without a membership calls itself a follower too.
+                return (connect(node, db=15).incr("voted")
+                        and connect(node).info("raft")["raft_role"] in ("leader", "follower"))
         eventually(votes)
 
 

@@ -1168,6 +1168,7 @@ void SimulatedNode::ChangeSettings(Random& random) {
       version >= (bounded ? engine::kBoundedWork : engine::kCoordination)) {
     engine::SettingValues values = {{"change-stream", "changes"}, {"change-stream-values", "yes"}};
     if (bounded) values["change-stream-max-bytes"] = std::to_string(kChangeStreamBytes);
+    if (bounded) values["notify-keyspace-events"] = "AKE";  // a propagated option
     set(values);
   }
   if (simulation_->options().seed % 4 < 2 || version < engine::kCurrentRedis) return;
