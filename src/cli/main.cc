@@ -57,11 +57,11 @@
 #include "script/compiled_cache.h"
 #include "server/commands/client_scope.h"
 #include "server/commands/cluster_options.h"
-#include "server/node/declared_settings.h"
 #include "server/node/declared_users.h"
-#include "server/node/propagated_settings.h"
 #include "server/node/server.h"
 #include "server/node/topology.h"
+#include "server/options/declared_settings.h"
+#include "server/options/propagated_settings.h"
 #include "wal/log_store.h"
 
 namespace metastore {

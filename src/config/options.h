@@ -29,7 +29,7 @@ enum class OptionType : uint8_t {
 enum class OptionChange : uint8_t {
   kAtStart,      // by flag or file only
   kAtRunTime,    // by CONFIG SET too
-  kPropagated,   // the same, and the other nodes follow (server/node/propagated_settings.h)
+  kPropagated,   // the same, and the other nodes follow (server/options/propagated_settings.h)
   kClusterWide,  // by CONFIG SET, through the log (engine/core/cluster_settings.h)
 };
 

@@ -75,7 +75,7 @@ class DataDirectory {
 // The name of the identity in a backup. It goes when the backup has become a node's directory.
 inline constexpr char kBackupMark[] = "BACKUP";
 // An empty file that new-cluster leaves until the node has taken over the cluster-wide options of
-// its former cluster (server/node/declared_settings.h).
+// its former cluster (server/options/declared_settings.h).
 inline constexpr char kNewClusterMark[] = "NEW_CLUSTER";
 
 std::string EncodeIdentity(const Identity& identity);

@@ -394,7 +394,10 @@ TEST_F(BackupJobsTest, OnlyAnotherVolumeIsWrittenWhenTheDataDiskIsShort) {
   free_[data_.path()] = free_[root_.path()] = node_.headroom_bytes;
   EXPECT_EQ(archiver_.CatchUp().code(), Code::kNoSpace);
   EXPECT_EQ(scheduler_.BackUpIfDue().code(), Code::kNoSpace);
-  EXPECT_EQ(engine::Listing(root_.path()), "");
+  // The only file is the empty mark which says that entries are not archived yet.
+  const std::string files = engine::Listing(root_.path());
+  EXPECT_EQ(files.find('\n'), files.size() - 1) << files;
+  EXPECT_NE(files.find("/ARCHIVING 0 "), std::string::npos) << files;
   free_[root_.path()] = 1 << 30;
   EXPECT_TRUE(archiver_.CatchUp().ok());
   EXPECT_TRUE(scheduler_.BackUpIfDue().ok());

@@ -8,8 +8,8 @@
 #include "config/option_values.h"
 #include "machine/settings_item.h"
 #include "server/dispatch/version_gate.h"
-#include "server/node/declared_settings.h"
-#include "server/node/propagated_settings.h"
+#include "server/options/declared_settings.h"
+#include "server/options/propagated_settings.h"
 
 namespace metastore::server {
 

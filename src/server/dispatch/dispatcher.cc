@@ -18,7 +18,7 @@
 #include "server/dispatch/guards.h"
 #include "server/dispatch/sync_arguments.h"
 #include "server/dispatch/write_pause.h"
-#include "server/node/declared_settings.h"
+#include "server/options/declared_settings.h"
 
 namespace metastore::server {
 namespace {

@@ -10,9 +10,9 @@
 #include "machine/coordination/prefix.h"
 #include "replica/catch_up.h"
 #include "server/consistency/local_reads.h"
-#include "server/node/declared_settings.h"
 #include "server/node/declared_users.h"
-#include "server/node/propagated_settings.h"
+#include "server/options/declared_settings.h"
+#include "server/options/propagated_settings.h"
 #include "server/session/open_transactions.h"
 
 namespace metastore::server {

@@ -34,8 +34,8 @@ namespace metastore::server {
 
 class Config;              // config/config.h
 class DeclaredUsers;       // server/node/declared_users.h
-class DeclaredSettings;    // server/node/declared_settings.h
-class PropagatedSettings;  // server/node/propagated_settings.h
+class DeclaredSettings;    // server/options/declared_settings.h
+class PropagatedSettings;  // server/options/propagated_settings.h
 class KeyProfile;          // server/node/key_profile.h
 class ScriptThreads;       // server/scripts/script_threads.h
 struct Settings;

@@ -78,8 +78,8 @@ TEST_F(InfoTest, TheOverviewHasAnAlarmForEachCondition) {
   std::string names;
   for (const replica::Alarm& alarm : CollectOverview(server_).alarms) names += alarm.name + " ";
   EXPECT_EQ(names,
-            "two_histories state_differs clocks_differ options_differ disk_nearly_full "
-            "snapshot_needs_space backup_failed ");
+            "two_histories catching_up state_differs clocks_differ options_differ "
+            "disk_nearly_full snapshot_needs_space backup_failed ");
 }
 
 TEST_F(InfoTest, SectionsAreChosenInAnyCaseAndUnknownOnesAreNothing) {

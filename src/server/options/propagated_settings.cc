@@ -1,4 +1,4 @@
-#include "server/node/propagated_settings.h"
+#include "server/options/propagated_settings.h"
 
 #include <optional>
 #include <string_view>
@@ -8,8 +8,8 @@
 #include "config/config.h"
 #include "config/option_values.h"
 #include "machine/settings_item.h"
-#include "server/node/declared_settings.h"
 #include "server/node/server.h"
+#include "server/options/declared_settings.h"
 
 namespace metastore::server {
 namespace {

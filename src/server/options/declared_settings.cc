@@ -1,4 +1,4 @@
-#include "server/node/declared_settings.h"
+#include "server/options/declared_settings.h"
 
 #include <algorithm>
 #include <utility>
