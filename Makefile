@@ -17,7 +17,7 @@ AGAIN := $(MAKE) --no-print-directory
 
 include mk/toolchain.mk mk/packages.mk mk/build.mk mk/run.mk mk/docs.mk
 include mk/test_build.mk mk/fuzz.mk mk/test.mk mk/upgrade.mk mk/demanding.mk mk/bench.mk mk/lint.mk
-include mk/clients.mk
+include mk/clients.mk mk/migrate.mk mk/first_day.mk
 include mk/lua.mk mk/arm64.mk mk/install.mk mk/monitoring.mk mk/deploy.mk mk/backup.mk mk/transfer.mk
 
 clean:
@@ -44,6 +44,7 @@ help:
 	@echo "make arm64-test    cross-build for arm64; golden logs and a mixed cluster under qemu-user"
 	@echo "make deploy-test   lint and render deploy/, and run the result in namespaces"
 	@echo "make migrate-test  metaStore migrate from Sentinel and Redis Cluster, under load"
+	@echo "make first-day-test the first-day page on three systems under systemd-nspawn"
 	@echo "make object-storage-test  backups through rclone to a local SeaweedFS, and back"
 	@echo "make torture       real processes under every fault and demanding clients for MINUTES (10)"
 	@echo "make demanding-test  large pipelines, slow readers, endless scripts and TTL storms"

@@ -29,7 +29,7 @@ UNTIMED_RUNS := run-unit-raft run-unit-types
 # With jobs of its own, so that it does not take those of the tests in the foreground.
 IN_BACKGROUND = MAKEFLAGS= $(AGAIN) -j$(JOBS) --output-sync=target CONFIG=$(CONFIG)
 run-tests:
-	+@$(AGAIN) all docs-test references
+	+@$(AGAIN) all docs-test references $(PRELOADS)
 	+@tools/overlap.sh '$(AGAIN) client-tests' \
 	  '$(IN_BACKGROUND) $(patsubst %,$(BUILD)/tests/%_test,cluster $(LONG_TESTS))'
 	+@tools/overlap.sh '$(AGAIN) cluster-test' \
