@@ -74,7 +74,7 @@ void ClusterInvariants::CheckLeader(const Node& node) {
   CHECK_EQ(leader->second, node.id());  // election safety
   if (!is_new) return;
   // Leader completeness: what was committed in an earlier term is in this leader's log. A candidate
-  // that wins late, on votes that were long under way, owes nothing to later terms.
+  // that wins late, on votes that were long in flight, owes nothing to later terms.
   for (Index i = node.GetStatus().first_index; i <= committed_.size(); ++i) {
     const Committed& known = committed_[i - 1];
     if (known.term == 0 || known.known_in >= node.term()) continue;

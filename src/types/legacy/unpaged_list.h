@@ -74,7 +74,7 @@ class WritableUnpagedList : private UnpagedList {
   std::vector<std::string> Copy(uint64_t start, uint64_t count,
                                 std::span<const uint64_t> skipped = {}) const;
   void Push(std::string_view element, bool front);
-  // Starts anew with these elements alone. The rows that there are go with the record.
+  // Replaces the contents with these elements. The old rows are removed with the record.
   void Rebuild(std::vector<std::string> elements);
   void Count();
   // Of rows in ascending order, of which not all may go.

@@ -63,7 +63,7 @@ void WritableStream::TidyUnpaged() {
   if (ShouldRenew(header_.count, info_.erased)) Renew();
 }
 
-// Writes the entries of a spread stream anew, unless they are too long for that.
+// Rewrites the entries of a spread stream, unless they are too long for that.
 void WritableStream::Renew() {
   info_.erased = 0;
   const std::string old = EntryPrefix(info_.renewed);
@@ -102,7 +102,7 @@ void WritableGroup::TidyUnpaged() {
   }
 }
 
-// Writes the pending entries anew.
+// Rewrites the pending entries.
 void WritableGroup::Renew() {
   std::vector<std::pair<StreamId, PendingEntry>> all;
   stream_.ForEachPending(state_, kMinStreamId, kMaxStreamId,
