@@ -79,21 +79,21 @@ void TopologyWatch::FollowRole(int64_t now_ns, const raft::NodeStatus& status) {
   caught_up_ns_ = now_ns;
 }
 
-std::optional<std::vector<std::string>> TopologyWatch::Next(
+TopologyWatch::Items TopologyWatch::Next(
     int64_t now_ns, const raft::NodeStatus& status, const raft::Membership& membership,
     const std::function<int64_t(raft::NodeId)>& last_contact_ns) {
   FollowRole(now_ns, status);
-  if (under_way_ || state_ == nullptr || status.leader == raft::kNoNode) return std::nullopt;
+  if (under_way_ || state_ == nullptr || status.leader == raft::kNoNode) return {};
   const Topology& topology = state_->topology;
 
   // Its own address first: without it nobody finds the leader that is told of.
-  std::optional<std::vector<std::string>> item;
+  Items items;
   if (std::optional<TopologyNode> own = Announcement(membership)) {
     const TopologyNode* told = FindNode(topology, own->id);
     if (told != nullptr) own->down = told->down;
-    if (told == nullptr || *told != *own) item = AnnounceItem(*own);
+    if (told == nullptr || *told != *own) items.push_back(AnnounceItem(*own));
   }
-  if (!item && leads_term_ != 0) {
+  if (leads_term_ != 0) {
     std::vector<raft::NodeId> down;
     bool changed = topology.term != status.term || topology.leader != status.id;
     for (const TopologyNode& node : topology.nodes) {
@@ -106,12 +106,12 @@ std::optional<std::vector<std::string>> TopologyWatch::Next(
       if (is_down) down.push_back(node.id);
       changed = changed || is_down != node.down;
     }
-    if (changed) item = LeadItem(status.term, status.id, down);
+    if (changed) items.push_back(LeadItem(status.term, status.id, down));
   }
-  if (!item || now_ns < not_before_ns_) return std::nullopt;
+  if (items.empty() || now_ns < not_before_ns_) return {};
   under_way_ = true;
   asked_at_epoch_ = topology.epoch;
-  return item;
+  return items;
 }
 
 }  // namespace metastore::replica

@@ -33,15 +33,15 @@ class TopologyWatch {
   explicit TopologyWatch(const TopologyOptions& options) : options_(options) {}
 
   void OnApplied(std::shared_ptr<const ClusterState> state) { state_ = std::move(state); }
-  // The item that Next gave came to its end, which may be that it was not applied. What it changed
-  // was told by OnApplied before.
+  // The batch from Next was answered, but not necessarily applied. OnApplied has already reported
+  // what it changed.
   void OnAnswered(int64_t now_ns);
 
-  // The next item to propose, if any; nothing while one is under way. `last_contact_ns` is when a
+  // The items to propose in one batch; none while a batch is in flight. `last_contact_ns` is when a
   // peer was last heard, 0: never.
-  std::optional<std::vector<std::string>> Next(
-      int64_t now_ns, const raft::NodeStatus& status, const raft::Membership& membership,
-      const std::function<int64_t(raft::NodeId)>& last_contact_ns);
+  using Items = std::vector<std::vector<std::string>>;
+  Items Next(int64_t now_ns, const raft::NodeStatus& status, const raft::Membership& membership,
+             const std::function<int64_t(raft::NodeId)>& last_contact_ns);
 
  private:
   std::optional<TopologyNode> Announcement(const raft::Membership& membership) const;

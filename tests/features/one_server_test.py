@@ -66,6 +66,16 @@ class Nodes(unittest.TestCase):
         return self.servers.restart(node), port
 
 
+class StartTest(Nodes):
+    def test_a_node_that_has_acknowledged_a_write_knows_the_master(self):
+        for count in (1, 3):
+            nodes = self.servers.metastore(count, name=f"of-{count}")
+            told = [self.ask(node.port, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
+                    for node in nodes]
+            self.assertLessEqual({address and int(address[1]) for address in told},
+                                 {node.port for node in nodes})
+
+
 class RoleTest(Nodes):
     def test_every_node_is_a_master_until_the_option_is_reset(self):
         nodes = self.servers.metastore(3, extra=("--announce-role", "master"))

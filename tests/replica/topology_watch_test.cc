@@ -6,7 +6,7 @@ namespace metastore::replica {
 namespace {
 
 constexpr int64_t kMs = 1'000'000;
-using Words = std::optional<std::vector<std::string>>;
+using Proposals = TopologyWatch::Items;
 
 std::string Name(raft::NodeId id) {
   return std::string(kNodeNameSize, static_cast<char>('0' + id));
@@ -46,7 +46,7 @@ class TopologyWatchTest : public testing::Test {
     ApplyTopologyItem(views, &topology_);
     Publish();
   }
-  Words Next() {
+  Proposals Next() {
     return watch_.Next(now_ns_, status_, membership_,
                        [this](raft::NodeId id) { return contact_ns_[id]; });
   }
@@ -56,11 +56,12 @@ class TopologyWatchTest : public testing::Test {
     for (int64_t step = 0; step < ms; step += 20) {
       now_ns_ += 20 * kMs;
       for (raft::NodeId id : heard) contact_ns_[id] = now_ns_;
-      if (Words words = Next()) {
-        Apply(*words);
-        watch_.OnAnswered(now_ns_);
-        proposed.push_back(*words);
+      const Proposals items = Next();
+      for (const std::vector<std::string>& words : items) {
+        Apply(words);
+        proposed.push_back(words);
       }
+      if (!items.empty()) watch_.OnAnswered(now_ns_);
     }
     return proposed;
   }
@@ -87,20 +88,23 @@ class TopologyWatchTest : public testing::Test {
   int64_t now_ns_ = 1000 * kMs;
 };
 
-using Proposals = std::vector<std::vector<std::string>>;
+TEST_F(TopologyWatchTest, AFirstLeaderProposesItsAddressAndItsLeadershipTogether) {
+  Lead(1);
+  EXPECT_EQ(Next(), Proposals({AnnounceItem({1, Name(1), "h1", 6379, false}), LeadItem(1, 1, {})}));
+}
 
 TEST_F(TopologyWatchTest, ANodeAnnouncesItselfOnceItKnowsALeader) {
-  EXPECT_EQ(Next(), std::nullopt) << "no leader yet";
+  EXPECT_EQ(Next(), Proposals()) << "no leader yet";
   Follow(2, 1);
-  EXPECT_EQ(Next(), AnnounceItem({1, Name(1), "h1", 6379, false}))
+  EXPECT_EQ(Next(), Proposals({AnnounceItem({1, Name(1), "h1", 6379, false})}))
       << "the host of its peer address";
-  EXPECT_EQ(Next(), std::nullopt) << "it is under way";
+  EXPECT_EQ(Next(), Proposals()) << "it is under way";
   watch_.OnAnswered(now_ns_);
-  EXPECT_EQ(Next(), std::nullopt) << "it was lost: not again at once";
+  EXPECT_EQ(Next(), Proposals()) << "it was lost: not again at once";
   now_ns_ += kTopologyRetryNs;
-  Words again = Next();
-  ASSERT_NE(again, std::nullopt);
-  Apply(*again);
+  const Proposals again = Next();
+  ASSERT_EQ(again.size(), 1u);
+  Apply(again[0]);
   watch_.OnAnswered(now_ns_);
   EXPECT_EQ(Pass(2000, {2, 3}), Proposals());
 }
@@ -114,10 +118,10 @@ TEST_F(TopologyWatchTest, ANodeThatIsNoMemberOrHasNoNameOrPortSaysNothing) {
     TopologyWatch watch{options};
     watch.OnApplied(std::make_shared<ClusterState>());
     EXPECT_EQ(watch.Next(now_ns_, status_, membership_, [](raft::NodeId) { return 0; }),
-              std::nullopt);
+              Proposals());
   }
   membership_.voters = {2, 3};
-  EXPECT_EQ(Next(), std::nullopt);
+  EXPECT_EQ(Next(), Proposals());
 }
 
 TEST_F(TopologyWatchTest, AMovedNodeAnnouncesItselfAgain) {
@@ -194,7 +198,7 @@ TEST_F(TopologyWatchTest, AfterAPauseOfItsOwnALeaderCallsNobodySilent) {
   Lead(1);
   Pass(1000, {2, 3});
   now_ns_ += 5000 * kMs;
-  EXPECT_EQ(Next(), std::nullopt);
+  EXPECT_EQ(Next(), Proposals());
   EXPECT_EQ(Pass(1000, {2, 3}), Proposals());
 }
 

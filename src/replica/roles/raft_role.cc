@@ -96,6 +96,7 @@ void RaftRole::Submit(Lane lane, uint64_t ticket, std::string body, uint32_t cou
 
 void RaftRole::Turn() {
   thread_.Assert();
+  if (now_ns_ - last_topology_ns_ >= kTopologyIntervalNs) ProposeTopology();
   driver_->Pump();
   const raft::Node& node = driver_->node();
   transport_->AcceptForwards(driver_->WantsForwards());
@@ -105,7 +106,6 @@ void RaftRole::Turn() {
     }
     Publish();
   }
-  if (now_ns_ - last_topology_ns_ >= kTopologyIntervalNs) ProposeTopology();
   if (const auto successor = reports_.OnTurn(node, host_->OwnDiskNearlyFull(), now_ns_)) {
     driver_->TransferLeadership(*successor);
   }
@@ -231,6 +231,8 @@ void RaftRole::OnRoleChange(raft::Role role, raft::Term term, raft::NodeId leade
   log::info("became {} at term {}{}", raft::RoleName(role), term,
             leader == raft::kNoNode || leads ? "" : ", leader is node " + std::to_string(leader));
   host_->OnLeadership(leads);
+  // This joins the term's first writes, so a client whose write succeeded can find the leader.
+  if (leads) ProposeTopology();
   Publish();
 }
 
@@ -240,16 +242,17 @@ void RaftRole::OnRemoved() {
 
 void RaftRole::ProposeTopology() {
   last_topology_ns_ = now_ns_;
-  const std::optional<std::vector<std::string>> words =
+  const TopologyWatch::Items items =
       topology_watch_.Next(now_ns_, driver_->node().GetStatus(), membership(),
                            [this](raft::NodeId id) { return transport_->LastContactNs(id); });
-  if (!words) return;
+  if (items.empty()) return;
   BatchBuilder batch;
-  batch.Add(ItemKind::kTopology, 2, 0, std::vector<std::string_view>(words->begin(), words->end()));
+  for (const std::vector<std::string>& words : items) {
+    batch.Add(ItemKind::kTopology, 2, 0, std::vector<std::string_view>(words.begin(), words.end()));
+  }
   const ReplyAddress own = replies_.OwnWrite(
       [this](const BatchReply&) { host_->Post([this] { topology_watch_.OnAnswered(now_ns_); }); });
-  driver_->Submit(own.lane, own.ticket, batch.Take(), 1);
-  driver_->Pump();
+  driver_->Submit(own.lane, own.ticket, batch.Take(), static_cast<uint32_t>(items.size()));
 }
 
 void RaftRole::Publish() {
