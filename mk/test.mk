@@ -49,6 +49,8 @@ client-tests:
 	+@$(AGAIN) demanding-test
 	+@$(AGAIN) compat-test
 
+# It decides the order in which Python iterates over a set of strings.
+export PYTHONHASHSEED ?= 1
 # Debian's interpreter, because it is the one that has python3-redis.
 PYTHON_TEST := METASTORE=$(BUILD)/metaStore PYTHONPATH=tests/compat:tools /usr/bin/python3
 project-test: $(BUILD)/metaStore
@@ -75,7 +77,9 @@ RANDOM_SEED = $(shell shuf -i 1-2000000000 -n 1)
 test-random: test-deps
 	+TEST_SEED=$(RANDOM_SEED) FIRST=$(RANDOM_SEED) $(AGAIN) run-unit
 	+SEED=$(RANDOM_SEED) TORTURE_SEED=$(RANDOM_SEED) $(AGAIN) cluster-test
-	+SEED=$(RANDOM_SEED) $(AGAIN) compat-test
+	+PYTHONHASHSEED=$(RANDOM_SEED) $(AGAIN) project-test
+	+SEED=$(RANDOM_SEED) PYTHONHASHSEED=$(RANDOM_SEED) $(AGAIN) features-test
+	+SEED=$(RANDOM_SEED) PYTHONHASHSEED=$(RANDOM_SEED) $(AGAIN) compat-test
 
 # The simulators for as long as wanted: SEEDS of them from FIRST on. Then every broken
 # rule, each until some seed notices it.
