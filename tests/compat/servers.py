@@ -114,16 +114,20 @@ class Servers:
         self.reservations.close()
         shutil.rmtree(self.directory, ignore_errors=True)
 
-    def metastore(self, count=1, name="one", extra=()):
-        """A cluster of `count` nodes, ready for writes on each of them."""
-        if not os.access(metastore_binary(), os.X_OK):
-            raise SystemExit(f"{metastore_binary()} is not there: build it, or name it in METASTORE")
-        ports = free_ports(3 * count)
-        # Keeps tests that run in parallel from taking a port while its node starts or is down.
+    def ports(self, count):
+        """Free ports, which parallel tests cannot take while their server starts or is down."""
+        ports = free_ports(count)
         for port in ports:
             reservation = self.reservations.enter_context(socket.socket())
             reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             reservation.bind((HOST, port))
+        return ports
+
+    def metastore(self, count=1, name="one", extra=()):
+        """A cluster of `count` nodes, ready for writes on each of them."""
+        if not os.access(metastore_binary(), os.X_OK):
+            raise SystemExit(f"{metastore_binary()} is not there: build it, or name it in METASTORE")
+        ports = self.ports(3 * count)
         peers, redis_ports, http_ports = (ports[i::3] for i in range(3))
         cluster = ",".join(f"http://{HOST}:{port}" for port in peers)
         nodes = []
@@ -143,7 +147,7 @@ class Servers:
         binary = binary or redis_binary()
         if not shutil.which(binary):
             raise SystemExit(f"{binary} is not installed")
-        (port,) = free_ports(1)
+        (port,) = self.ports(1)
         directory = self.directory / name
         directory.mkdir()
         command = [binary, "--bind", HOST, "--port", str(port), "--dir", str(directory),
@@ -154,7 +158,7 @@ class Servers:
 
     def sentinel(self, name, binary):
         """A real Sentinel that monitors nothing."""
-        (port,) = free_ports(1)
+        (port,) = self.ports(1)
         config = self.directory / f"{name}.conf"
         config.write_text(f"bind {HOST}\nport {port}\ndir {self.directory}\n")
         server = self._start(name, [binary, str(config), "--sentinel"], port, 0)

@@ -8,7 +8,7 @@ from checks import Check, Failure
 from command_info_check import ask, documentation, fields_of
 from differential import Connection
 from references import installed
-from servers import HOST, free_ports
+from servers import HOST
 
 # Two sentences are nearly equal if this share of their words is the same and in the same order,
 MAX_SIMILARITY = 0.8
@@ -65,7 +65,7 @@ def sentences_of(server):
 
 def reference_sentences(running, name, binary):
     """CLUSTER HELP needs cluster mode, and SENTINEL HELP needs a Sentinel."""
-    (bus_port,) = free_ports(1)
+    (bus_port,) = running.ports(1)
     options = ["--enable-debug-command", "yes", "--cluster-enabled", "yes",
                "--cluster-port", str(bus_port)]
     started = [running.redis(f"wording-{name}", options, binary),

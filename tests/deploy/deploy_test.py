@@ -20,10 +20,10 @@ import yaml
 
 from containers import Container, Network, enter_private_network, run
 from servers import ROOT, metastore_binary
+from waiting import until
 
 CHART = ROOT / "deploy/helm/metastore"
 TLS = {"tls": {"enabled": True, "existingSecret": "certificate"}}
-PATIENCE_S = 90
 
 
 def render(values):
@@ -115,13 +115,8 @@ class RunningTest(unittest.TestCase):
                 node.stop()
 
     def until(self, condition):
-        deadline = time.monotonic() + PATIENCE_S
-        while time.monotonic() < deadline:
-            with contextlib.suppress(OSError, redis.RedisError):
-                if result := condition():
-                    return result
-            time.sleep(0.05)
-        self.fail("".join(f"\n{n.hostname}:\n{n.log()[-3000:]}" for n in self.nodes if n.process))
+        return until(condition, ignoring=(OSError, redis.RedisError), explain=lambda: "".join(
+            f"\n{n.hostname}:\n{n.log()[-3000:]}" for n in self.nodes if n.process))
 
     def ask(self, node, *command, **login):
         client = redis.Redis(node.address, socket_timeout=3, decode_responses=True,

@@ -2,24 +2,15 @@
 
 import random
 import subprocess
-import time
 import unittest
 import urllib.request
 
 import redis
 
 import servers
+from waiting import until
 
 TIMEOUT_S = 60
-
-
-def eventually(condition):
-    deadline = time.monotonic() + TIMEOUT_S
-    while not (result := condition()):
-        if time.monotonic() > deadline:
-            raise AssertionError("the condition did not become true")
-        time.sleep(0.02)
-    return result
 
 
 def connect(node, **options):
@@ -58,11 +49,11 @@ def await_archive(node):
     client = connect(node)
     client.get("barrier")
     applied = client.info("raft")["raft_applied_index"]
-    eventually(lambda: client.info("persistence")["log_archive_index"] >= applied)
+    until(lambda: client.info("persistence")["log_archive_index"] >= applied)
 
 
 def await_backup(node):
-    eventually(lambda: connect(node).info("persistence")["scheduled_backup_last_time"])
+    until(lambda: connect(node).info("persistence")["scheduled_backup_last_time"])
 
 
 class BackupCase(unittest.TestCase):
@@ -90,14 +81,14 @@ class BackupCase(unittest.TestCase):
     def restore(self, *arguments, **options):
         self.restores += 1
         name = f"restored-{self.restores}"
-        (peer,) = servers.free_ports(1)
+        (peer,) = self.servers.ports(1)
         self.tool("restore", *arguments, "--data-dir", self.directory / name,
                   "--peer-url", f"http://{servers.HOST}:{peer}", **options)
         return self.start_restored(name)
 
     def start_restored(self, name, extra=()):
         """Checks that the node accepts writes, and returns a client."""
-        port, http = servers.free_ports(2)
+        port, http = self.servers.ports(2)
         command = [servers.metastore_binary(), "--data-dir", str(self.directory / name),
                    "--redis-port", str(port), "--port", str(http), *extra]
         node = self.servers.restart(servers.Server(name, None, port, http, None, command))

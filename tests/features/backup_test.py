@@ -11,19 +11,15 @@ import unittest
 import redis
 
 import servers
-from backup_support import (BackupCase, await_archive, await_backup, connect, contents, eventually,
-                            fill, has_alarm, url)
+from backup_support import (BackupCase, await_archive, await_backup, connect, contents, fill,
+                            has_alarm, url)
+from waiting import leader_of, until
 
 
 def flip_byte(path):
     data = bytearray(path.read_bytes())
     data[len(data) // 2] ^= 1
     path.write_bytes(data)
-
-
-def leader_of(nodes):
-    return eventually(lambda: next(
-        (node for node in nodes if connect(node).info("raft")["raft_role"] == "leader"), None))
 
 
 class ArchiveTest(BackupCase):
@@ -88,7 +84,7 @@ class ArchiveTest(BackupCase):
                 late.execute_command("ARCHIVE", step)
         for client in clients:
             client.connection_pool.disconnect()
-        eventually(lambda: late.info("persistence")["backup_downloads"] == 0)
+        until(lambda: late.info("persistence")["backup_downloads"] == 0)
         self.assertEqual(os.listdir(node.data / "backup.tmp"), [])
 
 
@@ -151,13 +147,13 @@ class SaveTest(BackupCase):
         node.command += ["--disk-reserve", str(shutil.disk_usage(node.data).free + (8 << 30))]
         node = self.servers.restart(node)
         client = connect(node)
-        eventually(lambda: has_alarm(node, "backup_holds_space"))
+        until(lambda: has_alarm(node, "backup_holds_space"))
         self.assertGreater(client.info("persistence")["backup_held_bytes"], 0)
-        eventually(lambda: "the last SAVE holds" in node.output.read_text())
+        until(lambda: "the last SAVE holds" in node.output.read_text())
         with self.assertRaisesRegex(redis.ResponseError, "MISCONF.*The last SAVE holds"):
             client.set("k", "v")
         shutil.rmtree(node.data / "backup")
-        eventually(lambda: not has_alarm(node, "backup_holds_space"))
+        until(lambda: not has_alarm(node, "backup_holds_space"))
 
     def test_a_cancelled_save_leaves_nothing(self):
         nodes = self.servers.metastore(2)
@@ -168,7 +164,7 @@ class SaveTest(BackupCase):
         servers.ask(node.port, "BGSAVE")
         self.assertEqual(servers.ask(node.port, "BGSAVE CANCEL"), "+Background saving cancelled")
         self.servers.restart(leader)
-        eventually(lambda: not connect(node).info("persistence")["rdb_bgsave_in_progress"])
+        until(lambda: not connect(node).info("persistence")["rdb_bgsave_in_progress"])
         self.assertEqual(list(node.data.glob("backup*")), [])
 
 
@@ -180,14 +176,14 @@ class ScheduleTest(BackupCase):
         fill(client, 1)
         expected = contents(client)
         stored = node.output.read_text().count("stored a backup")
-        eventually(lambda: node.output.read_text().count("stored a backup") >= stored + 3)
+        until(lambda: node.output.read_text().count("stored a backup") >= stored + 3)
         self.assertLess(client.info("persistence")["scheduled_backup_copied_bytes"], 1_500_000)
         self.servers.stop([node])
         manifests = sorted(self.store.rglob("*.manifest"))
         self.assertEqual(len(manifests), 2)
         self.assertEqual(contents(self.restore("--from", manifests[0])), expected)
         self.tool("check", "--from", self.store)
-        blob = next(self.store.rglob("*.blob"))
+        blob = min(self.store.rglob("*.blob"))
         flip_byte(blob)
         self.assertIn(blob.name, self.tool("check", "--from", self.store, code=1))
         self.assertIn(blob.name, self.refused_restore("--from", self.store))
@@ -230,8 +226,8 @@ class PointInTimeTest(BackupCase):
         exact = self.restore("--from", self.store, "--until", position)
         self.assertEqual(exact.getdel("same entry"), b"1")
         self.assertEqual(contents(exact), expected)
-        for until in (position.split(".")[0], stamp):
-            restored = self.restore("--from", self.store, "--until", until)
+        for point in (position.split(".")[0], stamp):
+            restored = self.restore("--from", self.store, "--until", point)
             self.assertEqual(contents(restored), expected)
         self.assertEqual(self.restore("--from", self.store).keys(), [b"later"])
 
@@ -252,10 +248,10 @@ class PointInTimeTest(BackupCase):
         self.servers.stop([node])
         third = self.position_of("third")
         source = ("--from", self.store)
-        for until, error in (("1", "no backup from before"), ("@1", "no backup from before"),
+        for point, error in (("1", "no backup from before"), ("@1", "no backup from before"),
                              ("9999", "does not reach"), (f"@{time.time()}", "does not reach"),
                              (third + "0", "has no command")):
-            self.assertIn(error, self.refused_restore(*source, "--until", until))
+            self.assertIn(error, self.refused_restore(*source, "--until", point))
         next(p for p in self.store.glob("*/*/log/*") if b"second" in p.read_bytes()).unlink()
         before_gap = re.search(r"has a gap.*--until (\d+)", self.refused_restore(*source))[1]
         self.assertIn("has a gap", self.refused_restore(*source, "--until", third))
@@ -310,7 +306,7 @@ class PointInTimeTest(BackupCase):
         (self.directory / "copy").rename(node.data)
         node = self.servers.restart(node)
         connect(node).incr("fork")
-        eventually(lambda: has_alarm(node, "log_archive_failed"))
+        until(lambda: has_alarm(node, "log_archive_failed"))
         archive = self.directory / "archive"
         self.tool("backup", "--url", url(node), "--output", archive)
         self.assertIn("replay differs",
@@ -350,24 +346,24 @@ class PointInTimeTest(BackupCase):
             mount(node.output)
             for number in range(megabytes):
                 client.set(number, value)
-            eventually(lambda: has_alarm(node, "log_archive_failed"))
+            until(lambda: has_alarm(node, "log_archive_failed"))
             return client.info("persistence")["log_archive_index"]
 
         def log_start():
             return client.info("raft")["raft_log_first"] - 1
 
         archived = write_while_broken(5)
-        eventually(lambda: log_start() >= archived)
+        until(lambda: log_start() >= archived)
         self.assertEqual(log_start(), archived)
         mount(volume)
-        eventually(lambda: log_start() > archived and not has_alarm(node, "log_archive_failed"))
+        until(lambda: log_start() > archived and not has_alarm(node, "log_archive_failed"))
         self.tool("check", "--from", self.store, "--checksums-only")
 
         archived = write_while_broken(12)
-        eventually(lambda: log_start() > archived)
+        until(lambda: log_start() > archived)
         mount(volume)
-        eventually(lambda: len(list(volume.rglob("*.manifest"))) == 2)
-        eventually(lambda: client.info("persistence")["log_archive_status"] == "ok")
+        until(lambda: len(list(volume.rglob("*.manifest"))) == 2)
+        until(lambda: client.info("persistence")["log_archive_status"] == "ok")
         client.set("after the gap", 1)
         await_archive(node)
         self.assertEqual(contents(self.restore("--from", self.store)), contents(client))

@@ -3,11 +3,11 @@
 import http.client
 import json
 import random
-import time
 import unittest
 
 from differential import Connection
 from servers import HOST, Servers, ask
+from waiting import until
 
 WAIT_S = 120
 
@@ -34,9 +34,7 @@ class CatchingUpTest(unittest.TestCase):
 
     def wait(self, probe, wanted):
         """An election on a loaded machine can change any single answer, so this asks again."""
-        deadline = time.monotonic() + WAIT_S
-        while wanted not in str(last := probe()):
-            self.assertLess(time.monotonic(), deadline, last)
+        until(lambda: wanted in str(probe()), explain=probe)
 
     def test_errors_probes_and_status_name_the_cause(self):
         servers = self.enterContext(Servers())
@@ -45,13 +43,14 @@ class CatchingUpTest(unittest.TestCase):
         last_entry = int(self.raft(late, "log_last"))
         servers.kill(late)
         value = random.Random(1).randbytes(1 << 20)
-        deadline = time.monotonic() + WAIT_S
-        while any(int(self.raft(node, "log_first")) <= last_entry + 10 for node in others):
-            self.assertLess(time.monotonic(), deadline, "the log is not truncated")
+
+        def write_and_check_truncation():
             self.call(others[0], "SET", "k", value)
             for node in others:
                 self.call(node, "DEBUG", "RELOAD")
+            return all(int(self.raft(node, "log_first")) > last_entry + 10 for node in others)
 
+        until(write_and_check_truncation)
         late = servers.restart(late)
         cause = "CLUSTERDOWN this node is catching up with the cluster"
         self.wait(lambda: ask(late.port, "STRLEN k"), cause)

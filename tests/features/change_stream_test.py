@@ -8,12 +8,12 @@ import signal
 import subprocess
 import sys
 import threading
-import time
 import unittest
 
 import redis
 
 import servers
+from waiting import until
 
 sys.path.insert(0, str(servers.ROOT / "examples"))
 from mirror import Mirror, sequence  # noqa: E402
@@ -23,14 +23,6 @@ ON = "CONFIG SET change-stream changes change-stream-values yes"
 
 def connect(node, **options):
     return redis.Redis(servers.HOST, node.port, socket_timeout=20, **options)
-
-
-def wait_for(condition):
-    deadline = time.monotonic() + 60
-    while not condition():
-        if time.monotonic() > deadline:
-            raise TimeoutError("the condition never held")
-        time.sleep(0.01)
 
 
 class ChangeStreamTest(unittest.TestCase):
@@ -95,12 +87,12 @@ class ChangeStreamTest(unittest.TestCase):
 
     def test_expiry_and_eviction_are_recorded(self):
         self.run_all("HSET h f v", "HPEXPIRE h 1 FIELDS 1 f", "SET k v PX 1")
-        wait_for(lambda: self.client.dbsize() == 1)
+        until(lambda: self.client.dbsize() == 1)
         self.assertCountEqual(self.take(), ["set h", "set h", "del h", "set k", "expired k"])
         self.run_all("SET k v", "CONFIG SET maxmemory-policy allkeys-random maxmemory 1")
         with contextlib.suppress(redis.ResponseError):
             self.run_all("SET none v XX")
-        wait_for(lambda: self.client.dbsize() == 1)
+        until(lambda: self.client.dbsize() == 1)
         self.assertEqual(self.take(), ["set k", "evicted k"])
 
     def test_flushes_and_swaps_keep_the_stream_and_its_groups(self):
@@ -127,7 +119,7 @@ class ChangeStreamTest(unittest.TestCase):
                         "XREADGROUP GROUP group c BLOCK 0 STREAMS changes >"):
             waiting.append(self.other.connection_pool.get_connection(""))
             waiting[-1].send_command(*command.split())
-        wait_for(lambda: self.other.info()["blocked_clients"] == 3)
+        until(lambda: self.other.info()["blocked_clients"] == 3)
         self.client.rpush("list", "x")
         for connection in waiting:
             self.assertIn("list", str(connection.read_response()))
@@ -224,8 +216,8 @@ class FaultTest(unittest.TestCase):
             yield
             client = connect(self.nodes[0])
             client.get("any")  # INFO alone may not show the writes through other nodes yet
-            wait_for(lambda: not any(db["expires"] for db in client.info("keyspace").values()))
-            wait_for(lambda: mirror.position == client.xinfo_stream("changes")["last-generated-id"])
+            until(lambda: not any(db["expires"] for db in client.info("keyspace").values()))
+            until(lambda: mirror.position == client.xinfo_stream("changes")["last-generated-id"])
         finally:
             stop.set()
             thread.join()
@@ -254,14 +246,14 @@ class FaultTest(unittest.TestCase):
             survivor.set("filler", "")
             missed = survivor.info("raft")["raft_commit_index"]
             # Either survivor may lead when the node returns, and each compacts its log on its own.
-            wait_for(lambda: survivor.set("filler", b"x" * (1 << 20)) and all(
+            until(lambda: survivor.set("filler", b"x" * (1 << 20)) and all(
                 connect(self.nodes[first - i]).info("raft")["raft_log_first"] > missed + 1
                 for i in (1, 2)))
             survivor.flushdb()
             self.write(first + 2)
             self.nodes[first] = self.servers.restart(self.nodes[first])
             self.write(first)
-            wait_for(lambda: connect(self.nodes[first]).info()["raft_snapshots_installed"] > 0)
+            until(lambda: connect(self.nodes[first]).info()["raft_snapshots_installed"] > 0)
 
             paused = self.leader()
             self.nodes[paused].process.send_signal(signal.SIGSTOP)

@@ -14,12 +14,12 @@ import redis
 
 import servers
 from generators.mix import Mix
+from waiting import leader_of, until
 
 sys.path += [str(servers.ROOT / "examples"), str(servers.ROOT / "bench")]
 import demo  # noqa: E402
 import safe_counter  # noqa: E402
 from cluster import Cluster  # noqa: E402
-from demo import wait_until  # noqa: E402
 
 # These change what DUMP returns without changing a key's data.
 UNREVISED = b"""SELECT XGROUP XREADGROUP XACK XNACK XACKDEL XDELEX XCLAIM XAUTOCLAIM
@@ -74,14 +74,7 @@ class CoordinationTest(unittest.TestCase):
         return redis.Redis(servers.HOST, self.nodes[index].port).info(section)
 
     def leader(self):
-        leaders = []
-
-        def elected():
-            leaders.extend(i for i in range(3) if self.info(i, "raft")["raft_role"] == "leader")
-            return leaders
-
-        wait_until(elected)
-        return leaders[0]
+        return self.nodes.index(leader_of(self.nodes))
 
     @contextlib.contextmanager
     def killed(self, index):
@@ -90,7 +83,8 @@ class CoordinationTest(unittest.TestCase):
             yield
         finally:
             self.nodes[index] = self.servers.restart(self.nodes[index])
-            wait_until(lambda: servers.ask(self.nodes[index].port, "SET up 1") == "+OK")
+            until(lambda: servers.ask(self.nodes[index].port, "SET up 1") == "+OK",
+                  ignoring=OSError)
 
     def user(self, name, rules):
         self.assertEqual(self.a(f"ACL SETUSER {name} reset on nopass {rules}"), "OK")
@@ -102,7 +96,7 @@ class CoordinationTest(unittest.TestCase):
         client, observer = Client(self.nodes[index]), Client(self.nodes[index])
         before = observer(f"LOCK INFO {lock}")[-1]
         client.send(f"LOCK ACQUIRE {lock} {owner} 600000 WAIT 0")
-        wait_until(lambda: observer(f"LOCK INFO {lock}")[-1] > before)
+        until(lambda: observer(f"LOCK INFO {lock}")[-1] > before)
         return client
 
     def test_a_transaction_runs_once_and_a_watch_abort_keeps_the_token(self):
@@ -182,7 +176,7 @@ class CoordinationTest(unittest.TestCase):
         self.assertRegex(self.b("ONCE refused INCR n"), "^ONCEFULL")
         self.assertEqual(self.c("ONCE kept GETDEL large"), "x" * 2000)
         self.a("CONFIG SET once-retention 1")
-        wait_until(lambda: self.info(1, "stats")["once_tokens"] == 0)
+        until(lambda: self.info(1, "stats")["once_tokens"] == 0)
         self.assertEqual(self.b("ONCE refused INCR n"), 1)
 
     def test_maxmemory_neither_evicts_locks_nor_uses_up_tokens(self):
@@ -190,11 +184,11 @@ class CoordinationTest(unittest.TestCase):
         token = self.a("LOCK ACQUIRE memory o 600000")
         self.a("ONCE before INCR n")
         self.a("CONFIG SET maxmemory 1")
-        wait_until(lambda: "maxmemory" in self.a("SET probe 1"))
+        until(lambda: "maxmemory" in self.a("SET probe 1"))
         self.assertEqual(self.b("ONCE before INCR n"), 1)
         self.assertIn("maxmemory", self.b("ONCE during INCR n"))
         self.a("CONFIG SET maxmemory-policy allkeys-random")
-        wait_until(lambda: self.a("DBSIZE") == 0)
+        until(lambda: self.a("DBSIZE") == 0)
         self.a("CONFIG SET maxmemory 0")
         self.assertEqual(self.b(f"ONCE during IFLOCK memory {token} INCR n"), 1)
 
@@ -206,7 +200,7 @@ class CoordinationTest(unittest.TestCase):
         self.addCleanup(self.a, "FUNCTION DELETE oom")
         calls = (("ONCE oom-function FCALL f 0",), ("ONCE oom-script EVAL", f"#!lua\n{body}", 0))
         self.a("CONFIG SET maxmemory 1")
-        wait_until(lambda: "maxmemory" in self.a("SET probe 1"))
+        until(lambda: "maxmemory" in self.a("SET probe 1"))
         for call in calls:
             self.assertIn("maxmemory", self.a(*call))
         self.a("CONFIG SET maxmemory 0")
@@ -228,10 +222,10 @@ class CoordinationTest(unittest.TestCase):
             token = client("LOCK ACQUIRE snapshot o 600000")
             client("ONCE snapshot INCR n")
             written = self.info(leader, "raft")["raft_commit_index"]
-            wait_until(lambda: client("SET filler", "x" * 500000) and all(
+            until(lambda: client("SET filler", "x" * 500000) and all(
                 self.info(i, "raft")["raft_log_first"] > written + 1
                 for i in range(3) if i != lagging))
-        wait_until(lambda: self.info(lagging, "raft")["raft_snapshots_installed"] > 0)
+        until(lambda: self.info(lagging, "raft")["raft_snapshots_installed"] > 0)
         restored = Client(self.nodes[lagging])
         self.assertEqual(restored("ONCE snapshot INCR n"), 1)
         self.assertEqual(restored(f"IFLOCK snapshot {token} INCR n"), 2)
@@ -255,7 +249,7 @@ class CoordinationTest(unittest.TestCase):
         self.a("LOCK ACQUIRE refreshed holder 600000")
         waiter = self.waiter(1, "refreshed", "patient")
         self.assertEqual(self.a("LOCK CANCEL refreshed patient"), 1)
-        wait_until(lambda: self.a("LOCK INFO refreshed")[-1] == 1)
+        until(lambda: self.a("LOCK INFO refreshed")[-1] == 1)
         self.a("LOCK RELEASE refreshed holder")
         self.assertIsInstance(waiter.read(), int)
 
@@ -268,7 +262,7 @@ class CoordinationTest(unittest.TestCase):
         self.assertEqual(self.b("LOCK INFO busy")[-1], 0)
         before = cancelled()
         self.waiter(1, "busy", "gone").connection.disconnect()
-        wait_until(lambda: cancelled() > before)
+        until(lambda: cancelled() > before)
         self.assertEqual(self.a("LOCK INFO busy")[-1], 0)
 
     def test_the_counter_is_exact_although_its_clients_node_is_killed_again_and_again(self):
@@ -281,7 +275,7 @@ class CoordinationTest(unittest.TestCase):
 
         def progress():
             target = len(replies) + pace.randrange(20, 60)
-            wait_until(lambda: len(replies) > target)
+            until(lambda: len(replies) > target)
 
         pace = random.Random(1)
         with ThreadPoolExecutor(len(clients)) as pool:
@@ -317,7 +311,7 @@ class CoordinationTest(unittest.TestCase):
         self.assertIn("its write was refused", first.stdout.readline())
         self.assertEqual(self.a("GET report"), "second")
         self.a("LOCK RELEASE election second")
-        wait_until(lambda: self.a("GET report") == "written by first")
+        until(lambda: self.a("GET report") == "written by first")
 
 
 class DemoTest(unittest.TestCase):

@@ -4,6 +4,7 @@ import unittest
 
 from differential import Connection
 from servers import HOST, Servers
+from waiting import leader_of, until
 
 
 def connect(node):
@@ -32,8 +33,7 @@ class DataCommandsTest(unittest.TestCase):
 
         second.send([(claim % 3_600_000).split()])
         observer = connect(self.nodes[1])
-        self.assertTrue(any(b"blocked_clients:1" in observer.call("INFO", "clients")[1]
-                            for _ in range(100_000)))
+        until(lambda: b"blocked_clients:1" in observer.call("INFO", "clients")[1])
         first.call("XNACK", "jobs", "g", "FAIL", "IDS", "1", "1")
         self.assertEqual(delivered(second.read()), [(b"1-0", 2)])
 
@@ -47,7 +47,8 @@ class DataCommandsTest(unittest.TestCase):
             self.assertTrue([word for _, word in client.call("HGETALL", "h")[1]] == pairs, fields)
 
     def test_a_retry_after_a_failover_adds_no_entry(self):
-        self.nodes.sort(key=lambda node: connect(node).call("ROLE")[1][0][1] == b"master")
+        leading = leader_of(self.nodes)
+        self.nodes.sort(key=lambda node: node is leading)
         survivor, leader = connect(self.nodes[0]), connect(self.nodes[2])
         self.assertEqual(survivor.call("CONFIG", "SET", "stream-idmp-maxsize", 1), ("+", b"OK"))
         older, newer = (("XADD", "s", "IDMP", "p", name, "*", "f", "v") for name in "ab")

@@ -11,6 +11,7 @@ import unittest
 
 import redis
 import servers
+from waiting import leader_of, until
 
 sys.path.insert(0, str(servers.ROOT / "tests" / "upgrade"))
 import nodes as upgrade  # noqa: E402
@@ -19,15 +20,6 @@ OOM = "-OOM command not allowed when used memory > 'maxmemory'."
 COUNTING = ("--maxmemory-policy", "allkeys-lfu", "--lfu-log-factor", "0", "--lfu-decay-time", "0")
 VALKEY, REDIS = (servers.ROOT / f"build/peers/{name}/bin/redis-server"
                  for name in ("valkey", "redis"))
-
-
-def until(condition):
-    deadline = time.monotonic() + 30
-    while not (result := condition()):
-        if time.monotonic() > deadline:
-            raise AssertionError("timed out")
-        time.sleep(0.02)
-    return result
 
 
 def client(node):
@@ -47,10 +39,6 @@ def fill(node, prefix, count):
     assert replies.count("+OK") == count, replies[-200:]
 
 
-def leader_of(nodes):
-    return until(lambda: [node for node in nodes if upgrade.info(node, "raft_role") == "leader"])[0]
-
-
 class SingleNodeTest(unittest.TestCase):
     def setUp(self):
         self.servers = self.enterContext(upgrade.Nodes())
@@ -62,6 +50,7 @@ class SingleNodeTest(unittest.TestCase):
     def test_oom_refuses_only_what_adds_data(self):
         call = self.start("--maxmemory", "100")
         call.mset({"a": "v" * 100, "b": "v"})
+        call.dbsize()  # INFO waits only briefly for answered writes to become visible
         self.assertEqual(call.info()["used_memory"], sum(map(call.memory_usage, "ab")))
         self.assertEqual(raw(self.node, "SET c 1", "EXPIRE b 100"), OOM + "\r\n:1")
         # A node refuses a command while queueing it only if its view is current; otherwise at EXEC.

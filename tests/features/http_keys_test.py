@@ -12,6 +12,7 @@ import jsonschema
 import redis
 
 import servers
+from waiting import until
 
 API = json.loads((servers.ROOT / "src/net/keys/openapi.json").read_text())
 ALICE = "Basic " + base64.b64encode(b"alice:secret").decode()
@@ -28,14 +29,6 @@ def validated(text, schema):
     value = json.loads(text)
     jsonschema.Draft202012Validator({**schema, "components": API["components"]}).validate(value)
     return value
-
-
-def wait_until(condition):
-    deadline = time.monotonic() + 60
-    while not condition():
-        if time.monotonic() > deadline:
-            raise TimeoutError("the condition never held")
-        time.sleep(0.01)
 
 
 def next_block(response):
@@ -99,7 +92,7 @@ class KeysTest(KeysApi):
             methods = {method.upper() for method in item} - {"PARAMETERS"}
             allowed = self.call(405, f"PATCH {target}").headers["Allow"]
             self.assertEqual(set(allowed.split(", ")), methods | {"HEAD"})
-            for method in methods:
+            for method in sorted(methods):
                 described = {parameter["name"]: parameter["schema"] for parameter in map(
                     resolve, item[method.lower()]["parameters"]) if parameter["in"] == "query"}
                 taken = set()
@@ -110,6 +103,8 @@ class KeysTest(KeysApi):
                 for name, schema in described.items():
                     for bound, step in (("minimum", -1), ("maximum", 1)):
                         if bound in schema:
+                            # Earlier requests may have deleted the key or let it expire.
+                            self.client.set("k", "v")
                             line = f"{method} {target}?{name}="
                             self.call(200 if method == "GET" else 204, f"{line}{schema[bound]}")
                             self.call(400, f"{line}{schema[bound] + step}")
@@ -289,7 +284,7 @@ class KeysTest(KeysApi):
         self.client.config_set("maxclients", 2)
         self.call(503, "GET /-/keys?watch")
         self.call(200, "GET /-/keys")
-        listed = self.client.client_list()[-1]
+        listed = max(self.client.client_list(), key=lambda client: int(client["id"]))
         self.assertEqual(listed["name"], "http-watch")
         self.client.client_kill_filter(_id=listed["id"])
         self.assertIn("CLIENT KILL", next_event(watch)["message"])
@@ -297,7 +292,9 @@ class KeysTest(KeysApi):
     def test_http_1_0_gets_events_without_chunks(self):
         with socket.create_connection((servers.HOST, self.nodes[0].http_port), 20) as raw:
             raw.sendall(b"GET /-/keys?watch HTTP/1.0\r\n\r\n")
-            self.assertIn(b"\r\n\r\nretry: 1000\nid: ", raw.recv(4096))
+            with raw.makefile("rb") as response:
+                self.assertIn(b"\r\n", response)  # reads the lines up to the end of the headers
+                self.assertEqual(response.read(16), b"retry: 1000\nid: ")
 
 
 class OutageTest(KeysApi):
@@ -308,7 +305,7 @@ class OutageTest(KeysApi):
         self.assertEqual(next_block(alone), {"id": self.call(200, "GET /-/keys").json["event_id"]})
         self.servers.stop(self.nodes[1:])
         self.assertIn("shutting down", next_event(stopped)["message"])
-        wait_until(lambda: self.client.info("raft")["raft_leader"] == 0)
+        until(lambda: self.client.info("raft")["raft_leader"] == 0)
         self.assertEqual(self.call(503, "GET /-/keys?watch").json["error"], "clusterdown")
         self.assertIn("no leader", next_event(alone)["message"])
 

@@ -17,13 +17,13 @@ import socket
 import struct
 import subprocess
 import tempfile
-import time
 import unittest
 
 import redis
 
 import servers
 from redis_fixtures import BINARIES, FIXTURES, YEAR_2100_MS, Client, describe, fill, start_aof
+from waiting import leader_of, until
 
 DUMP = FIXTURES / "redis-7.0/dump.rdb"
 
@@ -100,13 +100,6 @@ class Case(unittest.TestCase):
                                     BINARIES[name])
         self.addCleanup(self.running.kill, server)
         return server
-
-    def wait_until(self, condition):
-        deadline = time.monotonic() + 60
-        while not (result := condition()):
-            self.assertLess(time.monotonic(), deadline)
-            time.sleep(0.02)
-        return result
 
 
 class ImportTest(Case):
@@ -233,7 +226,8 @@ class ImportTest(Case):
         shutil.copytree(FIXTURES / "redis-7.0", self.running.directory / "moved")
         (self.node,) = self.running.metastore(name="moved", extra=["--cluster-enabled", "yes"])
         for file in ("dump.rdb", "appendonlydir"):
-            self.assertIn(f"metaStore import {self.node.data / file}", self.node.log_tail(100))
+            # The node already serves clients when it logs this.
+            until(lambda: f"metaStore import {self.node.data / file}" in self.node.log_tail(100))
         self.assertIn("not allowed in cluster mode", self.load(DUMP, code=1))
 
 
@@ -305,8 +299,8 @@ class ExportTest(Case):
         for name in BINARIES:
             with self.subTest(name):
                 replica = self.real(name, "--replicaof", servers.HOST, str(self.node.port))
-                self.wait_until(lambda: "aborted replication with an error: ERR metaStore does not"
-                                in replica.log_tail(100))
+                until(lambda: "aborted replication with an error: ERR metaStore does not"
+                      in replica.log_tail(100))
                 self.assertIn(b"master_link_status:down", Client(replica)("INFO replication"))
                 self.assertEqual(Client(replica)("DBSIZE"), 0)
 
@@ -359,8 +353,7 @@ class FailureTest(Case):
 
     def test_the_import_resumes_within_a_key_after_the_leader_is_killed(self):
         process = self.start_import()
-        leader = self.wait_until(lambda: next(
-            (node for node in self.nodes if Client(node)("ROLE")[0] == b"master"), None))
+        leader = leader_of(self.nodes)
         self.node, stopped = [node for node in self.nodes if node is not leader]
         self.running.stop([stopped])
         self.running.kill(leader)

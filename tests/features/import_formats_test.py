@@ -11,6 +11,7 @@ import redis
 import servers
 from import_export_test import Case, aof
 from redis_fixtures import YEAR_2100_MS, Client
+from waiting import until
 
 REDIS, VALKEY = "redis-8.8", "valkey-9.1"
 UNKNOWN_TYPE = b"\x63"
@@ -185,7 +186,7 @@ class RdbTest(FormatsCase):
         slot_of_a = struct.pack(">H", 0x4000 | 15495)
         job = b"\xf3" + text(b"1" * 40) + b"\x01" + slot_of_a + slot_of_a
         content = rdb(b"VALKEY080", job, string(b"a"), string(b"b"))
-        (bus_port,) = servers.free_ports(1)
+        (bus_port,) = self.running.ports(1)
         peer = self.loaded_by(VALKEY, content, "--cluster-enabled", "yes",
                               "--cluster-port", str(bus_port))
         self.assertIn(b"b", peer("KEYS *"))
@@ -200,7 +201,7 @@ class RdbTest(FormatsCase):
     def test_a_live_import_corrects_a_stream(self):
         (self.directory / "dump.rdb").write_bytes(rdb(b"REDIS0009", keyed(b"s", stream(2, 7))))
         self.follow(VALKEY)
-        self.wait_until(lambda: self.call("XLEN s") == 1)
+        until(lambda: self.call("XLEN s") == 1)
 
 
 class AofTest(FormatsCase):
@@ -260,9 +261,9 @@ class ChangeStreamTest(FormatsCase):
         self.export()
         self.clear()
         source = self.follow(REDIS)
-        self.wait_until(lambda: self.call("GET old"))
+        until(lambda: self.call("GET old"))
         source("SET new 1")
-        self.wait_until(lambda: self.call("GET new"))
+        until(lambda: self.call("GET new"))
 
     def test_another_stream_of_that_name_is_a_conflict(self):
         output = self.load(rdb(b"REDIS0009", keyed(b"changes", stream(1, 7))), "--replace", code=1)

@@ -107,11 +107,7 @@ class DoctorTest(Case):
         return node
 
     def test_a_cluster_from_init(self):
-        ports = servers.free_ports(3)
-        for port in ports:
-            reservation = self.enterContext(socket.socket())
-            reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            reservation.bind((servers.HOST, port))
+        ports = self.enterContext(servers.Servers()).ports(3)
         self.init(*HOSTS, "--tls-port", ports[0], "--peer-port", ports[1], "--http-port", ports[2])
         nodes = [self.start(host) for host in HOSTS]
         trust = ["--cacert", self.bundle / "ca.crt"]

@@ -12,17 +12,10 @@ import unittest
 import redis
 
 import servers
+from waiting import until
 
 DEADLINE_S = 30
 COUNT_IN_SCRIPT = "return redis.call('publish', ARGV[1], 'x')"
-
-
-def wait_until(condition):
-    deadline = time.monotonic() + DEADLINE_S
-    while not condition():
-        if time.monotonic() > deadline:
-            raise AssertionError("the condition did not come true")
-        time.sleep(0.002)
 
 
 @contextlib.contextmanager
@@ -75,7 +68,7 @@ class NodesTest(unittest.TestCase):
                           for node in self.nodes)
             self.nodes.sort(key=lambda node: "master" not in servers.ask(node.port, "ROLE"))
             return flushed and "master" in servers.ask(self.nodes[0].port, "ROLE")
-        wait_until(leader_comes_first)
+        until(leader_comes_first)
         self.client = self.connect()
 
     def connect(self, node=0):
@@ -89,12 +82,12 @@ class NodesTest(unittest.TestCase):
     def block(self, line, node=0, client=None):
         client = client or self.connect(node)
         client.send(*line.split())
-        wait_until(lambda: " flags=b" in self.listing(client, node))
+        until(lambda: " flags=b" in self.listing(client, node))
         return client
 
     def disconnect(self, client, node=0):
         client.close()
-        wait_until(lambda: not self.listing(client, node))
+        until(lambda: not self.listing(client, node))
 
     def subscribe(self, line, node=0):
         client = self.connect(node)
@@ -114,11 +107,11 @@ class NodesTest(unittest.TestCase):
         client("SCRIPT", "LOAD", "return 1")  # follows the node's report of the pause in the log
         self.client("DBSIZE")  # waits until the leader has applied both
         set_active_expiry(1)
-        wait_until(lambda: client("GET", "k") is None)
+        until(lambda: client("GET", "k") is None)
         time.sleep(0.3)  # three passes of the expirer
         self.assertEqual(client("DBSIZE"), 1)
         client("CLIENT", "UNPAUSE")
-        wait_until(lambda: client("DBSIZE") == 0)
+        until(lambda: client("DBSIZE") == 0)
 
 
 class OneNodeTest(NodesTest):
@@ -304,20 +297,20 @@ class ClusterTest(NodesTest):
         with frozen(self.nodes[2]):
             self.client("RPUSH", "k", "a", "b")
             self.assertEqual(next_in_line.read(), ["k", "a"])
-            wait_until(lambda: self.client("PUBSUB", "NUMSUB", "away")[1] == 0)
+            until(lambda: self.client("PUBSUB", "NUMSUB", "away")[1] == 0)
             self.assertEqual(self.client("LLEN", "k"), 1)
         self.assertEqual(silent.read(), ["k", "b"])
-        wait_until(lambda: self.client("PUBSUB", "NUMSUB", "away")[1] == 1)
+        until(lambda: self.client("PUBSUB", "NUMSUB", "away")[1] == 1)
 
     def test_timeouts_and_subscriptions_need_no_quorum(self):
         timed = self.connect(2)
         timed.send("BLPOP", "k", 1)
-        wait_until(lambda: " flags=b" in self.listing(timed, 2) or timed.connection.can_read())
+        until(lambda: " flags=b" in self.listing(timed, 2) or timed.connection.can_read())
         with frozen(*self.nodes[:2]):
             self.subscribe("SUBSCRIBE alone", 2)
             self.assertIsNone(timed.read())
             self.assertEqual(self.connect(2)("PUBSUB", "NUMSUB", "alone")[1], 1)
-        wait_until(lambda: self.client("PUBSUB", "NUMSUB", "alone")[1] == 1)
+        until(lambda: self.client("PUBSUB", "NUMSUB", "alone")[1] == 1)
         self.assertEqual(self.connect(2).pipeline("RPUSH k x", "LLEN k"), [1, 1])
 
     def test_a_confirmed_subscription_counts_on_every_node(self):
@@ -331,7 +324,7 @@ class ClusterTest(NodesTest):
                 self.assertEqual(client("EVAL", COUNT_IN_SCRIPT, 0, "room"), count + 1)
                 self.assertEqual(client("PUBSUB", "CHANNELS", "ro*"), ["room"])
         pattern.close()
-        wait_until(lambda: self.client("PUBSUB", "NUMPAT") == 0)
+        until(lambda: self.client("PUBSUB", "NUMPAT") == 0)
 
     def test_a_write_pause_on_a_follower_suspends_expiry(self):
         self.check_expiry_pauses(self.connect(1))

@@ -18,7 +18,8 @@ import redis
 
 from generators.geo import DISTANCES
 from generators.mix import Mix
-from servers import HOST, ROOT, Servers, ask, end_on_signals, free_ports, metastore_binary
+from servers import HOST, ROOT, Servers, ask, end_on_signals, metastore_binary
+from waiting import leader_of, until
 
 REDIS_8 = ROOT / "build/peers/redis/bin/redis-server"
 VALKEY = ROOT / "build/peers/valkey/bin/valkey-server"
@@ -26,15 +27,6 @@ SEED = int(os.environ.get("SEED", 1))
 ROUNDS = int(os.environ.get("ROUNDS", 8))
 LIBRARY = "#!lua name=lib\nredis.register_function('one', function() return 1 end)"
 NAMES = (f"server{i}" for i in itertools.count())
-
-
-def until(condition):
-    deadline = time.monotonic() + 60
-    while not (result := condition()):
-        if time.monotonic() > deadline:
-            raise AssertionError("timed out")
-        time.sleep(0.01)
-    return result
 
 
 # Newer versions of redis-py remove these from the message.
@@ -189,8 +181,7 @@ class FailoverTest(Case):
     options = ("--election-timeout", "300", "--heartbeat-interval", "30")
 
     def leader(self):
-        return until(lambda: next((node for node in self.nodes
-                                   if info(node, "raft")["raft_role"] == "leader"), None))
+        return leader_of(self.nodes)
 
     def kill(self, node):
         self.servers.kill(node)
@@ -319,7 +310,7 @@ class ImportTest(Case):
         run(source, "SET", "k", 1)
         run(self.node, "SET", "mine", 1)
         self.assertIn("add FLUSH", run(self.node, "REPLICAOF", HOST, source.port))
-        run(self.node, "REPLICAOF", HOST, free_ports(1)[0], "FLUSH")
+        run(self.node, "REPLICAOF", HOST, self.servers.ports(1)[0], "FLUSH")
         self.await_alarm("import_link_down", "Connection refused")
         self.assertIn("add FLUSH", run(self.node, "REPLICAOF", HOST, source.port))
         self.assertEqual(script(self.node, "REPLICAOF NO ONE; INCR mine"), [b"OK", 2])
@@ -451,7 +442,7 @@ class ImportTest(Case):
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj",
                         "/CN=source", "-out", cert, "-keyout", key],
                        check=True, capture_output=True)
-        (port,) = free_ports(1)
+        (port,) = self.servers.ports(1)
         source = self.redis("--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key,
                             "--tls-ca-cert-file", cert)
         script(source, "SET k 1; ACL SETUSER copier on >hunter2 +psync +replconf +info")
@@ -476,7 +467,7 @@ class ImportTest(Case):
                          + str(script(self.node, "SLOWLOG GET -1; INFO")))
 
     def test_the_masters_of_a_cluster_are_merged(self):
-        buses = free_ports(3)
+        buses = self.servers.ports(3)
         masters = [self.redis("--cluster-enabled", "yes", "--cluster-port", bus) for bus in buses]
         for i, master in enumerate(masters):
             script(master, f"CLUSTER SET-CONFIG-EPOCH {i + 1};"

@@ -17,23 +17,13 @@ from unittest import mock
 import redis
 
 import servers
+from waiting import leader_of, until
 
 SHORT_TIMEOUT = ("--request-timeout", "1000")
 WITH_READONLY = ("--cluster-enabled", "yes")
 HOUR_MS = 3_600_000
 SHIFTED_CLOCK = pathlib.Path(servers.metastore_binary()).parent / "tests" / "shifted_clock.so"
 LOCAL = "CLIENT CONSISTENCY LOCAL"
-
-
-def until(condition):
-    """The first true result. Errors count as false, because leaders may change meanwhile."""
-    deadline = time.monotonic() + 60
-    while time.monotonic() < deadline:
-        with contextlib.suppress(redis.RedisError):
-            if result := condition():
-                return result
-        time.sleep(0.01)
-    raise TimeoutError("the condition never held")
 
 
 class Client:
@@ -90,11 +80,11 @@ class LocalReads(unittest.TestCase):
     def write(self, node, *lines):
         client = self.connect(node)
         for line in lines:
-            until(lambda: client(line) is not None)
+            until(lambda: client(line) is not None, ignoring=redis.RedisError)
 
     def voter_and_learner(self, *learner_flags):
         (voter,) = self.servers.metastore()
-        peer, port, http_port = servers.free_ports(3)
+        peer, port, http_port = self.servers.ports(3)
         url = f"http://{servers.HOST}:{peer}"
         self.write(voter, f"RAFT ADD 2 {url} LEARNER")
         cluster = voter.command[voter.command.index("--cluster") + 1] + "," + url
@@ -227,7 +217,7 @@ class LocalReads(unittest.TestCase):
         self.assertRaisesRegex(redis.ResponseError, "CLUSTERDOWN", strict.read)
 
         self.resume(voter)
-        self.assertEqual(until(lambda: bounded("GET key")), "value")
+        self.assertEqual(until(lambda: bounded("GET key"), ignoring=redis.RedisError), "value")
 
     def test_a_deposed_leader_with_a_wrong_clock_does_not_understate(self):
         shift = self.servers.directory / "shift"
@@ -235,8 +225,7 @@ class LocalReads(unittest.TestCase):
         with mock.patch.dict(os.environ, LD_PRELOAD=str(SHIFTED_CLOCK),
                              CLOCK_SHIFT_LINK=str(shift)):
             nodes = self.servers.metastore(3, extra=SHORT_TIMEOUT)
-        leader = until(lambda: next((node for node in nodes if "raft_role:leader" in
-                                     servers.ask(node.port, "INFO raft")), None))
+        leader = leader_of(nodes)
         others = [node for node in nodes if node is not leader]
         self.write(leader, "SET key old")
         client = self.connect(leader, LOCAL)
@@ -264,7 +253,8 @@ class LocalReads(unittest.TestCase):
         self.suspend(voter)
         learner = self.servers._start("learner", learner.command, learner.port, learner.http_port)
 
-        client = until(lambda: self.connect(learner, "HELLO 2 AUTH alice secret", LOCAL))
+        client = until(lambda: self.connect(learner, "HELLO 2 AUTH alice secret", LOCAL),
+                       ignoring=redis.RedisError)
         self.assertEqual(client("GET key"), "old")
         self.assertIsNone(client.staleness_ms())
         self.assertRaises(redis.exceptions.NoPermissionError, client, "GET hidden")
@@ -282,7 +272,8 @@ class LocalReads(unittest.TestCase):
         self.assertRaises(redis.AuthenticationError, self.connect(learner), "GET key")
 
         self.resume(voter)
-        until(lambda: self.connect(learner, "AUTH alice secret")("GET key") == "new")
+        until(lambda: self.connect(learner, "AUTH alice secret")("GET key") == "new",
+              ignoring=redis.RedisError)
 
 
 if __name__ == "__main__":

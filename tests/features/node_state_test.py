@@ -3,22 +3,13 @@
 import os
 import signal
 import socket
-import time
 import unittest
 
 import redis
 import servers
+from waiting import leader_of, until
 
 EVENTS = "notify-keyspace-events"
-
-
-def until(condition):
-    deadline = time.monotonic() + 30
-    while not (result := condition()):
-        if time.monotonic() > deadline:
-            raise AssertionError("timed out")
-        time.sleep(0.02)
-    return result
 
 
 class NodeStateCase(unittest.TestCase):
@@ -33,8 +24,7 @@ class NodeStateCase(unittest.TestCase):
         return client
 
     def leader(self):
-        return until(lambda: [node for node in self.nodes if node in self.servers.all and
-                              "raft_role:leader" in servers.ask(node.port, "INFO raft", 30)])[0]
+        return leader_of([node for node in self.nodes if node in self.servers.all])
 
     def restart(self, index, *flags):
         node = self.nodes[index]

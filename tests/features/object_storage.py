@@ -15,7 +15,8 @@ import unittest
 
 import servers
 from backup_support import (TIMEOUT_S, BackupCase, await_archive, await_backup, connect, contents,
-                            eventually, fill, url)
+                            fill, url)
+from waiting import until
 
 sys.path.insert(0, str(servers.ROOT / "tests" / "project"))
 import private_network  # noqa: E402
@@ -59,7 +60,7 @@ class ObjectStorageTest(BackupCase):
             cwd=home, env=self.environment, stderr=subprocess.STDOUT,
             stdout=self.enterContext((home / "weed.log").open("w"))))
         self.addCleanup(weed.kill)
-        eventually(lambda: is_listening(S3_PORT) or weed.poll() is not None)
+        until(lambda: is_listening(S3_PORT) or weed.poll() is not None)
         self.assertIsNone(weed.poll(), (home / "weed.log").read_text())
 
     def shell(self, script, succeeds=True):
@@ -96,7 +97,7 @@ class ObjectStorageTest(BackupCase):
         self.servers.stop([node])
         node.command += ["--backup-interval", "1"]
         node = self.servers.restart(node)
-        eventually(lambda: not first.exists())
+        until(lambda: not first.exists())
         self.servers.stop([node])
         del node.command[-2:]
         node = self.servers.restart(node)

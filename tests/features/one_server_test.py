@@ -1,29 +1,18 @@
 """What clients require before they treat a node as their server: its role, a Sentinel that says so,
 +switch-master under their own name, and an event stream that a browser reopens."""
 
-import contextlib
 import http.client
 import json
-import socket
 import subprocess
-import time
 import unittest
 
 import redis
 
 import servers
+from waiting import until
 
 MAX_NAMES = 128
 MAX_NAME_BYTES = 128
-
-
-def wait_until(condition):
-    deadline = time.monotonic() + 60
-    while not (result := condition()):
-        if time.monotonic() > deadline:
-            raise TimeoutError("the condition never held")
-        time.sleep(0.01)
-    return result
 
 
 class Nodes(unittest.TestCase):
@@ -53,14 +42,11 @@ class Nodes(unittest.TestCase):
                     for node in nodes}
             return next((node for node in nodes if told == {str(node.port)}), None)
 
-        return wait_until(agreed)
+        return until(agreed)
 
     def with_sentinel_port(self, node):
         """Restarts the node with a Sentinel port, and returns both."""
-        (port,) = servers.free_ports(1)
-        reservation = self.enterContext(socket.socket())
-        reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        reservation.bind((servers.HOST, port))
+        (port,) = self.servers.ports(1)
         self.servers.stop([node])
         node.command += ["--sentinel-port", str(port)]
         return self.servers.restart(node), port
@@ -85,7 +71,7 @@ class RoleTest(Nodes):
             self.assertEqual(len(self.ask(node.port, "ROLE")), 3)
             self.ask(node.port, "CONFIG", "SET", "announce-role", "raft")
         expected = [("master",) * 3] + [("slave", "slave", "replica")] * 2
-        wait_until(lambda: sorted(self.roles(node.port) for node in nodes) == expected)
+        until(lambda: sorted(self.roles(node.port) for node in nodes) == expected)
 
     def test_bad_values_are_refused_at_start(self):
         for flags, message in ((["--announce-role", "slave"], "announce-role"),
@@ -136,12 +122,9 @@ class SentinelPortTest(Nodes):
         self.addCleanup(process.kill)
         client = self.enterContext(redis.Redis(servers.HOST, port, socket_timeout=60, ssl=True,
                                                ssl_ca_certs=certificate))
-
-        def master():
-            with contextlib.suppress(redis.ConnectionError):
-                return client.execute_command("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "a")
-
-        self.assertEqual(int(wait_until(master)[1]), node.port)
+        master = until(lambda: client.execute_command("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "a"),
+                       ignoring=redis.ConnectionError)
+        self.assertEqual(int(master[1]), node.port)
         self.assertEqual(client.info()["redis_mode"], "sentinel")
 
     def test_it_lists_the_sentinel_ports_of_the_nodes_that_have_one(self):
@@ -154,9 +137,9 @@ class SentinelPortTest(Nodes):
             return {int(row[row.index("port") + 1]) for row in rows}
 
         self.leader([first, second, third])
-        wait_until(lambda: listed(first.port) == {second.port, third.port})
-        wait_until(lambda: listed(first_port) == {second_port})
-        wait_until(lambda: listed(second_port) == {first_port})
+        until(lambda: listed(first.port) == {second.port, third.port})
+        until(lambda: listed(first_port) == {second_port})
+        until(lambda: listed(second_port) == {first_port})
 
 
 class SwitchMasterTest(Nodes):
@@ -175,7 +158,7 @@ class SwitchMasterTest(Nodes):
         return [words[0] for words in iter(messages.__next__, ["end"]) if words[1:] == first[1:]]
 
     def transfer(self, leader):
-        wait_until(lambda: servers.ask(leader.port, "SENTINEL FAILOVER mymaster") == "+OK")
+        until(lambda: servers.ask(leader.port, "SENTINEL FAILOVER mymaster") == "+OK")
 
     def test_each_name_is_announced_once_after_a_leader_kill(self):
         nodes = self.servers.metastore(3)
@@ -197,7 +180,7 @@ class SwitchMasterTest(Nodes):
             client.execute_command("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "busy")
         # "busy" and "mymaster" take two places.
         kept = {"busy", *names[-(MAX_NAMES - 2):]}
-        wait_until(lambda: set(self.names_at_next_switch(nodes, nodes[1], self.transfer)) == kept)
+        until(lambda: set(self.names_at_next_switch(nodes, nodes[1], self.transfer)) == kept)
         self.assertEqual(nodes[0].output.read_text().count("master names"), 1)
 
 

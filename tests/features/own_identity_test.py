@@ -11,8 +11,9 @@ import urllib.error
 import urllib.request
 
 import servers
-from backup_support import connect, eventually
+from backup_support import connect
 from starting_support import StartingCase, flag
+from waiting import until
 
 FAST = ("--election-timeout", "400")
 CHART = ("--replace-empty-member", "yes", *FAST)
@@ -20,7 +21,7 @@ CHART = ("--replace-empty-member", "yes", *FAST)
 
 class UnlistedNodeTest(StartingCase):
     def unlisted(self, cluster, *flags):
-        (port,) = self.ports(1)
+        (port,) = self.servers.ports(1)
         return self.launch(f"extra-{port}", "--cluster", cluster,
                            "--peer-listen", f"{servers.HOST}:{port}", *flags)
 
@@ -44,7 +45,7 @@ class UnlistedNodeTest(StartingCase):
         self.await_log(self.launch("first", "--cluster", ",".join(urls)), "node 1 of cluster")
 
     def test_member_1_needs_no_id_behind_a_port_mapping(self):
-        (inner,) = self.ports(1)
+        (inner,) = self.servers.ports(1)
         outer = self.enterContext(socket.create_server((servers.HOST, 0)))
 
         def forward_first_frames():
@@ -146,9 +147,9 @@ class PreStopTest(StartingCase):
     def test_the_hook_waits_while_another_member_is_down(self):
         down, *others = self.servers.metastore(3, extra=FAST)
         connect(down).config_set("requirepass", "word")
-        eventually(lambda: all(map(self.may_stop, others)))
+        until(lambda: all(map(self.may_stop, others)))
         self.servers.kill(down)
-        eventually(lambda: not any(map(self.may_stop, others)))
+        until(lambda: not any(map(self.may_stop, others)))
         hook = self.hook(others[0])
         self.assertIn("+ sleep 1\n", hook.stderr)
         self.assertEqual(self.hook(down).wait(60), 0)
@@ -156,7 +157,7 @@ class PreStopTest(StartingCase):
         self.assertEqual(hook.wait(60), 0)
         for node in (down, others[1]):
             self.servers.kill(node)
-        eventually(lambda: self.may_stop(others[0]))
+        until(lambda: self.may_stop(others[0]))
 
 
 if __name__ == "__main__":

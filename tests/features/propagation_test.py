@@ -1,7 +1,6 @@
 """A node that follows Redis or Valkey accepts the new commands as they are propagated."""
 
 import random
-import time
 import unittest
 
 from command_info_check import fields_of
@@ -9,6 +8,7 @@ from differential import Connection
 from generators.mix import Mix
 from generators.words import pairs_without_order
 from servers import HOST, ROOT, Servers
+from waiting import until
 
 
 def stream_contents(connection, key):
@@ -59,10 +59,8 @@ class PropagationTest(unittest.TestCase):
 
     def catch_up(self, source, node):
         mark = source.call("INCR", "mark")[1]
-        deadline = time.monotonic() + 30
-        while node.call("GET", "mark")[1] != mark:
-            self.assertLess(time.monotonic(), deadline, node.call("INFO", "replication")[1])
-            time.sleep(0.02)
+        until(lambda: node.call("GET", "mark")[1] == mark,
+              explain=lambda: node.call("INFO", "replication")[1])
 
     def test_redis(self):
         self.follow("redis")

@@ -8,7 +8,8 @@ import urllib.request
 import redis
 
 import servers
-from backup_support import TIMEOUT_S, BackupCase, connect, eventually, url
+from backup_support import TIMEOUT_S, BackupCase, connect, url
+from waiting import until
 
 
 class RaiseRevisionTest(BackupCase):
@@ -63,7 +64,7 @@ class RaiseRevisionTest(BackupCase):
         run = client.execute_command
         with concurrent.futures.ThreadPoolExecutor() as pool:
             waiter = pool.submit(run, "LOCK", "ACQUIRE", "7", "new", 600_000, "WAIT", 0)
-            eventually(lambda: run("LOCK", "INFO", "7")[-1] == 1)
+            until(lambda: run("LOCK", "INFO", "7")[-1] == 1)
             run("RAISEREV", 10_000)
             self.assertGreater(waiter.result(), 10_000)
         with self.assertRaisesRegex(redis.ResponseError, "NOTHELD"):
@@ -72,7 +73,7 @@ class RaiseRevisionTest(BackupCase):
         self.assertEqual(run("LOCK", "RELEASE", "lock", "old"), 0)
         self.assertGreater(run("LOCK", "ACQUIRE", "lock", "old", 600_000), 10_000)
         self.assertEqual(run("LOCK", "INFO", "7")[1], b"new")
-        eventually(lambda: client.info("stats")["lock_claims"] == 2)
+        until(lambda: client.info("stats")["lock_claims"] == 2)
         restored = self.servers.all[-1]
         self.servers.stop([restored])
         self.tool("check", "--data-dir", restored.data)

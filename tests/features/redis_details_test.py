@@ -4,13 +4,11 @@ To confirm the expectations, run this file with REFERENCE set to the path of red
 """
 
 import os
-import time
 import unittest
 
 from differential import Connection
 from servers import HOST, Servers
-
-WAIT_S = 60
+from waiting import until
 
 
 def plain(reply):
@@ -46,13 +44,9 @@ class RedisDetailsTest(unittest.TestCase):
         return plain(self.client.call(*line.split(), *more))
 
     def info(self, field):
+        self.call("DBSIZE")  # INFO waits only briefly for answered writes to become visible
         lines = self.call("INFO everything").splitlines()
         return dict(line.split(":", 1) for line in lines if ":" in line)[field]
-
-    def wait(self, condition):
-        deadline = time.monotonic() + WAIT_S
-        while not condition():
-            self.assertLess(time.monotonic(), deadline)
 
     def let_expire(self, *commands):
         """Runs commands that set a TTL of 1 ms, and waits until it has passed."""
@@ -154,7 +148,7 @@ class RedisDetailsTest(unittest.TestCase):
         for command in ("HELLO 3", "CLIENT TRACKING on", "LLEN target"):
             mover.call(*command.split())
         mover.send([b"BLMOVE source target LEFT LEFT 0".split()])
-        self.wait(lambda: self.info("blocked_clients") == "1")
+        until(lambda: self.info("blocked_clients") == "1")
         self.call("RPUSH source b")
         self.assertEqual([plain(mover.read()) for _ in range(2)], ["b", ["invalidate", ["target"]]])
 
@@ -163,7 +157,7 @@ class RedisDetailsTest(unittest.TestCase):
         for command in ("HELLO 3", "CLIENT TRACKING on", "GET k"):
             waiter.call(*command.split())
         waiter.send([b"BLPOP list 0".split()])
-        self.wait(lambda: self.info("blocked_clients") == "1")
+        until(lambda: self.info("blocked_clients") == "1")
         self.call("SET k v")
         self.assertEqual(plain(waiter.read()), ["invalidate", ["k"]])
         self.call("RPUSH list a")
@@ -173,10 +167,10 @@ class RedisDetailsTest(unittest.TestCase):
         self.call("XGROUP CREATE s g $ MKSTREAM")
         self.connect().send([b"XREADGROUP GROUP g c BLOCK 0 STREAMS s >".split()])
         self.connect().send([b"BLPOP list 0".split()])
-        self.wait(lambda: self.info("total_blocking_keys") == "2")
-        self.wait(lambda: self.info("total_blocking_keys_on_nokey") == "1")
+        until(lambda: self.info("total_blocking_keys") == "2")
+        until(lambda: self.info("total_blocking_keys_on_nokey") == "1")
         self.call("XADD s * f v")
-        self.wait(lambda: self.info("total_blocking_keys_on_nokey") == "0")
+        until(lambda: self.info("total_blocking_keys_on_nokey") == "0")
         self.call("RPUSH list a")
 
     def test_scripts_and_socket_calls_are_counted(self):

@@ -98,6 +98,7 @@ class RestoreClusterTest(StartingCase):
         (node,) = self.servers.metastore(extra=[
             "--backup-dir", str(self.store), "--log-archive", "yes",
             "--log-archive-interval", "100", *FAST])
+        await_backup(node)
         await_archive(node)
         self.assertIn("not archived yet", self.tool("log", "--from", self.store))
         self.servers.kill(node)

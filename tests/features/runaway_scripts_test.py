@@ -8,7 +8,7 @@ import urllib.request
 import backup_support
 import redis
 import servers
-from backup_support import eventually
+from waiting import leader_of, until
 
 ENDLESS = "redis.call('SET', 'half', 'done') while true do redis.call('GET', 'ready') end"
 ENDLESS_READ = "while true do redis.call('GET', 'ready') end"
@@ -23,10 +23,6 @@ def client(node):
 
 def sha(source):
     return hashlib.sha1(source.encode()).hexdigest()
-
-
-def is_follower(node):
-    return client(node).info("raft")["raft_role"] != "leader"
 
 
 def running(node):
@@ -50,7 +46,7 @@ class RunawayCase(backup_support.BackupCase):
     def run_away(self, node, source=ENDLESS, seen_on=None, command="EVAL"):
         caller = self.send(node, (command, source, 0))
         for other in seen_on or [node]:
-            eventually(lambda: running(other) == sha(source))
+            until(lambda: running(other) == sha(source))
         return caller
 
     def kill(self, node, command="SCRIPT"):
@@ -69,7 +65,7 @@ class ClusterTest(RunawayCase):
         for node in nodes:
             self.assertEqual(client(node).mget("ready", "half"), ["1", None])
             self.assertEqual(client(node).keys(), ["ready"])
-            eventually(lambda: "raft_alarm_script_running" in client(node).info("raft"))
+            until(lambda: "raft_alarm_script_running" in client(node).info("raft"))
             self.assertIn(sha(ENDLESS), str(client(node).info("raft")["raft_alarm_script_running"]))
             for probe in ("health", "ready", "live"):
                 with urllib.request.urlopen(f"http://{servers.HOST}:{node.http_port}/-/{probe}"
@@ -83,12 +79,13 @@ class ClusterTest(RunawayCase):
         for node in nodes:
             self.servers.restart(node)
         for node in nodes:
-            eventually(lambda: client(node).mget("ready", "half") == ["2", None])
+            until(lambda: client(node).mget("ready", "half") == ["2", None],
+                  ignoring=redis.ResponseError)
         self.assert_fails(self.send(nodes[0], ("SCRIPT", "KILL")), "NOTBUSY")
 
     def test_a_script_outlives_its_leader_and_can_still_be_killed(self):
         nodes = self.start(3)
-        leader = next(node for node in nodes if client(node).info("raft")["raft_role"] == "leader")
+        leader = leader_of(nodes)
         first, second = (node for node in nodes if node is not leader)
         caller = self.run_away(first, seen_on=nodes)
         self.servers.kill(leader)
@@ -97,17 +94,19 @@ class ClusterTest(RunawayCase):
         self.assert_fails(caller, KILLED)
         self.assertEqual(client(first).eval(LONG, 1, "n"), "3000")
         self.servers.restart(leader)
-        eventually(lambda: client(leader).mget("half", "n") == [None, "3000"])
+        until(lambda: client(leader).mget("half", "n") == [None, "3000"],
+              ignoring=redis.ResponseError)
 
     def test_the_verdict_is_found_behind_more_writes_than_raft_hands_out(self):
         nodes = self.start(3, "--max-inflight-bytes", "256mb", "--request-timeout", "60000")
-        *_, first, second = sorted(nodes, key=is_follower)
+        leader = leader_of(nodes)
+        first, second = (node for node in nodes if node is not leader)
         caller = self.run_away(first, seen_on=nodes)
         before = client(first).info("raft")["raft_commit_index"]
         # This is also more than the link from a follower to the leader holds.
         writers = [self.send(first, ("SET", i, "v" * (5 << 20))) for i in range(16)]
-        eventually(lambda: client(first).info("raft")["raft_log_bytes_written"] > 80 << 20
-                   and client(first).info("raft")["raft_commit_index"] >= before + 16)
+        until(lambda: client(first).info("raft")["raft_log_bytes_written"] > 80 << 20
+              and client(first).info("raft")["raft_commit_index"] >= before + 16)
         self.assertEqual(client(second).get("ready"), "1")
         self.kill(first)
         self.assert_fails(caller, KILLED)
@@ -115,7 +114,7 @@ class ClusterTest(RunawayCase):
 
     def test_a_node_that_missed_the_verdict_leaves_the_script_for_a_snapshot(self):
         nodes = self.start(3, "--log-retain", "1mb", "--log-flush", "1mb")
-        leader = next(node for node in nodes if client(node).info("raft")["raft_role"] == "leader")
+        leader = leader_of(nodes)
         behind = next(node for node in nodes if node is not leader)
         self.run_away(leader, seen_on=nodes)
         stuck_at = client(leader).info("raft")["raft_commit_index"]
@@ -123,22 +122,22 @@ class ClusterTest(RunawayCase):
         self.addCleanup(behind.process.send_signal, signal.SIGCONT)
         # These fill the link to the stopped node, so that the verdict is never sent to it.
         writers = [self.send(leader, ("SET", i, "v" * (1 << 20))) for i in range(48)]
-        eventually(lambda: client(leader).info("raft")["raft_log_bytes_written"] > 48 << 20)
+        until(lambda: client(leader).info("raft")["raft_log_bytes_written"] > 48 << 20)
         self.kill(leader)
         self.assertEqual([writer.read_response() for writer in writers], ["OK"] * 48)
         verdict_at = client(leader).info("raft")["raft_commit_index"]
         self.assertGreater(verdict_at, stuck_at)
-        eventually(lambda: client(leader).set("filler", "v" * 500000)
-                   and client(leader).info("raft")["raft_log_first"] > verdict_at)
+        until(lambda: client(leader).set("filler", "v" * 500000)
+              and client(leader).info("raft")["raft_log_first"] > verdict_at)
         behind.process.send_signal(signal.SIGCONT)
-        eventually(lambda: client(behind).info("raft")["raft_snapshots_installed"] > 0)
+        until(lambda: client(behind).info("raft")["raft_snapshots_installed"] > 0)
         client(behind).set("ready", 2)
         self.assertEqual(client(behind).mget("ready", "half"), ["2", None])
 
     def test_a_read_only_script_is_killed_from_another_node(self):
         nodes = self.start(3)
         caller = self.run_away(nodes[0], ENDLESS_READ, command="EVAL_RO")
-        eventually(lambda: servers.ask(nodes[1].port, "SCRIPT KILL").startswith("+OK"))
+        until(lambda: servers.ask(nodes[1].port, "SCRIPT KILL").startswith("+OK"))
         self.assert_fails(caller, KILLED)
 
 
@@ -149,7 +148,7 @@ class SingleNodeTest(RunawayCase):
                                      f"redis.register_function('spin', function() {ENDLESS} end)")
         caller = self.send(node, ("MULTI",), ("INCR", "n"), ("FCALL", "spin", 0), ("INCR", "n"),
                            ("EXEC",))
-        eventually(lambda: running(node) == "spin")
+        until(lambda: running(node) == "spin")
         self.assertIsNone(client(node).get("n"))
         self.kill(node, "FUNCTION")
         first, error, second = [caller.read_response() for _ in range(5)][-1]
@@ -174,7 +173,7 @@ class SingleNodeTest(RunawayCase):
     def test_the_scripts_of_clients_that_left_give_up_their_threads(self):
         (node,) = self.start(1)
         callers = [self.send(node, ("EVAL_RO", ENDLESS_READ, 0)) for _ in range(16)]
-        eventually(lambda: client(node).info("scripts")["running_read_only_scripts"] == 16)
+        until(lambda: client(node).info("scripts")["running_read_only_scripts"] == 16)
         for caller in callers:
             caller.disconnect()
         self.assertEqual(client(node).eval_ro("for i = 1, 5000000 do end return 1", 0), 1)
@@ -187,10 +186,10 @@ class SingleNodeTest(RunawayCase):
                            ("EVAL", "return redis.call('INCR', 'short')", 0),
                            ("EVAL", ENDLESS, 0), ("INCR", "after"))
         victim_id = victim.read_response()
-        eventually(lambda: client(node).info("raft")["raft_commit_index"] > before)
+        until(lambda: client(node).info("raft")["raft_commit_index"] > before)
         before = client(node).info("raft")["raft_commit_index"]
         client(node).client_kill_filter(_id=victim_id)
-        eventually(lambda: client(node).info("raft")["raft_commit_index"] > before)
+        until(lambda: client(node).info("raft")["raft_commit_index"] > before)
         bystander = self.send(node, ("EVAL", LONG, 1, "n"))
         self.kill(node)
         self.assert_fails(caller, KILLED)
@@ -201,7 +200,7 @@ class SingleNodeTest(RunawayCase):
                              ["1", None, None, None])
             self.servers.kill(node)
             node = self.servers.restart(node)
-            eventually(lambda: client(node).exists("ready"))
+            until(lambda: client(node).exists("ready"))
 
     def test_sigterm_ends_the_node_and_a_lower_limit_ends_the_script_after_the_restart(self):
         (node,) = self.start(1)
@@ -210,7 +209,7 @@ class SingleNodeTest(RunawayCase):
         node.process.terminate()
         self.assertEqual(node.process.wait(60), 0)
         self.servers.restart(node)
-        eventually(lambda: running(node) == sha(ENDLESS))
+        until(lambda: running(node) == sha(ENDLESS))
         self.assertEqual(client(node).get("ready"), "1")
         client(node).config_set("script-steps", 100000)
         client(node).set("ready", 2)
@@ -223,10 +222,10 @@ class SingleNodeTest(RunawayCase):
         after_write = self.send(node, ("INCR", "n"), script)
         in_multi = self.send(node, ("MULTI",), ("GET", "ready"), script, ("EXEC",))
         victim_id = self.send(node, ("CLIENT", "ID"), script).read_response()
-        eventually(lambda: client(node).info("scripts")["running_read_only_scripts"] == 4)
+        until(lambda: client(node).info("scripts")["running_read_only_scripts"] == 4)
         self.assertEqual(client(node).incr("other"), 1)
         client(node).client_kill_filter(_id=victim_id)
-        eventually(lambda: client(node).info("scripts")["running_read_only_scripts"] == 3)
+        until(lambda: client(node).info("scripts")["running_read_only_scripts"] == 3)
         self.kill(node)
         self.assert_fails(alone, KILLED)
         self.assertEqual(alone.read_response(), "1")

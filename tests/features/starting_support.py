@@ -1,36 +1,27 @@
 """Shared by the tests that start nodes with command lines of their own."""
 
 import contextlib
-import socket
 
 import redis
 
 import servers
-from backup_support import BackupCase, connect, eventually
+from backup_support import BackupCase, connect
+from waiting import until
 
 
 class StartingCase(BackupCase):
-    def ports(self, count):
-        """Free ports, which parallel tests cannot take while no node listens on them."""
-        ports = servers.free_ports(count)
-        for port in ports:
-            reservation = self.enterContext(socket.socket())
-            reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            reservation.bind((servers.HOST, port))
-        return ports
-
     def peer_urls(self, count):
-        return [f"http://{servers.HOST}:{port}" for port in self.ports(count)]
+        return [f"http://{servers.HOST}:{port}" for port in self.servers.ports(count)]
 
     def launch(self, name, *flags, prefix=()):
         """Starts a node and does not wait for it."""
-        port, http = self.ports(2)
+        port, http = self.servers.ports(2)
         command = [*prefix, servers.metastore_binary(), "--data-dir", self.directory / name,
                    "--redis-port", port, "--port", http, *flags]
         return self.servers._start(name, list(map(str, command)), port, http)
 
     def await_log(self, node, text):
-        eventually(lambda: node.process.poll() is not None or text in node.output.read_text())
+        until(lambda: node.process.poll() is not None or text in node.output.read_text())
         self.assertIn(text, node.output.read_text())
 
     def assert_refused(self, node, code, text):
@@ -44,7 +35,7 @@ class StartingCase(BackupCase):
                 # The write comes first: a node without a membership calls itself a follower too.
                 return (connect(node, db=15).incr("voted")
                         and connect(node).info("raft")["raft_role"] in ("leader", "follower"))
-        eventually(votes)
+        until(votes)
 
 
 def flag(node, name):

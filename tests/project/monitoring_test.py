@@ -14,6 +14,7 @@ import urllib.request
 
 import redis
 import servers
+from waiting import until
 
 MONITORING = servers.ROOT / "deploy" / "monitoring"
 CERTIFICATE_METRIC = "tls_certificate_expiry_timestamp_seconds"
@@ -55,12 +56,6 @@ class NodesTest(unittest.TestCase):
     def setUp(self):
         self.servers = self.enterContext(servers.Servers())
 
-    def wait(self, condition):
-        deadline = time.monotonic() + 60
-        while not condition():
-            self.assertLess(time.monotonic(), deadline)
-            time.sleep(0.05)
-
     def assert_status(self, result, exit_code, pattern):
         self.assertRegex(result[1], pattern)
         self.assertEqual(result[0], exit_code, result[1])
@@ -94,6 +89,7 @@ class MonitoringTest(NodesTest):
         client.save()
         self.assertEqual(client.info()["rdb_changes_since_last_save"], 0)
         client.pipeline().set("a", 1, ex=1000).set("b", 1).delete("absent").execute()
+        client.dbsize()  # INFO waits only briefly for answered writes to become visible
         self.assertEqual(client.info()["rdb_changes_since_last_save"], 2)
         self.assertAlmostEqual(client.info()["db0"]["avg_ttl"], 950_000, delta=50_000)
         values = metrics(node)
@@ -103,7 +99,7 @@ class MonitoringTest(NodesTest):
         self.servers.stop([node])
         os.utime(node.data / "backup" / "db" / "CURRENT", (1234, 1234))
         node = self.servers.restart(node)
-        self.wait(lambda: metrics(node)["last_backup_timestamp_seconds"] == 1234)
+        until(lambda: metrics(node)["last_backup_timestamp_seconds"] == 1234)
 
     def test_caches_are_resized_at_run_time(self):
         (node,) = self.servers.metastore()
@@ -137,8 +133,8 @@ class MonitoringTest(NodesTest):
             "--request-timeout", "2000"])
         self.servers.stop([nodes[2]])
         first, clients = nodes[0], list(map(connect, nodes))
-        self.wait(lambda: metrics(first)['raft_peer_up{peer="3"}'] == 0)
-        self.wait(lambda: get(first, "/-/ready")[0] == 200)
+        until(lambda: metrics(first)['raft_peer_up{peer="3"}'] == 0)
+        until(lambda: get(first, "/-/ready")[0] == 200)
         self.assert_status(status("--port", first.http_port), 1, "No contact with node 3")
         stopped_at = clients[0].info()["raft_log_last"]
         values = random.Random(1)
@@ -147,32 +143,33 @@ class MonitoringTest(NodesTest):
             clients[0].set(values.random(), values.randbytes(200_000))
             return all(client.info()["raft_log_first"] > stopped_at + 1 for client in clients[:2])
 
-        self.wait(write_and_check_compaction)
+        until(write_and_check_compaction)
         nodes[2] = self.servers.restart(nodes[2])
-        self.wait(lambda: clients[2].info().get("master_sync_read_bytes", 0) > 0)
+        until(lambda: clients[2].info().get("master_sync_read_bytes", 0) > 0)
         info = clients[2].info()
         self.assertEqual(info["master_sync_in_progress"], 1)
         self.assertGreater(info["master_sync_left_bytes"], 0)
         self.assertEqual(get(nodes[2], "/-/ready")[0], 503)
         self.assertRegex(status("--port", nodes[2].http_port)[1], r"From node \d +receiving")
         leader = nodes[info["raft_leader"] - 1]
-        self.wait(lambda: metrics(leader).get('raft_peer_lag_entries{peer="3"}', 0) > 0)
+        until(lambda: metrics(leader).get('raft_peer_lag_entries{peer="3"}', 0) > 0)
         self.assertEqual(metrics(leader)['raft_snapshot_size_bytes{peer="3",direction="out"}'],
                          info["master_sync_total_bytes"])
 
         # At the initial rate, the next chunk would be minutes away.
         for client in clients[:2]:
             client.config_set("snapshot-rate", 0)
-        self.wait(lambda: clients[2].info()["raft_snapshots_installed"] > 0)
-        self.wait(lambda: clients[2].info()["master_sync_in_progress"] == 0)
-        self.wait(lambda: clients[2].info()["loading"] == 0)
-        self.wait(lambda: status("--port", first.http_port)[0] == 0)
+        until(lambda: clients[2].info()["raft_snapshots_installed"] > 0)
+        until(lambda: clients[2].info()["master_sync_in_progress"] == 0)
+        until(lambda: clients[2].info()["loading"] == 0)
+        until(lambda: status("--port", first.http_port)[0] == 0)
 
+        failed = clients[0].info()["raft_proposals_failed"]  # a slow start can cause some
         for node in nodes[1:]:
             self.servers.kill(node)
         self.assertRaises(redis.RedisError, clients[0].set, "k", "v")
-        self.assertEqual(clients[0].info()["raft_proposals_failed"], 1)
-        self.wait(lambda: 'alarm{name="no_leader"}' in metrics(first))
+        self.assertEqual(clients[0].info()["raft_proposals_failed"], failed + 1)
+        until(lambda: 'alarm{name="no_leader"}' in metrics(first))
         self.assertEqual(get(first, "/-/ready"), (503, "not ready: no leader\n"))
         self.assertEqual(get(first, "/-/live")[0], 200)
 

@@ -14,11 +14,11 @@ import signal
 import socket
 import subprocess
 import tempfile
-import time
 import unittest
 
 import private_network
 from servers import HOST, ROOT, ask, end_on_signals, metastore_binary
+from waiting import until
 
 TIMEOUT_S = 90
 README = (ROOT / "README.md").read_text(encoding="utf-8")
@@ -85,11 +85,7 @@ class ReadmeTest(unittest.TestCase):
                 self.assertIn("this node was removed from the cluster", log.read_text())
 
     def wait_until(self, condition, explain):
-        deadline = time.monotonic() + TIMEOUT_S
-        while not condition():
-            self.assert_no_server_failed()
-            self.assertLess(time.monotonic(), deadline, explain())
-            time.sleep(0.05)
+        until(lambda: condition() or self.assert_no_server_failed(), explain=explain)
 
     def start_server(self, command, expected):
         process, log = self.spawn(command)

@@ -1,12 +1,12 @@
 """Propagated options and client-scope while the cluster is upgraded from RELEASED_METASTORE."""
 
 import os
-import time
 import unittest
 from unittest import mock
 
 import nodes
 import servers
+from waiting import until
 
 EVENTS = "notify-keyspace-events"
 
@@ -20,12 +20,6 @@ def option(node, name):
 
 
 class MixedClusterTest(unittest.TestCase):
-    def until(self, condition):
-        deadline = time.monotonic() + 30
-        while not condition():
-            self.assertLess(time.monotonic(), deadline, "timed out")
-            time.sleep(0.02)
-
     def test_options_stay_local_until_the_last_member_is_upgraded(self):
         running = self.enterContext(nodes.Nodes())
         with mock.patch.dict(os.environ, METASTORE=nodes.released_binary()):
@@ -42,8 +36,8 @@ class MixedClusterTest(unittest.TestCase):
 
         cluster[1].command += ["--timeout", "200"]
         cluster[1:] = [running.replace(node, binary) for node in cluster[1:]]
-        self.until(lambda: ask(first, "SET k v") == "+OK" and
-                   [option(node, EVENTS) for node in cluster] == ["xE"] * 3)
+        until(lambda: ask(first, "SET k v") == "+OK" and
+              [option(node, EVENTS) for node in cluster] == ["xE"] * 3)
         self.assertEqual([option(node, "timeout") for node in cluster], ["100", "200", "0"])
 
 

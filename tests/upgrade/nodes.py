@@ -27,7 +27,7 @@ def check(binary, directory):
 
 class Nodes(servers.Servers):
     def single(self, binary, directory, extra=()):
-        port, http_port, peer_port = servers.free_ports(3)
+        port, http_port, peer_port = self.ports(3)
         command = [binary, "--data-dir", str(directory), "--cluster", PEER_URL,
                    "--peer-listen", f"{servers.HOST}:{peer_port}",
                    "--redis-port", str(port), "--port", str(http_port), *extra]
