@@ -100,9 +100,31 @@ class MigrateTest(MigrationCase):
         self.assertFalse(refuses_writes(master))
         self.assertIn("import has ended", self.migrate(master, "--rollback"))
         self.assertEqual(run(self.node, "SET", "mine", 1), b"OK")
-        self.assertIn("--flush deletes", self.migrate(master, code=1))
-        self.migrate(master, "--flush")
+        self.assertIn("run FLUSHALL", self.migrate(master, code=1))
+        script(self.node, "FLUSHALL; FUNCTION FLUSH")
+        self.migrate(master)
         self.assertEqual(run(self.node, "KEYS", "*"), [b"key:0"])
+
+    def test_flush_keeps_a_target_that_was_cut_over_although_the_source_lost_its_fence(self):
+        master = self.redis()
+        run(master, "SET", "before", 1)
+        self.migrate(master, "--flush")
+        run(self.node, "SET", "after", 1)
+        self.servers.kill(master)
+        master = self.servers.restart(master)
+        self.assertFalse(refuses_writes(master))
+        self.assertIn("run FLUSHALL", self.migrate(master, "--flush", code=1))
+        self.assertEqual(run(self.node, "MGET", "before", "after"), [b"1", b"1"])
+        self.assertEqual(run(self.node, "SET", "later", 1), b"OK")
+
+    def test_flush_replaces_a_running_import(self):
+        wrong, right = self.redis(), self.redis()
+        run(wrong, "SET", "wrong", 1)
+        run(right, "SET", "right", 1)
+        self.migrate(wrong, "--no-cutover")
+        self.assertIn("--flush replaces", self.migrate(right, code=1))
+        self.migrate(right, "--flush")
+        self.assertEqual(run(self.node, "KEYS", "*"), [b"right"])
 
     def test_the_checks_change_nothing(self):
         master = self.redis("--databases", 32)

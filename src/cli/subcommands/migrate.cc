@@ -104,7 +104,7 @@ int RunMigrate(CommandLine* line) {
   bool rolls_back = false;
   bool is_confirmed = false;
   uint64_t max_pause_s = 10;
-  line->Add("--flush", Into(&options.flush), "delete the keys and functions that the target holds");
+  line->Add("--flush", Into(&options.flush), "discard the data of a failed or different import");
   line->Add("--no-cutover", Into(&options.no_cutover),
             "stop after the comparison, and leave the import running");
   line->Add("--no-compare", Into(&options.no_compare), "cut over without comparing the data");

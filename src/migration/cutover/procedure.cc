@@ -94,8 +94,7 @@ class Procedure {
     return state.status();
   }
 
-  // Returns true if an earlier run has cut over. This is what keeps a repeated --flush from
-  // deleting what the applications have written since.
+  // Returns true if the source's fence shows that an earlier run has cut over.
   Result<bool> ResolveEarlierFence() {
     bool has_fence = false;
     std::string open_master;
@@ -151,8 +150,21 @@ class Procedure {
     return Status::Ok();
   }
 
+  // Only the data of a running import is ever flushed, because the target takes no other writes
+  // meanwhile. Any other data may date from after a cutover, and the source cannot rule that out:
+  // a restart can remove its fence.
   Status Follow(bool flush) {
-    RETURN_IF_ERROR(StartImport(&target_, source_, flush, !options_.use_masterauth));
+    if (flush) RETURN_IF_ERROR(RefreshTarget());
+    const bool is_importing = !state_.links.empty();
+    const Status started =
+        StartImport(&target_, source_, flush && is_importing, !options_.use_masterauth);
+    if (started.code() == Code::kAlreadyExists && !is_importing) {
+      return Status::InvalidArgument(
+          "the target holds keys or functions and is not importing, so they may be writes made "
+          "after a cutover, which even --flush does not delete; to discard them, run FLUSHALL and "
+          "FUNCTION FLUSH on the target, and then this command again");
+    }
+    RETURN_IF_ERROR(started);
     return RefreshTarget();
   }
 
@@ -185,7 +197,7 @@ class Procedure {
       RETURN_IF_ERROR(target_.Call({"REPLICAOF", "NO", "ONE", "FORCE"}).status());
       return Status::Corruption(
           "the import was ended because it keeps needing new snapshots; raise the source's "
-          "repl-backlog-size and client-output-buffer-limit, and run again with --flush");
+          "repl-backlog-size and client-output-buffer-limit, empty the target, and run again");
     }
     for (const Link& link : state_.links) {
       if (link.state == "failed") {

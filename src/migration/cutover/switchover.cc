@@ -130,7 +130,7 @@ Status Switchover::Run() const {
   if (held.code() != Code::kBusy) return Status::Ok();
   static_cast<void>(Settle(source, impatient, /*has_last_writes=*/false));
   return Status::Corruption(held.message() +
-                            ", so the target may lack writes; run the command again with --flush");
+                            ", so the target may lack writes; empty it and run the command again");
 }
 
 Status LiftFences(const Deployment& source, bool was_saved) {

@@ -88,7 +88,8 @@ Status StartImport(Remote* target, const Deployment& source, bool flush, bool se
   const Status status = target->Call(command).status();
   if (status.message().find("add FLUSH") == std::string::npos) return status;
   return {Code::kAlreadyExists,
-          "the target holds keys or functions; --flush deletes them and copies the source"};
+          "the target holds data that this import cannot continue; --flush deletes it and copies "
+          "the source"};
 }
 
 }  // namespace metastore::cutover
