@@ -5,6 +5,7 @@
 
 #include "base/coding.h"
 #include "engine/core/cluster_settings.h"
+#include "engine/core/propagated_names.h"
 #include "engine/core/system_keys.h"
 #include "machine/batch.h"
 #include "machine/changes/stream_writer.h"
@@ -30,6 +31,24 @@ void Store(engine::Txn& txn, std::string_view key, const SettingValues& values) 
 bool Holds(const SettingValues& values, const std::string& name, const std::string& value) {
   const auto found = values.find(name);
   return found != values.end() && found->second == value;
+}
+
+// A value with a stamp replaces only an older one.
+void SetValues(const SettingValues& given, SettingValues* values) {
+  for (const auto& [name, value] : given) {
+    if (engine::IsStampName(name)) continue;
+    if (const int64_t stamp = engine::StampOf(given, name); stamp != 0) {
+      if (stamp <= engine::StampOf(*values, name)) continue;
+      engine::SetStamp(name, stamp, values);
+    }
+    (*values)[name] = value;
+  }
+}
+
+// A declaration that replaces the value of a CONFIG SET also outranks those that are still pending.
+void RenewStamp(const engine::Txn& txn, const std::string& name, SettingValues* values) {
+  const int64_t stamp = engine::StampOf(*values, name);
+  if (stamp != 0) engine::SetStamp(name, std::max(stamp + 1, txn.wall_ms()), values);
 }
 
 // Also deletes the declarations of former members.
@@ -65,7 +84,10 @@ void Declare(engine::Txn& txn, const raft::Membership* members, raft::NodeId nod
                            : others_declare(name, value) || Holds(inherited, name, value);
     // A propagated option may differ between the nodes' files until CONFIG SET first changes it.
     const bool is_per_node = engine::IsPropagatedSetting(name) && !values->contains(name);
-    if (!known && !is_per_node) (*values)[name] = value;
+    if (!known && !is_per_node) {
+      (*values)[name] = value;
+      RenewStamp(txn, name, values);
+    }
     inherited.erase(name);
   }
   if (inherited.size() != inherited_count) Store(txn, DeclarationKey(kFormerCluster), inherited);
@@ -73,6 +95,7 @@ void Declare(engine::Txn& txn, const raft::Membership* members, raft::NodeId nod
   for (const auto& [name, value] : before) {
     if (!declared.contains(name) && Holds(*values, name, value) && !others_declare(name, value)) {
       values->erase(name);
+      RenewStamp(txn, name, values);
     }
   }
 }
@@ -119,8 +142,8 @@ Status ApplySettingsItem(engine::Txn& txn, commands::Args args, const raft::Memb
       return {Code::kReply,
               "ERR '" + name + "' needs a newer state machine: upgrade all members first"};
     }
-    if (action == SettingsAction::kSet) values[name] = value;
   }
+  if (action == SettingsAction::kSet) SetValues(given, &values);
   if (action == SettingsAction::kDeclare) Declare(txn, members, node, given, &values);
   if (const auto key = values.find("change-stream"); key != values.end()) {
     if (Status status = changes::CheckStreamKey(txn, key->second); !status.ok()) return status;

@@ -96,6 +96,28 @@ class PropagatedOptionsTest(NodeStateCase):
         self.restart(2)
         self.await_values(EVENTS, ["xE"] * 3)
 
+    def test_the_later_change_wins_when_a_node_that_was_cut_off_rejoins(self):
+        alone = self.client(self.nodes[0])
+        alone.config_set("timeout", 200)
+        self.await_values("timeout", ["200"] * 3)
+        for node in self.nodes[1:]:
+            self.servers.kill(node)
+        until(lambda: "raft_leader:0" in servers.ask(self.nodes[0].port, "INFO raft", 30))
+        alone.execute_command("CONFIG SET", "timeout", 100, "tcp-keepalive", 100, EVENTS, "Ex")
+        os.kill(self.nodes[0].process.pid, signal.SIGSTOP)
+        try:
+            self.nodes[1] = self.servers.restart(self.nodes[1])
+            self.restart(2)
+            until(lambda: servers.ask(self.nodes[1].port, "EXISTS absent", 30) == ":0")
+            # The command counts as newer even where it repeats the cluster's value.
+            self.client(self.nodes[1]).execute_command(
+                "CONFIG SET", "timeout", 200, "tcp-keepalive", 200)
+        finally:
+            os.kill(self.nodes[0].process.pid, signal.SIGCONT)
+        self.await_values(EVENTS, ["xE"] * 3)
+        self.await_values("timeout", ["200"] * 3)
+        self.await_values("tcp-keepalive", ["200"] * 3)
+
     def test_setting_the_same_value_again_reaches_a_node_that_changed_only_itself(self):
         self.client(self.nodes[0]).config_set("timeout", 200)
         self.await_values("timeout", ["200"] * 3)

@@ -1168,7 +1168,8 @@ void SimulatedNode::ChangeSettings(Random& random) {
       version >= (bounded ? engine::kBoundedWork : engine::kCoordination)) {
     engine::SettingValues values = {{"change-stream", "changes"}, {"change-stream-values", "yes"}};
     if (bounded) values["change-stream-max-bytes"] = std::to_string(kChangeStreamBytes);
-    if (bounded) values["notify-keyspace-events"] = "AKE";  // a propagated option
+    if (bounded) values["notify-keyspace-events"] = "AKE";                 // a propagated option
+    if (bounded) values["notify-keyspace-events@"] = std::to_string(id_);  // and its stamp
     set(values);
   }
   if (simulation_->options().seed % 4 < 2 || version < engine::kCurrentRedis) return;

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/coding.h"
 #include "base/parse.h"
+#include "engine/core/propagated_names.h"
 #include "engine/core/txn.h"
 
 namespace metastore::engine {
@@ -63,6 +64,12 @@ constexpr std::string_view kPropagatedNames[] = {
     "hll-sparse-max-bytes",
 };
 
+constexpr char kStampSuffix = '@';
+// Far beyond any clock, and low enough that raising a stamp cannot overflow.
+constexpr int64_t kMaxStamp = int64_t{1} << 62;
+
+std::string StampName(std::string_view option) { return std::string(option) + kStampSuffix; }
+
 const Field* FindField(std::string_view name) {
   const Field* found = std::ranges::find(kFields, name, &Field::name);
   return found == std::end(kFields) ? nullptr : found;
@@ -101,16 +108,37 @@ bool IsPropagatedSetting(std::string_view name) {
   return std::ranges::count(kPropagatedNames, name) != 0;
 }
 
+std::span<const std::string_view> PropagatedSettingNames() { return kPropagatedNames; }
+
+bool IsStampName(std::string_view name) {
+  return name.ends_with(kStampSuffix) && IsPropagatedSetting(name.substr(0, name.size() - 1));
+}
+
+int64_t StampOf(const SettingValues& values, std::string_view option) {
+  const auto found = values.find(StampName(option));
+  int64_t stamp = 0;
+  return found != values.end() && Parse(found->second, &stamp) ? stamp : 0;
+}
+
+void SetStamp(std::string_view option, int64_t stamp, SettingValues* values) {
+  (*values)[StampName(option)] = std::to_string(std::min(stamp, kMaxStamp));
+}
+
+void EraseStamp(std::string_view option, SettingValues* values) {
+  values->erase(StampName(option));
+}
+
 bool ClusterSettings::Set(std::string_view name, std::string_view value) {
   if (value.size() > kMaxClusterSettingBytes) return false;
   if (IsPropagatedSetting(name)) return true;
+  if (int64_t stamp = 0; IsStampName(name)) return Parse(value, &stamp) && stamp <= kMaxStamp;
   const Field* field = FindField(name);
   return field != nullptr &&
          std::visit([&](auto member) { return Parse(value, &(this->*member)); }, field->member);
 }
 
 uint8_t ClusterSettingVersion(std::string_view name) {
-  if (IsPropagatedSetting(name)) return kBoundedWork;
+  if (IsPropagatedSetting(name) || IsStampName(name)) return kBoundedWork;
   const Field* field = FindField(name);
   return field == nullptr ? 0 : field->machine_version;
 }

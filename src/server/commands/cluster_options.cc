@@ -114,9 +114,10 @@ engine::SettingValues PropagatedChanges(Args args, const Settings& now) {
 void SubmitClusterChanges(LocalContext& ctx, const engine::SettingValues& changes,
                           const engine::SettingValues& propagated, resp::Writer& reply) {
   PropagatedSettings* settings = ctx.server().propagated_settings;
-  const bool submitted = settings != nullptr && settings->Propose(propagated);
+  const bool can_wait = changes.empty() && !ctx.in_transaction();
+  const bool waits = settings != nullptr && settings->Propose(propagated, can_wait);
   if (changes.empty()) {
-    if (!submitted || ctx.in_transaction()) return reply.Ok();
+    if (!waits) return reply.Ok();
     ctx.AnswerLater([settings](replica::Replica&, replica::Lane lane, uint64_t ticket) {
       settings->ReplyWhenApplied(lane, ticket);
     });

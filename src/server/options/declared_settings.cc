@@ -10,6 +10,7 @@
 #include "config/option_values.h"
 #include "disk/data_directory.h"
 #include "disk/file.h"
+#include "engine/core/propagated_names.h"
 #include "machine/settings_item.h"
 
 namespace metastore::server {
@@ -125,7 +126,8 @@ bool DeclaredSettings::DropInherited(replica::Replica* replica, const engine::Vi
   inherits_ = false;
   submit_at_ns_ = 0;
   for (const auto& [name, value] : engine::ReadSettingValues(view, engine::kClusterSettingsKey)) {
-    if (!declared_.contains(name)) log::info("keeping {} '{}' of the former cluster", name, value);
+    if (declared_.contains(name) || engine::IsStampName(name)) continue;
+    log::info("keeping {} '{}' of the former cluster", name, value);
   }
   Status removed = engine::RemoveTree(mark_path_);
   if (removed.ok()) removed = engine::SyncDirectory(config_->settings()->data_dir);

@@ -1,5 +1,6 @@
 #include "server/options/propagated_settings.h"
 
+#include <algorithm>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -7,6 +8,7 @@
 #include "base/log.h"
 #include "config/config.h"
 #include "config/option_values.h"
+#include "engine/core/propagated_names.h"
 #include "machine/settings_item.h"
 #include "server/node/server.h"
 #include "server/options/declared_settings.h"
@@ -45,7 +47,7 @@ PropagatedSettings::PropagatedSettings(Server* server, const engine::View& state
       [this](const engine::SettingValues& stored) { OnStored(stored); });
 }
 
-bool PropagatedSettings::Propose(const engine::SettingValues& values) {
+bool PropagatedSettings::Propose(const engine::SettingValues& values, bool can_wait) {
   if (values.empty()) return false;
   const MutexLock lock(mutex_);
   // A node that does not know the users yet may have let in a client that the others would refuse.
@@ -54,10 +56,17 @@ bool PropagatedSettings::Propose(const engine::SettingValues& values) {
     for (const auto& [name, value] : values) stored_.erase(name);
     return false;
   }
-  for (const auto& [name, value] : values) pending_[name] = value;
+  for (const auto& [name, value] : values) {
+    const int64_t known = std::max(engine::StampOf(stored_, name), engine::StampOf(pending_, name));
+    pending_[name] = value;
+    engine::SetStamp(name, std::max(known + 1, server_->clock().WallMs()), &pending_);
+    unanswered_.erase(name);
+  }
   has_pending_ = true;
   submit_at_ns_ = 0;
-  return TrySubmit(server_->clock().BootNs());
+  if (!TrySubmit(server_->clock().BootNs()) || !can_wait) return false;
+  for (const auto& [name, value] : values) unanswered_.insert(name);
+  return true;
 }
 
 void PropagatedSettings::ReplyWhenApplied(replica::Lane lane, uint64_t ticket) {
@@ -71,8 +80,21 @@ void PropagatedSettings::OnStored(const engine::SettingValues& stored) {
   for (const auto& [name, own] : at_start_) {
     const std::optional<std::string> value = SettingIn(stored, name);
     const std::optional<std::string> pending = SettingIn(pending_, name);
-    if (pending ? pending != value : value == SettingIn(stored_, name)) continue;
+    const int64_t stamp = engine::StampOf(stored, name);
+    if (pending ? stamp < engine::StampOf(pending_, name) : value == SettingIn(stored_, name)) {
+      continue;
+    }
+    // The stored value may come from an earlier command on a node whose clock is ahead. A command
+    // that is still unanswered may take effect now, so it follows that value whatever the clocks
+    // say.
+    if (pending != value && unanswered_.contains(name)) {
+      engine::SetStamp(name, stamp + 1, &pending_);
+      submit_at_ns_ = 0;
+      continue;
+    }
     pending_.erase(name);
+    engine::EraseStamp(name, &pending_);
+    unanswered_.erase(name);
     Adopt(name, value.value_or(own));
   }
   stored_ = stored;
@@ -110,6 +132,7 @@ void PropagatedSettings::ReplyUpTo(int64_t deadline_ns) {
   for (; reply != replies_.end() && reply->deadline_ns <= deadline_ns; ++reply) {
     server_->replica().Reply(reply->lane, reply->ticket, "+OK\r\n");
   }
+  if (reply != replies_.begin()) unanswered_.clear();
   replies_.erase(replies_.begin(), reply);
 }
 

@@ -2,13 +2,15 @@
 // thread.
 //
 // No replicated result depends on these options, so CONFIG SET changes them here at once and never
-// fails for lack of a quorum. The value is then pending: it is proposed until it has been applied.
-// In force is the pending value, else the cluster's, else the one that this node started with.
+// fails for lack of a quorum. The value is then pending: it is proposed until it or a newer value
+// has been applied (engine/core/propagated_names.h). In force is the pending value, else the
+// cluster's, else the one that this node started with.
 #pragma once
 
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -35,9 +37,9 @@ class PropagatedSettings {
   // Before the replica starts. The server outlives the object, and the replica stops first.
   PropagatedSettings(Server* server, const engine::View& state, PutInForce put_in_force);
 
-  // CONFIG SET has changed these values on this node. True: they have been submitted, and its reply
-  // should wait. I/O role.
-  bool Propose(const engine::SettingValues& values);
+  // CONFIG SET has changed these values on this node. True, only if `can_wait`: they have been
+  // submitted, and the caller must use ReplyWhenApplied. I/O role.
+  bool Propose(const engine::SettingValues& values, bool can_wait);
   // Answers the ticket with OK once nothing is pending, no leader is known or kMaxReplyDelayNs have
   // passed. A connection waits for one reply at a time, so maxclients limits the tickets.
   void ReplyWhenApplied(replica::Lane lane, uint64_t ticket);
@@ -67,7 +69,9 @@ class PropagatedSettings {
   Mutex mutex_;
   engine::SettingValues at_start_ GUARDED_BY(mutex_);
   engine::SettingValues stored_ GUARDED_BY(mutex_);
-  engine::SettingValues pending_ GUARDED_BY(mutex_);
+  engine::SettingValues pending_ GUARDED_BY(mutex_);  // with stamps
+  // The pending options whose CONFIG SET has certainly not been answered yet.
+  std::set<std::string> unanswered_ GUARDED_BY(mutex_);
   std::vector<DelayedReply> replies_ GUARDED_BY(mutex_);
   int64_t submit_at_ns_ GUARDED_BY(mutex_) = 0;
   int64_t poll_at_ns_ GUARDED_BY(mutex_) = 0;
