@@ -36,4 +36,15 @@ std::string WithActualCause(std::string_view error, const ReplicaInfo& info) {
   return "CLUSTERDOWN this node is catching up with the cluster" + std::string(outcome);
 }
 
+ChangeResult WithActualCause(ChangeResult result, const Replica& replica) {
+  const std::string error = result.status.message();
+  const bool timed_out =
+      error.starts_with("no quorum in time;") || error.starts_with("no leader in time;");
+  if (timed_out && IsCatchingUp(replica.Info())) {
+    result.status = {Code::kUnavailable,
+                     "this node is catching up with the cluster" + error.substr(error.find(';'))};
+  }
+  return result;
+}
+
 }  // namespace metastore::replica

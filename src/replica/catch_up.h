@@ -25,5 +25,7 @@ bool IsFarBehind(const ReplicaInfo& info);
 // `error` is "CLUSTERDOWN no quorum...[; outcome]". Replaces the cause if the node is catching up.
 // Any other error is returned unchanged.
 std::string WithActualCause(std::string_view error, const ReplicaInfo& info);
+// The same for the result of a membership change.
+ChangeResult WithActualCause(ChangeResult result, const Replica& replica);
 
 }  // namespace metastore::replica

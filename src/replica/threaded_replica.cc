@@ -10,6 +10,7 @@
 #include "base/strand.h"
 #include "machine/evict/usage_exchange.h"
 #include "replica/backup_service.h"
+#include "replica/catch_up.h"
 #include "replica/jobs/all_jobs.h"
 #include "replica/jobs/job_thread.h"
 #include "replica/peers/peer_calls.h"
@@ -185,7 +186,10 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
     return worker_.disk_nearly_full() || role_.majority_nearly_full();
   }
   void ChangeMembership(MembershipChange change, ChangeDone done) override {
-    role_.ChangeMembership(std::move(change), std::move(done));
+    role_.ChangeMembership(std::move(change),
+                           [this, done = std::move(done)](const ChangeResult& result) {
+                             done(WithActualCause(result, *this));
+                           });
   }
   void ChangeOptions(const OptionChanges& changes) override {
     if (changes.active_expire) active_expire_.store(*changes.active_expire);

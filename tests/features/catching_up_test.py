@@ -2,7 +2,9 @@
 
 import http.client
 import json
+import os
 import random
+import signal
 import unittest
 
 from differential import Connection
@@ -10,6 +12,7 @@ from servers import HOST, Servers, ask
 from waiting import until
 
 WAIT_S = 120
+FLAGS = "--log-retain 0 --log-flush 1mb --snapshot-rate 16kb --request-timeout 300".split()
 
 
 def get(node, path):
@@ -36,12 +39,7 @@ class CatchingUpTest(unittest.TestCase):
         """An election on a loaded machine can change any single answer, so this asks again."""
         until(lambda: wanted in str(probe()), explain=probe)
 
-    def test_errors_probes_and_status_name_the_cause(self):
-        servers = self.enterContext(Servers())
-        flags = "--log-retain 0 --log-flush 1mb --snapshot-rate 16kb --request-timeout 300"
-        *others, late = servers.metastore(3, "node", flags.split())
-        last_entry = int(self.raft(late, "log_last"))
-        servers.kill(late)
+    def truncate_logs(self, others, last_entry):
         value = random.Random(1).randbytes(1 << 20)
 
         def write_and_check_truncation():
@@ -51,6 +49,29 @@ class CatchingUpTest(unittest.TestCase):
             return all(int(self.raft(node, "log_first")) > last_entry + 10 for node in others)
 
         until(write_and_check_truncation)
+
+    def test_a_membership_change_names_the_cause(self):
+        servers = self.enterContext(Servers())
+        *others, late = servers.metastore(3, "node", FLAGS)
+        self.wait(lambda: ask(late.port, "EXISTS k"), ":0")
+        # A node that restarted would refuse the command, because it cannot check permissions.
+        os.kill(late.process.pid, signal.SIGSTOP)
+        try:
+            self.wait(lambda: ask(others[0].port, "SET k v"), "+OK")
+            self.wait(lambda: self.raft(others[0], "leader") in ("1", "2"), "True")
+            self.truncate_logs(others, int(self.raft(others[0], "log_last")) + 20)
+        finally:
+            os.kill(late.process.pid, signal.SIGCONT)
+        self.wait(lambda: get(late, "/-/ready"), "not ready: catching up")
+        self.wait(lambda: ask(late.port, "RAFT TRANSFER 3"), "ERR this node is catching up")
+
+    def test_errors_probes_and_status_name_the_cause(self):
+        servers = self.enterContext(Servers())
+        *others, late = servers.metastore(3, "node", FLAGS)
+        last_entry = int(self.raft(late, "log_last"))
+        servers.kill(late)
+        self.truncate_logs(others, last_entry)
+
         late = servers.restart(late)
         cause = "CLUSTERDOWN this node is catching up with the cluster"
         self.wait(lambda: ask(late.port, "STRLEN k"), cause)
