@@ -6,6 +6,7 @@
 
 #include "commands/core/categories.h"
 #include "commands/core/command_table.h"
+#include "config/inert_options.h"
 #include "config/options.h"
 #include "server/commands/command_syntax.h"
 
@@ -81,8 +82,17 @@ void PrintOptions() {
   std::cout
       << "\n## Redis options with fixed values\n\n| Option | Value | Reason |\n|---|---|---|\n";
   for (const FixedOption& option : FixedOptions()) {
+    if (FindInertOption(option.name) != nullptr) continue;
     std::cout << "| `" << option.name << "` | `" << OrQuotes(option.value) << "` | "
               << Cell(option.why) << " |\n";
+  }
+  std::cout << "\n## Redis options without effect\n\n"
+               "`CONFIG SET` accepts these options, and `CONFIG GET` shows their values until the "
+               "node restarts.\n\n| Option | Default |\n|---|---|\n";
+  for (const InertOption& option : InertOptions()) {
+    std::cout << "| `" << option.name << "`";
+    if (!option.alias.empty()) std::cout << ", `" << option.alias << "`";
+    std::cout << " | `" << option.default_value << "` |\n";
   }
 }
 
