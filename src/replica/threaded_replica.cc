@@ -11,6 +11,7 @@
 #include "machine/evict/usage_exchange.h"
 #include "replica/backup_service.h"
 #include "replica/catch_up.h"
+#include "replica/freshness_probe.h"
 #include "replica/jobs/all_jobs.h"
 #include "replica/jobs/job_thread.h"
 #include "replica/peers/peer_calls.h"
@@ -212,7 +213,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
     CHECK(!running_);
     RETURN_IF_ERROR(role_.Start(log_, *engine_->NewView(0),
                                 std::bind_front(&engine::LogStore::PutRecord, log_)));
-    recovered_at_ = std::max(apply_role_.shown(), options_.driver.raft.hard_state.commit_index);
+    freshness_probe_.Start(options_.driver.raft.hard_state.commit_index);
     running_ = true;
     worker_.Start();
     log_role_.Start();
@@ -310,26 +311,6 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
     return options;
   }
 
-  PeerCalls::Options MakePeerCallOptions() {
-    PeerCalls::Options options;
-    options.first_call = options_.driver.seed;
-    options.post = [this](std::function<void()> work) { Post(std::move(work)); };
-    options.reachable_peers = [this] {
-      std::set<raft::NodeId> peers;
-      if (interest().machine_version() < engine::kBoundedWork) return peers;
-      for (const PeerInfo& peer : role_.Info().peers) {
-        if (peer.linked_since_ms > 0) peers.insert(peer.id);
-      }
-      return peers;
-    };
-    options.send = [this](raft::NodeId to, std::string_view body) {
-      // Heartbeats must not queue behind it.
-      transport_->Send(to, wire::Channel::kAppend,
-                       wire::MakeFrame(wire::FrameType::kPeerCall, body));
-    };
-    return options;
-  }
-
   // --- raft role -------------------------------------------------------------------------------
   void RouteFrames() {
     using enum wire::FrameType;
@@ -347,8 +328,6 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
     peers.Handle({kKeyUses}, [this](auto from, auto& frame) {
       return usage_exchange_.OnFrame(from, frame.body, role_.now_ns() / 1'000'000);
     });
-    peers.Handle({kPeerCall},
-                 [this](auto from, auto& frame) { return peer_calls_.OnFrame(from, frame.body); });
     peers.Handle({kScripts},
                  [this](auto from, auto& frame) { return scripts_.OnFrame(from, frame.body); });
   }
@@ -386,20 +365,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
       usage_exchange_.OnTick(node.membership(), interest().machine_version(), now_ns / 1'000'000);
     }
     if (const auto flushed = backups_.PollLogHold(now_ns)) OnFlushed(*flushed);
-    ConfirmFreshness(now_ns);
-  }
-
-  void ConfirmFreshness(int64_t now_ns) {
-    if (recovered_at_ != 0 && apply_role_.shown() >= recovered_at_) {
-      recovered_at_ = 0;
-      freshness().set_recovered();
-    }
-    if (!freshness().Ask(now_ns)) return;
-    const std::optional<raft::Index> index = role_.gate().ReadIndex();
-    if (index && apply_role_.readable() >= *index) return freshness().OnAnswer(now_ns, true);
-    RequestOwnRead([this, now_ns](const ReadPermission& answer) {
-      freshness().OnAnswer(now_ns, answer.granted);
-    });
+    freshness_probe_.OnTurn(now_ns);
   }
 
   void SendKeyUses(raft::NodeId to, std::string_view body) {
@@ -541,7 +507,13 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   Strand<RaftEvent> raft_;
   RaftRole role_{options_, clock_, transport_, this, &interest().sentinels()};
   ReplyRouter& replies_ = role_.replies();
-  PeerCalls peer_calls_{MakePeerCallOptions(), clock_};
+  PeerCalls peer_calls_{{.first_call = options_.driver.seed,
+                         .post = [this](auto work) { Post(std::move(work)); },
+                         .info = [this] { return role_.Info(); },
+                         .interest = &interest()},
+                        clock_,
+                        transport_,
+                        &role_.peers()};
   LogRole log_role_;
   ApplyRole apply_role_;
   Worker worker_;
@@ -566,7 +538,8 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
       transport_, &worker_, options_.directory + "/snapshot/in",
       [this](const auto& snapshot) { return driver().OnSnapshotReceived(snapshot); }};
   int64_t last_usage_ns_ = 0;
-  raft::Index recovered_at_ = 0;  // see Freshness::recovered; 0: never, or already
+  FreshnessProbe freshness_probe_{&freshness(), &role_.gate(), &apply_role_,
+                                  [this](auto done) { RequestOwnRead(std::move(done)); }};
 
   std::atomic<raft::Index> answered_{0};  // covers every write whose reply has left apply
   std::atomic<bool> active_expire_;

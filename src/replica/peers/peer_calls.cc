@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "replica/peers/peer_router.h"
 
 namespace metastore::replica {
 namespace {
@@ -22,8 +23,15 @@ std::string CallFrame(char kind, uint64_t call, std::string_view bytes) {
 }  // namespace
 
 // Halving the first number keeps the counter from wrapping around.
-PeerCalls::PeerCalls(Options options, const Clock* clock)
-    : options_(std::move(options)), clock_(clock), next_call_(options_.first_call / 2) {}
+PeerCalls::PeerCalls(Options options, const Clock* clock, Transport* transport, PeerRouter* router)
+    : options_(std::move(options)),
+      clock_(clock),
+      transport_(transport),
+      next_call_(options_.first_call / 2) {
+  router->Handle({wire::FrameType::kPeerCall}, [this](raft::NodeId from, const wire::Frame& frame) {
+    return OnFrame(from, frame.body);
+  });
+}
 
 void PeerCalls::Start(Responder responder) {
   thread_ = std::thread([this, responder = std::move(responder)] { Respond(responder); });
@@ -45,14 +53,28 @@ bool PeerCalls::Call(std::string request, Done done) {
   return true;
 }
 
+std::set<raft::NodeId> PeerCalls::ReachablePeers() const {
+  std::set<raft::NodeId> peers;
+  if (options_.interest->machine_version() < engine::kBoundedWork) return peers;
+  for (const PeerInfo& peer : options_.info().peers) {
+    if (peer.linked_since_ms > 0) peers.insert(peer.id);
+  }
+  return peers;
+}
+
+void PeerCalls::Send(raft::NodeId to, std::string_view frame) {
+  // Heartbeats must not queue behind it.
+  transport_->Send(to, wire::Channel::kAppend, wire::MakeFrame(wire::FrameType::kPeerCall, frame));
+}
+
 void PeerCalls::Begin(std::string_view request, Done done) {
   const uint64_t number = next_call_++;
   OpenCall& call = open_[number];
   call.deadline_ns = clock_->BootNs() + kTimeoutNs;
-  call.awaited = options_.reachable_peers();
+  call.awaited = ReachablePeers();
   call.done = std::move(done);
   const std::string frame = CallFrame(kCallRequest, number, request);
-  for (const raft::NodeId peer : call.awaited) options_.send(peer, frame);
+  for (const raft::NodeId peer : call.awaited) Send(peer, frame);
   if (call.awaited.empty()) Finish(number);
 }
 
@@ -97,7 +119,7 @@ void PeerCalls::Respond(const Responder& responder) {
       if (clock_->BootNs() >= request.deadline_ns) continue;  // the caller has given up
       options_.post([this, to = request.from,
                      frame = CallFrame(kCallAnswer, request.call, responder(request.bytes))] {
-        options_.send(to, frame);
+        Send(to, frame);
       });
     }
   }

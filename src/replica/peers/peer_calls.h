@@ -18,8 +18,12 @@
 #include "base/clock.h"
 #include "base/mailbox.h"
 #include "raft/types.h"
+#include "replica/replica.h"
 
 namespace metastore::replica {
+
+class PeerRouter;  // replica/peers/peer_router.h
+class Transport;   // replica/peers/transport.h
 
 class PeerCalls {
  public:
@@ -38,12 +42,12 @@ class PeerCalls {
     // Differs between runs, so that an answer to an earlier run is not taken for this one's.
     uint64_t first_call = 0;
     std::function<void(std::function<void()>)> post;  // runs work in the raft role; any thread
-    std::function<std::set<raft::NodeId>()> reachable_peers;         // raft role
-    std::function<void(raft::NodeId, std::string_view frame)> send;  // raft role
+    std::function<ReplicaInfo()> info;                // names the linked peers
+    const engine::Interest* interest = nullptr;       // has the cluster's version
   };
 
-  // The clock outlives the object.
-  PeerCalls(Options options, const Clock* clock);
+  // Registers its frames with the router. The pointers outlive the object.
+  PeerCalls(Options options, const Clock* clock, Transport* transport, PeerRouter* router);
   ~PeerCalls() { Stop(); }
 
   // --- main thread -----------------------------------------------------------------------------
@@ -57,8 +61,6 @@ class PeerCalls {
   bool Call(std::string request, Done done);
 
   // --- raft role -------------------------------------------------------------------------------
-  // False: the frame is malformed.
-  bool OnFrame(raft::NodeId from, std::string_view frame);
   void OnTurn(int64_t now_ns);
 
  private:
@@ -75,12 +77,17 @@ class PeerCalls {
     std::string bytes;
   };
 
+  // False: the frame is malformed.
+  bool OnFrame(raft::NodeId from, std::string_view frame);
+  std::set<raft::NodeId> ReachablePeers() const;
+  void Send(raft::NodeId to, std::string_view frame);
   void Begin(std::string_view request, Done done);
   void Finish(uint64_t call);
   void Respond(const Responder& responder);
 
   const Options options_;
   const Clock* const clock_;
+  Transport* const transport_;
   std::atomic<size_t> calls_in_flight_{0};
   std::atomic<size_t> requests_waiting_{0};
   Mailbox<Request> requests_;
