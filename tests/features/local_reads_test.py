@@ -9,6 +9,7 @@ import http.client
 import json
 import os
 import pathlib
+import re
 import signal
 import time
 import unittest
@@ -54,6 +55,11 @@ def request(node, target, method="GET", body=None, **headers):
         link.request(method, target, body, {k.replace("_", "-"): v for k, v in headers.items()})
         response = link.getresponse()
         return response.status, response.read().decode(), response.headers
+
+
+def exported_staleness_ms(node):
+    text = request(node, "/-/metrics")[1]
+    return round(1000 * float(re.search(r"^metastore_raft_staleness_seconds (.*)", text, re.M)[1]))
 
 
 class LocalReads(unittest.TestCase):
@@ -194,6 +200,7 @@ class LocalReads(unittest.TestCase):
         self.assertIsNone(local(["EVAL_RO", slow, 1, "brief"]))
         elapsed_ms = int((time.monotonic() - cut) * 1000)
         self.assertGreaterEqual(local.staleness_ms(), elapsed_ms)
+        self.assertTrue(elapsed_ms <= exported_staleness_ms(learner) <= local.staleness_ms())
         bounded = self.connect(learner, f"{LOCAL} MAXSTALENESS {elapsed_ms}")
         self.assert_refused(bounded, "GET key")
         until(lambda: "staleness bound" in request(learner, "/-/keys/key?max_staleness_ms=1")[1])

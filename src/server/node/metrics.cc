@@ -13,6 +13,7 @@
 #include "machine/evict/node_state.h"
 #include "machine/feature.h"
 #include "replica/jobs/board.h"
+#include "server/consistency/local_reads.h"
 #include "server/node/overview.h"
 
 namespace metastore::server {
@@ -153,6 +154,13 @@ void ReplicationMetrics(const Overview& overview, Text& text) {
   }
 }
 
+void StalenessMetric(std::optional<int64_t> staleness_ms, Text& text) {
+  text.Type("raft_staleness_seconds", "gauge",
+            "Upper bound on the staleness of local reads; -1: unknown.");
+  text.Sample("raft_staleness_seconds", "",
+              staleness_ms ? static_cast<double>(*staleness_ms) / 1e3 : -1.0);
+}
+
 void SnapshotMetrics(const replica::ReplicaInfo& raft, Text& text) {
   text.Counter("raft_snapshots_failed_total", "Outgoing snapshots that failed or were cancelled.",
                raft.snapshots_failed);
@@ -260,6 +268,7 @@ std::string MetricsText(Server& server) {
   text.Gauge("raft_applied_index", "Highest applied index.", raft.applied_index);
   text.Gauge("raft_apply_lag", "Committed entries not yet applied.",
              raft.commit_index - std::min(raft.applied_index, raft.commit_index));
+  StalenessMetric(StalenessMs(server), text);
   text.Gauge("raft_log_first_index", "First index of the log.", raft.log_first);
   text.Gauge("raft_log_last_index", "Last index of the log.", raft.log_last);
   text.Gauge("raft_pending_batches", "Batches not yet answered.", raft.pending_batches);
