@@ -99,9 +99,15 @@ class SentinelPortTest(Nodes):
         self.assertEqual(self.ask(port, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "orders"),
                          [servers.HOST, str(node.port)])
         for command in ("GET k", "SET k v", "FLUSHALL", "ONCE t SET k v", "REPLICAOF NO ONE",
-                        f"MIGRATE {servers.HOST} {node.port} k 0 1000"):
+                        "SLAVEOF NO ONE", f"MIGRATE {servers.HOST} {node.port} k 0 1000"):
             self.assertIn("not available on the Sentinel port", servers.ask(port, command))
         self.assertEqual(self.ask(node.port, "INFO")["redis_mode"], "cluster")
+
+    def test_it_refuses_monitor_which_would_show_the_data_of_the_redis_port(self):
+        node, port = self.with_sentinel_port(*self.servers.metastore(1))
+        with self.assertRaisesRegex(redis.ResponseError, "'monitor' is not available on the Sent"):
+            self.ask(port, "MONITOR")
+        self.assertEqual(self.ask(node.port, "MONITOR"), "OK")
 
     def test_it_requires_the_password(self):
         node, port = self.with_sentinel_port(*self.servers.metastore(1))

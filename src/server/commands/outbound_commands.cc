@@ -20,12 +20,6 @@ constexpr size_t kMigrateKey = 3;
 constexpr size_t kFirstMigrateOption = 6;
 
 Status RunOutbound(LocalContext& ctx, Service::Queue queue, Service::Command command) {
-  // These commands read and write data, although their handlers are local.
-  if (ctx.session().by_sentinel_port) {
-    return Custom(
-        "ERR this command is not available on the Sentinel port; connect to the address that "
-        "SENTINEL GET-MASTER-ADDR-BY-NAME returns");
-  }
   Service* service = ctx.server().outbound;
   if (service == nullptr) return Custom("ERR this node cannot connect to other servers");
   ctx.AnswerLater([service, queue, command = std::move(command)](

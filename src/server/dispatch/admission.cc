@@ -7,6 +7,7 @@
 #include "commands/core/keys.h"
 #include "machine/coordination/prefix.h"
 #include "server/dispatch/local_access.h"
+#include "server/intake/sentinel_port.h"
 #include "server/session/open_transactions.h"
 
 namespace metastore::server {
@@ -84,10 +85,8 @@ const Command* Admission::Find(Session* session, Args args, Status* refusal) con
     *refusal = errors::Custom(kDebugDisabledError);
   } else if ((spec.flags & commands::kNeedsCluster) != 0 && !limits_->cluster_enabled) {
     *refusal = errors::Custom("ERR This instance has cluster support disabled");
-  } else if (session->by_sentinel_port && (handler.read != nullptr || handler.write != nullptr)) {
-    *refusal = errors::Custom("ERR '" + command->full_name +
-                              "' is not available on the Sentinel port; connect to the address "
-                              "that SENTINEL GET-MASTER-ADDR-BY-NAME returns");
+  } else if (session->by_sentinel_port && !(*refusal = CheckOnSentinelPort(*command)).ok()) {
+    // The refusal names the port to use.
   } else if (session->monitor && (handler.read != nullptr || handler.write != nullptr)) {
     *refusal = errors::Custom("ERR Replica can't interact with the keyspace");
   } else if (!MayRunWhileSubscribed(*session, *command)) {
