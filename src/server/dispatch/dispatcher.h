@@ -11,7 +11,9 @@
 //
 // Here is the order of a session's commands and that of a turn. What is under way belongs to
 // others: Batches has what runs in the log, Reads what runs on a View, Waits the clients that wait
-// for keys, OpenTransactions what is queued behind MULTI. Executor calls the handlers.
+// for keys, OpenTransactions what is queued behind MULTI. Executor calls the handlers, and
+// BatchReplies distributes what the log answers. dispatcher.cc has the turn,
+// intake/routing.cc the route of a command, and intake/transactions.cc MULTI and EXEC.
 // No libevent, no socket, no thread: tests drive it by hand. io role.
 #pragma once
 
@@ -24,6 +26,7 @@
 
 #include "base/shared_total.h"
 #include "server/dispatch/admission.h"
+#include "server/dispatch/batch_replies.h"
 #include "server/dispatch/batches.h"
 #include "server/dispatch/eviction_gate.h"
 #include "server/dispatch/executor.h"
@@ -50,12 +53,6 @@ inline constexpr uint32_t kMaxReadsQueued = 256;
 inline constexpr size_t kMaxSlots = 16 << 10;
 // What events may put into outputs, which may be those of many clients, before these are sent.
 inline constexpr size_t kMaxEventOutputBytes = 16 << 20;
-
-inline constexpr std::string_view kNotAppliedError =
-    "CLUSTERDOWN no quorum within the request timeout; the command was not applied";
-inline constexpr std::string_view kUnknownOutcomeError =
-    "UNKNOWNOUTCOME no answer within the request timeout; the command may have been applied or may "
-    "still be";
 
 class Dispatcher {
  public:
@@ -146,6 +143,11 @@ class Dispatcher {
   // What is replied to a command that may not run. It breaks an open transaction, and an EXEC, as
   // one with arguments, ends it.
   Status Refuse(Session* session, std::string_view name, const Status& refusal);
+  // The command is not taken before the session has nothing of that kind in flight.
+  static bool Postpone(Session* session, Session::WaitsFor what) {
+    session->waits_for = what;
+    return false;
+  }
   // The command is not taken while CLIENT PAUSE holds.
   bool HoldBack(Session* session);
   bool AwaitsEviction() { return eviction_.HoldsWrites(batches_.counted_bytes(), turn_.boot_ns()); }
@@ -170,8 +172,8 @@ class Dispatcher {
   void AddToBatch(Session* session, const Command* command, commands::Args args, bool read,
                   bool track);
   void AddToBatch(Session* session, const Command* exec, Transaction* transaction, bool track);
-  // What has run with an EXEC, by its reply.
-  void CountQueued(const Batches::Target& exec, std::string_view reply);
+  // Notes the command's keys in the target while the key profile is active.
+  void Profile(const Command& command, commands::Args args, Batches::Target* target);
   // To the clients in MONITOR mode.
   void Show(const Session& session, const Command& command, commands::Args args);
   void AddRead(Session* session, const Command* command, commands::Args args, bool track);
@@ -180,9 +182,6 @@ class Dispatcher {
 
   // What the node itself answers to a command, in its place among the session's replies.
   void Answer(Session* session, std::string_view reply);
-  // The answer to a command that was in the log. `whole`: null, or the string that consists of it.
-  void Answer(const Batches::Target& target, const replica::BatchReply& batch,
-              std::string_view reply, std::string* whole);
 
   Server* const server_;
   const replica::Lane lane_;
@@ -213,6 +212,7 @@ class Dispatcher {
   Executor executor_;
   Waits waits_;
   Reads reads_;
+  BatchReplies batch_replies_;
   std::vector<EventListener*> listeners_;
 };
 

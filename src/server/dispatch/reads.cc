@@ -22,11 +22,13 @@ constexpr size_t kKeptGroupBytes = 256 << 10;
 
 }  // namespace
 
-Reads::Reads(Server* server, replica::Lane lane, const TurnClock* turn, GroupCommit* group_commit,
-             LoopSessions* sessions, Waits* waits, Executor* executor, LoopStats* stats)
+Reads::Reads(Server* server, replica::Lane lane, const Limits* limits, const TurnClock* turn,
+             GroupCommit* group_commit, LoopSessions* sessions, Waits* waits, Executor* executor,
+             LoopStats* stats)
     : server_(server),
       replica_(&server->replica()),
       lane_(lane),
+      limits_(limits),
       turn_(turn),
       group_commit_(group_commit),
       sessions_(sessions),
@@ -39,6 +41,7 @@ Reads::Reads(Server* server, replica::Lane lane, const TurnClock* turn, GroupCom
       seeds_(static_cast<uint64_t>(server->clock().BootNs()) + lane) {}
 
 void Reads::Add(QueuedRead read, commands::Args args) {
+  read.max_staleness = AcceptedStaleness(*read.session, *read.command->spec, *limits_);
   read.seed = seeds_.Next();
   read.time_ticket = time_requested_ + 1;
   next_.Add(read, args, turn_->boot_ns());

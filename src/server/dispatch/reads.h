@@ -42,10 +42,11 @@ inline constexpr std::string_view kReadRefusedError =
 class Reads {
  public:
   // The pointers outlive the object.
-  Reads(Server* server, replica::Lane lane, const TurnClock* turn, GroupCommit* group_commit,
-        LoopSessions* sessions, Waits* waits, Executor* executor, LoopStats* stats);
+  Reads(Server* server, replica::Lane lane, const Limits* limits, const TurnClock* turn,
+        GroupCommit* group_commit, LoopSessions* sessions, Waits* waits, Executor* executor,
+        LoopStats* stats);
 
-  // The arguments are copied.
+  // The arguments are copied. The read gets the consistency that its session has chosen.
   void Add(QueuedRead read, commands::Args args);
   // Runs the reads of the turn, or asks for permission, and goes on with large replies.
   void EndOfTurn();
@@ -99,6 +100,7 @@ class Reads {
   Server* const server_;
   replica::Replica* const replica_;
   const replica::Lane lane_;
+  const Limits* const limits_;
   const TurnClock* const turn_;
   GroupCommit* const group_commit_;
   LoopSessions* const sessions_;

@@ -1,4 +1,4 @@
-#include "server/dispatch/write_pause.h"
+#include "server/intake/write_pause.h"
 
 #include <algorithm>
 #include <optional>

@@ -1,0 +1,162 @@
+#include "server/dispatch/batch_replies.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "base/check.h"
+#include "machine/reply_keeper.h"
+#include "replica/catch_up.h"
+#include "resp/value.h"
+#include "resp/writer.h"
+
+namespace metastore::server {
+namespace {
+
+using replica::BatchOutcome;
+
+// The reply, with the parts that are on disk in place of their placeholders.
+OutputBuffer WithSpilledParts(const replica::BatchReply& batch, std::string_view reply,
+                              bool is_transaction) {
+  OutputBuffer parts;
+  std::string_view rest = reply;
+  const bool has_elements = is_transaction && EnterReplies(&rest);
+  parts.Append(reply.substr(0, reply.size() - rest.size()));
+  while (!rest.empty()) {
+    const std::string_view value =
+        has_elements ? resp::TakeEncoded(&rest) : std::exchange(rest, {});
+    if (std::shared_ptr<const SpilledBytes> spilled = replica::FindSpilled(batch, value)) {
+      parts.Append(std::move(spilled));
+    } else {
+      parts.Append(value);
+    }
+  }
+  return parts;
+}
+
+// For a command that was slow in the log, or had a large reply there.
+void AddToLogs(Server* server, const Session& session, commands::SlowCommand command) {
+  if (command.ns >= server->slow_log().threshold()) server->slow_log().Add(session, command);
+  if (command.reply_bytes < server->large_replies().threshold()) return;
+  command.ns = command.reply_bytes;
+  server->large_replies().Add(session, std::move(command));
+}
+
+// For a reply that is a single value. Whoever timed out did not know whether the node is only
+// behind.
+void NameActualCause(const replica::Replica& replica, replica::BatchReply* reply) {
+  const std::string_view line = reply->bytes;
+  if (!line.starts_with("-CLUSTERDOWN ")) return;
+  const std::string_view error = line.substr(1, line.find('\r') - 1);
+  reply->bytes = "-" + replica::WithActualCause(error, replica.Info()) + "\r\n";
+  if (!reply->ends.empty()) reply->ends[0].at = reply->bytes.size();
+}
+
+}  // namespace
+
+void BatchReplies::Handle(replica::BatchReply reply) {
+  Batches::Batch& batch = batches_->Find(reply.ticket);
+  if (batches_->Settle(&batch, reply.outcome)) return;
+  executor_->CountCalls(reply.script_calls);
+  const size_t count = batch.targets.size();
+  const bool applied = reply.outcome == BatchOutcome::kApplied;
+  if (applied) {
+    if (reply.ends.size() != count) {
+      // ACL LOAD submits a command for each user, and takes the reply of the first.
+      CHECK(count == 1 && batch.targets[0].command->spec->handler.local != nullptr);
+      reply.bytes.resize(reply.ends[0].at);
+      reply.slow.clear();
+    }
+  } else {
+    // It is the reply to each of them.
+    reply.bytes.clear();
+    resp::Writer(&reply.bytes, 2)
+        .Error(reply.outcome == BatchOutcome::kNotApplied ? kNotAppliedError
+                                                          : kUnknownOutcomeError);
+  }
+  if (!applied || (!batch.is_write && count == 1)) NameActualCause(server_->replica(), &reply);
+  const auto elapsed_ns =
+      static_cast<uint64_t>(std::max<int64_t>(0, turn_->boot_ns() - batch.start_ns));
+  for (replica::BatchReply::Slow& slow : reply.slow) {
+    const Batches::Target& target = batch.targets[slow.item];
+    if (IsTry(*target.session, target.slot)) continue;
+    AddToLogs(server_, *target.session, std::move(slow.command));
+  }
+  size_t begin = 0;
+  for (uint32_t i = 0; i < count; ++i) {
+    const Batches::Target& target = batch.targets[i];
+    Session* session = target.session;
+    std::string_view bytes = reply.bytes;
+    if (applied) {
+      const size_t end = reply.ends[i].at;
+      CHECK_GE(end, begin);
+      CHECK_LE(end, reply.bytes.size());
+      bytes = bytes.substr(begin, end - begin);
+      begin = end;
+    }
+    const int64_t ran_ns = applied ? reply.ends[i].ns : 0;
+    if (IsTry(*session, target.slot)) {
+      Waits::TryTook(session, ran_ns);
+    } else {
+      stats_->Count(*target.command, target.argc, bytes);
+      if (applied) {
+        stats_->command(target.command->index).Took(static_cast<uint64_t>(ran_ns));
+        server_->Ran(*target.command, ran_ns);
+        if (target.profiled) server_->key_profile().Record(*target.profiled, ran_ns, bytes.size());
+      }
+    }
+    if (target.asked != nullptr) {
+      target.asked->ns = static_cast<int64_t>(elapsed_ns);
+      target.asked->reply_bytes = static_cast<int64_t>(bytes.size());
+      AddToLogs(server_, *session, std::move(*target.asked));
+    }
+    if (!target.queued.empty()) CountQueued(target, bytes);
+    batches_->Answered(target);
+    if (applied && reply.ends[i].wakes && !bytes.empty()) presence_->AwaitRounds(session);
+    Answer(target, reply, bytes, count == 1 ? &reply.bytes : nullptr);
+    sessions_->Release(session);
+  }
+  if (batch.is_write) {
+    stats_->write_latency.Record(elapsed_ns / 1000, count);
+    server_->replica().latency_events().Took(LatencyEvent::kCommit,
+                                             static_cast<int64_t>(elapsed_ns), server_->clock());
+  }
+  batches_->Answered(&batch);
+}
+
+void BatchReplies::CountQueued(const Batches::Target& exec, std::string_view reply) {
+  if (!EnterReplies(&reply)) return;
+  for (const Batches::Target::Queued& queued : exec.queued) {
+    stats_->Count(*queued.command, queued.argc, resp::TakeEncoded(&reply));
+  }
+}
+
+void BatchReplies::Answer(const Batches::Target& target, const replica::BatchReply& batch,
+                          std::string_view reply, std::string* whole) {
+  Session* session = target.session;
+  if (IsTry(*session, target.slot) && waits_->TryEnded(session, batch.outcome, reply)) {
+    if (session->waiter != nullptr) group_commit_->Gone(&session->pace);
+    return;
+  }
+  group_commit_->Answered(&session->pace);
+  if (session->closed()) return;
+  std::string joined;
+  if (session->transaction != nullptr && session->transaction->ExecutesAt(target.slot)) {
+    joined = executor_->FinishTransaction(session, reply);
+    reply = joined;
+    whole = &joined;
+  }
+  if (!batch.spilled.empty()) {
+    session->Fill(target.slot, WithSpilledParts(batch, reply, !target.queued.empty()),
+                  target.after);
+  } else if (!target.after.empty()) {
+    session->Fill(target.slot, reply, target.after);
+  } else if (whole != nullptr && reply.size() >= OutputBuffer::kMoveBytes) {
+    session->Fill(target.slot, std::move(*whole));
+  } else {
+    session->Fill(target.slot, reply);
+  }
+  sessions_->MarkDirty(session);
+}
+
+}  // namespace metastore::server

@@ -1,0 +1,62 @@
+// BatchReplies: splits the replica's reply to a batch among the sessions whose commands were in it,
+// and records those commands in the statistics and the command logs. io role.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "server/dispatch/batches.h"
+#include "server/dispatch/executor.h"
+#include "server/dispatch/presence_reporter.h"
+#include "server/dispatch/waits.h"
+#include "server/node/server.h"
+#include "server/session/group_commit.h"
+#include "server/session/loop_sessions.h"
+#include "server/session/turn_clock.h"
+
+namespace metastore::server {
+
+inline constexpr std::string_view kNotAppliedError =
+    "CLUSTERDOWN no quorum within the request timeout; the command was not applied";
+inline constexpr std::string_view kUnknownOutcomeError =
+    "UNKNOWNOUTCOME no answer within the request timeout; the command may have been applied or may "
+    "still be";
+
+class BatchReplies {
+ public:
+  // The pointers outlive the object.
+  BatchReplies(Server* server, const TurnClock* turn, GroupCommit* group_commit,
+               LoopSessions* sessions, Batches* batches, PresenceReporter* presence, Waits* waits,
+               Executor* executor, LoopStats* stats)
+      : server_(server),
+        turn_(turn),
+        group_commit_(group_commit),
+        sessions_(sessions),
+        batches_(batches),
+        presence_(presence),
+        waits_(waits),
+        executor_(executor),
+        stats_(stats) {}
+
+  // The turn must have begun.
+  void Handle(replica::BatchReply reply);
+
+ private:
+  // Counts the commands that ran with an EXEC, by its reply.
+  void CountQueued(const Batches::Target& exec, std::string_view reply);
+  // `whole` is null, or a string that consists of `reply` and may be moved from.
+  void Answer(const Batches::Target& target, const replica::BatchReply& batch,
+              std::string_view reply, std::string* whole);
+
+  Server* const server_;
+  const TurnClock* const turn_;
+  GroupCommit* const group_commit_;
+  LoopSessions* const sessions_;
+  Batches* const batches_;
+  PresenceReporter* const presence_;
+  Waits* const waits_;
+  Executor* const executor_;
+  LoopStats* const stats_;
+};
+
+}  // namespace metastore::server
