@@ -171,7 +171,8 @@ TEST_F(MembershipFaultTest, AMovedNodeStartsAtItsNewAddressBeforeItHasHeardOfThe
 }
 
 TEST_F(MembershipFaultTest, AChangeBesideAnotherWaitsForItsEnd) {
-  Cluster cluster(5);
+  // The leader must stay in office while its followers are paused.
+  Cluster cluster(5, {"--election-timeout", "3000"});
   Found(cluster, {0, 1, 2});
   const int leader = Leader(cluster);
   ASSERT_GE(leader, 0);

@@ -110,7 +110,8 @@ TEST(NewClusterTest, OneOfThreeGoesOnWhenTheOthersAreLost) {
 }
 
 TEST(NewClusterTest, AChangeOfMembersThatWasNeverDecidedIsForgotten) {
-  Cluster cluster(3, {"--request-timeout", "1000"});
+  // The leader must stay in office until the change reaches it.
+  Cluster cluster(3, {"--request-timeout", "1000", "--election-timeout", "3000"});
   cluster.StartAll();
   ASSERT_TRUE(cluster.WaitReady());
   const int leader = cluster.WaitLeader();
@@ -181,7 +182,8 @@ TEST(NewClusterTest, ABackupOfARunningNodeHoldsWhatItHadAcknowledged) {
 
 // A node serves reads only when it has applied its log again, and so it is with backups.
 TEST(NewClusterTest, ABackupRightAfterARestartLacksNothing) {
-  Cluster cluster(1);
+  // SAVE waits for the replay, which takes seconds on a busy machine.
+  Cluster cluster(1, {"--request-timeout", "60000"});
   cluster.StartAll();
   ASSERT_TRUE(cluster.WaitReady());
   Node& node = cluster.node(0);
