@@ -3,6 +3,7 @@
 import socket
 import time
 
+import waiting
 from servers import HOST
 
 # A connection that makes no progress for this long hangs.
@@ -89,8 +90,4 @@ def info(node):
 
 
 def until(wanted, what, limit_s=STALL_S):
-    deadline = time.monotonic() + limit_s
-    while not (result := wanted()):
-        assert time.monotonic() < deadline, f"not within {limit_s} s: {what}"
-        time.sleep(0.05)
-    return result
+    return waiting.until(wanted, explain=lambda: what, patience_s=limit_s)

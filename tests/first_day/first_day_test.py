@@ -16,8 +16,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import redis
 
-from machines import BRIDGE, Machine, enter_private_network, until
+from machines import BRIDGE, Machine, enter_private_network
 from servers import ROOT, end_on_signals
+from waiting import until
 
 HOSTS = {"host1": "10.78.0.1", "host2": "10.78.0.2", "host3": "10.78.0.3"}
 KEYS = {f"key:{i}": str(i) for i in range(1000)}
@@ -54,7 +55,7 @@ class FirstDayTest(unittest.TestCase):
              "--dir", directory], stdout=subprocess.DEVNULL))
         self.cleanup.callback(source.kill)
         self.source = redis.Redis(BRIDGE, password="PASSWORD")
-        until(lambda: self.source.mset(KEYS), (redis.ConnectionError,))
+        until(lambda: self.source.mset(KEYS), ignoring=redis.ConnectionError)
         self.machines = {name: Machine(name, {**HOSTS, "redis1": BRIDGE}, DIRECTORY / "root",
                                        directory, self.cleanup) for name in HOSTS}
         for machine in self.machines.values():
@@ -72,7 +73,7 @@ class FirstDayTest(unittest.TestCase):
     def await_cluster(self):
         for name in HOSTS:
             until(lambda: self.node(name).dbsize() >= 0 and "backup_age_s" in
-                  self.node(name).info("diagnosis"), (redis.RedisError, ssl.SSLError))
+                  self.node(name).info("diagnosis"), ignoring=(redis.RedisError, ssl.SSLError))
 
     def prometheus(self, route):
         with self.http.open(f"http://{HOSTS['host3']}:9090/api/v1/{route}") as response:
@@ -107,7 +108,7 @@ class FirstDayTest(unittest.TestCase):
             redis.Redis(HOSTS["host1"], ssl=True, ssl_ca_certs=str(self.bundle / "ca.crt")).get("k")
 
         until(lambda: [target["health"] for target in self.prometheus("targets")["activeTargets"]]
-              == ["up"] * 3)
+              == ["up"] * 3, ignoring=OSError)
         self.assertTrue(self.prometheus("rules")["groups"])
 
         first = self.machines["host1"]
@@ -116,7 +117,8 @@ class FirstDayTest(unittest.TestCase):
         first.run("sudo metaStore check --from /var/lib/metastore/backup")
 
         first.run("sudo systemctl kill --signal=KILL metastore")
-        until(lambda: first.run("sudo systemctl show -P NRestarts metastore").stdout == "1\n")
+        until(lambda: first.run("sudo systemctl show -P NRestarts metastore").stdout == "1\n",
+              ignoring=subprocess.CalledProcessError)
         self.await_cluster()
         self.assertTrue(self.node("host1").config_rewrite())
 

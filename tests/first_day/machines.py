@@ -1,32 +1,19 @@
 """Boots copies of a Debian root with systemd-nspawn, on a bridge that has no route out."""
 
-import contextlib
 import os
 import pathlib
 import signal
 import subprocess
 import sys
-import time
+
+from waiting import until
 
 INSIDE = "METASTORE_TEST_FIRST_DAY"
 BRIDGE = "10.78.0.100"
-PATIENCE_S = 180
 
 
 def run(*command, **options):
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, **options).stdout
-
-
-def until(condition, errors=(OSError, subprocess.CalledProcessError)):
-    deadline = time.monotonic() + PATIENCE_S
-    while time.monotonic() < deadline:
-        with contextlib.suppress(*errors):
-            if result := condition():
-                return result
-        time.sleep(0.3)
-    result = condition()
-    assert result, "the condition never held"
-    return result
 
 
 def enter_private_network():
@@ -81,7 +68,7 @@ class Machine:
         for parent in systemd_cgroups():
             group = parent / f"first-day-{os.getpid()}-{name}"
             group.mkdir()
-            cleanup.callback(until, lambda group=group: remove_cgroup(group))
+            cleanup.callback(until, lambda group=group: remove_cgroup(group), ignoring=OSError)
             script += f"echo $$ >'{group}/cgroup.procs'; "
         self.process = subprocess.Popen(
             ["sh", "-ec", script + 'exec "$@"', "-", "systemd-nspawn", "--quiet", "--boot",
@@ -96,7 +83,7 @@ class Machine:
 
     def connect(self):
         until(lambda: self.run("systemctl is-active multi-user.target", user="root"),
-              (subprocess.CalledProcessError,))
+              ignoring=subprocess.CalledProcessError)
         self.run(f"ip address add {self.address}/24 dev host0; ip link set host0 up", user="root")
 
     def run(self, command, user="admin", check=True):
@@ -107,5 +94,6 @@ class Machine:
 
     def power_off(self):
         if self.process.poll() is None:
-            os.kill(int(until(self.init_pid)), signal.SIGKILL)
+            init = until(self.init_pid, ignoring=subprocess.CalledProcessError)
+            os.kill(int(init), signal.SIGKILL)
         self.process.wait()
