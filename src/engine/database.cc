@@ -20,6 +20,8 @@
 #include "engine/chained_memtable.h"
 #include "engine/hash_memtable.h"
 #include "engine/read_watch.h"
+#include "engine/reads/disk_wait.h"
+#include "engine/reads/table_files.h"
 #include "engine/rocks.h"
 #include "engine/tree_memtable.h"
 
@@ -56,7 +58,7 @@ rocksdb::Options DatabaseWideOptions(const DatabaseOptions& given) {
   SetCommonOptions(&options);
   options.create_if_missing = given.create;
   options.statistics = given.statistics;
-  if (given.env) options.env = given.env;
+  options.env = given.env != nullptr ? given.env : TableFilesEnv();
   options.sst_file_manager = NewFileManager(options.env);
   options.listeners.push_back(std::make_shared<StopOnError>());
   FlushGuard::Configure(&options);
@@ -180,7 +182,8 @@ void Database::Fail(const char* doing, const rocksdb::Status& status) const {
 
 bool Database::Get(const rocksdb::ReadOptions& options, Family family, std::string_view key,
                    std::string* value) const {
-  rocksdb::Status status = db_->Get(options, this->family(family), ToSlice(key), value);
+  rocksdb::Status status;
+  ReadFiles([&] { status = db_->Get(options, this->family(family), ToSlice(key), value); });
   if (status.ok()) return true;
   if (!status.IsNotFound()) [[unlikely]]
     Fail("reading", status);
@@ -192,44 +195,64 @@ class DatabaseIterator : public Iterator {
   DatabaseIterator(const Database* database, const rocksdb::Snapshot* snapshot, Family family,
                    std::string_view lower, std::string_view upper)
       : database_(database),
+        family_(family),
         lower_(lower),
         upper_(upper.empty() ? kStampKey : upper),
         lower_slice_(lower_),
         upper_slice_(upper_) {
-    rocksdb::ReadOptions options;
-    options.snapshot = snapshot;
-    options.iterate_lower_bound = &lower_slice_;
-    options.iterate_upper_bound = &upper_slice_;
-    const ReadWatch watch(&read_error_);
-    iterator_.reset(database->db()->NewIterator(options, database->family(family)));
+    options_.snapshot = snapshot;
+    options_.iterate_lower_bound = &lower_slice_;
+    options_.iterate_upper_bound = &upper_slice_;
+    ReadFiles([this] { Open(); });
   }
   bool Valid() const override { return valid_; }
   void Seek(std::string_view key) override {
-    const ReadWatch watch(&read_error_);
-    iterator_->Seek(ToSlice(key));
-    Check();
+    Move(nullptr, [this, key] { iterator_->Seek(ToSlice(key)); });
   }
   void SeekForPrev(std::string_view key) override {
-    const ReadWatch watch(&read_error_);
-    iterator_->SeekForPrev(ToSlice(key));
-    Check();
+    Move(nullptr, [this, key] { iterator_->SeekForPrev(ToSlice(key)); });
   }
   void Next() override {
-    CHECK(valid_);
-    const ReadWatch watch(&read_error_);
-    iterator_->Next();
-    Check();
+    Move(KeepPosition(), [this] { iterator_->Next(); });
   }
   void Prev() override {
-    CHECK(valid_);
-    const ReadWatch watch(&read_error_);
-    iterator_->Prev();
-    Check();
+    Move(KeepPosition(), [this] { iterator_->Prev(); });
   }
   std::string_view key() const override { return ToView(iterator_->key()); }
   std::string_view value() const override { return ToView(iterator_->value()); }
 
  private:
+  void Open() {
+    read_error_ = rocksdb::Status::OK();
+    const ReadWatch watch(&read_error_);
+    iterator_.reset(database_->db()->NewIterator(options_, database_->family(family_)));
+  }
+  const std::string* KeepPosition() {
+    CHECK(valid_);
+    if (DiskWait::current() != nullptr) position_ = key();
+    return &position_;
+  }
+  // A refused read leaves RocksDB's iterator in an undefined state, so a new one repeats the move,
+  // starting at the key `from` unless that is null.
+  template <class Function>
+  void Move(const std::string* from, const Function& move) {
+    ReadFiles(
+        [&] {
+          const ReadWatch watch(&read_error_);
+          move();
+        },
+        [&] {
+          Open();
+          const ReadWatch watch(&read_error_);
+          if (from != nullptr) {
+            iterator_->Seek(*from);
+            Check();
+            CHECK(valid_ && key() == *from);
+          }
+          move();
+        });
+    Check();
+  }
   void Check() {
     if (!read_error_.ok()) [[unlikely]]
       database_->Fail("iterating over", read_error_);
@@ -239,8 +262,11 @@ class DatabaseIterator : public Iterator {
   }
 
   const Database* database_;
+  const Family family_;
   std::string lower_, upper_;
   rocksdb::Slice lower_slice_, upper_slice_;
+  rocksdb::ReadOptions options_;
+  std::string position_;
   std::unique_ptr<rocksdb::Iterator> iterator_;
   bool valid_ = false;
   rocksdb::Status read_error_;

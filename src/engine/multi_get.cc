@@ -1,7 +1,6 @@
 #include "engine/multi_get.h"
 
 #include <rocksdb/db.h>
-#include <sys/resource.h>
 
 #include <algorithm>
 #include <thread>
@@ -9,6 +8,7 @@
 
 #include "base/check.h"
 #include "engine/database.h"
+#include "engine/reads/disk_wait.h"
 #include "engine/rocks.h"
 
 namespace metastore::engine {
@@ -25,13 +25,6 @@ constexpr size_t kEachFromMemory = 64;
 constexpr size_t kEachFromDisk = 2;
 constexpr size_t kMostValueBytes = kMostTogether * kSmallValueBytes;
 
-// From the disk, by this thread, ever; what the kernel had in memory does not count.
-size_t SectorsRead() {
-  rusage usage;
-  CHECK_EQ(getrusage(RUSAGE_THREAD, &usage), 0);
-  return static_cast<size_t>(usage.ru_inblock);
-}
-
 }  // namespace
 
 MultiGet::MultiGet(const Database* database, const rocksdb::ReadOptions& options, Family family,
@@ -40,6 +33,7 @@ MultiGet::MultiGet(const Database* database, const rocksdb::ReadOptions& options
       readers_(&database->readers()),
       options_(options),
       family_(family),
+      may_wait_(DiskWait::current() == nullptr),
       keys_(std::move(keys)) {
   options_.value_size_soft_limit = kMostValueBytes;
   Begin();
@@ -49,7 +43,7 @@ void MultiGet::Begin() {
   // The kernel's memory is read by as many threads as there are cores, which pays for many keys
   // only. Threads that wait for a disk can be more, with a few keys each.
   static const size_t other_cores = std::max(1u, std::thread::hardware_concurrency()) - 1;
-  const bool from_disk = readers_->from_disk.load(std::memory_order_relaxed);
+  const bool from_disk = may_wait_ && readers_->from_disk.load(std::memory_order_relaxed);
   together_ = readers_->together.load(std::memory_order_relaxed);
   count_ = std::min(together_, keys_.size() - begin_);
   each_ = from_disk ? kEachFromDisk : kEachFromMemory;
@@ -57,7 +51,7 @@ void MultiGet::Begin() {
   for (size_t i = 0; i < count_; ++i) slices_.push_back(ToSlice(keys_[begin_ + i]));
   values_ = std::vector<rocksdb::PinnableSlice>(count_);
   statuses_.assign(count_, rocksdb::Status::Aborted());  // which it is for what is not looked up
-  sectors_ = 0;
+  slow_reads_ = 0;
   bytes_ = 0;
   const size_t parts = (count_ + each_ - 1) / each_;
   work_.emplace(parts, [this](size_t part) { LookUp(part); });
@@ -69,13 +63,17 @@ void MultiGet::LookUp(size_t part) {
   if (bytes_ > kMostValueBytes) return;
   const size_t begin = part * each_;
   const size_t count = std::min(each_, count_ - begin);
-  const size_t sectors_before = SectorsRead();
+  const uint64_t slow_before = SlowReadsOfThread();
+  std::optional<ReadAttempt> attempt;
+  if (!may_wait_) attempt.emplace();
   database_->db()->MultiGet(options_, database_->family(family_), count, &slices_[begin],
                             &values_[begin], &statuses_[begin], /*sorted_input=*/true);
-  sectors_ += SectorsRead() - sectors_before;
+  slow_reads_ += SlowReadsOfThread() - slow_before;
+  const bool refused = attempt && attempt->refused();
+  if (refused) refused_ = true;
   for (size_t i = begin; i < begin + count; ++i) {
     bytes_ += values_[i].size();
-    if (values_[i].size() <= kSmallValueBytes) continue;
+    if (!refused && values_[i].size() <= kSmallValueBytes) continue;
     values_[i].Reset();
     statuses_[i] = rocksdb::Status::Aborted();
   }
@@ -84,8 +82,9 @@ void MultiGet::LookUp(size_t part) {
 void MultiGet::Finish(const std::function<void(size_t, std::optional<std::string>)>& visit) {
   for (;;) {
     readers_->crew.Finish(&*work_);
-    // A block has 8 sectors: about an eighth of the keys came from the disk.
-    readers_->from_disk.store(sectors_ > count_, std::memory_order_relaxed);
+    if (may_wait_) {
+      readers_->from_disk.store(slow_reads_ * kFewOf > count_, std::memory_order_relaxed);
+    }
     size_t left_out = 0;
     for (size_t i = 0; i < count_; ++i) {
       CHECK_MSG(!statuses_[i].IsCorruption() && !statuses_[i].IsIOError(),
@@ -95,13 +94,15 @@ void MultiGet::Finish(const std::function<void(size_t, std::optional<std::string
       } else if (statuses_[i].ok()) {
         visit(begin_ + i, values_[i].ToString());
       } else {
-        ++left_out;  // large, or in error, which Get will report
+        ++left_out;  // large, refused, or in error, which Get will report
       }
     }
     const bool pays = left_out * kFewOf <= count_;
-    readers_->together.store(
-        pays ? std::min(2 * together_, kMostTogether) : Readers::kLeastTogether,
-        std::memory_order_relaxed);
+    if (pays || !refused_) {
+      readers_->together.store(
+          pays ? std::min(2 * together_, kMostTogether) : Readers::kLeastTogether,
+          std::memory_order_relaxed);
+    }
     begin_ += count_;
     if (!pays || begin_ == keys_.size()) return;
     Begin();

@@ -23,7 +23,7 @@ class Database;
 // The threads that help all MultiGets, and what these have learnt from what they read last.
 struct Readers {
   // Threads that wait for a disk at once, beside the one that has the work.
-  static constexpr size_t kDiskReaders = 7;
+  static constexpr size_t kDiskReaders = 31;
   static constexpr size_t kLeastTogether = 2;
 
   Crew crew{"reader", kDiskReaders};
@@ -53,6 +53,7 @@ class MultiGet {
   Readers* const readers_;
   rocksdb::ReadOptions options_;
   const Family family_;
+  const bool may_wait_;  // false: the caller has a DiskWait, and keys on the disk are left out
   const std::vector<std::string_view> keys_;
   size_t begin_ = 0;
   size_t together_ = 0;  // keys of a go
@@ -61,7 +62,8 @@ class MultiGet {
   std::vector<rocksdb::Slice> slices_;
   std::vector<rocksdb::PinnableSlice> values_;
   std::vector<rocksdb::Status> statuses_;
-  std::atomic<size_t> sectors_ = 0;
+  std::atomic<size_t> slow_reads_ = 0;
+  std::atomic<bool> refused_ = false;
   std::atomic<size_t> bytes_ = 0;
   std::optional<Crew::Work> work_;
 };

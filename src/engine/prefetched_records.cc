@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "engine/read_watch.h"
+#include "engine/reads/disk_wait.h"
 #include "engine/rocks.h"
 
 namespace metastore::engine {
@@ -25,10 +26,13 @@ bool PrefetchedRecords::FindGap(const Database& database, rocksdb::ReadOptions o
   options.max_skippable_internal_keys = kMaxTombstonesInGap;
   rocksdb::Status read_error;
   const ReadWatch watch(&read_error);
+  std::optional<ReadAttempt> attempt;
+  if (DiskWait::current() != nullptr) attempt.emplace();
   const std::unique_ptr<rocksdb::Iterator> it(
       database.db()->NewIterator(options, database.family(Family::kMeta)));
   it->Seek(ToSlice(first));
   if (it->Valid() || !it->status().ok() || !read_error.ok()) return false;
+  if (attempt && attempt->refused()) return false;
   gap_begin_ = first;
   gap_end_ = end;
   return true;

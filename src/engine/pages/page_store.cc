@@ -6,6 +6,7 @@
 #include <string>
 
 #include "base/check.h"
+#include "engine/reads/disk_wait.h"
 
 namespace metastore::engine {
 namespace {
@@ -52,9 +53,14 @@ StoredPage PageStore::Read(const PageId& id, const rocksdb::Snapshot* snapshot) 
   options.snapshot = snapshot;
   rocksdb::PinnableSlice encoded;
   StoredPage stored;
-  merge_result = &stored;
-  const rocksdb::Status status = db_->Get(options, family_, id.Key(), &encoded);
-  merge_result = nullptr;
+  rocksdb::Status status;
+  ReadFiles([&] {
+    encoded.Reset();
+    stored = {};
+    merge_result = &stored;
+    status = db_->Get(options, family_, id.Key(), &encoded);
+    merge_result = nullptr;
+  });
   if (status.IsNotFound()) return {};
   CHECK_MSG(status.ok(), "the state machine's database failed while reading " + db_->GetName() +
                              ": " + status.ToString());

@@ -1,0 +1,55 @@
+// TaskPool: threads for tasks that spend their time waiting, such as reads from a disk. A thread
+// starts when a task finds none idle, and exits after kIdleTime without work. Any thread.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <deque>
+#include <functional>
+#include <list>
+#include <thread>
+#include <vector>
+
+#include "base/mutex.h"
+
+namespace metastore {
+
+class TaskPool {
+ public:
+  static constexpr std::chrono::seconds kIdleTime{10};
+
+  // `name` is the threads' name in the system's tools.
+  TaskPool(const char* name, size_t max_threads) : name_(name), max_threads_(max_threads) {}
+  // Waits for all tasks.
+  ~TaskPool();
+  TaskPool(const TaskPool&) = delete;
+  TaskPool& operator=(const TaskPool&) = delete;
+
+  // While all threads are busy, tasks wait in order. The caller limits their number.
+  void Run(std::function<void()> task);
+
+ private:
+  struct Worker {
+    std::thread thread;
+    CondVar called;
+    bool is_called = false;
+  };
+
+  void StartWorker() REQUIRES(mutex_);
+  void Main(std::list<Worker>::iterator self);
+  // False: the worker must exit.
+  bool AwaitTask(Worker* worker) REQUIRES(mutex_);
+
+  const char* const name_;
+  const size_t max_threads_;
+  Mutex mutex_;
+  std::deque<std::function<void()>> tasks_ GUARDED_BY(mutex_);
+  std::list<Worker> workers_ GUARDED_BY(mutex_);
+  // The last one is called first, so that surplus workers stay idle and exit.
+  std::vector<Worker*> idle_ GUARDED_BY(mutex_);
+  std::thread exited_ GUARDED_BY(mutex_);  // each worker that exits joins the previous one
+  CondVar all_exited_;
+  bool stopping_ GUARDED_BY(mutex_) = false;
+};
+
+}  // namespace metastore

@@ -1,0 +1,100 @@
+// DiskWait: what a thread does instead of waiting for the disk when it reads the state.
+//
+// A thread without a DiskWait blocks. A thread that has one first attempts each read from memory
+// alone, which includes the kernel's page cache. If the attempt fails, the DiskWait decides.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <utility>
+
+namespace metastore::engine {
+
+class DiskWait {
+ public:
+  // Sets this thread's DiskWait until it is destroyed. Null lets reads block.
+  class Scope {
+   public:
+    explicit Scope(DiskWait* wait) : outer_(std::exchange(current_, wait)) {}
+    ~Scope() { current_ = outer_; }
+    Scope(const Scope&) = delete;
+    Scope& operator=(const Scope&) = delete;
+
+   private:
+    DiskWait* const outer_;
+  };
+  static DiskWait* current() { return current_; }
+
+  // Must either run `read`, which blocks, on any one thread before it returns, or throw. No lock is
+  // held and no RocksDB call is in progress.
+  virtual void Await(const std::function<void()>& read) = 0;
+
+ protected:
+  ~DiskWait() = default;
+
+ private:
+  static constinit inline thread_local DiskWait* current_ = nullptr;
+};
+
+// While it exists, a read of this thread that would wait fails instead. RocksDB may ignore such a
+// failure, so every result must be discarded if refused() is true.
+class ReadAttempt {
+ public:
+  ReadAttempt() : outer_(std::exchange(current_, this)) {}
+  ~ReadAttempt() { current_ = outer_; }
+  ReadAttempt(const ReadAttempt&) = delete;
+  ReadAttempt& operator=(const ReadAttempt&) = delete;
+
+  static ReadAttempt* current() { return current_; }
+  void Refuse() { refused_ = true; }
+  bool refused() const { return refused_; }
+
+ private:
+  static constinit inline thread_local ReadAttempt* current_ = nullptr;
+  ReadAttempt* const outer_;
+  bool refused_ = false;
+};
+
+// Runs `read`, a call into RocksDB, under this thread's DiskWait. `repeat` replaces a refused read.
+template <class Read, class Repeat>
+void ReadFiles(const Read& read, const Repeat& repeat) {
+  DiskWait* const wait = DiskWait::current();
+  if (wait == nullptr) return read();
+  {
+    const ReadAttempt attempt;
+    read();
+    if (!attempt.refused()) return;
+  }
+  wait->Await(repeat);
+}
+template <class Read>
+void ReadFiles(const Read& read) {
+  ReadFiles(read, read);
+}
+
+// Thrown out of a View or an Iterator under NoDiskWait. The View stays usable; the Iterator must be
+// destroyed.
+struct WouldWait {};
+
+// For work that has no effects and can start again elsewhere. In force during its lifetime.
+class NoDiskWait final : private DiskWait {
+ public:
+  NoDiskWait() : scope_(this) {}
+
+  // Stays true even if a script has caught the exception.
+  bool missed() const { return missed_; }
+
+ private:
+  void Await(const std::function<void()>& /*read*/) override {
+    missed_ = true;
+    throw WouldWait();
+  }
+
+  const Scope scope_;
+  bool missed_ = false;
+};
+
+// How many file reads of this thread have taken longer than a copy from memory can.
+uint64_t SlowReadsOfThread();
+
+}  // namespace metastore::engine

@@ -1,0 +1,144 @@
+#include "engine/reads/table_files.h"
+
+#include <fcntl.h>
+#include <rocksdb/file_system.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <chrono>
+#include <memory>
+#include <string>
+#include <system_error>
+#include <utility>
+
+#include "engine/reads/disk_wait.h"
+
+namespace metastore::engine {
+namespace {
+
+using SteadyClock = std::chrono::steady_clock;
+
+// One slow attempt may be due to the scheduler. After this many in a row, a thread makes none for
+// kDistrustTime.
+constexpr int kMaxSlowAttempts = 4;
+constexpr std::chrono::seconds kDistrustTime(5);
+
+constinit thread_local uint64_t slow_reads = 0;
+constinit thread_local int slow_attempts = 0;
+constinit thread_local SteadyClock::time_point distrusted_until;
+
+// A copy from the page cache moves well over a byte per nanosecond.
+bool WasSlow(SteadyClock::time_point start, size_t bytes) {
+  return SteadyClock::now() - start >
+         std::chrono::microseconds(50) + std::chrono::nanoseconds(bytes);
+}
+
+rocksdb::IOStatus Refuse(ReadAttempt* attempt) {
+  attempt->Refuse();
+  return rocksdb::IOStatus::IOError("the read would wait for the disk");
+}
+
+rocksdb::IOStatus FromErrno(const std::string& doing) {
+  const int number = errno;
+  const std::string cause = std::generic_category().message(number);
+  return number == ENOENT ? rocksdb::IOStatus::PathNotFound(doing, cause)
+                          : rocksdb::IOStatus::IOError(doing, cause);
+}
+
+// RocksDB's own class does not expose its descriptor.
+class TableFile final : public rocksdb::FSRandomAccessFile {
+ public:
+  TableFile(int fd, std::string path) : fd_(fd), path_(std::move(path)) {}
+  ~TableFile() override { ::close(fd_); }
+  TableFile(const TableFile&) = delete;
+  TableFile& operator=(const TableFile&) = delete;
+
+  rocksdb::IOStatus Read(uint64_t offset, size_t n, const rocksdb::IOOptions& /*options*/,
+                         rocksdb::Slice* result, char* scratch,
+                         rocksdb::IODebugContext* /*dbg*/) const override {
+    *result = rocksdb::Slice(scratch, 0);
+    if (ReadAttempt* attempt = ReadAttempt::current()) {
+      if (attempt->refused() || !ReadFromPageCache(offset, n, scratch)) return Refuse(attempt);
+      *result = rocksdb::Slice(scratch, n);
+      return rocksdb::IOStatus::OK();
+    }
+    const SteadyClock::time_point start = SteadyClock::now();
+    size_t done = 0;
+    while (done < n) {
+      const ssize_t got = ::pread(fd_, scratch + done, n - done, static_cast<off_t>(offset + done));
+      if (got == 0) break;
+      if (got > 0) {
+        done += static_cast<size_t>(got);
+      } else if (errno != EINTR) {
+        return FromErrno("cannot read " + path_ + " at offset " + std::to_string(offset));
+      }
+    }
+    if (WasSlow(start, n)) ++slow_reads;
+    *result = rocksdb::Slice(scratch, done);
+    return rocksdb::IOStatus::OK();
+  }
+
+  rocksdb::IOStatus Prefetch(uint64_t offset, size_t n, const rocksdb::IOOptions& /*options*/,
+                             rocksdb::IODebugContext* /*dbg*/) override {
+    // This is only a hint, and it can block.
+    if (ReadAttempt::current() == nullptr) ::readahead(fd_, static_cast<off_t>(offset), n);
+    return rocksdb::IOStatus::OK();
+  }
+
+  void Hint(AccessPattern pattern) override {
+    if (pattern == kNormal) ::posix_fadvise(fd_, 0, 0, POSIX_FADV_NORMAL);
+    if (pattern == kRandom) ::posix_fadvise(fd_, 0, 0, POSIX_FADV_RANDOM);
+    if (pattern == kSequential) ::posix_fadvise(fd_, 0, 0, POSIX_FADV_SEQUENTIAL);
+  }
+
+ private:
+  // Any failure, also a short read, is left for a blocking read to explain.
+  bool ReadFromPageCache(uint64_t offset, size_t n, void* into) const {
+    const SteadyClock::time_point start = SteadyClock::now();
+    if (start < distrusted_until) return false;
+    const iovec buffer{into, n};
+    const ssize_t got = ::preadv2(fd_, &buffer, 1, static_cast<off_t>(offset), RWF_NOWAIT);
+    const bool complete = got == static_cast<ssize_t>(n);
+    slow_attempts = complete && WasSlow(start, n) ? slow_attempts + 1 : 0;
+    if (slow_attempts >= kMaxSlowAttempts) distrusted_until = start + kDistrustTime;
+    return complete;
+  }
+
+  const int fd_;
+  const std::string path_;
+};
+
+class TableFiles final : public rocksdb::FileSystemWrapper {
+ public:
+  using FileSystemWrapper::FileSystemWrapper;
+  const char* Name() const override { return "metaStore.TableFiles"; }
+
+  rocksdb::IOStatus NewRandomAccessFile(const std::string& path,
+                                        const rocksdb::FileOptions& /*options*/,
+                                        std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
+                                        rocksdb::IODebugContext* /*dbg*/) override {
+    if (ReadAttempt* attempt = ReadAttempt::current()) return Refuse(attempt);
+    int fd = -1;
+    do {
+      fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+    } while (fd < 0 && errno == EINTR);
+    if (fd < 0) return FromErrno("cannot open " + path);
+    *file = std::make_unique<TableFile>(fd, path);
+    return rocksdb::IOStatus::OK();
+  }
+};
+
+}  // namespace
+
+uint64_t SlowReadsOfThread() { return slow_reads; }
+
+rocksdb::Env* TableFilesEnv() {
+  // Never destroyed, because RocksDB's threads may use it until the process exits.
+  static rocksdb::Env* const kEnv =
+      rocksdb::NewCompositeEnv(std::make_shared<TableFiles>(rocksdb::FileSystem::Default()))
+          .release();
+  return kEnv;
+}
+
+}  // namespace metastore::engine

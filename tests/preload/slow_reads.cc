@@ -1,0 +1,100 @@
+// With LD_PRELOAD: a disk on which every read of a RocksDB table or blob file is slow, and of which
+// the kernel caches nothing. SLOW_READS names a file of 64-bit words, laid out as Control, through
+// which tests/compat/slow_reads.py steers the disk and reads its counters.
+#include <dlfcn.h>
+#include <fcntl.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+#include <array>
+#include <atomic>
+#include <cerrno>
+#include <cstdint>
+#include <cstdlib>
+#include <string>
+#include <string_view>
+
+namespace {
+
+struct Control {
+  std::atomic<int64_t> delay_us;   // 0: the disk behaves normally and counts nothing
+  std::atomic<int64_t> hang_next;  // this many of the next reads hang
+  std::atomic<int64_t> releases;   // they continue when this changes
+  std::atomic<int64_t> hanging;
+  std::atomic<int64_t> reads;
+  std::atomic<int64_t> bytes;
+  std::atomic<int64_t> io_reads;  // by threads named "io"
+  std::atomic<int64_t> apply_reads;
+  std::atomic<int64_t> in_flight;
+  std::atomic<int64_t> max_in_flight;
+};
+
+Control* MapControl() {
+  const char* path = std::getenv("SLOW_READS");
+  const int fd = path == nullptr ? -1 : open(path, O_RDWR | O_CLOEXEC);
+  if (fd < 0) return nullptr;
+  void* memory = mmap(nullptr, sizeof(Control), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+  close(fd);
+  return memory == MAP_FAILED ? nullptr : static_cast<Control*>(memory);
+}
+
+// Null if reads of this descriptor are left alone.
+Control* ControlOf(int fd) {
+  static Control* const kControl = MapControl();
+  if (kControl == nullptr || kControl->delay_us == 0) return nullptr;
+  std::array<char, 4096> buffer;
+  const std::string link = "/proc/self/fd/" + std::to_string(fd);
+  const ssize_t size = readlink(link.c_str(), buffer.data(), buffer.size());
+  const std::string_view path(buffer.data(), size < 0 ? 0 : static_cast<size_t>(size));
+  return path.ends_with(".sst") || path.ends_with(".blob") ? kControl : nullptr;
+}
+
+void Wait(Control* control, size_t bytes) {
+  std::array<char, 16> name{};
+  prctl(PR_GET_NAME, name.data());
+  const std::string_view thread(name.data());
+  ++control->reads;
+  control->bytes += static_cast<int64_t>(bytes);
+  if (thread == "io") ++control->io_reads;
+  if (thread == "apply") ++control->apply_reads;
+  const int64_t in_flight = ++control->in_flight;
+  int64_t most = control->max_in_flight;
+  while (most < in_flight && !control->max_in_flight.compare_exchange_weak(most, in_flight)) {
+  }
+  // Flushes and compactions must not take a hang that is meant for a command.
+  int64_t hangs = thread.starts_with("rocksdb") ? 0 : control->hang_next.load();
+  if (hangs > 0 && control->hang_next.compare_exchange_strong(hangs, hangs - 1)) {
+    const int64_t releases = control->releases;
+    ++control->hanging;
+    while (control->releases == releases) usleep(1000);
+    --control->hanging;
+  }
+  usleep(static_cast<useconds_t>(control->delay_us));
+  --control->in_flight;
+}
+
+}  // namespace
+
+extern "C" ssize_t pread(int fd, void* buffer, size_t bytes, off_t offset) {
+  static const auto kReal = reinterpret_cast<decltype(&pread)>(dlsym(RTLD_NEXT, "pread"));
+  if (Control* control = ControlOf(fd)) Wait(control, bytes);
+  return kReal(fd, buffer, bytes, offset);
+}
+
+extern "C" ssize_t pread64(int fd, void* buffer, size_t bytes, off64_t offset) {
+  return pread(fd, buffer, bytes, offset);
+}
+
+extern "C" ssize_t preadv2(int fd, const iovec* buffers, int count, off_t offset, int flags) {
+  static const auto kReal = reinterpret_cast<decltype(&preadv2)>(dlsym(RTLD_NEXT, "preadv2"));
+  if (Control* control = ControlOf(fd)) {
+    if ((flags & RWF_NOWAIT) != 0) {
+      errno = EAGAIN;
+      return -1;
+    }
+    Wait(control, count > 0 ? buffers->iov_len : 0);
+  }
+  return kReal(fd, buffers, count, offset, flags);
+}
