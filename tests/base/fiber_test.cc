@@ -1,4 +1,4 @@
-#include "base/fiber.h"
+#include "base/threads/fiber.h"
 
 #include <gtest/gtest.h>
 

@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "base/clock.h"
-#include "base/fiber.h"
+#include "base/threads/fiber.h"
 #include "commands/core/command_spec.h"
 #include "commands/core/command_table.h"
 #include "commands/core/context.h"

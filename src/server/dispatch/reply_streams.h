@@ -10,7 +10,7 @@
 #include <memory>
 
 #include "base/clock.h"
-#include "base/fiber.h"
+#include "base/threads/fiber.h"
 #include "base/shared_total.h"
 #include "commands/core/command_spec.h"
 #include "engine/core/view.h"

@@ -1,4 +1,4 @@
-#include "base/fiber.h"
+#include "base/threads/fiber.h"
 
 #include <sys/mman.h>
 #include <unistd.h>
