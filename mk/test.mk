@@ -71,6 +71,7 @@ features-test: $(BUILD)/metaStore
 $(FEATURE_RUNS): run-feature-%:
 	$(PYTHON_TEST) tests/features/$*_test.py -v
 run-feature-local_reads: $(BUILD)/tests/shifted_clock.so
+$(filter run-feature-slow_disk_%,$(FEATURE_RUNS)): $(BUILD)/tests/slow_reads.so
 
 # `make test` uses fixed seeds. This target and `make torture` use new ones, and print them.
 RANDOM_SEED = $(shell shuf -i 1-2000000000 -n 1)

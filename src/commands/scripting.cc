@@ -18,6 +18,7 @@
 #include "engine/core/cluster_settings.h"
 #include "engine/core/metered_view.h"
 #include "engine/core/save_point.h"
+#include "engine/reads/disk_wait.h"
 #include "types/string.h"
 
 namespace metastore::commands {
@@ -123,6 +124,11 @@ class Scripting::Caller final : public Host {
     } catch (const Interrupted&) {
       out->clear();
       resp::Writer(out, protocol).Error("ERR the script was interrupted");
+      return Answer::kStop;
+    } catch (const engine::WouldWait&) {
+      // The caller's NoDiskWait has noticed, and the script starts again on another thread.
+      out->clear();
+      resp::Writer(out, protocol).Error("ERR the script would wait for the disk");
       return Answer::kStop;
     }
   }

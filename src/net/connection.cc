@@ -13,7 +13,7 @@
 #include "base/log.h"
 #include "commands/core/errors.h"
 #include "net/io_loop.h"
-#include "server/scripts/script_threads.h"
+#include "server/offload/script_threads.h"
 
 namespace metastore::net {
 namespace {
@@ -32,6 +32,10 @@ constexpr size_t kLargeCommandBytes = 1 << 20;
 constexpr int kMaxPieces = 64;
 
 bool ShouldRetry() { return errno == EAGAIN || errno == EINTR; }
+
+bool RunsScript(const server::Session& session) {
+  return session.job != nullptr && session.job->runs_script();
+}
 
 }  // namespace
 
@@ -254,7 +258,7 @@ bool Connection::MustReadAhead() const {
   // Most first tries succeed at once, so little is read behind one.
   if (session_->waiter != nullptr && backlog_.bytes() < kSmallBacklogBytes) return true;
   return session_->blocked || session_->waits_for == server::Session::WaitsFor::kPause ||
-         session_->script_job != nullptr || WaitsForReader();
+         RunsScript(*session_) || WaitsForReader();
 }
 
 // Of requests and replies, whichever takes less room grows first.
@@ -480,7 +484,7 @@ void Connection::Sweep(int64_t now_ms) {
     if (now_ms - lingers_since_ms_ >= kLingerMs) Close();
     return;
   }
-  if (session_->script_job != nullptr) {
+  if (RunsScript(*session_)) {
     // A client that has stopped sending may still read, so its script runs until others need the
     // thread.
     if (input_ended_ && loop_->server().script_threads().IsFull()) return Close();

@@ -45,10 +45,12 @@ IoLoop::IoLoop(server::Server* server, replica::Lane lane, const TlsCredentials*
   event_assign(&deadline_event_, base_, -1, 0, &OnDeadline, this);
   CHECK_EQ(event_add(&wake_event_, nullptr), 0);
   CHECK_EQ(event_add(&tick_event_, &kTick), 0);
+  dispatcher_.bell().Connect([this] { WakeByDescriptor(); });
 }
 
 IoLoop::~IoLoop() {
   Join();
+  dispatcher_.bell().Connect(nullptr);
   // Sessions that were on their way here when the loop ended.
   std::vector<Message> mail;
   mailbox_.TakeAll(&mail);

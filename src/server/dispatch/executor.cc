@@ -10,15 +10,14 @@
 #include "commands/core/budgeted.h"
 #include "commands/core/errors.h"
 #include "commands/core/notify.h"
+#include "engine/reads/disk_wait.h"
 #include "machine/evict/node_state.h"
 #include "machine/presence/status.h"
 #include "resp/value.h"
 #include "resp/writer.h"
-#include "server/consistency/local_reads.h"
 #include "server/dispatch/permissions.h"
 #include "server/dispatch/reply_stream.h"
 #include "server/node/key_profile.h"
-#include "server/scripts/script_threads.h"
 #include "server/session/session.h"
 #include "types/core/keyspace.h"
 
@@ -31,6 +30,19 @@ namespace {
 bool CountsAsUse(const Session& session, const commands::CommandSpec& spec) {
   return session.no_touch ? spec.Has(commands::Trait::kTouches)
                           : (spec.flags & commands::kAdmin) == 0;
+}
+
+// False: `run` was stopped, because it would have waited for the disk.
+template <class Function>
+bool RunFromMemory(const QueuedRead& read, const Function& run) {
+  std::optional<engine::NoDiskWait> no_wait;
+  if (read.cold_starts < kMaxColdStarts) no_wait.emplace();
+  try {
+    run();
+  } catch (const engine::WouldWait&) {
+    return false;
+  }
+  return !no_wait || !no_wait->missed();
 }
 
 }  // namespace
@@ -53,6 +65,7 @@ Executor::Executor(Server* server, const Limits* limits, LoopStats* stats,
         return command == nullptr ? nullptr : command->spec;
       }),
       scripting_(find_command_),
+      jobs_(server, limits, &scripting_, find_command_),
       slice_(&server->clock()),
       uses_(&server->replica().eviction().usage) {
   if (server->replica().scripts() != nullptr) scripting_.set_read_watcher(&slice_);
@@ -112,39 +125,30 @@ Executor::Outcome Executor::Run(const engine::View& view, const QueuedRead& read
   bool complete = true;
   Status status;
   slice_.Reset();
+  std::optional<ReadResults> results;
+  if (const std::shared_ptr<ReadJob> job = std::exchange(read.session->job, nullptr)) {
+    results = job->TakeResults();
+    complete = !job->needs_stream();
+    if (results && read.track) tracking_->OnMissedEvents();
+  }
+  bool cold = false;
   if ((spec.flags & commands::kExecutes) != 0) {
-    const Outcome outcome = RunTransaction(view, read, time_is_logged, out);
+    const Outcome outcome = RunTransaction(view, read, time_is_logged, std::move(results), out);
     if (outcome != Outcome::kReplied) return outcome;
     time_is_logged = true;  // it cannot run again
-  } else if (read.session->script_job != nullptr) {
-    const ReadResults results = TakeJobResults(read);
-    if (results.met_overdue && !time_is_logged) return Outcome::kMetOverdue;
-    EndTrace(read, results);
-    out->append(results.replies);
-  } else if ((spec.flags & commands::kLargeReply) != 0) {
-    commands::ReadContext context(view, read.db, read.seed);
-    context.set_encoding_limits(&limits_->encoding);
-    complete = commands::RunBounded(spec, context, args, read.protocol, kShortReplyBytes,
-                                    /*in_a_moment=*/true, out, &status);
-  } else {
-    commands::ReadContext context(view, read.db, read.seed);
-    context.set_encoding_limits(&limits_->encoding);
-    context.set_scripting(&scripting_);
-    context.set_user(read.session->restricted_user());
-    resp::Writer writer(out, read.protocol);
-    status = commands::RunBudgetedRead(spec, context, args, writer);
-    if ((spec.flags & commands::kWatches) != 0) {
-      // A key that is overdue now would expire under the watch, and abort the transaction.
-      for (std::string_view key : args.subspan(1)) types::Exists(view, read.db, key);
-    }
+  } else if (results) {
+    if (results->met_overdue && !time_is_logged) return Outcome::kMetOverdue;
+    EndTrace(read, *results);
+    out->append(results->replies);
+  } else if (complete) {
+    cold = !RunFromMemory(read, [&] { complete = RunHandler(view, read, args, out, &status); });
   }
   ReadResults trace;
   TakeTrace(view, &trace);
-  if (slice_.expired() || (trace.met_overdue && !time_is_logged)) {
+  const bool in_job = MoveToJob(read, args, cold);
+  if (in_job || (trace.met_overdue && !time_is_logged)) {
     out->resize(start);
-    if (!slice_.expired()) return Outcome::kMetOverdue;
-    StartJob(read, args);
-    return Outcome::kSlow;
+    return in_job ? Outcome::kInJob : Outcome::kMetOverdue;
   }
   if (!trace.calls.empty() || trace.events != nullptr) EndTrace(read, trace);
   if ((spec.flags & commands::kWatches) != 0) {
@@ -162,6 +166,23 @@ Executor::Outcome Executor::Run(const engine::View& view, const QueuedRead& read
   }
   if (!complete) out->resize(start);
   return complete ? Outcome::kReplied : Outcome::kLarge;
+}
+
+bool Executor::RunHandler(const engine::View& view, const QueuedRead& read, Args args,
+                          std::string* out, Status* status) {
+  const commands::CommandSpec& spec = *read.command->spec;
+  commands::ReadContext context(view, read.db, read.seed);
+  context.set_encoding_limits(&limits_->encoding);
+  if ((spec.flags & commands::kLargeReply) != 0) {
+    return commands::RunBounded(spec, context, args, read.protocol, kShortReplyBytes,
+                                /*in_a_moment=*/true, out, status);
+  }
+  context.set_scripting(&scripting_);
+  context.set_user(read.session->restricted_user());
+  resp::Writer writer(out, read.protocol);
+  *status = commands::RunBudgetedRead(spec, context, args, writer);
+  if ((spec.flags & commands::kWatches) != 0) ReadForWatch(view, read.db, args.subspan(1));
+  return true;
 }
 
 void Executor::RunHere(LocalContext* context, const Transaction::Queued& queued, std::string* out) {
@@ -194,18 +215,20 @@ ReadResults Executor::RunQueuedReads(const engine::View& view, const QueuedRead&
                        commands::RoomBehind(replies.size()), &replies);
     results.ends.push_back({replies.size(), server_->clock().BootNs() - start_ns});
   }
-  TakeTrace(view, &results);
   return results;
 }
 
 // The reads run first and have no effects, so that the transaction can still be run again.
 Executor::Outcome Executor::RunTransaction(const engine::View& view, const QueuedRead& exec,
-                                           bool time_is_logged, std::string* out) {
-  const ReadResults results =
-      exec.session->script_job != nullptr ? TakeJobResults(exec) : RunQueuedReads(view, exec);
-  if (slice_.expired()) {
-    StartJob(exec, {});
-    return Outcome::kSlow;
+                                           bool time_is_logged, std::optional<ReadResults> from_job,
+                                           std::string* out) {
+  ReadResults results;
+  if (from_job) {
+    results = std::move(*from_job);
+  } else {
+    const bool cold = !RunFromMemory(exec, [&] { results = RunQueuedReads(view, exec); });
+    TakeTrace(view, &results);
+    if (MoveToJob(exec, {}, cold)) return Outcome::kInJob;
   }
   if (results.met_overdue && !time_is_logged) return Outcome::kMetOverdue;
   EndTrace(exec, results);
@@ -266,50 +289,14 @@ std::string Executor::FinishTransaction(Session* session, std::string_view repli
   return joined;
 }
 
-void Executor::StartJob(const QueuedRead& read, Args args) {
-  Session* session = read.session;
-  ScriptJob::Input input;
-  input.view =
-      read.max_staleness == kLinearizable ? server_->replica().NewView() : NewLocalView(*server_);
-  const auto add = [&](const commands::CommandSpec* spec, int db, Args words) {
-    input.reads.push_back({spec, db, {words.begin(), words.end()}});
-    if ((spec->categories & commands::kAclScripting) == 0) return;
-    const std::optional<types::ScriptId> id = types::ParseScriptId(words[1]);
-    const auto source = id ? scripting_.ReadOnlySource(*id) : nullptr;
-    if (source != nullptr && std::ranges::count(input.sources, *source) == 0) {
-      input.sources.push_back(*source);
-    }
-  };
-  if ((read.command->spec->flags & commands::kExecutes) == 0) {
-    add(read.command->spec, read.db, args);
-  } else {
-    const Transaction& open = *session->transaction;
-    input.holds = open.Holds(*input.view);
-    for (size_t i = 0; i < open.size(); ++i) {
-      const Transaction::Queued queued = open.at(i);
-      if (queued.in_log()) add(queued.command->spec, queued.db, queued.args);
-    }
+bool Executor::MoveToJob(const QueuedRead& read, Args args, bool cold) {
+  if (slice_.expired()) {
+    jobs_.StartSlow(read, args, {slice_.name(), slice_.is_function()});
+  } else if (cold) {
+    types::UseRecorder::Retract();
+    jobs_.StartCold(read, args, CountsAsUse(*read.session, *read.command->spec));
   }
-  input.protocol = read.protocol;
-  input.seed = read.seed;
-  input.counts_uses = !session->no_touch;
-  if (session->restricted_user() != nullptr) input.user = session->user;
-  input.limits = *limits_;
-  input.find_command = find_command_;
-  input.name = slice_.name();
-  input.is_function = slice_.is_function();
-  input.on_done = [clients = &server_->clients(), id = session->id()] {
-    clients->Visit(id, [id](Session*, LoopWaker* waker) {
-      if (waker != nullptr) waker->WakeForKill(id);  // without a request, it only starts a turn
-    });
-  };
-  session->script_job = server_->script_threads().Start(
-      std::make_shared<ScriptJob>(std::move(input), &server_->replica(), &server_->clock()));
-}
-
-ReadResults Executor::TakeJobResults(const QueuedRead& read) {
-  if (read.track) tracking_->OnMissedEvents();
-  return std::exchange(read.session->script_job, nullptr)->TakeResults();
+  return cold || slice_.expired();
 }
 
 void Executor::TakeTrace(const engine::View& view, ReadResults* results) {

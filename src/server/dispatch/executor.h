@@ -3,6 +3,7 @@
 // only.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -15,10 +16,10 @@
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/pushes.h"
 #include "server/node/server.h"
+#include "server/offload/read_jobs.h"
+#include "server/offload/time_slice.h"
 #include "server/pubsub/pubsub.h"
 #include "server/pubsub/tracking.h"
-#include "server/scripts/script_job.h"
-#include "server/scripts/time_slice.h"
 #include "server/session/open_transactions.h"
 #include "server/session/queued_read.h"
 
@@ -43,11 +44,13 @@ class Executor {
   // Begin and Flush surround each group of reads.
   evict::TableRecorder& uses() { return uses_; }
 
+  ReadJobs& jobs() { return jobs_; }
+
   enum class Outcome : uint8_t {
     kReplied,
     kLarge,       // the reply has to be streamed
     kMetOverdue,  // see View::TakeMetOverdue; never if `time_is_logged`
-    kSlow,        // it continues as Session::script_job; run it again when that is done
+    kInJob,       // it continues as Session::job; run it again when that is done
   };
   // The same for a read, also for EXEC. Unless kReplied, *out is as it was.
   Outcome Run(const engine::View& view, const QueuedRead& read, commands::Args args,
@@ -82,14 +85,17 @@ class Executor {
   void RunHere(LocalContext* context, const Transaction::Queued& queued, std::string* out);
   // Unless kReplied, the transaction is still open.
   Outcome RunTransaction(const engine::View& view, const QueuedRead& exec, bool time_is_logged,
-                         std::string* out);
+                         std::optional<ReadResults> from_job, std::string* out);
+  // False: the reply is too large, and incomplete.
+  bool RunHandler(const engine::View& view, const QueuedRead& read, commands::Args args,
+                  std::string* out, Status* status);
+  // After a run on this thread: starts a job if the run was `cold` or its script too slow.
+  bool MoveToJob(const QueuedRead& read, commands::Args args, bool cold);
   ReadResults RunQueuedReads(const engine::View& view, const QueuedRead& exec);
   // Collects what the reads that have just run on the View leave besides their replies.
   void TakeTrace(const engine::View& view, ReadResults* results);
-  ReadResults TakeJobResults(const QueuedRead& read);
   // Passes on what the scripts of the read have called.
   void EndTrace(const QueuedRead& read, const ReadResults& results);
-  void StartJob(const QueuedRead& read, commands::Args args);
   void AddMisses(const engine::View& view, int db, const Command& command, commands::Args args);
 
   Server* const server_;
@@ -101,6 +107,7 @@ class Executor {
   Pushes* const pushes_;
   const commands::Scripting::Finder find_command_;
   commands::Scripting scripting_;
+  ReadJobs jobs_;
   TimeSlice slice_;
   engine::Events misses_;
   evict::TableRecorder uses_;

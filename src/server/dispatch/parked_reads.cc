@@ -1,10 +1,22 @@
 #include "server/dispatch/parked_reads.h"
 
-#include "server/scripts/script_job.h"
+#include "server/offload/read_job.h"
 
 namespace metastore::server {
 
+namespace {
+
 using Place = QueuedRead::Place;
+
+// Such a read was permitted before it was parked. A local read's bound must be checked again.
+bool IsLinearizable(const ReadGroup& group) {
+  for (size_t i = 0; i < group.size(); ++i) {
+    if (group.at(i).max_staleness != kLinearizable) return false;
+  }
+  return true;
+}
+
+}  // namespace
 
 void ParkedReads::Park(const QueuedRead& read, commands::Args args, int64_t now_ns) {
   ReadGroup& group = parked_[read.session];
@@ -22,7 +34,7 @@ bool ParkedReads::MayRun(const ReadGroup& parked) const {
   const QueuedRead& first = parked.at(0);
   const Session& session = *first.session;
   if (session.closed()) return true;
-  if (session.script_job != nullptr && !session.script_job->done()) return false;
+  if (session.job != nullptr && !session.job->done()) return false;
   if (first.awaits_time && first.time_ticket > time_answered_) return false;
   // What was queued before they were parked, in this turn, runs into the park first.
   return session.IsFirst(first.slot) && session.reads_waiting == 0 &&
@@ -38,7 +50,7 @@ bool ParkedReads::HasRunnable() const {
   return false;
 }
 
-void ParkedReads::Unpark(ReadGroup* unparked, int64_t now_ns) {
+void ParkedReads::Unpark(ReadGroup* unparked, ReadGroup* permitted, int64_t now_ns) {
   std::erase_if(place_waiters_, [this](Session* session) {
     ReadGroup& group = parked_.at(session);
     if (session->closed()) return true;
@@ -55,7 +67,7 @@ void ParkedReads::Unpark(ReadGroup* unparked, int64_t now_ns) {
     }
     session->reads_parked = false;
     bytes_ -= group.counted_bytes();
-    unparked->Add(group, now_ns);
+    (session->job != nullptr && IsLinearizable(group) ? permitted : unparked)->Add(group, now_ns);
     it = parked_.erase(it);
   }
 }

@@ -35,8 +35,9 @@ class ParkedReads {
 
   // Whether some may run now.
   bool HasRunnable() const;
-  // Moves to *group the reads of clients that have room again, and of those that are gone.
-  void Unpark(ReadGroup* group, int64_t now_ns);
+  // Moves to *group the reads of clients that have room again, and of those that are gone. Those
+  // that waited for a job and need no new permission go to *permitted instead.
+  void Unpark(ReadGroup* group, ReadGroup* permitted, int64_t now_ns);
 
   uint64_t counted_bytes() const { return bytes_; }
 

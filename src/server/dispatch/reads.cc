@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "engine/reads/disk_wait.h"
 #include "replica/catch_up.h"
 #include "replica/roles/apply_backlog.h"
 #include "resp/writer.h"
@@ -36,6 +37,7 @@ Reads::Reads(Server* server, replica::Lane lane, const Limits* limits, const Tur
       executor_(executor),
       stats_(stats),
       streams_(&server->clock(), &executor->encoding_limits(), sessions, &server->stream_places,
+               {&server->disk_readers(), executor->jobs().bell()},
                [this](const ReplyStream& stream) { CountStream(stream); }),
       parked_(&streams_),
       seeds_(static_cast<uint64_t>(server->clock().BootNs()) + lane) {}
@@ -52,7 +54,10 @@ void Reads::Add(QueuedRead read, commands::Args args) {
 
 void Reads::EndOfTurn() {
   const size_t added = next_.size();
-  parked_.Unpark(&next_, turn_->boot_ns());
+  executor_->jobs().bell()->Reset();
+  ReadGroup permitted;
+  parked_.Unpark(&next_, &permitted, turn_->boot_ns());
+  if (!permitted.empty()) Run(replica_->NewView(), std::move(permitted));
   for (size_t i = added; i < next_.size(); ++i) {
     may_have_local_ |= next_.at(i).max_staleness != kLinearizable;
   }
@@ -213,6 +218,7 @@ void Reads::Run(const std::shared_ptr<const engine::View>& view, ReadGroup group
     }
     group.GetArgs(i, &args_);
     if (ParkedReads::HoldsUp(*session)) {
+      executor_->jobs().LoadAhead(&group.at(i), args_);
       parked_.Park(read, args_, turn_->boot_ns());
       continue;
     }
@@ -227,10 +233,12 @@ void Reads::Run(const std::shared_ptr<const engine::View>& view, ReadGroup group
 }
 
 void Reads::ReadAhead(const engine::View& view, const ReadGroup& group, size_t* next) {
+  const engine::NoDiskWait no_wait;
   const size_t end = std::min(*next + commands::ReadAhead::kCommands, group.size());
   for (; *next < end && !ahead_.full(); ++*next) {
     const QueuedRead& read = group.at(*next);
-    if (read.session->closed() || ParkedReads::HoldsUp(*read.session)) continue;
+    const Session& session = *read.session;
+    if (session.closed() || ParkedReads::HoldsUp(session) || session.job != nullptr) continue;
     group.GetArgs(*next, &args_);
     ahead_.Add(view, *read.command->spec, read.db, args_);
     ahead_.AddElement(view, *read.command->spec, read.db, args_, *next);
@@ -262,8 +270,10 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedR
                                         ? Executor::Outcome::kLarge
                                         : executor_->Run(*view, read, args_, time_is_logged, out);
   if (outcome == Executor::Outcome::kMetOverdue) return false;
-  if (outcome == Executor::Outcome::kSlow) {
-    parked_.Park(read, args_, turn_->boot_ns());
+  if (outcome == Executor::Outcome::kInJob) {
+    QueuedRead started = read;
+    if (session->job->is_cold()) ++started.cold_starts;
+    parked_.Park(started, args_, turn_->boot_ns());
     return true;
   }
   const int64_t start_ns = std::exchange(*clock_ns, server_->clock().BootNs());
@@ -341,7 +351,7 @@ void Reads::RefuseWith(const QueuedRead& read, std::string_view why) {
   resp::Writer(&error, 2).Error(why);
   Session* session = read.session;
   if (read.place == Place::kTaken) streams_.GivePlaceBack();
-  session->script_job.reset();
+  session->job.reset();
   const bool is_try = IsTry(*session, read.slot);
   if (!is_try) stats_->Count(*read.command, 0, error);
   if ((read.command->spec->flags & commands::kExecutes) != 0) executor_->DropTransaction(session);

@@ -18,12 +18,13 @@ struct HandlerLeft {};
 ReplyStream::ReplyStream(const QueuedRead& read, commands::Args args,
                          std::shared_ptr<const engine::View> view,
                          const types::EncodingLimits& encoding, const Clock* clock,
-                         FiberStacks* stacks)
+                         FiberStacks* stacks, FiberDiskWait::Threads threads)
     : session_(read.session),
       read_(read),
       view_(std::move(view)),
       encoding_(encoding),
       clock_(clock),
+      disk_(std::move(threads), [this] { Pause(); }),
       fiber_(stacks, [this] { Write(); }) {
   for (std::string_view arg : args) bytes_.append(arg);
   args_.reserve(args.size());
@@ -36,18 +37,21 @@ ReplyStream::ReplyStream(const QueuedRead& read, commands::Args args,
 
 ReplyStream::~ReplyStream() {
   if (!fiber_.started() || fiber_.done()) return;
+  disk_.Finish();
   left_ = true;
   fiber_.Resume();
   CHECK(fiber_.done());
 }
 
 bool ReplyStream::MayRun() const {
+  if (waits_for_disk()) return false;
   return !client_full_ || session_->output().bytes() <= kMaxReplyBytes / 2;
 }
 
 void ReplyStream::Run() {
   slice_end_ns_ = clock_->BootNs() + kStreamSliceNs;
   client_full_ = false;
+  const engine::DiskWait::Scope scope(&disk_);
   fiber_.Resume();
   paused_ns_ = clock_->BootNs();
 }

@@ -20,6 +20,7 @@
 #include "commands/core/command_table.h"
 #include "commands/core/context.h"
 #include "resp/writer.h"
+#include "server/offload/fiber_disk_wait.h"
 #include "server/session/queued_read.h"
 #include "server/session/session.h"
 
@@ -38,7 +39,8 @@ class ReplyStream final : private resp::Sink {
   // The read's slot is the session's front one until the reply is complete. The arguments are
   // copied; the View lives as long as the stream.
   ReplyStream(const QueuedRead& read, commands::Args args, std::shared_ptr<const engine::View> view,
-              const types::EncodingLimits& encoding, const Clock* clock, FiberStacks* stacks);
+              const types::EncodingLimits& encoding, const Clock* clock, FiberStacks* stacks,
+              FiberDiskWait::Threads threads);
   // In the middle of the reply too: what is left of the handler is unwound.
   ~ReplyStream();
   ReplyStream(const ReplyStream&) = delete;
@@ -56,6 +58,8 @@ class ReplyStream final : private resp::Sink {
   // the session's output then.
   void Run();
   bool done() const { return fiber_.done(); }
+  // Destroying the stream meanwhile blocks.
+  bool waits_for_disk() const { return disk_.waiting(); }
   // How long it has run, as its owner counts.
   void AddTime(int64_t ns) { ran_ns_ += ns; }
   int64_t ran_ns() const { return ran_ns_; }
@@ -86,6 +90,7 @@ class ReplyStream final : private resp::Sink {
   int64_t ran_ns_ = read_.ran_ns;
   size_t reply_bytes_ = 0;
   bool client_full_ = false;  // it paused because of its client
+  FiberDiskWait disk_;
   Fiber fiber_;
 };
 

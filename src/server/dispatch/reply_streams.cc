@@ -20,13 +20,19 @@ bool ReplyStreams::TakePlace() {
 
 void ReplyStreams::Begin(const QueuedRead& read, commands::Args args,
                          const std::shared_ptr<const engine::View>& view) {
-  auto stream = std::make_unique<ReplyStream>(read, args, view, *encoding_, clock_, &stacks_);
+  auto stream =
+      std::make_unique<ReplyStream>(read, args, view, *encoding_, clock_, &stacks_, threads_);
   read.session->BeginStream(stream.get());
   bytes_ += stream->counted_bytes();
   streams_.push_back(std::move(stream));
 }
 
 void ReplyStreams::Resume(evict::TableRecorder* uses) {
+  if (!abandoned_.empty()) {
+    places_.Set(places_.own() - std::erase_if(abandoned_, [](const auto& stream) {
+                  return !stream->waits_for_disk();
+                }));
+  }
   if (streams_.empty()) return;
   int64_t before_ns = clock_->BootNs();
   const int64_t end_ns = before_ns + kStreamTurnNs;
@@ -61,6 +67,7 @@ void ReplyStreams::End(std::unique_ptr<ReplyStream> stream) {
   on_end_(*stream);
   stream->session()->EndStream();
   bytes_ -= stream->counted_bytes();
+  if (stream->waits_for_disk()) return abandoned_.push_back(std::move(stream));
   GivePlaceBack();
 }
 
@@ -71,7 +78,7 @@ bool ReplyStreams::MayResume() const {
 
 bool ReplyStreams::IsStalled(const Session& session) const {
   const ReplyStream* stream = session.stream();
-  return stream != nullptr && !stream->MayRun() &&
+  return stream != nullptr && !stream->waits_for_disk() && !stream->MayRun() &&
          clock_->BootNs() - stream->paused_ns() >= kStreamStallNs;
 }
 

@@ -8,10 +8,11 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <vector>
 
 #include "base/clock.h"
-#include "base/threads/fiber.h"
 #include "base/shared_total.h"
+#include "base/threads/fiber.h"
 #include "commands/core/command_spec.h"
 #include "engine/core/view.h"
 #include "machine/evict/usage_table.h"
@@ -35,10 +36,12 @@ class ReplyStreams {
   // The pointers outlive the object.
   // `on_end` is called once for each stream, also if its client is gone.
   ReplyStreams(const Clock* clock, const types::EncodingLimits* encoding, LoopSessions* sessions,
-               std::atomic<uint64_t>* node_places, std::function<void(const ReplyStream&)> on_end)
+               std::atomic<uint64_t>* node_places, FiberDiskWait::Threads threads,
+               std::function<void(const ReplyStream&)> on_end)
       : clock_(clock),
         encoding_(encoding),
         sessions_(sessions),
+        threads_(std::move(threads)),
         on_end_(std::move(on_end)),
         places_(node_places, /*step=*/1) {}
 
@@ -71,9 +74,12 @@ class ReplyStreams {
   const Clock* const clock_;
   const types::EncodingLimits* const encoding_;
   LoopSessions* const sessions_;
+  const FiberDiskWait::Threads threads_;
   const std::function<void(const ReplyStream&)> on_end_;
   FiberStacks stacks_;
   std::deque<std::unique_ptr<ReplyStream>> streams_;  // the front one goes on next
+  // Their clients are gone. They keep their places until their reads from the disk return.
+  std::vector<std::unique_ptr<ReplyStream>> abandoned_;
   uint64_t bytes_ = 0;
   SharedTotal places_;  // taken
   size_t max_places_ = 1;

@@ -28,6 +28,7 @@
 #include "server/node/import_report.h"
 #include "server/node/server.h"
 #include "server/node/topology.h"
+#include "server/offload/disk_readers.h"
 #include "types/core/keyspace.h"
 #include "types/core/logical_size.h"
 
@@ -285,6 +286,8 @@ void StatsSection(const Source& s, Text* out) {
   for (const replica::jobs::Board::Row& row : board.rows) {
     out->Field("backlog_" + std::string(row.job), row.backlog.load());
   }
+  out->Field("total_disk_reads", s.server.disk_readers().total());
+  out->Field("pending_disk_reads", s.server.disk_readers().pending());
   out->Field("writes_throttled_ms", static_cast<uint64_t>(board.throttled_ns / 1'000'000));
   out->Field("evicted_clients", stats.evicted_clients);
   out->Field("keyspace_hits", stats.keyspace_hits);

@@ -15,6 +15,7 @@
 #include "replica/jobs/board.h"
 #include "server/consistency/local_reads.h"
 #include "server/node/overview.h"
+#include "server/offload/disk_readers.h"
 
 namespace metastore::server {
 namespace {
@@ -102,6 +103,14 @@ void JobMetrics(const replica::jobs::Board& board, Text& text) {
   text.Type("writes_throttled_seconds_total", "counter",
             "Time for which writes were held so that background work could catch up.");
   text.Sample("writes_throttled_seconds_total", "", static_cast<double>(board.throttled_ns) / 1e9);
+}
+
+void DiskReadMetrics(const DiskReaders& readers, Text& text) {
+  text.Type("disk_reads_total", "counter",
+            "Reads that left their I/O thread to wait for the disk.");
+  text.Sample("disk_reads_total", "", readers.total());
+  text.Type("disk_reads_pending", "gauge", "Reads that are waiting for the disk.");
+  text.Sample("disk_reads_pending", "", readers.pending());
 }
 
 void FeatureMetrics(const engine::View& view, Text& text) {
@@ -323,6 +332,7 @@ std::string MetricsText(Server& server) {
   JobMetrics(server.replica().job_board(), text);
   text.Gauge("memory_budget_bytes", "The bound on resident memory that the options give; 0: none.",
              MemoryTotal(WithClusterSettings(*server.config().settings(), shared)));
+  DiskReadMetrics(server.disk_readers(), text);
   FeatureMetrics(*server.replica().NewView(), text);
   ReplicationMetrics(overview, text);
   if (overview.live_import) ImportMetrics(*overview.live_import, text);

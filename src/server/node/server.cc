@@ -10,7 +10,8 @@
 #include "replica/scripts/supervisor.h"
 #include "server/node/declared_users.h"
 #include "server/node/key_profile.h"
-#include "server/scripts/script_threads.h"
+#include "server/offload/disk_readers.h"
+#include "server/offload/script_threads.h"
 
 namespace metastore::server {
 namespace {
@@ -52,6 +53,7 @@ Server::Server(replica::Replica* replica, Config* config, const Clock* clock,
       start_boot_ns_(clock->BootNs()),
       startup_memory_bytes_(ReadMemoryInfo(0).allocated_bytes),
       limits_(limits),
+      disk_readers_(std::make_unique<DiskReaders>()),
       script_threads_(std::make_unique<ScriptThreads>()) {
   baseline_.commands.resize(commands->size());
   ConfigureObservers(*this, limits);

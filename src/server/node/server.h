@@ -37,7 +37,8 @@ class DeclaredUsers;       // server/node/declared_users.h
 class DeclaredSettings;    // server/options/declared_settings.h
 class PropagatedSettings;  // server/options/propagated_settings.h
 class KeyProfile;          // server/node/key_profile.h
-class ScriptThreads;       // server/scripts/script_threads.h
+class DiskReaders;         // server/offload/disk_readers.h
+class ScriptThreads;       // server/offload/script_threads.h
 struct Settings;
 
 // Of client-side caching, all loops together, for INFO.
@@ -67,6 +68,7 @@ class Server {
   SlowLog& slow_log() { return slow_log_; }
   SlowLog& large_requests() { return large_requests_; }
   SlowLog& large_replies() { return large_replies_; }
+  DiskReaders& disk_readers() { return *disk_readers_; }
   ScriptThreads& script_threads() { return *script_threads_; }
   KeyProfile& key_profile() { return *key_profile_; }
   // For LATENCY: a command of this node's clients ran so long.
@@ -184,7 +186,9 @@ class Server {
   std::atomic<bool> shutdown_{false};
   std::atomic<int64_t> pause_until_ms_{0};
   std::atomic<PauseMode> pause_mode_{PauseMode::kNone};
-  std::unique_ptr<ScriptThreads> script_threads_;  // last: its jobs use the members above
+  // These come last, because their jobs use the members above.
+  std::unique_ptr<DiskReaders> disk_readers_;
+  std::unique_ptr<ScriptThreads> script_threads_;
 };
 
 }  // namespace metastore::server

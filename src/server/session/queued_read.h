@@ -25,8 +25,10 @@ struct QueuedRead {
   uint64_t time_ticket = 0;
   // It met a key that is due but not yet expired in the log, and runs again after that request.
   bool awaits_time = false;
-  int64_t ran_ns = 0;  // before its reply turned out to be large
-  bool timed = false;  // a blocking read is timed when its wait ends
+  uint8_t cold_starts = 0;    // how often it would have waited for the disk
+  bool loaded_ahead = false;  // see ReadJobs::LoadAhead
+  int64_t ran_ns = 0;         // before its reply turned out to be large
+  bool timed = false;         // a blocking read is timed when its wait ends
 };
 
 }  // namespace metastore::server

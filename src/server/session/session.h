@@ -26,7 +26,7 @@
 
 namespace metastore::server {
 
-class ScriptJob;  // server/scripts/script_job.h
+class ReadJob;  // server/offload/read_job.h
 
 struct Command;  // command_table.h
 class LoopSessions;
@@ -79,9 +79,10 @@ class Session {
   bool came_early = false;
   // By a password that may have been taken away since: it has to log in again then.
   bool logged_in_early = false;
+  // The first parked read, while it runs on another thread, which shares it.
+  std::shared_ptr<ReadJob> job;
+  uint16_t loads_ahead = 0;  // started since that job
   // Who it is; null: `default`, without having logged in.
-  // The first parked read, while it runs on a script thread, which shares it.
-  std::shared_ptr<ScriptJob> script_job;
   std::shared_ptr<const commands::User> user;
   uint64_t users_version = 0;  // as of which `user` is
   uint64_t cleared = 0;        // as of which that user may do everything; 0: he may not

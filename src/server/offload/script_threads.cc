@@ -1,4 +1,4 @@
-#include "server/scripts/script_threads.h"
+#include "server/offload/script_threads.h"
 
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -18,22 +18,22 @@ ScriptThreads::~ScriptThreads() {
   {
     const MutexLock lock(mutex_);
     stopping_ = true;
-    for (ScriptJob* job : running_) job->Cancel();
+    for (ReadJob* job : running_) job->Cancel();
     threads.swap(threads_);
     changed_.NotifyAll();
   }
   for (std::thread& thread : threads) thread.join();
 }
 
-std::shared_ptr<ScriptJob> ScriptThreads::Start(std::shared_ptr<ScriptJob> job) {
+std::shared_ptr<ReadJob> ScriptThreads::Start(std::shared_ptr<ReadJob> job) {
   const MutexLock lock(mutex_);
   waiting_.push_back(job);
   if (waiting_.size() + running_.size() > threads_.size() && threads_.size() < kMaxScriptThreads) {
     threads_.emplace_back([this] { Main(); });
   }
   changed_.NotifyOne();
-  ScriptJob* const pointer = job.get();
-  return {pointer, [job = std::move(job)](ScriptJob*) { job->Cancel(); }};
+  ReadJob* const pointer = job.get();
+  return {pointer, [job = std::move(job)](ReadJob*) { job->Cancel(); }};
 }
 
 bool ScriptThreads::IsFull() {
@@ -41,11 +41,11 @@ bool ScriptThreads::IsFull() {
   return waiting_.size() + running_.size() > kMaxScriptThreads;
 }
 
-std::shared_ptr<ScriptJob> ScriptThreads::Next() {
+std::shared_ptr<ReadJob> ScriptThreads::Next() {
   const MutexLock lock(mutex_);
   while (waiting_.empty() && !stopping_) changed_.Wait(mutex_);
   if (stopping_) return nullptr;
-  std::shared_ptr<ScriptJob> job = std::move(waiting_.front());
+  std::shared_ptr<ReadJob> job = std::move(waiting_.front());
   waiting_.pop_front();
   running_.insert(job.get());
   return job;
@@ -54,7 +54,7 @@ std::shared_ptr<ScriptJob> ScriptThreads::Next() {
 void ScriptThreads::Main() {
   prctl(PR_SET_NAME, "script");
   setpriority(PRIO_PROCESS, static_cast<id_t>(gettid()), kNiceness);
-  while (const std::shared_ptr<ScriptJob> job = Next()) {
+  while (const std::shared_ptr<ReadJob> job = Next()) {
     job->Run();
     const MutexLock lock(mutex_);
     running_.erase(job.get());

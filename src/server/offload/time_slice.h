@@ -1,5 +1,5 @@
 // TimeSlice: interrupts the read-only scripts of one command when they have held their I/O thread
-// for too long. They have no effects, so they can start again as a ScriptJob. Owning loop only.
+// for too long. They have no effects, so they can start again as a ReadJob. Owning loop only.
 #pragma once
 
 #include <cstdint>

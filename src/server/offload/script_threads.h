@@ -1,4 +1,4 @@
-// ScriptThreads: the threads that run ScriptJobs. They are started on demand and have a low
+// ScriptThreads: the threads that run ReadJobs. They are started on demand and have a low
 // priority, so that endless scripts take only the processor time that others leave. Any thread.
 #pragma once
 
@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/mutex.h"
-#include "server/scripts/script_job.h"
+#include "server/offload/read_job.h"
 
 namespace metastore::server {
 
@@ -26,20 +26,20 @@ class ScriptThreads {
   ScriptThreads& operator=(const ScriptThreads&) = delete;
 
   // The job is cancelled when the last copy of the returned pointer is destroyed.
-  std::shared_ptr<ScriptJob> Start(std::shared_ptr<ScriptJob> job);
+  std::shared_ptr<ReadJob> Start(std::shared_ptr<ReadJob> job);
   // Whether jobs wait because all threads are busy.
   bool IsFull();
 
  private:
   void Main();
   // Null: the threads are stopping.
-  std::shared_ptr<ScriptJob> Next();
+  std::shared_ptr<ReadJob> Next();
 
   Mutex mutex_;
   CondVar changed_;
   // Jobs are shared with their clients, and either side may finish first.
-  std::deque<std::shared_ptr<ScriptJob>> waiting_ GUARDED_BY(mutex_);
-  std::set<ScriptJob*> running_ GUARDED_BY(mutex_);
+  std::deque<std::shared_ptr<ReadJob>> waiting_ GUARDED_BY(mutex_);
+  std::set<ReadJob*> running_ GUARDED_BY(mutex_);
   std::vector<std::thread> threads_ GUARDED_BY(mutex_);
   bool stopping_ GUARDED_BY(mutex_) = false;
 };

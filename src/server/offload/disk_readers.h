@@ -1,0 +1,39 @@
+// DiskReaders: the threads on which clients' reads wait for the disk. Any thread.
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <utility>
+
+#include "base/task_pool.h"
+
+namespace metastore::server {
+
+// Further reads wait in order. Each client has at most one that it needs.
+inline constexpr size_t kMaxDiskReaders = 256;
+
+class DiskReaders {
+ public:
+  void Run(std::function<void()> read) {
+    ++pending_;
+    ++total_;
+    pool_.Run([this, read = std::move(read)] {
+      read();
+      --pending_;
+    });
+  }
+  // Loading ahead stops here, which leaves threads for the reads that clients wait for.
+  bool may_load_ahead() const { return pending_ < kMaxDiskReaders / 2; }
+
+  uint64_t pending() const { return pending_; }
+  uint64_t total() const { return total_; }
+
+ private:
+  std::atomic<uint64_t> pending_ = 0;
+  std::atomic<uint64_t> total_ = 0;
+  TaskPool pool_{"disk-read", kMaxDiskReaders};
+};
+
+}  // namespace metastore::server

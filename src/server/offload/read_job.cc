@@ -1,0 +1,140 @@
+#include "server/offload/read_job.h"
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+
+#include "base/random.h"
+#include "commands/core/bounded_read.h"
+#include "commands/core/budgeted.h"
+#include "commands/core/errors.h"
+#include "commands/core/read_ahead.h"
+#include "machine/evict/node_state.h"
+#include "machine/evict/usage_table.h"
+#include "machine/presence/status.h"
+#include "replica/scripts/supervisor.h"
+#include "server/dispatch/reply_stream.h"
+#include "types/core/keyspace.h"
+#include "types/core/watch.h"
+
+namespace metastore::server {
+namespace {
+
+bool IsScript(const ReadJob::Read& read) {
+  return (read.spec->categories & commands::kAclScripting) != 0;
+}
+
+// The records of a command with several keys are read from the disk concurrently.
+void ReadKeysTogether(const engine::View& view, const ReadJob::Read& read, commands::Args args) {
+  if (read.spec->keys.step > 0 && read.spec->keys.first == read.spec->keys.last) return;
+  commands::ReadAhead ahead;
+  ahead.Add(view, *read.spec, read.db, args);
+  ahead.Read(view);
+  view.ReadAhead({});
+}
+
+}  // namespace
+
+void ReadForWatch(const engine::View& view, int db, commands::Args keys) {
+  for (const std::string_view key : keys) {
+    types::Exists(view, db, key);
+    types::WatchToken(view, db, key);
+  }
+}
+
+ReadJob::ReadJob(Input input, replica::Replica* replica, const Clock* clock)
+    : input_(std::move(input)),
+      replica_(replica),
+      clock_(clock),
+      runs_script_(std::ranges::any_of(input_.reads, IsScript)) {
+  if (!runs_script_ || replica->scripts() == nullptr) return;
+  watch_.emplace(&replica->scripts()->reads());
+  if (input_.slow_script) watch_->Begin(input_.slow_script->name, input_.slow_script->is_function);
+}
+
+void ReadJob::Run() {
+  results_.emplace().holds = WatchesHold();
+  if (results_->holds) RunReads();
+  if (input_.goal == Goal::kLoad) results_.reset();
+  if (watch_) watch_->Leave();
+  input_.view.reset();
+  done_.store(true, std::memory_order_release);
+  if (input_.bell != nullptr) input_.bell->Ring();
+}
+
+bool ReadJob::WatchesHold() const {
+  std::vector<types::Watched> keys;
+  for (const replica::WatchedKey& key : input_.watched) {
+    keys.push_back({key.db, key.version, key.key});
+  }
+  return types::AreUnchanged(*input_.view, keys);
+}
+
+void ReadJob::RunReads() {
+  engine::Events events;
+  std::optional<commands::Scripting> scripting;
+  if (runs_script_) {
+    events.set_interest(&replica_->interest());
+    events.set_origin({.lane = 0});
+    scripting.emplace(input_.find_command);
+    scripting->set_limits(input_.limits.script);
+    if (watch_) scripting->set_read_watcher(&*watch_);
+    scripting->trace().Attach(&events, clock_);
+    if (const replica::PresenceStatus* presence = replica_->presence()) {
+      scripting->set_subscribers(&presence->subscribers());
+    }
+    for (const std::string& source : input_.sources) {
+      // If it fails to compile now, the command that needs it reports that.
+      static_cast<void>(scripting->Check(types::ScriptIdOf(source), source).ok());
+    }
+  }
+  evict::TableRecorder uses(&replica_->eviction().usage);
+  uses.Begin(clock_->BootNs());
+  Random seeds(input_.seed);
+  for (const Read& read : input_.reads) {
+    const types::UseRecorder::Scope scope(&uses, input_.counts_uses && input_.goal != Goal::kLoad);
+    commands::ReadContext context(*input_.view, read.db, seeds.Next());
+    context.set_encoding_limits(&input_.limits.encoding);
+    if (scripting) context.set_scripting(&*scripting);
+    context.set_user(input_.user.get());
+    const int64_t start_ns = clock_->BootNs();
+    if (!RunRead(read, context, &results_->replies)) return results_.reset();
+    results_->ends.push_back({results_->replies.size(), clock_->BootNs() - start_ns});
+  }
+  uses.Flush();
+  results_->met_overdue = input_.view->TakeMetOverdue();
+  if (!scripting) return;
+  results_->calls = scripting->trace().TakeStats();
+  results_->events = events.Take(0);
+}
+
+bool ReadJob::RunRead(const Read& read, commands::ReadContext& context, std::string* out) {
+  const commands::CommandSpec& spec = *read.spec;
+  const std::vector<std::string_view> args(read.args.begin(), read.args.end());
+  ReadKeysTogether(*input_.view, read, args);
+  if ((spec.flags & commands::kWatches) != 0) {
+    ReadForWatch(*input_.view, read.db, commands::Args(args).subspan(1));
+  }
+  if (input_.goal == Goal::kWholeReplies) {
+    commands::RunWhole(spec, context, args, input_.protocol, commands::RoomBehind(out->size()),
+                       out);
+    return true;
+  }
+  out->clear();
+  Status status;
+  resp::Writer writer(out, input_.protocol);
+  if ((spec.flags & commands::kLargeReply) == 0) {
+    status = commands::RunBudgetedRead(spec, context, args, writer);
+  } else if (!commands::RunBounded(spec, context, args, input_.protocol, kShortReplyBytes,
+                                   /*in_a_moment=*/true, out, &status)) {
+    found_large_ = true;
+    return false;
+  }
+  if (status.ok()) return true;
+  out->clear();
+  commands::WriteError(status, writer);
+  // Jobs that run at once share the memory for reads, which the I/O thread may have to itself.
+  return !commands::IsOverBudget(status);
+}
+
+}  // namespace metastore::server

@@ -1,0 +1,104 @@
+// ReadJob: a read, or a transaction of reads, that starts again on another thread because it would
+// have waited for the disk or its script took too long. It copies all that it needs, so its client
+// may leave at any time.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "acl/user.h"
+#include "base/clock.h"
+#include "commands/scripting.h"
+#include "config/limits.h"
+#include "engine/core/events.h"
+#include "engine/core/view.h"
+#include "replica/replica.h"
+#include "replica/scripts/read_scripts.h"
+#include "server/offload/loop_bell.h"
+
+namespace metastore::server {
+
+// What reads that ran on one View have produced.
+struct ReadResults {
+  bool holds = true;  // false: a watched key has changed, and nothing has run
+  std::string replies;
+  std::vector<replica::BatchReply::End> ends;
+  bool met_overdue = false;  // see View::TakeMetOverdue
+  std::vector<commands::CallStats> calls;
+  std::shared_ptr<const engine::CommitEvents> events;
+};
+
+// Reads all that WATCH needs before it takes effect. That also reveals an overdue key, which would
+// expire under the watch and abort the transaction.
+void ReadForWatch(const engine::View& view, int db, commands::Args keys);
+
+class ReadJob {
+ public:
+  enum class Goal : uint8_t {
+    kWholeReplies,  // of a script or a transaction
+    kShortReply,    // of one read; a longer one is left to a ReplyStream
+    kLoad,          // the data is only brought into the caches
+  };
+  struct Read {
+    const commands::CommandSpec* spec = nullptr;
+    int db = 0;
+    std::vector<std::string> args;
+  };
+  struct SlowScript {
+    std::string name;
+    bool is_function = false;
+  };
+  struct Input {
+    Goal goal = Goal::kLoad;
+    std::unique_ptr<const engine::View> view;
+    std::vector<Read> reads;
+    std::vector<replica::WatchedKey> watched;
+    int protocol = 2;
+    uint64_t seed = 0;
+    bool counts_uses = true;
+    std::shared_ptr<const commands::User> user;  // null: anything is allowed
+    Limits limits;
+    std::vector<std::string> sources;  // of scripts that only the I/O thread knows
+    commands::Scripting::Finder find_command;
+    std::optional<SlowScript> slow_script;
+    std::shared_ptr<LoopBell> bell;  // rung at the end, unless it is null
+  };
+
+  // The pointers outlive the object.
+  ReadJob(Input input, replica::Replica* replica, const Clock* clock);
+
+  // Once, on the job's thread.
+  void Run();
+
+  // Any thread.
+  bool runs_script() const { return runs_script_; }
+  bool is_cold() const { return !input_.slow_script; }
+  void Cancel() {
+    if (watch_) watch_->Cancel();
+  }
+  bool done() const { return done_.load(std::memory_order_acquire); }
+  // Once it is done. Without results, the I/O thread must stream the reply or run the read again.
+  bool needs_stream() const { return found_large_ && input_.goal == Goal::kShortReply; }
+  std::optional<ReadResults> TakeResults() { return std::move(results_); }
+
+ private:
+  bool WatchesHold() const;
+  void RunReads();
+  // False: the reply is unusable.
+  bool RunRead(const Read& read, commands::ReadContext& context, std::string* out);
+
+  Input input_;
+  replica::Replica* const replica_;
+  const Clock* const clock_;
+  const bool runs_script_;
+  std::optional<replica::ReadScripts::Watch> watch_;
+  std::optional<ReadResults> results_;
+  bool found_large_ = false;
+  std::atomic<bool> done_{false};
+};
+
+}  // namespace metastore::server

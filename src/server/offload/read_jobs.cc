@@ -1,0 +1,111 @@
+#include "server/offload/read_jobs.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "server/consistency/local_reads.h"
+#include "server/offload/disk_readers.h"
+#include "server/offload/script_threads.h"
+#include "server/session/session.h"
+
+namespace metastore::server {
+namespace {
+
+bool IsScriptOrTransaction(const commands::CommandSpec& spec) {
+  return (spec.flags & commands::kExecutes) != 0 ||
+         (spec.categories & commands::kAclScripting) != 0;
+}
+
+// Whether the loop starts to listen for changes when the read has run. It would miss those that it
+// has handled since a job took its View.
+bool NeedsLoopView(const QueuedRead& read) {
+  return read.track || IsTry(*read.session, read.slot) ||
+         (read.command->spec->flags & commands::kWatches) != 0;
+}
+
+}  // namespace
+
+void ReadJobs::StartSlow(const QueuedRead& read, commands::Args args, ReadJob::SlowScript script) {
+  ReadJob::Input input = MakeInput(read, args, ReadJob::Goal::kWholeReplies);
+  input.counts_uses = !read.session->no_touch;
+  input.slow_script = std::move(script);
+  Start(read.session, std::move(input));
+}
+
+void ReadJobs::StartCold(const QueuedRead& read, commands::Args args, bool counts_uses) {
+  using enum ReadJob::Goal;
+  const ReadJob::Goal with_reply =
+      IsScriptOrTransaction(*read.command->spec) ? kWholeReplies : kShortReply;
+  ReadJob::Input input = MakeInput(read, args, NeedsLoopView(read) ? kLoad : with_reply);
+  input.counts_uses = counts_uses;
+  Start(read.session, std::move(input));
+}
+
+void ReadJobs::LoadAhead(QueuedRead* read, commands::Args args) {
+  Session* session = read->session;
+  if (session->job == nullptr || !session->job->is_cold() || read->loaded_ahead ||
+      session->loads_ahead >= kMaxLoadsAhead || IsScriptOrTransaction(*read->command->spec) ||
+      !server_->disk_readers().may_load_ahead()) {
+    return;
+  }
+  size_t bytes = 0;
+  for (const std::string_view arg : args) bytes += arg.size() + sizeof(std::string);
+  if (bytes > kMaxLoadAheadArgBytes) return;
+  ++session->loads_ahead;
+  read->loaded_ahead = true;
+  const auto job = std::make_shared<ReadJob>(MakeInput(*read, args, ReadJob::Goal::kLoad),
+                                             &server_->replica(), &server_->clock());
+  server_->disk_readers().Run([job] { job->Run(); });
+}
+
+ReadJob::Input ReadJobs::MakeInput(const QueuedRead& read, commands::Args args,
+                                   ReadJob::Goal goal) const {
+  const Session& session = *read.session;
+  ReadJob::Input input;
+  input.goal = goal;
+  input.view =
+      read.max_staleness == kLinearizable ? server_->replica().NewView() : NewLocalView(*server_);
+  const auto add = [&](const commands::CommandSpec* spec, int db, commands::Args words) {
+    input.reads.push_back({spec, db, {words.begin(), words.end()}});
+    if ((spec->categories & commands::kAclScripting) == 0 || words.size() < 2) return;
+    const std::optional<types::ScriptId> id = types::ParseScriptId(words[1]);
+    const auto source = id ? scripting_->ReadOnlySource(*id) : nullptr;
+    if (source != nullptr && std::ranges::count(input.sources, *source) == 0) {
+      input.sources.push_back(*source);
+    }
+  };
+  if ((read.command->spec->flags & commands::kExecutes) == 0) {
+    add(read.command->spec, read.db, args);
+  } else {
+    const Transaction& open = *session.transaction;
+    input.watched.assign(open.watched().begin(), open.watched().end());
+    for (size_t i = 0; i < open.size(); ++i) {
+      const Transaction::Queued queued = open.at(i);
+      if (queued.in_log()) add(queued.command->spec, queued.db, queued.args);
+    }
+  }
+  input.protocol = read.protocol;
+  input.seed = read.seed;
+  if (session.restricted_user() != nullptr) input.user = session.user;
+  input.limits = *limits_;
+  input.find_command = find_command_;
+  return input;
+}
+
+void ReadJobs::Start(Session* session, ReadJob::Input input) {
+  input.bell = bell_;
+  session->loads_ahead = 0;
+  session->job =
+      std::make_shared<ReadJob>(std::move(input), &server_->replica(), &server_->clock());
+  if (session->job->runs_script()) {
+    // A script may never end, so it must not hold one of the disk readers.
+    session->job = server_->script_threads().Start(std::move(session->job));
+    return;
+  }
+  server_->disk_readers().Run([wanted = std::weak_ptr(session->job)] {
+    if (const std::shared_ptr<ReadJob> job = wanted.lock()) job->Run();
+  });
+}
+
+}  // namespace metastore::server
