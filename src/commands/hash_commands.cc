@@ -54,8 +54,7 @@ Status HMSet(WriteContext& ctx, Args args, resp::Writer& reply) {
 Status HSetNx(WriteContext& ctx, Args args, resp::Writer& reply) {
   Result<WritableHash> hash = WritableHash::Open(ctx.txn(), ctx.db(), args[1]);
   if (!hash.ok()) return hash.status();
-  std::string old;
-  const bool set = !hash->Get(args[2], &old);
+  const bool set = !hash->Contains(args[2]);
   if (set) {
     hash->Set(args[2], args[3]);
     hash->Save();
@@ -99,6 +98,10 @@ std::optional<size_t> ShownFields(const std::optional<Hash>& hash) {
   return hash->size();
 }
 
+types::NeedsValue NeedsValues(bool values) {
+  return values ? types::NeedsValue() : types::NoValues;
+}
+
 // HGETALL, HKEYS and HVALS.
 Status ReplyAll(ReadContext& ctx, Args args, bool fields, bool values, resp::Writer& reply) {
   Result<std::optional<Hash>> hash = Find(ctx, args[1]);
@@ -107,11 +110,12 @@ Status ReplyAll(ReadContext& ctx, Args args, bool fields, bool values, resp::Wri
   WriteCounted(reply, aggregate, ShownFields(*hash), [&] {
     size_t count = 0;
     if (!*hash) return count;
-    (*hash)->ForEach([&](std::string_view field, std::string_view value) {
+    const auto show = [&](std::string_view field, std::string_view value) {
       if (fields) reply.Bulk(field);
       if (values) reply.Bulk(value);
       return ++count > 0;
-    });
+    };
+    (*hash)->ForEach(show, NeedsValues(values));
     return count;
   });
   return Status::Ok();
@@ -127,17 +131,14 @@ Status HLen(ReadContext& ctx, Args args, resp::Writer& reply) {
 Status HStrLen(ReadContext& ctx, Args args, resp::Writer& reply) {
   Result<std::optional<Hash>> hash = Find(ctx, args[1]);
   if (!hash.ok()) return hash.status();
-  std::string value;
-  const bool found = *hash && (*hash)->Get(args[2], &value);
-  reply.Integer(found ? static_cast<int64_t>(value.size()) : 0);
+  reply.Integer(*hash ? static_cast<int64_t>((*hash)->ValueSize(args[2]).value_or(0)) : 0);
   return Status::Ok();
 }
 
 Status HExists(ReadContext& ctx, Args args, resp::Writer& reply) {
   Result<std::optional<Hash>> hash = Find(ctx, args[1]);
   if (!hash.ok()) return hash.status();
-  std::string value;
-  reply.Integer(*hash && (*hash)->Get(args[2], &value) ? 1 : 0);
+  reply.Integer(*hash && (*hash)->ValueSize(args[2]).has_value() ? 1 : 0);
   return Status::Ok();
 }
 
@@ -247,7 +248,7 @@ Status HRandField(ReadContext& ctx, Args args, resp::Writer& reply) {
   Result<std::optional<Hash>> hash = Find(ctx, args[1]);
   if (!hash.ok()) return hash.status();
   const auto pick = [&](uint64_t count, bool distinct, const auto& show) {
-    distinct ? (*hash)->PickDistinct(count, ctx.random(), show)
+    distinct ? (*hash)->PickDistinct(count, ctx.random(), show, NeedsValues(draw->with_values))
              : (*hash)->PickAny(count, draw->with_values, ctx.random(), show);
   };
   return ReplyRandomDraw<std::string_view>(*draw, hash->has_value(), "fields", reply, pick);
@@ -257,13 +258,16 @@ Status HScan(ReadContext& ctx, Args args, resp::Writer& reply) {
   const auto scan = [&](const Hash& hash, uint64_t cursor, ScanOptions& options, ScanPage& page) {
     const bool whole =
         IsScannedWhole(ctx, types::HashEncoding(hash.header(), ctx.encoding_limits()));
-    return hash.Scan(whole ? 0 : cursor, whole ? UINT64_MAX : options.count,
-                     [&](std::string_view field, std::string_view value) {
-                       if (!options.Match(ctx.view(), field)) return true;
-                       page.Hold(field);
-                       if (!options.novalues) page.Hold(value);
-                       return true;
-                     });
+    const auto hold = [&](std::string_view field, std::string_view value) {
+      if (!options.Match(ctx.view(), field)) return true;
+      page.Hold(field);
+      if (!options.novalues) page.Hold(value);
+      return true;
+    };
+    const auto needs = [&](std::string_view field) {
+      return !options.novalues && options.Match(ctx.view(), field);
+    };
+    return hash.Scan(whole ? 0 : cursor, whole ? UINT64_MAX : options.count, hold, needs);
   };
   return ScanCollection(ctx, args, ScanExtra::kNovalues, Find, scan, reply);
 }
@@ -389,9 +393,8 @@ Status HGetEx(WriteContext& ctx, Args args, resp::Writer& reply) {
 bool ConditionsHold(const WritableHash& hash, const FieldOptions& options) {
   if (options.key_must_exist && *options.key_must_exist != (hash.size() > 0)) return false;
   if (!options.fields_must_exist) return true;
-  std::string value;
   for (size_t i = 0; i < options.fields.size(); i += 2) {
-    if (hash.Get(options.fields[i], &value) != *options.fields_must_exist) return false;
+    if (hash.Contains(options.fields[i]) != *options.fields_must_exist) return false;
   }
   return true;
 }

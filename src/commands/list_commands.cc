@@ -144,18 +144,6 @@ Status LSet(WriteContext& ctx, Args args, resp::Writer& reply) {
   return Status::Ok();
 }
 
-// The index of the first one from the head; none: there is none.
-std::optional<uint64_t> IndexOf(const WritableList& list, std::string_view element) {
-  uint64_t index = 0;
-  bool found = false;
-  list.ForEach(0, list.size(), false, [&](std::string_view bytes) {
-    found = bytes == element;
-    if (!found) ++index;
-    return !found;
-  });
-  return found ? std::optional(index) : std::nullopt;
-}
-
 Status LInsert(WriteContext& ctx, Args args, resp::Writer& reply) {
   const bool after = EqualsIgnoreCase(args[2], "AFTER");
   if (!after && !EqualsIgnoreCase(args[2], "BEFORE")) return Status(Code::kSyntax);
@@ -165,7 +153,7 @@ Status LInsert(WriteContext& ctx, Args args, resp::Writer& reply) {
     reply.Integer(0);
     return Status::Ok();
   }
-  const std::optional<uint64_t> pivot = IndexOf(*list, args[3]);
+  const std::optional<uint64_t> pivot = list->IndexOf(args[3]);
   if (!pivot) {
     reply.Integer(-1);
     return Status::Ok();
@@ -290,15 +278,13 @@ Status LPos(ReadContext& ctx, Args args, resp::Writer& reply) {
   const uint64_t last = list->size() - 1;
   const uint64_t wanted = options->count.value_or(1);
   const size_t position = reply.Position();
-  uint64_t compared = 0, matches = 0, shown = 0;
-  list->ForEach(options->reverse ? last : 0, options->max_compared, options->reverse,
-                [&](std::string_view element) {
-                  const uint64_t index = options->reverse ? last - compared : compared;
-                  ++compared;
-                  if (element != args[2] || ++matches < options->rank) return true;
-                  reply.Integer(static_cast<int64_t>(index));
-                  return ++shown < wanted;
-                });
+  uint64_t matches = 0, shown = 0;
+  list->Search(args[2], options->reverse ? last : 0, options->max_compared, options->reverse,
+               [&](uint64_t index) {
+                 if (++matches < options->rank) return true;
+                 reply.Integer(static_cast<int64_t>(index));
+                 return ++shown < wanted;
+               });
   if (options->count) {
     reply.ArrayAt(position, shown);
   } else if (shown == 0) {

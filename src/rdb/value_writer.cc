@@ -213,13 +213,14 @@ class ValueWriter {
     };
     uint64_t count = 0;
     int64_t earliest_ms = 0;
-    hash.ForEach([&](std::string_view field, std::string_view) {
+    const auto note = [&](std::string_view field, std::string_view) {
       ++count;
       const int64_t deadline_ms = deadline_of(field);
       if (deadline_ms != 0 && (earliest_ms == 0 || deadline_ms < earliest_ms))
         earliest_ms = deadline_ms;
       return out_.Step();
-    });
+    };
+    hash.ForEach(note, types::NoValues);
     if (count == 0 && out_.is_file()) return;
     const bool valkey = version_ == kValkey9Version;
     const bool redis = !valkey && version_ >= kFieldDeadlinesVersion;

@@ -69,17 +69,65 @@ bool TakeCounter(std::string_view* rest, uint64_t* counter) {
 
 uint64_t Sum(std::string_view bytes) { return XXH3_64bits(bytes.data(), bytes.size()); }
 
-// Cuts the deadline off; false when it has passed.
-bool TakeLive(const CollectionHeader& header, std::string_view* value, const engine::View& view) {
-  return !view.Expired(TakeDeadline(header, value));
+size_t HeadBytes(const CollectionHeader& header, std::string_view value) {
+  std::string_view rest = value;
+  TakeHead(header, &rest);
+  return value.size() - rest.size();
 }
 
-// Passes the live ones on.
-VisitElement Live(const CollectionHeader& header, const engine::View& view,
-                  const VisitElement& visit) {
-  return [&](std::string_view field, std::string_view value) {
-    return !TakeLive(header, &value, view) || visit(field, value);
-  };
+// Removes the head from a whole stored value.
+FieldInfo StripHead(const CollectionHeader& header, std::string* stored) {
+  std::string_view rest = *stored;
+  const std::optional<int64_t> deadline_ms = TakeDeadline(header, &rest);
+  stored->erase(0, stored->size() - rest.size());
+  return {.exists = true, .deadline_ms = deadline_ms, .value_bytes = stored->size()};
+}
+
+FieldInfo FindInTree(const engine::View& view, const CollectionHeader& header, bool has_deadlines,
+                     std::string_view field, std::string* value) {
+  const Tree tree(view, header.id, TreeKind::kElements);
+  engine::Page::Entry entry;
+  const engine::PageRef leaf = tree.FindEntry(ElementKey(field), &entry);
+  if (leaf == nullptr) return {};
+  if (!entry.external) {
+    const std::optional<int64_t> deadline_ms = TakeDeadline(header, &entry.value);
+    if (value != nullptr) value->assign(entry.value);
+    return {.exists = true, .deadline_ms = deadline_ms, .value_bytes = entry.value.size()};
+  }
+  ExternalValue external = ExternalValue::Decode(entry.value);
+  if (!external.head.empty()) {
+    if (value != nullptr) tree.ReadTail(external, value);
+    const uint64_t value_bytes = external.size - external.head.size();
+    return {.exists = true,
+            .has_head = true,
+            .deadline_ms = TakeDeadline(header, &external.head),
+            .value_bytes = value_bytes};
+  }
+  // A value of this size has the number 0, so without a deadline one byte precedes it.
+  static_assert(kMaxOrderedFieldBytes <= kMaxInlineValueBytes / 2);
+  if (value == nullptr && !has_deadlines && MaySkipValues(view)) {
+    return {.exists = true, .deadline_ms = std::nullopt, .value_bytes = external.size - 1};
+  }
+  std::string unwanted;
+  if (value == nullptr) value = &unwanted;
+  tree.ReadTail(external, value);
+  return StripHead(header, value);
+}
+
+// For Elements and WritableElements. `value` may be null.
+template <class Fields>
+FieldInfo FindIn(const Fields& fields, const engine::View& view, const CollectionHeader& header,
+                 bool has_deadlines, std::string_view field, std::string* value) {
+  FieldInfo found;
+  if (header.paged) {
+    found = FindInTree(view, header, has_deadlines, field, value);
+  } else {
+    std::string unwanted;
+    if (value == nullptr) value = &unwanted;
+    if (fields.Get(field, value)) found = StripHead(header, value);
+  }
+  found.live = found.exists && !view.Expired(found.deadline_ms);
+  return found;
 }
 
 std::string DueRow(int64_t deadline_ms, std::string_view field) {
@@ -119,25 +167,42 @@ Result<Hash> Hash::Find(const engine::View& view, int db, std::string_view key,
   return Hash(view, std::move(*record), limits);
 }
 
+FieldInfo Hash::FindField(std::string_view field, std::string* value) const {
+  const bool has_deadlines = record_.header().field_deadline_ms.has_value();
+  return FindIn(elements(), *view_, header_, has_deadlines, field, value);
+}
+
 bool Hash::Get(std::string_view field, std::string* value) const {
-  if (!elements().Get(field, value)) return false;
-  std::string_view rest = *value;
-  if (!TakeLive(header_, &rest, *view_)) return false;
-  value->erase(0, value->size() - rest.size());
-  return true;
+  return FindField(field, value).live;
 }
 
 bool Hash::GetDeadline(std::string_view field, std::optional<int64_t>* deadline_ms) const {
-  std::string stored;
-  if (!elements().Get(field, &stored)) return false;
-  std::string_view rest = stored;
-  *deadline_ms = TakeDeadline(header(), &rest);
-  return !view_->Expired(*deadline_ms);
+  const FieldInfo found = FindField(field, nullptr);
+  *deadline_ms = found.deadline_ms;
+  return found.live;
 }
 
-void Hash::ForEach(const VisitElement& visit) const {
+std::optional<uint64_t> Hash::ValueSize(std::string_view field) const {
+  const FieldInfo found = FindField(field, nullptr);
+  return found.live ? std::optional(found.value_bytes) : std::nullopt;
+}
+
+bool Hash::TakeLive(std::string_view field, std::string_view* value) const {
+  if (!value->empty()) return !view_->Expired(TakeDeadline(header_, value));
+  // The walk has skipped an external value that has no head.
+  return record_.header().field_deadline_ms.value_or(INT64_MAX) > view_->now_ms() ||
+         FindField(field, nullptr).live;
+}
+
+VisitElement Hash::Live(const VisitElement& visit) const {
+  return [this, &visit](std::string_view field, std::string_view value) {
+    return !TakeLive(field, &value) || visit(field, value);
+  };
+}
+
+void Hash::ForEach(const VisitElement& visit, const NeedsValue& needs) const {
   if (sorts_) return ForEachInOrder(visit);
-  elements().ForEach(Live(header_, *view_, visit));
+  elements().ForEach(Live(visit), needs);
 }
 
 void Hash::ForEachInOrder(const VisitElement& visit) const {
@@ -164,8 +229,9 @@ void Hash::ForEachInOrder(const VisitElement& visit) const {
   }
 }
 
-uint64_t Hash::Scan(uint64_t cursor, uint64_t limit, const VisitElement& visit) const {
-  if (!sorts_) return elements().Scan(cursor, limit, Live(header_, *view_, visit));
+uint64_t Hash::Scan(uint64_t cursor, uint64_t limit, const VisitElement& visit,
+                    const NeedsValue& needs) const {
+  if (!sorts_) return elements().Scan(cursor, limit, Live(visit), needs);
   ForEachInOrder(visit);
   return 0;
 }
@@ -176,24 +242,24 @@ bool Hash::IsSmallShare(uint64_t count) const {
   return header_.spread() && count < header_.count / kDrawShare;
 }
 
-void Hash::PickDistinct(uint64_t count, Random random, const VisitElement& visit) const {
+void Hash::PickDistinct(uint64_t count, Random random, const VisitElement& visit,
+                        const NeedsValue& needs) const {
   if (count == 0) return;
   if (sorts_ && count >= size()) return ForEachInOrder(visit);
   if (!HasExpiredFields()) {
-    elements().PickDistinct(count, random, Live(header_, *view_, visit));
+    elements().PickDistinct(count, random, Live(visit), needs);
     return;
   }
   // Fields that have expired are drawn in vain. That ends where nearly all of them have.
   if (IsSmallShare(count)) {
     std::map<std::string, std::string, std::less<>> drawn;
+    const VisitElement keep = [&](std::string_view field, std::string_view value) {
+      MemoryBudget::HoldElement(field.size() + value.size());
+      drawn.emplace(field, value);
+      return true;
+    };
     for (uint64_t tries = kDrawShare * (count + 2); tries > 0 && drawn.size() < count; --tries) {
-      elements().Pick(random, [&](std::string_view field, std::string_view value) {
-        if (TakeLive(header_, &value, *view_)) {
-          MemoryBudget::HoldElement(field.size() + value.size());
-          drawn.emplace(field, value);
-        }
-        return true;
-      });
+      elements().Pick(random, Live(keep), needs);
     }
     if (drawn.size() == count) {
       for (const auto& [field, value] : drawn) {
@@ -203,39 +269,46 @@ void Hash::PickDistinct(uint64_t count, Random random, const VisitElement& visit
     }
   }
   uint64_t live = 0;
-  ForEach([&](std::string_view, std::string_view) { return ++live > 0; });
+  ForEach([&](std::string_view, std::string_view) { return ++live > 0; }, NoValues);
   const std::vector<uint64_t> chosen = RandomSubset(live, std::min(count, live), random);
   size_t next = 0;
   uint64_t place = 0;
-  ForEach([&](std::string_view field, std::string_view value) {
+  const auto visit_chosen = [&](std::string_view field, std::string_view value) {
     if (next == chosen.size()) return false;
     if (place++ != chosen[next]) return true;
     ++next;
     return visit(field, value);
+  };
+  ForEach(visit_chosen, [&](std::string_view field) {
+    return next < chosen.size() && place == chosen[next] && (!needs || needs(field));
   });
 }
 
 void Hash::PickAny(uint64_t count, bool with_values, Random random,
                    const VisitElement& visit) const {
-  if (IsSmallShare(count)) {
+  const NeedsValue needs = with_values ? NeedsValue() : NoValues;
+  const bool spares_values = with_values && header_.paged && count < size() &&
+                             header_.peak_bytes > kMaxInlineValueBytes && MaySkipValues(*view_);
+  if (IsSmallShare(count) || spares_values) {
     bool go_on = true;
+    const VisitElement show = [&](std::string_view field, std::string_view value) {
+      --count;
+      go_on = visit(field, with_values ? value : std::string_view());
+      return true;
+    };
     for (uint64_t tries = kDrawShare * (count + 2); tries > 0 && count > 0 && go_on; --tries) {
-      elements().Pick(random, [&](std::string_view field, std::string_view value) {
-        if (!TakeLive(header_, &value, *view_)) return true;
-        --count;
-        go_on = visit(field, with_values ? value : std::string_view());
-        return true;
-      });
+      elements().Pick(random, Live(show), needs);
     }
     if (!go_on) return;
   }
   if (count == 0) return;
   std::vector<std::pair<std::string, std::string>> live;
-  ForEach([&](std::string_view field, std::string_view value) {
+  const auto keep = [&](std::string_view field, std::string_view value) {
     MemoryBudget::HoldElement(field.size() + (with_values ? value.size() : 0));
     live.emplace_back(field, with_values ? value : std::string_view());
     return true;
-  });
+  };
+  ForEach(keep, needs);
   for (; count > 0 && !live.empty(); --count) {
     const auto& [field, value] = live[random.Uniform(live.size())];
     if (!visit(field, value)) return;
@@ -260,6 +333,7 @@ WritableHash::WritableHash(WritableElements elements)
     : elements_(std::move(elements)),
       has_deadlines_(field_deadline_ms().has_value()),
       first_deadline_ms_(field_deadline_ms().value_or(INT64_MAX)) {
+  if (MaySkipValues(txn())) elements_.KeepHeads(HeadBytes);
   if (!IsNumbered(header())) return;
   std::string_view rest = elements_.collection().rest();
   CHECK_MSG(TakeCounter(&rest, &last_number_) && rest.empty(), "a hash's record is damaged");
@@ -267,26 +341,16 @@ WritableHash::WritableHash(WritableElements elements)
 
 WritableRows WritableHash::due_rows() const { return {txn(), header(), TreeKind::kDeadlines}; }
 
-WritableHash::Field WritableHash::Find(std::string_view field) const {
-  Field found;
-  std::string stored;
-  if (!elements_.Get(field, &stored)) return found;
-  std::string_view rest = stored;
-  found.exists = true;
-  found.deadline_ms = TakeDeadline(header(), &rest);
-  found.live = !txn().Expired(found.deadline_ms);
-  found.value = rest;
-  return found;
+FieldInfo WritableHash::Find(std::string_view field, std::string* value) const {
+  return FindIn(elements_, txn(), header(), has_deadlines_, field, value);
 }
 
 bool WritableHash::Get(std::string_view field, std::string* value) const {
-  Field found = Find(field);
-  *value = std::move(found.value);
-  return found.live;
+  return Find(field, value).live;
 }
 
 bool WritableHash::GetDeadline(std::string_view field, std::optional<int64_t>* deadline_ms) const {
-  const Field found = Find(field);
+  const FieldInfo found = Find(field);
   *deadline_ms = found.deadline_ms;
   return found.live;
 }
@@ -323,11 +387,7 @@ void WritableHash::SpreadNumbered() {
 
 bool WritableHash::Put(std::string_view field, std::string_view value,
                        std::optional<int64_t> deadline_ms, std::optional<int64_t> old_deadline_ms) {
-  if (deadline_ms) {
-    has_deadlines_ = true;
-    first_deadline_ms_ = std::min(first_deadline_ms_, *deadline_ms);
-    header().traits |= kHadDeadlines;
-  }
+  NoteDeadline(deadline_ms);
   const bool was_spread = header().spread();
   header().Grew(std::max(field.size(), value.size()));
   std::string_view stored = Encode(field, value, deadline_ms);
@@ -343,57 +403,91 @@ bool WritableHash::Put(std::string_view field, std::string_view value,
   if (!header().spread() || !has_deadlines_) return is_new;
   if (!was_spread) {
     PutDueRows();
-  } else if (deadline_ms != old_deadline_ms) {
-    if (old_deadline_ms) due_rows().Delete(DueRow(*old_deadline_ms, field));
-    if (deadline_ms) due_rows().Put(DueRow(*deadline_ms, field), "");
-    due_rows_changed_ = true;
+  } else {
+    MoveDueRow(field, old_deadline_ms, deadline_ms);
   }
   return is_new;
+}
+
+void WritableHash::NoteDeadline(std::optional<int64_t> deadline_ms) {
+  if (!deadline_ms) return;
+  has_deadlines_ = true;
+  first_deadline_ms_ = std::min(first_deadline_ms_, *deadline_ms);
+  header().traits |= kHadDeadlines;
+}
+
+void WritableHash::MoveDueRow(std::string_view field, std::optional<int64_t> from_ms,
+                              std::optional<int64_t> to_ms) {
+  if (from_ms == to_ms) return;
+  if (from_ms) due_rows().Delete(DueRow(*from_ms, field));
+  if (to_ms) due_rows().Put(DueRow(*to_ms, field), "");
+  due_rows_changed_ = true;
+}
+
+FieldInfo WritableHash::FindForDeadline(std::string_view field,
+                                        std::optional<std::string>* value) const {
+  const bool may_skip =
+      header().paged && header().peak_bytes > kMaxOrderedFieldBytes && MaySkipValues(txn());
+  return Find(field, may_skip ? nullptr : &value->emplace());
+}
+
+void WritableHash::SetDeadline(std::string_view field, const FieldInfo& old,
+                               std::optional<std::string> value,
+                               std::optional<int64_t> deadline_ms) {
+  if (!old.has_head) {
+    if (!value) Find(field, &value.emplace());
+    Put(field, *value, deadline_ms, old.deadline_ms);
+    return;
+  }
+  NoteDeadline(deadline_ms);
+  WritableRows(txn(), header()).tree().SetHead(ElementKey(field), Encode(field, {}, deadline_ms));
+  MoveDueRow(field, old.deadline_ms, deadline_ms);
 }
 
 // Of a hash that was packed until now.
 void WritableHash::PutDueRows() {
   std::vector<std::string> rows;
-  Elements(txn(), header(), {}).ForEach([&](std::string_view field, std::string_view value) {
+  const auto collect = [&](std::string_view field, std::string_view value) {
     const std::optional<int64_t> deadline_ms = TakeDeadline(header(), &value);
     if (deadline_ms) rows.push_back(DueRow(*deadline_ms, field));
     return true;
-  });
+  };
+  // All rows were written by this command, so each value that may be skipped has a head.
+  Elements(txn(), header(), {}).ForEach(collect, NoValues);
   for (const std::string& row : rows) due_rows().Put(row, "");
   due_rows_changed_ = true;
 }
 
 void WritableHash::Remove(std::string_view field, std::optional<int64_t> old_deadline_ms) {
   elements_.Erase(field);
-  if (!old_deadline_ms || !header().spread()) return;
-  due_rows().Delete(DueRow(*old_deadline_ms, field));
-  due_rows_changed_ = true;
+  if (header().spread()) MoveDueRow(field, old_deadline_ms, std::nullopt);
 }
 
 bool WritableHash::Set(std::string_view field, std::string_view value,
                        std::optional<int64_t> deadline_ms) {
   if (!has_deadlines_) return Put(field, value, deadline_ms, std::nullopt);
-  const Field old = Find(field);
+  const FieldInfo old = Find(field);
   Put(field, value, deadline_ms, old.deadline_ms);
   return !old.live;
 }
 
 bool WritableHash::SetValue(std::string_view field, std::string_view value) {
-  const Field old = Find(field);
+  const FieldInfo old = Find(field);
   Put(field, value, old.live ? old.deadline_ms : std::nullopt, old.deadline_ms);
   return !old.live;
 }
 
 bool WritableHash::Erase(std::string_view field) {
   if (!has_deadlines_) return elements_.Erase(field);
-  const Field old = Find(field);
+  const FieldInfo old = Find(field);
   if (old.exists) Remove(field, old.deadline_ms);
   return old.live;
 }
 
 FieldExpiry WritableHash::Expire(std::string_view field, int64_t deadline_ms,
                                  FieldExpiryCondition condition) {
-  const Field old = Find(field);
+  std::optional<std::string> value;
+  const FieldInfo old = FindForDeadline(field, &value);
   if (!old.live) return FieldExpiry::kNoField;
   bool met = true;
   switch (condition) {
@@ -418,14 +512,15 @@ FieldExpiry WritableHash::Expire(std::string_view field, int64_t deadline_ms,
     CountExpired(txn(), {.fields = 1});
     return FieldExpiry::kDeleted;
   }
-  Put(field, old.value, deadline_ms, old.deadline_ms);
+  SetDeadline(field, old, std::move(value), deadline_ms);
   return FieldExpiry::kSet;
 }
 
 void WritableHash::Persist(std::string_view field) {
-  const Field old = Find(field);
+  std::optional<std::string> value;
+  const FieldInfo old = FindForDeadline(field, &value);
   CHECK(old.live);
-  Put(field, old.value, std::nullopt, old.deadline_ms);
+  SetDeadline(field, old, std::move(value), std::nullopt);
 }
 
 size_t WritableHash::EraseExpired(size_t limit) {

@@ -9,6 +9,10 @@
 // The record's field deadline is the earliest of them, so the expirer finds the hashes that have
 // something due as it finds keys. Reads hide what has expired; only writes remove it.
 //
+// From state machine 10, what precedes an external value is stored as its head (types/tree/tree.h),
+// so a deadline is read and changed without the value. An external value that has no head must be
+// read for its deadline, unless the record shows that no field has one.
+//
 // A packed hash is in insertion order. From state machine 9, one that is spread while it is within
 // the limits below numbers its fields, and readers sort by that. Past the limits new numbers are 0.
 //
@@ -35,6 +39,15 @@ namespace metastore::types {
 inline constexpr uint64_t kMaxOrderedFields = 1024;
 inline constexpr uint64_t kMaxOrderedFieldBytes = 256;  // of a name or a value
 
+// What a lookup finds besides the value.
+struct FieldInfo {
+  bool exists = false;  // expired or not
+  bool live = false;
+  bool has_head = false;  // the value is external and has one
+  std::optional<int64_t> deadline_ms;
+  uint64_t value_bytes = 0;
+};
+
 // The reading side. Fields whose deadline has passed are hidden, but counted until they are
 // deleted, as in Redis.
 class Hash : public FoundCollection {
@@ -48,19 +61,29 @@ class Hash : public FoundCollection {
   bool Get(std::string_view field, std::string* value) const;
   // False when there is no such field; none: it stays.
   bool GetDeadline(std::string_view field, std::optional<int64_t>* deadline_ms) const;
-  // False stops the walk.
-  void ForEach(const VisitElement& visit) const;
-  uint64_t Scan(uint64_t cursor, uint64_t limit, const VisitElement& visit) const;
+  // None if there is no such field.
+  std::optional<uint64_t> ValueSize(std::string_view field) const;
+  // False stops the walk. A value that `needs` rejects may be passed as empty.
+  void ForEach(const VisitElement& visit, const NeedsValue& needs = {}) const;
+  uint64_t Scan(uint64_t cursor, uint64_t limit, const VisitElement& visit,
+                const NeedsValue& needs = {}) const;
 
   // HRANDFIELD's draws among the fields that are shown: `count` different ones or all of them,
   // every subset as likely as any other.
-  void PickDistinct(uint64_t count, Random random, const VisitElement& visit) const;
+  void PickDistinct(uint64_t count, Random random, const VisitElement& visit,
+                    const NeedsValue& needs = {}) const;
   // `count` draws of which each may be any; none where every field has expired. Values are empty
   // unless wanted: of many draws the fields are held in memory.
   void PickAny(uint64_t count, bool with_values, Random random, const VisitElement& visit) const;
 
  private:
   Hash(const engine::View& view, Record record, const EncodingLimits& limits);
+  // `value` may be null.
+  FieldInfo FindField(std::string_view field, std::string* value) const;
+  // Removes the deadline from a value that a walk has found. False if it has passed.
+  bool TakeLive(std::string_view field, std::string_view* value) const;
+  // Passes the live fields on.
+  VisitElement Live(const VisitElement& visit) const;
   void ForEachInOrder(const VisitElement& visit) const;
   Elements elements() const { return Elements(*view_, header_, rest()); }
   // Whether so few are wanted that drawing them costs less than a walk over all.
@@ -97,6 +120,7 @@ class WritableHash {
   }
   bool Get(std::string_view field, std::string* value) const;
   bool GetDeadline(std::string_view field, std::optional<int64_t>* deadline_ms) const;
+  bool Contains(std::string_view field) const { return Find(field).live; }
 
   // True when the field is new. Its deadline is replaced; the new one must not have passed.
   bool Set(std::string_view field, std::string_view value,
@@ -116,20 +140,21 @@ class WritableHash {
   void Save();
 
  private:
-  struct Field {
-    bool exists = false;  // expired or not
-    bool live = false;
-    std::optional<int64_t> deadline_ms;
-    std::string value;
-  };
-
   explicit WritableHash(WritableElements elements);
   engine::Txn& txn() const { return elements_.collection().txn(); }
   CollectionHeader& header() { return elements_.collection().header(); }
   const CollectionHeader& header() const { return elements_.collection().header(); }
   WritableRows due_rows() const;
 
-  Field Find(std::string_view field) const;
+  // `value` may be null.
+  FieldInfo Find(std::string_view field, std::string* value = nullptr) const;
+  // The lookup before SetDeadline. It fills *value only where that has been read anyway.
+  FieldInfo FindForDeadline(std::string_view field, std::optional<std::string>* value) const;
+  void SetDeadline(std::string_view field, const FieldInfo& old, std::optional<std::string> value,
+                   std::optional<int64_t> deadline_ms);
+  void NoteDeadline(std::optional<int64_t> deadline_ms);
+  void MoveDueRow(std::string_view field, std::optional<int64_t> from_ms,
+                  std::optional<int64_t> to_ms);
   // True when the name is new to the elements. `old_deadline_ms` is the one that it replaces.
   bool Put(std::string_view field, std::string_view value, std::optional<int64_t> deadline_ms,
            std::optional<int64_t> old_deadline_ms);

@@ -37,6 +37,13 @@ void Walk(const std::deque<std::string_view>& elements, uint64_t start, uint64_t
   }
 }
 
+void SearchPacked(const std::deque<std::string_view>& elements, std::string_view element,
+                  uint64_t start, uint64_t limit, bool reverse, const VisitListIndex& visit) {
+  for (uint64_t i = start; limit > 0 && i < elements.size(); reverse ? --i : ++i, --limit) {
+    if (elements[i] == element && !visit(i)) return;
+  }
+}
+
 // A WritableListTree that keeps the traits of its record up to date.
 class WritablePagedList : public WritableListTree {
  public:
@@ -74,14 +81,33 @@ struct ListRows {
     return true;
   }
 
-  void ForEach(uint64_t start, uint64_t limit, bool reverse, const VisitListElement& visit) const {
+  template <class VisitCursor>
+  void WalkRows(uint64_t start, uint64_t limit, bool reverse, VisitCursor visit) const {
     if (start >= header.count || limit == 0) return;
     limit = std::min(limit, reverse ? start + 1 : header.count - start);
     With([&](const auto& rows) {
       for (auto cursor = rows.At(start);; rows.Step(&cursor, reverse)) {
         CHECK_MSG(cursor.Valid(), "a row of a list is missing");
-        if (!visit(cursor.value()) || --limit == 0) return;
+        if (!visit(cursor) || --limit == 0) return;
       }
+    });
+  }
+
+  void ForEach(uint64_t start, uint64_t limit, bool reverse, const VisitListElement& visit) const {
+    WalkRows(start, limit, reverse, [&](const auto& row) { return visit(row.value()); });
+  }
+
+  void Search(std::string_view element, uint64_t start, uint64_t limit, bool reverse,
+              const VisitListIndex& visit) const {
+    const bool may_skip = MaySkipValues(view);
+    uint64_t next = start;
+    WalkRows(start, limit, reverse, [&](const auto& row) {
+      const uint64_t index = reverse ? next-- : next++;
+      // The row of an unpaged list has been read already.
+      if constexpr (requires { row.value_size(); }) {
+        if (may_skip && row.value_size() != element.size()) return true;
+      }
+      return row.value() != element || visit(index);
     });
   }
 };
@@ -110,6 +136,16 @@ void List::ForEach(uint64_t start, uint64_t limit, bool reverse,
     ListRows{*view_, header_, ListEnds::Of(header_, rest())}.ForEach(start, limit, reverse, visit);
   } else {
     Walk(Unpack(header_, rest()), start, limit, reverse, visit);
+  }
+}
+
+void List::Search(std::string_view element, uint64_t start, uint64_t limit, bool reverse,
+                  const VisitListIndex& visit) const {
+  if (header_.spread()) {
+    ListRows{*view_, header_, ListEnds::Of(header_, rest())}.Search(element, start, limit, reverse,
+                                                                    visit);
+  } else {
+    SearchPacked(Unpack(header_, rest()), element, start, limit, reverse, visit);
   }
 }
 
@@ -157,6 +193,20 @@ void WritableList::ForEach(uint64_t start, uint64_t limit, bool reverse,
   } else {
     Walk(packed_, start, limit, reverse, visit);
   }
+}
+
+std::optional<uint64_t> WritableList::IndexOf(std::string_view element) const {
+  std::optional<uint64_t> first;
+  const VisitListIndex found = [&](uint64_t index) {
+    first = index;
+    return false;
+  };
+  if (spread()) {
+    ListRows{txn(), header(), ends_}.Search(element, 0, size(), false, found);
+  } else {
+    SearchPacked(packed_, element, 0, size(), false, found);
+  }
+  return first;
 }
 
 std::string WritableList::Pop(bool front) {

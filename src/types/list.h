@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -22,6 +23,9 @@ namespace metastore::types {
 // False stops the walk. The bytes live as long as the call.
 using VisitListElement = std::function<bool(std::string_view element)>;
 
+// False stops the search.
+using VisitListIndex = std::function<bool(uint64_t index)>;
+
 // The reading side.
 class List : public FoundCollection {
  public:
@@ -32,6 +36,9 @@ class List : public FoundCollection {
   bool At(uint64_t index, std::string* element) const;
   // From index `start` on at most `limit` elements, towards the tail or, reversed, the head.
   void ForEach(uint64_t start, uint64_t limit, bool reverse, const VisitListElement& visit) const;
+  // Visits those among the same elements that equal `element`. It reads none of another size.
+  void Search(std::string_view element, uint64_t start, uint64_t limit, bool reverse,
+              const VisitListIndex& visit) const;
 
  private:
   using FoundCollection::FoundCollection;
@@ -52,6 +59,8 @@ class WritableList {
   uint64_t size() const { return collection_.header().count; }
   bool At(uint64_t index, std::string* element) const;
   void ForEach(uint64_t start, uint64_t limit, bool reverse, const VisitListElement& visit) const;
+  // Of the first equal element, found as by List::Search.
+  std::optional<uint64_t> IndexOf(std::string_view element) const;
 
   void PushFront(std::string_view element) { Insert(0, element); }
   void PushBack(std::string_view element) { Insert(size(), element); }

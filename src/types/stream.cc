@@ -77,7 +77,8 @@ std::string Stream::PendingOfKey(const StreamGroup& group, uint64_t consumer, St
   return key;
 }
 
-void Stream::ForEach(StreamId first, StreamId last, const VisitStreamEntry& visit) const {
+void Stream::ForEach(StreamId first, StreamId last, const VisitStreamEntry& visit,
+                     Needs needs) const {
   if (header_.count == 0) return;
   // Rows before the first entry may be many that were trimmed and are not compacted away yet.
   first = std::max(first, info_.first_id);
@@ -93,15 +94,17 @@ void Stream::ForEach(StreamId first, StreamId last, const VisitStreamEntry& visi
     }
     return;
   }
+  const bool skips = needs == Needs::kIds && MaySkipValues(*view_);
   const std::string begin = EntryKey(first);
   auto it = entries().NewIterator(begin, EntryKey(last).append(1, '\0'));
   for (it->Seek(begin); it->Valid(); it->Next()) {
-    CHECK_MSG(TakeFields(it->value(), &fields), "a stream's entry is damaged");
+    CHECK_MSG(skips || TakeFields(it->value(), &fields), "a stream's entry is damaged");
     if (!visit(IdOf(it->key()), fields)) return;
   }
 }
 
-void Stream::ForEachReverse(StreamId first, StreamId last, const VisitStreamEntry& visit) const {
+void Stream::ForEachReverse(StreamId first, StreamId last, const VisitStreamEntry& visit,
+                            Needs needs) const {
   if (header_.count == 0) return;
   first = std::max(first, info_.first_id);
   last = std::min(last, info_.top_id);
@@ -117,10 +120,11 @@ void Stream::ForEachReverse(StreamId first, StreamId last, const VisitStreamEntr
     }
     return;
   }
+  const bool skips = needs == Needs::kIds && MaySkipValues(*view_);
   const std::string end = EntryKey(last);
   auto it = entries().NewIterator(EntryKey(first), std::string(end).append(1, '\0'));
   for (it->SeekForPrev(end); it->Valid(); it->Prev()) {
-    CHECK_MSG(TakeFields(it->value(), &fields), "a stream's entry is damaged");
+    CHECK_MSG(skips || TakeFields(it->value(), &fields), "a stream's entry is damaged");
     if (!visit(IdOf(it->key()), fields)) return;
   }
 }
@@ -152,10 +156,11 @@ bool Stream::Contains(StreamId id) const {
 bool Stream::HasAfter(StreamId id) const {
   if (!id.Increment()) return false;
   bool found = false;
-  ForEach(id, kMaxStreamId, [&](StreamId, StreamFields) {
+  const auto note = [&](StreamId, StreamFields) {
     found = true;
     return false;
-  });
+  };
+  ForEach(id, kMaxStreamId, note, Needs::kIds);
   return found;
 }
 
@@ -166,10 +171,11 @@ uint64_t Stream::EntriesBeyondBytes(uint64_t max_bytes) const {
 
 StreamId Stream::LastEntry() const {
   StreamId last;
-  ForEachReverse(kMinStreamId, kMaxStreamId, [&](StreamId id, StreamFields) {
+  const auto note = [&](StreamId id, StreamFields) {
     last = id;
     return false;
-  });
+  };
+  ForEachReverse(kMinStreamId, kMaxStreamId, note, Needs::kIds);
   return last;
 }
 
@@ -393,10 +399,11 @@ bool WritableStream::Erase(StreamId id) {
     return true;
   }
   StreamId first;
-  ForEach(id, kMaxStreamId, [&](StreamId next, StreamFields) {
+  const auto note = [&](StreamId next, StreamFields) {
     first = next;
     return false;
-  });
+  };
+  ForEach(id, kMaxStreamId, note, Needs::kIds);
   info_.first_id = first;
   return true;
 }

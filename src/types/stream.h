@@ -143,9 +143,12 @@ class Stream {
   // unless the stream is paged.
   uint64_t EntriesBeyondBytes(uint64_t max_bytes) const;
 
-  // Entries from `first` to `last`, both included.
-  void ForEach(StreamId first, StreamId last, const VisitStreamEntry& visit) const;
-  void ForEachReverse(StreamId first, StreamId last, const VisitStreamEntry& visit) const;
+  // Entries from `first` to `last`, both included. With kIds, their fields may be left unread.
+  enum class Needs : uint8_t { kFields, kIds };
+  void ForEach(StreamId first, StreamId last, const VisitStreamEntry& visit,
+               Needs needs = Needs::kFields) const;
+  void ForEachReverse(StreamId first, StreamId last, const VisitStreamEntry& visit,
+                      Needs needs = Needs::kFields) const;
   // False when there is none with that id; then `visit` is not called.
   bool Get(StreamId id, const VisitStreamEntry& visit) const;
   bool Contains(StreamId id) const;

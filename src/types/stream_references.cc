@@ -52,14 +52,15 @@ std::optional<StreamId> StreamReferences::FirstAcknowledged(StreamId first, Stre
     cursors.back()->Seek(begin);
   }
   std::optional<StreamId> found;
-  stream_->ForEach(first, last, [&](StreamId id, StreamFields) {
+  const auto skip_pending = [&](StreamId id, StreamFields) {
     for (const auto& cursor : cursors) {
       while (cursor->Valid() && IdOf(cursor->key()) < id) cursor->Next();
       if (cursor->Valid() && IdOf(cursor->key()) == id) return true;
     }
     found = id;
     return false;
-  });
+  };
+  stream_->ForEach(first, last, skip_pending, Stream::Needs::kIds);
   return found;
 }
 

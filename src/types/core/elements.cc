@@ -138,14 +138,20 @@ bool Elements::Get(std::string_view name, std::string* value) const {
 
 bool Elements::Contains(std::string_view name) const { return Get(name, nullptr); }
 
-void Elements::ForEach(const VisitElement& visit) const {
+std::string_view Elements::ValueAt(const TreeCursor& row, const NeedsValue& needs) const {
+  const bool skips =
+      row.external() && needs && MaySkipValues(view_) && !needs(ElementName(row.key()));
+  return skips ? row.head() : row.value();
+}
+
+void Elements::ForEach(const VisitElement& visit, const NeedsValue& needs) const {
   if (header_.paged) {
     const bool has_stale = HasStale();
     for (TreeCursor it = Tree(view_, header_.id, TreeKind::kElements).At(0); it.Valid();
          it.Next()) {
       const std::string_view name = ElementName(it.key());
       if (has_stale && IsStale(view_, header_.id, name, it.value())) continue;
-      if (!visit(name, it.value())) return;
+      if (!visit(name, ValueAt(it, needs))) return;
     }
     return;
   }
@@ -156,27 +162,35 @@ void Elements::ForEach(const VisitElement& visit) const {
   }
 }
 
-uint64_t Elements::Scan(uint64_t cursor, uint64_t limit, const VisitElement& visit) const {
+uint64_t Elements::Scan(uint64_t cursor, uint64_t limit, const VisitElement& visit,
+                        const NeedsValue& needs) const {
   if (!header_.spread()) {
     ForEach(visit);
     return 0;
   }
   if (cursor > UINT64_MAX >> kCursorShift) return 0;
-  auto it = Rows(view_, header_).NewIterator();
-  const bool has_stale = HasStale();
-  uint64_t seen = 0, last = 0;
-  for (it->Seek(RowBound(cursor << kCursorShift)); it->Valid(); it->Next()) {
-    const uint64_t place = RowHash(it->key()) >> kCursorShift;
-    if (seen >= limit && place != last) return place;
-    last = place;
-    ++seen;
-    if (has_stale && IsStale(view_, header_.id, ElementName(it->key()), it->value())) continue;
-    if (!visit(ElementName(it->key()), it->value())) break;
+  const auto scan = [&](auto& it, const auto& value) -> uint64_t {
+    const bool has_stale = HasStale();
+    uint64_t seen = 0, last = 0;
+    for (it.Seek(RowBound(cursor << kCursorShift)); it.Valid(); it.Next()) {
+      const uint64_t place = RowHash(it.key()) >> kCursorShift;
+      if (seen >= limit && place != last) return place;
+      last = place;
+      ++seen;
+      if (has_stale && IsStale(view_, header_.id, ElementName(it.key()), it.value())) continue;
+      if (!visit(ElementName(it.key()), value())) break;
+    }
+    return 0;
+  };
+  if (header_.paged) {
+    TreeCursor it(Tree(view_, header_.id, TreeKind::kElements));
+    return scan(it, [&] { return ValueAt(it, needs); });
   }
-  return 0;
+  const auto it = Rows(view_, header_).NewIterator();
+  return scan(*it, [&] { return it->value(); });
 }
 
-void Elements::Pick(Random& random, const VisitElement& visit) const {
+void Elements::Pick(Random& random, const VisitElement& visit, const NeedsValue& needs) const {
   CHECK_GT(header_.count, 0u);
   if (!header_.spread()) {
     uint64_t skip = random.Uniform(header_.count);
@@ -190,12 +204,13 @@ void Elements::Pick(Random& random, const VisitElement& visit) const {
   if (header_.unpaged()) return PickUnpaged(random, visit);
   const TreeCursor it =
       Tree(view_, header_.id, TreeKind::kElements).At(random.Uniform(header_.count));
-  visit(ElementName(it.key()), it.value());
+  visit(ElementName(it.key()), ValueAt(it, needs));
 }
 
-void Elements::PickDistinct(uint64_t limit, Random& random, const VisitElement& visit) const {
+void Elements::PickDistinct(uint64_t limit, Random& random, const VisitElement& visit,
+                            const NeedsValue& needs) const {
   if (limit >= header_.count) {
-    ForEach(visit);
+    ForEach(visit, needs);
     return;
   }
   if (limit == 0) return;
@@ -203,7 +218,7 @@ void Elements::PickDistinct(uint64_t limit, Random& random, const VisitElement& 
     TreeCursor it(Tree(view_, header_.id, TreeKind::kElements));
     for (const uint64_t rank : RandomSubset(header_.count, limit, random)) {
       it.MoveTo(rank);
-      if (!visit(ElementName(it.key()), it.value())) return;
+      if (!visit(ElementName(it.key()), ValueAt(it, needs))) return;
     }
     return;
   }
@@ -312,10 +327,27 @@ bool WritableElements::Get(std::string_view name, std::string* value) const {
 
 bool WritableElements::Contains(std::string_view name) const { return Get(name, nullptr); }
 
+bool WritableElements::PutInTree(std::string_view name, std::string_view value) {
+  const CollectionHeader& header = collection_.header();
+  const bool has_head = head_bytes_ != nullptr && value.size() > kMaxInlineValueBytes;
+  return WritableTree(collection_.txn(), header.id, TreeKind::kElements)
+      .Put(ElementKey(name), value, has_head ? head_bytes_(header, value) : 0);
+}
+
+void WritableElements::PutNewRow(std::string_view name, std::string_view value) {
+  if (collection_.header().paged) {
+    PutInTree(name, value);
+  } else {
+    WritableRows(collection_.txn(), collection_.header()).Put(ElementKey(name), value);
+  }
+}
+
 bool WritableElements::Put(std::string_view name, std::string_view value) {
   CollectionHeader& header = collection_.header();
   if (header.spread()) {
-    const bool is_new = WritableRows(collection_.txn(), header).Upsert(ElementKey(name), value);
+    const bool is_new =
+        header.paged ? PutInTree(name, value)
+                     : WritableRows(collection_.txn(), header).Upsert(ElementKey(name), value);
     if (is_new) ++header.count;
     header.Grew(std::max(name.size(), value.size()));
     return is_new;
@@ -336,7 +368,7 @@ bool WritableElements::Put(std::string_view name, std::string_view value) {
 void WritableElements::Insert(size_t position, std::string_view name, std::string_view value) {
   CollectionHeader& header = collection_.header();
   if (header.spread()) {
-    WritableRows(collection_.txn(), header).Put(ElementKey(name), value);
+    PutNewRow(name, value);
   } else {
     packed_.insert(packed_.begin() + static_cast<ptrdiff_t>(position), {name, value});
     packed_bytes_ += PackedBytes(name, value);
@@ -373,9 +405,7 @@ void WritableElements::SpreadIfLarge() {
   if (header.spread()) return;
   if (packed_.size() <= kMaxPackedElements && packed_bytes_ <= kMaxPackedBytes) return;
   collection_.Spread();
-  for (const Element& element : packed_) {
-    WritableRows(collection_.txn(), header).Put(ElementKey(element.name), element.value);
-  }
+  for (const Element& element : packed_) PutNewRow(element.name, element.value);
   packed_.clear();
 }
 

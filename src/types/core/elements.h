@@ -40,6 +40,13 @@ struct Element {
 // False stops the walk. The bytes live as long as the call.
 using VisitElement = std::function<bool(std::string_view name, std::string_view value)>;
 
+// Tells a walk which values its visitor needs; an empty function means all. In place of an external
+// value that is not needed, the visitor may get only its head (types/tree/tree.h).
+using NeedsValue = std::function<bool(std::string_view name)>;
+inline bool NoValues(std::string_view /*name*/) { return false; }
+
+class TreeCursor;
+
 // The reading side.
 class Elements {
  public:
@@ -53,18 +60,21 @@ class Elements {
   // `value` may be null.
   bool Get(std::string_view name, std::string* value) const;
   bool Contains(std::string_view name) const;
-  void ForEach(const VisitElement& visit) const;
+  void ForEach(const VisitElement& visit, const NeedsValue& needs = {}) const;
   // SCAN's contract (keyspace.h, Scan). A packed collection comes whole.
-  uint64_t Scan(uint64_t cursor, uint64_t limit, const VisitElement& visit) const;
+  uint64_t Scan(uint64_t cursor, uint64_t limit, const VisitElement& visit,
+                const NeedsValue& needs = {}) const;
 
   // One of them, each as likely as any other. There must be one.
-  void Pick(Random& random, const VisitElement& visit) const;
+  void Pick(Random& random, const VisitElement& visit, const NeedsValue& needs = {}) const;
   // `limit` different ones, or all if there are fewer; every subset is as likely as any other.
-  void PickDistinct(uint64_t limit, Random& random, const VisitElement& visit) const;
+  void PickDistinct(uint64_t limit, Random& random, const VisitElement& visit,
+                    const NeedsValue& needs = {}) const;
 
  private:
   friend class ElementCursor;
   bool HasStale() const;
+  std::string_view ValueAt(const TreeCursor& row, const NeedsValue& needs) const;
   // In types/legacy.
   void ForEachUnpaged(const VisitElement& visit) const;
   void PickUnpaged(Random& random, const VisitElement& visit) const;
@@ -123,6 +133,11 @@ class WritableElements {
  public:
   explicit WritableElements(WritableCollection collection);
 
+  // Gives the external values that are put from now on a head of the size that `head_bytes`
+  // returns.
+  using HeadBytes = size_t (*)(const CollectionHeader& header, std::string_view value);
+  void KeepHeads(HeadBytes head_bytes) { head_bytes_ = head_bytes; }
+
   WritableCollection& collection() { return collection_; }
   const WritableCollection& collection() const { return collection_; }
   uint64_t count() const { return collection_.header().count; }
@@ -154,11 +169,15 @@ class WritableElements {
  private:
   size_t FindPacked(std::string_view name) const;
   void SpreadIfLarge();
+  // For a paged collection. True if the name is new.
+  bool PutInTree(std::string_view name, std::string_view value);
+  void PutNewRow(std::string_view name, std::string_view value);
 
   WritableCollection collection_;
   std::vector<Element> packed_;
   uint64_t packed_bytes_ = 0;
   uint64_t erased_ = 0;
+  HeadBytes head_bytes_ = nullptr;
 };
 
 // For the offline check: whether the elements are what their header says, each in its place and

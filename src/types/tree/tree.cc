@@ -9,13 +9,15 @@ using engine::Page;
 using engine::PageRef;
 
 ExternalValue ExternalValue::Decode(std::string_view value) {
-  CHECK_EQ(value.size(), kEncodedBytes);
-  return {ReadBig64(value.data()), ReadBig32(value.data() + sizeof(uint64_t))};
+  CHECK_GE(value.size(), kMinEncodedBytes);
+  return {ReadBig64(value.data()), ReadBig32(&value[value.size() - sizeof(uint32_t)]),
+          value.substr(sizeof(uint64_t), value.size() - kMinEncodedBytes)};
 }
 
 std::string ExternalValue::Encode() const {
   std::string value;
   PutBig64(&value, number);
+  value.append(head);
   PutBig32(&value, static_cast<uint32_t>(size));
   return value;
 }
@@ -34,9 +36,16 @@ PageRef Tree::Read(uint64_t number) const {
   return page;
 }
 
+void Tree::ReadTail(const ExternalValue& external, std::string* tail) const {
+  const std::string key = IdOf(external.number).Key();
+  CHECK_MSG(view_->Get(engine::Family::kData, key, tail), "a value of a collection is missing");
+}
+
 void Tree::ReadExternal(std::string_view reference, std::string* value) const {
-  const std::string key = IdOf(ExternalValue::Decode(reference).number).Key();
-  CHECK_MSG(view_->Get(engine::Family::kData, key, value), "a value of a collection is missing");
+  const ExternalValue external = ExternalValue::Decode(reference);
+  if (!external.head.empty()) value->reserve(external.size);
+  ReadTail(external, value);
+  value->insert(0, external.head);
 }
 
 PageRef Tree::FindLeaf(std::string_view key, uint64_t* rows_before) const {
@@ -54,12 +63,19 @@ uint64_t Tree::size() const {
   return root == nullptr ? 0 : root->rows();
 }
 
-bool Tree::Get(std::string_view key, std::string* value) const {
-  const PageRef leaf = FindLeaf(key, nullptr);
-  if (leaf == nullptr) return false;
+PageRef Tree::FindEntry(std::string_view key, Page::Entry* entry) const {
+  PageRef leaf = FindLeaf(key, nullptr);
+  if (leaf == nullptr) return nullptr;
   const size_t index = leaf->LowerBound(key);
-  if (!leaf->HasKey(index, key)) return false;
-  const Page::Entry entry = (*leaf)[index];
+  if (!leaf->HasKey(index, key)) return nullptr;
+  *entry = (*leaf)[index];
+  return leaf;
+}
+
+bool Tree::Get(std::string_view key, std::string* value) const {
+  Page::Entry entry;
+  const PageRef leaf = FindEntry(key, &entry);
+  if (leaf == nullptr) return false;
   if (value == nullptr) return true;
   if (entry.external) {
     ReadExternal(entry.value, value);

@@ -5,7 +5,11 @@
 // has a fixed number; a tree without a root is empty. A list uses ranks only and has no keys.
 //
 //   number         := kind:u8 serial:be56         serial 0: the root
-//   external value := number:be64 size:be32       the value is the row with that page number
+//   external value := number:be64 head size:be32  the value is `head` followed by the row with that
+//                                                 page number, and `size` covers both
+//
+// A head holds what must be readable and writable without the rest, such as a hash field's expiry
+// time. Heads are empty before state machine 10.
 #pragma once
 
 #include <cstdint>
@@ -39,13 +43,20 @@ inline engine::PageId RootOf(uint64_t collection, TreeKind kind) {
 }
 
 struct ExternalValue {
-  static constexpr size_t kEncodedBytes = 12;
+  static constexpr size_t kMinEncodedBytes = 12;
   uint64_t number;
   uint64_t size;
+  std::string_view head = {};
 
   static ExternalValue Decode(std::string_view value);
   std::string Encode() const;
 };
+
+// Whether a command may skip the stored values that it does not need. Older state machines read
+// them, and the work of their entries must not change.
+inline bool MaySkipValues(const engine::View& view) {
+  return view.machine_version() >= engine::kBoundedWork;
+}
 
 // The value of a branch entry.
 std::string EncodeChild(uint64_t number, uint64_t rows, std::optional<uint64_t> weight = {});
@@ -60,6 +71,10 @@ class Tree {
   uint64_t size() const;
   // `value` may be null, which also avoids reading an external value.
   bool Get(std::string_view key, std::string* value) const;
+  // Returns the leaf that *entry points into, or null if there is no such row.
+  engine::PageRef FindEntry(std::string_view key, engine::Page::Entry* entry) const;
+  // Reads what follows the head.
+  void ReadTail(const ExternalValue& external, std::string* tail) const;
   // How many rows have a smaller key.
   uint64_t Rank(std::string_view key) const;
   // How many of the first rows must go to leave at most this weight (engine/core/page.h). Subtrees
@@ -94,6 +109,10 @@ class TreeCursor {
   // Both are good until the next move.
   std::string_view key() const { return entry_.key; }
   std::string_view value() const { return entry_.external ? External() : entry_.value; }
+  // Whether value() needs another read.
+  bool external() const { return entry_.external; }
+  // The first bytes of an external value, which may be none.
+  std::string_view head() const { return ExternalValue::Decode(entry_.value).head; }
   uint64_t value_size() const {
     return entry_.external ? ExternalValue::Decode(entry_.value).size : entry_.value.size();
   }

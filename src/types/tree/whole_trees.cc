@@ -120,13 +120,13 @@ class TreeCheck {
 
   bool HasValue(const PageId& leaf, const Page::Entry& entry) {
     if (!entry.external) return true;
-    if (entry.value.size() != ExternalValue::kEncodedBytes) return false;
+    if (entry.value.size() < ExternalValue::kMinEncodedBytes) return false;
     const ExternalValue external = ExternalValue::Decode(entry.value);
     const PageId id{leaf.collection, external.number};
     sum_ += id.Hash();
     std::string value;
     return id.number <= last_number_ && view_.Get(Family::kData, id.Key(), &value) &&
-           value.size() == external.size;
+           external.head.size() + value.size() == external.size;
   }
 
   const engine::View& view_;

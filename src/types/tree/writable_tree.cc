@@ -16,6 +16,9 @@ using engine::PageRef;
 
 namespace {
 
+// A constant of the state machine. A leaf holds at most two longer keys.
+constexpr size_t kLongKeyBytes = kMaxLeafBytes / 3;
+
 size_t MaxBytes(const Page& page) { return page.leaf() ? kMaxLeafBytes : kMaxBranchBytes; }
 size_t MinEntries(const Page& page) { return page.leaf() ? 1 : 2; }
 
@@ -78,15 +81,29 @@ void WritableTree::Find(uint64_t rank, Path* path) {
   path->row.index = rank;
 }
 
-bool WritableTree::Put(std::string_view key, std::string_view value) {
+bool WritableTree::Put(std::string_view key, std::string_view value, size_t head_bytes) {
   Path path;
   Find(key, &path);
   if (!path.Holds(key)) {
-    Insert(path, key, value);
+    Insert(&path, key, value, head_bytes);
     return true;
   }
-  Replace(path, value);
+  Replace(path, value, head_bytes);
   return false;
+}
+
+void WritableTree::SetHead(std::string_view key, std::string_view head) {
+  Path path;
+  Find(key, &path);
+  CHECK(path.Holds(key));
+  const Page::Entry entry = (*path.leaf)[path.row.index];
+  CHECK(entry.external);
+  const ExternalValue old = ExternalValue::Decode(entry.value);
+  const ExternalValue changed{old.number, old.size - old.head.size() + head.size(), head};
+  Reweigh(path, old.size, changed.size);
+  const size_t bytes =
+      Edit(path.row.number, {PageEdit::kSetValue, path.row.index, 1, changed.Encode()});
+  if (bytes > kMaxLeafBytes) SplitUpwards(path, End::kNone);
 }
 
 void WritableTree::Append(std::span<const Page::Entry> rows) {
@@ -122,7 +139,7 @@ bool WritableTree::Erase(std::string_view key) {
 void WritableTree::InsertAt(uint64_t rank, std::string_view value) {
   Path path;
   Find(rank, &path);
-  Insert(path, {}, value);
+  Insert(&path, {}, value);
 }
 
 void WritableTree::SetAt(uint64_t rank, std::string_view value) {
@@ -176,11 +193,15 @@ uint64_t WritableTree::CopyToNewPage(const Page& page, size_t first, size_t end)
   return number;
 }
 
-std::string WritableTree::StoreIfLarge(std::string_view value) {
+std::string WritableTree::StoreIfLarge(std::string_view value, size_t head_bytes) {
   if (value.size() <= kMaxInlineValueBytes) return {};
-  const ExternalValue external{Allocate(), value.size()};
-  txn_->Put(Family::kData, IdOf(external.number).Key(), std::string(value));
-  return external.Encode();
+  return StoreExternal(Allocate(), value, head_bytes);
+}
+
+std::string WritableTree::StoreExternal(uint64_t number, std::string_view value,
+                                        size_t head_bytes) {
+  txn_->Put(Family::kData, IdOf(number).Key(), std::string(value.substr(head_bytes)));
+  return ExternalValue{number, value.size(), value.substr(0, head_bytes)}.Encode();
 }
 
 void WritableTree::DeleteExternals(const Page& leaf, size_t first, size_t end) {
@@ -191,32 +212,65 @@ void WritableTree::DeleteExternals(const Page& leaf, size_t first, size_t end) {
   }
 }
 
-void WritableTree::Insert(const Path& path, std::string_view key, std::string_view value) {
+void WritableTree::Insert(Path* path, std::string_view key, std::string_view value,
+                          size_t head_bytes) {
   End end = End::kNone;
-  if (path.leftmost && path.row.index == 0) end = End::kFront;
-  if (path.rightmost && path.row.index == path.leaf->size()) end = End::kBack;
-  const std::string reference = StoreIfLarge(value);
+  if (path->leftmost && path->row.index == 0) end = End::kFront;
+  if (path->rightmost && path->row.index == path->leaf->size()) end = End::kBack;
+  const std::string reference = StoreIfLarge(value, head_bytes);
   const std::string entry =
       Encode({key, reference.empty() ? value : reference, !reference.empty()});
-  const size_t bytes = Edit(path.row.number, {PageEdit::kSplice, path.row.index, 0, entry});
-  CountAlong(path, PageEdit::kAddRows, 1, Page::Entry{key, value}.weight());
-  if (bytes > kMaxLeafBytes) SplitUpwards(path, end);
+  const uint64_t weight = Page::Entry{key, value}.weight();
+  if (NeedsNewLeaf(*path, key)) return InsertLeaf(path, key, entry, weight);
+  const size_t bytes = Edit(path->row.number, {PageEdit::kSplice, path->row.index, 0, entry});
+  CountAlong(*path, PageEdit::kAddRows, 1, weight);
+  if (bytes > kMaxLeafBytes) SplitUpwards(*path, end);
 }
 
-void WritableTree::Replace(const Path& path, std::string_view value) {
-  const Page::Entry old = (*path.leaf)[path.row.index];
-  const uint64_t before = old.weight(), after = Page::Entry{old.key, value}.weight();
+// In the middle of a leaf, a split moves only the short neighbours of a long key.
+bool WritableTree::NeedsNewLeaf(const Path& path, std::string_view key) const {
+  const Page& leaf = *path.leaf;
+  return key.size() > kLongKeyBytes && path.depth > 0 &&
+         leaf.bytes() + key.size() > kMaxLeafBytes &&
+         (path.row.index == 0 || path.row.index == leaf.size()) &&
+         txn_->machine_version() >= engine::kBoundedWork;
+}
+
+void WritableTree::InsertLeaf(Path* path, std::string_view key, std::string_view entry,
+                              uint64_t weight) {
+  const Page& leaf = *path->leaf;
+  const Path::Step parent = path->branches[--path->depth];
+  const uint64_t number = Allocate();
+  Edit(number, {PageEdit::kCreate, 0, 0, entry});
+  const std::string added = EncodeChild(number, 1, weight);
+  std::string right;
+  if (path->row.index == 0) {
+    right =
+        Encode({Separator(key, leaf[0].key), ChildValue(path->row.number, leaf, 0, leaf.size())});
+    Edit(parent.number, {PageEdit::kSetValue, parent.index, 0, added});
+  } else {
+    right = Encode({Separator(leaf[leaf.size() - 1].key, key), added});
+  }
+  const size_t bytes = Edit(parent.number, {PageEdit::kSplice, parent.index + 1, 0, right});
+  CountAlong(*path, PageEdit::kAddRows, 1, weight);
+  if (bytes > kMaxBranchBytes) SplitUpwards(*path, End::kNone);
+}
+
+void WritableTree::Reweigh(const Path& path, uint64_t before, uint64_t after) {
   if (after > before) CountAlong(path, PageEdit::kAddRows, 0, after - before);
   if (after < before) CountAlong(path, PageEdit::kSubtractRows, 0, before - after);
+}
+
+void WritableTree::Replace(const Path& path, std::string_view value, size_t head_bytes) {
+  const Page::Entry old = (*path.leaf)[path.row.index];
+  Reweigh(path, old.weight(), Page::Entry{old.key, value}.weight());
   const bool external = value.size() > kMaxInlineValueBytes;
   std::string reference;
   if (old.external && external) {
-    const uint64_t number = ExternalValue::Decode(old.value).number;
-    txn_->Put(Family::kData, IdOf(number).Key(), std::string(value));
-    reference = ExternalValue{number, value.size()}.Encode();
+    reference = StoreExternal(ExternalValue::Decode(old.value).number, value, head_bytes);
   } else {
     DeleteExternals(*path.leaf, path.row.index, path.row.index + 1);
-    reference = StoreIfLarge(value);
+    reference = StoreIfLarge(value, head_bytes);
   }
   if (external) value = reference;
   if (old.external == external && old.value == value) return;

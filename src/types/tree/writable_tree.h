@@ -3,6 +3,8 @@
 // A page that exceeds its size is split. One that falls below a quarter is merged with a neighbour
 // if they fit three quarters of a page. The first and last leaves are special, because queues work
 // there: they split off only the new row, and are removed when empty instead of being merged.
+// From state machine 10, a long key that belongs at either end of a full leaf gets a new leaf at
+// once. A split would write it, or its equally long neighbour, a second time.
 #pragma once
 
 #include <array>
@@ -29,8 +31,10 @@ class WritableTree : public Tree {
   WritableTree(engine::Txn& txn, uint64_t collection, TreeKind kind)
       : Tree(txn, collection, kind), txn_(&txn) {}
 
-  // True if the key is new.
-  bool Put(std::string_view key, std::string_view value);
+  // True if the key is new. If the value is external, its first `head_bytes` become its head.
+  bool Put(std::string_view key, std::string_view value, size_t head_bytes = 0);
+  // Replaces the head of an external value, which must exist, and leaves the rest unread.
+  void SetHead(std::string_view key, std::string_view head);
   // Puts rows in ascending order above all present keys, with one edit per leaf.
   void Append(std::span<const engine::Page::Entry> rows);
   // False if there is no such row.
@@ -84,11 +88,16 @@ class WritableTree : public Tree {
   uint64_t Allocate();
   uint64_t CopyToNewPage(const engine::Page& page, size_t first, size_t end);
   // Returns the reference if the value needs a row of its own, and otherwise nothing.
-  std::string StoreIfLarge(std::string_view value);
+  std::string StoreIfLarge(std::string_view value, size_t head_bytes = 0);
+  std::string StoreExternal(uint64_t number, std::string_view value, size_t head_bytes);
   void DeleteExternals(const engine::Page& leaf, size_t first, size_t end);
 
-  void Insert(const Path& path, std::string_view key, std::string_view value);
-  void Replace(const Path& path, std::string_view value);
+  void Insert(Path* path, std::string_view key, std::string_view value, size_t head_bytes = 0);
+  bool NeedsNewLeaf(const Path& path, std::string_view key) const;
+  // `entry` is the encoded row. Shortens the path by one level.
+  void InsertLeaf(Path* path, std::string_view key, std::string_view entry, uint64_t weight);
+  void Replace(const Path& path, std::string_view value, size_t head_bytes = 0);
+  void Reweigh(const Path& path, uint64_t before, uint64_t after);
   void SplitUpwards(const Path& path, End end);
   bool SplitChild(uint64_t parent, size_t index, End end);
 
