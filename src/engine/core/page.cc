@@ -179,16 +179,19 @@ bool Page::Splice(uint64_t index, uint64_t removed, std::string_view entries) {
     const Entry entry = Parse(entries.data() + offset);
     slots_[i] = {HeadOf(entry.key), static_cast<uint32_t>(heap_.size() + offset)};
     offset = static_cast<size_t>(entry.value.data() - entries.data()) + entry.value.size();
-    if (leaf()) continue;
+    if (leaf()) {
+      weight_ += entry.weight();
+      continue;
+    }
     const bool has_weight = entry.value.size() == kWeighedChildBytes;
     children_[i] = {ReadBig64(entry.value.data()), ReadBig64(&entry.value[sizeof(uint64_t)]),
                     has_weight ? ReadBig64(&entry.value[kChildBytes]) : kUnweighed};
     if (has_weight && children_[i].weight == kUnweighed) return false;
     rows_ += ChildRows(i);
+    CountWeight(i, 1);
   }
   heap_.insert(heap_.end(), entries.begin(), entries.end());
   bytes_ += static_cast<uint32_t>(entries.size());
-  for (size_t i = index; i < index + added; ++i) CountWeight(i, 1);
   return true;
 }
 

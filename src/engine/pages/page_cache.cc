@@ -20,6 +20,10 @@ void PrefetchPage(const Page* page, const void* search_address) {
   Prefetch(search_address, kTypicalSlotBytes);
 }
 
+// Every search passes through branches, so a stream of leaves that are used once must not displace
+// them.
+uint8_t LivesAfterUse(const Page& page) { return page.leaf() ? 1 : 4; }
+
 size_t MemoryOf(const std::shared_ptr<Page>& page) {
   return page == nullptr ? 0 : page->memory_bytes() + kPageOverheadBytes;
 }
@@ -35,7 +39,11 @@ bool PageCache::Shard::Admits(const StoredPage& stored) const {
 void PageCache::Shard::Evict() {
   while (table.size() > 0 && stats.bytes + table.memory_bytes() > capacity_bytes) {
     auto& slot = table.slot(clock_hand += kClockStride);
-    if (!slot.used() || std::exchange(slot.value.referenced, false)) continue;
+    if (!slot.used()) continue;
+    if (slot.value.lives > 0) {
+      --slot.value.lives;
+      continue;
+    }
     stats.bytes -= slot.value.memory_bytes();
     table.Erase(slot.id);
   }
@@ -64,7 +72,7 @@ PageRef PageCache::Get(const PageId& id, uint64_t commit) {
   PageRef page = cached->Share(commit);
   if (page == nullptr) return nullptr;
   ++shard.stats.hits;
-  cached->referenced = true;
+  cached->lives = LivesAfterUse(*page);
   return page;
 }
 
@@ -101,6 +109,7 @@ void PageCache::Fill(const PageId& id, StoredPage stored, uint64_t commit) {
   cached.since = shard.LastChange(id);
   cached.edit_bytes = stored.edit_bytes;
   cached.viewed = commit != kLatest;
+  cached.lives = LivesAfterUse(*cached.page) / 2;
   shard.stats.bytes += cached.memory_bytes();
   shard.Evict();
 }

@@ -60,7 +60,7 @@ class PageCache {
     uint32_t edit_bytes = 0;
     uint8_t previous_age = 0;  // `previous` was current for so many commits before `since`
     bool viewed = false;
-    bool referenced = false;
+    uint8_t lives = 0;  // how often eviction passes over it
 
     size_t memory_bytes() const;
     // The version that is current at `commit`, or null.
