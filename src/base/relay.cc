@@ -26,16 +26,29 @@ void Relay::Run(bool begins) {
   }
   MutexLock lock(mutex_);
   finished_ = true;
-  finished_changed_.NotifyAll();
+  changed_.NotifyAll();
 }
 
+void Relay::HandOver() {
+  if (!Interrupt(calls_.load())) return;
+  MutexLock lock(mutex_);
+  handed_over_ = true;
+  changed_.NotifyAll();
+}
+
+bool Relay::Interrupt(uint64_t seen) {
+  return seen % 2 == 1 && calls_.compare_exchange_strong(seen, seen + 1);
+}
+
+// After a hand-over both threads may be here, and either takes the loop.
 bool Relay::StandBy() {
   MutexLock lock(mutex_);
-  has_standby_.store(true);
   while (!finished_) {
-    uint64_t seen = calls_.load();
-    finished_changed_.WaitUntil(mutex_, std::chrono::steady_clock::now() + kRelayInterval);
-    if (seen % 2 == 1 && calls_.compare_exchange_strong(seen, seen + 1)) {
+    has_standby_.store(true);
+    const uint64_t seen = calls_.load();
+    const auto deadline = std::chrono::steady_clock::now() + kRelayInterval;
+    const bool timed_out = !handed_over_ && !changed_.WaitUntil(mutex_, deadline);
+    if (std::exchange(handed_over_, false) || (timed_out && Interrupt(seen))) {
       has_standby_.store(false);
       return true;
     }

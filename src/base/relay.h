@@ -35,17 +35,23 @@ class Relay {
     call();
     return calls_.compare_exchange_strong(mark, mark + 1);
   }
+  // For a call that knows that it is about to block: the standby thread continues the loop at once.
+  // It may be repeated.
+  void HandOver();
 
  private:
   void Run(bool begins);
   // False: the loop has finished.
   bool StandBy();
+  // Takes the loop away from the call that was in progress when calls_ was `seen`, if it still is.
+  bool Interrupt(uint64_t seen);
 
   std::function<bool()> loop_;
   std::atomic<uint64_t> calls_{0};  // odd during a call
   std::atomic<bool> has_standby_{false};
   Mutex mutex_;
-  CondVar finished_changed_;
+  CondVar changed_;
+  bool handed_over_ GUARDED_BY(mutex_) = false;  // and no thread has taken the loop yet
   bool finished_ GUARDED_BY(mutex_) = false;
   std::array<std::thread, 2> threads_;
 };

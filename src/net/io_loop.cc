@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "engine/reads/disk_wait.h"
 #include "net/connection.h"
 
 namespace metastore::net {
@@ -21,6 +22,25 @@ constexpr int64_t kSweepNs = 1000 * 1000 * 1000;
 constexpr uint64_t kTotalStepBytes = 4 << 10;
 
 Connection* Owner(server::Session* session) { return static_cast<Connection*>(session->owner()); }
+
+// For an entry that the loop's thread applies inside Relay::Call. Apply cannot be suspended, so
+// the thread gives up the loop before it waits for the disk.
+class HandOverOnMiss final : private engine::DiskWait {
+ public:
+  explicit HandOverOnMiss(Relay* relay) : relay_(relay), scope_(this) {}
+
+ private:
+  void Await(const std::function<void()>& read) override {
+    relay_->HandOver();
+    // A thread that tools show as "io" never waits for a read.
+    prctl(PR_SET_NAME, "apply");
+    read();
+    prctl(PR_SET_NAME, "io");
+  }
+
+  Relay* const relay_;
+  const Scope scope_;
+};
 
 }  // namespace
 
@@ -345,7 +365,11 @@ bool IoLoop::EndOfTurn() {
   if (!is_idle) server_->replica().EndTurn(false);
   SendReplies();
   // This thread syncs the log itself. If the disk hangs, clients still need their timeouts.
-  if (is_idle && !relay_.Call([this] { server_->replica().EndTurn(true); })) {
+  const auto end_turn = [this] {
+    const HandOverOnMiss on_miss(&relay_);
+    server_->replica().EndTurn(true);
+  };
+  if (is_idle && !relay_.Call(end_turn)) {
     WakeByDescriptor();
     return false;
   }
