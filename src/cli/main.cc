@@ -295,6 +295,7 @@ replica::ThreadedReplicaOptions MakeReplicaOptions(Node* node) {
   options.snapshot_bytes_per_second = static_cast<uint64_t>(settings.snapshot_bytes_per_s);
   options.disk_reserve_bytes = static_cast<uint64_t>(settings.disk_reserve_bytes);
   options.log_flush_bytes = static_cast<uint64_t>(settings.log_flush_bytes);
+  options.block_cache_bytes = static_cast<size_t>(settings.block_cache_bytes);
   options.backup = MakeBackupOptions(settings);
   options.active_expire = settings.active_expire;
   options.require_all_founders = settings.require_all_founders;

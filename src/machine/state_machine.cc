@@ -303,9 +303,10 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
   DroppedCommands::Command command = {header.node, header.incarnation, header.lane, header.ticket};
   EntryReader ahead = *reader;
   ahead_.BeginBatch();
-  ReadAhead(&ahead, own, 0);
   for (;;) {
     if (count % commands::ReadAhead::kCommands == 0) {
+      if (pace_) pace_(reader->unread_items().size() + reader->unread_batches().size());
+      if (count == 0) ReadAhead(&ahead, own, 0);
       ReadAhead(&ahead, own, count + commands::ReadAhead::kCommands);
       if (own) statistics_.timer.Restart();
     }

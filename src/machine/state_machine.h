@@ -92,6 +92,10 @@ class StateMachine {
     scripting_.set_read_watcher(reads);
   }
 
+  // `pace` is called before each batch and each group of its commands, with the number of bytes of
+  // the entry that are still unread. It may wait.
+  void set_pace(std::function<void(size_t unread_bytes)> pace) { pace_ = std::move(pace); }
+
   // Where key usage and the size of the data are published.
   void set_eviction(evict::NodeState* state);
 
@@ -214,6 +218,7 @@ class StateMachine {
   std::vector<DigestPoint> digest_points_;
   Item item_;  // reused
   commands::ReadAhead ahead_;
+  std::function<void(size_t)> pace_;
   ReplyKeeper reply_keeper_;
   OwnClientSettings own_clients_;
   std::string unsent_;  // replies of other nodes' commands go here and are forgotten

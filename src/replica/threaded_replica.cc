@@ -104,6 +104,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
                   .log_bytes_after = [this](auto index) { return driver().LogBytesBehind(index); }},
                  engine, log, &worker_, clock),
         active_expire_(options.active_expire) {
+    apply_role_.prefetcher().SetCacheBytes(options.block_cache_bytes);
     apply_role_.AdoptMembership(log->start_membership());
     role_.Adopt(apply_role_.membership(), apply_role_.MakeClusterState());
     RouteFrames();
@@ -196,6 +197,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
     if (changes.active_expire) active_expire_.store(*changes.active_expire);
     if (changes.own_clients) apply_role_.SetOwnClientSettings(*changes.own_clients);
     if (changes.caches) engine_->ResizeCaches(*changes.caches);
+    if (changes.caches) apply_role_.prefetcher().SetCacheBytes(changes.caches->block_bytes);
     Post([this, changes] {
       if (changes.script_limits) driver().set_script_limits(*changes.script_limits);
       if (changes.snapshot_bytes_per_second) sender_.SetRate(*changes.snapshot_bytes_per_second);
@@ -421,6 +423,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   bool OwnDiskNearlyFull() const override { return worker_.disk_nearly_full(); }
   int64_t ApplyCpuNs() override { return apply_role_.CpuNs(); }
   void Write(uint64_t persist_number, engine::LogWrite write) override {
+    apply_role_.prefetcher().OnAppended(write.entries);
     log_role_.Write(persist_number, std::move(write));
   }
   void Apply(std::vector<raft::Entry> entries) override {

@@ -28,6 +28,7 @@ struct ThreadedReplicaOptions : RaftRoleOptions {
   uint64_t disk_reserve_bytes = 256 << 20;
   // The engine is flushed when the log above its flushed index grows past this.
   uint64_t log_flush_bytes = 256 << 20;
+  size_t block_cache_bytes = 128 << 20;  // the engine's, which limits prefetching
   backup::Options backup;
   bool active_expire = true;
   OwnClientSettings own_clients;

@@ -66,6 +66,7 @@ ApplyRole::ApplyRole(const ApplyRoleOptions& options, engine::Engine* engine, co
   state_machine_.set_lanes(
       [this](Lane lane) { return lane < lanes_.size() ? lanes_[lane] : nullptr; });
   state_machine_.set_interest(interest);
+  state_machine_.set_pace([this](size_t unread_bytes) { prefetcher_.Reach(unread_bytes); });
   if (options.scripts != nullptr) {
     state_machine_.set_referee(&options.scripts->log(),
                                &read_watch_.emplace(&options.scripts->reads()));
@@ -110,6 +111,7 @@ int64_t ApplyRole::CpuNs() {
 void ApplyRole::Apply(std::vector<raft::Entry> entries) {
   if (options_.scripts != nullptr) options_.scripts->log().OnCommitted(entries, shown());
   backlog_.OnCommitted(entries);
+  prefetcher_.OnCommitted(entries);
   strand_.Add(std::move(entries));
 }
 void ApplyRole::GrantRead(raft::Index index, Lane lane, uint64_t ticket) {
@@ -151,7 +153,7 @@ void ApplyRole::Main() {
 void ApplyRole::Show() {
   if (!hides_.load(std::memory_order_acquire)) return;
   ShowSoon();
-  if (!TryApply()) Call();
+  if (!TryTurn(/*with_entries=*/false)) Call();
 }
 void ApplyRole::ShowSoon() {
   if (hides_.exchange(false)) strand_.Add(ShowTask{});
@@ -204,11 +206,12 @@ void ApplyRole::AwaitRoomForEvents() {
   for (LaneSink* lane : lanes_) lane->AwaitRoomForEvents();
 }
 
-bool ApplyRole::TryApply() {
+bool ApplyRole::TryTurn(bool with_entries) {
   size_t bytes = 0;
   return strand_.TryDo(
-      [this, &bytes](const Task& task) {
+      [this, with_entries, &bytes](const Task& task) {
         if (const auto* entries = std::get_if<std::vector<raft::Entry>>(&task)) {
+          if (!with_entries || prefetcher_.active()) return false;
           for (const raft::Entry& entry : *entries) bytes += entry.Size();
         }
         return bytes <= kBriefBytes && !awaits_room_for_events_ && was_quick_ && IsBrief(task);
@@ -257,6 +260,11 @@ void ApplyRole::Do(std::vector<raft::Entry>& entries) {
       must_show_ = true;
       FinishTurn();
     }
+    // Earlier entries are answered and shown before this one waits for the disk.
+    if (prefetcher_.BeginEntry(entry)) {
+      FinishTurn();
+      AwaitRoomForEvents();
+    }
     try {
       state_machine_.Apply(entry, &replies_);
     } catch (const EntryAbandoned&) {
@@ -265,6 +273,7 @@ void ApplyRole::Do(std::vector<raft::Entry>& entries) {
       abandoned_ = true;
       return;
     }
+    prefetcher_.EndEntry();
     CheckOwnSession();
     if (state_machine_.must_commit() || state_machine_.uncommitted_bytes() >= kMaxTurnBytes ||
         state_machine_.event_bytes() >= kMaxTurnBytes) {
@@ -336,7 +345,8 @@ void ApplyRole::FinishTurn() {
   const raft::Position now = state_machine_.applied();
   if (now.index != shown_.load(std::memory_order_relaxed)) {
     const bool may_hide = !HasNews();
-    const bool hides = may_hide && !must_show_ && grants_.empty() &&
+    // On a slow disk, a request to show might have to wait for the reads of a later entry.
+    const bool hides = may_hide && !must_show_ && grants_.empty() && !prefetcher_.active() &&
                        state_machine_.uncommitted_bytes() < kMaxHiddenBytes;
     // Who finds it applied must find that there is something to show.
     if (may_hide) hides_.store(hides, std::memory_order_release);

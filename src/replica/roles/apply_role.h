@@ -23,6 +23,7 @@
 #include "engine/engine.h"
 #include "machine/state_machine.h"
 #include "raft/types.h"
+#include "replica/prefetch/prefetcher.h"
 #include "replica/replica.h"
 #include "replica/roles/apply_backlog.h"
 #include "replica/scripts/supervisor.h"
@@ -79,6 +80,8 @@ class ApplyRole {
 
   // --- any thread ------------------------------------------------------------------------------
   const PresenceStatus& presence() const { return state_machine_.presence(); }
+  // It is told of committed entries by Apply.
+  Prefetcher& prefetcher() { return prefetcher_; }
   // How many batches this run has made: what is applied next holds none of its beyond them.
   void SetMade(uint64_t seq) { made_seq_.store(seq, std::memory_order_release); }
   // Entries, grants and answers are done after the next TryApply or Call.
@@ -88,8 +91,8 @@ class ApplyRole {
   void Install(const raft::SnapshotMetadata& snapshot);
   void SetOwnClientSettings(const OwnClientSettings& settings);
 
-  // Commits what clients were answered and nobody can see yet. If another thread is at work it is
-  // done behind that, and not yet on return.
+  // Commits what clients were answered and nobody can see yet. If another thread is at work or an
+  // entry waits, it is done after that, and not yet on return. It never reads from the disk.
   void Show();
   // The same after the next TryApply or Call.
   void ShowSoon();
@@ -103,8 +106,9 @@ class ApplyRole {
   // other node can have any of the entries that are not shown, and otherwise 0.
   void ReleaseReads(raft::Term sole_term);
 
-  // Applies what waits in this thread, if that is brief and nobody else is at it. True: it did.
-  bool TryApply();
+  // Applies what waits in this thread, if that is brief, reads have not been slow and nobody else
+  // is at it. True: it did. An entry may still read from the disk, under the caller's DiskWait.
+  bool TryApply() { return TryTurn(/*with_entries=*/true); }
   // Has the role's thread do what waits.
   void Call() { strand_.CallIfWaiting(); }
 
@@ -145,6 +149,7 @@ class ApplyRole {
 
   void Main();
   void AwaitRoomForEvents();
+  bool TryTurn(bool with_entries);
   bool IsBrief(const Task& task) const;
   void Do(std::vector<Task>& tasks);
   void Do(std::vector<raft::Entry>& entries);
@@ -170,6 +175,9 @@ class ApplyRole {
   std::vector<LaneSink*> lanes_;
   Strand<Task> strand_;
   ApplyBacklog backlog_{options_.find_command};
+  Prefetcher prefetcher_{{.node = options_.node,
+                          .find_command = options_.find_command,
+                          .new_view = [this] { return engine_->NewView(0); }}};
   std::thread thread_;
   ThreadRole own_thread_;
 
