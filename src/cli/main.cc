@@ -151,6 +151,7 @@ replica::DriverOptions MakeDriverOptions(const server::Settings& settings, raft:
   options.raft.lease_ticks = std::min(
       options.raft.election_ticks - 1,
       static_cast<int>((settings.election_timeout_ms - settings.lease_margin_ms) / kTickMs));
+  options.raft.promise_ticks = raft::ShortPromiseTicks(options.raft);
   options.raft.cache_bytes = static_cast<size_t>(settings.log_cache_bytes);
   return options;
 }

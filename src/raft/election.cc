@@ -3,6 +3,7 @@
 // A node first asks whether it could win (pre-vote), which changes no term, so that a node cut off
 // from a healthy leader does not disturb it on return. And a node that heard a leader within the
 // election timeout takes no part in electing another one: leases rest on this promise.
+// disconnection.cc has the one case in which a shorter promise is all that it waits for.
 #include <algorithm>
 #include <utility>
 
@@ -18,7 +19,7 @@ bool Node::Impl::IsPromotable() const {
 }
 
 bool Node::Impl::MayHaveGrantedLease() const {
-  return role_ == Role::kLeader || leader_silence_ < config_.election_ticks;
+  return role_ == Role::kLeader || (leader_silence_ < config_.election_ticks && !HasLostLeader());
 }
 
 void Node::Impl::TickElection() {
@@ -93,7 +94,10 @@ void Node::Impl::HandleVoteRequest(const Message& m) {
   reply.type = is_pre_vote ? MessageType::kPreVoteReply : MessageType::kVoteReply;
   reply.to = m.from;
   reply.reject = !is_granted;
-  if (is_pre_vote && is_granted) reply.term = m.term;
+  if (is_pre_vote && is_granted) {
+    reply.term = m.term;
+    YieldTurnTo(m.from);
+  }
   if (is_granted && !is_pre_vote) {
     // A vote is a promise: it must be on disk before the reply leaves, or a restart could vote
     // twice in one term (5.2).

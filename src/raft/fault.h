@@ -23,6 +23,8 @@ enum class Fault : uint8_t {
   kLeaseOutlivesATransfer,     // thesis 6.4.1
   kChangeInForceAtCommit,      // thesis 4.1: when it is appended
   kLeaseIgnoresPromises,       // thesis 6.4.1, with unequal election timeouts
+  kDisconnectionEndsPromise,   // a closed connection does not prove that the leader is dead
+  kLeaseOutlastsItsRequest,    // the leader counts on a longer promise than it asked for
 };
 
 }  // namespace metastore::raft

@@ -66,6 +66,7 @@ void Node::Impl::StartRound() {
     m.to = peer.id;
     m.context = last_round_;
     m.grace_ticks = grace_ticks_;
+    m.promise_ticks = config_.promise_ticks;
     // What the peer is known to hold: a heartbeat does not check that the logs match.
     m.commit_index = std::min(commit_, peer.log.match_index());
     if (Breaks(Fault::kHeartbeatCommitsUnmatched)) m.commit_index = commit_;
@@ -97,14 +98,16 @@ void Node::Impl::OnRoundsConfirmed() {
 
 void Node::Impl::ExtendLease() {
   if (!lease_start_) return;
-  const auto own = static_cast<uint64_t>(config_.election_ticks);
+  const bool asks_for_less = config_.promise_ticks > 0 && !Breaks(Fault::kLeaseOutlastsItsRequest);
+  const auto own =
+      static_cast<uint64_t>(asks_for_less ? config_.promise_ticks : config_.election_ticks);
   const uint64_t promised = QuorumValue(memberships_.current(), [&](NodeId id) -> uint64_t {
     if (id == id_ || Breaks(Fault::kLeaseIgnoresPromises)) return own;
     const Follower* peer = FindPeer(id);
     if (peer == nullptr || peer->acked_round < confirmed_round_) return 0;
     return std::min(own, static_cast<uint64_t>(peer->promise_ticks));
   });
-  const uint64_t margin = own - static_cast<uint64_t>(config_.lease_ticks);
+  const auto margin = static_cast<uint64_t>(config_.election_ticks - config_.lease_ticks);
   if (promised > margin) lease_end_ = std::max(lease_end_, *lease_start_ + promised - margin);
 }
 
@@ -118,6 +121,15 @@ void Node::Impl::HandleHeartbeat(const Message& m) {
   }
   SetCommit(m.commit_index);
   leaders_grace_ticks_ = m.grace_ticks;
+  // A leader of an older version asks for nothing, and counts on the whole election timeout.
+  last_promise_ticks_ = config_.election_ticks;
+  if (m.promise_ticks > 0) {
+    last_promise_ticks_ = std::min(last_promise_ticks_, m.promise_ticks);
+    // This bounds the promises of earlier runs too: a leader always asks for the same length, and
+    // the leases of its predecessors had ended when it was elected.
+    promised_until_ = std::min(promised_until_, ticks_ + static_cast<uint64_t>(m.promise_ticks));
+  }
+  promised_until_ = std::max(promised_until_, ticks_ + static_cast<uint64_t>(last_promise_ticks_));
   Message reply;
   reply.type = MessageType::kHeartbeatReply;
   reply.to = m.from;

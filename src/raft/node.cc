@@ -31,6 +31,8 @@ Node::Impl::Impl(const Config& config, const LogReader* reader)
   CHECK_GT(config_.election_ticks, config_.heartbeat_ticks);
   // Half a tick is lost at either end of an interval that is counted in whole ticks.
   CHECK_LT(config_.lease_ticks, config_.election_ticks);
+  CHECK_GE(config_.promise_ticks, 0);
+  CHECK_LE(config_.promise_ticks, config_.election_ticks);
   CHECK_GE(config_.applied_index, config_.log_start.index);
   CHECK_LE(config_.applied_index, config_.last_index);
   CHECK_LE(config_.hard_state.commit_index, config_.last_index);
@@ -42,6 +44,7 @@ Node::Impl::Impl(const Config& config, const LogReader* reader)
   leader_silence_ = term_ == 0
                         ? config_.election_ticks
                         : std::min(0, config_.election_ticks - config_.earlier_promise_ticks);
+  promised_until_ = static_cast<uint64_t>(config_.election_ticks - leader_silence_);
   ResetElectionTimer();
   CheckLocalInvariants();
 }
@@ -59,6 +62,7 @@ void Node::Impl::Tick() {
     TickLeader();
   } else {
     TickElection();
+    TickDisconnection();
   }
   if (follower_reads_.IsOverdue(ticks_, config_.heartbeat_ticks + 1)) AskLeaderForReads();
 }
@@ -178,6 +182,7 @@ void Node::Impl::FollowLeader(NodeId leader) {
   if (role_ != Role::kFollower || leader_ != leader) BecomeFollower(term_, leader);
   election_elapsed_ = 0;
   leader_silence_ = std::min(leader_silence_, 0);
+  ReviewDisconnection(leader);
 }
 
 void Node::Impl::BecomeLeader() {
@@ -189,6 +194,7 @@ void Node::Impl::BecomeLeader() {
   heartbeat_elapsed_ = 0;
   // From here on the own lease counts, not one granted to another.
   leader_silence_ = config_.election_ticks;
+  disconnection_.reset();
   transferee_ = kNoNode;
   timeout_now_sent_ = false;
   lease_blocked_ = false;
@@ -314,6 +320,7 @@ Result<Position> Node::ProposeConfChange(const Membership& target) {
 }
 
 void Node::SetGrace(int ticks) { impl_->SetGrace(ticks); }
+void Node::OnDisconnected(NodeId peer) { impl_->OnDisconnected(peer); }
 void Node::ReadIndex(uint64_t context) { impl_->ReadIndex(context); }
 void Node::TellAtOnce(NodeId peer) { impl_->TellAtOnce(peer); }
 

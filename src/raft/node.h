@@ -46,6 +46,9 @@ struct Config {
   // that a majority answered. Smaller than election_ticks by the clocks' drift margin.
   // Voters with a shorter election timeout shorten it by the difference.
   int lease_ticks = 8;
+  // As the leader, this node asks for promises of only this length, which shortens its lease by the
+  // difference to election_ticks and lets OnDisconnected replace it sooner. 0: election_ticks.
+  int promise_ticks = 0;
   // The longest promise (Message::promise_ticks) that an earlier run may have left open.
   int earlier_promise_ticks = 0;
   uint64_t seed = 0;  // differs between nodes and between the runs of one node
@@ -60,6 +63,10 @@ struct Config {
   size_t max_pending_reads = 1 << 16;
   Fault fault = Fault::kNone;  // tests only
 };
+
+// A value for Config::promise_ticks. It leaves a lease of three heartbeat intervals, or of a third
+// of lease_ticks if that is more: a long election timeout suggests long round trips.
+int ShortPromiseTicks(const Config& config);
 
 struct SoftState {
   Role role = Role::kFollower;
@@ -135,6 +142,11 @@ class Node {
 
   // A message from a peer. Messages of unknown senders or of the past are dropped.
   void Step(Message message);
+
+  // The connection to `peer` was closed, which may or may not mean that it has died. If it is the
+  // leader and is not heard again, this node votes and campaigns as soon as its promise has ended,
+  // without waiting for the election timeout. Count the ticks that have passed first.
+  void OnDisconnected(NodeId peer);
 
   // Appends one entry. kUnavailable: not the leader, transferring leadership, or
   // max_uncommitted_bytes reached. The entry may still be lost: it is safe when it comes back in

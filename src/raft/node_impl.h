@@ -66,6 +66,18 @@ struct Node::Impl {
   bool MayHaveGrantedLease() const;
   bool IsPromotable() const;
 
+  // disconnection.cc
+  void OnDisconnected(NodeId peer);
+  // A message of `leader` has arrived, which may refute the hint.
+  void ReviewDisconnection(NodeId leader);
+  // The leader was disconnected, has not come back, and no promise of this node is open.
+  bool HasLostLeader() const;
+  // The length of the turns of the remaining voters with an id below `limit`.
+  int TurnTicksBefore(NodeId limit) const;
+  void TickDisconnection();
+  // This node has granted the candidate's pre-vote.
+  void YieldTurnTo(NodeId candidate);
+
   // replication.cc
   Follower* FindPeer(NodeId id);
   void ResetPeers();
@@ -153,6 +165,16 @@ struct Node::Impl {
   // Ticks since the last word of a leader, or since a restart that may have forgotten one. While
   // it is below election_ticks a leader may hold a lease that counts on this node.
   int leader_silence_ = 0;
+  // The tick at which all promises of this node, including those of earlier runs, have ended.
+  uint64_t promised_until_ = 0;
+  int last_promise_ticks_ = config_.election_ticks;
+  struct Disconnection {
+    NodeId leader = kNoNode;
+    Term term = 0;
+    uint64_t credible_at = 0;  // a live leader has until this tick to connect again
+    int ticks_to_turn = 0;     // until this node's next pre-vote; counts down while HasLostLeader
+  };
+  std::optional<Disconnection> disconnection_;
   FollowerReads follower_reads_;
 
   // Candidate.

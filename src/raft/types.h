@@ -136,6 +136,7 @@ struct Message {
   SnapshotMetadata snapshot;  // kInstallSnapshot
   // kHeartbeatReply: for this long the sender will not help elect another leader, even if it
   // restarts. 0: no promise, so no lease can rest on this reply.
+  // kHeartbeat: if not 0, the leader counts on no more than this, whatever the reply says.
   int promise_ticks = 0;
   int grace_ticks = 0;  // kHeartbeat: see Node::SetGrace
 };

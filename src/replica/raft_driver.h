@@ -147,6 +147,8 @@ class RaftDriver {
   // While false, a node with an empty log neither campaigns nor votes for another such node.
   void SetMayFound(bool may_found) { may_found_ = may_found; }
   void OnForwardLinkUp(raft::NodeId peer);
+  // See raft::Node::OnDisconnected. Call OnTime before it.
+  void OnDisconnected(raft::NodeId peer) { node_.OnDisconnected(peer); }
   void Submit(Lane lane, uint64_t ticket, std::string body, uint32_t count);
   void RequestRead(Lane lane, uint64_t ticket);
   void OnPersisted(uint64_t persist_number);

@@ -47,6 +47,11 @@ bool TopologyWatch::IsDown(int64_t now_ns, const raft::PeerStatus& peer, int64_t
            peer.match_index < caught_up_at_;
   }
   heard_since_ns_.erase(peer.id);
+  // A leader whose connection closed is replaced before down_after_ns has passed.
+  if (peer.id == leader_before_ && disconnected_.contains(peer.id) &&
+      last_contact_ns <= listens_since_ns_) {
+    return true;
+  }
   const int64_t from_ns =
       peer.id == leader_before_ ? last_contact_ns : std::max(last_contact_ns, listens_since_ns_);
   return now_ns - from_ns >= options_.down_after_ns;

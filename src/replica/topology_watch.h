@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -36,6 +37,8 @@ class TopologyWatch {
   // The batch from Next was answered, but not necessarily applied. OnApplied has already reported
   // what it changed.
   void OnAnswered(int64_t now_ns);
+  void OnConnected(raft::NodeId peer) { disconnected_.erase(peer); }
+  void OnDisconnected(raft::NodeId peer) { disconnected_.insert(peer); }
 
   // The items to propose in one batch; none while a batch is in flight. `last_contact_ns` is when a
   // peer was last heard, 0: never.
@@ -61,6 +64,7 @@ class TopologyWatch {
   int64_t listens_since_ns_ = 0;
   raft::NodeId leader_before_ = raft::kNoNode;
   raft::NodeId followed_ = raft::kNoNode;  // whom this node followed last
+  std::set<raft::NodeId> disconnected_;
   // Since when a member that is down is heard without a break.
   std::map<raft::NodeId, int64_t> heard_since_ns_;
   // What was committed when the peers were looked at last.

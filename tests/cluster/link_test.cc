@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include <cstdio>
+#include <thread>
 
 #include "base/random.h"
 #include "tests/cluster/clients.h"
@@ -30,6 +31,44 @@ TEST(LinkTest, AValueThatIsLongerOnItsWayThanTheElectionTimeoutIsWritten) {
   Client client(cluster.node(leader).redis_port());
   const Reply reply = client.Run({"SET", "large", std::string(kValueBytes, 'v')});
   EXPECT_TRUE(reply.ok()) << reply.ToString();
+}
+
+// The followers would wait ten minutes for a leader that is only silent.
+TEST(LinkTest, AKilledLeaderIsReplacedBeforeTheElectionTimeout) {
+  Cluster cluster(3);
+  for (int i = 0; i < 3; ++i) {
+    cluster.node(i).extra_flags = {"--election-timeout", i == 0 ? "1500" : "600000"};
+  }
+  cluster.StartAll();
+  ASSERT_TRUE(cluster.WaitReady());
+  ASSERT_EQ(cluster.WaitLeader(), 0);
+  for (int i = 1; i < 3; ++i) {
+    ASSERT_EQ(Client(cluster.node(i).redis_port()).Run({"INCR", "n"}).integer, i);
+  }
+  cluster.node(0).Kill();
+  Client client(cluster.node(1).redis_port());
+  EXPECT_TRUE(WaitFor([&] { return client.Run({"GET", "n"}).text == "2"; }));
+}
+
+TEST(LinkTest, ClosingTheConnectionsOfALiveLeaderCausesNoElection) {
+  constexpr Millis kPromise(900);  // with this timeout
+  Cluster cluster(3, {"--election-timeout", "2500"});
+  Proxy proxy(&cluster);
+  cluster.StartAll();
+  ASSERT_TRUE(cluster.WaitReady());
+  const int leader = cluster.WaitLeader();
+  ASSERT_GE(leader, 0);
+  const int64_t term = cluster.node(leader).Metric("raft_term");
+  ASSERT_GT(term, 0);
+  Client client(cluster.node(cluster.Other(leader)).redis_port());
+  for (int round = 1; round <= 2; ++round) {
+    for (int id = 1; id <= 3; ++id) {
+      if (id != leader + 1) proxy.Reset(leader + 1, id);
+    }
+    std::this_thread::sleep_for(kPromise * 5 / 4);
+    ASSERT_EQ(client.Run({"INCR", "n"}).integer, round);
+  }
+  for (int i = 0; i < 3; ++i) EXPECT_EQ(cluster.node(i).Metric("raft_term"), term);
 }
 
 TEST(LinkTest, LinksThatDeliverDamagedFramesOrNothingAreReplaced) {

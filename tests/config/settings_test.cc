@@ -67,7 +67,7 @@ TEST(SettingsTest, ValuesThatDoNotFitTogetherAreOneClearLine) {
             "cluster: '127.0.0.1:1' is not of the form http://host:port");
   EXPECT_EQ(ErrorOf("cluster http://a:1 http://a:1"), "cluster: http://a:1 is listed twice");
   EXPECT_EQ(ErrorOf("redis-port 12380"), "port and redis-port are both 12380");
-  EXPECT_EQ(ErrorOf("election-timeout 150"),
+  EXPECT_EQ(ErrorOf("heartbeat-interval 300"),
             "election-timeout must be at least twice heartbeat-interval");
 }
 

@@ -62,6 +62,9 @@ Simulator::Simulator(uint64_t seed, Fault fault, Breach breach)
   }
   lease_ticks_ = adversary_ != Adversary::kTemptsVoters && random_.OneIn(4) ? 0 : 8;
   unequal_timeouts_ = lease_ticks_ > 0 && seed % 7 == 0;
+  connections_close_ = seed % 3 == 0;
+  races_for_lease_ = connections_close_ && lease_ticks_ > 0 && adversary_ == Adversary::kNone;
+  if (races_for_lease_) max_delay_ = kTick / 2;
   cut_.assign(pool + 1, std::vector<bool>(pool + 1, false));
   Membership membership;
   for (NodeId id = 1; id <= voters; ++id) membership.voters.push_back(id);
@@ -73,7 +76,7 @@ Simulator::Simulator(uint64_t seed, Fault fault, Breach breach)
     // A node that is to join knows nobody.
     if (id <= voters) n.storage.Bootstrap(membership);
     n.sync_time = random_.OneIn(3) ? 12 * kTick : kTick;
-    if (adversary_ == Adversary::kTemptsVoters) n.sync_time = kTick / 4;
+    if (adversary_ == Adversary::kTemptsVoters || races_for_lease_) n.sync_time = kTick / 4;
     // Clocks run up to 4 % fast or slow; the lease's margin covers that.
     n.tick_interval = kTick * 96 / 100 + random_.Uniform(kTick * 8 / 100);
     if (breach_ == Breach::kClocksDriftBeyondTheMargin && random_.OneIn(2)) {
@@ -101,9 +104,13 @@ void Simulator::Start(SimNode& n) {
   config.max_unapplied_bytes = 600;
   config.max_pending_reads = 8;
   config.lease_ticks = lease_ticks_;
-  if (unequal_timeouts_ && random_.OneIn(2)) {
+  if (races_for_lease_ ? !random_.OneIn(5) : unequal_timeouts_ && random_.OneIn(2)) {
     config.election_ticks = 40;
     config.lease_ticks = 35;
+  }
+  // The others ask for no particular promise, like nodes of older versions.
+  if (connections_close_ && !random_.OneIn(4)) {
+    config.promise_ticks = 3 + static_cast<int>(random_.Uniform(config.election_ticks - 2));
   }
   config.earlier_promise_ticks = n.longest_promise_ticks;
   n.longest_promise_ticks = std::max(n.longest_promise_ticks, config.election_ticks);
@@ -145,6 +152,7 @@ void Simulator::Crash(SimNode& n) {
   n.disk.clear();
   n.to_apply.clear();
   n.node.reset();
+  Disconnect(n.id);
   for (auto read = open_reads_.begin(); read != open_reads_.end();) {
     read = read->second.node == n.id ? open_reads_.erase(read) : std::next(read);
   }
@@ -405,7 +413,7 @@ void Simulator::ClientAction() {
   if (leader != nullptr && leader->paused_until > now_) leader = nullptr;
   switch (random_.Uniform(20)) {
     case 0: {
-      if (!random_.OneIn(3)) break;
+      if (races_for_lease_ || !random_.OneIn(3)) break;
       if (!n->node->TransferLeadership(random_.Uniform(nodes_.size() + 1)).ok()) break;
       ++result_.transfers;
       break;
@@ -472,6 +480,17 @@ void Simulator::Isolate(NodeId id) {
   for (NodeId other = 1; other < cut_.size(); ++other) {
     cut_[id][other] = cut_[other][id] = other != id;
   }
+  Disconnect(id);
+}
+
+// Most of the others see their connection to `id` close, whether or not it is running.
+void Simulator::Disconnect(NodeId id) {
+  if (!connections_close_) return;
+  for (auto& n : nodes_) {
+    if (!n->node || n->id == id || n->paused_until > now_ || random_.OneIn(8)) continue;
+    if (nodes_[id - 1]->node && n->node->leader() == id) ++result_.false_disconnections;
+    n->node->OnDisconnected(id);
+  }
 }
 
 void Simulator::HealLinks() {
@@ -491,6 +510,14 @@ void Simulator::Provoke() {
   SimNode* leader = FindLeader();
   if (leader == nullptr || leader->paused_until > now_) return;
   const NodeId other = 1 + random_.Uniform(nodes_.size());
+  if (connections_close_ && random_.OneIn(500)) {
+    HealLinks();
+    if (random_.OneIn(2)) {
+      Isolate(leader->id);
+    } else {
+      Disconnect(leader->id);
+    }
+  }
   if (adversary_ == Adversary::kTemptsVoters && random_.OneIn(500)) {
     HealLinks();
     switch (random_.Uniform(4)) {

@@ -28,6 +28,7 @@ struct SimulationResult {
   uint64_t snapshots = 0;
   uint64_t conf_changes = 0;
   uint64_t transfers = 0;
+  uint64_t false_disconnections = 0;  // of a running leader, as reported to one of its followers
 };
 
 // What the surroundings of the nodes do wrong; raft::Fault is what a node does wrong.
@@ -125,6 +126,7 @@ class Simulator {
   void SendSnapshot(SimNode& from, const Message& m);
   void ClientAction();
   void Isolate(NodeId id);
+  void Disconnect(NodeId id);
   void HealLinks();
   void CutSomeOf(NodeId id);
   void Provoke();
@@ -165,6 +167,10 @@ class Simulator {
   bool only_links_fail_ = false;
   int lease_ticks_ = 0;
   bool unequal_timeouts_ = false;
+  bool connections_close_ = false;
+  // Long timeouts, fast messages and disks, and no transfers, which would end the lease: an early
+  // election is then over long before the election timeout.
+  bool races_for_lease_ = false;
   bool changes_membership_ = false;
   SimulationResult result_;
 };

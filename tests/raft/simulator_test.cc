@@ -65,6 +65,7 @@ TEST(RaftSimulatorTest, InvariantsHoldUnderFaultsAndTheClusterAgreesAfterThem) {
     sum.snapshots += r.snapshots;
     sum.conf_changes += r.conf_changes;
     sum.transfers += r.transfers;
+    sum.false_disconnections += r.false_disconnections;
   }
   std::printf("committed %" PRIu64 ", elections %" PRIu64 ", crashes %" PRIu64
               ", snapshots %" PRIu64 ", membership changes %" PRIu64 ", transfers %" PRIu64
@@ -82,6 +83,7 @@ TEST(RaftSimulatorTest, InvariantsHoldUnderFaultsAndTheClusterAgreesAfterThem) {
   EXPECT_GT(sum.snapshots, seeds / 2);
   EXPECT_GT(sum.conf_changes, seeds / 4);
   EXPECT_GT(sum.transfers, seeds / 4);
+  EXPECT_GT(sum.false_disconnections, seeds / 4);
   EXPECT_GT(sum.reads_answered, seeds);
   EXPECT_GT(sum.reads_refused, 0u);
   EXPECT_GT(sum.lease_checks, seeds);
@@ -202,6 +204,8 @@ TEST(RaftSimulatorTest, EachRuleThatIsBrokenAloneIsNoticed) {
       {"heartbeats commit what is unmatched", Fault::kHeartbeatCommitsUnmatched, Breach::kNone},
       {"lease outlives a transfer", Fault::kLeaseOutlivesATransfer, Breach::kNone},
       {"lease ignores what voters promised", Fault::kLeaseIgnoresPromises, Breach::kNone},
+      {"a disconnection ends the promise", Fault::kDisconnectionEndsPromise, Breach::kNone},
+      {"lease outlasts the promise asked for", Fault::kLeaseOutlastsItsRequest, Breach::kNone},
       {"votes are not persisted", Fault::kNone, Breach::kVotesAreNotPersisted},
       {"hard state is not persisted", Fault::kNone, Breach::kHardStateIsNotPersisted},
       {"acknowledges before the sync", Fault::kNone, Breach::kAcknowledgesBeforeTheSync},

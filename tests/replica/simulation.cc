@@ -631,6 +631,14 @@ class Simulation {
     run.reset();
     disks_[static_cast<size_t>(i)]->engine.Crash();
     ++result_.crashes;
+    Disconnect(static_cast<raft::NodeId>(i + 1));
+  }
+
+  // The others see their connections to `id` close, whether or not it is running.
+  void Disconnect(raft::NodeId id) {
+    for (size_t i = 0; i < runs_.size(); ++i) {
+      if (runs_[i] && i + 1 != id && !Paused(i)) runs_[i]->role().OnDisconnected(id);
+    }
   }
 
   void Step(bool faults) {
@@ -663,6 +671,7 @@ class Simulation {
     if (!faults) return;
     const uint64_t calm = options_.collections ? kCollectionCalm : 1;
     if (options_.lease_races) return RaceForTheLease();
+    if (options_.rejected_leaders) return RejectTheLeader();
     if (options_.pauses && random_.OneIn(400 * calm)) {
       // All but one, then that one is cut off: what a single node did wrong after a pause would
       // need another to agree, and the leader must not hear of it.
@@ -698,6 +707,7 @@ class Simulation {
       } else {
         auto from = 1 + random_.Uniform(static_cast<uint64_t>(options_.nodes));
         Isolate(from, random_.OneIn(2));
+        if (options_.seed % 3 == 0) Disconnect(from);
       }
     }
     if (random_.OneIn(400 * calm) && runs_[static_cast<size_t>(i)] &&
@@ -725,6 +735,18 @@ class Simulation {
       isolate_at_ns_ = now_ns_ + election_ns * percent / 100;
       std::ranges::fill(paused_until_ns_, isolate_at_ns_);
       paused_until_ns_[i] = 0;
+    }
+  }
+
+  // As by a firewall that rejects: the followers see what they would see if the leader had died.
+  void RejectTheLeader() {
+    if (now_ns_ < isolate_at_ns_ + 2 * election_ticks() * kTickNs) return;
+    cut_.clear();
+    for (size_t i = 0; i < runs_.size(); ++i) {
+      if (!runs_[i]->role().gate().ReadIndex() || !random_.OneIn(100)) continue;
+      isolate_at_ns_ = now_ns_;
+      Isolate(i + 1, true);
+      return Disconnect(i + 1);
     }
   }
 
@@ -947,6 +969,13 @@ SimulatedNode::SimulatedNode(Simulation* simulation, raft::NodeId id, Disk* disk
   options.raft.seed = simulation->options().seed * 100 + disk->runs;
   options.raft.election_ticks = simulation->election_ticks();
   options.raft.lease_ticks = options.raft.election_ticks * 9 / 10;
+  // Some nodes ask for no particular promise, like those of older versions.
+  if ((simulation->options().seed + id) % 4 != 0) {
+    options.raft.promise_ticks = options.raft.election_ticks * 7 / 10;
+  }
+  if (simulation->options().trust_disconnections) {
+    options.raft.fault = raft::Fault::kDisconnectionEndsPromise;
+  }
   options.raft.cache_bytes = 2000;
   options.incarnation = disk->Session();
   options.seed = disk->Session() << 20;  // no two runs share the ticket of a change
@@ -1331,7 +1360,8 @@ void SimulatedNode::StartOps(Random& random) {
   const bool collections = simulation_->options().collections;
   const size_t clients = collections ? kCollectionClientsPerNode : kClientsPerNode;
   // A leader whose clients all wait for a quorum would serve no read.
-  if (appends_.size() + reads_.size() >= clients && !simulation_->options().lease_races) return;
+  const bool races = simulation_->options().lease_races || simulation_->options().rejected_leaders;
+  if (appends_.size() + reads_.size() >= clients && !races) return;
   if (simulation_->now_ns() < scheduler_.board().hold_writes_until_ns) return;
   if (collections && !random.OneIn(8)) return StartOpOnCollections(random);
   Op op;

@@ -37,6 +37,8 @@ struct SimulationOptions {
   bool pauses = true;
   // Instead of the faults above, followers pause and their leader is then cut off, over and over.
   bool lease_races = false;
+  // Instead of the faults above, a live leader's connections are closed and refused, over and over.
+  bool rejected_leaders = false;
   // Nodes that found the cluster; the others are there to be added. 0: all.
   int founders = 0;
   bool changes = false;   // of the membership, of all kinds, at any node
@@ -49,12 +51,13 @@ struct SimulationOptions {
   // Only node 1's wall clock is wrong, by up to a year. Otherwise all clocks jump.
   bool one_bad_clock = false;
   // Faults to plant, to show that the judge sees them:
-  bool break_reads = false;          // reads are served without asking for a point
-  bool late_clock = false;           // after a pause, messages are handled before the clock is read
-  bool forget_sessions = false;      // snapshots come without the session table
-  bool answer_twice = false;         // kUnknown is told without asking the state machine
-  bool lose_rows = false;            // of collections, in snapshots
-  bool expire_by_own_clock = false;  // reads do, instead of by the log's time
+  bool break_reads = false;  // reads are served without asking for a point
+  bool late_clock = false;   // after a pause, messages are handled before the clock is read
+  bool trust_disconnections = false;  // a closed connection ends the promise to the leader
+  bool forget_sessions = false;       // snapshots come without the session table
+  bool answer_twice = false;          // kUnknown is told without asking the state machine
+  bool lose_rows = false;             // of collections, in snapshots
+  bool expire_by_own_clock = false;   // reads do, instead of by the log's time
   bool free_floors = false;  // the search for what is due begins beyond the last entry's time
 };
 

@@ -68,6 +68,13 @@ TEST(ReplicaSimulationTest, ALeaseOutlastsNoElectionAfterAPause) {
   }
 }
 
+TEST(ReplicaSimulationTest, ALeaseOutlastsNoElectionAfterConnectionsAreClosed) {
+  for (uint64_t seed = 1; seed <= FromEnvironment("SEEDS", 10); ++seed) {
+    const SimulationResult result = RunSimulation({.seed = seed, .rejected_leaders = true});
+    ASSERT_TRUE(result.ok) << "seed " << seed << ": " << result.failure;
+  }
+}
+
 TEST(ReplicaSimulationTest, TheSameHoldsWhileNodesComeAndGo) {
   uint64_t first = FromEnvironment("SEED", FromEnvironment("FIRST", 1));
   uint64_t count = std::getenv("SEED") != nullptr ? 1 : FromEnvironment("SEEDS", kSeeds);
@@ -203,6 +210,14 @@ TEST(ReplicaSimulationTest, TheJudgeSeesReadsThatDoNotAskForAReadPoint) {
 TEST(ReplicaSimulationTest, TheJudgeSeesMessagesHandledBeforeTheClockIsReadAfterAPause) {
   ExpectSeen([](SimulationOptions* options) { options->lease_races = options->late_clock = true; },
              200);
+}
+
+TEST(ReplicaSimulationTest, TheJudgeSeesPromisesThatEndWithTheConnection) {
+  ExpectSeen(
+      [](SimulationOptions* options) {
+        options->rejected_leaders = options->trust_disconnections = true;
+      },
+      200);
 }
 
 TEST(ReplicaSimulationTest, TheJudgeSeesKeysExpiredByTheReadersOwnClock) {

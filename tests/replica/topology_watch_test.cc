@@ -144,6 +144,17 @@ TEST_F(TopologyWatchTest, ANewLeaderSaysSoAtOnceAndThatTheOneBeforeIsDown) {
   EXPECT_EQ(Pass(1000, {2}), Proposals());
 }
 
+TEST_F(TopologyWatchTest, ALeaderThatWasReplacedAfterItsConnectionClosedIsDownAtOnce) {
+  for (raft::NodeId id : {1, 2, 3}) Announce(id);
+  Follow(2, 1);
+  Pass(1000, {2, 3});
+  watch_.OnDisconnected(2);
+  watch_.OnDisconnected(3);
+  Pass(240, {});
+  Lead(2);
+  EXPECT_EQ(Next(), Proposals({LeadItem(2, 1, {2})}));
+}
+
 TEST_F(TopologyWatchTest, TheLeaderBeforeIsKnownAlsoWhereItHasNotSaidSo) {
   for (raft::NodeId id : {1, 2, 3}) Announce(id);
   Follow(3, 1);

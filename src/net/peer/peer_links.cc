@@ -103,7 +103,8 @@ class PeerLinks::Link {
   void TakeRefusal(const peer::Refusal& refusal);
   void FailTls();
   void FailForLong();
-  void Fail();
+  enum class Cause : uint8_t { kError, kSilence };
+  void Fail(Cause cause = Cause::kError);
 
   Peer* const peer_;
   const Channel channel_;
@@ -119,6 +120,7 @@ class PeerLinks::Link {
   std::string input_;
   int64_t dial_at_ns_ = 0;
   int64_t dialled_ns_ = 0;
+  int64_t backs_off_from_ns_ = 0;
   size_t failed_dials_ = 0;  // each moves on to the peer's next address
   int64_t backoff_ns_ = kDialMinNs;
 };
@@ -160,7 +162,7 @@ PeerLinks::Link::Link(Peer* peer, Channel channel)
 
 bool PeerLinks::Link::Check() {
   if (!is_up_ || !pings_) return false;
-  if (++silent_checks_ >= kMaxSilentChecks) Fail();
+  if (++silent_checks_ >= kMaxSilentChecks) Fail(Cause::kSilence);
   return queue_.empty() && Put(replica::wire::MakeFrame(FrameType::kPing, ""), nullptr);
 }
 
@@ -330,16 +332,19 @@ void PeerLinks::Link::FailForLong() {
   Fail();
 }
 
-void PeerLinks::Link::Fail() {
+void PeerLinks::Link::Fail(Cause cause) {
   const bool was_up = std::exchange(is_up_, false);
   if (!was_up) ++failed_dials_;
   const int64_t now_ns = peer_->loop->now_ns;
-  // A link that worked for a while starts over with a short wait.
+  // A link that worked for a while starts over with a short wait, and keeps to it at first: a
+  // leader that does not reach its followers again within their promises is replaced.
   if (was_up && now_ns - dialled_ns_ > kDialMaxNs && backoff_ns_ <= kDialMaxNs) {
     backoff_ns_ = kDialMinNs;
+    backs_off_from_ns_ = now_ns + kDialMaxNs;
   }
   dial_at_ns_ = now_ns + backoff_ns_;
-  backoff_ns_ = std::min(backoff_ns_ * 2, kDialMaxNs);
+  if (now_ns >= backs_off_from_ns_) backoff_ns_ *= 2;
+  backoff_ns_ = std::min(backoff_ns_, kDialMaxNs);
   socket_.Close();
   write_armed_ = false;
   queue_.clear();
@@ -348,6 +353,9 @@ void PeerLinks::Link::Fail() {
   input_.clear();
   if (!was_up) return;
   log::debug("lost the connection to node {} ({})", peer_->id, ChannelName(channel_));
+  if (channel_ == Channel::kRaft && cause != Cause::kSilence) {
+    peer_->loop->handler->OnDisconnected(peer_->id);
+  }
   peer_->loop->handler->OnLinkDown(peer_->id, channel_);
 }
 

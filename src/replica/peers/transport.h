@@ -66,6 +66,9 @@ class TransportHandler {
   // A connection to `peer` on this channel is (again) usable.
   virtual void OnLinkUp(raft::NodeId peer, wire::Channel channel) = 0;
   virtual void OnLinkDown(raft::NodeId peer, wire::Channel channel) = 0;
+  // Precedes the OnLinkDown of the raft channel, unless this node gave the link up because the peer
+  // was silent. It must not call SetPeers.
+  virtual void OnDisconnected(raft::NodeId /*peer*/) {}
   // Is this disk the one that `peer` had when it was first seen? The first one is remembered.
   virtual bool KnowsDisk(raft::NodeId peer, uint64_t disk_incarnation) = 0;
   virtual Greeting GreetingTo(raft::NodeId peer) = 0;

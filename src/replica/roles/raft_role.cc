@@ -188,11 +188,18 @@ void RaftRole::OnLinkUp(raft::NodeId peer, wire::Channel channel) {
   if (channel == wire::Channel::kForward) driver_->OnForwardLinkUp(peer);
   if (channel != wire::Channel::kRaft) return;
   info_.OnLinkUp(peer, clock_->WallMs());
+  topology_watch_.OnConnected(peer);
   reports_.OnLinkUp(peer, host_->OwnDiskNearlyFull());
 }
 
 void RaftRole::OnLinkDown(raft::NodeId peer, wire::Channel channel) {
   if (channel == wire::Channel::kRaft) info_.OnLinkDown(peer);
+}
+
+void RaftRole::OnDisconnected(raft::NodeId peer) {
+  ReadClock();
+  driver_->OnDisconnected(peer);
+  topology_watch_.OnDisconnected(peer);
 }
 
 Greeting RaftRole::GreetingTo(raft::NodeId peer) {

@@ -102,6 +102,7 @@ class RaftRole final : public TransportHandler, private DriverOutputs {
   bool OnFrame(raft::NodeId from, const wire::Frame& frame) override;
   void OnLinkUp(raft::NodeId peer, wire::Channel channel) override;
   void OnLinkDown(raft::NodeId peer, wire::Channel channel) override;
+  void OnDisconnected(raft::NodeId peer) override;
   bool KnowsDisk(raft::NodeId peer, uint64_t disk_incarnation) override {
     return known_peers_.KnowsDisk(peer, disk_incarnation, membership());
   }
