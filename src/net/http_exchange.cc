@@ -15,7 +15,6 @@
 #include "net/http_key.h"
 #include "net/http_status.h"
 #include "net/io_loop.h"
-#include "net/keys/listing.h"
 #include "replica/catch_up.h"
 #include "replica/may_stop.h"
 #include "resp/value.h"
@@ -70,8 +69,27 @@ HttpExchange::HttpExchange(IoLoop* loop, HttpServer* http, HttpConnection* conne
 
 HttpExchange::~HttpExchange() { CloseSession(); }
 
+template <class Read, class Then>
+void HttpExchange::ReadState(Read read, Then then) {
+  using Value = decltype(read());
+  if (Value value; server::FromMemory([&] { value = read(); })) return then(std::move(value));
+  const auto value = std::make_shared<Value>();
+  after_read_ = [value, then = std::move(then)]() mutable { then(std::move(*value)); };
+  disk_read_.Start(loop_->dispatcher().disk_threads(),
+                   [value, read = std::move(read)] { *value = read(); });
+}
+
+template <class Read>
+void HttpExchange::FinishWithState(Read read) {
+  ReadState(std::move(read), [this](HttpResponse response) { Finish(std::move(response)); });
+}
+
 void HttpExchange::Advance() {
-  if (step_ == Step::kRoute) Route();
+  if (after_read_ != nullptr) {
+    if (!disk_read_.running()) std::exchange(after_read_, nullptr)();
+  } else if (step_ == Step::kRoute) {
+    Route();
+  }
   if (!command_.empty()) Offer();
 }
 
@@ -123,15 +141,20 @@ void HttpExchange::RouteStatus(std::string_view route) {
     return Finish(503, "wait: another member is down or catching up");
   }
   if (route.starts_with(kStatusRoute)) {
-    if (Require({"info"})) Finish(StatusResponse(loop_->server(), *access_.user, route));
-    return;
+    if (!Require({"info"})) return;
+    return FinishWithState(
+        [server = &loop_->server(), user = access_.user, page = std::string(route)] {
+          return StatusResponse(*server, *user, page);
+        });
   }
   if (route == kMetricsRoute) {
     if (!Require({"info"})) return;
-    HttpResponse response;
-    response.content_type = "text/plain; version=0.0.4";
-    response.body = server::MetricsText(loop_->server());
-    return Finish(std::move(response));
+    return FinishWithState([server = &loop_->server()] {
+      HttpResponse response;
+      response.content_type = "text/plain; version=0.0.4";
+      response.body = server::MetricsText(*server);
+      return response;
+    });
   }
   const replica::ReplicaInfo info = loop_->server().replica().Info();
   if (info.leader == 0 || FailsProbes(info)) return FinishProbe(false);
@@ -194,7 +217,11 @@ void HttpExchange::RouteKey(std::string_view path, bool may_name_member) {
   }
   if (query_ && query_->watch) return RouteWatch();
   if (request_.is_read()) {
-    if (query_) stamp_before_get_ = KeyStamp::Of(*loop_->server().replica().NewView(), key_);
+    if (query_) {
+      // Without a stamp, the value is read again together with the headers.
+      server::FromMemory(
+          [&] { stamp_before_get_ = KeyStamp::Of(*loop_->server().replica().NewView(), key_); });
+    }
     return Run(Step::kGet, {"GET", key_});
   }
   if (request_.idempotency_key) {
@@ -319,9 +346,10 @@ void HttpExchange::CheckDeadline() {
 
 void HttpExchange::OnReply() {
   if (session_->has_slots() || session_->output().empty()) return;
-  if (std::exchange(holds_get_slot_, false)) http_->ReleaseGetSlot();
   deadline_ms_ = INT64_MAX;
   Handle(session_->output().TakeAll());
+  // A read on another thread may bring a large value too.
+  if (after_read_ == nullptr && std::exchange(holds_get_slot_, false)) http_->ReleaseGetSlot();
 }
 
 void HttpExchange::Handle(std::string reply) {
@@ -374,7 +402,12 @@ void HttpExchange::AddStalenessHeader(HttpResponse* response) const {
 }
 
 void HttpExchange::List() {
-  KeyPage page = ListKeys(*NewView(), *access_.user, *query_);
+  ReadState([view = std::shared_ptr(NewView()), user = access_.user,
+             query = *query_] { return ListKeys(*view, *user, query); },
+            [this](KeyPage page) { OnListed(std::move(page)); });
+}
+
+void HttpExchange::OnListed(KeyPage page) {
   if (!page.overdue_key || ++attempts_ > 1) {
     HttpResponse response = HttpResponse::Json(std::move(page.json));
     AddStalenessHeader(&response);
@@ -386,25 +419,48 @@ void HttpExchange::List() {
 }
 
 void HttpExchange::FinishWatch() {
-  server::Server& server = loop_->server();
-  if (http_->stopping()) return Finish(503, "shutting down");
-  if (std::cmp_greater_equal(server.clients().count(), loop_->dispatcher().limits().maxclients)) {
-    loop_->stats().connections_rejected.Add(1);
-    return Finish(503,
-                  "clients and watchers have reached maxclients; raise it or use another node");
-  }
-  Finish(OpenWatch(*server.replica().NewView(), query_->after, &watch_));
+  struct Opened {
+    WatchRequest watch;
+    HttpResponse response;
+  };
+  auto open = [view = std::shared_ptr(NewView()), after = query_->after, watch = watch_] {
+    Opened opened{watch, {}};
+    opened.response = OpenWatch(*view, after, &opened.watch);
+    return opened;
+  };
+  ReadState(std::move(open), [this](Opened opened) {
+    if (http_->stopping()) return Finish(503, "shutting down");
+    if (std::cmp_greater_equal(loop_->server().clients().count(),
+                               loop_->dispatcher().limits().maxclients)) {
+      loop_->stats().connections_rejected.Add(1);
+      return Finish(503,
+                    "clients and watchers have reached maxclients; raise it or use another node");
+    }
+    watch_ = std::move(opened.watch);
+    Finish(std::move(opened.response));
+  });
 }
 
 void HttpExchange::OnValueWithHeaders(std::string reply) {
-  const std::unique_ptr<engine::View> view = NewView();
-  if (stamp_before_get_.version == 0 || stamp_before_get_ != KeyStamp::Of(*view, key_)) {
-    reply = GetReplyOn(*view, key_);
+  struct Found {
+    std::optional<std::string> newer_reply;
+    HttpResponse with_headers;
+  };
+  auto find = [view = std::shared_ptr(NewView()), key = key_, before = stamp_before_get_] {
+    Found found;
+    if (before.version == 0 || before != KeyStamp::Of(*view, key)) {
+      found.newer_reply = GetReplyOn(*view, key);
+    }
+    AddKeyHeaders(*view, key, &found.with_headers);
+    return found;
+  };
+  ReadState(std::move(find), [this, reply = std::move(reply)](Found found) mutable {
+    if (found.newer_reply) reply = std::move(*found.newer_reply);
     if (reply.starts_with('-')) return Finish(ErrorResponse(reply));
-  }
-  OnValue(std::move(reply));
-  AddKeyHeaders(*view, key_, &*response_);
-  AddStalenessHeader(&*response_);
+    OnValue(std::move(reply));
+    response_->headers += found.with_headers.headers;
+    AddStalenessHeader(&*response_);
+  });
 }
 
 void HttpExchange::OnValue(std::string reply) {

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <initializer_list>
 #include <memory>
 #include <optional>
@@ -18,7 +19,9 @@
 #include "net/http_keys_api.h"
 #include "net/http_parser.h"
 #include "net/http_response.h"
+#include "net/keys/listing.h"
 #include "net/keys/query.h"
+#include "server/offload/disk_task.h"
 #include "server/session/session.h"
 
 namespace metastore::net {
@@ -43,7 +46,9 @@ class HttpExchange {
   // Routes the request and offers its next command. Call it in every event-loop iteration while
   // needs_advance().
   void Advance();
-  bool needs_advance() const { return step_ == Step::kRoute || !command_.empty(); }
+  bool needs_advance() const {
+    return step_ == Step::kRoute || !command_.empty() || after_read_ != nullptr;
+  }
   // The session's output may have grown.
   void OnReply();
   void CheckDeadline();
@@ -88,8 +93,15 @@ class HttpExchange {
   void Handle(std::string reply);
   // For a response that follows a complete read.
   std::unique_ptr<engine::View> NewView();
+  // Passes the result of `read` to `then`. If `read` would wait for the disk, it starts again on a
+  // disk reader, so it must own what it uses, and Advance calls `then` later.
+  template <class Read, class Then>
+  void ReadState(Read read, Then then);
+  template <class Read>
+  void FinishWithState(Read read);
   void AddStalenessHeader(HttpResponse* response) const;
   void List();
+  void OnListed(KeyPage page);
   void FinishWatch();
   void OnValueWithHeaders(std::string reply);
   void OnValue(std::string reply);
@@ -125,6 +137,8 @@ class HttpExchange {
   bool holds_get_slot_ = false;
   int attempts_ = 0;
   int64_t deadline_ms_ = INT64_MAX;  // of a read; a write is never abandoned
+  server::DiskTask disk_read_;
+  std::function<void()> after_read_;
   std::optional<HttpResponse> response_;
 };
 

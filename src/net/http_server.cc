@@ -16,7 +16,10 @@ namespace metastore::net {
 
 HttpServer::HttpServer(IoLoop* loop, const std::vector<int>& sockets, size_t max_connections,
                        const TlsCredentials* tls)
-    : loop_(loop), max_connections_(max_connections), tls_(tls), watchers_(&loop->server()) {
+    : loop_(loop),
+      max_connections_(max_connections),
+      tls_(tls),
+      watchers_(&loop->server(), loop->dispatcher().disk_threads()) {
   loop->dispatcher().AddListener(&watchers_);
   for (int fd : sockets) {
     evconnlistener* listener = evconnlistener_new(

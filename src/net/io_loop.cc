@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "engine/reads/disk_wait.h"
 #include "net/connection.h"
+#include "server/offload/disk_readers.h"
 
 namespace metastore::net {
 namespace {
@@ -65,12 +66,12 @@ IoLoop::IoLoop(server::Server* server, replica::Lane lane, const TlsCredentials*
   event_assign(&deadline_event_, base_, -1, 0, &OnDeadline, this);
   CHECK_EQ(event_add(&wake_event_, nullptr), 0);
   CHECK_EQ(event_add(&tick_event_, &kTick), 0);
-  dispatcher_.bell().Connect([this] { WakeByDescriptor(); });
+  dispatcher_.disk_threads().bell->Connect([this] { WakeByDescriptor(); });
 }
 
 IoLoop::~IoLoop() {
   Join();
-  dispatcher_.bell().Connect(nullptr);
+  dispatcher_.disk_threads().bell->Connect(nullptr);
   // Sessions that were on their way here when the loop ended.
   std::vector<Message> mail;
   mailbox_.TakeAll(&mail);
@@ -213,6 +214,7 @@ void IoLoop::OnWake(evutil_socket_t fd, short, void* self) {
   CHECK(n == sizeof count || errno == EAGAIN);
   auto* loop = static_cast<IoLoop*>(self);
   loop->role_.Assert();
+  loop->dispatcher_.disk_threads().bell->Reset();
   loop->TakeMail();
 }
 
@@ -542,6 +544,7 @@ void IoLoops::Stop(int64_t grace_ms) {
   // The accepting loop first: afterwards no connection is handed to the others.
   for (auto& loop : loops_) loop->BeginStop(grace_ms);
   for (auto& loop : loops_) loop->Join();
+  server_->disk_readers().AwaitIdle();
   if (!options_.unix_socket.empty()) ::unlink(options_.unix_socket.c_str());
 }
 

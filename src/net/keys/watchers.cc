@@ -20,6 +20,8 @@ using types::StreamId;
 
 // What a permission check counts towards kMaxWatchOutputBytes.
 constexpr size_t kCheckBytes = 64;
+// Of changes, per load from the disk.
+constexpr size_t kLoadedBytes = 128 << 10;
 
 std::string FormatEvent(StreamId id, const Change& change) {
   JsonObject json;
@@ -34,6 +36,16 @@ std::string FormatEvent(StreamId id, const Change& change) {
 
 // Without data it is no event, but clients take over the ID.
 std::string FormatPosition(StreamId id) { return fmt::format("id: {}\n\n", id.ToString()); }
+
+void LoadChanges(StreamId after, const engine::View& view) {
+  const std::optional<types::Stream> stream = changes::FindStream(view);
+  if (!stream) return;
+  size_t bytes = 0;
+  ReadChanges(*stream, &after, [&bytes](StreamId, const Change& change) {
+    bytes += kCheckBytes + change.key.size() + change.value.value_or("").size();
+    return bytes < kLoadedBytes;
+  });
+}
 
 }  // namespace
 
@@ -79,6 +91,12 @@ size_t Watchers::Handle(const engine::Event& event) {
   return 0;
 }
 
+// A sweep that waits for the disk does not hold up the live group.
+bool Watchers::HasRunnable() const {
+  if (stream_loader_.loading() || live_.loader.loading()) return false;
+  return stream_changed_ || (!sweep_.loader.loading() && (!waiting_.empty() || !sweep_.empty()));
+}
+
 // A View without read permission suffices: it shows only committed changes, and Handle reports the
 // later ones.
 void Watchers::Run() {
@@ -87,7 +105,15 @@ void Watchers::Run() {
   const std::unique_ptr<engine::View> view = server_->replica().NewView();
   // After taking the View, so that no change is sent under rules that were revoked before it.
   CheckAccess();
-  const std::optional<types::Stream> stream = changes::FindStream(*view, &stream_key_);
+  std::optional<types::Stream> stream;
+  if (!stream_loader_.Try([&] {
+        if (auto found = changes::FindStream(*view, &stream_key_))
+          stream.emplace(std::move(*found));
+      })) {
+    stream_changed_ = true;
+    return stream_loader_.Start(disk_,
+                                [](const engine::View& later) { changes::FindStream(later); });
+  }
   if (!stream)
     return ForEach([this](Watcher* watcher) { End(watcher, "gone", kMissedChangesError); });
   if (!live_.empty()) stream_changed_ = Serve(*stream, &live_) == ReadEnd::kStopped;
@@ -98,10 +124,20 @@ void Watchers::Run() {
   PickUp(&live_);
 }
 
+ReadEnd Watchers::Read(const types::Stream& stream, Group* group,
+                       const std::function<bool(StreamId, const Change&)>& visit) {
+  const StreamId from = group->position;
+  ReadEnd end = ReadEnd::kStopped;
+  if (group->loader.Try([&] { end = ReadChanges(stream, &group->position, visit); })) return end;
+  if (group->position != from) group->loader.OnProgress();
+  group->loader.Start(disk_, std::bind_front(LoadChanges, group->position));
+  return ReadEnd::kStopped;
+}
+
 ReadEnd Watchers::Serve(const types::Stream& stream, Group* group) {
   std::vector<Watcher*> served;
   size_t count = 0, bytes = 0;
-  const ReadEnd end = ReadChanges(stream, &group->position, [&](StreamId id, const Change& change) {
+  const ReadEnd end = Read(stream, group, [&](StreamId id, const Change& change) {
     PickUp(group);
     bool go_on = ++count < kMaxWatchedChanges && id.seq != live_.position.seq;
     bytes += change.key.size() + change.value.value_or("").size();
@@ -130,6 +166,7 @@ ReadEnd Watchers::Serve(const types::Stream& stream, Group* group) {
 
 // An empty sweep moves on to the next waiting watcher before it starts over, so none starves.
 void Watchers::Sweep(const types::Stream& stream) {
+  if (sweep_.loader.loading()) return;
   if (sweep_.empty()) {
     const auto is_behind = [this](auto it) {
       return it != waiting_.end() && it->first < live_.position.seq;

@@ -20,6 +20,7 @@
 
 #include "machine/changes/change.h"
 #include "server/node/server.h"
+#include "server/offload/disk_task.h"
 #include "server/session/event_listener.h"
 #include "server/session/session.h"
 
@@ -56,7 +57,8 @@ class WatchConnection {
 
 class Watchers : public server::EventListener {
  public:
-  explicit Watchers(server::Server* server) : server_(server) {}
+  Watchers(server::Server* server, server::DiskThreads disk)
+      : server_(server), disk_(std::move(disk)) {}
 
   // The stream must continue without a gap at `request.after`.
   // `client` stands for the watcher in CLIENT LIST, CLIENT KILL and maxclients.
@@ -69,7 +71,7 @@ class Watchers : public server::EventListener {
   size_t size() const { return watchers_.size(); }
 
   size_t Handle(const engine::Event& event) override;
-  bool HasRunnable() const { return stream_changed_ || !waiting_.empty() || !sweep_.empty(); }
+  bool HasRunnable() const;
   // Once per event-loop iteration.
   void Run();
   // Sends heartbeats, and ends the watches that this node must not continue.
@@ -95,10 +97,14 @@ class Watchers : public server::EventListener {
     std::vector<Watcher*> Find(std::optional<std::string_view> key = {}) const;
 
     types::StreamId position;
+    server::CacheLoader loader;  // of the changes after the position
     Index by_key;
     std::map<size_t, Index> by_prefix;  // by its length
   };
 
+  // Like changes::ReadChanges, but stops at a change that is not in memory and starts to load it.
+  changes::ReadEnd Read(const types::Stream& stream, Group* group,
+                        const std::function<bool(types::StreamId, const changes::Change&)>& visit);
   changes::ReadEnd Serve(const types::Stream& stream, Group* group);
   void Sweep(const types::Stream& stream);
   // Adds the watchers that wait at the group's position.
@@ -115,11 +121,13 @@ class Watchers : public server::EventListener {
   void ForEach(const std::function<void(Watcher*)>& visit);
 
   server::Server* const server_;
+  const server::DiskThreads disk_;
   std::map<uint64_t, Watcher> watchers_;
   Group live_;
   Group sweep_;
   std::set<std::pair<uint64_t, uint64_t>> waiting_;  // sequence number and watcher ID
 
+  server::CacheLoader stream_loader_;
   std::string stream_key_;
   bool stream_changed_ = false;
   uint64_t users_version_ = 0;

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/last_words.h"
 #include "base/log.h"
+#include "engine/core/system_keys.h"
 #include "machine/coordination/prefix.h"
 #include "machine/presence/items.h"
 #include "raft/mixed_copies.h"
@@ -25,6 +26,15 @@ constexpr size_t kBriefBytes = 8 << 10;
 constexpr int64_t kBriefNs = 1'000'000;
 constexpr size_t kLoneCommandBytes = 2 << 10;
 constexpr int64_t kSlowNs = 5'000'000;
+
+// The I/O threads read the users as soon as a change is published, and must find them in memory.
+void LoadUsers(const engine::Engine& engine) {
+  const std::string_view prefix = engine::kUserPrefix;
+  const std::unique_ptr<engine::View> view = engine.NewView(0);
+  const auto it = view->NewIterator(engine::Family::kSystem, prefix, engine::PrefixEnd(prefix));
+  it->Seek(prefix);
+  while (it->Valid()) it->Next();
+}
 
 // A brief command may still meet a huge value, which only its running time reveals. SWAPDB is fast
 // but excluded as dangerous: no entry may follow it before the commit.
@@ -318,6 +328,7 @@ void ApplyRole::Do(raft::SnapshotMetadata& snapshot) {
   CHECK_EQ(state_machine_.applied().index, snapshot.index);
   TellMembership();
   TellTopology();
+  LoadUsers(*engine_);
   engine_->txn().events().PublishUsers();
   applied_.store(snapshot.index, std::memory_order_release);
   SetShown(snapshot.index);
@@ -391,6 +402,7 @@ void ApplyRole::PublishUsers() {
     if (stopping_) EndProcess(EXIT_SUCCESS, "stopped while the disk was full: nothing is lost");
     std::this_thread::sleep_for(std::chrono::nanoseconds(kMaintenanceIntervalNs));
   }
+  LoadUsers(*engine_);
   engine_->txn().events().PublishUsers();
 }
 

@@ -26,6 +26,7 @@ bool ReadScripts::Watch::MayContinue(const commands::ScriptProgress&) {
 
 Status ReadScripts::Watch::End(const commands::ScriptProgress&, std::string_view) {
   Leave();
+  has_stopped_one_ |= !error_.ok();
   return std::exchange(error_, Status::Ok());
 }
 

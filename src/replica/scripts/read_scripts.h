@@ -34,6 +34,8 @@ class ReadScripts {
     void Leave();
     // Ends this script and all later ones. Any thread.
     void Cancel() { cancelled_.store(true, std::memory_order_relaxed); }
+    // Whether a script has ended because of a kill, a cancellation or the timeout.
+    bool has_stopped_one() const { return has_stopped_one_; }
 
    private:
     friend class ReadScripts;
@@ -43,6 +45,7 @@ class ReadScripts {
     Status error_;
     std::atomic<bool> killed_{false};
     std::atomic<bool> cancelled_{false};
+    bool has_stopped_one_ = false;
   };
 
   explicit ReadScripts(const Clock* clock) : clock_(clock) {}

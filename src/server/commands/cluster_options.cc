@@ -1,13 +1,17 @@
 #include "server/commands/cluster_options.h"
 
 #include <algorithm>
+#include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "config/config.h"
 #include "config/option_values.h"
 #include "machine/settings_item.h"
 #include "server/dispatch/version_gate.h"
+#include "server/offload/disk_task.h"
+#include "server/offload/state_reply.h"
 #include "server/options/declared_settings.h"
 #include "server/options/propagated_settings.h"
 
@@ -56,11 +60,17 @@ Status ConfigGet(LocalContext& ctx, Args args, resp::Writer& reply) {
   if (shared && !ctx.in_transaction() && !ctx.replica().MayReadNow() &&
       ctx.replica().Info().leader != raft::kNoNode) {
     ctx.AnswerLater([answer](replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
-      replica.SubmitWhenCurrent(lane, ticket, answer);
+      // The first call must not wait for the disk. Without a reply, the worker makes another.
+      replica.SubmitWhenCurrent(lane, ticket, [answer, is_first = std::make_shared<bool>(true)] {
+        if (!std::exchange(*is_first, false)) return answer();
+        std::string bytes;
+        FromMemory([&] { bytes = answer(); });
+        return bytes;
+      });
     });
     ctx.session().waits_for = Session::WaitsFor::kLog;
   } else {
-    reply.Raw(answer());
+    ReplyFromState(ctx, reply, [answer](resp::Writer& out) { out.Raw(answer()); });
   }
   return Status::Ok();
 }
@@ -83,8 +93,7 @@ Result<engine::SettingValues> ClusterChanges(LocalContext& ctx, Args args) {
   for (size_t i = 2; i + 1 < args.size(); i += 2) {
     const OptionSpec* option = FindClusterOption(args[i]);
     if (option == nullptr) continue;
-    Settings settings = WithClusterSettings({}, engine::ReadClusterSettings(*ctx.NewView()));
-    const std::string before = FormatValue(*option, settings);
+    Settings settings;
     const Status valid = SetValue(*option, args[i + 1], &settings);
     if (!valid.ok()) return SetError(args[i], valid.message());
     const std::string value = FormatValue(*option, settings);
@@ -93,10 +102,12 @@ Result<engine::SettingValues> ClusterChanges(LocalContext& ctx, Args args) {
     if (supported && !ctx.in_transaction()) {
       if (!changes.emplace(option->name, value).second)
         return SetError(args[i], "duplicate parameter");
-    } else if (value != before) {
-      if (!supported) return NeedsUpgrade(option->name, version);
-      return SetError(args[i], "a cluster-wide option cannot change inside MULTI; set it outside");
+      continue;
     }
+    const Settings before = WithClusterSettings({}, engine::ReadClusterSettings(*ctx.NewView()));
+    if (value == FormatValue(*option, before)) continue;
+    if (!supported) return NeedsUpgrade(option->name, version);
+    return SetError(args[i], "a cluster-wide option cannot change inside MULTI; set it outside");
   }
   return changes;
 }

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdlib>
+#include <functional>
 #include <optional>
 #include <string>
 #include <thread>
@@ -31,6 +32,7 @@
 #include "server/node/data_estimates.h"
 #include "server/node/info.h"
 #include "server/node/topology.h"
+#include "server/offload/state_reply.h"
 #include "types/core/key_uses.h"
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"
@@ -137,7 +139,13 @@ Status ConfigResetStat(LocalContext& ctx, Args, Writer& reply) {
 
 Status Info(LocalContext& ctx, Args args, Writer& reply) {
   const Session& session = ctx.session();
-  reply.Verbatim(InfoText(ctx.server(), args.subspan(1), session.by_tls, session.by_sentinel_port));
+  ReplyFromState(
+      ctx, reply,
+      [server = &ctx.server(), names = std::vector<std::string>(args.begin() + 1, args.end()),
+       by_tls = session.by_tls, by_sentinel_port = session.by_sentinel_port](Writer& out) {
+        const std::vector<std::string_view> sections(names.begin(), names.end());
+        out.Verbatim(InfoText(*server, sections, by_tls, by_sentinel_port));
+      });
   return Status::Ok();
 }
 
@@ -412,26 +420,28 @@ Status MemoryPurge(LocalContext&, Args, Writer& reply) {
   return Status::Ok();
 }
 
-Status MemoryStats(LocalContext& ctx, Args, Writer& reply) {
-  const engine::EngineStats engine = ctx.replica().EngineStats();
+void WriteMemoryStats(Server* server, Writer& reply) {
+  replica::Replica& replica = server->replica();
+  const engine::EngineStats engine = replica.EngineStats();
   const MemoryInfo memory = ReadMemoryInfo(engine.record_cache_bytes);
-  std::unique_ptr<engine::View> view = ctx.NewView();
+  replica.AwaitShown();
+  std::unique_ptr<engine::View> view = replica.NewView();
   uint64_t keys = 0;
   for (int db = 0; db < engine::kDatabases; ++db) {
     keys += static_cast<uint64_t>(types::DatabaseCounts(*view, db).keys);
   }
   uint64_t clients = 0;
-  ctx.clients().VisitAll([&clients](const Session& c) { clients += c.total_memory(); });
+  server->clients().VisitAll([&clients](const Session& c) { clients += c.total_memory(); });
   const uint64_t dataset = DatasetBytes(memory, engine);
   const std::pair<std::string_view, int64_t> fields[] = {
       {"peak.allocated", memory.peak_resident_bytes},
       {"total.allocated", memory.allocated_bytes},
-      {"startup.allocated", ctx.server().startup_memory_bytes()},
+      {"startup.allocated", server->startup_memory_bytes()},
       {"replication.backlog", 0},
       {"clients.slaves", 0},
       {"clients.normal", clients},
       {"cluster.links", 0},
-      {"aof.buffer", ctx.replica().Info().pending_bytes},
+      {"aof.buffer", replica.Info().pending_bytes},
       {"lua.caches", StoredScripts(*view).source_bytes},
       {"engine.memtables", engine.memtable_bytes},
       {"engine.block-cache", engine.block_cache_bytes},
@@ -465,6 +475,10 @@ Status MemoryStats(LocalContext& ctx, Args, Writer& reply) {
     reply.Bulk(name);
     reply.Double(value);
   }
+}
+
+Status MemoryStats(LocalContext& ctx, Args, Writer& reply) {
+  ReplyFromState(ctx, reply, std::bind_front(WriteMemoryStats, &ctx.server()));
   return Status::Ok();
 }
 

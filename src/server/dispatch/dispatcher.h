@@ -88,8 +88,8 @@ class Dispatcher {
   void Rest();
   // Some parked reads or streams may run now: do not wait for events before the next turn.
   bool HasRunnableReads() const { return reads_.HasRunnable(); }
-  // Other threads ring it when a read may continue. Connect it to the loop.
-  LoopBell& bell() { return *executor_.jobs().bell(); }
+  // Other threads ring its bell when a read may continue. Connect that to the loop.
+  const DiskThreads& disk_threads() { return executor_.jobs().threads(); }
   // The session's client has taken next to nothing of a large reply for kStreamStallNs: it is to be
   // closed.
   bool Stalled(const Session& session) const { return reads_.streams().IsStalled(session); }

@@ -10,7 +10,6 @@
 #include "commands/core/budgeted.h"
 #include "commands/core/errors.h"
 #include "commands/core/notify.h"
-#include "engine/reads/disk_wait.h"
 #include "machine/evict/node_state.h"
 #include "machine/presence/status.h"
 #include "resp/value.h"
@@ -30,19 +29,6 @@ namespace {
 bool CountsAsUse(const Session& session, const commands::CommandSpec& spec) {
   return session.no_touch ? spec.Has(commands::Trait::kTouches)
                           : (spec.flags & commands::kAdmin) == 0;
-}
-
-// False: `run` was stopped, because it would have waited for the disk.
-template <class Function>
-bool RunFromMemory(const QueuedRead& read, const Function& run) {
-  std::optional<engine::NoDiskWait> no_wait;
-  if (read.cold_starts < kMaxColdStarts) no_wait.emplace();
-  try {
-    run();
-  } catch (const engine::WouldWait&) {
-    return false;
-  }
-  return !no_wait || !no_wait->missed();
 }
 
 }  // namespace
@@ -141,7 +127,8 @@ Executor::Outcome Executor::Run(const engine::View& view, const QueuedRead& read
     EndTrace(read, *results);
     out->append(results->replies);
   } else if (complete) {
-    cold = !RunFromMemory(read, [&] { complete = RunHandler(view, read, args, out, &status); });
+    cold = !FromMemory(read.cold_starts,
+                       [&] { complete = RunHandler(view, read, args, out, &status); });
   }
   ReadResults trace;
   TakeTrace(view, &trace);
@@ -173,6 +160,7 @@ bool Executor::RunHandler(const engine::View& view, const QueuedRead& read, Args
   const commands::CommandSpec& spec = *read.command->spec;
   commands::ReadContext context(view, read.db, read.seed);
   context.set_encoding_limits(&limits_->encoding);
+  ReadForEffects(context, spec, args, *limits_);
   if ((spec.flags & commands::kLargeReply) != 0) {
     return commands::RunBounded(spec, context, args, read.protocol, kShortReplyBytes,
                                 /*in_a_moment=*/true, out, status);
@@ -181,7 +169,6 @@ bool Executor::RunHandler(const engine::View& view, const QueuedRead& read, Args
   context.set_user(read.session->restricted_user());
   resp::Writer writer(out, read.protocol);
   *status = commands::RunBudgetedRead(spec, context, args, writer);
-  if ((spec.flags & commands::kWatches) != 0) ReadForWatch(view, read.db, args.subspan(1));
   return true;
 }
 
@@ -211,6 +198,7 @@ ReadResults Executor::RunQueuedReads(const engine::View& view, const QueuedRead&
     context.set_scripting(&scripting_);
     context.set_user(exec.session->restricted_user());
     const int64_t start_ns = server_->clock().BootNs();
+    ReadForEffects(context, *queued.command->spec, queued.args, *limits_);
     commands::RunWhole(*queued.command->spec, context, queued.args, exec.protocol,
                        commands::RoomBehind(replies.size()), &replies);
     results.ends.push_back({replies.size(), server_->clock().BootNs() - start_ns});
@@ -226,7 +214,7 @@ Executor::Outcome Executor::RunTransaction(const engine::View& view, const Queue
   if (from_job) {
     results = std::move(*from_job);
   } else {
-    const bool cold = !RunFromMemory(exec, [&] { results = RunQueuedReads(view, exec); });
+    const bool cold = !FromMemory(exec.cold_starts, [&] { results = RunQueuedReads(view, exec); });
     TakeTrace(view, &results);
     if (MoveToJob(exec, {}, cold)) return Outcome::kInJob;
   }

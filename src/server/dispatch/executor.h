@@ -68,7 +68,7 @@ class Executor {
   // Of keys that the read has not found, where clients of this node want to know of them. They are
   // told when all reads of the View have run.
   void NotifyMisses(const engine::View& view, int db, const Command& command, commands::Args args) {
-    if ((limits_->notify_classes & engine::kNotifyKeyMiss) != 0) AddMisses(view, db, command, args);
+    if (NotifiesMisses(*limits_)) AddMisses(view, db, command, args);
   }
   void TellMisses();
   // Adds what scripts have called to the statistics.

@@ -37,7 +37,7 @@ Reads::Reads(Server* server, replica::Lane lane, const Limits* limits, const Tur
       executor_(executor),
       stats_(stats),
       streams_(&server->clock(), &executor->encoding_limits(), sessions, &server->stream_places,
-               {&server->disk_readers(), executor->jobs().bell()},
+               executor->jobs().threads(),
                [this](const ReplyStream& stream) { CountStream(stream); }),
       parked_(&streams_),
       seeds_(static_cast<uint64_t>(server->clock().BootNs()) + lane) {}
@@ -54,7 +54,6 @@ void Reads::Add(QueuedRead read, commands::Args args) {
 
 void Reads::EndOfTurn() {
   const size_t added = next_.size();
-  executor_->jobs().bell()->Reset();
   ReadGroup permitted;
   parked_.Unpark(&next_, &permitted, turn_->boot_ns());
   if (!permitted.empty()) Run(replica_->NewView(), std::move(permitted));
@@ -266,6 +265,7 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedR
   const size_t start = out->size();
   // After one entry the log decides, even if this node's clock is still ahead of it.
   const bool time_is_logged = read.awaits_time && read.time_ticket <= time_logged_;
+  const int64_t job_ns = session->job != nullptr ? session->job->ran_ns() : 0;
   const Executor::Outcome outcome = read.place != Place::kNone
                                         ? Executor::Outcome::kLarge
                                         : executor_->Run(*view, read, args_, time_is_logged, out);
@@ -277,7 +277,7 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedR
     return true;
   }
   const int64_t start_ns = std::exchange(*clock_ns, server_->clock().BootNs());
-  const int64_t ns = *clock_ns - start_ns;
+  const int64_t ns = *clock_ns - start_ns + job_ns;
   if (is_try) Waits::TryTook(session, ns);
   if (outcome == Executor::Outcome::kLarge) {
     if (is_try) waits_->End(session, /*reply=*/"");  // there is much for it

@@ -18,7 +18,7 @@ struct HandlerLeft {};
 ReplyStream::ReplyStream(const QueuedRead& read, commands::Args args,
                          std::shared_ptr<const engine::View> view,
                          const types::EncodingLimits& encoding, const Clock* clock,
-                         FiberStacks* stacks, FiberDiskWait::Threads threads)
+                         FiberStacks* stacks, DiskThreads threads)
     : session_(read.session),
       read_(read),
       view_(std::move(view)),

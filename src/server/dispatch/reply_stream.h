@@ -40,7 +40,7 @@ class ReplyStream final : private resp::Sink {
   // copied; the View lives as long as the stream.
   ReplyStream(const QueuedRead& read, commands::Args args, std::shared_ptr<const engine::View> view,
               const types::EncodingLimits& encoding, const Clock* clock, FiberStacks* stacks,
-              FiberDiskWait::Threads threads);
+              DiskThreads threads);
   // In the middle of the reply too: what is left of the handler is unwound.
   ~ReplyStream();
   ReplyStream(const ReplyStream&) = delete;

@@ -36,7 +36,7 @@ class ReplyStreams {
   // The pointers outlive the object.
   // `on_end` is called once for each stream, also if its client is gone.
   ReplyStreams(const Clock* clock, const types::EncodingLimits* encoding, LoopSessions* sessions,
-               std::atomic<uint64_t>* node_places, FiberDiskWait::Threads threads,
+               std::atomic<uint64_t>* node_places, DiskThreads threads,
                std::function<void(const ReplyStream&)> on_end)
       : clock_(clock),
         encoding_(encoding),
@@ -74,7 +74,7 @@ class ReplyStreams {
   const Clock* const clock_;
   const types::EncodingLimits* const encoding_;
   LoopSessions* const sessions_;
-  const FiberDiskWait::Threads threads_;
+  const DiskThreads threads_;
   const std::function<void(const ReplyStream&)> on_end_;
   FiberStacks stacks_;
   std::deque<std::unique_ptr<ReplyStream>> streams_;  // the front one goes on next

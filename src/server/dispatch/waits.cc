@@ -264,7 +264,9 @@ std::vector<Waiter*> Waits::TakeReady() {
   if (!blocked_.any_touched() && to_try_.empty()) return {};
   if (server_->pause_mode() != PauseMode::kNone) return {};
   std::vector<Waiter*> ready;
-  if (blocked_.any_touched()) ready = blocked_.TakeReady(*server_->replica().NewView());
+  if (blocked_.any_touched()) {
+    ready = blocked_.TakeReady(*server_->replica().NewView(), executor_->jobs().threads());
+  }
   for (const auto& [number, waiter] : std::exchange(to_try_, {})) {
     if (waiter->in_flight()) continue;  // A key event has made it ready, too.
     if (waiter->is_local()) waiter->state = waiting::Trying{};

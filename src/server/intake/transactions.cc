@@ -7,6 +7,7 @@
 #include "server/intake/guards.h"
 #include "server/intake/sealed_args.h"
 #include "server/intake/write_pause.h"
+#include "server/offload/disk_task.h"
 
 namespace metastore::server {
 namespace {
@@ -18,6 +19,11 @@ namespace errors = commands::errors;
 }  // namespace
 
 void Dispatcher::Enqueue(Session* session, const Command* command, Args args) {
+  const auto is_out_of_memory = [this] {
+    bool certainly = false;
+    FromMemory([&] { certainly = eviction_.IsOutOfMemory(*server_->replica().NewView()); });
+    return certainly;
+  };
   std::string_view refusal;
   if ((command->spec->flags & commands::kNoMulti) != 0) {
     refusal = "ERR Command not allowed inside a transaction";
@@ -25,10 +31,9 @@ void Dispatcher::Enqueue(Session* session, const Command* command, Args args) {
     refusal = kTransactionTooLargeError;
   } else if (eviction_.out_of_memory() && (command->spec->flags & commands::kDenyOom) != 0 &&
              (session->transaction->size() == 0 || !HasGuardAt(*session->transaction, 0)) &&
-             session->in_log == 0 && server_->replica().MayReadNow() &&
-             eviction_.IsOutOfMemory(*server_->replica().NewView())) {
-    // Only a node that is up to date can tell this early. Otherwise EXEC is refused in apply,
-    // where a retry under ONCE gets its first reply instead.
+             session->in_log == 0 && server_->replica().MayReadNow() && is_out_of_memory()) {
+    // Only a node that is up to date and need not wait for its disk can tell this early. Otherwise
+    // EXEC is refused in apply, where a retry under ONCE gets its first reply instead.
     refusal = engine::kOutOfMemoryError;
   } else {
     refusal = GuardRefusal(*session->transaction, *command, args);

@@ -5,9 +5,25 @@
 #include <string>
 
 #include "commands/scripting.h"
+#include "server/offload/disk_task.h"
 #include "types/script_store.h"
 
 namespace metastore::server {
+namespace {
+
+bool StoredScriptMayWrite(const engine::View& view, const commands::CommandSpec& spec,
+                          std::string_view name) {
+  if (spec.Has(commands::Trait::kScriptByName)) {
+    const std::optional<types::FunctionPlace> function = types::FindFunction(view, name);
+    return !function || std::ranges::count(function->flags, std::string("no-writes")) == 0;
+  }
+  const std::optional<types::ScriptId> id = types::ParseScriptId(name);
+  if (!id) return true;
+  const std::optional<std::string> source = types::ScriptSource(view, *id);
+  return !source || !commands::DeclaresNoWrites(*source);
+}
+
+}  // namespace
 
 bool IsPausedAsWrite(replica::Replica& replica, const Command& command, commands::Args args) {
   const commands::CommandSpec& spec = *command.spec;
@@ -20,15 +36,10 @@ bool IsPausedAsWrite(replica::Replica& replica, const Command& command, commands
     return !commands::DeclaresNoWrites(args[1]);
   }
   replica.AwaitShown();
-  const auto view = replica.NewView();
-  if (spec.Has(Trait::kScriptByName)) {
-    const std::optional<types::FunctionPlace> function = types::FindFunction(*view, args[1]);
-    return !function || std::ranges::count(function->flags, std::string("no-writes")) == 0;
-  }
-  const std::optional<types::ScriptId> id = types::ParseScriptId(args[1]);
-  if (!id) return true;
-  const std::optional<std::string> source = types::ScriptSource(*view, *id);
-  return !source || !commands::DeclaresNoWrites(*source);
+  // A script whose flags are only on the disk waits like a write.
+  bool may_write = true;
+  FromMemory([&] { may_write = StoredScriptMayWrite(*replica.NewView(), spec, args[1]); });
+  return may_write;
 }
 
 bool IsPausedAsWrite(replica::Replica& replica, const Transaction& transaction) {

@@ -21,8 +21,12 @@ class DiskReaders {
     ++total_;
     pool_.Run([this, read = std::move(read)] {
       read();
-      --pending_;
+      if (--pending_ == 0) pending_.notify_all();
     });
+  }
+  // Call it when no more reads can start, and before destroying what they report to.
+  void AwaitIdle() const {
+    while (const uint64_t pending = pending_) pending_.wait(pending);
   }
   // Loading ahead stops here, which leaves threads for the reads that clients wait for.
   bool may_load_ahead() const { return pending_ < kMaxDiskReaders / 2; }

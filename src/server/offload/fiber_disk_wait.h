@@ -2,48 +2,33 @@
 // loop only.
 #pragma once
 
-#include <atomic>
 #include <functional>
-#include <memory>
 #include <utility>
 
 #include "engine/reads/disk_wait.h"
-#include "server/offload/disk_readers.h"
-#include "server/offload/loop_bell.h"
+#include "server/offload/disk_task.h"
 
 namespace metastore::server {
 
 class FiberDiskWait final : public engine::DiskWait {
  public:
-  struct Threads {
-    DiskReaders* readers;
-    std::shared_ptr<LoopBell> bell;
-  };
-
-  FiberDiskWait(Threads threads, std::function<void()> pause)
+  FiberDiskWait(DiskThreads threads, std::function<void()> pause)
       : threads_(std::move(threads)), pause_(std::move(pause)) {}
 
   // The read uses the fiber's stack, so the fiber must be neither resumed nor destroyed.
-  bool waiting() const { return waiting_->load(); }
+  bool waiting() const { return task_.running(); }
   // Blocks while waiting() is true.
-  void Finish() const { waiting_->wait(true); }
+  void Finish() const { task_.Finish(); }
 
  private:
   void Await(const std::function<void()>& read) override {
-    waiting_->store(true);
-    threads_.readers->Run([&read, waiting = waiting_, bell = threads_.bell] {
-      read();
-      waiting->store(false);
-      waiting->notify_one();
-      bell->Ring();
-    });
+    task_.Start(threads_, [&read] { read(); });
     pause_();
   }
 
-  const Threads threads_;
+  const DiskThreads threads_;
   const std::function<void()> pause_;
-  // Shared with the reader, which still uses it after this object may be gone.
-  const std::shared_ptr<std::atomic<bool>> waiting_ = std::make_shared<std::atomic<bool>>(false);
+  DiskTask task_;
 };
 
 }  // namespace metastore::server

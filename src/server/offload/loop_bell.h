@@ -23,10 +23,8 @@ class LoopBell {
     const MutexLock lock(mutex_);
     if (wake_) wake_();
   }
-  // The loop, before it looks for results.
-  void Reset() {
-    if (rung_.load(std::memory_order_relaxed)) rung_.exchange(false);
-  }
+  // The loop, when it has been woken and before any of its parts looks for results.
+  void Reset() { rung_.exchange(false); }
 
  private:
   std::atomic<bool> rung_ = false;

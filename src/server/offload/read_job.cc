@@ -8,6 +8,7 @@
 #include "commands/core/bounded_read.h"
 #include "commands/core/budgeted.h"
 #include "commands/core/errors.h"
+#include "commands/core/keys.h"
 #include "commands/core/read_ahead.h"
 #include "machine/evict/node_state.h"
 #include "machine/evict/usage_table.h"
@@ -35,10 +36,14 @@ void ReadKeysTogether(const engine::View& view, const ReadJob::Read& read, comma
 
 }  // namespace
 
-void ReadForWatch(const engine::View& view, int db, commands::Args keys) {
-  for (const std::string_view key : keys) {
-    types::Exists(view, db, key);
-    types::WatchToken(view, db, key);
+void ReadForEffects(const commands::ReadContext& context, const commands::CommandSpec& spec,
+                    commands::Args args, const Limits& limits) {
+  const bool watches = (spec.flags & commands::kWatches) != 0;
+  if (!watches && !NotifiesMisses(limits)) return;
+  for (const commands::KeyUse& use : commands::FindKeys(spec, args)) {
+    const std::string_view key = args[static_cast<size_t>(use.position)];
+    types::Exists(context.view(), context.db(), key);
+    if (watches) types::WatchToken(context.view(), context.db(), key);
   }
 }
 
@@ -53,9 +58,12 @@ ReadJob::ReadJob(Input input, replica::Replica* replica, const Clock* clock)
 }
 
 void ReadJob::Run() {
+  const int64_t start_ns = clock_->BootNs();
   results_.emplace().holds = WatchesHold();
   if (results_->holds) RunReads();
-  if (input_.goal == Goal::kLoad) results_.reset();
+  // A script that was killed or has timed out must not start again.
+  if (input_.only_loads && !(watch_ && watch_->has_stopped_one())) results_.reset();
+  ran_ns_ = clock_->BootNs() - start_ns;
   if (watch_) watch_->Leave();
   input_.view.reset();
   done_.store(true, std::memory_order_release);
@@ -92,8 +100,10 @@ void ReadJob::RunReads() {
   uses.Begin(clock_->BootNs());
   Random seeds(input_.seed);
   for (const Read& read : input_.reads) {
-    const types::UseRecorder::Scope scope(&uses, input_.counts_uses && input_.goal != Goal::kLoad);
-    commands::ReadContext context(*input_.view, read.db, seeds.Next());
+    const types::UseRecorder::Scope scope(&uses, input_.counts_uses && !input_.only_loads);
+    // The seeds are the I/O thread's, so that a load brings the elements that it will choose.
+    commands::ReadContext context(*input_.view, read.db,
+                                  input_.is_transaction ? seeds.Next() : input_.seed);
     context.set_encoding_limits(&input_.limits.encoding);
     if (scripting) context.set_scripting(&*scripting);
     context.set_user(input_.user.get());
@@ -112,10 +122,8 @@ bool ReadJob::RunRead(const Read& read, commands::ReadContext& context, std::str
   const commands::CommandSpec& spec = *read.spec;
   const std::vector<std::string_view> args(read.args.begin(), read.args.end());
   ReadKeysTogether(*input_.view, read, args);
-  if ((spec.flags & commands::kWatches) != 0) {
-    ReadForWatch(*input_.view, read.db, commands::Args(args).subspan(1));
-  }
-  if (input_.goal == Goal::kWholeReplies) {
+  ReadForEffects(context, spec, args, input_.limits);
+  if (input_.is_transaction || runs_script_) {
     commands::RunWhole(spec, context, args, input_.protocol, commands::RoomBehind(out->size()),
                        out);
     return true;

@@ -32,17 +32,18 @@ struct ReadResults {
   std::shared_ptr<const engine::CommitEvents> events;
 };
 
-// Reads all that WATCH needs before it takes effect. That also reveals an overdue key, which would
-// expire under the watch and abort the transaction.
-void ReadForWatch(const engine::View& view, int db, commands::Args keys);
+inline bool NotifiesMisses(const Limits& limits) {
+  return (limits.notify_classes & engine::kNotifyKeyMiss) != 0;
+}
+
+// Reads in advance what the I/O thread looks up once the command can no longer start again: the
+// keys of WATCH and of keymiss notifications. That also reveals an overdue key, which would expire
+// under a watch and abort the transaction.
+void ReadForEffects(const commands::ReadContext& context, const commands::CommandSpec& spec,
+                    commands::Args args, const Limits& limits);
 
 class ReadJob {
  public:
-  enum class Goal : uint8_t {
-    kWholeReplies,  // of a script or a transaction
-    kShortReply,    // of one read; a longer one is left to a ReplyStream
-    kLoad,          // the data is only brought into the caches
-  };
   struct Read {
     const commands::CommandSpec* spec = nullptr;
     int db = 0;
@@ -53,7 +54,8 @@ class ReadJob {
     bool is_function = false;
   };
   struct Input {
-    Goal goal = Goal::kLoad;
+    bool is_transaction = false;
+    bool only_loads = false;  // the data is brought into the caches, and the results are dropped
     std::unique_ptr<const engine::View> view;
     std::vector<Read> reads;
     std::vector<replica::WatchedKey> watched;
@@ -82,7 +84,8 @@ class ReadJob {
   }
   bool done() const { return done_.load(std::memory_order_acquire); }
   // Once it is done. Without results, the I/O thread must stream the reply or run the read again.
-  bool needs_stream() const { return found_large_ && input_.goal == Goal::kShortReply; }
+  bool needs_stream() const { return found_large_ && !input_.only_loads; }
+  int64_t ran_ns() const { return ran_ns_; }
   std::optional<ReadResults> TakeResults() { return std::move(results_); }
 
  private:
@@ -98,6 +101,7 @@ class ReadJob {
   std::optional<replica::ReadScripts::Watch> watch_;
   std::optional<ReadResults> results_;
   bool found_large_ = false;
+  int64_t ran_ns_ = 0;
   std::atomic<bool> done_{false};
 };
 

@@ -19,25 +19,25 @@ bool IsScriptOrTransaction(const commands::CommandSpec& spec) {
 
 // Whether the loop starts to listen for changes when the read has run. It would miss those that it
 // has handled since a job took its View.
-bool NeedsLoopView(const QueuedRead& read) {
-  return read.track || IsTry(*read.session, read.slot) ||
-         (read.command->spec->flags & commands::kWatches) != 0;
+// A keymiss notification must come from the same View as the reply, too.
+bool NeedsLoopView(const QueuedRead& read, const Limits& limits) {
+  const commands::CommandSpec& spec = *read.command->spec;
+  return read.track || IsTry(*read.session, read.slot) || (spec.flags & commands::kWatches) != 0 ||
+         (NotifiesMisses(limits) && (spec.categories & commands::kAclScripting) == 0);
 }
 
 }  // namespace
 
 void ReadJobs::StartSlow(const QueuedRead& read, commands::Args args, ReadJob::SlowScript script) {
-  ReadJob::Input input = MakeInput(read, args, ReadJob::Goal::kWholeReplies);
+  ReadJob::Input input = MakeInput(read, args);
   input.counts_uses = !read.session->no_touch;
   input.slow_script = std::move(script);
   Start(read.session, std::move(input));
 }
 
 void ReadJobs::StartCold(const QueuedRead& read, commands::Args args, bool counts_uses) {
-  using enum ReadJob::Goal;
-  const ReadJob::Goal with_reply =
-      IsScriptOrTransaction(*read.command->spec) ? kWholeReplies : kShortReply;
-  ReadJob::Input input = MakeInput(read, args, NeedsLoopView(read) ? kLoad : with_reply);
+  ReadJob::Input input = MakeInput(read, args);
+  input.only_loads = NeedsLoopView(read, *limits_);
   input.counts_uses = counts_uses;
   Start(read.session, std::move(input));
 }
@@ -54,16 +54,17 @@ void ReadJobs::LoadAhead(QueuedRead* read, commands::Args args) {
   if (bytes > kMaxLoadAheadArgBytes) return;
   ++session->loads_ahead;
   read->loaded_ahead = true;
-  const auto job = std::make_shared<ReadJob>(MakeInput(*read, args, ReadJob::Goal::kLoad),
-                                             &server_->replica(), &server_->clock());
+  ReadJob::Input input = MakeInput(*read, args);
+  input.only_loads = true;
+  const auto job =
+      std::make_shared<ReadJob>(std::move(input), &server_->replica(), &server_->clock());
   server_->disk_readers().Run([job] { job->Run(); });
 }
 
-ReadJob::Input ReadJobs::MakeInput(const QueuedRead& read, commands::Args args,
-                                   ReadJob::Goal goal) const {
+ReadJob::Input ReadJobs::MakeInput(const QueuedRead& read, commands::Args args) const {
   const Session& session = *read.session;
   ReadJob::Input input;
-  input.goal = goal;
+  input.is_transaction = (read.command->spec->flags & commands::kExecutes) != 0;
   input.view =
       read.max_staleness == kLinearizable ? server_->replica().NewView() : NewLocalView(*server_);
   const auto add = [&](const commands::CommandSpec* spec, int db, commands::Args words) {
@@ -75,7 +76,7 @@ ReadJob::Input ReadJobs::MakeInput(const QueuedRead& read, commands::Args args,
       input.sources.push_back(*source);
     }
   };
-  if ((read.command->spec->flags & commands::kExecutes) == 0) {
+  if (!input.is_transaction) {
     add(read.command->spec, read.db, args);
   } else {
     const Transaction& open = *session.transaction;
@@ -94,7 +95,7 @@ ReadJob::Input ReadJobs::MakeInput(const QueuedRead& read, commands::Args args,
 }
 
 void ReadJobs::Start(Session* session, ReadJob::Input input) {
-  input.bell = bell_;
+  input.bell = threads_.bell;
   session->loads_ahead = 0;
   session->job =
       std::make_shared<ReadJob>(std::move(input), &server_->replica(), &server_->clock());

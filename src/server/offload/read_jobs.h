@@ -8,14 +8,12 @@
 #include "commands/scripting.h"
 #include "config/limits.h"
 #include "server/node/server.h"
-#include "server/offload/loop_bell.h"
+#include "server/offload/disk_task.h"
 #include "server/offload/read_job.h"
 #include "server/session/queued_read.h"
 
 namespace metastore::server {
 
-// A read whose data has left the caches again after this many jobs waits on its I/O thread.
-inline constexpr uint8_t kMaxColdStarts = 4;
 // Of the reads that a client has pipelined after a cold one, this many are loaded meanwhile.
 inline constexpr uint16_t kMaxLoadsAhead = 64;
 inline constexpr size_t kMaxLoadAheadArgBytes = 16 << 10;
@@ -28,7 +26,8 @@ class ReadJobs {
       : server_(server),
         limits_(limits),
         scripting_(scripting),
-        find_command_(std::move(find_command)) {}
+        find_command_(std::move(find_command)),
+        threads_{&server->disk_readers(), &server->replica(), std::make_shared<LoopBell>()} {}
 
   // Both set Session::job. The read must be parked until that is done, and then run again.
   void StartSlow(const QueuedRead& read, commands::Args args, ReadJob::SlowScript script);
@@ -36,17 +35,17 @@ class ReadJobs {
   // For a read that is being parked. If a cold read holds it up, its data is loaded meanwhile.
   void LoadAhead(QueuedRead* read, commands::Args args);
 
-  const std::shared_ptr<LoopBell>& bell() const { return bell_; }
+  const DiskThreads& threads() const { return threads_; }
 
  private:
-  ReadJob::Input MakeInput(const QueuedRead& read, commands::Args args, ReadJob::Goal goal) const;
+  ReadJob::Input MakeInput(const QueuedRead& read, commands::Args args) const;
   void Start(Session* session, ReadJob::Input input);
 
   Server* const server_;
   const Limits* const limits_;
   commands::Scripting* const scripting_;
   const commands::Scripting::Finder find_command_;
-  const std::shared_ptr<LoopBell> bell_ = std::make_shared<LoopBell>();
+  const DiskThreads threads_;
 };
 
 }  // namespace metastore::server

@@ -14,16 +14,8 @@ namespace {
 struct Content {
   std::optional<types::Type> type;  // none: there is no such key
   uint64_t elements = 0;
+  std::string next_owner;
 };
-
-Content Look(const engine::View& view, int db, std::string_view key) {
-  const std::optional<types::Record> record = types::Find(view, db, key);
-  if (!record) return {};
-  const types::Type type = record->header().type;
-  if (type == types::Type::kString) return {type, 0};
-  std::string_view payload = record->payload();
-  return {type, types::CollectionHeader::Take(&payload).count};
-}
 
 // The only owner that could acquire the lock now. Empty: any could.
 std::string NextOwner(const engine::View& view, int db, std::string_view name) {
@@ -31,6 +23,28 @@ std::string NextOwner(const engine::View& view, int db, std::string_view name) {
   std::optional<coordination::Claim> claim = lock.Holder();
   if (!claim) claim = lock.FirstWaiter();
   return claim ? claim->owner : "";
+}
+
+Content Look(const engine::View& view, int db, std::string_view key, bool for_lock) {
+  Content content;
+  if (for_lock) content.next_owner = NextOwner(view, db, key);
+  const std::optional<types::Record> record = types::Find(view, db, key);
+  if (!record) return content;
+  content.type = record->header().type;
+  if (content.type == types::Type::kString) return content;
+  std::string_view payload = record->payload();
+  content.elements = types::CollectionHeader::Take(&payload).count;
+  return content;
+}
+
+// Nothing: the key is being loaded.
+std::optional<Content> LookOrLoad(const engine::View& view, int db, const std::string& key,
+                                  bool for_lock, CacheLoader* loader, const DiskThreads& disk) {
+  if (loader->loading()) return std::nullopt;
+  Content content;
+  if (loader->Try([&] { content = Look(view, db, key, for_lock); })) return content;
+  loader->Start(disk, [=](const engine::View& later) { Look(later, db, key, for_lock); });
+  return std::nullopt;
 }
 
 }  // namespace
@@ -46,6 +60,7 @@ void BlockedClients::Add(Waiter* waiter) {
   for (const std::string& key : waiter->keys) {
     Queue& queue = by_key_[{waiter->db, key}];
     queue.waiters.emplace(waiter->number, waiter);
+    queue.for_lock += waiter->for_lock();
     queue.readers += !waiter->blocking->takes;
     if (waiter->blocking->needs_key && queue.consumers++ == 0) ++group_keys_;
   }
@@ -57,6 +72,7 @@ void BlockedClients::Remove(Waiter* waiter) {
     const auto found = by_key_.find(KeyView(waiter->db, key));
     CHECK(found != by_key_.end());
     CHECK_EQ(found->second.waiters.erase(waiter->number), 1u);
+    found->second.for_lock -= waiter->for_lock();
     found->second.readers -= !waiter->blocking->takes;
     if (waiter->blocking->needs_key && --found->second.consumers == 0) --group_keys_;
     if (found->second.waiters.empty()) {
@@ -80,8 +96,10 @@ void BlockedClients::MakeLocal(Waiter* waiter) {
 void BlockedClients::RefreshLockWaiters(int64_t now_ns) {
   if (now_ns < next_refresh_ns_) return;
   next_refresh_ns_ = now_ns + coordination::kPlaceRefreshMs * 1'000'000;
-  refresh_due_ = !for_locks_.empty();
-  for (const Waiter* waiter : for_locks_) TouchKeysOf(*waiter);
+  for (const Waiter* waiter : for_locks_) {
+    by_key_.find(KeyView(waiter->db, waiter->keys[0]))->second.refresh_due = true;
+    TouchKeysOf(*waiter);
+  }
 }
 
 void BlockedClients::Touch(Queues::value_type& queue) {
@@ -93,26 +111,31 @@ void BlockedClients::TouchKeysOf(const Waiter& waiter) {
   for (const std::string& key : waiter.keys) Touch(*by_key_.find(KeyView(waiter.db, key)));
 }
 
-std::vector<Waiter*> BlockedClients::TakeReady(const engine::View& view) {
+std::vector<Waiter*> BlockedClients::TakeReady(const engine::View& view, const DiskThreads& disk) {
   std::vector<Waiter*> ready;
-  for (const Key& key : touched_) {
+  for (const Key& key : std::exchange(touched_, {})) {
     const auto waiting = by_key_.find(key);
     if (waiting == by_key_.end() || !std::exchange(waiting->second.touched, false)) continue;
     const auto& [db, name] = key;
-    const Content content = Look(view, db, name);
-    uint64_t left = content.elements;
-    std::optional<std::string> next_owner;
+    const std::optional<Content> content =
+        LookOrLoad(view, db, name, waiting->second.for_lock > 0, &waiting->second.loader, disk);
+    if (!content) {
+      Touch(*waiting);
+      continue;
+    }
+    const bool refresh_due = std::exchange(waiting->second.refresh_due, false);
+    const std::string& next_owner = content->next_owner;
+    uint64_t left = content->elements;
     for (auto& [number, waiter] : waiting->second.waiters) {
       // Thousands may wait for one element.
       if (left == 0 && waiting->second.readers == 0) break;
       if (!waiter->is_local()) continue;
-      if (waiter->for_lock() && !next_owner) next_owner = NextOwner(view, db, name);
       const bool takes = waiter->blocking->takes;
       // A consumer group may be gone with its stream, and its clients are told.
       const bool fits =
           waiter->for_lock()
-              ? refresh_due_ || next_owner->empty() || *next_owner == waiter->lock_owner()
-              : content.type == waiter->blocking->waits_for || waiter->blocking->needs_key;
+              ? refresh_due || next_owner.empty() || next_owner == waiter->lock_owner()
+              : content->type == waiter->blocking->waits_for || waiter->blocking->needs_key;
       if (!fits || (takes && left == 0)) continue;
       if (takes) --left;
       const bool in_flight = waiter->in_flight();
@@ -120,8 +143,6 @@ std::vector<Waiter*> BlockedClients::TakeReady(const engine::View& view) {
       if (!in_flight) ready.push_back(waiter);
     }
   }
-  touched_.clear();
-  refresh_due_ = false;
   return ready;
 }
 

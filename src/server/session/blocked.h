@@ -24,6 +24,7 @@
 
 #include "engine/core/events.h"
 #include "engine/core/view.h"
+#include "server/offload/disk_task.h"
 #include "server/session/event_listener.h"
 #include "server/session/waiter.h"
 
@@ -46,8 +47,9 @@ class BlockedClients : public EventListener {
   // Something may have come to its keys since its last try began.
   void TouchKeysOf(const Waiter& waiter);
   bool any_touched() const { return !touched_.empty(); }
-  // The waiters to be tried now, in their order; they are Trying then.
-  std::vector<Waiter*> TakeReady(const engine::View& view);
+  // The waiters to be tried now, in their order; they are Trying then. A key that is not in memory
+  // stays touched while it is loaded.
+  std::vector<Waiter*> TakeReady(const engine::View& view, const DiskThreads& disk);
 
   // Makes the waiters for locks ready whenever their places in the queues need refreshing.
   void RefreshLockWaiters(int64_t now_ns);
@@ -66,7 +68,10 @@ class BlockedClients : public EventListener {
     std::map<uint64_t, Waiter*> waiters;
     size_t readers = 0;    // of these, who take nothing from the others
     size_t consumers = 0;  // of these, who read for a consumer group
+    size_t for_lock = 0;   // of these, who wait for a lock
     bool touched = false;
+    bool refresh_due = false;
+    CacheLoader loader;
   };
   using Queues = std::map<Key, Queue, Less>;
   void Touch(Queues::value_type& queue);
@@ -77,7 +82,6 @@ class BlockedClients : public EventListener {
   std::vector<Key> touched_;
   std::set<const Waiter*> for_locks_;
   int64_t next_refresh_ns_ = 0;
-  bool refresh_due_ = false;
   size_t group_keys_ = 0;
   size_t count_ = 0;  // of the waiters that key events wake
 };
