@@ -63,8 +63,10 @@ void Wait(Control* control, size_t bytes) {
   int64_t most = control->max_in_flight;
   while (most < in_flight && !control->max_in_flight.compare_exchange_weak(most, in_flight)) {
   }
-  // Flushes and compactions must not take a hang that is meant for a command.
-  int64_t hangs = thread.starts_with("rocksdb") ? 0 : control->hang_next.load();
+  // Background work must not take a hang that is meant for a command.
+  const bool in_background =
+      thread.starts_with("rocksdb") || thread == "jobs" || thread == "worker";
+  int64_t hangs = in_background ? 0 : control->hang_next.load();
   if (hangs > 0 && control->hang_next.compare_exchange_strong(hangs, hangs - 1)) {
     const int64_t releases = control->releases;
     ++control->hanging;
