@@ -8,7 +8,7 @@ import contextlib
 import itertools
 import time
 from dataclasses import dataclass
-from typing import Any, Callable
+from typing import Any, Callable, Iterator
 
 import redis
 
@@ -119,21 +119,26 @@ def write_through_partition(deployment: Deployment) -> Outcome:
     return Outcome(len(acknowledged), len(set(acknowledged) - kept), pause_s, recovered_at - cut_at)
 
 
-def main() -> None:
-    servers.end_on_signals()
+def outcomes() -> Iterator[tuple[str, Outcome]]:
     careful = ["--min-replicas-to-write", "1", "--min-replicas-max-lag", "1"]
     systems: dict[str, Callable[[Servers], Deployment]] = {
         "Redis + Sentinel": Servers.with_sentinel,
-        "  with min-replicas-to-write": lambda group: group.with_sentinel(*careful),
+        "With min-replicas-to-write": lambda group: group.with_sentinel(*careful),
         "metaStore": Servers.with_raft,
     }
-    print(__doc__)
-    print(f"{'':28}{'acknowledged':>14}{'lost':>8}{'longest pause':>16}{'failover':>11}")
     for name, deploy in systems.items():
         with Servers() as group:
             outcome = write_through_partition(deploy(group))
             for server in list(group.all):
                 group.kill(server)  # an isolated primary would wait for its replicas
+        yield name, outcome
+
+
+def main() -> None:
+    servers.end_on_signals()
+    print(__doc__)
+    print(f"{'':28}{'acknowledged':>14}{'lost':>8}{'longest pause':>16}{'failover':>11}")
+    for name, outcome in outcomes():
         print(f"{name:28}{outcome.acknowledged:14}{outcome.lost:8}{outcome.pause_s:14.2f} s"
               f"{outcome.failover_s:9.2f} s", flush=True)
 

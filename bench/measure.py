@@ -1,19 +1,18 @@
 """Runs one load command and measures what the servers under it spend."""
 
+import ctypes
 import json
 import os
 import pathlib
-import shutil
-import signal
 import subprocess
 import tempfile
 import time
 
 TICKS_PER_S = os.sysconf("SC_CLK_TCK")
-SYNC_CALLS = "syscalls:sys_enter_fdatasync,syscalls:sys_enter_fsync"
-PERF_ATTACH_S = 0.2
+LIBC = ctypes.CDLL(None)
 IDLE_CPU = 0.2  # of one core, which servers that wait for clients stay below
-IDLE_TIMEOUT_S = 5
+IDLE_SAMPLE_S = 0.03
+IDLE_TIMEOUT_S = 30
 LOAD_TIMEOUT_S = 120
 DISK_FILE_BYTES = 4 << 20
 
@@ -29,19 +28,15 @@ def cpu_model():
     return "unknown CPU"
 
 
-def can_count_fsyncs():
-    """perf and the right to use its trace points are there."""
-    if not shutil.which("perf"):
-        return False
-    return subprocess.run(["perf", "stat", "-e", SYNC_CALLS, "true"], capture_output=True, check=False).returncode == 0
-
-
 def cpu_seconds(pids):
+    """User and system time, from each process's CPU clock: /proc/PID/stat counts in steps of 10 ms."""
     total = 0
     for pid in pids:
-        fields = pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
-        total += int(fields[11]) + int(fields[12])  # user and system time
-    return total / TICKS_PER_S
+        clock = ctypes.c_int()
+        if LIBC.clock_getcpuclockid(pid, ctypes.byref(clock)):
+            raise Failed(f"process {pid} has exited")
+        total += time.clock_gettime(clock.value)
+    return total
 
 
 def machine_busy_seconds():
@@ -69,36 +64,9 @@ def wait_until_idle(pids):
     deadline = time.monotonic() + IDLE_TIMEOUT_S
     while time.monotonic() < deadline:
         before = cpu_seconds(pids)
-        time.sleep(0.1)
-        if cpu_seconds(pids) - before <= 0.1 * IDLE_CPU:
+        time.sleep(IDLE_SAMPLE_S)
+        if cpu_seconds(pids) - before <= IDLE_SAMPLE_S * IDLE_CPU:
             return
-
-
-class SyncCounter:
-    """Counts fsync and fdatasync of processes with perf."""
-
-    def __init__(self, pids):
-        self.output = tempfile.NamedTemporaryFile("r")
-        self.process = subprocess.Popen(
-            ["perf", "stat", "-x", ",", "-o", self.output.name, "-e", SYNC_CALLS, "-p", ",".join(map(str, pids))],
-            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        try:
-            time.sleep(PERF_ATTACH_S)
-        except BaseException:  # the benchmark is told to end
-            self.stop()
-            raise
-
-    def stop(self):
-        """The count, or None when perf has none."""
-        self.process.send_signal(signal.SIGINT)  # on which perf prints what it counted
-        try:
-            self.process.wait(5)
-        except subprocess.TimeoutExpired:
-            self.process.kill()
-            self.process.wait()
-        counts = [line.split(",")[0] for line in self.output if "sys_enter" in line]
-        self.output.close()
-        return sum(map(int, counts)) if counts and all(count.isdigit() for count in counts) else None
 
 
 def run(command, timeout_s):
@@ -112,33 +80,25 @@ def run(command, timeout_s):
     return json.loads(done.stdout)
 
 
-def load(command, pids, count_fsyncs):
-    """The figures of one run."""
-    forget_peak_memory(pids)
-    counter = SyncCounter(pids) if count_fsyncs else None
-    try:
-        client, busy, server = os.times(), machine_busy_seconds(), cpu_seconds(pids)
-        started = time.monotonic()
-        result = run(command, LOAD_TIMEOUT_S)
-        wall_s = time.monotonic() - started
-        server, busy = cpu_seconds(pids) - server, machine_busy_seconds() - busy
-    finally:
-        fsyncs = counter.stop() if counter else None
-    after = os.times()
-    tool = after.children_user + after.children_system - client.children_user - client.children_system
+def figures(result):
+    """The figures in the output of bench/load."""
     return {
         "rps": result["replies"] / result["seconds"],
         "p50": result["p50_ms"],
         "p99": result["p99_ms"],
-        "p999": result["p999_ms"],
         "nulls": result["nulls"],
         "replies": result["replies"],
-        "cpu_us": 1e6 * server / result["replies"],
-        # Neither the servers nor the load tool: the kernel's threads and whatever else runs here.
-        "other_cpu": 100 * max(0, busy - server - tool) / wall_s,
-        "fsyncs": None if fsyncs is None else fsyncs / wall_s,
-        "rss_mib": peak_memory_mib(pids),
+        "seconds": result["seconds"],
     }
+
+
+def load(command, pids):
+    """The figures of one run."""
+    forget_peak_memory(pids)
+    before = cpu_seconds(pids)
+    result = figures(run(command, LOAD_TIMEOUT_S))
+    return result | {"cpu_us": 1e6 * (cpu_seconds(pids) - before) / result["replies"],
+                     "rss_mib": peak_memory_mib(pids)}
 
 
 def disk(directory, size, seconds):

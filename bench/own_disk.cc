@@ -1,5 +1,5 @@
-// A library that bench.py puts in front of nodes whose data lie in memory (LD_PRELOAD): a sync
-// takes OWN_DISK_US microseconds, asleep, as if each node had a disk of its own.
+// A library that the benchmarks put in front of servers (LD_PRELOAD): a sync writes nothing and
+// takes OWN_DISK_US microseconds, asleep, as if each server had a disk of its own.
 #include <sys/prctl.h>
 
 #include <cstdlib>

@@ -1,90 +1,76 @@
-"""Draws benchmark results as SVG bar charts: a group for each load, a bar for each server."""
+"""Draws horizontal bar charts as SVG: a group of bars for each row, a colour for each series."""
 
 import io
-from collections.abc import Iterator, Sequence
-from typing import TypeVar
+from collections.abc import Mapping
+from dataclasses import dataclass
 
 import matplotlib
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
-from matplotlib.patches import Patch
 
-from loads import ALWAYS, BARE, DISK, ETCD, FOLLOWER, LEADER, ONE, OWN_DISKS, REDIS, SMALL
+from page import number
 
-# Distinguishable with red-green colour blindness.
-COLORS = {ONE: "#08519c", LEADER: "#3182bd", FOLLOWER: "#9ecae1", SMALL: "#7b6fb5",
-          OWN_DISKS: "#41ab5d",
-          ALWAYS: "#d95f0e", REDIS: "#fdae6b", ETCD: "#636363", DISK: "#bdbdbd", BARE: "#d9d9d9"}
-LONGEST_RATIO = 2.5  # Longer bars are truncated; their labels give the value.
-INCHES_PER_ROW = 0.15
+# Distinguishable with red-green colour blindness. A series has the colour of the first key that
+# its name contains.
+COLORS = {"everysec": "#fdae6b", "Redis": "#d95f0e", "Kvrocks": "#636363", "1ced316": "#bdbdbd",
+          "Three": "#6baed6", "One": "#08519c",
+          "I/O": "#6baed6", "Raft": "#fdae6b", "Log": "#d95f0e", "Apply": "#08519c",
+          "Other": "#bdbdbd"}
+INCHES_PER_BAR = 0.13
 
-Value = TypeVar("Value")
-Groups = Sequence[tuple[str, Sequence[tuple[str, Value]]]]  # (load, [(server, value)])
+Rows = Mapping[str, Mapping[str, float]]  # row -> series -> value
 
 
-def new_chart(title: str, groups: Groups[Value]) -> Axes:
-    """Returns empty axes with a row for each bar and a blank row after each group."""
-    rows, middles = 0, []
-    for _, group in groups:
-        middles.append(rows + (len(group) - 1) / 2)
-        rows += len(group) + 1
-    figure = Figure(figsize=(10, 1.5 + INCHES_PER_ROW * rows), layout="constrained")
-    figure.suptitle(title)
-    axes = figure.subplots()
-    axes.set_yticks(middles, [load for load, _ in groups])
-    axes.set(ylim=(rows - 1, -1), axisbelow=True)
+@dataclass
+class Panel:
+    title: str
+    rows: Rows
+    parity: bool = False  # draws a line at 1
+    stacked: bool = False
+
+
+def draw(axes: Axes, panel: Panel) -> None:
+    names = list(dict.fromkeys(name for row in panel.rows.values() for name in row))
+    height = 0.7 if panel.stacked else 0.8 / len(names)
+    ends = [0.0] * len(panel.rows)
+    for index, name in enumerate(names):
+        values = [row.get(name, 0) for row in panel.rows.values()]
+        offset = 0 if panel.stacked else (index - (len(names) - 1) / 2) * height
+        drawn = axes.barh([y + offset for y in range(len(values))], values, height, left=ends,
+                          label=name, color=next(COLORS[key] for key in COLORS if key in name))
+        if panel.stacked:
+            ends = [end + value for end, value in zip(ends, values)]
+            for bar in drawn:
+                bar.sticky_edges.x[:] = [0]  # or the margin would end at the last segment
+        if not panel.stacked or name == names[-1]:
+            labels = [number(value) if value else "" for value in
+                      (ends if panel.stacked else values)]
+            axes.bar_label(drawn, labels, padding=3, fontsize=7)
+    if panel.parity:
+        axes.axvline(1, color="#555555", linewidth=0.8, zorder=0.9)
+    axes.set_yticks(range(len(panel.rows)), list(panel.rows))
+    axes.set(ylim=(len(panel.rows) - 0.4, -0.6), xmargin=0.12, axisbelow=True)
+    axes.set_title(panel.title, fontsize=10)
     axes.tick_params(labelsize=8)
     axes.spines[["top", "right"]].set_visible(False)
-    axes.grid(axis="x", color="#e0e0e0")
-    shown = {server for _, group in groups for server, _ in group}
-    keys = [Patch(color=color, label=name) for name, color in COLORS.items() if name in shown]
-    axes.legend(handles=keys, loc="lower center", bbox_to_anchor=(0.5, 1), ncol=3, fontsize=8,
-                frameon=False)
-    return axes
+    axes.grid(axis="x", color="#e8e8e8")
 
 
-def bars(groups: Groups[Value]) -> Iterator[tuple[int, str, Value]]:
-    """Yields the row, colour and value of each bar."""
-    row = 0
-    for _, group in groups:
-        for offset, (server, value) in enumerate(group):
-            yield row + offset, COLORS[server], value
-        row += len(group) + 1
-
-
-def label(axes: Axes, x: float, row: int, text: str) -> None:
-    axes.annotate(text, (x, row), xytext=(3, 0), textcoords="offset points", va="center",
-                  fontsize=7, annotation_clip=False)
-
-
-def svg(axes: Axes) -> str:
-    """Renders the chart. The same results give the same bytes."""
+def bars(*panels: Panel, same_scale: bool = True) -> str:
+    """Panels stand side by side and have the same rows. The same figures give the same bytes."""
+    first = panels[0]
+    per_row = 1.8 if first.stacked else 0.8 + max(len(row) for row in first.rows.values())
+    figure = Figure(figsize=(9, 1 + INCHES_PER_BAR * per_row * len(first.rows)),
+                    layout="constrained")
+    all_axes = figure.subplots(1, len(panels), sharex=same_scale, sharey=True, squeeze=False)[0]
+    for axes, panel in zip(all_axes, panels):
+        draw(axes, panel)
+    # The layout leaves the top of the figure to the legend.
+    strip = 0.3 / figure.get_figheight()
+    figure.get_layout_engine().set(rect=(0, 0, 1, 1 - strip))
+    figure.legend(*all_axes[0].get_legend_handles_labels(), loc="upper center", ncol=5, fontsize=8,
+                  frameon=False)
     out = io.StringIO()
     with matplotlib.rc_context({"svg.fonttype": "none", "svg.hashsalt": "metaStore"}):
-        axes.figure.savefig(out, format="svg", metadata={"Date": None})
+        figure.savefig(out, format="svg", metadata={"Date": None})
     return out.getvalue()
-
-
-def ratios(groups: Groups[float]) -> str:
-    """Each value is a throughput divided by that of the load's baseline."""
-    axes = new_chart("Requests per second, as a multiple of redis-server's", groups)
-    for row, color, ratio in bars(groups):
-        axes.barh(row, ratio, color=color)
-        label(axes, min(ratio, LONGEST_RATIO), row, f"{ratio:.2f}")
-    axes.axvline(1, color="#555555", linewidth=0.8)
-    axes.set_xlim(0, LONGEST_RATIO)
-    axes.xaxis.set_major_formatter("{x:g} x")
-    return svg(axes)
-
-
-def latencies(groups: Groups[Sequence[float]]) -> str:
-    """Each value is (p50, p99, p99.9) in milliseconds."""
-    axes = new_chart("Latency: bar from p50 to p99 (labelled), line to p99.9", groups)
-    axes.set_xscale("log")
-    axes.use_sticky_edges = False
-    for row, color, (p50, p99, p999) in bars(groups):
-        axes.barh(row, p99 - p50, left=p50, color=color)
-        axes.hlines(row, p99, p999, color=color)
-        label(axes, p999, row, f"{p50:.2f} / {p99:.2f}")
-    axes.xaxis.set_major_formatter("{x:g} ms")
-    return svg(axes)

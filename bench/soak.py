@@ -44,7 +44,7 @@ def plot(samples: list[dict[str, float]], path: Path) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--minutes", type=float, default=20)
-    parser.add_argument("--out", type=Path, default=ROOT / "docs/bench/soak.svg")
+    parser.add_argument("--out", type=Path, default=ROOT / "build/soak.svg")
     options = parser.parse_args()
     servers.end_on_signals()
     samples: list[dict[str, float]] = []

@@ -1,4 +1,4 @@
-"""The loads of compare.py and soak.py. bench/load.cc explains the placeholders.
+"""The loads of each data type. bench/load.cc explains the placeholders; {keys} is `Load.keys`.
 
 A workload's loads run in order with fixed request counts, so every server holds the same amount of
 data at each step, and a round leaves the size as it was.
@@ -18,7 +18,7 @@ class Load:
     depth: int = 16
     keys: int = MEMBERS
     size: int = 16
-    reads: bool = False
+    clients: int = 50
 
 
 @dataclass(frozen=True)
@@ -34,8 +34,13 @@ def fill(command: str, requests: int = MEMBERS, size: int = 16) -> Load:
     return Load("fill", command, requests, min(20, requests), size=size)
 
 
+def bulk_fill(command: str, element: str, count: int = MEMBERS, size: int = 16) -> Load:
+    """Adds a hundred elements with each command, which is several times faster."""
+    return Load("fill", command + f" {element}" * 100, count // 100, 4, count, size, clients=4)
+
+
 def read(name: str, command: str, requests: int = 320_000, depth: int = 16) -> Load:
-    return Load(name, command, requests, depth, reads=True)
+    return Load(name, command, requests, depth)
 
 
 LEADERBOARD = ("ZINCRBY board 1000 m:{key} , ZREVRANK board m:{key} , ZSCORE board m:{key} , "
@@ -45,11 +50,11 @@ SESSIONS = ("HSET session:{key} seen {value} , EXPIRE session:{key} 3600 , "
 LIMITER = ("ZREMRANGEBYSCORE window 0 {past} , ZADD window {next} {last} , ZCARD window , "
            "EXPIRE window 3600")
 QUEUE = "LPUSH list {value} , RPOP list"
-CAPPED_STREAM = f"XADD stream MAXLEN {MEMBERS} * f {{value}}"
+CAPPED_STREAM = "XADD stream MAXLEN {keys} * f {value}"
 HASH_CHURN = "HDEL hash f:{key} , HSET hash f:{key} {value}"
 
 WORKLOADS = (
-    Workload("string", (fill("SET k:{next} {value}"),), (
+    Workload("string", (bulk_fill("MSET", "k:{next} {value}"),), (
         Load("SET", "SET k:{key} {value}"),
         read("GET", "GET k:{key}"),
         Load("EVAL", "EVAL return(redis.call('incr',KEYS[1])) 1 n:{group}", 80_000),
@@ -57,23 +62,23 @@ WORKLOADS = (
         Load("PUBLISH", "PUBLISH channel {value}", 40_000, 1))),
     Workload("large", (fill("SET k:{next} {value}", 2000, 65536),), (
         Load("SET 64 KB", "SET k:{key} {value}", 3000, 1, 2000, 65536),
-        Load("GET 64 KB", "GET k:{key}", 10_000, 1, 2000, reads=True))),
-    Workload("list", (fill("RPUSH list {value}"),), (
+        Load("GET 64 KB", "GET k:{key}", 10_000, 1, 2000))),
+    Workload("list", (bulk_fill("RPUSH list", "{value}"),), (
         Load("LPUSH", "LPUSH list {value}"),
         Load("RPOP", "RPOP list"),
         read("LINDEX", "LINDEX list 1000"),
         read("LRANGE of 100", "LRANGE list 0 99", 30_000, 1)), QUEUE),
-    Workload("hash", (fill("HSET hash f:{next} {value}"),
+    Workload("hash", (bulk_fill("HSET hash", "f:{next} {value}"),
                       fill("HSET profile f:{next} {value}", 300)), (
         Load("HSET", "HSET hash f:{key} {value}"),
         read("HGET", "HGET hash f:{key}"),
         read("HGETALL of 300", "HGETALL profile", 10_000, 1)), HASH_CHURN),
-    Workload("set", (fill("SADD set m:{next}"),), (
+    Workload("set", (bulk_fill("SADD set", "m:{next}"),), (
         read("SISMEMBER", "SISMEMBER set m:{key}"),
         Load("SADD", "SADD set m:{next}"),
         Load("SPOP", "SPOP set")), "SADD set m:{next} , SPOP set"),
-    Workload("sorted set", (fill("ZADD board {key} m:{next}"),
-                            fill("ZADD jobs {key} m:{next}")), (
+    Workload("sorted set", (bulk_fill("ZADD board", "{key} m:{next}"),
+                            bulk_fill("ZADD jobs", "{key} m:{next}")), (
         Load("ZADD", "ZADD jobs {key} m:{next}"),
         Load("ZPOPMIN", "ZPOPMIN jobs"),
         read("ZSCORE", "ZSCORE board m:{key}"),

@@ -1,7 +1,7 @@
 # Checks of backups that are too slow for `make test`.
 
 OBJECT_STORAGE_TOOLS ?= $(abspath build/object-storage-tools)
-.PHONY: object-storage-test bench-backup
+.PHONY: object-storage-test
 object-storage-test: $(BUILD)/metaStore $(OBJECT_STORAGE_TOOLS)/bin/weed
 	$(call install_packages,python3-redis)
 	PATH="$(OBJECT_STORAGE_TOOLS)/bin:$$PATH" $(PYTHON_TEST) tests/features/object_storage.py
@@ -9,6 +9,3 @@ object-storage-test: $(BUILD)/metaStore $(OBJECT_STORAGE_TOOLS)/bin/weed
 $(OBJECT_STORAGE_TOOLS)/bin/weed:
 	micromamba create -q -y -p $(OBJECT_STORAGE_TOOLS) --override-channels -c conda-forge \
 	  seaweedfs rclone
-
-bench-backup: bench-tools
-	/usr/bin/python3 bench/backup.py $(ARGS)

@@ -23,40 +23,32 @@ build/bullmq/jobs.js: bench/bullmq/jobs.js bench/bullmq/package.json
 	@mkdir -p $(@D) && cp bench/bullmq/package.json $(@D)
 	@(cd $(@D) && npm install --silent) && cp $< $@ || echo "BullMQ is left out: it needs npm"
 
-.PHONY: bench-tools bench-types bench-strings bench-scale soak
+.PHONY: bench-tools bench-scale soak
 bench-tools: test-deps
 	+@$(AGAIN) bench-deps
 	+@$(AGAIN) all $(BUILD)/bench/load
-bench:
-	+@$(AGAIN) bench-types ARGS=$(filter --quick,$(ARGS))
-	+@$(AGAIN) bench-strings
-bench-types: bench-tools
-	+@$(AGAIN) -j1 build/peers/redis build/peers/valkey build/bullmq/jobs.js
-	/usr/bin/python3 bench/compare.py $(ARGS)
+
+# Every published figure. The previous release is included if its binary exists (mk/upgrade.mk).
+bench: bench-tools
+	+@$(AGAIN) $(BUILD)/bench/bare $(BUILD)/bench/own_disk.so $(BUILD)/tests/slow_reads.so
+	+@$(AGAIN) -j1 build/peers/redis build/peers/valkey build/peers/kvrocks build/bullmq/jobs.js
+	RELEASE_1ced316=$(RELEASE_1ced316) /usr/bin/python3 bench/run.py $(ARGS)
+
+# The other targets print their figures or write them to build/, and publish nothing.
 bench-scale: bench-tools
 	/usr/bin/python3 bench/scale.py $(ARGS)
 soak: bench-tools
 	/usr/bin/python3 bench/soak.py $(ARGS)
-
-bench-strings: bench-tools
-	+@$(AGAIN) all $(BUILD)/bench/load $(BUILD)/bench/bare $(BUILD)/bench/own_disk.so
-	+@$(AGAIN) etcd-deps && $(AGAIN) $(BUILD)/bench/etcdload || echo "etcd is left out: see above"
-	/usr/bin/python3 bench/bench.py $(ARGS)
 
 .PHONY: bench-eviction
 bench-eviction: bench-tools
 	+@$(AGAIN) -j1 build/peers/redis
 	/usr/bin/python3 bench/eviction.py $(ARGS)
 
-.PHONY: bench-changes
-bench-changes: bench-tools
-	+@$(AGAIN) etcd-deps && $(AGAIN) $(BUILD)/bench/watchload
-	/usr/bin/python3 bench/changes.py $(ARGS)
-
-.PHONY: bench-coordination demo
-bench-coordination: bench-tools
-	+@$(AGAIN) etcd-deps && $(AGAIN) $(BUILD)/bench/lockload
-	/usr/bin/python3 bench/coordination.py $(ARGS)
+.PHONY: bench-etcd demo
+bench-etcd: bench-tools
+	+@$(AGAIN) etcd-deps && $(AGAIN) $(addprefix $(BUILD)/bench/,etcdload lockload watchload)
+	/usr/bin/python3 bench/versus_etcd.py $(ARGS)
 demo: deps
 	$(call install_packages,redis-server python3-redis)
 	+@$(AGAIN) all
@@ -66,9 +58,7 @@ demo: deps
 bench-live-import: bench-tools
 	/usr/bin/python3 bench/live_import.py $(ARGS)
 
-.PHONY: bench-wakeups bench-script-limit
-bench-wakeups: all
-	/usr/bin/python3 bench/wakeups.py
+.PHONY: bench-script-limit
 bench-script-limit: all test-deps
 	+@$(AGAIN) build/peers/redis
 	REDIS_SERVER=$$(ls build/peers/redis/bin/redis-server 2>/dev/null) /usr/bin/python3 bench/script_limit.py

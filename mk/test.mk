@@ -128,12 +128,15 @@ asan tsan: test-deps
 # One that does not run, or has another version, is fetched again.
 REFERENCE_redis := 8.8.0
 REFERENCE_valkey := 9.1.0
+REFERENCE_kvrocks := 2.14.0
+# The name of both the package and its program.
+PEER_PROGRAM = $(if $(filter kvrocks,$*),$*,$*-server)
 .PHONY: references FORCE_REFERENCE
 build/peers/%: FORCE_REFERENCE
-	@$@/bin/$*-server --version 2>/dev/null | grep -qF 'v=$(REFERENCE_$*) ' || { \
+	@$@/bin/$(PEER_PROGRAM) --version 2>/dev/null | grep -qE '(v=|version )$(REFERENCE_$*) ' || { \
 	  rm -rf $@; mkdir -p $(@D); \
 	  timeout 300 micromamba create -y -p $(abspath $@) --override-channels -c conda-forge \
-	    '$*-server=$(REFERENCE_$*)' >$@.log 2>&1 </dev/null; } || { rm -rf $@; \
+	    '$(PEER_PROGRAM)=$(REFERENCE_$*)' >$@.log 2>&1 </dev/null; } || { rm -rf $@; \
 	  echo "skip  comparisons with $* $(REFERENCE_$*): micromamba did not install it (see $@.log)"; }
 references:
 	+@$(AGAIN) build/peers/redis

@@ -1,12 +1,11 @@
 // BullMQ end to end: node jobs.js PORT JOBS
 //
 // One worker at concurrency 400 runs empty jobs while a producer keeps the queue filled. One job
-// never finishes, so the active list never empties. Prints the jobs per second of an early sample,
-// and of a sample that begins after JOBS jobs.
+// never finishes, so the active list never empties. Prints the jobs per second of JOBS jobs, a
+// multiple of 1,000, after a warm-up.
 const {Queue, Worker} = require('bullmq');
 
-const WARM_UP = 5000;
-const SAMPLE = 15000;
+const WARM_UP = 2000;
 const BATCH = 1000;
 const connection = {host: '127.0.0.1', port: Number(process.argv[2])};
 const jobs = Number(process.argv[3]);
@@ -24,15 +23,14 @@ async function main() {
   await produce();
   await produce();
 
-  const reachedMs = new Map();
-  const throughputFrom = (n) => 1000 * SAMPLE / (reachedMs.get(n + SAMPLE) - reachedMs.get(n));
+  let beganMs;
   const run = async (job) => job.name === 'long' ? new Promise(() => {}) : null;
   let completed = 0;
   new Worker('bench', run, {connection, concurrency: 400}).on('error', fail).on('completed', () => {
     if (++completed % BATCH !== 0) return;
-    reachedMs.set(completed, performance.now());
-    if (completed < jobs + SAMPLE) return produce().catch(fail);
-    console.log(JSON.stringify({fresh: throughputFrom(WARM_UP), aged: throughputFrom(jobs)}));
+    if (completed === WARM_UP) beganMs = performance.now();
+    if (completed < WARM_UP + jobs) return produce().catch(fail);
+    console.log(JSON.stringify({rps: 1000 * jobs / (performance.now() - beganMs)}));
     process.exit(0);
   });
 }

@@ -1,4 +1,4 @@
-"""Drives real client libraries through a leader kill, for the table in docs/using/clients.md.
+"""Drives real client libraries through a leader kill, as described in docs/using/clients.md.
 
 A client writes one key after another and retries after an error. Its pause is the longest time
 between two acknowledged writes. Every acknowledged write must be on both surviving nodes.

@@ -267,7 +267,6 @@ TEST_F(MembershipFaultTest, TheLeaderDiesInTheMiddleOfAJointChange) {
   }
 }
 
-// Small here; docs/operating/performance.md has the figures of a gigabyte and more.
 TEST_F(MembershipFaultTest, StateMovesToSeveralNewNodesAtOnceAndOneIsKilledMeanwhile) {
   Cluster cluster(5);
   const int megabytes = EnvNumber("MOVE_MB", 24);

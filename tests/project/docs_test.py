@@ -38,6 +38,14 @@ class DocsTest(unittest.TestCase):
         manual = [page for page in ROOT.glob("docs/**/*.md") if page.parent.name != "bench"]
         self.assertEqual([page.name for page in manual if page not in listed], [])
 
+    def test_the_figures_in_the_readme_are_those_of_the_results_page(self):
+        _, rest = (ROOT / "README.md").read_text().split("<!-- Written by make bench. -->")
+        written, _ = rest.split("<!-- End of make bench. -->")
+        lines = written.strip().splitlines()
+        results = (ROOT / "docs/bench/results.md").read_text().splitlines()
+        self.assertGreater(len(lines), 4)
+        self.assertEqual([line for line in lines if line not in results], [])
+
     def test_pages_that_the_code_names_exist(self):
         files = [path for folder in CODE for path in (ROOT / folder).rglob("*")
                  if path.is_file() and path.suffix != ".pyc"]

@@ -1,0 +1,161 @@
+"""What the sections of `make bench` share: their scale, their servers and a plain client."""
+
+import contextlib
+import socket
+import statistics
+import time
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import measure
+from driver import DURABLE, ROOT, TOOLS, Driver, Figures, servers
+
+REDIS, VALKEY, KVROCKS = "Redis", "Valkey", "Kvrocks"
+ONE, THREE, RELEASE = "One node", "Three nodes", "1ced316"
+PEERS = {REDIS: ROOT / "build/peers/redis/bin/redis-server",
+         VALKEY: ROOT / "build/peers/valkey/bin/valkey-server",
+         KVROCKS: ROOT / "build/peers/kvrocks/bin/kvrocks"}
+SYNC_1_MS = ("env", f"LD_PRELOAD={TOOLS / 'own_disk.so'}", "OWN_DISK_US=1000")
+QUICK_DIVISOR = 20
+
+
+class Lab(servers.Servers):
+    """Starts servers. `wrapper` is a command, such as `env`, that replaces itself with one."""
+
+    wrapper: Sequence[str] = ()
+    binary: Path | None = None
+
+    def cluster(self, name: str, count: int, *options: str, wrapper: Sequence[str] = (),
+                binary: Path | None = None) -> Driver:
+        with self._launching(wrapper, binary):
+            return Driver(self.metastore(count, name, options))
+
+    def peer(self, name: str, *options: str, wrapper: Sequence[str] = ()) -> Driver:
+        """Redis or Valkey, which syncs every write unless `options` say otherwise."""
+        with self._launching(wrapper):
+            label = f"{name}-{len(self.all)}"
+            return Driver([self.redis(label, [*DURABLE, *options], str(PEERS[name]))])
+
+    def kvrocks(self, *options: str) -> Driver:
+        (port,) = self.ports(1)
+        command = [str(PEERS[KVROCKS]), "--bind", servers.HOST, "--port", str(port),
+                   "--dir", str(self.directory / "kvrocks"), *options]
+        server = self._start("kvrocks", command, port, 0)
+        self._wait_for(server, "PING", "+PONG")
+        return Driver([server])
+
+    def relaunch(self, server: Any) -> Any:
+        """Starts a server again that has exited, and does not wait for it."""
+        return self._start(server.name, server.command, server.port, server.http_port)
+
+    def reconfigure(self, driver: Driver, old: Sequence[str], new: Sequence[str],
+                    wrapper: Sequence[str]) -> None:
+        """Restarts a single server, whose command ends with the `old` options, with `new` ones."""
+        (server,) = driver.nodes
+        self.stop([server])
+        server.command[len(server.command) - len(old):] = new
+        with self._launching(wrapper):
+            driver.replace(server, self.restart(server))
+
+    @contextlib.contextmanager
+    def _launching(self, wrapper: Sequence[str], binary: Path | None = None) -> Iterator[None]:
+        self.wrapper, self.binary = wrapper, binary
+        try:
+            yield
+        finally:
+            self.wrapper, self.binary = (), None
+
+    def _start(self, name: str, command: list[str], port: int, http_port: int) -> Any:
+        command = [*self.wrapper, str(self.binary or command[0]), *command[1:]]
+        return super()._start(name, command, port, http_port)
+
+
+@dataclass(frozen=True)
+class Setup:
+    quick: bool
+    directory: Path  # on the disk that is measured
+    release: Path | None  # the binary of commit 1ced316
+
+    def count(self, full: int) -> int:
+        return max(1, full // QUICK_DIVISOR) if self.quick else full
+
+    def seconds(self, full: float) -> float:
+        return full / 4 if self.quick else full
+
+    def rounds(self, full: int) -> int:
+        return max(1, full // 5) if self.quick else full
+
+    @contextlib.contextmanager
+    def lab(self) -> Iterator[Lab]:
+        with Lab("bench-", self.directory) as lab:
+            try:
+                yield lab
+            except measure.Failed as error:
+                logs = [f"{server.name} has exited:\n{server.log_tail()}" for server in lab.all
+                        if server.process.poll() is not None]
+                raise measure.Failed("\n".join([str(error), *logs])) from error
+            finally:
+                for server in list(lab.all):
+                    lab.kill(server)  # An orderly shutdown would only take time.
+
+    def contenders(self, lab: Lab, three_nodes: bool = True) -> dict[str, Driver]:
+        """Redis, one node, three nodes and, if it is there, one node of the previous release."""
+        drivers = {REDIS: lab.peer(REDIS), ONE: lab.cluster("one", 1)}
+        if three_nodes:
+            drivers[THREE] = lab.cluster("three", 3)
+        if self.release:
+            drivers[RELEASE] = lab.cluster("release", 1, binary=self.release)
+        return drivers
+
+
+def in_turn(drivers: Mapping[str, Driver], rounds: int,
+            run: Callable[[Driver], Figures]) -> dict[str, Figures]:
+    """Alternates between the servers, so that a change in the machine's speed affects them all."""
+    runs: dict[str, list[Figures]] = {name: [] for name in drivers}
+    for _ in range(rounds):
+        for name, driver in drivers.items():
+            runs[name].append(run(driver))
+            measure.wait_until_idle(driver.pids)
+    return {name: mean(each) for name, each in runs.items()}
+
+
+def mean(runs: Sequence[Figures]) -> Figures:
+    """Throughput is that of all runs together, so a stall in one of them counts in full."""
+    figures = {key: statistics.fmean(run[key] for run in runs) for key in runs[0]}
+    if "seconds" in figures:
+        figures["rps"] = figures["replies"] / figures["seconds"]
+    return figures
+
+
+def percentiles(samples: Sequence[float]) -> Figures:
+    ordered = sorted(samples)
+    return {"p50": statistics.median(ordered), "p99": ordered[int(0.99 * len(ordered))]}
+
+
+class Client(contextlib.AbstractContextManager["Client"]):
+    """One connection, for requests whose replies are short enough to arrive in one piece."""
+
+    def __init__(self, port: int) -> None:
+        self.socket = socket.create_connection((servers.HOST, port), measure.LOAD_TIMEOUT_S)
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+
+    def __exit__(self, *_: object) -> None:
+        self.socket.close()
+
+    def send(self, *words: str) -> None:
+        parts = "".join(f"${len(word)}\r\n{word}\r\n" for word in words)
+        self.socket.sendall(f"*{len(words)}\r\n{parts}".encode())
+
+    def receive(self) -> bytes:
+        reply = self.socket.recv(65536)
+        if not reply or reply.startswith(b"-"):
+            raise measure.Failed(reply.decode() or "the server has closed the connection")
+        return reply
+
+    def time_ms(self, *words: str) -> float:
+        began = time.monotonic()
+        self.send(*words)
+        self.receive()
+        return 1000 * (time.monotonic() - began)

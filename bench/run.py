@@ -1,0 +1,197 @@
+#!/usr/bin/python3
+"""Measures every published figure, and writes docs/bench/results.md and the README's table.
+
+The raw figures are kept in results.json, so sections can be run again singly. Until every section
+has been measured, and with --quick, the page is written next to that file instead of into docs/.
+METASTORE names the binary, and RELEASE_1ced316 that of the previous release, which is optional.
+"""
+
+import argparse
+import json
+import os
+import platform
+import re
+import resource
+import subprocess
+import sys
+import time
+import traceback
+from pathlib import Path
+from typing import Any
+
+import measure
+from driver import ROOT, servers
+from lab import PEERS, Setup
+from page import Page, between_markers, table, wrap
+from sections import SECTIONS
+
+IDLE_CORES = 0.1  # the most that an idle machine uses before a section
+FOREIGN_CORES = 0.25  # and during one, when the kernel's threads also work for the servers
+IDLE_PATIENCE_S = 15
+
+Results = dict[str, dict[str, Any]]  # by section
+
+
+def output(*command: object) -> str:
+    return subprocess.run(list(map(str, command)), capture_output=True, text=True).stdout.strip()
+
+
+def describe_machine(directory: Path) -> str:
+    memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") / 2**30
+    file_system = output("df", "--output=fstype", directory).split()[-1]
+    return (f"{len(os.sched_getaffinity(0))} cores of {measure.cpu_model()}, {memory:.0f} GB of "
+            f"memory, Linux {platform.release().split('-')[0]} and {file_system}")
+
+
+def describe_peers() -> str:
+    versions = {name: re.findall(r"\d+\.\d+\.\d+", output(path, "--version"))[0]
+                for name, path in PEERS.items() if path.exists()}
+    return ", ".join(f"{name} {version}" for name, version in versions.items())
+
+
+def describe_source() -> str:
+    commit = output("git", "-C", ROOT, "rev-parse", "--short", "HEAD") or "unknown"
+    return commit + (", modified" if output("git", "-C", ROOT, "status", "-s", "src") else "")
+
+
+def wait_for_idle_machine(patience_s: float) -> float:
+    """Returns the number of busy cores in the last sample."""
+    deadline = time.monotonic() + patience_s
+    while True:
+        before = measure.machine_busy_seconds()
+        time.sleep(0.5)
+        busy: float = (measure.machine_busy_seconds() - before) / 0.5
+        if busy <= IDLE_CORES or time.monotonic() > deadline:
+            return busy
+
+
+def foreign_seconds() -> float:
+    """CPU time of everything but this program and the children that it has waited for."""
+    return float(measure.machine_busy_seconds() - sum(os.times()[:4]))
+
+
+def run_section(name: str, setup: Setup, insist_on_idle: bool) -> dict[str, Any]:
+    busy = wait_for_idle_machine(0 if setup.quick else IDLE_PATIENCE_S)
+    if insist_on_idle and busy > IDLE_CORES:
+        raise SystemExit(f"the machine is not idle: {busy:.2f} cores are busy. Stop other work, "
+                         "or pass --busy to measure anyway.")
+    began, foreign = time.monotonic(), foreign_seconds()
+    figures = SECTIONS[name].run(setup)
+    seconds = time.monotonic() - began
+    return {"figures": figures, "seconds": seconds, "busy_before": busy,
+            "busy_during": max(0.0, foreign_seconds() - foreign) / seconds, "quick": setup.quick,
+            "date": time.strftime("%Y-%m-%d"), "source": describe_source(),
+            "machine": describe_machine(setup.directory), "peers": describe_peers()}
+
+
+def was_idle(result: dict[str, Any]) -> bool:
+    return bool(result["busy_before"] <= IDLE_CORES and result["busy_during"] <= FOREIGN_CORES)
+
+
+def conditions(results: Results) -> str:
+    def all_of(key: str) -> str:
+        return "; ".join(dict.fromkeys(result[key] for result in results.values()))
+
+    text = (f"The servers and the load generator shared one machine with {all_of('machine')}. "
+            f"The other servers are {all_of('peers')}.")
+    if any(result["quick"] for result in results.values()):
+        text += (" **These figures are from a quick run, with little data and short loads. They "
+                 "show that the benchmark works, not how fast metaStore is.**")
+    if busy := sum(not was_idle(result) for result in results.values()):
+        text += f" **The machine was not idle during {busy} of {len(results)} sections.**"
+    return text
+
+
+def render(results: Results) -> Page:
+    names = [name for name in SECTIONS if name in results]
+    body = Page()
+    for name in names:
+        body.heading(SECTIONS[name].TITLE, 2)
+        SECTIONS[name].render(results[name]["figures"], body)
+    body.heading("This run", 2)
+    body.text(f"""The machine counts as idle if other work used at most {IDLE_CORES} cores before a
+        section and {FOREIGN_CORES} cores during it. The second figure includes the kernel's own
+        threads.""")
+    body.table(["Section", "Date", "Commit", "Scale", "Seconds", "Other work before, cores",
+                "During", "Idle"],
+               [[f"`{name}`", one["date"], one["source"], "quick" if one["quick"] else "full",
+                 round(one["seconds"]), one["busy_before"], one["busy_during"],
+                 "yes" if was_idle(one) else "no"] for name in names for one in [results[name]]])
+    head = Page()
+    head.heading("Benchmark results", 1)
+    head.text("`make bench` generates this page; do not edit it. "
+              "[Performance](../operating/performance.md) explains the method and its limits.")
+    head.text(conditions(results))
+    if body.headlines:
+        head.table(["Measure", "Result"], body.headlines)
+    body.blocks[:0] = head.blocks
+    return body
+
+
+def write(results: Results, directory: Path, publish: bool) -> None:
+    page = render(results)
+    if publish:
+        directory = ROOT / "docs/bench"
+        readme = ROOT / "README.md"
+        summary = f"{table(['Measure', 'Result'], page.headlines)}\n\n{wrap(conditions(results))}"
+        readme.write_text(between_markers(readme.read_text(), summary))
+    directory.mkdir(exist_ok=True)
+    for old in directory.glob("*.svg"):
+        old.unlink()
+    for name, svg in page.plots.items():
+        (directory / name).write_text(svg)
+    (directory / "results.md").write_text("\n\n".join(page.blocks) + "\n")
+    print(f"wrote {directory / 'results.md'}")
+
+
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("sections", nargs="*", metavar="SECTION",
+                        help=f"of {', '.join(SECTIONS)}; the default is all")
+    parser.add_argument("--quick", action="store_true", help="little data and short loads")
+    parser.add_argument("--publish", action="store_true", help="write even a quick run to docs/")
+    parser.add_argument("--render", action="store_true", help="only write the page again")
+    parser.add_argument("--busy", action="store_true", help="start even if the machine is busy")
+    parser.add_argument("--dir", type=Path, default=ROOT / "build", help="where data is stored")
+    options = parser.parse_args()
+    if unknown := [name for name in options.sections if name not in SECTIONS]:
+        parser.error(f"there is no section {unknown[0]}; choose from {', '.join(SECTIONS)}")
+    return options
+
+
+def main() -> int:
+    options = parse_options()
+    servers.end_on_signals()
+    _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
+    os.environ["REDIS_SERVER"] = str(PEERS["Redis"])
+    release = ROOT / os.environ.get("RELEASE_1ced316", "build/released-1ced316/metaStore")
+    setup = Setup(options.quick, options.dir.resolve(), release if release.is_file() else None)
+    store = ROOT / ("build/bench/quick" if options.quick else "build/bench") / "results.json"
+    store.parent.mkdir(parents=True, exist_ok=True)
+    results: Results = json.loads(store.read_text()) if store.exists() else {}
+    failed = []
+    for index, name in enumerate([] if options.render else options.sections or SECTIONS):
+        try:
+            # Later sections only record other work, so that a long run is not given up.
+            results[name] = run_section(name, setup, not (index or options.busy or options.quick))
+        except Exception:
+            traceback.print_exc()
+            failed.append(name)
+            results.pop(name, None)
+        else:
+            print(f"{name}: {results[name]['seconds']:.0f} s"
+                  f"{'' if was_idle(results[name]) else ', NOT IDLE'}", flush=True)
+        store.write_text(json.dumps(results, indent=1))
+    missing = [name for name in SECTIONS if name not in results]
+    if results:
+        write(results, store.parent, not missing and (options.publish or not options.quick))
+    if missing:
+        print(f"not published, because these sections have no figures: {' '.join(missing)}")
+    if failed:
+        print(f"failed: {' '.join(failed)}", file=sys.stderr)
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
