@@ -41,6 +41,8 @@ CXXFLAGS += $(if $(filter x86_64-%,$(shell $(CXX) -dumpmachine 2>/dev/null)),,-f
 LDFLAGS := -pthread $(filter -fsanitize=address% -fsanitize=thread,$(CXXFLAGS_$(CONFIG))) $(USER_LDFLAGS)
 # Lua's `^` calls pow, whose last bits depend on the processor: src/base/algorithms/elementary.h has another.
 LDFLAGS += -Wl,--wrap=pow -Wl,-u,__wrap_pow
+# See src/base/algorithms/xxh3_dispatch.cc.
+LDFLAGS += -Wl,--wrap=XXH3_64bits -Wl,--wrap=XXH3_64bits_withSeed -Wl,-u,__wrap_XXH3_64bits
 # These count what they do for a script: src/script/lua_work.h.
 LUA_WORK := strcoll _Z10luaO_str2dPKcPd _Z12luaS_newlstrP9lua_StatePKcm \
 	_Z8luaH_getP5TablePK10lua_TValue _Z11luaH_getnumP5Tablei _Z11luaH_getstrP5TableP7TString \
