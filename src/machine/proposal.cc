@@ -1,5 +1,6 @@
 #include "machine/proposal.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <utility>
 
@@ -11,7 +12,11 @@
 namespace metastore::replica {
 namespace {
 
-constexpr size_t kLargeArgBytes = 64 << 10;
+// A batch that outgrows kLargeBatchBytes gets the capacity of a full one at once, because doubling
+// would copy its bytes once or twice on the way.
+constexpr size_t kLargeBatchBytes = 64 << 10;
+constexpr size_t kFullBatchBytes = 1 << 20;
+constexpr size_t kMaxArgHeadBytes = 10;
 constexpr uint8_t kHasUser = 0x80;
 
 Status Bad(const char* what) { return Status::Corruption(std::string("proposal: ") + what); }
@@ -32,8 +37,10 @@ void BatchBuilder::Add(ItemKind kind, int protocol, int db, commands::Args args,
   PutVarint(&body_, args.size());
   for (std::string_view arg : args) {
     // With room for the header, or all would have to move once more.
-    if (arg.size() >= kLargeArgBytes) {
-      body_.reserve(body_.size() + arg.size() + kMaxBatchHeaderBytes);
+    const size_t needed = body_.size() + kMaxArgHeadBytes + arg.size() + kMaxBatchHeaderBytes;
+    if (needed >= kLargeBatchBytes && needed > body_.capacity()) {
+      body_.reserve(count_ == 0 ? needed
+                                : std::max(needed, kFullBatchBytes + kMaxBatchHeaderBytes));
     }
     PutBytes(&body_, arg);
   }
@@ -55,7 +62,14 @@ void BatchBuilder::AddTransaction(int protocol, const std::vector<WatchedKey>& w
 
 std::string BatchBuilder::Take() {
   count_ = 0;
-  return std::exchange(body_, {});
+  std::string body = std::exchange(body_, {});
+  const size_t needed = body.size() + kMaxBatchHeaderBytes;
+  if (body.capacity() < kFullBatchBytes || body.capacity() <= 2 * needed) return body;
+  // It stays in memory until it is applied, and the limits count only its size.
+  std::string fitted;
+  fitted.reserve(needed);
+  fitted.append(body);
+  return fitted;
 }
 
 std::string EncodeBatch(const BatchHeader& header, std::string body) {

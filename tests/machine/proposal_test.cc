@@ -141,6 +141,25 @@ TEST(ProposalTest, WhatWasPutInComesOutInOrder) {
   EXPECT_EQ(reader.NextBatch(&header).code(), Code::kNotFound);
 }
 
+TEST(ProposalTest, ALargeBatchHasRoomForItsHeaderAndAtMostTwiceItsSize) {
+  const std::string value(100'000, 'v');
+  const std::string_view args[] = {"SET", "k", value};
+  for (uint32_t count = 1; count <= 12; ++count) {
+    BatchBuilder builder;
+    for (uint32_t i = 0; i < count; ++i) builder.Add(ItemKind::kWrite, 2, 0, args);
+    const std::string body = builder.Take();
+    EXPECT_GE(body.capacity(), body.size() + kMaxBatchHeaderBytes) << count;
+    EXPECT_LE(body.capacity(), 2 * (body.size() + kMaxBatchHeaderBytes)) << count;
+    std::string_view rest = body;
+    for (uint32_t i = 0; i < count; ++i) {
+      Item item;
+      ASSERT_TRUE(TakeItem(&rest, &item).ok());
+      EXPECT_TRUE(item.args.back() == value);
+    }
+    EXPECT_TRUE(rest.empty());
+  }
+}
+
 TEST(ProposalTest, NextBatchSkipsUnreadItems) {
   std::string entry;
   BeginEntry(1, 1, &entry);
