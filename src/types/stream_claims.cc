@@ -88,4 +88,14 @@ std::optional<int64_t> EarliestDeliveryMs(const Stream& stream, const StreamGrou
   return earliest_ms;
 }
 
+size_t CountDeliveredBy(const Stream& stream, const StreamGroup& group, int64_t latest_ms,
+                        size_t limit) {
+  if (group.unqueued_id != kMaxStreamId) return limit;
+  size_t count = 0;
+  ForEachQueued(stream, group, [&](StreamId, const PendingEntry& pending) {
+    return pending.delivered_ms <= latest_ms && ++count < limit;
+  });
+  return count;
+}
+
 }  // namespace metastore::types

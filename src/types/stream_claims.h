@@ -27,5 +27,8 @@ PendingEntries FindClaimable(const Stream& stream, WritableGroup* group, int64_t
 
 // No claimable entry was delivered before this time; none if there is no such entry. O(log n).
 std::optional<int64_t> EarliestDeliveryMs(const Stream& stream, const StreamGroup& group);
+// At most this many claimable entries were delivered by `latest_ms`. It counts up to `limit`.
+size_t CountDeliveredBy(const Stream& stream, const StreamGroup& group, int64_t latest_ms,
+                        size_t limit);
 
 }  // namespace metastore::types

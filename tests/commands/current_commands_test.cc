@@ -4,6 +4,7 @@
 
 #include "commands/core/keys.h"
 #include "commands/core/write_rules.h"
+#include "commands/streams/claim_times.h"
 #include "commands/streams/stream_handlers.h"
 #include "tests/support/check_value.h"
 #include "tests/support/command_harness.h"
@@ -271,13 +272,14 @@ TEST_P(CurrentStreamTest, ADeletedEntryWakesAClaimingClientOnlyOnce) {
   Fill(1);
   Deliver(1);
   const Words claim = {"XREADGROUP", "GROUP", "g", "d", "CLAIM", "5", "STREAMS", "s", ">"};
+  const auto claimable = [&] { return commands::ReadClaimable(txn_, 0, "s", {"g", 5}, 9).count; };
   Run(claim);
-  EXPECT_FALSE(commands::MayClaim(txn_, 0, claim));
+  EXPECT_EQ(claimable(), 0u);
   Advance(5);
   Call("XDEL s 1");
-  EXPECT_TRUE(commands::MayClaim(txn_, 0, claim));
+  EXPECT_EQ(claimable(), 1u);
   EXPECT_EQ(Flat(Run(claim)), "nil");
-  EXPECT_FALSE(commands::MayClaim(txn_, 0, claim));
+  EXPECT_EQ(claimable(), 0u);
   EXPECT_EQ(Info("pel-count"), "1");
 }
 

@@ -2,11 +2,14 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "commands/core/command_table.h"
+#include "machine/presence/variations.h"
 #include "machine/state_machine.h"
 #include "replica/roles/apply_backlog.h"
 #include "tests/support/memory_engine.h"
@@ -63,6 +66,9 @@ class PresenceTest : public testing::Test {
       }
     }
     return ended;
+  }
+  std::optional<uint64_t> OrderFor(const std::string& key) const {
+    return machine_.presence().contested().OrderFor(0, {key});
   }
   uint64_t oldest_round() const { return machine_.presence().summary().oldest_round; }
 
@@ -130,6 +136,83 @@ TEST_F(PresenceTest, AReadOfAMovesDestinationDoesNotOvertakeAPushToItsSource) {
   };
   EXPECT_FALSE(permits("d"));
   EXPECT_TRUE(permits("unrelated"));
+}
+
+TEST_F(PresenceTest, ARenewedWaitGoesBehindEarlierWaitsAndStaysAheadOfLaterOnes) {
+  Apply(1, PresenceBatch().Block(1, "BLPOP k 0").Block(2, "BLPOP k 0"));
+  const uint64_t order = OrderFor("k").value();
+  Apply(2, PresenceBatch().Block(1, "BLPOP k 0"));
+  Apply(1, PresenceBatch().Renew({1, order, 1, ""}));
+  machine_.Reload();
+  Apply(1, Vouching().Write("RPUSH k a b"));
+  EXPECT_EQ(TakeEnded(),
+            (Ended{{2, "*2\r\n$1\r\nk\r\n$1\r\na\r\n"}, {1, "*2\r\n$1\r\nk\r\n$1\r\nb\r\n"}}));
+}
+
+TEST_F(PresenceTest, ARepeatOfAnOlderRenewalChangesNothing) {
+  Apply(1, PresenceBatch().Block(1, "BLPOP k 0").Block(2, "BLPOP k 0"));
+  const uint64_t order = OrderFor("k").value();
+  Apply(1,
+        PresenceBatch().Renew({2, order, 2, ""}).Renew({1, order, 3, ""}).Renew({1, order, 1, ""}));
+  Apply(1, Vouching().Write("RPUSH k a"));
+  EXPECT_TRUE(TakeEnded().contains(2));
+}
+
+TEST_F(PresenceTest, AKeyIsContestedWhileItExistsOrAnotherNodeWaitsForIt) {
+  Apply(1, PresenceBatch().Block(1, "BLPOP k 0"));
+  EXPECT_TRUE(OrderFor("k"));
+  Run("SET k v");
+  EXPECT_FALSE(OrderFor("k"));
+  Run("DEL k");
+  EXPECT_TRUE(OrderFor("k"));
+  Apply(2, PresenceBatch().Block(1, "BLPOP k 0"));
+  EXPECT_FALSE(OrderFor("k"));
+  EXPECT_TRUE(OrderFor("other"));
+  Apply(2, PresenceBatch().Report(PresenceOp::kCancel, {1}));
+  EXPECT_TRUE(OrderFor("k"));
+  SkipWithSnapshot(2, PresenceBatch().Write("SET k v"));
+  Run("DEL other");
+  EXPECT_FALSE(OrderFor("k"));
+  Run("DEL k");
+  Apply(2, PresenceBatch().Write("RPUSH k x"));
+  EXPECT_FALSE(OrderFor("k"));
+}
+
+TEST_F(PresenceTest, ShapesAreLimitedAndEndWithTheirNodesRun) {
+  PresenceBatch batch;
+  for (uint64_t id = 1; id <= kMaxShapesPerNode + 1; ++id) batch.Store(id, "BLPOP k 0");
+  Apply(1, batch);
+  EXPECT_EQ(Apply(1, PresenceBatch().Repeat(1000, 1)).bytes, kUnknownShapeReply);
+  EXPECT_EQ(Apply(1, PresenceBatch().Repeat(1000, 2)).bytes, "");
+  Apply(2, PresenceBatch().Store(1, "BLPOP other 0"));
+  EXPECT_TRUE(IsExposed(*engine_.NewView(0), "other"));
+  Restart(2);
+  Apply(2, Vouching());
+  EXPECT_FALSE(IsExposed(*engine_.NewView(0), "other"));
+}
+
+TEST(VariationsTest, EveryOrderOfTheKeysIsRestoredFromAFewBytes) {
+  const commands::CommandSpec& spec = *server::FindCommandSpec("brpop");
+  Random random(1);
+  for (const size_t count : {1, 2, 3, 30, 240}) {
+    std::vector<std::string> words = {"BRPOP"};
+    for (size_t i = 0; i < count; ++i) words.push_back(std::to_string(i % 100));
+    words.emplace_back("2");
+    const std::vector<std::string_view> first(words.begin(), words.end());
+    std::string first_shape;
+    SplitCommand(spec, first, &first_shape);
+    std::vector<std::string_view> shuffled = first;
+    for (int round = 0; round < 100; ++round) {
+      for (size_t i = count; i > 1; --i) std::swap(shuffled[i], shuffled[1 + random.Uniform(i)]);
+      std::string shape;
+      const std::string variation = SplitCommand(spec, shuffled, &shape);
+      std::vector<std::string_view> restored = first;
+      ApplyVariation(spec, variation, &restored);
+      ASSERT_EQ(restored, shuffled);
+      ASSERT_EQ(shape, first_shape);
+      ASSERT_LE(variation.size(), count == 30 ? 18 : count);
+    }
+  }
 }
 
 TEST_F(PresenceTest, WaitsAndSubscriptionsBeyondTheLimitsAreNotRecorded) {

@@ -225,6 +225,22 @@ class ScenarioRun {
       PutVarint(&args[0], std::stoull(words[1]));
       args.insert(args.end(), words.begin() + 2, words.end());
       Add(ItemKind::kWait, args);
+    } else if (name == "@shape") {
+      Tokens args = {"", user_.value_or("default")};
+      PutVarint(&args[0], std::stoull(words[1]));
+      args[0].push_back('\0');
+      args.insert(args.end(), words.begin() + 2, words.end());
+      Add(ItemKind::kWait, args);
+    } else if (name == "@vary") {
+      std::string head;
+      replica::EncodeWaitRequest(
+          {.id = std::stoull(words[1]), .shape = std::stoull(words[2]), .variation = words[3]},
+          &head);
+      Add(ItemKind::kWait, {head});
+    } else if (name == "@renew") {
+      Add(ItemKind::kPresence,
+          {replica::EncodeRenewals(
+              {{std::stoull(words[1]), std::stoull(words[2]), std::stoull(words[3]), words[4]}})});
     } else if (name == "@presence") {
       Add(ItemKind::kPresence, {PresenceReport(words)});
     } else if (name == "@follow") {

@@ -22,6 +22,20 @@ class PresenceBatch {
     PutVarint(&encoded, id);
     return Add(ItemKind::kWait, {encoded, "default"}, line);
   }
+  // Like Block, and also stores the command as a shape.
+  PresenceBatch& Store(uint64_t id, const std::string& line) {
+    std::string head;
+    PutVarint(&head, id);
+    return Add(ItemKind::kWait, {head + '\0', "default"}, line);
+  }
+  PresenceBatch& Repeat(uint64_t id, uint64_t shape, const std::string& variation = "") {
+    std::string head;
+    EncodeWaitRequest({.id = id, .shape = shape, .variation = variation}, &head);
+    return Add(ItemKind::kWait, {head}, "");
+  }
+  PresenceBatch& Renew(const Renewal& renewal) {
+    return Add(ItemKind::kPresence, {EncodeRenewals({renewal})}, "");
+  }
   PresenceBatch& Report(PresenceOp op, const std::vector<uint64_t>& numbers = {}) {
     return Add(ItemKind::kPresence, {EncodeReport(op, numbers)}, "");
   }
@@ -36,7 +50,18 @@ class PresenceBatch {
     const std::string a = " queue" + std::to_string(random.Uniform(3));
     const std::string b = " queue" + std::to_string(random.Uniform(3));
     const uint64_t id = random.Uniform(8);
-    switch (random.Uniform(16)) {
+    const std::string variation(random.Uniform(2), static_cast<char>(random.Uniform(2)));
+    switch (random.Uniform(20)) {
+      case 16:
+        return Store(id, "BRPOP" + a + b + " 0");
+      case 17:
+        return Repeat(8 + id, 1 + random.Uniform(7), variation);
+      case 18:
+        return Renew(
+            {id, random.OneIn(2) ? 0 : UINT64_MAX / 2, random.Uniform(index + 1), variation});
+      case 19:
+        return Block(
+            id, "XREADGROUP GROUP g d CLAIM " + std::to_string(id) + " BLOCK 0 STREAMS feed >");
       case 0:
         return Block(id, "BLPOP" + a + b + " 0");
       case 1:

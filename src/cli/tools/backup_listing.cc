@@ -67,7 +67,7 @@ struct EntryPrinter {
       PrintCommand(item.db, item.args, note);
     } else if (item.kind == ItemKind::kWait) {
       const auto wait = replica::DecodeWaitRequest(item.args);
-      if (wait) PrintCommand(item.db, wait->command, note);
+      if (wait && !wait->command.empty()) PrintCommand(item.db, wait->command, note);
     } else if (item.kind == ItemKind::kTransaction && item.args.size() == 2 && note.empty()) {
       std::string_view items = item.args[1];
       for (replica::Item inner; TakeItem(&items, &inner).ok();) PrintItem(inner, " (in MULTI)");

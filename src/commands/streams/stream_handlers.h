@@ -21,8 +21,6 @@ Status XReadGroup(WriteContext& ctx, Args args, resp::Writer& reply);
 // The keys of the last two. `search_from` is where their key specification looks for the word
 // STREAMS.
 std::vector<KeyUse> FindStreamKeys(Args args, size_t search_from);
-// For a blocked XREADGROUP with CLAIM: whether another try could claim an entry now.
-bool MayClaim(const engine::View& view, int db, Args args);
 
 // stream_group_commands.cc
 Status XGroupCreate(WriteContext& ctx, Args args, resp::Writer& reply);

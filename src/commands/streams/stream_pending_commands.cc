@@ -11,6 +11,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/integers.h"
 #include "commands/stream_arguments.h"
+#include "commands/streams/claim_times.h"
 #include "commands/streams/stream_handlers.h"
 
 namespace metastore::commands {
@@ -293,6 +294,7 @@ Status XNack(WriteContext& ctx, Args args, resp::Writer& reply) {
     ++released;
   }
   if (released > 0) group->Save();
+  ClaimTimesOf(ctx.txn()).moved_forward |= released > 0;
   reply.Integer(released);
   return Status::Ok();
 }
@@ -366,6 +368,7 @@ Status XClaim(WriteContext& ctx, Args args, resp::Writer& reply) {
   reply.ArrayAt(position, claimed);
   if (claimed > 0) group->consumer(consumer).active_ms = now_ms;
   group->Save();
+  ClaimTimesOf(ctx.txn()).moved_forward = true;
   return Status::Ok();
 }
 

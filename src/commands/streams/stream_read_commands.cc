@@ -12,6 +12,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/integers.h"
 #include "commands/stream_arguments.h"
+#include "commands/streams/claim_times.h"
 #include "commands/streams/stream_handlers.h"
 #include "types/stream_claims.h"
 
@@ -66,8 +67,8 @@ Status Unbalanced(std::string_view command, std::string_view ids) {
                         " must be specified.");
 }
 
-Result<ReadOptions> ParseRead(const engine::View& view, Args args, bool with_group) {
-  const bool current = view.machine_version() >= engine::kCurrentRedis;
+// `current`: the state machine has the commands of Redis 8.
+Result<ReadOptions> ParseRead(bool current, Args args, bool with_group) {
   ReadOptions options;
   for (size_t i = 1; i < args.size() && options.keys.empty(); ++i) {
     const size_t more = args.size() - 1 - i;
@@ -297,7 +298,8 @@ Status XRange(ReadContext& ctx, Args args, bool reverse, resp::Writer& reply) {
 }
 
 Status XRead(ReadContext& ctx, Args args, resp::Writer& reply) {
-  Result<ReadOptions> options = ParseRead(ctx.view(), args, false);
+  Result<ReadOptions> options =
+      ParseRead(ctx.view().machine_version() >= engine::kCurrentRedis, args, false);
   if (!options.ok()) return options.status();
   std::vector<StreamId> after;
   size_t streams = 0;
@@ -321,7 +323,8 @@ Status XRead(ReadContext& ctx, Args args, resp::Writer& reply) {
 }
 
 Status XReadGroup(WriteContext& ctx, Args args, resp::Writer& reply) {
-  Result<ReadOptions> options = ParseRead(ctx.txn(), args, true);
+  Result<ReadOptions> options =
+      ParseRead(ctx.txn().machine_version() >= engine::kCurrentRedis, args, true);
   if (!options.ok()) return options.status();
   if (options->min_idle_ms) RETURN_IF_ERROR(CheckKeysWereFound(args, *options));
   std::vector<StreamId> after;
@@ -345,17 +348,24 @@ Status XReadGroup(WriteContext& ctx, Args args, resp::Writer& reply) {
   return Status::Ok();
 }
 
-bool MayClaim(const engine::View& view, int db, Args args) {
-  const Result<ReadOptions> options = ParseRead(view, args, true);
-  if (!options.ok() || !options->min_idle_ms) return false;
-  return std::any_of(options->keys.begin(), options->keys.end(), [&](std::string_view key) {
-    const Result<Stream> stream = Stream::Find(view, db, key);
-    if (!stream.ok()) return false;
-    const std::optional<types::StreamGroup> group = stream->FindGroup(*options->group);
-    if (!group) return false;
-    const std::optional<int64_t> earliest_ms = types::EarliestDeliveryMs(*stream, *group);
-    return earliest_ms && *earliest_ms <= view.wall_ms() - *options->min_idle_ms;
-  });
+std::optional<ClaimOptions> FindClaimOptions(Args args) {
+  const Result<ReadOptions> options = ParseRead(/*current=*/true, args, true);
+  if (!options.ok() || !options->min_idle_ms) return std::nullopt;
+  return ClaimOptions{*options->group, *options->min_idle_ms};
+}
+
+Claimable ReadClaimable(const engine::View& view, int db, std::string_view key,
+                        const ClaimOptions& options, size_t limit) {
+  const Result<Stream> stream = Stream::Find(view, db, key);
+  if (!stream.ok()) return {};
+  const std::optional<types::StreamGroup> group = stream->FindGroup(options.group);
+  if (!group) return {};
+  const std::optional<int64_t> earliest_ms = types::EarliestDeliveryMs(*stream, *group);
+  if (!earliest_ms) return {};
+  const int64_t idle_ms = std::max<int64_t>(0, view.wall_ms() - *earliest_ms);
+  if (idle_ms < options.min_idle_ms) return {idle_ms};
+  const int64_t latest_ms = view.wall_ms() - options.min_idle_ms;
+  return {idle_ms, types::CountDeliveredBy(*stream, *group, latest_ms, limit)};
 }
 
 // Half of what stands behind the word STREAMS. Redis looks for the word where the specification

@@ -11,8 +11,10 @@
 #include "commands/core/keys.h"
 #include "commands/core/write_rules.h"
 #include "commands/scripting.h"
+#include "commands/streams/claim_times.h"
 #include "engine/core/save_point.h"
 #include "engine/core/system_keys.h"
+#include "machine/presence/variations.h"
 
 namespace metastore::replica {
 namespace {
@@ -73,6 +75,7 @@ const commands::CommandSpec* FindCollectionCommand(std::string_view name) {
 Status CheckWait(const ItemToCheck& item) {
   const std::optional<WaitRequest> request = DecodeWaitRequest(item.args);
   if (!request) return Status::Corruption("a malformed wait");
+  if (request->command.empty()) return Status::Ok();
   const commands::CommandSpec* spec = item.find_command(request->command[0]);
   const bool blocks = spec != nullptr && commands::UsesWaitQueue(*spec) &&
                       commands::ArityFits(*spec, request->command);
@@ -92,6 +95,9 @@ Status CheckPresence(const engine::View& view) {
   RETURN_IF_ERROR(ReadPresence(view, &runs, &subscribers));
   Result<WaitRecords> records = ReadWaitRecords(view, FindCollectionCommand);
   RETURN_IF_ERROR(records.status());
+  for (const Wait& shape : records->shapes) {
+    if (!runs.contains(shape.id.node)) return Status::Corruption("a shape belongs to no node");
+  }
   for (const Wait& wait : records->waits) {
     if (!runs.contains(wait.id.node)) return Status::Corruption("a wait belongs to no node");
     const commands::Blocking& blocking = *commands::BlockingOf(*wait.spec);
@@ -116,10 +122,10 @@ std::vector<ItemType> Presence::ItemTypes() const {
 
 void Presence::Attach(Host* host) {
   Feature::Attach(host);
-  waits_.emplace(
-      &host->engine, host->find_command,
-      [this](const Wait& wait, const WaitQueues::Keep& keep) { return RunQueued(wait, keep); });
   status_.emplace(host->node);
+  waits_.emplace(
+      &host->engine, host->find_command, &status_->contested(),
+      [this](const Wait& wait, const WaitQueues::Keep& keep) { return RunQueued(wait, keep); });
   host->scripting.set_subscribers(&status_->subscribers());
 }
 
@@ -128,6 +134,7 @@ void Presence::Load() {
   status_->subscribers().Clear();
   CHECK_OK(ReadPresence(txn(), &runs_, &status_->subscribers()));
   waits_->Reload();
+  published_order_.reset();
   waits_->set_own_node(IsThisRun() ? host().node : 0);
   ++resets_;
   Publish();
@@ -179,17 +186,21 @@ void Presence::RecordRun() {
   waits_->set_own_node(IsThisRun() ? host().node : 0);
 }
 
-bool Presence::AddWait(const WaitRequest& request, const commands::CommandSpec& spec, int db,
-                       int protocol) {
+Wait Presence::ToWait(const WaitRequest& request, const commands::CommandSpec& spec,
+                      const Item& item) const {
+  return {.id = {batch_node_, request.id},
+          .db = item.db,
+          .protocol = item.protocol,
+          .user = std::string(request.user),
+          .args = {request.command.begin(), request.command.end()},
+          .spec = &spec};
+}
+
+bool Presence::AddWait(Wait wait) {
   if (txn().machine_version() < engine::kCurrentRedis) return false;
   RecordRun();
   WatchKeys();
-  return waits_->Add({.id = {batch_node_, request.id},
-                      .db = db,
-                      .protocol = protocol,
-                      .user = std::string(request.user),
-                      .args = {request.command.begin(), request.command.end()},
-                      .spec = &spec});
+  return waits_->Add(std::move(wait));
 }
 
 void Presence::Apply(const Item& item, bool own, std::string* reply) {
@@ -197,22 +208,43 @@ void Presence::Apply(const Item& item, bool own, std::string* reply) {
   ApplyReport(*DecodeReport(item.args));
 }
 
+bool Presence::Expand(WaitRequest* request, std::vector<std::string_view>* args) const {
+  const Wait* shape = waits_->FindShape({batch_node_, request->shape});
+  if (shape == nullptr) return false;
+  *args = shape->Args();
+  ApplyVariation(*shape->spec, request->variation, args);
+  request->user = shape->user;
+  request->command = *args;
+  return true;
+}
+
 void Presence::RunOrQueue(const Item& item, bool own, std::string* out) {
-  const WaitRequest request = *DecodeWaitRequest(item.args);
+  WaitRequest request = *DecodeWaitRequest(item.args);
+  std::vector<std::string_view> expanded;
+  if (request.command.empty() && !Expand(&request, &expanded)) {
+    out->append(kUnknownShapeReply);
+    return;
+  }
   const commands::CommandSpec& spec = *host().find_command(request.command[0]);
+  const bool is_shape = request.shape != 0 && request.shape == request.id;
+  if (is_shape && txn().machine_version() >= engine::kBoundedWork) {
+    RecordRun();
+    waits_->AddShape(ToWait(request, spec, item));
+  }
   const Item command = {.protocol = item.protocol,
                         .db = item.db,
                         .args = {request.command.begin(), request.command.end()}};
   const size_t start = out->size();
   host().run_command(command, spec, own, out);
   if (!commands::FoundNothing(std::string_view(*out).substr(start))) return;
-  if (AddWait(request, spec, item.db, item.protocol)) out->resize(start);
+  if (AddWait(ToWait(request, spec, item))) out->resize(start);
 }
 
 std::optional<std::string> Presence::RunQueued(const Wait& wait, const WaitQueues::Keep& keep) {
   if (txn().weight().bytes() >= engine::kMaxEntryWeight / 2 || host().budget.half_spent())
     return {};
-  const Item command = {.protocol = wait.protocol, .db = wait.db, .args = wait.Args()};
+  Item command = {.protocol = wait.protocol, .db = wait.db, .args = wait.Args()};
+  ApplyVariation(*wait.spec, wait.variation, &command.args);
   commands::RulesOf(txn()).out_of_memory = false;  // it was admitted when it began to wait
   const commands::EntryBudget budget = host().budget;
   const uint64_t changes = host().statistics.changes;
@@ -236,6 +268,10 @@ void Presence::ApplyReport(const PresenceReport& report) {
       [[fallthrough]];
     case PresenceOp::kCancel:
       for (const uint64_t id : report.numbers) waits_->Cancel({batch_node_, id});
+      return;
+    case PresenceOp::kRenew:
+      if (txn().machine_version() < engine::kBoundedWork) return;
+      for (const Renewal& renewal : report.renewals) waits_->Renew(batch_node_, renewal);
       return;
     case PresenceOp::kConfirm:
       return waits_->Confirm(batch_node_, report.numbers[0]);
@@ -275,6 +311,7 @@ void Presence::DropSubscribers(uint64_t node) {
 
 void Presence::Forget(uint64_t node) {
   waits_->CancelAll(node);
+  waits_->DropShapes(node);
   DropSubscribers(node);
   if (node == host().node && IsThisRun()) ++resets_;
 }
@@ -284,8 +321,13 @@ void Presence::EndEntry() {
   engine::Events& events = txn().events();
   events.set_subscribers(nullptr);
   changed_ |= waits_->TakeChanged();
-  if (std::exchange(changed_, false) && Publish() && events.listeners() != nullptr)
-    events.PresenceChanged();
+  // During a live import, a pop gets an error instead of waiting.
+  std::optional<uint64_t> order;
+  if (!commands::RulesOf(txn()).follows_source) order = waits_->last_order();
+  if (std::exchange(published_order_, order) != order) status_->contested().SetOrder(order);
+  bool urgent = std::exchange(changed_, false) && Publish();
+  urgent |= std::exchange(commands::ClaimTimesOf(txn()).moved_forward, false);
+  if (urgent && events.listeners() != nullptr) events.PresenceChanged();
 }
 
 bool Presence::Publish() {
@@ -294,16 +336,19 @@ bool Presence::Publish() {
   summary.newest_round = waits_->newest_round();
   summary.calls = waits_->calls();
   summary.ended_waits = waits_->ended_waits();
+  summary.shared_keys = waits_->shared_keys();
   summary.resets = resets_;
   for (const auto& [node, incarnation] : runs_) {
-    if (!waits_->Has(node) && !status_->subscribers().Has(node)) continue;
+    if (!waits_->Has(node) && !waits_->HasShapes(node) && !status_->subscribers().Has(node))
+      continue;
     if (node != host().node) summary.occupied.push_back(node);
     if (node == host().node) summary.has_earlier_run = incarnation != host().incarnation;
   }
   if (summary == published_) return false;
   const bool round_ended =
       published_.oldest_round != 0 && summary.oldest_round != published_.oldest_round;
-  const bool urgent = round_ended || summary.calls != published_.calls;
+  const bool urgent = round_ended || summary.calls != published_.calls ||
+                      summary.shared_keys != published_.shared_keys;
   published_ = std::move(summary);
   status_->Publish(published_);
   return urgent;

@@ -43,10 +43,16 @@ class Presence final : public Feature, private engine::KeyObserver {
  private:
   // The reply is empty if the command has joined the wait queues.
   void RunOrQueue(const Item& item, bool own, std::string* out);
+  // Gives a request that refers to a shape its user and its command, which is stored in *args.
+  // False: there is no such shape.
+  bool Expand(WaitRequest* request, std::vector<std::string_view>* args) const;
   // A WaitQueues::Runner.
   std::optional<std::string> RunQueued(const Wait& wait, const WaitQueues::Keep& keep);
-  // Adds a wait of the batch's node. False: a limit is reached.
-  bool AddWait(const WaitRequest& request, const commands::CommandSpec& spec, int db, int protocol);
+  // Returns the request as a wait of the batch's node.
+  Wait ToWait(const WaitRequest& request, const commands::CommandSpec& spec,
+              const Item& item) const;
+  // False: a limit is reached.
+  bool AddWait(Wait wait);
   void ApplyReport(const PresenceReport& report);
   // See WaitQueues::Serve.
   bool Serve();
@@ -64,7 +70,8 @@ class Presence final : public Feature, private engine::KeyObserver {
   std::optional<WaitQueues> waits_;  // both exist from Attach on
   std::optional<PresenceStatus> status_;
   PresenceStatus::Summary published_;
-  std::map<uint64_t, uint64_t> runs_;  // incarnations, by node
+  std::map<uint64_t, uint64_t> runs_;        // incarnations, by node
+  std::optional<uint64_t> published_order_;  // in ContestedKeys
   uint64_t resets_ = 0;
   bool changed_ = false;
 

@@ -9,6 +9,7 @@
 
 #include "base/mutex.h"
 #include "engine/core/subscriber_counts.h"
+#include "machine/presence/contested_keys.h"
 #include "machine/presence/stream_readers.h"
 
 namespace metastore::replica {
@@ -22,6 +23,7 @@ class PresenceStatus {
     // Counted since this process started:
     uint64_t calls = 0;              // rounds that need this node's confirmation
     uint64_t ended_waits = 0;        // events of kWaitEnded
+    uint64_t shared_keys = 0;        // times that a key came to have waits of this node and another
     uint64_t resets = 0;             // times that this node's subscriptions may have been dropped
     bool has_earlier_run = false;    // clients of an earlier run of this node are still recorded
     std::vector<uint64_t> occupied;  // other nodes that have waits or subscriptions
@@ -33,6 +35,8 @@ class PresenceStatus {
   uint64_t node() const { return node_; }
   const engine::SubscriberCounts& subscribers() const { return subscribers_; }
   engine::SubscriberCounts& subscribers() { return subscribers_; }
+  const ContestedKeys& contested() const { return contested_; }
+  ContestedKeys& contested() { return contested_; }
   // The I/O threads add and remove these.
   StreamReaders& readers() const { return readers_; }
 
@@ -51,6 +55,7 @@ class PresenceStatus {
  private:
   const uint64_t node_;
   engine::SubscriberCounts subscribers_;
+  ContestedKeys contested_;
   mutable StreamReaders readers_;
   std::atomic<uint64_t> version_{0};
   mutable Mutex mutex_;

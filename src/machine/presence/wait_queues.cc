@@ -1,9 +1,12 @@
 #include "machine/presence/wait_queues.h"
 
+#include <algorithm>
+
 #include "acl/user_store.h"
 #include "base/check.h"
 #include "commands/core/keys.h"
 #include "commands/stream_arguments.h"
+#include "commands/streams/claim_times.h"
 #include "types/core/keyspace.h"
 
 namespace metastore::replica {
@@ -15,6 +18,14 @@ std::optional<types::Type> TypeAt(const engine::View& view, const WaitKey& key) 
   return record->header().type;
 }
 
+std::vector<std::string> KeysOf(const Wait& wait) {
+  std::vector<std::string> keys;
+  for (const commands::KeyUse& key : commands::FindKeys(*wait.spec, wait.Args())) {
+    keys.push_back(wait.args[static_cast<size_t>(key.position)]);
+  }
+  return keys;
+}
+
 }  // namespace
 
 size_t WaitBytes(commands::Args args) {
@@ -24,8 +35,9 @@ size_t WaitBytes(commands::Args args) {
   return bytes;
 }
 
-WaitQueues::WaitQueues(engine::Engine* engine, commands::CommandFinder find_command, Runner run)
-    : engine_(engine), find_command_(find_command), run_(std::move(run)) {}
+WaitQueues::WaitQueues(engine::Engine* engine, commands::CommandFinder find_command,
+                       ContestedKeys* contested, Runner run)
+    : engine_(engine), find_command_(find_command), contested_(contested), run_(std::move(run)) {}
 
 WaitQueues::~WaitQueues() = default;
 
@@ -39,7 +51,13 @@ void WaitQueues::Reload() {
   open_.clear();
   exposed_.clear();
   users_.clear();
+  shapes_.clear();
+  contested_->Clear();
   bytes_ = 0;
+  for (const Wait& shape : records->shapes) {
+    for (const std::string& key : KeysOf(shape)) ++exposed_[key];
+    shapes_[shape.id.node][shape.id.id] = shape;
+  }
   for (Wait& wait : records->waits) {
     for (const std::string& key : Index(std::move(wait)).exposed) ++exposed_[key];
   }
@@ -51,6 +69,7 @@ void WaitQueues::Reload() {
     ++exposed_[key.second];
     ++calls_;
   }
+  for (auto& [key, queue] : queues_) PublishContest(&queue);
   for (const auto& [id, member] : before) {
     if (id.node != own_node_ || members_.contains(id)) continue;
     txn().events().WaitEnded(id.id, served_own ? kLostWaitReply : "");
@@ -92,24 +111,28 @@ WaitQueues::Member& WaitQueues::Index(Wait added) {
   member.blocking = commands::BlockingOf(*wait.spec);
   member.bytes = WaitBytes(args) + wait.user.size();
   bytes_ += member.bytes;
+  last_order_ = std::max(last_order_, wait.order);
+  if (member.blocking->needs_key) {
+    const std::optional<size_t> at = commands::FindReadOption(args, "GROUP");
+    const std::optional<commands::ClaimOptions> claim = commands::FindClaimOptions(args);
+    member.claims = claim.has_value();
+    if (claim) {
+      member.reader = {std::string(claim->group), claim->min_idle_ms};
+    } else if (at && *at + 1 < args.size()) {
+      member.reader = {std::string(args[*at + 1]), INT64_MAX};
+    }
+  }
   for (std::string& key : commands::KeysWaitedFor(*member.blocking, *wait.spec, args)) {
     auto& [name, queue] = *queues_.try_emplace({wait.db, std::move(key)}).first;
     queue.key = &name;
-    queue.members[wait.order] = &member;
+    queue.members.emplace_hint(queue.members.end(), wait.place(), &member);
     ++queue.nodes[wait.id.node];
     queue.consumers += member.blocking->needs_key;
+    if (member.blocking->needs_key) ++queue.readers[member.reader];
     member.queues.push_back(&queue);
   }
-  if (const auto keys = commands::FindKeys(*wait.spec, args); keys.size() > 1) {
-    for (const commands::KeyUse& key : keys) {
-      member.exposed.emplace_back(args[static_cast<size_t>(key.position)]);
-    }
-  }
-  // With CLAIM, one consumer may find entries where another of its group does not.
-  if (member.blocking->needs_key && !commands::FindReadOption(args, "CLAIM")) {
-    const std::optional<size_t> at = commands::FindReadOption(args, "GROUP");
-    if (at && *at + 1 < args.size()) member.group = args[*at + 1];
-  }
+  if (std::vector<std::string> keys = KeysOf(wait); keys.size() > 1)
+    member.exposed = std::move(keys);
   return member;
 }
 
@@ -121,13 +144,65 @@ bool WaitQueues::Add(Wait wait) {
   PutWait(txn(), wait);
   const Member& member = Index(std::move(wait));
   for (const std::string& key : member.exposed) Expose(key, true);
-  for (Queue* queue : member.queues) MakeReady(queue);
+  for (Queue* queue : member.queues) {
+    queue->may_exist = member.blocking->needs_key;  // the command has just found nothing
+    MakeReady(queue);
+  }
   return true;
+}
+
+void WaitQueues::Renew(uint64_t node, const Renewal& renewal) {
+  const auto found = members_.find({node, renewal.id});
+  if (found == members_.end() || found->second.blocking->needs_key) return;
+  Wait& wait = found->second.wait;
+  if (renewal.rank <= wait.rank) return;
+  const Wait::Place before = wait.place();
+  wait.order = std::max(wait.order, renewal.order);
+  wait.rank = renewal.rank;
+  wait.variation = renewal.variation;
+  PutRenewal(txn(), wait);
+  for (Queue* queue : found->second.queues) {
+    auto moved = queue->members.extract(before);
+    moved.key() = wait.place();
+    queue->members.insert(queue->members.end(), std::move(moved));
+    if (queue->round.index != 0) MakeReady(queue);
+  }
+}
+
+// The keys of a shape are exposed, because the items that use it do not name them.
+void WaitQueues::AddShape(Wait shape) {
+  const WaitId id = shape.id;
+  if (WaitBytes(shape.Args()) > kMaxWaitBytes || FindShape(id) != nullptr) return;
+  PutShape(txn(), shape);
+  for (const std::string& key : KeysOf(shape)) Expose(key, true);
+  shapes_[id.node][id.id] = std::move(shape);
+  if (shapes_[id.node].size() > kMaxShapesPerNode) DropOldestShape(id.node);
+  changed_ = true;
+}
+
+const Wait* WaitQueues::FindShape(WaitId id) const {
+  const auto of_node = shapes_.find(id.node);
+  if (of_node == shapes_.end()) return nullptr;
+  const auto found = of_node->second.find(id.id);
+  return found == of_node->second.end() ? nullptr : &found->second;
+}
+
+void WaitQueues::DropOldestShape(uint64_t node) {
+  std::map<uint64_t, Wait>& shapes = shapes_[node];
+  const Wait& oldest = shapes.begin()->second;
+  DeleteShape(txn(), oldest.id);
+  for (const std::string& key : KeysOf(oldest)) Expose(key, false);
+  shapes.erase(shapes.begin());
+  if (shapes.empty()) shapes_.erase(node);
+}
+
+void WaitQueues::DropShapes(uint64_t node) {
+  while (HasShapes(node)) DropOldestShape(node);
 }
 
 void WaitQueues::End(Member* member, std::string_view reply) {
   const WaitId id = member->wait.id;
-  DeleteWait(txn(), id);
+  DeleteWait(txn(), member->wait);
   if (!reply.empty()) PutServed(txn(), id.node, ++served_[id.node]);
   if (id.node == own_node_) {
     txn().events().WaitEnded(id.id, reply);
@@ -135,9 +210,12 @@ void WaitQueues::End(Member* member, std::string_view reply) {
   }
   for (const std::string& key : member->exposed) Expose(key, false);
   for (Queue* queue : member->queues) {
-    queue->members.erase(member->wait.order);
+    queue->members.erase(member->wait.place());
     if (--queue->nodes[id.node] == 0) queue->nodes.erase(id.node);
     queue->consumers -= member->blocking->needs_key;
+    if (member->blocking->needs_key && --queue->readers[member->reader] == 0) {
+      queue->readers.erase(member->reader);
+    }
     MakeReady(queue);
   }
   bytes_ -= member->bytes;
@@ -213,6 +291,7 @@ bool WaitQueues::ServeReady(uint64_t voucher) {
     if (queue->round.index != 0 && ServeQueue(queue)) queue->round = {};
     left_open |= queue->round.index != 0;
     StoreRound(queue);
+    PublishContest(queue);
     queue->ready = false;
     if (queue->members.empty()) queues_.erase(queues_.find(*queue->key));
   }
@@ -221,25 +300,48 @@ bool WaitQueues::ServeReady(uint64_t voucher) {
 
 bool WaitQueues::ServeQueue(Queue* queue) {
   std::optional<types::Type> type = TypeAt(txn(), *queue->key);
-  std::set<std::string_view> drained_groups;
+  // Before version 10, every reader with CLAIM ran.
+  const bool drains_claims = txn().machine_version() >= engine::kBoundedWork;
+  Drained drained;
+  size_t ruled_out = 0;  // of the consumers
   for (auto next = queue->members.begin(); next != queue->members.end();) {
-    if (type != types::Type::kList && type != types::Type::kZset && queue->consumers == 0) break;
+    if (type != types::Type::kList && type != types::Type::kZset && queue->consumers == ruled_out)
+      break;
     Member* member = (next++)->second;
-    const bool may_proceed = member->blocking->needs_key ? !drained_groups.contains(member->group)
-                                                         : type == member->blocking->waits_for;
+    const bool drains = !member->reader.first.empty() && (drains_claims || !member->claims);
+    const auto group = drains ? drained.find(member->reader.first) : drained.end();
+    const bool may_proceed = member->blocking->needs_key
+                                 ? group == drained.end() || member->reader.second < group->second
+                                 : type == member->blocking->waits_for;
     if (!may_proceed) continue;
     switch (OfferTo(member, queue->round)) {
       case Offer::kUnconfirmed:
         return false;
       case Offer::kNothing:
-        if (!member->group.empty()) drained_groups.insert(member->group);
+        if (drains) {
+          const size_t members = Drain(*queue, *member, &drained);
+          if (drains_claims) ruled_out += members;
+        }
         break;
       case Offer::kEnded:
         type = TypeAt(txn(), *queue->key);
         break;
     }
   }
+  queue->may_exist = type.has_value();
   return true;
+}
+
+size_t WaitQueues::Drain(const Queue& queue, const Member& member, Drained* drained) {
+  const auto& [group, min_idle_ms] = member.reader;
+  const auto [before, is_first] = drained->try_emplace(group, min_idle_ms);
+  size_t members = 0;
+  for (auto it = queue.readers.find(member.reader);
+       it != queue.readers.end() && it->first.first == group; ++it) {
+    if (is_first || it->first.second < before->second) members += it->second;
+  }
+  before->second = min_idle_ms;
+  return members;
 }
 
 WaitQueues::Offer WaitQueues::OfferTo(Member* member, const Round& round) {
@@ -289,6 +391,16 @@ void WaitQueues::StoreRound(Queue* queue) {
   if (open) open_[{round.index, round.order}] = queue;
   PutRound(txn(), *queue->key, round);
   queue->stored = round;
+}
+
+void WaitQueues::PublishContest(Queue* queue) {
+  const bool own = queue->nodes.contains(own_node_);
+  const bool shared = own && queue->nodes.size() > 1;
+  if (shared && !queue->shared) ++shared_keys_;
+  queue->shared = shared;
+  const bool contested = shared || (own && (queue->may_exist || queue->round.index != 0));
+  if (contested != queue->contested) contested_->Set(*queue->key, contested);
+  queue->contested = contested;
 }
 
 }  // namespace metastore::replica

@@ -10,12 +10,21 @@ namespace {
 
 using engine::Family;
 
-enum WaitTag : char { kWaitTag = 'w', kRoundTag = 'r', kServedTag = 's', kExposedTag = 'x' };
+enum WaitTag : char {
+  kWaitTag = 'w',
+  kRoundTag = 'r',
+  kServedTag = 's',
+  kExposedTag = 'x',
+  kRenewalTag = 'n',
+  kShapeTag = 't',
+};
+
+using Renewals = std::map<WaitId, Wait>;
 
 std::string Tagged(WaitTag tag) { return std::string(engine::kWaitQueuesPrefix).append(1, tag); }
 
-std::string WaitRecordKey(WaitId id) {
-  std::string key = Tagged(kWaitTag);
+std::string WaitRecordKey(WaitTag tag, WaitId id) {
+  std::string key = Tagged(tag);
   PutBig64(&key, id.node);
   PutBig64(&key, id.id);
   return key;
@@ -43,6 +52,25 @@ bool DecodeWait(std::string_view key, std::string_view value, commands::CommandF
          commands::ArityFits(*wait->spec, wait->Args());
 }
 
+std::string EncodeWait(const Wait& wait) {
+  std::string value;
+  PutVarint(&value, wait.order);
+  value.push_back(static_cast<char>(wait.db));
+  value.push_back(static_cast<char>(wait.protocol));
+  PutBytes(&value, wait.user);
+  for (const std::string& arg : wait.args) PutBytes(&value, arg);
+  return value;
+}
+
+bool DecodeRenewal(std::string_view key, std::string_view value, Renewals* renewals) {
+  WaitId id;
+  if (!TakeBig64(&key, &id.node) || !TakeBig64(&key, &id.id) || !key.empty()) return false;
+  Wait& wait = (*renewals)[id];
+  if (!TakeVarint(&value, &wait.order) || !TakeVarint(&value, &wait.rank)) return false;
+  wait.variation = value;
+  return wait.rank != 0;
+}
+
 bool DecodeRound(std::string_view key, std::string_view value, WaitRecords* records) {
   uint8_t db;
   if (!TakeByte(&key, &db) || db >= engine::kDatabases) return false;
@@ -55,13 +83,18 @@ bool DecodeRound(std::string_view key, std::string_view value, WaitRecords* reco
 }
 
 bool DecodeWaitRecord(std::string_view key, std::string_view value,
-                      commands::CommandFinder find_command, WaitRecords* records) {
+                      commands::CommandFinder find_command, WaitRecords* records,
+                      Renewals* renewals) {
   uint8_t tag;
   uint64_t node;
   if (!TakeByte(&key, &tag)) return false;
   switch (tag) {
     case kWaitTag:
       return DecodeWait(key, value, find_command, &records->waits.emplace_back());
+    case kShapeTag:
+      return DecodeWait(key, value, find_command, &records->shapes.emplace_back());
+    case kRenewalTag:
+      return DecodeRenewal(key, value, renewals);
     case kRoundTag:
       return DecodeRound(key, value, records);
     case kServedTag:
@@ -77,27 +110,49 @@ bool DecodeWaitRecord(std::string_view key, std::string_view value,
 Result<WaitRecords> ReadWaitRecords(const engine::View& view,
                                     commands::CommandFinder find_command) {
   WaitRecords records;
+  Renewals renewals;
   const std::string_view prefix = engine::kWaitQueuesPrefix;
   const auto it = view.NewIterator(Family::kSystem, prefix, engine::PrefixEnd(prefix));
   for (it->Seek(prefix); it->Valid(); it->Next()) {
-    if (!DecodeWaitRecord(it->key().substr(prefix.size()), it->value(), find_command, &records)) {
+    if (!DecodeWaitRecord(it->key().substr(prefix.size()), it->value(), find_command, &records,
+                          &renewals)) {
       return Status::Corruption("a record of the wait queues is malformed");
     }
   }
+  for (Wait& wait : records.waits) {
+    const auto renewal = renewals.extract(wait.id);
+    if (renewal.empty()) continue;
+    wait.order = renewal.mapped().order;
+    wait.rank = renewal.mapped().rank;
+    wait.variation = renewal.mapped().variation;
+  }
+  if (!renewals.empty()) return Status::Corruption("the wait queues hold a renewal of no wait");
   return records;
 }
 
 void PutWait(engine::Txn& txn, const Wait& wait) {
-  std::string value;
-  PutVarint(&value, wait.order);
-  value.push_back(static_cast<char>(wait.db));
-  value.push_back(static_cast<char>(wait.protocol));
-  PutBytes(&value, wait.user);
-  for (const std::string& arg : wait.args) PutBytes(&value, arg);
-  txn.Put(Family::kSystem, WaitRecordKey(wait.id), std::move(value));
+  txn.Put(Family::kSystem, WaitRecordKey(kWaitTag, wait.id), EncodeWait(wait));
 }
 
-void DeleteWait(engine::Txn& txn, WaitId id) { txn.Delete(Family::kSystem, WaitRecordKey(id)); }
+void PutRenewal(engine::Txn& txn, const Wait& wait) {
+  std::string value;
+  PutVarint(&value, wait.order);
+  PutVarint(&value, wait.rank);
+  txn.Put(Family::kSystem, WaitRecordKey(kRenewalTag, wait.id), value + wait.variation);
+}
+
+void DeleteWait(engine::Txn& txn, const Wait& wait) {
+  txn.Delete(Family::kSystem, WaitRecordKey(kWaitTag, wait.id));
+  if (wait.rank != 0) txn.Delete(Family::kSystem, WaitRecordKey(kRenewalTag, wait.id));
+}
+
+void PutShape(engine::Txn& txn, const Wait& shape) {
+  txn.Put(Family::kSystem, WaitRecordKey(kShapeTag, shape.id), EncodeWait(shape));
+}
+
+void DeleteShape(engine::Txn& txn, WaitId id) {
+  txn.Delete(Family::kSystem, WaitRecordKey(kShapeTag, id));
+}
 
 void PutRound(engine::Txn& txn, const WaitKey& key, const Round& round) {
   const std::string name = Tagged(kRoundTag) + static_cast<char>(key.first) + key.second;

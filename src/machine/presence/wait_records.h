@@ -2,6 +2,8 @@
 //
 //   wait    := 'h' 'w' node:be64 id:be64   value := order:varint db:u8 protocol:u8 user:bytes
 //                                                   argument:bytes*
+//   renewal := 'h' 'n' node:be64 id:be64   value := order:varint rank:varint variation
+//   shape   := 'h' 't' node:be64 id:be64   value := that of a wait
 //   round   := 'h' 'r' db:u8 key           value := index:varint order:varint node:varint*
 //   served  := 'h' 's' node:be64           value := waits:varint
 //   exposed := 'h' 'x' key                 value := nothing
@@ -13,6 +15,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -31,9 +34,16 @@ struct WaitId {
 // A blocked client's command.
 struct Wait {
   std::vector<std::string_view> Args() const { return {args.begin(), args.end()}; }
+  // Waits are served in this order.
+  using Place = std::tuple<uint64_t, uint64_t, WaitId>;
+  Place place() const { return {order, rank, id}; }
 
   WaitId id;
   uint64_t order = 0;  // of arrival
+  // A renewed wait has the order of the last wait that had arrived through the log, and a rank
+  // above 0 that its node has chosen. Its command is `args` with the variation (variations.h).
+  uint64_t rank = 0;
+  std::string variation = {};
   int db = 0;
   int protocol = 2;
   std::string user;
@@ -58,6 +68,7 @@ struct Round {
 
 struct WaitRecords {
   std::vector<Wait> waits;
+  std::vector<Wait> shapes;
   std::map<WaitKey, Round> rounds;
   std::map<uint64_t, uint64_t> served;
 };
@@ -66,7 +77,10 @@ struct WaitRecords {
 Result<WaitRecords> ReadWaitRecords(const engine::View& view, commands::CommandFinder find_command);
 
 void PutWait(engine::Txn& txn, const Wait& wait);
-void DeleteWait(engine::Txn& txn, WaitId id);
+void PutRenewal(engine::Txn& txn, const Wait& wait);
+void DeleteWait(engine::Txn& txn, const Wait& wait);
+void PutShape(engine::Txn& txn, const Wait& shape);
+void DeleteShape(engine::Txn& txn, WaitId id);
 // Deletes the record if there is no round.
 void PutRound(engine::Txn& txn, const WaitKey& key, const Round& round);
 void PutServed(engine::Txn& txn, uint64_t node, uint64_t waits);

@@ -41,7 +41,7 @@ void LoadUsers(const engine::Engine& engine) {
 bool IsBrief(const Item& item, CommandFinder find_command) {
   if (item.kind == ItemKind::kPresence) {
     const std::optional<PresenceReport> report = DecodeReport(item.args);
-    return report && report->op <= PresenceOp::kConfirm;
+    return report && (report->op <= PresenceOp::kConfirm || report->op == PresenceOp::kRenew);
   }
   if (item.kind != ItemKind::kWrite && item.kind != ItemKind::kRead) return false;
   commands::Args args = item.args;

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/check.h"
-#include "base/coding.h"
 #include "machine/coordination/prefix.h"
 #include "machine/presence/items.h"
 #include "replica/scripts/verdict_index.h"
@@ -83,14 +82,11 @@ void Batches::Add(const Transaction& transaction, Target&& target) {
   Added(transaction.bytes(), std::move(target));
 }
 
-void Batches::AddWait(uint64_t wait_id, commands::Args args, Target&& target) {
+void Batches::AddWait(const replica::WaitRequest& request, Target&& target) {
   const Session& session = *target.session;
-  std::string id;
-  PutVarint(&id, wait_id);
-  std::vector<std::string_view> request = {id, session.user_name};
-  request.insert(request.end(), args.begin(), args.end());
+  std::string head;
   Open(session.argument_bytes);
-  builder_.Add(ItemKind::kWait, session.protocol, session.db, request);
+  builder_.Add(ItemKind::kWait, session.protocol, session.db, EncodeWaitRequest(request, &head));
   Added(session.argument_bytes, std::move(target));
 }
 
@@ -196,12 +192,13 @@ void Batches::Submit(replica::BatchBuilder* items, bool vouches) {
     const auto op = vouches ? replica::PresenceOp::kVouch : replica::PresenceOp::kCancel;
     replica::BatchBuilder first;
     AddReport(replica::EncodeReport(op, cancellations.ids), &first);
+    if (!cancellations.renewals.empty()) AddReport(EncodeRenewals(cancellations.renewals), &first);
     batch.vouches = vouches;
     batch.last_cancellation = cancellations.last_serial;
     batch.counted_bytes += first.bytes();
     bytes_ += first.bytes();
+    count += first.count();
     body.insert(0, first.Take());
-    ++count;
   }
   replica_->Submit(lane_, batch.ticket, std::move(body), count);
 }

@@ -79,8 +79,8 @@ class Batches {
   void Add(commands::Args args, Target&& target);
   // Of the transaction's commands those that run in the log, as one item.
   void Add(const Transaction& transaction, Target&& target);
-  // The try of a blocked client that may join the replicated queues under `wait_id`.
-  void AddWait(uint64_t wait_id, commands::Args args, Target&& target);
+  // The try of a blocked client that may join the replicated queues.
+  void AddWait(const replica::WaitRequest& request, Target&& target);
   // Submits items of kPresence at once, ahead of the open batch.
   void Report(const std::vector<std::string>& items, bool vouches,
               std::function<void(bool applied)> done);
@@ -120,7 +120,7 @@ class Batches {
   void Count(uint64_t bytes, Target&& target, Batch* batch);
   bool IsWorthASync(uint32_t items) const;
   void Close();
-  // Submits the newest batch, with the node's cancellations as its first item.
+  // Submits the newest batch, with the node's renewals and cancellations as its first items.
   void Submit(replica::BatchBuilder* items, bool vouches);
 
   replica::Replica* const replica_;

@@ -36,7 +36,8 @@ Dispatcher::Dispatcher(Server* server, replica::Lane lane, LoopStats* stats)
       versions_(&server->replica(), lane, &server->clock()),
       admission_(server, &limits_, &permissions_, &versions_, stats),
       executor_(server, &limits_, stats, &transactions_, &pubsub_, &tracking_, &pushes_),
-      waits_(server, &turn_, &sessions_, &executor_, &batches_, &presence_),
+      waits_(server, &turn_, &sessions_, &executor_, &batches_, &presence_,
+             [this] { return reads_.RequestPermission(); }),
       reads_(server, lane, &limits_, &turn_, &group_commit_, &sessions_, &waits_, &executor_,
              stats),
       batch_replies_(server, &turn_, &group_commit_, &sessions_, &batches_, &presence_, &waits_,
@@ -115,6 +116,7 @@ void Dispatcher::Handle(replica::ReadPermission permission) {
   TakeLimits();
   if (versions_.Handle(permission)) return;
   permissions_.Handle(permission);
+  waits_.Handle(permission);
   reads_.Handle(permission);
 }
 

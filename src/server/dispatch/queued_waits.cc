@@ -1,5 +1,6 @@
 #include "server/dispatch/queued_waits.h"
 
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -9,9 +10,11 @@
 
 namespace metastore::server {
 
-QueuedWaits::QueuedWaits(QueuedWaitIds* ids, const TurnClock* turn, Batches* batches,
-                         PresenceReporter* reporter, OnLeft on_left)
-    : ids_(ids),
+QueuedWaits::QueuedWaits(const replica::PresenceStatus* status, QueuedWaitIds* ids,
+                         const TurnClock* turn, Batches* batches, PresenceReporter* reporter,
+                         OnLeft on_left)
+    : status_(status),
+      ids_(ids),
       turn_(turn),
       batches_(batches),
       reporter_(reporter),
@@ -27,6 +30,7 @@ bool QueuedWaits::Open(Waiter* waiter) {
   const uint64_t id = ids_->Open();
   if (id == 0) return false;
   waiter->state = waiting::Joining{id};
+  waiter->joined_variation = waiter->variation;
   waiters_[id] = waiter;
   waiter->session->queued_wait_id = id;
   return true;
@@ -42,6 +46,66 @@ void QueuedWaits::OnQueued(Waiter* waiter) {
 void QueuedWaits::Leave(Waiter* waiter) {
   Cancel(waiter);
   if (NothingCanBeServed()) Finish(waiter, {});
+}
+
+void QueuedWaits::Rest(Waiter* waiter) {
+  const uint64_t id = std::get<waiting::Queued>(waiter->state).id;
+  if (resting_.empty()) shared_keys_ = reporter_->summary().shared_keys;
+  // Another thread that has taken the ID is about to cancel the wait.
+  if (!status_->contested().OrderFor(waiter->db, waiter->keys) ||
+      waiter->session->queued_wait_id.exchange(0) != id) {
+    return Leave(waiter);
+  }
+  // As in Leave, later batches must be ruled out before the earlier ones are checked.
+  ids_->Rest(id);
+  if (!NothingCanBeServed()) {
+    CancelResting(id);
+    waiter->state = waiting::Leaving{id, last_cancellation_};
+    waiter->session->queued_wait_id = id;
+    return;
+  }
+  resting_.Add(waiter->shape, {id, waiter->joined_variation, turn_->boot_ns() + kMaxRestNs});
+  waiters_.erase(id);
+  waiter->state = waiting::Unqueued{};
+  on_left_(waiter, {});
+}
+
+void QueuedWaits::CancelResting(uint64_t id) {
+  last_cancellation_ = ids_->CancelResting(id);
+  report_at_ns_ = turn_->boot_ns();
+}
+
+const RestingWaits::Wait* QueuedWaits::FindResting(const std::string& shape) {
+  while (const RestingWaits::Wait* wait = resting_.Find(shape)) {
+    const uint64_t id = wait->id;
+    if (ids_->IsResting(id)) return wait;
+    resting_.Remove(id);  // The caller's try repeats the cancellation.
+  }
+  return nullptr;
+}
+
+bool QueuedWaits::MayRenew(const Waiter& waiter) {
+  return FindResting(waiter.shape) != nullptr &&
+         status_->contested().OrderFor(waiter.db, waiter.keys).has_value();
+}
+
+bool QueuedWaits::Renew(Waiter* waiter) {
+  CHECK(waiter->Is<waiting::Untried>());
+  const RestingWaits::Wait* wait = FindResting(waiter->shape);
+  if (wait == nullptr) return false;
+  const std::optional<uint64_t> order = status_->contested().OrderFor(waiter->db, waiter->keys);
+  // An event that this loop has yet to see may be the end of that wait.
+  if (!order || reporter_->summary().ended_waits != ended_waits_) return false;
+  const uint64_t id = wait->id;
+  const bool varies = waiter->variation != wait->joined_variation;
+  if (!ids_->Renew(id, *order, varies ? waiter->variation : std::string())) return false;
+  waiter->joined_variation = wait->joined_variation;
+  resting_.Remove(id);
+  waiter->state = waiting::Queued{id};
+  waiters_[id] = waiter;
+  waiter->session->queued_wait_id = id;
+  if (ids_->has_many_renewals()) report_at_ns_ = turn_->boot_ns();
+  return true;
 }
 
 void QueuedWaits::Abandon(Waiter* waiter) {
@@ -83,6 +147,7 @@ size_t QueuedWaits::Handle(const engine::Event& event) {
   const uint64_t id = ReadBig64(event.key.data());
   if (id >= replica::kFirstStreamReaderId) return 0;
   ++ended_waits_;
+  if (resting_.Remove(id)) ids_->CloseResting(id);
   const auto found = waiters_.find(id);
   if (found == waiters_.end()) return 0;
   if (auto* joining = std::get_if<waiting::Joining>(&found->second->state)) {
@@ -94,10 +159,18 @@ size_t QueuedWaits::Handle(const engine::Event& event) {
 }
 
 void QueuedWaits::EndOfTurn() {
-  if (turn_->boot_ns() < next_deadline_ns()) return;
+  if (!resting_.empty()) {
+    // A resting wait must not hold up the waits of another node.
+    const uint64_t shared_keys = reporter_->summary().shared_keys;
+    const bool all = std::exchange(shared_keys_, shared_keys) != shared_keys;
+    for (const uint64_t id : resting_.TakeExpired(all ? INT64_MAX : turn_->boot_ns())) {
+      CancelResting(id);
+    }
+  }
+  if (report_in_flight_ || turn_->boot_ns() < report_at_ns_) return;
   report_at_ns_ = INT64_MAX;
   report_in_flight_ = true;
-  // Batches adds the cancellations.
+  // Batches adds the cancellations and renewals.
   batches_->Report({replica::EncodeReport(replica::PresenceOp::kCancel)}, /*vouches=*/false,
                    [this, last = last_cancellation_](bool applied) {
                      report_in_flight_ = false;

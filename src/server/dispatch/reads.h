@@ -52,6 +52,11 @@ class Reads {
   // Runs the reads of the turn, or asks for permission, and goes on with large replies.
   void EndOfTurn();
   void Handle(replica::ReadPermission permission);
+  // Asks for a permission on behalf of others, because a lane has one sequence of tickets.
+  uint64_t RequestPermission() {
+    replica_->RequestRead(lane_, next_ticket_);
+    return next_ticket_++;
+  }
 
   ReplyStreams& streams() { return streams_; }
   const ReplyStreams& streams() const { return streams_; }

@@ -5,9 +5,10 @@
 #include <utility>
 
 #include "commands/core/errors.h"
-#include "commands/stream_arguments.h"
-#include "commands/streams/stream_handlers.h"
+#include "machine/evict/node_state.h"
+#include "replica/catch_up.h"
 #include "resp/writer.h"
+#include "server/dispatch/batch_replies.h"
 #include "server/dispatch/batches.h"
 #include "server/dispatch/executor.h"
 
@@ -17,18 +18,21 @@ using commands::Args;
 using replica::BatchOutcome;
 
 Waits::Waits(Server* server, const TurnClock* turn, LoopSessions* sessions, Executor* executor,
-             Batches* batches, PresenceReporter* reporter)
+             Batches* batches, PresenceReporter* reporter, RequestRead request_read)
     : server_(server),
       turn_(turn),
       sessions_(sessions),
       executor_(executor),
       batches_(batches),
+      request_read_(std::move(request_read)),
       blocked_(&server->replica().interest()),
-      queued_(&server->queued_wait_ids, turn, batches, reporter,
+      queued_(server->replica().presence(), &server->queued_wait_ids, turn, batches, reporter,
               [this](Waiter* waiter, std::string_view reply) { OnLeftQueue(waiter, reply); }),
-      streams_(server->replica().presence(), [this](Waiter* waiter) {
-        if (waiter->Is<waiting::Watching>()) to_try_.emplace(waiter->number, waiter);
-      }) {}
+      streams_(server->replica().presence(),
+               [this](Waiter* waiter) {
+                 if (waiter->Is<waiting::Watching>()) to_try_.emplace(waiter->number, waiter);
+               }),
+      shapes_(&server->queued_wait_ids.stored_shapes) {}
 
 Waiter* Waits::NewWaiter(Session* session, const Command* command, Args args, int64_t timeout_ms) {
   session->waiter = std::make_unique<Waiter>();
@@ -48,26 +52,97 @@ Waiter* Waits::NewWaiter(Session* session, const Command* command, Args args, in
   return waiter;
 }
 
-const Waiter& Waits::Begin(Session* session, const Command* command,
+const Waiter* Waits::Begin(Session* session, const Command* command,
                            const commands::Blocking& blocking, int64_t timeout_ms, Args args,
                            bool track) {
   Waiter* waiter = NewWaiter(session, command, args, timeout_ms);
   waiter->blocking = &blocking;
   waiter->track = track;
-  if (queued_.Accepts(*command->spec, args)) waiter->state = waiting::Unqueued{};
+  if (queued_.Accepts(*command->spec, args)) {
+    waiter->state = waiting::Unqueued{};
+    if (server_->replica().interest().machine_version() >= engine::kBoundedWork) {
+      shapes_.Add(waiter, args);
+      AlignTimeout(waiter, timeout_ms);
+    }
+  }
   if (blocking.lock) waiter->args.emplace_back("QUEUE");
   waiter->keys = commands::KeysWaitedFor(blocking, *command->spec, args);
   // Each argument is a string of its own, and each key the name of a queue, too.
   constexpr uint64_t kStringBytes = 64;
   constexpr uint64_t kQueueBytes = 256;
-  waiter->bytes = ArgumentBytes(args) + args.size() * kStringBytes;
+  waiter->bytes = ArgumentBytes(args) + args.size() * kStringBytes + waiter->shape.size();
   for (const std::string& key : waiter->keys) waiter->bytes += 2 * key.size() + kQueueBytes;
   session->standing_bytes.Add(waiter->bytes);
   blocked_.Add(waiter);
-  if (blocking.needs_key && commands::FindReadOption(args, "CLAIM")) {
-    claiming_.emplace(waiter->number, waiter);
+  claims_.Add(waiter, args, turn_->boot_ns());
+  if (!MayRenew(*waiter)) return waiter;
+  waiter->state = waiting::Untried{};
+  to_renew_.emplace(waiter->number, waiter);
+  return nullptr;
+}
+
+// Workers that time out together poll again together, and so share their log entries or their read
+// requests. Redis, too, lets a timeout run up to 100 ms late.
+void Waits::AlignTimeout(Waiter* waiter, int64_t timeout_ms) {
+  if (waiter->deadline_ns == 0 || timeout_ms < 100 || !shapes_.HasTimedOut(*waiter)) return;
+  const int64_t step_ns = timeout_ms < 1000 ? 10'000'000 : 100'000'000;
+  if (static_cast<int64_t>(server_->blocked_clients.load()) < kManyBlockedClients ||
+      waiter->deadline_ns > INT64_MAX - step_ns) {
+    return;
   }
-  return *waiter;
+  deadlines_.erase({waiter->deadline_ns, waiter});
+  waiter->deadline_ns = (waiter->deadline_ns + step_ns - 1) / step_ns * step_ns;
+  deadlines_.emplace(waiter->deadline_ns, waiter);
+}
+
+bool Waits::MayRenew(const Waiter& waiter) {
+  const bool needs_memory = (waiter.command->spec->flags & commands::kDenyOom) != 0;
+  if (needs_memory && server_->replica().eviction().out_of_memory) return false;
+  return !waiter.shape.empty() && queued_.MayRenew(waiter);
+}
+
+// A renewal stands for a try that finds nothing, so it has to be as linearizable as a read.
+void Waits::RenewWaits() {
+  if (server_->replica().MayReadNow()) return RenewWaitsBefore(next_number_);
+  if (to_renew_.rbegin()->first < unasked_from_) return;
+  unasked_from_ = next_number_;
+  renewal_reads_.emplace(request_read_(), unasked_from_);
+}
+
+void Waits::Handle(const replica::ReadPermission& permission) {
+  if (permission.logs_time || permission.busy != nullptr) return;
+  const auto read = renewal_reads_.extract(permission.ticket);
+  if (read.empty()) return;
+  if (permission.granted) return RenewWaitsBefore(read.mapped());
+  std::string error;
+  resp::Writer(&error, 2).Error(
+      replica::WithActualCause(kNotAppliedError, server_->replica().Info()));
+  while (!to_renew_.empty() && to_renew_.begin()->first < read.mapped()) {
+    Answer(to_renew_.begin()->second->session, error);
+  }
+}
+
+void Waits::RenewWaitsBefore(uint64_t end) {
+  while (!to_renew_.empty() && to_renew_.begin()->first < end) {
+    Waiter* waiter = to_renew_.extract(to_renew_.begin()).mapped();
+    // A wait that is renewed must not overtake one that has to be tried.
+    if (waiter->end != Waiter::End::kNone || !to_try_.empty() || !queued_.Renew(waiter)) {
+      TryAfterAll(waiter);
+    } else {
+      Block(waiter, {});
+    }
+  }
+}
+
+// No try may begin for a client that is gone, or that CLIENT UNBLOCK has released.
+void Waits::TryAfterAll(Waiter* waiter) {
+  waiter->state = waiting::Untried{};
+  if (waiter->session->blocked || waiter->end == Waiter::End::kInputEnded) {
+    waiter->state = waiting::Unqueued{};
+    Block(waiter, {});
+    return AwaitNextTry(waiter, /*stale=*/false);
+  }
+  to_try_.emplace(waiter->number, waiter);
 }
 
 void Waits::Begin(Session* session, const Command* command, Args args, const CopiesWait& wait,
@@ -84,6 +159,15 @@ void Waits::CountAsBlocked(Session* session) {
   server_->blocked_clients.fetch_add(1);
 }
 
+void Waits::Block(Waiter* waiter, std::string_view reply) {
+  Session* session = waiter->session;
+  if (session->blocked) return;
+  // Though a BLMOVE that may not wait, in a transaction, replies the null of a string.
+  waiter->timeout_reply = session->protocol == 2 ? "*-1\r\n" : "_\r\n";
+  if (waiter->for_lock()) waiter->timeout_reply = reply;
+  CountAsBlocked(session);
+}
+
 bool Waits::AnswerIfRead(Session* session) {
   const std::string_view reply = streams_.ReplyFor(*session->waiter);
   if (reply.empty()) return false;
@@ -91,10 +175,12 @@ bool Waits::AnswerIfRead(Session* session) {
   return true;
 }
 
-uint64_t Waits::BeginTry(Session* session) {
+std::optional<replica::WaitRequest> Waits::BeginTry(Session* session, Args args) {
   Waiter* waiter = session->waiter.get();
+  if (waiter->Is<waiting::Untried>()) waiter->state = waiting::Unqueued{};
   if (waiter->Is<waiting::Unqueued>() && !queued_.Open(waiter)) blocked_.MakeLocal(waiter);
-  return waiter->wait_id();
+  if (waiter->wait_id() == 0) return std::nullopt;
+  return shapes_.RequestFor(*waiter, args);
 }
 
 bool Waits::TryEnded(Session* session, BatchOutcome outcome, std::string_view reply) {
@@ -109,6 +195,12 @@ bool Waits::TryEnded(Session* session, BatchOutcome outcome, std::string_view re
   if (joining && !queued) {
     outcome == BatchOutcome::kUnknown ? queued_.Abandon(waiter) : queued_.Remove(waiter);
   }
+  if (joining && outcome == BatchOutcome::kApplied && reply == replica::kUnknownShapeReply) {
+    shapes_.OnLost(*waiter);
+    TryAfterAll(waiter);
+    return true;
+  }
+  if (joining && outcome == BatchOutcome::kApplied) shapes_.OnTryEnded(*waiter, queued);
   if (outcome == BatchOutcome::kNotApplied && session->blocked) {
     // There is no leader for the moment. The client has been waiting before and does not mind.
     AwaitNextTry(waiter, /*stale=*/true);
@@ -118,12 +210,7 @@ bool Waits::TryEnded(Session* session, BatchOutcome outcome, std::string_view re
     End(session, reply);
     return false;
   }
-  if (!session->blocked) {
-    // Though a BLMOVE that may not wait, in a transaction, replies the null of a string.
-    waiter->timeout_reply = session->protocol == 2 ? "*-1\r\n" : "_\r\n";
-    if (waiter->for_lock()) waiter->timeout_reply = reply;
-    CountAsBlocked(session);
-  }
+  Block(waiter, reply);
   if (queued) {
     queued_.OnQueued(waiter);
     return true;
@@ -175,7 +262,12 @@ void Waits::LeaveLockQueue(const Waiter& waiter) {
 
 void Waits::Stop(Waiter* waiter, Waiter::End end) {
   waiter->end = end;
-  if (waiter->in_flight()) return;
+  if (waiter->in_flight() || waiter->Is<waiting::Untried>()) return;
+  if (end == Waiter::End::kTimeout && waiter->Is<waiting::Queued>()) {
+    shapes_.OnTimeout(*waiter);
+    // Each XREADGROUP is a write, because it records when its consumer was seen.
+    if (!waiter->blocking->needs_key && shapes_.IsRepeated(*waiter)) return queued_.Rest(waiter);
+  }
   if (waiter->wait_id() != 0) return queued_.Leave(waiter);
   if (end == Waiter::End::kInputEnded) return;
   Answer(waiter->session,
@@ -209,7 +301,8 @@ void Waits::End(Session* session, std::string_view reply) {
 
 void Waits::Unlist(Waiter* waiter) {
   to_try_.erase(waiter->number);
-  claiming_.erase(waiter->number);
+  to_renew_.erase(waiter->number);
+  claims_.Remove(*waiter);
   for_copies_.erase(waiter->number);
   deadlines_.erase({waiter->deadline_ns, waiter});
   streams_.Remove(*waiter);
@@ -220,7 +313,7 @@ void Waits::Unlist(Waiter* waiter) {
 int64_t Waits::next_deadline_ns() const {
   return std::min({deadlines_.empty() ? INT64_MAX : deadlines_.begin()->first,
                    blocked_.next_refresh_ns(), queued_.next_deadline_ns(),
-                   claiming_.empty() ? INT64_MAX : poll_claims_at_ns_,
+                   claims_.next_deadline_ns(),
                    for_copies_.empty() ? INT64_MAX : poll_copies_at_ns_});
 }
 
@@ -231,7 +324,8 @@ void Waits::EndOfTurn() {
   while (!deadlines_.empty() && deadlines_.begin()->first <= now_ns) {
     Stop(deadlines_.extract(deadlines_.begin()).value().second, Waiter::End::kTimeout);
   }
-  if (!claiming_.empty() && now_ns >= poll_claims_at_ns_) PollClaims();
+  if (!to_renew_.empty()) RenewWaits();
+  if (now_ns >= claims_.next_deadline_ns()) WakeClaimers();
   queued_.EndOfTurn();
 }
 
@@ -248,16 +342,13 @@ void Waits::PollCopies() {
   }
 }
 
-void Waits::PollClaims() {
+void Waits::WakeClaimers() {
   const std::unique_ptr<engine::View> view = server_->replica().NewView();
-  for (const auto& [number, waiter] : claiming_) {
-    if (waiter->in_flight() || waiter->end != Waiter::End::kNone) continue;
-    const std::vector<std::string_view> args(waiter->args.begin(), waiter->args.end());
-    if (!commands::MayClaim(*view, waiter->db, args)) continue;
+  for (Waiter* waiter : claims_.TakeDue(*view, executor_->jobs().threads(), turn_->boot_ns())) {
+    if (waiter->in_flight() || waiter->Is<waiting::Untried>()) continue;
     // Leaving the queue is followed by another try.
     waiter->wait_id() != 0 ? queued_.Leave(waiter) : blocked_.TouchKeysOf(*waiter);
   }
-  poll_claims_at_ns_ = server_->clock().BootNs() + kClaimPollNs;
 }
 
 std::vector<Waiter*> Waits::TakeReady() {
@@ -269,6 +360,10 @@ std::vector<Waiter*> Waits::TakeReady() {
   }
   for (const auto& [number, waiter] : std::exchange(to_try_, {})) {
     if (waiter->in_flight()) continue;  // A key event has made it ready, too.
+    if (waiter->Is<waiting::Untried>() && waiter->end == Waiter::End::kInputEnded) {
+      TryAfterAll(waiter);
+      continue;
+    }
     if (waiter->is_local()) waiter->state = waiting::Trying{};
     ready.push_back(waiter);
   }

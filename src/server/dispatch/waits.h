@@ -7,7 +7,9 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -20,6 +22,8 @@
 #include "server/dispatch/queued_waits.h"
 #include "server/dispatch/stream_waits.h"
 #include "server/node/server.h"
+#include "server/polling/claim_timers.h"
+#include "server/polling/poll_shapes.h"
 #include "server/session/blocked.h"
 #include "server/session/copies.h"
 #include "server/session/loop_sessions.h"
@@ -33,20 +37,26 @@ class Executor;
 inline constexpr std::string_view kUnblockedError =
     "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n";
 
-inline constexpr int64_t kClaimPollNs = 20'000'000;
+// From this many blocked clients on a node, the timeouts of repeated polls are aligned.
+inline constexpr int64_t kManyBlockedClients = 16;
 
 class Waits : public EventListener {
  public:
+  // Asks the replica for permission to read, and returns the ticket.
+  using RequestRead = std::function<uint64_t()>;
+
   // The pointers outlive the object.
   Waits(Server* server, const TurnClock* turn, LoopSessions* sessions, Executor* executor,
-        Batches* batches, PresenceReporter* reporter);
+        Batches* batches, PresenceReporter* reporter, RequestRead request_read);
 
   size_t Handle(const engine::Event& event) override {
+    claims_.Handle(event, turn_->boot_ns());
     return blocked_.Handle(event) + queued_.Handle(event) + streams_.Handle(event);
   }
+  void Handle(const replica::ReadPermission& permission);
 
-  // The command is to have its first try at once.
-  const Waiter& Begin(Session* session, const Command* command, const commands::Blocking& blocking,
+  // Returns the waiter if it is to have its first try at once, and otherwise null.
+  const Waiter* Begin(Session* session, const Command* command, const commands::Blocking& blocking,
                       int64_t timeout_ms, commands::Args args, bool track);
   // `reply` is what the client gets when the time is over now.
   void Begin(Session* session, const Command* command, commands::Args args, const CopiesWait& wait,
@@ -54,9 +64,9 @@ class Waits : public EventListener {
 
   // Answers a client whose XREAD has already run in apply. False: it needs a try.
   bool AnswerIfRead(Session* session);
-  // Comes before each try of a write. Returns the ID under which it may join the replicated
-  // queues, or 0.
-  uint64_t BeginTry(Session* session);
+  // Comes before each try of a write. Returns the item with which it may join the replicated
+  // queues, if any.
+  std::optional<replica::WaitRequest> BeginTry(Session* session, commands::Args args);
   // To be said before what it has come to.
   static void TryTook(Session* session, int64_t ns) { session->waiter->ran_ns += ns; }
   // What a try has come to. True: the client goes on waiting, or has been answered, or is gone;
@@ -88,17 +98,25 @@ class Waits : public EventListener {
  private:
   Waiter* NewWaiter(Session* session, const Command* command, commands::Args args,
                     int64_t timeout_ms);
+  void AlignTimeout(Waiter* waiter, int64_t timeout_ms);
+  bool MayRenew(const Waiter& waiter);
+  void RenewWaits();
+  // The node is known to be up to date for the waiters with a number below `end`.
+  void RenewWaitsBefore(uint64_t end);
+  // Has the command tried in the log, because the attempt to spare it that has failed.
+  void TryAfterAll(Waiter* waiter);
   // The try of a waiter that is in no replicated queue has not ended the wait.
   void AwaitNextTry(Waiter* waiter, bool stale);
   // It is not served at once: from now on it counts as blocked.
   void CountAsBlocked(Session* session);
+  // The same for a command that waits for keys, and whose try has given this reply.
+  void Block(Waiter* waiter, std::string_view reply);
   void Answer(Session* session, std::string_view reply);
   // Gives up the waiter's place, ahead of its client's next command.
   void LeaveLockQueue(const Waiter& waiter);
   // Ends the wait as soon as it is certain that the command has no effect.
   void Stop(Waiter* waiter, Waiter::End end);
-  // Pending entries become claimable as time passes, which no event announces.
-  void PollClaims();
+  void WakeClaimers();
   void PollCopies();
   void Unlist(Waiter* waiter);
   void OnLeftQueue(Waiter* waiter, std::string_view reply);
@@ -108,14 +126,20 @@ class Waits : public EventListener {
   LoopSessions* const sessions_;
   Executor* const executor_;
   Batches* const batches_;
+  const RequestRead request_read_;
   BlockedClients blocked_;
   QueuedWaits queued_;
   StreamWaits streams_;
+  PollShapes shapes_;
+  ClaimTimers claims_;
   std::map<uint64_t, Waiter*> to_try_;      // by Waiter::number
-  std::map<uint64_t, Waiter*> claiming_;    // the same; they run XREADGROUP with CLAIM
+  std::map<uint64_t, Waiter*> to_renew_;    // the same; they wait for the node to be up to date
   std::map<uint64_t, Waiter*> for_copies_;  // the same; they run WAIT or WAITAOF
   std::set<std::pair<int64_t, Waiter*>> deadlines_;
-  int64_t poll_claims_at_ns_ = 0;
+  // The read requests in flight for to_renew_: by ticket, the first number that each one does not
+  // cover.
+  std::map<uint64_t, uint64_t> renewal_reads_;
+  uint64_t unasked_from_ = 0;  // the first number that none covers
   int64_t poll_copies_at_ns_ = 0;
   uint64_t next_number_ = 1;
 };

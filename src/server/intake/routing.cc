@@ -188,7 +188,8 @@ bool Dispatcher::TakeBlocking(Session* session, const Command* command,
     return Postpone(session, WaitsFor::kRoomInLog);
   }
   const bool track = Taken(session, command, args);
-  Try(waits_.Begin(session, command, blocking, timeout_ms, args, track));
+  const Waiter* waiter = waits_.Begin(session, command, blocking, timeout_ms, args, track);
+  if (waiter != nullptr) Try(*waiter);
   return true;
 }
 
@@ -317,8 +318,8 @@ void Dispatcher::Try(const Waiter& waiter) {
   if (waiter.command->spec->handler.write == nullptr) {
     reads_.Add({session, waiter.slot, waiter.command, waiter.db, session->protocol, waiter.track},
                args);
-  } else if (const uint64_t wait_id = waits_.BeginTry(session); wait_id != 0) {
-    batches_.AddWait(wait_id, args,
+  } else if (const auto request = waits_.BeginTry(session, args)) {
+    batches_.AddWait(*request,
                      {session, waiter.slot, waiter.command, static_cast<uint32_t>(args.size())});
   } else {
     batches_.Add(args, {session, waiter.slot, waiter.command, static_cast<uint32_t>(args.size())});

@@ -2,6 +2,7 @@
 // (server/dispatch/waits.h) drives the transitions. Owning loop only.
 //
 //   replicated:  Unqueued -> Joining -> Queued -> Leaving -> Unqueued
+//   repeated:    Untried -> Queued, in a resting wait, or else -> Joining
 //   local:       Trying <-> Watching
 //   WAIT:        CopiesWait
 //
@@ -29,6 +30,7 @@ namespace waiting {
 
 // Pops and XREADGROUP wait in the replicated queues (server/dispatch/queued_waits.h), where the
 // write that brings an element serves them.
+struct Untried {};   // It has not run yet, and so cannot time out.
 struct Unqueued {};  // The next try will ask for a place.
 struct Joining {     // That try is in flight.
   uint64_t id = 0;
@@ -52,8 +54,8 @@ struct Watching {};
 // The client is gone. Its last try is in flight and still takes effect.
 struct Orphaned {};
 
-using State =
-    std::variant<Trying, Watching, Unqueued, Joining, Queued, Leaving, CopiesWait, Orphaned>;
+using State = std::variant<Trying, Watching, Untried, Unqueued, Joining, Queued, Leaving,
+                           CopiesWait, Orphaned>;
 
 }  // namespace waiting
 
@@ -87,11 +89,15 @@ struct Waiter {
   std::vector<std::string> args;             // as the client sent them
   std::map<size_t, std::string> other_args;  // for later tries, by position
   std::vector<std::string> keys;
-  uint64_t bytes = 0;       // approximate memory use
-  bool track = false;       // for a client-side cache
-  int64_t ran_ns = 0;       // all tries together
-  uint64_t number = 0;      // in order of arrival
-  int64_t deadline_ns = 0;  // boot time; 0: none
+  // See machine/presence/variations.h. The shape is empty unless the state machine knows shapes.
+  std::string shape;
+  std::string variation;
+  std::string joined_variation;  // with which its wait entered the queues
+  uint64_t bytes = 0;            // approximate memory use
+  bool track = false;            // for a client-side cache
+  int64_t ran_ns = 0;            // all tries together
+  uint64_t number = 0;           // in order of arrival
+  int64_t deadline_ns = 0;       // boot time; 0: none
   std::string timeout_reply;
 };
 

@@ -2,6 +2,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "server/session/waiter.h"
 #include "tests/server/loop_test.h"
@@ -28,6 +29,18 @@ class WaitsTest : public LoopTest {
     EXPECT_TRUE(client.Send(line)) << line;
     Settle();
     return client.Received();
+  }
+  // Leaves a wait for the command resting. Its timeout must be 1 s.
+  void TimeOutTwice(Client& client, std::string_view line) {
+    for (int poll = 0; poll < 2; ++poll) {
+      EXPECT_EQ(Run(client, line), "");
+      Pass(1000);
+      EXPECT_EQ(client.Received(), "*-1\r\n");
+    }
+  }
+  void Pass(int64_t ms) {
+    clock_.Advance(ms);
+    Settle();
   }
   template <class State>
   static bool IsIn(Client& client) {
@@ -99,6 +112,155 @@ TEST_F(WaitsTest, APopWatchesItsKeysWhenTheNodeHasNoWaitIdLeft) {
   replica_.ApplyElsewhere({"RPUSH", "k", "a"});
   Settle();
   EXPECT_EQ(client.Received(), kPopped);
+}
+
+TEST_F(WaitsTest, RepeatedPollsNeedNoLogAndTheLastOrderOfKeysCounts) {
+  Client client = NewClient();
+  Client other = NewClient();
+  TimeOutTwice(client, "BLPOP j k 1");
+  const uint64_t batches = replica_.total_submitted();
+  TimeOutTwice(client, "BLPOP j k 1");
+  EXPECT_EQ(Run(client, "BLPOP k j 5"), "");
+  EXPECT_EQ(replica_.total_submitted(), batches);
+  EXPECT_EQ(server_.blocked_clients, 1);
+  for (const char* line : {"MULTI", "RPUSH j b", "RPUSH k a", "EXEC"}) Run(other, line);
+  EXPECT_EQ(client.Received(), kPopped);
+}
+
+TEST_F(WaitsTest, ARenewedWaitIsServedBeforeTheNextCommandAndAfterEarlierWaits) {
+  Client client = NewClient();
+  Client earlier = NewClient();
+  Client other = NewClient();
+  TimeOutTwice(client, "BLPOP k 1");
+  EXPECT_EQ(Run(client, "BLPOP k 1"), "");
+  EXPECT_EQ(Run(earlier, "BLPOP k 0"), "");
+  Pass(1000);
+  EXPECT_EQ(client.Received(), "*-1\r\n");
+  EXPECT_EQ(Run(client, "BLPOP k 1"), "");
+  ASSERT_TRUE(other.Send("RPUSH k z a"));
+  EXPECT_EQ(Run(other, "LPOP k"), ":2\r\n$-1\r\n");
+  EXPECT_EQ(client.Received(), kPopped);
+}
+
+TEST_F(WaitsTest, ARestingWaitTakesNoElement) {
+  Client client = NewClient();
+  TimeOutTwice(client, "BLPOP k 1");
+  EXPECT_EQ(Run(client, "RPUSH k a"), ":1\r\n");
+  EXPECT_EQ(Run(client, "BLPOP k 1"), kPopped);
+  TimeOutTwice(client, "BLPOP k 1");
+  replica_.ApplyElsewhere({"RPUSH", "k", "a"});
+  Settle();
+  EXPECT_EQ(Run(client, "LLEN k"), ":1\r\n");
+  EXPECT_TRUE(server_.queued_wait_ids.empty());
+}
+
+TEST_F(WaitsTest, ARestingWaitThatNoPollRenewsIsCancelled) {
+  Client client = NewClient();
+  TimeOutTwice(client, "BLPOP k 1");
+  EXPECT_FALSE(server_.queued_wait_ids.empty());
+  Pass(kMaxRestNs / 1'000'000);
+  EXPECT_TRUE(server_.queued_wait_ids.empty());
+}
+
+TEST_F(WaitsTest, AWriteInFlightStillServesARepeatedPollThatTimesOut) {
+  Client client = NewClient();
+  Client other = NewClient();
+  TimeOutTwice(client, "BLPOP k 1");
+  EXPECT_EQ(Run(client, "BLPOP k 1"), "");
+  ASSERT_TRUE(other.Send("RPUSH k a"));
+  EndOfTurn();
+  Pass(1000);
+  EXPECT_EQ(client.Received(), kPopped);
+  EXPECT_TRUE(server_.queued_wait_ids.empty());
+}
+
+TEST_F(WaitsTest, ARenewalOnAFollowerWaitsForWhatWasCommitted) {
+  Client client = NewClient();
+  TimeOutTwice(client, "BLPOP k 1");
+  replica_.may_read_now = false;
+  EXPECT_EQ(Run(client, "BLPOP k 1"), "");
+  Pass(1000);
+  EXPECT_TRUE(IsIn<waiting::Untried>(client));
+  replica_.ApplyElsewhere({"SET", "k", "v"});
+  ASSERT_EQ(replica_.asked(), 1u);
+  replica_.Permit(true);
+  Settle();
+  EXPECT_TRUE(client.Received().starts_with("-WRONGTYPE"));
+}
+
+TEST_F(WaitsTest, ARenewalWithoutAQuorumIsAnError) {
+  Client client = NewClient();
+  TimeOutTwice(client, "BLPOP k 1");
+  replica_.may_read_now = false;
+  EXPECT_EQ(Run(client, "BLPOP k 1"), "");
+  replica_.Permit(false);
+  EXPECT_TRUE(client.Received().starts_with("-CLUSTERDOWN"));
+  EXPECT_EQ(server_.blocked_clients, 0);
+}
+
+TEST_F(WaitsTest, APollWhoseShapeNeverReachedTheLogIsSentAgain) {
+  const std::string line = "BLPOP k " + std::string(kMinStoredShapeBytes, 'x') + " 0";
+  Client first = NewClient();
+  Client second = NewClient();
+  Client third = NewClient();
+  EXPECT_EQ(Run(first, line), "");
+  ASSERT_TRUE(second.Send(line));
+  EndOfTurn();
+  replica_.Refuse(0, replica::BatchOutcome::kNotApplied);
+  EXPECT_TRUE(second.Received().starts_with("-CLUSTERDOWN"));
+  EXPECT_EQ(Run(third, line), "");
+  EXPECT_EQ(Run(second, "RPUSH k z a"), ":2\r\n");
+  EXPECT_EQ(third.Received(), kPopped);
+}
+
+TEST_F(WaitsTest, WorkersThatNeedTheLogShareItsEntries) {
+  constexpr size_t kWorkers = 100;
+  std::vector<Client> workers;
+  for (size_t i = 0; i < kWorkers; ++i) workers.push_back(NewClient());
+  Run(workers[0], "XGROUP CREATE s g $ MKSTREAM");
+  uint64_t batches = 0;
+  size_t polls = 0;
+  // The workers begin 10 ms apart.
+  for (size_t step = 0; step < 600; ++step) {
+    if (step == 300) {
+      batches = replica_.total_submitted();
+      polls = 0;
+    }
+    for (size_t i = 0; i < kWorkers; ++i) {
+      if (i != step && workers[i].Received().empty()) continue;
+      workers[i].Send("XREADGROUP GROUP g c" + std::to_string(i) + " BLOCK 1000 STREAMS s >");
+      ++polls;
+    }
+    Settle();
+    Pass(10);
+  }
+  EXPECT_GT(polls, 250u);
+  EXPECT_LT(replica_.total_submitted() - batches, polls / 4);
+}
+
+TEST_F(WaitsTest, ClaimersCostNothingUntilAnEntryIsClaimableAndThenOneTriesIt) {
+  Client other = NewClient();
+  for (const char* line :
+       {"XGROUP CREATE s g $ MKSTREAM", "XADD s 1-1 f v", "XREADGROUP GROUP g gone STREAMS s >"}) {
+    Run(other, line);
+  }
+  std::vector<Client> readers;
+  for (int i = 0; i < 50; ++i) {
+    readers.push_back(NewClient());
+    Run(readers.back(),
+        "XREADGROUP GROUP g c" + std::to_string(i) + " CLAIM 3000 BLOCK 0 STREAMS s >");
+  }
+  const size_t views = replica_.views();
+  const uint64_t batches = replica_.total_submitted();
+  for (int ms = 0; ms < 2990; ms += 10) Pass(10);
+  EXPECT_LE(replica_.views() - views, 4u);
+  EXPECT_EQ(replica_.total_submitted(), batches);
+
+  replica_.ApplyElsewhere({"XCLAIM", "s", "g", "gone", "0", "1-1", "IDLE", "3000"});
+  for (int ms = 0; ms < 100; ms += 10) Pass(10);
+  EXPECT_NE(readers[0].Received(), "");
+  EXPECT_LE(replica_.total_submitted() - batches, 2u);
+  EXPECT_EQ(server_.blocked_clients, 49);
 }
 
 }  // namespace

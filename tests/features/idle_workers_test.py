@@ -1,0 +1,142 @@
+"""What idle workers write to the log, and that their polls lose no job and keep their order."""
+
+import concurrent.futures
+import random
+import socket
+import threading
+import unittest
+
+import redis
+
+from servers import HOST, Servers
+from waiting import leader_of, until
+
+QUEUES = [f"queue:background_{i}" for i in range(30)]
+TIMEOUT_S = 0.2
+
+
+def encode(*words):
+    return (f"*{len(words)}\r\n" + "".join(f"${len(str(w))}\r\n{w}\r\n" for w in words)).encode()
+
+
+class IdleWorkersTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.nodes = cls.enterClassContext(Servers()).metastore(3, extra=["--io-threads", "2"])
+        cls.leader = leader_of(cls.nodes)
+        cls.followers = [node for node in cls.nodes if node is not cls.leader]
+
+    def setUp(self):
+        self.random = random.Random(1)
+        self.client = self.connect(self.leader)
+        self.client.flushall()
+
+    def connect(self, node):
+        client = redis.Redis(HOST, node.port, single_connection_client=True, socket_timeout=60)
+        self.addCleanup(client.close)
+        return client
+
+    def worker(self, node):
+        return self.enterContext(socket.create_connection((HOST, node.port), timeout=60))
+
+    def shuffled_pop(self, _):
+        return encode("BRPOP", *self.random.sample(QUEUES, len(QUEUES)), TIMEOUT_S)
+
+    def cost_per_poll(self, workers, command):
+        """Returns the entries and bytes of the cheapest round. A busy machine can spoil some."""
+        costs = []
+        for _ in range(7):
+            before = self.client.info("everything")
+            for number, worker in enumerate(workers):
+                worker.sendall(command(number))
+            for worker in workers:
+                self.assertEqual(worker.recv(100), b"*-1\r\n")
+            after = self.client.info("everything")
+            costs.append([(after[field] - before[field]) / len(workers)
+                          for field in ("raft_commit_index", "raft_log_bytes_written")])
+        return min(costs, key=lambda cost: cost[1])
+
+    def test_the_workers_of_one_node_write_nothing(self):
+        for node in (self.leader, self.followers[0]):
+            workers = [self.worker(node) for _ in range(20)]
+            self.assertEqual(self.cost_per_poll(workers, self.shuffled_pop), [0, 0])
+
+    def test_many_workers_write_a_few_bytes_for_each_poll(self):
+        workers = [self.worker(self.leader) for _ in range(300)]
+        entries, size = self.cost_per_poll(workers, self.shuffled_pop)
+        self.assertLess(entries, 0.1)
+        self.assertLess(size, 60)
+
+    def test_workers_that_share_queues_across_nodes_write_a_small_item(self):
+        workers = [self.worker(node) for node in self.nodes for _ in range(30)]
+        _, size = self.cost_per_poll(workers, self.shuffled_pop)
+        self.assertLess(size, len(self.shuffled_pop(0)) / 3)
+
+    def test_a_repeated_poll_keeps_its_place_among_the_clients_of_other_nodes(self):
+        near, far = self.followers
+        poller, other = self.worker(near), self.worker(far)
+        info = {node.port: self.connect(node) for node in self.followers}
+
+        def block(worker, node):
+            worker.sendall(encode("BLPOP", "k", 0))
+            until(lambda: info[node.port].info("clients")["blocked_clients"] == 1)
+
+        for order in ([(poller, near), (other, far)], [(other, far), (poller, near)]):
+            for _ in range(3):
+                poller.sendall(encode("BLPOP", "k", 0.01))
+                self.assertEqual(poller.recv(100), b"*-1\r\n")
+            for worker, node in order:
+                block(worker, node)
+            self.client.rpush("k", 0, 1)
+            for place, (worker, _) in enumerate(order):
+                self.assertEqual(worker.recv(100), encode("k", place))
+
+    def test_blocked_readers_claim_the_entries_that_become_idle(self):
+        self.client.xgroup_create("s", "g", "$", mkstream=True)
+        ids = [self.client.xadd("s", {"f": "v"}) for _ in range(6)]
+        self.client.xreadgroup("g", "gone", {"s": ">"})
+        readers = [self.worker(node) for node in self.nodes * 2]
+        for number, reader in enumerate(readers):
+            reader.sendall(encode("XREADGROUP", "GROUP", "g", number, "CLAIM", 300, "COUNT", 1,
+                                  "BLOCK", 0, "STREAMS", "s", ">"))
+        for reader in readers:
+            self.assertIn(reader.recv(200).split(b"\r\n")[7], ids)
+
+    def test_each_job_reaches_one_worker_while_polls_time_out(self):
+        for nodes in ([self.leader], self.followers[:1], self.nodes):
+            self.deliver_jobs(nodes, self.nodes)
+
+    def test_each_job_reaches_one_worker_although_the_leader_is_killed(self):
+        nodes = self.enterContext(Servers()).metastore(3)
+        leader = leader_of(nodes)
+        survivors = [node for node in nodes if node is not leader]
+        self.deliver_jobs(survivors[:1], survivors, halfway=leader.process.kill)
+
+    def deliver_jobs(self, worker_nodes, producer_nodes, halfway=lambda: None):
+        taken, done = [], threading.Event()
+
+        def work(client):
+            while not done.is_set():
+                if job := client.brpop(random.sample(QUEUES, len(QUEUES)), 0.004):
+                    taken.append(int(job[1]))
+
+        clients = [self.connect(node) for node in (worker_nodes * 6)[:6]]
+        producers = [self.connect(node) for node in producer_nodes]
+        with concurrent.futures.ThreadPoolExecutor(len(clients)) as pool:
+            workers = [pool.submit(work, client) for client in clients]
+            try:
+                for job in range(100):
+                    self.random.choice(producers).lpush(self.random.choice(QUEUES), job)
+                    done.wait(self.random.random() / 50)
+                    if job == 50:
+                        halfway()
+                until(lambda: len(taken) >= 100)
+            finally:
+                done.set()
+        for worker in workers:
+            worker.result()
+        self.assertEqual(sorted(taken), list(range(100)))
+
+
+if __name__ == "__main__":
+    unittest.main()
