@@ -376,7 +376,7 @@ class HungReadTest(SlowDiskTest):
         self.empty_caches()
         self.client.execute_command("MGET", "hash", "k1")
         hung = self.hang(*(f"HSTRLEN hash f{i}" for i in range(0, ELEMENTS, 200)))
-        self.assertEqual(self.pending(), len(hung))
+        until(lambda: self.pending() == len(hung))
         self.assertEqual(self.client.get("k1"), value(1))
         self.assertEqual(self.client.lindex("list", 5), value(5))
         self.assertEqual(self.client.set("other", 1), b"OK")
@@ -389,7 +389,7 @@ class HungReadTest(SlowDiskTest):
         for connection in self.hang("LRANGE list 0 -1", "HGET hash f1"):
             ask(self.node.port, f"CLIENT KILL {HOST}:{connection.getsockname()[1]}")
             connection.close()
-        self.assertEqual(self.pending(), 2)
+        until(lambda: self.pending() == 2)
         self.disk.release()
         until(lambda: self.pending() == 0)
         self.assertEqual(len(self.client.lrange("list", 0, -1)), ELEMENTS)
