@@ -14,7 +14,7 @@ TaskPool::~TaskPool() {
   {
     const MutexLock lock(mutex_);
     stopping_ = true;
-    for (Worker* worker : idle_) worker->called.NotifyOne();
+    for (Worker* worker : idle_) worker->called->NotifyOne();
     while (!workers_.empty()) all_exited_.Wait(mutex_);
     last = std::move(exited_);
   }
@@ -22,13 +22,16 @@ TaskPool::~TaskPool() {
 }
 
 void TaskPool::Run(std::function<void()> task) {
-  const MutexLock lock(mutex_);
-  tasks_.push_back(std::move(task));
-  if (idle_.empty()) return StartWorker();
-  Worker* const worker = idle_.back();
-  idle_.pop_back();
-  worker->is_called = true;
-  worker->called.NotifyOne();
+  std::shared_ptr<CondVar> called;
+  {
+    const MutexLock lock(mutex_);
+    tasks_.push_back(std::move(task));
+    if (idle_.empty()) return StartWorker();
+    idle_.back()->is_called = true;
+    called = idle_.back()->called;
+    idle_.pop_back();
+  }
+  called->NotifyOne();
 }
 
 void TaskPool::StartWorker() {
@@ -48,7 +51,7 @@ bool TaskPool::AwaitTask(Worker* worker) {
   for (bool in_time = true; tasks_.empty();) {
     if (stopping_ || !in_time) return false;
     idle_.push_back(worker);
-    in_time = worker->called.WaitUntil(mutex_, deadline);
+    in_time = worker->called->WaitUntil(mutex_, deadline);
     if (!std::exchange(worker->is_called, false)) std::erase(idle_, worker);
   }
   return true;

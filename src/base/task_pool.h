@@ -7,6 +7,7 @@
 #include <deque>
 #include <functional>
 #include <list>
+#include <memory>
 #include <thread>
 #include <vector>
 
@@ -31,7 +32,8 @@ class TaskPool {
  private:
   struct Worker {
     std::thread thread;
-    CondVar called;
+    // Shared, because it is notified after the mutex is released, when the worker may be gone.
+    const std::shared_ptr<CondVar> called = std::make_shared<CondVar>();
     bool is_called = false;
   };
 

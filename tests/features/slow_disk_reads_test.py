@@ -263,6 +263,15 @@ class RepliesTest(SlowDiskTest):
         self.assertEqual(pipe.execute(), [value(i) for i in range(0, ELEMENTS, 10)] + [0])
         self.assertGreaterEqual(self.disk.max_in_flight, 8)
 
+    def test_a_client_returns_to_its_io_thread_when_its_reads_are_warm_again(self):
+        self.empty_caches(delay_us=200)
+        for i in range(0, ELEMENTS, 100):
+            self.assertEqual(self.client.hget("hash", f"f{i}"), value(i))
+        before = self.client.info("stats")["total_disk_reads"]
+        for _ in range(100):
+            self.assertEqual(self.client.hget("hash", "f0"), value(0))
+        self.assertLessEqual(self.client.info("stats")["total_disk_reads"] - before, 5)
+
 
 class RepliesOfAFollowerTest(RepliesTest):
     NODES = 3

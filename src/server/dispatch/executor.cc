@@ -112,7 +112,7 @@ Executor::Outcome Executor::Run(const engine::View& view, const QueuedRead& read
   Status status;
   slice_.Reset();
   std::optional<ReadResults> results;
-  if (const std::shared_ptr<ReadJob> job = std::exchange(read.session->job, nullptr)) {
+  if (const std::shared_ptr<ReadJob> job = ReadJobs::Take(read.session)) {
     results = job->TakeResults();
     complete = !job->needs_stream();
     if (results && read.track) tracking_->OnMissedEvents();
@@ -127,7 +127,7 @@ Executor::Outcome Executor::Run(const engine::View& view, const QueuedRead& read
     EndTrace(read, *results);
     out->append(results->replies);
   } else if (complete) {
-    cold = !FromMemory(read.cold_starts,
+    cold = jobs_.ExpectsDisk(read) || !FromMemory(read.cold_starts,
                        [&] { complete = RunHandler(view, read, args, out, &status); });
   }
   ReadResults trace;

@@ -10,6 +10,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
 #include "commands/core/read_ahead.h"
+#include "engine/reads/disk_wait.h"
 #include "machine/evict/node_state.h"
 #include "machine/evict/usage_table.h"
 #include "machine/presence/status.h"
@@ -59,10 +60,12 @@ ReadJob::ReadJob(Input input, replica::Replica* replica, const Clock* clock)
 
 void ReadJob::Run() {
   const int64_t start_ns = clock_->BootNs();
+  const uint64_t slow_reads = engine::SlowReadsOfThread();
   results_.emplace().holds = WatchesHold();
   if (results_->holds) RunReads();
   // A script that was killed or has timed out must not start again.
   if (input_.only_loads && !(watch_ && watch_->has_stopped_one())) results_.reset();
+  waited_ = engine::SlowReadsOfThread() != slow_reads;
   ran_ns_ = clock_->BootNs() - start_ns;
   if (watch_) watch_->Leave();
   input_.view.reset();

@@ -85,6 +85,7 @@ class ReadJob {
   bool done() const { return done_.load(std::memory_order_acquire); }
   // Once it is done. Without results, the I/O thread must stream the reply or run the read again.
   bool needs_stream() const { return found_large_ && !input_.only_loads; }
+  bool waited() const { return waited_; }  // for the disk
   int64_t ran_ns() const { return ran_ns_; }
   std::optional<ReadResults> TakeResults() { return std::move(results_); }
 
@@ -101,6 +102,7 @@ class ReadJob {
   std::optional<replica::ReadScripts::Watch> watch_;
   std::optional<ReadResults> results_;
   bool found_large_ = false;
+  bool waited_ = false;
   int64_t ran_ns_ = 0;
   std::atomic<bool> done_{false};
 };

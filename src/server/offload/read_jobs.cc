@@ -42,6 +42,17 @@ void ReadJobs::StartCold(const QueuedRead& read, commands::Args args, bool count
   Start(read.session, std::move(input));
 }
 
+void ReadJobs::Score(Session* session) {
+  uint8_t& score = session->cold_score;
+  score = session->job->waited() ? std::min<uint8_t>(score + 1, kMaxScore) : score / 2;
+}
+
+bool ReadJobs::MaySkipAttempt(const QueuedRead& read) const {
+  return read.cold_starts == 0 && !read.loaded_ahead &&
+         !IsScriptOrTransaction(*read.command->spec) && !NeedsLoopView(read, *limits_) &&
+         server_->disk_readers().may_load_ahead();
+}
+
 void ReadJobs::LoadAhead(QueuedRead* read, commands::Args args) {
   Session* session = read->session;
   if (session->job == nullptr || !session->job->is_cold() || read->loaded_ahead ||

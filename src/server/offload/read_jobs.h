@@ -11,6 +11,7 @@
 #include "server/offload/disk_task.h"
 #include "server/offload/read_job.h"
 #include "server/session/queued_read.h"
+#include "server/session/session.h"
 
 namespace metastore::server {
 
@@ -32,12 +33,28 @@ class ReadJobs {
   // Both set Session::job. The read must be parked until that is done, and then run again.
   void StartSlow(const QueuedRead& read, commands::Args args, ReadJob::SlowScript script);
   void StartCold(const QueuedRead& read, commands::Args args, bool counts_uses);
+  // Takes the session's finished job, if it has one.
+  static std::shared_ptr<ReadJob> Take(Session* session) {
+    if (session->job != nullptr) Score(session);
+    return std::exchange(session->job, nullptr);
+  }
+  // Whether the client's last reads needed the disk so often that this one should start as a job.
+  // An attempt that fails costs a second lookup and an exception.
+  bool ExpectsDisk(const QueuedRead& read) const {
+    return read.session->cold_score >= kColdScore && MaySkipAttempt(read);
+  }
   // For a read that is being parked. If a cold read holds it up, its data is loaded meanwhile.
   void LoadAhead(QueuedRead* read, commands::Args args);
 
   const DiskThreads& threads() const { return threads_; }
 
  private:
+  // A job that waited for the disk adds one to the score, up to kMaxScore; any other halves it.
+  static constexpr uint8_t kColdScore = 4;
+  static constexpr uint8_t kMaxScore = 8;
+
+  static void Score(Session* session);
+  bool MaySkipAttempt(const QueuedRead& read) const;
   ReadJob::Input MakeInput(const QueuedRead& read, commands::Args args) const;
   void Start(Session* session, ReadJob::Input input);
 
