@@ -249,7 +249,7 @@ class Replica {
   virtual const PresenceStatus* presence() const = 0;
   virtual evict::NodeState& eviction() = 0;
   virtual ScriptSupervisor* scripts() = 0;
-  virtual PeerCalls* peer_calls() { return nullptr; }
+  virtual PeerCalls* peer_calls() = 0;
   virtual const jobs::Board& job_board() const = 0;
 
  private:

@@ -94,6 +94,7 @@ class FakeReplica : public replica::Replica, private replica::BackupControl {
   const replica::PresenceStatus* presence() const override;
   evict::NodeState& eviction() override { return eviction_; }
   replica::ScriptSupervisor* scripts() override { return nullptr; }
+  replica::PeerCalls* peer_calls() override { return nullptr; }
   const replica::jobs::Board& job_board() const override { return job_board_; }
 
  private:

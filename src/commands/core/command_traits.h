@@ -23,6 +23,7 @@ enum class Trait : uint8_t {
   // Permissions.
   kLogsIn,
   kDebugs,          // needs enable-debug-command; scripts get only its fixed replies
+  kReachesData,     // reveals or changes data although its handler is local
   kMovesLeader,     // acts on the cluster although its handler is local
   kInternalToHttp,  // HTTP sends it for its clients, which need no permission for it
   kImportsKeys,     // a container whose subcommands write keys that their arguments do not name

@@ -147,10 +147,11 @@ bool IsRemoteSecret(Args args, size_t i) {
 }
 
 constexpr CommandSpec ReplicaOfRow(Signature signature, std::string_view since) {
-  return LocalSpec(
-      signature, -3, kAdmin | kStale | kNoAsyncLoading | kRunsAlone, 0, ReplicaOf, "server", since,
-      "O(1)",
-      "Makes the cluster replicate from a Redis server; NO ONE stops that and allows writes.");
+  return LocalSpec(signature, -3, kAdmin | kStale | kNoAsyncLoading | kRunsAlone, 0, ReplicaOf,
+                   "server", since, "O(1)",
+                   "Makes the cluster replicate from a Redis server; NO ONE stops that and allows "
+                   "writes.")
+      .With(Trait::kReachesData);
 }
 
 constexpr CommandSpec MigrateRow() {
@@ -163,7 +164,7 @@ constexpr CommandSpec MigrateRow() {
   spec.key_specs[0] = {spec.keys, KeyAccess::kRW, kKeyAccess | kKeyDelete};
   spec.key_specs[1] = KeysBehind("KEYS", -2, -1, 0, KeyAccess::kRW, kKeyAccess | kKeyDelete);
   spec.find_keys = MigrateKeys;
-  return spec;
+  return spec.With(Trait::kReachesData);
 }
 
 constexpr CommandSpec kTable[] = {

@@ -608,7 +608,8 @@ constexpr CommandSpec kTable[] = {
         .InScripts(ScriptTime)
         .Tips("nondeterministic_output"),
     LocalSpec("monitor", 1, kAdmin | kNoscript | kAnyTime | kAfterReplies, 0, Monitor, kGroup,
-              "1.0.0", "O(1) for each command.", "Streams every command that this node receives."),
+              "1.0.0", "O(1) for each command.", "Streams every command that this node receives.")
+        .With(Trait::kReachesData),
     LocalSpec("role", 1, kAdminFast, kAclAdmin | kAclDangerous, Role, kGroup, "2.8.12", "O(1)",
               "Reports whether this node is the leader, and lists its peers."),
     LocalSpec("lastsave", 1, kAnyTime | kFast, kAclAdmin | kAclDangerous, LastSave, kGroup, "1.0.0",

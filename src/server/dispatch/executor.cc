@@ -127,8 +127,9 @@ Executor::Outcome Executor::Run(const engine::View& view, const QueuedRead& read
     EndTrace(read, *results);
     out->append(results->replies);
   } else if (complete) {
-    cold = jobs_.ExpectsDisk(read) || !FromMemory(read.cold_starts,
-                       [&] { complete = RunHandler(view, read, args, out, &status); });
+    cold = jobs_.ExpectsDisk(read) || !FromMemory(read.cold_starts, [&] {
+             complete = RunHandler(view, read, args, out, &status);
+           });
   }
   ReadResults trace;
   TakeTrace(view, &trace);

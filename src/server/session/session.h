@@ -81,7 +81,7 @@ class Session {
   bool logged_in_early = false;
   // The first parked read, while it runs on another thread, which shares it.
   std::shared_ptr<ReadJob> job;
-  uint8_t cold_score = 0;  // see ReadJobs::ExpectsDisk
+  uint8_t cold_score = 0;    // see ReadJobs::ExpectsDisk
   uint16_t loads_ahead = 0;  // started since that job
   // Who it is; null: `default`, without having logged in.
   std::shared_ptr<const commands::User> user;
