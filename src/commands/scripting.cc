@@ -19,6 +19,8 @@
 #include "engine/core/metered_view.h"
 #include "engine/core/save_point.h"
 #include "engine/reads/disk_wait.h"
+#include "script/bounded_script.h"
+#include "script/pinned_program.h"
 #include "types/string.h"
 
 namespace metastore::commands {
@@ -82,6 +84,11 @@ uint64_t WeightOf(const CommandSpec& spec, Args args) {
   return walks ? kKeyspaceWalkWeight : kCallWeight;
 }
 
+// The brief reads are left out because of RANDOMKEY, which may walk over all keys.
+bool IsQuick(const CommandSpec& spec) {
+  return (spec.flags & kFast) != 0 || (spec.Has(Trait::kBrief) && (spec.flags & kWrite) != 0);
+}
+
 }  // namespace
 
 bool DeclaresNoWrites(std::string_view source) {
@@ -93,6 +100,31 @@ bool DeclaresNoWrites(std::string_view source) {
                                      std::string_view("no-writes")) > 0;
          });
 }
+
+struct Scripting::Compiled {
+  // `steps` are those of making the image from `code`.
+  void SetImage(std::string made, std::string_view code, uint64_t steps) {
+    image = std::move(made);
+    if (image.size() < script::PinnedProgram::kMinImageBytes) return;
+    text = code;
+    runs_before_pinning = script::PinnedProgram::RunsBeforePinning(image.size(), steps);
+  }
+  uint64_t bytes() const {
+    return source.size() + text.size() +
+           (pinned ? script::PinnedProgram::BytesFor(pinned->image_bytes()) : image.size());
+  }
+
+  script::ProgramKind kind = script::ProgramKind::kScript;
+  std::string name;    // of a script: its SHA-1
+  std::string image;   // for the shared Vm, until the program is pinned
+  std::string source;  // only if EVAL_RO has run it
+  Flags flags;
+  bool was_kept = false;             // of a script
+  bool is_bounded = false;           // and calls only quick commands
+  std::string text;                  // what pinning compiles
+  uint64_t runs_before_pinning = 0;  // 0: it will not be pinned, or has been
+  std::unique_ptr<script::PinnedProgram> pinned;
+};
 
 // redis.call: runs commands on the transaction of an entry, or on the view of a read.
 class Scripting::Caller final : public Host {
@@ -311,25 +343,42 @@ class Scripting::Caller final : public Host {
 };
 
 void Scripting::SetMachineVersion(uint8_t version) {
-  const script::Dialect dialect =
-      version >= engine::kCurrentRedis ? script::Dialect::kRedis8 : script::Dialect::kRedis7;
+  const script::Dialect dialect = version >= engine::kBoundedWork
+                                      ? script::Dialect::kRedis8Uncollected
+                                  : version >= engine::kCurrentRedis ? script::Dialect::kRedis8
+                                                                     : script::Dialect::kRedis7;
   if (std::exchange(dialect_, dialect) == dialect) return;
   // The math functions change at the same version, and an image holds constants folded with them.
   compiled_.Clear();
   vm_.reset();
 }
 
-Scripting::CompiledRef Scripting::Kept(const std::string& key) {
+Scripting::CompiledRef Scripting::Kept(const std::string& key) const {
   return std::static_pointer_cast<Compiled>(compiled_.Find(key));
 }
 
 Scripting::CompiledRef Scripting::Keep(const std::string& key, CompiledRef compiled) {
-  compiled_.Keep(key, compiled, compiled->image.size() + compiled->source.size());
+  compiled_.Keep(key, compiled, compiled->bytes());
   return compiled;
 }
 
+Scripting::CompiledRef Scripting::KeptToRun(const std::string& key) {
+  CompiledRef kept = Kept(key);
+  if (kept == nullptr || kept->runs_before_pinning == 0 || --kept->runs_before_pinning > 0) {
+    return kept;
+  }
+  const std::string text = std::exchange(kept->text, {});
+  // One program must not displace all others.
+  if (script::PinnedProgram::BytesFor(kept->image.size()) <=
+      script::CompiledCache::Capacity() / 2) {
+    kept->pinned = script::PinnedProgram::Make(dialect_, kept->kind, text);
+  }
+  if (kept->pinned != nullptr) std::string().swap(kept->image);
+  return Keep(key, kept);
+}
+
 Result<Scripting::CompiledRef> Scripting::Compile(const types::ScriptId& id,
-                                                  std::string_view source) {
+                                                  std::string_view source, bool keeps) {
   Compiled compiled;
   if (source.starts_with("#!")) {
     const std::optional<Shebang> shebang = TakeShebang(source);
@@ -357,8 +406,31 @@ Result<Scripting::CompiledRef> Scripting::Compile(const types::ScriptId& id,
   Result<std::string> image = vm().Compile(source);
   if (!image.ok()) return image.status();
   compiled.name = types::ToHex(id);
-  compiled.image = std::move(*image);
-  return Keep(std::string(id.data(), id.size()), std::make_shared<Compiled>(std::move(compiled)));
+  compiled.SetImage(std::move(*image), source, vm().steps());
+  CompiledRef made = std::make_shared<Compiled>(std::move(compiled));
+  if (keeps) KeepScript(id, source, made);
+  return made;
+}
+
+void Scripting::KeepScript(const types::ScriptId& id, std::string_view source,
+                           const CompiledRef& compiled) {
+  if (source.size() <= script::kMaxBoundedScriptBytes) {
+    const auto names = script::CommandsOfBoundedScript(vm().Bytecode());
+    compiled->is_bounded = names && std::ranges::all_of(*names, [this](const std::string& name) {
+                             const CommandSpec* spec = find_command_(name);
+                             return spec != nullptr && IsQuick(*spec);
+                           });
+  }
+  compiled->was_kept = true;
+  Keep(std::string(id.data(), id.size()), compiled);
+}
+
+bool Scripting::IsBounded(const CommandSpec& spec, Args args) const {
+  if (args.size() < 2 || spec.Has(Trait::kScriptByName)) return false;
+  const std::optional<types::ScriptId> id =
+      spec.Has(Trait::kScriptBySha) ? types::ParseScriptId(args[1]) : types::ScriptIdOf(args[1]);
+  const CompiledRef kept = id ? Kept(std::string(id->data(), id->size())) : nullptr;
+  return kept != nullptr && kept->is_bounded;
 }
 
 Status Scripting::Check(const types::ScriptId& id, std::string_view source) {
@@ -367,12 +439,12 @@ Status Scripting::Check(const types::ScriptId& id, std::string_view source) {
 }
 
 Result<Scripting::CompiledRef> Scripting::Find(const engine::View& view, const types::ScriptId& id,
-                                               const std::string_view* source) {
-  if (CompiledRef kept = Kept(std::string(id.data(), id.size()))) return kept;
-  if (source != nullptr) return Compile(id, *source);
+                                               const std::string_view* source, bool keeps) {
+  if (CompiledRef kept = KeptToRun(std::string(id.data(), id.size()))) return kept;
+  if (source != nullptr) return Compile(id, *source, keeps);
   const std::optional<std::string> stored = types::ScriptSource(view, id);
   if (!stored) return Error("NOSCRIPT No matching script. Please use EVAL.");
-  return Compile(id, *stored);
+  return Compile(id, *stored, keeps);
 }
 
 std::shared_ptr<const std::string> Scripting::ReadOnlySource(const types::ScriptId& id) {
@@ -383,18 +455,24 @@ std::shared_ptr<const std::string> Scripting::ReadOnlySource(const types::Script
 
 Result<script::End> Scripting::Run(const Compiled& compiled, const script::Call& call,
                                    Caller* caller, ScriptWatcher* watcher, resp::Writer& reply) {
-  if (watcher == nullptr) return vm().Run(compiled.image, call, limits_, caller, reply);
+  script::PinnedProgram* const pinned = compiled.pinned.get();
+  const auto run = [&] {
+    return pinned != nullptr ? pinned->Run(call, limits_, caller, reply)
+                             : vm().Run(compiled.image, call, limits_, caller, reply);
+  };
+  if (watcher == nullptr) return run();
   caller->set_watcher(watcher);
   watcher->Begin(call.name, call.is_function);
   if (!watcher->MayContinue({})) return watcher->End({}, {});
   script::End end = script::End::kStopped;
   try {
-    end = vm().Run(compiled.image, call, limits_, caller, reply);
+    end = run();
   } catch (const MemoryBudget::Exceeded&) {
     // The budget remains exceeded, so the command fails unless the watcher decides otherwise.
   }
-  const std::string limit_error = MemoryBudget::CurrentIsExceeded() ? "" : vm().LimitError();
-  RETURN_IF_ERROR(watcher->End(caller->Progress(vm().steps()), limit_error));
+  const script::Vm& used = pinned != nullptr ? pinned->vm() : vm();
+  const std::string limit_error = MemoryBudget::CurrentIsExceeded() ? "" : used.LimitError();
+  RETURN_IF_ERROR(watcher->End(caller->Progress(used.steps()), limit_error));
   return end;
 }
 
@@ -417,9 +495,16 @@ Status Scripting::Eval(WriteContext& ctx, const types::ScriptId& id, const std::
   if (source == nullptr && !types::ScriptExists(ctx.txn(), id)) {
     return Error("NOSCRIPT No matching script. Please use EVAL.");
   }
-  const Result<CompiledRef> compiled = Find(ctx.txn(), id, source);
+  // Some clients write their arguments into the text, so a script is cached from its second run on.
+  // The golden logs of older versions record the reads that follow from caching it at once.
+  const bool keeps = source == nullptr || ctx.txn().machine_version() < engine::kBoundedWork;
+  const Result<CompiledRef> compiled = Find(ctx.txn(), id, source, keeps);
   if (!compiled.ok()) return compiled.status();
-  if (source != nullptr) types::StoreEvaluatedScript(ctx.txn(), id, *source, &oldest_script_);
+  if (source != nullptr && !types::ScriptExists(ctx.txn(), id)) {
+    types::StoreEvaluatedScript(ctx.txn(), id, *source, &oldest_script_);
+  } else if (source != nullptr && !(*compiled)->was_kept) {
+    KeepScript(id, *source, *compiled);
+  }
   RETURN_IF_ERROR(CheckMaxmemory(ctx.txn(), (*compiled)->flags));
   RunInLog(ctx, **compiled,
            {.name = (*compiled)->name,
@@ -495,14 +580,16 @@ Result<Scripting::CompiledRef> Scripting::FindLibrary(const engine::View& view,
                                                       const types::FunctionPlace& place) {
   // No script's key is of this length.
   const std::string key = "library " + place.library + " " + std::to_string(place.version);
-  if (CompiledRef kept = Kept(key)) return kept;
+  if (CompiledRef kept = KeptToRun(key)) return kept;
   const std::optional<types::Library> library = types::FindLibrary(view, place.library);
   CHECK_MSG(library.has_value(), "a function without its library");
   std::vector<script::Function> functions;
-  Result<std::string> image = vm().Load(TakeShebang(library->code)->rest, &functions);
+  const std::string_view code = TakeShebang(library->code)->rest;
+  Result<std::string> image = vm().Load(code, &functions);
   if (!image.ok()) return image.status();
   Compiled compiled;
-  compiled.image = std::move(*image);
+  compiled.kind = script::ProgramKind::kLibrary;
+  compiled.SetImage(std::move(*image), code, vm().steps());
   return Keep(key, std::make_shared<Compiled>(std::move(compiled)));
 }
 

@@ -54,6 +54,10 @@ class Scripting {
   // The source of a script that is known to this thread because EVAL_RO has run it; null if none.
   std::shared_ptr<const std::string> ReadOnlySource(const types::ScriptId& id);
 
+  // Whether this EVAL, EVALSHA or FCALL is known not to run away (script/bounded_script.h). The
+  // answer depends on the cache, so no result may depend on it.
+  bool IsBounded(const CommandSpec& spec, Args args) const;
+
   // Compiles the script; the error says why it is none.
   Status Check(const types::ScriptId& id, std::string_view source);
 
@@ -63,7 +67,7 @@ class Scripting {
 
   // Runs the code of a library, to learn its functions. The name is not checked against others.
   Result<types::Library> LoadLibrary(std::string_view code);
-  // Of the last script or library.
+  // Of the last script or library that was not pinned.
   uint64_t steps() const { return vm_ == nullptr ? 0 : vm_->steps(); }
 
  private:
@@ -72,23 +76,23 @@ class Scripting {
     bool no_writes = false;
     bool allow_oom = false;
   };
-  struct Compiled {
-    std::string name;  // of a script: its SHA-1
-    std::string image;
-    std::string source;  // only if EVAL_RO has run it
-    Flags flags;
-  };
+  struct Compiled;
   // Another thread may evict it from the cache while it runs.
   using CompiledRef = std::shared_ptr<Compiled>;
   class Caller;
 
-  Result<CompiledRef> Compile(const types::ScriptId& id, std::string_view source);
+  Result<CompiledRef> Compile(const types::ScriptId& id, std::string_view source,
+                              bool keeps = true);
+  // Caches the script that the Vm has just compiled.
+  void KeepScript(const types::ScriptId& id, std::string_view source, const CompiledRef& compiled);
   // Finds the compiled script, or compiles it. kReply: NOSCRIPT, or why it cannot be.
   Result<CompiledRef> Find(const engine::View& view, const types::ScriptId& id,
-                           const std::string_view* source);
+                           const std::string_view* source, bool keeps = true);
   Result<CompiledRef> FindLibrary(const engine::View& view, const types::FunctionPlace& place);
   CompiledRef Keep(const std::string& key, CompiledRef compiled);
-  CompiledRef Kept(const std::string& key);
+  CompiledRef Kept(const std::string& key) const;
+  // Kept, for a run. It pins a large program that is run often (script/pinned_program.h).
+  CompiledRef KeptToRun(const std::string& key);
   script::Vm& vm() {
     if (vm_ == nullptr) vm_ = std::make_unique<script::Vm>(dialect_);
     return *vm_;
@@ -108,7 +112,7 @@ class Scripting {
   ScriptWatcher* write_watcher_ = nullptr;
   ScriptWatcher* read_watcher_ = nullptr;
   std::unique_ptr<script::Vm> vm_;  // made with the first script: it takes many addresses
-  script::CompiledCache compiled_;
+  mutable script::CompiledCache compiled_;
   // Scripts of the log never become older than this, whatever state a snapshot brings.
   uint64_t oldest_script_ = 0;
 };

@@ -106,6 +106,7 @@ void StateMachine::Reload() {
   }
   for (Feature* feature : features_) feature->Load();
   gate_.dropped().Load(txn);
+  types::ForgetScriptOrder(engine_->txn());
   engine_->txn().events().PublishMachineVersion(settings_.machine_version);
   scripting_.trace().Attach(&engine_->txn().events(), clock_);
   std::string record;

@@ -138,15 +138,19 @@ bool Arena::PassCheckpoint() {
 
 std::string Arena::Image() const { return std::string(base_, head().top); }
 
-void Arena::Shrink() {
-  if (touched_ > kKeptBytes) {
-    space_.Shrink(kKeptBytes, touched_);
-    touched_ = kKeptBytes;
+void Arena::Shrink() { ShrinkTo(kKeptBytes); }
+
+void Arena::ShrinkTo(uint64_t kept_bytes) {
+  if (touched_ > kept_bytes) {
+    space_.Shrink(kept_bytes, touched_);
+    touched_ = kept_bytes;
   }
 }
 
 void Arena::Restore(std::string_view image) {
-  Shrink();
+  // Pages that the image is about to fill again are kept.
+  constexpr uint64_t kMegabyte = 1 << 20;
+  ShrinkTo(std::max(kKeptBytes, (image.size() / kMegabyte + 1) * kMegabyte));
   // The state must be whole even if the budget is exceeded; the read fails when it ends.
   if (image.size() > touched_) HeapLoan::Cover(this, image.size());
   Touch(image.size());

@@ -77,6 +77,9 @@ class Arena {
   void Restore(std::string_view image);
   // Returns all but a few megabytes to the system. The state is unusable until Restore.
   void Shrink();
+  // Returns what lies beyond `kept_bytes`, a multiple of 1 MB.
+  void ShrinkTo(uint64_t kept_bytes);
+  char* base() const { return base_; }
 
  protected:
   // Called by Charge every few thousand steps. False ends the script.

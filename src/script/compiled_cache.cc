@@ -24,6 +24,12 @@ void CompiledCache::SetCapacity(uint64_t bytes) {
   all.capacity_bytes = bytes;
 }
 
+uint64_t CompiledCache::Capacity() {
+  Registry& all = registry();
+  const MutexLock lock(all.mutex);
+  return all.capacity_bytes;
+}
+
 uint64_t CompiledCache::TotalBytes() {
   Registry& all = registry();
   const MutexLock lock(all.mutex);

@@ -22,6 +22,7 @@ class CompiledCache {
  public:
   // Of all caches together. Any thread.
   static void SetCapacity(uint64_t bytes);
+  static uint64_t Capacity();
   static uint64_t TotalBytes();
 
   CompiledCache();

@@ -23,6 +23,10 @@ class HeapLoan {
   static bool Cover(Arena* arena, uint64_t bytes) {
     return current_ == nullptr || bytes <= current_->covered_bytes_ || current_->Grow(arena, bytes);
   }
+  // For an arena whose owner returns the heap itself. It need not outlive the loan.
+  static void Forget(const Arena* arena) {
+    if (current_ != nullptr && current_->arena_ == arena) current_->arena_ = nullptr;
+  }
 
  private:
   // Small scripts run even while other reads hold the whole budget.

@@ -34,7 +34,9 @@ struct Interface {
   // Whether `load` may hold this much text outside of the arena.
   static bool MayGather(lua_State* lua, size_t bytes);
   // Compiles the text and pushes the function; false: the error.
-  static bool CompileText(lua_State* lua, std::string_view text, const char* chunk);
+  // Without `stops_collector`, the caller must know that no collection can begin meanwhile.
+  static bool CompileText(lua_State* lua, std::string_view text, const char* chunk,
+                          bool stops_collector = true);
 
  private:
   // Functions of `redis`.

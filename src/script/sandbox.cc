@@ -168,7 +168,8 @@ int StepClock(lua_State* lua) {
 
 }  // namespace
 
-bool Interface::CompileText(lua_State* lua, std::string_view text, const char* chunk) {
+bool Interface::CompileText(lua_State* lua, std::string_view text, const char* chunk,
+                            bool stops_collector) {
   // Bytes that Lua has compiled earlier are not checked by it, and could do anything.
   if (text.starts_with(LUA_SIGNATURE[0])) {
     lua_pushliteral(lua, "bytecode is not allowed");
@@ -181,9 +182,9 @@ bool Interface::CompileText(lua_State* lua, std::string_view text, const char* c
   // The name, too, is gone through for each error.
   Arena::Holding(lua).NoteText(text.size() + std::strlen(chunk));
   // What the compiler holds is not always where the collector sees it (CVE-2025-49844).
-  lua_gc(lua, LUA_GCSTOP, 0);
+  if (stops_collector) lua_gc(lua, LUA_GCSTOP, 0);
   const int failed = luaL_loadbuffer(lua, text.data(), text.size(), chunk);
-  lua_gc(lua, LUA_GCRESTART, 0);
+  if (stops_collector) lua_gc(lua, LUA_GCRESTART, 0);
   return failed == 0;
 }
 

@@ -20,6 +20,8 @@ constexpr int kStepsPerCount = 1000;
 // what a short script leaves is gone with the next image.
 constexpr int kFirstPause = 5000;
 constexpr int kLaterPause = 200;
+// Compiling this much text allocates far less than the megabyte that the first pause allows.
+constexpr size_t kMaxUncollectedBytes = 1024;
 
 constexpr const char* kScriptChunk = "@user_script";
 constexpr const char* kLibraryChunk = "@user_function";
@@ -48,9 +50,9 @@ void CallExplained(lua_State* lua, lua_CFunction function) {
 }
 
 // Pushes what compiling has made, and forgets it where it is run but once.
-int CompileChunk(lua_State* lua, const char* chunk) {
+int CompileChunk(lua_State* lua, const char* chunk, bool stops_collector = true) {
   const auto& text = *static_cast<const std::string_view*>(lua_touserdata(lua, 1));
-  if (!Interface::CompileText(lua, text, chunk)) return lua_error(lua);
+  if (!Interface::CompileText(lua, text, chunk, stops_collector)) return lua_error(lua);
   lua_rawseti(lua, LUA_REGISTRYINDEX, kScriptPlace);
   return 0;
 }
@@ -183,10 +185,16 @@ void Vm::Prepare() {
   library_base_ = make(true);
   Restore(nothing);
   script_base_ = make(false);
+  if (dialect_ != Dialect::kRedis8Uncollected) return;
+  const auto settle = [](lua_State* lua) {
+    Settle(lua);
+    return 0;
+  };
+  CHECK_EQ(lua_cpcall(lua_, settle, nullptr), 0);
+  script_base_ = Image();
 }
 
-void Vm::Begin(std::string_view image, const Limits& limits) {
-  Restore(image);
+void Vm::Begin(const Limits& limits) {
   Arena::Begin(limits);
   protocol_ = 2;
   stop_reason_.clear();
@@ -237,13 +245,20 @@ std::string Vm::TakeError(std::string_view name) {
 
 Result<std::string> Vm::Compile(std::string_view source) {
   if (lua_ == nullptr) Prepare();
-  Begin(script_base_, Limits());
+  Restore(script_base_);
+  Begin(Limits());
   const auto compile = [](lua_State* lua) {
     CompileChunk(lua, kScriptChunk);
     Settle(lua);
     return 0;
   };
-  const int failed = lua_cpcall(lua_, compile, &source);
+  // The pause of the settled base goes on into the run.
+  const auto compile_short = [](lua_State* lua) {
+    return CompileChunk(lua, kScriptChunk, /*stops_collector=*/false);
+  };
+  const bool is_short =
+      dialect_ == Dialect::kRedis8Uncollected && source.size() <= kMaxUncollectedBytes;
+  const int failed = lua_cpcall(lua_, is_short ? +compile_short : +compile, &source);
   if (stopped()) return Status(Code::kReply, WhyStopped());
   if (failed != 0) {
     return Status(Code::kReply, "ERR Error compiling script (new function): " + TakeError(""));
@@ -251,9 +266,22 @@ Result<std::string> Vm::Compile(std::string_view source) {
   return Image();
 }
 
+std::string Vm::Bytecode() {
+  std::string bytecode;
+  const auto append = [](lua_State* /*lua*/, const void* bytes, size_t size, void* out) {
+    static_cast<std::string*>(out)->append(static_cast<const char*>(bytes), size);
+    return 0;
+  };
+  lua_rawgeti(lua_, LUA_REGISTRYINDEX, kScriptPlace);
+  CHECK_EQ(lua_dump(lua_, append, &bytecode), 0);
+  lua_pop(lua_, 1);
+  return bytecode;
+}
+
 Result<std::string> Vm::Load(std::string_view source, std::vector<Function>* functions) {
   if (lua_ == nullptr) Prepare();
-  Begin(library_base_, Limits());
+  Restore(library_base_);
+  Begin(Limits());
   functions->clear();
   const auto compile = [](lua_State* lua) { return CompileChunk(lua, kLibraryChunk); };
   const auto run = [](lua_State* lua) {
@@ -285,7 +313,12 @@ Result<std::string> Vm::Load(std::string_view source, std::vector<Function>* fun
 
 End Vm::Run(std::string_view image, const Call& call, const Limits& limits, Host* host,
             resp::Writer& reply) {
-  Begin(image, limits);
+  Restore(image);
+  return RunRestored(call, limits, host, reply);
+}
+
+End Vm::RunRestored(const Call& call, const Limits& limits, Host* host, resp::Writer& reply) {
+  Begin(limits);
   host_ = host;
   call_ = &call;
   reply_ = &reply;

@@ -75,6 +75,8 @@ enum class End : uint8_t {
 enum class Dialect : uint8_t {
   kRedis7,
   kRedis8,  // adds os.clock
+  // The globals of kRedis8. Compiling a short script collects no garbage.
+  kRedis8Uncollected,
 };
 
 // os.clock counts steps, since replicas have no common clock.
@@ -94,6 +96,8 @@ class Vm final : private Arena {
   // Compiles a script without its shebang line; kReply: Redis's error. Images are good for this Vm
   // alone.
   Result<std::string> Compile(std::string_view source);
+  // Of the script that Compile has just accepted, as lua_dump writes it.
+  std::string Bytecode();
   // Runs a library, which registers its functions.
   Result<std::string> Load(std::string_view source, std::vector<Function>* functions);
 
@@ -107,10 +111,13 @@ class Vm final : private Arena {
 
  private:
   friend struct Interface;  // what Lua calls
+  friend class PinnedProgram;
 
   bool MayContinue() override { return host_ == nullptr || host_->MayContinue(steps()); }
   void Prepare();
-  void Begin(std::string_view image, const Limits& limits);
+  void Begin(const Limits& limits);
+  // Run, for an arena that holds the image already.
+  End RunRestored(const Call& call, const Limits& limits, Host* host, resp::Writer& reply);
   // The error that stands on the stack, as Redis words it. `name`: of what has run.
   std::string TakeError(std::string_view name);
   std::string WhyStopped() const;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <deque>
 #include <memory>
 #include <utility>
 
@@ -117,22 +118,70 @@ std::optional<FunctionPlace> DecodeFunction(std::string_view value) {
   return place;
 }
 
-// Makes room for one more that only EVAL brought, behind all others.
+void DeleteEvaluatedScript(engine::Txn& txn, const ScriptId& id, std::string_view order_key) {
+  txn.Delete(Family::kSystem, KeyOf(engine::kScriptPrefix, id));
+  txn.Delete(Family::kSystem, KeyOf(engine::kScriptSourcePrefix, id));
+  txn.Delete(Family::kSystem, order_key);
+}
+
+ScriptId DecodeScriptId(std::string_view bytes) {
+  ScriptId id;
+  CHECK_EQ(bytes.size(), id.size());
+  std::memcpy(id.data(), bytes.data(), id.size());
+  return id;
+}
+
+// A copy of the rows under kScriptOrderPrefix, from state machine 10 on. Nodes read it at different
+// times, so that read is charged neither steps nor memory.
+struct ScriptOrder {
+  struct Place {
+    uint64_t order;
+    ScriptId id;
+  };
+  std::optional<std::deque<Place>> places;  // oldest first; none: not read yet
+};
+
+// The caller changes the copy together with the rows. A rollback discards it.
+ScriptOrder& ScriptOrderToChange(engine::Txn& txn) {
+  auto& cached = txn.Attached<ScriptOrder>();
+  txn.OnRollback([&cached] { cached.places.reset(); });
+  return cached;
+}
+
+std::deque<ScriptOrder::Place> ReadScriptOrder(const engine::Txn& txn, uint64_t oldest) {
+  const engine::Txn::Uncounted uncounted(txn);
+  const std::string_view prefix = engine::kScriptOrderPrefix;
+  std::deque<ScriptOrder::Place> places;
+  auto it = txn.NewIterator(Family::kSystem, prefix, engine::PrefixEnd(prefix));
+  for (it->Seek(OrderKey(oldest)); it->Valid(); it->Next()) {
+    places.push_back({ReadBig64(it->key().data() + prefix.size()), DecodeScriptId(it->value())});
+  }
+  return places;
+}
+
+// Deletes the oldest scripts to make space for `next`, whose rows the caller writes.
+void AppendToScriptOrder(engine::Txn& txn, const ScriptOrder::Place& next, uint64_t* oldest) {
+  auto& places = ScriptOrderToChange(txn).places;
+  if (!places) places = ReadScriptOrder(txn, *oldest);
+  places->push_back(next);
+  txn.OnRollback([oldest, before = *oldest] { *oldest = before; });
+  *oldest = places->front().order;
+  for (; places->size() > kMaxEvaluatedScripts; places->pop_front()) {
+    DeleteEvaluatedScript(txn, places->front().id, OrderKey(places->front().order));
+  }
+}
+
+// The same before state machine 10, which reads all rows each time and charges the command for
+// them.
 void DropOldestScripts(engine::Txn& txn, uint64_t next, uint64_t* oldest) {
   const std::vector<std::string> order =
       KeysFrom(txn, engine::kScriptOrderPrefix, OrderKey(*oldest));
-  txn.OnRollback([oldest, before = *oldest] { *oldest = before; });
   *oldest =
       order.empty() ? next : ReadBig64(order.front().data() + engine::kScriptOrderPrefix.size());
   for (size_t i = 0; i + kMaxEvaluatedScripts <= order.size(); ++i) {
     std::string bytes;
     CHECK(txn.Get(Family::kSystem, order[i], &bytes));
-    ScriptId id;
-    CHECK_EQ(bytes.size(), id.size());
-    std::memcpy(id.data(), bytes.data(), id.size());
-    txn.Delete(Family::kSystem, KeyOf(engine::kScriptPrefix, id));
-    txn.Delete(Family::kSystem, KeyOf(engine::kScriptSourcePrefix, id));
-    txn.Delete(Family::kSystem, order[i]);
+    DeleteEvaluatedScript(txn, DecodeScriptId(bytes), order[i]);
   }
 }
 
@@ -185,6 +234,9 @@ void StoreLoadedScript(engine::Txn& txn, const ScriptId& id, std::string_view so
   if (txn.Get(Family::kSystem, key, &value)) {
     const uint64_t order = ReadBig64(value.data());
     if (order == 0) return;
+    if (auto& places = ScriptOrderToChange(txn).places) {
+      std::erase_if(*places, [order](const auto& place) { return place.order == order; });
+    }
     txn.Delete(Family::kSystem, OrderKey(order));
   } else {
     txn.Put(Family::kSystem, KeyOf(engine::kScriptSourcePrefix, id), std::string(source));
@@ -196,9 +248,12 @@ void StoreLoadedScript(engine::Txn& txn, const ScriptId& id, std::string_view so
 
 void StoreEvaluatedScript(engine::Txn& txn, const ScriptId& id, std::string_view source,
                           uint64_t* oldest) {
-  if (ScriptExists(txn, id)) return;
   const uint64_t order = txn.NewVersion();
-  DropOldestScripts(txn, order, oldest);
+  if (txn.machine_version() >= engine::kBoundedWork) {
+    AppendToScriptOrder(txn, {order, id}, oldest);
+  } else {
+    DropOldestScripts(txn, order, oldest);
+  }
   txn.Put(Family::kSystem, KeyOf(engine::kScriptSourcePrefix, id), std::string(source));
   std::string value;
   PutBig64(&value, order);
@@ -206,7 +261,10 @@ void StoreEvaluatedScript(engine::Txn& txn, const ScriptId& id, std::string_view
   txn.Put(Family::kSystem, OrderKey(order), std::string(id.data(), id.size()));
 }
 
+void ForgetScriptOrder(engine::Txn& txn) { txn.Attached<ScriptOrder>().places.reset(); }
+
 void FlushScripts(engine::Txn& txn) {
+  ForgetScriptOrder(txn);
   for (std::string_view prefix :
        {engine::kScriptPrefix, engine::kScriptSourcePrefix, engine::kScriptOrderPrefix}) {
     for (const std::string& key : KeysWithPrefix(txn, prefix)) txn.Delete(Family::kSystem, key);

@@ -35,12 +35,15 @@ bool ScriptExists(const engine::View& view, const ScriptId& id);
 std::optional<std::string> ScriptSource(const engine::View& view, const ScriptId& id);
 // By SCRIPT LOAD.
 void StoreLoadedScript(engine::Txn& txn, const ScriptId& id, std::string_view source);
-// By EVAL. The search for the oldest one begins at *oldest, 0 at first, since before it lie the
-// remains of all that went lately. The caller keeps it from call to call; what is written does not
-// depend on it.
+// By EVAL, for a script that is not stored yet. The search for the oldest one begins at *oldest, 0
+// at first, to skip the tombstones of evicted scripts. The caller keeps it from call to call; what
+// is written does not depend on it.
 void StoreEvaluatedScript(engine::Txn& txn, const ScriptId& id, std::string_view source,
                           uint64_t* oldest);
 void FlushScripts(engine::Txn& txn);
+// The order of the evaluated scripts is cached beside the Txn. Call this when the stored state has
+// been replaced.
+void ForgetScriptOrder(engine::Txn& txn);
 
 struct FunctionInfo {
   std::string name;

@@ -66,6 +66,26 @@ class VmTest : public testing::Test {
   int protocol_ = 2;  // the client's
 };
 
+TEST(UncollectedVmTest, AShortScriptKeepsTheCompilersGarbageAndStillCollectsItsOwn) {
+  Vm vm(Dialect::kRedis8Uncollected);
+  MapHost host;
+  const auto run = [&](const std::string& source) {
+    std::string reply;
+    resp::Writer writer(&reply, 2);
+    vm.Run(*vm.Compile(source), {.name = "sha"}, {.memory_bytes = 8 << 20}, &host, writer);
+    return reply;
+  };
+  const auto kilobytes = [&](const std::string& code) {
+    return std::stoi(run(code + " return collectgarbage('count')").substr(1));
+  };
+  std::string functions = "local f ";
+  for (int i = 0; i < 60; ++i) functions += "f=function()end ";
+  const int uncollected = kilobytes(functions);
+  EXPECT_GT(uncollected, kilobytes(functions + std::string(1024, ' ')));
+  EXPECT_LT(uncollected, 200) << "a collection must not become due while the compiler works";
+  EXPECT_EQ(run("for i = 1, 1e6 do local t = {i} end return 1"), ":1\r\n");
+}
+
 TEST_F(VmTest, AScriptRepliesWhatItReturns) {
   EXPECT_EQ(Run("return {1, 2.9, 'a', true, false, {ok='x'}, nil, 4}"),
             "*6\r\n:1\r\n:2\r\n$1\r\na\r\n:1\r\n$-1\r\n+x\r\n");
