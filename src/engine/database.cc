@@ -120,6 +120,17 @@ rocksdb::ColumnFamilyOptions FamilyOptions(const rocksdb::Options& wide,
   return options;
 }
 
+bool HasNoRows(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family) {
+  using Properties = rocksdb::DB::Properties;
+  for (const std::string& property :
+       {Properties::kLiveSstFilesSize, Properties::kNumEntriesActiveMemTable,
+        Properties::kNumEntriesImmMemTables}) {
+    uint64_t value = 0;
+    if (!db->GetIntProperty(family, property, &value) || value != 0) return false;
+  }
+  return true;
+}
+
 // RocksDB's mandatory family holds kSystem.
 const std::string& FamilyName(Family family) {
   static const std::string names[kFamilyCount] = {"meta", "data", "index",
@@ -151,6 +162,10 @@ Result<std::unique_ptr<Database>> Database::Open(const std::string& path,
   RETURN_IF_ERROR(database->stamps_.Load(database->db(), handles));
   database->pages_.Attach(database->db(), database->family(Family::kData));
   database->dead_space_.Find(*database);
+  if (HasNoRows(database->db(), database->family(Family::kMeta))) {
+    database->records_.BeginScan(0);
+    database->records_.EndScan();
+  }
   return database;
 }
 

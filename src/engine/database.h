@@ -20,6 +20,7 @@
 #include "engine/dead_space.h"
 #include "engine/flush/flush_guard.h"
 #include "engine/flush/stamps.h"
+#include "engine/key_scan.h"
 #include "engine/multi_get.h"
 #include "engine/pages/page_store.h"
 #include "engine/record_cache.h"
@@ -85,6 +86,7 @@ class Database {
   Readers& readers() const { return *readers_; }
 
   DeadSpace& dead_space() { return dead_space_; }
+  KeyScan& key_scan() { return key_scan_; }
   Stamps& stamps() { return stamps_; }
 
   void RemoveOnClose() { remove_on_close_ = true; }
@@ -115,6 +117,7 @@ class Database {
   mutable PageStore pages_;
   const std::shared_ptr<Readers> readers_;
   DeadSpace dead_space_;
+  KeyScan key_scan_;
   FlushGuard guard_;
   Stamps stamps_;
   std::atomic<bool> remove_on_close_ = false;

@@ -16,6 +16,7 @@
 #include "base/mailbox.h"
 #include "disk/file.h"
 #include "engine/blob_files.h"
+#include "engine/commit/batch_writer.h"
 #include "engine/core/system_keys.h"
 #include "engine/database.h"
 #include "engine/generation.h"
@@ -74,10 +75,11 @@ class SnapshotView final : public View {
     if (read != nullptr) {
       if (!*read) return false;
       *value = **read;
-    } else if (database.records().Get(family, key, shared_->commit(), value)) {
-      return true;
-    } else if (!database.Get(shared_->read_options(), family, key, value)) {
-      return false;
+    } else {
+      const RecordCache::Answer answer =
+          database.records().Find(family, key, shared_->commit(), value);
+      if (answer != RecordCache::Answer::kUnknown) return answer == RecordCache::Answer::kFound;
+      if (!database.Get(shared_->read_options(), family, key, value)) return false;
     }
     database.records().Fill(family, key, *value, shared_->commit());
     return true;
@@ -102,6 +104,7 @@ class SnapshotView final : public View {
     shared_->database().pages().cache().Prefetch(ids);
   }
   void ReadAhead(std::vector<std::string_view> keys) const override {
+    shared_->database().records().FindMissing(&keys);
     prefetched_.Read(shared_->database(), shared_->read_options(), std::move(keys));
   }
   std::unique_ptr<Iterator> NewIterator(Family family, std::string_view lower,
@@ -174,7 +177,8 @@ class EngineImpl final : public Engine {
         database_options_(std::move(database_options)),
         generation_(generation),
         database_(Share(std::move(database), reaper_)),
-        txn_(database_.get()) {
+        writer_(database_.get()),
+        txn_(database_.get(), &writer_) {
     committed_time_ = next_time_ = TxnTime();
     committed_databases_ = txn_.databases();
   }
@@ -195,46 +199,40 @@ class EngineImpl final : public Engine {
   Txn& txn() override { return txn_; }
 
   bool Commit(bool may_wait) override {
-    if (txn_.empty()) return true;
+    if (txn_.empty() && staged_bytes_ == 0) return true;
+    if (!writer_.Finish(may_wait)) return false;
     {
       std::lock_guard<std::mutex> lock(mutex_);
       next_time_ = TxnTime();
       sequence_before_next_ = database_->db()->GetLatestSequenceNumber();
     }
-    batch_.Clear();
-    const uint64_t commit = commit_.load() + 1;
-    // A large commit is held twice at most: the batch does not grow by doubling, and the Txn's
-    // values are freed before the memtable copies them.
-    const bool large = may_wait && txn_.bytes() > kKeptBatchBytes;
-    if (large) batch_ = rocksdb::WriteBatch(txn_.bytes() + kKeptBatchBytes);
-    txn_.Build(&batch_, commit);
-    if (large) txn_.DropValues();
-    // Older binaries would report the stamps as damage.
-    if (txn_.machine_version() >= kBoundedWork) database_->stamps().AddTo(&batch_);
-    if (txn_.databases_changed() || !txn_.pages().empty()) {
-      // A snapshot taken after the write would not match the database map and the page cache until
-      // they are updated. Views get this one meanwhile.
-      std::lock_guard<std::mutex> lock(mutex_);
-      TakeSnapshot();
+    if (!txn_.empty()) {
+      // A snapshot taken after the write would not match the database map and the cached pages.
+      if (txn_.databases_changed() || txn_.changes_pages()) HoldViews();
+      Seal();
     }
-    if (!database_->Write(&batch_, txn_.meta_keys(), may_wait)) return false;
-    database_->stamps().OnWritten();
-    txn_.pages().Publish(commit);
-    commit_.store(commit);
+    if (!writer_.Finish(may_wait)) {
+      HoldViews();
+      return false;
+    }
+    staged_bytes_ = 0;
     std::shared_ptr<const SharedSnapshot> old;
-    {
-      std::lock_guard<std::mutex> lock(mutex_);
-      committed_databases_ = txn_.databases();
-      committed_time_ = next_time_;
-      old = std::move(snapshot_);
-    }
-    for (const TxnImpl::DeadRange& range : txn_.dead_ranges()) {
-      database_->dead_space().Add(range.family, range.from, range.to);
-    }
-    txn_.Clear();
-    if (batch_.Data().capacity() > kKeptBatchBytes) batch_ = rocksdb::WriteBatch();
+    std::lock_guard<std::mutex> lock(mutex_);
+    commit_.store(sealed_);
+    committed_databases_ = txn_.databases();
+    committed_time_ = next_time_;
+    old = std::move(snapshot_);
     return true;
   }
+
+  void Stage() override {
+    if (txn_.empty()) return;
+    writer_.Finish();
+    HoldViews();
+    Seal();
+    writer_.Start();
+  }
+  size_t staged_bytes() const override { return staged_bytes_; }
 
   void StopWaitingForRoom() override { database()->StopWaitingForRoom(); }
 
@@ -249,6 +247,7 @@ class EngineImpl final : public Engine {
   Status Flush() override { return database()->Flush(); }
   Status ReclaimSpace() override {
     std::shared_ptr<Database> database = this->database();
+    database->key_scan().Step(*database, commit_.load());
     return database->dead_space().Reclaim(database.get());
   }
   bool HasManyDeletions() const override {
@@ -293,11 +292,14 @@ class EngineImpl final : public Engine {
     database_->RemoveOnClose();
     generation_ = generation;
     std::shared_ptr<Database> database = Share(std::move(*opened), reaper_);
+    writer_.Attach(database.get());
+    staged_bytes_ = 0;
     txn_.Attach(database.get());
     std::shared_ptr<const SharedSnapshot> old_snapshot;
     {
       std::lock_guard<std::mutex> lock(mutex_);
       std::swap(database, database_);
+      commit_.store(sealed_);
       old_snapshot = std::move(snapshot_);
       committed_time_ = next_time_ = TxnTime();
       committed_databases_ = txn_.databases();
@@ -364,7 +366,16 @@ class EngineImpl final : public Engine {
   }
 
  private:
-  static constexpr size_t kKeptBatchBytes = 32 << 20;
+  void Seal() {
+    staged_bytes_ += std::max<size_t>(1, txn_.bytes());
+    txn_.Seal(++sealed_);
+  }
+
+  // Views get the state of the last Commit until the next one has succeeded.
+  void HoldViews() {
+    std::lock_guard<std::mutex> lock(mutex_);
+    TakeSnapshot();
+  }
 
   std::shared_ptr<Database> database() const {
     std::lock_guard<std::mutex> lock(mutex_);
@@ -392,7 +403,6 @@ class EngineImpl final : public Engine {
   const DatabaseOptions database_options_;
   uint64_t generation_;
   const std::shared_ptr<Reaper> reaper_ = std::make_shared<Reaper>();
-  rocksdb::WriteBatch batch_;
   std::mutex resize_mutex_;
   std::optional<CacheSizes> resized_;
   mutable std::mutex mutex_;
@@ -406,6 +416,9 @@ class EngineImpl final : public Engine {
   LogTime next_time_;
   rocksdb::SequenceNumber sequence_before_next_ = 0;
   std::atomic<uint64_t> commit_ = 0;  // of this run; the number of the last one that is visible
+  uint64_t sealed_ = 0;               // the number of the last one that is in the caches
+  size_t staged_bytes_ = 0;
+  BatchWriter writer_;
   TxnImpl txn_;
 };
 

@@ -71,9 +71,9 @@ class Engine {
   // The write side; the same object for the engine's life. Apply role.
   virtual Txn& txn() = 0;
   // Writes what the Txn gathered, atomically, and empties it. Visible to new Views on return. False
-  // only when the thread `may_wait` for no disk and would have to: then the Txn keeps what it has.
+  // only when the thread `may_wait` for no disk and would have to: then the writes stay staged.
   virtual bool Commit(bool may_wait = true) = 0;
-  // The rows of Family::kMeta that the next Commit writes; null is a deletion. Apply role.
+  // The rows of Family::kMeta that the Txn has gathered; null is a deletion. Apply role.
   using VisitRecord = std::function<void(std::string_view key, const std::string* record)>;
   virtual void VisitWrittenRecords(const VisitRecord& /*visit*/) const {}
   // The node is stopping: a Commit that would wait for a full disk ends the process, which loses
@@ -87,7 +87,8 @@ class Engine {
 
   // Has the files compacted that hold much of what DeleteDeadRange removed, so that its space comes
   // back soon and not with some later write to its surroundings. Starts work in the background, a
-  // level at a time: call it every few seconds. It may flush. Any thread, one at a time.
+  // level at a time: call it every few seconds. It may flush, and it advances the scan of
+  // engine/key_scan.h. Any thread, one at a time.
   virtual Status ReclaimSpace() = 0;
   // Whether enough was deleted since the last flush to make another one worth it. Same thread.
   virtual bool HasManyDeletions() const { return false; }
@@ -111,6 +112,13 @@ class Engine {
   virtual void ResizeCaches(const CacheSizes& /*sizes*/) {}
   virtual void DropCaches() {}
   virtual EngineStats Stats() const = 0;
+
+  // Empties the Txn like Commit, but another thread writes the batch, and Views see it only after
+  // the next Commit. The Txn still reads these writes, and a flush may include them. Until that
+  // Commit, this call and the Txn's reads may wait for the disk. Apply role.
+  virtual void Stage() {}
+  // What was staged since the last successful Commit. Apply role.
+  virtual size_t staged_bytes() const { return 0; }
 };
 
 }  // namespace metastore::engine

@@ -1,6 +1,7 @@
 #include "engine/hash_memtable.h"
 
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <bit>
 #include <cstdint>
@@ -22,6 +23,7 @@ constexpr int kMaxLevels = 12;
 // Places that are fetched together: more than the processor can wait for at once, and few enough to
 // be there still when their turn comes.
 constexpr size_t kFetched = 64;
+constexpr int kFetchedDepth = 3;  // entries of each list
 
 thread_local std::span<const std::string_view> announced;
 thread_local size_t fetched = 0;  // of the announced ones, from the first on
@@ -175,7 +177,22 @@ class HashMemTable final : public OwnMemTable {
 
   void Fetch(std::span<const std::string_view> keys) const {
     for (std::string_view key : keys) __builtin_prefetch(&slots_[SlotOf(key)], 1);
-    for (std::string_view key : keys) __builtin_prefetch(First(slots_[SlotOf(key)]), 1);
+    // The lists are walked side by side, so that their waits for memory overlap.
+    std::array<Entry, kFetched> reached;
+    for (int depth = 0; depth < kFetchedDepth; ++depth) {
+      for (size_t i = 0; i < keys.size(); ++i) {
+        Entry& entry = reached[i];
+        if (depth == 0) {
+          entry = First(slots_[SlotOf(keys[i])]);
+        } else if (entry != nullptr) {
+          entry =
+              KeyOf(entry).user < keys[i] ? NextOf(entry).load(std::memory_order_relaxed) : nullptr;
+        }
+        if (entry == nullptr) continue;
+        __builtin_prefetch(&NextOf(entry), 1);
+        __builtin_prefetch(entry + keys[i].size());
+      }
+    }
   }
 
   // A slot is 0, its first entry, or its index with the lowest bit set.

@@ -67,6 +67,9 @@ const Overlay::Write* Overlay::Find(std::string_view key) const {
 }
 
 int64_t Overlay::Set(std::string_view key, std::optional<std::string> value) {
+  for (; unopened_levels_ > 0; --unopened_levels_) {
+    levels_.push_back({++last_level_, writes_.size(), replaced_.size(), keys_.mark()});
+  }
   if (writes_.size() * 2 >= slots_.size()) SetSlots(std::max(kFirstSlots, slots_.size() * 2));
   uint64_t hash = TableHash(key);
   size_t i = FindSlot(key, hash);
@@ -102,6 +105,10 @@ void Overlay::SetSlots(size_t count) {
 }
 
 void Overlay::RollBack() {
+  if (unopened_levels_ > 0) {
+    --unopened_levels_;
+    return;
+  }
   CHECK(!levels_.empty());
   const Level level = levels_.back();
   levels_.pop_back();
@@ -119,39 +126,32 @@ void Overlay::RollBack() {
   keys_.RollBack(level.keys);
 }
 
-void Overlay::DropValues() {
-  for (Write& write : writes_) write.value.reset();
+void Overlay::MoveTo(Contents* out) {
+  CHECK(out->writes.empty());
+  if (writes_.empty()) return Clear();
+  std::swap(keys_, out->keys);
+  writes_.swap(out->writes);
+  ResetIndex(out->writes.size());
 }
 
 void Overlay::Clear() {
-  order_.reset();
+  const size_t removed = writes_.size();
   keys_.Clear();
+  writes_.clear();
+  ResetIndex(removed);
+}
+
+void Overlay::ResetIndex(size_t removed) {
+  order_.reset();
   if (slots_.capacity() > kKeptSlots) {
     std::vector<uint64_t>().swap(slots_);  // `= {}` would keep the memory
     std::vector<Write>().swap(writes_);
     replaced_.shrink_to_fit();
-  } else if (!writes_.empty()) {
+  } else if (removed > 0) {
     // As many as a turn like this one needs: to clear those of the largest would cost a small one
     // more than its writes.
-    const size_t needed = std::max(kFirstSlots, std::bit_ceil(writes_.size() * 2 + 1));
-    writes_.clear();
-    SetSlots(needed);
+    SetSlots(std::max(kFirstSlots, std::bit_ceil(removed * 2 + 1)));
   }
-}
-
-void Overlay::SortForBatch(std::vector<Place>* order) const {
-  order->clear();
-  order->reserve(writes_.size());
-  for (size_t i = 0; i < writes_.size(); ++i) {
-    std::string_view key = writes_[i].key;
-    uint64_t front = 0;
-    std::memcpy(&front, key.data(), std::min(key.size(), sizeof front));
-    order->push_back({__builtin_bswap64(front), static_cast<uint32_t>(i)});
-  }
-  std::sort(order->begin(), order->end(), [this](const Place& a, const Place& b) {
-    if (a.front != b.front) return a.front < b.front;
-    return writes_[a.position].key < writes_[b.position].key;
-  });
 }
 
 const Overlay::Order& Overlay::Sorted() const {

@@ -50,35 +50,33 @@ class Overlay {
 
   // What Set replaces is kept from here on, until RollBack puts it in its place again or Forget.
   // Calls nest. Every write command makes one, so it allocates nothing in the steady state.
-  void KeepReplaced() {
-    levels_.push_back({++last_level_, writes_.size(), replaced_.size(), keys_.mark()});
-  }
+  void KeepReplaced() { ++unopened_levels_; }
   void RollBack();
   void ForgetReplaced() {
+    if (unopened_levels_ > 0) {
+      --unopened_levels_;
+      return;
+    }
     levels_.pop_back();
     if (levels_.empty()) replaced_.clear();
   }
   // Whether Set has made or replaced this element of writes() since the innermost KeepReplaced.
   bool IsRecent(const Write& write) const {
-    if (levels_.empty()) return false;
+    if (levels_.empty() || unopened_levels_ > 0) return false;
     return write.saved_for >= levels_.back().number ||
            static_cast<size_t>(&write - writes_.data()) >= levels_.back().writes;
   }
 
-  // Frees the values and keeps the keys. Only Clear may follow.
-  void DropValues();
+  struct Contents {
+    KeyArena keys;
+    std::vector<Write> writes;
+  };
+  // Like Clear, but the writes move to *out, which must be empty.
+  void MoveTo(Contents* out);
 
   bool empty() const { return writes_.empty(); }
   // In the order in which the keys were first written, which is the same on every replica.
   const std::vector<Write>& writes() const { return writes_; }
-
-  // The writes in byte order, for a batch: neighbours take nearly the same way through the
-  // memtable. *order is reused memory.
-  struct Place {
-    uint64_t front;  // the key's first 8 bytes as a number: decides nearly every comparison
-    uint32_t position;
-  };
-  void SortForBatch(std::vector<Place>* order) const;
 
   // Positions in writes() in byte order. Kept up to date by later Sets.
   struct KeyLess {
@@ -102,6 +100,8 @@ class Overlay {
   size_t FindSlot(std::string_view key, uint64_t hash) const;
   // A power of two, more than twice the writes.
   void SetSlots(size_t count);
+  // After so many writes have been removed, which were all.
+  void ResetIndex(size_t removed);
 
   KeyArena keys_;
   std::vector<Write> writes_;
@@ -115,6 +115,7 @@ class Overlay {
     KeyArena::Mark keys;
   };
   std::vector<Level> levels_;
+  size_t unopened_levels_ = 0;  // the innermost ones, which the next Set adds to levels_
   uint64_t last_level_ = 0;
   // A key that is written repeatedly is kept once per level.
   struct Replaced {

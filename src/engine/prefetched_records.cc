@@ -56,7 +56,6 @@ void PrefetchedRecords::Read(const Database& database, const rocksdb::ReadOption
       FindGap(database, options, keys.front(), keys.back())) {
     return;
   }
-  database.records().FindMissing(&keys);
   // One is found as fast without this.
   if (keys.size() < 2) return;
   // Neighbours share blocks.

@@ -18,8 +18,8 @@ namespace metastore::engine {
 class PrefetchedRecords {
  public:
   // Forgets the records in use, takes those into use that the last call has begun to read, and
-  // begins with these: keys of Family::kMeta that the cache of records lacks, in the state that
-  // `options` name. Keys may be repeated and stand in any order.
+  // begins with these: keys of Family::kMeta that RecordCache::FindMissing has left, in the state
+  // that `options` name. Keys may be repeated and stand in any order.
   void Read(const Database& database, const rocksdb::ReadOptions& options,
             std::vector<std::string_view> keys);
   void Clear();

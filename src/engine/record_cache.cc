@@ -50,11 +50,13 @@ void RecordCache::Resize(size_t bytes) {
   size_t shard_bytes = std::min(bytes / shards_.size(), size_t{UINT32_MAX} * kUnit);
   shard_bytes -= std::min(shard_bytes, kStamps * sizeof(uint64_t));
   // With one slot nothing fits, and every search ends at once.
-  const size_t max_slots = std::max<size_t>(1, shard_bytes / (kBytesPerSlot + sizeof(uint64_t)));
+  const size_t max_slots =
+      std::max<size_t>(1, shard_bytes / (kBytesPerSlot + sizeof(uint64_t) + 1));
   const size_t ring_bytes = max_slots * kBytesPerSlot;
   const size_t index_bytes = max_slots * sizeof(uint64_t);
+  const size_t filter_bytes = (max_slots + kUnit - 1) / kUnit * kUnit;
   const size_t old_bytes =
-      std::exchange(memory_bytes_, (ring_bytes + index_bytes) * shards_.size());
+      memory_bytes_.exchange((ring_bytes + index_bytes + filter_bytes) * shards_.size());
   if (memory_bytes_ == old_bytes) return;
   void* const old = std::exchange(memory_, Map(memory_bytes_));
   char* next = static_cast<char*>(memory_);
@@ -65,6 +67,10 @@ void RecordCache::Resize(size_t bytes) {
     shard.max_slots = max_slots;
     shard.ring = take(ring_bytes);
     shard.index_hint = shard.index = reinterpret_cast<uint64_t*>(take(index_bytes));
+    shard.filter = reinterpret_cast<uint8_t*>(take(filter_bytes));
+    shard.filter_is_empty = true;
+    shard.scan = Scan::kNone;
+    shard.emptied_at = std::max(shard.floor, std::ranges::max(shard.stamps));
     shard.slots = std::min(max_slots, kFirstSlots);
     shard.head = shard.tail = shard.entries = 0;
     shard.rows = {};
@@ -80,23 +86,74 @@ RecordCache::~RecordCache() {
   if (memory_ != nullptr) CHECK_EQ(::munmap(memory_, memory_bytes_), 0);
 }
 
-bool RecordCache::Get(Family family, std::string_view key, uint64_t at, std::string* value) {
+RecordCache::Answer RecordCache::Find(Family family, std::string_view key, uint64_t at,
+                                      std::string* value) {
   const uint64_t hash = HashOf(family, key);
   Shard& shard = ShardOf(hash);
   MutexLock lock(shard.mutex);
   if (HasNone(shard, family, key)) {
     ++shard.misses;
-    return false;
+    return Answer::kUnknown;
   }
   uint64_t slot = shard.index[FindSlot(shard, hash, family, key)];
   Entry* entry = slot == 0 ? nullptr : EntryAt(shard, slot);
+  if (entry == nullptr && family == Family::kMeta && IsAbsent(shard, hash, at)) {
+    ++shard.hits;
+    return Answer::kAbsent;
+  }
   if (entry == nullptr || entry->since > at) {
     ++shard.misses;
-    return false;
+    return Answer::kUnknown;
   }
   ++shard.hits;
   entry->state = State::kUsed;
   value->assign(entry->value(), entry->value_size);
+  return Answer::kFound;
+}
+
+bool RecordCache::IsAbsent(Shard& shard, uint64_t hash, uint64_t at) {
+  if (shard.scan != Scan::kEnded) return false;
+  // A later commit may have deleted the key.
+  if (at != kNow && (shard.floor > at || StampOf(shard, hash) > at)) return false;
+  const size_t bit = FilterBit(shard, hash);
+  return shard.filter_is_empty || (shard.filter[bit / 8] >> bit % 8 & 1) == 0;
+}
+
+void RecordCache::AddToFilter(Shard& shard, uint64_t hash) {
+  const size_t bit = FilterBit(shard, hash);
+  shard.filter[bit / 8] |= static_cast<uint8_t>(1 << bit % 8);
+  shard.filter_is_empty = false;
+}
+
+void RecordCache::BeginScan(uint64_t commit) {
+  for (Shard& shard : shards_) {
+    MutexLock lock(shard.mutex);
+    // The scan could miss the keys of a commit that were forgotten on their way to RocksDB.
+    if (shard.scan == Scan::kNone && shard.emptied_at <= commit && shard.max_slots > 1) {
+      shard.scan = Scan::kRunning;
+    }
+  }
+}
+
+void RecordCache::AddStoredKey(std::string_view key) {
+  const uint64_t hash = HashOf(Family::kMeta, key);
+  Shard& shard = ShardOf(hash);
+  MutexLock lock(shard.mutex);
+  if (shard.index[FindSlot(shard, hash, Family::kMeta, key)] == 0) AddToFilter(shard, hash);
+}
+
+void RecordCache::EndScan() {
+  for (Shard& shard : shards_) {
+    MutexLock lock(shard.mutex);
+    if (shard.scan == Scan::kRunning) shard.scan = Scan::kEnded;
+  }
+}
+
+bool RecordCache::knows_all_keys() const {
+  for (const Shard& shard : shards_) {
+    MutexLock lock(shard.mutex);
+    if (shard.scan != Scan::kEnded) return false;
+  }
   return true;
 }
 
@@ -127,6 +184,7 @@ bool RecordCache::Approach(Shard& shard, uint64_t hash) const {
     __builtin_prefetch(entry + kCacheLine);
     return true;
   }
+  if (IsAbsent(shard, hash, kNow)) return true;
   ++shard.misses;
   return false;
 }
@@ -162,7 +220,11 @@ void RecordCache::Put(Family family, std::string_view key, std::string_view valu
   } else if (family != Family::kMeta) {
     return;
   }
-  if (Fits(shard, key, value)) Store(shard, hash, family, key, value, number);
+  if (Fits(shard, key, value)) {
+    Store(shard, hash, family, key, value, number);
+  } else if (family == Family::kMeta) {
+    AddToFilter(shard, hash);
+  }
 }
 
 void RecordCache::Erase(Family family, std::string_view key, uint64_t number) {
@@ -180,7 +242,9 @@ void RecordCache::Erase(Family family, std::string_view key, uint64_t number) {
 void RecordCache::Clear(uint64_t number) {
   for (Shard& shard : shards_) {
     MutexLock lock(shard.mutex);
-    shard.floor = number;
+    shard.floor = shard.emptied_at = number;
+    shard.scan = Scan::kNone;
+    if (!std::exchange(shard.filter_is_empty, true)) std::memset(shard.filter, 0, shard.max_slots);
     shard.tail = shard.head;
     shard.entries = 0;
     shard.rows = {};
@@ -195,7 +259,8 @@ size_t RecordCache::bytes() const {
     MutexLock lock(shard.mutex);
     if (shard.max_slots == 1) continue;
     sum += std::min<size_t>(shard.head, shard.ring_bytes) +
-           (SlotsOf(shard) + kStamps) * sizeof(uint64_t);
+           (SlotsOf(shard) + kStamps) * sizeof(uint64_t) +
+           (shard.filter_is_empty ? 0 : shard.max_slots);
   }
   return sum;
 }
@@ -311,6 +376,7 @@ void RecordCache::EvictOldest(Shard& shard, bool may_stay) const {
     shard.index[slot] = hash >> 32 << 32 | (unit + 1);
     return;
   }
+  if (entry->family == Family::kMeta) AddToFilter(shard, hash);
   RemoveSlot(shard, slot);
 }
 

@@ -12,6 +12,10 @@
 // read from RocksDB it may leave here (Fill) only if no later commit wrote that key: a table of
 // stamps, one for many keys, says so.
 //
+// The cache can also know that a record does not exist. A filter has a bit set for each key that
+// was evicted or did not fit, and for each key that a scan of RocksDB has found. Once that scan has
+// ended, a key that is neither in the cache nor in the filter is not in RocksDB either.
+//
 // Memory is reserved once and touched as it fills. Each shard is a ring of entries with an open-
 // addressing index over it, of which as much is in use as the entries need; the oldest entry makes
 // room, and stays if it was used meanwhile (FIFO with second chance, as CLOCK).
@@ -47,10 +51,14 @@ class RecordCache {
     return family == Family::kMeta || family == Family::kData;
   }
 
-  // Any thread, with the number of the View's commit; the apply role also with kNow. True: *value
-  // is what the key holds. False says nothing.
-  bool Get(Family family, std::string_view key, uint64_t at, std::string* value);
-  // Any thread: leaves those keys of Family::kMeta that Get would not find, and brings into the
+  enum class Answer : uint8_t { kUnknown, kFound, kAbsent };
+  // Any thread, with the number of the View's commit; the apply role also with kNow. kFound: *value
+  // is what the key holds.
+  Answer Find(Family family, std::string_view key, uint64_t at, std::string* value);
+  bool Get(Family family, std::string_view key, uint64_t at, std::string* value) {
+    return Find(family, key, at, value) == Answer::kFound;
+  }
+  // Any thread: leaves those keys of Family::kMeta of which Find knows nothing, and brings into the
   // processor's caches what it will look at for the others.
   void FindMissing(std::vector<std::string_view>* keys);
   // Any thread: what a View of commit `at` found in RocksDB.
@@ -63,6 +71,14 @@ class RecordCache {
   void Erase(Family family, std::string_view key, uint64_t number);
   void Clear(uint64_t number);
 
+  // A scan reports every key of Family::kMeta in RocksDB, which must hold all commits up to
+  // `commit`. Resize and Clear undo it, also while it runs. Any thread, one scan at a time.
+  void BeginScan(uint64_t commit);
+  void AddStoredKey(std::string_view key);
+  void EndScan();
+  bool knows_all_keys() const;
+
+  size_t capacity_bytes() const { return memory_bytes_; }
   // Memory in use: touched rings and indexes.
   size_t bytes() const;
   uint64_t hits() const { return Sum(&Shard::hits); }
@@ -70,6 +86,7 @@ class RecordCache {
 
  private:
   enum class State : uint8_t { kDead, kLive, kUsed };
+  enum class Scan : uint8_t { kNone, kRunning, kEnded };
   // An entry in a ring: this, the key and the value, up to a multiple of kUnit. What is left at the
   // end of the ring is a dead one, or nothing if it is too short for that.
   struct Entry {
@@ -100,6 +117,11 @@ class RecordCache {
     size_t max_slots GUARDED_BY(mutex) = 0;
     std::atomic<size_t> slots = 0;         // in use; they change under the mutex
     uint64_t floor GUARDED_BY(mutex) = 0;  // the last Clear
+    Scan scan GUARDED_BY(mutex) = Scan::kNone;
+    uint64_t emptied_at GUARDED_BY(mutex) = 0;  // no later commit's keys were forgotten
+    // One byte per slot. It is not touched until a bit is set.
+    uint8_t* filter GUARDED_BY(mutex) = nullptr;
+    bool filter_is_empty GUARDED_BY(mutex) = true;
     // Both only grow; the place in the ring is the rest of the division by its size.
     uint64_t head GUARDED_BY(mutex) = 0;  // where the next entry goes
     uint64_t tail GUARDED_BY(mutex) = 0;  // the oldest entry
@@ -141,6 +163,12 @@ class RecordCache {
   Entry* EntryAt(Shard& shard, uint64_t slot) const REQUIRES(shard.mutex) {
     return reinterpret_cast<Entry*>(shard.ring + ((slot & UINT32_MAX) - 1) * kUnit);
   }
+  static size_t FilterBit(const Shard& shard, uint64_t hash) REQUIRES(shard.mutex) {
+    return static_cast<size_t>((hash >> 32) * shard.max_slots >> (32 - 3));
+  }
+  static void AddToFilter(Shard& shard, uint64_t hash) REQUIRES(shard.mutex);
+  // For a key of Family::kMeta that has no entry.
+  static bool IsAbsent(Shard& shard, uint64_t hash, uint64_t at) REQUIRES(shard.mutex);
   // Null for a record.
   static uint32_t* RowsLike(Shard& shard, Family family, std::string_view key)
       REQUIRES(shard.mutex);
@@ -163,7 +191,7 @@ class RecordCache {
   uint64_t Sum(uint64_t Shard::*counter) const;
 
   void* memory_ = nullptr;  // of all shards
-  size_t memory_bytes_ = 0;
+  std::atomic<size_t> memory_bytes_ = 0;
   std::vector<Shard> shards_;
 };
 

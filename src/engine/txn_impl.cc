@@ -17,8 +17,6 @@ constexpr size_t kMaxKeptSystemRecords = 1000;
 constexpr size_t kMaxKeptSystemBytes = 1 << 10;
 // The record of a large collection is much smaller.
 constexpr size_t kMaxPeekedBytes = 1 << 10;
-// Memory for more writes than that is given back after their turn.
-constexpr size_t kKeptPlaces = 1 << 17;
 
 // The database below, with what the overlay says about the same keys laid over it. Both stand at
 // or beyond the place in the direction of the last move; a turn seeks anew from the place.
@@ -199,8 +197,12 @@ bool TxnImpl::Find(Family family, std::string_view key, std::string* value) cons
     }
   }
   if (family == Family::kSystem) return FindSystem(key, value);
-  RecordCache& records = database_->records();
-  if (RecordCache::Keeps(family) && records.Get(family, key, RecordCache::kNow, value)) return true;
+  if (RecordCache::Keeps(family)) {
+    const RecordCache::Answer answer =
+        database_->records().Find(family, key, RecordCache::kNow, value);
+    if (answer != RecordCache::Answer::kUnknown) return answer == RecordCache::Answer::kFound;
+  }
+  writer_->BeforeRead();
   return database_->Get(read_options_, family, key, value);
 }
 
@@ -209,6 +211,7 @@ bool TxnImpl::FindSystem(std::string_view key, std::string* value) const {
     if (read->value) *value = *read->value;
     return read->value.has_value();
   }
+  writer_->BeforeRead();
   const bool found = database_->Get(read_options_, Family::kSystem, key, value);
   if (system_.writes().size() >= kMaxKeptSystemRecords) system_.Clear();
   KeepSystem(key, found ? std::optional(*value) : std::nullopt);
@@ -230,6 +233,7 @@ std::unique_ptr<Iterator> TxnImpl::NewIterator(Family family, std::string_view l
 
 std::unique_ptr<Iterator> TxnImpl::OpenIterator(Family family, std::string_view lower,
                                                 std::string_view upper, ReadMeter* skips) const {
+  writer_->BeforeRead();
   std::unique_ptr<Iterator> it = database_->NewIterator(nullptr, family, lower, upper);
   if (!overlay(family).empty()) {
     it = std::make_unique<TxnIterator>(std::move(it), &overlay(family), lower, upper, skips);
@@ -290,6 +294,8 @@ bool TxnImpl::LastOften(Family family, std::string_view prefix, std::string_view
 void TxnImpl::ReadAhead(std::vector<std::string_view> keys) const {
   std::erase_if(
       keys, [this](std::string_view key) { return overlay(Family::kMeta).Find(key) != nullptr; });
+  database_->records().FindMissing(&keys);
+  if (!keys.empty()) writer_->BeforeRead();
   prefetched_.Read(*database_, read_options_, std::move(keys));
 }
 
@@ -314,8 +320,12 @@ void TxnImpl::Delete(Family family, std::string_view key) {
 
 size_t TxnImpl::StoreEdit(const PageId& id, const PageEdit& edit) {
   constexpr size_t kEditHeaderBytes = 4;
-  bytes_ += static_cast<int64_t>(kEditHeaderBytes + edit.data.size());
-  return pages_.Edit(id, edit);
+  constexpr size_t kChangedPageBytes = 48;  // its key and header in the batch and the memtable
+  const size_t pages_before = pages_.size();
+  const size_t page_bytes = pages_.Edit(id, edit);
+  bytes_ += static_cast<int64_t>(kEditHeaderBytes + edit.data.size() +
+                                 kChangedPageBytes * (pages_.size() - pages_before));
+  return page_bytes;
 }
 
 void TxnImpl::DeleteDeadRange(Family family, std::string_view from, std::string_view to) {
@@ -394,29 +404,29 @@ bool TxnImpl::empty() const {
   return pages_.empty() && dead_ranges_.empty() && !databases_changed_ && !any_counts_changed_;
 }
 
-void TxnImpl::Build(rocksdb::WriteBatch* batch, uint64_t number) {
-  meta_keys_.clear();
-  auto check = [](const rocksdb::Status& status) {
-    CHECK_MSG(status.ok(), "cannot build a write batch: " + status.ToString());
-  };
+void TxnImpl::GatherCounters() {
+  Overlay& system = overlay(Family::kSystem);
+  if (databases_changed_) system.Set(kDatabasesKey, EncodeDatabases(databases_));
+  if (last_revision_ != committed_revision_)
+    system.Set(kRevisionKey, EncodeRevision(last_revision_));
+  if (!any_counts_changed_) return;
+  for (int i = 0; i < 256; ++i) {
+    if (!counts_changed_[i]) continue;
+    CHECK_GE(counts_[i].keys, 0);
+    CHECK_GE(counts_[i].expiring, 0);
+    CHECK_GE(counts_[i].spread, 0);
+    system.Set(CountsKey(static_cast<uint8_t>(i)), EncodeCounts(counts_[i]));
+  }
+}
+
+void TxnImpl::UpdateCaches(uint64_t number) {
   RecordCache& records = database_->records();
-  // First, so that what is written after a range has died, under the same prefix, survives.
   for (const DeadRange& range : dead_ranges_) {
-    check(batch->DeleteRange(database_->family(range.family), ToSlice(range.from),
-                             ToSlice(range.to)));
     if (range.family == Family::kMeta) records.Clear(number);
     if (range.family == Family::kSystem) system_.Clear();
   }
-  for (int i = 0; i < kFamilyCount; ++i) {
-    Family family = static_cast<Family>(i);
-    rocksdb::ColumnFamilyHandle* handle = database_->family(family);
-    overlay(family).SortForBatch(&order_);
-    for (const Overlay::Place& place : order_) {
-      const Overlay::Write& write = overlay(family).writes()[place.position];
-      check(write.value ? batch->Put(handle, ToSlice(write.key), ToSlice(*write.value))
-                        : batch->Delete(handle, ToSlice(write.key)));
-      if (family == Family::kMeta) meta_keys_.push_back(write.key);
-      if (!RecordCache::Keeps(family)) continue;
+  for (const Family family : {Family::kMeta, Family::kData}) {
+    for (const Overlay::Write& write : overlay(family).writes()) {
       if (write.value) {
         records.Put(family, write.key, *write.value, number);
       } else {
@@ -424,44 +434,27 @@ void TxnImpl::Build(rocksdb::WriteBatch* batch, uint64_t number) {
       }
     }
   }
-  pages_.AddTo(batch);
-  rocksdb::ColumnFamilyHandle* system = database_->family(Family::kSystem);
-  const auto follow = [this](std::string_view key, const std::optional<std::string>& value) {
-    if (system_.Find(key) != nullptr) KeepSystem(key, value);
-  };
   for (const Overlay::Write& write : overlay(Family::kSystem).writes()) {
-    follow(write.key, write.value);
-  }
-  if (databases_changed_) {
-    const std::string value = EncodeDatabases(databases_);
-    check(batch->Put(system, ToSlice(kDatabasesKey), value));
-    follow(kDatabasesKey, value);
-  }
-  if (last_revision_ != committed_revision_) {
-    const std::string value = EncodeRevision(last_revision_);
-    check(batch->Put(system, ToSlice(kRevisionKey), value));
-    follow(kRevisionKey, value);
-  }
-  if (!any_counts_changed_) return;
-  for (int i = 0; i < 256; ++i) {
-    if (!counts_changed_[i]) continue;
-    CHECK_GE(counts_[i].keys, 0);
-    CHECK_GE(counts_[i].expiring, 0);
-    CHECK_GE(counts_[i].spread, 0);
-    const std::string key = CountsKey(static_cast<uint8_t>(i)), value = EncodeCounts(counts_[i]);
-    check(batch->Put(system, key, value));
-    follow(key, value);
+    if (system_.Find(write.key) != nullptr) KeepSystem(write.key, write.value);
   }
 }
 
+void TxnImpl::Seal(uint64_t number) {
+  GatherCounters();
+  UpdateCaches(number);
+  SealedWrites* sealed = writer_->Begin();
+  sealed->bytes = bytes();
+  // Older binaries would report the stamps as damage.
+  sealed->stamped = machine_version() >= kBoundedWork;
+  sealed->dead_ranges.swap(dead_ranges_);
+  for (size_t i = 0; i < overlays_.size(); ++i) overlays_[i].MoveTo(&sealed->rows[i]);
+  pages_.Seal(number, &sealed->pages);
+  Clear();
+}
+
 void TxnImpl::Clear() {
-  for (Overlay& overlay : overlays_) overlay.Clear();
   prefetched_.Clear();
   dead_ranges_.clear();
-  if (order_.capacity() > kKeptPlaces) {
-    std::vector<Overlay::Place>().swap(order_);
-    std::vector<std::string_view>().swap(meta_keys_);
-  }
   committed_revision_ = last_revision_;
   databases_changed_ = false;
   if (any_counts_changed_) counts_changed_ = {};

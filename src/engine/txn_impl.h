@@ -1,8 +1,9 @@
 // The Txn of an Engine: four overlays over a Database, the counters, and the clock of the entry
-// that is being applied.
+// that is being applied. The caches already hold the writer's pending batch, so only a read that
+// goes to RocksDB waits for that.
 #pragma once
 
-#include <rocksdb/write_batch.h>
+#include <rocksdb/options.h>
 
 #include <array>
 #include <memory>
@@ -12,6 +13,8 @@
 #include <utility>
 #include <vector>
 
+#include "engine/commit/batch_writer.h"
+#include "engine/commit/sealed_writes.h"
 #include "engine/core/txn.h"
 #include "engine/database.h"
 #include "engine/legacy/seek_cache.h"
@@ -24,7 +27,9 @@ namespace metastore::engine {
 class TxnImpl final : public Txn {
  public:
   // The database must outlive the Txn or the next Attach.
-  explicit TxnImpl(const Database* database) { Attach(database); }
+  TxnImpl(const Database* database, BatchWriter* writer) : writer_(writer), pages_(writer) {
+    Attach(database);
+  }
   // Starts over on another database; nothing may be gathered.
   void Attach(const Database* database);
 
@@ -53,31 +58,22 @@ class TxnImpl final : public Txn {
   bool empty() const;
   bool databases_changed() const { return databases_changed_; }
   const Overlay& records() const { return overlay(Family::kMeta); }
-  PageWrites& pages() { return pages_; }
-  // Everything gathered, each family in byte order, as commit `number`; the cache of records
-  // follows at once.
-  void Build(rocksdb::WriteBatch* batch, uint64_t number);
-  // The keys of Family::kMeta in that batch, in its order. Good until Clear.
-  const std::vector<std::string_view>& meta_keys() const { return meta_keys_; }
-  // Frees the values that Build has copied. Nothing may be read or built until Clear.
-  void DropValues() {
-    for (Overlay& overlay : overlays_) overlay.DropValues();
-  }
-  // Forgets what was gathered: it is in the database now.
-  void Clear();
+  bool changes_pages() const { return !pages_.empty(); }
+  // Moves everything gathered to the caches, as commit `number`, and to the writer's next batch.
+  // No batch may be pending.
+  void Seal(uint64_t number);
   void Discard() override {
     Txn::Discard();
+    for (Overlay& overlay : overlays_) overlay.Clear();
     pages_.Clear();
     Clear();
   }
 
-  struct DeadRange {
-    Family family;
-    std::string from, to;
-  };
-  const std::vector<DeadRange>& dead_ranges() const { return dead_ranges_; }
-
  private:
+  void GatherCounters();
+  void UpdateCaches(uint64_t number);
+  // Forgets what is in neither the overlays nor the pages.
+  void Clear();
   size_t StoreEdit(const PageId& id, const PageEdit& edit) override;
   void SaveRows() override;
   void RollBackRows() override;
@@ -91,6 +87,7 @@ class TxnImpl final : public Txn {
   Overlay& overlay(Family family) { return overlays_[static_cast<size_t>(family)]; }
   const Overlay& overlay(Family family) const { return overlays_[static_cast<size_t>(family)]; }
 
+  BatchWriter* const writer_;
   const Database* database_ = nullptr;
   rocksdb::ReadOptions read_options_;
   std::array<Overlay, kFamilyCount> overlays_;
@@ -101,8 +98,6 @@ class TxnImpl final : public Txn {
   // function that runs is looked up there.
   mutable Overlay system_;
   std::vector<DeadRange> dead_ranges_;
-  std::vector<Overlay::Place> order_;  // reused by Build
-  std::vector<std::string_view> meta_keys_;
   DatabaseMap databases_;
   bool databases_changed_ = false;
   std::array<KeyCounts, 256> counts_{};

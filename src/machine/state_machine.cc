@@ -488,8 +488,7 @@ void StateMachine::RunWrite(const Item& item, const commands::CommandSpec& spec,
   if (storing_reply_) write_status_ = status;
 }
 
-bool StateMachine::Commit(bool may_wait) {
-  if (!dirty_) return true;
+void StateMachine::CompleteBatch() {
   engine::Txn& txn = engine_->txn();
   for (raft::NodeId node : touched_sessions_) {
     const SessionState& session = sessions_[node];
@@ -511,6 +510,17 @@ bool StateMachine::Commit(bool may_wait) {
   txn.Put(
       Family::kSystem, engine::kAppliedKey,
       engine::EncodeApplied({applied_.index, applied_.term, entry_time_ms_, txn.digest().value()}));
+}
+
+void StateMachine::Stage() {
+  CHECK(!host_.must_commit);
+  CompleteBatch();
+  engine_->Stage();
+}
+
+bool StateMachine::Commit(bool may_wait) {
+  if (!dirty_) return true;
+  CompleteBatch();
   if (!engine_->Commit(may_wait)) return false;
   for (Feature* feature : features_) feature->AfterCommit();
   dirty_ = false;

@@ -108,6 +108,8 @@ class StateMachine {
   void OnRepliesDelivered() { reply_keeper_.OnDelivered(); }
   // False only when it `may_wait` for no disk, and then nothing is visible yet (Engine::Commit).
   bool Commit(bool may_wait = true);
+  // Has the effects so far written in the background (Engine::Stage). Commit makes them visible.
+  void Stage();
   // What the last Commit tells beside the replies; null if nothing.
   std::shared_ptr<const engine::CommitEvents> TakeEvents() {
     return engine_->txn().events().Take(applied_.index);
@@ -116,7 +118,7 @@ class StateMachine {
   // one is reclaimed, may not share a WriteBatch with other entries (types::FlushDatabase).
   bool must_commit() const { return host_.must_commit; }
   // Gathered since the last Commit.
-  size_t uncommitted_bytes() const { return engine_->txn().bytes(); }
+  size_t uncommitted_bytes() const { return engine_->txn().bytes() + engine_->staged_bytes(); }
   size_t event_bytes() const { return engine_->txn().events().bytes(); }
 
   // The client of this node's batch `seq` gets no more than kUnknown. True: tell it so, and Apply
@@ -155,6 +157,8 @@ class StateMachine {
   static AppliedMembership DecodeMembership(std::string_view record);
 
  private:
+  // Puts the applied index and the other records that each write batch needs into the Txn.
+  void CompleteBatch();
   void ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* replies);
   void ApplySettings(const EntryReader& reader);
   void ApplyBatches(EntryReader* reader, std::vector<LaneReply>* replies);

@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "base/check.h"
+#include "engine/commit/batch_writer.h"
 #include "engine/rocks.h"
 #include "tests/support/scratch.h"
 
@@ -126,6 +127,22 @@ TEST_F(DatabaseTest, AWriteThatMayNotWaitIsRefusedAndCanBeGivenAgain) {
   }
   files_->full = false;
   EXPECT_TRUE(Put(n));
+  EXPECT_TRUE(Has(n));
+  EXPECT_TRUE(Has(n - 1));
+}
+
+TEST_F(DatabaseTest, ABatchThatTheBackgroundThreadCannotWriteStaysPending) {
+  files_->full = true;
+  BatchWriter writer(database_.get());
+  int n = -1;
+  do {
+    Overlay::Contents& rows = writer.Begin()->rows[static_cast<size_t>(Family::kMeta)];
+    rows.writes.push_back({rows.keys.Add("key" + std::to_string(++n)), std::string(10'000, 'v')});
+    writer.Start();
+  } while (writer.Finish(/*may_wait=*/false));
+  EXPECT_FALSE(Has(n));
+  files_->full = false;
+  EXPECT_TRUE(writer.Finish());
   EXPECT_TRUE(Has(n));
   EXPECT_TRUE(Has(n - 1));
 }

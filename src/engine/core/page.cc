@@ -1,6 +1,7 @@
 #include "engine/core/page.h"
 
 #include <algorithm>
+#include <array>
 #include <cstring>
 
 #include "base/check.h"
@@ -14,6 +15,7 @@ namespace {
 // Pages grow by this much at a time. Doubling would waste a third of the cache.
 constexpr size_t kSpareBytes = 384;
 constexpr size_t kSpareEntries = 16;
+constexpr size_t kMaxEditHeaderBytes = 1 + 3 * 10;
 
 template <class T>
 void EraseRange(std::vector<T>* items, size_t at, size_t count) {
@@ -46,10 +48,16 @@ std::string PageId::Key() const {
 }
 
 void PageEdit::AppendTo(std::string* out) const {
-  out->push_back(static_cast<char>(kind));
-  PutVarint(out, index);
-  PutVarint(out, amount);
-  PutVarint(out, data.size());
+  std::array<char, kMaxEditHeaderBytes> header;
+  char* end = header.data();
+  *end++ = static_cast<char>(kind);
+  for (uint64_t number : {index, amount, uint64_t{data.size()}}) {
+    for (; number >= 0x80; number >>= 7) *end++ = static_cast<char>(number | 0x80);
+    *end++ = static_cast<char>(number);
+  }
+  const auto header_bytes = static_cast<size_t>(end - header.data());
+  if (out->empty()) out->reserve(header_bytes + data.size());
+  out->append(header.data(), header_bytes);
   if (!data.empty()) out->append(data);
 }
 

@@ -12,7 +12,6 @@
 namespace metastore::engine {
 namespace {
 
-using rocksdb::Slice;
 using Families = std::span<rocksdb::ColumnFamilyHandle* const>;
 
 constexpr auto kSystem = static_cast<size_t>(Family::kSystem);
@@ -67,30 +66,6 @@ Status CheckUnstamped(rocksdb::DB* db, Families families) {
   return Status::Ok();
 }
 
-class ChangedFamilies : public rocksdb::WriteBatch::Handler {
- public:
-  bool Has(const rocksdb::ColumnFamilyHandle& family) const {
-    return (ids_ & Bit(family.GetID())) != 0;
-  }
-
-  rocksdb::Status PutCF(uint32_t id, const Slice&, const Slice&) override { return Add(id); }
-  rocksdb::Status MergeCF(uint32_t id, const Slice&, const Slice&) override { return Add(id); }
-  rocksdb::Status DeleteCF(uint32_t id, const Slice&) override { return Add(id); }
-  rocksdb::Status DeleteRangeCF(uint32_t id, const Slice&, const Slice&) override {
-    return Add(id);
-  }
-
- private:
-  // Two families that shared a bit would only be stamped more often.
-  static uint64_t Bit(uint32_t id) { return uint64_t{1} << id % 64; }
-  rocksdb::Status Add(uint32_t id) {
-    ids_ |= Bit(id);
-    return rocksdb::Status::OK();
-  }
-
-  uint64_t ids_ = 0;
-};
-
 }  // namespace
 
 Status Stamps::Load(rocksdb::DB* db, Families families) {
@@ -109,24 +84,19 @@ Status Stamps::Load(rocksdb::DB* db, Families families) {
                           std::to_string(expected));
     }
   }
-  next_ = written_;
   return all->empty() ? CheckUnstamped(db, families) : Status::Ok();
 }
 
-void Stamps::AddTo(rocksdb::WriteBatch* batch) {
-  ChangedFamilies changed;
-  CHECK_OK(batch->Iterate(&changed));
-  next_ = written_;
-  if (!changed.Has(*families_[kSystem])) return;
+void Stamps::AddTo(rocksdb::WriteBatch* batch, FamilySet changed) {
+  if (!changed[kSystem] || changed.count() == 1) return;
   std::string all;
-  for (size_t i = 0; i < next_.size(); ++i) {
-    const bool is_changed = changed.Has(*families_[i]);
-    if (is_changed) ++next_[i];
-    PutBig64(&all, next_[i]);
+  for (size_t i = 0; i < written_.size(); ++i) {
+    if (changed[i]) ++written_[i];
+    PutBig64(&all, written_[i]);
     const std::string_view own = std::string_view(all).substr(i * sizeof(uint64_t));
-    if (is_changed) CHECK_OK(batch->Put(families_[i], kStampKey, own));
+    if (changed[i]) CHECK_OK(batch->Put(families_[i], kStampKey, own));
   }
-  if (next_ != written_) CHECK_OK(batch->Put(families_[kSystem], kStampKey, all));
+  CHECK_OK(batch->Put(families_[kSystem], kStampKey, all));
 }
 
 }  // namespace metastore::engine

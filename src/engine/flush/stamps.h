@@ -12,6 +12,7 @@
 #include <rocksdb/write_batch.h>
 
 #include <array>
+#include <bitset>
 #include <cstdint>
 #include <span>
 #include <string_view>
@@ -28,22 +29,21 @@ inline constexpr std::string_view kStampKey =
 // Belongs to the thread that writes.
 class Stamps {
  public:
+  using FamilySet = std::bitset<kFamilyCount>;
+
   // Reads the stamps of a database that was just opened, with `families` in the order of Family.
   // kCorruption if the state is torn.
   Status Load(rocksdb::DB* db, std::span<rocksdb::ColumnFamilyHandle* const> families);
 
   // Appends the stamps to a complete batch that changes Family::kSystem, as every batch of apply
-  // does with its applied index.
-  void AddTo(rocksdb::WriteBatch* batch);
-  // The batch of the last AddTo, if any, has been written.
-  void OnWritten() { written_ = next_; }
+  // does with its applied index. That batch must be the next one written.
+  void AddTo(rocksdb::WriteBatch* batch, FamilySet changed);
 
  private:
   using Counts = std::array<uint64_t, kFamilyCount - 1>;
 
   std::array<rocksdb::ColumnFamilyHandle*, kFamilyCount> families_{};
   Counts written_{};
-  Counts next_{};
 };
 
 }  // namespace metastore::engine

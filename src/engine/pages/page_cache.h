@@ -1,5 +1,5 @@
-// PageCache: decoded pages, within a configured size. RocksDB holds every committed edit, so any
-// page can be evicted at any time. Any thread.
+// PageCache: decoded pages, within a configured size. Every edit reaches RocksDB without the cache,
+// so any page can be evicted at any time. Any thread.
 //
 // A page is cached with the commit from which it is current, and a View uses it only if its
 // snapshot is not older. The engine publishes a commit's pages before any View can see the commit.

@@ -74,15 +74,13 @@ StoredPage PageStore::Read(const PageId& id, const rocksdb::Snapshot* snapshot) 
 
 PageRef PageStore::Get(const PageId& id, const rocksdb::Snapshot* snapshot, uint64_t commit) {
   if (PageRef cached = cache_.Get(id, commit)) return cached;
+  return Load(id, snapshot, commit);
+}
+
+PageRef PageStore::Load(const PageId& id, const rocksdb::Snapshot* snapshot, uint64_t commit) {
   const StoredPage stored = Read(id, snapshot);
   cache_.Fill(id, stored, commit);
   return stored.page;
-}
-
-StoredPage PageStore::TakeForEdit(const PageId& id) {
-  StoredPage stored = cache_.TakeForEdit(id);
-  if (stored.page == nullptr) stored = Read(id, nullptr);
-  return stored;
 }
 
 }  // namespace metastore::engine

@@ -27,15 +27,14 @@ class PageStore {
 
   // `snapshot` is the one of `commit`, or null with PageCache::kLatest.
   PageRef Get(const PageId& id, const rocksdb::Snapshot* snapshot, uint64_t commit);
-  // The latest page, for the apply role to change.
-  StoredPage TakeForEdit(const PageId& id);
-
-  PageCache& cache() { return cache_; }
-  rocksdb::ColumnFamilyHandle* family() const { return family_; }
-
- private:
+  // The same after a miss of the cache.
+  PageRef Load(const PageId& id, const rocksdb::Snapshot* snapshot, uint64_t commit);
+  // Bypasses the cache.
   StoredPage Read(const PageId& id, const rocksdb::Snapshot* snapshot) const;
 
+  PageCache& cache() { return cache_; }
+
+ private:
   PageCache cache_;
   rocksdb::DB* db_ = nullptr;
   rocksdb::ColumnFamilyHandle* family_ = nullptr;

@@ -1,7 +1,5 @@
 #include "engine/pages/page_writes.h"
 
-#include <algorithm>
-#include <tuple>
 #include <utility>
 
 #include "base/check.h"
@@ -20,7 +18,11 @@ bool PageWrites::Change::IsWrittenWhole() const {
 
 PageRef PageWrites::Get(const PageId& id) {
   const size_t* position = positions_.Find(id);
-  if (position == nullptr) return store_->Get(id, nullptr, PageCache::kLatest);
+  if (position == nullptr) {
+    if (PageRef cached = store_->cache().Get(id, PageCache::kLatest)) return cached;
+    writer_->BeforeRead();
+    return store_->Load(id, nullptr, PageCache::kLatest);
+  }
   Change& change = changes_[*position];
   if (change.decoded.page == nullptr && !change.deleted) Decode(&change);
   return change.decoded.page;
@@ -76,8 +78,12 @@ size_t PageWrites::Edit(const PageId& id, const PageEdit& edit) {
 
 void PageWrites::Decode(Change* change) {
   if (decoded_bytes_ > kMaxDecodedBytes) DropDecoded();
-  change->decoded =
-      change->creates() ? StoredPage{std::make_shared<Page>()} : store_->TakeForEdit(change->id);
+  change->decoded = change->creates() ? StoredPage{std::make_shared<Page>()}
+                                      : store_->cache().TakeForEdit(change->id);
+  if (change->decoded.page == nullptr) {
+    writer_->BeforeRead();
+    change->decoded = store_->Read(change->id, nullptr);
+  }
   CHECK_MSG(change->decoded.page != nullptr, "a page of a collection is missing");
   CHECK(change->decoded.page->ApplyAll(change->edits));
   decoded_.push_back(static_cast<size_t>(change - changes_.data()));
@@ -118,37 +124,28 @@ void PageWrites::RollbackToSavePoint() {
   PopSavePoint();
 }
 
-void PageWrites::AddTo(rocksdb::WriteBatch* batch) {
-  // In key order, so that consecutive insertions share their path through the memtable.
-  std::vector<std::tuple<uint64_t, uint64_t, Change*>> order;
-  order.reserve(changes_.size());
-  for (Change& change : changes_)
-    order.emplace_back(change.id.collection, change.id.number, &change);
-  std::sort(order.begin(), order.end());
-  std::string key, encoded;
-  for (const auto& [collection, number, change] : order) {
-    key.clear();
-    PutBig64(&key, collection);
-    PutBig64(&key, number);
-    if (change->deleted) {
-      CHECK_OK(batch->Delete(store_->family(), key));
-    } else if (change->IsWrittenWhole()) {
-      encoded.clear();
-      Get(change->id)->AppendTo(&encoded);
-      CHECK_OK(batch->Put(store_->family(), key, encoded));
-    } else {
-      CHECK_OK(batch->Merge(store_->family(), key, change->edits));
-    }
-  }
-}
-
-void PageWrites::Publish(uint64_t commit) {
+void PageWrites::Seal(uint64_t commit, std::vector<PageWrite>* out) {
+  constexpr size_t kPrefetchDistance = 4;
   if (changes_.empty()) return;
+  out->reserve(changes_.size());
   for (size_t i = 0; i < changes_.size(); ++i) {
     Change& change = changes_[i];
-    if (i + 4 < changes_.size()) __builtin_prefetch(changes_[i + 4].decoded.page.get());
-    const size_t edit_bytes = change.decoded.edit_bytes + change.edits.size() + kOperandBytes;
-    change.decoded.edit_bytes = change.IsWrittenWhole() ? 0 : static_cast<uint32_t>(edit_bytes);
+    if (i + kPrefetchDistance < changes_.size()) {
+      metastore::Prefetch(changes_[i + kPrefetchDistance].decoded.page.get(), sizeof(Page));
+    }
+    if (change.deleted) {
+      out->push_back({change.id, PageWrite::kDeleted, {}});
+    } else if (change.IsWrittenWhole()) {
+      // Only a created page can be missing here, and that needs no read.
+      if (change.decoded.page == nullptr) Decode(&change);
+      std::string().swap(change.edits);
+      out->push_back({change.id, PageWrite::kWhole, {}});
+      change.decoded.page->AppendTo(&out->back().bytes);
+      change.decoded.edit_bytes = 0;
+    } else {
+      change.decoded.edit_bytes += static_cast<uint32_t>(change.edits.size()) + kOperandBytes;
+      out->push_back({change.id, PageWrite::kEdits, std::move(change.edits)});
+    }
     store_->cache().Publish(change.id, std::move(change.decoded), commit);
   }
   Clear();

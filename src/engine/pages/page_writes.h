@@ -5,14 +5,14 @@
 // a million pages needs memory in proportion to its edits, which its budget covers.
 #pragma once
 
-#include <rocksdb/write_batch.h>
-
 #include <cstdint>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "engine/commit/batch_writer.h"
+#include "engine/commit/sealed_writes.h"
 #include "engine/core/page.h"
 #include "engine/pages/page_store.h"
 #include "engine/pages/page_table.h"
@@ -24,6 +24,7 @@ class PageWrites {
   // Decoded pages beyond this size are dropped, unless their edits are about as large.
   static constexpr size_t kMaxDecodedBytes = 16 << 20;
 
+  explicit PageWrites(BatchWriter* writer) : writer_(writer) {}
   void Attach(PageStore* store) { store_ = store; }
 
   PageRef Get(const PageId& id);
@@ -42,11 +43,10 @@ class PageWrites {
     if (save_points_.empty()) undo_.clear();
   }
 
+  size_t size() const { return changes_.size(); }
   bool empty() const { return changes_.empty(); }
-  // May be repeated, also after further edits.
-  void AddTo(rocksdb::WriteBatch* batch);
-  // After the batch is written: moves the pages to the cache and forgets the edits.
-  void Publish(uint64_t commit);
+  // Appends what RocksDB must store to *out, moves the pages to the cache and forgets the edits.
+  void Seal(uint64_t commit, std::vector<PageWrite>* out);
   // Forgets the edits.
   void Clear();
 
@@ -76,6 +76,7 @@ class PageWrites {
   void Decode(Change* change);
   void DropDecoded();
 
+  BatchWriter* const writer_;  // RocksDB lacks its pending batch, which the cache has
   PageStore* store_ = nullptr;
   std::vector<Change> changes_;
   PageTable<size_t> positions_;  // in changes_

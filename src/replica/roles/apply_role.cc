@@ -21,6 +21,8 @@ namespace {
 
 // One turn is committed at the latest when it has gathered this much.
 constexpr size_t kMaxTurnBytes = 4 << 20;
+// The role's own thread has a batch of this size written in the background.
+constexpr size_t kStagedBytes = 64 << 10;
 // What another thread than the role's applies.
 constexpr size_t kBriefBytes = 8 << 10;
 constexpr int64_t kBriefNs = 1'000'000;
@@ -230,6 +232,7 @@ bool ApplyRole::TryTurn(bool with_entries) {
 }
 
 bool ApplyRole::IsBrief(const Task& task) const {
+  if (engine_->staged_bytes() > 0) return false;  // writing them may wait for the disk
   if (const auto* entries = std::get_if<std::vector<raft::Entry>>(&task)) {
     return std::all_of(entries->begin(), entries->end(), [this](const raft::Entry& entry) {
       return replica::IsBrief(entry, options_.find_command);
@@ -292,6 +295,8 @@ void ApplyRole::Do(std::vector<raft::Entry>& entries) {
     } else if (entry.Size() > kLoneCommandBytes && !replies_.empty() && !HasNews()) {
       // These clients send their next commands while the following entries are applied.
       FinishTurn();
+    } else if (&entry != &entries.back()) {
+      StageIfLarge();
     }
   }
 }
@@ -350,15 +355,22 @@ void ApplyRole::DeliverReplies() {
   state_machine_.OnRepliesDelivered();
 }
 
+void ApplyRole::StageIfLarge() {
+  // The prefetcher's Views cannot fill the caches with what staged batches may have changed.
+  if (engine_->txn().bytes() < kStagedBytes || prefetcher_.active()) return;
+  if (own_thread_.IsHere()) state_machine_.Stage();
+}
+
 // Another thread than the role's own does not wait for the disk.
 void ApplyRole::FinishTurn() {
   if (abandoned_) return;
   const raft::Position now = state_machine_.applied();
   if (now.index != shown_.load(std::memory_order_relaxed)) {
     const bool may_hide = !HasNews();
+    const size_t max_bytes = own_thread_.IsHere() ? kMaxTurnBytes : kMaxHiddenBytes;
     // On a slow disk, a request to show might have to wait for the reads of a later entry.
     const bool hides = may_hide && !must_show_ && grants_.empty() && !prefetcher_.active() &&
-                       state_machine_.uncommitted_bytes() < kMaxHiddenBytes;
+                       state_machine_.uncommitted_bytes() < max_bytes;
     // Who finds it applied must find that there is something to show.
     if (may_hide) hides_.store(hides, std::memory_order_release);
     // Before the replies: who has one finds it counted.
@@ -367,7 +379,7 @@ void ApplyRole::FinishTurn() {
     expired_keys_.store(state_machine_.expired_keys(), std::memory_order_relaxed);
     expired_fields_.store(state_machine_.expired_fields(), std::memory_order_relaxed);
     if (may_hide) DeliverReplies();
-    if (hides) return;
+    if (hides) return StageIfLarge();
     if (!state_machine_.Commit(own_thread_.IsHere())) {
       strand_.Put([] {});  // which only the own thread does, and finishes this turn before
       return;

@@ -30,7 +30,7 @@
 
 namespace metastore::replica {
 
-// A turn that brings what is applied and not committed to this size is committed.
+// Another thread than the role's own commits when this much is applied and not committed.
 inline constexpr size_t kMaxHiddenBytes = 128 << 10;
 // A commit takes less, unless the disk hangs. Who waits for one is an io loop, and does nothing
 // else.
@@ -159,6 +159,7 @@ class ApplyRole {
   void Do(raft::SnapshotMetadata& snapshot);
   void Do(std::function<void()>& work);
   bool MustShowBefore(const raft::Entry& entry) const;
+  void StageIfLarge();
   void FinishTurn();
   void CheckOwnSession() const;
   void SetShown(raft::Index index);

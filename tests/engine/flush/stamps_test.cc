@@ -65,9 +65,8 @@ class CrashedNode {
       CHECK_OK(batch.Put(database_->family(family), "key", std::to_string(index)));
     }
     CHECK_OK(batch.Put(database_->family(Family::kSystem), kAppliedKey, EncodeApplied({index, 1})));
-    if (stamped_) database_->stamps().AddTo(&batch);
+    if (stamped_) database_->stamps().AddTo(&batch, changed | BitOf(Family::kSystem));
     CHECK(database_->Write(&batch, {}));
-    database_->stamps().OnWritten();
   }
 
   const bool stamped_;

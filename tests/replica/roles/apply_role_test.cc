@@ -43,8 +43,13 @@ class FullEngine : public testing_support::MemoryEngine {
  public:
   bool Commit(bool may_wait) override {
     if (may_wait) full.wait(true);
-    return !full && MemoryEngine::Commit(may_wait);
+    if (full) return false;
+    staged = 0;
+    return MemoryEngine::Commit(may_wait);
   }
+  void Stage() override { staged = 1; }
+  size_t staged_bytes() const override { return staged; }
+  std::atomic<size_t> staged = 0;
   std::atomic<bool> full = false;
 };
 
@@ -219,6 +224,25 @@ TEST_F(ApplyRoleTest, MuchIsCommittedWithoutBeingAskedFor) {
   }
   EXPECT_EQ(role_->shown(), index);
   EXPECT_GT(index, 2u);
+}
+
+TEST_F(ApplyRoleTest, TheOwnThreadStagesMuchAndCommitsItOnRequest) {
+  role_->Start({});
+  role_->Apply({EntryWith(1, {"APPEND", "large", std::string(2 * kMaxHiddenBytes, 'x')})});
+  role_->Call();
+  while (engine_.staged == 0) std::this_thread::yield();
+  EXPECT_EQ(outputs_.replies, 1u);
+  EXPECT_EQ(role_->shown(), 0u);
+  role_->Show();
+  while (role_->shown() == 0) std::this_thread::yield();
+  role_->Stop();
+}
+
+TEST_F(ApplyRoleTest, AnotherThreadAppliesNothingWhileWritesAreStaged) {
+  engine_.Stage();
+  role_->Apply({Append(1)});
+  EXPECT_FALSE(role_->TryApply());
+  EXPECT_EQ(outputs_.replies, 0u);
 }
 
 TEST_F(ApplyRoleTest, ALargeEntryIsAnsweredBeforeTheNextIsApplied) {

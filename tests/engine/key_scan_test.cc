@@ -1,0 +1,108 @@
+// When the record cache can answer that a key does not exist.
+#include "engine/key_scan.h"
+
+#include <gtest/gtest.h>
+
+#include <memory>
+#include <string>
+
+#include "base/check.h"
+#include "engine/engine.h"
+#include "engine/record_cache.h"
+#include "tests/support/scratch.h"
+
+namespace metastore::engine {
+namespace {
+
+RecordCache::Answer Ask(RecordCache& cache, std::string_view key, uint64_t at) {
+  std::string value;
+  return cache.Find(Family::kMeta, key, at, &value);
+}
+
+TEST(AbsentKeysTest, AKeyIsAbsentOnlyForViewsFromItsDeletionOn) {
+  RecordCache cache(1 << 20);
+  EXPECT_EQ(Ask(cache, "k", 0), RecordCache::Answer::kUnknown);
+  cache.BeginScan(0);
+  cache.EndScan();
+  EXPECT_EQ(Ask(cache, "k", 0), RecordCache::Answer::kAbsent);
+  cache.Put(Family::kMeta, "k", "v", 1);
+  cache.Erase(Family::kMeta, "k", 2);
+  EXPECT_EQ(Ask(cache, "k", 1), RecordCache::Answer::kUnknown);
+  EXPECT_EQ(Ask(cache, "k", 2), RecordCache::Answer::kAbsent);
+}
+
+TEST(AbsentKeysTest, KeysThatWereEvictedOrTooLargeAreNeverAbsent) {
+  RecordCache cache(64 << 10);
+  cache.BeginScan(0);
+  cache.EndScan();
+  for (int i = 0; i < 2000; ++i) {
+    cache.Put(Family::kMeta, std::to_string(i), std::string(i % 10 == 0 ? 20'000 : 100, 'v'), 1);
+  }
+  int absent = 0;
+  for (int i = 0; i < 2000; ++i) {
+    ASSERT_NE(Ask(cache, std::to_string(i), 1), RecordCache::Answer::kAbsent);
+    absent += Ask(cache, "other " + std::to_string(i), 1) == RecordCache::Answer::kAbsent ? 1 : 0;
+  }
+  EXPECT_GT(absent, 1000);
+}
+
+TEST(AbsentKeysTest, AScanIsVoidIfItMayHaveMissedForgottenKeys) {
+  RecordCache cache(1 << 20);
+  cache.BeginScan(0);
+  cache.Clear(1);
+  cache.EndScan();
+  EXPECT_EQ(Ask(cache, "k", 1), RecordCache::Answer::kUnknown);
+  // RocksDB does not have commit 2 yet.
+  cache.Put(Family::kMeta, "k", "v", 2);
+  cache.Resize(2 << 20);
+  cache.BeginScan(1);
+  cache.EndScan();
+  EXPECT_EQ(Ask(cache, "k", 2), RecordCache::Answer::kUnknown);
+  EXPECT_FALSE(cache.knows_all_keys());
+}
+
+class KeyScanTest : public ::testing::Test {
+ protected:
+  // More than one step of a scan takes.
+  static constexpr int kKeys = KeyScan::kKeysPerStep + 1000;
+
+  void Open() {
+    engine_.reset();
+    engine_ = std::move(*Engine::Open({.directory = scratch_.path()}));
+  }
+  // Returns how many of these lookups went to RocksDB.
+  uint64_t LookUp(const std::string& prefix, int count, bool exist) {
+    const uint64_t before = engine_->Stats().record_cache_misses;
+    std::string value;
+    for (int i = 0; i < count; ++i) {
+      CHECK_EQ(engine_->txn().Get(Family::kMeta, prefix + std::to_string(i), &value), exist);
+    }
+    return engine_->Stats().record_cache_misses - before;
+  }
+
+  ScratchDirectory scratch_;
+  std::unique_ptr<Engine> engine_;
+};
+
+TEST_F(KeyScanTest, MissingKeysNeedNoLookupInANewDatabaseOrAfterAScan) {
+  Open();
+  for (int i = 0; i < kKeys; ++i) engine_->txn().Put(Family::kMeta, "k" + std::to_string(i), "v");
+  engine_->Commit();
+  EXPECT_EQ(LookUp("other", 1000, false), 0U);
+
+  Open();
+  for (int step = 0; step < 2; ++step) CHECK_OK(engine_->ReclaimSpace());
+  constexpr int kMisses = KeyScan::kMinMisses + kKeys / KeyScan::kKeysPerMiss;
+  EXPECT_EQ(LookUp("other", kMisses, false), uint64_t{kMisses});
+  CHECK_OK(engine_->ReclaimSpace());
+  EXPECT_EQ(LookUp("other", 1000, false), 1000U);
+  engine_->txn().Put(Family::kMeta, "before the position0", "v");
+  engine_->Commit();
+  CHECK_OK(engine_->ReclaimSpace());
+  EXPECT_LT(LookUp("other", 1000, false), 100U);
+  LookUp("k", kKeys, true);
+  LookUp("before the position", 1, true);
+}
+
+}  // namespace
+}  // namespace metastore::engine
