@@ -261,8 +261,12 @@ void Waits::LeaveLockQueue(const Waiter& waiter) {
 }
 
 void Waits::Stop(Waiter* waiter, Waiter::End end) {
+  if (waiter->in_flight() || waiter->Is<waiting::Untried>()) {
+    // A timeout must not hide that the client is gone, or TryAfterAll would pop an element for it.
+    if (waiter->end != Waiter::End::kInputEnded) waiter->end = end;
+    return;
+  }
   waiter->end = end;
-  if (waiter->in_flight() || waiter->Is<waiting::Untried>()) return;
   if (end == Waiter::End::kTimeout && waiter->Is<waiting::Queued>()) {
     shapes_.OnTimeout(*waiter);
     // Each XREADGROUP is a write, because it records when its consumer was seen.

@@ -188,6 +188,23 @@ TEST_F(WaitsTest, ARenewalOnAFollowerWaitsForWhatWasCommitted) {
   EXPECT_TRUE(client.Received().starts_with("-WRONGTYPE"));
 }
 
+TEST_F(WaitsTest, AClientThatLeavesBeforeItsRenewalTakesNoElementAfterItsTimeout) {
+  Client client = NewClient();
+  Client other = NewClient();
+  TimeOutTwice(client, "BLPOP k 1");
+  replica_.may_read_now = false;
+  EXPECT_EQ(Run(client, "BLPOP k 1"), "");
+  ASSERT_TRUE(IsIn<waiting::Untried>(client));
+  client.session()->waiter->end = Waiter::End::kInputEnded;  // as its connection does
+  Pass(1000);
+  replica_.ApplyElsewhere({"RPUSH", "k", "a"});
+  replica_.Permit(true);
+  replica_.may_read_now = true;
+  Settle();
+  EXPECT_EQ(client.Received(), "");
+  EXPECT_EQ(Run(other, "LLEN k"), ":1\r\n");
+}
+
 TEST_F(WaitsTest, ARenewalWithoutAQuorumIsAnError) {
   Client client = NewClient();
   TimeOutTwice(client, "BLPOP k 1");
