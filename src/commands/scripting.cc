@@ -120,7 +120,7 @@ struct Scripting::Compiled {
   std::string source;  // only if EVAL_RO has run it
   Flags flags;
   bool was_kept = false;             // of a script
-  bool is_bounded = false;           // and calls only quick commands
+  mutable bool is_bounded = false;   // and calls only quick commands, and no run was long
   std::string text;                  // what pinning compiles
   uint64_t runs_before_pinning = 0;  // 0: it will not be pinned, or has been
   std::unique_ptr<script::PinnedProgram> pinned;
@@ -483,6 +483,11 @@ void Scripting::RunInLog(WriteContext& ctx, const Compiled& compiled, const scri
   engine::SavePoint save_point(&ctx.txn());
   seeded.seed = ctx.txn().random().Next();
   const Result<script::End> end = Run(compiled, seeded, &caller, write_watcher_, reply);
+  // Huge values make even a bounded script long, and its next run may meet them again.
+  if (compiled.is_bounded) {
+    const uint64_t steps = compiled.pinned ? compiled.pinned->vm().steps() : vm().steps();
+    compiled.is_bounded = !caller.Progress(steps).is_long;
+  }
   if (!end.ok()) throw ScriptAborted{end.status()};
   if (*end != script::End::kStopped) save_point.Keep();
 }

@@ -19,6 +19,11 @@ constexpr std::string_view kBoundedFields[] = {"err",   "ok",   "error_reply", "
                                                "floor", "ceil", "min",         "max"};
 // How many times longer than its inputs a string may become. Each `s = s .. s` doubles it.
 constexpr uint64_t kMaxStringGrowth = 64;
+// Commands can double a string too, by appending a key's value to that key.
+constexpr size_t kMaxCommands = 8;
+// Calls and arithmetic may read a whole string. `<` and `<=` do, and are by far the slowest.
+constexpr int kMaxCallsAndOperators = 48;
+constexpr int kMaxOrderings = 8;
 
 // Instructions of Lua 5.1. A bounded script has none that loop, make functions, call methods or
 // store into tables: tables that contain each other can make the reply take exponential time.
@@ -34,6 +39,7 @@ enum class Opcode : uint8_t {
   kConcatenate = 21,
   kJump = 22,
   kEqual = 23,  // up to kReturn: comparisons, tests and calls
+  kLess = 24,
   kLessOrEqual = 25,
   kCall = 28,
   kTailCall = 29,
@@ -106,6 +112,12 @@ class BoundsCheck {
       const Instruction instruction = function_.code[next_++];
       if (!KeepsOpenCalls(instruction) || !IsBounded(instruction)) return std::nullopt;
     }
+    const auto calls_and_operators = Count(Opcode::kCall, Opcode::kTailCall) +
+                                     Count(Opcode::kFirstOperator, Opcode::kLastOperator);
+    if (commands_.size() > kMaxCommands || calls_and_operators > kMaxCallsAndOperators ||
+        Count(Opcode::kLess, Opcode::kLessOrEqual) > kMaxOrderings) {
+      return std::nullopt;
+    }
     return std::move(commands_);
   }
 
@@ -161,6 +173,12 @@ class BoundsCheck {
 
   static bool IsBetween(Instruction instruction, Opcode first, Opcode last) {
     return instruction.opcode() >= first && instruction.opcode() <= last;
+  }
+
+  ptrdiff_t Count(Opcode first, Opcode last) const {
+    return std::ranges::count_if(function_.code, [first, last](Instruction instruction) {
+      return IsBetween(instruction, first, last);
+    });
   }
 
   const DumpedFunction function_;

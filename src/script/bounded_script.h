@@ -1,8 +1,9 @@
 // Recognizes scripts that cannot run away, such as a simple rate limiter.
 //
 // A bounded script runs each of its instructions at most once, reaches only functions whose work is
-// linear in their arguments, and names its commands by constants. It therefore takes about as long
-// as a transaction of those commands. No result depends on this analysis.
+// linear in their arguments, and names its few commands by constants. Its work is therefore a
+// limited multiple of the size of its arguments and of the values that it reads. No result depends
+// on this analysis.
 #pragma once
 
 #include <cstddef>

@@ -115,6 +115,25 @@ TEST_F(ScriptCachesTest, OnlyAnEntryOfCachedBoundedScriptsWithQuickCommandsNeeds
   EXPECT_TRUE(needs_commit({{"EVALSHA", sha, "0"}, {"FCALL", sha, "0"}}));
 }
 
+TEST_F(ScriptCachesTest, ABoundedScriptNeedsACommitOnceItHasRunLong) {
+  const std::string source =
+      "local s = redis.call('GET', 's') s = s..s..s..s s = s..s..s..s return #(s..s)";
+  const auto needs_commit = [&] {
+    return replica::HasScript(EntryOf(1, {{"EVAL", source, "0"}}), server::FindCommandSpec,
+                              &scripting_);
+  };
+  Run({"SCRIPT", "LOAD", source});
+  Run({"SET", "s", "x"});
+  EXPECT_EQ(Run({"EVAL", source, "0"}), Int(32));
+  EXPECT_FALSE(needs_commit());
+  Run({"SET", "s", std::string(1 << 20, 'x')});
+  EXPECT_EQ(Run({"EVAL", source, "0"}), Int(32 << 20));
+  EXPECT_TRUE(needs_commit());
+  Run({"SET", "s", "x"});
+  EXPECT_EQ(Run({"EVAL", source, "0"}), Int(32));
+  EXPECT_TRUE(needs_commit());
+}
+
 // State machine 9 reads the order from the rows each time.
 TEST(ScriptOrderTest, TheCachedOrderDeletesWhatTheRowsWouldAfterLoadsFlushesAndRollbacks) {
   const auto state_after = [](uint8_t version) {

@@ -57,6 +57,20 @@ TEST_F(BoundedScriptTest, RejectsLoopsRecursionAndExpensiveFunctions) {
   }
 }
 
+TEST_F(BoundedScriptTest, RejectsScriptsThatPassOverAValueManyTimes) {
+  for (const std::string_view statement : {
+           "redis.call('append', 'k', redis.call('get', 'k')) ",
+           "b = a < a ",
+           "b = a >= a ",
+           "b = tonumber(a) + a ",
+       }) {
+    std::string source = "local a, b = ARGV[1] " + std::string(statement);
+    EXPECT_NE(Examine(source), "unbounded") << statement;
+    for (int i = 0; i < 30; ++i) source += statement;
+    EXPECT_EQ(Examine(source), "unbounded") << statement;
+  }
+}
+
 TEST_F(BoundedScriptTest, RejectsCommandsThatAreNotNamedByOneConstant) {
   for (const std::string_view source : {
            "return redis.call(ARGV[1])",
