@@ -206,7 +206,9 @@ sigset_t BlockStopSignals() {
   sigemptyset(&signals);
   sigaddset(&signals, SIGTERM);
   sigaddset(&signals, SIGINT);
-  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+  // The inherited mask is dropped, because every thread must get the faults of
+  // script/written_pages.h.
+  pthread_sigmask(SIG_SETMASK, &signals, nullptr);
   signal(SIGPIPE, SIG_IGN);
   // As in Redis: what rotates logs sends it, and so does a terminal that is closed.
   signal(SIGHUP, SIG_IGN);

@@ -19,7 +19,6 @@
 #include "engine/core/metered_view.h"
 #include "engine/core/save_point.h"
 #include "engine/reads/disk_wait.h"
-#include "script/bounded_script.h"
 #include "script/pinned_program.h"
 #include "types/string.h"
 
@@ -84,11 +83,6 @@ uint64_t WeightOf(const CommandSpec& spec, Args args) {
   return walks ? kKeyspaceWalkWeight : kCallWeight;
 }
 
-// The brief reads are left out because of RANDOMKEY, which may walk over all keys.
-bool IsQuick(const CommandSpec& spec) {
-  return (spec.flags & kFast) != 0 || (spec.Has(Trait::kBrief) && (spec.flags & kWrite) != 0);
-}
-
 }  // namespace
 
 bool DeclaresNoWrites(std::string_view source) {
@@ -119,8 +113,7 @@ struct Scripting::Compiled {
   std::string image;   // for the shared Vm, until the program is pinned
   std::string source;  // only if EVAL_RO has run it
   Flags flags;
-  bool was_kept = false;             // of a script
-  mutable bool is_bounded = false;   // and calls only quick commands, and no run was long
+  bool was_kept = false;
   std::string text;                  // what pinning compiles
   uint64_t runs_before_pinning = 0;  // 0: it will not be pinned, or has been
   std::unique_ptr<script::PinnedProgram> pinned;
@@ -353,11 +346,12 @@ void Scripting::SetMachineVersion(uint8_t version) {
   vm_.reset();
 }
 
-Scripting::CompiledRef Scripting::Kept(const std::string& key) const {
+Scripting::CompiledRef Scripting::Kept(const std::string& key) {
   return std::static_pointer_cast<Compiled>(compiled_.Find(key));
 }
 
 Scripting::CompiledRef Scripting::Keep(const std::string& key, CompiledRef compiled) {
+  compiled->was_kept = true;
   compiled_.Keep(key, compiled, compiled->bytes());
   return compiled;
 }
@@ -408,29 +402,7 @@ Result<Scripting::CompiledRef> Scripting::Compile(const types::ScriptId& id,
   compiled.name = types::ToHex(id);
   compiled.SetImage(std::move(*image), source, vm().steps());
   CompiledRef made = std::make_shared<Compiled>(std::move(compiled));
-  if (keeps) KeepScript(id, source, made);
-  return made;
-}
-
-void Scripting::KeepScript(const types::ScriptId& id, std::string_view source,
-                           const CompiledRef& compiled) {
-  if (source.size() <= script::kMaxBoundedScriptBytes) {
-    const auto names = script::CommandsOfBoundedScript(vm().Bytecode());
-    compiled->is_bounded = names && std::ranges::all_of(*names, [this](const std::string& name) {
-                             const CommandSpec* spec = find_command_(name);
-                             return spec != nullptr && IsQuick(*spec);
-                           });
-  }
-  compiled->was_kept = true;
-  Keep(std::string(id.data(), id.size()), compiled);
-}
-
-bool Scripting::IsBounded(const CommandSpec& spec, Args args) const {
-  if (args.size() < 2 || spec.Has(Trait::kScriptByName)) return false;
-  const std::optional<types::ScriptId> id =
-      spec.Has(Trait::kScriptBySha) ? types::ParseScriptId(args[1]) : types::ScriptIdOf(args[1]);
-  const CompiledRef kept = id ? Kept(std::string(id->data(), id->size())) : nullptr;
-  return kept != nullptr && kept->is_bounded;
+  return keeps ? Keep(std::string(id.data(), id.size()), std::move(made)) : made;
 }
 
 Status Scripting::Check(const types::ScriptId& id, std::string_view source) {
@@ -483,11 +455,6 @@ void Scripting::RunInLog(WriteContext& ctx, const Compiled& compiled, const scri
   engine::SavePoint save_point(&ctx.txn());
   seeded.seed = ctx.txn().random().Next();
   const Result<script::End> end = Run(compiled, seeded, &caller, write_watcher_, reply);
-  // Huge values make even a bounded script long, and its next run may meet them again.
-  if (compiled.is_bounded) {
-    const uint64_t steps = compiled.pinned ? compiled.pinned->vm().steps() : vm().steps();
-    compiled.is_bounded = !caller.Progress(steps).is_long;
-  }
   if (!end.ok()) throw ScriptAborted{end.status()};
   if (*end != script::End::kStopped) save_point.Keep();
 }
@@ -507,8 +474,8 @@ Status Scripting::Eval(WriteContext& ctx, const types::ScriptId& id, const std::
   if (!compiled.ok()) return compiled.status();
   if (source != nullptr && !types::ScriptExists(ctx.txn(), id)) {
     types::StoreEvaluatedScript(ctx.txn(), id, *source, &oldest_script_);
-  } else if (source != nullptr && !(*compiled)->was_kept) {
-    KeepScript(id, *source, *compiled);
+  } else if (!keeps && !(*compiled)->was_kept) {
+    Keep(std::string(id.data(), id.size()), *compiled);
   }
   RETURN_IF_ERROR(CheckMaxmemory(ctx.txn(), (*compiled)->flags));
   RunInLog(ctx, **compiled,

@@ -54,10 +54,6 @@ class Scripting {
   // The source of a script that is known to this thread because EVAL_RO has run it; null if none.
   std::shared_ptr<const std::string> ReadOnlySource(const types::ScriptId& id);
 
-  // Whether this EVAL, EVALSHA or FCALL is known not to run away (script/bounded_script.h). The
-  // answer depends on the cache, so no result may depend on it.
-  bool IsBounded(const CommandSpec& spec, Args args) const;
-
   // Compiles the script; the error says why it is none.
   Status Check(const types::ScriptId& id, std::string_view source);
 
@@ -83,14 +79,12 @@ class Scripting {
 
   Result<CompiledRef> Compile(const types::ScriptId& id, std::string_view source,
                               bool keeps = true);
-  // Caches the script that the Vm has just compiled.
-  void KeepScript(const types::ScriptId& id, std::string_view source, const CompiledRef& compiled);
   // Finds the compiled script, or compiles it. kReply: NOSCRIPT, or why it cannot be.
   Result<CompiledRef> Find(const engine::View& view, const types::ScriptId& id,
                            const std::string_view* source, bool keeps = true);
   Result<CompiledRef> FindLibrary(const engine::View& view, const types::FunctionPlace& place);
   CompiledRef Keep(const std::string& key, CompiledRef compiled);
-  CompiledRef Kept(const std::string& key) const;
+  CompiledRef Kept(const std::string& key);
   // Kept, for a run. It pins a large program that is run often (script/pinned_program.h).
   CompiledRef KeptToRun(const std::string& key);
   script::Vm& vm() {
@@ -112,7 +106,7 @@ class Scripting {
   ScriptWatcher* write_watcher_ = nullptr;
   ScriptWatcher* read_watcher_ = nullptr;
   std::unique_ptr<script::Vm> vm_;  // made with the first script: it takes many addresses
-  mutable script::CompiledCache compiled_;
+  script::CompiledCache compiled_;
   // Scripts of the log never become older than this, whatever state a snapshot brings.
   uint64_t oldest_script_ = 0;
 };

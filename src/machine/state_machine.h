@@ -127,7 +127,6 @@ class StateMachine {
 
   // Reads its own state anew, after the engine installed a snapshot.
   void Reload();
-  const commands::Scripting& scripting() const { return scripting_; }
   // The events of such an installation: all keys may be others, and messages are missing.
   std::shared_ptr<const engine::CommitEvents> TakeReplacement() {
     engine_->txn().events().Replaced();

@@ -266,18 +266,6 @@ Result<std::string> Vm::Compile(std::string_view source) {
   return Image();
 }
 
-std::string Vm::Bytecode() {
-  std::string bytecode;
-  const auto append = [](lua_State* /*lua*/, const void* bytes, size_t size, void* out) {
-    static_cast<std::string*>(out)->append(static_cast<const char*>(bytes), size);
-    return 0;
-  };
-  lua_rawgeti(lua_, LUA_REGISTRYINDEX, kScriptPlace);
-  CHECK_EQ(lua_dump(lua_, append, &bytecode), 0);
-  lua_pop(lua_, 1);
-  return bytecode;
-}
-
 Result<std::string> Vm::Load(std::string_view source, std::vector<Function>* functions) {
   if (lua_ == nullptr) Prepare();
   Restore(library_base_);

@@ -96,8 +96,6 @@ class Vm final : private Arena {
   // Compiles a script without its shebang line; kReply: Redis's error. Images are good for this Vm
   // alone.
   Result<std::string> Compile(std::string_view source);
-  // Of the script that Compile has just accepted, as lua_dump writes it.
-  std::string Bytecode();
   // Runs a library, which registers its functions.
   Result<std::string> Load(std::string_view source, std::vector<Function>* functions);
 

@@ -9,7 +9,6 @@
 #include "commands/core/command_table.h"
 #include "engine/core/save_point.h"
 #include "machine/state_machine.h"
-#include "replica/scripts/verdict_index.h"
 #include "script/pinned_program.h"
 #include "tests/support/command_harness.h"
 #include "tests/support/memory_engine.h"
@@ -96,42 +95,6 @@ TEST_F(ScriptCachesTest, NothingIsPinnedThatWouldFillTheCache) {
   LoadCounter("10");
   for (int i = 0; i < kRunsToPin; ++i) ASSERT_EQ(Run({"FCALL", "count", "0"}), Int(11));
   EXPECT_FALSE(IsPinned());
-}
-
-// Apply commits before an entry for which HasScript holds, so that reads go on if it runs away.
-TEST_F(ScriptCachesTest, OnlyAnEntryOfCachedBoundedScriptsWithQuickCommandsNeedsNoCommit) {
-  const auto needs_commit = [this](const std::vector<std::vector<std::string_view>>& commands) {
-    return replica::HasScript(EntryOf(1, commands), server::FindCommandSpec, &scripting_);
-  };
-  const std::string incr = "return redis.call('INCR', 'n')";
-  const std::string keys = "return redis.call('KEYS', '*')";
-  const std::string loop = "while true do end";
-  const std::string sha = types::ToHex(types::ScriptIdOf(incr));
-  EXPECT_TRUE(needs_commit({{"EVAL", incr, "0"}}));
-  for (const std::string& source : {incr, keys, loop}) Run({"SCRIPT", "LOAD", source});
-  EXPECT_FALSE(needs_commit({{"EVAL", incr, "0"}, {"INCR", "n"}, {"EVALSHA", sha, "0"}}));
-  EXPECT_TRUE(needs_commit({{"EVAL", incr, "0"}, {"EVAL", keys, "0"}}));
-  EXPECT_TRUE(needs_commit({{"EVAL", incr, "0"}, {"EVAL", loop, "0"}}));
-  EXPECT_TRUE(needs_commit({{"EVALSHA", sha, "0"}, {"FCALL", sha, "0"}}));
-}
-
-TEST_F(ScriptCachesTest, ABoundedScriptNeedsACommitOnceItHasRunLong) {
-  const std::string source =
-      "local s = redis.call('GET', 's') s = s..s..s..s s = s..s..s..s return #(s..s)";
-  const auto needs_commit = [&] {
-    return replica::HasScript(EntryOf(1, {{"EVAL", source, "0"}}), server::FindCommandSpec,
-                              &scripting_);
-  };
-  Run({"SCRIPT", "LOAD", source});
-  Run({"SET", "s", "x"});
-  EXPECT_EQ(Run({"EVAL", source, "0"}), Int(32));
-  EXPECT_FALSE(needs_commit());
-  Run({"SET", "s", std::string(1 << 20, 'x')});
-  EXPECT_EQ(Run({"EVAL", source, "0"}), Int(32 << 20));
-  EXPECT_TRUE(needs_commit());
-  Run({"SET", "s", "x"});
-  EXPECT_EQ(Run({"EVAL", source, "0"}), Int(32));
-  EXPECT_TRUE(needs_commit());
 }
 
 // State machine 9 reads the order from the rows each time.

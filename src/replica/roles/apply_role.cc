@@ -257,13 +257,13 @@ void ApplyRole::Do(std::vector<Task>& tasks) {
 
 // Reads of keys that were just written would otherwise wait for a long entry. Under load, when
 // entries and their effects are large, a commit for each would cost throughput. A script may never
-// end, so it gets one unless it is known to be bounded.
+// end, so it always gets one.
 bool ApplyRole::MustShowBefore(const raft::Entry& entry) const {
   if (state_machine_.applied().index == shown() || !own_thread_.IsHere()) return false;
   const bool is_quiet =
       std::min(entry.Size(), state_machine_.uncommitted_bytes()) <= kLoneCommandBytes;
   return is_quiet ? !replica::IsBrief(entry, options_.find_command)
-                  : HasScript(entry, options_.find_command, &state_machine_.scripting());
+                  : HasScript(entry, options_.find_command);
 }
 
 void ApplyRole::Do(std::vector<raft::Entry>& entries) {

@@ -3,42 +3,27 @@
 #include <utility>
 
 #include "base/check.h"
-#include "commands/scripting.h"
 #include "machine/coordination/prefix.h"
 #include "machine/proposal.h"
 
 namespace metastore::replica {
 namespace {
 
-// The last findings, which spare most lookups.
-struct Harmless {
-  std::string_view name;                           // runs no script
-  const commands::CommandSpec* command = nullptr;  // runs a bounded one if it is given `script`
-  std::string_view script;
-};
-
+// `harmless` is the last name that was found to run no script, which spares most lookups.
 bool StartsScript(const Item& item, commands::CommandFinder find_command,
-                  const commands::Scripting* scripting, Harmless* harmless) {
+                  std::string_view* harmless) {
   if (item.kind == ItemKind::kTransaction && item.args.size() == 2) {
     std::string_view items = item.args[1];
     for (Item inner; TakeItem(&items, &inner).ok();) {
-      if (StartsScript(inner, find_command, scripting, harmless)) return true;
+      if (StartsScript(inner, find_command, harmless)) return true;
     }
     return false;
   }
-  if (item.kind != ItemKind::kWrite || item.args.empty() || item.args[0] == harmless->name)
-    return false;
+  if (item.kind != ItemKind::kWrite || item.args.empty() || item.args[0] == *harmless) return false;
   commands::Args args = item.args;
   const commands::CommandSpec* spec = coordination::SkipPrefixes(&args, find_command);
-  if (spec != nullptr && (spec->flags & commands::kRunsScript) != 0) {
-    if (scripting == nullptr || args.size() < 2) return true;
-    if (spec == harmless->command && args[1] == harmless->script) return false;
-    if (!scripting->IsBounded(*spec, args)) return true;
-    harmless->command = spec;
-    harmless->script = args[1];
-    return false;
-  }
-  if (spec != nullptr && !coordination::IsPrefix(*spec)) harmless->name = args[0];
+  if (spec != nullptr && (spec->flags & commands::kRunsScript) != 0) return true;
+  if (spec != nullptr && !coordination::IsPrefix(*spec)) *harmless = args[0];
   return false;
 }
 
@@ -50,15 +35,14 @@ std::string VerdictBatch(std::string_view record) {
   return batch.Take();
 }
 
-bool HasScript(const raft::Entry& entry, commands::CommandFinder find_command,
-               const commands::Scripting* scripting) {
+bool HasScript(const raft::Entry& entry, commands::CommandFinder find_command) {
   EntryReader reader(entry.Data());
   if (entry.type != raft::EntryType::kNormal || !reader.ReadHeader().ok()) return false;
   Item item;
-  Harmless harmless;
+  std::string_view harmless;
   for (BatchHeader header; reader.NextBatch(&header).ok();) {
     while (reader.NextItem(&item).ok()) {
-      if (StartsScript(item, find_command, scripting, &harmless)) return true;
+      if (StartsScript(item, find_command, &harmless)) return true;
     }
   }
   return false;

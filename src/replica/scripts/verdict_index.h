@@ -16,10 +16,8 @@ namespace metastore::replica {
 // The body of a batch whose one item holds the record.
 std::string VerdictBatch(std::string_view record);
 
-// Whether applying the entry can start a script. With `scripting`, the scripts that it knows to be
-// bounded do not count.
-bool HasScript(const raft::Entry& entry, commands::CommandFinder find_command,
-               const commands::Scripting* scripting = nullptr);
+// Whether applying the entry can start a script.
+bool HasScript(const raft::Entry& entry, commands::CommandFinder find_command);
 
 class VerdictIndex {
  public:
