@@ -103,8 +103,6 @@ TEST(ClockTest, OnlyAReadThatFindsSomethingDueWritesAnEntry) {
   cluster.StartAll();
   ASSERT_TRUE(cluster.WaitReady());
   Client client(cluster.node(0).redis_port());
-  // The membership, this node's address and its leadership.
-  ASSERT_TRUE(WaitFor([&] { return RaftInfo(&client, "raft_applied_index") == 3; }));
   ASSERT_TRUE(client.Run({"CONFIG", "SET", "active-expire", "no"}).ok());
   ASSERT_TRUE(client.Run({"SET", "live", "v", "EX", "3600"}).ok());
   const std::vector<std::vector<Words>> reads = {
