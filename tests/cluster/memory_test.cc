@@ -274,13 +274,15 @@ TEST_F(MemoryTest, CollectionsMuchLargerThanTheMemoryForRepliesAreReadWhole) {
                 static_cast<long>(NowMs() - start_ms));
     EXPECT_EQ(fast.bytes(), list_bytes);
     EXPECT_EQ(fast.crc(), list_crc);
+    // More than the sockets buffer, because the node closes a client that stalls for a minute.
+    slow.Read(16 * kMegabyte);
     ReplySum hash(node.redis_port(), read_hash, 0);
     hash.Read(hash_bytes);
     EXPECT_EQ(hash.bytes(), hash_bytes);
     // What came meanwhile is no part of the slow one's reply.
     EXPECT_EQ(client.Run({"LPUSH", "list", "new"}).integer, kElements + 1);
     EXPECT_EQ(client.Run({"DEL", "list"}).integer, 1);
-    slow.Read(list_bytes - 1000);
+    slow.Read(list_bytes - slow.bytes());
     EXPECT_EQ(slow.bytes(), list_bytes);
     EXPECT_EQ(slow.crc(), list_crc);
   }

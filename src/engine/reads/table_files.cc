@@ -5,6 +5,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <cerrno>
 #include <chrono>
 #include <memory>
@@ -19,19 +20,24 @@ namespace {
 
 using SteadyClock = std::chrono::steady_clock;
 
-// One slow attempt may be due to the scheduler. After this many in a row, a thread makes none for
-// kDistrustTime.
-constexpr int kMaxSlowAttempts = 4;
+// A copy from the page cache takes less than this, plus a nanosecond per byte.
+constexpr std::chrono::microseconds kSlowRead(50);
+// A few slow attempts may be due to a busy machine. After this many in a row, a thread makes none
+// for kDistrustTime.
+constexpr std::chrono::microseconds kSlowAttempt(200);
+constexpr int kMaxSlowAttempts = 8;
 constexpr std::chrono::seconds kDistrustTime(5);
+// A slow read that starts this close after the previous one makes the kernel read ahead. A large
+// reply would otherwise wait for each block, and change threads twice to do so.
+constexpr uint64_t kMaxSequentialGapBytes = 16 << 10;
+constexpr off_t kReadAheadBytes = 512 << 10;
 
 constinit thread_local uint64_t slow_reads = 0;
 constinit thread_local int slow_attempts = 0;
 constinit thread_local SteadyClock::time_point distrusted_until;
 
-// A copy from the page cache moves well over a byte per nanosecond.
-bool WasSlow(SteadyClock::time_point start, size_t bytes) {
-  return SteadyClock::now() - start >
-         std::chrono::microseconds(50) + std::chrono::nanoseconds(bytes);
+bool WasSlow(SteadyClock::time_point start, std::chrono::microseconds limit, size_t bytes) {
+  return SteadyClock::now() - start > limit + std::chrono::nanoseconds(bytes);
 }
 
 rocksdb::IOStatus Refuse(ReadAttempt* attempt) {
@@ -60,6 +66,7 @@ class TableFile final : public rocksdb::FSRandomAccessFile {
     *result = rocksdb::Slice(scratch, 0);
     if (ReadAttempt* attempt = ReadAttempt::current()) {
       if (attempt->refused() || !ReadFromPageCache(offset, n, scratch)) return Refuse(attempt);
+      last_end_.store(offset + n, std::memory_order_relaxed);
       *result = rocksdb::Slice(scratch, n);
       return rocksdb::IOStatus::OK();
     }
@@ -74,7 +81,13 @@ class TableFile final : public rocksdb::FSRandomAccessFile {
         return FromErrno("cannot read " + path_ + " at offset " + std::to_string(offset));
       }
     }
-    if (WasSlow(start, n)) ++slow_reads;
+    const uint64_t previous_end = last_end_.exchange(offset + n, std::memory_order_relaxed);
+    if (WasSlow(start, kSlowRead, n)) {
+      ++slow_reads;
+      if (offset >= previous_end && offset - previous_end <= kMaxSequentialGapBytes) {
+        ::posix_fadvise(fd_, static_cast<off_t>(offset + n), kReadAheadBytes, POSIX_FADV_WILLNEED);
+      }
+    }
     *result = rocksdb::Slice(scratch, done);
     return rocksdb::IOStatus::OK();
   }
@@ -100,13 +113,14 @@ class TableFile final : public rocksdb::FSRandomAccessFile {
     const iovec buffer{into, n};
     const ssize_t got = ::preadv2(fd_, &buffer, 1, static_cast<off_t>(offset), RWF_NOWAIT);
     const bool complete = got == static_cast<ssize_t>(n);
-    slow_attempts = complete && WasSlow(start, n) ? slow_attempts + 1 : 0;
+    slow_attempts = complete && WasSlow(start, kSlowAttempt, n) ? slow_attempts + 1 : 0;
     if (slow_attempts >= kMaxSlowAttempts) distrusted_until = start + kDistrustTime;
     return complete;
   }
 
   const int fd_;
   const std::string path_;
+  mutable std::atomic<uint64_t> last_end_ = UINT64_MAX;
 };
 
 class TableFiles final : public rocksdb::FileSystemWrapper {
