@@ -185,6 +185,22 @@ class SlowDiskWrites(unittest.TestCase):
         self.chill(self.leader, self.follower)
         self.check_reads_pass_a_hung_write("warm-up:20")
 
+    def test_the_check_whether_a_read_may_pass_a_write_stays_off_the_io_thread(self):
+        self.stop_prefetching(self.leader, self.follower)
+        self.chill(self.leader)
+        self.run_on(self.leader, [("DEBUG", "RELOAD")])  # the options are cold again
+        disk = self.disk(self.leader)
+        disk.reset_counters()
+        disk.hang_next = 1000
+        write = self.send(self.leader, [("APPEND", "warm-up:22", "y")])
+        self.addCleanup(write.disconnect)
+        until(lambda: disk.apply_reads > 0 and disk.hanging > 0)
+        disk.hang_next = 0
+        self.assertEqual(self.run_on(self.leader, [("GET", "hot")]), [b"value"])
+        self.assertEqual(disk.io_reads, 0)
+        self.speed_up()
+        self.assertGreater(write.read_response(), len(PAD))
+
     def test_reads_continue_while_a_prefetched_read_hangs(self):
         self.chill(self.leader, self.follower)
         self.start_prefetching(self.leader, self.follower)

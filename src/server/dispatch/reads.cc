@@ -145,6 +145,22 @@ ReadGroup Reads::TakeWaiting(std::deque<Waiting>::iterator waiting) {
   return group;
 }
 
+// After a miss the read keeps waiting. The permission is repeated while apply stays busy.
+bool Reads::MayOvertake(const replica::ReadPermission& permission, const engine::View& view,
+                        const commands::CommandSpec& spec) {
+  bool permitted = false;
+  if (FromMemory([&] { permitted = permission.busy->Permits(view, spec, args_); }))
+    return permitted;
+  if (overtake_load_.running()) return false;
+  overtake_load_.Start(executor_->jobs().threads(),
+                       [replica = replica_, busy = permission.busy, &spec,
+                        words = std::vector<std::string>(args_.begin(), args_.end())] {
+                         const std::vector<std::string_view> args(words.begin(), words.end());
+                         busy->Permits(*replica->NewView(), spec, args);
+                       });
+  return false;
+}
+
 void Reads::Overtake(const replica::ReadPermission& permission) {
   if (waiting_.empty()) return;
   const std::shared_ptr<const engine::View> view = replica_->NewView();
@@ -156,7 +172,7 @@ void Reads::Overtake(const replica::ReadPermission& permission) {
       const QueuedRead& read = it->group.at(i);
       it->group.GetArgs(i, &args_);
       if (held.contains(read.session) || read.awaits_time ||
-          !permission.busy->Permits(*view, *read.command->spec, args_)) {
+          !MayOvertake(permission, *view, *read.command->spec)) {
         held.insert(read.session);
         rest.Add(read, args_, it->group.start_ns());
       } else {

@@ -30,6 +30,7 @@
 #include "server/dispatch/reply_streams.h"
 #include "server/dispatch/waits.h"
 #include "server/node/server.h"
+#include "server/offload/disk_task.h"
 #include "server/session/group_commit.h"
 #include "server/session/loop_sessions.h"
 #include "server/session/queued_read.h"
@@ -81,6 +82,9 @@ class Reads {
   void AskForPermission();
   // Runs the waiting reads that a partial permission covers.
   void Overtake(const replica::ReadPermission& permission);
+  // Whether it covers the read whose arguments are in args_.
+  bool MayOvertake(const replica::ReadPermission& permission, const engine::View& view,
+                   const commands::CommandSpec& spec);
   ReadGroup TakeNext();
   // The group does not wait for permission any more.
   ReadGroup TakeWaiting(std::deque<Waiting>::iterator waiting);
@@ -125,6 +129,7 @@ class Reads {
   uint64_t time_logged_ = 0;
   ReplyStreams streams_;
   ParkedReads parked_;
+  DiskTask overtake_load_;
   size_t reads_ = 0;  // in all of these but streams_
   Random seeds_;      // one for each read
 
