@@ -99,11 +99,11 @@ TEST(ClockTest, AfterAWrongClockExpiredKeysStayExpiredAndTtlsRunAgain) {
 }
 
 TEST(ClockTest, OnlyAReadThatFindsSomethingDueWritesAnEntry) {
-  Cluster cluster(1);
+  // Not by CONFIG SET, which reaches the log some time after its reply on a node that is starting.
+  Cluster cluster(1, {"--active-expire", "no"});
   cluster.StartAll();
   ASSERT_TRUE(cluster.WaitReady());
   Client client(cluster.node(0).redis_port());
-  ASSERT_TRUE(client.Run({"CONFIG", "SET", "active-expire", "no"}).ok());
   ASSERT_TRUE(client.Run({"SET", "live", "v", "EX", "3600"}).ok());
   const std::vector<std::vector<Words>> reads = {
       {{"GET", "k"}, {"GET", "k"}},
