@@ -98,7 +98,7 @@ TEST_F(TopologyWatchTest, ANodeAnnouncesItselfOnceItKnowsALeader) {
   Follow(2, 1);
   EXPECT_EQ(Next(), Proposals({AnnounceItem({1, Name(1), "h1", 6379, false})}))
       << "the host of its peer address";
-  EXPECT_EQ(Next(), Proposals()) << "it is under way";
+  EXPECT_EQ(Next(), Proposals()) << "it is in flight";
   watch_.OnAnswered(now_ns_);
   EXPECT_EQ(Next(), Proposals()) << "it was lost: not again at once";
   now_ns_ += kTopologyRetryNs;

@@ -2,10 +2,9 @@
 // on a fiber and is paused wherever the client has enough to receive, so the node holds a few
 // hundred KB of the reply and never the whole.
 //
-// A handler is left by an exception where nobody wants the rest of its reply: HandlerLeft, here and
-// in commands/core/bounded_read.cc the only exception of the project. It is thrown by a sink behind
-// a write, passes through the handler (whose iterators go with its stack) and is caught where the
-// handler was called. io role.
+// If nobody wants the rest of the reply, the writer's sink throws HandlerLeft. That unwinds the
+// handler, destroys its iterators, and is caught where the handler was called. The fiber also
+// pauses while one of its reads waits for the disk. io role.
 #pragma once
 
 #include <cstdint>

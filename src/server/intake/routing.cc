@@ -272,7 +272,7 @@ void Dispatcher::RunLocal(Session* session, const Command* command, Args args) {
     return waits_.Begin(session, command, args, *wait, std::move(reply));
   }
   transactions_.Changed(session);
-  // What SUBSCRIBE and its like reply are pushes, which CLIENT REPLY does not silence.
+  // SUBSCRIBE and related commands reply with pushes, which CLIENT REPLY does not silence.
   const bool drop =
       (session->reply_mode == ReplyMode::kSkipThis || session->reply_mode == ReplyMode::kOff) &&
       (command->spec->flags & commands::kPubsub) == 0;
