@@ -208,7 +208,7 @@ bool Database::Get(const rocksdb::ReadOptions& options, Family family, std::stri
 class DatabaseIterator : public Iterator {
  public:
   DatabaseIterator(const Database* database, const rocksdb::Snapshot* snapshot, Family family,
-                   std::string_view lower, std::string_view upper)
+                   std::string_view lower, std::string_view upper, bool fill_cache)
       : database_(database),
         family_(family),
         lower_(lower),
@@ -216,6 +216,7 @@ class DatabaseIterator : public Iterator {
         lower_slice_(lower_),
         upper_slice_(upper_) {
     options_.snapshot = snapshot;
+    options_.fill_cache = fill_cache;
     options_.iterate_lower_bound = &lower_slice_;
     options_.iterate_upper_bound = &upper_slice_;
     ReadFiles([this] { Open(); });
@@ -288,9 +289,9 @@ class DatabaseIterator : public Iterator {
 };
 
 std::unique_ptr<Iterator> Database::NewIterator(const rocksdb::Snapshot* snapshot, Family family,
-                                                std::string_view lower,
-                                                std::string_view upper) const {
-  return std::make_unique<DatabaseIterator>(this, snapshot, family, lower, upper);
+                                                std::string_view lower, std::string_view upper,
+                                                bool fill_cache) const {
+  return std::make_unique<DatabaseIterator>(this, snapshot, family, lower, upper, fill_cache);
 }
 
 bool Database::HasRoomToFlush() const {

@@ -56,8 +56,10 @@ class Database {
   bool Get(const rocksdb::ReadOptions& options, Family family, std::string_view key,
            std::string* value) const;
   // `snapshot` may be null: the state of this moment. Bounds as in View::NewIterator.
+  // Without `fill_cache`, the blocks that it reads are not added to the block cache.
   std::unique_ptr<Iterator> NewIterator(const rocksdb::Snapshot* snapshot, Family family,
-                                        std::string_view lower, std::string_view upper) const;
+                                        std::string_view lower, std::string_view upper,
+                                        bool fill_cache = true) const;
 
   // Applies the batch in one step. While the disk is full and RocksDB refuses writes because of
   // it, Write waits: the entry is committed, so refusing it is not possible, and the commands

@@ -67,8 +67,7 @@ void RecordCache::Resize(size_t bytes) {
     shard.max_slots = max_slots;
     shard.ring = take(ring_bytes);
     shard.index_hint = shard.index = reinterpret_cast<uint64_t*>(take(index_bytes));
-    shard.filter = reinterpret_cast<uint8_t*>(take(filter_bytes));
-    shard.filter_is_empty = true;
+    shard.filter = KeyFilter(reinterpret_cast<uint8_t*>(take(filter_bytes)), max_slots);
     shard.scan = Scan::kNone;
     shard.emptied_at = std::max(shard.floor, std::ranges::max(shard.stamps));
     shard.slots = std::min(max_slots, kFirstSlots);
@@ -115,22 +114,18 @@ bool RecordCache::IsAbsent(Shard& shard, uint64_t hash, uint64_t at) {
   if (shard.scan != Scan::kEnded) return false;
   // A later commit may have deleted the key.
   if (at != kNow && (shard.floor > at || StampOf(shard, hash) > at)) return false;
-  const size_t bit = FilterBit(shard, hash);
-  return shard.filter_is_empty || (shard.filter[bit / 8] >> bit % 8 & 1) == 0;
+  return !shard.filter.MayContain(hash);
 }
 
-void RecordCache::AddToFilter(Shard& shard, uint64_t hash) {
-  const size_t bit = FilterBit(shard, hash);
-  shard.filter[bit / 8] |= static_cast<uint8_t>(1 << bit % 8);
-  shard.filter_is_empty = false;
-}
-
-void RecordCache::BeginScan(uint64_t commit) {
+void RecordCache::BeginScan(uint64_t commit, uint64_t keys) {
+  // A quarter more, because the shards do not get equal shares.
+  const uint64_t keys_per_shard = (keys + keys / 4) / shards_.size();
   for (Shard& shard : shards_) {
     MutexLock lock(shard.mutex);
     // The scan could miss the keys of a commit that were forgotten on their way to RocksDB.
     if (shard.scan == Scan::kNone && shard.emptied_at <= commit && shard.max_slots > 1) {
       shard.scan = Scan::kRunning;
+      shard.filter.Reserve(keys_per_shard);
     }
   }
 }
@@ -139,7 +134,7 @@ void RecordCache::AddStoredKey(std::string_view key) {
   const uint64_t hash = HashOf(Family::kMeta, key);
   Shard& shard = ShardOf(hash);
   MutexLock lock(shard.mutex);
-  if (shard.index[FindSlot(shard, hash, Family::kMeta, key)] == 0) AddToFilter(shard, hash);
+  if (shard.index[FindSlot(shard, hash, Family::kMeta, key)] == 0) shard.filter.Add(hash);
 }
 
 void RecordCache::EndScan() {
@@ -223,7 +218,7 @@ void RecordCache::Put(Family family, std::string_view key, std::string_view valu
   if (Fits(shard, key, value)) {
     Store(shard, hash, family, key, value, number);
   } else if (family == Family::kMeta) {
-    AddToFilter(shard, hash);
+    shard.filter.Add(hash);
   }
 }
 
@@ -244,7 +239,7 @@ void RecordCache::Clear(uint64_t number) {
     MutexLock lock(shard.mutex);
     shard.floor = shard.emptied_at = number;
     shard.scan = Scan::kNone;
-    if (!std::exchange(shard.filter_is_empty, true)) std::memset(shard.filter, 0, shard.max_slots);
+    shard.filter.Clear();
     shard.tail = shard.head;
     shard.entries = 0;
     shard.rows = {};
@@ -259,8 +254,7 @@ size_t RecordCache::bytes() const {
     MutexLock lock(shard.mutex);
     if (shard.max_slots == 1) continue;
     sum += std::min<size_t>(shard.head, shard.ring_bytes) +
-           (SlotsOf(shard) + kStamps) * sizeof(uint64_t) +
-           (shard.filter_is_empty ? 0 : shard.max_slots);
+           (SlotsOf(shard) + kStamps) * sizeof(uint64_t) + shard.filter.bytes();
   }
   return sum;
 }
@@ -376,7 +370,7 @@ void RecordCache::EvictOldest(Shard& shard, bool may_stay) const {
     shard.index[slot] = hash >> 32 << 32 | (unit + 1);
     return;
   }
-  if (entry->family == Family::kMeta) AddToFilter(shard, hash);
+  if (entry->family == Family::kMeta) shard.filter.Add(hash);
   RemoveSlot(shard, slot);
 }
 

@@ -31,6 +31,7 @@
 
 #include "base/mutex.h"
 #include "engine/core/view.h"
+#include "engine/key_filter.h"
 
 namespace metastore::engine {
 
@@ -73,13 +74,14 @@ class RecordCache {
 
   // A scan reports every key of Family::kMeta in RocksDB, which must hold all commits up to
   // `commit`. Resize and Clear undo it, also while it runs. Any thread, one scan at a time.
-  void BeginScan(uint64_t commit);
+  // `keys` is an estimate of their number, which only sizes the filter.
+  void BeginScan(uint64_t commit, uint64_t keys = 0);
   void AddStoredKey(std::string_view key);
   void EndScan();
   bool knows_all_keys() const;
 
   size_t capacity_bytes() const { return memory_bytes_; }
-  // Memory in use: touched rings and indexes.
+  // Memory in use: touched rings, indexes and filters.
   size_t bytes() const;
   uint64_t hits() const { return Sum(&Shard::hits); }
   uint64_t misses() const { return Sum(&Shard::misses); }
@@ -119,9 +121,7 @@ class RecordCache {
     uint64_t floor GUARDED_BY(mutex) = 0;  // the last Clear
     Scan scan GUARDED_BY(mutex) = Scan::kNone;
     uint64_t emptied_at GUARDED_BY(mutex) = 0;  // no later commit's keys were forgotten
-    // One byte per slot. It is not touched until a bit is set.
-    uint8_t* filter GUARDED_BY(mutex) = nullptr;
-    bool filter_is_empty GUARDED_BY(mutex) = true;
+    KeyFilter filter GUARDED_BY(mutex);         // at most one byte per slot
     // Both only grow; the place in the ring is the rest of the division by its size.
     uint64_t head GUARDED_BY(mutex) = 0;  // where the next entry goes
     uint64_t tail GUARDED_BY(mutex) = 0;  // the oldest entry
@@ -163,10 +163,6 @@ class RecordCache {
   Entry* EntryAt(Shard& shard, uint64_t slot) const REQUIRES(shard.mutex) {
     return reinterpret_cast<Entry*>(shard.ring + ((slot & UINT32_MAX) - 1) * kUnit);
   }
-  static size_t FilterBit(const Shard& shard, uint64_t hash) REQUIRES(shard.mutex) {
-    return static_cast<size_t>((hash >> 32) * shard.max_slots >> (32 - 3));
-  }
-  static void AddToFilter(Shard& shard, uint64_t hash) REQUIRES(shard.mutex);
   // For a key of Family::kMeta that has no entry.
   static bool IsAbsent(Shard& shard, uint64_t hash, uint64_t at) REQUIRES(shard.mutex);
   // Null for a record.

@@ -4,10 +4,13 @@
 #include <gtest/gtest.h>
 
 #include <memory>
+#include <random>
 #include <string>
+#include <vector>
 
 #include "base/check.h"
 #include "engine/engine.h"
+#include "engine/key_filter.h"
 #include "engine/record_cache.h"
 #include "tests/support/scratch.h"
 
@@ -17,6 +20,39 @@ namespace {
 RecordCache::Answer Ask(RecordCache& cache, std::string_view key, uint64_t at) {
   std::string value;
   return cache.Find(Family::kMeta, key, at, &value);
+}
+
+TEST(KeyFilterTest, ItTouchesMemoryInProportionToItsKeysAndForgetsNoneWhenItWidens) {
+  constexpr size_t kBytes = 200'003;
+  std::vector<uint8_t> memory(kBytes);
+  KeyFilter filter(memory.data(), kBytes);
+  std::mt19937_64 random(1);
+  std::vector<uint64_t> hashes = {0, UINT64_MAX};
+  const auto fill_to = [&](size_t count) {
+    while (hashes.size() < count) hashes.push_back(random());
+    for (const uint64_t hash : hashes) filter.Add(hash);
+  };
+  const auto check = [&](size_t max_bytes) {
+    EXPECT_LE(filter.bytes(), max_bytes);
+    for (size_t i = filter.bytes(); i < kBytes; ++i) ASSERT_EQ(memory[i], 0);
+    for (const uint64_t hash : hashes) ASSERT_TRUE(filter.MayContain(hash));
+    int false_reports = 0;
+    for (int i = 0; i < 10'000; ++i) false_reports += filter.MayContain(random()) ? 1 : 0;
+    EXPECT_LT(false_reports, 500);
+  };
+
+  fill_to(100);
+  check(2 * KeyFilter::kMinBytes);
+  filter.Reserve(1900);
+  check(2000 * KeyFilter::kBitsPerKey / 4);
+  fill_to(2000);
+  check(2000 * KeyFilter::kBitsPerKey / 4);
+  // These are more keys than were announced.
+  while (hashes.size() < 20'000) filter.Add(hashes.emplace_back(random()));
+  check(kBytes);
+  filter.Clear();
+  hashes.clear();
+  check(0);
 }
 
 TEST(AbsentKeysTest, AKeyIsAbsentOnlyForViewsFromItsDeletionOn) {
@@ -66,9 +102,10 @@ class KeyScanTest : public ::testing::Test {
   // More than one step of a scan takes.
   static constexpr int kKeys = KeyScan::kKeysPerStep + 1000;
 
-  void Open() {
+  void Open(size_t record_cache_bytes = EngineOptions().record_cache_bytes) {
     engine_.reset();
-    engine_ = std::move(*Engine::Open({.directory = scratch_.path()}));
+    engine_ = std::move(
+        *Engine::Open({.directory = scratch_.path(), .record_cache_bytes = record_cache_bytes}));
   }
   // Returns how many of these lookups went to RocksDB.
   uint64_t LookUp(const std::string& prefix, int count, bool exist) {
@@ -102,6 +139,25 @@ TEST_F(KeyScanTest, MissingKeysNeedNoLookupInANewDatabaseOrAfterAScan) {
   EXPECT_LT(LookUp("other", 1000, false), 100U);
   LookUp("k", kKeys, true);
   LookUp("before the position", 1, true);
+}
+
+TEST_F(KeyScanTest, AScanTakesAFewBytesPerKeyHoweverLargeTheCachesAre) {
+  constexpr int kStored = 100'000;
+  Open();
+  for (int i = 0; i < kStored; ++i) {
+    engine_->txn().Put(Family::kMeta, "k" + std::to_string(i), std::string(100, 'v'));
+  }
+  engine_->Commit();
+  Open(/*record_cache_bytes=*/size_t{1} << 30);
+  // These keys sort after all stored ones, so their lookups read no block.
+  LookUp("other", KeyScan::kMinMisses + kStored, false);
+
+  const auto before = engine_->Stats();
+  CHECK_OK(engine_->ReclaimSpace());
+  const auto after = engine_->Stats();
+  EXPECT_LT(LookUp("other", 1000, false), 100U);
+  EXPECT_LE(after.record_cache_bytes, before.record_cache_bytes + uint64_t{kStored} * 20);
+  EXPECT_LE(after.block_cache_bytes, before.block_cache_bytes + uint64_t{kStored} * 5);
 }
 
 }  // namespace
