@@ -114,6 +114,12 @@ void PageCache::Fill(const PageId& id, StoredPage stored, uint64_t commit) {
   shard.Evict();
 }
 
+bool PageCache::HasFreeSpace(const PageId& id) const {
+  const Shard& shard = shards_[ShardIndex(id)];
+  const MutexLock lock(shard.mutex);
+  return shard.stats.bytes < shard.capacity_bytes / 2;
+}
+
 StoredPage PageCache::TakeForEdit(const PageId& id) {
   Shard& shard = ShardOf(id);
   const MutexLock lock(shard.mutex);

@@ -39,6 +39,9 @@ class PageCache {
   // Offers a page that was read from RocksDB at that commit.
   void Fill(const PageId& id, StoredPage stored, uint64_t commit);
 
+  // Whether the page's shard is still far from evicting anything.
+  bool HasFreeSpace(const PageId& id) const;
+
   // The rest is for the apply role. Returns a page that it may change: the cached object itself if
   // no View has read it, and otherwise a copy.
   StoredPage TakeForEdit(const PageId& id);
@@ -82,7 +85,8 @@ class PageCache {
     void Evict() REQUIRES(mutex);
   };
 
-  Shard& ShardOf(const PageId& id) { return shards_[(id.Hash() >> 56) % shards_.size()]; }
+  size_t ShardIndex(const PageId& id) const { return (id.Hash() >> 56) % shards_.size(); }
+  Shard& ShardOf(const PageId& id) { return shards_[ShardIndex(id)]; }
 
   std::array<Shard, 32> shards_;
 };

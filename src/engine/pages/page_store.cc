@@ -51,6 +51,13 @@ std::shared_ptr<rocksdb::MergeOperator> NewPageMerger() { return std::make_share
 StoredPage PageStore::Read(const PageId& id, const rocksdb::Snapshot* snapshot) const {
   rocksdb::ReadOptions options;
   options.snapshot = snapshot;
+  // A page that the apply role reads stays in the page cache if that has space, so its blocks would
+  // be a second copy. A sample is still cached, so that blocks that many pages need get in:
+  // filters, indexes and blocks of small edits. Views cache all, because the page cache may refuse
+  // their page.
+  constexpr uint64_t kPagesPerCachedRead = 16;
+  options.fill_cache =
+      snapshot != nullptr || id.Hash() % kPagesPerCachedRead == 0 || !cache_.HasFreeSpace(id);
   rocksdb::PinnableSlice encoded;
   StoredPage stored;
   rocksdb::Status status;
