@@ -184,18 +184,25 @@ Status Config::Set(std::span<const std::pair<std::string_view, std::string_view>
 }
 
 Status Config::Rewrite(const engine::ClusterSettings* shared) {
-  MutexLock lock(mutex_);
-  if (shared != nullptr) written_ = WithClusterSettings(written_, *shared);
+  // Rewrites take turns, but readers of the settings must not wait for the disk.
+  static Mutex file_mutex;
+  const MutexLock file_lock(file_mutex);
+  Settings written;
+  {
+    const MutexLock lock(mutex_);
+    if (shared != nullptr) written_ = WithClusterSettings(written_, *shared);
+    written = written_;
+  }
   if (file_.empty()) return {Code::kReply, "ERR The server is running without a config file"};
   RewriteTarget target{file_, loaded_->dialect};
-  if (!written_.id_is_set) target.skipped.insert(FindOption("id"));
-  if (written_.http_port < 0) target.skipped.insert(FindOption("port"));
+  if (!written.id_is_set) target.skipped.insert(FindOption("id"));
+  if (written.http_port < 0) target.skipped.insert(FindOption("port"));
   // Secrets are passed through the environment to keep them out of the file.
   for (const OptionSpec* option : loaded_->from_environment) {
-    if (FormatValue(*option, written_) == FormatValue(*option, loaded_->settings))
+    if (FormatValue(*option, written) == FormatValue(*option, loaded_->settings))
       target.skipped.insert(option);
   }
-  const Status status = RewriteConfigFile(target, written_);
+  const Status status = RewriteConfigFile(target, written);
   if (status.ok()) return status;
   return {Code::kReply, "ERR Rewriting config file: " + status.message()};
 }

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <sys/statvfs.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -41,6 +42,13 @@ bool SpilledBytes::Read(size_t from, std::span<char> to) const {
     to = to.subspan(static_cast<size_t>(n));
   }
   return true;
+}
+
+bool SpilledBytes::ReadCached(size_t from, std::span<char> to) const {
+  CHECK_LE(from + to.size(), size_);
+  const iovec buffer{to.data(), to.size()};
+  return ::preadv2(file_->fd_, &buffer, 1, static_cast<off_t>(offset_ + from), RWF_NOWAIT) ==
+         std::ssize(to);
 }
 
 Result<std::shared_ptr<SpillFile>> SpillFile::Open(const std::string& directory) {

@@ -31,6 +31,8 @@ class SpilledBytes {
   size_t size() const { return size_; }
   // Fills `to` with the bytes from position `from`. Returns false after a disk error.
   [[nodiscard]] bool Read(size_t from, std::span<char> to) const;
+  // The same, but it also fails unless the kernel has all of these bytes in memory.
+  [[nodiscard]] bool ReadCached(size_t from, std::span<char> to) const;
 
  private:
   const std::shared_ptr<SpillFile> file_;

@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "commands/core/errors.h"
 #include "net/io_loop.h"
+#include "server/offload/disk_readers.h"
 #include "server/offload/script_threads.h"
 
 namespace metastore::net {
@@ -378,14 +379,35 @@ void Connection::Resume() {
   CloseIfDone();
 }
 
-bool Connection::Send(server::OutputBuffer* output) {
+void Connection::ReadBack(const server::OutputBuffer& output) {
+  reading_back_ = std::make_shared<Connection*>(this);
+  // The bounds are those of Send, because TLS must be offered an unfinished record again in full.
+  loop_->server().disk_readers().Run([loop = loop_, weak = std::weak_ptr(reading_back_),
+                                      read = output.FrontReader(kMaxPieces, kReceiveBytes)] {
+    loop->Post([weak, bytes = read()] {
+      if (const auto connection = weak.lock()) (*connection)->OnReadBack(bytes);
+    });
+  });
+}
+
+void Connection::OnReadBack(std::string_view bytes) {
+  reading_back_.reset();
+  if (closed()) return;
+  if (!bytes.empty()) return Flush(bytes);
+  log::warn("client {} {} closed: its replies could not be read back from disk", session_->id(),
+            session_->peer_address);
+  Close();
+}
+
+bool Connection::Send(server::OutputBuffer* output, std::string_view read_back) {
+  if (reading_back_ != nullptr) return true;
   struct iovec pieces[kMaxPieces];
-  const int count = output->Gather(pieces, kMaxPieces, {loop_->receive_buffer(), kReceiveBytes});
+  pieces[0] = {const_cast<char*>(read_back.data()), read_back.size()};
+  const std::span<char> scratch(loop_->receive_buffer(), kReceiveBytes);
+  const int count = read_back.empty() ? output->Gather(pieces, kMaxPieces, scratch) : 1;
   if (count < 0) {
-    log::warn("client {} {} closed: its replies could not be read back from disk", session_->id(),
-              session_->peer_address);
-    Close();
-    return false;
+    ReadBack(*output);
+    return true;
   }
   const ssize_t n = net::Send(fd_, tls_.get(), pieces, count);
   if (n < 0 && !ShouldRetry()) Close();
@@ -417,17 +439,17 @@ bool Connection::Spill() {
   return unsent_ < before;
 }
 
-void Connection::Flush() {
+void Connection::Flush(std::string_view read_back) {
   if (closed()) return;
   const int64_t now_ms = loop_->dispatcher().now_ms();
   const bool held = session_->hold != server::Session::Hold::kNone;
   if (unread_bytes() > 0 && !held &&
-      !Send(set_aside_.empty() ? &session_->output() : &set_aside_)) {
+      !Send(set_aside_.empty() ? &session_->output() : &set_aside_, read_back)) {
     return;
   }
   CountUnsent();
   if (unsent_ >= kMinSpillBytes && loop_->TooMuchUnsent()) Spill();
-  SetWriting(unread_bytes() > 0 && !held);
+  SetWriting(unread_bytes() > 0 && !held && reading_back_ == nullptr);
   Publish();
   if (OverOutputLimits(now_ms)) return CloseForOutput("it exceeds client-output-buffer-limit");
   CloseIfDone();
@@ -511,7 +533,8 @@ void Connection::Sweep(int64_t now_ms) {
   }
   int64_t timeout_s = loop_->dispatcher().limits().timeout_s;
   // Whoever waits for a reply, for messages or for what MONITOR shows has nothing to say.
-  if (session_->has_slots() || session_->subscriptions() > 0 || session_->monitor) {
+  if (session_->has_slots() || session_->subscriptions() > 0 || session_->monitor ||
+      reading_back_ != nullptr) {
     busy_ms_ = now_ms;
   }
   const int64_t silent_since_ms = std::max<int64_t>(session_->last_command_ms, busy_ms_);

@@ -68,7 +68,7 @@ class Connection {
   // Registers the events. Once.
   void Start();
   // Sends what it can; the loop calls it at the end of a turn in which replies came.
-  void Flush();
+  void Flush() { Flush({}); }
   // Whether commands that were left, or further bytes, can be taken now.
   bool MayServe();
   // For a stalled connection, after each turn: reads on if the stall will not end by itself.
@@ -109,8 +109,13 @@ class Connection {
   bool IsBacklogFull() const;
   void CloseForInput(std::string_view reason);
   void CloseForOutput(std::string_view reason);
+  // Unless `read_back` is empty, it is a copy of the first unread bytes.
+  void Flush(std::string_view read_back);
   // Sends from the front of the buffer. Returns false if the connection was closed.
-  bool Send(server::OutputBuffer* output);
+  bool Send(server::OutputBuffer* output, std::string_view read_back);
+  // Has a disk reader fetch the front of the buffer. Nothing is sent until that is done.
+  void ReadBack(const server::OutputBuffer& output);
+  void OnReadBack(std::string_view bytes);
   void CountUnsent();
   size_t unread_bytes() const { return set_aside_.bytes() + session_->output().bytes(); }
   // Parses and dispatches from the front; returns the bytes consumed.
@@ -131,6 +136,8 @@ class Connection {
   InputBuffer input_;
   server::OutputBuffer backlog_;    // input that follows input_; empty unless stalled_
   server::OutputBuffer set_aside_;  // replies that precede the session's output
+  // Set during ReadBack, whose result finds the connection through a weak pointer.
+  std::shared_ptr<Connection*> reading_back_;
   struct event read_event_;
   struct event write_event_;
   bool reading_ = false;

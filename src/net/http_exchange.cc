@@ -302,7 +302,7 @@ void HttpExchange::RunWrite(Step step, std::string_view condition) {
 void HttpExchange::Offer() {
   const bool may_read = users_were_known_ || max_staleness_ == server::kAnyStaleness;
   if ((step_ == Step::kGet || step_ == Step::kList) && may_read && !holds_get_slot_) {
-    holds_get_slot_ = http_->TakeGetSlot();
+    holds_get_slot_ = http_->TakeGetSlot(this);
     if (!holds_get_slot_) {
       if (deadline_ms_ != INT64_MAX) return;
       deadline_ms_ = http_->NowMs() + loop_->server().config().settings()->request_timeout_ms;
@@ -333,7 +333,7 @@ void HttpExchange::OpenSession() {
 }
 
 void HttpExchange::CloseSession() {
-  if (std::exchange(holds_get_slot_, false)) http_->ReleaseGetSlot();
+  if (std::exchange(holds_get_slot_, false)) http_->ReleaseGetSlot(this);
   if (session_ != nullptr) loop_->dispatcher().Close(std::move(session_));
 }
 
@@ -349,7 +349,7 @@ void HttpExchange::OnReply() {
   deadline_ms_ = INT64_MAX;
   Handle(session_->output().TakeAll());
   // A read on another thread may bring a large value too.
-  if (after_read_ == nullptr && std::exchange(holds_get_slot_, false)) http_->ReleaseGetSlot();
+  if (after_read_ == nullptr && std::exchange(holds_get_slot_, false)) http_->ReleaseGetSlot(this);
 }
 
 void HttpExchange::Handle(std::string reply) {

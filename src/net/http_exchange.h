@@ -49,6 +49,9 @@ class HttpExchange {
   bool needs_advance() const {
     return step_ == Step::kRoute || !command_.empty() || after_read_ != nullptr;
   }
+  bool waits_for_disk() const {
+    return disk_read_.running() || (session_ != nullptr && session_->job != nullptr);
+  }
   // The session's output may have grown.
   void OnReply();
   void CheckDeadline();

@@ -3,12 +3,14 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <functional>
 #include <utility>
 
 #include "base/check.h"
 #include "base/log.h"
 #include "config/memory_total.h"
 #include "net/http_connection.h"
+#include "net/http_exchange.h"
 #include "net/io_loop.h"
 #include "server/dispatch/local_access.h"
 
@@ -96,8 +98,15 @@ void HttpServer::OnTick(evutil_socket_t, short, void* self) {
   http->UpdateAccepting();
 }
 
+bool HttpServer::HasRunnable() const {
+  if (watchers_.HasRunnable()) return true;
+  return !scheduled_.empty() &&
+         (run_again_ || std::ranges::any_of(gets_, &HttpExchange::waits_for_disk));
+}
+
 void HttpServer::Retry() {
   closed_.clear();
+  std::erase_if(gets_, std::mem_fn(&HttpExchange::waits_for_disk));
   run_again_ = false;
   for (const uint64_t id : std::exchange(scheduled_, {})) {
     const auto found = connections_.find(id);
@@ -116,9 +125,9 @@ void HttpServer::AnswerChange(uint64_t connection_id, const Status& result) {
   if (found != connections_.end()) found->second->Respond(HttpResponse::OfMembershipChange(result));
 }
 
-bool HttpServer::TakeGetSlot() {
-  if (gets_ >= kMaxHttpGets) return false;
-  ++gets_;
+bool HttpServer::TakeGetSlot(const HttpExchange* exchange) {
+  if (gets_.size() >= kMaxHttpGets) return false;
+  gets_.push_back(exchange);
   return true;
 }
 

@@ -20,12 +20,14 @@
 namespace metastore::net {
 
 class HttpConnection;
+class HttpExchange;
 class IoLoop;
 
 // While others wait for memory, the largest body is dropped if its client sends nothing for this
 // long.
 inline constexpr int64_t kHttpStallMs = 10'000;
-// GETs in flight: each may bring a value of any size before the loop checks what is unsent.
+// GETs in flight: each may bring a value of any size before the loop checks what is unsent. Those
+// that wait for the disk do not count; the number of disk readers bounds them.
 inline constexpr size_t kMaxHttpGets = 32;
 
 class HttpServer {
@@ -42,9 +44,7 @@ class HttpServer {
   // Accepts no more connections; requests that come on open ones are answered 503.
   void Stop();
   // Whether Retry has work to do without a further event.
-  bool HasRunnable() const {
-    return (run_again_ && !scheduled_.empty()) || watchers_.HasRunnable();
-  }
+  bool HasRunnable() const;
   size_t MostUnsent() const;  // of one connection
   // Closes the connection with the most unsent bytes if they are more than `bytes`.
   bool CloseWorstReader(size_t bytes);
@@ -59,8 +59,8 @@ class HttpServer {
   bool MayReceive(const HttpConnection& connection) const;
   void AddBuffered(size_t bytes) { buffered_bytes_ += bytes; }
   void RemoveBuffered(size_t bytes) { buffered_bytes_ -= bytes; }
-  bool TakeGetSlot();
-  void ReleaseGetSlot() { --gets_; }
+  bool TakeGetSlot(const HttpExchange* exchange);
+  void ReleaseGetSlot(const HttpExchange* exchange) { std::erase(gets_, exchange); }
   Watchers& watchers() { return watchers_; }
   bool stopping() const { return stopping_; }
   int64_t NowMs() const;  // monotonic
@@ -93,7 +93,7 @@ class HttpServer {
   std::vector<std::unique_ptr<HttpConnection>> closed_;  // until the next Retry
   std::vector<uint64_t> scheduled_;                      // each connection at most once
   size_t buffered_bytes_ = 0;
-  size_t gets_ = 0;
+  std::vector<const HttpExchange*> gets_;
 };
 
 }  // namespace metastore::net

@@ -6,7 +6,7 @@ import os
 from pathlib import Path
 
 WORDS = ("delay_us", "hang_next", "releases", "hanging", "reads", "bytes", "io_reads",
-         "apply_reads", "in_flight", "max_in_flight")
+         "apply_reads", "in_flight", "max_in_flight", "syncs")
 LIBRARY = Path(__file__).resolve().parents[2] / "build/release/tests/slow_reads.so"
 
 

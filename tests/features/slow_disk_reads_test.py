@@ -101,8 +101,6 @@ RUN_IN_THE_LOG = """eval evalsha fcall publish spublish script|flush script|load
 acl|setuser""".split()
 CHANGE_THE_CLUSTER = """shutdown failover replicaof slaveof raft|add raft|promote raft|reconfigure
 raft|remove raft|transfer cluster|failover cluster|meet cluster|reset sentinel|failover""".split()
-# docs/operating/disk.md lists these as able to wait.
-USE_FILES = ["config|rewrite", "acl|load", "acl|save"]
 ROUTES = """/k7 /long /absent /-/keys/k7 /-/keys/long /-/keys/absent /-/keys/hash /-/keys
 /-/keys?values&prefix=k1 /-/keys?consistency=local /-/keys/k7?consistency=local /-/keys?watch
 /-/keys/k7?watch /-/health /-/live /-/ready /-/may-stop /-/metrics /-/status /-/status.json
@@ -294,7 +292,7 @@ class EveryReadTest(SlowDiskTest):
         table = self.client.execute_command("COMMAND")
         rows = [row for command in table for row in command[9] or [command]]
         names = {row[0].decode() for row in rows if b"write" not in row[2]}
-        names -= {*RUN_IN_THE_LOG, *CHANGE_THE_CLUSTER, *USE_FILES}
+        names -= {*RUN_IN_THE_LOG, *CHANGE_THE_CLUSTER}
         for name, arguments in cases(READS):
             with self.subTest(name):
                 self.run_cold(*name.split("|"), *arguments)

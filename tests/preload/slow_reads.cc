@@ -1,4 +1,4 @@
-// With LD_PRELOAD: a disk on which every read of a RocksDB table or blob file is slow, and of which
+// With LD_PRELOAD: a disk on which every read of a table, blob or spill file is slow, and of which
 // the kernel caches nothing. SLOW_READS names a file of 64-bit words, laid out as Control, through
 // which tests/compat/slow_reads.py steers the disk and reads its counters.
 #include <dlfcn.h>
@@ -29,6 +29,7 @@ struct Control {
   std::atomic<int64_t> apply_reads;
   std::atomic<int64_t> in_flight;
   std::atomic<int64_t> max_in_flight;
+  std::atomic<int64_t> syncs;  // not 0: syncs of option and user files are slow instead of reads
 };
 
 Control* MapControl() {
@@ -40,15 +41,21 @@ Control* MapControl() {
   return memory == MAP_FAILED ? nullptr : static_cast<Control*>(memory);
 }
 
-// Null if reads of this descriptor are left alone.
-Control* ControlOf(int fd) {
+// Null if reads of this descriptor, or its syncs, are left alone.
+Control* ControlOf(int fd, bool syncs = false) {
   static Control* const kControl = MapControl();
-  if (kControl == nullptr || kControl->delay_us == 0) return nullptr;
+  if (kControl == nullptr || kControl->delay_us == 0 || syncs != (kControl->syncs != 0))
+    return nullptr;
   std::array<char, 4096> buffer;
   const std::string link = "/proc/self/fd/" + std::to_string(fd);
   const ssize_t size = readlink(link.c_str(), buffer.data(), buffer.size());
   const std::string_view path(buffer.data(), size < 0 ? 0 : static_cast<size_t>(size));
-  return path.ends_with(".sst") || path.ends_with(".blob") ? kControl : nullptr;
+  const std::string_view name = path.substr(path.rfind('/') + 1);
+  const bool is_spill = name.starts_with('#') || name.starts_with("spill-");
+  const bool is_option_file =
+      name.find(".rewrite.") != name.npos || name.starts_with("DECLARED_USERS");
+  const bool is_state = name.ends_with(".sst") || name.ends_with(".blob");
+  return (syncs ? is_option_file : is_state || is_spill) ? kControl : nullptr;
 }
 
 void Wait(Control* control, size_t bytes) {
@@ -99,4 +106,10 @@ extern "C" ssize_t preadv2(int fd, const iovec* buffers, int count, off_t offset
     Wait(control, count > 0 ? buffers->iov_len : 0);
   }
   return kReal(fd, buffers, count, offset, flags);
+}
+
+extern "C" int fsync(int fd) {
+  static const auto kReal = reinterpret_cast<decltype(&fsync)>(dlsym(RTLD_NEXT, "fsync"));
+  if (Control* control = ControlOf(fd, /*syncs=*/true)) Wait(control, 0);
+  return kReal(fd);
 }

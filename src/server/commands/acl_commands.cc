@@ -19,6 +19,7 @@
 #include "server/dispatch/permissions.h"
 #include "server/dispatch/version_gate.h"
 #include "server/node/declared_users.h"
+#include "server/offload/state_reply.h"
 
 namespace metastore::server {
 namespace {
@@ -238,6 +239,32 @@ Status NoAclFile() {
 
 Status FileError(const Status& status) { return Error("ERR aclfile: " + status.message()); }
 
+std::unique_ptr<engine::View> ShownView(Server* server) {
+  server->replica().AwaitShown();
+  return server->replica().NewView();
+}
+
+// The reply waits for the record, without which a restart could undo a later change.
+Status RecordLoad(LocalContext& ctx, std::string_view answer, Writer&) {
+  ctx.server().users();  // this notices that the load has been applied
+  ctx.AnswerLater(AskDiskReader(
+      ctx.server(), [declared = ctx.server().declared_users, reply = std::string(answer)] {
+        declared->RecordLoad();
+        return reply;
+      }));
+  return Status::Ok();
+}
+
+Status SubmitLoad(LocalContext& ctx, Result<replica::BatchBuilder> batch, Writer&) {
+  if (!batch.ok()) return FileError(batch.status());
+  const uint32_t count = batch->count();
+  ctx.AnswerLater(
+      [count, body = batch->Take()](replica::Replica& replica, replica::Lane lane,
+                                    uint64_t ticket) { replica.Submit(lane, ticket, body, count); },
+      RecordLoad);
+  return Status::Ok();
+}
+
 Status AclLoad(LocalContext& ctx, Args, Writer&) {
   const std::string path = ctx.config().settings()->aclfile;
   if (path.empty()) return NoAclFile();
@@ -245,26 +272,26 @@ Status AclLoad(LocalContext& ctx, Args, Writer&) {
   if (!ctx.server().knows_users) {
     return Error(replica::WithActualCause(kUsersUnknownError, ctx.replica().Info()));
   }
-  Result<replica::BatchBuilder> batch = ctx.server().declared_users->Load(path, *ctx.NewView());
-  if (!batch.ok()) return FileError(batch.status());
-  const uint32_t count = batch->count();
-  ctx.AnswerLater([count, body = batch->Take()](replica::Replica& replica, replica::Lane lane,
-                                                uint64_t ticket) {
-    replica.Submit(lane, ticket, body, count);
-  });
-  return Status::Ok();
+  const auto load = [server = &ctx.server(), path] {
+    return server->declared_users->Load(path, *ShownView(server));
+  };
+  return AfterDiskWork(ctx, load, SubmitLoad);
 }
 
-Status AclSave(LocalContext& ctx, Args, Writer& reply) {
+Status AclSave(LocalContext& ctx, Args, Writer&) {
   const std::string path = ctx.config().settings()->aclfile;
   if (path.empty()) return NoAclFile();
   if (!ctx.server().knows_users) {
     return Error(replica::WithActualCause(kUsersUnknownError, ctx.replica().Info()));
   }
-  const Status saved = ctx.server().declared_users->Save(path, *ctx.NewView());
-  if (!saved.ok()) return FileError(saved);
-  reply.Ok();
-  return Status::Ok();
+  const auto save = [server = &ctx.server(), path] {
+    return server->declared_users->Save(path, *ShownView(server));
+  };
+  return AfterDiskWork(ctx, save, [](LocalContext&, const Status& saved, Writer& reply) {
+    if (!saved.ok()) return FileError(saved);
+    reply.Ok();
+    return Status::Ok();
+  });
 }
 
 // --- about the rules themselves --------------------------------------------------------------

@@ -1,6 +1,7 @@
 #include "server/commands/cluster_options.h"
 
 #include <algorithm>
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -49,6 +50,46 @@ std::string GetReply(Server& server, const std::vector<Config::Pair>& pairs, int
   return bytes;
 }
 
+Result<engine::SettingValues> ClusterChanges(replica::Replica& replica, bool in_transaction,
+                                             Args args) {
+  engine::SettingValues changes;
+  for (size_t i = 2; i + 1 < args.size(); i += 2) {
+    const OptionSpec* option = FindClusterOption(args[i]);
+    if (option == nullptr) continue;
+    Settings settings;
+    const Status valid = SetValue(*option, args[i + 1], &settings);
+    if (!valid.ok()) return SetError(args[i], valid.message());
+    const std::string value = FormatValue(*option, settings);
+    const uint8_t version = engine::ClusterSettingVersion(option->name);
+    const bool supported = version <= replica.interest().machine_version();
+    if (supported && !in_transaction) {
+      if (!changes.emplace(option->name, value).second)
+        return SetError(args[i], "duplicate parameter");
+      continue;
+    }
+    replica.AwaitShown();
+    const Settings before =
+        WithClusterSettings({}, engine::ReadClusterSettings(*replica.NewView()));
+    if (value == FormatValue(*option, before)) continue;
+    if (!supported) return NeedsUpgrade(option->name, version);
+    return SetError(args[i], "a cluster-wide option cannot change inside MULTI; set it outside");
+  }
+  return changes;
+}
+
+// Returns the values that it has saved.
+Result<engine::ClusterSettings> RewriteFile(Server* server) {
+  DeclaredSettings* declared = server->declared_settings;
+  server->replica().AwaitShown();
+  const std::unique_ptr<engine::View> view = server->replica().NewView();
+  // A declaration that is not stored yet stays in the file.
+  engine::ClusterSettings shared = declared != nullptr && !declared->stored()
+                                       ? declared->Expected(*view)
+                                       : engine::ReadClusterSettings(*view);
+  RETURN_IF_ERROR(server->config().Rewrite(&shared));
+  return shared;
+}
+
 }  // namespace
 
 Status ConfigGet(LocalContext& ctx, Args args, resp::Writer& reply) {
@@ -75,41 +116,36 @@ Status ConfigGet(LocalContext& ctx, Args args, resp::Writer& reply) {
   return Status::Ok();
 }
 
-Status ConfigRewrite(LocalContext& ctx, Args, resp::Writer& reply) {
-  DeclaredSettings* declared = ctx.server().declared_settings;
-  const std::unique_ptr<engine::View> view = ctx.NewView();
-  // A declaration that is not stored yet stays in the file.
-  const engine::ClusterSettings shared = declared != nullptr && !declared->stored()
-                                             ? declared->Expected(*view)
-                                             : engine::ReadClusterSettings(*view);
-  RETURN_IF_ERROR(ctx.config().Rewrite(&shared));
-  if (declared != nullptr) declared->OnRewrite(&ctx.replica(), shared);
-  reply.Ok();
-  return Status::Ok();
+Status ConfigRewrite(LocalContext& ctx, Args, resp::Writer&) {
+  if (ctx.config().file().empty()) return ctx.config().Rewrite();  // which refuses
+  return AfterDiskWork(
+      ctx, std::bind_front(RewriteFile, &ctx.server()),
+      [](LocalContext& later, const Result<engine::ClusterSettings>& saved, resp::Writer& reply) {
+        if (!saved.ok()) return saved.status();
+        DeclaredSettings* declared = later.server().declared_settings;
+        if (declared != nullptr) declared->OnRewrite(&later.replica(), *saved);
+        reply.Ok();
+        return Status::Ok();
+      });
 }
 
-Result<engine::SettingValues> ClusterChanges(LocalContext& ctx, Args args) {
-  engine::SettingValues changes;
-  for (size_t i = 2; i + 1 < args.size(); i += 2) {
-    const OptionSpec* option = FindClusterOption(args[i]);
-    if (option == nullptr) continue;
-    Settings settings;
-    const Status valid = SetValue(*option, args[i + 1], &settings);
-    if (!valid.ok()) return SetError(args[i], valid.message());
-    const std::string value = FormatValue(*option, settings);
-    const uint8_t version = engine::ClusterSettingVersion(option->name);
-    const bool supported = version <= ctx.replica().interest().machine_version();
-    if (supported && !ctx.in_transaction()) {
-      if (!changes.emplace(option->name, value).second)
-        return SetError(args[i], "duplicate parameter");
-      continue;
-    }
-    const Settings before = WithClusterSettings({}, engine::ReadClusterSettings(*ctx.NewView()));
-    if (value == FormatValue(*option, before)) continue;
-    if (!supported) return NeedsUpgrade(option->name, version);
-    return SetError(args[i], "a cluster-wide option cannot change inside MULTI; set it outside");
+Status WithClusterChanges(LocalContext& ctx, Args args, SetOptions set, resp::Writer& reply) {
+  Result<engine::SettingValues> changes = engine::SettingValues();
+  const auto find = [replica = &ctx.replica(), in_transaction = ctx.in_transaction()](Args of) {
+    return ClusterChanges(*replica, in_transaction, of);
+  };
+  if (FromMemory([&] { changes = find(args); })) {
+    return changes.ok() ? set(ctx, args, *changes, reply) : changes.status();
   }
-  return changes;
+  const std::vector<std::string> words(args.begin(), args.end());
+  return AfterDiskWork(
+      ctx,
+      [find, words] { return find(std::vector<std::string_view>(words.begin(), words.end())); },
+      [set, words](LocalContext& later, const Result<engine::SettingValues>& found,
+                   resp::Writer& out) {
+        const std::vector<std::string_view> views(words.begin(), words.end());
+        return found.ok() ? set(later, views, *found, out) : found.status();
+      });
 }
 
 engine::SettingValues PropagatedChanges(Args args, const Settings& now) {

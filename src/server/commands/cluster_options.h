@@ -10,8 +10,12 @@ namespace metastore::server {
 Status ConfigGet(LocalContext& ctx, commands::Args args, resp::Writer& reply);
 Status ConfigRewrite(LocalContext& ctx, commands::Args args, resp::Writer& reply);
 
-// The values of a CONFIG SET that have to go through the log, or why they cannot.
-Result<engine::SettingValues> ClusterChanges(LocalContext& ctx, commands::Args args);
+// The rest of a CONFIG SET, given the values that have to go through the log.
+using SetOptions = Status (*)(LocalContext&, commands::Args, const engine::SettingValues& changes,
+                              resp::Writer&);
+// Calls `set`, now or after a read from the disk, unless these values cannot go through the log.
+Status WithClusterChanges(LocalContext& ctx, commands::Args args, SetOptions set,
+                          resp::Writer& reply);
 // The propagated options of a CONFIG SET, with the values that it has given them in `now`.
 engine::SettingValues PropagatedChanges(commands::Args args, const Settings& now);
 // Replies to CONFIG SET once both kinds are applied.

@@ -104,16 +104,11 @@ replica::OptionChanges ReplicaChanges(const Settings& before, const Settings& no
   return changes;
 }
 
-Status ConfigSet(LocalContext& ctx, Args args, Writer& reply) {
-  if (args.size() % 2 != 0) return Syntax();
+Status SetChecked(LocalContext& ctx, Args args, const engine::SettingValues& shared,
+                  Writer& reply) {
   std::vector<std::pair<std::string_view, std::string_view>> pairs;
   for (size_t i = 2; i < args.size(); i += 2) pairs.emplace_back(args[i], args[i + 1]);
   Server& server = ctx.server();
-  for (const auto& [name, value] : pairs) {
-    // Whoever reaches a node that does not know its users yet could let himself in for good.
-    if (server.knows_users || !EqualsIgnoreCase(name, "requirepass")) continue;
-    return Error(replica::WithActualCause(kUsersUnknownError, server.replica().Info()));
-  }
   engine::SettingValues propagated;
   auto publish = [&server, &propagated, args](const Settings& before, const Settings& now) {
     RETURN_IF_ERROR(CheckCacheSizes(before, now));
@@ -122,11 +117,19 @@ Status ConfigSet(LocalContext& ctx, Args args, Writer& reply) {
     propagated = PropagatedChanges(args, now);
     return Status::Ok();
   };
-  const Result<engine::SettingValues> shared = ClusterChanges(ctx, args);
-  if (!shared.ok()) return shared.status();
   RETURN_IF_ERROR(ctx.config().Set(pairs, publish));
-  SubmitClusterChanges(ctx, *shared, propagated, reply);
+  SubmitClusterChanges(ctx, shared, propagated, reply);
   return Status::Ok();
+}
+
+Status ConfigSet(LocalContext& ctx, Args args, Writer& reply) {
+  if (args.size() % 2 != 0) return Syntax();
+  for (size_t i = 2; i < args.size(); i += 2) {
+    // Whoever reaches a node that does not know its users yet could let himself in for good.
+    if (ctx.server().knows_users || !EqualsIgnoreCase(args[i], "requirepass")) continue;
+    return Error(replica::WithActualCause(kUsersUnknownError, ctx.replica().Info()));
+  }
+  return WithClusterChanges(ctx, args, SetChecked, reply);
 }
 
 Status ConfigResetStat(LocalContext& ctx, Args, Writer& reply) {

@@ -19,6 +19,7 @@
 #include "server/dispatch/local_context.h"
 #include "server/node/key_profile.h"
 #include "server/node/topology.h"
+#include "server/offload/state_reply.h"
 #include "types/core/keyspace_rows.h"
 #include "types/core/logical_size.h"
 
@@ -242,10 +243,12 @@ Status ClusterSlotStats(LocalContext& ctx, Args args, Writer& reply) {
   // Shared because std::function copies it.
   const auto survey = std::make_shared<Survey>(&ctx.server(), query, reply.protocol());
   if (ctx.in_transaction()) {
-    ctx.replica().AwaitShown();
-    std::string bytes;
-    while (bytes.empty()) bytes = survey->Step();
-    reply.Raw(bytes);
+    ctx.AnswerLater(AskDiskReader(ctx.server(), [survey, replica = &ctx.replica()] {
+      replica->AwaitShown();
+      std::string bytes;
+      while (bytes.empty()) bytes = survey->Step();
+      return bytes;
+    }));
     return Status::Ok();
   }
   ctx.AnswerLater([survey](replica::Replica& replica, replica::Lane lane, uint64_t ticket) {

@@ -75,6 +75,13 @@ void BatchReplies::Handle(replica::BatchReply reply) {
                                                           : kUnknownOutcomeError);
   }
   if (!applied || (!batch.is_write && count == 1)) NameActualCause(server_->replica(), &reply);
+  if (const auto on_answer = std::exchange(batch.on_answer, nullptr)) {
+    Session* session = batch.targets[0].session;
+    batches_->Answered(batch.targets[0]);
+    batches_->Answered(&batch);
+    on_answer(reply.bytes);
+    return sessions_->Release(session);
+  }
   const auto elapsed_ns =
       static_cast<uint64_t>(std::max<int64_t>(0, turn_->boot_ns() - batch.start_ns));
   for (replica::BatchReply::Slow& slow : reply.slow) {
@@ -140,12 +147,23 @@ void BatchReplies::Answer(const Batches::Target& target, const replica::BatchRep
   }
   group_commit_->Answered(&session->pace);
   if (session->closed()) return;
-  std::string joined;
-  if (session->transaction != nullptr && session->transaction->ExecutesAt(target.slot)) {
-    joined = executor_->FinishTransaction(session, reply);
-    reply = joined;
-    whole = &joined;
+  if (session->transaction == nullptr || !session->transaction->ExecutesAt(target.slot)) {
+    return Fill(target, batch, reply, whole);
   }
+  // The batch may be gone by the time that the local commands have run.
+  const auto exec = std::make_shared<Batches::Target>(
+      Batches::Target{session, target.slot, target.command, target.argc, false, target.queued,
+                      false, target.after});
+  const auto parts = std::make_shared<replica::BatchReply>();
+  parts->spilled = batch.spilled;
+  executor_->FinishTransaction(session, reply, [this, exec, parts](std::string joined) {
+    Fill(*exec, *parts, joined, &joined);
+  });
+}
+
+void BatchReplies::Fill(const Batches::Target& target, const replica::BatchReply& batch,
+                        std::string_view reply, std::string* whole) {
+  Session* session = target.session;
   if (!batch.spilled.empty()) {
     session->Fill(target.slot, WithSpilledParts(batch, reply, !target.queued.empty()),
                   target.after);

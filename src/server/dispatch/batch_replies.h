@@ -47,6 +47,8 @@ class BatchReplies {
   // `whole` is null, or a string that consists of `reply` and may be moved from.
   void Answer(const Batches::Target& target, const replica::BatchReply& batch,
               std::string_view reply, std::string* whole);
+  void Fill(const Batches::Target& target, const replica::BatchReply& batch, std::string_view reply,
+            std::string* whole);
 
   Server* const server_;
   const TurnClock* const turn_;

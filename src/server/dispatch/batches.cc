@@ -123,13 +123,14 @@ void Batches::DropScripts(const Session& session) {
 }
 
 void Batches::Ask(const std::function<void(replica::Replica&, replica::Lane, uint64_t ticket)>& ask,
-                  Target&& target) {
+                  Target&& target, std::function<void(std::string_view)> on_answer) {
   Close();
   const uint64_t ticket = next_ticket_++;
   Batch batch;
   batch.ticket = ticket;
   batch.is_write = false;
   batch.start_ns = turn_->boot_ns();
+  batch.on_answer = std::move(on_answer);
   Count(target.session->argument_bytes, std::move(target), &batch);
   batches_.push_back(std::move(batch));
   ask(*replica_, lane_, ticket);

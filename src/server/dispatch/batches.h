@@ -65,9 +65,10 @@ class Batches {
     uint64_t counted_bytes = 0;
     std::vector<Target> targets;
     bool answered = false;
-    bool vouches = false;                         // see QueuedWaitIds
-    uint64_t last_cancellation = 0;               // that it carries
-    std::function<void(bool applied)> on_report;  // set for a report, which has no targets
+    bool vouches = false;                             // see QueuedWaitIds
+    uint64_t last_cancellation = 0;                   // that it carries
+    std::function<void(bool applied)> on_report;      // set for a report, which has no targets
+    std::function<void(std::string_view)> on_answer;  // see Ask
     bool is_write = true;  // false: from Ask, and irrelevant to group commit and write latency
   };
 
@@ -90,8 +91,9 @@ class Batches {
   // Submits the open batch.
   void Flush() { Close(); }
   // What is answered like a batch of one write: LocalContext::AnswerLater.
+  // If `on_answer` is given, it gets the answer, and no slot is filled.
   void Ask(const std::function<void(replica::Replica&, replica::Lane, uint64_t ticket)>& ask,
-           Target&& target);
+           Target&& target, std::function<void(std::string_view)> on_answer = nullptr);
 
   // Hands over the open batch, unless that is to wait for others (group_commit.h).
   void EndOfTurn();

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "server/options/declared_settings.h"
 
 namespace metastore::server {
 namespace {
@@ -35,7 +36,8 @@ Dispatcher::Dispatcher(Server* server, replica::Lane lane, LoopStats* stats)
       permissions_(server, lane, &sessions_, &batches_, &pubsub_),
       versions_(&server->replica(), lane, &server->clock()),
       admission_(server, &limits_, &permissions_, &versions_, stats),
-      executor_(server, &limits_, stats, &transactions_, &pubsub_, &tracking_, &pushes_),
+      executor_(server, &limits_, stats, &transactions_, &pubsub_, &tracking_, &pushes_, &batches_,
+                &sessions_),
       waits_(server, &turn_, &sessions_, &executor_, &batches_, &presence_,
              [this] { return reads_.RequestPermission(); }),
       reads_(server, lane, &limits_, &turn_, &group_commit_, &sessions_, &waits_, &executor_,
@@ -86,7 +88,7 @@ void Dispatcher::EndOfTurn() {
   reads_.EndOfTurn();
   tracking_.EndOfTurn();
   presence_.EndOfTurn();
-  permissions_.KnowsUsers();  // it asks in time
+  if (permissions_.KnowsUsers()) StoreDeclaredSettings();  // otherwise it asks in time
   stats_->blocking_keys = waits_.keys();
   stats_->group_blocking_keys = waits_.group_keys();
   stats_->timed_waits = waits_.timed();
@@ -94,6 +96,15 @@ void Dispatcher::EndOfTurn() {
   bytes_in_log_.Set(batches_.counted_bytes());
   bytes_of_reads_.Set(reads_.counted_bytes());
   turn_.End();
+}
+
+// During an upgrade this has to wait for the last member.
+void Dispatcher::StoreDeclaredSettings() {
+  DeclaredSettings* settings = server_->declared_settings;
+  if (settings == nullptr || settings->stored() || settings_loader_.loading()) return;
+  const int64_t now_ns = server_->clock().BootNs();
+  if (settings_loader_.Try([&] { settings->Store(&server_->replica(), now_ns); })) return;
+  settings_loader_.Start(disk_threads(), &DeclaredSettings::Load);
 }
 
 void Dispatcher::Rest() {

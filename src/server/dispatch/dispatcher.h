@@ -139,6 +139,7 @@ class Dispatcher {
  private:
   void BeginTurn();
   void TakeLimits();
+  void StoreDeclaredSettings();
   // Sets this loop's part of a sum, and compares the sum with max-inflight-bytes.
   bool IsOverLimit(SharedTotal* bytes, uint64_t own) const;
 
@@ -199,6 +200,7 @@ class Dispatcher {
   int64_t next_http_warning_ns_ = 0;
   TurnClock turn_;
   GroupCommit group_commit_;
+  CacheLoader settings_loader_;
 
   EvictionGate eviction_{&server_->replica().eviction(), &server_->replica().job_board()};
   LoopSessions sessions_;

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/random.h"
+#include "commands/blocking.h"
 #include "commands/core/bounded_read.h"
 #include "commands/core/budgeted.h"
 #include "commands/core/errors.h"
@@ -36,9 +37,25 @@ bool CountsAsUse(const Session& session, const commands::CommandSpec& spec) {
 // Marks the events of read-only scripts as this node's own.
 constexpr engine::Origin kThisLoop = {.lane = 0};
 
+// A transaction whose reads and writes have run, but not yet all of its local commands.
+struct Executor::Unfinished {
+  // Takes the reply of the local command that begins at `start` in `joined`.
+  void EndLocal(size_t start) {
+    if (commands::RoomBehind(start + rest.size()) == 0) commands::DropLongReply(start, &joined);
+    ++next;
+  }
+
+  std::unique_ptr<Transaction> transaction;
+  size_t next = 0;
+  std::string joined;     // the reply up to that command
+  std::string replies;    // of reads and writes
+  std::string_view rest;  // those of them that follow it
+  Done done;
+};
+
 Executor::Executor(Server* server, const Limits* limits, LoopStats* stats,
                    OpenTransactions* transactions, PubSub* pubsub, Tracking* tracking,
-                   Pushes* pushes)
+                   Pushes* pushes, Batches* batches, LoopSessions* sessions)
     : server_(server),
       limits_(limits),
       stats_(stats),
@@ -46,6 +63,8 @@ Executor::Executor(Server* server, const Limits* limits, LoopStats* stats,
       pubsub_(pubsub),
       tracking_(tracking),
       pushes_(pushes),
+      batches_(batches),
+      sessions_(sessions),
       find_command_([server](std::string_view name) {
         const Command* command = server->commands().Find(name);
         return command == nullptr ? nullptr : command->spec;
@@ -84,6 +103,36 @@ void Executor::Run(LocalContext* context, const Command& command, Args args, std
   }
 }
 
+void Executor::Await(LocalContext* context, const Command& command, Args args, Done done) {
+  Session* session = &context->session();
+  auto on_answer = [this, session, &command, in_transaction = context->in_transaction(),
+                    words = std::vector<std::string>(args.begin(), args.end()),
+                    then = context->TakeThen(), done = std::move(done),
+                    start_ns = server_->clock().BootNs()](std::string_view answer) {
+    const std::vector<std::string_view> views(words.begin(), words.end());
+    std::string reply(then == nullptr ? answer : "");
+    if (then != nullptr) {
+      LocalContext next = NewContext(session);
+      if (in_transaction) next.set_in_transaction();
+      resp::Writer writer(&reply, session->protocol);
+      if (const Status status = then(next, answer, writer); !status.ok()) {
+        reply.clear();
+        commands::WriteError(status, writer);
+      }
+      if (next.answers_later()) return Await(&next, command, views, done);
+    }
+    Count(*session, command, views, reply, server_->clock().BootNs() - start_ns);
+    done(std::move(reply));
+  };
+  // The client's later commands must neither affect this one nor overtake it.
+  if (session->waits_for != Session::WaitsFor::kSettings) {
+    session->waits_for = Session::WaitsFor::kLog;
+  }
+  batches_->Ask(context->TakeAsk(),
+                {session, /*slot=*/0, &command, static_cast<uint32_t>(args.size())},
+                std::move(on_answer));
+}
+
 void Executor::Took(const Session& session, const Command& command, Args args, int64_t ns,
                     size_t reply_bytes) {
   stats_->command(command.index).Took(static_cast<uint64_t>(ns));
@@ -115,8 +164,14 @@ Executor::Outcome Executor::Run(const engine::View& view, const QueuedRead& read
   if (const std::shared_ptr<ReadJob> job = ReadJobs::Take(read.session)) {
     results = job->TakeResults();
     complete = !job->needs_stream();
+    // A client must not begin to wait on a View that is older than the events of this loop.
+    if (results && IsTry(*read.session, read.slot) && commands::FoundNothing(results->replies)) {
+      results.reset();
+    }
     if (results && read.track) tracking_->OnMissedEvents();
   }
+  misses_are_told_ = results.has_value();
+  const bool from_job = results.has_value();
   bool cold = false;
   if ((spec.flags & commands::kExecutes) != 0) {
     const Outcome outcome = RunTransaction(view, read, time_is_logged, std::move(results), out);
@@ -127,9 +182,10 @@ Executor::Outcome Executor::Run(const engine::View& view, const QueuedRead& read
     EndTrace(read, *results);
     out->append(results->replies);
   } else if (complete) {
-    cold = jobs_.ExpectsDisk(read) || !FromMemory(read.cold_starts, [&] {
-             complete = RunHandler(view, read, args, out, &status);
-           });
+    // Every other read ends in a job at the latest.
+    const uint8_t cold_starts = IsTry(*read.session, read.slot) ? read.cold_starts : 0;
+    cold = jobs_.ExpectsDisk(read) ||
+           !FromMemory(cold_starts, [&] { complete = RunHandler(view, read, args, out, &status); });
   }
   ReadResults trace;
   TakeTrace(view, &trace);
@@ -140,7 +196,8 @@ Executor::Outcome Executor::Run(const engine::View& view, const QueuedRead& read
   }
   if (!trace.calls.empty() || trace.events != nullptr) EndTrace(read, trace);
   if ((spec.flags & commands::kWatches) != 0) {
-    transactions_->Watch(read.session, view, read.db, args.subspan(1));
+    transactions_->Watch(read.session, from_job ? std::move(results->watched)
+                                                : KeysToWatch(view, read.db, args.subspan(1)));
   }
   if (!status.ok()) {
     out->resize(start);
@@ -215,23 +272,24 @@ Executor::Outcome Executor::RunTransaction(const engine::View& view, const Queue
   if (from_job) {
     results = std::move(*from_job);
   } else {
-    const bool cold = !FromMemory(exec.cold_starts, [&] { results = RunQueuedReads(view, exec); });
+    const bool cold = !FromMemory([&] { results = RunQueuedReads(view, exec); });
     TakeTrace(view, &results);
     if (MoveToJob(exec, {}, cold)) return Outcome::kInJob;
   }
   if (results.met_overdue && !time_is_logged) return Outcome::kMetOverdue;
   EndTrace(exec, results);
 
-  const std::unique_ptr<Transaction> transaction = transactions_->Take(exec.session);
-  resp::Writer writer(out, exec.protocol);
+  std::unique_ptr<Transaction> transaction = transactions_->Take(exec.session);
   if (!results.holds) {
-    writer.NullArray();
+    resp::Writer(out, exec.protocol).NullArray();
     return Outcome::kReplied;
   }
   const size_t begin = out->size();
-  writer.Array(transaction->size());
+  resp::Writer(out, exec.protocol).Array(transaction->size());
   LocalContext local = NewContext(exec.session);
   local.set_in_transaction();
+  std::shared_ptr<Unfinished> later;  // set from the first command that answers later
+  size_t split = 0;                   // where its reply belongs
   auto end = results.ends.begin();
   size_t taken = 0;
   for (size_t i = 0; i < transaction->size(); ++i) {
@@ -240,42 +298,85 @@ Executor::Outcome Executor::RunTransaction(const engine::View& view, const Queue
     const size_t start = out->size();
     const size_t room_bytes = commands::RoomBehind(start - begin);
     if (!queued.in_log()) {
+      if (later != nullptr) continue;
       RunHere(&local, queued, out);
-      if (room_bytes == 0) commands::DropLongReply(start, out);
+      if (local.answers_later()) {
+        later = std::make_shared<Unfinished>();
+        later->next = i;
+        split = start;
+      } else if (room_bytes == 0) {
+        commands::DropLongReply(start, out);
+      }
       continue;
     }
     if (exec.track) tracking_->Remember(exec.session, *command.spec, queued.args);
     if (room_bytes > 0) {
       out->append(results.replies, taken, end->at - taken);
     } else {
+      resp::Writer writer(out, exec.protocol);
       commands::WriteError(commands::ReplyTooLarge(), writer);
     }
     Count(*exec.session, command, queued.args, std::string_view(*out).substr(start), end->ns);
     NotifyMisses(view, queued.db, command, queued.args);
     taken = (end++)->at;
   }
-  return Outcome::kReplied;
+  if (later == nullptr) return Outcome::kReplied;
+  later->transaction = std::move(transaction);
+  later->joined = out->substr(begin, split - begin);
+  later->rest = later->replies = out->substr(split);
+  later->done = [this, exec](std::string reply) {
+    const std::string_view args[] = {"EXEC"};
+    Count(*exec.session, *exec.command, args, reply, /*ns=*/0);
+    exec.session->Fill(exec.slot, std::move(reply));
+    sessions_->MarkDirty(exec.session);
+  };
+  out->resize(begin);
+  Suspend(&local, later);
+  return Outcome::kLater;
 }
 
-std::string Executor::FinishTransaction(Session* session, std::string_view replies) {
-  const std::unique_ptr<Transaction> transaction = transactions_->Take(session);
-  if (!EnterReplies(&replies)) return std::string(replies);
-  std::string joined;
-  resp::Writer(&joined, 2).Array(transaction->size());
+void Executor::FinishTransaction(Session* session, std::string_view replies, Done done) {
+  const auto exec = std::make_shared<Unfinished>();
+  exec->transaction = transactions_->Take(session);
+  if (!EnterReplies(&replies)) return done(std::string(replies));
+  resp::Writer(&exec->joined, 2).Array(exec->transaction->size());
+  exec->rest = replies;
+  exec->done = std::move(done);
+  Continue(session, exec);
+}
+
+void Executor::Continue(Session* session, const std::shared_ptr<Unfinished>& exec) {
   LocalContext local = NewContext(session);
   local.set_in_transaction();
-  for (size_t i = 0; i < transaction->size(); ++i) {
-    const Transaction::Queued queued = transaction->at(i);
-    if (!queued.in_log()) {
-      const size_t start = joined.size();
-      const size_t room_bytes = commands::RoomBehind(start + replies.size());
-      RunHere(&local, queued, &joined);
-      if (room_bytes == 0) commands::DropLongReply(start, &joined);
-    } else {
-      joined += resp::TakeEncoded(&replies);
+  while (exec->next < exec->transaction->size()) {
+    const Transaction::Queued queued = exec->transaction->at(exec->next);
+    if (queued.in_log()) {
+      exec->joined += resp::TakeEncoded(&exec->rest);
+      ++exec->next;
+      continue;
     }
+    const size_t start = exec->joined.size();
+    RunHere(&local, queued, &exec->joined);
+    if (local.answers_later()) return Suspend(&local, exec);
+    exec->EndLocal(start);
   }
-  return joined;
+  exec->done(std::move(exec->joined));
+  session->ReleasePushes();
+}
+
+void Executor::Suspend(LocalContext* context, const std::shared_ptr<Unfinished>& exec) {
+  // Until now the replies may have belonged to the caller.
+  if (exec->replies.empty()) exec->rest = exec->replies = exec->rest;
+  Session* session = &context->session();
+  session->HoldPushes();
+  const Transaction::Queued queued = exec->transaction->at(exec->next);
+  Await(context, *queued.command, queued.args, [this, session, exec](const std::string& reply) {
+    if (session->closed()) return;
+    const size_t start = exec->joined.size();
+    exec->joined += reply;
+    exec->EndLocal(start);
+    Continue(session, exec);
+  });
 }
 
 bool Executor::MoveToJob(const QueuedRead& read, Args args, bool cold) {
@@ -298,6 +399,10 @@ void Executor::TakeTrace(const engine::View& view, ReadResults* results) {
 
 void Executor::EndTrace(const QueuedRead& read, const ReadResults& results) {
   CountCalls(results.calls);
+  if (results.misses != nullptr) {
+    TellMisses();  // those of earlier reads come first
+    server_->replica().Tell(results.misses);
+  }
   const engine::CommitEvents* events = results.events.get();
   for (size_t i = 0; events != nullptr && i < events->size(); ++i) {
     const engine::Event event = (*events)[i];

@@ -3,6 +3,8 @@
 // only.
 #pragma once
 
+#include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -13,6 +15,7 @@
 #include "engine/core/events.h"
 #include "engine/core/view.h"
 #include "machine/evict/usage_table.h"
+#include "server/dispatch/batches.h"
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/pushes.h"
 #include "server/node/server.h"
@@ -20,6 +23,7 @@
 #include "server/offload/time_slice.h"
 #include "server/pubsub/pubsub.h"
 #include "server/pubsub/tracking.h"
+#include "server/session/loop_sessions.h"
 #include "server/session/open_transactions.h"
 #include "server/session/queued_read.h"
 
@@ -29,7 +33,8 @@ class Executor {
  public:
   // The pointers outlive the object.
   Executor(Server* server, const Limits* limits, LoopStats* stats, OpenTransactions* transactions,
-           PubSub* pubsub, Tracking* tracking, Pushes* pushes);
+           PubSub* pubsub, Tracking* tracking, Pushes* pushes, Batches* batches,
+           LoopSessions* sessions);
 
   const types::EncodingLimits& encoding_limits() const { return limits_->encoding; }
   // The limits have changed.
@@ -41,6 +46,11 @@ class Executor {
   // Adds the reply to *out.
   void Run(LocalContext* context, const Command& command, commands::Args args, std::string* out);
 
+  // For a command that answers later: asks, runs its continuations, counts it and passes its reply
+  // to `done`, even if the client has left.
+  using Done = std::function<void(std::string reply)>;
+  void Await(LocalContext* context, const Command& command, commands::Args args, Done done);
+
   // Begin and Flush surround each group of reads.
   evict::TableRecorder& uses() { return uses_; }
 
@@ -51,6 +61,7 @@ class Executor {
     kLarge,       // the reply has to be streamed
     kMetOverdue,  // see View::TakeMetOverdue; never if `time_is_logged`
     kInJob,       // it continues as Session::job; run it again when that is done
+    kLater,       // EXEC waits for a local command, and then fills its slot and counts itself
   };
   // The same for a read, also for EXEC. Unless kReplied, *out is as it was.
   Outcome Run(const engine::View& view, const QueuedRead& read, commands::Args args,
@@ -68,19 +79,24 @@ class Executor {
   // Of keys that the read has not found, where clients of this node want to know of them. They are
   // told when all reads of the View have run.
   void NotifyMisses(const engine::View& view, int db, const Command& command, commands::Args args) {
-    if (NotifiesMisses(*limits_)) AddMisses(view, db, command, args);
+    if (NotifiesMisses(*limits_) && !misses_are_told_) AddMisses(view, db, command, args);
   }
   void TellMisses();
   // Adds what scripts have called to the statistics.
   void CountCalls(const std::vector<commands::CallStats>& calls);
 
-  // The reply of a transaction that ran in the log. `replies` are those of the commands that did,
-  // as an array; the local ones run now, and theirs take their places among the others.
-  std::string FinishTransaction(Session* session, std::string_view replies);
+  // Makes the reply of a transaction that ran in the log. `replies` are those of the commands that
+  // did, as an array; the local ones run now, and theirs take their places among the others. If one
+  // of them answers later, so does `done`, unless the client leaves first.
+  void FinishTransaction(Session* session, std::string_view replies, Done done);
   // Its EXEC was refused.
   void DropTransaction(Session* session) { transactions_->End(session); }
 
  private:
+  struct Unfinished;
+  void Continue(Session* session, const std::shared_ptr<Unfinished>& exec);
+  // The next command of `exec` has just run in that context, and answers later.
+  void Suspend(LocalContext* context, const std::shared_ptr<Unfinished>& exec);
   // What the log has no part in: a local command, or one that is refused.
   void RunHere(LocalContext* context, const Transaction::Queued& queued, std::string* out);
   // Unless kReplied, the transaction is still open.
@@ -105,11 +121,14 @@ class Executor {
   PubSub* const pubsub_;
   Tracking* const tracking_;
   Pushes* const pushes_;
+  Batches* const batches_;
+  LoopSessions* const sessions_;
   const commands::Scripting::Finder find_command_;
   commands::Scripting scripting_;
   ReadJobs jobs_;
   TimeSlice slice_;
   engine::Events misses_;
+  bool misses_are_told_ = false;  // the last read ran as a job, which looked them up
   evict::TableRecorder uses_;
   engine::Events script_events_;
 };

@@ -6,11 +6,13 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string_view>
 #include <utility>
 
 #include "base/check.h"
 #include "engine/core/view.h"
 #include "replica/replica.h"
+#include "resp/writer.h"
 #include "server/node/clients.h"
 #include "server/node/server.h"
 #include "server/pubsub/pubsub.h"
@@ -50,10 +52,18 @@ class LocalContext {
   bool in_transaction() const { return in_transaction_; }
   void set_in_transaction() { in_transaction_ = true; }
   // The handler has checked everything and writes no reply: what `ask` asks the replica for brings
-  // the answer, as that of a batch of one command. Not in a transaction, which could not wait for
-  // it.
+  // the answer, as that of a batch of one command. In a transaction, the later local commands and
+  // the reply to EXEC wait for it.
   using Ask = std::function<void(replica::Replica&, replica::Lane, uint64_t ticket)>;
-  void AnswerLater(Ask ask) { ask_ = std::move(ask); }
+  // With `then`, the answer goes there instead of to the client. It runs on the loop like a
+  // handler, even if the client has left, and may answer later again.
+  using Then = std::function<Status(LocalContext&, std::string_view answer, resp::Writer&)>;
+  void AnswerLater(Ask ask, Then then = nullptr) {
+    ask_ = std::move(ask);
+    then_ = std::move(then);
+  }
+  bool continues() const { return then_ != nullptr; }
+  Then TakeThen() { return std::exchange(then_, nullptr); }
   void ChangeMembership(replica::MembershipChange change) {
     AnswerLater([change = std::move(change)](replica::Replica& replica, replica::Lane lane,
                                              uint64_t ticket) {
@@ -79,6 +89,7 @@ class LocalContext {
   const Loop loop_;
   bool in_transaction_ = false;
   Ask ask_;
+  Then then_;
   std::optional<CopiesWait> copies_;
 };
 

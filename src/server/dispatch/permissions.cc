@@ -120,10 +120,6 @@ bool Permissions::KnowsUsers() {
   }
   if (server_->knows_users.load(std::memory_order_acquire)) {
     if (!std::exchange(has_looked_again_, true)) CloseWhoCameEarly();
-    // During an upgrade this has to wait for the last member.
-    DeclaredSettings* settings = server_->declared_settings;
-    if (settings != nullptr && !settings->stored())
-      settings->Store(&replica, server_->clock().BootNs());
     if (server_->propagated_settings != nullptr) server_->propagated_settings->Poll();
     return true;
   }

@@ -286,6 +286,11 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedR
                                         ? Executor::Outcome::kLarge
                                         : executor_->Run(*view, read, args_, time_is_logged, out);
   if (outcome == Executor::Outcome::kMetOverdue) return false;
+  if (outcome == Executor::Outcome::kLater) {
+    group_commit_->Answered(&session->pace);
+    Ended(session);
+    return true;
+  }
   if (outcome == Executor::Outcome::kInJob) {
     QueuedRead started = read;
     if (session->job->is_cold()) ++started.cold_starts;

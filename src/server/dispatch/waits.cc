@@ -235,10 +235,9 @@ void Waits::AwaitNextTry(Waiter* waiter, bool stale) {
 bool Waits::TryEnded(Session* session, const engine::View& view, Args args,
                      std::string_view reply) {
   Waiter& waiter = *session->waiter;
-  if (!session->blocked) {
+  if (!session->blocked && commands::FoundNothing(reply)) {
     waiter.other_args = commands::ArgsToWaitWith(*waiter.blocking, view, waiter.db, args);
-    if (commands::FoundNothing(reply) && session->kind() == SessionKind::kResp)
-      streams_.Add(&waiter);
+    if (session->kind() == SessionKind::kResp) streams_.Add(&waiter);
   }
   return TryEnded(session, BatchOutcome::kApplied, reply);
 }

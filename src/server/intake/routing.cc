@@ -259,6 +259,13 @@ void Dispatcher::RunLocal(Session* session, const Command* command, Args args) {
   std::string* out = direct ? session->output().Tail() : &scratch;
   const size_t start = out->size();
   executor_.Run(&context, *command, args, out);
+  if (context.continues()) {
+    const uint64_t slot = session->AddSlot();
+    return executor_.Await(&context, *command, args, [this, session, slot](std::string reply) {
+      if (!session->closed()) session->Fill(slot, std::move(reply));
+      sessions_.MarkDirty(session);
+    });
+  }
   if (const LocalContext::Ask ask = context.TakeAsk()) {
     Batches::Target target = {session, session->AddSlot(), command,
                               static_cast<uint32_t>(args.size())};

@@ -71,6 +71,7 @@ Status DeclaredUsers::Open(const Config& config) {
   const UserLines& declared = config.loaded().users;
   // Forgetting the file on one command line must not delete the users of the whole cluster.
   if (declared.empty() && config.file().empty() && settings->aclfile.empty()) return Status::Ok();
+  const MutexLock files(files_mutex_);
   MutexLock lock(mutex_);
   retry_ns_ = settings->request_timeout_ms * 1'000'000;
   record_path_ = settings->data_dir + "/DECLARED_USERS";
@@ -100,13 +101,29 @@ std::vector<User> DeclaredUsers::InForce(std::vector<User> stored) {
   MutexLock lock(mutex_);
   if (at_start_) return at_start_->AppliedTo(std::move(stored));
   if (loading_ && loading_->AreIn(stored)) {
-    WriteRecord(loading_->record);
+    unrecorded_ = std::move(loading_->record);
     loading_.reset();
   }
   return stored;
 }
 
+bool DeclaredUsers::has_unrecorded_load() {
+  const MutexLock lock(mutex_);
+  return unrecorded_.has_value();
+}
+
+void DeclaredUsers::RecordLoad() {
+  const MutexLock files(files_mutex_);
+  std::optional<Digests> record;
+  {
+    const MutexLock lock(mutex_);
+    record = std::exchange(unrecorded_, std::nullopt);
+  }
+  if (record) WriteRecord(*record);
+}
+
 bool DeclaredUsers::Store(replica::Replica* replica, int64_t now_ns) {
+  const MutexLock files(files_mutex_);
   MutexLock lock(mutex_);
   if (!at_start_) return true;
   const std::vector<User> stored = commands::AllUsers(*replica->NewView(), FindCommandSpec);
@@ -151,6 +168,8 @@ Result<replica::BatchBuilder> DeclaredUsers::Load(const std::string& path,
   }
   RETURN_IF_ERROR(CheckLimits(changes.AppliedTo(stored)));
   for (const auto& [name, line] : changes.set) changes.record[name] = DigestOf(line.user);
+  RecordLoad();
+  const MutexLock files(files_mutex_);
   MutexLock lock(mutex_);
   // Users that this node has stored may be missing from a view that lags.
   for (const auto& [name, digest] : record_) {
@@ -171,9 +190,13 @@ Status DeclaredUsers::Save(const std::string& path, const engine::View& view) {
   }
   std::error_code error;
   const std::string target = std::filesystem::canonical(path, error);
-  MutexLock lock(mutex_);
+  const MutexLock files(files_mutex_);
   RETURN_IF_ERROR(ReplaceFile(error ? path : target, text));
-  loading_.reset();
+  {
+    const MutexLock lock(mutex_);
+    loading_.reset();
+    unrecorded_.reset();
+  }
   WriteRecord(DigestsOf(users));
   return Status::Ok();
 }

@@ -34,6 +34,11 @@ class DeclaredUsers {
   // once they are applied. io role.
   bool Store(replica::Replica* replica, int64_t now_ns);
 
+  // InForce has seen that an ACL LOAD is applied, and RecordLoad is due.
+  bool has_unrecorded_load();
+
+  // These three wait for the disk.
+  void RecordLoad();
   // ACL LOAD: the commands that replace the users with those of the file. The first replies OK.
   Result<replica::BatchBuilder> Load(const std::string& path, const engine::View& view);
   // ACL SAVE.
@@ -53,11 +58,14 @@ class DeclaredUsers {
     Digests record;                 // to be written when they are applied
   };
 
-  void WriteRecord(const Digests& record) REQUIRES(mutex_);
+  void WriteRecord(const Digests& record) REQUIRES(files_mutex_);
 
-  Mutex mutex_;
-  std::string record_path_ GUARDED_BY(mutex_);
-  Digests record_ GUARDED_BY(mutex_);
+  // Held while waiting for the disk, so an I/O thread takes it only before it serves the cluster.
+  Mutex files_mutex_;
+  std::string record_path_ GUARDED_BY(files_mutex_);
+  Digests record_ GUARDED_BY(files_mutex_);
+  Mutex mutex_;  // taken after files_mutex_
+  std::optional<Digests> unrecorded_ GUARDED_BY(mutex_);
   std::optional<Changes> at_start_ GUARDED_BY(mutex_);
   std::optional<Changes> loading_ GUARDED_BY(mutex_);
   int64_t retry_ns_ GUARDED_BY(mutex_) = 0;

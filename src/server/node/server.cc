@@ -91,6 +91,10 @@ std::shared_ptr<const Users> Server::users() {
   if (users_ == nullptr || users_->version() != version) {
     std::vector<commands::User> users = commands::AllUsers(*replica_->NewView(), FindCommandSpec);
     if (declared_users != nullptr) users = declared_users->InForce(std::move(users));
+    // The ACL LOAD may have timed out, so nobody else need be waiting for this.
+    if (declared_users != nullptr && declared_users->has_unrecorded_load()) {
+      disk_readers_->Run([declared = declared_users] { declared->RecordLoad(); });
+    }
     users_ = std::make_shared<const Users>(version, std::move(users));
   }
   return users_;

@@ -19,7 +19,8 @@ namespace metastore::server {
 
 class DiskReaders;
 
-// A read whose data has left the caches again after this many loads waits on its I/O thread.
+// No read has its data loaded more often than this. A client's read then takes the results of the
+// last job. Where those cannot be used, the read waits on its I/O thread.
 inline constexpr uint8_t kMaxColdStarts = 4;
 
 // False: `read` was stopped, because it would have waited for the disk.

@@ -9,6 +9,7 @@
 #include "commands/core/budgeted.h"
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
+#include "commands/core/notify.h"
 #include "commands/core/read_ahead.h"
 #include "engine/reads/disk_wait.h"
 #include "machine/evict/node_state.h"
@@ -16,6 +17,7 @@
 #include "machine/presence/status.h"
 #include "replica/scripts/supervisor.h"
 #include "server/dispatch/reply_stream.h"
+#include "server/session/transaction.h"
 #include "types/core/keyspace.h"
 #include "types/core/watch.h"
 
@@ -101,6 +103,8 @@ void ReadJob::RunReads() {
   }
   evict::TableRecorder uses(&replica_->eviction().usage);
   uses.Begin(clock_->BootNs());
+  engine::Events misses;
+  misses.set_interest(&replica_->interest());
   Random seeds(input_.seed);
   for (const Read& read : input_.reads) {
     const types::UseRecorder::Scope scope(&uses, input_.counts_uses && !input_.only_loads);
@@ -113,7 +117,13 @@ void ReadJob::RunReads() {
     const int64_t start_ns = clock_->BootNs();
     if (!RunRead(read, context, &results_->replies)) return results_.reset();
     results_->ends.push_back({results_->replies.size(), clock_->BootNs() - start_ns});
+    const std::vector<std::string_view> args(read.args.begin(), read.args.end());
+    if (NotifiesMisses(input_.limits)) commands::NotifyMisses(context, *read.spec, args, &misses);
+    if ((read.spec->flags & commands::kWatches) != 0) {
+      results_->watched = KeysToWatch(*input_.view, read.db, commands::Args(args).subspan(1));
+    }
   }
+  results_->misses = misses.Take(0);
   uses.Flush();
   results_->met_overdue = input_.view->TakeMetOverdue();
   if (!scripting) return;
@@ -145,7 +155,7 @@ bool ReadJob::RunRead(const Read& read, commands::ReadContext& context, std::str
   out->clear();
   commands::WriteError(status, writer);
   // Jobs that run at once share the memory for reads, which the I/O thread may have to itself.
-  return !commands::IsOverBudget(status);
+  return input_.is_last || !commands::IsOverBudget(status);
 }
 
 }  // namespace metastore::server

@@ -30,6 +30,9 @@ struct ReadResults {
   bool met_overdue = false;  // see View::TakeMetOverdue
   std::vector<commands::CallStats> calls;
   std::shared_ptr<const engine::CommitEvents> events;
+  // Only from a job, so that the I/O thread need not look the keys up again.
+  std::shared_ptr<const engine::CommitEvents> misses;  // keymiss notifications
+  std::vector<replica::WatchedKey> watched;            // by WATCH
 };
 
 inline bool NotifiesMisses(const Limits& limits) {
@@ -56,6 +59,7 @@ class ReadJob {
   struct Input {
     bool is_transaction = false;
     bool only_loads = false;  // the data is brought into the caches, and the results are dropped
+    bool is_last = false;     // exceeding command-memory is an error, and no reason to start again
     std::unique_ptr<const engine::View> view;
     std::vector<Read> reads;
     std::vector<replica::WatchedKey> watched;

@@ -19,10 +19,10 @@ bool IsScriptOrTransaction(const commands::CommandSpec& spec) {
 
 // Whether the loop starts to listen for changes when the read has run. It would miss those that it
 // has handled since a job took its View.
-// A keymiss notification must come from the same View as the reply, too.
+// A keymiss notification should not follow that of a later write, either.
 bool NeedsLoopView(const QueuedRead& read, const Limits& limits) {
   const commands::CommandSpec& spec = *read.command->spec;
-  return read.track || IsTry(*read.session, read.slot) || (spec.flags & commands::kWatches) != 0 ||
+  return read.track || IsTry(*read.session, read.slot) ||
          (NotifiesMisses(limits) && (spec.categories & commands::kAclScripting) == 0);
 }
 
@@ -37,7 +37,9 @@ void ReadJobs::StartSlow(const QueuedRead& read, commands::Args args, ReadJob::S
 
 void ReadJobs::StartCold(const QueuedRead& read, commands::Args args, bool counts_uses) {
   ReadJob::Input input = MakeInput(read, args);
-  input.only_loads = NeedsLoopView(read, *limits_);
+  // Data that does not stay in the caches can only be read by a job.
+  input.is_last = read.cold_starts + 1 >= kMaxColdStarts;
+  input.only_loads = !input.is_last && NeedsLoopView(read, *limits_);
   input.counts_uses = counts_uses;
   Start(read.session, std::move(input));
 }

@@ -17,15 +17,18 @@ std::string Encode(const std::function<void(resp::Writer&)>& write, int protocol
 
 }  // namespace
 
+LocalContext::Ask AskDiskReader(Server& server, std::function<std::string()> answer) {
+  return [readers = &server.disk_readers(), answer = std::move(answer)](
+             replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
+    readers->Run([=, &replica] { replica.Reply(lane, ticket, answer()); });
+  };
+}
+
 void ReplyFromState(LocalContext& ctx, resp::Writer& reply,
                     const std::function<void(resp::Writer&)>& write) {
-  if (ctx.in_transaction()) return write(reply);
   const int protocol = reply.protocol();
   if (FromMemory([&] { reply.Raw(Encode(write, protocol)); })) return;
-  ctx.AnswerLater([readers = &ctx.server().disk_readers(), write, protocol](
-                      replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
-    readers->Run([=, &replica] { replica.Reply(lane, ticket, Encode(write, protocol)); });
-  });
+  ctx.AnswerLater(AskDiskReader(ctx.server(), [=] { return Encode(write, protocol); }));
   // The reply must not show the client's later writes.
   ctx.session().waits_for = Session::WaitsFor::kLog;
 }

@@ -83,10 +83,10 @@ bool DeclaredSettings::Store(replica::Replica* replica, int64_t now_ns) {
   const std::unique_ptr<engine::View> view = replica->NewView();
   if (inherits_ && !DropInherited(replica, *view, now_ns)) return false;
   if (replica::DeclarationOf(*view, node_) == known) {
+    if (known.size() == declared_.size()) WarnOfOverrides(*view);
     stored_at_version_ = version;
     submit_at_ns_ = 0;
     stored_ = known.size() == declared_.size();
-    if (stored_) WarnOfOverrides(*view);
     return true;
   }
   if (MaySubmit(now_ns)) {
@@ -94,6 +94,11 @@ bool DeclaredSettings::Store(replica::Replica* replica, int64_t now_ns) {
                     SettingsBatch(SettingsAction::kDeclare, node_, known), 1);
   }
   return false;
+}
+
+void DeclaredSettings::Load(const engine::View& view) {
+  engine::ReadClusterSettings(view);
+  for (const raft::NodeId node : replica::DeclaringNodes(view)) replica::DeclarationOf(view, node);
 }
 
 bool DeclaredSettings::DropInherited(replica::Replica* replica, const engine::View& view,
@@ -123,12 +128,12 @@ bool DeclaredSettings::DropInherited(replica::Replica* replica, const engine::Vi
     if (MaySubmit(now_ns)) replica->Submit(replica::kNoLane, /*ticket=*/0, std::move(items), count);
     return false;
   }
-  inherits_ = false;
-  submit_at_ns_ = 0;
   for (const auto& [name, value] : engine::ReadSettingValues(view, engine::kClusterSettingsKey)) {
     if (declared_.contains(name) || engine::IsStampName(name)) continue;
     log::info("keeping {} '{}' of the former cluster", name, value);
   }
+  inherits_ = false;
+  submit_at_ns_ = 0;
   Status removed = engine::RemoveTree(mark_path_);
   if (removed.ok()) removed = engine::SyncDirectory(config_->settings()->data_dir);
   if (!removed.ok()) log::warn("{}", removed.message());

@@ -32,8 +32,10 @@ class DeclaredSettings {
 
   bool stored() const { return stored_.load(std::memory_order_relaxed); }
   // For a node that has caught up, until stored(). Returns false while clients should wait for it;
-  // they do not wait for the upgrade of other members. I/O role.
+  // they do not wait for the upgrade of other members. I/O role. It may be stopped at any read.
   bool Store(replica::Replica* replica, int64_t now_ns);
+  // Reads what Store reads.
+  static void Load(const engine::View& view);
   // What a node that has not yet reached the cluster expects to be in force.
   engine::ClusterSettings Expected(const engine::View& view);
   // CONFIG REWRITE has saved these values, so the next start must not take them for a change.

@@ -9,10 +9,9 @@ bool OpenTransactions::Fits(const Session& session, size_t bytes) {
   return held + bytes <= kMaxTransactionBytes;
 }
 
-void OpenTransactions::Watch(Session* session, const engine::View& view, int db,
-                             commands::Args keys) {
+void OpenTransactions::Watch(Session* session, std::vector<replica::WatchedKey> keys) {
   if (session->transaction == nullptr) session->transaction = std::make_unique<Transaction>();
-  session->transaction->Watch(view, db, keys);
+  session->transaction->Watch(std::move(keys));
   Changed(session);
 }
 

@@ -6,9 +6,8 @@
 #include <cstdint>
 #include <memory>
 #include <string_view>
+#include <vector>
 
-#include "commands/core/command_spec.h"
-#include "engine/core/view.h"
 #include "server/session/session.h"
 
 namespace metastore::server {
@@ -26,7 +25,7 @@ class OpenTransactions {
   }
   // Whether the session's transaction may take that many bytes more.
   static bool Fits(const Session& session, size_t bytes);
-  void Watch(Session* session, const engine::View& view, int db, commands::Args keys);
+  void Watch(Session* session, std::vector<replica::WatchedKey> keys);
   // To be said when a command may have changed the session's transaction.
   void Changed(Session* session);
   // The session has none any more.

@@ -99,12 +99,43 @@ int OutputBuffer::Gather(struct iovec* pieces, int max, std::span<char> scratch)
     }
     if (scratch.empty()) break;
     const std::span<char> part = scratch.first(std::min(left, scratch.size()));
-    if (!chunk.spilled->Read(skip, part)) return -1;
+    if (!chunk.spilled->ReadCached(skip, part)) return -1;
     pieces[n++] = {part.data(), part.size()};
     if (part.size() < left) break;
     scratch = scratch.subspan(part.size());
   }
   return n;
+}
+
+std::function<std::string()> OutputBuffer::FrontReader(int max, size_t max_bytes) const {
+  struct Gap {
+    std::shared_ptr<const SpilledBytes> source;
+    size_t from, at, size;
+  };
+  std::string front;
+  std::vector<Gap> gaps;
+  for (size_t i = first_; i < chunks_.size() && max > 0 && front.size() < max_bytes; ++i) {
+    const size_t skip = i == first_ ? first_sent_ : 0;
+    const Chunk& chunk = chunks_[i];
+    const size_t size = std::min(chunk.size() - skip, max_bytes - front.size());
+    if (size == 0) continue;
+    --max;
+    if (chunk.spilled == nullptr) {
+      front.append(chunk.bytes(), skip, size);
+    } else {
+      gaps.push_back({chunk.spilled, skip, front.size(), size});
+      front.append(size, '\0');
+    }
+  }
+  return [front = std::move(front), gaps = std::move(gaps)] {
+    std::string bytes = front;
+    for (const Gap& gap : gaps) {
+      if (!gap.source->Read(gap.from, std::span(bytes).subspan(gap.at, gap.size))) {
+        return std::string();
+      }
+    }
+    return bytes;
+  };
 }
 
 void OutputBuffer::Consume(size_t n) {

@@ -6,6 +6,7 @@
 #include <sys/uio.h>
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <span>
 #include <string>
@@ -49,9 +50,12 @@ class OutputBuffer {
   // Moves the chunks to disk, as far as the file takes them.
   void Spill(SpillFile* file);
 
-  // Fills up to `max` pieces of the front, in order; returns how many, or -1 after a disk error.
-  // Chunks on disk are read into `scratch`, as far as they fit.
+  // Fills up to `max` pieces of the front, in order; returns how many, or -1 if that would wait for
+  // the disk. Chunks on disk are read into `scratch`, as far as they fit.
   int Gather(struct iovec* pieces, int max, std::span<char> scratch = {}) const;
+  // Returns a function for any thread that waits for the disk and returns a copy of the front, up
+  // to `max` pieces and `max_bytes`. The copy is empty after a disk error.
+  std::function<std::string()> FrontReader(int max, size_t max_bytes) const;
   // Drops the first n bytes, which have been sent.
   void Consume(size_t n);
   void Clear();

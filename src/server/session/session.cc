@@ -84,13 +84,18 @@ void Session::Fill(uint64_t number, OutputBuffer reply, std::string_view pushes)
 }
 
 void Session::Push(const std::shared_ptr<const std::string>& bytes) {
-  if (stream_ == nullptr) return output_.Append(bytes);
+  if (stream_ == nullptr && !holds_pushes_) return output_.Append(bytes);
   if (held_ == nullptr) held_ = std::make_unique<OutputBuffer>();
   held_->Append(bytes);
 }
 
 void Session::EndStream() {
   stream_ = nullptr;
+  ReleasePushes();
+}
+
+void Session::ReleasePushes() {
+  holds_pushes_ = false;
   if (held_ == nullptr) return;
   output_.Append(held_->TakeAll());
   held_.reset();

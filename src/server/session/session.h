@@ -248,6 +248,10 @@ class Session {
   const ReplyStream* stream() const { return stream_; }
   void BeginStream(const ReplyStream* stream) { stream_ = stream; }
   void EndStream();
+  // The same for a transaction that has run its reads and waits for a local command: no
+  // invalidation may precede its reply.
+  void HoldPushes() { holds_pushes_ = true; }
+  void ReleasePushes();
 
   // Its connection is gone: nothing is sent any more. It lives until no command is under way.
   void Close();
@@ -270,8 +274,9 @@ class Session {
   const SessionKind kind_;
   OutputBuffer output_;
   bool output_full_ = false;  // until the replies have drained below half
+  bool holds_pushes_ = false;
   const ReplyStream* stream_ = nullptr;
-  std::unique_ptr<OutputBuffer> held_;  // pushes until the stream's reply is whole
+  std::unique_ptr<OutputBuffer> held_;  // pushes until the reply before them is whole
 
   // A ring; its size is 0 or a power of two. Slot numbers count up over the session's life.
   std::vector<Slot> slots_;

@@ -65,10 +65,18 @@ Transaction::Queued Transaction::at(size_t i) const {
   return {place.command, place.kind, place.db, args_view_, place.verdict};
 }
 
-void Transaction::Watch(const engine::View& view, int db, Args keys) {
+std::vector<replica::WatchedKey> KeysToWatch(const engine::View& view, int db, Args keys) {
+  std::vector<replica::WatchedKey> watched;
   for (std::string_view key : keys) {
-    watched_.push_back({db, types::WatchToken(view, db, key), std::string(key)});
-    bytes_ += kOverheadBytes + key.size();
+    watched.push_back({db, types::WatchToken(view, db, key), std::string(key)});
+  }
+  return watched;
+}
+
+void Transaction::Watch(std::vector<replica::WatchedKey> keys) {
+  for (replica::WatchedKey& key : keys) {
+    bytes_ += kOverheadBytes + key.key.size();
+    watched_.push_back(std::move(key));
   }
 }
 

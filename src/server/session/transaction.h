@@ -60,8 +60,7 @@ class Transaction {
   bool changes_users() const { return changes_users_; }
 
   // --- WATCH ----------------------------------------------------------------------------------
-  // With the version that the view shows.
-  void Watch(const engine::View& view, int db, commands::Args keys);
+  void Watch(std::vector<replica::WatchedKey> keys);
   const std::vector<replica::WatchedKey>& watched() const { return watched_; }
   // Makes EXEC fail as if the watched keys had changed. No key has version 1: log indexes start
   // at 1.
@@ -102,6 +101,9 @@ class Transaction {
   std::vector<replica::WatchedKey> watched_;
   size_t bytes_ = 0;
 };
+
+// With the versions that the view shows. Any thread.
+std::vector<replica::WatchedKey> KeysToWatch(const engine::View& view, int db, commands::Args keys);
 
 // Takes the head off EXEC's reply, so that those of its commands are left. False: none has run.
 bool EnterReplies(std::string_view* reply);
