@@ -9,6 +9,7 @@
 
 #include "base/strand.h"
 #include "machine/evict/usage_exchange.h"
+#include "machine/presence/status.h"
 #include "replica/backup_service.h"
 #include "replica/catch_up.h"
 #include "replica/freshness_probe.h"
@@ -446,7 +447,9 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   void Compact(raft::Position upto, const raft::Membership& membership) override {
     log_role_.Compact(upto, membership);
   }
-  bool HasListeners() const override { return interest().keys() || interest().messages(); }
+  bool HasListeners() const override {
+    return interest().keys() || interest().messages() || presence()->has_own_waits();
+  }
   void OnLeadership(bool leads) override {
     if (!leads) sender_.CancelAll();
     leads_.store(leads);

@@ -98,6 +98,15 @@ TEST_F(PresenceTest, AWaitOfAnotherNodeNeedsAConfirmationThatIsNewerThanTheWrite
   EXPECT_EQ(Run("DEL k"), ":0\r\n");
 }
 
+TEST_F(PresenceTest, TheStatusShowsWhetherThisNodeHasQueuedWaits) {
+  Apply(2, PresenceBatch().Block(1, "BLPOP other 0"));
+  EXPECT_FALSE(machine_.presence().has_own_waits());
+  Apply(1, PresenceBatch().Block(1, "BLPOP k 0"));
+  EXPECT_TRUE(machine_.presence().has_own_waits());
+  Apply(1, Vouching().Write("RPUSH k x"));
+  EXPECT_FALSE(machine_.presence().has_own_waits());
+}
+
 TEST_F(PresenceTest, ARestartedNodeCannotConfirmTheWaitsOfItsEarlierRun) {
   Apply(2, PresenceBatch().Block(1, "BLPOP k 0"));
   Run("RPUSH k x");

@@ -338,6 +338,7 @@ bool Presence::Publish() {
   summary.ended_waits = waits_->ended_waits();
   summary.shared_keys = waits_->shared_keys();
   summary.resets = resets_;
+  summary.has_own_waits = waits_->Has(host().node);
   for (const auto& [node, incarnation] : runs_) {
     if (!waits_->Has(node) && !waits_->HasShapes(node) && !status_->subscribers().Has(node))
       continue;

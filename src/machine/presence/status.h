@@ -26,6 +26,7 @@ class PresenceStatus {
     uint64_t shared_keys = 0;        // times that a key came to have waits of this node and another
     uint64_t resets = 0;             // times that this node's subscriptions may have been dropped
     bool has_earlier_run = false;    // clients of an earlier run of this node are still recorded
+    bool has_own_waits = false;      // the queues hold waits of this node
     std::vector<uint64_t> occupied;  // other nodes that have waits or subscriptions
     friend bool operator==(const Summary&, const Summary&) = default;
   };
@@ -45,6 +46,10 @@ class PresenceStatus {
   Summary summary() const {
     const MutexLock lock(mutex_);
     return summary_;
+  }
+  bool has_own_waits() const {
+    const MutexLock lock(mutex_);
+    return summary_.has_own_waits;
   }
   void Publish(const Summary& summary) {
     const MutexLock lock(mutex_);
