@@ -5,6 +5,7 @@
 
 #include "commands/core/keys.h"
 #include "types/core/keyspace.h"
+#include "types/core/keyspace_rows.h"
 
 namespace metastore::commands {
 namespace {
@@ -20,6 +21,12 @@ void ReadAhead::Add(const engine::View& view, const CommandSpec& spec, int db, A
   const auto add = [&](int position) {
     const std::string_view key = args[static_cast<size_t>(position)];
     if (full() || key.size() > kMostKeyBytes) return;
+    // A pipeline often works on one collection.
+    if (!ends_.empty()) {
+      const std::string_view previous =
+          std::string_view(bytes_).substr(ends_.size() == 1 ? 0 : ends_[ends_.size() - 2]);
+      if (static_cast<uint8_t>(previous[0]) == prefix && types::UserKeyOf(previous) == key) return;
+    }
     types::AppendMetaKey(prefix, key, &bytes_);
     ends_.push_back(bytes_.size());
   };

@@ -246,7 +246,7 @@ TEST_F(DispatcherTest, ReadsThatWillBeParkedAreNotReadAhead) {
   ASSERT_TRUE(Send(full, {"GET", "k"}));
   std::unique_ptr<Session> others[] = {NewSession(), NewSession()};
   for (const auto& other : others) {
-    for (uint64_t i = 0; i < kLot; ++i) ASSERT_TRUE(Send(other, {"GET", "other"}));
+    for (uint64_t i = 0; i < kLot; ++i) ASSERT_TRUE(Send(other, {"GET", std::to_string(i)}));
   }
   ASSERT_TRUE(Send(full, {"GET", "k"}));
   dispatcher_->EndOfTurn();
