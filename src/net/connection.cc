@@ -38,6 +38,17 @@ bool RunsScript(const server::Session& session) {
   return session.job != nullptr && session.job->runs_script();
 }
 
+// Whether a pipelined read has waited for the writes that are now answered. Its reply follows soon,
+// and one segment for all replies saves both sides a pass through the network stack and a wake-up.
+bool ReadFollows(const server::Session& session) {
+  if (session.waits_for != server::Session::WaitsFor::kLog || session.in_log > 0) return false;
+  const server::Command* last = session.last_command;
+  if (last == nullptr || session.reply_mode != server::ReplyMode::kOn) return false;
+  // These commands hold up whatever follows them, which may be nothing.
+  return last->spec->handler.local == nullptr &&
+         (last->spec->flags & (commands::kChangesUsers | commands::kExecutes)) == 0;
+}
+
 }  // namespace
 
 // --- InputBuffer -----------------------------------------------------------------------------
@@ -409,7 +420,7 @@ bool Connection::Send(server::OutputBuffer* output, std::string_view read_back) 
     ReadBack(*output);
     return true;
   }
-  const ssize_t n = net::Send(fd_, tls_.get(), pieces, count);
+  const ssize_t n = net::Send(fd_, tls_.get(), pieces, count, ReadFollows(*session_));
   if (n < 0 && !ShouldRetry()) Close();
   if (n <= 0) return !closed();
   output->Consume(static_cast<size_t>(n));
