@@ -13,6 +13,7 @@
 #include "base/memory_budget.h"
 #include "engine/core/system_keys.h"
 #include "types/core/collection.h"
+#include "types/core/module_type.h"
 #include "types/hash.h"
 #include "types/list.h"
 #include "types/set.h"
@@ -79,7 +80,7 @@ uint32_t NumberOf(Type type) {
     case Type::kStream:
       return 6;
   }
-  CheckFailed(__FILE__, __LINE__, "a type without number");
+  return 5;  // any module's type
 }
 
 // The key was found: it holds what its record says.
@@ -130,6 +131,9 @@ void AddValue(const engine::View& view, int db, std::string_view key, const Reco
           });
       return;
   }
+  ModuleTypeOf(record.header().type).Digest(view, record, [digest](std::string_view part) {
+    Append(digest, part);
+  });
 }
 
 void AddKey(const engine::View& view, int db, std::string_view key, const Record& record,
@@ -180,7 +184,7 @@ std::string_view EncodingName(const Record& record, const EncodingLimits& limits
     case Type::kStream:
       return "stream";
   }
-  CheckFailed(__FILE__, __LINE__, "a type without encodings");
+  return "raw";  // any module's type
 }
 
 uint64_t StoredBytes(const engine::View& view, std::string_view key, const Record& record,

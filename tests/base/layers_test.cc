@@ -22,7 +22,7 @@ using Sources = std::map<std::string, std::string>;
 const std::vector<std::set<std::string>> kTiers = {
     {"base", "resp"},
     {"raft", "disk", "wal", "engine", "script", "client"},
-    {"types", "rdb", "acl", "commands"},
+    {"types", "rdb", "acl", "commands", "json", "bloom"},
     {"machine"},
     {"replica", "backup", "migration"},
     {"config", "server", "net"},
@@ -31,11 +31,18 @@ const std::vector<std::set<std::string>> kTiers = {
 
 // What a folder may include of its own tier.
 const std::map<std::string, std::set<std::string>> kMayIncludeInTier = {
-    {"resp", {"base"}},      {"wal", {"raft", "disk"}},
-    {"engine", {"disk"}},    {"rdb", {"types"}},
-    {"acl", {"commands"}},   {"commands", {"types", "rdb", "acl"}},
-    {"replica", {"backup"}}, {"migration", {"replica", "backup"}},
-    {"server", {"config"}},  {"net", {"server", "config"}},
+    {"resp", {"base"}},
+    {"wal", {"raft", "disk"}},
+    {"engine", {"disk"}},
+    {"rdb", {"types"}},
+    {"acl", {"commands"}},
+    {"commands", {"types", "rdb", "acl"}},
+    {"replica", {"backup"}},
+    {"migration", {"replica", "backup"}},
+    {"server", {"config"}},
+    {"net", {"server", "config"}},
+    {"json", {"types", "rdb", "commands"}},
+    {"bloom", {"types", "rdb", "commands"}},
 };
 
 // kTiers.size() if the folder is in no tier.
@@ -54,6 +61,8 @@ const std::map<std::string, std::set<std::string>> kMustNotInclude = {
     {"rdb", {"wal", "disk", "raft", "resp", "script"}},
     {"acl", {"wal", "disk", "raft"}},
     {"commands", {"wal", "disk", "raft"}},
+    {"json", {"wal", "disk", "raft"}},
+    {"bloom", {"wal", "disk", "raft"}},
     {"machine", {"wal"}},
 };
 

@@ -6,6 +6,7 @@
 #include "base/parse.h"
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
+#include "commands/core/module.h"
 #include "resp/writer.h"
 #include "tests/support/reply_parser.h"
 #include "tests/support/resp_text.h"
@@ -26,12 +27,14 @@ const commands::CommandSpec* FindSpec(std::span<const commands::CommandSpec> tab
 }  // namespace
 
 std::vector<std::span<const commands::CommandSpec>> Groups() {
-  return {
+  std::vector<std::span<const commands::CommandSpec>> groups = {
       commands::StringCommands(),    commands::BitmapCommands(), commands::HyperloglogCommands(),
       commands::HashCommands(),      commands::ListCommands(),   commands::SetCommands(),
       commands::SortedSetCommands(), commands::StreamCommands(), commands::GeoCommands(),
       commands::SortCommands(),      commands::DumpCommands(),   commands::GenericCommands(),
       commands::PublishCommands(),   commands::ScriptCommands(), commands::FunctionCommands()};
+  for (const commands::Module& module : commands::Modules()) groups.push_back(module.commands);
+  return groups;
 }
 
 const commands::CommandSpec* FindCommand(std::string_view name) {

@@ -21,6 +21,7 @@
 #include "types/core/keyspace_rows.h"
 #include "types/core/loads.h"
 #include "types/core/logical_size.h"
+#include "types/core/module_type.h"
 #include "types/core/revision.h"
 #include "types/hash.h"
 #include "types/legacy/conversion.h"
@@ -309,7 +310,9 @@ Status StateCheck::CheckCollection(const types::Header& header,
     case types::Type::kStream:
       return types::CheckStream(view, collection, rest);
   }
-  return Status::Corruption("an unknown type");
+  const types::ModuleType* module = types::FindModuleType(header.type);
+  if (module == nullptr) return Status::Corruption("an unknown type");
+  return module->Check(view, collection, rest);
 }
 
 void StateCheck::KnowSpread(uint8_t prefix, std::string_view meta_key, uint64_t id) {

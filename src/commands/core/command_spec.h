@@ -83,6 +83,9 @@ enum Category : uint32_t {
   kAclConnection = 1 << 18,
   kAclTransaction = 1 << 19,
   kAclScripting = 1 << 20,
+  kAclJson = 1 << 21,
+  kAclBloom = 1 << 22,
+  kAclSearch = 1 << 23,
 };
 
 // COMMAND INFO's first key, last key (negative: from the end) and step; all 0: no keys.

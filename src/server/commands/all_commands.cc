@@ -1,13 +1,14 @@
 // The explicit list of groups. It is a file of its own so that a test with commands of its own
 // links none of these.
 #include "commands/core/command_table.h"
+#include "commands/core/module.h"
 #include "server/commands/admin_commands.h"
 #include "server/commands/transfer_commands.h"
 
 namespace metastore::server {
 
-const CommandTable& CommandTable::All() {
-  static const CommandTable table({
+static std::vector<std::span<const commands::CommandSpec>> AllGroups() {
+  std::vector<std::span<const commands::CommandSpec>> groups({
       commands::StringCommands(),
       commands::BitmapCommands(),
       commands::HyperloglogCommands(),
@@ -41,6 +42,12 @@ const CommandTable& CommandTable::All() {
       AclCommands(),
       OutboundCommands(),
   });
+  for (const commands::Module& module : commands::Modules()) groups.push_back(module.commands);
+  return groups;
+}
+
+const CommandTable& CommandTable::All() {
+  static const CommandTable table(AllGroups());
   return table;
 }
 

@@ -15,6 +15,7 @@
 #include "types/core/keyspace_rows.h"
 #include "types/core/loads.h"
 #include "types/core/logical_size.h"
+#include "types/core/module_type.h"
 #include "types/core/revision.h"
 #include "types/core/watch.h"
 #include "types/legacy/conversion.h"
@@ -31,11 +32,11 @@ using engine::View;
 // Family::kMeta
 //   key      := prefix:u8 hash:be64 user_key      prefix: physical, see DatabaseMap
 //   hash     := slot:14 bits, top 50 bits of XXH3_64(user_key)
-//   record   := flags:u8 [deadline_ms:varint] [field_deadline_ms:varint] version:varint
-//               [tree_bytes:varint] payload
+//   record   := flags:u8 [module_type:u8] [deadline_ms:varint] [field_deadline_ms:varint]
+//               version:varint [tree_bytes:varint] payload
 //   flags    := bits 0-2 type, bit 3 the version is a revision, bit 4 has a deadline, bits 5-6
 //               string form (collections: bit 5 has tree_bytes),
-//               bit 7 has a field deadline (hashes only)
+//               bit 7 has a field deadline (hashes only); type 7: module_type follows
 //   payload  := see string_value.h and collection.h
 //
 // Family::kIndex
@@ -46,6 +47,7 @@ using engine::View;
 namespace {
 
 constexpr uint8_t kTypeMask = 0x07;
+constexpr uint8_t kTypeEscape = 0x07;
 constexpr uint8_t kHasRevision = 0x08;
 constexpr uint8_t kHasDeadline = 0x10;
 constexpr int kFormShift = 5;
@@ -77,7 +79,7 @@ std::string_view TypeName(Type type) {
     case Type::kStream:
       return "stream";
   }
-  CHECK_MSG(false, "a record of an unknown type");
+  return ModuleTypeOf(type).name();
 }
 
 std::span<const TreeKind> TreesOf(Type type) {
@@ -114,13 +116,15 @@ void AppendMetaKey(uint8_t prefix, std::string_view key, std::string* out) {
 std::string Record::Encode(const Header& header, std::string_view payload) {
   std::string bytes;
   bytes.reserve(1 + 10 + 10 + payload.size());
-  uint8_t flags = static_cast<uint8_t>(static_cast<uint8_t>(header.type) |
+  const auto type = static_cast<uint8_t>(header.type);
+  uint8_t flags = static_cast<uint8_t>(std::min(type, kTypeEscape) |
                                        static_cast<uint8_t>(header.form) << kFormShift);
   if (HasRevision(header)) flags |= kHasRevision;
   if (header.deadline_ms) flags |= kHasDeadline;
   if (header.field_deadline_ms) flags |= kHasFieldDeadline;
   if (header.tree_bytes != 0) flags |= kHasTreeBytes;
   bytes.push_back(static_cast<char>(flags));
+  if (type >= kTypeEscape) bytes.push_back(static_cast<char>(type));
   if (header.deadline_ms) {
     CHECK_GT(*header.deadline_ms, 0);
     PutVarint(&bytes, static_cast<uint64_t>(*header.deadline_ms));
@@ -139,11 +143,15 @@ std::optional<Header> Record::ParseHeader(std::string_view* bytes) {
   Header header;
   uint8_t flags = 0;
   if (!TakeByte(bytes, &flags)) return std::nullopt;
-  header.type = static_cast<Type>(flags & kTypeMask);
+  uint8_t type = flags & kTypeMask;
+  if (type == kTypeEscape && (!TakeByte(bytes, &type) || FindModuleType(Type{type}) == nullptr)) {
+    return std::nullopt;
+  }
+  header.type = Type{type};
   const bool has_tree_bytes = header.type != Type::kString && (flags & kHasTreeBytes) != 0;
   if (has_tree_bytes) flags ^= kHasTreeBytes;
   header.form = static_cast<StringForm>(flags >> kFormShift & kFormMask);
-  if (header.type < Type::kString || header.type > Type::kStream ||
+  if (header.type < Type::kString ||
       (header.type != Type::kString && header.form != StringForm::kPlain)) {
     return std::nullopt;
   }

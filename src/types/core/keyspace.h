@@ -22,7 +22,7 @@
 
 namespace metastore::types {
 
-// Stored: never renumber.
+// Stored: never renumber. Modules declare further types (module_type.h).
 enum class Type : uint8_t {
   kString = 1,
   kList = 2,

@@ -1,0 +1,21 @@
+// The list of modules. A new one adds a line to Modules.
+#include <vector>
+
+#include "commands/core/module.h"
+#include "types/core/module_type.h"
+
+namespace metastore {
+
+std::span<const commands::Module> commands::Modules() {
+  static const auto* const modules = new std::vector<Module>{};
+  return *modules;
+}
+
+const types::ModuleType* types::FindModuleType(Type type) {
+  for (const commands::Module& module : commands::Modules()) {
+    if (module.type != nullptr && module.type->type() == type) return module.type;
+  }
+  return nullptr;
+}
+
+}  // namespace metastore

@@ -1,0 +1,49 @@
+// ModuleType: a data type that Redis gets from a module, such as JSON. It lives in a folder of its
+// own, and the code that works on keys of any type knows only this interface.
+//
+// The payload of its record begins with a CollectionHeader, and what is spread is stored in the
+// collection's kElements tree. Expiry, COPY, RENAME, reclaiming and size accounting need no more.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string_view>
+
+#include "base/check.h"
+#include "base/status.h"
+#include "engine/core/view.h"
+#include "types/core/collection.h"
+#include "types/core/keyspace.h"
+
+namespace metastore::types {
+
+// A module's folder declares a free Type in this range. The numbers are stored.
+inline constexpr Type kFirstModuleType{8};
+inline constexpr Type kLastModuleType{15};
+
+class ModuleType {
+ public:
+  virtual ~ModuleType() = default;
+
+  virtual Type type() const = 0;
+  // The reply of TYPE, which is also the type's name in RDB files.
+  virtual std::string_view name() const = 0;
+
+  // Passes the value to DEBUG DIGEST in parts, which do not depend on how it is stored.
+  virtual void Digest(const engine::View& view, const Record& record,
+                      const std::function<void(std::string_view part)>& add) const = 0;
+  // For `metaStore check`, which has validated the trees. `rest` follows the header in the record.
+  virtual Status Check(const engine::View& view, const CollectionHeader& header,
+                       std::string_view rest) const = 0;
+};
+
+// Null for a built-in or unknown type. It is defined beside the list of modules.
+const ModuleType* FindModuleType(Type type);
+// The type must be that of a stored record which is not built in.
+inline const ModuleType& ModuleTypeOf(Type type) {
+  const ModuleType* found = FindModuleType(type);
+  CHECK_MSG(found != nullptr, "a record of an unknown type");
+  return *found;
+}
+
+}  // namespace metastore::types
