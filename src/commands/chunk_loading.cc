@@ -106,6 +106,7 @@ class ChunkLoader {
     const MemoryBudget::Temporaries temporaries;
     if (!rdb::DecodePiece(record.body, &piece_) || piece_.number != load_.pieces)
       return InvalidChunk();
+    if (rdb::IsOfModule(piece_) && !ctx_.Has(engine::kBoundedWork)) return InvalidChunk();
     if (!rdb::StorePiece(txn_, kStagingDb, id_, piece_)) return InconsistentValue(record.key);
     load_.pieces = piece_.last ? 0 : piece_.number + 1;
     if (piece_.last) Publish(record.key);

@@ -101,7 +101,7 @@ Status Restore(WriteContext& ctx, Args args, resp::Writer& reply) {
     types::CountExpired(ctx.txn(), {.keys = 1});
     if (existed) Notify(ctx, engine::kNotifyGeneric, "del", key);
   } else {
-    value->Store(ctx.txn(), ctx.db(), key, deadline_ms);
+    if (!value->Store(ctx.txn(), ctx.db(), key, deadline_ms)) return Error("ERR Bad data format");
     if (options.use) {
       types::UseRecorder::Note(types::MetaKey(types::PrefixOf(ctx.txn(), ctx.db()), key),
                                options.use->kind, options.use->value);

@@ -2,6 +2,7 @@
 #include <vector>
 
 #include "commands/core/module.h"
+#include "rdb/module_codec.h"
 #include "types/core/module_type.h"
 
 namespace metastore {
@@ -14,6 +15,13 @@ std::span<const commands::Module> commands::Modules() {
 const types::ModuleType* types::FindModuleType(Type type) {
   for (const commands::Module& module : commands::Modules()) {
     if (module.type != nullptr && module.type->type() == type) return module.type;
+  }
+  return nullptr;
+}
+
+const rdb::ModuleCodec* rdb::FindModuleCodec(types::Type type) {
+  for (const commands::Module& module : commands::Modules()) {
+    if (module.type != nullptr && module.type->type() == type) return module.codec;
   }
   return nullptr;
 }

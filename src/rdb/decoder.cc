@@ -137,6 +137,16 @@ bool Decoder::StreamBody(const StringHeader& header, const std::function<bool(In
   return read(body);
 }
 
+bool Decoder::WithString(uint64_t max_whole_bytes, const std::function<bool(Input&)>& read) {
+  StringHeader header;
+  if (!Header(&header)) return false;
+  if (!is_payload_ && header.size > max_whole_bytes) return StreamBody(header, read);
+  std::string_view bytes;
+  if (!Body(header, &bytes)) return false;
+  Input body(bytes);
+  return read(body);
+}
+
 bool Decoder::String(std::string_view* bytes) {
   StringHeader header;
   return Header(&header) && Body(header, bytes);

@@ -60,6 +60,8 @@ class Decoder {
   bool Body(const StringHeader& header, std::string_view* bytes);
   // Needs little memory for a string of any size. `read` must take all of its bytes.
   bool StreamBody(const StringHeader& header, const std::function<bool(Input&)>& read);
+  // Passes the next string to `read`, and streams it if it is in a file and longer than the limit.
+  bool WithString(uint64_t max_whole_bytes, const std::function<bool(Input&)>& read);
   // Makes a string or an element of one last until the storage is cleared.
   std::string_view Keep(std::string_view bytes) {
     return is_payload_ && bytes.size() > kMaxInt64Chars ? bytes : storage_.Copy(bytes);

@@ -40,7 +40,7 @@ class FileVisitor {
   virtual Status OnPiece(const KeyHeader& key, const Piece& piece) = 0;
   virtual Status OnLibrary(std::string_view code) = 0;
   // A key that metaStore cannot store. `type` is printable, such as "array" or "module type
-  // ReJSON-RL". Returning Ok skips the key.
+  // TSDB-TYPE". Returning Ok skips the key.
   virtual Status OnUnsupported(const KeyHeader& key, std::string_view type) = 0;
   // A module's data outside the keyspace, such as index definitions. Returning Ok skips it.
   virtual Status OnModuleData(std::string_view /*module*/) { return Status::Ok(); }

@@ -3,24 +3,44 @@
 namespace metastore::rdb {
 namespace {
 
+constexpr std::string_view kModuleAlphabet =
+    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+constexpr int kModuleVersionBits = 10;
+
+}  // namespace
+
+ModuleId ModuleId::Decode(uint64_t id) {
+  ModuleId decoded;
+  for (int shift = 58; shift >= kModuleVersionBits; shift -= 6) {
+    decoded.name.push_back(kModuleAlphabet[id >> shift & 63]);
+  }
+  decoded.version = static_cast<uint16_t>(id % (1 << kModuleVersionBits));
+  return decoded;
+}
+
+uint64_t ModuleId::Encode() const {
+  uint64_t id = 0;
+  for (const char letter : name) id = id << 6 | kModuleAlphabet.find(letter);
+  return id << kModuleVersionBits | version;
+}
+
 bool SkipModuleFields(Decoder& decoder, const std::string& owner) {
-  enum Kind : uint64_t { kEnd, kSigned, kUnsigned, kFloat, kDouble, kString };
   uint64_t kind = 0;
   for (bool ok = true; ok && decoder.Length(&kind);) {
     switch (kind) {
-      case kEnd:
+      case kModuleEnd:
         return true;
-      case kSigned:
-      case kUnsigned:
+      case kModuleSigned:
+      case kModuleUnsigned:
         ok = decoder.SkipLengths(1);
         break;
-      case kFloat:
+      case kModuleFloat:
         ok = decoder.in().Skip(sizeof(float));
         break;
-      case kDouble:
+      case kModuleDouble:
         ok = decoder.in().Skip(sizeof(double));
         break;
-      case kString:
+      case kModuleString:
         ok = decoder.SkipString();
         break;
       default:
@@ -30,15 +50,10 @@ bool SkipModuleFields(Decoder& decoder, const std::string& owner) {
   return false;
 }
 
-}  // namespace
-
 bool SkipModuleValue(Decoder& decoder, std::string* type_name) {
-  constexpr std::string_view kAlphabet =
-      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
   uint64_t id = 0;
   if (!decoder.Length(&id)) return false;
-  type_name->clear();
-  for (int shift = 58; shift >= 10; shift -= 6) type_name->push_back(kAlphabet[id >> shift & 63]);
+  *type_name = ModuleId::Decode(id).name;
   return SkipModuleFields(decoder, "the module type " + *type_name);
 }
 

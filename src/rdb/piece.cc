@@ -6,6 +6,8 @@
 #include <cmath>
 #include <utility>
 
+#include "rdb/module_codec.h"
+
 namespace metastore::rdb {
 namespace {
 
@@ -65,8 +67,12 @@ void Piece::ClearContents() {
   messages.clear();
 }
 
+bool IsOfModule(const Piece& piece) {
+  return piece.type > Type::kStream && FindModuleCodec(piece.type) != nullptr;
+}
+
 bool HasDistinctNames(const Piece& piece) {
-  if (piece.type == Type::kString || piece.type == Type::kList) return true;
+  if (piece.type == Type::kString || piece.type == Type::kList || IsOfModule(piece)) return true;
   if (piece.type == Type::kStream) {
     return AllDiffer(piece.groups.size(), [&](size_t i) { return piece.groups[i].name; });
   }
@@ -103,7 +109,7 @@ bool IsWellFormed(const Piece& piece) {
     case Type::kStream:
       return IsWellFormedStream(piece);
   }
-  return false;
+  return IsOfModule(piece) && elements > 0;
 }
 
 }  // namespace metastore::rdb

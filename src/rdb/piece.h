@@ -66,7 +66,7 @@ struct Piece {
   bool last = true;
   bool listpack_set = false;
 
-  // One part of a string; elements; members; or fields and values in turn.
+  // One part of a string; elements; members; fields and values in turn; or what a ModuleCodec made.
   std::vector<std::string_view> elements;
   std::vector<double> scores;
   std::vector<int64_t> deadlines_ms;  // of all fields or of none; Unix time, 0 for no expiry
@@ -78,6 +78,8 @@ struct Piece {
   std::vector<types::ProducerMessage> messages;
 };
 
+// Whether a ModuleCodec stores the piece, which needs state machine kBoundedWork.
+bool IsOfModule(const Piece& piece);
 // Of members, fields or groups.
 bool HasDistinctNames(const Piece& piece);
 bool HasDistinctConsumers(const Piece::Group& group);

@@ -5,6 +5,7 @@
 
 #include "base/algorithms/crc64.h"
 #include "base/memory_budget.h"
+#include "engine/core/save_point.h"
 #include "rdb/rdb_format.h"
 #include "rdb/value_reader.h"
 #include "rdb/value_writer.h"
@@ -115,13 +116,21 @@ Result<DumpedValue> DumpedValue::ParseAs(uint16_t rdb_version, std::string_view 
   return Result<DumpedValue>(std::move(value));
 }
 
-void DumpedValue::Store(engine::Txn& txn, int db, std::string_view key,
+bool DumpedValue::Store(engine::Txn& txn, int db, std::string_view key,
                         std::optional<int64_t> deadline_ms) const {
+  std::optional<engine::SavePoint> save_point;
+  if (rdb::IsOfModule(piece_)) save_point.emplace(&txn);
   WritableKey(txn, db, key).Delete();
-  CHECK(rdb::StorePiece(txn, db, key, piece_));
-  if (!deadline_ms) return;
-  WritableKey stored(txn, db, key);
-  if (stored.found() != nullptr) stored.SetDeadline(deadline_ms);
+  if (!rdb::StorePiece(txn, db, key, piece_)) {
+    CHECK_MSG(save_point.has_value(), "a parsed value cannot be stored");
+    return false;
+  }
+  if (deadline_ms) {
+    WritableKey stored(txn, db, key);
+    if (stored.found() != nullptr) stored.SetDeadline(deadline_ms);
+  }
+  if (save_point) save_point->Keep();
+  return true;
 }
 
 }  // namespace metastore::types

@@ -55,8 +55,8 @@ class DumpedValue {
   // The bytes of elements stay where they are.
   DumpedValue(DumpedValue&&) = default;
 
-  // Instead of whatever the key holds.
-  void Store(engine::Txn& txn, int db, std::string_view key,
+  // Instead of whatever the key holds. False, and nothing has changed, if a module's codec refuses.
+  bool Store(engine::Txn& txn, int db, std::string_view key,
              std::optional<int64_t> deadline_ms) const;
 
  private:

@@ -1,6 +1,7 @@
 // StorePiece for each type.
 #include <utility>
 
+#include "rdb/module_codec.h"
 #include "rdb/piece.h"
 #include "types/hash.h"
 #include "types/list.h"
@@ -198,7 +199,7 @@ bool StorePiece(Txn& txn, int db, std::string_view key, const Piece& piece) {
     case types::Type::kStream:
       return StoreStream(txn, db, key, piece);
   }
-  return false;
+  return IsOfModule(piece) && FindModuleCodec(piece.type)->Store(txn, db, key, piece);
 }
 
 }  // namespace metastore::rdb

@@ -3,11 +3,14 @@
 #include <algorithm>
 #include <bit>
 #include <cmath>
+#include <optional>
 #include <utility>
 
 #include "base/parse.h"
 #include "rdb/foreign_values.h"
+#include "rdb/module_codec.h"
 #include "rdb/rdb_format.h"
+#include "types/core/module_type.h"
 #include "types/string_value.h"
 
 namespace metastore::rdb {
@@ -22,6 +25,15 @@ constexpr std::string_view kInvalidDeadline = "an invalid expiry time of a field
 uint64_t RowBytes(Type type) {
   if (type == Type::kZset) return 192;
   return type == Type::kList || type == Type::kSet ? 64 : 0;
+}
+
+std::optional<Type> ModuleTypeNamed(std::string_view name) {
+  for (auto number = static_cast<uint8_t>(types::kFirstModuleType);
+       Type{number} <= types::kLastModuleType; ++number) {
+    const Type type{number};
+    if (FindModuleCodec(type) != nullptr && types::TypeName(type) == name) return type;
+  }
+  return std::nullopt;
 }
 
 }  // namespace
@@ -114,12 +126,8 @@ bool ValueReader::ReadValue(uint8_t type) {
     case kRdbStream4:
     case kRdbStream5:
       return ReadStream(type);
-    case kRdbModule: {
-      std::string name;
-      if (!SkipModuleValue(decoder_, &name)) return false;
-      unsupported_ = "module type " + name;
-      return true;
-    }
+    case kRdbModule:
+      return ReadModuleValue();
     case kRdbArray:
       unsupported_ = "array";
       return SkipArray(decoder_);
@@ -154,6 +162,30 @@ bool ValueReader::ReadString() {
   });
 }
 
+bool ValueReader::ReadModuleValue() {
+  uint64_t encoded_id = 0;
+  if (!decoder_.Length(&encoded_id)) return false;
+  const ModuleId id = ModuleId::Decode(encoded_id);
+  std::string description = "module type " + id.name;
+  const std::optional<Type> type = ModuleTypeNamed(id.name);
+  if (type && options_.machine_version >= engine::kBoundedWork) {
+    piece_.type = *type;
+    ModuleReader fields(&decoder_, options_.piece_bytes, [this](std::string_view element) {
+      if (!SplitIfFull() || !Charge(kElementBytes + element.size())) return false;
+      piece_.elements.push_back(decoder_.storage().Copy(element));
+      return true;
+    });
+    if (FindModuleCodec(*type)->Read(id.version, fields)) return fields.End();
+    if (fields.unsupported().empty()) return false;
+    description += " " + fields.unsupported();
+    if (piece_.number > 0) return decoder_.Fail("the unsupported " + description);
+    ClearPiece();
+  }
+  if (!SkipModuleFields(decoder_, "the module type " + id.name)) return false;
+  unsupported_ = std::move(description);
+  return true;
+}
+
 bool ValueReader::ReadCounted(Type type, const std::function<bool()>& read_one) {
   piece_.type = type;
   uint64_t count = 0;
@@ -164,22 +196,10 @@ bool ValueReader::ReadCounted(Type type, const std::function<bool()>& read_one) 
   return true;
 }
 
-bool ValueReader::WithString(const std::function<bool(Input&)>& read) {
-  StringHeader header;
-  if (!decoder_.Header(&header)) return false;
-  if (!decoder_.is_payload() && header.size > options_.piece_bytes) {
-    return decoder_.StreamBody(header, read);
-  }
-  std::string_view bytes;
-  if (!decoder_.Body(header, &bytes)) return false;
-  Input body(bytes);
-  return read(body);
-}
-
 bool ValueReader::ReadCompact(Type type, Form form, Inline numbers) {
   piece_.type = type;
   inline_ = numbers;
-  return WithString([this, form](Input& body) {
+  return decoder_.WithString(options_.piece_bytes, [this, form](Input& body) {
     CompactReader reader(form, &body, back_lengths_);
     const size_t tuple = TupleSize();
     for (std::string_view element; reader.Next(&element);) {

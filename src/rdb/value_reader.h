@@ -20,7 +20,8 @@ class ValueReader {
   struct Options {
     uint16_t rdb_version = 0;
     // Entries before kMigration refuse the formats of Redis 8 and Valkey 9. Those before
-    // kBoundedWork refuse the candidates of Redis 7.4 and streams with wrong counters.
+    // kBoundedWork refuse the candidates of Redis 7.4, streams with wrong counters and all
+    // module types.
     uint8_t machine_version = engine::kMachineVersion;
     // A piece ends at about this size. By default a value is one piece.
     uint64_t piece_bytes = Input::kUnknownSize;
@@ -54,9 +55,9 @@ class ValueReader {
   bool FailUnknownType(uint8_t type);
   bool is_tolerant() const { return options_.machine_version >= engine::kBoundedWork; }
   bool ReadString();
+  bool ReadModuleValue();
   bool ReadCounted(types::Type type, const std::function<bool()>& read_one);
   bool ReadCompact(types::Type type, Form form, Inline numbers = Inline::kNothing);
-  bool WithString(const std::function<bool(Input&)>& read);
   size_t TupleSize() const;
   bool TakeElement();
   bool TakeField();

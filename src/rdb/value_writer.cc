@@ -8,6 +8,8 @@
 #include "base/format.h"
 #include "base/parse.h"
 #include "rdb/compact_forms.h"
+#include "rdb/foreign_values.h"
+#include "rdb/module_codec.h"
 #include "rdb/rdb_format.h"
 #include "rdb/stream_writer.h"
 #include "types/hash.h"
@@ -51,6 +53,8 @@ class ValueWriter {
         WriteStream(
             Get<types::Stream>(), version_, [this](RdbType type) { Begin(type); }, out_);
         break;
+      default:
+        WriteModuleValue();
     }
     return Continue();
   }
@@ -236,6 +240,17 @@ class ValueWriter {
       if (valkey) out_.Little64(deadline_ms != 0 ? UnixTime(deadline_ms) : UINT64_MAX);
       return Continue();
     });
+  }
+
+  void WriteModuleValue() {
+    const Type type = record_.header().type;
+    const ModuleCodec* codec = FindModuleCodec(type);
+    CHECK_MSG(codec != nullptr, "a record of a type without a codec");
+    Begin(kRdbModule);
+    out_.Length(ModuleId{std::string(types::TypeName(type)), codec->written_version()}.Encode());
+    ModuleWriter fields(&out_);
+    codec->Write(view_, record_, fields);
+    out_.Length(kModuleEnd);
   }
 
   const engine::View& view_;

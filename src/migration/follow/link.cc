@@ -68,6 +68,8 @@ class Attempt {
  private:
   enum class Phase : uint8_t { kHandshake, kSnapshot, kStream };
 
+  uint8_t MachineVersion() const { return node_.log->replica().interest().machine_version(); }
+
   void Record(const Status& ended) {
     const std::string cause = Printable(ended.message());
     Step step = {Step::Kind::kDown, cause};
@@ -133,7 +135,8 @@ class Attempt {
     }
     log::info("loading a snapshot from {}", endpoint_.Name());
     phase_ = Phase::kSnapshot;
-    const Result<uint64_t> db = ReadSnapshot(source_.get(), replication_id, slots_, emit_);
+    const Result<uint64_t> db =
+        ReadSnapshot(source_.get(), replication_id, slots_, emit_, MachineVersion());
     RETURN_IF_ERROR(db.status());
     progress_.db = *db;
     return emit_({Step::Kind::kEndSnapshot, {}, progress_.offset, progress_.db});

@@ -7,6 +7,7 @@
 #include "machine/follow/records.h"
 #include "rdb/chunk.h"
 #include "rdb/file_reader.h"
+#include "rdb/piece.h"
 
 namespace metastore::follow {
 namespace {
@@ -16,11 +17,16 @@ constexpr size_t kMarkBytes = 40;
 
 class SnapshotVisitor final : public rdb::FileVisitor {
  public:
-  SnapshotVisitor(rdb::ChunkBuilder* chunks, std::string_view slots)
-      : chunks_(chunks), slots_(slots) {}
+  SnapshotVisitor(rdb::ChunkBuilder* chunks, std::string_view slots, uint8_t machine_version)
+      : chunks_(chunks), slots_(slots), machine_version_(machine_version) {}
 
   Status OnPiece(const rdb::KeyHeader& key, const rdb::Piece& piece) override {
     if (!client::OwnsKey(slots_, key.name)) return ForeignKey(key.name);
+    if (rdb::IsOfModule(piece) && machine_version_ < engine::kBoundedWork) {
+      return OnUnsupported(
+          key, fmt::format("{} needs state-machine version {}: upgrade all members first",
+                           types::TypeName(piece.type), engine::kBoundedWork));
+    }
     return chunks_->AddPiece(key, piece);
   }
   Status OnLibrary(std::string_view code) override { return chunks_->AddLibrary(code); }
@@ -40,6 +46,7 @@ class SnapshotVisitor final : public rdb::FileVisitor {
  private:
   rdb::ChunkBuilder* const chunks_;
   const std::string_view slots_;
+  const uint8_t machine_version_;
   uint64_t stream_db_ = 0;
 };
 
@@ -64,7 +71,8 @@ Result<std::string> ReadNonEmptyLine(client::Client* source) {
 }
 
 Result<uint64_t> ReadSnapshot(client::Client* source, std::string_view replication_id,
-                              std::string_view slots, const EmitStep& emit) {
+                              std::string_view slots, const EmitStep& emit,
+                              uint8_t machine_version) {
   const Result<std::string> head = ReadNonEmptyLine(source);
   RETURN_IF_ERROR(head.status());
   std::string mark;
@@ -91,7 +99,7 @@ Result<uint64_t> ReadSnapshot(client::Client* source, std::string_view replicati
     RETURN_IF_ERROR(begin());
     return emit({Step::Kind::kChunk, chunk, in.offset()});
   });
-  SnapshotVisitor visitor(&chunks, slots);
+  SnapshotVisitor visitor(&chunks, slots, machine_version);
   RETURN_IF_ERROR(rdb::ReadFile(in, visitor));
   RETURN_IF_ERROR(chunks.Flush());
   RETURN_IF_ERROR(begin());

@@ -16,8 +16,10 @@ namespace metastore::follow {
 Result<std::string> ReadNonEmptyLine(client::Client* source);
 
 // Emits the steps from kBeginSnapshot to the last kChunk, and returns the database that is selected
-// at the start of the stream. kCorruption: the snapshot cannot be imported.
+// at the start of the stream. kCorruption: the snapshot cannot be imported into a cluster that is
+// on `machine_version`.
 Result<uint64_t> ReadSnapshot(client::Client* source, std::string_view replication_id,
-                              std::string_view slots, const EmitStep& emit);
+                              std::string_view slots, const EmitStep& emit,
+                              uint8_t machine_version = engine::kMachineVersion);
 
 }  // namespace metastore::follow

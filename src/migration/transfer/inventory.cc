@@ -15,6 +15,7 @@ Status Inventory::OnPiece(const rdb::KeyHeader& key, const rdb::Piece& piece) {
   Database& database = databases_[static_cast<size_t>(key.db)];
   ++database.keys;
   ++database.by_type[static_cast<size_t>(piece.type)];
+  if (rdb::IsOfModule(piece)) ++module_keys_;
   if (key.expire_at_ms) ++database.expiring;
   return Status::Ok();
 }
@@ -47,7 +48,7 @@ void Inventory::OnWarning(std::string_view message) {
 
 void Inventory::ResetCounts() {
   databases_.fill({});
-  libraries_ = 0;
+  module_keys_ = libraries_ = 0;
 }
 
 uint64_t Inventory::keys() const {

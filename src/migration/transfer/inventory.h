@@ -8,6 +8,7 @@
 
 #include "engine/core/view.h"
 #include "rdb/file_reader.h"
+#include "types/core/module_type.h"
 
 namespace metastore::transfer {
 
@@ -24,6 +25,8 @@ class Inventory : public rdb::FileVisitor {
   uint64_t keys() const;
   uint64_t unsupported() const { return unsupported_; }
   int highest_db() const;
+  // Of types such as JSON, which need state machine kBoundedWork.
+  uint64_t module_keys() const { return module_keys_; }
   // A line for each database, and one for the libraries.
   std::string Describe() const;
 
@@ -31,10 +34,11 @@ class Inventory : public rdb::FileVisitor {
   struct Database {
     uint64_t keys = 0;
     uint64_t expiring = 0;
-    std::array<uint64_t, 8> by_type = {};
+    std::array<uint64_t, static_cast<size_t>(types::kLastModuleType) + 1> by_type = {};
   };
 
   std::array<Database, engine::kDatabases> databases_;
+  uint64_t module_keys_ = 0;
   uint64_t libraries_ = 0;
   uint64_t unsupported_ = 0;
   std::set<size_t> reported_;  // hashes of recent keys, since an AOF names a key many times

@@ -7,6 +7,8 @@
 #include <utility>
 
 #include "backup/files.h"
+#include "base/parse.h"
+#include "client/server_info.h"
 #include "migration/transfer/progress.h"
 #include "migration/transfer/scratch_file.h"
 
@@ -87,6 +89,19 @@ Status Uploader::Probe() {
   Status status = Retry([this] { return client_->Call({"IMPORT", "END", id_}).status(); });
   client_.reset();  // it would be idle while the input is read
   return status;
+}
+
+Status Uploader::RequireMachineVersion(uint8_t version, const std::string& what) {
+  uint64_t supported = 0;
+  RETURN_IF_ERROR(Retry([&] {
+    const Result<resp::Value> info = client_->Call({"INFO", "raft"});
+    if (info.ok())
+      ParseUint64(client::InfoField(info->text, "raft_state_machine_version"), &supported);
+    return info.status();
+  }));
+  if (supported >= version) return Status::Ok();
+  return Status::InvalidArgument(what + " need state-machine version " + std::to_string(version) +
+                                 ": upgrade all members first");
 }
 
 Status Uploader::Begin(int highest_db) {
