@@ -1,6 +1,8 @@
 #include "net/connection.h"
 
 #include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -381,6 +383,7 @@ void Connection::Resume() {
     input_.Consume(Parse(input_.view()));
   }
   Publish();
+  if (session_->waits_for == server::Session::WaitsFor::kPause) ReleaseSegment();
   if (!backlog_.empty()) Stall();
   if (!input_ended_ && (!stalled_ || session_->close_after_reply)) {
     SetReading(true);
@@ -420,15 +423,24 @@ bool Connection::Send(server::OutputBuffer* output, std::string_view read_back) 
     ReadBack(*output);
     return true;
   }
-  const ssize_t n = net::Send(fd_, tls_.get(), pieces, count, ReadFollows(*session_));
+  const bool more = tls_ == nullptr && ReadFollows(*session_);
+  const ssize_t n = net::Send(fd_, tls_.get(), pieces, count, more);
   if (n < 0 && !ShouldRetry()) Close();
   if (n <= 0) return !closed();
+  holds_segment_ = more;
   output->Consume(static_cast<size_t>(n));
   loop_->stats().CountSent(static_cast<uint64_t>(n));
   session_->bytes_out.Add(static_cast<uint64_t>(n));
   busy_ms_ = loop_->dispatcher().now_ms();
   input_full_since_ms_ = -1;
   return true;
+}
+
+void Connection::ReleaseSegment() {
+  if (!std::exchange(holds_segment_, false)) return;
+  // Setting the option again sends what is pending. A Unix socket refuses, but it keeps nothing.
+  const int on = 1;
+  ::setsockopt(fd_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
 }
 
 void Connection::CountUnsent() {
@@ -458,6 +470,8 @@ void Connection::Flush(std::string_view read_back) {
       !Send(set_aside_.empty() ? &session_->output() : &set_aside_, read_back)) {
     return;
   }
+  // The read has begun without a reply, so it waits for another thread or for a stream.
+  if (holds_segment_ && !ReadFollows(*session_)) ReleaseSegment();
   CountUnsent();
   if (unsent_ >= kMinSpillBytes && loop_->TooMuchUnsent()) Spill();
   SetWriting(unread_bytes() > 0 && !held && reading_back_ == nullptr);

@@ -1,8 +1,10 @@
 """Unread replies on disk, local commands in transactions, commands that use files, and data that
 is larger than the caches never make an I/O thread wait."""
 
+import os
 import select
 import socket
+import subprocess
 import tempfile
 import unittest
 from pathlib import Path
@@ -47,6 +49,26 @@ class SpilledRepliesTest(WaitsTest):
         self.check_others_are_served_and_release()
         self.assertTrue(self.rest_of(slow) == (reply + b"$1\r\na\r\n") * 8 + b"+PONG\r\n")
         self.assertEqual(self.disk.io_reads, 0)
+
+
+class HeldRepliesTest(WaitsTest):
+    """A write's reply waits for that of the next read only while this is about to follow."""
+
+    def check_has_received(self, connection, reply):
+        for _ in range(2):  # the turn that has taken the read is over after these
+            self.assertEqual(ask(self.node.port, "PING"), "+PONG")
+        self.assertTrue(select.select([connection], [], [], 0)[0])
+        self.assertEqual(connection.recv(100), reply)
+
+    def test_a_hung_read_does_not_hold_back_the_write_before_it(self):
+        for read in ["HGETALL hash", "MULTI\r\nHGET hash f77\r\nEXEC"]:
+            with self.subTest(read):
+                self.empty_caches()
+                self.client.set("written", 1)
+                slow = self.hang(f"SET written 2\r\n{read}")
+                queued = b"+OK\r\n+QUEUED\r\n" if "MULTI" in read else b""
+                self.check_has_received(slow, b"+OK\r\n" + queued)
+                self.check_others_are_served_and_release()
 
 
 class TransactionsTest(WaitsTest):
@@ -142,6 +164,26 @@ class FilesTest(WaitsTest):
         self.assertTrue(self.rest_of(slow).endswith(b"*2\r\n+OK\r\n+OK\r\n"))
         self.assertIn("timeout 1000", self.options.read_text())
 
+    def test_a_rewrite_that_has_waited_for_another_saves_the_latest_values(self):
+        self.configure("lfu-log-factor", 11, afterwards=10)
+        first = self.hang("CONFIG REWRITE")
+        second = self.send("CONFIG REWRITE")
+        until(lambda: self.pending() == 2)
+        self.client.config_set("lfu-log-factor", 12)
+        self.disk.release()
+        self.assertEqual([self.rest_of(first), self.rest_of(second)], [b"+OK\r\n"] * 2)
+        self.assertIn("lfu-log-factor 12", self.options.read_text())
+
+    def test_an_acl_save_that_has_waited_for_another_saves_the_latest_users(self):
+        self.client.execute_command("ACL", "SETUSER", "leaver", "on", "nopass")
+        first = self.hang("ACL SAVE")
+        second = self.send("ACL SAVE")
+        until(lambda: self.pending() == 2)
+        self.assertEqual(self.client.execute_command("ACL", "DELUSER", "leaver"), 1)
+        self.disk.release()
+        self.assertEqual([self.rest_of(first), self.rest_of(second)], [b"+OK\r\n"] * 2)
+        self.assertNotIn("leaver", self.users.read_text())
+
     def test_acl_save_and_load_block_only_their_client(self):
         self.users.write_text("user loaded on nopass +ping\n")
         for line in ["ACL LOAD", "ACL SAVE"]:
@@ -158,6 +200,43 @@ class FilesTest(WaitsTest):
         self.users.write_text("user loaded +nothing\n")
         self.assertRegex(self.rest_of(self.send("ACL LOAD\r\nPING")),
                          rb"^-ERR aclfile: .*no user was changed\r\n\+PONG\r\n$")
+
+
+class TlsFilesTest(WaitsTest):
+    @classmethod
+    def setUpClass(cls):
+        directory = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.key, certificate, cls.pipe = (directory / name for name in ("key", "crt", "pipe"))
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj",
+                        "/CN=node", "-keyout", cls.key, "-out", certificate],
+                       capture_output=True, check=True)
+        os.mkfifo(cls.pipe)
+        cls.OPTIONS = ("--tls-http", "yes", "--tls-auth-clients", "no",
+                       "--tls-key-file", str(cls.key), "--tls-cert-file", str(certificate))
+        super().setUpClass()
+
+    def test_a_hung_key_file_blocks_only_its_client(self):
+        slow = self.send(f"CONFIG SET timeout 1000 tls-key-file {self.pipe}\r\nCONFIG GET timeout")
+        with self.pipe.open("wb") as pipe:  # this returns when the node has opened it too
+            self.assertEqual(self.client.config_get("timeout"), [b"timeout", b"0"])
+            pipe.write(self.key.read_bytes())
+        self.assertEqual(self.rest_of(slow), b"+OK\r\n*2\r\n$7\r\ntimeout\r\n$4\r\n1000\r\n")
+        self.assertEqual(self.client.config_get("tls-key-file")[1], bytes(self.pipe))
+        self.client.config_set("tls-key-file", str(self.key), "timeout", 0)
+
+    def test_a_refused_command_changes_nothing(self):
+        before = self.client.config_get("tls-*", "timeout")
+        for pairs, error in [("timeout 5 tls-key-file /absent", "Unable to update TLS"),
+                             ("tls-protocols TLSv1.3 timeout x", "'timeout'"),
+                             ("tls-protocols TLSv1.3 block-cache 900000gb", "'block-cache'"),
+                             ("tls-protocols TLSv1.3 tls-protocols TLSv1.2", "duplicate")]:
+            with self.subTest(pairs):
+                self.assertIn(error, ask(self.node.port, f"CONFIG SET {pairs}"))
+                self.assertEqual(self.client.config_get("tls-*", "timeout"), before)
+
+    def test_it_keeps_its_place_in_a_transaction(self):
+        lines = "MULTI\r\nCONFIG SET tls-ciphers HIGH\r\nCONFIG GET tls-ciphers\r\nEXEC"
+        self.assertRegex(self.rest_of(self.send(lines)), rb"(?s)\*2\r\n\+OK\r\n.*HIGH\r\n$")
 
 
 class LargerThanTheCachesTest(WaitsTest):

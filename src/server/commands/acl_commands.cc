@@ -285,6 +285,9 @@ Status AclSave(LocalContext& ctx, Args, Writer&) {
     return Error(replica::WithActualCause(kUsersUnknownError, ctx.replica().Info()));
   }
   const auto save = [server = &ctx.server(), path] {
+    // The View is taken in turn, so that older users never replace newer ones in the file.
+    static Mutex turn;
+    const MutexLock lock(turn);
     return server->declared_users->Save(path, *ShownView(server));
   };
   return AfterDiskWork(ctx, save, [](LocalContext&, const Status& saved, Writer& reply) {

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/mutex.h"
 #include "config/config.h"
 #include "config/option_values.h"
 #include "machine/settings_item.h"
@@ -79,6 +80,9 @@ Result<engine::SettingValues> ClusterChanges(replica::Replica& replica, bool in_
 
 // Returns the values that it has saved.
 Result<engine::ClusterSettings> RewriteFile(Server* server) {
+  // The View is taken in turn, so that older values never replace newer ones in the file.
+  static Mutex turn;
+  const MutexLock lock(turn);
   DeclaredSettings* declared = server->declared_settings;
   server->replica().AwaitShown();
   const std::unique_ptr<engine::View> view = server->replica().NewView();

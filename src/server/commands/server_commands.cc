@@ -25,6 +25,7 @@
 #include "replica/catch_up.h"
 #include "server/commands/admin_commands.h"
 #include "server/commands/cluster_options.h"
+#include "server/commands/tls_options.h"
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
 #include "server/dispatch/permissions.h"
@@ -52,18 +53,6 @@ Status Syntax() { return Status(Code::kSyntax); }
 Status Error(std::string_view line) { return errors::Custom(line); }
 
 // --- CONFIG --------------------------------------------------------------------------------------
-
-// Also where no value changes: the files may be new ones under the same names.
-Status ReloadTls(Server& server, Args args, const Settings& now) {
-  for (size_t i = 2; i < args.size(); i += 2) {
-    if (!EqualsIgnoreCase(args[i].substr(0, 4), "tls-")) continue;
-    const Status loaded = server.ReloadTls(now);
-    if (loaded.ok()) return loaded;
-    log::warn("the TLS configuration is unchanged: {}", loaded.message());
-    return SetError(args[i], "Unable to update TLS configuration. Check server logs.");
-  }
-  return Status::Ok();
-}
 
 // A mistyped size must not get a running node killed. Shrinking is always allowed.
 Status CheckCacheSizes(const Settings& before, const Settings& now) {
@@ -112,7 +101,6 @@ Status SetChecked(LocalContext& ctx, Args args, const engine::SettingValues& sha
   engine::SettingValues propagated;
   auto publish = [&server, &propagated, args](const Settings& before, const Settings& now) {
     RETURN_IF_ERROR(CheckCacheSizes(before, now));
-    RETURN_IF_ERROR(ReloadTls(server, args, now));
     PutOptionsInForce(server, before, now);
     propagated = PropagatedChanges(args, now);
     return Status::Ok();
@@ -122,6 +110,11 @@ Status SetChecked(LocalContext& ctx, Args args, const engine::SettingValues& sha
   return Status::Ok();
 }
 
+Status SetTlsFirst(LocalContext& ctx, Args args, const engine::SettingValues& shared,
+                   Writer& reply) {
+  return WithTlsOptions(ctx, args, shared, CheckCacheSizes, SetChecked, reply);
+}
+
 Status ConfigSet(LocalContext& ctx, Args args, Writer& reply) {
   if (args.size() % 2 != 0) return Syntax();
   for (size_t i = 2; i < args.size(); i += 2) {
@@ -129,7 +122,7 @@ Status ConfigSet(LocalContext& ctx, Args args, Writer& reply) {
     if (ctx.server().knows_users || !EqualsIgnoreCase(args[i], "requirepass")) continue;
     return Error(replica::WithActualCause(kUsersUnknownError, ctx.replica().Info()));
   }
-  return WithClusterChanges(ctx, args, SetChecked, reply);
+  return WithClusterChanges(ctx, args, SetTlsFirst, reply);
 }
 
 Status ConfigResetStat(LocalContext& ctx, Args, Writer& reply) {

@@ -295,6 +295,8 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedR
     QueuedRead started = read;
     if (session->job->is_cold()) ++started.cold_starts;
     parked_.Park(started, args_, turn_->boot_ns());
+    // The connection may have held back earlier replies for this one.
+    if (session->kind() == SessionKind::kResp) sessions_->MarkDirty(session);
     return true;
   }
   const int64_t start_ns = std::exchange(*clock_ns, server_->clock().BootNs());
