@@ -66,7 +66,7 @@ bool ValueReader::TakeStreamNode() {
   std::string_view raw_id;
   if (!decoder_.String(&raw_id) || raw_id.size() != 16) return decoder_.Fail(kInvalidNode);
   const StreamId base{ReadBig64(raw_id.data()), ReadBig64(raw_id.data() + 8)};
-  return WithString([this, &base](Input& body) {
+  return decoder_.WithString(options_.piece_bytes, [this, &base](Input& body) {
     if (decoder_.is_payload() && !ChargeStreamNode(body.buffered())) return false;
     const int64_t max_fields = decoder_.is_payload() ? INT32_MAX : kMaxPieceItems / 4;
     StreamNode node{{Form::kListpack, &body, back_lengths_}, base, max_fields};
