@@ -41,7 +41,7 @@ constexpr Rule kRules[] = {
       "this would start a data node, not a Sentinel; point Sentinel clients at the nodes"}},
     {"loadmodule",
      "*redisbloom.so*|*redisearch.so*|*rejson.so*|*redistimeseries.so*",
-     {kRefuse, "modules are not supported, and this one may control access; remove the line"}},
+     {kRefuse, "modules cannot be loaded, and this one may control access; remove the line"}},
     {"tls-auth-clients-user",
      "off",
      {kRefuse, "clients would get the rights of `default`; remove it and give them passwords"}},

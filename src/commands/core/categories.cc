@@ -1,6 +1,7 @@
 #include "commands/core/categories.h"
 
 #include "base/parse.h"
+#include "engine/core/machine_version.h"
 
 namespace metastore::commands {
 namespace {
@@ -27,6 +28,9 @@ constexpr CategoryName kNames[] = {
     {kAclConnection, "connection"},
     {kAclTransaction, "transaction"},
     {kAclScripting, "scripting"},
+    {kAclSearch, "search"},
+    {kAclJson, "json"},
+    {kAclBloom, "bloom"},
 };
 
 }  // namespace
@@ -38,6 +42,10 @@ uint32_t CategoryByName(std::string_view name) {
     if (EqualsIgnoreCase(category.name, name)) return category.bit;
   }
   return 0;
+}
+
+uint8_t MachineVersionOfCategory(uint32_t category) {
+  return (category & (kAclSearch | kAclJson | kAclBloom)) != 0 ? engine::kBoundedWork : 0;
 }
 
 uint32_t CategoriesOf(const CommandSpec& spec) {

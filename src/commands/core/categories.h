@@ -18,6 +18,8 @@ struct CategoryName {
 std::span<const CategoryName> CategoryNames();
 // 0: there is no such category. In any case.
 uint32_t CategoryByName(std::string_view name);
+// The first state-machine version whose ACL rules may name the category.
+uint8_t MachineVersionOfCategory(uint32_t category);
 
 // Those that the table names and those that follow from the flags, as in Redis.
 uint32_t CategoriesOf(const CommandSpec& spec);

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "acl/rule_versions.h"
 #include "acl/user_store.h"
 #include "base/parse.h"
 #include "commands/core/categories.h"
@@ -78,29 +79,11 @@ Result<std::vector<std::string>> SealSetUser(Args args) {
   return sealed;
 }
 
-// The newest state-machine version among the commands that a rule or selector names.
-uint8_t MachineVersionOf(std::string_view rule) {
-  if (rule.size() >= 2 && rule.starts_with('(')) rule = rule.substr(1, rule.size() - 2);
-  uint8_t version = 0;
-  while (!rule.empty()) {
-    const std::string_view word = rule.substr(0, rule.find(' '));
-    rule.remove_prefix(std::min(word.size() + 1, rule.size()));
-    if (EqualsIgnoreCase(word, "alldbs")) version = std::max(version, engine::kMigration);
-    if (!word.starts_with('+') && !word.starts_with('-')) continue;
-    const std::string_view name = word.substr(1);
-    for (const std::string_view part : {name, name.substr(0, name.find('|'))}) {
-      const Command* command = CommandTable::All().FindByFullName(part);
-      if (command != nullptr) version = std::max(version, command->spec->machine_version);
-    }
-  }
-  return version;
-}
-
 Status AclSetUser(WriteContext& ctx, Args args, Writer& reply) {
   std::optional<User> user = FindUser(ctx.txn(), args[2], FindCommandSpec);
   if (!user) user.emplace(std::string(args[2]), ctx.txn().NewVersion());
   for (std::string_view rule : args.subspan(3)) {
-    if (const uint8_t needed = MachineVersionOf(rule); !ctx.Has(needed)) {
+    if (const uint8_t needed = MachineVersionOfRule(rule, FindCommandSpec); !ctx.Has(needed)) {
       return NeedsUpgrade(rule, needed);
     }
     if (const Status set = user->SetRule(rule, FindCommandSpec); !set.ok()) {

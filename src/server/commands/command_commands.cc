@@ -10,6 +10,7 @@
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
+#include "commands/core/module.h"
 #include "server/commands/command_syntax.h"
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
@@ -165,17 +166,29 @@ void WriteKeySpec(const KeySpec& spec, Writer& reply) {
   WriteFindKeys(spec, reply);
 }
 
+// Empty for a command that Redis has without modules.
+std::string_view ModuleOf(const Command& command) {
+  const CommandSpec* top = command.parent != nullptr ? command.parent->spec : command.spec;
+  for (const Module& module : Modules()) {
+    for (const CommandSpec& spec : module.commands) {
+      if (&spec == top) return module.name;
+    }
+  }
+  return {};
+}
+
 void WriteInfo(const Command& command, Writer& reply) {
   const CommandSpec& spec = *command.spec;
   reply.Array(10);
   reply.Bulk(command.full_name);
   reply.Integer(spec.arity);
 
+  const uint32_t bits = ModuleOf(command).empty() ? spec.flags : spec.flags | kModule;
   size_t flags = 0;
-  for (const Name& flag : kFlagNames) flags += (spec.flags & flag.bit) != 0;
+  for (const Name& flag : kFlagNames) flags += (bits & flag.bit) != 0;
   reply.Set(flags);
   for (const Name& flag : kFlagNames) {
-    if (spec.flags & flag.bit) reply.SimpleString(flag.name);
+    if (bits & flag.bit) reply.SimpleString(flag.name);
   }
   reply.Integer(spec.keys.first);
   reply.Integer(spec.keys.last);
@@ -256,11 +269,13 @@ void WriteDocs(const Command& command, Writer& reply) {
   const CommandSpec& spec = *command.spec;
   const std::vector<Argument> arguments = ParseSyntax(spec.syntax);
   reply.Bulk(command.full_name);
-  reply.Map(4 + !arguments.empty() + !command.subcommands.empty());
+  const std::string_view module = ModuleOf(command);
+  reply.Map(4 + !module.empty() + !arguments.empty() + !command.subcommands.empty());
   WriteField("summary", spec.summary, reply);
   WriteField("since", spec.since, reply);
   WriteField("group", spec.group, reply);
   WriteField("complexity", spec.complexity, reply);
+  if (!module.empty()) WriteField("module", module, reply);
   if (!arguments.empty()) WriteArguments(arguments, reply);
   if (command.subcommands.empty()) return;
   reply.Bulk("subcommands");
@@ -297,6 +312,7 @@ Status CommandList(LocalContext& ctx, Args args, Writer& reply) {
   std::vector<std::string_view> names;
   ForEachCommand(ctx.commands(), [&](const Command& command) {
     bool listed = filter == Filter::kNone;
+    if (filter == Filter::kModule) listed = !args[4].empty() && ModuleOf(command) == args[4];
     if (filter == Filter::kCategory) listed = (CategoriesOf(*command.spec) & category) != 0;
     if (filter == Filter::kPattern) {
       listed = GlobMatch(args[4], command.full_name, /*ignore_case=*/true);

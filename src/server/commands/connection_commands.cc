@@ -16,6 +16,7 @@
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
 #include "server/dispatch/permissions.h"
+#include "server/node/announced_modules.h"
 #include "server/node/announced_role.h"
 #include "server/node/info.h"
 
@@ -124,7 +125,11 @@ Status Hello(LocalContext& ctx, Args args, Writer& reply) {
     WriteField("role", role == AnnouncedRole::kMaster ? "master" : "replica", reply);
   }
   reply.Bulk("modules");
-  reply.Array(0);
+  if (session.by_sentinel_port) {
+    reply.Array(0);
+  } else {
+    WriteModules(AnnouncedModules(ctx.server()), reply);
+  }
   return Status::Ok();
 }
 

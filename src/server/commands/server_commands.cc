@@ -29,6 +29,7 @@
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
 #include "server/dispatch/permissions.h"
+#include "server/node/announced_modules.h"
 #include "server/node/announced_role.h"
 #include "server/node/data_estimates.h"
 #include "server/node/info.h"
@@ -503,12 +504,15 @@ Status MemoryUsage(ReadContext& ctx, Args args, Writer& reply) {
 
 // --- the rest ------------------------------------------------------------------------------------
 
-Status ModuleList(LocalContext&, Args, Writer& reply) {
-  reply.Array(0);
+Status ModuleList(LocalContext& ctx, Args, Writer& reply) {
+  WriteModules(AnnouncedModules(ctx.server()), reply);
   return Status::Ok();
 }
 
-Status ModuleUnload(LocalContext&, Args, Writer&) {
+Status ModuleUnload(LocalContext&, Args args, Writer&) {
+  for (const commands::Module& module : commands::Modules()) {
+    if (module.name == args[2]) return Error("ERR Error unloading module: it is built in");
+  }
   return Error("ERR Error unloading module: no such module with that name");
 }
 
@@ -586,10 +590,10 @@ constexpr CommandSpec kMemorySubcommands[] = {
 constexpr CommandSpec kModuleSubcommands[] = {
     HelpSpec(kGroup, "5.0.0"),
     LocalSpec("list", 2, kAdmin | kNoscript, 0, ModuleList, kGroup, "4.0.0", "O(1)",
-              "Returns an empty list, because modules are not supported.")
+              "Lists the Redis modules whose commands are built in.")
         .Tips("nondeterministic_output_order"),
     LocalSpec("unload name", 3, kAdmin | kNoscript | kNoAsyncLoading, 0, ModuleUnload, kGroup,
-              "4.0.0", "O(1)", "Always fails, because modules are not supported.")
+              "4.0.0", "O(1)", "Always fails, because the modules are built in.")
         .Since(engine::kCurrentRedis),
 };
 
@@ -628,8 +632,8 @@ constexpr CommandSpec kTable[] = {
         .Since(engine::kCurrentRedis)
         .With(Trait::kMovesLeader),
     ContainerSpec("memory", kGroup, "4.0.0", "Reports memory use.", kMemorySubcommands),
-    ContainerSpec("module", kGroup, "4.0.0", "Exists for compatibility; modules are not supported.",
-                  kModuleSubcommands),
+    ContainerSpec("module", kGroup, "4.0.0",
+                  "Reports the built-in modules; no others can be loaded.", kModuleSubcommands),
     LocalSpec("lolwut [VERSION version]", -1, kReadonly | kFast, 0, Lolwut, kGroup, "5.0.0", "O(1)",
               "Prints the server's version."),
 };

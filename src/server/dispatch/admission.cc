@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "acl/rule_versions.h"
 #include "base/parse.h"
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
@@ -15,6 +16,14 @@ namespace {
 
 using commands::Args;
 namespace errors = commands::errors;
+
+// For ACL SETUSER.
+Status CheckRules(Args args, VersionGate* versions) {
+  for (const std::string_view rule : args.subspan(3)) {
+    RETURN_IF_ERROR(versions->Require(rule, commands::MachineVersionOfRule(rule, FindCommandSpec)));
+  }
+  return Status::Ok();
+}
 
 std::string UnknownCommand(Args args) {
   std::string line = "ERR unknown command '";
@@ -97,6 +106,8 @@ const Command* Admission::Find(Session* session, Args args, Status* refusal) con
   } else if ((spec.flags & (commands::kDenyOom | commands::kRunsScript)) != 0 &&
              server_->DiskNearlyFull()) {
     *refusal = DiskFullError(server_->replica().backups().Summary().held_bytes);
+  } else if (spec.seal != nullptr && !(*refusal = CheckRules(args, versions_)).ok()) {
+    // An older member would not know a name in the rule.
   } else if (spec.machine_version == 0 || (*refusal = versions_->Check(*command)).ok()) {
     if (!coordination::IsPrefix(spec) || (*refusal = AdmitInner(session, *command, args)).ok()) {
       return command;

@@ -22,6 +22,7 @@
 #include "replica/jobs/board.h"
 #include "replica/scripts/supervisor.h"
 #include "server/consistency/local_reads.h"
+#include "server/node/announced_modules.h"
 #include "server/node/announced_role.h"
 #include "server/node/data_estimates.h"
 #include "server/node/diagnosis.h"
@@ -449,8 +450,12 @@ void CpuSection(const Source&, Text* out) {
   out->Field("used_cpu_user_children", fmt::format("{:.6f}", Seconds(children.ru_utime)));
 }
 
-// There are no modules.
-void NoSection(const Source&, Text*) {}
+void ModulesSection(const Source& s, Text* out) {
+  for (const commands::Module& module : AnnouncedModules(s.server)) {
+    out->Field("module", fmt::format("name={},ver={},api=1,filters=0,usedby=[],using=[],options=[]",
+                                     module.name, kModuleVersion));
+  }
+}
 
 void CommandStatsSection(const Source& s, Text* out) {
   for (uint32_t i = 0; i < s.stats.commands.size(); ++i) {
@@ -544,7 +549,7 @@ constexpr Section kSections[] = {
     {"raft", "Raft", true, RaftSection},
     {"scripts", "Scripts", false, ScriptsSection},
     {"cpu", "CPU", true, CpuSection},
-    {"modules", "Modules", true, NoSection},
+    {"modules", "Modules", true, ModulesSection},
     {"commandstats", "Commandstats", false, CommandStatsSection},
     {"errorstats", "Errorstats", true, ErrorStatsSection},
     {"latencystats", "Latencystats", false, LatencyStatsSection},

@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "commands/core/command_table.h"
+#include "commands/core/module.h"
 #include "server/commands/command_syntax.h"
 #include "tests/server/handler_test.h"
 
@@ -137,6 +138,23 @@ TEST_F(CommandCommandsTest, ListFilters) {
   EXPECT_EQ(Run({"COMMAND", "LIST", "x"}), Error("ERR syntax error"));
 }
 
+TEST_F(CommandCommandsTest, EveryModuleIsListedWithItsCommands) {
+  std::vector<Value> listed;
+  for (const commands::Module& module : commands::Modules()) {
+    const std::string name(module.name), first(module.commands[0].name);
+    listed.push_back(Value::Array({Bulk("name"), Bulk(name), Bulk("ver"), Int(80800), Bulk("path"),
+                                   Bulk(""), Bulk("args"), Value::Array({})}));
+    EXPECT_NE(Raw({"INFO", "modules"}).find("module:name=" + name + ",ver=80800,"), name.npos);
+    const std::vector<Value> names = Run({"COMMAND", "LIST", "FILTERBY", "MODULE", name}).children;
+    EXPECT_EQ(std::ranges::count(names, Bulk(first)), 1);
+    EXPECT_EQ(std::ranges::count(names, Bulk("get")), 0);
+    EXPECT_NE(Raw({"COMMAND", "INFO", first}).find("+module\r\n"), name.npos);
+    EXPECT_EQ(Run({"COMMAND", "DOCS", first}).children.at(1).children.at(9), Bulk(name));
+  }
+  EXPECT_EQ(Run({"MODULE", "LIST"}), Value::Array(listed));
+  EXPECT_EQ(Run({"HELLO"}).children.back(), Value::Array(listed));
+}
+
 TEST_F(CommandCommandsTest, GetKeysFindsKeysOrSaysWhyNot) {
   EXPECT_EQ(Run({"COMMAND", "GETKEYS", "mset", "a", "b", "c", "d"}),
             Value::Array({Bulk("a"), Bulk("c")}));
@@ -180,7 +198,7 @@ TEST_F(CommandCommandsTest, AclShowsDefaultAndNeverItsPassword) {
                 {Bulk("user default on sanitize-payload #c3ab8ff13720e8ad9047dd39466b3c8974e592c2"
                       "fa383d4a3960714caef0c4f2 ~* &* +@all")}));
   EXPECT_TRUE(Run({"ACL", "GETUSER", "nosuch"}).IsNull());
-  EXPECT_EQ(Run({"ACL", "CAT"}).children.size(), 21u);
+  EXPECT_EQ(Run({"ACL", "CAT"}).children.size(), 24u);
   EXPECT_EQ(Run({"ACL", "CAT", "x"}), Error("ERR Unknown category 'x'"));
   EXPECT_EQ(Run({"ACL", "cat", "read", "x"}),
             Error("ERR unknown subcommand or wrong number of arguments for 'cat'. Try ACL HELP."));

@@ -1,0 +1,27 @@
+#include "server/node/announced_modules.h"
+
+#include "server/dispatch/local_spec.h"
+#include "server/node/server.h"
+
+namespace metastore::server {
+
+std::span<const commands::Module> AnnouncedModules(Server& server) {
+  const replica::Replica& replica = server.replica();
+  const bool are_supported = replica.interest().machine_version() >= engine::kBoundedWork ||
+                             replica.Info().machine_version >= engine::kBoundedWork;
+  return are_supported ? commands::Modules() : std::span<const commands::Module>();
+}
+
+void WriteModules(std::span<const commands::Module> modules, resp::Writer& reply) {
+  reply.Array(modules.size());
+  for (const commands::Module& module : modules) {
+    reply.Map(4);
+    WriteField("name", module.name, reply);
+    WriteField("ver", kModuleVersion, reply);
+    WriteField("path", "", reply);
+    reply.Bulk("args");
+    reply.Array(0);
+  }
+}
+
+}  // namespace metastore::server
