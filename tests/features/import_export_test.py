@@ -178,7 +178,7 @@ class ImportTest(Case):
         self.assertIn('key "array" of database 0: array', output)
         self.assertIn('key "vectors" of database 0: module type vectorset', output)
         self.assertEqual(self.call("DBSIZE"), 0)
-        commands = aof("JSON.SET j . 1", "SET k 1", "RENAME j k")
+        commands = aof("TS.ADD j 1 1", "SET k 1", "RENAME j k")
         commands += b"".join(redis.Connection().pack_command("RESTORE", "r", 0, array))
         commands += aof("SELECT 1", "SET c 1", "SELECT 0", "COPY array c DB 1 REPLACE")
         commands += aof("SELECT 16", "SET far 1")

@@ -7,6 +7,7 @@
 
 #include "base/parse.h"
 #include "client/server_info.h"
+#include "migration/transfer/module_commands.h"
 #include "migration/transfer/progress.h"
 
 namespace metastore::cutover {
@@ -58,6 +59,27 @@ void FindMissingUsers(Remote* master, Remote* target, std::set<std::string>* war
   }
 }
 
+void FindIndexes(Remote* master, std::set<std::string>* warnings) {
+  const Result<resp::Value> indexes = master->Call({"FT._LIST"});
+  if (!indexes.ok()) return;
+  for (const resp::Value& index : indexes->children) {
+    std::string quoted;
+    resp::AppendQuoted(index.text, &quoted);
+    warnings->insert("the search index " + quoted +
+                     " is not copied; create it with FT.CREATE after the cutover");
+  }
+}
+
+Status CheckModules(const Server& master, Remote* remote, std::set<std::string>* warnings) {
+  const auto has = [&master](std::string_view module) {
+    return master.info.find(fmt::format("module:name={},", module)) != std::string::npos;
+  };
+  if (has("search")) FindIndexes(remote, warnings);
+  if (!has("bf")) return Status::Ok();
+  const Result<resp::Value> options = remote->Call({"CONFIG", "GET", transfer::kFilterOptions});
+  return options.ok() ? transfer::CheckFilterDefaults(*options) : Status::Ok();
+}
+
 }  // namespace
 
 Status CheckTarget(Remote* target) {
@@ -79,6 +101,7 @@ Status CheckSource(const Deployment& source, Remote* target) {
   for (const Server* master : source.Masters()) {
     RETURN_IF_ERROR(CheckDatabases(*master));
     Remote remote(master->endpoint);
+    RETURN_IF_ERROR(CheckModules(*master, &remote, &warnings));
     FindMissingCommands(&remote, target, &warnings);
     FindMissingUsers(&remote, target, &warnings);
     if (NumberIn(InfoField(master->info, "repl_backlog_size")) < kAdvisedBacklogBytes) {

@@ -10,6 +10,7 @@
 #include "migration/follow/feed.h"
 #include "migration/follow/snapshot_reader.h"
 #include "migration/follow/stream_decoder.h"
+#include "migration/transfer/module_commands.h"
 
 namespace metastore::follow {
 namespace {
@@ -20,6 +21,7 @@ using std::chrono::steady_clock;
 constexpr milliseconds kHeartbeatInterval(100);
 constexpr milliseconds kProbeInterval(1000);
 constexpr milliseconds kFailedProbeInterval(10'000);
+constexpr std::chrono::minutes kFailedFilterCheckInterval(10);
 constexpr milliseconds kFirstRetryDelay(50);
 constexpr milliseconds kMaxRetryDelay(1000);
 constexpr size_t kReplicationIdBytes = 40;
@@ -146,7 +148,10 @@ class Attempt {
     phase_ = Phase::kStream;
     has_streamed_ = true;
     heartbeat_at_ = {};
-    StreamDecoder decoder({progress_.offset, progress_.db, slots_, node_.find_command}, emit_);
+    StreamDecoder::Options options = {progress_.offset, progress_.db, slots_, node_.find_command};
+    options.machine_version = [this] { return MachineVersion(); };
+    options.check_filter_defaults = [this] { return CheckFilterDefaults(); };
+    StreamDecoder decoder(options, emit_);
     auto heard_at = steady_clock::now();
     while (!cancelled_()) {
       Acknowledge();
@@ -204,15 +209,36 @@ class Attempt {
     return emit_({Step::Kind::kLag, {}, end->offset, std::max(end->offset, committed) - committed});
   }
 
+  Status ConnectProbe() {
+    if (probe_ != nullptr) return Status::Ok();
+    client::Endpoint endpoint = endpoint_;
+    endpoint.timeout_ms = kProbeInterval.count();
+    auto connected = node_.Connect(endpoint);
+    if (connected.ok()) probe_ = std::move(*connected);
+    return connected.status();
+  }
+
   Result<Position> AskPosition() {
-    if (probe_ == nullptr) {
-      client::Endpoint endpoint = endpoint_;
-      endpoint.timeout_ms = kProbeInterval.count();
-      auto connected = node_.Connect(endpoint);
-      RETURN_IF_ERROR(connected.status());
-      probe_ = std::move(*connected);
-    }
+    RETURN_IF_ERROR(ConnectProbe());
     return ProbeSource(probe_.get(), slots_);
+  }
+
+  // Only a source that writes Bloom filters is asked. One that does not answer is trusted, because
+  // managed services have no CONFIG, and a source that has died may have sent commands before.
+  Status CheckFilterDefaults() {
+    if (steady_clock::now() < check_filters_at_) return Status::Ok();
+    Status asked = ConnectProbe();
+    if (asked.ok()) {
+      const Result<resp::Value> reply = probe_->Call({"CONFIG", "GET", transfer::kFilterOptions});
+      check_filters_at_ = steady_clock::now() + kProbeInterval;
+      if (reply.ok()) return transfer::CheckFilterDefaults(*reply);
+      asked = reply.status();
+    }
+    probe_.reset();
+    check_filters_at_ = steady_clock::now() + kFailedFilterCheckInterval;
+    log::warn("assuming that {} has the default {} options, which it did not report: {}",
+              endpoint_.Name(), transfer::kFilterOptions, Printable(asked.message()));
+    return Status::Ok();
   }
 
   const Node& node_;
@@ -233,6 +259,7 @@ class Attempt {
   uint64_t acknowledged_offset_ = 0;
   steady_clock::time_point heartbeat_at_;
   steady_clock::time_point probe_at_;
+  steady_clock::time_point check_filters_at_;
 };
 
 }  // namespace

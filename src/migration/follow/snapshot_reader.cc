@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/parse.h"
 #include "machine/follow/records.h"
+#include "migration/transfer/module_commands.h"
 #include "rdb/chunk.h"
 #include "rdb/file_reader.h"
 #include "rdb/piece.h"
@@ -33,6 +34,10 @@ class SnapshotVisitor final : public rdb::FileVisitor {
   Status OnUnsupported(const rdb::KeyHeader& key, std::string_view type) override {
     return Status::Corruption(fmt::format("the key '{}' in database {} is not supported: {}",
                                           Printable(key.name, 128), key.db, type));
+  }
+  Status OnModuleData(std::string_view module) override {
+    OnWarning(transfer::SkippedModuleDataWarning(module));
+    return Status::Ok();
   }
   void OnWarning(std::string_view message) override { log::warn("live import: {}", message); }
   // A source that is itself a replica does not start its stream with SELECT.

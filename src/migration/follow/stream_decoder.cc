@@ -2,9 +2,11 @@
 
 #include <fmt/core.h>
 
+#include "base/log.h"
 #include "base/parse.h"
 #include "commands/core/keys.h"
 #include "machine/follow/records.h"
+#include "migration/transfer/module_commands.h"
 
 namespace metastore::follow {
 namespace {
@@ -53,14 +55,38 @@ Status StreamDecoder::OnCommand() {
     if (in_transaction_ == is("MULTI")) return Invalid("MULTI and EXEC do not match");
     in_transaction_ = !in_transaction_;
   } else if (!is("PING") && !is("REPLCONF")) {
-    if (!options_.slots.empty()) RETURN_IF_ERROR(AdaptToMerge());
-    AppendCommand(db_, args_, &commands_);
+    RETURN_IF_ERROR(AddCommand());
   }
   if (in_transaction_) return Status::Ok();
   Status emitted = emit_({Step::Kind::kCommands, commands_, offset_, db_});
   commands_.clear();
   if (commands_.capacity() > kMaxIdleCommandBytes) commands_.shrink_to_fit();
   return emitted;
+}
+
+Status StreamDecoder::AddCommand() {
+  using transfer::ModuleCommand;
+  const ModuleCommand kind = transfer::ClassifyModuleCommand(args_);
+  if (kind == ModuleCommand::kIndexDefinition) {
+    log::warn("live import: {}", transfer::SkippedIndexWarning(args_));
+    return Status::Ok();
+  }
+  if (kind == ModuleCommand::kValkeyFilter) {
+    return Invalid(
+        fmt::format("the key '{}' is {}", Printable(args_[1], 64), transfer::kValkeyFilter));
+  }
+  if (kind != ModuleCommand::kNone && options_.machine_version() < engine::kBoundedWork) {
+    return Invalid(fmt::format("'{}' needs state-machine version {}: upgrade all members first",
+                               Printable(args_[0], 64), engine::kBoundedWork));
+  }
+  if (kind == ModuleCommand::kFilterWrite) {
+    const Status checked = options_.check_filter_defaults();
+    if (!checked.ok()) return Invalid(checked.message());
+    transfer::TolerateFullFilter(&args_);
+  }
+  if (!options_.slots.empty()) RETURN_IF_ERROR(AdaptToMerge());
+  AppendCommand(db_, args_, &commands_);
+  return Status::Ok();
 }
 
 // Keeps one master's commands from affecting the keys of the others.

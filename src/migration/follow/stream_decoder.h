@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "commands/core/command_spec.h"
+#include "engine/core/machine_version.h"
 #include "machine/follow/steps.h"
 #include "resp/parser.h"
 
@@ -30,6 +31,10 @@ class StreamDecoder {
     std::string_view slots = {};  // of a merged source
     commands::CommandFinder find_command = nullptr;
     size_t max_step_bytes = kMaxStepBytes;
+    // That of the cluster, which an upgrade may raise at any time.
+    std::function<uint8_t()> machine_version = [] { return engine::kMachineVersion; };
+    // Called before each command that may create a Bloom filter with the source's defaults.
+    std::function<Status()> check_filter_defaults = Status::Ok;
   };
   StreamDecoder(const Options& options, EmitStep emit);
 
@@ -40,6 +45,7 @@ class StreamDecoder {
 
  private:
   Status OnCommand();
+  Status AddCommand();
   Status AdaptToMerge();
   Status Invalid(std::string_view cause) const;
 

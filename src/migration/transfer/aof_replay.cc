@@ -13,6 +13,7 @@
 #include "commands/source_commands.h"
 #include "engine/core/save_point.h"
 #include "migration/transfer/aof_reader.h"
+#include "migration/transfer/module_commands.h"
 #include "migration/transfer/progress.h"
 #include "rdb/file_writer.h"
 #include "rdb/rdb.h"
@@ -162,8 +163,8 @@ Status AofReplay::Run(rdb::Input& in, Droppable droppable) {
   return DropTail(in, valid_bytes, transaction ? "transaction" : "command", read, droppable);
 }
 
-Status AofReplay::RunOrSkip(uint64_t offset, const std::vector<std::string_view>& args) {
-  Status status = AtOffset(offset, RunCommand(args));
+Status AofReplay::RunOrSkip(uint64_t offset, std::vector<std::string_view> args) {
+  Status status = AtOffset(offset, RunCommand(std::move(args)));
   if (status.code() != Code::kCorruption) return status;
   if (!options_.skip_failed_commands) {
     return Status::Corruption(status.message() +
@@ -183,14 +184,21 @@ Status AofReplay::Skip(int db, std::string_view key, const std::string& type) {
 // Only a command that writes a key of an unsupported type can be left out. Without any other, keys
 // that the source has changed or deleted would be imported with their old values.
 Status AofReplay::SkipUnknownCommand(commands::Args args) {
-  if (args.size() == 1 || EqualsIgnoreCase(args[0], "TRIMSLOTS") ||
+  if (args.size() == 1 || EqualsIgnoreCase(args[0], "TRIMSLOTS") || NamesIndex(args[0]) ||
       (db_ < engine::kDatabases && types::Exists(NextEntry(), db_, args[1]))) {
     return CannotReplay(args[0], "is not supported, and may change keys of supported types");
   }
   return Skip(db_, args[1], "written by " + rdb::QuoteName(args[0]));
 }
 
-Status AofReplay::RunCommand(const std::vector<std::string_view>& args) {
+// Such a command would create a filter that lacks the earlier items, or fail for a missing
+// document.
+bool AofReplay::ContinuesSkippedKey(commands::Args args) {
+  return options_.has_skipped_keys && args.size() > 1 && db_ < engine::kDatabases &&
+         options_.visitor->MayBeUnsupported(args[1]) && !types::Exists(NextEntry(), db_, args[1]);
+}
+
+Status AofReplay::RunCommand(std::vector<std::string_view> args) {
   const auto is = [name = args[0]](std::string_view other) {
     return EqualsIgnoreCase(name, other);
   };
@@ -199,7 +207,17 @@ Status AofReplay::RunCommand(const std::vector<std::string_view>& args) {
     db_ = static_cast<int>(db);
     return Status::Ok();
   }
+  const ModuleCommand kind = ClassifyModuleCommand(args);
+  if (kind == ModuleCommand::kIndexDefinition) {
+    options_.visitor->OnWarning(SkippedIndexWarning(args));
+    return Status::Ok();
+  }
+  if (kind == ModuleCommand::kValkeyFilter) return Skip(db_, args[1], std::string(kValkeyFilter));
   if (options_.find_command(args[0]) == nullptr) return SkipUnknownCommand(args);
+  if (kind != ModuleCommand::kNone && ContinuesSkippedKey(args)) {
+    return Skip(db_, args[1], "written by " + rdb::QuoteName(args[0]));
+  }
+  TolerateFullFilter(&args);
   const bool has_db = db_ < engine::kDatabases;
   if (!has_db && !is("FLUSHALL") && !is("FUNCTION") && !is("SWAPDB"))
     return Skip(db_, args.size() > 1 ? args[1] : "", "in a database above 15");

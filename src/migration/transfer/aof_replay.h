@@ -14,7 +14,7 @@
 #include "backup/files.h"
 #include "commands/scripting.h"
 #include "engine/engine.h"
-#include "rdb/file_reader.h"
+#include "migration/transfer/inventory.h"
 #include "rdb/output.h"
 
 namespace metastore::transfer {
@@ -25,7 +25,7 @@ class AofReplay {
     std::string temp_dir;
     commands::CommandFinder find_command = nullptr;
     // Gets OnUnsupported for each command that cannot run.
-    rdb::FileVisitor* visitor = nullptr;
+    Inventory* visitor = nullptr;
     // Whether the base file had unsupported keys.
     bool has_skipped_keys = false;
     bool skip_failed_commands = false;
@@ -50,8 +50,9 @@ class AofReplay {
   AofReplay(const Options& options, backup::TemporaryDirectory directory);
   engine::Txn& NextEntry();
   Status CommitIfLarge();
-  Status RunOrSkip(uint64_t offset, const std::vector<std::string_view>& args);
-  Status RunCommand(const std::vector<std::string_view>& args);
+  Status RunOrSkip(uint64_t offset, std::vector<std::string_view> args);
+  Status RunCommand(std::vector<std::string_view> args);
+  bool ContinuesSkippedKey(commands::Args args);
   Status SkipUnknownCommand(commands::Args args);
   // Reports the key as unsupported, and deletes its earlier value.
   Status Skip(int db, std::string_view key, const std::string& type);

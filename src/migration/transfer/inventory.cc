@@ -2,11 +2,17 @@
 
 #include <fmt/core.h>
 
+#include "migration/transfer/module_commands.h"
 #include "migration/transfer/progress.h"
 #include "rdb/piece.h"
 #include "rdb/rdb_format.h"
 
 namespace metastore::transfer {
+namespace {
+
+size_t HashOf(std::string_view key) { return std::hash<std::string_view>()(key); }
+
+}  // namespace
 
 std::string CountKeys(uint64_t keys) { return fmt::format("{} key{}", keys, keys == 1 ? "" : "s"); }
 
@@ -28,8 +34,7 @@ Status Inventory::OnLibrary(std::string_view /*code*/) {
 Status Inventory::OnUnsupported(const rdb::KeyHeader& key, std::string_view type) {
   constexpr size_t kMaxRememberedKeys = 100'000;
   if (reported_.size() == kMaxRememberedKeys) reported_.clear();
-  const size_t hash = std::hash<std::string_view>()(key.name) + static_cast<size_t>(key.db);
-  if (!reported_.insert(hash).second) return Status::Ok();
+  if (!reported_.insert(HashOf(key.name) + static_cast<size_t>(key.db)).second) return Status::Ok();
   ++unsupported_;
   PrintNotice(fmt::format("unsupported: key {} of database {}: {}", rdb::QuoteName(key.name),
                           key.db, type));
@@ -37,13 +42,18 @@ Status Inventory::OnUnsupported(const rdb::KeyHeader& key, std::string_view type
 }
 
 Status Inventory::OnModuleData(std::string_view module) {
-  PrintNotice(
-      fmt::format("warning: ignoring data of the module type {} that belongs to no key", module));
+  OnWarning(SkippedModuleDataWarning(module));
   return Status::Ok();
 }
 
 void Inventory::OnWarning(std::string_view message) {
   PrintNotice(fmt::format("warning: {}", message));
+}
+
+bool Inventory::MayBeUnsupported(std::string_view key) const {
+  if (reported_.size() < unsupported_) return true;  // some were forgotten
+  const auto next = reported_.lower_bound(HashOf(key));
+  return next != reported_.end() && *next - HashOf(key) < engine::kDatabases;
 }
 
 void Inventory::ResetCounts() {

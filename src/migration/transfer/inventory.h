@@ -24,6 +24,8 @@ class Inventory : public rdb::FileVisitor {
   void ResetCounts();
   uint64_t keys() const;
   uint64_t unsupported() const { return unsupported_; }
+  // Whether a key of this name may have been reported, in any database.
+  bool MayBeUnsupported(std::string_view key) const;
   int highest_db() const;
   // Of types such as JSON, which need state machine kBoundedWork.
   uint64_t module_keys() const { return module_keys_; }

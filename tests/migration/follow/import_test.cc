@@ -167,7 +167,7 @@ TEST_F(ImportTest, NoStepIsAppliedAfterTheCutover) {
 }
 
 TEST_F(ImportTest, AFailingCommandUndoesItsTransactionAndStopsAtItsOffset) {
-  for (const std::string bad : {"LPUSH n x", "JSON.SET n . 1", "SET n", "ACL SETUSER x on",
+  for (const std::string bad : {"LPUSH n x", "TS.ADD n 1 1", "SET n", "ACL SETUSER x on",
                                 "EVAL return 0", "IMPORT BEGIN x", "CONFIG SET maxmemory 1"}) {
     Start();
     Stream("INCR n\nMULTI\nINCR n\n" + bad + "\nEXEC\nINCR n\n");

@@ -1,0 +1,44 @@
+// What an import must know about the commands of Redis's modules in a replication stream or an AOF.
+// Most of them need nothing, and are applied like any other command.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/status.h"
+#include "commands/core/command_spec.h"
+#include "resp/value.h"
+
+namespace metastore::transfer {
+
+enum class ModuleCommand : uint8_t {
+  kNone,             // not of a module
+  kIndexDefinition,  // changes only an index, and indexes are not imported
+  kFilterWrite,      // its effect may depend on the source's bf-* options
+  kValkeyFilter,     // writes a Bloom filter of Valkey, which cannot be converted
+  kOther,
+};
+
+ModuleCommand ClassifyModuleCommand(commands::Args args);
+
+// Whether the command's first argument is an index rather than a key.
+bool NamesIndex(std::string_view name);
+
+// Redis propagates BF.ADD even if a full filter has refused it. This turns it into BF.MADD, which
+// has the same effect and does not fail then.
+void TolerateFullFilter(std::vector<std::string_view>* args);
+
+inline constexpr std::string_view kValkeyFilter =
+    "a Bloom filter of Valkey, which uses another hash function";
+
+// The warnings for a kIndexDefinition, and for a module's data outside keys in an RDB file.
+std::string SkippedIndexWarning(commands::Args args);
+std::string SkippedModuleDataWarning(std::string_view module_type);
+
+inline constexpr std::string_view kFilterOptions = "bf-*";
+// Takes the source's reply to CONFIG GET kFilterOptions. The error names a differing option.
+Status CheckFilterDefaults(const resp::Value& options);
+
+}  // namespace metastore::transfer
