@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "types/core/keyspace.h"
+#include "types/core/module_type.h"
 #include "types/hash.h"
 #include "types/list.h"
 #include "types/set.h"
@@ -32,7 +33,9 @@ inline Status CheckValue(const engine::View& view, int db, std::string_view key)
     case types::Type::kStream:
       return types::CheckStream(view, header, rest);
   }
-  return Status::Corruption("a type that is not there");
+  const types::ModuleType* module = types::FindModuleType(record->header().type);
+  if (module == nullptr) return Status::Corruption("a type that is not there");
+  return module->Check(view, header, rest);
 }
 
 }  // namespace metastore::test
