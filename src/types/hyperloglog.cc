@@ -9,6 +9,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/algorithms/murmur.h"
 #include "base/algorithms/x86_numbers.h"
 #include "base/check.h"
 #include "types/hyperloglog_runs.h"
@@ -48,28 +49,6 @@ constexpr uint64_t kHashSeed = 0xadc83b19;
 constexpr int kRankBits = 6;
 constexpr unsigned kRankMask = (1 << kRankBits) - 1;
 constexpr size_t kDenseBytes = kHeaderBytes + kHllRegisters * kRankBits / 8;
-
-// MurmurHash64A (Austin Appleby, public domain).
-uint64_t Hash(std::string_view bytes) {
-  constexpr uint64_t kMultiplier = 0xc6a4a7935bd1e995;
-  constexpr int kShift = 47;
-  uint64_t hash = kHashSeed ^ bytes.size() * kMultiplier;
-  while (bytes.size() >= sizeof(uint64_t)) {
-    uint64_t word;
-    std::memcpy(&word, bytes.data(), sizeof word);
-    bytes.remove_prefix(sizeof word);
-    word *= kMultiplier;
-    word ^= word >> kShift;
-    hash = (hash ^ word * kMultiplier) * kMultiplier;
-  }
-  if (!bytes.empty()) {
-    uint64_t rest = 0;
-    std::memcpy(&rest, bytes.data(), bytes.size());
-    hash = (hash ^ rest) * kMultiplier;
-  }
-  hash = (hash ^ hash >> kShift) * kMultiplier;
-  return hash ^ hash >> kShift;
-}
 
 // --- the estimate --------------------------------------------------------------------------------
 // "New cardinality estimation algorithms for HyperLogLog sketches", Otmar Ertl, 2017: algorithm 6.
@@ -319,7 +298,7 @@ class RecentHistograms {
 }  // namespace
 
 HllMark HllMarkOf(std::string_view element) {
-  const uint64_t hash = Hash(element);
+  const uint64_t hash = MurmurHash64A(element, kHashSeed);
   // The bit behind the hash's last ends the zeros in any case.
   const uint64_t rest = hash >> kIndexBits | uint64_t{1} << kHashBits;
   return {static_cast<int>(hash & (kHllRegisters - 1)), std::countr_zero(rest) + 1};
