@@ -44,10 +44,12 @@ void ReadAhead::AddElement(const engine::View& view, const CommandSpec& spec, in
   if (spec.searches == Searches::kNothing || db < 0 || db >= engine::kDatabases) return;
   if (args.size() < 3 || args[1].size() > kMostKeyBytes) return;
   const uint8_t prefix = view.databases().prefix[static_cast<size_t>(db)];
+  const bool writes = (spec.flags & kWrite) != 0;
   if (spec.searches == Searches::kScoredMember) {
-    elements_.Add({position, prefix, args[1], args.back(), true, args[args.size() - 2]});
+    elements_.Add({position, prefix, args[1], args.back(), writes, true, args[args.size() - 2]});
   } else {
-    elements_.Add({position, prefix, args[1], args[2], spec.searches == Searches::kRankedMember});
+    elements_.Add(
+        {position, prefix, args[1], args[2], writes, spec.searches == Searches::kRankedMember});
   }
 }
 

@@ -8,6 +8,7 @@
 #include "base/coding.h"
 #include "types/core/elements.h"
 #include "types/core/keyspace.h"
+#include "types/core/module_type.h"
 #include "types/core/sorted_set_rows.h"
 #include "types/string_value.h"
 #include "types/tree/tree.h"
@@ -89,6 +90,20 @@ size_t LoadPart(const engine::View& view, uint64_t id, Type type, const KeyLoad&
   return LoadField(elements, load.elements[part].name, load.values);
 }
 
+// Each page of each element is a part.
+void LoadModulePart(const engine::View& view, const types::Record& record, const KeyLoad& load,
+                    size_t part, const std::function<void(size_t parts)>& fork) {
+  if (load.elements.empty()) return;
+  std::string_view rest = record.payload();
+  const types::CollectionHeader header = types::CollectionHeader::Take(&rest);
+  const size_t elements = load.elements.size();
+  const std::vector<engine::PageId> pages =
+      types::ModuleTypeOf(record.header().type)
+          .PagesFor(header, rest, load.elements[part % elements].name);
+  if (part == 0 && elements * pages.size() > 1) fork(elements * pages.size());
+  if (part / elements < pages.size()) view.GetPage(pages[part / elements]);
+}
+
 }  // namespace
 
 size_t RunLoad(const engine::View& view, const KeyLoad& load, size_t part,
@@ -107,12 +122,14 @@ size_t RunLoad(const engine::View& view, const KeyLoad& load, size_t part,
   }
   if (types::Record::Layout(record->payload()) != types::kPaged) return bytes;
 
+  if (part == 0) view.GetPage(types::RootOf(id, TreeKind::kElements));
+  if (type >= types::kFirstModuleType) {
+    LoadModulePart(view, *record, load, part, fork);
+    return bytes;
+  }
   // The key may have changed since part 0 counted.
   const size_t parts = CountParts(type, load);
-  if (part == 0) {
-    view.GetPage(types::RootOf(id, TreeKind::kElements));
-    if (parts > 1) fork(parts);
-  }
+  if (part == 0 && parts > 1) fork(parts);
   return bytes + (part < parts ? LoadPart(view, id, type, load, part) : 0);
 }
 

@@ -9,10 +9,23 @@
 #include "base/coding.h"
 #include "types/core/elements.h"
 #include "types/core/keyspace.h"
+#include "types/core/module_type.h"
 #include "types/core/sorted_set_rows.h"
 #include "types/tree/tree.h"
 
 namespace metastore::types {
+namespace {
+
+void PrefetchModuleValue(const engine::View& view, const ModuleType& type, std::string_view payload,
+                         const std::vector<ElementPrefetch::Element>& elements) {
+  std::array<std::string_view, ElementPrefetch::kGroupElements> names;
+  std::ranges::transform(elements, names.begin(), &ElementPrefetch::Element::name);
+  const CollectionHeader header = CollectionHeader::Take(&payload);
+  type.Prefetch(view, header, payload, std::span(names).first(elements.size()),
+                std::ranges::any_of(elements, &ElementPrefetch::Element::for_write));
+}
+
+}  // namespace
 
 void ElementPrefetch::PrefetchGroup(const engine::View& view) {
   for (size_t i = 0; i < kGroupElements && !pending_.empty(); ++i, pending_.pop_front()) {
@@ -39,6 +52,9 @@ void ElementPrefetch::Prefetch(const engine::View& view, const std::vector<Eleme
   if (header.type == Type::kString) return;
   const uint64_t id = Record::CollectionId(header, payload);
   if (id == 0 || Record::Layout(payload) != kPaged) return;
+  if (header.type >= kFirstModuleType) {
+    return PrefetchModuleValue(view, ModuleTypeOf(header.type), payload, elements);
+  }
 
   const size_t count = elements.size();
   for (size_t i = 0; i < count; ++i) {

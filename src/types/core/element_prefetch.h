@@ -32,6 +32,7 @@ class ElementPrefetch {
     size_t position = 0;  // of its command in the pipeline
     uint8_t prefix = 0;   // of the database
     std::string_view key, name;
+    bool for_write = false;
     // Of a sorted set: the member's row in score order is needed too. `score` is the text of the
     // score that a new member would get.
     bool in_score_order = false;

@@ -7,7 +7,9 @@
 
 #include <cstdint>
 #include <functional>
+#include <span>
 #include <string_view>
+#include <vector>
 
 #include "base/check.h"
 #include "base/status.h"
@@ -35,6 +37,22 @@ class ModuleType {
   // For `metaStore check`, which has validated the trees. `rest` follows the header in the record.
   virtual Status Check(const engine::View& view, const CollectionHeader& header,
                        std::string_view rest) const = 0;
+
+  // The rest prefetches for commands that declare Searches::kElement, and is called only for
+  // spread values. The command may be of another type, and so may name any element.
+
+  // The few pages that a command on the element is likely to read. They need not exist, and their
+  // number must not depend on the element.
+  virtual std::vector<engine::PageId> PagesFor(const CollectionHeader& /*header*/,
+                                               std::string_view /*rest*/,
+                                               std::string_view /*element*/) const {
+    return {};
+  }
+  // Loads what commands on the elements will read into the processor's cache. It may only peek at
+  // the View (element_prefetch.h).
+  virtual void Prefetch(const engine::View& /*view*/, const CollectionHeader& /*header*/,
+                        std::string_view /*rest*/, std::span<const std::string_view> /*elements*/,
+                        bool /*for_writes*/) const {}
 };
 
 // Null for a built-in or unknown type. It is defined beside the list of modules.
