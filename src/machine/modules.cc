@@ -1,6 +1,7 @@
 // The list of modules. A new one adds a line to Modules.
 #include <vector>
 
+#include "bloom/module.h"
 #include "commands/core/module.h"
 #include "rdb/module_codec.h"
 #include "types/core/module_type.h"
@@ -8,7 +9,9 @@
 namespace metastore {
 
 std::span<const commands::Module> commands::Modules() {
-  static const auto* const modules = new std::vector<Module>{};
+  static const auto* const modules = new std::vector<Module>{
+      bloom::BloomModule(),
+  };
   return *modules;
 }
 

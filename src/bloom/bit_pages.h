@@ -1,0 +1,91 @@
+// BitPages: a large, sparse array of bits in a collection's kElements tree. Bits that no row holds
+// are zeros, and bit 0 is the lowest bit of the first byte.
+//
+// The tree is a valid types::Tree, so cursors, COPY, reclaiming and `check` work on it. But its
+// pages never split: each covers a fixed range and has a number that follows from that range. A
+// probe therefore reads its leaf directly, and only a new row involves the branches. WritableTree
+// must not be used on it.
+//
+//   row    := number:be32 → kRowBytes bytes
+//   serial := level << 32 | (index of the page within its level + 1)          0 for the root
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "base/status.h"
+#include "engine/core/txn.h"
+#include "engine/core/view.h"
+
+namespace metastore::bloom {
+
+// Constants of the state machine. Setting a bit writes its row as a page edit. Pages stay below the
+// 8 KB from which RocksDB would move them to blob files.
+inline constexpr uint64_t kRowBytes = 32;
+inline constexpr uint64_t kRowsPerLeaf = 128;
+inline constexpr uint64_t kLeafBytes = kRowBytes * kRowsPerLeaf;
+inline constexpr uint64_t kChildrenPerBranch = 256;
+// A leaf with more rows gets all of them, after which its branches never change again.
+inline constexpr uint64_t kMaxSparseRows = kRowsPerLeaf / 8;
+
+inline bool AllZero(std::string_view bytes) {
+  return bytes.find_first_not_of('\0') == std::string_view::npos;
+}
+inline bool TestBit(std::string_view bytes, uint64_t bit) {
+  return (static_cast<uint8_t>(bytes[bit / 8]) >> bit % 8 & 1) != 0;
+}
+inline void SetBit(char* bytes, uint64_t bit) {
+  bytes[bit / 8] = static_cast<char>(bytes[bit / 8] | 1 << bit % 8);
+}
+
+// The page that holds the bit, if any does.
+engine::PageId LeafOfBit(uint64_t collection, uint64_t bit);
+
+class BitPages {
+ public:
+  static constexpr size_t kMaxPeekedBits = 32;
+  using VisitRow = std::function<void(uint64_t offset, std::string_view bytes)>;
+
+  BitPages(const engine::View& view, uint64_t collection) : view_(view), collection_(collection) {}
+
+  bool Test(uint64_t bit) const;
+  // Tests several bits so that their waits for memory overlap, and leaves them in the processor's
+  // cache. It only peeks at the View: a bit whose page is not in memory appears to be 0.
+  void Peek(std::span<const uint64_t> bits, bool* values) const;
+
+  std::string Read(uint64_t offset, uint64_t size) const;
+  // Visits the stored rows that overlap the bytes [first, end).
+  void ForEachRow(uint64_t first, uint64_t end, const VisitRow& visit) const;
+
+  // The tree itself must be valid. No bit may be set after the first `size` bytes.
+  Status Check(uint64_t size) const;
+
+ protected:
+  const engine::View& view_;
+  const uint64_t collection_;
+};
+
+class WritableBitPages : public BitPages {
+ public:
+  WritableBitPages(engine::Txn& txn, uint64_t collection) : BitPages(txn, collection), txn_(txn) {}
+
+  // False if it was set already.
+  bool Set(uint64_t bit);
+  void Write(uint64_t offset, std::string_view bytes);
+
+ private:
+  // The bytes must lie within one leaf.
+  void RewriteLeaf(uint64_t offset, std::string_view bytes);
+  // Records new rows of a leaf in the branches above it, which it creates as needed.
+  void CountRows(uint64_t leaf, uint64_t rows);
+  // Adds levels until the root covers the leaf, and returns the root's level.
+  uint64_t RaiseRoot(uint64_t leaf);
+
+  engine::Txn& txn_;
+};
+
+}  // namespace metastore::bloom

@@ -1,0 +1,131 @@
+// What filters read, write and prefetch.
+#include <set>
+
+#include "bloom/bit_pages.h"
+#include "commands/core/read_ahead.h"
+#include "replica/prefetch/key_load.h"
+#include "tests/bloom/bloom_fixture.h"
+#include "types/core/logical_size.h"
+
+namespace metastore::test {
+namespace {
+
+// Records the pages that are read and peeked at. All of the state counts as being in memory.
+class PageLog final : public engine::View {
+ public:
+  explicit PageLog(const engine::View& view) : view_(view) { ShareTimeOf(view); }
+
+  engine::PageRef GetPage(const engine::PageId& id) const override {
+    read.insert(id.number);
+    return view_.GetPage(id);
+  }
+  engine::PageRef PeekPage(const engine::PageId& id) const override {
+    peeked.insert(id.number);
+    return view_.GetPage(id);
+  }
+  bool PeekRecord(std::string_view key, std::string* value) const override {
+    return view_.Get(engine::Family::kMeta, key, value);
+  }
+  bool Get(engine::Family family, std::string_view key, std::string* value) const override {
+    return view_.Get(family, key, value);
+  }
+  std::unique_ptr<engine::Iterator> NewIterator(engine::Family family, std::string_view lower,
+                                                std::string_view upper) const override {
+    return view_.NewIterator(family, lower, upper);
+  }
+  const engine::DatabaseMap& databases() const override { return view_.databases(); }
+  engine::KeyCounts Counts(uint8_t prefix) const override { return view_.Counts(prefix); }
+
+  mutable std::set<uint64_t> read, peeked;
+
+ private:
+  const engine::View& view_;
+};
+
+void TestItem(const engine::View& view, std::string_view item) {
+  std::string bytes;
+  resp::Writer reply(&bytes, 2);
+  commands::ReadContext context(view, 0, 0);
+  ASSERT_TRUE(
+      FindCommand("bf.exists")->handler.read(context, Words{"bf.exists", "f", item}, reply).ok());
+}
+
+TEST_F(BloomTest, AHugeFilterCostsWhatItStores) {
+  ASSERT_EQ(Run({"BF.RESERVE", "f", "0.01", "100000000"}), Ok());
+  EXPECT_LT(txn_.weight().bytes(), 200u);
+  EXPECT_LT(types::LogicalBytes(txn_), 200);
+  EXPECT_GT(InfoOf("f", "SIZE"), 137'000'000);
+  const int64_t empty = types::LogicalBytes(txn_);
+  Run(WithItems({"BF.MADD", "f"}, 0, 10));
+  EXPECT_EQ(types::LogicalBytes(txn_) - empty, 10 * 8 * (2 + 4 + int64_t{bloom::kRowBytes}));
+  EXPECT_EQ(Damage("f"), "");
+  Run({"DEL", "f"});
+  types::Reclaim(txn_);
+  EXPECT_EQ(types::LogicalBytes(txn_), 0);
+  EXPECT_TRUE(txn_.table(engine::Family::kData).empty());
+}
+
+TEST_F(BloomTest, AnAddReadsOnePagePerProbeAndWritesOneRowPerNewBit) {
+  Run({"BF.RESERVE", "f", "0.01", "1000000"});
+  std::string bits = BitsOf("f");
+  bits.assign(bits.size(), '\x55');
+  Load("f", {{std::ssize(bits) + 1, bits}});
+  constexpr uint64_t kHashes = 8, kRecordBytes = 130;
+  uint64_t written = 0, absent_reads = 0;
+  for (const std::string& item : WithItems({}, 0, 100)) {
+    txn_.TakeReads();
+    Run({"BF.EXISTS", "f", item});
+    absent_reads += txn_.TakeReads();
+    Run({"BF.ADD", "f", item});
+    written += txn_.weight().bytes();
+    // The record, and the root for the logical size.
+    EXPECT_LE(txn_.TakeReads(), kHashes + 2);
+    Run({"BF.EXISTS", "f", item});
+    EXPECT_EQ(txn_.TakeReads(), kHashes + 1);
+  }
+  // Half of the bits are set, so about 4 are new, and a search ends after about 2.
+  EXPECT_LT(written / 100,
+            kRecordBytes + 5 * (engine::EntryWeight::kWriteBytes + bloom::kRowBytes));
+  EXPECT_LT(absent_reads / 100, 1 + 4u);
+}
+
+TEST_F(BloomTest, APipelinePrefetchesThePagesThatItProbes) {
+  Run(WithItems({"BF.INSERT", "f", "CAPACITY", "100000000", "ITEMS"}, 0, 10));
+  const std::vector<std::string> items = WithItems({}, 5, 15);
+  const auto prefetched = [&](const char* name) {
+    const PageLog log(txn_);
+    commands::ReadAhead ahead;
+    for (const std::string& item : items) {
+      ahead.AddElement(log, *FindCommand(name), 0, Words{name, "f", item}, 0);
+    }
+    ahead.Reach(log, 0);
+    EXPECT_TRUE(log.read.empty());
+    return log.peeked;
+  };
+  const auto probed = [&] {
+    const PageLog log(txn_);
+    for (const std::string& item : items) TestItem(log, item);
+    return log.read;
+  };
+  EXPECT_EQ(prefetched("bf.exists"), probed());
+  const std::set<uint64_t> for_adds = prefetched("bf.add");
+  Run(WithItems({"BF.MADD", "f"}, 5, 15));
+  EXPECT_EQ(for_adds, probed());
+}
+
+TEST_F(BloomTest, ApplyLoadsEachPageOfAnAddInItsOwnPart) {
+  Run({"BF.INSERT", "f", "CAPACITY", "100000000", "ITEMS", "a", "b"});
+  const PageLog loaded(txn_), probed(txn_);
+  const replica::KeyLoad load{.db = 0, .key = "f", .contents = true, .elements = {{"a"}, {"b"}}};
+  size_t parts = 1;
+  for (size_t part = 0; part < parts; ++part) {
+    replica::RunLoad(loaded, load, part, [&](size_t total) { parts = total; });
+  }
+  EXPECT_EQ(parts, 16u);
+  for (const char* item : {"a", "b"}) TestItem(probed, item);
+  probed.read.insert(0);  // the root
+  EXPECT_EQ(loaded.read, probed.read);
+}
+
+}  // namespace
+}  // namespace metastore::test
