@@ -3,7 +3,7 @@
 PKG_CONFIG ?= pkg-config
 pkg_config = $(shell $(PKG_CONFIG) $(1) 2>/dev/null)
 LIBRARIES := lua5.1-c++ libevent libevent_pthreads spdlog fmt protobuf libxxhash libssl libcrypto \
-	libisal liblzf mpfr sleef CLI11 nlohmann_json
+	libisal liblzf mpfr sleef CLI11 RapidJSON
 
 # The sources include <lua5.1/lua.hpp> and <liblzf/lzf.h>, so they need the parents of these
 # directories. SPDLOG_SHARED_LIB would export spdlog's symbols from the server.

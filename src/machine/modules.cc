@@ -3,6 +3,7 @@
 
 #include "bloom/module.h"
 #include "commands/core/module.h"
+#include "json/module.h"
 #include "rdb/module_codec.h"
 #include "types/core/module_type.h"
 
@@ -10,6 +11,7 @@ namespace metastore {
 
 std::span<const commands::Module> commands::Modules() {
   static const auto* const modules = new std::vector<Module>{
+      json::JsonModule(),
       bloom::BloomModule(),
   };
   return *modules;

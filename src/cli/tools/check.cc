@@ -294,7 +294,7 @@ Status StateCheck::CheckCollection(const types::Header& header,
   const engine::View& view = node_->view();
   if (collection.paged) {
     RETURN_IF_ERROR(types::CheckTrees(view, collection.id, types::TreesOf(header.type),
-                                      /*ordered=*/header.type != types::Type::kList));
+                                      types::HasOrderedTrees(header.type)));
   }
   switch (header.type) {
     case types::Type::kString:

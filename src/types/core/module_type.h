@@ -53,6 +53,9 @@ class ModuleType {
   virtual void Prefetch(const engine::View& /*view*/, const CollectionHeader& /*header*/,
                         std::string_view /*rest*/, std::span<const std::string_view> /*elements*/,
                         bool /*for_writes*/) const {}
+
+  // Whether rows of its tree may have equal keys. Check must then verify their order.
+  virtual bool repeats_keys() const { return false; }
 };
 
 // Null for a built-in or unknown type. It is defined beside the list of modules.
@@ -62,6 +65,12 @@ inline const ModuleType& ModuleTypeOf(Type type) {
   const ModuleType* found = FindModuleType(type);
   CHECK_MSG(found != nullptr, "a record of an unknown type");
   return *found;
+}
+
+// Whether the keys in the trees of this type are strictly ascending.
+inline bool HasOrderedTrees(Type type) {
+  const ModuleType* module = FindModuleType(type);
+  return module != nullptr ? !module->repeats_keys() : type != Type::kList;
 }
 
 }  // namespace metastore::types

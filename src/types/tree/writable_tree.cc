@@ -107,25 +107,43 @@ void WritableTree::SetHead(std::string_view key, std::string_view head) {
 }
 
 void WritableTree::Append(std::span<const Page::Entry> rows) {
-  for (std::string run; !rows.empty(); run.clear()) {
+  while (!rows.empty()) {
     Path path;
     Find(rows[0].key, &path);
     CHECK(path.rightmost);
     CHECK_EQ(path.row.index, path.leaf->size());
-    const size_t leaf_bytes = path.leaf->bytes();
-    uint64_t count = 0, weight = 0;
-    // The row that overfills the leaf starts the next one.
-    do {
-      const Page::Entry& row = rows[count++];
-      const std::string reference = StoreIfLarge(row.value);
-      (reference.empty() ? row : Page::Entry{row.key, reference, true}).AppendTo(&run);
-      weight += row.weight();
-    } while (count < rows.size() && leaf_bytes + run.size() <= kMaxLeafBytes);
-    const size_t bytes = Edit(path.row.number, {PageEdit::kSplice, path.row.index, 0, run});
-    CountAlong(path, PageEdit::kAddRows, count, weight);
-    if (bytes > kMaxLeafBytes) SplitUpwards(path, End::kBack);
-    rows = rows.subspan(count);
+    rows = rows.subspan(FillLeaf(path, rows));
   }
+}
+
+void WritableTree::InsertAfter(uint64_t rank, std::span<const Page::Entry> rows) {
+  while (!rows.empty()) {
+    Path path;
+    Find(rank, &path);
+    CHECK_LT(path.row.index, path.leaf->size());
+    ++path.row.index;
+    const size_t count = FillLeaf(path, rows);
+    rows = rows.subspan(count);
+    rank += count;
+  }
+}
+
+size_t WritableTree::FillLeaf(const Path& path, std::span<const Page::Entry> rows) {
+  const End end = path.rightmost && path.row.index == path.leaf->size() ? End::kBack : End::kNone;
+  const size_t leaf_bytes = path.leaf->bytes();
+  std::string run;
+  uint64_t count = 0, weight = 0;
+  // The row that overfills the leaf starts the next one.
+  do {
+    const Page::Entry& row = rows[count++];
+    const std::string reference = StoreIfLarge(row.value);
+    (reference.empty() ? row : Page::Entry{row.key, reference, true}).AppendTo(&run);
+    weight += row.weight();
+  } while (count < rows.size() && leaf_bytes + run.size() <= kMaxLeafBytes);
+  const size_t bytes = Edit(path.row.number, {PageEdit::kSplice, path.row.index, 0, run});
+  CountAlong(path, PageEdit::kAddRows, count, weight);
+  if (bytes > kMaxLeafBytes) SplitUpwards(path, end);
+  return count;
 }
 
 bool WritableTree::Erase(std::string_view key) {

@@ -41,6 +41,9 @@ class WritableTree : public Tree {
   bool Erase(std::string_view key);
 
   void InsertAt(uint64_t rank, std::string_view value);
+  // Puts rows directly after the one at `rank`, in its leaf, with one edit per leaf. Keys may
+  // repeat. No key that the tree has ever held may sort strictly between that row's and theirs.
+  void InsertAfter(uint64_t rank, std::span<const engine::Page::Entry> rows);
   void SetAt(uint64_t rank, std::string_view value);
   // Removes one row. Either output may be null.
   void TakeAt(uint64_t rank, std::string* key, std::string* value);
@@ -93,6 +96,8 @@ class WritableTree : public Tree {
   void DeleteExternals(const engine::Page& leaf, size_t first, size_t end);
 
   void Insert(Path* path, std::string_view key, std::string_view value, size_t head_bytes = 0);
+  // Inserts the first rows, until the leaf is full, and returns their number.
+  size_t FillLeaf(const Path& path, std::span<const engine::Page::Entry> rows);
   bool NeedsNewLeaf(const Path& path, std::string_view key) const;
   // `entry` is the encoded row. Shortens the path by one level.
   void InsertLeaf(Path* path, std::string_view key, std::string_view entry, uint64_t weight);

@@ -1,0 +1,88 @@
+// The limits of JSON documents and paths, and the meter of a command's work. All numbers here are
+// constants of the state machine.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <utility>
+
+#include "base/status.h"
+#include "engine/core/view.h"
+
+namespace metastore::json {
+
+// Of a document's canonical text.
+inline constexpr uint64_t kMaxDocumentBytes = uint64_t{64} << 20;
+// Of the text in one reply, which can repeat parts of a document.
+inline constexpr uint64_t kMaxReplyBytes = uint64_t{256} << 20;
+// Arrays and objects within each other.
+inline constexpr size_t kMaxDepth = 127;
+inline constexpr size_t kMaxPathBytes = 64 << 10;
+// Filters, parentheses and negations within each other.
+inline constexpr size_t kMaxFilterDepth = 16;
+inline constexpr size_t kMaxPatternsPerPath = 16;
+// The matches that one write may change.
+inline constexpr size_t kMaxWrittenMatches = 1'000'000;
+inline constexpr uint64_t kMaxSteps = 150'000'000;
+
+inline Status Error(std::string line) { return {Code::kReply, std::move(line)}; }
+inline Status TooDeep() { return Error("ERR recursion limit exceeded"); }
+inline Status TooLarge() { return Error("ERR the JSON document would exceed the limit of 64 MB"); }
+
+// Any access to a document can reach a limit. Like MemoryBudget::Exceeded, this is therefore
+// thrown, and WithinLimits turns it into a Status.
+struct LimitReached {
+  Status status;
+};
+
+template <class Function>
+Status WithinLimits(Function function) {
+  try {
+    return function();
+  } catch (LimitReached& reached) {
+    return std::move(reached.status);
+  }
+}
+
+// Counts steps of about 10 ns, and finally charges them to the script that is running, if any.
+class Work {
+ public:
+  static constexpr uint64_t kBytesPerStep = 8;
+  static constexpr uint64_t kValueSteps = 2;
+  static constexpr uint64_t kSortSteps = 8;  // per element
+  static constexpr uint64_t kMatchSteps = 8;
+  static constexpr uint64_t kRowReadSteps = 48;
+  static constexpr uint64_t kRowWriteSteps = 128;
+
+  // The view may be null.
+  explicit Work(const engine::View* view, uint64_t max_steps = kMaxSteps)
+      : view_(view), max_steps_(max_steps) {}
+  ~Work() {
+    if (view_ != nullptr) view_->CountSteps(steps_);
+  }
+  Work(const Work&) = delete;
+  Work& operator=(const Work&) = delete;
+
+  uint64_t steps() const { return steps_; }
+
+  void Charge(uint64_t steps, uint64_t bytes = 0) {
+    steps_ += steps + bytes / kBytesPerStep;
+    if (steps_ > max_steps_) [[unlikely]] {
+      Refuse();
+    }
+  }
+
+ private:
+  [[noreturn, gnu::noinline]] void Refuse() const {
+    throw LimitReached{Error("ERR the JSON command exceeds the limit of " +
+                             std::to_string(max_steps_) +
+                             " steps and had no effect. Use a more specific path")};
+  }
+
+  const engine::View* const view_;
+  const uint64_t max_steps_;
+  uint64_t steps_ = 0;
+};
+
+}  // namespace metastore::json
