@@ -1,5 +1,6 @@
 #include "engine/pages/page_cache.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/prefetch.h"
@@ -13,13 +14,6 @@ constexpr uint64_t kMaxPreviousAge = 2;
 // Evicting in slot order would crowd the remaining entries into long probe sequences.
 constexpr size_t kClockStride = 0x9e3779b1;
 
-// Overlaps the cache misses that following the pointers would serialize.
-void PrefetchPage(const Page* page, const void* search_address) {
-  constexpr size_t kReferenceCountBytes = 16, kTypicalSlotBytes = 512;
-  Prefetch(page, kReferenceCountBytes + sizeof(Page), -ptrdiff_t{kReferenceCountBytes});
-  Prefetch(search_address, kTypicalSlotBytes);
-}
-
 // Every search passes through branches, so a stream of leaves that are used once must not displace
 // them.
 uint8_t LivesAfterUse(const Page& page) { return page.leaf() ? 1 : 4; }
@@ -29,6 +23,22 @@ size_t MemoryOf(const std::shared_ptr<Page>& page) {
 }
 
 }  // namespace
+
+void PageCache::Cached::SetPage(StoredPage stored) {
+  constexpr size_t kMaxPrefetchedSlots = 64;
+  page = std::move(stored.page);
+  edit_bytes = stored.edit_bytes;
+  search_address = page->search_address();
+  prefetched_slots = static_cast<uint8_t>(std::min(page->size(), kMaxPrefetchedSlots));
+}
+
+// Overlaps the cache misses that following the pointers would serialize.
+void PageCache::Cached::Prefetch() const {
+  constexpr size_t kReferenceCountBytes = 16, kSlotBytes = 8;
+  metastore::Prefetch(page.get(), kReferenceCountBytes + sizeof(Page),
+                      -ptrdiff_t{kReferenceCountBytes});
+  metastore::Prefetch(search_address, kSlotBytes * prefetched_slots);
+}
 
 size_t PageCache::Cached::memory_bytes() const { return MemoryOf(page) + MemoryOf(previous); }
 
@@ -68,7 +78,7 @@ PageRef PageCache::Get(const PageId& id, uint64_t commit) {
   const MutexLock lock(shard.mutex);
   Cached* cached = shard.table.Find(id);
   if (cached == nullptr) return nullptr;
-  PrefetchPage(cached->page.get(), cached->search_address);
+  cached->Prefetch();
   PageRef page = cached->Share(commit);
   if (page == nullptr) return nullptr;
   ++shard.stats.hits;
@@ -93,7 +103,7 @@ void PageCache::Prefetch(std::span<const PageId> ids) {
     Shard& shard = ShardOf(id);
     const MutexLock lock(shard.mutex);
     const Cached* cached = shard.table.Find(id);
-    if (cached != nullptr) PrefetchPage(cached->page.get(), cached->search_address);
+    if (cached != nullptr) cached->Prefetch();
   }
 }
 
@@ -104,10 +114,8 @@ void PageCache::Fill(const PageId& id, StoredPage stored, uint64_t commit) {
   if (!shard.Admits(stored) || shard.LastChange(id) > commit) return;
   Cached& cached = shard.table[id];
   if (cached.page != nullptr) return;
-  cached.page = std::move(stored.page);
-  cached.search_address = cached.page->search_address();
+  cached.SetPage(std::move(stored));
   cached.since = shard.LastChange(id);
-  cached.edit_bytes = stored.edit_bytes;
   cached.viewed = commit != kLatest;
   cached.lives = LivesAfterUse(*cached.page) / 2;
   shard.stats.bytes += cached.memory_bytes();
@@ -140,10 +148,8 @@ void PageCache::Publish(const PageId& id, StoredPage stored, uint64_t commit) {
     const bool hot = cached.viewed && commit - cached.since <= kMaxPreviousAge;
     cached.previous = hot ? std::move(cached.page) : nullptr;
     cached.previous_age = hot ? static_cast<uint8_t>(commit - cached.since) : 0;
-    cached.page = std::move(stored.page);
-    cached.search_address = cached.page->search_address();
+    cached.SetPage(std::move(stored));
     cached.since = commit;
-    cached.edit_bytes = stored.edit_bytes;
     shard.stats.bytes += cached.memory_bytes();
   } else {
     shard.table.Erase(id);

@@ -64,7 +64,10 @@ class PageCache {
     uint8_t previous_age = 0;  // `previous` was current for so many commits before `since`
     bool viewed = false;
     uint8_t lives = 0;  // how often eviction passes over it
+    uint8_t prefetched_slots = 0;
 
+    void SetPage(StoredPage stored);
+    void Prefetch() const;
     size_t memory_bytes() const;
     // The version that is current at `commit`, or null.
     PageRef Share(uint64_t commit);
