@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/coding.h"
+#include "engine/core/page_patch.h"
 #include "types/tree/tree.h"
 
 namespace metastore::bloom {
@@ -64,19 +65,17 @@ std::string EncodeBranchEntry(uint64_t level, uint64_t index, uint64_t rows) {
 struct RowPlace {
   size_t index = 0;        // where the row is or belongs
   std::string_view value;  // empty if it is absent
+
+  bool Has(uint64_t bit) const { return !value.empty() && TestBit(value, bit % kRowBits); }
 };
 
-RowPlace FindRow(const Page& leaf, uint64_t row) {
-  if (leaf.size() == kRowsPerLeaf) return {row % kRowsPerLeaf, leaf[row % kRowsPerLeaf].value};
+// The leaf may be null.
+RowPlace FindRow(const Page* leaf, uint64_t row) {
+  if (leaf == nullptr) return {};
+  if (leaf->size() == kRowsPerLeaf) return {row % kRowsPerLeaf, (*leaf)[row % kRowsPerLeaf].value};
   const RowKey key(row);
-  const size_t index = leaf.LowerBound(key.bytes());
-  return {index, leaf.HasKey(index, key.bytes()) ? leaf[index].value : std::string_view()};
-}
-
-bool LeafHasBit(const Page* leaf, uint64_t bit) {
-  if (leaf == nullptr) return false;
-  const std::string_view row = FindRow(*leaf, bit / kRowBits).value;
-  return !row.empty() && TestBit(row, bit % kRowBits);
+  const size_t index = leaf->LowerBound(key.bytes());
+  return {index, leaf->HasKey(index, key.bytes()) ? (*leaf)[index].value : std::string_view()};
 }
 
 Status CheckLeaf(const Page& leaf, uint64_t index, uint64_t size) {
@@ -120,7 +119,8 @@ PageId LeafOfBit(uint64_t collection, uint64_t bit) {
 }
 
 bool BitPages::Test(uint64_t bit) const {
-  return LeafHasBit(view_.GetPage(LeafOfBit(collection_, bit)).get(), bit);
+  const PageRef leaf = view_.GetPage(LeafOfBit(collection_, bit));
+  return FindRow(leaf.get(), bit / kRowBits).Has(bit);
 }
 
 void BitPages::Peek(std::span<const uint64_t> bits, bool* values) const {
@@ -130,8 +130,11 @@ void BitPages::Peek(std::span<const uint64_t> bits, bool* values) const {
   view_.PrefetchPages(std::span(ids).first(bits.size()));
   std::array<PageRef, kMaxPeekedBits> leaves;
   for (size_t i = 0; i < bits.size(); ++i) leaves[i] = view_.PeekPage(ids[i]);
-  // This loop is separate because the locks above would keep its loads from overlapping.
-  for (size_t i = 0; i < bits.size(); ++i) values[i] = LeafHasBit(leaves[i].get(), bits[i]);
+  // Each loop misses the cache once per bit and takes no lock, so the processor overlaps the
+  // misses.
+  std::array<RowPlace, kMaxPeekedBits> rows;
+  for (size_t i = 0; i < bits.size(); ++i) rows[i] = FindRow(leaves[i].get(), bits[i] / kRowBits);
+  for (size_t i = 0; i < bits.size(); ++i) values[i] = rows[i].Has(bits[i]);
 }
 
 std::string BitPages::Read(uint64_t offset, uint64_t size) const {
@@ -162,23 +165,21 @@ Status BitPages::Check(uint64_t size) const {
 bool WritableBitPages::Set(uint64_t bit) {
   const PageId id = LeafOfBit(collection_, bit);
   const PageRef leaf = txn_.GetPage(id);
-  const uint64_t row = bit / kRowBits;
-  const RowPlace place = leaf == nullptr ? RowPlace() : FindRow(*leaf, row);
-  const bool exists = !place.value.empty();
-  if (exists && TestBit(place.value, bit % kRowBits)) return false;
-
-  std::array<char, kRowBytes> changed{};
-  std::ranges::copy(place.value, changed.begin());
-  SetBit(changed.data(), bit % kRowBits);
-  const std::string_view value(changed.data(), changed.size());
-  if (exists) {
-    txn_.EditPage(id, {PageEdit::kSetValue, place.index, 0, value});
-  } else if (leaf != nullptr && leaf->size() < kMaxSparseRows) {
-    txn_.EditPage(id, {PageEdit::kSplice, place.index, 0, EncodeEntry(row, value)});
-    CountRows(row / kRowsPerLeaf, 1);
-  } else {
-    RewriteLeaf(row * kRowBytes, value);
+  const uint64_t row = bit / kRowBits, bit_in_row = bit % kRowBits;
+  const RowPlace place = FindRow(leaf.get(), row);
+  if (place.Has(bit)) return false;
+  if (!place.value.empty()) {
+    char byte = place.value[bit_in_row / 8];
+    SetBit(&byte, bit % 8);
+    txn_.EditPage(id, engine::PatchValue(place.index, bit_in_row / 8, {&byte, 1}));
+    return true;
   }
+  std::array<char, kRowBytes> value{};
+  SetBit(value.data(), bit_in_row);
+  const std::string entry = EncodeEntry(row, {value.data(), value.size()});
+  txn_.EditPage(id, leaf == nullptr ? PageEdit{PageEdit::kCreate, 0, 0, entry}
+                                    : PageEdit{PageEdit::kSplice, place.index, 0, entry});
+  CountRows(row / kRowsPerLeaf, 1);
   return true;
 }
 
@@ -212,10 +213,9 @@ void WritableBitPages::RewriteLeaf(uint64_t offset, std::string_view bytes) {
     if (!AllZero(value(row))) stored.set(row);
   }
   if (stored.none()) return;
-  if (stored.count() > kMaxSparseRows) stored.set();
 
   std::string entries;
-  entries.reserve((stored.count() + 1) * kStoredRowWeight);
+  entries.reserve(stored.count() * (kStoredRowWeight + 1));
   for (uint64_t row = 0; row < kRowsPerLeaf; ++row) {
     if (!stored.test(row)) continue;
     Page::Entry{RowKey(index * kRowsPerLeaf + row).bytes(), value(row)}.AppendTo(&entries);

@@ -23,14 +23,13 @@
 
 namespace metastore::bloom {
 
-// Constants of the state machine. Setting a bit writes its row as a page edit. Pages stay below the
-// 8 KB from which RocksDB would move them to blob files.
-inline constexpr uint64_t kRowBytes = 32;
-inline constexpr uint64_t kRowsPerLeaf = 128;
+// Constants of the state machine. Setting a bit patches one byte of its row, so rows can be long,
+// which saves memory and cache misses. Leaves are small because apply copies those that readers
+// use. Branches stay below the 8 KB from which RocksDB would move them to blob files.
+inline constexpr uint64_t kRowBytes = 256;
+inline constexpr uint64_t kRowsPerLeaf = 8;
 inline constexpr uint64_t kLeafBytes = kRowBytes * kRowsPerLeaf;
 inline constexpr uint64_t kChildrenPerBranch = 256;
-// A leaf with more rows gets all of them, after which its branches never change again.
-inline constexpr uint64_t kMaxSparseRows = kRowsPerLeaf / 8;
 
 inline bool AllZero(std::string_view bytes) {
   return bytes.find_first_not_of('\0') == std::string_view::npos;

@@ -65,7 +65,7 @@ TEST_F(BloomTest, AHugeFilterCostsWhatItStores) {
   EXPECT_TRUE(txn_.table(engine::Family::kData).empty());
 }
 
-TEST_F(BloomTest, AnAddReadsOnePagePerProbeAndWritesOneRowPerNewBit) {
+TEST_F(BloomTest, AnAddReadsOnePagePerProbeAndWritesOneBytePerNewBit) {
   Run({"BF.RESERVE", "f", "0.01", "1000000"});
   std::string bits = BitsOf("f");
   bits.assign(bits.size(), '\x55');
@@ -84,8 +84,7 @@ TEST_F(BloomTest, AnAddReadsOnePagePerProbeAndWritesOneRowPerNewBit) {
     EXPECT_EQ(txn_.TakeReads(), kHashes + 1);
   }
   // Half of the bits are set, so about 4 are new, and a search ends after about 2.
-  EXPECT_LT(written / 100,
-            kRecordBytes + 5 * (engine::EntryWeight::kWriteBytes + bloom::kRowBytes));
+  EXPECT_LT(written / 100, kRecordBytes + 5 * (engine::EntryWeight::kWriteBytes + 1));
   EXPECT_LT(absent_reads / 100, 1 + 4u);
 }
 

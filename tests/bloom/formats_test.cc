@@ -68,9 +68,9 @@ TEST_F(BloomTest, RecordsAndPagesHaveTheirGoldenBytes) {
   const MemoryTxn::Table expected = {
       {FromHex("000000000000004d0000000000000000"),
        FromHex("018080808040"
-               "043000000080000000000000000200000000000000010000000000000026")},
+               "043000000008000000000000000200000000000000010000000000000106")},
       {FromHex("000000000000004d0000000000000002"),
-       FromHex("00000440000000810002") + std::string(30, '\0')}};
+       FromHex("0000048004000000090002") + std::string(254, '\0')}};
   EXPECT_EQ(txn_.table(engine::Family::kData), expected);
 }
 

@@ -83,7 +83,7 @@ TEST_F(BloomTest, FiltersMatchPlainBitmapsThroughGrowthAndRollbacks) {
     double error;
     uint64_t capacity, expansion;
   };
-  const Case cases[] = {{0.01, 100, 2}, {0.2, 3, 3}, {0.001, 40, 1}, {0.05, 100, 20000}};
+  const Case cases[] = {{0.01, 100, 2}, {0.2, 3, 3}, {0.01, 400, 1}, {0.05, 100, 20000}};
   Random random(Seed());
   for (int round = 0; round < 4 * Rounds(); ++round) {
     const auto [error, capacity, expansion] = cases[round % 4];

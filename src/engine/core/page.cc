@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/memory_budget.h"
 #include "base/prefetch.h"
+#include "engine/core/page_patch.h"
 #include "engine/core/txn.h"
 
 namespace metastore::engine {
@@ -36,6 +37,19 @@ uint32_t HeadOf(std::string_view key) {
   for (size_t i = 0; i < key.size(); ++i)
     head |= uint32_t{static_cast<uint8_t>(key[i])} << (24 - 8 * i);
   return head;
+}
+
+// `heap` holds the page's entries.
+bool Patch(const Page& page, const PageEdit& edit, char* heap) {
+  if (!page.leaf() || edit.index >= page.size()) return false;
+  const Page::Entry entry = page[edit.index];
+  const uint64_t offset = edit.amount - kFirstPatchAmount;
+  if (entry.external || offset > entry.value.size() ||
+      edit.data.size() > entry.value.size() - offset) {
+    return false;
+  }
+  std::ranges::copy(edit.data, heap + (entry.value.data() - heap) + offset);
+  return true;
 }
 
 }  // namespace
@@ -132,6 +146,7 @@ bool Page::Apply(const PageEdit& edit) {
     case PageEdit::kSplice:
       return Splice(edit.index, edit.amount, edit.data);
     case PageEdit::kSetValue:
+      if (edit.amount >= kFirstPatchAmount) return Patch(*this, edit, heap_.data());
       return SetValue(edit.index, edit.data, edit.amount != 0);
     case PageEdit::kAddRows:
       return AddRows(edit, 1);
