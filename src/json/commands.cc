@@ -3,6 +3,8 @@
 #include "commands/core/rows.h"
 #include "json/handlers.h"
 #include "json/module.h"
+#include "json/rdb/codec.h"
+#include "json/replace_command.h"
 
 namespace metastore::json {
 namespace {
@@ -62,6 +64,9 @@ constexpr CommandSpec kTable[] = {
     Row("json.mset (key path value)...", -4, kGrows, kLimited<MSet>,
         {{1, -1, 3}, KeyAccess::kRW, kKeyUpdate}, kPerByte,
         "Sets values in several documents atomically."),
+    Row("json.replace key value [condition(NX|XX)] [expiration(EX seconds|PX milliseconds)]", -3,
+        kGrows, ReplaceDocument, kStores, "O(N) in the size of the document.",
+        "Stores a document in place of any value and TTL; Redis does not have this command."),
     Row("json.merge key path value", 4, kGrows, kLimited<Merge>, kUpdates, kPerByte,
         "Applies a merge patch (RFC 7396) to each match."),
     Row("json.get key [INDENT indent] [NEWLINE newline] [SPACE space] [NOESCAPE] [path...]", -2,
@@ -125,6 +130,6 @@ constexpr CommandSpec kTable[] = {
 
 }  // namespace
 
-commands::Module JsonModule() { return {"ReJSON", kTable, &DocumentType()}; }
+commands::Module JsonModule() { return {"ReJSON", kTable, &DocumentType(), &JsonCodec()}; }
 
 }  // namespace metastore::json

@@ -80,8 +80,6 @@ class ModuleWriter {
   void BeginString(uint64_t size);
   // False: the output has failed or is too long, and the codec should return.
   bool Append(std::string_view part);
-  // The same for a long loop that writes nothing.
-  bool Step() { return out_.Step(); }
 
  private:
   Output& out_;
