@@ -10,6 +10,7 @@
 #include "base/format.h"
 #include "base/parse.h"
 #include "engine/core/table_hash.h"
+#include "migration/compare/module_values.h"
 
 namespace metastore::compare {
 namespace {
@@ -97,6 +98,8 @@ class Reader {
     if (print->type == "zset") return ReadSortedSet(print, 0);
     if (print->type == "set" || print->type == "hash") return ReadUnordered(print, "0");
     if (print->type == "stream") return ReadStream(print);
+    if (print->type == "ReJSON-RL") return ReadDocument(print);
+    if (print->type == "MBbloom--") return ReadFilter(print, 0, {});
     print->error = "the type " + print->type + " cannot be compared";
   }
 
@@ -212,6 +215,21 @@ class Reader {
       ReadPending(print, group, NextStart(page));
     };
     Ask(print, {"XPENDING", print->key, group, start, "+", to_string(kPageElements)}, on_reply);
+  }
+
+  void ReadDocument(Fingerprint* print) {
+    Ask(print, {"JSON.GET", print->key},
+        [print](Value& reply) { print->value = HashOfDocument(reply.text); });
+  }
+
+  void ReadFilter(Fingerprint* print, int64_t cursor, FilterHash hash) {
+    Ask(print, {"BF.SCANDUMP", print->key, to_string(cursor)}, [=, this](Value& reply) mutable {
+      hash.Add(ElementOf(reply, 1).text);
+      print->value = hash.Finish();
+      if (const int64_t next = ElementOf(reply, 0).integer; next > cursor) {
+        ReadFilter(print, next, std::move(hash));
+      }
+    });
   }
 
   std::deque<Read> reads_;

@@ -1,5 +1,5 @@
 // Summarizes keys with ordinary read commands, so that servers with different storage formats can
-// be compared. Values are read in pages and hashed; none has to fit in memory.
+// be compared. Values are read in pages and hashed; only a JSON document has to fit in memory.
 #pragma once
 
 #include <cstdint>
