@@ -27,6 +27,7 @@ namespace {
 constexpr std::string_view kMembersPrefix = "/-/members/";
 constexpr std::string_view kNullReply = "$-1\r\n";
 constexpr std::string_view kZeroReply = ":0\r\n";
+constexpr std::string_view kWrongType = "-WRONGTYPE";
 constexpr std::string_view kConditionFailed = "the key does not satisfy If-Match or If-None-Match";
 
 bool ParseMemberId(std::string_view text, uint64_t* id) {
@@ -51,10 +52,6 @@ bool IsBrowserAtRoot(const HttpRequest& request, const HttpTarget& target) {
 HttpResponse Ambiguous(const std::string& number) {
   return HttpResponse::Text(409, number + " names both a member and a key; use DELETE /-/members/" +
                                      number + " or DELETE /-/keys/" + number);
-}
-
-HttpResponse ErrorResponse(std::string_view reply) {
-  return HttpResponse::OfCommandError(reply.substr(1, reply.find("\r\n") - 1));
 }
 
 std::string_view WithoutQuotes(std::string_view text) {
@@ -291,8 +288,13 @@ void HttpExchange::Run(Step step, std::initializer_list<std::string_view> comman
   command_ = command;
 }
 
+std::string_view HttpExchange::WriteCommand() const {
+  if (!is_put()) return "DEL";
+  return puts_document() ? "JSON.REPLACE" : "SET";
+}
+
 void HttpExchange::RunWrite(Step step, std::string_view condition) {
-  Run(step, {is_put() ? "SET" : "DEL", key_});
+  Run(step, {WriteCommand(), key_});
   if (is_put()) command_.push_back(connection_->body());
   if (!condition.empty()) command_.push_back(condition);
   if (!ttl_ms_.empty()) command_.insert(command_.end(), {"PX", ttl_ms_});
@@ -355,10 +357,10 @@ void HttpExchange::OnReply() {
 void HttpExchange::Handle(std::string reply) {
   const bool failed = reply.starts_with('-');
   if (step_ == Step::kProbe) return FinishProbe(!failed);
-  // PUT and DELETE work on a key of any type. One that is not a string exists and has no tag.
-  const bool untagged =
-      step_ == Step::kGet && !request_.is_read() && reply.starts_with("-WRONGTYPE");
-  if (failed && !untagged) return Finish(ErrorResponse(reply));
+  // A key of another type may be a document. Otherwise it exists for PUT and DELETE, without a tag.
+  const bool has_other_type = step_ == Step::kGet && reply.starts_with(kWrongType);
+  if (has_other_type && query_) return OnValueWithHeaders(std::move(reply));
+  if (failed && (!has_other_type || request_.is_read())) return FinishWithError(reply);
   switch (step_) {
     case Step::kCheckAmbiguity:
       return reply == kZeroReply ? ChangeMembership() : Finish(Ambiguous(key_));
@@ -444,26 +446,32 @@ void HttpExchange::FinishWatch() {
 void HttpExchange::OnValueWithHeaders(std::string reply) {
   struct Found {
     std::optional<std::string> newer_reply;
+    bool is_document = false;
     HttpResponse with_headers;
   };
-  auto find = [view = std::shared_ptr(NewView()), key = key_, before = stamp_before_get_] {
+  auto find = [view = std::shared_ptr(NewView()), key = key_,
+               before = reply.starts_with('-') ? KeyStamp() : stamp_before_get_] {
     Found found;
     if (before.version == 0 || before != KeyStamp::Of(*view, key)) {
-      found.newer_reply = GetReplyOn(*view, key);
+      found.newer_reply = DocumentReplyOn(*view, key);
+      found.is_document = found.newer_reply.has_value();
+      if (!found.is_document) found.newer_reply = GetReplyOn(*view, key);
     }
     AddKeyHeaders(*view, key, &found.with_headers);
     return found;
   };
   ReadState(std::move(find), [this, reply = std::move(reply)](Found found) mutable {
+    if (found.is_document && !Require({"json.get", key_})) return;
     if (found.newer_reply) reply = std::move(*found.newer_reply);
-    if (reply.starts_with('-')) return Finish(ErrorResponse(reply));
-    OnValue(std::move(reply));
+    if (!request_.is_read()) return OnValue(std::move(reply));
+    if (reply.starts_with('-')) return FinishWithError(reply);
+    OnValue(std::move(reply), found.is_document);
     response_->headers += found.with_headers.headers;
     AddStalenessHeader(&*response_);
   });
 }
 
-void HttpExchange::OnValue(std::string reply) {
+void HttpExchange::OnValue(std::string reply, bool is_document) {
   const bool exists = reply != kNullReply;
   const size_t offset = reply.find('\n') + 1;
   std::string tag;
@@ -474,13 +482,13 @@ void HttpExchange::OnValue(std::string reply) {
   const int failure = FailedConditionStatus(request_, exists, tag);
   if (!request_.is_read()) {
     if (failure == 0) return Run(Step::kMulti, {"MULTI"});
-    if (!(is_put() ? Require({"set", key_, ""}) : Require({"del", key_}))) return;
+    if (!(is_put() ? Require({WriteCommand(), key_, ""}) : Require({"del", key_}))) return;
   } else if (!exists) {
     return Finish(404, query_ ? "no such key" : "");
   }
   HttpResponse response;
   if (failure == 0) {
-    response.content_type = "application/octet-stream";
+    response.content_type = is_document ? "application/json" : "application/octet-stream";
     response.body = std::move(reply);
     response.body_offset = offset;
   } else {
@@ -507,12 +515,20 @@ void HttpExchange::OnExecuted(std::string_view reply) {
 }
 
 void HttpExchange::OnWritten(std::string_view reply) {
-  if (reply.starts_with('-')) return Finish(ErrorResponse(reply));
+  if (reply.starts_with('-')) return FinishWithError(reply);
   if (reply == kNullReply || (reply == kZeroReply && request_.if_match)) {
     return Finish(412, kConditionFailed);
   }
   HttpResponse response = HttpResponse::Text(204);
-  if (is_put()) response.AddHeader("ETag", EntityTagOf(connection_->body()));
+  // A document is not stored byte for byte, so its body does not give its tag (RFC 9110, 9.3.4).
+  if (is_put() && !puts_document()) response.AddHeader("ETag", EntityTagOf(connection_->body()));
+  Finish(std::move(response));
+}
+
+void HttpExchange::FinishWithError(std::string_view reply) {
+  HttpResponse response = HttpResponse::OfCommandError(reply.substr(1, reply.find("\r\n") - 1));
+  // The body is the only argument of JSON.REPLACE that has not been validated.
+  if (puts_document() && response.status == 500 && reply.starts_with("-ERR")) response.status = 400;
   Finish(std::move(response));
 }
 

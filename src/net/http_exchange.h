@@ -107,9 +107,10 @@ class HttpExchange {
   void OnListed(KeyPage page);
   void FinishWatch();
   void OnValueWithHeaders(std::string reply);
-  void OnValue(std::string reply);
+  void OnValue(std::string reply, bool is_document = false);
   void OnExecuted(std::string_view reply);
   void OnWritten(std::string_view reply);
+  void FinishWithError(std::string_view reply);
 
   // False: the response is a 403.
   bool Require(std::initializer_list<std::string_view> command);
@@ -117,6 +118,8 @@ class HttpExchange {
   void Finish(int status, std::string_view line = "") { Finish(HttpResponse::Text(status, line)); }
   void FinishProbe(bool read_succeeded);
   bool is_put() const { return request_.method == "PUT"; }
+  bool puts_document() const { return query_ && query_->is_document; }
+  std::string_view WriteCommand() const;
 
   IoLoop* const loop_;
   HttpServer* const http_;

@@ -4,6 +4,7 @@
 
 #include "commands/core/errors.h"
 #include "engine/core/system_keys.h"
+#include "json/document.h"
 #include "machine/changes/change.h"
 #include "machine/changes/stream_settings.h"
 #include "net/http_access.h"
@@ -37,6 +38,14 @@ std::string GetReplyOn(const engine::View& view, std::string_view key) {
   } else {
     commands::WriteError(value.status(), writer);
   }
+  return reply;
+}
+
+std::optional<std::string> DocumentReplyOn(const engine::View& view, std::string_view key) {
+  const std::optional<types::Record> record = types::Peek(view, 0, key);
+  if (!record || record->header().type != json::kJsonType) return std::nullopt;
+  std::string reply;
+  resp::Writer(&reply, 2).Bulk(json::DocumentText(view, record->payload()));
   return reply;
 }
 

@@ -25,6 +25,8 @@ struct KeyStamp {
 };
 // What GET would reply on this View.
 std::string GetReplyOn(const engine::View& view, std::string_view key);
+// What JSON.GET would reply on this View, if the key holds a document.
+std::optional<std::string> DocumentReplyOn(const engine::View& view, std::string_view key);
 // Adds the key's revision and TTL, and the event ID from which to watch it.
 void AddKeyHeaders(const engine::View& view, std::string_view key, HttpResponse* response);
 

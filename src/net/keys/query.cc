@@ -79,6 +79,13 @@ void TakeTtl(Parameters& parameters, KeysQuery* query) {
   query->ttl_ms += 1000 * seconds;
 }
 
+// Content-Type cannot decide this, because programs already send strings as application/json.
+void TakeType(Parameters& parameters, KeysQuery* query) {
+  const std::string type = parameters.Take("type").value_or("string");
+  query->is_document = type == "json";
+  if (!query->is_document && type != "string") parameters.Fail("type must be string or json");
+}
+
 void TakeConsistency(Parameters& parameters, KeysQuery* query) {
   const std::optional<std::string> name = parameters.Take("consistency");
   uint64_t bound_ms = server::kAnyStaleness;
@@ -117,7 +124,10 @@ Result<KeysQuery> KeysQuery::Parse(std::string_view method, bool has_key, bool w
                                    std::string_view text) {
   Parameters parameters{std::string(text)};
   KeysQuery query;
-  if (method == "PUT") TakeTtl(parameters, &query);
+  if (method == "PUT") {
+    TakeTtl(parameters, &query);
+    TakeType(parameters, &query);
+  }
   if (method == "GET" || method == "HEAD") {
     query.watch = wants_events;
     TakeReadOptions(parameters, has_key, &query);

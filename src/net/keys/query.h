@@ -21,7 +21,8 @@ struct KeysQuery {
   static Result<KeysQuery> Parse(std::string_view method, bool has_key, bool wants_events,
                                  std::string_view text);
 
-  uint64_t ttl_ms = 0;  // 0: none
+  uint64_t ttl_ms = 0;       // 0: none
+  bool is_document = false;  // of a PUT: the body is stored as JSON instead of as a string
   std::string prefix;
   uint64_t cursor = 0;
   uint64_t limit = kDefaultListedKeys;
