@@ -21,6 +21,7 @@ upgrade-test: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore $(RELEASED_METASTORE) $(RELEASE_1ced316)
 	$(PYTHON_TEST) tests/upgrade/runaways_test.py
 	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/mixed_options_test.py
+	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/mixed_modules_test.py
 	$(PYTHON_TEST) tests/upgrade/rolling_test.py
 	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/rolling_test.py
 

@@ -1,0 +1,100 @@
+"""RDB data of Redis's modules, built from its description, and a server that replicates it.
+
+No packaged Redis has these modules, so the tests cannot take the data from a real server.
+"""
+
+import contextlib
+import math
+import socket
+import socketserver
+import struct
+import threading
+
+import redis
+
+from servers import HOST
+
+ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+# The bits that the item "a" sets with the error 0.01 and the capacity 100.
+BITS_OF_A = (172, 257, 462, 539, 752, 829, 1034, 1119)
+DEFAULT_OPTIONS = {"bf-error-rate": "0.01", "bf-initial-size": "100", "bf-expansion-factor": "2"}
+
+
+def length(number):
+    return bytes([number]) if number < 64 else struct.pack(">BQ", 0x81, number)
+
+
+def field(value):
+    if isinstance(value, float):
+        return b"\x04" + struct.pack("<d", value)
+    if isinstance(value, int):
+        return b"\x02" + length(value)
+    return b"\x05" + length(len(value)) + value
+
+
+def module_value(name, version, *fields):
+    number = 0
+    for letter in name:
+        number = number << 6 | ALPHABET.index(letter)
+    return length(number << 10 | version) + b"".join(map(field, fields)) + b"\0"
+
+
+def filter_of_a(options=5):
+    bitmap = sum(1 << bit for bit in BITS_OF_A).to_bytes(144, "little")
+    bits_per_item = -math.log(0.005) / 0.480453013918201
+    return module_value("MBbloom--", 4, 1, 1, options, 2,
+                        100, 0.005, 8, bits_per_item, 1152, 0, bitmap, 1)
+
+
+def rdb_file(values, has_indexes=False):
+    """A file without a checksum. `values` maps keys to results of module_value."""
+    data = b"REDIS0014"
+    if has_indexes:
+        data += b"\xf7" + module_value("ft_index0", 2, 1, b"definitions")
+    for key, value in values.items():
+        data += b"\x07" + length(len(key)) + key.encode() + value
+    return data + b"\xff" + bytes(8)
+
+
+def packed(*commands):
+    packer = redis.Connection()
+    return b"".join(b"".join(packer.pack_command(*words.split())) for words in commands)
+
+
+class Source(socketserver.ThreadingTCPServer):
+    """Answers each PSYNC with the snapshot and the whole stream."""
+
+    daemon_threads = True
+
+    def __init__(self, snapshot, *commands, options=DEFAULT_OPTIONS):
+        super().__init__((HOST, 0), Session)
+        self.snapshot, self.stream, self.options = snapshot, packed(*commands), options
+        self.port = self.server_address[1]
+        threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
+
+    def __exit__(self, *_):
+        self.shutdown()
+        self.server_close()
+
+    def answer(self, words):
+        if words[0] == b"PSYNC":
+            head = b"+FULLRESYNC %s 0\r\n$%d\r\n" % (b"a" * 40, len(self.snapshot))
+            return head + self.snapshot + self.stream
+        if words[0] == b"INFO":
+            text = b"master_replid:%s\r\nmaster_repl_offset:%d\r\n" % (b"a" * 40, len(self.stream))
+            return b"$%d\r\n%s\r\n" % (len(text), text)
+        if words[0] == b"CONFIG":
+            if self.options is None:
+                return b"-ERR unknown command\r\n"
+            return packed(" ".join(word for pair in self.options.items() for word in pair))
+        return b"" if words[1:2] == [b"ACK"] else b"+OK\r\n"
+
+
+class Session(socketserver.StreamRequestHandler):
+    def handle(self):
+        with contextlib.suppress(socket.error):
+            for line in self.rfile:
+                if line.startswith(b"*"):
+                    words = [self.rfile.read(int(self.rfile.readline()[1:]) + 2)[:-2]
+                             for _ in range(int(line[1:]))]
+                    self.wfile.write(self.server.answer(words))

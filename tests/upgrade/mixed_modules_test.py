@@ -1,0 +1,58 @@
+"""Nothing of the modules reaches the log while a member still runs RELEASED_METASTORE."""
+
+import os
+import subprocess
+import unittest
+from unittest import mock
+
+import nodes
+import servers
+from module_source import Source, filter_of_a, rdb_file
+from waiting import leader_of, until
+
+NEEDS_UPGRADE = "state-machine version 10: upgrade all members first"
+
+
+def ask(node, line):
+    return servers.ask(node.port, line, 30)
+
+
+def import_file(node, data):
+    done = subprocess.run([servers.metastore_binary(), "import", "-", "--url",
+                           f"{servers.HOST}:{node.port}"], input=data, capture_output=True)
+    return (done.stdout + done.stderr).decode()
+
+
+class MixedClusterTest(unittest.TestCase):
+    def test_modules_appear_when_the_last_member_is_upgraded(self):
+        running = self.enterContext(nodes.Nodes())
+        with mock.patch.dict(os.environ, METASTORE=nodes.released_binary()):
+            cluster = running.metastore(3)
+        binary = servers.metastore_binary()
+        cluster[:2] = [running.replace(node, binary) for node in cluster[:2]]
+        new, old = cluster[0], cluster[2]
+        data = rdb_file({"f": filter_of_a()})
+
+        self.assertEqual(ask(new, "MODULE LIST"), "*0")
+        for rules in ("+@json", "(~a -@bloom)", "+bf.add"):
+            self.assertIn(NEEDS_UPGRADE, ask(new, f"ACL SETUSER u {rules}"))
+        for node in (new, old):
+            self.assertIn(NEEDS_UPGRADE + ". Nothing was imported", import_file(node, data))
+
+        while leader_of(cluster) is old:
+            cluster[2] = old = running.replace(old, nodes.released_binary())
+        for snapshot in (data, rdb_file({})):
+            with Source(snapshot, "BF.ADD f a") as source:
+                self.assertEqual(ask(new, f"REPLICAOF {servers.HOST} {source.port}"), "+OK")
+                until(lambda: NEEDS_UPGRADE in ask(new, "INFO replication"))
+                self.assertEqual(ask(new, "REPLICAOF NO ONE FORCE"), "+OK")
+        self.assertEqual([ask(node, "DBSIZE") for node in cluster], [":0"] * 3)
+
+        running.replace(old, binary)
+        until(lambda: ask(new, "ACL SETUSER u +@json") == "+OK")
+        self.assertIn("imported 1 key", import_file(new, data))
+        self.assertIn("name=bf,", ask(new, "INFO modules"))
+
+
+if __name__ == "__main__":
+    unittest.main()
