@@ -22,7 +22,7 @@ bool Restore(engine::Txn& txn, std::string_view key, const std::string& payload,
              uint64_t max_bytes = types::kMaxRestoredBytes) {
   FUZZ_CHECK(types::HasValidFooter(payload));
   Result<types::DumpedValue> value = types::DumpedValue::Parse(payload, max_bytes);
-  if (value.ok()) value->Store(txn, 0, key, std::nullopt);
+  if (value.ok()) FUZZ_CHECK(value->Store(txn, 0, key, std::nullopt));
   return value.ok();
 }
 
