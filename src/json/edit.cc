@@ -9,11 +9,6 @@
 
 namespace metastore::json {
 
-Result<Text> ParseArgument(std::string_view text, Work* work) {
-  work->Charge(Work::kMatchSteps, text.size());
-  return ParseText(text);
-}
-
 Status Edit::Open(std::string_view path) {
   Result<Path> parsed = Path::Parse(path, work_);
   if (!parsed.ok()) return parsed.status();

@@ -6,14 +6,10 @@
 #include <vector>
 
 #include "commands/core/context.h"
-#include "json/parser.h"
 #include "json/path.h"
 #include "json/writable_document.h"
 
 namespace metastore::json {
-
-// ParseText, charged to the command.
-Result<Text> ParseArgument(std::string_view text, Work* work);
 
 class Edit {
  public:

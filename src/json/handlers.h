@@ -2,10 +2,12 @@
 // table in commands.cc catches.
 #pragma once
 
+#include <algorithm>
 #include <string_view>
 
 #include "commands/core/context.h"
 #include "json/limits.h"
+#include "json/parser.h"
 
 namespace metastore::json {
 
@@ -22,6 +24,13 @@ inline Status MissingPath() { return Error("ERR Path does not exist"); }
 // An optional path, which defaults to the legacy root.
 inline std::string_view PathArgument(Args args, size_t at) {
   return at < args.size() ? args[at] : ".";
+}
+
+// ParseText, charged to the command.
+inline Result<Text> ParseArgument(std::string_view text, Work* work) {
+  Result<Text> parsed = ParseText(text);
+  work->Charge(Work::kMatchSteps + std::min<uint64_t>(text.size(), kMaxDocumentBytes) / 2);
+  return parsed;
 }
 
 Status Get(ReadContext& ctx, Args args, resp::Writer& reply);

@@ -164,8 +164,7 @@ bool Filters::Compare(const Condition& condition, const Value& left, const Value
   if (condition.type == Condition::kMatches) {
     if (!are_strings) return false;
     if (condition.pattern) return condition.pattern->Search(left.String(), work);
-    work->Charge(Regex::kCompileSteps);
-    const Result<Regex> pattern = Regex::Compile(right.String());
+    const Result<Regex> pattern = Regex::Compile(right.String(), work);
     return pattern.ok() && pattern->Search(left.String(), work);
   }
   std::partial_ordering order = std::partial_ordering::unordered;

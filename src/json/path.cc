@@ -25,9 +25,10 @@ constexpr std::string_view kEndsNameInFilter = ".[](),=!<>&| \t\r\n";
 // After an error the rest of the text is dropped, which ends all loops.
 class PathParser {
  public:
-  explicit PathParser(std::string_view text) : text_(text), rest_(text) {}
+  PathParser(std::string_view text, Work* work) : text_(text), rest_(text), work_(work) {}
 
   Result<Path> Run() {
+    work_->Charge(2 * text_.size());
     path_.legacy = Path::IsLegacy(text_);
     if (text_ == "$" || text_ == ".") return std::move(path_);
     if (!path_.legacy) {
@@ -40,8 +41,6 @@ class PathParser {
     if (!error_.ok()) return error_;
     return std::move(path_);
   }
-
-  size_t patterns() const { return patterns_; }
 
  private:
   void Fail(std::string_view cause) {
@@ -218,13 +217,14 @@ class PathParser {
   void CompilePattern(Condition* condition) {
     if (!condition->right.literal.starts_with('"')) return;
     if (++patterns_ > kMaxPatternsPerPath) return Fail("more than 16 regular expressions");
-    Result<Regex> regex = Regex::Compile(Unescape(Inside(condition->right.literal)));
+    Result<Regex> regex = Regex::Compile(Unescape(Inside(condition->right.literal)), work_);
     if (!regex.ok()) return Fail("the regular expression has " + regex.status().message());
     condition->pattern = std::move(*regex);
   }
 
   const std::string_view text_;
   std::string_view rest_;
+  Work* const work_;
   Path path_;
   Status error_;
   size_t depth_ = 0;
@@ -236,10 +236,8 @@ class PathParser {
 Result<Path> Path::Parse(std::string_view text, Work* work) {
   if (text.size() > kMaxPathBytes) return Error("ERR the JSON path exceeds the limit of 64 KB");
   if (!IsUtf8(text)) return Error("ERR the JSON path is not valid UTF-8");
-  PathParser parser(text);
-  Result<Path> path = parser.Run();
-  if (work != nullptr) work->Charge(text.size() + parser.patterns() * Regex::kCompileSteps);
-  return path;
+  Work unlimited(nullptr, UINT64_MAX);
+  return PathParser(text, work != nullptr ? work : &unlimited).Run();
 }
 
 bool Path::IsSingular() const {

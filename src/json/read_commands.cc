@@ -233,12 +233,12 @@ Status ObjKeys(ReadContext& ctx, Args args, resp::Writer& reply) {
 
 Status ArrIndex(ReadContext& ctx, Args args, resp::Writer& reply) {
   if (args.size() > 6) return Status(Code::kSyntax);
-  const Result<Text> wanted = ParseText(args[3]);
+  Work parsing(&ctx.view());
+  const Result<Text> wanted = ParseArgument(args[3], &parsing);
   if (!wanted.ok()) return wanted.status();
   const Result<int64_t> start = commands::ParseInteger(args.size() > 4 ? args[4] : "0");
   const Result<int64_t> stop = commands::ParseInteger(args.size() > 5 ? args[5] : "0");
   if (!start.ok() || !stop.ok()) return Status(Code::kNotInteger);
-  ctx.view().CountSteps(args[3].size() / Work::kBytesPerStep);
   return Answer(ctx, args[1], args[2], {Kind::kArray}, reply, [&](const Value& array) {
     reply.Integer(IndexOf(array, wanted->canonical, *start, *stop));
   });

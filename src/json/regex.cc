@@ -33,7 +33,7 @@ bool IsWordCharacter(uint32_t c) {
 // rest of the pattern is dropped, which ends all loops.
 class Regex::Compiler {
  public:
-  explicit Compiler(std::string_view pattern) : rest_(pattern) {}
+  Compiler(std::string_view pattern, Work* work) : rest_(pattern), work_(work) {}
 
   Result<Regex> Run() {
     ignores_case_ = Take("(?i)");
@@ -60,6 +60,7 @@ class Regex::Compiler {
   }
   void Append(const Code& more, Code* code) {
     if (code->size() + more.size() > kMaxInstructions) return Fail("more than 4096 instructions");
+    work_->Charge(1, more.size());
     code->insert(code->end(), more.begin(), more.end());
   }
 
@@ -67,6 +68,7 @@ class Regex::Compiler {
     Code code = Sequence(depth);
     while (Take("|")) {
       const Code other = Sequence(depth);
+      work_->Charge(0, code.size());
       code.insert(code.begin(), {Op::kFork, Length(code) + 2});
       code.push_back({Op::kJump, Length(other) + 1});
       Append(other, &code);
@@ -210,6 +212,7 @@ class Regex::Compiler {
   }
 
   std::string_view rest_;
+  Work* const work_;
   std::string_view error_;
   bool ignores_case_ = false;
   Regex regex_;
@@ -269,10 +272,11 @@ class Regex::Searcher {
   uint32_t next_ = kNoCharacter;
 };
 
-Result<Regex> Regex::Compile(std::string_view pattern) {
+Result<Regex> Regex::Compile(std::string_view pattern, Work* work) {
   if (pattern.size() > kMaxPatternBytes) return Status::InvalidArgument("more than 1024 bytes");
   if (!IsUtf8(pattern)) return Status::InvalidArgument("invalid UTF-8");
-  return Compiler(pattern).Run();
+  work->Charge(Work::kMatchSteps * (pattern.size() + 1));
+  return Compiler(pattern, work).Run();
 }
 
 bool Regex::Search(std::string_view text, Work* work) const {

@@ -21,11 +21,9 @@ class Regex {
   static constexpr size_t kMaxPatternBytes = 1024;
   static constexpr size_t kMaxInstructions = 4096;
   static constexpr size_t kMaxGroupDepth = 32;
-  // What callers charge for Compile.
-  static constexpr uint64_t kCompileSteps = kMaxInstructions;
 
   // The error's message is only the cause.
-  static Result<Regex> Compile(std::string_view pattern);
+  static Result<Regex> Compile(std::string_view pattern, Work* work);
 
   // Whether any part of the UTF-8 text matches.
   bool Search(std::string_view text, Work* work) const;
