@@ -201,6 +201,7 @@ class Scripting::Caller final : public Host {
       WriteContext ctx(write_->txn(), db_);
       ctx.set_own(write_->own());
       ctx.set_in_script();
+      ctx.set_user(user_);
       const uint64_t before = write_->txn().script_steps();
       Finish(handler.write(ctx, args, reply), out, reply);
       work_ = write_->txn().script_steps() - before;
@@ -215,6 +216,7 @@ class Scripting::Caller final : public Host {
       const GlobPoll glob_poll(poll);
       ReadContext ctx(view, db_, write_ != nullptr ? write_->txn().random().Next() : seeds_.Next());
       ctx.set_in_script();
+      ctx.set_user(user_);
       RunWhole(*spec, ctx, args, protocol, kMaxWholeReplyBytes, out);
       // Before what only the client's own node reads.
       polls = false;

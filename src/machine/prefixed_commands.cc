@@ -6,10 +6,11 @@
 
 #include <string>
 
-#include "acl/user.h"
+#include "acl/user_store.h"
 #include "base/memory_budget.h"
 #include "commands/core/bounded_read.h"
 #include "commands/core/errors.h"
+#include "commands/core/needs_user.h"
 #include "commands/core/write_rules.h"
 #include "engine/core/cluster_settings.h"
 #include "machine/coordination/coordination.h"
@@ -93,11 +94,7 @@ void StateMachine::RunPrefixed(const Item& item, const CommandSpec& spec, bool o
   const CommandSpec& inner_spec = *commands::FindSubcommand(find_command_(args[0]), args);
   Item inner = item;
   inner.args.assign(args.begin(), args.end());
-  // Admission has checked everything but the calls of a script.
-  if (!coordination::IsPrefix(inner_spec) &&
-      (inner_spec.categories & commands::kAclScripting) == 0) {
-    inner.user.reset();
-  }
+  if (!coordination::IsPrefix(inner_spec) && !commands::NeedsUser(inner_spec)) inner.user.reset();
   if (!coordination::IsOnce(spec)) {
     if (ConditionHolds(item, spec, out)) RunCommand(inner, inner_spec, own, room_bytes, out);
     return;
@@ -154,6 +151,11 @@ void StateMachine::RunStoredRead(const Item& item, const CommandSpec& spec, size
   engine::Txn& txn = engine_->txn();
   commands::ReadContext context(txn, item.db, txn.random().Next());
   context.set_in_script();
+  std::optional<commands::User> user;
+  if (item.user && commands::NeedsUser(spec)) {
+    user = commands::FindUser(txn, *item.user, find_command_);
+    context.set_user(user ? &*user : &user.emplace(std::string(*item.user)));
+  }
   const size_t start = out->size();
   try {
     MemoryBudget budget(settings_.command_memory_bytes == 0 ? UINT64_MAX

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "commands/core/needs_user.h"
 #include "machine/coordination/prefix.h"
 #include "machine/presence/items.h"
 #include "replica/scripts/verdict_index.h"
@@ -24,7 +25,7 @@ std::optional<std::string_view> UserFor(const Session& session, const Command& c
       (user != nullptr || session.user->name() != commands::kDefaultUser)) {
     return session.user->name();
   }
-  if (user == nullptr || (command.spec->categories & commands::kAclScripting) == 0) return {};
+  if (user == nullptr || !commands::NeedsUser(*command.spec)) return {};
   return user->name();
 }
 

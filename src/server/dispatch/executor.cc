@@ -218,13 +218,13 @@ bool Executor::RunHandler(const engine::View& view, const QueuedRead& read, Args
   const commands::CommandSpec& spec = *read.command->spec;
   commands::ReadContext context(view, read.db, read.seed);
   context.set_encoding_limits(&limits_->encoding);
+  context.set_user(read.session->restricted_user());
   ReadForEffects(context, spec, args, *limits_);
   if ((spec.flags & commands::kLargeReply) != 0) {
     return commands::RunBounded(spec, context, args, read.protocol, kShortReplyBytes,
                                 /*in_a_moment=*/true, out, status);
   }
   context.set_scripting(&scripting_);
-  context.set_user(read.session->restricted_user());
   resp::Writer writer(out, read.protocol);
   *status = commands::RunBudgetedRead(spec, context, args, writer);
   return true;

@@ -61,6 +61,9 @@ void ReplyStream::Write() {
   resp::Writer writer(&chunk_, read_.protocol, this, kStreamChunkBytes);
   commands::ReadContext context(*view_, read_.db, read_.seed);
   context.set_encoding_limits(&encoding_);
+  // The session may get a newer copy of its user while the fiber is paused.
+  const std::shared_ptr<const commands::User> user = session_->user;
+  context.set_user(session_->restricted_user());
   try {
     Status status = commands::RunBudgetedRead(*read_.command->spec, context, args_, writer);
     if (!status.ok() && sent_ && commands::IsOverBudget(status)) {
