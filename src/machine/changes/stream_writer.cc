@@ -183,7 +183,13 @@ void StreamWriter::OnRemove(int db, std::string_view key, engine::Removal cause)
   Add({.db = db, .key = key, .event = EventOf(cause)});
 }
 
+// A flush touches its database before it removes the keys.
+void StreamWriter::OnTouchDatabase(int db) {
+  touched_database_had_keys_ = types::DatabaseCounts(*txn_, db).keys > 0;
+}
+
 void StreamWriter::OnFlush(int db) {
+  if (!touched_database_had_keys_) return;
   txn_->NewRevision();
   Add({.db = db, .event = "flushdb"});
 }

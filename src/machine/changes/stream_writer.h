@@ -41,6 +41,7 @@ class StreamWriter final : public engine::KeyOwner {
   void OnPut(int db, std::string_view key, const types::Header& header,
              std::string_view payload) override;
   void OnRemove(int db, std::string_view key, engine::Removal cause) override;
+  void OnTouchDatabase(int db) override;
   void OnFlush(int db) override;
   void OnSwap(int db, int other_db) override;
   void OnAllRevised() override;
@@ -80,6 +81,7 @@ class StreamWriter final : public engine::KeyOwner {
   bool may_replace_last_ = false;
   bool stream_was_written_ = false;  // by others, since the last Append
   bool gap_is_due_ = false;
+  bool touched_database_had_keys_ = false;
 };
 
 }  // namespace metastore::changes

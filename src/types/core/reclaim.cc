@@ -245,9 +245,8 @@ void RemoveAllKeys(Txn& txn, int db) {
 
 void FlushDatabase(Txn& txn, int db) {
   DatabaseChange change(txn, db == 0);
-  const bool had_keys = DatabaseCounts(txn, db).keys > 0;
   RemoveAllKeys(txn, db);
-  if (had_keys) txn.observers().Notify(&engine::KeyObserver::OnFlush, db);
+  txn.observers().Notify(&engine::KeyObserver::OnFlush, db);
   change.Finish();
 }
 
