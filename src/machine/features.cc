@@ -11,6 +11,7 @@
 #include "machine/feature.h"
 #include "machine/follow/live_import.h"
 #include "machine/presence/presence.h"
+#include "machine/search/search.h"
 #include "machine/state_machine.h"
 #include "machine/verdicts/verdicts.h"
 
@@ -37,6 +38,7 @@ FeatureSet MakeFeatures() {
   features.Add<coordination::Coordination>();
   features.Add<follow::LiveImport>();
   features.Add<Verdicts>();
+  features.Add<search::Search>();
   features.Add<evict::Eviction>();  // after all that change the size of the data
   if (add_extra_features != nullptr) add_extra_features(&features);
   return features;

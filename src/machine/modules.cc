@@ -4,6 +4,7 @@
 #include "bloom/module.h"
 #include "commands/core/module.h"
 #include "json/module.h"
+#include "machine/search/commands.h"
 #include "rdb/module_codec.h"
 #include "types/core/module_type.h"
 
@@ -13,6 +14,7 @@ std::span<const commands::Module> commands::Modules() {
   static const auto* const modules = new std::vector<Module>{
       json::JsonModule(),
       bloom::BloomModule(),
+      {"search", search::Commands()},
   };
   return *modules;
 }

@@ -15,6 +15,7 @@
 #include "machine/coordination/lock.h"
 #include "machine/feature.h"
 #include "machine/proposal.h"
+#include "machine/search/check.h"
 #include "raft/types.h"
 #include "types/core/collection.h"
 #include "types/core/keyspace.h"
@@ -445,6 +446,7 @@ void StateCheck::Run(const std::optional<engine::Identity>& identity) {
     return findings_->Add("collection", "the queue of detached pages has " + detached.message());
   }
   KnowCollection(coordination::kLockTreesId);
+  for (const uint64_t id : search::CollectionIds(node_->view())) KnowCollection(id);
   for (const Feature* feature : Features()) {
     for (const std::string& problem : feature->Check(node_->view()))
       findings_->Add("system", problem);
@@ -473,7 +475,11 @@ void StateCheck::Run(const std::optional<engine::Identity>& identity) {
     findings_->Add("collection", "elements of a collection that no key has, or that two keys have");
   }
   CheckCounts();
-  if (findings_->total() == 0) CheckChangeStream();
+  if (findings_->total() > 0) return;
+  CheckChangeStream();
+  for (const std::string& problem : search::CheckAgainstKeys(node_->view(), databases_)) {
+    findings_->Add("index", problem);
+  }
 }
 
 // Reads a proposal to its end.

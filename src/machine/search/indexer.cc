@@ -1,0 +1,99 @@
+#include "machine/search/indexer.h"
+
+#include "base/memory_budget.h"
+#include "machine/search/index_trees.h"
+#include "machine/search/timeless_view.h"
+#include "types/core/key_uses.h"
+
+namespace metastore::search {
+
+Indexer& Indexer::Of(engine::Txn& txn) {
+  Indexer& indexer = txn.Attached<Indexer>();
+  indexer.txn_ = &txn;
+  return indexer;
+}
+
+const std::vector<Indexer::Cached>& Indexer::indexes() {
+  if (!stale_) return indexes_;
+  // Replicas fill the cache at different points, so it must not be charged to a command.
+  const engine::Txn::Uncounted uncounted(*txn_);
+  const MemoryBudget::Suspended unbudgeted;
+  indexes_.clear();
+  for (Index& index : AllIndexes(*txn_)) {
+    Extractor extractor(index.definition);
+    indexes_.push_back({std::move(index), std::move(extractor)});
+  }
+  stale_ = false;
+  return indexes_;
+}
+
+void Indexer::BeforeCatalogChange() {
+  Forget();
+  txn_->OnRollback([this] { Forget(); });
+}
+
+void Indexer::BeginEntry() {
+  if (!indexes().empty()) txn_->observers().Add(this);
+}
+
+void Indexer::Create(Index index) {
+  BeforeCatalogChange();
+  CreateTrees(*txn_, &index);
+  SaveIndex(*txn_, index);
+  SetBuildCursor(*txn_, index.name, 0);
+  txn_->observers().Add(this);
+}
+
+void Indexer::Drop(const Index& index, bool keeps_documents) {
+  BeforeCatalogChange();
+  EraseIndex(*txn_, index.name);
+  BuryTrees(*txn_, keeps_documents ? index.notes_id() : index.first_id, index.end_id());
+}
+
+void Indexer::Refresh(std::string_view key) {
+  if (indexes().empty()) return;
+  const std::optional<types::Record> record = types::Peek(TimelessView(*txn_), 0, key);
+  record ? OnPut(0, key, record->header(), record->payload()) : OnRemove(0, key, {});
+}
+
+void Indexer::OnPut(int db, std::string_view key, const types::Header& header,
+                    std::string_view /*payload*/) {
+  if (db != 0) return;
+  for (const auto& [index, extractor] : indexes()) {
+    if (index.definition.Covers(key)) IndexKey(*txn_, index, extractor, key, header);
+  }
+}
+
+void Indexer::OnRemove(int db, std::string_view key, engine::Removal /*cause*/) {
+  if (db != 0) return;
+  // An index never makes a deletion fail. The limits of a document bound this work.
+  const MemoryBudget::Suspended unbudgeted;
+  for (const Cached& each : indexes()) {
+    if (each.index.definition.Covers(key)) UpdateRows(*txn_, each.index, key, Status::NotFound());
+  }
+}
+
+void Indexer::OnFlush(int db) {
+  if (db != 0) return;
+  const MemoryBudget::Suspended unbudgeted;
+  for (const Index& index : AllIndexes(*txn_)) Drop(index);
+}
+
+// The indexes stay with database 0, and are built again from its new keys.
+void Indexer::OnSwap(int db, int other_db) {
+  if (db != 0 && other_db != 0) return;
+  for (Index& index : AllIndexes(*txn_)) {
+    Drop(index);
+    Create(std::move(index));
+  }
+}
+
+void IndexKey(engine::Txn& txn, const Index& index, const Extractor& extractor,
+              std::string_view key, const types::Header& header) {
+  // Indexing is not a use of the key that should protect it from eviction.
+  const types::UseRecorder::Scope unrecorded(nullptr, false);
+  const MemoryBudget::Temporaries temporaries;
+  UpdateRows(txn, index, key, extractor.Extract(TimelessView(txn), 0, key, header));
+}
+
+}  // namespace metastore::search

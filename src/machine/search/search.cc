@@ -1,0 +1,81 @@
+#include "machine/search/search.h"
+
+#include "engine/core/cluster_settings.h"
+#include "machine/cleanup_job.h"
+#include "machine/search/background.h"
+#include "machine/search/check.h"
+#include "machine/search/index_trees.h"
+#include "machine/search/indexer.h"
+
+namespace metastore::search {
+namespace {
+
+using replica::jobs::Backlog;
+using replica::jobs::Round;
+
+constexpr size_t kMeasuredDeletions = 16;
+
+Backlog MeasureBuilds(const Round& round) {
+  uint64_t keys = 0;
+  for (const Build& build : AllBuilds(round.view)) keys += KeysLeft(round.view, build.cursor);
+  return {keys, round.node.applied, round.node.cluster_disk_nearly_full};
+}
+
+Backlog MeasureDeletions(const Round& round) {
+  uint64_t keys = 0;
+  for (const Deletion& deletion : FirstDeletions(round.view, kMeasuredDeletions)) {
+    keys += IndexTrees(round.view, deletion.index).documents().size();
+    keys += deletion.cursor ? KeysLeft(round.view, *deletion.cursor) : 1;
+  }
+  return Steady(round, keys);
+}
+
+}  // namespace
+
+void Search::Apply(const replica::Item& item, bool /*own*/, std::string* /*reply*/) {
+  if (item.kind == kBuildIndex) {
+    const std::vector<Build> builds = AllBuilds(txn());
+    if (!builds.empty()) ContinueBuild(txn(), builds.front());
+  } else {
+    for (Deletion& first : FirstDeletions(txn(), 1)) ContinueDeletion(txn(), std::move(first));
+  }
+}
+
+void Search::Load() { Indexer::Of(txn()).Forget(); }
+
+// The change stream takes its key unobserved, and may replace a document that has expired.
+void Search::OnSettingsChanged() {
+  const std::string key = engine::SettingsOf(txn()).change_stream;
+  if (!key.empty()) Indexer::Of(txn()).Refresh(key);
+}
+
+void Search::BeginEntry() { Indexer::Of(txn()).BeginEntry(); }
+
+// Writers add nothing to these backlogs.
+void Search::AddJobs(std::vector<std::unique_ptr<replica::jobs::Job>>* jobs) const {
+  using replica::jobs::CleanupJob;
+  using replica::jobs::JobTraits;
+  jobs->push_back(std::make_unique<CleanupJob>(JobTraits{.name = "index_build", .scales = false},
+                                               kBuildIndex, MeasureBuilds));
+  jobs->push_back(std::make_unique<CleanupJob>(JobTraits{.name = "index_drop", .scales = false},
+                                               kDeleteDocuments, MeasureDeletions));
+}
+
+std::vector<replica::Statistic> Search::Statistics(const engine::View& view) const {
+  const std::vector<Index> indexes = AllIndexes(view);
+  uint64_t documents = 0, failures = 0;
+  for (const Index& index : indexes) {
+    const IndexTrees trees(view, index);
+    documents += trees.documents().size();
+    failures += trees.CountFailures();
+  }
+  return {{"search_indexes", "Secondary indexes.", indexes.size()},
+          {"search_documents", "Documents in all indexes.", documents},
+          {"search_failures", "Keys that an index covers but cannot hold.", failures}};
+}
+
+std::vector<std::string> Search::Check(const engine::View& view) const {
+  return CheckStructure(view);
+}
+
+}  // namespace metastore::search

@@ -1,0 +1,26 @@
+// Search: registers secondary indexes (docs/using/search.md) with the state machine.
+#pragma once
+
+#include "machine/feature.h"
+
+namespace metastore::search {
+
+// One step of background.h each, without arguments; from state machine 10.
+inline constexpr replica::ItemKind kBuildIndex{16};
+inline constexpr replica::ItemKind kDeleteDocuments{17};
+
+class Search final : public replica::Feature {
+ public:
+  std::vector<replica::ItemType> ItemTypes() const override {
+    return {{kBuildIndex}, {kDeleteDocuments, replica::Touches::kAllKeys}};
+  }
+  void Apply(const replica::Item& item, bool own, std::string* reply) override;
+  void Load() override;
+  void OnSettingsChanged() override;
+  void BeginEntry() override;
+  void AddJobs(std::vector<std::unique_ptr<replica::jobs::Job>>* jobs) const override;
+  std::vector<replica::Statistic> Statistics(const engine::View& view) const override;
+  std::vector<std::string> Check(const engine::View& view) const override;
+};
+
+}  // namespace metastore::search

@@ -1,0 +1,97 @@
+"""Indexes respect key patterns on every route by which a command can run."""
+
+import itertools
+import unittest
+import uuid
+
+import redis
+
+from backup_support import BackupCase, connect
+
+CALL = "return redis.call(unpack(ARGV))"
+
+
+def direct(client, command):
+    return client.execute_command(*command)
+
+
+def after_write(transaction):
+    def route(client, command):
+        batch = client.pipeline(transaction=transaction)
+        batch.set("mine:string", 1)
+        return batch.execute_command(*command).execute()[1]
+    return route
+
+
+def in_transaction(client, command):
+    return client.pipeline().execute_command(*command).execute()[0]
+
+
+def in_script(client, command):
+    return client.eval(CALL, 0, *command)
+
+
+def in_read_only_script(client, command):
+    return client.execute_command("EVAL_RO", CALL, 0, *command)
+
+
+def once(client, command):
+    return client.execute_command("ONCE", uuid.uuid4().hex, *command)
+
+
+def in_transaction_once(client, command):
+    batch = client.pipeline().execute_command("ONCE", uuid.uuid4().hex).set("mine:string", 1)
+    return batch.execute_command(*command).execute()[2]
+
+
+def conditional(client, command):
+    return client.execute_command("IFREV", "mine:absent", 0, *command)
+
+
+ROUTES = {"direct": direct, "pipeline": after_write(False), "transaction": in_transaction,
+          "writing transaction": after_write(True), "script": in_script,
+          "transaction under ONCE": in_transaction_once}
+READ_ROUTES = {**ROUTES, "read-only script": in_read_only_script}
+WRITE_ROUTES = {**ROUTES, "ONCE": once, "IFREV": conditional}
+
+
+class SearchAccessTest(BackupCase):
+    def test_a_user_reaches_only_the_indexes_that_its_patterns_cover(self):
+        (node,) = self.servers.metastore(1)
+        admin = connect(node)
+        for name in ("mine", "shared", "theirs"):
+            admin.execute_command("FT.CREATE", name, "PREFIX", 1, name + ":", "SCHEMA", "t", "TAG")
+            admin.hset(name + ":1", "t", "x")
+        admin.execute_command("ACL", "SETUSER", "u", "on", ">p", "+@all", "~mine:*", "%R~shared:*")
+        user = connect(node, username="u", password="p")
+
+        reads = (("FT.SEARCH", "theirs", "*"), ("FT.INFO", "theirs"))
+        writes = (("FT.DROPINDEX", "theirs"), ("FT.DROPINDEX", "shared", "DD"),
+                  ("FT.DROP", "shared"), ("FT.CREATE", "all", "SCHEMA", "t", "TAG"))
+        for routes, commands in ((READ_ROUTES, reads), (WRITE_ROUTES, writes)):
+            for (name, route), command in itertools.product(routes.items(), commands):
+                with self.subTest(route=name, command=command):
+                    with self.assertRaisesRegex(redis.ResponseError, "index's prefixes"):
+                        route(user, command)
+        for name, route in READ_ROUTES.items():
+            with self.subTest(route=name):
+                self.assertEqual(route(user, ("FT.SEARCH", "shared", "*"))[0], 1)
+                self.assertEqual(len(route(user, ("FT._LIST",))), 2)
+        user.execute_command("FT.DROPINDEX", "mine", "DD")
+        self.assertEqual(admin.exists("mine:1", "shared:1", "theirs:1"), 2)
+
+    def test_a_long_reply_is_streamed_while_the_index_is_built(self):
+        (node,) = self.servers.metastore(1)
+        client = connect(node)
+        batch = client.pipeline(transaction=False)
+        for number in range(5000):
+            batch.hset(f"k{number}", "n", number)
+        batch.execute_command("FT.CREATE", "i", "SCHEMA", "n", "NUMERIC")
+        batch.execute_command("FT.SEARCH", "i", "*", "SORTBY", "n", "LIMIT", 0, 10_000)
+        reply = batch.execute()[-1]
+        self.assertEqual(reply[0], 5000)
+        self.assertEqual([int(fields[1]) for fields in reply[2::2]], list(range(5000)))
+
+
+if __name__ == "__main__":
+    unittest.main()

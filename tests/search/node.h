@@ -1,0 +1,68 @@
+// Node: a state machine on RocksDB, with a clock that only the test moves.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "engine/engine.h"
+#include "machine/batch.h"
+#include "resp/value.h"
+#include "tests/support/scratch.h"
+
+namespace metastore::replica {
+class StateMachine;
+}
+
+namespace metastore::search {
+
+using Command = std::vector<std::string>;
+using Lines = std::vector<std::string>;
+
+// Splits at spaces, and knows quotes.
+Command Split(std::string_view line);
+// A reply on one line, such as "[1 key [field value]]". Maps are in braces.
+std::string Show(const resp::Value& reply);
+
+class Node {
+ public:
+  Node();
+  ~Node();
+
+  // Applies the commands as one entry, and returns the last reply.
+  resp::Value Apply(const std::vector<Command>& commands);
+  std::string Do(std::string_view line) { return Show(Apply({Split(line)})); }
+  // Runs a read as an I/O thread does.
+  resp::Value Read(const engine::View& view, const Command& command) const;
+  // Its estimate of the time is `ahead_ms` after the last entry.
+  std::unique_ptr<engine::View> NewView(int64_t ahead_ms = 0);
+
+  void ApplyItem(replica::ItemKind kind, const Command& args = {});
+  void Advance(int64_t ms);
+  void DeleteExpired();
+  // Runs the features' jobs until none has a backlog, and returns the number of steps.
+  int FinishJobs();
+  // Returns the findings of `metaStore check`.
+  Lines RestartAndCheck();
+
+  engine::Txn& txn() { return engine_->txn(); }
+  uint64_t digest() { return txn().digest().value(); }
+
+  int db = 0;
+  int protocol = 2;
+  uint64_t budget_bytes = 64 << 20;
+
+ private:
+  void Start();
+  resp::Value ApplyBatch(replica::BatchBuilder batch);
+
+  const engine::ScratchDirectory directory_;
+  std::unique_ptr<engine::Engine> engine_;
+  std::unique_ptr<replica::StateMachine> machine_;
+  int64_t now_ms_ = 1'700'000'000'000;
+  uint64_t batches_ = 0;
+};
+
+}  // namespace metastore::search
