@@ -62,11 +62,13 @@ void ModuleWriter::Double(double value) {
 void ModuleWriter::BeginString(uint64_t size) {
   out_.Length(kModuleString);
   out_.Length(size);
+  string_bytes_left_ = size;
 }
 
 bool ModuleWriter::Append(std::string_view part) {
   out_.Raw(part);
-  return out_.Continue();
+  string_bytes_left_ -= part.size();
+  return out_.Continue(string_bytes_left_);
 }
 
 }  // namespace metastore::rdb

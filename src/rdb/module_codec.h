@@ -78,11 +78,14 @@ class ModuleWriter {
   void Double(double value);
   // Calls of Append must then supply exactly `size` bytes.
   void BeginString(uint64_t size);
+  // What Append has yet to supply. It counts towards the limit of a payload.
+  uint64_t string_bytes_left() const { return string_bytes_left_; }
   // False: the output has failed or is too long, and the codec should return.
   bool Append(std::string_view part);
 
  private:
   Output& out_;
+  uint64_t string_bytes_left_ = 0;
 };
 
 class ModuleCodec {

@@ -250,6 +250,7 @@ class ValueWriter {
     out_.Length(ModuleId{std::string(types::TypeName(type)), codec->written_version()}.Encode());
     ModuleWriter fields(&out_);
     codec->Write(view_, record_, fields);
+    held_bytes_ = fields.string_bytes_left();
     out_.Length(kModuleEnd);
   }
 

@@ -65,6 +65,13 @@ TEST_F(BloomTest, AHugeFilterCostsWhatItStores) {
   EXPECT_TRUE(txn_.table(engine::Family::kData).empty());
 }
 
+TEST_F(BloomTest, DumpRefusesAHugeFilterWithoutReadingIt) {
+  Run({"BF.INSERT", "f", "CAPACITY", "6000000000", "ITEMS", "a"});
+  const uint64_t before = txn_.work();
+  EXPECT_EQ(Run({"DUMP", "f"}), Error("ERR the value is too large to be dumped: more than 512 MB"));
+  EXPECT_LT(txn_.work() - before, 10'000u);
+}
+
 TEST_F(BloomTest, AnAddReadsOnePagePerProbeAndWritesOneBytePerNewBit) {
   Run({"BF.RESERVE", "f", "0.01", "1000000"});
   std::string bits = BitsOf("f");
