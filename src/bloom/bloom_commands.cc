@@ -317,8 +317,8 @@ constexpr std::string_view kPerItem = "O(K) for each item, with K hash functions
 constexpr commands::CommandSpec Row(commands::Signature signature, int arity, uint32_t flags,
                                     commands::Handler handler, commands::KeySpec key,
                                     std::string_view complexity, std::string_view summary) {
-  return commands::RowMaker{commands::kAclBloom, "bf"}(signature, arity, flags, handler, key,
-                                                       "8.0.0", complexity, summary)
+  return commands::RowMaker{commands::kAclBloom, "bf"}(signature, arity, flags | commands::kModule,
+                                                       handler, key, "8.0.0", complexity, summary)
       .Since(engine::kBoundedWork);
 }
 
