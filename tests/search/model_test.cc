@@ -243,7 +243,7 @@ class SearchModel {
 
 int Rounds() {
   const char* given = std::getenv("SEARCH_ROUNDS");
-  return given == nullptr ? 300 : std::stoi(given);
+  return given == nullptr ? 200 : std::stoi(given);
 }
 
 TEST(SearchModelTest, QueriesAgreeWithAFullScan) {

@@ -153,6 +153,8 @@ TEST_F(SearchTest, ErrorsNameTheCauseAndThePosition) {
       {"FT.SEARCH i * LIMIT 0 1000001", "from 0 to 1000000"},
       {"FT.SEARCH i * SORTBY x", "nor in schema"}};
   for (const auto& [line, error] : commands) EXPECT_TRUE(Has(Do(line), error));
+  EXPECT_TRUE(Has(Keys("@half:{$p|$p}", "PARAMS 2 p " + std::string(kMaxQueryBytes / 2, 'x')),
+                  "131072 bytes"));
   EXPECT_EQ(Do("FT.DROPINDEX x"), "Unknown index name");
   node_.db = 1;
   EXPECT_EQ(Do("FT.CREATE x SCHEMA a TAG"), "Cannot create index on db != 0");
@@ -333,6 +335,29 @@ TEST_F(SearchTest, AWriteReplacesOnlyThePostingsOfChangedFields) {
   EXPECT_GT(three - one, one - unindexed);
   Do("FT.DROPINDEX i");
   EXPECT_EQ(weight("HSET k4 other 1"), unindexed);
+}
+
+TEST(SearchReplicasTest, StepsDoNotDependOnCommitsOrRestarts) {
+  std::vector<Command> writes, deletions;
+  for (int i = 0; i < 6000; ++i) {
+    writes.push_back(Split(fmt::format("HSET k{} n {}", i, i)));
+    if (i % 4 == 0) deletions.push_back({"DEL", writes.back()[1]});
+  }
+  const auto run = [&](bool restarts) {
+    Node node;
+    const auto pause = [&] { return restarts ? node.RestartAndCheck() : Lines(); };
+    node.Apply(writes);
+    node.Do("FT.CREATE i SCHEMA n NUMERIC");
+    node.Apply(deletions);
+    EXPECT_EQ(pause(), Lines());
+    node.ApplyItem(kBuildIndex);
+    EXPECT_TRUE(BuildCursor(node.txn(), "i").has_value());
+    node.Do("FT.DROPINDEX i DD");
+    EXPECT_EQ(pause(), Lines());
+    node.ApplyItem(kDeleteDocuments);
+    return node.digest();
+  };
+  EXPECT_EQ(run(false), run(true));
 }
 
 TEST(SearchAccessTest, OneSelectorMustCoverEveryPrefix) {

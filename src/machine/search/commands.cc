@@ -83,6 +83,7 @@ Status FtSearch(ReadContext& ctx, Args args, resp::Writer& reply) {
   const std::optional<Index> index = FindIndex(ctx.view(), args[1]);
   if (!index) return Refusal("{} {}: no such index", kUnknownIndex, Quoted(args[1]));
   RETURN_IF_ERROR(MayUse(ctx.user(), args, index->definition));
+  for (const std::string_view word : args) ctx.view().CountSteps(word.size());
   const Result<SearchOptions> options = SearchOptions::Parse(args.subspan(2), index->definition);
   if (!options.ok()) return options.status();
   const Result<Matches> matches =

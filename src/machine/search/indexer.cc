@@ -76,15 +76,15 @@ void Indexer::OnRemove(int db, std::string_view key, engine::Removal /*cause*/) 
 void Indexer::OnFlush(int db) {
   if (db != 0) return;
   const MemoryBudget::Suspended unbudgeted;
-  for (const Index& index : AllIndexes(*txn_)) Drop(index);
+  for (const Cached& each : indexes()) Drop(each.index);
 }
 
 // The indexes stay with database 0, and are built again from its new keys.
 void Indexer::OnSwap(int db, int other_db) {
   if (db != 0 && other_db != 0) return;
-  for (Index& index : AllIndexes(*txn_)) {
-    Drop(index);
-    Create(std::move(index));
+  for (const Cached& each : indexes()) {
+    Drop(each.index);
+    Create(each.index);
   }
 }
 

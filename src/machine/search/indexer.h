@@ -42,6 +42,8 @@ class Indexer final : public engine::KeyObserver {
     Extractor extractor;
   };
 
+  // Stays valid until the next call. The notifications read only this, so without an index they
+  // count no work: after a rollback of FT.CREATE, only some replicas may have added the observer.
   const std::vector<Cached>& indexes();
   void BeforeCatalogChange();
 

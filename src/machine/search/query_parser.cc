@@ -17,6 +17,10 @@ bool IsNameByte(char c) {
          static_cast<uint8_t>(c) >= 0x80;
 }
 
+Status TooLong() {
+  return Refusal("ERR a query, with its parameters, is limited to {} bytes", kMaxQueryBytes);
+}
+
 struct Bound {
   std::string AsLow() const { return open ? Point().end : Point().low; }
   std::string AsEnd() const { return open ? Point().low : Point().end; }
@@ -173,9 +177,8 @@ class QueryParser {
     for (size_t i = 0; i + 1 < options_.parameters.size(); i += 2) {
       if (options_.parameters[i] != name) continue;
       *value = options_.parameters[i + 1];
-      // No longer tag is indexed, so the rest makes no difference.
-      *value = value->substr(0, kMaxTagBytes + 1);
-      return Status::Ok();
+      expanded_bytes_ += value->size();
+      return expanded_bytes_ <= kMaxQueryBytes ? Status::Ok() : TooLong();
     }
     return Refusal("No such parameter {} at offset {}", Quoted(name), offset);
   }
@@ -232,7 +235,7 @@ class QueryParser {
       Unescape([](char c) { return IsNameByte(c) || c == '.' || c == '+' || c == '-'; });
       digits = text_.substr(offset, at_ - offset);
     }
-    if (digits.size() > kMaxTagBytes || !ParseDouble(digits, number)) {
+    if (!ParseDouble(digits, number)) {
       return ErrorAt(offset, "expected a number");
     }
     if (negates) *number = -*number;
@@ -271,6 +274,7 @@ class QueryParser {
   const std::string_view text_;
   const Definition& definition_;
   const QueryOptions& options_;
+  size_t expanded_bytes_ = text_.size();  // with the values of the parameters
   size_t at_ = 0;
   size_t depth_ = 0;
   size_t terms_ = 0;
@@ -285,9 +289,7 @@ bool ParseBound(std::string_view text, Bound* bound) {
 
 Result<Condition> ParseQuery(std::string_view text, const Definition& definition,
                              const QueryOptions& options) {
-  if (text.size() > kMaxQueryBytes) {
-    return Refusal("ERR a query is limited to {} bytes", kMaxQueryBytes);
-  }
+  if (text.size() > kMaxQueryBytes) return TooLong();
   return QueryParser(text, definition, options).Run();
 }
 
