@@ -51,7 +51,7 @@ install_files() {
   mkdir -p "$doc" "$man"
   # The files are gathered apart, because those of an earlier installation must be replaced.
   manual=$(mktemp -d)
-  for file in README.md $(find docs conf deploy/monitoring -type f) examples/*.py; do
+  for file in README.md $(find docs conf deploy/monitoring -type f) examples/*.py examples/*.mjs; do
     copy_with_links "$file" "$manual"
   done
   cp -R --no-preserve=mode "$manual/." "$doc"

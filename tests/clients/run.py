@@ -2,6 +2,7 @@
 
 A client writes one key after another and retries after an error. Its pause is the longest time
 between two acknowledged writes. Every acknowledged write must be on both surviving nodes.
+module_programs.py adds the programs that use JSON, Bloom filters and indexes.
 """
 
 import argparse
@@ -15,6 +16,7 @@ import sys
 import redis
 
 import failover_checks as failover
+import module_programs
 import node_checks
 import servers
 from checks import Failure, Skip, equal, output_of
@@ -142,6 +144,7 @@ def main():
               for check in (glide_needs_announce_role, event_source_outlasts_a_lost_quorum)}
     for client in clients():
         checks[f"{client[0]}, {client[2]}"] = lambda client=client: measure(client, options.rounds)
+    checks.update(module_programs.CHECKS)
     chosen = [name for name in checks if options.only.lower() in name.lower()]
     failed = 0
     print("| Client | Version tested | Configuration | Pause |\n|---|---|---|---:|")

@@ -1,0 +1,108 @@
+"""Programs that use JSON, Bloom filters and indexes, on three nodes whose leader is killed.
+
+The programs assert their own results. Afterwards the killed node restarts, and all three nodes
+must hold the same data.
+"""
+
+import contextlib
+import json
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import sys
+
+import servers
+from checks import Failure, contains, equal, output_of
+from one_address import one_address
+from waiting import leader_of, until
+
+HERE = pathlib.Path(__file__).resolve().parent
+INSTALLED = servers.ROOT / "build/clients"
+TIMEOUT_S = 300
+AGENT_STEPS = 20
+# This optional case fails with any server: RedisSaver itself sorts writes by their time.
+LIBRARY_FAULT = "orders concurrent same-superstep writes by task id"
+
+
+def installed(source):
+    """ES modules ignore NODE_PATH, so a program has to run from the folder of its packages."""
+    shutil.copy(HERE / "programs/support.mjs", INSTALLED)
+    return shutil.copy(source, INSTALLED)
+
+
+@contextlib.contextmanager
+def doomed_leader():
+    """Yields three nodes with the leader first. The caller must have it killed."""
+    with servers.Servers() as running:
+        nodes = running.metastore(3)
+        leader = leader_of(nodes)
+        followers = [node for node in nodes if node is not leader]
+        yield [leader, *followers]
+        equal(leader.process.poll(), -signal.SIGKILL, "the leader's exit status")
+        nodes = [running.restart(leader), *followers]
+        until(lambda: servers.ask(leader.port, "DBSIZE").startswith(":"))
+        equal(len({servers.ask(node.port, "DEBUG DIGEST") for node in nodes}), 1,
+              "the number of different digests")
+
+
+def run(command, port, leader, codes=(0,)):
+    output_of(command, timeout_s=TIMEOUT_S, codes=codes,
+              env={"REDIS_URL": f"redis://{servers.HOST}:{port}", "LEADER_PID": str(leader.pid)})
+
+
+def on_the_leader(*command):
+    """The program loses its connection, and reaches a follower when it reconnects."""
+    with doomed_leader() as nodes, one_address([node.port for node in nodes]) as port:
+        run(command, port, nodes[0])
+
+
+def node_program(name, argument):
+    return lambda: on_the_leader("node", installed(HERE / "programs" / name), argument)
+
+
+def checkpointer_validation():
+    report = INSTALLED / "validation.json"
+    report.unlink(missing_ok=True)
+    with doomed_leader() as (leader, follower, _):
+        run([INSTALLED / "node_modules/.bin/vitest", "run", "--globals", "--root", INSTALLED,
+             "--testTimeout=60000", "--hookTimeout=60000", "--reporter=json",
+             f"--outputFile={report}", installed(HERE / "programs/checkpointer.test.mjs")],
+            follower.port, leader, codes=(0, 1))
+    (suite,) = json.loads(report.read_text())["testResults"]
+    cases = [case for case in suite["assertionResults"] if case["title"] != LIBRARY_FAULT]
+    if not cases:
+        raise Failure(f"no case has run: {suite['message']}")
+    failed = [case["fullName"] for case in cases if case["status"] != "passed"]
+    equal(failed, [], f"the cases that did not pass (see {report})")
+    print(f"{len(cases)} cases of the checkpointer validation passed")
+
+
+def durable_agent():
+    notes = ", ".join(f"note {step + 1}" for step in range(AGENT_STEPS))
+    with doomed_leader() as nodes:
+        command = ["node", installed(servers.ROOT / "examples/durable_agent.mjs"), "thread-1",
+                   *(f"{servers.HOST}:{node.port}" for node in nodes)]
+        with subprocess.Popen(["timeout", str(TIMEOUT_S), *command], stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, text=True) as agent:
+            contains(agent.stdout, "step 5\n", "the output before the kill")
+            os.kill(nodes[0].pid, signal.SIGKILL)
+            rest = agent.stdout.read()
+        contains(rest, f"connected to {command[4]}", "the output after the kill")
+        equal(rest.splitlines()[-1], f"done: {notes}", "the agent's final state")
+        equal([step for step in range(1, 5) if f"step {step}\n" in rest], [], "repeated steps")
+        equal(output_of(command).decode().splitlines()[-2:],
+              [f"connected to {command[4]} with {AGENT_STEPS} saved notes", f"done: {notes}"],
+              "the output of a second process")
+
+
+CHECKS = {
+    "modules: node-redis, RESP2": node_program("node_redis.mjs", 2),
+    "modules: node-redis, RESP3": node_program("node_redis.mjs", 3),
+    "modules: redis-py": lambda: on_the_leader(sys.executable, HERE / "python_modules.py"),
+    "modules: redis-om, JSON": node_program("redis_om.mjs", "JSON"),
+    "modules: redis-om, hashes": node_program("redis_om.mjs", "HASH"),
+    "modules: LangGraph validation": checkpointer_validation,
+    "modules: LangGraph agent": durable_agent,
+}
