@@ -39,12 +39,7 @@ class Lab(servers.Servers):
             return Driver([self.redis(label, [*DURABLE, *options], str(PEERS[name]))])
 
     def kvrocks(self, *options: str) -> Driver:
-        (port,) = self.ports(1)
-        command = [str(PEERS[KVROCKS]), "--bind", servers.HOST, "--port", str(port),
-                   "--dir", str(self.directory / "kvrocks"), *options]
-        server = self._start("kvrocks", command, port, 0)
-        self._wait_for(server, "PING", "+PONG")
-        return Driver([server])
+        return Driver([self.start_kvrocks(str(PEERS[KVROCKS]), options)])
 
     def relaunch(self, server: Any) -> Any:
         """Starts a server again that has exited, and does not wait for it."""
@@ -77,6 +72,7 @@ class Setup:
     quick: bool
     directory: Path  # on the disk that is measured
     release: Path | None  # the binary of commit 1ced316
+    large: bool = False  # sizes that take too long for the usual run
 
     def count(self, full: int) -> int:
         return max(1, full // QUICK_DIVISOR) if self.quick else full

@@ -149,6 +149,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("sections", nargs="*", metavar="SECTION",
                         help=f"of {', '.join(SECTIONS)}; the default is all")
     parser.add_argument("--quick", action="store_true", help="little data and short loads")
+    parser.add_argument("--large", action="store_true", help="far more data in `modules`")
     parser.add_argument("--publish", action="store_true", help="write even a quick run to docs/")
     parser.add_argument("--render", action="store_true", help="only write the page again")
     parser.add_argument("--busy", action="store_true", help="start even if the machine is busy")
@@ -166,7 +167,8 @@ def main() -> int:
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
     os.environ["REDIS_SERVER"] = str(PEERS["Redis"])
     release = ROOT / os.environ.get("RELEASE_1ced316", "build/released-1ced316/metaStore")
-    setup = Setup(options.quick, options.dir.resolve(), release if release.is_file() else None)
+    setup = Setup(options.quick, options.dir.resolve(), release if release.is_file() else None,
+                  options.large)
     store = ROOT / ("build/bench/quick" if options.quick else "build/bench") / "results.json"
     store.parent.mkdir(parents=True, exist_ok=True)
     results: Results = json.loads(store.read_text()) if store.exists() else {}

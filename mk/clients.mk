@@ -10,3 +10,9 @@ build/clients/installed: tests/clients/package.json tests/clients/package-lock.j
 	cp $^ $(@D)
 	cd $(@D) && npm ci --no-audit --no-fund --ignore-scripts
 	touch $@
+
+# Random JSON and Bloom commands, compared with Kvrocks. It needs micromamba.
+.PHONY: kvrocks-test
+kvrocks-test: test-deps
+	+@$(AGAIN) $(BUILD)/metaStore build/peers/kvrocks
+	$(PYTHON_TEST) tests/compat/kvrocks_check.py build/peers/kvrocks/bin/kvrocks $(ARGS)

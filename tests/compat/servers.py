@@ -165,6 +165,14 @@ class Servers:
         self._wait_for(server, "PING", "+PONG")
         return server
 
+    def start_kvrocks(self, binary, options=()):
+        (port,) = self.ports(1)
+        command = [binary, "--bind", HOST, "--port", str(port),
+                   "--dir", str(self.directory / "kvrocks"), *options]
+        server = self._start("kvrocks", command, port, 0)
+        self._wait_for(server, "PING", "+PONG")
+        return server
+
     def bare(self, program):
         """Three processes of bench/bare.cc, of which the first one takes the load."""
         ports = free_ports(3)

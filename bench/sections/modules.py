@@ -1,0 +1,238 @@
+"""JSON documents, Bloom filters and indexes, each relative to a plainer load in the same run."""
+
+import json
+import random
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from typing import Any
+
+import redis
+
+import measure
+from driver import Driver, Figures, servers
+from lab import Setup, mean
+from page import Page
+from type_loads import Load, bulk_fill
+
+TITLE = "JSON, Bloom filters and indexes"
+RUN_S = 0.4
+ROUNDS = 2
+DEPTH = 16
+FILL_STEP = 200_000  # requests, few enough for the time limit of one load
+
+SMALL_DOCUMENTS = 20_000
+DOCUMENT = json.dumps({"id": "{key}", "active": True, "items": [
+    {"sku": "{value}", "count": n, "price": n + 0.25} for n in range(1, 19)]},
+    separators=(",", ":"))
+DOCUMENT_BYTES = len(DOCUMENT.replace("{key}", "0" * 12).replace("{value}", "0" * 16))
+MEMBER_BYTES = 100
+LARGE_DOCUMENT_BYTES = 10_000_000
+FILTER_ITEMS = 100_000_000
+KNOWN_ITEMS = 20_000
+FEW_DOCUMENTS = 100_000
+RESULTS = 10
+SCHEMA = "SCHEMA owner TAG kind TAG price NUMERIC SORTABLE"
+AGEING_REQUESTS = 40_000
+
+Row = dict[str, Any]
+Side = tuple[Driver, Load]
+
+
+@dataclass(frozen=True)
+class Sizes:
+    set_members: int
+    many_documents: int
+
+
+USUAL, LARGE = Sizes(2_000_000, 500_000), Sizes(FILTER_ITEMS, 10_000_000)
+
+
+def load(command: str, keys: int, size: int = 16) -> Load:
+    return Load("load", command, depth=DEPTH, keys=keys, size=size)
+
+
+def send(driver: Driver, what: Load, requests: int, numbers_per_request: int = 1) -> None:
+    """Runs a load that is not measured, with {next} counting from 0."""
+    for done in range(0, requests, FILL_STEP):
+        driver.run(replace(what, requests=min(FILL_STEP, requests - done), depth=10),
+                   "--start", done * numbers_per_request)
+    measure.wait_until_idle(driver.pids)
+
+
+def compare(setup: Setup, age: str, name: str, subject: Side,
+            baselines: Mapping[tuple[str, float], Side]) -> list[Row]:
+    """Runs the loads in turn. A baseline's key is its name and the least ratio that we aim for."""
+    sides = [subject, *baselines.values()]
+    runs: list[list[Figures]] = [[] for _ in sides]
+    for _ in range(setup.rounds(ROUNDS)):
+        for (driver, what), figures in zip(sides, runs):
+            figures.append(driver.run_for(what, setup.seconds(RUN_S)))
+            if figures[-1]["nulls"]:
+                raise measure.Failed(f"{what.command[:60]} found no value")
+            measure.wait_until_idle(driver.pids)
+    return [{"load": name, "age": age, "rps": mean(runs[0])["rps"], "baseline": baseline,
+             "baseline_rps": mean(figures)["rps"], "target": target}
+            for (baseline, target), figures in zip(baselines, runs[1:])]
+
+
+def whole_documents(setup: Setup) -> list[Row]:
+    keys = setup.count(SMALL_DOCUMENTS)
+    put, get = load("JSON.SET j:{key} $ " + DOCUMENT, keys), load("JSON.GET j:{key}", keys)
+    plain_put, plain_get = load("SET s:{key} " + DOCUMENT, keys), load("GET s:{key}", keys)
+    rows = []
+    with setup.lab() as lab:
+        node, kvrocks = lab.cluster("one", 1), lab.kvrocks("--rocksdb.write_options.sync", "yes")
+        for age in ("fresh", "aged"):
+            for driver, what in ((node, put), (node, plain_put), (kvrocks, put)):
+                every_key = what.command.replace("{key}", "{next}", 1)
+                send(driver, replace(what, command=every_key), keys)
+                if age == "aged":
+                    driver.settle()
+            for name, what, plain in (("GET", get, plain_get), ("SET", put, plain_put)):
+                rows += compare(setup, age, f"JSON.{name}", (node, what),
+                                {(name, 0.7): (node, plain), ("Kvrocks", 1.5): (kvrocks, what)})
+    return rows
+
+
+def one_field(setup: Setup) -> list[Row]:
+    members = {"small": 1000 // MEMBER_BYTES,
+               "large": setup.count(LARGE_DOCUMENT_BYTES) // MEMBER_BYTES}
+    rows = []
+    with setup.lab() as lab:
+        node = lab.cluster("one", 1)
+        client = redis.Redis(servers.HOST, node.port)
+        for key, count in members.items():
+            document = {f"m{n:012}": {"count": 10**12, "text": "x" * 50} for n in range(count)}
+            client.execute_command("JSON.SET", key, "$", json.dumps(document))
+        small, large = (load(f"JSON.SET {key} $.m{{key}}.count 1{{key}}", count)
+                        for key, count in members.items())
+        for age in ("fresh", "aged"):
+            for key, count in members.items() if age == "aged" else ():
+                resize = f'JSON.SET {key} $.m{{key}}.text "{{value}}'
+                send(node, load(f'{resize}" , {resize}{{value}}{{value}}"', count, 25),
+                     setup.count(AGEING_REQUESTS) // 2)
+            rows += compare(setup, age, "One field of the large document", (node, large),
+                            {("Of a 1 KB document", 1 / 3): (node, small)})
+    return rows
+
+
+def load_full_filter(node: Driver, items: int) -> None:
+    """A filter at its capacity has about half of its bits set, and so do random bytes."""
+    call = redis.Redis(servers.HOST, node.port).execute_command
+    generator = random.Random(1)
+    call("BF.RESERVE", "empty", 0.01, items)
+    cursor, header = call("BF.SCANDUMP", "empty", 0)
+    call("BF.LOADCHUNK", "filter", cursor, header)
+    while (part := call("BF.SCANDUMP", "empty", cursor))[0]:
+        cursor = part[0]
+        call("BF.LOADCHUNK", "filter", cursor, generator.randbytes(len(part[1])))
+    call("DEL", "empty")
+
+
+def filters(setup: Setup, sizes: Sizes) -> list[Row]:
+    members, known = setup.count(sizes.set_members), setup.count(KNOWN_ITEMS)
+    with setup.lab() as lab:
+        node = lab.cluster("one", 1)
+        load_full_filter(node, setup.count(FILTER_ITEMS))
+        send(node, load("BF.ADD filter m:{next}", known), known)
+        send(node, replace(bulk_fill("SADD set", "m:{next}"), clients=4), members // 100, 100)
+        node.settle()
+        # A new member is next to a random old one, as a hash or a random ID would be.
+        pairs = {"BF.EXISTS, present": (load("BF.EXISTS filter m:{key}", known),
+                                        load("SISMEMBER set m:{key}", members)),
+                 "BF.EXISTS, absent": (load("BF.EXISTS filter m:{key}x", members),
+                                       load("SISMEMBER set m:{key}x", members)),
+                 "BF.ADD": (load("BF.ADD filter m:{key}:{next}", members),
+                            load("SADD set m:{key}:{next}", members))}
+        return [row for name, (ours, plain) in pairs.items()
+                for row in compare(setup, "full", name, (node, ours),
+                                   {(plain.command.split()[0], 0.7): (node, plain)})]
+
+
+def fill_hashes(node: Driver, prefix: str, count: int) -> None:
+    """Each owner has RESULTS hashes, which are written far apart."""
+    owners = count // RESULTS
+    for part in range(RESULTS):
+        send(node, load(f"HSET {prefix}:{part}:{{next}} owner {{last}} kind k{part % 2} "
+                        "price {key}", owners), owners)
+
+
+def indexes(setup: Setup, sizes: Sizes) -> list[Row]:
+    counts = {"few": setup.count(FEW_DOCUMENTS), "many": setup.count(sizes.many_documents)}
+    queries = {"One tag": "@owner:{{key}}",
+               "A common and a rare tag": "(@kind:{k0|k1})(@owner:{{key}})",
+               "The first page by price": "* SORTBY price"}
+    rows = []
+    with setup.lab() as lab:
+        # Separate nodes, so that the small index does not share its files with the large one.
+        nodes = {name: lab.cluster(name, 1) for name in (*counts, "plain")}
+        for name, count in counts.items():
+            nodes[name].ask(f"FT.CREATE index PREFIX 1 h: {SCHEMA}")
+            fill_hashes(nodes[name], "h", count)
+        fill_hashes(nodes["plain"], "h", counts["few"])
+        owners = {name: counts.get(name, counts["few"]) // RESULTS for name in nodes}
+        for age in ("fresh", "aged"):
+            for name in nodes:
+                if age == "aged":
+                    send(nodes[name], load("HSET h:0:{key} price {key}", owners[name]),
+                         setup.count(AGEING_REQUESTS))
+                nodes[name].settle()
+            for title, query in queries.items():
+                few, many = ((nodes[name], load(f"FT.SEARCH index {query}", owners[name]))
+                             for name in counts)
+                for node, _ in (few, many):
+                    reply = node.ask(f"FT.SEARCH index {query.replace('{key}', '0' * 12)}")
+                    if not reply.startswith(f"*{1 + 2 * RESULTS}\r"):
+                        raise measure.Failed(f"{query} has not {RESULTS} results: {reply[:80]}")
+                rows += compare(setup, age, f"{title}, large index", many,
+                                {("Small index", 0.5): few})
+        write = load("HSET h:1:{key} owner {key} kind k{key} price {key}", owners["few"])
+        return rows + compare(setup, "aged", "HSET of three indexed fields", (nodes["few"], write),
+                              {("No index", 0.4): (nodes["plain"], write)})
+
+
+def run(setup: Setup) -> dict[str, Any]:
+    sizes = LARGE if setup.large else USUAL
+    return {"documents": whole_documents(setup) + one_field(setup),
+            "filters": filters(setup, sizes), "indexes": indexes(setup, sizes),
+            "sizes": {name: setup.count(size) for name, size in {
+                "keys": SMALL_DOCUMENTS, "large_bytes": LARGE_DOCUMENT_BYTES,
+                "items": FILTER_ITEMS, "known": KNOWN_ITEMS, "members": sizes.set_members,
+                "few": FEW_DOCUMENTS, "many": sizes.many_documents,
+                "ageing": AGEING_REQUESTS}.items()}}
+
+
+def show(rows: list[Row], page: Page) -> None:
+    page.table(["Load", "Data", "Requests/s", "Baseline", "Its requests/s", "Ratio", "Target",
+                "Met"],
+               [[row["load"], row["age"], row["rps"], row["baseline"], row["baseline_rps"], ratio,
+                 row["target"], "yes" if ratio >= row["target"] else "no"]
+                for row in rows for ratio in [row["rps"] / row["baseline_rps"]]])
+
+
+def render(figures: dict[str, Any], page: Page) -> None:
+    sizes = figures["sizes"]
+    page.text(f"""Fifty clients with pipelines of {DEPTH} send each load and its baseline to one
+        node. A ratio is the throughput of the load divided by that of the baseline, and the target
+        is the least ratio that we aim for. `make bench ARGS="modules --large"` uses a set of
+        {LARGE.set_members:,} members and an index of {LARGE.many_documents:,} hashes.""")
+    page.heading("JSON")
+    page.text(f"""JSON.SET and JSON.GET write and read {sizes['keys']:,} whole
+        [documents](../using/json.md) of {DOCUMENT_BYTES:,} bytes, and SET and GET the same text.
+        Kvrocks syncs every write as we do. Aged documents have been overwritten and flushed to
+        files. The large document is an object of {sizes['large_bytes'] / 1e6:g} MB, in which
+        JSON.SET changes a number in a random member. It is aged by {sizes['ageing'] // 2:,} writes
+        that change the size of a member.""")
+    show(figures["documents"], page)
+    page.heading("Bloom filters")
+    page.text(f"""The [filter](../using/bloom.md) has a capacity of {sizes['items']:,} items at an
+        error rate of 1%. It is loaded with random bits, which is how it looks when it is full, and
+        then receives the {sizes['known']:,} items that count as present. The set has
+        {sizes['members']:,} members. BF.ADD and SADD add new items in random order.""")
+    show(figures["filters"], page)
+    page.heading("Indexes")
+    page.text(f"""The large [index](../using/search.md) covers {sizes['many']:,} hashes and the
+        small one {sizes['few']:,}, each with two TAG fields and one NUMERIC field. Every query
+        returns {RESULTS} hashes with their contents. An index is aged by {sizes['ageing']:,} writes
+        that change the number. HSET changes all three fields of a hash in the small index.""")
+    show(figures["indexes"], page)
