@@ -29,7 +29,7 @@ inline std::string_view PathArgument(Args args, size_t at) {
 // ParseText, charged to the command.
 inline Result<Text> ParseArgument(std::string_view text, Work* work) {
   Result<Text> parsed = ParseText(text);
-  work->Charge(Work::kMatchSteps + std::min<uint64_t>(text.size(), kMaxDocumentBytes) / 2);
+  work->Charge(Work::kMatchSteps + std::min(text.size(), kMaxInputBytes) / 2);
   return parsed;
 }
 

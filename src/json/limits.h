@@ -14,6 +14,8 @@ namespace metastore::json {
 
 // Of a document's canonical text.
 inline constexpr uint64_t kMaxDocumentBytes = uint64_t{64} << 20;
+// White space and escapes make a text longer than its canonical form.
+inline constexpr size_t kMaxInputBytes = 2 * kMaxDocumentBytes;
 // Of the text in one reply, which can repeat parts of a document.
 inline constexpr uint64_t kMaxReplyBytes = uint64_t{256} << 20;
 // Arrays and objects within each other.

@@ -15,23 +15,11 @@ namespace {
 constexpr int kMinPlainExponent = -5;
 constexpr int kMaxPlainExponent = 15;
 constexpr size_t kMaxExponent = 308;
-// Decimals with at most this many digits are the shortest form of their nearest double.
-constexpr size_t kExactDigits = 15;
-constexpr size_t kSafeIntegerDigits = 18;
 
 size_t LeadingDigits(std::string_view text) {
   size_t count = 0;
   while (count < text.size() && text[count] >= '0' && text[count] <= '9') ++count;
   return count;
-}
-
-// Recognizes most canonical numbers without converting them. `digits` has no sign.
-bool IsPlainlyCanonical(std::string_view digits, size_t whole) {
-  if (whole == digits.size()) return whole <= kSafeIntegerDigits;
-  const std::string_view fraction = digits.substr(whole + 1);
-  return digits[whole] == '.' && digits.size() <= kExactDigits + 1 &&
-         LeadingDigits(fraction) == fraction.size() &&
-         (fraction.back() != '0' || fraction.size() == 1) && !digits.starts_with("0.00000");
 }
 
 // `exponent` follows the "e".
@@ -116,7 +104,7 @@ bool AppendNumber(std::string_view token, std::string* text) {
   const std::string_view digits = token.substr(negative ? 1 : 0);
   const size_t whole = LeadingDigits(digits);
   int64_t integer = 0;
-  if (IsPlainlyCanonical(digits, whole) || ParseInt64(token, &integer)) {
+  if (ParseInt64(token, &integer)) {
     text->append(token);
     return true;
   }

@@ -16,6 +16,21 @@ void AppendDouble(double value, std::string* text);
 // Appends the canonical form of a token that follows JSON's grammar. False if it is out of range.
 [[nodiscard]] bool AppendNumber(std::string_view token, std::string* text);
 
+// Recognizes most such tokens that are canonical already, without converting them.
+inline bool IsPlainlyCanonical(std::string_view token) {
+  // A decimal of up to 15 digits is the shortest form of its nearest double.
+  constexpr size_t kMaxBytes = 16;
+  if (token.size() > kMaxBytes) return false;
+  bool has_point = false;
+  for (const char c : token) {
+    if (c > '9') return false;
+    has_point |= c == '.';
+  }
+  if (!has_point) return token != "-0";
+  return (token.back() != '0' || token[token.size() - 2] == '.') &&
+         !token.substr(token[0] == '-' ? 1 : 0).starts_with("0.00000");
+}
+
 // The remaining functions take and return canonical text.
 int64_t IntegerOf(std::string_view text);
 double DoubleOf(std::string_view text);

@@ -2,11 +2,14 @@
 // handled here, because the library's releases differ in them and every replica must agree.
 #include "json/parser.h"
 
+// The library asks for this itself only under NDEBUG.
+#define RAPIDJSON_FORCEINLINE __attribute__((always_inline))
 #include <rapidjson/reader.h>
 
 #include <algorithm>
 #include <array>
 #include <cstring>
+#include <span>
 #include <vector>
 
 #include "base/memory_budget.h"
@@ -17,9 +20,48 @@
 namespace metastore::json {
 namespace {
 
+// A NUL-terminated text for RapidJSON's in-place mode. It discards what the parser decodes, so each
+// string reaches the handler as it was written. Most need no decoding.
+class TokenStream {
+ public:
+  using Ch = char;
+
+  explicit TokenStream(char* text) : begin_(text), next_(text) {}
+
+  char Peek() const { return *next_; }
+  char Take() { return *next_++; }
+  size_t Tell() const { return static_cast<size_t>(next_ - begin_); }
+
+  char* PutBegin() const { return next_; }
+  static void Put(char /*decoded*/) {}
+  size_t PutEnd(const char* begin) const { return static_cast<size_t>(next_ - begin); }
+
+  [[gnu::always_inline]] friend void SkipWhitespace(TokenStream& stream) {
+    for (char c = stream.Peek(); c <= ' ' && (c == ' ' || c == '\n' || c == '\t' || c == '\r');) {
+      c = *++stream.next_;
+    }
+  }
+
+ private:
+  char* begin_;
+  char* next_;
+};
+
+}  // namespace
+}  // namespace metastore::json
+
+// As for the library's own in-place stream. Its number parser relies on this.
+template <>
+struct rapidjson::StreamTraits<metastore::json::TokenStream> {
+  enum { copyOptimization = 1 };
+};
+
+namespace metastore::json {
+namespace {
+
 constexpr std::string_view kWhiteSpace = " \t\r\n";
-// White space and escapes make a text longer than its canonical form.
-constexpr size_t kMaxInputBytes = 4 * kMaxDocumentBytes;
+// Short tokens are copied with this fixed size, for which both buffers have spare bytes.
+constexpr size_t kCopyBytes = 32;
 
 bool IsAscii(std::string_view text) {
   uint64_t bits = 0;
@@ -31,34 +73,51 @@ bool IsAscii(std::string_view text) {
   return (bits & 0x8080808080808080) == 0;
 }
 
+bool IsPlain(std::string_view text) { return IsAscii(text) && text.find('\\') == text.npos; }
+
 size_t SkipAny(std::string_view text, std::string_view skipped, size_t at) {
   return std::min(text.find_first_not_of(skipped, at), text.size());
+}
+
+// Decodes a string that the parser has accepted.
+std::string Decode(std::string_view token) {
+  struct Handler : rapidjson::BaseReaderHandler<rapidjson::UTF8<>, Handler> {
+    bool String(const char* /*content*/, size_t size, bool /*copy*/) {
+      bytes = size;
+      return true;
+    }
+    size_t bytes = 0;
+  } handler;
+  std::string buffer(token);
+  rapidjson::InsituStringStream stream(buffer.data());
+  CHECK(!rapidjson::Reader().Parse<rapidjson::kParseInsituFlag>(stream, handler).IsError());
+  buffer.resize(1 + handler.bytes);
+  buffer.erase(0, 1);
+  return buffer;
 }
 
 // Receives the parser's events. Every value is written with a comma after it, which the end of its
 // container replaces.
 class Canonicalizer {
  public:
-  // The parser decodes strings within `copy`.
-  Canonicalizer(std::string_view text, const char* copy)
-      : text_(text), copy_(copy), is_ascii_(IsAscii(text)) {
-    out_.reserve(text.size() + 1);
-  }
+  explicit Canonicalizer(std::string_view text)
+      : text_(text), is_plain_(IsPlain(text)), out_(text.size() + 2 * kCopyBytes, '\0') {}
 
-  bool Null() { return Literal("null"); }
-  bool Bool(bool value) { return Literal(value ? "true" : "false"); }
-  bool RawNumber(const char* token, size_t size, bool /*copy*/) {
-    return AppendNumber({token, size}, &out_) && Accept(',');
+  bool Null() { return AcceptText("null", ','); }
+  bool Bool(bool value) { return AcceptText(value ? "true" : "false", ','); }
+  [[gnu::always_inline]] bool RawNumber(const char* token, size_t size, bool /*copy*/) {
+    return IsPlainlyCanonical({token, size}) ? AcceptToken({token, size}, ',')
+                                             : AcceptOtherNumber({token, size});
   }
-  bool String(const char* content, size_t size, bool /*copy*/) {
-    return AppendString({content, size}) && Accept(',');
+  [[gnu::always_inline]] bool String(const char* inside, size_t size, bool /*copy*/) {
+    return AcceptString({inside - 1, size + 2}, ',');
   }
-  bool Key(const char* content, size_t size, bool /*copy*/) {
-    const size_t begin = out_.size();
-    if (!AppendString({content, size})) return false;
+  [[gnu::always_inline]] bool Key(const char* inside, size_t size, bool /*copy*/) {
+    const size_t begin = size_;
+    if (!AcceptString({inside - 1, size + 2}, ':')) return false;
     if (members_.empty()) members_.reserve(kFewMembers);
-    members_.push_back({static_cast<uint32_t>(begin), static_cast<uint32_t>(out_.size() - begin)});
-    return Accept(':');
+    members_.push_back({static_cast<uint32_t>(begin), static_cast<uint32_t>(size_ - 1 - begin)});
+    return true;
   }
   bool StartObject() { return Open('{'); }
   bool StartArray() { return Open('['); }
@@ -78,7 +137,7 @@ class Canonicalizer {
   static bool Double(double /*value*/) { return false; }
 
   Result<Text> Finish() {
-    out_.pop_back();
+    out_.resize(size_ - 1);
     if (out_.size() > kMaxDocumentBytes) return TooLarge();
     return Text{std::move(out_), max_depth_};
   }
@@ -99,38 +158,51 @@ class Canonicalizer {
     refusal_ = std::move(status);
     return false;
   }
-  bool Accept(char mark) {
+  // The token must lie in the parser's buffer.
+  [[gnu::always_inline]] bool AcceptToken(std::string_view token, char mark) {
+    if (token.size() > kCopyBytes) return AcceptText(token, mark);
+    std::memcpy(&out_[size_], token.data(), kCopyBytes);
+    return Accept(token.size(), mark);
+  }
+  bool AcceptText(std::string_view text, char mark) {
+    std::memcpy(&out_[size_], text.data(), text.size());
+    return Accept(text.size(), mark);
+  }
+  // Completes a token of which so many bytes are written.
+  [[gnu::always_inline]] bool Accept(size_t bytes, char mark) {
+    const size_t end = size_ + bytes;
+    size_ = end + 1;
     ++tokens_;
-    out_ += mark;
-    return out_.size() <= checked_bytes_ || CheckSize();
+    out_[end] = mark;
+    return true;
   }
-  bool CheckSize();
-  bool Literal(std::string_view word) {
-    out_.append(word);
-    return Accept(',');
+  [[gnu::always_inline]] bool AcceptString(std::string_view token, char mark) {
+    return is_plain_ ? AcceptToken(token, mark) : AcceptOtherString(token, mark);
   }
+  bool AcceptOtherString(std::string_view token, char mark);
+  bool AcceptOtherNumber(std::string_view token);
   bool Open(char bracket) {
     if (depth_ == kMaxDepth) return Refuse(TooDeep());
     open_[depth_++] = bracket;
     max_depth_ = std::max(max_depth_, depth_);
-    return Accept(bracket);
+    return Accept(0, bracket);
   }
   bool Close(char bracket) {
     --depth_;
-    if (out_.back() == ',') out_.pop_back();
-    out_ += bracket;
-    return Accept(',');
+    if (out_[size_ - 1] == ',') --size_;
+    out_[size_] = bracket;
+    return Accept(1, ',');
   }
-  bool AppendString(std::string_view content);
   bool MayRepeatNames(std::span<const Member> members) const;
   bool DropRepeatedNames(std::span<Member> members);
   size_t EndOfAcceptedTokens() const;
 
   const std::string_view text_;
-  const char* const copy_;
-  const bool is_ascii_;
+  const bool is_plain_;
+  // Its first size_ bytes are written. Only a number's canonical form can be longer than its token,
+  // so only numbers need to check for space.
   std::string out_;
-  size_t checked_bytes_ = 64 << 10;
+  size_t size_ = 0;
   size_t rewritten_bytes_ = 0;
   std::vector<Member> members_;  // of the open objects
   std::array<char, kMaxDepth> open_{};
@@ -140,26 +212,23 @@ class Canonicalizer {
   Status refusal_;
 };
 
-bool Canonicalizer::CheckSize() {
-  if (out_.size() > kMaxDocumentBytes + 1) return Refuse(TooLarge());
-  checked_bytes_ = out_.size() + out_.size() / 8;
-  MemoryBudget::Require(text_.size() + out_.size() + members_.size() * sizeof(Member));
-  return true;
+bool Canonicalizer::AcceptOtherString(std::string_view token, char mark) {
+  if (!IsAscii(token) && !IsUtf8(token)) return false;
+  if (token.find('\\') == token.npos) return AcceptToken(token, mark);
+  const std::string content = Decode(token);
+  // Some releases of the library accept a lone low surrogate.
+  return (IsAscii(content) || IsUtf8(content)) && AcceptText(Quote(content), mark);
 }
 
-bool Canonicalizer::AppendString(std::string_view content) {
-  // Decoding shortens a string with escapes, so a quote at this offset would be an escaped one.
-  const std::string_view token(text_.data() + (content.data() - copy_) - 1, content.size() + 2);
-  if (token.back() == '"' && token[content.size()] != '\\') {
-    if (!is_ascii_ && !IsAscii(content) && !IsUtf8(content)) return false;
-    out_.append(token);
-    return true;
+bool Canonicalizer::AcceptOtherNumber(std::string_view token) {
+  std::string number;
+  if (!AppendNumber(token, &number)) return false;
+  if (number.size() > token.size()) {
+    if (size_ > kMaxDocumentBytes) return Refuse(TooLarge());
+    out_.append(number.size() - token.size(), '\0');
+    MemoryBudget::Require(text_.size() + out_.size());
   }
-  if (!IsAscii(content) && !IsUtf8(content)) return false;
-  out_ += '"';
-  AppendEscaped(content, &out_);
-  out_ += '"';
-  return true;
+  return AcceptText(number, ',');
 }
 
 // Compares only the names whose fingerprints collide.
@@ -184,17 +253,16 @@ bool Canonicalizer::MayRepeatNames(std::span<const Member> members) const {
 bool Canonicalizer::DropRepeatedNames(std::span<Member> members) {
   const size_t begin = members[0].begin;
   for (size_t i = 0; i < members.size(); ++i) {
-    members[i].end =
-        i + 1 < members.size() ? members[i + 1].begin : static_cast<uint32_t>(out_.size());
+    members[i].end = i + 1 < members.size() ? members[i + 1].begin : static_cast<uint32_t>(size_);
   }
   std::ranges::stable_sort(members, {}, [this](const Member& member) { return NameOf(member); });
   const auto same = [this](const Member& a, const Member& b) { return NameOf(a) == NameOf(b); };
   if (std::ranges::adjacent_find(members, same) == members.end()) return true;
 
   // Each enclosing object may copy these bytes again.
-  rewritten_bytes_ += out_.size() - begin;
+  rewritten_bytes_ += size_ - begin;
   if (rewritten_bytes_ > kMaxInputBytes) {
-    return Refuse(Error("ERR the JSON text repeats member names in more than 256 MB of objects"));
+    return Refuse(Error("ERR the JSON text repeats member names in more than 128 MB of objects"));
   }
   std::vector<std::pair<uint32_t, const Member*>> kept;  // first position, last member
   for (const Member& member : members) {
@@ -207,7 +275,7 @@ bool Canonicalizer::DropRepeatedNames(std::span<Member> members) {
   for (const auto& [position, member] : kept) {
     rewritten.append(out_, member->begin, member->end - member->begin);
   }
-  out_.replace(begin, out_.npos, rewritten);
+  size_ = begin + rewritten.copy(&out_[begin], rewritten.size());
   return true;
 }
 
@@ -239,7 +307,7 @@ Status Canonicalizer::Failure() const {
   const auto error = [&at](std::string_view cause) {
     return Error("ERR invalid JSON at byte " + std::to_string(at) + ": " + std::string(cause));
   };
-  const char last = out_.empty() ? '[' : out_.back();
+  const char last = size_ == 0 ? '[' : out_[size_ - 1];
   if (depth_ == 0 && last == ',') return error("expected the end of the text");
   const bool in_object = depth_ > 0 && open_[depth_ - 1] == '{';
   if (last == ',' || last == ':') {
@@ -264,11 +332,14 @@ Status Canonicalizer::Failure() const {
 }  // namespace
 
 Result<Text> ParseText(std::string_view text) {
-  if (text.size() > kMaxInputBytes) return TooLarge();
-  MemoryBudget::Require(2 * text.size());
-  std::string copy(text);
-  Canonicalizer canonicalizer(text, copy.data());
-  rapidjson::InsituStringStream stream(copy.data());
+  if (text.size() > kMaxInputBytes) return Error("ERR the JSON text exceeds the limit of 128 MB");
+  // For two buffers and the list of members.
+  MemoryBudget::Require(3 * text.size());
+  std::string copy;
+  copy.reserve(text.size() + kCopyBytes);
+  copy.append(text).append(kCopyBytes, '\0');
+  Canonicalizer canonicalizer(text);
+  TokenStream stream(copy.data());
   // The parser recurses, which Canonicalizer::Open bounds. It takes a NUL for the end of the text.
   constexpr unsigned kFlags = rapidjson::kParseInsituFlag | rapidjson::kParseNumbersAsStringsFlag;
   if (rapidjson::Reader().Parse<kFlags>(stream, canonicalizer).IsError() ||
