@@ -99,12 +99,18 @@ class ImportTest(Case):
                   "future": module_value("ReJSON-RL", 5, b"?"), "text": VALUES["text"]}
         data = rdb_file(values) + packed("BF.ADD valkey a", "BF.INSERT seeded SEED s ITEMS a",
                                          "BF.ADD seeded b", "JSON.SET future $.a 1",
-                                         "BF.INSERT ours ITEMS SEED")
+                                         "BF.INSERT ours ITEMS SEED", "JSON.MSET old $ 1 text $ 2")
         output = self.load(data, code=1)
         for name in ("bloomfltr", "MBbloom-- with", "ReJSON-RL of version 5", "filter of Valkey"):
             self.assertIn(name, output)
         self.assertIn("4 unsupported", self.load(data, "--skip-unsupported"))
-        self.assertEqual(sorted(self.call("KEYS *")), [b"ours", b"text"])
+        self.assertEqual(sorted(self.call("KEYS *")), [b"old", b"ours", b"text"])
+        self.assertEqual(self.call("JSON.GET text"), b"2")
+
+    def test_an_index_of_the_target_covers_imported_documents(self):
+        self.call("FT.CREATE numbers ON JSON SCHEMA $.n AS n NUMERIC")
+        self.load(rdb_file(VALUES))
+        self.assertEqual(self.call("FT.SEARCH numbers", "@n:[1 1]", "NOCONTENT"), [1, b"text"])
 
 
 class TwoClustersTest(Case):

@@ -193,8 +193,10 @@ Status AofReplay::SkipUnknownCommand(commands::Args args) {
 
 // Such a command would create a filter that lacks the earlier items, or fail for a missing
 // document.
+// One with several keys must run, because leaving it out would lose its changes to the others.
 bool AofReplay::ContinuesSkippedKey(commands::Args args) {
-  return options_.has_skipped_keys && args.size() > 1 && db_ < engine::kDatabases &&
+  const bool has_one_key = options_.find_command(args[0])->keys.last == 1 && args.size() > 1;
+  return options_.has_skipped_keys && has_one_key && db_ < engine::kDatabases &&
          options_.visitor->MayBeUnsupported(args[1]) && !types::Exists(NextEntry(), db_, args[1]);
 }
 
