@@ -29,6 +29,9 @@ class MixedClusterTest(unittest.TestCase):
         with mock.patch.dict(os.environ, METASTORE=nodes.released_binary()):
             cluster = running.metastore(3)
         binary = servers.metastore_binary()
+        users = running.directory / "users.acl"
+        users.write_text("")
+        cluster[0].command += ["--aclfile", str(users)]
         cluster[:2] = [running.replace(node, binary) for node in cluster[:2]]
         new, old = cluster[0], cluster[2]
         data = rdb_file({"f": filter_of_a()})
@@ -36,6 +39,8 @@ class MixedClusterTest(unittest.TestCase):
         self.assertEqual(ask(new, "MODULE LIST"), "*0")
         for rules in ("+@json", "(~a -@bloom)", "+bf.add"):
             self.assertIn(NEEDS_UPGRADE, ask(new, f"ACL SETUSER u {rules}"))
+        users.write_text("user u +@search\n")
+        self.assertIn(NEEDS_UPGRADE, ask(new, "ACL LOAD"))
         for node in (new, old):
             self.assertIn(NEEDS_UPGRADE + ". Nothing was imported", import_file(node, data))
 

@@ -6,6 +6,7 @@
 #include <sstream>
 #include <utility>
 
+#include "acl/rule_versions.h"
 #include "acl/user_store.h"
 #include "base/log.h"
 #include "commands/core/command_table.h"
@@ -14,6 +15,7 @@
 #include "config/loader.h"
 #include "config/text_file.h"
 #include "disk/file.h"
+#include "engine/core/system_keys.h"
 
 namespace metastore::server {
 namespace {
@@ -160,6 +162,15 @@ Result<replica::BatchBuilder> DeclaredUsers::Load(const std::string& path,
   Changes changes;
   std::string errors;
   for (const std::string& error : ReadAclFile(path, &changes.set)) errors += error + "; ";
+  const uint8_t machine_version = engine::ReadEntrySettings(view).machine_version;
+  for (const auto& [name, line] : changes.set) {
+    for (const std::string& rule : line.rules) {
+      const uint8_t needed = commands::MachineVersionOfRule(rule, FindCommandSpec);
+      if (needed <= machine_version) continue;
+      errors += fmt::format("'{}' needs state-machine version {}: upgrade all members first; ",
+                            rule, needed);
+    }
+  }
   if (!errors.empty()) return Status::InvalidArgument(errors + "no user was changed");
   const std::vector<User> stored = commands::AllUsers(view, FindCommandSpec);
   for (const User& user : stored) {
