@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <cstring>
 #include <span>
 #include <vector>
@@ -20,8 +21,24 @@
 namespace metastore::json {
 namespace {
 
-// A NUL-terminated text for RapidJSON's in-place mode. It discards what the parser decodes, so each
-// string reaches the handler as it was written. Most need no decoding.
+constexpr uint64_t kEachByte = 0x0101010101010101;
+constexpr uint64_t kHighBits = 0x80 * kEachByte;
+
+// Finds the first quote, backslash or control character, eight bytes at a time.
+char* SkipOrdinary(char* at) {
+  static_assert(std::endian::native == std::endian::little);
+  for (uint64_t word = 0;; at += sizeof word) {
+    std::memcpy(&word, at, sizeof word);
+    // A subtraction borrows first in the lowest byte that is below the subtrahend.
+    const uint64_t borrows = (word - ' ' * kEachByte) | ((word ^ '"' * kEachByte) - kEachByte) |
+                             ((word ^ '\\' * kEachByte) - kEachByte);
+    const uint64_t found = borrows & ~word & kHighBits;
+    if (found != 0) return at + std::countr_zero(found) / 8;
+  }
+}
+
+// A text with at least eight NULs after it, for RapidJSON's in-place mode. It discards what the
+// parser decodes, so each string reaches the handler as it was written. Most need no decoding.
 class TokenStream {
  public:
   using Ch = char;
@@ -33,7 +50,11 @@ class TokenStream {
   size_t Tell() const { return static_cast<size_t>(next_ - begin_); }
 
   char* PutBegin() const { return next_; }
-  static void Put(char /*decoded*/) {}
+  // The parser calls this only within a string, and with a NUL after its end. Skipping the ordinary
+  // bytes that follow spares it a loop iteration for each.
+  [[gnu::always_inline]] void Put(char decoded) {
+    if (decoded != '\0') next_ = SkipOrdinary(next_);
+  }
   size_t PutEnd(const char* begin) const { return static_cast<size_t>(next_ - begin); }
 
   [[gnu::always_inline]] friend void SkipWhitespace(TokenStream& stream) {
@@ -70,13 +91,20 @@ bool IsAscii(std::string_view text) {
     bits |= word;
   }
   for (const char c : text) bits |= static_cast<uint8_t>(c);
-  return (bits & 0x8080808080808080) == 0;
+  return (bits & kHighBits) == 0;
 }
 
 bool IsPlain(std::string_view text) { return IsAscii(text) && text.find('\\') == text.npos; }
 
 size_t SkipAny(std::string_view text, std::string_view skipped, size_t at) {
   return std::min(text.find_first_not_of(skipped, at), text.size());
+}
+
+// Of a quoted name.
+uint32_t Fingerprint(std::string_view name) {
+  const auto byte = [name](size_t at) -> uint32_t { return static_cast<uint8_t>(name[at]); };
+  return byte(1) * 1331 + byte(name.size() / 2) * 121 + byte(name.size() - 2) * 11 +
+         static_cast<uint32_t>(name.size());
 }
 
 // Decodes a string that the parser has accepted.
@@ -116,7 +144,9 @@ class Canonicalizer {
     const size_t begin = size_;
     if (!AcceptString({inside - 1, size + 2}, ':')) return false;
     if (members_.empty()) members_.reserve(kFewMembers);
-    members_.push_back({static_cast<uint32_t>(begin), static_cast<uint32_t>(size_ - 1 - begin)});
+    const std::string_view name(&out_[begin], size_ - 1 - begin);
+    members_.push_back(
+        {static_cast<uint32_t>(begin), static_cast<uint32_t>(name.size()), Fingerprint(name)});
     return true;
   }
   bool StartObject() { return Open('{'); }
@@ -148,6 +178,7 @@ class Canonicalizer {
   struct Member {
     uint32_t begin;
     uint32_t name_bytes;
+    uint32_t print;
     uint32_t end = 0;  // set only by DropRepeatedNames
   };
 
@@ -194,7 +225,7 @@ class Canonicalizer {
     return Accept(1, ',');
   }
   bool MayRepeatNames(std::span<const Member> members) const;
-  bool DropRepeatedNames(std::span<Member> members);
+  [[gnu::noinline]] bool DropRepeatedNames(std::span<Member> members);
   size_t EndOfAcceptedTokens() const;
 
   const std::string_view text_;
@@ -234,18 +265,15 @@ bool Canonicalizer::AcceptOtherNumber(std::string_view token) {
 // Compares only the names whose fingerprints collide.
 bool Canonicalizer::MayRepeatNames(std::span<const Member> members) const {
   if (members.size() > kFewMembers) return true;
-  std::array<uint64_t, 8> seen{};
+  uint64_t seen = 0;
   for (size_t i = 0; i < members.size(); ++i) {
-    const std::string_view name = NameOf(members[i]);
-    size_t print = name.size();
-    for (const size_t at : {size_t{1}, name.size() / 2, name.size() - 2}) {
-      print = print * 11 + static_cast<uint8_t>(name[at]);
-    }
-    uint64_t& word = seen[print / 64 % seen.size()];
-    const uint64_t bit = uint64_t{1} << print % 64;
-    const auto same = [&](const Member& other) { return NameOf(other) == name; };
-    if ((word & bit) != 0 && std::ranges::any_of(members.first(i), same)) return true;
-    word |= bit;
+    const Member& member = members[i];
+    const uint64_t bit = uint64_t{1} << member.print % 64;
+    const auto same = [&](const Member& other) {
+      return other.print == member.print && NameOf(other) == NameOf(member);
+    };
+    if ((seen & bit) != 0 && std::ranges::any_of(members.first(i), same)) return true;
+    seen |= bit;
   }
   return false;
 }

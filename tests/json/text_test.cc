@@ -37,6 +37,24 @@ TEST(JsonText, EachValueHasOneSpelling) {
   }
 }
 
+TEST(JsonText, EveryByteIsJudgedAtEveryOffsetOfAString) {
+  for (size_t offset = 0; offset < 20; ++offset) {
+    for (int byte = 0; byte < 256; ++byte) {
+      const std::string text =
+          "\"é" + std::string(offset, ' ') + static_cast<char>(byte) + "]]]]]]]]]\"";
+      const bool is_ordinary = byte >= ' ' && byte < 0x80 && byte != '"' && byte != '\\';
+      ASSERT_EQ(Canonical(text) == text, is_ordinary) << offset << ' ' << byte;
+      ASSERT_EQ(ParseText(text).ok(), is_ordinary) << offset << ' ' << byte;
+    }
+  }
+}
+
+TEST(JsonText, NumbersMayOutgrowTheirTokens) {
+  std::string text = "[0", expected = "[0";
+  for (int i = 0; i < 100; ++i) text += ",1e15", expected += ",1000000000000000.0";
+  EXPECT_EQ(Canonical(text + ",\"end\"]"), expected + ",\"end\"]");
+}
+
 TEST(JsonText, RepeatedNamesAreFoundInWideObjects) {
   std::string members;
   for (int i = 0; i < 200; ++i) members += ",\"" + std::to_string(i) + "\":0";
