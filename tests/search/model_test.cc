@@ -204,10 +204,11 @@ class SearchModel {
   static void Sort(const std::map<std::string, Values>& documents, const std::string& field,
                    bool descending, Lines* keys) {
     const auto first = [&](const std::string& key) { return documents.at(key).at(field)[0]; };
-    const auto missing = std::ranges::stable_partition(
-        *keys, [&](const std::string& key) { return !documents.at(key).at(field).empty(); });
-    std::ranges::stable_sort(keys->begin(), missing.begin(), {}, first);
-    if (descending) std::reverse(keys->begin(), missing.begin());
+    const auto missing = std::stable_partition(
+        keys->begin(), keys->end(),
+        [&](const std::string& key) { return !documents.at(key).at(field).empty(); });
+    std::ranges::stable_sort(keys->begin(), missing, {}, first);
+    if (descending) std::reverse(keys->begin(), missing);
   }
 
   void Compare(const engine::View& view, const std::string& index,

@@ -17,7 +17,7 @@ bool IsNameByte(char c) {
          static_cast<uint8_t>(c) >= 0x80;
 }
 
-Status TooLong() {
+Status QueryTooLong() {
   return Refusal("ERR a query, with its parameters, is limited to {} bytes", kMaxQueryBytes);
 }
 
@@ -178,7 +178,7 @@ class QueryParser {
       if (options_.parameters[i] != name) continue;
       *value = options_.parameters[i + 1];
       expanded_bytes_ += value->size();
-      return expanded_bytes_ <= kMaxQueryBytes ? Status::Ok() : TooLong();
+      return expanded_bytes_ <= kMaxQueryBytes ? Status::Ok() : QueryTooLong();
     }
     return Refusal("No such parameter {} at offset {}", Quoted(name), offset);
   }
@@ -289,7 +289,7 @@ bool ParseBound(std::string_view text, Bound* bound) {
 
 Result<Condition> ParseQuery(std::string_view text, const Definition& definition,
                              const QueryOptions& options) {
-  if (text.size() > kMaxQueryBytes) return TooLong();
+  if (text.size() > kMaxQueryBytes) return QueryTooLong();
   return QueryParser(text, definition, options).Run();
 }
 

@@ -1,4 +1,5 @@
-"""Indexes respect key patterns on every route by which a command can run."""
+"""Indexes respect key patterns on every route by which a command can run, and follow the writes
+that are not commands."""
 
 import itertools
 import unittest
@@ -6,7 +7,8 @@ import uuid
 
 import redis
 
-from backup_support import BackupCase, connect
+from backup_support import BackupCase, connect, url
+from waiting import until
 
 CALL = "return redis.call(unpack(ARGV))"
 
@@ -55,7 +57,7 @@ READ_ROUTES = {**ROUTES, "read-only script": in_read_only_script}
 WRITE_ROUTES = {**ROUTES, "ONCE": once, "IFREV": conditional}
 
 
-class SearchAccessTest(BackupCase):
+class SearchTest(BackupCase):
     def test_a_user_reaches_only_the_indexes_that_its_patterns_cover(self):
         (node,) = self.servers.metastore(1)
         admin = connect(node)
@@ -91,6 +93,30 @@ class SearchAccessTest(BackupCase):
         reply = batch.execute()[-1]
         self.assertEqual(reply[0], 5000)
         self.assertEqual([int(fields[1]) for fields in reply[2::2]], list(range(5000)))
+
+    def test_imported_and_evicted_keys_are_followed(self):
+        (source,) = self.servers.metastore(1, "source")
+        (target,) = self.servers.metastore(1, "target")
+        batch = connect(source).pipeline(transaction=False)
+        for number in range(200):
+            batch.hset(f"k{number}", mapping={"n": number, "filler": "x" * 10_000})
+        # So large that it is staged over several chunks.
+        batch.hset("k0", mapping={field: "x" * 10_000 for field in range(600)}).execute()
+        self.tool("export", "--url", url(source), "--output", self.directory / "dump.rdb")
+        client = connect(target)
+        client.execute_command("FT.CREATE", "i", "SCHEMA", "n", "NUMERIC")
+
+        def found():
+            query = ("FT.SEARCH", "i", "@n:[0 +inf]", "NOCONTENT", "LIMIT", 0, 1000)
+            reply, keys = client.pipeline().execute_command(*query).keys().execute()
+            self.assertCountEqual(reply[1:], keys)
+            return reply[0]
+
+        self.tool("import", self.directory / "dump.rdb", "--url", url(target))
+        self.assertEqual(found(), 200)
+        client.config_set("maxmemory-policy", "allkeys-random")
+        client.config_set("maxmemory", "1mb")
+        until(lambda: found() < 110)
 
 
 if __name__ == "__main__":
