@@ -18,6 +18,13 @@ ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 # The bits that the item "a" sets with the error 0.01 and the capacity 100.
 BITS_OF_A = (172, 257, 462, 539, 752, 829, 1034, 1119)
 DEFAULT_OPTIONS = {"bf-error-rate": "0.01", "bf-initial-size": "100", "bf-expansion-factor": "2"}
+INFO = b"""# Replication
+role:master
+master_replid:%s
+master_repl_offset:%d
+module:name=bf,ver=80800
+module:name=search,ver=80800
+"""
 
 
 def length(number):
@@ -81,8 +88,10 @@ class Source(socketserver.ThreadingTCPServer):
             head = b"+FULLRESYNC %s 0\r\n$%d\r\n" % (b"a" * 40, len(self.snapshot))
             return head + self.snapshot + self.stream
         if words[0] == b"INFO":
-            text = b"master_replid:%s\r\nmaster_repl_offset:%d\r\n" % (b"a" * 40, len(self.stream))
+            text = INFO.replace(b"\n", b"\r\n") % (b"a" * 40, len(self.stream))
             return b"$%d\r\n%s\r\n" % (len(text), text)
+        if words[0] == b"FT._LIST":
+            return packed("people")
         if words[0] == b"CONFIG":
             if self.options is None:
                 return b"-ERR unknown command\r\n"

@@ -94,16 +94,28 @@ class ImportTest(Case):
             self.assertIn(error, self.follow(source))
             self.assertEqual(self.call("DBSIZE"), 0)
 
+    def test_migrate_names_the_indexes_and_refuses_other_filter_defaults(self):
+        def migrate(options, code):
+            with Source(rdb_file(VALUES), options=options) as source:
+                return self.tool("migrate", address(source), address(self.node), "--no-cutover",
+                                 "--no-compare", code=code)
+
+        self.assertIn('bf-error-rate is "0.001"', migrate({"bf-error-rate": "0.001"}, 1))
+        self.assertEqual(self.call("DBSIZE"), 0)
+        self.assertIn('the search index "people" is not copied', migrate(DEFAULT_OPTIONS, 0))
+        self.assertEqual(self.call("DBSIZE"), 3)
+
     def test_unsupported_values_are_named_and_later_commands_do_not_revive_them(self):
         values = {"valkey": VALKEY_FILTER, "old": filter_of_a(options=1),
                   "future": module_value("ReJSON-RL", 5, b"?"), "text": VALUES["text"]}
         data = rdb_file(values) + packed("BF.ADD valkey a", "BF.INSERT seeded SEED s ITEMS a",
                                          "BF.ADD seeded b", "JSON.SET future $.a 1",
-                                         "BF.INSERT ours ITEMS SEED", "JSON.MSET old $ 1 text $ 2")
+                                         "BF.INSERT ours ITEMS SEED", "JSON.MSET old $ 1 text $ 2",
+                                         "FT.SUGADD words a 1")
         output = self.load(data, code=1)
         for name in ("bloomfltr", "MBbloom-- with", "ReJSON-RL of version 5", "filter of Valkey"):
             self.assertIn(name, output)
-        self.assertIn("4 unsupported", self.load(data, "--skip-unsupported"))
+        self.assertIn("5 unsupported", self.load(data, "--skip-unsupported"))
         self.assertEqual(sorted(self.call("KEYS *")), [b"old", b"ours", b"text"])
         self.assertEqual(self.call("JSON.GET text"), b"2")
 

@@ -215,6 +215,7 @@ Status AofReplay::RunCommand(std::vector<std::string_view> args) {
     return Status::Ok();
   }
   if (kind == ModuleCommand::kValkeyFilter) return Skip(db_, args[1], std::string(kValkeyFilter));
+  if (kind == ModuleCommand::kSuggestionWrite) return Skip(db_, args[1], "search suggestions");
   if (options_.find_command(args[0]) == nullptr) return SkipUnknownCommand(args);
   if (kind != ModuleCommand::kNone && ContinuesSkippedKey(args)) {
     return Skip(db_, args[1], "written by " + rdb::QuoteName(args[0]));

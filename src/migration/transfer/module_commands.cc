@@ -26,8 +26,7 @@ bool DefinesIndex(Args args) {
   const std::string_view name = args[0].substr(args[0].starts_with('_') ? 1 : 0);
   // With DD it also deletes keys.
   if (IsAnyOf(name, {"FT.DROPINDEX", "FT._DROPINDEXIFX"})) return args.size() == 2;
-  return args.size() >= 2 &&
-         IsAnyOf(name, {"FT.CREATE", "FT._CREATEIFNX", "FT.ALTER", "FT._ALTERIFNX", "FT.ALIASADD",
+  return IsAnyOf(name, {"FT.CREATE", "FT._CREATEIFNX", "FT.ALTER", "FT._ALTERIFNX", "FT.ALIASADD",
                         "FT._ALIASADDIFNX", "FT.ALIASUPDATE", "FT.ALIASDEL", "FT._ALIASDELIFX"});
 }
 
@@ -43,16 +42,17 @@ bool HasSeed(Args insert) {
 ModuleCommand ClassifyModuleCommand(Args args) {
   const std::string_view name = args[0];
   if (name.find('.') == std::string_view::npos) return ModuleCommand::kNone;
+  if (args.size() < 2) return ModuleCommand::kOther;
   if (DefinesIndex(args)) return ModuleCommand::kIndexDefinition;
-  if (args.size() < 2 || !EqualsIgnoreCase(name.substr(0, 3), "BF.")) return ModuleCommand::kOther;
+  if (IsAnyOf(name, {"FT.SUGADD", "FT.SUGDEL"})) return ModuleCommand::kSuggestionWrite;
+  if (!EqualsIgnoreCase(name.substr(0, 3), "BF.")) return ModuleCommand::kOther;
   const bool is_valkeys =
       EqualsIgnoreCase(name, "BF.LOAD") || (EqualsIgnoreCase(name, "BF.INSERT") && HasSeed(args));
   return is_valkeys ? ModuleCommand::kValkeyFilter : ModuleCommand::kFilterWrite;
 }
 
 bool NamesIndex(std::string_view name) {
-  const bool writes_suggestions = IsAnyOf(name, {"FT.SUGADD", "FT.SUGDEL"});
-  return IsAnyOf(name.substr(0, name.find('.')), {"FT", "_FT"}) && !writes_suggestions;
+  return IsAnyOf(name.substr(0, name.find('.')), {"FT", "_FT"});
 }
 
 void TolerateFullFilter(std::vector<std::string_view>* args) {

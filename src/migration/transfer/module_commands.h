@@ -18,12 +18,13 @@ enum class ModuleCommand : uint8_t {
   kIndexDefinition,  // changes only an index, and indexes are not imported
   kFilterWrite,      // its effect may depend on the source's bf-* options
   kValkeyFilter,     // writes a Bloom filter of Valkey, which cannot be converted
+  kSuggestionWrite,  // of the search module, whose type for suggestions is unsupported
   kOther,
 };
 
 ModuleCommand ClassifyModuleCommand(commands::Args args);
 
-// Whether the command's first argument is an index rather than a key.
+// Whether the first argument of a kOther command is an index rather than a key.
 bool NamesIndex(std::string_view name);
 
 // Redis propagates BF.ADD even if a full filter has refused it. This turns it into BF.MADD, which
