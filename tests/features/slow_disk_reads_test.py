@@ -3,6 +3,7 @@ replies as reads from memory."""
 
 import hashlib
 import http.client
+import json
 import random
 import shlex
 import socket
@@ -57,6 +58,14 @@ geodist geohash geopos: places a b
 georadius_ro: places 1 1 500 km
 georadiusbymember_ro: places a 500 km
 geosearch: places FROMMEMBER a BYRADIUS 500 km
+json.get json.mget json.type json.resp json.objkeys json.objlen json.debug|memory: document $
+json.strlen json.arrlen: document $.m77
+json.arrindex: document $.m77 77
+bf.exists bf.mexists: filter 77
+bf.card bf.info: filter
+bf.scandump: filter 1
+ft.search: index "@n:[70 80]"
+ft.info: index
 keys: k1*
 scan: 0
 eval_ro: "{SCRIPT}" 2 k11 zset
@@ -103,8 +112,8 @@ CHANGE_THE_CLUSTER = """shutdown failover replicaof slaveof raft|add raft|promot
 raft|remove raft|transfer cluster|failover cluster|meet cluster|reset sentinel|failover""".split()
 ROUTES = """/k7 /long /absent /-/keys/k7 /-/keys/long /-/keys/absent /-/keys/hash /-/keys
 /-/keys?values&prefix=k1 /-/keys?consistency=local /-/keys/k7?consistency=local /-/keys?watch
-/-/keys/k7?watch /-/health /-/live /-/ready /-/may-stop /-/metrics /-/status /-/status.json
-/-/status.txt /-/openapi.json""".split()
+/-/keys/document /-/keys/k7?watch /-/health /-/live /-/ready /-/may-stop /-/metrics
+/-/status /-/status.json /-/status.txt /-/openapi.json""".split()
 
 
 def cases(table):
@@ -130,6 +139,11 @@ def fill(client):
     pipe.xgroup_create("stream", "group", 0)
     pipe.pfadd("counter", *range(100))
     pipe.geoadd("places", (1, 1, "a", 2, 2, "b"))
+    pipe.execute_command("FT.CREATE", "index", "PREFIX", 1, "indexed", "SCHEMA", "n", "NUMERIC")
+    pipe.hset("indexed", "n", 77)
+    pipe.execute_command("JSON.SET", "document", "$",
+                         json.dumps({f"m{i}": [i] for i in range(ELEMENTS)}))
+    pipe.execute_command("BF.INSERT", "filter", "CAPACITY", 100_000, "ITEMS", *range(ELEMENTS))
     pipe.set("expiring", 1, ex=100_000)
     pipe.execute_command("SCRIPT", "LOAD", SCRIPT)
     pipe.execute_command("FUNCTION", "LOAD", LIBRARY)
