@@ -9,6 +9,7 @@
 #include "commands/core/command_table.h"
 #include "commands/core/context.h"
 #include "commands/core/errors.h"
+#include "commands/core/module.h"
 #include "machine/item_check.h"
 #include "rdb/chunk.h"
 #include "rdb/piece.h"
@@ -241,6 +242,11 @@ const commands::CommandSpec* FindDataCommand(std::string_view name) {
         commands::GenericCommands(), commands::ScriptCommands(), commands::FunctionCommands(),
         server::CoordinationCommands()}) {
     for (const commands::CommandSpec& spec : group) {
+      if (EqualsIgnoreCase(spec.name, name)) return &spec;
+    }
+  }
+  for (const commands::Module& module : commands::Modules()) {
+    for (const commands::CommandSpec& spec : module.commands) {
       if (EqualsIgnoreCase(spec.name, name)) return &spec;
     }
   }

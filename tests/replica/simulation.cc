@@ -10,6 +10,7 @@
 #include "cli/tools/check.h"
 #include "commands/core/command_spec.h"
 #include "machine/item_check.h"
+#include "machine/search/search.h"
 #include "machine/settings_item.h"
 #include "raft/membership.h"
 #include "replica/jobs/all_jobs.h"
@@ -17,6 +18,7 @@
 #include "replica/roles/raft_role.h"
 #include "tests/replica/collection_load.h"
 #include "tests/replica/import_load.h"
+#include "tests/replica/module_load.h"
 #include "tests/replica/witness.h"
 #include "tests/support/backlog.h"
 #include "tests/support/change_audit.h"
@@ -387,6 +389,8 @@ class Simulation {
     ++(op.on_collections->reads ? result_.reads : result_.acknowledged);
     op.on_collections->done(BatchOutcome::kApplied, replies);
     if (!load_.failure().empty()) Fail(load_.failure());
+    if (!module_load_.failure().empty()) Fail(module_load_.failure());
+    result_.index_matches = module_load_.matches();
   }
   void OnImported(int64_t count) {
     if (count < 0) Fail("an imported command was lost or repeated");
@@ -394,7 +398,9 @@ class Simulation {
   }
   void OnConvert() { ++result_.conversions; }
   void OnReclaim() { ++result_.reclaims; }
+  void OnIndexBuild() { ++result_.index_builds; }
   CollectionLoad& load() { return load_; }
+  ModuleLoad& module_load() { return module_load_; }
   bool healing() const { return healing_; }
   bool all_due() const { return all_due_; }
   // Whether the records of a node fit together, at whatever index it is.
@@ -925,6 +931,7 @@ class Simulation {
   uint64_t next_token_ = 1;
   std::map<raft::Index, uint64_t> digests_;
   CollectionLoad load_;
+  ModuleLoad module_load_;
   std::optional<Witness> witness_;
   std::vector<size_t> acknowledged_;
   std::vector<Placed> placed_;
@@ -1235,6 +1242,7 @@ void SimulatedNode::StartStep(size_t job, jobs::Step step) {
   for (Item item; TakeItem(&rest, &item).ok();) {
     if (item.kind == ItemKind::kConvert) simulation_->OnConvert();
     if (item.kind == ItemKind::kReclaim) simulation_->OnReclaim();
+    if (item.kind == search::kBuildIndex) simulation_->OnIndexBuild();
     // The judge follows the keys of database 0, so they are not evicted.
     for (size_t i = item.args.size(); item.kind == ItemKind::kEvict && i > 0; i -= 2) {
       const auto victim = item.args.begin() + static_cast<ptrdiff_t>(i - 2);
@@ -1319,11 +1327,19 @@ void SimulatedNode::RequestRead(uint64_t ticket, Op op) {
 void SimulatedNode::StartOpOnCollections(Random& random) {
   Op op;
   CollectionLoad& load = simulation_->load();
-  const bool imports =
-      next_ticket_ % 16 == 0 &&
-      engine::ReadEntrySettings(disk_->engine.txn()).machine_version >= engine::kMigration;
-  op.on_collections = std::make_shared<const CollectionLoad::Operation>(
-      imports ? load.OnImport(random) : load.Next(random));
+  const auto has = [this](int version) {
+    return engine::ReadEntrySettings(disk_->engine.txn()).machine_version >= version;
+  };
+  CollectionLoad::Operation next;
+  if (next_ticket_ % 16 == 0 && has(engine::kMigration)) {
+    next = load.OnImport(random);
+  } else if (simulation_->options().modules && has(engine::kBoundedWork) && random.OneIn(2)) {
+    // MemoryTxn does not count reads as steps, so the witness would divide a build differently.
+    next = simulation_->module_load().Next(random, !simulation_->options().witness);
+  } else {
+    next = load.Next(random);
+  }
+  op.on_collections = std::make_shared<const CollectionLoad::Operation>(std::move(next));
   const CollectionLoad::Operation& operation = *op.on_collections;
   bool rides = random.OneIn(4);
   BatchBuilder builder;

@@ -45,6 +45,7 @@ struct SimulationOptions {
   bool presence = false;  // blocked clients and subscribers; not with collections
   bool collections = false;
   bool live_import = false;      // instead of clients (import_load.h)
+  bool modules = false;          // with collections: JSON, filters and indexes (module_load.h)
   bool witness = false;          // with collections: one more replica, on RocksDB (witness.h)
   bool change_stream = false;    // with collections: it must account for every key in the end
   bool bounded_changes = false;  // or it is trimmed by size, and must stay within that
@@ -83,6 +84,8 @@ struct SimulationResult {
   int64_t spread = 0;           // collections, in the end
   int64_t keys = 0;             // in the end
   uint64_t recorded_changes = 0;
+  int index_builds = 0;  // steps proposed
+  uint64_t index_matches = 0;
 };
 
 SimulationResult RunSimulation(const SimulationOptions& options);

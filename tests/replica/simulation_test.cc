@@ -177,6 +177,32 @@ TEST(ReplicaSimulationTest, AReplicaOnRocksDbThatIsKilledHoldsTheSameAndAnswersT
   }
 }
 
+TEST(ReplicaSimulationTest, IndexesAgreeWithDocumentsAndFiltersKeepTheirItems) {
+  const uint64_t first = FromEnvironment("SEED", FromEnvironment("FIRST", 1));
+  const uint64_t count = std::getenv("SEED") != nullptr ? 1 : FromEnvironment("SEEDS", 6);
+  SimulationResult sum;
+  for (uint64_t seed = first; seed < first + count; ++seed) {
+    SimulationOptions options;
+    options.seed = seed;
+    options.collections = options.modules = true;
+    options.witness = seed % 3 == 0;
+    options.change_stream = seed % 3 == 1;
+    options.changes = seed % 5 == 0;
+    const SimulationResult result = RunSimulation(options);
+    ASSERT_TRUE(result.ok) << "seed " << seed << ": " << result.failure;
+    sum.snapshots += result.snapshots;
+    sum.index_builds += result.index_builds;
+    sum.index_matches += result.index_matches;
+  }
+  std::printf("%d snapshots, %d steps of index builds, %llu matches\n", sum.snapshots,
+              sum.index_builds, static_cast<unsigned long long>(sum.index_matches));
+  if (count > 5) {
+    EXPECT_GT(sum.snapshots, 0);
+    EXPECT_GT(sum.index_builds, 0);
+    EXPECT_GT(sum.index_matches, 100U);
+  }
+}
+
 TEST(ReplicaSimulationTest, TheSameSeedGivesTheSameRun) {
   for (uint64_t seed = 1; seed <= 4; ++seed) {
     SimulationOptions options;
