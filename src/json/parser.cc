@@ -8,7 +8,6 @@
 
 #include <algorithm>
 #include <array>
-#include <bit>
 #include <cstring>
 #include <span>
 #include <vector>
@@ -24,17 +23,14 @@ namespace {
 constexpr uint64_t kEachByte = 0x0101010101010101;
 constexpr uint64_t kHighBits = 0x80 * kEachByte;
 
-// Finds the first quote, backslash or control character, eight bytes at a time.
-char* SkipOrdinary(char* at) {
-  static_assert(std::endian::native == std::endian::little);
-  for (uint64_t word = 0;; at += sizeof word) {
-    std::memcpy(&word, at, sizeof word);
-    // A subtraction borrows first in the lowest byte that is below the subtrahend.
-    const uint64_t borrows = (word - ' ' * kEachByte) | ((word ^ '"' * kEachByte) - kEachByte) |
-                             ((word ^ '\\' * kEachByte) - kEachByte);
-    const uint64_t found = borrows & ~word & kHighBits;
-    if (found != 0) return at + std::countr_zero(found) / 8;
-  }
+// Whether the next eight bytes include a quote, a backslash or a control character.
+bool HasSpecialByte(const char* at) {
+  uint64_t word = 0;
+  std::memcpy(&word, at, sizeof word);
+  // A subtraction borrows only if some byte is below the subtrahend's.
+  const uint64_t borrows = (word - ' ' * kEachByte) | ((word ^ '"' * kEachByte) - kEachByte) |
+                           ((word ^ '\\' * kEachByte) - kEachByte);
+  return (borrows & ~word & kHighBits) != 0;
 }
 
 // A text with at least eight NULs after it, for RapidJSON's in-place mode. It discards what the
@@ -49,12 +45,15 @@ class TokenStream {
   char Take() { return *next_++; }
   size_t Tell() const { return static_cast<size_t>(next_ - begin_); }
 
-  char* PutBegin() const { return next_; }
-  // The parser calls this only within a string, and with a NUL after its end. Skipping the ordinary
-  // bytes that follow spares it a loop iteration for each.
-  [[gnu::always_inline]] void Put(char decoded) {
-    if (decoded != '\0') next_ = SkipOrdinary(next_);
+  // The parser calls this at the start of a number, or after a string's opening quote. Skipping
+  // ordinary bytes here spares it a loop iteration for each.
+  [[gnu::always_inline]] char* PutBegin() {
+    char* const begin = next_;
+    if (begin == begin_ || begin[-1] != '"') return begin;
+    while (!HasSpecialByte(next_)) next_ += sizeof(uint64_t);
+    return begin;
   }
+  static void Put(char /*decoded*/) {}
   size_t PutEnd(const char* begin) const { return static_cast<size_t>(next_ - begin); }
 
   [[gnu::always_inline]] friend void SkipWhitespace(TokenStream& stream) {
