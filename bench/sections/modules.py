@@ -18,7 +18,7 @@ TITLE = "JSON, Bloom filters and indexes"
 RUN_S = 0.4
 ROUNDS = 2
 DEPTH = 16
-FILL_STEP = 200_000  # requests, few enough for the time limit of one load
+FILL_STEP = 200_000  # keys or members, few enough for the time limit of one load
 
 SMALL_DOCUMENTS = 20_000
 DOCUMENT = json.dumps({"id": "{key}", "active": True, "items": [
@@ -53,8 +53,9 @@ def load(command: str, keys: int, size: int = 16) -> Load:
 
 def send(driver: Driver, what: Load, requests: int, numbers_per_request: int = 1) -> None:
     """Runs a load that is not measured, with {next} counting from 0."""
-    for done in range(0, requests, FILL_STEP):
-        driver.run(replace(what, requests=min(FILL_STEP, requests - done), depth=10),
+    step = FILL_STEP // numbers_per_request
+    for done in range(0, requests, step):
+        driver.run(replace(what, requests=min(step, requests - done), depth=10),
                    "--start", done * numbers_per_request)
     measure.wait_until_idle(driver.pids)
 
