@@ -24,27 +24,34 @@ using commands::errors::Custom;
 
 // Constants of the state machine.
 constexpr double kMaxError = 0.25;
+constexpr uint64_t kBaseProbes = 1 << 20;
+constexpr uint64_t kProbesPerItem = 64;
 constexpr uint64_t kMaxProbesPerCommand = 1 << 24;
 constexpr uint64_t kDumpChunkBytes = 1 << 20;
 
 Status FilterNotFound() { return Custom("ERR not found"); }
-Status BadData() { return Custom("ERR received bad data"); }
+Status InvalidCursor() { return Custom("ERR the cursor must be an integer"); }
 
-Status TooManyProbes() {
-  return Custom("ERR the command would probe more than " + std::to_string(kMaxProbesPerCommand) +
+// An item can take thousands of probes, so the limit follows the size of the command.
+Status CheckProbes(uint64_t probes, size_t items) {
+  const uint64_t limit = std::min(kBaseProbes + kProbesPerItem * items, kMaxProbesPerCommand);
+  if (probes <= limit) return Status::Ok();
+  return Custom("ERR the command would probe more than " + std::to_string(limit) +
                 " bits and had no effect. Send fewer items at a time");
 }
 
 Status Refusal(const Status& shape_status) {
-  if (shape_status.code() == Code::kCorruption) return BadData();
+  if (shape_status.code() == Code::kCorruption) {
+    return Custom("ERR the first chunk is damaged: it describes a Bloom filter with " +
+                  shape_status.message());
+  }
   return Custom("ERR cannot create a Bloom filter with " + shape_status.message());
 }
 
 Status ParseErrorRate(std::string_view text, Parameters* parameters) {
   double error = 0;
-  if (!ParseDouble(text, &error)) return Custom("ERR bad error rate");
-  if (error <= 0 || error >= 1) {
-    return Custom("ERR error rate must be in the range (0.000000, 1.000000)");
+  if (!ParseDouble(text, &error) || error <= 0 || error >= 1) {
+    return Custom("ERR the error rate must be a number above 0 and below 1");
   }
   parameters->error = std::min(error, kMaxError);
   return Status::Ok();
@@ -53,10 +60,10 @@ Status ParseErrorRate(std::string_view text, Parameters* parameters) {
 Status ParseInRange(std::string_view text, const std::string& name, uint64_t least, uint64_t most,
                     uint64_t* value) {
   int64_t number = 0;
-  if (!ParseInt64(text, &number)) return Custom("ERR bad " + name);
-  if (std::cmp_less(number, least) || std::cmp_greater(number, most)) {
-    return Custom("ERR " + name + " must be in the range [" + std::to_string(least) + ", " +
-                  std::to_string(most) + "]");
+  if (!ParseInt64(text, &number) || std::cmp_less(number, least) ||
+      std::cmp_greater(number, most)) {
+    return Custom("ERR the " + name + " must be an integer from " + std::to_string(least) + " to " +
+                  std::to_string(most));
   }
   *value = static_cast<uint64_t>(number);
   return Status::Ok();
@@ -79,14 +86,15 @@ Result<Parameters> ParseReserve(Args args) {
     if (EqualsIgnoreCase(args[i], "NONSCALING")) {
       parameters.scaling = false;
     } else if (EqualsIgnoreCase(args[i], "EXPANSION")) {
-      if (++i == args.size()) return Custom("ERR no expansion");
-      RETURN_IF_ERROR(ParseExpansion(args[i], &parameters));
+      RETURN_IF_ERROR(ParseExpansion(++i < args.size() ? args[i] : "", &parameters));
       expands = parameters.expansion != 0;
     } else {
       return Status(Code::kSyntax);
     }
   }
-  if (expands && !parameters.scaling) return Custom("ERR nonscaling filters cannot expand");
+  if (expands && !parameters.scaling) {
+    return Custom("ERR NONSCALING contradicts an EXPANSION above 0; give only one of them");
+  }
   return parameters;
 }
 
@@ -159,8 +167,9 @@ Status AddItems(WriteContext& ctx, std::string_view key, const Insertion& insert
   if (!filter.ok()) return filter.status();
   if (!filter->exists() && !insertion.creates) return FilterNotFound();
   engine::SavePoint save_point(&ctx.txn());
-  if (!filter->exists())
+  if (!filter->exists()) {
     RETURN_IF_ERROR(CreateFilter(Shape::Create(insertion.parameters), *filter));
+  }
   std::vector<bool> added;
   Status full;
   for (size_t i = 0; i < insertion.items.size() && full.ok(); ++i) {
@@ -169,7 +178,7 @@ Status AddItems(WriteContext& ctx, std::string_view key, const Insertion& insert
                     /*adds=*/true);
     }
     const Result<bool> is_new = filter->Add(insertion.items[i]);
-    if (filter->probes() > kMaxProbesPerCommand) return TooManyProbes();
+    RETURN_IF_ERROR(CheckProbes(filter->probes(), insertion.items.size()));
     if (is_new.ok()) added.push_back(*is_new);
     full = is_new.status();
   }
@@ -209,7 +218,7 @@ Status MExists(ReadContext& ctx, Args args, resp::Writer& reply) {
                     /*adds=*/false);
     }
     present[i] = filter->Contains(items[i]);
-    if (filter->probes() > kMaxProbesPerCommand) return TooManyProbes();
+    RETURN_IF_ERROR(CheckProbes(filter->probes(), items.size()));
   }
   reply.Array(present.size());
   for (const bool is_present : present) reply.Bool(is_present);
@@ -248,7 +257,9 @@ Status Info(ReadContext& ctx, Args args, resp::Writer& reply) {
   if (args.size() == 3) {
     const auto field = std::ranges::find_if(
         fields, [&](const Field& each) { return EqualsIgnoreCase(each.option, args[2]); });
-    if (field == fields.end()) return Custom("ERR Invalid information value");
+    if (field == fields.end()) {
+      return Custom("ERR the field must be CAPACITY, SIZE, FILTERS, ITEMS or EXPANSION");
+    }
     fields = {field, 1};
   }
   const bool labelled = args.size() == 2 || reply.protocol() == 3;
@@ -265,7 +276,7 @@ Status ScanDump(ReadContext& ctx, Args args, resp::Writer& reply) {
   const Result<Filter> filter = Filter::Find(ctx.view(), ctx.db(), args[1]);
   if (!filter.ok()) return filter.code() == Code::kNotFound ? FilterNotFound() : filter.status();
   int64_t cursor = 0;
-  if (!ParseInt64(args[2], &cursor)) return Custom("ERR Second argument must be numeric");
+  if (!ParseInt64(args[2], &cursor)) return InvalidCursor();
   const uint64_t offset = static_cast<uint64_t>(cursor) - 1;
   std::string chunk;
   int64_t next = 0;
@@ -285,12 +296,18 @@ Status ScanDump(ReadContext& ctx, Args args, resp::Writer& reply) {
 }
 
 Status LoadBits(int64_t cursor, std::string_view chunk, WritableFilter& filter) {
-  if (cursor <= std::ssize(chunk)) return BadData();
+  if (cursor == 1 && !chunk.empty()) {
+    return Custom("ERR the cursor 1 creates a filter, but the key already holds one");
+  }
+  const uint64_t size = filter.shape().bytes();
+  if (cursor <= std::ssize(chunk) || std::cmp_greater(cursor, size + 1)) {
+    return Custom("ERR the chunk lies outside the filter's " + std::to_string(size) +
+                  " bytes; pass the cursor that BF.SCANDUMP returned with it");
+  }
   const uint64_t offset = static_cast<uint64_t>(cursor) - 1 - chunk.size();
   const Layer* layer = filter.shape().LayerAt(offset);
-  if (layer == nullptr) return Custom("ERR invalid offset - no link found");
-  if (chunk.size() > layer->end() - offset) {
-    return Custom("ERR invalid chunk - Too big for current filter");
+  if (layer == nullptr || chunk.size() > layer->end() - offset) {
+    return Custom("ERR a chunk must lie within one layer; pass it as BF.SCANDUMP returned it");
   }
   filter.Write(offset, chunk);
   return Status::Ok();
@@ -298,7 +315,7 @@ Status LoadBits(int64_t cursor, std::string_view chunk, WritableFilter& filter) 
 
 Status LoadChunk(WriteContext& ctx, Args args, resp::Writer& reply) {
   int64_t cursor = 0;
-  if (!ParseInt64(args[2], &cursor)) return Custom("ERR Second argument must be numeric");
+  if (!ParseInt64(args[2], &cursor)) return InvalidCursor();
   Result<WritableFilter> filter = WritableFilter::Open(ctx.txn(), ctx.db(), args[1]);
   if (!filter.ok()) return filter.status();
   if (!filter->exists() && cursor != 1) return FilterNotFound();

@@ -42,7 +42,8 @@ TEST_F(BloomTest, InfoDescribesAllLayers) {
   Run(WithItems({"BF.MADD", "f"}, 0, 350));
   EXPECT_EQ(Run({"BF.INFO", "f", "CAPACITY"}), Ints({700}));
   EXPECT_EQ(Run({"BF.INFO", "f", "FILTERS"}), Ints({3}));
-  EXPECT_EQ(Run({"BF.INFO", "f", "other"}), Error("ERR Invalid information value"));
+  EXPECT_EQ(Run({"BF.INFO", "f", "other"}),
+            Error("ERR the field must be CAPACITY, SIZE, FILTERS, ITEMS or EXPANSION"));
   EXPECT_TRUE(Run({"BF.INFO", "f", "SIZE", "ITEMS"}).IsError());
 }
 
@@ -51,19 +52,18 @@ TEST_F(BloomTest, ReserveValidatesItsArguments) {
     words.insert(words.begin(), {"BF.RESERVE", "f"});
     return Run(words).text;
   };
-  EXPECT_EQ(refusal({"nan", "10"}), "ERR bad error rate");
-  for (const char* error : {"0", "1", "-0.5", "inf"}) {
-    EXPECT_EQ(refusal({error, "10"}), "ERR error rate must be in the range (0.000000, 1.000000)");
+  for (const char* error : {"0", "1", "-0.5", "inf", "nan", "x"}) {
+    EXPECT_EQ(refusal({error, "10"}), "ERR the error rate must be a number above 0 and below 1");
   }
-  EXPECT_EQ(refusal({"0.1", "1.5"}), "ERR bad capacity");
-  for (const char* capacity : {"0", "-1", "1099511627777"}) {
-    EXPECT_EQ(refusal({"0.1", capacity}), "ERR capacity must be in the range [1, 1099511627776]");
+  for (const char* capacity : {"0", "-1", "1.5", "1099511627777"}) {
+    EXPECT_EQ(refusal({"0.1", capacity}),
+              "ERR the capacity must be an integer from 1 to 1099511627776");
   }
-  EXPECT_EQ(refusal({"0.1", "10", "EXPANSION"}), "ERR no expansion");
-  EXPECT_EQ(refusal({"0.1", "10", "EXPANSION", "32769"}),
-            "ERR expansion must be in the range [0, 32768]");
+  const std::string invalid_expansion = "ERR the expansion must be an integer from 0 to 32768";
+  EXPECT_EQ(refusal({"0.1", "10", "EXPANSION"}), invalid_expansion);
+  EXPECT_EQ(refusal({"0.1", "10", "EXPANSION", "32769"}), invalid_expansion);
   EXPECT_EQ(refusal({"0.1", "10", "NONSCALING", "EXPANSION", "2"}),
-            "ERR nonscaling filters cannot expand");
+            "ERR NONSCALING contradicts an EXPANSION above 0; give only one of them");
   EXPECT_EQ(refusal({"0.1", "10", "other"}), "ERR syntax error");
   EXPECT_EQ(refusal({"0.01", "1099511627776"}),
             "ERR cannot create a Bloom filter with more than 8589934592 bytes");
@@ -159,9 +159,11 @@ TEST_F(BloomTest, ACommandWithTooManyProbesHasNoEffect) {
   Run({"BF.RESERVE", "f", "0x1.8p-512", "1", "NONSCALING"});
   Run({"BF.ADD", "f", "a"});
   std::vector<std::string> words = {"BF.MEXISTS", "f"};
-  words.resize(2 + (1 << 24) / 512 + 1, "a");
+  words.resize(2 + (1 << 20) / (512 - 64), "a");
+  EXPECT_FALSE(Run(words).IsError());
+  words.emplace_back("a");
   const resp::Value refusal = Error(
-      "ERR the command would probe more than 16777216 bits and had no effect. Send fewer items at "
+      "ERR the command would probe more than 1198400 bits and had no effect. Send fewer items at "
       "a time");
   EXPECT_EQ(Run(words), refusal);
   Run({"BF.RESERVE", "g", "0x1.8p-512", "2", "NONSCALING"});

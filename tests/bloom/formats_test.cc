@@ -50,7 +50,7 @@ TEST_F(BloomTest, ScanDumpHasTheBytesOfRedis) {
   for (const char* cursor : {"145", "-1", "9223372036854775807", "-9223372036854775808"}) {
     EXPECT_EQ(Run({"BF.SCANDUMP", "f", cursor}), Array({Int(0), Bulk("")}));
   }
-  EXPECT_EQ(Run({"BF.SCANDUMP", "f", "x"}), Error("ERR Second argument must be numeric"));
+  EXPECT_EQ(Run({"BF.SCANDUMP", "f", "x"}), Error("ERR the cursor must be an integer"));
   EXPECT_EQ(Run({"BF.SCANDUMP", "missing", "0"}), Error("ERR not found"));
 }
 
@@ -117,11 +117,12 @@ TEST_F(BloomTest, LoadChunkRefusesInvalidHeaders) {
   const auto refusal = [&](const std::string& header) {
     return Run({"BF.LOADCHUNK", "f", "1", header}).text;
   };
-  const std::string header = DefaultHeader(), bad = "ERR received bad data";
+  const std::string header = DefaultHeader();
+  const std::string bad = "ERR the first chunk is damaged: it describes a Bloom filter with ";
   for (size_t size = 0; size < header.size(); ++size) {
-    EXPECT_EQ(refusal(header.substr(0, size)), bad);
+    EXPECT_EQ(refusal(header.substr(0, size)), bad + "a truncated header");
   }
-  EXPECT_EQ(refusal(header + '\0'), bad);
+  EXPECT_EQ(refusal(header + '\0'), bad + "bytes after its header");
   const std::pair<size_t, const char*> damage[] = {
       {0, "02"},                                 // more items than the layers have
       {8, "00"},                                 // no layers
@@ -136,7 +137,9 @@ TEST_F(BloomTest, LoadChunkRefusesInvalidHeaders) {
       {52, "000000000000f07f"},                  // infinite bits per item
       {60, "00"},                                // no hashes
       {64, "00"}};                               // no capacity
-  for (const auto& [at, hex] : damage) EXPECT_EQ(refusal(Patched(header, at, hex)), bad) << at;
+  for (const auto& [at, hex] : damage) {
+    EXPECT_TRUE(refusal(Patched(header, at, hex)).starts_with(bad)) << at;
+  }
 
   const std::string with = "ERR cannot create a Bloom filter with ";
   EXPECT_EQ(refusal(Patched(header, 8, "ffffffff")), with + "more than 256 layers");
@@ -158,14 +161,17 @@ TEST_F(BloomTest, LoadChunkRefusesChunksOutsideALayer) {
   const auto refusal = [&](const std::string& cursor, std::string_view bytes) {
     return Run({"BF.LOADCHUNK", "f", cursor, bytes}).text;
   };
-  EXPECT_EQ(refusal("x", "ab"), "ERR Second argument must be numeric");
-  for (const char* cursor : {"-1", "0", "1", "2"}) {
-    EXPECT_EQ(refusal(cursor, "ab"), "ERR received bad data");
+  EXPECT_EQ(refusal("x", "ab"), "ERR the cursor must be an integer");
+  EXPECT_EQ(refusal("1", "ab"), "ERR the cursor 1 creates a filter, but the key already holds one");
+  for (const char* cursor : {"-1", "0", "2", "458", "9223372036854775807"}) {
+    EXPECT_EQ(refusal(cursor, "ab"),
+              "ERR the chunk lies outside the filter's 456 bytes; pass the cursor that BF.SCANDUMP "
+              "returned with it");
   }
-  EXPECT_EQ(refusal("146", "ab"), "ERR invalid chunk - Too big for current filter");
-  EXPECT_EQ(refusal(std::to_string(before.back().cursor + 2), "ab"),
-            "ERR invalid offset - no link found");
-  EXPECT_EQ(refusal("9223372036854775807", "ab"), "ERR invalid offset - no link found");
+  const std::string across =
+      "ERR a chunk must lie within one layer; pass it as BF.SCANDUMP returned it";
+  EXPECT_EQ(refusal("146", "ab"), across);
+  EXPECT_EQ(refusal("457", ""), across);
   EXPECT_EQ(Chunks("f"), before);
 }
 
