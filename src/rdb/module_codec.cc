@@ -68,7 +68,7 @@ void ModuleWriter::BeginString(uint64_t size) {
 bool ModuleWriter::Append(std::string_view part) {
   out_.Raw(part);
   string_bytes_left_ -= part.size();
-  return out_.Continue(string_bytes_left_);
+  return Fits() && out_.Continue(string_bytes_left_);
 }
 
 }  // namespace metastore::rdb

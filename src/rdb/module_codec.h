@@ -78,8 +78,9 @@ class ModuleWriter {
   void Double(double value);
   // Calls of Append must then supply exactly `size` bytes.
   void BeginString(uint64_t size);
-  // What Append has yet to supply. It counts towards the limit of a payload.
-  uint64_t string_bytes_left() const { return string_bytes_left_; }
+  // Whether a payload can hold what Append has yet to supply. It charges no memory, so that a value
+  // which is too long is not reported as a lack of memory.
+  bool Fits() const { return out_.payload().size() + string_bytes_left_ <= out_.max_bytes(); }
   // False: the output has failed or is too long, and the codec should return.
   bool Append(std::string_view part);
 

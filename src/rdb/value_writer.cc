@@ -54,7 +54,7 @@ class ValueWriter {
             Get<types::Stream>(), version_, [this](RdbType type) { Begin(type); }, out_);
         break;
       default:
-        WriteModuleValue();
+        if (!WriteModuleValue()) return false;
     }
     return Continue();
   }
@@ -242,7 +242,7 @@ class ValueWriter {
     });
   }
 
-  void WriteModuleValue() {
+  bool WriteModuleValue() {
     const Type type = record_.header().type;
     const ModuleCodec* codec = FindModuleCodec(type);
     CHECK_MSG(codec != nullptr, "a record of a type without a codec");
@@ -250,8 +250,8 @@ class ValueWriter {
     out_.Length(ModuleId{std::string(types::TypeName(type)), codec->written_version()}.Encode());
     ModuleWriter fields(&out_);
     codec->Write(view_, record_, fields);
-    held_bytes_ = fields.string_bytes_left();
     out_.Length(kModuleEnd);
+    return fields.Fits();
   }
 
   const engine::View& view_;

@@ -1,9 +1,11 @@
 // What filters read, write and prefetch.
 #include <set>
 
+#include "base/memory_budget.h"
 #include "bloom/bit_pages.h"
 #include "commands/core/read_ahead.h"
 #include "replica/prefetch/key_load.h"
+#include "replica/prefetch/plan.h"
 #include "tests/bloom/bloom_fixture.h"
 #include "types/core/logical_size.h"
 
@@ -68,6 +70,7 @@ TEST_F(BloomTest, AHugeFilterCostsWhatItStores) {
 TEST_F(BloomTest, DumpRefusesAHugeFilterWithoutReadingIt) {
   Run({"BF.INSERT", "f", "CAPACITY", "6000000000", "ITEMS", "a"});
   const uint64_t before = txn_.work();
+  const MemoryBudget budget(1 << 20);
   EXPECT_EQ(Run({"DUMP", "f"}), Error("ERR the value is too large to be dumped: more than 512 MB"));
   EXPECT_LT(txn_.work() - before, 10'000u);
 }
@@ -117,6 +120,15 @@ TEST_F(BloomTest, APipelinePrefetchesThePagesThatItProbes) {
   const std::set<uint64_t> for_adds = prefetched("bf.add");
   Run(WithItems({"BF.MADD", "f"}, 5, 15));
   EXPECT_EQ(for_adds, probed());
+}
+
+TEST_F(BloomTest, ApplyPlansToLoadTheItemsOfAnInsertButNotItsOptions) {
+  const replica::Item item{.kind = replica::ItemKind::kWrite,
+                           .args = {"BF.INSERT", "f", "CAPACITY", "9", "items", "a", "ITEMS"}};
+  const std::vector<replica::KeyLoad> loads = replica::PlanLoads(item, /*own=*/false, FindCommand);
+  std::vector<std::string_view> names;
+  for (const auto& element : loads.at(0).elements) names.push_back(element.name);
+  EXPECT_EQ(names, (std::vector<std::string_view>{"a", "ITEMS"}));
 }
 
 TEST_F(BloomTest, ApplyLoadsEachPageOfAnAddInItsOwnPart) {

@@ -39,6 +39,15 @@ void AddSearchedElements(const CommandSpec& spec, Args args, KeyLoad* load) {
   }
 }
 
+// Options come first, and a keyword marks where the elements begin.
+void AddElementsAfter(std::string_view keyword, Args args, KeyLoad* load) {
+  size_t at = 2;
+  while (at < args.size() && !EqualsIgnoreCase(args[at], keyword)) ++at;
+  while (++at < args.size() && load->elements.size() < kMaxElementsPerLoad) {
+    load->elements.push_back({args[at]});
+  }
+}
+
 // Of a command that does not declare which element it searches.
 bool EndsWithElement(const CommandSpec& spec) {
   return (spec.categories & (commands::kAclHash | commands::kAclGeo)) != 0 ||
@@ -66,6 +75,8 @@ KeyLoad PlanKey(const CommandSpec& spec, int db, Args args, const KeyUse& use, b
     AddSearchedElements(spec, args, &load);
     load.in_score_order = spec.searches != Searches::kElement;
     load.adds_to_score = accesses;
+  } else if ((spec.categories & commands::kAclBloom) != 0) {
+    AddElementsAfter("ITEMS", args, &load);
   } else if (EndsWithElement(spec) && !ends_with_key) {
     load.elements.push_back({args.back()});
   }
