@@ -52,10 +52,4 @@ Status StoreDocument(engine::Txn& txn, int db, std::string_view key, const Text&
   });
 }
 
-bool SameDocument(std::string_view a, std::string_view b) {
-  const Result<Text> left = ParseText(a), right = ParseText(b);
-  Work work(nullptr, UINT64_MAX);
-  return left.ok() && right.ok() && Equal({left->canonical, &work}, {right->canonical, &work});
-}
-
 }  // namespace metastore::json

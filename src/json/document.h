@@ -52,7 +52,4 @@ std::string DocumentText(const engine::View& view, std::string_view payload);
 Status StoreDocument(engine::Txn& txn, int db, std::string_view key, const Text& text,
                      std::optional<int64_t> deadline_ms = std::nullopt);
 
-// Whether two texts, which need not be canonical, are valid and equal but for the order of members.
-bool SameDocument(std::string_view a, std::string_view b);
-
 }  // namespace metastore::json

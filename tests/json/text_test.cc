@@ -125,14 +125,6 @@ TEST(JsonText, IntegersAndDoublesCompareExactly) {
   EXPECT_TRUE(std::is_eq(CompareNumbers("0", "-0.0")));
 }
 
-TEST(JsonText, DocumentsAreTheSameInAnyMemberOrder) {
-  EXPECT_TRUE(
-      SameDocument(R"([{"a":1.50,"b":{"c":1,"d":2}}])", R"([{"b":{"d":2,"c":1},"a":1.5}])"));
-  EXPECT_FALSE(SameDocument(R"({"a":1,"b":2})", R"({"b":1,"a":2})"));
-  EXPECT_FALSE(SameDocument("[1,2]", "[2,1]"));
-  EXPECT_FALSE(SameDocument("[", "["));
-}
-
 bool Finds(std::string_view pattern, std::string_view text) {
   Work work(nullptr);
   return Regex::Compile(pattern, &work)->Search(text, &work);
