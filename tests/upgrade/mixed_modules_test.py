@@ -58,6 +58,24 @@ class MixedClusterTest(unittest.TestCase):
         self.assertIn("imported 1 key", import_file(new, data))
         self.assertIn("name=bf,", ask(new, "INFO modules"))
 
+    def test_declared_users_wait_together_for_the_last_upgrade(self):
+        running = self.enterContext(nodes.Nodes())
+        with mock.patch.dict(os.environ, METASTORE=nodes.released_binary()):
+            cluster = running.metastore(3)
+        binary = servers.metastore_binary()
+        users = running.directory / "users.acl"
+        users.write_text("user early +get\nuser late +@json\n")
+        running.stop(cluster[:1])
+        cluster[0].command[0] = binary
+        cluster[0].command += ["--aclfile", str(users), "--request-timeout", "500"]
+        new = running.restart(cluster[0])
+
+        until(lambda: f"'+@json' of user late needs {NEEDS_UPGRADE}" in new.log_tail(100))
+        self.assertNotIn("early", ask(cluster[1], "ACL USERS"))
+        upgraded = [running.replace(node, binary) for node in cluster[1:]]
+        until(lambda: "late" in ask(upgraded[0], "ACL USERS"))
+        until(lambda: ask(new, "DBSIZE") == ":0")
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -39,6 +39,21 @@ Status CheckLimits(const std::vector<User>& users) {
       "the cluster would exceed 10000 users or 16 MB of rules; remove some");
 }
 
+// A sentence for each rule that the cluster cannot store at that version.
+std::string TooNewRules(const UserLines& users, uint8_t machine_version) {
+  std::string errors;
+  for (const auto& [name, line] : users) {
+    for (const std::string& rule : line.rules) {
+      const uint8_t needed = commands::MachineVersionOfRule(rule, FindCommandSpec);
+      if (needed <= machine_version) continue;
+      errors +=
+          fmt::format("'{}' of user {} needs state-machine version {}: upgrade all members first; ",
+                      rule, name, needed);
+    }
+  }
+  return errors;
+}
+
 }  // namespace
 
 std::vector<User> DeclaredUsers::Changes::AppliedTo(std::vector<User> users) const {
@@ -124,13 +139,27 @@ void DeclaredUsers::RecordLoad() {
   if (record) WriteRecord(*record);
 }
 
+bool DeclaredUsers::CheckVersion(replica::Replica* replica, int64_t now_ns) {
+  const std::string errors = TooNewRules(at_start_->set, replica->interest().machine_version());
+  if (errors.empty()) return true;
+  if (now_ns < check_version_at_ns_) return false;
+  // The version rises only with an entry, so an idle cluster may support more than it shows.
+  if (std::exchange(check_version_at_ns_, now_ns + retry_ns_) != 0) {
+    log::warn("cannot store the declared users: {}until then, this node serves no data", errors);
+  }
+  replica::BatchBuilder nothing;
+  nothing.Add(replica::ItemKind::kExpire, /*protocol=*/2, /*db=*/0, {});
+  replica->Submit(replica::kNoLane, /*ticket=*/0, nothing.Take(), 1);
+  return false;
+}
+
 bool DeclaredUsers::Store(replica::Replica* replica, int64_t now_ns) {
   const MutexLock files(files_mutex_);
   MutexLock lock(mutex_);
   if (!at_start_) return true;
   const std::vector<User> stored = commands::AllUsers(*replica->NewView(), FindCommandSpec);
   if (!at_start_->AreIn(stored)) {
-    if (now_ns < submit_at_ns_) return false;
+    if (now_ns < submit_at_ns_ || !CheckVersion(replica, now_ns)) return false;
     submit_at_ns_ = now_ns + retry_ns_;
     if (const Status fits = CheckLimits(at_start_->AppliedTo(stored)); !fits.ok()) {
       log::critical("cannot store the declared users: {}", fits.message());
@@ -162,15 +191,7 @@ Result<replica::BatchBuilder> DeclaredUsers::Load(const std::string& path,
   Changes changes;
   std::string errors;
   for (const std::string& error : ReadAclFile(path, &changes.set)) errors += error + "; ";
-  const uint8_t machine_version = engine::ReadEntrySettings(view).machine_version;
-  for (const auto& [name, line] : changes.set) {
-    for (const std::string& rule : line.rules) {
-      const uint8_t needed = commands::MachineVersionOfRule(rule, FindCommandSpec);
-      if (needed <= machine_version) continue;
-      errors += fmt::format("'{}' needs state-machine version {}: upgrade all members first; ",
-                            rule, needed);
-    }
-  }
+  errors += TooNewRules(changes.set, engine::ReadEntrySettings(view).machine_version);
   if (!errors.empty()) return Status::InvalidArgument(errors + "no user was changed");
   const std::vector<User> stored = commands::AllUsers(view, FindCommandSpec);
   for (const User& user : stored) {

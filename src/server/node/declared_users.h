@@ -31,7 +31,8 @@ class DeclaredUsers {
   std::vector<commands::User> InForce(std::vector<commands::User> stored);
 
   // For a node that has caught up. Submits the changes, again if they time out, and returns true
-  // once they are applied. io role.
+  // once they are applied. If a rule needs an upgrade of other members, all changes wait for it.
+  // io role.
   bool Store(replica::Replica* replica, int64_t now_ns);
 
   // InForce has seen that an ACL LOAD is applied, and RecordLoad is due.
@@ -58,6 +59,8 @@ class DeclaredUsers {
     Digests record;                 // to be written when they are applied
   };
 
+  // Whether the cluster can store all rules of `at_start_`. Otherwise it logs why not.
+  bool CheckVersion(replica::Replica* replica, int64_t now_ns) REQUIRES(mutex_);
   void WriteRecord(const Digests& record) REQUIRES(files_mutex_);
 
   // Held while waiting for the disk, so an I/O thread takes it only before it serves the cluster.
@@ -70,6 +73,7 @@ class DeclaredUsers {
   std::optional<Changes> loading_ GUARDED_BY(mutex_);
   int64_t retry_ns_ GUARDED_BY(mutex_) = 0;
   int64_t submit_at_ns_ GUARDED_BY(mutex_) = 0;
+  int64_t check_version_at_ns_ GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace metastore::server
