@@ -125,6 +125,14 @@ class Feature {
   virtual std::vector<RecordType> RecordTypes() const { return {}; }
   // For `metaStore check`: describes each problem that no single record shows.
   virtual std::vector<std::string> Check(const engine::View& /*view*/) const { return {}; }
+  // The collections that it keeps outside keys. The check reports rows that nothing claims.
+  virtual std::vector<uint64_t> CollectionIds(const engine::View& /*view*/) const { return {}; }
+  // Like Check, but called only if nothing else is damaged, so it may read keys. The View of a
+  // stopped node does not know the stored `databases`.
+  virtual std::vector<std::string> CheckAgainstKeys(
+      const engine::View& /*view*/, const engine::DatabaseMap& /*databases*/) const {
+    return {};
+  }
 
  protected:
   Host& host() const { return *host_; }

@@ -12,7 +12,6 @@
 
 #include "base/parse.h"
 #include "base/random.h"
-#include "machine/search/check.h"
 #include "machine/search/search.h"
 #include "tests/search/node.h"
 #include "tests/support/seed.h"
@@ -69,7 +68,7 @@ class SearchModel {
       SCOPED_TRACE(round);
       Change();
       const std::unique_ptr<engine::View> view = node_.NewView();
-      ASSERT_EQ(CheckAgainstKeys(*view, view->databases()), Lines());
+      ASSERT_EQ(Search().CheckAgainstKeys(*view, view->databases()), Lines());
       for (const resp::Value& index : node_.Read(*view, {"FT._LIST"}).children) {
         const std::map<std::string, Values> documents = ScanAll(*view, index.text);
         for (int i = 0; i < 4; ++i) Compare(*view, index.text, documents);

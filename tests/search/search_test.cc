@@ -284,11 +284,11 @@ TEST_F(SearchTest, TheOfflineCheckFindsRowsThatDisagreeWithTheKeys) {
   UpdateRows(node_.txn(), index, "ghost", *IndexTrees(node_.txn(), index).Find("k0"));
   node_.Advance(1);
   EXPECT_EQ(node_.RestartAndCheck(),
-            Lines{"damage: index: the index 'i' has rows that belong to no key"});
+            Lines{"damage: system: the index 'i' has rows that belong to no key"});
   UpdateRows(node_.txn(), index, "k1", Status::NotFound());
   node_.Advance(1);
   EXPECT_EQ(node_.RestartAndCheck(),
-            Lines{"damage: index: the index 'i' does not agree with the key 'k1'"});
+            Lines{"damage: system: the index 'i' does not agree with the key 'k1'"});
 }
 
 TEST_F(SearchTest, ReadsFollowThePageAndTheMostSelectiveCondition) {

@@ -12,10 +12,8 @@
 #include "cli/tools/check_log.h"
 #include "engine/core/cluster_settings.h"
 #include "engine/core/system_keys.h"
-#include "machine/coordination/lock.h"
 #include "machine/feature.h"
 #include "machine/proposal.h"
-#include "machine/search/check.h"
 #include "raft/types.h"
 #include "types/core/collection.h"
 #include "types/core/keyspace.h"
@@ -445,9 +443,8 @@ void StateCheck::Run(const std::optional<engine::Identity>& identity) {
   if (!detached.ok()) {
     return findings_->Add("collection", "the queue of detached pages has " + detached.message());
   }
-  KnowCollection(coordination::kLockTreesId);
-  for (const uint64_t id : search::CollectionIds(node_->view())) KnowCollection(id);
   for (const Feature* feature : Features()) {
+    for (const uint64_t id : feature->CollectionIds(node_->view())) KnowCollection(id);
     for (const std::string& problem : feature->Check(node_->view()))
       findings_->Add("system", problem);
   }
@@ -477,8 +474,10 @@ void StateCheck::Run(const std::optional<engine::Identity>& identity) {
   CheckCounts();
   if (findings_->total() > 0) return;
   CheckChangeStream();
-  for (const std::string& problem : search::CheckAgainstKeys(node_->view(), databases_)) {
-    findings_->Add("index", problem);
+  for (const Feature* feature : Features()) {
+    for (const std::string& problem : feature->CheckAgainstKeys(node_->view(), databases_)) {
+      findings_->Add("system", problem);
+    }
   }
 }
 

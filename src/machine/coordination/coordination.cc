@@ -42,6 +42,10 @@ std::vector<replica::Statistic> Coordination::Statistics(const engine::View& vie
           {"lock_claims", "Holders and waiters of all locks.", CountClaims(view)}};
 }
 
+std::vector<uint64_t> Coordination::CollectionIds(const engine::View& /*view*/) const {
+  return {kLockTreesId};
+}
+
 std::vector<std::string> Coordination::Check(const engine::View& view) const {
   std::vector<std::string> problems;
   if (const Status locks = CheckLocks(view); !locks.ok()) {

@@ -21,6 +21,7 @@ class Coordination final : public replica::Feature {
     return {{engine::kTokensPrefix}};
   }
   std::vector<std::string> Check(const engine::View& view) const override;
+  std::vector<uint64_t> CollectionIds(const engine::View& view) const override;
 
   // Valid from Load to the next Load.
   TokenStore& tokens() { return *tokens_; }

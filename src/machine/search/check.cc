@@ -1,8 +1,9 @@
-#include "machine/search/check.h"
-
+// What `metaStore check` verifies about indexes: their structure, and that the rows are exactly
+// those that the keys call for.
 #include "machine/search/arguments.h"
 #include "machine/search/extractor.h"
 #include "machine/search/index_trees.h"
+#include "machine/search/search.h"
 #include "machine/search/timeless_view.h"
 #include "types/core/keyspace_rows.h"
 #include "types/tree/whole_trees.h"
@@ -36,7 +37,7 @@ Status CompareWithKeys(const engine::View& view, const Index& index) {
 
 }  // namespace
 
-std::vector<uint64_t> CollectionIds(const engine::View& view) {
+std::vector<uint64_t> Search::CollectionIds(const engine::View& view) const {
   std::vector<uint64_t> ids = {kCatalogId};
   if (!CheckCatalog(view).ok()) return ids;
   for (const Index& index : AllIndexes(view)) {
@@ -48,7 +49,7 @@ std::vector<uint64_t> CollectionIds(const engine::View& view) {
   return ids;
 }
 
-std::vector<std::string> CheckStructure(const engine::View& view) {
+std::vector<std::string> Search::Check(const engine::View& view) const {
   if (const Status catalog = CheckCatalog(view); !catalog.ok()) {
     return {"the catalog of indexes has " + catalog.message()};
   }
@@ -61,8 +62,8 @@ std::vector<std::string> CheckStructure(const engine::View& view) {
   return problems;
 }
 
-std::vector<std::string> CheckAgainstKeys(const engine::View& view,
-                                          const engine::DatabaseMap& databases) {
+std::vector<std::string> Search::CheckAgainstKeys(const engine::View& view,
+                                                  const engine::DatabaseMap& databases) const {
   std::vector<std::string> problems;
   for (const Index& index : AllIndexes(view)) {
     const Status status = CompareWithKeys(TimelessView(view, databases), index);

@@ -3,7 +3,6 @@
 #include "engine/core/cluster_settings.h"
 #include "machine/cleanup_job.h"
 #include "machine/search/background.h"
-#include "machine/search/check.h"
 #include "machine/search/index_trees.h"
 #include "machine/search/indexer.h"
 
@@ -72,10 +71,6 @@ std::vector<replica::Statistic> Search::Statistics(const engine::View& view) con
   return {{"search_indexes", "Secondary indexes.", indexes.size()},
           {"search_documents", "Documents in all indexes.", documents},
           {"search_failures", "Keys that an index covers but cannot hold.", failures}};
-}
-
-std::vector<std::string> Search::Check(const engine::View& view) const {
-  return CheckStructure(view);
 }
 
 }  // namespace metastore::search

@@ -21,6 +21,9 @@ class Search final : public replica::Feature {
   void AddJobs(std::vector<std::unique_ptr<replica::jobs::Job>>* jobs) const override;
   std::vector<replica::Statistic> Statistics(const engine::View& view) const override;
   std::vector<std::string> Check(const engine::View& view) const override;
+  std::vector<uint64_t> CollectionIds(const engine::View& view) const override;
+  std::vector<std::string> CheckAgainstKeys(const engine::View& view,
+                                            const engine::DatabaseMap& databases) const override;
 };
 
 }  // namespace metastore::search
