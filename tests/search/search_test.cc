@@ -13,6 +13,7 @@
 #include "machine/search/index_trees.h"
 #include "machine/search/query_parser.h"
 #include "machine/search/searcher.h"
+#include "machine/settings_item.h"
 #include "tests/search/node.h"
 #include "types/core/keyspace_rows.h"
 
@@ -48,6 +49,13 @@ class SearchTest : public testing::Test {
     node_.Apply(commands);
   }
   void Create() { ASSERT_EQ(Do("FT.CREATE i SCHEMA half TAG rare TAG n NUMERIC"), "OK"); }
+  void Configure(const engine::SettingValues& values) {
+    const std::string action(1, static_cast<char>(replica::SettingsAction::kSet));
+    std::string node;
+    PutBig64(&node, 1);
+    node_.ApplyItem(replica::ItemKind::kSettings,
+                    {action, node, engine::EncodeSettingValues(values)});
+  }
   Result<Matches> FindWithin(const SearchLimits& limits, std::string_view query) {
     const std::unique_ptr<engine::View> view = node_.NewView();
     const Index index = *FindIndex(*view, "i");
@@ -179,6 +187,75 @@ TEST_F(SearchTest, KeysThatCannotBeIndexedAreStoredAndCounted) {
   node_.Apply({{"HSET", "a", "n", "1"}, {"DEL", "b", "c", "d", long_key}});
   EXPECT_EQ(Info("hash_indexing_failures"), "0");
   EXPECT_EQ(Keys("*"), "[1 a]");
+}
+
+TEST_F(SearchTest, TheTextOfAllFieldsCountsEvenIfItMakesNoTags) {
+  const std::string commas(kMaxDocumentBytes / 2 + 1, ',');
+  Do("FT.CREATE one SCHEMA f TAG");
+  Do("FT.CREATE i SCHEMA f TAG f AS again TAG");
+  Do("FT.CREATE j ON JSON SCHEMA $.f TAG SEPARATOR , $.f AS again TAG SEPARATOR ,");
+  node_.Apply({{"HSET", "h", "f", commas}, {"JSON.SET", "d", "$", R"({"f":")" + commas + "\"}"}});
+  EXPECT_EQ(Do("FT.SEARCH one * NOCONTENT"), "[1 h]");
+  for (const std::string index : {"i", "j"}) {
+    EXPECT_TRUE(Has(Do("FT.INFO " + index), "field 'again': the indexed text exceeds"));
+  }
+}
+
+TEST_F(SearchTest, OnlySoManyIndexesCoverOneKey) {
+  for (size_t i = 1; i < kMaxIndexesOfKey; ++i) {
+    ASSERT_EQ(Do(fmt::format("FT.CREATE a{} PREFIX 3 a a ab SCHEMA f TAG", i)), "OK");
+    ASSERT_EQ(Do(fmt::format("FT.CREATE b{0} PREFIX 1 b{0}: SCHEMA f TAG", i)), "OK");
+  }
+  EXPECT_EQ(Do("FT.CREATE abc PREFIX 1 abc SCHEMA f TAG"), "OK");
+  EXPECT_EQ(Do("FT.CREATE abd PREFIX 2 abd b SCHEMA f TAG"), "OK");
+  for (const std::string prefix : {"''", "ab", "abc", "abdx"}) {
+    EXPECT_TRUE(Has(Do("FT.CREATE x PREFIX 1 " + prefix + " SCHEMA f TAG"), "at most 32 indexes"));
+  }
+}
+
+// Each way in which apply deletes keys by itself must stop, although it has seen only a few keys.
+TEST_F(SearchTest, OneEntryExpiresOrEvictsABoundedNumberOfRows) {
+  constexpr int kKeys = 120;
+  std::string tags;
+  for (size_t i = 0; i < kMaxDocumentValues; ++i) tags += std::to_string(i) + ",";
+  Create();
+  for (const std::string_view way : {"expiry", "eviction", "expiry for space"}) {
+    SCOPED_TRACE(way);
+    Command victims;
+    for (int i = 0; i < kKeys; ++i) {
+      const std::string key = fmt::format("k{}", i);
+      node_.Apply({{"HSET", key, "half", tags}, {"PEXPIRE", key, "10"}});
+      victims.push_back(types::MetaKey(types::PrefixOf(node_.txn(), 0), key));
+      victims.emplace_back(sizeof(uint64_t), '\0');  // any revision
+    }
+    if (way != "eviction") node_.Advance(10);
+    if (way == "expiry") {
+      node_.DeleteExpired();
+    } else {
+      Configure({{"maxmemory", "1"}, {"maxmemory-policy", "allkeys-random"}});
+      node_.ApplyItem(replica::ItemKind::kEvict, victims);
+      Configure({{"maxmemory", "0"}});
+    }
+    const int left = std::stoi(Info("num_docs"));
+    EXPECT_GT(left, 0);
+    EXPECT_LT(left, kKeys);
+  }
+}
+
+TEST_F(SearchTest, SortingAPageCanPauseAndSkipsTheKeysBeforeIt) {
+  Create();
+  Fill(0, 100);
+  const Index index = *FindIndex(node_.txn(), "i");
+  const Condition all;
+  const Order order(all, SortBy{.field = 2});
+  FirstInOrder first(order, 100);
+  for (int i = 0; i < 100; ++i) {
+    const std::string key = fmt::format("k{}", i);
+    first.Offer(key, *IndexTrees(node_.txn(), index).Find(key));
+  }
+  int steps = 0;
+  EXPECT_EQ(first.TakeKeys(97, [&steps] { ++steps; }), (Lines{"k97", "k98", "k99"}));
+  EXPECT_EQ(steps, 3);
 }
 
 TEST_F(SearchTest, AnIndexCanMakeAWriteExceedTheBudgetButNotADeletion) {

@@ -71,10 +71,11 @@ Status CheckExpiries(commands::Args args) {
   return Status::Ok();
 }
 
-void Expire(const Item& item, engine::Txn& txn, NodeStatistics& statistics) {
+void Expire(const Item& item, engine::Txn& txn, DeletionWork* work, NodeStatistics& statistics) {
   if (commands::RulesOf(txn).follows_source) return;
   size_t fields_left = types::kMaxExpiredFieldsPerItem;
-  for (size_t i = 0; i < item.args.size() && fields_left > 0; i += 2) {
+  for (size_t i = 0; i < item.args.size() && fields_left > 0 && !work->spent(); i += 2) {
+    const DeletionWork::Scope counted(work, txn);
     int64_t deadline_ms = 0;
     CHECK(ParseInt64(item.args[i + 1], &deadline_ms));
     if (item.kind == ItemKind::kExpireFields) {
@@ -119,7 +120,7 @@ void Cleanup::Apply(const Item& item, bool /*own*/, std::string* /*reply*/) {
     host().size_rebased = true;
     types::ContinueCensus(txn());
   } else {
-    Expire(item, txn(), host().statistics);
+    Expire(item, txn(), &expiry_work_, host().statistics);
   }
 }
 

@@ -3,6 +3,7 @@
 
 #include <memory>
 
+#include "machine/deletion_work.h"
 #include "machine/feature.h"
 
 namespace metastore::replica {
@@ -12,9 +13,13 @@ class Cleanup final : public Feature {
   std::vector<ItemType> ItemTypes() const override;
   void Apply(const Item& item, bool own, std::string* reply) override;
   void Load() override;
+  void BeginEntry() override { expiry_work_ = {}; }
   void EndEntry() override;
   void AddJobs(std::vector<std::unique_ptr<jobs::Job>>* jobs) const override;
   std::vector<RecordType> RecordTypes() const override;
+
+ private:
+  DeletionWork expiry_work_;
 };
 
 }  // namespace metastore::replica

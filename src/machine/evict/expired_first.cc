@@ -21,6 +21,7 @@ constexpr size_t kExpiredPerRound = 64;
 
 void ExpiredFirst::BeginEntry(engine::Txn& txn) {
   removed_ = key_bytes_ = 0;
+  work_ = {};
   if (has_floors_) txn.observers().Add(this);
 }
 
@@ -44,8 +45,8 @@ ExpiredFirst::Outcome ExpiredFirst::MakeSpace(engine::Txn& txn) {
   txn.observers().Add(this);
   do {
     FollowWrites();
-    const bool exhausted =
-        removed_ >= kMaxExpiredPerEntry || key_bytes_ >= kMaxExpiredKeyBytesPerEntry;
+    const bool exhausted = removed_ >= kMaxExpiredPerEntry ||
+                           key_bytes_ >= kMaxExpiredKeyBytesPerEntry || work_.spent();
     const std::vector<ExpiredKey> keys =
         keys_.Oldest(txn, txn.now_ms(), exhausted ? 1 : kExpiredPerRound);
     const std::vector<ExpiredKey> hashes =
@@ -56,11 +57,14 @@ ExpiredFirst::Outcome ExpiredFirst::MakeSpace(engine::Txn& txn) {
       break;
     }
     for (const ExpiredKey& key : keys) {
+      if (work_.spent()) break;
+      const replica::DeletionWork::Scope counted(&work_, txn);
       if (types::DeleteIfExpired(txn, key.meta_key, key.deadline_ms)) ++outcome.keys;
       ++removed_;
       key_bytes_ += key.meta_key.size();
     }
     for (const ExpiredKey& hash : hashes) {
+      const replica::DeletionWork::Scope counted(&work_, txn);
       const size_t fields =
           types::DeleteExpiredFields(txn, hash.meta_key, hash.deadline_ms, kExpiredPerRound);
       outcome.fields += fields;

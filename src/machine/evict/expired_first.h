@@ -8,6 +8,7 @@
 #include <cstdint>
 
 #include "engine/core/txn.h"
+#include "machine/deletion_work.h"
 #include "types/core/expiry_queue.h"
 
 namespace metastore::evict {
@@ -46,6 +47,7 @@ class ExpiredFirst : private engine::KeyObserver {
   int64_t earliest_field_ms_ = INT64_MAX;
   uint64_t removed_ = 0;
   uint64_t key_bytes_ = 0;
+  replica::DeletionWork work_;
 };
 
 // Whether a key or field is due by the view's time, given that none expires before `floor_ms`.

@@ -6,6 +6,7 @@
 #include "commands/core/write_rules.h"
 #include "engine/core/cluster_settings.h"
 #include "engine/core/eviction_policy.h"
+#include "machine/deletion_work.h"
 #include "types/core/keyspace.h"
 #include "types/core/logical_size.h"
 
@@ -77,12 +78,14 @@ uint64_t ApplyEvictItem(engine::Txn& txn, std::span<const std::string_view> args
   uint64_t evicted = 0;
   size_t ahead = 0;
   ReadAhead(txn, args, &ahead);
-  for (size_t i = 0; i < args.size() && excess_bytes > 0; i += 2) {
+  replica::DeletionWork work;
+  for (size_t i = 0; i < args.size() && excess_bytes > 0 && !work.spent(); i += 2) {
     if (i / 2 % kReadAheadVictims == 0) ReadAhead(txn, args, &ahead);
     const std::optional<types::KeyPlace> place = types::FindPlace(txn, args[i]);
     if (!place || IsExempt(settings, place->db, place->key)) continue;
     const auto prefix = static_cast<uint8_t>(args[i][0]);
     const int64_t bytes_before = txn.Counts(prefix).bytes;
+    const replica::DeletionWork::Scope counted(&work, txn);
     types::WritableKey key(txn, place->db, place->key);  // which deletes it if it has expired
     const types::Record* record = key.found();
     const uint64_t version = ReadBig64(args[i + 1].data());

@@ -1,7 +1,11 @@
 #include "machine/search/catalog.h"
 
+#include <algorithm>
+#include <utility>
+
 #include "base/check.h"
 #include "base/coding.h"
+#include "machine/search/extractor.h"
 #include "types/core/keyspace.h"
 #include "types/tree/whole_trees.h"
 #include "types/tree/writable_tree.h"
@@ -85,8 +89,14 @@ std::vector<Entry> ReadEntries(const engine::View& view, char kind, Decoder<Entr
 bool IsValidEntry(const engine::View& view, std::string_view key, std::string_view value) {
   if (key.empty()) return false;
   const std::string_view name = key.substr(1);
-  if (key[0] == kIndexRow) return DecodeIndex(name, value).has_value();
-  if (key[0] == kDeletionRow) return DecodeDeletion(name, value).has_value();
+  if (key[0] == kIndexRow) {
+    const std::optional<Index> index = DecodeIndex(name, value);
+    return index && CheckPaths(index->definition).ok();
+  }
+  if (key[0] == kDeletionRow) {
+    const std::optional<Deletion> deletion = DecodeDeletion(name, value);
+    return deletion && CheckPaths(deletion->index.definition).ok();
+  }
   return key[0] == kBuildRow && DecodeBuild(name, value) &&
          Catalog(view).Get(CatalogKey(kIndexRow, name), nullptr);
 }
@@ -105,8 +115,24 @@ std::vector<Index> AllIndexes(const engine::View& view) {
   return ReadEntries(view, kIndexRow, DecodeIndex);
 }
 
-uint64_t CountIndexes(const engine::View& view) {
-  return Catalog(view).Rank(CatalogKey(kIndexRow + 1)) - Catalog(view).Rank(CatalogKey(kIndexRow));
+size_t LargestOverlap(const std::vector<Index>& indexes) {
+  using Prefix = std::pair<std::string_view, size_t>;  // and the position of its index
+  std::vector<Prefix> prefixes;
+  for (size_t i = 0; i < indexes.size(); ++i) {
+    for (const std::string& prefix : indexes[i].definition.prefixes)
+      prefixes.emplace_back(prefix, i);
+  }
+  std::ranges::sort(prefixes);
+  std::vector<Prefix> covering;  // for each index that covers the current prefix, its shortest
+  size_t largest = 0;
+  for (const auto& [prefix, index] : prefixes) {
+    while (!covering.empty() && !prefix.starts_with(covering.back().first)) covering.pop_back();
+    if (std::ranges::count(covering, index, &Prefix::second) == 0) {
+      covering.emplace_back(prefix, index);
+    }
+    largest = std::max(largest, covering.size());
+  }
+  return largest;
 }
 
 void SaveIndex(engine::Txn& txn, const Index& index) {

@@ -24,6 +24,7 @@ inline constexpr uint64_t kCatalogId = 's';
 
 // Constants of the state machine.
 inline constexpr size_t kMaxIndexes = 256;
+inline constexpr size_t kMaxIndexesOfKey = 32;  // bounds the work of one write
 inline constexpr size_t kMaxIndexNameBytes = 512;
 
 // Each of its trees (index_trees.h) is a collection of its own, and their ids are consecutive.
@@ -54,7 +55,8 @@ struct Deletion {
 std::optional<Index> FindIndex(const engine::View& view, std::string_view name);
 // In the order of their names.
 std::vector<Index> AllIndexes(const engine::View& view);
-uint64_t CountIndexes(const engine::View& view);
+// The largest number of these indexes that cover one key.
+size_t LargestOverlap(const std::vector<Index>& indexes);
 void SaveIndex(engine::Txn& txn, const Index& index);
 // Also ends its build.
 void EraseIndex(engine::Txn& txn, std::string_view name);

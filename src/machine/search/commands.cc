@@ -21,6 +21,8 @@ using commands::WriteContext;
 
 // Clients compare this text as a whole.
 constexpr std::string_view kUnknownIndex = "Unknown index name";
+// A constant of the state machine.
+constexpr uint64_t kStepsPerDefinitionPart = 16;
 
 Status MayUse(const commands::User* user, Args args, const Definition& definition,
               Access access = Access::kRead) {
@@ -29,6 +31,24 @@ Status MayUse(const commands::User* user, Args args, const Definition& definitio
     return EqualsIgnoreCase(row.name, args[0]);
   };
   return CheckAccess(user, *std::ranges::find_if(Commands(), named), args, definition, access);
+}
+
+Status CheckRoomFor(const engine::View& view, const Index& added) {
+  std::vector<Index> indexes = AllIndexes(view);
+  if (indexes.size() >= kMaxIndexes) {
+    return Refusal("ERR there are already {} indexes, which is the limit", kMaxIndexes);
+  }
+  indexes.push_back(added);
+  // This also pays for the Indexer, which must parse all definitions again and counts nothing.
+  for (const Index& index : indexes) {
+    view.CountSteps(index.definition.prefixes.size() * kStepsPerDefinitionPart);
+    for (const Field& field : index.definition.fields) {
+      view.CountSteps(kStepsPerDefinitionPart + field.identifier.size());
+    }
+  }
+  if (LargestOverlap(indexes) <= kMaxIndexesOfKey) return Status::Ok();
+  return Refusal("ERR at most {} indexes may cover the same key. Use a more specific PREFIX",
+                 kMaxIndexesOfKey);
 }
 
 Status FtCreate(WriteContext& ctx, Args args, resp::Writer& reply) {
@@ -42,10 +62,9 @@ Status FtCreate(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (!definition.ok()) return definition.status();
   RETURN_IF_ERROR(CheckPaths(*definition));
   RETURN_IF_ERROR(MayUse(ctx.user(), args, *definition));
-  if (CountIndexes(ctx.txn()) >= kMaxIndexes) {
-    return Refusal("ERR there are already {} indexes, which is the limit", kMaxIndexes);
-  }
-  Indexer::Of(ctx.txn()).Create({std::string(name), std::move(*definition)});
+  Index index{std::string(name), std::move(*definition)};
+  RETURN_IF_ERROR(CheckRoomFor(ctx.txn(), index));
+  Indexer::Of(ctx.txn()).Create(std::move(index));
   ContinueBuild(ctx.txn(), {std::string(name)});
   reply.Ok();
   return Status::Ok();

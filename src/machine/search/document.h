@@ -24,7 +24,7 @@ namespace metastore::search {
 inline constexpr size_t kMaxKeyBytes = 4096;
 inline constexpr size_t kMaxTagBytes = 4096;
 inline constexpr size_t kMaxDocumentValues = 1024;
-// Of all values, each of which is stored together with the key.
+// Of the text of all values, and also of their terms, each of which is stored with the key.
 inline constexpr size_t kMaxDocumentBytes = 256 << 10;
 
 // Cuts a length-prefixed part off a document's bytes.
@@ -54,6 +54,8 @@ class DocumentBuilder {
  public:
   DocumentBuilder(std::string_view key, std::optional<int64_t> due_ms);
 
+  // Counts the text of a value before it is parsed. False: the document has too much.
+  bool AdmitsText(size_t bytes) { return (text_bytes_ += bytes) <= kMaxDocumentBytes; }
   // Splits the text at the field's separator.
   Status AddTags(const Field& field, std::string_view text);
   Status AddNumber(double number);
@@ -66,6 +68,7 @@ class DocumentBuilder {
 
   const size_t key_bytes_;
   size_t values_ = 0;
+  size_t text_bytes_ = 0;
   size_t posting_bytes_ = 0;
   std::string bytes_;
   // Of the current field.

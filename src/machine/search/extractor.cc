@@ -14,7 +14,7 @@ Status InField(const Field& field, const Status& problem) {
   return Refusal("field {}: {}", Quoted(field.name), problem.message());
 }
 
-Status TooLong() { return Refusal("the value is longer than {} bytes", kMaxDocumentBytes); }
+Status TooLong() { return Refusal("the indexed text exceeds {} bytes", kMaxDocumentBytes); }
 
 bool HasLiveField(const types::Hash& hash) {
   bool found = false;
@@ -33,6 +33,7 @@ Status AddHashValue(const types::Hash& hash, const Field& field, DocumentBuilder
   }
   std::string value;
   if (!hash.Get(field.identifier, &value)) return Status::Ok();
+  if (!builder->AdmitsText(value.size())) return TooLong();
   if (field.type == FieldType::kTag) return builder->AddTags(field, value);
   double number = 0;
   if (!ParseDouble(value, &number)) return Refusal("the value is not a number");
@@ -48,7 +49,7 @@ Status AddJsonScalar(const json::Value& value, const Field& field, DocumentBuild
   }
   if (kind == json::Kind::kBoolean) return builder->AddTags(field, value.text());
   if (kind != json::Kind::kString) return Refusal("the value is not a string or a boolean");
-  return value.Size() > kMaxDocumentBytes ? TooLong() : builder->AddTags(field, value.String());
+  return builder->AdmitsText(value.Size()) ? builder->AddTags(field, value.String()) : TooLong();
 }
 
 Status AddJsonMatch(const json::Value& match, const Field& field, DocumentBuilder* builder) {

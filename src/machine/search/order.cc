@@ -60,10 +60,15 @@ void FirstInOrder::Offer(std::string_view key, const Document& document) {
   std::ranges::push_heap(heap_, precedes);
 }
 
-std::vector<std::string> FirstInOrder::TakeKeys(uint64_t offset) {
-  std::ranges::sort_heap(heap_, Precedes{order_.descending()});
+std::vector<std::string> FirstInOrder::TakeKeys(uint64_t offset,
+                                                const std::function<void()>& step) {
   std::vector<std::string> keys;
-  for (uint64_t i = offset; i < heap_.size(); ++i) keys.push_back(std::move(heap_[i].key));
+  for (; heap_.size() > offset; heap_.pop_back()) {
+    step();
+    std::ranges::pop_heap(heap_, Precedes{order_.descending()});
+    keys.push_back(std::move(heap_.back().key));
+  }
+  std::ranges::reverse(keys);
   return keys;
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -44,8 +45,8 @@ class FirstInOrder {
   FirstInOrder(const Order& order, uint64_t limit) : order_(order), limit_(limit) {}
 
   void Offer(std::string_view key, const Document& document);
-  // In order, without the first `offset`.
-  std::vector<std::string> TakeKeys(uint64_t offset);
+  // In order, without the first `offset`. `step` is called for each key, and may pause or throw.
+  std::vector<std::string> TakeKeys(uint64_t offset, const std::function<void()>& step);
 
  private:
   struct Hit {

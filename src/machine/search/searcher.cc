@@ -59,7 +59,7 @@ class Searcher {
     }
     FirstInOrder first(order_, request_.count == 0 ? 0 : request_.offset + request_.count);
     if ((!cursor || TestUnvisitedKeys(*cursor, &first)) && TestCandidates(&first)) {
-      return Matches{tested_matches_, first.TakeKeys(request_.offset)};
+      return Matches{tested_matches_, first.TakeKeys(request_.offset, step_)};
     }
     if (cursor) {
       return Refusal("TRYAGAIN the index {} is still being built ({} % done)", Quoted(index_.name),
