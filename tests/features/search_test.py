@@ -8,6 +8,8 @@ import uuid
 import redis
 
 from backup_support import BackupCase, connect, url
+from module_source import Source, rdb_file
+from servers import HOST
 from waiting import until
 
 CALL = "return redis.call(unpack(ARGV))"
@@ -117,6 +119,27 @@ class SearchTest(BackupCase):
         client.config_set("maxmemory-policy", "allkeys-random")
         client.config_set("maxmemory", "1mb")
         until(lambda: found() < 110)
+
+    def test_an_export_names_the_indexes_that_it_leaves_out(self):
+        (node,) = self.servers.metastore(1)
+        connect(node).execute_command("FT.CREATE", "orders", "SCHEMA", "n", "NUMERIC")
+        warning = 'the search index "orders" is not exported'
+        self.assertIn(warning, self.tool("export", "--url", url(node),
+                                         "--output", self.directory / "live.rdb"))
+        self.tool("backup", "--url", url(node), "--output", self.directory / "backup")
+        self.assertIn(warning, self.tool("export", "--from", self.directory / "backup",
+                                         "--output", self.directory / "saved.rdb"))
+
+    def test_a_live_import_that_flushes_keeps_the_indexes(self):
+        (node,) = self.servers.metastore(1)
+        client = connect(node)
+        client.execute_command("FT.CREATE", "i", "SCHEMA", "n", "NUMERIC")
+        client.hset("old", "n", 1)
+        with Source(rdb_file({}), "HSET flushed n 2", "FLUSHALL", "HSET new n 3") as source:
+            client.execute_command("REPLICAOF", HOST, source.port, "FLUSH")
+            until(lambda: client.exists("new"))
+            self.assertEqual(client.execute_command("FT.SEARCH", "i", "*", "NOCONTENT"),
+                             [1, b"new"])
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
 #include "machine/search/indexer.h"
 
 #include "base/memory_budget.h"
+#include "commands/core/write_rules.h"
 #include "machine/search/index_trees.h"
 #include "machine/search/timeless_view.h"
 #include "types/core/key_uses.h"
@@ -76,7 +77,12 @@ void Indexer::OnRemove(int db, std::string_view key, engine::Removal /*cause*/) 
 void Indexer::OnFlush(int db) {
   if (db != 0) return;
   const MemoryBudget::Suspended unbudgeted;
-  for (const Cached& each : indexes()) Drop(each.index);
+  // A live import replaces only keys. It copies no indexes, and FT.CREATE is refused meanwhile.
+  const bool keeps_definitions = commands::RulesOf(*txn_).follows_source;
+  for (const Cached& each : indexes()) {
+    Drop(each.index);
+    if (keeps_definitions) Create(each.index);
+  }
 }
 
 // The indexes stay with database 0, and are built again from its new keys.

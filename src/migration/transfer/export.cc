@@ -5,6 +5,7 @@
 #include "backup/files.h"
 #include "backup/text.h"
 #include "client/client.h"
+#include "machine/search/catalog.h"
 #include "migration/transfer/inventory.h"
 #include "migration/transfer/progress.h"
 #include "migration/transfer/scratch_file.h"
@@ -15,6 +16,18 @@ namespace {
 
 Status WouldLose(const std::string& what) {
   return Status::InvalidArgument(what + "; choose another --target, or use --allow-loss");
+}
+
+void WarnOfIndex(std::string_view name) {
+  PrintNotice("warning: the search index " + rdb::QuoteName(name) +
+              " is not exported; create it with FT.CREATE on the target");
+}
+
+// An older node, or a user without the permission, gets an error and no warning.
+void WarnOfIndexes(client::Client& client) {
+  const Result<resp::Value> indexes = client.Call({"FT._LIST"});
+  if (!indexes.ok()) return;
+  for (const resp::Value& index : indexes->children) WarnOfIndex(index.text);
 }
 
 Status WriteOutput(const std::string& path, const std::function<Status(const rdb::Sink&)>& write) {
@@ -82,6 +95,7 @@ Status ExportNode(const client::Endpoint& endpoint, const rdb::FileOptions& opti
                   const std::string& path) {
   const auto client = client::Client::Connect(endpoint, backup::WasInterrupted);
   if (!client.ok()) return client.status();
+  WarnOfIndexes(**client);
   return WriteOutput(path, [&](const rdb::Sink& sink) {
     const Result<std::string> mark = RequestFile(**client, options);
     return mark.ok() ? Download(**client, *mark, sink) : mark.status();
@@ -90,6 +104,7 @@ Status ExportNode(const client::Endpoint& endpoint, const rdb::FileOptions& opti
 
 Status ExportView(const engine::View& view, const rdb::FileOptions& options,
                   const std::string& path) {
+  for (const search::Index& index : search::AllIndexes(view)) WarnOfIndex(index.name);
   return WriteOutput(path, [&](const rdb::Sink& sink) {
     const Status status = rdb::WriteFile(view, options, sink);
     return status.code() == Code::kInvalidArgument ? WouldLose(status.message()) : status;
