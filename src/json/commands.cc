@@ -65,7 +65,7 @@ constexpr CommandSpec kTable[] = {
         {{1, -1, 3}, KeyAccess::kRW, kKeyUpdate}, kPerByte,
         "Sets values in several documents atomically."),
     Row("json.replace key value [condition(NX|XX)] [expiration(EX seconds|PX milliseconds)]", -3,
-        kGrows, ReplaceDocument, kStores, "O(N) in the size of the document.",
+        kGrows, kLimited<ReplaceDocument>, kStores, "O(N) in the size of the document.",
         "Stores a document in place of any value and TTL; Redis does not have this command."),
     Row("json.merge key path value", 4, kGrows, kLimited<Merge>, kUpdates, kPerByte,
         "Applies a merge patch (RFC 7396) to each match."),

@@ -40,10 +40,10 @@ std::string DocumentText(const engine::View& view, std::string_view payload) {
 }
 
 Status StoreDocument(engine::Txn& txn, int db, std::string_view key, const Text& text,
-                     std::optional<int64_t> deadline_ms) {
+                     std::optional<int64_t> deadline_ms, Work* work) {
   return WithinLimits([&] {
-    Work work(&txn);
-    WritableDocument document(txn, db, key, &work);
+    Work own(&txn);
+    WritableDocument document(txn, db, key, work != nullptr ? work : &own);
     document.set_deadline_ms(deadline_ms);
     // Such a key is deleted at once, and nothing would reclaim its rows.
     txn.Expired(deadline_ms) ? document.Reset("null") : document.Reset(text.canonical);

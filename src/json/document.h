@@ -48,8 +48,8 @@ std::string DocumentText(const engine::View& view, std::string_view payload);
 
 // Replaces the key, whatever it holds, and sends no keyspace event. `db` may be types::kStagingDb.
 // A document has at most kMaxDocumentBytes so that one call, and one log entry, always suffices.
-// Nothing is written after an error.
+// Nothing is written after an error. `work` is the command's, if it has one.
 Status StoreDocument(engine::Txn& txn, int db, std::string_view key, const Text& text,
-                     std::optional<int64_t> deadline_ms = std::nullopt);
+                     std::optional<int64_t> deadline_ms = std::nullopt, Work* work = nullptr);
 
 }  // namespace metastore::json

@@ -2,7 +2,6 @@
 // table in commands.cc catches.
 #pragma once
 
-#include <algorithm>
 #include <string_view>
 
 #include "commands/core/context.h"
@@ -24,13 +23,6 @@ inline Status MissingPath() { return Error("ERR Path does not exist"); }
 // An optional path, which defaults to the legacy root.
 inline std::string_view PathArgument(Args args, size_t at) {
   return at < args.size() ? args[at] : ".";
-}
-
-// ParseText, charged to the command.
-inline Result<Text> ParseArgument(std::string_view text, Work* work) {
-  Result<Text> parsed = ParseText(text);
-  work->Charge(Work::kMatchSteps + std::min(text.size(), kMaxInputBytes) / 2);
-  return parsed;
 }
 
 Status Get(ReadContext& ctx, Args args, resp::Writer& reply);

@@ -39,7 +39,7 @@ struct LimitReached {
 };
 
 template <class Function>
-Status WithinLimits(Function function) {
+auto WithinLimits(Function function) -> decltype(function()) {
   try {
     return function();
   } catch (LimitReached& reached) {
@@ -52,10 +52,14 @@ class Work {
  public:
   static constexpr uint64_t kBytesPerStep = 8;
   static constexpr uint64_t kValueSteps = 2;
-  static constexpr uint64_t kSortSteps = 8;  // per element
+  static constexpr uint64_t kSortSteps = 12;  // per element
+  // For reading and printing a double, or decoding a string's escapes.
+  static constexpr uint64_t kConversionSteps = 16;
   static constexpr uint64_t kMatchSteps = 8;
   static constexpr uint64_t kRowReadSteps = 48;
   static constexpr uint64_t kRowWriteSteps = 128;
+  // For a row that is inserted together with its neighbours.
+  static constexpr uint64_t kBatchedRowSteps = 7;
 
   // The view may be null.
   explicit Work(const engine::View* view, uint64_t max_steps = kMaxSteps)
@@ -77,9 +81,9 @@ class Work {
 
  private:
   [[noreturn, gnu::noinline]] void Refuse() const {
-    throw LimitReached{Error("ERR the JSON command exceeds the limit of " +
-                             std::to_string(max_steps_) +
-                             " steps and had no effect. Use a more specific path")};
+    throw LimitReached{
+        Error("ERR the JSON command exceeds the limit of " + std::to_string(max_steps_) +
+              " steps and had no effect. Use a more specific path or a smaller value")};
   }
 
   const engine::View* const view_;

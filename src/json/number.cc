@@ -104,12 +104,12 @@ bool AppendNumber(std::string_view token, std::string* text) {
   const std::string_view digits = token.substr(negative ? 1 : 0);
   const size_t whole = LeadingDigits(digits);
   int64_t integer = 0;
-  if (ParseInt64(token, &integer)) {
+  if (whole == digits.size() && ParseInt64(token, &integer)) {
     text->append(token);
     return true;
   }
   // Parsers differ in which of these they accept, such as 0e999, so all are refused.
-  const size_t mark = digits.find_first_of("eE", whole);
+  const size_t mark = std::min(digits.find('e', whole), digits.find('E', whole));
   if (whole > kMaxExponent || (mark != digits.npos && IsTooHigh(digits.substr(mark + 1)))) {
     return false;
   }
@@ -167,7 +167,8 @@ const FloatFormat* FindFloatFormat(std::string_view name) {
   return nullptr;
 }
 
-Result<std::string> RoundFloatArrays(std::string_view text, const FloatFormat& format) {
+Result<std::string> RoundFloatArrays(std::string_view text, const FloatFormat& format, Work* work) {
+  work->Charge(text.size() / 2);
   std::string out;
   while (!text.empty()) {
     const size_t bytes = text[0] == '"' ? ValueBytes(text) : 1;
@@ -176,6 +177,7 @@ Result<std::string> RoundFloatArrays(std::string_view text, const FloatFormat& f
     text.remove_prefix(bytes);
     if (!opens_array || FloatElementsBytes(text) == 0) continue;
     for (char separator = ','; separator == ',';) {
+      work->Charge(2 * Work::kConversionSteps);
       const size_t length = ValueBytes(text);
       const std::optional<double> rounded = Round(DoubleOf(text.substr(0, length)), format);
       if (!rounded) return Error("ERR value out of range for " + std::string(format.name));

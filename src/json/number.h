@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "base/status.h"
+#include "json/limits.h"
 
 namespace metastore::json {
 
@@ -49,6 +50,6 @@ struct FloatFormat {
 // Null unless the name is BF16, FP16, FP32 or FP64.
 const FloatFormat* FindFloatFormat(std::string_view name);
 // Rounds the elements of each array that has only numbers, and at least one double among them.
-Result<std::string> RoundFloatArrays(std::string_view text, const FloatFormat& format);
+Result<std::string> RoundFloatArrays(std::string_view text, const FloatFormat& format, Work* work);
 
 }  // namespace metastore::json

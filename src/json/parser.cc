@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <array>
 #include <cstring>
+#include <functional>
 #include <span>
 #include <vector>
 
@@ -106,6 +107,16 @@ uint32_t Fingerprint(std::string_view name) {
          static_cast<uint32_t>(name.size());
 }
 
+// Of a string that the parser has accepted.
+bool HasOnlyShortEscapes(std::string_view token) {
+  for (size_t at = token.find('\\'); at < token.size(); ++at) {
+    if (token[at] != '\\') continue;
+    ++at;
+    if (token[at] == 'u' || token[at] == '/') return false;
+  }
+  return true;
+}
+
 // Decodes a string that the parser has accepted.
 std::string Decode(std::string_view token) {
   struct Handler : rapidjson::BaseReaderHandler<rapidjson::UTF8<>, Handler> {
@@ -127,8 +138,11 @@ std::string Decode(std::string_view token) {
 // container replaces.
 class Canonicalizer {
  public:
-  explicit Canonicalizer(std::string_view text)
-      : text_(text), is_plain_(IsPlain(text)), out_(text.size() + 2 * kCopyBytes, '\0') {}
+  Canonicalizer(std::string_view text, Work* work)
+      : text_(text),
+        work_(work),
+        is_plain_(IsPlain(text)),
+        out_(text.size() + 2 * kCopyBytes, '\0') {}
 
   bool Null() { return AcceptText("null", ','); }
   bool Bool(bool value) { return AcceptText(value ? "true" : "false", ','); }
@@ -152,7 +166,7 @@ class Canonicalizer {
   bool StartArray() { return Open('['); }
   bool EndObject(size_t members) {
     const std::span<Member> own = std::span(members_).last(members);
-    if (MayRepeatNames(own) && !DropRepeatedNames(own)) return false;
+    if (MayRepeatNames(own)) DropRepeatedNames(own);
     members_.resize(members_.size() - members);
     return Close('}');
   }
@@ -224,16 +238,18 @@ class Canonicalizer {
     return Accept(1, ',');
   }
   bool MayRepeatNames(std::span<const Member> members) const;
-  [[gnu::noinline]] bool DropRepeatedNames(std::span<Member> members);
+  void GroupByName(std::span<Member> members) const;
+  [[gnu::noinline]] void DropRepeatedNames(std::span<Member> members);
   size_t EndOfAcceptedTokens() const;
 
   const std::string_view text_;
+  Work* const work_;
   const bool is_plain_;
   // Its first size_ bytes are written. Only a number's canonical form can be longer than its token,
   // so only numbers need to check for space.
   std::string out_;
   size_t size_ = 0;
-  size_t rewritten_bytes_ = 0;
+  std::string number_;           // reused by AcceptOtherNumber
   std::vector<Member> members_;  // of the open objects
   std::array<char, kMaxDepth> open_{};
   size_t depth_ = 0;
@@ -244,21 +260,23 @@ class Canonicalizer {
 
 bool Canonicalizer::AcceptOtherString(std::string_view token, char mark) {
   if (!IsAscii(token) && !IsUtf8(token)) return false;
-  if (token.find('\\') == token.npos) return AcceptToken(token, mark);
+  if (HasOnlyShortEscapes(token)) return AcceptToken(token, mark);
+  work_->Charge(Work::kConversionSteps, token.size());
   const std::string content = Decode(token);
   // Some releases of the library accept a lone low surrogate.
   return (IsAscii(content) || IsUtf8(content)) && AcceptText(Quote(content), mark);
 }
 
 bool Canonicalizer::AcceptOtherNumber(std::string_view token) {
-  std::string number;
-  if (!AppendNumber(token, &number)) return false;
-  if (number.size() > token.size()) {
+  work_->Charge(Work::kConversionSteps);
+  number_.clear();
+  if (!AppendNumber(token, &number_)) return false;
+  if (number_.size() > token.size()) {
     if (size_ > kMaxDocumentBytes) return Refuse(TooLarge());
-    out_.append(number.size() - token.size(), '\0');
+    out_.append(number_.size() - token.size(), '\0');
     MemoryBudget::Require(text_.size() + out_.size());
   }
-  return AcceptText(number, ',');
+  return AcceptText(number_, ',');
 }
 
 // Compares only the names whose fingerprints collide.
@@ -269,7 +287,9 @@ bool Canonicalizer::MayRepeatNames(std::span<const Member> members) const {
     const Member& member = members[i];
     const uint64_t bit = uint64_t{1} << member.print % 64;
     const auto same = [&](const Member& other) {
-      return other.print == member.print && NameOf(other) == NameOf(member);
+      if (other.print != member.print) return false;
+      work_->Charge(1);
+      return NameOf(other) == NameOf(member);
     };
     if ((seen & bit) != 0 && std::ranges::any_of(members.first(i), same)) return true;
     seen |= bit;
@@ -277,20 +297,39 @@ bool Canonicalizer::MayRepeatNames(std::span<const Member> members) const {
   return false;
 }
 
-bool Canonicalizer::DropRepeatedNames(std::span<Member> members) {
+// Puts equal names next to each other, in their order in the text. Sorting by hash spares most of
+// the cache misses of comparing names. No result or charge depends on the hash function.
+void Canonicalizer::GroupByName(std::span<Member> members) const {
+  const auto name = [this](const Member& member) { return NameOf(member); };
+  for (Member& member : members) {
+    member.print = static_cast<uint32_t>(std::hash<std::string_view>()(name(member)));
+  }
+  std::ranges::sort(members, {},
+                    [](const Member& one) { return uint64_t{one.print} << 32 | one.begin; });
+  while (!members.empty()) {
+    size_t count = 1;
+    while (count < members.size() && members[count].print == members[0].print) ++count;
+    const std::span<Member> colliding = members.first(count);
+    if (!std::ranges::is_sorted(colliding, {}, name)) std::ranges::stable_sort(colliding, {}, name);
+    members = members.subspan(count);
+  }
+}
+
+void Canonicalizer::DropRepeatedNames(std::span<Member> members) {
+  work_->Charge(members.size() * Work::kSortSteps);
+  MemoryBudget::Require(2 * (text_.size() + members_.size() * sizeof(Member)));
   const size_t begin = members[0].begin;
   for (size_t i = 0; i < members.size(); ++i) {
     members[i].end = i + 1 < members.size() ? members[i + 1].begin : static_cast<uint32_t>(size_);
   }
-  std::ranges::stable_sort(members, {}, [this](const Member& member) { return NameOf(member); });
-  const auto same = [this](const Member& a, const Member& b) { return NameOf(a) == NameOf(b); };
-  if (std::ranges::adjacent_find(members, same) == members.end()) return true;
+  GroupByName(members);
+  const auto same = [this](const Member& a, const Member& b) {
+    return a.print == b.print && NameOf(a) == NameOf(b);
+  };
+  if (std::ranges::adjacent_find(members, same) == members.end()) return;
 
   // Each enclosing object may copy these bytes again.
-  rewritten_bytes_ += size_ - begin;
-  if (rewritten_bytes_ > kMaxInputBytes) {
-    return Refuse(Error("ERR the JSON text repeats member names in more than 128 MB of objects"));
-  }
+  work_->Charge(members.size() * Work::kSortSteps, 2 * (size_ - begin));
   std::vector<std::pair<uint32_t, const Member*>> kept;  // first position, last member
   for (const Member& member : members) {
     if (kept.empty() || !same(*kept.back().second, member))
@@ -303,7 +342,6 @@ bool Canonicalizer::DropRepeatedNames(std::span<Member> members) {
     rewritten.append(out_, member->begin, member->end - member->begin);
   }
   size_ = begin + rewritten.copy(&out_[begin], rewritten.size());
-  return true;
 }
 
 size_t Canonicalizer::EndOfAcceptedTokens() const {
@@ -358,14 +396,15 @@ Status Canonicalizer::Failure() const {
 
 }  // namespace
 
-Result<Text> ParseText(std::string_view text) {
+Result<Text> ParseText(std::string_view text, Work* work) {
   if (text.size() > kMaxInputBytes) return Error("ERR the JSON text exceeds the limit of 128 MB");
+  work->Charge(Work::kMatchSteps + text.size() / 2);
   // For two buffers and the list of members.
   MemoryBudget::Require(3 * text.size());
   std::string copy;
   copy.reserve(text.size() + kCopyBytes);
   copy.append(text).append(kCopyBytes, '\0');
-  Canonicalizer canonicalizer(text);
+  Canonicalizer canonicalizer(text, work);
   TokenStream stream(copy.data());
   // The parser recurses, which Canonicalizer::Open bounds. It takes a NUL for the end of the text.
   constexpr unsigned kFlags = rapidjson::kParseInsituFlag | rapidjson::kParseNumbersAsStringsFlag;
@@ -374,6 +413,11 @@ Result<Text> ParseText(std::string_view text) {
     return canonicalizer.Failure();
   }
   return canonicalizer.Finish();
+}
+
+Result<Text> ParseText(std::string_view text) {
+  Work work(nullptr);
+  return WithinLimits([&] { return ParseText(text, &work); });
 }
 
 }  // namespace metastore::json

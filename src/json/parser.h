@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "base/status.h"
+#include "json/limits.h"
 
 namespace metastore::json {
 
@@ -16,7 +17,9 @@ struct Text {
 
 // Of a repeated member name, the first position and the last value are kept. The error is a reply
 // line. For invalid text it gives the offset of the first token that cannot be accepted. The result
-// is within kMaxDocumentBytes and kMaxDepth.
+// is within kMaxDocumentBytes and kMaxDepth. Charging `work` may throw LimitReached.
+Result<Text> ParseText(std::string_view text, Work* work);
+// The same with a Work of its own, whose limit is an error like the others.
 Result<Text> ParseText(std::string_view text);
 
 }  // namespace metastore::json

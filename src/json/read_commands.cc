@@ -89,9 +89,9 @@ Status Answer(ReadContext& ctx, std::string_view key, std::string_view path_text
                  if (!query.kind || match.kind() == *query.kind) {
                    write(match);
                  } else if (path->legacy) {
-                   status = Error("WRONGTYPE wrong type of path value - expected " +
-                                  std::string(KindName(*query.kind)) + " but found " +
-                                  std::string(KindName(match.kind())));
+                   status = Error("WRONGTYPE the JSON value at this path has type " +
+                                  std::string(KindName(match.kind())) + ", not " +
+                                  std::string(KindName(*query.kind)));
                  } else {
                    reply.Null();
                  }
@@ -234,7 +234,7 @@ Status ObjKeys(ReadContext& ctx, Args args, resp::Writer& reply) {
 Status ArrIndex(ReadContext& ctx, Args args, resp::Writer& reply) {
   if (args.size() > 6) return Status(Code::kSyntax);
   Work parsing(&ctx.view());
-  const Result<Text> wanted = ParseArgument(args[3], &parsing);
+  const Result<Text> wanted = ParseText(args[3], &parsing);
   if (!wanted.ok()) return wanted.status();
   const Result<int64_t> start = commands::ParseInteger(args.size() > 4 ? args[4] : "0");
   const Result<int64_t> stop = commands::ParseInteger(args.size() > 5 ? args[5] : "0");

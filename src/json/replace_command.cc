@@ -42,14 +42,15 @@ Status ReplaceDocument(commands::WriteContext& ctx, commands::Args args, resp::W
   const std::string_view key = args[1];
   const Result<ReplaceOptions> options = ParseReplaceOptions(ctx.txn(), args.subspan(3));
   RETURN_IF_ERROR(options.status());
-  const Result<Text> text = ParseText(args[2]);
+  Work work(&ctx.txn());
+  const Result<Text> text = ParseText(args[2], &work);
   RETURN_IF_ERROR(text.status());
   if (options->must_exist.has_value() &&
       *options->must_exist != types::Exists(ctx.txn(), ctx.db(), key)) {
     reply.Null();
     return Status::Ok();
   }
-  RETURN_IF_ERROR(StoreDocument(ctx.txn(), ctx.db(), key, *text, options->deadline_ms));
+  RETURN_IF_ERROR(StoreDocument(ctx.txn(), ctx.db(), key, *text, options->deadline_ms, &work));
   commands::Notify(ctx, engine::kNotifyModule, "json.set", key);
   if (options->deadline_ms) commands::Notify(ctx, engine::kNotifyGeneric, "expire", key);
   reply.Ok();

@@ -6,6 +6,7 @@
 
 namespace metastore::json {
 
+// May throw LimitReached, like the handlers in handlers.h.
 Status ReplaceDocument(commands::WriteContext& ctx, commands::Args args, resp::Writer& reply);
 
 }  // namespace metastore::json

@@ -1,6 +1,7 @@
 #include "json/row_writer.h"
 
 #include <algorithm>
+#include <span>
 #include <vector>
 
 #include "base/memory_budget.h"
@@ -12,20 +13,50 @@ bool AtEndOfContainer(std::string_view text) {
   return text.empty() || text[0] == ']' || text[0] == '}';
 }
 
+struct MemberRow {
+  std::string_view name;
+  uint32_t begin, end;  // of its value, in a buffer
+  uint64_t lead = 0;    // the first bytes of the name after those that all names share
+};
+
+// Most comparisons need only the leads, and so do not touch the scattered names.
+void SortByName(std::span<MemberRow> rows) {
+  if (rows.empty()) return;
+  std::string_view shared = rows[0].name;
+  for (const MemberRow& row : rows) {
+    shared = {shared.begin(), std::ranges::mismatch(shared, row.name).in1};
+  }
+  for (MemberRow& row : rows) {
+    char lead[sizeof row.lead] = {};
+    row.name.copy(lead, sizeof lead, shared.size());
+    row.lead = ReadBig64(lead);
+  }
+  std::ranges::sort(rows, [](const MemberRow& a, const MemberRow& b) {
+    return a.lead != b.lead ? a.lead < b.lead : a.name < b.name;
+  });
+}
+
 }  // namespace
 
 // Inserts consecutive rows in batches, which costs one edit per leaf.
 class RowWriter::Run {
  public:
-  // Until Flush, no row may be inserted before the one at `last_rank`.
-  Run(RowWriter* writer, uint64_t last_rank) : writer_(writer), last_rank_(last_rank) {}
+  // The rows are children of the value at `prefix`. Until Flush, no row may be inserted before the
+  // one at `last_rank`.
+  Run(RowWriter* writer, std::string_view prefix, uint64_t last_rank)
+      : writer_(writer), key_(ChildKey(prefix)), last_rank_(last_rank) {}
 
-  void Add(std::string_view key, std::string_view value) {
+  // Only a member has a name.
+  void Add(std::string_view value, std::string_view name = {}) {
     const bool is_external = value.size() > types::kMaxInlineValueBytes;
-    writer_->work_->Charge(is_external ? Work::kRowWriteSteps : Work::kValueSteps,
-                           key.size() + value.size());
-    bytes_.append(key).append(value);
-    sizes_.emplace_back(key.size(), value.size());
+    // Every row repeats the prefix, whose bytes no parser has charged.
+    writer_->work_->Charge(
+        (is_external ? Work::kRowWriteSteps : Work::kBatchedRowSteps) + key_.size() / 2,
+        name.size() + value.size());
+    bytes_.append(key_);
+    if (!name.empty()) bytes_.append(name);
+    bytes_.append(value);
+    sizes_.emplace_back(key_.size() + name.size(), value.size());
     if (bytes_.size() >= kBatchBytes) Flush();
   }
 
@@ -48,6 +79,7 @@ class RowWriter::Run {
   static constexpr size_t kBatchBytes = 16 << 10;
 
   RowWriter* const writer_;
+  const std::string key_;
   uint64_t last_rank_;
   std::string bytes_;
   std::vector<std::pair<size_t, size_t>> sizes_;
@@ -89,21 +121,16 @@ std::string RowWriter::MakeSlot(const std::string& prefix, std::string_view* tex
 
 void RowWriter::InsertElements(const std::string& prefix, uint64_t index,
                                std::string_view* elements, Head* head) {
-  const std::string key = ChildKey(prefix);
-  Run run(this, Rank(prefix) + index);
+  Run run(this, prefix, Rank(prefix) + index);
   for (; !AtEndOfContainer(*elements); ++head->size) {
-    run.Add(key, MakeSlot(prefix, elements, &head->next));
+    run.Add(MakeSlot(prefix, elements, &head->next));
     if (elements->starts_with(',')) elements->remove_prefix(1);
   }
   run.Flush();
 }
 
 void RowWriter::InsertMembers(const std::string& prefix, std::string_view* members, Head* head) {
-  struct Row {
-    std::string_view name;
-    uint32_t begin, end;  // in `values`
-  };
-  std::vector<Row> rows;
+  std::vector<MemberRow> rows;
   std::string values;
   for (; !AtEndOfContainer(*members); ++head->size) {
     const std::string_view name = Inside(members->substr(0, ValueBytes(*members)));
@@ -114,23 +141,21 @@ void RowWriter::InsertMembers(const std::string& prefix, std::string_view* membe
     rows.push_back({name, begin, static_cast<uint32_t>(values.size())});
     if (members->starts_with(',')) members->remove_prefix(1);
     work_->Charge(Work::kSortSteps);
-    MemoryBudget::Require(values.size() + rows.size() * sizeof(Row));
+    MemoryBudget::Require(values.size() + rows.size() * sizeof(MemberRow));
   }
-  std::ranges::sort(rows, {}, &Row::name);
-  Run run(this, Rank(prefix));
-  for (const Row& row : rows) {
-    run.Add(ChildKey(prefix, row.name),
-            std::string_view(values).substr(row.begin, row.end - row.begin));
+  SortByName(rows);
+  Run run(this, prefix, Rank(prefix));
+  for (const MemberRow& row : rows) {
+    run.Add(std::string_view(values).substr(row.begin, row.end - row.begin), row.name);
   }
   run.Flush();
 }
 
 void RowWriter::InsertPieces(const std::string& prefix, uint64_t last_rank,
                              std::string_view escaped) {
-  const std::string key = ChildKey(prefix);
-  Run run(this, last_rank);
+  Run run(this, prefix, last_rank);
   for (size_t at = 0; at < escaped.size(); at += kMaxPieceBytes) {
-    run.Add(key, escaped.substr(at, kMaxPieceBytes));
+    run.Add(escaped.substr(at, kMaxPieceBytes));
   }
   run.Flush();
 }

@@ -129,11 +129,10 @@ Status Set(WriteContext& ctx, Args args, resp::Writer& reply) {
   const Result<SetOptions> options = ReadSetOptions(args);
   if (!options.ok()) return options.status();
   Work work(&ctx.txn());
-  Result<Text> text = ParseArgument(args[3], &work);
+  Result<Text> text = ParseText(args[3], &work);
   if (!text.ok()) return text.status();
   if (options->format != nullptr) {
-    work.Charge(text->canonical.size());
-    Result<std::string> rounded = RoundFloatArrays(text->canonical, *options->format);
+    Result<std::string> rounded = RoundFloatArrays(text->canonical, *options->format, &work);
     if (!rounded.ok()) return rounded.status();
     text->canonical = std::move(*rounded);
   }
@@ -147,7 +146,7 @@ Status MSet(WriteContext& ctx, Args args, resp::Writer& reply) {
   Work work(&ctx.txn());
   engine::SavePoint all_or_nothing(&ctx.txn());
   for (size_t i = 1; i < args.size(); i += 3) {
-    const Result<Text> text = ParseArgument(args[i + 2], &work);
+    const Result<Text> text = ParseText(args[i + 2], &work);
     if (!text.ok()) return text.status();
     Edit edit(ctx, args[i], &work);
     RETURN_IF_ERROR(edit.Open(args[i + 1]));
@@ -162,7 +161,7 @@ Status MSet(WriteContext& ctx, Args args, resp::Writer& reply) {
 
 Status Merge(WriteContext& ctx, Args args, resp::Writer& reply) {
   Work work(&ctx.txn());
-  const Result<Text> text = ParseArgument(args[3], &work);
+  const Result<Text> text = ParseText(args[3], &work);
   if (!text.ok()) return text.status();
   const Value patch(text->canonical, &work);
   Edit edit(ctx, args[1], &work);

@@ -15,10 +15,13 @@ constexpr size_t kLongEscapeBytes = 6;
 
 // The position after the string whose opening quote is at `at`.
 size_t StringEnd(std::string_view text, size_t at) {
-  while ((at = text.find('"', at + 1)) != kUnfinished) {
-    size_t backslashes = 0;
-    while (text[at - 1 - backslashes] == '\\') ++backslashes;
-    if (backslashes % 2 == 0) return at + 1;
+  const size_t quote = text.find('"', at + 1);
+  if (quote == kUnfinished) return kUnfinished;
+  if (text[quote - 1] != '\\') return quote + 1;
+  // A search for each of many escaped quotes would cost more than their bytes are charged.
+  for (++at; at < text.size(); ++at) {
+    if (text[at] == '"') return at + 1;
+    if (text[at] == '\\') ++at;
   }
   return kUnfinished;
 }

@@ -80,7 +80,7 @@ struct Update {
 Status NoMatchOfKind(Kind kind) {
   const std::string_view noun = kind == Kind::kArray     ? "an array"
                                 : kind == Kind::kString  ? "a string"
-                                : kind == Kind::kBoolean ? "a bool"
+                                : kind == Kind::kBoolean ? "a boolean"
                                                          : "a number";
   return Error(MissingPath().message() + " or not " + std::string(noun));
 }
@@ -115,7 +115,7 @@ Status UpdateMatches(WriteContext& ctx, std::string_view key, std::string_view p
 Status UpdateNumbers(WriteContext& ctx, Args args, Arithmetic operation, std::string_view event,
                      resp::Writer& reply) {
   Work work(&ctx.txn());
-  const Result<Text> operand = ParseArgument(args[3], &work);
+  const Result<Text> operand = ParseText(args[3], &work);
   if (!operand.ok()) return operand.status();
   if (!IsNumber(KindOf(operand->canonical))) return Error("ERR the operand must be a JSON number");
   const auto change = [&](WritableDocument& document) -> Result<Outcome> {
@@ -135,7 +135,7 @@ Status InsertValues(WriteContext& ctx, Args args, std::optional<int64_t> index,
   const Args values = args.subspan(index ? 4 : 3);
   Text elements;
   for (const std::string_view value : values) {
-    const Result<Text> text = ParseArgument(value, &work);
+    const Result<Text> text = ParseText(value, &work);
     if (!text.ok()) return text.status();
     MemoryBudget::Hold(text->canonical.size());
     elements.canonical.append(elements.canonical.empty() ? "" : ",").append(text->canonical);
@@ -181,7 +181,7 @@ Status Toggle(WriteContext& ctx, Args args, resp::Writer& reply) {
 Status StrAppend(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (args.size() > 4) return Status(Code::kSyntax);
   Work work(&ctx.txn());
-  const Result<Text> text = ParseArgument(args.back(), &work);
+  const Result<Text> text = ParseText(args.back(), &work);
   if (!text.ok()) return text.status();
   if (KindOf(text->canonical) != Kind::kString) return Error("ERR the value must be a JSON string");
   const std::string_view escaped = Inside(text->canonical);

@@ -159,7 +159,7 @@ TEST_F(JsonTest, ValuesAreDescribed) {
   EXPECT_EQ(Ask({"JSON.RESP", "k"}), "(+{ z nil t +true i :1 d 1.5 s \t a (+[ :1) o (+{))");
   EXPECT_EQ(Ask({"JSON.DEBUG", "MEMORY", "k", "$.a"}), "(:3)");
   EXPECT_EQ(Ask({"JSON.STRLEN", "k", "i"}),
-            "-WRONGTYPE wrong type of path value - expected string but found integer");
+            "-WRONGTYPE the JSON value at this path has type integer, not string");
   for (const char* name : {"JSON.TYPE", "JSON.OBJKEYS", "JSON.OBJLEN"}) {
     EXPECT_EQ(Ask({name, "k", "x"}), "nil") << name;
   }
@@ -225,7 +225,7 @@ TEST_F(JsonTest, PathsWithTooMuchWorkAreRefused) {
   const std::string path = '$' + Repeat("..*", 12) + ".x";
   const std::string refusal =
       "-ERR the JSON command exceeds the limit of 150000000 steps and had no effect. Use a more "
-      "specific path";
+      "specific path or a smaller value";
   EXPECT_EQ(Get(path), refusal);
   EXPECT_EQ(Ask({"JSON.DEL", "k", path}), refusal);
   EXPECT_EQ(txn_.Dump(), before);
@@ -242,6 +242,15 @@ TEST_F(JsonTest, ScriptsPayForPathWork) {
   const uint64_t before = txn_.script_steps();
   EXPECT_EQ(Get("$[?(@>1)]"), "[]");
   EXPECT_GT(txn_.script_steps() - before, 30'000u);
+}
+
+TEST_F(JsonTest, ScriptsPayForTextThatIsRefused) {
+  const std::string text = '[' + Repeat("1.10,", 1000);
+  for (const Words& words : {Words{"JSON.SET", "k", "$", text}, Words{"JSON.REPLACE", "k", text}}) {
+    const uint64_t before = txn_.script_steps();
+    EXPECT_EQ(Ask(words), "-ERR invalid JSON at byte 5001: expected a value");
+    EXPECT_GT(txn_.script_steps() - before, 1000 * json::Work::kConversionSteps);
+  }
 }
 
 }  // namespace

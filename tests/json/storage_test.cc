@@ -133,6 +133,39 @@ TEST_F(JsonStorageTest, TheDeepestDocumentFitsOnAFiberStack) {
   fiber.Resume();
 }
 
+// The steps of a document of the greatest size are extrapolated from those of a small one.
+TEST_F(JsonStorageTest, TheWorkLimitAdmitsOrdinaryDocumentsOfAnySize) {
+  const auto fits = [this](const std::string& text) {
+    json::Work work(nullptr);
+    EXPECT_TRUE(json::StoreDocument(txn_, db_, "k", *json::ParseText(text, &work), {}, &work).ok());
+    return work.steps() * json::kMaxDocumentBytes / text.size() <= json::kMaxSteps;
+  };
+  const auto array = [](std::string_view element, size_t depth = 1) {
+    return Repeat("[", depth) + Repeat(element, 5000, ",") + Repeat("]", depth);
+  };
+  EXPECT_TRUE(fits(array(R"({"sku":"a\nb","count":12,"price":12.25})", 5)));
+  EXPECT_TRUE(fits(array("0.12345678901234568", 3)));
+  EXPECT_TRUE(fits(array("123456")));
+  std::string members;
+  for (int i = 10'000; i < 15'000; ++i) members += ",\"user:" + std::to_string(i) + "\":1234567890";
+  EXPECT_TRUE(fits('{' + members.substr(1) + '}'));
+
+  EXPECT_FALSE(fits(array("1")));
+  EXPECT_FALSE(fits(array("1.0000010")));
+  EXPECT_FALSE(fits(array('"' + std::string(40, 'x') + '"', 127)));
+}
+
+TEST_F(JsonStorageTest, MembersAreFoundWhateverTheirNamesShare) {
+  const std::string names[] = {"same12345678b", "same", "same12345678", "sameé", "same12345678a"};
+  std::string members;
+  for (const std::string& name : names)
+    members += ",\"" + name + "\":[" + Repeat("1", 900, ",") + ']';
+  Store('{' + members.substr(1) + '}');
+  ASSERT_NE(TreeId(), 0u);
+  for (const std::string& name : names) EXPECT_EQ(Ask({"JSON.ARRLEN", "k", name}), ":900") << name;
+  EXPECT_EQ(Damage(), "");
+}
+
 TEST_F(JsonStorageTest, AWriteBeyondTheSizeLimitLeavesNothing) {
   Store(R"([[],)" + Repeat("0", 5000, ",") + ']');
   const std::string before = txn_.Dump();

@@ -61,6 +61,26 @@ TEST(JsonText, RepeatedNamesAreFoundInWideObjects) {
   EXPECT_EQ(Canonical("{\"x\":1" + members + ",\"x\":2}"), "{\"x\":2" + members + '}');
 }
 
+TEST(JsonText, NamesWhoseHashesCollideStayApart) {
+  // So many names have some equal hashes of 32 bits.
+  std::string first, second;
+  for (int i = 0; i < 200'000; ++i) {
+    first += ",\"" + std::to_string(i) + "\":0";
+    second += ",\"" + std::to_string(i) + "\":1";
+  }
+  EXPECT_TRUE(Canonical("{\"x\":1" + first + second + '}') == "{\"x\":1" + second + '}');
+}
+
+TEST(JsonText, CostlyTokensReachTheLimitBeforeTheTextEnds) {
+  for (const char* token : {"1.10,", R"("\u0041",)", R"({"a":1,"a":2},)"}) {
+    std::string text = "[";
+    while (text.size() < 100'000) text += token;
+    Work work(nullptr, text.size());
+    const Result<Text> parsed = WithinLimits([&] { return ParseText(text, &work); });
+    EXPECT_TRUE(parsed.status().message().starts_with("ERR the JSON command exceeds")) << token;
+  }
+}
+
 TEST(JsonText, ErrorsGiveTheOffsetOfTheFirstBadToken) {
   constexpr std::string_view kBadString =
       "1: the string is unterminated, or has a bad escape, control character or UTF-8";
