@@ -403,6 +403,39 @@ TEST(ApplyBacklogTest, OnlyReadsOfKeysThatNoPendingEntryWritesMayOvertake) {
   }
 }
 
+TEST(ApplyBacklogTest, ALongBacklogIsAnalysedOnlyWhileApplyMakesNoProgress) {
+  constexpr raft::Index kEntries = 4096;
+  static size_t lookups = 0;
+  ApplyBacklog backlog([](std::string_view name) {
+    ++lookups;
+    return FindDataCommand(name);
+  });
+  const TestNode node;
+  std::vector<raft::Entry> entries(kEntries, node.NextEntry("DEL b"));
+  entries.back() = node.NextEntry("DEL last");
+  for (raft::Index i = 0; i < kEntries; ++i) entries[i].index = i + 1;
+  backlog.OnCommitted(entries);
+  backlog.OnGrant(kEntries, 0, 1);
+  const auto release = [&] { return backlog.Release([](raft::Term) { return UINT64_MAX; }); };
+
+  for (raft::Index shown = 1; shown <= 100; ++shown) {
+    EXPECT_TRUE(release().empty());
+    backlog.OnShown(shown);
+  }
+  EXPECT_LT(lookups, kEntries);
+
+  for (int call = 0; call < 8; ++call) EXPECT_TRUE(release().empty());
+  const auto released = release();
+  ASSERT_EQ(released.size(), 1u);
+  const auto permits = [&](std::string_view key) {
+    const std::string_view args[] = {"GET", key};
+    return released[0].second.busy->Permits(*node.store->NewView(1000), *FindDataCommand("GET"),
+                                            args);
+  };
+  EXPECT_TRUE(permits("a"));
+  EXPECT_FALSE(permits("last"));
+}
+
 // Records which pages are prefetched, and which leaves are read.
 class PageSpy final : public engine::View {
  public:

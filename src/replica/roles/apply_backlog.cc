@@ -16,6 +16,10 @@ namespace {
 // These bound the analysis, which runs on the raft thread. Beyond them every read waits.
 constexpr size_t kMaxBusyKeys = 1 << 16;
 constexpr size_t kMaxAnalysedBytes = 64 << 20;
+// The analysis holds a lock that apply needs, and each commit discards it. One call therefore adds
+// this many entries, or as many as it has already. Analysing a long backlog at once would make
+// apply slow, which causes the next analysis, and the node would never catch up.
+constexpr size_t kFirstAnalysedEntries = 16;
 // A served read leaves its grant in the queue of the apply role, which may be stuck.
 constexpr size_t kMaxQueuedGrants = 1 << 18;
 
@@ -148,14 +152,15 @@ std::vector<std::pair<Lane, ReadPermission>> ApplyBacklog::Release(
   if (entries_.empty() || entries_.back().index != shown_ + entries_.size()) return released;
   const size_t relevant =
       std::clamp(observable(entries_.front().term), shown_, entries_.back().index) - shown_;
+  const size_t end = std::min(relevant, analysed_ + std::max(analysed_, kFirstAnalysedEntries));
   for (const auto& [lane, grant] : grants_) {
     if (grant.index <= shown_ || grant.index > entries_.back().index) continue;
-    if (busy_ == nullptr || analysed_ < relevant) {
+    if (busy_ == nullptr || analysed_ < end) {
       auto busy = busy_ ? std::make_shared<BusyKeys>(*busy_) : std::make_shared<BusyKeys>();
-      while (analysed_ < relevant) busy->Add(entries_[analysed_++], find_command_);
+      while (analysed_ < end) busy->Add(entries_[analysed_++], find_command_);
       busy_ = std::move(busy);
     }
-    if (busy_->all()) break;
+    if (busy_->all() || analysed_ < relevant) break;
     released.push_back({lane, {.ticket = grant.ticket, .granted = true, .busy = busy_}});
   }
   return released;

@@ -54,7 +54,7 @@ class ApplyBacklog {
 
   // Partial permissions for the reads that are waiting. `observable` gets the first entry's term
   // and returns the last index whose effects a client may have seen. Reads may precede later
-  // entries.
+  // entries. A long backlog takes several calls without a commit in between.
   std::vector<std::pair<Lane, ReadPermission>> Release(
       const std::function<raft::Index(raft::Term)>& observable);
 
