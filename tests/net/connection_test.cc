@@ -93,7 +93,11 @@ TEST_P(ConnectionTest, ManyClientsAtOnceAreEachAnsweredInOrder) {
   Node node;
   node.Start();
   std::vector<Socket> clients;
-  for (int i = 0; i < 150; ++i) clients.emplace_back(node.port());
+  for (int i = 0; i < 150; ++i) {
+    // A TLS client that waited for all the others could exceed the handshake timeout.
+    clients.emplace_back(node.port()).Send(Command({"PING"}));
+    clients.back().Expect("+PONG\r\n");
+  }
   for (size_t round = 0; round < 20; ++round) {
     std::vector<std::string> values;
     for (size_t i = 0; i < clients.size(); ++i) {
