@@ -17,7 +17,7 @@ AGAIN := $(MAKE) --no-print-directory
 
 include mk/toolchain.mk mk/packages.mk mk/build.mk mk/run.mk mk/docs.mk
 include mk/test_build.mk mk/fuzz.mk mk/test.mk mk/upgrade.mk mk/demanding.mk mk/bench.mk mk/lint.mk
-include mk/clients.mk mk/migrate.mk mk/first_day.mk
+include mk/clients.mk mk/migrate.mk mk/first_day.mk mk/model.mk
 include mk/lua.mk mk/arm64.mk mk/install.mk mk/monitoring.mk mk/deploy.mk mk/backup.mk mk/transfer.mk
 
 clean:
@@ -51,6 +51,7 @@ help:
 	@echo "make demanding-test  large pipelines, slow readers, endless scripts and TTL storms"
 	@echo "make acceptance-test a million keys and 50,000 BullMQ jobs through a script kill and a crash"
 	@echo "make sim           the simulators for SEEDS seeds (100000), then every broken rule"
+	@echo "make model         check the Spin models of the slot move, and their planted faults"
 	@echo "make ageing-test   step counts after a million operations on 10 million elements"
 	@echo "make fuzz          every fuzzer for FUZZ_SECONDS (60)"
 	@echo "make bench         every published figure, into docs/bench/results.md (ARGS=--help)"

@@ -6,7 +6,7 @@ BUILD_PACKAGES := g++ make pkgconf python3 librocksdb-dev libgflags-dev libsnapp
 	liblua5.1-0-dev libisal-dev liblzf-dev libmpfr-dev libsleef-dev libcli11-dev rapidjson-dev
 TEST_PACKAGES := libgtest-dev libgmock-dev libhiredis-dev redis-tools redis-server python3 \
 	python3-redis python3-rq python3-celery ruby-sidekiq curl openssl strace procps mold \
-	golang-go golang-gopkg-redis.v5-dev python3-jsonschema debhelper patchelf
+	golang-go golang-gopkg-redis.v5-dev python3-jsonschema debhelper patchelf spin
 BENCH_PACKAGES := libbenchmark-dev python3-matplotlib
 LINT_PACKAGES := clang-14 clang-format-14 clang-tidy-14 libclang-rt-14-dev flake8 mypy
 SUDO := $(shell [ "$$(id -u)" = 0 ] || echo sudo)

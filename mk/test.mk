@@ -33,7 +33,7 @@ run-tests:
 	+@tools/overlap.sh '$(AGAIN) client-tests' \
 	  '$(IN_BACKGROUND) $(patsubst %,$(BUILD)/tests/%_test,cluster $(LONG_TESTS))'
 	+@tools/overlap.sh '$(AGAIN) cluster-test' \
-	  '$(IN_BACKGROUND) unit-binaries replay-corpus $(UNTIMED_RUNS) $(ALSO)'
+	  '$(IN_BACKGROUND) unit-binaries replay-corpus quick-model $(UNTIMED_RUNS) $(ALSO)'
 	+@$(AGAIN) --output-sync=target $(filter-out $(UNTIMED_RUNS),$(UNIT_RUNS))
 
 # For contributors: the unit tests that take seconds, and the links of the manual.
