@@ -203,7 +203,7 @@ class Scripting::Caller final : public Host {
       ctx.set_in_script();
       ctx.set_user(user_);
       const uint64_t before = write_->txn().script_steps();
-      Finish(handler.write(ctx, args, reply), out, reply);
+      Finish(RunWriteHandler(*spec, ctx, args, reply), out, reply);
       work_ = write_->txn().script_steps() - before;
     } else {
       // Draws differ from call to call, and those of a script in the log are the same on every

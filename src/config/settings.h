@@ -118,6 +118,9 @@ struct Settings : engine::ClusterSettings {
   // How clients find the nodes.
   bool cluster_enabled = false;
   std::string cluster_slots;
+  bool cluster_strict = false;
+  int64_t shard_move_batch_bytes = 0;
+  int64_t shard_move_bytes_per_s = 0;
   std::string cluster_announce_ip;
   int64_t cluster_announce_port = 0;      // 0: no client comes without TLS
   int64_t cluster_announce_tls_port = 0;  // 0: none comes by TLS

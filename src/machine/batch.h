@@ -79,12 +79,17 @@ enum class BatchOutcome : uint8_t {
   kUnknown,     // UNKNOWNOUTCOME: may have been applied, or may still be
 };
 
+// Whether a command ran. Otherwise its slot was not served here (machine/routing).
+enum class Routed : uint8_t { kRan, kMoved, kHeld };
+
 struct BatchReply {
   // Of each command of the batch.
   struct End {
     size_t at = 0;       // where its reply ends in `bytes`
     int64_t ns = 0;      // that it ran
     bool wakes = false;  // it left something for a blocked client that is not served yet
+    Routed routed = Routed::kRan;
+    uint16_t slot = 0;  // unless it ran
   };
   // One that ran for OwnClientSettings::slow_ns, alone or in a transaction.
   struct Slow {

@@ -99,6 +99,9 @@ class Feature {
   virtual void Apply(const Item& item, bool own, std::string* reply);
 
   virtual void Attach(Host* host) { host_ = host; }
+  // Creates what it shares with the rest of the node (Interest::Shared). Nodes without clients,
+  // such as offline tools, never call it.
+  virtual void ShareWith(const engine::Interest& /*interest*/) {}
   // Called at start and after a snapshot was installed.
   virtual void Load() {}
   virtual void OnMembershipChanged() {}

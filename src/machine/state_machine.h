@@ -81,6 +81,8 @@ class StateMachine {
   void set_interest(const engine::Interest* interest) {
     engine_->txn().events().set_interest(interest);
     engine_->txn().events().PublishMachineVersion(settings_.machine_version);
+    if (interest == nullptr) return;
+    for (Feature* feature : features_) feature->ShareWith(*interest);
   }
 
   // Without a referee, every script runs to its end, as if its verdict were a commit. With one,

@@ -24,7 +24,7 @@ const std::vector<std::set<std::string>> kTiers = {
     {"raft", "disk", "wal", "engine", "script", "client"},
     {"types", "rdb", "acl", "commands", "json", "bloom"},
     {"machine"},
-    {"replica", "backup", "migration"},
+    {"replica", "backup", "migration", "sharding"},
     {"config", "server", "net"},
     {"cli"},
 };
@@ -39,6 +39,7 @@ const std::map<std::string, std::set<std::string>> kMayIncludeInTier = {
     {"commands", {"types", "rdb", "acl"}},
     {"replica", {"backup"}},
     {"migration", {"replica", "backup"}},
+    {"sharding", {"replica", "backup", "migration"}},
     {"server", {"config"}},
     {"net", {"server", "config"}},
     {"json", {"types", "rdb", "commands"}},

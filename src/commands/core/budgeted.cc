@@ -1,5 +1,6 @@
 #include "commands/core/budgeted.h"
 
+#include <functional>
 #include <optional>
 #include <string>
 
@@ -55,10 +56,11 @@ Status EntryBudget::RunWrite(const CommandSpec& spec, WriteContext& context, Arg
     return errors::Custom(engine::kOutOfMemoryError);
   }
   engine::KeyOwner* const owner = context.txn().observers().owner();
-  if (limit_bytes_ == 0 && owner == nullptr) return spec.handler.write(context, args, reply);
+  if (limit_bytes_ == 0 && owner == nullptr) return RunWriteHandler(spec, context, args, reply);
   MemoryBudget budget(limit_bytes_ == 0 ? UINT64_MAX : limit_bytes_ - written_bytes_);
   engine::SavePoint save_point(&context.txn());
-  Status status = RunUntilExceeded(spec.handler.write, context, args, reply);
+  Status status =
+      RunUntilExceeded(std::bind_front(RunWriteHandler, std::cref(spec)), context, args, reply);
   if (!budget.exceeded()) {
     const std::string_view objection = owner == nullptr ? std::string_view() : owner->Objection();
     if (!objection.empty()) return errors::Custom(objection);

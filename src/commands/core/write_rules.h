@@ -1,17 +1,37 @@
 // WriteRules: the conditions that the state machine sets for the commands that run on a Txn.
 #pragma once
 
+#include "commands/core/command_spec.h"
 #include "engine/core/txn.h"
 
 namespace metastore::commands {
+
+// Runs each single write command in place of its caller, also within scripts and transactions.
+class WriteRecorder {
+ public:
+  virtual ~WriteRecorder() = default;
+  virtual Status Run(const CommandSpec& spec, WriteContext& ctx, Args args,
+                     resp::Writer& reply) = 0;
+};
 
 struct WriteRules {
   // REPLICAOF is in force, so only the source's commands may change or expire keys.
   bool follows_source = false;
   // The data exceeded maxmemory, with nothing to evict, when the current item began.
   bool out_of_memory = false;
+  // Set while slots are copied to another shard.
+  WriteRecorder* recorder = nullptr;
 };
 
 inline WriteRules& RulesOf(const engine::Txn& txn) { return txn.Attached<WriteRules>(); }
+
+inline Status RunWriteHandler(const CommandSpec& spec, WriteContext& ctx, Args args,
+                              resp::Writer& reply) {
+  WriteRecorder* const recorder = RulesOf(ctx.txn()).recorder;
+  if (recorder != nullptr) [[unlikely]] {
+    return recorder->Run(spec, ctx, args, reply);
+  }
+  return spec.handler.write(ctx, args, reply);
+}
 
 }  // namespace metastore::commands

@@ -36,6 +36,7 @@ constexpr Field kFields[] = {
     {"change-stream-max-value", kCoordination, &ClusterSettings::change_stream_max_value_bytes},
     {"change-stream-maxlen", kCoordination, &ClusterSettings::change_stream_maxlen},
     {"change-stream-max-bytes", kBoundedWork, &ClusterSettings::change_stream_max_bytes},
+    {"cluster-strict", kBoundedWork, &ClusterSettings::cluster_strict},
 };
 
 // The state stores these as text for the nodes, and no replicated result depends on them.
@@ -48,6 +49,8 @@ constexpr std::string_view kPropagatedNames[] = {
     "client-query-buffer-limit",
     "proto-max-bulk-len",
     "active-expire",
+    "shard-move-batch",
+    "shard-move-rate",
     "script-steps",
     "script-memory",
     "hash-max-listpack-entries",

@@ -48,6 +48,7 @@ struct ClusterSettings {
   int64_t change_stream_max_value_bytes = 64 << 10;
   int64_t change_stream_maxlen = 1'000'000;
   int64_t change_stream_max_bytes = 1 << 30;
+  bool cluster_strict = false;
 
   // False, without effect, for an unknown name or a value of the wrong type.
   bool Set(std::string_view name, std::string_view value);

@@ -13,8 +13,10 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
+#include "base/by_type.h"
 #include "engine/core/cluster_settings.h"
 #include "engine/core/key_observer.h"
 #include "engine/core/machine_version.h"
@@ -98,6 +100,13 @@ class Interest {
 
   SentinelDirectory& sentinels() const { return sentinels_; }
 
+  // Thread-safe state that a feature shares with the rest of its node. The feature creates it in
+  // Feature::ShareWith, before the replica starts.
+  template <class State>
+  State& Shared() const {
+    return shared_.Get<State>();
+  }
+
   bool trackers() const { return trackers_.load(std::memory_order_relaxed) > 0; }
   bool monitors() const { return monitors_.load(std::memory_order_relaxed) > 0; }
   bool keys() const { return keys_.load(std::memory_order_relaxed) > 0; }
@@ -117,6 +126,7 @@ class Interest {
   ReceiverCount receiver_count_;
   SettingsListener settings_listener_;
   mutable SentinelDirectory sentinels_;
+  ByType shared_;
 };
 
 // The command that caused an event, where its client is one of this node's: its place in a batch of
@@ -143,6 +153,7 @@ enum class EventKind : uint8_t {
   kCall,          // a script of `origin` ran a command in `db`: `message` is (len:varint argument)*
   kWaitEnded,     // the wait `key` (be64) left its queue: `message` is its reply, if it was served
   kPresence,      // replica::PresenceStatus has changed
+  kSlotStates,    // the states of slots have changed (slot_states.h)
 };
 
 struct Event {
@@ -239,9 +250,10 @@ class Events {
   bool WantsCalls() const { return IsOwn() && interest_->monitors() && bytes() < kMaxTraceBytes; }
   void Read(std::string_view key);
   void Call(int db, std::span<const std::string_view> args);
-  // These two are never dropped. The caller bounds them.
+  // These three are never dropped. The caller bounds them.
   void WaitEnded(uint64_t id, std::string_view reply);
   void PresenceChanged() { Add(EventKind::kPresence, 0, {}, {}); }
+  void SlotStatesChanged() { Add(EventKind::kSlotStates, 0, {}, {}); }
   // Any key may be another one, and messages are missing: a snapshot has replaced the state.
   void Replaced();
 
@@ -292,6 +304,26 @@ class Events {
 
    private:
     Events* const events_;
+  };
+
+  // In its scope neither clients nor key observers learn of anything. It is for hidden slots.
+  class Hide {
+   public:
+    explicit Hide(Events* events)
+        : events_(events),
+          interest_(std::exchange(events->interest_, nullptr)),
+          observers_(std::exchange(events->observers_, {})) {}
+    ~Hide() {
+      events_->interest_ = interest_;
+      events_->observers_ = std::move(observers_);
+    }
+    Hide(const Hide&) = delete;
+    Hide& operator=(const Hide&) = delete;
+
+   private:
+    Events* const events_;
+    const Interest* const interest_;
+    KeyObservers observers_;
   };
 
   size_t size() const { return gathered_ == nullptr ? 0 : gathered_->size(); }

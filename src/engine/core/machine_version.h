@@ -33,6 +33,8 @@ inline constexpr uint8_t kCurrentRedis = kCoordination;
 
 // Long scripts can be aborted, and background work and the change stream are bounded.
 inline constexpr uint8_t kBoundedWork = 10;
+// Slots can be divided among several Raft groups, and move between them.
+inline constexpr uint8_t kSharding = kBoundedWork;
 inline constexpr uint8_t kMachineVersion = kBoundedWork;
 
 // No release wrote versions 4 to 8, and this binary cannot compute them.

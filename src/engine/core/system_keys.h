@@ -155,15 +155,9 @@ inline uint64_t ReadRevision(const View& view, std::string_view key) {
   return ReadBig64(value.data());
 }
 
-inline std::string EncodeDatabases(const DatabaseMap& map) {
-  return std::string(map.prefix.begin(), map.prefix.end());
-}
-inline std::optional<DatabaseMap> DecodeDatabases(std::string_view value) {
-  DatabaseMap map;
-  if (value.size() != map.prefix.size()) return std::nullopt;
-  for (size_t i = 0; i < value.size(); ++i) map.prefix[i] = static_cast<uint8_t>(value[i]);
-  return map;
-}
+// These two are in slot_states.cc, whose table follows the prefixes.
+std::string EncodeDatabases(const DatabaseMap& map);
+std::optional<DatabaseMap> DecodeDatabases(std::string_view value);
 
 inline std::string EncodeCounts(KeyCounts counts) {
   std::string value;

@@ -49,6 +49,29 @@ class Txn : public View {
   // server has already run need this: it decided what had expired. Resume before the next entry.
   void SuspendExpiry(bool suspend) { SetTime({suspend ? 0 : now_ms_, expiry_offset_ms_}, now_ms_); }
 
+  // In its scope commands see the time and the revision counter of another shard's log, so that
+  // they compute what they computed there.
+  class AsOf {
+   public:
+    AsOf(Txn& txn, int64_t now_ms, uint64_t last_revision)
+        : txn_(txn),
+          own_time_{txn.now_ms_, txn.expiry_offset_ms_},
+          own_revision_(std::exchange(txn.last_revision_, last_revision)) {
+      txn.SetTime({now_ms, txn.expiry_offset_ms_}, now_ms);
+    }
+    ~AsOf() {
+      txn_.SetTime(own_time_, own_time_.now_ms);
+      txn_.last_revision_ = own_revision_;
+    }
+    AsOf(const AsOf&) = delete;
+    AsOf& operator=(const AsOf&) = delete;
+
+   private:
+    Txn& txn_;
+    const LogTime own_time_;
+    const uint64_t own_revision_;
+  };
+
   // The first row from `from` on whose key begins with the same `prefix_bytes`; false: there is
   // none. It is what a new iterator would find, and counts as that, but it is kept in memory: for
   // rows that are sought and written again and again. Who knows that none comes before `begin`

@@ -32,10 +32,14 @@ inline constexpr int kFamilyCount = 4;
 
 inline constexpr int kDatabases = 16;
 
+class SlotStates;  // slot_states.h
+
 // Which physical key prefix each of the databases 0..15 uses, and how many keys each physical
 // prefix holds. SWAPDB exchanges two prefixes and FLUSHDB takes an unused one, so both are O(1).
 struct DatabaseMap {
   std::array<uint8_t, kDatabases> prefix{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15};
+  // Null without `cluster-strict`. Views and save points share the table.
+  std::shared_ptr<const SlotStates> slots;
 };
 struct KeyCounts {
   int64_t keys = 0;      // expired ones that are not yet deleted included, as in Redis

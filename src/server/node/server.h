@@ -30,6 +30,10 @@ namespace metastore::follow {
 class Service;  // migration/follow/service.h
 }
 
+namespace metastore::sharding {
+class Service;  // sharding/service.h
+}
+
 namespace metastore::server {
 
 class Config;              // config/config.h
@@ -143,6 +147,8 @@ class Server {
 
   // Runs REPLICAOF and MIGRATE. Set before the loops start; null in tests.
   follow::Service* outbound = nullptr;
+  // Talks to other shards. Likewise.
+  sharding::Service* shards = nullptr;
 
   QueuedWaitIds queued_wait_ids;
   TrackingTotals tracking_totals;
