@@ -12,6 +12,7 @@
 #include "machine/follow/live_import.h"
 #include "machine/presence/presence.h"
 #include "machine/search/search.h"
+#include "machine/shards/moves.h"
 #include "machine/state_machine.h"
 #include "machine/verdicts/verdicts.h"
 
@@ -32,6 +33,7 @@ FeatureSet MakeFeatures() {
   FeatureSet features;
   features.Add<ClusterOptions>();  // first, because the others read the options in Load
   features.Add<ClusterTopology>();
+  features.Add<shards::Moves>();  // before those that see the slot states change
   features.Add<changes::ChangeStream>();
   features.Add<Presence>();
   features.Add<Cleanup>();
