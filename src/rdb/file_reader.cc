@@ -88,6 +88,7 @@ class FileReader {
   }
 
   bool ReadItem(uint8_t opcode) {
+    visitor_.OnOpcode(opcode);
     std::string_view text;
     switch (opcode) {
       case kRdbEnd:

@@ -36,6 +36,8 @@ class FileVisitor {
  public:
   virtual ~FileVisitor() = default;
 
+  // The byte that starts a key, its expiry time or any other item has just been taken.
+  virtual void OnOpcode(uint8_t /*opcode*/) {}
   // The pieces of a key arrive in order, with nothing between them.
   virtual Status OnPiece(const KeyHeader& key, const Piece& piece) = 0;
   virtual Status OnLibrary(std::string_view code) = 0;

@@ -4,6 +4,8 @@
 #include <string>
 
 #include "base/memory_budget.h"
+#include "engine/core/cluster_settings.h"
+#include "engine/core/slot_states.h"
 #include "rdb/rdb_format.h"
 #include "rdb/value_writer.h"
 #include "types/core/keyspace_rows.h"
@@ -52,6 +54,12 @@ Result<uint16_t> ChooseVersion(const engine::View& view, const FileOptions& opti
   return version;
 }
 
+void WriteAuxiliary(std::string_view name, std::string_view value, Output& out) {
+  out.Byte(kRdbAuxiliary);
+  out.String(name);
+  out.String(value);
+}
+
 }  // namespace
 
 Status WriteFile(const engine::View& view, const FileOptions& options, const Sink& sink) {
@@ -61,9 +69,11 @@ Status WriteFile(const engine::View& view, const FileOptions& options, const Sin
   CHECK(IsWritableVersion(*version));
   out.Raw(*version == kValkey9Version ? "VALKEY0" : "REDIS00");
   out.Raw(std::to_string(*version));
-  out.Byte(kRdbAuxiliary);
-  out.String("ctime");
-  out.String(std::to_string(view.wall_ms() / 1000));
+  WriteAuxiliary("ctime", std::to_string(view.wall_ms() / 1000), out);
+  if (const engine::SlotStates* states = engine::SlotStatesOf(view)) {
+    WriteAuxiliary(kSlotsField, states->Readable().Encode(), out);
+    WriteAuxiliary(kChangeStreamField, engine::ReadClusterSettings(view).change_stream, out);
+  }
   for (const types::Library& library : types::AllLibraries(view)) {
     out.Byte(kRdbLibrary);
     out.Bytes(library.code);

@@ -2,12 +2,18 @@
 #pragma once
 
 #include <cstdint>
+#include <string_view>
 
 #include "base/status.h"
 #include "engine/core/view.h"
 #include "rdb/output.h"
 
 namespace metastore::rdb {
+
+// With cluster-strict, these auxiliary fields precede all data. They hold the encoded SlotSet that
+// the file covers, and the key of the change stream, which is empty if there is none.
+inline constexpr std::string_view kSlotsField = "metastore-slots";
+inline constexpr std::string_view kChangeStreamField = "metastore-change-stream";
 
 struct FileOptions {
   uint16_t version = 0;  // 0: the oldest that holds all data
