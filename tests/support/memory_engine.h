@@ -35,10 +35,11 @@ class MemoryReader : public Base {
  public:
   const engine::DatabaseMap& databases() const override {
     std::string value;
-    databases_ = {};
-    if (this->Get(Family::kSystem, engine::kDatabasesKey, &value)) {
-      databases_ = *engine::DecodeDatabases(value);
-    }
+    if (!this->Get(Family::kSystem, engine::kDatabasesKey, &value)) value.clear();
+    // Callers keep pointers to the slot states for as long as these do not change.
+    if (value == decoded_) return databases_;
+    databases_ = value.empty() ? engine::DatabaseMap() : *engine::DecodeDatabases(value);
+    decoded_ = std::move(value);
     return databases_;
   }
   engine::KeyCounts Counts(uint8_t prefix) const override {
@@ -49,6 +50,7 @@ class MemoryReader : public Base {
 
  private:
   mutable engine::DatabaseMap databases_;
+  mutable std::string decoded_;
 };
 
 class MemoryView : public MemoryReader<engine::View> {
