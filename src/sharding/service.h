@@ -1,0 +1,52 @@
+// Service: runs sharding on a node. It gives Ports to the duties while the node leads, and to
+// blocking work on behalf of clients, and it answers the messages of other shards. A node without a
+// shard map has none of its threads. Any thread, unless a method says otherwise.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "client/endpoint.h"
+#include "replica/replica.h"
+#include "sharding/port.h"
+
+namespace metastore::sharding {
+
+// For work of clients. Messages of other shards have as many threads of their own.
+inline constexpr size_t kMaxWorkThreads = 16;
+
+class Service {
+ public:
+  // Returns one encoded reply. Port::Leads is true until the node stops, also on a follower.
+  using Work = std::function<std::string(Port&)>;
+
+  struct Options {
+    std::function<client::Endpoint()> link_defaults;  // the TLS options, without an address
+    std::function<NodeFacts()> facts;
+  };
+
+  // Main thread, before the replica starts. No one else uses `lane`.
+  Service(replica::Replica* replica, replica::Lane lane, Options options);
+  ~Service();
+
+  // Main thread, while the replica runs.
+  void Start();
+  void Stop();
+
+  // Runs the work on a bounded pool, and answers the ticket of LocalContext::AnswerLater.
+  void Run(Work work, replica::Lane lane, uint64_t ticket);
+  // The same without an answer. False: too much work is waiting, and this will not run.
+  bool Post(std::function<void(Port&)> work);
+  // Answers the ticket with the reply to a message (messages.h), as shards::WriteItemReply encodes
+  // it. The caller has authenticated the sender. I/O role.
+  void Receive(std::string_view message, replica::Lane lane, uint64_t ticket);
+
+ private:
+  class Parts;
+  const std::unique_ptr<Parts> parts_;
+};
+
+}  // namespace metastore::sharding
