@@ -199,7 +199,11 @@ std::optional<ShardMap> ReadShardMap(const engine::View& view) {
 }
 
 void WriteShardMap(engine::Txn& txn, const ShardMap& map) {
-  txn.Put(engine::Family::kSystem, kShardMapKey, map.Encode());
+  // Replicas store their topology at different points, so the one that ReadShardMap found must not
+  // reach the digest.
+  ShardMap stored = map;
+  if (Shard* const own = stored.Find(stored.own)) own->topology = {};
+  txn.Put(engine::Family::kSystem, kShardMapKey, stored.Encode());
   if (const engine::Interest* interest = txn.events().listeners()) {
     interest->Shared<Published>().SetMap(std::make_shared<const ShardMap>(map));
   }

@@ -79,6 +79,8 @@ class Session {
   bool came_early = false;
   // By a password that may have been taken away since: it has to log in again then.
   bool logged_in_early = false;
+  bool is_shard = false;       // it has proved to be another shard, and may send large messages
+  bool must_be_shard = false;  // protected mode refuses its other commands
   // The first parked read, while it runs on another thread, which shares it.
   std::shared_ptr<ReadJob> job;
   uint8_t cold_score = 0;    // see ReadJobs::ExpectsDisk
