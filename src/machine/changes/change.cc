@@ -11,7 +11,8 @@
 namespace metastore::changes {
 namespace {
 
-constexpr std::string_view kEvents[] = {"set", "del", "expired", "evicted", "flushdb", "swapdb"};
+constexpr std::string_view kEvents[] = {"set",     "del",    "expired", "evicted",
+                                        "flushdb", "swapdb", kSlotsOut, kSlotsIn};
 
 void PutField(std::string* out, std::string_view name, std::string_view value) {
   PutBytes(out, name);
@@ -23,11 +24,19 @@ void PutField(std::string* out, std::string_view name, int64_t value) {
   PutField(out, name, std::string_view(digits, FormatInt64(value, digits)));
 }
 
+MoveMarker& MarkerOf(Change* change) {
+  return change->move ? *change->move : change->move.emplace();
+}
+
 bool ParseField(std::string_view name, std::string_view text, Change* change) {
   if (name == "db") return ParseInt64(text, &change->db);
   if (name == "revision") return ParseInt64(text, &change->revision);
   if (name == "expires_at_ms") return ParseInt64(text, &change->expires_at_ms.emplace());
   if (name == "other_db") return ParseInt64(text, &change->other_db.emplace());
+  if (name == "move") return ParseInt64(text, &MarkerOf(change).id);
+  if (name == "from") return ParseInt64(text, &MarkerOf(change).from);
+  if (name == "to") return ParseInt64(text, &MarkerOf(change).to);
+  if (name == "slots") MarkerOf(change).slots = text;
   if (name == "key") change->key = text;
   if (name == "event") change->event = text;
   if (name == "type") change->type = text;
@@ -43,6 +52,8 @@ std::optional<Change> Change::Parse(types::StreamFields fields) {
     if (!ParseField(fields[i], fields[i + 1], &change)) return std::nullopt;
   }
   if (change.revision == 0 || std::ranges::count(kEvents, change.event) == 0) return std::nullopt;
+  const bool is_marker = change.event == kSlotsOut || change.event == kSlotsIn;
+  if (is_marker != change.move.has_value()) return std::nullopt;
   return change;
 }
 
@@ -56,6 +67,12 @@ size_t Change::AppendTo(std::string* out) const {
   if (expires_at_ms) PutField(out, "expires_at_ms", *expires_at_ms);
   if (value) PutField(out, "value", *value);
   if (other_db) PutField(out, "other_db", *other_db);
+  if (move) {
+    PutField(out, "move", move->id);
+    PutField(out, "from", move->from);
+    PutField(out, "to", move->to);
+    PutField(out, "slots", move->slots);
+  }
   return key_offset;
 }
 

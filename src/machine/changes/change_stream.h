@@ -7,10 +7,11 @@
 #include "machine/changes/stream_writer.h"
 #include "machine/coordination/prefix.h"
 #include "machine/feature.h"
+#include "machine/shards/participant.h"
 
 namespace metastore::changes {
 
-class ChangeStream final : public replica::Feature {
+class ChangeStream final : public replica::Feature, public shards::Participant {
  public:
   std::vector<replica::RecordType> RecordTypes() const override {
     return {{engine::kLastChangeKey, replica::IsSingle<IsId>,
@@ -37,6 +38,21 @@ class ChangeStream final : public replica::Feature {
 
   void EndEntry() override {
     if (writer_->on()) Append();
+  }
+
+  uint8_t tag() const override { return 3; }
+
+  void OnDecided(const shards::Outgoing& move) override {
+    if (move.phase != shards::Outgoing::Phase::kReleased) return;
+    writer_->AddMarker(kSlotsOut,
+                       {static_cast<int64_t>(move.id), move.from, move.to, move.slots.ToString()});
+  }
+
+  void OnEnded(const shards::Incoming& move, bool activated) override {
+    if (!activated) return;
+    const shards::ShardId own = shards::ReadShardMap(txn()).value_or(shards::ShardMap()).own;
+    writer_->AddMarker(kSlotsIn,
+                       {static_cast<int64_t>(move.id), move.from, own, move.slots.ToString()});
   }
 
  private:

@@ -198,6 +198,12 @@ void StreamWriter::OnSwap(int db, int other_db) {
   Add({.db = db, .event = "swapdb", .other_db = other_db});
 }
 
+void StreamWriter::AddMarker(std::string_view event, const MoveMarker& marker) {
+  if (!on()) return;
+  txn_->NewRevision();
+  Add({.event = event, .move = marker});
+}
+
 void StreamWriter::OnAllRevised() {
   if (!std::exchange(gap_is_due_, true)) txn_->OnRollback([this] { gap_is_due_ = false; });
 }

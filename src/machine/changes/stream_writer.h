@@ -32,6 +32,8 @@ class StreamWriter final : public engine::KeyOwner {
   // No save point may be open for these two.
   void FollowSettings();
   void Append();
+  // `event` is kSlotsOut or kSlotsIn.
+  void AddMarker(std::string_view event, const MoveMarker& marker);
 
   bool has_pending() const { return !pending_.empty() || stream_was_written_ || gap_is_due_; }
   // Whether Append may wait until after a command that touches only keys among its arguments.
