@@ -11,6 +11,7 @@
 #include "commands/core/glob_meter.h"
 #include "commands/core/integers.h"
 #include "commands/debug_replies.h"
+#include "types/core/keyspace.h"
 
 namespace metastore::commands {
 namespace {
@@ -19,8 +20,8 @@ using engine::ChannelKind;
 
 std::string KeyspaceFields(const engine::View& view) {
   std::string fields;
-  for (size_t db = 0; db < engine::kDatabases; ++db) {
-    const engine::KeyCounts counts = view.Counts(view.databases().prefix[db]);
+  for (int db = 0; db < engine::kDatabases; ++db) {
+    const engine::KeyCounts counts = types::DatabaseCounts(view, db);
     if (counts.keys == 0) continue;
     fields += "db" + std::to_string(db) + ":keys=" + std::to_string(counts.keys) +
               ",expires=" + std::to_string(counts.expiring) + ",avg_ttl=0\r\n";

@@ -9,6 +9,7 @@
 #include "rdb/rdb_format.h"
 #include "rdb/value_writer.h"
 #include "types/core/keyspace_rows.h"
+#include "types/core/slot_walks.h"
 #include "types/script_store.h"
 
 namespace metastore::rdb {
@@ -23,7 +24,7 @@ constexpr int kKeysPerIterator = 1 << 14;
 bool ForEachKey(const engine::View& view, int db, Output& out, const VisitKey& visit) {
   const uint8_t prefix = types::PrefixOf(view, db);
   for (std::string from = types::PrefixBytes(prefix);;) {
-    const auto it = view.NewIterator(engine::Family::kMeta, from, types::PrefixRangeEnd(prefix));
+    const auto it = types::NewVisibleKeys(view, db);
     it->Seek(from);
     for (int i = 0; i < kKeysPerIterator && it->Valid(); ++i, it->Next()) {
       const MemoryBudget::Temporaries temporaries;

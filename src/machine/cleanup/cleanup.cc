@@ -11,10 +11,12 @@
 #include "commands/core/write_rules.h"
 #include "engine/core/system_keys.h"
 #include "machine/cleanup_job.h"
+#include "machine/shards/items.h"
 #include "types/core/expiry_counts.h"
 #include "types/core/keyspace.h"
 #include "types/core/logical_size.h"
 #include "types/core/reclaim_backlog.h"
+#include "types/core/slot_walks.h"
 #include "types/hash.h"
 #include "types/legacy/conversion.h"
 #include "types/tree/whole_trees.h"
@@ -75,6 +77,7 @@ void Expire(const Item& item, engine::Txn& txn, DeletionWork* work, NodeStatisti
   if (commands::RulesOf(txn).follows_source) return;
   size_t fields_left = types::kMaxExpiredFieldsPerItem;
   for (size_t i = 0; i < item.args.size() && fields_left > 0 && !work->spent(); i += 2) {
+    if (!types::IsWritableMetaKey(txn, item.args[i])) continue;
     const DeletionWork::Scope counted(work, txn);
     int64_t deadline_ms = 0;
     CHECK(ParseInt64(item.args[i + 1], &deadline_ms));
@@ -122,6 +125,15 @@ void Cleanup::Apply(const Item& item, bool /*own*/, std::string* /*reply*/) {
   } else {
     Expire(item, txn(), &expiry_work_, host().statistics);
   }
+}
+
+// A move needs both shards to count the same size for its keys.
+Status Cleanup::CheckMove(const engine::View& view, shards::MoveStage stage) const {
+  const bool starts = stage == shards::MoveStage::kBegin || stage == shards::MoveStage::kAccept;
+  if (!starts || (!types::NeedsConversion(view) && !types::Census::Load(view))) return Status::Ok();
+  return shards::NotYet(
+      "data of an older version is still being converted; backlog_conversion in INFO shows what is "
+      "left");
 }
 
 void Cleanup::Load() { types::LoadCensus(txn()); }

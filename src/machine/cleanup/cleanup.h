@@ -5,10 +5,11 @@
 
 #include "machine/deletion_work.h"
 #include "machine/feature.h"
+#include "machine/shards/participant.h"
 
 namespace metastore::replica {
 
-class Cleanup final : public Feature {
+class Cleanup final : public Feature, public shards::Participant {
  public:
   std::vector<ItemType> ItemTypes() const override;
   void Apply(const Item& item, bool own, std::string* reply) override;
@@ -17,6 +18,9 @@ class Cleanup final : public Feature {
   void EndEntry() override;
   void AddJobs(std::vector<std::unique_ptr<jobs::Job>>* jobs) const override;
   std::vector<RecordType> RecordTypes() const override;
+
+  uint8_t tag() const override { return 10; }
+  Status CheckMove(const engine::View& view, shards::MoveStage stage) const override;
 
  private:
   DeletionWork expiry_work_;

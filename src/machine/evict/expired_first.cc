@@ -22,7 +22,10 @@ constexpr size_t kExpiredPerRound = 64;
 void ExpiredFirst::BeginEntry(engine::Txn& txn) {
   removed_ = key_bytes_ = 0;
   work_ = {};
-  if (has_floors_) txn.observers().Add(this);
+  if (!has_floors_) return;
+  txn.observers().Add(this);
+  keys_.FollowSlots(txn);
+  fields_.FollowSlots(txn);
 }
 
 void ExpiredFirst::OnPut(int /*db*/, std::string_view /*key*/, const types::Header& header,

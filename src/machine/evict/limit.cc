@@ -9,6 +9,7 @@
 #include "machine/deletion_work.h"
 #include "types/core/keyspace.h"
 #include "types/core/logical_size.h"
+#include "types/core/slot_walks.h"
 
 namespace metastore::evict {
 namespace {
@@ -27,6 +28,13 @@ void ReadAhead(const engine::Txn& txn, std::span<const std::string_view> args, s
   txn.ReadAhead(std::move(keys));
 }
 
+bool HasVolatileKeys(const engine::View& view) {
+  for (int db = 0; db < engine::kDatabases; ++db) {
+    if (types::DatabaseCounts(view, db).expiring > 0) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 bool IsExempt(const engine::ClusterSettings& settings, int db, std::string_view key) {
@@ -35,6 +43,9 @@ bool IsExempt(const engine::ClusterSettings& settings, int db, std::string_view 
 
 int64_t UsedBytes(const engine::View& view, const engine::ClusterSettings& settings) {
   int64_t bytes = types::LogicalBytes(view);
+  if (const engine::SlotStates* states = engine::SlotStatesOf(view)) {
+    bytes = std::max<int64_t>(bytes - states->hidden().bytes, 0);
+  }
   if (settings.change_stream.empty()) return bytes;
   if (const auto stream = types::Peek(view, 0, settings.change_stream)) {
     bytes -= types::LogicalBytes(settings.change_stream, stream->header(), stream->payload());
@@ -55,10 +66,7 @@ bool IsOverLimit(const engine::Txn& txn) {
 bool IsOutOfMemory(const engine::Txn& txn) {
   if (engine::SettingsOf(txn).maxmemory_bytes == 0) return false;
   const Policy policy = Policy::Named(engine::SettingsOf(txn).maxmemory_policy);
-  const auto has_volatile = [&](uint8_t prefix) { return txn.Counts(prefix).expiring > 0; };
-  const bool can_evict =
-      policy.evicts() &&
-      (!policy.only_volatile || std::ranges::any_of(txn.databases().prefix, has_volatile));
+  const bool can_evict = policy.evicts() && (!policy.only_volatile || HasVolatileKeys(txn));
   return !can_evict && IsOverLimit(txn);
 }
 
@@ -83,6 +91,7 @@ uint64_t ApplyEvictItem(engine::Txn& txn, std::span<const std::string_view> args
     if (i / 2 % kReadAheadVictims == 0) ReadAhead(txn, args, &ahead);
     const std::optional<types::KeyPlace> place = types::FindPlace(txn, args[i]);
     if (!place || IsExempt(settings, place->db, place->key)) continue;
+    if (!types::IsWritableMetaKey(txn, args[i])) continue;
     const auto prefix = static_cast<uint8_t>(args[i][0]);
     const int64_t bytes_before = txn.Counts(prefix).bytes;
     const replica::DeletionWork::Scope counted(&work, txn);

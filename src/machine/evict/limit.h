@@ -19,7 +19,7 @@ inline constexpr size_t kMaxVictimsPerItem = 4096;
 
 // The change stream has its own retention. If it counted, each eviction would call for another.
 bool IsExempt(const engine::ClusterSettings& settings, int db, std::string_view key);
-// The size that is compared with maxmemory.
+// The size that is compared with maxmemory. The data of hidden slots is not part of it.
 int64_t UsedBytes(const engine::View& view, const engine::ClusterSettings& settings);
 // Eviction continues to slightly below the limit, so that one entry makes space for many writes.
 int64_t TargetBytes(int64_t maxmemory_bytes);

@@ -6,6 +6,7 @@
 #include "engine/core/system_keys.h"
 #include "machine/evict/limit.h"
 #include "types/core/keyspace_rows.h"
+#include "types/core/slot_walks.h"
 
 namespace metastore::evict {
 
@@ -108,15 +109,15 @@ void VictimPool::SampleDirectory(const engine::View& view) {
 
 void VictimPool::Scan(const engine::View& view, int db, int64_t wanted) {
   const uint8_t prefix = types::PrefixOf(view, db);
-  const engine::KeyCounts counts = view.Counts(prefix);
+  const engine::KeyCounts counts = types::DatabaseCounts(view, db);
   const bool by_index = policy_.order == Policy::kTtl ||
                         (policy_.only_volatile && counts.expiring < counts.keys / kSparseRatio);
   const std::string begin =
       by_index ? types::ExpiryPrefix(types::kExpiryTag, prefix) : types::PrefixBytes(prefix);
   std::string& position = positions_[static_cast<size_t>(db)];
   if (policy_.order == Policy::kTtl || !position.starts_with(begin)) position = begin;
-  const auto it =
-      view.NewIterator(by_index ? Family::kIndex : Family::kMeta, begin, engine::PrefixEnd(begin));
+  const auto it = by_index ? types::NewWritableDeadlines(view, begin, engine::PrefixEnd(begin))
+                           : types::NewVisibleKeys(view, db);
   const size_t full = candidates_.size() + static_cast<size_t>(wanted);
   int64_t budget = std::max(kMinScannedBytes, wanted * kMaxScannedBytesPerKey);
   int64_t rows = by_index ? counts.expiring : counts.keys;  // one lap at most
@@ -140,6 +141,7 @@ void VictimPool::Scan(const engine::View& view, int db, int64_t wanted) {
 
 bool VictimPool::Add(const engine::View& view, std::string_view meta_key, const KeyFacts& facts) {
   if (policy_.only_volatile && facts.deadline_ms == 0) return false;
+  if (!types::IsWritableMetaKey(view, meta_key)) return true;
   if (IsExempt(settings_, 0, types::UserKeyOf(meta_key)) &&
       static_cast<uint8_t>(meta_key[0]) == types::PrefixOf(view, 0)) {
     return true;

@@ -27,7 +27,7 @@ std::vector<ExpiredKey> Newest(const engine::View& view, uint8_t prefix, const s
                                const std::string& to, size_t limit) {
   std::vector<ExpiredKey> keys;
   if (from >= to) return keys;
-  const auto rows = view.NewIterator(engine::Family::kIndex, from, to);
+  const auto rows = NewWritableDeadlines(view, from, to);
   rows->SeekForPrev(to);
   for (size_t bytes = 0; rows->Valid() && keys.size() < limit && bytes < ExpiryQueue::kMaxKeyBytes;
        rows->Prev()) {
@@ -56,6 +56,7 @@ std::string ExpiryQueue::KeyAt(uint8_t prefix, Position position) const {
 }
 
 std::vector<ExpiryQueue::Due> ExpiryQueue::FindDue(const engine::View& view, int64_t logged_ms) {
+  FollowSlots(view);
   const Position end = {After(view.now_ms())};
   const Position settled = std::min(end, Position{After(logged_ms)});
   std::vector<Due> due;
@@ -69,7 +70,7 @@ std::vector<ExpiryQueue::Due> ExpiryQueue::FindDue(const engine::View& view, int
     const std::string from = KeyAt(prefix, database.floor);
     std::unique_ptr<engine::Iterator> rows;
     if ((of_ == Of::kKeys ? counts.expiring : counts.keys) > 0) {
-      rows = view.NewIterator(engine::Family::kIndex, from, KeyAt(prefix, end));
+      rows = NewWritableDeadlines(view, from, KeyAt(prefix, end));
       rows->Seek(from);
     }
     const bool has_due = rows != nullptr && rows->Valid();
@@ -115,7 +116,7 @@ std::vector<ExpiredKey> ExpiryQueue::Fairest(const engine::View& view, int64_t l
         Newest(view, due.prefix, recent, KeyAt(due.prefix, {After(view.now_ms())}), half);
     recent_ms = After(std::min(view.now_ms(), logged_ms));
     const std::string from = KeyAt(due.prefix, next);
-    const auto front = view.NewIterator(engine::Family::kIndex, from, recent);
+    const auto front = NewWritableDeadlines(view, from, recent);
     front->Seek(from);
     Take(*front, due.prefix, full - keys.size() - later.size(), &keys);
     std::ranges::move(later, std::back_inserter(keys));

@@ -4,6 +4,8 @@
 // floor below which no row is left. The floor includes the key's hash, because any number of keys
 // can share an expiry time. Floors only save work as long as the owner reports, with Rewind, any
 // row that is written at or before the `logged_ms` of an earlier call. One thread.
+//
+// Rows of slots that are not writable are left out, and the floors pass them.
 #pragma once
 
 #include <compare>
@@ -15,6 +17,7 @@
 #include "engine/core/view.h"
 #include "types/core/keyspace.h"
 #include "types/core/queue_length.h"
+#include "types/core/slot_walks.h"
 
 namespace metastore::types {
 
@@ -40,6 +43,11 @@ class ExpiryQueue {
 
   // Rows from this expiry time on may have been written below the floors.
   void Rewind(int64_t deadline_ms);
+  // Rewinds if a slot has become writable. Each search does that. An owner that needs exact floors
+  // also calls it for each entry, because a slot can leave and return between two searches.
+  void FollowSlots(const engine::View& view) {
+    if (slots_.Gained(view)) Rewind(0);
+  }
   // No row has an earlier expiry time.
   int64_t FloorMs(const engine::View& view) const;
   // Changes when a search finds that the row that was due longest is gone.
@@ -71,6 +79,7 @@ class ExpiryQueue {
   int64_t first_floor_ms_;
   std::map<uint8_t, Database> databases_;  // by physical prefix
   uint64_t advances_ = 0;
+  WritableSlotsWatch slots_;
 };
 
 }  // namespace metastore::types

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/coding.h"
 #include "base/memory_budget.h"
+#include "engine/core/slot_states.h"
 #include "engine/core/system_keys.h"
 #include "types/core/database_change.h"
 #include "types/core/expiry_counts.h"
@@ -421,7 +422,17 @@ void Copy(Txn& txn, int db, std::string_view from, int to_db, std::string_view t
   target.Put(source->header(), payload);
 }
 
-KeyCounts DatabaseCounts(const View& view, int db) { return view.Counts(PrefixOf(view, db)); }
+KeyCounts DatabaseCounts(const View& view, int db) {
+  const KeyCounts all = view.Counts(PrefixOf(view, db));
+  const engine::SlotStates* const states = engine::SlotStatesOf(view);
+  if (states == nullptr || db != 0) return all;
+  // After a flush the hidden counts are too high until the end of the item.
+  const auto visible = [&](int64_t KeyCounts::*count) {
+    return std::max<int64_t>(0, all.*count - states->hidden().*count);
+  };
+  return {visible(&KeyCounts::keys), visible(&KeyCounts::expiring), visible(&KeyCounts::spread),
+          visible(&KeyCounts::bytes)};
+}
 
 void SwapDatabases(Txn& txn, int a, int b) {
   CHECK(a >= 0 && a < engine::kDatabases);

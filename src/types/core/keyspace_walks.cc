@@ -7,6 +7,7 @@
 #include "base/memory_budget.h"
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"
+#include "types/core/slot_walks.h"
 
 namespace metastore::types {
 
@@ -17,7 +18,7 @@ uint64_t Scan(const View& view, int db, uint64_t cursor, uint64_t count,
               const std::function<void(std::string_view, const Header&)>& visit) {
   if (cursor > UINT64_MAX >> kCursorShift) return 0;
   const uint8_t prefix = PrefixOf(view, db);
-  auto it = view.NewIterator(Family::kMeta, PrefixBytes(prefix), PrefixRangeEnd(prefix));
+  auto it = NewVisibleKeys(view, db);
   uint64_t seen = 0;
   uint64_t last = 0;
   for (it->Seek(HashBound(prefix, cursor << kCursorShift)); it->Valid(); it->Next()) {
@@ -34,9 +35,28 @@ uint64_t Scan(const View& view, int db, uint64_t cursor, uint64_t count,
 
 namespace {
 
-std::unique_ptr<engine::Iterator> SlotIterator(const View& view, int db, int slot) {
+constexpr int kShift = 64 - kSlotBits;
+
+bool IsVisibleSlot(const View& view, int slot) {
   CHECK(slot >= 0 && slot < kSlots);
-  constexpr int kShift = 64 - kSlotBits;
+  const engine::SlotStates* const states = engine::SlotStatesOf(view);
+  return states == nullptr || IsReadable(states->Of(slot));
+}
+
+uint64_t CountVisibleSlots(const View& view) {
+  const engine::SlotStates* const states = engine::SlotStatesOf(view);
+  return states == nullptr ? kSlots : states->Readable().size();
+}
+
+// Some slot must be visible.
+uint64_t DrawHash(const View& view, Random* random) {
+  for (;;) {
+    const uint64_t hash = random->Next();
+    if (IsVisibleSlot(view, static_cast<int>(hash >> kShift))) return hash;
+  }
+}
+
+std::unique_ptr<engine::Iterator> SlotIterator(const View& view, int db, int slot) {
   const uint8_t prefix = PrefixOf(view, db);
   const std::string lower = HashBound(prefix, static_cast<uint64_t>(slot) << kShift);
   auto it = view.NewIterator(Family::kMeta, lower,
@@ -49,17 +69,18 @@ std::unique_ptr<engine::Iterator> SlotIterator(const View& view, int db, int slo
 
 // A key whose hash begins with some random bits: those that do are few, and drawing again in
 // proportion to their number makes each key as likely as any other. None where hash tags have
-// gathered the keys in few slots, or nearly all have expired.
-std::optional<std::string> DrawKey(const View& view, uint8_t prefix, uint64_t keys,
-                                   Random* random) {
+// gathered the keys in few slots, or nearly all have expired. `keys` is what all slots would hold
+// at the density of the visible ones.
+std::optional<std::string> DrawKey(const View& view, int db, uint64_t keys, Random* random) {
   constexpr uint64_t kMeanBucket = 8;
   constexpr uint64_t kMaxBucket = 40;
   constexpr int kTries = 200;
   const int bits = std::bit_width(keys / kMeanBucket);
   const uint64_t width = uint64_t{1} << (64 - bits);
-  auto it = view.NewIterator(Family::kMeta, PrefixBytes(prefix), PrefixRangeEnd(prefix));
+  const uint8_t prefix = PrefixOf(view, db);
+  auto it = NewVisibleKeys(view, db);
   for (int i = 0; i < kTries; ++i) {
-    const uint64_t first = (random->Next() >> (64 - bits)) * width;
+    const uint64_t first = (DrawHash(view, random) >> (64 - bits)) * width;
     const std::string begin = HashBound(prefix, first);
     uint64_t size = 0;
     for (it->Seek(begin); it->Valid() && HashOf(it->key()) - first < width; it->Next()) {
@@ -78,12 +99,14 @@ std::optional<std::string> DrawKey(const View& view, uint8_t prefix, uint64_t ke
 }  // namespace
 
 uint64_t CountKeysInSlot(const View& view, int db, int slot) {
+  if (!IsVisibleSlot(view, slot)) return 0;
   uint64_t count = 0;
   for (auto it = SlotIterator(view, db, slot); it->Valid(); it->Next()) ++count;
   return count;
 }
 
 std::vector<std::string> KeysInSlot(const View& view, int db, int slot, uint64_t limit) {
+  if (!IsVisibleSlot(view, slot)) return {};
   std::vector<std::string> keys;
   for (auto it = SlotIterator(view, db, slot); it->Valid() && keys.size() < limit; it->Next()) {
     MemoryBudget::HoldElement(it->key().size());
@@ -97,13 +120,13 @@ std::optional<std::string> RandomKey(const View& view, int db, Random random) {
   constexpr int kTries = 32;
   constexpr uint64_t kMaxSteps = 8;
   const uint8_t prefix = PrefixOf(view, db);
-  const uint64_t keys = static_cast<uint64_t>(view.Counts(prefix).keys);
-  if (keys > kFewKeys) {
-    std::optional<std::string> drawn = DrawKey(view, prefix, keys, &random);
+  const uint64_t keys = static_cast<uint64_t>(DatabaseCounts(view, db).keys);
+  if (const uint64_t slots = CountVisibleSlots(view); keys > kFewKeys && slots > 0) {
+    std::optional<std::string> drawn = DrawKey(view, db, keys * kSlots / slots, &random);
     if (drawn) return drawn;
-    auto it = view.NewIterator(Family::kMeta, PrefixBytes(prefix), PrefixRangeEnd(prefix));
+    auto it = NewVisibleKeys(view, db);
     for (int i = 0; i < kTries; ++i) {
-      uint64_t hash = random.Next();
+      uint64_t hash = DrawHash(view, &random);
       it->Seek(HashBound(prefix, hash));
       if (!it->Valid()) it->Seek(PrefixBytes(prefix));
       if (!it->Valid()) break;
