@@ -1,18 +1,19 @@
-// CLUSTER, READONLY, READWRITE and ASKING: what clients of Redis Cluster ask for. Any node takes
-// any key, so nothing is ever redirected, and slots are not moved by hand.
+// CLUSTER, READONLY, READWRITE and ASKING: what clients of Redis Cluster ask for. The replies
+// show a ClusterView, which covers all shards.
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/parse.h"
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
-#include "config/config.h"
+#include "machine/shards/published.h"
 #include "server/commands/admin_commands.h"
 #include "server/dispatch/local_spec.h"
-#include "server/node/topology.h"
+#include "server/shards/cluster_view.h"
 #include "types/core/keyspace.h"
 
 namespace metastore::server {
@@ -31,43 +32,50 @@ struct Source {
 Source Look(LocalContext& ctx) {
   Source source;
   source.info = ctx.replica().Info();
-  source.view =
-      ViewCluster(source.info, SlotsModeOf(*ctx.config().settings()), ctx.session().by_tls);
+  source.view = ViewForClients(ctx.server(), source.info, ctx.session().by_tls);
   return source;
 }
 
 // The nodes that clients may read from instead of this one.
 std::vector<const NodeView*> ReplicasOfNode(const ClusterView& view, const NodeView& node) {
   std::vector<const NodeView*> replicas;
-  if (node.id != view.leader) return replicas;
   for (const NodeView& other : view.nodes) {
-    if (other.replica) replicas.push_back(&other);
+    if (other.master == node.name) replicas.push_back(&other);
   }
   return replicas;
 }
 
+// A restored shard serves nothing until it has compared its slots with the other shards.
+bool AwaitsVerification(LocalContext& ctx) {
+  const auto states = shards::PublishedOf(ctx.replica().interest()).states();
+  return states != nullptr && states->Any(engine::SlotState::kUnverified);
+}
+
+// The state is that of this node's shard. Clients refuse a cluster that has failed, although the
+// failure of another shard affects only its slots.
 Status ClusterInfo(LocalContext& ctx, Args, Writer& reply) {
   const Source source = Look(ctx);
   const auto& nodes = source.view.nodes;
   const auto owners = std::count_if(nodes.begin(), nodes.end(),
-                                    [](const NodeView& node) { return node.slots.has_value(); });
+                                    [](const NodeView& node) { return !node.slots.empty(); });
   const int slots = owners > 0 ? kSlots : 0;
-  const bool ok = owners > 0 && source.info.leader != raft::kNoNode;
-  reply.Verbatim(
-      fmt::format("cluster_state:{}\r\n"
-                  "cluster_slots_assigned:{}\r\n"
-                  "cluster_slots_ok:{}\r\n"
-                  "cluster_slots_pfail:0\r\n"
-                  "cluster_slots_fail:0\r\n"
-                  "cluster_known_nodes:{}\r\n"
-                  "cluster_size:{}\r\n"
-                  "cluster_current_epoch:{}\r\n"
-                  "cluster_my_epoch:{}\r\n"
-                  "cluster_stats_messages_sent:0\r\n"
-                  "cluster_stats_messages_received:0\r\n"
-                  "total_cluster_links_buffer_limit_exceeded:0\r\n",
-                  ok ? "ok" : "fail", slots, slots, nodes.size(), owners, source.view.epoch,
-                  source.view.epoch));
+  const bool ok = owners > 0 && source.info.leader != raft::kNoNode && !AwaitsVerification(ctx);
+  uint64_t current_epoch = source.view.epoch;
+  for (const NodeView& node : nodes) current_epoch = std::max(current_epoch, node.epoch);
+  reply.Verbatim(fmt::format(
+      "cluster_state:{}\r\n"
+      "cluster_slots_assigned:{}\r\n"
+      "cluster_slots_ok:{}\r\n"
+      "cluster_slots_pfail:0\r\n"
+      "cluster_slots_fail:0\r\n"
+      "cluster_known_nodes:{}\r\n"
+      "cluster_size:{}\r\n"
+      "cluster_current_epoch:{}\r\n"
+      "cluster_my_epoch:{}\r\n"
+      "cluster_stats_messages_sent:0\r\n"
+      "cluster_stats_messages_received:0\r\n"
+      "total_cluster_links_buffer_limit_exceeded:0\r\n",
+      ok ? "ok" : "fail", slots, slots, nodes.size(), owners, current_epoch, source.view.epoch));
   return Status::Ok();
 }
 
@@ -76,29 +84,25 @@ Status ClusterMyId(LocalContext& ctx, Args, Writer& reply) {
   return Status::Ok();
 }
 
-// A shard is a master with its replicas, and has the master's name.
 Status ClusterMyShardId(LocalContext& ctx, Args, Writer& reply) {
   const Source source = Look(ctx);
-  const NodeView* shard = source.view.FindName(source.info.name);
-  if (shard != nullptr && shard->replica) shard = source.view.Find(source.view.leader);
-  reply.Bulk(shard != nullptr ? shard->name : source.info.name);
+  const NodeView* self = source.view.FindName(source.info.name);
+  reply.Bulk(self != nullptr ? self->shard : source.info.name);
   return Status::Ok();
 }
 
 // A line of CLUSTER NODES.
-std::string NodeLine(const ClusterView& view, const NodeView& node, int64_t now_ms) {
-  const NodeView* leader = view.Find(view.leader);
-  const bool follows = node.replica && leader != nullptr && leader != &node;
-  const bool connected = node.self || node.linked_since_ms > 0;
+std::string NodeLine(const NodeView& node, int64_t now_ms) {
+  const bool connected = node.in_other_shard ? !node.down : node.self || node.linked_since_ms > 0;
   const bool heard = !node.self && node.last_contact_ms >= 0;
   std::string line = fmt::format(
       "{} {}:{}@{} {}{}{} {} 0 {} {} {}", node.name, node.host, node.port, node.peer_port,
       node.self ? "myself," : "", node.replica ? "slave" : "master", node.down ? ",fail" : "",
-      follows ? leader->name : "-", heard ? now_ms - node.last_contact_ms : 0, view.epoch,
-      connected ? "connected" : "disconnected");
-  if (node.slots) {
-    line += ' ' + std::to_string(node.slots->first);
-    if (node.slots->last != node.slots->first) line += '-' + std::to_string(node.slots->last);
+      node.master.empty() ? "-" : node.master, heard ? now_ms - node.last_contact_ms : 0,
+      node.epoch, connected ? "connected" : "disconnected");
+  for (const SlotRange& range : node.slots) {
+    line += ' ' + std::to_string(range.first);
+    if (range.last != range.first) line += '-' + std::to_string(range.last);
   }
   return line;
 }
@@ -106,7 +110,7 @@ std::string NodeLine(const ClusterView& view, const NodeView& node, int64_t now_
 Status ClusterNodes(LocalContext& ctx, Args, Writer& reply) {
   const ClusterView view = Look(ctx).view;
   std::string text;
-  for (const NodeView& node : view.nodes) text += NodeLine(view, node, ctx.now_ms()) + '\n';
+  for (const NodeView& node : view.nodes) text += NodeLine(node, ctx.now_ms()) + '\n';
   reply.Verbatim(text);
   return Status::Ok();
 }
@@ -119,7 +123,7 @@ Status ClusterReplicas(LocalContext& ctx, Args args, Writer& reply) {
   if (node->replica) return Error("ERR The specified node is not a master");
   const std::vector<const NodeView*> replicas = ReplicasOfNode(view, *node);
   reply.Array(replicas.size());
-  for (const NodeView* replica : replicas) reply.Bulk(NodeLine(view, *replica, ctx.now_ms()));
+  for (const NodeView* replica : replicas) reply.Bulk(NodeLine(*replica, ctx.now_ms()));
   return Status::Ok();
 }
 
@@ -133,20 +137,21 @@ void WriteSlotsNode(const NodeView& node, Writer& reply) {
 
 Status ClusterSlots(LocalContext& ctx, Args, Writer& reply) {
   const ClusterView view = Look(ctx).view;
-  size_t count = 0;
-  const size_t at = reply.Position();
+  std::vector<std::pair<SlotRange, const NodeView*>> ranges;
   for (const NodeView& node : view.nodes) {
-    if (!node.slots) continue;
-    ++count;
-    std::vector<const NodeView*> replicas = ReplicasOfNode(view, node);
+    for (const SlotRange& range : node.slots) ranges.emplace_back(range, &node);
+  }
+  std::ranges::sort(ranges, {}, [](const auto& entry) { return entry.first.first; });
+  reply.Array(ranges.size());
+  for (const auto& [range, master] : ranges) {
+    std::vector<const NodeView*> replicas = ReplicasOfNode(view, *master);
     std::erase_if(replicas, [](const NodeView* replica) { return replica->down; });
     reply.Array(3 + replicas.size());
-    reply.Integer(node.slots->first);
-    reply.Integer(node.slots->last);
-    WriteSlotsNode(node, reply);
+    reply.Integer(range.first);
+    reply.Integer(range.last);
+    WriteSlotsNode(*master, reply);
     for (const NodeView* replica : replicas) WriteSlotsNode(*replica, reply);
   }
-  reply.ArrayAt(at, count);
   return Status::Ok();
 }
 
@@ -174,10 +179,10 @@ Status ClusterShards(LocalContext& ctx, Args, Writer& reply) {
     if (node.replica) continue;
     reply.Map(2);
     reply.Bulk("slots");
-    reply.Array(node.slots ? 2 : 0);
-    if (node.slots) {
-      reply.Integer(node.slots->first);
-      reply.Integer(node.slots->last);
+    reply.Array(2 * node.slots.size());
+    for (const SlotRange& range : node.slots) {
+      reply.Integer(range.first);
+      reply.Integer(range.last);
     }
     reply.Bulk("nodes");
     const std::vector<const NodeView*> replicas = ReplicasOfNode(source.view, node);
@@ -240,10 +245,17 @@ Status ClusterGetKeysInSlot(ReadContext& ctx, Args args, Writer& reply) {
 }
 
 // CLUSTER SAVECONFIG has nothing to do, because the topology is replicated state and is durable
-// already. Neither has ASKING, which precedes a redirected command, because no node redirects.
+// already. Neither has ASKING, which precedes a command after ASK, because no node sends ASK.
 Status ReplyOk(LocalContext&, Args, Writer& reply) {
   reply.Ok();
   return Status::Ok();
+}
+
+// A slot that was assigned by hand could end up with two owners, or without its keys.
+Status ClusterSetSlot(LocalContext&, Args, Writer&) {
+  return Error(
+      "ERR slots cannot be assigned by hand; move them with 'metaStore shard rebalance' or SHARD "
+      "MOVE");
 }
 
 Status ClusterGetSlotMigrations(LocalContext&, Args, Writer& reply) {
@@ -314,6 +326,10 @@ constexpr CommandSpec kClusterSubcommands[] = {
                "Has no effect, because the topology is always on disk."),
     CurrentRow("set-config-epoch config-epoch:integer", 3, kAdminister, ClusterSetConfigEpoch,
                "3.0.0", "Always fails, because the epoch is never zero."),
+    CurrentRow("setslot slot subcommand(IMPORTING importing|MIGRATING migrating|NODE node|STABLE)",
+               -4, kAdminister, ClusterSetSlot, "3.0.0",
+               "Always fails; move slots with `metaStore shard`.")
+        .Since(engine::kSharding),
     CurrentRow("slot-stats filter(SLOTSRANGE slotsrange(start-slot:integer "
                "end-slot:integer)|ORDERBY orderby(metric [LIMIT limit] [order(ASC|DESC)]))",
                -4, kAnyTime | kAfterReplies, ClusterSlotStats, "8.2.0",
@@ -369,7 +385,7 @@ constexpr CommandSpec kTable[] = {
                "Iterates over the keys of the cluster or of a slot.", "O(COUNT) for each call.",
                kAclKeyspace),
     LocalSpec("asking", 1, kOfConnection, kAclConnection, ReplyOk, kGroup, "3.0.0", "O(1)",
-              "Has no effect, because nodes never redirect clients."),
+              "Has no effect, because nodes never reply with ASK."),
     LocalSpec("readonly", 1, kOfConnection | kAnyTime, kAclConnection, SetReadOnly<true>, kGroup,
               "3.0.0", "O(1)", "Marks this connection as reading from replicas."),
     LocalSpec("readwrite", 1, kOfConnection | kAnyTime, kAclConnection, SetReadOnly<false>, kGroup,

@@ -114,7 +114,7 @@ Status Hello(LocalContext& ctx, Args args, Writer& reply) {
 
   const Limits limits = ctx.server().limits();
   const AnnouncedRole role =
-      AnnouncedRoleOf(ctx.replica().Info(), limits, session.by_sentinel_port);
+      AnnouncedRoleOf(ctx.replica().Info(), ctx.server(), session.by_sentinel_port);
   reply.Map(role == AnnouncedRole::kSentinel ? 6 : 7);
   WriteField("server", "redis", reply);
   WriteField("version", AnnouncedRedisVersion(ctx.server()), reply);

@@ -12,7 +12,7 @@
 #include "replica/failover.h"
 #include "server/commands/admin_commands.h"
 #include "server/dispatch/local_context.h"
-#include "server/node/topology.h"
+#include "server/shards/cluster_view.h"
 
 namespace metastore::server {
 
@@ -22,6 +22,11 @@ using resp::Writer;
 
 namespace {
 
+ClusterView LookAtAllShards(LocalContext& ctx) {
+  return ViewForClients(ctx.server(), ctx.replica().Info(), ctx.session().by_tls);
+}
+
+// At this node's shard.
 ClusterView Look(LocalContext& ctx) {
   return ViewCluster(ctx.replica().Info(), SlotsModeOf(*ctx.config().settings()),
                      ctx.session().by_tls);
@@ -130,7 +135,7 @@ Status ClusterMeet(LocalContext& ctx, Args args, Writer& reply) {
   int64_t port = 0;
   if (!ParseInt64(args[3], &port))
     return Custom("ERR Invalid base port specified: " + std::string(args[3]));
-  if (FindAddress(Look(ctx), args[2], port) == nullptr) {
+  if (FindAddress(LookAtAllShards(ctx), args[2], port) == nullptr) {
     return Custom("ERR no member has that address; start the node with --join, or use RAFT ADD");
   }
   reply.Ok();
@@ -163,9 +168,9 @@ Status ClusterReset(LocalContext&, Args args, Writer&) {
       "ERR a member cannot leave on its own; use RAFT REMOVE, then empty its data directory");
 }
 
-// All nodes have the highest epoch.
+// The epoch follows from the replicated state.
 Status ClusterBumpEpoch(LocalContext& ctx, Args, Writer& reply) {
-  reply.SimpleString("STILL " + std::to_string(Look(ctx).epoch));
+  reply.SimpleString("STILL " + std::to_string(LookAtAllShards(ctx).epoch));
   return Status::Ok();
 }
 

@@ -158,8 +158,7 @@ Status Time(LocalContext& ctx, Args, Writer& reply) {
 Status Role(LocalContext& ctx, Args, Writer& reply) {
   const replica::ReplicaInfo info = ctx.replica().Info();
   const bool by_tls = ctx.session().by_tls;
-  const AnnouncedRole role =
-      AnnouncedRoleOf(info, ctx.server().limits(), ctx.session().by_sentinel_port);
+  const AnnouncedRole role = AnnouncedRoleOf(info, ctx.server(), ctx.session().by_sentinel_port);
   if (role == AnnouncedRole::kSentinel) {
     reply.Array(2);
     reply.Bulk("sentinel");

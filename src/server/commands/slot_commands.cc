@@ -15,6 +15,7 @@
 #include "config/config.h"
 #include "engine/core/cluster_settings.h"
 #include "machine/evict/limit.h"
+#include "machine/shards/published.h"
 #include "server/commands/admin_commands.h"
 #include "server/dispatch/local_context.h"
 #include "server/node/key_profile.h"
@@ -85,12 +86,26 @@ Status ParseQuery(Args args, StatsQuery* query) {
 }
 
 // Clients add up the answers of all shards, so a node reports only the slots of its own.
+// With `cluster-strict`, the survey's View decides which those are.
 SlotRange OwnSlots(LocalContext& ctx) {
+  if (shards::PublishedOf(ctx.replica().interest()).states() != nullptr) return {0, kSlots - 1};
   const replica::ReplicaInfo info = ctx.replica().Info();
   const ClusterView view = ViewCluster(info, SlotsModeOf(*ctx.config().settings()), false);
   const NodeView* node = view.Find(info.id);
   if (node != nullptr && node->replica) node = view.Find(view.leader);
-  return node != nullptr && node->slots ? *node->slots : SlotRange{0, -1};
+  return node != nullptr && !node->slots.empty() ? node->slots.front() : SlotRange{0, -1};
+}
+
+bool IsServed(const engine::View& view, int slot) {
+  const engine::SlotStates* states = engine::SlotStatesOf(view);
+  return states == nullptr || engine::IsReadable(states->Of(slot));
+}
+
+// The first slot from `slot` on that another shard serves, or kSlots.
+int EndOfServedSlots(const engine::View& view, int slot) {
+  if (engine::SlotStatesOf(view) == nullptr) return kSlots;
+  while (slot < kSlots && IsServed(view, slot)) ++slot;
+  return slot;
 }
 
 // Counts the keys of a range of slots in bounded steps.
@@ -143,6 +158,7 @@ class Survey {
   };
 
   std::string Reply() {
+    std::erase_if(rows_, [this](const Row& row) { return !IsServed(*view_, row.slot); });
     if (query_.order_by) {
       std::ranges::stable_sort(rows_, {}, [this](const Row& row) {
         const uint64_t value = row.values[*query_.order_by];
@@ -206,6 +222,17 @@ std::optional<int> SlotOfPattern(std::string_view pattern) {
   const size_t open = fixed.find('{'), close = fixed.find('}', open);
   if (close == fixed.npos || close == open + 1) return std::nullopt;
   return KeySlot(fixed);
+}
+
+Status Redirect(const engine::View& view, int slot) {
+  const std::optional<shards::ShardMap> map = shards::ReadShardMap(view);
+  const shards::Shard* owner = map ? map->Find(map->OwnerOf(slot).shard) : nullptr;
+  const replica::TopologyNode* leader = owner != nullptr && owner->id != map->own
+                                            ? FindNode(owner->topology, owner->topology.leader)
+                                            : nullptr;
+  if (leader == nullptr) return Custom("CLUSTERDOWN Hash slot not served");
+  return Custom("MOVED " + std::to_string(slot) + ' ' + leader->host + ':' +
+                std::to_string(leader->PortFor(/*by_tls=*/false)));
 }
 
 Result<commands::ScanOptions> ParseClusterScan(Args args, std::optional<int>* slot) {
@@ -285,15 +312,27 @@ Status ClusterScan(commands::ReadContext& ctx, Args args, Writer& reply) {
   if (!slot && options->pattern) slot = SlotOfPattern(*options->pattern);
   const uint64_t first =
       std::max(*cursor, static_cast<uint64_t>(slot.value_or(0)) << kCursorSlotShift);
+  const int first_slot = static_cast<int>(first >> kCursorSlotShift);
+  const int end_slot = EndOfServedSlots(ctx.view(), first_slot);
+  if (end_slot == first_slot && args[1] != "0" && first == *cursor) {
+    return Redirect(ctx.view(), first_slot);
+  }
   std::vector<std::string> keys;
   const auto visit = [&](std::string_view key, const types::Header& header) {
+    if (end_slot < kSlots && KeySlot(key) >= end_slot) return;
     if ((slot && KeySlot(key) != *slot) || !options->Match(ctx.view(), key)) return;
     if (options->type && !EqualsIgnoreCase(*options->type, types::TypeName(header.type))) return;
     MemoryBudget::HoldElement(key.size());
     keys.emplace_back(key);
   };
-  const uint64_t next = types::Scan(ctx.view(), ctx.db(), first, options->count, visit);
-  const bool done = next == 0 || (slot && static_cast<int>(next >> kCursorSlotShift) != *slot);
+  // The scan stops where another shard's slots begin, and the cursor leads the client there.
+  uint64_t next = static_cast<uint64_t>(end_slot) << kCursorSlotShift;
+  if (end_slot > first_slot) {
+    const uint64_t reached = types::Scan(ctx.view(), ctx.db(), first, options->count, visit);
+    if (reached != 0) next = std::min(next, reached);
+  }
+  const int next_slot = static_cast<int>(next >> kCursorSlotShift);
+  const bool done = next_slot == kSlots || (slot && next_slot != *slot);
   reply.Array(2);
   reply.Bulk(done ? "0" : FormatCursor(next));
   reply.Array(keys.size());

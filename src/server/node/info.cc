@@ -340,7 +340,7 @@ void ReplicationSection(const Source& s, Text* out) {
   const replica::ReplicaInfo& info = s.replica;
   const bool leads = info.role == raft::Role::kLeader;
   const bool is_master =
-      AnnouncedRoleOf(info, s.server.limits(), s.by_sentinel_port) == AnnouncedRole::kMaster;
+      AnnouncedRoleOf(info, s.server, s.by_sentinel_port) == AnnouncedRole::kMaster;
   out->Field("role", is_master ? "master" : "slave");
   if (!is_master) {
     const replica::PeerInfo* leader = FindPeer(info, info.leader);

@@ -30,14 +30,23 @@ void SpreadSlots(const raft::Membership& membership, SlotsMode mode, ClusterView
     if (owns && !node.down) owners.push_back(&node);
   }
   const int count = static_cast<int>(owners.size());
-  for (int i = 0; i < count; ++i) owners[static_cast<size_t>(i)]->slots = EvenSlots(i, count);
+  for (int i = 0; i < count; ++i) owners[static_cast<size_t>(i)]->slots = {EvenSlots(i, count)};
+}
+
+// A master with its replicas is a shard to clients, and the shard has the master's name.
+void NameMasters(ClusterView* view) {
+  const NodeView* leader = view->Find(view->leader);
+  for (NodeView& node : view->nodes) {
+    if (node.replica && leader != nullptr && leader != &node) node.master = leader->name;
+    node.shard = node.master.empty() ? node.name : node.master;
+  }
 }
 
 }  // namespace
 
 const NodeView* ClusterView::Find(raft::NodeId id) const {
   for (const NodeView& node : nodes) {
-    if (node.id == id) return &node;
+    if (node.id == id && !node.in_other_shard) return &node;
   }
   return nullptr;
 }
@@ -60,20 +69,26 @@ SlotsMode SlotsModeOf(const Settings& settings) {
   return settings.cluster_slots == "leader" ? SlotsMode::kLeader : SlotsMode::kEven;
 }
 
+NodeView ViewNode(const TopologyNode& told, bool by_tls) {
+  NodeView node;
+  node.id = told.id;
+  node.name = told.name;
+  node.host = told.host;
+  node.port = told.PortFor(by_tls);
+  node.plain_port = told.port;
+  node.tls_port = told.tls_port;
+  node.down = told.down;
+  return node;
+}
+
 ClusterView ViewCluster(const replica::ReplicaInfo& info, SlotsMode mode, bool by_tls) {
   const replica::Topology& topology = info.cluster->topology;
   ClusterView view;
   view.epoch = topology.epoch;
   view.leader = topology.leader;
   for (const TopologyNode& told : topology.nodes) {
-    NodeView node;
-    node.id = told.id;
-    node.name = told.name;
-    node.host = told.host;
-    node.port = told.PortFor(by_tls);
-    node.plain_port = told.port;
-    node.tls_port = told.tls_port;
-    node.down = told.down;
+    NodeView node = ViewNode(told, by_tls);
+    node.epoch = topology.epoch;
     node.self = told.id == info.id;
     node.peer_port = PeerPort(info.cluster->membership, told.id);
     if (node.self) node.last_contact_ms = 0;
@@ -85,6 +100,7 @@ ClusterView ViewCluster(const replica::ReplicaInfo& info, SlotsMode mode, bool b
     view.nodes.push_back(std::move(node));
   }
   SpreadSlots(info.cluster->membership, mode, &view);
+  NameMasters(&view);
   return view;
 }
 

@@ -2,8 +2,9 @@
 // them are there, and how the slots of Redis Cluster are spread over them. CLUSTER, SENTINEL, ROLE
 // and INFO read it.
 //
-// Any node takes any key, so the slots are only there to spread clients. They follow from the
-// replicated Topology and nothing else: every node that has applied it makes the same map.
+// In one group any node takes any key, so the slots are only there to spread clients. They follow
+// from the replicated Topology and nothing else: every node that has applied it makes the same map.
+// server/shards/cluster_view.h combines several groups.
 #pragma once
 
 #include <cstdint>
@@ -39,7 +40,11 @@ struct NodeView {
   // It has no slots, and in Cluster's words is a replica of ClusterView::leader: a learner, or with
   // SlotsMode::kLeader any node but the leader.
   bool replica = false;
-  std::optional<SlotRange> slots;
+  std::vector<SlotRange> slots;  // in ascending order
+  std::string master;            // the name of the node of which it is a replica, if that is known
+  std::string shard;             // the ID that a master shares with its replicas
+  uint64_t epoch = 0;
+  bool in_other_shard = false;  // `id` is then from another group, and the fields below are unknown
   // As this node sees it; of itself 0.
   int64_t last_contact_ms = -1;
   int64_t linked_since_ms = 0;
@@ -52,10 +57,11 @@ enum class SlotsMode : uint8_t {
 };
 
 struct ClusterView {
-  uint64_t epoch = 0;
+  uint64_t epoch = 0;                   // of this node
   raft::NodeId leader = raft::kNoNode;  // as the log says
-  std::vector<NodeView> nodes;          // by id
+  std::vector<NodeView> nodes;          // by shard and id
 
+  // Within this node's shard.
   const NodeView* Find(raft::NodeId id) const;
   const NodeView* FindName(std::string_view name) const;
 };
@@ -64,6 +70,8 @@ struct ClusterView {
 const replica::PeerInfo* FindPeer(const replica::ReplicaInfo& info, raft::NodeId id);
 
 SlotsMode SlotsModeOf(const Settings& settings);
+// Only what the node has announced, and whether it is down.
+NodeView ViewNode(const replica::TopologyNode& told, bool by_tls);
 // With the ports for clients that speak TLS, or the others.
 ClusterView ViewCluster(const replica::ReplicaInfo& info, SlotsMode mode, bool by_tls);
 

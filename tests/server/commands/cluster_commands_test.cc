@@ -1,6 +1,7 @@
 // CLUSTER and its like; the forms of the replies are those of redis-server 7.2.
 #include <gtest/gtest.h>
 
+#include "machine/shards/published.h"
 #include "server/dispatch/dispatcher.h"
 #include "tests/server/handler_test.h"
 #include "tests/server/topology_support.h"
@@ -137,6 +138,96 @@ TEST_F(ClusterCommandsTest, InClusterModeThereIsOneDatabase) {
   EXPECT_EQ(Run({"SELECT", "x"}), Error("ERR value is not an integer or out of range"));
   const std::string hello = Raw({"HELLO"});
   EXPECT_NE(hello.find("$4\r\nmode\r\n$7\r\ncluster\r\n"), hello.npos) << hello;
+}
+
+TEST_F(ClusterCommandsTest, WithClusterStrictTheLeaderHasAllSlotsUnderAStableShardId) {
+  replica_.interest().Shared<shards::Published>().SetStates(
+      engine::SlotStates::Uniform(engine::SlotState::kOwned));
+  EXPECT_EQ(Run({"CLUSTER", "SLOTS"}),
+            Value::Array({Value::Array({Int(0), Int(16383), Node("10.0.0.1", kOne),
+                                        Node("10.0.0.2", kTwo), Node("10.0.0.3", kThree)})}));
+  const std::string shard = Text({"CLUSTER", "MYSHARDID"});
+  EXPECT_EQ(shard.size(), replica::kNodeNameSize);
+  ClusterOf(&replica_.info).topology.leader = 2;
+  EXPECT_EQ(Text({"CLUSTER", "MYSHARDID"}), shard);
+  EXPECT_EQ(Run({"CLUSTER", "REPLICAS", kTwo}).children.size(), 2U);
+}
+
+// This node is in shard 0. Shard 1 has nodes 4 and 5, and shard 2 was removed.
+class ShardedClusterCommandsTest : public ClusterCommandsTest {
+ protected:
+  ShardedClusterCommandsTest() {
+    map_.shards.resize(3);
+    for (shards::ShardId id = 0; id < 3; ++id) {
+      map_.shards[id].id = id;
+      map_.shards[id].name = std::string(replica::kNodeNameSize, static_cast<char>('a' + id));
+    }
+    map_.shards[1].topology = {
+        7, 1, 2, {{1, four_, "10.0.1.1", 6379, false}, {2, five_, "10.0.1.2", 6379, false}}};
+    map_.shards[2].topology = {1, 1, 1, {{1, TestNodeName(6), "10.0.2.1", 6379, false}}};
+    map_.shards[2].status = shards::ShardStatus::kRemoved;
+    map_.Assign(SlotSet(100, 149), {1, 1});
+    map_.Assign(SlotSet(150, 199), {1, 2});
+    map_.Assign(SlotSet(16383, 16383), {1, 2});
+    Publish();
+  }
+  void Publish() {
+    replica_.interest().Shared<shards::Published>().SetMap(
+        std::make_shared<const shards::ShardMap>(map_));
+  }
+
+  const std::string four_ = TestNodeName(4), five_ = TestNodeName(5);
+  shards::ShardMap map_;
+};
+
+TEST_F(ShardedClusterCommandsTest, SlotsAreListedOnceAndInOrder) {
+  const auto first = [](int from, int to) {
+    return Value::Array({Int(from), Int(to), Node("10.0.0.1", kOne), Node("10.0.0.2", kTwo),
+                         Node("10.0.0.3", kThree)});
+  };
+  const auto second = [this](int from, int to) {
+    return Value::Array({Int(from), Int(to), Node("10.0.1.2", five_), Node("10.0.1.1", four_)});
+  };
+  EXPECT_EQ(Run({"CLUSTER", "SLOTS"}), Value::Array({first(0, 99), second(100, 199),
+                                                     first(200, 16382), second(16383, 16383)}));
+  const Value shards = Run({"CLUSTER", "SHARDS"});
+  ASSERT_EQ(shards.children.size(), 2U);
+  EXPECT_EQ(shards.children[1].children[1],
+            Value::Array({Int(100), Int(199), Int(16383), Int(16383)}));
+}
+
+TEST_F(ShardedClusterCommandsTest, EachShardHasItsOwnEpoch) {
+  const std::string nodes = Text({"CLUSTER", "NODES"});
+  EXPECT_TRUE(nodes.starts_with(
+      kOne + " 10.0.0.1:6379@9021 myself,master - 0 0 9216 connected 0-99 200-16382\n"));
+  EXPECT_TRUE(nodes.ends_with(four_ + " 10.0.1.1:6379@0 slave " + five_ + " 0 0 9217 connected\n" +
+                              five_ +
+                              " 10.0.1.2:6379@0 master - 0 0 9217 connected 100-199 16383\n"))
+      << nodes;
+  EXPECT_NE(Text({"CLUSTER", "INFO"})
+                .find("cluster_known_nodes:5\r\ncluster_size:2\r\ncluster_current_epoch:9217\r\n"
+                      "cluster_my_epoch:9216\r\n"),
+            std::string::npos);
+  EXPECT_EQ(Run({"CLUSTER", "MYSHARDID"}), Bulk(map_.shards[0].name));
+  EXPECT_EQ(Run({"CLUSTER", "REPLICAS", five_}).children.size(), 1U);
+  EXPECT_EQ(Run({"CLUSTER", "LINKS"}).children.size(), 2U);
+}
+
+TEST_F(ShardedClusterCommandsTest, AFailedShardKeepsItsSlots) {
+  map_.shards[1].topology.leader = raft::kNoNode;
+  for (replica::TopologyNode& node : map_.shards[1].topology.nodes) node.down = true;
+  Publish();
+  EXPECT_EQ(Run({"CLUSTER", "SLOTS"}).children[1],
+            Value::Array({Int(100), Int(199), Node("10.0.1.1", four_)}));
+  EXPECT_TRUE(Text({"CLUSTER", "INFO"}).starts_with("cluster_state:ok\r\n"));
+}
+
+TEST_F(ShardedClusterCommandsTest, AFollowerIsAReplicaWhateverAnnounceRoleSays) {
+  Limits limits;
+  limits.announces_master = true;
+  server_.SetLimits(limits);
+  replica_.info = TestClusterInfo(2);
+  EXPECT_EQ(Run({"ROLE"}).children[0], Bulk("slave"));
 }
 
 // Through a dispatcher: what depends on cluster-enabled, and the reads.

@@ -11,8 +11,8 @@ namespace {
 std::vector<raft::NodeId> Owners(const ClusterView& view) {
   std::vector<raft::NodeId> owners(kSlots);
   for (const NodeView& node : view.nodes) {
-    if (!node.slots) continue;
-    for (int slot = node.slots->first; slot <= node.slots->last; ++slot) {
+    if (node.slots.empty()) continue;
+    for (int slot = node.slots[0].first; slot <= node.slots[0].last; ++slot) {
       EXPECT_EQ(owners[static_cast<size_t>(slot)], 0u) << "slot " << slot << " has two owners";
       owners[static_cast<size_t>(slot)] = node.id;
     }
@@ -47,10 +47,10 @@ TEST(TopologyViewTest, TheSlotsOfANodeThatIsDownGoToTheOthers) {
   replica::ReplicaInfo info = TestClusterInfo(1);
   ClusterOf(&info).topology.nodes[1].down = true;
   const ClusterView view = ViewCluster(info, SlotsMode::kEven, false);
-  EXPECT_EQ(view.nodes[0].slots, (SlotRange{0, 8191}));
-  EXPECT_EQ(view.nodes[1].slots, std::nullopt);
+  EXPECT_EQ(view.nodes[0].slots, (std::vector<SlotRange>{{0, 8191}}));
+  EXPECT_TRUE(view.nodes[1].slots.empty());
   EXPECT_TRUE(view.nodes[1].down);
-  EXPECT_EQ(view.nodes[2].slots, (SlotRange{8192, 16383}));
+  EXPECT_EQ(view.nodes[2].slots, (std::vector<SlotRange>{{8192, 16383}}));
 }
 
 TEST(TopologyViewTest, ALearnerHasNoSlotsAndIsAReplicaOfTheLeader) {
@@ -59,15 +59,15 @@ TEST(TopologyViewTest, ALearnerHasNoSlotsAndIsAReplicaOfTheLeader) {
   state.membership.voters = {1, 2};
   state.membership.learners = {3};
   const ClusterView view = ViewCluster(info, SlotsMode::kEven, false);
-  EXPECT_EQ(view.nodes[1].slots, (SlotRange{8192, 16383}));
+  EXPECT_EQ(view.nodes[1].slots, (std::vector<SlotRange>{{8192, 16383}}));
   EXPECT_FALSE(view.nodes[1].replica);
-  EXPECT_EQ(view.nodes[2].slots, std::nullopt);
+  EXPECT_TRUE(view.nodes[2].slots.empty());
   EXPECT_TRUE(view.nodes[2].replica);
 }
 
 TEST(TopologyViewTest, WithSlotsOnTheLeaderTheOthersAreItsReplicas) {
   const ClusterView view = ViewCluster(TestClusterInfo(2), SlotsMode::kLeader, false);
-  EXPECT_EQ(view.nodes[0].slots, (SlotRange{0, 16383}));
+  EXPECT_EQ(view.nodes[0].slots, (std::vector<SlotRange>{{0, 16383}}));
   EXPECT_FALSE(view.nodes[0].replica);
   EXPECT_TRUE(view.nodes[1].replica);
   EXPECT_TRUE(view.nodes[1].self);
@@ -79,7 +79,7 @@ TEST(TopologyViewTest, ANodeThatHasNotAnnouncedItselfIsNotShown) {
   ClusterOf(&info).topology.nodes.pop_back();
   const ClusterView view = ViewCluster(info, SlotsMode::kEven, false);
   ASSERT_EQ(view.nodes.size(), 2u);
-  EXPECT_EQ(view.nodes[1].slots, (SlotRange{8192, 16383}));
+  EXPECT_EQ(view.nodes[1].slots, (std::vector<SlotRange>{{8192, 16383}}));
   EXPECT_EQ(AddressOf(info, 3, false), std::nullopt);
   EXPECT_TRUE(ViewCluster(replica::ReplicaInfo(), SlotsMode::kEven, false).nodes.empty());
 }
