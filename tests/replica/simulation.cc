@@ -1,21 +1,16 @@
 #include "tests/replica/simulation.h"
 
 #include <algorithm>
-#include <deque>
 #include <set>
 #include <utility>
 
 #include "base/log.h"
 #include "base/parse.h"
-#include "cli/tools/check.h"
 #include "commands/core/command_spec.h"
 #include "machine/item_check.h"
 #include "machine/search/search.h"
 #include "machine/settings_item.h"
 #include "raft/membership.h"
-#include "replica/jobs/all_jobs.h"
-#include "replica/jobs/scheduler.h"
-#include "replica/roles/raft_role.h"
 #include "tests/replica/collection_load.h"
 #include "tests/replica/import_load.h"
 #include "tests/replica/module_load.h"
@@ -24,6 +19,7 @@
 #include "tests/support/change_audit.h"
 #include "tests/support/presence_load.h"
 #include "tests/support/reply_parser.h"
+#include "tests/support/simulated_replica.h"
 #include "types/core/keyspace.h"
 #include "types/core/logical_size.h"
 #include "types/legacy/conversion.h"
@@ -31,10 +27,11 @@
 namespace metastore::replica {
 namespace {
 
+using Disk = SimulatedDisk;
+
 constexpr uint64_t kChangeStreamBytes = 8 << 10;
 
 constexpr int64_t kTickNs = 10'000'000;
-constexpr Lane kClientLane = 0;
 constexpr int kKeys = 3;
 constexpr int64_t kYearMs = int64_t{365} * 86'400'000;
 constexpr int kClientsPerNode = 3;
@@ -43,85 +40,6 @@ constexpr int kCollectionClientsPerNode = 8;
 constexpr uint64_t kCollectionCalm = 3;
 
 uint64_t CommandMemoryBytes(raft::NodeId id) { return (256 + id) << 20; }
-
-// What survives a crash.
-class Disk : public raft::LogReader {
- public:
-  raft::HardState hard_state;
-  raft::Position start;
-  raft::Membership membership;
-  std::vector<raft::Entry> entries;  // from start.index + 1
-  uint64_t runs = 0;
-  uint64_t number = 0;  // drawn with the disk
-  std::map<std::string, std::string> records;
-  testing_support::MemoryEngine engine;
-
-  uint64_t Session() const { return (number << 20) + runs; }
-  raft::Index last_index() const { return start.index + entries.size(); }
-  Result<raft::Term> TermAt(raft::Index index) const override {
-    if (index == start.index) return start.term;
-    if (index < start.index || index > last_index()) return Status::NotFound();
-    return entries[index - start.index - 1].term;
-  }
-  Result<std::vector<raft::Entry>> Read(raft::Index from, raft::Index to,
-                                        size_t max_bytes) const override {
-    if (from <= start.index || from > last_index()) return Status::NotFound();
-    std::vector<raft::Entry> out;
-    size_t bytes = 0;
-    for (raft::Index i = from; i < to && i <= last_index(); ++i) {
-      const raft::Entry& entry = entries[i - start.index - 1];
-      bytes += entry.Size();
-      if (!out.empty() && bytes > max_bytes) break;
-      out.push_back(entry);
-    }
-    return out;
-  }
-  void Append(const engine::LogWrite& write) {
-    if (write.hard_state) hard_state = *write.hard_state;
-    if (write.snapshot) {
-      start = {write.snapshot->term, write.snapshot->index};
-      membership = write.snapshot->membership;
-      entries.clear();
-    }
-    for (const raft::Entry& entry : write.entries) {
-      CHECK_GT(entry.index, start.index);
-      CHECK_LE(entry.index, last_index() + 1);
-      entries.resize(entry.index - start.index - 1);
-      entries.push_back(entry);
-    }
-  }
-  void Cut(raft::Position upto, const raft::Membership& m) {
-    if (upto.index <= start.index) return;
-    entries.erase(entries.begin(),
-                  entries.begin() + static_cast<ptrdiff_t>(upto.index - start.index));
-    start = upto;
-    membership = m;
-  }
-};
-
-// Its records as the offline check reads them.
-class StoppedDisk : public engine::StoppedNode {
- public:
-  explicit StoppedDisk(const testing_support::MemoryEngine& engine)
-      : view_(engine.Share(), /*now_ms=*/0), tables_(engine.tables()) {}
-  bool is_backup() const override { return false; }
-  std::optional<engine::Identity> CheckIdentity() override { return std::nullopt; }
-  bool OpenDatabase() override { return true; }
-  bool ForEach(engine::Family family, const VisitRecord& visit) override {
-    for (const auto& [key, value] : tables_[family]) visit(key, value);
-    return true;
-  }
-  std::optional<std::string> Get(engine::Family family, std::string_view key) override {
-    std::string value;
-    if (!view_.Get(family, key, &value)) return std::nullopt;
-    return value;
-  }
-  const engine::View& view() const override { return view_; }
-
- private:
-  const testing_support::MemoryView view_;
-  const testing_support::Tables& tables_;
-};
 
 class Simulation;
 
@@ -134,145 +52,53 @@ struct Op {
   std::shared_ptr<const CollectionLoad::Operation> on_collections = nullptr;
 };
 
-// One running node; gone at a crash. It is the clock, the network, the log, the apply role and the
-// clients of a real RaftRole.
-class SimulatedNode : private RaftHost, private Transport, private Clock, private LaneSink {
+// One running node with its clients; gone at a crash.
+class SimulatedNode : public SimulatedReplica {
  public:
   SimulatedNode(Simulation* simulation, raft::NodeId id, Disk* disk);
 
-  RaftRole& role() { return *role_; }
   void OnFrame(raft::NodeId from, std::string_view bytes);
-  void OnTurn() override;
   void AskChange(MembershipChange change);
 
-  // What ReadGate asks of the apply role.
-  raft::Index shown() const { return shown_; }
-  raft::Index readable() const { return shown_; }
-  void Show();
-
   void OnReply(const BatchReply& reply);
-  void SyncSome(Random& random);
-  void ApplySome(Random& random);
+  void Work(Random& random);
   void StartOps(Random& random);
-  void FlushState();
-  void ReceiveSnapshot(const raft::SnapshotMetadata& snapshot, testing_support::Tables tables);
   // Something is due, or left of what was deleted.
   bool NeedsExpiry() const;
   bool Idle() const { return appends_.empty() && reads_.empty() && changes_ == 0; }
-  RaftDriver& driver() const { return role_->driver(); }
-  // And visible.
-  raft::Index applied() const { return shown_; }
 
  private:
   friend class Simulation;
-  struct PendingWrite {
-    uint64_t number;
-    engine::LogWrite write;
-  };
 
   int64_t WallMs() const override;
   int64_t BootNs() const override;
-
-  void Run(TransportHandler*) override {}
-  void Wake() override {}
-  void Stop() override {}
-  void SetPeers(const std::map<raft::NodeId, PeerAddress>& peers) override { peers_ = peers; }
-  Status Listen() override { return Status::Ok(); }
-  void AnswerJoin(uint64_t, std::string) override {}
-  void Send(raft::NodeId to, wire::Channel channel, std::string frame,
-            std::shared_ptr<const std::string> rest) override;
   bool HasCapacity(raft::NodeId, wire::Channel, size_t) const override;
-  void Flush() override {}
-  void AcceptForwards(bool) override {}
-  int64_t LastContactNs(raft::NodeId peer) const override {
-    return contact_ns_.contains(peer) ? contact_ns_.at(peer) : 0;
-  }
-
-  void Enter() override {}
-  void Leave() override {}
-  void Post(std::function<void()> work) override { posted_.push_back(std::move(work)); }
-  std::optional<std::string> GetRecord(const std::string& name) const override {
-    if (!disk_->records.contains(name)) return std::nullopt;
-    return disk_->records[name];
-  }
-  void PutRecord(std::string name, std::string value) override { disk_->records[name] = value; }
-  bool LogWaitsForRoom() const override { return false; }
-  bool OwnDiskNearlyFull() const override { return false; }
-  int64_t ApplyCpuNs() override { return apply_cpu_ns_; }
-  void OnLeadership(bool) override {}
-  void BeforePublish(PublishedInfo&) override {}
-  void Write(uint64_t persist_number, engine::LogWrite write) override {
-    writes_.push_back({persist_number, std::move(write)});
-  }
-  void Apply(std::vector<raft::Entry> entries) override {
-    for (raft::Entry& entry : entries) to_apply_.push_back(std::move(entry));
-  }
-  void GrantRead(raft::Index index, Lane, uint64_t ticket) override {
-    grants_.push_back({index, ticket});
-  }
   void Abandon(uint64_t seq, Lane lane, BatchReply reply) override;
-  void SendSnapshot(raft::NodeId peer) override;
-  void Install(const raft::SnapshotMetadata& snapshot) override { to_install_ = snapshot; }
-  void Compact(raft::Position upto, const raft::Membership& membership) override {
-    disk_->Cut(upto, membership);
-    driver().OnCompacted(upto.index);
-  }
   bool HasListeners() const override { return id_ % 2 == 0; }
-
   void Deliver(BatchReply reply) override { OnReply(reply); }
   void Deliver(ReadPermission permission) override;
 
-  std::shared_ptr<const ClusterState> Cluster() const;
-  void ReportState();
+  void SendFrame(raft::NodeId to, std::string frame) override;
+  void SendState(raft::NodeId to, const raft::SnapshotMetadata& snapshot) override;
+  void BeforeApply(const raft::Entry& entry) override;
+  void OnShown() override;
+  void OnStateReplaced() override;
+  void ReviewJobItem(Item* item) override;
+
   void Submit(uint64_t ticket, Op op, BatchBuilder& batch);
-  void ServeGranted();
   void ServeRead(uint64_t ticket);
   void RequestRead(uint64_t ticket, Op op);
   void StartOpOnCollections(Random& random);
-  void RunJobs(Random& random);
-  void StartStep(size_t job, jobs::Step step);
   void ChangeSettings(Random& random);
 
   Simulation* const simulation_;
-  const raft::NodeId id_;
-  Disk* const disk_;
-  // Of every other node's clients: what is gathered for them may change nothing.
-  engine::Interest interest_;
-  evict::NodeState eviction_{0};
-  evict::WriteFeed no_writes_;  // never opens, so the pool scans
-  // Searches never start over, so a floor that is too high leaves keys behind for the judge.
-  jobs::Scheduler scheduler_{
-      &disk_->engine,
-      jobs::MakeAllJobs({.engine = &disk_->engine,
-                         .eviction = &eviction_,
-                         .writes = &no_writes_,
-                         .seed = 1,
-                         .keys_per_share = 2,
-                         .rewind_interval_ns = INT64_MAX}),
-      [this](size_t job, jobs::Step step) { StartStep(job, std::move(step)); }};
-  std::vector<size_t> ended_steps_;  // of local jobs
-  StateMachine state_machine_;
-  raft::Index shown_ = 0;
-  std::deque<PendingWrite> writes_;
-  std::deque<raft::Entry> to_apply_;
-  std::deque<std::pair<uint64_t, LaneReply>> to_abandon_;
-  std::optional<raft::SnapshotMetadata> to_install_;
-  testing_support::Tables received_;
-  std::vector<std::pair<raft::Index, uint64_t>> grants_;
   std::map<uint64_t, Op> appends_;  // by ticket
   std::map<uint64_t, Op> reads_;
   int changes_ = 0;  // unanswered
   uint64_t next_ticket_ = 1;
   mutable uint64_t forward_attempts_ = 0;
-  std::map<raft::NodeId, PeerAddress> peers_;
-  std::map<raft::NodeId, int64_t> contact_ns_;
-  std::vector<std::function<void()>> posted_;
   std::optional<int64_t> stale_clock_ns_;  // of late_clock
-  int64_t apply_cpu_ns_ = 0;
-  raft::Index reported_membership_ = 0;
-  uint64_t reported_epoch_ = 0;
   bool removed_ = false;
-  std::optional<RaftRole> role_;
 };
 
 class Simulation {
@@ -406,13 +232,8 @@ class Simulation {
   // Whether the records of a node fit together, at whatever index it is.
   void CheckRecords(raft::NodeId id) {
     if (!options_.collections) return;
-    StoppedDisk disk(disks_[id - 1]->engine);
-    std::string first;
-    engine::Findings findings(1, [&first](const std::string& line) {
-      if (first.empty()) first = line;
-    });
-    result_.keys = CheckState(&disk, &findings);
-    if (findings.total() > 0) Fail("node " + std::to_string(id) + ": " + first);
+    const std::string problem = disks_[id - 1]->Check(&result_.keys);
+    if (!problem.empty()) Fail("node " + std::to_string(id) + ": " + problem);
   }
   void OnRead(const Op& op, const std::string& value) {
     ++result_.reads;
@@ -629,9 +450,7 @@ class Simulation {
 
   void Crash(int i) {
     std::unique_ptr<SimulatedNode>& run = runs_[static_cast<size_t>(i)];
-    // A write that was under way may have reached the disk, or not.
-    if (!run->writes_.empty() && random_.OneIn(2))
-      disks_[static_cast<size_t>(i)]->Append(run->writes_.front().write);
+    run->LosePower(random_);
     for (const auto& [ticket, op] : run->appends_) OnUnknown(op);
     CountExpired(*run);
     run.reset();
@@ -665,9 +484,7 @@ class Simulation {
     if (options_.changes && random_.OneIn(10)) Dial(static_cast<raft::NodeId>(i + 1));
     SimulatedNode* run = runs_[static_cast<size_t>(i)].get();
     if (run != nullptr && !Paused(static_cast<size_t>(i))) {
-      run->role().ReadClock();
-      run->SyncSome(random_);
-      run->ApplySome(random_);
+      run->Work(random_);
       if (faults && random_.OneIn(options_.collections ? 1 : 4)) run->StartOps(random_);
       if (faults && options_.changes && random_.OneIn(80)) AskForSomeChange(run);
       if (options_.compaction && random_.OneIn(60)) run->FlushState();
@@ -941,38 +758,15 @@ class Simulation {
 };
 
 SimulatedNode::SimulatedNode(Simulation* simulation, raft::NodeId id, Disk* disk)
-    : simulation_(simulation),
-      id_(id),
-      disk_(disk),
-      state_machine_(&disk->engine, id, disk->Session(), FindDataCommand) {
+    : SimulatedReplica(id, disk, FindDataCommand), simulation_(simulation) {
+  // Of every other node's clients: what is gathered for them may change nothing.
   interest_.AddKeys(1);
   interest_.AddMessages(1);
   interest_.SetNotifyClasses(UINT32_MAX);
   state_machine_.set_interest(id % 2 == 0 ? &interest_ : nullptr);
-  state_machine_.set_eviction(&eviction_);
-  state_machine_.AdoptMembership(disk->membership);
-  raft::Position applied = state_machine_.applied();
-  shown_ = applied.index;
-  if (applied.index > disk->last_index() ||
-      (applied.index > 0 && *disk->TermAt(applied.index) != applied.term)) {
-    // A crash between the install of a snapshot and its record in the log.
-    engine::LogWrite write;
-    write.hard_state = disk->hard_state;
-    write.hard_state->term = std::max(write.hard_state->term, applied.term);
-    write.hard_state->commit_index = std::max(write.hard_state->commit_index, applied.index);
-    write.snapshot =
-        raft::SnapshotMetadata{applied.index, applied.term, state_machine_.membership().membership};
-    disk->Append(write);
-  }
   RaftRoleOptions role;
   DriverOptions& options = role.driver;
   options.script_limits = {.steps = 100'000, .memory_bytes = 8 << 20};
-  options.raft.id = id;
-  options.raft.membership = disk->membership;
-  options.raft.hard_state = disk->hard_state;
-  options.raft.log_start = disk->start;
-  options.raft.last_index = disk->last_index();
-  options.raft.applied_index = applied.index;
   options.raft.seed = simulation->options().seed * 100 + disk->runs;
   options.raft.election_ticks = simulation->election_ticks();
   options.raft.lease_ticks = options.raft.election_ticks * 9 / 10;
@@ -984,8 +778,6 @@ SimulatedNode::SimulatedNode(Simulation* simulation, raft::NodeId id, Disk* disk
     options.raft.fault = raft::Fault::kDisconnectionEndsPromise;
   }
   options.raft.cache_bytes = 2000;
-  options.incarnation = disk->Session();
-  options.seed = disk->Session() << 20;  // no two runs share the ticket of a change
   options.request_timeout_ns = 800'000'000;
   options.log_retain_bytes = 1000;
   options.command_memory_bytes = CommandMemoryBytes(id);
@@ -993,36 +785,14 @@ SimulatedNode::SimulatedNode(Simulation* simulation, raft::NodeId id, Disk* disk
   role.on_removed = [this] { removed_ = true; };
   role.topology.own = {id, std::string(kNodeNameSize, static_cast<char>('a' + id)), "host",
                        static_cast<uint16_t>(1 + disk->runs % 3), false};
-  role.find_command = FindDataCommand;
-  role_.emplace(role, static_cast<Clock*>(this), static_cast<Transport*>(this),
-                static_cast<RaftHost*>(this));
-  role_->replies().SetLane(kClientLane, this);
-  role_->Adopt(state_machine_.membership(), Cluster());
-  reported_membership_ = state_machine_.membership().index;
-  reported_epoch_ = state_machine_.topology().epoch;
-  CHECK_OK(
-      role_->Start(disk, *disk->engine.NewView(0), [this](const auto& name, const auto& value) {
-        PutRecord(name, value);
-        return Status::Ok();
-      }));
-  role_->Enter();
+  Start(role);
 }
 
-void SimulatedNode::OnTurn() {
-  role_->ReadClock();
-  for (const auto& work : std::exchange(posted_, {})) work();
-  role_->Turn();
-}
-
-void SimulatedNode::Send(raft::NodeId to, wire::Channel, std::string frame,
-                         std::shared_ptr<const std::string> rest) {
-  if (rest != nullptr) frame += *rest;
-  if (peers_.contains(to)) simulation_->SendFrame(id_, to, std::move(frame));
+void SimulatedNode::SendFrame(raft::NodeId to, std::string frame) {
+  simulation_->SendFrame(id_, to, std::move(frame));
 }
 void SimulatedNode::OnFrame(raft::NodeId from, std::string_view bytes) {
-  contact_ns_[from] = BootNs();
-  size_t wanted = 0;
-  if (!role_->OnFrame(from, *wire::TakeFrame(&bytes, &wanted))) {
+  if (!Receive(from, bytes)) {
     simulation_->Fail("a frame of node " + std::to_string(from) + " was refused");
   }
 }
@@ -1030,18 +800,8 @@ void SimulatedNode::OnFrame(raft::NodeId from, std::string_view bytes) {
 bool SimulatedNode::HasCapacity(raft::NodeId, wire::Channel, size_t) const {
   return !simulation_->options().changes || ++forward_attempts_ % 7 != 0;
 }
-void SimulatedNode::SendSnapshot(raft::NodeId peer) {
-  Show();
-  raft::Position applied = state_machine_.applied();
-  simulation_->SendSnapshot(id_, peer,
-                            {applied.index, applied.term, state_machine_.membership().membership},
-                            disk_->engine.tables());
-}
-void SimulatedNode::ReceiveSnapshot(const raft::SnapshotMetadata& snapshot,
-                                    testing_support::Tables tables) {
-  if (driver().awaits_install()) return;
-  received_ = std::move(tables);
-  driver().OnSnapshotReceived(snapshot);
+void SimulatedNode::SendState(raft::NodeId to, const raft::SnapshotMetadata& snapshot) {
+  simulation_->SendSnapshot(id_, to, snapshot, disk_->engine.tables());
 }
 
 void SimulatedNode::AskChange(MembershipChange change) {
@@ -1073,7 +833,7 @@ int64_t SimulatedNode::WallMs() const {
 
 void SimulatedNode::Abandon(uint64_t seq, Lane lane, BatchReply reply) {
   if (simulation_->options().answer_twice && lane == kClientLane) return OnReply(reply);
-  to_abandon_.emplace_back(seq, LaneReply{lane, std::move(reply)});
+  SimulatedReplica::Abandon(seq, lane, std::move(reply));
 }
 
 void SimulatedNode::OnReply(const BatchReply& reply) {
@@ -1120,75 +880,21 @@ void SimulatedNode::OnReply(const BatchReply& reply) {
   }
 }
 
-void SimulatedNode::SyncSome(Random& random) {
-  size_t count = random.Uniform(3);
-  for (; count > 0 && !writes_.empty(); --count) {
-    disk_->Append(writes_.front().write);
-    uint64_t number = writes_.front().number;
-    writes_.pop_front();
-    driver().OnPersisted(number);
-  }
+void SimulatedNode::Work(Random& random) {
+  role().ReadClock();
+  SyncSome(random);
+  if (!ApplySome(random) || !simulation_->options().collections) return;
+  ChangeSettings(random);
+  RunJobs(random, simulation_->options().free_floors ? CollectionLoad::kMaxNearMs : 0);
 }
 
-void SimulatedNode::ApplySome(Random& random) {
-  apply_cpu_ns_ += kTickNs;
-  for (; !to_abandon_.empty(); to_abandon_.pop_front()) {
-    auto& [seq, answer] = to_abandon_.front();
-    if (state_machine_.Abandon(seq)) role_->replies().Deliver(answer.lane, std::move(answer.reply));
-  }
-  if (to_install_ && to_apply_.empty()) {
-    Show();
-    raft::SnapshotMetadata snapshot = *to_install_;
-    to_install_.reset();
-    disk_->engine.Replace(std::move(received_));
-    state_machine_.Reload();
-    shown_ = snapshot.index;
-    simulation_->CheckRecords(id_);
-    ReportState();
-    role_->OnInstalled(snapshot, state_machine_.own_seq(), *disk_->engine.NewView(0));
-    ServeGranted();
-    return;
-  }
-  size_t count = random.Uniform(4);
-  std::vector<LaneReply> replies;
-  for (; count > 0 && !to_apply_.empty(); --count) {
-    simulation_->OnApply(to_apply_.front());
-    state_machine_.Apply(to_apply_.front(), &replies);
-    to_apply_.pop_front();
-    if (state_machine_.must_commit()) break;
-  }
-  // Before anybody can see what they are told, who may have to wait for that.
-  for (LaneReply& reply : replies) role_->replies().Deliver(reply.lane, std::move(reply.reply));
-  if (state_machine_.must_commit() || !grants_.empty() || random.OneIn(2)) Show();
-  ServeGranted();
-  if (simulation_->options().collections) RunJobs(random);
+void SimulatedNode::BeforeApply(const raft::Entry& entry) { simulation_->OnApply(entry); }
+
+void SimulatedNode::OnShown() {
+  simulation_->OnDigest(applied(), disk_->engine.txn().digest().value());
 }
 
-void SimulatedNode::Show() {
-  if (shown_ == state_machine_.applied().index) return;
-  state_machine_.Commit();
-  state_machine_.TakeEvents();
-  shown_ = state_machine_.applied().index;
-  simulation_->OnDigest(shown_, disk_->engine.txn().digest().value());
-  driver().OnApplied(state_machine_.applied(), state_machine_.own_seq());
-  ReportState();
-}
-
-std::shared_ptr<const ClusterState> SimulatedNode::Cluster() const {
-  auto state = std::make_shared<ClusterState>();
-  state->topology = state_machine_.topology();
-  state->membership = state_machine_.membership().membership;
-  return state;
-}
-
-void SimulatedNode::ReportState() {
-  const uint64_t epoch = state_machine_.topology().epoch;
-  if (std::exchange(reported_epoch_, epoch) != epoch) role_->OnAppliedTopology(Cluster());
-  const AppliedMembership& applied = state_machine_.membership();
-  if (std::exchange(reported_membership_, applied.index) != applied.index) {
-    Post([this, applied] { role_->OnAppliedMembership(applied); });
-  }
-}
+void SimulatedNode::OnStateReplaced() { simulation_->CheckRecords(id_); }
 
 // Turns the change stream on, and sets maxmemory just below the size now and then. LRU and LFU
 // would depend on the real clock.
@@ -1217,44 +923,18 @@ void SimulatedNode::ChangeSettings(Random& random) {
   }
 }
 
-void SimulatedNode::RunJobs(Random& random) {
-  ChangeSettings(random);
-  for (const size_t job : std::exchange(ended_steps_, {})) scheduler_.OnStepEnded(job);
-  const bool leads = driver().node().role() == raft::Role::kLeader;
-  if (leads && random.OneIn(2)) Show();
-  const int64_t ahead_ms = simulation_->options().free_floors ? CollectionLoad::kMaxNearMs : 0;
-  scheduler_.Run({.now_ns = simulation_->now_ns(),
-                  .expiry_clock_ms = driver().ExpiryClockMs() + ahead_ms,
-                  .logged_ms = disk_->engine.NewView(0)->now_ms() + ahead_ms,
-                  .applied = shown_,
-                  .may_propose = leads});
-}
-
-void SimulatedNode::StartStep(size_t job, jobs::Step step) {
-  if (step.local_work) {
-    step.local_work();
-    return ended_steps_.push_back(job);
-  }
+void SimulatedNode::ReviewJobItem(Item* item) {
+  if (item->kind == ItemKind::kConvert) simulation_->OnConvert();
+  if (item->kind == ItemKind::kReclaim) simulation_->OnReclaim();
+  if (item->kind == search::kBuildIndex) simulation_->OnIndexBuild();
+  if (item->kind != ItemKind::kEvict) return;
+  // The judge follows the keys of database 0, so they are not evicted.
   const std::unique_ptr<engine::View> view = disk_->engine.NewView(0);
-  const std::string planned = step.items.Take();
-  std::string_view rest = planned;
-  BatchBuilder batch;
-  for (Item item; TakeItem(&rest, &item).ok();) {
-    if (item.kind == ItemKind::kConvert) simulation_->OnConvert();
-    if (item.kind == ItemKind::kReclaim) simulation_->OnReclaim();
-    if (item.kind == search::kBuildIndex) simulation_->OnIndexBuild();
-    // The judge follows the keys of database 0, so they are not evicted.
-    for (size_t i = item.args.size(); item.kind == ItemKind::kEvict && i > 0; i -= 2) {
-      const auto victim = item.args.begin() + static_cast<ptrdiff_t>(i - 2);
-      const std::optional<types::KeyPlace> place = types::FindPlace(*view, *victim);
-      if (!place || place->db == 0) item.args.erase(victim, victim + 2);
-    }
-    batch.Add(item.kind, 2, 0, item.args);
+  for (size_t i = item->args.size(); i > 0; i -= 2) {
+    const auto victim = item->args.begin() + static_cast<ptrdiff_t>(i - 2);
+    const std::optional<types::KeyPlace> place = types::FindPlace(*view, *victim);
+    if (!place || place->db == 0) item->args.erase(victim, victim + 2);
   }
-  const ReplyAddress own =
-      role_->replies().OwnWrite([this, job](const BatchReply&) { scheduler_.OnStepEnded(job); });
-  const uint32_t count = batch.count();
-  role_->Submit(own.lane, own.ticket, batch.Take(), count);
 }
 
 bool SimulatedNode::NeedsExpiry() const {
@@ -1262,18 +942,6 @@ bool SimulatedNode::NeedsExpiry() const {
   return types::NeedsReclaim(*view) || types::NeedsConversion(*view) ||
          types::Census::Load(*view) || !types::CollectExpired(*view, view->now_ms(), 1).empty() ||
          !types::CollectExpiredFields(*view, view->now_ms(), 1).empty();
-}
-
-void SimulatedNode::ServeGranted() {
-  std::vector<std::pair<raft::Index, uint64_t>> waiting;
-  std::swap(waiting, grants_);
-  for (const auto& [index, ticket] : waiting) {
-    if (index > applied()) {
-      grants_.push_back({index, ticket});
-    } else {
-      role_->replies().Deliver(kClientLane, ReadPermission{ticket, true});
-    }
-  }
 }
 
 void SimulatedNode::Deliver(ReadPermission permission) {
@@ -1305,9 +973,7 @@ void SimulatedNode::ServeRead(uint64_t ticket) {
 
 void SimulatedNode::Submit(uint64_t ticket, Op op, BatchBuilder& batch) {
   appends_[ticket] = std::move(op);
-  if (!role_->replies().OpenWrite(kClientLane, ticket)) return;
-  const uint32_t count = batch.count();
-  role_->Submit(kClientLane, ticket, batch.Take(), count);
+  SubmitBatch(ticket, &batch);
 }
 
 void SimulatedNode::RequestRead(uint64_t ticket, Op op) {
@@ -1316,12 +982,7 @@ void SimulatedNode::RequestRead(uint64_t ticket, Op op) {
   if (role_->gate().MayReadNow(*this) || simulation_->options().break_reads) {
     return ServeRead(ticket);
   }
-  if (!role_->replies().OpenRead(kClientLane, ticket)) return;
-  if (const std::optional<raft::Index> index = role_->gate().ReadIndex()) {
-    GrantRead(*index, kClientLane, ticket);
-  } else {
-    driver().RequestRead(kClientLane, ticket);
-  }
+  AskToRead(ticket);
 }
 
 void SimulatedNode::StartOpOnCollections(Random& random) {
@@ -1409,12 +1070,6 @@ void SimulatedNode::StartOps(Random& random) {
     builder.Add(ItemKind::kWrite, 2, 0, args);
   }
   Submit(ticket, op, builder);
-}
-
-void SimulatedNode::FlushState() {
-  CHECK_OK(disk_->engine.Flush());
-  std::optional<std::string> record = disk_->engine.ReadFlushed(engine::kAppliedKey);
-  if (record) driver().OnFlushed(StateMachine::DecodeApplied(*record), UINT64_MAX);
 }
 
 }  // namespace

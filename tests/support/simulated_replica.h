@@ -1,0 +1,223 @@
+// SimulatedReplica: a real RaftRole, StateMachine and job scheduler without threads. It stands in
+// for their log, apply role and transport. A simulator derives from it, and supplies the clock, the
+// network and the clients.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/random.h"
+#include "machine/state_machine.h"
+#include "replica/jobs/all_jobs.h"
+#include "replica/jobs/scheduler.h"
+#include "replica/roles/raft_role.h"
+#include "tests/support/memory_engine.h"
+
+namespace metastore::replica {
+
+// What survives a crash.
+class SimulatedDisk : public raft::LogReader {
+ public:
+  raft::HardState hard_state;
+  raft::Position start;
+  raft::Membership membership;
+  std::vector<raft::Entry> entries;  // from start.index + 1
+  uint64_t runs = 0;
+  uint64_t number = 0;  // drawn with the disk
+  std::map<std::string, std::string> records;
+  testing_support::MemoryEngine engine;
+
+  uint64_t Session() const { return (number << 20) + runs; }
+  raft::Index last_index() const { return start.index + entries.size(); }
+  Result<raft::Term> TermAt(raft::Index index) const override {
+    if (index == start.index) return start.term;
+    if (index < start.index || index > last_index()) return Status::NotFound();
+    return entries[index - start.index - 1].term;
+  }
+  Result<std::vector<raft::Entry>> Read(raft::Index from, raft::Index to,
+                                        size_t max_bytes) const override {
+    if (from <= start.index || from > last_index()) return Status::NotFound();
+    std::vector<raft::Entry> out;
+    size_t bytes = 0;
+    for (raft::Index i = from; i < to && i <= last_index(); ++i) {
+      const raft::Entry& entry = entries[i - start.index - 1];
+      bytes += entry.Size();
+      if (!out.empty() && bytes > max_bytes) break;
+      out.push_back(entry);
+    }
+    return out;
+  }
+  void Append(const engine::LogWrite& write) {
+    if (write.hard_state) hard_state = *write.hard_state;
+    if (write.snapshot) {
+      start = {write.snapshot->term, write.snapshot->index};
+      membership = write.snapshot->membership;
+      entries.clear();
+    }
+    for (const raft::Entry& entry : write.entries) {
+      CHECK_GT(entry.index, start.index);
+      CHECK_LE(entry.index, last_index() + 1);
+      entries.resize(entry.index - start.index - 1);
+      entries.push_back(entry);
+    }
+  }
+  void Cut(raft::Position upto, const raft::Membership& m) {
+    if (upto.index <= start.index) return;
+    entries.erase(entries.begin(),
+                  entries.begin() + static_cast<ptrdiff_t>(upto.index - start.index));
+    start = upto;
+    membership = m;
+  }
+  // The first problem that `metaStore check` finds in the state, or nothing.
+  std::string Check(int64_t* keys) const;
+};
+
+class SimulatedReplica : protected RaftHost,
+                         protected Transport,
+                         protected Clock,
+                         protected LaneSink {
+ public:
+  static constexpr Lane kClientLane = 0;
+
+  SimulatedReplica(raft::NodeId id, SimulatedDisk* disk, CommandFinder find_command);
+
+  RaftRole& role() { return *role_; }
+  RaftDriver& driver() const { return role_->driver(); }
+  bool leads() const { return driver().node().role() == raft::Role::kLeader; }
+  // And visible.
+  raft::Index applied() const { return shown_; }
+  bool HasWork() const;
+
+  // False if the frame was refused.
+  bool Receive(raft::NodeId from, std::string_view frame);
+  void ReceiveSnapshot(const raft::SnapshotMetadata& snapshot, testing_support::Tables tables);
+  void OnTurn() override;
+  void SyncSome(Random& random);
+  // False if it installed a snapshot instead.
+  bool ApplySome(Random& random);
+  // `ahead_ms` is added to the times that the jobs see.
+  void RunJobs(Random& random, int64_t ahead_ms = 0);
+  void FlushState();
+  // Before a crash. A write in flight may have reached the disk, or not.
+  void LosePower(Random& random);
+
+  // What ReadGate asks of the apply role.
+  raft::Index shown() const { return shown_; }
+  raft::Index readable() const { return shown_; }
+  void Show();
+
+ protected:
+  // Adds what the disk holds to the options.
+  void Start(RaftRoleOptions options);
+  // LaneSink::Deliver gets the answers to these two.
+  void SubmitBatch(uint64_t ticket, BatchBuilder* batch);
+  void AskToRead(uint64_t ticket);
+
+  virtual void SendFrame(raft::NodeId to, std::string frame) = 0;
+  // The state is that of the disk's engine.
+  virtual void SendState(raft::NodeId to, const raft::SnapshotMetadata& snapshot) = 0;
+  virtual void BeforeApply(const raft::Entry& /*entry*/) {}
+  virtual void OnShown() {}
+  virtual void OnStateReplaced() {}
+  virtual void ReviewJobItem(Item* /*item*/) {}
+  void Abandon(uint64_t seq, Lane lane, BatchReply reply) override;
+
+  const raft::NodeId id_;
+  SimulatedDisk* const disk_;
+  engine::Interest interest_;
+  evict::NodeState eviction_{0};
+  evict::WriteFeed no_writes_;  // never opens, so the pool scans
+  // Searches never start over, so a floor that is too high leaves keys behind for the judge.
+  jobs::Scheduler scheduler_{
+      &disk_->engine,
+      jobs::MakeAllJobs({.engine = &disk_->engine,
+                         .eviction = &eviction_,
+                         .writes = &no_writes_,
+                         .seed = 1,
+                         .keys_per_share = 2,
+                         .rewind_interval_ns = INT64_MAX}),
+      [this](size_t job, jobs::Step step) { StartStep(job, std::move(step)); }};
+  StateMachine state_machine_;
+  std::optional<RaftRole> role_;
+
+ private:
+  struct PendingWrite {
+    uint64_t number;
+    engine::LogWrite write;
+  };
+
+  void Run(TransportHandler*) override {}
+  void Wake() override {}
+  void Stop() override {}
+  void SetPeers(const std::map<raft::NodeId, PeerAddress>& peers) override { peers_ = peers; }
+  Status Listen() override { return Status::Ok(); }
+  void AnswerJoin(uint64_t, std::string) override {}
+  void Send(raft::NodeId to, wire::Channel channel, std::string frame,
+            std::shared_ptr<const std::string> rest) override;
+  void Flush() override {}
+  void AcceptForwards(bool) override {}
+  int64_t LastContactNs(raft::NodeId peer) const override {
+    return contact_ns_.contains(peer) ? contact_ns_.at(peer) : 0;
+  }
+
+  void Enter() override {}
+  void Leave() override {}
+  void Post(std::function<void()> work) override { posted_.push_back(std::move(work)); }
+  std::optional<std::string> GetRecord(const std::string& name) const override {
+    if (!disk_->records.contains(name)) return std::nullopt;
+    return disk_->records[name];
+  }
+  void PutRecord(std::string name, std::string value) override { disk_->records[name] = value; }
+  bool LogWaitsForRoom() const override { return false; }
+  bool OwnDiskNearlyFull() const override { return false; }
+  int64_t ApplyCpuNs() override { return apply_cpu_ns_; }
+  void OnLeadership(bool) override {}
+  void BeforePublish(PublishedInfo&) override {}
+  void Write(uint64_t persist_number, engine::LogWrite write) override {
+    writes_.push_back({persist_number, std::move(write)});
+  }
+  void Apply(std::vector<raft::Entry> entries) override {
+    for (raft::Entry& entry : entries) to_apply_.push_back(std::move(entry));
+  }
+  void GrantRead(raft::Index index, Lane, uint64_t ticket) override {
+    grants_.push_back({index, ticket});
+  }
+  void SendSnapshot(raft::NodeId peer) override;
+  void Install(const raft::SnapshotMetadata& snapshot) override { to_install_ = snapshot; }
+  void Compact(raft::Position upto, const raft::Membership& membership) override {
+    disk_->Cut(upto, membership);
+    driver().OnCompacted(upto.index);
+  }
+
+  void RecoverLog();
+  void InstallSnapshot();
+  std::shared_ptr<const ClusterState> Cluster() const;
+  void ReportState();
+  void ServeGranted();
+  void StartStep(size_t job, jobs::Step step);
+
+  const CommandFinder find_command_;
+  std::vector<size_t> ended_steps_;  // of local jobs
+  raft::Index shown_ = 0;
+  std::deque<PendingWrite> writes_;
+  std::deque<raft::Entry> to_apply_;
+  std::deque<std::pair<uint64_t, LaneReply>> to_abandon_;
+  std::optional<raft::SnapshotMetadata> to_install_;
+  testing_support::Tables received_;
+  std::vector<std::pair<raft::Index, uint64_t>> grants_;
+  std::map<raft::NodeId, PeerAddress> peers_;
+  std::map<raft::NodeId, int64_t> contact_ns_;
+  std::vector<std::function<void()>> posted_;
+  int64_t apply_cpu_ns_ = 0;
+  raft::Index reported_membership_ = 0;
+  uint64_t reported_epoch_ = 0;
+};
+
+}  // namespace metastore::replica
