@@ -13,6 +13,7 @@
 #include "machine/presence/presence.h"
 #include "machine/search/search.h"
 #include "machine/shards/moves.h"
+#include "machine/slot_copy/slot_copy.h"
 #include "machine/state_machine.h"
 #include "machine/verdicts/verdicts.h"
 
@@ -41,7 +42,8 @@ FeatureSet MakeFeatures() {
   features.Add<follow::LiveImport>();
   features.Add<Verdicts>();
   features.Add<search::Search>();
-  features.Add<evict::Eviction>();  // after all that change the size of the data
+  features.Add<evict::Eviction>();      // after all that change the size of the data
+  features.Add<slot_copy::SlotCopy>();  // last, because it closes the record of an entry
   if (add_extra_features != nullptr) add_extra_features(&features);
   return features;
 }

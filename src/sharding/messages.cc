@@ -6,6 +6,7 @@
 
 #include "machine/shards/items.h"
 #include "sharding/moves/mover.h"
+#include "sharding/moves/slot_sender.h"
 
 namespace metastore::sharding {
 namespace {
@@ -16,6 +17,7 @@ struct MessageHandler {
 };
 
 constexpr MessageHandler kHandlers[] = {
+    {Method::kDigestSlots, AnswerDigest},
     {Method::kOfferSlots, AnswerOffer},
 };
 

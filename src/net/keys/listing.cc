@@ -9,7 +9,7 @@
 #include "net/keys/json.h"
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"
-#include "types/core/revision.h"
+#include "types/core/revision_floor.h"
 #include "types/string_value.h"
 
 namespace metastore::net {
@@ -28,12 +28,11 @@ std::pair<uint64_t, uint64_t> CursorRange(std::string_view prefix) {
 }
 
 std::string Describe(const engine::View& view, std::string_view key, const types::Header& header,
-                     uint64_t database_revision, bool with_value) {
+                     const types::RevisionFloor& floor, bool with_value) {
   JsonObject json;
   AddKey(key, &json);
   json.AddText("type", types::TypeName(header.type));
-  json.AddNumber("revision",
-                 static_cast<int64_t>(std::max(types::WrittenRevision(header), database_revision)));
+  json.AddNumber("revision", static_cast<int64_t>(floor.RevisionOf(key, header)));
   if (header.deadline_ms) json.AddNumber("expires_at_ms", view.ToWallClock(*header.deadline_ms));
   if (with_value) {
     Result<types::String> value = types::String::Find(view, 0, key);
@@ -45,7 +44,7 @@ std::string Describe(const engine::View& view, std::string_view key, const types
 }  // namespace
 
 KeyPage ListKeys(const engine::View& view, const commands::User& user, const KeysQuery& query) {
-  const uint64_t database_revision = types::DatabaseRevision(view, 0);
+  const types::RevisionFloor floor(view, 0);
   KeyPage page;
   std::string keys = "[";
   uint64_t listed = 0, last_place = 0;
@@ -60,7 +59,7 @@ KeyPage ListKeys(const engine::View& view, const commands::User& user, const Key
     }
     last_place = place;
     if (listed++ > 0) keys += ',';
-    keys += Describe(view, key, header, database_revision, query.values);
+    keys += Describe(view, key, header, floor, query.values);
     if (header.deadline_ms && *header.deadline_ms <= view.now_ms()) page.overdue_key = key;
   };
 

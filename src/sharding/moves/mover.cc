@@ -271,9 +271,4 @@ Result<std::string> AnswerOffer(Port& port, std::string_view slots) {
   return (*acceptable &= *offered).Encode();
 }
 
-// Placeholder until slot_sender.cc lands.
-std::unique_ptr<SlotSender> MakeSlotSender(Port* /*port*/, const Outgoing& /*move*/) {
-  return nullptr;
-}
-
 }  // namespace metastore::sharding

@@ -5,6 +5,8 @@
 
 #include <cstdint>
 #include <memory>
+#include <string>
+#include <string_view>
 
 #include "base/status.h"
 #include "machine/shards/move_records.h"
@@ -28,5 +30,8 @@ class SlotSender {
 
 // This node has applied its own Begin of the move, and the target has accepted it.
 std::unique_ptr<SlotSender> MakeSlotSender(Port* port, const shards::Outgoing& move);
+
+// Method::kDigestSlots, on the target.
+Result<std::string> AnswerDigest(Port& port, std::string_view request);
 
 }  // namespace metastore::sharding

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "engine/core/system_keys.h"
+#include "types/core/revision_floor.h"
 
 namespace metastore::types {
 namespace {
@@ -36,7 +37,8 @@ uint64_t LastRevisionOfAll(const engine::View& view) {
 
 uint64_t RevisionOf(const engine::View& view, int db, std::string_view key) {
   const std::optional<Record> record = Find(view, db, key);
-  return record ? std::max(WrittenRevision(record->header()), DatabaseRevision(view, db)) : 0;
+  if (!record) return 0;
+  return RevisionFloor(view, db).RevisionOf(key, record->header());
 }
 
 }  // namespace metastore::types

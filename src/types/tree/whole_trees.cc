@@ -48,6 +48,23 @@ std::vector<PageId> DetachedOf(const engine::View& view, uint64_t collection) {
   return pages;
 }
 
+Status WalkSubtree(const engine::View& view, const PageId& id, const TreeVisitor& visitor) {
+  const PageRef page = view.GetPage(id);
+  CHECK_MSG(page != nullptr, "a page of a collection is missing");
+  RETURN_IF_ERROR(visitor.on_page(id.number, *page));
+  for (size_t i = 0; i < page->size(); ++i) {
+    if (!page->leaf()) {
+      RETURN_IF_ERROR(WalkSubtree(view, {id.collection, page->ChildNumber(i)}, visitor));
+    }
+    if (!(*page)[i].external) continue;
+    const uint64_t number = ExternalValue::Decode((*page)[i].value).number;
+    std::string value;
+    CHECK(view.Get(Family::kData, PageId{id.collection, number}.Key(), &value));
+    RETURN_IF_ERROR(visitor.on_external_value(number, value));
+  }
+  return Status::Ok();
+}
+
 void CopySubtree(engine::Txn& txn, const PageId& id, uint64_t to) {
   const PageRef page = txn.GetPage(id);
   CHECK_MSG(page != nullptr, "a page of a collection is missing");
@@ -147,6 +164,21 @@ void CopyTrees(engine::Txn& txn, uint64_t from, uint64_t to, TreeKinds kinds) {
     if (KindOf(id) == TreeKind::kScores) CopySubtree(txn, id, to);
     WritableTree(txn, to, KindOf(id)).Detach(id.number);
   }
+}
+
+Result<std::vector<uint64_t>> WalkTrees(const engine::View& view, uint64_t collection,
+                                        TreeKinds kinds, const TreeVisitor& visitor) {
+  for (const TreeKind kind : kinds) {
+    const PageId root = RootOf(collection, kind);
+    if (view.GetPage(root) != nullptr) RETURN_IF_ERROR(WalkSubtree(view, root, visitor));
+  }
+  std::vector<uint64_t> detached;
+  for (const PageId& id : DetachedOf(view, collection)) {
+    if (KindOf(id) != TreeKind::kScores && KindOf(id) != TreeKind::kFilters) continue;
+    if (KindOf(id) == TreeKind::kScores) RETURN_IF_ERROR(WalkSubtree(view, id, visitor));
+    detached.push_back(id.number);
+  }
+  return detached;
 }
 
 void DeleteTrees(engine::Txn& txn, uint64_t collection, TreeKinds kinds) {

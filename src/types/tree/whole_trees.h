@@ -5,6 +5,7 @@
 #include <functional>
 #include <span>
 #include <string_view>
+#include <vector>
 
 #include "base/status.h"
 #include "engine/core/txn.h"
@@ -15,6 +16,16 @@ namespace metastore::types {
 using TreeKinds = std::span<const TreeKind>;
 
 void CopyTrees(engine::Txn& txn, uint64_t from, uint64_t to, TreeKinds kinds);
+
+// What CopyTrees copies, for a copy that is built elsewhere. An error ends the walk.
+struct TreeVisitor {
+  std::function<Status(uint64_t number, const engine::Page& page)> on_page;
+  std::function<Status(uint64_t number, std::string_view value)> on_external_value;
+};
+// Returns the pages that the copy must detach once it is complete.
+Result<std::vector<uint64_t>> WalkTrees(const engine::View& view, uint64_t collection,
+                                        TreeKinds kinds, const TreeVisitor& visitor);
+
 // Bounded work at any size. Not under a save point.
 void DeleteTrees(engine::Txn& txn, uint64_t collection, TreeKinds kinds);
 

@@ -1,0 +1,111 @@
+#include "machine/slot_copy/slot_drop.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "machine/cleanup_job.h"
+#include "machine/shards/items.h"
+#include "machine/shards/move_requests.h"
+#include "machine/shards/participant.h"
+#include "machine/shards/published.h"
+#include "machine/slot_copy/hidden_work.h"
+#include "machine/slot_copy/slot_keys.h"
+
+namespace metastore::slot_copy {
+namespace {
+
+using engine::SlotState;
+
+// The source keeps its copy until the target has acknowledged the release.
+SlotSet DroppableSlots(const engine::View& view) {
+  const engine::SlotStates* const states = engine::SlotStatesOf(view);
+  if (states == nullptr || !states->Any(SlotState::kDropping)) return {};
+  SlotSet slots = states->In(SlotState::kDropping);
+  if (const std::optional<shards::Outgoing> move = shards::ReadOutgoing(view)) slots -= move->slots;
+  return slots;
+}
+
+engine::KeyCounts ArrivedCounts(const engine::View& view) {
+  return shards::ReadIncoming(view).value_or(shards::Incoming()).counts;
+}
+
+DropPass CurrentPass(const engine::View& view) {
+  const SlotSet droppable = DroppableSlots(view);
+  std::string value;
+  std::optional<DropPass> pass;
+  if (view.Get(engine::Family::kSystem, kDropPassKey, &value)) pass = DropPass::Decode(value);
+  if (pass) pass->slots &= droppable;
+  return pass && !pass->slots.empty() ? *pass : DropPass{droppable, 0, {}};
+}
+
+// Returns the slots that are empty now.
+SlotSet DropNextPart(replica::Host& host, DropPass* pass) {
+  engine::Txn& txn = host.engine.txn();
+  const HiddenWork work(&txn);
+  const std::vector<shards::Participant*> participants = shards::ParticipantsOf(host.features);
+  for (; pass->participants_done < participants.size(); ++pass->participants_done) {
+    if (!participants[pass->participants_done]->DropSlots(pass->slots)) return {};
+  }
+  SlotKeys batch = ReadSlotKeys(txn, pass->slots, pass->position);
+  for (const SlotKey& key : batch.keys) types::WritableKey(txn, 0, key.name()).Delete();
+  shards::AddHiddenCounts(txn, work.added());
+  SlotSet emptied = pass->slots;
+  if (batch.next) {
+    pass->position = std::move(*batch.next);
+    emptied -= SlotSet(SlotAt(pass->position), kSlots - 1);
+  }
+  return emptied;
+}
+
+replica::jobs::Backlog MeasureRemains(const replica::jobs::Round& round) {
+  if (DroppableSlots(round.view).empty()) return replica::jobs::Steady(round, 0);
+  const int64_t keys =
+      engine::SlotStatesOf(round.view)->hidden().keys - ArrivedCounts(round.view).keys;
+  return replica::jobs::Steady(round, static_cast<uint64_t>(std::max<int64_t>(keys, 1)));
+}
+
+}  // namespace
+
+std::string DropPass::Encode() const {
+  return shards::EncodeFields(slots.Encode(), participants_done, position);
+}
+
+std::optional<DropPass> DropPass::Decode(std::string_view value) {
+  DropPass pass;
+  std::string_view encoded;
+  if (!TakeFields(&value, encoded, pass.participants_done, pass.position)) return std::nullopt;
+  const std::optional<SlotSet> slots = SlotSet::Decode(encoded);
+  if (!slots) return std::nullopt;
+  pass.slots = *slots;
+  return pass;
+}
+
+void DropSome(replica::Host& host) {
+  engine::Txn& txn = host.engine.txn();
+  DropPass pass = CurrentPass(txn);
+  if (pass.slots.empty()) return;
+  const SlotSet emptied = DropNextPart(host, &pass);
+  pass.slots -= emptied;
+  if (pass.slots.empty()) {
+    txn.Delete(engine::Family::kSystem, kDropPassKey);
+  } else {
+    txn.Put(engine::Family::kSystem, kDropPassKey, pass.Encode());
+  }
+  if (emptied.empty()) return;
+  shards::SetSlotStates(txn, emptied, SlotState::kElsewhere);
+  if (engine::SlotStatesOf(txn)->Any(SlotState::kDropping)) return;
+  // Remains were counted by the other shard, or by a restore. No error of theirs may outlast them.
+  const engine::KeyCounts hidden = engine::SlotStatesOf(txn)->hidden();
+  shards::AddHiddenCounts(txn, hidden, -1);
+  shards::AddHiddenCounts(txn, ArrivedCounts(txn));
+}
+
+std::unique_ptr<replica::jobs::Job> MakeDropJob() {
+  // Writers add nothing to this backlog.
+  return std::make_unique<replica::jobs::CleanupJob>(
+      replica::jobs::JobTraits{.name = "slot_drop", .scales = false}, shards::kDropItem,
+      MeasureRemains);
+}
+
+}  // namespace metastore::slot_copy

@@ -1,0 +1,69 @@
+// StepStream: numbers the steps of a move, and delivers them to its target with several messages in
+// flight. It keeps each message until the target has applied it, and resends after an unknown
+// outcome, so the target may change its leader meanwhile.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "base/status.h"
+#include "machine/shards/move_records.h"
+#include "machine/slot_copy/steps.h"
+#include "sharding/port.h"
+
+namespace metastore::sharding {
+
+class StepStream {
+ public:
+  // Called before each wait. An error ends the delivery.
+  using Poll = std::function<Status()>;
+
+  StepStream(Port* port, const shards::Outgoing& move, Poll poll);
+  ~StepStream();
+  StepStream(const StepStream&) = delete;
+  StepStream& operator=(const StepStream&) = delete;
+
+  // Adds to the next message.
+  void Add(const slot_copy::Step& step);
+  size_t unsent_bytes() const { return unsent_.size(); }
+  size_t unsent_steps() const { return added_ - sent_; }
+  // Sends that message, even if it is empty. It waits only if too many are in flight.
+  Status Send();
+  // Waits until the target has applied all that was sent.
+  Status Drain();
+  // Sends another message with the same persistence. It must be safe to repeat. `meanwhile` runs
+  // once, while the target works.
+  Result<std::string> Ask(const std::string& message, const std::function<void()>& meanwhile);
+
+  uint64_t steps() const { return added_; }
+  // Of the target's shards::Incoming. It is known once a message was answered.
+  int64_t shift_ms() const { return shift_ms_; }
+
+ private:
+  struct Message {
+    std::string bytes;
+    uint64_t end = 0;  // the number of the step that follows it
+    std::optional<Port::CallId> call;
+  };
+
+  Status AwaitOldest();
+  void ForgetCalls();
+  // Decides whether to try again after a call that has brought no progress since `since_ns`.
+  Status PrepareRetry(const Status& outcome, int64_t since_ns);
+
+  Port& port_;
+  const ShardId to_;
+  const Poll poll_;
+  std::string head_;  // of every message
+  std::string unsent_;
+  std::deque<Message> in_flight_;
+  uint64_t added_ = 0;
+  uint64_t sent_ = 0;
+  uint64_t applied_ = 0;
+  int64_t shift_ms_ = 0;
+};
+
+}  // namespace metastore::sharding
