@@ -57,10 +57,11 @@ void StateMachine::RunOnce(const Item& once, uint64_t fingerprint, std::string* 
   if (storing_reply_)
     return AppendError(commands::errors::Custom("ERR ONCE cannot be nested"), out);
   engine::Txn& txn = engine_->txn();
-  const coordination::OnceRequest request = {once.user.value_or(commands::kDefaultUser),
-                                             once.args[1], fingerprint,
-                                             static_cast<uint8_t>(once.protocol)};
-  coordination::TokenStore& tokens = features_.Get<coordination::Coordination>().tokens();
+  auto& feature = features_.Get<coordination::Coordination>();
+  const coordination::OnceRequest request = {
+      once.user.value_or(commands::kDefaultUser), once.args[1], fingerprint,
+      static_cast<uint8_t>(once.protocol), feature.SlotOfToken()};
+  coordination::TokenStore& tokens = feature.tokens();
   const Result<std::string_view> first =
       tokens.Admit(txn, coordination::TokenLimits::Of(engine::SettingsOf(txn)), request);
   if (!first.ok()) return AppendError(first.status(), out);

@@ -3,6 +3,13 @@
 #include "engine/core/cluster_settings.h"
 #include "machine/cleanup_job.h"
 #include "machine/coordination/lock.h"
+#include "machine/coordination/lock_moves.h"
+#include "machine/coordination/lock_position.h"
+#include "machine/coordination/lock_sweep.h"
+#include "machine/coordination/token_moves.h"
+#include "machine/fields.h"
+#include "machine/routing/command_slot.h"
+#include "machine/shards/items.h"
 
 namespace metastore::coordination {
 namespace {
@@ -30,6 +37,18 @@ void Coordination::Load() {
   tokens_->Load(txn());
 }
 
+void Coordination::BeginEntry() {
+  item_ = nullptr;
+  if (engine::SlotStatesOf(txn()) != nullptr) WatchItems();
+}
+
+std::optional<int> Coordination::SlotOfToken() const {
+  if (item_ == nullptr || engine::SlotStatesOf(txn()) == nullptr) return std::nullopt;
+  const int slot =
+      routing::SlotOfItem(*item_, host().find_command, engine::SettingsOf(txn()).change_stream);
+  return slot >= 0 && slot < kSlots ? slot : kUnmovingSlot;
+}
+
 void Coordination::AddJobs(std::vector<std::unique_ptr<replica::jobs::Job>>* jobs) const {
   jobs->push_back(MakeSweepJob("locks", kClaimsPerItem, CountExpiredClaims));
   jobs->push_back(MakeSweepJob("tokens", kTokensPerItem, CountTokensToSweep));
@@ -40,6 +59,14 @@ std::vector<replica::Statistic> Coordination::Statistics(const engine::View& vie
   return {{"once_tokens", "Stored ONCE tokens.", queue.tokens},
           {"once_bytes", "Space that ONCE tokens take.", queue.bytes},
           {"lock_claims", "Holders and waiters of all locks.", CountClaims(view)}};
+}
+
+std::vector<replica::RecordType> Coordination::RecordTypes() const {
+  const auto is_position = [](replica::SystemRecord record) {
+    return LockPosition::Decode(record.value).has_value();
+  };
+  return {{engine::kTokensPrefix},
+          {kLockPositionPrefix, is_position, "a position among the locks does not decode"}};
 }
 
 std::vector<uint64_t> Coordination::CollectionIds(const engine::View& /*view*/) const {
@@ -53,6 +80,31 @@ std::vector<std::string> Coordination::Check(const engine::View& view) const {
   }
   if (const Status tokens = CheckTokens(view); !tokens.ok()) problems.push_back(tokens.message());
   return problems;
+}
+
+Status Coordination::CheckMove(const engine::View& view, shards::MoveStage stage) const {
+  return stage == shards::MoveStage::kBegin ? CheckTokensHaveSlots(view) : Status::Ok();
+}
+
+Status Coordination::ExportSlots(const engine::View& view, const SlotSet& slots,
+                                 const Emit& emit) const {
+  RETURN_IF_ERROR(ExportLocks(view, slots, emit));
+  return ExportTokens(view, slots, emit);
+}
+
+Status Coordination::ImportRecord(const shards::Incoming& move, std::string_view record) {
+  MoveRecord kind = MoveRecord::kClaim;
+  if (!TakeFields(&record, kind) || kind > MoveRecord::kToken) return shards::Malformed();
+  if (kind == MoveRecord::kToken) return ImportToken(txn(), move, record, tokens_.get());
+  return ImportClaim(txn(), move, kind, record);
+}
+
+bool Coordination::DropSlots(const SlotSet& slots) { return DropLocks(txn(), slots); }
+
+void Coordination::OnDecided(const shards::Outgoing& /*move*/) { RewindLockSweep(txn()); }
+
+void Coordination::OnEnded(const shards::Incoming& /*move*/, bool /*activated*/) {
+  RewindLockSweep(txn());
 }
 
 }  // namespace metastore::coordination

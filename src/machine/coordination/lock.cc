@@ -7,6 +7,7 @@
 #include "base/coding.h"
 #include "commands/core/errors.h"
 #include "engine/core/system_keys.h"
+#include "machine/coordination/lock_rows.h"
 #include "types/tree/whole_trees.h"
 #include "types/tree/writable_tree.h"
 
@@ -18,13 +19,6 @@ using types::TreeCursor;
 using types::TreeKind;
 using types::WritableTree;
 
-constexpr char kHolder = 'h';
-constexpr char kQueue = 'q';
-constexpr char kTicket = 'w';
-
-// A constant of the state machine.
-constexpr int kSweepClaims = 2000;
-
 std::string Big64(uint64_t number) {
   std::string bytes;
   PutBig64(&bytes, number);
@@ -34,33 +28,6 @@ std::string Big64(uint64_t number) {
 std::string DeadlineKey(const Claim& claim, std::string_view key) {
   return Big64(static_cast<uint64_t>(claim.deadline_ms)).append(key);
 }
-
-Tree Deadlines(const engine::View& view) { return {view, kLockTreesId, TreeKind::kDeadlines}; }
-
-std::optional<Claim> ParseClaim(std::string_view value) {
-  uint64_t number = 0, deadline_ms = 0;
-  if (!TakeVarint(&value, &number) || !TakeVarint(&value, &deadline_ms)) return std::nullopt;
-  return Claim{number, static_cast<int64_t>(deadline_ms), std::string(value)};
-}
-
-Claim DecodeClaim(std::string_view value) {
-  std::optional<Claim> claim = ParseClaim(value);
-  CHECK_MSG(claim.has_value(), "a stored lock is damaged");
-  return std::move(*claim);
-}
-
-struct RowKey {
-  uint8_t db = 0;
-  std::string_view name;
-  uint8_t tag = 0;
-  std::string_view rest;
-
-  bool Parse(std::string_view key) {
-    rest = key;
-    return TakeByte(&rest, &db) && db < engine::kDatabases && TakeBytes(&rest, &name) &&
-           TakeByte(&rest, &tag);
-  }
-};
 
 }  // namespace
 
@@ -84,13 +51,13 @@ std::optional<Claim> Lock::Stored(std::string_view key) const {
 }
 
 std::optional<Claim> Lock::Holder() const {
-  std::optional<Claim> holder = Stored(Key(kHolder));
+  std::optional<Claim> holder = Stored(Key(kHolderRow));
   if (holder && view_.Expired(holder->deadline_ms)) return std::nullopt;
   return holder;
 }
 
 std::optional<Claim> Lock::FirstWaiter() const {
-  const std::string queue = Key(kQueue);
+  const std::string queue = Key(kQueueRow);
   for (TreeCursor row = claims_.LowerBound(queue); row.Valid() && row.key().starts_with(queue);
        row.Next()) {
     Claim waiter = DecodeClaim(row.value());
@@ -100,7 +67,7 @@ std::optional<Claim> Lock::FirstWaiter() const {
 }
 
 uint64_t Lock::CountWaiters() const {
-  const std::string queue = Key(kQueue);
+  const std::string queue = Key(kQueueRow);
   return claims_.Rank(engine::PrefixEnd(queue)) - claims_.Rank(queue);
 }
 
@@ -114,7 +81,7 @@ Result<uint64_t> WritableLock::Acquire(std::string_view owner, int64_t ttl_ms, b
   }
   if (!ahead || !Leave(owner)) RETURN_IF_ERROR(CheckCapacity());
   const uint64_t token = txn_.NewRevision();
-  Put(Key(kHolder), {token, txn_.now_ms() + ttl_ms, std::string(owner)});
+  Put(Key(kHolderRow), {token, txn_.now_ms() + ttl_ms, std::string(owner)});
   txn_.events().Touch(db_, name_);
   return token;
 }
@@ -123,32 +90,64 @@ uint64_t WritableLock::Renew(std::string_view owner, int64_t ttl_ms) {
   std::optional<Claim> holder = Holder();
   if (!holder || holder->owner != owner) return 0;
   holder->deadline_ms = std::max(holder->deadline_ms, txn_.now_ms() + ttl_ms);
-  Put(Key(kHolder), *holder);
+  Put(Key(kHolderRow), *holder);
   return holder->number;
 }
 
 bool WritableLock::Release(std::string_view owner) {
   const std::optional<Claim> holder = Holder();
   if (!holder || holder->owner != owner) return false;
-  Erase(Key(kHolder));
+  Erase(Key(kHolderRow));
   return true;
 }
 
 bool WritableLock::Leave(std::string_view owner) {
   std::string ticket;
-  if (!claims_.Get(Key(kTicket, owner), &ticket)) return false;
-  Erase(Key(kQueue, ticket));
+  if (!claims_.Get(Key(kTicketRow, owner), &ticket)) return false;
+  Erase(Key(kQueueRow, ticket));
   return true;
+}
+
+void WritableLock::RemoveHolder() {
+  if (Stored(Key(kHolderRow))) Erase(Key(kHolderRow));
+}
+
+Status WritableLock::Adopt(const Claim& claim, bool is_holder) {
+  RETURN_IF_ERROR(CheckCapacity());
+  if (is_holder) {
+    Put(Key(kHolderRow), claim);
+    return Status::Ok();
+  }
+  const std::string ticket = Big64(claim.number);
+  if (Stored(Key(kQueueRow, ticket)) || claims_.Get(Key(kTicketRow, claim.owner), nullptr)) {
+    return commands::errors::Custom("a waiter for a lock has arrived twice");
+  }
+  WritableTree(txn_, kLockTreesId, TreeKind::kElements).Put(Key(kTicketRow, claim.owner), ticket);
+  Put(Key(kQueueRow, ticket), claim);
+  return Status::Ok();
+}
+
+// Waiters that came from another shard have tickets of that shard's log, which may be longer.
+uint64_t WritableLock::NewTicket() {
+  const uint64_t version = txn_.NewVersion();
+  if (txn_.machine_version() < engine::kSharding) return version;
+  const engine::Txn::Uncounted uncounted(txn_);
+  const std::string queue = Key(kQueueRow);
+  const uint64_t end = claims_.Rank(engine::PrefixEnd(queue));
+  if (end == 0) return version;
+  const TreeCursor last = claims_.At(end - 1);
+  if (!last.key().starts_with(queue)) return version;
+  return std::max(version, ReadBig64(last.key().data() + queue.size()) + 1);
 }
 
 Status WritableLock::Enqueue(std::string_view owner) {
   std::string ticket;
-  if (!claims_.Get(Key(kTicket, owner), &ticket)) {
+  if (!claims_.Get(Key(kTicketRow, owner), &ticket)) {
     RETURN_IF_ERROR(CheckCapacity());
-    ticket = Big64(txn_.NewVersion());
-    WritableTree(txn_, kLockTreesId, TreeKind::kElements).Put(Key(kTicket, owner), ticket);
+    ticket = Big64(NewTicket());
+    WritableTree(txn_, kLockTreesId, TreeKind::kElements).Put(Key(kTicketRow, owner), ticket);
   }
-  Put(Key(kQueue, ticket),
+  Put(Key(kQueueRow, ticket),
       {ReadBig64(ticket.data()), txn_.now_ms() + kPlaceTtlMs, std::string(owner)});
   return Status::Ok();
 }
@@ -176,29 +175,15 @@ void WritableLock::Erase(const std::string& key) {
   CHECK(WritableTree(txn_, kLockTreesId, TreeKind::kDeadlines).Erase(DeadlineKey(*claim, key)));
   WritableTree claims(txn_, kLockTreesId, TreeKind::kElements);
   claims.Erase(key);
-  if (key != Key(kHolder)) CHECK(claims.Erase(Key(kTicket, claim->owner)));
+  if (key != Key(kHolderRow)) CHECK(claims.Erase(Key(kTicketRow, claim->owner)));
   txn_.events().Touch(db_, name_);
 }
 
 uint64_t CountClaims(const engine::View& view) { return Deadlines(view).size(); }
 
-uint64_t CountExpiredClaims(const engine::View& view) {
-  const std::string first_live = Big64(static_cast<uint64_t>(view.now_ms()) + 1);
-  return Deadlines(view).Rank(first_live);
-}
-
-static bool HasExpiredClaims(const engine::View& view) {
-  const TreeCursor first = Deadlines(view).At(0);
-  return first.Valid() && static_cast<int64_t>(ReadBig64(first.key().data())) <= view.now_ms();
-}
-
-void SweepLocks(engine::Txn& txn) {
-  for (int i = 0; i < kSweepClaims && HasExpiredClaims(txn); ++i) {
-    const std::string key(Deadlines(txn).At(0).key().substr(sizeof(uint64_t)));
-    RowKey row;
-    CHECK(row.Parse(key));
-    WritableLock(txn, row.db, row.name).Erase(key);
-  }
+void EraseClaim(engine::Txn& txn, const std::string& key) {
+  const RowKey row = RowKey::Of(key);
+  WritableLock(txn, row.db, row.name).Erase(key);
 }
 
 Status CheckLocks(const engine::View& view) {
@@ -210,12 +195,12 @@ Status CheckLocks(const engine::View& view) {
   for (TreeCursor row = claims.At(0); row.Valid(); row.Next()) {
     RowKey key;
     if (!key.Parse(row.key())) return Status::Corruption("a name that does not decode");
-    if (key.tag == kTicket) continue;
+    if (key.tag == kTicketRow) continue;
     const std::optional<Claim> claim = ParseClaim(row.value());
     if (!claim || !Deadlines(view).Get(DeadlineKey(*claim, row.key()), nullptr)) {
       return Status::Corruption("a holder or waiter without a deadline");
     }
-    if (key.tag == kHolder) {
+    if (key.tag == kHolderRow) {
       ++holders;
       if (claim->number > last_revision) return Status::Corruption("a future fencing token");
       continue;
@@ -223,7 +208,7 @@ Status CheckLocks(const engine::View& view) {
     ++waiters;
     const std::string lock(row.key().substr(0, row.key().size() - key.rest.size() - 1));
     std::string ticket;
-    if (key.tag != kQueue || !claims.Get(lock + kTicket + claim->owner, &ticket) ||
+    if (key.tag != kQueueRow || !claims.Get(lock + kTicketRow + claim->owner, &ticket) ||
         ticket != key.rest) {
       return Status::Corruption("a waiter without a ticket");
     }

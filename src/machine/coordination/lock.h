@@ -85,9 +85,14 @@ class WritableLock : public Lock {
   // False if the owner has no place.
   bool Leave(std::string_view owner);
 
- private:
-  friend void SweepLocks(engine::Txn& txn);
+  // These two are for a lock that is arriving from another shard, and ignore expiry.
+  Status Adopt(const Claim& claim, bool is_holder);
+  void RemoveHolder();
 
+ private:
+  friend void EraseClaim(engine::Txn& txn, const std::string& key);
+
+  uint64_t NewTicket();
   Status Enqueue(std::string_view owner);
   Status CheckCapacity() const;
   void Put(const std::string& key, const Claim& claim);
@@ -100,9 +105,8 @@ class WritableLock : public Lock {
 };
 
 uint64_t CountClaims(const engine::View& view);
-uint64_t CountExpiredClaims(const engine::View& view);
-// Removes a bounded number of expired claims, which wakes the next waiters.
-void SweepLocks(engine::Txn& txn);
+// `key` is that of a stored holder or waiter.
+void EraseClaim(engine::Txn& txn, const std::string& key);
 
 // For the offline check.
 Status CheckLocks(const engine::View& view);

@@ -1,13 +1,18 @@
 #include "machine/coordination/token_store.h"
 
+#include <tuple>
 #include <utility>
 
 #include "base/check.h"
 #include "base/coding.h"
 #include "commands/core/errors.h"
+#include "engine/core/slot_states.h"
 #include "engine/core/system_keys.h"
 #include "engine/core/table_hash.h"
+#include "machine/coordination/token_moves.h"
+#include "machine/coordination/token_rows.h"
 #include "machine/fields.h"
+#include "machine/shards/move_requests.h"
 
 namespace metastore::coordination {
 namespace {
@@ -21,42 +26,8 @@ constexpr size_t kChunkBytes = 4 << 10;
 constexpr int kSweepChunks = 1024;
 constexpr uint64_t kSweepBytes = 1 << 20;
 
-constexpr std::string_view kDamaged = "the stored ONCE tokens are damaged";
-
-struct Record {
-  OnceRequest request;
-  std::string_view reply;  // empty: it exceeded kMaxStoredReplyBytes
-  uint64_t counted_bytes = 0;
-};
-
 uint64_t HashOf(const OnceRequest& request) {
   return engine::TableHash(request.token, engine::TableHash(request.user));
-}
-
-std::string ChunkKey(uint64_t number) {
-  std::string key(kTokensPrefix);
-  PutBig64(&key, number);
-  return key;
-}
-
-// False if the chunk is malformed.
-template <class Visit>
-bool ForEachRecord(std::string_view chunk, Visit visit) {
-  uint64_t time_ms = 0;
-  if (!TakeBig64(&chunk, &time_ms)) return false;
-  do {
-    const size_t before = chunk.size();
-    Record record;
-    OnceRequest& request = record.request;
-    if (!TakeBytes(&chunk, &request.user) || !TakeBytes(&chunk, &request.token) ||
-        !TakeBig64(&chunk, &request.fingerprint) || !TakeByte(&chunk, &request.protocol) ||
-        !TakeBytes(&chunk, &record.reply)) {
-      return false;
-    }
-    record.counted_bytes = before - chunk.size() + kTokenOverheadBytes;
-    visit(record);
-  } while (!chunk.empty());
-  return true;
 }
 
 std::optional<TokenQueue> TryReadQueue(const engine::View& view) {
@@ -65,7 +36,8 @@ std::optional<TokenQueue> TryReadQueue(const engine::View& view) {
   if (!view.Get(Family::kSystem, kTokensPrefix, &value)) return queue;
   std::string_view rest = value;
   const bool complete =
-      TakeFields(&rest, queue.first, queue.next, queue.tokens, queue.bytes, queue.oldest_ms);
+      TakeFields(&rest, queue.first, queue.next, queue.tokens, queue.bytes, queue.oldest_ms) &&
+      (rest.empty() || TakeFields(&rest, queue.slotted, queue.slotless_ms));
   return complete && rest.empty() ? std::optional(queue) : std::nullopt;
 }
 
@@ -73,17 +45,19 @@ std::optional<TokenQueue> TryReadQueue(const engine::View& view) {
 template <class Visit>
 bool ScanChunks(const engine::View& view, const TokenQueue& queue, const std::string& from,
                 Visit visit) {
-  uint64_t number = queue.first, tokens = 0, bytes = 0;
-  const auto count = [&](const Record& record) {
+  uint64_t number = queue.first, tokens = 0, slotted = 0, bytes = 0;
+  const auto count = [&](const StoredToken& record) {
     ++tokens;
+    if (record.request.slot) ++slotted;
     bytes += record.counted_bytes;
     visit(number, record);
   };
   const auto it = view.NewIterator(Family::kSystem, from, engine::PrefixEnd(kTokensPrefix));
   for (it->Seek(from); it->Valid(); it->Next(), ++number) {
-    if (it->key() != ChunkKey(number) || !ForEachRecord(it->value(), count)) return false;
+    if (it->key() != TokenChunkKey(number) || !ForEachToken(it->value(), count)) return false;
   }
-  return number == queue.next && tokens == queue.tokens && bytes == queue.bytes;
+  return number == queue.next && tokens == queue.tokens && slotted == queue.slotted &&
+         bytes == queue.bytes;
 }
 
 bool IsValidInBothProtocols(std::string_view reply) {
@@ -91,7 +65,7 @@ bool IsValidInBothProtocols(std::string_view reply) {
          !reply.starts_with("$-");
 }
 
-Result<std::string_view> Replay(const Record& first, const OnceRequest& retry) {
+Result<std::string_view> Replay(const StoredToken& first, const OnceRequest& retry) {
   if (first.request.fingerprint != retry.fingerprint) {
     return Custom(
         "ONCEMISMATCH the token was used with another command or database; use a new token");
@@ -107,27 +81,75 @@ Result<std::string_view> Replay(const Record& first, const OnceRequest& retry) {
   return first.reply;
 }
 
+// Copies that a move has left behind do not concern the commands of other slots.
+bool Concerns(const engine::View& view, const StoredToken& stored, const OnceRequest& request) {
+  const OnceRequest& first = stored.request;
+  if (first.token != request.token || first.user != request.user) return false;
+  const engine::SlotStates* const states = engine::SlotStatesOf(view);
+  return states == nullptr || !stored.may_move() || first.slot == request.slot ||
+         IsReadable(states->Of(*first.slot));
+}
+
 }  // namespace
+
+bool StoredToken::HasExpiredEverywhere(int64_t now_ms, const TokenLimits& limits) const {
+  return now_ms - time_ms - shards::kMaxClockDifferenceMs > limits.retention_ms;
+}
 
 TokenQueue TokenQueue::Read(const engine::View& view) {
   const std::optional<TokenQueue> queue = TryReadQueue(view);
-  CHECK_MSG(queue.has_value(), std::string(kDamaged));
+  CHECK_MSG(queue.has_value(), std::string(kDamagedTokens));
   return *queue;
+}
+
+int64_t TokenQueue::LastSlotlessMs(const engine::View& view) const {
+  if (slotted > 0) return slotless_ms;
+  std::string chunk;
+  CHECK_MSG(view.Get(Family::kSystem, TokenChunkKey(next - 1), &chunk),
+            std::string(kDamagedTokens));
+  return static_cast<int64_t>(ReadBig64(chunk.data()));
 }
 
 void TokenStore::Load(const engine::View& view) {
   *this = TokenStore();
   queue_ = TokenQueue::Read(view);
-  const auto index = [this](uint64_t chunk, const Record& record) {
+  const auto index = [this](uint64_t chunk, const StoredToken& record) {
     index_.Insert(HashOf(record.request), static_cast<uint32_t>(chunk));
   };
-  CHECK_MSG(ScanChunks(view, queue_, ChunkKey(queue_.first), index), std::string(kDamaged));
+  CHECK_MSG(ScanChunks(view, queue_, TokenChunkKey(queue_.first), index),
+            std::string(kDamagedTokens));
 }
 
 std::string_view TokenStore::ReadChunk(const engine::View& view, uint64_t number) {
   if (number == queue_.next) return open_chunk_;
-  CHECK_MSG(view.Get(Family::kSystem, ChunkKey(number), &read_chunk_), std::string(kDamaged));
+  CHECK_MSG(view.Get(Family::kSystem, TokenChunkKey(number), &read_chunk_),
+            std::string(kDamagedTokens));
   return read_chunk_;
+}
+
+// Moves can bring several records of one token together, because each shard accepts it once. That
+// of the request's slot goes first, and then the newest. The order of the candidates differs
+// between replicas, so the chunk number breaks ties.
+std::optional<StoredToken> TokenStore::Find(const engine::View& view, const TokenLimits& limits,
+                                            const OnceRequest& request) {
+  std::optional<StoredToken> best;
+  std::tuple<bool, int64_t, uint64_t> best_rank;
+  index_.Find(HashOf(request), [&](uint32_t low_bits) {
+    const uint64_t number = queue_.first + static_cast<uint32_t>(low_bits - queue_.first);
+    CHECK(ForEachToken(ReadChunk(view, number), [&](const StoredToken& record) {
+      if (!Concerns(view, record, request)) return;
+      if (record.has_moved && record.HasExpiredEverywhere(view.now_ms(), limits)) return;
+      const std::tuple rank(record.request.slot == request.slot, record.time_ms, number);
+      if (best && rank <= best_rank) return;
+      best_rank = rank;
+      best = record;
+      best->request.user = request.user;
+      best->request.token = request.token;
+      best->reply = found_reply_ = record.reply;
+    }));
+    return false;
+  });
+  return best;
 }
 
 Result<std::string_view> TokenStore::Admit(engine::Txn& txn, const TokenLimits& limits,
@@ -137,17 +159,9 @@ Result<std::string_view> TokenStore::Admit(engine::Txn& txn, const TokenLimits& 
   // A request adds at most one chunk, so expiry keeps up with any load.
   DropOldestIfExpired(txn, limits);
 
-  std::optional<Record> first;
-  const auto match = [&](const Record& record) {
-    if (record.request.token == request.token && record.request.user == request.user)
-      first = record;
-  };
-  const auto contains = [&](uint32_t low_bits) {
-    const uint64_t number = queue_.first + static_cast<uint32_t>(low_bits - queue_.first);
-    CHECK(ForEachRecord(ReadChunk(txn, number), match));
-    return first.has_value();
-  };
-  if (index_.Find(HashOf(request), contains)) return Replay(*first, request);
+  if (const std::optional<StoredToken> first = Find(txn, limits, request)) {
+    return Replay(*first, request);
+  }
 
   if (queue_.bytes >= limits.max_bytes) {
     return Custom(
@@ -164,27 +178,53 @@ Result<std::string_view> TokenStore::Admit(engine::Txn& txn, const TokenLimits& 
 
 void TokenStore::Add(engine::Txn& txn, const OnceRequest& request, std::string_view reply) {
   CHECK(!reply.empty());
+  const StoredToken token = {
+      request, reply.size() <= kMaxStoredReplyBytes ? reply : std::string_view(), txn.now_ms()};
+  entry_bytes_ += Append(txn, token);
+  SpoolToken(txn, token);
+}
+
+bool TokenStore::Adopt(engine::Txn& txn, const TokenLimits& limits, const StoredToken& token) {
+  const engine::Txn::Uncounted uncounted(txn);
+  DropOldestIfExpired(txn, limits);
+  const std::optional<StoredToken> known = Find(txn, limits, token.request);
+  if (known && known->request.slot == token.request.slot && known->time_ms >= token.time_ms) {
+    return true;
+  }
+  if (queue_.bytes >= limits.max_bytes) return false;
+  Append(txn, token);
+  return true;
+}
+
+uint64_t TokenStore::Append(engine::Txn& txn, const StoredToken& token) {
   const auto now_ms = static_cast<uint64_t>(txn.now_ms());
   if (queue_.tokens == 0) queue_.oldest_ms = now_ms;
+  if (!token.request.slot) {
+    queue_.slotless_ms = txn.now_ms();
+  } else {
+    if (queue_.slotted == 0) {
+      // The stored queue has no slotless_ms so far.
+      const engine::Txn::Uncounted uncounted(txn);
+      const bool is_written = queue_.tokens > 0 && open_chunk_.empty();
+      queue_.slotless_ms = is_written ? queue_.LastSlotlessMs(txn) : txn.now_ms();
+    }
+    ++queue_.slotted;
+  }
   if (open_chunk_.empty()) PutBig64(&open_chunk_, now_ms);
   const size_t before = open_chunk_.size();
-  PutBytes(&open_chunk_, request.user);
-  PutBytes(&open_chunk_, request.token);
-  PutBig64(&open_chunk_, request.fingerprint);
-  open_chunk_.push_back(static_cast<char>(request.protocol));
-  PutBytes(&open_chunk_, reply.size() <= kMaxStoredReplyBytes ? reply : std::string_view());
+  PutToken(&open_chunk_, token);
 
-  index_.Insert(HashOf(request), static_cast<uint32_t>(queue_.next));
+  index_.Insert(HashOf(token.request), static_cast<uint32_t>(queue_.next));
   const uint64_t bytes = open_chunk_.size() - before + kTokenOverheadBytes;
   ++queue_.tokens;
   queue_.bytes += bytes;
-  entry_bytes_ += bytes;
   queue_changed_ = true;
   if (open_chunk_.size() >= kChunkBytes) CloseChunk(txn);
+  return bytes;
 }
 
 void TokenStore::CloseChunk(engine::Txn& txn) {
-  txn.Put(Family::kSystem, ChunkKey(queue_.next++), open_chunk_);
+  txn.Put(Family::kSystem, TokenChunkKey(queue_.next++), open_chunk_);
   open_chunk_.clear();
 }
 
@@ -194,13 +234,14 @@ void TokenStore::DropOldestIfExpired(engine::Txn& txn, const TokenLimits& limits
   queue_.oldest_ms = ReadBig64(chunk.data());
   queue_changed_ = true;
   if (!queue_.MayHaveExpired(txn.now_ms(), limits)) return;
-  const auto forget = [this](const Record& record) {
+  const auto forget = [this](const StoredToken& record) {
     index_.Erase(HashOf(record.request), static_cast<uint32_t>(queue_.first));
     --queue_.tokens;
+    if (record.request.slot) --queue_.slotted;
     queue_.bytes -= record.counted_bytes;
   };
-  CHECK(ForEachRecord(chunk, forget));
-  txn.Delete(Family::kSystem, ChunkKey(queue_.first++));
+  CHECK(ForEachToken(chunk, forget));
+  txn.Delete(Family::kSystem, TokenChunkKey(queue_.first++));
 }
 
 void TokenStore::Sweep(engine::Txn& txn, const TokenLimits& limits) {
@@ -216,6 +257,7 @@ void TokenStore::EndEntry(engine::Txn& txn) {
   if (!open_chunk_.empty()) CloseChunk(txn);
   std::string value;
   PutFields(&value, queue_.first, queue_.next, queue_.tokens, queue_.bytes, queue_.oldest_ms);
+  if (queue_.slotted > 0) PutFields(&value, queue_.slotted, queue_.slotless_ms);
   txn.Put(Family::kSystem, kTokensPrefix, std::move(value));
 }
 
@@ -231,7 +273,8 @@ uint64_t CountTokensToSweep(const engine::View& view) {
   std::string chunk;
   for (uint64_t high = queue.next; low < high;) {
     const uint64_t middle = low + (high - low) / 2;
-    CHECK_MSG(view.Get(Family::kSystem, ChunkKey(middle), &chunk), std::string(kDamaged));
+    CHECK_MSG(view.Get(Family::kSystem, TokenChunkKey(middle), &chunk),
+              std::string(kDamagedTokens));
     if (now_ms - static_cast<int64_t>(ReadBig64(chunk.data())) > limits.retention_ms) {
       low = middle + 1;
     } else {
@@ -245,9 +288,9 @@ uint64_t CountTokensToSweep(const engine::View& view) {
 Status CheckTokens(const engine::View& view) {
   const std::optional<TokenQueue> queue = TryReadQueue(view);
   const std::string after_queue = std::string(kTokensPrefix) + '\0';
-  if (queue && ScanChunks(view, *queue, after_queue, [](uint64_t, const Record&) {}))
+  if (queue && ScanChunks(view, *queue, after_queue, [](uint64_t, const StoredToken&) {}))
     return Status::Ok();
-  return Status::Corruption(std::string(kDamaged));
+  return Status::Corruption(std::string(kDamagedTokens));
 }
 
 }  // namespace metastore::coordination

@@ -5,8 +5,10 @@
 // index cannot roll back: do not change the store under a save point.
 //
 //   'o'             value := first:varint next:varint tokens:varint bytes:varint oldest_ms:varint
+//                            [slotted:varint slotless_ms:varint]
 //   'o' chunk:be64  value := time_ms:be64 record+
-//   record := user:bytes token:bytes fingerprint:be64 protocol:u8 reply:bytes
+//   record := user:bytes token:bytes fingerprint:be64 protocol:u8 [slot:varint] [time_ms:varint]
+//             reply:bytes          the two highest bits of `protocol` announce the optional fields
 #pragma once
 
 #include <algorithm>
@@ -15,6 +17,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/algorithms/crc16.h"
 #include "base/status.h"
 #include "engine/core/cluster_settings.h"
 #include "engine/core/txn.h"
@@ -41,11 +44,27 @@ struct TokenLimits {
   }
 };
 
+// The slot of a token whose command names only the change stream, which never leaves its shard.
+inline constexpr int kUnmovingSlot = kSlots;
+
 struct OnceRequest {
   std::string_view user;
   std::string_view token;
   uint64_t fingerprint = 0;  // of the command
   uint8_t protocol = 2;
+  std::optional<int> slot = {};  // with `cluster-strict`: the command's, or else the token's
+};
+
+struct StoredToken {
+  // Allows for the difference between the clocks of two shards.
+  bool HasExpiredEverywhere(int64_t now_ms, const TokenLimits& limits) const;
+  bool may_move() const { return request.slot && request.slot != kUnmovingSlot; }
+
+  OnceRequest request;
+  std::string_view reply;  // empty: it exceeded kMaxStoredReplyBytes
+  int64_t time_ms = 0;     // when the command ran
+  bool has_moved = false;  // it ran on another shard, so its chunk is younger
+  uint64_t counted_bytes = 0;
 };
 
 struct TokenQueue {
@@ -53,9 +72,13 @@ struct TokenQueue {
   uint64_t next = 0;
   uint64_t tokens = 0;
   uint64_t bytes = 0;
-  uint64_t oldest_ms = 0;  // no chunk is older
+  uint64_t oldest_ms = 0;   // no chunk is older
+  uint64_t slotted = 0;     // tokens that have a slot
+  int64_t slotless_ms = 0;  // the time of the last other token, while some have a slot
 
   static TokenQueue Read(const engine::View& view);
+  // Some token must be without a slot, and no chunk may be open.
+  int64_t LastSlotlessMs(const engine::View& view) const;
   bool MayHaveExpired(int64_t now_ms, const TokenLimits& limits) const {
     return first < next && now_ms - static_cast<int64_t>(oldest_ms) > limits.retention_ms;
   }
@@ -71,6 +94,8 @@ class TokenStore {
                                  const OnceRequest& request);
   // Records the reply to a request that Admit has just let run.
   void Add(engine::Txn& txn, const OnceRequest& request, std::string_view reply);
+  // Stores a token of another shard, unless it is here already. False: the store is full.
+  bool Adopt(engine::Txn& txn, const TokenLimits& limits, const StoredToken& token);
 
   // Removes a bounded number of expired tokens.
   void Sweep(engine::Txn& txn, const TokenLimits& limits);
@@ -79,6 +104,11 @@ class TokenStore {
 
  private:
   std::string_view ReadChunk(const engine::View& view, uint64_t number);
+  // The stored token that decides on the request. It is valid until the next call.
+  std::optional<StoredToken> Find(const engine::View& view, const TokenLimits& limits,
+                                  const OnceRequest& request);
+  // Returns the counted bytes.
+  uint64_t Append(engine::Txn& txn, const StoredToken& token);
   void CloseChunk(engine::Txn& txn);
   void DropOldestIfExpired(engine::Txn& txn, const TokenLimits& limits);
 
@@ -87,6 +117,7 @@ class TokenStore {
   TokenIndex index_;
   std::string open_chunk_;  // its number is queue_.next
   std::string read_chunk_;
+  std::string found_reply_;
   uint64_t entry_bytes_ = 0;
 };
 

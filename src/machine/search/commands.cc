@@ -4,11 +4,13 @@
 #include <utility>
 
 #include "commands/core/rows.h"
+#include "engine/core/slot_states.h"
 #include "machine/search/access.h"
 #include "machine/search/arguments.h"
 #include "machine/search/background.h"
 #include "machine/search/indexer.h"
 #include "machine/search/replies.h"
+#include "machine/shards/shard_map.h"
 #include "types/core/keyspace_rows.h"
 
 namespace metastore::search {
@@ -51,8 +53,19 @@ Status CheckRoomFor(const engine::View& view, const Index& added) {
                  kMaxIndexesOfKey);
 }
 
+bool HasOtherShards(const engine::View& view) {
+  if (engine::SlotStatesOf(view) == nullptr) return false;
+  const std::optional<shards::ShardMap> map = shards::ReadShardMap(view);
+  return map && std::ranges::any_of(map->shards, [&](const shards::Shard& shard) {
+           return shard.id != map->own && shard.status != shards::ShardStatus::kRemoved;
+         });
+}
+
 Status FtCreate(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (ctx.db() != 0) return Refusal("Cannot create index on db != 0");
+  if (HasOtherShards(ctx.txn())) {
+    return Refusal("ERR secondary indexes work with one shard only, and this cluster has several");
+  }
   const std::string_view name = args[1];
   if (name.size() > kMaxIndexNameBytes) {
     return Refusal("ERR the name of an index is limited to {} bytes", kMaxIndexNameBytes);

@@ -5,6 +5,7 @@
 #include "machine/search/background.h"
 #include "machine/search/index_trees.h"
 #include "machine/search/indexer.h"
+#include "machine/shards/items.h"
 
 namespace metastore::search {
 namespace {
@@ -71,6 +72,18 @@ std::vector<replica::Statistic> Search::Statistics(const engine::View& view) con
   return {{"search_indexes", "Secondary indexes.", indexes.size()},
           {"search_documents", "Documents in all indexes.", documents},
           {"search_failures", "Keys that an index covers but cannot hold.", failures}};
+}
+
+// A query would find only the documents of one shard.
+Status Search::CheckMove(const engine::View& view, shards::MoveStage stage) const {
+  if (stage != shards::MoveStage::kBegin && stage != shards::MoveStage::kAccept)
+    return Status::Ok();
+  if (!AllIndexes(view).empty()) {
+    return shards::Refusal(
+        "secondary indexes work with one shard only; remove them with FT.DROPINDEX first");
+  }
+  if (FirstDeletions(view, 1).empty()) return Status::Ok();
+  return shards::NotYet("FT.DROPINDEX DD is still deleting documents");
 }
 
 }  // namespace metastore::search

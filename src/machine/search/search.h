@@ -2,6 +2,7 @@
 #pragma once
 
 #include "machine/feature.h"
+#include "machine/shards/participant.h"
 
 namespace metastore::search {
 
@@ -9,7 +10,7 @@ namespace metastore::search {
 inline constexpr replica::ItemKind kBuildIndex{16};
 inline constexpr replica::ItemKind kDeleteDocuments{17};
 
-class Search final : public replica::Feature {
+class Search final : public replica::Feature, public shards::Participant {
  public:
   std::vector<replica::ItemType> ItemTypes() const override {
     return {{kBuildIndex}, {kDeleteDocuments, replica::Touches::kAllKeys}};
@@ -24,6 +25,9 @@ class Search final : public replica::Feature {
   std::vector<uint64_t> CollectionIds(const engine::View& view) const override;
   std::vector<std::string> CheckAgainstKeys(const engine::View& view,
                                             const engine::DatabaseMap& databases) const override;
+
+  uint8_t tag() const override { return 6; }
+  Status CheckMove(const engine::View& view, shards::MoveStage stage) const override;
 };
 
 }  // namespace metastore::search

@@ -10,6 +10,7 @@
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
+#include "engine/core/slot_states.h"
 #include "machine/coordination/lock.h"
 #include "machine/coordination/prefix.h"
 #include "machine/coordination/raise_revision.h"
@@ -59,6 +60,12 @@ Status Revision(ReadContext& ctx, Args args, Writer& reply) {
 Status RaiseRevision(WriteContext& ctx, Args args, Writer& reply) {
   const Result<int64_t> minimum = ParseBetween("the revision", args[1], 0, kMaxRaisedRevision);
   if (!minimum.ok()) return minimum.status();
+  // It would remove the locks of a slot that two shards must keep equal.
+  const engine::SlotStates* const states = engine::SlotStatesOf(ctx.txn());
+  if (*minimum > 0 && states != nullptr &&
+      (states->Any(engine::SlotState::kImporting) || states->Any(engine::SlotState::kPrepared))) {
+    return Custom("ERR slots are moving to this shard; retry when the move has ended");
+  }
   const uint64_t raised = coordination::RaiseRevision(ctx.txn(), static_cast<uint64_t>(*minimum));
   reply.Integer(static_cast<int64_t>(raised));
   return Status::Ok();
