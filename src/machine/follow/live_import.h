@@ -1,14 +1,17 @@
-// LiveImport: registers the replicated side of REPLICAOF with the state machine.
+// LiveImport: registers the replicated side of REPLICAOF with the state machine, and keeps slots
+// from moving during any import.
 #pragma once
 
 #include "commands/core/write_rules.h"
 #include "engine/core/system_keys.h"
 #include "machine/feature.h"
 #include "machine/follow/requests.h"
+#include "machine/follow/slot_rules.h"
+#include "machine/shards/participant.h"
 
 namespace metastore::follow {
 
-class LiveImport final : public replica::Feature {
+class LiveImport final : public replica::Feature, public shards::Participant {
  public:
   std::vector<replica::ItemType> ItemTypes() const override {
     return {{replica::ItemKind::kFollow, replica::Touches::kAllKeys}};
@@ -27,6 +30,13 @@ class LiveImport final : public replica::Feature {
       return IsImportRecord(record.key, record.value);
     };
     return {{engine::kFollowPrefix, is_valid, "a record of the live import does not decode"}};
+  }
+
+  uint8_t tag() const override { return 7; }
+  // No import begins during a move, so the later stages need no check.
+  Status CheckMove(const engine::View& view, shards::MoveStage stage) const override {
+    const bool begins = stage == shards::MoveStage::kBegin || stage == shards::MoveStage::kAccept;
+    return begins ? CheckNoImport(view) : Status::Ok();
   }
 };
 

@@ -6,6 +6,8 @@
 
 #include "commands/core/errors.h"
 #include "commands/core/write_rules.h"
+#include "engine/core/slot_states.h"
+#include "machine/follow/slot_rules.h"
 #include "machine/follow/steps.h"
 #include "types/core/keyspace.h"
 #include "types/script_store.h"
@@ -50,6 +52,13 @@ Status Start(engine::Txn& txn, std::string_view in, resp::Writer& reply) {
   if (!TakeFields(&in, encoded)) return Malformed();
   std::optional<Plan> plan = Plan::Decode(encoded);
   if (!plan) return Malformed();
+  RETURN_IF_ERROR(CheckImportMayBegin(txn));
+  if (const engine::SlotStates* states = engine::SlotStatesOf(txn)) {
+    std::string_view slots;
+    if (TakeFields(&in, slots) && slots != states->Readable().Encode()) {
+      return Custom("TRYAGAIN this shard's slots have just changed");
+    }
+  }
   const std::optional<Import> current = ReadImport(txn);
   if (current && IsInForce(*plan, *current)) {
     reply.SimpleString("OK Already connected to specified master");

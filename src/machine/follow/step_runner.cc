@@ -7,6 +7,8 @@
 #include "commands/core/read_ahead.h"
 #include "commands/source_commands.h"
 #include "engine/core/save_point.h"
+#include "engine/core/slot_states.h"
+#include "machine/follow/slot_rules.h"
 #include "machine/follow/steps.h"
 #include "types/core/keyspace.h"
 #include "types/script_store.h"
@@ -25,6 +27,7 @@ Status MalformedStep() { return Status::Corruption("the log holds a malformed st
 
 // A write handler, so that chunks run under the entry's budget. args := load-id chunk
 Status LoadNextChunk(commands::WriteContext& ctx, Args args, resp::Writer& /*reply*/) {
+  RETURN_IF_ERROR(CheckChunk(ctx.txn(), args[1]));
   const uint64_t number = types::FindLoad(ctx.txn(), args[0]).value_or(types::Load()).chunks;
   return commands::LoadChunk(ctx, args[0], number, args[1], commands::Existing::kReplace).status();
 }
@@ -147,6 +150,7 @@ class StepRunner {
     if ((*spec)->Has(commands::Trait::kDeletesLibrary) && !types::FindLibrary(txn_, args_.back())) {
       return Status::Ok();
     }
+    RETURN_IF_ERROR(CheckSourceCommand(txn_, **spec, static_cast<int>(db), args_));
     return RunHandler(**spec, static_cast<int>(db), args_);
   }
 
@@ -202,11 +206,13 @@ class StepRunner {
 
   Status Purge() {
     const std::string slots = ReadPlan(txn_).value().sources[source_].slots;
+    const engine::SlotStates* states = engine::SlotStatesOf(txn_);
     for (; progress_.unpurged_dbs > 0; --progress_.unpurged_dbs) {
       const int db = static_cast<int>(progress_.unpurged_dbs) - 1;
       std::vector<std::string> keys;
       const auto collect = [&](std::string_view key, const types::Header& /*header*/) {
         if (txn_.observers().IsOwned(db, key)) return;
+        if (states != nullptr && !engine::IsWritable(states->OfKey(key))) return;
         if (client::OwnsKey(slots, key)) keys.emplace_back(key);
       };
       progress_.purge_cursor =

@@ -1,10 +1,12 @@
 // The log items of a live import. An item of kind kFollow has one argument, a request:
 //
-//   request := kStart plan:bytes                 replies +OK
+//   request := kStart plan:bytes [slots:bytes]   replies +OK
 //            | kStop generation force            replies +OK
 //            | kAttach generation source token   replies with the encoded Progress
 //            | kSteps source token first step*   replies with the number of steps applied so far
 //   step    := kind number extra body:bytes      (all numbers are varints)
+//
+// `slots` are those for which a shard has chosen the masters in its plan.
 //
 // A link attaches with a new token, which fences every earlier link, and numbers its steps from 0.
 // Apply runs only the next step, so a link can resend whatever has an unknown outcome.

@@ -7,8 +7,10 @@
 #include <thread>
 
 #include "base/log.h"
+#include "client/master_slots.h"
 #include "commands/core/errors.h"
 #include "machine/follow/requests.h"
+#include "machine/follow/slot_rules.h"
 #include "machine/follow/steps.h"
 
 namespace metastore::follow {
@@ -45,7 +47,14 @@ void AdoptNodeOptions(const Node& node, Plan* plan) {
   plan->password = now.password;
 }
 
-Status Discover(const Node& node, Plan* plan) {
+// A shard that needs no keys follows one master all the same, for its functions.
+void KeepOverlapping(const SlotSet& slots, std::vector<client::Master>* masters) {
+  const client::Master first = masters->front();
+  std::erase_if(*masters, [&](const auto& one) { return !client::SlotsOf(one).Overlaps(slots); });
+  if (masters->empty()) masters->push_back(first);
+}
+
+Status Discover(const Node& node, const std::optional<SlotSet>& kept, Plan* plan) {
   client::Endpoint endpoint = node.EndpointOf(*plan, 0);
   endpoint.timeout_ms = kDiscoveryTimeoutMs;
   const auto source = node.Connect(endpoint);
@@ -53,6 +62,7 @@ Status Discover(const Node& node, Plan* plan) {
   Result<client::ClusterNodes> nodes = AskClusterNodes(source->get());
   RETURN_IF_ERROR(nodes.status());
   if (nodes->is_resharding) return Status::InvalidArgument("finish its resharding first");
+  if (kept) KeepOverlapping(*kept, &nodes->masters);
   if (nodes->masters.size() > kMaxSources) {
     return Status::InvalidArgument(fmt::format("it has more than {} masters", kMaxSources));
   }
@@ -73,6 +83,13 @@ Result<std::string> Propose(LogAccess* log, const std::string& request) {
   const Result<resp::Value> reply = log->Await(log->Submit(request));
   RETURN_IF_ERROR(reply.status());
   return reply->text;
+}
+
+// Apply refuses the request if these slots are out of date.
+Result<std::optional<SlotSet>> ReadKeptSlots(LogAccess* log) {
+  const auto view = log->Read();
+  RETURN_IF_ERROR(view.status());
+  return KeptSlots(**view);
 }
 
 Result<std::optional<Import>> ReadCurrent(LogAccess* log) {
@@ -139,14 +156,22 @@ Result<std::string> StartImport(const Node& node, Plan plan, bool whole_cluster,
   RETURN_IF_ERROR(RequireMachineVersion(node.log));
   plan.uses_tls |= !plaintext && node.UsesTls();
   AdoptNodeOptions(node, &plan);
-  if (const Status found = whole_cluster ? Discover(node, &plan) : Status::Ok(); !found.ok()) {
-    return Custom("ERR cannot follow the Redis Cluster: " + Printable(found.message()));
+  std::optional<SlotSet> kept;
+  if (whole_cluster) {
+    const Result<std::optional<SlotSet>> slots = ReadKeptSlots(node.log);
+    RETURN_IF_ERROR(slots.status());
+    kept = *slots;
+    if (const Status found = Discover(node, kept, &plan); !found.ok()) {
+      return Custom("ERR cannot follow the Redis Cluster: " + Printable(found.message()));
+    }
   }
   for (const client::Master& source : plan.sources) {
     if (!IsHostName(source.host)) return Custom("ERR Invalid master host");
   }
   plan.cluster = node.cluster;
-  return Propose(node.log, EncodeRequest(Request::kStart, plan.Encode()));
+  std::string request = EncodeRequest(Request::kStart, plan.Encode());
+  if (kept) PutFields(&request, kept->Encode());
+  return Propose(node.log, request);
 }
 
 Result<std::string> CutOver(const Node& node, bool force) {

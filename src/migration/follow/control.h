@@ -8,8 +8,8 @@
 
 namespace metastore::follow {
 
-// `plan` has one source. With `whole_cluster`, the masters of its Redis Cluster replace it.
-// `plaintext` overrides the node's outbound-tls.
+// `plan` has one source. With `whole_cluster`, the masters of its Redis Cluster replace it,
+// as far as they have slots of this shard. `plaintext` overrides the node's outbound-tls.
 Result<std::string> StartImport(const Node& node, Plan plan, bool whole_cluster, bool plaintext);
 
 // Unless forced, first waits for everything that the sources had written at the time of the call.

@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "base/parse.h"
+#include "machine/follow/slot_rules.h"
 #include "migration/follow/feed.h"
 #include "migration/follow/snapshot_reader.h"
 #include "migration/follow/stream_decoder.h"
@@ -40,6 +41,7 @@ class Attempt {
       : node_(node),
         plan_(plan),
         slots_(plan.sources[source].slots),
+        kept_slots_(KeptSlots(*node.log->replica().NewView())),
         endpoint_(node.EndpointOf(plan, source)),
         cancelled_(cancelled),
         feed_(node.log, source,
@@ -138,7 +140,7 @@ class Attempt {
     log::info("loading a snapshot from {}", endpoint_.Name());
     phase_ = Phase::kSnapshot;
     const Result<uint64_t> db =
-        ReadSnapshot(source_.get(), replication_id, slots_, emit_, MachineVersion());
+        ReadSnapshot(source_.get(), replication_id, slots_, emit_, MachineVersion(), kept_slots_);
     RETURN_IF_ERROR(db.status());
     progress_.db = *db;
     return emit_({Step::Kind::kEndSnapshot, {}, progress_.offset, progress_.db});
@@ -151,6 +153,7 @@ class Attempt {
     StreamDecoder::Options options = {progress_.offset, progress_.db, slots_, node_.find_command};
     options.machine_version = [this] { return MachineVersion(); };
     options.check_filter_defaults = [this] { return CheckFilterDefaults(); };
+    options.kept_slots = kept_slots_;
     StreamDecoder decoder(options, emit_);
     auto heard_at = steady_clock::now();
     while (!cancelled_()) {
@@ -243,7 +246,8 @@ class Attempt {
 
   const Node& node_;
   const Plan& plan_;
-  const std::string_view slots_;
+  const std::string_view slots_;  // of the source
+  const std::optional<SlotSet> kept_slots_;
   const client::Endpoint endpoint_;
   const client::Cancelled& cancelled_;
   Feed feed_;

@@ -8,6 +8,7 @@
 
 #include "base/memory_budget.h"
 #include "commands/core/errors.h"
+#include "engine/core/slot_states.h"
 #include "rdb/rdb.h"
 #include "rdb/rdb_format.h"
 #include "types/core/keyspace.h"
@@ -71,6 +72,11 @@ class Transfer {
     const auto view = ReadKeys(keys);
     RETURN_IF_ERROR(view.status());
     if (!migration_.copy && IsFollowing(**view)) return commands::errors::ReadOnly();
+    // The command was routed before it waited for a thread, and all its keys have one slot.
+    const engine::SlotStates* states = engine::SlotStatesOf(**view);
+    if (states != nullptr && !engine::IsReadable(states->OfKey(keys.front()))) {
+      return Custom("TRYAGAIN the slot has moved to another shard during MIGRATE");
+    }
     for (const std::string_view key : keys) {
       RETURN_IF_ERROR(Send(**view, key));
       if (sent_.size() >= kMaxPipelineKeys || sent_bytes_ >= kMaxPipelineBytes) {

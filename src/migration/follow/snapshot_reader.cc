@@ -18,11 +18,16 @@ constexpr size_t kMarkBytes = 40;
 
 class SnapshotVisitor final : public rdb::FileVisitor {
  public:
-  SnapshotVisitor(rdb::ChunkBuilder* chunks, std::string_view slots, uint8_t machine_version)
-      : chunks_(chunks), slots_(slots), machine_version_(machine_version) {}
+  SnapshotVisitor(rdb::ChunkBuilder* chunks, std::string_view slots, uint8_t machine_version,
+                  const std::optional<SlotSet>& kept_slots)
+      : chunks_(chunks),
+        slots_(slots),
+        machine_version_(machine_version),
+        kept_slots_(kept_slots) {}
 
   Status OnPiece(const rdb::KeyHeader& key, const rdb::Piece& piece) override {
     if (!client::OwnsKey(slots_, key.name)) return ForeignKey(key.name);
+    if (IsOfOtherShard(key)) return Status::Ok();
     if (rdb::IsOfModule(piece) && machine_version_ < engine::kBoundedWork) {
       return OnUnsupported(
           key, fmt::format("{} needs state-machine version {}: upgrade all members first",
@@ -32,6 +37,7 @@ class SnapshotVisitor final : public rdb::FileVisitor {
   }
   Status OnLibrary(std::string_view code) override { return chunks_->AddLibrary(code); }
   Status OnUnsupported(const rdb::KeyHeader& key, std::string_view type) override {
+    if (IsOfOtherShard(key)) return Status::Ok();
     return Status::Corruption(fmt::format("the key '{}' in database {} is not supported: {}",
                                           Printable(key.name, 128), key.db, type));
   }
@@ -49,9 +55,14 @@ class SnapshotVisitor final : public rdb::FileVisitor {
   uint64_t stream_db() const { return stream_db_; }
 
  private:
+  bool IsOfOtherShard(const rdb::KeyHeader& key) const {
+    return kept_slots_ && !kept_slots_->ContainsKey(key.name);
+  }
+
   rdb::ChunkBuilder* const chunks_;
   const std::string_view slots_;
   const uint8_t machine_version_;
+  const std::optional<SlotSet>& kept_slots_;
   uint64_t stream_db_ = 0;
 };
 
@@ -76,8 +87,8 @@ Result<std::string> ReadNonEmptyLine(client::Client* source) {
 }
 
 Result<uint64_t> ReadSnapshot(client::Client* source, std::string_view replication_id,
-                              std::string_view slots, const EmitStep& emit,
-                              uint8_t machine_version) {
+                              std::string_view slots, const EmitStep& emit, uint8_t machine_version,
+                              const std::optional<SlotSet>& kept_slots) {
   const Result<std::string> head = ReadNonEmptyLine(source);
   RETURN_IF_ERROR(head.status());
   std::string mark;
@@ -104,7 +115,7 @@ Result<uint64_t> ReadSnapshot(client::Client* source, std::string_view replicati
     RETURN_IF_ERROR(begin());
     return emit({Step::Kind::kChunk, chunk, in.offset()});
   });
-  SnapshotVisitor visitor(&chunks, slots, machine_version);
+  SnapshotVisitor visitor(&chunks, slots, machine_version, kept_slots);
   RETURN_IF_ERROR(rdb::ReadFile(in, visitor));
   RETURN_IF_ERROR(chunks.Flush());
   RETURN_IF_ERROR(begin());

@@ -6,6 +6,7 @@
 #include "base/parse.h"
 #include "commands/core/keys.h"
 #include "machine/follow/records.h"
+#include "machine/follow/slot_rules.h"
 #include "migration/transfer/module_commands.h"
 
 namespace metastore::follow {
@@ -85,16 +86,31 @@ Status StreamDecoder::AddCommand() {
     transfer::TolerateFullFilter(&args_);
   }
   if (!options_.slots.empty()) RETURN_IF_ERROR(AdaptToMerge());
-  AppendCommand(db_, args_, &commands_);
-  return Status::Ok();
+  const Result<bool> is_kept = ConcernsShard();
+  if (is_kept.ok() && *is_kept) AppendCommand(db_, args_, &commands_);
+  return is_kept.status();
+}
+
+// Null for an invalid command, which apply reports.
+const commands::CommandSpec* StreamDecoder::FindSpec() const {
+  const commands::CommandSpec* command = options_.find_command(args_[0]);
+  const commands::CommandSpec* spec = commands::FindSubcommand(command, args_);
+  return spec != nullptr && commands::ArityFits(*spec, args_) ? spec : nullptr;
+}
+
+Result<bool> StreamDecoder::ConcernsShard() const {
+  const commands::CommandSpec* spec = options_.kept_slots ? FindSpec() : nullptr;
+  if (spec == nullptr) return true;
+  const Reach reach = ReachOf(*spec, args_, *options_.kept_slots);
+  if (reach != Reach::kBoth) return reach != Reach::kOutside;
+  return Invalid(fmt::format("'{} {}' uses keys of several shards; give them the same hash tag",
+                             Printable(args_[0], 64), Printable(args_[1], 64)));
 }
 
 // Keeps one master's commands from affecting the keys of the others.
 Status StreamDecoder::AdaptToMerge() {
-  const commands::CommandSpec* command = options_.find_command(args_[0]);
-  const commands::CommandSpec* spec = commands::FindSubcommand(command, args_);
-  if (spec == nullptr || !commands::ArityFits(*spec, args_))
-    return Status::Ok();  // apply reports it
+  const commands::CommandSpec* spec = FindSpec();
+  if (spec == nullptr) return Status::Ok();
   if (spec->Has(commands::Trait::kReplacesDatabase)) return Status(Code::kBusy);
   // Each master has its own copy of the libraries.
   if (spec->Has(commands::Trait::kLoadsLibrary)) {

@@ -4,10 +4,12 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "base/algorithms/slot_set.h"
 #include "commands/core/command_spec.h"
 #include "engine/core/machine_version.h"
 #include "machine/follow/steps.h"
@@ -35,6 +37,8 @@ class StreamDecoder {
     std::function<uint8_t()> machine_version = [] { return engine::kMachineVersion; };
     // Called before each command that may create a Bloom filter with the source's defaults.
     std::function<Status()> check_filter_defaults = Status::Ok;
+    // Those of this shard. Commands for other slots are left out, also from transactions.
+    std::optional<SlotSet> kept_slots = std::nullopt;
   };
   StreamDecoder(const Options& options, EmitStep emit);
 
@@ -46,6 +50,8 @@ class StreamDecoder {
  private:
   Status OnCommand();
   Status AddCommand();
+  const commands::CommandSpec* FindSpec() const;
+  Result<bool> ConcernsShard() const;
   Status AdaptToMerge();
   Status Invalid(std::string_view cause) const;
 

@@ -5,6 +5,7 @@
 #include "base/parse.h"
 #include "commands/chunk_loading.h"
 #include "commands/core/errors.h"
+#include "machine/follow/slot_rules.h"
 #include "rdb/file_writer.h"
 #include "rdb/rdb_format.h"
 #include "server/dispatch/local_spec.h"
@@ -24,12 +25,15 @@ constexpr size_t kMaxImports = 1024;
 constexpr size_t kMaxImportIdBytes = 64;
 
 // The prefix keeps clients away from the loads of REPLICAOF.
-std::string ClientLoadId(Args args) { return std::string("client:").append(args[2]); }
+std::string ClientLoadId(Args args) {
+  return std::string(follow::kClientLoadPrefix).append(args[2]);
+}
 
 Status ImportBegin(WriteContext& ctx, Args args, Writer& reply) {
   if (args[2].size() > kMaxImportIdBytes) return Custom("ERR an import's ID has at most 64 bytes");
   // A delayed retry must not restart the import.
   if (!types::FindLoad(ctx.txn(), ClientLoadId(args))) {
+    RETURN_IF_ERROR(follow::CheckImportMayBegin(ctx.txn()));
     if (types::CountLoads(ctx.txn()) >= kMaxImports) {
       return Custom("ERR too many imports; an abandoned one ends after 10 minutes");
     }
@@ -44,6 +48,7 @@ Status ImportChunk(WriteContext& ctx, Args args, Writer& reply) {
   if (!ParseUint64(args[3], &number)) return Status(Code::kNotInteger);
   const bool replace = EqualsIgnoreCase(args[4], "REPLACE");
   if (!replace && !EqualsIgnoreCase(args[4], "KEEP")) return Status(Code::kSyntax);
+  RETURN_IF_ERROR(follow::CheckChunk(ctx.txn(), args[5]));
   const Result<types::Load> load =
       commands::LoadChunk(ctx, ClientLoadId(args), number, args[5],
                           replace ? commands::Existing::kReplace : commands::Existing::kKeep);
