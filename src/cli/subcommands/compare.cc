@@ -16,7 +16,8 @@ constexpr char kUsage[] =
     "Usage: metaStore compare SOURCE_URL TARGET_URL [options]\n"
     "\n"
     "Compares the keys, values, expiry times, consumer groups and functions of two running\n"
-    "servers: Redis 7.0 or later, Valkey or metaStore. Pause writes for an exact result.\n"
+    "servers: Redis 7.0 or later, Valkey, or metaStore with all its shards. Pause writes for an\n"
+    "exact result.\n"
     "Exit code 0: equal. 1: different. 2: not compared.\n";
 
 constexpr int kExitDifferent = 1;

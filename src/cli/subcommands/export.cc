@@ -19,7 +19,7 @@ namespace {
 constexpr char kUsage[] =
     "Usage: metaStore export --output FILE [options] [connection options]\n"
     "\n"
-    "Writes a consistent RDB file of a running cluster or a backup.\n"
+    "Writes a consistent RDB file of a running cluster, with all its shards, or of a backup.\n"
     "Exit code 0: exported. 1: failed. 2: bad options.\n";
 
 int RunExport(CommandLine* line) {
@@ -46,7 +46,7 @@ int RunExport(CommandLine* line) {
             "with --from: stop just before this point of the archived log")
       .needs = "--from";
   line->Add("--temp-dir DIR", Into(&temp_dir),
-            "with --from: where to unpack the backup ($TMPDIR, or /var/tmp)");
+            "holds an unpacked backup, or the keys of shards ($TMPDIR, or /var/tmp)");
   ServerFlags server(line);
   if (const auto exit_code = line->Parse(kPointHelp)) return *exit_code;
   if (!source.from.empty() && server.IsGiven()) {
@@ -59,7 +59,9 @@ int RunExport(CommandLine* line) {
   }
   std::signal(SIGPIPE, SIG_IGN);
   PrepareForReplay();
-  if (source.from.empty()) return line->Finish(transfer::ExportNode(*endpoint, file, output));
+  if (source.from.empty()) {
+    return line->Finish(transfer::ExportNode(*endpoint, file, output, temp_dir));
+  }
   const auto opened = backup::OpenedBackup::Open(source, temp_dir);
   if (!opened.ok()) return line->Finish(opened.status());
   return line->Finish(transfer::ExportView(*(*opened)->engine().NewView(0), file, output));

@@ -108,6 +108,8 @@ class Comparison {
       }
       RETURN_IF_ERROR(FindSuspects(keys));
     }
+    // A move makes keys seem missing, or lets a scan miss them.
+    for (const Dataset* side : {source_, target_}) RETURN_IF_ERROR(side->CheckUnmoved());
     for (const auto& [key, difference] : std::exchange(suspects_, {})) {
       if (options_.on_different_key) options_.on_different_key(db_, key);
       Report(fmt::format("db {} key {}: {}", db_, Quoted(key), difference));

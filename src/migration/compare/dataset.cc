@@ -5,6 +5,7 @@
 #include <sstream>
 
 #include "base/parse.h"
+#include "client/master_slots.h"
 #include "client/server_info.h"
 
 namespace metastore::compare {
@@ -21,15 +22,23 @@ Result<resp::Value> Dataset::Shard::Call(client::Client::ArgList args) const {
                                           *args.begin(), reply.status().message()));
 }
 
-Status Dataset::AddShard(const client::Endpoint& endpoint, const std::string& slots) {
-  auto connected = client::Client::Connect(endpoint);
+Status Dataset::AddShard(client::Members members, const SlotSet& slots) {
+  auto connected = members.Connect();
   if (connected.ok()) shards_.push_back({std::move(*connected), slots});
   return connected.status();
 }
 
 Status Dataset::Connect(const client::Endpoint& endpoint, bool whole_cluster) {
-  RETURN_IF_ERROR(AddShard(endpoint, ""));
-  if (!whole_cluster) return Status::Ok();
+  RETURN_IF_ERROR(AddShard(endpoint, SlotSet::All()));
+  const Result<resp::Value> info = shards_[0].Call({"INFO", "server"});
+  RETURN_IF_ERROR(info.status());
+  // CLUSTER NODES may show the nodes of one metaStore group as masters, but each has all its keys.
+  if (!client::InfoField(info->text, "metastore_version").empty()) return ConnectToShards();
+  return whole_cluster ? ConnectToMasters() : Status::Ok();
+}
+
+Status Dataset::ConnectToMasters() {
+  const client::Endpoint endpoint = shards_[0].client->endpoint();
   const Result<resp::Value> reply = shards_[0].Call({"CLUSTER", "NODES"});
   RETURN_IF_ERROR(reply.status());
   const auto nodes = client::ParseClusterNodes(reply->text, endpoint.host);
@@ -39,7 +48,22 @@ Status Dataset::Connect(const client::Endpoint& endpoint, bool whole_cluster) {
     client::Endpoint address = endpoint;
     address.host = master.host;
     address.port = master.port;
-    RETURN_IF_ERROR(AddShard(address, master.slots));
+    RETURN_IF_ERROR(AddShard(address, client::SlotsOf(master)));
+  }
+  return Status::Ok();
+}
+
+Status Dataset::ConnectToShards() {
+  Result<transfer::ShardLayout> layout =
+      transfer::ShardLayout::AskConfirmed(shards_[0].client.get());
+  if (!layout.ok() || !layout->has_map()) return layout.status();
+  layout_ = std::move(*layout);
+  // Without this permission, the stream of one shard is compared like any other key.
+  const Result<resp::Value> option = shards_[0].Call({"CONFIG", "GET", "change-stream"});
+  if (option.ok()) change_stream_ = FieldOf(*option, "change-stream").text;
+  shards_.clear();
+  for (const transfer::ShardLayout::Group& group : layout_->groups()) {
+    RETURN_IF_ERROR(AddShard(group.members, group.slots));
   }
   return Status::Ok();
 }
@@ -94,7 +118,11 @@ Status Dataset::Scan(const std::string& pattern, const std::function<Status(cons
       if (page->children.size() != 2) return Status::IoError("cannot parse the reply to SCAN");
       cursor = page->children[0].text;
       Keys keys;
-      for (resp::Value& key : page->children[1].children) keys.push_back(std::move(key.text));
+      for (resp::Value& key : page->children[1].children) {
+        const bool is_stream = !key.text.empty() && key.text == change_stream_;
+        if (layout_ && (is_stream || !shard.slots.ContainsKey(key.text))) continue;
+        keys.push_back(std::move(key.text));
+      }
       RETURN_IF_ERROR(visit(keys));
     } while (cursor != "0");
   }
@@ -107,7 +135,7 @@ Result<std::vector<Fingerprint>> Dataset::Read(const Keys& keys, Depth depth) {
   for (const Shard& shard : shards_) {
     std::vector<Fingerprint*> owned;
     for (Fingerprint& print : prints) {
-      if (shard.has_database && client::OwnsKey(shard.slots, print.key)) owned.push_back(&print);
+      if (shard.has_database && shard.slots.ContainsKey(print.key)) owned.push_back(&print);
     }
     RETURN_IF_ERROR(TakeFingerprints(shard.client.get(), owned, depth));
   }

@@ -1,16 +1,19 @@
-// One side of a comparison: a server, or all masters of a Redis Cluster. It only reads.
+// One side of a comparison: a server, all masters of a Redis Cluster, or all shards of a metaStore
+// cluster. It only reads.
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "client/client.h"
 #include "migration/compare/fingerprint.h"
+#include "migration/transfer/shard_layout.h"
 
 namespace metastore::compare {
 
@@ -20,7 +23,10 @@ class Dataset {
   // The versions of each library's code; masters of a cluster may disagree.
   using Libraries = std::map<std::string, std::set<std::string>>;
 
+  // `whole_cluster` matters only for Redis and Valkey. A metaStore node stands for all shards.
   Status Connect(const client::Endpoint& endpoint, bool whole_cluster);
+  // kBusy if slots have moved between metaStore's shards, so that keys may have been missed.
+  Status CheckUnmoved() const { return layout_ ? layout_->Confirm() : Status::Ok(); }
 
   // Adds the databases that hold keys.
   Status ListDatabases(std::set<uint64_t>* databases);
@@ -36,13 +42,17 @@ class Dataset {
     Result<resp::Value> Call(client::Client::ArgList args) const;
 
     std::unique_ptr<client::Client> client;
-    std::string slots;
+    SlotSet slots;
     bool has_database = true;
   };
 
-  Status AddShard(const client::Endpoint& endpoint, const std::string& slots);
+  Status AddShard(client::Members members, const SlotSet& slots);
+  Status ConnectToMasters();
+  Status ConnectToShards();
 
   std::vector<Shard> shards_;
+  std::optional<transfer::ShardLayout> layout_;
+  std::string change_stream_;  // if each shard has one under this key
 };
 
 }  // namespace metastore::compare

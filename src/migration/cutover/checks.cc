@@ -18,14 +18,16 @@ using client::InfoField;
 constexpr uint64_t kTargetDatabases = 16;
 constexpr uint64_t kAdvisedBacklogBytes = 16 << 20;
 
-Status CheckDatabases(const Server& master) {
+Status CheckDatabases(const Server& master, bool is_strict) {
   for (const std::string& line : SplitAtAny(master.info, "\r\n")) {
     if (!line.starts_with("db")) continue;
     const uint64_t db = NumberIn(line.substr(2, line.find(':') - 2));
-    if (db < kTargetDatabases) continue;
-    return Status::InvalidArgument(
-        fmt::format("{} has keys in database {}, and metaStore has {} databases; move them first",
-                    master.endpoint.Name(), db, kTargetDatabases));
+    if (db < (is_strict ? 1 : kTargetDatabases)) continue;
+    const std::string limit = is_strict
+                                  ? "cluster-strict allows only database 0"
+                                  : fmt::format("metaStore has {} databases", kTargetDatabases);
+    return Status::InvalidArgument(fmt::format(
+        "{} has keys in database {}, and {}; move them first", master.endpoint.Name(), db, limit));
   }
   return Status::Ok();
 }
@@ -98,8 +100,9 @@ Status CheckTarget(Remote* target) {
 
 Status CheckSource(const Deployment& source, Remote* target) {
   std::set<std::string> warnings;
+  const Result<std::string> strict = target->Option("cluster-strict");
   for (const Server* master : source.Masters()) {
-    RETURN_IF_ERROR(CheckDatabases(*master));
+    RETURN_IF_ERROR(CheckDatabases(*master, strict.ok() && *strict == "yes"));
     Remote remote(master->endpoint);
     RETURN_IF_ERROR(CheckModules(*master, &remote, &warnings));
     FindMissingCommands(&remote, target, &warnings);

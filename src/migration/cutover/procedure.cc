@@ -40,24 +40,28 @@ bool MayPass(const Status& status) {
 
 class Procedure {
  public:
-  explicit Procedure(const Options& options)
-      : options_(options), explorer_(options.source), target_(options.target) {}
+  Procedure(const Options& options, const transfer::ShardLayout& layout)
+      : options_(options), explorer_(options.source), layout_(layout), target_(layout) {}
 
   Result<Outcome> Run() {
-    options_.print("Checking both sides.");
-    RETURN_IF_ERROR(CheckTarget(&target_));
     // A wrong address fails at once, but a failover is awaited.
     if (const Status first = Refresh(); !first.ok()) {
       if (first.code() != Code::kBusy) return first;
       RETURN_IF_ERROR(Retry([this] { return Refresh(); }));
     }
     options_.print("The source is " + source_.Describe() + ".");
+    if (layout_.groups().size() > 1) {
+      options_.print(fmt::format("The target has {} shards.", layout_.groups().size()));
+    }
     const Result<bool> is_done = ResolveEarlierFence();
     RETURN_IF_ERROR(is_done.status());
     if (*is_done) return Finish();
-    RETURN_IF_ERROR(CheckSource(source_, &target_));
+    Remote node(options_.target);
+    RETURN_IF_ERROR(CheckSource(source_, &node));
     if (!options_.no_cutover) RETURN_IF_ERROR(CheckFenceable());
     RETURN_IF_ERROR(Begin());
+    // From now on, no slot can move to a shard that the layout lacks.
+    RETURN_IF_ERROR(layout_.Confirm());
     RETURN_IF_ERROR(CatchUp(/*shows_progress=*/true));
     if (!options_.no_compare) RETURN_IF_ERROR(Compare());
     if (options_.no_cutover || !options_.confirm()) return Outcome::kImporting;
@@ -89,7 +93,7 @@ class Procedure {
   }
 
   Status RefreshTarget() {
-    Result<TargetState> state = ReadTarget(&target_);
+    Result<TargetState> state = target_.Read();
     if (state.ok()) state_ = std::move(*state);
     return state.status();
   }
@@ -114,7 +118,13 @@ class Procedure {
       }
     }
     if (!has_fence) return false;
-    if (state_.Imports(source_)) {
+    // The source is fenced only while all shards import, and none cuts over before all are checked.
+    if (state_.Imports(source_) && state_.IsPartial() && open_master.empty()) {
+      options_.print("Cutting over the shards that an interrupted cutover has not reached.");
+      RETURN_IF_ERROR(Retry([this] { return target_.EndImport(); }));
+      return true;
+    }
+    if (state_.Imports(source_) && !state_.IsPartial()) {
       options_.print("Lifting the fence of an interrupted cutover.");
       RETURN_IF_ERROR(LiftFences(source_));
       return false;
@@ -124,9 +134,9 @@ class Procedure {
           "only part of the source is fenced, so both sides may have taken writes; use --rollback");
     }
     // A cluster that is founded again at the same addresses has the same tag.
-    const Result<std::string> info = target_.Info();
-    RETURN_IF_ERROR(info.status());
-    if (CountKeys(*info) > 0 || source_.Keys() == 0) return true;
+    const Result<uint64_t> keys = target_.CountKeys();
+    RETURN_IF_ERROR(keys.status());
+    if (*keys > 0 || source_.Keys() == 0) return true;
     return Status::InvalidArgument(
         "the source is fenced, but the target is empty; use --rollback and migrate again");
   }
@@ -150,21 +160,9 @@ class Procedure {
     return Status::Ok();
   }
 
-  // Only the data of a running import is ever flushed, because the target takes no other writes
-  // meanwhile. Any other data may date from after a cutover, and the source cannot rule that out:
-  // a restart can remove its fence.
   Status Follow(bool flush) {
     if (flush) RETURN_IF_ERROR(RefreshTarget());
-    const bool is_importing = !state_.links.empty();
-    const Status started =
-        StartImport(&target_, source_, flush && is_importing, !options_.use_masterauth);
-    if (started.code() == Code::kAlreadyExists && !is_importing) {
-      return Status::InvalidArgument(
-          "the target holds keys or functions and is not importing, so they may be writes made "
-          "after a cutover, which even --flush does not delete; to discard them, run FLUSHALL and "
-          "FUNCTION FLUSH on the target, and then this command again");
-    }
-    RETURN_IF_ERROR(started);
+    RETURN_IF_ERROR(target_.StartImport(source_, state_, flush, !options_.use_masterauth));
     return RefreshTarget();
   }
 
@@ -174,6 +172,7 @@ class Procedure {
       return Status::InvalidArgument("the target is importing from " + state_.links[0].source +
                                      "; --flush replaces that import and its data");
     }
+    if (state_.links.empty()) RETURN_IF_ERROR(layout_.CheckNoPendingMoves());
     options_.print(resumes ? "Resuming the import." : "Importing.");
     const auto any_link = [this](const auto& test) {
       return std::any_of(state_.links.begin(), state_.links.end(), test);
@@ -194,7 +193,7 @@ class Procedure {
     for (const Link& link : state_.links) snapshots = std::max(snapshots, link.snapshots);
     if (!first_snapshots_) first_snapshots_ = snapshots;
     if (snapshots > *first_snapshots_ + kMaxSnapshotsPerRun) {
-      RETURN_IF_ERROR(target_.Call({"REPLICAOF", "NO", "ONE", "FORCE"}).status());
+      RETURN_IF_ERROR(target_.CancelImport());
       return Status::Corruption(
           "the import was ended because it keeps needing new snapshots; raise the source's "
           "repl-backlog-size and client-output-buffer-limit, empty the target, and run again");
@@ -216,7 +215,9 @@ class Procedure {
   // Sets *reached if the target gets to the source's present offsets within kRoundTime.
   Status RunRound(bool* reached) {
     RETURN_IF_ERROR(Refresh());
-    if (state_.links.empty()) return Status::Corruption("another client has ended the import");
+    if (state_.links.empty() || state_.IsPartial()) {
+      return Status::Corruption("another client has ended the import");
+    }
     if (!state_.Follows(source_)) {
       PrintNotice("The source has a new master, which the import now follows.");
       RETURN_IF_ERROR(Repoint(/*flush=*/false));
@@ -280,8 +281,7 @@ class Procedure {
       options_.print("Fencing the source and cutting over.");
       const auto start = steady_clock::now();
       Status status =
-          Switchover{&explorer_, source_, options_.target, state_.tag, options_.max_pause, verify}
-              .Run();
+          Switchover{&explorer_, source_, layout_, state_.tag, options_.max_pause, verify}.Run();
       if (status.ok()) {
         const auto pause = std::chrono::duration_cast<milliseconds>(steady_clock::now() - start);
         options_.print(fmt::format("The cutover took {} ms.", pause.count()));
@@ -311,7 +311,8 @@ class Procedure {
 
   const Options& options_;
   Explorer explorer_;
-  Remote target_;
+  const transfer::ShardLayout& layout_;
+  Target target_;
   Deployment source_;
   TargetState state_;
   compare::KeysByDatabase busy_keys_;
@@ -320,9 +321,34 @@ class Procedure {
   uint64_t shown_keys_ = 0;
 };
 
+// A shard that is down does not keep the others importing.
+Status CancelImports(const Options& options, const Deployment& source) {
+  const Result<transfer::ShardLayout> layout = FindShards(options.target, /*confirmed=*/false);
+  RETURN_IF_ERROR(layout.status());
+  Status first;
+  bool has_ended = false;
+  for (const transfer::ShardLayout::Group& group : layout->groups()) {
+    Target shard{transfer::ShardLayout(group.members)};
+    const Result<TargetState> state = shard.Read();
+    const bool imports = state.ok() && state->Imports(source);
+    const Status ended = imports ? shard.CancelImport() : state.status();
+    if (first.ok()) first = ended;
+    has_ended |= imports;
+  }
+  if (has_ended && first.ok()) options.print("The import has ended.");
+  return first;
+}
+
 }  // namespace
 
-Result<Outcome> Migrate(const Options& options) { return Procedure(options).Run(); }
+Result<Outcome> Migrate(const Options& options) {
+  options.print("Checking both sides.");
+  Remote node(options.target);
+  RETURN_IF_ERROR(CheckTarget(&node));
+  const Result<transfer::ShardLayout> layout = FindShards(options.target, /*confirmed=*/true);
+  RETURN_IF_ERROR(layout.status());
+  return Procedure(options, *layout).Run();
+}
 
 Status RollBack(const Options& options) {
   const Result<Deployment> source = Explorer(options.source).Explore();
@@ -337,13 +363,7 @@ Status RollBack(const Options& options) {
   }
   options.print("The source takes writes.");
   // The source comes first, because a broken target is a reason to go back.
-  Remote target(options.target);
-  const Result<TargetState> state = ReadTarget(&target);
-  Status ended = state.status();
-  if (state.ok() && state->Imports(*source)) {
-    ended = target.Call({"REPLICAOF", "NO", "ONE", "FORCE"}).status();
-    if (ended.ok()) options.print("The import has ended.");
-  }
+  const Status ended = CancelImports(options, *source);
   if (!ended.ok()) PrintNotice("Warning: the target may still be importing: " + ended.message());
   return Status::Ok();
 }

@@ -8,7 +8,7 @@ namespace metastore::cutover {
 
 Result<resp::Value> Remote::Call(client::Client::Args args) {
   if (client_ == nullptr) {
-    auto connected = client::Client::Connect(endpoint_);
+    auto connected = members_.Connect();
     RETURN_IF_ERROR(connected.status());
     client_ = std::move(*connected);
   }
@@ -16,6 +16,7 @@ Result<resp::Value> Remote::Call(client::Client::Args args) {
   if (reply.code() == Code::kReply) {
     // A server that does not know a command quotes its arguments, which may hold a password.
     const std::string& error = reply.status().message();
+    if (error.starts_with("CLUSTERDOWN")) client_.reset();  // another member may have a quorum
     return Status(Code::kReply, fmt::format("{} refused {}: {}", name(), args[0],
                                             error.substr(0, error.find(", with args"))));
   }

@@ -1,4 +1,5 @@
-// Remote: a connection that is opened on demand, and again after a failure.
+// Remote: a connection that is opened on demand, and again after a failure, then to the next
+// member.
 #pragma once
 
 #include <cstdint>
@@ -7,13 +8,13 @@
 #include <string_view>
 #include <utility>
 
-#include "client/client.h"
+#include "client/members.h"
 
 namespace metastore::cutover {
 
 class Remote {
  public:
-  explicit Remote(client::Endpoint endpoint) : endpoint_(std::move(endpoint)) {}
+  explicit Remote(client::Members members) : members_(std::move(members)) {}
 
   // An error reply becomes a kReply status that names the server and the command.
   Result<resp::Value> Call(client::Client::Args args);
@@ -25,11 +26,11 @@ class Remote {
   // Empty if the server has no such option.
   Result<std::string> Option(std::string_view name);
 
-  const client::Endpoint& endpoint() const { return endpoint_; }
-  std::string name() const { return endpoint_.Name(); }
+  const client::Endpoint& endpoint() const { return members_.current(); }
+  std::string name() const { return endpoint().Name(); }
 
  private:
-  client::Endpoint endpoint_;
+  client::Members members_;
   std::unique_ptr<client::Client> client_;
 };
 

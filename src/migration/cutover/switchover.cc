@@ -20,6 +20,8 @@ constexpr milliseconds kCatchUpInterval(5);
 constexpr milliseconds kGuardGrace(15'000);
 // Lets commands that a killed process had already sent arrive before they are undone.
 constexpr milliseconds kInFlightDelay(100);
+// For the shards that an interrupted cutover has not reached.
+constexpr milliseconds kCompletionTime(5000);
 constexpr int kLiftAttempts = 3;
 
 std::vector<const Server*> Reachable(const Deployment& source, bool masters_first) {
@@ -66,11 +68,11 @@ Result<Deployment> FenceAll(const Switchover& plan) {
   return fenced;
 }
 
-Status AwaitLastWrites(const Switchover& plan, Remote* target, Switchover::Deadline deadline) {
+Status AwaitLastWrites(const Switchover& plan, Target* target, Switchover::Deadline deadline) {
   const Result<Deployment> fenced = FenceAll(plan);
   RETURN_IF_ERROR(fenced.status());
   for (;; std::this_thread::sleep_for(kCatchUpInterval)) {
-    const Result<TargetState> state = ReadTarget(target);
+    const Result<TargetState> state = target->Read();
     if (state.ok() && state->HasReached(*fenced)) break;
     if (steady_clock::now() < deadline) continue;
     RETURN_IF_ERROR(state.status());
@@ -80,25 +82,30 @@ Status AwaitLastWrites(const Switchover& plan, Remote* target, Switchover::Deadl
   return CheckFences(*fenced);
 }
 
-Status EndImport(Remote* target, Switchover::Deadline deadline) {
+Status EndImport(Target* target, Switchover::Deadline deadline) {
   for (;; std::this_thread::sleep_for(kCatchUpInterval)) {
-    Status status = target->Call({"REPLICAOF", "NO", "ONE"}).status();
+    Status status = target->EndImport();
     if (status.ok() || steady_clock::now() >= deadline) return status;
   }
 }
 
 // After a failure, returns whether the cutover has happened anyway, and otherwise lifts the fences.
 // A target that does not answer counts as not cut over: no application has been told to move yet.
-bool Settle(const Deployment& source, const client::Endpoint& endpoint, bool has_last_writes) {
+// If only some shards have cut over, the others follow.
+bool Settle(const Switchover& plan, bool has_last_writes) {
   std::this_thread::sleep_for(kInFlightDelay);
   if (has_last_writes) {
-    Remote target(endpoint);
-    const Result<TargetState> state = ReadTarget(&target);
+    Target target(plan.target, plan.max_pause);
+    const Result<TargetState> state = target.Read();
     if (state.ok() && state->links.empty()) return true;
+    if (state.ok() && state->IsPartial() &&
+        EndImport(&target, steady_clock::now() + kCompletionTime).ok()) {
+      return true;
+    }
   }
   Status lifted;
   for (int attempt = 0; attempt < kLiftAttempts; ++attempt) {
-    lifted = LiftFences(source);
+    lifted = LiftFences(plan.source);
     if (lifted.ok()) break;
     std::this_thread::sleep_for(kInFlightDelay);
   }
@@ -111,24 +118,22 @@ bool Settle(const Deployment& source, const client::Endpoint& endpoint, bool has
 }  // namespace
 
 Status Switchover::Run() const {
-  client::Endpoint impatient = target;
-  impatient.timeout_ms = max_pause.count();
   Guard guard;
   RETURN_IF_ERROR(guard.Start(max_pause + kGuardGrace, [&](bool has_last_writes) {
-    if (!Settle(source, impatient, has_last_writes)) return;
+    if (!Settle(*this, has_last_writes)) return;
     transfer::PrintNotice("The cutover has happened. Run the command again to finish.");
   }));
   const Deadline deadline = steady_clock::now() + max_pause;
-  Remote remote(impatient);
+  Target remote(target, max_pause);
   Status status = AwaitLastWrites(*this, &remote, deadline);
   if (status.ok()) status = guard.Mark();
   const bool has_last_writes = status.ok();
   if (status.ok()) status = EndImport(&remote, deadline);
-  if (!status.ok() && !Settle(source, impatient, has_last_writes)) return status;
+  if (!status.ok() && !Settle(*this, has_last_writes)) return status;
 
   const Status held = CheckFences(source);
   if (held.code() != Code::kBusy) return Status::Ok();
-  static_cast<void>(Settle(source, impatient, /*has_last_writes=*/false));
+  static_cast<void>(Settle(*this, /*has_last_writes=*/false));
   return Status::Corruption(held.message() +
                             ", so the target may lack writes; empty it and run the command again");
 }

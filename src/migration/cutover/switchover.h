@@ -7,19 +7,21 @@
 
 #include "migration/cutover/deployment.h"
 #include "migration/cutover/fence.h"
+#include "migration/transfer/shard_layout.h"
 
 namespace metastore::cutover {
 
 struct Switchover {
   using Deadline = std::chrono::steady_clock::time_point;
 
-  // Fences all servers that answered, waits for the target, verifies it and ends its import.
-  // kBusy: the source failed over, and another attempt can succeed.
+  // Fences all servers that answered, waits for the target, verifies it and ends its import. No
+  // shard is cut over until all have the last writes. kBusy: the source failed over, and another
+  // attempt can succeed.
   Status Run() const;
 
   Explorer* explorer;
   const Deployment& source;
-  client::Endpoint target;
+  const transfer::ShardLayout& target;
   FenceTag tag;
   std::chrono::milliseconds max_pause;
   std::function<Status(Deadline)> verify;

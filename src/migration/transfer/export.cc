@@ -5,18 +5,34 @@
 #include "backup/files.h"
 #include "backup/text.h"
 #include "client/client.h"
+#include "engine/core/slot_states.h"
 #include "machine/search/catalog.h"
+#include "migration/transfer/file_request.h"
 #include "migration/transfer/inventory.h"
 #include "migration/transfer/progress.h"
 #include "migration/transfer/scratch_file.h"
+#include "migration/transfer/shard_export.h"
+#include "migration/transfer/shard_layout.h"
 #include "rdb/rdb_format.h"
 
 namespace metastore::transfer {
 namespace {
 
-Status WouldLose(const std::string& what) {
-  return Status::InvalidArgument(what + "; choose another --target, or use --allow-loss");
+std::string OnlyOneShard(const SlotSet& slots) {
+  return "only the slots " + slots.ToString() + " of a sharded cluster";
 }
+
+// Fails before the first key if the node turns out to be one of several shards.
+class WholeFile final : public Inventory {
+ public:
+  Status OnAuxiliary(std::string_view name, std::string_view value) override {
+    if (name != rdb::kSlotsField) return Status::Ok();
+    const SlotSet slots = SlotSet::Decode(value).value_or(SlotSet());
+    if (slots == SlotSet::All()) return Status::Ok();
+    return Status::InvalidArgument("the node has " + OnlyOneShard(slots) +
+                                   "; to export all shards, the user needs +shard|map");
+  }
+};
 
 void WarnOfIndex(std::string_view name) {
   PrintNotice("warning: the search index " + rdb::QuoteName(name) +
@@ -51,25 +67,6 @@ Status WriteOutput(const std::string& path, const std::function<Status(const rdb
   return Status::Ok();
 }
 
-// Returns the mark that will follow the file.
-Result<std::string> RequestFile(client::Client& client, const rdb::FileOptions& options) {
-  const std::string version = std::to_string(options.version);
-  std::vector<std::string_view> args = {
-      "REPLCONF", "capa", "eof", "rdb-only", "1", "rdb-allow-loss", options.allow_loss ? "1" : "0"};
-  if (options.version != 0) {
-    args.push_back("rdb-version");
-    args.push_back(version);
-  }
-  RETURN_IF_ERROR(client.Call(args).status());
-  client.Send({"SYNC"});
-  const Result<std::string> line = client.ReadLine();
-  if (!line.ok()) return line.status();
-  constexpr std::string_view kLossy = "-LOSSY ", kMarked = "$EOF:";
-  if (line->starts_with(kLossy)) return WouldLose(line->substr(kLossy.size()));
-  if (line->starts_with(kMarked)) return line->substr(kMarked.size());
-  return Status(Code::kReply, client.endpoint().Name() + " refused SYNC: " + rdb::QuoteName(*line));
-}
-
 Status Download(client::Client& client, const std::string& mark, const rdb::Sink& sink) {
   // The last bytes received may be the mark, which is no part of the file.
   std::string held;
@@ -82,7 +79,7 @@ Status Download(client::Client& client, const std::string& mark, const rdb::Sink
     held.erase(0, ready);
     return read;
   });
-  Inventory inventory;
+  WholeFile inventory;
   RETURN_IF_ERROR(rdb::ReadFile(in, inventory));
   if (in.Skip(mark.size()) && in.buffered().empty() && held == mark) return Status::Ok();
   RETURN_IF_ERROR(in.source_status());
@@ -92,12 +89,16 @@ Status Download(client::Client& client, const std::string& mark, const rdb::Sink
 }  // namespace
 
 Status ExportNode(const client::Endpoint& endpoint, const rdb::FileOptions& options,
-                  const std::string& path) {
+                  const std::string& path, const std::string& temp_dir) {
   const auto client = client::Client::Connect(endpoint, backup::WasInterrupted);
   if (!client.ok()) return client.status();
   WarnOfIndexes(**client);
+  const Result<ShardLayout> layout = ShardLayout::Ask(client->get());
+  RETURN_IF_ERROR(layout.status());
   return WriteOutput(path, [&](const rdb::Sink& sink) {
-    const Result<std::string> mark = RequestFile(**client, options);
+    if (layout->has_map()) return WriteAllShards(client->get(), options, temp_dir, sink);
+    RETURN_IF_ERROR(RequestFile(**client, options));
+    const Result<std::string> mark = AwaitFile(**client);
     return mark.ok() ? Download(**client, *mark, sink) : mark.status();
   });
 }
@@ -105,6 +106,10 @@ Status ExportNode(const client::Endpoint& endpoint, const rdb::FileOptions& opti
 Status ExportView(const engine::View& view, const rdb::FileOptions& options,
                   const std::string& path) {
   for (const search::Index& index : search::AllIndexes(view)) WarnOfIndex(index.name);
+  const engine::SlotStates* states = engine::SlotStatesOf(view);
+  if (states != nullptr && states->Readable() != SlotSet::All()) {
+    PrintNotice("warning: the backup has " + OnlyOneShard(states->Readable()));
+  }
   return WriteOutput(path, [&](const rdb::Sink& sink) {
     const Status status = rdb::WriteFile(view, options, sink);
     return status.code() == Code::kInvalidArgument ? WouldLose(status.message()) : status;

@@ -12,8 +12,7 @@
 #include "migration/transfer/inventory.h"
 #include "migration/transfer/progress.h"
 #include "migration/transfer/redis_files.h"
-#include "migration/transfer/spool.h"
-#include "migration/transfer/uploader.h"
+#include "migration/transfer/shard_upload.h"
 #include "rdb/rdb_format.h"
 
 namespace metastore::transfer {
@@ -64,13 +63,14 @@ bool OnlyEndMarkIsLeft(rdb::Input& in) {
          std::ranges::all_of(rest, [](char c) { return HexDigit(c) >= 0; });
 }
 
-// Fills a Spool with the final state that the input describes.
+// Fills spools with the final state that the input describes.
 class InputReader final : public Inventory {
  public:
-  explicit InputReader(const ImportOptions& options)
+  InputReader(const ImportOptions& options, const ShardLayout& layout)
       : options_(options),
+        layout_(layout),
         scripting_(options.find_command),
-        spool_(std::in_place, options.temp_dir) {}
+        spool_(std::in_place, layout, options.temp_dir) {}
 
   Status Read(const std::vector<InputFile>& files) {
     RETURN_IF_ERROR(ReadFiles(files));
@@ -81,7 +81,7 @@ class InputReader final : public Inventory {
     if (replay_ != nullptr) RETURN_IF_ERROR(SpoolReplayedState());
     return spool_->Finish();
   }
-  Spool& spool() { return *spool_; }
+  ShardSpools* spools() { return &*spool_; }
 
   Status OnPiece(const rdb::KeyHeader& key, const rdb::Piece& piece) override {
     RETURN_IF_ERROR(Inventory::OnPiece(key, piece));
@@ -176,7 +176,7 @@ class InputReader final : public Inventory {
       progress.Add(chunk.size());
       return replay_->LoadChunk(chunk);
     }));
-    spool_.emplace(options_.temp_dir);
+    spool_.emplace(layout_, options_.temp_dir);
     ResetCounts();
     return Status::Ok();
   }
@@ -197,21 +197,20 @@ class InputReader final : public Inventory {
   }
 
   const ImportOptions& options_;
+  const ShardLayout& layout_;
   commands::Scripting scripting_;
-  std::optional<Spool> spool_;
+  std::optional<ShardSpools> spool_;
   std::unique_ptr<AofReplay> replay_;
   const rdb::Input* input_ = nullptr;  // during ReadRdb
   bool in_last_file_ = false;
   bool met_unknown_type_ = false;
 };
 
-Status Upload(Spool& spool, Uploader& uploader) {
-  Progress progress("loading", spool.bytes());
-  RETURN_IF_ERROR(spool.Drain([&](std::string chunk) {
-    progress.Add(chunk.size());
-    return uploader.Add(std::move(chunk));
-  }));
-  return uploader.Finish();
+Result<ShardLayout> LayoutOfTarget(const ImportOptions& options) {
+  if (options.dry_run) return ShardLayout(options.endpoint);
+  const auto node = client::Client::Connect(options.endpoint, backup::WasInterrupted);
+  RETURN_IF_ERROR(node.status());
+  return ShardLayout::AskConfirmed(node->get());
 }
 
 void PrintSummary(const std::string& text) {
@@ -224,9 +223,11 @@ void PrintSummary(const std::string& text) {
 Status Import(const ImportOptions& options) {
   const Result<std::vector<InputFile>> files = OpenInputFiles(options.path);
   if (!files.ok()) return files.status();
-  Uploader uploader(options.endpoint, options.replace);
+  const Result<ShardLayout> layout = LayoutOfTarget(options);
+  RETURN_IF_ERROR(layout.status());
+  ShardUploaders uploader(&*layout, options.replace);
   if (!options.dry_run) RETURN_IF_ERROR(uploader.Probe());
-  InputReader input(options);
+  InputReader input(options, *layout);
   Status status = input.Read(*files);
   if (status.ok()) PrintSummary(input.Describe());
   if (status.ok() && !options.dry_run && input.module_keys() > 0) {
@@ -239,8 +240,8 @@ Status Import(const ImportOptions& options) {
     PrintSummary(fmt::format("dry run: {} can be imported\n", CountKeys(input.keys())));
     return Status::Ok();
   }
-  status = Upload(input.spool(), uploader);
-  const types::Load& totals = uploader.totals();
+  status = uploader.Upload(input.spools());
+  const types::Load totals = uploader.Totals();
   if (!status.ok()) {
     return {status.code(), fmt::format("{}. Imported at least {} of {}, each of them whole; run "
                                        "again with --keep-existing to add the rest",

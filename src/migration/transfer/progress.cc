@@ -27,11 +27,13 @@ Progress::Progress(std::string phase, uint64_t total, Unit unit)
 
 Progress::~Progress() {
   if (!OnTerminal()) return;
+  const MutexLock lock(mutex_);
   Show();
   std::fputc('\n', stderr);
 }
 
 void Progress::Add(uint64_t amount) {
+  const MutexLock lock(mutex_);
   done_ += amount;
   if (Time::now() - shown_ >= std::chrono::milliseconds(OnTerminal() ? 100 : 10'000)) Show();
 }

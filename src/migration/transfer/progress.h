@@ -6,6 +6,8 @@
 #include <cstdint>
 #include <string>
 
+#include "base/mutex.h"
+
 namespace metastore::transfer {
 
 class Progress {
@@ -18,18 +20,20 @@ class Progress {
   Progress(const Progress&) = delete;
   Progress& operator=(const Progress&) = delete;
 
+  // Any thread.
   void Add(uint64_t amount);
 
  private:
   using Time = std::chrono::steady_clock;
-  void Show();
+  void Show() REQUIRES(mutex_);
 
   const std::string phase_;
   const uint64_t total_;
   const Unit unit_;
-  uint64_t done_ = 0;
+  Mutex mutex_;
+  uint64_t done_ GUARDED_BY(mutex_) = 0;
   const Time::time_point start_ = Time::now();
-  Time::time_point shown_ = start_;
+  Time::time_point shown_ GUARDED_BY(mutex_) = start_;
 };
 
 // Prints a line to standard error, in place of the bar if there is one.

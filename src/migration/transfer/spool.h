@@ -20,8 +20,10 @@ namespace metastore::transfer {
 
 class Spool {
  public:
+  static constexpr size_t kRunBytes = 16 << 20;
+
   // `run_bytes` are sorted in memory at a time.
-  explicit Spool(const std::string& directory, size_t run_bytes = 16 << 20);
+  explicit Spool(const std::string& directory, size_t run_bytes = kRunBytes);
 
   Status AddPiece(const rdb::KeyHeader& key, const rdb::Piece& piece);
   Status AddLibrary(std::string_view code) { return unsorted_.AddLibrary(code); }

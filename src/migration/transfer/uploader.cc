@@ -40,8 +40,8 @@ bool IsTransient(const Status& status) {
 
 }  // namespace
 
-Uploader::Uploader(client::Endpoint endpoint, bool replace)
-    : endpoint_(std::move(endpoint)),
+Uploader::Uploader(client::Members members, bool replace)
+    : members_(std::move(members)),
       replace_(replace),
       id_(NewImportId()),
       max_window_(kMaxChunksInFlight) {}
@@ -49,8 +49,8 @@ Uploader::Uploader(client::Endpoint endpoint, bool replace)
 Uploader::~Uploader() {
   if (!begun_) return;
   client_.reset();
-  endpoint_.timeout_ms = kEndTimeoutMs;
-  const auto client = client::Client::Connect(endpoint_);
+  members_.set_timeout_ms(kEndTimeoutMs);
+  const auto client = members_.Connect();
   if (!client.ok() || !(*client)->Call({"IMPORT", "END", id_}).ok()) {
     PrintNotice("cannot end the import; the cluster cleans up after 10 minutes");
   }
@@ -58,7 +58,7 @@ Uploader::~Uploader() {
 
 Status Uploader::Connect() {
   if (client_ != nullptr) return Status::Ok();
-  auto client = client::Client::Connect(endpoint_, backup::WasInterrupted);
+  auto client = members_.Connect(backup::WasInterrupted);
   if (client.ok()) client_ = std::move(*client);
   sent_ = 0;
   window_ = 1;
@@ -67,16 +67,17 @@ Status Uploader::Connect() {
 
 Status Uploader::Retry(const std::function<Status()>& attempt) {
   using Time = std::chrono::steady_clock;
-  const auto deadline = Time::now() + std::chrono::milliseconds(endpoint_.timeout_ms);
+  const int64_t timeout_ms = members_.current().timeout_ms;
+  const auto deadline = Time::now() + std::chrono::milliseconds(timeout_ms);
   for (bool first = true;; first = false) {
     Status status = Connect();
     if (status.ok()) status = attempt();
     RETURN_IF_ERROR(CheckInterrupt());
     if (status.ok()) return status;
     client_.reset();
-    if (!IsTransient(status) || (endpoint_.timeout_ms != 0 && Time::now() >= deadline)) {
+    if (!IsTransient(status) || (timeout_ms != 0 && Time::now() >= deadline)) {
       if (status.code() != Code::kReply) return status;
-      return {Code::kReply, endpoint_.Name() + " replied: " + status.message()};
+      return {Code::kReply, members_.current().Name() + " replied: " + status.message()};
     }
     if (IsOverSharedBudget(status)) max_window_ = (max_window_ + 1) / 2;
     if (first) PrintNotice("retrying: " + status.message());
@@ -88,6 +89,7 @@ Status Uploader::Probe() {
   RETURN_IF_ERROR(Connect());
   Status status = Retry([this] { return client_->Call({"IMPORT", "END", id_}).status(); });
   client_.reset();  // it would be idle while the input is read
+  members_.PreferCurrent();
   return status;
 }
 
@@ -107,8 +109,14 @@ Status Uploader::RequireMachineVersion(uint8_t version, const std::string& what)
 Status Uploader::Begin(int highest_db) {
   return Retry([&] {
     // With cluster-enabled, clients could not reach the keys of other databases.
-    if (highest_db > 0)
-      RETURN_IF_ERROR(client_->Call({"SELECT", std::to_string(highest_db)}).status());
+    if (highest_db > 0) {
+      const std::string db = std::to_string(highest_db);
+      const Status selected = client_->Call({"SELECT", db}).status();
+      if (!selected.ok()) {
+        return Status(selected.code(),
+                      selected.message() + "; the input has keys in database " + db);
+      }
+    }
     begun_ = true;
     return client_->Call({"IMPORT", "BEGIN", id_}).status();
   });

@@ -1,4 +1,4 @@
-// Uploader: sends chunks to a node with IMPORT. Chunks are numbered, so after a lost connection or
+// Uploader: sends chunks to a group with IMPORT. Chunks are numbered, so after a lost connection or
 // an unknown outcome it sends the unacknowledged ones again, and each is applied once.
 #pragma once
 
@@ -9,14 +9,14 @@
 #include <string>
 
 #include "base/status.h"
-#include "client/client.h"
+#include "client/members.h"
 #include "types/core/loads.h"
 
 namespace metastore::transfer {
 
 class Uploader {
  public:
-  Uploader(client::Endpoint endpoint, bool replace);
+  Uploader(client::Members members, bool replace);
   // Ends the import, which discards an incomplete key. If that fails, the cluster does it later.
   ~Uploader();
   Uploader(const Uploader&) = delete;
@@ -39,7 +39,7 @@ class Uploader {
   Status WaitUntilAtMost(size_t chunks);
   Status AwaitOldest();
 
-  client::Endpoint endpoint_;
+  client::Members members_;
   const bool replace_;
   const std::string id_;
   std::unique_ptr<client::Client> client_;
