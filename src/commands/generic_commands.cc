@@ -434,9 +434,11 @@ constexpr CommandSpec kTable[] = {
            "Changes a key's name, unless a key with the new name exists."),
     KeyRow("copy source destination#1 [DB destination-db] [REPLACE]", -3, kWrite | kDenyOom, Copy,
            kReads, {kSecond, KeyAccess::kOW, kKeyUpdate}, "6.2.0", "O(N) in the size of the value.",
-           "Copies a key and its TTL to another name or database."),
+           "Copies a key and its TTL to another name or database.")
+        .With(Trait::kNeedsOneGroup),
     KeyRow("move key db", 3, kWrite | kFast, Move, kChanges, "1.0.0", "O(1)",
-           "Moves a key to another database unless it exists there."),
+           "Moves a key to another database unless it exists there.")
+        .With(Trait::kNeedsOneGroup),
     Row("keys pattern", 2, kReadonly | kLargeReply, kAclKeyspace | kAclDangerous, Keys, "generic",
         "1.0.0", "O(N) in the number of keys of the database.",
         "Lists every key that matches a glob pattern, in a single reply.")
@@ -456,15 +458,15 @@ constexpr CommandSpec kTable[] = {
         .Tips("request_policy:all_shards response_policy:agg_sum"),
     Row("flushdb [flush-type(ASYNC@4.0.0|SYNC@6.2.0)]", -1, kWrite, kAclKeyspace | kAclDangerous,
         FlushDb, "server", "1.0.0", kFlushComplexity, "Empties the current database.")
-        .With(Trait::kReplacesDatabase)
+        .With(Trait::kReplacesDatabase, Trait::kChangesAllSlots)
         .Tips("request_policy:all_shards response_policy:all_succeeded"),
     Row("flushall [flush-type(ASYNC@4.0.0|SYNC@6.2.0)]", -1, kWrite, kAclKeyspace | kAclDangerous,
         FlushAll, "server", "1.0.0", kFlushComplexity, "Empties every database.")
-        .With(Trait::kReplacesDatabase)
+        .With(Trait::kReplacesDatabase, Trait::kChangesAllSlots)
         .Tips("request_policy:all_shards response_policy:all_succeeded"),
     Row("swapdb index1 index2", 3, kWrite | kFast, kAclKeyspace | kAclDangerous, SwapDb, "server",
         "4.0.0", "O(1)", "Exchanges the contents of two databases.")
-        .With(Trait::kReplacesDatabase)};
+        .With(Trait::kReplacesDatabase, Trait::kNeedsOneGroup)};
 
 }  // namespace
 

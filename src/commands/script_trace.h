@@ -40,6 +40,8 @@ class ScriptTrace {
     stats.failed += reply.starts_with('-');
   }
 
+  // Null unless the script's client is this node's.
+  const engine::Interest* node() const { return active() ? events_->listeners() : nullptr; }
   bool has_stats() const { return !stats_.empty(); }
   std::vector<CallStats> TakeStats() { return std::exchange(stats_, {}); }
 

@@ -15,6 +15,7 @@
 #include "commands/core/notify.h"
 #include "commands/core/write_rules.h"
 #include "commands/script_locals.h"
+#include "commands/slots/script_slots.h"
 #include "engine/core/cluster_settings.h"
 #include "engine/core/metered_view.h"
 #include "engine/core/save_point.h"
@@ -126,6 +127,7 @@ class Scripting::Caller final : public Host {
       : scripting_(scripting),
         write_(ctx),
         view_(ctx->txn()),
+        slots_(view_, &ctx->txn(), scripting->trace_.node()),
         user_(ctx->user()),
         db_(ctx->db()),
         read_only_(flags.no_writes),
@@ -133,10 +135,16 @@ class Scripting::Caller final : public Host {
   Caller(Scripting* scripting, const ReadContext& ctx)
       : scripting_(scripting),
         view_(ctx.view()),
+        slots_(view_, /*txn=*/nullptr, scripting->trace_.node()),
         user_(ctx.user()),
         db_(ctx.db()),
         read_only_(true),
         seeds_(ctx.random()) {}
+
+  // The error if the script may not start.
+  Status Begin(Flags flags, Args keys) {
+    return slots_.Begin(flags.no_cluster, flags.declared && !flags.allow_cross_slot_keys, keys);
+  }
 
   Answer Call(Args args, int protocol, std::string* out) noexcept override {
     const MemoryBudget::Temporaries temporaries;
@@ -165,6 +173,7 @@ class Scripting::Caller final : public Host {
     const bool local = command.spec != nullptr && RunsAsScriptLocal(*command.spec, args, view_);
     std::string refusal = Refusal(command.spec, local, args);
     if (refusal.empty() && user_ != nullptr) refusal = Denial(command, args);
+    if (refusal.empty()) refusal = slots_.Check(command, args).message();
     ScriptTrace& trace = scripting_->trace_;
     if (!refusal.empty()) {
       trace.Rejected(command);
@@ -325,6 +334,7 @@ class Scripting::Caller final : public Host {
   Scripting* const scripting_;
   WriteContext* const write_ = nullptr;
   const engine::View& view_;
+  ScriptSlots slots_;
   const User* const user_;  // null: anything is allowed
   int db_;                  // SELECT holds until the script ends
   const bool read_only_;
@@ -394,6 +404,8 @@ Result<Scripting::CompiledRef> Scripting::Compile(const types::ScriptId& id,
         }
         compiled.flags.no_writes |= flag == "no-writes";
         compiled.flags.allow_oom |= flag == "allow-oom";
+        compiled.flags.no_cluster |= flag == "no-cluster";
+        compiled.flags.allow_cross_slot_keys |= flag == "allow-cross-slot-keys";
       }
     }
     compiled.flags.declared = true;
@@ -450,15 +462,17 @@ Result<script::End> Scripting::Run(const Compiled& compiled, const script::Call&
   return end;
 }
 
-void Scripting::RunInLog(WriteContext& ctx, const Compiled& compiled, const script::Call& call,
-                         Flags flags, resp::Writer& reply) {
+Status Scripting::RunInLog(WriteContext& ctx, const Compiled& compiled, const script::Call& call,
+                           Flags flags, resp::Writer& reply) {
   Caller caller(this, &ctx, flags);
+  RETURN_IF_ERROR(caller.Begin(flags, call.keys));
   script::Call seeded = call;
   engine::SavePoint save_point(&ctx.txn());
   seeded.seed = ctx.txn().random().Next();
   const Result<script::End> end = Run(compiled, seeded, &caller, write_watcher_, reply);
   if (!end.ok()) throw ScriptAborted{end.status()};
   if (*end != script::End::kStopped) save_point.Keep();
+  return Status::Ok();
 }
 
 Status Scripting::Eval(WriteContext& ctx, const types::ScriptId& id, const std::string_view* source,
@@ -480,13 +494,12 @@ Status Scripting::Eval(WriteContext& ctx, const types::ScriptId& id, const std::
     Keep(std::string(id.data(), id.size()), *compiled);
   }
   RETURN_IF_ERROR(CheckMaxmemory(ctx.txn(), (*compiled)->flags));
-  RunInLog(ctx, **compiled,
-           {.name = (*compiled)->name,
-            .is_function = false,
-            .keys = parameters->keys,
-            .args = parameters->args},
-           (*compiled)->flags, reply);
-  return Status::Ok();
+  return RunInLog(ctx, **compiled,
+                  {.name = (*compiled)->name,
+                   .is_function = false,
+                   .keys = parameters->keys,
+                   .args = parameters->args},
+                  (*compiled)->flags, reply);
 }
 
 Status Scripting::Eval(ReadContext& ctx, const types::ScriptId& id, const std::string_view* source,
@@ -502,6 +515,7 @@ Status Scripting::Eval(ReadContext& ctx, const types::ScriptId& id, const std::s
     Keep(std::string(id.data(), id.size()), *compiled);
   }
   Caller caller(this, ctx);
+  RETURN_IF_ERROR(caller.Begin((*compiled)->flags, parameters->keys));
   const script::Call call = {.name = (*compiled)->name,
                              .is_function = false,
                              .keys = parameters->keys,
@@ -567,6 +581,14 @@ Result<Scripting::CompiledRef> Scripting::FindLibrary(const engine::View& view,
   return Keep(key, std::make_shared<Compiled>(std::move(compiled)));
 }
 
+Scripting::Flags Scripting::FlagsOf(const types::FunctionPlace& function) {
+  return {.declared = true,
+          .no_writes = Contains(function.flags, "no-writes"),
+          .allow_oom = Contains(function.flags, "allow-oom"),
+          .no_cluster = Contains(function.flags, "no-cluster"),
+          .allow_cross_slot_keys = Contains(function.flags, "allow-cross-slot-keys")};
+}
+
 Status Scripting::CallFunction(WriteContext& ctx, Args args, resp::Writer& reply) {
   const std::optional<types::FunctionPlace> place = types::FindFunction(ctx.txn(), args[0]);
   if (!place) return Error("ERR Function not found");
@@ -575,17 +597,14 @@ Status Scripting::CallFunction(WriteContext& ctx, Args args, resp::Writer& reply
   if (!parameters.ok()) return parameters.status();
   const Result<CompiledRef> library = FindLibrary(ctx.txn(), *place);
   if (!library.ok()) return library.status();
-  const Flags flags = {.declared = true,
-                       .no_writes = Contains(place->flags, "no-writes"),
-                       .allow_oom = Contains(place->flags, "allow-oom")};
+  const Flags flags = FlagsOf(*place);
   RETURN_IF_ERROR(CheckMaxmemory(ctx.txn(), flags));
-  RunInLog(ctx, **library,
-           {.name = place->name,
-            .is_function = true,
-            .keys = parameters->keys,
-            .args = parameters->args},
-           flags, reply);
-  return Status::Ok();
+  return RunInLog(ctx, **library,
+                  {.name = place->name,
+                   .is_function = true,
+                   .keys = parameters->keys,
+                   .args = parameters->args},
+                  flags, reply);
 }
 
 Status Scripting::CallFunction(ReadContext& ctx, Args args, resp::Writer& reply) {
@@ -598,6 +617,7 @@ Status Scripting::CallFunction(ReadContext& ctx, Args args, resp::Writer& reply)
   const Result<CompiledRef> library = FindLibrary(ctx.view(), *place);
   if (!library.ok()) return library.status();
   Caller caller(this, ctx);
+  RETURN_IF_ERROR(caller.Begin(FlagsOf(*place), parameters->keys));
   const script::Call call = {.name = place->name,
                              .is_function = true,
                              .keys = parameters->keys,

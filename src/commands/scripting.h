@@ -71,6 +71,8 @@ class Scripting {
     bool declared = false;  // a function, or a script with a shebang line
     bool no_writes = false;
     bool allow_oom = false;
+    bool no_cluster = false;
+    bool allow_cross_slot_keys = false;
   };
   struct Compiled;
   // Another thread may evict it from the cache while it runs.
@@ -95,8 +97,9 @@ class Scripting {
   Result<script::End> Run(const Compiled& compiled, const script::Call& call, Caller* caller,
                           ScriptWatcher* watcher, resp::Writer& reply);
   // Runs it in the transaction, and takes back what it did where it met a limit.
-  void RunInLog(WriteContext& ctx, const Compiled& compiled, const script::Call& call, Flags flags,
-                resp::Writer& reply);
+  Status RunInLog(WriteContext& ctx, const Compiled& compiled, const script::Call& call,
+                  Flags flags, resp::Writer& reply);
+  static Flags FlagsOf(const types::FunctionPlace& function);
 
   const Finder find_command_;
   script::Limits limits_;

@@ -51,6 +51,7 @@ Limits LimitsOf(const Settings& settings) {
                    static_cast<uint64_t>(settings.script_memory_bytes)};
   limits.script = limits.script.Within(static_cast<uint64_t>(settings.command_memory_bytes));
   limits.script_timeout_ms = settings.script_timeout_ms;
+  limits.request_timeout_ms = settings.request_timeout_ms;
   limits.cluster_enabled = settings.cluster_enabled;
   limits.announces_master = settings.announce_role == "master";
   if (settings.read_consistency == "local") {

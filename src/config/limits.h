@@ -20,6 +20,7 @@ struct Limits {
   int64_t maxclients = 10000;
   // Seconds without a command after which a client is closed; 0: never.
   int64_t timeout_s = 0;
+  int64_t request_timeout_ms = 5000;
   int64_t tcp_keepalive_s = 300;
 
   uint64_t proto_max_bulk_bytes = uint64_t{512} << 20;

@@ -11,6 +11,7 @@
 #include "machine/feature.h"
 #include "machine/follow/live_import.h"
 #include "machine/presence/presence.h"
+#include "machine/routing/gate.h"
 #include "machine/search/search.h"
 #include "machine/shards/moves.h"
 #include "machine/slot_copy/slot_copy.h"
@@ -37,6 +38,7 @@ FeatureSet MakeFeatures() {
   features.Add<shards::Moves>();  // before those that see the slot states change
   features.Add<changes::ChangeStream>();
   features.Add<Presence>();
+  features.Add<routing::Gate>();
   features.Add<Cleanup>();
   features.Add<coordination::Coordination>();
   features.Add<follow::LiveImport>();

@@ -9,6 +9,7 @@
 #include "engine/core/system_keys.h"
 #include "machine/batch.h"
 #include "machine/changes/stream_writer.h"
+#include "machine/routing/strict_setting.h"
 #include "raft/membership.h"
 
 namespace metastore::replica {
@@ -145,6 +146,10 @@ Status ApplySettingsItem(engine::Txn& txn, commands::Args args, const raft::Memb
   }
   if (action == SettingsAction::kSet) SetValues(given, &values);
   if (action == SettingsAction::kDeclare) Declare(txn, members, node, given, &values);
+  // A declaration still stores its other options.
+  if (Status strict = routing::GuardStrictSetting(txn, &values); !strict.ok()) {
+    if (action == SettingsAction::kSet) return strict;
+  }
   if (const auto key = values.find("change-stream"); key != values.end()) {
     if (Status status = changes::CheckStreamKey(txn, key->second); !status.ok()) return status;
   }

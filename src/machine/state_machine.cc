@@ -13,6 +13,7 @@
 #include "engine/core/cluster_settings.h"
 #include "engine/core/system_keys.h"
 #include "machine/coordination/prefix.h"
+#include "machine/routing/gate.h"
 #include "raft/membership.h"
 #include "resp/writer.h"
 #include "types/core/key_uses.h"
@@ -304,6 +305,8 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
   DroppedCommands::Command command = {header.node, header.incarnation, header.lane, header.ticket};
   EntryReader ahead = *reader;
   ahead_.BeginBatch();
+  routing::Gate* const slots =
+      engine::SlotStatesOf(engine_->txn()) != nullptr ? &features_.Get<routing::Gate>() : nullptr;
   for (;;) {
     if (count % commands::ReadAhead::kCommands == 0) {
       if (pace_) pace_(reader->unread_items().size() + reader->unread_batches().size());
@@ -330,6 +333,7 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
       reply->ends.push_back({bytes->size()});
       continue;
     }
+    if (slots != nullptr && slots->TurnsAway(item_, reply)) continue;
     const auto number = static_cast<uint32_t>(own ? reply->ends.size() : 0);
     engine_->txn().events().set_origin(own ? engine::Origin{header.lane, number, header.ticket}
                                            : engine::Origin());

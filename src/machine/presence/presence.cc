@@ -218,6 +218,19 @@ bool Presence::Expand(WaitRequest* request, std::vector<std::string_view>* args)
   return true;
 }
 
+std::vector<std::string_view> Presence::CommandOf(const Item& wait) const {
+  const std::optional<WaitRequest> request = DecodeWaitRequest(wait.args);
+  if (!request) return {};
+  if (!request->command.empty()) return {request->command.begin(), request->command.end()};
+  // A variation changes no key.
+  const Wait* shape = waits_->FindShape({batch_node_, request->shape});
+  return shape == nullptr ? std::vector<std::string_view>() : shape->Args();
+}
+
+void Presence::OnDecided(const shards::Outgoing& move) {
+  if (move.phase == shards::Outgoing::Phase::kReleased) waits_->CancelUnservable();
+}
+
 void Presence::RunOrQueue(const Item& item, bool own, std::string* out) {
   WaitRequest request = *DecodeWaitRequest(item.args);
   std::vector<std::string_view> expanded;

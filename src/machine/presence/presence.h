@@ -17,15 +17,18 @@
 #include "machine/presence/items.h"
 #include "machine/presence/status.h"
 #include "machine/presence/wait_queues.h"
+#include "machine/shards/participant.h"
 
 namespace metastore::replica {
 
 // Validates the records of Presence and of the wait queues.
 Status CheckPresence(const engine::View& view);
 
-class Presence final : public Feature, private engine::KeyObserver {
+class Presence final : public Feature, public shards::Participant, private engine::KeyObserver {
  public:
   const PresenceStatus& status() const { return *status_; }
+  // What a kWait of the current batch would run. Empty if it refers to an unknown shape.
+  std::vector<std::string_view> CommandOf(const Item& wait) const;
 
   std::vector<ItemType> ItemTypes() const override;
   void Apply(const Item& item, bool own, std::string* reply) override;
@@ -39,6 +42,10 @@ class Presence final : public Feature, private engine::KeyObserver {
     return {{engine::kWaitQueuesPrefix}, {engine::kPresencePrefix}};
   }
   std::vector<std::string> Check(const engine::View& view) const override;
+
+  uint8_t tag() const override { return 5; }
+  // Waits do not move. Their nodes try again, and redirect the clients.
+  void OnDecided(const shards::Outgoing& move) override;
 
  private:
   // The reply is empty if the command has joined the wait queues.

@@ -4,6 +4,7 @@
 
 #include "commands/blocking.h"
 #include "commands/core/bounded_read.h"
+#include "machine/routing/command_slot.h"
 
 namespace metastore::replica {
 
@@ -44,6 +45,7 @@ void StreamReaders::Serve(engine::Txn& txn) {
   const engine::Txn::Uncounted uncounted(txn);
   for (const auto& [id, reader] : std::exchange(woken_, {})) {
     const Wait& wait = reader->wait;
+    if (!routing::IsReadable(txn, *wait.spec, wait.Args())) continue;
     commands::ReadContext context(txn, wait.db, /*seed=*/0);
     std::string reply;
     Status status;

@@ -7,6 +7,8 @@
 #include "commands/core/keys.h"
 #include "commands/stream_arguments.h"
 #include "commands/streams/claim_times.h"
+#include "engine/core/cluster_settings.h"
+#include "machine/routing/command_slot.h"
 #include "types/core/keyspace.h"
 
 namespace metastore::replica {
@@ -243,6 +245,13 @@ void WaitQueues::CancelAll(uint64_t node) {
   while (Has(node)) End(&members_.lower_bound({node, 0})->second, {});
 }
 
+void WaitQueues::CancelUnservable() {
+  for (auto next = members_.begin(); next != members_.end();) {
+    Member& member = (next++)->second;
+    if (!IsServable(member.wait)) End(&member, {});
+  }
+}
+
 void WaitQueues::Confirm(uint64_t node, uint64_t index) {
   for (const auto& [position, queue] : open_) {
     if (position.first > index) break;
@@ -345,6 +354,10 @@ size_t WaitQueues::Drain(const Queue& queue, const Member& member, Drained* drai
 }
 
 WaitQueues::Offer WaitQueues::OfferTo(Member* member, const Round& round) {
+  if (!IsServable(member->wait)) {
+    End(member, {});  // its node retries it, and that try is held or refused
+    return Offer::kEnded;
+  }
   const bool vouched = round.vouched.contains(member->wait.id.node);
   // A pop is sure to find an element. Only running XREADGROUP shows whether it finds an entry.
   if (!vouched && !member->blocking->needs_key) return Offer::kUnconfirmed;
@@ -365,6 +378,14 @@ WaitQueues::Offer WaitQueues::OfferTo(Member* member, const Round& round) {
   if (!vouched) return Offer::kUnconfirmed;
   End(member, {});  // its node retries it, or reports the missing permission
   return Offer::kEnded;
+}
+
+bool WaitQueues::IsServable(const Wait& wait) {
+  const engine::SlotStates* const states = engine::SlotStatesOf(txn());
+  if (states == nullptr) return true;
+  routing::Demand demand(find_command_, engine::SettingsOf(txn()).change_stream);
+  demand.Add(*wait.spec, wait.Args());
+  return demand.Judge(*states) == routing::Verdict::kRun;
 }
 
 bool WaitQueues::IsPermitted(const Wait& wait) {

@@ -69,6 +69,8 @@ class WaitQueues {
   void Renew(uint64_t node, const Renewal& renewal);
   void Cancel(WaitId id);
   void CancelAll(uint64_t node);
+  // Cancels the waits whose commands this shard may not run now (machine/routing).
+  void CancelUnservable();
   void Confirm(uint64_t node, uint64_t index);
   void GiveUp(uint64_t index);
   // Follows every item, outside of any save point. `voucher` is the node that vouches in the item's
@@ -146,6 +148,7 @@ class WaitQueues {
   // The member has found nothing. Returns how many more members that rules out.
   static size_t Drain(const Queue& queue, const Member& member, Drained* drained);
   Offer OfferTo(Member* member, const Round& round);
+  bool IsServable(const Wait& wait);
   bool IsPermitted(const Wait& wait);
   void StoreRound(Queue* queue);
   void PublishContest(Queue* queue);

@@ -3,6 +3,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
 #include "commands/slots/strict_rules.h"
+#include "engine/core/cluster_settings.h"
 #include "machine/coordination/prefix.h"
 
 namespace metastore::routing {
@@ -23,7 +24,7 @@ const CommandSpec* FindValid(Args args, commands::CommandFinder find) {
 }  // namespace
 
 void Demand::Add(const CommandSpec& spec, Args args) {
-  writes_ |= spec.handler.write != nullptr;
+  writes_ |= spec.handler.write != nullptr || (spec.flags & commands::kWrite) != 0;
   const CommandSpec* next = &spec;
   while (next != nullptr && coordination::IsPrefix(*next)) {
     if (coordination::IsOnce(*next)) {
@@ -109,6 +110,16 @@ Status Demand::Refusal() const {
   return Custom(
       "CLUSTERDOWN this shard was restored, and the slot may have moved since; run 'metaStore "
       "shard attach'");
+}
+
+bool IsReadable(const engine::View& view, const CommandSpec& spec, Args args) {
+  const engine::SlotStates* const states = engine::SlotStatesOf(view);
+  const auto shows_keys = [&](std::string_view stream_key) {
+    const int slot = commands::SlotOfKeys(spec, args, stream_key);
+    return slot < 0 ? slot != kCrossSlot : engine::IsReadable(states->Of(slot));
+  };
+  return states == nullptr || shows_keys({}) ||
+         shows_keys(engine::ReadClusterSettings(view).change_stream);
 }
 
 int SlotOfCommand(Args args, commands::CommandFinder find, std::string_view stream_key) {

@@ -310,7 +310,8 @@ constexpr CommandSpec kClusterSubcommands[] = {
         .With(Trait::kMovesLeader),
     CurrentRow("flushslot slot [flush-type(ASYNC|SYNC)]", -3, kWrite | kAdmin | kNoAsyncLoading,
                ClusterFlushSlot, "9.0.0", "Deletes the keys of a slot.",
-               "O(N) in the keys of the slot.", kAclKeyspace),
+               "O(N) in the keys of the slot.", kAclKeyspace)
+        .With(commands::Trait::kNamesSlot),
     CurrentRow("forget node-id", 3, kAdminister, ClusterForget, "3.0.0",
                "Always fails; remove a member with RAFT REMOVE."),
     CurrentRow("getslotmigrations", 2, kAdminister, ClusterGetSlotMigrations, "9.0.0",

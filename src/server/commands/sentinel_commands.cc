@@ -270,7 +270,8 @@ constexpr CommandSpec kSubcommands[] = {
 
 constexpr CommandSpec kTable[] = {
     ContainerSpec("sentinel", kGroup, "2.8.4", "Lets Sentinel clients discover the leader.",
-                  kSubcommands),
+                  kSubcommands)
+        .With(commands::Trait::kNeedsOneGroup),
 };
 
 }  // namespace

@@ -171,7 +171,7 @@ constexpr CommandSpec kTransferTable[] = {
     ContainerSpec("import", "server", "7.0.0", "Receives the data that metaStore import sends.",
                   kImportSubcommands)
         .Since(engine::kMigration)
-        .With(commands::Trait::kImportsKeys),
+        .With(commands::Trait::kImportsKeys, commands::Trait::kChangesAllSlots),
     TransferRow("psync replicationid:string offset:integer", -3,
                 kTransfer | commands::kNoAsyncLoading, PSync, "2.8.0", "O(1)",
                 "Always fails, because Redis replicas cannot attach."),

@@ -91,7 +91,7 @@ void BatchReplies::Handle(replica::BatchReply reply) {
   }
   size_t begin = 0;
   for (uint32_t i = 0; i < count; ++i) {
-    const Batches::Target& target = batch.targets[i];
+    Batches::Target& target = batch.targets[i];
     Session* session = target.session;
     std::string_view bytes = reply.bytes;
     if (applied) {
@@ -100,6 +100,15 @@ void BatchReplies::Handle(replica::BatchReply reply) {
       CHECK_LE(end, reply.bytes.size());
       bytes = bytes.substr(begin, end - begin);
       begin = end;
+    }
+    const replica::Routed routed = applied ? reply.ends[i].routed : replica::Routed::kRan;
+    if (routed == replica::Routed::kHeld) [[unlikely]] {
+      router_->Hold(std::move(target), bytes);
+      continue;
+    }
+    if (routed == replica::Routed::kMoved) [[unlikely]] {
+      Refuse(target, reply, router_->slots().Redirect(*session, reply.ends[i].slot).message());
+      continue;
     }
     const int64_t ran_ns = applied ? reply.ends[i].ns : 0;
     if (IsTry(*session, target.slot)) {
@@ -129,6 +138,26 @@ void BatchReplies::Handle(replica::BatchReply reply) {
                                              static_cast<int64_t>(elapsed_ns), server_->clock());
   }
   batches_->Answered(&batch);
+}
+
+void BatchReplies::GiveUp(const Batches::Target& target, std::string_view error) {
+  replica::BatchReply batch;
+  batch.outcome = BatchOutcome::kNotApplied;
+  Refuse(target, batch, error);
+}
+
+void BatchReplies::Refuse(const Batches::Target& target, const replica::BatchReply& batch,
+                          std::string_view error) {
+  Session* session = target.session;
+  std::string line;
+  resp::Writer(&line, 2).Error(error);
+  if (!IsTry(*session, target.slot)) {
+    stats_->command(target.command->index).rejected.Add(1);
+    stats_->CountError(line);
+  }
+  batches_->Answered(target);
+  Answer(target, batch, line, /*whole=*/nullptr);
+  sessions_->Release(session);
 }
 
 void BatchReplies::CountQueued(const Batches::Target& exec, std::string_view reply) {

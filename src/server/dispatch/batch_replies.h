@@ -10,6 +10,7 @@
 #include "server/dispatch/presence_reporter.h"
 #include "server/dispatch/waits.h"
 #include "server/node/server.h"
+#include "server/routing/slot_router.h"
 #include "server/session/group_commit.h"
 #include "server/session/loop_sessions.h"
 #include "server/session/turn_clock.h"
@@ -27,7 +28,7 @@ class BatchReplies {
   // The pointers outlive the object.
   BatchReplies(Server* server, const TurnClock* turn, GroupCommit* group_commit,
                LoopSessions* sessions, Batches* batches, PresenceReporter* presence, Waits* waits,
-               Executor* executor, LoopStats* stats)
+               Executor* executor, SlotRouter* router, LoopStats* stats)
       : server_(server),
         turn_(turn),
         group_commit_(group_commit),
@@ -36,12 +37,18 @@ class BatchReplies {
         presence_(presence),
         waits_(waits),
         executor_(executor),
+        router_(router),
         stats_(stats) {}
 
   // The turn must have begun.
   void Handle(replica::BatchReply reply);
+  // Answers a command that apply has held, and that is not submitted again.
+  void GiveUp(const Batches::Target& target, std::string_view error);
 
  private:
+  // For a command that has not run.
+  void Refuse(const Batches::Target& target, const replica::BatchReply& batch,
+              std::string_view error);
   // Counts the commands that ran with an EXEC, by its reply.
   void CountQueued(const Batches::Target& exec, std::string_view reply);
   // `whole` is null, or a string that consists of `reply` and may be moved from.
@@ -58,6 +65,7 @@ class BatchReplies {
   PresenceReporter* const presence_;
   Waits* const waits_;
   Executor* const executor_;
+  SlotRouter* const router_;
   LoopStats* const stats_;
 };
 

@@ -8,6 +8,7 @@
 #include "commands/core/needs_user.h"
 #include "machine/coordination/prefix.h"
 #include "machine/presence/items.h"
+#include "machine/routing/fences.h"
 #include "replica/scripts/verdict_index.h"
 
 namespace metastore::server {
@@ -89,6 +90,15 @@ void Batches::AddWait(const replica::WaitRequest& request, Target&& target) {
   Open(session.argument_bytes);
   builder_.Add(ItemKind::kWait, session.protocol, session.db, EncodeWaitRequest(request, &head));
   Added(session.argument_bytes, std::move(target));
+}
+
+// It takes no part in group commit, because its client may be gone.
+void Batches::AddAgain(const replica::Item& item, uint64_t bytes, Target&& target) {
+  Answered(target);
+  Open(bytes);
+  builder_.Add(item.kind, item.protocol, item.db, item.args, item.user);
+  Count(bytes, std::move(target), &open_);
+  if (builder_.count() >= kMaxBatchItems) Close();
 }
 
 void Batches::Report(const std::vector<std::string>& items, bool vouches,
@@ -189,14 +199,17 @@ void Batches::Submit(replica::BatchBuilder* items, bool vouches) {
   Batch& batch = batches_.back();
   uint32_t count = items->count();
   std::string body = items->Take();
+  replica::BatchBuilder first;
+  if (batch.is_write && has_round()) routing::AddRound(round_, &first);
   if (!wait_ids_->empty()) {
     const QueuedWaitIds::Cancellations cancellations = wait_ids_->ForBatch(vouches);
     const auto op = vouches ? replica::PresenceOp::kVouch : replica::PresenceOp::kCancel;
-    replica::BatchBuilder first;
     AddReport(replica::EncodeReport(op, cancellations.ids), &first);
     if (!cancellations.renewals.empty()) AddReport(EncodeRenewals(cancellations.renewals), &first);
     batch.vouches = vouches;
     batch.last_cancellation = cancellations.last_serial;
+  }
+  if (first.count() > 0) {
     batch.counted_bytes += first.bytes();
     bytes_ += first.bytes();
     count += first.count();

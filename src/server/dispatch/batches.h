@@ -16,6 +16,7 @@
 #include "commands/core/command_table.h"
 #include "commands/core/slow_command.h"
 #include "engine/core/events.h"
+#include "machine/proposal.h"
 #include "replica/replica.h"
 #include "server/node/key_profile.h"
 #include "server/node/queued_wait_ids.h"
@@ -82,6 +83,12 @@ class Batches {
   void Add(const Transaction& transaction, Target&& target);
   // The try of a blocked client that may join the replicated queues.
   void AddWait(const replica::WaitRequest& request, Target&& target);
+  // Moves a command that apply has held from its answered batch to the open one.
+  void AddAgain(const replica::Item& item, uint64_t bytes, Target&& target);
+  // The batches from now on name a new round (machine/routing/fences.h).
+  void BeginRound() { ++round_; }
+  bool has_round() const { return round_ != 0; }
+  bool has_writes_in_flight() const { return write_batches_ > 0; }
   // Submits items of kPresence at once, ahead of the open batch.
   void Report(const std::vector<std::string>& items, bool vouches,
               std::function<void(bool applied)> done);
@@ -141,6 +148,7 @@ class Batches {
   std::deque<Batch> batches_;  // handed over, in order of tickets
   uint64_t next_ticket_ = 1;
   uint64_t last_write_ticket_ = 0;
+  uint64_t round_ = 0;
   size_t write_batches_ = 0;  // unanswered ones
   std::vector<std::vector<Target>> spare_targets_;
   uint32_t reads_ = 0;

@@ -1,5 +1,6 @@
 #include "server/dispatch/dispatcher.h"
 
+#include <functional>
 #include <utility>
 
 #include "base/check.h"
@@ -38,16 +39,21 @@ Dispatcher::Dispatcher(Server* server, replica::Lane lane, LoopStats* stats)
       admission_(server, &limits_, &permissions_, &versions_, stats),
       executor_(server, &limits_, stats, &transactions_, &pubsub_, &tracking_, &pushes_, &batches_,
                 &sessions_),
+      router_(
+          server, &limits_, &turn_, &batches_, &pubsub_,
+          [this] { return reads_.RequestPermission(); },
+          std::bind_front(&BatchReplies::GiveUp, &batch_replies_)),
       waits_(server, &turn_, &sessions_, &executor_, &batches_, &presence_,
              [this] { return reads_.RequestPermission(); }),
       reads_(server, lane, &limits_, &turn_, &group_commit_, &sessions_, &waits_, &executor_,
-             stats),
+             &router_.slots(), stats),
       batch_replies_(server, &turn_, &group_commit_, &sessions_, &batches_, &presence_, &waits_,
-                     &executor_, stats) {
+                     &executor_, &router_, stats) {
   AddListener(&permissions_);
   AddListener(&pubsub_);
   AddListener(&tracking_);
   AddListener(&waits_);
+  AddListener(&router_);
   AddListener(&pushes_);
   pubsub_.set_on_change([this](Session* session) { presence_.OnSubscriptionsChanged(session); });
   BeginTurn();
@@ -60,6 +66,7 @@ void Dispatcher::BeginTurn() {
   if (!turn_.Begin()) return;
   group_commit_.TurnBegins(turn_.boot_ns());
   TakeLimits();
+  router_.Refresh();
 }
 
 void Dispatcher::TakeLimits() {
@@ -80,6 +87,7 @@ bool Dispatcher::IsOverLimit(SharedTotal* bytes, uint64_t own) const {
 
 void Dispatcher::EndOfTurn() {
   BeginTurn();
+  router_.EndOfTurn();
   waits_.EndOfTurn();
   for (const Waiter* waiter : waits_.TakeReady()) Try(*waiter);
   presence_.ReportSubscribers();
@@ -127,6 +135,7 @@ void Dispatcher::Handle(replica::ReadPermission permission) {
   TakeLimits();
   if (versions_.Handle(permission)) return;
   permissions_.Handle(permission);
+  router_.Handle(permission);
   waits_.Handle(permission);
   reads_.Handle(permission);
 }
@@ -161,6 +170,7 @@ void Dispatcher::Close(std::unique_ptr<Session> session) {
   reads_.streams().Close(closed);
   Unregister(closed);
   waits_.Close(closed);
+  router_.Close(*closed);
   group_commit_.Gone(&closed->pace);
   sessions_.Close(std::move(session));
 }

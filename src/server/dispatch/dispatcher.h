@@ -38,6 +38,7 @@
 #include "server/node/server.h"
 #include "server/pubsub/pubsub.h"
 #include "server/pubsub/tracking.h"
+#include "server/routing/slot_router.h"
 #include "server/session/event_listener.h"
 #include "server/session/group_commit.h"
 #include "server/session/loop_sessions.h"
@@ -98,7 +99,7 @@ class Dispatcher {
   // is due then.
   int64_t next_deadline_ns() const {
     return std::min({waits_.next_deadline_ns(), group_commit_.deadline_ns(),
-                     eviction_.deadline_ns(turn_.boot_ns())});
+                     eviction_.deadline_ns(turn_.boot_ns()), router_.next_deadline_ns()});
   }
   // CLIENT UNBLOCK was said of the session.
   void Unblock(Session* session) { waits_.Unblock(session); }
@@ -154,6 +155,8 @@ class Dispatcher {
   // The command is not taken while CLIENT PAUSE holds.
   bool HoldBack(Session* session);
   bool AwaitsEviction() { return eviction_.HoldsWrites(batches_.counted_bytes(), turn_.boot_ns()); }
+  // For a command that SlotRouter does not let through. False: it has to wait.
+  bool Reroute(Session* session, const Command& command, const Status& routed);
   // Closes the connection of a client that speaks HTTP, without a word.
   void TurnAway(Session* session);
 
@@ -214,6 +217,7 @@ class Dispatcher {
   Admission admission_;
   OpenTransactions transactions_;
   Executor executor_;
+  SlotRouter router_;
   Waits waits_;
   Reads reads_;
   BatchReplies batch_replies_;

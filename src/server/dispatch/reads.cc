@@ -25,7 +25,7 @@ constexpr size_t kKeptGroupBytes = 256 << 10;
 
 Reads::Reads(Server* server, replica::Lane lane, const Limits* limits, const TurnClock* turn,
              GroupCommit* group_commit, LoopSessions* sessions, Waits* waits, Executor* executor,
-             LoopStats* stats)
+             const KnownSlots* slots, LoopStats* stats)
     : server_(server),
       replica_(&server->replica()),
       lane_(lane),
@@ -35,6 +35,7 @@ Reads::Reads(Server* server, replica::Lane lane, const Limits* limits, const Tur
       sessions_(sessions),
       waits_(waits),
       executor_(executor),
+      slots_(slots),
       stats_(stats),
       streams_(&server->clock(), &executor->encoding_limits(), sessions, &server->stream_places,
                executor->jobs().threads(),
@@ -272,6 +273,13 @@ void Reads::AwaitTime(QueuedRead read) {
 bool Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedRead& read,
                   int64_t* clock_ns) {
   Session* session = read.session;
+  if (const engine::SlotStates* states = engine::SlotStatesOf(*view)) {
+    if (const Status routed = slots_->CheckRead(*states, *session, *read.command, args_);
+        !routed.ok()) {
+      RefuseWith(read, routed.message(), replica::BatchOutcome::kApplied);
+      return true;
+    }
+  }
   executor_->Remember(read, args_);
   // What a client that waits is replied may have to be dropped again.
   const bool is_try = IsTry(*session, read.slot);
@@ -369,7 +377,8 @@ void Reads::Refuse(const QueuedRead& read) {
   RefuseWith(read, replica::WithActualCause(kReadRefusedError, replica_->Info()));
 }
 
-void Reads::RefuseWith(const QueuedRead& read, std::string_view why) {
+void Reads::RefuseWith(const QueuedRead& read, std::string_view why,
+                       replica::BatchOutcome outcome) {
   std::string error;
   resp::Writer(&error, 2).Error(why);
   Session* session = read.session;
@@ -378,8 +387,7 @@ void Reads::RefuseWith(const QueuedRead& read, std::string_view why) {
   const bool is_try = IsTry(*session, read.slot);
   if (!is_try) stats_->Count(*read.command, 0, error);
   if ((read.command->spec->flags & commands::kExecutes) != 0) executor_->DropTransaction(session);
-  const bool goes_on =
-      is_try && waits_->TryEnded(session, replica::BatchOutcome::kNotApplied, error);
+  const bool goes_on = is_try && waits_->TryEnded(session, outcome, error);
   if (!goes_on && !session->closed()) {
     session->Fill(read.slot, std::string_view(error));
     sessions_->MarkDirty(session);

@@ -31,6 +31,7 @@
 #include "server/dispatch/waits.h"
 #include "server/node/server.h"
 #include "server/offload/disk_task.h"
+#include "server/routing/known_slots.h"
 #include "server/session/group_commit.h"
 #include "server/session/loop_sessions.h"
 #include "server/session/queued_read.h"
@@ -46,7 +47,7 @@ class Reads {
   // The pointers outlive the object.
   Reads(Server* server, replica::Lane lane, const Limits* limits, const TurnClock* turn,
         GroupCommit* group_commit, LoopSessions* sessions, Waits* waits, Executor* executor,
-        LoopStats* stats);
+        const KnownSlots* slots, LoopStats* stats);
 
   // The arguments are copied. The read gets the consistency that its session has chosen.
   void Add(QueuedRead read, commands::Args args);
@@ -99,7 +100,9 @@ class Reads {
   void ServeLarge(const std::shared_ptr<const engine::View>& view, QueuedRead read);
   void Refuse(ReadGroup group);
   void Refuse(const QueuedRead& read);
-  void RefuseWith(const QueuedRead& read, std::string_view why);
+  // With kNotApplied, a blocked client keeps waiting.
+  void RefuseWith(const QueuedRead& read, std::string_view why,
+                  replica::BatchOutcome outcome = replica::BatchOutcome::kNotApplied);
   void AwaitTime(QueuedRead read);
   // Looks up together what the next reads will look for, and moves *next behind them.
   void ReadAhead(const engine::View& view, const ReadGroup& group, size_t* next);
@@ -116,6 +119,7 @@ class Reads {
   LoopSessions* const sessions_;
   Waits* const waits_;
   Executor* const executor_;
+  const KnownSlots* const slots_;
   LoopStats* const stats_;
 
   ReadGroup next_;               // for the end of this turn

@@ -64,6 +64,9 @@ bool Dispatcher::MayServe(Session* session) {
     case WaitsFor::kReplies:
       if (session->has_slots()) return false;
       break;
+    case WaitsFor::kSlots:
+      if (router_.Stalls(*session)) return false;
+      break;
     case WaitsFor::kUsers:
       if (AwaitsUsers() || versions_.waiting()) return false;
       break;
@@ -86,6 +89,10 @@ bool Dispatcher::Dispatch(Session* session, Args args) {
       ReplyError(session, Refuse(session, args[0], refusal));
     }
     return true;
+  }
+  if (router_.active()) {
+    const Status routed = router_.Route(session, *command, args);
+    if (!routed.ok()) return Reroute(session, *command, routed);
   }
   const commands::Handler& handler = command->spec->handler;
   const uint32_t flags = command->spec->flags;
@@ -124,6 +131,15 @@ bool Dispatcher::Dispatch(Session* session, Args args) {
   return write ? TakeWrite(session, command, args) : TakeRead(session, command, args);
 }
 
+bool Dispatcher::Reroute(Session* session, const Command& command, const Status& routed) {
+  if (routed.code() == Code::kBusy) return Postpone(session, WaitsFor::kSlots);
+  stats_->command(command.index).rejected.Add(1);
+  if ((command.spec->flags & commands::kExecutes) != 0) transactions_.End(session);
+  if (OpenTransactions::IsOpen(*session)) session->transaction->Break();
+  ReplyError(session, routed);
+  return true;
+}
+
 // Redis counts such clients among the blocked ones.
 bool Dispatcher::HoldBack(Session* session) {
   if (session->waits_for != WaitsFor::kPause) server_->blocked_clients.fetch_add(1);
@@ -138,6 +154,7 @@ bool Dispatcher::Taken(Session* session, const Command* command, Args args) {
   session->commands.Add(1);
   session->argument_bytes = ArgumentBytes(args);
   stats_->commands_processed.Add(1);
+  if (router_.active()) router_.CountViolation(*session, *command, args);
   SlowLog& large = server_->large_requests();
   const auto most_bytes =
       static_cast<int64_t>(session->argument_bytes + args.size() * kMaxFramingBytes);

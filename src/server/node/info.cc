@@ -12,6 +12,7 @@
 #include "base/memory.h"
 #include "base/parse.h"
 #include "base/version.h"
+#include "commands/slots/script_slots.h"
 #include "config/config.h"
 #include "config/memory_total.h"
 #include "config/option_values.h"
@@ -488,6 +489,9 @@ void LatencyStatsSection(const Source& s, Text* out) {
 
 void ClusterSection(const Source& s, Text* out) {
   out->Field("cluster_enabled", s.server.limits().cluster_enabled ? 1 : 0);
+  if (!s.server.limits().cluster_enabled) return;
+  out->Field("cluster_strict_violations",
+             s.server.replica().interest().Shared<commands::StrictViolations>().count.load());
 }
 
 // Estimated from the first keys in hash order; 0 if none of them has a TTL.

@@ -5,6 +5,7 @@
 
 #include "acl/user_store.h"
 #include "base/memory.h"
+#include "commands/slots/script_slots.h"
 #include "machine/evict/node_state.h"
 #include "machine/presence/status.h"
 #include "replica/scripts/supervisor.h"
@@ -167,6 +168,7 @@ uint64_t Server::SinceReset(const replica::ReplicaInfo& info,
 }
 
 void Server::ResetStats() {
+  replica_->interest().Shared<commands::StrictViolations>().count = 0;
   StatsSnapshot sum;
   replica::ReplicaInfo info = replica_->Info();
   MutexLock lock(mutex_);

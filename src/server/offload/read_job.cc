@@ -1,6 +1,7 @@
 #include "server/offload/read_job.h"
 
 #include <algorithm>
+#include <functional>
 #include <string_view>
 #include <utility>
 
@@ -15,6 +16,7 @@
 #include "machine/evict/node_state.h"
 #include "machine/evict/usage_table.h"
 #include "machine/presence/status.h"
+#include "machine/routing/command_slot.h"
 #include "replica/scripts/supervisor.h"
 #include "server/dispatch/reply_stream.h"
 #include "server/session/transaction.h"
@@ -26,6 +28,12 @@ namespace {
 
 bool IsScript(const ReadJob::Read& read) {
   return (read.spec->categories & commands::kAclScripting) != 0;
+}
+
+bool IsReadable(const engine::View& view, const ReadJob::Read& read) {
+  if (engine::SlotStatesOf(view) == nullptr) return true;
+  const std::vector<std::string_view> args(read.args.begin(), read.args.end());
+  return routing::IsReadable(view, *read.spec, args);
 }
 
 // The records of a command with several keys are read from the disk concurrently.
@@ -63,8 +71,12 @@ ReadJob::ReadJob(Input input, replica::Replica* replica, const Clock* clock)
 void ReadJob::Run() {
   const int64_t start_ns = clock_->BootNs();
   const uint64_t slow_reads = engine::SlowReadsOfThread();
-  results_.emplace().holds = WatchesHold();
-  if (results_->holds) RunReads();
+  // Without results, the loop tries again on a newer View, and redirects the client.
+  const auto is_readable = std::bind_front(IsReadable, std::cref(*input_.view));
+  if (std::ranges::all_of(input_.reads, is_readable)) {
+    results_.emplace().holds = WatchesHold();
+    if (results_->holds) RunReads();
+  }
   // A script that was killed or has timed out must not start again.
   if (input_.only_loads && !(watch_ && watch_->has_stopped_one())) results_.reset();
   waited_ = engine::SlowReadsOfThread() != slow_reads;

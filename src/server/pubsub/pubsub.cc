@@ -132,6 +132,27 @@ void PubSub::Forget(Session* session) {
   }
 }
 
+size_t PubSub::DropShardChannels(const std::function<bool(std::string_view channel)>& has_moved) {
+  std::vector<std::pair<Session*, std::string>> dropped;
+  for (const auto& [name, channel] : channels_[IndexOf(ChannelKind::kShard)]) {
+    if (!has_moved(name)) continue;
+    for (const Subscription* each : channel->subscriptions)
+      dropped.emplace_back(each->session, name);
+  }
+  size_t bytes = 0;
+  for (const auto& [session, name] : dropped) {
+    Unsubscribe(session, ChannelKind::kShard, name);
+    const auto push = std::make_shared<std::string>();
+    resp::Writer writer(push.get(), session->protocol);
+    writer.Push(3);
+    writer.Bulk("sunsubscribe");
+    writer.Bulk(name);
+    writer.Integer(session->shard_channels);
+    bytes += Push(session, engine::Origin(), push, push);
+  }
+  return bytes;
+}
+
 size_t PubSub::Push(Session* session, const engine::Origin& origin,
                     const std::shared_ptr<const std::string>& resp2,
                     const std::shared_ptr<const std::string>& resp3) {

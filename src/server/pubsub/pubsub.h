@@ -45,6 +45,9 @@ class PubSub : public EventListener {
   // The client is gone, or said RESET.
   void Forget(Session* session);
 
+  // Unsubscribes all clients from these shard channels, and tells them. Returns the bytes sent.
+  size_t DropShardChannels(const std::function<bool(std::string_view channel)>& has_moved);
+
   // Clients with a subscription for which that is false.
   using MayListen =
       std::function<bool(const Session& session, ChannelKind kind, std::string_view channel)>;

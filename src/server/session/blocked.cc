@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "engine/core/slot_states.h"
 #include "machine/coordination/lock.h"
 #include "types/core/collection.h"
 #include "types/core/keyspace.h"
@@ -125,7 +126,10 @@ std::vector<Waiter*> BlockedClients::TakeReady(const engine::View& view, const D
     }
     const bool refresh_due = std::exchange(waiting->second.refresh_due, false);
     const std::string& next_owner = content->next_owner;
-    uint64_t left = content->elements;
+    // Every waiter for a slot that has left gets a try, which redirects it.
+    const engine::SlotStates* const states = engine::SlotStatesOf(view);
+    const bool moved = states != nullptr && !engine::IsReadable(states->OfKey(name));
+    uint64_t left = moved ? UINT64_MAX : content->elements;
     for (auto& [number, waiter] : waiting->second.waiters) {
       // Thousands may wait for one element.
       if (left == 0 && waiting->second.readers == 0) break;
@@ -136,7 +140,7 @@ std::vector<Waiter*> BlockedClients::TakeReady(const engine::View& view, const D
           waiter->for_lock()
               ? refresh_due || next_owner.empty() || next_owner == waiter->lock_owner()
               : content->type == waiter->blocking->waits_for || waiter->blocking->needs_key;
-      if (!fits || (takes && left == 0)) continue;
+      if (!(fits || moved) || (takes && left == 0)) continue;
       if (takes) --left;
       const bool in_flight = waiter->in_flight();
       waiter->state = waiting::Trying{.stale = in_flight};

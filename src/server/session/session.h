@@ -187,7 +187,8 @@ class Session {
     kUsers,
     kEviction,
     kRoomInLog,
-    kSettings
+    kSettings,
+    kSlots
   };
   WaitsFor waits_for = WaitsFor::kNothing;
   GroupCommit::Client pace;  // how soon it comes back

@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 #include "base/coding.h"
+#include "engine/core/slot_states.h"
 #include "engine/core/system_keys.h"
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"
@@ -32,6 +33,12 @@ constexpr uint64_t kDropMark = 1 << 16;
 constexpr uint64_t kMissing = uint64_t{1} << 63;
 constexpr uint64_t kExpired = uint64_t{1} << 62;            // its record was still stored
 constexpr uint64_t kGroups = kMissing | uint64_t{1} << 61;  // the other bits are a hash
+
+// The departures of the key's slot are XORed into these bits, far above any journal position.
+constexpr int kDeparturesShift = 48;
+constexpr uint64_t kDeparturesMask = (uint64_t{1} << 13) - 1;
+constexpr size_t kSlotsPerRecord = 64;
+constexpr size_t kDeparturesBytes = kSlotsPerRecord * sizeof(uint32_t);
 
 uint64_t PositionOf(uint64_t token) { return token & (kExpired - 1); }
 
@@ -60,6 +67,19 @@ Head ReadHead(const engine::View& view) {
 
 bool HasJournal(const engine::View& view) {
   return engine::ReadEntrySettings(view).machine_version >= engine::kGuardedApply;
+}
+
+std::string DeparturesKey(int slot) {
+  return std::string(kDeparturesPrefix) + static_cast<char>(slot / kSlotsPerRecord);
+}
+size_t DeparturesOffset(int slot) { return slot % kSlotsPerRecord * sizeof(uint32_t); }
+
+uint64_t DepartureBits(const engine::View& view, std::string_view key) {
+  if (engine::SlotStatesOf(view) == nullptr) return 0;
+  const int slot = KeySlot(key);
+  std::string counts;
+  if (!view.Get(Family::kSystem, DeparturesKey(slot), &counts)) return 0;
+  return (ReadBig32(&counts.at(DeparturesOffset(slot))) & kDeparturesMask) << kDeparturesShift;
 }
 
 // 0 for a missing key. RAISEREV changes it without writing the key's record.
@@ -133,9 +153,10 @@ class Removals {
 
 uint64_t WatchToken(const engine::View& view, int db, std::string_view key) {
   const uint64_t version = WatchedVersion(view, db, key);
-  if (version != 0 || !HasJournal(view)) return version;
+  const uint64_t departures = DepartureBits(view, key);
+  if (version != 0 || !HasJournal(view)) return version ^ departures;
   const bool expired = IsStored(view, MetaKey(PrefixOf(view, db), key));
-  return kMissing | (expired ? kExpired : 0) | ReadHead(view).count;
+  return (kMissing | (expired ? kExpired : 0) | ReadHead(view).count) ^ departures;
 }
 
 std::optional<uint64_t> GroupsToken(const engine::View& view, int db, std::string_view key) {
@@ -158,14 +179,16 @@ std::optional<uint64_t> GroupsToken(const engine::View& view, int db, std::strin
 bool AreUnchanged(const engine::View& view, std::span<const Watched> keys) {
   std::vector<Watched> missing;
   uint64_t oldest = UINT64_MAX;
-  for (const Watched& key : keys) {
+  for (Watched key : keys) {
     if ((key.token & kGroups) == kGroups && view.machine_version() >= engine::kBoundedWork) {
       if (GroupsToken(view, key.db, key.key) != key.token) return false;
       continue;
     }
+    key.token ^= DepartureBits(view, key.key);
     const uint64_t version = (key.token & kMissing) != 0 ? 0 : key.token;
     if (WatchedVersion(view, key.db, key.key) != version) return false;
     if (version != 0) continue;
+    if (PositionOf(key.token) >> kDeparturesShift != 0) return false;
     missing.push_back(key);
     oldest = std::min(oldest, PositionOf(key.token));
   }
@@ -183,6 +206,21 @@ void NoteRemoval(engine::Txn& txn, std::string_view meta_key) {
 void NoteSwap(engine::Txn& txn, int db) { Note(txn, MarkOf(db, PrefixOf(txn, db))); }
 void NoteDrop(engine::Txn& txn, int db) { Note(txn, kDropMark | MarkOf(db, PrefixOf(txn, db))); }
 
+void NoteDeparture(engine::Txn& txn, const SlotSet& slots) {
+  std::map<std::string, std::string> records;
+  for (const int slot : slots.Slots()) {
+    const auto [record, is_new] = records.try_emplace(DeparturesKey(slot));
+    std::string& counts = record->second;
+    if (is_new && !txn.Get(Family::kSystem, record->first, &counts)) {
+      counts.assign(kDeparturesBytes, '\0');
+    }
+    std::string count;
+    PutBig32(&count, ReadBig32(&counts.at(DeparturesOffset(slot))) + 1);
+    counts.replace(DeparturesOffset(slot), count.size(), count);
+  }
+  for (auto& [key, counts] : records) txn.Put(Family::kSystem, key, std::move(counts));
+}
+
 void JournalRemovals(engine::Txn& txn) {
   if (txn.removals().empty()) return;
   Head head = ReadHead(txn);
@@ -194,6 +232,10 @@ void JournalRemovals(engine::Txn& txn) {
   std::string value;
   PutBig64(&value, head.count);
   txn.Put(Family::kSystem, kRemovalsPrefix, value + head.marks);
+}
+
+bool IsDeparturesRecord(std::string_view name, std::string_view value) {
+  return name.size() == 1 && value.size() == kDeparturesBytes;
 }
 
 bool IsJournalRecord(std::string_view key, std::string_view value) {

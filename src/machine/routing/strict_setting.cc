@@ -1,0 +1,53 @@
+#include "machine/routing/strict_setting.h"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+
+#include "commands/core/errors.h"
+#include "engine/core/slot_states.h"
+#include "machine/shards/shard_map.h"
+
+namespace metastore::routing {
+namespace {
+
+using commands::errors::Custom;
+
+constexpr char kOption[] = "cluster-strict";
+
+Status CheckTurnOn(const engine::Txn& txn) {
+  for (size_t db = 1; db < engine::kDatabases; ++db) {
+    if (txn.Counts(txn.databases().prefix[db]).keys == 0) continue;
+    return Custom("ERR cluster-strict needs empty databases 1 to 15, but database " +
+                  std::to_string(db) + " has keys; a script can SELECT it and move or delete them");
+  }
+  return Status::Ok();
+}
+
+Status CheckTurnOff(const engine::Txn& txn) {
+  const std::optional<shards::ShardMap> map = shards::ReadShardMap(txn);
+  const bool has_others =
+      map && std::ranges::any_of(map->shards, [&](const shards::Shard& shard) {
+        return shard.id != map->own && shard.status != shards::ShardStatus::kRemoved;
+      });
+  const engine::SlotStates* const states = engine::SlotStatesOf(txn);
+  const bool owns_all =
+      states == nullptr || states->In(engine::SlotState::kOwned) == SlotSet::All();
+  if (owns_all && !has_others) return Status::Ok();
+  return Custom(
+      "ERR cluster-strict cannot be turned off with several shards; first run 'metaStore shard "
+      "remove' for the others");
+}
+
+}  // namespace
+
+Status GuardStrictSetting(const engine::Txn& txn, engine::SettingValues* values) {
+  const bool before = engine::SettingsOf(txn).cluster_strict;
+  const auto value = values->find(kOption);
+  if (before == (value != values->end() && value->second == "yes")) return Status::Ok();
+  Status allowed = before ? CheckTurnOff(txn) : CheckTurnOn(txn);
+  if (!allowed.ok()) (*values)[kOption] = before ? "yes" : "no";
+  return allowed;
+}
+
+}  // namespace metastore::routing

@@ -1,0 +1,175 @@
+#include "server/routing/slot_router.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "commands/core/errors.h"
+#include "commands/slots/strict_rules.h"
+#include "machine/coordination/prefix.h"
+#include "machine/routing/gate.h"
+#include "server/session/open_transactions.h"
+
+namespace metastore::server {
+namespace {
+
+using commands::Args;
+using routing::Verdict;
+
+Status Wait() { return Status(Code::kBusy); }
+
+bool IsQueued(const Session& session, const Command& command) {
+  return OpenTransactions::IsOpen(session) &&
+         (command.spec->flags & (commands::kExecutes | commands::kNeverQueued)) == 0;
+}
+
+// `cluster-enabled` alone refuses only the writes that put keys where SELECT cannot reach them.
+Status CheckDatabases(const Command& command, Args args) {
+  const commands::CommandSpec* spec = command.spec;
+  if (coordination::IsPrefix(*spec)) spec = coordination::SkipPrefixes(&args, FindCommandSpec);
+  return spec->handler.write != nullptr ? commands::CheckOneGroup(*spec, args) : Status::Ok();
+}
+
+}  // namespace
+
+SlotRouter::SlotRouter(Server* server, const Limits* limits, const TurnClock* turn,
+                       Batches* batches, PubSub* pubsub, std::function<uint64_t()> request_read,
+                       HeldCommands::GiveUp give_up)
+    : server_(server),
+      limits_(limits),
+      turn_(turn),
+      batches_(batches),
+      pubsub_(pubsub),
+      violations_(server->replica().interest().Shared<commands::StrictViolations>()),
+      slots_(server->replica().interest()),
+      catch_up_(std::move(request_read)),
+      held_(&slots_, batches, std::move(give_up)) {
+  violations_.wanted = server->limits().cluster_enabled;
+}
+
+Status SlotRouter::Route(Session* session, const Command& command, Args args) {
+  Status status = Decide(session, command, args);
+  if (status.code() == Code::kBusy) {
+    stalled_[session].changes = changes_;
+  } else if (!stalled_.empty()) {
+    stalled_.erase(session);
+  }
+  return status;
+}
+
+Status SlotRouter::Decide(Session* session, const Command& command, Args args) {
+  if (slots_.states() == nullptr && held_.empty()) {
+    return limits_->cluster_enabled ? CheckDatabases(command, args) : Status::Ok();
+  }
+  // The token of a transaction decides only if none of its commands has a key.
+  if (coordination::IsOnce(*command.spec) && coordination::IsGuard(*command.spec, args)) {
+    return Status::Ok();
+  }
+  const routing::Demand demand = slots_.DemandOf(*session, command, args);
+  if (!held_.empty() && held_.Blocks(*session, demand.writes())) return Wait();
+  const auto judge = [&](const engine::SlotStates* states) {
+    return states == nullptr ? Verdict::kRun : demand.Judge(*states);
+  };
+  Verdict verdict = judge(slots_.states());
+  if (verdict == Verdict::kMoved || verdict == Verdict::kRefused) {
+    // A node that lags could send the client back to the shard that has sent it here.
+    if (!HasCaughtUp(session)) return Wait();
+    verdict = judge(engine::SlotStatesOf(*server_->replica().NewView()));
+  }
+  switch (verdict) {
+    case Verdict::kRun:
+      break;
+    case Verdict::kHold:
+      return IsQueued(*session, command) ? Status::Ok() : AwaitDecision(*session);
+    case Verdict::kMoved:
+      return slots_.Redirect(*session, demand.slot());
+    case Verdict::kRefused:
+      return demand.Refusal();
+  }
+  return Status::Ok();
+}
+
+// One request covers the whole pipeline that the session had received when it joined.
+bool SlotRouter::HasCaughtUp(Session* session) {
+  const uint64_t bytes_in = session->bytes_in;
+  if (bytes_in != 0 && session->caught_up_bytes_in == bytes_in) return true;
+  if (server_->replica().MayReadNow()) return true;
+  Stall& stall = stalled_[session];
+  if (stall.catch_up == 0) {
+    stall.catch_up = catch_up_.Join();
+    stall.bytes_in = bytes_in;
+  }
+  if (!catch_up_.IsOver(stall.catch_up)) return false;
+  session->caught_up_bytes_in = stall.bytes_in;
+  return true;
+}
+
+Status SlotRouter::AwaitDecision(const Session& session) {
+  int64_t& deadline_ns = stalled_[&session].deadline_ns;
+  deadline_ns = std::min(deadline_ns, TimeoutFromNow());
+  if (turn_->boot_ns() < deadline_ns) return Wait();
+  return commands::errors::Custom(routing::kHeldTooLongError);
+}
+
+int64_t SlotRouter::TimeoutFromNow() const {
+  return turn_->boot_ns() + limits_->request_timeout_ms * 1'000'000;
+}
+
+bool SlotRouter::Stalls(const Session& session) const {
+  const auto stall = stalled_.find(&session);
+  return stall != stalled_.end() && stall->second.changes == changes_;
+}
+
+void SlotRouter::CountViolation(const Session& session, const Command& command, Args args) {
+  if (slots_.states() != nullptr || IsQueued(session, command)) return;
+  if (slots_.DemandOf(session, command, args).breaks_rules()) {
+    violations_.count.fetch_add(1, std::memory_order_relaxed);
+  }
+}
+
+void SlotRouter::Hold(Batches::Target&& target, std::string_view item) {
+  held_.Add(std::move(target), item, TimeoutFromNow());
+}
+
+void SlotRouter::Refresh() {
+  slots_.Refresh();
+  if (slots_.version() == seen_version_) return;
+  seen_version_ = slots_.version();
+  ++changes_;
+  active_ |= limits_->cluster_enabled || slots_.states() != nullptr;
+  // Before that, a member may be too old to know rounds.
+  if (slots_.states() != nullptr && !batches_->has_round()) batches_->BeginRound();
+}
+
+void SlotRouter::EndOfTurn() {
+  Refresh();
+  if (!active_) return;
+  const int64_t now_ns = turn_->boot_ns();
+  if (catch_up_.EndOfTurn(now_ns)) ++changes_;
+  if (held_.EndOfTurn(now_ns)) ++changes_;
+  const auto is_due = [now_ns](const auto& stall) { return stall.second.deadline_ns <= now_ns; };
+  if (std::ranges::any_of(stalled_, is_due)) ++changes_;
+}
+
+int64_t SlotRouter::next_deadline_ns() const {
+  int64_t next_ns = std::min(catch_up_.deadline_ns(), held_.deadline_ns());
+  for (const auto& [session, stall] : stalled_) {
+    if (stall.deadline_ns > turn_->boot_ns()) next_ns = std::min(next_ns, stall.deadline_ns);
+  }
+  return next_ns;
+}
+
+void SlotRouter::Handle(const replica::ReadPermission& permission) {
+  if (catch_up_.Handle(permission, turn_->boot_ns())) ++changes_;
+}
+
+size_t SlotRouter::Handle(const engine::Event& event) {
+  if (event.kind != engine::EventKind::kSlotStates) return 0;
+  Refresh();
+  const engine::SlotStates* const states = slots_.states();
+  if (states == nullptr) return 0;
+  return pubsub_->DropShardChannels(
+      [states](std::string_view channel) { return !engine::IsReadable(states->OfKey(channel)); });
+}
+
+}  // namespace metastore::server
