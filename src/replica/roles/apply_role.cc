@@ -13,6 +13,7 @@
 #include "engine/core/system_keys.h"
 #include "machine/coordination/prefix.h"
 #include "machine/presence/items.h"
+#include "machine/shards/items.h"
 #include "raft/mixed_copies.h"
 #include "replica/roles/worker.h"
 
@@ -41,6 +42,7 @@ void LoadUsers(const engine::Engine& engine) {
 // A brief command may still meet a huge value, which only its running time reveals. SWAPDB is fast
 // but excluded as dangerous: no entry may follow it before the commit.
 bool IsBrief(const Item& item, CommandFinder find_command) {
+  if (item.kind == shards::kResumeItem) return true;
   if (item.kind == ItemKind::kPresence) {
     const std::optional<PresenceReport> report = DecodeReport(item.args);
     return report && (report->op <= PresenceOp::kConfirm || report->op == PresenceOp::kRenew);

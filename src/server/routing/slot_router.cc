@@ -62,9 +62,7 @@ Status SlotRouter::Decide(Session* session, const Command& command, Args args) {
     return limits_->cluster_enabled ? CheckDatabases(command, args) : Status::Ok();
   }
   // The token of a transaction decides only if none of its commands has a key.
-  if (coordination::IsOnce(*command.spec) && coordination::IsGuard(*command.spec, args)) {
-    return Status::Ok();
-  }
+  if (coordination::IsOnce(*command.spec) && IsQueued(*session, command)) return Status::Ok();
   const routing::Demand demand = slots_.DemandOf(*session, command, args);
   if (!held_.empty() && held_.Blocks(*session, demand.writes())) return Wait();
   const auto judge = [&](const engine::SlotStates* states) {
