@@ -62,6 +62,7 @@
 #include "server/node/topology.h"
 #include "server/options/declared_settings.h"
 #include "server/options/propagated_settings.h"
+#include "sharding/service.h"
 #include "wal/log_store.h"
 
 namespace metastore {
@@ -406,6 +407,24 @@ net::IoOptions MakeIoOptions(Node* node) {
   return options;
 }
 
+sharding::Service::Options MakeShardingOptions(Node* node) {
+  const auto facts = [node] {
+    const std::shared_ptr<const server::Settings> settings = node->config->settings();
+    uint64_t commands_per_s = node->commands_per_s;
+    for (const replica::PeerInfo& peer : node->replica->Info().peers) {
+      commands_per_s += peer.commands_per_s.value_or(0);
+    }
+    return sharding::NodeFacts{
+        .move_batch_bytes = static_cast<uint64_t>(settings->shard_move_batch_bytes),
+        .move_bytes_per_s = static_cast<uint64_t>(settings->shard_move_bytes_per_s),
+        .commands_per_s = commands_per_s,
+        .disk_nearly_full = node->replica->DiskNearlyFull(),
+        .directory = settings->data_dir};
+  };
+  return {.link_defaults = [node] { return server::ShardLinkDefaults(*node->config->settings()); },
+          .facts = facts};
+}
+
 void AnnounceReadiness(const Node& node, const net::IoLoops& loops) {
   const server::Settings& settings = *node.settings;
   log::info("serving Redis clients on {}, {} {}", WaysIn(loops, settings.unixsocket),
@@ -460,6 +479,9 @@ int Serve(Node* node) {
        .defaults = [config] { return server::OutboundDefaults(*config->settings()); },
        .defaults_at_start = server::OutboundDefaults(settings)});
   server.outbound = &outbound;
+  sharding::Service shards(replica, static_cast<replica::Lane>(io_options.threads + 1),
+                           MakeShardingOptions(node));
+  server.shards = &shards;
   const MemoryWatch memory_watch(config);
   std::optional<evict::UsageKeeper> usage_keeper(std::in_place, settings.data_dir,
                                                  &replica->eviction().usage, clock);
@@ -470,15 +492,18 @@ int Serve(Node* node) {
     return Fail(started);
   }
   outbound.Start();
+  shards.StartIfSharded();
   replica->peer_calls()->Start(std::bind_front(server::AnswerPeerCall, &server));
   const Ticker throughput_watch("throughput", std::chrono::seconds(1), [node, &server] {
     node->commands_per_s = server.Stats().commands_per_s;
+    server.shards->StartIfSharded();
   });
   AnnounceReadiness(*node, loops);
   AwaitStopSignal(*node);
   replica->HandOver();
   loops.Stop(kStopGraceMs);
   outbound.Stop();
+  shards.Stop();
   replica->Stop();
   usage_keeper.reset();
   if (node->removed) {

@@ -167,13 +167,24 @@ Status Socket::StartTls() {
   }
 }
 
+int64_t Socket::Transmit(std::string_view bytes) {
+  const size_t size = std::min(bytes.size(), kMaxTransferBytes);
+  if (ssl_ == nullptr) return ::send(fd_, bytes.data(), size, MSG_NOSIGNAL);
+  ClearErrors();
+  return SSL_write(ssl_, bytes.data(), static_cast<int>(size));
+}
+
+Result<size_t> Socket::WriteSome(std::string_view bytes) {
+  const int64_t sent = Transmit(bytes);
+  if (sent > 0) return static_cast<size_t>(sent);
+  RETURN_IF_ERROR(RetryEvents(sent, POLLOUT, "write to").status());
+  return size_t{0};
+}
+
 Status Socket::Write(std::string_view bytes) {
   constexpr std::string_view kAction = "write to";
   while (!bytes.empty()) {
-    const size_t size = std::min(bytes.size(), kMaxTransferBytes);
-    if (ssl_ != nullptr) ClearErrors();
-    const int64_t sent = ssl_ != nullptr ? SSL_write(ssl_, bytes.data(), static_cast<int>(size))
-                                         : ::send(fd_, bytes.data(), size, MSG_NOSIGNAL);
+    const int64_t sent = Transmit(bytes);
     if (sent > 0) {
       bytes.remove_prefix(static_cast<size_t>(sent));
       continue;

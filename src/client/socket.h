@@ -30,17 +30,21 @@ class Socket {
 
   Status Connect();
   Status Write(std::string_view bytes);
+  // Writes what fits without waiting. After a result of 0, offer the same buffer again.
+  Result<size_t> WriteSome(std::string_view bytes);
   // Reads at least one byte. The end of the stream is an error.
   Result<size_t> Read(char* to, size_t size);
   // Like Read, but returns 0 if nothing arrives within `wait_ms`.
   Result<size_t> ReadWithin(char* to, size_t size, int64_t wait_ms);
 
+  int fd() const { return fd_; }  // for poll(2)
   const Endpoint& endpoint() const { return endpoint_; }
   void set_timeout_ms(int64_t timeout_ms) { endpoint_.timeout_ms = timeout_ms; }
 
  private:
   Status ConnectTo(const addrinfo& address);
   Status StartTls();
+  int64_t Transmit(std::string_view bytes);
   int64_t Deadline() const;
   // Returns false when the deadline has passed.
   Result<bool> Poll(int events, int64_t deadline_ms) const;

@@ -25,4 +25,18 @@ inline client::Endpoint OutboundDefaults(const Settings& options) {
   return endpoint;
 }
 
+// For links to other shards. They are part of the cluster, so they use TLS as peers do, and the
+// options for foreign servers do not apply.
+inline client::Endpoint ShardLinkDefaults(const Settings& options) {
+  client::Endpoint endpoint;
+  endpoint.uses_tls = options.tls_cluster;
+  endpoint.tls = {.ca_file = options.tls_ca_cert_file,
+                  .ca_directory = options.tls_ca_cert_dir,
+                  .certificate_file = options.tls_cert_file,
+                  .key_file = options.tls_key_file,
+                  .key_password = options.tls_key_file_pass,
+                  .server_name = {}};
+  return endpoint;
+}
+
 }  // namespace metastore::server

@@ -13,6 +13,7 @@
 #include "machine/presence/presence.h"
 #include "machine/routing/gate.h"
 #include "machine/search/search.h"
+#include "machine/shards/directory.h"
 #include "machine/shards/moves.h"
 #include "machine/slot_copy/slot_copy.h"
 #include "machine/state_machine.h"
@@ -36,6 +37,7 @@ FeatureSet MakeFeatures() {
   features.Add<ClusterOptions>();  // first, because the others read the options in Load
   features.Add<ClusterTopology>();
   features.Add<shards::Moves>();  // before those that see the slot states change
+  features.Add<shards::Directory>();
   features.Add<changes::ChangeStream>();
   features.Add<Presence>();
   features.Add<routing::Gate>();

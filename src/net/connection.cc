@@ -335,7 +335,7 @@ size_t Connection::Parse(std::string_view bytes) {
       Stall();
       return done;
     }
-    parser_.set_authenticated(session_->authenticated);
+    parser_.set_authenticated(session_->authenticated || session_->is_shard);
     size_t consumed = 0;
     switch (parser_.Next(bytes.substr(done), &consumed, &args)) {
       case resp::Parser::Result::kNeedMore:

@@ -253,9 +253,14 @@ void Listener::Welcome(int fd, bool by_tls, bool by_sentinel_port) {
   session->came_early = !server_->knows_users;
   session->authenticated = server_->users()->AreOpen(limits);
   if (!server::IsLocal(*session) && server::RefusesRemoteClients(*server_)) {
-    session->output().Append("-" + std::string(server::kProtectedModeError) + "\r\n");
-    session->close_after_reply = true;
-    home_->stats().connections_rejected.Add(1);
+    if (server::AdmitsShards(*server_)) {
+      session->must_be_shard = true;
+      session->authenticated = false;
+    } else {
+      session->output().Append("-" + std::string(server::kProtectedModeError) + "\r\n");
+      session->close_after_reply = true;
+      home_->stats().connections_rejected.Add(1);
+    }
   }
   IoLoop* loop = loops_[next_loop_++ % loops_.size()];
   server_->clients().Add(session.get(), loop);

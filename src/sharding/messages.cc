@@ -5,6 +5,8 @@
 #include <array>
 
 #include "machine/shards/items.h"
+#include "sharding/administration.h"
+#include "sharding/gossip.h"
 #include "sharding/moves/mover.h"
 #include "sharding/moves/slot_sender.h"
 
@@ -18,6 +20,8 @@ struct MessageHandler {
 
 constexpr MessageHandler kHandlers[] = {
     {Method::kDigestSlots, AnswerDigest},
+    {Method::kExchangeMaps, AnswerExchange},
+    {Method::kCheckJoined, AnswerCheckJoined},
     {Method::kOfferSlots, AnswerOffer},
 };
 

@@ -19,6 +19,7 @@ enum class Method : uint8_t {
   kExchangeMaps = 1,
   kDigestSlots = 2,
   kOfferSlots = 3,
+  kCheckJoined = 16,
 };
 
 struct LogMessage {

@@ -29,8 +29,12 @@ struct NodeFacts {
   std::string directory;  // for temporary files; empty: keep them in memory
 };
 
-// Errors: kReply and kBusy are answers (machine/shards/items.h). Any other code means that the
+// kReply and kBusy are answers (machine/shards/items.h). Any other error of a Port means that the
 // request may or may not have had its effect, or may still have it.
+inline bool IsAnswer(const Status& status) {
+  return status.ok() || status.code() == Code::kReply || status.code() == Code::kBusy;
+}
+
 class Port {
  public:
   using CallId = uint64_t;

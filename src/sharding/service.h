@@ -12,6 +12,7 @@
 #include "client/endpoint.h"
 #include "replica/replica.h"
 #include "sharding/port.h"
+#include "sharding/recent_orders.h"
 
 namespace metastore::sharding {
 
@@ -32,17 +33,21 @@ class Service {
   Service(replica::Replica* replica, replica::Lane lane, Options options);
   ~Service();
 
-  // Main thread, while the replica runs.
-  void Start();
+  // Starts watching for leadership once the shard has a map. Call it now and then while the replica
+  // runs, because a map may also arrive through the log or a snapshot.
+  void StartIfSharded();
+  // Main thread, before the replica stops.
   void Stop();
 
   // Runs the work on a bounded pool, and answers the ticket of LocalContext::AnswerLater.
   void Run(Work work, replica::Lane lane, uint64_t ticket);
   // The same without an answer. False: too much work is waiting, and this will not run.
   bool Post(std::function<void(Port&)> work);
-  // Answers the ticket with the reply to a message (messages.h), as shards::WriteItemReply encodes
+  // Answers the ticket with the reply to a message (messages.h), as links/wire.h encodes
   // it. The caller has authenticated the sender. I/O role.
   void Receive(std::string_view message, replica::Lane lane, uint64_t ticket);
+
+  RecentOrders recent_orders;
 
  private:
   class Parts;

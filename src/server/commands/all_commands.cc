@@ -4,6 +4,7 @@
 #include "commands/core/module.h"
 #include "server/commands/admin_commands.h"
 #include "server/commands/transfer_commands.h"
+#include "server/shards/shard_commands.h"
 
 namespace metastore::server {
 
@@ -37,6 +38,7 @@ static std::vector<std::span<const commands::CommandSpec>> AllGroups() {
       RaftCommands(),
       ArchiveCommands(),
       ClusterCommands(),
+      ShardCommands(),
       SentinelCommands(),
       CommandCommands(),
       AclCommands(),

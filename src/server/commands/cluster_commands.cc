@@ -14,6 +14,7 @@
 #include "server/commands/admin_commands.h"
 #include "server/dispatch/local_spec.h"
 #include "server/shards/cluster_view.h"
+#include "server/shards/migration_commands.h"
 #include "types/core/keyspace.h"
 
 namespace metastore::server {
@@ -258,15 +259,6 @@ Status ClusterSetSlot(LocalContext&, Args, Writer&) {
       "MOVE");
 }
 
-Status ClusterGetSlotMigrations(LocalContext&, Args, Writer& reply) {
-  reply.Array(0);
-  return Status::Ok();
-}
-
-Status ClusterCancelSlotMigrations(LocalContext&, Args, Writer&) {
-  return Error("ERR No migrations ongoing");
-}
-
 // Reads are as good on this node as on any other: the connection only shows what it asked for.
 template <bool kOn>
 Status SetReadOnly(LocalContext& ctx, Args, Writer& reply) {
@@ -288,6 +280,7 @@ constexpr CommandSpec SlotRead(Signature signature, int arity, ReadHandler handl
 }
 
 constexpr uint32_t kAdminister = kPlain | kAdmin | kNoAsyncLoading;
+constexpr uint32_t kOrdersMoves = kAdminister | kAfterReplies;
 
 constexpr CommandSpec CurrentRow(Signature signature, int arity, uint32_t flags, Handler handler,
                                  std::string_view since, std::string_view summary,
@@ -302,8 +295,8 @@ constexpr CommandSpec kClusterSubcommands[] = {
     CurrentRow("bumpepoch", 2, kAdminister, ClusterBumpEpoch, "3.0.0",
                "Returns the configuration epoch, which all nodes share, without changing it.")
         .Tips("nondeterministic_output"),
-    CurrentRow("cancelslotmigrations", 2, kAdminister, ClusterCancelSlotMigrations, "9.0.0",
-               "Always fails, because slots are never migrated."),
+    CurrentRow("cancelslotmigrations", 2, kOrdersMoves, ClusterCancelSlotMigrations, "9.0.0",
+               "Withdraws the orders that move slots from this shard."),
     CurrentRow(
         "failover [options(FORCE|TAKEOVER)]", -2, kAdminister, ClusterFailover, "3.0.0",
         "Transfers leadership to this node. A majority is required, even with FORCE or TAKEOVER.")
@@ -315,10 +308,20 @@ constexpr CommandSpec kClusterSubcommands[] = {
     CurrentRow("forget node-id", 3, kAdminister, ClusterForget, "3.0.0",
                "Always fails; remove a member with RAFT REMOVE."),
     CurrentRow("getslotmigrations", 2, kAdminister, ClusterGetSlotMigrations, "9.0.0",
-               "Returns an empty list, because slots are never migrated."),
+               "Lists the orders that move slots to or from this shard."),
     CurrentRow("meet ip port:integer [cluster-bus-port:integer@4.0.0]", -4, kAdminister,
                ClusterMeet, "3.0.0",
                "Succeeds if the address belongs to a member; add members with RAFT ADD."),
+    CurrentRow("migrateslots migration(SLOTSRANGE (range(start-slot:integer end-slot:integer)...) "
+               "NODE node-id)...",
+               -4, kOrdersMoves, ClusterMigrateSlots, "9.0.0",
+               "Orders slots of this shard to be moved to the shard of a node.")
+        .Since(engine::kSharding),
+    CurrentRow("migration subcommand(IMPORT import(start-slot:integer end-slot:integer)...|CANCEL "
+               "cancel(ID task-id|ALL)|STATUS status(ID task-id|ALL))",
+               -4, kOrdersMoves, ClusterMigration, "8.4.0",
+               "Orders slots to be moved to this shard, or lists or withdraws such orders.")
+        .Since(engine::kSharding),
     CurrentRow("replicate node-id", 3, kAdminister, ClusterReplicate, "3.0.0",
                "Succeeds without effect if the given node is the leader."),
     CurrentRow("reset [reset-type(HARD|SOFT)]", -2, kPlain | kAdmin | kNoscript, ClusterReset,

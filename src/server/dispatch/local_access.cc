@@ -1,6 +1,7 @@
 #include "server/dispatch/local_access.h"
 
 #include "config/config.h"
+#include "machine/shards/published.h"
 #include "server/node/server.h"
 #include "server/session/session.h"
 
@@ -16,6 +17,11 @@ bool IsLocal(const Session& session) {
 
 bool RefusesRemoteClients(Server& server) {
   return server.config().settings()->protected_mode && server.users()->AreOpen(server.limits());
+}
+
+bool AdmitsShards(Server& server) {
+  return server.shards != nullptr &&
+         shards::PublishedOf(server.replica().interest()).map() != nullptr;
 }
 
 bool MayDebug(Server& server, const Session& session) {

@@ -20,6 +20,8 @@ bool IsLoopbackClient(std::string_view address);
 bool IsLocal(const Session& session);
 
 bool RefusesRemoteClients(Server& server);
+// Other shards are exempt from protected mode, so a refusal waits for the client's first command.
+bool AdmitsShards(Server& server);
 bool MayDebug(Server& server, const Session& session);
 
 }  // namespace metastore::server

@@ -10,6 +10,7 @@
 #include "machine/coordination/prefix.h"
 #include "replica/catch_up.h"
 #include "server/consistency/local_reads.h"
+#include "server/dispatch/local_access.h"
 #include "server/node/declared_users.h"
 #include "server/options/declared_settings.h"
 #include "server/options/propagated_settings.h"
@@ -195,6 +196,12 @@ bool Permissions::TakeUser(Session* session) {
 }
 
 Status Permissions::Check(Session* session, const Command& command, Args args) {
+  // It carries its own proof, which does not depend on the users.
+  if (command.spec->Has(commands::Trait::kLinksShards)) return Status::Ok();
+  if (session->must_be_shard) {
+    session->close_after_reply = true;
+    return errors::Custom(kProtectedModeError);
+  }
   const bool knows_users = KnowsUsers();
   if (!knows_users && (RunsInCluster(command) || ClusterOptionsVersion(command, args) != 0) &&
       !ReadsStoredState(*server_, *session, command, args)) {

@@ -31,10 +31,6 @@ constexpr int64_t kRetryMs = 50;
 constexpr int64_t kMaxBackoffMs = 5000;
 constexpr int64_t kOfferTimeoutMs = 1000;
 
-bool IsAnswer(const Status& status) {
-  return status.ok() || status.code() == Code::kReply || status.code() == Code::kBusy;
-}
-
 // The slots that the order moves away from this shard.
 SlotSet OwnPart(const shards::ShardMap& map, const shards::MoveOrder& order) {
   SlotSet slots = map.Pending(order);

@@ -1,0 +1,30 @@
+// The order in which to try the members of a shard.
+#pragma once
+
+#include <algorithm>
+#include <vector>
+
+#include "client/endpoint.h"
+#include "machine/topology.h"
+
+namespace metastore::sharding {
+
+// The leader comes first, and members that are down last. All else is taken from `defaults`.
+inline std::vector<client::Endpoint> MemberEndpoints(const replica::Topology& topology,
+                                                     const client::Endpoint& defaults) {
+  std::vector<replica::TopologyNode> nodes = topology.nodes;
+  std::ranges::stable_sort(nodes, {}, [&topology](const replica::TopologyNode& node) {
+    return node.id == topology.leader ? 0 : node.down ? 2 : 1;
+  });
+  std::vector<client::Endpoint> endpoints;
+  for (const replica::TopologyNode& node : nodes) {
+    client::Endpoint& endpoint = endpoints.emplace_back(defaults);
+    endpoint.host = node.host;
+    endpoint.port = node.PortFor(defaults.uses_tls);
+    // A member may have only one kind of port. A connection is never less secure than asked for.
+    endpoint.uses_tls = defaults.uses_tls || node.port == 0;
+  }
+  return endpoints;
+}
+
+}  // namespace metastore::sharding

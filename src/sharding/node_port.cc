@@ -1,0 +1,171 @@
+#include "sharding/node_port.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "base/clock.h"
+#include "machine/shards/items.h"
+#include "machine/shards/published.h"
+#include "sharding/messages.h"
+
+namespace metastore::sharding {
+namespace {
+
+using std::chrono::milliseconds;
+
+// The log gives up sooner, after request-timeout, unless apply is busy.
+constexpr int64_t kProposeTimeoutMs = 600'000;
+// How soon a wait notices the end of its tenure.
+constexpr int64_t kTenurePollMs = 50;
+
+Status NoQuorum() { return {Code::kUnavailable, "the shard has no quorum"}; }
+
+}  // namespace
+
+void Tenure::End() {
+  const MutexLock lock(mutex_);
+  has_ended_ = true;
+  ended_.NotifyAll();
+}
+
+bool Tenure::Sleep(milliseconds time) const {
+  const auto deadline = std::chrono::steady_clock::now() + time;
+  const MutexLock lock(mutex_);
+  while (!has_ended_ && ended_.WaitUntil(mutex_, deadline)) {
+  }
+  return !has_ended_;
+}
+
+void PortBase::AnswerLater(std::string message,
+                           const std::function<void(Result<std::string>)>& done) {
+  const bool posted = answering.Post([this, message = std::move(message), done] {
+    NodePort port(this, &life);
+    done(Answer(port, message));
+  });
+  if (!posted) done(shards::NotYet("too many messages of other shards are waiting"));
+}
+
+Result<replica::BatchBuilder> BatchOf(replica::ItemKind kind, std::string_view request,
+                                      const replica::Replica& replica) {
+  if (replica.interest().machine_version() < engine::kSharding ||
+      replica::Features().Find(kind) == nullptr) {
+    return shards::Refusal(fmt::format("sharding needs state machine {}; upgrade all members first",
+                                       engine::kSharding));
+  }
+  if (kind == shards::kStepsItem && replica.DiskNearlyFull()) {
+    return shards::Refusal("the target's disk is nearly full");
+  }
+  replica::BatchBuilder batch;
+  batch.Add(kind, /*protocol=*/2, /*db=*/0, {&request, 1});
+  return batch;
+}
+
+NodePort::~NodePort() {
+  for (const auto& [id, call] : calls_) {
+    if (call.link != nullptr) call.link->interest = LinkCall::Interest::kForgotten;
+  }
+}
+
+Result<std::string> NodePort::Propose(replica::ItemKind kind, std::string_view request) {
+  return Finish(Submit(kind, request), kProposeTimeoutMs);
+}
+
+NodePort::OpenCall NodePort::Submit(replica::ItemKind kind, std::string_view request) {
+  // The version of an idle cluster rises only with its next entry.
+  const bool is_current =
+      interest().machine_version() >= engine::kSharding || base_->log.CommitEmptyEntry().ok();
+  Result<replica::BatchBuilder> batch = BatchOf(kind, request, base_->log.replica());
+  OpenCall call;
+  if (batch.ok()) {
+    call.applied = base_->log.Submit(std::move(*batch));
+  } else {
+    std::promise<Result<std::string>> refusal;
+    call.reply = refusal.get_future();
+    refusal.set_value(is_current ? batch.status() : NoQuorum());
+  }
+  return call;
+}
+
+Result<std::unique_ptr<engine::View>> NodePort::Read() {
+  Result<std::unique_ptr<engine::View>> view = base_->log.Read();
+  if (!view.ok()) return NoQuorum();
+  return view;
+}
+
+Port::CallId NodePort::Send(ShardId to, std::string message) {
+  const std::shared_ptr<const shards::ShardMap> map = shards::PublishedOf(interest()).map();
+  OpenCall& call = calls_[++last_call_];
+  if (to == (map != nullptr ? map->own : shards::kFirstShard)) {
+    call = SendToOwnShard(std::move(message));
+  } else {
+    call.link = std::make_shared<LinkCall>();
+    call.link->to = to;
+    call.link->caller = number_;
+    call.link->message = std::move(message);
+    call.reply = call.link->reply.get_future();
+    base_->links.Send(call.link);
+  }
+  call.to = to;
+  return last_call_;
+}
+
+NodePort::OpenCall NodePort::SendToOwnShard(std::string message) {
+  if (const std::optional<LogMessage> item = AsLogMessage(message)) {
+    return Submit(item->kind, item->request);
+  }
+  const auto reply = std::make_shared<std::promise<Result<std::string>>>();
+  OpenCall call;
+  call.reply = reply->get_future();
+  base_->AnswerLater(std::move(message),
+                     [reply](Result<std::string> answer) { reply->set_value(std::move(answer)); });
+  return call;
+}
+
+Result<std::string> NodePort::Await(CallId call, int64_t timeout_ms) {
+  auto found = calls_.extract(call);
+  CHECK(!found.empty());
+  return Finish(std::move(found.mapped()), timeout_ms);
+}
+
+template <class Future>
+bool NodePort::Wait(const Future& future, int64_t timeout_ms) {
+  const int64_t start_ns = now_ns();
+  for (int64_t left_ms = timeout_ms;;) {
+    const milliseconds slice(std::clamp<int64_t>(left_ms, 0, kTenurePollMs));
+    if (future.wait_for(slice) == std::future_status::ready) return true;
+    left_ms = timeout_ms - (now_ns() - start_ns) / 1'000'000;
+    if (left_ms <= 0 || !Leads()) return false;
+  }
+}
+
+Result<std::string> NodePort::Finish(OpenCall call, int64_t timeout_ms) {
+  if (call.applied.valid()) {
+    if (!Wait(call.applied, timeout_ms)) return NoQuorum();
+    const replica::BatchReply reply = call.applied.get();
+    if (reply.outcome != replica::BatchOutcome::kApplied) return NoQuorum();
+    return shards::ParseItemReply(reply.bytes);
+  }
+  if (Wait(call.reply, timeout_ms)) return call.reply.get();
+  if (call.link != nullptr) {
+    call.link->interest =
+        timeout_ms == 0 ? LinkCall::Interest::kForgotten : LinkCall::Interest::kTimedOut;
+  }
+  return Status(Code::kUnavailable, Leads()
+                                        ? fmt::format("shard {} did not answer in time", call.to)
+                                        : "the leader changed");
+}
+
+bool NodePort::AwaitChange(uint64_t seen, int64_t ms) {
+  const shards::Published& published = shards::PublishedOf(interest());
+  for (; ms > 0 && Leads(); ms -= kTenurePollMs) {
+    if (published.AwaitChange(seen, milliseconds(std::min(ms, kTenurePollMs)))) break;
+  }
+  return Leads();
+}
+
+int64_t NodePort::now_ns() { return SystemClock()->BootNs(); }
+
+}  // namespace metastore::sharding

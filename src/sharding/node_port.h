@@ -1,0 +1,92 @@
+// NodePort: the Port of a real node. It belongs to one duty, or to one piece of work.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <future>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "base/mutex.h"
+#include "migration/follow/log_access.h"
+#include "migration/follow/task_pool.h"
+#include "sharding/links/links.h"
+#include "sharding/port.h"
+
+namespace metastore::sharding {
+
+// The time in which some Ports may work: a term of leadership, or the life of the node. Any thread.
+class Tenure {
+ public:
+  void End();
+  bool has_ended() const { return has_ended_; }
+  // False if it has ended, or ends meanwhile.
+  bool Sleep(std::chrono::milliseconds time) const;
+
+ private:
+  mutable Mutex mutex_;
+  mutable CondVar ended_;
+  std::atomic<bool> has_ended_{false};
+};
+
+// What the Ports of a node share. Any thread.
+struct PortBase {
+  // Answers a message that is not for the log on a thread of `answering`, and calls `done` there.
+  void AnswerLater(std::string message, const std::function<void(Result<std::string>)>& done);
+
+  follow::LogAccess log;
+  Links links;
+  follow::TaskPool answering;
+  std::function<NodeFacts()> facts;
+  Tenure life = {};
+  std::atomic<uint64_t> ports{0};  // numbers them
+};
+
+// The batch for a message of Method::kLog, or why this node does not take it.
+Result<replica::BatchBuilder> BatchOf(replica::ItemKind kind, std::string_view request,
+                                      const replica::Replica& replica);
+
+class NodePort final : public Port {
+ public:
+  NodePort(PortBase* base, const Tenure* tenure)
+      : base_(base), tenure_(tenure), number_(++base->ports) {}
+  ~NodePort() override;
+
+  Result<std::string> Propose(replica::ItemKind kind, std::string_view request) override;
+  Result<std::unique_ptr<engine::View>> Read() override;
+  std::unique_ptr<engine::View> Peek() override { return base_->log.replica().NewView(); }
+  CallId Send(ShardId to, std::string message) override;
+  Result<std::string> Await(CallId call, int64_t timeout_ms) override;
+  bool Leads() override { return !tenure_->has_ended(); }
+  bool Sleep(int64_t ms) override { return tenure_->Sleep(std::chrono::milliseconds(ms)); }
+  bool AwaitChange(uint64_t seen, int64_t ms) override;
+  int64_t now_ns() override;
+  const engine::Interest& interest() override { return base_->log.replica().interest(); }
+  NodeFacts facts() override { return base_->facts(); }
+
+ private:
+  // One of the futures is valid.
+  struct OpenCall {
+    ShardId to = 0;
+    follow::LogAccess::Pending applied;
+    std::future<Result<std::string>> reply;
+    std::shared_ptr<LinkCall> link;  // null if the call is to the own shard
+  };
+
+  OpenCall Submit(replica::ItemKind kind, std::string_view request);
+  OpenCall SendToOwnShard(std::string message);
+  Result<std::string> Finish(OpenCall call, int64_t timeout_ms);
+  template <class Future>
+  bool Wait(const Future& future, int64_t timeout_ms);
+
+  PortBase* const base_;
+  const Tenure* const tenure_;
+  const uint64_t number_;
+  CallId last_call_ = 0;
+  std::map<CallId, OpenCall> calls_;
+};
+
+}  // namespace metastore::sharding

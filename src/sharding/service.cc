@@ -1,0 +1,147 @@
+#include "sharding/service.h"
+
+#include <sys/prctl.h>
+
+#include <optional>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "machine/shards/published.h"
+#include "resp/writer.h"
+#include "sharding/duties.h"
+#include "sharding/links/wire.h"
+#include "sharding/messages.h"
+#include "sharding/node_port.h"
+
+namespace metastore::sharding {
+namespace {
+
+constexpr std::chrono::milliseconds kLeadershipPoll(50);
+
+// The threads of the duties, for one term.
+class RunningDuties {
+ public:
+  explicit RunningDuties(PortBase* base) {
+    for (const Duty& duty : Duties()) {
+      threads_.emplace_back([this, base, duty] {
+        prctl(PR_SET_NAME, duty.name);
+        NodePort port(base, &tenure_);
+        duty.run(port);
+      });
+    }
+  }
+  ~RunningDuties() {
+    tenure_.End();
+    for (std::thread& thread : threads_) thread.join();
+  }
+
+ private:
+  Tenure tenure_;
+  std::vector<std::thread> threads_;
+};
+
+}  // namespace
+
+class Service::Parts {
+ public:
+  Parts(replica::Replica* replica, replica::Lane lane, Options options)
+      : base{.log = {replica, lane},
+             .links = {&replica->interest(), std::move(options.link_defaults)},
+             .answering = {"shard-answer", kMaxWorkThreads},
+             .facts = std::move(options.facts)} {}
+
+  void StartIfSharded() {
+    if (is_started_ || map() == nullptr) return;
+    const MutexLock lock(mutex_);
+    if (!is_started_.exchange(true)) supervisor_ = std::thread([this] { Supervise(); });
+  }
+
+  void Stop() {
+    base.life.End();
+    base.log.Stop();
+    base.links.Stop();
+    work.Stop();
+    base.answering.Stop();
+    const MutexLock lock(mutex_);
+    is_started_ = true;
+    if (supervisor_.joinable()) supervisor_.join();
+  }
+
+  replica::Replica& replica() const { return base.log.replica(); }
+
+  PortBase base;
+  follow::TaskPool work{"shard-work", kMaxWorkThreads};
+
+ private:
+  std::shared_ptr<const shards::ShardMap> map() const {
+    return shards::PublishedOf(replica().interest()).map();
+  }
+
+  // Zero unless the duties should run. Stale information is safe, because the logs decide.
+  raft::Term LeadingTerm() const {
+    const std::shared_ptr<const shards::ShardMap> current = map();
+    if (current == nullptr || current->detached) return 0;
+    const replica::ReplicaInfo info = replica().Info();
+    return info.role == raft::Role::kLeader && !info.loading ? info.term : 0;
+  }
+
+  void Supervise() {
+    prctl(PR_SET_NAME, "shards");
+    std::optional<RunningDuties> duties;
+    raft::Term running = 0;
+    do {
+      const raft::Term term = LeadingTerm();
+      if (std::exchange(running, term) == term) continue;
+      duties.reset();
+      if (term != 0) duties.emplace(&base);
+    } while (base.life.Sleep(kLeadershipPoll));
+  }
+
+  Mutex mutex_;
+  std::atomic<bool> is_started_{false};
+  std::thread supervisor_ GUARDED_BY(mutex_);
+};
+
+Service::Service(replica::Replica* replica, replica::Lane lane, Options options)
+    : parts_(std::make_unique<Parts>(replica, lane, std::move(options))) {}
+
+Service::~Service() { Stop(); }
+
+void Service::StartIfSharded() { parts_->StartIfSharded(); }
+
+void Service::Stop() { parts_->Stop(); }
+
+void Service::Run(Work work, replica::Lane lane, uint64_t ticket) {
+  replica::Replica& replica = parts_->replica();
+  const bool posted = Post([&replica, work = std::move(work), lane, ticket](Port& port) {
+    replica.Reply(lane, ticket, work(port));
+  });
+  if (posted) return;
+  std::string reply;
+  resp::Writer(&reply, 2).Error("TRYAGAIN too many commands are waiting for other shards");
+  replica.Reply(lane, ticket, reply);
+}
+
+bool Service::Post(std::function<void(Port&)> work) {
+  return parts_->work.Post([this, work = std::move(work)] {
+    NodePort port(&parts_->base, &parts_->base.life);
+    work(port);
+    StartIfSharded();
+  });
+}
+
+void Service::Receive(std::string_view message, replica::Lane lane, uint64_t ticket) {
+  StartIfSharded();
+  replica::Replica& replica = parts_->replica();
+  const auto answer = [&replica, lane, ticket](const Result<std::string>& result) {
+    replica.Reply(lane, ticket, EncodeLinkReply(result));
+  };
+  const std::optional<LogMessage> item = AsLogMessage(message);
+  if (!item) return parts_->base.AnswerLater(std::string(message), answer);
+  Result<replica::BatchBuilder> batch = BatchOf(item->kind, item->request, replica);
+  if (!batch.ok()) return answer(batch.status());
+  replica.Submit(lane, ticket, batch->Take(), 1);
+}
+
+}  // namespace metastore::sharding
