@@ -4,6 +4,7 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -21,6 +22,7 @@ class ClusterLinks {
   // release or Redis, counts as shard 0 with all slots.
   static Result<ClusterLinks> Open(const client::Endpoint& endpoint);
 
+  const client::Endpoint& endpoint() const { return endpoint_; }
   bool is_sharded() const { return !map_.cluster.empty(); }
   // Without the secret. `own` is the shard of the endpoint.
   const shards::ShardMap& map() const { return map_; }
@@ -44,9 +46,14 @@ class ClusterLinks {
  private:
   explicit ClusterLinks(client::Endpoint endpoint) : endpoint_(std::move(endpoint)) {}
 
+  Status CheckMember(client::Client* member, shards::ShardId shard) const;
+
   client::Endpoint endpoint_;
   shards::ShardMap map_;
   std::map<shards::ShardId, std::unique_ptr<client::Client>> connections_;
 };
+
+// SHARD MAP. Nullopt: the server has none.
+Result<std::optional<shards::ShardMap>> FetchShardMap(client::Client* server);
 
 }  // namespace metastore::cli

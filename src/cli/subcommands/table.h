@@ -12,6 +12,7 @@ namespace metastore::cli {
   X(kInit)                       \
   X(kDoctor)                     \
   X(kStatus)                     \
+  X(kShard)                      \
   X(kCheckConfig)                \
   X(kCheck)                      \
   X(kNewCluster)                 \

@@ -1,0 +1,24 @@
+// The actions of `metaStore shard`. Each declares its flags, does its work and returns the exit
+// code. None keeps any state outside the cluster, so each may be run again after a failure.
+#pragma once
+
+#include <functional>
+
+#include "cli/shards/cluster_links.h"
+#include "cli/subcommands/command_line.h"
+#include "cli/subcommands/server_flags.h"
+
+namespace metastore::cli {
+
+int RunShardAdd(CommandLine* line);
+int RunShardRebalance(CommandLine* line);
+int RunShardRemove(CommandLine* line);
+int RunShardMove(CommandLine* line);
+int RunShardCancel(CommandLine* line);
+int RunShardStatus(CommandLine* line);
+
+// After CommandLine::Parse: connects to the cluster, runs the action and reports its error.
+int RunOnCluster(const CommandLine& line, const ServerFlags& server,
+                 const std::function<Status(ClusterLinks*)>& action);
+
+}  // namespace metastore::cli

@@ -1,0 +1,187 @@
+// `metaStore shard add` carries the steps of sharding/administration.h between a cluster and an
+// empty group.
+#include <fmt/core.h>
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "cli/shards/actions.h"
+#include "cli/shards/requests.h"
+#include "client/server_info.h"
+#include "sharding/links/members.h"
+
+namespace metastore::cli {
+namespace {
+
+using shards::ShardId;
+
+constexpr int64_t kMemberCheckMs = 2000;
+
+Status CheckClusterMode(client::Client* node) {
+  const Result<resp::Value> info = node->Call({"INFO", "cluster"});
+  if (!info.ok() || client::InfoField(info->text, "cluster_enabled") != "0") return Status::Ok();
+  return Status::InvalidArgument(
+      fmt::format("cluster-enabled is off on {}; restart the node with cluster-enabled yes",
+                  node->endpoint().Name()));
+}
+
+// Members that are down are not checked.
+Status CheckClusterModeOfAll(const replica::Topology& topology, client::Endpoint defaults) {
+  defaults.timeout_ms = kMemberCheckMs;
+  for (const client::Endpoint& member : sharding::MemberEndpoints(topology, defaults)) {
+    const Result<std::unique_ptr<client::Client>> node = client::Client::Connect(member);
+    if (node.ok()) RETURN_IF_ERROR(CheckClusterMode(node->get()));
+  }
+  return Status::Ok();
+}
+
+class Addition {
+ public:
+  Addition(ClusterLinks* links, client::Endpoint group) : links_(links), group_(std::move(group)) {}
+
+  Status Run(bool is_dry_run) {
+    const Result<std::optional<shards::ShardMap>> map = FetchMapOfGroup();
+    RETURN_IF_ERROR(map.status());
+    RETURN_IF_ERROR(RefreshDirectory(links_));
+    if (*map) return Resume(**map, is_dry_run);
+
+    RETURN_IF_ERROR(CheckCluster());
+    const Result<resp::Value> candidate = AskGroup({"SHARD", "CANDIDATE"});
+    RETURN_IF_ERROR(candidate.status());
+    RETURN_IF_ERROR(CheckClusterModeOfAll(
+        replica::DecodeTopology(candidate->text).value_or(replica::Topology()), group_));
+    if (is_dry_run) {
+      PrintLine(fmt::format("{} is empty, and would become a shard.", group_.Name()));
+      return Status::Ok();
+    }
+    const Result<resp::Value> invitation =
+        Ask(links_, shards::kFirstShard, {"SHARD", "REGISTER", candidate->text});
+    RETURN_IF_ERROR(invitation.status());
+    const std::optional<shards::ShardMap> invited = shards::ShardMap::Decode(invitation->text);
+    if (!invited)
+      return Status::Corruption("cannot read the cluster's map; use its version's tools");
+    // The users that the group then copies may close the connection before the reply.
+    const Status joined = AskGroup({"SHARD", "JOIN", invitation->text}).status();
+    if (!joined.ok() && !HasJoined()) return joined;
+    return Activate(invited->own);
+  }
+
+ private:
+  static Result<std::optional<shards::ShardMap>> FetchMap(const client::Endpoint& endpoint) {
+    const Result<std::unique_ptr<client::Client>> node = client::Client::Connect(endpoint);
+    RETURN_IF_ERROR(node.status());
+    RETURN_IF_ERROR(CheckClusterMode(node->get()));
+    return FetchShardMap(node->get());
+  }
+
+  // A group that has joined has the cluster's users instead of its own.
+  Result<std::optional<shards::ShardMap>> FetchMapOfGroup() const {
+    Result<std::optional<shards::ShardMap>> map = FetchMap(group_);
+    if (map.ok() || !links_->is_sharded()) return map;
+    client::Endpoint as_shard = group_;
+    as_shard.user = links_->endpoint().user;
+    as_shard.password = links_->endpoint().password;
+    Result<std::optional<shards::ShardMap>> second = FetchMap(as_shard);
+    return second.ok() ? second : map;
+  }
+
+  bool HasJoined() {
+    if (!RefreshDirectory(links_).ok()) return false;
+    const Result<std::optional<shards::ShardMap>> map = FetchMapOfGroup();
+    return map.ok() && *map && (*map)->cluster == links_->map().cluster;
+  }
+
+  Result<resp::Value> AskGroup(client::Client::ArgList command) const {
+    return Persist(group_.timeout_ms, [&]() -> Result<resp::Value> {
+      const Result<std::unique_ptr<client::Client>> node = client::Client::Connect(group_);
+      RETURN_IF_ERROR(node.status());
+      return (*node)->Call(command);
+    });
+  }
+
+  // SHARD REGISTER has the last word, but a dry run does not send it.
+  Status CheckCluster() {
+    const Result<std::unique_ptr<client::Client>> node = links_->Connect(shards::kFirstShard);
+    RETURN_IF_ERROR(node.status());
+    RETURN_IF_ERROR(CheckClusterMode(node->get()));
+    const Result<resp::Value> strict = (*node)->Call({"CONFIG", "GET", "cluster-strict"});
+    if (strict.ok() && strict->children.size() == 2 && strict->children[1].text == "no") {
+      return Status::InvalidArgument(
+          "cluster-strict is off; switch the applications to cluster clients, and then run "
+          "CONFIG SET cluster-strict yes");
+    }
+    return Status::Ok();
+  }
+
+  Status Resume(const shards::ShardMap& map, bool is_dry_run) {
+    const std::string name = group_.Name();
+    const shards::Shard* const shard = links_->map().Find(map.own);
+    if (map.cluster != links_->map().cluster || shard == nullptr) {
+      return Status::InvalidArgument(name + " is a shard of another cluster");
+    }
+    if (shard->status == shards::ShardStatus::kRemoved) {
+      return Status::InvalidArgument(
+          fmt::format("{} was removed as shard {}; found a new group with empty data directories",
+                      name, map.own));
+    }
+    if (shard->status != shards::ShardStatus::kJoining) {
+      PrintLine(fmt::format("{} is already shard {}.", name, map.own));
+      return Status::Ok();
+    }
+    if (!is_dry_run) return Activate(map.own);
+    PrintLine(fmt::format("{} would finish joining as shard {}.", name, map.own));
+    return Status::Ok();
+  }
+
+  Status Activate(ShardId id) {
+    const Status status =
+        Ask(links_, shards::kFirstShard, {"SHARD", "ACTIVATE", std::to_string(id)}).status();
+    if (!status.ok()) {
+      return {status.code(),
+              fmt::format("{}. Run this command again, or give up with metaStore shard remove {}",
+                          status.message(), id)};
+    }
+    PrintLine(fmt::format("Added {} as shard {}. Give it slots with metaStore shard rebalance.",
+                          group_.Name(), id));
+    return Status::Ok();
+  }
+
+  ClusterLinks* const links_;
+  const client::Endpoint group_;
+};
+
+}  // namespace
+
+int RunShardAdd(CommandLine* line) {
+  bool is_dry_run = false;
+  std::string address;
+  line->Add("--dry-run", Into(&is_dry_run), "only check both sides");
+  const ServerFlags cluster(line);
+  ServerFlags group(line, client::Protocol::kResp, "new");
+  line->AddOperand(&address);
+  if (const auto exit_code = line->Parse(
+          "Without --new-* options or a password in its URL, the new group gets the cluster's\n"
+          "credentials and TLS options, or none if it refuses those credentials.\n")) {
+    return *exit_code;
+  }
+  if (address.empty() && group.url.empty()) return line->Refuse("give the new group's HOST:PORT");
+  if (group.url.empty()) group.url = address;
+  Result<client::Endpoint> endpoint = group.IsGiven() ? group.Resolve() : cluster.Resolve();
+  if (!endpoint.ok()) return line->Refuse(endpoint.status().message());
+  endpoint->port = client::Endpoint().port;
+  if (const Status parsed = client::ParseUrl(group.url, &*endpoint); !parsed.ok()) {
+    return line->Refuse(parsed.message());
+  }
+  if (!group.IsGiven() && group.url.find('@') == std::string::npos &&
+      client::Client::Connect(*endpoint).code() == Code::kInvalidArgument) {
+    endpoint->user.clear();
+    endpoint->password.clear();
+  }
+  return RunOnCluster(*line, cluster, [&](ClusterLinks* links) {
+    return Addition(links, *endpoint).Run(is_dry_run);
+  });
+}
+
+}  // namespace metastore::cli
