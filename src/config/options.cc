@@ -207,7 +207,7 @@ constexpr OptionSpec kOptions[] = {
      "Answer CLUSTER and related commands; use the same value on every node."},
     {"cluster-slots", kChoice, &Settings::cluster_slots, "even", OneOf("even leader"), kAtStart,
      "Assign slots evenly to all nodes, or all to the leader; use the same value on every node."},
-    {"cluster-strict", kBool, &Settings::cluster_strict, "no", kAny, kClusterWide,
+    {"cluster-strict", kBool, &engine::ClusterSettings::cluster_strict, "no", kAny, kClusterWide,
      "Enforce Redis Cluster's rules on slots and databases; required before a shard is added."},
     {"shard-move-batch", kMemory, &Settings::shard_move_batch_bytes, "1gb",
      Range(1 << 10, kMaxBytes, "bytes"), kPropagated,
