@@ -7,6 +7,8 @@
 // keeps its shares however fast each is. {key} becomes a random number below `keys`, {group} one
 // below a thousandth of that (collections of about 1000 members), {value} `size` random letters.
 // {next} counts up from `start`, {last} repeats its latest value, and {past} is `keys` less.
+// {tag} becomes one of `tags` hash tags, the same throughout a client's `depth` requests. Such
+// requests follow MOVED to other ports of this machine, and their latency includes the redirect.
 //
 // The requests are written once; before each is sent again only its numbers change. That keeps this
 // program cheaper than the servers it loads, with which it may have to share the processor.
@@ -33,6 +35,7 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace {
@@ -60,7 +63,7 @@ std::map<std::string, double, std::less<>> options = {
     {"zipf", 0},      // exponent of Zipf's law for the keys; 0: all are as likely
     {"in-order", 0},  // 1: every key once, from the first to the last, instead of `seconds`
     {"requests", 0},  // if not 0: about so many requests, instead of `seconds`
-    {"start", 0},    {"seed", 1},
+    {"start", 0},    {"seed", 1}, {"tags", 1024},
 };
 
 // Latencies in buckets that are at most 1/128 of their value wide.
@@ -147,6 +150,7 @@ struct Batch {
   };
   std::string bytes;
   std::vector<Number> numbers;
+  bool has_tag = false;
 
   void Append(const std::vector<std::string_view>& command, Keys& keys) {
     bytes += "*" + std::to_string(command.size()) + "\r\n";
@@ -159,6 +163,10 @@ struct Batch {
             argument.starts_with("{past}")) {
           found.push_back({text.size(), argument[1]});
           text.append(kDigits, '0');
+        } else if (argument.starts_with("{tag}")) {
+          found.push_back({text.size() + 1, 't'});
+          text += '{' + std::string(kDigits, '0') + '}';
+          has_tag = true;
         } else if (argument.starts_with("{value}")) {
           for (int i = 0; i < options["size"]; ++i)
             text += static_cast<char>('a' + keys.Random() % 26);
@@ -175,9 +183,9 @@ struct Batch {
     }
   }
 
-  void DrawNumbers(Keys& keys) {
+  void DrawNumbers(Keys& keys, size_t tag) {
     for (Number number : numbers) {
-      uint64_t key = keys.Number(number.kind);
+      uint64_t key = number.kind == 't' ? tag : keys.Number(number.kind);
       for (int i = kDigits - 1; i >= 0; --i, key /= 10)
         bytes[number.offset + i] = static_cast<char>('0' + key % 10);
     }
@@ -205,6 +213,10 @@ std::vector<Batch> WriteBatches(char** words, char** end, Keys& keys) {
 
 struct Client {
   int fd = -1;
+  std::map<int, int> connections;  // by port
+  size_t tag = 0;
+  std::string requests;  // kept if they have a tag
+  bool moved = false;
   int waiting = 0;      // replies to come
   int64_t sent_ns = 0;  // when their requests were sent
   std::string unsent;   // what the socket did not take at once
@@ -218,7 +230,7 @@ class Load {
  public:
   Load(std::vector<Batch> batches, Keys keys) : batches_(std::move(batches)), keys_(keys) {
     clients_.resize(static_cast<size_t>(options["clients"]));
-    for (Client& client : clients_) Connect(client);
+    for (Client& client : clients_) Connect(client, first_port_);
   }
 
   void Run() {
@@ -248,11 +260,15 @@ class Load {
   }
 
  private:
-  void Connect(Client& client) {
-    client.fd = socket(AF_INET, SOCK_STREAM, 0);
+  void Connect(Client& client, int port) {
+    if (const auto open = client.connections.find(port); open != client.connections.end()) {
+      client.fd = open->second;
+      return;
+    }
+    client.fd = client.connections[port] = socket(AF_INET, SOCK_STREAM, 0);
     sockaddr_in address{};
     address.sin_family = AF_INET;
-    address.sin_port = htons(static_cast<uint16_t>(options["port"]));
+    address.sin_port = htons(static_cast<uint16_t>(port));
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     if (connect(client.fd, reinterpret_cast<sockaddr*>(&address), sizeof(address)) != 0) {
       Fail(std::string("connect: ") + std::strerror(errno));
@@ -270,13 +286,20 @@ class Load {
   void SendBatch(Client& client) {
     if (keys_.Done() || (requests_ != 0 && next_batch_ * depth_ >= requests_)) return;
     Batch& batch = batches_[next_batch_++ % batches_.size()];
-    batch.DrawNumbers(keys_);
-    client.waiting = static_cast<int>(depth_);
+    if (batch.has_tag) client.tag = keys_.Random() % ports_.size();
+    batch.DrawNumbers(keys_, client.tag);
+    if (batch.has_tag) client.requests = batch.bytes;
     ++busy_;
     client.sent_ns = NowNs();
-    size_t sent = Send(client, batch.bytes);
-    if (sent < batch.bytes.size()) {
-      client.unsent = batch.bytes.substr(sent);
+    SendRequests(client, batch.bytes);
+  }
+
+  void SendRequests(Client& client, const std::string& bytes) {
+    if (!client.requests.empty()) Connect(client, ports_[client.tag]);
+    client.waiting = static_cast<int>(depth_);
+    size_t sent = Send(client, bytes);
+    if (sent < bytes.size()) {
+      client.unsent = bytes.substr(sent);
       Watch(client, EPOLL_CTL_MOD, EPOLLIN | EPOLLOUT);
     }
   }
@@ -299,9 +322,15 @@ class Load {
     int64_t now_ns = NowNs();
     int replies = CountReplies(client, {read_.data(), static_cast<size_t>(got)});
     if (replies > client.waiting) Fail("there are more replies than requests");
-    latencies_.Add(static_cast<uint64_t>(now_ns - client.sent_ns), static_cast<uint64_t>(replies));
+    if (!client.moved) {
+      latencies_.Add(static_cast<uint64_t>(now_ns - client.sent_ns),
+                     static_cast<uint64_t>(replies));
+    }
     client.waiting -= replies;
-    if (client.waiting == 0 && replies > 0) {
+    if (client.waiting > 0 || replies == 0) return now_ns;
+    if (std::exchange(client.moved, false)) {
+      SendRequests(client, client.requests);
+    } else {
       --busy_;
       SendBatch(client);
     }
@@ -336,6 +365,11 @@ class Load {
 
   void ReadLine(Client& client) {
     char type = client.line[0];
+    if (client.line.starts_with("-MOVED ") && !client.requests.empty()) {
+      ports_[client.tag] = std::atoi(client.line.c_str() + client.line.rfind(':') + 1);
+      client.moved = true;
+      return;
+    }
     if (type == '-') Fail("the server answers " + client.line);
     if (type != '$' && type != '*') return;
     int64_t length = std::atoll(client.line.c_str() + 1);
@@ -352,6 +386,8 @@ class Load {
   Keys keys_;
   size_t depth_ = static_cast<size_t>(options["depth"]);
   size_t requests_ = static_cast<size_t>(options["requests"]);
+  int first_port_ = static_cast<int>(options["port"]);
+  std::vector<int> ports_ = std::vector<int>(static_cast<size_t>(options["tags"]), first_port_);
   size_t next_batch_ = 0;
   int epoll_ = epoll_create1(0);
   std::vector<Client> clients_;
@@ -372,7 +408,7 @@ int main(int argc, char** argv) {
     option->second = std::atof(word[1]);
   }
   if (word == end) Fail("usage: load [--option number] ... COMMAND [, COMMAND] ...");
-  for (const char* name : {"clients", "depth", "keys"}) {
+  for (const char* name : {"clients", "depth", "keys", "tags"}) {
     if (options[name] < 1) Fail(std::string("too few ") + name);
   }
   Keys keys;

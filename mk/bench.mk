@@ -58,6 +58,11 @@ demo: deps
 bench-live-import: bench-tools
 	/usr/bin/python3 bench/live_import.py $(ARGS)
 
+.PHONY: bench-shards
+bench-shards: bench-tools
+	+@$(AGAIN) $(BUILD)/bench/own_disk.so
+	/usr/bin/python3 bench/shards.py $(ARGS)
+
 .PHONY: bench-script-limit
 bench-script-limit: all test-deps
 	+@$(AGAIN) build/peers/redis
