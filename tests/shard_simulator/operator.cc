@@ -1,0 +1,167 @@
+#include "tests/shard_simulator/operator.h"
+
+#include <fmt/core.h>
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "machine/settings_item.h"
+#include "machine/shards/directory_requests.h"
+#include "machine/shards/items.h"
+#include "machine/shards/published.h"
+#include "tests/shard_simulator/shard_node.h"
+
+namespace metastore::sharding {
+namespace {
+
+using engine::SlotState;
+using shards::DirectoryRequest;
+using shards::EncodeFields;
+
+constexpr int64_t kPatienceMs = 5000;
+constexpr uint64_t kMaxFaultMs = 1500;
+
+Result<std::string> Request(World* world, ShardId shard, const std::string& request) {
+  const Status no_answer(Code::kUnavailable, "no answer");
+  ShardNode* const node = world->FindAwake(world->AnyMember(shard));
+  if (node == nullptr || world->tasks().stopped()) return no_answer;
+  const auto reply = std::make_shared<std::optional<Result<std::string>>>();
+  node->Spawn(
+      [reply, request](Port& port) { *reply = port.Propose(shards::kDirectoryItem, request); });
+  if (!world->tasks().Wait(kPatienceMs, [&reply] { return reply->has_value(); })) return no_answer;
+  return **reply;
+}
+
+replica::Topology TopologyOf(World* world, ShardId shard) {
+  std::string value;
+  if (!world->Freshest(shard)->Peek()->Get(engine::Family::kSystem, engine::kTopologyKey, &value)) {
+    return {};
+  }
+  return replica::DecodeTopology(value).value_or(replica::Topology());
+}
+
+Status Join(World* world, ShardId shard) {
+  world->tasks().Wait(kPatienceMs, [&] {
+    return TopologyOf(world, shard).nodes.size() == world->options().members &&
+           world->Freshest(shard)->interest().machine_version() >= engine::kSharding;
+  });
+  const Result<std::string> map = Request(
+      world, shards::kFirstShard,
+      EncodeFields(DirectoryRequest::kRegister, std::string("simulated"), std::string("secret"),
+                   fmt::format("{:040x}", 0), fmt::format("{:040x}", shard),
+                   replica::EncodeTopology(TopologyOf(world, shard))));
+  RETURN_IF_ERROR(map.status());
+  RETURN_IF_ERROR(Request(world, shard, EncodeFields(DirectoryRequest::kJoin, *map)).status());
+  return Request(world, shards::kFirstShard, EncodeFields(DirectoryRequest::kActivate, shard))
+      .status();
+}
+
+bool HasSlotsIn(World* world, ShardId shard, SlotState state) {
+  const ShardNode* const node = world->Freshest(shard);
+  return node != nullptr && shards::PublishedOf(node->interest()).states()->Any(state);
+}
+
+Address LeaderOf(World* world, ShardId shard) {
+  for (raft::NodeId id = 1; id <= world->options().members; ++id) {
+    const ShardNode* const node = world->Find({shard, id});
+    if (node != nullptr && node->leads()) return {shard, id};
+  }
+  return world->AnyMember(shard);
+}
+
+void Strike(World* world, Address address, uint64_t how) {
+  const auto ms = static_cast<int64_t>(1 + world->random().Uniform(kMaxFaultMs));
+  if (how == 0) world->Crash(address, ms);
+  if (how == 1) world->Pause(address, ms);
+  if (how == 2) world->Isolate(address, ms);
+}
+
+}  // namespace
+
+bool JoinShards(World* world) {
+  const auto task = [world] {
+    const auto first = [world] { return world->Freshest(shards::kFirstShard); };
+    world->tasks().Wait(kPatienceMs, [&] {
+      return engine::ReadEntrySettings(*first()->Peek()).machine_version >= engine::kSharding;
+    });
+    first()->role().Submit(
+        replica::kNoLane, 0,
+        replica::SettingsBatch(replica::SettingsAction::kSet, first()->address().node,
+                               {{"cluster-strict", "yes"}}),
+        1);
+    world->tasks().Wait(kPatienceMs, [&] { return engine::SlotStatesOf(*first()->Peek()); });
+    for (ShardId shard = 1; shard < world->options().shards; ++shard) {
+      const Status joined = Join(world, shard);
+      if (!joined.ok()) return world->Fail("a shard did not join: " + joined.message());
+    }
+  };
+  return world->Complete(kPatienceMs * world->options().shards, task) &&
+         world->RunUntil(kPatienceMs, [world] { return IsSettled(world); });
+}
+
+void Order(World* world, const SlotSet& slots, ShardId to) {
+  Request(world, shards::kFirstShard, EncodeFields(DirectoryRequest::kOrder, to, slots.Encode()))
+      .ok();
+}
+
+void InjectFault(World* world) {
+  static constexpr SlotState kSteps[] = {SlotState::kCopying, SlotState::kImporting,
+                                         SlotState::kFrozen, SlotState::kPrepared,
+                                         SlotState::kDropping};
+  Random& random = world->random();
+  const ShardId shards = world->options().shards;
+  const auto watched = static_cast<ShardId>(random.Uniform(shards));
+  const SlotState step = kSteps[random.Uniform(std::size(kSteps))];
+  world->tasks().Wait(1000, [&] { return HasSlotsIn(world, watched, step); });
+  world->tasks().Wait(static_cast<int64_t>(random.Uniform(20)));
+  if (world->tasks().stopped()) return;
+
+  const auto victim = random.OneIn(2) ? watched : static_cast<ShardId>(random.Uniform(shards));
+  const uint64_t how = random.Uniform(3);
+  if (!random.OneIn(3)) return Strike(world, LeaderOf(world, victim), how);
+  const bool everything = random.OneIn(4);
+  for (ShardId shard = 0; shard < shards; ++shard) {
+    for (raft::NodeId id = 1; id <= world->options().members; ++id) {
+      if (everything || shard == victim) Strike(world, {shard, id}, how);
+    }
+  }
+}
+
+bool IsSettled(World* world) {
+  std::shared_ptr<const shards::ShardMap> first;
+  for (ShardId shard = 0; shard < world->options().shards; ++shard) {
+    for (raft::NodeId id = 1; id <= world->options().members; ++id) {
+      ShardNode* const node = world->FindAwake({shard, id});
+      if (node == nullptr) return false;
+      const std::shared_ptr<const shards::ShardMap> map =
+          shards::PublishedOf(node->interest()).map();
+      if (first == nullptr) first = map;
+      if (map == nullptr || !map->orders.empty() || map->owners != first->owners ||
+          map->directory_version != first->directory_version) {
+        return false;
+      }
+      const std::unique_ptr<engine::View> view = node->Peek();
+      if (shards::ReadOutgoing(*view) || shards::ReadIncoming(*view) ||
+          shards::PublishedOf(node->interest()).states()->Any(SlotState::kDropping)) {
+        return false;
+      }
+    }
+  }
+  return true;
+}
+
+shards::MoveHistory CountMoves(World* world) {
+  shards::MoveHistory sum;
+  for (ShardId shard = 0; shard < world->options().shards; ++shard) {
+    ShardNode* const node = world->Freshest(shard);
+    if (node == nullptr) continue;
+    const shards::MoveHistory history = shards::ReadMoveHistory(*node->Peek());
+    sum.released += history.released;
+    sum.aborted += history.aborted;
+    if (!history.last_error.empty()) sum.last_error = history.last_error;
+  }
+  return sum;
+}
+
+}  // namespace metastore::sharding
