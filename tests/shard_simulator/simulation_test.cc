@@ -64,8 +64,9 @@ void CheckShards(World* world) {
     const std::string problem = world->DiskOf(node.address()).Check(&stored);
     if (!problem.empty()) world->Fail(problem);
     int64_t visible = 0;
+    const std::unique_ptr<engine::View> view = node.Peek();
     for (const int slot : served.Slots()) {
-      visible += static_cast<int64_t>(types::CountKeysInSlot(*node.Peek(), 0, slot));
+      visible += static_cast<int64_t>(types::CountKeysInSlot(*view, 0, slot));
     }
     if (visible != stored) world->Fail("a shard has kept keys of other shards");
   }

@@ -130,7 +130,8 @@ void World::OnShown(Address address, raft::Index index, engine::Txn& txn) {
     Fail(fmt::format("the members of shard {} differ at index {}", address.shard, index));
   }
   const engine::SlotStates::Pointer& states = txn.databases().slots;
-  if (index < group.digests.rbegin()->first || states == nullptr || states == group.states) return;
+  if (index < group.digests.rbegin()->first || states == nullptr) return;
+  if (group.states != nullptr && group.states->encoded() == states->encoded()) return;
   group.states = states;
   group.served = states->Readable();
   for (const Group& other : groups_) {
