@@ -48,6 +48,7 @@ help:
 	@echo "make first-day-test the first-day page on three systems under systemd-nspawn"
 	@echo "make object-storage-test  backups through rclone to a local SeaweedFS, and back"
 	@echo "make torture       real processes under every fault and demanding clients for MINUTES (10)"
+	@echo "make shard-torture three shards under faults while their slots move, for MINUTES (10)"
 	@echo "make demanding-test  large pipelines, slow readers, endless scripts and TTL storms"
 	@echo "make acceptance-test a million keys and 50,000 BullMQ jobs through a script kill and a crash"
 	@echo "make sim           the simulators for SEEDS seeds (100000), then every broken rule"

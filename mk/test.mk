@@ -70,7 +70,7 @@ features-test: $(BUILD)/metaStore
 	+@$(AGAIN) --output-sync=target $(FEATURE_RUNS)
 $(FEATURE_RUNS): run-feature-%:
 	$(PYTHON_TEST) tests/features/$*_test.py -v
-run-feature-local_reads: $(BUILD)/tests/shifted_clock.so
+run-feature-local_reads run-feature-shard_state: $(BUILD)/tests/shifted_clock.so
 $(filter run-feature-slow_disk_%,$(FEATURE_RUNS)): $(BUILD)/tests/slow_reads.so
 
 # `make test` uses fixed seeds. This target and `make torture` use new ones, and print them.
@@ -119,6 +119,14 @@ torture: test-deps
 	METASTORE=$(BUILD)/metaStore TORTURE_SECONDS=$$(( $(or $(MINUTES),10) * 15 / 2 )) \
 	  TORTURE_SEED=$(or $(TORTURE_SEED),$(RANDOM_SEED)) \
 	  $(BUILD)/tests/cluster_test --gtest_filter='TortureTest.*'
+
+# Three shards under faults while their slots move. TORTURE_IO_THREADS overrides the seed's choice.
+.PHONY: shard-torture
+shard-torture: test-deps
+	+@$(AGAIN) $(BUILD)/metaStore $(BUILD)/tests/cluster_test
+	METASTORE=$(BUILD)/metaStore TORTURE_SECONDS=$$(( $(or $(MINUTES),10) * 60 )) \
+	  TORTURE_SEED=$(or $(TORTURE_SEED),$(RANDOM_SEED)) \
+	  $(BUILD)/tests/cluster_test --gtest_filter='ShardTortureTest.*'
 
 asan tsan: test-deps
 	+@$(AGAIN) CONFIG=$@ run-unit replay-corpus
