@@ -11,6 +11,7 @@
 #include "commands/scripting.h"
 #include "engine/core/save_point.h"
 #include "rdb/rdb.h"
+#include "types/core/copied_library.h"
 
 namespace metastore::commands {
 namespace {
@@ -26,7 +27,9 @@ Status FCall(Context& ctx, Args args, resp::Writer& reply) {
 // library has is an error, and nothing is changed then.
 Status Add(engine::Txn& txn, Library library, bool replaces, std::string_view exists) {
   const std::optional<Library> old = types::FindLibrary(txn, library.name);
-  if (old && !replaces) return errors::Custom(exists);
+  const bool repeats_copy =
+      old && (old->version & types::kCopiedLibrary) != 0 && old->code == library.code;
+  if (old && !replaces && !repeats_copy) return errors::Custom(exists);
   for (const types::FunctionInfo& function : library.functions) {
     const std::optional<types::FunctionPlace> place = types::FindFunction(txn, function.name);
     if (place && place->library != library.name) {

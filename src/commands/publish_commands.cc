@@ -2,6 +2,7 @@
 // subscribers of every node, and it is sent when and only when it commits.
 #include "commands/core/command_spec.h"
 #include "commands/core/glob_meter.h"
+#include "commands/core/published_messages.h"
 #include "engine/core/subscriber_counts.h"
 
 namespace metastore::commands {
@@ -18,6 +19,7 @@ int64_t CountReceivers(WriteContext& ctx, bool shard, std::string_view channel) 
 
 Status Publish(WriteContext& ctx, Args args, resp::Writer& reply) {
   ctx.events().Publish(args[1], args[2]);
+  NotePublished(ctx.txn(), args[1], args[2]);
   reply.Integer(CountReceivers(ctx, false, args[1]));
   return Status::Ok();
 }
@@ -51,7 +53,8 @@ constexpr CommandSpec ShardRow() {
 
 constexpr CommandSpec kTable[] = {Row("publish channel message", Publish, "2.0.0",
                                       "Delivers a message to a channel's subscribers on all nodes.")
-                                      .With(Trait::kNamesChannels),
+                                      .With(Trait::kNamesChannels)
+                                      .With(Trait::kReachesAllShards),
                                   ShardRow().With(Trait::kNamesChannels)};
 
 }  // namespace

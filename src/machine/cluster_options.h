@@ -26,13 +26,25 @@ class ClusterOptions final : public Feature {
     const AppliedMembership& applied = host().membership;
     const Status status =
         ApplySettingsItem(txn(), item.args, applied.index == 0 ? nullptr : &applied.membership);
-    for (Feature* feature : host().features) feature->OnSettingsChanged();
-    TellNode();
+    Announce();
     resp::Writer reply(out, item.protocol);
     status.ok() ? reply.Ok() : commands::WriteError(status, reply);
   }
 
+  // Takes the values of another shard. The declarations of this shard's members stay.
+  void Replace(const engine::SettingValues& values) {
+    txn().Put(engine::Family::kSystem, engine::kClusterSettingsKey,
+              engine::EncodeSettingValues(values));
+    engine::LoadClusterSettings(txn());
+    Announce();
+  }
+
  private:
+  void Announce() const {
+    for (Feature* feature : host().features) feature->OnSettingsChanged();
+    TellNode();
+  }
+
   void TellNode() const {
     const engine::Interest* interest = txn().events().listeners();
     if (interest == nullptr || !interest->settings_listener()) return;

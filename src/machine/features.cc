@@ -15,6 +15,8 @@
 #include "machine/search/search.h"
 #include "machine/shards/directory.h"
 #include "machine/shards/moves.h"
+#include "machine/shared_state/relay.h"
+#include "machine/shared_state/shared_state.h"
 #include "machine/slot_copy/slot_copy.h"
 #include "machine/state_machine.h"
 #include "machine/verdicts/verdicts.h"
@@ -44,6 +46,8 @@ FeatureSet MakeFeatures() {
   features.Add<Cleanup>();
   features.Add<coordination::Coordination>();
   features.Add<follow::LiveImport>();
+  features.Add<shared_state::SharedState>();
+  features.Add<shared_state::Relay>();
   features.Add<Verdicts>();
   features.Add<search::Search>();
   features.Add<evict::Eviction>();      // after all that change the size of the data

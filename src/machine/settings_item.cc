@@ -10,6 +10,7 @@
 #include "machine/batch.h"
 #include "machine/changes/stream_writer.h"
 #include "machine/routing/strict_setting.h"
+#include "machine/shared_state/copy.h"
 #include "raft/membership.h"
 
 namespace metastore::replica {
@@ -144,8 +145,11 @@ Status ApplySettingsItem(engine::Txn& txn, commands::Args args, const raft::Memb
               "ERR '" + name + "' needs a newer state machine: upgrade all members first"};
     }
   }
+  // Shard 0 decides the values of all shards. The others only record what their members declare.
+  const bool decides = shared_state::RoleOf(txn) != shared_state::Role::kCopy;
+  if (action == SettingsAction::kSet && !decides) return shared_state::NotTheOriginal();
   if (action == SettingsAction::kSet) SetValues(given, &values);
-  if (action == SettingsAction::kDeclare) Declare(txn, members, node, given, &values);
+  if (action == SettingsAction::kDeclare && decides) Declare(txn, members, node, given, &values);
   // A declaration still stores its other options.
   if (Status strict = routing::GuardStrictSetting(txn, &values); !strict.ok()) {
     if (action == SettingsAction::kSet) return strict;

@@ -17,6 +17,7 @@
 #include "machine/shards/items.h"
 #include "machine/shards/participant.h"
 #include "machine/shards/published.h"
+#include "machine/shared_state/copy.h"
 #include "sharding/gossip.h"
 #include "sharding/messages.h"
 
@@ -118,6 +119,9 @@ Result<std::string> AnswerCheckJoined(Port& port, std::string_view requirements)
   }
   const Result<std::unique_ptr<engine::View>> view = port.Read();
   RETURN_IF_ERROR(view.status());
+  if (!shared_state::ReadHoldings(**view).has_code) {
+    return shards::NotYet("the new shard is still copying users, functions and scripts");
+  }
   const std::vector<shards::Participant*> participants =
       shards::ParticipantsOf(replica::Features());
   while (!requirements.empty()) {

@@ -3,6 +3,8 @@
 
 #include "sharding/gossip.h"
 #include "sharding/moves/mover.h"
+#include "sharding/shared/copier.h"
+#include "sharding/shared/relayer.h"
 
 namespace metastore::sharding {
 
@@ -12,6 +14,8 @@ std::span<const Duty> Duties() {
       {"map-compare", CompareMaps},
       {"mover", RunMover},
       {"move-watch", WatchMoves},
+      {"shared-copier", RunCopier},
+      {"publish-relay", RunRelayer},
   };
   return kDuties;
 }

@@ -39,6 +39,19 @@ bool Tenure::Sleep(milliseconds time) const {
   return !has_ended_;
 }
 
+void Alarm::Ring() {
+  const MutexLock lock(mutex_);
+  if (!std::exchange(has_rung_, true)) rung_.NotifyAll();
+}
+
+void Alarm::Await(milliseconds patience) {
+  const auto deadline = std::chrono::steady_clock::now() + patience;
+  const MutexLock lock(mutex_);
+  while (!has_rung_ && rung_.WaitUntil(mutex_, deadline)) {
+  }
+  has_rung_ = false;
+}
+
 void PortBase::AnswerLater(std::string message,
                            const std::function<void(Result<std::string>)>& done) {
   const bool posted = answering.Post([this, message = std::move(message), done] {
@@ -105,7 +118,12 @@ Port::CallId NodePort::Send(ShardId to, std::string message) {
     call.link->to = to;
     call.link->caller = number_;
     call.link->message = std::move(message);
-    call.reply = call.link->reply.get_future();
+    const auto reply = std::make_shared<std::promise<Result<std::string>>>();
+    call.reply = reply->get_future();
+    call.link->done = [reply, alarm = alarm_](Result<std::string> answer) {
+      reply->set_value(std::move(answer));
+      alarm->Ring();
+    };
     base_->links.Send(call.link);
   }
   call.to = to;
@@ -128,6 +146,11 @@ Result<std::string> NodePort::Await(CallId call, int64_t timeout_ms) {
   auto found = calls_.extract(call);
   CHECK(!found.empty());
   return Finish(std::move(found.mapped()), timeout_ms);
+}
+
+bool NodePort::MayAwait(CallId call) {
+  const OpenCall& open = calls_.at(call);
+  return open.applied.valid() ? Wait(open.applied, 0) : Wait(open.reply, 0);
 }
 
 template <class Future>
@@ -164,6 +187,15 @@ bool NodePort::AwaitChange(uint64_t seen, int64_t ms) {
     if (published.AwaitChange(seen, milliseconds(std::min(ms, kTenurePollMs)))) break;
   }
   return Leads();
+}
+
+bool NodePort::AwaitWake(int64_t ms) {
+  alarm_->Await(milliseconds(ms));
+  return Leads();
+}
+
+std::function<void()> NodePort::Waker() {
+  return [alarm = alarm_] { alarm->Ring(); };
 }
 
 int64_t NodePort::now_ns() { return SystemClock()->BootNs(); }

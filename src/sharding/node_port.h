@@ -32,6 +32,18 @@ class Tenure {
   std::atomic<bool> has_ended_{false};
 };
 
+// Ends a wait of one Port, or else its next one. Any thread.
+class Alarm {
+ public:
+  void Ring();
+  void Await(std::chrono::milliseconds patience);
+
+ private:
+  Mutex mutex_;
+  CondVar rung_;
+  bool has_rung_ GUARDED_BY(mutex_) = false;
+};
+
 // What the Ports of a node share. Any thread.
 struct PortBase {
   // Answers a message that is not for the log on a thread of `answering`, and calls `done` there.
@@ -60,9 +72,12 @@ class NodePort final : public Port {
   std::unique_ptr<engine::View> Peek() override { return base_->log.replica().NewView(); }
   CallId Send(ShardId to, std::string message) override;
   Result<std::string> Await(CallId call, int64_t timeout_ms) override;
+  bool MayAwait(CallId call) override;
   bool Leads() override { return !tenure_->has_ended(); }
   bool Sleep(int64_t ms) override { return tenure_->Sleep(std::chrono::milliseconds(ms)); }
   bool AwaitChange(uint64_t seen, int64_t ms) override;
+  bool AwaitWake(int64_t ms) override;
+  std::function<void()> Waker() override;
   int64_t now_ns() override;
   const engine::Interest& interest() override { return base_->log.replica().interest(); }
   NodeFacts facts() override { return base_->facts(); }
@@ -85,6 +100,7 @@ class NodePort final : public Port {
   PortBase* const base_;
   const Tenure* const tenure_;
   const uint64_t number_;
+  const std::shared_ptr<Alarm> alarm_ = std::make_shared<Alarm>();  // shared with its wakers
   CallId last_call_ = 0;
   std::map<CallId, OpenCall> calls_;
 };

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -56,12 +57,18 @@ class Port {
   Result<std::string> Call(ShardId to, std::string message, int64_t timeout_ms = kCallTimeoutMs) {
     return Await(Send(to, std::move(message)), timeout_ms);
   }
+  // False while Await would block. A Port that cannot tell says true.
+  virtual bool MayAwait(CallId /*call*/) { return true; }
 
   // False if the duty should return, because the node stops or no longer leads.
   virtual bool Leads() = 0;
   // Both return Leads(). The second also ends when shards::Published::version is not `seen`.
   virtual bool Sleep(int64_t ms) = 0;
   virtual bool AwaitChange(uint64_t seen, int64_t ms) = 0;
+  // Like Sleep, but it may end when a call to another shard is answered or the Waker has run.
+  virtual bool AwaitWake(int64_t ms) { return Sleep(ms); }
+  // For any thread. It may outlive the Port, and may be null.
+  virtual std::function<void()> Waker() { return nullptr; }
   virtual int64_t now_ns() = 0;  // monotonic
 
   virtual const engine::Interest& interest() = 0;

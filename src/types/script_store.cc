@@ -14,6 +14,7 @@
 #include "base/parse.h"
 #include "base/text/encodings.h"
 #include "engine/core/system_keys.h"
+#include "types/core/copied_library.h"
 
 namespace metastore::types {
 namespace {
@@ -297,7 +298,7 @@ std::vector<Library> AllLibraries(const engine::View& view) {
 }
 
 void StoreLibrary(engine::Txn& txn, Library library) {
-  library.version = txn.NewVersion();
+  library.version = txn.NewVersion() | (library.version & kCopiedLibrary);
   for (const FunctionInfo& function : library.functions) {
     std::string value;
     PutBytes(&value, library.name);

@@ -14,6 +14,7 @@
 #include "commands/core/keys.h"
 #include "config/config.h"
 #include "machine/coordination/prefix.h"
+#include "machine/shared_state/copy.h"
 #include "replica/catch_up.h"
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
@@ -21,6 +22,7 @@
 #include "server/dispatch/version_gate.h"
 #include "server/node/declared_users.h"
 #include "server/offload/state_reply.h"
+#include "server/options/shard_forwarding.h"
 
 namespace metastore::server {
 namespace {
@@ -79,18 +81,35 @@ Result<std::vector<std::string>> SealSetUser(Args args) {
   return sealed;
 }
 
+// Whether the rule removes a password that the user lacks, or adds a selector that the user has.
+bool IsInForce(const User& user, std::string_view rule) {
+  if (rule.starts_with('!') && rule.size() == 65) {
+    return std::ranges::count(user.password_hashes(), rule.substr(1)) == 0;
+  }
+  User scratch(user.name());
+  if (!rule.starts_with('(') || !scratch.SetRule(rule, FindCommandSpec).ok()) return false;
+  const std::vector<std::string> rules = scratch.selectors().back().Rules();
+  return std::any_of(user.selectors().begin() + 1, user.selectors().end(),
+                     [&rules](const Selector& selector) { return selector.Rules() == rules; });
+}
+
 Status AclSetUser(WriteContext& ctx, Args args, Writer& reply) {
+  const shared_state::Role role = shared_state::RoleOf(ctx.txn());
+  if (role == shared_state::Role::kCopy) return shared_state::NotTheOriginal();
   std::optional<User> user = FindUser(ctx.txn(), args[2], FindCommandSpec);
   if (!user) user.emplace(std::string(args[2]), ctx.txn().NewVersion());
   for (std::string_view rule : args.subspan(3)) {
     if (const uint8_t needed = MachineVersionOfRule(rule, FindCommandSpec); !ctx.Has(needed)) {
       return NeedsUpgrade(rule, needed);
     }
+    // Cluster clients send the command to every master, and each of them forwards it.
+    if (role == shared_state::Role::kOriginal && IsInForce(*user, rule)) continue;
     if (const Status set = user->SetRule(rule, FindCommandSpec); !set.ok()) {
       return BadRule(rule, set);
     }
   }
   RETURN_IF_ERROR(StoreUser(ctx.txn(), *user));
+  shared_state::CountChange(ctx.txn());
   reply.Ok();
   return Status::Ok();
 }
@@ -100,8 +119,12 @@ Status AclDelUser(WriteContext& ctx, Args args, Writer& reply) {
   if (std::find(names.begin(), names.end(), kDefaultUser) != names.end()) {
     return Error("ERR The 'default' user cannot be removed");
   }
+  if (shared_state::RoleOf(ctx.txn()) == shared_state::Role::kCopy) {
+    return shared_state::NotTheOriginal();
+  }
   int64_t deleted = 0;
   for (std::string_view name : names) deleted += DeleteUser(ctx.txn(), name) ? 1 : 0;
+  if (deleted > 0) shared_state::CountChange(ctx.txn());
   reply.Integer(deleted);
   return Status::Ok();
 }
@@ -240,6 +263,10 @@ Status RecordLoad(LocalContext& ctx, std::string_view answer, Writer&) {
 
 Status SubmitLoad(LocalContext& ctx, Result<replica::BatchBuilder> batch, Writer&) {
   if (!batch.ok()) return FileError(batch.status());
+  if (HasOtherShards(ctx.server())) {
+    ctx.AnswerLater(ForwardUserChanges(ctx.server(), batch->Take()), RecordLoad);
+    return Status::Ok();
+  }
   const uint32_t count = batch->count();
   ctx.AnswerLater(
       [count, body = batch->Take()](replica::Replica& replica, replica::Lane lane,

@@ -35,6 +35,7 @@
 #include "server/node/info.h"
 #include "server/node/topology.h"
 #include "server/offload/state_reply.h"
+#include "server/options/shard_forwarding.h"
 #include "types/core/key_uses.h"
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"
@@ -122,6 +123,9 @@ Status ConfigSet(LocalContext& ctx, Args args, Writer& reply) {
     // Whoever reaches a node that does not know its users yet could let himself in for good.
     if (ctx.server().knows_users || !EqualsIgnoreCase(args[i], "requirepass")) continue;
     return Error(replica::WithActualCause(kUsersUnknownError, ctx.replica().Info()));
+  }
+  if (SetsOptionOfAllShards(ctx.server(), args)) {
+    return SetOnAllShards(ctx, args, CheckCacheSizes, SetTlsFirst);
   }
   return WithClusterChanges(ctx, args, SetTlsFirst, reply);
 }

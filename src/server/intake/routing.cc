@@ -15,6 +15,7 @@
 #include "server/intake/sealed_args.h"
 #include "server/intake/write_pause.h"
 #include "server/options/declared_settings.h"
+#include "server/options/shard_forwarding.h"
 
 namespace metastore::server {
 namespace {
@@ -232,8 +233,16 @@ bool Dispatcher::TakeUserChange(Session* session, const Command* command, Args a
     ReplyError(session, sealed.status());
     return true;
   }
+  const bool forwards = HasOtherShards(*server_);
+  // It must not overtake the session's writes in this shard's log.
+  if (forwards && session->in_log > 0) return Postpone(session, WaitsFor::kLog);
   Taken(session, command, args);
-  AddToBatch(session, command, sealed.args(), /*read=*/false, /*track=*/false);
+  if (forwards) {
+    batches_.Ask(ForwardUserChange(*server_, sealed.args()),
+                 {session, session->AddSlot(), command, static_cast<uint32_t>(args.size())});
+  } else {
+    AddToBatch(session, command, sealed.args(), /*read=*/false, /*track=*/false);
+  }
   // What follows is looked at with the rights that this leaves.
   session->waits_for = WaitsFor::kLog;
   return true;

@@ -8,6 +8,7 @@
 #include "server/intake/sealed_args.h"
 #include "server/intake/write_pause.h"
 #include "server/offload/disk_task.h"
+#include "server/options/shard_forwarding.h"
 
 namespace metastore::server {
 namespace {
@@ -27,6 +28,8 @@ void Dispatcher::Enqueue(Session* session, const Command* command, Args args) {
   std::string_view refusal;
   if ((command->spec->flags & commands::kNoMulti) != 0) {
     refusal = "ERR Command not allowed inside a transaction";
+  } else if ((command->spec->flags & commands::kChangesUsers) != 0 && HasOtherShards(*server_)) {
+    refusal = kSharedChangeInMultiError;
   } else if (!transactions_.Fits(*session, ArgumentBytes(args))) {
     refusal = kTransactionTooLargeError;
   } else if (eviction_.out_of_memory() && (command->spec->flags & commands::kDenyOom) != 0 &&

@@ -16,6 +16,7 @@
 #include "config/text_file.h"
 #include "disk/file.h"
 #include "engine/core/system_keys.h"
+#include "machine/shared_state/copy.h"
 
 namespace metastore::server {
 namespace {
@@ -157,8 +158,13 @@ bool DeclaredUsers::Store(replica::Replica* replica, int64_t now_ns) {
   const MutexLock files(files_mutex_);
   MutexLock lock(mutex_);
   if (!at_start_) return true;
-  const std::vector<User> stored = commands::AllUsers(*replica->NewView(), FindCommandSpec);
-  if (!at_start_->AreIn(stored)) {
+  const std::unique_ptr<engine::View> view = replica->NewView();
+  const std::vector<User> stored = commands::AllUsers(*view, FindCommandSpec);
+  if (shared_state::RoleOf(*view) == shared_state::Role::kCopy) {
+    if (!at_start_->AreIn(stored)) {
+      log::warn("the declared users have no effect, because this shard copies those of shard 0");
+    }
+  } else if (!at_start_->AreIn(stored)) {
     if (now_ns < submit_at_ns_ || !CheckVersion(replica, now_ns)) return false;
     submit_at_ns_ = now_ns + retry_ns_;
     if (const Status fits = CheckLimits(at_start_->AppliedTo(stored)); !fits.ok()) {

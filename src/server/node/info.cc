@@ -19,6 +19,7 @@
 #include "machine/evict/limit.h"
 #include "machine/evict/node_state.h"
 #include "machine/feature.h"
+#include "machine/shared_state/outbox.h"
 #include "migration/follow/service.h"
 #include "replica/jobs/board.h"
 #include "replica/scripts/supervisor.h"
@@ -31,6 +32,7 @@
 #include "server/node/server.h"
 #include "server/node/topology.h"
 #include "server/offload/disk_readers.h"
+#include "server/options/shard_forwarding.h"
 #include "types/core/keyspace.h"
 #include "types/core/logical_size.h"
 
@@ -298,6 +300,10 @@ void StatsSection(const Source& s, Text* out) {
   out->Field("pubsub_channels", subscriptions.Count(ChannelKind::kPlain));
   out->Field("pubsub_patterns", subscriptions.Count(ChannelKind::kPattern));
   out->Field("pubsubshard_channels", subscriptions.Count(ChannelKind::kShard));
+  if (HasOtherShards(s.server)) {
+    out->Field("shard_messages_dropped",
+               s.server.replica().interest().Shared<shared_state::Outbox>().dropped());
+  }
   out->Zeros({"sync_partial_ok", "sync_partial_err", "expired_stale_perc",
               "expired_time_cap_reached_count", "latest_fork_usec", "total_forks",
               "migrate_cached_sockets", "slave_expires_tracked_keys", "active_defrag_hits",

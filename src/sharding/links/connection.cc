@@ -112,6 +112,7 @@ Status Connection::Write(int64_t now_ms) {
         unsent_bytes_ -= message.size();
         if (HasTimedOut(unsent_.front())) continue;
         WriteLinkCommand(to_, token_, message, &output_);
+        unsent_.front()->was_sent = true;
         sent_.push_back(unsent_.front());
       }
     }
@@ -142,7 +143,7 @@ Status Connection::TakeReplies() {
     if (reply->code() == Code::kCorruption) return reply->status();
     if (sent_.empty()) return Status::Corruption("it sent a reply that nothing asked for");
     if (!IsAnswer(reply->status())) is_suspect_ = true;
-    sent_.front()->reply.set_value(std::move(*reply));
+    sent_.front()->done(std::move(*reply));
     sent_.pop_front();
   }
   input_.erase(0, input_.size() - rest.size());
@@ -152,8 +153,8 @@ Status Connection::TakeReplies() {
 
 void Connection::Close(const Status& cause) {
   *closed_ = true;
-  for (const std::shared_ptr<LinkCall>& call : sent_) call->reply.set_value(cause);
-  for (const std::shared_ptr<LinkCall>& call : unsent_) call->reply.set_value(cause);
+  for (const std::shared_ptr<LinkCall>& call : sent_) call->done(cause);
+  for (const std::shared_ptr<LinkCall>& call : unsent_) call->done(cause);
   sent_.clear();
   unsent_.clear();
 }

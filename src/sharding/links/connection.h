@@ -29,7 +29,9 @@ struct LinkCall {
   shards::ShardId to = 0;
   uint64_t caller = 0;  // the calls of one caller share a connection while any is unanswered
   std::string message;
-  std::promise<Result<std::string>> reply;
+  // Called at most once, usually on the thread of Links. It must not block.
+  std::function<void(Result<std::string>)> done;
+  std::atomic<bool> was_sent{false};  // at least in part
   std::atomic<Interest> interest{Interest::kAwaited};
 };
 

@@ -32,7 +32,7 @@ Links::~Links() {
 
 void Links::Send(std::shared_ptr<LinkCall> call) {
   const MutexLock lock(mutex_);
-  if (stopped_) return call->reply.set_value(LinksStopped());
+  if (stopped_) return call->done(LinksStopped());
   if (wake_fd_ < 0) {
     wake_fd_ = ::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     CHECK_GE(wake_fd_, 0);
@@ -94,7 +94,7 @@ void Links::FollowMap() {
 
 void Links::Dispatch(const std::shared_ptr<LinkCall>& call, int64_t now_ms) {
   if (map_ == nullptr || map_->Find(call->to) == nullptr) {
-    return call->reply.set_value(
+    return call->done(
         Status(Code::kUnavailable, fmt::format("this node is not linked to shard {}", call->to)));
   }
   const auto [route, is_new] = routes_.try_emplace(call->to, call->to, &dialing_);

@@ -20,7 +20,7 @@ class Links {
   Links(const engine::Interest* interest, std::function<client::Endpoint()> defaults);
   ~Links();
 
-  // The first call starts the thread. The call's promise is kept unless it times out.
+  // The first call starts the thread. The call is answered unless it times out.
   void Send(std::shared_ptr<LinkCall> call);
   // Fails all calls, including later ones.
   void Stop();

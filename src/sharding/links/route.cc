@@ -40,7 +40,7 @@ void Route::Follow(const shards::ShardMap& map) {
 void Route::Send(const std::shared_ptr<LinkCall>& call, int64_t now_ms) {
   Entry* const entry = Choose(call->caller, now_ms);
   const Status added = entry != nullptr ? entry->connection.Add(call, now_ms) : dial_failure_;
-  if (!added.ok()) return call->reply.set_value(Unreachable(added));
+  if (!added.ok()) return call->done(Unreachable(added));
   entry->is_ready = true;
 }
 

@@ -15,7 +15,8 @@
 namespace metastore::sharding {
 namespace {
 
-constexpr uint64_t kMaxLinkReplyBytes = 64 << 20;
+// A forwarded HTTP response may hold the largest string.
+constexpr uint64_t kMaxLinkReplyBytes = commands::kMaxStringBytes + (1 << 20);
 constexpr size_t kMaxLinkErrorBytes = 512;
 
 }  // namespace
