@@ -239,7 +239,7 @@ void HttpConnection::BeginEvents(HttpResponse head, WatchRequest watch) {
   if (!request().is_http_1_0) head.AddHeader("Transfer-Encoding", "chunked");
   head.AppendHead(loop_->server().clock().WallMs(), &out_head_);
   SetReading(true);
-  http_->watchers().Add(id_, this, std::move(watch), NewWatchClient(loop_->server(), fd_));
+  http_->AddWatcher(id_, this, std::move(watch), NewWatchClient(loop_->server(), fd_));
 }
 
 void HttpConnection::AppendChunk(std::string_view bytes) {
@@ -319,7 +319,7 @@ void HttpConnection::Flush() {
   if (unsent_ == 0 && state_ == State::kSending) EndResponse();
   if (unsent_ == 0 && state_ == State::kWatching) {
     if (out_head_.capacity() > kIdleWatchBufferBytes) out_head_.shrink_to_fit();
-    http_->watchers().OnDrained(id_);
+    http_->OnWatcherDrained(id_);
   }
 }
 

@@ -30,7 +30,7 @@ inline constexpr int64_t kHttpLingerMs = 5000;
 // Requests that are read ahead, for all connections together.
 inline constexpr size_t kMaxHttpBacklogBytes = 64 << 20;
 
-class HttpConnection final : public WatchConnection {
+class HttpConnection final : public HttpCaller, public WatchConnection {
  public:
   // Owns the socket. `tls` is null without TLS.
   HttpConnection(IoLoop* loop, HttpServer* http, uint64_t id, int fd,
@@ -41,17 +41,17 @@ class HttpConnection final : public WatchConnection {
 
   // Continues after HttpServer::Schedule.
   void Resume();
-  void OnReply();
+  void OnReply() override;
   // Ends the current request.
   void Respond(HttpResponse response);
   void CheckTimeouts();
   // Idempotent. The server deletes the connection later.
   void Close();
 
-  uint64_t id() const { return id_; }
-  HttpPeer peer() const { return peer_; }
-  const HttpRequest& request() const { return parser_.request(); }
-  std::string_view body() const { return body_.empty() ? "" : body_.view(); }
+  uint64_t id() const override { return id_; }
+  HttpPeer peer() const override { return peer_; }
+  const HttpRequest& request() const override { return parser_.request(); }
+  std::string_view body() const override { return body_.empty() ? "" : body_.view(); }
   size_t unsent() const { return unsent_; }
   int64_t progress_ms() const { return progress_ms_; }
   bool serving() const { return state_ == State::kServing; }

@@ -6,11 +6,11 @@
 #include <charconv>
 #include <utility>
 
+#include "base/algorithms/crc16.h"
 #include "base/check.h"
 #include "config/config.h"
 #include "machine/membership_change.h"
 #include "net/http_conditions.h"
-#include "net/http_connection.h"
 #include "net/http_health.h"
 #include "net/http_key.h"
 #include "net/http_status.h"
@@ -27,6 +27,7 @@ namespace {
 constexpr std::string_view kMembersPrefix = "/-/members/";
 constexpr std::string_view kNullReply = "$-1\r\n";
 constexpr std::string_view kZeroReply = ":0\r\n";
+constexpr std::string_view kMoved = "-MOVED ";
 constexpr std::string_view kWrongType = "-WRONGTYPE";
 constexpr std::string_view kConditionFailed = "the key does not satisfy If-Match or If-None-Match";
 
@@ -61,19 +62,13 @@ std::string_view WithoutQuotes(std::string_view text) {
 
 }  // namespace
 
-HttpExchange::HttpExchange(IoLoop* loop, HttpServer* http, HttpConnection* connection)
-    : loop_(loop), http_(http), connection_(connection), request_(connection->request()) {}
+HttpExchange::HttpExchange(IoLoop* loop, HttpServer* http, HttpCaller* caller)
+    : loop_(loop), http_(http), caller_(caller), request_(caller->request()) {}
 
 HttpExchange::~HttpExchange() { CloseSession(); }
 
-template <class Read, class Then>
-void HttpExchange::ReadState(Read read, Then then) {
-  using Value = decltype(read());
-  if (Value value; server::FromMemory([&] { value = read(); })) return then(std::move(value));
-  const auto value = std::make_shared<Value>();
-  after_read_ = [value, then = std::move(then)]() mutable { then(std::move(*value)); };
-  disk_read_.Start(loop_->dispatcher().disk_threads(),
-                   [value, read = std::move(read)] { *value = read(); });
+void HttpExchange::StartDiskRead(std::function<void()> read) {
+  disk_read_.Start(loop_->dispatcher().disk_threads(), std::move(read));
 }
 
 template <class Read>
@@ -84,6 +79,8 @@ void HttpExchange::FinishWithState(Read read) {
 void HttpExchange::Advance() {
   if (after_read_ != nullptr) {
     if (!disk_read_.running()) std::exchange(after_read_, nullptr)();
+  } else if (after_call_ != nullptr) {
+    if (*after_call_ != nullptr) (*std::exchange(after_call_, nullptr))();
   } else if (step_ == Step::kRoute) {
     Route();
   }
@@ -96,7 +93,7 @@ void HttpExchange::Route() {
   if (http_->stopping() && route != kLiveRoute) return Finish(503, "shutting down");
   if (IsBrowserAtRoot(request_, target)) return Finish(RedirectToStatusPage());
   server::Dispatcher& dispatcher = loop_->dispatcher();
-  const bool needs_users = !target.is_status() && !connection_->peer().lacks_certificate;
+  const bool needs_users = !target.is_status() && !caller_->peer().lacks_certificate;
   max_staleness_ = RequestedStaleness(target);
   if (needs_users && dispatcher.AwaitsUsers() &&
       !server::MayUseStoredUsers(loop_->server(), max_staleness_)) {
@@ -104,7 +101,9 @@ void HttpExchange::Route() {
   }
   // The users may have changed since the head was checked.
   users_were_known_ = dispatcher.KnowsUsers();
-  access_ = CheckAccess(loop_->server(), connection_->peer(), request_);
+  access_ = caller_->forwarding() != nullptr
+                ? ForwardedAccess()
+                : CheckAccess(loop_->server(), caller_->peer(), request_);
   if (access_.refusal) return Finish(*access_.refusal);
   if (target.is_status()) return RouteStatus(route);
   if (route.starts_with(kMembersPrefix)) return RouteMember(route.substr(kMembersPrefix.size()));
@@ -114,7 +113,7 @@ void HttpExchange::Route() {
                                      : HttpResponse::MethodNotAllowed("GET, HEAD"));
   }
   if (route.starts_with("/-/")) return Finish(404);
-  RouteKey(target.path, /*may_name_member=*/true);
+  RouteKey(target.path, /*may_name_member=*/caller_->forwarding() == nullptr);
 }
 
 // Probes, watches and the reads that decide a write are always linearizable.
@@ -178,8 +177,10 @@ void HttpExchange::RouteKeysApi(std::string_view path, std::string_view query) {
   if (query_->ttl_ms != 0) ttl_ms_ = std::to_string(query_->ttl_ms);
   if (has_key) return RouteKey(path, /*may_name_member=*/false);
   if (query_->watch) return RouteWatch();
+  if (!Require({"scan", "0"})) return;
+  if (http_->shards().map() != nullptr) return BeginShardedList();
   // A View that is taken after any complete read is linearizable too.
-  if (Require({"scan", "0"})) Run(Step::kList, {"WATCH", kKeysRoute});
+  Run(Step::kList, {"WATCH", kKeysRoute});
 }
 
 void HttpExchange::RouteWatch() {
@@ -187,9 +188,8 @@ void HttpExchange::RouteWatch() {
   watch_.key = watch_.is_prefix ? query_->prefix : key_;
   // A browser reconnects to the same URL, so the header overrides the parameter.
   if (request_.last_event_id && !request_.last_event_id->empty()) {
-    const Result<types::StreamId> id = ParseEventId(*request_.last_event_id);
-    if (!id.ok()) return Finish(400, id.status().message());
-    query_->after = *id;
+    const Status parsed = query_->SetAfter(*request_.last_event_id);
+    if (!parsed.ok()) return Finish(400, parsed.message());
   }
   response_ = CheckWatchPermission(*access_.user, watch_);
   if (!response_) Run(Step::kOpenWatch, {"WATCH", kKeysRoute});
@@ -213,6 +213,9 @@ void HttpExchange::RouteKey(std::string_view path, bool may_name_member) {
     return Finish(400, "If-Match and If-None-Match take * or entity tags in double quotes");
   }
   if (query_ && query_->watch) return RouteWatch();
+  const bool names_member =
+      is_delete && is_number && IsMember(loop_->server().replica().Info(), member_);
+  if (!names_member && !http_->shards().HasSlot(KeySlot(key_))) return LeaveShard(KeySlot(key_));
   if (request_.is_read()) {
     if (query_) {
       // Without a stamp, the value is read again together with the headers.
@@ -228,17 +231,15 @@ void HttpExchange::RouteKey(std::string_view path, bool may_name_member) {
           400, fmt::format("Idempotency-Key must have 1 to {} bytes", kMaxIdempotencyKeyBytes));
     }
   }
-  if (is_delete && is_number && IsMember(loop_->server().replica().Info(), member_)) {
-    return CheckAmbiguity();
-  }
-  BeginWrite();
+  names_member ? CheckAmbiguity() : BeginWrite();
 }
 
 void HttpExchange::CheckAmbiguity() {
   // A user who may do neither must not learn whether the key exists.
   const bool may_delete_key = !CheckPermission(*access_.user, {"del", key_});
   if (!may_delete_key && !Require({"raft", "remove", key_})) return;
-  if (request_.is_conditional()) return Finish(Ambiguous(key_));
+  // Members belong to this shard and keys to any, so the plain form is not safe with shards.
+  if (request_.is_conditional() || http_->shards().map() != nullptr) return Finish(Ambiguous(key_));
   Run(Step::kCheckAmbiguity, {"EXISTS", key_});
 }
 
@@ -255,14 +256,14 @@ void HttpExchange::ChangeMembership() {
   if (request_.idempotency_key) return Finish(400, "Idempotency-Key applies only to keys");
   replica::MembershipChange change;
   if (adds) {
-    const std::string_view url = connection_->body();
+    const std::string_view url = caller_->body();
     change.add.push_back(
         {member_, std::string(url.substr(0, url.find_last_not_of("\r\n") + 1)), false});
   } else {
     change.remove.push_back(member_);
   }
   step_ = Step::kChangeMembership;
-  auto answer = [loop = loop_, id = connection_->id()](const replica::ChangeResult& result) {
+  auto answer = [loop = loop_, id = caller_->id()](const replica::ChangeResult& result) {
     loop->Post([loop, id, status = result.status] {
       if (loop->http() != nullptr) loop->http()->AnswerChange(id, status);
     });
@@ -295,7 +296,7 @@ std::string_view HttpExchange::WriteCommand() const {
 
 void HttpExchange::RunWrite(Step step, std::string_view condition) {
   Run(step, {WriteCommand(), key_});
-  if (is_put()) command_.push_back(connection_->body());
+  if (is_put()) command_.push_back(caller_->body());
   if (!condition.empty()) command_.push_back(condition);
   if (!ttl_ms_.empty()) command_.insert(command_.end(), {"PX", ttl_ms_});
   if (!token_.empty() && step == Step::kWrite) command_.insert(command_.begin(), {"ONCE", token_});
@@ -326,7 +327,7 @@ void HttpExchange::Offer() {
 void HttpExchange::OpenSession() {
   session_ = std::make_unique<server::Session>(
       loop_->server().clients().NextId(), server::SessionKind::kHttp, loop_->dispatcher().now_ms());
-  session_->set_owner(connection_);
+  session_->set_owner(caller_);
   session_->user = access_.user;
   session_->max_staleness = max_staleness_;
   if (users_were_known_ || step_ == Step::kProbe) return;
@@ -355,6 +356,7 @@ void HttpExchange::OnReply() {
 }
 
 void HttpExchange::Handle(std::string reply) {
+  if (reply.starts_with(kMoved)) return LeaveShard(KeySlot(key_));
   const bool failed = reply.starts_with('-');
   if (step_ == Step::kProbe) return FinishProbe(!failed);
   // A key of another type may be a document. Otherwise it exists for PUT and DELETE, without a tag.
@@ -404,12 +406,16 @@ void HttpExchange::AddStalenessHeader(HttpResponse* response) const {
 }
 
 void HttpExchange::List() {
-  ReadState([view = std::shared_ptr(NewView()), user = access_.user,
-             query = *query_] { return ListKeys(*view, *user, query); },
-            [this](KeyPage page) { OnListed(std::move(page)); });
+  const std::shared_ptr<engine::View> view = NewView();
+  ReadState(
+      [view, user = access_.user, query = *query_, ids = EventIdsOf(SlotOfPrefix(query_->prefix))] {
+        return ListKeys(*view, *user, query, ids);
+      },
+      [this](KeyPage page) { OnListed(std::move(page)); });
 }
 
 void HttpExchange::OnListed(KeyPage page) {
+  if (page.is_elsewhere) return LeaveShard(FirstListedSlot(*query_));
   if (!page.overdue_key || ++attempts_ > 1) {
     HttpResponse response = HttpResponse::Json(std::move(page.json));
     AddStalenessHeader(&response);
@@ -421,46 +427,64 @@ void HttpExchange::OnListed(KeyPage page) {
 }
 
 void HttpExchange::FinishWatch() {
+  const std::shared_ptr<engine::View> view = NewView();
+  if (http_->shards().map() != nullptr) {
+    return ReadState([view, watch = watch_] { return CheckWatchCoverage(*view, watch); },
+                     [this](std::optional<HttpResponse> refusal) {
+                       refusal ? Finish(std::move(*refusal)) : OpenMergedWatch();
+                     });
+  }
+  if (query_->after_shards) return Finish(400, "this event ID belongs to a cluster with shards");
   struct Opened {
     WatchRequest watch;
     HttpResponse response;
   };
-  auto open = [view = std::shared_ptr(NewView()), after = query_->after, watch = watch_] {
+  auto open = [view, after = query_->after, watch = watch_] {
     Opened opened{watch, {}};
     opened.response = OpenWatch(*view, after, &opened.watch);
     return opened;
   };
   ReadState(std::move(open), [this](Opened opened) {
-    if (http_->stopping()) return Finish(503, "shutting down");
-    if (std::cmp_greater_equal(loop_->server().clients().count(),
-                               loop_->dispatcher().limits().maxclients)) {
-      loop_->stats().connections_rejected.Add(1);
-      return Finish(503,
-                    "clients and watchers have reached maxclients; raise it or use another node");
-    }
     watch_ = std::move(opened.watch);
-    Finish(std::move(opened.response));
+    AdmitWatcher(std::move(opened.response));
   });
+}
+
+void HttpExchange::AdmitWatcher(HttpResponse head) {
+  if (http_->stopping()) return Finish(503, "shutting down");
+  if (std::cmp_greater_equal(loop_->server().clients().count(),
+                             loop_->dispatcher().limits().maxclients)) {
+    loop_->stats().connections_rejected.Add(1);
+    return Finish(503,
+                  "clients and watchers have reached maxclients; raise it or use another node");
+  }
+  Finish(std::move(head));
 }
 
 void HttpExchange::OnValueWithHeaders(std::string reply) {
   struct Found {
     std::optional<std::string> newer_reply;
     bool is_document = false;
+    bool is_elsewhere = false;
     HttpResponse with_headers;
   };
-  auto find = [view = std::shared_ptr(NewView()), key = key_,
+  const std::shared_ptr<engine::View> view = NewView();
+  auto find = [view, key = key_, ids = EventIdsOf(KeySlot(key_)),
                before = reply.starts_with('-') ? KeyStamp() : stamp_before_get_] {
     Found found;
+    const engine::SlotStates* const states = engine::SlotStatesOf(*view);
+    found.is_elsewhere = states != nullptr && !IsReadable(states->OfKey(key));
+    if (found.is_elsewhere) return found;
     if (before.version == 0 || before != KeyStamp::Of(*view, key)) {
       found.newer_reply = DocumentReplyOn(*view, key);
       found.is_document = found.newer_reply.has_value();
       if (!found.is_document) found.newer_reply = GetReplyOn(*view, key);
     }
-    AddKeyHeaders(*view, key, &found.with_headers);
+    AddKeyHeaders(*view, key, ids, &found.with_headers);
     return found;
   };
   ReadState(std::move(find), [this, reply = std::move(reply)](Found found) mutable {
+    if (found.is_elsewhere) return LeaveShard(KeySlot(key_));
     if (found.is_document && !Require({"json.get", key_})) return;
     if (found.newer_reply) reply = std::move(*found.newer_reply);
     if (!request_.is_read()) return OnValue(std::move(reply));
@@ -521,7 +545,7 @@ void HttpExchange::OnWritten(std::string_view reply) {
   }
   HttpResponse response = HttpResponse::Text(204);
   // A document is not stored byte for byte, so its body does not give its tag (RFC 9110, 9.3.4).
-  if (is_put() && !puts_document()) response.AddHeader("ETag", EntityTagOf(connection_->body()));
+  if (is_put() && !puts_document()) response.AddHeader("ETag", EntityTagOf(caller_->body()));
   Finish(std::move(response));
 }
 

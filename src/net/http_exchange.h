@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "net/http_access.h"
+#include "net/http_caller.h"
 #include "net/http_key.h"
 #include "net/http_keys_api.h"
 #include "net/http_parser.h"
@@ -26,7 +27,6 @@
 
 namespace metastore::net {
 
-class HttpConnection;
 class HttpServer;
 class IoLoop;
 
@@ -38,7 +38,7 @@ inline constexpr size_t kMaxIdempotencyKeyBytes = 256;
 
 class HttpExchange {
  public:
-  HttpExchange(IoLoop* loop, HttpServer* http, HttpConnection* connection);
+  HttpExchange(IoLoop* loop, HttpServer* http, HttpCaller* caller);
   ~HttpExchange();
   HttpExchange(const HttpExchange&) = delete;
   HttpExchange& operator=(const HttpExchange&) = delete;
@@ -47,7 +47,8 @@ class HttpExchange {
   // needs_advance().
   void Advance();
   bool needs_advance() const {
-    return step_ == Step::kRoute || !command_.empty() || after_read_ != nullptr;
+    return step_ == Step::kRoute || !command_.empty() || after_read_ != nullptr ||
+           after_call_ != nullptr;
   }
   bool waits_for_disk() const {
     return disk_read_.running() || (session_ != nullptr && session_->job != nullptr);
@@ -57,6 +58,8 @@ class HttpExchange {
   void CheckDeadline();
   // Set when the exchange is over.
   std::optional<HttpResponse>& response() { return response_; }
+  // Set instead if the request was forwarded here, and its slot belongs to this other shard.
+  std::optional<shards::ShardId> redirect() const { return redirect_; }
   // Applies if the response is an event stream.
   const WatchRequest& watch() const { return watch_; }
 
@@ -75,6 +78,7 @@ class HttpExchange {
     kQueue,
     kExec,
     kWrite,
+    kAwaitShards,
   };
 
   void Route();
@@ -102,15 +106,29 @@ class HttpExchange {
   void ReadState(Read read, Then then);
   template <class Read>
   void FinishWithState(Read read);
+  void StartDiskRead(std::function<void()> read);
   void AddStalenessHeader(HttpResponse* response) const;
   void List();
   void OnListed(KeyPage page);
   void FinishWatch();
+  void AdmitWatcher(HttpResponse head);
   void OnValueWithHeaders(std::string reply);
   void OnValue(std::string reply, bool is_document = false);
   void OnExecuted(std::string_view reply);
   void OnWritten(std::string_view reply);
   void FinishWithError(std::string_view reply);
+
+  // shards/exchange_routing.cc
+  HttpAccess ForwardedAccess() const;
+  // Nothing has run here. Forwards the request, or names the owner to the node that forwarded it.
+  void LeaveShard(int slot);
+  void BeginShardedList();
+  void OpenMergedWatch();
+  // For a response about one slot, or about all.
+  EventIdFormat EventIdsOf(std::optional<int> slot) const;
+  // Returns a callback that has Advance call `then`, unless the exchange has ended.
+  template <class Value>
+  std::function<void(Value)> AwaitShards(std::function<void(Value)> then);
 
   // False: the response is a 403.
   bool Require(std::initializer_list<std::string_view> command);
@@ -123,7 +141,7 @@ class HttpExchange {
 
   IoLoop* const loop_;
   HttpServer* const http_;
-  HttpConnection* const connection_;
+  HttpCaller* const caller_;
   const HttpRequest& request_;
   HttpAccess access_;
   bool users_were_known_ = false;  // when access_ was decided
@@ -145,7 +163,19 @@ class HttpExchange {
   int64_t deadline_ms_ = INT64_MAX;  // of a read; a write is never abandoned
   server::DiskTask disk_read_;
   std::function<void()> after_read_;
+  std::shared_ptr<std::function<void()>> after_call_;  // empty until the other shard has answered
+  std::string event_id_;                               // of a listing over several shards
+  std::optional<shards::ShardId> redirect_;
   std::optional<HttpResponse> response_;
 };
+
+template <class Read, class Then>
+void HttpExchange::ReadState(Read read, Then then) {
+  using Value = decltype(read());
+  if (Value value{}; server::FromMemory([&] { value = read(); })) return then(std::move(value));
+  const auto value = std::make_shared<Value>();
+  after_read_ = [value, then = std::move(then)]() mutable { then(std::move(*value)); };
+  StartDiskRead([value, read = std::move(read)] { *value = read(); });
+}
 
 }  // namespace metastore::net

@@ -49,9 +49,10 @@ std::optional<std::string> DocumentReplyOn(const engine::View& view, std::string
   return reply;
 }
 
-void AddKeyHeaders(const engine::View& view, std::string_view key, HttpResponse* response) {
+void AddKeyHeaders(const engine::View& view, std::string_view key, const EventIdFormat& event_id,
+                   HttpResponse* response) {
   if (const auto stream = changes::FindStream(view)) {
-    response->AddHeader("MetaStore-Event-ID", stream->info().last_id.ToString());
+    response->AddHeader("MetaStore-Event-ID", event_id(stream->info().last_id));
   }
   const std::optional<types::Record> record = types::Find(view, 0, key);
   if (!record) return;
@@ -70,31 +71,36 @@ std::optional<HttpResponse> CheckWatchPermission(const commands::User& user,
   return CheckPermission(user, {"get", watch.key});
 }
 
-HttpResponse OpenWatch(const engine::View& view, std::optional<types::StreamId> after,
-                       WatchRequest* watch) {
-  const std::optional<types::Stream> stream = changes::FindStream(view);
-  if (!stream) {
-    return HttpResponse::Text(
-        409, "watching needs the change stream; turn it on with CONFIG SET change-stream KEY");
-  }
+std::optional<HttpResponse> CheckWatchCoverage(const engine::View& view,
+                                               const WatchRequest& watch) {
+  if (!changes::FindStream(view)) return HttpResponse::Text(409, kNoStreamError);
   const auto settings = changes::StreamSettings::Read(view);
-  if (!watch->is_prefix && watch->key == settings.key) {
+  if (!watch.is_prefix && watch.key == settings.key) {
     return HttpResponse::Text(409, "the change stream does not record itself; use XREAD");
   }
-  if (!(watch->is_prefix ? settings.CoversPrefix(watch->key) : settings.Covers(watch->key))) {
-    return HttpResponse::Text(
-        409, "the change stream does not record all of these keys; extend change-stream-keys");
-  }
+  if (watch.is_prefix ? settings.CoversPrefix(watch.key) : settings.Covers(watch.key)) return {};
+  return HttpResponse::Text(
+      409, "the change stream does not record all of these keys; extend change-stream-keys");
+}
+
+HttpResponse EventStreamHead() {
+  HttpResponse response;
+  response.content_type = kEventStreamType;
+  response.AddHeader("X-Accel-Buffering", "no");
+  return response;
+}
+
+HttpResponse OpenWatch(const engine::View& view, std::optional<types::StreamId> after,
+                       WatchRequest* watch) {
+  if (std::optional<HttpResponse> refusal = CheckWatchCoverage(view, *watch)) return *refusal;
+  const std::optional<types::Stream> stream = changes::FindStream(view);
   watch->after = after.value_or(stream->info().last_id);
   types::StreamId trial = watch->after;
   const auto stop = [](types::StreamId, const changes::Change&) { return false; };
   if (changes::ReadChanges(*stream, &trial, stop) == changes::ReadEnd::kGap) {
     return HttpResponse::Text(410, kMissedChangesError);
   }
-  HttpResponse response;
-  response.content_type = kEventStreamType;
-  response.AddHeader("X-Accel-Buffering", "no");
-  return response;
+  return EventStreamHead();
 }
 
 }  // namespace metastore::net

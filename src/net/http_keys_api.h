@@ -9,6 +9,7 @@
 
 #include "engine/core/view.h"
 #include "net/http_response.h"
+#include "net/keys/listing.h"
 #include "net/keys/watchers.h"
 
 namespace metastore::net {
@@ -28,11 +29,15 @@ std::string GetReplyOn(const engine::View& view, std::string_view key);
 // What JSON.GET would reply on this View, if the key holds a document.
 std::optional<std::string> DocumentReplyOn(const engine::View& view, std::string_view key);
 // Adds the key's revision and TTL, and the event ID from which to watch it.
-void AddKeyHeaders(const engine::View& view, std::string_view key, HttpResponse* response);
+void AddKeyHeaders(const engine::View& view, std::string_view key, const EventIdFormat& event_id,
+                   HttpResponse* response);
 
 // A 403 unless the user may read the key, or list keys.
 std::optional<HttpResponse> CheckWatchPermission(const commands::User& user,
                                                  const WatchRequest& watch);
+// A 409 unless the change stream records all of the watched keys.
+std::optional<HttpResponse> CheckWatchCoverage(const engine::View& view, const WatchRequest& watch);
+HttpResponse EventStreamHead();
 // The head of the event stream, or a refusal. Sets watch->after, to the present without `after`.
 HttpResponse OpenWatch(const engine::View& view, std::optional<types::StreamId> after,
                        WatchRequest* watch);

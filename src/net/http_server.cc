@@ -21,7 +21,11 @@ HttpServer::HttpServer(IoLoop* loop, const std::vector<int>& sockets, size_t max
     : loop_(loop),
       max_connections_(max_connections),
       tls_(tls),
-      watchers_(&loop->server(), loop->dispatcher().disk_threads()) {
+      shards_(loop),
+      watchers_(&loop->server(), loop->dispatcher().disk_threads(),
+                [this] { return shards_.map() != nullptr; }),
+      merged_watchers_(&loop->server(), &shards_),
+      forwarded_(loop, this) {
   loop->dispatcher().AddListener(&watchers_);
   for (int fd : sockets) {
     evconnlistener* listener = evconnlistener_new(
@@ -45,7 +49,9 @@ void HttpServer::Stop() {
   stopping_ = true;
   for (evconnlistener* listener : listeners_) evconnlistener_free(listener);
   listeners_.clear();
-  watchers_.EndAll("this node is shutting down; resume on another node");
+  constexpr std::string_view kWhy = "this node is shutting down; resume on another node";
+  watchers_.EndAll(kWhy);
+  merged_watchers_.EndAll(kWhy);
 }
 
 void HttpServer::OnAccept(evconnlistener*, evutil_socket_t fd, sockaddr* address, int size,
@@ -71,7 +77,8 @@ void HttpServer::OnAcceptError(evconnlistener*, void* self) {
 
 void HttpServer::UpdateAccepting() {
   // Watchers count towards maxclients instead.
-  const bool accept = !resting_ && connections_.size() - watchers_.size() < max_connections_;
+  const size_t watchers = watchers_.size() + merged_watchers_.size();
+  const bool accept = !resting_ && connections_.size() - watchers < max_connections_;
   if (std::exchange(accepting_, accept) == accept) return;
   for (evconnlistener* listener : listeners_) {
     if (accept) {
@@ -82,8 +89,21 @@ void HttpServer::UpdateAccepting() {
   }
 }
 
+void HttpServer::AddWatcher(uint64_t id, WatchConnection* connection, WatchRequest request,
+                            std::unique_ptr<server::Session> client) {
+  if (!request.position)
+    return watchers_.Add(id, connection, std::move(request), std::move(client));
+  merged_watchers_.Add(id, connection, std::move(request), std::move(client));
+}
+
+void HttpServer::OnWatcherDrained(uint64_t id) {
+  watchers_.OnDrained(id);
+  merged_watchers_.OnDrained();
+}
+
 void HttpServer::OnClosed(uint64_t connection_id) {
   watchers_.Remove(connection_id);
+  merged_watchers_.Remove(connection_id);
   closed_.push_back(std::move(connections_.at(connection_id)));
   connections_.erase(connection_id);
   UpdateAccepting();
@@ -93,14 +113,17 @@ void HttpServer::OnTick(evutil_socket_t, short, void* self) {
   auto* http = static_cast<HttpServer*>(self);
   for (HttpConnection* connection : http->AllConnections()) connection->CheckTimeouts();
   http->watchers_.Tick(http->NowMs());
+  http->merged_watchers_.Tick();
+  http->forwarded_.CheckDeadlines();
+  http->shards_.Tick();
   http->ResumeReading();
   http->resting_ = false;
   http->UpdateAccepting();
 }
 
 bool HttpServer::HasRunnable() const {
-  if (watchers_.HasRunnable()) return true;
-  return !scheduled_.empty() &&
+  if (watchers_.HasRunnable() || merged_watchers_.HasRunnable()) return true;
+  return (!scheduled_.empty() || forwarded_.size() > 0) &&
          (run_again_ || std::ranges::any_of(gets_, &HttpExchange::waits_for_disk));
 }
 
@@ -112,11 +135,13 @@ void HttpServer::Retry() {
     const auto found = connections_.find(id);
     if (found != connections_.end()) found->second->Resume();
   }
+  forwarded_.Advance();
   watchers_.Run();
+  merged_watchers_.Run();
 }
 
 void HttpServer::OnReply(server::Session* session) {
-  static_cast<HttpConnection*>(session->owner())->OnReply();
+  static_cast<HttpCaller*>(session->owner())->OnReply();
   RunAgain();
 }
 
@@ -191,7 +216,8 @@ bool HttpServer::CloseWorstReader(size_t bytes) {
 }
 
 size_t HttpServer::requests() const {
-  return static_cast<size_t>(std::count_if(connections_.begin(), connections_.end(),
+  return forwarded_.size() +
+         static_cast<size_t>(std::count_if(connections_.begin(), connections_.end(),
                                            [](const auto& one) { return one.second->serving(); }));
 }
 

@@ -14,6 +14,9 @@
 
 #include "base/status.h"
 #include "net/keys/watchers.h"
+#include "net/shards/forwarded_requests.h"
+#include "net/shards/merged_watchers.h"
+#include "net/shards/shard_calls.h"
 #include "net/tls.h"
 #include "server/session/session.h"
 
@@ -61,7 +64,10 @@ class HttpServer {
   void RemoveBuffered(size_t bytes) { buffered_bytes_ -= bytes; }
   bool TakeGetSlot(const HttpExchange* exchange);
   void ReleaseGetSlot(const HttpExchange* exchange) { std::erase(gets_, exchange); }
-  Watchers& watchers() { return watchers_; }
+  void AddWatcher(uint64_t id, WatchConnection* connection, WatchRequest request,
+                  std::unique_ptr<server::Session> client);
+  void OnWatcherDrained(uint64_t id);
+  ShardCalls& shards() { return shards_; }
   bool stopping() const { return stopping_; }
   int64_t NowMs() const;  // monotonic
 
@@ -81,7 +87,9 @@ class HttpServer {
   IoLoop* const loop_;
   const size_t max_connections_;
   const TlsCredentials* const tls_;
+  ShardCalls shards_;
   Watchers watchers_;
+  MergedWatchers merged_watchers_;
   std::vector<evconnlistener*> listeners_;
   struct event tick_event_;
   bool accepting_ = true;
@@ -94,6 +102,7 @@ class HttpServer {
   std::vector<uint64_t> scheduled_;                      // each connection at most once
   size_t buffered_bytes_ = 0;
   std::vector<const HttpExchange*> gets_;
+  ForwardedRequests forwarded_;  // last, because its exchanges use the members above
 };
 
 }  // namespace metastore::net

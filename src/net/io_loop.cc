@@ -526,7 +526,8 @@ Status IoLoops::Start() {
   auto listener = std::make_unique<Listener>(server_, home, all, redis_sockets, tls_sockets);
   listener->AddSentinelSockets(sentinel_sockets, redis_port_ == 0 && tls_port_ != 0);
   home->set_listener(std::move(listener));
-  if (!http_sockets.empty()) {
+  // A shard serves the requests that other shards forward even without a port of its own.
+  if (!http_sockets.empty() || server_->limits().cluster_enabled) {
     home->set_http(std::make_unique<HttpServer>(home, http_sockets, options_.http_connections,
                                                 options_.http_by_tls ? options_.tls : nullptr));
   }

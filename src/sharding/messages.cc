@@ -9,6 +9,7 @@
 #include "sharding/gossip.h"
 #include "sharding/moves/mover.h"
 #include "sharding/moves/slot_sender.h"
+#include "sharding/shared/change_feed.h"
 
 namespace metastore::sharding {
 namespace {
@@ -19,9 +20,8 @@ struct MessageHandler {
 };
 
 constexpr MessageHandler kHandlers[] = {
-    {Method::kDigestSlots, AnswerDigest},
-    {Method::kExchangeMaps, AnswerExchange},
-    {Method::kCheckJoined, AnswerCheckJoined},
+    {Method::kChangeFeed, AnswerChangeFeed}, {Method::kDigestSlots, AnswerDigest},
+    {Method::kExchangeMaps, AnswerExchange}, {Method::kCheckJoined, AnswerCheckJoined},
     {Method::kOfferSlots, AnswerOffer},
 };
 

@@ -20,6 +20,8 @@ enum class Method : uint8_t {
   kDigestSlots = 2,
   kOfferSlots = 3,
   kCheckJoined = 16,
+  kHttp = 32,  // net/shards/forwarder.h
+  kChangeFeed = 33,
 };
 
 struct LogMessage {

@@ -2,11 +2,13 @@
 
 #include <sys/prctl.h>
 
+#include <map>
 #include <optional>
 #include <thread>
 #include <utility>
 #include <vector>
 
+#include "machine/shards/items.h"
 #include "machine/shards/published.h"
 #include "resp/writer.h"
 #include "sharding/duties.h"
@@ -70,14 +72,23 @@ class Service::Parts {
 
   replica::Replica& replica() const { return base.log.replica(); }
 
-  PortBase base;
-  follow::TaskPool work{"shard-work", kMaxWorkThreads};
+  // For a message that is not for the log.
+  void Answer(std::string_view message, const Done& done) {
+    const auto found =
+        message.empty() ? receivers.end() : receivers.find(static_cast<Method>(message[0]));
+    if (found != receivers.end()) return found->second(message.substr(1), done);
+    base.AnswerLater(std::string(message), done);
+  }
 
- private:
   std::shared_ptr<const shards::ShardMap> map() const {
     return shards::PublishedOf(replica().interest()).map();
   }
 
+  std::map<Method, Receiver> receivers;
+  PortBase base;
+  follow::TaskPool work{"shard-work", kMaxWorkThreads};
+
+ private:
   // Zero unless the duties should run. Stale information is safe, because the logs decide.
   raft::Term LeadingTerm() const {
     const std::shared_ptr<const shards::ShardMap> current = map();
@@ -138,10 +149,30 @@ void Service::Receive(std::string_view message, replica::Lane lane, uint64_t tic
     replica.Reply(lane, ticket, EncodeLinkReply(result));
   };
   const std::optional<LogMessage> item = AsLogMessage(message);
-  if (!item) return parts_->base.AnswerLater(std::string(message), answer);
+  if (!item) return parts_->Answer(message, answer);
   Result<replica::BatchBuilder> batch = BatchOf(item->kind, item->request, replica);
   if (!batch.ok()) return answer(batch.status());
   replica.Submit(lane, ticket, batch->Take(), 1);
+}
+
+std::function<void()> Service::Call(ShardId to, std::string message, Done done) {
+  if (const auto map = parts_->map(); map != nullptr && map->own == to) {
+    parts_->Answer(message, done);
+    return [] {};
+  }
+  const auto call = std::make_shared<LinkCall>();
+  call->to = to;
+  call->caller = ++parts_->base.ports;
+  call->message = std::move(message);
+  call->done = [self = call.get(), done = std::move(done)](Result<std::string> reply) {
+    done(self->was_sent ? std::move(reply) : shards::NotYet(reply.status().message()));
+  };
+  parts_->base.links.Send(call);
+  return [call] { call->interest = LinkCall::Interest::kTimedOut; };
+}
+
+void Service::SetReceiver(Method method, Receiver receiver) {
+  parts_->receivers[method] = std::move(receiver);
 }
 
 }  // namespace metastore::sharding

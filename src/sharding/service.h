@@ -11,6 +11,7 @@
 
 #include "client/endpoint.h"
 #include "replica/replica.h"
+#include "sharding/messages.h"
 #include "sharding/port.h"
 #include "sharding/recent_orders.h"
 
@@ -23,6 +24,9 @@ class Service {
  public:
   // Returns one encoded reply. Port::Leads is true until the node stops, also on a follower.
   using Work = std::function<std::string(Port&)>;
+  // These two must not block.
+  using Done = std::function<void(Result<std::string>)>;
+  using Receiver = std::function<void(std::string_view body, Done answer)>;
 
   struct Options {
     std::function<client::Endpoint()> link_defaults;  // the TLS options, without an address
@@ -48,6 +52,13 @@ class Service {
   void Receive(std::string_view message, replica::Lane lane, uint64_t ticket);
 
   RecentOrders recent_orders;
+
+  // Like Port::Call for a message that is not for the log, without a thread that waits. A message
+  // that was never sent fails with Code::kBusy. The result abandons the call, at the caller's
+  // timeout; `done` may still run afterwards.
+  std::function<void()> Call(ShardId to, std::string message, Done done);
+  // Lets an upper tier answer a method. Main thread, before the loops run.
+  void SetReceiver(Method method, Receiver receiver);
 
  private:
   class Parts;

@@ -5,6 +5,7 @@
 
 #include "base/algorithms/crc16.h"
 #include "commands/core/command_table.h"
+#include "engine/core/slot_states.h"
 #include "machine/changes/change.h"
 #include "net/keys/json.h"
 #include "types/core/keyspace.h"
@@ -17,14 +18,22 @@ namespace {
 
 constexpr uint64_t kKeysPerScan = 250;
 constexpr uint64_t kCursorEnd = uint64_t{1} << (64 - types::kCursorShift);
+constexpr uint64_t kCursorsPerSlot = kCursorEnd / kSlots;
 
 // The cursors [first, second) at which a key with the prefix can lie.
 std::pair<uint64_t, uint64_t> CursorRange(std::string_view prefix) {
-  const size_t open = prefix.find('{');
-  const size_t close = prefix.find('}', open);
-  if (close == std::string_view::npos || close == open + 1) return {0, kCursorEnd};
-  const auto slot = static_cast<uint64_t>(KeySlot(prefix));
-  return {slot * (kCursorEnd / kSlots), (slot + 1) * (kCursorEnd / kSlots)};
+  const std::optional<int> slot = SlotOfPrefix(prefix);
+  if (!slot) return {0, kCursorEnd};
+  const uint64_t first = static_cast<uint64_t>(*slot) * kCursorsPerSlot;
+  return {first, first + kCursorsPerSlot};
+}
+
+// The first slot from `slot` on that this shard does not serve, or kSlots.
+int EndOfServedSlots(const engine::View& view, int slot) {
+  const engine::SlotStates* const states = engine::SlotStatesOf(view);
+  if (states == nullptr) return kSlots;
+  while (slot < kSlots && IsReadable(states->Of(slot))) ++slot;
+  return slot;
 }
 
 std::string Describe(const engine::View& view, std::string_view key, const types::Header& header,
@@ -43,9 +52,27 @@ std::string Describe(const engine::View& view, std::string_view key, const types
 
 }  // namespace
 
-KeyPage ListKeys(const engine::View& view, const commands::User& user, const KeysQuery& query) {
-  const types::RevisionFloor floor(view, 0);
+std::optional<int> SlotOfPrefix(std::string_view prefix) {
+  const size_t open = prefix.find('{');
+  const size_t close = prefix.find('}', open);
+  if (close == std::string_view::npos || close == open + 1) return std::nullopt;
+  return KeySlot(prefix);
+}
+
+int FirstListedSlot(const KeysQuery& query) {
+  const auto [begin, end] = CursorRange(query.prefix);
+  return static_cast<int>(std::clamp(query.cursor, begin, end - 1) / kCursorsPerSlot);
+}
+
+KeyPage ListKeys(const engine::View& view, const commands::User& user, const KeysQuery& query,
+                 const EventIdFormat& event_id) {
   KeyPage page;
+  const int first_slot = FirstListedSlot(query);
+  const int end_slot = EndOfServedSlots(view, first_slot);
+  page.is_elsewhere = end_slot == first_slot;
+  if (page.is_elsewhere) return page;
+  const uint64_t served_end = static_cast<uint64_t>(end_slot) * kCursorsPerSlot;
+  const types::RevisionFloor floor(view, 0);
   std::string keys = "[";
   uint64_t listed = 0, last_place = 0;
   uint64_t first_unlisted = 0;
@@ -53,6 +80,7 @@ KeyPage ListKeys(const engine::View& view, const commands::User& user, const Key
     if (first_unlisted != 0 || !key.starts_with(query.prefix) || !MaySee(user, key)) return;
     // A cursor cannot separate keys with the same hash.
     const uint64_t place = types::KeyHash(key) >> types::kCursorShift;
+    if (place >= served_end) return;
     if ((listed >= query.limit || keys.size() >= kMaxPageBytes) && place != last_place) {
       first_unlisted = place;
       return;
@@ -67,15 +95,17 @@ KeyPage ListKeys(const engine::View& view, const commands::User& user, const Key
   uint64_t cursor = std::max(query.cursor, begin);
   for (uint64_t examined = 0; examined < kMaxExaminedKeys; examined += kKeysPerScan) {
     cursor = types::Scan(view, 0, cursor, kKeysPerScan, visit);
-    if (cursor >= end || first_unlisted != 0) cursor = first_unlisted;
-    if (cursor == 0 || first_unlisted != 0) break;
+    if (first_unlisted == 0 && cursor != 0 && cursor < std::min(end, served_end)) continue;
+    cursor = first_unlisted == 0 && served_end < end ? served_end : first_unlisted;
+    break;
   }
 
   JsonObject json;
   json.AddJson("keys", keys + ']');
   if (cursor != 0) json.AddText("cursor", std::to_string(cursor));
   if (const auto stream = changes::FindStream(view)) {
-    json.AddText("event_id", stream->info().last_id.ToString());
+    const std::string id = event_id(stream->info().last_id);
+    if (!id.empty()) json.AddText("event_id", id);
   }
   page.json = json.Finish();
   return page;

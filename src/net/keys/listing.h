@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -24,9 +25,19 @@ struct KeyPage {
   std::string json;
   // A listed key whose expiry time has passed, but not yet in the log (View::TakeMetOverdue).
   std::optional<std::string> overdue_key;
+  bool is_elsewhere = false;  // another shard has the first slot, and nothing was listed
 };
 
-KeyPage ListKeys(const engine::View& view, const commands::User& user, const KeysQuery& query);
+// Makes an event ID of the position of this shard's change stream. Empty: the response has none.
+using EventIdFormat = std::function<std::string(types::StreamId)>;
+
+// A page ends before the first slot of another shard. Cursors count slots in order, so they do not
+// depend on who owns them.
+KeyPage ListKeys(const engine::View& view, const commands::User& user, const KeysQuery& query,
+                 const EventIdFormat& event_id = &types::StreamId::ToString);
+int FirstListedSlot(const KeysQuery& query);
+// Set if the prefix contains a whole hash tag.
+std::optional<int> SlotOfPrefix(std::string_view prefix);
 
 // Listings and watches show a key only to users who may GET it.
 bool MaySee(const commands::User& user, std::string_view key);

@@ -107,9 +107,8 @@ void TakeReadOptions(Parameters& parameters, bool has_key, KeysQuery* query) {
   if (query->watch) {
     const std::optional<std::string> after = parameters.Take("after");
     if (!after) return;
-    const Result<types::StreamId> id = ParseEventId(*after);
-    if (!id.ok()) return parameters.Fail(id.status().message());
-    query->after = *id;
+    if (const Status set = query->SetAfter(*after); !set.ok())
+      return parameters.Fail(set.message());
   } else if (!has_key) {
     parameters.TakeNumber("cursor", 0, kMaxCursor, &query->cursor);
     parameters.TakeNumber("limit", 1, kMaxListedKeys, &query->limit);
@@ -134,6 +133,15 @@ Result<KeysQuery> KeysQuery::Parse(std::string_view method, bool has_key, bool w
   }
   if (Status status = parameters.Finish(); !status.ok()) return status;
   return query;
+}
+
+Status KeysQuery::SetAfter(std::string_view event_id) {
+  after.reset();
+  after_shards = sharding::WatchPosition::Parse(event_id);
+  if (after_shards) return Status::Ok();
+  const Result<types::StreamId> id = ParseEventId(event_id);
+  if (id.ok()) after = *id;
+  return id.status();
 }
 
 Result<types::StreamId> ParseEventId(std::string_view text) {

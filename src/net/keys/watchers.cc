@@ -23,20 +23,6 @@ constexpr size_t kCheckBytes = 64;
 // Of changes, per load from the disk.
 constexpr size_t kLoadedBytes = 128 << 10;
 
-std::string FormatEvent(StreamId id, const Change& change) {
-  JsonObject json;
-  json.AddText("event", change.event);
-  if (!change.is_of_database()) AddKey(change.key, &json);
-  json.AddNumber("revision", change.revision);
-  if (!change.type.empty()) json.AddText("type", change.type);
-  if (change.expires_at_ms) json.AddNumber("expires_at_ms", *change.expires_at_ms);
-  if (change.value) json.AddBytes("value", *change.value);
-  return fmt::format("id: {}\nevent: {}\ndata: {}\n\n", id.ToString(), change.event, json.Finish());
-}
-
-// Without data it is no event, but clients take over the ID.
-std::string FormatPosition(StreamId id) { return fmt::format("id: {}\n\n", id.ToString()); }
-
 void LoadChanges(StreamId after, const engine::View& view) {
   const std::optional<types::Stream> stream = changes::FindStream(view);
   if (!stream) return;
@@ -49,6 +35,28 @@ void LoadChanges(StreamId after, const engine::View& view) {
 
 }  // namespace
 
+std::string FormatEvent(std::string_view id, const Change& change,
+                        std::optional<shards::ShardId> shard) {
+  JsonObject json;
+  json.AddText("event", change.event);
+  if (!change.is_of_database()) AddKey(change.key, &json);
+  if (change.is_of_database() && shard) json.AddNumber("shard", *shard);
+  json.AddNumber("revision", change.revision);
+  if (!change.type.empty()) json.AddText("type", change.type);
+  if (change.expires_at_ms) json.AddNumber("expires_at_ms", *change.expires_at_ms);
+  if (change.value) json.AddBytes("value", *change.value);
+  return fmt::format("id: {}\nevent: {}\ndata: {}\n\n", id, change.event, json.Finish());
+}
+
+std::string FormatPosition(std::string_view id) { return fmt::format("id: {}\n\n", id); }
+
+std::string FormatError(std::string_view error, std::string_view why) {
+  JsonObject json;
+  json.AddText("error", error);
+  json.AddText("message", why);
+  return fmt::format("event: error\ndata: {}\n\n", json.Finish());
+}
+
 void Watchers::Add(uint64_t id, WatchConnection* connection, WatchRequest request,
                    std::unique_ptr<server::Session> client) {
   if (watchers_.empty()) server_->replica().interest().AddKeys(1);
@@ -57,7 +65,7 @@ void Watchers::Add(uint64_t id, WatchConnection* connection, WatchRequest reques
   watcher.id = id;
   watcher.connection = connection;
   watcher.output = "retry: 1000\n";
-  watcher.output += FormatPosition(request.after);
+  watcher.output += FormatPosition(request.after.ToString());
   watcher.request = std::move(request);
   watcher.client = std::move(client);
   if (!Authorize(&watcher)) return;
@@ -75,8 +83,8 @@ void Watchers::Remove(uint64_t id) {
 }
 
 void Watchers::OnDrained(uint64_t id) {
-  Watcher& watcher = watchers_.at(id);
-  if (watcher.group == nullptr) Wait(&watcher);
+  const auto found = watchers_.find(id);
+  if (found != watchers_.end() && found->second.group == nullptr) Wait(&found->second);
 }
 
 void Watchers::EndAll(std::string_view why) {
@@ -103,6 +111,7 @@ void Watchers::Run() {
   if (!HasRunnable()) return;
   stream_changed_ = false;
   const std::unique_ptr<engine::View> view = server_->replica().NewView();
+  if (is_sharded_()) return EndAll("the cluster has several shards now; resume from the last ID");
   // After taking the View, so that no change is sent under rules that were revoked before it.
   CheckAccess();
   std::optional<types::Stream> stream;
@@ -150,7 +159,7 @@ ReadEnd Watchers::Serve(const types::Stream& stream, Group* group) {
         Wait(watcher);
         continue;
       }
-      if (event.empty()) event = FormatEvent(id, change);
+      if (event.empty()) event = FormatEvent(id.ToString(), change);
       if (watcher->output.empty()) served.push_back(watcher);
       watcher->output += event;
       bytes += event.size();
@@ -237,11 +246,7 @@ void Watchers::Send(Watcher* watcher) {
 }
 
 void Watchers::End(Watcher* watcher, std::string_view error, std::string_view why) {
-  JsonObject json;
-  json.AddText("error", error);
-  json.AddText("message", why);
-  const std::string events =
-      fmt::format("{}event: error\ndata: {}\n\n", watcher->output, json.Finish());
+  const std::string events = watcher->output + FormatError(error, why);
   WatchConnection* connection = watcher->connection;
   Remove(watcher->id);
   connection->EndEvents(events);
@@ -250,7 +255,7 @@ void Watchers::End(Watcher* watcher, std::string_view error, std::string_view wh
 bool Watchers::Authorize(Watcher* watcher) {
   watcher->user = watcher->connection->Authorize(watcher->request);
   if (watcher->user == nullptr) {
-    End(watcher, "forbidden", "the credentials or permissions of this watch were revoked");
+    End(watcher, "forbidden", kWatchRevokedError);
     return false;
   }
   server_->clients().SetUser(watcher->client.get(), watcher->user->name());
@@ -289,8 +294,9 @@ void Watchers::Tick(int64_t now_ms) {
       return End(watcher, "service_unavailable", "closed by CLIENT KILL");
     }
     if (now_ms_ - watcher->sent_ms < kWatchHeartbeatMs || watcher->connection->IsBackedUp()) return;
-    watcher->output += FormatPosition(watcher->group != nullptr ? watcher->group->position
-                                                                : watcher->request.after);
+    const StreamId position =
+        watcher->group != nullptr ? watcher->group->position : watcher->request.after;
+    watcher->output += FormatPosition(position.ToString());
     Send(watcher);
   });
 }

@@ -23,6 +23,7 @@
 #include "server/offload/disk_task.h"
 #include "server/session/event_listener.h"
 #include "server/session/session.h"
+#include "sharding/shared/watch_position.h"
 
 namespace metastore::net {
 
@@ -38,10 +39,23 @@ inline constexpr std::string_view kMissedChangesError =
     "the change stream lacks changes after this event ID, because it was trimmed or reconfigured; "
     "read the keys again and watch from the new event ID";
 
+inline constexpr std::string_view kNoStreamError =
+    "watching needs the change stream; turn it on with CONFIG SET change-stream KEY";
+inline constexpr std::string_view kWatchRevokedError =
+    "the credentials or permissions of this watch were revoked";
+
+// A flush names its shard, if there are several.
+std::string FormatEvent(std::string_view id, const changes::Change& change,
+                        std::optional<shards::ShardId> shard = {});
+// Without data it is no event, but clients take over the ID.
+std::string FormatPosition(std::string_view id);
+std::string FormatError(std::string_view error, std::string_view why);
+
 struct WatchRequest {
   std::string key;
   bool is_prefix = false;
   types::StreamId after;
+  std::optional<sharding::WatchPosition> position = {};  // instead, with several shards
 };
 
 class WatchConnection {
@@ -57,8 +71,11 @@ class WatchConnection {
 
 class Watchers : public server::EventListener {
  public:
-  Watchers(server::Server* server, server::DiskThreads disk)
-      : server_(server), disk_(std::move(disk)) {}
+  // All watches end when `is_sharded` becomes true, before they can pass the marker of a move.
+  Watchers(
+      server::Server* server, server::DiskThreads disk,
+      std::function<bool()> is_sharded = [] { return false; })
+      : server_(server), disk_(std::move(disk)), is_sharded_(std::move(is_sharded)) {}
 
   // The stream must continue without a gap at `request.after`.
   // `client` stands for the watcher in CLIENT LIST, CLIENT KILL and maxclients.
@@ -122,6 +139,7 @@ class Watchers : public server::EventListener {
 
   server::Server* const server_;
   const server::DiskThreads disk_;
+  const std::function<bool()> is_sharded_;
   std::map<uint64_t, Watcher> watchers_;
   Group live_;
   Group sweep_;

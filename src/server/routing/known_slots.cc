@@ -34,6 +34,11 @@ void KnownSlots::Reload() {
 routing::Demand KnownSlots::DemandOf(const Session& session, const Command& command,
                                      commands::Args args) const {
   routing::Demand demand = NewDemand();
+  // HTTP watches the name of a route only for the sake of a linearizable read, on any shard.
+  if (session.kind() == SessionKind::kHttp && (command.spec->flags & commands::kWatches) != 0 &&
+      args[1].starts_with("/-/")) {
+    return demand;
+  }
   if ((command.spec->flags & commands::kExecutes) == 0 || !OpenTransactions::IsOpen(session)) {
     demand.Add(*command.spec, args);
     return demand;

@@ -1,0 +1,103 @@
+// The part of HttpExchange that involves other shards.
+#include <memory>
+#include <utility>
+
+#include "base/algorithms/crc16.h"
+#include "net/http_exchange.h"
+#include "net/io_loop.h"
+#include "net/shards/forwarder.h"
+#include "net/shards/watch_start.h"
+#include "replica/catch_up.h"
+
+namespace metastore::net {
+
+template <class Value>
+std::function<void(Value)> HttpExchange::AwaitShards(std::function<void(Value)> then) {
+  step_ = Step::kAwaitShards;
+  deadline_ms_ = INT64_MAX;
+  after_call_ = std::make_shared<std::function<void()>>();
+  return [next = std::weak_ptr(after_call_), then = std::move(then)](Value value) {
+    const auto waiting = next.lock();
+    if (waiting == nullptr) return;
+    *waiting = [then, value = std::move(value)]() mutable { then(std::move(value)); };
+  };
+}
+
+HttpAccess HttpExchange::ForwardedAccess() const {
+  const Forwarding& forwarding = *caller_->forwarding();
+  HttpAccess access;
+  access.user = loop_->server().users()->Find(forwarding.user);
+  if (access.user == nullptr || access.user->id() != forwarding.user_id || !access.user->on()) {
+    access.user = nullptr;
+    access.refusal = HttpResponse::Text(401, "the key's shard does not know this user");
+  }
+  return access;
+}
+
+void HttpExchange::LeaveShard(int slot) {
+  CloseSession();
+  const shards::ShardMap* const map = http_->shards().map();
+  if (map == nullptr) return Finish(503, "this node does not know the key's shard yet; retry");
+  if (caller_->forwarding() != nullptr) {
+    redirect_ = map->OwnerOf(slot).shard;
+    return;
+  }
+  // The other shard trusts this node's check of the credentials.
+  if (!users_were_known_ && max_staleness_ != server::kAnyStaleness) {
+    return Finish(HttpResponse::OfCommandError(
+        replica::WithActualCause(server::kUsersUnknownError, loop_->server().replica().Info())));
+  }
+  Forward(
+      &http_->shards(), slot, *caller_, {access_.user->name(), access_.user->id(), event_id_},
+      AwaitShards<HttpResponse>([this](HttpResponse response) { Finish(std::move(response)); }));
+}
+
+void HttpExchange::BeginShardedList() {
+  const auto list = [this] {
+    const int slot = FirstListedSlot(*query_);
+    http_->shards().HasSlot(slot) ? Run(Step::kList, {"WATCH", kKeysRoute}) : LeaveShard(slot);
+  };
+  if (const Forwarding* forwarding = caller_->forwarding()) event_id_ = forwarding->event_id;
+  if (caller_->forwarding() != nullptr || query_->cursor != 0 || SlotOfPrefix(query_->prefix)) {
+    return list();
+  }
+  // The position precedes every page, so a watch from it misses no change.
+  const auto on_start = [this, list](WatchStart start) {
+    if (start.refusal && start.refusal->status != 409) return Finish(std::move(*start.refusal));
+    if (!start.refusal) event_id_ = start.position.ToString();
+    list();
+  };
+  ReadState([view = std::shared_ptr(NewView())] { return changes::FindStream(*view).has_value(); },
+            [this, list, on_start](bool has_stream) {
+              if (!has_stream) return list();
+              FindPresent(&http_->shards(), std::nullopt, AwaitShards<WatchStart>(on_start));
+            });
+}
+
+void HttpExchange::OpenMergedWatch() {
+  const std::optional<int> slot = watch_.is_prefix ? SlotOfPrefix(watch_.key) : KeySlot(watch_.key);
+  std::optional<sharding::WatchPosition> after = query_->after_shards;
+  if (query_->after) after = sharding::WatchPosition::OfFirstShard(*query_->after);
+  if (after && after->slot && after->slot != slot) {
+    return Finish(400,
+                  "this event ID covers only another slot; use one of a listing of these keys");
+  }
+  OnWatchStart then = AwaitShards<WatchStart>([this](WatchStart start) {
+    if (start.refusal) return Finish(std::move(*start.refusal));
+    watch_.position = std::move(start.position);
+    AdmitWatcher(EventStreamHead());
+  });
+  if (after) return CheckResumable(&http_->shards(), std::move(*after), std::move(then));
+  FindPresent(&http_->shards(), slot, std::move(then));
+}
+
+EventIdFormat HttpExchange::EventIdsOf(std::optional<int> slot) const {
+  const shards::ShardMap* const map = http_->shards().map();
+  if (map == nullptr) return &types::StreamId::ToString;
+  if (!slot) return [text = event_id_](types::StreamId) { return text; };
+  return [slot, own = map->own](types::StreamId id) {
+    return sharding::WatchPosition{slot, {{own, {id, 0}}}}.ToString();
+  };
+}
+
+}  // namespace metastore::net

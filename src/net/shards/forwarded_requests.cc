@@ -1,0 +1,108 @@
+#include "net/shards/forwarded_requests.h"
+
+#include <optional>
+#include <utility>
+
+#include "machine/shards/items.h"
+#include "net/http_exchange.h"
+#include "net/io_loop.h"
+#include "net/shards/forwarder.h"
+#include "sharding/messages.h"
+#include "sharding/service.h"
+
+namespace metastore::net {
+
+class ForwardedRequests::Request final : public HttpCaller {
+ public:
+  Request(ForwardedRequests* owner, uint64_t id, std::string message, Answer answer)
+      : owner_(owner),
+        id_(id),
+        message_(std::move(message)),
+        decoded_(ForwardedRequest::Decode(message_)),
+        answer_(std::move(answer)) {
+    if (decoded_ && SplitTarget(request().target).is_key()) {
+      exchange_.emplace(owner->loop_, owner->http_, this);
+    }
+  }
+
+  uint64_t id() const override { return id_; }
+  HttpPeer peer() const override { return {}; }
+  const HttpRequest& request() const override { return decoded_->request; }
+  std::string_view body() const override { return decoded_->body; }
+  const Forwarding* forwarding() const override { return &decoded_->forwarding; }
+  void OnReply() override {
+    exchange_->OnReply();
+    owner_->Follow(this);
+  }
+
+  // Nullopt if the message is malformed.
+  std::optional<HttpExchange>& exchange() { return exchange_; }
+  const Answer& answer() const { return answer_; }
+
+ private:
+  ForwardedRequests* const owner_;
+  const uint64_t id_;
+  const std::string message_;
+  const std::optional<ForwardedRequest> decoded_;  // points into message_
+  const Answer answer_;
+  std::optional<HttpExchange> exchange_;
+};
+
+ForwardedRequests::ForwardedRequests(IoLoop* loop, HttpServer* http) : loop_(loop), http_(http) {
+  sharding::Service* const service = loop->server().shards;
+  if (service == nullptr) return;
+  const auto receive = [this, door = http->shards().door()](std::string_view body, Answer answer) {
+    auto begin = [this, message = std::string(body), answer]() mutable {
+      Begin(std::move(message), std::move(answer));
+    };
+    if (!LoopDoor::Post(door, std::move(begin))) answer(shards::NotYet("the node is stopping"));
+  };
+  service->SetReceiver(sharding::Method::kHttp, receive);
+}
+
+ForwardedRequests::~ForwardedRequests() = default;
+
+void ForwardedRequests::Begin(std::string message, Answer answer) {
+  if (http_->stopping()) return answer(shards::NotYet("the node is stopping"));
+  if (requests_.size() >= kMaxForwardedRequests) return answer(shards::NotYet("it is overloaded"));
+  auto request = std::make_unique<Request>(this, next_id_++, std::move(message), std::move(answer));
+  if (!request->exchange()) return request->answer()(shards::Malformed());
+  const uint64_t id = request->id();
+  requests_.emplace(id, std::move(request));
+}
+
+void ForwardedRequests::Advance() {
+  for (Request* request : All()) {
+    if (!request->exchange()->needs_advance()) continue;
+    request->exchange()->Advance();
+    Follow(request);
+  }
+}
+
+void ForwardedRequests::CheckDeadlines() {
+  for (Request* request : All()) {
+    request->exchange()->CheckDeadline();
+    Follow(request);
+  }
+}
+
+void ForwardedRequests::Follow(Request* request) {
+  HttpExchange& exchange = *request->exchange();
+  if (const std::optional<shards::ShardId> owner = exchange.redirect()) {
+    request->answer()(EncodeRedirect(*owner));
+  } else if (exchange.response()) {
+    request->answer()(EncodeResponse(*exchange.response()));
+  } else {
+    return;
+  }
+  requests_.erase(request->id());
+}
+
+std::vector<ForwardedRequests::Request*> ForwardedRequests::All() const {
+  std::vector<Request*> all;
+  all.reserve(requests_.size());
+  for (const auto& [id, request] : requests_) all.push_back(request.get());
+  return all;
+}
+
+}  // namespace metastore::net
