@@ -31,6 +31,7 @@ Status CheckClusterMode(client::Client* node) {
 Status CheckClusterModeOfAll(const replica::Topology& topology, client::Endpoint defaults) {
   defaults.timeout_ms = kMemberCheckMs;
   for (const client::Endpoint& member : sharding::MemberEndpoints(topology, defaults)) {
+    if (defaults.uses_tls && !member.uses_tls) continue;
     const Result<std::unique_ptr<client::Client>> node = client::Client::Connect(member);
     if (node.ok()) RETURN_IF_ERROR(CheckClusterMode(node->get()));
   }

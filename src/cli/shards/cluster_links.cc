@@ -17,6 +17,11 @@ bool IsInClusterMode(client::Client* server) {
   return hello.ok() && std::ranges::count(hello->children, "cluster", &resp::Value::text) > 0;
 }
 
+bool LacksQuorum(const Status& status) {
+  return status.message().starts_with("CLUSTERDOWN ") ||
+         status.message().starts_with("UNKNOWNOUTCOME ");
+}
+
 }  // namespace
 
 Result<std::optional<shards::ShardMap>> FetchShardMap(client::Client* server) {
@@ -75,6 +80,8 @@ std::vector<client::Endpoint> ClusterLinks::EndpointsOf(shards::ShardId shard) c
   std::vector<client::Endpoint> endpoints;
   if (found != nullptr && is_sharded() && !map_.detached) {
     endpoints = sharding::MemberEndpoints(found->topology, endpoint_);
+    // A password that was given for TLS is never sent without it.
+    for (client::Endpoint& member : endpoints) member.uses_tls |= endpoint_.uses_tls;
   }
   // The operator may reach the node under another address than the one that it announces.
   if (shard == map_.own &&
@@ -97,6 +104,11 @@ Status ClusterLinks::CheckMember(client::Client* member, shards::ShardId shard) 
 
 Result<std::unique_ptr<client::Client>> ClusterLinks::Connect(shards::ShardId shard) const {
   std::vector<client::Endpoint> members = EndpointsOf(shard);
+  if (const auto kept = connections_.find(shard); kept != connections_.end()) {
+    std::stable_partition(members.begin(), members.end(), [&kept](const client::Endpoint& member) {
+      return member.Name() != kept->second.avoided;
+    });
+  }
   Status failure = Status::IoError("no address of it is known");
   for (size_t i = 0; i < members.size(); ++i) {
     if (i + 1 < members.size()) members[i].timeout_ms = kMemberProbeMs;
@@ -114,7 +126,12 @@ Result<std::unique_ptr<client::Client>> ClusterLinks::Connect(shards::ShardId sh
 }
 
 Result<resp::Value> ClusterLinks::Call(shards::ShardId shard, client::Client::Args args) {
-  std::unique_ptr<client::Client>& connection = connections_[shard];
+  Kept& kept = connections_[shard];
+  std::unique_ptr<client::Client>& connection = kept.client;
+  // A former leader may be cut off, and would report an old state for ever.
+  const shards::Shard* const known = map_.Find(shard);
+  const raft::NodeId leader = known != nullptr ? known->topology.leader : raft::kNoNode;
+  if (std::exchange(kept.leader, leader) != leader) connection.reset();
   for (bool is_last = false;; is_last = true) {
     if (connection == nullptr) {
       Result<std::unique_ptr<client::Client>> connected = Connect(shard);
@@ -122,9 +139,11 @@ Result<resp::Value> ClusterLinks::Call(shards::ShardId shard, client::Client::Ar
       connection = std::move(*connected);
     }
     Result<resp::Value> reply = connection->Call(args);
-    if (reply.ok() || reply.code() == Code::kReply) return reply;
+    const bool has_replied = reply.ok() || reply.code() == Code::kReply;
+    if (has_replied && !LacksQuorum(reply.status())) return reply;
+    kept.avoided = connection->endpoint().Name();
     connection.reset();
-    if (is_last) return reply;
+    if (has_replied || is_last) return reply;
   }
 }
 

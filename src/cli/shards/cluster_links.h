@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -44,13 +45,19 @@ class ClusterLinks {
   }
 
  private:
+  struct Kept {
+    std::unique_ptr<client::Client> client;
+    raft::NodeId leader = raft::kNoNode;  // as the map had it when the connection was made
+    std::string avoided;                  // the member that failed last, which is tried last
+  };
+
   explicit ClusterLinks(client::Endpoint endpoint) : endpoint_(std::move(endpoint)) {}
 
   Status CheckMember(client::Client* member, shards::ShardId shard) const;
 
   client::Endpoint endpoint_;
   shards::ShardMap map_;
-  std::map<shards::ShardId, std::unique_ptr<client::Client>> connections_;
+  std::map<shards::ShardId, Kept> connections_;
 };
 
 // SHARD MAP. Nullopt: the server has none.

@@ -97,6 +97,14 @@ Status CarryOut(ClusterLinks* links, const std::vector<Transfer>& plan,
   return RefreshDirectory(links);
 }
 
+Status CheckArrived(const shards::ShardMap& map, const std::vector<Transfer>& plan) {
+  for (const Transfer& transfer : plan) {
+    if (map.SlotsOf(transfer.to).ContainsAll(transfer.slots)) continue;
+    return Status::InvalidArgument("an order was cancelled or replaced before its slots had moved");
+  }
+  return Status::Ok();
+}
+
 Status LoadDirectory(ClusterLinks* links) {
   RETURN_IF_ERROR(RefreshDirectory(links));
   if (!links->is_sharded()) return shards::NotSharded();
@@ -122,7 +130,9 @@ Status Rebalance(ClusterLinks* links, bool is_dry_run) {
   RETURN_IF_ERROR(bytes.status());
   const std::vector<Transfer> plan = PlanTransfers(links->map(), *bytes, PlanGoal::kBalance);
   RETURN_IF_ERROR(CarryOut(links, plan, *bytes, is_dry_run));
-  if (!is_dry_run || plan.empty()) PrintLine("The shards are balanced.");
+  if (is_dry_run && !plan.empty()) return Status::Ok();
+  RETURN_IF_ERROR(CheckArrived(links->map(), plan));
+  PrintLine("The shards are balanced.");
   return Status::Ok();
 }
 
@@ -191,10 +201,7 @@ Status MoveSlots(ClusterLinks* links, const SlotSet& slots, const std::string& t
   }
   RETURN_IF_ERROR(CarryOut(links, plan, *bytes, is_dry_run));
   if (is_dry_run && !plan.empty()) return Status::Ok();
-  if (!links->map().SlotsOf(*to).ContainsAll(slots)) {
-    return Status::InvalidArgument(
-        "the order was cancelled or replaced before all slots had moved");
-  }
+  RETURN_IF_ERROR(CheckArrived(links->map(), plan));
   PrintLine(fmt::format("Shard {} has these slots.", *to));
   return Status::Ok();
 }

@@ -34,7 +34,12 @@ class OrderWatch {
     for (auto pause = kFirstWatchPause;; pause = std::min(2 * pause, kLongestWatchPause)) {
       AddParties();
       bool is_idle = true;
-      for (auto& [shard, party] : parties_) is_idle &= Poll(shard, &party);
+      for (auto& [shard, party] : parties_) {
+        const Status polled = Poll(shard, &party);
+        if (!polled.ok() && !MayPass(polled)) return polled;
+        if (!polled.ok()) Notify(&party, "Waiting: " + polled.message());
+        is_idle &= polled.ok() && !party.state->outgoing && !party.state->incoming;
+      }
       const SlotSet pending = PendingSlots(links_->map());
       if (std::exchange(pending_, pending) != pending) aborts_ = 0;
       ShowProgress();
@@ -72,27 +77,25 @@ class OrderWatch {
     }
   }
 
-  // True if the shard is known to have no open move. Its map is read first, so that a move that
-  // the map shows as done cannot be missed as open.
-  bool Poll(ShardId shard, Party* party) {
-    const Status refreshed = links_->Refresh(shard);
-    const Result<ShardState> state = refreshed.ok() ? FetchState(links_, shard) : refreshed;
-    if (!state.ok()) {
-      Notify(party, "Waiting: " + state.status().message());
-      return false;
-    }
+  // The map is read first, so that a move that it shows as done cannot be missed as open.
+  Status Poll(ShardId shard, Party* party) {
+    RETURN_IF_ERROR(links_->Refresh(shard));
+    const Result<ShardState> state = FetchState(links_, shard);
+    RETURN_IF_ERROR(state.status());
     const std::optional<ShardState> before = std::exchange(party->state, *state);
-    const bool has_aborted = before && state->aborted > before->aborted;
-    if (has_aborted && !state->last_error.empty()) {
+    const std::string& error = state->last_error;
+    if (!before || error.empty()) return Status::Ok();
+    // A move that is refused before it begins leaves an error, but no abort.
+    const bool is_stuck =
+        !before->outgoing && !state->outgoing && links_->map().SlotsOf(shard).Overlaps(pending_);
+    if (state->aborted > before->aborted) {
       aborts_ += state->aborted - before->aborted;
-      last_abort_ = fmt::format("from shard {} {}", shard, state->last_error);
+      last_abort_ = fmt::format("from shard {} {}", shard, error);
       Notify(party, "A move will be repeated; it was aborted " + last_abort_);
-    } else if (before && !state->outgoing && !before->outgoing && !state->last_error.empty() &&
-               party->notice.find(state->last_error) == std::string::npos &&
-               links_->map().SlotsOf(shard).Overlaps(pending_)) {
-      Notify(party, fmt::format("Waiting for shard {}: {}", shard, state->last_error));
+    } else if (is_stuck && !party->notice.ends_with(error)) {
+      Notify(party, fmt::format("Waiting for shard {}, whose last move failed: {}", shard, error));
     }
-    return !state->outgoing && !state->incoming;
+    return Status::Ok();
   }
 
   static void Notify(Party* party, const std::string& notice) {

@@ -17,13 +17,6 @@ namespace {
 constexpr std::chrono::milliseconds kAttemptPause(50);
 constexpr std::chrono::seconds kQuietWait(2);
 
-bool MayPass(const Status& status) {
-  if (status.code() != Code::kReply) return status.code() == Code::kIoError;
-  const std::string& line = status.message();
-  return line.starts_with("TRYAGAIN ") || line.starts_with("UNKNOWNOUTCOME ") ||
-         line.starts_with("CLUSTERDOWN ") || line.starts_with("LOADING ");
-}
-
 std::string CauseOf(const Status& status) {
   const std::string& line = status.message();
   const bool has_prefix =
@@ -73,6 +66,13 @@ Status AddSlotBytes(ClusterLinks* links, shards::ShardId shard, std::vector<uint
 }
 
 }  // namespace
+
+bool MayPass(const Status& status) {
+  if (status.code() != Code::kReply) return status.code() == Code::kIoError;
+  const std::string& line = status.message();
+  return line.starts_with("TRYAGAIN ") || line.starts_with("UNKNOWNOUTCOME ") ||
+         line.starts_with("CLUSTERDOWN ") || line.starts_with("LOADING ");
+}
 
 Result<resp::Value> Persist(int64_t patience_ms, const Attempt& attempt) {
   const auto start = std::chrono::steady_clock::now();

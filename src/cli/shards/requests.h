@@ -14,6 +14,8 @@ namespace metastore::cli {
 
 using Attempt = std::function<Result<resp::Value>()>;
 
+// Whether a request that failed like this may succeed later.
+bool MayPass(const Status& status);
 // Repeats the attempt for up to `patience_ms` while its error may pass; 0 sets no limit. The
 // server's errors lose their prefix.
 Result<resp::Value> Persist(int64_t patience_ms, const Attempt& attempt);

@@ -21,9 +21,27 @@
 namespace metastore::shards {
 namespace {
 
+// A constant of the state machine.
+constexpr size_t kMaxTopologyBytes = 64 << 10;
+
 std::optional<ShardMap> TakeMap(std::string_view in) {
   std::string_view encoded;
   return TakeFields(&in, encoded) ? ShardMap::Decode(encoded) : std::nullopt;
+}
+
+// A malformed request may lead to a map that could not be read again, such as one that is too
+// large.
+Status Store(engine::Txn& txn, const ShardMap& map) {
+  if (!ShardMap::Decode(map.Encode())) return Malformed();
+  WriteShardMap(txn, map);
+  return Status::Ok();
+}
+
+bool IsPlausible(const replica::Topology& topology) {
+  return !topology.nodes.empty() &&
+         std::ranges::all_of(topology.nodes, [](const replica::TopologyNode& node) {
+           return replica::IsClientHost(node.host) && node.name.size() == replica::kNodeNameSize;
+         });
 }
 
 // These features work only with one shard, or only with the shards that they started with.
@@ -160,7 +178,7 @@ Result<std::string> Directory::Run(std::string_view in) {
     RETURN_IF_ERROR(EditDirectory(request, in, &map));
   }
   if (map.own == kFirstShard) PruneOrders(&map);
-  if (map != *before) WriteShardMap(txn(), map);
+  if (map != *before) RETURN_IF_ERROR(Store(txn(), map));
   if (request == DirectoryRequest::kConfirmEmpty) RETURN_IF_ERROR(CheckEmpty(txn(), map));
   return request == DirectoryRequest::kMerge ? std::string() : EncodeWithoutSecret(std::move(map));
 }
@@ -174,7 +192,9 @@ Result<std::string> Directory::Register(std::string_view in) {
     return Malformed();
   }
   const std::optional<replica::Topology> topology = replica::DecodeTopology(encoded);
-  if (!topology || topology->nodes.empty() || founded.cluster.empty()) return Malformed();
+  if (encoded.size() > kMaxTopologyBytes || !topology || !IsPlausible(*topology) ||
+      founded.cluster.empty())
+    return Malformed();
   first.topology = OwnTopology();
   founded.shards = {first};
   ShardMap map = ReadMap().value_or(founded);
@@ -202,7 +222,7 @@ Result<std::string> Directory::Register(std::string_view in) {
   added.topology = *topology;
   const Result<ShardId> id = AddShard(std::move(added), &map);
   RETURN_IF_ERROR(id.status());
-  WriteShardMap(txn(), map);
+  RETURN_IF_ERROR(Store(txn(), map));
   map.own = *id;
   return map.Encode();
 }

@@ -10,7 +10,7 @@
 //                                  the first three found the map if there is none; the reply is the
 //                                  new shard's map, with the secret
 //   kActivate     shard
-//   kOrder        to slots:bytes   the order's ID is the directory version of the reply
+//   kOrder        to slots:bytes   the order is the reply's last one, unless it has nothing to move
 //   kCancel       order            kAllOrders also makes leaving shards active again
 //   kLeave        shard
 //   kRemove       map:bytes        the leaving shard's reply to kConfirmEmpty

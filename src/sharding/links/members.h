@@ -9,7 +9,8 @@
 
 namespace metastore::sharding {
 
-// The leader comes first, and members that are down last. All else is taken from `defaults`.
+// The leader comes first, and members that are down last. `defaults` gives the credentials and TLS
+// options, and chooses the port of a member that has both kinds.
 inline std::vector<client::Endpoint> MemberEndpoints(const replica::Topology& topology,
                                                      const client::Endpoint& defaults) {
   std::vector<replica::TopologyNode> nodes = topology.nodes;
@@ -21,8 +22,7 @@ inline std::vector<client::Endpoint> MemberEndpoints(const replica::Topology& to
     client::Endpoint& endpoint = endpoints.emplace_back(defaults);
     endpoint.host = node.host;
     endpoint.port = node.PortFor(defaults.uses_tls);
-    // A member may have only one kind of port. A connection is never less secure than asked for.
-    endpoint.uses_tls = defaults.uses_tls || node.port == 0;
+    endpoint.uses_tls = endpoint.port == node.tls_port;
   }
   return endpoints;
 }
