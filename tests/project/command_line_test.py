@@ -14,7 +14,7 @@ import redis
 import servers
 
 SUBCOMMANDS = {"backup", "check", "check-config", "compare", "export", "help", "import", "log",
-               "new-cluster", "restore", "status", "init", "doctor", "migrate"}
+               "new-cluster", "restore", "status", "init", "doctor", "migrate", "shard"}
 
 
 class CommandLineTest(unittest.TestCase):
