@@ -5,7 +5,7 @@ const POLL_MS = 1000;
 const TIMEOUT_MS = 4000;
 // The plots use the shortest of these windows that holds all samples.
 const WINDOWS_S = [60, 120, 300];
-const HIDDEN_WHEN_EMPTY = ["alarms", "snapshots", "import"];
+const HIDDEN_WHEN_EMPTY = ["alarms", "moves", "snapshots", "import"];
 
 const byId = (id) => document.getElementById(id);
 const rendered = new Map(); // the JSON of each table on the page

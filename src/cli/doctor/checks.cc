@@ -4,11 +4,13 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <map>
 #include <set>
 
 #include "base/glob.h"
 #include "base/parse.h"
 #include "base/text/url.h"
+#include "cli/doctor/shard_checks.h"
 #include "config/options.h"
 
 namespace metastore::doctor {
@@ -288,17 +290,43 @@ Verdict CheckBackups(const Nodes& nodes) {
   return verdict;
 }
 
-}  // namespace
+Nodes Examined(Nodes members) {
+  std::erase_if(members, [](const Node& node) { return !node.error.empty(); });
+  return members;
+}
 
-std::vector<Verdict> Judge(const std::vector<Node>& members) {
+std::vector<Verdict> JudgeGroup(const Nodes& members) {
   std::vector<Verdict> verdicts = {CheckMembers(members)};
-  Nodes examined = members;
-  std::erase_if(examined, [](const Node& node) { return !node.error.empty(); });
+  const Nodes examined = Examined(members);
   if (examined.empty()) return verdicts;
   for (const auto check : {CheckAlarms, CheckFsync, CheckClocks, CheckRoundTrips, CheckDisk,
                            CheckMemory, CheckOptions, CheckPorts, CheckBackups}) {
     verdicts.push_back(check(examined));
   }
+  if (const std::optional<Verdict> slots = JudgeSlots(examined)) verdicts.push_back(*slots);
+  return verdicts;
+}
+
+// Moves are aborted if the clocks of two shards differ too much.
+Verdict CheckClocksOfShards(const Nodes& members) {
+  Nodes examined = Examined(members);
+  for (Node& node : examined) node.id += fmt::format(" of shard {}", node.shard.value_or(0));
+  return CheckClocks(examined);
+}
+
+}  // namespace
+
+std::vector<Verdict> Judge(const std::vector<Node>& members) {
+  if (members.empty() || !members.front().shard) return JudgeGroup(members);
+  std::vector<Verdict> verdicts;
+  const auto add = [&verdicts](const std::string& heading, std::vector<Verdict> more) {
+    for (Verdict& verdict : more) verdicts.emplace_back(std::move(verdict)).heading = heading;
+  };
+  std::map<int64_t, Nodes> groups;
+  for (const Node& node : members) groups[node.shard.value_or(0)].push_back(node);
+  for (const auto& [shard, group] : groups) add(fmt::format("Shard {}", shard), JudgeGroup(group));
+  add("All shards", JudgeShards(members));
+  if (!Examined(members).empty()) add("All shards", {CheckClocksOfShards(members)});
   return verdicts;
 }
 

@@ -17,6 +17,7 @@ struct Verdict {
   std::string subject;
   std::string measured = {};  // shown if there is no finding
   std::vector<Finding> findings = {};
+  std::string heading = {};  // the shard or shards that it concerns; empty without a shard map
 };
 
 // No text contains the value of a secret option.

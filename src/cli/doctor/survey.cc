@@ -1,5 +1,9 @@
 #include "cli/doctor/survey.h"
 
+#include <algorithm>
+#include <chrono>
+#include <thread>
+
 #include "base/clock.h"
 #include "base/parse.h"
 #include "client/client.h"
@@ -10,6 +14,9 @@ namespace {
 constexpr size_t kMaxSurveyReplyBytes = 4 << 20;
 constexpr int kClockSamples = 5;
 constexpr std::string_view kMemberPrefix = "member_";
+constexpr std::string_view kShardMemberPrefix = "shard_member_";
+constexpr auto kMapPatience = std::chrono::seconds(5);
+constexpr auto kMapPollInterval = std::chrono::milliseconds(100);
 
 Status ReadDiagnosis(client::Client* connection, Node* node) {
   const Result<resp::Value> info = connection->Call({"INFO", "diagnosis"});
@@ -65,6 +72,7 @@ bool ServesAnonymousClients(client::Endpoint endpoint) {
 
 Result<Node> Examine(const client::Endpoint& endpoint) {
   Node node;
+  node.endpoint = endpoint;
   node.address = endpoint.Name();
   auto connection = client::Client::Connect(endpoint, nullptr, kMaxSurveyReplyBytes);
   RETURN_IF_ERROR(connection.status());
@@ -72,6 +80,7 @@ Result<Node> Examine(const client::Endpoint& endpoint) {
   RETURN_IF_ERROR(ReadOptions(connection->get(), &node));
   RETURN_IF_ERROR(ReadWallClock(connection->get(), &node));
   node.id = node.fields["node_id"];
+  if (node.fields.contains("shard_id")) node.shard = node.Number("shard_id");
   node.serves_anonymous_clients = ServesAnonymousClients(endpoint);
   return node;
 }
@@ -94,12 +103,62 @@ Result<Node> ExamineMember(const std::string& id, const std::string& announced,
   return Status::IoError("node " + node->id + " answers at its address, " + endpoint.Name());
 }
 
+// A member that was not examined has only its identity and the reason.
+Node Listed(const Result<Node>& member, const std::string& id, std::optional<int64_t> shard) {
+  Node node = member.ok() ? *member : Node();
+  node.id = id;
+  node.shard = shard;
+  node.error = member.status().message();
+  return node;
+}
+
+// field := kShardMemberPrefix shard '_' id
+void AddOtherShards(const Node& asked, std::vector<Node>* nodes) {
+  for (const auto& [field, announced] : asked.fields) {
+    if (!field.starts_with(kShardMemberPrefix)) continue;
+    const std::vector<std::string> ids = SplitAtAny(field.substr(kShardMemberPrefix.size()), "_");
+    int64_t shard = 0;
+    if (ids.size() != 2 || !ParseInt64(ids[0], &shard)) continue;
+    Result<Node> member = ExamineMember(ids[1], announced, asked.endpoint);
+    if (member.ok() && member->shard != shard) {
+      member = Status::IoError("the node at " + member->address + " does not belong to this shard");
+    }
+    nodes->push_back(Listed(member, ids[1], shard));
+  }
+}
+
+int64_t CurrentMapProgress(const Node& node) {
+  Node again;
+  auto connection = client::Client::Connect(node.endpoint, nullptr, kMaxSurveyReplyBytes);
+  if (!connection.ok() || !ReadDiagnosis(connection->get(), &again).ok()) return 0;
+  return again.Number(kMapProgress);
+}
+
+// Maps differ briefly after every move, so a node gets some time to reach the newest that was seen.
+void FindStaleMaps(std::vector<Node>* nodes) {
+  int64_t newest = 0;
+  for (const Node& node : *nodes) newest = std::max(newest, node.Number(kMapProgress));
+  const auto deadline = std::chrono::steady_clock::now() + kMapPatience;
+  for (Node& node : *nodes) {
+    if (!node.error.empty() || node.Number(kMapProgress) == newest) continue;
+    while (!node.has_stale_map && CurrentMapProgress(node) < newest) {
+      node.has_stale_map = std::chrono::steady_clock::now() > deadline;
+      std::this_thread::sleep_for(kMapPollInterval);
+    }
+  }
+}
+
 }  // namespace
 
 int64_t Node::Number(const std::string& field) const {
   const auto found = fields.find(field);
   int64_t number = 0;
   return found != fields.end() && ParseInt64(found->second, &number) ? number : 0;
+}
+
+std::string Node::Field(const std::string& field) const {
+  const auto found = fields.find(field);
+  return found == fields.end() ? "" : found->second;
 }
 
 std::string Node::Option(const std::string& name) const {
@@ -115,10 +174,10 @@ Result<std::vector<Node>> Survey(const client::Endpoint& first) {
     if (!field.starts_with(kMemberPrefix)) continue;
     const std::string id = field.substr(kMemberPrefix.size());
     const Result<Node> member = id == asked->id ? asked : ExamineMember(id, announced, first);
-    nodes.push_back(member.ok() ? *member : Node());
-    nodes.back().id = id;
-    nodes.back().error = member.status().message();
+    nodes.push_back(Listed(member, id, asked->shard));
   }
+  AddOtherShards(*asked, &nodes);
+  FindStaleMaps(&nodes);
   return nodes;
 }
 

@@ -1,9 +1,10 @@
 // Collects what `metaStore doctor` judges. It connects only to the given node and to the client
-// address that this node reports for each member, and it changes nothing.
+// address that this node reports for each member of each shard, and it changes nothing.
 #pragma once
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -13,13 +14,19 @@
 
 namespace metastore::doctor {
 
+// The field of INFO diagnosis that grows with each change of the shard map.
+inline constexpr char kMapProgress[] = "shard_map_progress";
+
 struct Node {
   // Of INFO diagnosis. A missing field is 0.
   int64_t Number(const std::string& field) const;
+  std::string Field(const std::string& field) const;
   // Empty if the node does not have the option.
   std::string Option(const std::string& name) const;
 
   std::string id;
+  std::optional<int64_t> shard;  // none in a cluster without a shard map
+  client::Endpoint endpoint;
   std::string address;
   std::string error;  // why it could not be examined; the fields below are then empty
   std::map<std::string, std::string> fields;
@@ -28,6 +35,7 @@ struct Node {
   int64_t clock_offset_us = 0;
   int64_t clock_error_us = 0;
   bool serves_anonymous_clients = false;
+  bool has_stale_map = false;  // it did not receive another node's newer shard map in time
 };
 
 // Fails only if the node at `first` cannot be examined.

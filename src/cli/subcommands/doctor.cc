@@ -15,6 +15,7 @@ constexpr char kUsage[] =
     "\n"
     "Checks every member of a running cluster: alarms, fsync latency, clocks, peer round trips,\n"
     "disk, memory, differing options, open ports and backups. Each finding has a remedy.\n"
+    "With several shards, it checks each of them, their slot maps and their balance.\n"
     "URL names the Redis port of any node. The user needs +info +time +config|get.\n"
     "Exit code 0: no finding. 1: findings. 2: the cluster was not examined.\n";
 
@@ -40,7 +41,10 @@ int RunDoctor(CommandLine* line) {
   const Result<std::vector<doctor::Node>> members = doctor::Survey(*first);
   if (!members.ok()) return line->Finish(members.status(), kExitNotExamined);
   size_t findings = 0;
+  std::string heading;
   for (const doctor::Verdict& verdict : doctor::Judge(*members)) {
+    if (verdict.heading != heading) PrintLine((heading.empty() ? "" : "\n") + verdict.heading);
+    heading = verdict.heading;
     PrintVerdict(verdict);
     findings += verdict.findings.size();
   }

@@ -19,7 +19,7 @@ namespace {
 constexpr char kUsage[] =
     "Usage: metaStore status [URL | --port PORT] [connection options]\n"
     "\n"
-    "Prints a running node's alarms, members, latency, disk, caches and slow commands.\n"
+    "Prints a running node's alarms, members, shards, latency, disk, caches and slow commands.\n"
     "URL names its HTTP port. The user needs the permission for INFO.\n"
     "Exit code 0: no alarm. 1: alarms. 2: no status was received.\n";
 

@@ -7,6 +7,7 @@
 #include "base/text/encodings.h"
 #include "config/config.h"
 #include "server/node/overview.h"
+#include "server/shards/shard_health.h"
 
 namespace metastore::server {
 namespace {
@@ -52,6 +53,8 @@ std::vector<std::string> DiagnosisLines(Server& server) {
   for (const replica::Alarm& alarm : overview.alarms) {
     add("alarm_" + alarm.name, PrintableAscii(alarm.message));
   }
+  const std::vector<std::string> of_shards = ShardDiagnosisLines(*server.replica().NewView());
+  lines.insert(lines.end(), of_shards.begin(), of_shards.end());
   return lines;
 }
 

@@ -33,6 +33,7 @@
 #include "server/node/topology.h"
 #include "server/offload/disk_readers.h"
 #include "server/options/shard_forwarding.h"
+#include "server/shards/shard_health.h"
 #include "types/core/keyspace.h"
 #include "types/core/logical_size.h"
 
@@ -500,6 +501,12 @@ void ClusterSection(const Source& s, Text* out) {
              s.server.replica().interest().Shared<commands::StrictViolations>().count.load());
 }
 
+void ShardsSection(const Source& s, Text* out) {
+  s.server.replica().AwaitShown();
+  const sharding::Report report = sharding::Report::Of(*s.server.replica().NewView());
+  for (const std::string& line : ShardInfoLines(report, s.by_tls)) out->Line(line);
+}
+
 // Estimated from the first keys in hash order; 0 if none of them has a TTL.
 int64_t AverageTtlMs(const engine::View& view, int db) {
   constexpr uint64_t kSampledKeys = 32;
@@ -564,6 +571,7 @@ constexpr Section kSections[] = {
     {"errorstats", "Errorstats", true, ErrorStatsSection},
     {"latencystats", "Latencystats", false, LatencyStatsSection},
     {"cluster", "Cluster", true, ClusterSection},
+    {"shards", "Shards", false, ShardsSection},
     {"keyspace", "Keyspace", true, KeyspaceSection},
     {"diagnosis", "Diagnosis", false, DiagnosisSection, false},
 };

@@ -16,6 +16,7 @@
 #include "server/consistency/local_reads.h"
 #include "server/node/overview.h"
 #include "server/offload/disk_readers.h"
+#include "server/shards/shard_health.h"
 
 namespace metastore::server {
 namespace {
@@ -138,6 +139,37 @@ void ImportMetrics(const follow::Import& current, Text& text) {
         [](const follow::Progress& progress) { return progress.lag_bytes; });
   gauge("import_snapshot_keys", "Keys loaded from the source's latest snapshot.",
         [](const follow::Progress& progress) { return progress.snapshot_keys; });
+}
+
+// An unsharded cluster is shard 0.
+void ShardMetrics(const sharding::Report& report, Text& text) {
+  const auto of_own = [&](std::string_view name, std::string_view type, std::string_view help,
+                          auto value) {
+    text.Type(name, type, help);
+    text.Sample(name, Label("shard", report.own), value);
+  };
+  const sharding::ShardReport* own = OwnShard(report);
+  const shards::MoveHistory& moves = report.moves;
+  text.Gauge("shards", "Shards of the cluster.", CountShards(report));
+  text.Gauge("shard_pending_slots", "Slots of all shards that are waiting to move.",
+             report.pending_slots);
+  of_own("shard_slots", "gauge", "Slots of this node's shard.",
+         uint64_t{own != nullptr ? own->slots.size() : 0});
+  of_own("shard_bytes", "gauge", "Logical size of the data in those slots.", report.bytes);
+  of_own("shard_outgoing_bytes", "gauge", "Logical size of the slots that the shard is sending.",
+         report.outgoing ? report.outgoing->bytes : 0);
+  of_own("shard_incoming_bytes", "gauge", "Logical size of what has arrived in the open move.",
+         static_cast<uint64_t>(report.incoming ? report.incoming->counts.bytes : 0));
+  of_own("shard_moves_released_total", "counter", "Moves that gave slots to another shard.",
+         moves.released);
+  of_own("shard_moves_aborted_total", "counter", "Outgoing moves that were aborted.",
+         moves.aborted);
+  of_own("shard_moved_slots_total", "counter", "Slots given to other shards.",
+         moves.released_slots);
+  of_own("shard_moved_bytes_total", "counter", "Logical size of those slots.",
+         moves.released_bytes);
+  of_own("shard_last_freeze_seconds", "gauge", "Time for which the last move froze its slots.",
+         static_cast<double>(moves.last_freeze_ms) / 1e3);
 }
 
 void ReplicationMetrics(const Overview& overview, Text& text) {
@@ -336,6 +368,7 @@ std::string MetricsText(Server& server) {
   FeatureMetrics(*server.replica().NewView(), text);
   ReplicationMetrics(overview, text);
   if (overview.live_import) ImportMetrics(*overview.live_import, text);
+  ShardMetrics(overview.sharding, text);
   SnapshotMetrics(raft, text);
   StorageMetrics(overview, text);
   CacheMetrics(overview, text);

@@ -8,6 +8,7 @@
 #include "config/config.h"
 #include "replica/catch_up.h"
 #include "server/node/import_report.h"
+#include "server/shards/shard_health.h"
 #include "types/core/keyspace.h"
 
 namespace metastore::server {
@@ -168,6 +169,8 @@ Overview CollectOverview(Server& server) {
   AddNodeAlarms(&overview);
   overview.live_import = ReadImportForReport(*view);
   if (overview.live_import) AddImportAlarms(*overview.live_import, &overview.alarms);
+  overview.sharding = sharding::Report::Of(*view);
+  AddShardAlarms(*view, overview.sharding, &overview.alarms);
   return overview;
 }
 

@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "machine/follow/records.h"
 #include "server/node/server.h"
+#include "sharding/report.h"
 
 namespace metastore::server {
 
@@ -42,6 +43,7 @@ struct Overview {
   replica::ReplicaInfo raft;
   replica::BackupInfo backup;
   std::optional<follow::Import> live_import;
+  sharding::Report sharding;
   engine::EngineStats engine;
   StatsSnapshot stats;
   MemoryInfo memory;

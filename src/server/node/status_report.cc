@@ -9,12 +9,14 @@
 #include "base/text/json.h"
 #include "base/version.h"
 #include "server/node/topology.h"
+#include "server/shards/shard_health.h"
 
 namespace metastore::server {
 namespace {
 
 constexpr size_t kMaxCommandBytes = 160;
 constexpr size_t kMaxClientNameBytes = 64;
+constexpr size_t kMaxSlotListBytes = 40;
 
 struct Cell {
   std::string text;
@@ -130,6 +132,57 @@ Table Members(const Overview& overview) {
   return table;
 }
 
+// A shard's members are as its leader last reported them, also if the whole shard has failed since.
+Table Shards(const sharding::Report& report) {
+  Table table = {"shards", "Shards", {"Shard", "Status", "Leader", "Members", "Slots", "Ranges"}};
+  for (const sharding::ShardReport& shard : report.shards) {
+    const bool is_own = shard.id == report.own;
+    if (shard.status == shards::ShardStatus::kRemoved && !is_own) continue;
+    const auto& nodes = shard.topology.nodes;
+    const auto down = std::ranges::count(nodes, true, &replica::TopologyNode::down);
+    table.rows.push_back({
+        {std::to_string(shard.id) + (is_own ? " (this shard)" : "")},
+        {std::string(sharding::NameOf(shard.status)),
+         shard.status == shards::ShardStatus::kActive ? "plain" : "accent"},
+        {LeaderAddress(shard, /*by_tls=*/false)},
+        down == 0 ? Cell{Count(nodes.size())}
+                  : Cell{fmt::format("{}, {} down", nodes.size(), down), "bad"},
+        {Count(shard.slots.size()), "", Fraction(shard.slots.size(), kSlots)},
+        {shard.slots.empty() ? "-" : Truncated(shard.slots.ToString(), kMaxSlotListBytes), "code"},
+    });
+  }
+  return table;
+}
+
+Table SlotMoves(const sharding::Report& report) {
+  Table table = {"moves", "Slot moves"};
+  const auto add = [&table](std::string name, std::string text) {
+    table.rows.push_back(Row{{std::move(name)}, {std::move(text)}});
+  };
+  if (report.pending_slots > 0)
+    add("Waiting in all shards", Count(report.pending_slots) + " slots");
+  if (const auto& move = report.outgoing) {
+    add(fmt::format("To shard {}", move->to),
+        fmt::format("{} slots, {}, {}", Count(move->slots.size()), Bytes(move->bytes),
+                    sharding::NameOf(move->phase)));
+  }
+  if (const auto& move = report.incoming) {
+    add(fmt::format("From shard {}", move->from),
+        fmt::format("{} slots, {} received, {}", Count(move->slots.size()),
+                    Bytes(static_cast<uint64_t>(move->counts.bytes)),
+                    move->prepared ? "prepared" : "copying"));
+  }
+  const shards::MoveHistory& past = report.moves;
+  if (past.released > 0) {
+    add("Given away", fmt::format("{} slots, {}; moves: {}", Count(past.released_slots),
+                                  Bytes(past.released_bytes), Count(past.released)));
+    add("Last freeze", fmt::format("{} ms", past.last_freeze_ms));
+  }
+  if (past.aborted > 0) add("Aborted moves", Count(past.aborted));
+  if (!past.last_error.empty()) add("Last error", Truncated(past.last_error, kMaxCommandBytes));
+  return table;
+}
+
 Table Snapshots(const Overview& overview) {
   // In the order of SnapshotProgress::Phase.
   constexpr std::string_view kPhases[] = {"preparing", "sending", "waiting for disk space",
@@ -229,14 +282,20 @@ Table SlowCommands(const Overview& overview, std::span<const SlowLog::Entry> slo
 }
 
 std::vector<Table> TablesOf(const Overview& overview, std::span<const SlowLog::Entry> slow) {
-  return {Alarms(overview),    Summary(overview),    Members(overview),
-          Snapshots(overview), LiveImport(overview), Latency(overview),
-          Disk(overview),      Caches(overview),     SlowCommands(overview, slow)};
+  std::vector<Table> tables = {Alarms(overview), Summary(overview), Members(overview)};
+  if (overview.sharding.has_map) {
+    tables.insert(tables.end(), {Shards(overview.sharding), SlotMoves(overview.sharding)});
+  }
+  tables.insert(tables.end(), {Snapshots(overview), LiveImport(overview), Latency(overview),
+                               Disk(overview), Caches(overview), SlowCommands(overview, slow)});
+  return tables;
 }
 
 std::string Headline(const Overview& overview) {
   const replica::ReplicaInfo& info = overview.raft;
-  return fmt::format("node {}, {} in term {}, up {}, version {}", info.id,
+  const std::string shard =
+      overview.sharding.has_map ? fmt::format(" of shard {}", overview.sharding.own) : "";
+  return fmt::format("node {}{}, {} in term {}, up {}, version {}", info.id, shard,
                      raft::RoleName(info.role), info.term, Period(overview.uptime_s), kVersion);
 }
 

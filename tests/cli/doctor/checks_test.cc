@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <span>
+
 namespace metastore::doctor {
 namespace {
 
@@ -61,6 +63,67 @@ TEST_F(DoctorChecksTest, AClockIsBlamedOnlyBeyondTheErrorOfItsReading) {
   EXPECT_THAT(Findings(), ::testing::StartsWith("clocks, node 1: its clock is 300.0 ms behind"));
   nodes_[0].clock_error_us = 250'000;
   EXPECT_EQ(Findings(), "");
+}
+
+TEST_F(DoctorChecksTest, EvenSlotsAreReportedUnlessTheClusterIsStrict) {
+  for (Node& node : nodes_)
+    node.options.insert({{"cluster-enabled", "yes"}, {"cluster-slots", "even"}});
+  EXPECT_THAT(Findings(), ::testing::StartsWith("slots, with cluster-slots even"));
+  for (Node& node : nodes_) node.options["cluster-strict"] = "yes";
+  EXPECT_EQ(Findings(), "");
+}
+
+// Nodes 0 to 2 are shard 0, and nodes 3 to 5 are shard 1.
+class DoctorShardChecksTest : public DoctorChecksTest {
+ protected:
+  DoctorShardChecksTest() {
+    const std::vector<Node> group = nodes_;
+    nodes_.insert(nodes_.end(), group.begin(), group.end());
+    for (size_t i = 0; i < nodes_.size(); ++i) {
+      nodes_[i].shard = i / 3;
+      nodes_[i].fields.insert(
+          {{"shard_status", "active"}, {"shard_slots", "8192"}, {"shard_bytes", "100000000"}});
+    }
+  }
+  std::span<Node> SecondShard() { return std::span(nodes_).subspan(3); }
+};
+
+TEST_F(DoctorShardChecksTest, OptionsMayDifferBetweenShards) {
+  for (Node& node : SecondShard()) node.options["election-timeout"] = "1000";
+  EXPECT_EQ(Findings(), "");
+}
+
+TEST_F(DoctorShardChecksTest, EachFaultNamesItsShard) {
+  const std::vector<std::vector<std::string>> cases = {
+      {"shard_bytes", "900000000", "balance, shard 1 holds 858 MiB"},
+      {"shard_slots", "8193", "slot map, the shards claim 16385 slots"},
+      {"shard_status", "joining", "shards, shard 1 has not finished joining"},
+      {"shard_status", "leaving", "shards, shard 1 has not finished leaving"}};
+  const std::vector<Node> healthy = nodes_;
+  for (const auto& words : cases) {
+    nodes_ = healthy;
+    for (Node& node : SecondShard()) node.fields[words[0]] = words[1];
+    EXPECT_THAT(Findings(), ::testing::StartsWith(words[2]));
+  }
+  nodes_ = healthy;
+  for (Node& node : SecondShard()) node.has_stale_map = true;
+  EXPECT_THAT(Findings(), ::testing::StartsWith("slot map, shard 1 has an older slot map"));
+  for (Node& node : SecondShard()) node.error = "refused";
+  EXPECT_THAT(Findings(), ::testing::HasSubstr("no member of shard 1 was examined"));
+}
+
+TEST_F(DoctorShardChecksTest, FiguresAreNotComparedDuringAMove) {
+  for (Node& node : SecondShard()) {
+    node.fields["shard_slots"] = "0";
+    node.fields["shard_is_moving"] = "1";
+  }
+  EXPECT_EQ(Findings(), "");
+}
+
+TEST_F(DoctorShardChecksTest, ClocksAreComparedAcrossShards) {
+  for (Node& node : SecondShard()) node.clock_offset_us = -2'000'000;
+  EXPECT_THAT(Findings(),
+              ::testing::StartsWith("clocks, node 1 of shard 1: its clock is 2000.0 ms"));
 }
 
 }  // namespace
