@@ -147,3 +147,23 @@ groups:
         annotations:
           summary: The live import cannot reach its source, so the copy is falling behind.
           description: Check the source, the credentials and the TLS options.
+      - alert: MetaStoreShardDetached
+        expr: max by (job) (metastore_alarm{name="shard_detached"}) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: A restored shard serves no slots.
+          description: Start all shards and run metaStore shard attach.
+      - alert: MetaStoreMoveStuck
+        expr: max by (job) (metastore_alarm{name="shard_move_stuck"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: A slot move is waiting for another shard, and its slots may be unavailable.
+          description: Start or reconnect the shard that metaStore status names.
+      - alert: MetaStoreMovesAborting
+        expr: max by (job, shard) (increase(metastore_shard_moves_aborted_total[15m])) > 3
+        labels: {severity: warning}
+        annotations:
+          summary: Slot moves from shard {{ $labels.shard }} are aborted repeatedly.
+          description: Remove the cause shown by metaStore status, or run SHARD CANCEL.

@@ -338,3 +338,45 @@ tests:
             exp_annotations:
               summary: The live import cannot reach its source, so the copy is falling behind.
               description: Check the source, the credentials and the TLS options.
+  - interval: 1m
+    input_series:
+      - series: metastore_alarm{name="shard_detached",job="good"}
+        values: _x29 1 1 stale
+      - series: metastore_alarm{name="shard_detached",job="bad",instance="1"}
+        values: 1+0x40
+    alert_rule_test:
+      - alertname: MetaStoreShardDetached
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: bad}
+            exp_annotations:
+              summary: A restored shard serves no slots.
+              description: Start all shards and run metaStore shard attach.
+  - interval: 1m
+    input_series:
+      - series: metastore_alarm{name="shard_move_stuck",job="good"}
+        values: _x30 1 stale
+      - series: metastore_alarm{name="shard_move_stuck",job="bad",instance="1"}
+        values: 1+0x40
+    alert_rule_test:
+      - alertname: MetaStoreMoveStuck
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: bad}
+            exp_annotations:
+              summary: A slot move is waiting for another shard, and its slots may be unavailable.
+              description: Start or reconnect the shard that metaStore status names.
+  - interval: 1m
+    input_series:
+      - series: metastore_shard_moves_aborted_total{job="good",shard="0"}
+        values: 0+0x19 1+0x20
+      - series: metastore_shard_moves_aborted_total{job="bad",shard="1"}
+        values: 0+1x40
+    alert_rule_test:
+      - alertname: MetaStoreMovesAborting
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: bad, shard: "1"}
+            exp_annotations:
+              summary: Slot moves from shard 1 are aborted repeatedly.
+              description: Remove the cause shown by metaStore status, or run SHARD CANCEL.
