@@ -20,7 +20,8 @@ CHANGED = {"arity", "flags", "categories", "tips"}
 OTHER_FLAGS = [(rb"[ps]?subscribe", {b"denyoom"}), (rb"wait(aof)?", {b"blocking", b"@blocking"}),
                (rb"cluster\|.*", {b"loading"}), (rb"waitaof", {b"noscript"})]
 # These accept more arguments than in Redis. MIGRATE has no keys unless its options are valid.
-OTHER_SYNTAX = {b"script|debug", b"replicaof", b"slaveof", b"migrate"}
+# CLUSTER SETSLOT is refused whatever its arguments.
+OTHER_SYNTAX = {b"script|debug", b"replicaof", b"slaveof", b"migrate", b"cluster|setslot"}
 # Their keys are described differently by Redis 7.0, or by the security updates of distributions.
 CHANGED_KEYS = {b"pfmerge", b"sinterstore", b"zrank", b"zrevrank", b"georadius", b"georadiusbymember",
                 b"xread", b"xreadgroup"}

@@ -12,6 +12,13 @@ int SlotByNumber(std::string_view text) {
   return ParseInt64(text, &slot) && slot >= 0 && slot < kSlots ? static_cast<int>(slot) : kNoSlot;
 }
 
+// CLUSTERSCAN, which has no second argument to rely on, names the slot by its cursor's hash tag.
+// Any shard can start a scan.
+int NamedSlot(const CommandSpec& spec, Args args) {
+  if (spec.arity != -2) return SlotByNumber(args[2]);
+  return args[1] == "0" ? kNoSlot : KeySlot(args[1]);
+}
+
 // Such a command is described by its first key, last key and step, which needs no allocation.
 bool HasFixedKeys(const CommandSpec& spec) {
   return spec.keys.step > 0 && spec.find_keys == nullptr && (spec.flags & kMovableKeys) == 0;
@@ -37,7 +44,7 @@ int SlotOfKey(std::string_view key, std::string_view stream_key) {
 }
 
 int SlotOfKeys(const CommandSpec& spec, Args args, std::string_view stream_key) {
-  if (spec.Has(Trait::kNamesSlot)) return SlotByNumber(args[2]);
+  if (spec.Has(Trait::kNamesSlot)) return NamedSlot(spec, args);
   if ((spec.flags & kPubsub) != 0) {
     // SUNSUBSCRIBE, whose channels are optional, concerns only its connection.
     if (spec.arity == -1) return kNoSlot;

@@ -293,7 +293,7 @@ constexpr CommandSpec CurrentRow(Signature signature, int arity, uint32_t flags,
 
 constexpr CommandSpec kClusterSubcommands[] = {
     CurrentRow("bumpepoch", 2, kAdminister, ClusterBumpEpoch, "3.0.0",
-               "Returns the configuration epoch, which all nodes share, without changing it.")
+               "Returns the configuration epoch of this node's shard without changing it.")
         .Tips("nondeterministic_output"),
     CurrentRow("cancelslotmigrations", 2, kOrdersMoves, ClusterCancelSlotMigrations, "9.0.0",
                "Withdraws the orders that move slots from this shard."),
@@ -387,7 +387,8 @@ constexpr CommandSpec kTable[] = {
     CurrentRow("clusterscan cursor:string [MATCH pattern] [COUNT count] [TYPE type] [SLOT slot]",
                -2, kReadonly, ClusterScan, "9.1.0",
                "Iterates over the keys of the cluster or of a slot.", "O(COUNT) for each call.",
-               kAclKeyspace),
+               kAclKeyspace)
+        .With(commands::Trait::kNamesSlot),
     LocalSpec("asking", 1, kOfConnection, kAclConnection, ReplyOk, kGroup, "3.0.0", "O(1)",
               "Has no effect, because nodes never reply with ASK."),
     LocalSpec("readonly", 1, kOfConnection | kAnyTime, kAclConnection, SetReadOnly<true>, kGroup,

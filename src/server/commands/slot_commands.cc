@@ -224,17 +224,6 @@ std::optional<int> SlotOfPattern(std::string_view pattern) {
   return KeySlot(fixed);
 }
 
-Status Redirect(const engine::View& view, int slot) {
-  const std::optional<shards::ShardMap> map = shards::ReadShardMap(view);
-  const shards::Shard* owner = map ? map->Find(map->OwnerOf(slot).shard) : nullptr;
-  const replica::TopologyNode* leader = owner != nullptr && owner->id != map->own
-                                            ? FindNode(owner->topology, owner->topology.leader)
-                                            : nullptr;
-  if (leader == nullptr) return Custom("CLUSTERDOWN Hash slot not served");
-  return Custom("MOVED " + std::to_string(slot) + ' ' + leader->host + ':' +
-                std::to_string(leader->PortFor(/*by_tls=*/false)));
-}
-
 Result<commands::ScanOptions> ParseClusterScan(Args args, std::optional<int>* slot) {
   std::vector<std::string_view> others;
   for (size_t i = 2; i < args.size(); i += 2) {
@@ -314,9 +303,6 @@ Status ClusterScan(commands::ReadContext& ctx, Args args, Writer& reply) {
       std::max(*cursor, static_cast<uint64_t>(slot.value_or(0)) << kCursorSlotShift);
   const int first_slot = static_cast<int>(first >> kCursorSlotShift);
   const int end_slot = EndOfServedSlots(ctx.view(), first_slot);
-  if (end_slot == first_slot && args[1] != "0" && first == *cursor) {
-    return Redirect(ctx.view(), first_slot);
-  }
   std::vector<std::string> keys;
   const auto visit = [&](std::string_view key, const types::Header& header) {
     if (end_slot < kSlots && KeySlot(key) >= end_slot) return;

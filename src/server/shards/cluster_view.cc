@@ -46,7 +46,6 @@ ClusterView ViewOtherShard(const replica::Topology& topology, bool by_tls) {
   group.leader = topology.leader;
   for (const replica::TopologyNode& told : topology.nodes) {
     group.nodes.push_back(ViewNode(told, by_tls));
-    group.nodes.back().in_other_shard = true;
   }
   return group;
 }
@@ -88,6 +87,7 @@ ClusterView ViewShards(const replica::ReplicaInfo& info, const shards::ShardMap&
       node.master = node.replica ? master : "";
       node.slots = node.replica ? std::vector<SlotRange>() : slots;
       node.shard = shard.name;
+      node.in_other_shard = !is_own;
       node.epoch = ConfigEpoch(shard.id, group.epoch, slot_epoch);
       view.nodes.push_back(std::move(node));
     }
