@@ -129,7 +129,9 @@ class LinksTest : public testing::Test {
     call->to = to;
     call->caller = caller;
     call->message = std::move(message);
-    Sent sent = {call, call->reply.get_future()};
+    const auto reply = std::make_shared<std::promise<Result<std::string>>>();
+    call->done = [reply](Result<std::string> answer) { reply->set_value(std::move(answer)); };
+    Sent sent = {call, reply->get_future()};
     links_.Send(call);
     return sent;
   }
