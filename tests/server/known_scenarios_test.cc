@@ -29,6 +29,7 @@
 #include "machine/proposal.h"
 #include "machine/settings_item.h"
 #include "machine/state_machine.h"
+#include "tests/server/move_script.h"
 #include "tests/support/backlog.h"
 #include "tests/support/scratch.h"
 #include "types/core/keyspace.h"
@@ -247,6 +248,11 @@ class ScenarioRun {
       Add(ItemKind::kFollow, {FollowRequest(words)});
     } else if (name == "@topology") {
       Add(ItemKind::kTopology, From(words, 1));
+    } else if (name == "@move" && words[1] == "copy") {
+      moves_.Export(*Now(), nodes_[0].interest);
+    } else if (name == "@move") {
+      const auto [kind, request] = moves_.Next(words, *Now(), nodes_[0].interest);
+      Add(kind, {request});
     } else if (name == "@item") {
       Add(static_cast<ItemKind>(std::stoi(words[1])), From(words, 2));
     } else {
@@ -416,6 +422,7 @@ class ScenarioRun {
   std::string reply_;
   std::string transcript_;
   std::set<ItemKind> kinds_;
+  MoveScript moves_;
 };
 
 Tokens ScenarioNames() {
