@@ -16,6 +16,7 @@ build/released-%/metaStore:
 fixtures-test: $(BUILD)/metaStore
 	$(PYTHON_TEST) tests/upgrade/fixtures_test.py -v
 	$(PYTHON_TEST) tests/upgrade/version9_fixtures_test.py -v
+	$(PYTHON_TEST) tests/upgrade/sharding_test.py -v
 
 upgrade-test: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore $(RELEASED_METASTORE) $(RELEASE_1ced316)
@@ -24,6 +25,8 @@ upgrade-test: test-deps
 	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/mixed_modules_test.py
 	$(PYTHON_TEST) tests/upgrade/rolling_test.py
 	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/rolling_test.py
+	for released in $(RELEASED_METASTORE) $(RELEASE_1ced316); do RELEASED_METASTORE=$$released \
+	  $(PYTHON_TEST) tests/upgrade/sharding_test.py ShardingTest.convert_running_cluster || exit; done
 
 upgrade-fixtures: test-deps
 	+@$(AGAIN) $(RELEASED_METASTORE) $(RELEASE_1ced316)

@@ -30,9 +30,9 @@ def plain(node, **options):
 class Sharded:
     """`groups[i]` are the nodes of shard i. Shard 0 starts with all slots."""
 
-    def __init__(self, servers, shards=2, nodes=1, extra=()):
+    def __init__(self, servers, shards=2, nodes=1, extra=(), first_group=None):
         self.servers, self.nodes, self.extra = servers, nodes, ["--cluster-enabled", "yes", *extra]
-        self.groups = [self.new_group("shard0")]
+        self.groups = [first_group or self.new_group("shard0")]
         plain(self.groups[0][0]).config_set("cluster-strict", "yes")
         for _ in range(shards - 1):
             self.add()
