@@ -49,6 +49,7 @@ help:
 	@echo "make object-storage-test  backups through rclone to a local SeaweedFS, and back"
 	@echo "make torture       real processes under every fault and demanding clients for MINUTES (10)"
 	@echo "make shard-torture three shards under faults while their slots move, for MINUTES (10)"
+	@echo "make shard-sim     slot moves in the simulator for SEEDS (1000), and the traffic of 100 shards"
 	@echo "make demanding-test  large pipelines, slow readers, endless scripts and TTL storms"
 	@echo "make acceptance-test a million keys and 50,000 BullMQ jobs through a script kill and a crash"
 	@echo "make sim           the simulators for SEEDS seeds (100000), then every broken rule"

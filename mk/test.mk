@@ -93,6 +93,12 @@ sim: test-deps
 	SEEDS=$(SEEDS) FIRST=$(FIRST) $(BUILD)/tests/replica_test --gtest_brief=1 --gtest_filter='*Simulation*'
 	MUTANT_SEEDS=$(MUTANT_SEEDS) $(BUILD)/tests/raft_test --gtest_brief=1 --gtest_filter='RaftSimulatorTest.EachRule*'
 
+.PHONY: shard-sim
+shard-sim: SEEDS = 1000
+shard-sim: test-deps
+	+@$(AGAIN) $(BUILD)/tests/shard_simulator_test
+	SEEDS=$(SEEDS) FIRST=$(FIRST) SHARDS=$(or $(SHARDS),100) $(BUILD)/tests/shard_simulator_test
+
 # The step counts of AgeingTest at full length.
 .PHONY: ageing-test
 AGEING_ELEMENTS ?= 10000000

@@ -1,6 +1,7 @@
 """Sharded clusters for the tests: groups of real servers, joined as an operator would join them."""
 
 import json
+import logging
 import subprocess
 
 import redis
@@ -10,6 +11,8 @@ from servers import HOST, metastore_binary
 from waiting import until
 
 SLOTS = 16384
+# The cluster client logs a traceback for every redirect that it follows.
+logging.getLogger("redis.cluster").disabled = True
 
 
 def slot_of(key):
