@@ -61,6 +61,7 @@ help:
 	@echo "make bench-etcd    SET, GET, lock cycles and watch latency next to etcd"
 	@echo "make soak          20 minutes of churn, with plots of throughput, p99, memory and disk"
 	@echo "make bench-live-import  throughput of REPLICAOF, and the pause at cutover"
+	@echo "make bench-shards  the pause, speed and cost of slot moves; scaling with shards"
 	@echo "make bench-script-limit  what script-steps allows, next to what Redis runs in 5 s"
 	@echo "make bench-storage bytes written, reads beyond the caches, restart; next to RocksDB's db_bench"
 	@echo "make bench-eviction hit ratio next to Redis; throughput while evicting"
