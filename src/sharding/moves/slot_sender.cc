@@ -67,7 +67,10 @@ class Sender final : public SlotSender {
   Status Verify() override {
     const Result<std::unique_ptr<engine::View>> view = port_.Read();
     RETURN_IF_ERROR(view.status());
+    const uint64_t copied_bytes = round_bytes_;
     RETURN_IF_ERROR(SendBacklog(AppliedIndexOf(**view)));
+    // The digest reads all that again, so the next backlog is compared with it.
+    round_bytes_ += copied_bytes;
     for (std::optional<slot_copy::DigestCursor> at(std::in_place); at;) {
       const std::string request = shards::EncodeFields(move_.from, move_.id, stream_.steps(),
                                                        at->position, at->part, at->row);
