@@ -11,6 +11,7 @@
 #include "engine/checkpoint_record.h"
 #include "engine/core/system_keys.h"
 #include "engine/generation.h"
+#include "machine/shard_recovery/survey.h"
 
 namespace metastore::backup {
 namespace {
@@ -50,6 +51,8 @@ Result<Manifest> Describe(const std::string& checkpoint, const engine::Identity&
   manifest.machine_version = settings.machine_version;
   manifest.index = applied->index;
   manifest.taken_ms = manifest.entry_ms = applied->now_ms - settings.expiry_offset_ms;
+  if (settings.machine_version < engine::kSharding) return manifest;
+  if (const auto survey = shard_recovery::Survey::Of(record)) manifest.shard = survey->Encode();
   return manifest;
 }
 

@@ -14,6 +14,8 @@ namespace {
 
 constexpr size_t kMaxNameBytes = 128;
 constexpr uint64_t kMaxFileBytes = uint64_t{1} << 40;
+// No file's name has this length.
+constexpr char kShardMark = '\0';
 
 // A name from an archive must not lead out of the directory that is being restored.
 bool IsValidName(std::string_view name) {
@@ -61,6 +63,10 @@ std::string Manifest::Encode() const {
   PutVarint(&out, index);
   PutVarint(&out, static_cast<uint64_t>(entry_ms));
   PutVarint(&out, static_cast<uint64_t>(taken_ms));
+  if (!shard.empty()) {
+    out.push_back(kShardMark);
+    PutBytes(&out, shard);
+  }
   for (const File& file : files) {
     PutBytes(&out, file.name);
     PutVarint(&out, file.size);
@@ -83,6 +89,11 @@ Result<Manifest> Manifest::Read(std::string_view kind, FrameReader* frames) {
   Result<engine::Identity> identity = engine::DecodeIdentity(std::string(text));
   if (!identity.ok() || identity->node_id == 0) return frames->Damaged("invalid node identity");
   manifest.identity = std::move(*identity);
+  if (in.starts_with(kShardMark)) {
+    in.remove_prefix(1);
+    if (!TakeBytes(&in, &text)) return frames->Damaged("invalid shard");
+    manifest.shard = text;
+  }
   while (!in.empty()) {
     File file;
     if (!TakeBytes(&in, &text) || !TakeVarint(&in, &file.size) || file.size > kMaxFileBytes ||

@@ -2,7 +2,7 @@
 // its own in a repository.
 //
 //   manifest := identity:bytes history_id:varint machine_version:u8 index:varint entry_ms:varint
-//               taken_ms:varint file*
+//               taken_ms:varint [0x00 shard:bytes] file*
 //   file     := name:bytes size:varint modified_ns:varint crc32c:be32      in order of the names
 #pragma once
 
@@ -51,6 +51,7 @@ struct Manifest {
   int64_t entry_ms = 0;   // its wall-clock time
   int64_t taken_ms = 0;   // all writes acknowledged before this time are included
   std::vector<File> files;
+  std::string shard = {};  // an encoded shard_recovery::Survey; empty unless the node is in a shard
 };
 
 }  // namespace metastore::backup

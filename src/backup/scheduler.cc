@@ -7,6 +7,7 @@
 #include "backup/checkpoint.h"
 #include "backup/text.h"
 #include "base/log.h"
+#include "machine/shard_recovery/survey.h"
 
 namespace metastore::backup {
 namespace {
@@ -19,6 +20,17 @@ constexpr int64_t kMinRetryNs = 1'000'000'000;
 constexpr int64_t kMaxRetryNs = 300'000'000'000;
 // A start-up or an election raises no alarm.
 constexpr int64_t kUnavailableGraceNs = 30'000'000'000;
+
+// These return the name of the sharded cluster, which is empty unless the node is in a shard.
+std::string ShardedClusterOf(const Manifest& manifest) {
+  const auto survey = shard_recovery::Survey::Decode(manifest.shard);
+  return survey ? survey->map.cluster : std::string();
+}
+
+std::string ShardedClusterOf(const engine::Engine& engine) {
+  const std::optional<shards::ShardMap> map = shards::ReadShardMap(*engine.NewView(0));
+  return map ? map->cluster : std::string();
+}
 
 }  // namespace
 
@@ -40,10 +52,12 @@ void Scheduler::Run() {
   }
 }
 
-// A backup from the future, after the clock was corrected, must not suspend the schedule.
+// A backup from the future, after the clock was corrected, must not suspend the schedule. A group
+// that has become a shard needs a backup that says so, or a restore could not tell which one it is.
 bool Scheduler::IsDue() const {
   return newest_ms_ == 0 || has_gap() ||
-         std::abs(node_->clock->WallMs() - newest_ms_) >= node_->options.interval_ms;
+         std::abs(node_->clock->WallMs() - newest_ms_) >= node_->options.interval_ms ||
+         newest_sharded_cluster_ != ShardedClusterOf(*node_->engine);
 }
 
 Status Scheduler::BackUpIfDue() {
@@ -60,6 +74,7 @@ Status Scheduler::BackUpIfDue() {
   if (newest.ok() && newest->identity.run > identity->run) return RolledBack(repository.path());
   newest_index_ = newest.ok() ? newest->index : 0;
   newest_ms_ = newest.ok() ? newest->taken_ms : 0;
+  newest_sharded_cluster_ = newest.ok() ? ShardedClusterOf(*newest) : std::string();
   return IsDue() ? BackUp(repository) : Status::Ok();
 }
 
@@ -92,6 +107,7 @@ Status Scheduler::BackUp(const Repository& repository) {
   RETURN_IF_ERROR(stored);
   newest_index_ = backup->manifest.index;
   newest_ms_ = taken_ms;
+  newest_sharded_cluster_ = ShardedClusterOf(backup->manifest);
   log::info("stored a backup in {}: {}, of which {} new", repository.path(),
             backup->manifest.Describe(), FormatSize(copied_bytes_ - copied_before));
   return pruned;

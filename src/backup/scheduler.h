@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <string>
 
 #include "backup/job.h"
 #include "backup/log_archiver.h"
@@ -39,6 +40,7 @@ class Scheduler {
   std::atomic<int64_t> newest_ms_{0};  // 0: there is no backup
   std::atomic<raft::Index> newest_index_{0};
   std::atomic<uint64_t> copied_bytes_{0};
+  std::string newest_sharded_cluster_;  // the job's thread
 };
 
 }  // namespace metastore::backup

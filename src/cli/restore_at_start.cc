@@ -1,4 +1,4 @@
-// RESTORED := ("--from\n" path "\n")+ ["--until\n" point "\n"]
+// RESTORED := ("--from\n" path "\n" | "--shard\n" id "\n")+ ["--until\n" point "\n"]
 #include "cli/restore_at_start.h"
 
 #include <spawn.h>
@@ -18,11 +18,17 @@ namespace {
 
 constexpr int kPollMs = 20;
 constexpr char kOwnBinary[] = "/proc/self/exe";
+// An element of restore-from that chooses a shard.
+constexpr std::string_view kShardPrefix = "shard=";
 
 std::vector<std::string> SourceArguments(const server::Settings& settings) {
   std::vector<std::string> arguments;
   for (const std::string& path : settings.restore_from) {
-    arguments.insert(arguments.end(), {"--from", path});
+    if (path.starts_with(kShardPrefix)) {
+      arguments.insert(arguments.end(), {"--shard", path.substr(kShardPrefix.size())});
+    } else {
+      arguments.insert(arguments.end(), {"--from", path});
+    }
   }
   if (!settings.restore_until.empty()) {
     arguments.insert(arguments.end(), {"--until", settings.restore_until});

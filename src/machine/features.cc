@@ -13,6 +13,7 @@
 #include "machine/presence/presence.h"
 #include "machine/routing/gate.h"
 #include "machine/search/search.h"
+#include "machine/shard_recovery/recovery.h"
 #include "machine/shards/directory.h"
 #include "machine/shards/moves.h"
 #include "machine/shared_state/relay.h"
@@ -50,6 +51,7 @@ FeatureSet MakeFeatures() {
   features.Add<shared_state::Relay>();
   features.Add<Verdicts>();
   features.Add<search::Search>();
+  features.Add<shard_recovery::ShardRecovery>();
   features.Add<evict::Eviction>();      // after all that change the size of the data
   features.Add<slot_copy::SlotCopy>();  // last, because it closes the record of an entry
   if (add_extra_features != nullptr) add_extra_features(&features);

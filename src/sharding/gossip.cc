@@ -86,7 +86,9 @@ std::optional<ShardMap> NewsFor(const ShardMap& known, const ShardMap& other) {
   }
   for (const Shard& shard : other.shards) {
     const Shard* const old = known.Find(shard.id);
-    if (old == nullptr || (shard.id != known.own && HasNewerMembers(shard, *old))) {
+    // A shard knows its own members best, unless a restored copy has replaced it.
+    if (old == nullptr || (shard.id == known.own ? shard.incarnation > old->incarnation
+                                                 : HasNewerMembers(shard, *old))) {
       news.shards.push_back(shard);
     } else if (has_directory) {
       news.shards.push_back(WithoutMembers(shard));

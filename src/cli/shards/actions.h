@@ -16,6 +16,7 @@ int RunShardRemove(CommandLine* line);
 int RunShardMove(CommandLine* line);
 int RunShardCancel(CommandLine* line);
 int RunShardStatus(CommandLine* line);
+int RunShardAttach(CommandLine* line);
 
 // After CommandLine::Parse: connects to the cluster, runs the action and reports its error.
 int RunOnCluster(const CommandLine& line, const ServerFlags& server,

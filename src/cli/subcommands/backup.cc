@@ -8,6 +8,7 @@
 #include "cli/subcommands/server_flags.h"
 #include "cli/subcommands/table.h"
 #include "cli/tools/download.h"
+#include "cli/tools/download_shards.h"
 
 namespace metastore::cli {
 namespace {
@@ -16,13 +17,33 @@ constexpr char kUsage[] =
     "Usage: metaStore backup --output FILE [connection options]\n"
     "\n"
     "Downloads a checksummed archive from any node of a running cluster. It holds every write\n"
-    "that was acknowledged before the command. The user needs the ACL rules +archive %R~*.\n";
+    "that was acknowledged before the command. The user needs the ACL rules +archive %R~*.\n"
+    "With several shards, FILE becomes a directory with an archive of each and their manifest.\n";
+
+Status BackUp(const client::Endpoint& endpoint, const std::string& output, bool one_shard) {
+  bool is_sharded =
+      !one_shard && backup::IsDirectory(output) && backup::IsInShardedCluster(endpoint);
+  if (!is_sharded) {
+    const auto inspect = [&](const backup::Manifest& manifest) {
+      is_sharded = !one_shard && backup::IsOfAttachedShard(manifest);
+      return is_sharded ? Status::InvalidArgument("there are other shards") : Status::Ok();
+    };
+    const Result<backup::Manifest> manifest = backup::Download(endpoint, output, inspect);
+    if (manifest.ok()) PrintNote("Backup complete: " + manifest->Describe());
+    if (!is_sharded) return manifest.status();
+  }
+  const Result<std::string> report = backup::DownloadShards(endpoint, output);
+  if (report.ok()) PrintNote(*report);
+  return report.status();
+}
 
 int RunBackup(CommandLine* line) {
   std::string output;
   line->Add("--output FILE", Into(&output),
             "appears only when it is complete; - is standard output")
       .required = true;
+  bool one_shard = false;
+  line->Add("--one-shard", Into(&one_shard), "with several shards, back up only that of --url");
   ServerFlags server(line);
   if (const auto exit_code = line->Parse()) return *exit_code;
   const Result<client::Endpoint> endpoint = server.Resolve();
@@ -32,9 +53,7 @@ int RunBackup(CommandLine* line) {
   }
   std::signal(SIGPIPE, SIG_IGN);
   backup::FailReadsOnInterrupt();
-  const Result<backup::Manifest> manifest = backup::Download(*endpoint, output);
-  if (manifest.ok()) PrintNote("Backup complete: " + manifest->Describe());
-  return line->Finish(manifest.status());
+  return line->Finish(BackUp(*endpoint, output, one_shard));
 }
 
 }  // namespace

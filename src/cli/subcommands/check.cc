@@ -6,6 +6,7 @@
 #include "cli/subcommands/stored_data.h"
 #include "cli/subcommands/table.h"
 #include "cli/tools/check_backup.h"
+#include "cli/tools/restore_shards.h"
 #include "commands/core/command_table.h"
 
 namespace metastore::cli {
@@ -28,6 +29,8 @@ int RunCheck(CommandLine* line) {
       "--from";
   line->Add("--from PATH", Into(&options.source.from),
             "backups and the archived log, as for metaStore restore");
+  line->Add("--shard N", Into(&options.source.shard), "check only this shard's backups").needs =
+      "--from";
   line->Add("--checksums-only", Into(&options.checksums_only),
             "do not restore the latest state in $TMPDIR to check its records")
       .needs = "--from";
@@ -36,7 +39,7 @@ int RunCheck(CommandLine* line) {
   if (const auto exit_code = line->Parse()) return *exit_code;
   if (!options.source.from.empty()) {
     PrepareForReplay();
-    return backup::CheckBackup(options, PrintLine, PrintNote);
+    return backup::CheckBackupsOfShards(options, PrintLine, PrintNote);
   }
   if (data_dir.empty()) return line->Refuse("--data-dir or --from is required");
   if (backup::Exists(data_dir) && !backup::IsDirectory(data_dir)) {

@@ -1,4 +1,5 @@
 // The command line of `metaStore log`; tools/backup_listing.h does the work.
+#include "backup/shard_sources.h"
 #include "cli/subcommands/command_line.h"
 #include "cli/subcommands/stored_data.h"
 #include "cli/subcommands/table.h"
@@ -23,9 +24,14 @@ int RunLog(CommandLine* line) {
   line->Add("--until POINT", Into(&filter.until), "stop just before this point");
   line->Add("--match PATTERN", Into(&filter.pattern),
             "a case-insensitive glob for the command's name or any argument");
+  std::optional<shards::ShardId> shard;
+  line->Add("--shard N", Into(&shard), "whose log to list, if DIR holds several shards");
   if (const auto exit_code = line->Parse(kPointHelp)) return *exit_code;
+  const Result<backup::ShardSources> sources = backup::ShardSources::Find(from, shard);
+  if (!sources.ok()) return line->Finish(sources.status());
+  if (sources->has_several()) return line->Refuse("--from holds several shards; give --shard");
   const Result<backup::Catalog> catalog =
-      backup::Catalog::Open(from, filter.since ? filter.since : filter.until);
+      backup::Catalog::Open(sources->paths, filter.since ? filter.since : filter.until);
   if (!catalog.ok()) return line->Finish(catalog.status());
   if (!catalog->choice.empty()) PrintNote(catalog->choice);
   return line->Finish(ListLog(*catalog, filter, server::FindCommandSpec, PrintLine, PrintNote));

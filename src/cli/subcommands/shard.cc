@@ -37,6 +37,12 @@ constexpr Subcommand kShardActions[] = {
      "Usage: metaStore shard status --url HOST:PORT [options]\n\n"
      "Lists the shards and their moves. The exit code is 1 if a shard cannot be reached.\n",
      RunShardStatus},
+    {"attach", "lets restored shards serve again",
+     "Usage: metaStore shard attach HOST:PORT... [--url HOST:PORT] [options]\n\n"
+     "Lets shards serve again after metaStore restore or new-cluster. Give one client address of\n"
+     "each restored shard. Without --url they form a new cluster. With --url they replace their\n"
+     "old members in that cluster, all of whose other shards must be running.\n",
+     RunShardAttach},
 };
 
 std::string ListOfShardActions() {

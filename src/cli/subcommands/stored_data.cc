@@ -7,6 +7,7 @@
 
 #include "backup/files.h"
 #include "base/log.h"
+#include "base/parse.h"
 #include "machine/membership_change.h"
 
 namespace metastore::cli {
@@ -16,6 +17,17 @@ TakeValue Into(std::optional<backup::LogPoint>* point) {
     const Result<backup::LogPoint> parsed = backup::LogPoint::Parse(value);
     if (parsed.ok()) *point = *parsed;
     return parsed.status();
+  };
+}
+
+TakeValue Into(std::optional<shards::ShardId>* shard) {
+  return [shard](const std::string& value) {
+    uint64_t id = 0;
+    if (!ParseUint64(value, &id) || id > UINT32_MAX) {
+      return Status::InvalidArgument("'" + value + "' is not the number of a shard");
+    }
+    *shard = static_cast<shards::ShardId>(id);
+    return Status::Ok();
   };
 }
 

@@ -6,6 +6,7 @@
 
 #include "backup/text.h"
 #include "cli/subcommands/command_line.h"
+#include "machine/shards/shard_map.h"
 
 namespace metastore::cli {
 
@@ -14,6 +15,7 @@ inline constexpr char kPointHelp[] =
     "2026-01-02T04:04:05.678+01:00, or @1767323045 in Unix seconds).\n";
 
 TakeValue Into(std::optional<backup::LogPoint>* point);
+TakeValue Into(std::optional<shards::ShardId>* shard);
 TakeValue IntoPeerUrl(std::string* url);
 
 std::string DefaultTempDirectory();

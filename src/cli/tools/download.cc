@@ -28,7 +28,8 @@ Status ReceivePiece(client::Client* client, std::string* piece) {
 
 }  // namespace
 
-Result<Manifest> Download(const client::Endpoint& endpoint, const std::string& output) {
+Result<Manifest> Download(const client::Endpoint& endpoint, const std::string& output,
+                          const InspectManifest& inspect) {
   OutputFile out;
   RETURN_IF_ERROR(out.Open(output));
   const auto connected = client::Client::Connect(endpoint, WasInterrupted);
@@ -37,15 +38,24 @@ Result<Manifest> Download(const client::Endpoint& endpoint, const std::string& o
   client.Send({"ARCHIVE", "BEGIN"});
 
   std::string piece;
+  std::string unwritten;
+  bool is_inspected = false;
   int in_flight = 1;
   const auto receive = [&]() -> Result<std::string_view> {
     RETURN_IF_ERROR(ReceivePiece(&client, &piece));
     for (--in_flight; in_flight < kRequestsInFlight; ++in_flight) client.Send({"ARCHIVE", "NEXT"});
-    RETURN_IF_ERROR(out.Write(piece));
+    if (is_inspected) {
+      RETURN_IF_ERROR(out.Write(piece));
+    } else {
+      unwritten += piece;
+    }
     return std::string_view(piece);
   };
   const Result<Backup> backup = OpenArchive("the archive from " + endpoint.Name(), receive);
   if (!backup.ok()) return backup.status();
+  if (inspect) RETURN_IF_ERROR(inspect(backup->manifest));
+  is_inspected = true;
+  RETURN_IF_ERROR(out.Write(unwritten));
   RETURN_IF_ERROR(Verify(*backup));
   RETURN_IF_ERROR(out.Commit());
   return backup->manifest;

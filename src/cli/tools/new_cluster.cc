@@ -2,6 +2,7 @@
 
 #include <memory>
 
+#include "cli/tools/detaching_entry.h"
 #include "disk/data_directory.h"
 #include "disk/file.h"
 #include "engine/core/system_keys.h"
@@ -63,7 +64,10 @@ Result<std::string> MakeNewCluster(const NewClusterOptions& options) {
                                    std::to_string(identity.node_id) +
                                    " is reached: give --peer-url");
   }
-  const raft::Position at = {recovered.hard_state.term + 1, recovered.last_index + 1};
+  const Result<std::optional<DetachingEntry>> detaching = DetachingEntry::Plan(**engine, **log);
+  if (!detaching.ok()) return detaching.status();
+  const raft::Position at = {recovered.hard_state.term + 1,
+                             recovered.last_index + (detaching->has_value() ? 2 : 1)};
   // Or the node would take itself for one that this entry, or one before it, has removed.
   peer.added = at;
   raft::Membership alone;
@@ -80,6 +84,11 @@ Result<std::string> MakeNewCluster(const NewClusterOptions& options) {
   write.hard_state = raft::HardState{.term = at.term,
                                      .voted_for = identity.node_id,
                                      .commit_index = recovered.hard_state.commit_index};
+  if (detaching->has_value()) {
+    write.entries.push_back((*detaching)->Make({at.term, at.index - 1}, identity));
+    // A node is loading, and contacts no shard, until it has applied what it knows to be committed.
+    write.hard_state->commit_index = at.index - 1;
+  }
   write.entries.push_back(
       {.term = at.term,
        .index = at.index,
@@ -91,7 +100,8 @@ Result<std::string> MakeNewCluster(const NewClusterOptions& options) {
          " at " + peer.url + ", with the log up to entry " + std::to_string(recovered.last_index) +
          ".\n"
          "Start it, and let other nodes join it with empty directories. Stop the remaining nodes "
-         "of its old cluster, or clients will see two histories.";
+         "of its old cluster, or clients will see two histories." +
+         (detaching->has_value() ? kDetachedAdvice : "");
 }
 
 }  // namespace metastore::replica

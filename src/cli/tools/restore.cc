@@ -66,9 +66,11 @@ Status ClaimTarget(const std::string& directory) {
 }
 
 Result<std::string> RestoreClaimed(const Catalog& catalog, const RestoreSource& source,
-                                   replica::NewClusterOptions target) {
+                                   replica::NewClusterOptions target,
+                                   std::optional<shards::ShardMap>* restored_map) {
   const Result<Rebuilt> rebuilt = Rebuild(catalog, source, target.data_dir);
   if (!rebuilt.ok()) return rebuilt.status();
+  if (restored_map != nullptr) *restored_map = rebuilt->map;
   if (target.peer_url.empty()) target.peer_url = rebuilt->peer_url;
   const Result<std::string> made = replica::MakeNewCluster(target);
   if (!made.ok()) return made.status();
@@ -101,6 +103,13 @@ Result<Rebuilt> Rebuild(const Catalog& catalog, const RestoreSource& source,
   const auto applied = engine::DecodeApplied(state.ReadFlushed(engine::kAppliedKey).value_or(""));
   if (!applied) return Status::Corruption(base->name + " has no applied index");
   if (!source.until) RETURN_IF_ERROR(catalog.CheckNothingNewer(applied->index));
+  std::optional<shards::ShardMap> map = shards::ReadShardMap(*state.NewView(0));
+  // A group without a map is the first shard of the cluster that it may become.
+  if (source.shard && *source.shard != (map ? map->own : shards::kFirstShard)) {
+    return Status::InvalidArgument(
+        fmt::format("{} is not a backup of shard {}, or the point is before that shard was added",
+                    base->name, *source.shard));
+  }
   RETURN_IF_ERROR(
       engine::WriteFileAtomically(directory + "/" + engine::kBackupMark,
                                   engine::EncodeIdentity(CatchUpWithSession(state, identity))));
@@ -112,16 +121,17 @@ Result<Rebuilt> Rebuild(const Catalog& catalog, const RestoreSource& source,
         fmt::format("\nReplayed entries {} to {}; the last one was written at {}.",
                     manifest.index + 1, applied->index, FormatTime(state.NewView(0)->wall_ms()));
   }
-  return Rebuilt{summary, PeerUrl(state, identity.node_id, first_url)};
+  return Rebuilt{summary, PeerUrl(state, identity.node_id, first_url), std::move(map)};
 }
 
-Result<std::string> Restore(const RestoreSource& source, replica::NewClusterOptions target) {
+Result<std::string> Restore(const RestoreSource& source, replica::NewClusterOptions target,
+                            std::optional<shards::ShardMap>* restored_map) {
   const Result<Catalog> catalog = Catalog::Open(source.from, source.until);
   if (!catalog.ok()) return catalog.status();
   const std::string directory = target.data_dir;
   const bool existed = Exists(directory);
   RETURN_IF_ERROR(ClaimTarget(directory));
-  Result<std::string> report = RestoreClaimed(*catalog, source, std::move(target));
+  Result<std::string> report = RestoreClaimed(*catalog, source, std::move(target), restored_map);
   if (report.ok()) return report;
   for (const char* name :
        {"IDENTITY", engine::kBackupMark, engine::kNewClusterMark, "raft", "db", "LOCK"}) {

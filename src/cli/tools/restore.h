@@ -14,6 +14,7 @@
 #include "cli/tools/new_cluster.h"
 #include "commands/core/command_spec.h"
 #include "engine/engine.h"
+#include "machine/shards/shard_map.h"
 
 namespace metastore::backup {
 
@@ -22,11 +23,13 @@ struct RestoreSource {
   std::optional<LogPoint> until = {};  // none: as far as the archive goes
   commands::CommandFinder find_command = nullptr;
   raft::NodeId id = raft::kNoNode;  // of the restored node; none: that of the backup's node
+  std::optional<shards::ShardId> shard = {};  // which the restored state must be of
 };
 
 struct Rebuilt {
   std::string summary;
   std::string peer_url;  // of the restored node's ID in the backup's cluster
+  std::optional<shards::ShardMap> map = {};
 };
 
 // Writes the state into an empty `directory`, in the form that SAVE writes. The identity comes
@@ -35,7 +38,8 @@ Result<Rebuilt> Rebuild(const Catalog& catalog, const RestoreSource& source,
                         const std::string& directory);
 
 // The target must be empty or absent, and is left so after a failure. Returns a report.
-Result<std::string> Restore(const RestoreSource& source, replica::NewClusterOptions target);
+Result<std::string> Restore(const RestoreSource& source, replica::NewClusterOptions target,
+                            std::optional<shards::ShardMap>* restored_map = nullptr);
 
 // A backup's state in a temporary directory, for tools that read it.
 class OpenedBackup {

@@ -62,6 +62,9 @@ Status ScriptSlots::CheckStates(const CommandSpec& spec, int slot) const {
     return errors::Custom("ERR a script cannot run '" + std::string(spec.name) +
                           "' while this shard takes over slots; send it as a command, which waits");
   }
+  if (spec.Has(Trait::kChangesAllSlots) && states.Any(engine::SlotState::kUnverified)) {
+    return errors::Custom("ERR this shard was restored; run 'metaStore shard attach' first");
+  }
   const auto permits = spec.handler.write != nullptr ? engine::IsWritable : engine::IsReadable;
   if (slot < 0 || permits(states.Of(slot))) return Status::Ok();
   return errors::Custom("ERR Script attempted to access a non local key in a cluster node");

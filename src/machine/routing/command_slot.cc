@@ -98,6 +98,7 @@ Verdict Demand::Judge(const engine::SlotStates& states) const {
     case SlotState::kDropping:
       return Verdict::kMoved;
   }
+  if (changes_all_slots_ && states.Any(SlotState::kUnverified)) return Verdict::kRefused;
   const bool may_disturb = (runs_script_ && states.Any(SlotState::kFrozen)) ||
                            (changes_all_slots_ && states.Any(SlotState::kPrepared));
   return may_disturb ? Verdict::kHold : Verdict::kRun;

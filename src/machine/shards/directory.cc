@@ -12,6 +12,7 @@
 #include "machine/coordination/lock.h"
 #include "machine/follow/records.h"
 #include "machine/search/catalog.h"
+#include "machine/shard_recovery/detach.h"
 #include "machine/shards/directory_edits.h"
 #include "machine/shards/items.h"
 #include "machine/shards/move_records.h"
@@ -173,6 +174,10 @@ Result<std::string> Directory::Run(std::string_view in) {
   if (request == DirectoryRequest::kMerge || request == DirectoryRequest::kConfirmEmpty) {
     const std::optional<ShardMap> other = TakeMap(in);
     if (!other || other->cluster != map.cluster) return Malformed();
+    if (shard_recovery::IsReplaced(map, *other)) {
+      shard_recovery::Detach(txn(), /*term=*/0);
+      return Detached();
+    }
     MergeOther(*other, &map);
   } else {
     RETURN_IF_ERROR(EditDirectory(request, in, &map));

@@ -109,6 +109,10 @@ Result<std::string> MoveTarget::Prepare(std::string_view in) {
 Result<std::string> MoveTarget::Decide(std::string_view in) {
   const std::optional<Outgoing> decision = TakeOutgoing(in);
   if (!decision || !decision->decided()) return Malformed();
+  const std::optional<ShardMap> map = ReadShardMap(txn_);
+  if (map && map->detached && decision->phase == Outgoing::Phase::kReleased) {
+    return Refusal("the target is detached");
+  }
   RaiseFence(txn_, decision->from, decision->id);
   const std::optional<Incoming> move = ReadIncoming(txn_);
   if (!move || !IsSameMove(move, *decision)) return std::string();

@@ -94,7 +94,8 @@ void DropSome(replica::Host& host) {
   }
   if (emptied.empty()) return;
   shards::SetSlotStates(txn, emptied, SlotState::kElsewhere);
-  if (engine::SlotStatesOf(txn)->Any(SlotState::kDropping)) return;
+  const engine::SlotStates& states = *engine::SlotStatesOf(txn);
+  if (states.Any(SlotState::kDropping) || states.Any(SlotState::kUnverified)) return;
   // Remains were counted by the other shard, or by a restore. No error of theirs may outlast them.
   const engine::KeyCounts hidden = engine::SlotStatesOf(txn)->hidden();
   shards::AddHiddenCounts(txn, hidden, -1);

@@ -8,6 +8,7 @@
 #include "commands/core/errors.h"
 #include "engine/core/machine_version.h"
 #include "server/dispatch/local_spec.h"
+#include "server/shards/recovery_commands.h"
 
 namespace metastore::server {
 namespace {
@@ -57,9 +58,15 @@ constexpr CommandSpec kSubcommands[] = {
               "Takes a backup and returns the first chunk of its archive.")
         .Since(engine::kMigration),
     HelpSpec("server", "0.1.0").Since(engine::kMigration),
+    LocalSpec("hold name milliseconds:integer", 4, kFlags, 0, ArchiveHold, "server", "0.1.0",
+              "O(1)", "Keeps this shard from releasing slots for that long; 0 ends the hold.")
+        .Since(engine::kSharding),
     LocalSpec("next", 2, kFlags, 0, ArchiveNext, "server", "0.1.0", "O(1)",
               "Returns the next chunk of the archive, or an empty string at the end.")
         .Since(engine::kMigration),
+    LocalSpec("survey", 2, kFlags, 0, ArchiveSurvey, "server", "0.1.0", "O(N) for N shards",
+              "Returns what this shard knows about the owners of slots, for the tools.")
+        .Since(engine::kSharding),
 };
 
 constexpr CommandSpec kSpecs[] = {

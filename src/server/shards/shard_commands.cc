@@ -13,6 +13,7 @@
 #include "machine/shards/published.h"
 #include "server/commands/admin_commands.h"
 #include "server/dispatch/local_spec.h"
+#include "server/shards/recovery_commands.h"
 #include "server/shards/shard_work.h"
 #include "sharding/administration.h"
 #include "sharding/links/wire.h"
@@ -175,6 +176,9 @@ constexpr CommandSpec kShardSubcommands[] = {
              "Returns the encoded shard map for the command-line tools, or null."),
     ShardRow("move shard:integer range(first:integer last:integer)...", -5, kChangesShards,
              ShardMove, "Orders slots to be moved to a shard, and returns before they are."),
+    ShardRow("recover step argument", 4, kChangesShards, ShardRecover,
+             "Returns restored shards to service; a step of `metaStore shard attach`.")
+        .Redacts(IsAfterSubcommand),
     ShardRow("register candidate", 3, kChangesShards, ShardRegister,
              "Lists a group as a joining shard; a step of `metaStore shard add`."),
     ShardRow("remove shard:integer", 3, kChangesShards, ChangeShard<sharding::RemoveShard>,

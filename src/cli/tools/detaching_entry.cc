@@ -1,0 +1,75 @@
+#include "cli/tools/detaching_entry.h"
+
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "machine/proposal.h"
+#include "machine/shard_recovery/requests.h"
+#include "machine/shards/items.h"
+
+namespace metastore::replica {
+namespace {
+
+constexpr raft::Index kEntriesPerRead = 1024;
+constexpr size_t kBytesPerRead = 4 << 20;
+
+bool HasDirectoryItem(EntryReader* reader) {
+  BatchHeader header;
+  Item item;
+  while (reader->NextBatch(&header).ok()) {
+    while (reader->NextItem(&item).ok()) {
+      if (item.kind == shards::kDirectoryItem) return true;
+    }
+  }
+  return false;
+}
+
+}  // namespace
+
+Result<std::optional<DetachingEntry>> DetachingEntry::Plan(const engine::Engine& engine,
+                                                           const engine::LogStore& log) {
+  const std::unique_ptr<engine::View> view = engine.NewView(0);
+  const engine::Applied applied =
+      engine::DecodeApplied(engine.ReadFlushed(engine::kAppliedKey).value_or(""))
+          .value_or(engine::Applied());
+  DetachingEntry plan{applied.now_ms, engine::ReadEntrySettings(*view)};
+  bool is_shard = engine.ReadFlushed(shards::kShardMapKey).has_value();
+  for (raft::Index next = applied.index + 1; next <= log.last_index();) {
+    const Result<std::vector<raft::Entry>> entries =
+        log.Read(next, std::min(log.last_index() + 1, next + kEntriesPerRead), kBytesPerRead);
+    if (!entries.ok()) return entries.status();
+    next += entries->size();
+    for (const raft::Entry& entry : *entries) {
+      EntryReader reader(entry.Data());
+      if (entry.type != raft::EntryType::kNormal || !reader.ReadHeader().ok()) continue;
+      plan = {std::max(plan.now_ms, reader.now_ms()), reader.SettingsAfter(plan.settings)};
+      is_shard = is_shard || (reader.version() >= engine::kSharding && HasDirectoryItem(&reader));
+    }
+  }
+  return is_shard ? std::optional(plan) : std::nullopt;
+}
+
+raft::Entry DetachingEntry::Make(raft::Position at, const engine::Identity& identity) const {
+  const std::string request = shards::EncodeFields(shard_recovery::Request::kDetach, at.term);
+  const std::string_view args[] = {request};
+  BatchBuilder batch;
+  batch.Add(shards::kRecoveryItem, /*protocol=*/2, /*db=*/0, args);
+  std::string data;
+  BeginEntry(now_ms, /*seed=*/0, &data, {}, settings.machine_version, settings.expiry_offset_ms,
+             settings.command_memory_bytes);
+  data += EncodeBatch({.node = identity.node_id,
+                       .incarnation = engine::SessionOf(identity),
+                       .seq = 1,
+                       .lane = kNoLane,
+                       .count = 1},
+                      batch.Take());
+  return {.term = at.term,
+          .index = at.index,
+          .type = raft::EntryType::kNormal,
+          .data = std::make_shared<const std::string>(std::move(data))};
+}
+
+}  // namespace metastore::replica

@@ -1,0 +1,24 @@
+// `metaStore restore` and `metaStore check --from` for the backups of several shards.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "backup/shard_sources.h"
+#include "cli/tools/check_backup.h"
+#include "cli/tools/restore.h"
+
+namespace metastore::backup {
+
+// Restores each shard that the cluster had at that point into `directory`/shard-N. `peer_urls` is
+// empty, or has one for each shard of `sources`. A failure removes all of them. Returns a report.
+Result<std::string> RestoreShards(const ShardSources& sources, RestoreSource source,
+                                  const std::string& directory,
+                                  const std::vector<std::string>& peer_urls);
+
+// CheckBackup for each shard. The archives of one `metaStore backup` must also give each slot one
+// owner.
+int CheckBackupsOfShards(CheckBackupOptions options, const replica::PrintLine& print,
+                         const replica::PrintLine& progress);
+
+}  // namespace metastore::backup

@@ -1,0 +1,23 @@
+// Detaching: a shard whose state may be out of date stops serving and talks to no other shard. Its
+// slots become kUnverified and their keys hidden, until `metaStore shard attach` has found out
+// which of them it still owns. Open moves stay as they are, as evidence.
+#pragma once
+
+#include "base/algorithms/slot_set.h"
+#include "engine/core/txn.h"
+#include "machine/shards/shard_map.h"
+#include "raft/types.h"
+
+namespace metastore::shard_recovery {
+
+// Does nothing unless the group is a shard. Apply role.
+void Detach(engine::Txn& txn, raft::Term term);
+
+// Whether another shard's map shows that a restored copy has taken the place of `own`'s shard. That
+// shard must then detach instead of merging the map.
+bool IsReplaced(const shards::ShardMap& own, const shards::ShardMap& other);
+
+// The counts of the keys in these slots, without the change stream. It reads each key's record.
+engine::KeyCounts CountKeys(const engine::View& view, const SlotSet& slots);
+
+}  // namespace metastore::shard_recovery
