@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "config/staleness.h"
 #include "net/http_access.h"
 #include "net/http_parser.h"
 
@@ -15,7 +16,8 @@ namespace metastore::net {
 struct Forwarding {
   std::string user;
   uint64_t user_id = 0;
-  std::string event_id;  // for the first page of a listing
+  server::MaxStaleness max_staleness = server::kLinearizable;  // with that node's default applied
+  std::string event_id;                                        // for the first page of a listing
 };
 
 class HttpCaller {

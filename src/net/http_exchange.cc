@@ -119,6 +119,7 @@ void HttpExchange::Route() {
 // Probes, watches and the reads that decide a write are always linearizable.
 server::MaxStaleness HttpExchange::RequestedStaleness(const HttpTarget& target) const {
   if (!request_.is_read() || target.is_status()) return server::kLinearizable;
+  if (const Forwarding* forwarding = caller_->forwarding()) return forwarding->max_staleness;
   const server::MaxStaleness by_default = loop_->dispatcher().limits().max_staleness;
   if (!target.is_keys_api()) return by_default;
   const bool wants_events = request_.accept && request_.accept->starts_with(kEventStreamType);

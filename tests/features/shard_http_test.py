@@ -167,5 +167,31 @@ class Growing(ShardedApi):
         self.assertEqual(keys_api.next_event(of_lower)["value"], "served")
 
 
+class Shrinking(ShardedApi):
+    @classmethod
+    def setUpClass(cls):
+        cls.start(2, ["--request-timeout", "1000"])
+
+    def test_watches_outlive_a_removed_shard_whose_nodes_no_longer_forward(self):
+        self.cluster.move(HALF, SLOTS - 1, 1)
+        early = self.call(200, "GET /-/keys").json["event_id"]
+        watch = self.call(200, "GET /-/keys?watch")
+        self.put(UPPER, "there")
+        self.cluster.cli("remove", "1")
+        self.put(UPPER, "back")
+        events = [keys_api.next_event(watch) for _ in range(2)]
+        self.assertEqual([event["value"] for event in events], ["there", "back"])
+        until(lambda: self.cluster.status(1)["shards"][-1]["status"] == "removed")
+        self.call(503, f"GET /-/keys/{quote(UPPER)}", node=1)
+        self.assertRegex(servers.ask(self.nodes[1].port, "ACL SETUSER stale", 60), "^-ERR")
+
+        self.servers.kill(self.nodes[1])
+        resumed = self.call(200, f"GET /-/keys?watch&after={events[1]['id']}")
+        self.put(UPPER, "later")
+        self.assertEqual(keys_api.next_event(resumed)["value"], "later")
+        behind = self.call(200, f"GET /-/keys?watch&after={early}")
+        self.assertEqual(keys_api.next_event(behind)["error"], "gone")
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/algorithms/crc16.h"
+#include "machine/shared_state/removed_shard.h"
 #include "net/http_exchange.h"
 #include "net/io_loop.h"
 #include "net/shards/forwarder.h"
@@ -10,6 +11,12 @@
 #include "replica/catch_up.h"
 
 namespace metastore::net {
+namespace {
+
+// Its users are no longer kept up to date.
+constexpr std::string_view kRemovedShardError = "this node's shard was removed; use another node";
+
+}  // namespace
 
 template <class Value>
 std::function<void(Value)> HttpExchange::AwaitShards(std::function<void(Value)> then) {
@@ -43,12 +50,14 @@ void HttpExchange::LeaveShard(int slot) {
     return;
   }
   // The other shard trusts this node's check of the credentials.
+  if (shared_state::IsRemoved(*map, map->own)) return Finish(503, kRemovedShardError);
   if (!users_were_known_ && max_staleness_ != server::kAnyStaleness) {
     return Finish(HttpResponse::OfCommandError(
         replica::WithActualCause(server::kUsersUnknownError, loop_->server().replica().Info())));
   }
   Forward(
-      &http_->shards(), slot, *caller_, {access_.user->name(), access_.user->id(), event_id_},
+      &http_->shards(), slot, *caller_,
+      {access_.user->name(), access_.user->id(), max_staleness_, event_id_},
       AwaitShards<HttpResponse>([this](HttpResponse response) { Finish(std::move(response)); }));
 }
 
@@ -75,6 +84,9 @@ void HttpExchange::BeginShardedList() {
 }
 
 void HttpExchange::OpenMergedWatch() {
+  const shards::ShardMap* const map = http_->shards().map();
+  if (map == nullptr || shared_state::IsRemoved(*map, map->own))
+    return Finish(503, kRemovedShardError);
   const std::optional<int> slot = watch_.is_prefix ? SlotOfPrefix(watch_.key) : KeySlot(watch_.key);
   std::optional<sharding::WatchPosition> after = query_->after_shards;
   if (query_->after) after = sharding::WatchPosition::OfFirstShard(*query_->after);

@@ -1,8 +1,9 @@
 // Sends an HTTP request to the shard that owns its slot. The receiver never forwards it again: it
 // names the owner instead, which means that nothing ran.
 //
-//   message := Method::kHttp user:bytes user_id event_id:bytes method:bytes target:bytes
-//              (0 | 1 field:bytes){3} body                 If-Match, If-None-Match, Idempotency-Key
+//   message := Method::kHttp user:bytes user_id max_staleness event_id:bytes method:bytes
+//              target:bytes if_match:field if_none_match:field idempotency_key:field body
+//   field   := 0 | 1 bytes
 //   reply   := 0 owner | status content_type:bytes error_code:bytes headers:bytes body
 #pragma once
 

@@ -5,14 +5,15 @@
 #include <algorithm>
 #include <vector>
 
+#include "machine/shared_state/removed_shard.h"
 #include "net/keys/listing.h"
-#include "net/shards/watch_start.h"
 
 namespace metastore::net {
 namespace {
 
 using sharding::FeedArrival;
 using sharding::FeedPage;
+using shared_state::IsRemoved;
 using Need = sharding::WatchPosition::Need;
 
 bool Concerns(const WatchRequest& watch, const changes::Change& change) {
@@ -210,7 +211,10 @@ void MergedWatchers::Tick() {
   if (watchers_.empty()) failing_since_ms_.clear();
   if (watchers_.empty() || server_->replica().Info().leader != 0) had_leader_ms_ = now_ms;
   if (watchers_.empty()) return;
-  // Such a node would not learn that a user's permissions were revoked.
+  // In both cases this node would not learn that a user's permissions were revoked.
+  if (IsRemoved(*calls_->map(), calls_->map()->own)) {
+    return EndAll("this node's shard was removed; resume on another node");
+  }
   if (now_ms - had_leader_ms_ >= calls_->request_timeout_ms()) {
     return EndAll("this node has no leader; resume on another node");
   }

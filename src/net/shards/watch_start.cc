@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "machine/shared_state/removed_shard.h"
 #include "net/keys/watchers.h"
 #include "net/shards/forwarder.h"
 #include "sharding/shared/change_feed.h"
@@ -16,6 +17,7 @@ namespace {
 using sharding::FeedHead;
 using sharding::WatchPosition;
 using shards::ShardId;
+using shared_state::IsRemoved;
 
 using Messages = std::map<ShardId, std::string>;
 using Replies = std::map<ShardId, Result<std::string>>;
@@ -132,11 +134,6 @@ void CheckResumable(ShardCalls* calls, WatchPosition position, OnWatchStart done
     done({std::nullopt, position});
   };
   CallEach(calls, std::move(messages), check);
-}
-
-bool IsRemoved(const shards::ShardMap& map, ShardId shard) {
-  const shards::Shard* const found = map.Find(shard);
-  return found != nullptr && found->status == shards::ShardStatus::kRemoved;
 }
 
 }  // namespace metastore::net

@@ -22,6 +22,4 @@ void FindPresent(ShardCalls* calls, std::optional<int> slot, OnWatchStart done);
 // Refuses with 410 if a stream does not continue at its cursor.
 void CheckResumable(ShardCalls* calls, sharding::WatchPosition position, OnWatchStart done);
 
-bool IsRemoved(const shards::ShardMap& map, shards::ShardId shard);
-
 }  // namespace metastore::net

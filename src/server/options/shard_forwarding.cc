@@ -9,6 +9,7 @@
 #include "config/config.h"
 #include "config/option_values.h"
 #include "machine/shards/published.h"
+#include "machine/shared_state/removed_shard.h"
 #include "sharding/service.h"
 #include "sharding/shared/copier.h"
 
@@ -53,7 +54,8 @@ bool HasOtherShards(Server& server) {
   if (server.shards == nullptr) return false;
   const std::shared_ptr<const shards::ShardMap> map =
       shards::PublishedOf(server.replica().interest()).map();
-  return map != nullptr && !map->detached &&
+  // A removed shard gets no more copies, so its users may have been revoked.
+  return map != nullptr && !map->detached && !shared_state::IsRemoved(*map, map->own) &&
          std::ranges::any_of(map->shards, [&map](const shards::Shard& shard) {
            return shard.id != map->own && shard.status != shards::ShardStatus::kRemoved;
          });

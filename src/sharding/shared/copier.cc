@@ -31,6 +31,7 @@ using shared_state::Request;
 // for a shard.
 constexpr int64_t kCopierPollMs = 250;
 constexpr int64_t kCopierTimeoutMs = 2000;
+constexpr int64_t kRepeatPauseMs = 50;
 constexpr size_t kMaxCodeInFlight = 32;
 
 std::string SharedMessage(Request request, std::string_view body = {}) {
@@ -67,9 +68,24 @@ std::map<ShardId, Result<std::string>> CallAll(Port& port, const std::vector<Sha
   return replies;
 }
 
+// For a message that may be repeated, so that a shard's failover is only a pause.
+std::map<ShardId, Status> CallUntilAnswered(Port& port, std::vector<ShardId> ids,
+                                            const std::string& message, int64_t timeout_ms) {
+  const int64_t deadline_ms = port.now_ns() / 1'000'000 + timeout_ms;
+  std::map<ShardId, Status> statuses;
+  for (;;) {
+    for (const auto& [id, reply] : CallAll(port, ids, message, timeout_ms)) {
+      statuses[id] = reply.status();
+      if (IsAnswer(reply.status())) std::erase(ids, id);
+    }
+    timeout_ms = deadline_ms - port.now_ns() / 1'000'000 - kRepeatPauseMs;
+    if (ids.empty() || timeout_ms <= 0 || !port.Sleep(kRepeatPauseMs)) return statuses;
+  }
+}
+
 // Runs before a change, whose failure would leave its outcome unknown. Empty: it may proceed.
 std::string Probe(Port& port, ShardId id, const std::string& message, int64_t timeout_ms) {
-  const Status status = port.Call(id, message, timeout_ms).status();
+  const Status status = CallUntilAnswered(port, {id}, message, timeout_ms).at(id);
   if (status.ok()) return {};
   if (status.code() == Code::kReply) return ErrorReply("ERR " + status.message());
   return ErrorReply(fmt::format(
@@ -91,12 +107,12 @@ std::string ChangeEverywhere(Port& port, const std::string& message, int64_t tim
   if (reply.starts_with('-')) return reply;
   const std::vector<ShardId> ids = CopyHolders(*shards::PublishedOf(port.interest()).map());
   for (const auto& [id, stored] :
-       CallAll(port, ids, SharedMessage(Request::kStoreCopy, copy), timeout_ms)) {
+       CallUntilAnswered(port, ids, SharedMessage(Request::kStoreCopy, copy), timeout_ms)) {
     if (stored.ok()) continue;
     return ErrorReply(fmt::format(
         "UNKNOWNOUTCOME shard 0 has applied the change and keeps sending it to shard {}, which has "
         "not confirmed it: {}",
-        id, stored.status().message()));
+        id, stored.message()));
   }
   // The client's next command must meet the change on this node.
   if (port.Read().ok()) return reply;

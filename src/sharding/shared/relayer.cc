@@ -9,6 +9,7 @@
 #include "machine/shards/move_requests.h"
 #include "machine/shards/published.h"
 #include "machine/shared_state/outbox.h"
+#include "machine/shared_state/removed_shard.h"
 #include "sharding/messages.h"
 
 namespace metastore::sharding {
@@ -31,7 +32,9 @@ class Relayer {
       const uint64_t end = outbox_.end();
       const std::shared_ptr<const shards::ShardMap> map =
           shards::PublishedOf(port_.interest()).map();
-      if (map == nullptr || map->Find(map->own) == nullptr) continue;
+      if (map == nullptr || map->Find(map->own) == nullptr ||
+          shared_state::IsRemoved(*map, map->own))
+        continue;
       for (const shards::Shard& shard : map->shards) {
         if (shard.id == map->own || shard.status == shards::ShardStatus::kRemoved) continue;
         Target& target = targets_.try_emplace(shard.id, Target{first}).first->second;

@@ -1,0 +1,13 @@
+// A removed shard takes no further part in what the shards share, although its nodes may still run.
+#pragma once
+
+#include "machine/shards/shard_map.h"
+
+namespace metastore::shared_state {
+
+inline bool IsRemoved(const shards::ShardMap& map, shards::ShardId shard) {
+  const shards::Shard* const found = map.Find(shard);
+  return found != nullptr && found->status == shards::ShardStatus::kRemoved;
+}
+
+}  // namespace metastore::shared_state
