@@ -44,7 +44,7 @@ class ShardedApi(keys_api.KeysApi):
 class AnyNode(ShardedApi):
     @classmethod
     def setUpClass(cls):
-        cls.start(3)
+        cls.start(3, ["--max-inflight-bytes", "1mb"])
         cls.cluster.move(HALF, SLOTS - 1, 1)
 
     def test_a_forwarded_request_keeps_its_conditions_token_and_parameters(self):
@@ -61,7 +61,7 @@ class AnyNode(ShardedApi):
         self.call(204, f"DELETE {path}")
         self.assertEqual(self.call(404, f"GET {path}").json["error"], "not_found")
 
-    def test_a_large_value_passes_through_another_shard(self):
+    def test_a_value_above_max_inflight_passes_through_another_shard(self):
         value = bytes(range(256)) * (20 << 10)
         self.call(204, f"PUT /{quote(UPPER)}large", value)
         self.assertEqual(self.call(200, f"GET /{quote(UPPER)}large", node=2).body, value)

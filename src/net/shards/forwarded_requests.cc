@@ -11,6 +11,13 @@
 #include "sharding/service.h"
 
 namespace metastore::net {
+namespace {
+
+// A request of this size is refused while those in progress hold the second amount.
+constexpr size_t kLargeForwardedBytes = 64 << 10;
+constexpr size_t kMaxForwardedBytes = 256 << 20;
+
+}  // namespace
 
 class ForwardedRequests::Request final : public HttpCaller {
  public:
@@ -64,7 +71,13 @@ ForwardedRequests::~ForwardedRequests() = default;
 
 void ForwardedRequests::Begin(std::string message, Answer answer) {
   if (http_->stopping()) return answer(shards::NotYet("the node is stopping"));
-  if (requests_.size() >= kMaxForwardedRequests) return answer(shards::NotYet("it is overloaded"));
+  size_t held_bytes = 0;
+  if (message.size() >= kLargeForwardedBytes) {
+    for (const auto& [id, request] : requests_) held_bytes += request->body().size();
+  }
+  if (requests_.size() >= kMaxForwardedRequests || held_bytes >= kMaxForwardedBytes) {
+    return answer(shards::NotYet("it is overloaded"));
+  }
   auto request = std::make_unique<Request>(this, next_id_++, std::move(message), std::move(answer));
   if (!request->exchange()) return request->answer()(shards::Malformed());
   const uint64_t id = request->id();

@@ -137,6 +137,8 @@ Status ShardLink(LocalContext& ctx, Args args, resp::Writer& reply) {
     reply.Bulk("");
     return Status::Ok();
   }
+  // A forwarded HTTP write needs room in the log, so its message must not take that room.
+  if (!sharding::AsLogMessage(args[3])) ctx.session().argument_bytes = 0;
   // The request is made before the handler's arguments go away.
   ctx.AnswerLater(
       [service, message = args[3]](replica::Replica&, replica::Lane lane, uint64_t ticket) {
