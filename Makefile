@@ -29,6 +29,7 @@ help:
 	@echo "make test          install missing packages, build, run the tests that CI runs"
 	@echo "make deps          install the packages the build needs"
 	@echo "make cluster       three nodes on this machine; make stop-cluster stops them"
+	@echo "make shards        three shards of one node on this machine; make stop-cluster stops them"
 	@echo "make demo          cut off the primary of Redis + Sentinel and of metaStore; count lost writes"
 	@echo "make quick-test    the short unit tests and the links of the manual"
 	@echo "make unit          the tests that start no processes"

@@ -1,6 +1,6 @@
 # Running one node or three on this machine.
 
-.PHONY: run cluster stop-cluster
+.PHONY: run cluster shards stop-cluster
 run: deps
 	+@$(AGAIN) all
 	exec ./metaStore $(ARGS)
@@ -8,5 +8,8 @@ run: deps
 cluster: deps
 	+@$(AGAIN) all
 	@tools/local_cluster.sh start
+shards: deps
+	+@$(AGAIN) all
+	@tools/local_cluster.sh shards
 stop-cluster:
 	@tools/local_cluster.sh stop

@@ -1,17 +1,20 @@
 #!/usr/bin/env bash
-# Starts the nodes of the Procfile in the background, or stops them: local_cluster.sh start|stop
+# Runs three nodes in the background: local_cluster.sh start|shards|stop
+# `start` runs the cluster of the Procfile, and `shards` three shards of one node on the same ports.
 set -euo pipefail
 
 readonly IDS=(1 2 3)
 readonly TIMEOUT_S=60
 
+target=cluster
+files=data/ # followed by a node's number and .pid, .log or .out
 data=data/cluster
 # Version 0.1.0 kept this cluster in data/1 to data/3.
 if [[ ! -d $data && -d data/2 && -d data/3 ]]; then data=data; fi
 
 # A pid file can outlive its node, and the pid can then belong to another program.
 is_running() {
-  [[ -f data/$1.pid ]] && grep -qszxF "data/$1.log" "/proc/$(<"data/$1.pid")/cmdline"
+  [[ -f $files$1.pid ]] && grep -qszxF "$files$1.log" "/proc/$(<"$files$1.pid")/cmdline"
 }
 
 is_healthy() (
@@ -23,17 +26,17 @@ is_healthy() (
 stop() {
   local id deadline=$((SECONDS + TIMEOUT_S))
   for id; do
-    if is_running "$id"; then kill "$(<"data/$id.pid")" || true; fi
+    if is_running "$id"; then kill "$(<"$files$id.pid")" || true; fi
   done
   for id; do
     while is_running "$id"; do
       if ((SECONDS > deadline)); then
-        echo "node $id is still running after $TIMEOUT_S s; see data/$id.log" >&2
+        echo "node $id is still running after $TIMEOUT_S s; see $files$id.log" >&2
         exit 1
       fi
       sleep 0.05
     done
-    rm -f "data/$id.pid"
+    rm -f "$files$id.pid"
   done
 }
 
@@ -41,16 +44,33 @@ stop() {
 pids=()
 old_log_bytes=()
 
-new_log() { tail -c "+$((${old_log_bytes[$1]:-0} + 1))" "data/$1.log"; }
+new_log() { tail -c "+$((${old_log_bytes[$1]:-0} + 1))" "$files$1.log"; }
+
+use_shards() {
+  target=shards
+  data=data/shards
+  files=data/shards/
+}
+
+command_of() {
+  if [[ $target == cluster ]]; then
+    sed -n "s|data/cluster|$data|; s/^store$1: //p" Procfile
+    return
+  fi
+  local options="--cluster-enabled yes"
+  if (($1 == 1)); then options+=" --cluster-strict yes"; fi
+  echo "./metaStore --id 1 --cluster http://127.0.0.1:${1}2379 --port ${1}2380" \
+    "--redis-port $((6378 + $1)) --data-dir $data/$1 $options"
+}
 
 launch() {
   local command
-  read -ra command < <(sed -n "s|data/cluster|$data|; s/^store$1: //p" Procfile)
-  touch "data/$1.log"
-  old_log_bytes[$1]=$(wc -c <"data/$1.log")
-  nohup "${command[@]}" --log-file "data/$1.log" </dev/null >"data/$1.out" 2>&1 &
+  read -ra command < <(command_of "$1")
+  touch "$files$1.log"
+  old_log_bytes[$1]=$(wc -c <"$files$1.log")
+  nohup "${command[@]}" --log-file "$files$1.log" </dev/null >"$files$1.out" 2>&1 &
   pids[$1]=$!
-  echo $! >"data/$1.pid"
+  echo $! >"$files$1.pid"
 }
 
 # The log line shows that the node itself, and not some other server, owns the ports.
@@ -61,10 +81,10 @@ is_ready() {
 fail() {
   echo "node $1 $2. Its last output:"
   new_log "$1" | tail -n 5
-  tail -n 5 "data/$1.out"
+  tail -n 5 "$files$1.out"
   stop "${!pids[@]}"
   echo "The cluster was not started. It needs ports 6379 to 6381 and those in the Procfile;"
-  echo "stop a single node or a Redis server that uses them, then run 'make cluster' again."
+  echo "stop a single node or a Redis server that uses them, then run 'make $target' again."
   exit 1
 } >&2
 
@@ -84,12 +104,23 @@ start() {
     done
   done
   for id in "${IDS[@]}"; do
-    echo "node $id: redis 127.0.0.1:$((6378 + id)), http 127.0.0.1:${id}2380, log data/$id.log"
+    echo "node $id: redis 127.0.0.1:$((6378 + id)), http 127.0.0.1:${id}2380, log $files$id.log"
   done
+}
+
+# Both subcommands do nothing if an earlier run has done their work.
+join_shards() {
+  local id
+  for id in "${IDS[@]:1}"; do
+    ./metaStore shard add "127.0.0.1:$((6378 + id))" --url 127.0.0.1:6379
+  done
+  ./metaStore shard rebalance --url 127.0.0.1:6379
+  echo "Connect with a cluster client, such as: redis-cli -c"
 }
 
 case ${1:-} in
   start) start ;;
-  stop) stop "${IDS[@]}" ;;
-  *) echo "usage: $0 start|stop" >&2; exit 2 ;;
+  shards) use_shards; start; join_shards ;;
+  stop) stop "${IDS[@]}"; use_shards; stop "${IDS[@]}" ;;
+  *) echo "usage: $0 start|shards|stop" >&2; exit 2 ;;
 esac
