@@ -3,6 +3,7 @@
 import base64
 import contextlib
 import http.client
+import http.server
 import json
 import os
 import pathlib
@@ -26,8 +27,8 @@ CHART = ROOT / "deploy/helm/metastore"
 TLS = {"tls": {"enabled": True, "existingSecret": "certificate"}}
 
 
-def render(values):
-    text = run("helm", "template", "db", CHART, "--namespace", "prod", "--values", "-",
+def render(values, *options):
+    text = run("helm", "template", "db", CHART, "--namespace", "prod", "--values", "-", *options,
                input=json.dumps(values), stderr=subprocess.PIPE)
     return [item for item in yaml.safe_load_all(text) if item]
 
@@ -36,12 +37,57 @@ def of_kind(objects, kind):
     return [item for item in objects if item["kind"] == kind]
 
 
+class InstalledRelease(http.server.BaseHTTPRequestHandler):
+    """As much of the Kubernetes API as Helm needs to look up the server's `stateful_sets`."""
+
+    RESOURCES = {"/api/v1": ("Secret", "Service"), "/apis/apps/v1": ("StatefulSet",),
+                 "/apis/batch/v1": ("Job",), "/apis/policy/v1": ("PodDisruptionBudget",)}
+
+    def documents(self):
+        versions = {name: {"groupVersion": f"{name}/v1", "version": "v1"}
+                    for name in ("apps", "batch", "policy")}
+        yield "/version", {"major": "1", "minor": "34", "gitVersion": "v1.34.0"}
+        yield "/api", {"kind": "APIVersions", "versions": ["v1"]}
+        yield "/apis", {"kind": "APIGroupList", "groups": [
+            {"name": name, "versions": [version], "preferredVersion": version}
+            for name, version in versions.items()]}
+        for path, kinds in self.RESOURCES.items():
+            yield path, {"kind": "APIResourceList", "groupVersion": path.split("/", 2)[2],
+                         "resources": [{"name": kind.lower() + "s", "kind": kind,
+                                        "namespaced": True, "verbs": ["get"]} for kind in kinds]}
+        for item in self.server.stateful_sets:
+            yield f"/apis/apps/v1/namespaces/prod/statefulsets/{item['metadata']['name']}", item
+
+    def do_GET(self):
+        document = dict(self.documents()).get(self.path.partition("?")[0])
+        self.send_response(200 if document else 404)
+        self.send_header("Content-Type", "application/json")
+        self.end_headers()
+        self.wfile.write(json.dumps(document or {"kind": "Status", "code": 404}).encode())
+
+    def log_message(self, *_):
+        pass
+
+
+def render_upgrade(installed, values):
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), InstalledRelease) as server:
+        server.stateful_sets = of_kind(render(installed), "StatefulSet")
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        try:
+            return render(values, "--dry-run=server", "--is-upgrade",
+                          "--disable-openapi-validation", "--kubeconfig", os.devnull,
+                          "--kube-apiserver", f"http://127.0.0.1:{server.server_port}")
+        finally:
+            server.shutdown()
+
+
 class LintTest(unittest.TestCase):
     def test_dockerfile(self):
         self.assertEqual(run("dockerfile-utils", "lint", ROOT / "deploy/Dockerfile").strip(), "")
 
     def test_chart(self):
-        for values in ({}, TLS, {"replicas": 1, "antiAffinity": {"required": False}}):
+        for values in ({}, TLS, {"replicas": 1, "antiAffinity": {"required": False}},
+                       {**TLS, "shards": 3}):
             run("helm", "lint", "--strict", CHART, "--values", "-", input=json.dumps(values))
         version = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
         self.assertIn(f" {version} ", run(metastore_binary(), "--version"))
@@ -61,6 +107,37 @@ class LintTest(unittest.TestCase):
         selectors += [selector["matchLabels"]
                       for selector in (apart["labelSelector"], budget["spec"]["selector"])]
         self.assertEqual(selectors, [pod["metadata"]["labels"]] * 4)
+
+    def test_each_shard_selects_only_its_own_pods(self):
+        objects = render({"shards": 3})
+        sets = of_kind(objects, "StatefulSet")
+        labels = [item["spec"]["template"]["metadata"]["labels"] for item in sets]
+
+        def selected(selector):
+            return [shard for shard in range(3) if selector.items() <= labels[shard].items()]
+
+        for kind in ("StatefulSet", "PodDisruptionBudget"):
+            self.assertEqual([selected(item["spec"]["selector"]["matchLabels"])
+                              for item in of_kind(objects, kind)], [[0], [1], [2]])
+        services = of_kind(objects, "Service")
+        self.assertEqual([selected(service["spec"]["selector"]) for service in services],
+                         [[0], [1], [2], [0, 1, 2]])
+
+    def test_a_release_grows_without_changing_what_is_immutable(self):
+        one = {"config": {"cluster-enabled": True}}
+        before, = of_kind(render(one), "StatefulSet")
+        after, _ = of_kind(render_upgrade(one, {"shards": 2}), "StatefulSet")
+        for item in (before, after):
+            del item["spec"]["template"]
+        self.assertEqual(after, before)
+        self.assertEqual(of_kind(render(one), "Job"), [])
+
+    def test_unsafe_changes_of_shards_are_refused(self):
+        for installed, shards, named in ((3, 2, "db-metastore-s2 exists"), (2, 1, "shard remove"),
+                                         (1, 2, "config.cluster-enabled")):
+            with self.assertRaises(subprocess.CalledProcessError) as failure:
+                render_upgrade({"shards": installed}, {"shards": shards})
+            self.assertIn(named, failure.exception.stderr)
 
     def test_the_service_monitor_finds_one_service_and_its_credentials(self):
         self.assertEqual(of_kind(render({}), "ServiceMonitor"), [])
@@ -152,13 +229,13 @@ class ChartTest(RunningTest):
         super().setUp()
         self.secrets = {}
 
-    def pods(self, values):
+    def pods(self, values, shard=0):
         objects = render(values)
         for secret in of_kind(objects, "Secret"):
             data = {key: base64.b64decode(text).decode() for key, text in secret["data"].items()}
             kept = self.secrets.setdefault(secret["metadata"]["name"], data)
             self.login["password"] = kept["password"]
-        stateful_set, = of_kind(objects, "StatefulSet")
+        stateful_set = of_kind(objects, "StatefulSet")[shard]
         spec = stateful_set["spec"]
         peers, = (service["spec"] for service in of_kind(objects, "Service")
                   if service["metadata"]["name"] == spec["serviceName"])
@@ -166,9 +243,7 @@ class ChartTest(RunningTest):
         self.assertEqual(spec["podManagementPolicy"], "Parallel")
         self.container, = spec["template"]["spec"]["containers"]
         mounts = {mount["name"]: mount["mountPath"] for mount in self.container["volumeMounts"]}
-        files = {f"{mounts[volume['name']]}/{key}": text
-                 for volume in spec["template"]["spec"]["volumes"]
-                 for key, text in self.secrets[volume["secret"]["secretName"]].items()}
+        files = self.mounted_secrets(spec["template"]["spec"])
         env = {variable["name"]: variable["value"] for variable in self.container["env"]}
         hosts = [f"{stateful_set['metadata']['name']}-{i}" for i in range(spec["replicas"])]
         return [Container(self.network, host,
@@ -176,6 +251,21 @@ class ChartTest(RunningTest):
                           env, self.container.get("args", ()), files,
                           mounts[spec["volumeClaimTemplates"][0]["metadata"]["name"]])
                 for host in hosts]
+
+    def mounted_secrets(self, pod):
+        mounts = {m["name"]: m["mountPath"] for m in pod["containers"][0]["volumeMounts"]}
+        return {f"{mounts[volume['name']]}/{key}": text for volume in pod["volumes"]
+                for key, text in self.secrets[volume["secret"]["secretName"]].items()}
+
+    def run_hook(self, values):
+        job, = of_kind(render(values), "Job")
+        spec = job["spec"]["template"]["spec"]
+        hook = Container(self.network, "hook", "hook", {}, files=self.mounted_secrets(spec))
+        hook.command = spec["containers"][0]["command"]
+        hook.start()
+        self.addCleanup(hook.stop)
+        until(lambda: hook.process.poll() is not None, explain=hook.log)
+        self.assertEqual(hook.process.returncode, 0, hook.log())
 
     def probe(self, pod, kind):
         """As the kubelet does: by address, without credentials, and trusting any certificate."""
@@ -229,16 +319,20 @@ class ChartTest(RunningTest):
     def test_late_names_rolling_restart_lost_volume_and_probes(self):
         self.exercise({})
 
-    def test_the_same_with_tls_and_existing_secrets(self):
+    def issue_certificate(self):
         key, certificate = self.directory / "key", self.directory / "certificate"
         run("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=node",
+            "-addext", "subjectAltName=DNS:*.db-metastore-peers.prod.svc.cluster.local",
             "-keyout", key, "-out", certificate, stderr=subprocess.PIPE)
         self.secrets["certificate"] = {"tls.key": key.read_text(),
                                        "tls.crt": certificate.read_text(),
                                        "ca.crt": certificate.read_text()}
-        self.secrets["mine"] = {"password": "word\n", "cluster-secret": "other\n"}
         self.login.update(ssl=True, ssl_keyfile=key, ssl_certfile=certificate,
                           ssl_ca_certs=certificate, ssl_check_hostname=False)
+
+    def test_the_same_with_tls_and_existing_secrets(self):
+        self.issue_certificate()
+        self.secrets["mine"] = {"password": "word\n", "cluster-secret": "other\n"}
         self.exercise({**TLS, "auth": {"existingSecret": "mine"}})
         with self.assertRaises(redis.ConnectionError):
             self.ask(self.nodes[0], "PING", ssl_keyfile=None, ssl_certfile=None)
@@ -252,6 +346,28 @@ class ChartTest(RunningTest):
         self.nodes.pop(0).stop(signal.SIGTERM)
         self.start([first])
         self.assert_whole()
+
+    def test_a_release_with_data_grows_to_two_and_three_shards(self):
+        self.issue_certificate()
+        values = {**TLS, "replicas": 1, "config": {"cluster-enabled": True}}
+        self.start(self.pods(values))
+        self.until(lambda: self.ask(self.nodes[0], "MSET", *(n // 2 for n in range(600))))
+        self.nodes.pop().stop(signal.SIGTERM)
+        for shards, new in ((2, (0, 1)), (3, (2,))):
+            for shard in new:
+                self.start(self.pods({**values, "shards": shards}, shard))
+            self.run_hook({**values, "shards": shards})
+            sizes = [self.ask(node, "DBSIZE") for node in self.nodes]
+            self.assertEqual((len(sizes), sum(sizes)), (shards, 300))
+            self.assertGreater(min(sizes), 0)
+
+    def test_three_shards_are_installed(self):
+        values = {"replicas": 1, "shards": 3}
+        for shard in range(3):
+            self.start(self.pods(values, shard))
+        self.run_hook(values)
+        for node in self.nodes:
+            self.assertAlmostEqual(self.ask(node, "INFO", "shards")["shard_slots"], 5461, delta=100)
 
     def test_a_replacement_catches_up_from_a_snapshot(self):
         self.start(self.pods({"config": {"log-retain": "1mb", "log-flush": "1mb"}}))

@@ -1,6 +1,12 @@
 # Raising this adds members. Before lowering it, see docs/operating/containers.md.
 replicas: 3
 
+# Raft groups of `replicas` pods each. More than one needs Redis Cluster clients. Before changing
+# this on an installed release, see docs/operating/containers.md.
+shards: 1
+# Whether each installation and upgrade with several shards evens out their data.
+rebalance: true
+
 image:
   # Where you pushed the image built from deploy/Dockerfile.
   repository: metastore

@@ -9,6 +9,49 @@ app.kubernetes.io/name: metastore
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end -}}
 
+{{/* `helm upgrade --reuse-values` from a chart without this value leaves it unset. */}}
+{{- define "metastore.shards" -}}
+{{- .Values.shards | default 1 -}}
+{{- end -}}
+
+{{/*
+The templates that describe one shard read its number from `.shard`, which is 0 if it is missing.
+Shard 0 keeps the name and the selector of an unsharded release, because neither can be changed.
+*/}}
+{{- define "metastore.shardName" -}}
+{{- $name := include "metastore.name" . -}}
+{{- if .shard }}{{ $name | trunc 47 | trimSuffix "-" }}-s{{ .shard }}{{ else }}{{ $name }}{{ end -}}
+{{- end -}}
+
+{{/* The selector of shard 0 must not match the pods of the others. */}}
+{{- define "metastore.pods" -}}
+app.kubernetes.io/name: metastore{{ with .shard }}-s{{ . }}{{ end }}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end -}}
+
+{{- define "metastore.peerDomain" -}}
+{{ include "metastore.name" . }}-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end -}}
+
+{{- define "metastore.firstPod" -}}
+{{ include "metastore.shardName" . }}-0.{{ include "metastore.peerDomain" . }}:6379
+{{- end -}}
+
+{{/* Refuses an upgrade that would stop a shard, or redirect clients that cannot follow. */}}
+{{- define "metastore.checkShards" -}}
+{{- $next := include "metastore.shardName" (set (omit .) "shard" (include "metastore.shards" $ | int)) -}}
+{{- if lookup "apps/v1" "StatefulSet" .Release.Namespace $next -}}
+{{- fail (printf "shards cannot be lowered while the StatefulSet %s exists; move its slots away with metaStore shard remove, and delete it first" $next) -}}
+{{- end -}}
+{{- $first := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "metastore.name" .) -}}
+{{- if and $first (gt (include "metastore.shards" $ | int) 1) -}}
+{{- $enabled := dict "name" "METASTORE_CLUSTER_ENABLED" "value" "yes" -}}
+{{- if not (has $enabled (first $first.spec.template.spec.containers).env) -}}
+{{- fail "shards cannot be raised yet; first upgrade with config.cluster-enabled=true, and switch the applications to cluster clients" -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
 {{- define "metastore.metadata" -}}
 namespace: {{ .Release.Namespace | quote }}
 labels:
@@ -22,14 +65,14 @@ labels:
 {{- end -}}
 
 {{- define "metastore.cluster" -}}
-{{- $name := include "metastore.name" . -}}
+{{- $name := include "metastore.shardName" . -}}
 {{- range $i := until (int .Values.replicas) -}}
 {{- if $i }},{{ end -}}
-http://{{ $name }}-{{ $i }}.{{ $name }}-peers.{{ $.Release.Namespace }}.svc.{{ $.Values.clusterDomain }}:12379
+http://{{ $name }}-{{ $i }}.{{ include "metastore.peerDomain" $ }}:12379
 {{- end -}}
 {{- end -}}
 
-{{/* The options that the chart sets. They are the same for every pod, which finds its id by name. */}}
+{{/* The options that the chart sets. They are the same for every pod of a shard, which finds its id by name. */}}
 {{- define "metastore.options" -}}
 cluster: {{ include "metastore.cluster" . | quote }}
 peer-listen: "{{ ternary "[::]" "0.0.0.0" .Values.ipv6 }}:12379"
@@ -50,7 +93,7 @@ tls-key-file: /etc/metastore/tls/tls.key
 tls-ca-cert-file: /etc/metastore/tls/ca.crt
 {{- end }}
 {{- if .Values.backup.enabled }}
-backup-dir: /backup/metastore
+backup-dir: /backup/metastore{{ with .shard }}-s{{ . }}{{ end }}
 log-archive: {{ .Values.backup.logArchive }}
 {{- end }}
 {{- end -}}
@@ -65,6 +108,12 @@ log-archive: {{ .Values.backup.logArchive }}
 {{- fail (printf "config.%s is managed by the chart; remove it and see values.yaml" $name) -}}
 {{- end -}}
 {{- $_ := set $options $name $value -}}
+{{- end -}}
+{{- if gt (include "metastore.shards" $ | int) 1 -}}
+{{- $_ := set $options "cluster-enabled" true -}}
+{{- /* The other shards copy this option from the first when they are added. */ -}}
+{{- $_ := unset $options "cluster-strict" -}}
+{{- if not .shard }}{{ $_ := set $options "cluster-strict" true }}{{ end -}}
 {{- end -}}
 {{- range $name, $value := $options }}
 - name: METASTORE_{{ $name | upper | replace "-" "_" }}

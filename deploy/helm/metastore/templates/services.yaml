@@ -1,16 +1,24 @@
+{{- /* One for each shard: until a group is added, it would accept any key by itself. */ -}}
+{{- range $shard := until (include "metastore.shards" $ | int) }}
+{{- with set (omit $) "shard" $shard }}
+{{- if $shard }}
+---
+{{ end -}}
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ include "metastore.name" . }}
+  name: {{ include "metastore.shardName" . }}
   {{- include "metastore.metadata" . | nindent 2 }}
   annotations: {{ toJson .Values.service.annotations }}
 spec:
   type: {{ .Values.service.type }}
   selector:
-    {{- include "metastore.selector" . | nindent 4 }}
+    {{- include "metastore.pods" . | nindent 4 }}
   ports:
     - {name: redis, port: 6379, targetPort: redis}
     - {name: http, port: 12380, targetPort: http}
+{{- end }}
+{{- end }}
 ---
 apiVersion: v1
 kind: Service
@@ -22,7 +30,12 @@ spec:
   # Pods need each other's names to become ready.
   publishNotReadyAddresses: true
   selector:
+    {{- if gt (include "metastore.shards" $ | int) 1 }}
+    # All shards share this domain, so that one certificate names them all.
+    app.kubernetes.io/instance: {{ .Release.Name | quote }}
+    {{- else }}
     {{- include "metastore.selector" . | nindent 4 }}
+    {{- end }}
   ports:
     - {name: redis, port: 6379, targetPort: redis}
     - {name: peer, port: 12379, targetPort: peer}

@@ -1,8 +1,13 @@
 {{- $scheme := ternary "HTTPS" "HTTP" .Values.tls.enabled -}}
+{{- range $shard := until (include "metastore.shards" $ | int) }}
+{{- with set (omit $) "shard" $shard }}
+{{- if $shard }}
+---
+{{ end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ include "metastore.name" . }}
+  name: {{ include "metastore.shardName" . }}
   {{- include "metastore.metadata" . | nindent 2 }}
 spec:
   replicas: {{ .Values.replicas }}
@@ -17,11 +22,11 @@ spec:
     rollingUpdate: {maxUnavailable: 1}
   selector:
     matchLabels:
-      {{- include "metastore.selector" . | nindent 6 }}
+      {{- include "metastore.pods" . | nindent 6 }}
   template:
     metadata:
       labels:
-        {{- include "metastore.selector" . | nindent 8 }}
+        {{- include "metastore.pods" . | nindent 8 }}
       annotations: {{ toJson .Values.podAnnotations }}
     spec:
       automountServiceAccountToken: false
@@ -34,7 +39,7 @@ spec:
       priorityClassName: {{ quote .Values.priorityClassName }}
       affinity:
         podAntiAffinity:
-          {{- $pods := dict "matchLabels" (include "metastore.selector" . | fromYaml) }}
+          {{- $pods := dict "matchLabels" (include "metastore.pods" . | fromYaml) }}
           {{- $term := dict "labelSelector" $pods "topologyKey" .Values.antiAffinity.topologyKey }}
           {{- if .Values.antiAffinity.required }}
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -138,3 +143,5 @@ spec:
           requests:
             storage: {{ quote .Values.backup.size }}
     {{- end }}
+{{- end }}
+{{- end }}
