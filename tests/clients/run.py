@@ -2,7 +2,8 @@
 
 A client writes one key after another and retries after an error. Its pause is the longest time
 between two acknowledged writes. Every acknowledged write must be on both surviving nodes.
-module_programs.py adds the programs that use JSON, Bloom filters and indexes.
+module_programs.py adds the programs that use JSON, Bloom filters and indexes, and shard_programs.py
+those that run on several shards.
 """
 
 import argparse
@@ -19,6 +20,7 @@ import failover_checks as failover
 import module_programs
 import node_checks
 import servers
+import shard_programs
 from checks import Failure, Skip, equal, output_of
 from one_address import one_address
 from python_checks import connect
@@ -145,6 +147,7 @@ def main():
     for client in clients():
         checks[f"{client[0]}, {client[2]}"] = lambda client=client: measure(client, options.rounds)
     checks.update(module_programs.CHECKS)
+    checks.update(shard_programs.CHECKS)
     chosen = [name for name in checks if options.only.lower() in name.lower()]
     failed = 0
     print("| Client | Version tested | Configuration | Pause |\n|---|---|---|---:|")
