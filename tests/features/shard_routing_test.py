@@ -9,6 +9,7 @@ import os
 import re
 import socket
 import threading
+import time
 import unittest
 
 import redis
@@ -191,6 +192,7 @@ class MovingTest(unittest.TestCase):
             links = [stack.enter_context(Raw(group[writer % 3])) for group in self.cluster.groups]
             while not stop.is_set():
                 numbers = range(number, number := number + 100)
+                began = time.monotonic()
                 replies = links[0].pipeline([f"RPUSH {{a}}{writer} {n}" for n in numbers])
                 for n, reply in zip(numbers, replies):
                     self.assertRegex(reply, r"^(:|-MOVED)")
@@ -198,7 +200,7 @@ class MovingTest(unittest.TestCase):
                         acknowledged.append((n, int(reply[1:])))
                 if replies[-1][0] == "-":
                     links.reverse()
-                stop.wait(0.01)
+                stop.wait(5 * (time.monotonic() - began))  # a slow machine must still catch up
         return acknowledged
 
     def test_deep_pipelines_keep_their_order(self):

@@ -66,6 +66,7 @@ class Sharded:
 
     def order(self, first, last, to):
         plain(self.live()).execute_command("SHARD", "MOVE", to, first, last)
+        plain(self.live()).dbsize()  # a follower catches up, or it would look settled
 
     def is_settled(self):
         """Whether no shard has an order or an open move, and all know the same owners."""
