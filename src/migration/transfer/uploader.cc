@@ -49,6 +49,7 @@ Uploader::Uploader(client::Members members, bool replace)
 Uploader::~Uploader() {
   if (!begun_) return;
   client_.reset();
+  members_.PreferCurrent();
   members_.set_timeout_ms(kEndTimeoutMs);
   const auto client = members_.Connect();
   if (!client.ok() || !(*client)->Call({"IMPORT", "END", id_}).ok()) {
