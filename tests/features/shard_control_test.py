@@ -217,6 +217,9 @@ class Security(ShardTest):
         flags = ["--url", f"rediss://:old@{HOST}:{port}", "--cacert", certificate,
                  "--cert", certificate, "--key", key]
         add = ["add", f"rediss://:new@{HOST}:{new_port}"]
+        self.assert_refused(shard_cli(*add, *flags), "lacks the cluster's requirepass")
+        first.execute_command("ACL", "SETUSER", "default", ">old")
+        first.config_set("requirepass", "")
         for action in (add, add, ["rebalance"]):
             done = shard_cli(*action, *flags)
             self.assertEqual(done.returncode, 0, done.stderr)

@@ -5,7 +5,8 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <vector>
+#include <string_view>
+#include <utility>
 
 #include "cli/shards/actions.h"
 #include "cli/shards/requests.h"
@@ -27,15 +28,21 @@ Status CheckClusterMode(client::Client* node) {
                   node->endpoint().Name()));
 }
 
-// Members that are down are not checked.
-Status CheckClusterModeOfAll(const replica::Topology& topology, client::Endpoint defaults) {
-  defaults.timeout_ms = kMemberCheckMs;
-  for (const client::Endpoint& member : sharding::MemberEndpoints(topology, defaults)) {
-    if (defaults.uses_tls && !member.uses_tls) continue;
-    const Result<std::unique_ptr<client::Client>> node = client::Client::Connect(member);
-    if (node.ok()) RETURN_IF_ERROR(CheckClusterMode(node->get()));
+// Nullopt if the node does not tell.
+std::optional<std::string> OptionOf(client::Client* node, std::string_view name) {
+  const Result<resp::Value> pair = node->Call({"CONFIG", "GET", name});
+  if (!pair.ok() || pair->children.size() != 2) return std::nullopt;
+  return pair->children[1].text;
+}
+
+// Unlike the users, requirepass is not copied, so the new shard could be open or lock clients out.
+Status CheckPassword(client::Client* node, const std::string& requirepass) {
+  if (requirepass.empty() || OptionOf(node, "requirepass").value_or(requirepass) == requirepass) {
+    return Status::Ok();
   }
-  return Status::Ok();
+  return Status::InvalidArgument(fmt::format(
+      "{} lacks the cluster's requirepass, which is not copied; set it on every new node",
+      node->endpoint().Name()));
 }
 
 class Addition {
@@ -51,8 +58,8 @@ class Addition {
     RETURN_IF_ERROR(CheckCluster());
     const Result<resp::Value> candidate = AskGroup({"SHARD", "CANDIDATE"});
     RETURN_IF_ERROR(candidate.status());
-    RETURN_IF_ERROR(CheckClusterModeOfAll(
-        replica::DecodeTopology(candidate->text).value_or(replica::Topology()), group_));
+    RETURN_IF_ERROR(
+        CheckMembers(replica::DecodeTopology(candidate->text).value_or(replica::Topology())));
     if (is_dry_run) {
       PrintLine(fmt::format("{} is empty, and would become a shard.", group_.Name()));
       return Status::Ok();
@@ -107,11 +114,24 @@ class Addition {
     const Result<std::unique_ptr<client::Client>> node = links_->Connect(shards::kFirstShard);
     RETURN_IF_ERROR(node.status());
     RETURN_IF_ERROR(CheckClusterMode(node->get()));
-    const Result<resp::Value> strict = (*node)->Call({"CONFIG", "GET", "cluster-strict"});
-    if (strict.ok() && strict->children.size() == 2 && strict->children[1].text == "no") {
+    requirepass_ = OptionOf(node->get(), "requirepass").value_or("");
+    if (OptionOf(node->get(), "cluster-strict") == "no") {
       return Status::InvalidArgument(
           "cluster-strict is off; switch the applications to cluster clients, and then run "
           "CONFIG SET cluster-strict yes");
+    }
+    return Status::Ok();
+  }
+
+  // Members that cannot be reached are not checked.
+  Status CheckMembers(const replica::Topology& topology) const {
+    for (client::Endpoint member : sharding::MemberEndpoints(topology, group_)) {
+      member.timeout_ms = kMemberCheckMs;
+      member.uses_tls |= group_.uses_tls;
+      const Result<std::unique_ptr<client::Client>> node = client::Client::Connect(member);
+      if (!node.ok()) continue;
+      RETURN_IF_ERROR(CheckClusterMode(node->get()));
+      RETURN_IF_ERROR(CheckPassword(node->get(), requirepass_));
     }
     return Status::Ok();
   }
@@ -151,6 +171,7 @@ class Addition {
 
   ClusterLinks* const links_;
   const client::Endpoint group_;
+  std::string requirepass_;  // of a member of shard 0
 };
 
 }  // namespace
