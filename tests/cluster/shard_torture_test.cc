@@ -34,13 +34,14 @@ class ShardTorture {
       threads.emplace_back([this, seed = random_.Next()] { Work(seed); });
     }
     threads.emplace_back([this, seed = random_.Next()] { OrderMoves(seed); });
-    std::thread judge([this, seed = random_.Next()] { JudgeWindows(seed); });
+    for (int i = 0; i < kJudges; ++i) {
+      threads.emplace_back([this, seed = random_.Next()] { JudgeWindows(seed); });
+    }
     const int64_t end_ms = NowMs() + seconds * 1000;
     while (NowMs() < end_ms && !testing::Test::HasFailure()) Torment();
     EXPECT_TRUE(WaitFor([this] { return Total(&ShardReport::released) > 0; })) << Reports();
     stop_ = true;
     for (std::thread& thread : threads) thread.join();
-    judge.join();
     PrintCounts(seconds);
     ASSERT_TRUE(WaitFor([this] { return MovesHaveEnded(); })) << Reports();
     EXPECT_LE(tally_.undecided * 20, tally_.histories) << "too many histories were too hard";
@@ -53,10 +54,13 @@ class ShardTorture {
   static constexpr int kShards = ShardedCluster::kShards;
   static constexpr int kMembers = ShardedCluster::kMembers;
   static constexpr int kClients = 10;
+  static constexpr int kJudges = 4;
   // They are spread over all slots, so that each order needs several moves.
   static constexpr int kRestingKeys = 1000;
   static constexpr int64_t kWindowMs = 1000;
   static constexpr size_t kWindowsBeforeJudgement = 5;
+  // Clients wait at this backlog, so that a slow judge does not outlast the ONCE tokens.
+  static constexpr size_t kMaxWindows = 20;
   static constexpr char kStreamKey[] = "changes";
 
   static std::string RestingKey(int number) { return "resting" + std::to_string(number); }
@@ -66,7 +70,7 @@ class ShardTorture {
   }
 
   void Fill() {
-    Command options = {"CONFIG", "SET", "shard-move-batch", "2kb", "once-retention", "120"};
+    Command options = {"CONFIG", "SET", "shard-move-batch", "2kb"};
     if (seed_ / 2 % 2 == 0) {
       options.insert(options.end(), {"change-stream", kStreamKey, "change-stream-maxlen", "1000"});
     }
@@ -88,16 +92,19 @@ class ShardTorture {
     Random random(seed);
     ShardClient client(&cluster_, random.Next());
     while (!stop_) {
-      const std::shared_ptr<Window> window = EnterWindow();
-      window->Operate(&random, &client);
-      LeaveWindow(window);
+      if (const std::shared_ptr<Window> window = EnterWindow()) {
+        window->Operate(&random, &client);
+        LeaveWindow(window);
+      }
       std::this_thread::sleep_for(Millis(random.Uniform(8)));
     }
   }
 
+  // Null while the judges are too far behind.
   std::shared_ptr<Window> EnterWindow() {
     const std::lock_guard<std::mutex> lock(mutex_);
     if (windows_.empty() || NowMs() >= window_end_ms_) {
+      if (windows_.size() >= kMaxWindows) return nullptr;
       window_end_ms_ = NowMs() + kWindowMs;
       windows_.push_back(std::make_shared<Window>(window_count_++, &tally_));
     }
@@ -386,7 +393,7 @@ class ShardTorture {
   Tally tally_;
   std::atomic<bool> stop_{false};
 
-  // The clients and the judge share the windows, each for as long as it needs one.
+  // The clients and the judges share the windows, each for as long as it needs one.
   std::mutex mutex_;
   std::deque<std::shared_ptr<Window>> windows_;  // not judged yet; clients enter the last
   std::multiset<std::shared_ptr<Window>> in_use_;
