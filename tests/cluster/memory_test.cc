@@ -267,17 +267,24 @@ TEST_F(MemoryTest, CollectionsMuchLargerThanTheMemoryForRepliesAreReadWhole) {
     deaf.Send(read_list + read_hash, read_list.size() + read_hash.size());
     ReplySum slow(node.redis_port(), read_list, 64 << 10);
     slow.Read(1000);
+    // The slow client keeps reading more than the sockets buffer, because the node closes one that
+    // stalls for a minute.
+    const auto read_beside_slow = [&slow](ReplySum* reader, size_t bytes) {
+      for (size_t part = 0; bytes > 0; bytes -= part) {
+        part = std::min<size_t>(bytes, 64 * kMegabyte);
+        reader->Read(part);
+        slow.Read(16 * kMegabyte);
+      }
+    };
     const int64_t start_ms = NowMs();
     ReplySum fast(node.redis_port(), read_list, 0);
-    fast.Read(list_bytes);
+    read_beside_slow(&fast, list_bytes);
     std::printf("LRANGE of %zu MB in %ld ms\n", list_bytes / kMegabyte,
                 static_cast<long>(NowMs() - start_ms));
     EXPECT_EQ(fast.bytes(), list_bytes);
     EXPECT_EQ(fast.crc(), list_crc);
-    // More than the sockets buffer, because the node closes a client that stalls for a minute.
-    slow.Read(16 * kMegabyte);
     ReplySum hash(node.redis_port(), read_hash, 0);
-    hash.Read(hash_bytes);
+    read_beside_slow(&hash, hash_bytes);
     EXPECT_EQ(hash.bytes(), hash_bytes);
     // What came meanwhile is no part of the slow one's reply.
     EXPECT_EQ(client.Run({"LPUSH", "list", "new"}).integer, kElements + 1);
