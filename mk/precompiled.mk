@@ -4,7 +4,8 @@
 PROFILES := hot cold test simulation
 PROFILE := hot
 # Start-up, administration and the command-line tools gain nothing from -O2, which takes half as long again.
-COLD_FOLDERS := backup cli config migration/compare server/commands
+COLD_FOLDERS := backup cli config machine/shard_recovery migration/compare migration/cutover \
+	server/commands server/shards
 $(COLD_FOLDERS:%=$(BUILD)/%/%.o): PROFILE := cold
 # Optimizing a test takes longer than it saves, except for the simulators and the shared fixtures.
 $(BUILD)/tests/%.o: PROFILE := test
