@@ -372,7 +372,12 @@ TEST_F(SlotCopyTest, RevisionsSurviveTheFloorsOfBothShards) {
 TEST_F(SlotCopyTest, TheTargetRefusesToExceedMaxmemoryAndDiscardsAHalfLoadedKey) {
   Fill({"MSET"}, 2500, [](auto& n) { return Command{"{b}" + n, "v"}; });
   Fill({"RPUSH", "{c}list"}, 3000, [](auto& n) { return Command{n + std::string(400, 'e')}; });
-  target_.Configure("maxmemory", "800000");
+  // Only the first shard takes CONFIG SET.
+  target_.Alter([](engine::Txn& txn) {
+    txn.Put(engine::Family::kSystem, engine::kClusterSettingsKey,
+            engine::EncodeSettingValues({{"cluster-strict", "yes"}, {"maxmemory", "800000"}}));
+    engine::LoadClusterSettings(txn);
+  });
   Begin();
   bool was_staged = false;
   source_.meanwhile = [&] {
