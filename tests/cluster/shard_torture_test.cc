@@ -55,7 +55,7 @@ class ShardTorture {
   static constexpr int kMembers = ShardedCluster::kMembers;
   static constexpr int kClients = 10;
   static constexpr int kJudges = 4;
-  // They are spread over all slots, so that each order needs several moves.
+  // They are spread over all slots, so that a wide order needs several moves.
   static constexpr int kRestingKeys = 1000;
   static constexpr int64_t kWindowMs = 1000;
   static constexpr size_t kWindowsBeforeJudgement = 5;
@@ -145,7 +145,8 @@ class ShardTorture {
       if (!report || report->has_orders) continue;
       Client client(cluster_.Port(shard, member), Millis(3000));
       for (uint64_t tag = 0; tag < kHotTags; ++tag) {
-        const int slot = KeySlot(HotTag(tag)), reach = Draw(&random, kMaxReachSlots);
+        const int slot = KeySlot(HotTag(tag));
+        const int reach = random.OneIn(4) ? Draw(&random, kMaxReachSlots) : 0;
         client.Run({"SHARD", "MOVE", std::to_string(Draw(&random, kShards)),
                     std::to_string(std::max(0, slot - reach)),
                     std::to_string(std::min(kSlots - 1, slot + reach))});

@@ -81,6 +81,7 @@ void Window::Add(ListTransaction transaction) {
 }
 
 void Window::Operate(Random* random, ShardClient* client) {
+  if (!has_begun_.exchange(true)) return AcquireLease(client);
   const uint64_t choice = random->Uniform(32);
   if (choice < 8) return UseRegister(random, client);
   if (choice < 13) return UseOnce(random, client);
@@ -91,6 +92,20 @@ void Window::Operate(Random* random, ShardClient* client) {
   if (choice < 28) return UseScript(random, client);
   if (choice < 31) return UseQueue(random, client);
   UseExpiry(client);
+}
+
+// Unlike the contended lock, this one is held through all moves until the window is judged.
+void Window::AcquireLease(ShardClient* client) {
+  const Reply token = client->Run(Key(kLease), {"LOCK", "ACQUIRE", Key(kLease), "owner", "600000"});
+  if (tally_.Judge(token, "LOCK") == Outcome::kCommitted) lease_token_ = token.integer;
+}
+
+void Window::JudgeLease(ShardClient* client) {
+  const Reply token = Insist(Key(kLease), {"LOCK", "RENEW", Key(kLease), "owner", "1"}, client);
+  if (lease_token_ != 0 && token.integer != lease_token_) {
+    tally_.Anomaly("the lock " + Key(kLease) + " has lost its holder or its token");
+  }
+  Insist(Key(kLease), {"LOCK", "RELEASE", Key(kLease), "owner"}, client);
 }
 
 void Window::UseRegister(Random* random, ShardClient* client) {
@@ -320,6 +335,7 @@ Reply Window::Insist(const std::string& key, const Command& command, ShardClient
 
 void Window::JudgeAndDelete(ShardClient* client) {
   JudgeHistories(client);
+  JudgeLease(client);
   JudgeLists(client);
   JudgeQueue(client);
   for (const Use use : {kRegister, kOnce, kRevision, kLock, kLists, kQueue}) {
@@ -328,10 +344,8 @@ void Window::JudgeAndDelete(ShardClient* client) {
 }
 
 void Window::JudgeHistories(ShardClient* client) {
-  constexpr size_t kRetriedOneIn = 8;
   const std::vector<Operation>& increments = histories_[Key(kOnce)];
   for (size_t i = 0; i < increments.size(); ++i) {
-    if (increments[i].result && i % kRetriedOneIn != 0) continue;
     if (!WaitFor([&] { return TryOnce(i, client); })) return tally_.Anomaly("ONCE stays refused");
   }
   for (const Use use : {kRegister, kOnce}) {

@@ -50,13 +50,14 @@ class Window {
 
  private:
   using Outcome = Tally::Outcome;
-  enum Use : uint8_t { kRegister, kOnce, kRevision, kLock, kLists, kQueue, kExpiry };
+  enum Use : uint8_t { kRegister, kOnce, kRevision, kLock, kLists, kQueue, kExpiry, kLease };
   static constexpr uint64_t kListCount = 3;
 
   std::string Key(Use use, uint64_t index = 0) const;
   void Add(const std::string& key, Operation operation);
   void Add(ListTransaction transaction);
 
+  void AcquireLease(ShardClient* client);
   void UseRegister(Random* random, ShardClient* client);
   void UseOnce(Random* random, ShardClient* client);
   // False: there was no answer.
@@ -78,6 +79,7 @@ class Window {
   // Repeats a command until it is answered.
   Reply Insist(const std::string& key, const Command& command, ShardClient* client);
   void JudgeHistories(ShardClient* client);
+  void JudgeLease(ShardClient* client);
   void JudgeLists(ShardClient* client);
   void JudgeQueue(ShardClient* client);
 
@@ -85,6 +87,8 @@ class Window {
   Tally& tally_;
   std::atomic<int64_t> next_value_{1};
   std::atomic<int64_t> last_fence_{0};
+  std::atomic<bool> has_begun_{false};
+  std::atomic<int64_t> lease_token_{0};
   std::mutex mutex_;
   std::map<std::string, std::vector<Operation>> histories_;  // by key
   std::vector<ListTransaction> transactions_;
