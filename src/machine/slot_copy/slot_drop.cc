@@ -58,12 +58,47 @@ SlotSet DropNextPart(replica::Host& host, DropPass* pass) {
   return emptied;
 }
 
-replica::jobs::Backlog MeasureRemains(const replica::jobs::Round& round) {
-  if (DroppableSlots(round.view).empty()) return replica::jobs::Steady(round, 0);
-  const int64_t keys =
-      engine::SlotStatesOf(round.view)->hidden().keys - ArrivedCounts(round.view).keys;
-  return replica::jobs::Steady(round, static_cast<uint64_t>(std::max<int64_t>(keys, 1)));
-}
+// Writers add nothing to its backlog, so it does not slow them. Beside other writes it works a
+// quarter of the time, as the copy does.
+class DropJob final : public replica::jobs::Job {
+ public:
+  DropJob() : Job({.name = "slot_drop", .scales = false}) {}
+
+  replica::jobs::Backlog Measure(const replica::jobs::Round& round) override {
+    if (DroppableSlots(round.view).empty()) return replica::jobs::Steady(round, 0);
+    const int64_t keys =
+        engine::SlotStatesOf(round.view)->hidden().keys - ArrivedCounts(round.view).keys;
+    return replica::jobs::Steady(round, static_cast<uint64_t>(std::max<int64_t>(keys, 1)));
+  }
+
+  replica::jobs::Step Plan(const replica::jobs::Round& round, uint64_t /*shares*/,
+                           bool /*stuck*/) override {
+    const int64_t now_ns = round.node.now_ns;
+    const std::optional<Start> last = std::exchange(last_, std::nullopt);
+    if (last && last->was_large && round.node.applied > last->applied + 1) {
+      resume_ns_ = now_ns + std::min(kPausePerWork * (now_ns - last->ns), kMaxPauseNs);
+    }
+    replica::jobs::Step step;
+    if (now_ns < resume_ns_) return step;
+    last_ = {now_ns, round.node.applied, Measure(round).size >= kLargeStepKeys};
+    step.items.Add(shards::kDropItem, 2, 0, {});
+    return step;
+  }
+
+ private:
+  static constexpr int64_t kPausePerWork = 3;
+  static constexpr int64_t kMaxPauseNs = 250'000'000;
+  static constexpr uint64_t kLargeStepKeys = 256;
+
+  struct Start {
+    int64_t ns = 0;
+    raft::Index applied = 0;
+    bool was_large = false;
+  };
+
+  std::optional<Start> last_;  // of the previous step
+  int64_t resume_ns_ = 0;
+};
 
 }  // namespace
 
@@ -102,11 +137,6 @@ void DropSome(replica::Host& host) {
   shards::AddHiddenCounts(txn, ArrivedCounts(txn));
 }
 
-std::unique_ptr<replica::jobs::Job> MakeDropJob() {
-  // Writers add nothing to this backlog.
-  return std::make_unique<replica::jobs::CleanupJob>(
-      replica::jobs::JobTraits{.name = "slot_drop", .scales = false}, shards::kDropItem,
-      MeasureRemains);
-}
+std::unique_ptr<replica::jobs::Job> MakeDropJob() { return std::make_unique<DropJob>(); }
 
 }  // namespace metastore::slot_copy
