@@ -12,6 +12,8 @@ import time
 import unittest.mock
 from collections.abc import Callable
 
+import redis
+
 TESTS = pathlib.Path(__file__).resolve().parents[1] / "tests"
 sys.path[:0] = [str(TESTS / "compat"), str(TESTS / "features")]
 from servers import HOST, ROOT, Server, Servers, end_on_signals, metastore_binary  # noqa: E402
@@ -42,9 +44,9 @@ def fill(node: Server, megabytes: float, value_bytes: int = 1000) -> None:
          requests=int(megabytes * 1e6 / value_bytes))
 
 
-def cpu_seconds(nodes: list[Server]) -> float:
-    tasks = (task for node in nodes for task in pathlib.Path(f"/proc/{node.pid}/task").iterdir())
-    return sum(int((task / "schedstat").read_text().split()[0]) for task in tasks) / 1e9
+def cpu_seconds(node: Server) -> float:
+    fields = pathlib.Path(f"/proc/{node.pid}/stat").read_text().rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
 def settle(cluster: Sharded) -> None:
@@ -65,14 +67,21 @@ def pause(options: Options) -> None:
         cluster = Sharded(servers, shards=2, nodes=3)
         spread_evenly(cluster)
         fill(cluster.live(), 50)
-        client, slot, worst_ms = cluster.client(), slot_of("{0}"), [0.0]
+        clients = {node.port: plain(node) for group in cluster.groups for node in group}
+        slot, worst_ms = slot_of("{0}"), [0.0]
         done = threading.Event()
 
         def write() -> None:
+            # A cluster client would add the time that it takes to reload its map.
+            port, began = cluster.live().port, time.monotonic()
             while not done.is_set():
-                began = time.monotonic()
-                client.incr("{0}")
+                try:
+                    clients[port].incr("{0}")
+                except redis.ResponseError as redirect:
+                    port = int(str(redirect).rpartition(":")[2])
+                    continue
                 worst_ms[-1] = max(worst_ms[-1], 1000 * (time.monotonic() - began))
+                began = time.monotonic()
 
         background = subprocess.Popen(load_command(cluster.live(), SET, depth=1, seconds=3600))
         writer = threading.Thread(target=write)
@@ -92,7 +101,7 @@ def pause(options: Options) -> None:
 
 
 def rebalance(options: Options) -> None:
-    """Throughput while half of the data moves, against the mean of that before and after."""
+    """Throughput while half of the data moves and is deleted, against that before and after."""
     with Servers() as servers:
         cluster = Sharded(servers, shards=2, nodes=3)
         node, mix = cluster.live(), [*SET, ",", *GET]
@@ -101,7 +110,7 @@ def rebalance(options: Options) -> None:
         before = load(node, mix, seconds=options.seconds)["per_s"]
         cluster.order(SLOTS // 2, SLOTS - 1, 1)
         began, during = time.monotonic(), []
-        while not during or not cluster.is_settled():
+        while not during or not cluster.is_settled() or plain(node).info()["backlog_slot_drop"]:
             during.append(load(node, mix, seconds=2)["per_s"])
         took = time.monotonic() - began
         load(node, mix, seconds=options.seconds)
@@ -117,55 +126,65 @@ def timed(work: Callable[[], object]) -> float:
     return time.monotonic() - began
 
 
+def import_seconds(servers: Servers, cluster: Sharded) -> float:
+    dump = str(servers.directory / "dump.rdb")
+    run_tool("export", "--url", cluster.url(), "--output", dump)
+    (target,) = servers.metastore(name="imported")
+    seconds = timed(lambda: run_tool("import", "--url", f"{HOST}:{target.port}", dump))
+    servers.stop([target])
+    return seconds
+
+
 def speed(options: Options) -> None:
-    """Moves all data to another shard, and imports the same data into an unsharded node."""
+    """Moves all data to another shard. Up to 1 GB is also imported into an unsharded node."""
     for gigabytes in options.gigabytes:
         with Servers() as servers:
             cluster = Sharded(servers, shards=1)
             fill(cluster.live(), 1000 * gigabytes)
-            dump = str(servers.directory / "dump.rdb")
-            run_tool("export", "--url", cluster.url(), "--output", dump)
-            (target,) = servers.metastore(name="imported")
-            importing = timed(lambda: run_tool("import", "--url", f"{HOST}:{target.port}", dump))
-            servers.stop([target])
+            importing = import_seconds(servers, cluster) if gigabytes <= 1 else None
             cluster.add()
             cluster.order(0, SLOTS - 1, 1)
             moving = timed(lambda: settle(cluster))
             assert plain(cluster.live(1)).dbsize() >= gigabytes * 1e6
-            print(f"{gigabytes} GB: move {1000 * gigabytes / moving:.0f} MB/s, import "
-                  f"{1000 * gigabytes / importing:.0f} MB/s: {importing / moving:.2f}")
+            print(f"{gigabytes} GB: move {1000 * gigabytes / moving:.0f} MB/s")
+            if importing:
+                print(f"import {1000 * gigabytes / importing:.0f} MB/s: {importing / moving:.2f}")
 
 
 def run_tool(*args: str) -> None:
     subprocess.run([metastore_binary(), *args], check=True, capture_output=True)
 
 
-def cpu_per_command(nodes: list[Server], words: list[str], options: Options, clients: int) -> float:
-    before = cpu_seconds(nodes)
-    replies = load(nodes[0], words, seconds=options.seconds, clients=clients)["replies"]
-    return 1e6 * (cpu_seconds(nodes) - before) / replies
+def cpu_per_command(nodes: list[Server], words: list[str], **settings: float) -> float:
+    """With one tag only one node gets commands, and the idle ones are left out."""
+    before = list(map(cpu_seconds, nodes))
+    replies = load(nodes[0], words, **settings)["replies"]
+    used = [cpu_seconds(node) - seconds for node, seconds in zip(nodes, before)]
+    return 1e6 * (max(used) if settings["tags"] == 1 else sum(used)) / replies
 
 
-def compare_cpu(groups: dict[str, tuple[list[Server], int]], options: Options) -> None:
-    """Alternates between two sets of nodes, each with its number of clients."""
-    for nodes, _ in groups.values():
-        load(nodes[0], SET, requests=1024 * KEYS_PER_TAG * 4)
+def compare_cpu(groups: dict[str, list[Server]], options: Options, tags: int = 1) -> None:
+    """Gives the same load to two sets of nodes in turn."""
+    spread = {"tags": tags, "keys": 1024 * KEYS_PER_TAG // tags}
+    for nodes in groups.values():
+        load(nodes[0], SET, requests=1024 * KEYS_PER_TAG * 4, **spread)
     for words in (SET, GET):
-        runs = [[cpu_per_command(nodes, words, options, clients)
-                 for nodes, clients in groups.values()] for _ in range(options.rounds)]
+        runs = [[cpu_per_command(nodes, words, seconds=options.seconds, **spread)
+                 for nodes in groups.values()] for _ in range(options.rounds)]
         figures = ", ".join(f"{name} {statistics.median(run[i] for run in runs):.2f}"
                             for i, name in enumerate(groups))
         ratio = statistics.median(second / first for first, second in runs)
-        print(f"{words[0]}, CPU microseconds per command: {figures}: {ratio:.2f}")
+        print(f"{words[0]} on {tags} tags, CPU microseconds per command: {figures}: {ratio:.2f}")
 
 
 def cpu(options: Options) -> None:
-    """Eight shards against one unsharded node, with 50 clients for each."""
+    """Eight shards against one unsharded node. One tag loads one shard, and many load all."""
     with Servers() as servers:
         cluster = Sharded(servers, shards=8)
         spread_evenly(cluster)
-        compare_cpu({"one": (servers.metastore(), 50),
-                     "eight": ([group[0] for group in cluster.groups], 400)}, options)
+        groups = {"one": servers.metastore(), "eight": [group[0] for group in cluster.groups]}
+        for tags in (1, 1024):
+            compare_cpu(groups, options, tags)
 
 
 def unsharded(options: Options) -> None:
@@ -176,7 +195,7 @@ def unsharded(options: Options) -> None:
     with Servers() as servers:
         with unittest.mock.patch.dict(os.environ, METASTORE=options.baseline):
             baseline = servers.metastore(name="baseline")
-        compare_cpu({"baseline": (baseline, 50), "this": (servers.metastore(), 50)}, options)
+        compare_cpu({"baseline": baseline, "this": servers.metastore()}, options)
 
 
 def scaling(options: Options) -> None:
