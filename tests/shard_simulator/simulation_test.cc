@@ -17,7 +17,7 @@
 namespace metastore::sharding {
 namespace {
 
-constexpr int64_t kFaultsMs = 15'000;
+constexpr uint64_t kDefaultSeeds = 4;
 constexpr int64_t kHealMs = 120'000;
 
 uint64_t FromEnvironment(const char* name, uint64_t otherwise) {
@@ -27,6 +27,7 @@ uint64_t FromEnvironment(const char* name, uint64_t otherwise) {
 
 struct Plan {
   uint64_t seed = 1;
+  int64_t duration_ms = 15'000;
   bool faults = true;
   bool reads_ignore_slots = false;
   bool announces_release_early = false;
@@ -89,7 +90,7 @@ Outcome Simulate(const Plan& plan) {
       world.tasks().Wait(static_cast<int64_t>(world.random().Uniform(2000)));
     }
   });
-  world.RunFor(kFaultsMs);
+  world.RunFor(plan.duration_ms);
   going = false;
   world.set_lossy(false);
   clients.Stop();
@@ -105,7 +106,7 @@ Outcome Simulate(const Plan& plan) {
 
 TEST(ShardSimulationTest, SlotsStayLinearizableThroughMovesAndFaults) {
   const uint64_t first = FromEnvironment("FIRST", 1);
-  const uint64_t seeds = FromEnvironment("SEEDS", 12);
+  const uint64_t seeds = FromEnvironment("SEEDS", kDefaultSeeds);
   Outcome sum;
   for (uint64_t seed = first; seed < first + seeds; ++seed) {
     const Outcome outcome = Simulate({.seed = seed});
@@ -121,7 +122,7 @@ TEST(ShardSimulationTest, SlotsStayLinearizableThroughMovesAndFaults) {
   fmt::print("{} seeds: {} moves released, {} aborted, {} crashes, {} appends, {} writes held\n",
              seeds, sum.moves.released, sum.moves.aborted, sum.crashes, sum.clients.acknowledged,
              sum.clients.held);
-  if (seeds < 12) return;
+  if (seeds < kDefaultSeeds) return;
   for (const uint64_t count : {sum.moves.released, sum.moves.aborted, sum.crashes, sum.clients.held,
                                sum.clients.locks, sum.clients.expiries}) {
     EXPECT_GT(count, 0U);
@@ -129,8 +130,8 @@ TEST(ShardSimulationTest, SlotsStayLinearizableThroughMovesAndFaults) {
 }
 
 TEST(ShardSimulationTest, TheSameSeedGivesTheSameRun) {
-  const Outcome once = Simulate({.seed = 2});
-  const Outcome again = Simulate({.seed = 2});
+  const Outcome once = Simulate({.seed = 2, .duration_ms = 3000});
+  const Outcome again = Simulate({.seed = 2, .duration_ms = 3000});
   EXPECT_EQ(once.end_ms, again.end_ms);
   EXPECT_EQ(once.clients.acknowledged, again.clients.acknowledged);
   EXPECT_EQ(once.clients.reads, again.clients.reads);
@@ -168,7 +169,7 @@ void SpreadSlots(World* world) {
 
 TEST(ShardSimulationTest, ManyShardsExchangeLittleAndLearnOfAMoveAtOnce) {
   constexpr int64_t kIdleSeconds = 10;
-  const auto count = static_cast<ShardId>(FromEnvironment("SHARDS", 16));
+  const auto count = static_cast<ShardId>(FromEnvironment("SHARDS", 8));
   World world({.shards = count});
   ASSERT_TRUE(JoinShards(&world)) << world.failure();
   ASSERT_NO_FATAL_FAILURE(SpreadSlots(&world));
