@@ -23,11 +23,10 @@ uint64_t RowsBelowFloor(const engine::View& view) {
   return Deadlines(view).Rank(floor->key);
 }
 
-// The key in Deadlines of the row with this rank, if its claim has expired.
-std::optional<std::string> ExpiredAt(const engine::View& view, uint64_t rank) {
+// Whether Deadlines has a row with this rank, and its claim has expired.
+bool IsExpiredAt(const engine::View& view, uint64_t rank) {
   const types::TreeCursor row = Deadlines(view).At(rank);
-  if (!row.Valid() || static_cast<int64_t>(ReadBig64(row.key().data())) > view.now_ms()) return {};
-  return std::string(row.key());
+  return row.Valid() && static_cast<int64_t>(ReadBig64(row.key().data())) <= view.now_ms();
 }
 
 bool MaySweep(const engine::View& view, const RowKey& row) {
@@ -47,16 +46,15 @@ uint64_t CountExpiredClaims(const engine::View& view) {
 void SweepLocks(engine::Txn& txn) {
   uint64_t rank = RowsBelowFloor(txn);
   std::string passed;
-  for (int i = 0; i < kSweepClaims; ++i) {
-    const std::optional<std::string> row = ExpiredAt(txn, rank);
-    if (!row) break;
-    const std::string key = row->substr(sizeof(uint64_t));
+  for (int i = 0; i < kSweepClaims && IsExpiredAt(txn, rank); ++i) {
+    const std::string row(Deadlines(txn).At(rank).key());
+    const std::string key = row.substr(sizeof(uint64_t));
     if (MaySweep(txn, RowKey::Of(key))) {
       SpoolSweptClaim(txn, key);
       EraseClaim(txn, key);
     } else {
       ++rank;
-      passed = *row;
+      passed = row;
     }
   }
   if (passed.empty()) return;

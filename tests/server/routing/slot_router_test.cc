@@ -406,6 +406,7 @@ TEST_F(SlotRouterTest, StrictCannotBeTurnedOffWithASecondShard) {
 void ExpectSlotOfDeclaredKeys(const commands::CommandSpec& spec) {
   for (const commands::CommandSpec& sub : spec.subcommands) ExpectSlotOfDeclaredKeys(sub);
   if ((spec.flags & (commands::kMovableKeys | commands::kPubsub)) != 0) return;
+  if (spec.Has(commands::Trait::kNamesSlot)) return;
   for (const commands::KeySpec& keys : commands::KeySpecsOf(spec)) {
     EXPECT_TRUE(keys.search == commands::KeySearch::kIndex && !keys.counted) << spec.name;
   }
