@@ -39,6 +39,11 @@ void VisitKeys(const CommandSpec& spec, Args args, Visit visit) {
 
 }  // namespace
 
+bool NamesLock(const CommandSpec& spec) {
+  // The other commands of the group name a key in their first argument, if any.
+  return spec.group == "coordination" && (spec.keys.first == 2 || spec.name == "iflock");
+}
+
 int SlotOfKey(std::string_view key, std::string_view stream_key) {
   return !stream_key.empty() && key == stream_key ? kEveryShard : KeySlot(key);
 }
@@ -57,6 +62,7 @@ int SlotOfKeys(const CommandSpec& spec, Args args, std::string_view stream_key) 
     names_stream |= own == kEveryShard;
     slot = JoinSlots(slot, own);
   });
+  if (names_stream && NamesLock(spec)) return SlotOfKeys(spec, args, {});
   // The target of a move could not repeat a write whose result depends on this shard's stream.
   return names_stream && slot >= 0 && (spec.flags & kWrite) != 0 ? kCrossSlot : slot;
 }

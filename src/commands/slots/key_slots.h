@@ -21,6 +21,9 @@ constexpr int JoinSlots(int a, int b) {
   return b == kEveryShard ? a : kCrossSlot;
 }
 
+// LOCK and IFLOCK. A lock is not a key, so it keeps its slot if it has the change stream's name.
+bool NamesLock(const CommandSpec& spec);
+
 // `stream_key` is the change stream's, or empty.
 int SlotOfKey(std::string_view key, std::string_view stream_key);
 // Of its keys, lock names and shard channels, or the slot that it names by number. `spec` is a

@@ -29,6 +29,8 @@ void Demand::Add(const CommandSpec& spec, Args args) {
   while (next != nullptr && coordination::IsPrefix(*next)) {
     if (coordination::IsOnce(*next)) {
       token_slot_ = KeySlot(args[1]);
+    } else if (commands::NamesLock(*next)) {
+      slot_ = JoinSlots(slot_, KeySlot(args[1]));
     } else {
       slot_ = JoinSlots(slot_, commands::SlotOfKey(args[1], stream_key_));
     }

@@ -103,10 +103,10 @@ bool SlotRouter::HasCaughtUp(Session* session) {
 }
 
 Status SlotRouter::AwaitDecision(const Session& session) {
+  if (timed_out_.contains(&session)) return commands::errors::Custom(routing::kHeldTooLongError);
   int64_t& deadline_ns = stalled_[&session].deadline_ns;
   deadline_ns = std::min(deadline_ns, TimeoutFromNow());
-  if (turn_->boot_ns() < deadline_ns) return Wait();
-  return commands::errors::Custom(routing::kHeldTooLongError);
+  return Wait();
 }
 
 int64_t SlotRouter::TimeoutFromNow() const {
@@ -129,10 +129,16 @@ void SlotRouter::Hold(Batches::Target&& target, std::string_view item) {
   held_.Add(std::move(target), item, TimeoutFromNow());
 }
 
+void SlotRouter::Close(const Session& session) {
+  stalled_.erase(&session);
+  timed_out_.erase(&session);
+}
+
 void SlotRouter::Refresh() {
   slots_.Refresh();
   if (slots_.version() == seen_version_) return;
   seen_version_ = slots_.version();
+  timed_out_.clear();
   ++changes_;
   active_ |= limits_->cluster_enabled || slots_.states() != nullptr;
   // Before that, a member may be too old to know rounds.
@@ -145,15 +151,17 @@ void SlotRouter::EndOfTurn() {
   const int64_t now_ns = turn_->boot_ns();
   if (catch_up_.EndOfTurn(now_ns)) ++changes_;
   if (held_.EndOfTurn(now_ns)) ++changes_;
-  const auto is_due = [now_ns](const auto& stall) { return stall.second.deadline_ns <= now_ns; };
-  if (std::ranges::any_of(stalled_, is_due)) ++changes_;
+  for (auto& [session, stall] : stalled_) {
+    if (stall.deadline_ns > now_ns) continue;
+    stall.deadline_ns = INT64_MAX;
+    timed_out_.insert(session);
+    ++changes_;
+  }
 }
 
 int64_t SlotRouter::next_deadline_ns() const {
   int64_t next_ns = std::min(catch_up_.deadline_ns(), held_.deadline_ns());
-  for (const auto& [session, stall] : stalled_) {
-    if (stall.deadline_ns > turn_->boot_ns()) next_ns = std::min(next_ns, stall.deadline_ns);
-  }
+  for (const auto& [session, stall] : stalled_) next_ns = std::min(next_ns, stall.deadline_ns);
   return next_ns;
 }
 

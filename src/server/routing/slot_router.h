@@ -7,6 +7,7 @@
 #include <functional>
 #include <string_view>
 #include <unordered_map>
+#include <unordered_set>
 
 #include "commands/slots/script_slots.h"
 #include "server/dispatch/batches.h"
@@ -37,7 +38,7 @@ class SlotRouter : public EventListener {
   void CountViolation(const Session& session, const Command& command, commands::Args args);
   // For a command that apply has held. `item` is its reply.
   void Hold(Batches::Target&& target, std::string_view item);
-  void Close(const Session& session) { stalled_.erase(&session); }
+  void Close(const Session& session);
 
   void Refresh();
   void EndOfTurn();
@@ -69,6 +70,9 @@ class SlotRouter : public EventListener {
   CatchUp catch_up_;
   HeldCommands held_;
   std::unordered_map<const Session*, Stall> stalled_;
+  // They have waited in vain since the slots last changed, and do not wait again. Otherwise each
+  // command of a pipeline would delay those for other slots by a whole timeout.
+  std::unordered_set<const Session*> timed_out_;
   uint64_t changes_ = 0;  // after each, the stalled commands are offered again
   uint64_t seen_version_ = 0;
   bool active_ = false;

@@ -214,8 +214,12 @@ TEST_F(SlotRouterTest, HeldCommandsTimeOutWithoutEffect) {
   clock_.Advance(server_.limits().request_timeout_ms);
   EXPECT_TRUE(Answers(in_log).starts_with("-CLUSTERDOWN"));
   EXPECT_TRUE(Ask(outside, "GET {a}").starts_with("-CLUSTERDOWN"));
+  // The rest of its pipeline does not wait again, but a later move makes it wait.
+  EXPECT_TRUE(Ask(outside, "INCR {a}").starts_with("-CLUSTERDOWN"));
   SetState(SlotState::kOwned);
   EXPECT_EQ(Ask(outside, "EXISTS {a}"), ":0\r\n");
+  SetState(SlotState::kPrepared);
+  EXPECT_FALSE(outside.Send("GET {a}"));
 }
 
 TEST_F(SlotRouterTest, ABatchWithoutARoundGetsAnErrorAndRaisesNoFence) {
@@ -396,6 +400,11 @@ TEST_F(SlotRouterTest, TheChangeStreamBelongsToEveryShard) {
   EXPECT_EQ(Ask(client, "XLEN {a}changes"), ":1\r\n");
   EXPECT_EQ(Ask(client, "XGROUP CREATE {a}changes g 0"), kOk);
   EXPECT_TRUE(Ask(client, "COPY {a}changes {b}2").starts_with("-CROSSSLOT"));
+  // A lock of the same name does not, or each shard would grant it.
+  for (const char* line : {"LOCK ACQUIRE {a}changes me 1000", "LOCK INFO {a}changes",
+                           "IFLOCK {a}changes 1 XACK {a}changes g 0-1"}) {
+    EXPECT_EQ(Ask(client, line), Ask(client, "GET {a}")) << line;
+  }
 }
 
 TEST_F(SlotRouterTest, StrictCannotBeTurnedOffWithASecondShard) {
