@@ -21,6 +21,9 @@
 namespace metastore::net {
 namespace {
 
+// The limits for clients do not apply to other shards, whose messages wrap values of any size.
+constexpr uint64_t kMaxShardMessageBytes = resp::kDefaultMaxBulkBytes + (1 << 20);
+
 constexpr size_t kMinInputBytes = 16 << 10;
 // Received for one command in one turn, so that one client's large value leaves others their turn.
 constexpr size_t kMaxReceiveBytes = 4 << 20;
@@ -203,7 +206,8 @@ void Connection::Receive() {
     if (!session_->close_after_reply) input_.Append(bytes.substr(consumed));
   }
   Publish();
-  if (input_.size() > loop_->dispatcher().limits().client_query_buffer_bytes) {
+  if (input_.size() > loop_->dispatcher().limits().client_query_buffer_bytes &&
+      !session_->is_shard) {
     return CloseForInput("its query buffer exceeds client-query-buffer-limit");
   }
   ReceiveTlsEnd();
@@ -323,7 +327,8 @@ void Connection::CloseForOutput(std::string_view reason) {
 size_t Connection::Parse(std::string_view bytes) {
   server::Dispatcher& dispatcher = loop_->dispatcher();
   std::vector<std::string_view>& args = loop_->args();
-  parser_.set_max_bulk_bytes(dispatcher.limits().proto_max_bulk_bytes);
+  parser_.set_max_bulk_bytes(session_->is_shard ? kMaxShardMessageBytes
+                                                : dispatcher.limits().proto_max_bulk_bytes);
   size_t done = 0;
   while (true) {
     if (session_->close_after_reply) {

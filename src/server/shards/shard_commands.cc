@@ -133,6 +133,7 @@ Status ShardLink(LocalContext& ctx, Args args, resp::Writer& reply) {
   RETURN_IF_ERROR(sharding::CheckLinkToken(map.get(), args[1], args[2]));
   if (args.size() > 4) return Status(Code::kSyntax);
   ctx.session().is_shard = true;
+  ctx.session().no_evict = true;
   if (args.size() == 3) {
     reply.Bulk("");
     return Status::Ok();
