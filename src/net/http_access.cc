@@ -60,7 +60,8 @@ HttpAccess Authenticate(const server::Users& users, const server::Limits& limits
     const std::string_view pair = decoded;
     if (const size_t colon = pair.find(':'); colon != std::string_view::npos) {
       const std::string_view name = colon == 0 ? commands::kDefaultUser : pair.substr(0, colon);
-      access.user = users.Authenticate(limits, name, pair.substr(colon + 1));
+      access.password = pair.substr(colon + 1);
+      access.user = users.Authenticate(limits, name, access.password);
     }
   }
   if (access.user == nullptr) return Refuse(401, "this needs the password");

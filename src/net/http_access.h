@@ -3,6 +3,7 @@
 
 #include <initializer_list>
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "net/http_parser.h"
@@ -21,6 +22,7 @@ struct HttpAccess {
   std::optional<HttpResponse> refusal;
   server::UserRef user;  // null with a refusal, and for /-/health and the probes
   bool is_anonymous = false;
+  std::string password;
   // Such a request may write a key, but not change the membership.
   bool has_foreign_origin = false;
 };

@@ -16,6 +16,7 @@ namespace metastore::net {
 struct Forwarding {
   std::string user;
   uint64_t user_id = 0;
+  std::string credential;  // what has admitted the client, because that node's users may be old
   server::MaxStaleness max_staleness = server::kLinearizable;  // with that node's default applied
   std::string event_id;                                        // for the first page of a listing
 };

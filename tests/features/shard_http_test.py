@@ -3,6 +3,7 @@
 import base64
 import concurrent.futures
 import itertools
+import subprocess
 import threading
 import unittest
 from urllib.parse import quote
@@ -165,6 +166,13 @@ class Growing(ShardedApi):
         self.assertEqual(keys_api.next_event(watch)["error"], "service_unavailable")
         self.put(lower, "served")
         self.assertEqual(keys_api.next_event(of_lower)["value"], "served")
+
+        lost = self.nodes[1]
+        peer_url = lost.command[lost.command.index("--cluster") + 1]
+        subprocess.run([servers.metastore_binary(), "new-cluster", "--data-dir", lost.data,
+                        "--peer-url", peer_url], check=True, capture_output=True)
+        self.servers.restart(lost)
+        until(lambda: b"shard attach" in self.call(503, f"GET /{quote(UPPER)}", node=1).body)
 
 
 class Shrinking(ShardedApi):

@@ -1,6 +1,10 @@
 """What all shards have in common: users, options, functions, scripts and published messages."""
 
+import base64
+import contextlib
+import http.client
 import signal
+import socket
 import unittest
 
 import redis
@@ -30,6 +34,13 @@ def messages(subscriber, last):
             if message["data"] == last:
                 return heard
             heard.append(message["data"])
+
+
+def http_status(node, request, login):
+    with contextlib.closing(http.client.HTTPConnection(servers.HOST, node.http_port, 60)) as link:
+        basic = base64.b64encode(login.encode()).decode()
+        link.request(*request.split(), headers={"Authorization": "Basic " + basic})
+        return link.getresponse().status
 
 
 class ThreeShards(unittest.TestCase):
@@ -151,6 +162,14 @@ class ThreeShards(unittest.TestCase):
             for subscriber in subscribers:
                 self.assertEqual(messages(subscriber, b"end"), expected)
 
+    def test_the_limits_for_clients_do_not_apply_between_shards(self):
+        self.addCleanup(self.clients[0].config_set, "proto-max-bulk-len", "512mb")
+        self.clients[0].config_set("proto-max-bulk-len", "1mb")
+        subscriber = self.subscribe(1, "largest")
+        self.clients[0].publish("largest", b"x" * (1 << 20))
+        self.clients[0].publish("largest", "end")
+        self.assertEqual([len(text) for text in messages(subscriber, b"end")], [1 << 20])
+
     def test_keyspace_events_and_the_messages_of_a_stopped_script_are_not_relayed(self):
         here, there = (self.subscribe(shard, "[_c]*") for shard in (1, 0))
         self.clients[1].set(tag_in(HALF, SLOTS - 1), 1)
@@ -204,6 +223,24 @@ class ShardsDown(unittest.TestCase):
         for command in ("ACL SETUSER refused", "CONFIG SET timeout 999"):
             self.assertRegex(servers.ask(second.port, command, 60), "^-CLUSTERDOWN .* shard 0")
         self.assertEqual(plain(second).config_get("timeout"), {"timeout": "0"})
+
+    def test_a_node_without_a_quorum_lets_no_revoked_password_into_other_shards(self):
+        group = self.enterContext(servers.Servers())
+        extra = ["--request-timeout", "1000"]
+        (first,) = group.metastore(extra=["--cluster-enabled", "yes", *extra])
+        cluster = Sharded(group, nodes=2, extra=extra, first_group=[first])
+        cut_off, leader = sorted(cluster.groups[1], key=lambda n: plain(n).role()[0] == b"master")
+        plain(cut_off).execute_command(*"ACL SETUSER eve on >old >kept ~* +@all".split())
+        self.assertEqual(http_status(cut_off, "GET /k", "eve:old"), 404)
+
+        group.kill(leader)
+        with socket.create_connection((servers.HOST, first.port)) as unanswered:
+            unanswered.sendall(b"ACL SETUSER eve <old\r\n")
+            until(lambda: http_status(first, "GET /k", "eve:old") == 401)
+        self.assertEqual(http_status(cut_off, "GET /k", "eve:old"), 401)
+        self.assertEqual(http_status(cut_off, "GET /k", "eve:kept"), 404)
+        self.assertRegex(servers.ask(cut_off.port, "ACL SETUSER eve >old", 60), "^-CLUSTERDOWN")
+        self.assertEqual(http_status(first, "GET /k", "eve:old"), 401)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,7 @@
 // The part of HttpExchange that involves other shards.
+#include <algorithm>
 #include <memory>
+#include <string>
 #include <utility>
 
 #include "base/algorithms/crc16.h"
@@ -15,6 +17,24 @@ namespace {
 
 // Its users are no longer kept up to date.
 constexpr std::string_view kRemovedShardError = "this node's shard was removed; use another node";
+
+// Each node has its own requirepass, so no other can check it.
+constexpr std::string_view kByRequirepass = "requirepass";
+
+// The hash of the client's password, kByRequirepass, or nothing if the user needs no password.
+std::string CredentialOf(const HttpAccess& access, const std::string& requirepass) {
+  if (access.user->name() == commands::kDefaultUser && !requirepass.empty() &&
+      access.password == requirepass) {
+    return std::string(kByRequirepass);
+  }
+  return access.user->no_password() ? std::string() : commands::HashPassword(access.password);
+}
+
+bool Admits(const commands::User& user, const Forwarding& forwarding) {
+  return user.id() == forwarding.user_id && user.on() &&
+         (user.no_password() || forwarding.credential == kByRequirepass ||
+          std::ranges::count(user.password_hashes(), forwarding.credential) > 0);
+}
 
 }  // namespace
 
@@ -34,9 +54,9 @@ HttpAccess HttpExchange::ForwardedAccess() const {
   const Forwarding& forwarding = *caller_->forwarding();
   HttpAccess access;
   access.user = loop_->server().users()->Find(forwarding.user);
-  if (access.user == nullptr || access.user->id() != forwarding.user_id || !access.user->on()) {
+  if (access.user == nullptr || !Admits(*access.user, forwarding)) {
     access.user = nullptr;
-    access.refusal = HttpResponse::Text(401, "the key's shard does not know this user");
+    access.refusal = HttpResponse::Text(401, "the key's shard does not know this user or password");
   }
   return access;
 }
@@ -49,15 +69,15 @@ void HttpExchange::LeaveShard(int slot) {
     redirect_ = map->OwnerOf(slot).shard;
     return;
   }
-  // The other shard trusts this node's check of the credentials.
   if (shared_state::IsRemoved(*map, map->own)) return Finish(503, kRemovedShardError);
   if (!users_were_known_ && max_staleness_ != server::kAnyStaleness) {
     return Finish(HttpResponse::OfCommandError(
         replica::WithActualCause(server::kUsersUnknownError, loop_->server().replica().Info())));
   }
+  const std::string credential = CredentialOf(access_, loop_->dispatcher().limits().requirepass);
   Forward(
       &http_->shards(), slot, *caller_,
-      {access_.user->name(), access_.user->id(), max_staleness_, event_id_},
+      {access_.user->name(), access_.user->id(), credential, max_staleness_, event_id_},
       AwaitShards<HttpResponse>([this](HttpResponse response) { Finish(std::move(response)); }));
 }
 

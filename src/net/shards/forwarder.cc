@@ -26,8 +26,8 @@ std::string EncodeRequest(const HttpCaller& caller, const Forwarding& forwarding
   const HttpRequest& request = caller.request();
   std::string out = sharding::MessageFor(
       sharding::Method::kHttp,
-      EncodeFields(forwarding.user, forwarding.user_id, forwarding.max_staleness,
-                   forwarding.event_id, request.method, request.target));
+      EncodeFields(forwarding.user, forwarding.user_id, forwarding.credential,
+                   forwarding.max_staleness, forwarding.event_id, request.method, request.target));
   for (const auto member : kForwardedFields) {
     const HttpRequest::Field& field = request.*member;
     PutFields(&out, field.has_value());
@@ -132,8 +132,9 @@ void Forward(ShardCalls* calls, int slot, const HttpCaller& caller, const Forwar
 std::optional<ForwardedRequest> ForwardedRequest::Decode(std::string_view bytes) {
   ForwardedRequest result;
   Forwarding& forwarding = result.forwarding;
-  if (!TakeFields(&bytes, forwarding.user, forwarding.user_id, forwarding.max_staleness,
-                  forwarding.event_id, result.request.method, result.request.target)) {
+  if (!TakeFields(&bytes, forwarding.user, forwarding.user_id, forwarding.credential,
+                  forwarding.max_staleness, forwarding.event_id, result.request.method,
+                  result.request.target)) {
     return {};
   }
   for (const auto member : kForwardedFields) {

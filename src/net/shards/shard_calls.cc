@@ -55,7 +55,8 @@ const shards::ShardMap* ShardCalls::map() {
 bool ShardCalls::HasSlot(int slot) {
   if (map() == nullptr || states_ == nullptr) return true;
   const engine::SlotState state = states_->Of(slot);
-  return IsReadable(state) || state == engine::SlotState::kPrepared;
+  return IsReadable(state) || state == engine::SlotState::kPrepared ||
+         state == engine::SlotState::kUnverified;
 }
 
 void ShardCalls::Call(shards::ShardId to, std::string message, Done done) {

@@ -49,7 +49,7 @@ class ShardCalls {
 
   // Null unless this group is, or has been, one of several shards.
   const shards::ShardMap* map();
-  // Whether this shard serves the slot, or is about to.
+  // Whether this shard serves the slot, is about to, or did before it was restored.
   bool HasSlot(int slot);
 
   void Call(shards::ShardId to, std::string message, Done done);

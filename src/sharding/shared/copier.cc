@@ -93,6 +93,10 @@ std::string Probe(Port& port, ShardId id, const std::string& message, int64_t ti
 }
 
 std::string ChangeEverywhere(Port& port, const std::string& message, int64_t timeout_ms) {
+  // A node that is cut off from its shard may have let in a client whose rights were revoked.
+  if (shards::PublishedOf(port.interest()).map()->own != shards::kFirstShard && !port.Read().ok()) {
+    return ErrorReply("CLUSTERDOWN this node's shard has no quorum; the change was not applied");
+  }
   std::string refusal =
       Probe(port, shards::kFirstShard, SharedMessage(Request::kReport), timeout_ms);
   if (!refusal.empty()) return refusal;
