@@ -318,7 +318,7 @@ constexpr CommandSpec kClusterSubcommands[] = {
                "Orders slots of this shard to be moved to the shard of a node.")
         .Since(engine::kSharding),
     CurrentRow("migration subcommand(IMPORT import(start-slot:integer end-slot:integer)...|CANCEL "
-               "cancel(ID task-id|ALL)|STATUS status(ID task-id|ALL))",
+               "cancel(ID task-id|ALL)|STATUS status([ID task-id]|[ALL]))",
                -4, kOrdersMoves, ClusterMigration, "8.4.0",
                "Orders slots to be moved to this shard, or lists or withdraws such orders.")
         .Since(engine::kSharding),

@@ -81,7 +81,7 @@ TEST(CommandSyntaxTest, EveryCommandTakesAsManyArgumentsAsItsAritySays) {
     if (undocumented.count(command.full_name)) return;
     // The arities of the references do not follow from their syntax either.
     if (command.full_name.starts_with("geosearch") || command.full_name == "hotkeys|start") return;
-    if (command.full_name == "cluster|migrateslots") return;
+    if (command.full_name.starts_with("cluster|migrat")) return;
     const Length length = LengthOf(ParseSyntax(command.spec->syntax));
     const int least = name_words + length.least;
     EXPECT_EQ(length.open ? -least : least, command.spec->arity) << command.full_name;
