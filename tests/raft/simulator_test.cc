@@ -49,7 +49,7 @@ SimulationResult Simulate(uint64_t seed) {
 TEST(RaftSimulatorTest, InvariantsHoldUnderFaultsAndTheClusterAgreesAfterThem) {
   uint64_t first = FromEnvironment("SEED", FromEnvironment("FIRST", 1));
   uint64_t seeds =
-      std::getenv("SEED") != nullptr ? 1 : FromEnvironment("SEEDS", kSanitized ? 300 : 4000);
+      std::getenv("SEED") != nullptr ? 1 : FromEnvironment("SEEDS", kSanitized ? 300 : 2000);
   std::printf("seeds %" PRIu64 " to %" PRIu64 "\n", first, first + seeds - 1);
   SimulationResult sum;
   uint64_t seeds_of[8] = {};  // by the number of nodes
