@@ -93,6 +93,13 @@ sim: test-deps
 	SEEDS=$(SEEDS) FIRST=$(FIRST) $(BUILD)/tests/replica_test --gtest_brief=1 --gtest_filter='*Simulation*'
 	MUTANT_SEEDS=$(MUTANT_SEEDS) $(BUILD)/tests/raft_test --gtest_brief=1 --gtest_filter='RaftSimulatorTest.EachRule*'
 
+# The long forms of two feature tests.
+.PHONY: shard-test
+shard-test: test-deps
+	+@$(AGAIN) $(BUILD)/metaStore
+	SHARD_BACKUP_LONG=1 $(PYTHON_TEST) tests/features/shard_backup_test.py -v
+	SHARD_STREAM_MB=2048 $(PYTHON_TEST) tests/features/shard_move_test.py -v
+
 .PHONY: shard-sim
 shard-sim: SEEDS = 1000
 shard-sim: test-deps

@@ -426,7 +426,6 @@ class ReviveTest(ShardCase):
         self.assertIn(plain(revived).execute_command("RAISEREV", 0) - (1 << 40), range(1, 10))
         self.stop_and_check([revived])
 
-    @unittest.skipUnless(LONG, "only in the long form")
     def test_a_target_that_is_revived_with_a_partial_copy_deletes_it_first(self):
         self.start_cluster()
         plain(self.nodes[0]).execute_command("ARCHIVE", "HOLD", "test", 60_000)
@@ -443,7 +442,6 @@ class ReviveTest(ShardCase):
         self.assertEqual(plain(revived).incr(f"{MOVED}string"), 1)
         self.stop_and_check([revived])
 
-    @unittest.skipUnless(LONG, "only in the long form")
     def test_a_move_that_the_loss_of_its_source_or_target_interrupts_is_made_again(self):
         self.start_cluster()
         expected = contents(self.nodes)
