@@ -1,7 +1,5 @@
 #include "machine/routing/strict_setting.h"
 
-#include <algorithm>
-#include <optional>
 #include <string>
 
 #include "commands/core/errors.h"
@@ -24,19 +22,14 @@ Status CheckTurnOn(const engine::Txn& txn) {
   return Status::Ok();
 }
 
+// The map outlives the other shards, and backups, restores and exports of a group with a map rely
+// on its slot states.
 Status CheckTurnOff(const engine::Txn& txn) {
-  const std::optional<shards::ShardMap> map = shards::ReadShardMap(txn);
-  const bool has_others =
-      map && std::ranges::any_of(map->shards, [&](const shards::Shard& shard) {
-        return shard.id != map->own && shard.status != shards::ShardStatus::kRemoved;
-      });
   const engine::SlotStates* const states = engine::SlotStatesOf(txn);
   const bool owns_all =
       states == nullptr || states->In(engine::SlotState::kOwned) == SlotSet::All();
-  if (owns_all && !has_others) return Status::Ok();
-  return Custom(
-      "ERR cluster-strict cannot be turned off with several shards; first run 'metaStore shard "
-      "remove' for the others");
+  if (owns_all && !shards::ReadShardMap(txn)) return Status::Ok();
+  return Custom("ERR cluster-strict cannot be turned off once a shard has been added");
 }
 
 }  // namespace
