@@ -3,6 +3,7 @@ failures, passwords and TLS."""
 
 import hashlib
 import json
+import shutil
 import signal
 import socket
 import subprocess
@@ -105,6 +106,8 @@ class Lifecycle(ShardTest):
         self.assertRegex(servers.ask(cluster.live(1).port, "GET a"), f"^-MOVED .* {cluster.url()}")
         self.assert_refused(cluster.cli("add", address, check=False), "was removed")
         self.assert_shard_0_has_the_keys(cluster)
+        self.assertRaisesRegex(redis.ResponseError, "cannot be turned off",
+                               first.config_set, "cluster-strict", "no")
 
     def test_the_migration_commands_of_redis_and_valkey_give_orders(self):
         cluster = Sharded(self.servers)
@@ -134,6 +137,15 @@ class Lifecycle(ShardTest):
         source.execute_command("CLUSTER", "CANCELSLOTMIGRATIONS")
         self.assertEqual(states(source, "GETSLOTMIGRATIONS"), ["cancelled", "success"])
         self.assertEqual(source.execute_command("CLUSTER", "MIGRATION", "CANCEL", "ALL"), 0)
+
+    def test_a_shard_that_was_founded_again_is_not_added_as_another(self):
+        cluster = Sharded(self.servers)
+        lost = cluster.live(1)
+        self.servers.kill(lost)
+        shutil.rmtree(lost.data)
+        cluster.groups[1] = [self.servers.restart(lost)]
+        self.assert_refused(cluster.cli("add", cluster.url(1), check=False), "member of shard 1")
+        self.assertEqual(slot_counts(cluster.status()), [SLOTS, 0])
 
 
 class Failures(ShardTest):

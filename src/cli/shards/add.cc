@@ -2,6 +2,7 @@
 // empty group.
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <string>
@@ -45,6 +46,33 @@ Status CheckPassword(client::Client* node, const std::string& requirepass) {
       node->endpoint().Name()));
 }
 
+bool HaveSameAddress(const replica::TopologyNode& a, const replica::TopologyNode& b) {
+  return a.host == b.host && a.PortFor(/*by_tls=*/false) == b.PortFor(/*by_tls=*/false);
+}
+
+// A shard that was founded again on empty directories looks like a new group. As a second shard at
+// the same address, it would redirect the clients of the lost one to itself.
+Status CheckAddressesAreFree(const replica::Topology& group, const shards::ShardMap& map) {
+  for (const shards::Shard& shard : map.shards) {
+    if (shard.status == shards::ShardStatus::kRemoved) continue;
+    for (const replica::TopologyNode& node : group.nodes) {
+      const auto is_displaced = [&node](const replica::TopologyNode& member) {
+        return member.name != node.name && HaveSameAddress(member, node);
+      };
+      if (std::ranges::none_of(shard.topology.nodes, is_displaced)) continue;
+      const std::string remedy =
+          shard.status == shards::ShardStatus::kJoining
+              ? fmt::format("run metaStore shard remove {} first", shard.id)
+              : "stop this node. If the shard has lost its data, restore it and run metaStore "
+                "shard attach";
+      return Status::InvalidArgument(
+          fmt::format("{}:{} is listed as a member of shard {}, but does not have its data; {}",
+                      node.host, node.PortFor(/*by_tls=*/false), shard.id, remedy));
+    }
+  }
+  return Status::Ok();
+}
+
 class Addition {
  public:
   Addition(ClusterLinks* links, client::Endpoint group) : links_(links), group_(std::move(group)) {}
@@ -58,8 +86,10 @@ class Addition {
     RETURN_IF_ERROR(CheckCluster());
     const Result<resp::Value> candidate = AskGroup({"SHARD", "CANDIDATE"});
     RETURN_IF_ERROR(candidate.status());
-    RETURN_IF_ERROR(
-        CheckMembers(replica::DecodeTopology(candidate->text).value_or(replica::Topology())));
+    const replica::Topology members =
+        replica::DecodeTopology(candidate->text).value_or(replica::Topology());
+    RETURN_IF_ERROR(CheckAddressesAreFree(members, links_->map()));
+    RETURN_IF_ERROR(CheckMembers(members));
     if (is_dry_run) {
       PrintLine(fmt::format("{} is empty, and would become a shard.", group_.Name()));
       return Status::Ok();

@@ -17,7 +17,7 @@ namespace {
 
 using shards::ShardId;
 
-constexpr char kShardColumns[] = "{:<7}{:<9}{:>6}{:>12}{:>11}  {:<7}{}";
+constexpr char kShardColumns[] = "{:<7}{:<9}{:>6}{:>12}{:>15}  {:<7}{}";
 
 void PrintShard(const ClusterLinks& links, ShardId id, const Result<ShardState>& state) {
   const shards::Shard& shard = *links.map().Find(id);
