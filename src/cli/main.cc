@@ -422,7 +422,9 @@ sharding::Service::Options MakeShardingOptions(Node* node) {
         .directory = settings->data_dir};
   };
   return {.link_defaults = [node] { return server::ShardLinkDefaults(*node->config->settings()); },
-          .facts = facts};
+          .facts = facts,
+          .log_archive_interval_ms =
+              node->settings->log_archive ? node->settings->log_archive_interval_ms : 0};
 }
 
 void AnnounceReadiness(const Node& node, const net::IoLoops& loops) {

@@ -5,6 +5,7 @@
 #include <map>
 #include <optional>
 #include <thread>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -51,12 +52,15 @@ class Service::Parts {
       : base{.log = {replica, lane},
              .links = {&replica->interest(), std::move(options.link_defaults)},
              .answering = {"shard-answer", kMaxWorkThreads},
-             .facts = std::move(options.facts)} {}
+             .facts = std::move(options.facts)},
+        archive_interval_(options.log_archive_interval_ms) {}
 
   void StartIfSharded() {
     if (is_started_ || map() == nullptr) return;
     const MutexLock lock(mutex_);
-    if (!is_started_.exchange(true)) supervisor_ = std::thread([this] { Supervise(); });
+    if (is_started_.exchange(true)) return;
+    threads_.emplace_back([this] { Supervise(); });
+    if (archive_interval_.count() > 0) threads_.emplace_back([this] { StampLog(); });
   }
 
   void Stop() {
@@ -67,7 +71,7 @@ class Service::Parts {
     base.answering.Stop();
     const MutexLock lock(mutex_);
     is_started_ = true;
-    if (supervisor_.joinable()) supervisor_.join();
+    for (std::thread& thread : std::exchange(threads_, {})) thread.join();
   }
 
   replica::Replica& replica() const { return base.log.replica(); }
@@ -109,9 +113,17 @@ class Service::Parts {
     } while (base.life.Sleep(kLeadershipPoll));
   }
 
+  // All shards are restored to one time, and only a later entry proves that an archive is complete
+  // up to it. Without these entries, one idle shard would hold back the restore of all.
+  void StampLog() {
+    prctl(PR_SET_NAME, "log-stamp");
+    while (base.life.Sleep(archive_interval_)) std::ignore = base.log.CommitEmptyEntry();
+  }
+
+  const std::chrono::milliseconds archive_interval_;
   Mutex mutex_;
   std::atomic<bool> is_started_{false};
-  std::thread supervisor_ GUARDED_BY(mutex_);
+  std::vector<std::thread> threads_ GUARDED_BY(mutex_);
 };
 
 Service::Service(replica::Replica* replica, replica::Lane lane, Options options)

@@ -31,6 +31,7 @@ class Service {
   struct Options {
     std::function<client::Endpoint()> link_defaults;  // the TLS options, without an address
     std::function<NodeFacts()> facts;
+    int64_t log_archive_interval_ms = 0;  // 0: the node does not archive its log
   };
 
   // Main thread, before the replica starts. No one else uses `lane`.
