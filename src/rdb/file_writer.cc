@@ -1,6 +1,7 @@
 #include "rdb/file_writer.h"
 
 #include <algorithm>
+#include <set>
 #include <string>
 
 #include "base/memory_budget.h"
@@ -61,16 +62,20 @@ void WriteAuxiliary(std::string_view name, std::string_view value, Output& out) 
   out.String(value);
 }
 
+void WriteHead(uint16_t version, int64_t wall_ms, Output& out) {
+  CHECK(IsWritableVersion(version));
+  out.Raw(version == kValkey9Version ? "VALKEY0" : "REDIS00");
+  out.Raw(std::to_string(version));
+  WriteAuxiliary("ctime", std::to_string(wall_ms / 1000), out);
+}
+
 }  // namespace
 
 Status WriteFile(const engine::View& view, const FileOptions& options, const Sink& sink) {
   Output out(sink);
   const Result<uint16_t> version = ChooseVersion(view, options, out);
   if (!version.ok()) return version.status();
-  CHECK(IsWritableVersion(*version));
-  out.Raw(*version == kValkey9Version ? "VALKEY0" : "REDIS00");
-  out.Raw(std::to_string(*version));
-  WriteAuxiliary("ctime", std::to_string(view.wall_ms() / 1000), out);
+  WriteHead(*version, view.wall_ms(), out);
   if (const engine::SlotStates* states = engine::SlotStatesOf(view)) {
     WriteAuxiliary(kSlotsField, states->Readable().Encode(), out);
     WriteAuxiliary(kChangeStreamField, engine::ReadClusterSettings(view).change_stream, out);
@@ -92,6 +97,35 @@ Status WriteFile(const engine::View& view, const FileOptions& options, const Sin
     out.Length(static_cast<uint64_t>(counts.keys));
     out.Length(static_cast<uint64_t>(counts.expiring));
     if (!ForEachKey(view, db, out, write)) break;
+  }
+  return out.FinishFile();
+}
+
+Status WriteFileOfShards(std::span<const engine::View* const> views, const FileOptions& options,
+                         const Sink& sink) {
+  Output out(sink);
+  uint16_t version = 0;
+  for (const engine::View* view : views) {
+    const Result<uint16_t> needed = ChooseVersion(*view, options, out);
+    RETURN_IF_ERROR(needed.status());
+    version = std::max(version, *needed);
+  }
+  WriteHead(version, views.front()->wall_ms(), out);
+  out.Byte(kRdbSelect);
+  out.Length(0);
+  std::set<std::string> libraries;
+  for (const engine::View* view : views) {
+    for (const types::Library& library : types::AllLibraries(*view)) {
+      if (!libraries.insert(library.name).second) continue;
+      out.Byte(kRdbLibrary);
+      out.Bytes(library.code);
+    }
+    const std::string stream = engine::ReadClusterSettings(*view).change_stream;
+    const auto write = [&](types::KeyPlace place, const types::Record& record) {
+      return (!stream.empty() && place.key == stream) ||
+             WriteValue(*view, place, record, types::kDefaultEncodingLimits, version, out);
+    };
+    if (!out.Continue() || !ForEachKey(*view, /*db=*/0, out, write)) break;
   }
   return out.FinishFile();
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
 #include <string_view>
 
 #include "base/status.h"
@@ -25,5 +26,10 @@ struct FileOptions {
 // kInvalidArgument, before the first byte, if the version cannot hold a key. Other errors are the
 // sink's.
 Status WriteFile(const engine::View& view, const FileOptions& options, const Sink& sink);
+
+// One file of several shards, whose readable slots do not overlap. It has the first library of each
+// name, and no change stream.
+Status WriteFileOfShards(std::span<const engine::View* const> views, const FileOptions& options,
+                         const Sink& sink);
 
 }  // namespace metastore::rdb

@@ -271,6 +271,9 @@ class BackupTest(ShardCase):
         (archive,) = backup.glob("shard-1-*")
         self.tool(*take, archive, "--one-shard")
         self.assertIn("both have slots 0-99", self.tool("check", "--from", backup, code=1))
+        export = ("export", "--from", backup, "--output", self.directory / "dump.rdb")
+        self.assertIn("both have slots 0-99", self.tool(*export, code=1))
+        self.assertIn("only the slots 0-99", self.tool(*export, "--shard", 1))
         self.assertIn("not a backup of shard 0",
                       self.refused_restore("--from", archive, "--shard", 0))
         archive.unlink()
@@ -291,11 +294,9 @@ class PointInTimeTest(ShardCase):
             self.cluster.move(0, 99, 1)
         self.end_ms = int(time.time() * 1000) + 1
         until(lambda: time.time() * 1000 > self.end_ms + 20)
-        for node, tag in zip(self.nodes, (KEPT, MOVED)):
-            plain(node).delete(f"{tag}absent")
-            plain(node).get(f"{tag}absent")
-            applied = plain(node).info("raft")["raft_applied_index"]
-            until(lambda: plain(node).info("persistence")["log_archive_index"] >= applied)
+        # The archives advance although nobody writes.
+        for node in self.nodes:
+            until(lambda: list(archived_entries(self.store, node))[-1].time_ms >= self.end_ms)
         self.logs = [list(archived_entries(self.store, node)) for node in self.nodes]
         self.servers.stop(self.nodes)
 
@@ -314,6 +315,15 @@ class PointInTimeTest(ShardCase):
         acknowledged = sum(at < until_ms - 1 for at in self.writer.acknowledged_ms)
         self.assertEqual(restored, list(range(max(len(restored), acknowledged))))
 
+    def exported(self, *arguments):
+        """A node with what `export --from` writes."""
+        name = self.new_directory().name
+        path = self.directory / f"{name}.rdb"
+        self.tool("export", "--from", self.store, *arguments, "--output", path)
+        (node,) = self.servers.metastore(1, name)
+        self.tool("import", path, "--url", address(node))
+        return node
+
     def test_each_moment_of_a_move_has_one_owner_and_other_pairs_are_refused(self):
         begun_ms, released_ms = self.entry(0, BEGIN).time_ms, self.entry(0, RELEASE).time_ms
         moments = {entry.time_ms for log in self.logs for entry in log
@@ -326,6 +336,11 @@ class PointInTimeTest(ShardCase):
                 self.assert_whole(nodes, moment)
                 self.assertEqual(plain(nodes[1]).dbsize() > 0, moment > released_ms)
                 self.stop_and_check(nodes)
+
+        # Just after Release, the source and usually the target too hide the slots.
+        for moment in [released_ms + 1, *([begun_ms, self.end_ms] if LONG else [])]:
+            node = self.exported("--until", f"@{moment // 1000}.{moment % 1000:03}")
+            self.assertEqual(contents([node]), self.expected)
 
         # With a clock that lags, the source can forget a move before the target seems to know it.
         pairs = [(BEGIN, ACCEPT), (FREEZE, PREPARE), (RELEASE, PREPARE), (RELEASE, DECIDE)]

@@ -102,9 +102,15 @@ class FileTest(ShardCase):
         self.assert_tool(0, "exported", "export", "--output", path, "--url", url(self.node))
         return path
 
+    def export_of_backup(self):
+        backup, path = (self.servers.directory / name for name in ("backup", "stored.rdb"))
+        self.assert_tool(0, "3 shards", "backup", "--output", backup, "--url", url(self.node))
+        self.assert_tool(0, "exported", "export", "--output", path, "--from", backup)
+        return path
+
     def loaded(self, path):
         """Redis refuses a file that has a key or a library twice."""
-        directory = self.servers.directory / "loaded"
+        directory = path.with_suffix("")
         directory.mkdir()
         shutil.copy(path, directory / "dump.rdb")
         return self.source("--dir", directory)
@@ -126,9 +132,10 @@ class FileTest(ShardCase):
         self.assertEqual([run(node, "FCALL", "answer", 0) for node in self.nodes], [42] * 3)
         summary = f"keys: {call('DBSIZE')}, libraries: 1, differences: 0"
         self.assert_tool(0, summary, "compare", url(source), url(self.node))
-        copy = self.loaded(self.export())
-        self.assertEqual(redis_fixtures.describe(redis_fixtures.Client(copy)),
-                         redis_fixtures.describe(call))
+        for path in self.export(), self.export_of_backup():
+            copy = self.loaded(path)
+            self.assertEqual(redis_fixtures.describe(redis_fixtures.Client(copy)),
+                             redis_fixtures.describe(call))
 
         run(self.nodes[0], "SET", self.tag(0), "extra")
         self.assert_tool(1, "missing on the target", "compare", url(self.node), url(source))
@@ -198,6 +205,7 @@ class FileTest(ShardCase):
             self.assertGreater(run(node, "XLEN", "changes"), 0)
         copy = self.loaded(self.export())
         self.assertEqual(run(copy, "DBSIZE"), 3)
+        self.assertEqual(run(self.loaded(self.export_of_backup()), "DBSIZE"), 3)
         self.assert_tool(0, "keys: 3,", "compare", url(self.node), url(copy))
 
 

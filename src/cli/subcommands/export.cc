@@ -9,7 +9,7 @@
 #include "cli/subcommands/server_flags.h"
 #include "cli/subcommands/stored_data.h"
 #include "cli/subcommands/table.h"
-#include "cli/tools/restore.h"
+#include "cli/tools/export_backup.h"
 #include "commands/core/command_table.h"
 #include "rdb/rdb_format.h"
 
@@ -19,7 +19,7 @@ namespace {
 constexpr char kUsage[] =
     "Usage: metaStore export --output FILE [options] [connection options]\n"
     "\n"
-    "Writes a consistent RDB file of a running cluster, with all its shards, or of a backup.\n"
+    "Writes a consistent RDB file of a running cluster or a backup, with all its shards.\n"
     "Exit code 0: exported. 1: failed. 2: bad options.\n";
 
 int RunExport(CommandLine* line) {
@@ -45,6 +45,8 @@ int RunExport(CommandLine* line) {
   line->Add("--until POINT", Into(&source.until),
             "with --from: stop just before this point of the archived log")
       .needs = "--from";
+  line->Add("--shard N", Into(&source.shard), "with --from: export only this shard").needs =
+      "--from";
   line->Add("--temp-dir DIR", Into(&temp_dir),
             "holds an unpacked backup, or the keys of shards ($TMPDIR, or /var/tmp)");
   ServerFlags server(line);
@@ -62,9 +64,7 @@ int RunExport(CommandLine* line) {
   if (source.from.empty()) {
     return line->Finish(transfer::ExportNode(*endpoint, file, output, temp_dir));
   }
-  const auto opened = backup::OpenedBackup::Open(source, temp_dir);
-  if (!opened.ok()) return line->Finish(opened.status());
-  return line->Finish(transfer::ExportView(*(*opened)->engine().NewView(0), file, output));
+  return line->Finish(backup::ExportBackup(source, file, output, temp_dir));
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 #include <iterator>
 #include <map>
 #include <optional>
+#include <set>
 
 #include "disk/file.h"
 #include "sharding/recovery/plan.h"
@@ -22,45 +23,30 @@ Status CheckFlagsForShards(const ShardSources& sources, const RestoreSource& sou
     return Status::InvalidArgument(
         "the backup has several shards; choose one with --shard, or with shard=N in restore-from");
   }
-  if (source.until && !source.until->time_ms) {
-    return Status::InvalidArgument("each shard has its own log; give --until a time, or --shard");
-  }
   if (peer_urls.empty() || peer_urls.size() == sources.by_shard.size()) return Status::Ok();
   return Status::InvalidArgument(fmt::format(
       "the backup has {} shards; give --peer-url for each, or --shard", sources.by_shard.size()));
 }
 
-// The restored states tell which shards there were, so this begins with the first shard.
 Result<std::string> RestoreNeeded(const ShardSources& sources, RestoreSource source,
                                   const std::string& directory,
                                   const std::vector<std::string>& peer_urls,
                                   std::map<ShardId, std::string>* restored) {
   std::string report;
-  shards::ShardMap known;
-  for (std::vector<ShardId> needed = {shards::kFirstShard}; !needed.empty();) {
-    const ShardId id = needed.front();
-    const auto paths = sources.by_shard.find(id);
-    if (paths == sources.by_shard.end()) {
-      return Status::InvalidArgument(fmt::format(
-          "there is no backup of shard {}; add its backup-dir with --from, or use --shard", id));
-    }
+  std::optional<shards::ShardMap> map;
+  const auto restore = [&](const RestoreSource& one) -> Result<std::optional<shards::ShardMap>> {
+    const ShardId id = *one.shard;
     replica::NewClusterOptions target{fmt::format("{}/shard-{}", directory, id), ""};
-    const auto place = static_cast<size_t>(std::distance(sources.by_shard.begin(), paths));
-    if (!peer_urls.empty()) target.peer_url = peer_urls[place];
-    source.from = paths->second;
-    source.shard = id;
-    std::optional<shards::ShardMap> map;
-    const Result<std::string> made = Restore(source, target, &map);
-    if (!made.ok()) {
-      return Status(made.code(), fmt::format("shard {}: {}", id, made.status().message()));
-    }
+    const auto place = std::distance(sources.by_shard.begin(), sources.by_shard.find(id));
+    if (!peer_urls.empty()) target.peer_url = peer_urls[static_cast<size_t>(place)];
+    const Result<std::string> made = Restore(one, target, &map);
+    RETURN_IF_ERROR(made.status());
     (*restored)[id] = target.data_dir;
     report += fmt::format("Shard {}: {}\n\n", id, *made);
-    if (!map) return report + "The cluster had no other shard at that point.";
-    known.Merge(*map);
-    needed = sharding::ShardsWithData(known);
-    std::erase_if(needed, [restored](ShardId each) { return restored->contains(each); });
-  }
+    return map;
+  };
+  RETURN_IF_ERROR(RebuildEachShard(sources, std::move(source), restore));
+  if (!map) return report + "The cluster had no other shard at that point.";
   return report + fmt::format(
                       "Restored {} shards. Start them, and give the client address of each to "
                       "metaStore shard attach.",
@@ -83,6 +69,34 @@ Status CheckOwnersInSet(const ShardSet& set) {
 }
 
 }  // namespace
+
+// The rebuilt states tell which shards there were, so this begins with the first shard.
+Status RebuildEachShard(const ShardSources& sources, RestoreSource source,
+                        const RebuildShard& rebuild) {
+  if (source.until && !source.until->time_ms) {
+    return Status::InvalidArgument("each shard has its own log; give --until a time, or --shard");
+  }
+  shards::ShardMap known;
+  std::set<ShardId> done;
+  for (std::vector<ShardId> needed = {shards::kFirstShard}; !needed.empty();) {
+    const ShardId id = needed.front();
+    const auto paths = sources.by_shard.find(id);
+    if (paths == sources.by_shard.end()) {
+      return Status::InvalidArgument(fmt::format(
+          "there is no backup of shard {}; add its backup-dir with --from, or use --shard", id));
+    }
+    source.from = paths->second;
+    source.shard = id;
+    const Result<std::optional<shards::ShardMap>> map = rebuild(source);
+    if (!map.ok()) return {map.code(), fmt::format("shard {}: {}", id, map.status().message())};
+    if (!*map) break;
+    done.insert(id);
+    known.Merge(**map);
+    needed = sharding::ShardsWithData(known);
+    std::erase_if(needed, [&done](ShardId each) { return done.contains(each); });
+  }
+  return Status::Ok();
+}
 
 Result<std::string> RestoreShards(const ShardSources& sources, RestoreSource source,
                                   const std::string& directory,

@@ -1,6 +1,8 @@
 // `metaStore restore` and `metaStore check --from` for the backups of several shards.
 #pragma once
 
+#include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -9,6 +11,14 @@
 #include "cli/tools/restore.h"
 
 namespace metastore::backup {
+
+// Rebuilds the shard `source.shard`, and returns the map of that state.
+using RebuildShard =
+    std::function<Result<std::optional<shards::ShardMap>>(const RestoreSource& source)>;
+
+// Calls `rebuild` for each shard that the cluster had at `source.until`, until one fails.
+Status RebuildEachShard(const ShardSources& sources, RestoreSource source,
+                        const RebuildShard& rebuild);
 
 // Restores each shard that the cluster had at that point into `directory`/shard-N. `peer_urls` is
 // empty, or has one for each shard of `sources`. A failure removes all of them. Returns a report.

@@ -1,10 +1,12 @@
 #include "migration/transfer/export.h"
 
 #include <algorithm>
+#include <map>
 
 #include "backup/files.h"
 #include "backup/text.h"
 #include "client/client.h"
+#include "engine/core/cluster_settings.h"
 #include "engine/core/slot_states.h"
 #include "machine/search/catalog.h"
 #include "migration/transfer/file_request.h"
@@ -14,6 +16,7 @@
 #include "migration/transfer/shard_export.h"
 #include "migration/transfer/shard_layout.h"
 #include "rdb/rdb_format.h"
+#include "types/script_store.h"
 
 namespace metastore::transfer {
 namespace {
@@ -86,6 +89,18 @@ Status Download(client::Client& client, const std::string& mark, const rdb::Sink
   return Status::Corruption("the node sent unexpected bytes after the file");
 }
 
+// A backup cannot be corrected, so unlike a running cluster it is not refused for this.
+void WarnOfDifferentLibraries(std::span<const engine::View* const> views) {
+  std::map<std::string, std::string> code_of;
+  for (const engine::View* view : views) {
+    for (const types::Library& library : types::AllLibraries(*view)) {
+      if (code_of.try_emplace(library.name, library.code).first->second == library.code) continue;
+      PrintNotice("warning: the shards have different code for the library " +
+                  rdb::QuoteName(library.name) + "; that of the lowest shard is exported");
+    }
+  }
+}
+
 }  // namespace
 
 Status ExportNode(const client::Endpoint& endpoint, const rdb::FileOptions& options,
@@ -112,6 +127,17 @@ Status ExportView(const engine::View& view, const rdb::FileOptions& options,
   }
   return WriteOutput(path, [&](const rdb::Sink& sink) {
     const Status status = rdb::WriteFile(view, options, sink);
+    return status.code() == Code::kInvalidArgument ? WouldLose(status.message()) : status;
+  });
+}
+
+Status ExportShardViews(std::span<const engine::View* const> views, const rdb::FileOptions& options,
+                        const std::string& path) {
+  for (const search::Index& index : search::AllIndexes(*views.front())) WarnOfIndex(index.name);
+  WarnOfChangeStream(engine::ReadClusterSettings(*views.front()).change_stream);
+  WarnOfDifferentLibraries(views);
+  return WriteOutput(path, [&](const rdb::Sink& sink) {
+    const Status status = rdb::WriteFileOfShards(views, options, sink);
     return status.code() == Code::kInvalidArgument ? WouldLose(status.message()) : status;
   });
 }

@@ -2,6 +2,7 @@
 // path "-" is standard output.
 #pragma once
 
+#include <span>
 #include <string>
 
 #include "base/status.h"
@@ -17,5 +18,8 @@ Status ExportNode(const client::Endpoint& endpoint, const rdb::FileOptions& opti
                   const std::string& path, const std::string& temp_dir);
 Status ExportView(const engine::View& view, const rdb::FileOptions& options,
                   const std::string& path);
+// Each slot is readable in exactly one of the Views.
+Status ExportShardViews(std::span<const engine::View* const> views, const rdb::FileOptions& options,
+                        const std::string& path);
 
 }  // namespace metastore::transfer

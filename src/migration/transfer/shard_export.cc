@@ -133,15 +133,18 @@ Status WriteLibraries(const Snapshots& snapshots, rdb::Output& out) {
 
 }  // namespace
 
+void WarnOfChangeStream(const std::string& key) {
+  if (key.empty()) return;
+  PrintNotice("warning: the change stream " + rdb::QuoteName(key) +
+              " is not exported, because each shard has its own");
+}
+
 Status WriteAllShards(client::Client* node, const rdb::FileOptions& options,
                       const std::string& temp_dir, const rdb::Sink& sink) {
   Result<Snapshots> snapshots = TakeSnapshots(node, options);
   RETURN_IF_ERROR(snapshots.status());
   const FileHead& head = snapshots->front().head();
-  if (!head.change_stream.empty()) {
-    PrintNotice("warning: the change stream " + rdb::QuoteName(head.change_stream) +
-                " is not exported, because each shard has its own");
-  }
+  WarnOfChangeStream(head.change_stream);
   rdb::Output out(sink);
   out.Raw(head.magic);
   out.Byte(rdb::kRdbSelect);

@@ -15,4 +15,7 @@ namespace metastore::transfer {
 Status WriteAllShards(client::Client* node, const rdb::FileOptions& options,
                       const std::string& temp_dir, const rdb::Sink& sink);
 
+// Prints that it is left out, unless `key` is empty.
+void WarnOfChangeStream(const std::string& key);
+
 }  // namespace metastore::transfer
