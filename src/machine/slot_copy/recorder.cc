@@ -78,7 +78,8 @@ Status Recorder::Run(const commands::CommandSpec& spec, commands::WriteContext& 
   if (!is_replayed) return spec.handler.write(ctx, args, reply);
 
   const uint64_t effects = txn_.digest().value();
-  const uint64_t revision = txn_.last_revision();
+  revision_ = txn_.last_revision();
+  removals_.clear();
   const Random random = txn_.random();
   const int protocol = reply.protocol();
   const size_t reply_start = reply.out()->size();
@@ -91,9 +92,9 @@ Status Recorder::Run(const commands::CommandSpec& spec, commands::WriteContext& 
       std::bit_cast<RandomWords>(random) != std::bit_cast<RandomWords>(txn_.random());
   body_.clear();
   PutFields(&body_, protocol, ctx.in_script(), OutcomeOf(status, written, txn_.last_revision()),
-            has_drawn ? EncodeRandom(random) : std::string());
+            has_drawn ? EncodeRandom(random) : std::string(), removals_);
   for (const std::string_view arg : args) PutBytes(&body_, arg);
-  Add({Step::Kind::kCommand, txn_.now_ms(), revision, body_});
+  Add({Step::Kind::kCommand, txn_.now_ms(), revision_, body_});
   return status;
 }
 
@@ -118,6 +119,8 @@ void Recorder::OnPut(int db, std::string_view key, const types::Header& header,
 }
 
 void Recorder::OnRemove(int db, std::string_view key, engine::Removal /*cause*/) {
+  // The change stream observes first, and may have given this removal a revision.
+  if (cause_ == Cause::kRecordedCommand) PutFields(&removals_, txn_.last_revision() - revision_);
   if (NeedsStep(db, key)) Add({Step::Kind::kDelete, 0, txn_.last_revision(), key});
 }
 

@@ -60,6 +60,9 @@ class Recorder final : public commands::WriteRecorder, private engine::KeyObserv
   std::string steps_;  // of the current entry
   std::string_view failure_;
   std::string body_;
+  // Of the recorded command: the counter before it, and how far it had advanced at each removal.
+  uint64_t revision_ = 0;
+  std::string removals_;
 };
 
 }  // namespace metastore::slot_copy

@@ -53,6 +53,32 @@ bool IsReadable(const types::Header& header, std::string_view payload) {
   return collection && !collection->unpaged();
 }
 
+// In its scope a removal takes a revision if it took one on the source, whose change stream
+// numbers the removals that it records. The later writes of the command depend on that.
+class RemovalRevisions final : public engine::KeyObserver {
+ public:
+  // `advances` says for each removal how far the command had advanced the counter by then.
+  RemovalRevisions(engine::Txn* txn, std::string_view advances)
+      : txn_(*txn), start_(txn->last_revision()), advances_(advances) {
+    txn_.observers().Add(this);
+  }
+  ~RemovalRevisions() override { txn_.observers().Remove(this); }
+  RemovalRevisions(const RemovalRevisions&) = delete;
+  RemovalRevisions& operator=(const RemovalRevisions&) = delete;
+
+  void OnRemove(int /*db*/, std::string_view /*key*/, engine::Removal /*cause*/) override {
+    uint64_t advance = 0;
+    if (TakeFields(&advances_, advance) && advance > txn_.last_revision() - start_) {
+      txn_.NewRevision();
+    }
+  }
+
+ private:
+  engine::Txn& txn_;
+  const uint64_t start_;
+  std::string_view advances_;
+};
+
 class StepRunner {
  public:
   StepRunner(replica::Host& host, shards::Incoming* move)
@@ -292,7 +318,8 @@ class StepRunner {
     bool in_script = false;
     uint64_t outcome = 0;
     std::string_view random;
-    if (!TakeFields(&body, protocol, in_script, outcome, random)) return Malformed();
+    std::string_view removals;
+    if (!TakeFields(&body, protocol, in_script, outcome, random, removals)) return Malformed();
     const commands::CommandSpec* const spec = TakeCommand(body);
     if (spec == nullptr || (protocol != 2 && protocol != 3)) return Malformed();
 
@@ -304,6 +331,7 @@ class StepRunner {
     const bool has_whole_budget = host_.budget.unspent();
     const Random own_random = txn_.random();
     txn_.random() = DecodeRandom(random).value_or(own_random);
+    RemovalRevisions numbering(&txn_, removals);
     const Status status = host_.budget.RunWrite(*spec, ctx, args_, reply);
     txn_.random() = own_random;
 

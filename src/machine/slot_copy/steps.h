@@ -36,7 +36,7 @@ struct Step {
     kKey = 2,           // key:bytes count detached* record
     kShiftFields = 3,   // key:bytes (field:bytes deadline_ms)*     sent only if shift_ms is not 0
     kRecord = 4,        // tag record                        of a participant
-    kCommand = 5,       // protocol in_script outcome random:bytes argument:bytes+
+    kCommand = 5,       // protocol in_script outcome random:bytes removals:bytes argument:bytes+
     kDelete = 6,        // key
     kExpireFields = 7,  // key:bytes fields_left
   };
