@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/memory_budget.h"
+#include "engine/core/slot_states.h"
 #include "engine/core/system_keys.h"
 #include "types/stream_rows.h"
 #include "types/string_value.h"
@@ -38,6 +39,13 @@ bool HoldsChanges(const types::Stream& stream) {
     return false;
   });
   return holds_changes;
+}
+
+bool BelongsToAnotherShard(const engine::View& view, std::string_view key) {
+  const engine::SlotStates* const states = engine::SlotStatesOf(view);
+  if (states == nullptr) return false;
+  const engine::SlotState state = states->OfKey(key);
+  return !IsReadable(state) && state != engine::SlotState::kUnverified;
 }
 
 std::string_view EventOf(engine::Removal cause) {
@@ -86,6 +94,10 @@ void StreamWriter::FollowSettings() {
   if (starts_over && settings_.on()) {
     NextId();
     StoreLastId();
+    // A former stream is an ordinary key. No client could read or delete it here.
+    if (next.key != settings_.key && BelongsToAnotherShard(*txn_, settings_.key)) {
+      types::WritableKey(*txn_, 0, settings_.key).Delete();
+    }
   }
   settings_ = std::move(next);
   if (!settings_.on()) return;
