@@ -178,6 +178,31 @@ class SlotMoveTest(unittest.TestCase):
         self.assertEqual(self.target.execute_command("HKEYS", expiring + "hash"), [b"stays"])
         self.assert_nothing_aborted()
 
+    def test_removals_keep_the_revisions_that_the_change_stream_gave_them(self):
+        stream, tag = tag_in(400, 499) + "changes", tag_in(300, 399)
+        self.addCleanup(self.source.execute_command, "CONFIG", "SET", "change-stream", "")
+        self.source.execute_command("CONFIG", "SET", "change-stream", stream)
+        self.source.execute_command("MSET", *(x for n in range(200) for x in (f"{tag}{n}", ENTRY)))
+        self.source.execute_command("RPUSH", tag + "waiting", "job")
+        self.limit_rate(1000)
+        self.cluster.order(300, 399, 1)
+        self.await_arrival()
+        self.source.execute_command("DEL", tag + "0", tag + "1")
+        self.source.execute_command("RPOPLPUSH", tag + "waiting", tag + "active")
+        keys = [tag + "0", tag + "waiting", tag + "active"]
+        before = describe(self.source, keys)
+        self.limit_rate(0)
+        until(self.cluster.is_settled)
+        self.assertEqual(describe(self.target, keys), before)
+        self.assert_nothing_aborted()
+
+    def test_only_the_owner_of_its_slot_keeps_a_former_change_stream(self):
+        stream = tag_in(500, 599) + "changes"
+        for key, copies in (stream, [1, 1]), ("", [1, 0]):
+            self.source.execute_command("CONFIG", "SET", "change-stream", key)
+            self.assertEqual([len(shard.execute_command("KEYS", stream))
+                              for shard in (self.source, self.target)], copies)
+
 
 class TargetFailoverTest(unittest.TestCase):
     def test_the_copy_continues_with_the_next_leader_of_the_target(self):
@@ -200,6 +225,28 @@ class TargetFailoverTest(unittest.TestCase):
             self.assertEqual(cluster.status()["moves"]["aborted"], 0)
             target = raw(leader_of(cluster.groups[1]))
             self.assertEqual(target.execute_command("LRANGE", key, 0, -1), elements[1:])
+
+
+class FullDiskTest(unittest.TestCase):
+    def test_a_full_shard_receives_nothing_delays_no_other_order_and_can_give_slots_away(self):
+        with servers.Servers() as pool:
+            cluster = Sharded(pool, shards=3)
+            keys = [tag_in(first, first + 99) for first in (0, 100, 200)]
+            for key in keys:
+                plain(cluster.live()).set(key, key)
+            cluster.move(0, 99, 1)
+            full = cluster.live(1)
+            pool.kill(full)
+            full.command += ["--disk-reserve", "1000000gb"]
+            cluster.groups[1] = [pool.restart(full)]
+            until(lambda: plain(full).info("persistence")["disk_nearly_full"])
+            cluster.order(100, 199, 1)
+            until(lambda: "disk is nearly full" in cluster.status()["moves"]["last_error"])
+            cluster.order(200, 299, 2)
+            cluster.order(0, 99, 2)
+            until(lambda: plain(cluster.live(2)).dbsize() == 2)
+            self.assertEqual([plain(cluster.live(shard)).keys() for shard in (0, 1)],
+                             [[keys[1].encode()], []])
 
 
 if __name__ == "__main__":

@@ -62,9 +62,14 @@ class Mover {
   bool MoveOneBatch(bool* has_orders) {
     const std::shared_ptr<const shards::ShardMap> map = published_.map();
     const engine::SlotStates::Pointer states = published_.states();
-    if (map == nullptr || states == nullptr || map->orders.empty()) return false;
+    if (map == nullptr || states == nullptr || map->orders.empty()) {
+      first_order_ = 0;
+      return false;
+    }
     const SlotSet owned = states->In(engine::SlotState::kOwned);
-    for (const shards::MoveOrder& order : map->orders) {
+    for (size_t i = 0; i < map->orders.size(); ++i) {
+      const size_t position = (first_order_ + i) % map->orders.size();
+      const shards::MoveOrder& order = map->orders[position];
       if (!order.slots.Overlaps(owned)) continue;
       SlotSet slots = OwnPart(*map, order);
       slots &= owned;
@@ -75,7 +80,10 @@ class Mover {
       const Status moved = Move(order, slots);
       backoff_ms_ = moved.ok() ? 0 : std::clamp(2 * backoff_ms_, kRetryMs, kMaxBackoffMs);
       abort_reason_ = moved.message();
-      if (!moved.ok()) log::warn("no slots moved to shard {}: {}", order.to, moved.message());
+      if (moved.ok()) return true;
+      log::warn("no slots moved to shard {}: {}", order.to, moved.message());
+      // An order that keeps failing, as with a full target, must not hold back the others.
+      first_order_ = position + 1;
       return true;
     }
     return false;
@@ -226,6 +234,7 @@ class Mover {
   Port& port_;
   const shards::Published& published_;
   int64_t backoff_ms_ = 0;
+  size_t first_order_ = 0;    // where the search among the orders begins
   std::string abort_reason_;  // why the last move of this mover failed
 };
 
