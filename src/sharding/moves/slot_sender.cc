@@ -17,6 +17,7 @@
 #include "sharding/moves/move_pacer.h"
 #include "sharding/moves/step_stream.h"
 #include "sharding/moves/write_backlog.h"
+#include "types/core/loads.h"
 
 namespace metastore::sharding {
 namespace {
@@ -33,6 +34,9 @@ constexpr int64_t kShortRoundNs = 20'000'000;
 constexpr int64_t kTolerableRoundNs = shards::kMaxFreezeMs * 1'000'000 / 4;
 constexpr int kMinStalledRounds = 3;
 constexpr int kMaxStalledRounds = 20;
+
+// The target gives up a move whose source has sent no message of steps for kLoadTimeoutMs.
+constexpr int64_t kMaxSilenceNs = types::kLoadTimeoutMs * 1'000'000 / 10;
 
 uint64_t AppliedIndexOf(const engine::View& view) {
   std::string record;
@@ -57,8 +61,7 @@ class Sender final : public SlotSender {
     // The View already shows these writes.
     RETURN_IF_ERROR(queue_.Take(move_.id, AppliedIndexOf(**view)).status());
     // The reply to an empty message has the shift.
-    RETURN_IF_ERROR(stream_.Send());
-    RETURN_IF_ERROR(stream_.Drain());
+    RETURN_IF_ERROR(Greet());
     RETURN_IF_ERROR(slot_copy::ExportSlots(**view, move_.slots, stream_.shift_ms(),
                                            [this](const Step& step) { return Add(step); }));
     return Flush();
@@ -86,6 +89,7 @@ class Sender final : public SlotSender {
       }
       at = std::move(own.next);
       RETURN_IF_ERROR(Pace(0));
+      if (port_.now_ns() - greeted_ns_ > kMaxSilenceNs) RETURN_IF_ERROR(Greet());
     }
     return Status::Ok();
   }
@@ -114,6 +118,13 @@ class Sender final : public SlotSender {
   }
 
  private:
+  // Sends a message without steps.
+  Status Greet() {
+    greeted_ns_ = port_.now_ns();
+    RETURN_IF_ERROR(stream_.Send());
+    return stream_.Drain();
+  }
+
   // Empties the queue in memory, and notices when the move has ended.
   Status Poll(uint64_t last_index = UINT64_MAX) {
     if (!port_.Leads()) return shards::Refusal("the leader changed");
@@ -177,6 +188,7 @@ class Sender final : public SlotSender {
   MovePacer pacer_;
   StepStream stream_;
   bool is_paced_ = true;
+  int64_t greeted_ns_ = 0;
   uint64_t round_bytes_ = 0;  // sent by the latest round, of which the copy is the first
 };
 

@@ -24,6 +24,7 @@
 #include "tests/support/resp_text.h"
 #include "tests/support/seed.h"
 #include "tests/support/simulated_replica.h"
+#include "types/core/loads.h"
 #include "types/core/revision.h"
 #include "types/string_value.h"
 #include "types/tree/whole_trees.h"
@@ -257,8 +258,7 @@ class SlotCopyTest : public testing::Test {
   }
   void End(const std::string& decision) {
     Tell(EncodeFields(MoveRequest::kDecide, Decide(decision).Encode()));
-    CHECK_OK(
-        source_.Propose(shards::kMoveItem, EncodeFields(MoveRequest::kForget, move_.id)).status());
+    CHECK(source_.Propose(shards::kMoveItem, EncodeFields(MoveRequest::kForget, move_.id)).ok());
   }
   void Abort() { End(EncodeFields(MoveRequest::kAbort, move_.id, std::string("a test"))); }
 
@@ -347,6 +347,37 @@ TEST_F(SlotCopyTest, AllTypesArriveUnderLoadAlthoughMessagesAreLostAndRepeated) 
 TEST_F(SlotCopyTest, DeadlinesFollowTheExpiryClockOfTheTarget) {
   target_.expiry_offset_ms = 3'600'000;
   MoveUnderLoad();
+}
+
+TEST_F(SlotCopyTest, RemovalsTakeTheRevisionsThatTheChangeStreamGaveThem) {
+  source_.Configure("change-stream", "{a}changes");
+  source_.Configure("change-stream-keys", "{b}*");
+  Begin();
+  ASSERT_TRUE(sender_->Copy().ok());
+  for (const std::string tag : {"{b}", "{c}"}) {
+    source_.Run({"SET", tag + "expired", "v", "PX", "1"});
+    source_.Run({"SADD", tag + "from", "m"});
+    source_.Run({"MSET", tag + "1", "v", tag + "2", "v"});
+    wall_ms_ += 2;
+    source_.Run({"INCR", tag + "expired"});
+    source_.Run({"SMOVE", tag + "from", tag + "to", "m"});
+    source_.Run({"DEL", tag + "1", tag + "2"});
+  }
+  WriteAtRandom(200);
+  FinishAndCompare();
+}
+
+TEST_F(SlotCopyTest, ALongVerificationDoesNotLookLikeSilence) {
+  source_.Run({"SET", "{b}large", std::string(13 << 20, 'v')});
+  Begin();
+  ASSERT_TRUE(sender_->Copy().ok());
+  source_.meanwhile = [this] {
+    constexpr int64_t kWaitMs = types::kLoadTimeoutMs / 4;
+    wall_ms_ += kWaitMs;
+    source_.slept_ms += kWaitMs;
+    EXPECT_LT(wall_ms_ - shards::ReadIncoming(*target_.Peek())->touched_ms, types::kLoadTimeoutMs);
+  };
+  EXPECT_EQ(sender_->Verify().message(), "");
 }
 
 TEST_F(SlotCopyTest, RevisionsSurviveTheFloorsOfBothShards) {
@@ -450,7 +481,7 @@ TEST_F(SlotCopyTest, MalformedStepsEndTheMoveWithoutHarm) {
   using Kind = slot_copy::Step::Kind;
   const std::string record = types::Record::Encode({}, "v");
   const auto command = [](const auto&... args) {
-    return EncodeFields(2, false, 0, std::string(), std::string(args)...);
+    return EncodeFields(2, false, 0, std::string(), std::string(), std::string(args)...);
   };
   const std::pair<Kind, std::string> steps[] = {
       {Kind{99}, ""},
