@@ -58,7 +58,7 @@ command_of() {
     return
   fi
   local options="--cluster-enabled yes"
-  if (($1 == 1)); then options+=" --cluster-strict yes"; fi
+  if (($1 == 1)); then options+=" --cluster-strict yes"; else options+=" --cluster-slots assigned"; fi
   echo "./metaStore --id 1 --cluster http://127.0.0.1:${1}2379 --port ${1}2380" \
     "--redis-port $((6378 + $1)) --data-dir $data/$1 $options"
 }

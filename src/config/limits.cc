@@ -53,6 +53,7 @@ Limits LimitsOf(const Settings& settings) {
   limits.script_timeout_ms = settings.script_timeout_ms;
   limits.request_timeout_ms = settings.request_timeout_ms;
   limits.cluster_enabled = settings.cluster_enabled;
+  limits.needs_shard_map = settings.cluster_enabled && settings.cluster_slots == "assigned";
   limits.announces_master = settings.announce_role == "master";
   if (settings.read_consistency == "local") {
     const int64_t bound_ms = settings.read_max_staleness_ms;

@@ -71,6 +71,8 @@ struct Limits {
   int64_t script_timeout_ms = 0;  // 0: none
 
   bool cluster_enabled = false;
+  // cluster-slots assigned: no key is served until the group has been added as a shard.
+  bool needs_shard_map = false;
 
   // read-consistency and read-max-staleness.
   MaxStaleness max_staleness = kLinearizable;

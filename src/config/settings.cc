@@ -111,7 +111,7 @@ Status CheckTogether(const Settings& s) {
   if (s.lease_margin_ms >= s.election_timeout_ms) {
     refuse("lease-margin must be less than election-timeout");
   }
-  if (s.ClusterSettings::cluster_strict && !s.cluster_enabled) {
+  if (s.cluster_strict && !s.cluster_enabled) {
     refuse("cluster-strict needs cluster-enabled; restart all nodes with 'cluster-enabled yes'");
   }
   return errors.empty() ? Status::Ok() : Bad(errors);

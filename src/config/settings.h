@@ -118,7 +118,6 @@ struct Settings : engine::ClusterSettings {
   // How clients find the nodes.
   bool cluster_enabled = false;
   std::string cluster_slots;
-  bool cluster_strict = false;
   int64_t shard_move_batch_bytes = 0;
   int64_t shard_move_bytes_per_s = 0;
   std::string cluster_announce_ip;

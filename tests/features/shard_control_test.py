@@ -8,6 +8,7 @@ import signal
 import socket
 import subprocess
 import unittest
+import urllib.request
 
 import redis
 
@@ -138,14 +139,28 @@ class Lifecycle(ShardTest):
         self.assertEqual(states(source, "GETSLOTMIGRATIONS"), ["cancelled", "success"])
         self.assertEqual(source.execute_command("CLUSTER", "MIGRATION", "CANCEL", "ALL"), 0)
 
-    def test_a_shard_that_was_founded_again_is_not_added_as_another(self):
-        cluster = Sharded(self.servers)
-        lost = cluster.live(1)
-        self.servers.kill(lost)
-        shutil.rmtree(lost.data)
-        cluster.groups[1] = [self.servers.restart(lost)]
+    def test_a_shard_that_was_founded_again_serves_nothing_and_is_not_added_as_another(self):
+        cluster = Sharded(self.servers, shards=1)
+
+        def found_again(node):
+            self.servers.kill(node)
+            shutil.rmtree(node.data)
+            node = self.servers.restart(node)
+            for line in ("SET a 1", "GET a", "EVAL return 0"):
+                self.assertRegex(servers.ask(node.port, line, 60), "^-CLUSTERDOWN .*not a shard")
+            ready = f"http://{servers.HOST}:{node.http_port}/-/ready"
+            until(lambda: urllib.request.urlopen(ready).status == 200, ignoring=(OSError,))
+            return node
+
+        (new,) = cluster.new_group("new")
+        new.command += ["--cluster-slots", "assigned"]
+        cluster.groups.append([found_again(new)])
+        cluster.cli("add", cluster.url(1))
+        cluster.move(SLOTS // 2, SLOTS - 1, 1)
+        self.assertEqual(servers.ask(new.port, "SET a 1"), "+OK")
+        cluster.groups[1] = [found_again(cluster.live(1))]
         self.assert_refused(cluster.cli("add", cluster.url(1), check=False), "member of shard 1")
-        self.assertEqual(slot_counts(cluster.status()), [SLOTS, 0])
+        self.assertEqual(slot_counts(cluster.status()), [SLOTS // 2] * 2)
 
 
 class Failures(ShardTest):

@@ -66,7 +66,7 @@ const replica::PeerInfo* FindPeer(const replica::ReplicaInfo& info, raft::NodeId
 }
 
 SlotsMode SlotsModeOf(const Settings& settings) {
-  return settings.cluster_slots == "leader" ? SlotsMode::kLeader : SlotsMode::kEven;
+  return settings.cluster_slots == "even" ? SlotsMode::kEven : SlotsMode::kLeader;
 }
 
 NodeView ViewNode(const TopologyNode& told, bool by_tls) {

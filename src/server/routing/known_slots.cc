@@ -28,6 +28,8 @@ KnownSlots::KnownSlots(const engine::Interest& node)
 void KnownSlots::Reload() {
   version_ = published_.version() + stream_.version();
   states_ = published_.states();
+  // A joining group has its map a moment before its slot states.
+  has_map_ = published_.map() != nullptr && states_ != nullptr;
   stream_key_ = stream_.Get();
 }
 

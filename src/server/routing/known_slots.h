@@ -31,6 +31,7 @@ class KnownSlots {
   uint64_t version() const { return version_; }
   // Null without `cluster-strict`.
   const engine::SlotStates* states() const { return states_.get(); }
+  bool has_map() const { return has_map_; }
 
   // Valid until the next Refresh. That of EXEC is that of the session's transaction.
   routing::Demand NewDemand() const { return {FindCommandSpec, stream_key_}; }
@@ -50,6 +51,7 @@ class KnownSlots {
   const routing::StreamKey& stream_;
   uint64_t version_ = 0;
   engine::SlotStates::Pointer states_;
+  bool has_map_ = false;
   std::string stream_key_;
 };
 

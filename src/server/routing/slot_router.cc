@@ -16,6 +16,10 @@ namespace {
 using commands::Args;
 using routing::Verdict;
 
+constexpr std::string_view kNoShardMapError =
+    "CLUSTERDOWN this group has cluster-slots assigned and is not a shard; add a new group with "
+    "'metaStore shard add', or restore one that has lost its data";
+
 Status Wait() { return Status(Code::kBusy); }
 
 bool IsQueued(const Session& session, const Command& command) {
@@ -57,7 +61,17 @@ Status SlotRouter::Route(Session* session, const Command& command, Args args) {
   return status;
 }
 
+bool SlotRouter::UsesData(const Session& session, const Command& command, Args args) const {
+  return (command.spec->flags & (commands::kWrite | commands::kRunsScript)) != 0 ||
+         slots_.DemandOf(session, command, args).slot() != routing::kNoSlot;
+}
+
 Status SlotRouter::Decide(Session* session, const Command& command, Args args) {
+  if (limits_->needs_shard_map && !slots_.has_map() && UsesData(*session, command, args)) {
+    if (!HasCaughtUp(session)) return Wait();
+    slots_.Refresh();
+    if (!slots_.has_map()) return commands::errors::Custom(kNoShardMapError);
+  }
   if (slots_.states() == nullptr && held_.empty()) {
     return limits_->cluster_enabled ? CheckDatabases(command, args) : Status::Ok();
   }

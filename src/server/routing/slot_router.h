@@ -56,6 +56,7 @@ class SlotRouter : public EventListener {
   };
 
   Status Decide(Session* session, const Command& command, commands::Args args);
+  bool UsesData(const Session& session, const Command& command, commands::Args args) const;
   bool HasCaughtUp(Session* session);
   Status AwaitDecision(const Session& session);
   int64_t TimeoutFromNow() const;

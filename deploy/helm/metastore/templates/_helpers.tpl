@@ -114,6 +114,7 @@ log-archive: {{ .Values.backup.logArchive }}
 {{- /* The other shards copy this option from the first when they are added. */ -}}
 {{- $_ := unset $options "cluster-strict" -}}
 {{- if not .shard }}{{ $_ := set $options "cluster-strict" true }}{{ end -}}
+{{- if .shard }}{{ $_ := set $options "cluster-slots" "assigned" }}{{ end -}}
 {{- end -}}
 {{- range $name, $value := $options }}
 - name: METASTORE_{{ $name | upper | replace "-" "_" }}
