@@ -53,10 +53,18 @@ template <class A, class B>
 #define CHECK_GT(a, b) METASTORE_CHECK_OP(a, >, b)
 #define CHECK_GE(a, b) METASTORE_CHECK_OP(a, >=, b)
 
+namespace metastore {
+
+// A function, so that a temporary Result outlives the check of its status().
+template <class Outcome>
+inline void CheckOk(const Outcome& outcome, const char* file, int line, const char* prefix) {
+  if (!outcome.ok()) [[unlikely]] {
+    CheckFailed(file, line, prefix + outcome.ToString());
+  }
+}
+
+}  // namespace metastore
+
 // For a Status whose failure only a broken node can cause.
-#define CHECK_OK(expression)                                                                    \
-  do {                                                                                          \
-    const auto& check_status = (expression);                                                    \
-    if (!check_status.ok()) [[unlikely]]                                                        \
-      ::metastore::CheckFailed(__FILE__, __LINE__, #expression ": " + check_status.ToString()); \
-  } while (0)
+#define CHECK_OK(expression) \
+  ::metastore::CheckOk((expression), __FILE__, __LINE__, #expression ": ")
