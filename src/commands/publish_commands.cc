@@ -53,8 +53,7 @@ constexpr CommandSpec ShardRow() {
 
 constexpr CommandSpec kTable[] = {Row("publish channel message", Publish, "2.0.0",
                                       "Delivers a message to a channel's subscribers on all nodes.")
-                                      .With(Trait::kNamesChannels)
-                                      .With(Trait::kReachesAllShards),
+                                      .With(Trait::kNamesChannels),
                                   ShardRow().With(Trait::kNamesChannels)};
 
 }  // namespace

@@ -53,13 +53,10 @@ enum class Trait : uint8_t {
   kDeletesLibrary,
 
   // With cluster-strict.
-  kNeedsOneGroup,     // is refused, because it spans databases or knows only one master
-  kChangesAllSlots,   // changes keys of any slot without naming them
-  kNamesSlot,         // args[2] is a slot number
-  kDrawsMembers,      // removes random members, so a slot move replays it as SREM
-  kStoresOutcome,     // a slot move sends the key that it stores instead of replaying it
-  kReachesAllShards,  // its message is relayed to the other shards
-  kLinksShards,       // shards send it to each other
+  kNeedsOneGroup,    // is refused, because it spans databases or knows only one master
+  kChangesAllSlots,  // changes keys of any slot without naming them
+  kNamesSlot,        // args[2] is a slot number
+  kLinksShards,      // shards send it to each other
 
   kCount,
 };
