@@ -13,6 +13,7 @@
 #include "machine/shards/published.h"
 #include "server/commands/admin_commands.h"
 #include "server/dispatch/local_spec.h"
+#include "server/offload/state_reply.h"
 #include "server/shards/recovery_commands.h"
 #include "server/shards/shard_work.h"
 #include "sharding/administration.h"
@@ -55,13 +56,19 @@ Status RunForBulk(LocalContext& ctx, std::function<Result<std::string>(Port&)> s
 }
 
 Status ShardStatusCommand(LocalContext& ctx, Args /*args*/, resp::Writer& reply) {
-  reply.Bulk(sharding::Report::Of(*ctx.NewView()).ToJson(ctx.session().by_tls));
+  const std::shared_ptr<const engine::View> view = ctx.NewView();
+  ReplyFromState(ctx, reply, [view, by_tls = ctx.session().by_tls](resp::Writer& out) {
+    out.Bulk(sharding::Report::Of(*view).ToJson(by_tls));
+  });
   return Status::Ok();
 }
 
 Status ShardMapCommand(LocalContext& ctx, Args /*args*/, resp::Writer& reply) {
-  const std::optional<shards::ShardMap> map = shards::ReadShardMap(*ctx.NewView());
-  map ? reply.Bulk(shards::EncodeWithoutSecret(*map)) : reply.Null();
+  const std::shared_ptr<const engine::View> view = ctx.NewView();
+  ReplyFromState(ctx, reply, [view](resp::Writer& out) {
+    const std::optional<shards::ShardMap> map = shards::ReadShardMap(*view);
+    map ? out.Bulk(shards::EncodeWithoutSecret(*map)) : out.Null();
+  });
   return Status::Ok();
 }
 
