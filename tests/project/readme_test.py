@@ -22,7 +22,8 @@ from waiting import until
 
 TIMEOUT_S = 90
 README = (ROOT / "README.md").read_text(encoding="utf-8")
-STARTS_SERVER = re.compile(r"make run\b|\./metaStore(?! +(check|new-cluster|shard|--help|--version))")
+STARTS_SERVER = re.compile(
+    r"make run\b|\./metaStore(?! +(check|new-cluster|shard|--help|--version))")
 # Other targets build or test the project; it is enough that they exist.
 OTHER_TARGET = re.compile(r"make (?!run\b|cluster\b|shards\b|stop-cluster\b|help\b)([a-z-]+)")
 # Replies are formatted as on a terminal, and error replies become exit codes.
