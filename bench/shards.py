@@ -109,7 +109,8 @@ def rebalance(options: Options) -> None:
         load(node, mix, seconds=options.seconds)
         before = load(node, mix, seconds=options.seconds)["per_s"]
         cluster.order(SLOTS // 2, SLOTS - 1, 1)
-        began, during = time.monotonic(), []
+        began = time.monotonic()
+        during: list[float] = []
         while not during or not cluster.is_settled() or plain(node).info()["backlog_slot_drop"]:
             during.append(load(node, mix, seconds=2)["per_s"])
         took = time.monotonic() - began

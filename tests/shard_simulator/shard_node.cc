@@ -172,7 +172,7 @@ void ShardNode::Rouse() {
   role().ReadClock();
 }
 
-void ShardNode::Step() {
+void ShardNode::Advance() {
   const bool ticks = world_.now_ms() % kTickMs == 0;
   Random& random = world_.random();
   if (!tasks_.Run() && !std::exchange(roused_, false) && !ticks && !HasWork()) return;

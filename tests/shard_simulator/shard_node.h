@@ -31,8 +31,8 @@ class ShardNode final : public replica::SimulatedReplica {
   const engine::Interest& interest() const { return interest_; }
 
   // A millisecond has passed.
-  void Step();
-  // Something has arrived, so the next Step must not be skipped.
+  void Advance();
+  // Something has arrived, so the next Advance must not be skipped.
   void Rouse();
   // The links from the peer are up.
   void Greet(ShardNode& peer);

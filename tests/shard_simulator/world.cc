@@ -150,7 +150,7 @@ void World::Step() {
   }
   tasks_.Run();
   for (auto& [address, machine] : machines_) {
-    if (machine.node != nullptr && now_ms_ >= machine.paused_until_ms) machine.node->Step();
+    if (machine.node != nullptr && now_ms_ >= machine.paused_until_ms) machine.node->Advance();
   }
 }
 
