@@ -57,6 +57,7 @@ enum class Trait : uint8_t {
   kChangesAllSlots,  // changes keys of any slot without naming them
   kNamesSlot,        // args[2] is a slot number
   kLinksShards,      // shards send it to each other
+  kNamesLock,        // its first key is the name of a lock
 
   kCount,
 };

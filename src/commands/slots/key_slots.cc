@@ -39,10 +39,7 @@ void VisitKeys(const CommandSpec& spec, Args args, Visit visit) {
 
 }  // namespace
 
-bool NamesLock(const CommandSpec& spec) {
-  // The other commands of the group name a key in their first argument, if any.
-  return spec.group == "coordination" && (spec.keys.first == 2 || spec.name == "iflock");
-}
+bool NamesLock(const CommandSpec& spec) { return spec.Has(Trait::kNamesLock); }
 
 int SlotOfKey(std::string_view key, std::string_view stream_key) {
   return !stream_key.empty() && key == stream_key ? kEveryShard : KeySlot(key);
