@@ -20,6 +20,7 @@ using shards::DirectoryRequest;
 using shards::EncodeFields;
 
 constexpr int64_t kPatienceMs = 5000;
+constexpr int64_t kSettledPollMs = 100;  // the check reads the state of every node
 constexpr uint64_t kMaxFaultMs = 1500;
 
 Result<std::string> Request(World* world, ShardId shard, const std::string& request) {
@@ -129,6 +130,7 @@ void InjectFault(World* world) {
 }
 
 bool IsSettled(World* world) {
+  if (world->now_ms() % kSettledPollMs != 0) return false;
   std::shared_ptr<const shards::ShardMap> first;
   for (ShardId shard = 0; shard < world->options().shards; ++shard) {
     for (raft::NodeId id = 1; id <= world->options().members; ++id) {
