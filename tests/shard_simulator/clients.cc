@@ -51,7 +51,8 @@ void Clients::RunClient() {
 void Clients::Redirect(Key* key, Address from) {
   const ShardNode* const node = world_.Find(from);
   if (node == nullptr) return;
-  key->shard = shards::PublishedOf(node->interest()).map()->OwnerOf(key->slot).shard;
+  const std::shared_ptr<const shards::ShardMap> map = shards::PublishedOf(node->interest()).map();
+  if (map != nullptr) key->shard = map->OwnerOf(key->slot).shard;
   ++counts_.redirects;
 }
 

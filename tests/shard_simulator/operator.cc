@@ -60,7 +60,10 @@ Status Join(World* world, ShardId shard) {
 
 bool HasSlotsIn(World* world, ShardId shard, SlotState state) {
   const ShardNode* const node = world->Freshest(shard);
-  return node != nullptr && shards::PublishedOf(node->interest()).states()->Any(state);
+  if (node == nullptr) return false;
+  // A restarted node has no slot states until it has replayed its log.
+  const engine::SlotStates::Pointer states = shards::PublishedOf(node->interest()).states();
+  return states != nullptr && states->Any(state);
 }
 
 Address LeaderOf(World* world, ShardId shard) {
@@ -144,8 +147,9 @@ bool IsSettled(World* world) {
         return false;
       }
       const std::unique_ptr<engine::View> view = node->Peek();
-      if (shards::ReadOutgoing(*view) || shards::ReadIncoming(*view) ||
-          shards::PublishedOf(node->interest()).states()->Any(SlotState::kDropping)) {
+      const engine::SlotStates::Pointer states = shards::PublishedOf(node->interest()).states();
+      if (shards::ReadOutgoing(*view) || shards::ReadIncoming(*view) || states == nullptr ||
+          states->Any(SlotState::kDropping)) {
         return false;
       }
     }
