@@ -29,3 +29,4 @@ $(BUILD)/tests/%.o: tests/%.cc $(TEST_PRECOMPILED) | $(PROTO_HEADERS)
 	@mkdir -p $(@D)
 	@echo "CXX $(CONFIG) $<"
 	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(PROFILE_FLAGS) -MMD -MP -c -o $@ $<
+$(BUILD)/tests/liveness/%.o: PROFILE := simulation

@@ -6,7 +6,7 @@ namespace metastore::replica {
 
 bool OpenRequests::Open(const Request& request) {
   MutexLock lock(mutex_);
-  if (overdue_ >= kMaxOverdueRequests) return false;
+  if (overdue_ >= max_overdue_) return false;
   requests_.push_back(request);
   return true;
 }

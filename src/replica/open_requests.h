@@ -23,6 +23,8 @@ class OpenRequests {
     int64_t began_ns = 0;
   };
 
+  explicit OpenRequests(size_t max_overdue = kMaxOverdueRequests) : max_overdue_(max_overdue) {}
+
   // False: refuse the request.
   bool Open(const Request& request);
   // The real answer has come. False: drop it, the request has timed out.
@@ -31,6 +33,7 @@ class OpenRequests {
   std::vector<Request> Expire(int64_t began_ns);
 
  private:
+  const size_t max_overdue_;
   Mutex mutex_;
   std::deque<Request> requests_ GUARDED_BY(mutex_);  // oldest first
   size_t overdue_ GUARDED_BY(mutex_) = 0;            // at the front

@@ -7,12 +7,9 @@
 namespace metastore::replica {
 namespace {
 
-constexpr uint64_t kMeterStepBytes = 1 << 20;
-constexpr size_t kMeterReadBytes = 4 << 20;
 // A read round that got no answer is asked again; a message may have been lost.
 constexpr int64_t kReadRetryNs = 200'000'000;
 constexpr int64_t kPromoteIntervalNs = 100'000'000;
-constexpr size_t kMaxChanges = 64;
 constexpr size_t kPageBytes = 4096;
 // A large write stalls each node it passes: the follower, the leader, the followers, and apply.
 constexpr int64_t kStallsPerLargeWrite = 4;
@@ -39,7 +36,7 @@ RaftDriver::RaftDriver(const DriverOptions& options, const raft::LogReader* log,
   // What earlier runs left counts: or the log would grow with every restart.
   for (raft::Index next = compacted_ + 1; next <= options.raft.last_index;) {
     Result<std::vector<raft::Entry>> entries =
-        log->Read(next, options.raft.last_index + 1, kMeterReadBytes);
+        log->Read(next, options.raft.last_index + 1, options.limits.log_read_bytes);
     CHECK_OK(entries.status());
     MeterLog(*entries);
     next = entries->back().index + 1;
@@ -248,7 +245,7 @@ void RaftDriver::TransferLeadership(raft::NodeId target) {
 }
 
 void RaftDriver::ChangeMembership(raft::NodeId origin, uint64_t ticket, MembershipChange change) {
-  if (changes_.size() >= kMaxChanges) {
+  if (changes_.size() >= options_.limits.changes) {
     peers_->AnswerChange(origin, ticket,
                          {{Code::kBusy, "too many membership changes are in progress"}, 0});
     return;
@@ -478,7 +475,8 @@ void RaftDriver::ProposeWaiting() {
   if (own == nullptr && forwarded_.empty()) return;
   std::string entry;
   // It is not to move while it grows.
-  entry.reserve(std::min(pending_.WaitingBytes(kMaxEntryBytes) + forwarded_bytes_, kMaxEntryBytes) +
+  const size_t max_bytes = options_.limits.entry_bytes;
+  entry.reserve(std::min(pending_.WaitingBytes(max_bytes) + forwarded_bytes_, max_bytes) +
                 kMaxEntryHeaderBytes);
   const uint8_t version = MachineVersion();
   const engine::LogTime time = stamper_.Now(version);
@@ -491,7 +489,7 @@ void RaftDriver::ProposeWaiting() {
     bool take_own =
         own != nullptr && (own_taken <= forwarded_taken || forwarded_taken == forwarded_.size());
     const std::string& batch = take_own ? *own : forwarded_[forwarded_taken];
-    if (entry.size() > empty && entry.size() + batch.size() > kMaxEntryBytes) break;
+    if (entry.size() > empty && entry.size() + batch.size() > max_bytes) break;
     entry += batch;
     if (take_own) {
       pending_.Advance();
@@ -558,7 +556,7 @@ void RaftDriver::ForwardWaiting() {
     bytes += batch->size();
     batches.push_back(*batch);
     pending_.Advance();
-    if (bytes >= kMaxForwardBytes) {
+    if (bytes >= options_.limits.forward_frame_bytes) {
       peers_->SendForward(followed_leader_, std::move(batches));
       batches.clear();
       bytes = 0;
@@ -684,7 +682,8 @@ bool RaftDriver::AwaitsCommits() const {
 void RaftDriver::MeterLog(const std::vector<raft::Entry>& entries) {
   for (const raft::Entry& entry : entries) {
     metered_bytes_ += std::max<uint64_t>(entry.Size(), options_.log_sector_bytes);
-    if (meter_.empty() || metered_bytes_ - meter_.back().second >= kMeterStepBytes) {
+    if (meter_.empty() ||
+        metered_bytes_ - meter_.back().second >= options_.limits.meter_step_bytes) {
       while (!meter_.empty() && meter_.back().first >= entry.index) meter_.pop_back();
       meter_.emplace_back(entry.index, metered_bytes_);
     }

@@ -19,6 +19,7 @@
 #include "machine/proposal.h"
 #include "raft/node.h"
 #include "replica/entry_stamper.h"
+#include "replica/open_requests.h"
 #include "replica/pending.h"
 #include "replica/replica.h"
 #include "replica/slow_disk_watch.h"
@@ -26,8 +27,22 @@
 
 namespace metastore::replica {
 
+// Only the simulators change these. The cluster must make progress with any positive values.
+struct DriverLimits {
+  size_t entry_bytes = kMaxEntryBytes;
+  // Of forwarded batches that wait for the leader's next entries. Past it the forward connections
+  // are not read.
+  size_t forwarded_bytes = 128 << 20;
+  size_t forward_frame_bytes = 1 << 20;  // a Forward message carries about this much
+  size_t log_read_bytes = 4 << 20;       // of one read of the log by the raft role
+  uint64_t meter_step_bytes = 1 << 20;   // the log's size is known, and it is cut, in such steps
+  size_t changes = 64;                   // of the membership that are in progress
+  size_t overdue_requests = kMaxOverdueRequests;
+};
+
 struct DriverOptions {
   raft::Config raft;
+  DriverLimits limits;
   uint64_t incarnation = 0;
   int64_t tick_ns = 10'000'000;
   int64_t request_timeout_ns = 5'000'000'000;
@@ -44,14 +59,9 @@ struct DriverOptions {
   uint64_t command_memory_bytes = 0;  // this node's; the smallest member's goes into entries
 };
 
-// Forwarded batches that wait for the leader's next entries. Past it the forward connections are
-// not read.
-inline constexpr size_t kMaxForwardedBytes = 128 << 20;
 // A batch must fit into one frame between peers, together with what else is in it. A larger one is
 // answered kNotApplied.
 inline constexpr size_t kMaxBatchBytes = size_t{1000} << 20;
-// A Forward message carries about this much.
-inline constexpr size_t kMaxForwardBytes = 1 << 20;
 
 // A follower whose forwarded batches show no progress for this long hands them over again: a
 // transport may drop a frame without breaking its link. Doubles up to kMaxForwardRetryNs.
@@ -187,7 +197,7 @@ class RaftDriver {
 
   // Of the log behind `index`, about; what is cut does not count.
   uint64_t LogBytesBehind(raft::Index index) const;
-  bool WantsForwards() const { return forwarded_bytes_ < kMaxForwardedBytes; }
+  bool WantsForwards() const { return forwarded_bytes_ < options_.limits.forwarded_bytes; }
   const raft::Node& node() const { return node_; }
   const Pending& pending() const { return pending_; }
   uint64_t leader_changes() const { return leader_changes_; }

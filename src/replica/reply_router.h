@@ -23,8 +23,12 @@ struct ReplyAddress {
 
 class ReplyRouter {
  public:
-  ReplyRouter(const Clock* clock, int64_t request_timeout_ns)
-      : clock_(clock), timeout_ns_(request_timeout_ns) {}
+  ReplyRouter(const Clock* clock, int64_t request_timeout_ns,
+              size_t max_overdue = kMaxOverdueRequests)
+      : clock_(clock),
+        timeout_ns_(request_timeout_ns),
+        open_reads_(max_overdue),
+        open_writes_(max_overdue) {}
 
   // Before any request.
   void SetLane(Lane lane, LaneSink* sink);

@@ -1,6 +1,7 @@
 #include "tests/support/simulated_replica.h"
 
 #include <algorithm>
+#include <bit>
 
 #include "cli/tools/check.h"
 
@@ -34,6 +35,30 @@ class StoppedDisk : public engine::StoppedNode {
 };
 
 }  // namespace
+
+uint64_t DrawSize(Random& random, uint64_t most) {
+  const uint64_t least = uint64_t{1} << random.Uniform(std::bit_width(most));
+  return std::min(most, least + random.Uniform(least));
+}
+
+void DrawLimits(Random& random, DriverOptions* options) {
+  const auto draw = [&random](auto& limit, uint64_t most) {
+    if (!random.OneIn(3)) limit = DrawSize(random, most);
+  };
+  raft::Config& raft = options->raft;
+  DriverLimits& limits = options->limits;
+  for (size_t* bytes :
+       {&raft.max_append_bytes, &raft.max_inflight_bytes, &raft.max_uncommitted_bytes,
+        &raft.cache_bytes, &raft.max_apply_bytes, &raft.max_unapplied_bytes, &limits.entry_bytes,
+        &limits.forwarded_bytes, &limits.forward_frame_bytes, &limits.log_read_bytes}) {
+    draw(*bytes, 16 << 10);
+  }
+  for (size_t* count : {&raft.max_inflight_appends, &raft.max_pending_reads, &limits.changes,
+                        &limits.overdue_requests}) {
+    draw(*count, 16);
+  }
+  limits.meter_step_bytes = DrawSize(random, 4 << 10);
+}
 
 std::string SimulatedDisk::Check(int64_t* keys) const {
   StoppedDisk stopped(engine);
@@ -151,8 +176,10 @@ void SimulatedReplica::AskToRead(uint64_t ticket) {
   }
 }
 
-void SimulatedReplica::SyncSome(Random& random) {
-  for (size_t count = random.Uniform(3); count > 0 && !writes_.empty(); --count) {
+void SimulatedReplica::SyncSome(Random& random) { Sync(random.Uniform(3)); }
+
+void SimulatedReplica::Sync(size_t count) {
+  for (; count > 0 && !writes_.empty(); --count) {
     disk_->Append(writes_.front().write);
     const uint64_t number = writes_.front().number;
     writes_.pop_front();
@@ -178,6 +205,14 @@ void SimulatedReplica::InstallSnapshot() {
 
 bool SimulatedReplica::ApplySome(Random& random) {
   apply_cpu_ns_ += kApplyCpuNs;
+  if (!PrepareToApply()) return false;
+  ApplyEntries(random.Uniform(4));
+  if (state_machine_.must_commit() || !grants_.empty() || random.OneIn(2)) Show();
+  ServeGranted();
+  return true;
+}
+
+bool SimulatedReplica::PrepareToApply() {
   for (; !to_abandon_.empty(); to_abandon_.pop_front()) {
     auto& [seq, answer] = to_abandon_.front();
     if (state_machine_.Abandon(seq)) role_->replies().Deliver(answer.lane, std::move(answer.reply));
@@ -186,8 +221,12 @@ bool SimulatedReplica::ApplySome(Random& random) {
     InstallSnapshot();
     return false;
   }
+  return true;
+}
+
+void SimulatedReplica::ApplyEntries(size_t count) {
   std::vector<LaneReply> replies;
-  for (size_t count = random.Uniform(4); count > 0 && !to_apply_.empty(); --count) {
+  for (; count > 0 && !to_apply_.empty(); --count) {
     BeforeApply(to_apply_.front());
     state_machine_.Apply(to_apply_.front(), &replies);
     to_apply_.pop_front();
@@ -195,9 +234,6 @@ bool SimulatedReplica::ApplySome(Random& random) {
   }
   // Replies leave before their effects are visible, as in the server.
   for (LaneReply& reply : replies) role_->replies().Deliver(reply.lane, std::move(reply.reply));
-  if (state_machine_.must_commit() || !grants_.empty() || random.OneIn(2)) Show();
-  ServeGranted();
-  return true;
 }
 
 void SimulatedReplica::Show() {
@@ -228,7 +264,7 @@ void SimulatedReplica::ReportState() {
 
 void SimulatedReplica::ServeGranted() {
   for (const auto& [index, ticket] : std::exchange(grants_, {})) {
-    if (index > applied()) {
+    if (index > readable()) {
       grants_.push_back({index, ticket});
     } else {
       role_->replies().Deliver(kClientLane, ReadPermission{ticket, true});
@@ -264,10 +300,10 @@ void SimulatedReplica::StartStep(size_t job, jobs::Step step) {
   role_->Submit(own.lane, own.ticket, batch.Take(), count);
 }
 
-void SimulatedReplica::FlushState() {
+void SimulatedReplica::FlushState(raft::Index keep_after) {
   CHECK_OK(disk_->engine.Flush());
   const std::optional<std::string> record = disk_->engine.ReadFlushed(engine::kAppliedKey);
-  if (record) driver().OnFlushed(StateMachine::DecodeApplied(*record), UINT64_MAX);
+  if (record) driver().OnFlushed(StateMachine::DecodeApplied(*record), keep_after);
 }
 
 }  // namespace metastore::replica

@@ -79,6 +79,11 @@ class SimulatedDisk : public raft::LogReader {
   std::string Check(int64_t* keys) const;
 };
 
+// A size between 1 and `most`, with each order of magnitude equally likely.
+uint64_t DrawSize(Random& random, uint64_t most);
+// Leaves each internal limit and window at its default, or sets it to a value down to 1.
+void DrawLimits(Random& random, DriverOptions* options);
+
 class SimulatedReplica : protected RaftHost,
                          protected Transport,
                          protected Clock,
@@ -104,13 +109,14 @@ class SimulatedReplica : protected RaftHost,
   bool ApplySome(Random& random);
   // `ahead_ms` is added to the times that the jobs see.
   void RunJobs(Random& random, int64_t ahead_ms = 0);
-  void FlushState();
+  // Entries after `keep_after` stay in the log.
+  void FlushState(raft::Index keep_after = UINT64_MAX);
   // Before a crash. A write in flight may have reached the disk, or not.
   void LosePower(Random& random);
 
   // What ReadGate asks of the apply role.
   raft::Index shown() const { return shown_; }
-  raft::Index readable() const { return shown_; }
+  virtual raft::Index readable() const { return shown_; }
   void Show();
 
  protected:
@@ -128,7 +134,21 @@ class SimulatedReplica : protected RaftHost,
   virtual void OnStateReplaced() {}
   virtual void ReviewJobItem(Item* /*item*/) {}
   void Abandon(uint64_t seq, Lane lane, BatchReply reply) override;
+  void Apply(std::vector<raft::Entry> entries) override {
+    for (raft::Entry& entry : entries) to_apply_.push_back(std::move(entry));
+  }
+  void Install(const raft::SnapshotMetadata& snapshot) override { to_install_ = snapshot; }
 
+  // The parts of SyncSome and ApplySome, for a simulator that gives them durations.
+  size_t unsynced_writes() const { return writes_.size(); }
+  void Sync(size_t count);
+  // Answers abandoned batches. False if it has also installed a snapshot.
+  bool PrepareToApply();
+  void ApplyEntries(size_t count);
+  void ServeGranted();
+
+  std::deque<raft::Entry> to_apply_;
+  int64_t apply_cpu_ns_ = 0;
   const raft::NodeId id_;
   SimulatedDisk* const disk_;
   engine::Interest interest_;
@@ -183,14 +203,10 @@ class SimulatedReplica : protected RaftHost,
   void Write(uint64_t persist_number, engine::LogWrite write) override {
     writes_.push_back({persist_number, std::move(write)});
   }
-  void Apply(std::vector<raft::Entry> entries) override {
-    for (raft::Entry& entry : entries) to_apply_.push_back(std::move(entry));
-  }
   void GrantRead(raft::Index index, Lane, uint64_t ticket) override {
     grants_.push_back({index, ticket});
   }
   void SendSnapshot(raft::NodeId peer) override;
-  void Install(const raft::SnapshotMetadata& snapshot) override { to_install_ = snapshot; }
   void Compact(raft::Position upto, const raft::Membership& membership) override {
     disk_->Cut(upto, membership);
     driver().OnCompacted(upto.index);
@@ -200,14 +216,12 @@ class SimulatedReplica : protected RaftHost,
   void InstallSnapshot();
   std::shared_ptr<const ClusterState> Cluster() const;
   void ReportState();
-  void ServeGranted();
   void StartStep(size_t job, jobs::Step step);
 
   const CommandFinder find_command_;
   std::vector<size_t> ended_steps_;  // of local jobs
   raft::Index shown_ = 0;
   std::deque<PendingWrite> writes_;
-  std::deque<raft::Entry> to_apply_;
   std::deque<std::pair<uint64_t, LaneReply>> to_abandon_;
   std::optional<raft::SnapshotMetadata> to_install_;
   testing_support::Tables received_;
@@ -215,7 +229,6 @@ class SimulatedReplica : protected RaftHost,
   std::map<raft::NodeId, PeerAddress> peers_;
   std::map<raft::NodeId, int64_t> contact_ns_;
   std::vector<std::function<void()>> posted_;
-  int64_t apply_cpu_ns_ = 0;
   raft::Index reported_membership_ = 0;
   uint64_t reported_epoch_ = 0;
 };

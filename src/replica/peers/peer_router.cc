@@ -93,8 +93,8 @@ void PeerRouter::SendRaft(const raft::Message& message) {
 }
 
 bool PeerRouter::MayForward(raft::NodeId leader, size_t bytes) {
-  // The margin covers the frame's own bytes.
-  return transport_->HasCapacity(leader, Channel::kForward, bytes + kMaxForwardBytes);
+  // The margin covers the frame's header and the tag and length of each batch.
+  return transport_->HasCapacity(leader, Channel::kForward, 2 * bytes + wire::kFrameHeaderBytes);
 }
 
 void PeerRouter::SendForward(raft::NodeId leader, std::vector<std::string> batches) {

@@ -145,7 +145,8 @@ class RaftRole final : public TransportHandler, private DriverOutputs {
   RaftHost* const host_;
   ThreadRole thread_;
   ReadGate gate_{clock_};
-  ReplyRouter replies_{clock_, options_.driver.request_timeout_ns};
+  ReplyRouter replies_{clock_, options_.driver.request_timeout_ns,
+                       options_.driver.limits.overdue_requests};
   Failover failover_;
   PublishedInfo info_;
   PeerRouter peers_;

@@ -1,0 +1,385 @@
+#include "tests/liveness/liveness.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <ranges>
+
+#include "base/log.h"
+#include "commands/core/command_table.h"
+#include "replica/may_stop.h"
+#include "tests/liveness/timed_node.h"
+#include "tests/support/backlog.h"
+
+namespace metastore::replica::timed {
+namespace {
+
+// So long without any answer at a node that waits for one, or for the backlogs to drain.
+constexpr int64_t kStuckNs = 600 * kSecond;
+// Each client of the majority must get this many replies while the others keep working.
+constexpr int kRepliesPerClient = 2;
+// A client that has waited for this many answers to others is starved.
+constexpr int64_t kMaxOvertakes = 5000;
+
+enum Client : uint8_t { kWriter, kReader, kLoader, kClients };
+
+struct Request {
+  Client client = kWriter;
+  size_t bytes = 0;
+  int64_t began_ns = 0;
+  int64_t at_least = 0;  // the counter as others had seen it by then
+};
+
+// The clients of one run of a node.
+struct Clients {
+  std::map<uint64_t, Request> open;
+  std::array<int, kClients> in_flight = {};
+  std::array<int, kClients> replies = {};  // to requests made after the healing
+  std::array<int64_t, kClients> next_ns = {};
+  size_t bytes = 0;
+  int burst = 0;  // the writes that the loader has yet to send
+};
+
+size_t NodesOf(uint64_t seed) { return seed % 8 == 0 ? 1 : seed % 8 == 1 ? 5 : 3; }
+
+class Liveness final : public World {
+ public:
+  explicit Liveness(uint64_t seed) : World(seed, NodesOf(seed)), clients_(size() + 1) {
+    DrawLinks();
+    DrawMachines();
+    snapshot_ns = Draw(8000) * kMs;
+    value_bytes_ = DrawSize(random, 8 << 10);
+    max_inflight_bytes_ = value_bytes_ * DrawSize(random, 32);
+    runs_scripts_ = random.OneIn(3);
+    expires_ = random.OneIn(8);
+    result_.conditions += fmt::format(", values of {} bytes", value_bytes_);
+  }
+
+  LivenessResult Run() {
+    for (const raft::NodeId id : Ids()) Start(id);
+    RunUntil("the cluster is not founded", [this] { return counter_ > 0; });
+    for (uint64_t faults = random.Uniform(5); faults > 0; --faults) {
+      RunFor(Draw(4000) * kMs + step_ns_);
+      InjectFault();
+    }
+    RunFor(Draw(4000) * kMs);
+    Heal();
+    Serve();
+    if (2 * (majority_.size() - 1) > size() && random.OneIn(2)) KillLeader();
+    stopped_ = true;
+    RunUntil("a backlog does not drain", [this] { return IsDrained(); });
+    if (!is_stuck_) Judge();
+    return result_;
+  }
+
+ private:
+  std::ranges::iota_view<raft::NodeId, raft::NodeId> Ids() const { return {1, size() + 1}; }
+  int64_t Draw(uint64_t most) { return static_cast<int64_t>(DrawSize(random, most)); }
+  int64_t now_ns() const { return time.now_ns(); }
+  void Violate(const std::string& what) {
+    if (result_.violations.insert(what).second) log::warn("violation: {}", what);
+  }
+
+  // In half of the seeds all links, or all disks, are alike.
+  int64_t Vary(int64_t most, bool alike) {
+    return alike || random.OneIn(2) ? most : Draw(static_cast<uint64_t>(most));
+  }
+
+  void DrawLinks() {
+    const int64_t round_trip_ms = random.OneIn(8) ? 600 : Draw(600);
+    const int64_t ns_per_byte = Draw(200'000);
+    const bool alike = random.OneIn(2);
+    const size_t queue_bytes = random.OneIn(2) ? SIZE_MAX / 2 : DrawSize(random, 64 << 10);
+    for (const raft::NodeId from : Ids()) {
+      for (raft::NodeId to = 1; to < from; ++to) {
+        link(from, to).latency_ns = Vary(round_trip_ms, alike) * kMs / 2;
+        link(from, to).ns_per_byte = Vary(ns_per_byte, alike);
+        link(from, to).max_queue_bytes = queue_bytes;
+        link(to, from) = link(from, to);
+      }
+    }
+    round_trip_ns_ = step_ns_ = round_trip_ms * kMs;
+    result_.conditions = fmt::format("{} nodes, round trip {} ms, {} ns per byte, queues of {}",
+                                     size(), round_trip_ms, ns_per_byte, queue_bytes);
+  }
+
+  void DrawMachines() {
+    RaftRoleOptions options;
+    raft::Config& raft = options.driver.raft;
+    raft.election_ticks = 55;
+    raft.heartbeat_ticks = 5;
+    raft.lease_ticks = 45;
+    raft.promise_ticks = raft::ShortPromiseTicks(raft);
+    DrawLimits(random, &options.driver);
+    if (random.OneIn(2)) options.driver.log_retain_bytes = DrawSize(random, 64 << 10);
+    raft::Membership members;
+    for (const raft::NodeId id : Ids()) {
+      members.voters.push_back(id);
+      members.peers.push_back({id, "http://node:" + std::to_string(id), false, {}});
+    }
+    const int64_t sync_ms = random.OneIn(16) ? 2000 : Draw(2000);
+    const int64_t apply_ns_per_byte = Draw(100'000);
+    const int64_t script_ms = Draw(12'000);
+    const bool alike = random.OneIn(2);
+    for (const raft::NodeId id : Ids()) {
+      Machine& drawn = machine(id);
+      drawn.disk.membership = members;
+      drawn.disk.number = id;
+      drawn.options = options;
+      drawn.options.topology.own = {id, std::string(kNodeNameSize, static_cast<char>('a' + id)),
+                                    "host", 1, false};
+      drawn.sync_ns = Vary(sync_ms, alike) * kMs;
+      drawn.apply_ns_per_byte = Vary(apply_ns_per_byte, alike);
+      drawn.script_ns = Vary(script_ms, alike) * kMs;
+    }
+    step_ns_ += sync_ms * kMs;
+    result_.conditions += fmt::format(", syncs of {} ms, apply {} ns per byte, scripts of {} ms",
+                                      sync_ms, apply_ns_per_byte, script_ms);
+  }
+
+  void RunFor(int64_t ns) {
+    bool over = false;
+    time.After(ns, [&over] { over = true; });
+    while (!over) time.RunNext();
+  }
+
+  void RunUntil(const char* otherwise, const std::function<bool()>& done) {
+    const int64_t began_ns = now_ns();
+    const int64_t answered = result_.answered;
+    while (!is_stuck_ && !done()) {
+      RunFor(100 * kMs);
+      if (now_ns() - std::max(began_ns, answered_ns_) > kStuckNs ||
+          result_.answered - answered > kMaxOvertakes) {
+        is_stuck_ = true;
+        Violate(otherwise);
+      }
+    }
+  }
+
+  Node* Leader() {
+    for (const raft::NodeId id : Ids()) {
+      if (node(id) != nullptr && node(id)->leads() && (!healed_ns_ || majority_.contains(id))) {
+        return node(id);
+      }
+    }
+    return nullptr;
+  }
+
+  void Kill(raft::NodeId id) {
+    log::warn("killing node {}", id);
+    for (const auto& [ticket, request] : clients_[id].open) unknown_ += request.client != kReader;
+    clients_[id] = {};
+    Crash(id, /*closes=*/!random.OneIn(3));
+  }
+
+  void InjectFault() {
+    const Node* leader = Leader();
+    const raft::NodeId id =
+        leader != nullptr && random.OneIn(2) ? leader->id() : 1 + random.Uniform(size());
+    if (node(id) == nullptr) return Start(id);
+    if (!random.OneIn(3)) return Kill(id);
+    const bool both = random.OneIn(2);
+    for (const raft::NodeId peer : Ids()) {
+      SetCut(id, peer, true);
+      if (both) SetCut(peer, id, true);
+    }
+  }
+
+  // The others stay as they are: down, cut off or working.
+  void Heal() {
+    const size_t healed = random.OneIn(3) ? size() / 2 + 1 : size();
+    while (majority_.size() < healed) majority_.insert(1 + random.Uniform(size()));
+    for (const raft::NodeId id : Ids()) {
+      if (majority_.contains(id) && node(id) == nullptr) Start(id);
+    }
+    for (const raft::NodeId from : Ids()) {
+      for (const raft::NodeId to : Ids()) {
+        const bool inside = majority_.contains(from) && majority_.contains(to);
+        if (inside || majority_.contains(from) != majority_.contains(to)) SetCut(from, to, !inside);
+      }
+    }
+    healed_ns_ = now_ns();
+    log::warn("healed");
+  }
+
+  void Serve() {
+    for (Clients& clients : clients_) clients.replies = {};
+    RunUntil("a request is not answered", [this] {
+      return std::ranges::all_of(majority_, [this](raft::NodeId id) {
+        return std::ranges::min(clients_[id].replies) >= kRepliesPerClient;
+      });
+    });
+  }
+
+  void KillLeader() {
+    const Node* leader = Leader();
+    if (leader == nullptr) return;
+    majority_.erase(leader->id());
+    Kill(leader->id());
+    ++result_.failovers;
+    snapshot_in_flight_.clear();
+    Serve();
+  }
+
+  void OnTick(Node& node) override {
+    if (random.OneIn(10)) node.Flush();
+    if (expires_ && random.OneIn(3)) node.RunJobs(random);
+    if (healed_ns_) CheckMayStop(node);
+    if (stopped_ || (healed_ns_ && !majority_.contains(node.id()))) return;
+    Clients& clients = clients_[node.id()];
+    for (const Client client : {kWriter, kReader, kLoader}) {
+      if (clients.in_flight[client] > 0 || now_ns() < clients.next_ns[client]) continue;
+      clients.next_ns[client] = now_ns() + Draw(1000) * kMs + step_ns_ / 2;
+      if (client != kLoader) Ask(node, client);
+      if (client == kLoader && clients.burst == 0) clients.burst = static_cast<int>(Draw(24));
+    }
+    while (clients.burst > 0 &&
+           (clients.in_flight[kLoader] == 0 || clients.bytes < max_inflight_bytes_)) {
+      --clients.burst;
+      Ask(node, kLoader);
+    }
+  }
+
+  void Ask(Node& node, Client client) {
+    Clients& clients = clients_[node.id()];
+    const uint64_t ticket = ++tickets_;
+    const size_t bytes = client == kLoader ? value_bytes_ : 0;
+    clients.open[ticket] = {client, bytes, now_ns(), counter_};
+    ++clients.in_flight[client];
+    clients.bytes += bytes;
+    if (client == kReader) return node.Read(ticket);
+    std::string value(bytes, 'v');
+    if (client == kWriter && runs_scripts_ && random.OneIn(3 * size())) {
+      value = kLongScript;
+      ++result_.scripts;
+    }
+    const std::string key = "key" + std::to_string(ticket % 4);
+    std::vector<std::string_view> set = {"SET", key, value};
+    if (expires_) set.insert(set.end(), {"PX", "500"});
+    BatchBuilder batch;
+    batch.Add(ItemKind::kWrite, 2, 0, std::vector<std::string_view>{"INCR", "n"});
+    batch.Add(ItemKind::kWrite, 2, 0, set);
+    node.SubmitBatch(ticket, &batch);
+  }
+
+  int64_t CounterAt(raft::NodeId id) {
+    const std::unique_ptr<engine::View> view = machine(id).disk.engine.NewView(0);
+    commands::ReadContext context(*view, 0, /*seed=*/0);
+    std::string reply;
+    resp::Writer writer(&reply, 2);
+    CHECK_OK(server::FindCommandSpec("GET")->handler.read(
+        context, std::vector<std::string_view>{"GET", "n"}, writer));
+    return reply == "$-1\r\n" ? 0 : std::stoll(reply.substr(reply.find('\n') + 1));
+  }
+
+  void OnAnswer(raft::NodeId id, uint64_t ticket, const BatchReply* reply, bool failed) override {
+    Clients& clients = clients_[id];
+    const auto open = clients.open.extract(ticket);
+    CHECK(!open.empty());
+    const Request& request = open.mapped();
+    --clients.in_flight[request.client];
+    clients.bytes -= request.bytes;
+    const bool counts = healed_ns_ && request.began_ns >= *healed_ns_ && majority_.contains(id);
+    if (reply != nullptr ? reply->outcome != BatchOutcome::kApplied : failed) {
+      unknown_ += reply != nullptr && reply->outcome == BatchOutcome::kUnknown;
+      if (!counts || request.began_ns <= SnapshotsEndNs()) return;
+      return Violate(reply != nullptr ? "a write fails" : "a read fails");
+    }
+    const int64_t seen = reply != nullptr ? std::stoll(reply->bytes.substr(1)) : CounterAt(id);
+    if (seen < request.at_least + (reply != nullptr ? 1 : 0)) Violate("a reply is stale");
+    counter_ = std::max(counter_, seen);
+    acknowledged_ += reply != nullptr;
+    if (reply != nullptr) answered_ns_ = now_ns();
+    if (!counts) return;
+    ++clients.replies[request.client];
+    ++result_.answered;
+    result_.slow_replies += now_ns() - request.began_ns > DriverOptions().request_timeout_ns;
+  }
+
+  // A snapshot replaces the entries that would have produced replies, and its receiver cannot vote
+  // for a commit.
+  int64_t SnapshotsEndNs() const {
+    int64_t end_ns = 0;
+    for (const auto& [id, ns] : snapshot_end_ns_) {
+      if (majority_.contains(id)) end_ns = std::max(end_ns, ns);
+    }
+    return end_ns;
+  }
+
+  void OnSnapshot(raft::NodeId to, int64_t took_ns) override {
+    ++result_.snapshots;
+    snapshot_end_ns_[to] = now_ns() + took_ns;
+    // The other nodes need a moment to hear of it.
+    if (healed_ns_) snapshot_in_flight_[to] = now_ns() + 500 * kMs + round_trip_ns_;
+  }
+
+  void CheckMayStop(Node& node) {
+    for (const auto& [id, known_ns] : snapshot_in_flight_) {
+      const bool in_flight = now_ns() >= known_ns && now_ns() < snapshot_end_ns_[id];
+      if (!in_flight || id == node.id() || !majority_.contains(id)) continue;
+      const bool is_linked = std::ranges::all_of(majority_, [&](raft::NodeId peer) {
+        return peer == node.id() || link(node.id(), peer).up;
+      });
+      if (is_linked && majority_.contains(node.id()) && MayStop(node.role().Info())) {
+        Violate("a node may stop while another voter receives a snapshot");
+      }
+    }
+  }
+
+  bool IsDrained() {
+    Node* leader = Leader();
+    if (leader == nullptr) return false;
+    const raft::Index last = leader->driver().node().last_index();
+    const auto view = machine(leader->id()).disk.engine.NewView(0);
+    if (expires_ && !types::CollectExpired(*view, INT64_MAX / 2, 1).empty()) return false;
+    return std::ranges::all_of(majority_, [&](raft::NodeId id) {
+      const ReplicaInfo info = node(id)->role().Info();
+      const TopologyNode* announced = FindNode(info.cluster->topology, id);
+      return clients_[id].open.empty() && node(id)->applied() == last &&
+             node(id)->driver().pending().size() == 0 && info.alarms.empty() &&
+             announced != nullptr && !announced->down &&
+             (majority_.size() < size() || MayStop(info));
+    });
+  }
+
+  void Judge() {
+    for (const raft::NodeId id : Ids()) {
+      for (const auto& [ticket, request] : clients_[id].open) unknown_ += request.client != kReader;
+    }
+    for (const raft::NodeId id : majority_) {
+      const int64_t counter = CounterAt(id);
+      if (counter < acknowledged_) Violate("a write is lost");
+      if (counter > acknowledged_ + unknown_) Violate("a write is applied twice, or was refused");
+    }
+  }
+
+  LivenessResult result_;
+  int64_t round_trip_ns_ = 0;  // the longest
+  int64_t step_ns_ = 0;        // that and the longest sync
+  size_t value_bytes_ = 0;
+  size_t max_inflight_bytes_ = 0;
+  bool runs_scripts_ = false;
+  bool expires_ = false;
+
+  std::vector<Clients> clients_;  // by node ID
+  std::set<raft::NodeId> majority_;
+  std::optional<int64_t> healed_ns_;
+  bool stopped_ = false;  // the clients have
+  bool is_stuck_ = false;
+  std::map<raft::NodeId, int64_t> snapshot_end_ns_;
+  std::map<raft::NodeId, int64_t> snapshot_in_flight_;  // from when the others must know it
+  uint64_t tickets_ = 0;
+  int64_t answered_ns_ = 0;  // the last write
+  int64_t counter_ = 0;      // the highest value that a client has seen
+  int64_t acknowledged_ = 0;
+  int64_t unknown_ = 0;
+};
+
+}  // namespace
+}  // namespace metastore::replica::timed
+
+namespace metastore::replica {
+
+LivenessResult RunLivenessSimulation(uint64_t seed) { return timed::Liveness(seed).Run(); }
+
+}  // namespace metastore::replica

@@ -1,0 +1,32 @@
+// A simulator of whole replicas in which everything takes time, to check that the cluster makes
+// progress. tests/replica checks safety under far more disorder, but with fast links and disks.
+//
+// A seed draws every internal limit down to tiny values, round trips up to 600 ms, the bandwidth of
+// each link, syncs up to 2 s and the speed of apply. Timers have the server's defaults. Clients
+// read, write, pipeline bulk loads and start long scripts, while nodes crash and links are cut.
+// A majority is then healed, and its leader may be killed once more. From then on:
+//   - every request is answered, also while the other clients keep the cluster busy;
+//   - no request gets an error, unless a node of the majority needed a snapshot meanwhile;
+//   - /-/may-stop refuses while another voter receives a snapshot;
+//   - when the clients stop, every backlog drains and no alarm remains.
+#pragma once
+
+#include <cstdint>
+#include <set>
+#include <string>
+
+namespace metastore::replica {
+
+struct LivenessResult {
+  std::set<std::string> violations;  // each kind once
+  std::string conditions;            // what the seed has drawn
+  int64_t answered = 0;              // after the healing
+  int64_t scripts = 0;
+  int64_t snapshots = 0;
+  int64_t failovers = 0;     // leaders killed after the healing
+  int64_t slow_replies = 0;  // that took longer than request-timeout
+};
+
+LivenessResult RunLivenessSimulation(uint64_t seed);
+
+}  // namespace metastore::replica

@@ -1,0 +1,57 @@
+#include "tests/liveness/liveness.h"
+
+#include <fmt/core.h>
+#include <gtest/gtest.h>
+
+#include <cstdlib>
+#include <map>
+#include <vector>
+
+#include "base/log.h"
+#include "tests/support/sanitized.h"
+
+namespace metastore::replica {
+namespace {
+
+uint64_t Setting(const char* name, uint64_t otherwise) {
+  const char* text = std::getenv(name);
+  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
+}
+
+// SEED=n runs that seed and shows the nodes' logs. SEEDS=n runs that many, from FIRST on.
+TEST(LivenessSimulationTest, AHealedMajorityAnswersEveryRequestAndDrainsEveryBacklog) {
+  const uint64_t only = Setting("SEED", 0);
+  const uint64_t first = only != 0 ? only : Setting("FIRST", 1);
+  const uint64_t count = only != 0 ? 1 : Setting("SEEDS", test::kSanitized ? 40 : 400);
+  CHECK_OK(log::SetLevel(only != 0 ? "info" : "critical"));
+  LivenessResult sum;
+  std::map<std::string, std::vector<std::string>> seeds_by_violation;
+  for (uint64_t seed = first; seed < first + count; ++seed) {
+    const LivenessResult result = RunLivenessSimulation(seed);
+    for (const std::string& violation : result.violations) {
+      seeds_by_violation[violation].push_back(fmt::format("seed {}: {}", seed, result.conditions));
+    }
+    sum.answered += result.answered;
+    sum.scripts += result.scripts;
+    sum.snapshots += result.snapshots;
+    sum.failovers += result.failovers;
+    sum.slow_replies += result.slow_replies;
+  }
+  CHECK_OK(log::SetLevel("info"));
+  for (const auto& [violation, seeds] : seeds_by_violation) {
+    std::string examples;
+    for (size_t i = 0; i < std::min<size_t>(seeds.size(), 8); ++i) examples += "\n  " + seeds[i];
+    ADD_FAILURE() << violation << " in " << seeds.size() << " seeds" << examples;
+  }
+  fmt::print("seeds {}..{}: {} replies, {} of them slow, {} scripts, {} snapshots, {} failovers\n",
+             first, first + count - 1, sum.answered, sum.slow_replies, sum.scripts, sum.snapshots,
+             sum.failovers);
+  if (count < 40) return;
+  EXPECT_GT(sum.slow_replies, 0);
+  EXPECT_GT(sum.scripts, 0);
+  EXPECT_GT(sum.snapshots, 0);
+  EXPECT_GT(sum.failovers, 0);
+}
+
+}  // namespace
+}  // namespace metastore::replica

@@ -1,0 +1,238 @@
+#include "tests/liveness/timed_node.h"
+
+#include <algorithm>
+
+#include "commands/core/command_table.h"
+
+namespace metastore::replica::timed {
+namespace {
+
+// The server turns every 10 ms. Fewer turns make a seed cheaper, and only delay the timers.
+constexpr int64_t kTurnNs = 30 * kMs;
+// The time after which the transport replaces a silent connection.
+constexpr int64_t kSilenceNs = 4 * kSecond;
+constexpr int64_t kSnapshotHoldNs = 60 * kSecond;
+
+}  // namespace
+
+void World::Start(raft::NodeId id) {
+  Machine& started = machine(id);
+  ++started.disk.runs;
+  started.options.driver.raft.seed = random.Next();
+  started.run = std::make_unique<Node>(this, id);
+  for (raft::NodeId peer = 1; peer <= size(); ++peer) {
+    Dial(id, peer);
+    Dial(peer, id);
+  }
+  Tick(*started.run);
+}
+
+void World::Tick(Node& node) {
+  OnTick(node);
+  At(node.id(), kTurnNs, [this](Node& later) { Tick(later); });
+}
+
+void World::Crash(raft::NodeId id, bool closes) {
+  node(id)->LosePower(random);
+  machine(id).run.reset();
+  machine(id).disk.engine.Crash();
+  for (raft::NodeId peer = 1; peer <= size(); ++peer) {
+    Break(id, peer, closes);
+    link(id, peer).up = false;
+    Break(peer, id, closes);
+  }
+}
+
+void World::SetCut(raft::NodeId from, raft::NodeId to, bool cut) {
+  if (std::exchange(link(from, to).cut, cut) == cut) return;
+  cut ? Break(from, to, /*closes=*/false) : Dial(from, to);
+}
+
+void World::Break(raft::NodeId from, raft::NodeId to, bool closes) {
+  Link& broken = link(from, to);
+  const uint64_t epoch = ++broken.epoch;
+  if (node(from) == nullptr) return;
+  At(from, closes ? broken.latency_ns : kSilenceNs, [=, &broken](Node& sender) {
+    if (broken.epoch != epoch || !broken.up) return;
+    if (closes) sender.role().OnDisconnected(to);
+    sender.OnLink(to, false);
+  });
+}
+
+void World::Dial(raft::NodeId from, raft::NodeId to) {
+  Link& dialled = link(from, to);
+  if (from == to || dialled.cut || node(from) == nullptr || node(to) == nullptr) return;
+  const uint64_t epoch = ++dialled.epoch;
+  if (dialled.up) node(from)->OnLink(to, false);
+  // The TCP handshake and the Hello take a round trip each.
+  At(from, 4 * dialled.latency_ns + kMs, [=, this, &dialled](Node& sender) {
+    if (dialled.epoch != epoch) return;
+    const Greeting answer = node(to)->role().GreetingTo(from);
+    node(to)->role().OnGreeting(from, sender.role().GreetingTo(to));
+    sender.role().OnContact(to, {true, true, answer.has_history});
+    sender.role().OnGreeting(to, answer);
+    sender.OnLink(to, true);
+  });
+}
+
+void World::At(raft::NodeId id, int64_t after_ns, std::function<void(Node&)> event) {
+  time.After(after_ns, [this, id, run = machine(id).disk.runs, event = std::move(event)] {
+    if (node(id) == nullptr || machine(id).disk.runs != run) return;
+    node(id)->role().ReadClock();
+    event(*node(id));
+    node(id)->Turn();
+  });
+}
+
+Node::Node(World* world, raft::NodeId id)
+    : SimulatedReplica(id, &world->machine(id).disk, server::FindCommandSpec),
+      world_(world),
+      machine_(world->machine(id)),
+      scripts_({.wake = [] {},
+                .submit = [this](std::string batch) { driver().Submit(kNoLane, 0, batch, 1); },
+                .broadcast = [](std::string_view) {}},
+               this) {
+  Start(machine_.options);
+}
+
+void Node::Read(uint64_t ticket) {
+  if (!role().gate().MayReadNow(*this)) return AskToRead(ticket);
+  Deliver(ReadPermission{ticket, true});
+}
+
+void Node::Turn() {
+  ContinueApply();
+  scripts_.OnTurn(driver().node(), UINT64_MAX, shown());
+  OnTurn();
+  while (accepts_forwards_ && !unread_forwards_.empty()) {
+    CHECK(Receive(unread_forwards_.front().first, unread_forwards_.front().second));
+    unread_forwards_.pop_front();
+    OnTurn();
+  }
+  StartSync();
+  ContinueApply();
+  ServeGranted();
+}
+
+void Node::Flush() {
+  raft::Index keep_after = UINT64_MAX;
+  for (const auto& [peer, sent] : snapshots_) {
+    if (BootNs() < sent.second) keep_after = std::min(keep_after, sent.first);
+  }
+  FlushState(keep_after);
+}
+
+void Node::OnLink(raft::NodeId peer, bool up) {
+  Link& link = world_->link(id_, peer);
+  link.up = up;
+  link.queues = {};
+  for (const wire::Channel channel : {wire::Channel::kRaft, wire::Channel::kForward}) {
+    up ? role().OnLinkUp(peer, channel) : role().OnLinkDown(peer, channel);
+  }
+}
+
+bool Node::HasCapacity(raft::NodeId to, wire::Channel channel, size_t bytes) const {
+  Link& link = world_->link(id_, to);
+  Link::Queue& queue = link.queues[static_cast<size_t>(channel)];
+  while (!queue.frames.empty() && queue.frames.front().first <= BootNs()) {
+    queue.bytes -= queue.frames.front().second;
+    queue.frames.pop_front();
+  }
+  return queue.frames.empty() || queue.bytes + bytes <= link.max_queue_bytes;
+}
+
+void Node::Send(raft::NodeId to, wire::Channel channel, std::string frame,
+                std::shared_ptr<const std::string> rest) {
+  if (rest != nullptr) frame += *rest;
+  Link& link = world_->link(id_, to);
+  if (!link.up || link.cut || world_->node(to) == nullptr) return;
+  int64_t wait_ns = 0;
+  if (channel != wire::Channel::kRaft) {
+    if (!HasCapacity(to, channel, frame.size())) return;
+    Link::Queue& queue = link.queues[static_cast<size_t>(channel)];
+    if (!queue.frames.empty()) wait_ns = queue.frames.back().first - BootNs();
+    wait_ns += static_cast<int64_t>(frame.size()) * link.ns_per_byte;
+    queue.frames.emplace_back(BootNs() + wait_ns, frame.size());
+    queue.bytes += frame.size();
+  }
+  world_->At(
+      to, wait_ns + link.latency_ns,
+      [&link, channel, epoch = link.epoch, from = id_, frame = std::move(frame)](Node& node) {
+        if (link.epoch != epoch) return;
+        if (channel != wire::Channel::kForward) {
+          CHECK(node.Receive(from, frame));
+        } else {
+          node.unread_forwards_.emplace_back(from, frame);
+        }
+      });
+}
+
+void Node::SendState(raft::NodeId to, const raft::SnapshotMetadata& snapshot) {
+  const Link& link = world_->link(id_, to);
+  const int64_t took_ns = world_->snapshot_ns + 2 * link.latency_ns;
+  snapshots_[to] = {snapshot.index, BootNs() + took_ns + kSnapshotHoldNs};
+  world_->OnSnapshot(to, took_ns);
+  world_->At(id_, took_ns,
+             [this, &link, to, snapshot, epoch = link.epoch, term = driver().node().term(),
+              tables = disk_->engine.Share()](Node& /*self*/) {
+               if (driver().node().term() != term) return;
+               Node* receiver = world_->node(to);
+               const bool ok = link.epoch == epoch && !link.cut && receiver != nullptr;
+               if (ok) receiver->ReceiveSnapshot(snapshot, *tables);
+               driver().OnSnapshotSent(to, ok, snapshot.index);
+             });
+}
+
+// Writes that wait are made durable together, as by the log role.
+void Node::StartSync() {
+  if (unsynced_writes() == 0 || std::exchange(syncing_, true)) return;
+  const auto half_ns = static_cast<uint64_t>(machine_.sync_ns / 2);
+  world_->At(id_, static_cast<int64_t>(half_ns + world_->random.Uniform(half_ns + 1)),
+             [count = unsynced_writes()](Node& node) {
+               node.syncing_ = false;
+               node.Sync(count);
+             });
+}
+
+void Node::Apply(std::vector<raft::Entry> entries) {
+  scripts_.log().OnCommitted(entries, shown());
+  SimulatedReplica::Apply(std::move(entries));
+}
+
+void Node::Install(const raft::SnapshotMetadata& snapshot) {
+  scripts_.log().Abandon();
+  SimulatedReplica::Install(snapshot);
+}
+
+int64_t Node::ApplyCpuNs() {
+  return apply_cpu_ns_ - std::max<int64_t>(0, computes_until_ns_.value_or(0) - BootNs());
+}
+
+void Node::ContinueApply() {
+  if (computes_until_ns_) {
+    if (BootNs() < *computes_until_ns_) return;
+    if (in_script_) {
+      const std::optional<Ruling> ruling = scripts_.log().TryEnd({.is_long = true}, "");
+      if (!ruling) return;
+      if (ruling->abandons) to_apply_.clear();
+    }
+    computes_until_ns_.reset();
+    ApplyEntries(1);
+    Show();
+  }
+  PrepareToApply();
+  if (to_apply_.empty()) return;
+  const raft::Entry& entry = to_apply_.front();
+  int64_t took_ns = static_cast<int64_t>(entry.Size()) * machine_.apply_ns_per_byte;
+  in_script_ = entry.Data().find(kLongScript) != std::string_view::npos;
+  if (in_script_) {
+    took_ns += machine_.script_ns;
+    scripts_.log().Begin({.id = {entry.index, 0}, .name = "script", .abortable = true});
+    scripts_.log().MayContinue({.is_long = true});
+  }
+  apply_cpu_ns_ += took_ns;
+  computes_until_ns_ = BootNs() + took_ns;
+  world_->At(id_, took_ns, [](Node& /*self*/) {});
+}
+
+}  // namespace metastore::replica::timed
