@@ -58,26 +58,21 @@ void Node::Impl::TickDisconnection() {
   // Once an election has begun, or the election timeout has passed, the random timeouts take over.
   if (!HasLostLeader() || term_ != disconnection_->term) return;
   if (leader_silence_ >= config_.election_ticks || !IsPromotable()) return;
-  if (disconnection_->ticks_to_turn-- > 0) return;
+  if (disconnection_->ticks_to_turn-- > 0 || ticks_ < awaits_election_until_) return;
   // Turns repeat, because a voter whose promise has not ended yet ignores the request.
   disconnection_->ticks_to_turn = TurnTicksBefore(UINT64_MAX) - 1;
   // A failed attempt must not delay the election that silence alone would start.
   const int elapsed = election_elapsed_;
   const int timeout = election_timeout_;
+  reason_ = "the connection to the leader was closed";
   StartPreVote();
   election_elapsed_ = elapsed;
   election_timeout_ = timeout;
 }
 
-void Node::Impl::YieldTurnTo(NodeId candidate) {
-  if (!HasLostLeader()) return;
-  // The candidate needs time to sync its vote before it asks for this node's.
+// The candidate needs time to sync its vote before it asks for this node's.
+void Node::Impl::YieldTurn() {
   disconnection_->ticks_to_turn = TurnTicksBefore(UINT64_MAX) + TurnTicksBefore(id_);
-  // Of two pre-votes that cross, only one may go on, or the votes would split.
-  if (role_ == Role::kPreCandidate && candidate < id_) {
-    role_ = Role::kFollower;
-    votes_.clear();
-  }
 }
 
 }  // namespace metastore::raft

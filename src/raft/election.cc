@@ -25,10 +25,38 @@ bool Node::Impl::MayHaveGrantedLease() const {
 void Node::Impl::TickElection() {
   if (++election_elapsed_ < election_timeout_ + std::max(grace_ticks_, leaders_grace_ticks_))
     return;
+  if (ticks_ < awaits_election_until_) return;
+  if (leader_ != kNoNode) {
+    reason_ = "the leader has been silent for election-timeout";
+  } else if (role_ != Role::kPreCandidate) {
+    reason_ = role_ == Role::kCandidate ? "the last election had no winner" : "no leader is known";
+  }
   ResetElectionTimer();
   // A leader that is not heard any more is not the leader to tell others about.
   if (role_ != Role::kFollower || leader_ != kNoNode) BecomeFollower(term_, kNoNode);
   CampaignNow();
+}
+
+// Votes need two syncs and a round trip. A new election before that would void them, again and
+// again, and the random part separates the candidates of a split vote.
+void Node::Impl::AwaitElection(int rounds) {
+  if (round_ticks_ == 0) return;
+  const auto round = static_cast<uint64_t>(round_ticks_);
+  awaits_election_until_ = ticks_ + static_cast<uint64_t>(rounds) * round + random_.Uniform(round);
+}
+
+void Node::Impl::YieldTo(NodeId candidate) {
+  // Once per term, or a candidate that cannot hear the replies would hold everybody back.
+  if (std::exchange(yielded_in_, term_) != term_ && ticks_ >= awaits_election_until_) {
+    AwaitElection(2);
+  }
+  if (HasLostLeader()) YieldTurn();
+  // Of two pre-votes that cross, only one may go on, or the votes would split.
+  const bool yields = HasLostLeader() || ticks_ < awaits_election_until_;
+  if (yields && role_ == Role::kPreCandidate && candidate < id_) {
+    role_ = Role::kFollower;
+    votes_.clear();
+  }
 }
 
 void Node::Impl::CampaignNow() {
@@ -53,6 +81,7 @@ void Node::Impl::StartElection(bool transfer) {
   BecomeFollower(term_ + 1, kNoNode);
   role_ = Role::kCandidate;
   voted_for_ = id_;
+  AwaitElection(3);
   votes_.clear();
   // The own vote is recorded by OnPersisted. The requests follow the write too: if they left
   // before it, a restart could repeat this term with a shorter log and collect votes given to the
@@ -96,12 +125,13 @@ void Node::Impl::HandleVoteRequest(const Message& m) {
   reply.reject = !is_granted;
   if (is_pre_vote && is_granted) {
     reply.term = m.term;
-    YieldTurnTo(m.from);
+    YieldTo(m.from);
   }
   if (is_granted && !is_pre_vote) {
     // A vote is a promise: it must be on disk before the reply leaves, or a restart could vote
     // twice in one term (5.2).
     voted_for_ = m.from;
+    AwaitElection(3);
     ResetElectionTimer();
   }
   if (is_pre_vote) {
@@ -151,6 +181,7 @@ void Node::Impl::RecordVote(NodeId from, bool granted) {
 void Node::Impl::HandleTimeoutNow(const Message& m) {
   if (m.from != leader_ || role_ != Role::kFollower || !IsPromotable()) return;
   // The leader itself asks for it and has given up its lease: no pre-vote, no waiting.
+  reason_ = "the leader is transferring its leadership";
   StartElection(true);
 }
 

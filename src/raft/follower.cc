@@ -20,7 +20,7 @@ std::optional<AppendKind> FollowerLog::NextAppend(Index last_index, Index commit
     if (has_entries && !IsPipelineFull()) return AppendKind::kEntries;
     if (has_commit) return AppendKind::kCommit;
   } else if (question_due_ && (match_index_ < last_index || has_commit)) {
-    return has_entries && !guessed_with_large_append_ ? AppendKind::kEntries : AppendKind::kCheck;
+    return has_entries && !guessed_with_entries_ ? AppendKind::kEntries : AppendKind::kCheck;
   }
   return std::nullopt;
 }
@@ -31,7 +31,7 @@ void FollowerLog::OnAppendSent(size_t entry_count, size_t bytes, Index commit_in
   commit_sent_ = std::max(commit_sent_, std::min(commit_index, last_index));
   question_due_ = false;
   if (!anchored_) {
-    guessed_with_large_append_ |= bytes > limits_.bytes;
+    guessed_with_entries_ |= entry_count > 0;
   } else if (entry_count > 0) {
     pipeline_.push_back({last_index, stream_bytes_});
     stream_bytes_ += bytes;
@@ -40,7 +40,7 @@ void FollowerLog::OnAppendSent(size_t entry_count, size_t bytes, Index commit_in
 }
 
 bool FollowerLog::OnAcknowledged(Index index) {
-  guessed_with_large_append_ = false;
+  guessed_with_entries_ = false;
   if (index < match_index_ || (index == match_index_ && anchored_)) return false;
   match_index_ = index;
   next_index_ = std::max(next_index_, index + 1);
@@ -63,6 +63,7 @@ void FollowerLog::OnRefused(Index index, Index upper_bound) {
     // Only the answer to the current guess counts. It rules out at least the entry that it names.
     if (transfer_index_ || index != next_index_ - 1) return;
     next_index_ = std::max(match_index_ + 1, std::min(index, upper_bound + 1));
+    guessed_with_entries_ = false;
   }
   question_due_ = true;
 }

@@ -78,9 +78,9 @@ class FollowerLog {
   bool anchored_ = false;
   // Whether the leader should ask where the follower's log ends. Any append asks that.
   bool question_due_ = true;
-  // A guess was tested with more than the pipeline's bytes. Such an append can take longer than a
-  // heartbeat interval, so retries carry no entries.
-  bool guessed_with_large_append_ = false;
+  // The guess was tested with entries. They may take longer than a heartbeat interval, and copies
+  // of them would fill the link, so retries carry none.
+  bool guessed_with_entries_ = false;
   Index match_at_last_heartbeat_ = 0;
   std::optional<Index> transfer_index_;  // the least index of the snapshot in flight
 

@@ -22,10 +22,11 @@ constexpr size_t kMaxRounds = 64;
 void Node::Impl::TickLeader() {
   // A slow disk of its own must not keep a leader from telling what others have made durable.
   if (std::exchange(news_wait_, false)) news_are_late_ = flush_needed_ = true;
-  if (transferee_ != kNoNode && ++transfer_elapsed_ >= config_.election_ticks) {
+  if (transferee_ != kNoNode && ++transfer_elapsed_ >= config_.election_ticks + 3 * round_ticks_) {
     transferee_ = kNoNode;
   }
-  if (++election_elapsed_ >= config_.election_ticks + grace_ticks_) {
+  // A follower answers the first heartbeat of a term only after a sync.
+  if (++election_elapsed_ >= config_.election_ticks + grace_ticks_ + 2 * round_ticks_) {
     election_elapsed_ = 0;
     const auto in_contact = [this](NodeId id) {
       const Follower* peer = FindPeer(id);
@@ -33,6 +34,7 @@ void Node::Impl::TickLeader() {
     };
     if (!IsQuorum(memberships_.current(), in_contact)) {
       BecomeFollower(term_, kNoNode);
+      reason_ = "no majority has answered within election-timeout";
       return;
     }
     for (Follower& peer : peers_) peer.was_active = std::exchange(peer.active, false);
@@ -198,10 +200,9 @@ void Node::Impl::ReadIndex(uint64_t context) {
 }
 
 void Node::Impl::HandleReadIndex(const Message& m) {
-  if (role_ != Role::kLeader || leader_reads_.size() >= config_.max_pending_reads) {
-    AnswerRead(m.from, m.context, 0);
-    return;
-  }
+  if (role_ != Role::kLeader) return AnswerRead(m.from, m.context, 0);
+  // The follower asks again. A refusal would also void its earlier requests that are waiting here.
+  if (leader_reads_.size() >= config_.max_pending_reads) return;
   TellAtOnce(m.from);  // the read waits at its node for what is committed now
   if (LeaseRemaining() > 0) {
     AnswerRead(m.from, m.context, commit_);

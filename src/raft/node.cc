@@ -181,6 +181,9 @@ void Node::Impl::FollowLeader(NodeId leader) {
   }
   if (role_ != Role::kFollower || leader_ != leader) BecomeFollower(term_, leader);
   election_elapsed_ = 0;
+  awaits_election_until_ = 0;
+  yielded_in_.reset();
+  reason_ = {};
   leader_silence_ = std::min(leader_silence_, 0);
   ReviewDisconnection(leader);
 }
@@ -189,6 +192,8 @@ void Node::Impl::BecomeLeader() {
   CHECK(role_ == Role::kCandidate);
   role_ = Role::kLeader;
   leader_ = id_;
+  awaits_election_until_ = 0;
+  reason_ = {};
   votes_.clear();
   election_elapsed_ = 0;
   heartbeat_elapsed_ = 0;
@@ -320,6 +325,7 @@ Result<Position> Node::ProposeConfChange(const Membership& target) {
 }
 
 void Node::SetGrace(int ticks) { impl_->SetGrace(ticks); }
+void Node::SetRound(int ticks) { impl_->round_ticks_ = ticks; }
 void Node::OnDisconnected(NodeId peer) { impl_->OnDisconnected(peer); }
 void Node::ReadIndex(uint64_t context) { impl_->ReadIndex(context); }
 void Node::TellAtOnce(NodeId peer) { impl_->TellAtOnce(peer); }
@@ -327,6 +333,7 @@ void Node::TellAtOnce(NodeId peer) { impl_->TellAtOnce(peer); }
 Status Node::TransferLeadership(NodeId target) { return impl_->TransferLeadership(target); }
 
 void Node::Campaign() {
+  impl_->reason_ = "it is the only voter";
   impl_->CampaignNow();
   impl_->CheckLocalInvariants();
 }
@@ -367,6 +374,7 @@ void Node::OnSnapshotSent(NodeId peer, bool ok, Index snapshot_index) {
 int Node::lease_remaining_ticks() const { return impl_->LeaseRemaining(); }
 NodeId Node::id() const { return impl_->id_; }
 Role Node::role() const { return impl_->VisibleRole(); }
+std::string_view Node::reason() const { return impl_->reason_; }
 NodeId Node::leader() const { return impl_->leader_; }
 Term Node::term() const { return impl_->term_; }
 Index Node::commit_index() const { return impl_->commit_; }

@@ -140,6 +140,10 @@ class Node {
   // followers to do the same: copying a very large entry stalls a node. Leases are not extended.
   void SetGrace(int ticks);
 
+  // What a round trip and a sync take together at present. An election that is in progress, a new
+  // leader and a transfer of leadership get that much more time for each of their steps.
+  void SetRound(int ticks);
+
   // A message from a peer. Messages of unknown senders or of the past are dropped.
   void Step(Message message);
 
@@ -200,6 +204,8 @@ class Node {
 
   NodeId id() const;
   Role role() const;
+  // Why this node campaigns, or has stepped down by itself. Empty once it knows a leader.
+  std::string_view reason() const;
   NodeId leader() const;
   Term term() const;
   Index commit_index() const;

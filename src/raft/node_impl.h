@@ -65,6 +65,10 @@ struct Node::Impl {
   void HandleTimeoutNow(const Message& m);
   bool MayHaveGrantedLease() const;
   bool IsPromotable() const;
+  // This node starts no election for that many rounds, and a random part of another.
+  void AwaitElection(int rounds);
+  // This node has granted the candidate's pre-vote.
+  void YieldTo(NodeId candidate);
 
   // disconnection.cc
   void OnDisconnected(NodeId peer);
@@ -75,8 +79,7 @@ struct Node::Impl {
   // The length of the turns of the remaining voters with an id below `limit`.
   int TurnTicksBefore(NodeId limit) const;
   void TickDisconnection();
-  // This node has granted the candidate's pre-vote.
-  void YieldTurnTo(NodeId candidate);
+  void YieldTurn();
 
   // replication.cc
   Follower* FindPeer(NodeId id);
@@ -161,6 +164,10 @@ struct Node::Impl {
   int election_elapsed_ = 0;
   int election_timeout_ = 0;
   int grace_ticks_ = 0;
+  int round_ticks_ = 0;
+  uint64_t awaits_election_until_ = 0;
+  std::optional<Term> yielded_in_;
+  std::string_view reason_;
   int leaders_grace_ticks_ = 0;  // in its last heartbeat
   // Ticks since the last word of a leader, or since a restart that may have forgotten one. While
   // it is below election_ticks a leader may hold a lease that counts on this node.

@@ -32,13 +32,17 @@ class Failover {
   }
 
   // Called at intervals. Returns the node to transfer leadership to, once it holds all that was
-  // committed at this call or the one before.
-  std::optional<raft::NodeId> Poll(const raft::NodeStatus& status, int64_t now_ns) {
+  // committed at this call or an earlier one. A busy peer is always about a round behind.
+  std::optional<raft::NodeId> Poll(const raft::NodeStatus& status, int64_t now_ns,
+                                   int64_t round_ns = 0) {
     const MutexLock lock(mutex_);
     if (status.role != raft::Role::kLeader) request_.reset();
     if (!request_) return std::nullopt;
-    const raft::Index needed =
-        std::min(std::exchange(request_->commit_index, status.commit_index), status.commit_index);
+    const raft::Index needed = std::min(request_->commit_index, status.commit_index);
+    if (request_->commit_index == UINT64_MAX || now_ns - request_->sampled_ns >= 3 * round_ns) {
+      request_->commit_index = status.commit_index;
+      request_->sampled_ns = now_ns;
+    }
     for (const raft::PeerStatus& peer : status.peers) {
       const bool wanted = request_->target == raft::kNoNode || request_->target == peer.id;
       if (wanted && !peer.learner && peer.active && peer.match_index >= needed) {
@@ -57,7 +61,8 @@ class Failover {
     raft::NodeId target;
     int64_t timeout_ms;
     int64_t began_ns;
-    raft::Index commit_index;  // at the last Poll
+    raft::Index commit_index;  // at an earlier Poll
+    int64_t sampled_ns = 0;
   };
 
   mutable Mutex mutex_;

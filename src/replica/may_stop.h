@@ -7,7 +7,7 @@
 
 namespace metastore::replica {
 
-// False while another voter is down or a new member is catching up. A learner may always stop, and
+// False while another voter or a new member is down or catching up. A learner may always stop, and
 // so may a node that reaches no majority, because it has no quorum to preserve.
 inline bool MayStop(const ReplicaInfo& info) {
   if (info.learner) return true;
@@ -21,7 +21,9 @@ inline bool MayStop(const ReplicaInfo& info) {
     }
     ++voters;
     if (peer.linked_since_ms != 0) ++linked;
-    is_whole = is_whole && peer.state != "down" && peer.state != "snapshot";
+    // A leader of an earlier release reports only whom the topology lists as down.
+    const TopologyNode* listed = FindNode(info.cluster->topology, peer.id);
+    is_whole = is_whole && !peer.behind && (listed == nullptr || !listed->down);
   }
   return (is_whole && linked == voters) || 2 * linked <= voters;
 }

@@ -47,9 +47,10 @@ class StallDetector {
   // Between two samples, apply must use this share of the time to count as computing.
   static constexpr int64_t kComputingPercent = 1;
 
-  // `cpu_ns` is the thread's total CPU time. Returns how long it has not been computing.
-  int64_t Sample(int64_t now_ns, int64_t cpu_ns) {
-    if ((cpu_ns - cpu_ns_) * 100 >= (now_ns - sampled_ns_) * kComputingPercent) {
+  // `cpu_ns` is the thread's total CPU time, and `advances` any other evidence that it is not
+  // stuck. Returns how long there has been neither.
+  int64_t Sample(int64_t now_ns, int64_t cpu_ns, bool advances = false) {
+    if (advances || (cpu_ns - cpu_ns_) * 100 >= (now_ns - sampled_ns_) * kComputingPercent) {
       computed_ns_ = now_ns;
     }
     sampled_ns_ = now_ns;

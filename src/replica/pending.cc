@@ -1,5 +1,6 @@
 #include "replica/pending.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace metastore::replica {
@@ -44,6 +45,14 @@ size_t Pending::WaitingBytes(size_t most) const {
   return bytes;
 }
 
+bool Pending::OnCommitted(uint64_t seq) {
+  if (committed_ == batches_.size() || batches_[committed_].seq != seq || seq == 0) return false;
+  committed_bytes_ += batches_[committed_++].bytes.size();
+  handed_ = std::max(handed_, committed_);
+  unexpired_ = std::max(unexpired_, committed_);
+  return true;
+}
+
 bool Pending::OnApplied(uint64_t seq, bool replies_lost, std::vector<ExpiredBatch>* unknown) {
   const size_t before = batches_.size();
   while (!batches_.empty() && batches_.front().seq != 0 && batches_.front().seq <= seq) {
@@ -52,20 +61,33 @@ bool Pending::OnApplied(uint64_t seq, bool replies_lost, std::vector<ExpiredBatc
       unknown->push_back({batch.lane, batch.ticket, batch.seq, BatchOutcome::kUnknown});
     }
     bytes_ -= batch.bytes.size();
+    if (committed_ > 0) {
+      --committed_;
+      committed_bytes_ -= batch.bytes.size();
+    }
     batches_.pop_front();
     if (handed_ > 0) --handed_;
-    if (unanswered_ > 0) --unanswered_;
+    if (unexpired_ > 0) --unexpired_;
   }
   return batches_.size() != before;
 }
 
+void Pending::ExpireAll(std::vector<ExpiredBatch>* expired) {
+  for (size_t i = 0; i < committed_; ++i) {
+    Batch& batch = batches_[i];
+    if (std::exchange(batch.answered, true)) continue;
+    expired->push_back({batch.lane, batch.ticket, batch.seq, BatchOutcome::kUnknown});
+  }
+  Expire(INT64_MAX, expired);
+}
+
 void Pending::Expire(int64_t now_ns, std::vector<ExpiredBatch>* expired) {
-  while (unanswered_ < batches_.size() && batches_[unanswered_].deadline_ns <= now_ns) {
-    Batch& batch = batches_[unanswered_];
+  while (unexpired_ < batches_.size() && batches_[unexpired_].deadline_ns <= now_ns) {
+    Batch& batch = batches_[unexpired_];
     bytes_ -= batch.bytes.size();
     if (batch.seq == 0) {
       expired->push_back({batch.lane, batch.ticket, 0, BatchOutcome::kNotApplied});
-      batches_.erase(batches_.begin() + static_cast<ptrdiff_t>(unanswered_));
+      batches_.erase(batches_.begin() + static_cast<ptrdiff_t>(unexpired_));
       continue;
     }
     expired->push_back({batch.lane, batch.ticket, batch.seq, BatchOutcome::kUnknown});
@@ -74,7 +96,7 @@ void Pending::Expire(int64_t now_ns, std::vector<ExpiredBatch>* expired) {
     batch.bytes =
         EncodeBatch({node_, incarnation_, batch.seq, batch.lane, batch.ticket, batch.count}, {});
     bytes_ += batch.bytes.size();
-    ++unanswered_;
+    ++unexpired_;
   }
 }
 

@@ -37,11 +37,14 @@ class Pending {
   // What the batches that Next has still to give out take in an entry, rounded up; `most` or more
   // where it is that much.
   size_t WaitingBytes(size_t most) const;
-  // The leader or the link to it changed: what is not applied must be handed over again.
-  void Rewind() { handed_ = 0; }
+  // The leader or the link to it changed: what is not committed must be handed over again.
+  void Rewind() { handed_ = committed_; }
   // The last `count` of them were refused.
   void Rewind(size_t count) { handed_ -= count; }
 
+  // A committed entry holds the batch `seq`. True if the state machine will apply it from there: it
+  // is then neither handed over again nor expired.
+  bool OnCommitted(uint64_t seq);
   // The state machine applied everything of this session up to `seq`; true if that was news. With
   // `replies_lost` (a snapshot jumped over them) the unanswered ones are added to *unknown.
   bool OnApplied(uint64_t seq, bool replies_lost, std::vector<ExpiredBatch>* unknown);
@@ -52,12 +55,13 @@ class Pending {
   void Expire(int64_t now_ns, std::vector<ExpiredBatch>* expired);
 
   // Everything unanswered, at shutdown.
-  void ExpireAll(std::vector<ExpiredBatch>* expired) { Expire(INT64_MAX, expired); }
+  void ExpireAll(std::vector<ExpiredBatch>* expired);
 
   // Of the newest batch that was given its place.
   uint64_t last_seq() const { return last_seq_; }
-  // Some batch was handed to the present leader and is not applied.
-  bool awaits_leader() const { return handed_ > 0; }
+  // Some batch was handed to the present leader and is not committed.
+  bool awaits_leader() const { return handed_ > committed_; }
+  size_t committed_bytes() const { return committed_bytes_; }
   size_t size() const { return batches_.size(); }
   size_t bytes() const { return bytes_; }
 
@@ -77,8 +81,10 @@ class Pending {
   uint64_t last_seq_ = 0;
   // Batches with a seq stand before those without one; seqs and deadlines rise.
   std::deque<Batch> batches_;
-  size_t handed_ = 0;      // that many from the front were given to the present leader
-  size_t unanswered_ = 0;  // index of the first one that may be unanswered
+  size_t handed_ = 0;     // that many from the front were given to the present leader
+  size_t committed_ = 0;  // that many from the front are committed
+  size_t unexpired_ = 0;  // index of the first one that may yet expire
+  size_t committed_bytes_ = 0;
   size_t bytes_ = 0;
 };
 

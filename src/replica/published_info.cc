@@ -1,5 +1,6 @@
 #include "replica/published_info.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/log.h"
@@ -64,7 +65,8 @@ void PublishedInfo::PublishSnapshots(const RaftDriver& driver, const SnapshotSen
 }
 
 void PublishedInfo::Publish(const RaftDriver& driver, const raft::NodeStatus& status,
-                            std::vector<raft::Index> copies, std::vector<Alarm> alarms,
+                            std::vector<raft::Index> copies,
+                            const std::vector<raft::NodeId>& behind, std::vector<Alarm> alarms,
                             int64_t now_ns) {
   WarnOfChanges(driver);
   const raft::Membership& membership = driver.node().membership();
@@ -93,6 +95,7 @@ void PublishedInfo::Publish(const RaftDriver& driver, const raft::NodeStatus& st
   info_.address = own == nullptr ? "" : AddressOf(own->url);
   info_.copies = std::move(copies);
   info_.peers = DescribePeers(driver, status, now_ns);
+  for (PeerInfo& peer : info_.peers) peer.behind = std::ranges::count(behind, peer.id) > 0;
   published_.NotifyAll();
 }
 

@@ -30,7 +30,8 @@ class PublishedInfo {
 
   // --- raft role -------------------------------------------------------------------------------
   void Publish(const RaftDriver& driver, const raft::NodeStatus& status,
-               std::vector<raft::Index> copies, std::vector<Alarm> alarms, int64_t now_ns);
+               std::vector<raft::Index> copies, const std::vector<raft::NodeId>& behind,
+               std::vector<Alarm> alarms, int64_t now_ns);
   void PublishSnapshots(const RaftDriver& driver, const SnapshotSender& sender,
                         const SnapshotReceiver& receiver);
   // The next Publish shows it.

@@ -7,9 +7,9 @@
 namespace metastore::replica {
 namespace {
 
-// A read round that got no answer is asked again; a message may have been lost.
-constexpr int64_t kReadRetryNs = 200'000'000;
-constexpr int64_t kPromoteIntervalNs = 100'000'000;
+constexpr int64_t kWatchIntervalNs = 100'000'000;
+// A forward link that breaks sooner than this, again and again, delivers nothing.
+constexpr int64_t kSteadyLinkNs = 1'000'000'000;
 constexpr size_t kPageBytes = 4096;
 // A large write stalls each node it passes: the follower, the leader, the followers, and apply.
 constexpr int64_t kStallsPerLargeWrite = 4;
@@ -150,7 +150,33 @@ bool RaftDriver::IsRepeat(const BatchHeader& header) {
 }
 
 void RaftDriver::OnForwardLinkUp(raft::NodeId peer) {
+  linked_since_ns_[peer] = now_ns_;
   if (peer == followed_leader_) pending_.Rewind();
+}
+
+void RaftDriver::SetRound(int64_t round_ns) {
+  pace_.set_round_ns(round_ns);
+  node_.SetRound(static_cast<int>(round_ns / options_.tick_ns));
+}
+
+void RaftDriver::OnActivity() {
+  active_ns_ = now_ns_;
+  OnProgress();
+}
+
+// Progress does nothing for the requests of a node that the leader does not hear.
+void RaftDriver::OnProgress() {
+  const auto link = linked_since_ns_.find(node_.leader());
+  const bool is_heard = link != linked_since_ns_.end() && now_ns_ - link->second >= kSteadyLinkNs;
+  if (is_heard || node_.role() == raft::Role::kLeader) pace_.OnProgress(now_ns_);
+}
+
+size_t RaftDriver::WindowBytes(bool apply_is_held) {
+  const size_t delivered = pace_.DeliveredBytes(now_ns_);
+  // Writes that can only fail should do so together, and not one window per request timeout.
+  if (node_.leader() == raft::kNoNode) return SIZE_MAX;
+  return options_.limits.least_window_bytes + delivered +
+         (apply_is_held ? pending_.committed_bytes() : 0);
 }
 
 void RaftDriver::Submit(Lane lane, uint64_t ticket, std::string body, uint32_t count) {
@@ -171,6 +197,10 @@ void RaftDriver::OnPersisted(uint64_t persist_number) {
     for (raft::Message& m : after_sync_.front().second) Send(m);
     after_sync_.pop_front();
     --writes_under_way_;
+    // Writes that share a sync end together.
+    if (after_sync_.empty() || after_sync_.front().first > persist_number) {
+      pace_.OnSync(now_ns_ - std::exchange(sync_began_ns_, now_ns_));
+    }
     disk_watch_.OnWriteEnded(now_ns_);
   }
 }
@@ -178,10 +208,9 @@ void RaftDriver::OnPersisted(uint64_t persist_number) {
 void RaftDriver::OnApplied(raft::Position position, uint64_t seq) {
   node_.OnApplied(position.index);
   std::vector<ExpiredBatch> none;
-  if (pending_.OnApplied(seq, false, &none)) {
-    forward_progress_ns_ = now_ns_;
-    forward_retry_ns_ = kForwardRetryNs;
-  }
+  const size_t before = pending_.bytes();
+  pending_.OnApplied(seq, false, &none);
+  pace_.OnDelivered(before - pending_.bytes());
 }
 
 void RaftDriver::OnInstalled(const raft::SnapshotMetadata& snapshot, uint64_t seq) {
@@ -193,6 +222,7 @@ void RaftDriver::OnInstalled(const raft::SnapshotMetadata& snapshot, uint64_t se
   pending_.OnApplied(seq, true, &unknown);
   AnswerExpired(unknown, true);
   node_.OnApplied(snapshot.index);
+  scanned_ = std::max(scanned_, snapshot.index);
   LookForOwnAddition();
   meter_.clear();
   cut_ = {snapshot.index, metered_bytes_};
@@ -274,9 +304,10 @@ void RaftDriver::OnChangeAnswer(uint64_t ticket, const ChangeResult& result) {
 
 void RaftDriver::PumpChanges() {
   const bool leads = node_.role() == raft::Role::kLeader;
-  if (leads && now_ns_ - last_promote_ns_ >= kPromoteIntervalNs) {
-    last_promote_ns_ = now_ns_;
-    PromoteLearners();
+  if (now_ns_ - last_watch_ns_ >= kWatchIntervalNs) {
+    last_watch_ns_ = now_ns_;
+    ExpireReads();
+    if (leads) WatchPeers();
   }
   if (changes_.empty()) return;
   // The node that was asked for them asks the next leader.
@@ -320,7 +351,11 @@ bool RaftDriver::PumpChange(Change& change) {
     change.asked_at = node_.term();
     peers_->SendChange(node_.leader(), change.ticket, change.change);
   }
-  if (now_ns_ < change.deadline_ns) return false;
+  // Progress helps only a change that is in the log. A request to the leader may have been lost.
+  const bool is_logged = change.proposed.index != 0;
+  if (change.deadline_ns > (is_logged ? pace_.OverdueNs(now_ns_) : now_ns_ - pace_.slack_ns())) {
+    return false;
+  }
   if (change.asked_at != 0) {
     change.result.status = {Code::kUnavailable, "no quorum in time; the change may still happen"};
   } else if (node_.role() == raft::Role::kLeader && node_.IsChangingMembership()) {
@@ -362,16 +397,41 @@ bool RaftDriver::PumpLeaderChange(Change& change) {
   return true;
 }
 
+void RaftDriver::WatchPeers() {
+  if (now_ns_ - caught_up_ns_ >= 2 * pace_.round_ns()) {
+    caught_up_ns_ = now_ns_;
+    caught_up_at_ = std::exchange(next_caught_up_at_, node_.commit_index());
+  }
+  const raft::NodeStatus status = node_.GetStatus();
+  std::map<raft::NodeId, raft::Index> before = std::exchange(watched_matches_, {});
+  for (const raft::PeerStatus& peer : status.peers) {
+    watched_matches_[peer.id] = peer.match_index;
+    if (peer.learner || peer.match_index <= before[peer.id]) continue;
+    // Acknowledging new entries is no progress: a minority can do that forever.
+    const Result<raft::Term> term = node_.TermAt(peer.match_index);
+    if (peer.match_index <= status.commit_index || (term.ok() && *term < status.term)) OnActivity();
+  }
+  PromoteLearners(status);
+}
+
+std::vector<raft::NodeId> RaftDriver::PeersBehind(const raft::NodeStatus& status) const {
+  std::vector<raft::NodeId> behind;
+  for (const raft::PeerStatus& peer : status.peers) {
+    if (!peer.active || peer.state != "replicate" || peer.match_index < caught_up_at_) {
+      behind.push_back(peer.id);
+    }
+  }
+  return behind;
+}
+
 // Thesis 4.2.1: a server that would hold up commits joins the voters only when it has caught up.
-void RaftDriver::PromoteLearners() {
-  const raft::Index caught_up = promote_at_;
-  promote_at_ = node_.commit_index();
+void RaftDriver::PromoteLearners(const raft::NodeStatus& node_status) {
   const raft::Membership& current = node_.membership();
   raft::Membership target = current;
-  for (const raft::PeerStatus& status : node_.GetStatus().peers) {
+  for (const raft::PeerStatus& status : node_status.peers) {
     const raft::Peer* peer = raft::FindPeer(current, status.id);
     if (peer == nullptr || !peer->promote || !status.learner || !status.active) continue;
-    if (caught_up == 0 || status.match_index < caught_up) continue;
+    if (caught_up_at_ == 0 || status.match_index < caught_up_at_) continue;
     // Before its log holds its own addition it votes for nobody, and may be needed as soon as it
     // counts.
     if (status.match_index < peer->added.index) continue;
@@ -400,7 +460,7 @@ void RaftDriver::Pump(bool with_changes) {
   // While a snapshot is installed it is not known here whose replies it swallows.
   if (!installing_) {
     std::vector<ExpiredBatch> expired;
-    pending_.Expire(now_ns_, &expired);
+    pending_.Expire(pace_.OverdueNs(now_ns_), &expired);
     AnswerExpired(expired, false);
   }
   // Obeying a Ready can make the next one possible (a proposal commits at once in a cluster of
@@ -414,6 +474,7 @@ void RaftDriver::Pump(bool with_changes) {
     ForwardWaiting();
     ObeyReady();
   } while (!installing_ && node_.HasReady());
+  if (with_changes) ReadAhead();
   if (with_changes) PumpChanges();
   GrantConfirmedReads();
   int lease_ticks = node_.lease_remaining_ticks();
@@ -434,7 +495,7 @@ void RaftDriver::FollowLeader() {
     if (node_.role() != seen_role_ || node_.leader() != followed_leader_) {
       out_->OnRoleChange(node_.role(), node_.term(), node_.leader());
     }
-    if (node_.role() != seen_role_) promote_at_ = 0;
+    if (node_.role() != seen_role_) caught_up_at_ = next_caught_up_at_ = 0;
     seen_role_ = node_.role();
     followed_term_ = node_.term();
     followed_leader_ = node_.leader();
@@ -447,8 +508,8 @@ void RaftDriver::FollowLeader() {
       forwarded_.clear();
       forwarded_bytes_ = 0;
     }
-    for (auto& [context, round] : asked_) {
-      unasked_.insert(unasked_.end(), round.reads.begin(), round.reads.end());
+    for (auto& [context, reads] : asked_) {
+      unasked_.insert(unasked_.end(), reads.begin(), reads.end());
     }
     asked_.clear();
   }
@@ -483,11 +544,12 @@ void RaftDriver::ProposeWaiting() {
   BeginEntry(time.now_ms, random_.Next(), &entry, script_limits_, version, time.expiry_offset_ms,
              stamper_.CommandMemoryBytes(node_.membership()));
   const size_t empty = entry.size();
-  // Own and forwarded batches take turns, so that no node starves.
+  // Own and forwarded batches take turns, so that no node starves. So does the first place, which
+  // is the only one that a large batch fits.
   size_t own_taken = 0, forwarded_taken = 0;
   while (own != nullptr || forwarded_taken < forwarded_.size()) {
-    bool take_own =
-        own != nullptr && (own_taken <= forwarded_taken || forwarded_taken == forwarded_.size());
+    const bool is_own_turn = own_taken < forwarded_taken + (own_go_first_ ? 1 : 0);
+    bool take_own = own != nullptr && (is_own_turn || forwarded_taken == forwarded_.size());
     const std::string& batch = take_own ? *own : forwarded_[forwarded_taken];
     if (entry.size() > empty && entry.size() + batch.size() > max_bytes) break;
     entry += batch;
@@ -507,6 +569,7 @@ void RaftDriver::ProposeWaiting() {
     return;
   }
   stamper_.OnProposed(time);
+  own_go_first_ = !own_go_first_;
   for (; forwarded_taken > 0; --forwarded_taken) {
     forwarded_bytes_ -= forwarded_.front().size();
     forwarded_.pop_front();
@@ -533,8 +596,12 @@ void RaftDriver::RetryForwards() {
     forward_progress_ns_ = now_ns_;
     return;
   }
-  if (now_ns_ - forward_progress_ns_ < forward_retry_ns_ + kStallsPerLargeWrite * grace_ns_) return;
+  const int64_t wait_ns =
+      forward_retry_ns_ + 3 * pace_.round_ns() + kStallsPerLargeWrite * grace_ns_;
+  if (now_ns_ - forward_progress_ns_ < wait_ns) return;
   forward_progress_ns_ = now_ns_;
+  // The link has not even sent the first copy yet.
+  if (!peers_->MayForward(followed_leader_, kMaxBatchBytes)) return;
   forward_retry_ns_ = std::min(2 * forward_retry_ns_, kMaxForwardRetryNs);
   pending_.Rewind();
 }
@@ -547,8 +614,7 @@ void RaftDriver::ForwardWaiting() {
   std::vector<std::string> batches;
   size_t bytes = 0;
   while (const std::string* batch = pending_.Next()) {
-    // A full link would drop the batch, and every retry starts from the oldest unapplied one. While
-    // a long script holds up apply, the newest batches, a kill among them, would never get through.
+    // A full link would drop the batch, and every retry starts from the oldest uncommitted one.
     if (!peers_->MayForward(followed_leader_, bytes + batch->size())) {
       forward_progress_ns_ = now_ns_;
       break;
@@ -565,38 +631,35 @@ void RaftDriver::ForwardWaiting() {
   if (!batches.empty()) peers_->SendForward(followed_leader_, std::move(batches));
 }
 
+// Raft itself repeats a request until it is answered or refused, and accepts a late answer.
 void RaftDriver::AskReads() {
-  if (now_ns_ - last_read_retry_ns_ >= kReadRetryNs / 4) {
-    last_read_retry_ns_ = now_ns_;
-    for (auto it = asked_.begin(); it != asked_.end();) {
-      if (now_ns_ - it->second.asked_ns < kReadRetryNs) {
-        ++it;
-        continue;
-      }
-      unasked_.insert(unasked_.end(), it->second.reads.begin(), it->second.reads.end());
-      it = asked_.erase(it);
-    }
-    std::erase_if(unasked_, [this](const Read& read) {
-      if (read.deadline_ns > now_ns_) return false;
-      out_->RefuseRead(read.lane, read.ticket);
-      return true;
-    });
-  }
-  if (unasked_.empty() || node_.leader() == raft::kNoNode) return;
-  uint64_t context = next_context_++;
-  asked_[context] = {std::move(unasked_), now_ns_};
-  unasked_.clear();
+  if (unasked_.empty() || node_.leader() == raft::kNoNode || now_ns_ < ask_reads_ns_) return;
+  const uint64_t context = next_context_++;
+  asked_[context] = std::exchange(unasked_, {});
   node_.ReadIndex(context);
+}
+
+void RaftDriver::ExpireReads() {
+  const auto refuse = [this, overdue_ns = pace_.OverdueNs(now_ns_)](const Read& read) {
+    if (read.deadline_ns > overdue_ns) return false;
+    out_->RefuseRead(read.lane, read.ticket);
+    return true;
+  };
+  std::erase_if(unasked_, refuse);
+  for (auto& [context, reads] : asked_) std::erase_if(reads, refuse);
+  std::erase_if(asked_, [](const auto& round) { return round.second.empty(); });
+  std::erase_if(confirmed_, [&refuse](const auto& waiting) { return refuse(waiting.second); });
 }
 
 void RaftDriver::FinishReads(const std::vector<raft::ReadState>& states) {
   for (const raft::ReadState& state : states) {
-    auto it = asked_.find(state.context);
-    if (it == asked_.end()) continue;
-    // A refused round stays in asked_ and is asked again when its retry time comes.
-    if (state.index == 0) continue;
-    for (const Read& read : it->second.reads) confirmed_.emplace_back(state.index, read);
-    asked_.erase(it);
+    const auto round = asked_.extract(state.context);
+    if (round.empty()) continue;
+    if (state.index == 0) ask_reads_ns_ = now_ns_ + options_.tick_ns;
+    for (const Read& read : round.mapped()) {
+      if (state.index == 0) unasked_.push_back(read);
+      if (state.index != 0) confirmed_.emplace_back(state.index, read);
+    }
   }
 }
 
@@ -604,14 +667,8 @@ void RaftDriver::GrantConfirmedReads() {
   // What is committed here will be applied here. What is not may never come, if the leader is cut
   // off meanwhile: such a read waits here, where it has a deadline.
   std::erase_if(confirmed_, [this](const std::pair<raft::Index, Read>& waiting) {
-    const Read& read = waiting.second;
-    if (waiting.first <= node_.commit_index()) {
-      work_->GrantRead(waiting.first, read.lane, read.ticket);
-    } else if (read.deadline_ns <= now_ns_) {
-      out_->RefuseRead(read.lane, read.ticket);
-    } else {
-      return false;
-    }
+    if (waiting.first > node_.commit_index()) return false;
+    work_->GrantRead(waiting.first, waiting.second.lane, waiting.second.ticket);
     return true;
   });
 }
@@ -647,7 +704,10 @@ void RaftDriver::ObeyReady() {
     write.hard_state = ready.hard_state;
     write.entries = std::move(ready.entries);
     write.snapshot = ready.snapshot;
-    if (writes_under_way_++ == 0) disk_watch_.OnWriteBegan(now_ns_);
+    if (writes_under_way_++ == 0) {
+      sync_began_ns_ = now_ns_;
+      disk_watch_.OnWriteBegan(now_ns_);
+    }
     after_sync_.emplace_back(ready.persist_number, std::move(ready.messages_after_sync));
     work_->Write(ready.persist_number, std::move(write));
   } else {
@@ -661,11 +721,38 @@ void RaftDriver::ObeyReady() {
     }
   }
   if (!ready.committed.empty()) {
-    for (const raft::Entry& entry : ready.committed) stamper_.OnCommitted(entry);
+    for (const raft::Entry& entry : ready.committed) OnCommitted(entry);
     out_->PublishCommit(node_.commit_index());
     work_->Apply(std::move(ready.committed));
   }
   FinishReads(ready.read_states);
+}
+
+// Raft hands out only so much beyond what is applied. Nothing else may wait for that: apply itself
+// may need a verdict from a later entry, which a new leader cannot stamp before it has seen all.
+void RaftDriver::ReadAhead() {
+  if (installing_ || scanned_ >= node_.commit_index()) return;
+  const std::vector<raft::Entry> entries =
+      node_.ReadCommitted(scanned_ + 1, options_.limits.log_read_bytes);
+  for (const raft::Entry& entry : entries) OnCommitted(entry);
+  if (!entries.empty()) work_->LookAhead(entries);
+}
+
+void RaftDriver::OnCommitted(const raft::Entry& entry) {
+  if (entry.index <= scanned_) return;
+  scanned_ = entry.index;
+  committed_ns_ = now_ns_;
+  OnProgress();
+  stamper_.OnCommitted(entry);
+  if (pending_.size() == 0 || entry.type != raft::EntryType::kNormal) return;
+  EntryReader reader(entry.Data());
+  if (entry.Data().empty() || !reader.ReadHeader().ok()) return;
+  for (BatchHeader header; reader.NextBatch(&header).ok();) {
+    if (header.node != options_.raft.id || header.incarnation != options_.incarnation) continue;
+    if (!pending_.OnCommitted(header.seq)) continue;
+    forward_progress_ns_ = now_ns_;
+    forward_retry_ns_ = kForwardRetryNs;
+  }
 }
 
 void RaftDriver::Send(raft::Message& message) {
@@ -724,8 +811,8 @@ void RaftDriver::Abandon() {
   std::vector<ExpiredBatch> expired;
   pending_.ExpireAll(&expired);
   AnswerExpired(expired, false);
-  for (auto& [context, round] : asked_) {
-    unasked_.insert(unasked_.end(), round.reads.begin(), round.reads.end());
+  for (auto& [context, reads] : asked_) {
+    unasked_.insert(unasked_.end(), reads.begin(), reads.end());
   }
   asked_.clear();
   for (const auto& [index, read] : confirmed_) unasked_.push_back(read);

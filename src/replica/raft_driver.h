@@ -20,6 +20,7 @@
 #include "raft/node.h"
 #include "replica/entry_stamper.h"
 #include "replica/open_requests.h"
+#include "replica/pace.h"
 #include "replica/pending.h"
 #include "replica/replica.h"
 #include "replica/slow_disk_watch.h"
@@ -37,6 +38,7 @@ struct DriverLimits {
   size_t log_read_bytes = 4 << 20;       // of one read of the log by the raft role
   uint64_t meter_step_bytes = 1 << 20;   // the log's size is known, and it is cut, in such steps
   size_t changes = 64;                   // of the membership that are in progress
+  size_t least_window_bytes = 2 << 20;   // see RaftDriver::WindowBytes
   size_t overdue_requests = kMaxOverdueRequests;
 };
 
@@ -63,8 +65,9 @@ struct DriverOptions {
 // answered kNotApplied.
 inline constexpr size_t kMaxBatchBytes = size_t{1000} << 20;
 
-// A follower whose forwarded batches show no progress for this long hands them over again: a
-// transport may drop a frame without breaking its link. Doubles up to kMaxForwardRetryNs.
+// A follower whose forwarded batches show no progress for this long, and three rounds, hands them
+// over again: a transport may drop a frame without breaking its link. Doubles up to
+// kMaxForwardRetryNs.
 inline constexpr int64_t kForwardRetryNs = 500'000'000;
 inline constexpr int64_t kMaxForwardRetryNs = 8'000'000'000;
 
@@ -93,6 +96,8 @@ class WorkOutputs {
   virtual void Write(uint64_t persist_number, engine::LogWrite write) = 0;
   // Answered by OnApplied.
   virtual void Apply(std::vector<raft::Entry> entries) = 0;
+  // Committed entries that Apply gets only later, because too many are unapplied.
+  virtual void LookAhead(const std::vector<raft::Entry>& /*entries*/) {}
   // Grant the read when `index` is applied.
   virtual void GrantRead(raft::Index index, Lane lane, uint64_t ticket) = 0;
   // The batch may be applied at this moment, so the apply role decides whether `reply` is its
@@ -157,6 +162,14 @@ class RaftDriver {
   // While false, a node with an empty log neither campaigns nor votes for another such node.
   void SetMayFound(bool may_found) { may_found_ = may_found; }
   void OnForwardLinkUp(raft::NodeId peer);
+  void OnForwardLinkDown(raft::NodeId peer) { linked_since_ns_.erase(peer); }
+  // See Pace.
+  void SetRound(int64_t round_ns);
+  // Something that commits may be waiting for has advanced here: a large frame, or a voter that is
+  // catching up.
+  void OnActivity();
+  // The cluster has advanced, so requests keep waiting.
+  void OnProgress();
   // See raft::Node::OnDisconnected. Call OnTime before it.
   void OnDisconnected(raft::NodeId peer) { node_.OnDisconnected(peer); }
   void Submit(Lane lane, uint64_t ticket, std::string body, uint32_t count);
@@ -197,6 +210,16 @@ class RaftDriver {
 
   // Of the log behind `index`, about; what is cut does not count.
   uint64_t LogBytesBehind(raft::Index index) const;
+  // What this node's clients should have unanswered at most. With `apply_is_held`, what is
+  // committed does not count, since the links can work ahead.
+  size_t WindowBytes(bool apply_is_held);
+  // There was activity within `ns`, and no commit by which the other nodes could notice it.
+  bool IsActiveWithoutCommits(int64_t ns) const {
+    return now_ns_ - active_ns_ < ns && now_ns_ - committed_ns_ >= ns;
+  }
+  // As the leader: the peers that could not help to commit a new entry soon.
+  std::vector<raft::NodeId> PeersBehind(const raft::NodeStatus& status) const;
+  const Pace& pace() const { return pace_; }
   bool WantsForwards() const { return forwarded_bytes_ < options_.limits.forwarded_bytes; }
   const raft::Node& node() const { return node_; }
   const Pending& pending() const { return pending_; }
@@ -213,10 +236,6 @@ class RaftDriver {
     Lane lane;
     uint64_t ticket;
     int64_t deadline_ns;
-  };
-  struct ReadRound {
-    std::vector<Read> reads;
-    int64_t asked_ns;
   };
 
   // Consecutive batches of one session that this leader has accepted in its term.
@@ -247,13 +266,17 @@ class RaftDriver {
   // True: answered.
   bool PumpChange(Change& change);
   bool PumpLeaderChange(Change& change);
-  void PromoteLearners();
+  void WatchPeers();
+  void PromoteLearners(const raft::NodeStatus& status);
   void LeaveToAWorkingDisk();
   void ProposeWaiting();
   void DropStrangers();
   void RetryForwards();
   void ForwardWaiting();
   void AskReads();
+  void ExpireReads();
+  void ReadAhead();
+  void OnCommitted(const raft::Entry& entry);
   void ObeyReady();
   void Send(raft::Message& message);
   // Somebody at this node waits to hear of what is committed.
@@ -276,7 +299,15 @@ class RaftDriver {
 
   int64_t now_ns_;
   int64_t last_tick_ns_;
-  int64_t last_read_retry_ns_ = 0;
+  int64_t ask_reads_ns_ = 0;  // not before then, after a refusal
+
+  Pace pace_{options_.request_timeout_ns};
+  raft::Index scanned_ = options_.raft.applied_index;  // OnCommitted has seen the entries up to it
+  int64_t committed_ns_ = 0;
+  int64_t active_ns_ = 0;
+  int64_t sync_began_ns_ = 0;
+  std::map<raft::NodeId, int64_t> linked_since_ns_;  // the forward links that are up
+  std::map<raft::NodeId, raft::Index> watched_matches_;
 
   raft::NodeId followed_leader_ = raft::kNoNode;
   raft::Term followed_term_ = 0;
@@ -289,9 +320,11 @@ class RaftDriver {
 
   std::vector<Change> changes_;
   std::optional<raft::Membership> told_membership_;
-  // What a learner must reach to be a voter: what was committed when it was looked at last.
-  raft::Index promote_at_ = 0;
-  int64_t last_promote_ns_ = 0;
+  // A peer has caught up if it holds `caught_up_at_`, which was committed at least two rounds ago.
+  raft::Index caught_up_at_ = 0;
+  raft::Index next_caught_up_at_ = 0;
+  int64_t caught_up_ns_ = 0;
+  int64_t last_watch_ns_ = 0;
 
   std::deque<std::string> forwarded_;
   size_t forwarded_bytes_ = 0;
@@ -299,6 +332,7 @@ class RaftDriver {
   // The membership for which forwarded_ and this node's own batches were looked through.
   raft::Index proposers_at_ = UINT64_MAX;
   bool may_propose_own_ = false;
+  bool own_go_first_ = true;
 
   int64_t forward_progress_ns_ = 0;
   int64_t forward_retry_ns_ = kForwardRetryNs;
@@ -316,7 +350,7 @@ class RaftDriver {
 
   uint64_t next_context_ = 1;
   std::vector<Read> unasked_;
-  std::map<uint64_t, ReadRound> asked_;
+  std::map<uint64_t, std::vector<Read>> asked_;
   // Confirmed, but what they must see is not known here to be committed.
   std::vector<std::pair<raft::Index, Read>> confirmed_;
 

@@ -52,6 +52,7 @@ struct PeerInfo {
   // Unknown while the peer is silent, or if its version does not report them.
   std::optional<uint64_t> commands_per_s = std::nullopt;
   std::optional<int64_t> round_trip_us = std::nullopt;
+  bool behind = false;  // down or catching up, as the leader has last reported
 };
 
 // A condition that needs an operator.
@@ -218,6 +219,9 @@ class Replica {
   virtual void EndTurn(bool is_idle) = 0;
   // Whether the log's last sync took under a millisecond.
   virtual bool SyncsAreQuick() const = 0;
+  // Pipelining clients should wait while this many bytes are unanswered: the links and apply do not
+  // deliver more. It can grow without any answer.
+  virtual uint64_t WindowBytes() const { return UINT64_MAX; }
 
   virtual std::unique_ptr<engine::View> NewView() const = 0;
   // For who takes a View without permission: behind it a View shows all that this node has
@@ -233,6 +237,8 @@ class Replica {
   // Answers a ticket of LocalContext::AnswerLater with one encoded reply.
   virtual void Reply(Lane lane, uint64_t ticket, std::string_view reply) = 0;
   virtual ReplicaInfo Info() const = 0;
+  // What one step of consensus takes at present: a round trip and a sync (pace.h).
+  virtual int64_t RoundNs() const { return 0; }
   virtual engine::EngineStats EngineStats() const = 0;
   // Below the disk reserve: commands that may grow the data are to be refused.
   virtual bool DiskNearlyFull() const = 0;

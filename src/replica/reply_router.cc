@@ -56,14 +56,11 @@ void ReplyRouter::Reply(Lane lane, uint64_t ticket, std::string encoded) {
   Deliver(lane, std::move(reply));
 }
 
-void ReplyRouter::TimeOut(int64_t now_ns, int64_t apply_cpu_ns) {
-  const int64_t began_ns = now_ns - timeout_ns_;
+void ReplyRouter::TimeOut(int64_t began_ns) {
   for (const OpenRequests::Request& read : open_reads_.Expire(began_ns)) {
     Route(read.lane, ReadPermission{read.ticket, false});
   }
-  if (apply_stall_.Sample(now_ns, apply_cpu_ns) < timeout_ns_) return;
-  // Later than the driver, which may know that the write was not applied.
-  for (const OpenRequests::Request& write : open_writes_.Expire(began_ns - kIntervalNs)) {
+  for (const OpenRequests::Request& write : open_writes_.Expire(began_ns)) {
     Fail(write.lane, write.ticket, BatchOutcome::kUnknown);
   }
 }

@@ -23,10 +23,9 @@ struct ReplyAddress {
 
 class ReplyRouter {
  public:
-  ReplyRouter(const Clock* clock, int64_t request_timeout_ns,
-              size_t max_overdue = kMaxOverdueRequests)
+  explicit ReplyRouter(const Clock* clock, size_t max_overdue = kMaxOverdueRequests)
       : clock_(clock),
-        timeout_ns_(request_timeout_ns),
+
         open_reads_(max_overdue),
         open_writes_(max_overdue) {}
 
@@ -55,10 +54,9 @@ class ReplyRouter {
     Route(lane, ReadPermission{ticket, ok, /*logs_time=*/true});
   }
 
-  // The driver times out what waits for a majority; this covers what waits for apply. Called in the
-  // raft role, every kIntervalNs.
-  static constexpr int64_t kIntervalNs = 250'000'000;
-  void TimeOut(int64_t now_ns, int64_t apply_cpu_ns);
+  // Fails the requests that began by then, because apply is stuck. The driver times out what waits
+  // for a majority.
+  void TimeOut(int64_t began_ns);
 
   // Batches of this node's clients that failed.
   uint64_t not_applied() const { return not_applied_; }
@@ -70,13 +68,11 @@ class ReplyRouter {
   void Route(Lane lane, ReadPermission permission);
 
   const Clock* const clock_;
-  const int64_t timeout_ns_;
   std::vector<LaneSink*> lanes_;
   Callbacks<ReadPermission> own_reads_;
   Callbacks<BatchReply> own_writes_;
   OpenRequests open_reads_;
   OpenRequests open_writes_;
-  StallDetector apply_stall_;  // raft role
   std::atomic<uint64_t> not_applied_{0};
   std::atomic<uint64_t> unknown_{0};
 };

@@ -132,6 +132,8 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   }
   void EndTurn(bool is_idle) override { is_idle ? AdvanceAlone() : Advance(); }
   bool SyncsAreQuick() const override { return log_role_.syncs_are_quick(); }
+  uint64_t WindowBytes() const override { return role_.window_bytes(); }
+  int64_t RoundNs() const override { return role_.round_ns(); }
   bool MayReadNow() override { return role_.gate().MayReadNow(apply_role_); }
   void RequestRead(Lane lane, uint64_t ticket) override {
     if (!replies_.OpenRead(lane, ticket)) return;
@@ -423,6 +425,10 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   bool LogWaitsForRoom() const override { return log_role_.waits_for_room(); }
   bool OwnDiskNearlyFull() const override { return worker_.disk_nearly_full(); }
   int64_t ApplyCpuNs() override { return apply_role_.CpuNs(); }
+  bool AwaitsVerdict() const override { return scripts_.log().IsHeld(); }
+  void LookAhead(const std::vector<raft::Entry>& entries) override {
+    scripts_.log().OnCommitted(entries, apply_role_.shown());
+  }
   void Write(uint64_t persist_number, engine::LogWrite write) override {
     apply_role_.prefetcher().OnAppended(write.entries);
     log_role_.Write(persist_number, std::move(write));

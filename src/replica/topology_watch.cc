@@ -9,7 +9,7 @@
 namespace metastore::replica {
 namespace {
 
-// A peer holds the log when it holds what was committed so long ago.
+// A peer holds the log when it holds what was committed this long, and two rounds, ago.
 constexpr int64_t kCaughtUpNs = 100'000'000;
 
 }  // namespace
@@ -54,7 +54,9 @@ bool TopologyWatch::IsDown(int64_t now_ns, const raft::PeerStatus& peer, int64_t
   }
   const int64_t from_ns =
       peer.id == leader_before_ ? last_contact_ns : std::max(last_contact_ns, listens_since_ns_);
-  return now_ns - from_ns >= options_.down_after_ns;
+  // The first heartbeat of a term is answered after a sync.
+  const bool is_first = from_ns == listens_since_ns_;
+  return now_ns - from_ns >= options_.down_after_ns + (is_first ? 2 * round_ns_ : 0);
 }
 
 void TopologyWatch::FollowRole(int64_t now_ns, const raft::NodeStatus& status) {
@@ -78,7 +80,7 @@ void TopologyWatch::FollowRole(int64_t now_ns, const raft::NodeStatus& status) {
     caught_up_ns_ = now_ns;
     not_before_ns_ = 0;
   }
-  if (now_ns - caught_up_ns_ < kCaughtUpNs) return;
+  if (now_ns - caught_up_ns_ < kCaughtUpNs + 2 * round_ns_) return;
   caught_up_at_ = committed_;
   committed_ = status.commit_index;
   caught_up_ns_ = now_ns;

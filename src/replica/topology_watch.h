@@ -37,6 +37,8 @@ class TopologyWatch {
   // The batch from Next was answered, but not necessarily applied. OnApplied has already reported
   // what it changed.
   void OnAnswered(int64_t now_ns);
+  // See Pace. A peer gets that much longer to answer.
+  void set_round_ns(int64_t ns) { round_ns_ = ns; }
   void OnConnected(raft::NodeId peer) { disconnected_.erase(peer); }
   void OnDisconnected(raft::NodeId peer) { disconnected_.insert(peer); }
 
@@ -53,6 +55,7 @@ class TopologyWatch {
 
   const TopologyOptions options_;
   std::shared_ptr<const ClusterState> state_;
+  int64_t round_ns_ = 0;
   bool under_way_ = false;
   uint64_t asked_at_epoch_ = 0;
   int64_t not_before_ns_ = 0;

@@ -234,7 +234,8 @@ class Liveness final : public World {
       if (client == kLoader && clients.burst == 0) clients.burst = static_cast<int>(Draw(24));
     }
     while (clients.burst > 0 &&
-           (clients.in_flight[kLoader] == 0 || clients.bytes < max_inflight_bytes_)) {
+           (clients.in_flight[kLoader] == 0 ||
+            clients.bytes < std::min(max_inflight_bytes_, node.role().window_bytes()))) {
       --clients.burst;
       Ask(node, kLoader);
     }

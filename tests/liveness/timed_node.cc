@@ -151,7 +151,16 @@ void Node::Send(raft::NodeId to, wire::Channel channel, std::string frame,
     if (!HasCapacity(to, channel, frame.size())) return;
     Link::Queue& queue = link.queues[static_cast<size_t>(channel)];
     if (!queue.frames.empty()) wait_ns = queue.frames.back().first - BootNs();
-    wait_ns += static_cast<int64_t>(frame.size()) * link.ns_per_byte;
+    const int64_t takes_ns = static_cast<int64_t>(frame.size()) * link.ns_per_byte;
+    if (takes_ns > kSlowFrameNs) {
+      world_->At(to, wait_ns + link.latency_ns + kSlowFrameNs,
+                 [&link, epoch = link.epoch, until_ns = BootNs() + wait_ns + takes_ns](Node& node) {
+                   if (link.epoch != epoch) return;
+                   node.slow_frame_until_ns_ =
+                       std::max(node.slow_frame_until_ns_, until_ns + link.latency_ns);
+                 });
+    }
+    wait_ns += takes_ns;
     queue.frames.emplace_back(BootNs() + wait_ns, frame.size());
     queue.bytes += frame.size();
   }

@@ -140,6 +140,11 @@ class Node final : public SimulatedReplica {
   void Apply(std::vector<raft::Entry> entries) override;
   void Install(const raft::SnapshotMetadata& snapshot) override;
   void OnStateReplaced() override { scripts_.log().Resume(); }
+  void LookAhead(const std::vector<raft::Entry>& entries) override {
+    scripts_.log().OnCommitted(entries, shown());
+  }
+  bool AwaitsVerdict() const override { return scripts_.log().IsHeld(); }
+  int64_t LastSlowFrameNs() const override { return std::min(BootNs(), slow_frame_until_ns_); }
   int64_t ApplyCpuNs() override;
   void StartSync();
   void ContinueApply();
@@ -147,6 +152,7 @@ class Node final : public SimulatedReplica {
   World* const world_;
   const Machine& machine_;
   ScriptSupervisor scripts_;
+  int64_t slow_frame_until_ns_ = 0;
   bool syncing_ = false;
   std::optional<int64_t> computes_until_ns_;  // set while apply is inside an entry
   bool in_script_ = false;

@@ -50,7 +50,8 @@ void DrawLimits(Random& random, DriverOptions* options) {
   for (size_t* bytes :
        {&raft.max_append_bytes, &raft.max_inflight_bytes, &raft.max_uncommitted_bytes,
         &raft.cache_bytes, &raft.max_apply_bytes, &raft.max_unapplied_bytes, &limits.entry_bytes,
-        &limits.forwarded_bytes, &limits.forward_frame_bytes, &limits.log_read_bytes}) {
+        &limits.forwarded_bytes, &limits.forward_frame_bytes, &limits.log_read_bytes,
+        &limits.least_window_bytes}) {
     draw(*bytes, 16 << 10);
   }
   for (size_t* count : {&raft.max_inflight_appends, &raft.max_pending_reads, &limits.changes,

@@ -25,6 +25,7 @@ namespace {
 
 constexpr int64_t kDialMinNs = 20'000'000;
 constexpr int64_t kDialMaxNs = 500'000'000;
+// For each step of a connection's set-up, which with TLS and a secret has five round trips.
 constexpr int64_t kDialTimeoutNs = 2'000'000'000;
 // A refused node needs an operator; asking every few seconds is enough.
 constexpr int64_t kRefusedRetryNs = 5'000'000'000;
@@ -206,6 +207,7 @@ void PeerLinks::Link::OnWritable() {
   socklen_t length = sizeof error;
   getsockopt(socket_.fd, SOL_SOCKET, SO_ERROR, &error, &length);
   if (error != 0) return Fail();
+  dialled_ns_ = peer_->loop->now_ns;
   event_add(socket_.read_event, nullptr);
   ArmWrite(false);
   const TlsCredentials* tls = peer_->loop->options.tls;
@@ -231,6 +233,7 @@ void PeerLinks::Link::SayHello() {
 
 void PeerLinks::Link::OnReadable() {
   peer_->loop->Enter();
+  if (!is_up_) dialled_ns_ = peer_->loop->now_ns;
   if (socket_.tls != nullptr && !socket_.tls->established()) return ShakeHands();
   char buffer[TlsStream::kLeastRoom];
   const ssize_t got = socket_.Receive(buffer, sizeof buffer);

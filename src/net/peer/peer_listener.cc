@@ -59,7 +59,8 @@ struct PeerListener::Connection {
   std::variant<peer::Hello, peer::Join> first;
   bool pings = false;
   int silent_checks = 0;
-  size_t silent_bytes = 0;  // received during these
+  size_t silent_bytes = 0;     // received during these
+  int64_t frame_began_ns = 0;  // of the one that is arriving
   PeerSocket socket;
   int64_t accepted_ns = 0;
   raft::NodeId peer = 0;  // 0 until its Hello was accepted
@@ -209,6 +210,11 @@ void PeerListener::Read(Connection* from) {
   if (got <= 0) return socket.Close();
   from->input.append(read_buffer_.data(), static_cast<size_t>(got));
   from->silent_bytes += static_cast<size_t>(got);
+  if (from->frame_began_ns == 0) from->frame_began_ns = loop_->now_ns;
+  const bool feeds_log = from->channel == Channel::kAppend || from->channel == Channel::kForward;
+  if (feeds_log && loop_->now_ns - from->frame_began_ns >= replica::Transport::kSlowFrameNs) {
+    slow_frame_ns_ = loop_->now_ns;
+  }
   TakeFrames(from);
 }
 
@@ -243,6 +249,7 @@ void PeerListener::TakeFrames(Connection* from) {
       if (frame.code() == Code::kNotFound && !too_long) break;
       return Reject(from, too_long ? "no Hello" : frame.ToString());
     }
+    from->frame_began_ns = 0;
     if (from->peer == 0) {
       TakeFirst(from, *frame);
       continue;

@@ -35,6 +35,8 @@ class PeerListener {
   // Closes its connections; what they have brought and was not handed over yet never is.
   void Drop(raft::NodeId peer);
   void EndTurn();
+  // See Transport::LastSlowFrameNs.
+  int64_t slow_frame_ns() const { return slow_frame_ns_; }
 
  private:
   struct Connection;
@@ -70,6 +72,7 @@ class PeerListener {
   std::vector<char> read_buffer_;
   std::vector<std::unique_ptr<Connection>> connections_;
   std::map<raft::NodeId, int64_t> last_contact_ns_;
+  int64_t slow_frame_ns_ = 0;
 };
 
 }  // namespace metastore::net

@@ -1,5 +1,6 @@
 #include "replica/peers/peer_reports.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <utility>
 
@@ -7,6 +8,7 @@
 #include "base/log.h"
 #include "raft/membership.h"
 #include "raft/mixed_copies.h"
+#include "replica/pace.h"
 #include "replica/peer.pb.h"
 
 namespace metastore::replica {
@@ -32,7 +34,8 @@ bool PeerReports::OnFrame(raft::NodeId from, const wire::Frame& frame, int64_t n
     if (!report.ParseFromArray(data, size)) return false;
     disk_reports_.OnReport(from, report.nearly_full(), now_ns);
     gauges_.OnReport(from, GaugesIn(report, options_.self), clock_->BootNs());
-    CompareClocks(from, report.wall_ms(), now_ns);
+    const int64_t wall_ms = TakePace(from, report.sync_ns(), report.wall_ms());
+    CompareClocks(from, wall_ms, now_ns);
     CompareOptions(from, {report.shared_options().begin(), report.shared_options().end()});
     if (options_.sentinels != nullptr) {
       engine::SentinelDirectory::Names names;
@@ -41,8 +44,9 @@ bool PeerReports::OnFrame(raft::NodeId from, const wire::Frame& frame, int64_t n
       options_.sentinels->SetPort(from, static_cast<uint16_t>(report.sentinel_port()));
     }
     if (options_.on_report) {
-      options_.on_report(from, report.wall_ms(), report.command_memory_bytes());
+      options_.on_report(from, wall_ms, report.command_memory_bytes());
     }
+    if (report.active() && options_.on_activity) options_.on_activity();
   } else if (frame.type == wire::FrameType::kStateDigest) {
     peer::StateDigest report;
     if (!report.ParseFromArray(data, size)) return false;
@@ -54,8 +58,32 @@ bool PeerReports::OnFrame(raft::NodeId from, const wire::Frame& frame, int64_t n
     if (!report.ParseFromArray(data, size)) return false;
     copies_term_ = report.term();
     told_copies_.assign(report.synced().begin(), report.synced().end());
+    behind_.assign(report.behind().begin(), report.behind().end());
   }
   return true;
+}
+
+// Returns the peer's wall clock, which is this node's if the report's travel explains the
+// difference.
+int64_t PeerReports::TakePace(raft::NodeId from, int64_t sync_ns, int64_t wall_ms) {
+  PeerPace& pace = paces_[from];
+  pace.sync_ns = std::clamp<int64_t>(sync_ns, 0, Pace::kMaxSyncNs);
+  if (const auto us = gauges_.Read(from, clock_->BootNs()).round_trip_us) {
+    pace.round_trip_ns = std::min(*us * 1000, Pace::kMaxRoundTripNs);
+  }
+  const int64_t own_ms = clock_->WallMs();
+  return wall_ms <= own_ms && wall_ms >= own_ms - pace.round_trip_ns / 1'000'000 ? own_ms : wall_ms;
+}
+
+int64_t PeerReports::SetOwnPace(int64_t sync_ns, bool active) {
+  own_sync_ns_ = sync_ns;
+  is_active_ = active;
+  int64_t round_trip_ns = 0;
+  for (const auto& [peer, pace] : paces_) {
+    round_trip_ns = std::max(round_trip_ns, pace.round_trip_ns);
+    sync_ns = std::max(sync_ns, pace.sync_ns);
+  }
+  return round_trip_ns + sync_ns;
 }
 
 std::string PeerReports::MakeReport(bool disk_nearly_full) const {
@@ -74,6 +102,8 @@ std::string PeerReports::MakeReport(bool disk_nearly_full) const {
       asked->set_asked_at(asked_at);
     }
   }
+  report.set_sync_ns(own_sync_ns_);
+  report.set_active(is_active_);
   report.set_sent_ns(clock_->BootNs());
   if (options_.commands_per_s) report.set_commands_per_s(options_.commands_per_s());
   for (const auto& [node, ns] : gauges_.Echoes(report.sent_ns())) {
@@ -187,6 +217,7 @@ void PeerReports::ForgetWhoLeft(const raft::Membership& now) {
     const bool is_other = old != nullptr && present != nullptr && old->added != present->added;
     if (raft::IsMember(now, id) && !is_other) continue;
     divergence_.Forget(id);
+    paces_.erase(id);
     told_differing_.erase(id);
   }
 }
@@ -217,19 +248,25 @@ void PeerReports::CompareDigests(const raft::Node& node) {
   state_differs_.store(verdict.differing.size());
 }
 
-std::vector<raft::Index> PeerReports::Copies(const raft::NodeStatus& status, int64_t now_ns) {
+std::vector<raft::Index> PeerReports::Copies(const raft::NodeStatus& status, int64_t now_ns,
+                                             const std::vector<raft::NodeId>& behind) {
   if (status.role != raft::Role::kLeader) {
     sent_copies_.clear();
+    if (copies_term_ != status.term || status.leader == raft::kNoNode)
+      behind_ = raft::Members(membership_);
     return copies_term_ == status.term ? told_copies_ : std::vector<raft::Index>();
   }
   std::vector<raft::Index> copies;
   for (const raft::PeerStatus& peer : status.peers) copies.push_back(peer.match_index);
-  if (copies != sent_copies_ || now_ns - last_copies_ns_ >= kReportIntervalNs) {
+  if (copies != sent_copies_ || behind != behind_ ||
+      now_ns - last_copies_ns_ >= kReportIntervalNs) {
     sent_copies_ = copies;
+    behind_ = behind;
     last_copies_ns_ = now_ns;
     peer::Copies report;
     report.set_term(status.term);
     for (raft::Index index : copies) report.add_synced(index);
+    for (raft::NodeId id : behind) report.add_behind(id);
     const std::string frame = wire::MakeFrame(wire::FrameType::kCopies, report);
     for (const raft::PeerStatus& peer : status.peers) send_(peer.id, frame);
   }

@@ -43,6 +43,7 @@ struct PeerReportsOptions {
   engine::SentinelDirectory* sentinels = nullptr;  // null: nothing is exchanged
   raft::NodeId self = raft::kNoNode;
   std::function<uint64_t()> commands_per_s = nullptr;  // of this node's clients
+  std::function<void()> on_activity = nullptr;         // a peer has reported some
 };
 
 class PeerReports {
@@ -64,8 +65,14 @@ class PeerReports {
   // Says what is due. Ends the process when this node's state is wrong. The result: who is to lead
   // instead of this node, whose disk has no room.
   std::optional<raft::NodeId> OnTurn(const raft::Node& node, bool disk_nearly_full, int64_t now_ns);
-  // ReplicaInfo::copies. The leader tells them to the others when they have changed.
-  std::vector<raft::Index> Copies(const raft::NodeStatus& status, int64_t now_ns);
+  // ReplicaInfo::copies. The leader tells them to the others when they have changed, together with
+  // the peers that are `behind`.
+  std::vector<raft::Index> Copies(const raft::NodeStatus& status, int64_t now_ns,
+                                  const std::vector<raft::NodeId>& behind = {});
+  // As of the last Copies. A follower that has not heard them from its leader names all members.
+  const std::vector<raft::NodeId>& behind() const { return behind_; }
+  // For the next reports. Returns the length of a round (pace.h).
+  int64_t SetOwnPace(int64_t sync_ns, bool active);
 
   // --- any thread ------------------------------------------------------------------------------
   bool majority_nearly_full() const {
@@ -81,6 +88,7 @@ class PeerReports {
  private:
   std::string MakeReport(bool disk_nearly_full) const;
   void ReportNewNames(const raft::Node& node, bool disk_nearly_full, int64_t now_ns);
+  int64_t TakePace(raft::NodeId from, int64_t sync_ns, int64_t wall_ms);
   void CompareOptions(raft::NodeId peer, const std::vector<std::string>& theirs);
   void CompareClocks(raft::NodeId peer, int64_t wall_ms, int64_t now_ns);
   std::optional<raft::NodeId> TellDisk(const raft::Node& node, bool nearly_full, int64_t now_ns);
@@ -110,7 +118,16 @@ class PeerReports {
   raft::Term copies_term_ = 0;
   std::vector<raft::Index> told_copies_;
   std::vector<raft::Index> sent_copies_;
+  std::vector<raft::NodeId> behind_;
   int64_t last_copies_ns_ = 0;
+
+  struct PeerPace {
+    int64_t round_trip_ns = 0;
+    int64_t sync_ns = 0;
+  };
+  std::map<raft::NodeId, PeerPace> paces_;  // the last known, also of a peer that is silent
+  int64_t own_sync_ns_ = 0;
+  bool is_active_ = false;
 
   std::atomic<bool> majority_nearly_full_{false};
   std::atomic<raft::Index> state_compared_index_{0};

@@ -1,5 +1,8 @@
 #include "replica/roles/raft_role.h"
 
+#include <fmt/core.h>
+
+#include <algorithm>
 #include <utility>
 
 #include "base/log.h"
@@ -9,6 +12,9 @@ namespace {
 
 constexpr int64_t kInfoIntervalNs = 20'000'000;
 constexpr int64_t kTopologyIntervalNs = 20'000'000;
+constexpr int64_t kApplyWatchIntervalNs = 250'000'000;
+// A short request-timeout must not take a node out of service for a brief stall.
+constexpr int64_t kLeastStuckAlarmNs = 5'000'000'000;
 
 }  // namespace
 
@@ -42,7 +48,8 @@ RaftRole::RaftRole(const RaftRoleOptions& options, const Clock* clock, Transport
                     },
                 .sentinels = sentinels,
                 .self = options.driver.raft.id,
-                .commands_per_s = options.commands_per_s}),
+                .commands_per_s = options.commands_per_s,
+                .on_activity = [this] { driver_->OnProgress(); }}),
       promise_(host->GetRecord(kPromiseRecord), options.driver.raft.election_ticks),
       history_watch_(options.driver.raft.id, options.require_all_founders, clock->BootNs()) {
   using enum wire::FrameType;
@@ -101,7 +108,8 @@ void RaftRole::Turn() {
   const raft::Node& node = driver_->node();
   transport_->AcceptForwards(driver_->WantsForwards());
   if (now_ns_ - last_info_ns_ >= kInfoIntervalNs) {
-    if (const auto target = failover_.Poll(node.GetStatus(), now_ns_)) {
+    MeasurePace();
+    if (const auto target = failover_.Poll(node.GetStatus(), now_ns_, round_ns())) {
       driver_->TransferLeadership(*target);
     }
     Publish();
@@ -109,13 +117,45 @@ void RaftRole::Turn() {
   if (const auto successor = reports_.OnTurn(node, host_->OwnDiskNearlyFull(), now_ns_)) {
     driver_->TransferLeadership(*successor);
   }
-  if (now_ns_ - last_timeouts_ns_ >= ReplyRouter::kIntervalNs) {
-    last_timeouts_ns_ = now_ns_;
-    replies_.TimeOut(now_ns_, host_->ApplyCpuNs());
-  }
+  if (now_ns_ - last_apply_watch_ns_ >= kApplyWatchIntervalNs) WatchApply();
   if (auto record = promise_.NextRecord((now_ns_ - started_ns_) / options_.driver.tick_ns)) {
     host_->PutRecord(kPromiseRecord, std::move(*record));
   }
+}
+
+void RaftRole::MeasurePace() {
+  const int64_t slow_frame_ns = transport_->LastSlowFrameNs();
+  if (std::exchange(slow_frame_ns_, slow_frame_ns) != slow_frame_ns) driver_->OnActivity();
+  const int64_t round_ns = reports_.SetOwnPace(driver_->pace().SyncNs(),
+                                               driver_->IsActiveWithoutCommits(kReportIntervalNs));
+  driver_->SetRound(round_ns);
+  topology_watch_.set_round_ns(round_ns);
+  round_ns_.store(round_ns, std::memory_order_relaxed);
+  window_bytes_.store(driver_->WindowBytes(host_->AwaitsVerdict()), std::memory_order_relaxed);
+}
+
+void RaftRole::WatchApply() {
+  const raft::NodeStatus status = driver_->node().GetStatus();
+  const Pace& pace = driver_->pace();
+  const bool advances =
+      std::exchange(watched_applied_, status.applied_index) != status.applied_index ||
+      status.applied_index >= status.commit_index ||
+      (pace.progress_ns() >= last_apply_watch_ns_ && host_->AwaitsVerdict());
+  last_apply_watch_ns_ = now_ns_;
+  const int64_t stalled_ns = apply_stall_.Sample(now_ns_, host_->ApplyCpuNs(), advances);
+  const int64_t patience_ns = options_.driver.request_timeout_ns + pace.slack_ns();
+  // Later than the driver, which may know that a write was not applied.
+  if (stalled_ns >= patience_ns) replies_.TimeOut(now_ns_ - patience_ns - kApplyWatchIntervalNs);
+  if (stalled_ns < std::max(patience_ns, kLeastStuckAlarmNs)) return apply_alarm_.reset();
+  const bool is_new = !apply_alarm_;
+  apply_alarm_ = Alarm{
+      "apply_stuck",
+      fmt::format("This node has been unable to apply the committed entry {} for {} s. {}",
+                  status.applied_index + 1, stalled_ns / 1'000'000'000,
+                  host_->AwaitsVerdict()
+                      ? "It needs a verdict from the cluster; check that a majority can write."
+                      : "Check that its disk responds and has free space.")};
+  if (is_new) log::error("{}", apply_alarm_->message);
 }
 
 void RaftRole::TurnBriefly() {
@@ -193,6 +233,7 @@ void RaftRole::OnLinkUp(raft::NodeId peer, wire::Channel channel) {
 }
 
 void RaftRole::OnLinkDown(raft::NodeId peer, wire::Channel channel) {
+  if (channel == wire::Channel::kForward) driver_->OnForwardLinkDown(peer);
   if (channel == wire::Channel::kRaft) info_.OnLinkDown(peer);
 }
 
@@ -235,8 +276,17 @@ void RaftRole::OnMembership() {
 
 void RaftRole::OnRoleChange(raft::Role role, raft::Term term, raft::NodeId leader) {
   const bool leads = role == raft::Role::kLeader;
-  log::info("became {} at term {}{}", raft::RoleName(role), term,
-            leader == raft::kNoNode || leads ? "" : ", leader is node " + std::to_string(leader));
+  const bool led = std::exchange(leads_, leads);
+  const bool campaigns = role == raft::Role::kPreCandidate || role == raft::Role::kCandidate;
+  std::string detail;
+  if (leader != raft::kNoNode && !leads) detail = fmt::format(", leader is node {}", leader);
+  if (const std::string_view reason = driver_->node().reason();
+      (campaigns || led) && !reason.empty()) {
+    detail = fmt::format(": {}", reason);
+  }
+  log::info("became {} at term {}{}",
+            role == raft::Role::kPreCandidate ? "pre-candidate" : raft::RoleName(role), term,
+            detail);
   host_->OnLeadership(leads);
   // This joins the term's first writes, so a client whose write succeeded can find the leader.
   if (leads) ProposeTopology();
@@ -266,8 +316,10 @@ void RaftRole::Publish() {
   last_info_ns_ = now_ns_;
   host_->BeforePublish(info_);
   const raft::NodeStatus status = driver_->node().GetStatus();
-  info_.Publish(*driver_, status, reports_.Copies(status, now_ns_),
-                history_watch_.Alarms(status.last_index == 0, now_ns_), now_ns_);
+  std::vector<raft::Index> copies = reports_.Copies(status, now_ns_, driver_->PeersBehind(status));
+  std::vector<Alarm> alarms = history_watch_.Alarms(status.last_index == 0, now_ns_);
+  if (apply_alarm_) alarms.push_back(*apply_alarm_);
+  info_.Publish(*driver_, status, std::move(copies), reports_.behind(), std::move(alarms), now_ns_);
 }
 
 }  // namespace metastore::replica

@@ -3,6 +3,7 @@
 // or socket: ThreadedReplica and the simulator each supply a RaftHost and a Transport.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -53,6 +54,8 @@ class RaftHost : public WorkOutputs {
   virtual bool LogWaitsForRoom() const = 0;
   virtual bool OwnDiskNearlyFull() const = 0;
   virtual int64_t ApplyCpuNs() = 0;
+  // Apply is inside a long script, and cannot leave it before a later entry is committed.
+  virtual bool AwaitsVerdict() const { return false; }
   virtual void OnLeadership(bool leads) = 0;
   // The host adds what only it knows.
   virtual void BeforePublish(PublishedInfo& info) = 0;
@@ -91,6 +94,9 @@ class RaftRole final : public TransportHandler, private DriverOutputs {
   Failover& failover() { return failover_; }
   PublishedInfo& published() { return info_; }
   bool majority_nearly_full() const { return reports_.majority_nearly_full(); }
+  // See Replica.
+  int64_t round_ns() const { return round_ns_.load(std::memory_order_relaxed); }
+  uint64_t window_bytes() const { return window_bytes_.load(std::memory_order_relaxed); }
   ReplicaInfo Info() const;
   void ChangeMembership(MembershipChange change, ChangeDone done);
   void OnAppliedTopology(const std::shared_ptr<const ClusterState>& state);
@@ -137,6 +143,8 @@ class RaftRole final : public TransportHandler, private DriverOutputs {
   void RecordAddition() { known_peers_.RecordAddition(driver_->added(), driver_->has_entered()); }
   void OnRemoved();
   void ProposeTopology();
+  void MeasurePace();
+  void WatchApply();
   void Publish();
 
   const RaftRoleOptions options_;
@@ -145,8 +153,7 @@ class RaftRole final : public TransportHandler, private DriverOutputs {
   RaftHost* const host_;
   ThreadRole thread_;
   ReadGate gate_{clock_};
-  ReplyRouter replies_{clock_, options_.driver.request_timeout_ns,
-                       options_.driver.limits.overdue_requests};
+  ReplyRouter replies_{clock_, options_.driver.limits.overdue_requests};
   Failover failover_;
   PublishedInfo info_;
   PeerRouter peers_;
@@ -161,7 +168,14 @@ class RaftRole final : public TransportHandler, private DriverOutputs {
   int64_t started_ns_ = 0;
   int64_t last_info_ns_ = 0;
   int64_t last_topology_ns_ = 0;
-  int64_t last_timeouts_ns_ = 0;
+  int64_t slow_frame_ns_ = 0;
+  std::atomic<int64_t> round_ns_{0};
+  std::atomic<uint64_t> window_bytes_{UINT64_MAX};
+  int64_t last_apply_watch_ns_ = 0;
+  raft::Index watched_applied_ = 0;
+  StallDetector apply_stall_;
+  std::optional<Alarm> apply_alarm_;
+  bool leads_ = false;
   bool removed_ = false;
 };
 

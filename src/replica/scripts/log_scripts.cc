@@ -111,10 +111,9 @@ void LogScripts::OnCommitted(std::span<const raft::Entry> entries, raft::Index s
   Update(shown);
 }
 
-std::optional<raft::Index> LogScripts::WantedIndex() const {
+bool LogScripts::IsHeld() const {
   const MutexLock lock(mutex_);
-  if (!AwaitsVerdict() || abandonments_ > 0) return std::nullopt;
-  return index_.last_index() + 1;
+  return AwaitsVerdict();
 }
 
 std::optional<std::string> LogScripts::AbortReason(const Limits& limits, int64_t now_ns) const {

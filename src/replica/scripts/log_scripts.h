@@ -57,9 +57,8 @@ class LogScripts final : public Referee {
   // --- raft role -------------------------------------------------------------------------------
   // Committed entries, in order. `shown` is the index that a View includes.
   void OnCommitted(std::span<const raft::Entry> entries, raft::Index shown);
-  // Raft hands out a limited amount of unapplied entries, and the verdict may lie beyond them. If
-  // one is awaited, this is the next index that OnCommitted needs.
-  std::optional<raft::Index> WantedIndex() const;
+  // Apply is inside a long run that has no verdict yet.
+  bool IsHeld() const;
   // Returns a batch of one item to submit, or nothing.
   std::optional<std::string> Poll(const Limits& limits, raft::Index shown);
 

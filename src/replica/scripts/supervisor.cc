@@ -15,8 +15,6 @@ constexpr int64_t kCheckIntervalNs = 20'000'000;
 constexpr int64_t kReportAfterNs = 50'000'000;
 constexpr int64_t kReportIntervalNs = 1'000'000'000;
 constexpr int64_t kReportValidNs = 3 * kReportIntervalNs;
-// Of the log, in one iteration of the raft role.
-constexpr size_t kReadAheadBytes = 4 << 20;
 constexpr size_t kMaxShownNameBytes = 128;
 
 std::string_view ReplyTo(KillOutcome outcome) {
@@ -44,7 +42,6 @@ ScriptSupervisor::ScriptSupervisor(Options options, const Clock* clock)
     : options_(std::move(options)), clock_(clock), log_(clock, options_.wake), reads_(clock) {}
 
 void ScriptSupervisor::OnTurn(const raft::Node& node, uint64_t steps, raft::Index shown) {
-  ReadAhead(node, shown);
   // Entries carry the limit of the leader that made them. The current leader's applies too, so that
   // lowering it helps with scripts that are already in the log.
   const bool leads = node.role() == raft::Role::kLeader;
@@ -58,15 +55,6 @@ void ScriptSupervisor::OnTurn(const raft::Node& node, uint64_t steps, raft::Inde
   next_check_ns_ = now_ns + kCheckIntervalNs;
   TellPeers(now_ns);
   LogAlarm();
-}
-
-void ScriptSupervisor::ReadAhead(const raft::Node& node, raft::Index shown) {
-  const std::optional<raft::Index> wanted = log_.WantedIndex();
-  if (!wanted) return;
-  const std::vector<raft::Entry> entries = node.ReadCommitted(*wanted, kReadAheadBytes);
-  if (entries.empty()) return;
-  log_.OnCommitted(entries, shown);
-  if (entries.back().index < node.commit_index()) options_.wake();
 }
 
 void ScriptSupervisor::TellPeers(int64_t now_ns) {

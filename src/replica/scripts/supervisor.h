@@ -59,7 +59,6 @@ class ScriptSupervisor {
 
  private:
   bool KillReadScripts();
-  void ReadAhead(const raft::Node& node, raft::Index shown);
   void TellPeers(int64_t now_ns);
   void LogAlarm();
 

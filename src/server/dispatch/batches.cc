@@ -169,6 +169,8 @@ void Batches::Count(uint64_t bytes, Target&& target, Batch* batch) {
   const uint64_t counted = bytes + kCommandOverheadBytes;
   batch->counted_bytes += counted;
   bytes_ += counted;
+  target.counted_bytes = counted;
+  target.session->bytes_in_log += counted;
   batch->targets.push_back(std::move(target));
 }
 
@@ -260,6 +262,7 @@ Batches::Target* Batches::Find(const engine::Origin& origin) {
 
 void Batches::Answered(const Target& target) {
   --target.session->in_log;
+  target.session->bytes_in_log -= target.counted_bytes;
   --commands_;
   reads_ -= target.read;
 }

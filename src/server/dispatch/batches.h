@@ -59,6 +59,7 @@ class Batches {
     std::string after = {};  // pushes that stand behind the reply
     std::unique_ptr<ProfiledRequest> profiled = {};     // while the KeyProfile is active
     std::unique_ptr<commands::SlowCommand> asked = {};  // from Ask, for the command logs
+    uint64_t counted_bytes = 0;
   };
   struct Batch {
     uint64_t ticket = 0;

@@ -13,6 +13,7 @@ using WaitsFor = Session::WaitsFor;
 
 // How far the node's sums of bytes in flight may lag behind each loop.
 constexpr uint64_t kInflightStepBytes = 16 << 10;
+constexpr int64_t kWindowPollNs = 10'000'000;
 
 }  // namespace
 
@@ -83,6 +84,12 @@ void Dispatcher::TakeLimits() {
 bool Dispatcher::IsOverLimit(SharedTotal* bytes, uint64_t own) const {
   bytes->Set(own);
   return own > guaranteed_bytes_ && bytes->total() >= limits_.max_inflight_bytes;
+}
+
+bool Dispatcher::IsWindowFull() {
+  if (bytes_in_log_.total() < server_->replica().WindowBytes()) return false;
+  window_poll_ns_ = turn_.boot_ns() + kWindowPollNs;
+  return true;
 }
 
 void Dispatcher::EndOfTurn() {

@@ -76,6 +76,10 @@ class Dispatcher {
   bool MayServe(Session* session);
   // No command enters the log: too many bytes are in flight there. Falls with answers.
   bool overloaded() { return IsOverLimit(&bytes_in_log_, batches_.counted_bytes()); }
+  // The same, or this session pipelines more than the cluster delivers (Replica::WindowBytes).
+  bool LacksRoomInLog(const Session& session) {
+    return overloaded() || (session.bytes_in_log >= kUnpacedBytes && IsWindowFull());
+  }
   // While many replies are on disk, a read waits for its client's writes instead of following them
   // into the log, where its reply is made whether or not the client reads.
   void set_reads_avoid_log(bool avoid) { reads_avoid_log_ = avoid; }
@@ -99,7 +103,8 @@ class Dispatcher {
   // is due then.
   int64_t next_deadline_ns() const {
     return std::min({waits_.next_deadline_ns(), group_commit_.deadline_ns(),
-                     eviction_.deadline_ns(turn_.boot_ns()), router_.next_deadline_ns()});
+                     eviction_.deadline_ns(turn_.boot_ns()), router_.next_deadline_ns(),
+                     turn_.boot_ns() < window_poll_ns_ ? window_poll_ns_ : INT64_MAX});
   }
   // CLIENT UNBLOCK was said of the session.
   void Unblock(Session* session) { waits_.Unblock(session); }
@@ -138,6 +143,10 @@ class Dispatcher {
   int64_t now_ms();
 
  private:
+  // Every client may have this much in the log, so that a bulk load does not hold up the others.
+  static constexpr uint64_t kUnpacedBytes = 64 << 10;
+
+  bool IsWindowFull();
   void BeginTurn();
   void TakeLimits();
   void StoreDeclaredSettings();
@@ -197,6 +206,7 @@ class Dispatcher {
   uint64_t limits_version_ = 0;
   // What this loop may have in flight whatever the others have, so that none is starved.
   uint64_t guaranteed_bytes_ = 0;
+  int64_t window_poll_ns_ = 0;  // nothing wakes the loop when the window grows
   SharedTotal bytes_in_log_;
   SharedTotal bytes_of_reads_;
   bool reads_avoid_log_ = false;

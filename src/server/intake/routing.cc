@@ -47,7 +47,7 @@ bool Dispatcher::MayServe(Session* session) {
       if (AwaitsEviction()) return false;
       break;
     case WaitsFor::kRoomInLog:
-      if (overloaded()) return false;
+      if (LacksRoomInLog(*session)) return false;
       break;
     case WaitsFor::kSettings:
       if (session->in_log > 0 ||
@@ -214,7 +214,7 @@ bool Dispatcher::TakeBlocking(Session* session, const Command* command,
 bool Dispatcher::TakeWrite(Session* session, const Command* command, Args args) {
   // The session's earlier reads must not see this write.
   if (session->has_reads()) return Postpone(session, WaitsFor::kReads);
-  if (overloaded()) return Postpone(session, WaitsFor::kRoomInLog);
+  if (LacksRoomInLog(*session)) return Postpone(session, WaitsFor::kRoomInLog);
   if ((command->spec->flags & commands::kChangesUsers) != 0) {
     return TakeUserChange(session, command, args);
   }

@@ -110,7 +110,7 @@ bool Dispatcher::TakeExec(Session* session, const Command* command, Args args) {
   }
   if (session->has_reads()) return Postpone(session, WaitsFor::kReads);
   if (writes && AwaitsEviction()) return Postpone(session, WaitsFor::kEviction);
-  if (writes && overloaded()) return Postpone(session, WaitsFor::kRoomInLog);
+  if (writes && LacksRoomInLog(*session)) return Postpone(session, WaitsFor::kRoomInLog);
   if (!writes && session->in_log > 0) return Postpone(session, WaitsFor::kLog);
   const bool track = Taken(session, command, args);
   for (size_t i = 0; i < transaction.size() && server_->monitors().any(); ++i) {

@@ -176,6 +176,7 @@ class Session {
   uint32_t reads_waiting = 0;  // for permission, since earlier turns
   bool reads_parked = false;   // some of reads_queued wait until replies have drained
   bool has_reads() const { return reads_queued + reads_waiting > 0 || stream_ != nullptr; }
+  uint64_t bytes_in_log = 0;  // what they count for
   bool has_commands() const { return in_log > 0 || has_reads(); }
   // Why its next command was not taken, as the Dispatcher found.
   enum class WaitsFor : uint8_t {
