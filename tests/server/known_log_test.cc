@@ -18,6 +18,7 @@
 #include "machine/proposal.h"
 #include "machine/state_machine.h"
 #include "resp/parser.h"
+#include "tests/server/released_version.h"
 #include "tests/support/backlog.h"
 #include "tests/support/scratch.h"
 #include "types/core/keyspace.h"
@@ -36,6 +37,7 @@ constexpr int64_t kBeganMs = 1'700'000'000'000;
 class Machine {
  public:
   explicit Machine(uint8_t version) : version_(version) {}
+  bool is_released() const { return version_ <= kNewestReleased; }
   // False: it may not stand in the log, as it has too few arguments, say.
   bool Write(const std::vector<std::string_view>& args) {
     const int db = static_cast<int>(index_) / kCommandsPerDatabase % kDatabases;
@@ -95,7 +97,7 @@ class Machine {
 };
 
 // The log is a text: inline commands, and between them what they must come to, as `= digest …`, one
-// for each version. NEW_DIGESTS=1 writes the present ones into it.
+// for each version. NEW_DIGESTS=1 writes those of the unreleased version, and fills in a bare `=`.
 TEST(KnownLogTest, EachVersionComputesWhatItAlwaysDid) {
   std::stringstream text;
   text << std::ifstream(kLog, std::ios::binary).rdbuf();
@@ -111,15 +113,18 @@ TEST(KnownLogTest, EachVersionComputesWhatItAlwaysDid) {
     if (line.starts_with('#')) continue;
     if (line.starts_with('=')) {
       std::string now = "=";
+      size_t released_size = 0;
       for (Machine& machine : machines) {
         machine.Clean();
         now += " " + machine.Digest();
+        if (machine.is_released()) released_size = now.size();
       }
-      if (std::getenv("NEW_DIGESTS") == nullptr) {
-        ASSERT_EQ(now, line) << kLog << ", lines " << before << " to " << number
-                             << ": the state machine computes other bytes than it did: see "
-                                "engine/core/machine_version.h";
-      }
+      size_t compared = std::string::npos;
+      if (std::getenv("NEW_DIGESTS") != nullptr) compared = line == "=" ? 0 : released_size;
+      ASSERT_EQ(now.substr(0, compared), line.substr(0, compared))
+          << kLog << ", lines " << before << " to " << number
+          << ": the state machine computes other bytes than it did: see "
+             "engine/core/machine_version.h";
       line = now;
       before = number;
       continue;

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <array>
+#include <climits>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -30,6 +31,8 @@
 #include "machine/settings_item.h"
 #include "machine/state_machine.h"
 #include "tests/server/move_script.h"
+#include "tests/server/released_version.h"
+#include "tests/server/scenario_referee.h"
 #include "tests/support/backlog.h"
 #include "tests/support/scratch.h"
 #include "types/core/keyspace.h"
@@ -42,7 +45,6 @@ using replica::ItemKind;
 using Tokens = std::vector<std::string>;
 
 constexpr char kScenarios[] = "tests/server/scenarios/";
-constexpr int kNewestReleased = engine::kCoordination;
 // Of the versions before this one, only a hash of the transcript is recorded.
 constexpr int kFirstTranscript = engine::kCoordination;
 constexpr size_t kShownBytes = 160;
@@ -77,20 +79,24 @@ std::vector<std::string_view> ViewsOf(const Tokens& words) { return {words.begin
 Tokens From(const Tokens& words, int first) { return {words.begin() + first, words.end()}; }
 
 struct ScenarioNode {
-  explicit ScenarioNode(raft::NodeId id)
+  ScenarioNode(raft::NodeId id, int late_polls)
       : engine(std::move(*engine::Engine::Open(
             {.directory = directory.path(), .record_cache_bytes = id == 1 ? 1u << 20 : 0u}))),
+        referee(late_polls),
         machine(engine.get(), id, 1, FindCommandSpec) {
     machine.set_interest(&interest);
+    machine.set_referee(&referee);
   }
 
   engine::ScratchDirectory directory;
   engine::Interest interest;
   std::unique_ptr<engine::Engine> engine;
+  ScenarioReferee referee;
   replica::StateMachine machine;
 };
 
-// Nodes 1 and 2 have the clients. Node 3 has none, and reloads its state after every entry.
+// Nodes 1 and 2 have the clients. Node 3 has none, reloads its state after every entry, and runs
+// aborted scripts to their end, so that its work does not depend on how often a script is polled.
 class ScenarioRun {
  public:
   explicit ScenarioRun(int version) : tested_version_(version) { numbers_["version"] = version; }
@@ -160,6 +166,11 @@ class ScenarioRun {
       user_ = words.size() > 1 ? std::optional(words[1]) : std::nullopt;
     } else if (name == "begin" || name == "end") {
       shares_entry_ = name == "begin";
+    } else if (name == "hold") {
+      first_held_ = index_ + 1;
+    } else if (name == "release") {
+      for (const raft::Entry& entry : std::exchange(held_, {})) ApplyEverywhere(entry);
+      first_held_.reset();
     } else if (name == "save") {
       const size_t start = reply_[0] == '$' ? reply_.find('\n') + 1 : 1;
       saved_["$" + words[1]] = reply_.substr(start, reply_.size() - start - 2);
@@ -253,6 +264,14 @@ class ScenarioRun {
     } else if (name == "@move") {
       const auto [kind, request] = moves_.Next(words, *Now(), nodes_[0].interest);
       Add(kind, {request});
+    } else if (name == "@verdict") {
+      const replica::RunId run = {first_held_.value() + std::stoull(words[1]),
+                                  std::stoull(words[2])};
+      Add(ItemKind::kVerdict, {replica::EncodeVerdict({run, words.size() > 3 ? words[3] : ""})});
+    } else if (name == "@drop") {
+      const replica::CommandRange range = {std::stoull(words[1]), std::stoull(words[2]),
+                                           std::stoull(words[3])};
+      Add(ItemKind::kVerdict, {replica::EncodeDropRequest({0, {range}})});
     } else if (name == "@item") {
       Add(static_cast<ItemKind>(std::stoi(words[1])), From(words, 2));
     } else {
@@ -356,6 +375,7 @@ class ScenarioRun {
     header.node = numbers_["node"];
     header.incarnation = numbers_["incarnation"];
     header.seq = ++sequences_[{header.node, header.incarnation}];
+    header.ticket = numbers_["ticket"];
     header.count = batch_.count();
     last_batch_ = replica::EncodeBatch(header, batch_.Take());
     ApplyEntry(raft::EntryType::kNormal, EntryHeader() + last_batch_);
@@ -364,21 +384,30 @@ class ScenarioRun {
   void ApplyEntry(raft::EntryType type, std::string data) {
     const raft::Entry entry = {1, ++index_, type,
                                std::make_shared<const std::string>(std::move(data))};
+    ++now_ms_;
+    if (!first_held_) return ApplyEverywhere(entry);
+    for (ScenarioNode& node : nodes_) node.referee.Foresee(entry);
+    held_.push_back(entry);
+  }
+
+  void ApplyEverywhere(const raft::Entry& entry) {
     engine::Txn& observed = nodes_[2].engine->txn();
     const uint64_t work_before = observed.work();
     std::vector<replica::LaneReply> replies;
     for (ScenarioNode& node : nodes_) node.machine.Apply(entry, &replies);
     const uint64_t digest = observed.digest().value();
     transcript_ +=
-        fmt::format("  {} {:016x} work {}\n", index_, digest, observed.work() - work_before);
+        fmt::format("  {} {:016x} work {}\n", entry.index, digest, observed.work() - work_before);
+    const std::string runs = nodes_[2].referee.TakeRuns();
+    if (first_held_) transcript_ += runs;
     for (const replica::LaneReply& answer : replies) NoteReplies(answer.reply);
     for (ScenarioNode& node : nodes_) {
-      EXPECT_EQ(node.engine->txn().digest().value(), digest) << "replicas differ at " << index_;
+      EXPECT_EQ(node.engine->txn().digest().value(), digest)
+          << "replicas differ at " << entry.index;
       node.machine.Commit();
       if (const auto events = node.machine.TakeEvents()) NoteEndedWaits(*events);
     }
     nodes_[2].machine.Reload();
-    ++now_ms_;
   }
 
   void NoteReplies(const replica::BatchReply& reply) {
@@ -399,9 +428,11 @@ class ScenarioRun {
   }
 
   const int tested_version_;
-  std::array<ScenarioNode, 3> nodes_ = {ScenarioNode(1), ScenarioNode(2), ScenarioNode(3)};
+  std::array<ScenarioNode, 3> nodes_ = {ScenarioNode(1, 0), ScenarioNode(2, 20),
+                                        ScenarioNode(3, INT_MAX)};
   std::map<std::string, int64_t> numbers_ = {{"node", 1},
                                              {"incarnation", 1},
+                                             {"ticket", 0},
                                              {"db", 0},
                                              {"protocol", 2},
                                              {"expiry-offset", 0},
@@ -413,6 +444,8 @@ class ScenarioRun {
   std::map<std::pair<uint64_t, uint64_t>, uint64_t> sequences_;
   int64_t now_ms_ = 1'700'000'000'000;
   uint64_t index_ = 0;
+  std::optional<uint64_t> first_held_;  // between @hold and @release
+  std::vector<raft::Entry> held_;
   replica::BatchBuilder batch_;
   replica::BatchBuilder queued_;
   std::vector<replica::WatchedKey> watched_;
@@ -481,12 +514,12 @@ INSTANTIATE_TEST_SUITE_P(KnownLog, KnownLogScenarioTest, testing::ValuesIn(Scena
 
 TEST(KnownLogTest, TheScenariosApplyEveryReleasedKindOfItem) {
   std::set<ItemKind> kinds;
-  for (const char* name : {"upgrade", "live_import"}) {
+  for (const char* name : {"upgrade", "live_import", "verdicts", "indexes", "slot_moves"}) {
     ScenarioRun run(kNewestReleased);
     run.Play(FileText(kScenarios + std::string(name) + ".txt"));
     kinds.insert(run.kinds().begin(), run.kinds().end());
   }
-  EXPECT_EQ(kinds.size(), 14u);
+  EXPECT_EQ(kinds.size(), 25u);
 }
 
 }  // namespace
