@@ -35,7 +35,12 @@ inline constexpr uint8_t kCurrentRedis = kCoordination;
 inline constexpr uint8_t kBoundedWork = 10;
 // Slots can be divided among several Raft groups, and move between them.
 inline constexpr uint8_t kSharding = kBoundedWork;
-inline constexpr uint8_t kMachineVersion = kBoundedWork;
+
+// A command pays for all the work and memory that it causes, in indexes too.
+inline constexpr uint8_t kFullBudget = 11;
+// Any command or transaction that runs for long can be stopped by a verdict.
+inline constexpr uint8_t kStoppableCommands = kFullBudget;
+inline constexpr uint8_t kMachineVersion = kFullBudget;
 
 // No release wrote versions 4 to 8, and this binary cannot compute them.
 constexpr bool IsUnreleasedVersion(int version) {
