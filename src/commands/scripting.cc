@@ -154,6 +154,10 @@ class Scripting::Caller final : public Host {
       out->clear();
       resp::Writer(out, protocol).Error("OOM the script exceeds command-memory");
       return Answer::kStop;
+    } catch (const WorkExceeded& exceeded) {
+      out->clear();
+      resp::Writer(out, protocol).Error(exceeded.error.message());
+      return Answer::kStop;
     } catch (const Interrupted&) {
       out->clear();
       resp::Writer(out, protocol).Error("ERR the script was interrupted");

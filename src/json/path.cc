@@ -231,6 +231,15 @@ class PathParser {
   size_t patterns_ = 0;
 };
 
+uint64_t BytesOf(const std::vector<Segment>& segments) {
+  uint64_t bytes = 0;
+  for (const Segment& segment : segments) {
+    bytes += 64;
+    for (const Selector& selector : segment.selectors) bytes += 128 + selector.name.size();
+  }
+  return bytes;
+}
+
 }  // namespace
 
 Result<Path> Path::Parse(std::string_view text, Work* work) {
@@ -238,6 +247,17 @@ Result<Path> Path::Parse(std::string_view text, Work* work) {
   if (!IsUtf8(text)) return Error("ERR the JSON path is not valid UTF-8");
   Work unlimited(nullptr, UINT64_MAX);
   return PathParser(text, work != nullptr ? work : &unlimited).Run();
+}
+
+uint64_t Path::bytes() const {
+  uint64_t bytes = BytesOf(segments);
+  for (const Condition& condition : conditions) {
+    bytes += 512 + (condition.pattern ? condition.pattern->bytes() : 0);
+    for (const Operand* operand : {&condition.left, &condition.right}) {
+      bytes += operand->literal.size() + BytesOf(operand->segments);
+    }
+  }
+  return bytes;
 }
 
 bool Path::IsSingular() const {

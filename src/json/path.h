@@ -67,6 +67,9 @@ struct Path {
   bool IsRoot() const { return segments.empty(); }
   // Whether it has only single names and indexes, and so at most one match.
   bool IsSingular() const;
+  // An estimate of its memory, which is the same on every replica. It can be thousands of times the
+  // size of the text.
+  uint64_t bytes() const;
 
   bool legacy = false;
   std::vector<Segment> segments;

@@ -279,6 +279,12 @@ Result<Regex> Regex::Compile(std::string_view pattern, Work* work) {
   return Compiler(pattern, work).Run();
 }
 
+uint64_t Regex::bytes() const {
+  uint64_t bytes = 16 * program_.size();
+  for (const Class& ranges : classes_) bytes += 64 + 16 * ranges.size();
+  return bytes;
+}
+
 bool Regex::Search(std::string_view text, Work* work) const {
   return Searcher(*this).Run(text, work);
 }

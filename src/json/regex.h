@@ -27,6 +27,8 @@ class Regex {
 
   // Whether any part of the UTF-8 text matches.
   bool Search(std::string_view text, Work* work) const;
+  // An estimate of its memory, which is the same on every replica.
+  uint64_t bytes() const;
 
  private:
   class Compiler;

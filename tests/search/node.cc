@@ -57,21 +57,25 @@ void Node::Start() {
   machine_ = std::make_unique<replica::StateMachine>(engine_.get(), 1, 1, server::FindCommandSpec);
 }
 
-resp::Value Node::ApplyBatch(replica::BatchBuilder batch) {
+std::string Node::ApplyBatch(replica::BatchBuilder batch) {
   if (machine_->must_commit()) machine_->Commit();
   const raft::Index index = machine_->applied().index + 1;
   const auto count = static_cast<uint32_t>(batch.count());
   std::string data;
-  replica::BeginEntry(now_ms_, index, &data, {}, engine::kMachineVersion, 0, budget_bytes);
+  replica::BeginEntry(now_ms_, index, &data, {}, version, 0, budget_bytes);
   data += replica::EncodeBatch({.node = 1, .incarnation = 1, .seq = ++batches_, .count = count},
                                batch.Take());
   std::vector<replica::LaneReply> lanes;
   machine_->Apply({1, index, raft::EntryType::kNormal, std::make_shared<const std::string>(data)},
                   &lanes);
-  return lanes.empty() ? resp::Value() : LastValue(lanes[0].reply.bytes);
+  return lanes.empty() ? std::string() : std::move(lanes[0].reply.bytes);
 }
 
 resp::Value Node::Apply(const std::vector<Command>& commands) {
+  return LastValue(ApplyUnparsed(commands));
+}
+
+std::string Node::ApplyUnparsed(const std::vector<Command>& commands) {
   replica::BatchBuilder batch;
   for (const Command& command : commands) {
     const std::vector<std::string_view> args = ViewsOf(command);
@@ -139,9 +143,22 @@ int Node::FinishJobs() {
   }
 }
 
-Lines Node::RestartAndCheck() {
+void Node::Persist() {
   machine_->Commit();
   CHECK_OK(engine_->Flush());
+  persisted_batches_ = batches_;
+}
+
+void Node::DiscardUncommitted() {
+  txn().Discard();
+  machine_.reset();
+  engine_.reset();
+  batches_ = persisted_batches_;
+  Start();
+}
+
+Lines Node::RestartAndCheck() {
+  Persist();
   machine_.reset();
   engine_.reset();
   Lines lines;

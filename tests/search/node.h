@@ -33,6 +33,7 @@ class Node {
 
   // Applies the commands as one entry, and returns the last reply.
   resp::Value Apply(const std::vector<Command>& commands);
+  std::string ApplyUnparsed(const std::vector<Command>& commands);
   std::string Do(std::string_view line) { return Show(Apply({Split(line)})); }
   // Runs a read as an I/O thread does.
   resp::Value Read(const engine::View& view, const Command& command) const;
@@ -44,6 +45,9 @@ class Node {
   void DeleteExpired();
   // Runs the features' jobs until none has a backlog, and returns the number of steps.
   int FinishJobs();
+  void Persist();
+  // Restarts with empty caches, and with the state of the last Persist if nothing committed since.
+  void DiscardUncommitted();
   // Returns the findings of `metaStore check`.
   Lines RestartAndCheck();
 
@@ -52,17 +56,19 @@ class Node {
 
   int db = 0;
   int protocol = 2;
+  uint8_t version = engine::kMachineVersion;
   uint64_t budget_bytes = 64 << 20;
 
  private:
   void Start();
-  resp::Value ApplyBatch(replica::BatchBuilder batch);
+  std::string ApplyBatch(replica::BatchBuilder batch);
 
   const engine::ScratchDirectory directory_;
   std::unique_ptr<engine::Engine> engine_;
   std::unique_ptr<replica::StateMachine> machine_;
   int64_t now_ms_ = 1'700'000'000'000;
   uint64_t batches_ = 0;
+  uint64_t persisted_batches_ = 0;
 };
 
 }  // namespace metastore::search

@@ -11,6 +11,7 @@
 #include "engine/core/metered_view.h"
 #include "machine/search/access.h"
 #include "machine/search/index_trees.h"
+#include "machine/search/indexer.h"
 #include "machine/search/query_parser.h"
 #include "machine/search/searcher.h"
 #include "machine/settings_item.h"
@@ -258,7 +259,40 @@ TEST_F(SearchTest, SortingAPageCanPauseAndSkipsTheKeysBeforeIt) {
   EXPECT_EQ(steps, 3);
 }
 
-TEST_F(SearchTest, AnIndexCanMakeAWriteExceedTheBudgetButNotADeletion) {
+TEST_F(SearchTest, ADeletionPaysForItsIndexRowsButExpiryIsNeverRefused) {
+  Create();
+  std::string tags;
+  for (int i = 0; i < 1000; ++i) tags += std::to_string(i) + ",";
+  Do("HSET a half " + tags);
+  node_.budget_bytes = 32 << 10;
+  EXPECT_TRUE(Has(Do("DEL a"), "OOM"));
+  EXPECT_EQ(Keys("@half:{7}"), "[1 a]");
+  EXPECT_EQ(Do("PEXPIRE a 1"), "1");
+  node_.Advance(2);
+  node_.DeleteExpired();
+  EXPECT_EQ(Info("num_records"), "0");
+}
+
+TEST_F(SearchTest, TheIndexUpdatesOfOneCommandHaveAStepLimit) {
+  // Scanning a long string takes many steps and little time.
+  Do("FT.CREATE i ON JSON SCHEMA $[?(@==1)] AS one NUMERIC $.n AS n NUMERIC");
+  node_.Apply({{"JSON.SET", "d", "$", R"({"n":0,"text":")" + std::string(2 << 20, 'x') + "\"}"}});
+  Command many = {"JSON.MSET"};
+  for (int i = 0; i < 20'000; ++i) many.insert(many.end(), {"d", "$.n", "1"});
+  Command scripted = {"EVAL", "redis.pcall('JSON.MSET', unpack(ARGV, 1, 6000))", "0"};
+  scripted.insert(scripted.end(), many.begin() + 1, many.end());
+  for (const Command& command : {many, scripted}) {
+    const uint64_t before = node_.txn().script_steps();
+    EXPECT_TRUE(Has(Show(node_.Apply({command})), "updating the indexes exceeds"));
+    EXPECT_LT(node_.txn().script_steps() - before, kMaxUpkeepSteps * 11 / 10);
+    EXPECT_EQ(Keys("@n:[0 0]"), "[1 d]");
+  }
+  EXPECT_EQ(Do("JSON.MSET d $.n 2"), "OK");
+  EXPECT_EQ(node_.RestartAndCheck(), Lines());
+}
+
+TEST_F(SearchTest, InVersion10AnIndexCanMakeAWriteExceedTheBudgetButNotADeletion) {
+  node_.version = engine::kBoundedWork;
   Create();
   std::string tags;
   for (int i = 0; i < 1000; ++i) tags += std::to_string(i) + ",";

@@ -1,5 +1,6 @@
 #include "commands/core/bounded_read.h"
 
+#include "base/memory_budget.h"
 #include "commands/core/budgeted.h"
 #include "commands/core/errors.h"
 #include "types/core/key_uses.h"
@@ -10,17 +11,27 @@ namespace {
 // More than any error text of ours.
 constexpr size_t kShortBytes = 256;
 
+// From state machine 11, the rest of a reply that is built whole is charged to the MemoryBudget.
+constexpr size_t kUnchargedBytes = 1 << 20;
+
 struct HandlerLeft {};
 
 class Bound final : public resp::Sink {
  public:
-  explicit Bound(bool in_a_moment) : in_a_moment_(in_a_moment) {}
-  void Take(std::string*) override { throw HandlerLeft(); }
+  Bound(size_t start, size_t limit_bytes, bool in_a_moment)
+      : start_(start), limit_bytes_(limit_bytes), in_a_moment_(in_a_moment) {}
+  void Take(std::string* out) override {
+    const size_t bytes = out->size() - start_;
+    if (bytes >= limit_bytes_ || limit_bytes_ <= kUnchargedBytes) throw HandlerLeft();
+    MemoryBudget::Require(MemoryBudget::kReplyCopies * bytes);
+  }
   void Step() override {
     if (in_a_moment_) throw HandlerLeft();
   }
 
  private:
+  const size_t start_;
+  const size_t limit_bytes_;
   const bool in_a_moment_;
 };
 
@@ -28,8 +39,10 @@ class Bound final : public resp::Sink {
 
 bool RunBounded(const CommandSpec& spec, ReadContext& context, Args args, int protocol,
                 size_t limit_bytes, bool in_a_moment, std::string* out, Status* status) {
-  Bound bound(in_a_moment);
-  resp::Writer writer(out, protocol, &bound, limit_bytes);
+  Bound bound(out->size(), limit_bytes, in_a_moment);
+  const bool charges = context.Has(engine::kFullBudget);
+  resp::Writer writer(out, protocol, &bound,
+                      charges ? std::min(limit_bytes, kUnchargedBytes) : limit_bytes);
   try {
     *status = RunBudgetedRead(spec, context, args, writer);
     return true;

@@ -33,6 +33,20 @@ Status RunUntilExceeded(Function handler, Context& context, Args args, resp::Wri
   }
 }
 
+// In its scope WorkExceeded may be thrown.
+class WorkLimit {
+ public:
+  explicit WorkLimit(const engine::Txn& txn) : rules_(RulesOf(txn)) {
+    rules_.limits_work = txn.machine_version() >= engine::kFullBudget && !rules_.follows_source;
+  }
+  ~WorkLimit() { rules_.limits_work = false; }
+  WorkLimit(const WorkLimit&) = delete;
+  WorkLimit& operator=(const WorkLimit&) = delete;
+
+ private:
+  WriteRules& rules_;
+};
+
 }  // namespace
 
 Status RunBudgetedRead(const CommandSpec& spec, ReadContext& context, Args args,
@@ -59,8 +73,14 @@ Status EntryBudget::RunWrite(const CommandSpec& spec, WriteContext& context, Arg
   if (limit_bytes_ == 0 && owner == nullptr) return RunWriteHandler(spec, context, args, reply);
   MemoryBudget budget(limit_bytes_ == 0 ? UINT64_MAX : limit_bytes_ - written_bytes_);
   engine::SavePoint save_point(&context.txn());
-  Status status =
-      RunUntilExceeded(std::bind_front(RunWriteHandler, std::cref(spec)), context, args, reply);
+  Status status;
+  try {
+    const WorkLimit limit(context.txn());
+    status =
+        RunUntilExceeded(std::bind_front(RunWriteHandler, std::cref(spec)), context, args, reply);
+  } catch (const WorkExceeded& exceeded) {
+    return exceeded.error;
+  }
   if (!budget.exceeded()) {
     const std::string_view objection = owner == nullptr ? std::string_view() : owner->Objection();
     if (!objection.empty()) return errors::Custom(objection);

@@ -14,7 +14,16 @@ class WriteRecorder {
                      resp::Writer& reply) = 0;
 };
 
+// Thrown by a feature for which the running command causes too much work. It is rolled back.
+struct WorkExceeded {
+  Status error;
+};
+
 struct WriteRules {
+  // WorkExceeded may be thrown. Background work and live imports must make progress instead.
+  bool limits_work = false;
+  // The steps that features have spent on following the writes of the running command.
+  uint64_t upkeep_steps = 0;
   // REPLICAOF is in force, so only the source's commands may change or expire keys.
   bool follows_source = false;
   // The data exceeded maxmemory, with nothing to evict, when the current item began.
@@ -27,7 +36,9 @@ inline WriteRules& RulesOf(const engine::Txn& txn) { return txn.Attached<WriteRu
 
 inline Status RunWriteHandler(const CommandSpec& spec, WriteContext& ctx, Args args,
                               resp::Writer& reply) {
-  WriteRecorder* const recorder = RulesOf(ctx.txn()).recorder;
+  WriteRules& rules = RulesOf(ctx.txn());
+  rules.upkeep_steps = 0;
+  WriteRecorder* const recorder = rules.recorder;
   if (recorder != nullptr) [[unlikely]] {
     return recorder->Run(spec, ctx, args, reply);
   }

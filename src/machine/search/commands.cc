@@ -73,7 +73,10 @@ Status FtCreate(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (FindIndex(ctx.txn(), name)) return Refusal("Index already exists");
   Result<Definition> definition = Definition::Parse(args.subspan(2));
   if (!definition.ok()) return definition.status();
-  RETURN_IF_ERROR(CheckPaths(*definition));
+  {
+    json::Work work(ctx.Has(engine::kFullBudget) ? &ctx.txn() : nullptr, UINT64_MAX);
+    RETURN_IF_ERROR(CheckPaths(*definition, &work));
+  }
   RETURN_IF_ERROR(MayUse(ctx.user(), args, *definition));
   Index index{std::string(name), std::move(*definition)};
   RETURN_IF_ERROR(CheckRoomFor(ctx.txn(), index));
@@ -116,7 +119,8 @@ Status FtSearch(ReadContext& ctx, Args args, resp::Writer& reply) {
   if (!index) return Refusal("{} {}: no such index", kUnknownIndex, Quoted(args[1]));
   RETURN_IF_ERROR(MayUse(ctx.user(), args, index->definition));
   for (const std::string_view word : args) ctx.view().CountSteps(word.size());
-  const Result<SearchOptions> options = SearchOptions::Parse(args.subspan(2), index->definition);
+  const Result<SearchOptions> options =
+      SearchOptions::Parse(args.subspan(2), index->definition, ctx.view().machine_version());
   if (!options.ok()) return options.status();
   const Result<Matches> matches =
       FindMatches(ctx.view(), *index, options->request, [&reply] { reply.Step(); });

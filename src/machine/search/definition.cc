@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/check.h"
 #include "base/coding.h"
 #include "base/format.h"
 #include "machine/search/arguments.h"
@@ -33,11 +34,24 @@ Status TakeWords(Arguments& args, uint64_t max, std::vector<std::string>* words)
   return Status::Ok();
 }
 
+void PutStrings(std::string* out, const std::vector<std::string>& strings) {
+  PutVarint(out, strings.size());
+  for (const std::string& string : strings) PutBytes(out, string);
+}
+
+Status TakeStopWords(Arguments& args, std::string* stored) {
+  std::vector<std::string> words;
+  RETURN_IF_ERROR(TakeWords(args, kMaxDefinitionBytes, &words));
+  stored->clear();
+  PutStrings(stored, words);
+  return Status::Ok();
+}
+
 Status TakeIndexOption(Arguments& args, Definition* definition) {
   if (args.Skip("ON")) return TakeSource(args, &definition->source);
   if (args.Skip("PREFIX")) return TakeWords(args, kMaxPrefixes, &definition->prefixes);
   if (args.Skip("SCORE")) return TakeScore(args, &definition->score);
-  if (args.Skip("STOPWORDS")) return TakeWords(args, kMaxDefinitionBytes, &definition->stop_words);
+  if (args.Skip("STOPWORDS")) return TakeStopWords(args, &definition->stop_words);
   // These change nothing without TEXT fields.
   std::string_view language;
   if (args.Skip("LANGUAGE")) return args.Take(&language);
@@ -87,11 +101,6 @@ Status TakeField(Arguments& args, Definition* definition) {
   return Status::Ok();
 }
 
-void PutStrings(std::string* out, const std::vector<std::string>& strings) {
-  PutVarint(out, strings.size());
-  for (const std::string& string : strings) PutBytes(out, string);
-}
-
 bool TakeString(std::string_view* in, std::string* string) {
   std::string_view bytes;
   if (!TakeBytes(in, &bytes)) return false;
@@ -104,6 +113,17 @@ bool TakeStrings(std::string_view* in, std::vector<std::string>* strings) {
   if (!TakeVarint(in, &count) || count > in->size()) return false;
   strings->resize(count);
   return std::ranges::all_of(*strings, [in](std::string& each) { return TakeString(in, &each); });
+}
+
+bool TakeUndecodedStrings(std::string_view* in, std::string* stored) {
+  const std::string_view start = *in;
+  uint64_t count = 0;
+  if (!TakeVarint(in, &count)) return false;
+  for (std::string_view each; count > 0; --count) {
+    if (!TakeBytes(in, &each)) return false;
+  }
+  *stored = start.substr(0, start.size() - in->size());
+  return true;
 }
 
 bool TakeStoredField(std::string_view* in, Field* field) {
@@ -141,8 +161,8 @@ std::optional<Definition> Definition::Decode(std::string_view bytes) {
   uint64_t fields = 0;
   if (!TakeByte(&bytes, &source) || Source{source} > Source::kJson ||
       !TakeString(&bytes, &definition.score) || !TakeStrings(&bytes, &definition.prefixes) ||
-      !TakeStrings(&bytes, &definition.stop_words) || !TakeVarint(&bytes, &fields) || fields == 0 ||
-      fields > kMaxFields) {
+      !TakeUndecodedStrings(&bytes, &definition.stop_words) || !TakeVarint(&bytes, &fields) ||
+      fields == 0 || fields > kMaxFields) {
     return std::nullopt;
   }
   definition.source = Source{source};
@@ -158,7 +178,7 @@ void Definition::AppendTo(std::string* out) const {
   out->push_back(static_cast<char>(source));
   PutBytes(out, score);
   PutStrings(out, prefixes);
-  PutStrings(out, stop_words);
+  out->append(stop_words);
   PutVarint(out, fields.size());
   for (const Field& field : fields) {
     out->push_back(static_cast<char>(field.type));
@@ -167,6 +187,13 @@ void Definition::AppendTo(std::string* out) const {
     PutBytes(out, field.name);
     PutBytes(out, field.separator);
   }
+}
+
+std::vector<std::string> Definition::StopWords() const {
+  std::vector<std::string> words;
+  std::string_view stored = stop_words;
+  CHECK(TakeStrings(&stored, &words));
+  return words;
 }
 
 bool Definition::Covers(std::string_view key) const {

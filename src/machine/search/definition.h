@@ -62,6 +62,7 @@ struct Definition {
   static std::optional<Definition> Decode(std::string_view bytes);
   void AppendTo(std::string* out) const;
 
+  std::vector<std::string> StopWords() const;
   bool Covers(std::string_view key) const;
   std::optional<size_t> FindField(std::string_view name) const;
 
@@ -70,7 +71,8 @@ struct Definition {
   std::vector<Field> fields;
   // These two only concern TEXT fields, and are kept for FT.INFO.
   std::string score = "1";
-  std::vector<std::string> stop_words;
+  // As stored. A vector would take up to 32 times the memory, for each index.
+  std::string stop_words = std::string(1, '\0');
 };
 
 }  // namespace metastore::search

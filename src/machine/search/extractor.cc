@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "base/memory_budget.h"
 #include "json/document.h"
 #include "machine/search/arguments.h"
 #include "types/hash.h"
@@ -65,12 +66,24 @@ std::optional<int64_t> EarliestDeadline(const types::Header& header) {
   return std::min(*header.deadline_ms, header.field_deadline_ms.value_or(INT64_MAX));
 }
 
+// The steps are not those of kMaxPathSteps, because all versions must index the same documents.
+json::Path CompilePath(const engine::View& view, const Field& field) {
+  const bool charges = view.machine_version() >= engine::kFullBudget;
+  json::Work work(charges ? &view : nullptr, UINT64_MAX);
+  json::Path path = std::move(*json::Path::Parse(field.identifier, &work));
+  if (charges) {
+    work.Charge(path.bytes() / 64);
+    MemoryBudget::Require(path.bytes());
+  }
+  return path;
+}
+
 }  // namespace
 
-Status CheckPaths(const Definition& definition) {
+Status CheckPaths(const Definition& definition, json::Work* work) {
   if (definition.source != Source::kJson) return Status::Ok();
   for (const Field& field : definition.fields) {
-    RETURN_IF_ERROR(json::Path::Parse(field.identifier).status());
+    RETURN_IF_ERROR(json::Path::Parse(field.identifier, work).status());
   }
   return Status::Ok();
 }
@@ -78,8 +91,12 @@ Status CheckPaths(const Definition& definition) {
 Extractor::Extractor(const Definition& definition)
     : source_(definition.source), fields_(definition.fields) {
   if (source_ != Source::kJson) return;
+  uint64_t bytes = 0;
   for (const Field& field : fields_) {
-    paths_.push_back(std::move(*json::Path::Parse(field.identifier)));
+    json::Path path = std::move(*json::Path::Parse(field.identifier));
+    bytes += path.bytes();
+    if (bytes > kMaxKeptPathBytes) break;
+    paths_.push_back(std::move(path));
   }
 }
 
@@ -114,7 +131,10 @@ Status Extractor::FromJson(const engine::View& view, int db, std::string_view ke
     const json::Document document(view, record->payload(), &work);
     for (size_t i = 0; i < fields_.size(); ++i) {
       Status added;
-      json::ForEachMatch(paths_[i], document.root(), [&](const json::Value& match) {
+      const bool is_kept = i < paths_.size();
+      const json::Path compiled = is_kept ? json::Path() : CompilePath(view, fields_[i]);
+      const json::Path& path = is_kept ? paths_[i] : compiled;
+      json::ForEachMatch(path, document.root(), [&](const json::Value& match) {
         added = AddJsonMatch(match, fields_[i], builder);
         return added.ok();
       });

@@ -15,8 +15,12 @@ namespace metastore::search {
 
 // For all paths of one index in one JSON document (json::Work). A constant of the state machine.
 inline constexpr uint64_t kMaxPathSteps = 1'000'000;
+// The compiled paths that an Extractor keeps. It compiles the others for each document, one at a
+// time, and counts that as steps. A constant of the state machine.
+inline constexpr uint64_t kMaxKeptPathBytes = 96 << 10;
 
-Status CheckPaths(const Definition& definition);
+// `work` may be null.
+Status CheckPaths(const Definition& definition, json::Work* work = nullptr);
 
 class Extractor {
  public:
@@ -36,7 +40,7 @@ class Extractor {
 
   Source source_;
   std::vector<Field> fields_;
-  std::vector<json::Path> paths_;  // of the fields, for JSON
+  std::vector<json::Path> paths_;  // of the first fields, for JSON
 };
 
 }  // namespace metastore::search

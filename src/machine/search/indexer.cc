@@ -1,12 +1,27 @@
 #include "machine/search/indexer.h"
 
+#include <optional>
+
 #include "base/memory_budget.h"
 #include "commands/core/write_rules.h"
+#include "machine/search/arguments.h"
 #include "machine/search/index_trees.h"
 #include "machine/search/timeless_view.h"
 #include "types/core/key_uses.h"
 
 namespace metastore::search {
+namespace {
+
+// Before state machine 11, an index never made a deletion fail. It still does not in a live import,
+// whose source has already deleted the keys.
+std::optional<MemoryBudget::Suspended> UnchargedDeletion(const engine::Txn& txn) {
+  if (txn.machine_version() >= engine::kFullBudget && !commands::RulesOf(txn).follows_source) {
+    return std::nullopt;
+  }
+  return std::optional<MemoryBudget::Suspended>(std::in_place);
+}
+
+}  // namespace
 
 Indexer& Indexer::Of(engine::Txn& txn) {
   Indexer& indexer = txn.Attached<Indexer>();
@@ -17,6 +32,7 @@ Indexer& Indexer::Of(engine::Txn& txn) {
 const std::vector<Indexer::Cached>& Indexer::indexes() {
   if (!stale_) return indexes_;
   // Replicas fill the cache at different points, so it must not be charged to a command.
+  // kMaxIndexes, kMaxDefinitionBytes and kMaxKeptPathBytes bound it.
   const engine::Txn::Uncounted uncounted(*txn_);
   const MemoryBudget::Suspended unbudgeted;
   indexes_.clear();
@@ -57,26 +73,40 @@ void Indexer::Refresh(std::string_view key) {
   record ? OnPut(0, key, record->header(), record->payload()) : OnRemove(0, key, {});
 }
 
+template <class Update>
+void Indexer::UpdateIndexesOf(std::string_view key, Update update) {
+  commands::WriteRules& rules = commands::RulesOf(*txn_);
+  for (const Cached& each : indexes()) {
+    if (!each.index.definition.Covers(key)) continue;
+    if (rules.limits_work && rules.upkeep_steps > kMaxUpkeepSteps) {
+      throw commands::WorkExceeded{
+          Refusal("ERR updating the indexes exceeds the limit of {} steps, so the command had no "
+                  "effect. Change fewer keys or paths at a time",
+                  kMaxUpkeepSteps)};
+    }
+    const uint64_t before = txn_->script_steps();
+    update(each);
+    rules.upkeep_steps += txn_->script_steps() - before;
+  }
+}
+
 void Indexer::OnPut(int db, std::string_view key, const types::Header& header,
                     std::string_view /*payload*/) {
   if (db != 0) return;
-  for (const auto& [index, extractor] : indexes()) {
-    if (index.definition.Covers(key)) IndexKey(*txn_, index, extractor, key, header);
-  }
+  UpdateIndexesOf(
+      key, [&](const Cached& each) { IndexKey(*txn_, each.index, each.extractor, key, header); });
 }
 
 void Indexer::OnRemove(int db, std::string_view key, engine::Removal /*cause*/) {
   if (db != 0) return;
-  // An index never makes a deletion fail. The limits of a document bound this work.
-  const MemoryBudget::Suspended unbudgeted;
-  for (const Cached& each : indexes()) {
-    if (each.index.definition.Covers(key)) UpdateRows(*txn_, each.index, key, Status::NotFound());
-  }
+  const auto uncharged = UnchargedDeletion(*txn_);
+  UpdateIndexesOf(
+      key, [&](const Cached& each) { UpdateRows(*txn_, each.index, key, Status::NotFound()); });
 }
 
 void Indexer::OnFlush(int db) {
   if (db != 0) return;
-  const MemoryBudget::Suspended unbudgeted;
+  const auto uncharged = UnchargedDeletion(*txn_);
   // A live import replaces only keys. It copies no indexes, and FT.CREATE is refused meanwhile.
   const bool keeps_definitions = commands::RulesOf(*txn_).follows_source;
   for (const Cached& each : indexes()) {

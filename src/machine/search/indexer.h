@@ -15,6 +15,10 @@
 
 namespace metastore::search {
 
+// For the index updates of one command. It is several times what one key can need. A constant of
+// the state machine from version 11.
+inline constexpr uint64_t kMaxUpkeepSteps = 100'000'000;
+
 class Indexer final : public engine::KeyObserver {
  public:
   static Indexer& Of(engine::Txn& txn);
@@ -46,6 +50,9 @@ class Indexer final : public engine::KeyObserver {
   // count no work: after a rollback of FT.CREATE, only some replicas may have added the observer.
   const std::vector<Cached>& indexes();
   void BeforeCatalogChange();
+  // Calls update(cached) for each index of the key, within the command's kMaxUpkeepSteps.
+  template <class Update>
+  void UpdateIndexesOf(std::string_view key, Update update);
 
   engine::Txn* txn_ = nullptr;
   bool stale_ = true;

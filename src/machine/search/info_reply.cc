@@ -130,7 +130,7 @@ void WriteInfo(const engine::View& view, const Index& index, resp::Writer& reply
              map.Entry("gc_stats"));
   WriteZeros({"global_idle", "global_total", "index_capacity", "index_total"},
              map.Entry("cursor_stats"));
-  map.Strings("stopwords_list", definition.stop_words);
+  map.Strings("stopwords_list", definition.StopWords());
   WriteErrors(trees, map.Entry("Index Errors"));
   map.End();
 }

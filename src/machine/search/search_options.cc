@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/memory_budget.h"
 #include "machine/search/arguments.h"
 #include "machine/search/query_parser.h"
 
@@ -12,8 +13,11 @@ constexpr uint64_t kLastDialect = 4;
 
 class OptionParser {
  public:
-  OptionParser(commands::Args args, const Definition& definition)
-      : query_(args[0]), args_(args.subspan(1)), definition_(definition) {}
+  OptionParser(commands::Args args, const Definition& definition, bool charges_paths)
+      : query_(args[0]),
+        args_(args.subspan(1)),
+        definition_(definition),
+        charges_paths_(charges_paths) {}
 
   Result<SearchOptions> Run() {
     while (!args_.empty()) RETURN_IF_ERROR(TakeOption());
@@ -95,6 +99,7 @@ class OptionParser {
       } else {
         Result<json::Path> path = json::Path::Parse(returned.identifier);
         if (!path.ok()) return path.status();
+        if (charges_paths_) MemoryBudget::Hold(path->bytes());
         returned.path = std::move(*path);
       }
     }
@@ -128,6 +133,7 @@ class OptionParser {
   const std::string_view query_;
   Arguments args_;
   const Definition& definition_;
+  const bool charges_paths_;
   SearchOptions options_;
   commands::Args parameters_;
   std::vector<Condition> conditions_;
@@ -136,8 +142,9 @@ class OptionParser {
 
 }  // namespace
 
-Result<SearchOptions> SearchOptions::Parse(commands::Args args, const Definition& definition) {
-  return OptionParser(args, definition).Run();
+Result<SearchOptions> SearchOptions::Parse(commands::Args args, const Definition& definition,
+                                           uint8_t machine_version) {
+  return OptionParser(args, definition, machine_version >= engine::kFullBudget).Run();
 }
 
 }  // namespace metastore::search

@@ -27,7 +27,8 @@ struct Returned {
 // It borrows from the arguments and the definition.
 struct SearchOptions {
   // `args` begin with the query.
-  static Result<SearchOptions> Parse(commands::Args args, const Definition& definition);
+  static Result<SearchOptions> Parse(commands::Args args, const Definition& definition,
+                                     uint8_t machine_version = engine::kMachineVersion);
 
   SearchRequest request;
   bool with_content = true;
