@@ -1,0 +1,220 @@
+// Runs every command that apply can run on its inputs in worst_inputs.txt, under a small
+// command-memory and with empty caches, and compares that budget with what it allocates.
+#include <fmt/core.h>
+#include <gtest/gtest.h>
+#include <malloc.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <fstream>
+#include <map>
+#include <set>
+
+#include "base/memory_budget.h"
+#include "base/parse.h"
+#include "commands/core/command_table.h"
+#include "machine/search/indexer.h"
+#include "tests/search/node.h"
+
+namespace {
+
+// Of this thread. Lua's heap has its own allocator and limit.
+thread_local int64_t heap_bytes = 0;
+thread_local int64_t peak_heap_bytes = 0;
+
+}  // namespace
+
+#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
+[[gnu::noinline]] void* operator new(size_t size) {
+  void* const block = std::malloc(std::max<size_t>(size, 1));
+  if (block == nullptr) throw std::bad_alloc();
+  heap_bytes += static_cast<int64_t>(malloc_usable_size(block));
+  peak_heap_bytes = std::max(peak_heap_bytes, heap_bytes);
+  return block;
+}
+[[gnu::noinline]] void operator delete(void* block) noexcept {
+  heap_bytes -= static_cast<int64_t>(malloc_usable_size(block));
+  std::free(block);
+}
+void operator delete(void* block, size_t /*size*/) noexcept { operator delete(block); }
+#endif
+
+namespace metastore::search {
+namespace {
+
+constexpr int kElements = 2000;
+constexpr int64_t kBudgetBytes = 4 << 20;
+
+template <class Function>
+int64_t PeakBytesOf(Function function) {
+  const int64_t before = peak_heap_bytes = heap_bytes;
+  function();
+  return peak_heap_bytes - before;
+}
+
+std::string Repeated(const std::string& text, int times) {
+  std::string all;
+  for (int i = 0; i < times; ++i) all += text;
+  return all;
+}
+
+// It compiles to about 400 KB.
+std::string CostlyPath() { return "$[?(" + Repeated(R"(@=~"(a{60}){66}"||)", 12) + "@==1)]"; }
+
+Command CostlyFields(int count) {
+  Command fields;
+  for (int i = 0; i < count; ++i) {
+    fields.insert(fields.end(), {CostlyPath(), "AS", fmt::format("f{}", i), "TAG"});
+  }
+  return fields;
+}
+
+struct Input {
+  std::string line;
+  bool is_refused;
+};
+
+std::vector<Input> ReadInputs() {
+  std::vector<Input> inputs;
+  std::ifstream file("tests/search/worst_inputs.txt");
+  for (std::string line; std::getline(file, line);) {
+    if (line.starts_with('#')) continue;
+    const bool is_refused = line.starts_with('!');
+    line.erase(0, is_refused ? 1 : 0);
+    const std::string names = line.substr(0, line.find(' '));
+    for (const std::string_view name : SplitAtAny(names, "|")) {
+      inputs.push_back({std::string(name) + line.substr(names.size()), is_refused});
+    }
+  }
+  return inputs;
+}
+
+const server::Command* CommandOf(const Command& words) {
+  const server::Command* command = server::CommandTable::All().Find(words[0]);
+  const server::Command* sub = words.size() > 1 ? command->FindSubcommand(words[1]) : nullptr;
+  return sub != nullptr ? sub : command;
+}
+
+class CommandWalkTest : public testing::Test {
+ protected:
+  ~CommandWalkTest() override { MemoryBudget::SetReadPoolBytes(UINT64_MAX); }
+
+  Command Expand(std::string line) const {
+    if (const size_t open = line.find('<'); open != std::string::npos) {
+      const size_t length = line.find('>') - open;
+      std::string all;
+      for (int i = 1; i <= kElements; ++i) {
+        for (const char c : line.substr(open + 1, length - 1) + " ") {
+          all += c == '#' ? std::to_string(i) : std::string(1, c);
+        }
+      }
+      line.replace(open, length + 1, all);
+    }
+    Command command;
+    for (const std::string& word : Split(line)) {
+      const auto found = words_.find(word);
+      const Command& words = found != words_.end() ? found->second : Command{word};
+      command.insert(command.end(), words.begin(), words.end());
+    }
+    return command;
+  }
+
+  resp::Value Do(const std::string& line) {
+    resp::Value reply = node_.Apply({Expand(line)});
+    EXPECT_NE(reply.type, resp::Type::kError) << line << ": " << reply.text;
+    return reply;
+  }
+
+  void Fill() {
+    std::string items;
+    std::vector<Command> rows;
+    for (int i = 1; i <= kElements; ++i) {
+      items += fmt::format(R"("i{}":{{"n":1,"list":[true]}},)", i);
+      rows.push_back(Split(fmt::format("HSET doc:{0} n {0} tags a,b,c{0}", i)));
+      rows.push_back(Split(fmt::format("XADD stream {}-1 f v", i)));
+    }
+    const std::string deep = Repeated(R"({"d":)", 120) + R"({"tag":"a"})" + std::string(120, '}');
+    Do("FT.CREATE hashes PREFIX 1 doc: SCHEMA n NUMERIC tags TAG");
+    Do("FT.CREATE documents ON JSON PREFIX 1 json SCHEMA $..tag AS tag TAG");
+    node_.Apply(rows);
+    words_["DOCUMENT"] = {"{" + items + R"("deep":)" + deep + "}"};
+    Do("JSON.SET json $ DOCUMENT");
+    for (const char* line :
+         {"SET string LONG", "SETRANGE short 300 x", "HSET hash <f# v>", "RPUSH list <#>",
+          "SADD set <#>", "ZADD zset <# #>", "GEOADD geo <1.# 1 #>", "PFADD hll <#>",
+          "BF.MADD bloom <#>", "XGROUP CREATE stream g 0", "XREADGROUP GROUP g c STREAMS stream >",
+          "FUNCTION LOAD LIBRARY", "LOCK ACQUIRE lock owner 100000", "IMPORT BEGIN load"}) {
+      Do(line);
+    }
+    words_["SHA"] = {Do("SCRIPT LOAD 'return ARGV'").text};
+    words_["DUMPED"] = {Do("DUMP hash").text};
+    words_["FUNCTIONS"] = {Do("FUNCTION DUMP").text};
+    words_["FILTER"] = {Do("BF.SCANDUMP bloom 0").children.at(1).text};
+  }
+
+  Node node_;
+  std::map<std::string, Command> words_ = {
+      {"LONG", {std::string(256 << 10, 'x')}},
+      {"PATH", {CostlyPath()}},
+      {"PATHS", Command(100, CostlyPath())},
+      {"COSTLY", CostlyFields(20)},
+      {"LIBRARY",
+       {"#!lua name=library\nredis.register_function{function_name='f', flags={'no-writes'}, "
+        "callback=function(keys, args) return args end}"}}};
+};
+
+TEST_F(CommandWalkTest, EveryCommandThatApplyCanRunHasAnInput) {
+  std::set<const server::Command*> covered;
+  for (const Input& input : ReadInputs()) covered.insert(CommandOf(Split(input.line)));
+  const server::CommandTable& table = server::CommandTable::All();
+  for (uint32_t i = 0; i < table.size(); ++i) {
+    const server::Command& command = table.at(i);
+    const commands::Handler& handler = command.spec->handler;
+    if (handler.local != nullptr || (handler.read == nullptr && handler.write == nullptr)) continue;
+    EXPECT_TRUE(covered.contains(&command)) << command.full_name << " needs a worst-case input";
+  }
+}
+
+TEST_F(CommandWalkTest, EachInputStaysWithinItsStepsAndItsMemory) {
+  Fill();
+  node_.Persist();
+  node_.budget_bytes = kBudgetBytes;
+  MemoryBudget::SetReadPoolBytes(kBudgetBytes);
+  for (const Input& input : ReadInputs()) {
+    SCOPED_TRACE(input.line);
+    const std::vector<Command> commands = {Expand(input.line)};
+    const commands::Handler& handler = CommandOf(commands[0])->spec->handler;
+    const bool is_write = handler.write != nullptr;
+    if (!is_write && handler.read == nullptr) {
+      ADD_FAILURE() << "apply cannot run a local command";
+      continue;
+    }
+    const uint64_t steps_before = node_.txn().script_steps();
+    const uint64_t bytes_before = node_.txn().bytes();
+    std::string reply;
+    const int64_t peak_bytes = PeakBytesOf([&] { reply = node_.ApplyUnparsed(commands); });
+    const uint64_t steps = node_.txn().script_steps() - steps_before;
+    if (input.is_refused || !reply.starts_with("-OOM")) {
+      EXPECT_EQ(reply.starts_with('-'), input.is_refused) << reply.substr(0, 200);
+    }
+    // The request, the cached pages and the allocator's rounding are not charged.
+    EXPECT_LE(peak_bytes, 2 * kBudgetBytes);
+    EXPECT_LE(steps, kMaxUpkeepSteps);
+    // A write that stores or replies much must count steps, or nothing could limit or stop it.
+    if (is_write && !reply.starts_with('-')) {
+      EXPECT_LE(node_.txn().bytes() - bytes_before + reply.size(), 1024 * (steps + 16));
+    }
+    node_.DiscardUncommitted();
+  }
+}
+
+TEST_F(CommandWalkTest, CostlyIndexesOfVersion10AreLoadedAndUpdatedInLittleMemory) {
+  node_.version = engine::kBoundedWork;
+  for (int i = 0; i < 4; ++i) Do(fmt::format("FT.CREATE i{} ON JSON SCHEMA COSTLY", i));
+  EXPECT_EQ(node_.RestartAndCheck(), Lines());
+  EXPECT_LE(PeakBytesOf([&] { Do(R"(JSON.SET json $ '{"a":"b"}')"); }), kBudgetBytes);
+  EXPECT_EQ(node_.Do("FT.SEARCH i3 * NOCONTENT"), "[1 json]");
+}
+
+}  // namespace
+}  // namespace metastore::search
