@@ -4,6 +4,7 @@
 #include <cstdlib>
 
 #include "base/last_words.h"
+#include "base/threads/dry_run.h"
 
 namespace metastore {
 namespace {
@@ -22,6 +23,7 @@ void SayLastWords(const std::string& line) {
 void SetCheckFailedSink(void (*sink)(const std::string& line)) { check_failed_sink = sink; }
 
 void CheckFailed(const char* file, int line, const std::string& message) {
+  if (DryRun::active()) throw DryRun::Missed();
   SayLastWords(std::string(file) + ":" + std::to_string(line) + ": CHECK failed: " + message);
   std::abort();
 }

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/coding.h"
+#include "base/threads/dry_run.h"
 #include "engine/core/page_patch.h"
 #include "types/tree/tree.h"
 
@@ -119,7 +120,7 @@ PageId LeafOfBit(uint64_t collection, uint64_t bit) {
 }
 
 bool BitPages::Test(uint64_t bit) const {
-  const PageRef leaf = view_.GetPage(LeafOfBit(collection_, bit));
+  const PageRef leaf = UnlessMissed([&] { return view_.GetPage(LeafOfBit(collection_, bit)); });
   return FindRow(leaf.get(), bit / kRowBits).Has(bit);
 }
 
@@ -164,7 +165,8 @@ Status BitPages::Check(uint64_t size) const {
 
 bool WritableBitPages::Set(uint64_t bit) {
   const PageId id = LeafOfBit(collection_, bit);
-  const PageRef leaf = txn_.GetPage(id);
+  PageRef leaf;
+  if (!UnlessMissed([&] { return leaf = txn_.GetPage(id), true; })) return false;
   const uint64_t row = bit / kRowBits, bit_in_row = bit % kRowBits;
   const RowPlace place = FindRow(leaf.get(), row);
   if (place.Has(bit)) return false;
@@ -179,7 +181,7 @@ bool WritableBitPages::Set(uint64_t bit) {
   const std::string entry = EncodeEntry(row, {value.data(), value.size()});
   txn_.EditPage(id, leaf == nullptr ? PageEdit{PageEdit::kCreate, 0, 0, entry}
                                     : PageEdit{PageEdit::kSplice, place.index, 0, entry});
-  CountRows(row / kRowsPerLeaf, 1);
+  UnlessMissed([&] { CountRows(row / kRowsPerLeaf, 1); });
   return true;
 }
 
@@ -233,6 +235,7 @@ void WritableBitPages::CountRows(uint64_t leaf, uint64_t rows) {
     const PageId child_id = PageAt(collection_, level, child);
     const RowKey key(child * LeavesBelow(level) * kRowsPerLeaf);
     const PageRef branch = txn_.GetPage(id);
+    CHECK(branch != nullptr);
     const size_t index = branch->LowerBound(key.bytes());
     if (branch->HasKey(index, key.bytes())) {
       txn_.EditPage(id, {PageEdit::kAddRows, index, rows, weight});

@@ -42,11 +42,6 @@ class BloomType final : public types::ModuleType {
     return packed ? Status::Ok() : BitPages(view, header.id).Check(shape->bytes());
   }
 
-  std::vector<engine::PageId> PagesFor(const types::CollectionHeader& header, std::string_view rest,
-                                       std::string_view element) const override {
-    return LikelyPages(header.id, StoredShape(header, rest), element);
-  }
-
   void Prefetch(const engine::View& view, const types::CollectionHeader& header,
                 std::string_view rest, std::span<const std::string_view> elements,
                 bool for_writes) const override {

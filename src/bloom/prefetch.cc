@@ -10,8 +10,6 @@ namespace {
 constexpr uint64_t kMinPrefetchedLayerBytes = 1 << 20;
 // For each item.
 constexpr size_t kMaxPrefetchedProbes = 32;
-// Half the bits of a full layer are set, so 7 of 8 searches for a new item end within these.
-constexpr uint64_t kLikelyProbes = 3;
 
 }  // namespace
 
@@ -43,22 +41,6 @@ void PrefetchItems(const engine::View& view, uint64_t id, const Shape& shape,
       count = kept;
     }
   }
-}
-
-std::vector<engine::PageId> LikelyPages(uint64_t id, const Shape& shape, std::string_view item) {
-  const ItemHash hash(item);
-  const std::vector<Layer>& layers = shape.layers();
-  std::vector<engine::PageId> pages;
-  for (size_t n = layers.size(); n-- > 0;) {
-    const Layer& layer = layers[n];
-    const uint64_t probes =
-        n + 1 == layers.size() ? layer.hashes : std::min(layer.hashes, kLikelyProbes);
-    for (uint64_t probe = 0; probe < probes; ++probe) {
-      if (pages.size() == kMaxPrefetchedProbes) return pages;
-      pages.push_back(LeafOfBit(id, hash.Bit(layer, probe)));
-    }
-  }
-  return pages;
 }
 
 }  // namespace metastore::bloom

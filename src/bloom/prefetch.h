@@ -1,12 +1,11 @@
 // Prefetching for paged Bloom filters. Every probe lands on a random page, so one command alone
-// would wait for memory or for the disk once per probe.
+// would wait for memory once per probe.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <span>
 #include <string_view>
-#include <vector>
 
 #include "bloom/bit_pages.h"
 #include "bloom/shape.h"
@@ -20,8 +19,5 @@ inline constexpr size_t kPrefetchedItems = BitPages::kMaxPeekedBits;
 // as no work and never reads from the disk. `id` is 0 for a packed filter.
 void PrefetchItems(const engine::View& view, uint64_t id, const Shape& shape,
                    std::span<const std::string_view> items, bool adds);
-
-// The pages that adding the item is likely to read.
-std::vector<engine::PageId> LikelyPages(uint64_t id, const Shape& shape, std::string_view item);
 
 }  // namespace metastore::bloom

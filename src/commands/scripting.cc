@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/memory_budget.h"
 #include "base/parse.h"
+#include "base/threads/dry_run.h"
 #include "commands/blocking.h"
 #include "commands/core/bounded_read.h"
 #include "commands/core/errors.h"
@@ -167,6 +168,12 @@ class Scripting::Caller final : public Host {
       out->clear();
       resp::Writer(out, protocol).Error("ERR the script would wait for the disk");
       return Answer::kStop;
+    } catch (...) {
+      // Only Lua's own exceptions may unwind through Lua.
+      if (!DryRun::active()) std::terminate();
+      out->clear();
+      resp::Writer(out, protocol).Null();
+      return Answer::kReplied;
     }
   }
 
@@ -258,7 +265,7 @@ class Scripting::Caller final : public Host {
   }
 
   void Log(int level, std::string_view line) override {
-    if (write_ != nullptr && !write_->own()) return;
+    if ((write_ != nullptr && !write_->own()) || DryRun::active()) return;
     constexpr log::Level kLevels[] = {log::Level::kDebug, log::Level::kDebug, log::Level::kInfo,
                                       log::Level::kWarn};
     log::Write(kLevels[level], "script: {}", fmt::make_format_args(line));

@@ -22,7 +22,6 @@ constexpr size_t kMostTogether = 256;
 // Of these each thread takes so many at a time, and none any more when all together have met more
 // bytes than that: small values never do.
 constexpr size_t kEachFromMemory = 64;
-constexpr size_t kEachFromDisk = 2;
 constexpr size_t kMostValueBytes = kMostTogether * kSmallValueBytes;
 
 }  // namespace
@@ -33,7 +32,6 @@ MultiGet::MultiGet(const Database* database, const rocksdb::ReadOptions& options
       readers_(&database->readers()),
       options_(options),
       family_(family),
-      may_wait_(DiskWait::current() == nullptr),
       keys_(std::move(keys)) {
   options_.value_size_soft_limit = kMostValueBytes;
   Begin();
@@ -41,35 +39,28 @@ MultiGet::MultiGet(const Database* database, const rocksdb::ReadOptions& options
 
 void MultiGet::Begin() {
   // The kernel's memory is read by as many threads as there are cores, which pays for many keys
-  // only. Threads that wait for a disk can be more, with a few keys each.
+  // only.
   static const size_t other_cores = std::max(1u, std::thread::hardware_concurrency()) - 1;
-  const bool from_disk = may_wait_ && readers_->from_disk.load(std::memory_order_relaxed);
   together_ = readers_->together.load(std::memory_order_relaxed);
   count_ = std::min(together_, keys_.size() - begin_);
-  each_ = from_disk ? kEachFromDisk : kEachFromMemory;
   slices_.clear();
   for (size_t i = 0; i < count_; ++i) slices_.push_back(ToSlice(keys_[begin_ + i]));
   values_ = std::vector<rocksdb::PinnableSlice>(count_);
   statuses_.assign(count_, rocksdb::Status::Aborted());  // which it is for what is not looked up
-  slow_reads_ = 0;
   bytes_ = 0;
-  const size_t parts = (count_ + each_ - 1) / each_;
+  const size_t parts = (count_ + kEachFromMemory - 1) / kEachFromMemory;
   work_.emplace(parts, [this](size_t part) { LookUp(part); });
-  readers_->crew.Start(&*work_,
-                       std::min(parts - 1, from_disk ? Readers::kDiskReaders : other_cores));
+  readers_->crew.Start(&*work_, std::min(parts - 1, other_cores));
 }
 
 void MultiGet::LookUp(size_t part) {
   if (bytes_ > kMostValueBytes) return;
-  const size_t begin = part * each_;
-  const size_t count = std::min(each_, count_ - begin);
-  const uint64_t slow_before = SlowReadsOfThread();
-  std::optional<ReadAttempt> attempt;
-  if (!may_wait_) attempt.emplace();
+  const size_t begin = part * kEachFromMemory;
+  const size_t count = std::min(kEachFromMemory, count_ - begin);
+  const ReadAttempt attempt;
   database_->db()->MultiGet(options_, database_->family(family_), count, &slices_[begin],
                             &values_[begin], &statuses_[begin], /*sorted_input=*/true);
-  slow_reads_ += SlowReadsOfThread() - slow_before;
-  const bool refused = attempt && attempt->refused();
+  const bool refused = attempt.refused();
   if (refused) refused_ = true;
   for (size_t i = begin; i < begin + count; ++i) {
     bytes_ += values_[i].size();
@@ -82,9 +73,6 @@ void MultiGet::LookUp(size_t part) {
 void MultiGet::Finish(const std::function<void(size_t, std::optional<std::string>)>& visit) {
   for (;;) {
     readers_->crew.Finish(&*work_);
-    if (may_wait_) {
-      readers_->from_disk.store(slow_reads_ * kFewOf > count_, std::memory_order_relaxed);
-    }
     size_t left_out = 0;
     for (size_t i = 0; i < count_; ++i) {
       CHECK_MSG(!statuses_[i].IsCorruption() && !statuses_[i].IsIOError(),

@@ -1,5 +1,6 @@
-// MultiGet: keys that are looked up together, since each look-up waits for memory or for a disk: by
-// several threads where that pays, and while the caller does something else.
+// MultiGet: keys that are looked up together, since each look-up waits for memory: by several
+// threads where that pays, and while the caller does something else. It leaves out those on the
+// disk.
 #pragma once
 
 #include <rocksdb/options.h>
@@ -22,13 +23,11 @@ class Database;
 
 // The threads that help all MultiGets, and what these have learnt from what they read last.
 struct Readers {
-  // Threads that wait for a disk at once, beside the one that has the work.
-  static constexpr size_t kDiskReaders = 31;
+  static constexpr size_t kMaxThreads = 3;  // beside the one that has the work
   static constexpr size_t kLeastTogether = 2;
 
-  Crew crew{"reader", kDiskReaders};
+  Crew crew{"reader", kMaxThreads};
   std::atomic<size_t> together = kLeastTogether;  // keys in one go
-  std::atomic<bool> from_disk = false;
 };
 
 class MultiGet {
@@ -53,16 +52,13 @@ class MultiGet {
   Readers* const readers_;
   rocksdb::ReadOptions options_;
   const Family family_;
-  const bool may_wait_;  // false: the caller has a DiskWait, and keys on the disk are left out
   const std::vector<std::string_view> keys_;
   size_t begin_ = 0;
   size_t together_ = 0;  // keys of a go
   size_t count_ = 0;     // of this one
-  size_t each_ = 0;      // of a part
   std::vector<rocksdb::Slice> slices_;
   std::vector<rocksdb::PinnableSlice> values_;
   std::vector<rocksdb::Status> statuses_;
-  std::atomic<size_t> slow_reads_ = 0;
   std::atomic<bool> refused_ = false;
   std::atomic<size_t> bytes_ = 0;
   std::optional<Crew::Work> work_;

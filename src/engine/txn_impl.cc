@@ -133,7 +133,8 @@ class TxnIterator final : public Iterator {
 void TxnImpl::Attach(const Database* database) {
   CHECK(empty());
   database_ = database;
-  pages_.Attach(&database->pages());
+  if (base_ == nullptr) pages_.Attach(&database->pages());
+  const std::string path = base_ == nullptr ? database->path() : "";
   sought_.Clear();
   prefetched_.Clear();
   system_.Clear();
@@ -143,23 +144,26 @@ void TxnImpl::Attach(const Database* database) {
   std::string value;
   if (Get(Family::kSystem, kDatabasesKey, &value)) {
     std::optional<DatabaseMap> map = DecodeDatabases(value);
-    CHECK_MSG(map.has_value(), "the database map in " + database->path() + " is damaged");
+    CHECK_MSG(map.has_value(), "the database map in " + path + " is damaged");
     databases_ = *map;
   }
   if (Get(Family::kSystem, kAppliedKey, &value)) {
     std::optional<Applied> applied = DecodeApplied(value);
-    CHECK_MSG(applied.has_value(), "the applied index in " + database->path() + " is damaged");
+    CHECK_MSG(applied.has_value(), "the applied index in " + path + " is damaged");
     now_ms_ = applied->now_ms;
   }
   expiry_offset_ms_ = ReadEntrySettings(*this).expiry_offset_ms;
   last_revision_ = committed_revision_ = ReadRevision(*this, kRevisionKey);
   LoadBorrowedVersions();
   std::unique_ptr<Iterator> it =
-      database->NewIterator(nullptr, Family::kSystem, kCountsPrefix, PrefixEnd(kCountsPrefix));
+      base_ != nullptr
+          ? base_->NewIterator(Family::kSystem, kCountsPrefix, PrefixEnd(kCountsPrefix))
+          : database->NewIterator(nullptr, Family::kSystem, kCountsPrefix,
+                                  PrefixEnd(kCountsPrefix));
   for (it->Seek(kCountsPrefix); it->Valid(); it->Next()) {
     std::optional<KeyCounts> counts = DecodeCounts(it->value());
     CHECK_MSG(counts.has_value() && it->key().size() == 2,
-              "a key count in " + database->path() + " is damaged");
+              "a key count in " + path + " is damaged");
     counts_[static_cast<uint8_t>(it->key()[1])] = *counts;
   }
 }
@@ -176,6 +180,7 @@ PageRef TxnImpl::GetPage(const PageId& id) const {
 }
 
 bool TxnImpl::PeekRecord(std::string_view key, std::string* value) const {
+  if (base_ != nullptr) return false;
   const Overlay::Write* write = overlay(Family::kMeta).Find(key);
   if (write == nullptr)
     return database_->records().Get(Family::kMeta, key, RecordCache::kNow, value);
@@ -190,6 +195,7 @@ bool TxnImpl::Find(Family family, std::string_view key, std::string* value) cons
     *value = *write->value;
     return true;
   }
+  if (base_ != nullptr) return base_->Get(family, key, value);
   if (family == Family::kMeta) {
     if (const std::optional<std::string>* read = prefetched_.Find(key)) {
       if (*read) *value = **read;
@@ -233,8 +239,10 @@ std::unique_ptr<Iterator> TxnImpl::NewIterator(Family family, std::string_view l
 
 std::unique_ptr<Iterator> TxnImpl::OpenIterator(Family family, std::string_view lower,
                                                 std::string_view upper, ReadMeter* skips) const {
-  writer_->BeforeRead();
-  std::unique_ptr<Iterator> it = database_->NewIterator(nullptr, family, lower, upper);
+  if (base_ == nullptr) writer_->BeforeRead();
+  std::unique_ptr<Iterator> it = base_ != nullptr
+                                     ? base_->NewIterator(family, lower, upper)
+                                     : database_->NewIterator(nullptr, family, lower, upper);
   if (!overlay(family).empty()) {
     it = std::make_unique<TxnIterator>(std::move(it), &overlay(family), lower, upper, skips);
   }
@@ -292,6 +300,7 @@ bool TxnImpl::LastOften(Family family, std::string_view prefix, std::string_view
 }
 
 void TxnImpl::ReadAhead(std::vector<std::string_view> keys) const {
+  if (base_ != nullptr) return;
   std::erase_if(
       keys, [this](std::string_view key) { return overlay(Family::kMeta).Find(key) != nullptr; });
   database_->records().FindMissing(&keys);

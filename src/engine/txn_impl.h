@@ -30,6 +30,10 @@ class TxnImpl final : public Txn {
   TxnImpl(const Database* database, BatchWriter* writer) : writer_(writer), pages_(writer) {
     Attach(database);
   }
+  // A Txn on a View, which must never be sealed.
+  explicit TxnImpl(const View* base) : writer_(nullptr), base_(base), pages_(nullptr, base) {
+    Attach(nullptr);
+  }
   // Starts over on another database; nothing may be gathered.
   void Attach(const Database* database);
 
@@ -88,6 +92,7 @@ class TxnImpl final : public Txn {
   const Overlay& overlay(Family family) const { return overlays_[static_cast<size_t>(family)]; }
 
   BatchWriter* const writer_;
+  const View* const base_ = nullptr;  // replaces the writer and the database
   const Database* database_ = nullptr;
   rocksdb::ReadOptions read_options_;
   std::array<Overlay, kFamilyCount> overlays_;

@@ -22,6 +22,7 @@ struct Conditions {
   bool active_expire = true;
   bool own_disk_nearly_full = false;
   bool cluster_disk_nearly_full = false;
+  uint64_t disk_reads = 0;  // that applying entries has needed so far
 };
 
 struct Round {

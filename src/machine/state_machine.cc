@@ -193,6 +193,7 @@ void StateMachine::ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* 
   host_.item_watchers.clear();
   for (Feature* feature : features_) feature->BeginEntry();
   gate_.BeginEntry(entry.index, reader.version());
+  if (dry_run_) return dry_run_(&reader);
   ApplyBatches(&reader, replies);
   gate_.dropped().EndEntry(engine_->txn(), [this](const Drop& drop) { return IsPast(drop); });
   for (Feature* feature : features_) feature->EndEntry();

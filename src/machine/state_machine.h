@@ -64,6 +64,13 @@ struct LaneReply {
   BatchReply reply;
 };
 
+struct DryEntries {
+  raft::NodeId node = 0;
+  CommandFinder find_command = nullptr;
+  std::vector<raft::Entry> entries;
+  size_t unread_bytes = SIZE_MAX;  // of the first entry; the items before them are left out
+};
+
 class StateMachine {
  public:
   // `node` and `incarnation` name this node's own session: its batches get replies. The clock only
@@ -152,6 +159,10 @@ class StateMachine {
   uint64_t changes() const { return statistics_.changes; }  // write commands that had an effect
   uint64_t expired_fields() const { return statistics_.expired_fields; }
 
+  // An engine::DryRunner::Work.
+  static void RunDry(const DryEntries& work, const engine::View& view,
+                     const std::function<void()>& poll);
+
   // The position that an engine::kAppliedKey record holds (also of a checkpoint).
   static raft::Position DecodeApplied(std::string_view record);
   // What an engine::kMembershipKey record holds.
@@ -167,6 +178,7 @@ class StateMachine {
   void ReadAhead(EntryReader* reader, bool own, size_t position);
   // `reply`: to this node's own session; to others null.
   void ApplyBatch(const BatchHeader& header, EntryReader* reader, BatchReply* reply);
+  void RunItemsDry(EntryReader* reader, size_t unread_bytes, const std::function<void()>& poll);
   void Touch(raft::NodeId node);
   void EndSessionsOfStrangers();
   bool IsPast(const Drop& drop) const;
@@ -225,6 +237,7 @@ class StateMachine {
   Item item_;  // reused
   commands::ReadAhead ahead_;
   std::function<void(size_t)> pace_;
+  std::function<void(EntryReader*)> dry_run_;  // replaces ApplyBatches
   ReplyKeeper reply_keeper_;
   OwnClientSettings own_clients_;
   std::string unsent_;  // replies of other nodes' commands go here and are forgotten

@@ -295,7 +295,8 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
             .may_propose = leads && !interest().IsExpiryPaused(clock_->WallMs()),
             .active_expire = active_expire_,
             .own_disk_nearly_full = worker_.disk_nearly_full(),
-            .cluster_disk_nearly_full = DiskNearlyFull()};
+            .cluster_disk_nearly_full = DiskNearlyFull(),
+            .disk_reads = apply_role_.prefetcher().reads()};
   }
 
   ScriptSupervisor::Options MakeSupervisorOptions() {

@@ -234,7 +234,7 @@ DataDigest DigestOfAll(const engine::View& view) {
         const MemoryBudget::Temporaries temporaries;
         DataDigest digest{};
         Append(&digest, key);
-        AddKey(view, db, key, *Find(view, db, key), &digest);
+        if (const auto record = Find(view, db, key)) AddKey(view, db, key, *record, &digest);
         Join(&all, BytesOf(digest));
       }
       if (cursor == 0) break;

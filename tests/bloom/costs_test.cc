@@ -4,8 +4,6 @@
 #include "base/memory_budget.h"
 #include "bloom/bit_pages.h"
 #include "commands/core/read_ahead.h"
-#include "replica/prefetch/key_load.h"
-#include "replica/prefetch/plan.h"
 #include "tests/bloom/bloom_fixture.h"
 #include "types/core/logical_size.h"
 
@@ -120,29 +118,6 @@ TEST_F(BloomTest, APipelinePrefetchesThePagesThatItProbes) {
   const std::set<uint64_t> for_adds = prefetched("bf.add");
   Run(WithItems({"BF.MADD", "f"}, 5, 15));
   EXPECT_EQ(for_adds, probed());
-}
-
-TEST_F(BloomTest, ApplyPlansToLoadTheItemsOfAnInsertButNotItsOptions) {
-  const replica::Item item{.kind = replica::ItemKind::kWrite,
-                           .args = {"BF.INSERT", "f", "CAPACITY", "9", "items", "a", "ITEMS"}};
-  const std::vector<replica::KeyLoad> loads = replica::PlanLoads(item, /*own=*/false, FindCommand);
-  std::vector<std::string_view> names;
-  for (const auto& element : loads.at(0).elements) names.push_back(element.name);
-  EXPECT_EQ(names, (std::vector<std::string_view>{"a", "ITEMS"}));
-}
-
-TEST_F(BloomTest, ApplyLoadsEachPageOfAnAddInItsOwnPart) {
-  Run({"BF.INSERT", "f", "CAPACITY", "100000000", "ITEMS", "a", "b"});
-  const PageLog loaded(txn_), probed(txn_);
-  const replica::KeyLoad load{.db = 0, .key = "f", .contents = true, .elements = {{"a"}, {"b"}}};
-  size_t parts = 1;
-  for (size_t part = 0; part < parts; ++part) {
-    replica::RunLoad(loaded, load, part, [&](size_t total) { parts = total; });
-  }
-  EXPECT_EQ(parts, 16u);
-  for (const char* item : {"a", "b"}) TestItem(probed, item);
-  probed.read.insert(0);  // the root
-  EXPECT_EQ(loaded.read, probed.read);
 }
 
 }  // namespace

@@ -1,11 +1,13 @@
 """Writes whose data is on a slow disk: which threads read it, and how many reads are in flight."""
 
 import contextlib
+import random
 import unittest
 
 import redis
 
 import servers
+from generators.mix import Mix
 from slow_reads import SlowDisk
 from waiting import PATIENCE_S, leader_of, until
 
@@ -124,7 +126,8 @@ class SlowDiskWrites(unittest.TestCase):
             self.disk(node).reset_counters()
 
     def stop_prefetching(self, *nodes):
-        self.run_on(self.leader, [("SET", "hot", "value")] * 4096)
+        for _ in range(32):
+            self.run_on(self.leader, [("SET", "hot", "value")])
         self.await_applied(*nodes)
 
     def test_apply_finds_its_data_loaded_on_the_leader_and_on_a_follower(self):
@@ -150,6 +153,32 @@ class SlowDiskWrites(unittest.TestCase):
         self.await_applied(*nodes)
         for node in nodes:
             self.assertGreaterEqual(self.disk(node).max_in_flight, 8)
+
+    def test_a_wide_read_has_many_reads_in_flight_alone_and_after_a_write(self):
+        read = ("HMGET", "hash", *range(0, ELEMENTS, SPACING))
+        for commands in [read], [("SET", "hot", "value"), read]:
+            self.chill(self.leader)
+            disk = self.disk(self.leader)
+            disk.delay_us = 25 * DELAY_US
+            self.assertNotIn(None, self.run_on(self.leader, commands)[-1])
+            self.assertGreaterEqual(disk.max_in_flight, 8)
+            self.assertLess(disk.apply_reads, COUNT / 4)
+
+    def test_dry_runs_of_random_commands_leave_the_node_running(self):
+        (node,) = self.servers.metastore(name="random")
+        self.addCleanup(self.servers.stop, [node])
+        mix = Mix(random.Random(1), current=True)
+        self.disk(node).delay_us = DELAY_US
+        for _ in range(40):
+            self.run_on(node, [("DEBUG", "RELOAD")])
+            commands = mix.batch(100)
+            connection = self.send(node, commands)
+            for _ in commands:
+                with contextlib.suppress(redis.ResponseError):
+                    connection.read_response()
+            connection.disconnect()
+        self.assertGreater(self.disk(node).reads, self.disk(node).apply_reads)
+        self.assertEqual(self.run_on(node, [("PING",)]), [b"PONG"])
 
     def test_a_follower_that_catches_up_prefetches(self):
         self.chill(self.follower)

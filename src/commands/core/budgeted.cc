@@ -5,6 +5,7 @@
 #include <string>
 
 #include "base/memory_budget.h"
+#include "base/threads/dry_run.h"
 #include "commands/core/errors.h"
 #include "commands/core/write_rules.h"
 #include "engine/core/cluster_settings.h"
@@ -51,7 +52,8 @@ class WorkLimit {
 
 Status RunBudgetedRead(const CommandSpec& spec, ReadContext& context, Args args,
                        resp::Writer& reply) {
-  if (context.in_script()) return spec.handler.read(context, args, reply);
+  // A dry run has a budget of its own, and must not take memory from real reads.
+  if (context.in_script() || DryRun::active()) return spec.handler.read(context, args, reply);
   MemoryBudget budget = MemoryBudget::ForRead();
   std::optional<script::HeapLoan> heap;
   if ((spec.categories & kAclScripting) != 0) heap.emplace();

@@ -19,6 +19,7 @@ bool PageWrites::Change::IsWrittenWhole() const {
 PageRef PageWrites::Get(const PageId& id) {
   const size_t* position = positions_.Find(id);
   if (position == nullptr) {
+    if (base_ != nullptr) return base_->GetPage(id);
     if (PageRef cached = store_->cache().Get(id, PageCache::kLatest)) return cached;
     writer_->BeforeRead();
     return store_->Load(id, nullptr, PageCache::kLatest);
@@ -29,12 +30,14 @@ PageRef PageWrites::Get(const PageId& id) {
 }
 
 PageRef PageWrites::Peek(const PageId& id) {
+  if (base_ != nullptr) return nullptr;
   const size_t* position = positions_.Find(id);
   if (position == nullptr) return store_->cache().Peek(id, PageCache::kLatest);
   return changes_[*position].decoded.page;
 }
 
 void PageWrites::Prefetch(std::span<const PageId> ids) {
+  if (base_ != nullptr) return;
   for (const PageId& id : ids) positions_.Prefetch(id);
   // The cache keeps the slot address of a page that was taken for an edit.
   store_->cache().Prefetch(ids);
@@ -78,9 +81,12 @@ size_t PageWrites::Edit(const PageId& id, const PageEdit& edit) {
 
 void PageWrites::Decode(Change* change) {
   if (decoded_bytes_ > kMaxDecodedBytes) DropDecoded();
-  change->decoded = change->creates() ? StoredPage{std::make_shared<Page>()}
-                                      : store_->cache().TakeForEdit(change->id);
-  if (change->decoded.page == nullptr) {
+  if (change->creates()) {
+    change->decoded = {std::make_shared<Page>()};
+  } else if (base_ != nullptr) {
+    if (const PageRef page = base_->GetPage(change->id))
+      change->decoded = {std::make_shared<Page>(*page)};
+  } else if (change->decoded = store_->cache().TakeForEdit(change->id); !change->decoded.page) {
     writer_->BeforeRead();
     change->decoded = store_->Read(change->id, nullptr);
   }

@@ -14,6 +14,7 @@
 #include "engine/commit/batch_writer.h"
 #include "engine/commit/sealed_writes.h"
 #include "engine/core/page.h"
+#include "engine/core/view.h"
 #include "engine/pages/page_store.h"
 #include "engine/pages/page_table.h"
 
@@ -24,7 +25,9 @@ class PageWrites {
   // Decoded pages beyond this size are dropped, unless their edits are about as large.
   static constexpr size_t kMaxDecodedBytes = 16 << 20;
 
-  explicit PageWrites(BatchWriter* writer) : writer_(writer) {}
+  // With a `base`, it reads that instead of a store, and must never be sealed.
+  explicit PageWrites(BatchWriter* writer, const View* base = nullptr)
+      : writer_(writer), base_(base) {}
   void Attach(PageStore* store) { store_ = store; }
 
   PageRef Get(const PageId& id);
@@ -77,6 +80,7 @@ class PageWrites {
   void DropDecoded();
 
   BatchWriter* const writer_;  // RocksDB lacks its pending batch, which the cache has
+  const View* const base_;
   PageStore* store_ = nullptr;
   std::vector<Change> changes_;
   PageTable<size_t> positions_;  // in changes_

@@ -55,17 +55,62 @@ class ReadAttempt {
   bool refused_ = false;
 };
 
+// The file reads that have taken longer than a copy from memory can.
+struct SlowReads {
+  uint64_t count = 0;
+  int64_t ns = 0;
+
+  static SlowReads& OfThread() {
+    static constinit thread_local SlowReads reads{0, 0};
+    return reads;
+  }
+};
+
+// Hears of a thread's slow reads after each call into RocksDB. It may wait, but not throw.
+class SlowReadListener {
+ public:
+  // Sets this thread's listener until it is destroyed.
+  class Scope {
+   public:
+    explicit Scope(SlowReadListener* listener) : outer_(std::exchange(current_, listener)) {}
+    ~Scope() { current_ = outer_; }
+    Scope(const Scope&) = delete;
+    Scope& operator=(const Scope&) = delete;
+
+   private:
+    SlowReadListener* const outer_;
+  };
+  static void TellSince(SlowReads before) {
+    const SlowReads now = SlowReads::OfThread();
+    if (now.count == before.count || current_ == nullptr) return;
+    current_->OnSlowRead({now.count - before.count, now.ns - before.ns});
+  }
+
+ protected:
+  ~SlowReadListener() = default;
+
+ private:
+  virtual void OnSlowRead(SlowReads reads) = 0;
+
+  static constinit inline thread_local SlowReadListener* current_ = nullptr;
+};
+
 // Runs `read`, a call into RocksDB, under this thread's DiskWait. `repeat` replaces a refused read.
 template <class Read, class Repeat>
 void ReadFiles(const Read& read, const Repeat& repeat) {
   DiskWait* const wait = DiskWait::current();
-  if (wait == nullptr) return read();
-  {
-    const ReadAttempt attempt;
+  const SlowReads before = SlowReads::OfThread();
+  if (wait == nullptr) {
     read();
-    if (!attempt.refused()) return;
+  } else {
+    {
+      const ReadAttempt attempt;
+      read();
+      if (!attempt.refused()) return;
+    }
+    wait->Await(repeat);
   }
-  wait->Await(repeat);
+  SlowReadListener::TellSince(before);
 }
 template <class Read>
 void ReadFiles(const Read& read) {
@@ -94,7 +139,8 @@ class NoDiskWait final : private DiskWait {
   bool missed_ = false;
 };
 
-// How many file reads of this thread have taken longer than a copy from memory can.
-uint64_t SlowReadsOfThread();
+// For tests: unless `read_ns` is 0, the kernel seems to cache nothing, and each file read of the
+// process counts as one of that duration.
+void PretendSlowDisk(int64_t read_ns);
 
 }  // namespace metastore::engine

@@ -32,7 +32,7 @@ constexpr std::chrono::seconds kDistrustTime(5);
 constexpr uint64_t kMaxSequentialGapBytes = 16 << 10;
 constexpr off_t kReadAheadBytes = 512 << 10;
 
-constinit thread_local uint64_t slow_reads = 0;
+constinit std::atomic<int64_t> pretended_read_ns = 0;
 constinit thread_local int slow_attempts = 0;
 constinit thread_local SteadyClock::time_point distrusted_until;
 
@@ -82,8 +82,10 @@ class TableFile final : public rocksdb::FSRandomAccessFile {
       }
     }
     const uint64_t previous_end = last_end_.exchange(offset + n, std::memory_order_relaxed);
-    if (WasSlow(start, kSlowRead, n)) {
-      ++slow_reads;
+    if (const int64_t pretended = pretended_read_ns;
+        pretended > 0 || WasSlow(start, kSlowRead, n)) {
+      ++SlowReads::OfThread().count;
+      SlowReads::OfThread().ns += pretended > 0 ? pretended : (SteadyClock::now() - start).count();
       if (offset >= previous_end && offset - previous_end <= kMaxSequentialGapBytes) {
         ::posix_fadvise(fd_, static_cast<off_t>(offset + n), kReadAheadBytes, POSIX_FADV_WILLNEED);
       }
@@ -109,7 +111,7 @@ class TableFile final : public rocksdb::FSRandomAccessFile {
   // Any failure, also a short read, is left for a blocking read to explain.
   bool ReadFromPageCache(uint64_t offset, size_t n, void* into) const {
     const SteadyClock::time_point start = SteadyClock::now();
-    if (start < distrusted_until) return false;
+    if (start < distrusted_until || pretended_read_ns > 0) return false;
     const iovec buffer{into, n};
     const ssize_t got = ::preadv2(fd_, &buffer, 1, static_cast<off_t>(offset), RWF_NOWAIT);
     const bool complete = got == static_cast<ssize_t>(n);
@@ -145,7 +147,7 @@ class TableFiles final : public rocksdb::FileSystemWrapper {
 
 }  // namespace
 
-uint64_t SlowReadsOfThread() { return slow_reads; }
+void PretendSlowDisk(int64_t read_ns) { pretended_read_ns = read_ns; }
 
 rocksdb::Env* TableFilesEnv() {
   // Never destroyed, because RocksDB's threads may use it until the process exits.

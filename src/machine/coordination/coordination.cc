@@ -1,5 +1,6 @@
 #include "machine/coordination/coordination.h"
 
+#include "base/threads/dry_run.h"
 #include "engine/core/cluster_settings.h"
 #include "machine/cleanup_job.h"
 #include "machine/coordination/lock.h"
@@ -34,7 +35,7 @@ void Coordination::Apply(const replica::Item& /*item*/, bool /*own*/, std::strin
 
 void Coordination::Load() {
   tokens_ = std::make_unique<TokenStore>();
-  tokens_->Load(txn());
+  if (!DryRun::active()) tokens_->Load(txn());  // this reads every token
 }
 
 void Coordination::BeginEntry() {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/memory_budget.h"
+#include "base/threads/dry_run.h"
 #include "commands/core/errors.h"
 #include "json/document.h"
 #include "machine/search/replies.h"
@@ -75,14 +76,15 @@ std::optional<std::string> TextAt(const json::Path& path, const json::Value& roo
 
 void WriteJson(const engine::View& view, std::string_view key, const SearchOptions& options,
                json::Work* work, resp::Writer& reply) {
-  const types::Record record = types::Find(view, 0, key).value();
+  const std::optional<types::Record> record = types::Find(view, 0, key);
+  CHECK(record.has_value());
   Contents contents;
   {
     const MemoryBudget::Temporaries temporaries;
     for (const Returned& returned : options.returned) {
       if (!returned.path) continue;
       const Status status = json::WithinLimits([&] {
-        const json::Document document(view, record.payload(), work);
+        const json::Document document(view, record->payload(), work);
         auto text = TextAt(*returned.path, document.root(), options.dialect >= kArrayDialect);
         if (text) contents.emplace_back(returned.name, std::move(*text));
         return Status::Ok();
@@ -101,8 +103,10 @@ void WriteMatches(const commands::ReadContext& ctx, Source source, const SearchO
   const auto write_contents = [&](std::string_view key) {
     reply.Step();
     ctx.view().CountSteps(options.returned.size());
-    source == Source::kHash ? WriteHash(ctx, key, options, reply)
-                            : WriteJson(ctx.view(), key, options, &work, reply);
+    UnlessMissed([&] {
+      source == Source::kHash ? WriteHash(ctx, key, options, reply)
+                              : WriteJson(ctx.view(), key, options, &work, reply);
+    });
   };
   const auto total = static_cast<int64_t>(matches.total);
   if (reply.protocol() == 2) {

@@ -125,7 +125,6 @@ int64_t ApplyRole::CpuNs() {
 void ApplyRole::Apply(std::vector<raft::Entry> entries) {
   if (options_.scripts != nullptr) options_.scripts->log().OnCommitted(entries, shown());
   backlog_.OnCommitted(entries);
-  prefetcher_.OnCommitted(entries);
   strand_.Add(std::move(entries));
 }
 void ApplyRole::GrantRead(raft::Index index, Lane lane, uint64_t ticket) {
@@ -276,11 +275,12 @@ void ApplyRole::Do(std::vector<raft::Entry>& entries) {
       FinishTurn();
     }
     // Earlier entries are answered and shown before this one waits for the disk.
-    if (prefetcher_.BeginEntry(entry)) {
+    if (prefetcher_.BeginEntry({&entry, std::to_address(entries.cend())})) {
       FinishTurn();
       AwaitRoomForEvents();
     }
     try {
+      const engine::SlowReadListener::Scope listening(&prefetcher_);
       state_machine_.Apply(entry, &replies_);
     } catch (const EntryAbandoned&) {
       log::info("leaving the script in entry {} unfinished", entry.index);
@@ -288,7 +288,6 @@ void ApplyRole::Do(std::vector<raft::Entry>& entries) {
       abandoned_ = true;
       return;
     }
-    prefetcher_.EndEntry();
     CheckOwnSession();
     if (state_machine_.must_commit() || state_machine_.uncommitted_bytes() >= kMaxTurnBytes ||
         state_machine_.event_bytes() >= kMaxTurnBytes) {

@@ -80,7 +80,6 @@ class ApplyRole {
 
   // --- any thread ------------------------------------------------------------------------------
   const PresenceStatus& presence() const { return state_machine_.presence(); }
-  // It is told of committed entries by Apply.
   Prefetcher& prefetcher() { return prefetcher_; }
   // How many batches this run has made: what is applied next holds none of its beyond them.
   void SetMade(uint64_t seq) { made_seq_.store(seq, std::memory_order_release); }
@@ -176,9 +175,7 @@ class ApplyRole {
   std::vector<LaneSink*> lanes_;
   Strand<Task> strand_;
   ApplyBacklog backlog_{options_.find_command};
-  Prefetcher prefetcher_{{.node = options_.node,
-                          .find_command = options_.find_command,
-                          .new_view = [this] { return engine_->NewView(0); }}};
+  Prefetcher prefetcher_{engine_, options_.node, options_.find_command};
   std::thread thread_;
   ThreadRole own_thread_;
 

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/task_pool.h"
+#include "engine/reads/dry_runner.h"
 
 namespace metastore::server {
 
@@ -27,9 +28,12 @@ class DiskReaders {
   // Call it when no more reads can start, and before destroying what they report to.
   void AwaitIdle() const {
     while (const uint64_t pending = pending_) pending_.wait(pending);
+    dry_runner_.AwaitIdle();
   }
   // Loading ahead stops here, which leaves threads for the reads that clients wait for.
   bool may_load_ahead() const { return pending_ < kMaxDiskReaders / 2; }
+
+  engine::DryRunner& dry_runner() { return dry_runner_; }
 
   uint64_t pending() const { return pending_; }
   uint64_t total() const { return total_; }
@@ -37,6 +41,7 @@ class DiskReaders {
  private:
   std::atomic<uint64_t> pending_ = 0;
   std::atomic<uint64_t> total_ = 0;
+  engine::DryRunner dry_runner_;
   TaskPool pool_{"disk-read", kMaxDiskReaders};
 };
 

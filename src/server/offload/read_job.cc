@@ -3,15 +3,17 @@
 #include <algorithm>
 #include <functional>
 #include <string_view>
+#include <tuple>
 #include <utility>
 
+#include "base/memory_budget.h"
 #include "base/random.h"
+#include "base/threads/dry_run.h"
 #include "commands/core/bounded_read.h"
 #include "commands/core/budgeted.h"
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
 #include "commands/core/notify.h"
-#include "commands/core/read_ahead.h"
 #include "engine/reads/disk_wait.h"
 #include "machine/evict/node_state.h"
 #include "machine/evict/usage_table.h"
@@ -36,16 +38,73 @@ bool IsReadable(const engine::View& view, const ReadJob::Read& read) {
   return routing::IsReadable(view, *read.spec, args);
 }
 
-// The records of a command with several keys are read from the disk concurrently.
-void ReadKeysTogether(const engine::View& view, const ReadJob::Read& read, commands::Args args) {
-  if (read.spec->keys.step > 0 && read.spec->keys.first == read.spec->keys.last) return;
-  commands::ReadAhead ahead;
-  ahead.Add(view, *read.spec, read.db, args);
-  ahead.Read(view);
-  view.ReadAhead({});
+class DiscardingSink final : public resp::Sink {
+ public:
+  void Take(std::string* bytes) override { bytes->clear(); }
+  void Step() override {}
+};
+
+// An engine::DryRunner::Work.
+void RunDry(const ReadJob::Input& input, const engine::View& view,
+            const std::function<void()>& poll) {
+  commands::Scripting scripting(input.find_command);
+  scripting.set_limits({commands::kLongScriptSteps, engine::DryRunner::kCommandBytes});
+  for (const replica::WatchedKey& key : input.watched) types::Exists(view, key.db, key.key);
+  Random seeds(input.seed);
+  for (const ReadJob::Read& read : input.reads) {
+    poll();
+    commands::ReadContext context(view, read.db, input.is_transaction ? seeds.Next() : input.seed);
+    context.set_encoding_limits(&input.limits.encoding);
+    context.set_scripting(&scripting);
+    const std::vector<std::string_view> args(read.args.begin(), read.args.end());
+    const MemoryBudget budget(engine::DryRunner::kCommandBytes);
+    std::string reply;
+    DiscardingSink sink;
+    resp::Writer writer(&reply, input.protocol, &sink, kShortReplyBytes);
+    UnlessMissed([&] {
+      ReadForEffects(context, *read.spec, args, input.limits);
+      static_cast<void>(commands::RunBudgetedRead(*read.spec, context, args, writer).ok());
+    });
+  }
 }
 
 }  // namespace
+
+// Starts a dry run of the job's reads whenever they have waited for the disk several times.
+class ReadJob::Prefetcher final : public engine::SlowReadListener {
+ public:
+  explicit Prefetcher(const ReadJob* job) : job_(job) {
+    const std::vector<Read>& reads = job->input_.reads;
+    // One that names many things should not wait for the first of them one by one.
+    if (reads.size() > 1 || (!reads.empty() && reads[0].args.size() > 3)) countdown_ = 1;
+  }
+
+ private:
+  // The lookup of one element takes up to this many.
+  static constexpr int kSerialReads = 5;
+
+  void OnSlowRead(engine::SlowReads reads) override {
+    credit_.OnSlowRead(reads.ns);
+    const Input& input = job_->input_;
+    if (--countdown_ > 0 || !credit_.left() || input.dry_runner == nullptr) return;
+    countdown_ = kSerialReads;
+    const auto copy = std::make_shared<Input>();
+    std::tie(copy->is_transaction, copy->reads, copy->watched, copy->seed, copy->limits,
+             copy->find_command) = std::tie(input.is_transaction, input.reads, input.watched,
+                                            input.seed, input.limits, input.find_command);
+    const auto run = input.dry_runner->Start(
+        [replica = job_->replica_] { return replica->NewView(); },
+        [copy](const engine::View& view, const auto& poll) { RunDry(*copy, view, poll); });
+    if (run == nullptr) return;
+    run->Await();
+    run->cancelled = true;
+    credit_.Add(run->gain_ns);
+  }
+
+  const ReadJob* const job_;
+  int countdown_ = kSerialReads;
+  engine::DryRunCredit credit_;
+};
 
 void ReadForEffects(const commands::ReadContext& context, const commands::CommandSpec& spec,
                     commands::Args args, const Limits& limits) {
@@ -70,7 +129,9 @@ ReadJob::ReadJob(Input input, replica::Replica* replica, const Clock* clock)
 
 void ReadJob::Run() {
   const int64_t start_ns = clock_->BootNs();
-  const uint64_t slow_reads = engine::SlowReadsOfThread();
+  const uint64_t slow_reads = engine::SlowReads::OfThread().count;
+  Prefetcher prefetcher(this);
+  const engine::SlowReadListener::Scope listening(&prefetcher);
   // Without results, the loop tries again on a newer View, and redirects the client.
   const auto is_readable = std::bind_front(IsReadable, std::cref(*input_.view));
   if (std::ranges::all_of(input_.reads, is_readable)) {
@@ -79,7 +140,7 @@ void ReadJob::Run() {
   }
   // A script that was killed or has timed out must not start again.
   if (input_.only_loads && !(watch_ && watch_->has_stopped_one())) results_.reset();
-  waited_ = engine::SlowReadsOfThread() != slow_reads;
+  waited_ = engine::SlowReads::OfThread().count != slow_reads;
   ran_ns_ = clock_->BootNs() - start_ns;
   if (watch_) watch_->Leave();
   input_.view.reset();
@@ -146,7 +207,6 @@ void ReadJob::RunReads() {
 bool ReadJob::RunRead(const Read& read, commands::ReadContext& context, std::string* out) {
   const commands::CommandSpec& spec = *read.spec;
   const std::vector<std::string_view> args(read.args.begin(), read.args.end());
-  ReadKeysTogether(*input_.view, read, args);
   ReadForEffects(context, spec, args, input_.limits);
   if (input_.is_transaction || runs_script_) {
     commands::RunWhole(spec, context, args, input_.protocol, commands::RoomBehind(out->size()),

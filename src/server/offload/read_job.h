@@ -16,6 +16,7 @@
 #include "config/limits.h"
 #include "engine/core/events.h"
 #include "engine/core/view.h"
+#include "engine/reads/dry_runner.h"
 #include "replica/replica.h"
 #include "replica/scripts/read_scripts.h"
 #include "server/offload/loop_bell.h"
@@ -71,6 +72,7 @@ class ReadJob {
     std::vector<std::string> sources;  // of scripts that only the I/O thread knows
     commands::Scripting::Finder find_command;
     std::optional<SlowScript> slow_script;
+    engine::DryRunner* dry_runner = nullptr;
     std::shared_ptr<LoopBell> bell;  // rung at the end, unless it is null
   };
 
@@ -94,6 +96,8 @@ class ReadJob {
   std::optional<ReadResults> TakeResults() { return std::move(results_); }
 
  private:
+  class Prefetcher;
+
   bool WatchesHold() const;
   void RunReads();
   // False: the reply is unusable.

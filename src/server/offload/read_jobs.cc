@@ -104,6 +104,7 @@ ReadJob::Input ReadJobs::MakeInput(const QueuedRead& read, commands::Args args) 
   if (session.restricted_user() != nullptr) input.user = session.user;
   input.limits = *limits_;
   input.find_command = find_command_;
+  input.dry_runner = &server_->disk_readers().dry_runner();
   return input;
 }
 

@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/coding.h"
 #include "base/memory_budget.h"
+#include "base/threads/dry_run.h"
 #include "types/core/rows.h"
 #include "types/core/sorted_set_rows.h"
 #include "types/legacy/unpaged.h"
@@ -204,7 +205,7 @@ void Elements::Pick(Random& random, const VisitElement& visit, const NeedsValue&
   if (header_.unpaged()) return PickUnpaged(random, visit);
   const TreeCursor it =
       Tree(view_, header_.id, TreeKind::kElements).At(random.Uniform(header_.count));
-  visit(ElementName(it.key()), ValueAt(it, needs));
+  UnlessMissed([&] { visit(ElementName(it.key()), ValueAt(it, needs)); });
 }
 
 void Elements::PickDistinct(uint64_t limit, Random& random, const VisitElement& visit,
@@ -218,7 +219,7 @@ void Elements::PickDistinct(uint64_t limit, Random& random, const VisitElement& 
     TreeCursor it(Tree(view_, header_.id, TreeKind::kElements));
     for (const uint64_t rank : RandomSubset(header_.count, limit, random)) {
       it.MoveTo(rank);
-      if (!visit(ElementName(it.key()), ValueAt(it, needs))) return;
+      if (UnlessMissed([&] { return !visit(ElementName(it.key()), ValueAt(it, needs)); })) return;
     }
     return;
   }

@@ -9,7 +9,6 @@
 #include <functional>
 #include <span>
 #include <string_view>
-#include <vector>
 
 #include "base/check.h"
 #include "base/status.h"
@@ -38,18 +37,9 @@ class ModuleType {
   virtual Status Check(const engine::View& view, const CollectionHeader& header,
                        std::string_view rest) const = 0;
 
-  // The rest prefetches for commands that declare Searches::kElement, and is called only for
-  // spread values. The command may be of another type, and so may name any element.
-
-  // The few pages that a command on the element is likely to read. They need not exist, and their
-  // number must not depend on the element.
-  virtual std::vector<engine::PageId> PagesFor(const CollectionHeader& /*header*/,
-                                               std::string_view /*rest*/,
-                                               std::string_view /*element*/) const {
-    return {};
-  }
-  // Loads what commands on the elements will read into the processor's cache. It may only peek at
-  // the View (element_prefetch.h).
+  // Loads what commands that declare Searches::kElement will read of a spread value into the
+  // processor's cache. It may only peek at the View (element_prefetch.h). The commands may be of
+  // another type, and so may name any element.
   virtual void Prefetch(const engine::View& /*view*/, const CollectionHeader& /*header*/,
                         std::string_view /*rest*/, std::span<const std::string_view> /*elements*/,
                         bool /*for_writes*/) const {}

@@ -64,7 +64,7 @@ uint64_t Tree::size() const {
 }
 
 PageRef Tree::FindEntry(std::string_view key, Page::Entry* entry) const {
-  PageRef leaf = FindLeaf(key, nullptr);
+  PageRef leaf = UnlessMissed([&] { return FindLeaf(key, nullptr); });
   if (leaf == nullptr) return nullptr;
   const size_t index = leaf->LowerBound(key);
   if (!leaf->HasKey(index, key)) return nullptr;
@@ -77,11 +77,8 @@ bool Tree::Get(std::string_view key, std::string* value) const {
   const PageRef leaf = FindEntry(key, &entry);
   if (leaf == nullptr) return false;
   if (value == nullptr) return true;
-  if (entry.external) {
-    ReadExternal(entry.value, value);
-  } else {
-    value->assign(entry.value);
-  }
+  if (entry.external) return UnlessMissed([&] { return ReadExternal(entry.value, value), true; });
+  value->assign(entry.value);
   return true;
 }
 
@@ -122,7 +119,8 @@ TreeCursor Tree::LowerBound(std::string_view key) const {
 
 void TreeCursor::Seek(std::string_view key) {
   rank_ = leaf_rank_ = 0;
-  leaf_ = tree_.FindLeaf(key, &leaf_rank_);
+  leaf_ = nullptr;
+  missed_ = !UnlessMissed([&] { return leaf_ = tree_.FindLeaf(key, &leaf_rank_), true; });
   if (leaf_ != nullptr) MoveTo(leaf_rank_ + leaf_->LowerBound(key));
 }
 
@@ -131,22 +129,54 @@ bool TreeCursor::LoadLeaf() {
   if (leaf_ != nullptr) {
     tree_.view_->CountMade(leaf_->bytes());
     tree_.view_->CountSteps(uncharged_moves_);
+    if (rank_ == leaf_rank_ + leaf_->size() || rank_ + 1 == leaf_rank_) ++scanned_leaves_;
   }
   uncharged_moves_ = 0;
-  leaf_ = tree_.view_->GetPage(tree_.root_);
-  if (leaf_ == nullptr || rank_ >= leaf_->rows()) {
+  missed_ = false;
+  uint64_t index = rank_;
+  size_t child = 0;
+  try {
     leaf_ = nullptr;
+    leaf_ = tree_.view_->GetPage(tree_.root_);
+    if (leaf_ != nullptr && rank_ >= leaf_->rows()) leaf_ = nullptr;
+    if (leaf_ == nullptr) return false;
+    while (!leaf_->leaf()) leaf_ = tree_.Read(leaf_->ChildNumber(child = leaf_->ChildAt(&index)));
+  } catch (const DryRun::Missed&) {
+    missed_ = true;
+    if (const PageRef parent = std::exchange(leaf_, nullptr)) NoteLeavesAhead(*parent, child);
     return false;
   }
-  uint64_t index = rank_;
-  while (!leaf_->leaf()) leaf_ = tree_.Read(leaf_->ChildNumber(leaf_->ChildAt(&index)));
   CHECK_LT(index, leaf_->size());
   leaf_rank_ = rank_ - index;
   return true;
 }
 
+void TreeCursor::NoteLeavesAhead(const Page& parent, size_t child) const {
+  for (uint64_t i = 0; i < 3 * scanned_leaves_; ++i) {
+    if ((rank_ < leaf_rank_ ? --child : ++child) >= parent.size()) return;
+    UnlessMissed([&] { return tree_.Read(parent.ChildNumber(child)); });
+  }
+}
+
+void TreeCursor::NoteValuesAhead() const {
+  size_t index = rank_ - leaf_rank_;
+  for (uint64_t i = 0; i < 3 * scanned_values_; ++i) {
+    if ((rank_ < external_rank_ ? --index : ++index) >= leaf_->size()) return;
+    const Page::Entry entry = (*leaf_)[index];
+    if (entry.external) UnlessMissed([&] { tree_.ReadExternal(entry.value, &external_); });
+  }
+}
+
 std::string_view TreeCursor::External() const {
-  if (external_rank_ != rank_) tree_.ReadExternal(entry_.value, &external_);
+  if (external_rank_ == rank_) return external_;
+  try {
+    tree_.ReadExternal(entry_.value, &external_);
+  } catch (const DryRun::Missed&) {
+    NoteValuesAhead();
+    external_rank_ = UINT64_MAX;
+    throw;
+  }
+  ++scanned_values_;
   external_rank_ = rank_;
   return external_;
 }

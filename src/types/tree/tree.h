@@ -18,6 +18,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/threads/dry_run.h"
 #include "engine/core/page.h"
 #include "engine/core/view.h"
 
@@ -99,7 +100,8 @@ class Tree {
   engine::PageId root_;
 };
 
-// Must not outlive the View, nor be used after a write to its tree.
+// Must not outlive the View, nor be used after a write to its tree. In a dry run, a leaf that is
+// not loaded makes it invalid.
 class TreeCursor {
  public:
   explicit TreeCursor(const Tree& tree) : tree_(tree) {}
@@ -107,8 +109,8 @@ class TreeCursor {
   bool Valid() const { return leaf_ != nullptr; }
   uint64_t rank() const { return rank_; }
   // Both are good until the next move.
-  std::string_view key() const { return entry_.key; }
-  std::string_view value() const { return entry_.external ? External() : entry_.value; }
+  std::string_view key() const { return entry().key; }
+  std::string_view value() const { return entry().external ? External() : entry_.value; }
   // Whether value() needs another read.
   bool external() const { return entry_.external; }
   // The first bytes of an external value, which may be none.
@@ -130,7 +132,15 @@ class TreeCursor {
   void Seek(std::string_view key);
 
  private:
+  const engine::Page::Entry& entry() const {
+    if (missed_) [[unlikely]]
+      throw DryRun::Missed();
+    return entry_;
+  }
   bool LoadLeaf();
+  // For a dry run, in which a scan asks for three times as much as it has read so far.
+  void NoteLeavesAhead(const engine::Page& parent, size_t child) const;
+  void NoteValuesAhead() const;
   std::string_view External() const;
 
   Tree tree_;
@@ -138,6 +148,9 @@ class TreeCursor {
   uint64_t leaf_rank_ = 0;  // of its first row
   uint64_t rank_ = 0;
   uint64_t uncharged_moves_ = 0;  // since the last LoadLeaf
+  uint64_t scanned_leaves_ = 0;
+  mutable uint64_t scanned_values_ = 0;
+  bool missed_ = false;
   engine::Page::Entry entry_;
   mutable std::string external_;
   mutable uint64_t external_rank_ = UINT64_MAX;

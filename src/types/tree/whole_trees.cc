@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/check.h"
+#include "base/threads/dry_run.h"
 #include "engine/core/system_keys.h"
 #include "types/tree/list_tree.h"
 #include "types/tree/writable_tree.h"
@@ -71,11 +72,13 @@ void CopySubtree(engine::Txn& txn, const PageId& id, uint64_t to) {
   txn.EditPage({to, id.number},
                {PageEdit::kCreate, page->level(), page->allocated(), page->Slice(0, page->size())});
   for (size_t i = 0; i < page->size(); ++i) {
-    if (!page->leaf()) CopySubtree(txn, {id.collection, page->ChildNumber(i)}, to);
+    if (!page->leaf()) {
+      UnlessMissed([&] { CopySubtree(txn, {id.collection, page->ChildNumber(i)}, to); });
+    }
     if (!(*page)[i].external) continue;
     const uint64_t number = ExternalValue::Decode((*page)[i].value).number;
     std::string value;
-    CHECK(txn.Get(Family::kData, PageId{id.collection, number}.Key(), &value));
+    CHECK(txn.Get(Family::kData, PageId{id.collection, number}.Key(), &value) || DryRun::active());
     txn.Put(Family::kData, PageId{to, number}.Key(), std::move(value));
   }
 }
@@ -215,7 +218,8 @@ void SweepDetached(engine::Txn& txn, const VisitDetached& on_score) {
     detached.TakeAt(detached.Rank(start) % detached.size(), &key, nullptr);
     const PageId id = DecodeId(key);
     if (KindOf(id) == TreeKind::kFilters) return WritableListTree::Sweep(txn, id.collection);
-    const PageRef page = txn.GetPage(id);
+    const PageRef page = UnlessMissed([&] { return txn.GetPage(id); });
+    if (page == nullptr && DryRun::active()) continue;
     CHECK_MSG(page != nullptr, "a detached page is missing");
     WritableTree tree(txn, id.collection, KindOf(id));
     work += page->bytes() / kSweepBytesPerRow;

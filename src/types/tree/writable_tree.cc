@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/memory_budget.h"
+#include "base/threads/dry_run.h"
 
 namespace metastore::types {
 
@@ -71,9 +72,10 @@ void WritableTree::Descend(Choose choose_child, Path* path) {
   path->leaf = std::move(page);
 }
 
-void WritableTree::Find(std::string_view key, Path* path) {
-  Descend([key](const Page& page) { return page.ChildFor(key); }, path);
-  path->row.index = path->leaf->LowerBound(key);
+bool WritableTree::Find(std::string_view key, Path* path) {
+  UnlessMissed([&] { Descend([key](const Page& page) { return page.ChildFor(key); }, path); });
+  if (path->leaf != nullptr) path->row.index = path->leaf->LowerBound(key);
+  return path->leaf != nullptr;
 }
 
 void WritableTree::Find(uint64_t rank, Path* path) {
@@ -83,7 +85,7 @@ void WritableTree::Find(uint64_t rank, Path* path) {
 
 bool WritableTree::Put(std::string_view key, std::string_view value, size_t head_bytes) {
   Path path;
-  Find(key, &path);
+  if (!Find(key, &path)) return false;
   if (!path.Holds(key)) {
     Insert(&path, key, value, head_bytes);
     return true;
@@ -94,7 +96,7 @@ bool WritableTree::Put(std::string_view key, std::string_view value, size_t head
 
 void WritableTree::SetHead(std::string_view key, std::string_view head) {
   Path path;
-  Find(key, &path);
+  if (!Find(key, &path)) return;
   CHECK(path.Holds(key));
   const Page::Entry entry = (*path.leaf)[path.row.index];
   CHECK(entry.external);
@@ -109,7 +111,7 @@ void WritableTree::SetHead(std::string_view key, std::string_view head) {
 void WritableTree::Append(std::span<const Page::Entry> rows) {
   while (!rows.empty()) {
     Path path;
-    Find(rows[0].key, &path);
+    if (!Find(rows[0].key, &path)) return;
     CHECK(path.rightmost);
     CHECK_EQ(path.row.index, path.leaf->size());
     rows = rows.subspan(FillLeaf(path, rows));
@@ -148,7 +150,7 @@ size_t WritableTree::FillLeaf(const Path& path, std::span<const Page::Entry> row
 
 bool WritableTree::Erase(std::string_view key) {
   Path path;
-  Find(key, &path);
+  if (!Find(key, &path)) return true;  // many callers know that the row exists, and check it
   if (!path.Holds(key)) return false;
   Remove(path);
   return true;
@@ -400,7 +402,9 @@ void WritableTree::DeleteSubtree(uint64_t number) {
   if (page->leaf()) {
     DeleteExternals(*page, 0, page->size());
   } else {
-    for (size_t i = 0; i < page->size(); ++i) DeleteSubtree(page->ChildNumber(i));
+    for (size_t i = 0; i < page->size(); ++i) {
+      UnlessMissed([&] { DeleteSubtree(page->ChildNumber(i)); });
+    }
   }
   Edit(number, {PageEdit::kDelete});
 }
@@ -421,7 +425,9 @@ bool WritableTree::MergeWithNext(uint64_t parent, size_t index) {
   const PageRef page = Read(parent);
   const uint64_t left_number = page->ChildNumber(index);
   const uint64_t right_number = page->ChildNumber(index + 1);
-  const PageRef left = Read(left_number), right = Read(right_number);
+  const PageRef left = UnlessMissed([&] { return Read(left_number); });
+  const PageRef right = UnlessMissed([&] { return Read(right_number); });
+  if (left == nullptr || right == nullptr) return false;
   const bool leaves = left->leaf();
   const std::string child = leaves ? "" : ChildValue(right->ChildNumber(0), *right, 0, 1);
   const Page::Entry joint = leaves ? (*right)[0] : Page::Entry{(*page)[index + 1].key, child};

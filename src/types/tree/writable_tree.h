@@ -77,7 +77,8 @@ class WritableTree : public Tree {
 
   template <class Choose>
   void Descend(Choose choose_child, Path* path);
-  void Find(std::string_view key, Path* path);
+  // False only in a dry run, if a page is not loaded.
+  bool Find(std::string_view key, Path* path);
   void Find(uint64_t rank, Path* path);
 
   size_t Edit(uint64_t number, const engine::PageEdit& edit) {

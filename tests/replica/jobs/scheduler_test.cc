@@ -33,6 +33,20 @@ TEST_F(SchedulerTest, AStepGrowsWithTheBacklogUpToALimit) {
   }
 }
 
+TEST_F(SchedulerTest, AStepIsLimitedByTheDiskReadsOfThePreviousOne) {
+  SetExpiring(3000, 1);
+  const auto step = [this](uint64_t reads, int64_t ms) {
+    const int64_t before = StoredKeys();
+    node_.disk_reads += reads;
+    Tick(ms);
+    return static_cast<uint64_t>(before - StoredKeys()) / kUnit;
+  };
+  EXPECT_EQ(step(1, 100), 1u);
+  EXPECT_EQ(step(kMaxStepReads / 4, 1), 4u);
+  EXPECT_EQ(step(2 * kMaxStepReads, 1), 2u);
+  EXPECT_EQ(step(0, 1), kMaxShares);
+}
+
 TEST_F(SchedulerTest, KeysThatShareAnExpiryTimeAreDeletedInLinearTime) {
   constexpr int kKeys = 4000;
   SetExpiring(kKeys, 1);

@@ -1,180 +1,206 @@
-#include "replica/prefetch/prefetcher.h"
-
+// On cold data, apply needs few rounds of reads and computes what it does on warm data.
 #include <gtest/gtest.h>
 
 #include <atomic>
-#include <optional>
-#include <set>
+#include <functional>
+#include <future>
 #include <string>
+#include <utility>
 #include <vector>
 
-#include "replica/prefetch/plan.h"
-#include "tests/support/command_harness.h"
-#include "types/core/keyspace.h"
+#include "base/threads/dry_run.h"
+#include "engine/reads/disk_wait.h"
+#include "engine/reads/dry_runner.h"
+#include "tests/support/cold_node.h"
+#include "types/core/keyspace_rows.h"
 
-namespace metastore::replica {
+namespace metastore::test {
 namespace {
 
-thread_local uint64_t slow_reads_here = 0;
+using Command = ColdNode::Command;
+using engine::DryRunner;
 
-// A disk without any key.
-struct EmptyDisk {
-  Mutex mutex;
-  std::multiset<std::string> asked GUARDED_BY(mutex);
-  std::atomic<bool> slow = true, hangs = false;
+constexpr int kElements = 2000;
+constexpr int kNamed = 200;
 
-  std::multiset<std::string> Asked() {
-    const MutexLock lock(mutex);
-    return asked;
-  }
-};
-
-class EmptyDiskView final : public engine::View {
- public:
-  explicit EmptyDiskView(EmptyDisk* disk) : disk_(disk) {}
-  bool Get(engine::Family, std::string_view key, std::string*) const override {
-    disk_->hangs.wait(true);
-    if (disk_->slow) ++slow_reads_here;
-    const MutexLock lock(disk_->mutex);
-    disk_->asked.emplace(key.substr(types::kMetaKeyHead));
-    return false;
-  }
-  std::unique_ptr<engine::Iterator> NewIterator(engine::Family, std::string_view,
-                                                std::string_view) const override {
-    return nullptr;
-  }
-  const engine::DatabaseMap& databases() const override { return databases_; }
-  engine::KeyCounts Counts(uint8_t) const override { return {}; }
-
- private:
-  EmptyDisk* const disk_;
-  engine::DatabaseMap databases_;
-};
-
-// Increments the keys name0, name1 and so on.
-std::vector<raft::Entry> Increments(raft::Position at, const std::string& name, uint32_t count) {
-  std::string data;
-  BeginEntry(1, 7, &data);
-  BatchBuilder builder;
-  for (uint32_t i = 0; i < count; ++i) {
-    const std::string key = name + std::to_string(i);
-    builder.Add(ItemKind::kWrite, 2, 0, std::vector<std::string_view>{"INCR", key});
-  }
-  data += EncodeBatch({1, 1, at.index, 0, at.index, count}, builder.Take());
-  return {{at.term, at.index, raft::EntryType::kNormal,
-           std::make_shared<const std::string>(std::move(data))}};
+// Long and hard to compress, so that few elements share a block.
+std::string Name(int i) {
+  std::string name = std::to_string(i) + ":";
+  for (Random random(static_cast<uint64_t>(i)); name.size() < 300;)
+    name += std::to_string(random.Next());
+  return name;
+}
+std::string Key(int i) { return "doc:" + std::to_string(i); }
+std::string MetaKey(int i) {
+  std::string key;
+  types::AppendMetaKey(0, Key(i), &key);
+  return key;
 }
 
-class PrefetcherTest : public ::testing::Test {
+// Appends the words for every tenth element.
+Command Wide(Command command, const std::function<Command(int)>& words) {
+  for (int i = 0; i < kElements; i += kElements / kNamed) {
+    for (std::string& word : words(i)) command.push_back(std::move(word));
+  }
+  return command;
+}
+Command Names(int i) { return {Name(i)}; }
+Command Keys(int i) { return {Key(i)}; }
+
+class ColdApplyTest : public testing::Test {
  protected:
-  PrefetcherTest() { Create(std::chrono::hours(1)); }
-  void Create(std::chrono::milliseconds patience) {
-    prefetcher_.emplace(
-        PrefetcherOptions{.node = 1,
-                          .find_command = test::FindCommand,
-                          .new_view = [this] { return std::make_unique<EmptyDiskView>(&disk_); },
-                          .slow_reads_of_thread = [] { return slow_reads_here; },
-                          .patience = patience});
+  void Both(const std::vector<Command>& commands) {
+    ASSERT_EQ(cold_.Apply(ColdNode::Batch(commands)), warm_.Apply(ColdNode::Batch(commands)));
   }
-  void Begin(const std::vector<raft::Entry>& entries) {
-    prefetcher_->OnCommitted(entries);
-    prefetcher_->BeginEntry(entries[0]);
-    prefetcher_->Reach(entries[0].Data().size());
+  void Fill(const std::function<Command(int)>& command) {
+    std::vector<Command> commands;
+    commands.reserve(kElements);
+    for (int i = 0; i < kElements; ++i) commands.push_back(command(i));
+    Both(commands);
   }
-  void Apply(const std::vector<raft::Entry>& entries, uint64_t slow_reads = 0) {
-    Begin(entries);
-    slow_reads_here += slow_reads;
-    prefetcher_->EndEntry();
+  void FillDocuments() {
+    Fill([](int i) -> Command { return {"HSET", Key(i), "tag", Name(i), "n", std::to_string(i)}; });
   }
-  void Activate() { Apply(Increments({1, 1}, "first", 1), 2); }
+  static Command CreateIndex() {
+    return {"FT.CREATE", "index", "PREFIX", "1", "doc:", "SCHEMA", "tag", "TAG", "n", "NUMERIC"};
+  }
 
-  EmptyDisk disk_;
-  std::optional<Prefetcher> prefetcher_;
+  void ExpectFewRounds(const std::string& name, const replica::BatchBuilder& batch) {
+    SCOPED_TRACE(name);
+    const ColdNode::Outcome outcome = cold_.ApplyCold(batch);
+    EXPECT_TRUE(outcome.replies == warm_.Apply(batch));
+    EXPECT_FALSE(outcome.replies.starts_with('-')) << outcome.replies;
+    EXPECT_EQ(cold_.engine().txn().digest().value(), warm_.engine().txn().digest().value());
+    EXPECT_GT(outcome.reads, 60u);
+    EXPECT_LT(outcome.rounds, 25 + outcome.reads / 16) << outcome.reads << " reads";
+  }
+  void ExpectFewRounds(const Command& command) {
+    ExpectFewRounds(command[0], ColdNode::Batch({command}));
+  }
+
+  ColdNode cold_, warm_;
 };
 
-TEST_F(PrefetcherTest, ReadsNothingWhileSlowReadsAreRare) {
-  for (raft::Index index = 1; index <= 100; ++index) {
-    Apply(Increments({1, index}, "key", 10), index % 4 == 0 ? 1 : 0);
+TEST_F(ColdApplyTest, Hashes) {
+  Fill([](int i) -> Command { return {"HSET", "h", Name(i), "v"}; });
+  Fill([](int i) -> Command { return {"HSET", "large", Key(i), Name(i) + Name(-i) + Name(~i)}; });
+  ExpectFewRounds(Wide({"HMGET", "h"}, Names));
+  ExpectFewRounds(Wide({"HMGET", "large"}, Keys));
+  ExpectFewRounds({"HGETALL", "h"});
+  ExpectFewRounds({"COPY", "h", "copy"});
+  ExpectFewRounds(Wide({"HSET", "h"}, [](int i) -> Command { return {Name(i), "new"}; }));
+  ExpectFewRounds(Wide({"HDEL", "h"}, Names));
+}
+
+TEST_F(ColdApplyTest, SetsSortedSetsAndLists) {
+  Fill([](int i) -> Command { return {"SADD", "s", Name(i)}; });
+  Fill([](int i) -> Command { return {"ZADD", "z", std::to_string(i), Name(i)}; });
+  Fill([](int i) -> Command { return {"RPUSH", "l", Name(i)}; });
+  ExpectFewRounds({"SUNIONSTORE", "union", "s"});
+  ExpectFewRounds({"SPOP", "s", "200"});
+  ExpectFewRounds(Wide({"ZADD", "z"}, [](int i) -> Command {
+    return {std::to_string(i + 5), Name(i)};
+  }));
+  ExpectFewRounds(Wide({"ZREM", "z"}, Names));
+  ExpectFewRounds({"ZPOPMAX", "z", "900"});
+  ExpectFewRounds({"LREM", "l", "0", Name(kElements - 1)});
+}
+
+TEST_F(ColdApplyTest, BloomFilters) {
+  Both({Wide({"BF.INSERT", "f", "CAPACITY", "5000000", "ITEMS"}, Names)});
+  ExpectFewRounds(Wide({"BF.MEXISTS", "f"}, Names));
+  ExpectFewRounds(Wide({"BF.MADD", "f"}, Keys));
+}
+
+TEST_F(ColdApplyTest, PipelinesTransactionsAndScripts) {
+  FillDocuments();
+  ExpectFewRounds(Wide({"EXISTS"}, Keys));
+  std::vector<Command> commands;
+  for (int i = 0; i < kElements; i += 10) commands.push_back({"HINCRBY", Key(i), "n", "1"});
+  replica::BatchBuilder inner = ColdNode::Batch(commands), transaction;
+  ExpectFewRounds("pipeline", inner);
+  transaction.AddTransaction(2, {}, &inner);
+  ExpectFewRounds("transaction", transaction);
+  ExpectFewRounds(
+      {"EVAL", "for i = 0, 1999, 10 do redis.call('HSET', 'doc:' .. i, 'n', 0) end", "0"});
+}
+
+TEST_F(ColdApplyTest, IndexUpkeepAndExpiry) {
+  Both({CreateIndex()});
+  FillDocuments();
+  ExpectFewRounds({"FT.SEARCH", "index", "@n:[0 300]", "LIMIT", "0", "300"});
+  ExpectFewRounds(Wide({"DEL"}, Keys));
+  const std::string deadline = std::to_string(cold_.now_ms + 1);
+  Fill([&](int i) -> Command { return {"PEXPIREAT", Key(i), deadline}; });
+  warm_.now_ms = cold_.now_ms += 2;
+  const Command due = Wide({}, [&](int i) -> Command { return {MetaKey(i + 1), deadline}; });
+  replica::BatchBuilder expiry;
+  expiry.Add(replica::ItemKind::kExpire, 2, 0,
+             std::vector<std::string_view>(due.begin(), due.end()));
+  ExpectFewRounds("expiry", expiry);
+  EXPECT_EQ(cold_.engine().txn().Counts(0).keys, kElements - 2 * kNamed);
+}
+
+TEST_F(ColdApplyTest, WarmDataNeedsNoRead) {
+  FillDocuments();
+  EXPECT_EQ(cold_.ApplyCold(ColdNode::Batch({Wide({"DEL"}, Keys)}), /*chill=*/false).reads, 0u);
+}
+
+class DryRunnerTest : public ColdApplyTest {
+ protected:
+  ~DryRunnerTest() override { engine::PretendSlowDisk(0); }
+  std::shared_ptr<DryRunner::Run> Start(DryRunner::Work work) {
+    return runner_.Start([this] { return cold_.engine().NewView(0); }, std::move(work));
   }
-  EXPECT_FALSE(prefetcher_->active());
-  EXPECT_TRUE(disk_.Asked().empty());
+
+  DryRunner runner_;
+};
+
+TEST_F(DryRunnerTest, LoadsStayWithinAQuarterOfTheCache) {
+  FillDocuments();
+  ASSERT_TRUE(cold_.engine().Flush().ok());
+  cold_.engine().DropCaches();
+  engine::PretendSlowDisk(1'000'000'000);
+  runner_.SetCacheBytes(1 << 20);
+  const auto run = Start([](const engine::View& view, const auto& /*poll*/) {
+    std::string value;
+    for (int i = 0; i < kElements; ++i) view.Get(engine::Family::kMeta, MetaKey(i), &value);
+  });
+  run->ended.wait();
+  EXPECT_EQ(run->loaded_bytes, 256u << 10);
 }
 
-TEST_F(PrefetcherTest, LoadsAnEntryOnceAlthoughItIsAppendedAndCommitted) {
-  Activate();
-  prefetcher_->OnAppended(Increments({1, 2}, "key", 2));
-  Apply(Increments({1, 2}, "key", 2));
-  EXPECT_EQ(disk_.Asked(), (std::multiset<std::string>{"key0", "key1"}));
+TEST_F(DryRunnerTest, EndlessWorkAndFailedChecksEndOnlyTheRun) {
+  Start([](const engine::View& /*view*/, const auto& poll) {
+    for (;;) poll();
+  })->ended.wait();
+  std::atomic<bool> continued = false;
+  Start([&](const engine::View& /*view*/, const auto& /*poll*/) {
+    UnlessMissed([] { CHECK(false); });
+    continued = true;
+  })->ended.wait();
+  EXPECT_TRUE(continued);
 }
 
-TEST_F(PrefetcherTest, FollowsALogThatANewLeaderOrASnapshotHasReplaced) {
-  Activate();
-  prefetcher_->OnAppended(Increments({1, 2}, "lost", 1));
-  prefetcher_->OnAppended(Increments({1, 3}, "lost", 1));
-  Apply(Increments({2, 2}, "won", 1));
-  prefetcher_->OnAppended(Increments({2, 3}, "lost", 1));
-  Apply(Increments({2, 50}, "installed", 1));
-  EXPECT_EQ(disk_.Asked().count("won0"), 1u);
-  EXPECT_EQ(disk_.Asked().count("installed0"), 1u);
+TEST_F(DryRunnerTest, HungRunsAreNotAwaitedForeverAndTheirNumberIsLimited) {
+  std::promise<void> release;
+  const auto hang = [released = release.get_future().share()](const auto&...) { released.wait(); };
+  std::shared_ptr<DryRunner::Run> run;
+  for (size_t i = 0; i < DryRunner::kMaxRuns; ++i) run = Start(hang);
+  EXPECT_EQ(Start(hang), nullptr);
+  run->Await();
+  EXPECT_FALSE(run->done());
+  release.set_value();
 }
 
-TEST_F(PrefetcherTest, StopsWhenTheDataIsInMemory) {
-  Activate();
-  disk_.slow = false;
-  for (raft::Index index = 2; index < 100; ++index) Apply(Increments({1, index}, "key", 10));
-  EXPECT_FALSE(prefetcher_->active());
-  EXPECT_LT(disk_.Asked().size(), 100u);
-}
-
-TEST_F(PrefetcherTest, StaysWithinAQuarterOfTheCacheAheadOfApply) {
-  prefetcher_->SetCacheBytes(4 * 10 * Prefetcher::kBlockBytes);
-  Activate();
-  const std::vector<raft::Entry> entries = Increments({1, 2}, "key", 5000);
-  Begin(entries);
-  EXPECT_EQ(disk_.Asked().size(), 10u);
-  prefetcher_->Reach(entries[0].Data().size() / 2);
-  EXPECT_EQ(disk_.Asked().size(), 20u);
-  EXPECT_EQ(disk_.Asked().count("key10"), 0u);
-}
-
-TEST_F(PrefetcherTest, ApplyDoesNotWaitForeverForAHungLoad) {
-  Create(std::chrono::milliseconds(1));
-  Activate();
-  disk_.hangs = true;
-  Apply(Increments({1, 2}, "key", 1));
-  EXPECT_FALSE(prefetcher_->active());
-  disk_.hangs = false;
-  disk_.hangs.notify_all();
-}
-
-// Each load is its key, followed by its elements.
-std::string PlanOf(std::vector<std::string_view> args, ItemKind kind = ItemKind::kWrite) {
-  std::string text;
-  for (const KeyLoad& load :
-       PlanLoads({.kind = kind, .args = std::move(args)}, /*own=*/false, test::FindCommand)) {
-    text.append(load.key).append(":");
-    for (const KeyLoad::Element& element : load.elements) text.append(element.name);
-    text += ' ';
-  }
-  return text;
-}
-
-TEST(PrefetchPlanTest, NamesEachKeyAndElement) {
-  EXPECT_EQ(PlanOf({"MSET", "a", "1", "b", "2"}), "a: b: ");
-  EXPECT_EQ(PlanOf({"HSET", "h", "f", "1", "g", "2"}), "h:fg ");
-  EXPECT_EQ(PlanOf({"HDEL", "h", "f", "g"}), "h:fg ");
-  EXPECT_EQ(PlanOf({"HINCRBY", "h", "f", "1"}), "h:f ");
-  EXPECT_EQ(PlanOf({"ZADD", "z", "NX", "CH", "1", "m", "2", "n"}), "z:nm ");
-  EXPECT_EQ(PlanOf({"SMOVE", "s", "t", "m"}), "s:m t:m ");
-}
-
-TEST(PrefetchPlanTest, IgnoresWhatThisNodeWillNotRun) {
-  EXPECT_EQ(PlanOf({"GET", "a"}, ItemKind::kRead), "");
-  EXPECT_EQ(PlanOf({"HSET", "h"}), "");
-  EXPECT_EQ(PlanOf({"NONSENSE", "a"}), "");
-  EXPECT_EQ(PlanOf({}), "");
-  EXPECT_EQ(PlanOf({"x"}, ItemKind::kTransaction), "");
+TEST(DryRunCreditTest, AFutileRunIsPaidForByFourTimesAsMuchWaiting) {
+  engine::DryRunCredit credit;
+  credit.Add(-1000);
+  credit.OnSlowRead(4000);
+  EXPECT_FALSE(credit.left());
+  credit.OnSlowRead(4);
+  EXPECT_TRUE(credit.left());
 }
 
 }  // namespace
-}  // namespace metastore::replica
+}  // namespace metastore::test

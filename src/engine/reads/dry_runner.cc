@@ -1,0 +1,212 @@
+#include "engine/reads/dry_runner.h"
+
+#include <algorithm>
+#include <ctime>
+#include <latch>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "base/threads/dry_run.h"
+#include "engine/reads/disk_wait.h"
+#include "engine/txn_impl.h"
+
+namespace metastore::engine {
+namespace {
+
+constexpr size_t kMaxPasses = 64;
+constexpr size_t kMaxMissesPerPass = 2048;
+constexpr size_t kMaxRememberedReads = 1 << 17;
+// A run ends when it has used this much more CPU time than its loads have saved.
+constexpr int64_t kMaxLossNs = 250'000'000;
+constexpr uint64_t kReadsPerPoll = 256;
+// What a load adds to the caches at least.
+constexpr size_t kBlockBytes = 4 << 10;
+
+struct LimitReached {};
+
+// A page, unless its collection is 0.
+struct Place {
+  PageId page = {};
+  Family family = Family::kData;
+  std::string key = {};
+};
+
+int64_t ThreadCpuNs() {
+  timespec used{};
+  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+  return used.tv_sec * int64_t{1'000'000'000} + used.tv_nsec;
+}
+
+}  // namespace
+
+struct DryRunner::Loads {
+  const std::vector<Place> places;
+  const NewView new_view;
+  const std::shared_ptr<Run> run;
+  const size_t max_bytes;
+  std::atomic<size_t> next = 0;
+  std::atomic<uint64_t> reads = 0;
+  std::latch unfinished{std::ssize(places)};
+
+  void Drain() {
+    for (size_t i = next++; i < places.size(); i = next++) {
+      if (!run->cancelled && run->loaded_bytes < max_bytes) Load(places[i]);
+      unfinished.count_down();
+    }
+  }
+  void Load(const Place& place) {
+    const SlowReads before = SlowReads::OfThread();
+    // Each load takes a new View, because the caches refuse what an outdated one has read.
+    const std::unique_ptr<View> view = new_view();
+    std::string value;
+    const bool is_page = place.page.collection != 0;
+    is_page ? view->GetPage(place.page) != nullptr : view->Get(place.family, place.key, &value);
+    reads += SlowReads::OfThread().count - before.count;
+    run->gain_ns += SlowReads::OfThread().ns - before.ns;
+    run->loaded_bytes += std::max(kBlockBytes, value.size());
+    ++run->progress;
+  }
+};
+
+// What one run has met. Within a pass a place is either always missing or never.
+class DryRunner::Misses {
+ public:
+  Misses(Run* run, size_t max_misses) : run_(run), max_misses_(max_misses) {}
+
+  void Poll() {
+    const int64_t now_ns = ThreadCpuNs();
+    run_->gain_ns -= now_ns - std::exchange(polled_ns_, now_ns);
+    ++run_->progress;
+    ended_ = run_->cancelled || run_->gain_ns < -kMaxLossNs;
+    CheckLimits();
+  }
+  // False: `read` would have waited for the disk. `place` is called only then.
+  template <class Read, class MakePlace>
+  bool Attempt(uint64_t hash, const Read& read, const MakePlace& place) {
+    ++reads_ % kReadsPerPoll == 0 ? Poll() : CheckLimits();
+    const auto [known, is_new] = missed_in_.try_emplace(hash, 0);
+    if (known->second == pass_) return false;
+    // What was loaded may have left the caches again. Waiting for it guarantees progress.
+    if (!is_new) return read(), true;
+    try {
+      const NoDiskWait no_wait;
+      return read(), true;
+    } catch (const WouldWait&) {
+      known->second = pass_;
+      places_.push_back(place());
+      return false;
+    }
+  }
+  std::vector<Place> EndPass() {
+    ++pass_;
+    return std::exchange(places_, {});
+  }
+
+ private:
+  void CheckLimits() const {
+    if (ended_ || places_.size() >= max_misses_ || missed_in_.size() >= kMaxRememberedReads) {
+      throw LimitReached();
+    }
+  }
+
+  Run* const run_;
+  const size_t max_misses_;
+  int64_t polled_ns_ = ThreadCpuNs();
+  bool ended_ = false;
+  uint64_t reads_ = 0;
+  size_t pass_ = 1;
+  std::unordered_map<uint64_t, size_t> missed_in_;  // the pass, or 0, by the hash of the place
+  std::vector<Place> places_;
+};
+
+// Iterators wait for the disk, and so do system records, which nothing could do without.
+class DryRunner::NotingView final : public View {
+ public:
+  NotingView(const View& base, Misses* misses) : base_(base), misses_(misses) { ShareTimeOf(base); }
+
+  bool Get(Family family, std::string_view key, std::string* value) const override {
+    if (family != Family::kMeta && family != Family::kData) return base_.Get(family, key, value);
+    bool found = false;
+    return misses_->Attempt(
+               std::hash<std::string_view>()(key), [&] { found = base_.Get(family, key, value); },
+               [&] { return Place{.family = family, .key = std::string(key)}; }) &&
+           found;
+  }
+  PageRef GetPage(const PageId& id) const override {
+    PageRef page;
+    const auto read = [&] { page = base_.GetPage(id); };
+    if (!misses_->Attempt(id.Hash(), read, [&] { return Place{id}; })) throw DryRun::Missed();
+    return page;
+  }
+  std::unique_ptr<Iterator> NewIterator(Family family, std::string_view lower,
+                                        std::string_view upper) const override {
+    return std::make_unique<MeteredIterator>(base_.NewIterator(family, lower, upper), &meter_,
+                                             &poll_);
+  }
+  const DatabaseMap& databases() const override { return base_.databases(); }
+  KeyCounts Counts(uint8_t prefix) const override { return base_.Counts(prefix); }
+
+ private:
+  const View& base_;
+  Misses* const misses_;
+  mutable ReadMeter meter_;
+  mutable ReadPoll poll_{[this] { misses_->Poll(); }};
+};
+
+std::unique_ptr<Txn> NewScratchTxn(const View& base) { return std::make_unique<TxnImpl>(&base); }
+
+void DryRunner::Run::Await() const {
+  for (uint64_t before = UINT64_MAX; std::exchange(before, progress) != progress;) {
+    if (ended.wait_for(kPatience) == std::future_status::ready) return;
+  }
+}
+
+std::shared_ptr<DryRunner::Run> DryRunner::Start(NewView new_view, Work work) {
+  if (++running_ > kMaxRuns) {
+    --running_;
+    running_.notify_all();
+    return nullptr;
+  }
+  auto run = std::make_shared<Run>();
+  runners_.Run([this, run, new_view = std::move(new_view), work = std::move(work)] {
+    Repeat(new_view, work, run);
+    --running_;
+    running_.notify_all();
+    run->end.set_value();
+  });
+  return run;
+}
+
+void DryRunner::Repeat(const NewView& new_view, const Work& work, const std::shared_ptr<Run>& run) {
+  // A pass takes only part of the space, so that the first commands get all their levels.
+  Misses misses(run.get(), std::clamp<size_t>(max_bytes_ / kBlockBytes / 4, 1, kMaxMissesPerPass));
+  const std::function<void()> poll = [&misses] { misses.Poll(); };
+  for (size_t pass = 0; pass < kMaxPasses && run->loaded_bytes < max_bytes_; ++pass) {
+    const uint64_t before = SlowReads::OfThread().count;
+    try {
+      const std::unique_ptr<View> view = new_view();
+      const DryRun dry_run;
+      poll();
+      work(NotingView(*view, &misses), poll);
+      poll();
+    } catch (...) {  // NOLINT(bugprone-empty-catch): only the misses count.
+    }
+    reads_ += SlowReads::OfThread().count - before;
+    rounds_ += SlowReads::OfThread().count - before;
+    std::vector<Place> places = misses.EndPass();
+    if (places.empty()) return;
+    LoadTogether(std::shared_ptr<Loads>(new Loads{std::move(places), new_view, run, max_bytes_}));
+  }
+}
+
+void DryRunner::LoadTogether(const std::shared_ptr<Loads>& loads) {
+  const size_t threads = std::min(loads->places.size(), kMaxReadsInFlight);
+  for (size_t i = 1; i < threads; ++i) loaders_.Run([loads] { loads->Drain(); });
+  loads->Drain();
+  loads->unfinished.wait();
+  reads_ += loads->reads;
+  rounds_ += (loads->reads + threads - 1) / threads;
+}
+
+}  // namespace metastore::engine

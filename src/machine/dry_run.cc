@@ -1,0 +1,74 @@
+// The part of StateMachine that runs entries in a dry run (engine/reads/dry_runner.h). A state
+// machine of its own applies them to a scratch Txn, so it reads what the real one will read.
+#include <algorithm>
+
+#include "base/memory_budget.h"
+#include "engine/reads/dry_runner.h"
+#include "machine/state_machine.h"
+
+namespace metastore::replica {
+namespace {
+
+constexpr script::Limits kDryScriptLimits{2'000'000, engine::DryRunner::kCommandBytes};
+
+class ScratchEngine final : public engine::Engine {
+ public:
+  explicit ScratchEngine(const engine::View& base) : txn_(engine::NewScratchTxn(base)) {}
+  engine::Txn& txn() override { return *txn_; }
+
+  // Applying an entry needs none of these.
+  std::unique_ptr<engine::View> NewView(int64_t /*now_ms*/) const override { return nullptr; }
+  bool Commit(bool /*may_wait*/) override { return false; }
+  std::optional<std::string> ReadFlushed(std::string_view /*key*/) const override { return {}; }
+  Status Flush() override { return Status(Code::kUnavailable); }
+  Status ReclaimSpace() override { return Flush(); }
+  Status Checkpoint(const std::string& /*directory*/) override { return Flush(); }
+  Status Install(const std::string& /*directory*/) override { return Flush(); }
+  engine::EngineStats Stats() const override { return {}; }
+
+ private:
+  const std::unique_ptr<engine::Txn> txn_;
+};
+
+}  // namespace
+
+void StateMachine::RunDry(const DryEntries& work, const engine::View& view,
+                          const std::function<void()>& poll) {
+  ScratchEngine scratch(view);
+  StateMachine machine(&scratch, work.node, /*incarnation=*/0, work.find_command);
+  size_t unread_bytes = work.unread_bytes;
+  machine.dry_run_ = [&](EntryReader* reader) { machine.RunItemsDry(reader, unread_bytes, poll); };
+  for (const raft::Entry& entry : work.entries) {
+    if (scratch.txn().bytes() > engine::DryRunner::kCommandBytes) return;
+    if (entry.type == raft::EntryType::kNormal && EntryReader(entry.Data()).ReadHeader().ok()) {
+      machine.applied_ = {entry.term, entry.index - 1};
+      machine.host_.must_commit = false;
+      machine.Apply(entry, /*replies=*/nullptr);
+    }
+    unread_bytes = SIZE_MAX;
+  }
+}
+
+void StateMachine::RunItemsDry(EntryReader* reader, size_t unread_bytes,
+                               const std::function<void()>& poll) {
+  budget_ = commands::EntryBudget(engine::DryRunner::kCommandBytes);
+  scripting_.set_limits(kDryScriptLimits);
+  for (BatchHeader header; reader->NextBatch(&header).ok();) {
+    for (Feature* feature : features_) feature->BeginBatch(header);
+    while (reader->NextItem(&item_).ok()) {
+      if (reader->unread_items().size() + reader->unread_batches().size() >= unread_bytes) continue;
+      poll();
+      try {
+        const MemoryBudget budget(engine::DryRunner::kCommandBytes);
+        for (Feature* watcher : host_.item_watchers) watcher->BetweenItems(&item_);
+        RunItem(item_, header.node == node_, &unsent_);
+        host_.Settle();
+      } catch (...) {
+        storing_reply_ = false;
+      }
+      unsent_.clear();
+    }
+  }
+}
+
+}  // namespace metastore::replica

@@ -1,0 +1,53 @@
+// ColdNode: a state machine on RocksDB that can apply an entry as a node with a slow disk and empty
+// caches does, and counts the reads. No read really waits.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "engine/engine.h"
+#include "machine/batch.h"
+#include "raft/types.h"
+#include "tests/support/scratch.h"
+
+namespace metastore::replica {
+class StateMachine;
+}
+
+namespace metastore::test {
+
+class ColdNode {
+ public:
+  using Command = std::vector<std::string>;
+  struct Outcome {
+    std::string replies;
+    uint64_t reads = 0;   // from the disk, by apply and its dry runs
+    uint64_t rounds = 0;  // how many of those had to follow each other
+  };
+
+  ColdNode();
+  ~ColdNode();
+
+  static replica::BatchBuilder Batch(const std::vector<Command>& commands);
+  // Both apply one entry. The first returns its encoded replies.
+  std::string Apply(replica::BatchBuilder batch);
+  // `chill` is false to keep what the caches hold.
+  Outcome ApplyCold(replica::BatchBuilder batch, bool chill = true);
+
+  engine::Engine& engine() { return *engine_; }
+
+  int64_t now_ms = 1'700'000'000'000;
+  uint64_t command_memory_bytes = 64 << 20;
+
+ private:
+  raft::Entry NextEntry(replica::BatchBuilder batch);
+  std::string ApplyEntry(const raft::Entry& entry);
+
+  const engine::ScratchDirectory directory_;
+  std::unique_ptr<engine::Engine> engine_;
+  std::unique_ptr<replica::StateMachine> machine_;
+};
+
+}  // namespace metastore::test
