@@ -137,7 +137,7 @@ class ChunkLoader {
   }
 
   Status ApplyLibrary(std::string_view code) {
-    Result<types::Library> library = ctx_.scripting().LoadLibrary(code);
+    Result<types::Library> library = ctx_.scripting().LoadLibrary(ctx_, code);
     if (!library.ok()) return library.status();
     const std::optional<types::Library> old = types::FindLibrary(txn_, library->name);
     if (old && old->code == library->code) return Status::Ok();

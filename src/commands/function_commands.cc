@@ -49,7 +49,7 @@ Status FunctionLoad(WriteContext& ctx, Args args, resp::Writer& reply) {
     }
     replace = true;
   }
-  Result<Library> library = ctx.scripting().LoadLibrary(args.back());
+  Result<Library> library = ctx.scripting().LoadLibrary(ctx, args.back());
   if (!library.ok()) return library.status();
   const std::string name = library->name;
   RETURN_IF_ERROR(
@@ -157,7 +157,7 @@ Status FunctionRestore(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (policy == Policy::kFlush) DeleteAll(ctx.txn());
   uint64_t steps = 0;
   for (const std::string& code : *codes) {
-    Result<Library> library = ctx.scripting().LoadLibrary(code);
+    Result<Library> library = ctx.scripting().LoadLibrary(ctx, code);
     Status added = library.status();
     steps += ctx.scripting().steps();
     // Together they may take what one may.

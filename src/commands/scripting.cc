@@ -430,6 +430,12 @@ Result<Scripting::CompiledRef> Scripting::Compile(const types::ScriptId& id,
   return keeps ? Keep(std::string(id.data(), id.size()), std::move(made)) : made;
 }
 
+void Scripting::ChargeCompiling(const WriteContext& ctx, std::string_view source) {
+  // An estimate for the heap and its image.
+  constexpr uint64_t kBytesPerSourceByte = 16;
+  if (ctx.Has(engine::kFullBudget)) MemoryBudget::Require(kBytesPerSourceByte * source.size());
+}
+
 Status Scripting::Check(const types::ScriptId& id, std::string_view source) {
   if (Kept(std::string(id.data(), id.size())) != nullptr) return Status::Ok();
   return Compile(id, source).status();
@@ -494,6 +500,7 @@ Status Scripting::Eval(WriteContext& ctx, const types::ScriptId& id, const std::
   if (source == nullptr && !types::ScriptExists(ctx.txn(), id)) {
     return Error("NOSCRIPT No matching script. Please use EVAL.");
   }
+  if (source != nullptr) ChargeCompiling(ctx, *source);
   // Some clients write their arguments into the text, so a script is cached from its second run on.
   // The golden logs of older versions record the reads that follow from caching it at once.
   const bool keeps = source == nullptr || ctx.txn().machine_version() < engine::kBoundedWork;
@@ -537,7 +544,7 @@ Status Scripting::Eval(ReadContext& ctx, const types::ScriptId& id, const std::s
 
 // --- functions -------------------------------------------------------------------------------
 
-Result<types::Library> Scripting::LoadLibrary(std::string_view code) {
+Result<types::Library> Scripting::LoadLibrary(std::string_view code, uint64_t memory_bytes) {
   if (!code.starts_with("#!")) return Error("ERR Missing library metadata");
   const std::optional<Shebang> shebang = TakeShebang(code);
   if (!shebang || shebang->words.empty()) return Error("ERR Invalid library metadata");
@@ -561,7 +568,7 @@ Result<types::Library> Scripting::LoadLibrary(std::string_view code) {
     return Error("ERR Engine '" + engine + "' not found");
   }
   std::vector<script::Function> functions;
-  const Result<std::string> image = vm().Load(shebang->rest, &functions);
+  const Result<std::string> image = vm().Load(shebang->rest, &functions, memory_bytes);
   if (!image.ok()) return image.status();
   types::Library library;
   library.name = *name;

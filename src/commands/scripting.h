@@ -62,7 +62,13 @@ class Scripting {
   Status CallFunction(ReadContext& ctx, Args args, resp::Writer& reply);
 
   // Runs the code of a library, to learn its functions. The name is not checked against others.
-  Result<types::Library> LoadLibrary(std::string_view code);
+  Result<types::Library> LoadLibrary(std::string_view code, uint64_t memory_bytes = 0);
+  // For a client's new library, which from state machine 11 may take no more memory than a run.
+  Result<types::Library> LoadLibrary(const WriteContext& ctx, std::string_view code) {
+    return LoadLibrary(code, ctx.Has(engine::kFullBudget) ? limits_.memory_bytes : 0);
+  }
+  // Charges a write for compiling `source`, whether or not this replica has it in its cache.
+  static void ChargeCompiling(const WriteContext& ctx, std::string_view source);
   // Of the last script or library that was not pinned.
   uint64_t steps() const { return vm_ == nullptr ? 0 : vm_->steps(); }
 

@@ -4,6 +4,7 @@
 #include <set>
 #include <vector>
 
+#include "base/memory_budget.h"
 #include "base/parse.h"
 #include "commands/core/integers.h"
 #include "json/document.h"
@@ -12,6 +13,8 @@
 
 namespace metastore::json {
 namespace {
+
+constexpr uint64_t kMatchReplyBytes = 16;
 
 // Appends the array of all matches, or else the first match. False if there is none to append.
 bool AppendMatches(const Path& path, bool as_array, const Value& root, std::string* text) {
@@ -86,6 +89,8 @@ Status Answer(ReadContext& ctx, std::string_view key, std::string_view path_text
   ForEachMatch(*path, Document(ctx.view(), record->payload(), &work).root(),
                [&](const Value& match) {
                  ++matches;
+                 // The writer does not charge integers.
+                 if (ctx.Has(engine::kFullBudget)) MemoryBudget::Hold(kMatchReplyBytes);
                  if (!query.kind || match.kind() == *query.kind) {
                    write(match);
                  } else if (path->legacy) {
@@ -245,8 +250,11 @@ Status ArrIndex(ReadContext& ctx, Args args, resp::Writer& reply) {
 }
 
 Status Resp(ReadContext& ctx, Args args, resp::Writer& reply) {
-  return AnswerAtPath(ctx, args, {std::nullopt, Query::kNull}, reply,
-                      [&reply](const Value& match) { WriteAsResp(match, reply); });
+  return AnswerAtPath(ctx, args, {std::nullopt, Query::kNull}, reply, [&](const Value& match) {
+    if (ctx.Has(engine::kFullBudget))
+      MemoryBudget::Hold(2 * MemoryBudget::kReplyCopies * match.TextBytes());
+    WriteAsResp(match, reply);
+  });
 }
 
 Status DebugMemory(ReadContext& ctx, Args args, resp::Writer& reply) {

@@ -116,6 +116,12 @@ int Interface::RegisterFunction(lua_State* lua) {
     if (other.name == function.name)
       return Raise(lua, "ERR Function already exists in the library");
   }
+  // Many functions can share one long description, and each gets a copy outside the heap.
+  const uint64_t bytes =
+      function.name.size() + function.description.size() + 64 * function.flags.size();
+  if (bytes > vm.registrable_bytes_)
+    return Raise(lua, "ERR the registered functions exceed command-memory");
+  vm.registrable_bytes_ -= bytes;
   // The callback is on top.
   lua_pushlstring(lua, function.name.data(), function.name.size());
   lua_insert(lua, -2);

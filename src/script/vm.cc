@@ -266,10 +266,12 @@ Result<std::string> Vm::Compile(std::string_view source) {
   return Image();
 }
 
-Result<std::string> Vm::Load(std::string_view source, std::vector<Function>* functions) {
+Result<std::string> Vm::Load(std::string_view source, std::vector<Function>* functions,
+                             uint64_t memory_bytes) {
   if (lua_ == nullptr) Prepare();
   Restore(library_base_);
-  Begin(Limits());
+  Begin(Limits().Within(memory_bytes));
+  registrable_bytes_ = memory_bytes == 0 ? UINT64_MAX : memory_bytes;
   functions->clear();
   const auto compile = [](lua_State* lua) { return CompileChunk(lua, kLibraryChunk); };
   const auto run = [](lua_State* lua) {

@@ -96,8 +96,10 @@ class Vm final : private Arena {
   // Compiles a script without its shebang line; kReply: Redis's error. Images are good for this Vm
   // alone.
   Result<std::string> Compile(std::string_view source);
-  // Runs a library, which registers its functions.
-  Result<std::string> Load(std::string_view source, std::vector<Function>* functions);
+  // Runs a library, which registers its functions. A library that is not stored yet may be held to
+  // `memory_bytes`, for its heap and again for what it registers.
+  Result<std::string> Load(std::string_view source, std::vector<Function>* functions,
+                           uint64_t memory_bytes = 0);
 
   // The reply is written in the client's protocol, that of `reply`.
   End Run(std::string_view image, const Call& call, const Limits& limits, Host* host,
@@ -129,6 +131,7 @@ class Vm final : private Arena {
   // Of the run under way.
   Host* host_ = nullptr;
   std::vector<Function>* loading_ = nullptr;
+  uint64_t registrable_bytes_ = 0;
   const Call* call_ = nullptr;
   resp::Writer* reply_ = nullptr;
   int protocol_ = 2;  // redis.setresp

@@ -1,5 +1,5 @@
 // Runs every command that apply can run on its inputs in worst_inputs.txt, under a small
-// command-memory and with empty caches, and compares that budget with what it allocates.
+// command-memory and with empty caches. It bounds the allocations, the steps and the serial reads.
 #include <fmt/core.h>
 #include <gtest/gtest.h>
 #include <malloc.h>
@@ -12,6 +12,7 @@
 
 #include "base/memory_budget.h"
 #include "base/parse.h"
+#include "base/random.h"
 #include "commands/core/command_table.h"
 #include "machine/search/indexer.h"
 #include "tests/search/node.h"
@@ -69,6 +70,13 @@ Command CostlyFields(int count) {
   return fields;
 }
 
+// Long and hard to compress, so that few elements share a block.
+std::string LongName(std::string name) {
+  Random random(std::hash<std::string>()(name));
+  for (name += ':'; name.size() < 200;) name += std::to_string(random.Next());
+  return name;
+}
+
 struct Input {
   std::string line;
   bool is_refused;
@@ -113,7 +121,9 @@ class CommandWalkTest : public testing::Test {
     Command command;
     for (const std::string& word : Split(line)) {
       const auto found = words_.find(word);
-      const Command& words = found != words_.end() ? found->second : Command{word};
+      const Command& words = found != words_.end()
+                                 ? found->second
+                                 : Command{word.starts_with('%') ? LongName(word) : word};
       command.insert(command.end(), words.begin(), words.end());
     }
     return command;
@@ -130,8 +140,8 @@ class CommandWalkTest : public testing::Test {
     std::vector<Command> rows;
     for (int i = 1; i <= kElements; ++i) {
       items += fmt::format(R"("i{}":{{"n":1,"list":[true]}},)", i);
-      rows.push_back(Split(fmt::format("HSET doc:{0} n {0} tags a,b,c{0}", i)));
-      rows.push_back(Split(fmt::format("XADD stream {}-1 f v", i)));
+      rows.push_back(Expand(fmt::format("HSET doc:{0} n {0} tags %{0}", i)));
+      rows.push_back(Expand(fmt::format("XADD stream {0}-1 f %{0}", i)));
     }
     const std::string deep = Repeated(R"({"d":)", 120) + R"({"tag":"a"})" + std::string(120, '}');
     Do("FT.CREATE hashes PREFIX 1 doc: SCHEMA n NUMERIC tags TAG");
@@ -140,8 +150,8 @@ class CommandWalkTest : public testing::Test {
     words_["DOCUMENT"] = {"{" + items + R"("deep":)" + deep + "}"};
     Do("JSON.SET json $ DOCUMENT");
     for (const char* line :
-         {"SET string LONG", "SETRANGE short 300 x", "HSET hash <f# v>", "RPUSH list <#>",
-          "SADD set <#>", "ZADD zset <# #>", "GEOADD geo <1.# 1 #>", "PFADD hll <#>",
+         {"SET string LONG", "SETRANGE short 300 x", "HSET hash <%# v>", "RPUSH list <%#>",
+          "SADD set <%#>", "ZADD zset <# %#>", "GEOADD geo <1.# 1 %#>", "PFADD hll <#>",
           "BF.MADD bloom <#>", "XGROUP CREATE stream g 0", "XREADGROUP GROUP g c STREAMS stream >",
           "FUNCTION LOAD LIBRARY", "LOCK ACQUIRE lock owner 100000", "IMPORT BEGIN load"}) {
       Do(line);
@@ -206,6 +216,36 @@ TEST_F(CommandWalkTest, EachInputStaysWithinItsStepsAndItsMemory) {
     }
     node_.DiscardUncommitted();
   }
+}
+
+TEST_F(CommandWalkTest, EachInputNeedsFewSerialReads) {
+  Fill();
+  node_.Persist();
+  uint64_t all_reads = 0;
+  for (const Input& input : ReadInputs()) {
+    node_.DiscardUncommitted();
+    const auto [reads, rounds] = node_.ApplyOnSlowDisk({Expand(input.line)});
+    EXPECT_LT(rounds, 25 + reads / 8) << input.line << ": " << reads << " reads";
+    all_reads += reads;
+  }
+  EXPECT_GT(all_reads, 5000u);
+}
+
+TEST_F(CommandWalkTest, LoadingCodeStaysWithinTheBudget) {
+  node_.budget_bytes = kBudgetBytes;
+  const auto load = [&](const std::string& code) {
+    return node_.Apply({{"FUNCTION", "LOAD", "#!lua name=l\n" + code}}).text;
+  };
+  EXPECT_NE(load("local s = 'x' for i = 1, 24 do s = s .. s end").find("needs more than"),
+            std::string::npos);
+  EXPECT_NE(load("local s = 'x' for i = 1, 19 do s = s .. s end for i = 1, 100 do "
+                 "redis.register_function{function_name='f'..i, description=s, callback=function() "
+                 "end} end")
+                .find("exceed command-memory"),
+            std::string::npos);
+  const std::string source = Repeated("do local a = 1 end ", 20'000);
+  EXPECT_TRUE(node_.Apply({{"SCRIPT", "LOAD", source}}).text.starts_with("OOM"));
+  EXPECT_TRUE(node_.Apply({{"EVAL", source, "0"}}).text.starts_with("OOM"));
 }
 
 TEST_F(CommandWalkTest, CostlyIndexesOfVersion10AreLoadedAndUpdatedInLittleMemory) {

@@ -6,6 +6,7 @@
 #include "commands/core/bounded_read.h"
 #include "commands/core/command_table.h"
 #include "machine/state_machine.h"
+#include "replica/prefetch/prefetcher.h"
 #include "tests/support/reply_parser.h"
 #include "types/core/keyspace_rows.h"
 
@@ -22,6 +23,18 @@ resp::Value LastValue(std::string_view bytes) {
   resp::Value value;
   while (!bytes.empty()) CHECK(resp::ParseValue(&bytes, &value) == resp::ParseResult::kValue);
   return value;
+}
+
+replica::BatchBuilder BatchOf(const std::vector<Command>& commands, int protocol, int db) {
+  replica::BatchBuilder batch;
+  for (const Command& command : commands) {
+    const std::vector<std::string_view> args = ViewsOf(command);
+    const commands::CommandSpec* spec =
+        commands::FindSubcommand(server::FindCommandSpec(args[0]), args);
+    batch.Add(spec->handler.write != nullptr ? ItemKind::kWrite : ItemKind::kRead, protocol, db,
+              args);
+  }
+  return batch;
 }
 
 }  // namespace
@@ -57,7 +70,7 @@ void Node::Start() {
   machine_ = std::make_unique<replica::StateMachine>(engine_.get(), 1, 1, server::FindCommandSpec);
 }
 
-std::string Node::ApplyBatch(replica::BatchBuilder batch) {
+raft::Entry Node::NextEntry(replica::BatchBuilder batch) {
   if (machine_->must_commit()) machine_->Commit();
   const raft::Index index = machine_->applied().index + 1;
   const auto count = static_cast<uint32_t>(batch.count());
@@ -65,9 +78,12 @@ std::string Node::ApplyBatch(replica::BatchBuilder batch) {
   replica::BeginEntry(now_ms_, index, &data, {}, version, 0, budget_bytes);
   data += replica::EncodeBatch({.node = 1, .incarnation = 1, .seq = ++batches_, .count = count},
                                batch.Take());
+  return {1, index, raft::EntryType::kNormal, std::make_shared<const std::string>(std::move(data))};
+}
+
+std::string Node::ApplyBatch(replica::BatchBuilder batch) {
   std::vector<replica::LaneReply> lanes;
-  machine_->Apply({1, index, raft::EntryType::kNormal, std::make_shared<const std::string>(data)},
-                  &lanes);
+  machine_->Apply(NextEntry(std::move(batch)), &lanes);
   return lanes.empty() ? std::string() : std::move(lanes[0].reply.bytes);
 }
 
@@ -76,15 +92,21 @@ resp::Value Node::Apply(const std::vector<Command>& commands) {
 }
 
 std::string Node::ApplyUnparsed(const std::vector<Command>& commands) {
-  replica::BatchBuilder batch;
-  for (const Command& command : commands) {
-    const std::vector<std::string_view> args = ViewsOf(command);
-    const commands::CommandSpec* spec =
-        commands::FindSubcommand(server::FindCommandSpec(args[0]), args);
-    batch.Add(spec->handler.write != nullptr ? ItemKind::kWrite : ItemKind::kRead, protocol, db,
-              args);
-  }
-  return ApplyBatch(std::move(batch));
+  return ApplyBatch(BatchOf(commands, protocol, db));
+}
+
+Node::DiskReads Node::ApplyOnSlowDisk(const std::vector<Command>& commands) {
+  const raft::Entry entry = NextEntry(BatchOf(commands, protocol, db));
+  engine::PretendSlowDisk(1'000'000'000);
+  replica::Prefetcher prefetcher(engine_.get(), 1, server::FindCommandSpec);
+  machine_->set_pace([&](size_t unread_bytes) { prefetcher.Reach(unread_bytes); });
+  prefetcher.BeginEntry({&entry, 1});
+  const engine::SlowReadListener::Scope listening(&prefetcher);
+  std::vector<replica::LaneReply> lanes;
+  machine_->Apply(entry, &lanes);
+  machine_->set_pace(nullptr);
+  engine::PretendSlowDisk(0);
+  return {prefetcher.reads(), prefetcher.rounds()};
 }
 
 void Node::ApplyItem(ItemKind kind, const Command& args) {

@@ -9,6 +9,7 @@
 
 #include "engine/engine.h"
 #include "machine/batch.h"
+#include "raft/types.h"
 #include "resp/value.h"
 #include "tests/support/scratch.h"
 
@@ -34,6 +35,12 @@ class Node {
   // Applies the commands as one entry, and returns the last reply.
   resp::Value Apply(const std::vector<Command>& commands);
   std::string ApplyUnparsed(const std::vector<Command>& commands);
+  struct DiskReads {
+    uint64_t reads;
+    uint64_t rounds;  // the reads that had to follow each other
+  };
+  // Applies them as a node with a slow disk does. No read really waits.
+  DiskReads ApplyOnSlowDisk(const std::vector<Command>& commands);
   std::string Do(std::string_view line) { return Show(Apply({Split(line)})); }
   // Runs a read as an I/O thread does.
   resp::Value Read(const engine::View& view, const Command& command) const;
@@ -61,6 +68,7 @@ class Node {
 
  private:
   void Start();
+  raft::Entry NextEntry(replica::BatchBuilder batch);
   std::string ApplyBatch(replica::BatchBuilder batch);
 
   const engine::ScratchDirectory directory_;
