@@ -11,6 +11,8 @@
 #include <cstdint>
 #include <utility>
 
+#include "base/work_watch.h"
+
 namespace metastore {
 
 class MemoryBudget {
@@ -60,6 +62,7 @@ class MemoryBudget {
   static void HoldElement(uint64_t bytes) { Hold(kElementBytes + bytes); }
   // For a write that changes the weight of its entry (engine/core/entry_weight.h).
   static void Write(uint64_t weight_before, uint64_t weight_after) {
+    WorkWatch::Add(WorkWatch::kRowWeight);
     if (current_ == nullptr || weight_after <= weight_before) return;
     const uint64_t bytes = kWriteCopies * (weight_after - weight_before);
     Require(bytes);

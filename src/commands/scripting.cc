@@ -9,6 +9,7 @@
 #include "base/memory_budget.h"
 #include "base/parse.h"
 #include "base/threads/dry_run.h"
+#include "base/work_watch.h"
 #include "commands/blocking.h"
 #include "commands/core/bounded_read.h"
 #include "commands/core/errors.h"
@@ -240,6 +241,7 @@ class Scripting::Caller final : public Host {
       RunWhole(*spec, ctx, args, protocol, kMaxWholeReplyBytes, out);
       // Before what only the client's own node reads.
       polls = false;
+      const WorkWatch::Suspended unwatched;
       work_ = view.script_steps();
       if (spec->Has(Trait::kComparesStrings)) work_ += Size(args[1]) * Size(args[2]) / 4;
       if (write_ != nullptr && write_->own()) NotifyMisses(ctx, *spec, args, &write_->events());
@@ -259,6 +261,7 @@ class Scripting::Caller final : public Host {
   }
 
   Result<bool> MayCall(Args args) override {
+    const WorkWatch::Suspended unwatched;  // nothing may be thrown through Lua
     const NamedCommand command = Find(args);
     if (command.spec == nullptr) return Status::NotFound();
     return user_ == nullptr || user_->Check(command, args).ok();
@@ -272,7 +275,7 @@ class Scripting::Caller final : public Host {
   }
 
  private:
-  struct Interrupted {};
+  using Interrupted = WorkWatch::Interrupted;
 
   // Lets a read of many rows make its script long, and be ended in the middle.
   void PollInCommand() {
@@ -445,6 +448,7 @@ Result<Scripting::CompiledRef> Scripting::Find(const engine::View& view, const t
                                                const std::string_view* source, bool keeps) {
   if (CompiledRef kept = KeptToRun(std::string(id.data(), id.size()))) return kept;
   if (source != nullptr) return Compile(id, *source, keeps);
+  const WorkWatch::Suspended unwatched;  // other replicas may have it cached
   const std::optional<std::string> stored = types::ScriptSource(view, id);
   if (!stored) return Error("NOSCRIPT No matching script. Please use EVAL.");
   return Compile(id, *stored, keeps);
@@ -569,6 +573,7 @@ Result<types::Library> Scripting::LoadLibrary(std::string_view code, uint64_t me
   }
   std::vector<script::Function> functions;
   const Result<std::string> image = vm().Load(shebang->rest, &functions, memory_bytes);
+  WorkWatch::Add(code.size() + vm().steps());
   if (!image.ok()) return image.status();
   types::Library library;
   library.name = *name;
@@ -587,6 +592,7 @@ Result<Scripting::CompiledRef> Scripting::FindLibrary(const engine::View& view,
   // No script's key is of this length.
   const std::string key = "library " + place.library + " " + std::to_string(place.version);
   if (CompiledRef kept = KeptToRun(key)) return kept;
+  const WorkWatch::Suspended unwatched;  // other replicas may have it cached
   const std::optional<types::Library> library = types::FindLibrary(view, place.library);
   CHECK_MSG(library.has_value(), "a function without its library");
   std::vector<script::Function> functions;

@@ -35,6 +35,8 @@ class Scripting {
   void set_limits(const script::Limits& limits) { limits_ = limits; }
   // The same holds for the state-machine version, which selects the dialect of Lua.
   void SetMachineVersion(uint8_t version);
+  // Call it after rolling back a FUNCTION LOAD, because the library's version is used again.
+  void ForgetCompiled() { compiled_.Clear(); }
   // For PUBSUB. The pointer outlives the object.
   void set_subscribers(const engine::SubscriberCounts* subscribers) { subscribers_ = subscribers; }
   ScriptTrace& trace() { return trace_; }

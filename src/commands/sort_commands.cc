@@ -12,6 +12,7 @@
 #include "base/algorithms/partial_sort.h"
 #include "base/memory_budget.h"
 #include "base/parse.h"
+#include "base/work_watch.h"
 #include "commands/core/command_spec.h"
 #include "commands/core/errors.h"
 #include "commands/core/notify.h"
@@ -245,7 +246,11 @@ Result<std::vector<std::string>> Sorted(const engine::View& view, int db, std::s
     items.push_back({std::move(element), 0, std::nullopt});
   }
   RETURN_IF_ERROR(Weigh(view, db, options, &items));
-  const auto compare = [&options](const Item& a, const Item& b) { return Compare(a, b, options); };
+  uint16_t comparisons = 0;
+  const auto compare = [&](const Item& a, const Item& b) {
+    if (++comparisons == 0) WorkWatch::Poll();
+    return Compare(a, b, options);
+  };
   if (options.by && count > 0 && count < size) {
     PartialSort(std::span<Item>(items), start, start + count - 1, compare);
   } else {

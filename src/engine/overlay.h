@@ -3,6 +3,7 @@
 // keys is kept only from the first iterator of a turn on, because most turns have none.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -57,8 +58,14 @@ class Overlay {
       --unopened_levels_;
       return;
     }
+    const auto first = replaced_.begin() + static_cast<ptrdiff_t>(levels_.back().replaced);
     levels_.pop_back();
-    if (levels_.empty()) replaced_.clear();
+    if (levels_.empty()) return replaced_.clear();
+    // A transaction that rewrites one value many times must not keep every version of it.
+    const auto is_covered = [&outer = levels_.back()](const Replaced& replaced) {
+      return replaced.position >= outer.writes || replaced.saved_for >= outer.number;
+    };
+    replaced_.erase(std::remove_if(first, replaced_.end(), is_covered), replaced_.end());
   }
   // Whether Set has made or replaced this element of writes() since the innermost KeepReplaced.
   bool IsRecent(const Write& write) const {

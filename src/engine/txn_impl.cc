@@ -169,12 +169,14 @@ void TxnImpl::Attach(const Database* database) {
 }
 
 bool TxnImpl::Get(Family family, std::string_view key, std::string* value) const {
+  WorkWatch::Read(key);
   const bool found = Find(family, key, value);
   meter_.Lookup(found ? value->size() : 0);
   return found;
 }
 
 PageRef TxnImpl::GetPage(const PageId& id) const {
+  WorkWatch::Read(id.Hash());
   meter_.Move(0);
   return pages_.Get(id);
 }
@@ -234,6 +236,7 @@ void TxnImpl::KeepSystem(std::string_view key, std::optional<std::string> value)
 
 std::unique_ptr<Iterator> TxnImpl::NewIterator(Family family, std::string_view lower,
                                                std::string_view upper) const {
+  WorkWatch::Read(lower);
   return OpenIterator(family, lower, upper, &meter_);
 }
 
@@ -246,12 +249,12 @@ std::unique_ptr<Iterator> TxnImpl::OpenIterator(Family family, std::string_view 
   if (!overlay(family).empty()) {
     it = std::make_unique<TxnIterator>(std::move(it), &overlay(family), lower, upper, skips);
   }
-  if (in_save_point()) it = std::make_unique<MeteredIterator>(std::move(it), &meter_);
-  return it;
+  return std::make_unique<MeteredIterator>(std::move(it), in_save_point() ? &meter_ : &unused_);
 }
 
 bool TxnImpl::SeekOften(Family family, std::string_view from, std::string_view begin,
                         size_t prefix_bytes, std::string* key, std::string* value) {
+  const WorkWatch::Suspended unwatched;  // replicas differ in what they have cached
   const std::string_view prefix = from.substr(0, prefix_bytes);
   if (const SeekCache::Rows::value_type* row = sought_.Find(family, from)) {
     // The work must be that of a search on every replica.
@@ -278,6 +281,7 @@ bool TxnImpl::SeekOften(Family family, std::string_view from, std::string_view b
 
 bool TxnImpl::LastOften(Family family, std::string_view prefix, std::string_view end,
                         std::string* key, std::string* value) {
+  const WorkWatch::Suspended unwatched;
   const std::string behind = PrefixEnd(prefix);
   if (const SeekCache::Rows::value_type* row = sought_.FindLast(family, behind);
       row != nullptr && row->first.starts_with(prefix)) {

@@ -98,6 +98,7 @@ class TxnImpl final : public Txn {
   std::array<Overlay, kFamilyCount> overlays_;
   mutable PageWrites pages_;
   SeekCache sought_;
+  mutable ReadMeter unused_;  // outside save points, iterators count only for the WorkWatch
   mutable PrefetchedRecords prefetched_;  // as the database held them at the last commit
   // What the database holds of Family::kSystem, as far as it was asked for: each script and
   // function that runs is looked up there.

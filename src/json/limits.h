@@ -2,12 +2,14 @@
 // constants of the state machine.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <string>
 #include <utility>
 
 #include "base/status.h"
+#include "base/work_watch.h"
 #include "engine/core/view.h"
 
 namespace metastore::json {
@@ -74,12 +76,19 @@ class Work {
 
   void Charge(uint64_t steps, uint64_t bytes = 0) {
     steps_ += steps + bytes / kBytesPerStep;
-    if (steps_ > max_steps_) [[unlikely]] {
-      Refuse();
+    if (steps_ > next_check_) [[unlikely]] {
+      Check();
     }
   }
 
  private:
+  static constexpr uint64_t kStepsPerCheck = 4096;
+
+  [[gnu::noinline]] void Check() {
+    if (steps_ > max_steps_) Refuse();
+    next_check_ = std::min(max_steps_, steps_ + kStepsPerCheck);
+    WorkWatch::Add(steps_ - std::exchange(weighed_, steps_));
+  }
   [[noreturn, gnu::noinline]] void Refuse() const {
     throw LimitReached{
         Error("ERR the JSON command exceeds the limit of " + std::to_string(max_steps_) +
@@ -89,6 +98,8 @@ class Work {
   const engine::View* const view_;
   const uint64_t max_steps_;
   uint64_t steps_ = 0;
+  uint64_t weighed_ = 0;
+  uint64_t next_check_ = std::min(max_steps_, kStepsPerCheck);
 };
 
 }  // namespace metastore::json

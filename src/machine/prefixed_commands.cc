@@ -10,6 +10,7 @@
 #include "base/memory_budget.h"
 #include "commands/core/bounded_read.h"
 #include "commands/core/errors.h"
+#include "commands/core/glob_meter.h"
 #include "commands/core/needs_user.h"
 #include "commands/core/write_rules.h"
 #include "engine/core/cluster_settings.h"
@@ -158,6 +159,7 @@ void StateMachine::RunStoredRead(const Item& item, const CommandSpec& spec, size
     context.set_user(user ? &*user : &user.emplace(std::string(*item.user)));
   }
   const size_t start = out->size();
+  const GlobPoll glob_poll(commands::WeighGlobs);
   try {
     MemoryBudget budget(settings_.command_memory_bytes == 0 ? UINT64_MAX
                                                             : settings_.command_memory_bytes);

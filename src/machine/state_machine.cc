@@ -5,12 +5,14 @@
 #include "acl/user_store.h"
 #include "base/algorithms/elementary.h"
 #include "base/coding.h"
+#include "base/glob.h"
 #include "base/last_words.h"
 #include "commands/core/bounded_read.h"
 #include "commands/core/errors.h"
 #include "commands/core/notify.h"
 #include "commands/core/write_rules.h"
 #include "engine/core/cluster_settings.h"
+#include "engine/core/save_point.h"
 #include "engine/core/system_keys.h"
 #include "machine/coordination/prefix.h"
 #include "machine/routing/gate.h"
@@ -194,10 +196,13 @@ void StateMachine::ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* 
   for (Feature* feature : features_) feature->BeginEntry();
   gate_.BeginEntry(entry.index, reader.version());
   if (dry_run_) return dry_run_(&reader);
+  const WorkWatch::Scope watched(gate_.watch());
+  const GlobPoll glob_poll(WorkWatch::Poll);
   ApplyBatches(&reader, replies);
   gate_.dropped().EndEntry(engine_->txn(), [this](const Drop& drop) { return IsPast(drop); });
   for (Feature* feature : features_) feature->EndEntry();
   types::JournalRemovals(engine_->txn());
+  gate_.Settle();
   engine_->txn().digest().State(engine::EncodeDatabases(engine_->txn().databases()));
   if (reader.version() >= engine::kCurrentRedis) {
     engine_->txn().digest().State(std::to_string(types::LogicalBytes(engine_->txn())));
@@ -360,6 +365,7 @@ void StateMachine::RunItem(const Item& item, bool own, std::string* out) {
   if (item.kind == ItemKind::kRead && !own) return;
   Result<const commands::CommandSpec*> spec = CheckItem(item, find_command_);
   CHECK_MSG(spec.ok(), "the log holds " + spec.status().message());
+  gate_.BeginItem(item.kind);
   // The scope of an item that is not a command covers the keys that it deletes or imports.
   const types::UseRecorder::Scope uses(host_.uses, /*counts=*/true);
   for (Feature* watcher : host_.item_watchers) watcher->BeforeItem(item);
@@ -409,11 +415,30 @@ void StateMachine::RunTransaction(const Item& transaction, bool own, std::string
     reply.NullArray();
     return;
   }
+  const commands::EntryBudget budget = budget_;
+  const uint64_t changes = statistics_.changes;
+  const Status status = gate_.Run(RunKind::kTransaction, "exec", 0, [&] {
+    RunQueuedCommands(transaction.args[1], own, reply);
+    return Status::Ok();
+  });
+  if (status.ok()) return;
+  budget_ = budget;
+  statistics_.changes = changes;
+  scripting_.ForgetCompiled();
+  reply.Error("EXECABORT Transaction discarded because of: " + status.message());
+}
+
+void StateMachine::RunQueuedCommands(std::string_view items, bool own, resp::Writer& reply) {
+  std::optional<engine::SavePoint> save_point;
+  if (engine_->txn().machine_version() >= engine::kStoppableCommands) {
+    save_point.emplace(&engine_->txn());
+  }
+  WorkWatch::Weigh(items.size() / WorkWatch::kBytesPerWeight);
   std::string replies;
   size_t reply_bytes = 0;  // including those that are not in `replies` any more
   size_t count = 0;
-  std::string_view items = transaction.args[1];
   for (Item item; TakeItem(&items, &item).ok(); ++count) {
+    WorkWatch::Add(WorkWatch::kRowWeight);
     if (item.kind == ItemKind::kRead && !own && !storing_reply_) continue;
     Result<const commands::CommandSpec*> spec = CheckItem(item, find_command_);
     CHECK_OK(spec.status());
@@ -422,6 +447,8 @@ void StateMachine::RunTransaction(const Item& transaction, bool own, std::string
     reply_bytes += replies.size() - start;
     reply_keeper_.KeepElement(start, &replies);
   }
+  gate_.Settle();
+  if (save_point) save_point->Keep();
   reply.Array(count);
   reply.Raw(replies);
 }
@@ -434,6 +461,7 @@ void StateMachine::RunCommand(const Item& item, const commands::CommandSpec& spe
   // Who is gone by now may do nothing.
   std::optional<commands::User> user;
   if (item.user) {
+    const WorkWatch::Suspended unwatched;  // only one node runs a read
     user = commands::FindUser(engine_->txn(), *item.user, find_command_);
     if (!user) user.emplace(std::string(*item.user));
   }
@@ -460,8 +488,18 @@ void StateMachine::RunRead(const Item& item, const commands::CommandSpec& spec,
   context.set_encoding_limits(&own_clients_.encoding_limits);
   context.set_scripting(&scripting_);
   context.set_user(user);
-  commands::RunWhole(spec, context, item.args, item.protocol, room_bytes, out);
-  commands::NotifyMisses(context, spec, item.args, &txn.events());
+  const size_t start = out->size();
+  const Status status = gate_.RunRead(spec.name, [&] {
+    // A read-only script has a watcher of its own.
+    const bool is_script = (spec.categories & commands::kAclScripting) != 0;
+    const WorkWatch::Scope watched(is_script ? nullptr : gate_.watch());
+    commands::RunWhole(spec, context, item.args, item.protocol, room_bytes, out);
+    commands::NotifyMisses(context, spec, item.args, &txn.events());
+  });
+  if (status.ok()) return;
+  out->resize(start);
+  resp::Writer reply(out, item.protocol);
+  commands::WriteError(status, reply);
 }
 
 void StateMachine::RunWrite(const Item& item, const commands::CommandSpec& spec, bool own,
@@ -479,13 +517,14 @@ void StateMachine::RunWrite(const Item& item, const commands::CommandSpec& spec,
   context.set_scripting(&scripting_);
   context.set_user(user);
   const bool full = txn.weight().bytes() >= engine::kMaxEntryWeight;
-  Status status;
-  try {
-    status = full ? commands::errors::EntryTooLarge()
+  const Status status = gate_.Run(RunKind::kCommand, spec.name, item.args.size(), [&] {
+    try {
+      return full ? commands::errors::EntryTooLarge()
                   : budget_.RunWrite(spec, context, item.args, reply);
-  } catch (const commands::ScriptAborted& aborted) {
-    status = aborted.error;
-  }
+    } catch (const commands::ScriptAborted& aborted) {
+      return aborted.error;
+    }
+  });
   if (!status.ok()) {
     out->resize(start);
     commands::WriteError(status, reply);

@@ -94,9 +94,11 @@ class StateMachine {
 
   // Without a referee, every script runs to its end, as if its verdict were a commit. With one,
   // Apply may throw EntryAbandoned, after which only Reload on a new state may follow. `reads`
-  // watches the read-only scripts of this node's transactions, and may be null.
-  void set_referee(Referee* referee, commands::ScriptWatcher* reads = nullptr) {
-    gate_.set_referee(referee);
+  // watches the read-only scripts of this node's transactions, and `read_commands` its other reads
+  // in the log. Both may be null.
+  void set_referee(Referee* referee, commands::ScriptWatcher* reads = nullptr,
+                   commands::ScriptWatcher* read_commands = nullptr) {
+    gate_.set_referee(referee, read_commands);
     scripting_.set_write_watcher(&gate_);
     scripting_.set_read_watcher(reads);
   }
@@ -186,6 +188,7 @@ class StateMachine {
   void RunItem(const Item& item, bool own, std::string* out);
   bool HasCommandWith(uint32_t flag, const Item& transaction) const;
   void RunTransaction(const Item& item, bool own, std::string* out);
+  void RunQueuedCommands(std::string_view items, bool own, resp::Writer& reply);
   // `room_bytes`: for its reply (commands/core/bounded_read.h).
   void RunCommand(const Item& item, const commands::CommandSpec& spec, bool own, size_t room_bytes,
                   std::string* out);

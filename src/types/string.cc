@@ -7,6 +7,7 @@
 #include "base/format.h"
 #include "base/memory_budget.h"
 #include "base/parse.h"
+#include "base/work_watch.h"
 
 namespace metastore::types {
 
@@ -161,6 +162,7 @@ Result<CommonSubsequence> LongestCommonSubsequence(std::string_view a, std::stri
   std::vector<uint32_t> row(size_t{b_size} + 1, 0);
   std::vector<bool> shorten_a(length_only ? 0 : size_t{a_size} * b_size);
   for (uint32_t i = 0; i < a_size; ++i) {
+    WorkWatch::Add(1 + b_size / 4);
     uint32_t diagonal = 0;
     for (uint32_t j = 0; j < b_size; ++j) {
       uint32_t above = row[j + 1];

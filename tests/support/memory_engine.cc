@@ -133,6 +133,7 @@ MemoryTxn::MemoryTxn(std::shared_ptr<Tables>* tables) : tables_(tables) {}
 MemoryTxn::~MemoryTxn() = default;
 
 bool MemoryTxn::Get(Family family, std::string_view key, std::string* value) const {
+  WorkWatch::Read(key);
   const auto& gathered = gathered_[static_cast<size_t>(family)];
   auto own = gathered.find(key);
   if (own != gathered.end()) {

@@ -14,7 +14,7 @@
 namespace metastore::backup {
 namespace {
 
-constexpr size_t kCommitBytes = 256 << 10;
+constexpr size_t kBytesPerSpaceCheck = 256 << 10;
 // The engine waits indefinitely on a full disk, so replay stops while a flush still fits.
 constexpr uint64_t kMinFreeBytes = 128 << 20;
 
@@ -32,27 +32,29 @@ class Replayer {
 
   raft::Index applied() const { return machine_.applied().index; }
 
-  // kNotFound: the archive ends before the verdict on a script of the entry. The committed state is
+  // kNotFound: the archive ends before the verdict on a run of the entry. The committed state is
   // then that of the entry before, and Commit must not follow.
   Status Apply(const raft::Entry& entry, std::optional<uint64_t> digest) {
     if (entry.term < machine_.applied().term) return Diverged(entry.index);
     std::vector<replica::LaneReply> no_replies;
-    if (replica::HasScript(entry, find_command_)) Commit();
+    Commit();  // any entry may be abandoned
     try {
       machine_.Apply(entry, &no_replies);
     } catch (const replica::EntryAbandoned&) {
       if (referee_.read_status().code() == Code::kNotFound) return Status::NotFound();
-      return Status::Corruption(fmt::format(
-          "the outcome of a script in entry {} is unknown: {}. Add another node's archive with "
-          "--from, or use --until {}",
-          entry.index, referee_.read_status().message(), entry.index));
+      return Status::Corruption(
+          fmt::format("the outcome of a script or command in entry {} is unknown: {}. Add another "
+                      "node's archive with "
+                      "--from, or use --until {}",
+                      entry.index, referee_.read_status().message(), entry.index));
     }
     if (digest && *digest != engine_->txn().digest().value()) return Diverged(entry.index);
-    if (!machine_.must_commit() && machine_.uncommitted_bytes() < kCommitBytes) return Status::Ok();
+    unchecked_bytes_ += machine_.uncommitted_bytes();
+    if (unchecked_bytes_ < kBytesPerSpaceCheck) return Status::Ok();
+    unchecked_bytes_ = 0;
     if (replica::FreeDiskBytes(directory_) < kMinFreeBytes) {
       return {Code::kNoSpace, "the disk of " + directory_ + " is too full to replay the log"};
     }
-    Commit();
     return Status::Ok();
   }
 
@@ -75,6 +77,7 @@ class Replayer {
   const std::string directory_;
   ArchiveReferee referee_;
   replica::StateMachine machine_;
+  size_t unchecked_bytes_ = 0;
 };
 
 // A backup can prove that nothing was written between the archive's last entry and `until`.

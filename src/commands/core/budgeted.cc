@@ -6,6 +6,7 @@
 
 #include "base/memory_budget.h"
 #include "base/threads/dry_run.h"
+#include "base/work_watch.h"
 #include "commands/core/errors.h"
 #include "commands/core/write_rules.h"
 #include "engine/core/cluster_settings.h"
@@ -72,7 +73,9 @@ Status EntryBudget::RunWrite(const CommandSpec& spec, WriteContext& context, Arg
     return errors::Custom(engine::kOutOfMemoryError);
   }
   engine::KeyOwner* const owner = context.txn().observers().owner();
-  if (limit_bytes_ == 0 && owner == nullptr) return RunWriteHandler(spec, context, args, reply);
+  if (limit_bytes_ == 0 && owner == nullptr && !context.Has(engine::kStoppableCommands)) {
+    return RunWriteHandler(spec, context, args, reply);
+  }
   MemoryBudget budget(limit_bytes_ == 0 ? UINT64_MAX : limit_bytes_ - written_bytes_);
   engine::SavePoint save_point(&context.txn());
   Status status;
@@ -86,6 +89,7 @@ Status EntryBudget::RunWrite(const CommandSpec& spec, WriteContext& context, Arg
   if (!budget.exceeded()) {
     const std::string_view objection = owner == nullptr ? std::string_view() : owner->Objection();
     if (!objection.empty()) return errors::Custom(objection);
+    WorkWatch::BeforeKeep();
     save_point.Keep();
     if (limit_bytes_ != 0) written_bytes_ += budget.written_bytes();
     return status;

@@ -6,9 +6,13 @@
 #include <string_view>
 
 #include "base/glob.h"
+#include "base/work_watch.h"
 #include "engine/core/view.h"
 
 namespace metastore::commands {
+
+// For a GlobPoll around matches that all replicas make.
+inline void WeighGlobs() { WorkWatch::Add(GlobPoll::kWork / 2); }
 
 class GlobMeter {
  public:
@@ -24,6 +28,7 @@ class GlobMeter {
 
   const engine::View* const view_;
   const uint64_t before_;
+  const GlobPoll poll_{WeighGlobs};
 };
 
 // GlobMatch for a row of a scan. The charge for the row covers a short match.

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/work_watch.h"
 #include "engine/core/view.h"
 
 namespace metastore::engine {
@@ -29,14 +30,19 @@ class ReadMeter {
   }
   uint64_t skipped_rows() const { return skipped_rows_; }
   void Lookup(size_t bytes) {
+    WorkWatch::Weigh(bytes / WorkWatch::kBytesPerWeight);
     steps_ += 200 + bytes / 16;
     redis_steps_ += 6 + bytes / kBytesPerScriptStep;
   }
   void Move(size_t bytes) {
+    WorkWatch::Weigh(bytes / WorkWatch::kBytesPerWeight);
     steps_ += 20 + bytes / 16;
     redis_steps_ += 3 + bytes / kBytesPerScriptStep;
   }
-  void Compute(uint64_t steps) { computed_steps_ += steps; }
+  void Compute(uint64_t steps) {
+    WorkWatch::Weigh(steps * WorkWatch::kStepWeight);
+    computed_steps_ += steps;
+  }
   void Skip(uint64_t rows) { skipped_rows_ += rows; }
 
  private:
@@ -82,6 +88,8 @@ class MeteredIterator final : public Iterator {
   void Count() {
     if (poll_ != nullptr) poll_->OnRead();
     if (!base_->Valid()) return meter_->Move(0);
+    // A scan may wait for the disk once per block.
+    WorkWatch::Add(WorkWatch::kRowWeight + base_->value().size());
     meter_->Move(base_->value().size());
     meter_->Compute(base_->key().size() / kBytesPerScriptStep);
   }

@@ -130,6 +130,7 @@ class Txn : public View {
    private:
     const Txn& txn_;
     const ReadMeter before_;
+    const WorkWatch::Suspended unwatched_;
   };
 
   virtual void SetDatabases(const DatabaseMap& map) = 0;

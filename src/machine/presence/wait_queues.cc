@@ -49,6 +49,8 @@ void WaitQueues::Reload() {
   const std::map<WaitId, Member> before = std::exchange(members_, {});
   const bool served_own = records->served[own_node_] != served_[own_node_];
   served_ = std::move(records->served);
+  touched_.clear();  // an abandoned entry leaves these two behind
+  ready_.clear();
   queues_.clear();
   open_.clear();
   exposed_.clear();

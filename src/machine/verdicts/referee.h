@@ -1,4 +1,4 @@
-// Referee: tells the state machine what later log entries say about the script that it runs. A live
+// Referee: tells the state machine what later log entries say about the work that it runs. A live
 // node reads them as they commit; point-in-time recovery reads them from the archive.
 #pragma once
 
@@ -11,11 +11,14 @@
 
 namespace metastore::replica {
 
+enum class RunKind : uint8_t { kScript, kFunction, kCommand, kTransaction, kBackground };
+
 struct ScriptRun {
   RunId id;
   std::string_view name;
-  bool is_function = false;
-  bool abortable = false;  // entries before state machine 10 have no verdicts
+  RunKind kind = RunKind::kScript;
+  bool abortable = false;  // scripts are from state machine 10, commands and transactions from 11
+  bool continues = false;  // its time counts from the start of the last run, in the same command
 };
 
 struct Ruling {

@@ -18,7 +18,19 @@ namespace metastore::replica {
 
 inline constexpr size_t kMaxVerdictErrorBytes = 512;
 
-// A run of a script that may write: its log entry, and how many such runs precede it there.
+// Programs match the first sentence.
+inline constexpr std::string_view kScriptKilledError =
+    "ERR Script killed by user with SCRIPT KILL... It had no effect.";
+inline constexpr std::string_view kScriptTimeoutError = "ERR the script was stopped after ";
+
+inline bool IsKillOrTimeout(std::string_view error) {
+  return error == kScriptKilledError || error.starts_with(kScriptTimeoutError);
+}
+
+// A run and its log entry. Scripts that may write are numbered from 0. The n-th command or part of
+// a transaction (script_gate.h) has the number (n << kPartShift) - 1, and if it is aborted, the
+// numbers of later scripts follow its own.
+inline constexpr int kPartShift = 32;
 struct RunId {
   uint64_t entry = 0;
   uint64_t number = 0;

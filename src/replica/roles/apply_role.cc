@@ -82,8 +82,10 @@ ApplyRole::ApplyRole(const ApplyRoleOptions& options, engine::Engine* engine, co
   state_machine_.set_interest(interest);
   state_machine_.set_pace([this](size_t unread_bytes) { prefetcher_.Reach(unread_bytes); });
   if (options.scripts != nullptr) {
+    ReadScripts* const reads = &options.scripts->reads();
     state_machine_.set_referee(&options.scripts->log(),
-                               &read_watch_.emplace(&options.scripts->reads()));
+                               &read_watch_.emplace(reads, RunKind::kScript),
+                               &read_command_watch_.emplace(reads, RunKind::kCommand));
   }
   if (options.eviction != nullptr) state_machine_.set_eviction(options.eviction);
   state_machine_.set_own_client_settings(options.own_clients);
@@ -109,6 +111,7 @@ void ApplyRole::Stop() {
   if (options_.scripts != nullptr) {
     options_.scripts->log().Abandon();
     read_watch_->Cancel();
+    read_command_watch_->Cancel();
   }
   strand_.Close();
   thread_.join();
@@ -283,7 +286,7 @@ void ApplyRole::Do(std::vector<raft::Entry>& entries) {
       const engine::SlowReadListener::Scope listening(&prefetcher_);
       state_machine_.Apply(entry, &replies_);
     } catch (const EntryAbandoned&) {
-      log::info("leaving the script in entry {} unfinished", entry.index);
+      log::info("leaving entry {} unfinished", entry.index);
       replies_.clear();
       abandoned_ = true;
       return;

@@ -181,6 +181,7 @@ class ApplyRole {
 
   // The rest, but for the atomics, belongs to whoever plays the role.
   std::optional<ReadScripts::Watch> read_watch_;
+  std::optional<ReadScripts::Watch> read_command_watch_;
   StateMachine state_machine_;
   std::vector<LaneReply> replies_;
   std::vector<GrantTask> grants_;

@@ -15,8 +15,8 @@ void LogScripts::Begin(const ScriptRun& run) {
   const MutexLock lock(mutex_);
   current_.id = run.id;
   current_.script.name = run.name;
-  current_.script.is_function = run.is_function;
-  current_.script.began_ns = now_ns;
+  current_.script.kind = run.kind;
+  if (!run.continues) current_.script.began_ns = now_ns;
   current_.active = true;
   current_.abortable = run.abortable;
   current_.is_long = false;
@@ -36,6 +36,8 @@ bool LogScripts::MayContinue(const commands::ScriptProgress& progress) {
     }
     wake_();
   }
+  const int64_t abandon_at_ns = abandon_at_ns_.load(std::memory_order_relaxed);
+  if (abandon_at_ns != INT64_MAX && clock_->BootNs() >= abandon_at_ns) must_stop_.store(true);
   return !must_stop_.load(std::memory_order_relaxed);
 }
 
@@ -86,6 +88,11 @@ void LogScripts::Settle(KillOutcome outcome) {
   }
 }
 
+bool LogScripts::IsShown() const {
+  return current_.active && (current_.script.kind <= RunKind::kFunction || current_.is_long ||
+                             clock_->BootNs() - current_.script.began_ns >= kScriptAlarmNs);
+}
+
 bool LogScripts::AwaitsVerdict() const {
   return current_.active && current_.abortable && current_.is_long &&
          index_.Find(current_.id) == nullptr;
@@ -93,7 +100,10 @@ bool LogScripts::AwaitsVerdict() const {
 
 void LogScripts::Update(raft::Index shown) {
   if (!current_.active) return;
-  if (!current_.abortable) return Settle(KillOutcome::kOldVersion);
+  if (!current_.abortable) {
+    const bool is_script = current_.script.kind <= RunKind::kFunction;
+    return Settle(is_script ? KillOutcome::kOldVersion : KillOutcome::kUnstoppable);
+  }
   if (const Verdict* verdict = index_.Find(current_.id)) {
     if (verdict->aborts()) must_stop_.store(true, std::memory_order_relaxed);
     const bool has_ended = current_.proposal == "";
@@ -159,7 +169,7 @@ std::optional<std::string> LogScripts::Poll(const Limits& limits, raft::Index sh
 bool LogScripts::Kill(int64_t deadline_ns, KillDone done) {
   {
     const MutexLock lock(mutex_);
-    if (!current_.active || abandonments_ > 0) return false;
+    if (!IsShown() || abandonments_ > 0) return false;
     kills_.push_back({current_.id, deadline_ns, std::move(done), std::nullopt});
   }
   wake_();
@@ -170,7 +180,7 @@ void LogScripts::Abandon() {
   std::vector<KillRequest> answered;
   {
     const MutexLock lock(mutex_);
-    ++abandonments_;
+    if (abandonments_++ == 0) abandon_at_ns_.store(clock_->BootNs() + kScriptAlarmNs);
     if (current_.active && current_.is_long) must_stop_.store(true, std::memory_order_relaxed);
     answered.swap(kills_);
     changed_.NotifyAll();
@@ -181,12 +191,12 @@ void LogScripts::Abandon() {
 void LogScripts::Resume() {
   const MutexLock lock(mutex_);
   CHECK_GT(abandonments_, 0);
-  --abandonments_;
+  if (--abandonments_ == 0) abandon_at_ns_.store(INT64_MAX);
 }
 
 std::optional<RunningScript> LogScripts::running() const {
   const MutexLock lock(mutex_);
-  return current_.active ? std::optional(current_.script) : std::nullopt;
+  return IsShown() ? std::optional(current_.script) : std::nullopt;
 }
 
 }  // namespace metastore::replica

@@ -1,4 +1,4 @@
-// LogScripts: the Referee of a live node. It holds a long script until a committed verdict decides
+// LogScripts: the Referee of a live node. It holds a long run until a committed verdict decides
 // it, and proposes that verdict: commit when the script ends here, abort on SCRIPT KILL or at a
 // limit. Any node may propose, and the first record in the log counts.
 //
@@ -26,10 +26,11 @@ inline constexpr int64_t kVerdictRetryNs = 1'000'000'000;
 
 enum class KillOutcome : uint8_t {
   kKilled,
-  kNotBusy,     // the script ended first
-  kCommitted,   // another node has completed it, and this one is catching up
-  kOldVersion,  // its entry is older than state machine 10
-  kNoQuorum,    // no verdict was committed in time
+  kNotBusy,      // the script ended first
+  kCommitted,    // another node has completed it, and this one is catching up
+  kOldVersion,   // its entry is older than state machine 10
+  kUnstoppable,  // it is background work, or a command older than state machine 11
+  kNoQuorum,     // no verdict was committed in time
 };
 
 class LogScripts final : public Referee {
@@ -68,7 +69,8 @@ class LogScripts final : public Referee {
   raft::Index readable_through() const { return readable_through_.load(std::memory_order_acquire); }
   // False: no script is running. Otherwise `done` is called once, from Poll or Abandon.
   bool Kill(int64_t deadline_ns, KillDone done);
-  // Makes a long script give up its entry, for a shutdown or a snapshot.
+  // Makes a long run give up its entry, for a shutdown or a snapshot. Any other run does so after
+  // kScriptAlarmNs.
   void Abandon();
   std::optional<RunningScript> running() const;
   uint64_t aborted() const { return aborted_.load(std::memory_order_relaxed); }
@@ -92,6 +94,8 @@ class LogScripts final : public Referee {
 
   std::optional<Ruling> Decide(const commands::ScriptProgress& progress,
                                std::string_view limit_error) REQUIRES(mutex_);
+  // Other work than scripts is shown to operators only once it is long or slow.
+  bool IsShown() const REQUIRES(mutex_);
   bool AwaitsVerdict() const REQUIRES(mutex_);
   // Publishes what follows from the current run and the index.
   void Update(raft::Index shown) REQUIRES(mutex_);
@@ -111,6 +115,7 @@ class LogScripts final : public Referee {
   int abandonments_ GUARDED_BY(mutex_) = 0;
 
   std::atomic<bool> must_stop_{false};
+  std::atomic<int64_t> abandon_at_ns_{INT64_MAX};
   std::atomic<uint64_t> steps_{0};
   std::atomic<uint64_t> aborted_{0};
   std::atomic<raft::Index> readable_through_{0};

@@ -8,7 +8,8 @@ namespace metastore::replica {
 
 void ReadScripts::Watch::Begin(std::string_view name, bool is_function) {
   const MutexLock lock(scripts_->mutex_);
-  script_ = {std::string(name), is_function, scripts_->clock_->BootNs()};
+  const RunKind kind = is_function ? RunKind::kFunction : in_apply_.value_or(RunKind::kScript);
+  script_ = {std::string(name), kind, scripts_->clock_->BootNs()};
   scripts_->watches_.insert(this);
 }
 
@@ -36,10 +37,15 @@ void ReadScripts::Watch::Leave() {
   killed_.store(false, std::memory_order_relaxed);
 }
 
-bool ReadScripts::KillAll() {
+bool ReadScripts::KillAll(bool only_in_apply) {
   const MutexLock lock(mutex_);
-  for (Watch* watch : watches_) watch->killed_.store(true, std::memory_order_relaxed);
-  return !watches_.empty();
+  bool found = false;
+  for (Watch* watch : watches_) {
+    if (only_in_apply && !watch->in_apply_) continue;
+    watch->killed_.store(true, std::memory_order_relaxed);
+    found = true;
+  }
+  return found;
 }
 
 size_t ReadScripts::size() const {

@@ -20,8 +20,9 @@ class ReadScripts {
   // Watches one script at a time, and lists it from Begin to End.
   class Watch final : public commands::ScriptWatcher {
    public:
-    // `scripts` outlives the object.
-    explicit Watch(ReadScripts* scripts) : scripts_(scripts) {}
+    // `scripts` outlives the object. `in_apply` is what it watches, if the apply role runs that.
+    explicit Watch(ReadScripts* scripts, std::optional<RunKind> in_apply = {})
+        : scripts_(scripts), in_apply_(in_apply) {}
     ~Watch() override { Leave(); }
     Watch(const Watch&) = delete;
     Watch& operator=(const Watch&) = delete;
@@ -41,6 +42,7 @@ class ReadScripts {
     friend class ReadScripts;
 
     ReadScripts* const scripts_;
+    const std::optional<RunKind> in_apply_;
     RunningScript script_;  // written under the lock of scripts_
     Status error_;
     std::atomic<bool> killed_{false};
@@ -55,7 +57,7 @@ class ReadScripts {
   int64_t timeout_ms() const { return timeout_ms_.load(std::memory_order_relaxed); }
 
   // Returns whether there was any.
-  bool KillAll();
+  bool KillAll(bool only_in_apply = false);
   size_t size() const;
   std::optional<RunningScript> Oldest() const;
 

@@ -1,24 +1,24 @@
-// What operators and clients are told about scripts that run for long.
+// What operators and clients are told about scripts and commands that run for long.
 #pragma once
 
 #include <cstdint>
 #include <string>
-#include <string_view>
+
+#include "machine/verdicts/referee.h"
 
 namespace metastore::replica {
 
 struct RunningScript {
-  std::string name;  // a function's name or a script's SHA-1
-  bool is_function = false;
+  std::string name;  // of a function, a command or background work, or a script's SHA-1
+  RunKind kind = RunKind::kScript;
   int64_t began_ns = 0;
 };
 
-// Programs match the first sentence.
-inline constexpr std::string_view kScriptKilledError =
-    "ERR Script killed by user with SCRIPT KILL... It had no effect.";
+// A run that has taken this long raises the alarm, and a shutdown waits no longer for one.
+inline constexpr int64_t kScriptAlarmNs = 1'000'000'000;
 
 inline std::string ScriptTimeoutError(int64_t timeout_ms) {
-  return "ERR the script was stopped after " + std::to_string(timeout_ms) + " ms (script-timeout)";
+  return std::string(kScriptTimeoutError) + std::to_string(timeout_ms) + " ms (script-timeout)";
 }
 
 // A timeout of 0 is none.

@@ -16,6 +16,9 @@ constexpr int64_t kReportAfterNs = 50'000'000;
 constexpr int64_t kReportIntervalNs = 1'000'000'000;
 constexpr int64_t kReportValidNs = 3 * kReportIntervalNs;
 constexpr size_t kMaxShownNameBytes = 128;
+// By RunKind.
+constexpr std::string_view kNouns[] = {"script", "function", "command", "transaction with",
+                                       "background step for"};
 
 std::string_view ReplyTo(KillOutcome outcome) {
   switch (outcome) {
@@ -29,6 +32,9 @@ std::string_view ReplyTo(KillOutcome outcome) {
     case KillOutcome::kOldVersion:
       return "-UNKILLABLE The script was logged before all nodes were upgraded, and ends only at "
              "script-steps.\r\n";
+    case KillOutcome::kUnstoppable:
+      return "-UNKILLABLE The node is applying background work, or a command that was logged "
+             "before all nodes were upgraded.\r\n";
     case KillOutcome::kNoQuorum:
       return "-UNKNOWNOUTCOME no answer within the request timeout; the script may still be "
              "killed\r\n";
@@ -91,8 +97,10 @@ bool ScriptSupervisor::KillReadScripts() {
 
 void ScriptSupervisor::Kill(const std::function<void(std::string_view)>& reply) {
   // Under load there is usually a short script in the log, which ends before it can be killed.
-  const auto done = [this, reply](KillOutcome outcome) {
-    if (outcome == KillOutcome::kNotBusy && KillReadScripts()) outcome = KillOutcome::kKilled;
+  const bool killed_read = reads_.KillAll(/*only_in_apply=*/true);
+  const auto done = [this, reply, killed_read](KillOutcome outcome) {
+    const bool missed = outcome == KillOutcome::kNotBusy || outcome == KillOutcome::kUnstoppable;
+    if (killed_read || (missed && KillReadScripts())) outcome = KillOutcome::kKilled;
     reply(ReplyTo(outcome));
   };
   if (!log_.Kill(clock_->BootNs() + options_.request_timeout_ns, done)) done(KillOutcome::kNotBusy);
@@ -119,14 +127,17 @@ std::optional<Alarm> ScriptSupervisor::CurrentAlarm() const {
   const bool writes = is_late(script);
   if (!writes) script = reads_.Oldest();
   if (!is_late(script)) return std::nullopt;
+  const std::string remedy =
+      fmt::format(" {} KILL on any node ends it without effect.",
+                  script->kind == RunKind::kFunction ? "FUNCTION" : "SCRIPT");
   return Alarm{
       .name = "script_running",
-      .message = fmt::format(
-          "The {}{} {} has been running for {} s{}. {} KILL on any node ends it without effect.",
-          writes ? "" : "read-only ", script->is_function ? "function" : "script",
-          std::string_view(script->name).substr(0, kMaxShownNameBytes),
-          (now_ns - script->began_ns) / 1'000'000'000, writes ? ", and all writes wait for it" : "",
-          script->is_function ? "FUNCTION" : "SCRIPT"),
+      .message = fmt::format("The {}{} {} has been running for {} s{}.{}",
+                             writes ? "" : "read-only ", kNouns[static_cast<size_t>(script->kind)],
+                             std::string_view(script->name).substr(0, kMaxShownNameBytes),
+                             (now_ns - script->began_ns) / 1'000'000'000,
+                             writes ? ", and all writes wait for it" : "",
+                             script->kind == RunKind::kBackground ? "" : remedy),
       // All nodes raise it together, and the operator needs one of them to send the kill.
       .fails_probes = false};
 }

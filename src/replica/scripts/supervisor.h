@@ -22,9 +22,6 @@
 
 namespace metastore::replica {
 
-// A script that has run this long raises the alarm.
-inline constexpr int64_t kScriptAlarmNs = 2'000'000'000;
-
 class ScriptSupervisor {
  public:
   struct Options {
