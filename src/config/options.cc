@@ -316,8 +316,8 @@ constexpr OptionSpec kOptions[] = {
      "A script that exceeds this is stopped and rolled back; the leader's value applies."},
     {"script-timeout", kInteger, &Settings::script_timeout_ms, "600000",
      Range(0, INT32_MAX, "milliseconds"), kAtRunTime,
-     "A script that no node has completed in this time is stopped and rolled back; the smallest "
-     "value of any node applies. 0 turns it off."},
+     "A script, command or transaction that no node has completed in this time is stopped and "
+     "rolled back; the smallest value of any node applies. 0 turns it off."},
     {"script-memory", kMemory, &Settings::script_memory_bytes, "256mb",
      Range(4 << 20, static_cast<int64_t>(script::Arena::kMaxBytes), "bytes"), kPropagated,
      "A script whose Lua heap exceeds this is stopped and rolled back; the leader's value "

@@ -1,7 +1,7 @@
-// Three replicas apply one committed log with long and endless scripts, each at its own pace. The
-// seed decides where a script pauses, when it is killed, which proposals are lost, and when a
-// replica crashes or installs a snapshot. Replicas therefore abort at different points, and must
-// still agree.
+// Three replicas apply one committed log with long scripts, commands and transactions, each at its
+// own pace. The seed decides where a run pauses, when it is killed, which proposals are lost, and
+// when a replica crashes or installs a snapshot. Replicas therefore abort at different points, and
+// must still agree.
 #include <gtest/gtest.h>
 
 #include <map>
@@ -23,6 +23,32 @@ namespace metastore::replica {
 namespace {
 
 using Words = std::vector<std::string>;
+
+void Add(BatchBuilder* batch, const Words& words, ItemKind kind = ItemKind::kWrite) {
+  batch->Add(kind, 2, 0, std::vector<std::string_view>(words.begin(), words.end()));
+}
+
+Words FillList() {
+  Words words = {"RPUSH", "list"};
+  for (int i = 0; i < 60; ++i) words.push_back(std::to_string(i));
+  return words;
+}
+
+// Looks up 60 different keys for each pattern, so 20 patterns make it long.
+Words Sort(const std::string& destination, int patterns = 40) {
+  Words words = {"SORT", "list", "STORE", destination};
+  for (int i = 0; i < patterns; ++i) words.insert(words.end(), {"GET", std::to_string(i) + ":*"});
+  return words;
+}
+
+// The arguments of a transaction item.
+Words Transaction(const std::vector<Words>& commands) {
+  BatchBuilder items;
+  for (const Words& words : commands) {
+    Add(&items, words, words[0] == "GET" ? ItemKind::kRead : ItemKind::kWrite);
+  }
+  return {"", items.Take()};
+}
 
 class SteppedClock final : public Clock {
  public:
@@ -116,8 +142,12 @@ class ScriptReplica final : private Referee {
 
 class ScriptSimulation {
  public:
-  explicit ScriptSimulation(uint64_t seed) : random_(seed) {
+  ScriptSimulation(uint64_t seed, bool with_commands)
+      : random_(seed), with_commands_(with_commands) {
     for (size_t i = 0; i < kReplicas; ++i) Start(i);
+    BatchBuilder batch;
+    Add(&batch, FillList());
+    if (with_commands) Append(9, 0, 1, batch.Take());
   }
 
   void Run() {
@@ -133,6 +163,7 @@ class ScriptSimulation {
   }
 
   int committed = 0, aborted = 0, dropped = 0, snapshots = 0;
+  int sorted = 0, executed = 0, discarded = 0;
 
  private:
   static constexpr size_t kReplicas = 3;
@@ -156,7 +187,8 @@ class ScriptSimulation {
 
   void Append(raft::NodeId node, uint64_t ticket, uint32_t count, std::string body) {
     std::string data;
-    BeginEntry(1000, random_.Next(), &data, {}, engine::kMachineVersion, 0, kCommandMemoryBytes);
+    BeginEntry(1000, random_.Next(), &data, {}, engine::kMachineVersion, 0,
+               kCommandMemoryBytes * (with_commands_ ? 8 : 1));
     data += EncodeBatch({node, 1, ++seqs_[node], 0, ticket, count}, std::move(body));
     log_.push_back(
         {1, log_.size() + 1, raft::EntryType::kNormal, std::make_shared<const std::string>(data)});
@@ -178,6 +210,32 @@ class ScriptSimulation {
     return words;
   }
 
+  // Only the first command writes `key`.
+  Words NextTransaction(const std::string& key) {
+    std::vector<Words> commands = {{"SET", key, "v"}};
+    if (random_.OneIn(3)) commands.insert(commands.begin(), {"ONCE", key});
+    const std::string library = "#!lua name=l\nredis.register_function('f', function() " +
+                                ("return redis.call('SET', 'f', '" + key + "') end)");
+    for (uint64_t left = 1 + random_.Uniform(5); left > 0; --left) {
+      const std::vector<Words> choices = {
+          Sort("sorted"),      Sort("sorted", 12),
+          {"GET", "n"},        {"FUNCTION", "LOAD", "REPLACE", library},
+          {"FCALL", "f", "0"}, NextCommand(key + "-" + std::to_string(left)),
+      };
+      commands.push_back(choices[random_.Uniform(choices.size())]);
+      if (commands.back()[0] == "ONCE") commands.pop_back();
+    }
+    return Transaction(commands);
+  }
+
+  void AddLongCommand(const std::string& key, BatchBuilder* batch) {
+    if (random_.OneIn(2)) return Add(batch, NextTransaction(key), ItemKind::kTransaction);
+    Words words = Sort(key);
+    if (random_.OneIn(3)) words.insert(words.begin(), {"IFREV", key, "0"});
+    if (random_.OneIn(3)) words.insert(words.begin(), {"ONCE", key});
+    Add(batch, words);
+  }
+
   static std::string KeyOf(uint64_t ticket, size_t number) {
     return "key-" + std::to_string(ticket) + "-" + std::to_string(number);
   }
@@ -186,8 +244,11 @@ class ScriptSimulation {
     BatchBuilder batch;
     ++tickets_;
     for (size_t i = 0, count = 1 + random_.Uniform(3); i < count; ++i) {
-      const Words words = NextCommand(KeyOf(tickets_, i));
-      batch.Add(ItemKind::kWrite, 2, 0, std::vector<std::string_view>(words.begin(), words.end()));
+      if (with_commands_) {
+        AddLongCommand(KeyOf(tickets_, i), &batch);
+      } else {
+        Add(&batch, NextCommand(KeyOf(tickets_, i)));
+      }
     }
     const uint32_t count = batch.count();
     Append(1, tickets_, count, batch.Take());
@@ -235,12 +296,16 @@ class ScriptSimulation {
         EXPECT_EQ(types::Exists(*view, 0, KeyOf(answer.reply.ticket, i)), reply[0] != '-') << reply;
         committed += reply == ":1\r\n";
         aborted += reply.starts_with("-ERR Script killed");
+        sorted += reply == ":2400\r\n";
+        executed += reply.starts_with('*');
+        discarded += reply.starts_with("-EXECABORT");
         dropped += reply.starts_with("-ERR the command was dropped");
       }
     }
   }
 
   Random random_;
+  const bool with_commands_;
   SteppedClock clock_;
   std::vector<raft::Entry> log_;
   std::map<raft::NodeId, uint64_t> seqs_;
@@ -295,7 +360,7 @@ TEST(ScriptSimulationTest, ReplicasAgreeWhereverTheyAbortAScript) {
   int committed = 0, aborted = 0, dropped = 0, snapshots = 0;
   for (uint64_t seed = 1; seed <= 20 && !HasFailure(); ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
-    ScriptSimulation simulation(seed);
+    ScriptSimulation simulation(seed, /*with_commands=*/false);
     simulation.Run();
     committed += simulation.committed;
     aborted += simulation.aborted;
@@ -306,6 +371,178 @@ TEST(ScriptSimulationTest, ReplicasAgreeWhereverTheyAbortAScript) {
   EXPECT_GT(aborted, 20);
   EXPECT_GT(dropped, 20);
   EXPECT_GT(snapshots, 20);
+}
+
+TEST(ScriptSimulationTest, ReplicasAgreeWhereverTheyAbortACommandOrTransaction) {
+  int sorted = 0, aborted = 0, executed = 0, discarded = 0, snapshots = 0;
+  for (uint64_t seed = 1; seed <= 12 && !HasFailure(); ++seed) {
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    ScriptSimulation simulation(seed, /*with_commands=*/true);
+    simulation.Run();
+    sorted += simulation.sorted;
+    aborted += simulation.aborted;
+    executed += simulation.executed;
+    discarded += simulation.discarded;
+    snapshots += simulation.snapshots;
+  }
+  for (const int count : {sorted, aborted, executed, discarded, snapshots}) EXPECT_GT(count, 10);
+}
+
+// One replica and a log that the test writes.
+class LongCommandTest : public testing::Test {
+ protected:
+  void Append(const Words& words, ItemKind kind = ItemKind::kWrite) {
+    BatchBuilder batch;
+    Add(&batch, words, kind);
+    std::string data;
+    BeginEntry(1000, 7, &data, {}, version_);
+    const uint64_t index = log_.size() + 1;
+    data += EncodeBatch({1, 1, index, 0, index, 1}, batch.Take());
+    log_.push_back({1, index, raft::EntryType::kNormal, std::make_shared<const std::string>(data)});
+    replica_.Receive(1);
+  }
+  void Exec(const std::vector<Words>& commands) {
+    Append(Transaction(commands), ItemKind::kTransaction);
+  }
+  void Decide(RunId run, std::string_view error) {
+    Append({EncodeVerdict({run, std::string(error)})}, ItemKind::kVerdict);
+  }
+  static RunId Part(uint64_t entry, uint64_t part) { return {entry, (part << kPartShift) - 1}; }
+  // False: the replica waits for a verdict, or has abandoned an entry.
+  bool ApplyAll() {
+    for (int step = 0; step < 2000 && replica_.shown() < log_.size(); ++step) replica_.Step();
+    return replica_.shown() == log_.size();
+  }
+  void StepUntilShown() {
+    for (int step = 0; step < 2000 && !replica_.scripts.running(); ++step) replica_.Step();
+  }
+  std::string Reply(size_t entry) const { return replica_.replies.at(entry - 1).reply.bytes; }
+  bool Exists(std::string_view key) { return types::Exists(engine_.txn(), 0, key); }
+
+  const Words endless_ = {"EVAL", "while true do redis.call('SCAN', 0) end", "0"};
+  uint8_t version_ = engine::kStoppableCommands;
+  std::vector<raft::Entry> log_;
+  testing_support::MemoryEngine engine_;
+  SteppedClock clock_;
+  ScriptReplica replica_{1, &engine_, &clock_, &log_, 1};
+};
+
+// Pins state machine 11: the numbers of runs, which of them are long, the replies and the digest.
+TEST_F(LongCommandTest, AKnownLogWithVerdictsHasKnownResults) {
+  Append(FillList());
+  Append(Sort("short", 17));
+  Append(Sort("aborted", 18));
+  Append(Sort("committed", 18));
+  Exec({{"SET", "a", "1"}, Sort("b"), endless_, Sort("c")});
+  Exec({{"SET", "d", "1"}, Sort("e"), endless_, Sort("f")});
+  ASSERT_FALSE(ApplyAll());
+  EXPECT_EQ(replica_.shown(), 2u);
+  Decide(Part(3, 1), "ERR killed");
+  Decide(Part(3, 1), "");
+  Decide(Part(4, 1), "");
+  for (const uint64_t entry : {5, 6}) {
+    Decide(Part(entry, 1), "");
+    Decide({entry, 0}, "ERR killed");
+    Decide(Part(entry, 2), entry == 5 ? "ERR killed" : "");
+  }
+  ASSERT_TRUE(ApplyAll());
+  EXPECT_EQ(Reply(2), ":1020\r\n");
+  EXPECT_EQ(Reply(3), "-ERR killed\r\n");
+  EXPECT_EQ(Reply(4), ":1080\r\n");
+  EXPECT_EQ(Reply(5), "-EXECABORT Transaction discarded because of: ERR killed\r\n");
+  EXPECT_EQ(Reply(6), "*4\r\n+OK\r\n:2400\r\n-ERR killed\r\n:2400\r\n");
+  for (const char* key : {"aborted", "a", "b", "c"}) EXPECT_FALSE(Exists(key)) << key;
+  EXPECT_EQ(engine_.txn().digest().value(), 0u);
+}
+
+TEST_F(LongCommandTest, ACommandOfVersion10AwaitsNoVerdict) {
+  version_ = engine::kBoundedWork;
+  Append(FillList());
+  Append(Sort("a"));
+  Exec({Sort("b")});
+  EXPECT_TRUE(ApplyAll());
+}
+
+TEST_F(LongCommandTest, ABulkWriteOfNamedKeysAwaitsNoVerdict) {
+  Words words = {"MSET"};
+  std::vector<Words> commands;
+  for (int i = 0; i < 10'000; ++i) {
+    words.insert(words.end(), {std::to_string(i), "v"});
+    commands.push_back({"INCR", "n" + std::to_string(i)});
+  }
+  Append(words);
+  Exec(commands);
+  EXPECT_TRUE(ApplyAll());
+}
+
+TEST_F(LongCommandTest, ShortScriptsMakeTheirTransactionLong) {
+  Exec(std::vector<Words>(30, {"EVAL", "redis.call('INCR', 'n') for i = 1, 1e6 do end", "0"}));
+  StepUntilShown();
+  Decide(Part(1, 1), "ERR killed");
+  ASSERT_TRUE(ApplyAll());
+  EXPECT_TRUE(Reply(1).starts_with("-EXECABORT"));
+  EXPECT_FALSE(Exists("n"));
+}
+
+TEST_F(LongCommandTest, TheSecondKilledScriptStopsItsTransaction) {
+  Exec({{"SET", "a", "1"}, endless_, endless_, endless_});
+  Decide({1, 0}, kScriptKilledError);
+  Decide({1, 1}, ScriptTimeoutError(5));
+  ASSERT_TRUE(ApplyAll());
+  EXPECT_TRUE(Reply(1).starts_with("-EXECABORT"));
+  EXPECT_FALSE(Exists("a"));
+}
+
+TEST_F(LongCommandTest, ALibraryOfAnAbortedTransactionIsNotUsedAgain) {
+  const auto load = [](const std::string& result) -> Words {
+    return {"FUNCTION", "LOAD",
+            "#!lua name=l\nredis.register_function('f', function() return " + result + " end)"};
+  };
+  const Words call = {"FCALL", "f", "0"};
+  BatchBuilder batch;
+  Add(&batch, FillList());
+  Add(&batch, Transaction({load("1"), call, Sort("a")}), ItemKind::kTransaction);
+  Add(&batch, load("2"));
+  Add(&batch, call);
+  std::string data;
+  BeginEntry(1000, 7, &data, {}, version_);
+  data += EncodeBatch({1, 1, 1, 0, 1, 4}, batch.Take());
+  log_.push_back({1, 1, raft::EntryType::kNormal, std::make_shared<const std::string>(data)});
+  replica_.Receive(1);
+  ASSERT_FALSE(ApplyAll());
+  Decide(Part(1, 2), "ERR killed");
+  ASSERT_TRUE(ApplyAll());
+  EXPECT_TRUE(Reply(1).ends_with(":2\r\n")) << Reply(1);
+}
+
+TEST_F(LongCommandTest, TheTimeoutProposesToAbortALongCommand) {
+  Append(FillList());
+  Append(Sort("a", 400));
+  StepUntilShown();
+  EXPECT_EQ(replica_.scripts.running()->name, "sort");
+  EXPECT_FALSE(replica_.scripts.Poll({1000}, 1));
+  clock_.ns += 1'000'000'000;
+  EXPECT_EQ(replica_.scripts.Poll({1000}, 1),
+            VerdictBatch(EncodeVerdict({Part(2, 1), ScriptTimeoutError(1000)})));
+}
+
+TEST_F(LongCommandTest, WorkThatCannotBeAbortedIsShownAndAbandonedAfterASecond) {
+  version_ = engine::kBoundedWork;
+  Append(FillList());
+  ASSERT_TRUE(ApplyAll());
+  Append(Sort("a", 400));
+  replica_.Step();
+  EXPECT_FALSE(replica_.scripts.running());
+  clock_.ns += kScriptAlarmNs;
+  std::optional<KillOutcome> outcome;
+  ASSERT_TRUE(replica_.scripts.Kill(INT64_MAX, [&](KillOutcome result) { outcome = result; }));
+  replica_.scripts.Poll({}, 1);
+  EXPECT_EQ(outcome, KillOutcome::kUnstoppable);
+  replica_.scripts.Abandon();
+  clock_.ns += kScriptAlarmNs;
+  replica_.Leave();
+  EXPECT_EQ(replica_.shown(), 1u);
+  EXPECT_FALSE(Exists("a"));
 }
 
 }  // namespace

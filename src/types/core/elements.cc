@@ -12,6 +12,7 @@
 #include "base/coding.h"
 #include "base/memory_budget.h"
 #include "base/threads/dry_run.h"
+#include "base/work_watch.h"
 #include "types/core/rows.h"
 #include "types/core/sorted_set_rows.h"
 #include "types/legacy/unpaged.h"
@@ -277,6 +278,8 @@ void ElementCursor::Load() {
 
 void ElementCursor::Next() {
   CHECK(valid_);
+  // A merge of many collections moves millions of times between two reads.
+  WorkWatch::Add(2 * WorkWatch::kStepWeight);
   if (rows_ == nullptr) {
     ++next_packed_;
   } else {

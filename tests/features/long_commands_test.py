@@ -1,0 +1,141 @@
+"""Commands and transactions that would hold apply for minutes, on running nodes."""
+
+import json
+import signal
+import unittest
+
+import backup_support
+import redis
+import servers
+from runaway_scripts_test import KILLED, RunawayCase, client, running
+from waiting import leader_of, until
+
+MEMBERS = 20_000
+UNION = ("ZUNIONSTORE", "half", 100_000, *["z"] * 100_000)
+FINITE_UNION = ("ZUNIONSTORE", "whole", 40, *["z"] * 40)
+
+
+def transaction(*commands):
+    return [("MULTI",), *commands, ("EXEC",)]
+
+
+def alarm(node):
+    return str(client(node).info("raft").get("raft_alarm_script_running"))
+
+
+class LongCase(RunawayCase):
+    def fill(self, node):
+        client(node).zadd("z", {str(i): i for i in range(MEMBERS)})
+
+    def hold(self, node, name, commands, seen_on=None):
+        """A connection on which only the reply of the last command is outstanding."""
+        caller = self.send(node, *commands)
+        for _ in commands[1:]:
+            caller.read_response()
+        for other in seen_on or [node]:
+            until(lambda: running(other) == name)
+        return caller
+
+
+class ClusterTest(LongCase):
+    def test_a_command_is_named_on_every_node_and_killed_after_a_failover(self):
+        nodes = self.start(3)
+        leader = leader_of(nodes)
+        first, second = (node for node in nodes if node is not leader)
+        self.fill(first)
+        caller = self.hold(first, "zunionstore", [("ONCE", "token", *UNION)], seen_on=nodes)
+        for node in nodes:
+            until(lambda: "command zunionstore" in alarm(node))
+            self.assertEqual(client(node).exists("ready", "half"), 1)
+        self.servers.kill(leader)
+        self.assertEqual(client(second).get("ready"), "1")
+        self.kill(second)
+        self.assert_fails(caller, KILLED)
+        self.assertEqual(client(first).execute_command(*FINITE_UNION), MEMBERS)
+        self.servers.restart(leader)
+        until(lambda: client(leader).zcard("whole") == MEMBERS, ignoring=redis.ResponseError)
+        self.assertFalse(client(leader).exists("half"))
+
+    def test_a_node_that_missed_the_verdict_leaves_the_transaction_for_a_snapshot(self):
+        nodes = self.start(3, "--log-retain", "1mb", "--log-flush", "1mb")
+        leader = leader_of(nodes)
+        behind = next(node for node in nodes if node is not leader)
+        self.fill(leader)
+        self.hold(leader, "zunionstore", transaction(("SET", "ready", 0), UNION), seen_on=nodes)
+        behind.process.send_signal(signal.SIGSTOP)
+        self.addCleanup(behind.process.send_signal, signal.SIGCONT)
+        # These fill the link to the stopped node, so that the verdict is never sent to it.
+        writers = [self.send(leader, ("SET", i, "v" * (1 << 20))) for i in range(48)]
+        until(lambda: client(leader).info("raft")["raft_log_bytes_written"] > 48 << 20)
+        self.kill(leader)
+        self.assertEqual([writer.read_response() for writer in writers], ["OK"] * 48)
+        verdict_at = client(leader).info("raft")["raft_commit_index"]
+        until(lambda: client(leader).set("filler", "v" * 500000)
+              and client(leader).info("raft")["raft_log_first"] > verdict_at)
+        behind.process.send_signal(signal.SIGCONT)
+        until(lambda: client(behind).info("raft")["raft_snapshots_installed"] > 0)
+        self.assertEqual(client(behind).incr("ready"), 2)
+
+    def test_the_reads_of_a_transaction_are_killed_from_another_node(self):
+        nodes = self.start(3)
+        client(nodes[0]).mset({"a": "a" * 10_000, "b": "b" * 10_000})
+        reads = [("LCS", "a", "b", "LEN")] * 2000
+        caller = self.hold(nodes[0], "lcs", transaction(("INCR", "n"), *reads, ("INCR", "n")))
+        until(lambda: "read-only command lcs" in alarm(nodes[0]))
+        until(lambda: servers.ask(nodes[1].port, "SCRIPT KILL").startswith("+OK"))
+        replies = caller.read_response()
+        self.assertEqual((replies[0], replies[-1]), (1, 2))
+        self.assertIn(KILLED, str(replies[-2]))
+
+
+class SingleNodeTest(LongCase):
+    def test_a_transaction_of_short_commands_on_an_indexed_key_is_discarded(self):
+        (node,) = self.start(1)
+        run = client(node).execute_command
+        run("FT.CREATE", "i", "ON", "JSON", "SCHEMA", "$..tag", "AS", "tag", "TAG")
+        run("JSON.SET", "doc", "$", json.dumps({"tag": "a", "n": [{"n": 0}] * 20_000}))
+        commands = [("JSON.SET", "doc", "$.tag", f'"t{i}"') for i in range(20_000)]
+        caller = self.hold(node, "json.set", transaction(*commands))
+        until(lambda: "transaction with json.set" in alarm(node))
+        self.kill(node)
+        self.assert_fails(caller, "Transaction discarded because of: ERR " + KILLED)
+        self.assertEqual(run("FT.SEARCH", "i", "@tag:{a}", "NOCONTENT"), [1, "doc"])
+
+    def test_sigterm_ends_the_node_and_the_timeout_ends_the_command_after_the_restart(self):
+        (node,) = self.start(1)
+        self.fill(node)
+        self.hold(node, "zunionstore", [("IFREV", "half", 0, *UNION)])
+        node.process.terminate()
+        self.assertEqual(node.process.wait(60), 0)
+        self.servers.restart(node)
+        until(lambda: running(node) == "zunionstore")
+        client(node).config_set("script-timeout", 1)
+        client(node).set("ready", 2)
+        self.assertFalse(client(node).exists("half"))
+
+    def test_a_script_is_killed_inside_one_write_command(self):
+        (node,) = self.start(1)
+        self.fill(node)
+        client(node).zunionstore("y", ["z"])
+        source = "redis.call('ZUNIONSTORE', 'half', #ARGV, unpack(ARGV))"
+        caller = self.send(node, ("EVAL", source, 0, *["z", "y"] * 3500))
+        until(lambda: running(node))
+        self.kill(node)
+        self.assert_fails(caller, KILLED)
+        self.assertFalse(client(node).exists("half"))
+
+    def test_point_in_time_recovery_follows_the_verdicts(self):
+        (node,) = self.start_archiving()
+        self.fill(node)
+        caller = self.hold(node, "zunionstore", [UNION])
+        self.kill(node)
+        self.assert_fails(caller, KILLED)
+        client(node).execute_command(*FINITE_UNION)
+        backup_support.await_archive(node)
+        restored = self.restore("--from", self.store)
+        self.assertEqual((restored.zcard("half"), restored.zcard("whole")), (0, MEMBERS))
+
+
+if __name__ == "__main__":
+    servers.end_on_signals()
+    unittest.main()
