@@ -15,8 +15,11 @@ namespace {
 
 using Phase = SnapshotProgress::Phase;
 
+// Both grow with the time that the link and the peer's disk have lately taken for a chunk.
 constexpr int64_t kOfferAgainNs = 2'000'000'000;
 constexpr int64_t kGiveUpNs = 60'000'000'000;
+// The loop may turn only once per tick; the rate makes up for this much lost time.
+constexpr int64_t kMaxBurstNs = 20'000'000;
 // A peer that has its snapshot asks for what follows within this time.
 constexpr int64_t kCatchUpNs = 60'000'000'000;
 
@@ -107,6 +110,9 @@ void SnapshotSender::Offer(Transfer& transfer, int64_t now_ns) {
   offer.set_manifest(transfer.source->manifest());
   offer.set_total_bytes(transfer.source->total_bytes());
   transfer.last_offer_ns = now_ns;
+  if (transfer.offered_after_bytes <= transfer.progress.done_bytes) {
+    transfer.offered_after_bytes = transfer.sent_bytes;
+  }
   transport_->Send(transfer.peer, wire::Channel::kSnapshot,
                    wire::MakeFrame(wire::FrameType::kSnapshotOffer, offer));
 }
@@ -117,27 +123,40 @@ void SnapshotSender::OnAck(raft::NodeId peer, std::string_view body, int64_t now
   auto it = transfers_.find(peer);
   if (it == transfers_.end() || it->second->id != ack.id()) return;
   std::shared_ptr<Transfer> transfer = it->second;
+  if (!transfer->ready) return;
+  const int64_t gap_ns = now_ns - std::max(transfer->last_heard_ns, transfer->last_offer_ns);
   transfer->last_heard_ns = now_ns;
   if (ack.refused() || ack.done()) {
     Finish(peer, ack.done());
     return;
   }
-  transfer->wanted = {ack.file(), ack.offset()};
-  transfer->chunk_due = true;  // OnTime sends it, at the end of this turn
+  if (ack.busy()) return;
+  const engine::CheckpointPosition wanted = {ack.file(), ack.offset()};
+  const uint64_t bytes = transfer->source->BytesBefore(wanted);
+  const uint64_t before = std::exchange(transfer->progress.done_bytes, bytes);
+  // Only the answer to an offer repeats a position.
+  const bool lost = bytes == before && bytes < std::exchange(transfer->offered_after_bytes, 0);
+  if (bytes > before && transfer->accepted) {
+    transfer->ack_gap_ns = std::max(gap_ns, transfer->ack_gap_ns - transfer->ack_gap_ns / 16);
+  }
+  if (lost || bytes < before || bytes > transfer->sent_bytes) {
+    transfer->next = wanted;
+    transfer->sent_bytes = bytes;
+    transfer->offered_after_bytes = 0;
+  }
+  transfer->accepted = true;  // OnTime sends, at the end of this turn
 }
 
 void SnapshotSender::SendChunk(const std::shared_ptr<Transfer>& transfer, int64_t now_ns) {
-  if (!transfer->chunk_due || transfer->reading || now_ns < next_chunk_ns_) return;
-  transfer->chunk_due = false;
+  if (transfer->reading || now_ns < next_chunk_ns_) return;
   transfer->reading = true;
   transfer->last_chunk_ns = now_ns;
   if (bytes_per_second_ > 0) {
     int64_t cost_ns = static_cast<int64_t>(engine::kCheckpointChunkBytes * uint64_t{1'000'000'000} /
                                            bytes_per_second_);
-    // The loop turns every few milliseconds; what that lost may be caught up, within one chunk.
-    next_chunk_ns_ = std::max(next_chunk_ns_, now_ns - cost_ns) + cost_ns;
+    next_chunk_ns_ = std::max(next_chunk_ns_, now_ns - std::max(cost_ns, kMaxBurstNs)) + cost_ns;
   }
-  engine::CheckpointPosition at = transfer->wanted;
+  engine::CheckpointPosition at = transfer->next;
   worker_->Post([this, transfer, at] {
     engine::CheckpointPosition position = at;
     Result<std::string> chunk = transfer->source->Next(&position);
@@ -150,9 +169,7 @@ void SnapshotSender::SendChunk(const std::shared_ptr<Transfer>& transfer, int64_
       message.set_data(std::move(*chunk));
       frame = wire::MakeFrame(wire::FrameType::kSnapshotChunk, message);
     }
-    const uint64_t sent_bytes = transfer->source->BytesBefore(position);
-    worker_->PostBack([this, transfer, sent_bytes, frame = std::move(frame)]() mutable {
-      transfer->progress.done_bytes = sent_bytes;
+    worker_->PostBack([this, transfer, at, position, frame = std::move(frame)]() mutable {
       transfer->reading = false;
       auto it = transfers_.find(transfer->peer);
       if (it == transfers_.end() || it->second != transfer) return;
@@ -161,6 +178,10 @@ void SnapshotSender::SendChunk(const std::shared_ptr<Transfer>& transfer, int64_
         Finish(transfer->peer, false);
         return;
       }
+      // The peer may have asked for another position meanwhile.
+      if (transfer->source->BytesBefore(at) != transfer->sent_bytes) return;
+      transfer->next = position;
+      transfer->sent_bytes = transfer->source->BytesBefore(position);
       transport_->Send(transfer->peer, wire::Channel::kSnapshot, std::move(frame));
     });
   });
@@ -170,7 +191,7 @@ void SnapshotSender::OnTime(int64_t now_ns) {
   // They share the rate: the one that had its last chunk longest ago is first.
   std::vector<std::shared_ptr<Transfer>> due;
   for (const auto& [peer, transfer] : transfers_) {
-    if (transfer->chunk_due) due.push_back(transfer);
+    if (transfer->MaySend()) due.push_back(transfer);
   }
   std::stable_sort(due.begin(), due.end(), [](const auto& a, const auto& b) {
     return a->last_chunk_ns < b->last_chunk_ns;
@@ -178,15 +199,17 @@ void SnapshotSender::OnTime(int64_t now_ns) {
   for (const std::shared_ptr<Transfer>& transfer : due) SendChunk(transfer, now_ns);
   std::vector<raft::NodeId> given_up;
   for (auto& [peer, transfer] : transfers_) {
-    if (!transfer->ready) {
+    // The peer owes no answer while this node's own disk or rate is what it waits for.
+    if (!transfer->ready ||
+        (transfer->MaySend() && transfer->sent_bytes == transfer->progress.done_bytes)) {
       transfer->last_heard_ns = now_ns;
       continue;
     }
     int64_t silent_since = std::max(transfer->last_heard_ns, transfer->last_offer_ns);
-    if (now_ns - transfer->last_heard_ns > kGiveUpNs) {
+    const int64_t slack_ns = 2 * transfer->ack_gap_ns;
+    if (now_ns - transfer->last_heard_ns > kGiveUpNs + slack_ns) {
       given_up.push_back(peer);
-    } else if (!transfer->chunk_due && !transfer->reading &&
-               now_ns - silent_since > kOfferAgainNs) {
+    } else if (now_ns - silent_since > kOfferAgainNs + slack_ns) {
       Offer(*transfer, now_ns);
     }
   }
@@ -254,15 +277,25 @@ std::optional<SnapshotProgress> SnapshotReceiver::Progress(raft::NodeId leader,
 }
 
 void SnapshotReceiver::Ack(const Incoming& incoming, engine::CheckpointPosition at, bool done,
-                           bool refused) {
+                           bool refused, bool busy) {
   peer::SnapshotAck ack;
   ack.set_id(incoming.id);
   ack.set_file(at.file);
   ack.set_offset(at.offset);
   ack.set_done(done);
   ack.set_refused(refused);
+  ack.set_busy(busy);
   transport_->Send(incoming.from, wire::Channel::kSnapshot,
                    wire::MakeFrame(wire::FrameType::kSnapshotAck, ack));
+}
+
+void SnapshotReceiver::PostWork(const std::shared_ptr<Incoming>& incoming,
+                                std::function<void()> work) {
+  ++incoming->unwritten;
+  worker_->Post([this, incoming, work = std::move(work)] {
+    work();
+    worker_->PostBack([incoming] { --incoming->unwritten; });
+  });
 }
 
 void SnapshotReceiver::OnOffer(raft::NodeId from, std::string_view body, raft::Index commit_index) {
@@ -281,36 +314,32 @@ void SnapshotReceiver::OnOffer(raft::NodeId from, std::string_view body, raft::I
     Ack(*incoming, {}, false, true);
     return;
   }
-  // The same offer again: the worker answers it behind what it is doing.
+  // The same offer again. Verifying a large copy takes longer than the leader waits in silence.
   if (incoming_ && incoming_->from == from && incoming_->id == incoming->id) {
-    incoming = incoming_;
-    worker_->Post([this, incoming] {
-      if (incoming->sink && !incoming->finished) Proceed(incoming, Status::Ok());
-    });
-    return;
+    return Ack(*incoming_, incoming_->wanted, false, false, /*busy=*/incoming_->unwritten > 0);
   }
   std::shared_ptr<Incoming> previous = std::move(incoming_);
   incoming_ = incoming;
   offered_index_ = incoming->snapshot.index;
-  worker_->Post(
-      [this, incoming, previous, manifest = offer.manifest(), total_bytes = offer.total_bytes()] {
-        if (previous) previous->sink.reset();
-        if (!HasRoom(*incoming, total_bytes)) {
-          // Not refused: the leader would make another one at once. It offers this one again.
-          worker_->PostBack([this, incoming] {
-            if (incoming_ != incoming) return;
-            incoming_.reset();
-            progress_ = {Phase::kWaitingForSpace, incoming->from, 0, incoming->total_bytes};
-          });
-          return;
-        }
-        log::info("receiving the snapshot at index {} from node {}, {} bytes",
-                  incoming->snapshot.index, incoming->from, total_bytes);
-        Result<std::unique_ptr<engine::CheckpointSink>> sink =
-            engine::CheckpointSink::Open(directory_, manifest);
-        if (sink.ok()) incoming->sink = std::move(*sink);
-        Proceed(incoming, sink.status());
+  PostWork(incoming, [this, incoming, previous, manifest = offer.manifest(),
+                      total_bytes = offer.total_bytes()] {
+    if (previous) previous->sink.reset();
+    if (!HasRoom(*incoming, total_bytes)) {
+      // Not refused: the leader would make another one at once. It offers this one again.
+      worker_->PostBack([this, incoming] {
+        if (incoming_ != incoming) return;
+        incoming_.reset();
+        progress_ = {Phase::kWaitingForSpace, incoming->from, 0, incoming->total_bytes};
       });
+      return;
+    }
+    log::info("receiving the snapshot at index {} from node {}, {} bytes", incoming->snapshot.index,
+              incoming->from, total_bytes);
+    Result<std::unique_ptr<engine::CheckpointSink>> sink =
+        engine::CheckpointSink::Open(directory_, manifest);
+    if (sink.ok()) incoming->sink = std::move(*sink);
+    Proceed(incoming, sink.status());
+  });
 }
 
 bool SnapshotReceiver::HasRoom(const Incoming& incoming, uint64_t total_bytes) {
@@ -338,11 +367,10 @@ void SnapshotReceiver::OnChunk(raft::NodeId from, std::string_view body) {
   if (!chunk.ParseFromArray(body.data(), static_cast<int>(body.size()))) return;
   if (!incoming_ || incoming_->from != from || incoming_->id != chunk.id()) return;
   std::shared_ptr<Incoming> incoming = incoming_;
-  worker_->Post([this, incoming, chunk = std::move(chunk)] {
+  PostWork(incoming, [this, incoming, chunk = std::move(chunk)] {
     if (!incoming->sink || incoming->finished) return;
     engine::CheckpointPosition wanted = incoming->sink->position();
-    // A chunk that came twice was asked for twice. A second answer to it would bring each of the
-    // following ones twice too.
+    // An answer to a repeated chunk would make an older leader send each following one twice too.
     if (wanted.file != chunk.file() || wanted.offset != chunk.offset()) return;
     Proceed(incoming, incoming->sink->Write(wanted, chunk.data()));
   });
@@ -372,6 +400,7 @@ void SnapshotReceiver::Proceed(const std::shared_ptr<Incoming>& incoming, Status
     progress_ = {complete ? Phase::kInstalling : Phase::kReceiving, incoming->from, done_bytes,
                  incoming->total_bytes};
     if (complete) incoming_.reset();
+    incoming->wanted = wanted;
     Ack(*incoming, wanted, complete, false);
     if (complete && !received_(incoming->snapshot)) {
       worker_->Post([this] { Remove(directory_); });

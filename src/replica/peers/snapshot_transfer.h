@@ -1,9 +1,11 @@
 // Moving a checkpoint from the leader to a follower whose next entry is cut.
 //
-// The leader offers the manifest; the follower answers with the position it wants, and so on
-// chunk by chunk: one chunk is in memory on either side, and a transfer that was cut goes on
-// where it stopped, because the follower keeps what it has. Disk work runs on the replica's
-// worker thread; these objects live in the raft role and only decide.
+// The leader offers the manifest, and the follower answers it and every chunk with the position it
+// wants next. The leader sends a window ahead of that position. The follower silently drops any
+// other chunk, so a loss shows as silence. The leader then repeats the offer, which travels behind
+// the chunks: if its answer lacks one of them, that chunk is lost and not merely late. A transfer
+// that was cut goes on where it stopped, because the follower keeps what it has. Disk work runs on
+// the replica's worker thread; these objects live in the raft role and only decide.
 #pragma once
 
 #include <cstdint>
@@ -23,6 +25,10 @@
 
 namespace metastore::replica {
 
+// Unacknowledged bytes of one transfer. It covers the default snapshot-rate at a round trip of
+// 600 ms, and fits into a link's queue.
+inline constexpr uint64_t kSnapshotWindowBytes = 48 << 20;
+
 class SnapshotSender {
  public:
   using Done = std::function<void(raft::NodeId peer, bool ok, raft::Index index)>;
@@ -34,7 +40,7 @@ class SnapshotSender {
   // Starts a transfer unless one to this peer runs.
   void Start(raft::NodeId peer, raft::Term term, raft::Index applied, int64_t now_ns);
   void OnAck(raft::NodeId peer, std::string_view body, int64_t now_ns);
-  // Sends what the rate allows; offers again after silence; gives up after kGiveUpNs of it.
+  // Sends what the rate and the window allow; offers again after silence, and finally gives up.
   void OnTime(int64_t now_ns);
   // This node no longer leads.
   void CancelAll();
@@ -54,15 +60,24 @@ class SnapshotSender {
     raft::SnapshotMetadata snapshot;
     std::string directory;
     std::unique_ptr<engine::CheckpointSource> source;
-    engine::CheckpointPosition wanted;
-    SnapshotProgress progress;
-    bool ready = false;        // the checkpoint is made
-    bool chunk_due = false;    // `wanted` is to be sent
-    bool reading = false;      // the worker reads a chunk
-    raft::Index at_least = 0;  // the snapshot's index is not below it
+    engine::CheckpointPosition next;   // of the next chunk to send
+    SnapshotProgress progress;         // done_bytes are acknowledged
+    uint64_t sent_bytes = 0;           // before `next`
+    uint64_t offered_after_bytes = 0;  // sent before the oldest unanswered offer
+    bool ready = false;                // the checkpoint is made
+    bool accepted = false;             // the peer has named a position
+    bool reading = false;              // the worker reads a chunk
+    raft::Index at_least = 0;          // the snapshot's index is not below it
     int64_t last_chunk_ns = 0;
     int64_t last_heard_ns = 0;
     int64_t last_offer_ns = 0;
+    int64_t ack_gap_ns = 0;  // the longest recent wait for progress
+
+    bool MaySend() const {
+      return accepted && sent_bytes < progress.total_bytes &&
+             sent_bytes + engine::kCheckpointChunkBytes <=
+                 progress.done_bytes + kSnapshotWindowBytes;
+    }
   };
 
   void MakeCheckpoint(std::shared_ptr<Transfer> transfer);
@@ -107,11 +122,17 @@ class SnapshotReceiver {
     std::unique_ptr<engine::CheckpointSink> sink;
     uint64_t total_bytes = 0;
     bool finished = false;
+    // raft role
+    size_t unwritten = 0;  // frames that the worker has not finished
+    engine::CheckpointPosition wanted;
   };
 
   // On the worker thread: whether the disk has room for the copy beside the present state.
   bool HasRoom(const Incoming& incoming, uint64_t total_bytes);
-  void Ack(const Incoming& incoming, engine::CheckpointPosition at, bool done, bool refused);
+  void Ack(const Incoming& incoming, engine::CheckpointPosition at, bool done, bool refused,
+           bool busy = false);
+  // Runs `work` on the worker thread, and counts it as unwritten until then.
+  void PostWork(const std::shared_ptr<Incoming>& incoming, std::function<void()> work);
   // On the worker thread: tells the leader what is wanted next, or completes.
   void Proceed(const std::shared_ptr<Incoming>& incoming, Status status);
 
