@@ -8,8 +8,8 @@
 namespace metastore::backup {
 namespace {
 
-// Pipelined requests hide the round trip.
-constexpr int kRequestsInFlight = 16;
+// Pipelined requests hide the round trip: these cover 64 MB. The server reads one piece at a time.
+constexpr int kRequestsInFlight = 256;
 
 Status ReceivePiece(client::Client* client, std::string* piece) {
   Result<resp::Value> reply = client->Receive();

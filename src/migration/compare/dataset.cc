@@ -4,14 +4,16 @@
 
 #include <sstream>
 
+#include "base/clock.h"
 #include "base/parse.h"
+#include "base/window.h"
 #include "client/master_slots.h"
 #include "client/server_info.h"
 
 namespace metastore::compare {
 namespace {
 
-constexpr std::string_view kKeysPerScan = "256";
+constexpr size_t kKeysPerScan = 256;  // from a nearby server
 
 }  // namespace
 
@@ -111,9 +113,13 @@ Status Dataset::Select(uint64_t db) {
 Status Dataset::Scan(const std::string& pattern, const std::function<Status(const Keys&)>& visit) {
   for (const Shard& shard : shards_) {
     if (!shard.has_database) continue;
+    const int64_t start_ns = SystemClock()->BootNs();
+    RETURN_IF_ERROR(shard.Call({"DBSIZE"}).status());
+    const std::string count =
+        std::to_string(kKeysPerScan * WindowScale(SystemClock()->BootNs() - start_ns));
     std::string cursor = "0";
     do {
-      auto page = shard.Call({"SCAN", cursor, "MATCH", pattern, "COUNT", kKeysPerScan});
+      auto page = shard.Call({"SCAN", cursor, "MATCH", pattern, "COUNT", count});
       RETURN_IF_ERROR(page.status());
       if (page->children.size() != 2) return Status::IoError("cannot parse the reply to SCAN");
       cursor = page->children[0].text;

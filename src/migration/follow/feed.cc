@@ -5,6 +5,8 @@
 #include <thread>
 #include <utility>
 
+#include "base/window.h"
+
 namespace metastore::follow {
 namespace {
 
@@ -39,7 +41,8 @@ Status Feed::Add(const Step& step) {
   }
   if (open_.request.size() < kFeedBatchBytes) return Status::Ok();
   RETURN_IF_ERROR(Submit());
-  while (in_flight_bytes_ >= kFeedWindowBytes) RETURN_IF_ERROR(AwaitOldest());
+  const size_t window_bytes = kFeedWindowBytes * WindowScale(log_->replica().RoundNs());
+  while (in_flight_bytes_ >= window_bytes) RETURN_IF_ERROR(AwaitOldest());
   return Status::Ok();
 }
 

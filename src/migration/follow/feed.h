@@ -14,7 +14,7 @@ namespace metastore::follow {
 
 // A batch ends with the step that reaches this size.
 inline constexpr size_t kFeedBatchBytes = 64 << 10;
-inline constexpr size_t kFeedWindowBytes = 1 << 20;
+inline constexpr size_t kFeedWindowBytes = 1 << 20;  // with nearby members
 
 // Every failure is kUnavailable and final: the link was cancelled or fenced, or a step failed.
 class Feed {

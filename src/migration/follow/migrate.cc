@@ -6,7 +6,9 @@
 #include <map>
 #include <set>
 
+#include "base/clock.h"
 #include "base/memory_budget.h"
+#include "base/window.h"
 #include "commands/core/errors.h"
 #include "engine/core/slot_states.h"
 #include "rdb/rdb.h"
@@ -19,7 +21,7 @@ namespace {
 
 using commands::errors::Custom;
 
-// A pipeline ends with the key that reaches either limit.
+// A pipeline ends with the key that reaches either limit, scaled for the distance.
 constexpr size_t kMaxPipelineKeys = 128;
 constexpr size_t kMaxPipelineBytes = 1 << 20;
 
@@ -79,7 +81,7 @@ class Transfer {
     }
     for (const std::string_view key : keys) {
       RETURN_IF_ERROR(Send(**view, key));
-      if (sent_.size() >= kMaxPipelineKeys || sent_bytes_ >= kMaxPipelineBytes) {
+      if (sent_.size() >= kMaxPipelineKeys * scale_ || sent_bytes_ >= kMaxPipelineBytes * scale_) {
         RETURN_IF_ERROR(FinishPipeline());
       }
     }
@@ -105,7 +107,9 @@ class Transfer {
     target_ = std::move(*connected);
     target_->Send({"SELECT", std::to_string(migration_.target_db)});
     target_->Send({"INFO", "server"});
+    const int64_t start_ns = SystemClock()->BootNs();
     const Result<resp::Value> selected = target_->Receive();
+    scale_ = WindowScale(SystemClock()->BootNs() - start_ns + node_.log->replica().RoundNs());
     RETURN_IF_ERROR(selected.status());
     if (selected->IsError()) return Status(Code::kReply, selected->text);
     const Result<resp::Value> info = target_->Receive();
@@ -219,6 +223,7 @@ class Transfer {
   std::vector<Sent> sent_;
   std::map<std::string_view, std::optional<int64_t>> sent_deadlines_ms_;
   size_t sent_bytes_ = 0;
+  size_t scale_ = 1;
   Status first_error_;
 };
 

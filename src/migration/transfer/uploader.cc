@@ -7,17 +7,18 @@
 #include <utility>
 
 #include "backup/files.h"
+#include "base/clock.h"
 #include "base/parse.h"
+#include "base/window.h"
 #include "client/server_info.h"
 #include "migration/transfer/progress.h"
 #include "migration/transfer/scratch_file.h"
+#include "rdb/chunk.h"
 
 namespace metastore::transfer {
 namespace {
 
-constexpr size_t kMaxChunksInFlight = 8;
-// The next chunk is not read until one of this size is acknowledged.
-constexpr size_t kLargeChunkBytes = 1 << 20;
+constexpr size_t kMaxChunksInFlight = 8;  // to a nearby cluster
 constexpr auto kRetryPause = std::chrono::milliseconds(200);
 constexpr int64_t kEndTimeoutMs = 5000;
 
@@ -119,14 +120,21 @@ Status Uploader::Begin(int highest_db) {
       }
     }
     begun_ = true;
-    return client_->Call({"IMPORT", "BEGIN", id_}).status();
+    const int64_t start_ns = SystemClock()->BootNs();
+    Status begun = client_->Call({"IMPORT", "BEGIN", id_}).status();
+    max_window_ = kMaxChunksInFlight * WindowScale(SystemClock()->BootNs() - start_ns);
+    return begun;
   });
 }
 
 Status Uploader::Add(std::string chunk) {
-  const bool large = chunk.size() >= kLargeChunkBytes;
+  unacknowledged_bytes_ += chunk.size();
   unacknowledged_.push_back(std::move(chunk));
-  return WaitUntilAtMost(large ? 0 : max_window_ - 1);
+  // A chunk with one large element takes the place of several.
+  while (unacknowledged_bytes_ >= max_window_ * rdb::kChunkBytes) {
+    RETURN_IF_ERROR(WaitUntilAtMost(unacknowledged_.size() - 1));
+  }
+  return WaitUntilAtMost(max_window_ - 1);
 }
 
 Status Uploader::WaitUntilAtMost(size_t chunks) {
@@ -149,6 +157,7 @@ Status Uploader::AwaitOldest() {
   totals_.kept = static_cast<uint64_t>(reply->children[2].integer);
   totals_.first_kept = reply->children[3].text;
   ++totals_.chunks;
+  unacknowledged_bytes_ -= unacknowledged_.front().size();
   unacknowledged_.pop_front();
   --sent_;
   window_ = std::min(window_ + 1, max_window_);

@@ -45,6 +45,7 @@ class Uploader {
   std::unique_ptr<client::Client> client_;
   bool begun_ = false;
   std::deque<std::string> unacknowledged_;
+  size_t unacknowledged_bytes_ = 0;
   size_t sent_ = 0;    // of those, on this connection
   size_t window_ = 1;  // how many may be in flight
   size_t max_window_;
