@@ -17,6 +17,7 @@
 #include "net/io_loop.h"
 #include "replica/catch_up.h"
 #include "replica/may_stop.h"
+#include "replica/patience.h"
 #include "resp/value.h"
 #include "server/consistency/local_reads.h"
 #include "server/node/metrics.h"
@@ -155,7 +156,7 @@ void HttpExchange::RouteStatus(std::string_view route) {
   }
   const replica::ReplicaInfo info = loop_->server().replica().Info();
   if (info.leader == 0 || FailsProbes(info)) return FinishProbe(false);
-  deadline_ms_ = http_->NowMs() + kHealthTimeoutMs;
+  deadline_ms_ = http_->NowMs() + replica::PatienceMs(loop_->server().replica(), kHealthTimeoutMs);
   // WATCH looks a key up as any read does, but counts no miss and sends no notification.
   Run(Step::kProbe, {"WATCH", kHealthRoute});
 }
@@ -309,7 +310,7 @@ void HttpExchange::Offer() {
     holds_get_slot_ = http_->TakeGetSlot(this);
     if (!holds_get_slot_) {
       if (deadline_ms_ != INT64_MAX) return;
-      deadline_ms_ = http_->NowMs() + loop_->server().config().settings()->request_timeout_ms;
+      deadline_ms_ = http_->NowMs() + loop_->server().PatienceMs();
       return;
     }
   }

@@ -523,7 +523,8 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   PeerCalls peer_calls_{{.first_call = options_.driver.seed,
                          .post = [this](auto work) { Post(std::move(work)); },
                          .info = [this] { return role_.Info(); },
-                         .interest = &interest()},
+                         .interest = &interest(),
+                         .round_ns = [this] { return RoundNs(); }},
                         clock_,
                         transport_,
                         &role_.peers()};

@@ -31,7 +31,7 @@ enum class PresenceOp : uint8_t {
   kForget = 4,   // node IDs: these nodes are unreachable, and their clients no longer count
   kResetSubscribers = 5,
   kSubscribers = 6,  // the node's new counts
-  kPause = 7,        // the node is under CLIENT PAUSE
+  kPause = 7,        // the node is under CLIENT PAUSE; optionally, ms to add to the lease
   kRenew = 8,        // these waits stand for later commands, which blocked without the log
 };
 
@@ -40,6 +40,7 @@ inline constexpr std::string_view kUnknownShapeReply = "-NOSHAPE\r\n";
 
 // How long one kPause suspends expiry.
 inline constexpr int64_t kPauseLeaseMs = 500;
+inline constexpr uint64_t kMaxExtraPauseLeaseMs = 60'000;
 
 // The new place of a wait (see Wait), and the variation of its command.
 struct Renewal {

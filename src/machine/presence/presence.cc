@@ -300,7 +300,10 @@ void Presence::ApplyReport(const PresenceReport& report) {
       return;
     case PresenceOp::kPause:
       if (const engine::Interest* interest = txn().events().listeners()) {
-        interest->PauseExpiryForPeer(txn().wall_ms() + kPauseLeaseMs);
+        const uint64_t extra_ms =
+            report.numbers.empty() ? 0 : std::min(report.numbers[0], kMaxExtraPauseLeaseMs);
+        interest->PauseExpiryForPeer(txn().wall_ms() + kPauseLeaseMs +
+                                     static_cast<int64_t>(extra_ms));
       }
       return;
   }

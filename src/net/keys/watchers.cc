@@ -285,7 +285,7 @@ void Watchers::Tick(int64_t now_ms) {
   now_ms_ = now_ms;
   if (watchers_.empty() || NodeIsCurrent()) current_at_ms_ = now_ms;
   if (watchers_.empty()) return;
-  if (now_ms - current_at_ms_ >= server_->config().settings()->request_timeout_ms) {
+  if (now_ms - current_at_ms_ >= server_->PatienceMs()) {
     return EndAll("this node has no leader or cannot apply the log; resume on another node");
   }
   CheckAccess();

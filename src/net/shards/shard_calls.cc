@@ -110,8 +110,6 @@ void ShardCalls::Tick() {
 
 int64_t ShardCalls::now_ms() const { return server_->clock().BootNs() / 1'000'000; }
 
-int64_t ShardCalls::request_timeout_ms() const {
-  return server_->config().settings()->request_timeout_ms;
-}
+int64_t ShardCalls::request_timeout_ms() const { return server_->PatienceMs(); }
 
 }  // namespace metastore::net

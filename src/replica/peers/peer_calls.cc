@@ -70,7 +70,7 @@ void PeerCalls::Send(raft::NodeId to, std::string_view frame) {
 void PeerCalls::Begin(std::string_view request, Done done) {
   const uint64_t number = next_call_++;
   OpenCall& call = open_[number];
-  call.deadline_ns = clock_->BootNs() + kTimeoutNs;
+  call.deadline_ns = Deadline();
   call.awaited = ReachablePeers();
   call.done = std::move(done);
   const std::string frame = CallFrame(kCallRequest, number, request);
@@ -92,7 +92,7 @@ bool PeerCalls::OnFrame(raft::NodeId from, std::string_view frame) {
     if (bytes.size() > kMaxRequestBytes) return false;
     if (requests_waiting_ >= kMaxCalls) return true;
     ++requests_waiting_;
-    requests_.Put({from, number, clock_->BootNs() + kTimeoutNs, std::string(bytes)});
+    requests_.Put({from, number, Deadline(), std::string(bytes)});
     return true;
   }
   if (frame[0] != kCallAnswer) return false;

@@ -44,6 +44,7 @@ class PeerCalls {
     std::function<void(std::function<void()>)> post;  // runs work in the raft role; any thread
     std::function<ReplicaInfo()> info;                // names the linked peers
     const engine::Interest* interest = nullptr;       // has the cluster's version
+    std::function<int64_t()> round_ns;                // Replica::RoundNs
   };
 
   // Registers its frames with the router. The pointers outlive the object.
@@ -56,8 +57,8 @@ class PeerCalls {
   void Stop();
 
   // --- any thread ------------------------------------------------------------------------------
-  // `done` is called once, in the raft role, within kTimeoutNs. False, and no call of `done`:
-  // kMaxCalls are in flight.
+  // `done` is called once, in the raft role, within kTimeoutNs and two rounds. False, and no
+  // call of `done`: kMaxCalls are in flight.
   bool Call(std::string request, Done done);
 
   // --- raft role -------------------------------------------------------------------------------
@@ -82,6 +83,7 @@ class PeerCalls {
   std::set<raft::NodeId> ReachablePeers() const;
   void Send(raft::NodeId to, std::string_view frame);
   void Begin(std::string_view request, Done done);
+  int64_t Deadline() const { return clock_->BootNs() + kTimeoutNs + 2 * options_.round_ns(); }
   void Finish(uint64_t call);
   void Respond(const Responder& responder);
 
@@ -95,7 +97,7 @@ class PeerCalls {
 
   // raft role
   uint64_t next_call_;
-  std::map<uint64_t, OpenCall> open_;  // in the order of their deadlines
+  std::map<uint64_t, OpenCall> open_;  // oldest first
 };
 
 }  // namespace metastore::replica

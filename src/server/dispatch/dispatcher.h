@@ -215,7 +215,8 @@ class Dispatcher {
   GroupCommit group_commit_;
   CacheLoader settings_loader_;
 
-  EvictionGate eviction_{&server_->replica().eviction(), &server_->replica().job_board()};
+  EvictionGate eviction_{&server_->replica().eviction(), &server_->replica().job_board(),
+                         &server_->replica()};
   LoopSessions sessions_;
   Batches batches_;
   PresenceReporter presence_;

@@ -7,14 +7,16 @@
 #include "machine/evict/expired_first.h"
 #include "machine/evict/node_state.h"
 #include "replica/jobs/board.h"
+#include "replica/patience.h"
 
 namespace metastore::server {
 
 class EvictionGate {
  public:
-  // Without `jobs`, only eviction holds writes back.
-  explicit EvictionGate(const evict::NodeState* state, const replica::jobs::Board* jobs = nullptr)
-      : state_(state), jobs_(jobs) {}
+  // Without `jobs`, only eviction holds writes back. Without `replica`, the cluster is nearby.
+  explicit EvictionGate(const evict::NodeState* state, const replica::jobs::Board* jobs = nullptr,
+                        const replica::Replica* replica = nullptr)
+      : state_(state), jobs_(jobs), replica_(replica) {}
 
   bool out_of_memory() const { return state_->out_of_memory; }
   // The same, unless apply could make space by deleting what has expired.
@@ -35,11 +37,12 @@ class EvictionGate {
       progress_ns_ = now_ns;
     }
     // Without a quorum nothing is evicted, and the writes must get their errors.
-    return now_ns - progress_ns_ < kMaxStallNs && Poll(now_ns);
+    return now_ns - progress_ns_ < kMaxStallNs + RoundsNs() && Poll(now_ns);
   }
   // A client that has lowered the limit expects its next command to see the effect.
   bool HoldsAfterChange(int64_t waited_ms, int64_t now_ns) {
-    return state_->must_evict && waited_ms >= 0 && waited_ms < kMaxChangeWaitMs && Poll(now_ns);
+    return state_->must_evict && waited_ms >= 0 &&
+           waited_ms < kMaxChangeWaitMs + RoundsNs() / 1'000'000 && Poll(now_ns);
   }
 
   // Background work sends no message to the loops, so a loop that holds clients back polls.
@@ -53,6 +56,7 @@ class EvictionGate {
   static constexpr int64_t kPollNs = 250'000;
   static constexpr int64_t kPollForNs = 20'000'000;
 
+  int64_t RoundsNs() const { return replica_ == nullptr ? 0 : replica::PatienceNs(*replica_, 0); }
   bool Poll(int64_t now_ns) {
     poll_until_ns_ = now_ns + kPollForNs;
     return true;
@@ -60,6 +64,7 @@ class EvictionGate {
 
   const evict::NodeState* const state_;
   const replica::jobs::Board* const jobs_;
+  const replica::Replica* const replica_;
   bool holding_ = false;
   uint64_t progress_ = 0;
   int64_t progress_ns_ = 0;

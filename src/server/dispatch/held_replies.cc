@@ -6,7 +6,7 @@ HeldReplies::Hold& HeldReplies::Begin(Session* session, int64_t at_most_ns) {
   Hold& hold = holds_[session];
   if (session->hold == Session::Hold::kNone) {
     session->hold = Session::Hold::kOutput;
-    hold.deadline_ns = turn_->boot_ns() + at_most_ns;
+    hold.deadline_ns = turn_->boot_ns() + replica::PatienceNs(*replica_, at_most_ns);
   }
   return hold;
 }

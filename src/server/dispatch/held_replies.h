@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <unordered_map>
 
+#include "replica/patience.h"
 #include "server/session/loop_sessions.h"
 #include "server/session/session.h"
 #include "server/session/turn_clock.h"
@@ -18,7 +19,8 @@ inline constexpr int64_t kMaxRoundHoldNs = 3'000'000'000;
 
 class HeldReplies {
  public:
-  HeldReplies(const TurnClock* turn, LoopSessions* sessions) : turn_(turn), sessions_(sessions) {}
+  HeldReplies(const replica::Replica* replica, const TurnClock* turn, LoopSessions* sessions)
+      : replica_(replica), turn_(turn), sessions_(sessions) {}
 
   // Until the rounds that began up to `index` have ended.
   void AwaitRounds(Session* session, uint64_t index);
@@ -38,6 +40,7 @@ class HeldReplies {
   };
   Hold& Begin(Session* session, int64_t at_most_ns);
 
+  const replica::Replica* const replica_;
   const TurnClock* const turn_;
   LoopSessions* const sessions_;
   std::unordered_map<Session*, Hold> holds_;

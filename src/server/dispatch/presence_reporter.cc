@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "machine/presence/items.h"
+#include "replica/patience.h"
 
 namespace metastore::server {
 namespace {
@@ -25,7 +26,7 @@ PresenceReporter::PresenceReporter(Server* server, replica::Lane lane, const Tur
       turn_(turn),
       batches_(batches),
       status_(server->replica().presence()),
-      held_(turn, sessions) {
+      held_(&server->replica(), turn, sessions) {
   if (status_ != nullptr) seen_resets_ = summary().resets;
 }
 
@@ -136,7 +137,9 @@ void PresenceReporter::ExtendPause() {
   if (turn_->boot_ns() < extend_pause_at_ns_) return;
   if (Cluster().leader == 0 || Cluster().leader == Cluster().id) return;
   extend_pause_at_ns_ = INT64_MAX;
-  batches_->Report({EncodeReport(PresenceOp::kPause)}, /*vouches=*/false,
+  // The lease runs from this report's stamp until the next report is applied, which is two writes.
+  const auto extra_ms = static_cast<uint64_t>(2 * replica::PatienceMs(server_->replica(), 0));
+  batches_->Report({EncodeReport(PresenceOp::kPause, {extra_ms})}, /*vouches=*/false,
                    [this](bool) { extend_pause_at_ns_ = turn_->boot_ns() + kPauseRenewalNs; });
 }
 
@@ -178,7 +181,8 @@ void PresenceReporter::WatchOldestRound() {
     watched_round_ = now.newest_round;
     watched_since_ns_ = turn_->boot_ns();
     probed_ = false;
-  } else if (turn_->boot_ns() - watched_since_ns_ >= kRoundPatienceNs) {
+  } else if (turn_->boot_ns() - watched_since_ns_ >=
+             replica::PatienceNs(server_->replica(), kRoundPatienceNs)) {
     SubmitChore(EncodeReport(PresenceOp::kGiveUp, {probed_ ? watched_round_ : 0}));
   }
 }
@@ -197,7 +201,8 @@ bool PresenceReporter::IsUnreachable(uint64_t node) {
   // The topology allows for a pause of this node itself, which looks like silence of the others.
   const replica::TopologyNode* announced = replica::FindNode(info.cluster->topology, node);
   if (announced != nullptr && !announced->down) return false;
-  return peer->last_contact_ms < 0 || peer->last_contact_ms >= kForgetNodeAfterMs;
+  return peer->last_contact_ms < 0 ||
+         peer->last_contact_ms >= replica::PatienceMs(server_->replica(), kForgetNodeAfterMs);
 }
 
 }  // namespace metastore::server

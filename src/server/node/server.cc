@@ -8,6 +8,7 @@
 #include "commands/slots/script_slots.h"
 #include "machine/evict/node_state.h"
 #include "machine/presence/status.h"
+#include "replica/patience.h"
 #include "replica/scripts/supervisor.h"
 #include "server/node/declared_users.h"
 #include "server/node/key_profile.h"
@@ -72,6 +73,10 @@ Server::Server(replica::Replica* replica, Config* config, const Clock* clock,
 Server::~Server() = default;
 
 int64_t Server::uptime_s() const { return (clock_->BootNs() - start_boot_ns_) / 1000000000; }
+
+int64_t Server::PatienceMs() const {
+  return replica::PatienceMs(*replica_, config_->settings()->request_timeout_ms);
+}
 
 Limits Server::limits() const {
   MutexLock lock(mutex_);

@@ -64,6 +64,8 @@ class Server {
 
   replica::Replica& replica() { return *replica_; }
   Config& config() { return *config_; }
+  // request-timeout, extended for distant members and slow disks.
+  int64_t PatienceMs() const;
   const Clock& clock() const { return *clock_; }
   const CommandTable& commands() const { return *commands_; }
   ClientRegistry& clients() { return clients_; }

@@ -10,6 +10,7 @@
 #include "config/option_values.h"
 #include "engine/core/propagated_names.h"
 #include "machine/settings_item.h"
+#include "replica/patience.h"
 #include "server/node/server.h"
 #include "server/options/declared_settings.h"
 
@@ -71,7 +72,9 @@ bool PropagatedSettings::Propose(const engine::SettingValues& values, bool can_w
 
 void PropagatedSettings::ReplyWhenApplied(replica::Lane lane, uint64_t ticket) {
   const MutexLock lock(mutex_);
-  replies_.push_back({lane, ticket, server_->clock().BootNs() + kMaxReplyDelayNs});
+  replies_.push_back(
+      {lane, ticket,
+       server_->clock().BootNs() + replica::PatienceNs(server_->replica(), kMaxReplyDelayNs)});
   if (pending_.empty()) ReplyUpTo(INT64_MAX);
 }
 

@@ -7,6 +7,7 @@
 #include <functional>
 #include <utility>
 
+#include "replica/patience.h"
 #include "replica/replica.h"
 
 namespace metastore::server {
@@ -16,8 +17,8 @@ inline constexpr int64_t kCatchUpPatienceNs = 1'000'000'000;
 class CatchUp {
  public:
   // `request_read` asks for a read permission and returns its ticket.
-  explicit CatchUp(std::function<uint64_t()> request_read)
-      : request_read_(std::move(request_read)) {}
+  CatchUp(const replica::Replica* replica, std::function<uint64_t()> request_read)
+      : replica_(replica), request_read_(std::move(request_read)) {}
 
   // Returns the number of a request that will be sent after this call.
   uint64_t Join() { return wanted_ = sent_ + 1; }
@@ -37,7 +38,7 @@ class CatchUp {
   bool EndOfTurn(int64_t now_ns) {
     if (!in_flight() && wanted_ > sent_) {
       ++sent_;
-      patience_ends_ns_ = now_ns + kCatchUpPatienceNs;
+      patience_ends_ns_ = now_ns + replica::PatienceNs(*replica_, kCatchUpPatienceNs);
       ticket_ = request_read_();
     }
     if (!in_flight() && now_ns >= patience_ends_ns_) overdue_ = false;  // the refusal is old
@@ -50,6 +51,7 @@ class CatchUp {
  private:
   bool in_flight() const { return sent_ > answered_; }
 
+  const replica::Replica* const replica_;
   const std::function<uint64_t()> request_read_;
   uint64_t wanted_ = 0;
   uint64_t sent_ = 0;

@@ -8,6 +8,7 @@
 #include "commands/slots/strict_rules.h"
 #include "machine/coordination/prefix.h"
 #include "machine/routing/gate.h"
+#include "replica/patience.h"
 #include "server/session/open_transactions.h"
 
 namespace metastore::server {
@@ -46,7 +47,7 @@ SlotRouter::SlotRouter(Server* server, const Limits* limits, const TurnClock* tu
       pubsub_(pubsub),
       violations_(server->replica().interest().Shared<commands::StrictViolations>()),
       slots_(server->replica().interest()),
-      catch_up_(std::move(request_read)),
+      catch_up_(&server->replica(), std::move(request_read)),
       held_(&slots_, batches, std::move(give_up)) {
   violations_.wanted = server->limits().cluster_enabled;
 }
@@ -124,7 +125,8 @@ Status SlotRouter::AwaitDecision(const Session& session) {
 }
 
 int64_t SlotRouter::TimeoutFromNow() const {
-  return turn_->boot_ns() + limits_->request_timeout_ms * 1'000'000;
+  return turn_->boot_ns() +
+         replica::PatienceNs(server_->replica(), limits_->request_timeout_ms * 1'000'000);
 }
 
 bool SlotRouter::Stalls(const Session& session) const {
