@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "machine/shards/items.h"
 #include "machine/shards/published.h"
+#include "replica/patience.h"
 #include "sharding/messages.h"
 
 namespace metastore::sharding {
@@ -20,6 +21,9 @@ using std::chrono::milliseconds;
 constexpr int64_t kProposeTimeoutMs = 600'000;
 // How soon a wait notices the end of its tenure.
 constexpr int64_t kTenurePollMs = 50;
+
+// Timeouts alone raise the estimate no further, because the shard may hang.
+constexpr int64_t kMaxGuessedWriteMs = 1000;
 
 Status NoQuorum() { return {Code::kUnavailable, "the shard has no quorum"}; }
 
@@ -50,6 +54,18 @@ void Alarm::Await(milliseconds patience) {
   while (!has_rung_ && rung_.WaitUntil(mutex_, deadline)) {
   }
   has_rung_ = false;
+}
+
+void WriteTimes::Record(ShardId shard, int64_t ms) {
+  const MutexLock lock(mutex_);
+  int64_t& average = ms_.try_emplace(shard, ms).first->second;
+  average = (average + ms) / 2;
+}
+
+int64_t WriteTimes::Ms(ShardId shard) {
+  const MutexLock lock(mutex_);
+  const auto found = ms_.find(shard);
+  return found == ms_.end() ? 0 : found->second;
 }
 
 void PortBase::AnswerLater(std::string message,
@@ -117,16 +133,21 @@ Port::CallId NodePort::Send(ShardId to, std::string message) {
     call.link = std::make_shared<LinkCall>();
     call.link->to = to;
     call.link->caller = number_;
+    const bool is_write = AsLogMessage(message).has_value();
     call.link->message = std::move(message);
     const auto reply = std::make_shared<std::promise<Result<std::string>>>();
     call.reply = reply->get_future();
-    call.link->done = [reply, alarm = alarm_](Result<std::string> answer) {
+    call.link->done = [reply, to, alarm = alarm_, times = is_write ? base_->write_times : nullptr,
+                       sent_ns = now_ns()](Result<std::string> answer) {
+      if (times != nullptr && answer.ok())
+        times->Record(to, (SystemClock()->BootNs() - sent_ns) / 1'000'000);
       reply->set_value(std::move(answer));
       alarm->Ring();
     };
     base_->links.Send(call.link);
   }
   call.to = to;
+  call.sent_ns = now_ns();
   return last_call_;
 }
 
@@ -145,7 +166,22 @@ NodePort::OpenCall NodePort::SendToOwnShard(std::string message) {
 Result<std::string> NodePort::Await(CallId call, int64_t timeout_ms) {
   auto found = calls_.extract(call);
   CHECK(!found.empty());
-  return Finish(std::move(found.mapped()), timeout_ms);
+  if (timeout_ms == 0) return Finish(std::move(found.mapped()), 0);
+  const ShardId to = found.mapped().to;
+  const std::shared_ptr<LinkCall> link = found.mapped().link;
+  const int64_t age_ms = (now_ns() - found.mapped().sent_ns) / 1'000'000;
+  const int64_t extra_ms = std::max<int64_t>(0, replica::kPatientRounds * RoundMs(to) - age_ms);
+  Result<std::string> reply = Finish(std::move(found.mapped()), timeout_ms + extra_ms);
+  // A call that always times out would never be measured.
+  if (link != nullptr && link->interest == LinkCall::Interest::kTimedOut) {
+    const int64_t guess_ms = std::min(age_ms + timeout_ms, kMaxGuessedWriteMs);
+    base_->write_times->Record(to, std::max(guess_ms, base_->write_times->Ms(to)));
+  }
+  return reply;
+}
+
+int64_t NodePort::RoundMs(ShardId to) {
+  return base_->log.replica().RoundNs() / 1'000'000 + base_->write_times->Ms(to);
 }
 
 bool NodePort::MayAwait(CallId call) {

@@ -44,6 +44,17 @@ class Alarm {
   bool has_rung_ GUARDED_BY(mutex_) = false;
 };
 
+// How long each shard has lately taken to answer a message for its log. Any thread.
+class WriteTimes {
+ public:
+  void Record(ShardId shard, int64_t ms);
+  int64_t Ms(ShardId shard);
+
+ private:
+  Mutex mutex_;
+  std::map<ShardId, int64_t> ms_ GUARDED_BY(mutex_);
+};
+
 // What the Ports of a node share. Any thread.
 struct PortBase {
   // Answers a message that is not for the log on a thread of `answering`, and calls `done` there.
@@ -55,6 +66,8 @@ struct PortBase {
   std::function<NodeFacts()> facts;
   Tenure life = {};
   std::atomic<uint64_t> ports{0};  // numbers them
+  // Shared with the calls in flight.
+  std::shared_ptr<WriteTimes> write_times = std::make_shared<WriteTimes>();
 };
 
 // The batch for a message of Method::kLog, or why this node does not take it.
@@ -72,6 +85,7 @@ class NodePort final : public Port {
   std::unique_ptr<engine::View> Peek() override { return base_->log.replica().NewView(); }
   CallId Send(ShardId to, std::string message) override;
   Result<std::string> Await(CallId call, int64_t timeout_ms) override;
+  int64_t RoundMs(ShardId to) override;
   bool MayAwait(CallId call) override;
   bool Leads() override { return !tenure_->has_ended(); }
   bool Sleep(int64_t ms) override { return tenure_->Sleep(std::chrono::milliseconds(ms)); }
@@ -86,6 +100,7 @@ class NodePort final : public Port {
   // One of the futures is valid.
   struct OpenCall {
     ShardId to = 0;
+    int64_t sent_ns = 0;
     follow::LogAccess::Pending applied;
     std::future<Result<std::string>> reply;
     std::shared_ptr<LinkCall> link;  // null if the call is to the own shard

@@ -52,11 +52,14 @@ class Port {
   // Sends a message (messages.h) to a member of another shard, preferably its leader, without
   // waiting for the network. The messages of one Port to one shard usually arrive in order.
   virtual CallId Send(ShardId to, std::string message) = 0;
-  // Call it once for each Send. With a timeout of 0 it only forgets the call.
+  // Call it once for each Send. With a timeout of 0 it only forgets the call. Any other
+  // timeout is for a nearby shard, and is extended by a few times RoundMs.
   virtual Result<std::string> Await(CallId call, int64_t timeout_ms) = 0;
   Result<std::string> Call(ShardId to, std::string message, int64_t timeout_ms = kCallTimeoutMs) {
     return Await(Send(to, std::move(message)), timeout_ms);
   }
+  // How long a write to the own shard and then one to that shard have lately taken.
+  virtual int64_t RoundMs(ShardId /*to*/) { return 0; }
   // False while Await would block. A Port that cannot tell says true.
   virtual bool MayAwait(CallId /*call*/) { return true; }
 

@@ -40,6 +40,8 @@ inline constexpr uint8_t kSharding = kBoundedWork;
 inline constexpr uint8_t kFullBudget = 11;
 // Any command or transaction that runs for long can be stopped by a verdict.
 inline constexpr uint8_t kStoppableCommands = kFullBudget;
+// The freeze of a slot move may last longer between distant shards.
+inline constexpr uint8_t kFarMoves = kFullBudget;
 inline constexpr uint8_t kMachineVersion = kFullBudget;
 
 // No release wrote versions 4 to 8, and this binary cannot compute them.

@@ -4,7 +4,7 @@
 // In the source's log; the reply is the encoded Outgoing, or empty after kForget:
 //   kBegin   to slots:bytes order_epoch bytes
 //   kFreeze  id
-//   kRelease id prepared:bytes
+//   kRelease id prepared:bytes [extra_ms]      from state machine 11, it extends kMaxFreezeMs
 //   kAbort   id reason:bytes
 //   kForget  id
 // In the target's log; the first two reply with an encoded Prepared:

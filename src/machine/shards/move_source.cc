@@ -77,10 +77,11 @@ Result<std::string> MoveSource::Freeze(std::string_view in) {
   return move->Encode();
 }
 
-std::string MoveSource::ObstacleToRelease(const Outgoing& move, int64_t prepared_ms) const {
+std::string MoveSource::ObstacleToRelease(const Outgoing& move, int64_t prepared_ms,
+                                          int64_t extra_ms) const {
   if (txn_.expiry_offset_ms() != move.expiry_offset_ms) return "the source's clock was set back";
   if (!ClocksAgree(prepared_ms, move.frozen_ms, txn_.now_ms())) return std::string(kClocksDiffer);
-  if (txn_.now_ms() - move.frozen_ms > kMaxFreezeMs) return std::string(kFreezeTooLong);
+  if (txn_.now_ms() - move.frozen_ms > kMaxFreezeMs + extra_ms) return std::string(kFreezeTooLong);
   return CheckParticipants(features_, txn_, MoveStage::kRelease).message();
 }
 
@@ -92,7 +93,11 @@ Result<std::string> MoveSource::Release(std::string_view in) {
   const std::optional<Prepared> prepared = Prepared::Decode(encoded);
   if (!prepared) return Malformed();
   if (move->phase != Phase::kFrozen) return move->Encode();
-  if (const std::string obstacle = ObstacleToRelease(*move, prepared->at_ms); !obstacle.empty()) {
+  uint32_t extra_ms = 0;
+  if (txn_.machine_version() >= engine::kFarMoves && !in.empty() && !TakeFields(&in, extra_ms))
+    return Malformed();
+  if (const std::string obstacle = ObstacleToRelease(*move, prepared->at_ms, extra_ms);
+      !obstacle.empty()) {
     AbortMove(&*move, obstacle);
     return move->Encode();
   }

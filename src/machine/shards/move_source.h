@@ -29,7 +29,7 @@ class MoveSource {
  private:
   Result<Outgoing> TakeMove(std::string_view* in) const;
   // Empty if the frozen move may be released, now or in a moment.
-  std::string ObstacleToRelease(const Outgoing& move, int64_t prepared_ms) const;
+  std::string ObstacleToRelease(const Outgoing& move, int64_t prepared_ms, int64_t extra_ms) const;
   void AbortMove(Outgoing* move, std::string_view reason);
   void Decide(Outgoing* move, Outgoing::Phase phase);
 

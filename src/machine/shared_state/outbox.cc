@@ -19,12 +19,12 @@ void Outbox::Append(uint64_t index, int64_t wall_ms, const commands::PublishedMe
   if (ordinal > 0 && wake_) wake_();
 }
 
-Outbox::Batch Outbox::Read(uint64_t position, int64_t wall_ms) {
+Outbox::Batch Outbox::Read(uint64_t position, int64_t wall_ms, size_t max_bytes) {
   const MutexLock lock(mutex_);
   Trim(wall_ms);
   Batch batch;
   batch.end = batch.begin = std::max(position, begin_);
-  while (batch.end - begin_ < messages_.size() && batch.messages.size() < kRelayBatchBytes) {
+  while (batch.end - begin_ < messages_.size() && batch.messages.size() < max_bytes) {
     batch.messages += messages_[batch.end++ - begin_].encoded;
   }
   return batch;

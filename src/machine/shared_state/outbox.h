@@ -18,7 +18,7 @@ namespace metastore::shared_state {
 
 // A message is dropped at this age, or when commands::kMaxRelayedBytes have followed it.
 inline constexpr int64_t kMaxRelayDelayMs = 10'000;
-// Plus one message.
+// For a nearby shard, plus one message.
 inline constexpr size_t kRelayBatchBytes = 1 << 20;
 
 class Outbox {
@@ -32,7 +32,7 @@ class Outbox {
 
   // Apply role, after each entry.
   void Append(uint64_t index, int64_t wall_ms, const commands::PublishedMessages& published);
-  Batch Read(uint64_t position, int64_t wall_ms);
+  Batch Read(uint64_t position, int64_t wall_ms, size_t max_bytes = kRelayBatchBytes);
   uint64_t end() const;
   // `wake` runs after each new message, and must not block. Null removes it.
   void SetWaker(std::function<void()> wake);

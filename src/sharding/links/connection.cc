@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/clock.h"
 #include "resp/writer.h"
 #include "sharding/links/wire.h"
 
@@ -48,12 +49,19 @@ Result<std::unique_ptr<client::Socket>> Dial(shards::ShardId to, const std::stri
                                              std::vector<client::Endpoint> members,
                                              const client::Cancelled& cancelled) {
   Status first_failure = Status::IoError("none of its members has announced an address");
+  const size_t count = members.size();
   for (size_t i = 0; i < members.size() && !cancelled(); ++i) {
-    members[i].timeout_ms = i + 1 < members.size() ? kQuickDialMs : kPatientDialMs;
+    const bool is_quick = i + 1 < count;
+    members[i].timeout_ms = is_quick ? kQuickDialMs : kPatientDialMs;
+    const int64_t start_ns = SystemClock()->BootNs();
     auto socket = std::make_unique<client::Socket>(members[i], cancelled);
     const Status greeted = Greet(socket.get(), to, token);
     if (greeted.ok()) return socket;
     if (i == 0) first_failure = greeted;
+    // It may only be far away, so it gets a patient attempt after the others.
+    if (is_quick && SystemClock()->BootNs() - start_ns >= kQuickDialMs * 1'000'000 / 2) {
+      members.push_back(members[i]);
+    }
   }
   return first_failure;
 }

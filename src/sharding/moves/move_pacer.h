@@ -19,18 +19,21 @@ class MovePacer {
     return std::clamp<uint64_t>(rate_ / kMessagesPerSecond, kMinMessageBytes, kMaxMessageBytes);
   }
 
-  // Accounts for work that has sent so many bytes. True: finish that work, then pause.
-  bool Spend(size_t bytes) {
+  // Accounts for work that has sent so many bytes. True: pause, and without a rate finish that work
+  // first. Finishing costs a round trip, so the work between pauses grows with `window_scale`.
+  bool Spend(size_t bytes, size_t window_scale = 1) {
     const NodeFacts facts = port_.facts();
     rate_ = facts.move_bytes_per_s;
     spent_bytes_ += bytes;
     work_ms_ = -1;
     if (rate_ != 0 ? RateLagMs() > 0 : facts.commands_per_s >= kBusyCommandsPerSecond) {
-      return rate_ != 0 || ElapsedMs() >= kMinWorkMs;
+      return rate_ != 0 || ElapsedMs() >= kMinWorkMs * static_cast<int64_t>(window_scale);
     }
     Restart();
     return false;
   }
+
+  bool has_rate() const { return rate_ != 0; }
 
   // Call it until it returns 0, and sleep for that long in between.
   int64_t NextSleepMs() {

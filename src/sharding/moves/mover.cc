@@ -31,6 +31,12 @@ constexpr int64_t kRetryMs = 50;
 constexpr int64_t kMaxBackoffMs = 5000;
 constexpr int64_t kOfferTimeoutMs = 1000;
 
+// A freeze spans a read and a write here, and the last steps and Prepare at the target.
+int64_t ExtraFreezeMs(Port& port, ShardId to) {
+  constexpr int64_t kRounds = 4;
+  return port.interest().machine_version() < engine::kFarMoves ? 0 : kRounds * port.RoundMs(to);
+}
+
 // The slots that the order moves away from this shard.
 SlotSet OwnPart(const shards::ShardMap& map, const shards::MoveOrder& order) {
   SlotSet slots = map.Pending(order);
@@ -185,7 +191,9 @@ class Mover {
 
   Status Release(const Outgoing& move, const std::string& prepared) {
     for (;;) {
-      Status released = Propose(EncodeFields(MoveRequest::kRelease, move.id, prepared)).status();
+      Status released = Propose(EncodeFields(MoveRequest::kRelease, move.id, prepared,
+                                             ExtraFreezeMs(port_, move.to)))
+                            .status();
       if (released.code() != Code::kBusy || !port_.Sleep(kUrgentRetryMs)) return released;
     }
   }
@@ -256,7 +264,8 @@ void WatchMoves(Port& port) {
     const std::optional<Outgoing> out = shards::ReadOutgoing(*view);
     const std::optional<shards::Incoming> in = shards::ReadIncoming(*view);
     if (out && out->phase == Outgoing::Phase::kFrozen) {
-      const int64_t left_ms = out->frozen_ms + shards::kMaxFreezeMs - view->now_ms();
+      const int64_t left_ms =
+          out->frozen_ms + shards::kMaxFreezeMs + ExtraFreezeMs(port, out->to) - view->now_ms();
       if (left_ms <= 0)
         request = EncodeFields(MoveRequest::kAbort, out->id, shards::kFreezeTooLong);
       wait_ms = std::clamp(left_ms, kUrgentRetryMs, wait_ms);

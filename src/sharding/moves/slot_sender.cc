@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <deque>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -62,6 +63,7 @@ class Sender final : public SlotSender {
     RETURN_IF_ERROR(queue_.Take(move_.id, AppliedIndexOf(**view)).status());
     // The reply to an empty message has the shift.
     RETURN_IF_ERROR(Greet());
+    stream_.SetRound(port_.now_ns() - greeted_ns_);
     RETURN_IF_ERROR(slot_copy::ExportSlots(**view, move_.slots, stream_.shift_ms(),
                                            [this](const Step& step) { return Add(step); }));
     return Flush();
@@ -74,20 +76,24 @@ class Sender final : public SlotSender {
     RETURN_IF_ERROR(SendBacklog(AppliedIndexOf(**view)));
     // The digest reads all that again, so the next backlog is compared with it.
     round_bytes_ += copied_bytes;
+    std::deque<std::pair<int, std::string>> expected;  // the first slot and digest of each piece
     for (std::optional<slot_copy::DigestCursor> at(std::in_place); at;) {
       const std::string request = shards::EncodeFields(move_.from, move_.id, stream_.steps(),
                                                        at->position, at->part, at->row);
-      slot_copy::DigestPiece own;
-      const Result<std::string> other = stream_.Ask(MessageFor(Method::kDigestSlots, request), [&] {
-        own = slot_copy::DigestSlots(**view, move_.slots, *at, stream_.shift_ms());
-      });
-      RETURN_IF_ERROR(other.status());
-      if (*other != own.Encode()) {
-        const int slot = at->position.empty() ? move_.slots.Ranges().front().first
-                                              : slot_copy::SlotAt(at->position);
-        return shards::Refusal(fmt::format("the target's copy differs in or after slot {}", slot));
-      }
+      stream_.Ask(MessageFor(Method::kDigestSlots, request));
+      slot_copy::DigestPiece own =
+          slot_copy::DigestSlots(**view, move_.slots, *at, stream_.shift_ms());
+      const int slot = at->position.empty() ? move_.slots.Ranges().front().first
+                                            : slot_copy::SlotAt(at->position);
+      expected.emplace_back(slot, own.Encode());
       at = std::move(own.next);
+      for (; expected.size() >= (at ? stream_.scale() : 1); expected.pop_front()) {
+        const Result<std::string> other = stream_.TakeAnswer();
+        RETURN_IF_ERROR(other.status());
+        if (*other == expected.front().second) continue;
+        return shards::Refusal(
+            fmt::format("the target's copy differs in or after slot {}", expected.front().first));
+      }
       RETURN_IF_ERROR(Pace(0));
       if (port_.now_ns() - greeted_ns_ > kMaxSilenceNs) RETURN_IF_ERROR(Greet());
     }
@@ -102,7 +108,8 @@ class Sender final : public SlotSender {
       const int64_t round_ns = port_.now_ns() - start_ns;
       if (round_ns <= kShortRoundNs || backlog_.bytes() == 0) return Status::Ok();
       if (backlog_.bytes() < round_bytes_ - round_bytes_ / 8) continue;
-      if (++stalled_rounds >= kMinStalledRounds && round_ns <= kTolerableRoundNs) {
+      if (++stalled_rounds >= kMinStalledRounds &&
+          round_ns <= kTolerableRoundNs + port_.RoundMs(move_.to) * 1'000'000) {
         return Status::Ok();
       }
     }
@@ -172,8 +179,8 @@ class Sender final : public SlotSender {
   }
 
   Status Pace(size_t sent_bytes) {
-    if (!is_paced_ || !pacer_.Spend(sent_bytes)) return Status::Ok();
-    RETURN_IF_ERROR(stream_.Drain());
+    if (!is_paced_ || !pacer_.Spend(sent_bytes, stream_.scale())) return Status::Ok();
+    if (!pacer_.has_rate()) RETURN_IF_ERROR(stream_.Drain());
     while (const int64_t sleep_ms = pacer_.NextSleepMs()) {
       port_.Sleep(sleep_ms);
       RETURN_IF_ERROR(Poll());

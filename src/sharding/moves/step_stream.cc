@@ -9,7 +9,7 @@
 namespace metastore::sharding {
 namespace {
 
-constexpr size_t kMaxMessagesInFlight = 8;
+constexpr size_t kMaxMessagesInFlight = 8;  // to a nearby target
 constexpr int64_t kResendPauseMs = 20;
 // Enough for the target to elect a leader several times.
 constexpr int64_t kMaxStallNs = 30'000'000'000;
@@ -27,7 +27,10 @@ StepStream::StepStream(Port* port, const shards::Outgoing& move, Poll poll)
       shards::EncodeFields(move.from, move.id, port_.interest().machine_version(), settings));
 }
 
-StepStream::~StepStream() { ForgetCalls(); }
+StepStream::~StepStream() {
+  ForgetCalls();
+  for (const Message& message : asked_) static_cast<void>(port_.Await(*message.call, 0));
+}
 
 void StepStream::Add(const slot_copy::Step& step) {
   step.AppendTo(&unsent_);
@@ -36,7 +39,7 @@ void StepStream::Add(const slot_copy::Step& step) {
 
 Status StepStream::Send() {
   RETURN_IF_ERROR(poll_());
-  while (in_flight_.size() >= kMaxMessagesInFlight) RETURN_IF_ERROR(AwaitOldest());
+  while (in_flight_.size() >= kMaxMessagesInFlight * scale_) RETURN_IF_ERROR(AwaitOldest());
   Message& message = in_flight_.emplace_back();
   message.bytes = head_ + shards::EncodeFields(sent_) + unsent_;
   message.end = sent_ = added_;
@@ -78,16 +81,20 @@ Status StepStream::AwaitOldest() {
   return Status::Ok();
 }
 
-Result<std::string> StepStream::Ask(const std::string& message,
-                                    const std::function<void()>& meanwhile) {
-  RETURN_IF_ERROR(poll_());
+void StepStream::Ask(std::string message) {
   const Port::CallId call = port_.Send(to_, message);
-  meanwhile();
+  asked_.push_back({.bytes = std::move(message), .call = call});
+}
+
+Result<std::string> StepStream::TakeAnswer() {
+  RETURN_IF_ERROR(poll_());
+  const Message message = std::move(asked_.front());
+  asked_.pop_front();
   const int64_t start_ns = port_.now_ns();
-  Result<std::string> reply = port_.Await(call, kCallTimeoutMs);
+  Result<std::string> reply = port_.Await(*message.call, kCallTimeoutMs);
   while (!reply.ok()) {
     RETURN_IF_ERROR(PrepareRetry(reply.status(), start_ns));
-    reply = port_.Call(to_, message);
+    reply = port_.Call(to_, message.bytes);
   }
   return reply;
 }

@@ -10,6 +10,7 @@
 #include <string>
 
 #include "base/status.h"
+#include "base/window.h"
 #include "machine/shards/move_records.h"
 #include "machine/slot_copy/steps.h"
 #include "sharding/port.h"
@@ -34,9 +35,13 @@ class StepStream {
   Status Send();
   // Waits until the target has applied all that was sent.
   Status Drain();
-  // Sends another message with the same persistence. It must be safe to repeat. `meanwhile` runs
-  // once, while the target works.
-  Result<std::string> Ask(const std::string& message, const std::function<void()>& meanwhile);
+  // Sends another kind of message with the same persistence. It must be safe to repeat.
+  void Ask(std::string message);
+  // Waits for the answer to the oldest open Ask.
+  Result<std::string> TakeAnswer();
+  // Widens the window for a target that takes this long to answer.
+  void SetRound(int64_t round_ns) { scale_ = WindowScale(round_ns); }
+  size_t scale() const { return scale_; }
 
   uint64_t steps() const { return added_; }
   // Of the target's shards::Incoming. It is known once a message was answered.
@@ -60,6 +65,8 @@ class StepStream {
   std::string head_;  // of every message
   std::string unsent_;
   std::deque<Message> in_flight_;
+  std::deque<Message> asked_;
+  size_t scale_ = 1;
   uint64_t added_ = 0;
   uint64_t sent_ = 0;
   uint64_t applied_ = 0;

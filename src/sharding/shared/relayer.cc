@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 
+#include "base/window.h"
 #include "machine/shards/items.h"
 #include "machine/shards/move_requests.h"
 #include "machine/shards/published.h"
@@ -69,14 +70,17 @@ class Relayer {
   }
 
   void Send(const shards::ShardMap& map, ShardId to, Target* target) {
-    const Outbox::Batch batch = outbox_.Read(target->position, port_.Peek()->wall_ms());
+    // A receiver cannot detect a gap, so the whole window travels as one message.
+    const size_t max_bytes =
+        shared_state::kRelayBatchBytes * WindowScale(port_.RoundMs(to) * 1'000'000);
+    const Outbox::Batch batch = outbox_.Read(target->position, port_.Peek()->wall_ms(), max_bytes);
     outbox_.CountDropped(batch.begin - target->position);
     target->position = batch.begin;
     if (batch.messages.empty()) return;
     const std::string origin = shards::EncodeFields(map.own, map.Find(map.own)->incarnation);
     target->call = port_.Send(to, MessageFor(shards::kRelayItem, origin + batch.messages));
     target->sent_end = batch.end;
-    target->due_ms = now_ms() + kCallTimeoutMs;
+    target->due_ms = now_ms() + kCallTimeoutMs + 2 * port_.RoundMs(to);
   }
 
   Port& port_;
