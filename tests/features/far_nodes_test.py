@@ -1,0 +1,229 @@
+"""The default settings work between continents, and transfers keep a window in flight."""
+
+import concurrent.futures
+import json
+import random
+import subprocess
+import time
+import unittest
+import urllib.request
+
+import redis
+
+from distance import Distance
+from servers import HOST, Servers, end_on_signals, metastore_binary
+from shard_support import Sharded, plain, tag_in
+from waiting import leader_of, until
+
+ROUND_TRIP_S = 0.6
+MB = 1 << 20
+
+
+def fill(client, megabytes, prefix=""):
+    values = random.Random(1)
+    with client.pipeline(transaction=False) as pipeline:
+        for i in range(16 * megabytes):
+            pipeline.set(f"{prefix}{i}", values.randbytes(MB // 16))
+        pipeline.execute()
+
+
+def get(node, path):
+    return urllib.request.urlopen(f"http://{HOST}:{node.http_port}{path}", timeout=60)
+
+
+class FarTest(unittest.TestCase):
+    def setUp(self):
+        self.distance = self.enterContext(Distance())
+        self.servers = self.enterContext(Servers())
+
+    def far_port(self):
+        """A port behind the proxy, and the one that leads to it."""
+        inner, outer = self.servers.ports(2)
+        self.distance.forward(outer, inner)
+        return inner, outer
+
+    def start(self, name, inner_port, *flags):
+        port, http_port = self.servers.ports(2)
+        command = [metastore_binary(), "--peer-listen", f"{HOST}:{inner_port}",
+                   "--redis-port", str(port), "--port", str(http_port),
+                   "--data-dir", str(self.servers.directory / name), *flags]
+        return self.servers._start(name, command, port, http_port)
+
+    def found(self, *flags):
+        ports = [self.far_port() for _ in range(3)]
+        self.urls = ",".join(f"http://{HOST}:{outer}" for _, outer in ports)
+        nodes = [self.start(f"node{i}", inner, "--id", str(i), "--cluster", self.urls, *flags)
+                 for i, (inner, _) in enumerate(ports, 1)]
+        for node in nodes:
+            until(lambda: plain(node).set("founded", 1), ignoring=redis.RedisError,
+                  explain=node.log_tail)
+        leader = leader_of(nodes)
+        return leader, *(node for node in nodes if node is not leader)
+
+
+class FeaturesTest(FarTest):
+    def test_every_feature_works_on_distant_followers(self):
+        self.distance.round_trip_s = ROUND_TRIP_S
+        self.leader, self.one, self.other = self.found()
+        checks = [getattr(self, name) for name in dir(self) if name.startswith("check_")]
+        with concurrent.futures.ThreadPoolExecutor(len(checks)) as pool:
+            for check, outcome in [(check, pool.submit(check)) for check in checks]:
+                with self.subTest(check.__name__):
+                    outcome.result()
+        with self.subTest("pause"):
+            self.pause_a_follower()
+
+    def check_reads_and_writes(self):
+        for count in (1, 2):
+            self.assertEqual(plain(self.one).incr("counter"), count)
+            self.assertEqual(int(plain(self.other).get("counter")), count)
+
+    def check_probes(self):
+        for node in (self.leader, self.one, self.other):
+            for path in ("/-/health", "/-/ready"):
+                with get(node, path) as response:
+                    self.assertEqual(response.status, 200)
+
+    def check_a_blocked_client_is_served_before_the_next_command(self):
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            popped = pool.submit(plain(self.one).blpop, "queue", 50)
+            until(lambda: plain(self.one).info("clients")["blocked_clients"])
+            plain(self.one).set("after the wait", 1)
+            writer = plain(self.other)
+            writer.rpush("queue", "job")
+            self.assertIsNone(writer.lpop("queue"))
+            self.assertEqual(popped.result(), (b"queue", b"job"))
+
+    def check_a_confirmed_subscriber_is_counted(self):
+        with plain(self.one).pubsub() as subscriber:
+            subscriber.subscribe("news")
+            self.assertEqual(subscriber.get_message(timeout=50)["type"], "subscribe")
+            self.assertEqual(plain(self.leader).publish("news", "hello"), 1)
+            self.assertEqual(subscriber.get_message(timeout=50)["data"], b"hello")
+
+    def check_locks(self):
+        first = plain(self.one).execute_command("LOCK", "ACQUIRE", "lock", "a", 3000)
+        second = plain(self.other).execute_command(*"LOCK ACQUIRE lock b 3000 WAIT 50000".split())
+        self.assertGreater(second, first)
+
+    def check_options(self):
+        plain(self.one).config_set("slowlog-max-len", 77)
+        plain(self.other).dbsize()
+        self.assertEqual(plain(self.other).config_get("slowlog-max-len"), {"slowlog-max-len": "77"})
+
+    def check_users(self):
+        plain(self.one).execute_command("ACL", "SETUSER", "ann", "on", ">secret", "~ann:*", "+@all")
+        plain(self.other).dbsize()
+        ann = plain(self.other, username="ann", password="secret")
+        self.assertTrue(ann.set("ann:1", 1))
+        self.assertRaises(redis.exceptions.NoPermissionError, ann.get, "bob:1")
+
+    def check_watchers(self):
+        plain(self.one).config_set("change-stream", "changes")
+        with get(self.one, "/-/keys/watched?watch") as events:
+            plain(self.other).set("watched", 1)
+            data = next(line for line in events if line.startswith(b"data:") and b"key" in line)
+            self.assertEqual(json.loads(data[5:])["key"], "watched")
+
+    def check_a_member_joins(self):
+        inner, outer = self.far_port()
+        new = self.start("new", inner, "--join", self.urls.split(",")[0],
+                         "--peer-url", f"http://{HOST}:{outer}")
+        until(lambda: plain(new).get("founded"), ignoring=redis.RedisError, explain=new.log_tail)
+
+    def pause_a_follower(self):
+        """The leader deletes no expired key for as long as a follower is paused."""
+        leader, paused = plain(self.leader), plain(self.one)
+        paused.execute_command("CLIENT", "PAUSE", 60_000, "WRITE")
+        for _ in range(2):
+            leader.set("after the pause began", 1)
+        before = leader.info("stats")["expired_keys"]
+        leader.set("brief", 1, px=1)
+        time.sleep(4 * ROUND_TRIP_S)
+        self.assertEqual(leader.info("stats")["expired_keys"], before)
+        paused.execute_command("CLIENT", "UNPAUSE")
+        until(lambda: leader.info("stats")["expired_keys"] > before)
+
+
+class TransfersTest(FarTest):
+    def test_a_snapshot_keeps_a_window_in_flight_and_survives_a_cut(self):
+        leader, other, late = self.found("--log-retain", "0", "--log-flush", "1mb",
+                                         "--snapshot-rate", "16mb", "--election-timeout", "2000")
+        last_entry = plain(late).info("raft")["raft_log_last"]
+        self.servers.kill(late)
+        fill(plain(leader), 24)
+
+        def truncate():
+            plain(leader).set("filler", bytes(MB))
+            plain(leader).execute_command("DEBUG", "RELOAD")
+            return plain(leader).info("raft")["raft_log_first"] > last_entry + 1
+
+        until(truncate)
+        until(lambda: plain(other).dbsize())
+        self.distance.round_trip_s = ROUND_TRIP_S
+        self.distance.carried_bytes = self.distance.peak_bytes = 0
+        late = self.servers.restart(late)
+        until(lambda: self.distance.carried_bytes > 12 * MB)
+        self.distance.cut()
+        until(lambda: plain(late).info("raft")["raft_snapshots_installed"], explain=leader.log_tail)
+        self.assertGreater(self.distance.peak_bytes, MB)
+        self.distance.round_trip_s = 0
+        self.assertEqual(until(plain(late).dbsize, ignoring=redis.RedisError), 16 * 24 + 2)
+
+    def test_the_tools_keep_a_window_in_flight(self):
+        source, target = (self.servers.metastore(1, name)[0] for name in ("source", "target"))
+        fill(plain(source), 16)
+        far_source, far_target = self.servers.ports(2)
+        self.distance.forward(far_source, source.port)
+        self.distance.forward(far_target, target.port)
+        self.distance.round_trip_s = ROUND_TRIP_S / 2
+        dump = self.servers.directory / "dump.rdb"
+
+        def tool(port, *args):
+            subprocess.run([metastore_binary(), *args, "--url", f"{HOST}:{port}"], check=True,
+                           capture_output=True)
+
+        for name, transfer in (
+                ("backup", lambda: tool(far_source, "backup", "--output", f"{dump}.msb")),
+                ("export", lambda: tool(far_source, "export", "--output", dump)),
+                ("import", lambda: tool(far_target, "import", dump)),
+                ("migrate", lambda: plain(source).migrate(HOST, far_target, list(range(256)), 0,
+                                                          60_000, replace=True))):
+            with self.subTest(name):
+                self.distance.peak_bytes = 0
+                transfer()
+                self.assertGreater(self.distance.peak_bytes, 5 * MB)
+        self.assertEqual(plain(target).dbsize(), 256)
+
+    def test_slots_move_between_distant_shards(self):
+        def group(name):
+            (outer,) = self.servers.ports(1)
+            nodes = self.servers.metastore(1, name, ["--cluster-enabled", "yes",
+                                                     "--cluster-announce-port", str(outer)])
+            self.distance.forward(outer, nodes[0].port)
+            return nodes
+
+        cluster = Sharded(self.servers, shards=1, first_group=group("shard0"))
+        cluster.new_group = group
+        cluster.add()
+        tag = tag_in(0, 99)
+        source, target = plain(cluster.live(0)), plain(cluster.live(1))
+        fill(source, 12, tag)
+        self.distance.round_trip_s = ROUND_TRIP_S
+        self.distance.cut()
+        cluster.order(0, 99, 1)
+        count = 0
+        with self.assertRaisesRegex(redis.ResponseError, f"{HOST}:"):
+            deadline = time.monotonic() + 120
+            while time.monotonic() < deadline:
+                count = source.incr(tag + "count")
+                time.sleep(0.02)
+        until(cluster.is_settled)
+        self.assertEqual(int(target.get(tag + "count")), count)
+        self.assertEqual(target.dbsize(), 16 * 12 + 1)
+        self.assertGreater(self.distance.peak_bytes, 3 * MB)
+
+
+if __name__ == "__main__":
+    end_on_signals()
+    unittest.main()

@@ -1,0 +1,209 @@
+#include "replica/peers/snapshot_transfer.h"
+
+#include <gtest/gtest.h>
+
+#include <deque>
+#include <future>
+#include <random>
+
+#include "base/coding.h"
+#include "base/mailbox.h"
+#include "engine/core/system_keys.h"
+#include "raft/membership.h"
+#include "tests/support/fake_clock.h"
+#include "tests/support/scratch.h"
+
+namespace metastore::replica {
+namespace {
+
+constexpr int64_t kSnapshotTestSecondNs = 1'000'000'000;
+
+// One node's end of the snapshot channel, and its disk.
+class SnapshotEnd final : public Transport {
+ public:
+  explicit SnapshotEnd(const std::string& directory)
+      : engine(std::move(
+            *engine::Engine::Open({.directory = directory, .write_buffer_bytes = 4 << 20}))),
+        worker(Options(directory), engine.get(), &clock_) {
+    worker.Start();
+  }
+
+  // Waits for the disk, and handles what it has done.
+  void Settle() {
+    std::promise<void> idle;
+    done_.Put([] {});
+    worker.Post([&idle] { idle.set_value(); });
+    idle.get_future().wait();
+    std::vector<std::function<void()>> tasks;
+    done_.WaitAndTakeAll(&tasks);
+    for (const std::function<void()>& task : tasks) task();
+  }
+
+  void Send(raft::NodeId, wire::Channel, std::string frame,
+            std::shared_ptr<const std::string>) override {
+    sent.push_back(std::move(frame));
+  }
+  void Run(TransportHandler*) override {}
+  void Wake() override {}
+  void Stop() override { worker.Stop(); }
+  void SetPeers(const std::map<raft::NodeId, PeerAddress>&) override {}
+  Status Listen() override { return Status::Ok(); }
+  void AnswerJoin(uint64_t, std::string) override {}
+  bool HasCapacity(raft::NodeId, wire::Channel, size_t) const override { return true; }
+  void Flush() override {}
+  void AcceptForwards(bool) override {}
+  int64_t LastContactNs(raft::NodeId) const override { return 0; }
+
+  std::unique_ptr<engine::Engine> engine;
+  Worker worker;
+  std::deque<std::string> sent;
+
+ private:
+  WorkerOptions Options(const std::string& directory) {
+    WorkerOptions options;
+    options.directory = directory;
+    options.log_bytes_written = [] { return uint64_t{0}; };
+    options.post_back = [this](std::function<void()> task) { done_.Put(std::move(task)); };
+    options.on_flushed = [](raft::Position) {};
+    return options;
+  }
+
+  FakeClock clock_;
+  Mailbox<std::function<void()>> done_;
+};
+
+class SnapshotTransferTest : public testing::Test {
+ protected:
+  static constexpr int kValues = 12;  // of one chunk each
+
+  SnapshotTransferTest() {
+    engine::Txn& txn = leader_.engine->txn();
+    txn.BeginEntry(1, 1, 1);
+    for (int i = 0; i < kValues; ++i) {
+      std::string value(engine::kCheckpointChunkBytes, '\0');
+      for (char& byte : value) byte = static_cast<char>(random_());
+      txn.Put(engine::Family::kMeta, std::to_string(i), value);
+    }
+    engine::Applied applied;
+    applied.index = applied.term = 1;
+    txn.Put(engine::Family::kSystem, engine::kAppliedKey, engine::EncodeApplied(applied));
+    raft::Membership members;
+    members.voters = {1};
+    members.peers.resize(1);
+    members.peers[0].id = 1;
+    members.peers[0].url = "http://a:1";
+    txn.Put(engine::Family::kSystem, engine::kMembershipKey,
+            Big64(1) + raft::EncodeMembership(members));
+    leader_.engine->Commit();
+    sender_.Start(2, 1, 1, now_ns_);
+  }
+  ~SnapshotTransferTest() override {
+    leader_.Stop();
+    follower_.Stop();
+  }
+
+  // Lets the leader send all that it may.
+  void Pass(int64_t ns) {
+    now_ns_ += ns;
+    for (int idle = 0; idle < 2;) {
+      const size_t before = leader_.sent.size();
+      sender_.OnTime(now_ns_);
+      leader_.Settle();
+      idle = leader_.sent.size() == before ? idle + 1 : 0;
+    }
+  }
+
+  // Delivers or loses the oldest frame of this end.
+  void Carry(SnapshotEnd* from, bool lose = false) {
+    if (from->sent.empty()) return;
+    const std::string bytes = std::move(from->sent.front());
+    from->sent.pop_front();
+    std::string_view in = bytes;
+    size_t wanted = 0;
+    const wire::Frame frame = *wire::TakeFrame(&in, &wanted);
+    ++frames_[frame.type];
+    if (lose) return;
+    if (frame.type == wire::FrameType::kSnapshotOffer) receiver_.OnOffer(1, frame.body, 0);
+    if (frame.type == wire::FrameType::kSnapshotChunk) receiver_.OnChunk(1, frame.body);
+    if (frame.type == wire::FrameType::kSnapshotAck) sender_.OnAck(2, frame.body, now_ns_);
+  }
+
+  // Carries one frame each way per `step_ns`, until the follower has the snapshot.
+  void Complete(int64_t step_ns, unsigned lost_percent = 0) {
+    for (int step = 0; step < 2000 && !received_; ++step) {
+      Pass(step_ns);
+      Carry(&leader_, random_() % 100 < lost_percent);
+      follower_.Settle();
+      Carry(&follower_, random_() % 100 < lost_percent);
+    }
+    EXPECT_TRUE(received_);
+    EXPECT_FALSE(failed_);
+  }
+
+  // Returns the number of chunks that the leader then has in flight.
+  size_t AcceptOffer() {
+    Pass(0);
+    Carry(&leader_);
+    follower_.Settle();
+    Carry(&follower_);
+    Pass(0);
+    return leader_.sent.size();
+  }
+
+  engine::ScratchDirectory scratch_;
+  std::mt19937 random_{1};
+  int64_t now_ns_ = kSnapshotTestSecondNs;
+  bool failed_ = false;
+  bool received_ = false;
+  std::map<wire::FrameType, size_t> frames_;
+  SnapshotEnd leader_{scratch_ / "leader"};
+  SnapshotEnd follower_{scratch_ / "follower"};
+  SnapshotSender sender_{leader_.engine.get(),
+                         &leader_,
+                         &leader_.worker,
+                         scratch_ / "out",
+                         0,
+                         [this](raft::NodeId, bool ok, raft::Index) { failed_ = !ok; }};
+  SnapshotReceiver receiver_{&follower_, &follower_.worker, scratch_ / "in",
+                             [this](const raft::SnapshotMetadata&) { return received_ = true; }};
+};
+
+TEST_F(SnapshotTransferTest, ChunksDoNotWaitForAcknowledgements) {
+  EXPECT_GE(AcceptOffer(), size_t{kValues});
+  Complete(1);
+  EXPECT_EQ(frames_[wire::FrameType::kSnapshotOffer], 1U);
+}
+
+TEST_F(SnapshotTransferTest, LostFramesAreRepeated) {
+  Complete(kSnapshotTestSecondNs / 4, /*lost_percent=*/20);
+}
+
+TEST_F(SnapshotTransferTest, ASlowLinkCarriesEachChunkOnce) {
+  const size_t chunks = AcceptOffer();
+  Complete(10 * kSnapshotTestSecondNs);
+  EXPECT_EQ(frames_[wire::FrameType::kSnapshotChunk], chunks);
+  EXPECT_LE(leader_.sent.size(), 1U) << "only the first chunk's delay is a surprise";
+}
+
+TEST_F(SnapshotTransferTest, TheLeaderWaitsForABusyDisk) {
+  const size_t chunks = AcceptOffer();
+  std::promise<void> disk;
+  follower_.worker.Post([resumed = disk.get_future().share()] { resumed.wait(); });
+  for (int i = 0; i < 100; ++i) {
+    while (!leader_.sent.empty()) Carry(&leader_);
+    Carry(&follower_);
+    Pass(3 * kSnapshotTestSecondNs);
+  }
+  disk.set_value();
+  Complete(1);
+  EXPECT_EQ(frames_[wire::FrameType::kSnapshotChunk], chunks);
+}
+
+TEST_F(SnapshotTransferTest, TheLeaderGivesUpOnASilentFollower) {
+  AcceptOffer();
+  for (int i = 0; i < 100; ++i) Pass(kSnapshotTestSecondNs);
+  EXPECT_TRUE(failed_);
+}
+
+}  // namespace
+}  // namespace metastore::replica
