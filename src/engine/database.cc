@@ -18,6 +18,7 @@
 #include "disk/file.h"
 #include "engine/blob_files.h"
 #include "engine/chained_memtable.h"
+#include "engine/flush/full_disk_files.h"
 #include "engine/hash_memtable.h"
 #include "engine/read_watch.h"
 #include "engine/reads/disk_wait.h"
@@ -30,6 +31,7 @@ namespace {
 
 constexpr auto kNoSpaceRetry = std::chrono::milliseconds(100);
 constexpr int kNoSpaceRetriesPerWarning = 10;
+constexpr auto kFlushPoll = std::chrono::milliseconds(10);
 constexpr int kMaxWriteBuffers = 4;
 
 rocksdb::CompressionType FastCompression() {
@@ -61,6 +63,7 @@ rocksdb::Options DatabaseWideOptions(const DatabaseOptions& given) {
   options.env = given.env != nullptr ? given.env : TableFilesEnv();
   options.sst_file_manager = NewFileManager(options.env);
   options.listeners.push_back(std::make_shared<StopOnError>());
+  options.listeners.push_back(FullDiskFiles::NewListener());
   FlushGuard::Configure(&options);
   // The apply role alone writes.
   options.allow_concurrent_memtable_write = false;
@@ -149,7 +152,8 @@ Result<std::unique_ptr<Database>> Database::Open(const std::string& path,
     descriptors.emplace_back(FamilyName(family), FamilyOptions(wide, given, family));
   }
   std::unique_ptr<Database> database(new Database(path, given));
-  database->env_ = NewWatchedEnv(wide.env);
+  database->files_ = std::make_shared<FullDiskFiles>(wide.env->GetFileSystem(), path);
+  database->env_ = NewWatchedEnv(database->files_);
   wide.env = database->env_.get();
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
   rocksdb::Status status = CreateMissingFamilies(wide, path, descriptors);
@@ -158,6 +162,7 @@ Result<std::unique_ptr<Database>> Database::Open(const std::string& path,
   }
   if (!status.ok()) return FromRocks(status, "cannot open the database " + path);
   std::copy(handles.begin(), handles.end(), database->families_.begin());
+  database->files_->set_waits(true);
   database->guard_.Attach(database->db(), handles);
   RETURN_IF_ERROR(database->stamps_.Load(database->db(), handles));
   database->pages_.Attach(database->db(), database->family(Family::kData));
@@ -171,6 +176,8 @@ Result<std::unique_ptr<Database>> Database::Open(const std::string& path,
 
 Database::~Database() {
   if (!db_) return;
+  StopWaitingForRoom();
+  if (flush_.valid()) flush_.wait();
   // Nothing is lost when it fails: the Raft log still has what could not be flushed.
   if (!remove_on_close_) {
     Status flushed = Flush();
@@ -294,10 +301,16 @@ std::unique_ptr<Iterator> Database::NewIterator(const rocksdb::Snapshot* snapsho
   return std::make_unique<DatabaseIterator>(this, snapshot, family, lower, upper, fill_cache);
 }
 
+void Database::StopWaitingForRoom() {
+  is_stopping_ = true;
+  files_->set_waits(false);
+}
+
 bool Database::HasRoomToFlush() const {
   uint64_t bytes = 0;
-  return db_->GetEnv()->GetFreeSpace(path_, &bytes).ok() &&
-         bytes >= kMaxWriteBuffers * write_buffer_bytes_;
+  uint64_t unflushed = 0;
+  db_->GetAggregatedIntProperty(rocksdb::DB::Properties::kCurSizeAllMemTables, &unflushed);
+  return db_->GetEnv()->GetFreeSpace(path_, &bytes).ok() && bytes > 2 * unflushed;
 }
 
 bool Database::Write(rocksdb::WriteBatch* batch, std::span<const std::string_view> meta_keys,
@@ -344,8 +357,24 @@ uint64_t Database::FilesAtLevel(size_t level) const {
 }
 
 Status Database::Flush() {
-  rocksdb::Status status = guard_.FlushAll();
-  if (FoundNoSpace(status) && guard_.ResumeAfterFullDisk()) status = guard_.FlushAll();
+  const std::lock_guard lock(flush_mutex_);
+  // The first pause may stem from an attempt before this call.
+  const uint64_t full_at = files_->pauses() + 2;
+  const auto ends = [&] {
+    while (flush_.wait_for(kFlushPoll) != std::future_status::ready) {
+      if (files_->pauses() >= full_at) return false;
+    }
+    return true;
+  };
+  rocksdb::Status status = rocksdb::Status::NoSpace();
+  if (!flush_.valid() || ends()) {
+    flush_ = std::async(std::launch::async, [this] {
+      const rocksdb::Status first = guard_.FlushAll();
+      const bool resumed = FoundNoSpace(first) && !is_stopping_ && guard_.ResumeAfterFullDisk();
+      return resumed ? guard_.FlushAll() : first;
+    });
+    if (ends()) status = flush_.get();
+  }
   return FromRocks(status, "cannot flush the database " + path_);
 }
 

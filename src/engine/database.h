@@ -10,7 +10,9 @@
 
 #include <array>
 #include <atomic>
+#include <future>
 #include <memory>
+#include <mutex>
 #include <span>
 #include <string>
 #include <string_view>
@@ -26,6 +28,8 @@
 #include "engine/record_cache.h"
 
 namespace metastore::engine {
+
+class FullDiskFiles;
 
 struct DatabaseOptions {
   size_t write_buffer_bytes = 64 << 20;
@@ -70,13 +74,14 @@ class Database {
              bool may_wait = true);
   // From now on the process ends where Write would wait for room. Nothing is lost by that: the log
   // holds what the database lacks.
-  void StopWaitingForRoom() { is_stopping_ = true; }
+  void StopWaitingForRoom();
   rocksdb::ColumnFamilyHandle* family(Family family) const {
     return families_[static_cast<size_t>(family)];
   }
 
   uint64_t FilesAtLevel(size_t level) const;
 
+  // On a full disk the result is kNoSpace, and the flush goes on when there is space.
   Status Flush();
   Status Checkpoint(const std::string& directory);
 
@@ -99,7 +104,6 @@ class Database {
  private:
   Database(std::string path, const DatabaseOptions& options)
       : path_(std::move(path)),
-        write_buffer_bytes_(options.write_buffer_bytes),
         max_tries_with_room_(options.max_tries_with_room),
         records_(options.record_cache_bytes),
         pages_(options.page_cache_bytes),
@@ -110,8 +114,8 @@ class Database {
   friend class DatabaseIterator;
 
   const std::string path_;
-  const size_t write_buffer_bytes_;
   const int max_tries_with_room_;
+  std::shared_ptr<FullDiskFiles> files_;  // shared with env_
   std::unique_ptr<rocksdb::Env> env_;
   std::unique_ptr<rocksdb::DB> db_;
   std::array<rocksdb::ColumnFamilyHandle*, kFamilyCount> families_{};
@@ -121,6 +125,8 @@ class Database {
   DeadSpace dead_space_;
   KeyScan key_scan_;
   FlushGuard guard_;
+  std::mutex flush_mutex_;
+  std::future<rocksdb::Status> flush_;  // valid if the last Flush found the disk full
   Stamps stamps_;
   std::atomic<bool> remove_on_close_ = false;
   std::atomic<bool> is_stopping_ = false;

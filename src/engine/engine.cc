@@ -279,14 +279,15 @@ class EngineImpl final : public Engine {
     RETURN_IF_ERROR(Rename(directory, path));
     // Opened before it is named: a checkpoint that RocksDB does not accept changes nothing.
     Result<std::unique_ptr<Database>> opened = Database::Open(path, database_options_);
-    if (!opened.ok()) {
-      RETURN_IF_ERROR(RemoveTree(path));
-      return opened.status();
+    Status named = opened.status();
+    if (named.ok()) {
+      CHECK_OK(SyncDirectory(db));
+      named = WriteFileAtomically(db + "/CURRENT", GenerationName(generation) + "\n");
     }
-    RETURN_IF_ERROR(SyncDirectory(db));
-    Status named = WriteFileAtomically(db + "/CURRENT", GenerationName(generation) + "\n");
     if (!named.ok()) {
-      (*opened)->RemoveOnClose();
+      if (opened.ok()) opened->reset();
+      // After a full disk the caller tries again.
+      RETURN_IF_ERROR(named.code() == Code::kNoSpace ? Rename(path, directory) : RemoveTree(path));
       return named;
     }
     database_->RemoveOnClose();

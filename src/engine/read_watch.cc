@@ -91,8 +91,7 @@ class WatchedFileSystem : public rocksdb::FileSystemWrapper {
 
 }  // namespace
 
-std::unique_ptr<rocksdb::Env> NewWatchedEnv(rocksdb::Env* base) {
-  std::shared_ptr<rocksdb::FileSystem> files = base->GetFileSystem();
+std::unique_ptr<rocksdb::Env> NewWatchedEnv(std::shared_ptr<rocksdb::FileSystem> files) {
   if (kIteratorsDropErrors) files = std::make_shared<WatchedFileSystem>(files);
   return rocksdb::NewCompositeEnv(files);
 }

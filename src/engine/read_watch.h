@@ -11,8 +11,7 @@
 
 namespace metastore::engine {
 
-// `base` outlives the result.
-std::unique_ptr<rocksdb::Env> NewWatchedEnv(rocksdb::Env* base);
+std::unique_ptr<rocksdb::Env> NewWatchedEnv(std::shared_ptr<rocksdb::FileSystem> files);
 
 // Covers this thread's reads during its life, which must be single blocks: no explicit readahead.
 class ReadWatch {

@@ -1,7 +1,13 @@
 // The one failure of a flush or compaction that a node survives.
 #pragma once
 
+#include <atomic>
+#include <chrono>
+#include <cstdlib>
+#include <thread>
+
 #include "base/check.h"
+#include "base/last_words.h"
 #include "base/log.h"
 #include "base/status.h"
 
@@ -14,6 +20,17 @@ inline bool SurviveIfFull(const Status& status) {
   CHECK_MSG(status.code() == Code::kNoSpace || status.code() == Code::kBusy, status.message());
   log::warn("{}", status.message());
   return false;
+}
+
+// The pause between two attempts at something that the node cannot go on without.
+inline void PauseForSpace(const std::atomic<bool>& stopping) {
+  if (stopping) EndProcess(EXIT_SUCCESS, "stopped while the disk was full: nothing is lost");
+  std::this_thread::sleep_for(std::chrono::milliseconds(500));
+}
+
+template <class Attempt>
+void RetryWhileFull(const Attempt& attempt, const std::atomic<bool>& stopping) {
+  while (!SurviveIfFull(attempt())) PauseForSpace(stopping);
 }
 
 }  // namespace metastore::replica

@@ -239,6 +239,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   void Stop() override {
     if (!running_) return;
     running_ = false;
+    engine_->StopWaitingForRoom();
     jobs_.Stop();
     peer_calls_.Stop();
     Post([this] {
@@ -248,7 +249,6 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
     raft_thread_.join();
     worker_.Stop();
     log_role_.Stop();
-    engine_->StopWaitingForRoom();
     apply_role_.Stop();
     // On a full disk nothing is lost: the log holds what the state machine has not flushed.
     SurviveIfFull(engine_->Flush());

@@ -92,6 +92,9 @@ class LogStoreImpl final : public LogStore {
   Status Append(const LogWrite& write) override;
   Status Bootstrap(const Membership& membership) override;
   Status Compact(Position upto, const Membership& membership) override;
+  void WaitOnFullDisk(std::function<void(const std::string& error)> pause) override {
+    pause_ = std::move(pause);
+  }
   Status ReleaseSpares() override { return RetireSegments(/*max_spares=*/0); }
   Status PutRecord(std::string_view name, std::string_view value) override;
   std::optional<std::string> GetRecord(std::string_view name) const override;
@@ -109,6 +112,15 @@ class LogStoreImpl final : public LogStore {
   void BeginAt(Segment* segment);
   Status Finish(Segment* segment);
 
+  template <class Attempt>
+  auto Persist(const Attempt& attempt) {
+    for (;;) {
+      auto result = attempt();
+      if (result.code() != Code::kNoSpace || !pause_) return result;
+      pause_(result.ToString());
+    }
+  }
+
   Status Repair(const LogFiles& files);
   Status StartSegment();
   Status RetireSegments(size_t max_spares = kMaxSpareSegments);
@@ -122,6 +134,7 @@ class LogStoreImpl final : public LogStore {
   int size_fd_ = -1;
 
   // Log role only.
+  std::function<void(const std::string& error)> pause_;
   HardState hard_state_;
   Membership membership_;
   SectorWriter writer_;
@@ -228,9 +241,10 @@ void LogStoreImpl::SetBytes(Segment* segment, uint64_t bytes) {
 }
 
 void LogStoreImpl::BeginAt(Segment* segment) {
-  writer_.Begin(segment->number, segment->end, [segment](uint64_t offset, std::string_view bytes) {
-    return WriteAt(*segment, offset, bytes);
-  });
+  writer_.Begin(segment->number, segment->end,
+                [this, segment](uint64_t offset, std::string_view bytes) {
+                  return Persist([&] { return WriteAt(*segment, offset, bytes); });
+                });
 }
 
 Status LogStoreImpl::Finish(Segment* segment) {
@@ -269,7 +283,7 @@ Status LogStoreImpl::StartSegment() {
     bytes = spare_.front().bytes;
     spare_.pop_front();
   }
-  Result<SharedSegment> opened = OpenSegment(path_, number, O_CREAT);
+  Result<SharedSegment> opened = Persist([&] { return OpenSegment(path_, number, O_CREAT); });
   if (!opened.ok()) return opened.status();
   const SharedSegment segment = std::move(*opened);
   RETURN_IF_ERROR(SyncDirectory(path_));

@@ -2,6 +2,7 @@
 // `<directory>/raft/`. Every Append is one write and one sync.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -55,6 +56,10 @@ class LogStore : public raft::LogReader {
 
   // Cuts entries up to and including `upto`, whose term is given. Durable on return. Log role.
   virtual Status Compact(raft::Position upto, const raft::Membership& membership) = 0;
+
+  // With `pause`, a write that finds the disk full calls it and tries again, which is safe as
+  // nothing was synced. Null makes that an error again. Log role.
+  virtual void WaitOnFullDisk(std::function<void(const std::string& error)> pause) = 0;
 
   // Deletes the files that wait to be used again. Log role.
   virtual Status ReleaseSpares() = 0;

@@ -19,8 +19,20 @@ namespace {
 class FullFile : public rocksdb::FSWritableFileOwnerWrapper {
  public:
   FullFile(std::unique_ptr<rocksdb::FSWritableFile> file, std::atomic<bool>* full,
-           std::atomic<int>* refused)
-      : FSWritableFileOwnerWrapper(std::move(file)), full_(full), refused_(refused) {}
+           std::atomic<bool>* full_at_sync, std::atomic<int>* refused)
+      : FSWritableFileOwnerWrapper(std::move(file)),
+        full_(full),
+        full_at_sync_(full_at_sync),
+        refused_(refused) {}
+  rocksdb::IOStatus PositionedAppend(const rocksdb::Slice& data, uint64_t offset,
+                                     const rocksdb::IOOptions& options,
+                                     rocksdb::IODebugContext* debug) override {
+    return *full_ ? Refuse() : target()->PositionedAppend(data, offset, options, debug);
+  }
+  rocksdb::IOStatus Sync(const rocksdb::IOOptions& options,
+                         rocksdb::IODebugContext* debug) override {
+    return *full_at_sync_ ? Refuse() : target()->Sync(options, debug);
+  }
   rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
                            rocksdb::IODebugContext* debug) override {
     if (*full_) return Refuse();
@@ -41,6 +53,7 @@ class FullFile : public rocksdb::FSWritableFileOwnerWrapper {
     return status;
   }
   std::atomic<bool>* full_;
+  std::atomic<bool>* full_at_sync_;
   std::atomic<int>* refused_;
 };
 
@@ -53,7 +66,7 @@ class FullFileSystem : public rocksdb::FileSystemWrapper {
                                     rocksdb::IODebugContext* debug) override {
     rocksdb::IOStatus status = FileSystemWrapper::NewWritableFile(name, options, file, debug);
     if (status.ok() && name.ends_with(".sst")) {
-      *file = std::make_unique<FullFile>(std::move(*file), &full, &refused);
+      *file = std::make_unique<FullFile>(std::move(*file), &full, &full_at_sync, &refused);
     }
     return status;
   }
@@ -63,6 +76,7 @@ class FullFileSystem : public rocksdb::FileSystemWrapper {
     return rocksdb::IOStatus::OK();
   }
   std::atomic<bool> full = false;
+  std::atomic<bool> full_at_sync = false;
   std::atomic<uint64_t> free_bytes = 0;
   std::atomic<int> refused = 0;
 };
@@ -158,7 +172,7 @@ TEST(RocksTest, AWriteThatWouldHaveToWaitForAFullDiskFoundNoSpace) {
 TEST_F(DatabaseTest, WhereRocksDbDoesNotSeeThatThereIsRoomAgainTheNodeIsToBeStartedAgain) {
   GTEST_FLAG_SET(death_test_style, "threadsafe");
   const auto write = [this] {
-    files_->full = true;
+    files_->full_at_sync = true;
     files_->free_bytes = 1 << 30;
     for (int n = 0;; ++n) Put(n);
   };

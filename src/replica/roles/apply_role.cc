@@ -331,7 +331,7 @@ void ApplyRole::Do(raft::SnapshotMetadata& snapshot) {
   log::info("installing the snapshot at index {}", snapshot.index);
   abandoned_ = false;
   if (options_.scripts != nullptr) options_.scripts->log().Resume();
-  CHECK_OK(engine_->Install(options_.snapshot_directory));
+  RetryWhileFull([this] { return engine_->Install(options_.snapshot_directory); }, stopping_);
   state_machine_.Reload();
   CheckOwnSession();
   CHECK_EQ(state_machine_.applied().index, snapshot.index);
@@ -414,10 +414,7 @@ void ApplyRole::FinishTurn() {
 // A node that is killed and starts again serves clients while it applies the end of its log once
 // more. Meanwhile it must not let in who was let in before a change that it has told of.
 void ApplyRole::PublishUsers() {
-  while (!SurviveIfFull(engine_->Flush())) {
-    if (stopping_) EndProcess(EXIT_SUCCESS, "stopped while the disk was full: nothing is lost");
-    std::this_thread::sleep_for(std::chrono::nanoseconds(kMaintenanceIntervalNs));
-  }
+  RetryWhileFull([this] { return engine_->Flush(); }, stopping_);
   LoadUsers(*engine_);
   engine_->txn().events().PublishUsers();
 }

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "replica/full_disk.h"
 #include "replica/roles/disk_room.h"
 
 namespace metastore::replica {
@@ -42,6 +43,13 @@ void Merge(engine::LogWrite next, engine::LogWrite* gathered) {
 }  // namespace
 
 void LogRole::Start() {
+  // Another program can fill the disk between HasRoom and the write.
+  log_->WaitOnFullDisk([this](const std::string& error) {
+    log::error("the log waits for free space: {}", error);
+    const bool waited = waits_for_room_.exchange(true);
+    PauseForSpace(stopping_);
+    waits_for_room_.store(waited);
+  });
   thread_ = std::thread([this] { Main(); });
 }
 
@@ -50,6 +58,7 @@ void LogRole::Stop() {
   strand_.Close();
   stopping_.store(true);
   thread_.join();
+  log_->WaitOnFullDisk(nullptr);
 }
 
 void LogRole::Write(uint64_t persist_number, engine::LogWrite write) {
@@ -67,44 +76,68 @@ bool LogRole::TryWrite() {
   const bool may = syncs_are_quick_.load(std::memory_order_relaxed) && HasRoom(kLittleBytes);
   uint64_t bytes = 0;
   return strand_.TryDo(
-      [may, &bytes](const Task& task) {
+      [this, may, &bytes](const Task& task) {
         const WriteTask* write = std::get_if<WriteTask>(&task);
         if (write != nullptr) bytes += BytesOf(write->write);
-        return may && write != nullptr && bytes <= kLittleBytes;
+        return may && !waits_for_room() && write != nullptr && bytes <= kLittleBytes;
       },
       [this](std::vector<Task>& tasks) { Do(tasks); });
 }
 
+uint64_t LogRole::BytesOfTask(const Task& task) {
+  const WriteTask* write = std::get_if<WriteTask>(&task);
+  return write != nullptr ? BytesOf(write->write) : 0;
+}
+
 void LogRole::Main() {
   prctl(PR_SET_NAME, "log");
-  while (strand_.Await()) {
+  while (!waiting_.empty() || strand_.Await()) {
     strand_.Enter();
     std::vector<Task>& tasks = strand_.TakeAll();
-    const bool has_room = WaitForRoom(tasks);
-    if (has_room) Do(tasks);
+    uint64_t bytes = 0;
+    for (const Task& task : tasks) bytes += BytesOfTask(task);
+    if (waiting_.empty() && HasRoom(bytes)) {
+      Do(tasks);
+    } else {
+      std::ranges::move(tasks, std::back_inserter(waiting_));
+      DoWhatFits();
+    }
     strand_.Leave();
-    if (!has_room) return;
+    if (!waiting_.empty() && stopping_.load()) return;
     options_.after_turn();
+    if (!waiting_.empty()) std::this_thread::sleep_for(kRoomInterval);
   }
 }
 
-bool LogRole::WaitForRoom(const std::vector<Task>& tasks) {
+void LogRole::DoWhatFits() {
+  std::vector<Task> fitting;
   uint64_t bytes = 0;
-  for (const Task& task : tasks) {
-    if (const WriteTask* write = std::get_if<WriteTask>(&task)) bytes += BytesOf(write->write);
+  raft::Index first_unwritten = UINT64_MAX;
+  for (Task& task : std::exchange(waiting_, {})) {
+    bytes += BytesOfTask(task);
+    const CompactTask* compact = std::get_if<CompactTask>(&task);
+    if ((waiting_.empty() && HasRoom(bytes)) || std::holds_alternative<ReleaseTask>(task) ||
+        (compact != nullptr && compact->upto.index < first_unwritten)) {
+      fitting.push_back(std::move(task));
+      continue;
+    }
+    if (const WriteTask* write = std::get_if<WriteTask>(&task)) {
+      const std::vector<raft::Entry>& entries = write->write.entries;
+      if (!entries.empty()) first_unwritten = std::min(first_unwritten, entries.front().index);
+      if (write->write.snapshot) first_unwritten = 0;
+    }
+    waiting_.push_back(std::move(task));
   }
-  if (HasRoom(bytes)) return true;
-  CHECK_OK(log_->ReleaseSpares());
-  log::error("the disk is full ({} bytes free): the log waits for free space",
-             FreeDiskBytes(options_.directory));
-  waits_for_room_.store(true);
-  while (!HasRoom(bytes)) {
-    if (stopping_.load()) return false;
-    std::this_thread::sleep_for(kRoomInterval);
+  Do(fitting);
+  const bool waits = !waiting_.empty();
+  if (waits) CHECK_OK(log_->ReleaseSpares());
+  if (waits_for_room_.exchange(waits) == waits) return;
+  const uint64_t free = FreeDiskBytes(options_.directory);
+  if (waits) {
+    log::error("the disk is full ({} bytes free): the log waits for free space", free);
+  } else {
+    log::info("log writes resume ({} bytes free)", free);
   }
-  waits_for_room_.store(false);
-  log::info("log writes resume ({} bytes free)", FreeDiskBytes(options_.directory));
-  return true;
 }
 
 bool LogRole::HasRoom(uint64_t bytes) {

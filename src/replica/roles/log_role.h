@@ -79,8 +79,10 @@ class LogRole {
   using Task = std::variant<WriteTask, CompactTask, RecordTask, ReleaseTask>;
 
   void Main();
-  // False: the node is stopping.
-  bool WaitForRoom(const std::vector<Task>& tasks);
+  static uint64_t BytesOfTask(const Task& task);
+  // Does the first of `waiting_` that the disk has space for, and the compactions that can pass the
+  // rest: the space that is missing may be the log's own.
+  void DoWhatFits();
   bool HasRoom(uint64_t bytes);
   void Do(std::vector<Task>& tasks);
 
@@ -88,6 +90,7 @@ class LogRole {
   engine::LogStore* const log_;
   const Clock* const clock_;
   Strand<Task> strand_;
+  std::vector<Task> waiting_;  // for free space; the role's thread only
   std::thread thread_;
   std::atomic<bool> syncs_are_quick_{true};  // the last one was
   std::atomic<bool> waits_for_room_{false};
