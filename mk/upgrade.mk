@@ -3,6 +3,8 @@
 .PHONY: fixtures-test upgrade-test upgrade-fixtures
 RELEASE_6639289 ?= build/released-6639289/metaStore
 RELEASE_1ced316 ?= build/released-1ced316/metaStore
+RELEASE_d54eab06 ?= build/released-d54eab06/metaStore
+RELEASES = $(RELEASED_METASTORE) $(RELEASE_1ced316) $(RELEASE_d54eab06)
 # The binary that a single run upgrades from.
 export RELEASED_METASTORE ?= $(RELEASE_6639289)
 
@@ -16,20 +18,23 @@ build/released-%/metaStore:
 fixtures-test: $(BUILD)/metaStore
 	$(PYTHON_TEST) tests/upgrade/fixtures_test.py -v
 	$(PYTHON_TEST) tests/upgrade/version9_fixtures_test.py -v
+	$(PYTHON_TEST) tests/upgrade/version10_fixtures_test.py -v
 	$(PYTHON_TEST) tests/upgrade/sharding_test.py -v
 
 upgrade-test: test-deps
-	+@$(AGAIN) $(BUILD)/metaStore $(RELEASED_METASTORE) $(RELEASE_1ced316)
+	+@$(AGAIN) $(BUILD)/metaStore $(RELEASES)
 	$(PYTHON_TEST) tests/upgrade/runaways_test.py
 	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/mixed_options_test.py
 	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/mixed_modules_test.py
-	$(PYTHON_TEST) tests/upgrade/rolling_test.py
-	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/rolling_test.py
-	for released in $(RELEASED_METASTORE) $(RELEASE_1ced316); do RELEASED_METASTORE=$$released \
+	RELEASED_METASTORE=$(RELEASE_d54eab06) $(PYTHON_TEST) tests/upgrade/sharded_rolling_test.py
+	for released in $(RELEASES); do export RELEASED_METASTORE=$$released; \
+	  $(PYTHON_TEST) tests/upgrade/rolling_test.py && \
 	  $(PYTHON_TEST) tests/upgrade/sharding_test.py ShardingTest.convert_running_cluster || exit; done
 
 upgrade-fixtures: test-deps
-	+@$(AGAIN) $(RELEASED_METASTORE) $(RELEASE_1ced316)
+	+@$(AGAIN) $(RELEASES)
 	$(PYTHON_TEST) tests/upgrade/make_fixtures.py
 	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/make_version9_fixtures.py
 	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/make_runaways_fixture.py
+	$(patsubst METASTORE=%,METASTORE=$(RELEASE_d54eab06),$(PYTHON_TEST)) \
+	  tests/upgrade/make_version10_fixtures.py

@@ -1,0 +1,83 @@
+"""Writes fixtures/version10.* with METASTORE, which must be 0.3.0 (`make upgrade-fixtures`)."""
+
+import json
+import pathlib
+import sys
+import tarfile
+
+import redis
+
+import version10
+from checks import output_of
+from nodes import FIXTURES, Nodes, info
+from servers import HOST, end_on_signals, metastore_binary
+from waiting import until
+
+sys.path.append(str(pathlib.Path(__file__).parents[1] / "features"))
+from backup_support import await_backup  # noqa: E402
+from shard_support import Sharded, plain  # noqa: E402
+
+
+def record(archive, layout):
+    """Adds the files of a "single" node or of a "sharded" cluster, and returns what they hold."""
+    binary, expected = metastore_binary(), {}
+    with Nodes() as running:
+        root = running.directory
+        (root / "repository").mkdir()
+        options = ["--backup-dir", str(root / "repository"), "--log-archive", "yes",
+                   "--log-archive-interval", "100"]
+        if layout == "sharded":
+            cluster = Sharded(running, extra=options)
+            cluster.move(0, 8191, 1)
+            nodes, connect = [group[0] for group in cluster.groups], cluster.client
+        else:
+            nodes = [running.single(binary, root / "node", options)]
+            version10.create_index(nodes[0])
+
+            def connect():
+                return plain(nodes[0])
+
+        def add_directories(name):
+            for shard, node in enumerate(nodes):
+                archive.add(node.data, f"{layout}/{name}/{shard}")
+
+        version10.write(connect(), "flushed")
+        expected["flushed"] = version10.describe(nodes)
+        output_of([binary, "backup", "--url", f"redis://{HOST}:{nodes[0].port}",
+                   "--output", root / "backup"])
+        for node in nodes:
+            await_backup(node)
+        running.stop(nodes)
+        add_directories("stopped")
+
+        nodes[:] = [running.restart(node) for node in nodes]
+        until(lambda: version10.describe(nodes) == expected["flushed"], ignoring=redis.RedisError)
+        if layout == "sharded":
+            cluster.groups = [[node] for node in nodes]
+        version10.write(connect(), "tail")
+        version10.kill_a_script(nodes[0])
+        if layout == "sharded":
+            cluster.move(3300, 3300, 0)
+        expected["with_tail"] = version10.describe(nodes)
+        for node in nodes:
+            applied = int(info(node, "raft_applied_index"))
+            until(lambda: plain(node).info("persistence")["log_archive_index"] >= applied)
+        for node in nodes:
+            running.kill(node)
+        add_directories("killed")
+        for name in ("backup", "repository"):
+            archive.add(root / name, f"{layout}/{name}")
+        expected["commands"] = [node.command[1:] for node in nodes] if layout == "sharded" else []
+    return expected
+
+
+def main():
+    with tarfile.open(FIXTURES / "version10.tar.xz", "w:xz") as archive:
+        archive.dereference = True
+        expected = {layout: record(archive, layout) for layout in ("single", "sharded")}
+    (FIXTURES / "version10.json").write_text(json.dumps(expected, indent=1, sort_keys=True) + "\n")
+
+
+if __name__ == "__main__":
+    end_on_signals()
+    main()
