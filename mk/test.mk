@@ -88,7 +88,8 @@ SEEDS ?= 100000
 FIRST ?= 1
 MUTANT_SEEDS ?= 100000
 sim: test-deps
-	+@$(AGAIN) $(BUILD)/tests/raft_test $(BUILD)/tests/replica_test
+	+@$(AGAIN) $(BUILD)/tests/raft_test $(BUILD)/tests/replica_test $(BUILD)/tests/liveness_test
+	SEEDS=$(SEEDS) FIRST=$(FIRST) $(BUILD)/tests/liveness_test --gtest_brief=1
 	SEEDS=$(SEEDS) FIRST=$(FIRST) $(BUILD)/tests/raft_test --gtest_brief=1 --gtest_filter='RaftSimulatorTest.Invariants*'
 	SEEDS=$(SEEDS) FIRST=$(FIRST) $(BUILD)/tests/replica_test --gtest_brief=1 --gtest_filter='*Simulation*'
 	MUTANT_SEEDS=$(MUTANT_SEEDS) $(BUILD)/tests/raft_test --gtest_brief=1 --gtest_filter='RaftSimulatorTest.EachRule*'

@@ -26,6 +26,7 @@ namespace metastore::replica {
 namespace {
 
 constexpr int64_t kUsageIntervalNs = 20'000'000;
+constexpr int64_t kWorkPerSlowReadNs = 5'000'000;
 
 // --- what comes to the raft role -----------------------------------------------------------------
 struct SubmitEvent {
@@ -425,7 +426,11 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   }
   bool LogWaitsForRoom() const override { return log_role_.waits_for_room(); }
   bool OwnDiskNearlyFull() const override { return worker_.disk_nearly_full(); }
-  int64_t ApplyCpuNs() override { return apply_role_.CpuNs(); }
+  // A disk that answers, however slowly, is progress too.
+  int64_t ApplyCpuNs() override {
+    const auto reads = static_cast<int64_t>(apply_role_.prefetcher().reads());
+    return apply_role_.CpuNs() + reads * kWorkPerSlowReadNs;
+  }
   bool AwaitsVerdict() const override { return scripts_.log().IsHeld(); }
   void LookAhead(const std::vector<raft::Entry>& entries) override {
     scripts_.log().OnCommitted(entries, apply_role_.shown());

@@ -15,7 +15,7 @@ namespace metastore::replica::timed {
 namespace {
 
 // So long without any answer at a node that waits for one, or for the backlogs to drain.
-constexpr int64_t kStuckNs = 600 * kSecond;
+constexpr int64_t kStuckNs = 300 * kSecond;
 // Each client of the majority must get this many replies while the others keep working.
 constexpr int kRepliesPerClient = 2;
 // A client that has waited for this many answers to others is starved.

@@ -20,7 +20,7 @@ TEST(RaftFollowerTest, AGuessIsTestedOncePerHeartbeatReply) {
   log.OnAppendSent(1, 10, 0);
   EXPECT_EQ(log.NextAppend(20, 0), std::nullopt);
   log.OnHeartbeatReply(20);
-  EXPECT_EQ(log.NextAppend(20, 0), AppendKind::kEntries);
+  EXPECT_EQ(log.NextAppend(20, 0), AppendKind::kCheck);
   EXPECT_EQ(log.next_index(), 10u);
 }
 

@@ -255,6 +255,42 @@ TEST(RaftDriverTest, AFollowerForwardsMoreThanItsLinkHoldsWhileNothingIsApplied)
   EXPECT_EQ(node.forwarded, (std::vector<uint64_t>{1, 2, 3, 4, 5}));
 }
 
+// It always lacks what was committed during the last round trip.
+TEST(RaftDriverTest, AFarLearnerBecomesAVoterUnderLoad) {
+  for (const bool knows_round : {false, true}) {
+    Leader leader;
+    for (int i = 0; i < 25; ++i) leader.Turn();
+    const raft::Node& node = leader.driver().node();
+    if (knows_round) leader.driver().SetRound(600'000'000);
+    leader.driver().OnReport(2, 1000, 0);
+    leader.driver().ChangeMembership(1, 1, {{{2, "http://node:2", false}}, {}, {}, {}});
+    constexpr raft::Index kEntriesInFlight = 60;
+    for (uint64_t ticket = 1; ticket <= 500 && !raft::IsVoter(node.membership(), 2); ++ticket) {
+      leader.driver().Submit(0, ticket, "batch", 1);
+      leader.Turn(node.last_index() - std::min(node.last_index(), kEntriesInFlight));
+    }
+    EXPECT_EQ(raft::IsVoter(node.membership(), 2), knows_round);
+  }
+}
+
+TEST(PaceTest, RequestsTimeOutOnlyWithoutProgressAndLaterOnASlowCluster) {
+  Pace pace(5000);
+  pace.OnProgress(10'000);
+  EXPECT_EQ(pace.OverdueNs(14'999), INT64_MIN);
+  EXPECT_EQ(pace.OverdueNs(15'000), 15'000);
+  pace.set_round_ns(100);
+  EXPECT_EQ(pace.OverdueNs(15'999), INT64_MIN);
+  EXPECT_EQ(pace.OverdueNs(16'000), 15'000);
+}
+
+TEST(PaceTest, OneHungSyncDoesNotMakeTheDiskSlow) {
+  Pace pace(5000);
+  for (const int64_t ns : {10, 10, 10, 9000}) pace.OnSync(ns);
+  EXPECT_EQ(pace.SyncNs(), 10);
+  pace.OnSync(8000);
+  EXPECT_EQ(pace.SyncNs(), 8000);
+}
+
 TEST(RaftDriverTest, AFounderThatIsDownDoesNotLowerTheVersionOfANewCluster) {
   EXPECT_EQ(Leader().driver().MachineVersion(), engine::kMachineVersion);
 }

@@ -10,7 +10,6 @@ namespace metastore::replica {
 namespace {
 
 constexpr Lane kLane = 0;
-constexpr int64_t kTimeoutMs = 1000;
 
 class ReplyRouterTest : public testing::Test, private LaneSink {
  protected:
@@ -18,24 +17,18 @@ class ReplyRouterTest : public testing::Test, private LaneSink {
 
   void Deliver(BatchReply reply) override { outcomes_.push_back(reply.outcome); }
   void Deliver(ReadPermission permission) override { grants_.push_back(permission.granted); }
-  void Pass(int64_t ms, bool apply_computes) {
-    clock_.Advance(ms);
-    if (apply_computes) cpu_ns_ += ms * 1'000'000;
-    router_.TimeOut(clock_.BootNs(), cpu_ns_);
-  }
 
   test::FakeClock clock_;
-  ReplyRouter router_{&clock_, kTimeoutMs * 1'000'000};
-  int64_t cpu_ns_ = 0;
+  ReplyRouter router_{&clock_};
   std::vector<BatchOutcome> outcomes_;
   std::vector<bool> grants_;
 };
 
-TEST_F(ReplyRouterTest, AWriteTimesOutOnlyWhenApplyIsStuckAndItsLateReplyIsDropped) {
+TEST_F(ReplyRouterTest, OnlyAWriteThatIsOldEnoughTimesOutAndItsLateReplyIsDropped) {
   ASSERT_TRUE(router_.OpenWrite(kLane, 1));
-  Pass(3 * kTimeoutMs, /*apply_computes=*/true);
+  router_.TimeOut(clock_.BootNs() - 1);
   EXPECT_TRUE(outcomes_.empty());
-  Pass(kTimeoutMs, /*apply_computes=*/false);
+  router_.TimeOut(clock_.BootNs());
   router_.Reply(kLane, 1, "+OK\r\n");
   EXPECT_EQ(outcomes_, std::vector{BatchOutcome::kUnknown});
   EXPECT_EQ(router_.unknown(), 1U);
@@ -45,7 +38,7 @@ TEST_F(ReplyRouterTest, AReadIsRefusedOnceAfterTheTimeoutUnlessItWasCancelled) {
   ASSERT_TRUE(router_.OpenRead(kLane, 1));
   ASSERT_TRUE(router_.OpenRead(kLane, 2));
   router_.CancelRead(kLane, 2);
-  Pass(kTimeoutMs, /*apply_computes=*/true);
+  router_.TimeOut(clock_.BootNs());
   router_.Deliver(kLane, ReadPermission{1, true});
   EXPECT_EQ(grants_, std::vector{false});
 }
@@ -54,7 +47,7 @@ TEST_F(ReplyRouterTest, NewWritesAreRefusedWhileTooManyAreOverdue) {
   for (uint64_t ticket = 0; ticket < kMaxOverdueRequests; ++ticket) {
     ASSERT_TRUE(router_.OpenWrite(kLane, ticket));
   }
-  Pass(2 * kTimeoutMs, /*apply_computes=*/false);
+  router_.TimeOut(clock_.BootNs());
   EXPECT_FALSE(router_.OpenWrite(kLane, kMaxOverdueRequests));
   EXPECT_EQ(outcomes_.back(), BatchOutcome::kNotApplied);
   EXPECT_EQ(router_.not_applied(), 1U);

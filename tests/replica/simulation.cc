@@ -778,6 +778,10 @@ SimulatedNode::SimulatedNode(Simulation* simulation, raft::NodeId id, Disk* disk
     options.raft.fault = raft::Fault::kDisconnectionEndsPromise;
   }
   options.raft.cache_bytes = 2000;
+  if (simulation->options().seed % 3 == 1) {
+    Random limits(options.raft.seed);
+    DrawLimits(limits, &options);
+  }
   options.request_timeout_ns = 800'000'000;
   options.log_retain_bytes = 1000;
   options.command_memory_bytes = CommandMemoryBytes(id);
