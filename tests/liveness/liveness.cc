@@ -14,8 +14,12 @@
 namespace metastore::replica::timed {
 namespace {
 
-// So long without any answer at a node that waits for one, or for the backlogs to drain.
-constexpr int64_t kStuckNs = 300 * kSecond;
+// So long without any node applying an entry, and so long for one phase of a seed.
+constexpr int64_t kStuckNs = 120 * kSecond;
+constexpr int64_t kMaxPhaseNs = 3600 * kSecond;
+// The clients of the others pause while a node is this many entries behind. A majority that outruns
+// a node forever would make that node's answers later and later.
+constexpr raft::Index kMaxLag = 20;
 // Each client of the majority must get this many replies while the others keep working.
 constexpr int kRepliesPerClient = 2;
 // A client that has waited for this many answers to others is starved.
@@ -37,7 +41,8 @@ struct Clients {
   std::array<int, kClients> replies = {};  // to requests made after the healing
   std::array<int64_t, kClients> next_ns = {};
   size_t bytes = 0;
-  int burst = 0;  // the writes that the loader has yet to send
+  int burst = 0;            // the writes that the loader has yet to send
+  raft::Index applied = 0;  // at the last tick
 };
 
 size_t NodesOf(uint64_t seed) { return seed % 8 == 0 ? 1 : seed % 8 == 1 ? 5 : 3; }
@@ -148,12 +153,27 @@ class Liveness final : public World {
     const int64_t answered = result_.answered;
     while (!is_stuck_ && !done()) {
       RunFor(100 * kMs);
-      if (now_ns() - std::max(began_ns, answered_ns_) > kStuckNs ||
-          result_.answered - answered > kMaxOvertakes) {
+      if (now_ns() - std::max(began_ns, applied_ns_) > kStuckNs ||
+          now_ns() - began_ns > kMaxPhaseNs || result_.answered - answered > kMaxOvertakes) {
         is_stuck_ = true;
         Violate(otherwise);
+        Describe();
       }
     }
+  }
+
+  void Describe() {
+    for (const raft::NodeId id : majority_) {
+      const ReplicaInfo info = node(id)->role().Info();
+      log::warn("node {}: last {}, committed {}, applied {}, {} pending, {} open, may stop: {}", id,
+                info.log_last, info.commit_index, node(id)->applied(), info.pending_batches,
+                clients_[id].open.size(), MayStop(info));
+    }
+  }
+
+  bool Outruns(const Node& fast) {
+    return std::ranges::any_of(
+        majority_, [&](raft::NodeId id) { return node(id)->applied() + kMaxLag < fast.applied(); });
   }
 
   Node* Leader() {
@@ -222,11 +242,13 @@ class Liveness final : public World {
   }
 
   void OnTick(Node& node) override {
+    Clients& clients = clients_[node.id()];
+    if (std::exchange(clients.applied, node.applied()) != node.applied()) applied_ns_ = now_ns();
     if (random.OneIn(10)) node.Flush();
     if (expires_ && random.OneIn(3)) node.RunJobs(random);
     if (healed_ns_) CheckMayStop(node);
     if (stopped_ || (healed_ns_ && !majority_.contains(node.id()))) return;
-    Clients& clients = clients_[node.id()];
+    if (Outruns(node)) return;
     for (const Client client : {kWriter, kReader, kLoader}) {
       if (clients.in_flight[client] > 0 || now_ns() < clients.next_ns[client]) continue;
       clients.next_ns[client] = now_ns() + Draw(1000) * kMs + step_ns_ / 2;
@@ -290,7 +312,6 @@ class Liveness final : public World {
     if (seen < request.at_least + (reply != nullptr ? 1 : 0)) Violate("a reply is stale");
     counter_ = std::max(counter_, seen);
     acknowledged_ += reply != nullptr;
-    if (reply != nullptr) answered_ns_ = now_ns();
     if (!counts) return;
     ++clients.replies[request.client];
     ++result_.answered;
@@ -318,6 +339,10 @@ class Liveness final : public World {
     for (const auto& [id, known_ns] : snapshot_in_flight_) {
       const bool in_flight = now_ns() >= known_ns && now_ns() < snapshot_end_ns_[id];
       if (!in_flight || id == node.id() || !majority_.contains(id)) continue;
+      // A late acknowledgement may have made the snapshot unnecessary.
+      if (Leader() == nullptr ||
+          machine(id).disk.last_index() >= machine(Leader()->id()).disk.start.index)
+        continue;
       const bool is_linked = std::ranges::all_of(majority_, [&](raft::NodeId peer) {
         return peer == node.id() || link(node.id(), peer).up;
       });
@@ -370,8 +395,8 @@ class Liveness final : public World {
   std::map<raft::NodeId, int64_t> snapshot_end_ns_;
   std::map<raft::NodeId, int64_t> snapshot_in_flight_;  // from when the others must know it
   uint64_t tickets_ = 0;
-  int64_t answered_ns_ = 0;  // the last write
-  int64_t counter_ = 0;      // the highest value that a client has seen
+  int64_t applied_ns_ = 0;
+  int64_t counter_ = 0;  // the highest value that a client has seen
   int64_t acknowledged_ = 0;
   int64_t unknown_ = 0;
 };

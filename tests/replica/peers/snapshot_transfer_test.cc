@@ -68,7 +68,7 @@ class SnapshotEnd final : public Transport {
     return options;
   }
 
-  FakeClock clock_;
+  test::FakeClock clock_;
   Mailbox<std::function<void()>> done_;
 };
 
@@ -92,8 +92,10 @@ class SnapshotTransferTest : public testing::Test {
     members.peers.resize(1);
     members.peers[0].id = 1;
     members.peers[0].url = "http://a:1";
+    std::string record;
+    PutBig64(&record, 1);
     txn.Put(engine::Family::kSystem, engine::kMembershipKey,
-            Big64(1) + raft::EncodeMembership(members));
+            record + raft::EncodeMembership(members));
     leader_.engine->Commit();
     sender_.Start(2, 1, 1, now_ns_);
   }
