@@ -19,6 +19,7 @@ fixtures-test: $(BUILD)/metaStore
 	$(PYTHON_TEST) tests/upgrade/fixtures_test.py -v
 	$(PYTHON_TEST) tests/upgrade/version9_fixtures_test.py -v
 	$(PYTHON_TEST) tests/upgrade/version10_fixtures_test.py -v
+	$(PYTHON_TEST) tests/upgrade/wedged_test.py -v
 	$(PYTHON_TEST) tests/upgrade/sharding_test.py -v
 
 upgrade-test: test-deps
@@ -38,3 +39,4 @@ upgrade-fixtures: test-deps
 	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/make_runaways_fixture.py
 	$(patsubst METASTORE=%,METASTORE=$(RELEASE_d54eab06),$(PYTHON_TEST)) \
 	  tests/upgrade/make_version10_fixtures.py
+	RELEASED_METASTORE=$(RELEASE_d54eab06) $(PYTHON_TEST) tests/upgrade/make_wedged_fixture.py
