@@ -63,7 +63,7 @@ class ShardedUpgradeTest(unittest.TestCase):
         return {int(info(node, "raft_state_machine_version")) for node in group}
 
     def upgrade(self, shard, index):
-        """Then the upgraded node leads, and the slot moves to the other shard."""
+        """Then the upgraded node leads, and the slot moves to the other shard if it can."""
         group = self.cluster.groups[shard]
         self.running.stop([group[index]])
         self.assertEqual(group[index].process.returncode, 0)
@@ -72,8 +72,12 @@ class ShardedUpgradeTest(unittest.TestCase):
         until(lambda: ask(node.port, "DBSIZE", 60).startswith(":"))
         until(lambda: info(node, "raft_role") == "leader"
               or ask(node.port, f"RAFT TRANSFER {index + 1}", 60) == "+OK")
-        self.owner = 1 - self.owner
-        self.cluster.move(MOVING_SLOT, MOVING_SLOT, self.owner)
+        if index == len(group) - 1:
+            until(lambda: self.versions(shard) == {newest_machine_version()})
+        # A shard cannot replay the writes of a newer version.
+        if max(self.versions(self.owner)) <= min(self.versions(1 - self.owner)):
+            self.owner = 1 - self.owner
+            self.cluster.move(MOVING_SLOT, MOVING_SLOT, self.owner)
 
     def test_upgrade(self):
         version10.write(self.cluster.client(), "released")
@@ -88,7 +92,6 @@ class ShardedUpgradeTest(unittest.TestCase):
                         self.assertEqual(self.versions(shard), {released})
                         self.upgrade(shard, index)
                         self.assertEqual(self.describe(), expected)
-                until(lambda: self.versions(0) == self.versions(1) == {newest_machine_version()})
             finally:
                 done.set()
             writer.result()
