@@ -88,7 +88,7 @@ bool RaftDriver::ExpectWrite(size_t bytes) {
 }
 
 uint8_t RaftDriver::MachineVersion() const {
-  const uint8_t logged = stamper_.logged().machine_version;
+  const uint8_t logged = std::max(stamper_.logged().machine_version, proposed_version_);
   if (logged == engine::kMachineVersion) return logged;
   // A founder that has not started yet does not hold a new cluster back.
   return std::max(logged, out_->MachineVersion(logged == 0 ? engine::kMachineVersion : logged));
@@ -502,6 +502,7 @@ void RaftDriver::FollowLeader() {
     pending_.Rewind();
     forwarded_runs_.clear();
     stamper_.OnLeaderChange();
+    proposed_version_ = 0;
     disk_watch_.Reset(now_ns_);
     if (seen_role_ != raft::Role::kLeader) {
       // Their nodes see the same change and send them again, to the right leader.
@@ -569,6 +570,7 @@ void RaftDriver::ProposeWaiting() {
     return;
   }
   stamper_.OnProposed(time);
+  proposed_version_ = version;
   own_go_first_ = !own_go_first_;
   for (; forwarded_taken > 0; --forwarded_taken) {
     forwarded_bytes_ -= forwarded_.front().size();

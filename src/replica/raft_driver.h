@@ -226,7 +226,7 @@ class RaftDriver {
   uint64_t leader_changes() const { return leader_changes_; }
   uint64_t slow_disk_transfers() const { return slow_disk_transfers_; }
   const EntryStamper& stamper() const { return stamper_; }
-  // Of the next entry. It never falls below that of a committed one.
+  // Of the next entry. It never falls below that of an earlier one.
   uint8_t MachineVersion() const;
   // This node's estimate of the expiry clock.
   int64_t ExpiryClockMs() const { return stamper_.Now(stamper_.logged().machine_version).now_ms; }
@@ -333,6 +333,7 @@ class RaftDriver {
   raft::Index proposers_at_ = UINT64_MAX;
   bool may_propose_own_ = false;
   bool own_go_first_ = true;
+  uint8_t proposed_version_ = 0;  // of this leader's last entry
 
   int64_t forward_progress_ns_ = 0;
   int64_t forward_retry_ns_ = kForwardRetryNs;

@@ -248,7 +248,7 @@ class Liveness final : public World {
     if (expires_ && random.OneIn(3)) node.RunJobs(random);
     if (healed_ns_) CheckMayStop(node);
     if (stopped_ || (healed_ns_ && !majority_.contains(node.id()))) return;
-    if (Outruns(node)) return;
+    if (healed_ns_ && Outruns(node)) return;
     for (const Client client : {kWriter, kReader, kLoader}) {
       if (clients.in_flight[client] > 0 || now_ns() < clients.next_ns[client]) continue;
       clients.next_ns[client] = now_ns() + Draw(1000) * kMs + step_ns_ / 2;
