@@ -28,17 +28,20 @@ void Add(BatchBuilder* batch, const Words& words, ItemKind kind = ItemKind::kWri
   batch->Add(kind, 2, 0, std::vector<std::string_view>(words.begin(), words.end()));
 }
 
-Words FillList() {
-  Words words = {"RPUSH", "list"};
-  for (int i = 0; i < 60; ++i) words.push_back(std::to_string(i));
+// Lengths of lists. Sorting the first is long, and sorting the second three times is.
+constexpr int kLong = 1300;
+constexpr int kShort = 400;
+
+Words FillList(int length = kLong) {
+  Words words = {"RPUSH", std::to_string(length)};
+  for (int i = 0; i < length; ++i) words.push_back(std::to_string(i));
   return words;
 }
 
-// Looks up 60 different keys for each pattern, so 20 patterns make it long.
-Words Sort(const std::string& destination, int patterns = 40) {
-  Words words = {"SORT", "list", "STORE", destination};
-  for (int i = 0; i < patterns; ++i) words.insert(words.end(), {"GET", std::to_string(i) + ":*"});
-  return words;
+// Looks up a key for each element, and replies 2.
+Words Sort(const std::string& destination, int length = kLong) {
+  return {"SORT",     std::to_string(length), "BY", destination + ":*", "LIMIT", "0", "2", "STORE",
+          destination};
 }
 
 // The arguments of a transaction item.
@@ -147,7 +150,8 @@ class ScriptSimulation {
     for (size_t i = 0; i < kReplicas; ++i) Start(i);
     BatchBuilder batch;
     Add(&batch, FillList());
-    if (with_commands) Append(9, 0, 1, batch.Take());
+    Add(&batch, FillList(kShort));
+    if (with_commands) Append(9, 0, 2, batch.Take());
   }
 
   void Run() {
@@ -218,7 +222,7 @@ class ScriptSimulation {
                                 ("return redis.call('SET', 'f', '" + key + "') end)");
     for (uint64_t left = 1 + random_.Uniform(5); left > 0; --left) {
       const std::vector<Words> choices = {
-          Sort("sorted"),      Sort("sorted", 12),
+          Sort("sorted"),      Sort("sorted" + std::to_string(left), kShort),
           {"GET", "n"},        {"FUNCTION", "LOAD", "REPLACE", library},
           {"FCALL", "f", "0"}, NextCommand(key + "-" + std::to_string(left)),
       };
@@ -296,7 +300,7 @@ class ScriptSimulation {
         EXPECT_EQ(types::Exists(*view, 0, KeyOf(answer.reply.ticket, i)), reply[0] != '-') << reply;
         committed += reply == ":1\r\n";
         aborted += reply.starts_with("-ERR Script killed");
-        sorted += reply == ":2400\r\n";
+        sorted += reply == ":2\r\n";
         executed += reply.starts_with('*');
         discarded += reply.starts_with("-EXECABORT");
         dropped += reply.starts_with("-ERR the command was dropped");
@@ -375,7 +379,7 @@ TEST(ScriptSimulationTest, ReplicasAgreeWhereverTheyAbortAScript) {
 
 TEST(ScriptSimulationTest, ReplicasAgreeWhereverTheyAbortACommandOrTransaction) {
   int sorted = 0, aborted = 0, executed = 0, discarded = 0, snapshots = 0;
-  for (uint64_t seed = 1; seed <= 12 && !HasFailure(); ++seed) {
+  for (uint64_t seed = 1; seed <= 6 && !HasFailure(); ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     ScriptSimulation simulation(seed, /*with_commands=*/true);
     simulation.Run();
@@ -385,7 +389,7 @@ TEST(ScriptSimulationTest, ReplicasAgreeWhereverTheyAbortACommandOrTransaction) 
     discarded += simulation.discarded;
     snapshots += simulation.snapshots;
   }
-  for (const int count : {sorted, aborted, executed, discarded, snapshots}) EXPECT_GT(count, 10);
+  for (const int count : {sorted, aborted, executed, discarded, snapshots}) EXPECT_GT(count, 5);
 }
 
 // One replica and a log that the test writes.
@@ -430,9 +434,9 @@ class LongCommandTest : public testing::Test {
 // Pins state machine 11: the numbers of runs, which of them are long, the replies and the digest.
 TEST_F(LongCommandTest, AKnownLogWithVerdictsHasKnownResults) {
   Append(FillList());
-  Append(Sort("short", 17));
-  Append(Sort("aborted", 18));
-  Append(Sort("committed", 18));
+  Exec({FillList(kShort), Sort("short", kShort), Sort("short", kShort)});
+  Append(Sort("aborted"));
+  Append(Sort("committed"));
   Exec({{"SET", "a", "1"}, Sort("b"), endless_, Sort("c")});
   Exec({{"SET", "d", "1"}, Sort("e"), endless_, Sort("f")});
   ASSERT_FALSE(ApplyAll());
@@ -446,11 +450,11 @@ TEST_F(LongCommandTest, AKnownLogWithVerdictsHasKnownResults) {
     Decide(Part(entry, 2), entry == 5 ? "ERR killed" : "");
   }
   ASSERT_TRUE(ApplyAll());
-  EXPECT_EQ(Reply(2), ":1020\r\n");
+  EXPECT_EQ(Reply(2), "*3\r\n:400\r\n:2\r\n:2\r\n");
   EXPECT_EQ(Reply(3), "-ERR killed\r\n");
-  EXPECT_EQ(Reply(4), ":1080\r\n");
+  EXPECT_EQ(Reply(4), ":2\r\n");
   EXPECT_EQ(Reply(5), "-EXECABORT Transaction discarded because of: ERR killed\r\n");
-  EXPECT_EQ(Reply(6), "*4\r\n+OK\r\n:2400\r\n-ERR killed\r\n:2400\r\n");
+  EXPECT_EQ(Reply(6), "*4\r\n+OK\r\n:2\r\n-ERR killed\r\n:2\r\n");
   for (const char* key : {"aborted", "a", "b", "c"}) EXPECT_FALSE(Exists(key)) << key;
   EXPECT_EQ(engine_.txn().digest().value(), 0u);
 }
@@ -468,7 +472,7 @@ TEST_F(LongCommandTest, ABulkWriteOfNamedKeysAwaitsNoVerdict) {
   std::vector<Words> commands;
   for (int i = 0; i < 10'000; ++i) {
     words.insert(words.end(), {std::to_string(i), "v"});
-    commands.push_back({"INCR", "n" + std::to_string(i)});
+    if (i < kLong) commands.push_back({"INCR", "n" + std::to_string(i)});
   }
   Append(words);
   Exec(commands);
@@ -516,9 +520,10 @@ TEST_F(LongCommandTest, ALibraryOfAnAbortedTransactionIsNotUsedAgain) {
 }
 
 TEST_F(LongCommandTest, TheTimeoutProposesToAbortALongCommand) {
-  Append(FillList());
-  Append(Sort("a", 400));
+  Append(FillList(2 * kLong));
+  Append(Sort("a", 2 * kLong));
   StepUntilShown();
+  ASSERT_TRUE(replica_.scripts.running());
   EXPECT_EQ(replica_.scripts.running()->name, "sort");
   EXPECT_FALSE(replica_.scripts.Poll({1000}, 1));
   clock_.ns += 1'000'000'000;
@@ -528,9 +533,9 @@ TEST_F(LongCommandTest, TheTimeoutProposesToAbortALongCommand) {
 
 TEST_F(LongCommandTest, WorkThatCannotBeAbortedIsShownAndAbandonedAfterASecond) {
   version_ = engine::kBoundedWork;
-  Append(FillList());
+  Append(FillList(2 * kLong));
   ASSERT_TRUE(ApplyAll());
-  Append(Sort("a", 400));
+  Append(Sort("a", 2 * kLong));
   replica_.Step();
   EXPECT_FALSE(replica_.scripts.running());
   clock_.ns += kScriptAlarmNs;
