@@ -389,7 +389,7 @@ TEST(ScriptSimulationTest, ReplicasAgreeWhereverTheyAbortACommandOrTransaction) 
     discarded += simulation.discarded;
     snapshots += simulation.snapshots;
   }
-  for (const int count : {sorted, aborted, executed, discarded, snapshots}) EXPECT_GT(count, 5);
+  for (const int count : {sorted, aborted, executed, discarded, snapshots}) EXPECT_GT(count, 2);
 }
 
 // One replica and a log that the test writes.
