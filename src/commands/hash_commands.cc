@@ -251,7 +251,7 @@ Status HRandField(ReadContext& ctx, Args args, resp::Writer& reply) {
     distinct ? (*hash)->PickDistinct(count, ctx.random(), show, NeedsValues(draw->with_values))
              : (*hash)->PickAny(count, draw->with_values, ctx.random(), show);
   };
-  return ReplyRandomDraw<std::string_view>(*draw, hash->has_value(), "fields", reply, pick);
+  return ReplyRandomDraw<std::string_view>(ctx, *draw, hash->has_value(), "fields", reply, pick);
 }
 
 Status HScan(ReadContext& ctx, Args args, resp::Writer& reply) {

@@ -194,7 +194,7 @@ Status SRandMember(ReadContext& ctx, Args args, resp::Writer& reply) {
   if (!too_large) {
     (*set)->PickAny(static_cast<uint64_t>(-count), random, [&](std::string_view member) {
       reply.Bulk(member);
-      too_large = reply.Position() - position > kMaxDrawBytes;
+      too_large = DrawOutgrows(ctx, reply.Position() - position);
       return !too_large;
     });
   }

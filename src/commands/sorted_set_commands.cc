@@ -314,7 +314,7 @@ Status ZRandMember(ReadContext& ctx, Args args, resp::Writer& reply) {
     distinct ? (*set)->PickDistinct(count, ctx.random(), show)
              : (*set)->PickAny(count, ctx.random(), show);
   };
-  return ReplyRandomDraw<double>(*draw, set->has_value(), "members", reply, pick);
+  return ReplyRandomDraw<double>(ctx, *draw, set->has_value(), "members", reply, pick);
 }
 
 // Of ZSCAN alone: what is not in its compact form Redis shows with 17 digits, 0.10000000000000001.

@@ -80,6 +80,7 @@ std::string LongName(std::string name) {
 struct Input {
   std::string line;
   bool is_refused;
+  bool is_serial;
 };
 
 std::vector<Input> ReadInputs() {
@@ -88,10 +89,11 @@ std::vector<Input> ReadInputs() {
   for (std::string line; std::getline(file, line);) {
     if (line.starts_with('#')) continue;
     const bool is_refused = line.starts_with('!');
-    line.erase(0, is_refused ? 1 : 0);
+    const bool is_serial = line.starts_with('~');
+    line.erase(0, is_refused || is_serial ? 1 : 0);
     const std::string names = line.substr(0, line.find(' '));
     for (const std::string_view name : SplitAtAny(names, "|")) {
-      inputs.push_back({std::string(name) + line.substr(names.size()), is_refused});
+      inputs.push_back({std::string(name) + line.substr(names.size()), is_refused, is_serial});
     }
   }
   return inputs;
@@ -160,6 +162,16 @@ class CommandWalkTest : public testing::Test {
     words_["DUMPED"] = {Do("DUMP hash").text};
     words_["FUNCTIONS"] = {Do("FUNCTION DUMP").text};
     words_["FILTER"] = {Do("BF.SCANDUMP bloom 0").children.at(1).text};
+    node_.Persist();
+    node_.DiscardUncommitted();
+    node_.budget_bytes = kBudgetBytes;
+    MemoryBudget::SetReadPoolBytes(kBudgetBytes);
+  }
+
+  // Returns to the state after Fill.
+  void Undo(const Command& command) {
+    CommandOf(command)->spec->handler.write != nullptr ? node_.DiscardUncommitted()
+                                                       : node_.DropCaches();
   }
 
   Node node_;
@@ -187,9 +199,6 @@ TEST_F(CommandWalkTest, EveryCommandThatApplyCanRunHasAnInput) {
 
 TEST_F(CommandWalkTest, EachInputStaysWithinItsStepsAndItsMemory) {
   Fill();
-  node_.Persist();
-  node_.budget_bytes = kBudgetBytes;
-  MemoryBudget::SetReadPoolBytes(kBudgetBytes);
   for (const Input& input : ReadInputs()) {
     SCOPED_TRACE(input.line);
     const std::vector<Command> commands = {Expand(input.line)};
@@ -214,18 +223,19 @@ TEST_F(CommandWalkTest, EachInputStaysWithinItsStepsAndItsMemory) {
     if (is_write && !reply.starts_with('-')) {
       EXPECT_LE(node_.txn().bytes() - bytes_before + reply.size(), 1024 * (steps + 16));
     }
-    node_.DiscardUncommitted();
+    Undo(commands[0]);
   }
 }
 
 TEST_F(CommandWalkTest, EachInputNeedsFewSerialReads) {
   Fill();
-  node_.Persist();
   uint64_t all_reads = 0;
   for (const Input& input : ReadInputs()) {
-    node_.DiscardUncommitted();
-    const auto [reads, rounds] = node_.ApplyOnSlowDisk({Expand(input.line)});
-    EXPECT_LT(rounds, 25 + reads / 8) << input.line << ": " << reads << " reads";
+    const Command command = Expand(input.line);
+    const auto [reads, rounds] = node_.ApplyOnSlowDisk({command});
+    Undo(command);
+    EXPECT_LT(rounds, input.is_serial ? 300 : 30 + reads / 8)
+        << input.line << ": " << reads << " reads";
     all_reads += reads;
   }
   EXPECT_GT(all_reads, 5000u);

@@ -53,6 +53,7 @@ class Node {
   // Runs the features' jobs until none has a backlog, and returns the number of steps.
   int FinishJobs();
   void Persist();
+  void DropCaches() { engine_->DropCaches(); }
   // Restarts with empty caches, and with the state of the last Persist if nothing committed since.
   void DiscardUncommitted();
   // Returns the findings of `metaStore check`.

@@ -92,6 +92,12 @@ inline constexpr uint64_t kMaxDrawBytes = kMaxStringBytes;
 // An element takes at least "$0" and two line ends.
 inline constexpr int64_t kMaxDrawElements = kMaxDrawBytes / 6;
 
+// Such a reply is built whole, so from state machine 11 it must also fit in the memory budget.
+inline bool DrawOutgrows(const ReadContext& ctx, uint64_t bytes) {
+  if (ctx.Has(engine::kFullBudget)) MemoryBudget::Require(MemoryBudget::kReplyCopies * bytes);
+  return bytes > kMaxDrawBytes;
+}
+
 inline Status DrawTooLarge(std::string_view elements) {
   return errors::Custom("ERR the reply would be too large: ask for fewer " + std::string(elements));
 }
@@ -116,8 +122,8 @@ inline Result<RandomDraw> ParseRandomDraw(Args args, std::string_view values_opt
 // Calls pick(count, distinct, show) to draw from a collection that exists, and writes the reply.
 // `Value` is the type of an element's value, and `elements` names the elements in an error.
 template <class Value, class Pick>
-Status ReplyRandomDraw(const RandomDraw& draw, bool exists, std::string_view elements,
-                       resp::Writer& reply, const Pick& pick) {
+Status ReplyRandomDraw(const ReadContext& ctx, const RandomDraw& draw, bool exists,
+                       std::string_view elements, resp::Writer& reply, const Pick& pick) {
   const bool nested = draw.with_values && reply.protocol() == 3;
   const size_t each = draw.with_values && !nested ? 2 : 1;
   size_t drawn = 0;
@@ -132,7 +138,7 @@ Status ReplyRandomDraw(const RandomDraw& draw, bool exists, std::string_view ele
       if (draw.with_values) reply.Bulk(value);
     }
     ++drawn;
-    too_large = draw.count < 0 && reply.Position() - position > kMaxDrawBytes;
+    too_large = draw.count < 0 && DrawOutgrows(ctx, reply.Position() - position);
     return !too_large;
   };
   if (draw.count >= 0) {
