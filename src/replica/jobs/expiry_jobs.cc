@@ -63,11 +63,17 @@ class KeyExpiryJob final : public ExpiryJob {
 
   Step Plan(const Round& round, uint64_t shares, bool /*stuck*/) override {
     Step step;
-    AddExpiryItem(ItemKind::kExpire,
-                  queue_.Fairest(round.view, round.node.logged_ms, shares * traits().unit),
-                  &step.items);
+    // A key may have rows in several indexes, so even one share can need too many reads.
+    const uint64_t least = traits().unit / 8 + 1;
+    const uint64_t most = limit_.Next(shares * traits().unit, least, round.node.disk_reads);
+    const std::vector<ExpiredKey> keys = queue_.Fairest(round.view, round.node.logged_ms, most);
+    limit_.OnStep(keys.size(), round.node.disk_reads);
+    AddExpiryItem(ItemKind::kExpire, keys, &step.items);
     return step;
   }
+
+ private:
+  StepLimit limit_;
 };
 
 class FieldExpiryJob final : public ExpiryJob {

@@ -61,8 +61,6 @@ void Scheduler::Visit(size_t job, const Round& round) {
   board_.rows[job].backlog.store(backlog.size, std::memory_order_relaxed);
   slot.measure_ns = now_ns + kMeasureIntervalNs;
   if (std::exchange(slot.ended, false)) {
-    const uint64_t reads = std::max<uint64_t>(1, round.node.disk_reads - slot.reads_at_start);
-    slot.max_shares = std::clamp<uint64_t>(slot.shares * kMaxStepReads / reads, 1, kMaxShares);
     const bool futile = backlog.size > 0 && backlog.progress == slot.progress_at_start;
     slot.futile_attempts = futile ? slot.futile_attempts + 1 : 0;
     const bool hurries = traits.scales && backlog.size >= traits.unit && !futile;
@@ -73,7 +71,6 @@ void Scheduler::Visit(size_t job, const Round& round) {
   if (slot.in_flight) return;
   if (!wanted || backlog.suspended) {
     slot.futile_attempts = 0;
-    slot.max_shares = 0;
     // An urgent job that finds nothing to do must not make the caller spin.
     if (slot.job->IsUrgent()) slot.rest_until_ns = now_ns + kBackoffNs;
     return;
@@ -82,17 +79,19 @@ void Scheduler::Visit(size_t job, const Round& round) {
     slot.measure_ns = std::min(slot.measure_ns, slot.rest_until_ns);
     return;
   }
-  if (slot.max_shares == 0) slot.max_shares = round.node.disk_reads > 0 ? 1 : kMaxShares;
-  const uint64_t wanted_shares = traits.scales ? backlog.size / traits.unit / kUnitsPerShare : 1;
-  slot.shares = std::clamp<uint64_t>(wanted_shares, 1, slot.max_shares);
-  Step step = slot.job->Plan(round, slot.shares, slot.futile_attempts > 0);
+  const uint64_t shares =
+      traits.scales
+          ? std::clamp<uint64_t>(backlog.size / traits.unit / kUnitsPerShare, 1, kMaxShares)
+          : 1;
+  const uint64_t allowed = slot.limit.Next(shares, 1, round.node.disk_reads);
+  Step step = slot.job->Plan(round, allowed, slot.futile_attempts > 0);
   if (step.items.count() == 0 && !step.local_work) {
     slot.rest_until_ns = now_ns + BackoffNs(++slot.futile_attempts);
     return;
   }
   slot.in_flight = true;
   slot.progress_at_start = backlog.progress;
-  slot.reads_at_start = round.node.disk_reads;
+  slot.limit.OnStep(allowed, round.node.disk_reads);
   start_(job, std::move(step));
 }
 

@@ -10,6 +10,7 @@
 #include "engine/engine.h"
 #include "machine/job.h"
 #include "replica/jobs/board.h"
+#include "replica/jobs/step_limit.h"
 #include "replica/jobs/throttle.h"
 
 namespace metastore::replica::jobs {
@@ -18,8 +19,6 @@ inline constexpr int64_t kMeasureIntervalNs = 100'000'000;
 // A step has one share for so many units of backlog, up to kMaxShares.
 inline constexpr uint64_t kUnitsPerShare = 8;
 inline constexpr uint64_t kMaxShares = 16;
-// A step gets no more shares than the previous one needed for so many reads from the disk.
-inline constexpr uint64_t kMaxStepReads = 2048;
 // Writers are slowed when a backlog grows beyond so many units.
 inline constexpr uint64_t kThrottleUnits = 2 * kUnitsPerShare * kMaxShares;
 
@@ -43,12 +42,10 @@ class Scheduler {
     std::unique_ptr<Job> job;
     Backlog backlog;
     Throttle throttle;
+    StepLimit limit;
     bool in_flight = false;
     bool ended = false;  // a step has ended since the last measurement
     uint64_t progress_at_start = 0;
-    uint64_t reads_at_start = 0;
-    uint64_t shares = 0;      // of the last step
-    uint64_t max_shares = 0;  // 0: no step has shown what the backlog costs
     int64_t futile_attempts = 0;
     int64_t measure_ns = 0;     // the next measurement
     int64_t rest_until_ns = 0;  // no step begins earlier

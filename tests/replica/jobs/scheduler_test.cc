@@ -39,12 +39,12 @@ TEST_F(SchedulerTest, AStepIsLimitedByTheDiskReadsOfThePreviousOne) {
     const int64_t before = StoredKeys();
     node_.disk_reads += reads;
     Tick(ms);
-    return static_cast<uint64_t>(before - StoredKeys()) / kUnit;
+    return before - StoredKeys();
   };
-  EXPECT_EQ(step(1, 100), 1u);
-  EXPECT_EQ(step(kMaxStepReads / 4, 1), 4u);
-  EXPECT_EQ(step(2 * kMaxStepReads, 1), 2u);
-  EXPECT_EQ(step(0, 1), kMaxShares);
+  EXPECT_EQ(step(1, 100), 2);
+  EXPECT_EQ(step(0, 1), 16);
+  EXPECT_EQ(step(kMaxStepReads / 2, 1), 32);
+  EXPECT_EQ(step(4 * kMaxStepReads, 1), 8);
 }
 
 TEST_F(SchedulerTest, KeysThatShareAnExpiryTimeAreDeletedInLinearTime) {
