@@ -204,9 +204,11 @@ void Elements::Pick(Random& random, const VisitElement& visit, const NeedsValue&
     return;
   }
   if (header_.unpaged()) return PickUnpaged(random, visit);
-  const TreeCursor it =
-      Tree(view_, header_.id, TreeKind::kElements).At(random.Uniform(header_.count));
-  UnlessMissed([&] { visit(ElementName(it.key()), ValueAt(it, needs)); });
+  UnlessMissed([&] {
+    const TreeCursor it =
+        Tree(view_, header_.id, TreeKind::kElements).At(random.Uniform(header_.count));
+    visit(ElementName(it.key()), ValueAt(it, needs));
+  });
 }
 
 void Elements::PickDistinct(uint64_t limit, Random& random, const VisitElement& visit,
@@ -219,8 +221,11 @@ void Elements::PickDistinct(uint64_t limit, Random& random, const VisitElement& 
   if (header_.paged) {
     TreeCursor it(Tree(view_, header_.id, TreeKind::kElements));
     for (const uint64_t rank : RandomSubset(header_.count, limit, random)) {
-      it.MoveTo(rank);
-      if (UnlessMissed([&] { return !visit(ElementName(it.key()), ValueAt(it, needs)); })) return;
+      const auto stops = [&] {
+        it.MoveTo(rank);
+        return !visit(ElementName(it.key()), ValueAt(it, needs));
+      };
+      if (UnlessMissed(stops)) return;
     }
     return;
   }

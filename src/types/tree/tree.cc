@@ -119,8 +119,7 @@ TreeCursor Tree::LowerBound(std::string_view key) const {
 
 void TreeCursor::Seek(std::string_view key) {
   rank_ = leaf_rank_ = 0;
-  leaf_ = nullptr;
-  missed_ = !UnlessMissed([&] { return leaf_ = tree_.FindLeaf(key, &leaf_rank_), true; });
+  leaf_ = tree_.FindLeaf(key, &leaf_rank_);
   if (leaf_ != nullptr) MoveTo(leaf_rank_ + leaf_->LowerBound(key));
 }
 
@@ -132,7 +131,6 @@ bool TreeCursor::LoadLeaf() {
     if (rank_ == leaf_rank_ + leaf_->size() || rank_ + 1 == leaf_rank_) ++scanned_leaves_;
   }
   uncharged_moves_ = 0;
-  missed_ = false;
   uint64_t index = rank_;
   size_t child = 0;
   try {
@@ -142,9 +140,8 @@ bool TreeCursor::LoadLeaf() {
     if (leaf_ == nullptr) return false;
     while (!leaf_->leaf()) leaf_ = tree_.Read(leaf_->ChildNumber(child = leaf_->ChildAt(&index)));
   } catch (const DryRun::Missed&) {
-    missed_ = true;
     if (const PageRef parent = std::exchange(leaf_, nullptr)) NoteLeavesAhead(*parent, child);
-    return false;
+    throw;
   }
   CHECK_LT(index, leaf_->size());
   leaf_rank_ = rank_ - index;
