@@ -22,6 +22,7 @@
 #include "engine/core/metered_view.h"
 #include "engine/core/save_point.h"
 #include "engine/reads/disk_wait.h"
+#include "resp/value.h"
 #include "script/pinned_program.h"
 #include "types/string.h"
 
@@ -151,7 +152,10 @@ class Scripting::Caller final : public Host {
   Answer Call(Args args, int protocol, std::string* out) noexcept override {
     const MemoryBudget::Temporaries temporaries;
     try {
-      return Run(args, protocol, out);
+      const Answer answer = Run(args, protocol, out);
+      // A reply lacks the parts that a dry run has skipped.
+      if (std::string_view rest = *out; DryRun::active()) resp::TakeEncoded(&rest);
+      return answer;
     } catch (const MemoryBudget::Exceeded&) {
       out->clear();
       resp::Writer(out, protocol).Error("OOM the script exceeds command-memory");
