@@ -297,7 +297,8 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
             .active_expire = active_expire_,
             .own_disk_nearly_full = worker_.disk_nearly_full(),
             .cluster_disk_nearly_full = DiskNearlyFull(),
-            .disk_reads = apply_role_.prefetcher().reads()};
+            // Never 0: a node that has just started has read nothing, but its caches are empty.
+            .disk_reads = 1 + apply_role_.prefetcher().reads()};
   }
 
   ScriptSupervisor::Options MakeSupervisorOptions() {

@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/coding.h"
+#include "base/threads/dry_run.h"
 #include "types/core/rows.h"
 #include "types/hash.h"
 
@@ -105,7 +106,7 @@ FieldInfo FindIn(const Fields& fields, const engine::View& view, const Collectio
                  bool has_deadlines, std::string_view field, std::string* value) {
   FieldInfo found;
   if (header.paged) {
-    found = FindInTree(view, header, has_deadlines, field, value);
+    found = UnlessMissed([&] { return FindInTree(view, header, has_deadlines, field, value); });
   } else {
     std::string unwanted;
     if (value == nullptr) value = &unwanted;

@@ -115,14 +115,18 @@ TEST_F(ColdApplyTest, BloomFilters) {
 TEST_F(ColdApplyTest, PipelinesTransactionsAndScripts) {
   FillDocuments();
   ExpectFewRounds(Wide({"EXISTS"}, Keys));
-  std::vector<Command> commands;
-  for (int i = 0; i < kElements; i += 10) commands.push_back({"HINCRBY", Key(i), "n", "1"});
-  replica::BatchBuilder inner = ColdNode::Batch(commands), transaction;
-  ExpectFewRounds("pipeline", inner);
+  // Each takes other keys, because those that were just written share their blocks.
+  const auto increments = [](int first) {
+    std::vector<Command> commands;
+    for (int i = first; i < kElements; i += 10) commands.push_back({"HINCRBY", Key(i), "n", "1"});
+    return ColdNode::Batch(commands);
+  };
+  ExpectFewRounds("pipeline", increments(0));
+  replica::BatchBuilder inner = increments(1), transaction;
   transaction.AddTransaction(2, {}, &inner);
   ExpectFewRounds("transaction", transaction);
   ExpectFewRounds(
-      {"EVAL", "for i = 0, 1999, 10 do redis.call('HSET', 'doc:' .. i, 'n', 0) end", "0"});
+      {"EVAL", "for i = 2, 1999, 10 do redis.call('HSET', 'doc:' .. i, 'n', 0) end", "0"});
 }
 
 TEST_F(ColdApplyTest, IndexUpkeepAndExpiry) {
