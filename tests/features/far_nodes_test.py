@@ -107,9 +107,9 @@ class FeaturesTest(FarTest):
         self.assertGreater(second, first)
 
     def check_options(self):
-        plain(self.one).config_set("slowlog-max-len", 77)
+        plain(self.one).config_set("tcp-keepalive", 77)
         plain(self.other).dbsize()
-        self.assertEqual(plain(self.other).config_get("slowlog-max-len"), {"slowlog-max-len": "77"})
+        self.assertEqual(plain(self.other).config_get("tcp-keepalive"), {"tcp-keepalive": "77"})
 
     def check_users(self):
         plain(self.one).execute_command("ACL", "SETUSER", "ann", "on", ">secret", "~ann:*", "+@all")
