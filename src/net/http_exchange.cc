@@ -345,6 +345,7 @@ void HttpExchange::CloseSession() {
 void HttpExchange::CheckDeadline() {
   if (http_->NowMs() < deadline_ms_) return;
   if (step_ == Step::kProbe) return FinishProbe(false);
+  if (http_->NowMs() < http_->get_served_ms() + loop_->server().PatienceMs()) return;
   Finish(HttpResponse::OfCommandError(
       replica::WithActualCause(server::kNotAppliedError, loop_->server().replica().Info())));
 }
@@ -361,6 +362,7 @@ void HttpExchange::Handle(std::string reply) {
   if (reply.starts_with(kMoved)) return LeaveShard(KeySlot(key_));
   const bool failed = reply.starts_with('-');
   if (step_ == Step::kProbe) return FinishProbe(!failed);
+  if (holds_get_slot_ && !failed) http_->OnGetServed();
   // A key of another type may be a document. Otherwise it exists for PUT and DELETE, without a tag.
   const bool has_other_type = step_ == Step::kGet && reply.starts_with(kWrongType);
   if (has_other_type && query_) return OnValueWithHeaders(std::move(reply));

@@ -64,6 +64,9 @@ class HttpServer {
   void RemoveBuffered(size_t bytes) { buffered_bytes_ -= bytes; }
   bool TakeGetSlot(const HttpExchange* exchange);
   void ReleaseGetSlot(const HttpExchange* exchange) { std::erase(gets_, exchange); }
+  // Those that wait for a slot time out only while the holders get no values either.
+  void OnGetServed() { get_served_ms_ = NowMs(); }
+  int64_t get_served_ms() const { return get_served_ms_; }
   void AddWatcher(uint64_t id, WatchConnection* connection, WatchRequest request,
                   std::unique_ptr<server::Session> client);
   void OnWatcherDrained(uint64_t id);
@@ -102,6 +105,7 @@ class HttpServer {
   std::vector<uint64_t> scheduled_;                      // each connection at most once
   size_t buffered_bytes_ = 0;
   std::vector<const HttpExchange*> gets_;
+  int64_t get_served_ms_ = 0;
   ForwardedRequests forwarded_;  // last, because its exchanges use the members above
 };
 

@@ -84,6 +84,14 @@ class FeaturesTest(FarTest):
                 with get(node, path) as response:
                     self.assertEqual(response.status, 200)
 
+    def check_queued_http_reads_wait_for_their_turn(self):
+        def read(_):
+            with get(self.other, "/founded") as response:
+                return response.read()
+
+        with concurrent.futures.ThreadPoolExecutor(300) as pool:
+            self.assertEqual(set(pool.map(read, range(300))), {b"1"})
+
     def check_a_blocked_client_is_served_before_the_next_command(self):
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
             popped = pool.submit(plain(self.one).blpop, "queue", 50)
