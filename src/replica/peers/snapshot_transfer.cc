@@ -124,7 +124,9 @@ void SnapshotSender::OnAck(raft::NodeId peer, std::string_view body, int64_t now
   if (it == transfers_.end() || it->second->id != ack.id()) return;
   std::shared_ptr<Transfer> transfer = it->second;
   if (!transfer->ready) return;
-  const int64_t gap_ns = now_ns - std::max(transfer->last_heard_ns, transfer->last_offer_ns);
+  // The limit keeps one outage from passing for a slow link.
+  const int64_t gap_ns =
+      std::min(now_ns - transfer->last_heard_ns, kOfferAgainNs + 2 * transfer->ack_gap_ns);
   transfer->last_heard_ns = now_ns;
   if (ack.refused() || ack.done()) {
     Finish(peer, ack.done());

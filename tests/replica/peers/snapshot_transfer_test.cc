@@ -184,7 +184,7 @@ TEST_F(SnapshotTransferTest, ASlowLinkCarriesEachChunkOnce) {
   const size_t chunks = AcceptOffer();
   Complete(10 * kSnapshotTestSecondNs);
   EXPECT_EQ(frames_[wire::FrameType::kSnapshotChunk], chunks);
-  EXPECT_LE(leader_.sent.size(), 1U) << "only the first chunk's delay is a surprise";
+  EXPECT_LE(leader_.sent.size(), 2U) << "offers end once the leader knows the pace";
 }
 
 TEST_F(SnapshotTransferTest, TheLeaderWaitsForABusyDisk) {
