@@ -45,7 +45,7 @@ bool FollowerLog::OnAcknowledged(Index index) {
   match_index_ = index;
   next_index_ = std::max(next_index_, index + 1);
   while (!pipeline_.empty() && pipeline_.front().last_index <= index) pipeline_.pop_front();
-  if (!anchored_ && index >= transfer_index_.value_or(0)) {
+  if (!anchored_ && index >= transfer_index_.value_or(delivered_index_)) {
     transfer_index_.reset();
     anchored_ = true;
     question_due_ = false;
@@ -64,6 +64,7 @@ void FollowerLog::OnRefused(Index index, Index upper_bound) {
     if (transfer_index_ || index != next_index_ - 1) return;
     next_index_ = std::max(match_index_ + 1, std::min(index, upper_bound + 1));
     guessed_with_entries_ = false;
+    delivered_index_ = 0;
   }
   question_due_ = true;
 }
@@ -81,8 +82,9 @@ void FollowerLog::OnTransferStarted(Index least_index) {
 }
 
 void FollowerLog::OnTransferEnded(Index delivered_index) {
-  if (!transfer_index_) return;
+  if (!transfer_index_ && delivered_index < next_index_) return;
   transfer_index_.reset();
+  delivered_index_ = delivered_index;
   Assume(std::max(match_index_, delivered_index));
   // The follower speaks first. After a failure, asking now would start the next transfer at once;
   // after a success, the follower may still be installing the snapshot.

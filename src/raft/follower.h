@@ -83,6 +83,9 @@ class FollowerLog {
   bool guessed_with_entries_ = false;
   Index match_at_last_heartbeat_ = 0;
   std::optional<Index> transfer_index_;  // the least index of the snapshot in flight
+  // Of the last snapshot that arrived. A slow follower may still acknowledge earlier entries, and
+  // continuing from those would need another snapshot.
+  Index delivered_index_ = 0;
 
   std::deque<Unacknowledged> pipeline_;  // oldest first; empty unless anchored
   uint64_t stream_bytes_ = 0;            // of all entries ever pipelined

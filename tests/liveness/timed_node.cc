@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/log.h"
 #include "commands/core/command_table.h"
 
 namespace metastore::replica::timed {
@@ -179,6 +180,10 @@ void Node::Send(raft::NodeId to, wire::Channel channel, std::string frame,
 void Node::SendState(raft::NodeId to, const raft::SnapshotMetadata& snapshot) {
   const Link& link = world_->link(id_, to);
   const int64_t took_ns = world_->snapshot_ns + 2 * link.latency_ns;
+  log::info(
+      "at {} ms, sending node {} the snapshot {}; its log ends at {}, and this one starts at {}",
+      BootNs() / kMs, to, snapshot.index, world_->machine(to).disk.last_index(),
+      disk_->start.index);
   snapshots_[to] = {snapshot.index, BootNs() + took_ns + kSnapshotHoldNs};
   world_->OnSnapshot(to, took_ns);
   world_->At(id_, took_ns,

@@ -31,6 +31,16 @@ TEST(RaftFollowerTest, AGuessWithALargeEntryIsRepeatedWithoutIt) {
   EXPECT_EQ(log.NextAppend(10, 0), AppendKind::kCheck);
 }
 
+TEST(RaftFollowerTest, ALateAcknowledgementDoesNotLeadBackBeforeADeliveredSnapshot) {
+  FollowerLog log(9, kSmallPipeline);
+  log.OnTransferStarted(20);
+  log.OnTransferEnded(30);
+  log.OnAcknowledged(5);
+  EXPECT_EQ(log.next_index(), 31u);
+  log.OnAcknowledged(30);
+  EXPECT_EQ(log.Describe(), "replicate");
+}
+
 TEST(RaftFollowerTest, Section5_3_ARefusedGuessMovesBackToTheBound) {
   FollowerLog log(19, kSmallPipeline);
   log.OnAppendSent(0, 0, 0);
