@@ -100,8 +100,7 @@ class Tree {
   engine::PageId root_;
 };
 
-// Must not outlive the View, nor be used after a write to its tree. In a dry run, a leaf that is
-// not loaded makes it invalid.
+// Must not outlive the View, nor be used after a write to its tree.
 class TreeCursor {
  public:
   explicit TreeCursor(const Tree& tree) : tree_(tree) {}
@@ -112,11 +111,11 @@ class TreeCursor {
   std::string_view key() const { return entry().key; }
   std::string_view value() const { return entry().external ? External() : entry_.value; }
   // Whether value() needs another read.
-  bool external() const { return entry_.external; }
+  bool external() const { return entry().external; }
   // The first bytes of an external value, which may be none.
-  std::string_view head() const { return ExternalValue::Decode(entry_.value).head; }
+  std::string_view head() const { return ExternalValue::Decode(entry().value).head; }
   uint64_t value_size() const {
-    return entry_.external ? ExternalValue::Decode(entry_.value).size : entry_.value.size();
+    return entry().external ? ExternalValue::Decode(entry_.value).size : entry_.value.size();
   }
 
   void Next() { MoveTo(rank_ + 1); }
@@ -133,7 +132,8 @@ class TreeCursor {
 
  private:
   const engine::Page::Entry& entry() const {
-    if (missed_) [[unlikely]]
+    // In a dry run, a tree may have fewer rows than its record counts.
+    if (leaf_ == nullptr && DryRun::active()) [[unlikely]]
       throw DryRun::Missed();
     return entry_;
   }
@@ -150,7 +150,6 @@ class TreeCursor {
   uint64_t uncharged_moves_ = 0;  // since the last LoadLeaf
   uint64_t scanned_leaves_ = 0;
   mutable uint64_t scanned_values_ = 0;
-  bool missed_ = false;
   engine::Page::Entry entry_;
   mutable std::string external_;
   mutable uint64_t external_rank_ = UINT64_MAX;
