@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/coding.h"
 #include "base/memory_budget.h"
+#include "base/threads/dry_run.h"
 #include "engine/core/system_keys.h"
 #include "types/stream_rows.h"
 
@@ -403,7 +404,7 @@ bool WritableStream::Erase(StreamId id) {
     first = next;
     return false;
   };
-  ForEach(id, kMaxStreamId, note, Needs::kIds);
+  UnlessMissed([&] { ForEach(id, kMaxStreamId, note, Needs::kIds); });
   info_.first_id = first;
   return true;
 }
