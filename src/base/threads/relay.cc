@@ -1,4 +1,4 @@
-#include "base/relay.h"
+#include "base/threads/relay.h"
 
 #include <utility>
 
