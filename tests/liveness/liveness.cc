@@ -3,7 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <ranges>
+#include <numeric>
 
 #include "base/log.h"
 #include "commands/core/command_table.h"
@@ -78,7 +78,11 @@ class Liveness final : public World {
   }
 
  private:
-  std::ranges::iota_view<raft::NodeId, raft::NodeId> Ids() const { return {1, size() + 1}; }
+  std::vector<raft::NodeId> Ids() const {
+    std::vector<raft::NodeId> ids(size());
+    std::iota(ids.begin(), ids.end(), 1);
+    return ids;
+  }
   int64_t Draw(uint64_t most) { return static_cast<int64_t>(DrawSize(random, most)); }
   int64_t now_ns() const { return time.now_ns(); }
   void Violate(const std::string& what) {
@@ -244,7 +248,7 @@ class Liveness final : public World {
   void OnTick(Node& node) override {
     Clients& clients = clients_[node.id()];
     if (std::exchange(clients.applied, node.applied()) != node.applied()) applied_ns_ = now_ns();
-    if (random.OneIn(10)) node.Flush();
+    if (random.OneIn(10)) node.FlushAndTruncate();
     if (expires_ && random.OneIn(3)) node.RunJobs(random);
     if (healed_ns_) CheckMayStop(node);
     if (stopped_ || (healed_ns_ && !majority_.contains(node.id()))) return;

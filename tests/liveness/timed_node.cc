@@ -115,7 +115,7 @@ void Node::Turn() {
   ServeGranted();
 }
 
-void Node::Flush() {
+void Node::FlushAndTruncate() {
   raft::Index keep_after = UINT64_MAX;
   for (const auto& [peer, sent] : snapshots_) {
     if (BootNs() < sent.second) keep_after = std::min(keep_after, sent.first);

@@ -115,7 +115,7 @@ class Node final : public SimulatedReplica {
   // A turn of the raft role, which also starts the disk and apply if they have work.
   void Turn();
   // Flushes the state and truncates the log, as far as snapshots in flight allow.
-  void Flush();
+  void FlushAndTruncate();
   void OnLink(raft::NodeId peer, bool up);
   raft::Index readable() const override {
     return std::max(shown(), scripts_.log().readable_through());

@@ -23,7 +23,6 @@ class Replayer {
   Replayer(const Catalog* catalog, engine::Engine* engine, commands::CommandFinder find_command,
            std::string directory)
       : engine_(engine),
-        find_command_(find_command),
         directory_(std::move(directory)),
         referee_(catalog),
         machine_(engine, raft::kNoNode, 0, find_command) {
@@ -73,7 +72,6 @@ class Replayer {
   }
 
   engine::Engine* const engine_;
-  const commands::CommandFinder find_command_;
   const std::string directory_;
   ArchiveReferee referee_;
   replica::StateMachine machine_;
