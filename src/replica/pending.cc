@@ -17,6 +17,12 @@ void Pending::Add(Lane lane, uint64_t ticket, std::string body, uint32_t count,
   batches_.push_back(std::move(batch));
 }
 
+bool Pending::Holds(std::string_view body) const {
+  return std::ranges::any_of(batches_, [body](const Batch& batch) {
+    return batch.lane == kNoLane && !batch.answered && batch.bytes.ends_with(body);
+  });
+}
+
 const std::string* Pending::Next() {
   if (handed_ == batches_.size()) return nullptr;
   Batch& batch = batches_[handed_];

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <deque>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "machine/proposal.h"
@@ -28,6 +29,9 @@ class Pending {
   Pending(raft::NodeId node, uint64_t incarnation) : node_(node), incarnation_(incarnation) {}
 
   void Add(Lane lane, uint64_t ticket, std::string body, uint32_t count, int64_t deadline_ns);
+
+  // Whether a batch with this body has neither been applied nor expired.
+  bool Holds(std::string_view body) const;
 
   // The next batch that the present leader has not been given, encoded; null when there is none.
   // Good until the next call that is not const.

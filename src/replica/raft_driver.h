@@ -173,6 +173,11 @@ class RaftDriver {
   // See raft::Node::OnDisconnected. Call OnTime before it.
   void OnDisconnected(raft::NodeId peer) { node_.OnDisconnected(peer); }
   void Submit(Lane lane, uint64_t ticket, std::string body, uint32_t count);
+  // For an item that is proposed again and again until it takes effect. Copies of one that is still
+  // pending would pile up faster than a slow cluster commits them.
+  void SubmitUnlessPending(std::string body) {
+    if (!pending_.Holds(body)) Submit(kNoLane, 0, std::move(body), 1);
+  }
   void RequestRead(Lane lane, uint64_t ticket);
   void OnPersisted(uint64_t persist_number);
   // `seq`: what the state machine holds of this node's session.

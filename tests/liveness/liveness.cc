@@ -98,7 +98,7 @@ class Liveness final : public World {
     const int64_t round_trip_ms = random.OneIn(8) ? 600 : Draw(600);
     const int64_t ns_per_byte = Draw(200'000);
     const bool alike = random.OneIn(2);
-    const size_t queue_bytes = random.OneIn(2) ? SIZE_MAX / 2 : DrawSize(random, 64 << 10);
+    const size_t queue_bytes = random.OneIn(2) ? 64 << 20 : DrawSize(random, 64 << 10);
     for (const raft::NodeId from : Ids()) {
       for (raft::NodeId to = 1; to < from; ++to) {
         link(from, to).latency_ns = Vary(round_trip_ms, alike) * kMs / 2;
@@ -336,17 +336,23 @@ class Liveness final : public World {
     ++result_.snapshots;
     snapshot_end_ns_[to] = now_ns() + took_ns;
     // The other nodes need a moment to hear of it.
-    if (healed_ns_) snapshot_in_flight_[to] = now_ns() + 500 * kMs + round_trip_ns_;
+    snapshot_in_flight_.erase(to);
+    if (healed_ns_ && NeedsSnapshot(to))
+      snapshot_in_flight_[to] = now_ns() + 500 * kMs + round_trip_ns_;
+  }
+
+  // A late acknowledgement can make a snapshot unnecessary.
+  bool NeedsSnapshot(raft::NodeId id) {
+    const Node* leader = Leader();
+    return leader != nullptr &&
+           machine(id).disk.last_index() < machine(leader->id()).disk.start.index;
   }
 
   void CheckMayStop(Node& node) {
     for (const auto& [id, known_ns] : snapshot_in_flight_) {
       const bool in_flight = now_ns() >= known_ns && now_ns() < snapshot_end_ns_[id];
       if (!in_flight || id == node.id() || !majority_.contains(id)) continue;
-      // A late acknowledgement may have made the snapshot unnecessary.
-      if (Leader() == nullptr ||
-          machine(id).disk.last_index() >= machine(Leader()->id()).disk.start.index)
-        continue;
+      if (!NeedsSnapshot(id)) continue;
       const bool is_linked = std::ranges::all_of(majority_, [&](raft::NodeId peer) {
         return peer == node.id() || link(node.id(), peer).up;
       });
