@@ -31,14 +31,15 @@ RaftDriver::RaftDriver(const DriverOptions& options, const raft::LogReader* log,
       last_tick_ns_(now_ns),
       added_(options.added),
       has_entered_(options.has_entered),
-      cut_(options.raft.log_start.index, 0),
+      meter_(options.raft.log_start.index, options.limits.meter_step_bytes,
+             options.log_sector_bytes),
       compacted_(options.raft.log_start.index) {
   // What earlier runs left counts: or the log would grow with every restart.
   for (raft::Index next = compacted_ + 1; next <= options.raft.last_index;) {
     Result<std::vector<raft::Entry>> entries =
         log->Read(next, options.raft.last_index + 1, options.limits.log_read_bytes);
     CHECK_OK(entries.status());
-    MeterLog(*entries);
+    meter_.Add(*entries);
     next = entries->back().index + 1;
   }
   LookForOwnAddition();
@@ -224,8 +225,7 @@ void RaftDriver::OnInstalled(const raft::SnapshotMetadata& snapshot, uint64_t se
   node_.OnApplied(snapshot.index);
   scanned_ = std::max(scanned_, snapshot.index);
   LookForOwnAddition();
-  meter_.clear();
-  cut_ = {snapshot.index, metered_bytes_};
+  meter_.OnReplaced(snapshot.index);
   compacted_ = snapshot.index;
 }
 
@@ -243,13 +243,7 @@ void RaftDriver::OnFlushed(raft::Position flushed, raft::Index keep_after) {
   // Keep log_retain_bytes behind the end; below that, whatever is durable in the state machine
   // may go.
   raft::Position upto = flushed;
-  if (metered_bytes_ <= options_.log_retain_bytes) return;
-  uint64_t keep_from = metered_bytes_ - options_.log_retain_bytes;
-  raft::Index limit = 0;
-  for (const auto& [index, bytes] : meter_) {
-    if (bytes > keep_from) break;
-    limit = index;
-  }
+  const raft::Index limit = meter_.LastBefore(options_.log_retain_bytes);
   // The word that something is applied may come behind the word that it is flushed.
   upto.index = std::min({upto.index, limit, keep_after, node_.GetStatus().applied_index});
   if (upto.index <= compacted_) return;
@@ -266,7 +260,7 @@ void RaftDriver::OnFlushed(raft::Position flushed, raft::Index keep_after) {
 
 void RaftDriver::OnCompacted(raft::Index upto) {
   node_.OnCompacted(upto);
-  for (; !meter_.empty() && meter_.front().first <= upto; meter_.pop_front()) cut_ = meter_.front();
+  meter_.OnTruncated(upto);
 }
 
 void RaftDriver::TransferLeadership(raft::NodeId target) {
@@ -274,127 +268,13 @@ void RaftDriver::TransferLeadership(raft::NodeId target) {
   (void)node_.TransferLeadership(target).ok();
 }
 
-void RaftDriver::ChangeMembership(raft::NodeId origin, uint64_t ticket, MembershipChange change) {
-  if (changes_.size() >= options_.limits.changes) {
-    peers_->AnswerChange(origin, ticket,
-                         {{Code::kBusy, "too many membership changes are in progress"}, 0});
-    return;
-  }
-  Change added;
-  added.origin = origin;
-  added.ticket = ticket;
-  added.change = std::move(change);
-  // That of another node's client is given up earlier, so that the client hears why.
-  const int64_t timeout_ns = options_.request_timeout_ns;
-  added.deadline_ns = now_ns_ + (origin == options_.raft.id ? timeout_ns : timeout_ns * 9 / 10);
-  changes_.push_back(std::move(added));
-}
-
-void RaftDriver::OnChangeAnswer(uint64_t ticket, const ChangeResult& result) {
-  auto found = std::find_if(changes_.begin(), changes_.end(), [this, ticket](const Change& c) {
-    return c.origin == options_.raft.id && c.ticket == ticket && c.asked_at != 0 &&
-           c.proposed.index == 0;
-  });
-  if (found == changes_.end()) return;  // answered by its deadline
-  ChangeResult answer = result;
-  if (found->again && result.status.code() == Code::kNotFound) answer.status = Status::Ok();
-  changes_.erase(found);
-  peers_->AnswerChange(options_.raft.id, ticket, answer);
-}
-
 void RaftDriver::PumpChanges() {
-  const bool leads = node_.role() == raft::Role::kLeader;
   if (now_ns_ - last_watch_ns_ >= kWatchIntervalNs) {
     last_watch_ns_ = now_ns_;
     ExpireReads();
-    if (leads) WatchPeers();
+    if (node_.role() == raft::Role::kLeader) WatchPeers();
   }
-  if (changes_.empty()) return;
-  // The node that was asked for them asks the next leader.
-  std::erase_if(changes_, [this, leads](const Change& change) {
-    return !leads && change.origin != options_.raft.id && !change.handed_over &&
-           change.proposed.index == 0;
-  });
-  std::vector<Change> changes;
-  changes.swap(changes_);
-  for (Change& change : changes) {
-    if (PumpChange(change)) {
-      peers_->AnswerChange(change.origin, change.ticket, change.result);
-    } else {
-      changes_.push_back(std::move(change));
-    }
-  }
-}
-
-bool RaftDriver::PumpChange(Change& change) {
-  if (change.proposed.index != 0) {
-    if (node_.commit_index() >= change.proposed.index) {
-      Result<raft::Term> term = node_.TermAt(change.proposed.index);
-      if (term.ok() && *term == change.proposed.term) return true;
-      // Another leader took over, and has to be asked.
-      change.proposed = {};
-      return false;
-    }
-  } else if (change.handed_over) {
-    if (node_.role() != raft::Role::kLeader) return true;
-  } else if (node_.role() == raft::Role::kLeader) {
-    if (PumpLeaderChange(change)) return true;
-  } else if (node_.leader() != raft::kNoNode && change.asked_at != node_.term()) {
-    // A new leader is asked again: changes that were made already change nothing.
-    change.again = change.again || change.asked_at != 0;
-    if (change.again && change.change.transfer) {
-      if (*change.change.transfer != raft::kNoNode && *change.change.transfer != node_.leader()) {
-        change.result.status = {Code::kUnavailable, "another node became the leader"};
-      }
-      return true;
-    }
-    change.asked_at = node_.term();
-    peers_->SendChange(node_.leader(), change.ticket, change.change);
-  }
-  // Progress helps only a change that is in the log. A request to the leader may have been lost.
-  const bool is_logged = change.proposed.index != 0;
-  if (change.deadline_ns > (is_logged ? pace_.OverdueNs(now_ns_) : now_ns_ - pace_.slack_ns())) {
-    return false;
-  }
-  if (change.asked_at != 0) {
-    change.result.status = {Code::kUnavailable, "no quorum in time; the change may still happen"};
-  } else if (node_.role() == raft::Role::kLeader && node_.IsChangingMembership()) {
-    change.result.status = {Code::kBusy, "another membership change is in progress"};
-  } else {
-    change.result.status = {Code::kUnavailable, "no leader in time; nothing was changed"};
-  }
-  return true;
-}
-
-bool RaftDriver::PumpLeaderChange(Change& change) {
-  if (change.change.transfer) {
-    if (*change.change.transfer == options_.raft.id) return true;  // it leads
-    Status status = node_.TransferLeadership(*change.change.transfer);
-    change.result.status = status;
-    change.handed_over = status.ok();
-    return !status.ok();
-  }
-  // What another change is about to make of the members may be lost with this leader.
-  if (node_.IsChangingMembership()) return false;
-  Result<raft::Membership> target =
-      TargetOf(node_.membership(), change.change, {node_.term(), node_.last_index() + 1},
-               &change.result.added);
-  // This node asked another leader before, which may have done it or be in the middle of it.
-  const bool again = change.asked_at != 0;
-  if (!target.ok()) {
-    if (!again || target.code() != Code::kNotFound) change.result.status = target.status();
-    return true;
-  }
-  Result<raft::Position> proposed = node_.ProposeConfChange(*target);
-  if (proposed.ok()) {
-    change.proposed = *proposed;
-    change.asked_at = node_.term();
-    return false;
-  }
-  // The term's first entry is on its way, or leadership is: try again until the deadline.
-  if (proposed.code() == Code::kUnavailable) return false;
-  if (proposed.code() != Code::kAlreadyExists) change.result.status = proposed.status();
-  return true;
+  changes_.Pump(now_ns_);
 }
 
 void RaftDriver::WatchPeers() {
@@ -415,9 +295,11 @@ void RaftDriver::WatchPeers() {
 }
 
 std::vector<raft::NodeId> RaftDriver::PeersBehind(const raft::NodeStatus& status) const {
+  // A peer that still follows the log may be about to need a snapshot.
+  const raft::Index least = std::max(caught_up_at_, compacted_);
   std::vector<raft::NodeId> behind;
   for (const raft::PeerStatus& peer : status.peers) {
-    if (!peer.active || peer.state != "replicate" || peer.match_index < caught_up_at_) {
+    if (!peer.active || peer.state != "replicate" || peer.match_index < least) {
       behind.push_back(peer.id);
     }
   }
@@ -701,7 +583,7 @@ void RaftDriver::ObeyReady() {
     }
   }
   if (ready.persist_number != 0) {
-    MeterLog(ready.entries);
+    meter_.Add(ready.entries);
     engine::LogWrite write;
     write.hard_state = ready.hard_state;
     write.entries = std::move(ready.entries);
@@ -768,30 +650,6 @@ bool RaftDriver::AwaitsCommits() const {
          work_->HasListeners();
 }
 
-void RaftDriver::MeterLog(const std::vector<raft::Entry>& entries) {
-  for (const raft::Entry& entry : entries) {
-    metered_bytes_ += std::max<uint64_t>(entry.Size(), options_.log_sector_bytes);
-    if (meter_.empty() ||
-        metered_bytes_ - meter_.back().second >= options_.limits.meter_step_bytes) {
-      while (!meter_.empty() && meter_.back().first >= entry.index) meter_.pop_back();
-      meter_.emplace_back(entry.index, metered_bytes_);
-    }
-  }
-}
-
-uint64_t RaftDriver::LogBytesBehind(raft::Index index) const {
-  if (index >= node_.last_index()) return 0;
-  std::pair<raft::Index, uint64_t> from = cut_, to = {node_.last_index(), metered_bytes_};
-  auto behind = std::upper_bound(
-      meter_.begin(), meter_.end(), index,
-      [](raft::Index i, const std::pair<raft::Index, uint64_t>& step) { return i < step.first; });
-  if (behind != meter_.begin()) from = *std::prev(behind);
-  if (behind != meter_.end()) to = *behind;
-  if (index <= from.first || to.first <= from.first) return metered_bytes_ - from.second;
-  uint64_t share = (to.second - from.second) * (index - from.first) / (to.first - from.first);
-  return metered_bytes_ - from.second - share;
-}
-
 void RaftDriver::AnswerExpired(const std::vector<ExpiredBatch>& expired, bool lost) {
   for (const ExpiredBatch& batch : expired) {
     BatchReply reply;
@@ -806,10 +664,7 @@ void RaftDriver::AnswerExpired(const std::vector<ExpiredBatch>& expired, bool lo
 }
 
 void RaftDriver::Abandon() {
-  for (const Change& change : std::exchange(changes_, {})) {
-    peers_->AnswerChange(change.origin, change.ticket,
-                         {{Code::kUnavailable, "the node is stopping"}, 0});
-  }
+  changes_.Abandon();
   std::vector<ExpiredBatch> expired;
   pending_.ExpireAll(&expired);
   AnswerExpired(expired, false);

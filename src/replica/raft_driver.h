@@ -19,6 +19,8 @@
 #include "machine/proposal.h"
 #include "raft/node.h"
 #include "replica/entry_stamper.h"
+#include "replica/log_meter.h"
+#include "replica/membership_changes.h"
 #include "replica/open_requests.h"
 #include "replica/pace.h"
 #include "replica/pending.h"
@@ -77,15 +79,12 @@ inline constexpr size_t kLargeWriteBytes = 8 << 20;
 inline constexpr int64_t kGraceNsPerByte = 15;
 
 // What the driver sends to other nodes.
-class PeerOutputs {
+class PeerOutputs : public ChangeOutputs {
  public:
-  virtual ~PeerOutputs() = default;
   virtual void SendRaft(const raft::Message& message) = 0;
   // Whether the link to the leader would take batches of this total size now.
   virtual bool MayForward(raft::NodeId leader, size_t bytes) = 0;
   virtual void SendForward(raft::NodeId leader, std::vector<std::string> batches) = 0;
-  virtual void SendChange(raft::NodeId leader, uint64_t ticket, const MembershipChange& change) = 0;
-  virtual void AnswerChange(raft::NodeId origin, uint64_t ticket, const ChangeResult& result) = 0;
 };
 
 // What it asks of this node's log and state machine.
@@ -197,13 +196,17 @@ class RaftDriver {
   const script::Limits& script_limits() const { return script_limits_; }
   // Exactly one AnswerChange with (origin, ticket) comes of it, within the request timeout. The
   // origin is this node or a peer that took this one for the leader.
-  void ChangeMembership(raft::NodeId origin, uint64_t ticket, MembershipChange change);
+  void ChangeMembership(raft::NodeId origin, uint64_t ticket, MembershipChange change) {
+    changes_.Add(origin, ticket, std::move(change), now_ns_);
+  }
   // Appends the change now or fails. Unlike ChangeMembership, it never waits for another leader.
   Status ProposeMembership(raft::Membership target) {
     return node_.ProposeConfChange(std::move(target)).status();
   }
   // The leader's answer to a SendChange.
-  void OnChangeAnswer(uint64_t ticket, const ChangeResult& result);
+  void OnChangeAnswer(uint64_t ticket, const ChangeResult& result) {
+    changes_.OnAnswer(ticket, result);
+  }
 
   // Does what the above made possible. Call at the end of each turn of the loop.
   void Pump();
@@ -214,7 +217,9 @@ class RaftDriver {
   void Abandon();
 
   // Of the log behind `index`, about; what is cut does not count.
-  uint64_t LogBytesBehind(raft::Index index) const;
+  uint64_t LogBytesBehind(raft::Index index) const {
+    return meter_.BytesAfter(index, node_.last_index());
+  }
   // What this node's clients should have unanswered at most. With `apply_is_held`, what is
   // committed does not count, since the links can work ahead.
   size_t WindowBytes(bool apply_is_held);
@@ -250,27 +255,12 @@ class RaftDriver {
     uint64_t last_seq = 0;
   };
 
-  struct Change {
-    raft::NodeId origin;
-    uint64_t ticket;
-    MembershipChange change;
-    int64_t deadline_ns;
-    ChangeResult result;
-    raft::Position proposed;   // index 0: not yet
-    bool handed_over = false;  // leadership, as asked
-    raft::Term asked_at = 0;   // the term whose leader has it; 0: none had
-    bool again = false;        // an earlier leader may have done it
-  };
-
   void Pump(bool with_changes);
   bool MayCampaign() const { return may_found_ || node_.last_index() > 0; }
   void LookForOwnAddition();
   bool IsRepeat(const BatchHeader& header);
   void FollowLeader();
   void PumpChanges();
-  // True: answered.
-  bool PumpChange(Change& change);
-  bool PumpLeaderChange(Change& change);
   void WatchPeers();
   void PromoteLearners(const raft::NodeStatus& status);
   void LeaveToAWorkingDisk();
@@ -288,7 +278,6 @@ class RaftDriver {
   bool AwaitsCommits() const;
   void FinishReads(const std::vector<raft::ReadState>& states);
   void GrantConfirmedReads();
-  void MeterLog(const std::vector<raft::Entry>& entries);
   void AnswerExpired(const std::vector<ExpiredBatch>& expired, bool lost);
 
   const DriverOptions options_;
@@ -323,7 +312,8 @@ class RaftDriver {
   bool has_entered_;
   bool may_found_ = true;
 
-  std::vector<Change> changes_;
+  MembershipChanges changes_{&node_, &pace_, peers_, options_.request_timeout_ns,
+                             options_.limits.changes};
   std::optional<raft::Membership> told_membership_;
   // A peer has caught up if it holds `caught_up_at_`, which was committed at least two rounds ago.
   raft::Index caught_up_at_ = 0;
@@ -360,10 +350,7 @@ class RaftDriver {
   // Confirmed, but what they must see is not known here to be committed.
   std::vector<std::pair<raft::Index, Read>> confirmed_;
 
-  // (last index, bytes of the log up to it since start), about every MeterStep bytes.
-  std::deque<std::pair<raft::Index, uint64_t>> meter_;
-  uint64_t metered_bytes_ = 0;
-  std::pair<raft::Index, uint64_t> cut_;  // the last step that was cut away
+  LogMeter meter_;
   raft::Index compacted_ = 0;
 };
 

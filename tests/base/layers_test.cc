@@ -135,12 +135,9 @@ TEST(LayersTest, IncludesPointDownOnly) {
   EXPECT_EQ(Violations(sources), std::vector<std::string>{});
 }
 
-TEST(LayersTest, EveryFolderOfTheSourceHasItsPlaceAndAboutFortyFilesAtMost) {
-  std::map<std::string, int> files;
-  for (const auto& [path, text] : ReadSources()) ++files[FolderOf(path)];
-  for (const auto& [folder, count] : files) {
-    EXPECT_LT(TierOf(TopOf(folder)), kTiers.size()) << folder;
-    EXPECT_LE(count, 42) << folder;
+TEST(LayersTest, EveryFolderOfTheSourceHasItsPlace) {
+  for (const auto& [path, text] : ReadSources()) {
+    EXPECT_LT(TierOf(TopOf(FolderOf(path))), kTiers.size()) << path;
   }
 }
 

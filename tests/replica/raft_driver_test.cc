@@ -97,9 +97,10 @@ class Leader : public DriverOutputs,
     answers_[ticket] = result.status;
   }
   void OnRoleChange(raft::Role, raft::Term, raft::NodeId) override {}
-  uint8_t MachineVersion(uint8_t unheard) const override { return unheard; }
+  uint8_t MachineVersion(uint8_t unheard) const override { return known_version.value_or(unheard); }
   bool HasListeners() const override { return false; }
 
+  std::optional<uint8_t> known_version;
   size_t link_capacity = SIZE_MAX;
   std::vector<uint64_t> forwarded;
 
@@ -293,6 +294,17 @@ TEST(PaceTest, OneHungSyncDoesNotMakeTheDiskSlow) {
 
 TEST(RaftDriverTest, AFounderThatIsDownDoesNotLowerTheVersionOfANewCluster) {
   EXPECT_EQ(Leader().driver().MachineVersion(), engine::kMachineVersion);
+}
+
+TEST(RaftDriverTest, TheVersionDoesNotFallBelowThatOfAnUncommittedEntry) {
+  Leader leader;
+  for (int i = 0; i < 25; ++i) leader.Turn();
+  leader.SetDiskHangs(true);
+  leader.driver().Submit(1, 1, "", 0);
+  leader.Turn();
+  ASSERT_GT(leader.driver().node().last_index(), leader.driver().node().commit_index());
+  leader.known_version = engine::kCoordination;
+  EXPECT_EQ(leader.driver().MachineVersion(), engine::kMachineVersion);
 }
 
 TEST(LeasePromiseTest, TheRecordGrowsAtOnceAndShrinksAfterTheOldPromiseHasRunOut) {
