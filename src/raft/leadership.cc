@@ -185,7 +185,7 @@ void Node::Impl::ReadIndex(uint64_t context) {
     bool asks = !(Breaks(Fault::kReadsWithoutARound) && IsTermCommitted());
     if (LeaseRemaining() > 0 || !asks) {
       read_states_.push_back({context, commit_});
-    } else if (leader_reads_.size() >= config_.max_pending_reads) {
+    } else if (leader_reads_.CountOf(id_) >= config_.max_pending_reads) {
       read_states_.push_back({context, 0});
     } else {
       leader_reads_.Add(id_, context, IsTermCommitted() ? commit_ : 0);
@@ -202,7 +202,7 @@ void Node::Impl::ReadIndex(uint64_t context) {
 void Node::Impl::HandleReadIndex(const Message& m) {
   if (role_ != Role::kLeader) return AnswerRead(m.from, m.context, 0);
   // The follower asks again. A refusal would also void its earlier requests that are waiting here.
-  if (leader_reads_.size() >= config_.max_pending_reads) return;
+  if (leader_reads_.CountOf(m.from) >= config_.max_pending_reads) return;
   TellAtOnce(m.from);  // the read waits at its node for what is committed now
   if (LeaseRemaining() > 0) {
     AnswerRead(m.from, m.context, commit_);

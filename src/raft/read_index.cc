@@ -23,6 +23,7 @@ void LeaderReads::TakeConfirmed(uint64_t confirmed_round, std::vector<Read>* out
     const Read& read = reads_.front();
     if (read.round == 0 || read.round > confirmed_round || read.index == 0) return;
     out->push_back(read);
+    --counts_[read.from];
     reads_.pop_front();
   }
 }
@@ -30,6 +31,7 @@ void LeaderReads::TakeConfirmed(uint64_t confirmed_round, std::vector<Read>* out
 std::vector<LeaderReads::Read> LeaderReads::TakeAll() {
   std::vector<Read> all(reads_.begin(), reads_.end());
   reads_.clear();
+  counts_.clear();
   return all;
 }
 

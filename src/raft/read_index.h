@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <vector>
 
 #include "raft/node.h"
@@ -21,8 +22,12 @@ class LeaderReads {
     uint64_t round = 0;  // 0: no round yet
   };
 
-  size_t size() const { return reads_.size(); }
-  void Add(NodeId from, uint64_t context, Index index) { reads_.push_back({from, context, index}); }
+  // Each node has a limit of its own, or the repeated requests of some could crowd out another's.
+  size_t CountOf(NodeId from) const { return counts_.contains(from) ? counts_.at(from) : 0; }
+  void Add(NodeId from, uint64_t context, Index index) {
+    reads_.push_back({from, context, index});
+    ++counts_[from];
+  }
 
   // Some read has no round, and none that serves an earlier read is under way. One round at a time
   // is enough: whatever comes meanwhile shares the next one.
@@ -39,6 +44,7 @@ class LeaderReads {
 
  private:
   std::deque<Read> reads_;
+  std::map<NodeId, size_t> counts_;
   uint64_t newest_round_ = 0;  // the newest round that serves a read
 };
 

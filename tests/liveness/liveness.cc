@@ -86,7 +86,9 @@ class Liveness final : public World {
   int64_t Draw(uint64_t most) { return static_cast<int64_t>(DrawSize(random, most)); }
   int64_t now_ns() const { return time.now_ns(); }
   void Violate(const std::string& what) {
-    if (result_.violations.insert(what).second) log::warn("violation: {}", what);
+    if (!result_.violations.insert(what).second) return;
+    log::warn("at {} ms, violation: {}", now_ns() / kMs, what);
+    Describe();
   }
 
   // In half of the seeds all links, or all disks, are alike.
@@ -161,7 +163,6 @@ class Liveness final : public World {
           now_ns() - began_ns > kMaxPhaseNs || result_.answered - answered > kMaxOvertakes) {
         is_stuck_ = true;
         Violate(otherwise);
-        Describe();
       }
     }
   }
@@ -172,6 +173,11 @@ class Liveness final : public World {
       log::warn("node {}: last {}, committed {}, applied {}, {} pending, {} open, may stop: {}", id,
                 info.log_last, info.commit_index, node(id)->applied(), info.pending_batches,
                 clients_[id].open.size(), MayStop(info));
+      for (const PeerInfo& peer : info.peers) {
+        if (peer.behind) log::warn("  peer {} is behind", peer.id);
+      }
+      const auto& [writes, reads, loads] = clients_[id].replies;
+      log::warn("  replies: {} writes, {} reads, {} loads", writes, reads, loads);
     }
   }
 
@@ -349,10 +355,10 @@ class Liveness final : public World {
   }
 
   void CheckMayStop(Node& node) {
+    std::erase_if(snapshot_in_flight_, [this](const auto& to) { return !NeedsSnapshot(to.first); });
     for (const auto& [id, known_ns] : snapshot_in_flight_) {
       const bool in_flight = now_ns() >= known_ns && now_ns() < snapshot_end_ns_[id];
       if (!in_flight || id == node.id() || !majority_.contains(id)) continue;
-      if (!NeedsSnapshot(id)) continue;
       const bool is_linked = std::ranges::all_of(majority_, [&](raft::NodeId peer) {
         return peer == node.id() || link(node.id(), peer).up;
       });
