@@ -193,7 +193,7 @@ void SnapshotSender::OnTime(int64_t now_ns) {
   // They share the rate: the one that had its last chunk longest ago is first.
   std::vector<std::shared_ptr<Transfer>> due;
   for (const auto& [peer, transfer] : transfers_) {
-    if (transfer->MaySend()) due.push_back(transfer);
+    if (transfer->MaySend(window_bytes_)) due.push_back(transfer);
   }
   std::stable_sort(due.begin(), due.end(), [](const auto& a, const auto& b) {
     return a->last_chunk_ns < b->last_chunk_ns;
@@ -202,8 +202,8 @@ void SnapshotSender::OnTime(int64_t now_ns) {
   std::vector<raft::NodeId> given_up;
   for (auto& [peer, transfer] : transfers_) {
     // The peer owes no answer while this node's own disk or rate is what it waits for.
-    if (!transfer->ready ||
-        (transfer->MaySend() && transfer->sent_bytes == transfer->progress.done_bytes)) {
+    if (!transfer->ready || (transfer->MaySend(window_bytes_) &&
+                             transfer->sent_bytes == transfer->progress.done_bytes)) {
       transfer->last_heard_ns = now_ns;
       continue;
     }

@@ -50,6 +50,8 @@ class SnapshotSender {
   // Also applies to the transfers in progress.
   void SetRate(uint64_t bytes_per_second);
   std::vector<SnapshotProgress> Progress() const;
+  // For tests. Transfers must complete with any positive value.
+  void set_window_bytes(uint64_t bytes) { window_bytes_ = bytes; }
 
  private:
   // Owned here; the worker's closures hold it too, since a transfer may be cancelled under them.
@@ -73,10 +75,9 @@ class SnapshotSender {
     int64_t last_offer_ns = 0;
     int64_t ack_gap_ns = 0;  // the longest recent wait for progress
 
-    bool MaySend() const {
+    bool MaySend(uint64_t window_bytes) const {
       return accepted && sent_bytes < progress.total_bytes &&
-             sent_bytes + engine::kCheckpointChunkBytes <=
-                 progress.done_bytes + kSnapshotWindowBytes;
+             sent_bytes < progress.done_bytes + window_bytes;
     }
   };
 
@@ -90,6 +91,7 @@ class SnapshotSender {
   Worker* const worker_;
   const std::string directory_;
   uint64_t bytes_per_second_;
+  uint64_t window_bytes_ = kSnapshotWindowBytes;
   const Done done_;
   uint64_t next_id_ = 1;
   int64_t next_chunk_ns_ = 0;  // as the rate allows it

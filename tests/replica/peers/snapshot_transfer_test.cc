@@ -12,6 +12,7 @@
 #include "raft/membership.h"
 #include "tests/support/fake_clock.h"
 #include "tests/support/scratch.h"
+#include "tests/support/seed.h"
 
 namespace metastore::replica {
 namespace {
@@ -179,6 +180,17 @@ TEST_F(SnapshotTransferTest, ChunksDoNotWaitForAcknowledgements) {
 TEST_F(SnapshotTransferTest, LostFramesAreRepeated) {
   Complete(kSnapshotTestSecondNs / 4, /*lost_percent=*/20);
 }
+
+class SnapshotWindowTest : public SnapshotTransferTest, public testing::WithParamInterface<int> {};
+
+TEST_P(SnapshotWindowTest, AnyWindowCompletesOnALossyLink) {
+  random_.seed(test::Seed() + GetParam());
+  const uint64_t window_bytes = 1 + random_() % (uint64_t{1} << GetParam());
+  sender_.set_window_bytes(window_bytes);
+  EXPECT_LE(AcceptOffer(), 8 + window_bytes / engine::kCheckpointChunkBytes);
+  Complete(kSnapshotTestSecondNs / (1 + random_() % 8), /*lost_percent=*/random_() % 20);
+}
+INSTANTIATE_TEST_SUITE_P(Bits, SnapshotWindowTest, testing::Values(0, 10, 18, 19, 20, 21));
 
 TEST_F(SnapshotTransferTest, ASlowLinkCarriesEachChunkOnce) {
   const size_t chunks = AcceptOffer();
