@@ -47,6 +47,10 @@ class WorkWatch {
   static void Poll() {
     if (current_ != nullptr) current_->OnPoll();
   }
+  // Makes the next Add poll. For code that has waited, and may not throw.
+  static void PollSoon() {
+    if (current_ != nullptr) current_->tally_.next_poll = 0;
+  }
   // `id` is a key, or the hash of a page's ID.
   template <class Id>
   static void Read(Id id) {

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "base/memory_budget.h"
 #include "base/parse.h"
 #include "commands/blocking.h"
 #include "commands/core/collections.h"
@@ -275,6 +276,8 @@ Status LPos(ReadContext& ctx, Args args, resp::Writer& reply) {
   }
   if (!list.ok()) return list.status();
 
+  // The writer does not charge integers.
+  constexpr uint64_t kIndexReplyBytes = MemoryBudget::kReplyCopies * 12;
   const uint64_t last = list->size() - 1;
   const uint64_t wanted = options->count.value_or(1);
   const size_t position = reply.Position();
@@ -282,6 +285,7 @@ Status LPos(ReadContext& ctx, Args args, resp::Writer& reply) {
   list->Search(args[2], options->reverse ? last : 0, options->max_compared, options->reverse,
                [&](uint64_t index) {
                  if (++matches < options->rank) return true;
+                 if (ctx.Has(engine::kFullBudget)) MemoryBudget::Hold(kIndexReplyBytes);
                  reply.Integer(static_cast<int64_t>(index));
                  return ++shown < wanted;
                });

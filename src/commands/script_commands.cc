@@ -24,7 +24,7 @@ Status EvalSha(Context& ctx, Args args, resp::Writer& reply) {
 
 Status ScriptLoad(WriteContext& ctx, Args args, resp::Writer& reply) {
   const types::ScriptId id = types::ScriptIdOf(args[2]);
-  Scripting::ChargeCompiling(ctx, args[2]);
+  Scripting::ChargeCompiling(ctx.txn(), args[2]);
   RETURN_IF_ERROR(ctx.scripting().Check(id, args[2]));
   types::StoreLoadedScript(ctx.txn(), id, args[2]);
   reply.Bulk(types::ToHex(id));

@@ -103,6 +103,7 @@ struct Scripting::Compiled {
   // `steps` are those of making the image from `code`.
   void SetImage(std::string made, std::string_view code, uint64_t steps) {
     image = std::move(made);
+    making_weight = std::min(code.size() + steps, WorkWatch::kLongWeight / 16);
     if (image.size() < script::PinnedProgram::kMinImageBytes) return;
     text = code;
     runs_before_pinning = script::PinnedProgram::RunsBeforePinning(image.size(), steps);
@@ -117,6 +118,7 @@ struct Scripting::Compiled {
   std::string image;   // for the shared Vm, until the program is pinned
   std::string source;  // only if EVAL_RO has run it
   Flags flags;
+  uint64_t making_weight = 0;
   bool was_kept = false;
   std::string text;                  // what pinning compiles
   uint64_t runs_before_pinning = 0;  // 0: it will not be pinned, or has been
@@ -437,10 +439,11 @@ Result<Scripting::CompiledRef> Scripting::Compile(const types::ScriptId& id,
   return keeps ? Keep(std::string(id.data(), id.size()), std::move(made)) : made;
 }
 
-void Scripting::ChargeCompiling(const WriteContext& ctx, std::string_view source) {
+void Scripting::ChargeCompiling(const engine::View& view, std::string_view source) {
   // An estimate for the heap and its image.
   constexpr uint64_t kBytesPerSourceByte = 16;
-  if (ctx.Has(engine::kFullBudget)) MemoryBudget::Require(kBytesPerSourceByte * source.size());
+  if (view.machine_version() < engine::kFullBudget) return;
+  MemoryBudget::Require(kBytesPerSourceByte * source.size());
 }
 
 Status Scripting::Check(const types::ScriptId& id, std::string_view source) {
@@ -489,6 +492,8 @@ Result<script::End> Scripting::Run(const Compiled& compiled, const script::Call&
 
 Status Scripting::RunInLog(WriteContext& ctx, const Compiled& compiled, const script::Call& call,
                            Flags flags, resp::Writer& reply) {
+  // Any replica may have had to compile it again, so a transaction of many such calls is long.
+  WorkWatch::Weigh(compiled.making_weight);
   Caller caller(this, &ctx, flags);
   RETURN_IF_ERROR(caller.Begin(flags, call.keys));
   script::Call seeded = call;
@@ -508,7 +513,7 @@ Status Scripting::Eval(WriteContext& ctx, const types::ScriptId& id, const std::
   if (source == nullptr && !types::ScriptExists(ctx.txn(), id)) {
     return Error("NOSCRIPT No matching script. Please use EVAL.");
   }
-  if (source != nullptr) ChargeCompiling(ctx, *source);
+  if (source != nullptr) ChargeCompiling(ctx.txn(), *source);
   // Some clients write their arguments into the text, so a script is cached from its second run on.
   // The golden logs of older versions record the reads that follow from caching it at once.
   const bool keeps = source == nullptr || ctx.txn().machine_version() < engine::kBoundedWork;
@@ -532,6 +537,7 @@ Status Scripting::Eval(ReadContext& ctx, const types::ScriptId& id, const std::s
                        Args args, resp::Writer& reply) {
   const Result<Parameters> parameters = SplitParameters(args, Status(Code::kNotInteger));
   if (!parameters.ok()) return parameters.status();
+  if (source != nullptr) ChargeCompiling(ctx.view(), *source);
   const Result<CompiledRef> compiled = Find(ctx.view(), id, source);
   if (!compiled.ok()) return compiled.status();
   if ((*compiled)->flags.declared && !(*compiled)->flags.no_writes)

@@ -70,7 +70,7 @@ class Scripting {
     return LoadLibrary(code, ctx.Has(engine::kFullBudget) ? limits_.memory_bytes : 0);
   }
   // Charges a write for compiling `source`, whether or not this replica has it in its cache.
-  static void ChargeCompiling(const WriteContext& ctx, std::string_view source);
+  static void ChargeCompiling(const engine::View& view, std::string_view source);
   // Of the last script or library that was not pinned.
   uint64_t steps() const { return vm_ == nullptr ? 0 : vm_->steps(); }
 

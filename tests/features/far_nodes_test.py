@@ -61,6 +61,16 @@ class FarTest(unittest.TestCase):
         return leader, *(node for node in nodes if node is not leader)
 
 
+class ElectionsTest(FarTest):
+    def test_the_log_gives_the_reason_and_tells_a_pre_vote_from_a_vote(self):
+        leader, *others = self.found()
+        self.servers.kill(leader)
+        log = leader_of(others).output.read_text()
+        reason = r" at term \d+: (the connection to the leader|the leader has been silent|no leader)"
+        self.assertRegex(log, "became pre-candidate" + reason)
+        self.assertRegex(log, "became candidate at term")
+
+
 class FeaturesTest(FarTest):
     def test_every_feature_works_on_distant_followers(self):
         self.distance.round_trip_s = ROUND_TRIP_S

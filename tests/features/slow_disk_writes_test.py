@@ -1,6 +1,7 @@
 """Writes whose data is on a slow disk: which threads read it, and how many reads are in flight."""
 
 import contextlib
+import http.client
 import random
 import unittest
 
@@ -30,6 +31,17 @@ class SlowServers(servers.Servers):
             self.disks[name] = SlowDisk.create(self.directory / f"{name}.disk")
             command = self.disks[name].prefix + command
         return super()._start(name, command, port, http_port)
+
+
+def alarm(node, name):
+    return str(redis.Redis(servers.HOST, node.port).info("raft").get(f"raft_alarm_{name}", ""))
+
+
+def probe(node):
+    connection = http.client.HTTPConnection(servers.HOST, node.http_port, timeout=PATIENCE_S)
+    with contextlib.closing(connection):
+        connection.request("GET", "/-/ready")
+        return connection.getresponse().status
 
 
 def fill():
@@ -234,6 +246,31 @@ class SlowDiskWrites(unittest.TestCase):
         self.chill(self.leader, self.follower)
         self.start_prefetching(self.leader, self.follower)
         self.check_reads_pass_a_hung_write("warm-up:21")
+
+    def test_a_node_whose_apply_hangs_says_so_until_the_disk_answers(self):
+        (node,) = self.servers.metastore(name="stuck")
+        self.addCleanup(self.servers.stop, [node])
+        self.run_on(node, [("SET", "cold", PAD * 16)])
+        self.chill(node)
+        self.disk(node).hang_next = 1000
+        self.addCleanup(self.send(node, [("APPEND", "cold", "y")]).disconnect)
+        until(lambda: "unable to apply" in alarm(node, "apply_stuck"))
+        self.assertEqual(probe(node), 503)
+        self.speed_up()
+        until(lambda: not alarm(node, "apply_stuck") and probe(node) == 200)
+
+    def test_a_command_that_waits_for_its_dry_run_is_named_and_honours_sigterm(self):
+        (node,) = self.servers.metastore(name="waiting")
+        keys = range(20_000)
+        self.run_on(node, [("SET", key, random.randbytes(2000)) for key in keys])
+        self.chill(node)
+        # Even with 64 reads in flight, the dry run would take over a minute.
+        self.disk(node).delay_us = 400_000
+        self.addCleanup(self.send(node, [("DEL", *keys)]).disconnect)
+        until(lambda: "command del" in alarm(node, "script_running"))
+        node.process.terminate()
+        self.assertEqual(node.process.wait(PATIENCE_S), 0)
+        self.assertLess(self.disk(node).reads, len(keys) / 4)
 
     def test_the_io_thread_of_a_single_node_does_not_read_for_a_lone_client(self):
         (node,) = self.servers.metastore(name="single")

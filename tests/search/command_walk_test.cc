@@ -16,6 +16,8 @@
 #include "commands/core/command_table.h"
 #include "machine/search/indexer.h"
 #include "tests/search/node.h"
+#include "tests/support/sanitized.h"
+#include "tests/support/seed.h"
 
 namespace {
 
@@ -80,7 +82,6 @@ std::string LongName(std::string name) {
 struct Input {
   std::string line;
   bool is_refused;
-  bool is_serial;
 };
 
 std::vector<Input> ReadInputs() {
@@ -89,11 +90,10 @@ std::vector<Input> ReadInputs() {
   for (std::string line; std::getline(file, line);) {
     if (line.starts_with('#')) continue;
     const bool is_refused = line.starts_with('!');
-    const bool is_serial = line.starts_with('~');
-    line.erase(0, is_refused || is_serial ? 1 : 0);
+    line.erase(0, is_refused ? 1 : 0);
     const std::string names = line.substr(0, line.find(' '));
     for (const std::string_view name : SplitAtAny(names, "|")) {
-      inputs.push_back({std::string(name) + line.substr(names.size()), is_refused, is_serial});
+      inputs.push_back({std::string(name) + line.substr(names.size()), is_refused});
     }
   }
   return inputs;
@@ -144,6 +144,8 @@ class CommandWalkTest : public testing::Test {
       items += fmt::format(R"("i{}":{{"n":1,"list":[true]}},)", i);
       rows.push_back(Expand(fmt::format("HSET doc:{0} n {0} tags %{0}", i)));
       rows.push_back(Expand(fmt::format("XADD stream {0}-1 f %{0}", i)));
+      Command& set = rows.emplace_back(Expand(fmt::format("SADD set:{}", i % 100)));
+      for (int n = 0; n < 3; ++n) set.push_back(LongName(fmt::format("{}.{}", i, n)));
     }
     const std::string deep = Repeated(R"({"d":)", 120) + R"({"tag":"a"})" + std::string(120, '}');
     Do("FT.CREATE hashes PREFIX 1 doc: SCHEMA n NUMERIC tags TAG");
@@ -155,9 +157,10 @@ class CommandWalkTest : public testing::Test {
          {"SET string LONG", "SETRANGE short 300 x", "HSET hash <%# v>", "RPUSH list <%#>",
           "SADD set <%#>", "ZADD zset <# %#>", "GEOADD geo <1.# 1 %#>", "PFADD hll <#>",
           "BF.MADD bloom <#>", "XGROUP CREATE stream g 0", "XREADGROUP GROUP g c STREAMS stream >",
-          "FUNCTION LOAD LIBRARY", "LOCK ACQUIRE lock owner 100000", "IMPORT BEGIN load"}) {
+          "FUNCTION LOAD LIBRARY", "IMPORT BEGIN load"}) {
       Do(line);
     }
+    words_["TOKEN"] = {Show(Do("LOCK ACQUIRE lock owner 100000"))};
     words_["SHA"] = {Do("SCRIPT LOAD 'return ARGV'").text};
     words_["DUMPED"] = {Do("DUMP hash").text};
     words_["FUNCTIONS"] = {Do("FUNCTION DUMP").text};
@@ -234,11 +237,48 @@ TEST_F(CommandWalkTest, EachInputNeedsFewSerialReads) {
     const Command command = Expand(input.line);
     const auto [reads, rounds] = node_.ApplyOnSlowDisk({command});
     Undo(command);
-    EXPECT_LT(rounds, input.is_serial ? 300 : 30 + reads / 8)
-        << input.line << ": " << reads << " reads";
+    EXPECT_LT(rounds, 30 + reads / 8) << input.line << ": " << reads << " reads";
     all_reads += reads;
   }
   EXPECT_GT(all_reads, 5000u);
+}
+
+// A command that really uses much memory must fail, or use less, under half as large a budget.
+TEST_F(CommandWalkTest, EachInputIsChargedForAtLeastHalfOfItsMemory) {
+  // For the entry, the first part of a reply, and what a read gets without the pool.
+  constexpr int64_t kUnchargedBytes = 2 << 20;
+  Fill();
+  int measured = 0;
+  for (const Input& input : ReadInputs()) {
+    const std::vector<Command> commands = {Expand(input.line)};
+    const auto used_under = [&](int64_t budget_bytes) {
+      node_.budget_bytes = budget_bytes;
+      MemoryBudget::SetReadPoolBytes(budget_bytes);
+      // The caches are not charged, so a read fills them first.
+      if (CommandOf(commands[0])->spec->handler.write == nullptr) node_.ApplyUnparsed(commands);
+      const int64_t peak_bytes = PeakBytesOf([&] { node_.ApplyUnparsed(commands); });
+      Undo(commands[0]);
+      return peak_bytes - kUnchargedBytes;
+    };
+    const int64_t budget_bytes = used_under(64 << 20) / 4;
+    if (budget_bytes <= 0) continue;
+    ++measured;
+    EXPECT_LE(used_under(budget_bytes), 2 * budget_bytes) << input.line;
+  }
+  if (!test::kSanitized) {
+    EXPECT_GT(measured, 20);
+  }
+}
+
+TEST_F(CommandWalkTest, ADryRunOfEachInputSurvivesMissingDataAndChangesNothing) {
+  Fill();
+  const uint64_t digest = node_.digest();
+  Random seeds(test::Seed());
+  for (const Input& input : ReadInputs()) {
+    node_.RunDryWithMissingData({Expand(input.line)}, seeds.Next());
+  }
+  EXPECT_EQ(node_.digest(), digest);
+  EXPECT_EQ(node_.RestartAndCheck(), Lines());
 }
 
 TEST_F(CommandWalkTest, LoadingCodeStaysWithinTheBudget) {
@@ -256,6 +296,17 @@ TEST_F(CommandWalkTest, LoadingCodeStaysWithinTheBudget) {
   const std::string source = Repeated("do local a = 1 end ", 20'000);
   EXPECT_TRUE(node_.Apply({{"SCRIPT", "LOAD", source}}).text.starts_with("OOM"));
   EXPECT_TRUE(node_.Apply({{"EVAL", source, "0"}}).text.starts_with("OOM"));
+  MemoryBudget::SetReadPoolBytes(kBudgetBytes);
+  EXPECT_TRUE(node_.Apply({{"EVAL_RO", source, "0"}}).text.starts_with("OOM"));
+}
+
+TEST_F(CommandWalkTest, AReplyOfIntegersStaysWithinTheBudget) {
+  Command push(200'000, "x");
+  push[0] = "RPUSH";
+  node_.Apply({push});
+  MemoryBudget::SetReadPoolBytes(kBudgetBytes);
+  EXPECT_TRUE(node_.Do("LPOS x x COUNT 0").starts_with("OOM"));
+  EXPECT_EQ(node_.Do("LPOS x x COUNT 2"), "[0 1]");
 }
 
 TEST_F(CommandWalkTest, CostlyIndexesOfVersion10AreLoadedAndUpdatedInLittleMemory) {

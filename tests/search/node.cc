@@ -7,6 +7,7 @@
 #include "commands/core/command_table.h"
 #include "machine/state_machine.h"
 #include "replica/prefetch/prefetcher.h"
+#include "tests/support/missing_data.h"
 #include "tests/support/reply_parser.h"
 #include "types/core/keyspace_rows.h"
 
@@ -107,6 +108,12 @@ Node::DiskReads Node::ApplyOnSlowDisk(const std::vector<Command>& commands) {
   machine_->set_pace(nullptr);
   engine::PretendSlowDisk(0);
   return {prefetcher.reads(), prefetcher.rounds()};
+}
+
+void Node::RunDryWithMissingData(const std::vector<Command>& commands, uint64_t seed) {
+  test::RunDryWithMissingData(*engine_->NewView(0), NextEntry(BatchOf(commands, protocol, db)),
+                              seed);
+  --batches_;
 }
 
 void Node::ApplyItem(ItemKind kind, const Command& args) {

@@ -41,6 +41,8 @@ class Node {
   };
   // Applies them as a node with a slow disk does. No read really waits.
   DiskReads ApplyOnSlowDisk(const std::vector<Command>& commands);
+  // Does not apply them.
+  void RunDryWithMissingData(const std::vector<Command>& commands, uint64_t seed);
   std::string Do(std::string_view line) { return Show(Apply({Split(line)})); }
   // Runs a read as an I/O thread does.
   resp::Value Read(const engine::View& view, const Command& command) const;

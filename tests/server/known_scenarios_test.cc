@@ -34,7 +34,9 @@
 #include "tests/server/released_version.h"
 #include "tests/server/scenario_referee.h"
 #include "tests/support/backlog.h"
+#include "tests/support/missing_data.h"
 #include "tests/support/scratch.h"
+#include "tests/support/seed.h"
 #include "types/core/keyspace.h"
 #include "types/core/watch.h"
 
@@ -391,6 +393,10 @@ class ScenarioRun {
   }
 
   void ApplyEverywhere(const raft::Entry& entry) {
+    // The recording then also shows that a dry run changes nothing.
+    if (tested_version_ == engine::kMachineVersion) {
+      test::RunDryWithMissingData(*nodes_[1].engine->NewView(0), entry, seed_ + entry.index);
+    }
     engine::Txn& observed = nodes_[2].engine->txn();
     const uint64_t work_before = observed.work();
     std::vector<replica::LaneReply> replies;
@@ -428,6 +434,7 @@ class ScenarioRun {
   }
 
   const int tested_version_;
+  const uint64_t seed_ = test::Seed();
   std::array<ScenarioNode, 3> nodes_ = {ScenarioNode(1, 0), ScenarioNode(2, 20),
                                         ScenarioNode(3, INT_MAX)};
   std::map<std::string, int64_t> numbers_ = {{"node", 1},

@@ -40,7 +40,9 @@ class MoveScript {
     if (step == "freeze") return Move(MoveRequest::kFreeze, move_.id);
     if (step == "release") {
       TakeRecordedWrites(source);
-      return Move(MoveRequest::kRelease, move_.id, shards::Prepared{move_.frozen_ms, {}}.Encode());
+      const std::string prepared = shards::Prepared{move_.frozen_ms, {}}.Encode();
+      if (words.size() == 2) return Move(MoveRequest::kRelease, move_.id, prepared);
+      return Move(MoveRequest::kRelease, move_.id, prepared, std::stoi(words[2]));
     }
     if (step == "abort") return Move(MoveRequest::kAbort, move_.id, std::string("by the script"));
     if (step == "forget") return Move(MoveRequest::kForget, move_.id);

@@ -6,6 +6,10 @@
 // up.
 #pragma once
 
+#include <cstdint>
+#include <unordered_map>
+#include <unordered_set>
+
 namespace metastore {
 
 class DryRun {
@@ -13,15 +17,26 @@ class DryRun {
   // The operation needs data that is not loaded yet.
   struct Missed {};
 
-  DryRun() { active_ = true; }
-  ~DryRun() { active_ = false; }
-  DryRun(const DryRun&) = delete;
-  DryRun& operator=(const DryRun&) = delete;
+  // One attempt at the work, on this thread.
+  class Pass {
+   public:
+    explicit Pass(DryRun* run) { (current_ = run)->in_pass_.clear(); }
+    ~Pass() { current_ = nullptr; }
+    Pass(const Pass&) = delete;
+    Pass& operator=(const Pass&) = delete;
+  };
 
-  static bool active() { return active_; }
+  static bool active() { return current_ != nullptr; }
+  // Returns how many earlier passes have missed data in `region`, or 0 if this pass already has.
+  static int CountMiss(uint64_t region) {
+    return current_->in_pass_.insert(region).second ? current_->passes_[region]++ : 0;
+  }
 
  private:
-  static constinit inline thread_local bool active_ = false;
+  static constinit inline thread_local DryRun* current_ = nullptr;
+
+  std::unordered_map<uint64_t, int> passes_;
+  std::unordered_set<uint64_t> in_pass_;
 };
 
 // Lets a dry run continue after an operation that misses, so that it finds the misses of the

@@ -39,7 +39,7 @@ Status RunUntilExceeded(Function handler, Context& context, Args args, resp::Wri
 class WorkLimit {
  public:
   explicit WorkLimit(const engine::Txn& txn) : rules_(RulesOf(txn)) {
-    rules_.limits_work = txn.machine_version() >= engine::kFullBudget && !rules_.follows_source;
+    rules_.limits_work = txn.machine_version() >= engine::kFullBudget;
   }
   ~WorkLimit() { rules_.limits_work = false; }
   WorkLimit(const WorkLimit&) = delete;

@@ -139,8 +139,8 @@ class NoDiskWait final : private DiskWait {
   bool missed_ = false;
 };
 
-// For tests: unless `read_ns` is 0, the kernel seems to cache nothing, and each file read of the
-// process counts as one of that duration.
+// For tests: unless `read_ns` is 0, the kernel seems to cache only what a scan reads ahead, and
+// each other file read of the process counts as one of that duration.
 void PretendSlowDisk(int64_t read_ns);
 
 }  // namespace metastore::engine

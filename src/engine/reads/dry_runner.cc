@@ -156,10 +156,9 @@ class DryRunner::NotingView final : public View {
 
 std::unique_ptr<Txn> NewScratchTxn(const View& base) { return std::make_unique<TxnImpl>(&base); }
 
-void DryRunner::Run::Await() const {
-  for (uint64_t before = UINT64_MAX; std::exchange(before, progress) != progress;) {
-    if (ended.wait_for(kPatience) == std::future_status::ready) return;
-  }
+bool DryRunner::Run::AwaitBriefly() const {
+  const uint64_t before = progress;
+  return ended.wait_for(kPatience) != std::future_status::ready && progress != before;
 }
 
 std::shared_ptr<DryRunner::Run> DryRunner::Start(NewView new_view, Work work) {
@@ -182,11 +181,12 @@ void DryRunner::Repeat(const NewView& new_view, const Work& work, const std::sha
   // A pass takes only part of the space, so that the first commands get all their levels.
   Misses misses(run.get(), std::clamp<size_t>(max_bytes_ / kBlockBytes / 4, 1, kMaxMissesPerPass));
   const std::function<void()> poll = [&misses] { misses.Poll(); };
+  DryRun dry_run;
   for (size_t pass = 0; pass < kMaxPasses && run->loaded_bytes < max_bytes_; ++pass) {
     const uint64_t before = SlowReads::OfThread().count;
     try {
       const std::unique_ptr<View> view = new_view();
-      const DryRun dry_run;
+      const DryRun::Pass marked(&dry_run);
       poll();
       work(NotingView(*view, &misses), poll);
       poll();

@@ -50,7 +50,8 @@ class DryRunner {
     bool done() const {
       return ended.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
     }
-    void Await() const;
+    // Waits for at most kPatience. True: the run has not ended, and is making progress.
+    bool AwaitBriefly() const;
   };
 
   // Loaded data that waits to be used may fill a quarter of a block cache of this size.

@@ -13,6 +13,7 @@
 #include <system_error>
 #include <utility>
 
+#include "engine/read_watch.h"
 #include "engine/reads/disk_wait.h"
 
 namespace metastore::engine {
@@ -83,11 +84,12 @@ class TableFile final : public rocksdb::FSRandomAccessFile {
     }
     const uint64_t previous_end = last_end_.exchange(offset + n, std::memory_order_relaxed);
     if (const int64_t pretended = pretended_read_ns;
-        pretended > 0 || WasSlow(start, kSlowRead, n)) {
+        pretended > 0 ? !IsReadAhead(offset) : WasSlow(start, kSlowRead, n)) {
       ++SlowReads::OfThread().count;
       SlowReads::OfThread().ns += pretended > 0 ? pretended : (SteadyClock::now() - start).count();
       if (offset >= previous_end && offset - previous_end <= kMaxSequentialGapBytes) {
         ::posix_fadvise(fd_, static_cast<off_t>(offset + n), kReadAheadBytes, POSIX_FADV_WILLNEED);
+        ahead_of_ = offset + n;
       }
     }
     *result = rocksdb::Slice(scratch, done);
@@ -108,6 +110,10 @@ class TableFile final : public rocksdb::FSRandomAccessFile {
   }
 
  private:
+  // For PretendSlowDisk. Only iterators benefit, because pages are adjacent only by chance.
+  bool IsReadAhead(uint64_t offset) const {
+    return ReadWatch::error() != nullptr && offset - ahead_of_ < kReadAheadBytes;
+  }
   // Any failure, also a short read, is left for a blocking read to explain.
   bool ReadFromPageCache(uint64_t offset, size_t n, void* into) const {
     const SteadyClock::time_point start = SteadyClock::now();
@@ -123,6 +129,7 @@ class TableFile final : public rocksdb::FSRandomAccessFile {
   const int fd_;
   const std::string path_;
   mutable std::atomic<uint64_t> last_end_ = UINT64_MAX;
+  mutable std::atomic<uint64_t> ahead_of_ = INT64_MAX;
 };
 
 class TableFiles final : public rocksdb::FileSystemWrapper {

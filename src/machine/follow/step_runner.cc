@@ -8,6 +8,7 @@
 #include "commands/source_commands.h"
 #include "engine/core/save_point.h"
 #include "engine/core/slot_states.h"
+#include "machine/deletion_work.h"
 #include "machine/follow/slot_rules.h"
 #include "machine/follow/steps.h"
 #include "types/core/keyspace.h"
@@ -207,6 +208,7 @@ class StepRunner {
   Status Purge() {
     const std::string slots = ReadPlan(txn_).value().sources[source_].slots;
     const engine::SlotStates* states = engine::SlotStatesOf(txn_);
+    replica::DeletionWork work;
     for (; progress_.unpurged_dbs > 0; --progress_.unpurged_dbs) {
       const int db = static_cast<int>(progress_.unpurged_dbs) - 1;
       std::vector<std::string> keys;
@@ -215,9 +217,15 @@ class StepRunner {
         if (states != nullptr && !engine::IsWritable(states->OfKey(key))) return;
         if (client::OwnsKey(slots, key)) keys.emplace_back(key);
       };
-      progress_.purge_cursor =
-          types::Scan(txn_, db, progress_.purge_cursor, kKeysPerPurge, collect);
-      for (const std::string& key : keys) types::WritableKey(txn_, db, key).Delete();
+      // Indexes can make each deletion costly.
+      const uint64_t count = txn_.machine_version() >= engine::kFullBudget ? 16 : kKeysPerPurge;
+      for (uint64_t seen = 0; seen < kKeysPerPurge && (seen == 0 || !work.spent()); seen += count) {
+        const replica::DeletionWork::Scope counted(&work, txn_);
+        progress_.purge_cursor = types::Scan(txn_, db, progress_.purge_cursor, count, collect);
+        for (const std::string& key : keys) types::WritableKey(txn_, db, key).Delete();
+        keys.clear();
+        if (progress_.purge_cursor == 0) break;
+      }
       if (progress_.purge_cursor != 0) return Deferred();
     }
     return Status::Ok();

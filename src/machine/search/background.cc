@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/memory_budget.h"
+#include "base/threads/dry_run.h"
 #include "machine/search/index_trees.h"
 #include "machine/search/indexer.h"
 #include "machine/search/timeless_view.h"
@@ -52,7 +53,7 @@ std::optional<uint64_t> VisitCoveredKeys(engine::Txn& txn, int db, const Definit
       // A step always gets past the cursor at which its scan began.
       const uint64_t place = types::KeyHash(key) >> types::kCursorShift;
       if (&key != &keys.front().first && place > cursor && budget.spent()) return place;
-      visit(key, header);
+      UnlessMissed([&, &key = key, &header = header] { visit(key, header); });
     }
     if (next == 0) return std::nullopt;
     cursor = next;
@@ -77,7 +78,7 @@ bool DeleteDocuments(engine::Txn& txn, int db, Deletion* deletion) {
   for (std::string key; documents.size() > 0;) {
     if (budget.spent()) return false;
     documents.TakeAt(0, &key, nullptr);
-    DeleteIfUnchanged(txn, db, key, deletion->revision);
+    UnlessMissed([&] { DeleteIfUnchanged(txn, db, key, deletion->revision); });
   }
   if (!deletion->cursor) return true;
   const Extractor extractor(index.definition);

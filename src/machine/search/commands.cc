@@ -35,19 +35,23 @@ Status MayUse(const commands::User* user, Args args, const Definition& definitio
   return CheckAccess(user, *std::ranges::find_if(Commands(), named), args, definition, access);
 }
 
-Status CheckRoomFor(const engine::View& view, const Index& added) {
-  std::vector<Index> indexes = AllIndexes(view);
-  if (indexes.size() >= kMaxIndexes) {
-    return Refusal("ERR there are already {} indexes, which is the limit", kMaxIndexes);
-  }
-  indexes.push_back(added);
-  // This also pays for the Indexer, which must parse all definitions again and counts nothing.
+// After a change of the catalog, the Indexer parses all definitions again and counts nothing.
+void ChargeReloading(const engine::View& view, const std::vector<Index>& indexes) {
   for (const Index& index : indexes) {
     view.CountSteps(index.definition.prefixes.size() * kStepsPerDefinitionPart);
     for (const Field& field : index.definition.fields) {
       view.CountSteps(kStepsPerDefinitionPart + field.identifier.size());
     }
   }
+}
+
+Status CheckRoomFor(const engine::View& view, const Index& added) {
+  std::vector<Index> indexes = AllIndexes(view);
+  if (indexes.size() >= kMaxIndexes) {
+    return Refusal("ERR there are already {} indexes, which is the limit", kMaxIndexes);
+  }
+  indexes.push_back(added);
+  ChargeReloading(view, indexes);
   if (LargestOverlap(indexes) <= kMaxIndexesOfKey) return Status::Ok();
   return Refusal("ERR at most {} indexes may cover the same key. Use a more specific PREFIX",
                  kMaxIndexesOfKey);
@@ -92,6 +96,7 @@ Status DropIndex(WriteContext& ctx, Args args, bool deletes_documents, resp::Wri
   if (!index) return commands::errors::Custom(kUnknownIndex);
   RETURN_IF_ERROR(MayUse(ctx.user(), args, index->definition,
                          deletes_documents ? Access::kReadAndWrite : Access::kRead));
+  if (ctx.Has(engine::kFullBudget)) ChargeReloading(txn, AllIndexes(txn));
   const std::optional<uint64_t> cursor = BuildCursor(txn, index->name);
   Indexer::Of(txn).Drop(*index, /*keeps_documents=*/deletes_documents);
   if (deletes_documents) {

@@ -48,6 +48,7 @@ struct Field {
   bool Has(FieldOption option) const { return (options & option) != 0; }
   // Whether its terms are kept in order. Those of other fields are only in the documents' rows.
   bool has_postings() const { return !Has(kNoIndex) || Has(kSortable); }
+  bool operator==(const Field&) const = default;
 
   std::string identifier;  // a hash field or a JSON path
   std::string name;        // in queries
@@ -65,6 +66,7 @@ struct Definition {
   std::vector<std::string> StopWords() const;
   bool Covers(std::string_view key) const;
   std::optional<size_t> FindField(std::string_view name) const;
+  bool operator==(const Definition&) const = default;
 
   Source source = Source::kHash;
   std::vector<std::string> prefixes;  // at least one, which may be empty

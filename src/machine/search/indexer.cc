@@ -1,6 +1,8 @@
 #include "machine/search/indexer.h"
 
+#include <algorithm>
 #include <optional>
+#include <utility>
 
 #include "base/memory_budget.h"
 #include "commands/core/write_rules.h"
@@ -12,12 +14,9 @@
 namespace metastore::search {
 namespace {
 
-// Before state machine 11, an index never made a deletion fail. It still does not in a live import,
-// whose source has already deleted the keys.
+// Before state machine 11, an index never made a deletion fail.
 std::optional<MemoryBudget::Suspended> UnchargedDeletion(const engine::Txn& txn) {
-  if (txn.machine_version() >= engine::kFullBudget && !commands::RulesOf(txn).follows_source) {
-    return std::nullopt;
-  }
+  if (txn.machine_version() >= engine::kFullBudget) return std::nullopt;
   return std::optional<MemoryBudget::Suspended>(std::in_place);
 }
 
@@ -35,9 +34,14 @@ const std::vector<Indexer::Cached>& Indexer::indexes() {
   // kMaxIndexes, kMaxDefinitionBytes and kMaxKeptPathBytes bound it.
   const engine::Txn::Uncounted uncounted(*txn_);
   const MemoryBudget::Suspended unbudgeted;
-  indexes_.clear();
+  std::vector<Cached> before = std::exchange(indexes_, {});
   for (Index& index : AllIndexes(*txn_)) {
-    Extractor extractor(index.definition);
+    // Compiling paths is the costly part, and a change of the catalog pays only for its own.
+    const auto same = std::ranges::find_if(before, [&](const Cached& each) {
+      return each.index.name == index.name && each.index.definition == index.definition;
+    });
+    Extractor extractor =
+        same != before.end() ? std::move(same->extractor) : Extractor(index.definition);
     indexes_.push_back({std::move(index), std::move(extractor)});
   }
   stale_ = false;

@@ -4,6 +4,7 @@
 #include <functional>
 #include <utility>
 
+#include "base/work_watch.h"
 #include "machine/state_machine.h"
 
 namespace metastore::replica {
@@ -45,6 +46,7 @@ bool Prefetcher::BeginEntry(std::span<const raft::Entry> entries) {
   entries_ = entries;
   unread_bytes_ = SIZE_MAX;
   awaited_.reset();
+  has_waited_ = false;
   if (!active()) return false;
   const raft::Index index = entries.front().index;
   const MutexLock lock(mutex_);
@@ -65,14 +67,26 @@ bool Prefetcher::BeginEntry(std::span<const raft::Entry> entries) {
 
 void Prefetcher::Reach(size_t unread_bytes) {
   unread_bytes_ = unread_bytes;
-  if (awaited_ != nullptr) std::exchange(awaited_, nullptr)->Await();
+  if (awaited_ != nullptr && !has_waited_) Await();
+}
+
+// Apply continues after each wait until its next slow read, so that it polls for a kill or a stop.
+void Prefetcher::Await() {
+  has_waited_ = true;
+  if (awaited_->AwaitBriefly()) return WorkWatch::PollSoon();
+  const MutexLock lock(mutex_);
+  for (Started& started : started_) {
+    if (started.run == awaited_ && !std::exchange(started.counted, true)) {
+      credit_.Add(started.run->gain_ns);
+    }
+  }
+  awaited_.reset();
 }
 
 void Prefetcher::OnSlowRead(engine::SlowReads reads) {
   own_reads_ += reads.count;
   const raft::Index index = entries_.front().index;
-  std::shared_ptr<Run> run;
-  {
+  if (awaited_ == nullptr) {
     const MutexLock lock(mutex_);
     credit_.OnSlowRead(reads.ns);
     // One slow read may be due to the scheduler, so it takes two in the same or in adjacent
@@ -85,13 +99,9 @@ void Prefetcher::OnSlowRead(engine::SlowReads reads) {
     std::erase_if(started_, [&](const Started& started) {
       return started.first <= index && (started.run->cancelled = true);
     });
-    run = Start(entries_, unread_bytes_);
-    if (run == nullptr) return;
-    started_.back().counted = true;
+    awaited_ = Start(entries_, unread_bytes_);
   }
-  run->Await();
-  const MutexLock lock(mutex_);
-  credit_.Add(run->gain_ns);
+  if (awaited_ != nullptr) Await();
 }
 
 }  // namespace metastore::replica

@@ -54,6 +54,7 @@ class Prefetcher final : public engine::SlowReadListener {
   };
 
   void OnSlowRead(engine::SlowReads reads) override;
+  void Await();
   std::shared_ptr<Run> Start(std::span<const raft::Entry> entries, size_t unread_bytes)
       REQUIRES(mutex_);
 
@@ -68,6 +69,7 @@ class Prefetcher final : public engine::SlowReadListener {
   std::span<const raft::Entry> entries_;
   size_t unread_bytes_ = SIZE_MAX;
   std::shared_ptr<Run> awaited_;
+  bool has_waited_ = false;     // in this entry
   raft::Index slow_entry_ = 0;  // of the last slow read that started no dry run
 
   Mutex mutex_;

@@ -96,7 +96,8 @@ class ReadJob::Prefetcher final : public engine::SlowReadListener {
         [replica = job_->replica_] { return replica->NewView(); },
         [copy](const engine::View& view, const auto& poll) { RunDry(*copy, view, poll); });
     if (run == nullptr) return;
-    run->Await();
+    while (run->AwaitBriefly()) {
+    }
     run->cancelled = true;
     credit_.Add(run->gain_ns);
   }

@@ -239,6 +239,12 @@ void Elements::PickDistinct(uint64_t limit, Random& random, const VisitElement& 
   });
 }
 
+// In a dry run a miss ends only this cursor, so that a merge finds the misses of its other inputs.
+template <class Function>
+bool ElementCursor::Move(const Function& move) {
+  return valid_ = UnlessMissed([&] { return move(), true; });
+}
+
 ElementCursor::ElementCursor(const Elements& elements, PlaceOf place_of) {
   if (elements.header_.spread()) {
     CHECK_MSG(place_of == nullptr, "rows lie in the order of hashes");
@@ -247,7 +253,7 @@ ElementCursor::ElementCursor(const Elements& elements, PlaceOf place_of) {
     id_ = elements.header_.id;
     if (elements.HasStale()) stale_in_ = &elements.view_;
     rows_ = Rows(elements.view_, elements.header_).NewIterator();
-    rows_->Seek({});
+    if (!Move([this] { rows_->Seek({}); })) return;
   } else {
     MemoryBudget::Hold(elements.header_.count * MemoryBudget::kElementBytes);
     packed_.reserve(elements.header_.count);
@@ -287,8 +293,8 @@ void ElementCursor::Next() {
   WorkWatch::Add(2 * WorkWatch::kStepWeight);
   if (rows_ == nullptr) {
     ++next_packed_;
-  } else {
-    rows_->Next();
+  } else if (!Move([this] { rows_->Next(); })) {
+    return;
   }
   Load();
 }
@@ -297,8 +303,7 @@ void ElementCursor::SkipTo(const ElementCursor& other) {
   for (int steps = 0; valid_ && *this < other; ++steps) {
     if (rows_ == nullptr || steps < kStepsBeforeSeek) {
       Next();
-    } else {
-      rows_->Seek(RowBound(other.place_).append(other.name()));
+    } else if (Move([&] { rows_->Seek(RowBound(other.place_).append(other.name())); })) {
       Load();
     }
   }

@@ -114,6 +114,8 @@ class ElementCursor {
     uint64_t place;
     Element element;
   };
+  template <class Function>
+  bool Move(const Function& move);
   void Load();
 
   const engine::View* stale_in_ = nullptr;  // set if members may be stale

@@ -1,5 +1,8 @@
 #include "types/tree/tree.h"
 
+#include <algorithm>
+#include <utility>
+
 #include "base/check.h"
 #include "base/coding.h"
 
@@ -36,6 +39,31 @@ PageRef Tree::Read(uint64_t number) const {
   return page;
 }
 
+PageRef Tree::ReadChild(uint64_t number, const Page& parent, size_t child) const {
+  try {
+    return Read(parent.ChildNumber(child));
+  } catch (const DryRun::Missed&) {
+    NoteNeighbours(number, parent, child);
+    throw;
+  }
+}
+
+// Work that misses a child of one parent in pass after pass, such as a loop of pops, is moving
+// through the children. It asks for four times as many each time, on the side that it has not seen.
+void Tree::NoteNeighbours(uint64_t number, const Page& parent, size_t child) const {
+  const int earlier = DryRun::CountMiss(IdOf(number).Hash());
+  if (earlier == 0) return;
+  const auto is_loaded = [&](size_t i) {
+    return i >= parent.size() || UnlessMissed([&] { return Read(parent.ChildNumber(i)); });
+  };
+  const bool has_left = is_loaded(child - 1);
+  const bool has_right = is_loaded(child + 1);
+  for (size_t i = 2; i < size_t{1} << (2 * std::min(earlier, 4)); ++i) {
+    if (!has_left || has_right) is_loaded(child - i);
+    if (!has_right || has_left) is_loaded(child + i);
+  }
+}
+
 void Tree::ReadTail(const ExternalValue& external, std::string* tail) const {
   const std::string key = IdOf(external.number).Key();
   CHECK_MSG(view_->Get(engine::Family::kData, key, tail), "a value of a collection is missing");
@@ -50,10 +78,10 @@ void Tree::ReadExternal(std::string_view reference, std::string* value) const {
 
 PageRef Tree::FindLeaf(std::string_view key, uint64_t* rows_before) const {
   PageRef page = view_->GetPage(root_);
-  while (page != nullptr && !page->leaf()) {
+  for (uint64_t number = root_.number; page != nullptr && !page->leaf();) {
     const size_t child = page->ChildFor(key);
     if (rows_before != nullptr) *rows_before += page->RowsBefore(child);
-    page = Read(page->ChildNumber(child));
+    page = ReadChild(std::exchange(number, page->ChildNumber(child)), *page, child);
   }
   return page;
 }
@@ -138,7 +166,10 @@ bool TreeCursor::LoadLeaf() {
     leaf_ = tree_.view_->GetPage(tree_.root_);
     if (leaf_ != nullptr && rank_ >= leaf_->rows()) leaf_ = nullptr;
     if (leaf_ == nullptr) return false;
-    while (!leaf_->leaf()) leaf_ = tree_.Read(leaf_->ChildNumber(child = leaf_->ChildAt(&index)));
+    for (uint64_t number = tree_.root_.number; !leaf_->leaf();) {
+      child = leaf_->ChildAt(&index);
+      leaf_ = tree_.ReadChild(std::exchange(number, leaf_->ChildNumber(child)), *leaf_, child);
+    }
   } catch (const DryRun::Missed&) {
     if (const PageRef parent = std::exchange(leaf_, nullptr)) NoteLeavesAhead(*parent, child);
     throw;

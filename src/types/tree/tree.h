@@ -92,6 +92,9 @@ class Tree {
   engine::PageId IdOf(uint64_t number) const { return {root_.collection, number}; }
   // The page must exist.
   engine::PageRef Read(uint64_t number) const;
+  // `number` is the parent's.
+  engine::PageRef ReadChild(uint64_t number, const engine::Page& parent, size_t child) const;
+  void NoteNeighbours(uint64_t number, const engine::Page& parent, size_t child) const;
   void ReadExternal(std::string_view reference, std::string* value) const;
   // Null for a tree without a root.
   engine::PageRef FindLeaf(std::string_view key, uint64_t* rows_before) const;

@@ -57,7 +57,7 @@ void WritableTree::Descend(Choose choose_child, Path* path) {
     Edit(number, {PageEdit::kCreate});
     page = Read(number);
   }
-  for (;; page = Read(number)) {
+  for (;;) {
     // A page with very long keys may be copied for the edit.
     if (page->bytes() > kMaxBranchBytes) MemoryBudget::Require(2 * page->bytes());
     if (page->leaf()) break;
@@ -66,7 +66,7 @@ void WritableTree::Descend(Choose choose_child, Path* path) {
     path->branches[path->depth++] = {number, child};
     path->leftmost &= child == 0;
     path->rightmost &= child + 1 == page->size();
-    number = page->ChildNumber(child);
+    page = ReadChild(std::exchange(number, page->ChildNumber(child)), *page, child);
   }
   path->row.number = number;
   path->leaf = std::move(page);

@@ -192,7 +192,8 @@ TEST_F(DryRunnerTest, HungRunsAreNotAwaitedForeverAndTheirNumberIsLimited) {
   std::shared_ptr<DryRunner::Run> run;
   for (size_t i = 0; i < DryRunner::kMaxRuns; ++i) run = Start(hang);
   EXPECT_EQ(Start(hang), nullptr);
-  run->Await();
+  while (run->AwaitBriefly()) {
+  }
   EXPECT_FALSE(run->done());
   release.set_value();
 }
