@@ -208,6 +208,8 @@ void RaftDriver::OnPersisted(uint64_t persist_number) {
 
 void RaftDriver::OnApplied(raft::Position position, uint64_t seq) {
   node_.OnApplied(position.index);
+  // The entries before a snapshot are applied first, and nothing can be committed meanwhile.
+  if (installing_) OnActivity();
   std::vector<ExpiredBatch> none;
   const size_t before = pending_.bytes();
   pending_.OnApplied(seq, false, &none);

@@ -366,9 +366,10 @@ void PeerLinks::Link::Fail(Cause cause) {
 
 bool PeerLinks::Link::Put(std::string&& frame, std::shared_ptr<const std::string>&& rest) {
   if (!is_up_) return false;
-  const size_t bytes = frame.size() + (rest ? rest->size() : 0);
-  if (!HasCapacity(bytes)) return false;
-  queue_bytes_ += bytes;
+  // The frame's own size does not count. A large append would otherwise be dropped each time, in
+  // favour of the smaller ones after it, which the follower cannot use without it.
+  if (queue_bytes_ >= kMaxLinkQueueBytes) return false;
+  queue_bytes_ += frame.size() + (rest ? rest->size() : 0);
   queue_.push_back({std::move(frame), nullptr});
   if (rest) queue_.push_back({{}, std::move(rest)});
   return true;

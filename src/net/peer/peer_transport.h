@@ -21,7 +21,7 @@
 namespace metastore::net {
 
 // Frames waiting for one connection. Past it frames are dropped, which Raft, Pending and the
-// snapshot sender repair; a link takes one frame in any case.
+// snapshot sender repair; the last frame may exceed it.
 inline constexpr size_t kMaxLinkQueueBytes = 64 << 20;
 // Connections that others have made to the peer port; more are closed at once.
 inline constexpr size_t kMaxInbound = 256;
