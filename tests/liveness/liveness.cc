@@ -17,12 +17,12 @@ namespace {
 // So long without any node applying an entry, and so long for one phase of a seed.
 constexpr int64_t kStuckNs = 120 * kSecond;
 constexpr int64_t kMaxPhaseNs = 3600 * kSecond;
-// The clients of the others pause while a node is this many entries behind. A majority that outruns
+// All clients pause while a node is this many entries behind. A majority that outruns
 // a node forever would make that node's answers later and later.
 constexpr raft::Index kMaxLag = 20;
 // Each client of the majority must get this many replies while the others keep working.
 constexpr int kRepliesPerClient = 2;
-// A client that has waited for this many answers to others is starved.
+// A client that has waited for this many writes of others is starved.
 constexpr int64_t kMaxOvertakes = 5000;
 
 enum Client : uint8_t { kWriter, kReader, kLoader, kClients };
@@ -43,6 +43,7 @@ struct Clients {
   size_t bytes = 0;
   int burst = 0;            // the writes that the loader has yet to send
   raft::Index applied = 0;  // at the last tick
+  bool has_failed = false;  // with an excuse, and no later write has succeeded
 };
 
 size_t NodesOf(uint64_t seed) { return seed % 8 == 0 ? 1 : seed % 8 == 1 ? 5 : 3; }
@@ -142,6 +143,8 @@ class Liveness final : public World {
       drawn.sync_ns = Vary(sync_ms, alike) * kMs;
       drawn.apply_ns_per_byte = Vary(apply_ns_per_byte, alike);
       drawn.script_ns = Vary(script_ms, alike) * kMs;
+      log::info("node {}: syncs of {} ms, apply {} ns per byte", id, drawn.sync_ns / kMs,
+                drawn.apply_ns_per_byte);
     }
     step_ns_ += sync_ms * kMs;
     result_.conditions += fmt::format(", syncs of {} ms, apply {} ns per byte, scripts of {} ms",
@@ -156,11 +159,11 @@ class Liveness final : public World {
 
   void RunUntil(const char* otherwise, const std::function<bool()>& done) {
     const int64_t began_ns = now_ns();
-    const int64_t answered = result_.answered;
+    const int64_t acknowledged = acknowledged_;
     while (!is_stuck_ && !done()) {
       RunFor(100 * kMs);
       if (now_ns() - std::max(began_ns, applied_ns_) > kStuckNs ||
-          now_ns() - began_ns > kMaxPhaseNs || result_.answered - answered > kMaxOvertakes) {
+          now_ns() - began_ns > kMaxPhaseNs || acknowledged_ - acknowledged > kMaxOvertakes) {
         is_stuck_ = true;
         Violate(otherwise);
       }
@@ -181,9 +184,12 @@ class Liveness final : public World {
     }
   }
 
-  bool Outruns(const Node& fast) {
-    return std::ranges::any_of(
-        majority_, [&](raft::NodeId id) { return node(id)->applied() + kMaxLag < fast.applied(); });
+  bool HasLaggard() {
+    std::set<raft::Index> applied;
+    for (const raft::NodeId id : majority_) {
+      if (node(id) != nullptr) applied.insert(node(id)->applied());
+    }
+    return *applied.rbegin() - *applied.begin() > kMaxLag;
   }
 
   Node* Leader() {
@@ -196,7 +202,7 @@ class Liveness final : public World {
   }
 
   void Kill(raft::NodeId id) {
-    log::warn("killing node {}", id);
+    log::warn("at {} ms, killing node {}", now_ns() / kMs, id);
     for (const auto& [ticket, request] : clients_[id].open) unknown_ += request.client != kReader;
     clients_[id] = {};
     Crash(id, /*closes=*/!random.OneIn(3));
@@ -229,7 +235,7 @@ class Liveness final : public World {
       }
     }
     healed_ns_ = now_ns();
-    log::warn("healed");
+    log::warn("at {} ms, healed", now_ns() / kMs);
   }
 
   void Serve() {
@@ -254,11 +260,14 @@ class Liveness final : public World {
   void OnTick(Node& node) override {
     Clients& clients = clients_[node.id()];
     if (std::exchange(clients.applied, node.applied()) != node.applied()) applied_ns_ = now_ns();
+    if (node.driver().awaits_install()) {
+      snapshot_end_ns_[node.id()] = std::max(snapshot_end_ns_[node.id()], now_ns() + 100 * kMs);
+    }
     if (random.OneIn(10)) node.FlushAndTruncate();
     if (expires_ && random.OneIn(3)) node.RunJobs(random);
     if (healed_ns_) CheckMayStop(node);
     if (stopped_ || (healed_ns_ && !majority_.contains(node.id()))) return;
-    if (healed_ns_ && Outruns(node)) return;
+    if (healed_ns_ && HasLaggard()) return;
     for (const Client client : {kWriter, kReader, kLoader}) {
       if (clients.in_flight[client] > 0 || now_ns() < clients.next_ns[client]) continue;
       clients.next_ns[client] = now_ns() + Draw(1000) * kMs + step_ns_ / 2;
@@ -315,7 +324,14 @@ class Liveness final : public World {
     const bool counts = healed_ns_ && request.began_ns >= *healed_ns_ && majority_.contains(id);
     if (reply != nullptr ? reply->outcome != BatchOutcome::kApplied : failed) {
       unknown_ += reply != nullptr && reply->outcome == BatchOutcome::kUnknown;
-      if (!counts || request.began_ns <= SnapshotsEndNs()) return;
+      if (!counts || request.began_ns <= SnapshotsEndNs()) {
+        clients.has_failed = true;
+        return;
+      }
+      // A node that has reached its limit of overdue requests refuses others until those are
+      // settled.
+      if (request.began_ns == now_ns() && clients.has_failed) return;
+      log::warn("node {} fails a request from {} ms", id, request.began_ns / kMs);
       return Violate(reply != nullptr ? "a write fails" : "a read fails");
     }
     const int64_t seen = reply != nullptr ? std::stoll(reply->bytes.substr(1)) : CounterAt(id);
@@ -323,6 +339,7 @@ class Liveness final : public World {
     counter_ = std::max(counter_, seen);
     acknowledged_ += reply != nullptr;
     if (!counts) return;
+    if (reply != nullptr) clients.has_failed = false;
     ++clients.replies[request.client];
     ++result_.answered;
     result_.slow_replies += now_ns() - request.began_ns > DriverOptions().request_timeout_ns;

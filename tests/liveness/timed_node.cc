@@ -12,7 +12,20 @@ namespace {
 constexpr int64_t kTurnNs = 30 * kMs;
 // The time after which the transport replaces a silent connection.
 constexpr int64_t kSilenceNs = 4 * kSecond;
+constexpr size_t kSocketBufferBytes = 512;
 constexpr int64_t kSnapshotHoldNs = 60 * kSecond;
+
+std::string DescribeFrame(std::string_view bytes) {
+  size_t wanted = 0;
+  const wire::Frame frame = *wire::TakeFrame(&bytes, &wanted);
+  if (frame.type != wire::FrameType::kRaft) {
+    return fmt::format("frame {}", static_cast<int>(frame.type));
+  }
+  const raft::Message message = *wire::DecodeRaft(frame.body);
+  return fmt::format("message {} term {} index {} entries {} commit {}{}",
+                     static_cast<int>(message.type), message.term, message.log_index,
+                     message.entries.size(), message.commit_index, message.reject ? " reject" : "");
+}
 
 }  // namespace
 
@@ -133,14 +146,18 @@ void Node::OnLink(raft::NodeId peer, bool up) {
   }
 }
 
-bool Node::HasCapacity(raft::NodeId to, wire::Channel channel, size_t bytes) const {
-  Link& link = world_->link(id_, to);
-  Link::Queue& queue = link.queues[static_cast<size_t>(channel)];
+Link::Queue& Node::QueueTo(raft::NodeId to, wire::Channel channel) const {
+  Link::Queue& queue = world_->link(id_, to).queues[static_cast<size_t>(channel)];
   while (!queue.frames.empty() && queue.frames.front().first <= BootNs()) {
     queue.bytes -= queue.frames.front().second;
     queue.frames.pop_front();
   }
-  return queue.frames.empty() || queue.bytes + bytes <= link.max_queue_bytes;
+  return queue;
+}
+
+bool Node::HasCapacity(raft::NodeId to, wire::Channel channel, size_t bytes) const {
+  const Link::Queue& queue = QueueTo(to, channel);
+  return queue.frames.empty() || queue.bytes + bytes <= world_->link(id_, to).max_queue_bytes;
 }
 
 void Node::Send(raft::NodeId to, wire::Channel channel, std::string frame,
@@ -149,9 +166,15 @@ void Node::Send(raft::NodeId to, wire::Channel channel, std::string frame,
   Link& link = world_->link(id_, to);
   if (!link.up || link.cut || world_->node(to) == nullptr) return;
   int64_t wait_ns = 0;
+  const bool fits = channel == wire::Channel::kRaft ||
+                    QueueTo(to, channel).bytes < link.max_queue_bytes + kSocketBufferBytes;
+  if (world_->traces) {
+    log::info("at {} ms, {} to {}: {}, {} bytes{}", BootNs() / kMs, id_, to, DescribeFrame(frame),
+              frame.size(), fits ? "" : ", dropped");
+  }
+  if (!fits) return;
   if (channel != wire::Channel::kRaft) {
-    if (!HasCapacity(to, channel, frame.size())) return;
-    Link::Queue& queue = link.queues[static_cast<size_t>(channel)];
+    Link::Queue& queue = QueueTo(to, channel);
     if (!queue.frames.empty()) wait_ns = queue.frames.back().first - BootNs();
     const int64_t takes_ns = static_cast<int64_t>(frame.size()) * link.ns_per_byte;
     if (takes_ns > kSlowFrameNs) {
@@ -179,6 +202,9 @@ void Node::Send(raft::NodeId to, wire::Channel channel, std::string frame,
 }
 
 void Node::SendState(raft::NodeId to, const raft::SnapshotMetadata& snapshot) {
+  // As SnapshotSender does, it runs one transfer to a peer at a time.
+  const raft::Term term = driver().node().term();
+  if (std::exchange(sending_in_[to], term) == term) return;
   const Link& link = world_->link(id_, to);
   const int64_t took_ns = world_->snapshot_ns + 2 * link.latency_ns;
   log::info(
@@ -188,9 +214,10 @@ void Node::SendState(raft::NodeId to, const raft::SnapshotMetadata& snapshot) {
   snapshots_[to] = {snapshot.index, BootNs() + took_ns + kSnapshotHoldNs};
   world_->OnSnapshot(to, took_ns);
   world_->At(id_, took_ns,
-             [this, &link, to, snapshot, epoch = link.epoch, term = driver().node().term(),
+             [this, &link, to, snapshot, epoch = link.epoch, term,
               tables = disk_->engine.Share()](Node& /*self*/) {
                if (driver().node().term() != term) return;
+               sending_in_.erase(to);
                Node* receiver = world_->node(to);
                const bool ok = link.epoch == epoch && !link.cut && receiver != nullptr;
                if (ok) receiver->ReceiveSnapshot(snapshot, *tables);

@@ -4,6 +4,7 @@
 
 #include <array>
 #include <cstdint>
+#include <cstdlib>
 #include <deque>
 #include <functional>
 #include <map>
@@ -95,6 +96,7 @@ class World {
   Random random;
   Timeline time;
   int64_t snapshot_ns = 0;
+  const bool traces = std::getenv("TRACE") != nullptr;  // logs every frame
 
  private:
   void Break(raft::NodeId from, raft::NodeId to, bool closes);
@@ -146,6 +148,7 @@ class Node final : public SimulatedReplica {
   bool AwaitsVerdict() const override { return scripts_.log().IsHeld(); }
   int64_t LastSlowFrameNs() const override { return std::min(BootNs(), slow_frame_until_ns_); }
   int64_t ApplyCpuNs() override;
+  Link::Queue& QueueTo(raft::NodeId to, wire::Channel channel) const;
   void StartSync();
   void ContinueApply();
 
@@ -158,6 +161,7 @@ class Node final : public SimulatedReplica {
   bool in_script_ = false;
   bool accepts_forwards_ = true;
   std::deque<std::pair<raft::NodeId, std::string>> unread_forwards_;
+  std::map<raft::NodeId, raft::Term> sending_in_;  // the term of each transfer in flight
   // The snapshots that this node has sent lately: their index, and until when it is kept.
   std::map<raft::NodeId, std::pair<raft::Index, int64_t>> snapshots_;
 };

@@ -184,7 +184,8 @@ void SimulatedReplica::Sync(size_t count) {
     disk_->Append(writes_.front().write);
     const uint64_t number = writes_.front().number;
     writes_.pop_front();
-    driver().OnPersisted(number);
+    // The log role reports one sync once.
+    if (count == 1 || writes_.empty()) driver().OnPersisted(number);
   }
 }
 
