@@ -17,8 +17,9 @@ namespace {
 // So long without any node applying an entry, and so long for one phase of a seed.
 constexpr int64_t kStuckNs = 120 * kSecond;
 constexpr int64_t kMaxPhaseNs = 3600 * kSecond;
-// All clients pause while a node is this many entries behind. A majority that outruns
-// a node forever would make that node's answers later and later.
+// All clients pause while a node is this many entries behind. A majority that outruns a node
+// forever would make that node's answers later and later. Snapshots hide the lag, so each one after
+// the healing halves this limit.
 constexpr raft::Index kMaxLag = 20;
 // Each client of the majority must get this many replies while the others keep working.
 constexpr int kRepliesPerClient = 2;
@@ -189,7 +190,7 @@ class Liveness final : public World {
     for (const raft::NodeId id : majority_) {
       if (node(id) != nullptr) applied.insert(node(id)->applied());
     }
-    return *applied.rbegin() - *applied.begin() > kMaxLag;
+    return *applied.rbegin() - *applied.begin() > max_lag_;
   }
 
   Node* Leader() {
@@ -357,6 +358,7 @@ class Liveness final : public World {
 
   void OnSnapshot(raft::NodeId to, int64_t took_ns) override {
     ++result_.snapshots;
+    if (healed_ns_) max_lag_ = std::max<raft::Index>(max_lag_ / 2, 1);
     snapshot_end_ns_[to] = now_ns() + took_ns;
     // The other nodes need a moment to hear of it.
     snapshot_in_flight_.erase(to);
@@ -373,13 +375,15 @@ class Liveness final : public World {
 
   void CheckMayStop(Node& node) {
     std::erase_if(snapshot_in_flight_, [this](const auto& to) { return !NeedsSnapshot(to.first); });
+    const bool is_linked = std::ranges::all_of(majority_, [&](raft::NodeId peer) {
+      return peer == node.id() || link(node.id(), peer).up;
+    });
+    // A node publishes the state of its links a moment after it changes.
+    if (!is_linked) unlinked_ns_[node.id()] = now_ns();
+    if (now_ns() - unlinked_ns_[node.id()] < 200 * kMs || !majority_.contains(node.id())) return;
     for (const auto& [id, known_ns] : snapshot_in_flight_) {
       const bool in_flight = now_ns() >= known_ns && now_ns() < snapshot_end_ns_[id];
-      if (!in_flight || id == node.id() || !majority_.contains(id)) continue;
-      const bool is_linked = std::ranges::all_of(majority_, [&](raft::NodeId peer) {
-        return peer == node.id() || link(node.id(), peer).up;
-      });
-      if (is_linked && majority_.contains(node.id()) && MayStop(node.role().Info())) {
+      if (in_flight && id != node.id() && majority_.contains(id) && MayStop(node.role().Info())) {
         Violate("a node may stop while another voter receives a snapshot");
       }
     }
@@ -427,6 +431,8 @@ class Liveness final : public World {
   bool is_stuck_ = false;
   std::map<raft::NodeId, int64_t> snapshot_end_ns_;
   std::map<raft::NodeId, int64_t> snapshot_in_flight_;  // from when the others must know it
+  std::map<raft::NodeId, int64_t> unlinked_ns_;         // when it last lacked a link
+  raft::Index max_lag_ = kMaxLag;
   uint64_t tickets_ = 0;
   int64_t applied_ns_ = 0;
   int64_t counter_ = 0;  // the highest value that a client has seen

@@ -77,7 +77,8 @@ void Wait(Control* control, size_t bytes) {
   if (hangs > 0 && control->hang_next.compare_exchange_strong(hangs, hangs - 1)) {
     const int64_t releases = control->releases;
     ++control->hanging;
-    while (control->releases == releases) usleep(1000);
+    // Frequent wake-ups would use CPU time, which a read that hangs does not.
+    while (control->releases == releases) usleep(50'000);
     --control->hanging;
   }
   usleep(static_cast<useconds_t>(control->delay_us));
