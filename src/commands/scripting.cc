@@ -15,6 +15,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
 #include "commands/core/notify.h"
+#include "commands/core/reply_samples.h"
 #include "commands/core/write_rules.h"
 #include "commands/script_locals.h"
 #include "commands/slots/script_slots.h"
@@ -103,7 +104,7 @@ struct Scripting::Compiled {
   // `steps` are those of making the image from `code`.
   void SetImage(std::string made, std::string_view code, uint64_t steps) {
     image = std::move(made);
-    making_weight = std::min(code.size() + steps, WorkWatch::kLongWeight / 16);
+    making_steps = steps;
     if (image.size() < script::PinnedProgram::kMinImageBytes) return;
     text = code;
     runs_before_pinning = script::PinnedProgram::RunsBeforePinning(image.size(), steps);
@@ -118,7 +119,7 @@ struct Scripting::Compiled {
   std::string image;   // for the shared Vm, until the program is pinned
   std::string source;  // only if EVAL_RO has run it
   Flags flags;
-  uint64_t making_weight = 0;
+  uint64_t making_steps = 0;
   bool was_kept = false;
   std::string text;                  // what pinning compiles
   uint64_t runs_before_pinning = 0;  // 0: it will not be pinned, or has been
@@ -152,6 +153,14 @@ class Scripting::Caller final : public Host {
   }
 
   Answer Call(Args args, int protocol, std::string* out) noexcept override {
+    if (!DryRun::active()) return CallOrStop(args, protocol, out);
+    const uint64_t misses = DryRun::misses();
+    const Answer answer = CallOrStop(args, protocol, out);
+    if (answer == Answer::kReplied) samples_.Pass(args, DryRun::misses() != misses, out);
+    return answer;
+  }
+
+  Answer CallOrStop(Args args, int protocol, std::string* out) noexcept {
     const MemoryBudget::Temporaries temporaries;
     try {
       const Answer answer = Run(args, protocol, out);
@@ -365,6 +374,7 @@ class Scripting::Caller final : public Host {
   uint64_t steps_ = 0;  // at the last MayContinue
   uint64_t call_weight_ = 0;
   ScriptWatcher* watcher_ = nullptr;
+  ReplySamples samples_;
 };
 
 void Scripting::SetMachineVersion(uint8_t version) {
@@ -404,7 +414,8 @@ Scripting::CompiledRef Scripting::KeptToRun(const std::string& key) {
 }
 
 Result<Scripting::CompiledRef> Scripting::Compile(const types::ScriptId& id,
-                                                  std::string_view source, bool keeps) {
+                                                  std::string_view source,
+                                                  CompileWatch::Cause cause, bool keeps) {
   Compiled compiled;
   if (source.starts_with("#!")) {
     const std::optional<Shebang> shebang = TakeShebang(source);
@@ -431,7 +442,9 @@ Result<Scripting::CompiledRef> Scripting::Compile(const types::ScriptId& id,
     compiled.flags.declared = true;
     source = shebang->rest;
   }
+  CompileWatch watch(&vm(), cause);
   Result<std::string> image = vm().Compile(source);
+  RETURN_IF_ERROR(watch.Finish());
   if (!image.ok()) return image.status();
   compiled.name = types::ToHex(id);
   compiled.SetImage(std::move(*image), source, vm().steps());
@@ -447,18 +460,27 @@ void Scripting::ChargeCompiling(const engine::View& view, std::string_view sourc
 }
 
 Status Scripting::Check(const types::ScriptId& id, std::string_view source) {
-  if (Kept(std::string(id.data(), id.size())) != nullptr) return Status::Ok();
-  return Compile(id, source).status();
+  const CompiledRef kept = Kept(std::string(id.data(), id.size()));
+  if (kept == nullptr) return Compile(id, source, {.is_weighed = true}).status();
+  WorkWatch::Add(CompileWatch::kStepWeight * kept->making_steps);
+  return Status::Ok();
 }
 
 Result<Scripting::CompiledRef> Scripting::Find(const engine::View& view, const types::ScriptId& id,
-                                               const std::string_view* source, bool keeps) {
-  if (CompiledRef kept = KeptToRun(std::string(id.data(), id.size()))) return kept;
-  if (source != nullptr) return Compile(id, *source, keeps);
-  const WorkWatch::Suspended unwatched;  // other replicas may have it cached
-  const std::optional<std::string> stored = types::ScriptSource(view, id);
+                                               const std::string_view* source,
+                                               CompileWatch::Cause cause, bool keeps) {
+  if (CompiledRef kept = KeptToRun(std::string(id.data(), id.size()))) {
+    if (cause.is_weighed) WorkWatch::Add(CompileWatch::kStepWeight * kept->making_steps);
+    return kept;
+  }
+  if (source != nullptr) return Compile(id, *source, cause, keeps);
+  std::optional<std::string> stored;
+  {
+    const WorkWatch::Suspended unwatched;  // other replicas may have it cached
+    stored = types::ScriptSource(view, id);
+  }
   if (!stored) return Error("NOSCRIPT No matching script. Please use EVAL.");
-  return Compile(id, *stored, keeps);
+  return Compile(id, *stored, cause, keeps);
 }
 
 std::shared_ptr<const std::string> Scripting::ReadOnlySource(const types::ScriptId& id) {
@@ -493,7 +515,8 @@ Result<script::End> Scripting::Run(const Compiled& compiled, const script::Call&
 Status Scripting::RunInLog(WriteContext& ctx, const Compiled& compiled, const script::Call& call,
                            Flags flags, resp::Writer& reply) {
   // Any replica may have had to compile it again, so a transaction of many such calls is long.
-  WorkWatch::Weigh(compiled.making_weight);
+  WorkWatch::Weigh(
+      std::min(CompileWatch::kStepWeight * compiled.making_steps, WorkWatch::kLongWeight / 16));
   Caller caller(this, &ctx, flags);
   RETURN_IF_ERROR(caller.Begin(flags, call.keys));
   script::Call seeded = call;
@@ -517,7 +540,8 @@ Status Scripting::Eval(WriteContext& ctx, const types::ScriptId& id, const std::
   // Some clients write their arguments into the text, so a script is cached from its second run on.
   // The golden logs of older versions record the reads that follow from caching it at once.
   const bool keeps = source == nullptr || ctx.txn().machine_version() < engine::kBoundedWork;
-  const Result<CompiledRef> compiled = Find(ctx.txn(), id, source, keeps);
+  const Result<CompiledRef> compiled =
+      Find(ctx.txn(), id, source, {.is_weighed = source != nullptr}, keeps);
   if (!compiled.ok()) return compiled.status();
   if (source != nullptr && !types::ScriptExists(ctx.txn(), id)) {
     types::StoreEvaluatedScript(ctx.txn(), id, *source, &oldest_script_);
@@ -538,7 +562,7 @@ Status Scripting::Eval(ReadContext& ctx, const types::ScriptId& id, const std::s
   const Result<Parameters> parameters = SplitParameters(args, Status(Code::kNotInteger));
   if (!parameters.ok()) return parameters.status();
   if (source != nullptr) ChargeCompiling(ctx.view(), *source);
-  const Result<CompiledRef> compiled = Find(ctx.view(), id, source);
+  const Result<CompiledRef> compiled = Find(ctx.view(), id, source, {.reads = read_watcher_});
   if (!compiled.ok()) return compiled.status();
   if ((*compiled)->flags.declared && !(*compiled)->flags.no_writes)
     return errors::Custom(kWriteInReadOnly);
@@ -582,8 +606,10 @@ Result<types::Library> Scripting::LoadLibrary(std::string_view code, uint64_t me
     return Error("ERR Engine '" + engine + "' not found");
   }
   std::vector<script::Function> functions;
+  WorkWatch::Add(code.size());
+  CompileWatch watch(&vm(), {.is_weighed = true});
   const Result<std::string> image = vm().Load(shebang->rest, &functions, memory_bytes);
-  WorkWatch::Add(code.size() + vm().steps());
+  RETURN_IF_ERROR(watch.Finish());
   if (!image.ok()) return image.status();
   types::Library library;
   library.name = *name;
@@ -598,16 +624,22 @@ Result<types::Library> Scripting::LoadLibrary(std::string_view code, uint64_t me
 }
 
 Result<Scripting::CompiledRef> Scripting::FindLibrary(const engine::View& view,
-                                                      const types::FunctionPlace& place) {
+                                                      const types::FunctionPlace& place,
+                                                      CompileWatch::Cause cause) {
   // No script's key is of this length.
   const std::string key = "library " + place.library + " " + std::to_string(place.version);
   if (CompiledRef kept = KeptToRun(key)) return kept;
-  const WorkWatch::Suspended unwatched;  // other replicas may have it cached
-  const std::optional<types::Library> library = types::FindLibrary(view, place.library);
+  std::optional<types::Library> library;
+  {
+    const WorkWatch::Suspended unwatched;  // other replicas may have it cached
+    library = types::FindLibrary(view, place.library);
+  }
   CHECK_MSG(library.has_value(), "a function without its library");
   std::vector<script::Function> functions;
   const std::string_view code = TakeShebang(library->code)->rest;
+  CompileWatch watch(&vm(), cause);
   Result<std::string> image = vm().Load(code, &functions);
+  RETURN_IF_ERROR(watch.Finish());
   if (!image.ok()) return image.status();
   Compiled compiled;
   compiled.kind = script::ProgramKind::kLibrary;
@@ -629,7 +661,7 @@ Status Scripting::CallFunction(WriteContext& ctx, Args args, resp::Writer& reply
   const Result<Parameters> parameters =
       SplitParameters(args.subspan(1), Error("ERR Bad number of keys provided"));
   if (!parameters.ok()) return parameters.status();
-  const Result<CompiledRef> library = FindLibrary(ctx.txn(), *place);
+  const Result<CompiledRef> library = FindLibrary(ctx.txn(), *place, {});
   if (!library.ok()) return library.status();
   const Flags flags = FlagsOf(*place);
   RETURN_IF_ERROR(CheckMaxmemory(ctx.txn(), flags));
@@ -648,7 +680,7 @@ Status Scripting::CallFunction(ReadContext& ctx, Args args, resp::Writer& reply)
       SplitParameters(args.subspan(1), Error("ERR Bad number of keys provided"));
   if (!parameters.ok()) return parameters.status();
   if (!Contains(place->flags, "no-writes")) return errors::Custom(kWriteInReadOnly);
-  const Result<CompiledRef> library = FindLibrary(ctx.view(), *place);
+  const Result<CompiledRef> library = FindLibrary(ctx.view(), *place, {.reads = read_watcher_});
   if (!library.ok()) return library.status();
   Caller caller(this, ctx);
   RETURN_IF_ERROR(caller.Begin(FlagsOf(*place), parameters->keys));

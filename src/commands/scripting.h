@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "commands/core/command_spec.h"
+#include "commands/core/compile_watch.h"
 #include "commands/script_trace.h"
 #include "commands/script_watcher.h"
 #include "script/compiled_cache.h"
@@ -88,11 +89,13 @@ class Scripting {
   class Caller;
 
   Result<CompiledRef> Compile(const types::ScriptId& id, std::string_view source,
-                              bool keeps = true);
+                              CompileWatch::Cause cause, bool keeps = true);
   // Finds the compiled script, or compiles it. kReply: NOSCRIPT, or why it cannot be.
   Result<CompiledRef> Find(const engine::View& view, const types::ScriptId& id,
-                           const std::string_view* source, bool keeps = true);
-  Result<CompiledRef> FindLibrary(const engine::View& view, const types::FunctionPlace& place);
+                           const std::string_view* source, CompileWatch::Cause cause,
+                           bool keeps = true);
+  Result<CompiledRef> FindLibrary(const engine::View& view, const types::FunctionPlace& place,
+                                  CompileWatch::Cause cause);
   CompiledRef Keep(const std::string& key, CompiledRef compiled);
   CompiledRef Kept(const std::string& key);
   // Kept, for a run. It pins a large program that is run often (script/pinned_program.h).

@@ -7,6 +7,7 @@
 #include "base/coding.h"
 #include "base/glob.h"
 #include "base/last_words.h"
+#include "base/threads/dry_run.h"
 #include "commands/core/bounded_read.h"
 #include "commands/core/errors.h"
 #include "commands/core/notify.h"
@@ -443,7 +444,8 @@ void StateMachine::RunQueuedCommands(std::string_view items, bool own, resp::Wri
     Result<const commands::CommandSpec*> spec = CheckItem(item, find_command_);
     CHECK_OK(spec.status());
     const size_t start = replies.size();
-    RunCommand(item, **spec, own, commands::RoomBehind(reply_bytes), &replies);
+    UnlessMissed(
+        [&] { RunCommand(item, **spec, own, commands::RoomBehind(reply_bytes), &replies); });
     reply_bytes += replies.size() - start;
     reply_keeper_.KeepElement(start, &replies);
   }

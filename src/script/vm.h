@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -100,6 +101,8 @@ class Vm final : private Arena {
   // `memory_bytes`, for its heap and again for what it registers.
   Result<std::string> Load(std::string_view source, std::vector<Function>* functions,
                            uint64_t memory_bytes = 0);
+  // If set, Compile and Load ask it as a run asks Host::MayContinue. It must not throw.
+  std::function<bool(uint64_t steps)> poll;
 
   // The reply is written in the client's protocol, that of `reply`.
   End Run(std::string_view image, const Call& call, const Limits& limits, Host* host,
@@ -113,7 +116,9 @@ class Vm final : private Arena {
   friend struct Interface;  // what Lua calls
   friend class PinnedProgram;
 
-  bool MayContinue() override { return host_ == nullptr || host_->MayContinue(steps()); }
+  bool MayContinue() override {
+    return host_ != nullptr ? host_->MayContinue(steps()) : !poll || poll(steps());
+  }
   void Prepare();
   void Begin(const Limits& limits);
   // Run, for an arena that holds the image already.

@@ -89,6 +89,30 @@ class ClusterTest(LongCase):
 
 
 class SingleNodeTest(LongCase):
+    def test_compiling_is_named_and_killed(self):
+        (node,) = self.start(1)
+        # The compiler takes quadratic time for this.
+        source = "if " + "a and " * 100_000 + "a then end"
+        for name, command in [("eval", ("EVAL", source, 0)), ("load", ("SCRIPT", "LOAD", source)),
+                              ("load", ("FUNCTION", "LOAD", "#!lua name=l\n" + source)),
+                              ("compiler", ("EVAL_RO", source, 0))]:
+            with self.subTest(command[0]):
+                caller = self.hold(node, name, [command])
+                self.kill(node)
+                self.assert_fails(caller, KILLED)
+
+    def test_local_commands_and_transactions_pay_for_their_replies(self):
+        (node,) = self.start(1, "--command-memory", "8mb")
+        with self.assertRaisesRegex(redis.ResponseError, "exceeds command-memory"):
+            client(node).execute_command("COMMAND", "DOCS", *["client"] * 10_000)
+        client(node).set("large", "x" * (1 << 20))
+        for writes in [], [("INCR", "n")]:
+            commands = transaction(*writes, *[("GET", "large")] * 20)
+            caller = self.send(node, *commands)
+            replies = [caller.read_response() for _ in commands][-1]
+            self.assertEqual(len(replies[len(writes)]), 1 << 20)
+            self.assertIn("exceeds command-memory", str(replies[-1]))
+
     def test_a_transaction_of_short_commands_on_an_indexed_key_is_discarded(self):
         (node,) = self.start(1)
         run = client(node).execute_command

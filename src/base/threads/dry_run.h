@@ -27,6 +27,8 @@ class DryRun {
   };
 
   static bool active() { return current_ != nullptr; }
+  // Grows whenever the run meets data that is not loaded.
+  static uint64_t& misses() { return current_->misses_; }
   // Returns how many earlier passes have missed data in `region`, or 0 if this pass already has.
   static int CountMiss(uint64_t region) {
     return current_->in_pass_.insert(region).second ? current_->passes_[region]++ : 0;
@@ -35,6 +37,7 @@ class DryRun {
  private:
   static constinit inline thread_local DryRun* current_ = nullptr;
 
+  uint64_t misses_ = 0;
   std::unordered_map<uint64_t, int> passes_;
   std::unordered_set<uint64_t> in_pass_;
 };

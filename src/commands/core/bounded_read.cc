@@ -38,13 +38,14 @@ class Bound final : public resp::Sink {
 }  // namespace
 
 bool RunBounded(const CommandSpec& spec, ReadContext& context, Args args, int protocol,
-                size_t limit_bytes, bool in_a_moment, std::string* out, Status* status) {
+                size_t limit_bytes, bool in_a_moment, std::string* out, Status* status,
+                size_t earlier_bytes) {
   Bound bound(out->size(), limit_bytes, in_a_moment);
   const bool charges = context.Has(engine::kFullBudget);
   resp::Writer writer(out, protocol, &bound,
                       charges ? std::min(limit_bytes, kUnchargedBytes) : limit_bytes);
   try {
-    *status = RunBudgetedRead(spec, context, args, writer);
+    *status = RunBudgetedRead(spec, context, args, writer, earlier_bytes);
     return true;
   } catch (const HandlerLeft&) {
     if (in_a_moment) types::UseRecorder::Retract();  // the stream that follows counts them
@@ -61,12 +62,14 @@ void RunWhole(const CommandSpec& spec, ReadContext& context, Args args, int prot
               size_t room_bytes, std::string* out) {
   const size_t start = out->size();
   Status status;
+  const size_t earlier_bytes = RoomBehind(room_bytes);
   bool fits = room_bytes > 0;
   if (fits && (spec.flags & kLargeReply) != 0) {
-    fits = RunBounded(spec, context, args, protocol, room_bytes, false, out, &status);
+    fits =
+        RunBounded(spec, context, args, protocol, room_bytes, false, out, &status, earlier_bytes);
   } else if (fits) {
     resp::Writer writer(out, protocol);
-    status = RunBudgetedRead(spec, context, args, writer);
+    status = RunBudgetedRead(spec, context, args, writer, earlier_bytes);
   }
   if (!fits) status = ReplyTooLarge();
   if (status.ok()) return;

@@ -27,7 +27,8 @@ constexpr size_t RoomBehind(size_t bytes) {
 // exception of its writer's sink, which goes no further than here. Otherwise *status is the
 // handler's.
 bool RunBounded(const CommandSpec& spec, ReadContext& context, Args args, int protocol,
-                size_t limit_bytes, bool in_a_moment, std::string* out, Status* status);
+                size_t limit_bytes, bool in_a_moment, std::string* out, Status* status,
+                size_t earlier_bytes = 0);
 
 // The reply, or the error, of a read whose reply is made whole: inside a transaction or a script,
 // and in the log. Without any room it is not run; only a kLargeReply command ends where that ends.

@@ -25,6 +25,10 @@ Status OverBudget(uint64_t limit_bytes, const std::string& sharing) {
                         "command-memory on every node");
 }
 
+Status OverReadPool() {
+  return OverBudget(MemoryBudget::ReadPoolBytes(), ", shared by all running reads");
+}
+
 // Returns the handler's status, which has no meaning if the budget is exceeded.
 template <class Function, class Context>
 Status RunUntilExceeded(Function handler, Context& context, Args args, resp::Writer& reply) {
@@ -52,16 +56,28 @@ class WorkLimit {
 }  // namespace
 
 Status RunBudgetedRead(const CommandSpec& spec, ReadContext& context, Args args,
-                       resp::Writer& reply) {
+                       resp::Writer& reply, size_t earlier_reply_bytes) {
   // A dry run has a budget of its own, and must not take memory from real reads.
   if (context.in_script() || DryRun::active()) return spec.handler.read(context, args, reply);
   MemoryBudget budget = MemoryBudget::ForRead();
   std::optional<script::HeapLoan> heap;
   if ((spec.categories & kAclScripting) != 0) heap.emplace();
-  Status status = RunUntilExceeded(spec.handler.read, context, args, reply);
-  if (budget.exceeded()) {
-    status = OverBudget(MemoryBudget::ReadPoolBytes(), ", shared by all running reads");
-  }
+  const auto read = [&](auto&... all) {
+    MemoryBudget::Hold(MemoryBudget::kReplyCopies * earlier_reply_bytes);
+    return spec.handler.read(all...);
+  };
+  Status status = RunUntilExceeded(read, context, args, reply);
+  if (budget.exceeded()) status = OverReadPool();
+  return status;
+}
+
+Status RunBudgetedLocal(const CommandSpec& spec, server::LocalContext& context, Args args,
+                        resp::Writer& reply) {
+  // These have an effect for each argument, and their replies are no larger than the request.
+  if ((spec.categories & kAclPubsub) != 0) return spec.handler.local(context, args, reply);
+  MemoryBudget budget = MemoryBudget::ForRead();
+  Status status = RunUntilExceeded(spec.handler.local, context, args, reply);
+  if (budget.exceeded()) status = OverReadPool();
   return status;
 }
 

@@ -9,8 +9,12 @@
 namespace metastore::commands {
 
 // A read that a script calls stays under the script's budget, and an overrun stops the script.
+// A read in a transaction also pays for the replies before it.
 Status RunBudgetedRead(const CommandSpec& spec, ReadContext& context, Args args,
-                       resp::Writer& reply);
+                       resp::Writer& reply, size_t earlier_reply_bytes = 0);
+// A local command pays for its reply as a read does.
+Status RunBudgetedLocal(const CommandSpec& spec, server::LocalContext& context, Args args,
+                        resp::Writer& reply);
 bool IsOverBudget(const Status& status);
 
 // The budget that the write commands of one log entry share. Their writes stay in memory until the

@@ -86,7 +86,7 @@ class DryRunner::Misses {
   bool Attempt(uint64_t hash, const Read& read, const MakePlace& place) {
     ++reads_ % kReadsPerPoll == 0 ? Poll() : CheckLimits();
     const auto [known, is_new] = missed_in_.try_emplace(hash, 0);
-    if (known->second == pass_) return false;
+    if (known->second == pass_) return ++DryRun::misses(), false;
     // What was loaded may have left the caches again. Waiting for it guarantees progress.
     if (!is_new) return read(), true;
     try {
@@ -95,6 +95,7 @@ class DryRunner::Misses {
     } catch (const WouldWait&) {
       known->second = pass_;
       places_.push_back(place());
+      ++DryRun::misses();
       return false;
     }
   }

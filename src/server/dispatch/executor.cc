@@ -87,7 +87,7 @@ void Executor::Run(LocalContext* context, const Command& command, Args args, std
   const size_t start = out->size();
   const int64_t start_ns = server_->clock().BootNs();
   resp::Writer writer(out, context->session().protocol);
-  const Status status = command.spec->handler.local(*context, args, writer);
+  const Status status = commands::RunBudgetedLocal(*command.spec, *context, args, writer);
   if (!status.ok()) {
     out->resize(start);
     commands::WriteError(status, writer);

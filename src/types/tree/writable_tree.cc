@@ -175,7 +175,8 @@ void WritableTree::TakeAt(uint64_t rank, std::string* key, std::string* value) {
   CHECK_LT(path.row.index, path.leaf->size());
   const Page::Entry entry = (*path.leaf)[path.row.index];
   if (key != nullptr) key->assign(entry.key);
-  if (value != nullptr && entry.external) ReadExternal(entry.value, value);
+  // A dry run goes on without the value, or each of many pops would wait for the one before it.
+  if (value != nullptr && entry.external) UnlessMissed([&] { ReadExternal(entry.value, value); });
   if (value != nullptr && !entry.external) value->assign(entry.value);
   Remove(path);
 }

@@ -129,6 +129,27 @@ TEST_F(ColdApplyTest, PipelinesTransactionsAndScripts) {
       {"EVAL", "for i = 2, 1999, 10 do redis.call('HSET', 'doc:' .. i, 'n', 0) end", "0"});
 }
 
+TEST_F(ColdApplyTest, AScriptThatFailsOnAnAbsentKey) {
+  FillDocuments();
+  ExpectFewRounds({"EVAL",
+                   "local n = 0 for i = 0, 1999, 10 do "
+                   "n = n + #redis.call('HGET', 'doc:' .. i, 'tag') end return n",
+                   "0"});
+}
+
+TEST_F(ColdApplyTest, PopsOfLargeElementsAndPopsInATransaction) {
+  Fill([](int i) -> Command { return {"RPUSH", "large", Name(i) + Name(-i) + Name(~i)}; });
+  Fill([](int i) -> Command { return {"RPUSH", Key(i % 100), Name(i), Name(-i), Name(~i)}; });
+  ExpectFewRounds("moves", ColdNode::Batch(std::vector<Command>(
+                               1000, {"LMOVE", "large", "to", "LEFT", "RIGHT"})));
+  std::vector<Command> pops;
+  pops.reserve(100);
+  for (int i = 0; i < 100; ++i) pops.push_back({"LPOP", Key(i)});
+  replica::BatchBuilder inner = ColdNode::Batch(pops), transaction;
+  transaction.AddTransaction(2, {}, &inner);
+  ExpectFewRounds("transaction", transaction);
+}
+
 TEST_F(ColdApplyTest, IndexUpkeepAndExpiry) {
   Both({CreateIndex()});
   FillDocuments();
