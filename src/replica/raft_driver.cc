@@ -7,6 +7,9 @@
 namespace metastore::replica {
 namespace {
 
+// More elections without a winner have another cause, such as disks that cannot store a vote.
+constexpr raft::Term kMaxSplitVotes = 8;
+
 constexpr int64_t kWatchIntervalNs = 100'000'000;
 // A forward link that breaks sooner than this, again and again, delivers nothing.
 constexpr int64_t kSteadyLinkNs = 1'000'000'000;
@@ -376,6 +379,13 @@ void RaftDriver::FollowLeader() {
   if (node_.role() != seen_role_ || node_.term() != followed_term_ ||
       node_.leader() != followed_leader_) {
     if (node_.leader() != followed_leader_ && node_.leader() != raft::kNoNode) ++leader_changes_;
+    // A term begins only after a majority's pre-votes, so a split vote is no reason to give up.
+    if (node_.leader() != raft::kNoNode) led_term_ = node_.term();
+    const raft::Term elections = node_.term() - led_term_;
+    if (node_.term() != followed_term_ && led_term_ != 0 && elections > 1 &&
+        elections <= kMaxSplitVotes) {
+      pace_.OnProgress(now_ns_);
+    }
     if (node_.role() != seen_role_ || node_.leader() != followed_leader_) {
       out_->OnRoleChange(node_.role(), node_.term(), node_.leader());
     }

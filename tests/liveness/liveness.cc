@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <numeric>
+#include <tuple>
 
 #include "base/log.h"
 #include "commands/core/command_table.h"
@@ -14,7 +15,8 @@
 namespace metastore::replica::timed {
 namespace {
 
-// So long without any node applying an entry, and so long for one phase of a seed.
+// So long without any node receiving, storing or applying an entry, and so long for one phase of a
+// seed.
 constexpr int64_t kStuckNs = 120 * kSecond;
 constexpr int64_t kMaxPhaseNs = 3600 * kSecond;
 // All clients pause while a node is this many entries behind. A majority that outruns a node
@@ -42,8 +44,8 @@ struct Clients {
   std::array<int, kClients> replies = {};  // to requests made after the healing
   std::array<int64_t, kClients> next_ns = {};
   size_t bytes = 0;
-  int burst = 0;            // the writes that the loader has yet to send
-  raft::Index applied = 0;  // at the last tick
+  int burst = 0;  // the writes that the loader has yet to send
+  std::tuple<raft::Index, raft::Index, int64_t> progress;  // at the last tick
   bool has_failed = false;  // with an excuse, and no later write has succeeded
 };
 
@@ -163,7 +165,7 @@ class Liveness final : public World {
     const int64_t acknowledged = acknowledged_;
     while (!is_stuck_ && !done()) {
       RunFor(100 * kMs);
-      if (now_ns() - std::max(began_ns, applied_ns_) > kStuckNs ||
+      if (now_ns() - std::max(began_ns, progress_ns_) > kStuckNs ||
           now_ns() - began_ns > kMaxPhaseNs || acknowledged_ - acknowledged > kMaxOvertakes) {
         is_stuck_ = true;
         Violate(otherwise);
@@ -260,7 +262,9 @@ class Liveness final : public World {
 
   void OnTick(Node& node) override {
     Clients& clients = clients_[node.id()];
-    if (std::exchange(clients.applied, node.applied()) != node.applied()) applied_ns_ = now_ns();
+    const std::tuple progress(node.applied(), machine(node.id()).disk.last_index(),
+                              node.LastSlowFrameNs());
+    if (std::exchange(clients.progress, progress) != progress) progress_ns_ = now_ns();
     if (node.driver().awaits_install()) {
       snapshot_end_ns_[node.id()] = std::max(snapshot_end_ns_[node.id()], now_ns() + 100 * kMs);
     }
@@ -434,7 +438,7 @@ class Liveness final : public World {
   std::map<raft::NodeId, int64_t> unlinked_ns_;         // when it last lacked a link
   raft::Index max_lag_ = kMaxLag;
   uint64_t tickets_ = 0;
-  int64_t applied_ns_ = 0;
+  int64_t progress_ns_ = 0;
   int64_t counter_ = 0;  // the highest value that a client has seen
   int64_t acknowledged_ = 0;
   int64_t unknown_ = 0;

@@ -53,5 +53,15 @@ TEST(LivenessSimulationTest, AHealedMajorityAnswersEveryRequestAndDrainsEveryBac
   EXPECT_GT(sum.failovers, 0);
 }
 
+// Rare conditions: three split votes in a row between distant nodes, and a link on which one append
+// takes minutes.
+TEST(LivenessSimulationTest, SplitVotesAndBackloggedLinksCauseNoErrors) {
+  CHECK_OK(log::SetLevel("critical"));
+  for (const uint64_t seed : {46289, 65873}) {
+    EXPECT_EQ(RunLivenessSimulation(seed).violations, std::set<std::string>()) << seed;
+  }
+  CHECK_OK(log::SetLevel("info"));
+}
+
 }  // namespace
 }  // namespace metastore::replica

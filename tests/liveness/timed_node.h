@@ -122,6 +122,7 @@ class Node final : public SimulatedReplica {
   raft::Index readable() const override {
     return std::max(shown(), scripts_.log().readable_through());
   }
+  int64_t LastSlowFrameNs() const override { return std::min(BootNs(), slow_frame_until_ns_); }
 
  private:
   int64_t BootNs() const override { return world_->time.now_ns(); }
@@ -146,7 +147,6 @@ class Node final : public SimulatedReplica {
     scripts_.log().OnCommitted(entries, shown());
   }
   bool AwaitsVerdict() const override { return scripts_.log().IsHeld(); }
-  int64_t LastSlowFrameNs() const override { return std::min(BootNs(), slow_frame_until_ns_); }
   int64_t ApplyCpuNs() override;
   Link::Queue& QueueTo(raft::NodeId to, wire::Channel channel) const;
   void StartSync();

@@ -86,6 +86,12 @@ void PeerRouter::ChangeMembership(MembershipChange change, ChangeDone done) {
 void PeerRouter::SendRaft(const raft::Message& message) {
   // All appends share a channel, as one that overtakes another is refused.
   const bool appends = message.type == raft::MessageType::kAppend;
+  // An empty append only asks whether the earlier ones have arrived. Behind a backlog it could not
+  // be answered sooner, and one for each heartbeat would add up on a slow link.
+  if (appends && message.entries.empty() && !message.no_reply &&
+      !transport_->HasCapacity(message.to, Channel::kAppend, SIZE_MAX / 2)) {
+    return;
+  }
   std::shared_ptr<const std::string> rest;
   std::string frame = wire::EncodeRaft(message, &rest);
   transport_->Send(message.to, appends ? Channel::kAppend : Channel::kRaft, std::move(frame),
