@@ -335,6 +335,11 @@ void Simulator::Apply(SimNode& n, size_t count) {
 void Simulator::Send(Message m) {
   CHECK_NE(m.to, kNoNode);
   if (m.type == MessageType::kTimeoutNow) hands_over_ = m.from;
+  if (m.type == MessageType::kVoteReply && !m.reject) {
+    const HardState& stored = nodes_[m.from - 1]->storage.hard_state();
+    CHECK_MSG(stored.term > m.term || (stored.term == m.term && stored.voted_for == m.to),
+              "a vote is granted before it is on disk");
+  }
   // The worst moment for a voter to forget.
   const bool votes = is_faulty_ && m.type == MessageType::kVoteReply && !m.reject;
   if (votes && (adversary_ == Adversary::kRestartsVoters || adversary_ == Adversary::kSplitsVotes ||
