@@ -50,7 +50,8 @@ class StallDetector {
   // `cpu_ns` is the thread's total CPU time, and `advances` any other evidence that it is not
   // stuck. Returns how long there has been neither.
   int64_t Sample(int64_t now_ns, int64_t cpu_ns, bool advances = false) {
-    if (advances || (cpu_ns - cpu_ns_) * 100 >= (now_ns - sampled_ns_) * kComputingPercent) {
+    if (advances || sampled_ns_ == 0 ||
+        (cpu_ns - cpu_ns_) * 100 >= (now_ns - sampled_ns_) * kComputingPercent) {
       computed_ns_ = now_ns;
     }
     sampled_ns_ = now_ns;

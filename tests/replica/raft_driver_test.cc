@@ -326,6 +326,12 @@ TEST(StallDetectorTest, AWaitAfterALongScriptCountsFromTheEndOfTheScript) {
   EXPECT_EQ(stall.Sample(60'750 * kMs, 50'005 * kMs), 0);
 }
 
+TEST(StallDetectorTest, TheTimeBeforeTheFirstSampleIsNoStall) {
+  StallDetector stall;
+  EXPECT_EQ(stall.Sample(3'600'000'000'000, 0), 0);
+  EXPECT_EQ(stall.Sample(3'600'000'000'100, 0), 100);
+}
+
 TEST(OpenRequestsTest, EachRequestIsAnsweredOnceAndOverdueOnesAreBounded) {
   OpenRequests open;
   for (uint64_t ticket = 0; ticket < kMaxOverdueRequests; ++ticket) {
