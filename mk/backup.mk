@@ -1,4 +1,4 @@
-# Checks of backups that are too slow for `make test`.
+# Checks of backups that are too slow for `make test-all`.
 
 OBJECT_STORAGE_TOOLS ?= $(abspath build/object-storage-tools)
 .PHONY: object-storage-test

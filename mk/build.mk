@@ -1,7 +1,7 @@
 # The server: one static library for each folder of src, and cli/main.cc.
 
-# The files that match the pattern $(2) in the folder $(1) and its direct subfolders.
-files_in = $(wildcard $(1)/$(2) $(1)/*/$(2))
+# The files that match the pattern $(2) in the folders $(1) and up to three levels of subfolders.
+files_in = $(wildcard $(foreach d,$(1),$(d)/$(2) $(d)/*/$(2) $(d)/*/*/$(2) $(d)/*/*/*/$(2)))
 
 MAIN := src/cli/main.cc
 FOLDERS := $(patsubst src/%/,%,$(sort $(dir $(call files_in,src/*,*.cc))))

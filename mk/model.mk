@@ -5,6 +5,6 @@ model:
 	$(call install_packages,gcc libc6-dev python3 spin)
 	python3 tests/model/run.py
 
-# The part that `make test` runs.
+# The part that `make test-all` runs.
 quick-model:
 	python3 tests/model/run.py --quick

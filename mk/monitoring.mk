@@ -1,4 +1,4 @@
-# Checks of the status page and deploy/monitoring that need more than `make test` installs.
+# Checks of the status page and deploy/monitoring that need more than `make test-all` installs.
 
 .PHONY: browser-test alerts-test
 # SCREENSHOT=docs/status.png also renews the picture in the README.

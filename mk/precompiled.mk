@@ -4,12 +4,13 @@
 PROFILES := hot cold test simulation
 PROFILE := hot
 # Start-up, administration and the command-line tools gain nothing from -O2, which takes half as long again.
-COLD_FOLDERS := backup cli config machine/shard_recovery migration/compare migration/cutover \
-	server/commands server/shards
+COLD_FOLDERS := cli config client server/commands server/report $(addprefix features/,backup discovery migration/cli/compare \
+	migration/cli/cutover sharding/cli sharding/node/commands sharding/node/http sharding/state/shard_recovery)
 $(COLD_FOLDERS:%=$(BUILD)/%/%.o): PROFILE := cold
+$(patsubst src/%.cc,$(BUILD)/%.o,$(wildcard src/features/all.cc src/features/*/feature.cc)): PROFILE := cold
 # Optimizing a test takes longer than it saves, except for the simulators and the shared fixtures.
 $(BUILD)/tests/%.o: PROFILE := test
-$(patsubst %,$(BUILD)/tests/%/%.o,raft replica support types): PROFILE := simulation
+$(patsubst %,$(BUILD)/tests/%/%.o,liveness raft replica support types): PROFILE := simulation
 
 FLAGS_release_cold := -O1
 FLAGS_release_test := -O0
@@ -17,10 +18,11 @@ FLAGS_release_simulation := -O1
 FLAGS_asan_test := -O0 -fno-sanitize=undefined
 PROFILE_FLAGS = $(FLAGS_$(CONFIG)_$(PROFILE))
 
-# The headers that most files include, directly or not.
+# The libraries' headers that most files include. None is the project's own, so that an edit rebuilds only what
+# includes the edited file.
 HEADERS_hot := algorithm array atomic charconv chrono cmath cstdint cstring deque filesystem fstream functional \
 	future map memory mutex optional random set span sstream string string_view thread unordered_map utility \
-	variant vector base/log.h commands/core/command_spec.h commands/core/context.h engine/engine.h
+	unordered_set variant vector condition_variable fmt/core.h spdlog/fmt/fmt.h xxhash.h
 HEADERS_cold := $(HEADERS_hot)
 HEADERS_test := $(HEADERS_hot) gtest/gtest.h
 HEADERS_simulation := $(HEADERS_test)

@@ -16,25 +16,35 @@ $(UNIT_RUNS): run-unit-%: $(BUILD)/tests/%_test
 unit: test-deps
 	+@$(AGAIN) run-unit
 
-# One optimized build, with assertions on; `make asan` and `make tsan` build their own.
-# The client and cluster tests mostly wait. The CPU time that they leave goes to compiling, to the
-# unit tests that have no timeouts, and to the goal ALSO if one is given.
-test: SHELL := /bin/bash
-test: test-deps
+# Both use one optimized build, with assertions on; `make asan` and `make tsan` build their own.
+.PHONY: test-all run-test run-test-all
+test test-all: SHELL := /bin/bash
+test test-all: test-deps
 	@mkdir -p $(BUILD)
-	+@set -o pipefail; $(AGAIN) run-tests 2>&1 | tee $(BUILD)/test.log
-	@python3 tools/skips.py $(BUILD)/test.log
-.PHONY: run-tests quick-test
+	+@set -o pipefail; $(AGAIN) run-$@ 2>&1 | tee $(BUILD)/$@.log
+	@python3 tools/skips.py $(BUILD)/$@.log
+run-test:
+	+@$(AGAIN) all run-unit
+	$(PYTHON_TEST) tests/project/smoke_test.py -v
+.PHONY: quick-test
 UNTIMED_RUNS := run-unit-raft run-unit-types
 # With jobs of its own, so that it does not take those of the tests in the foreground.
 IN_BACKGROUND = MAKEFLAGS= $(AGAIN) -j$(JOBS) --output-sync=target CONFIG=$(CONFIG)
-run-tests:
+# The client and cluster tests mostly wait. The CPU time that they leave goes to compiling, to the
+# unit tests that have no timeouts, and to the goal ALSO if one is given.
+run-test-all:
 	+@$(AGAIN) all docs-test references $(PRELOADS)
 	+@tools/overlap.sh '$(AGAIN) client-tests' \
 	  '$(IN_BACKGROUND) $(patsubst %,$(BUILD)/tests/%_test,cluster $(LONG_TESTS))'
 	+@tools/overlap.sh '$(AGAIN) cluster-test' \
 	  '$(IN_BACKGROUND) unit-binaries replay-corpus quick-model $(UNTIMED_RUNS) $(ALSO)'
 	+@$(AGAIN) --output-sync=target $(filter-out $(UNTIMED_RUNS),$(UNIT_RUNS))
+	+@$(AGAIN) without-test
+
+# Builds and runs the server without each feature in turn.
+.PHONY: without-test
+without-test: $(BUILD)/metaStore
+	+$(PYTHON_TEST) tests/project/without_test.py -v
 
 # For contributors: the unit tests that take seconds, and the links of the manual.
 quick-test: test-deps
@@ -73,7 +83,7 @@ $(FEATURE_RUNS): run-feature-%:
 run-feature-local_reads run-feature-shard_state: $(BUILD)/tests/shifted_clock.so
 $(filter run-feature-slow_disk_%,$(FEATURE_RUNS)): $(BUILD)/tests/slow_reads.so
 
-# `make test` uses fixed seeds. This target and `make torture` use new ones, and print them.
+# `make test-all` uses fixed seeds. This target and `make torture` use new ones, and print them.
 RANDOM_SEED = $(shell shuf -i 1-2000000000 -n 1)
 test-random: test-deps
 	+TEST_SEED=$(RANDOM_SEED) FIRST=$(RANDOM_SEED) $(AGAIN) run-unit
@@ -145,6 +155,14 @@ shard-torture: test-deps
 asan tsan: test-deps
 	+@$(AGAIN) CONFIG=$@ run-unit replay-corpus
 	+@$(AGAIN) CONFIG=$@ cluster-test
+
+# The ordinary cluster tests drive a server with TSan. Without optimization it builds in half the time.
+.PHONY: tsan-short
+TSAN_SHORT_TESTS := TortureTest.*:PubSubTest.*:BlockedClientsTest.*
+tsan-short: test-deps
+	+@$(AGAIN) build/release/tests/cluster_test
+	+@$(AGAIN) CONFIG=tsan0 build/tsan0/metaStore
+	METASTORE=build/tsan0/metaStore build/release/tests/cluster_test --gtest_brief=1 --gtest_filter='$(TSAN_SHORT_TESTS)'
 
 # The servers that metaStore is compared with, from conda-forge where micromamba can fetch them.
 # One that does not run, or has another version, is fetched again.

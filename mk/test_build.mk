@@ -1,9 +1,9 @@
-# The test binaries: one for each folder of tests/ that has *_test.cc files, subfolders included.
+# The test binaries: one for each folder of tests/ or tests/features that has *_test.cc files, subfolders included.
 
-TEST_DIRS := $(sort $(foreach f,$(call files_in,tests/*,*_test.cc),$(word 2,$(subst /, ,$(f)))))
+TEST_DIRS := $(sort $(foreach f,$(call files_in,tests/*,*_test.cc),$(word 2,$(subst /, ,$(f:tests/features/%=tests/%)))))
 UNIT_TESTS := $(filter-out cluster,$(TEST_DIRS))
 # These run for about a minute or more each. The longest comes first.
-LONG_TESTS := replica raft types engine net
+LONG_TESTS := replica raft types search engine net
 QUICK_TESTS := $(filter-out $(LONG_TESTS),$(UNIT_TESTS))
 
 # What tests share may use any tier: of a library the linker takes only what a test needs.
@@ -12,7 +12,7 @@ SUPPORT_OBJS := $(patsubst %.cc,$(BUILD)/%.o,$(wildcard tests/support/*.cc))
 $(eval $(call library,$(SUPPORT),$(SUPPORT_OBJS)))
 
 define test_binary
-$(BUILD)/tests/$(1)_test: $(call objects,$(call files_in,tests/$(1),*.cc)) $(SUPPORT).a $(LIBS)
+$(BUILD)/tests/$(1)_test: $(call objects,$(call files_in,tests/$(1) tests/features/$(1),*.cc)) $(SUPPORT).a $(LIBS)
 	@echo "LINK $$@"
 	@$(CXX) $(LDFLAGS) $(TEST_LDFLAGS) -o $$@ $$(LINK_INPUTS) -lgmock -lgtest -lgtest_main -lhiredis $(ROCKSDB) $(LDLIBS)
 endef
@@ -29,4 +29,3 @@ $(BUILD)/tests/%.o: tests/%.cc $(TEST_PRECOMPILED) | $(PROTO_HEADERS)
 	@mkdir -p $(@D)
 	@echo "CXX $(CONFIG) $<"
 	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(PROFILE_FLAGS) -MMD -MP -c -o $@ $<
-$(BUILD)/tests/liveness/%.o: PROFILE := simulation

@@ -7,7 +7,7 @@ own_objects = $(patsubst %.cc,$(BUILD)/%.o,$(1:src/%=%))
 # The objects that hold the sources $(1).
 objects = $(sort $(foreach f,$(1),$(or $(UNIT_$(f)),$(call own_objects,$(f)))))
 
-ifneq ($(and $(UNITY),$(filter-out clean help deps stop-cluster,$(or $(MAKECMDGOALS),all)),$(shell command -v python3)),)
+ifneq ($(and $(UNITY),$(filter-out clean help help-all deps stop-cluster,$(or $(MAKECMDGOALS),all)),$(shell command -v python3)),)
 UNITY_SOURCES := $(foreach tree,$(UNITY),$(call files_in,$(tree)/*,*.cc))
 UNITY_LIST := $(BUILD)/units-$(firstword $(shell echo $(UNITY_SOURCES) | cksum)).mk
 # Not a rule, because make would restart after it and lose the flags from the environment.

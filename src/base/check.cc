@@ -3,8 +3,8 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include "base/dry_run.h"
 #include "base/last_words.h"
-#include "base/threads/dry_run.h"
 
 namespace metastore {
 namespace {

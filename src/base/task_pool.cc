@@ -1,6 +1,8 @@
 #include "base/task_pool.h"
 
 #include <sys/prctl.h>
+#include <sys/resource.h>
+#include <unistd.h>
 
 #include <system_error>
 #include <utility>
@@ -9,7 +11,22 @@
 
 namespace metastore {
 
-TaskPool::~TaskPool() {
+void TaskPool::Stop() {
+  std::deque<std::function<void()>> dropped;
+  {
+    const MutexLock lock(mutex_);
+    refuses_ = true;
+    dropped.swap(tasks_);
+  }
+  Join();
+}
+
+bool TaskPool::IsFull() {
+  const MutexLock lock(mutex_);
+  return running_ + tasks_.size() > max_threads_;
+}
+
+void TaskPool::Join() {
   std::thread last;
   {
     const MutexLock lock(mutex_);
@@ -21,17 +38,25 @@ TaskPool::~TaskPool() {
   if (last.joinable()) last.join();
 }
 
-void TaskPool::Run(std::function<void()> task) {
+bool TaskPool::Add(std::function<void()> task, size_t max_queued) {
   std::shared_ptr<CondVar> called;
   {
     const MutexLock lock(mutex_);
+    if (refuses_ || tasks_.size() >= max_queued) return false;
     tasks_.push_back(std::move(task));
-    if (idle_.empty()) return StartWorker();
+    if (idle_.empty()) {
+      StartWorker();
+      if (!workers_.empty()) return true;
+      CHECK_MSG(max_queued != SIZE_MAX, "cannot start a thread");
+      tasks_.pop_back();
+      return false;
+    }
     idle_.back()->is_called = true;
     called = idle_.back()->called;
     idle_.pop_back();
   }
   called->NotifyOne();
+  return true;
 }
 
 void TaskPool::StartWorker() {
@@ -39,10 +64,9 @@ void TaskPool::StartWorker() {
   const auto worker = workers_.emplace(workers_.end());
   try {
     worker->thread = std::thread([this, worker] { Main(worker); });
-  } catch (const std::system_error& error) {
+  } catch (const std::system_error&) {
     // The process may have no more threads, so the existing ones take the task.
     workers_.erase(worker);
-    CHECK_MSG(!workers_.empty(), std::string("cannot start a thread: ") + error.what());
   }
 }
 
@@ -59,14 +83,17 @@ bool TaskPool::AwaitTask(Worker* worker) {
 
 void TaskPool::Main(std::list<Worker>::iterator self) {
   prctl(PR_SET_NAME, name_);
+  if (niceness_ != 0) setpriority(PRIO_PROCESS, static_cast<id_t>(gettid()), niceness_);
   mutex_.Lock();
   while (AwaitTask(&*self)) {
     std::function<void()> task = std::move(tasks_.front());
     tasks_.pop_front();
+    ++running_;
     mutex_.Unlock();
     task();
     task = nullptr;
     mutex_.Lock();
+    --running_;
   }
   std::thread previous = std::exchange(exited_, std::move(self->thread));
   workers_.erase(self);

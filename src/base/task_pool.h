@@ -1,9 +1,10 @@
-// TaskPool: threads for tasks that spend their time waiting, such as reads from a disk. A thread
+// TaskPool: threads for work that must not hold up its caller, such as reads from a disk. A thread
 // starts when a task finds none idle, and exits after kIdleTime without work. Any thread.
 #pragma once
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <functional>
 #include <list>
@@ -18,16 +19,24 @@ namespace metastore {
 class TaskPool {
  public:
   static constexpr std::chrono::seconds kIdleTime{10};
+  static constexpr size_t kMaxQueuedTasks = 1024;
 
   // `name` is the threads' name in the system's tools.
-  TaskPool(const char* name, size_t max_threads) : name_(name), max_threads_(max_threads) {}
+  TaskPool(const char* name, size_t max_threads, int niceness = 0)
+      : name_(name), max_threads_(max_threads), niceness_(niceness) {}
   // Waits for all tasks.
-  ~TaskPool();
+  ~TaskPool() { Join(); }
   TaskPool(const TaskPool&) = delete;
   TaskPool& operator=(const TaskPool&) = delete;
 
   // While all threads are busy, tasks wait in order. The caller limits their number.
-  void Run(std::function<void()> task);
+  void Run(std::function<void()> task) { Add(std::move(task), SIZE_MAX); }
+  // False: kMaxQueuedTasks are waiting, no thread can be started, or the pool has stopped.
+  bool Post(std::function<void()> task) { return Add(std::move(task), kMaxQueuedTasks); }
+  // Waits for the running tasks. Queued and later ones never run.
+  void Stop();
+  // Whether tasks wait because all threads are busy.
+  bool IsFull();
 
  private:
   struct Worker {
@@ -37,6 +46,8 @@ class TaskPool {
     bool is_called = false;
   };
 
+  bool Add(std::function<void()> task, size_t max_queued);
+  void Join();
   void StartWorker() REQUIRES(mutex_);
   void Main(std::list<Worker>::iterator self);
   // False: the worker must exit.
@@ -44,6 +55,7 @@ class TaskPool {
 
   const char* const name_;
   const size_t max_threads_;
+  const int niceness_;
   Mutex mutex_;
   std::deque<std::function<void()>> tasks_ GUARDED_BY(mutex_);
   std::list<Worker> workers_ GUARDED_BY(mutex_);
@@ -51,7 +63,9 @@ class TaskPool {
   std::vector<Worker*> idle_ GUARDED_BY(mutex_);
   std::thread exited_ GUARDED_BY(mutex_);  // each worker that exits joins the previous one
   CondVar all_exited_;
+  size_t running_ GUARDED_BY(mutex_) = 0;
   bool stopping_ GUARDED_BY(mutex_) = false;
+  bool refuses_ GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace metastore

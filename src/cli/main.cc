@@ -1,5 +1,5 @@
 // metaStore: reads the configuration, recovers what is on disk, starts the roles, and waits for a
-// signal. The one place that knows every part.
+// signal.
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/resource.h>
@@ -36,15 +36,11 @@
 #include "config/limits.h"
 #include "config/loader.h"
 #include "config/memory_total.h"
-#include "config/outbound.h"
 #include "config/shared_options.h"
 #include "disk/data_directory.h"
 #include "disk/file.h"
 #include "engine/engine.h"
-#include "machine/evict/node_state.h"
-#include "machine/evict/usage_file.h"
-#include "migration/follow/service.h"
-#include "migration/transfer/redis_files.h"
+#include "machine/feature_spec.h"
 #include "net/io_loop.h"
 #include "net/peer/peer_transport.h"
 #include "net/tls.h"
@@ -58,11 +54,11 @@
 #include "server/commands/client_scope.h"
 #include "server/commands/cluster_options.h"
 #include "server/node/declared_users.h"
+#include "server/node/node_service.h"
 #include "server/node/server.h"
 #include "server/node/topology.h"
 #include "server/options/declared_settings.h"
 #include "server/options/propagated_settings.h"
-#include "sharding/service.h"
 #include "wal/log_store.h"
 
 namespace metastore {
@@ -155,16 +151,6 @@ replica::DriverOptions MakeDriverOptions(const server::Settings& settings, raft:
   options.raft.promise_ticks = raft::ShortPromiseTicks(options.raft);
   options.raft.cache_bytes = static_cast<size_t>(settings.log_cache_bytes);
   return options;
-}
-
-backup::Options MakeBackupOptions(const server::Settings& settings) {
-  return {.directory = settings.backup_dir,
-          .interval_ms = settings.backup_interval_s * 1000,
-          .keep = static_cast<size_t>(settings.backup_keep),
-          .bytes_per_second = static_cast<uint64_t>(settings.backup_bytes_per_s),
-          .archives_log = settings.log_archive,
-          .archive_interval_ms = settings.log_archive_interval_ms,
-          .max_backlog_bytes = static_cast<uint64_t>(settings.log_archive_backlog_bytes)};
 }
 
 // "port 6379 and port 6380 (TLS) and run/redis.sock"
@@ -300,7 +286,6 @@ replica::ThreadedReplicaOptions MakeReplicaOptions(Node* node) {
   options.disk_reserve_bytes = static_cast<uint64_t>(settings.disk_reserve_bytes);
   options.log_flush_bytes = static_cast<uint64_t>(settings.log_flush_bytes);
   options.block_cache_bytes = static_cast<size_t>(settings.block_cache_bytes);
-  options.backup = MakeBackupOptions(settings);
   options.active_expire = settings.active_expire;
   options.require_all_founders = settings.require_all_founders;
   const server::Limits limits = server::LimitsOf(settings);
@@ -407,24 +392,22 @@ net::IoOptions MakeIoOptions(Node* node) {
   return options;
 }
 
-sharding::Service::Options MakeShardingOptions(Node* node) {
-  const auto facts = [node] {
-    const std::shared_ptr<const server::Settings> settings = node->config->settings();
-    uint64_t commands_per_s = node->commands_per_s;
-    for (const replica::PeerInfo& peer : node->replica->Info().peers) {
-      commands_per_s += peer.commands_per_s.value_or(0);
-    }
-    return sharding::NodeFacts{
-        .move_batch_bytes = static_cast<uint64_t>(settings->shard_move_batch_bytes),
-        .move_bytes_per_s = static_cast<uint64_t>(settings->shard_move_bytes_per_s),
-        .commands_per_s = commands_per_s,
-        .disk_nearly_full = node->replica->DiskNearlyFull(),
-        .directory = settings->data_dir};
-  };
-  return {.link_defaults = [node] { return server::ShardLinkDefaults(*node->config->settings()); },
-          .facts = facts,
-          .log_archive_interval_ms =
-              node->settings->log_archive ? node->settings->log_archive_interval_ms : 0};
+using Services = std::vector<std::unique_ptr<server::NodeService>>;
+
+// Their lanes follow those of the I/O loops.
+Services MakeServices(Node* node, server::Server* server) {
+  auto lane = static_cast<replica::Lane>(node->settings->io_threads);
+  const server::NodeParts parts = {.server = *server,
+                                   .replica = *node->replica,
+                                   .new_lane = [&lane] { return lane++; },
+                                   .commands_per_s = [node] { return node->commands_per_s.load(); },
+                                   .has_new_directory = node->directory->created()};
+  Services services;
+  for (const FeatureSpec* spec : FeatureSpecs()) {
+    if (spec->make_service == nullptr) continue;
+    server->services.push_back(services.emplace_back(spec->make_service(parts)).get());
+  }
+  return services;
 }
 
 void AnnounceReadiness(const Node& node, const net::IoLoops& loops) {
@@ -433,9 +416,6 @@ void AnnounceReadiness(const Node& node, const net::IoLoops& loops) {
             settings.tls_http ? "HTTPS" : "HTTP",
             settings.http_port < 0 ? "off" : "on port " + std::to_string(loops.http_port()));
   if (settings.sentinel_port != 0) log::info("serving Sentinel on port {}", settings.sentinel_port);
-  if (node.directory->created()) {
-    transfer::WarnAboutRedisFiles(settings.data_dir, loops.redis_port(), loops.tls_port());
-  }
 
   // Readiness needs no quorum, or starting the first founder would wait for the others.
   NotifyServiceManager("READY=1");
@@ -459,6 +439,7 @@ int Serve(Node* node) {
   server::Server server(replica, config, clock, &server::CommandTable::All(),
                         server::LimitsOf(settings));
   server.knows_users = false;
+  server.cluster_id = node->directory->identity().cluster_id;
   replica->interest().sentinels().SetPort(node->founding.id,
                                           static_cast<uint16_t>(settings.sentinel_port));
   server.declared_users = &node->declared_users;
@@ -474,40 +455,26 @@ int Serve(Node* node) {
 
   const net::IoOptions io_options = MakeIoOptions(node);
   net::IoLoops loops(&server, io_options);
-  follow::Service outbound(
-      replica, static_cast<replica::Lane>(io_options.threads),
-      {.cluster = node->directory->identity().cluster_id,
-       .find_command = server::FindCommandSpec,
-       .defaults = [config] { return server::OutboundDefaults(*config->settings()); },
-       .defaults_at_start = server::OutboundDefaults(settings)});
-  server.outbound = &outbound;
-  sharding::Service shards(replica, static_cast<replica::Lane>(io_options.threads + 1),
-                           MakeShardingOptions(node));
-  server.shards = &shards;
+  const Services services = MakeServices(node, &server);
   const MemoryWatch memory_watch(config);
-  std::optional<evict::UsageKeeper> usage_keeper(std::in_place, settings.data_dir,
-                                                 &replica->eviction().usage, clock);
   Status started = replica->Start();
   if (started.ok()) started = loops.Start();
   if (!started.ok()) {
     replica->Stop();
     return Fail(started);
   }
-  outbound.Start();
-  shards.StartIfSharded();
+  for (const auto& service : services) service->Start();
   replica->peer_calls()->Start(std::bind_front(server::AnswerPeerCall, &server));
-  const Ticker throughput_watch("throughput", std::chrono::seconds(1), [node, &server] {
+  const Ticker throughput_watch("throughput", std::chrono::seconds(1), [&] {
     node->commands_per_s = server.Stats().commands_per_s;
-    server.shards->StartIfSharded();
+    for (const auto& service : services) service->EverySecond();
   });
   AnnounceReadiness(*node, loops);
   AwaitStopSignal(*node);
   replica->HandOver();
   loops.Stop(kStopGraceMs);
-  outbound.Stop();
-  shards.Stop();
+  for (const auto& service : services) service->Stop();
   replica->Stop();
-  usage_keeper.reset();
   if (node->removed) {
     log::error(
         "this node was removed from the cluster; its data directory {} can be deleted, and with an "

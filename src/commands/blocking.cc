@@ -40,7 +40,7 @@ bool HasBlockOption(const CommandSpec& spec, Args args) {
 }
 
 std::optional<int64_t> TimeoutMs(const Blocking& blocking, Args args) {
-  if (blocking.lock) {
+  if (blocking.lock != nullptr) {
     const auto at = static_cast<size_t>(blocking.timeout_at);
     int64_t ms = 0;
     const bool waits =

@@ -24,6 +24,9 @@ Result<int64_t> ParseTimeout(std::string_view text);
 // The timeout of WAIT and WAITAOF.
 Status ParseTimeoutMs(std::string_view text, int64_t* timeout_ms);
 
+// How often a node asks again for a client that waits for a lock.
+inline constexpr int64_t kPlaceRefreshMs = 1000;
+
 struct Blocking {
   types::Type waits_for = {};
   // The index of the timeout; negative from the end; 0: behind the word BLOCK, in milliseconds.
@@ -34,8 +37,10 @@ struct Blocking {
   // It fails when there is no such key any more, or one of another type.
   bool needs_key = false;
   bool pins_ids = false;  // see ArgsToWaitWith
-  // LOCK ACQUIRE name owner ttl WAIT timeout. It waits for its turn (machine/coordination/lock.h).
-  bool lock = false;
+  // Set for LOCK ACQUIRE name owner ttl WAIT timeout, which waits for its turn. Returns the only
+  // owner that could acquire the lock now. Empty: any could.
+  using NextOwner = std::string (*)(const engine::View& view, int db, std::string_view name);
+  NextOwner lock = nullptr;
 };
 
 // Whether its clients wait in the replicated queues (machine/presence/wait_queues.h).

@@ -439,20 +439,15 @@ constexpr RowMaker Row{kAclHash, "hash"};
 
 constexpr CommandSpec kTable[] = {
     Row("hset key data(field value)...", -4, kWrite | kDenyOom | kFast, HSet, kUpdates, "2.0.0",
-        kPerField, "Sets fields of a hash and returns how many are new.")
-        .Finds(Searches::kElement),
+        kPerField, "Sets fields of a hash and returns how many are new."),
     Row("hsetnx key field value", 4, kWrite | kDenyOom | kFast, HSetNx, kInserts, "2.0.0", "O(1)",
-        "Sets a hash field unless it already exists.")
-        .Finds(Searches::kElement),
+        "Sets a hash field unless it already exists."),
     Row("hmset key data(field value)...", -4, kWrite | kDenyOom | kFast, HMSet, kUpdates, "2.0.0",
-        kPerField, "Works like HSET, but replies OK.")
-        .Finds(Searches::kElement),
+        kPerField, "Works like HSET, but replies OK."),
     Row("hget key field", 3, kReadonly | kFast, HGet, kReads, "2.0.0", "O(1)",
-        "Reads one hash field.")
-        .Finds(Searches::kElement),
+        "Reads one hash field."),
     Row("hmget key field...", -3, kReadonly | kLargeReply | kFast, HMGet, kReads, "2.0.0",
-        kPerField, "Reads several hash fields; a missing field gives null.")
-        .Finds(Searches::kElement),
+        kPerField, "Reads several hash fields; a missing field gives null."),
     Row("hgetall key", 2, kReadonly | kLargeReply, Bind<ReplyAll, true, true>(), kReads, "2.0.0",
         kWhole, "Reads a whole hash as pairs of field and value.")
         .Tips("nondeterministic_output_order"),
@@ -464,14 +459,11 @@ constexpr CommandSpec kTable[] = {
         .Tips("nondeterministic_output_order"),
     Row("hlen key", 2, kReadonly | kFast, HLen, kLooks, "2.0.0", "O(1)", "Counts a hash's fields."),
     Row("hstrlen key field", 3, kReadonly | kFast, HStrLen, kLooks, "3.2.0", "O(1)",
-        "Returns the size in bytes of a hash field's value.")
-        .Finds(Searches::kElement),
+        "Returns the size in bytes of a hash field's value."),
     Row("hexists key field", 3, kReadonly | kFast, HExists, kLooks, "2.0.0", "O(1)",
-        "Returns 1 if a hash has the given field, otherwise 0.")
-        .Finds(Searches::kElement),
+        "Returns 1 if a hash has the given field, otherwise 0."),
     Row("hdel key field...", -3, kWrite | kFast, HDel, kDeletes, "2.0.0", kPerField,
-        "Deletes hash fields; deleting the last field deletes the key.")
-        .Finds(Searches::kElement),
+        "Deletes hash fields; deleting the last field deletes the key."),
     Row("hgetdel key FIELDS fields(numfields field...)", -5, kWrite | kFast, HGetDel, kPops,
         "8.0.0", kPerField, "Reads hash fields and deletes them in the same step.")
         .Since(engine::kCurrentRedis),
@@ -489,12 +481,10 @@ constexpr CommandSpec kTable[] = {
         "Sets hash fields, with optional conditions and a TTL.")
         .Since(engine::kCurrentRedis),
     Row("hincrby key field increment", 4, kWrite | kDenyOom | kFast, HIncrBy, kChanges, "2.0.0",
-        "O(1)", "Adds an integer to a hash field; a missing field counts as 0.")
-        .Finds(Searches::kElement),
+        "O(1)", "Adds an integer to a hash field; a missing field counts as 0."),
     Row("hincrbyfloat key field increment:double", 4, kWrite | kDenyOom | kFast, HIncrByFloat,
         kChanges, "2.6.0", "O(1)",
-        "Adds a floating-point number to a hash field; a missing field counts as 0.")
-        .Finds(Searches::kElement),
+        "Adds a floating-point number to a hash field; a missing field counts as 0."),
     Row("hrandfield key [options(count [WITHVALUES])]", -2, kReadonly | kLargeReply, HRandField,
         kReads, "6.2.0", "O(N) in the number of fields returned.",
         "Picks hash fields at random, optionally with their values.")

@@ -4,11 +4,11 @@
 #include <utility>
 
 #include "acl/user.h"
+#include "base/dry_run.h"
 #include "base/glob.h"
 #include "base/log.h"
 #include "base/memory_budget.h"
 #include "base/parse.h"
-#include "base/threads/dry_run.h"
 #include "base/work_watch.h"
 #include "commands/blocking.h"
 #include "commands/core/bounded_read.h"

@@ -334,22 +334,18 @@ constexpr CommandSpec StoreRow(Signature signature, Handler handler, std::string
 
 constexpr CommandSpec kTable[] = {
     Row("sadd key member...", -3, kWrite | kDenyOom | kFast, SAdd, kInserts, "1.0.0", kPerMember,
-        "Adds members to a set and returns how many are new.")
-        .Finds(Searches::kElement),
+        "Adds members to a set and returns how many are new."),
     Row("srem key member...", -3, kWrite | kFast, SRem, kDeletes, "1.0.0", kPerMember,
-        "Deletes set members; deleting the last member deletes the key.")
-        .Finds(Searches::kElement),
+        "Deletes set members; deleting the last member deletes the key."),
     Row("smembers key", 2, kReadonly | kLargeReply, SMembers, kReads, "1.0.0",
         "O(N) in the size of the set.", "Reads a whole set.")
         .Tips("nondeterministic_output_order"),
     Row("scard key", 2, kReadonly | kFast, SCard, kLooks, "1.0.0", "O(1)",
         "Counts a set's members."),
     Row("sismember key member", 3, kReadonly | kFast, SIsMember, kLooks, "1.0.0", "O(1)",
-        "Returns 1 if a set contains the given member, otherwise 0.")
-        .Finds(Searches::kElement),
+        "Returns 1 if a set contains the given member, otherwise 0."),
     Row("smismember key member...", -3, kReadonly | kFast, SMIsMember, kReads, "6.2.0", kPerMember,
-        "Works like SISMEMBER for several members.")
-        .Finds(Searches::kElement),
+        "Works like SISMEMBER for several members."),
     Row("spop key [count@3.2.0]", -2, kWrite | kFast, SPop, kPops, "1.0.0",
         "O(N) in the number of members returned.", "Pops randomly chosen members from a set.")
         .Tips("nondeterministic_output"),

@@ -378,20 +378,15 @@ constexpr CommandSpec kTable[] = {
     Row("zadd key [condition(NX|XX)@3.0.2] [comparison(GT|LT)@6.2.0] [CH:change@3.0.2] "
         "[INCR:increment@3.0.2] data(score member)...",
         -4, kWrite | kDenyOom | kFast, ZAdd, kUpdates, "1.2.0", kPerMember,
-        "Sets the scores of sorted-set members, adding those that are new.")
-        .Finds(Searches::kScoredMember),
+        "Sets the scores of sorted-set members, adding those that are new."),
     Row("zincrby key increment member", 4, kWrite | kDenyOom | kFast, ZIncrBy, kChanges, "1.2.0",
-        kLogarithmic, "Adds a number to a member's score; a missing member counts as 0.")
-        .Finds(Searches::kScoredMember),
+        kLogarithmic, "Adds a number to a member's score; a missing member counts as 0."),
     Row("zrem key member...", -3, kWrite | kFast, ZRem, kDeletes, "1.2.0", kPerMember,
-        "Deletes sorted-set members; deleting the last member deletes the key.")
-        .Finds(Searches::kRankedMember),
+        "Deletes sorted-set members; deleting the last member deletes the key."),
     Row("zscore key member", 3, kReadonly | kFast, ZScore, kReads, "1.2.0", "O(1)",
-        "Reads one member's score.")
-        .Finds(Searches::kElement),
+        "Reads one member's score."),
     Row("zmscore key member...", -3, kReadonly | kFast, ZMScore, kReads, "6.2.0",
-        "O(1) for each member given.", "Works like ZSCORE for several members.")
-        .Finds(Searches::kElement),
+        "O(1) for each member given.", "Works like ZSCORE for several members."),
     Row("zcard key", 2, kReadonly | kFast, ZCard, kLooks, "1.2.0", "O(1)",
         "Counts a sorted set's members."),
     Row("zcount key min:double max:double", 4, kReadonly | kFast, Bind<CountRange, By::kScore>(),
@@ -400,12 +395,10 @@ constexpr CommandSpec kTable[] = {
         "2.8.9", kLogarithmic, "Counts the sorted-set members between two strings, in byte order."),
     Row("zrank key member [WITHSCORE]", -3, kReadonly | kFast,
         Bind<Rank, Direction::kForward, Name("zrank")>(), kReads, "2.0.0", kLogarithmic,
-        "Returns a member's rank, where the lowest score has rank 0.")
-        .Finds(Searches::kRankedMember),
+        "Returns a member's rank, where the lowest score has rank 0."),
     Row("zrevrank key member [WITHSCORE]", -3, kReadonly | kFast,
         Bind<Rank, Direction::kBackward, Name("zrevrank")>(), kReads, "2.0.0", kLogarithmic,
-        "Returns a member's rank, where the highest score has rank 0.")
-        .Finds(Searches::kRankedMember),
+        "Returns a member's rank, where the highest score has rank 0."),
     Row("zrange key start:string stop:string [sortby(BYSCORE|BYLEX)@6.2.0] [REV@6.2.0] [LIMIT "
         "limit(offset count)@6.2.0] [WITHSCORES]",
         -4, kReadonly | kLargeReply, ZRange, kReads, "1.2.0", kRange,

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <string>
 
-#include "machine/evict/key_directory.h"
 #include "script/arena.h"
 #include "script/compiled_cache.h"
+#include "types/core/key_uses.h"
 
 namespace metastore::server {
 namespace {
@@ -78,7 +78,7 @@ uint64_t MemoryTotal(const Settings& settings) {
   const uint64_t caches = Bytes(settings.record_cache_bytes) + Bytes(settings.page_cache_bytes) +
                           Bytes(settings.block_cache_bytes);
   const uint64_t usage = Bytes(settings.usage_table_bytes);
-  const uint64_t indexes = usage + std::min<uint64_t>(usage, evict::kMaxDirectoryBytes) +
+  const uint64_t indexes = usage + std::min<uint64_t>(usage, types::kMaxKeyDirectoryBytes) +
                            Bytes(settings.once_max_bytes) / 2;
   const uint64_t writes = 2 * Bytes(settings.write_buffer_bytes) + Bytes(settings.log_cache_bytes) +
                           kInflightCopies * Bytes(settings.max_inflight_bytes);

@@ -2,6 +2,7 @@
 
 #include "base/parse.h"
 #include "config/staleness.h"
+#include "machine/feature_spec.h"
 #include "script/arena.h"
 
 namespace metastore::server {
@@ -16,12 +17,6 @@ constexpr int64_t kMaxLatencyMs = INT64_MAX / 1'000'000;
 
 constexpr std::string_view kWithoutEffect =
     "Accepted for compatibility with Redis; it has no effect.";
-
-constexpr AllowedValues kAny;
-constexpr AllowedValues Range(int64_t min, int64_t max, std::string_view unit = "") {
-  return {.min = min, .max = max, .unit = unit};
-}
-constexpr AllowedValues OneOf(std::string_view choices) { return {.choices = choices}; }
 
 constexpr OptionSpec kOptions[] = {
     {"id", kInteger, &Settings::id, "1", Range(1, kMaxMembers), kAtStart,
@@ -105,21 +100,6 @@ constexpr OptionSpec kOptions[] = {
      "Cipher suites for TLSv1.3; empty means OpenSSL's default."},
     {"tls-prefer-server-ciphers", kBool, &Settings::tls_prefer_server_ciphers, "no", kAny,
      kAtRunTime, "Prefer the server's cipher order to the client's."},
-    {"outbound-tls", kChoice, &Settings::outbound_tls, "auto", OneOf("auto no yes"), kAtRunTime,
-     "Whether REPLICAOF and MIGRATE connect with TLS; auto means the value of tls-cluster."},
-    {"outbound-ca-cert-file", kText, &Settings::outbound_ca_cert_file, "", kAny, kAtRunTime,
-     "CA certificates for REPLICAOF and MIGRATE; empty means the node's CAs, or else the "
-     "system's."},
-    {"outbound-cert-file", kText, &Settings::outbound_cert_file, "", kAny, kAtRunTime,
-     "Client certificate for REPLICAOF and MIGRATE; empty means tls-cert-file."},
-    {"outbound-key-file", kText, &Settings::outbound_key_file, "", kAny, kAtRunTime,
-     "Private key of outbound-cert-file (PEM)."},
-    {"masteruser", kText, &Settings::masteruser, "", kAny, kAtRunTime,
-     "User for the source of REPLICAOF; empty means its default user."},
-    {"masterauth", kText, &Settings::masterauth, "", kAny, kAtRunTime,
-     "Password for the source of REPLICAOF."},
-    {"repl-timeout", kInteger, &Settings::repl_timeout_s, "60", Range(1, INT32_MAX, "seconds"),
-     kAtRunTime, "Reconnect to the source of REPLICAOF when it has been silent for this long."},
     {"unixsocket", kText, &Settings::unixsocket, "", kAny, kAtStart,
      "Path of a Unix socket for local clients; empty disables it.", "file"},
     {"unixsocketperm", kText, &Settings::unixsocketperm, "0", kAny, kAtStart,
@@ -211,12 +191,6 @@ constexpr OptionSpec kOptions[] = {
      "Slots go to all nodes, to the leader, or (assigned) only as a shard; same on every node."},
     {"cluster-strict", kBool, &Settings::cluster_strict, "no", kAny, kClusterWide,
      "Enforce Redis Cluster's rules on slots and databases; required before a shard is added."},
-    {"shard-move-batch", kMemory, &Settings::shard_move_batch_bytes, "1gb",
-     Range(1 << 10, kMaxBytes, "bytes"), kPropagated,
-     "Data that changes its shard in one step; a larger slot moves alone."},
-    {"shard-move-rate", kMemory, &Settings::shard_move_bytes_per_s, "0",
-     Range(0, kMaxBytes, "bytes/s"), kPropagated,
-     "Bandwidth of each shard for copying slots to another; 0 adapts it to the clients' load."},
     {"cluster-announce-ip", kText, &Settings::cluster_announce_ip, "", kAny, kAtStart,
      "Host announced to clients; empty means the host of the peer URL.", "replica-announce-ip"},
     {"cluster-announce-port", kInteger, &Settings::cluster_announce_port, "0",
@@ -277,23 +251,6 @@ constexpr OptionSpec kOptions[] = {
     {"stream-idmp-maxsize", kInteger, &Settings::stream_idmp_maxsize, "100", Range(1, 10000),
      kClusterWide,
      "How many messages of a producer XADD IDMP remembers, unless XCFGSET says otherwise."},
-    {"backup-dir", kText, &Settings::backup_dir, "", kAny, kAtStart,
-     "Directory for scheduled incremental backups, on another volume; empty disables them."},
-    {"backup-interval", kInteger, &Settings::backup_interval_s, "3600", Range(1, 366 * 86400, "s"),
-     kAtStart, "Time between scheduled backups."},
-    {"backup-keep", kInteger, &Settings::backup_keep, "24", Range(1, 10000, "backups"), kAtStart,
-     "Scheduled backups to keep; the log archive reaches back to the oldest of them."},
-    {"backup-rate", kMemory, &Settings::backup_bytes_per_s, "64mb", Range(0, kMaxBytes, "bytes/s"),
-     kAtStart,
-     "Bandwidth of a scheduled backup, and of all backup downloads together; 0 means no limit."},
-    {"log-archive", kBool, &Settings::log_archive, "no", kAny, kAtStart,
-     "Copy committed log entries to backup-dir, for point-in-time recovery."},
-    {"log-archive-interval", kInteger, &Settings::log_archive_interval_ms, "10000",
-     Range(100, 3600000, "ms"), kAtStart,
-     "Time between copies to the log archive; each one that has new entries adds a file."},
-    {"log-archive-backlog", kMemory, &Settings::log_archive_backlog_bytes, "1gb",
-     Range(1 << 20, kMaxBytes, "bytes"), kAtStart,
-     "Log to keep on the data disk for a failing archive; beyond it, the archive gets a gap."},
     {"restore-from", kList, &Settings::restore_from, "", kAny, kAtStart,
      "Start an empty cluster from these backup paths: member 1 restores them and the others join."},
     {"restore-until", kText, &Settings::restore_until, "", kAny, kAtStart,
@@ -369,7 +326,6 @@ constexpr std::pair<std::string_view, std::string_view> kTopics[] = {
     {"join", "Membership"},
     {"cluster-secret", "Access control"},
     {"tls-port", "TLS"},
-    {"outbound-tls", "Connections to other servers (REPLICAOF and MIGRATE)"},
     {"unixsocket", "Clients"},
     {"slowlog-log-slower-than", "Monitoring"},
     {"request-timeout", "Raft replication"},
@@ -377,7 +333,7 @@ constexpr std::pair<std::string_view, std::string_view> kTopics[] = {
     {"record-cache", "Storage and memory"},
     {"maxmemory", "Eviction"},
     {"once-retention", "Safe retries"},
-    {"backup-dir", "Backups"},
+    {"restore-from", "Starting from a backup"},
     {"change-stream", "Change stream"},
     {"script-steps", "Scripts"},
     {"hash-max-listpack-entries", "Encodings"},
@@ -424,18 +380,33 @@ constexpr FixedOption kFixedOptions[] = {
 
 }  // namespace
 
-std::span<const OptionSpec> Options() { return kOptions; }
+std::span<const OptionSpec> Options() {
+  static const auto* const all = [] {
+    auto* const options = new std::vector<OptionSpec>(std::begin(kOptions), std::end(kOptions));
+    for (const FeatureSpec* spec : FeatureSpecs()) {
+      if (spec->options == nullptr) continue;
+      options->insert(options->end(), spec->options->options.begin(), spec->options->options.end());
+    }
+    return options;
+  }();
+  return *all;
+}
+
 std::span<const FixedOption> FixedOptions() { return kFixedOptions; }
 
 std::string_view TopicStartedBy(const OptionSpec& option) {
   for (const auto& [first, title] : kTopics) {
     if (first == option.name) return title;
   }
+  for (const FeatureSpec* spec : FeatureSpecs()) {
+    const OptionGroup* const group = spec->options;
+    if (group != nullptr && group->options.front().name == option.name) return group->title;
+  }
   return {};
 }
 
 const OptionSpec* FindOption(std::string_view name) {
-  for (const OptionSpec& option : kOptions) {
+  for (const OptionSpec& option : Options()) {
     if (EqualsIgnoreCase(option.name, name)) return &option;
     if (!option.alias.empty() && EqualsIgnoreCase(option.alias, name)) return &option;
   }

@@ -40,11 +40,31 @@ struct AllowedValues {
   std::string_view choices = {};  // kChoice: separated by spaces
 };
 
+inline constexpr AllowedValues kAny;
+constexpr AllowedValues Range(int64_t min, int64_t max, std::string_view unit = "") {
+  return {.min = min, .max = max, .unit = unit};
+}
+constexpr AllowedValues OneOf(std::string_view choices) { return {.choices = choices}; }
+
+// Stands for a member of the struct in which a feature keeps its values (Settings::Of).
+template <class T>
+struct FeatureValue {
+  const T& (*read)(const Settings&);
+  T& (*write)(Settings&);
+};
+template <auto kMember>
+inline constexpr auto kOwn = []<class Values, class T>(T Values::*) {
+  return FeatureValue<T>{[](const Settings& all) -> const T& { return all.Of<Values>().*kMember; },
+                         [](Settings& all) -> T& { return all.Of<Values>().*kMember; }};
+}(kMember);
+
 struct OptionSpec {
   std::string_view name;
   OptionType type;
   std::variant<int64_t Settings::*, bool Settings::*, std::string Settings::*,
-               std::vector<std::string> Settings::*, OutputLimits Settings::*>
+               std::vector<std::string> Settings::*, OutputLimits Settings::*,
+               FeatureValue<int64_t>, FeatureValue<bool>, FeatureValue<std::string>,
+               FeatureValue<std::vector<std::string>>, FeatureValue<OutputLimits>>
       member;
   std::string_view default_value;  // as one writes it in the file
   AllowedValues allowed;
@@ -55,15 +75,25 @@ struct OptionSpec {
   // The value in `settings`; T is what `type` makes of it.
   template <typename T>
   T& In(Settings& settings) const {
+    if (const auto* own = std::get_if<FeatureValue<T>>(&member)) return own->write(settings);
     return settings.*std::get<T Settings::*>(member);
   }
   template <typename T>
   const T& In(const Settings& settings) const {
+    if (const auto* own = std::get_if<FeatureValue<T>>(&member)) return own->read(settings);
     return settings.*std::get<T Settings::*>(member);
   }
   bool takes_words() const {
     return type == OptionType::kList || type == OptionType::kOutputLimits;
   }
+};
+
+// The options of one feature (FeatureSpec).
+struct OptionGroup {
+  std::string_view title;
+  std::span<const OptionSpec> options;
+  // Says why the values do not fit together. Empty if they do.
+  std::string_view (*check)(const Settings& settings) = nullptr;
 };
 
 // What a Redis option that this server does not have amounts to here. CONFIG GET shows them because

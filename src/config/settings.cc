@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "backup/text.h"
 #include "base/cores.h"
+#include "base/text/operator_text.h"
+#include "config/options.h"
+#include "machine/feature_spec.h"
 #include "machine/membership_change.h"
 #include "machine/topology.h"
 
@@ -97,11 +99,15 @@ Status CheckTogether(const Settings& s) {
   if (!s.cluster_announce_ip.empty() && !replica::IsClientHost(s.cluster_announce_ip)) {
     refuse("cluster-announce-ip: '" + s.cluster_announce_ip + "' is not a valid host");
   }
-  if (s.log_archive && s.backup_dir.empty()) refuse("log-archive needs backup-dir");
+  for (const FeatureSpec* spec : FeatureSpecs()) {
+    if (spec->options == nullptr || spec->options->check == nullptr) continue;
+    if (const std::string_view why = spec->options->check(s); !why.empty())
+      refuse(std::string(why));
+  }
   if (!s.restore_from.empty() && s.joins()) refuse("restore-from needs cluster instead of join");
   if (!s.restore_until.empty()) {
     if (s.restore_from.empty()) refuse("restore-until needs restore-from");
-    const Status point = backup::LogPoint::Parse(s.restore_until).status();
+    const Status point = LogPoint::Parse(s.restore_until).status();
     if (!point.ok()) refuse("restore-until: " + point.message());
   }
   if (s.sentinel_master_name.empty()) refuse("sentinel-master-name must not be empty");

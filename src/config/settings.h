@@ -2,8 +2,11 @@
 // stand in the table (options.h).
 #pragma once
 
+#include <any>
 #include <cstdint>
+#include <map>
 #include <string>
+#include <typeindex>
 #include <vector>
 
 #include "base/status.h"
@@ -25,6 +28,19 @@ struct OutputLimits {
 
 // The cluster-wide values are those that this node declares, which may not be in force.
 struct Settings : engine::ClusterSettings {
+  // The values of a feature's options, in a struct of that feature (kOwn in options.h).
+  template <class Values>
+  const Values& Of() const {
+    static const Values kUnset;
+    const auto found = of_features.find(typeid(Values));
+    return found == of_features.end() ? kUnset : std::any_cast<const Values&>(found->second);
+  }
+  template <class Values>
+  Values& Of() {
+    return std::any_cast<Values&>(of_features.try_emplace(typeid(Values), Values()).first->second);
+  }
+  std::map<std::type_index, std::any> of_features;
+
   // Who this node is. Fixed for the run.
   int64_t id = 0;
   bool id_is_set = false;            // otherwise the node finds its id at start
@@ -118,8 +134,6 @@ struct Settings : engine::ClusterSettings {
   // How clients find the nodes.
   bool cluster_enabled = false;
   std::string cluster_slots;
-  int64_t shard_move_batch_bytes = 0;
-  int64_t shard_move_bytes_per_s = 0;
   std::string cluster_announce_ip;
   int64_t cluster_announce_port = 0;      // 0: no client comes without TLS
   int64_t cluster_announce_tls_port = 0;  // 0: none comes by TLS
@@ -137,25 +151,9 @@ struct Settings : engine::ClusterSettings {
   int64_t command_memory_bytes = 0;
   bool active_expire = false;
 
-  // Scheduled backups and the log archive.
+  // What an empty cluster starts from.
   std::vector<std::string> restore_from;
   std::string restore_until;
-  std::string backup_dir;  // empty: neither
-  int64_t backup_interval_s = 0;
-  int64_t backup_keep = 0;
-  int64_t backup_bytes_per_s = 0;
-  bool log_archive = false;
-  int64_t log_archive_interval_ms = 0;
-  int64_t log_archive_backlog_bytes = 0;
-
-  // Connections to other servers, by REPLICAOF and MIGRATE.
-  std::string masteruser;
-  std::string masterauth;
-  int64_t repl_timeout_s = 0;
-  std::string outbound_tls;
-  std::string outbound_ca_cert_file;
-  std::string outbound_cert_file;
-  std::string outbound_key_file;
 
   // Scripts.
   int64_t script_steps = 0;

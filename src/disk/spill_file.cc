@@ -34,14 +34,7 @@ SpilledBytes::~SpilledBytes() { file_->Release(offset_, size_); }
 
 bool SpilledBytes::Read(size_t from, std::span<char> to) const {
   CHECK_LE(from + to.size(), size_);
-  while (!to.empty()) {
-    const ssize_t n = ::pread(file_->fd_, to.data(), to.size(), static_cast<off_t>(offset_ + from));
-    if (n < 0 && errno == EINTR) continue;
-    if (n <= 0) return false;
-    from += static_cast<size_t>(n);
-    to = to.subspan(static_cast<size_t>(n));
-  }
-  return true;
+  return file_->Read(offset_ + from, to);
 }
 
 bool SpilledBytes::ReadCached(size_t from, std::span<char> to) const {
@@ -86,6 +79,21 @@ std::shared_ptr<const SpilledBytes> SpillFile::Write(std::string_view bytes) {
     return nullptr;
   }
   return spilled;
+}
+
+bool SpillFile::Append(std::string_view bytes) {
+  return engine::WriteAt(fd_, used_bytes_.fetch_add(bytes.size()), bytes);
+}
+
+bool SpillFile::Read(uint64_t offset, std::span<char> to) const {
+  while (!to.empty()) {
+    const ssize_t n = ::pread(fd_, to.data(), to.size(), static_cast<off_t>(offset));
+    if (n < 0 && errno == EINTR) continue;
+    if (n <= 0) return false;
+    offset += static_cast<size_t>(n);
+    to = to.subspan(static_cast<size_t>(n));
+  }
+  return true;
 }
 
 uint64_t SpillFile::Allocate(size_t size) {

@@ -51,6 +51,10 @@ class SpillFile : public std::enable_shared_from_this<SpillFile> {
 
   // Returns null if the write fails, or if the file would take more than half of the free space.
   std::shared_ptr<const SpilledBytes> Write(std::string_view bytes);
+  // For an owner that never calls Write: fills the file from its start, however little space is
+  // left. On failure these set errno.
+  [[nodiscard]] bool Append(std::string_view bytes);
+  [[nodiscard]] bool Read(uint64_t offset, std::span<char> to) const;
   uint64_t used_bytes() const { return used_bytes_; }
 
  private:

@@ -23,7 +23,6 @@
 #include "engine/flush/flush_guard.h"
 #include "engine/flush/stamps.h"
 #include "engine/key_scan.h"
-#include "engine/multi_get.h"
 #include "engine/pages/page_store.h"
 #include "engine/record_cache.h"
 
@@ -39,7 +38,6 @@ struct DatabaseOptions {
   size_t record_cache_bytes = 0;
   size_t page_cache_bytes = 0;
   std::shared_ptr<rocksdb::Statistics> statistics = nullptr;
-  std::shared_ptr<Readers> readers = std::make_shared<Readers>();
   bool create = false;  // else a missing database is an error
   // So often a write is tried, every 100 ms, when the disk was full and has room again. RocksDB
   // does not always go on by itself (as of 7.8): then the process ends, as a new start helps.
@@ -89,9 +87,6 @@ class Database {
   RecordCache& records() const { return records_; }
   PageStore& pages() const { return pages_; }
 
-  // For MultiGet.
-  Readers& readers() const { return *readers_; }
-
   DeadSpace& dead_space() { return dead_space_; }
   KeyScan& key_scan() { return key_scan_; }
   Stamps& stamps() { return stamps_; }
@@ -106,8 +101,7 @@ class Database {
       : path_(std::move(path)),
         max_tries_with_room_(options.max_tries_with_room),
         records_(options.record_cache_bytes),
-        pages_(options.page_cache_bytes),
-        readers_(options.readers) {}
+        pages_(options.page_cache_bytes) {}
   bool HasRoomToFlush() const;
   // A failed read or write is the end of the process.
   [[noreturn]] void Fail(const char* doing, const rocksdb::Status& status) const;
@@ -121,7 +115,6 @@ class Database {
   std::array<rocksdb::ColumnFamilyHandle*, kFamilyCount> families_{};
   mutable RecordCache records_;
   mutable PageStore pages_;
-  const std::shared_ptr<Readers> readers_;
   DeadSpace dead_space_;
   KeyScan key_scan_;
   FlushGuard guard_;

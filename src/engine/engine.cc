@@ -94,9 +94,6 @@ class SnapshotView final : public View {
     recent_id = id;
     return recent = std::move(page);
   }
-  bool PeekRecord(std::string_view key, std::string* value) const override {
-    return shared_->database().records().Get(Family::kMeta, key, shared_->commit(), value);
-  }
   PageRef PeekPage(const PageId& id) const override {
     return shared_->database().pages().cache().Peek(id, shared_->commit());
   }

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/multi_get.h"
 #include "engine/read_watch.h"
 #include "engine/reads/disk_wait.h"
 #include "engine/rocks.h"
@@ -41,14 +42,15 @@ bool PrefetchedRecords::FindGap(const Database& database, rocksdb::ReadOptions o
 void PrefetchedRecords::Read(const Database& database, const rocksdb::ReadOptions& options,
                              std::vector<std::string_view> keys) {
   rows_.clear();
-  if (reading_ != nullptr) {
-    reading_->Finish([this](size_t i, std::optional<std::string> value) {
-      next_[i].value = std::move(value);
-      next_[i].known = true;
-    });
-    reading_.reset();
-    rows_.swap(next_);
-  }
+  rows_.swap(next_);
+  std::vector<std::string_view> announced;
+  announced.reserve(rows_.size());
+  for (const Row& row : rows_) announced.push_back(row.key);
+  MultiGet(database, options, Family::kMeta, announced,
+           [this](size_t i, std::optional<std::string> value) {
+             rows_[i].value = std::move(value);
+             rows_[i].known = true;
+           });
   if (keys.empty()) return;
   // An import sends new keys in ascending order. One seek then shows that all of them are absent.
   if (keys.size() >= kMinKeysForGap &&
@@ -62,15 +64,10 @@ void PrefetchedRecords::Read(const Database& database, const rocksdb::ReadOption
   std::sort(keys.begin(), keys.end());
   keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
   next_.reserve(keys.size());
-  for (std::string_view& key : keys) {
-    next_.push_back({std::string(key), std::nullopt});
-    key = next_.back().key;
-  }
-  reading_ = std::make_unique<MultiGet>(&database, options, Family::kMeta, std::move(keys));
+  for (const std::string_view key : keys) next_.push_back({std::string(key), std::nullopt});
 }
 
 void PrefetchedRecords::Clear() {
-  reading_.reset();
   rows_.clear();
   next_.clear();
   gap_end_.clear();

@@ -1,5 +1,5 @@
 // PrefetchedRecords: what the database holds of records that are about to be looked up, read
-// together (MultiGet). While some are in use the next ones are read.
+// together (MultiGet).
 #pragma once
 
 #include <rocksdb/options.h>
@@ -11,15 +11,14 @@
 #include <vector>
 
 #include "engine/database.h"
-#include "engine/multi_get.h"
 
 namespace metastore::engine {
 
 class PrefetchedRecords {
  public:
-  // Forgets the records in use, takes those into use that the last call has begun to read, and
-  // begins with these: keys of Family::kMeta that RecordCache::FindMissing has left, in the state
-  // that `options` name. Keys may be repeated and stand in any order.
+  // Replaces the records in use by those that the last call has named, in the state of `options`,
+  // and names the next ones: keys of Family::kMeta that RecordCache::FindMissing has left. Keys may
+  // be repeated and stand in any order.
   void Read(const Database& database, const rocksdb::ReadOptions& options,
             std::vector<std::string_view> keys);
   void Clear();
@@ -38,7 +37,6 @@ class PrefetchedRecords {
   };
   std::vector<Row> rows_;  // in byte order
   std::vector<Row> next_;
-  std::unique_ptr<MultiGet> reading_;  // of next_
   // The database has no key in [gap_begin_, gap_end_).
   std::string gap_begin_;
   std::string gap_end_;

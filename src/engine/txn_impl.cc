@@ -181,16 +181,6 @@ PageRef TxnImpl::GetPage(const PageId& id) const {
   return pages_.Get(id);
 }
 
-bool TxnImpl::PeekRecord(std::string_view key, std::string* value) const {
-  if (base_ != nullptr) return false;
-  const Overlay::Write* write = overlay(Family::kMeta).Find(key);
-  if (write == nullptr)
-    return database_->records().Get(Family::kMeta, key, RecordCache::kNow, value);
-  if (!write->value || write->value->size() > kMaxPeekedBytes) return false;
-  *value = *write->value;
-  return true;
-}
-
 bool TxnImpl::Find(Family family, std::string_view key, std::string* value) const {
   if (const Overlay::Write* write = overlay(family).Find(key)) {
     if (!write->value) return false;

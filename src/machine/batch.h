@@ -33,8 +33,8 @@ enum class ItemKind : uint8_t {
   kTransaction = 5,
   kTopology = 6,   // where a node serves clients, or who leads and who is there (topology.h)
   kConvert = 7,    // a step of types/legacy/conversion.h; from state machine 9
-  kFollow = 9,     // a step of a live import (machine/follow/steps.h); from state machine 9
-  kEvict = 10,     // victims that the leader chose (machine/evict/limit.h); from state machine 9
+  kFollow = 9,     // a step of a live import; from state machine 9
+  kEvict = 10,     // victims that the leader chose; from state machine 9
   kSettings = 11,  // cluster-wide options (settings_item.h); from state machine 9
   kWait = 12,      // a blocking write that may join a wait queue; from state machine 9
   kPresence = 13,  // a report on a node's clients, without a reply; from state machine 9

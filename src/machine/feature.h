@@ -1,5 +1,5 @@
 // Feature: what a part of the replicated state registers with the centre. The state machine, the
-// job scheduler, INFO and `metaStore check` know only this interface and the list in features.cc.
+// job scheduler and `metaStore check` know only this interface and features/all.cc.
 //
 // Each state machine has its own instances, on which it calls the non-const methods in the apply
 // role. The const methods are called on shared instances without a Host, from any thread.
@@ -16,6 +16,7 @@
 #include "base/by_type.h"
 #include "base/status.h"
 #include "commands/core/command_spec.h"
+#include "engine/core/cluster_settings.h"
 #include "engine/engine.h"
 #include "machine/job.h"
 #include "machine/node_statistics.h"
@@ -59,11 +60,16 @@ struct ItemType {
   bool has_reply = true;  // false: it takes no place among the replies of its batch
 };
 
-// A number for INFO stats, and a Prometheus gauge of the same name.
-struct Statistic {
-  std::string_view name;
-  std::string_view help;
-  uint64_t value = 0;
+// Keeps the replies of the commands under ONCE (prefix.h). Apply role.
+class ReplyStore {
+ public:
+  // Returns the reply that the item's token has had before. Empty: the command is to run.
+  virtual Result<std::string_view> Admit(const Item& once, uint64_t fingerprint) = 0;
+  // For the token that was admitted last.
+  virtual void Store(std::string_view reply) = 0;
+
+ protected:
+  ~ReplyStore() = default;
 };
 
 // What a state machine shares with its features.
@@ -86,6 +92,7 @@ struct Host {
 
   std::vector<Feature*> item_watchers = {};  // see Feature::WatchItems
   types::UseRecorder* uses = nullptr;        // receives the keys that items use
+  ReplyStore* replies = nullptr;             // set by the feature that has ONCE
   bool must_commit = false;                  // before the next entry
   bool size_rebased = true;                  // the size of the data has changed without a write
 };
@@ -122,8 +129,14 @@ class Feature {
   // True: the item has left something for a blocked client that is not served yet.
   virtual bool AfterItem() { return false; }
 
-  virtual void AddJobs(std::vector<std::unique_ptr<jobs::Job>>* /*jobs*/) const {}
-  virtual std::vector<Statistic> Statistics(const engine::View& /*view*/) const { return {}; }
+  virtual void AddJobs(const jobs::JobOptions& /*options*/, jobs::Jobs* /*jobs*/) const {}
+  // While any feature says so, the leader proposes no expiry.
+  virtual bool SuspendsExpiry(const engine::View& /*view*/) const { return false; }
+  // An error refuses a change of the cluster-wide options to these values.
+  virtual Status CheckSettings(const engine::View& /*view*/,
+                               const engine::SettingValues& /*values*/) const {
+    return Status::Ok();
+  }
 
   virtual std::vector<RecordType> RecordTypes() const { return {}; }
   // For `metaStore check`: describes each problem that no single record shows.
@@ -154,9 +167,10 @@ class FeatureSet {
     Feature* feature = nullptr;
   };
 
+  // Hooks run in the order of the ranks. That order is part of the digest, so never change a rank.
   template <class F>
-  void Add() {
-    Register(&Get<F>());
+  void Add(int rank = 1000) {
+    Register(&Get<F>(), rank);
   }
   template <class F>
   F& Get() const {
@@ -171,10 +185,11 @@ class FeatureSet {
   auto end() const { return features_.end(); }
 
  private:
-  void Register(Feature* feature);
+  void Register(Feature* feature, int rank);
 
   ByType by_type_;
   std::vector<Feature*> features_;
+  std::vector<int> ranks_;
   std::array<RegisteredItem, kItemKinds> items_{};
 };
 

@@ -1,24 +1,13 @@
-// The list of features. A new one adds a line to MakeFeatures.
 #include <algorithm>
 
 #include "base/check.h"
-#include "machine/changes/change_stream.h"
-#include "machine/cleanup/cleanup.h"
+#include "machine/cleanup.h"
 #include "machine/cluster_options.h"
 #include "machine/cluster_topology.h"
-#include "machine/coordination/coordination.h"
-#include "machine/evict/eviction.h"
 #include "machine/feature.h"
-#include "machine/follow/live_import.h"
+#include "machine/feature_spec.h"
 #include "machine/presence/presence.h"
 #include "machine/routing/gate.h"
-#include "machine/search/search.h"
-#include "machine/shard_recovery/recovery.h"
-#include "machine/shards/directory.h"
-#include "machine/shards/moves.h"
-#include "machine/shared_state/relay.h"
-#include "machine/shared_state/shared_state.h"
-#include "machine/slot_copy/slot_copy.h"
 #include "machine/state_machine.h"
 #include "machine/verdicts/verdicts.h"
 
@@ -34,26 +23,17 @@ FeatureSet& SharedFeatures() {
 
 }  // namespace
 
-// The order of the writes at the end of an entry is part of the digest.
 FeatureSet MakeFeatures() {
   FeatureSet features;
-  features.Add<ClusterOptions>();  // first, because the others read the options in Load
-  features.Add<ClusterTopology>();
-  features.Add<shards::Moves>();  // before those that see the slot states change
-  features.Add<shards::Directory>();
-  features.Add<changes::ChangeStream>();
-  features.Add<Presence>();
-  features.Add<routing::Gate>();
-  features.Add<Cleanup>();
-  features.Add<coordination::Coordination>();
-  features.Add<follow::LiveImport>();
-  features.Add<shared_state::SharedState>();
-  features.Add<shared_state::Relay>();
-  features.Add<Verdicts>();
-  features.Add<search::Search>();
-  features.Add<shard_recovery::ShardRecovery>();
-  features.Add<evict::Eviction>();      // after all that change the size of the data
-  features.Add<slot_copy::SlotCopy>();  // last, because it closes the record of an entry
+  features.Add<ClusterOptions>(10);  // first, because the others read the options in Load
+  features.Add<ClusterTopology>(20);
+  features.Add<Presence>(60);
+  features.Add<routing::Gate>(70);
+  features.Add<Cleanup>(80);
+  features.Add<Verdicts>(130);
+  for (const FeatureSpec* spec : FeatureSpecs()) {
+    if (spec->add_state != nullptr) spec->add_state(&features);
+  }
   if (add_extra_features != nullptr) add_extra_features(&features);
   return features;
 }
@@ -65,8 +45,9 @@ void SetExtraFeatures(void (*add)(FeatureSet*)) {
   SharedFeatures() = MakeFeatures();
 }
 
-void FeatureSet::Register(Feature* feature) {
-  features_.push_back(feature);
+void FeatureSet::Register(Feature* feature, int rank) {
+  const auto place = ranks_.insert(std::ranges::upper_bound(ranks_, rank), rank);
+  features_.insert(features_.begin() + (place - ranks_.begin()), feature);
   for (const ItemType& type : feature->ItemTypes()) {
     CHECK_MSG(!IsCommandKind(type.kind) && Find(type.kind) == nullptr,
               "two kinds of item have the same number");
@@ -92,9 +73,6 @@ bool Host::Settle() const {
 
 void StateMachine::set_master_name(std::string name, bool by_tls) {
   features_.Get<ClusterTopology>().set_master_name(std::move(name), by_tls);
-}
-void StateMachine::set_eviction(evict::NodeState* state) {
-  features_.Get<evict::Eviction>().set_node_state(state);
 }
 const Topology& StateMachine::topology() const {
   return features_.Get<ClusterTopology>().topology();

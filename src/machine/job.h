@@ -4,9 +4,12 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string_view>
+#include <vector>
 
 #include "engine/core/view.h"
+#include "engine/engine.h"
 #include "machine/batch.h"
 #include "raft/types.h"
 
@@ -70,6 +73,19 @@ class Job {
 
  private:
   const JobTraits traits_;
+};
+
+using Jobs = std::vector<std::unique_ptr<Job>>;
+
+struct JobOptions {
+  engine::Engine* engine = nullptr;
+  const engine::Interest* interest = nullptr;  // null on a node without clients
+  bool follows_commits = true;                 // false: jobs find changes only by scanning
+  uint64_t seed = 0;
+  uint64_t keys_per_share = 1000;
+  // Expiry searches start over this often. That finds rows that were written with a time that had
+  // already passed, such as that of a renamed hash with expired fields.
+  int64_t rewind_interval_ns = 60'000'000'000;
 };
 
 }  // namespace metastore::replica::jobs

@@ -1,21 +1,21 @@
-// The list of modules. A new one adds a line to Modules.
+// The modules among the features, for the lower tiers.
 #include <vector>
 
-#include "bloom/module.h"
 #include "commands/core/module.h"
-#include "json/module.h"
-#include "machine/search/commands.h"
+#include "machine/feature_spec.h"
 #include "rdb/module_codec.h"
 #include "types/core/module_type.h"
 
 namespace metastore {
 
 std::span<const commands::Module> commands::Modules() {
-  static const auto* const modules = new std::vector<Module>{
-      json::JsonModule(),
-      bloom::BloomModule(),
-      {"search", search::Commands()},
-  };
+  static const auto* const modules = [] {
+    auto* const found = new std::vector<Module>;
+    for (const FeatureSpec* spec : FeatureSpecs()) {
+      if (spec->module != nullptr) found->push_back(spec->module());
+    }
+    return found;
+  }();
   return *modules;
 }
 

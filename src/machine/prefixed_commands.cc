@@ -1,4 +1,4 @@
-// The part of StateMachine that applies ONCE, IFREV and IFLOCK (machine/coordination/prefix.h).
+// The part of StateMachine that applies ONCE, IFREV and IFLOCK (machine/prefix.h).
 //
 // Ordinarily a reply matters only on its client's node. Under ONCE it is replicated state, so while
 // storing_reply_ is set every replica runs commands, reads included, as it does for a script.
@@ -14,8 +14,7 @@
 #include "commands/core/needs_user.h"
 #include "commands/core/write_rules.h"
 #include "engine/core/cluster_settings.h"
-#include "machine/coordination/coordination.h"
-#include "machine/coordination/prefix.h"
+#include "machine/prefix.h"
 #include "machine/state_machine.h"
 
 namespace metastore::replica {
@@ -57,14 +56,7 @@ template <class Run>
 void StateMachine::RunOnce(const Item& once, uint64_t fingerprint, std::string* out, Run run) {
   if (storing_reply_)
     return AppendError(commands::errors::Custom("ERR ONCE cannot be nested"), out);
-  engine::Txn& txn = engine_->txn();
-  auto& feature = features_.Get<coordination::Coordination>();
-  const coordination::OnceRequest request = {
-      once.user.value_or(commands::kDefaultUser), once.args[1], fingerprint,
-      static_cast<uint8_t>(once.protocol), feature.SlotOfToken()};
-  coordination::TokenStore& tokens = feature.tokens();
-  const Result<std::string_view> first =
-      tokens.Admit(txn, coordination::TokenLimits::Of(engine::SettingsOf(txn)), request);
+  const Result<std::string_view> first = host_.replies->Admit(once, fingerprint);
   if (!first.ok()) return AppendError(first.status(), out);
   if (!first->empty()) {
     out->append(*first);
@@ -74,7 +66,7 @@ void StateMachine::RunOnce(const Item& once, uint64_t fingerprint, std::string* 
   storing_reply_ = true;
   const bool uses_token = run();
   storing_reply_ = false;
-  if (uses_token) tokens.Add(txn, request, std::string_view(*out).substr(start));
+  if (uses_token) host_.replies->Store(std::string_view(*out).substr(start));
 }
 
 bool StateMachine::ConditionHolds(const Item& item, const CommandSpec& spec, std::string* out) {
@@ -87,17 +79,17 @@ bool StateMachine::ConditionHolds(const Item& item, const CommandSpec& spec, std
 
 void StateMachine::RunPrefixed(const Item& item, const CommandSpec& spec, bool own,
                                size_t room_bytes, std::string* out) {
-  const Status valid = coordination::CheckPrefix(spec, item.args, find_command_);
+  const Status valid = CheckPrefix(spec, item.args, find_command_);
   if (!valid.ok()) return AppendError(valid, out);
-  const commands::Args args = coordination::InnerArgs(spec, item.args);
+  const commands::Args args = InnerArgs(spec, item.args);
   // RunGuardedTransaction has tested a guard already.
   if (args.empty()) return resp::Writer(out, item.protocol).Ok();
 
   const CommandSpec& inner_spec = *commands::FindSubcommand(find_command_(args[0]), args);
   Item inner = item;
   inner.args.assign(args.begin(), args.end());
-  if (!coordination::IsPrefix(inner_spec) && !commands::NeedsUser(inner_spec)) inner.user.reset();
-  if (!coordination::IsOnce(spec)) {
+  if (!IsPrefix(inner_spec) && !commands::NeedsUser(inner_spec)) inner.user.reset();
+  if (!IsOnce(spec)) {
     if (ConditionHolds(item, spec, out)) RunCommand(inner, inner_spec, own, room_bytes, out);
     return;
   }
@@ -120,7 +112,7 @@ void StateMachine::RunGuardedTransaction(const Item& transaction, bool own, std:
   const auto take_guard = [&]() -> const CommandSpec* {
     if (!TakeItem(&items, &guard).ok()) return nullptr;
     const CommandSpec* found = find_command_(guard.args[0]);
-    return coordination::IsGuard(*found, guard.args) ? found : nullptr;
+    return IsGuard(*found, guard.args) ? found : nullptr;
   };
   const CommandSpec* spec = take_guard();
   const auto run = [&] {
@@ -132,7 +124,7 @@ void StateMachine::RunGuardedTransaction(const Item& transaction, bool own, std:
     // An error or null means that no command has run.
     return (*out)[start] == '*' && (*out)[start + 1] != '-';
   };
-  if (spec == nullptr || !coordination::IsOnce(*spec)) {
+  if (spec == nullptr || !IsOnce(*spec)) {
     run();
     return;
   }

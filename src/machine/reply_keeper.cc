@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "base/parse.h"
 #include "commands/core/errors.h"
-#include "machine/coordination/token_store.h"
+#include "machine/prefix.h"
 #include "resp/value.h"
 #include "resp/writer.h"
 
@@ -21,7 +21,7 @@ constexpr size_t kMinSpilledBytes = 256;
 constexpr size_t kMinDroppedBytes = size_t{16} << 10;
 // ONCE stores a transaction's reply up to this length, on every replica. So the elements that start
 // within it stay as they are until the transaction has ended.
-constexpr size_t kIntactBytes = coordination::kMaxStoredReplyBytes;
+constexpr size_t kIntactBytes = kMaxStoredReplyBytes;
 
 }  // namespace
 

@@ -8,9 +8,9 @@
 #include "engine/core/propagated_names.h"
 #include "engine/core/system_keys.h"
 #include "machine/batch.h"
-#include "machine/changes/stream_writer.h"
+#include "machine/feature.h"
 #include "machine/routing/strict_setting.h"
-#include "machine/shared_state/copy.h"
+#include "machine/shards/copy.h"
 #include "raft/membership.h"
 
 namespace metastore::replica {
@@ -154,9 +154,7 @@ Status ApplySettingsItem(engine::Txn& txn, commands::Args args, const raft::Memb
   if (Status strict = routing::GuardStrictSetting(txn, &values); !strict.ok()) {
     if (action == SettingsAction::kSet) return strict;
   }
-  if (const auto key = values.find("change-stream"); key != values.end()) {
-    if (Status status = changes::CheckStreamKey(txn, key->second); !status.ok()) return status;
-  }
+  for (const Feature* feature : Features()) RETURN_IF_ERROR(feature->CheckSettings(txn, values));
   if (action != SettingsAction::kSet) Store(txn, DeclarationKey(node), given);
   Store(txn, engine::kClusterSettingsKey, values);
   engine::LoadClusterSettings(txn);

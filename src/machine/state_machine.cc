@@ -5,9 +5,9 @@
 #include "acl/user_store.h"
 #include "base/algorithms/elementary.h"
 #include "base/coding.h"
+#include "base/dry_run.h"
 #include "base/glob.h"
 #include "base/last_words.h"
-#include "base/threads/dry_run.h"
 #include "commands/core/bounded_read.h"
 #include "commands/core/errors.h"
 #include "commands/core/notify.h"
@@ -15,7 +15,7 @@
 #include "engine/core/cluster_settings.h"
 #include "engine/core/save_point.h"
 #include "engine/core/system_keys.h"
-#include "machine/coordination/prefix.h"
+#include "machine/prefix.h"
 #include "machine/routing/gate.h"
 #include "raft/membership.h"
 #include "resp/writer.h"
@@ -289,17 +289,16 @@ void StateMachine::Touch(raft::NodeId node) {
   }
 }
 
-void StateMachine::ReadAhead(EntryReader* reader, bool own, size_t position) {
+void StateMachine::ReadAhead(EntryReader* reader, bool own) {
   for (size_t i = 0; i < commands::ReadAhead::kCommands; ++i) {
     if (!reader->NextItem(&item_).ok()) break;
     if (ahead_.full()) continue;
     if (item_.kind != ItemKind::kWrite && !(item_.kind == ItemKind::kRead && own)) continue;
     if (item_.args.empty()) continue;  // which is damage, for whoever applies it to report
     commands::Args args = item_.args;
-    const commands::CommandSpec* spec = coordination::SkipPrefixes(&args, find_command_);
+    const commands::CommandSpec* spec = SkipPrefixes(&args, find_command_);
     if (spec == nullptr) continue;
     ahead_.Add(engine_->txn(), *spec, item_.db, args);
-    ahead_.AddElement(engine_->txn(), *spec, item_.db, args, position + i);
   }
   ahead_.Read(engine_->txn());
 }
@@ -311,20 +310,19 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
   uint32_t count = 0;
   DroppedCommands::Command command = {header.node, header.incarnation, header.lane, header.ticket};
   EntryReader ahead = *reader;
-  ahead_.BeginBatch();
   routing::Gate* const slots =
       engine::SlotStatesOf(engine_->txn()) != nullptr ? &features_.Get<routing::Gate>() : nullptr;
   for (;;) {
     if (count % commands::ReadAhead::kCommands == 0) {
       if (pace_) pace_(reader->unread_items().size() + reader->unread_batches().size());
-      if (count == 0) ReadAhead(&ahead, own, 0);
-      ReadAhead(&ahead, own, count + commands::ReadAhead::kCommands);
+      if (count == 0) ReadAhead(&ahead, own);
+      ReadAhead(&ahead, own);
       if (own) statistics_.timer.Restart();
     }
     Status next = reader->NextItem(&item_);
     if (next.code() == Code::kNotFound) break;
     CHECK_OK(next);
-    ahead_.Reach(engine_->txn(), count++);
+    ++count;
     for (Feature* watcher : host_.item_watchers) watcher->BetweenItems(&item_);
     if (!IsCommandKind(item_.kind) && !features_.Find(item_.kind)->type.has_reply) {
       RunItem(item_, own, bytes);
@@ -379,7 +377,7 @@ bool StateMachine::HasCommandWith(uint32_t flag, const Item& transaction) const 
   std::string_view items = transaction.args[1];
   for (Item item; TakeItem(&items, &item).ok();) {
     commands::Args args = item.args;
-    const commands::CommandSpec* spec = coordination::SkipPrefixes(&args, find_command_);
+    const commands::CommandSpec* spec = SkipPrefixes(&args, find_command_);
     spec = commands::FindSubcommand(spec, args);
     if (spec != nullptr && (spec->flags & flag) != 0) return true;
   }
@@ -457,7 +455,7 @@ void StateMachine::RunQueuedCommands(std::string_view items, bool own, resp::Wri
 
 void StateMachine::RunCommand(const Item& item, const commands::CommandSpec& spec, bool own,
                               size_t room_bytes, std::string* out) {
-  if (coordination::IsPrefix(spec)) return RunPrefixed(item, spec, own, room_bytes, out);
+  if (IsPrefix(spec)) return RunPrefixed(item, spec, own, room_bytes, out);
   const types::UseRecorder::Scope uses(host_.uses, (spec.flags & commands::kAdmin) == 0);
   const size_t start = out->size();
   // Who is gone by now may do nothing.

@@ -28,10 +28,6 @@
 #include "machine/verdicts/script_gate.h"
 #include "raft/types.h"
 
-namespace metastore::evict {
-struct NodeState;
-}
-
 namespace metastore::replica {
 
 // The place of a node's session in the replicated state.
@@ -107,8 +103,10 @@ class StateMachine {
   // the entry that are still unread. It may wait.
   void set_pace(std::function<void(size_t unread_bytes)> pace) { pace_ = std::move(pace); }
 
-  // Where key usage and the size of the data are published.
-  void set_eviction(evict::NodeState* state);
+  template <class F>
+  F& feature() {
+    return features_.Get<F>();
+  }
 
   // Applies one entry into the engine's Txn; the effects are visible after Commit. The replies,
   // added to *replies, may leave before it if whoever reads behind them waits for it. CHECKs that
@@ -177,7 +175,7 @@ class StateMachine {
   void ApplySettings(const EntryReader& reader);
   void ApplyBatches(EntryReader* reader, std::vector<LaneReply>* replies);
   // Of the next commands of the batch, which it takes.
-  void ReadAhead(EntryReader* reader, bool own, size_t position);
+  void ReadAhead(EntryReader* reader, bool own);
   // `reply`: to this node's own session; to others null.
   void ApplyBatch(const BatchHeader& header, EntryReader* reader, BatchReply* reply);
   void RunItemsDry(EntryReader* reader, size_t unread_bytes, const std::function<void()>& poll);

@@ -16,7 +16,6 @@
 #include "commands/core/errors.h"
 #include "net/io_loop.h"
 #include "server/offload/disk_readers.h"
-#include "server/offload/script_threads.h"
 
 namespace metastore::net {
 namespace {
@@ -539,7 +538,7 @@ void Connection::Sweep(int64_t now_ms) {
   if (RunsScript(*session_)) {
     // A client that has stopped sending may still read, so its script runs until others need the
     // thread.
-    if (input_ended_ && loop_->server().script_threads().IsFull()) return Close();
+    if (input_ended_ && loop_->server().disk_readers().scripts().IsFull()) return Close();
     WatchInput();
   }
   if (stalled_ && !input_ended_ && WaitsForReader() && IsBacklogFull()) {

@@ -158,7 +158,7 @@ size_t HttpConnection::Parse(std::string_view bytes) {
         break;
       case HttpParser::Event::kEnd:
         state_ = State::kServing;
-        exchange_ = std::make_unique<HttpExchange>(loop_, http_, this);
+        exchange_ = http_->NewExchange(this);
         Schedule();
         break;
       case HttpParser::Event::kError:

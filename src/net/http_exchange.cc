@@ -19,8 +19,8 @@
 #include "replica/may_stop.h"
 #include "replica/patience.h"
 #include "resp/value.h"
-#include "server/consistency/local_reads.h"
-#include "server/node/metrics.h"
+#include "server/dispatch/local_reads.h"
+#include "server/report/overview.h"
 
 namespace metastore::net {
 namespace {
@@ -102,9 +102,7 @@ void HttpExchange::Route() {
   }
   // The users may have changed since the head was checked.
   users_were_known_ = dispatcher.KnowsUsers();
-  access_ = caller_->forwarding() != nullptr
-                ? ForwardedAccess()
-                : CheckAccess(loop_->server(), caller_->peer(), request_);
+  access_ = Access();
   if (access_.refusal) return Finish(*access_.refusal);
   if (target.is_status()) return RouteStatus(route);
   if (route.starts_with(kMembersPrefix)) return RouteMember(route.substr(kMembersPrefix.size()));
@@ -180,7 +178,23 @@ void HttpExchange::RouteKeysApi(std::string_view path, std::string_view query) {
   if (has_key) return RouteKey(path, /*may_name_member=*/false);
   if (query_->watch) return RouteWatch();
   if (!Require({"scan", "0"})) return;
-  if (http_->shards().map() != nullptr) return BeginShardedList();
+  BeginList();
+}
+
+HttpAccess HttpExchange::Access() const {
+  return CheckAccess(loop_->server(), caller_->peer(), request_);
+}
+
+void HttpExchange::LeaveShard(int /*slot*/) {
+  CloseSession();
+  Finish(503, "this node does not know the key's shard yet; retry");
+}
+
+EventIdFormat HttpExchange::EventIdsOf(std::optional<int> /*slot*/) const {
+  return &types::StreamId::ToString;
+}
+
+void HttpExchange::BeginList() {
   // A View that is taken after any complete read is linearizable too.
   Run(Step::kList, {"WATCH", kKeysRoute});
 }
@@ -217,7 +231,7 @@ void HttpExchange::RouteKey(std::string_view path, bool may_name_member) {
   if (query_ && query_->watch) return RouteWatch();
   const bool names_member =
       is_delete && is_number && IsMember(loop_->server().replica().Info(), member_);
-  if (!names_member && !http_->shards().HasSlot(KeySlot(key_))) return LeaveShard(KeySlot(key_));
+  if (!names_member && !HasSlot(KeySlot(key_))) return LeaveShard(KeySlot(key_));
   if (request_.is_read()) {
     if (query_) {
       // Without a stamp, the value is read again together with the headers.
@@ -241,7 +255,7 @@ void HttpExchange::CheckAmbiguity() {
   const bool may_delete_key = !CheckPermission(*access_.user, {"del", key_});
   if (!may_delete_key && !Require({"raft", "remove", key_})) return;
   // Members belong to this shard and keys to any, so the plain form is not safe with shards.
-  if (request_.is_conditional() || http_->shards().map() != nullptr) return Finish(Ambiguous(key_));
+  if (request_.is_conditional() || http_->IsSplit()) return Finish(Ambiguous(key_));
   Run(Step::kCheckAmbiguity, {"EXISTS", key_});
 }
 
@@ -432,20 +446,15 @@ void HttpExchange::OnListed(KeyPage page) {
 
 void HttpExchange::FinishWatch() {
   const std::shared_ptr<engine::View> view = NewView();
-  if (http_->shards().map() != nullptr) {
-    return ReadState([view, watch = watch_] { return CheckWatchCoverage(*view, watch); },
-                     [this](std::optional<HttpResponse> refusal) {
-                       refusal ? Finish(std::move(*refusal)) : OpenMergedWatch();
-                     });
-  }
-  if (query_->after_shards) return Finish(400, "this event ID belongs to a cluster with shards");
+  if (!query_->position.empty())
+    return Finish(400, "this event ID belongs to a cluster with shards");
   struct Opened {
     WatchRequest watch;
     HttpResponse response;
   };
   auto open = [view, after = query_->after, watch = watch_] {
     Opened opened{watch, {}};
-    opened.response = OpenWatch(*view, after, &opened.watch);
+    opened.response = EventSource::Get().open(*view, after, &opened.watch);
     return opened;
   };
   ReadState(std::move(open), [this](Opened opened) {

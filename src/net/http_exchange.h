@@ -39,7 +39,7 @@ inline constexpr size_t kMaxIdempotencyKeyBytes = 256;
 class HttpExchange {
  public:
   HttpExchange(IoLoop* loop, HttpServer* http, HttpCaller* caller);
-  ~HttpExchange();
+  virtual ~HttpExchange();
   HttpExchange(const HttpExchange&) = delete;
   HttpExchange& operator=(const HttpExchange&) = delete;
 
@@ -58,12 +58,10 @@ class HttpExchange {
   void CheckDeadline();
   // Set when the exchange is over.
   std::optional<HttpResponse>& response() { return response_; }
-  // Set instead if the request was forwarded here, and its slot belongs to this other shard.
-  std::optional<shards::ShardId> redirect() const { return redirect_; }
   // Applies if the response is an event stream.
   const WatchRequest& watch() const { return watch_; }
 
- private:
+ protected:
   enum class Step : uint8_t {
     kRoute,
     kProbe,
@@ -78,7 +76,7 @@ class HttpExchange {
     kQueue,
     kExec,
     kWrite,
-    kAwaitShards,
+    kAwaitExtension,
   };
 
   void Route();
@@ -110,7 +108,6 @@ class HttpExchange {
   void AddStalenessHeader(HttpResponse* response) const;
   void List();
   void OnListed(KeyPage page);
-  void FinishWatch();
   void AdmitWatcher(HttpResponse head);
   void OnValueWithHeaders(std::string reply);
   void OnValue(std::string reply, bool is_document = false);
@@ -118,17 +115,15 @@ class HttpExchange {
   void OnWritten(std::string_view reply);
   void FinishWithError(std::string_view reply);
 
-  // shards/exchange_routing.cc
-  HttpAccess ForwardedAccess() const;
-  // Nothing has run here. Forwards the request, or names the owner to the node that forwarded it.
-  void LeaveShard(int slot);
-  void BeginShardedList();
-  void OpenMergedWatch();
+  // An HttpExtension overrides these for keys in other groups.
+  virtual HttpAccess Access() const;
+  virtual bool HasSlot(int /*slot*/) { return true; }
+  // Nothing has run here.
+  virtual void LeaveShard(int slot);
+  virtual void BeginList();
+  virtual void FinishWatch();
   // For a response about one slot, or about all.
-  EventIdFormat EventIdsOf(std::optional<int> slot) const;
-  // Returns a callback that has Advance call `then`, unless the exchange has ended.
-  template <class Value>
-  std::function<void(Value)> AwaitShards(std::function<void(Value)> then);
+  virtual EventIdFormat EventIdsOf(std::optional<int> slot) const;
 
   // False: the response is a 403.
   bool Require(std::initializer_list<std::string_view> command);
@@ -163,9 +158,7 @@ class HttpExchange {
   int64_t deadline_ms_ = INT64_MAX;  // of a read; a write is never abandoned
   server::DiskTask disk_read_;
   std::function<void()> after_read_;
-  std::shared_ptr<std::function<void()>> after_call_;  // empty until the other shard has answered
-  std::string event_id_;                               // of a listing over several shards
-  std::optional<shards::ShardId> redirect_;
+  std::shared_ptr<std::function<void()>> after_call_;  // empty until the extension has its answer
   std::optional<HttpResponse> response_;
 };
 

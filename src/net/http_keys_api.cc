@@ -4,11 +4,10 @@
 
 #include "commands/core/errors.h"
 #include "engine/core/system_keys.h"
-#include "json/document.h"
-#include "machine/changes/change.h"
-#include "machine/changes/stream_settings.h"
+#include "machine/feature_spec.h"
 #include "net/http_access.h"
 #include "resp/writer.h"
+#include "types/core/module_type.h"
 #include "types/core/revision.h"
 #include "types/string_value.h"
 
@@ -43,16 +42,18 @@ std::string GetReplyOn(const engine::View& view, std::string_view key) {
 
 std::optional<std::string> DocumentReplyOn(const engine::View& view, std::string_view key) {
   const std::optional<types::Record> record = types::Peek(view, 0, key);
-  if (!record || record->header().type != json::kJsonType) return std::nullopt;
+  const types::ModuleType* type = record ? types::FindModuleType(record->header().type) : nullptr;
+  const std::optional<std::string> text = type ? type->AsJson(view, *record) : std::nullopt;
+  if (!text) return std::nullopt;
   std::string reply;
-  resp::Writer(&reply, 2).Bulk(json::DocumentText(view, record->payload()));
+  resp::Writer(&reply, 2).Bulk(*text);
   return reply;
 }
 
 void AddKeyHeaders(const engine::View& view, std::string_view key, const EventIdFormat& event_id,
                    HttpResponse* response) {
-  if (const auto stream = changes::FindStream(view)) {
-    response->AddHeader("MetaStore-Event-ID", event_id(stream->info().last_id));
+  if (const auto last_id = EventSource::Get().last_id(view)) {
+    response->AddHeader("MetaStore-Event-ID", event_id(*last_id));
   }
   const std::optional<types::Record> record = types::Find(view, 0, key);
   if (!record) return;
@@ -71,36 +72,16 @@ std::optional<HttpResponse> CheckWatchPermission(const commands::User& user,
   return CheckPermission(user, {"get", watch.key});
 }
 
-std::optional<HttpResponse> CheckWatchCoverage(const engine::View& view,
-                                               const WatchRequest& watch) {
-  if (!changes::FindStream(view)) return HttpResponse::Text(409, kNoStreamError);
-  const auto settings = changes::StreamSettings::Read(view);
-  if (!watch.is_prefix && watch.key == settings.key) {
-    return HttpResponse::Text(409, "the change stream does not record itself; use XREAD");
+const EventSource& EventSource::Get() {
+  for (const FeatureSpec* spec : FeatureSpecs()) {
+    if (spec->events != nullptr) return *spec->events;
   }
-  if (watch.is_prefix ? settings.CoversPrefix(watch.key) : settings.Covers(watch.key)) return {};
-  return HttpResponse::Text(
-      409, "the change stream does not record all of these keys; extend change-stream-keys");
-}
-
-HttpResponse EventStreamHead() {
-  HttpResponse response;
-  response.content_type = kEventStreamType;
-  response.AddHeader("X-Accel-Buffering", "no");
-  return response;
-}
-
-HttpResponse OpenWatch(const engine::View& view, std::optional<types::StreamId> after,
-                       WatchRequest* watch) {
-  if (std::optional<HttpResponse> refusal = CheckWatchCoverage(view, *watch)) return *refusal;
-  const std::optional<types::Stream> stream = changes::FindStream(view);
-  watch->after = after.value_or(stream->info().last_id);
-  types::StreamId trial = watch->after;
-  const auto stop = [](types::StreamId, const changes::Change&) { return false; };
-  if (changes::ReadChanges(*stream, &trial, stop) == changes::ReadEnd::kGap) {
-    return HttpResponse::Text(410, kMissedChangesError);
-  }
-  return EventStreamHead();
+  static constexpr EventSource kNone = {
+      [](const engine::View&) { return std::optional<types::StreamId>(); },
+      [](const engine::View&, std::optional<types::StreamId>, WatchRequest*) {
+        return HttpResponse::Text(409, kNoStreamError);
+      }};
+  return kNone;
 }
 
 }  // namespace metastore::net

@@ -10,7 +10,7 @@
 #include "engine/core/view.h"
 #include "net/http_response.h"
 #include "net/keys/listing.h"
-#include "net/keys/watchers.h"
+#include "net/keys/watch.h"
 
 namespace metastore::net {
 
@@ -35,11 +35,5 @@ void AddKeyHeaders(const engine::View& view, std::string_view key, const EventId
 // A 403 unless the user may read the key, or list keys.
 std::optional<HttpResponse> CheckWatchPermission(const commands::User& user,
                                                  const WatchRequest& watch);
-// A 409 unless the change stream records all of the watched keys.
-std::optional<HttpResponse> CheckWatchCoverage(const engine::View& view, const WatchRequest& watch);
-HttpResponse EventStreamHead();
-// The head of the event stream, or a refusal. Sets watch->after, to the present without `after`.
-HttpResponse OpenWatch(const engine::View& view, std::optional<types::StreamId> after,
-                       WatchRequest* watch);
 
 }  // namespace metastore::net

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "config/memory_total.h"
+#include "machine/feature_spec.h"
 #include "net/http_connection.h"
 #include "net/http_exchange.h"
 #include "net/io_loop.h"
@@ -16,17 +17,17 @@
 
 namespace metastore::net {
 
+std::unique_ptr<HttpExchange> HttpExtension::NewExchange(IoLoop*, HttpServer*, HttpCaller*) {
+  return nullptr;
+}
+
 HttpServer::HttpServer(IoLoop* loop, const std::vector<int>& sockets, size_t max_connections,
                        const TlsCredentials* tls)
-    : loop_(loop),
-      max_connections_(max_connections),
-      tls_(tls),
-      shards_(loop),
-      watchers_(&loop->server(), loop->dispatcher().disk_threads(),
-                [this] { return shards_.map() != nullptr; }),
-      merged_watchers_(&loop->server(), &shards_),
-      forwarded_(loop, this) {
-  loop->dispatcher().AddListener(&watchers_);
+    : loop_(loop), max_connections_(max_connections), tls_(tls) {
+  for (const FeatureSpec* spec : FeatureSpecs()) {
+    if (spec->make_http != nullptr) extensions_.push_back(spec->make_http(loop, this));
+  }
+  std::erase(extensions_, nullptr);
   for (int fd : sockets) {
     evconnlistener* listener = evconnlistener_new(
         loop->base(), &OnAccept, this, LEV_OPT_CLOSE_ON_FREE | LEV_OPT_CLOSE_ON_EXEC, 0, fd);
@@ -50,8 +51,7 @@ void HttpServer::Stop() {
   for (evconnlistener* listener : listeners_) evconnlistener_free(listener);
   listeners_.clear();
   constexpr std::string_view kWhy = "this node is shutting down; resume on another node";
-  watchers_.EndAll(kWhy);
-  merged_watchers_.EndAll(kWhy);
+  for (const auto& extension : extensions_) extension->EndWatchers(kWhy);
 }
 
 void HttpServer::OnAccept(evconnlistener*, evutil_socket_t fd, sockaddr* address, int size,
@@ -77,7 +77,7 @@ void HttpServer::OnAcceptError(evconnlistener*, void* self) {
 
 void HttpServer::UpdateAccepting() {
   // Watchers count towards maxclients instead.
-  const size_t watchers = watchers_.size() + merged_watchers_.size();
+  const size_t watchers = Sum(&HttpExtension::watchers);
   const bool accept = !resting_ && connections_.size() - watchers < max_connections_;
   if (std::exchange(accepting_, accept) == accept) return;
   for (evconnlistener* listener : listeners_) {
@@ -91,19 +91,31 @@ void HttpServer::UpdateAccepting() {
 
 void HttpServer::AddWatcher(uint64_t id, WatchConnection* connection, WatchRequest request,
                             std::unique_ptr<server::Session> client) {
-  if (!request.position)
-    return watchers_.Add(id, connection, std::move(request), std::move(client));
-  merged_watchers_.Add(id, connection, std::move(request), std::move(client));
+  const auto serves = [&request](const auto& extension) { return extension->Serves(request); };
+  const auto found = std::ranges::find_if(extensions_, serves);
+  CHECK(found != extensions_.end());
+  (*found)->AddWatcher(id, connection, std::move(request), std::move(client));
 }
 
 void HttpServer::OnWatcherDrained(uint64_t id) {
-  watchers_.OnDrained(id);
-  merged_watchers_.OnDrained();
+  for (const auto& extension : extensions_) extension->OnWatcherDrained(id);
+}
+
+std::unique_ptr<HttpExchange> HttpServer::NewExchange(HttpCaller* caller) {
+  for (const auto& extension : extensions_) {
+    if (auto exchange = extension->NewExchange(loop_, this, caller)) return exchange;
+  }
+  return std::make_unique<HttpExchange>(loop_, this, caller);
+}
+
+size_t HttpServer::Sum(size_t (HttpExtension::*count)() const) const {
+  size_t sum = 0;
+  for (const auto& extension : extensions_) sum += std::invoke(count, extension);
+  return sum;
 }
 
 void HttpServer::OnClosed(uint64_t connection_id) {
-  watchers_.Remove(connection_id);
-  merged_watchers_.Remove(connection_id);
+  for (const auto& extension : extensions_) extension->RemoveWatcher(connection_id);
   closed_.push_back(std::move(connections_.at(connection_id)));
   connections_.erase(connection_id);
   UpdateAccepting();
@@ -112,18 +124,15 @@ void HttpServer::OnClosed(uint64_t connection_id) {
 void HttpServer::OnTick(evutil_socket_t, short, void* self) {
   auto* http = static_cast<HttpServer*>(self);
   for (HttpConnection* connection : http->AllConnections()) connection->CheckTimeouts();
-  http->watchers_.Tick(http->NowMs());
-  http->merged_watchers_.Tick();
-  http->forwarded_.CheckDeadlines();
-  http->shards_.Tick();
+  for (const auto& extension : http->extensions_) extension->Tick();
   http->ResumeReading();
   http->resting_ = false;
   http->UpdateAccepting();
 }
 
 bool HttpServer::HasRunnable() const {
-  if (watchers_.HasRunnable() || merged_watchers_.HasRunnable()) return true;
-  return (!scheduled_.empty() || forwarded_.size() > 0) &&
+  if (std::ranges::any_of(extensions_, &HttpExtension::HasRunnable)) return true;
+  return (!scheduled_.empty() || Sum(&HttpExtension::requests) > 0) &&
          (run_again_ || std::ranges::any_of(gets_, &HttpExchange::waits_for_disk));
 }
 
@@ -135,9 +144,7 @@ void HttpServer::Retry() {
     const auto found = connections_.find(id);
     if (found != connections_.end()) found->second->Resume();
   }
-  forwarded_.Advance();
-  watchers_.Run();
-  merged_watchers_.Run();
+  for (const auto& extension : extensions_) extension->Run();
 }
 
 void HttpServer::OnReply(server::Session* session) {
@@ -216,7 +223,7 @@ bool HttpServer::CloseWorstReader(size_t bytes) {
 }
 
 size_t HttpServer::requests() const {
-  return forwarded_.size() +
+  return Sum(&HttpExtension::requests) +
          static_cast<size_t>(std::count_if(connections_.begin(), connections_.end(),
                                            [](const auto& one) { return one.second->serving(); }));
 }

@@ -7,16 +7,15 @@
 #include <event2/event_struct.h>
 #include <event2/listener.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <unordered_map>
 #include <vector>
 
 #include "base/status.h"
-#include "net/keys/watchers.h"
-#include "net/shards/forwarded_requests.h"
-#include "net/shards/merged_watchers.h"
-#include "net/shards/shard_calls.h"
+#include "net/http_extension.h"
+#include "net/keys/watch.h"
 #include "net/tls.h"
 #include "server/session/session.h"
 
@@ -70,7 +69,9 @@ class HttpServer {
   void AddWatcher(uint64_t id, WatchConnection* connection, WatchRequest request,
                   std::unique_ptr<server::Session> client);
   void OnWatcherDrained(uint64_t id);
-  ShardCalls& shards() { return shards_; }
+  std::unique_ptr<HttpExchange> NewExchange(HttpCaller* caller);
+  // Whether other Raft groups have some of the keys.
+  bool IsSplit() const { return std::ranges::any_of(extensions_, &HttpExtension::IsSplit); }
   bool stopping() const { return stopping_; }
   int64_t NowMs() const;  // monotonic
 
@@ -86,13 +87,11 @@ class HttpServer {
   HttpConnection* LargestBody() const;  // null without connections
   void ResumeReading();
   void UpdateAccepting();
+  size_t Sum(size_t (HttpExtension::*count)() const) const;
 
   IoLoop* const loop_;
   const size_t max_connections_;
   const TlsCredentials* const tls_;
-  ShardCalls shards_;
-  Watchers watchers_;
-  MergedWatchers merged_watchers_;
   std::vector<evconnlistener*> listeners_;
   struct event tick_event_;
   bool accepting_ = true;
@@ -106,7 +105,8 @@ class HttpServer {
   size_t buffered_bytes_ = 0;
   std::vector<const HttpExchange*> gets_;
   int64_t get_served_ms_ = 0;
-  ForwardedRequests forwarded_;  // last, because its exchanges use the members above
+  // Last, because their exchanges use the members above.
+  std::vector<std::unique_ptr<HttpExtension>> extensions_;
 };
 
 }  // namespace metastore::net

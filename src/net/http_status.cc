@@ -5,7 +5,7 @@
 
 #include "net/http_access.h"
 #include "net/http_key.h"
-#include "server/node/status_report.h"
+#include "server/report/status_report.h"
 
 namespace metastore::net {
 namespace {

@@ -20,10 +20,10 @@
 
 #include "base/mailbox.h"
 #include "base/mutex.h"
+#include "base/relay.h"
 #include "base/shared_total.h"
 #include "base/status.h"
 #include "base/thread_role.h"
-#include "base/threads/relay.h"
 #include "disk/spill_file.h"
 #include "net/http_server.h"
 #include "net/listener.h"
@@ -126,7 +126,7 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   static void OnTick(evutil_socket_t, short, void* self);
   static void OnDeadline(evutil_socket_t, short, void* self);
   // False, here and from EndOfTurn: the standby thread has taken the loop over
-  // (base/threads/relay.h).
+  // (base/relay.h).
   bool Run();
   void Wake();
   void WakeByDescriptor();

@@ -18,14 +18,11 @@
 #include "engine/engine.h"
 #include "machine/batch.h"
 #include "machine/membership_change.h"
+#include "machine/space_limit.h"
 #include "machine/topology.h"
 #include "raft/types.h"
 #include "replica/freshness.h"
 #include "script/arena.h"
-
-namespace metastore::evict {
-struct NodeState;
-}
 
 namespace metastore::replica {
 
@@ -124,44 +121,6 @@ struct ReplicaInfo {
   std::shared_ptr<const ClusterState> cluster = std::make_shared<ClusterState>();  // as applied
 };
 
-// Of BackupControl::StartSave, in wall clock time.
-struct BackupInfo {
-  int64_t started_ms = 0;  // of the one being made; 0: none is
-  int64_t last_ms = 0;     // when the last one was ready; before the first: when the node started
-  int64_t last_took_ms = -1;  // -1: there was none
-  bool last_failed = false;
-  int64_t stored_ms = 0;  // when the one on disk was made, also by an earlier run; 0: there is none
-  uint64_t changes_since = 0;  // applied writes that changed data, since last_ms
-  uint64_t held_bytes = 0;     // disk space that removing the one on disk would free
-
-  // Downloads, scheduled backups and the log archive.
-  uint64_t downloads = 0;    // in progress
-  int64_t scheduled_ms = 0;  // when the newest backup in backup-dir was taken; 0: there is none
-  uint64_t scheduled_copied_bytes = 0;  // since the start
-  bool scheduled_failed = false;
-  bool archives_log = false;
-  bool archive_failed = false;
-  raft::Index archived_index = 0;
-  std::vector<Alarm> alarms;
-};
-
-// The backups of a node. Any thread. A request with a lane is answered as a batch of one command.
-class BackupControl {
- public:
-  virtual ~BackupControl() = default;
-  // A copy in the data directory (backup.h) of all that was acknowledged before this call, by any
-  // node. False: one is being made.
-  virtual bool StartSave() = 0;
-  // The same, answered when the copy is ready.
-  virtual void SubmitSave(Lane lane, uint64_t ticket) = 0;
-  // BGSAVE CANCEL. False: there is nothing to cancel.
-  virtual bool CancelSave() = 0;
-  // ARCHIVE BEGIN and ARCHIVE NEXT. The download ends when `owner` expires.
-  virtual void BeginDownload(Lane lane, uint64_t ticket, std::weak_ptr<const void> owner) = 0;
-  virtual void ContinueDownload(Lane lane, uint64_t ticket, std::weak_ptr<const void> owner) = 0;
-  virtual BackupInfo Summary() const = 0;
-};
-
 // The options that can change while a node runs. Those that are not set stay as they are.
 struct OptionChanges {
   std::optional<bool> active_expire = {};
@@ -179,6 +138,7 @@ class Replica {
   engine::Interest& interest() { return interest_; }
   const engine::Interest& interest() const { return interest_; }
 
+  SpaceLimit& space_limit() const { return SpaceLimit::Of(interest_); }
   // How far the visible state may be behind the cluster.
   Freshness& freshness() { return freshness_; }
 
@@ -250,10 +210,8 @@ class Replica {
   void SubmitChange(Lane lane, uint64_t ticket, MembershipChange change);
 
   // The parts that have an interface of their own. A pointer is null if the replica lacks the part.
-  virtual BackupControl& backups() = 0;
   virtual Failover& failover() = 0;
   virtual const PresenceStatus* presence() const = 0;
-  virtual evict::NodeState& eviction() = 0;
   virtual ScriptSupervisor* scripts() = 0;
   virtual PeerCalls* peer_calls() = 0;
   virtual const jobs::Board& job_board() const = 0;

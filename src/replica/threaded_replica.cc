@@ -2,17 +2,17 @@
 
 #include <sys/prctl.h>
 
+#include <algorithm>
 #include <atomic>
 #include <thread>
 #include <utility>
 #include <variant>
 
 #include "base/strand.h"
-#include "machine/evict/usage_exchange.h"
 #include "machine/presence/status.h"
-#include "replica/backup_service.h"
 #include "replica/catch_up.h"
 #include "replica/freshness_probe.h"
+#include "replica/full_disk.h"
 #include "replica/jobs/all_jobs.h"
 #include "replica/jobs/job_thread.h"
 #include "replica/peers/peer_calls.h"
@@ -25,7 +25,6 @@
 namespace metastore::replica {
 namespace {
 
-constexpr int64_t kUsageIntervalNs = 20'000'000;
 constexpr int64_t kWorkPerSlowReadNs = 5'000'000;
 
 // --- what comes to the raft role -----------------------------------------------------------------
@@ -77,7 +76,6 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
                      .master_by_tls = options.master_by_tls,
                      .own_clients = options.own_clients,
                      .find_command = options.find_command,
-                     .eviction = &eviction_,
                      .scripts = &scripts_,
                      .after_turn = [this] { Advance(); }},
                     engine, clock, &interest(), this),
@@ -94,23 +92,14 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
                  .applied_index = [this] { return apply_role_.shown(); },
                  .apply_busy_ns = [this] { return apply_role_.busy_ns(); },
                  .release_spare_log_files = [this] { log_role_.ReleaseSpares(); },
-                 .after_disk_check = [this] { backups_.WatchDisk(); }},
+                 .after_disk_check = [this] { std::ranges::for_each(parts_, &Part::WatchDisk); }},
                 engine, clock),
-        backups_({.backup = options.backup,
-                  .directory = options.directory,
-                  .disk_reserve_bytes = options.disk_reserve_bytes,
-                  .log_flush_bytes = options.log_flush_bytes,
-                  .changes = [this] { return apply_role_.changes(); },
-                  .read_barrier = [this](auto done) { ReadBarrier(std::move(done)); },
-                  .replies = &replies_,
-                  .log_bytes_after = [this](auto index) { return driver().LogBytesBehind(index); }},
-                 engine, log, &worker_, clock),
         active_expire_(options.active_expire) {
     apply_role_.prefetcher().SetCacheBytes(options.block_cache_bytes);
     apply_role_.AdoptMembership(log->start_membership());
     role_.Adopt(apply_role_.membership(), apply_role_.MakeClusterState());
     RouteFrames();
-    eviction_.wake = [this] {
+    space_limit().wake = [this] {
       if (leads_) jobs_.Wake();
     };
   }
@@ -207,14 +196,26 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
       if (changes.snapshot_bytes_per_second) sender_.SetRate(*changes.snapshot_bytes_per_second);
     });
   }
-  BackupControl& backups() override { return backups_; }
   Failover& failover() override { return role_.failover(); }
-  evict::NodeState& eviction() override { return eviction_; }
   ScriptSupervisor* scripts() override { return &scripts_; }
   PeerCalls* peer_calls() override { return &peer_calls_; }
   const jobs::Board& job_board() const override { return jobs_.board(); }
 
   // --- Replica, main thread --------------------------------------------------------------------
+  void AddPart(Part* part) override { parts_.push_back(part); }
+  PartHost MakePartHost() override {
+    return {.engine = engine_,
+            .log = log_,
+            .worker = &worker_,
+            .id = options_.driver.raft.id,
+            .seed = options_.driver.seed,
+            .transport = transport_,
+            .peers = &role_.peers(),
+            .changes = [this] { return apply_role_.changes(); },
+            .read_barrier = [this](auto done) { ReadBarrier(std::move(done)); },
+            .log_bytes_after = [this](auto index) { return driver().LogBytesBehind(index); }};
+  }
+
   Status Start() override {
     CHECK(!running_);
     RETURN_IF_ERROR(role_.Start(log_, *engine_->NewView(0),
@@ -226,7 +227,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
     apply_role_.Start(replies_.lanes());
     raft_thread_ = std::thread([this] { RaftMain(); });
     jobs_.Start();
-    backups_.Start();
+    for (Part* part : parts_) part->Start();
     return Status::Ok();
   }
 
@@ -253,7 +254,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
     apply_role_.Stop();
     // On a full disk nothing is lost: the log holds what the state machine has not flushed.
     SurviveIfFull(engine_->Flush());
-    backups_.Stop();
+    for (Part* part : parts_) part->Stop();
   }
 
  private:
@@ -331,9 +332,6 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
       }
       return true;
     });
-    peers.Handle({kKeyUses}, [this](auto from, auto& frame) {
-      return usage_exchange_.OnFrame(from, frame.body, role_.now_ns() / 1'000'000);
-    });
     peers.Handle({kScripts},
                  [this](auto from, auto& frame) { return scripts_.OnFrame(from, frame.body); });
   }
@@ -366,17 +364,11 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
         node.membership().peers.size() == 1 && node.membership_index() <= apply_role_.shown();
     apply_role_.ReleaseReads(alone ? node.term() : 0);
     const int64_t now_ns = role_.now_ns();
-    if (now_ns - last_usage_ns_ >= kUsageIntervalNs) {
-      last_usage_ns_ = now_ns;
-      usage_exchange_.OnTick(node.membership(), interest().machine_version(), now_ns / 1'000'000);
+    for (Part* part : parts_) {
+      part->OnTurn(node, now_ns);
+      if (const auto flushed = part->PollLogHold(now_ns)) OnFlushed(*flushed);
     }
-    if (const auto flushed = backups_.PollLogHold(now_ns)) OnFlushed(*flushed);
     freshness_probe_.OnTurn(now_ns);
-  }
-
-  void SendKeyUses(raft::NodeId to, std::string_view body) {
-    // Heartbeats must not queue behind it.
-    transport_->Send(to, wire::Channel::kAppend, wire::MakeFrame(wire::FrameType::kKeyUses, body));
   }
 
   void Take(std::vector<RaftEvent>& events) {
@@ -475,7 +467,8 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
     // Peers that fetch a snapshot can make the log long, but may not fill the disk.
     raft::Index keep_after =
         worker_.disk_nearly_full() ? UINT64_MAX : sender_.KeepAfter(role_.now_ns());
-    driver().OnFlushed(flushed, std::min(keep_after, backups_.HoldLog(flushed)));
+    for (Part* part : parts_) keep_after = std::min(keep_after, part->HoldLog(flushed));
+    driver().OnFlushed(flushed, keep_after);
   }
 
   // --- apply role ------------------------------------------------------------------------------
@@ -516,10 +509,6 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   Transport* const transport_;
   bool running_ = false;  // main thread
 
-  evict::NodeState eviction_{clock_->BootNs() / 1'000'000};
-  evict::UsageExchange usage_exchange_{
-      &eviction_.usage, options_.driver.raft.id, options_.driver.seed,
-      [this](raft::NodeId to, std::string_view body) { SendKeyUses(to, body); }};
   ScriptSupervisor scripts_{MakeSupervisorOptions(), clock_};
   Strand<RaftEvent> raft_;
   RaftRole role_{options_, clock_, transport_, this, &interest().sentinels()};
@@ -535,12 +524,10 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   LogRole log_role_;
   ApplyRole apply_role_;
   Worker worker_;
-  BackupService backups_;
+  std::vector<Part*> parts_;
   JobThread jobs_{MakeJobThreadOptions(), engine_,
-                  jobs::MakeAllJobs({.engine = engine_,
-                                     .eviction = &eviction_,
-                                     .writes = &eviction_.writes,
-                                     .seed = options_.driver.seed})};
+                  jobs::MakeAllJobs(
+                      {.engine = engine_, .interest = &interest(), .seed = options_.driver.seed})};
 
   // raft role
   SnapshotSender sender_{engine_,
@@ -555,7 +542,6 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   SnapshotReceiver receiver_{
       transport_, &worker_, options_.directory + "/snapshot/in",
       [this](const auto& snapshot) { return driver().OnSnapshotReceived(snapshot); }};
-  int64_t last_usage_ns_ = 0;
   FreshnessProbe freshness_probe_{&freshness(), &role_.gate(), &apply_role_,
                                   [this](auto done) { RequestOwnRead(std::move(done)); }};
 

@@ -12,10 +12,10 @@
 #include <memory>
 #include <string>
 
-#include "backup/options.h"
 #include "base/clock.h"
 #include "engine/engine.h"
 #include "machine/state_machine.h"
+#include "replica/part.h"
 #include "replica/replica.h"
 #include "replica/roles/raft_role.h"
 #include "wal/log_store.h"
@@ -29,7 +29,6 @@ struct ThreadedReplicaOptions : RaftRoleOptions {
   // The engine is flushed when the log above its flushed index grows past this.
   uint64_t log_flush_bytes = 256 << 20;
   size_t block_cache_bytes = 128 << 20;  // the engine's, which limits prefetching
-  backup::Options backup;
   bool active_expire = true;
   OwnClientSettings own_clients;
   std::string master_name;     // Sentinel's, in what subscribers of +switch-master are told
@@ -39,6 +38,9 @@ struct ThreadedReplicaOptions : RaftRoleOptions {
 // What the owner of a replica does with it, on the main thread.
 class OwnedReplica : public Replica {
  public:
+  // Before Start. The part must live until Stop has returned.
+  virtual void AddPart(Part* part) = 0;
+  virtual PartHost MakePartHost() = 0;
   virtual Status Start() = 0;
   // Hands leadership to the most caught-up peer; returns when this node no longer leads, or after
   // a second, or at once when there is nobody else.

@@ -1,9 +1,14 @@
-// bit: operations on the low 32 bits of numbers, whose results are signed.
+// bit: the interface of the library of that name in Redis's scripts. Its operands are 32-bit words,
+// and its results are signed. Each entry of the table lifts an operation on words into Lua.
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <bit>
 #include <cstdint>
+#include <cstdlib>
 #include <functional>
 #include <lua5.1/lua.hpp>
+#include <type_traits>
 
 #include "script/arena.h"
 #include "script/libraries.h"
@@ -11,85 +16,78 @@
 namespace metastore::script {
 namespace {
 
-// The number is rounded to a whole one, halves to the even one: added to 1.5 * 2^52 its bits are
-// the low ones of the sum. Beyond 2^51 it is no more than a number that is the same everywhere.
-uint32_t BitsOf(lua_State* lua, int argument) {
-  const double sum = luaL_checknumber(lua, argument) + 0x1.8p52;
-  return static_cast<uint32_t>(std::bit_cast<uint64_t>(sum));
+using Word = uint32_t;
+constexpr int kWordBits = 32;
+constexpr int kWordDigits = 8;
+
+// Between 2^52 and 2^53 a double counts in ones, so adding the middle of that range rounds to even
+// and leaves the two's complement in the mantissa. Larger numbers give the same word everywhere.
+Word Operand(lua_State* lua, int index) {
+  constexpr double kMiddle = 0x1p52 + 0x1p51;
+  return static_cast<Word>(std::bit_cast<uint64_t>(kMiddle + luaL_checknumber(lua, index)));
 }
 
-int Return(lua_State* lua, uint32_t bits) {
-  lua_pushnumber(lua, static_cast<int32_t>(bits));
+// The operation's parameters say what it takes: one word, a word and a distance, or any number of
+// words, which it combines in pairs.
+struct Distance {
+  int bits;
+};
+
+template <auto Operation>
+int Lifted(lua_State* lua) {
+  Word word = Operand(lua, 1);
+  if constexpr (std::is_invocable_v<decltype(Operation), Word>) {
+    word = Operation(word);
+  } else if constexpr (std::is_invocable_v<decltype(Operation), Word, Distance>) {
+    word = Operation(word, Distance{static_cast<int>(Operand(lua, 2) % kWordBits)});
+  } else {
+    const int operands = lua_gettop(lua);
+    Charge(lua, static_cast<uint64_t>(operands) / 8);
+    for (int next = 2; next <= operands; ++next) word = Operation(word, Operand(lua, next));
+  }
+  lua_pushnumber(lua, std::bit_cast<int32_t>(word));
   return 1;
 }
 
-int ToBit(lua_State* lua) { return Return(lua, BitsOf(lua, 1)); }
-int Not(lua_State* lua) { return Return(lua, ~BitsOf(lua, 1)); }
-int SwapBytes(lua_State* lua) { return Return(lua, __builtin_bswap32(BitsOf(lua, 1))); }
-
-// Of one argument or more.
-template <class Operation>
-int Fold(lua_State* lua) {
-  uint32_t bits = BitsOf(lua, 1);
-  const int count = lua_gettop(lua);
-  Charge(lua, static_cast<uint64_t>(count) / 8);
-  for (int i = 2; i <= count; ++i) bits = Operation()(bits, BitsOf(lua, i));
-  return Return(lua, bits);
-}
-
-// Of the distance the low 5 bits count.
-template <class Operation>
-int Shift(lua_State* lua, Operation operation) {
-  const uint32_t bits = BitsOf(lua, 1);
-  return Return(lua, operation(bits, BitsOf(lua, 2) & 31));
-}
-int ShiftLeft(lua_State* lua) {
-  return Shift(lua, [](uint32_t bits, uint32_t by) { return bits << by; });
-}
-int ShiftRight(lua_State* lua) {
-  return Shift(lua, [](uint32_t bits, uint32_t by) { return bits >> by; });
-}
-int ShiftRightSigned(lua_State* lua) {
-  return Shift(lua, [](uint32_t bits, uint32_t by) {
-    return static_cast<uint32_t>(static_cast<int32_t>(bits) >> by);
-  });
-}
-int RotateLeft(lua_State* lua) {
-  return Shift(lua, [](uint32_t bits, uint32_t by) { return bits << by | bits >> (-by & 31); });
-}
-int RotateRight(lua_State* lua) {
-  return Shift(lua, [](uint32_t bits, uint32_t by) { return bits >> by | bits << (-by & 31); });
-}
-
-// The last digits, as many as the second argument says; less than 0: in capitals.
-int ToHex(lua_State* lua) {
-  uint32_t bits = BitsOf(lua, 1);
-  const int64_t wanted =
-      lua_isnone(lua, 2) ? 8 : static_cast<int64_t>(static_cast<int32_t>(BitsOf(lua, 2)));
-  const char* digits = wanted < 0 ? "0123456789ABCDEF" : "0123456789abcdef";
-  const size_t count = static_cast<size_t>(std::min<int64_t>(wanted < 0 ? -wanted : wanted, 8));
-  char text[8];
-  for (size_t i = count; i-- > 0; bits >>= 4) text[i] = digits[bits & 15];
-  lua_pushlstring(lua, text, count);
+// The optional width keeps that many of the last digits. A negative one asks for capitals.
+int Hexadecimal(lua_State* lua) {
+  const Word word = Operand(lua, 1);
+  const int64_t width = lua_gettop(lua) < 2 ? kWordDigits : std::bit_cast<int32_t>(Operand(lua, 2));
+  char digits[kWordDigits];
+  fmt::format_to(digits, fmt::runtime(width < 0 ? "{:08X}" : "{:08x}"), word);
+  const int64_t kept = std::min<int64_t>(std::abs(width), kWordDigits);
+  lua_pushlstring(lua, digits + kWordDigits - kept, static_cast<size_t>(kept));
   return 1;
 }
+
+constexpr auto kSame = [](Word word) { return word; };
+constexpr auto kMirrored = [](Word word) { return Word{__builtin_bswap32(word)}; };
+constexpr auto kUp = [](Word word, Distance by) { return word << by.bits; };
+constexpr auto kDown = [](Word word, Distance by) { return word >> by.bits; };
+constexpr auto kDownWithSign = [](Word word, Distance by) {
+  return std::bit_cast<Word>(std::bit_cast<int32_t>(word) >> by.bits);
+};
+template <int Direction>
+constexpr auto kAround =
+    [](Word word, Distance by) { return std::rotl(word, Direction * by.bits); };
 
 }  // namespace
 
+// The order decides where the functions lie in the heap, which scripts can observe.
 void OpenBit(lua_State* lua) {
   static const luaL_Reg kFunctions[] = {
-      {"tobit", ToBit},
-      {"tohex", ToHex},
-      {"bnot", Not},
-      {"band", Fold<std::bit_and<>>},
-      {"bor", Fold<std::bit_or<>>},
-      {"bxor", Fold<std::bit_xor<>>},
-      {"lshift", ShiftLeft},
-      {"rshift", ShiftRight},
-      {"arshift", ShiftRightSigned},
-      {"rol", RotateLeft},
-      {"ror", RotateRight},
-      {"bswap", SwapBytes},
+      {"tobit", Lifted<kSame>},
+      {"tohex", Hexadecimal},
+      {"bnot", Lifted<std::bit_not<Word>{}>},
+      {"band", Lifted<std::bit_and<Word>{}>},
+      {"bor", Lifted<std::bit_or<Word>{}>},
+      {"bxor", Lifted<std::bit_xor<Word>{}>},
+      {"lshift", Lifted<kUp>},
+      {"rshift", Lifted<kDown>},
+      {"arshift", Lifted<kDownWithSign>},
+      {"rol", Lifted<kAround<1>>},
+      {"ror", Lifted<kAround<-1>>},
+      {"bswap", Lifted<kMirrored>},
       {nullptr, nullptr},
   };
   luaL_register(lua, "bit", kFunctions);

@@ -86,21 +86,24 @@ int Load(lua_State* lua) {
   return Loaded(lua, text, chunk);
 }
 
-// As in Redis: of an error that is a table with `err` the caller gets that text.
+// A failed command raises a table. Scripts expect its message, which is in the field `err`.
+void ReduceToMessage(lua_State* lua) {
+  constexpr int kTop = -1, kBelow = -2;
+  if (lua_type(lua, kTop) != LUA_TTABLE) return;
+  lua_getfield(lua, kTop, "err");
+  lua_remove(lua, lua_isstring(lua, kTop) != 0 ? kBelow : kTop);
+}
+
+// Returns whether the call succeeded, followed by its results or its error.
 int ProtectedCall(lua_State* lua) {
   luaL_checkany(lua, 1);
-  const int failed = lua_pcall(lua, lua_gettop(lua) - 1, LUA_MULTRET, 0);
-  if (failed != 0 && lua_istable(lua, -1)) {
-    lua_getfield(lua, -1, "err");
-    if (lua_isstring(lua, -1) != 0) {
-      lua_replace(lua, -2);
-    } else {
-      lua_pop(lua, 1);
-    }
-  }
-  lua_pushboolean(lua, failed == 0);
-  lua_insert(lua, 1);
-  return lua_gettop(lua);
+  const int arguments = lua_gettop(lua) - 1;
+  const bool succeeded = lua_pcall(lua, arguments, LUA_MULTRET, /*errfunc=*/0) == 0;
+  if (!succeeded) ReduceToMessage(lua);
+  const int results = lua_gettop(lua);
+  lua_pushboolean(lua, succeeded);
+  lua_insert(lua, -results - 1);
+  return results + 1;
 }
 
 // Lua's own writes beyond its stack where the range wraps around (CVE-2025-46817).

@@ -10,7 +10,7 @@
 
 #include "base/check.h"
 #include "base/coding.h"
-#include "base/threads/dry_run.h"
+#include "base/dry_run.h"
 #include "types/core/rows.h"
 #include "types/hash.h"
 

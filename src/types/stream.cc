@@ -5,8 +5,8 @@
 
 #include "base/check.h"
 #include "base/coding.h"
+#include "base/dry_run.h"
 #include "base/memory_budget.h"
-#include "base/threads/dry_run.h"
 #include "engine/core/system_keys.h"
 #include "types/stream_rows.h"
 

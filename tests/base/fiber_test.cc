@@ -1,4 +1,4 @@
-#include "base/threads/fiber.h"
+#include "base/fiber.h"
 
 #include <gtest/gtest.h>
 

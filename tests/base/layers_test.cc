@@ -22,28 +22,18 @@ using Sources = std::map<std::string, std::string>;
 const std::vector<std::set<std::string>> kTiers = {
     {"base", "resp"},
     {"raft", "disk", "wal", "engine", "script", "client"},
-    {"types", "rdb", "acl", "commands", "json", "bloom"},
+    {"types", "rdb", "acl", "commands"},
     {"machine"},
-    {"replica", "backup", "migration", "sharding"},
+    {"replica"},
     {"config", "server", "net"},
-    {"cli"},
+    {"cli", "features"},
 };
 
 // What a folder may include of its own tier.
 const std::map<std::string, std::set<std::string>> kMayIncludeInTier = {
-    {"resp", {"base"}},
-    {"wal", {"raft", "disk"}},
-    {"engine", {"disk"}},
-    {"rdb", {"types"}},
-    {"acl", {"commands"}},
-    {"commands", {"types", "rdb", "acl"}},
-    {"replica", {"backup"}},
-    {"migration", {"replica", "backup"}},
-    {"sharding", {"replica", "backup", "migration"}},
-    {"server", {"config"}},
-    {"net", {"server", "config"}},
-    {"json", {"types", "rdb", "commands"}},
-    {"bloom", {"types", "rdb", "commands"}},
+    {"resp", {"base"}},     {"wal", {"raft", "disk"}},     {"engine", {"disk"}},
+    {"rdb", {"types"}},     {"acl", {"commands"}},         {"commands", {"types", "rdb", "acl"}},
+    {"server", {"config"}}, {"net", {"server", "config"}},
 };
 
 // kTiers.size() if the folder is in no tier.
@@ -62,13 +52,42 @@ const std::map<std::string, std::set<std::string>> kMustNotInclude = {
     {"rdb", {"wal", "disk", "raft", "resp", "script"}},
     {"acl", {"wal", "disk", "raft"}},
     {"commands", {"wal", "disk", "raft"}},
-    {"json", {"wal", "disk", "raft"}},
-    {"bloom", {"wal", "disk", "raft"}},
     {"machine", {"wal"}},
 };
 
 std::string FolderOf(const std::string& path) { return std::filesystem::path(path).parent_path(); }
 std::string TopOf(const std::string& path) { return path.substr(0, path.find('/')); }
+
+// The lines of features/all.cc.
+struct FeatureList {
+  std::map<std::string, std::set<std::string>> needs;
+};
+
+FeatureList ParseFeatures(const std::string& text) {
+  FeatureList list;
+  const std::regex line(R"(\n  FEATURE\((\w+)([^)]*)\))"), word(R"(\w+)");
+  for (std::sregex_iterator it(text.begin(), text.end(), line), end; it != end; ++it) {
+    const std::string needs = (*it)[2];
+    list.needs[(*it)[1]] = {std::sregex_token_iterator(needs.begin(), needs.end(), word), {}};
+  }
+  return list;
+}
+
+// Empty for a file of the centre.
+std::string FeatureOf(const std::string& path) {
+  return TopOf(path) == "features" ? TopOf(path.substr(path.find('/') + 1)) : "";
+}
+
+// The folder of the centre whose rules apply to the file. A feature's subfolder decides that.
+std::string StandsFor(const std::string& path) {
+  const std::string feature = FeatureOf(path);
+  if (feature.empty()) return TopOf(path);
+  const std::string folder = "features/" + feature;
+  if (path == folder || path == folder + "/feature.cc" || path.starts_with(folder + "/cli/")) {
+    return "cli";
+  }
+  return path.starts_with(folder + "/node/") ? "net" : "machine";
+}
 
 // What a line includes, quotes or brackets and all; empty if it is no #include.
 std::string IncludedBy(const std::string& line) {
@@ -83,14 +102,19 @@ std::string IncludedBy(const std::string& line) {
   return line.substr(at, end + 1 - at);
 }
 
-bool MayInclude(const std::string& path, const std::string& include) {
+bool MayInclude(const FeatureList& features, const std::string& path, const std::string& include) {
   const std::string included = include.substr(1, include.size() - 2);
   if (TopOf(included) == "event2") return TopOf(path) == "net";
   if (TopOf(included) == "rocksdb") return TopOf(path) == "engine";
-  const std::string from = TopOf(path), to = TopOf(included);
+  const std::string from = StandsFor(path), to = StandsFor(included);
   const bool is_ours = TierOf(to) < kTiers.size() && included != to;
   if (include[0] == '<') return !is_ours;  // ours are quoted
   if (!is_ours || TierOf(from) == kTiers.size()) return false;
+  if (const std::string user = FeatureOf(path), used = FeatureOf(included); !used.empty()) {
+    const bool is_needed = features.needs.contains(user) && features.needs.at(user).contains(used);
+    if (user != used && !is_needed) return false;
+    if (TierOf(to) == TierOf(from)) return true;
+  }
   const auto lists = [&](const auto& table) {
     return table.contains(from) && table.at(from).contains(to);
   };
@@ -99,13 +123,16 @@ bool MayInclude(const std::string& path, const std::string& include) {
 }
 
 std::vector<std::string> Violations(const Sources& sources) {
+  const auto list = sources.find("features/all.cc");
+  const FeatureList features = ParseFeatures(list != sources.end() ? list->second : "");
   std::vector<std::string> found;
   for (const auto& [path, text] : sources) {
     std::istringstream lines(text);
     std::string line;
     while (std::getline(lines, line)) {
       std::string include = IncludedBy(line);
-      if (!include.empty() && !MayInclude(path, include)) found.push_back(path + ": " + include);
+      if (!include.empty() && !MayInclude(features, path, include))
+        found.push_back(path + ": " + include);
     }
   }
   return found;
@@ -133,6 +160,19 @@ TEST(LayersTest, IncludesPointDownOnly) {
   Sources sources = ReadSources();
   ASSERT_TRUE(sources.count("base/status.h")) << "run from the project's root";
   EXPECT_EQ(Violations(sources), std::vector<std::string>{});
+}
+
+TEST(LayersTest, OnlyAFeatureThatDeclaresItMayIncludeAnother) {
+  const std::string of_a = "#include \"features/a/a.h\"";
+  const Sources sources = {{"features/all.cc", "\n  FEATURE(a)\n  FEATURE(b, a)\n  FEATURE(c)"},
+                           {"features/b/node/b.cc", of_a},
+                           {"features/b/state/b.cc", "#include \"features/b/node/b.h\""},
+                           {"features/c/c.cc", of_a},
+                           {"server/centre.cc", of_a}};
+  EXPECT_EQ(Violations(sources),
+            (std::vector<std::string>{"features/b/state/b.cc: \"features/b/node/b.h\"",
+                                      "features/c/c.cc: \"features/a/a.h\"",
+                                      "server/centre.cc: \"features/a/a.h\""}));
 }
 
 TEST(LayersTest, EveryFolderOfTheSourceHasItsPlace) {

@@ -5,6 +5,8 @@
 #include <atomic>
 #include <latch>
 #include <set>
+#include <thread>
+#include <vector>
 
 namespace metastore {
 namespace {
@@ -39,6 +41,24 @@ TEST(TaskPoolTest, AFullPoolRunsFurtherTasksInOrderOnTheThreadsThatItHas) {
   }
   EXPECT_EQ(order, std::vector<int>({0, 1, 2, 3, 4}));
   EXPECT_EQ(threads.size(), 1u);
+}
+
+TEST(TaskPoolTest, PostIsRefusedWhenNoThreadCanStart) {
+  TaskPool pool("test", 0);
+  EXPECT_FALSE(pool.Post([] { ADD_FAILURE(); }));
+  EXPECT_FALSE(pool.IsFull());
+}
+
+TEST(TaskPoolTest, IsFullOnlyWhileATaskWaitsForAThread) {
+  std::atomic<bool> released = false;
+  TaskPool pool("test", 2);
+  for (int i = 0; i < 3; ++i) {
+    EXPECT_FALSE(pool.IsFull());
+    pool.Run([&released] { released.wait(false); });
+  }
+  EXPECT_TRUE(pool.IsFull());
+  released = true;
+  released.notify_all();
 }
 
 }  // namespace

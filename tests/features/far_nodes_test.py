@@ -66,7 +66,8 @@ class ElectionsTest(FarTest):
         leader, *others = self.found()
         self.servers.kill(leader)
         log = leader_of(others).output.read_text()
-        reason = r" at term \d+: (the connection to the leader|the leader has been silent|no leader)"
+        reason = (r" at term \d+: "
+                  "(the connection to the leader|the leader has been silent|no leader)")
         self.assertRegex(log, "became pre-candidate" + reason)
         self.assertRegex(log, "became candidate at term")
 

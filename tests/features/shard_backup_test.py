@@ -122,7 +122,7 @@ class Entry:
 
 
 def archived_entries(store, node):
-    """The stamped entries in the node's log archive (backup/segment.h)."""
+    """The stamped entries in the node's log archive (features/backup/node/segment.h)."""
     disk = re.search(r"disk (\w+)", (node.data / "IDENTITY").read_text())
     for path in sorted(store.glob(f"*/node-1-{disk[1]}/log/*.log")):
         index = int(path.name.split("-")[0])

@@ -1,6 +1,6 @@
 // An append-only file or its manifest. A command must encode to the bytes that it was read from,
 // and a manifest must not name a file outside its directory.
-#include "migration/transfer/aof_reader.h"
+#include "features/migration/node/aof_reader.h"
 #include "resp/writer.h"
 #include "tests/fuzz/fuzzer.h"
 #include "tests/support/resp_text.h"

@@ -5,10 +5,10 @@
 #include <string>
 #include <utility>
 
-#include "backup/archive.h"
-#include "backup/segment.h"
-#include "backup/text.h"
-#include "cli/tools/replay.h"
+#include "base/text/operator_text.h"
+#include "features/backup/cli/replay.h"
+#include "features/backup/node/archive.h"
+#include "features/backup/node/segment.h"
 #include "tests/fuzz/fuzzer.h"
 
 namespace metastore::backup {

@@ -3,8 +3,8 @@
 #include <string>
 
 #include "base/text/encodings.h"
-#include "json/parser.h"
-#include "json/rdb/cbor.h"
+#include "features/json/parser.h"
+#include "features/json/rdb/cbor.h"
 #include "tests/fuzz/fuzzer.h"
 
 using namespace metastore;

@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "json/document.h"
+#include "features/json/document.h"
 #include "tests/fuzz/fuzzer.h"
 #include "tests/support/memory_txn.h"
 

@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "machine/search/query_parser.h"
+#include "features/search/query_parser.h"
 #include "tests/fuzz/fuzzer.h"
 
 namespace {

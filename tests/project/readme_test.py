@@ -112,7 +112,7 @@ class ReadmeTest(unittest.TestCase):
             self.assertTrue(any(part in command for command, _ in steps), f"no step has {part}")
         for command, expected in steps:
             if target := OTHER_TARGET.match(command):
-                self.assertIn(target[1], self.shell("make help"))
+                self.assertIn(target[1], self.shell("make help-all"))
             elif STARTS_SERVER.match(command):
                 self.start_server(command, expected)
             else:

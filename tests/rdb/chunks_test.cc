@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "disk/file.h"
-#include "migration/transfer/spool.h"
+#include "features/migration/cli/transfer/spool.h"
 #include "rdb/piece.h"
 #include "rdb/rdb_format.h"
 #include "tests/support/backlog.h"

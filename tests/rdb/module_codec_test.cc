@@ -7,7 +7,7 @@
 #include <string>
 
 #include "base/parse.h"
-#include "json/document.h"
+#include "features/json/document.h"
 #include "rdb/foreign_values.h"
 #include "rdb/rdb.h"
 #include "rdb/rdb_format.h"

@@ -6,9 +6,9 @@
 #include <string>
 
 #include "base/random.h"
-#include "machine/follow/records.h"
-#include "machine/follow/steps.h"
-#include "tests/replica/collection_load.h"
+#include "features/migration/state/records.h"
+#include "features/migration/state/steps.h"
+#include "tests/support/collection_load.h"
 
 namespace metastore::replica {
 

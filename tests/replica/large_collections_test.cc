@@ -7,12 +7,11 @@
 
 #include "base/parse.h"
 #include "cli/tools/check.h"
-#include "commands/core/read_ahead.h"
 #include "engine/blob_files.h"
 #include "machine/state_machine.h"
 #include "replica/roles/apply_backlog.h"
-#include "tests/replica/collection_load.h"
 #include "tests/support/backlog.h"
+#include "tests/support/collection_load.h"
 #include "tests/support/scratch.h"
 #include "tests/support/seed.h"
 #include "tests/support/unpaged.h"
@@ -434,72 +433,6 @@ TEST(ApplyBacklogTest, ALongBacklogIsAnalysedOnlyWhileApplyMakesNoProgress) {
   };
   EXPECT_TRUE(permits("a"));
   EXPECT_FALSE(permits("last"));
-}
-
-// Records which pages are prefetched, and which leaves are read.
-class PageSpy final : public engine::View {
- public:
-  explicit PageSpy(const engine::View& view) : view_(view) { ShareTimeOf(view); }
-
-  engine::PageRef GetPage(const engine::PageId& id) const override {
-    engine::PageRef page = view_.GetPage(id);
-    if (page->leaf()) leaves_read.insert(id.number);
-    return page;
-  }
-  void PrefetchPages(std::span<const engine::PageId> ids) const override {
-    for (const engine::PageId& id : ids) prefetched.insert(id.number);
-    view_.PrefetchPages(ids);
-  }
-  engine::PageRef PeekPage(const engine::PageId& id) const override { return view_.PeekPage(id); }
-  bool PeekRecord(std::string_view key, std::string* value) const override {
-    return view_.PeekRecord(key, value);
-  }
-  bool Get(engine::Family family, std::string_view key, std::string* value) const override {
-    return view_.Get(family, key, value);
-  }
-  std::unique_ptr<engine::Iterator> NewIterator(engine::Family family, std::string_view lower,
-                                                std::string_view upper) const override {
-    return view_.NewIterator(family, lower, upper);
-  }
-  const engine::DatabaseMap& databases() const override { return view_.databases(); }
-  engine::KeyCounts Counts(uint8_t prefix) const override { return view_.Counts(prefix); }
-
-  mutable std::set<uint64_t> prefetched, leaves_read;
-
- private:
-  const engine::View& view_;
-};
-
-TEST(ElementPrefetchTest, LoadsExactlyTheLeavesThatAPipelineReadsAndCountsNoWork) {
-  const TestNode node;
-  node.Repeat("ZADD board # member:#", 0, 30'000);
-  const std::unique_ptr<engine::View> snapshot = node.store->NewView(0);
-  const engine::Txn& txn = node.store->txn();
-  const commands::CommandSpec& zrank = *FindDataCommand("zrank");
-  std::vector<std::string> members(types::ElementPrefetch::kGroupElements);
-  for (size_t i = 0; i < members.size(); ++i) members[i] = "member:" + to_string(i * 1000);
-  for (const engine::View* view :
-       std::initializer_list<const engine::View*>{&txn, snapshot.get()}) {
-    const PageSpy spy(*view);
-    commands::ReadAhead ahead;
-    for (size_t i = 0; i < members.size(); ++i) {
-      ahead.AddElement(spy, zrank, 0, std::vector<std::string_view>{"zrank", "board", members[i]},
-                       i);
-    }
-    const uint64_t work = txn.work();
-    ahead.Reach(spy, 0);
-    EXPECT_EQ(txn.work(), work);
-
-    for (const std::string& member : members) {
-      std::string bytes;
-      resp::Writer reply(&bytes, 2);
-      commands::ReadContext context(spy, 0, 0);
-      const std::vector<std::string_view> args{"zrank", "board", member};
-      ASSERT_TRUE(zrank.handler.read(context, args, reply).ok());
-    }
-    EXPECT_GT(spy.prefetched.size(), members.size());
-    EXPECT_EQ(spy.prefetched, spy.leaves_read);
-  }
 }
 
 }  // namespace

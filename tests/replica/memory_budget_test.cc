@@ -11,7 +11,7 @@
 
 #include "base/parse.h"
 #include "machine/state_machine.h"
-#include "tests/replica/collection_load.h"
+#include "tests/support/collection_load.h"
 #include "tests/support/scratch.h"
 #include "tests/support/unpaged.h"
 #include "types/core/logical_size.h"

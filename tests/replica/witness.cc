@@ -3,7 +3,7 @@
 #include <utility>
 #include <vector>
 
-#include "tests/replica/collection_load.h"
+#include "tests/support/collection_load.h"
 
 namespace metastore::replica {
 namespace {

@@ -14,7 +14,10 @@ SteeredReplica::~SteeredReplica() = default;
 
 replica::ReplicaInfo SteeredReplica::Info() const { return info; }
 
-HandlerTest::HandlerTest() { session_ = NewSession(); }
+HandlerTest::HandlerTest() {
+  server_.Provide<replica::BackupControl>(&replica_);
+  session_ = NewSession();
+}
 
 HandlerTest::~HandlerTest() = default;
 

@@ -9,11 +9,11 @@
 #include <vector>
 
 #include "engine/core/cluster_settings.h"
-#include "machine/shards/directory_requests.h"
+#include "features/sharding/state/directory_requests.h"
+#include "features/sharding/state/slot_copy/slot_export.h"
+#include "features/sharding/state/slot_copy/spool_queue.h"
 #include "machine/shards/items.h"
 #include "machine/shards/move_records.h"
-#include "machine/slot_copy/slot_export.h"
-#include "machine/slot_copy/spool_queue.h"
 
 namespace metastore::server {
 

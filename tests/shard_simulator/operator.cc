@@ -6,8 +6,8 @@
 #include <string>
 #include <utility>
 
+#include "features/sharding/state/directory_requests.h"
 #include "machine/settings_item.h"
-#include "machine/shards/directory_requests.h"
 #include "machine/shards/items.h"
 #include "machine/shards/published.h"
 #include "tests/shard_simulator/shard_node.h"

@@ -6,12 +6,12 @@
 #include <utility>
 
 #include "commands/core/command_table.h"
+#include "features/sharding/node/duties.h"
+#include "features/sharding/node/messages.h"
 #include "machine/shards/items.h"
 #include "machine/shards/move_records.h"
 #include "machine/shards/move_requests.h"
 #include "machine/shards/published.h"
-#include "sharding/duties.h"
-#include "sharding/messages.h"
 
 namespace metastore::sharding {
 namespace {

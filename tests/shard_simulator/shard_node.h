@@ -10,7 +10,7 @@
 #include <set>
 #include <string>
 
-#include "sharding/port.h"
+#include "features/sharding/node/port.h"
 #include "tests/shard_simulator/tasks.h"
 #include "tests/shard_simulator/world.h"
 #include "tests/support/simulated_replica.h"

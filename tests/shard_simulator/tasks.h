@@ -7,7 +7,7 @@
 #include <memory>
 #include <utility>
 
-#include "base/threads/fiber.h"
+#include "base/fiber.h"
 
 namespace metastore::sharding {
 

@@ -8,7 +8,7 @@
 #include <optional>
 #include <string>
 
-#include "machine/changes/change.h"
+#include "features/changes/change.h"
 
 namespace metastore::testing_support {
 

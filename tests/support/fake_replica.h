@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "commands/core/command_table.h"
-#include "machine/evict/node_state.h"
+#include "features/backup/node/control.h"
 #include "machine/proposal.h"
 #include "replica/failover.h"
 #include "replica/jobs/board.h"
@@ -22,7 +22,7 @@
 
 namespace metastore::test {
 
-class FakeReplica : public replica::Replica, private replica::BackupControl {
+class FakeReplica : public replica::Replica, public replica::BackupControl {
  public:
   // `commands` is CommandTable::All() or TestCommands().
   explicit FakeReplica(const server::CommandTable* commands);
@@ -35,7 +35,7 @@ class FakeReplica : public replica::Replica, private replica::BackupControl {
   // Loops that are made from now on use the replicated wait queues and subscriber counts.
   bool has_presence = false;
   std::atomic<bool> may_read_now{true};
-  replica::BackupInfo backup;  // what backups().Summary() returns
+  replica::BackupInfo backup;  // what Summary returns
   std::atomic<bool> disk_nearly_full{false};
   // Of at_once: what the answers say.
   std::atomic<replica::BatchOutcome> outcome{replica::BatchOutcome::kApplied};
@@ -89,10 +89,8 @@ class FakeReplica : public replica::Replica, private replica::BackupControl {
   void AwaitShown() override {}
   bool ShowAnsweredWrites() override { return true; }
   void ChangeOptions(const replica::OptionChanges&) override {}
-  replica::BackupControl& backups() override { return *this; }
   replica::Failover& failover() override { return failover_; }
   const replica::PresenceStatus* presence() const override;
-  evict::NodeState& eviction() override { return eviction_; }
   replica::ScriptSupervisor* scripts() override { return nullptr; }
   replica::PeerCalls* peer_calls() override { return nullptr; }
   const replica::jobs::Board& job_board() const override { return job_board_; }
@@ -117,7 +115,6 @@ class FakeReplica : public replica::Replica, private replica::BackupControl {
   replica::BackupInfo Summary() const override { return backup; }
 
   replica::Failover failover_;
-  evict::NodeState eviction_{0};
   replica::jobs::Board job_board_;
   std::vector<replica::LaneSink*> sinks_;
   mutable std::mutex mutex_;

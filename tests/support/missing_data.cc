@@ -2,8 +2,8 @@
 
 #include <xxhash.h>
 
+#include "base/dry_run.h"
 #include "base/random.h"
-#include "base/threads/dry_run.h"
 #include "commands/core/command_table.h"
 #include "machine/state_machine.h"
 

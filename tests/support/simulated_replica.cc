@@ -94,7 +94,7 @@ void SimulatedReplica::RecoverLog() {
 }
 
 void SimulatedReplica::Start(RaftRoleOptions options) {
-  state_machine_.set_eviction(&eviction_);
+  state_machine_.feature<evict::Eviction>().ShareWith(interest_);
   state_machine_.AdoptMembership(disk_->membership);
   shown_ = state_machine_.applied().index;
   RecoverLog();

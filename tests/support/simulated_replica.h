@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "base/random.h"
+#include "features/eviction/eviction.h"
 #include "machine/state_machine.h"
 #include "replica/jobs/all_jobs.h"
 #include "replica/jobs/scheduler.h"
@@ -152,14 +153,13 @@ class SimulatedReplica : protected RaftHost,
   const raft::NodeId id_;
   SimulatedDisk* const disk_;
   engine::Interest interest_;
-  evict::NodeState eviction_{0};
-  evict::WriteFeed no_writes_;  // never opens, so the pool scans
+  evict::NodeState& eviction_ = interest_.Shared<evict::NodeState>();
   // Searches never start over, so a floor that is too high leaves keys behind for the judge.
   jobs::Scheduler scheduler_{
       &disk_->engine,
       jobs::MakeAllJobs({.engine = &disk_->engine,
-                         .eviction = &eviction_,
-                         .writes = &no_writes_,
+                         .interest = &interest_,
+                         .follows_commits = false,
                          .seed = 1,
                          .keys_per_share = 2,
                          .rewind_interval_ns = INT64_MAX}),

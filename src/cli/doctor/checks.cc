@@ -10,8 +10,8 @@
 #include "base/glob.h"
 #include "base/parse.h"
 #include "base/text/url.h"
-#include "cli/doctor/shard_checks.h"
 #include "config/options.h"
+#include "machine/feature_spec.h"
 
 namespace metastore::doctor {
 namespace {
@@ -28,7 +28,6 @@ constexpr int64_t kRoundTripsPerElection = 10;
 constexpr int64_t kMinFreeDiskPercent = 15;
 constexpr int64_t kMaxMemoryPercent = 90;
 constexpr int64_t kMinMemoryLimitBytes = 512 << 20;
-constexpr int64_t kMaxBackupAgeIntervals = 2;
 
 // Options that identify a node, or that depend on its machine.
 constexpr std::string_view kPerNodeOptions[] = {"id",
@@ -57,15 +56,6 @@ constexpr std::string_view kPerNodeOptions[] = {"id",
 std::string Ms(int64_t us) { return fmt::format("{:.1f} ms", static_cast<double>(us) / 1000); }
 std::string Mib(int64_t bytes) { return fmt::format("{} MiB", bytes >> 20); }
 int64_t Percent(int64_t part, int64_t whole) { return part / std::max<int64_t>(1, whole / 100); }
-
-int64_t NumericOption(const Node& node, const std::string& name) {
-  int64_t number = 0;
-  return ParseInt64(node.Option(name), &number) ? number : 0;
-}
-
-void Report(const Node& node, const std::string& problem, std::string remedy, Verdict* verdict) {
-  verdict->findings.push_back({"node " + node.id + ": " + problem, std::move(remedy)});
-}
 
 Verdict CheckMembers(const Nodes& members) {
   Verdict verdict = {"members", fmt::format("{0} of {0} answer", members.size())};
@@ -264,32 +254,6 @@ Verdict CheckPorts(const Nodes& nodes) {
   return verdict;
 }
 
-Verdict CheckBackups(const Nodes& nodes) {
-  Verdict verdict = {"backups"};
-  int64_t newest_s = INT64_MAX;
-  size_t scheduled = 0;
-  for (const Node& node : nodes) {
-    if (node.Option("backup-dir").empty()) continue;
-    ++scheduled;
-    const int64_t age_s = node.Number("backup_age_s");
-    const bool has_backup = node.fields.contains("backup_age_s");
-    if (has_backup) newest_s = std::min(newest_s, age_s);
-    if (has_backup && age_s / kMaxBackupAgeIntervals <= NumericOption(node, "backup-interval")) {
-      continue;
-    }
-    Report(node, has_backup ? fmt::format("its last backup is {} s old", age_s) : "no backup yet",
-           "Check that backup-dir is writable and has free space; the node's log has the cause.",
-           &verdict);
-  }
-  if (scheduled < std::min<size_t>(2, nodes.size())) {
-    verdict.findings.push_back(
-        {scheduled == 0 ? "no node takes scheduled backups" : "only one node takes backups",
-         "Set backup-dir on at least two nodes, and restart them one at a time."});
-  }
-  verdict.measured = fmt::format("the newest is {} s old", newest_s);
-  return verdict;
-}
-
 Nodes Examined(Nodes members) {
   std::erase_if(members, [](const Node& node) { return !node.error.empty(); });
   return members;
@@ -300,10 +264,12 @@ std::vector<Verdict> JudgeGroup(const Nodes& members) {
   const Nodes examined = Examined(members);
   if (examined.empty()) return verdicts;
   for (const auto check : {CheckAlarms, CheckFsync, CheckClocks, CheckRoundTrips, CheckDisk,
-                           CheckMemory, CheckOptions, CheckPorts, CheckBackups}) {
+                           CheckMemory, CheckOptions, CheckPorts}) {
     verdicts.push_back(check(examined));
   }
-  if (const std::optional<Verdict> slots = JudgeSlots(examined)) verdicts.push_back(*slots);
+  for (const FeatureSpec* spec : FeatureSpecs()) {
+    if (spec->judge_group != nullptr) spec->judge_group(examined, &verdicts);
+  }
   return verdicts;
 }
 
@@ -316,6 +282,15 @@ Verdict CheckClocksOfShards(const Nodes& members) {
 
 }  // namespace
 
+int64_t NumericOption(const Node& node, const std::string& name) {
+  int64_t number = 0;
+  return ParseInt64(node.Option(name), &number) ? number : 0;
+}
+
+void Report(const Node& node, const std::string& problem, std::string remedy, Verdict* verdict) {
+  verdict->findings.push_back({"node " + node.id + ": " + problem, std::move(remedy)});
+}
+
 std::vector<Verdict> Judge(const std::vector<Node>& members) {
   if (members.empty() || !members.front().shard) return JudgeGroup(members);
   std::vector<Verdict> verdicts;
@@ -325,8 +300,12 @@ std::vector<Verdict> Judge(const std::vector<Node>& members) {
   std::map<int64_t, Nodes> groups;
   for (const Node& node : members) groups[node.shard.value_or(0)].push_back(node);
   for (const auto& [shard, group] : groups) add(fmt::format("Shard {}", shard), JudgeGroup(group));
-  add("All shards", JudgeShards(members));
-  if (!Examined(members).empty()) add("All shards", {CheckClocksOfShards(members)});
+  std::vector<Verdict> common;
+  for (const FeatureSpec* spec : FeatureSpecs()) {
+    if (spec->judge_groups != nullptr) spec->judge_groups(members, &common);
+  }
+  if (!Examined(members).empty()) common.push_back(CheckClocksOfShards(members));
+  add("All shards", std::move(common));
   return verdicts;
 }
 

@@ -20,6 +20,10 @@ struct Verdict {
   std::string heading = {};  // the shard or shards that it concerns; empty without a shard map
 };
 
+// For the checks of features too.
+int64_t NumericOption(const Node& node, const std::string& name);
+void Report(const Node& node, const std::string& problem, std::string remedy, Verdict* verdict);
+
 // No text contains the value of a secret option.
 std::vector<Verdict> Judge(const std::vector<Node>& members);
 

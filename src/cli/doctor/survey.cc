@@ -1,12 +1,11 @@
 #include "cli/doctor/survey.h"
 
 #include <algorithm>
-#include <chrono>
-#include <thread>
 
 #include "base/clock.h"
 #include "base/parse.h"
 #include "client/client.h"
+#include "machine/feature_spec.h"
 
 namespace metastore::doctor {
 namespace {
@@ -14,9 +13,6 @@ namespace {
 constexpr size_t kMaxSurveyReplyBytes = 4 << 20;
 constexpr int kClockSamples = 5;
 constexpr std::string_view kMemberPrefix = "member_";
-constexpr std::string_view kShardMemberPrefix = "shard_member_";
-constexpr auto kMapPatience = std::chrono::seconds(5);
-constexpr auto kMapPollInterval = std::chrono::milliseconds(100);
 
 Status ReadDiagnosis(client::Client* connection, Node* node) {
   const Result<resp::Value> info = connection->Call({"INFO", "diagnosis"});
@@ -85,8 +81,8 @@ Result<Node> Examine(const client::Endpoint& endpoint) {
   return node;
 }
 
-// announced := host ' ' port ' ' tls_port
-// The credentials never travel without TLS if the first node was reached with it.
+}  // namespace
+
 Result<Node> ExamineMember(const std::string& id, const std::string& announced,
                            client::Endpoint endpoint) {
   const std::vector<std::string> words = SplitAtAny(announced, " ");
@@ -103,7 +99,6 @@ Result<Node> ExamineMember(const std::string& id, const std::string& announced,
   return Status::IoError("node " + node->id + " answers at its address, " + endpoint.Name());
 }
 
-// A member that was not examined has only its identity and the reason.
 Node Listed(const Result<Node>& member, const std::string& id, std::optional<int64_t> shard) {
   Node node = member.ok() ? *member : Node();
   node.id = id;
@@ -112,43 +107,11 @@ Node Listed(const Result<Node>& member, const std::string& id, std::optional<int
   return node;
 }
 
-// field := kShardMemberPrefix shard '_' id
-void AddOtherShards(const Node& asked, std::vector<Node>* nodes) {
-  for (const auto& [field, announced] : asked.fields) {
-    if (!field.starts_with(kShardMemberPrefix)) continue;
-    const std::vector<std::string> ids = SplitAtAny(field.substr(kShardMemberPrefix.size()), "_");
-    int64_t shard = 0;
-    if (ids.size() != 2 || !ParseInt64(ids[0], &shard)) continue;
-    Result<Node> member = ExamineMember(ids[1], announced, asked.endpoint);
-    if (member.ok() && member->shard != shard) {
-      member = Status::IoError("the node at " + member->address + " does not belong to this shard");
-    }
-    nodes->push_back(Listed(member, ids[1], shard));
-  }
-}
-
-int64_t CurrentMapProgress(const Node& node) {
+Node Rediagnose(const Node& node) {
   Node again;
   auto connection = client::Client::Connect(node.endpoint, nullptr, kMaxSurveyReplyBytes);
-  if (!connection.ok() || !ReadDiagnosis(connection->get(), &again).ok()) return 0;
-  return again.Number(kMapProgress);
+  return connection.ok() && ReadDiagnosis(connection->get(), &again).ok() ? again : Node();
 }
-
-// Maps differ briefly after every move, so a node gets some time to reach the newest that was seen.
-void FindStaleMaps(std::vector<Node>* nodes) {
-  int64_t newest = 0;
-  for (const Node& node : *nodes) newest = std::max(newest, node.Number(kMapProgress));
-  const auto deadline = std::chrono::steady_clock::now() + kMapPatience;
-  for (Node& node : *nodes) {
-    if (!node.error.empty() || node.Number(kMapProgress) == newest) continue;
-    while (!node.has_stale_map && CurrentMapProgress(node) < newest) {
-      node.has_stale_map = std::chrono::steady_clock::now() > deadline;
-      std::this_thread::sleep_for(kMapPollInterval);
-    }
-  }
-}
-
-}  // namespace
 
 int64_t Node::Number(const std::string& field) const {
   const auto found = fields.find(field);
@@ -176,8 +139,9 @@ Result<std::vector<Node>> Survey(const client::Endpoint& first) {
     const Result<Node> member = id == asked->id ? asked : ExamineMember(id, announced, first);
     nodes.push_back(Listed(member, id, asked->shard));
   }
-  AddOtherShards(*asked, &nodes);
-  FindStaleMaps(&nodes);
+  for (const FeatureSpec* spec : FeatureSpecs()) {
+    if (spec->survey != nullptr) spec->survey(*asked, &nodes);
+  }
   return nodes;
 }
 

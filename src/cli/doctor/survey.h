@@ -14,9 +14,6 @@
 
 namespace metastore::doctor {
 
-// The field of INFO diagnosis that grows with each change of the shard map.
-inline constexpr char kMapProgress[] = "shard_map_progress";
-
 struct Node {
   // Of INFO diagnosis. A missing field is 0.
   int64_t Number(const std::string& field) const;
@@ -37,6 +34,15 @@ struct Node {
   bool serves_anonymous_clients = false;
   bool has_stale_map = false;  // it did not receive another node's newer shard map in time
 };
+
+// announced := host ' ' port ' ' tls_port
+// The credentials never travel without TLS if the first node was reached with it.
+Result<Node> ExamineMember(const std::string& id, const std::string& announced,
+                           client::Endpoint endpoint);
+// A member that was not examined has only its identity and the reason.
+Node Listed(const Result<Node>& member, const std::string& id, std::optional<int64_t> shard);
+// Only the fields, as they are now. Empty if the node does not answer.
+Node Rediagnose(const Node& node);
 
 // Fails only if the node at `first` cannot be examined.
 Result<std::vector<Node>> Survey(const client::Endpoint& first);

@@ -7,11 +7,11 @@
 #include <cerrno>
 #include <vector>
 
-#include "backup/files.h"
 #include "base/text/encodings.h"
 #include "cli/init/certificates.h"
 #include "cli/init/node_files.h"
 #include "disk/file.h"
+#include "disk/stream_files.h"
 
 namespace metastore::init {
 namespace {
@@ -39,7 +39,7 @@ Status CreatePrivateDirectory(const std::string& path) {
 
 Status WritePrivateFiles(const std::string& directory, const Files& files) {
   for (const auto& [name, text] : files) {
-    backup::OutputFile file;
+    OutputFile file;
     RETURN_IF_ERROR(file.Open(directory + "/" + name));
     RETURN_IF_ERROR(file.Write(text));
     RETURN_IF_ERROR(file.Commit());

@@ -3,7 +3,7 @@
 
 #include "base/log.h"
 #include "cli/subcommands/command_line.h"
-#include "cli/subcommands/stored_data.h"
+#include "cli/subcommands/server_flags.h"
 #include "cli/subcommands/table.h"
 
 namespace metastore::cli {

@@ -4,6 +4,7 @@
 #include <fstream>
 
 #include "base/parse.h"
+#include "machine/membership_change.h"
 
 namespace metastore::cli {
 namespace {
@@ -81,6 +82,16 @@ Result<client::Endpoint> ServerFlags::Resolve() const {
     endpoint.timeout_ms = static_cast<int64_t>(seconds) * 1000;
   }
   return endpoint;
+}
+
+TakeValue IntoPeerUrl(std::string* url) {
+  return [url](const std::string& value) {
+    std::string host;
+    uint16_t port = 0;
+    *url = value;
+    if (replica::SplitUrl(value, &host, &port)) return Status::Ok();
+    return Status::InvalidArgument("'" + value + "' is not of the form http://HOST:PORT");
+  };
 }
 
 }  // namespace metastore::cli

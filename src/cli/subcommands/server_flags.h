@@ -33,4 +33,6 @@ class ServerFlags {
   client::TlsOptions tls_;
 };
 
+TakeValue IntoPeerUrl(std::string* url);
+
 }  // namespace metastore::cli

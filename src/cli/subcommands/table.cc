@@ -2,14 +2,14 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
+#include <string_view>
+
 #include "cli/subcommands/command_line.h"
+#include "machine/feature_spec.h"
 
 namespace metastore::cli {
 namespace {
-
-#define METASTORE_ADDRESS(subcommand) &subcommand,
-constexpr const Subcommand* kSubcommands[] = {METASTORE_SUBCOMMANDS(METASTORE_ADDRESS)};
-#undef METASTORE_ADDRESS
 
 int RunHelp(CommandLine* line) {
   std::string name;
@@ -24,13 +24,27 @@ int RunHelp(CommandLine* line) {
   return kExitBadFlags;
 }
 
-}  // namespace
-
 const Subcommand kHelp = {"help", "describes a subcommand: metaStore help SUBCOMMAND",
                           "Usage: metaStore help [SUBCOMMAND]\n", RunHelp};
 
+// In the order of the help.
+std::vector<const Subcommand*> AllSubcommands() {
+  std::vector<const Subcommand*> all = {&kInit,        &kDoctor, &kStatus,
+                                        &kCheckConfig, &kCheck,  &kNewCluster};
+  for (const FeatureSpec* spec : FeatureSpecs()) {
+    for (const Subcommand* added : spec->subcommands) {
+      const auto same = std::ranges::find(all, std::string_view(added->name), &Subcommand::name);
+      (same != all.end() ? *same : all.emplace_back()) = added;
+    }
+  }
+  all.push_back(&kHelp);
+  return all;
+}
+
+}  // namespace
+
 std::optional<int> RunSubcommand(const std::vector<std::string>& args) {
-  for (const Subcommand* subcommand : kSubcommands) {
+  for (const Subcommand* subcommand : AllSubcommands()) {
     if (args.empty() || args[0] != subcommand->name) continue;
     CommandLine line(subcommand->name, subcommand->usage, Arguments(args.begin() + 1, args.end()));
     return subcommand->run(&line);
@@ -42,7 +56,7 @@ std::string Overview() {
   std::string text =
       "Usage: metaStore [REDIS_CONF] [--option value] ...\n"
       "       metaStore SUBCOMMAND ...\n\nSubcommands:\n";
-  for (const Subcommand* subcommand : kSubcommands) {
+  for (const Subcommand* subcommand : AllSubcommands()) {
     text += fmt::format("  {:14}{}\n", subcommand->name, subcommand->summary);
   }
   return text;

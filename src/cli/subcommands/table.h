@@ -1,4 +1,4 @@
-// The subcommands. To add one, define its Subcommand in a file of this folder and list it here.
+// The subcommands. Those of features are in their FeatureSpec.
 #pragma once
 
 #include <optional>
@@ -6,24 +6,6 @@
 #include <vector>
 
 namespace metastore::cli {
-
-// In the order of the help.
-#define METASTORE_SUBCOMMANDS(X) \
-  X(kInit)                       \
-  X(kDoctor)                     \
-  X(kStatus)                     \
-  X(kShard)                      \
-  X(kCheckConfig)                \
-  X(kCheck)                      \
-  X(kNewCluster)                 \
-  X(kBackup)                     \
-  X(kRestore)                    \
-  X(kLog)                        \
-  X(kMigrate)                    \
-  X(kImport)                     \
-  X(kExport)                     \
-  X(kCompare)                    \
-  X(kHelp)
 
 class CommandLine;
 
@@ -35,9 +17,7 @@ struct Subcommand {
   int (*run)(CommandLine* line);
 };
 
-#define METASTORE_DECLARE(subcommand) extern const Subcommand subcommand;
-METASTORE_SUBCOMMANDS(METASTORE_DECLARE)
-#undef METASTORE_DECLARE
+extern const Subcommand kInit, kDoctor, kStatus, kCheckConfig, kCheck, kNewCluster;
 
 // Returns the exit code, or nothing if the first argument is not the name of a subcommand.
 std::optional<int> RunSubcommand(const std::vector<std::string>& args);

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "machine/proposal.h"
-#include "machine/shard_recovery/requests.h"
 #include "machine/shards/items.h"
+#include "machine/shards/recovery_requests.h"
 
 namespace metastore::replica {
 namespace {

@@ -1,6 +1,6 @@
 // DetachingEntry: the log entry with which `new-cluster` and `restore` detach a shard
-// (machine/shard_recovery/detach.h). The tools do not change the state themselves: it stays the
-// result of the log, so that digests, later members and the log archive all agree.
+// (features/sharding/state/shard_recovery/detach.h). The tools do not change the state themselves:
+// it stays the result of the log, so that digests, later members and the log archive all agree.
 #pragma once
 
 #include <cstdint>

@@ -4,8 +4,8 @@
 #include <optional>
 #include <string>
 
+#include "base/dry_run.h"
 #include "base/memory_budget.h"
-#include "base/threads/dry_run.h"
 #include "base/work_watch.h"
 #include "commands/core/errors.h"
 #include "commands/core/write_rules.h"

@@ -163,13 +163,6 @@ struct Handler {
   constexpr Handler(LocalHandler h) : local(h) {}  // NOLINT
 };
 
-enum class Searches : uint8_t {
-  kNothing,
-  kElement,       // the field or member that follows the key
-  kRankedMember,  // the same, and its row in score order
-  kScoredMember,  // the same for the last argument, which follows a score
-};
-
 // The first string of a row: the name, then the arguments in the notation that
 // server/commands/command_syntax.cc explains, as in "getrange key start end".
 struct Signature {
@@ -212,7 +205,6 @@ struct CommandSpec : Signature {
   uint8_t inner_at = 0;
   // The functions below set and explain the remaining fields.
   uint8_t machine_version = 0;
-  Searches searches = Searches::kNothing;
   uint8_t in_script_version = 0;
   uint64_t traits = 0;
   ScriptHandler in_script = nullptr;
@@ -244,8 +236,6 @@ struct CommandSpec : Signature {
   constexpr CommandSpec Since(uint8_t version) const {
     return Set(&CommandSpec::machine_version, version);
   }
-  // It looks up an element of its first key, which pipelines can prefetch.
-  constexpr CommandSpec Finds(Searches what) const { return Set(&CommandSpec::searches, what); }
   // From `version` on, scripts may call this local command, and `run` answers them.
   constexpr CommandSpec InScripts(ScriptHandler run, uint8_t version = 0) const {
     return Set(&CommandSpec::in_script, run).Set(&CommandSpec::in_script_version, version);

@@ -64,11 +64,7 @@ std::span<const commands::CommandSpec> TransactionCommands();
 std::span<const commands::CommandSpec> CoordinationCommands();
 std::span<const commands::CommandSpec> PubSubCommands();
 std::span<const commands::CommandSpec> RaftCommands();
-std::span<const commands::CommandSpec> ArchiveCommands();
-std::span<const commands::CommandSpec> ClusterCommands();
-std::span<const commands::CommandSpec> SentinelCommands();
 std::span<const commands::CommandSpec> CommandCommands();
 std::span<const commands::CommandSpec> AclCommands();
-std::span<const commands::CommandSpec> OutboundCommands();
 
 }  // namespace metastore::server

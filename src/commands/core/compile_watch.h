@@ -6,7 +6,7 @@
 #include <exception>
 #include <utility>
 
-#include "base/threads/dry_run.h"
+#include "base/dry_run.h"
 #include "base/work_watch.h"
 #include "commands/script_watcher.h"
 #include "script/vm.h"

@@ -1,5 +1,5 @@
 // Module: a part of metaStore that stands in for a Redis module. It is linked into the server, and
-// registers its commands and its data type with one line in machine/modules.cc.
+// registers its commands and its data type through FeatureSpec::module.
 #pragma once
 
 #include <span>

@@ -1,5 +1,6 @@
 // PublishedMessages: what PUBLISH has sent in the current entry, for the relay to other shards
-// (machine/shared_state/relay.h). It is attached to the Txn, and no replicated state depends on it.
+// (features/sharding/state/shared_state/relay.h). It is attached to the Txn, and no replicated
+// state depends on it.
 #pragma once
 
 #include <cstddef>

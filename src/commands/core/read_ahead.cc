@@ -39,20 +39,6 @@ void ReadAhead::Add(const engine::View& view, const CommandSpec& spec, int db, A
   }
 }
 
-void ReadAhead::AddElement(const engine::View& view, const CommandSpec& spec, int db, Args args,
-                           size_t position) {
-  if (spec.searches == Searches::kNothing || db < 0 || db >= engine::kDatabases) return;
-  if (args.size() < 3 || args[1].size() > kMostKeyBytes) return;
-  const uint8_t prefix = view.databases().prefix[static_cast<size_t>(db)];
-  const bool writes = (spec.flags & kWrite) != 0;
-  if (spec.searches == Searches::kScoredMember) {
-    elements_.Add({position, prefix, args[1], args.back(), writes, true, args[args.size() - 2]});
-  } else {
-    elements_.Add(
-        {position, prefix, args[1], args[2], writes, spec.searches == Searches::kRankedMember});
-  }
-}
-
 void ReadAhead::Read(const engine::View& view) {
   std::vector<std::string_view> keys;
   keys.reserve(ends_.size());

@@ -8,7 +8,6 @@
 
 #include "commands/core/command_spec.h"
 #include "engine/core/view.h"
-#include "types/core/element_prefetch.h"
 
 namespace metastore::commands {
 
@@ -24,18 +23,9 @@ class ReadAhead {
   // Reads what was added, and starts over.
   void Read(const engine::View& view);
 
-  // The same for the field or member that a command names. `position` is the command's number in
-  // its batch, and the arguments' bytes must live until it has run.
-  void BeginBatch() { elements_.Clear(); }
-  void AddElement(const engine::View& view, const CommandSpec& spec, int db, Args args,
-                  size_t position);
-  // Before each command of the batch runs.
-  void Reach(const engine::View& view, size_t position) { elements_.Reach(view, position); }
-
  private:
   std::string bytes_;         // the keys of records, one behind the other
   std::vector<size_t> ends_;  // of each
-  types::ElementPrefetch elements_;
 };
 
 }  // namespace metastore::commands

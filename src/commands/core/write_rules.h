@@ -12,6 +12,7 @@ class WriteRecorder {
   virtual ~WriteRecorder() = default;
   virtual Status Run(const CommandSpec& spec, WriteContext& ctx, Args args,
                      resp::Writer& reply) = 0;
+  virtual void AddRecord(int slot, uint8_t tag, std::string_view record) = 0;
 };
 
 // Thrown by a feature for which the running command causes too much work. It is rolled back.
@@ -20,7 +21,7 @@ struct WorkExceeded {
 };
 
 struct WriteRules {
-  // WorkExceeded may be thrown. Background work and live imports must make progress instead.
+  // WorkExceeded may be thrown. Background work must make progress instead.
   bool limits_work = false;
   // The steps that features have spent on following the writes of the running command.
   uint64_t upkeep_steps = 0;
@@ -43,6 +44,13 @@ inline Status RunWriteHandler(const CommandSpec& spec, WriteContext& ctx, Args a
     return recorder->Run(spec, ctx, args, reply);
   }
   return spec.handler.write(ctx, args, reply);
+}
+
+// Has the target of a slot move pass `record` to Participant::ImportRecord of the feature with this
+// tag, after the writes that ran before this call. A rollback takes the record back. Nothing
+// happens unless this node records the slot, so the caller's effects must not depend on the call.
+inline void SpoolRecord(engine::Txn& txn, int slot, uint8_t tag, std::string_view record) {
+  if (WriteRecorder* const recorder = RulesOf(txn).recorder) recorder->AddRecord(slot, tag, record);
 }
 
 }  // namespace metastore::commands

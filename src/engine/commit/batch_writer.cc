@@ -43,15 +43,14 @@ SealedWrites* BatchWriter::Begin() {
 
 void BatchWriter::Start() {
   CHECK(pending_);
-  CHECK(!work_.has_value());
-  work_.emplace(1, [this](size_t /*part*/) { Write(/*may_wait=*/false); });
-  crew_.Start(&*work_, 1);
+  CHECK(started_ == nullptr);
+  started_ = std::make_shared<std::once_flag>();
+  thread_.Post(
+      [this, once = started_] { std::call_once(*once, [this] { Write(/*may_wait=*/false); }); });
 }
 
 void BatchWriter::Join() {
-  if (!work_) return;
-  crew_.Finish(&*work_);
-  work_.reset();
+  if (started_ != nullptr) std::call_once(*std::exchange(started_, nullptr), [] {});
 }
 
 bool BatchWriter::FinishPending(bool may_wait) {

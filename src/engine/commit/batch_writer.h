@@ -8,11 +8,12 @@
 #include <rocksdb/write_batch.h>
 
 #include <cstdint>
-#include <optional>
+#include <memory>
+#include <mutex>
 #include <string_view>
 #include <vector>
 
-#include "base/crew.h"
+#include "base/task_pool.h"
 #include "engine/commit/sealed_writes.h"
 #include "engine/core/view.h"
 
@@ -57,8 +58,10 @@ class BatchWriter {
   void Clear();
 
   bool pending_ = false;
-  Crew crew_{"commit", 1};
-  std::optional<Crew::Work> work_;
+  TaskPool thread_{"commit", 1};
+  // From Start until Join. Whoever comes first writes the batch, and the thread may come much
+  // later.
+  std::shared_ptr<std::once_flag> started_;
 
   // These belong to the background thread from Start until Join.
   Database* database_;

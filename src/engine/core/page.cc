@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 #include "base/memory_budget.h"
-#include "base/prefetch.h"
 #include "engine/core/page_patch.h"
 #include "engine/core/txn.h"
 
@@ -283,13 +282,6 @@ size_t Page::SearchHeads(uint64_t head, size_t first) const {
     at += slots_[at + count / 2].head < head ? count / 2 : 0;
   }
   return at + (slots_[at].head < head ? 1 : 0);
-}
-
-void Page::PrefetchEntry(std::string_view key) const {
-  if (slots_.empty()) return;
-  const Slot& slot = slots_[std::min(SearchHeads(HeadOf(key), 0), size() - 1)];
-  Prefetch(&heap_[slot.offset], 2 * key.size());
-  Prefetch(heap_.data() + heap_.size());
 }
 
 size_t Page::Search(std::string_view key, size_t first, bool skip_equal) const {

@@ -99,8 +99,6 @@ class Page {
   }
   // What a search reads first, for prefetching.
   const void* search_address() const { return slots_.data(); }
-  // Starts loading what a search for the key, and an insertion of it, read after the slots.
-  void PrefetchEntry(std::string_view key) const;
 
   // In a branch, use ChildNumber and ChildRows instead of the value.
   Entry operator[](size_t index) const { return Parse(heap_.data() + slots_[index].offset); }

@@ -86,7 +86,6 @@ class View {
   virtual void ReadAhead(std::vector<std::string_view> /*keys*/) const {}
 
   // For prefetching. These look only at memory, count as no work and may miss what exists.
-  virtual bool PeekRecord(std::string_view /*key*/, std::string* /*value*/) const { return false; }
   virtual std::shared_ptr<const Page> PeekPage(const PageId& /*id*/) const { return nullptr; }
   // Starts loading what a search of these pages reads first into the processor's cache.
   virtual void PrefetchPages(std::span<const PageId> /*ids*/) const {}

@@ -7,7 +7,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "base/threads/dry_run.h"
+#include "base/dry_run.h"
 #include "engine/reads/disk_wait.h"
 #include "engine/txn_impl.h"
 

@@ -4,7 +4,7 @@
 #include "commands/core/keys.h"
 #include "commands/slots/strict_rules.h"
 #include "engine/core/cluster_settings.h"
-#include "machine/coordination/prefix.h"
+#include "machine/prefix.h"
 
 namespace metastore::routing {
 namespace {
@@ -26,15 +26,15 @@ const CommandSpec* FindValid(Args args, commands::CommandFinder find) {
 void Demand::Add(const CommandSpec& spec, Args args) {
   writes_ |= spec.handler.write != nullptr || (spec.flags & commands::kWrite) != 0;
   const CommandSpec* next = &spec;
-  while (next != nullptr && coordination::IsPrefix(*next)) {
-    if (coordination::IsOnce(*next)) {
+  while (next != nullptr && replica::IsPrefix(*next)) {
+    if (replica::IsOnce(*next)) {
       token_slot_ = KeySlot(args[1]);
     } else if (commands::NamesLock(*next)) {
       slot_ = JoinSlots(slot_, KeySlot(args[1]));
     } else {
       slot_ = JoinSlots(slot_, commands::SlotOfKey(args[1], stream_key_));
     }
-    args = coordination::InnerArgs(*next, args);
+    args = replica::InnerArgs(*next, args);
     next = FindValid(args, find_);
   }
   if (next != nullptr) AddFinal(*next, args);

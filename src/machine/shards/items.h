@@ -11,14 +11,14 @@
 
 namespace metastore::shards {
 
-inline constexpr replica::ItemKind kMoveItem{18};         // machine/shards/move_requests.h
-inline constexpr replica::ItemKind kStepsItem{19};        // machine/slot_copy
-inline constexpr replica::ItemKind kDropItem{20};         // machine/slot_copy
-inline constexpr replica::ItemKind kDirectoryItem{21};    // machine/shards/directory.h
-inline constexpr replica::ItemKind kResumeItem{22};       // machine/routing
-inline constexpr replica::ItemKind kSharedStateItem{23};  // machine/shared_state
-inline constexpr replica::ItemKind kRelayItem{24};        // machine/shared_state
-inline constexpr replica::ItemKind kRecoveryItem{25};     // machine/shard_recovery
+inline constexpr replica::ItemKind kMoveItem{18};
+inline constexpr replica::ItemKind kStepsItem{19};
+inline constexpr replica::ItemKind kDropItem{20};
+inline constexpr replica::ItemKind kDirectoryItem{21};
+inline constexpr replica::ItemKind kResumeItem{22};
+inline constexpr replica::ItemKind kSharedStateItem{23};
+inline constexpr replica::ItemKind kRelayItem{24};
+inline constexpr replica::ItemKind kRecoveryItem{25};
 
 // An ItemType::check.
 Status CheckOneArgument(const replica::ItemToCheck& item);

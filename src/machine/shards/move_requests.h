@@ -1,5 +1,5 @@
 // The requests of the slot-move protocol, which are the argument of a kMoveItem. The source's mover
-// (sharding/moves/mover.h) sends all of them, and may repeat each.
+// sends all of them, and may repeat each.
 //
 // In the source's log; the reply is the encoded Outgoing, or empty after kForget:
 //   kBegin   to slots:bytes order_epoch bytes

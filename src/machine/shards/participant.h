@@ -34,6 +34,8 @@ class Participant {
   virtual Status CheckMove(const engine::View& /*view*/, MoveStage /*stage*/) const {
     return Status::Ok();
   }
+  // Why a shard cannot be added at present, as the rest of a sentence about the group; or empty.
+  virtual std::string_view ObstacleToSharding(const engine::View& /*view*/) const { return {}; }
   // What the target must have before it prepares, as the source sees it after Freeze.
   virtual std::string Requirements(const engine::View& /*view*/) const { return {}; }
   virtual Status CheckRequirements(const engine::View& /*view*/,

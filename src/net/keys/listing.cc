@@ -6,8 +6,8 @@
 #include "base/algorithms/crc16.h"
 #include "commands/core/command_table.h"
 #include "engine/core/slot_states.h"
-#include "machine/changes/change.h"
 #include "net/keys/json.h"
+#include "net/keys/watch.h"
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"
 #include "types/core/revision_floor.h"
@@ -103,8 +103,8 @@ KeyPage ListKeys(const engine::View& view, const commands::User& user, const Key
   JsonObject json;
   json.AddJson("keys", keys + ']');
   if (cursor != 0) json.AddText("cursor", std::to_string(cursor));
-  if (const auto stream = changes::FindStream(view)) {
-    const std::string id = event_id(stream->info().last_id);
+  if (const auto last_id = EventSource::Get().last_id(view)) {
+    const std::string id = event_id(*last_id);
     if (!id.empty()) json.AddText("event_id", id);
   }
   page.json = json.Finish();

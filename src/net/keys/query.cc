@@ -137,8 +137,11 @@ Result<KeysQuery> KeysQuery::Parse(std::string_view method, bool has_key, bool w
 
 Status KeysQuery::SetAfter(std::string_view event_id) {
   after.reset();
-  after_shards = sharding::WatchPosition::Parse(event_id);
-  if (after_shards) return Status::Ok();
+  // The extension that serves positions parses them.
+  const bool is_position = std::ranges::count(event_id, ':') >= 2 &&
+                           event_id.find_first_not_of("0123456789@:,-") == std::string_view::npos;
+  position = is_position ? event_id : "";
+  if (!position.empty()) return Status::Ok();
   const Result<types::StreamId> id = ParseEventId(event_id);
   if (id.ok()) after = *id;
   return id.status();

@@ -9,7 +9,6 @@
 
 #include "base/status.h"
 #include "config/staleness.h"
-#include "sharding/shared/watch_position.h"
 #include "types/stream.h"
 
 namespace metastore::net {
@@ -21,7 +20,7 @@ struct KeysQuery {
   // `text` follows the "?". `wants_events`: the Accept header asks for a watch.
   static Result<KeysQuery> Parse(std::string_view method, bool has_key, bool wants_events,
                                  std::string_view text);
-  // Sets `after` or `after_shards`, and clears the other.
+  // Sets `after` or `position`, and clears the other.
   Status SetAfter(std::string_view event_id);
 
   uint64_t ttl_ms = 0;       // 0: none
@@ -32,7 +31,7 @@ struct KeysQuery {
   bool values = false;
   bool watch = false;
   std::optional<types::StreamId> after;
-  std::optional<sharding::WatchPosition> after_shards;
+  std::string position;                               // see WatchRequest
   std::optional<server::MaxStaleness> max_staleness;  // nothing: the node's default
 };
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "machine/follow/records.h"
+#include "machine/feature.h"
 #include "replica/jobs/all_jobs.h"
 #include "replica/jobs/scheduler.h"
 #include "types/core/expiry_queue.h"
@@ -37,8 +37,9 @@ class ExpiryJob : public Job {
         rewind_interval_ns_(options.rewind_interval_ns) {}
 
   Backlog Measure(const Round& round) override {
-    // The source of a live import decides what expires, and may store times that have passed.
-    const bool follows = follow::IsFollowing(round.view);
+    // Meanwhile another server decides what expires, and may store times that have passed.
+    const bool follows = std::ranges::any_of(
+        Features(), [&](const Feature* feature) { return feature->SuspendsExpiry(round.view); });
     if (follows || round.node.now_ns - rewound_ns_ >= rewind_interval_ns_) {
       rewound_ns_ = round.node.now_ns;
       queue_.Rewind(0);

@@ -51,7 +51,7 @@ enum class FrameType : uint8_t {
   kPing = 15,       // empty; both ways, once a second, if the other side's Hello asks for it
   kChallenge = 16,  // the body is a nonce (net/peer/peer_auth.h)
   kProof = 17,      // the body is a sequence of HMACs
-  kKeyUses = 20,    // the body is a report of machine/evict/usage_table.h
+  kKeyUses = 20,    // the body reports which keys a node has read
   kScripts = 24,    // the body is a message of replica/scripts/supervisor.h
   kPeerCall = 28,   // the body is a message of replica/peers/peer_calls.h
 };

@@ -4,9 +4,9 @@
 
 #include "commands/core/keys.h"
 #include "engine/core/cluster_settings.h"
-#include "machine/coordination/prefix.h"
 #include "machine/feature.h"
 #include "machine/item_check.h"
+#include "machine/prefix.h"
 #include "machine/presence/wait_records.h"
 #include "types/core/keyspace.h"
 
@@ -69,10 +69,10 @@ void BusyKeys::Add(const Item& item, commands::CommandFinder find_command) {
     }
   }
   const commands::CommandSpec& spec = **checked;
-  if (coordination::IsPrefix(spec)) {
-    all_ = !coordination::CheckPrefix(spec, item.args, find_command).ok();
+  if (IsPrefix(spec)) {
+    all_ = !CheckPrefix(spec, item.args, find_command).ok();
     // IFREV deletes the expired fields of its key.
-    if (!coordination::IsOnce(spec)) AddKey(item.args[1]);
+    if (!IsOnce(spec)) AddKey(item.args[1]);
     Item inner = item;
     inner.args.erase(inner.args.begin(), inner.args.begin() + spec.inner_at);
     if (!inner.args.empty()) Add(inner, find_command);

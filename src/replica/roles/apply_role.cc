@@ -11,7 +11,7 @@
 #include "base/last_words.h"
 #include "base/log.h"
 #include "engine/core/system_keys.h"
-#include "machine/coordination/prefix.h"
+#include "machine/prefix.h"
 #include "machine/presence/items.h"
 #include "machine/shards/items.h"
 #include "raft/mixed_copies.h"
@@ -49,7 +49,7 @@ bool IsBrief(const Item& item, CommandFinder find_command) {
   }
   if (item.kind != ItemKind::kWrite && item.kind != ItemKind::kRead) return false;
   commands::Args args = item.args;
-  const commands::CommandSpec* spec = coordination::SkipPrefixes(&args, find_command);
+  const commands::CommandSpec* spec = SkipPrefixes(&args, find_command);
   return spec != nullptr && (spec->categories & commands::kAclDangerous) == 0 &&
          ((spec->flags & commands::kFast) != 0 || spec->Has(commands::Trait::kBrief));
 }
@@ -87,7 +87,6 @@ ApplyRole::ApplyRole(const ApplyRoleOptions& options, engine::Engine* engine, co
                                &read_watch_.emplace(reads, RunKind::kScript),
                                &read_command_watch_.emplace(reads, RunKind::kCommand));
   }
-  if (options.eviction != nullptr) state_machine_.set_eviction(options.eviction);
   state_machine_.set_own_client_settings(options.own_clients);
   state_machine_.set_master_name(options.master_name, options.master_by_tls);
   applied_.store(state_machine_.applied().index);

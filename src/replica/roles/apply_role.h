@@ -59,7 +59,6 @@ struct ApplyRoleOptions {
   bool master_by_tls = false;
   OwnClientSettings own_clients;
   CommandFinder find_command = nullptr;
-  evict::NodeState* eviction = nullptr;
   ScriptSupervisor* scripts = nullptr;  // null: scripts cannot be interrupted
   // Called by the role's thread after each turn.
   std::function<void()> after_turn;

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "machine/coordination/prefix.h"
+#include "machine/prefix.h"
 #include "machine/proposal.h"
 
 namespace metastore::replica {
@@ -21,9 +21,9 @@ bool StartsScript(const Item& item, commands::CommandFinder find_command,
   }
   if (item.kind != ItemKind::kWrite || item.args.empty() || item.args[0] == *harmless) return false;
   commands::Args args = item.args;
-  const commands::CommandSpec* spec = coordination::SkipPrefixes(&args, find_command);
+  const commands::CommandSpec* spec = SkipPrefixes(&args, find_command);
   if (spec != nullptr && (spec->flags & commands::kRunsScript) != 0) return true;
-  if (spec != nullptr && !coordination::IsPrefix(*spec)) *harmless = args[0];
+  if (spec != nullptr && !IsPrefix(*spec)) *harmless = args[0];
   return false;
 }
 

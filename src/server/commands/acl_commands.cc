@@ -13,8 +13,8 @@
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
 #include "config/config.h"
-#include "machine/coordination/prefix.h"
-#include "machine/shared_state/copy.h"
+#include "machine/prefix.h"
+#include "machine/shards/copy.h"
 #include "replica/catch_up.h"
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
@@ -193,8 +193,8 @@ Status AclDryRun(LocalContext& ctx, Args args, Writer& reply) {
   const NamedCommand command{spec, spec == container ? nullptr : container};
   if (!ArityFits(*spec, inner)) return errors::WrongArity(command.FullName());
   const Verdict verdict = user->Check(command, inner);
-  if (verdict.ok() && !coordination::InnerArgs(*spec, inner).empty()) {
-    RETURN_IF_ERROR(coordination::CheckPrefix(*spec, inner, FindCommandSpec));
+  if (verdict.ok() && !replica::InnerArgs(*spec, inner).empty()) {
+    RETURN_IF_ERROR(replica::CheckPrefix(*spec, inner, FindCommandSpec));
     std::vector<std::string_view> unprefixed(args.begin(), args.end());
     unprefixed.erase(unprefixed.begin() + 3, unprefixed.begin() + 3 + spec->inner_at);
     return AclDryRun(ctx, unprefixed, reply);
@@ -263,8 +263,8 @@ Status RecordLoad(LocalContext& ctx, std::string_view answer, Writer&) {
 
 Status SubmitLoad(LocalContext& ctx, Result<replica::BatchBuilder> batch, Writer&) {
   if (!batch.ok()) return FileError(batch.status());
-  if (HasOtherShards(ctx.server())) {
-    ctx.AnswerLater(ForwardUserChanges(ctx.server(), batch->Take()), RecordLoad);
+  if (ShardForwarding* const shards = ShardForwarding::Of(ctx.server())) {
+    ctx.AnswerLater(shards->ForwardUserChanges(batch->Take()), RecordLoad);
     return Status::Ok();
   }
   const uint32_t count = batch->count();

@@ -11,13 +11,8 @@ namespace metastore::server {
 std::span<const commands::CommandSpec> CommandLogCommands();
 std::span<const commands::CommandSpec> HotKeysCommands();
 
-// slot_commands.cc
-Result<int> ParseSlot(std::string_view text);
-Status ClusterSlotStats(LocalContext& ctx, commands::Args args, resp::Writer& reply);
-Status ClusterFlushSlot(commands::WriteContext& ctx, commands::Args args, resp::Writer& reply);
-Status ClusterScan(commands::ReadContext& ctx, commands::Args args, resp::Writer& reply);
-
 // node_commands.cc
+Result<int> ParseSlot(std::string_view text);
 Status Failover(LocalContext& ctx, commands::Args args, resp::Writer& reply);
 Status ClusterFailover(LocalContext& ctx, commands::Args args, resp::Writer& reply);
 Status ClusterMeet(LocalContext& ctx, commands::Args args, resp::Writer& reply);

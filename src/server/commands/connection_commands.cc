@@ -12,13 +12,13 @@
 #include "commands/script_locals.h"
 #include "server/commands/client_filter.h"
 #include "server/commands/client_scope.h"
-#include "server/consistency/local_reads.h"
 #include "server/dispatch/local_context.h"
+#include "server/dispatch/local_reads.h"
 #include "server/dispatch/local_spec.h"
 #include "server/dispatch/permissions.h"
 #include "server/node/announced_modules.h"
 #include "server/node/announced_role.h"
-#include "server/node/info.h"
+#include "server/report/info.h"
 
 namespace metastore::server {
 namespace {

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "base/algorithms/crc16.h"
 #include "base/parse.h"
 #include "commands/core/errors.h"
 #include "config/config.h"
@@ -12,7 +13,7 @@
 #include "replica/failover.h"
 #include "server/commands/admin_commands.h"
 #include "server/dispatch/local_context.h"
-#include "server/shards/cluster_view.h"
+#include "server/node/cluster_view.h"
 
 namespace metastore::server {
 
@@ -96,6 +97,12 @@ Result<raft::NodeId> FailoverTarget(LocalContext& ctx, const FailoverOptions& op
 }
 
 }  // namespace
+
+Result<int> ParseSlot(std::string_view text) {
+  int64_t slot = 0;
+  if (ParseInt64(text, &slot) && slot >= 0 && slot < kSlots) return static_cast<int>(slot);
+  return Custom("ERR Invalid or out of range slot");
+}
 
 Status Failover(LocalContext& ctx, Args args, Writer& reply) {
   if (args.size() == 2 && EqualsIgnoreCase(args[1], "ABORT")) {

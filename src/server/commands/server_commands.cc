@@ -31,11 +31,11 @@
 #include "server/dispatch/permissions.h"
 #include "server/node/announced_modules.h"
 #include "server/node/announced_role.h"
-#include "server/node/data_estimates.h"
-#include "server/node/info.h"
 #include "server/node/topology.h"
 #include "server/offload/state_reply.h"
 #include "server/options/shard_forwarding.h"
+#include "server/report/data_estimates.h"
+#include "server/report/info.h"
 #include "types/core/key_uses.h"
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"
@@ -124,8 +124,9 @@ Status ConfigSet(LocalContext& ctx, Args args, Writer& reply) {
     if (ctx.server().knows_users || !EqualsIgnoreCase(args[i], "requirepass")) continue;
     return Error(replica::WithActualCause(kUsersUnknownError, ctx.replica().Info()));
   }
-  if (SetsOptionOfAllShards(ctx.server(), args)) {
-    return SetOnAllShards(ctx, args, CheckCacheSizes, SetTlsFirst);
+  ShardForwarding* const shards = ShardForwarding::Of(ctx.server());
+  if (shards != nullptr && shards->SetsOptionOfAllShards(args)) {
+    return shards->SetOnAllShards(ctx, args, CheckCacheSizes, SetTlsFirst);
   }
   return WithClusterChanges(ctx, args, SetTlsFirst, reply);
 }
@@ -200,40 +201,9 @@ Status Role(LocalContext& ctx, Args, Writer& reply) {
 
 // --- saving and stopping -------------------------------------------------------------------------
 
-// Acknowledged writes are synced on a majority at any time. What these write is a backup:
-// replica/backup.h.
-Status Save(LocalContext& ctx, Args, Writer&) {
-  ctx.AnswerLater([](replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
-    replica.backups().SubmitSave(lane, ticket);
-  });
-  return Status::Ok();
-}
-
-Status BgSave(LocalContext& ctx, Args args, Writer& reply) {
-  if (args.size() == 2 && EqualsIgnoreCase(args[1], "CANCEL")) {
-    if (!ctx.replica().backups().CancelSave()) {
-      return commands::errors::Custom(
-          "ERR Background saving is currently not in progress or scheduled");
-    }
-    reply.SimpleString("Background saving cancelled");
-    return Status::Ok();
-  }
-  if (args.size() > 2 || (args.size() == 2 && !EqualsIgnoreCase(args[1], "SCHEDULE"))) {
-    return Syntax();
-  }
-  if (!ctx.replica().backups().StartSave()) return commands::errors::SaveInProgress();
-  reply.SimpleString("Background saving started");
-  return Status::Ok();
-}
-
 // There is nothing to rewrite: the log gives its space back by itself.
 Status BgRewriteAof(LocalContext&, Args, Writer& reply) {
   reply.SimpleString("Background append only file rewriting started");
-  return Status::Ok();
-}
-
-Status LastSave(LocalContext& ctx, Args, Writer& reply) {
-  reply.Integer(ctx.replica().backups().Summary().last_ms / 1000);
   return Status::Ok();
 }
 
@@ -530,7 +500,6 @@ Status Lolwut(LocalContext&, Args, Writer& reply) {
 
 constexpr std::string_view kGroup = "server";
 constexpr uint32_t kAdminFlags = kAdmin | kNoscript | kAnyTime;
-// What their client has written before is to be in the backup.
 constexpr uint32_t kSaveFlags = kAdmin | kNoscript | kNoAsyncLoading | kAfterReplies;
 constexpr uint32_t kAdminFast = kNoscript | kAnyTime | kFast;
 
@@ -562,9 +531,9 @@ constexpr CommandSpec kConfigSubcommands[] = {
 };
 
 constexpr CommandSpec DebugSpec() {
-  CommandSpec spec = LocalSpec("debug", -2, kAdminFlags | kAfterReplies, 0, Debug, kGroup, "1.0.0",
-                               "Depends on subcommand.",
-                               "Runs a diagnostic or test action; DEBUG HELP lists them.");
+  CommandSpec spec =
+      LocalSpec("debug", -2, kAdminFlags | kAfterReplies, 0, Debug, kGroup, "1.0.0",
+                "That of the action.", "Runs a diagnostic or test action; DEBUG HELP lists them.");
   spec.handler.read = DebugRead;
   spec.handler.is_read = IsDebugRead;
   return spec;
@@ -579,7 +548,7 @@ constexpr CommandSpec kMemorySubcommands[] = {
               "Returns the memory allocator's own report.")
         .Tips("nondeterministic_output request_policy:all_shards response_policy:special"),
     LocalSpec("purge", 2, 0, 0, MemoryPurge, kGroup, "4.0.0",
-              "Depends on how much memory is allocated, could be slow",
+              "O(N) in the free pages of the allocator.",
               "Releases free memory to the operating system.")
         .Tips("request_policy:all_shards response_policy:all_succeeded"),
     LocalSpec("stats", 2, 0, 0, MemoryStats, kGroup, "4.0.0", "O(1)",
@@ -615,13 +584,6 @@ constexpr CommandSpec kTable[] = {
         .With(Trait::kReachesData),
     LocalSpec("role", 1, kAdminFast, kAclAdmin | kAclDangerous, Role, kGroup, "2.8.12", "O(1)",
               "Reports whether this node is the leader, and lists its peers."),
-    LocalSpec("lastsave", 1, kAnyTime | kFast, kAclAdmin | kAclDangerous, LastSave, kGroup, "1.0.0",
-              "O(1)", "Returns the Unix time of the most recent backup.")
-        .Tips("nondeterministic_output"),
-    LocalSpec("save", 1, kSaveFlags | kNoMulti, 0, Save, kGroup, "1.0.0", "O(1)",
-              "Writes a backup to the data directory and replies when it is complete."),
-    LocalSpec("bgsave [operation(SCHEDULE@3.2.2|CANCEL)]", -1, kSaveFlags, 0, BgSave, kGroup,
-              "1.0.0", "O(1)", "Starts writing a backup to the data directory in the background."),
     LocalSpec("bgrewriteaof", 1, kSaveFlags, 0, BgRewriteAof, kGroup, "1.0.0", "O(1)",
               "Has no effect, because the Raft log is truncated automatically."),
     LocalSpec("shutdown [save-selector(NOSAVE|SAVE)] [NOW@7.0.0] [FORCE@7.0.0] [ABORT@7.0.0] "

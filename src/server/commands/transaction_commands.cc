@@ -76,7 +76,7 @@ constexpr CommandSpec kSpecs[] = {
               "Leaves MULTI without running the queued commands."),
     LocalSpec("exec", 1, kAlways | commands::kSkipSlowlog | commands::kExecutes,
               commands::kAclTransaction, ExecWithoutMulti, kGroup, "1.2.0",
-              "Depends on commands in the transaction",
+              "The sum over the queued commands.",
               "Runs the commands queued since MULTI as one atomic transaction.")
         .With(commands::Trait::kInternalToHttp),
     LocalSpec("multi", 1, kQuick | commands::kNeverQueued, commands::kAclTransaction, Multi, kGroup,

@@ -6,13 +6,25 @@
 #include "base/parse.h"
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
-#include "machine/coordination/prefix.h"
+#include "machine/prefix.h"
 #include "server/dispatch/local_access.h"
-#include "server/intake/sentinel_port.h"
+#include "server/node/server.h"
 #include "server/session/open_transactions.h"
 
 namespace metastore::server {
 namespace {
+
+// The commands that the Sentinel port refuses: those that read, write or reveal data.
+Status CheckOnSentinelPort(const Command& command) {
+  const commands::Handler& handler = command.spec->handler;
+  if (handler.read == nullptr && handler.write == nullptr &&
+      !command.spec->Has(commands::Trait::kReachesData)) {
+    return Status::Ok();
+  }
+  return commands::errors::Custom("ERR '" + command.full_name +
+                                  "' is not available on the Sentinel port; connect to the address "
+                                  "that SENTINEL GET-MASTER-ADDR-BY-NAME returns");
+}
 
 using commands::Args;
 namespace errors = commands::errors;
@@ -58,9 +70,9 @@ bool IsHttpLine(Args args) {
 }
 
 Status Admission::AdmitInner(Session* session, const Command& prefix, Args args) const {
-  Status status = coordination::CheckPrefix(*prefix.spec, args, FindCommandSpec);
+  Status status = replica::CheckPrefix(*prefix.spec, args, FindCommandSpec);
   if (!status.ok()) return status;
-  const Args inner = coordination::InnerArgs(*prefix.spec, args);
+  const Args inner = replica::InnerArgs(*prefix.spec, args);
   if (!inner.empty()) return Find(session, inner, &status) != nullptr ? Status::Ok() : status;
   return OpenTransactions::IsOpen(*session) ? Status::Ok() : errors::WrongArity(prefix.full_name);
 }
@@ -105,11 +117,11 @@ const Command* Admission::Find(Session* session, Args args, Status* refusal) con
         "context");
   } else if ((spec.flags & (commands::kDenyOom | commands::kRunsScript)) != 0 &&
              server_->DiskNearlyFull()) {
-    *refusal = DiskFullError(server_->replica().backups().Summary().held_bytes);
+    *refusal = DiskFullError(server_->saved_copy_bytes());
   } else if (spec.seal != nullptr && !(*refusal = CheckRules(args, versions_)).ok()) {
     // An older member would not know a name in the rule.
   } else if (spec.machine_version == 0 || (*refusal = versions_->Check(*command)).ok()) {
-    if (!coordination::IsPrefix(spec) || (*refusal = AdmitInner(session, *command, args)).ok()) {
+    if (!replica::IsPrefix(spec) || (*refusal = AdmitInner(session, *command, args)).ok()) {
       return command;
     }
   }

@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "commands/core/needs_user.h"
-#include "machine/coordination/prefix.h"
+#include "machine/prefix.h"
 #include "machine/presence/items.h"
 #include "machine/routing/fences.h"
 #include "replica/scripts/verdict_index.h"
@@ -22,7 +22,7 @@ constexpr size_t kSpareLists = 8;
 std::optional<std::string_view> UserFor(const Session& session, const Command& command) {
   const commands::User* user = session.restricted_user();
   // A token belongs to its user, and a script may follow any prefix.
-  if (coordination::IsPrefix(*command.spec) && session.user != nullptr &&
+  if (replica::IsPrefix(*command.spec) && session.user != nullptr &&
       (user != nullptr || session.user->name() != commands::kDefaultUser)) {
     return session.user->name();
   }
@@ -32,8 +32,7 @@ std::optional<std::string_view> UserFor(const Session& session, const Command& c
 
 // A prefix may stand before a script.
 bool MayRunScript(const Command& command) {
-  return (command.spec->flags & commands::kRunsScript) != 0 ||
-         coordination::IsPrefix(*command.spec);
+  return (command.spec->flags & commands::kRunsScript) != 0 || replica::IsPrefix(*command.spec);
 }
 
 bool MayRunScript(const Batches::Target& target) {

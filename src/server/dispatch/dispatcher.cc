@@ -116,10 +116,10 @@ void Dispatcher::EndOfTurn() {
 // During an upgrade this has to wait for the last member.
 void Dispatcher::StoreDeclaredSettings() {
   DeclaredSettings* settings = server_->declared_settings;
-  if (settings == nullptr || settings->stored() || settings_loader_.loading()) return;
+  if (settings == nullptr || settings->stored() || settings_loader_.running()) return;
   const int64_t now_ns = server_->clock().BootNs();
   if (settings_loader_.Try([&] { settings->Store(&server_->replica(), now_ns); })) return;
-  settings_loader_.Start(disk_threads(), &DeclaredSettings::Load);
+  settings_loader_.Load(disk_threads(), &DeclaredSettings::Load);
 }
 
 void Dispatcher::Rest() {

@@ -13,7 +13,7 @@
 // others: Batches has what runs in the log, Reads what runs on a View, Waits the clients that wait
 // for keys, OpenTransactions what is queued behind MULTI. Executor calls the handlers, and
 // BatchReplies distributes what the log answers. dispatcher.cc has the turn,
-// intake/routing.cc the route of a command, and intake/transactions.cc MULTI and EXEC.
+// routing.cc the route of a command, and transactions.cc MULTI and EXEC.
 // No libevent, no socket, no thread: tests drive it by hand. io role.
 #pragma once
 
@@ -28,13 +28,13 @@
 #include "server/dispatch/admission.h"
 #include "server/dispatch/batch_replies.h"
 #include "server/dispatch/batches.h"
-#include "server/dispatch/eviction_gate.h"
 #include "server/dispatch/executor.h"
 #include "server/dispatch/permissions.h"
 #include "server/dispatch/presence_reporter.h"
 #include "server/dispatch/pushes.h"
 #include "server/dispatch/reads.h"
 #include "server/dispatch/waits.h"
+#include "server/dispatch/write_gate.h"
 #include "server/node/server.h"
 #include "server/pubsub/pubsub.h"
 #include "server/pubsub/tracking.h"
@@ -103,7 +103,7 @@ class Dispatcher {
   // is due then.
   int64_t next_deadline_ns() const {
     return std::min({waits_.next_deadline_ns(), group_commit_.deadline_ns(),
-                     eviction_.deadline_ns(turn_.boot_ns()), router_.next_deadline_ns(),
+                     write_gate_.deadline_ns(turn_.boot_ns()), router_.next_deadline_ns(),
                      turn_.boot_ns() < window_poll_ns_ ? window_poll_ns_ : INT64_MAX});
   }
   // CLIENT UNBLOCK was said of the session.
@@ -163,7 +163,7 @@ class Dispatcher {
   }
   // The command is not taken while CLIENT PAUSE holds.
   bool HoldBack(Session* session);
-  bool AwaitsEviction() { return eviction_.HoldsWrites(batches_.counted_bytes(), turn_.boot_ns()); }
+  bool AwaitsSpace() { return write_gate_.HoldsWrites(batches_.counted_bytes(), turn_.boot_ns()); }
   // For a command that SlotRouter does not let through. False: it has to wait.
   bool Reroute(Session* session, const Command& command, const Status& routed);
   // Closes the connection of a client that speaks HTTP, without a word.
@@ -213,10 +213,10 @@ class Dispatcher {
   int64_t next_http_warning_ns_ = 0;
   TurnClock turn_;
   GroupCommit group_commit_;
-  CacheLoader settings_loader_;
+  DiskTask settings_loader_;
 
-  EvictionGate eviction_{&server_->replica().eviction(), &server_->replica().job_board(),
-                         &server_->replica()};
+  WriteGate write_gate_{&server_->replica().space_limit(), &server_->replica().job_board(),
+                        &server_->replica()};
   LoopSessions sessions_;
   Batches batches_;
   PresenceReporter presence_;

@@ -11,8 +11,8 @@
 #include "commands/core/budgeted.h"
 #include "commands/core/errors.h"
 #include "commands/core/notify.h"
-#include "machine/evict/node_state.h"
 #include "machine/presence/status.h"
+#include "machine/space_limit.h"
 #include "resp/value.h"
 #include "resp/writer.h"
 #include "server/dispatch/permissions.h"
@@ -72,7 +72,7 @@ Executor::Executor(Server* server, const Limits* limits, LoopStats* stats,
       scripting_(find_command_),
       jobs_(server, limits, &scripting_, find_command_),
       slice_(&server->clock()),
-      uses_(&server->replica().eviction().usage) {
+      uses_(server->replica().space_limit().uses()) {
   if (server->replica().scripts() != nullptr) scripting_.set_read_watcher(&slice_);
   misses_.set_interest(&server->replica().interest());
   script_events_.set_interest(&server->replica().interest());

@@ -14,7 +14,6 @@
 #include "config/limits.h"
 #include "engine/core/events.h"
 #include "engine/core/view.h"
-#include "machine/evict/usage_table.h"
 #include "server/dispatch/batches.h"
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/pushes.h"
@@ -26,6 +25,7 @@
 #include "server/session/loop_sessions.h"
 #include "server/session/open_transactions.h"
 #include "server/session/queued_read.h"
+#include "types/core/key_uses.h"
 
 namespace metastore::server {
 
@@ -52,7 +52,7 @@ class Executor {
   void Await(LocalContext* context, const Command& command, commands::Args args, Done done);
 
   // Begin and Flush surround each group of reads.
-  evict::TableRecorder& uses() { return uses_; }
+  types::UseRecorder& uses() { return uses_; }
 
   ReadJobs& jobs() { return jobs_; }
 
@@ -129,7 +129,7 @@ class Executor {
   TimeSlice slice_;
   engine::Events misses_;
   bool misses_are_told_ = false;  // the last read ran as a job, which looked them up
-  evict::TableRecorder uses_;
+  types::UseRecorder uses_;
   engine::Events script_events_;
 };
 

@@ -3,6 +3,7 @@
 #include "config/config.h"
 #include "machine/shards/published.h"
 #include "server/node/server.h"
+#include "server/options/shard_forwarding.h"
 #include "server/session/session.h"
 
 namespace metastore::server {
@@ -20,7 +21,7 @@ bool RefusesRemoteClients(Server& server) {
 }
 
 bool AdmitsShards(Server& server) {
-  return server.shards != nullptr &&
+  return server.Find<ShardForwarding>() != nullptr &&
          shards::PublishedOf(server.replica().interest()).map() != nullptr;
 }
 

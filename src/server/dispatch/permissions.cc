@@ -7,10 +7,10 @@
 #include "commands/blocking.h"
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
-#include "machine/coordination/prefix.h"
+#include "machine/prefix.h"
 #include "replica/catch_up.h"
-#include "server/consistency/local_reads.h"
 #include "server/dispatch/local_access.h"
+#include "server/dispatch/local_reads.h"
 #include "server/node/declared_users.h"
 #include "server/options/declared_settings.h"
 #include "server/options/propagated_settings.h"
@@ -244,7 +244,7 @@ Status Permissions::Check(Session* session, const Command& command, Args args) {
 Verdict Permissions::CheckQueued(Session* session, const Command& command, Args args) {
   // Who is gone may do nothing.
   if (!TakeUser(session)) return {Denial::kCommand};
-  if (const Args inner = coordination::InnerArgs(*command.spec, args); !inner.empty()) {
+  if (const Args inner = replica::InnerArgs(*command.spec, args); !inner.empty()) {
     const Command* next = server_->commands().Find(inner[0]);
     if (!next->subcommands.empty()) next = next->FindSubcommand(inner[1]);
     const Verdict verdict = CheckQueued(session, *next, inner);

@@ -10,7 +10,7 @@
 #include "replica/catch_up.h"
 #include "replica/roles/apply_backlog.h"
 #include "resp/writer.h"
-#include "server/consistency/local_reads.h"
+#include "server/dispatch/local_reads.h"
 
 namespace metastore::server {
 namespace {
@@ -217,14 +217,12 @@ void Reads::Run(const std::shared_ptr<const engine::View>& view, ReadGroup group
   executor_->uses().Begin(before_ns);
   size_t ahead = 0;
   const bool several = group.size() > 1;
-  ahead_.BeginBatch();
   if (several) ReadAhead(*view, group, &ahead);
   for (size_t i = 0; i < group.size(); ++i) {
     if (several && i % commands::ReadAhead::kCommands == 0) {
       ReadAhead(*view, group, &ahead);
       before_ns = server_->clock().BootNs();
     }
-    ahead_.Reach(*view, i);
     const QueuedRead& read = group.at(i);
     Session* session = read.session;
     if (session->closed()) {
@@ -257,7 +255,6 @@ void Reads::ReadAhead(const engine::View& view, const ReadGroup& group, size_t* 
     if (session.closed() || ParkedReads::HoldsUp(session) || session.job != nullptr) continue;
     group.GetArgs(*next, &args_);
     ahead_.Add(view, *read.command->spec, read.db, args_);
-    ahead_.AddElement(view, *read.command->spec, read.db, args_, *next);
   }
   *next = end;
   ahead_.Read(view);

@@ -8,7 +8,7 @@
 // short. Beyond that it becomes a ReplyStream, and the client's further reads are parked behind it.
 // A read that meets a key which is due by the clock, but not by the log, is parked until an entry
 // has brought the log's time up to date. One that would wait for the disk is parked while a ReadJob
-// runs it. Local reads (server/consistency/local_reads.h) leave the
+// runs it. Local reads (server/dispatch/local_reads.h) leave the
 // group first, and run on a View of their own. Owning loop only.
 #pragma once
 

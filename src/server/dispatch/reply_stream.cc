@@ -24,7 +24,7 @@ ReplyStream::ReplyStream(const QueuedRead& read, commands::Args args,
       view_(std::move(view)),
       encoding_(encoding),
       clock_(clock),
-      disk_(std::move(threads), [this] { Pause(); }),
+      threads_(std::move(threads)),
       fiber_(stacks, [this] { Write(); }) {
   for (std::string_view arg : args) bytes_.append(arg);
   args_.reserve(args.size());
@@ -51,7 +51,7 @@ bool ReplyStream::MayRun() const {
 void ReplyStream::Run() {
   slice_end_ns_ = clock_->BootNs() + kStreamSliceNs;
   client_full_ = false;
-  const engine::DiskWait::Scope scope(&disk_);
+  const engine::DiskWait::Scope scope(this);
   fiber_.Resume();
   paused_ns_ = clock_->BootNs();
 }

@@ -14,12 +14,12 @@
 #include <vector>
 
 #include "base/clock.h"
-#include "base/threads/fiber.h"
+#include "base/fiber.h"
 #include "commands/core/command_spec.h"
 #include "commands/core/command_table.h"
 #include "commands/core/context.h"
 #include "resp/writer.h"
-#include "server/offload/fiber_disk_wait.h"
+#include "server/offload/disk_task.h"
 #include "server/session/queued_read.h"
 #include "server/session/session.h"
 
@@ -33,7 +33,7 @@ inline constexpr size_t kStreamChunkBytes = 64 << 10;
 // A stream works so long without a pause, however fast its client is.
 inline constexpr int64_t kStreamSliceNs = 1'000'000;
 
-class ReplyStream final : private resp::Sink {
+class ReplyStream final : private engine::DiskWait, private resp::Sink {
  public:
   // The read's slot is the session's front one until the reply is complete. The arguments are
   // copied; the View lives as long as the stream.
@@ -58,7 +58,7 @@ class ReplyStream final : private resp::Sink {
   void Run();
   bool done() const { return fiber_.done(); }
   // Destroying the stream meanwhile blocks.
-  bool waits_for_disk() const { return disk_.waiting(); }
+  bool waits_for_disk() const { return disk_.running(); }
   // How long it has run, as its owner counts.
   void AddTime(int64_t ns) { ran_ns_ += ns; }
   int64_t ran_ns() const { return ran_ns_; }
@@ -68,6 +68,10 @@ class ReplyStream final : private resp::Sink {
   int64_t paused_ns() const { return paused_ns_; }
 
  private:
+  void Await(const std::function<void()>& read) override {
+    disk_.Start(threads_, [&read] { read(); });
+    Pause();
+  }
   void Take(std::string* bytes) override;
   void Step() override;
   void Write();
@@ -89,7 +93,9 @@ class ReplyStream final : private resp::Sink {
   int64_t ran_ns_ = read_.ran_ns;
   size_t reply_bytes_ = 0;
   bool client_full_ = false;  // it paused because of its client
-  FiberDiskWait disk_;
+  const DiskThreads threads_;
+  DiskTask
+      disk_;  // uses the fiber's stack, so the fiber is neither resumed nor destroyed meanwhile
   Fiber fiber_;
 };
 

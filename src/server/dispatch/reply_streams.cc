@@ -27,7 +27,7 @@ void ReplyStreams::Begin(const QueuedRead& read, commands::Args args,
   streams_.push_back(std::move(stream));
 }
 
-void ReplyStreams::Resume(evict::TableRecorder* uses) {
+void ReplyStreams::Resume(types::UseRecorder* uses) {
   if (!abandoned_.empty()) {
     places_.Set(places_.own() - std::erase_if(abandoned_, [](const auto& stream) {
                   return !stream->waits_for_disk();

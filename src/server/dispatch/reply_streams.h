@@ -11,15 +11,15 @@
 #include <vector>
 
 #include "base/clock.h"
+#include "base/fiber.h"
 #include "base/shared_total.h"
-#include "base/threads/fiber.h"
 #include "commands/core/command_spec.h"
 #include "engine/core/view.h"
-#include "machine/evict/usage_table.h"
 #include "resp/writer.h"
 #include "server/dispatch/reply_stream.h"
 #include "server/session/loop_sessions.h"
 #include "server/session/queued_read.h"
+#include "types/core/key_uses.h"
 
 namespace metastore::server {
 
@@ -57,7 +57,7 @@ class ReplyStreams {
   void Begin(const QueuedRead& read, commands::Args args,
              const std::shared_ptr<const engine::View>& view);
   // Those whose clients have room go on.
-  void Resume(evict::TableRecorder* uses);
+  void Resume(types::UseRecorder* uses);
   bool MayResume() const;
   // The session's client has taken next to nothing for kStreamStallNs: it is to be closed.
   bool IsStalled(const Session& session) const;

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "commands/core/errors.h"
-#include "machine/evict/node_state.h"
+#include "machine/space_limit.h"
 #include "replica/catch_up.h"
 #include "resp/writer.h"
 #include "server/dispatch/batch_replies.h"
@@ -65,7 +65,7 @@ const Waiter* Waits::Begin(Session* session, const Command* command,
       AlignTimeout(waiter, timeout_ms);
     }
   }
-  if (blocking.lock) waiter->args.emplace_back("QUEUE");
+  if (blocking.lock != nullptr) waiter->args.emplace_back("QUEUE");
   waiter->keys = commands::KeysWaitedFor(blocking, *command->spec, args);
   // Each argument is a string of its own, and each key the name of a queue, too.
   constexpr uint64_t kStringBytes = 64;
@@ -97,7 +97,7 @@ void Waits::AlignTimeout(Waiter* waiter, int64_t timeout_ms) {
 
 bool Waits::MayRenew(const Waiter& waiter) {
   const bool needs_memory = (waiter.command->spec->flags & commands::kDenyOom) != 0;
-  if (needs_memory && server_->replica().eviction().out_of_memory) return false;
+  if (needs_memory && server_->replica().space_limit().out_of_memory) return false;
   return !waiter.shape.empty() && queued_.MayRenew(waiter);
 }
 

@@ -16,7 +16,7 @@
 #include "config/text_file.h"
 #include "disk/file.h"
 #include "engine/core/system_keys.h"
-#include "machine/shared_state/copy.h"
+#include "machine/shards/copy.h"
 
 namespace metastore::server {
 namespace {

@@ -6,14 +6,13 @@
 #include "acl/user_store.h"
 #include "base/memory.h"
 #include "commands/slots/script_slots.h"
-#include "machine/evict/node_state.h"
 #include "machine/presence/status.h"
 #include "replica/patience.h"
 #include "replica/scripts/supervisor.h"
 #include "server/node/declared_users.h"
 #include "server/node/key_profile.h"
+#include "server/node/node_service.h"
 #include "server/offload/disk_readers.h"
-#include "server/offload/script_threads.h"
 
 namespace metastore::server {
 namespace {
@@ -35,9 +34,7 @@ void ConfigureObservers(Server& server, const Limits& limits) {
   if (replica::ScriptSupervisor* scripts = server.replica().scripts()) {
     scripts->reads().set_timeout_ms(limits.script_timeout_ms);
   }
-  evict::NodeState& eviction = server.replica().eviction();
-  eviction.usage.SetCapacity(limits.usage_table_bytes);
-  eviction.writes.SetCapacity(limits.usage_table_bytes);
+  for (NodeService* service : server.services) service->OnLimitsChanged(limits);
 }
 
 }  // namespace
@@ -55,8 +52,7 @@ Server::Server(replica::Replica* replica, Config* config, const Clock* clock,
       start_boot_ns_(clock->BootNs()),
       startup_memory_bytes_(ReadMemoryInfo(0).allocated_bytes),
       limits_(limits),
-      disk_readers_(std::make_unique<DiskReaders>()),
-      script_threads_(std::make_unique<ScriptThreads>()) {
+      disk_readers_(std::make_unique<DiskReaders>()) {
   baseline_.commands.resize(commands->size());
   ConfigureObservers(*this, limits);
   engine::Interest& interest = replica->interest();
@@ -182,8 +178,7 @@ void Server::ResetStats() {
   for (const auto& loop : loop_stats_) loop->AddTo(&sum);
   baseline_ = std::move(sum);
   key_profile_->ResetSlots();
-  evict::NodeState& eviction = replica_->eviction();
-  eviction.evicted_keys_at_reset = eviction.evicted_keys.load();
+  for (NodeService* service : services) service->OnStatsReset();
 }
 
 void Server::Pause(PauseMode mode, int64_t until_wall_ms) {

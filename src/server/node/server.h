@@ -5,9 +5,11 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
+#include <typeindex>
 #include <vector>
 
 #include "acl/acl_log.h"
@@ -26,14 +28,6 @@
 #include "server/node/subscriptions.h"
 #include "server/node/users.h"
 
-namespace metastore::follow {
-class Service;  // migration/follow/service.h
-}
-
-namespace metastore::sharding {
-class Service;  // sharding/service.h
-}
-
 namespace metastore::server {
 
 class Config;              // config/config.h
@@ -42,7 +36,7 @@ class DeclaredSettings;    // server/options/declared_settings.h
 class PropagatedSettings;  // server/options/propagated_settings.h
 class KeyProfile;          // server/node/key_profile.h
 class DiskReaders;         // server/offload/disk_readers.h
-class ScriptThreads;       // server/offload/script_threads.h
+class NodeService;         // server/node/node_service.h
 struct Settings;
 
 // Of client-side caching, all loops together, for INFO.
@@ -75,7 +69,6 @@ class Server {
   SlowLog& large_requests() { return large_requests_; }
   SlowLog& large_replies() { return large_replies_; }
   DiskReaders& disk_readers() { return *disk_readers_; }
-  ScriptThreads& script_threads() { return *script_threads_; }
   KeyProfile& key_profile() { return *key_profile_; }
   // For LATENCY: a command of this node's clients ran so long.
   void Ran(const Command& command, int64_t ns) {
@@ -105,6 +98,7 @@ class Server {
   DeclaredUsers* declared_users = nullptr;            // set before the loops start; null in tests
   DeclaredSettings* declared_settings = nullptr;      // likewise
   PropagatedSettings* propagated_settings = nullptr;  // likewise
+  std::vector<NodeService*> services;                 // likewise
   const AclLog& acl_log() const { return acl_log_; }
   AclLog& acl_log() { return acl_log_; }
   // Of the owning loop.
@@ -134,6 +128,8 @@ class Server {
 
   // Writes are refused although the replica would take them (DEBUG, tests); never by default.
   bool DiskNearlyFull() const { return replica_->DiskNearlyFull(); }
+  // The disk space that removing the copy of the last SAVE would free. Set before the loops start.
+  std::function<uint64_t()> saved_copy_bytes = [] { return uint64_t{0}; };
 
   // --- TLS -------------------------------------------------------------------------------------
   // Main sets what reads the files of the options tls-…; it fails with a sentence for an operator.
@@ -147,10 +143,19 @@ class Server {
   std::atomic<int> tls_port{0};
   std::atomic<int> http_port{0};
 
-  // Runs REPLICAOF and MIGRATE. Set before the loops start; null in tests.
-  follow::Service* outbound = nullptr;
-  // Talks to other shards. Likewise.
-  sharding::Service* shards = nullptr;
+  std::string cluster_id;  // the identity that all members share; set before the loops start
+
+  // What features offer to their commands and to the centre, by type. Provide before the loops
+  // start. Find returns null for what no feature has provided, as in most unit tests.
+  template <class T>
+  void Provide(T* service) {
+    provided_[typeid(T)] = service;
+  }
+  template <class T>
+  T* Find() const {
+    const auto found = provided_.find(typeid(T));
+    return found == provided_.end() ? nullptr : static_cast<T*>(found->second);
+  }
 
   QueuedWaitIds queued_wait_ids;
   TrackingTotals tracking_totals;
@@ -168,6 +173,7 @@ class Server {
   Config* const config_;
   const Clock* const clock_;
   const CommandTable* const commands_;
+  std::map<std::type_index, void*> provided_;
   ClientRegistry clients_{&queued_wait_ids};
   Subscriptions subscriptions_;
   Monitors monitors_;
@@ -194,9 +200,8 @@ class Server {
   std::atomic<bool> shutdown_{false};
   std::atomic<int64_t> pause_until_ms_{0};
   std::atomic<PauseMode> pause_mode_{PauseMode::kNone};
-  // These come last, because their jobs use the members above.
+  // This comes last, because its jobs use the members above.
   std::unique_ptr<DiskReaders> disk_readers_;
-  std::unique_ptr<ScriptThreads> script_threads_;
 };
 
 }  // namespace metastore::server

@@ -4,7 +4,7 @@
 //
 // In one group any node takes any key, so the slots are only there to spread clients. They follow
 // from the replicated Topology and nothing else: every node that has applied it makes the same map.
-// server/shards/cluster_view.h combines several groups.
+// server/node/cluster_view.h combines several groups.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,5 @@
-// DiskReaders: the threads on which clients' reads wait for the disk. Any thread.
+// DiskReaders: the threads on which clients' reads wait for the disk or run long
+// scripts. Any thread.
 #pragma once
 
 #include <atomic>
@@ -14,6 +15,7 @@ namespace metastore::server {
 
 // Further reads wait in order. Each client has at most one that it needs.
 inline constexpr size_t kMaxDiskReaders = 256;
+inline constexpr size_t kMaxScriptThreads = 16;
 
 class DiskReaders {
  public:
@@ -33,6 +35,9 @@ class DiskReaders {
   // Loading ahead stops here, which leaves threads for the reads that clients wait for.
   bool may_load_ahead() const { return pending_ < kMaxDiskReaders / 2; }
 
+  // A script may never end, so it must not hold one of the disk readers. These threads have a low
+  // priority, so that endless scripts take only the processor time that others leave.
+  TaskPool& scripts() { return scripts_; }
   engine::DryRunner& dry_runner() { return dry_runner_; }
 
   uint64_t pending() const { return pending_; }
@@ -43,6 +48,7 @@ class DiskReaders {
   std::atomic<uint64_t> total_ = 0;
   engine::DryRunner dry_runner_;
   TaskPool pool_{"disk-read", kMaxDiskReaders};
+  TaskPool scripts_{"script", kMaxScriptThreads, /*niceness=*/15};
 };
 
 }  // namespace metastore::server

@@ -8,24 +8,25 @@
 
 namespace metastore::server {
 
-void DiskTask::Start(const DiskThreads& threads, std::function<void()> work) {
+void DiskTask::Start(const DiskThreads& threads, std::function<void()> work, bool runs_script) {
   CHECK(!running());
   running_ = std::make_shared<std::atomic<bool>>(true);
-  threads.readers->Run(
-      [work = std::move(work), wanted = std::weak_ptr(running_), bell = threads.bell] {
-        const std::shared_ptr<std::atomic<bool>> running = wanted.lock();
-        if (running == nullptr) return;
-        work();
-        running->store(false);
-        running->notify_one();
-        bell->Ring();
-      });
+  auto task = [work = std::move(work), wanted = std::weak_ptr(running_), bell = threads.bell] {
+    const std::shared_ptr<std::atomic<bool>> running = wanted.lock();
+    if (running == nullptr) return;
+    work();
+    running->store(false);
+    running->notify_one();
+    bell->Ring();
+  };
+  if (runs_script) return threads.readers->scripts().Run(std::move(task));
+  threads.readers->Run(std::move(task));
 }
 
-void CacheLoader::Start(const DiskThreads& threads, Load load) {
+void DiskTask::Load(const DiskThreads& threads, std::function<void(const engine::View&)> load) {
   ++cold_starts_;
-  task_.Start(threads,
-              [replica = threads.replica, load = std::move(load)] { load(*replica->NewView()); });
+  Start(threads,
+        [replica = threads.replica, load = std::move(load)] { load(*replica->NewView()); });
 }
 
 }  // namespace metastore::server

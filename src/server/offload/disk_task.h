@@ -1,5 +1,5 @@
-// The means by which an I/O loop reads the state outside of clients' read commands. It attempts the
-// read with FromMemory, and hands it to a disk reader if that fails. Owning loop only.
+// DiskTask: the way in which work leaves an I/O loop. The loop attempts a read with FromMemory, and
+// hands it to a disk reader if that fails. Owning loop only.
 #pragma once
 
 #include <atomic>
@@ -7,9 +7,9 @@
 #include <functional>
 #include <memory>
 
+#include "base/mutex.h"
 #include "engine/core/view.h"
 #include "engine/reads/disk_wait.h"
-#include "server/offload/loop_bell.h"
 
 namespace metastore::replica {
 class Replica;
@@ -43,6 +43,29 @@ bool FromMemory(uint8_t cold_starts, const Read& read) {
   return true;
 }
 
+// Lets other threads start an iteration of a loop. Both share it, because either may end first.
+class LoopBell {
+ public:
+  // Null disconnects the bell. The previous function is not running when this returns.
+  void Connect(std::function<void()> wake) {
+    const MutexLock lock(mutex_);
+    wake_ = std::move(wake);
+  }
+  // Any thread, after it has published its result.
+  void Ring() {
+    if (rung_.exchange(true)) return;
+    const MutexLock lock(mutex_);
+    if (wake_) wake_();
+  }
+  // The loop, when it has been woken and before any of its parts looks for results.
+  void Reset() { rung_.exchange(false); }
+
+ private:
+  std::atomic<bool> rung_ = false;
+  Mutex mutex_;
+  std::function<void()> wake_ GUARDED_BY(mutex_);
+};
+
 // What one loop needs to start a DiskTask.
 struct DiskThreads {
   DiskReaders* readers;
@@ -50,28 +73,19 @@ struct DiskThreads {
   std::shared_ptr<LoopBell> bell;
 };
 
-// Runs one function at a time on a disk reader, and then starts an iteration of the loop.
+// Runs one function at a time on another thread, and then starts an iteration of the loop.
 class DiskTask {
  public:
   // If this object is destroyed first, `work` either does not start or continues unobserved.
-  void Start(const DiskThreads& threads, std::function<void()> work);
+  void Start(const DiskThreads& threads, std::function<void()> work, bool runs_script = false);
   bool running() const { return running_ != nullptr && running_->load(); }
   // Blocks while running() is true.
   void Finish() const {
     if (running_ != nullptr) running_->wait(true);
   }
 
- private:
-  // Shared with the reader, which may outlive this object.
-  std::shared_ptr<std::atomic<bool>> running_;
-};
-
-// For a read that must run on the loop, because it changes the loop's state or needs its View.
-class CacheLoader {
- public:
-  using Load = std::function<void(const engine::View&)>;
-
-  // False: `read` was stopped. Call Start, and try again when loading() is false.
+  // For a read that must run on the loop, because it changes the loop's state or needs its View.
+  // False: `read` was stopped. Call Load, and try again when running() is false.
   template <class Read>
   bool Try(const Read& read) {
     if (!FromMemory(cold_starts_, read)) return false;
@@ -79,13 +93,13 @@ class CacheLoader {
     return true;
   }
   // `load` gets a new View and reads the same data, which brings that into the caches.
-  void Start(const DiskThreads& threads, Load load);
-  bool loading() const { return task_.running(); }
+  void Load(const DiskThreads& threads, std::function<void(const engine::View&)> load);
   // The next Try reads other data than the previous one.
   void OnProgress() { cold_starts_ = 0; }
 
  private:
-  DiskTask task_;
+  // Shared with the other thread, which may outlive this object.
+  std::shared_ptr<std::atomic<bool>> running_;
   uint8_t cold_starts_ = 0;
 };
 

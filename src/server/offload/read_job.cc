@@ -6,19 +6,18 @@
 #include <tuple>
 #include <utility>
 
+#include "base/dry_run.h"
 #include "base/memory_budget.h"
 #include "base/random.h"
-#include "base/threads/dry_run.h"
 #include "commands/core/bounded_read.h"
 #include "commands/core/budgeted.h"
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
 #include "commands/core/notify.h"
 #include "engine/reads/disk_wait.h"
-#include "machine/evict/node_state.h"
-#include "machine/evict/usage_table.h"
 #include "machine/presence/status.h"
 #include "machine/routing/command_slot.h"
+#include "machine/space_limit.h"
 #include "replica/scripts/supervisor.h"
 #include "server/dispatch/reply_stream.h"
 #include "server/session/transaction.h"
@@ -145,8 +144,6 @@ void ReadJob::Run() {
   ran_ns_ = clock_->BootNs() - start_ns;
   if (watch_) watch_->Leave();
   input_.view.reset();
-  done_.store(true, std::memory_order_release);
-  if (input_.bell != nullptr) input_.bell->Ring();
 }
 
 bool ReadJob::WatchesHold() const {
@@ -175,7 +172,7 @@ void ReadJob::RunReads() {
       static_cast<void>(scripting->Check(types::ScriptIdOf(source), source).ok());
     }
   }
-  evict::TableRecorder uses(&replica_->eviction().usage);
+  types::UseRecorder uses(replica_->space_limit().uses());
   uses.Begin(clock_->BootNs());
   engine::Events misses;
   misses.set_interest(&replica_->interest());

@@ -3,7 +3,6 @@
 // may leave at any time.
 #pragma once
 
-#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -19,7 +18,7 @@
 #include "engine/reads/dry_runner.h"
 #include "replica/replica.h"
 #include "replica/scripts/read_scripts.h"
-#include "server/offload/loop_bell.h"
+#include "server/offload/disk_task.h"
 
 namespace metastore::server {
 
@@ -73,11 +72,14 @@ class ReadJob {
     commands::Scripting::Finder find_command;
     std::optional<SlowScript> slow_script;
     engine::DryRunner* dry_runner = nullptr;
-    std::shared_ptr<LoopBell> bell;  // rung at the end, unless it is null
   };
 
   // The pointers outlive the object.
   ReadJob(Input input, replica::Replica* replica, const Clock* clock);
+
+  // The owning loop starts Run with it.
+  DiskTask task;
+  bool done() const { return !task.running(); }
 
   // Once, on the job's thread.
   void Run();
@@ -88,8 +90,7 @@ class ReadJob {
   void Cancel() {
     if (watch_) watch_->Cancel();
   }
-  bool done() const { return done_.load(std::memory_order_acquire); }
-  // Once it is done. Without results, the I/O thread must stream the reply or run the read again.
+  // After Run. Without results, the I/O thread must stream the reply or run the read again.
   bool needs_stream() const { return found_large_ && !input_.only_loads; }
   bool waited() const { return waited_; }  // for the disk
   int64_t ran_ns() const { return ran_ns_; }
@@ -112,7 +113,6 @@ class ReadJob {
   bool found_large_ = false;
   bool waited_ = false;
   int64_t ran_ns_ = 0;
-  std::atomic<bool> done_{false};
 };
 
 }  // namespace metastore::server

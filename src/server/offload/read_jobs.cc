@@ -4,9 +4,8 @@
 #include <optional>
 #include <utility>
 
-#include "server/consistency/local_reads.h"
+#include "server/dispatch/local_reads.h"
 #include "server/offload/disk_readers.h"
-#include "server/offload/script_threads.h"
 #include "server/session/session.h"
 
 namespace metastore::server {
@@ -109,18 +108,15 @@ ReadJob::Input ReadJobs::MakeInput(const QueuedRead& read, commands::Args args) 
 }
 
 void ReadJobs::Start(Session* session, ReadJob::Input input) {
-  input.bell = threads_.bell;
   session->loads_ahead = 0;
-  session->job =
+  const auto job =
       std::make_shared<ReadJob>(std::move(input), &server_->replica(), &server_->clock());
-  if (session->job->runs_script()) {
-    // A script may never end, so it must not hold one of the disk readers.
-    session->job = server_->script_threads().Start(std::move(session->job));
-    return;
-  }
-  server_->disk_readers().Run([wanted = std::weak_ptr(session->job)] {
-    if (const std::shared_ptr<ReadJob> job = wanted.lock()) job->Run();
-  });
+  // The job is cancelled when its client lets go of it.
+  session->job = {job.get(), [job](ReadJob*) { job->Cancel(); }};
+  const auto run = [wanted = std::weak_ptr(job)] {
+    if (const std::shared_ptr<ReadJob> kept = wanted.lock()) kept->Run();
+  };
+  job->task.Start(threads_, run, job->runs_script());
 }
 
 }  // namespace metastore::server

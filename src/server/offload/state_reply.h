@@ -10,16 +10,34 @@
 
 #include "resp/writer.h"
 #include "server/dispatch/local_context.h"
+#include "server/offload/disk_readers.h"
+#include "server/offload/disk_task.h"
 
 namespace metastore::server {
 
+// Asks a disk reader for the answer that `answer` returns.
+inline LocalContext::Ask AskDiskReader(Server& server, std::function<std::string()> answer) {
+  return [readers = &server.disk_readers(), answer = std::move(answer)](
+             replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
+    readers->Run([=, &replica] { replica.Reply(lane, ticket, answer()); });
+  };
+}
+
 // If `write` would wait for the disk, it starts again on a disk reader and the client is answered
 // later. It must therefore have no effects and own what it uses.
-void ReplyFromState(LocalContext& ctx, resp::Writer& reply,
-                    const std::function<void(resp::Writer&)>& write);
-
-// Asks a disk reader for the answer that `answer` returns.
-LocalContext::Ask AskDiskReader(Server& server, std::function<std::string()> answer);
+inline void ReplyFromState(LocalContext& ctx, resp::Writer& reply,
+                           const std::function<void(resp::Writer&)>& write) {
+  const auto encode = [write, protocol = reply.protocol()] {
+    std::string bytes;
+    resp::Writer writer(&bytes, protocol);
+    write(writer);
+    return bytes;
+  };
+  if (FromMemory([&] { reply.Raw(encode()); })) return;
+  ctx.AnswerLater(AskDiskReader(ctx.server(), encode));
+  // The reply must not show the client's later writes.
+  ctx.session().waits_for = Session::WaitsFor::kLog;
+}
 
 // Runs `work` once on a disk reader, and continues the command on its loop with
 // `then(ctx, result, reply)`. Both must own what they use.

@@ -1,11 +1,12 @@
-// With several shards, users and the options that nodes share belong to shard 0. These functions
-// send a client's change there, on any node (sharding/shared/copier.h).
+// With several shards, users and the options that nodes share belong to shard 0. ShardForwarding
+// sends a client's change there, on any node. A feature provides it through the Server.
 #pragma once
 
 #include <string>
 
 #include "server/commands/tls_options.h"
 #include "server/dispatch/local_context.h"
+#include "server/node/server.h"
 
 namespace metastore::server {
 
@@ -13,16 +14,32 @@ inline constexpr std::string_view kSharedChangeInMultiError =
     "ERR with several shards, users and shared options cannot change inside MULTI; send the "
     "command outside";
 
-bool HasOtherShards(Server& server);
+class ShardForwarding {
+ public:
+  virtual ~ShardForwarding() = default;
+  // Null while this group decides for itself.
+  static ShardForwarding* Of(const Server& server) {
+    ShardForwarding* const found = server.Find<ShardForwarding>();
+    return found != nullptr && found->HasOtherShards() ? found : nullptr;
+  }
 
-// `items` are ACL commands from a BatchBuilder. The answer is the reply to the first.
-LocalContext::Ask ForwardUserChanges(Server& server, std::string items);
-LocalContext::Ask ForwardUserChange(Server& server, commands::Args args);
+  // `items` are ACL commands from a BatchBuilder. The answer is the reply to the first.
+  virtual LocalContext::Ask ForwardUserChanges(std::string items) = 0;
+  LocalContext::Ask ForwardUserChange(commands::Args args) {
+    replica::BatchBuilder batch;
+    batch.Add(replica::ItemKind::kWrite, /*protocol=*/2, /*db=*/0, args);
+    return ForwardUserChanges(batch.Take());
+  }
 
-// For the arguments of CONFIG SET.
-bool SetsOptionOfAllShards(Server& server, commands::Args args);
-// Nothing changes unless all values are valid and `check` accepts them. `set` gets the options of
-// this node alone, once all shards have the others.
-Status SetOnAllShards(LocalContext& ctx, commands::Args args, CheckOptions check, SetOptions set);
+  // For the arguments of CONFIG SET.
+  virtual bool SetsOptionOfAllShards(commands::Args args) const = 0;
+  // Nothing changes unless all values are valid and `check` accepts them. `set` gets the options of
+  // this node alone, once all shards have the others.
+  virtual Status SetOnAllShards(LocalContext& ctx, commands::Args args, CheckOptions check,
+                                SetOptions set) = 0;
+
+ private:
+  virtual bool HasOtherShards() const = 0;
+};
 
 }  // namespace metastore::server

@@ -88,7 +88,7 @@ std::vector<Waiter*> ClaimTimers::TakeDue(const engine::View& view, const DiskTh
 
 int64_t ClaimTimers::Look(const engine::View& view, const DiskThreads& disk, Group* group,
                           std::map<uint64_t, Waiter*>* due) {
-  if (group->loader.loading()) return 0;
+  if (group->loader.running()) return 0;
   const int64_t min_idle_ms = *group->min_idle_ms.begin();
   const auto read = [name = *group->name, min_idle_ms,
                      limit = group->waiters.size()](const engine::View& from) {
@@ -97,7 +97,7 @@ int64_t ClaimTimers::Look(const engine::View& view, const DiskThreads& disk, Gro
   };
   commands::Claimable pending;
   if (!group->loader.Try([&] { pending = read(view); })) {
-    group->loader.Start(disk, read);
+    group->loader.Load(disk, read);
     return 0;
   }
   // An entry that is delivered now needs the whole time, but the View may lack recent deliveries.

@@ -47,7 +47,7 @@ class ClaimTimers {
     std::map<uint64_t, Waiter*> waiters;  // by Waiter::number
     std::multiset<int64_t> min_idle_ms;   // of each of them
     Timers::iterator timer;
-    CacheLoader loader;
+    DiskTask loader;
   };
   struct Claimer {
     int64_t min_idle_ms = 0;

@@ -6,7 +6,7 @@
 
 #include "commands/core/errors.h"
 #include "commands/slots/strict_rules.h"
-#include "machine/coordination/prefix.h"
+#include "machine/prefix.h"
 #include "machine/routing/gate.h"
 #include "replica/patience.h"
 #include "server/session/open_transactions.h"
@@ -31,7 +31,7 @@ bool IsQueued(const Session& session, const Command& command) {
 // `cluster-enabled` alone refuses only the writes that put keys where SELECT cannot reach them.
 Status CheckDatabases(const Command& command, Args args) {
   const commands::CommandSpec* spec = command.spec;
-  if (coordination::IsPrefix(*spec)) spec = coordination::SkipPrefixes(&args, FindCommandSpec);
+  if (replica::IsPrefix(*spec)) spec = replica::SkipPrefixes(&args, FindCommandSpec);
   return spec->handler.write != nullptr ? commands::CheckOneGroup(*spec, args) : Status::Ok();
 }
 
@@ -77,7 +77,7 @@ Status SlotRouter::Decide(Session* session, const Command& command, Args args) {
     return limits_->cluster_enabled ? CheckDatabases(command, args) : Status::Ok();
   }
   // The token of a transaction decides only if none of its commands has a key.
-  if (coordination::IsOnce(*command.spec) && IsQueued(*session, command)) return Status::Ok();
+  if (replica::IsOnce(*command.spec) && IsQueued(*session, command)) return Status::Ok();
   const routing::Demand demand = slots_.DemandOf(*session, command, args);
   if (!held_.empty() && held_.Blocks(*session, demand.writes())) return Wait();
   const auto judge = [&](const engine::SlotStates* states) {

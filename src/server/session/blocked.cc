@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "engine/core/slot_states.h"
-#include "machine/coordination/lock.h"
 #include "types/core/collection.h"
 #include "types/core/keyspace.h"
 
@@ -18,17 +17,10 @@ struct Content {
   std::string next_owner;
 };
 
-// The only owner that could acquire the lock now. Empty: any could.
-std::string NextOwner(const engine::View& view, int db, std::string_view name) {
-  const coordination::Lock lock(view, db, name);
-  std::optional<coordination::Claim> claim = lock.Holder();
-  if (!claim) claim = lock.FirstWaiter();
-  return claim ? claim->owner : "";
-}
-
-Content Look(const engine::View& view, int db, std::string_view key, bool for_lock) {
+Content Look(const engine::View& view, int db, std::string_view key,
+             commands::Blocking::NextOwner for_lock) {
   Content content;
-  if (for_lock) content.next_owner = NextOwner(view, db, key);
+  if (for_lock != nullptr) content.next_owner = for_lock(view, db, key);
   const std::optional<types::Record> record = types::Find(view, db, key);
   if (!record) return content;
   content.type = record->header().type;
@@ -40,11 +32,12 @@ Content Look(const engine::View& view, int db, std::string_view key, bool for_lo
 
 // Nothing: the key is being loaded.
 std::optional<Content> LookOrLoad(const engine::View& view, int db, const std::string& key,
-                                  bool for_lock, CacheLoader* loader, const DiskThreads& disk) {
-  if (loader->loading()) return std::nullopt;
+                                  commands::Blocking::NextOwner for_lock, DiskTask* loader,
+                                  const DiskThreads& disk) {
+  if (loader->running()) return std::nullopt;
   Content content;
   if (loader->Try([&] { content = Look(view, db, key, for_lock); })) return content;
-  loader->Start(disk, [=](const engine::View& later) { Look(later, db, key, for_lock); });
+  loader->Load(disk, [=](const engine::View& later) { Look(later, db, key, for_lock); });
   return std::nullopt;
 }
 
@@ -96,7 +89,7 @@ void BlockedClients::MakeLocal(Waiter* waiter) {
 
 void BlockedClients::RefreshLockWaiters(int64_t now_ns) {
   if (now_ns < next_refresh_ns_) return;
-  next_refresh_ns_ = now_ns + coordination::kPlaceRefreshMs * 1'000'000;
+  next_refresh_ns_ = now_ns + commands::kPlaceRefreshMs * 1'000'000;
   for (const Waiter* waiter : for_locks_) {
     by_key_.find(KeyView(waiter->db, waiter->keys[0]))->second.refresh_due = true;
     TouchKeysOf(*waiter);
@@ -118,8 +111,10 @@ std::vector<Waiter*> BlockedClients::TakeReady(const engine::View& view, const D
     const auto waiting = by_key_.find(key);
     if (waiting == by_key_.end() || !std::exchange(waiting->second.touched, false)) continue;
     const auto& [db, name] = key;
+    const auto for_lock =
+        waiting->second.for_lock > 0 ? (*for_locks_.begin())->blocking->lock : nullptr;
     const std::optional<Content> content =
-        LookOrLoad(view, db, name, waiting->second.for_lock > 0, &waiting->second.loader, disk);
+        LookOrLoad(view, db, name, for_lock, &waiting->second.loader, disk);
     if (!content) {
       Touch(*waiting);
       continue;

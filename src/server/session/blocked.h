@@ -71,7 +71,7 @@ class BlockedClients : public EventListener {
     size_t for_lock = 0;   // of these, who wait for a lock
     bool touched = false;
     bool refresh_due = false;
-    CacheLoader loader;
+    DiskTask loader;
   };
   using Queues = std::map<Key, Queue, Less>;
   void Touch(Queues::value_type& queue);

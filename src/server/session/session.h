@@ -186,7 +186,7 @@ class Session {
     kPause,
     kReplies,
     kUsers,
-    kEviction,
+    kSpace,
     kRoomInLog,
     kSettings,
     kSlots

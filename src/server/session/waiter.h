@@ -75,7 +75,7 @@ struct Waiter {
     if (const auto* queued = std::get_if<waiting::Queued>(&state)) return queued->id;
     return Is<waiting::Leaving>() ? std::get<waiting::Leaving>(state).id : 0;
   }
-  bool for_lock() const { return blocking != nullptr && blocking->lock; }
+  bool for_lock() const { return blocking != nullptr && blocking->lock != nullptr; }
   std::string_view lock_owner() const { return args[3]; }
 
   waiting::State state;

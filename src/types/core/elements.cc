@@ -10,8 +10,8 @@
 
 #include "base/check.h"
 #include "base/coding.h"
+#include "base/dry_run.h"
 #include "base/memory_budget.h"
-#include "base/threads/dry_run.h"
 #include "base/work_watch.h"
 #include "types/core/rows.h"
 #include "types/core/sorted_set_rows.h"

@@ -1,4 +1,4 @@
-// Reports which keys a command uses, for eviction and OBJECT IDLETIME and FREQ. The keyspace notes
+// Reports which keys a command uses, for maxmemory and OBJECT IDLETIME and FREQ. The keyspace notes
 // its lookups in the recorder of the current thread, so the keys that a script or SORT finds count
 // too, and missing keys do not. Usage is local to a node: no replicated state may depend on it.
 #pragma once
@@ -8,6 +8,7 @@
 #include <span>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "base/coding.h"
 
@@ -36,9 +37,37 @@ inline uint64_t UsageId(std::string_view meta_key) {
   return (ReadBig64(meta_key.data() + 1) ^ salt) & ((uint64_t{1} << kUsageIdBits) - 1);
 }
 
+// The time of a use that does not come from the log.
+inline constexpr int64_t kUsedNow = INT64_MAX;
+// Of the directory of keys that is kept beside the recorded uses.
+inline constexpr size_t kMaxKeyDirectoryBytes = 128 << 20;
+
+// Keeps the uses of a whole node. Times are those of the monotonic clock. Any thread.
+class UseStore {
+ public:
+  virtual bool IsPaused(int64_t now_ms) const = 0;
+  virtual void Record(std::span<const Use> uses, int64_t now_ms, int64_t logged_ms) = 0;
+  virtual std::vector<Usage> Find(std::span<const uint64_t> ids, int64_t now_ms) = 0;
+
+ protected:
+  ~UseStore() = default;
+};
+
 // Buffers the uses of one thread role.
 class UseRecorder {
  public:
+  // Without a store nothing is recorded.
+  explicit UseRecorder(UseStore* store = nullptr) : store_(store) {}
+
+  // Before a group of commands, which Flush follows.
+  void Begin(int64_t now_ns) {
+    now_ms_ = now_ns / 1'000'000;
+    enabled_ = store_ != nullptr && !store_->IsPaused(now_ms_);
+    logged_ms_ = kUsedNow;
+  }
+  // After Begin, for the commands of a log entry of this age.
+  void SetLogAge(int64_t age_ms) { logged_ms_ = now_ms_ - age_ms; }
+
   // Surrounds one command, or one slice of a command that runs on a fiber. `recorder` may be null.
   class Scope {
    public:
@@ -64,22 +93,17 @@ class UseRecorder {
     if (current_ != nullptr) current_->size_ = current_->scope_begin_;
   }
   static Usage UsageOf(std::string_view meta_key) {
-    if (current_ == nullptr) return {};
+    if (current_ == nullptr || current_->store_ == nullptr) return {};
     current_->Flush();
-    return current_->Find(UsageId(meta_key));
+    const uint64_t id = UsageId(meta_key);
+    return current_->store_->Find({&id, 1}, current_->now_ms_)[0];
   }
 
   void Flush() {
     scope_begin_ = 0;
-    if (size_ > 0) Store(std::span(uses_).first(std::exchange(size_, 0)));
+    if (size_ == 0) return;
+    store_->Record(std::span(uses_).first(std::exchange(size_, 0)), now_ms_, logged_ms_);
   }
-
- protected:
-  ~UseRecorder() = default;
-  virtual void Store(std::span<const Use> uses) = 0;
-  virtual Usage Find(uint64_t id) = 0;
-
-  bool enabled_ = true;
 
  private:
   static constexpr uint64_t kNoId = UINT64_MAX;
@@ -93,6 +117,10 @@ class UseRecorder {
   }
 
   static constinit inline thread_local UseRecorder* current_ = nullptr;
+  UseStore* store_;
+  int64_t now_ms_ = 0;
+  int64_t logged_ms_ = kUsedNow;
+  bool enabled_ = false;
   bool counts_ = false;
   uint64_t last_id_ = kNoId;
   size_t size_ = 0;

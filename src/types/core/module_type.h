@@ -7,7 +7,9 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <span>
+#include <string>
 #include <string_view>
 
 #include "base/check.h"
@@ -37,13 +39,11 @@ class ModuleType {
   virtual Status Check(const engine::View& view, const CollectionHeader& header,
                        std::string_view rest) const = 0;
 
-  // Loads what commands that declare Searches::kElement will read of a spread value into the
-  // processor's cache. It may only peek at the View (element_prefetch.h). The commands may be of
-  // another type, and so may name any element.
-  virtual void Prefetch(const engine::View& /*view*/, const CollectionHeader& /*header*/,
-                        std::string_view /*rest*/, std::span<const std::string_view> /*elements*/,
-                        bool /*for_writes*/) const {}
-
+  // The value as JSON text, for the HTTP API, if it is a document.
+  virtual std::optional<std::string> AsJson(const engine::View& /*view*/,
+                                            const Record& /*record*/) const {
+    return std::nullopt;
+  }
   // Whether rows of its tree may have equal keys. Check must then verify their order.
   virtual bool repeats_keys() const { return false; }
 };

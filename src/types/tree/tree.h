@@ -18,7 +18,7 @@
 #include <string>
 #include <string_view>
 
-#include "base/threads/dry_run.h"
+#include "base/dry_run.h"
 #include "engine/core/page.h"
 #include "engine/core/view.h"
 

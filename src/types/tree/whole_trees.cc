@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "base/check.h"
-#include "base/threads/dry_run.h"
+#include "base/dry_run.h"
 #include "engine/core/system_keys.h"
 #include "types/tree/list_tree.h"
 #include "types/tree/writable_tree.h"

@@ -5,8 +5,8 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "base/dry_run.h"
 #include "base/memory_budget.h"
-#include "base/threads/dry_run.h"
 
 namespace metastore::types {
 

@@ -36,13 +36,10 @@ class Countdown final : public Feature {
     txn().Put(Family::kSystem, kCountdownKey,
               item.args.empty() ? std::to_string(TicksLeft(txn()) - 1) : std::string(item.args[0]));
   }
-  void AddJobs(std::vector<std::unique_ptr<jobs::Job>>* jobs) const override {
+  void AddJobs(const jobs::JobOptions& /*options*/, jobs::Jobs* jobs) const override {
     jobs->push_back(std::make_unique<jobs::CleanupJob>(
         jobs::JobTraits{.name = "countdown"}, kTick,
         [](const jobs::Round& round) { return Steady(round, TicksLeft(round.view)); }));
-  }
-  std::vector<Statistic> Statistics(const engine::View& view) const override {
-    return {{"ticks_left", "Ticks until the countdown ends.", TicksLeft(view)}};
   }
   std::vector<RecordType> RecordTypes() const override {
     return {{kCountdownKey, IsSingle<IsNumber>, "the countdown {} is not a number"}};
@@ -118,7 +115,7 @@ TEST_F(FeatureTest, TheLeaderChecksItsItemsAndRefusesThemWithoutIt) {
 TEST_F(FeatureTest, ItsJobProposesItemsAndItsStatisticFollowsThem) {
   Apply(Start("5"));
   std::vector<std::unique_ptr<jobs::Job>> all;
-  for (const Feature* feature : Features()) feature->AddJobs(&all);
+  for (const Feature* feature : Features()) feature->AddJobs({}, &all);
   jobs::Job& job = *all.back();
   {
     const jobs::Conditions node;
@@ -127,13 +124,7 @@ TEST_F(FeatureTest, ItsJobProposesItemsAndItsStatisticFollowsThem) {
     Apply(job.Plan({node, *view}, /*shares=*/2, /*stuck=*/false).items);
   }
 
-  std::map<std::string_view, uint64_t> statistics;
-  for (const Feature* feature : Features()) {
-    for (const Statistic& each : feature->Statistics(*engine_->NewView(0))) {
-      statistics[each.name] = each.value;
-    }
-  }
-  EXPECT_EQ(statistics["ticks_left"], 3U);
+  EXPECT_EQ(TicksLeft(*engine_->NewView(0)), 3U);
   EXPECT_EQ(StopAndCheck(), Lines());
 }
 

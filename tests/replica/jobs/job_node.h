@@ -11,11 +11,12 @@
 #include <utility>
 #include <vector>
 
+#include "features/eviction/eviction.h"
 #include "machine/settings_item.h"
 #include "machine/state_machine.h"
 #include "replica/jobs/all_jobs.h"
 #include "replica/jobs/scheduler.h"
-#include "tests/replica/collection_load.h"
+#include "tests/support/collection_load.h"
 #include "tests/support/scratch.h"
 #include "tests/support/words.h"
 #include "types/core/keyspace.h"
@@ -26,7 +27,7 @@ class JobNodeTest : public ::testing::Test {
  protected:
   static constexpr uint64_t kUnit = 10;
 
-  JobNodeTest() { machine_->set_eviction(&eviction_); }
+  JobNodeTest() { machine_->feature<evict::Eviction>().ShareWith(interest_); }
 
   // Applies and commits one entry, and returns its replies.
   std::string Apply(std::string body, uint32_t count) {
@@ -111,16 +112,14 @@ class JobNodeTest : public ::testing::Test {
   engine::ScratchDirectory scratch_;
   std::unique_ptr<engine::Engine> engine_ =
       std::move(*engine::Engine::Open({.directory = scratch_.path()}));
-  evict::NodeState eviction_{0};
+  engine::Interest interest_;
+  evict::NodeState& eviction_ = interest_.Shared<evict::NodeState>();
   std::unique_ptr<StateMachine> machine_ =
       std::make_unique<StateMachine>(engine_.get(), 1, 1, FindDataCommand);
   std::vector<std::pair<size_t, Step>> steps_;
   Scheduler scheduler_{
       engine_.get(),
-      MakeAllJobs({.engine = engine_.get(),
-                   .eviction = &eviction_,
-                   .writes = &eviction_.writes,
-                   .keys_per_share = kUnit}),
+      MakeAllJobs({.engine = engine_.get(), .interest = &interest_, .keys_per_share = kUnit}),
       [this](size_t job, Step step) { steps_.emplace_back(job, std::move(step)); }};
   Conditions node_{.may_propose = true};
   uint8_t version_ = engine::kMachineVersion;

@@ -5,9 +5,9 @@
 
 #include <algorithm>
 
-#include "machine/coordination/lock.h"
-#include "machine/coordination/token_store.h"
-#include "server/dispatch/eviction_gate.h"
+#include "features/coordination/state/lock.h"
+#include "features/coordination/state/token_store.h"
+#include "server/dispatch/write_gate.h"
 #include "tests/replica/jobs/job_node.h"
 #include "tests/support/backlog.h"
 #include "types/core/expiry_queue.h"
@@ -101,8 +101,8 @@ TEST_F(SchedulerTest, OneHashGetsALargerShareWhenManyOfItsFieldsAreDue) {
 
 TEST_F(SchedulerTest, WritersThatOutrunTheLargestStepAreSlowed) {
   constexpr uint32_t kWritesPerStep = 2 * kMaxShares * kUnit;
-  const evict::NodeState no_limit(0);
-  server::EvictionGate gate(&no_limit, &scheduler_.board());
+  const SpaceLimit no_limit;
+  server::WriteGate gate(&no_limit, &scheduler_.board());
   int64_t most = 0;
   int admitted_late = 0;
   for (int step = 0; step < 150; ++step) {

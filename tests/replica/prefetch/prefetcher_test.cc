@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/threads/dry_run.h"
+#include "base/dry_run.h"
 #include "engine/reads/disk_wait.h"
 #include "engine/reads/dry_runner.h"
 #include "tests/support/cold_node.h"

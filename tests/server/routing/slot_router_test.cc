@@ -3,9 +3,9 @@
 #include <string>
 
 #include "commands/core/keys.h"
+#include "features/sharding/state/move_source.h"
 #include "machine/settings_item.h"
 #include "machine/shards/move_requests.h"
-#include "machine/shards/move_source.h"
 #include "machine/shards/published.h"
 #include "tests/server/loop_test.h"
 

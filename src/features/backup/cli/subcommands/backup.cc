@@ -1,0 +1,62 @@
+// The command line of `metaStore backup`; tools/download.h does the work.
+#include <unistd.h>
+
+#include <csignal>
+
+#include "cli/subcommands/command_line.h"
+#include "cli/subcommands/server_flags.h"
+#include "disk/stream_files.h"
+#include "features/backup/cli/download.h"
+#include "features/backup/cli/download_shards.h"
+#include "features/backup/cli/tools.h"
+
+namespace metastore::cli {
+namespace {
+
+constexpr char kUsage[] =
+    "Usage: metaStore backup --output FILE [connection options]\n"
+    "\n"
+    "Downloads a checksummed archive from any node of a running cluster. It holds every write\n"
+    "that was acknowledged before the command. The user needs the ACL rules +archive %R~*.\n"
+    "With several shards, FILE becomes a directory with an archive of each and their manifest.\n";
+
+Status BackUp(const client::Endpoint& endpoint, const std::string& output, bool one_shard) {
+  bool is_sharded = !one_shard && IsDirectory(output) && backup::IsInShardedCluster(endpoint);
+  if (!is_sharded) {
+    const auto inspect = [&](const backup::Manifest& manifest) {
+      is_sharded = !one_shard && backup::IsOfAttachedShard(manifest);
+      return is_sharded ? Status::InvalidArgument("there are other shards") : Status::Ok();
+    };
+    const Result<backup::Manifest> manifest = backup::Download(endpoint, output, inspect);
+    if (manifest.ok()) PrintNote("Backup complete: " + manifest->Describe());
+    if (!is_sharded) return manifest.status();
+  }
+  const Result<std::string> report = backup::DownloadShards(endpoint, output);
+  if (report.ok()) PrintNote(*report);
+  return report.status();
+}
+
+int RunBackup(CommandLine* line) {
+  std::string output;
+  line->Add("--output FILE", Into(&output),
+            "appears only when it is complete; - is standard output")
+      .required = true;
+  bool one_shard = false;
+  line->Add("--one-shard", Into(&one_shard), "with several shards, back up only that of --url");
+  ServerFlags server(line);
+  if (const auto exit_code = line->Parse()) return *exit_code;
+  const Result<client::Endpoint> endpoint = server.Resolve();
+  if (!endpoint.ok()) return line->Refuse(endpoint.status().message());
+  if (output == "-" && ::isatty(STDOUT_FILENO) != 0) {
+    return line->Refuse("standard output is a terminal");
+  }
+  std::signal(SIGPIPE, SIG_IGN);
+  FailReadsOnInterrupt();
+  return line->Finish(BackUp(*endpoint, output, one_shard));
+}
+
+}  // namespace
+
+const Subcommand kBackup = {"backup", "downloads a backup from a running node", kUsage, RunBackup};
+
+}  // namespace metastore::cli

@@ -1,0 +1,44 @@
+// The command line of `metaStore log`; tools/backup_listing.h does the work.
+#include "cli/subcommands/command_line.h"
+#include "commands/core/command_table.h"
+#include "features/backup/cli/backup_listing.h"
+#include "features/backup/cli/subcommands/stored_data.h"
+#include "features/backup/cli/tools.h"
+#include "features/backup/node/shard_sources.h"
+
+namespace metastore::cli {
+namespace {
+
+constexpr char kUsage[] =
+    "Usage: metaStore log --from DIR [--since POINT] [--until POINT] [--match PATTERN]\n"
+    "\n"
+    "Lists the write commands in the log archive. The first column is the position to give to\n"
+    "metaStore restore --until for the state just before that command.\n";
+
+int RunLog(CommandLine* line) {
+  Arguments from;
+  backup::LogFilter filter;
+  line->Add("--from DIR", Into(&from), "a backup-dir; repeat it to add those of other nodes")
+      .required = true;
+  line->Add("--since POINT", Into(&filter.since), "start at this point");
+  line->Add("--until POINT", Into(&filter.until), "stop just before this point");
+  line->Add("--match PATTERN", Into(&filter.pattern),
+            "a case-insensitive glob for the command's name or any argument");
+  std::optional<shards::ShardId> shard;
+  line->Add("--shard N", Into(&shard), "whose log to list, if DIR holds several shards");
+  if (const auto exit_code = line->Parse(kPointHelp)) return *exit_code;
+  const Result<backup::ShardSources> sources = backup::ShardSources::Find(from, shard);
+  if (!sources.ok()) return line->Finish(sources.status());
+  if (sources->has_several()) return line->Refuse("--from holds several shards; give --shard");
+  const Result<backup::Catalog> catalog =
+      backup::Catalog::Open(sources->paths, filter.since ? filter.since : filter.until);
+  if (!catalog.ok()) return line->Finish(catalog.status());
+  if (!catalog->choice.empty()) PrintNote(catalog->choice);
+  return line->Finish(ListLog(*catalog, filter, server::FindCommandSpec, PrintLine, PrintNote));
+}
+
+}  // namespace
+
+const Subcommand kLog = {"log", "lists the commands in the log archive", kUsage, RunLog};
+
+}  // namespace metastore::cli

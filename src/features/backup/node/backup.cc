@@ -1,0 +1,123 @@
+#include "features/backup/node/backup.h"
+
+#include <sys/stat.h>
+
+#include <utility>
+
+#include "base/log.h"
+#include "commands/core/errors.h"
+#include "disk/data_directory.h"
+#include "disk/file.h"
+#include "engine/generation.h"
+
+namespace metastore::replica {
+namespace {
+
+constexpr uint64_t kGeneration = 1;
+constexpr std::string_view kCancelled = "ERR the backup was cancelled";
+
+}  // namespace
+
+Backups::Backups(std::string data_directory, engine::Engine* engine, Worker* worker,
+                 const Clock* clock, std::function<uint64_t()> changes)
+    : data_directory_(std::move(data_directory)),
+      engine_(engine),
+      worker_(worker),
+      clock_(clock),
+      changes_(std::move(changes)) {
+  info_.last_ms = clock->WallMs();
+}
+
+bool Backups::Begin(Done done) {
+  MutexLock lock(mutex_);
+  if (info_.started_ms != 0) return false;
+  info_.started_ms = clock_->WallMs();
+  done_ = std::move(done);
+  may_cancel_ = true;
+  return true;
+}
+
+bool Backups::Cancel() {
+  MutexLock lock(mutex_);
+  return std::exchange(may_cancel_, false);
+}
+
+std::string Backups::checkpoint() const {
+  return backup_ + "/db/" + engine::GenerationName(kGeneration);
+}
+
+void Backups::Write(bool may_read) {
+  worker_->Post([this, may_read, changes = changes_()] {
+    const Status written =
+        may_read ? WriteFiles()
+                 : commands::errors::Custom("CLUSTERDOWN no quorum within the request timeout");
+    if (!written.ok()) {
+      log::warn("the backup failed: {}", written.message());
+      // Its hard links would keep deleted data on disk.
+      const Status removed = engine::RemoveTree(fresh_);
+      if (!removed.ok()) log::warn("cannot remove an incomplete backup: {}", removed.message());
+    }
+    Done done;
+    {
+      MutexLock lock(mutex_);
+      const int64_t now_ms = clock_->WallMs();
+      if (written.message() != kCancelled) info_.last_failed = !written.ok();
+      may_cancel_ = false;
+      info_.last_took_ms = now_ms - info_.started_ms;
+      if (written.ok()) {
+        info_.stored_ms = info_.last_ms = now_ms;
+        saved_changes_ = changes;
+      }
+      info_.started_ms = 0;
+      done = std::exchange(done_, nullptr);
+    }
+    done(written);
+  });
+}
+
+BackupInfo Backups::info() const {
+  MutexLock lock(mutex_);
+  BackupInfo info = info_;
+  info.changes_since = changes_() - saved_changes_;
+  return info;
+}
+
+void Backups::Tidy() {
+  worker_->Post([this] {
+    const bool replaced = engine::ListDirectory(backup_).ok();
+    Status status = engine::RemoveTree(fresh_);
+    if (status.ok() && replaced) status = engine::RemoveTree(old_);
+    if (status.ok() && !replaced && engine::ListDirectory(old_).ok()) {
+      status = engine::Rename(old_, backup_);
+    }
+    if (!status.ok()) log::warn("cannot remove an incomplete backup: {}", status.message());
+    struct stat file = {};
+    if (::stat((backup_ + "/db/CURRENT").c_str(), &file) != 0) return;
+    MutexLock lock(mutex_);
+    info_.stored_ms = int64_t{file.st_mtime} * 1000;
+  });
+}
+
+// At one moment neither is called `backup`: see Tidy.
+Status Backups::WriteFiles() {
+  const std::string db = fresh_ + "/db";
+  RETURN_IF_ERROR(engine::RemoveTree(fresh_));
+  RETURN_IF_ERROR(engine::CreateDirectories(db));
+  RETURN_IF_ERROR(engine_->Checkpoint(db + "/" + engine::GenerationName(kGeneration)));
+  RETURN_IF_ERROR(
+      engine::WriteFileAtomically(db + "/CURRENT", engine::GenerationName(kGeneration) + "\n"));
+  RETURN_IF_ERROR(engine::DataDirectory::MarkBackup(data_directory_, fresh_));
+  {
+    MutexLock lock(mutex_);
+    if (!std::exchange(may_cancel_, false)) return commands::errors::Custom(kCancelled);
+  }
+  if (engine::ListDirectory(backup_).ok()) {
+    RETURN_IF_ERROR(engine::RemoveTree(old_));  // which may have failed the last time
+    RETURN_IF_ERROR(engine::Rename(backup_, old_));
+  }
+  RETURN_IF_ERROR(engine::Rename(fresh_, backup_));
+  RETURN_IF_ERROR(engine::SyncDirectory(data_directory_));
+  return engine::RemoveTree(old_);
+}
+
+}  // namespace metastore::replica

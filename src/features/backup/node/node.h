@@ -1,0 +1,61 @@
+// What downloads, scheduled backups and the log archiver need of the running node. Any thread.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+
+#include "base/clock.h"
+#include "base/status.h"
+#include "engine/engine.h"
+#include "wal/log_store.h"
+
+namespace metastore::backup {
+
+struct Options {
+  std::string directory;
+  int64_t interval_ms = 0;
+  size_t keep = 1;
+  uint64_t bytes_per_second = 0;
+  bool archives_log = false;
+  int64_t archive_interval_ms = 0;
+  uint64_t max_backlog_bytes = 0;
+};
+
+struct Node {
+  // Whether writing that much more would leave the data disk with less than the headroom.
+  bool IsShortOfSpace(uint64_t bytes = 0) const {
+    return free_bytes(data_directory) < headroom_bytes + bytes;
+  }
+  // Refuses a write to backup-dir that may take the data disk's headroom. Device numbers do not
+  // show which file systems share a pool, but those that do run short together.
+  Status CheckSpaceFor(uint64_t bytes) const {
+    if (!IsShortOfSpace(bytes) || free_bytes(options.directory) >= headroom_bytes + bytes) {
+      return Status::Ok();
+    }
+    return {Code::kNoSpace, "writing to " + options.directory +
+                                " could fill the data disk; free space or move backup-dir to "
+                                "another volume"};
+  }
+
+  Options options;
+  std::string data_directory;
+  engine::Engine* engine = nullptr;
+  const engine::LogStore* log = nullptr;
+  const Clock* clock = nullptr;
+  uint64_t headroom_bytes = 0;
+  std::function<uint64_t(const std::string& directory)> free_bytes;
+  // Calls `done`, on any thread, when the engine holds every write that any node acknowledged
+  // before this call, or with false if there is no quorum.
+  std::function<void(std::function<void(bool granted)> done)> read_barrier;
+};
+
+// For a repository that is ahead of its node, or differs from it.
+inline Status RolledBack(const std::string& repository) {
+  return Status::InvalidArgument(
+      repository +
+      " has entries that this node does not have, so the data directory was rolled "
+      "back; move that repository out of backup-dir");
+}
+
+}  // namespace metastore::backup

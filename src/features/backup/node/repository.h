@@ -1,0 +1,69 @@
+// Repository: one node's scheduled backups and log archive, in
+// <backup-dir>/cluster-KEY/node-ID-DISK.
+//
+//   backups/NUMBER-TIME.manifest   one per backup, written after its files
+//   files/SIZE-CRC-NAME            shared by the backups that contain them
+//   log/FIRST-LAST-MS.log          see segment.h
+//   ARCHIVING                      empty; see archiving_mark
+//
+// Files never change, and only that node writes here, so nodes can share a backup-dir without
+// locks. The object holds only the path. One thread may call Store and Prune while another adds
+// segments.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "features/backup/node/archive.h"
+#include "features/backup/node/manifest.h"
+#include "features/backup/node/segment.h"
+
+namespace metastore::backup {
+
+inline constexpr std::string_view kManifestSuffix = ".manifest";
+
+class Repository {
+ public:
+  // Called before that many bytes are written. It may wait, and an error cancels the backup.
+  using Admit = std::function<Status(uint64_t bytes)>;
+
+  explicit Repository(std::string path) : path_(std::move(path)) {}
+  Repository(const std::string& backup_dir, const engine::Identity& identity, uint64_t history_id);
+  // The repositories in a backup-dir, in a cluster's directory, or at `path` itself.
+  static Result<std::vector<Repository>> FindAll(const std::string& path);
+
+  const std::string& path() const { return path_; }
+  std::string log_directory() const { return path_ + "/log"; }
+  // Exists while the node may have entries that the archive lacks: from its start until a shutdown
+  // that has archived them all.
+  std::string archiving_mark() const { return path_ + "/ARCHIVING"; }
+  // Paths, oldest first.
+  Result<std::vector<std::string>> Manifests() const;
+  // In log order.
+  Result<std::vector<Segment>> Segments() const;
+  // The newest backup whose manifest is intact. kNotFound: there is none.
+  Result<Manifest> Newest() const;
+  // From the files' headers, because the directories may have been renamed. kNotFound: no files.
+  Result<std::string> ReadClusterKey() const;
+
+  // Copies the files that the newest backup does not have. It opens only those.
+  Status Store(const Backup& backup, const Admit& admit) const;
+  // Keeps the newest `keep` backups, their files, and the log since the oldest of them.
+  // It keeps more if they are closer together than `interval_ms`, so that a burst of backups after
+  // gaps cannot erase the history.
+  Status Prune(size_t keep, int64_t interval_ms = 0) const;
+
+ private:
+  std::string path_;
+};
+
+// A file's name in files/.
+std::string StoredName(const Manifest::File& file);
+// The backup with that manifest file. Its files may be opened in any order.
+Result<Backup> OpenStoredBackup(const std::string& manifest_path);
+Status RemoveTemporaryFiles(const std::string& directory);
+
+}  // namespace metastore::backup

@@ -1,0 +1,214 @@
+#include "features/backup/state/plan.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace metastore::sharding {
+namespace {
+
+using shard_recovery::Attachment;
+using shard_recovery::Survey;
+using shards::ShardId;
+using shards::ShardMap;
+using shards::ShardStatus;
+
+// The first shard's lost state may have had changes of the directory that no other shard has seen.
+constexpr uint64_t kDirectoryVersionGap = 1 << 20;
+
+class AttachPlanner {
+ public:
+  AttachPlanner(const Surveys& surveys, uint64_t raised_revision)
+      : surveys_(surveys), raised_revision_(raised_revision), known_(MergedMap(surveys)) {
+    for (const auto& [id, survey] : surveys) {
+      if (survey.map.detached) returning_.push_back(id);
+    }
+  }
+
+  Result<AttachPlan> Run() {
+    RETURN_IF_ERROR(CheckShards());
+    for (const auto& [id, survey] : surveys_) Claim(survey);
+    for (const auto& [id, survey] : surveys_) {
+      if (!survey.map.detached) Give(claims_[id], id);
+    }
+    SettleRestoredClaims();
+    SettleUnclaimed();
+    const ShardMap map = FinalMap();
+    for (auto& [id, attachment] : plan_.attachments) {
+      attachment.map = map;
+      attachment.map.own = id;
+      attachment.raised_revision = raised_revision_;
+      attachment.returning = returning_;
+    }
+    return std::move(plan_);
+  }
+
+ private:
+  bool founds_cluster() const { return returning_.size() == surveys_.size(); }
+
+  Status CheckShards() const {
+    if (!surveys_.contains(shards::kFirstShard)) {
+      return Status::InvalidArgument(
+          "shard 0 is missing; give one address of every restored shard, or the running cluster "
+          "as --url");
+    }
+    for (const auto& [id, survey] : surveys_) {
+      if (survey.map.cluster != known_.cluster) {
+        return Status::InvalidArgument(fmt::format(
+            "shards 0 and {} are from different clusters; restore backups of one cluster", id));
+      }
+      if (!founds_cluster() && known_.Find(id)->status == ShardStatus::kRemoved) {
+        return Status::InvalidArgument(
+            fmt::format("shard {} has been removed from the cluster since its backup", id));
+      }
+    }
+    return Status::Ok();
+  }
+
+  bool IsReleased(const Survey& target, const shards::Incoming& move) const {
+    const auto source = surveys_.find(move.from);
+    if (!move.prepared || source == surveys_.end()) return false;
+    const auto found = source->second.decisions.find(target.id());
+    const shard_recovery::Decisions last =
+        found == source->second.decisions.end() ? shard_recovery::Decisions() : found->second;
+    if (last.released == move.id) return true;
+    // Only the part of the source's log that was lost could tell. Either outcome is safe, since the
+    // source gives way, and the running target has the newer data.
+    return !target.map.detached && source->second.map.detached && last.aborted != move.id;
+  }
+
+  void Claim(const Survey& survey) {
+    SlotSet& claim = claims_[survey.id()] = survey.held;
+    Attachment& attachment = plan_.attachments[survey.id()];
+    if (!survey.incoming) return;
+    const shards::Incoming& move = *survey.incoming;
+    const bool released = IsReleased(survey, move);
+    if (released) {
+      claim |= move.slots;
+      attachment.activates = move.id;
+      attachment.source_revision = std::max(surveys_.at(move.from).revision, raised_revision_);
+    }
+    if (!survey.map.detached && std::ranges::count(returning_, move.from) == 0) return;
+    plan_.notes.push_back(fmt::format("The move of slots {} from shard {} to shard {} is {}.",
+                                      move.slots.ToString(), move.from, survey.id(),
+                                      released ? "completed" : "aborted"));
+  }
+
+  // Returns the slots that had no owner yet.
+  SlotSet Give(SlotSet slots, ShardId id) {
+    slots &= open_;
+    open_ -= slots;
+    owned_[id] |= slots;
+    return slots;
+  }
+
+  // Of several claims, the one that the highest epoch supports wins.
+  void SettleRestoredClaims() {
+    for (const ShardId id : returning_) {
+      SlotSet supported = claims_[id];
+      supported &= known_.SlotsOf(id);
+      Give(supported, id);
+    }
+    for (const ShardId id : returning_) Give(claims_[id], id);
+    for (const ShardId id : returning_) {
+      for (const auto& [winner, slots] : owned_) {
+        SlotSet gone = claims_[id];
+        gone &= slots;
+        if (winner == id || gone.empty()) continue;
+        if (founds_cluster()) {
+          plan_.losses.push_back(
+              fmt::format("Shards {} and {} both have slots {}; the copy of shard {} is older.", id,
+                          winner, gone.ToString(), id));
+        } else {
+          plan_.notes.push_back(
+              fmt::format("Shard {} drops slots {}, which have moved to shard {}.", id,
+                          gone.ToString(), winner));
+        }
+      }
+    }
+  }
+
+  void SettleUnclaimed() {
+    for (const ShardId id : returning_) {
+      const SlotSet slots = Give(known_.SlotsOf(id), id);
+      if (slots.empty()) continue;
+      plan_.losses.push_back(fmt::format(
+          "Shard {} gained slots {} after the state that was restored, and has no data of them.",
+          id, slots.ToString()));
+    }
+    for (const shards::Shard& shard : known_.shards) {
+      const SlotSet slots = Give(known_.SlotsOf(shard.id), returning_.front());
+      if (slots.empty()) continue;
+      plan_.losses.push_back(
+          fmt::format("Slots {} belong to shard {}, which {}.", slots.ToString(), shard.id,
+                      surveys_.contains(shard.id) ? "has no data of them" : "is missing"));
+    }
+  }
+
+  ShardMap FinalMap() const {
+    ShardMap map = known_;
+    map.detached = false;
+    for (auto [id, slots] : owned_) {
+      slots -= known_.SlotsOf(id);
+      map.Assign(slots, {id, known_.HighestEpoch() + 1});
+    }
+    for (shards::Shard& shard : map.shards) {
+      if (std::ranges::count(returning_, shard.id) > 0) {
+        ++shard.incarnation;
+        shard.topology = surveys_.at(shard.id).map.Find(shard.id)->topology;
+        if (shard.status == ShardStatus::kRemoved && !map.SlotsOf(shard.id).empty()) {
+          shard.status = ShardStatus::kLeaving;
+        }
+      } else if (founds_cluster()) {
+        // No address of the old cluster may remain.
+        shard.status = ShardStatus::kRemoved;
+        shard.topology = {};
+      }
+    }
+    if (founds_cluster()) map.orders.clear();
+    if (returning_.front() == shards::kFirstShard) map.directory_version += kDirectoryVersionGap;
+    return map;
+  }
+
+  const Surveys& surveys_;
+  const uint64_t raised_revision_;
+  const ShardMap known_;
+  std::vector<ShardId> returning_;
+  std::map<ShardId, SlotSet> claims_;
+  std::map<ShardId, SlotSet> owned_;
+  SlotSet open_ = SlotSet::All();
+  AttachPlan plan_;
+};
+
+}  // namespace
+
+ShardMap MergedMap(const Surveys& surveys) {
+  ShardMap map = surveys.begin()->second.map;
+  for (const auto& [id, survey] : surveys) map.Merge(survey.map);
+  return map;
+}
+
+std::vector<ShardId> ShardsWithData(const ShardMap& map) {
+  std::vector<ShardId> ids;
+  for (const shards::Shard& shard : map.shards) {
+    const bool serves =
+        shard.status == ShardStatus::kActive || shard.status == ShardStatus::kLeaving;
+    if (serves || !map.SlotsOf(shard.id).empty()) ids.push_back(shard.id);
+  }
+  return ids;
+}
+
+Result<AttachPlan> PlanAttach(const Surveys& surveys, uint64_t raised_revision) {
+  return AttachPlanner(surveys, raised_revision).Run();
+}
+
+Status CheckOneOwner(Surveys surveys) {
+  for (auto& [id, survey] : surveys) survey.map.detached = true;
+  const Result<AttachPlan> plan = PlanAttach(surveys, 0);
+  if (!plan.ok() || plan->losses.empty()) return plan.status();
+  return Status::InvalidArgument(
+      fmt::format("the states of the shards do not fit. {}", fmt::join(plan->losses, " ")));
+}
+
+}  // namespace metastore::sharding

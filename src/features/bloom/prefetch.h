@@ -1,0 +1,23 @@
+// Prefetching for paged Bloom filters. Every probe lands on a random page, so one command alone
+// would wait for memory once per probe.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string_view>
+
+#include "features/bloom/bit_pages.h"
+#include "features/bloom/shape.h"
+
+namespace metastore::bloom {
+
+// Further items of a call are ignored.
+inline constexpr size_t kPrefetchedItems = BitPages::kMaxPeekedBits;
+
+// Loads the bits that adding or testing the items will read into the processor's cache. It counts
+// as no work and never reads from the disk. `id` is 0 for a packed filter.
+void PrefetchItems(const engine::View& view, uint64_t id, const Shape& shape,
+                   std::span<const std::string_view> items, bool adds);
+
+}  // namespace metastore::bloom

@@ -1,0 +1,119 @@
+#include "features/migration/cli/cutover/checks.h"
+
+#include <fmt/core.h>
+
+#include <set>
+#include <string>
+
+#include "base/parse.h"
+#include "cli/subcommands/progress.h"
+#include "client/server_info.h"
+#include "features/migration/node/module_commands.h"
+
+namespace metastore::cutover {
+namespace {
+
+using client::InfoField;
+
+constexpr uint64_t kTargetDatabases = 16;
+constexpr uint64_t kAdvisedBacklogBytes = 16 << 20;
+
+Status CheckDatabases(const Server& master, bool is_strict) {
+  for (const std::string& line : SplitAtAny(master.info, "\r\n")) {
+    if (!line.starts_with("db")) continue;
+    const uint64_t db = NumberIn(line.substr(2, line.find(':') - 2));
+    if (db < (is_strict ? 1 : kTargetDatabases)) continue;
+    const std::string limit = is_strict
+                                  ? "cluster-strict allows only database 0"
+                                  : fmt::format("metaStore has {} databases", kTargetDatabases);
+    return Status::InvalidArgument(fmt::format(
+        "{} has keys in database {}, and {}; move them first", master.endpoint.Name(), db, limit));
+  }
+  return Status::Ok();
+}
+
+// The warnings are advice, so a server that refuses a question just causes none.
+void FindMissingCommands(Remote* master, Remote* target, std::set<std::string>* warnings) {
+  constexpr std::string_view kPrefix = "cmdstat_";
+  const Result<resp::Value> statistics = master->Call({"INFO", "commandstats"});
+  if (!statistics.ok()) return;
+  for (const std::string& line : SplitAtAny(statistics->text, "\r\n")) {
+    if (!line.starts_with(kPrefix)) continue;
+    const std::string name = line.substr(kPrefix.size(), line.find_first_of("|:") - kPrefix.size());
+    const Result<resp::Value> known = target->Call({"COMMAND", "INFO", name});
+    if (known.ok() && known->children.size() == 1 && known->children[0].IsNull()) {
+      warnings->insert(fmt::format("the source has run '{}', which metaStore lacks", name));
+    }
+  }
+}
+
+void FindMissingUsers(Remote* master, Remote* target, std::set<std::string>* warnings) {
+  const Result<resp::Value> wanted = master->Call({"ACL", "USERS"});
+  const Result<resp::Value> present = target->Call({"ACL", "USERS"});
+  if (!wanted.ok() || !present.ok()) return;
+  std::set<std::string> missing;
+  for (const resp::Value& user : wanted->children) missing.insert(user.text);
+  for (const resp::Value& user : present->children) missing.erase(user.text);
+  for (const std::string& user : missing) {
+    std::string quoted;
+    resp::AppendQuoted(user, &quoted);
+    warnings->insert("the target lacks the ACL user " + quoted + "; users are not copied");
+  }
+}
+
+void FindIndexes(Remote* master, std::set<std::string>* warnings) {
+  const Result<resp::Value> indexes = master->Call({"FT._LIST"});
+  if (!indexes.ok()) return;
+  for (const resp::Value& index : indexes->children) {
+    std::string quoted;
+    resp::AppendQuoted(index.text, &quoted);
+    warnings->insert("the search index " + quoted +
+                     " is not copied; create it with FT.CREATE after the cutover");
+  }
+}
+
+Status CheckModules(const Server& master, Remote* remote, std::set<std::string>* warnings) {
+  const auto has = [&master](std::string_view module) {
+    return master.info.find(fmt::format("module:name={},", module)) != std::string::npos;
+  };
+  if (has("search")) FindIndexes(remote, warnings);
+  if (!has("bf")) return Status::Ok();
+  const Result<resp::Value> options = remote->Call({"CONFIG", "GET", transfer::kFilterOptions});
+  return options.ok() ? transfer::CheckFilterDefaults(*options) : Status::Ok();
+}
+
+}  // namespace
+
+Status CheckTarget(Remote* target) {
+  const Result<std::string> info = target->Info();
+  RETURN_IF_ERROR(info.status());
+  if (InfoField(*info, "metastore_version").empty()) {
+    return Status::InvalidArgument("the target " + target->name() +
+                                   " is not a metaStore node; name the source first");
+  }
+  const Result<resp::Value> raft = target->Call({"INFO", "raft"});
+  RETURN_IF_ERROR(raft.status());
+  if (!InfoField(raft->text, "raft_cluster_id").empty()) return Status::Ok();
+  return Status::InvalidArgument("the target " + target->name() +
+                                 " runs an older version of metaStore; upgrade it first");
+}
+
+Status CheckSource(const Deployment& source, Remote* target) {
+  std::set<std::string> warnings;
+  const Result<std::string> strict = target->Option("cluster-strict");
+  for (const Server* master : source.Masters()) {
+    RETURN_IF_ERROR(CheckDatabases(*master, strict.ok() && *strict == "yes"));
+    Remote remote(master->endpoint);
+    RETURN_IF_ERROR(CheckModules(*master, &remote, &warnings));
+    FindMissingCommands(&remote, target, &warnings);
+    FindMissingUsers(&remote, target, &warnings);
+    if (NumberIn(InfoField(master->info, "repl_backlog_size")) < kAdvisedBacklogBytes) {
+      warnings.insert(
+          "the source's repl-backlog-size is below 16mb, so a broken link may need a new snapshot");
+    }
+  }
+  for (const std::string& warning : warnings) PrintNotice("Warning: " + warning + ".");
+  return Status::Ok();
+}
+
+}  // namespace metastore::cutover

@@ -1,0 +1,370 @@
+#include "features/migration/cli/cutover/procedure.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <thread>
+#include <utility>
+
+#include "cli/subcommands/progress.h"
+#include "features/migration/cli/cutover/checks.h"
+#include "features/migration/cli/cutover/switchover.h"
+#include "features/migration/cli/cutover/target.h"
+#include "features/migration/cli/cutover/verification.h"
+
+namespace metastore::cutover {
+namespace {
+
+using std::chrono::milliseconds;
+using std::chrono::steady_clock;
+
+constexpr milliseconds kPollInterval(50);
+constexpr milliseconds kRetryDelay(500);
+// How long the target gets to reach an offset before the source is explored again.
+constexpr milliseconds kRoundTime(1000);
+// Each snapshot costs the source a fork, so an import that keeps starting over is ended.
+constexpr uint64_t kMaxSnapshotsPerRun = 4;
+constexpr int kMaxCutoverAttempts = 3;
+
+// Failures of connections and elections pass, as do failovers of the source.
+bool MayPass(const Status& status) {
+  const auto mentions = [&](const char* code) {
+    return status.message().find(code) != std::string::npos;
+  };
+  return status.code() == Code::kIoError || status.code() == Code::kBusy ||
+         (status.code() == Code::kReply &&
+          (mentions("CLUSTERDOWN") || mentions("UNKNOWNOUTCOME") || mentions("LOADING") ||
+           mentions("TRYAGAIN") || mentions("MOVED") || mentions("cannot follow")));
+}
+
+class Procedure {
+ public:
+  Procedure(const Options& options, const transfer::ShardLayout& layout)
+      : options_(options), explorer_(options.source), layout_(layout), target_(layout) {}
+
+  Result<Outcome> Run() {
+    // A wrong address fails at once, but a failover is awaited.
+    if (const Status first = Refresh(); !first.ok()) {
+      if (first.code() != Code::kBusy) return first;
+      RETURN_IF_ERROR(Retry([this] { return Refresh(); }));
+    }
+    options_.print("The source is " + source_.Describe() + ".");
+    if (layout_.groups().size() > 1) {
+      options_.print(fmt::format("The target has {} shards.", layout_.groups().size()));
+    }
+    const Result<bool> is_done = ResolveEarlierFence();
+    RETURN_IF_ERROR(is_done.status());
+    if (*is_done) return Finish();
+    Remote node(options_.target);
+    RETURN_IF_ERROR(CheckSource(source_, &node));
+    if (!options_.no_cutover) RETURN_IF_ERROR(CheckFenceable());
+    RETURN_IF_ERROR(Begin());
+    // From now on, no slot can move to a shard that the layout lacks.
+    RETURN_IF_ERROR(layout_.Confirm());
+    RETURN_IF_ERROR(CatchUp(/*shows_progress=*/true));
+    if (!options_.no_compare) RETURN_IF_ERROR(Compare());
+    if (options_.no_cutover || !options_.confirm()) return Outcome::kImporting;
+    RETURN_IF_ERROR(CutOver());
+    return Finish();
+  }
+
+ private:
+  // Repeats `step` while its failure may pass, for at most the source's timeout.
+  Status Retry(const std::function<Status()>& step) const {
+    const milliseconds patience(options_.source.endpoint.timeout_ms);
+    std::optional<steady_clock::time_point> since;
+    for (std::string shown;; std::this_thread::sleep_for(kRetryDelay)) {
+      Status status = step();
+      if (!MayPass(status)) return status;
+      if (!since) since = steady_clock::now();
+      if (patience.count() > 0 && steady_clock::now() - *since > patience) return status;
+      if (shown != status.message()) PrintNotice("Waiting: " + status.message() + ".");
+      shown = status.message();
+    }
+  }
+
+  Status Refresh() {
+    Result<Deployment> source = explorer_.Explore();
+    RETURN_IF_ERROR(source.status());
+    RETURN_IF_ERROR(source->CheckRoles());
+    source_ = std::move(*source);
+    return RefreshTarget();
+  }
+
+  Status RefreshTarget() {
+    Result<TargetState> state = target_.Read();
+    if (state.ok()) state_ = std::move(*state);
+    return state.status();
+  }
+
+  // Returns true if the source's fence shows that an earlier run has cut over.
+  Result<bool> ResolveEarlierFence() {
+    bool has_fence = false;
+    std::string open_master;
+    for (const Server& server : source_.servers) {
+      if (!server.failure.ok()) continue;
+      Remote remote(server.endpoint);
+      const Result<std::optional<FenceTag>> fence = ReadFence(&remote);
+      if (fence.code() == Code::kIoError) return fence.status();
+      if (!fence.ok() || !*fence) {
+        if (server.holds_data) open_master = remote.name();
+      } else if (**fence != state_.tag) {
+        return Status::InvalidArgument(
+            remote.name() +
+            " was fenced by a migration to another cluster; --rollback undoes that");
+      } else {
+        has_fence = true;
+      }
+    }
+    if (!has_fence) return false;
+    // The source is fenced only while all shards import, and none cuts over before all are checked.
+    if (state_.Imports(source_) && state_.IsPartial() && open_master.empty()) {
+      options_.print("Cutting over the shards that an interrupted cutover has not reached.");
+      RETURN_IF_ERROR(Retry([this] { return target_.EndImport(); }));
+      return true;
+    }
+    if (state_.Imports(source_) && !state_.IsPartial()) {
+      options_.print("Lifting the fence of an interrupted cutover.");
+      RETURN_IF_ERROR(LiftFences(source_));
+      return false;
+    }
+    if (!open_master.empty() || !state_.links.empty()) {
+      return Status::InvalidArgument(
+          "only part of the source is fenced, so both sides may have taken writes; use --rollback");
+    }
+    // A cluster that is founded again at the same addresses has the same tag.
+    const Result<uint64_t> keys = target_.CountKeys();
+    RETURN_IF_ERROR(keys.status());
+    if (*keys > 0 || source_.Keys() == 0) return true;
+    return Status::InvalidArgument(
+        "the source is fenced, but the target is empty; use --rollback and migrate again");
+  }
+
+  Status CheckFenceable() const {
+    for (const Server& server : source_.servers) {
+      if (!server.failure.ok()) {
+        if (options_.skip_unreachable) continue;
+        return Status::InvalidArgument(
+            "a replica cannot be fenced, and could take writes after a failover: " +
+            server.failure.message() + "; repair or remove it, or use --skip-unreachable");
+      }
+      Remote remote(server.endpoint);
+      const Status allowed = CheckFenceAllowed(&remote);
+      if (allowed.code() == Code::kReply) {
+        return Status::InvalidArgument("the source cannot be fenced: " + allowed.message() +
+                                       "; allow CONFIG, or use --no-cutover");
+      }
+      RETURN_IF_ERROR(allowed);
+    }
+    return Status::Ok();
+  }
+
+  Status Follow(bool flush) {
+    if (flush) RETURN_IF_ERROR(RefreshTarget());
+    RETURN_IF_ERROR(target_.StartImport(source_, state_, flush, !options_.use_masterauth));
+    return RefreshTarget();
+  }
+
+  Status Begin() {
+    const bool resumes = state_.Imports(source_);
+    if (!resumes && !state_.links.empty() && !options_.flush) {
+      return Status::InvalidArgument("the target is importing from " + state_.links[0].source +
+                                     "; --flush replaces that import and its data");
+    }
+    if (state_.links.empty()) RETURN_IF_ERROR(layout_.CheckNoPendingMoves());
+    options_.print(resumes ? "Resuming the import." : "Importing.");
+    const auto any_link = [this](const auto& test) {
+      return std::any_of(state_.links.begin(), state_.links.end(), test);
+    };
+    const bool has_failed = any_link([](const Link& link) { return link.state == "failed"; });
+    const bool has_error = any_link([](const Link& link) { return !link.error.empty(); });
+    if (resumes && !has_error && state_.Follows(source_)) return Status::Ok();
+    return Retry([&] { return Repoint(options_.flush && (!resumes || has_failed)); });
+  }
+
+  Status Repoint(bool flush) {
+    const Status status = Follow(flush);
+    return status.code() == Code::kAlreadyExists && options_.flush ? Follow(true) : status;
+  }
+
+  Status CheckLinks() {
+    uint64_t snapshots = 0;
+    for (const Link& link : state_.links) snapshots = std::max(snapshots, link.snapshots);
+    if (!first_snapshots_) first_snapshots_ = snapshots;
+    if (snapshots > *first_snapshots_ + kMaxSnapshotsPerRun) {
+      RETURN_IF_ERROR(target_.CancelImport());
+      return Status::Corruption(
+          "the import was ended because it keeps needing new snapshots; raise the source's "
+          "repl-backlog-size and client-output-buffer-limit, empty the target, and run again");
+    }
+    for (const Link& link : state_.links) {
+      if (link.state == "failed") {
+        return Status::Corruption(
+            fmt::format("the import from {} has stopped: {}; fix the cause and run again, with "
+                        "--flush for a new copy",
+                        link.source, link.error));
+      }
+      if (link.state == "connecting" && !link.error.empty()) {
+        return Status::IoError("the target cannot follow " + link.source + ": " + link.error);
+      }
+    }
+    return Status::Ok();
+  }
+
+  // Sets *reached if the target gets to the source's present offsets within kRoundTime.
+  Status RunRound(bool* reached) {
+    RETURN_IF_ERROR(Refresh());
+    if (state_.links.empty() || state_.IsPartial()) {
+      return Status::Corruption("another client has ended the import");
+    }
+    if (!state_.Follows(source_)) {
+      PrintNotice("The source has a new master, which the import now follows.");
+      RETURN_IF_ERROR(Repoint(/*flush=*/false));
+      if (!state_.Follows(source_)) return {Code::kBusy, "the source's nodes name other masters"};
+    }
+    const auto end = steady_clock::now() + kRoundTime;
+    for (;; std::this_thread::sleep_for(kPollInterval)) {
+      RETURN_IF_ERROR(RefreshTarget());
+      RETURN_IF_ERROR(CheckLinks());
+      ShowProgress();
+      *reached = state_.HasReached(source_);
+      if (*reached || steady_clock::now() >= end) return Status::Ok();
+    }
+  }
+
+  void ShowProgress() {
+    uint64_t keys = 0;
+    for (const Link& link : state_.links) keys += link.snapshot_keys;
+    if (bar_) bar_->Add(std::max(keys, shown_keys_) - shown_keys_);
+    shown_keys_ = std::max(keys, shown_keys_);
+  }
+
+  // Returns when the import is less than kRoundTime behind.
+  Status CatchUp(bool shows_progress) {
+    if (shows_progress) bar_.emplace("importing", source_.Keys(), Progress::Unit::kKeys);
+    Status status;
+    for (bool reached = false; status.ok() && !reached;) {
+      status = Retry([&] { return RunRound(&reached); });
+    }
+    bar_.reset();
+    return status;
+  }
+
+  Status Compare() {
+    options_.print("Comparing.");
+    RETURN_IF_ERROR(Retry([this] {
+      RETURN_IF_ERROR(Refresh());
+      Result<compare::KeysByDatabase> busy = CompareAll(source_, options_.target);
+      if (busy.ok()) busy_keys_ = std::move(*busy);
+      return busy.status();
+    }));
+    size_t count = 0;
+    for (const auto& database : busy_keys_) count += database.second.size();
+    options_.print(count == 0 ? "All keys are equal."
+                              : fmt::format("Keys that differ or are being written: {}. The "
+                                            "cutover compares them again.",
+                                            count));
+    return Status::Ok();
+  }
+
+  Status CutOver() {
+    const auto verify = [this](Switchover::Deadline deadline) {
+      if (options_.no_compare) return Status::Ok();
+      client::Endpoint target = options_.target;
+      target.timeout_ms = options_.max_pause.count();
+      return CompareAgain(source_, target, busy_keys_, deadline);
+    };
+    for (int attempt = 1;; ++attempt) {
+      RETURN_IF_ERROR(CatchUp(/*shows_progress=*/false));
+      RETURN_IF_ERROR(CheckFenceable());
+      options_.print("Fencing the source and cutting over.");
+      const auto start = steady_clock::now();
+      Status status =
+          Switchover{&explorer_, source_, layout_, state_.tag, options_.max_pause, verify}.Run();
+      if (status.ok()) {
+        const auto pause = std::chrono::duration_cast<milliseconds>(steady_clock::now() - start);
+        options_.print(fmt::format("The cutover took {} ms.", pause.count()));
+      }
+      if (status.code() != Code::kBusy || attempt == kMaxCutoverAttempts) return status;
+      PrintNotice("Trying again: " + status.message() + ".");
+    }
+  }
+
+  // Also fences replicas that have appeared or restarted since the cutover.
+  Outcome Finish() const {
+    for (const Server& server : source_.servers) {
+      Remote remote(server.endpoint);
+      Status status = server.failure.ok() ? RaiseFence(&remote, state_.tag) : server.failure;
+      if (!status.ok()) {
+        PrintNotice("Warning: " + remote.name() + " may not be fenced: " + status.message() + ".");
+        continue;
+      }
+      status = SaveSettings(&remote);
+      if (status.ok()) continue;
+      PrintNotice(fmt::format(
+          "Warning: {} loses its fence if it restarts: {}.", remote.name(),
+          status.code() == Code::kNotFound ? "it has no configuration file" : status.message()));
+    }
+    return Outcome::kCutOver;
+  }
+
+  const Options& options_;
+  Explorer explorer_;
+  const transfer::ShardLayout& layout_;
+  Target target_;
+  Deployment source_;
+  TargetState state_;
+  compare::KeysByDatabase busy_keys_;
+  std::optional<uint64_t> first_snapshots_;
+  std::optional<Progress> bar_;
+  uint64_t shown_keys_ = 0;
+};
+
+// A shard that is down does not keep the others importing.
+Status CancelImports(const Options& options, const Deployment& source) {
+  const Result<transfer::ShardLayout> layout = FindShards(options.target, /*confirmed=*/false);
+  RETURN_IF_ERROR(layout.status());
+  Status first;
+  bool has_ended = false;
+  for (const transfer::ShardLayout::Group& group : layout->groups()) {
+    Target shard{transfer::ShardLayout(group.members)};
+    const Result<TargetState> state = shard.Read();
+    const bool imports = state.ok() && state->Imports(source);
+    const Status ended = imports ? shard.CancelImport() : state.status();
+    if (first.ok()) first = ended;
+    has_ended |= imports;
+  }
+  if (has_ended && first.ok()) options.print("The import has ended.");
+  return first;
+}
+
+}  // namespace
+
+Result<Outcome> Migrate(const Options& options) {
+  options.print("Checking both sides.");
+  Remote node(options.target);
+  RETURN_IF_ERROR(CheckTarget(&node));
+  const Result<transfer::ShardLayout> layout = FindShards(options.target, /*confirmed=*/true);
+  RETURN_IF_ERROR(layout.status());
+  return Procedure(options, *layout).Run();
+}
+
+Status RollBack(const Options& options) {
+  const Result<Deployment> source = Explorer(options.source).Explore();
+  RETURN_IF_ERROR(source.status());
+  RETURN_IF_ERROR(LiftFences(*source, /*was_saved=*/true));
+  for (const Server& server : source->servers) {
+    if (server.failure.ok()) continue;
+    if (server.holds_data || !options.skip_unreachable) {
+      return Status::IoError("the other servers take writes, but one may still be fenced: " +
+                             server.failure.message() + "; run again when it is back");
+    }
+  }
+  options.print("The source takes writes.");
+  // The source comes first, because a broken target is a reason to go back.
+  const Status ended = CancelImports(options, *source);
+  if (!ended.ok()) PrintNotice("Warning: the target may still be importing: " + ended.message());
+  return Status::Ok();
+}
+
+}  // namespace metastore::cutover

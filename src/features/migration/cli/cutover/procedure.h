@@ -1,0 +1,35 @@
+// `metaStore migrate`: moves a running Redis or Valkey into a cluster. It keeps no state of its
+// own. Each run reads how far the work has come from the two sides, and continues there.
+#pragma once
+
+#include <chrono>
+#include <functional>
+#include <string>
+
+#include "features/migration/cli/cutover/deployment.h"
+
+namespace metastore::cutover {
+
+struct Options {
+  SourceOptions source;
+  client::Endpoint target;
+  bool flush = false;
+  bool no_compare = false;
+  bool no_cutover = false;
+  bool skip_unreachable = false;
+  bool use_masterauth = false;
+  std::chrono::milliseconds max_pause{10'000};
+  // Receives one line at the start of each step.
+  std::function<void(const std::string&)> print;
+  // Asked once, before the source is fenced.
+  std::function<bool()> confirm;
+};
+
+enum class Outcome : uint8_t { kImporting, kCutOver };
+
+Result<Outcome> Migrate(const Options& options);
+
+// Makes the source writable again, and ends the target's import of it. Deletes no data.
+Status RollBack(const Options& options);
+
+}  // namespace metastore::cutover

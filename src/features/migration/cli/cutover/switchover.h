@@ -1,0 +1,35 @@
+// The only part of a migration that changes the source. However it ends, also by SIGKILL, either
+// the source takes writes as before, or it is fenced and the target has all of its writes.
+#pragma once
+
+#include <chrono>
+#include <functional>
+
+#include "features/migration/cli/cutover/deployment.h"
+#include "features/migration/cli/cutover/fence.h"
+#include "features/migration/cli/transfer/shard_layout.h"
+
+namespace metastore::cutover {
+
+struct Switchover {
+  using Deadline = std::chrono::steady_clock::time_point;
+
+  // Fences all servers that answered, waits for the target, verifies it and ends its import. No
+  // shard is cut over until all have the last writes. kBusy: the source failed over, and another
+  // attempt can succeed.
+  Status Run() const;
+
+  Explorer* explorer;
+  const Deployment& source;
+  const transfer::ShardLayout& target;
+  FenceTag tag;
+  std::chrono::milliseconds max_pause;
+  std::function<Status(Deadline)> verify;
+};
+
+// Tries all servers that answered, and returns the first failure. Masters come first. With
+// `was_saved`, or under Sentinel, which saves the settings of the servers that it reconfigures,
+// their configuration files are rewritten too.
+Status LiftFences(const Deployment& source, bool was_saved = false);
+
+}  // namespace metastore::cutover

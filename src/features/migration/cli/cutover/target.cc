@@ -1,0 +1,179 @@
+#include "features/migration/cli/cutover/target.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <map>
+#include <set>
+
+#include "client/server_info.h"
+
+namespace metastore::cutover {
+namespace {
+
+using client::InfoField;
+
+Status AddState(Remote* shard, TargetState* state) {
+  // A linearizable read first, because INFO on a follower may be behind.
+  RETURN_IF_ERROR(shard->Call({"DBSIZE"}).status());
+  const Result<resp::Value> reply = shard->Call({"INFO", "replication", "raft"});
+  RETURN_IF_ERROR(reply.status());
+  const std::string& info = reply->text;
+  if (state->imports.empty()) state->tag = TagOf(InfoField(info, "raft_cluster_id"));
+  const uint64_t sources = NumberIn(InfoField(info, "import_sources"));
+  state->imports.push_back(sources > 0);
+  const std::string_view id = InfoField(info, "master_replid");
+  if (sources > 0 && id.find_first_not_of('0') != id.npos) state->replication_ids.emplace_back(id);
+  for (size_t i = 0; i < sources; ++i) {
+    const std::string_view fields = InfoField(info, fmt::format("import_source{}", i));
+    client::Endpoint source;
+    source.host = ListField(fields, "host");
+    source.port = static_cast<uint16_t>(NumberIn(ListField(fields, "port")));
+    state->links.push_back({source.Name(), ListField(fields, "state"),
+                            std::string(InfoField(info, fmt::format("import_error{}", i))),
+                            NumberIn(ListField(fields, "offset")),
+                            NumberIn(ListField(fields, "snapshots")),
+                            NumberIn(ListField(fields, "snapshot_keys"))});
+  }
+  return Status::Ok();
+}
+
+Status Follow(Remote* shard, const Deployment& source, bool flush, bool sends_password) {
+  const client::Endpoint& master = source.Masters()[0]->endpoint;
+  const std::string port = std::to_string(master.port);
+  std::vector<std::string_view> command = {"REPLICAOF", master.host, port};
+  if (flush) command.push_back("FLUSH");
+  if (source.is_cluster) command.push_back("CLUSTER");
+  if (master.uses_tls) {
+    command.insert(command.end(), {"SNI", master.tls.server_name});
+  } else {
+    command.push_back("NOTLS");
+  }
+  if (sends_password && !master.user.empty()) {
+    command.insert(command.end(), {"AUTH2", master.user, master.password});
+  } else if (sends_password && !master.password.empty()) {
+    command.insert(command.end(), {"AUTH", master.password});
+  }
+  return shard->Call(command).status();
+}
+
+Status HoldsOwnData(const Remote& shard, bool is_sharded) {
+  return Status::InvalidArgument(fmt::format(
+      "{} holds keys or functions and is not importing, so they may be writes made after a "
+      "cutover, which even --flush does not delete; to discard them, run FLUSHALL and FUNCTION "
+      "FLUSH on {}, and then this command again",
+      is_sharded ? "the shard of " + shard.name() : "the target",
+      is_sharded ? "each such shard" : "the target"));
+}
+
+}  // namespace
+
+bool TargetState::Follows(const Deployment& source) const {
+  std::set<std::string> masters;
+  std::set<std::string> followed;
+  for (const Server* master : source.Masters()) masters.insert(master->endpoint.Name());
+  for (const Link& link : links) followed.insert(link.source);
+  return followed == masters && !IsPartial();
+}
+
+bool TargetState::Imports(const Deployment& source) const {
+  const auto is_read = [this](const Server& server) {
+    const auto has_history = [&server](const std::string& id) {
+      return InfoField(server.info, "master_replid") == id ||
+             InfoField(server.info, "master_replid2") == id;
+    };
+    return std::ranges::count(links, server.endpoint.Name(), &Link::source) > 0 ||
+           std::ranges::any_of(replication_ids, has_history);
+  };
+  return std::ranges::any_of(source.servers, is_read);
+}
+
+bool TargetState::HasReached(const Deployment& source) const {
+  std::map<std::string, uint64_t> offsets;
+  for (const Server* master : source.Masters()) {
+    offsets[master->endpoint.Name()] = NumberIn(InfoField(master->info, "master_repl_offset"));
+  }
+  return Follows(source) && std::ranges::all_of(links, [&offsets](const Link& link) {
+           return link.state == "streaming" && link.offset >= offsets[link.source];
+         });
+}
+
+bool TargetState::IsPartial() const {
+  return !links.empty() && std::find(imports.begin(), imports.end(), false) != imports.end();
+}
+
+Target::Target(const transfer::ShardLayout& layout) {
+  for (const auto& group : layout.groups()) shards_.emplace_back(group.members);
+}
+
+Target::Target(const transfer::ShardLayout& layout, std::chrono::milliseconds timeout) {
+  for (const auto& group : layout.groups()) {
+    shards_.emplace_back(group.members).set_timeout_ms(timeout.count());
+  }
+}
+
+Result<TargetState> Target::Read() {
+  TargetState state;
+  for (Remote& shard : shards_) RETURN_IF_ERROR(AddState(&shard, &state));
+  return state;
+}
+
+Result<uint64_t> Target::CountKeys() {
+  uint64_t keys = 0;
+  for (Remote& shard : shards_) {
+    const Result<std::string> info = shard.Info();
+    RETURN_IF_ERROR(info.status());
+    keys += cutover::CountKeys(*info);
+  }
+  return keys;
+}
+
+// Each shard checks this itself, but by then the shards before it would have become read-only.
+Status Target::CheckEmpty(const TargetState& state) {
+  for (size_t i = 0; i < shards_.size(); ++i) {
+    if (state.imports[i]) continue;
+    const Result<resp::Value> keys = shards_[i].Call({"DBSIZE"});
+    RETURN_IF_ERROR(keys.status());
+    const Result<std::string> stream = shards_[i].Option("change-stream");
+    const int64_t allowed = stream.ok() && stream->empty() ? 0 : 1;
+    if (keys->integer > allowed) return HoldsOwnData(shards_[i], /*is_sharded=*/true);
+  }
+  return Status::Ok();
+}
+
+// Only the data of a running import is ever flushed, because the shard takes no other writes
+// meanwhile. Any other data may date from after a cutover, and the source cannot rule that out: a
+// restart can remove its fence.
+Status Target::StartImport(const Deployment& source, const TargetState& state, bool flush,
+                           bool sends_password) {
+  const bool is_sharded = shards_.size() > 1;
+  if (is_sharded) RETURN_IF_ERROR(CheckEmpty(state));
+  for (size_t i = 0; i < shards_.size(); ++i) {
+    const Status status = Follow(&shards_[i], source, flush && state.imports[i], sends_password);
+    if (status.ok()) continue;
+    if (status.message().find("add FLUSH") == std::string::npos) return status;
+    if (!state.imports[i]) return HoldsOwnData(shards_[i], is_sharded);
+    return {Code::kAlreadyExists,
+            "the target holds data that this import cannot continue; --flush deletes it and copies "
+            "the source"};
+  }
+  return Status::Ok();
+}
+
+Status Target::CallAll(client::Client::ArgList args) {
+  Status first;
+  for (Remote& shard : shards_) {
+    const Status status = shard.Call(args).status();
+    if (first.ok()) first = status;
+  }
+  return first;
+}
+
+Result<transfer::ShardLayout> FindShards(const client::Endpoint& node, bool confirmed) {
+  const auto connected = client::Client::Connect(node);
+  RETURN_IF_ERROR(connected.status());
+  return confirmed ? transfer::ShardLayout::AskConfirmed(connected->get())
+                   : transfer::ShardLayout::Ask(connected->get());
+}
+
+}  // namespace metastore::cutover

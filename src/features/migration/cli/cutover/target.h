@@ -1,0 +1,71 @@
+// The metaStore side of a migration: what its live import is doing, and the commands that steer it.
+// Each shard has an import of its own, so an interrupted start or cutover leaves only some running.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "features/migration/cli/cutover/deployment.h"
+#include "features/migration/cli/cutover/fence.h"
+#include "features/migration/cli/cutover/info_text.h"
+#include "features/migration/cli/transfer/shard_layout.h"
+
+namespace metastore::cutover {
+
+struct Link {
+  std::string source;  // HOST:PORT
+  std::string state;
+  std::string error;
+  uint64_t offset = 0;
+  uint64_t snapshots = 0;
+  uint64_t snapshot_keys = 0;
+};
+
+struct TargetState {
+  // Whether every shard imports, and together they read exactly the current masters.
+  bool Follows(const Deployment& source) const;
+  // Whether it reads this deployment at all, perhaps a former master.
+  bool Imports(const Deployment& source) const;
+  // Whether it has applied everything that the masters had written when they were explored.
+  bool HasReached(const Deployment& source) const;
+  // Whether some shards import and others do not.
+  bool IsPartial() const;
+
+  FenceTag tag = 0;
+  std::vector<std::string> replication_ids;
+  std::vector<Link> links;    // of all shards; empty without an import
+  std::vector<bool> imports;  // for each shard
+};
+
+// Connections to all shards. They are opened on demand.
+class Target {
+ public:
+  explicit Target(const transfer::ShardLayout& layout);
+  Target(const transfer::ShardLayout& layout, std::chrono::milliseconds timeout);
+
+  // The state is at least as new as the call.
+  Result<TargetState> Read();
+  Result<uint64_t> CountKeys();
+
+  // Starts the import, or points it at the current masters. `flush` applies only to the shards that
+  // import according to `state`. Without `sends_password`, the nodes use their masterauth.
+  // kAlreadyExists: only a flush would let an import continue.
+  Status StartImport(const Deployment& source, const TargetState& state, bool flush,
+                     bool sends_password);
+  // These try every shard and return the first failure. They can be repeated.
+  Status EndImport() { return CallAll({"REPLICAOF", "NO", "ONE"}); }
+  Status CancelImport() { return CallAll({"REPLICAOF", "NO", "ONE", "FORCE"}); }
+
+ private:
+  Status CheckEmpty(const TargetState& state);
+  Status CallAll(client::Client::ArgList args);
+
+  std::vector<Remote> shards_;
+};
+
+// The layout of the cluster that has this node. With `confirmed`, every shard must answer.
+Result<transfer::ShardLayout> FindShards(const client::Endpoint& node, bool confirmed);
+
+}  // namespace metastore::cutover

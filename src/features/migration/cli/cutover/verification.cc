@@ -1,0 +1,77 @@
+#include "features/migration/cli/cutover/verification.h"
+
+#include <fmt/core.h>
+
+#include <utility>
+
+#include "cli/subcommands/progress.h"
+
+namespace metastore::cutover {
+namespace {
+
+constexpr uint64_t kMaxPrintedDifferences = 20;
+
+Result<compare::Totals> CompareSides(const Deployment& source, const client::Endpoint& target,
+                                     const compare::Options& options) {
+  client::Endpoint master = source.Masters()[0]->endpoint;
+  master.timeout_ms = target.timeout_ms;
+  compare::Dataset from;
+  compare::Dataset to;
+  RETURN_IF_ERROR(from.Connect(master, source.is_cluster));
+  RETURN_IF_ERROR(to.Connect(target, /*whole_cluster=*/false));
+  return compare::Compare(&from, &to, options);
+}
+
+}  // namespace
+
+Result<compare::KeysByDatabase> CompareAll(const Deployment& source,
+                                           const client::Endpoint& target) {
+  const Result<std::string> change_stream = Remote(target).Option("change-stream");
+  RETURN_IF_ERROR(change_stream.status());
+  Progress bar("comparing", source.Keys(), Progress::Unit::kKeys);
+
+  compare::KeysByDatabase busy;
+  size_t count = 0;
+  uint64_t shown = 0;
+  compare::Options options;
+  options.on_difference = [](const std::string& /*line*/) {};
+  options.on_different_key = [&](uint64_t db, const std::string& key) {
+    if (db == 0 && !key.empty() && key == *change_stream) return;
+    if (++count <= kMaxBusyKeys) busy[db].push_back(key);
+  };
+  options.on_progress = [&](const compare::Totals& totals) {
+    bar.Add(totals.keys - std::exchange(shown, totals.keys));
+  };
+  options.check = [&count] {
+    if (count <= kMaxBusyKeys) return Status::Ok();
+    return Status::Corruption(fmt::format(
+        "more than {} keys differ; try again under less load, or use --no-compare", kMaxBusyKeys));
+  };
+  RETURN_IF_ERROR(CompareSides(source, target, options).status());
+  RETURN_IF_ERROR(options.check());
+  return busy;
+}
+
+Status CompareAgain(const Deployment& source, const client::Endpoint& target,
+                    const compare::KeysByDatabase& keys,
+                    std::chrono::steady_clock::time_point deadline) {
+  uint64_t printed = 0;
+  compare::Options options;
+  options.only_keys = &keys;
+  options.on_difference = [&printed](const std::string& line) {
+    if (++printed <= kMaxPrintedDifferences) PrintNotice(line);
+  };
+  options.on_progress = [](const compare::Totals& /*totals*/) {};
+  options.check = [deadline] {
+    if (std::chrono::steady_clock::now() < deadline) return Status::Ok();
+    return Status::IoError("comparing the busy keys takes longer than --max-pause");
+  };
+  const Result<compare::Totals> totals = CompareSides(source, target, options);
+  RETURN_IF_ERROR(totals.status());
+  if (totals->differences == 0) return Status::Ok();
+  return Status::Corruption(
+      fmt::format("the copy differs from the source (differences: {}); --no-compare accepts that",
+                  totals->differences));
+}
+
+}  // namespace metastore::cutover

@@ -1,0 +1,24 @@
+// Verifies the copy in two passes. The first reads everything while the source takes writes, so
+// busy keys differ. The second reads only those again, behind the fence, where they must be equal.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+
+#include "features/migration/cli/compare/comparison.h"
+#include "features/migration/cli/cutover/deployment.h"
+
+namespace metastore::cutover {
+
+inline constexpr size_t kMaxBusyKeys = 100'000;
+
+// Returns the keys that differed.
+Result<compare::KeysByDatabase> CompareAll(const Deployment& source,
+                                           const client::Endpoint& target);
+
+// Also compares the functions. Prints the differences and fails if there are any.
+Status CompareAgain(const Deployment& source, const client::Endpoint& target,
+                    const compare::KeysByDatabase& keys,
+                    std::chrono::steady_clock::time_point deadline);
+
+}  // namespace metastore::cutover

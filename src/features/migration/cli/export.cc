@@ -1,0 +1,74 @@
+// The command line of `metaStore export`; features/migration/cli/transfer/export.h does the work.
+#include "features/migration/cli/transfer/export.h"
+
+#include <unistd.h>
+
+#include <csignal>
+
+#include "cli/subcommands/command_line.h"
+#include "cli/subcommands/server_flags.h"
+#include "commands/core/command_table.h"
+#include "features/backup/cli/subcommands/stored_data.h"
+#include "features/migration/cli/export_backup.h"
+#include "features/migration/cli/tools.h"
+#include "rdb/rdb_format.h"
+
+namespace metastore::cli {
+namespace {
+
+constexpr char kUsage[] =
+    "Usage: metaStore export --output FILE [options] [connection options]\n"
+    "\n"
+    "Writes a consistent RDB file of a running cluster or a backup, with all its shards.\n"
+    "Exit code 0: exported. 1: failed. 2: bad options.\n";
+
+int RunExport(CommandLine* line) {
+  std::string output;
+  std::string temp_dir = DefaultTempDirectory();
+  backup::RestoreSource source{.from = {}, .find_command = server::FindCommandSpec};
+  rdb::FileOptions file;
+  const auto take_target = [&file](const std::string& target) {
+    file.version = rdb::VersionOfTarget(target).value_or(0);
+    if (file.version != 0) return Status::Ok();
+    return Status::InvalidArgument("use redis-VERSION or valkey-VERSION, from 7.0 on");
+  };
+  line->Add("--output FILE", Into(&output),
+            "appears only when it is complete; - is standard output")
+      .required = true;
+  line->Add("--target SERVER", take_target,
+            "the server that will load it, such as redis-7.0, redis-8.8 or valkey-9.1\n"
+            "(the oldest Redis that can hold the data)");
+  line->Add("--allow-loss", Into(&file.allow_loss),
+            "leave out what the target cannot hold, such as TTLs of hash fields");
+  line->Add("--from PATH", Into(&source.from),
+            "read this backup instead of a node, as metaStore restore does");
+  line->Add("--until POINT", Into(&source.until),
+            "with --from: stop just before this point of the archived log")
+      .needs = "--from";
+  line->Add("--shard N", Into(&source.shard), "with --from: export only this shard").needs =
+      "--from";
+  line->Add("--temp-dir DIR", Into(&temp_dir),
+            "holds an unpacked backup, or the keys of shards ($TMPDIR, or /var/tmp)");
+  ServerFlags server(line);
+  if (const auto exit_code = line->Parse(kPointHelp)) return *exit_code;
+  if (!source.from.empty() && server.IsGiven()) {
+    return line->Refuse("give either --from or connection options");
+  }
+  const Result<client::Endpoint> endpoint = server.Resolve();
+  if (!endpoint.ok()) return line->Refuse(endpoint.status().message());
+  if (output == "-" && ::isatty(STDOUT_FILENO) != 0) {
+    return line->Refuse("standard output is a terminal");
+  }
+  std::signal(SIGPIPE, SIG_IGN);
+  PrepareForReplay();
+  if (source.from.empty()) {
+    return line->Finish(transfer::ExportNode(*endpoint, file, output, temp_dir));
+  }
+  return line->Finish(backup::ExportBackup(source, file, output, temp_dir));
+}
+
+}  // namespace
+
+const Subcommand kExport = {"export", "writes an RDB file for Redis or Valkey", kUsage, RunExport};
+
+}  // namespace metastore::cli

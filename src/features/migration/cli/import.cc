@@ -1,0 +1,59 @@
+// The command line of `metaStore import`; features/migration/cli/transfer/import.h does the work.
+#include "features/migration/cli/transfer/import.h"
+
+#include <csignal>
+
+#include "cli/subcommands/command_line.h"
+#include "cli/subcommands/server_flags.h"
+#include "commands/core/command_table.h"
+#include "features/backup/cli/subcommands/stored_data.h"
+#include "features/migration/cli/tools.h"
+
+namespace metastore::cli {
+namespace {
+
+constexpr char kUsage[] =
+    "Usage: metaStore import PATH [options] [connection options]\n"
+    "\n"
+    "Loads an RDB file, an AOF or an appendonlydir of Redis or Valkey into a running cluster;\n"
+    "- is standard input. Nothing is sent until all of the input has been validated.\n"
+    "Exit code 0: imported. 1: failed or incomplete. 2: bad options.\n";
+
+int RunImport(CommandLine* line) {
+  transfer::ImportOptions options;
+  options.temp_dir = DefaultTempDirectory();
+  options.find_command = server::FindCommandSpec;
+  line->AddPathOperand(&options.path);
+  line->Add("--dry-run", Into(&options.dry_run), "only validate and count; needs no server");
+  line->Add("--replace", Into(&options.replace), "overwrite keys and function libraries that exist")
+      .excludes = "--keep-existing";
+  line->Add("--keep-existing", Into(&options.keep_existing),
+            "keep them, as by default, but do not count that as a failure");
+  line->Add("--skip-unsupported", Into(&options.skip_unsupported),
+            "leave out keys and libraries that metaStore cannot store");
+  line->Add("--allow-truncated", Into(&options.allow_truncated),
+            "drop an incomplete command or transaction at the end of an AOF");
+  line->Add("--drop-unreadable-tail", Into(&options.drop_unreadable_tail),
+            "drop all that follows damage in an AOF or an unknown RDB type");
+  line->Add("--skip-failed-commands", Into(&options.skip_failed_commands),
+            "leave out the commands of an AOF that fail or are unknown");
+  line->Add("--ignore-checksum", Into(&options.ignore_checksum),
+            "load an RDB file whose checksum is wrong; values may be damaged");
+  line->Add("--temp-dir DIR", Into(&options.temp_dir),
+            "holds a copy of the data meanwhile ($TMPDIR, or /var/tmp)");
+  ServerFlags server(line);
+  if (const auto exit_code = line->Parse()) return *exit_code;
+  if (options.path.empty()) return line->Refuse("PATH is required");
+  const Result<client::Endpoint> endpoint = server.Resolve();
+  if (!endpoint.ok()) return line->Refuse(endpoint.status().message());
+  options.endpoint = *endpoint;
+  std::signal(SIGPIPE, SIG_IGN);
+  PrepareForReplay();
+  return line->Finish(transfer::Import(options));
+}
+
+}  // namespace
+
+const Subcommand kImport = {"import", "loads an RDB file or AOF into a cluster", kUsage, RunImport};
+
+}  // namespace metastore::cli

@@ -1,0 +1,161 @@
+// The command line of `metaStore migrate`; features/migration/cli/cutover/procedure.h does the
+// work.
+#include <fmt/core.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cctype>
+#include <csignal>
+#include <cstdio>
+#include <fstream>
+#include <iostream>
+
+#include "cli/subcommands/command_line.h"
+#include "cli/subcommands/server_flags.h"
+#include "features/migration/cli/cutover/procedure.h"
+#include "features/migration/cli/tools.h"
+
+namespace metastore::cli {
+namespace {
+
+constexpr char kUsage[] =
+    "Usage: metaStore migrate SOURCE_URL TARGET_URL [options]\n"
+    "\n"
+    "Moves a running Redis or Valkey into a cluster: checks both sides, imports, compares, makes\n"
+    "the source and its replicas refuse writes, and lets the cluster take them. The source is any\n"
+    "master, replica, Sentinel or Redis Cluster node. To resume, run the command again.\n"
+    "Exit code 0: done. 1: failed. 2: bad options.\n";
+
+constexpr uint64_t kMaxPauseS = 3600;
+
+void PrintStep(const std::string& line) {
+  PrintLine(line);
+  std::fflush(stdout);
+}
+
+bool AskToCutOver() {
+  std::fputs("The source will refuse writes from now on. Cut over? [y/N] ", stderr);
+  std::string answer;
+  std::getline(std::cin, answer);
+  return answer == "y" || answer == "Y" || answer == "yes";
+}
+
+TakeValue IntoFirstLineOfFile(std::string* text) {
+  return [text](const std::string& path) {
+    std::ifstream file(path);
+    if (!std::getline(file, *text)) {
+      return Status::InvalidArgument("the password file " + path + " is unreadable or empty");
+    }
+    if (text->ends_with('\r')) text->pop_back();
+    return Status::Ok();
+  };
+}
+
+// Without a colon, all that precedes the @ is the password.
+std::string WithoutPassword(std::string url) {
+  const size_t at = url.rfind('@');
+  if (at == std::string::npos) return url;
+  const size_t scheme = url.find("://");
+  const size_t credentials = scheme < at ? scheme + 3 : 0;
+  const size_t colon = url.find(':', credentials);
+  const size_t password = colon < at ? colon + 1 : credentials;
+  return url.replace(password, at - password, "PASSWORD");
+}
+
+std::string ShellWord(const std::string& word) {
+  const auto is_plain = [](char c) {
+    return std::isalnum(static_cast<unsigned char>(c)) != 0 ||
+           std::string_view("-_./:@=,%+").find(c) != std::string_view::npos;
+  };
+  if (!word.empty() && std::all_of(word.begin(), word.end(), is_plain)) return word;
+  std::string quoted = "'";
+  for (const char c : word) quoted += c == '\'' ? std::string("'\\''") : std::string(1, c);
+  return quoted + "'";
+}
+
+std::string PrintableCommand(const CommandLine& line, const std::string& source_url,
+                             const std::string& target_url) {
+  std::string command = "metaStore migrate";
+  for (const std::string& arg : line.args()) {
+    const bool is_url = arg == source_url || arg == target_url;
+    command += " " + ShellWord(is_url ? WithoutPassword(arg) : arg);
+  }
+  return command;
+}
+
+void PrintOutcome(cutover::Outcome outcome, const std::string& command, const std::string& target) {
+  if (outcome == cutover::Outcome::kImporting) {
+    PrintLine(fmt::format(
+        "The target follows the source, which still takes writes.\n"
+        "To cut over, run the command again without --no-cutover. To cancel the import:\n"
+        "  {} --rollback",
+        command));
+    return;
+  }
+  PrintLine(fmt::format(
+      "The migration is complete. Point the applications at {}.\n"
+      "The source keeps its data, and refuses writes with NOREPLICAS. To go back:\n"
+      "  {} --rollback\n"
+      "That does not copy the writes made since the cutover; metaStore export saves them.",
+      target, command));
+}
+
+int RunMigrate(CommandLine* line) {
+  cutover::Options options;
+  bool rolls_back = false;
+  bool is_confirmed = false;
+  uint64_t max_pause_s = 10;
+  line->Add("--flush", Into(&options.flush), "discard the data of a failed or different import");
+  line->Add("--no-cutover", Into(&options.no_cutover),
+            "stop after the comparison, and leave the import running");
+  line->Add("--no-compare", Into(&options.no_compare), "cut over without comparing the data");
+  line->Add("--yes", Into(&is_confirmed), "on a terminal, do not ask before the cutover");
+  line->Add("--max-pause SECONDS", Into(&max_pause_s),
+            "cancel a cutover in which no side takes writes for this long (10)");
+  line->Add("--skip-unreachable", Into(&options.skip_unreachable),
+            "continue although a replica of the source does not answer");
+  line->Add("--use-masterauth", Into(&options.use_masterauth),
+            "keep the source's password out of the Raft log; the nodes use masterauth");
+  line->Add("--rollback", Into(&rolls_back),
+            "let the source take writes again, and end the import");
+  line->BeginGroup("Options for Sentinel");
+  line->Add("--master-name NAME", Into(&options.source.master_name),
+            "the master, if the Sentinel monitors several");
+  line->Add("--sentinel-user NAME", Into(&options.source.sentinel_user), "Sentinel's ACL user")
+      .needs = "--sentinel-password-file";
+  line->Add("--sentinel-password-file FILE", IntoFirstLineOfFile(&options.source.sentinel_password),
+            "Sentinel's password (that of the source, or none)");
+  ServerFlags source(line, client::Protocol::kResp, "source");
+  ServerFlags target(line, client::Protocol::kResp, "target");
+  line->AddOperand(&source.url);
+  line->AddOperand(&target.url);
+  if (const auto exit_code = line->Parse()) return *exit_code;
+  if (source.url.empty() || target.url.empty()) {
+    return line->Refuse("give the URLs of the source and the target");
+  }
+  if (max_pause_s == 0 || max_pause_s > kMaxPauseS) {
+    return line->Refuse(fmt::format("--max-pause needs 1 to {} seconds", kMaxPauseS));
+  }
+  const Result<client::Endpoint> from = source.Resolve();
+  if (!from.ok()) return line->Refuse(from.status().message());
+  const Result<client::Endpoint> to = target.Resolve();
+  if (!to.ok()) return line->Refuse(to.status().message());
+  options.source.endpoint = *from;
+  options.target = *to;
+  options.max_pause = std::chrono::seconds(max_pause_s);
+  options.print = PrintStep;
+  options.confirm = [&] { return is_confirmed || ::isatty(STDIN_FILENO) == 0 || AskToCutOver(); };
+  std::signal(SIGPIPE, SIG_IGN);
+  if (rolls_back) return line->Finish(cutover::RollBack(options));
+  const Result<cutover::Outcome> outcome = cutover::Migrate(options);
+  if (outcome.ok())
+    PrintOutcome(*outcome, PrintableCommand(*line, source.url, target.url), to->Name());
+  return line->Finish(outcome.status());
+}
+
+}  // namespace
+
+const Subcommand kMigrate = {"migrate", "moves a running Redis or Valkey into a cluster", kUsage,
+                             RunMigrate};
+
+}  // namespace metastore::cli

@@ -1,0 +1,265 @@
+#include "features/migration/cli/transfer/import.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <filesystem>
+#include <optional>
+
+#include "base/parse.h"
+#include "cli/subcommands/progress.h"
+#include "features/migration/cli/transfer/aof_replay.h"
+#include "features/migration/cli/transfer/inventory.h"
+#include "features/migration/cli/transfer/shard_upload.h"
+#include "features/migration/node/redis_files.h"
+#include "rdb/rdb_format.h"
+
+namespace metastore::transfer {
+namespace {
+
+struct InputFile {
+  std::string path;
+  ByteSource bytes;
+  uint64_t size = 0;  // 0 for a pipe
+};
+
+// All are opened first, because a rewrite by a running server deletes them.
+Result<std::vector<InputFile>> OpenInputFiles(const std::string& path) {
+  const Result<std::vector<std::string>> paths = InputFilesOf(path);
+  if (!paths.ok()) return paths.status();
+  std::vector<InputFile> files;
+  for (const std::string& name : *paths) {
+    Result<ByteSource> bytes = OpenInput(name);
+    if (!bytes.ok()) return bytes.status();
+    std::error_code error;
+    const uint64_t size = std::filesystem::file_size(name, error);
+    files.push_back({name, std::move(*bytes), error ? 0 : size});
+  }
+  return files;
+}
+
+rdb::Source SourceOf(const InputFile& file, Progress& progress) {
+  return [&file, &progress, rest = std::string_view()](char* buffer,
+                                                       size_t size) mutable -> Result<size_t> {
+    if (rest.empty()) {
+      const Result<std::string_view> bytes = file.bytes();
+      if (!bytes.ok()) return bytes.status();
+      rest = *bytes;
+      progress.Add(rest.size());
+    }
+    const size_t copied = rest.copy(buffer, size);
+    rest.remove_prefix(copied);
+    return copied;
+  };
+}
+
+// `redis-cli --rdb -` cannot remove SYNC's end mark from a pipe.
+bool OnlyEndMarkIsLeft(rdb::Input& in) {
+  std::string_view rest;
+  // Peeking past the end marks the input as exhausted, which would make short commands look cut.
+  if (!in.Peek(1, &rest) || HexDigit(rest[0]) < 0) return false;
+  return !in.Peek(rdb::kEndMarkBytes + 1, &rest) && in.Peek(rdb::kEndMarkBytes, &rest) &&
+         std::ranges::all_of(rest, [](char c) { return HexDigit(c) >= 0; });
+}
+
+// Fills spools with the final state that the input describes.
+class InputReader final : public Inventory {
+ public:
+  InputReader(const ImportOptions& options, const ShardLayout& layout)
+      : options_(options),
+        layout_(layout),
+        scripting_(options.find_command),
+        spool_(std::in_place, layout, options.temp_dir) {}
+
+  Status Read(const std::vector<InputFile>& files) {
+    RETURN_IF_ERROR(ReadFiles(files));
+    if (unsupported() > 0 && !options_.skip_unsupported) {
+      return Status::InvalidArgument(CountKeys(unsupported()) +
+                                     " cannot be stored; --skip-unsupported imports the rest");
+    }
+    if (replay_ != nullptr) RETURN_IF_ERROR(SpoolReplayedState());
+    return spool_->Finish();
+  }
+  ShardSpools* spools() { return &*spool_; }
+
+  Status OnPiece(const rdb::KeyHeader& key, const rdb::Piece& piece) override {
+    RETURN_IF_ERROR(Inventory::OnPiece(key, piece));
+    return spool_->AddPiece(key, piece);
+  }
+
+  Status OnLibrary(std::string_view code) override {
+    const Status loaded = scripting_.LoadLibrary(code).status();
+    if (loaded.ok()) {
+      RETURN_IF_ERROR(Inventory::OnLibrary(code));
+      return spool_->AddLibrary(code);
+    }
+    return Tolerate(fmt::format("at offset {}: the library {} does not load: {}", input_->offset(),
+                                rdb::QuoteName(code.substr(0, code.find('\n'))),
+                                rdb::QuoteName(loaded.message())),
+                    options_.skip_unsupported, "--skip-unsupported leaves it out");
+  }
+
+  Status OnFault(rdb::FileFault fault, const Status& error) override {
+    if (fault == rdb::FileFault::kWrongChecksum) {
+      return Tolerate(error.message(), options_.ignore_checksum,
+                      "--ignore-checksum imports values that may be damaged");
+    }
+    // The commands of later files would run without the keys that they change.
+    if (!in_last_file_) return error;
+    met_unknown_type_ = true;
+    return Tolerate(error.message(), options_.drop_unreadable_tail,
+                    fmt::format("--drop-unreadable-tail imports only the {} before it, without "
+                                "verifying the checksum",
+                                CountKeys(keys())));
+  }
+
+ private:
+  // `effect` names the option that accepts the fault, and what is lost by it.
+  Status Tolerate(const std::string& fault, bool accepted, const std::string& effect) {
+    if (!accepted) return Status::Corruption(fault + "; " + effect);
+    OnWarning(fault + "; " + effect);
+    return Status::Ok();
+  }
+
+  AofReplay::Droppable DroppableTail() const {
+    if (!in_last_file_) return AofReplay::Droppable::kNothing;
+    if (options_.drop_unreadable_tail) return AofReplay::Droppable::kUnreadable;
+    return options_.allow_truncated ? AofReplay::Droppable::kIncomplete
+                                    : AofReplay::Droppable::kNothing;
+  }
+
+  Status ReadFiles(const std::vector<InputFile>& files) {
+    uint64_t total_bytes = 0;
+    for (const InputFile& file : files) total_bytes += file.size;
+    Progress progress("reading", total_bytes);
+    for (const InputFile& file : files) {
+      rdb::Input in(SourceOf(file, progress));
+      in_last_file_ = &file == &files.back();
+      Status status = ReadOneFile(in, &file == &files.front());
+      // Usually a failed copy or download. A manifest may list empty files.
+      if (status.ok() && in.offset() == 0 && file.path == options_.path) {
+        status = Status::Corruption("at offset 0: the file is empty");
+      }
+      if (status.code() == Code::kCorruption)
+        return Status::Corruption(file.path + ": " + status.message());
+      RETURN_IF_ERROR(status);
+    }
+    return Status::Ok();
+  }
+
+  Status ReadRdb(rdb::Input& in) {
+    input_ = &in;
+    Status status = rdb::ReadFile(in, *this);
+    input_ = nullptr;
+    return status;
+  }
+
+  Status ReadOneFile(rdb::Input& in, bool is_first) {
+    if (is_first && rdb::StartsWithMagic(in)) {
+      RETURN_IF_ERROR(ReadRdb(in));
+      if (met_unknown_type_ || OnlyEndMarkIsLeft(in)) return in.source_status();
+    }
+    if (std::string_view next; !in.Peek(1, &next)) return in.source_status();
+    if (replay_ == nullptr) RETURN_IF_ERROR(StartReplay());
+    return replay_->Run(in, DroppableTail());
+  }
+
+  Status StartReplay() {
+    auto replay = AofReplay::Open({options_.temp_dir, options_.find_command, this,
+                                   unsupported() > 0, options_.skip_failed_commands});
+    if (!replay.ok()) return replay.status();
+    replay_ = std::move(*replay);
+    RETURN_IF_ERROR(spool_->Finish());
+    Progress progress("preparing", spool_->bytes());
+    RETURN_IF_ERROR(spool_->Drain([&](const std::string& chunk) {
+      progress.Add(chunk.size());
+      return replay_->LoadChunk(chunk);
+    }));
+    spool_.emplace(layout_, options_.temp_dir);
+    ResetCounts();
+    return Status::Ok();
+  }
+
+  Status SpoolReplayedState() {
+    if (replay_->failed_commands() > 0) {
+      OnWarning(fmt::format("commands skipped: {}", replay_->failed_commands()));
+    }
+    ScratchFile file(options_.temp_dir);
+    Progress progress("packing", 0);
+    RETURN_IF_ERROR(replay_->WriteFile([&](std::string_view bytes) {
+      progress.Add(bytes.size());
+      return file.Append(bytes);
+    }));
+    replay_.reset();
+    rdb::Input in(file.ReadFrom(0), file.size());
+    return ReadRdb(in);
+  }
+
+  const ImportOptions& options_;
+  const ShardLayout& layout_;
+  commands::Scripting scripting_;
+  std::optional<ShardSpools> spool_;
+  std::unique_ptr<AofReplay> replay_;
+  const rdb::Input* input_ = nullptr;  // during ReadRdb
+  bool in_last_file_ = false;
+  bool met_unknown_type_ = false;
+};
+
+Result<ShardLayout> LayoutOfTarget(const ImportOptions& options) {
+  if (options.dry_run) return ShardLayout({options.endpoint});
+  const auto node = client::Client::Connect(options.endpoint, WasInterrupted);
+  RETURN_IF_ERROR(node.status());
+  return ShardLayout::AskConfirmed(node->get());
+}
+
+void PrintSummary(const std::string& text) {
+  std::fputs(text.c_str(), stdout);
+  std::fflush(stdout);
+}
+
+}  // namespace
+
+Status Import(const ImportOptions& options) {
+  const Result<std::vector<InputFile>> files = OpenInputFiles(options.path);
+  if (!files.ok()) return files.status();
+  const Result<ShardLayout> layout = LayoutOfTarget(options);
+  RETURN_IF_ERROR(layout.status());
+  ShardUploaders uploader(&*layout, options.replace);
+  if (!options.dry_run) RETURN_IF_ERROR(uploader.Probe());
+  InputReader input(options, *layout);
+  Status status = input.Read(*files);
+  if (status.ok()) PrintSummary(input.Describe());
+  if (status.ok() && !options.dry_run && input.module_keys() > 0) {
+    status =
+        uploader.RequireMachineVersion(engine::kBoundedWork, "JSON documents and Bloom filters");
+  }
+  if (status.ok() && !options.dry_run) status = uploader.Begin(input.highest_db());
+  if (!status.ok()) return {status.code(), status.message() + ". Nothing was imported"};
+  if (options.dry_run) {
+    PrintSummary(fmt::format("dry run: {} can be imported\n", CountKeys(input.keys())));
+    return Status::Ok();
+  }
+  status = uploader.Upload(input.spools());
+  const types::Load totals = uploader.Totals();
+  if (!status.ok()) {
+    return {status.code(), fmt::format("{}. Imported at least {} of {}, each of them whole; run "
+                                       "again with --keep-existing to add the rest",
+                                       status.message(), totals.stored, CountKeys(input.keys()))};
+  }
+  PrintSummary(fmt::format("imported {}; skipped {} expired, {} existing, {} unsupported\n",
+                           CountKeys(totals.stored), totals.expired, totals.kept,
+                           input.unsupported()));
+  if (totals.stored + totals.expired + totals.kept < input.keys()) {
+    PrintSummary("left out the change stream in the input; the cluster continues its own\n");
+  }
+  if (totals.kept == 0 || options.keep_existing) return Status::Ok();
+  const std::string name = rdb::QuoteName(totals.first_kept);
+  if (options.replace)
+    return {Code::kAlreadyExists, name + " is the change stream, and was not replaced"};
+  return {Code::kAlreadyExists,
+          "existing keys or libraries, such as " + name +
+              ", were not replaced; use --replace to overwrite them, or --keep-existing"};
+}
+
+}  // namespace metastore::transfer

@@ -1,0 +1,25 @@
+// Moving data from and to other servers: REPLICAOF, MIGRATE, IMPORT, SYNC and their tools.
+#include "features/migration/cli/tools.h"
+#include "features/migration/node/node_side.h"
+#include "features/migration/node/options.h"
+#include "features/migration/state/live_import.h"
+#include "machine/feature_spec.h"
+
+namespace metastore::migration {
+namespace {
+
+void AddState(replica::FeatureSet* features) { features->Add<follow::LiveImport>(100); }
+
+constexpr const cli::Subcommand* kSubcommands[] = {&cli::kMigrate, &cli::kImport, &cli::kExport,
+                                                   &cli::kCompare};
+
+}  // namespace
+
+extern constinit const FeatureSpec kFeature = {.add_state = AddState,
+                                               .options = &kOptionGroup,
+                                               .add_commands = AddCommands,
+                                               .make_service = MakeService,
+                                               .describe = Describe,
+                                               .subcommands = kSubcommands};
+
+}  // namespace metastore::migration

@@ -1,0 +1,195 @@
+#include "features/migration/node/control.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <chrono>
+#include <thread>
+
+#include "base/log.h"
+#include "client/master_slots.h"
+#include "commands/core/errors.h"
+#include "features/migration/state/requests.h"
+#include "features/migration/state/slot_rules.h"
+#include "features/migration/state/steps.h"
+
+namespace metastore::follow {
+namespace {
+
+using commands::errors::Custom;
+using std::chrono::milliseconds;
+using std::chrono::steady_clock;
+
+constexpr int64_t kDiscoveryTimeoutMs = 5000;
+constexpr int64_t kCutoverProbeTimeoutMs = 2000;
+constexpr milliseconds kCatchUpTimeout(5000);
+constexpr milliseconds kCatchUpPollInterval(2);
+constexpr size_t kMaxHostBytes = 255;
+
+// Host names appear in INFO, logs and metric labels.
+bool IsHostName(std::string_view host) {
+  const auto is_allowed = [](char c) {
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+           std::string_view(".-_:%").find(c) != std::string_view::npos;
+  };
+  return !host.empty() && host.size() <= kMaxHostBytes &&
+         std::all_of(host.begin(), host.end(), is_allowed);
+}
+
+// Any node may come to lead, but CONFIG SET has changed only this one. Credentials from the
+// configuration file stay out of the log.
+void AdoptNodeOptions(const Node& node, Plan* plan) {
+  const client::Endpoint now = node.defaults();
+  const bool changed =
+      now.user != node.defaults_at_start.user || now.password != node.defaults_at_start.password;
+  if (!changed || !plan->user.empty() || !plan->password.empty()) return;
+  plan->user = now.user;
+  plan->password = now.password;
+}
+
+// A shard that needs no keys follows one master all the same, for its functions.
+void KeepOverlapping(const SlotSet& slots, std::vector<client::Master>* masters) {
+  const client::Master first = masters->front();
+  std::erase_if(*masters, [&](const auto& one) { return !client::SlotsOf(one).Overlaps(slots); });
+  if (masters->empty()) masters->push_back(first);
+}
+
+Status Discover(const Node& node, const std::optional<SlotSet>& kept, Plan* plan) {
+  client::Endpoint endpoint = node.EndpointOf(*plan, 0);
+  endpoint.timeout_ms = kDiscoveryTimeoutMs;
+  const auto source = node.Connect(endpoint);
+  RETURN_IF_ERROR(source.status());
+  Result<client::ClusterNodes> nodes = AskClusterNodes(source->get());
+  RETURN_IF_ERROR(nodes.status());
+  if (nodes->is_resharding) return Status::InvalidArgument("finish its resharding first");
+  if (kept) KeepOverlapping(*kept, &nodes->masters);
+  if (nodes->masters.size() > kMaxSources) {
+    return Status::InvalidArgument(fmt::format("it has more than {} masters", kMaxSources));
+  }
+  plan->sources = std::move(nodes->masters);
+  return Status::Ok();
+}
+
+Status RequireMachineVersion(replica::LogAccess* log) {
+  const engine::Interest& interest = log->replica().interest();
+  if (interest.machine_version() < engine::kMigration) RETURN_IF_ERROR(log->CommitEmptyEntry());
+  if (interest.machine_version() >= engine::kMigration) return Status::Ok();
+  return Custom(
+      fmt::format("ERR 'replicaof' needs state-machine version {}: upgrade all members first",
+                  engine::kMigration));
+}
+
+Result<std::string> Propose(replica::LogAccess* log, const std::string& request) {
+  const Result<resp::Value> reply = log->Await(log->Submit(request));
+  RETURN_IF_ERROR(reply.status());
+  return reply->text;
+}
+
+// Apply refuses the request if these slots are out of date.
+Result<std::optional<SlotSet>> ReadKeptSlots(replica::LogAccess* log) {
+  const auto view = log->Read();
+  RETURN_IF_ERROR(view.status());
+  return KeptSlots(**view);
+}
+
+Result<std::optional<Import>> ReadCurrent(replica::LogAccess* log) {
+  const auto view = log->Read();
+  RETURN_IF_ERROR(view.status());
+  return ReadImport(**view);
+}
+
+Result<Position> AskEnd(const Node& node, const Plan& plan, size_t source) {
+  client::Endpoint endpoint = node.EndpointOf(plan, source);
+  endpoint.timeout_ms = kCutoverProbeTimeoutMs;
+  const auto connection = node.Connect(endpoint);
+  RETURN_IF_ERROR(connection.status());
+  return ProbeSource(connection->get(), plan.sources[source].slots);
+}
+
+Status Refusal(std::string_view prefix, const std::string& source, const std::string& cause) {
+  return Custom(fmt::format(
+      "{} cannot cut over from {}: {}; REPLICAOF NO ONE FORCE accepts the loss of missing writes",
+      prefix, source, Printable(cause)));
+}
+
+// Succeeds when the import has reached the end of the source's stream, or the source is gone. An
+// idle link proves neither: a large command or a slow commit also keeps the offset still.
+Status CatchUp(const Node& node, const Import& started, size_t source) {
+  const std::string name = started.SourceName(source);
+  const Result<Position> end = AskEnd(node, started.plan, source);
+  if (end.code() == Code::kCorruption) return Refusal("ERR", name, end.status().message());
+  const std::string unknown_end = "its final offset is unknown: " + end.status().message();
+  // A source that rejects the probe is alive, and may have writes that the import lacks.
+  if (end.code() == Code::kReply || end.code() == Code::kInvalidArgument) {
+    return Refusal("TRYAGAIN", name, unknown_end);
+  }
+  const auto deadline = steady_clock::now() + kCatchUpTimeout;
+  for (;; std::this_thread::sleep_for(kCatchUpPollInterval)) {
+    const auto read = ReadCurrent(node.log);
+    RETURN_IF_ERROR(read.status());
+    const std::optional<Import>& current = *read;
+    // Apply decides what a concurrent REPLICAOF means.
+    if (!current || current->plan.generation != started.plan.generation) return Status::Ok();
+    RETURN_IF_ERROR(CheckCutover(*current));
+    const Progress& progress = current->progress[source];
+    // A link reports its error after all commands that it has decoded. Without an error, a link
+    // that is down has yet to be tried by a new leader.
+    const bool is_broken = progress.link == LinkState::kDown && !progress.error.empty();
+    const bool is_final = end.ok() ? end->replication_id == progress.replication_id : is_broken;
+    const uint64_t wanted = end.ok() ? end->offset : progress.source_offset;
+    if (is_final && progress.offset >= wanted) {
+      if (!end.ok()) log::warn("cutting over from {} although {}", name, Printable(unknown_end));
+      return Status::Ok();
+    }
+    if (steady_clock::now() < deadline && !node.log->stopping()) continue;
+    if (!end.ok() && !is_broken) return Refusal("TRYAGAIN", name, unknown_end);
+    return Refusal(
+        "TRYAGAIN", name,
+        fmt::format("the import has not caught up ({}, offset {} of {})", progress.Phase(),
+                    progress.offset, std::max(progress.offset, wanted)));
+  }
+}
+
+}  // namespace
+
+Result<std::string> StartImport(const Node& node, Plan plan, bool whole_cluster, bool plaintext) {
+  RETURN_IF_ERROR(RequireMachineVersion(node.log));
+  plan.uses_tls |= !plaintext && node.UsesTls();
+  AdoptNodeOptions(node, &plan);
+  std::optional<SlotSet> kept;
+  if (whole_cluster) {
+    const Result<std::optional<SlotSet>> slots = ReadKeptSlots(node.log);
+    RETURN_IF_ERROR(slots.status());
+    kept = *slots;
+    if (const Status found = Discover(node, kept, &plan); !found.ok()) {
+      return Custom("ERR cannot follow the Redis Cluster: " + Printable(found.message()));
+    }
+  }
+  for (const client::Master& source : plan.sources) {
+    if (!IsHostName(source.host)) return Custom("ERR Invalid master host");
+  }
+  plan.cluster = node.cluster;
+  std::string request = EncodeRequest(Request::kStart, plan.Encode());
+  if (kept) PutFields(&request, kept->Encode());
+  return Propose(node.log, request);
+}
+
+Result<std::string> CutOver(const Node& node, bool force) {
+  const auto read = ReadCurrent(node.log);
+  RETURN_IF_ERROR(read.status());
+  const std::optional<Import>& current = *read;
+  if (!current) return std::string("OK");
+  if (!force && !current->IsUntouched()) {
+    RETURN_IF_ERROR(CheckCutover(*current));
+    for (size_t source = 0; source < current->progress.size(); ++source) {
+      RETURN_IF_ERROR(CatchUp(node, *current, source));
+    }
+  }
+  Result<std::string> reply =
+      Propose(node.log, EncodeRequest(Request::kStop, current->plan.generation, force));
+  if (!reply.ok()) return reply;
+  log::info("the live import has ended{}; accepting writes", force ? " by FORCE" : "");
+  return reply;
+}
+
+}  // namespace metastore::follow

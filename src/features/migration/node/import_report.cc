@@ -1,0 +1,144 @@
+// Describes a live import for operators. Its state is replicated, so every node reports the same.
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "features/migration/node/node_side.h"
+#include "features/migration/state/records.h"
+#include "server/node/server.h"
+
+namespace metastore::server {
+
+using follow::LinkState;
+using follow::Progress;
+
+std::optional<follow::Import> ReadImportForReport(const engine::View& view) {
+  std::optional<follow::Import> current = follow::ReadImport(view);
+  if (!current) return current;
+  for (Progress& progress : current->progress) {
+    if (view.wall_ms() - progress.updated_ms > kMaxLagSampleAgeMs) progress.lag_bytes = -1;
+  }
+  return current;
+}
+
+namespace {
+
+// Redis's fields for a replica, totalled over the sources, and then the details of each source.
+std::vector<std::string> ImportInfoLines(const follow::Import& current, int64_t now_ms) {
+  bool up = true;
+  bool loading = false;
+  uint64_t offset = 0;
+  int64_t updated_ms = now_ms;
+  for (const Progress& progress : current.progress) {
+    up &= progress.Phase() == "streaming";
+    loading |= progress.Phase() == "loading";
+    offset += progress.offset;
+    updated_ms = std::min(updated_ms, progress.updated_ms);
+  }
+  std::vector<std::string> lines = {
+      "role:slave",
+      fmt::format("master_host:{}", current.plan.sources[0].host),
+      fmt::format("master_port:{}", current.plan.sources[0].port),
+      fmt::format("master_link_status:{}", up ? "up" : "down"),
+      fmt::format("master_last_io_seconds_ago:{}", up ? (now_ms - updated_ms) / 1000 : -1),
+      fmt::format("master_sync_in_progress:{:d}", loading),
+      fmt::format("slave_read_repl_offset:{}", offset),
+      fmt::format("slave_repl_offset:{}", offset),
+      "slave_priority:0",
+      "slave_read_only:1",
+      "connected_slaves:0",
+      fmt::format("master_replid:{:0>40}", current.progress[0].replication_id),
+      fmt::format("master_repl_offset:{}", offset),
+      fmt::format("import_sources:{}", current.progress.size()),
+  };
+  for (size_t i = 0; i < current.progress.size(); ++i) {
+    const Progress& progress = current.progress[i];
+    lines.push_back(
+        fmt::format("import_source{}:host={},port={},state={},offset={},lag_bytes={},snapshots={},"
+                    "snapshot_keys={},snapshot_read_bytes={},snapshot_total_bytes={}",
+                    i, current.plan.sources[i].host, current.plan.sources[i].port, progress.Phase(),
+                    progress.offset, progress.lag_bytes, progress.snapshots, progress.snapshot_keys,
+                    progress.snapshot_read_bytes, progress.snapshot_total_bytes));
+    if (progress.error.empty()) continue;
+    std::string error = progress.error;
+    // Clients parse a value that contains '=' as a list of fields.
+    std::replace(error.begin(), error.end(), '=', '?');
+    lines.push_back(fmt::format("import_error{}:{}", i, error));
+  }
+  return lines;
+}
+
+void AddImportAlarms(const follow::Import& current, std::vector<replica::Alarm>* alarms) {
+  // Alarm names are metric labels, so each appears once, for the first source that it applies to.
+  const auto add = [&](LinkState state, const char* name, const char* what, const char* remedy) {
+    for (size_t i = 0; i < current.progress.size(); ++i) {
+      const Progress& progress = current.progress[i];
+      if (progress.link != state || progress.error.empty()) continue;
+      alarms->push_back({name, fmt::format("The import from {} {}: {}. {}", current.SourceName(i),
+                                           what, progress.error, remedy)});
+      return;
+    }
+  };
+  add(LinkState::kFailed, "import_failed", "has stopped",
+      "Fix the cause and repeat REPLICAOF, with FLUSH to copy all data again.");
+  add(LinkState::kDown, "import_link_down", "is reconnecting",
+      "Check the source, the credentials and the TLS options.");
+}
+
+void ImportMetrics(const follow::Import& current, Metrics& text) {
+  const auto gauge = [&](std::string_view name, std::string_view help, auto value_of) {
+    text.Type(name, "gauge", help);
+    for (size_t i = 0; i < current.progress.size(); ++i) {
+      text.Sample(name, Label("source", current.SourceName(i)),
+                  static_cast<double>(value_of(current.progress[i])));
+    }
+  };
+  gauge("import_streaming", "1 while the command stream of a REPLICAOF source is applied.",
+        [](const follow::Progress& progress) { return progress.Phase() == "streaming"; });
+  gauge("import_offset_bytes", "Replication offset applied from the source.",
+        [](const follow::Progress& progress) { return progress.offset; });
+  gauge("import_lag_bytes", "Bytes that the source is ahead; -1: unknown.",
+        [](const follow::Progress& progress) { return progress.lag_bytes; });
+  gauge("import_snapshot_keys", "Keys loaded from the source's latest snapshot.",
+        [](const follow::Progress& progress) { return progress.snapshot_keys; });
+}
+
+Table LiveImport(const std::optional<follow::Import>& current) {
+  Table table = {
+      "import", "Live import", {"Source", "State", "Snapshot", "Keys loaded", "Offset", "Lag"}};
+  for (size_t i = 0; current && i < current->progress.size(); ++i) {
+    const follow::Progress& progress = current->progress[i];
+    const bool is_complete = progress.copy == follow::Copy::kComplete;
+    Cell snapshot = {is_complete ? "complete" : Bytes(progress.snapshot_read_bytes)};
+    if (!is_complete && progress.snapshot_total_bytes != 0) {
+      snapshot = Usage(progress.snapshot_read_bytes, progress.snapshot_total_bytes);
+    }
+    table.rows.push_back({
+        {current->SourceName(i)},
+        {std::string(progress.Phase()), progress.error.empty() ? "accent" : "bad"},
+        snapshot,
+        {Count(progress.snapshot_keys)},
+        {Count(progress.offset)},
+        {progress.lag_bytes < 0 ? "unknown" : Bytes(static_cast<uint64_t>(progress.lag_bytes))},
+    });
+  }
+  return table;
+}
+
+}  // namespace
+}  // namespace metastore::server
+
+void metastore::migration::Describe(server::Server& server, server::Report* report) {
+  if (!report->Begin("replication")) return;
+  server.replica().AwaitShown();
+  const std::unique_ptr<engine::View> view = server.replica().NewView();
+  const std::optional<follow::Import> current = server::ReadImportForReport(*view);
+  report->tables.push_back(server::LiveImport(current));
+  if (!current) return;
+  for (const std::string& line : server::ImportInfoLines(*current, view->wall_ms())) {
+    report->Line(line);
+  }
+  server::AddImportAlarms(*current, &report->alarms);
+  server::ImportMetrics(*current, report->metrics);
+}

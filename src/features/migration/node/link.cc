@@ -1,0 +1,283 @@
+#include "features/migration/node/link.h"
+
+#include <algorithm>
+#include <chrono>
+#include <thread>
+#include <utility>
+
+#include "base/log.h"
+#include "base/parse.h"
+#include "features/migration/node/feed.h"
+#include "features/migration/node/module_commands.h"
+#include "features/migration/node/snapshot_reader.h"
+#include "features/migration/node/stream_decoder.h"
+#include "features/migration/state/slot_rules.h"
+
+namespace metastore::follow {
+namespace {
+
+using std::chrono::milliseconds;
+using std::chrono::steady_clock;
+
+constexpr milliseconds kHeartbeatInterval(100);
+constexpr milliseconds kProbeInterval(1000);
+constexpr milliseconds kFailedProbeInterval(10'000);
+constexpr std::chrono::minutes kFailedFilterCheckInterval(10);
+constexpr milliseconds kFirstRetryDelay(50);
+constexpr milliseconds kMaxRetryDelay(1000);
+constexpr size_t kReplicationIdBytes = 40;
+// Valkey chooses the RDB format by the version that its replica reports.
+constexpr std::string_view kValkeyVersion = "9.1.0";
+
+// FAILOVER promotes the first replica whose acknowledged offset equals the master's, so this one
+// never reports an offset at which a command ends. WAIT still counts it, because WAIT appends a
+// GETACK to the stream. No command is one byte long, so 1 claims nothing.
+uint64_t IneligibleOffset(uint64_t committed) { return committed == 0 ? 1 : committed - 1; }
+
+// One connection, from attaching to the log until the first error.
+class Attempt {
+ public:
+  Attempt(const Node& node, const Plan& plan, size_t source, const client::Cancelled& cancelled)
+      : node_(node),
+        plan_(plan),
+        slots_(plan.sources[source].slots),
+        kept_slots_(KeptSlots(*node.log->replica().NewView())),
+        endpoint_(node.EndpointOf(plan, source)),
+        cancelled_(cancelled),
+        feed_(node.log, source,
+              [this] {
+                Acknowledge();
+                return cancelled_();
+              }),
+        emit_([this](const Step& step) { return feed_.Add(step); }) {}
+
+  // Returns false if the import has failed and needs an operator.
+  bool Run() {
+    const Result<Progress> attached = feed_.Attach(plan_.generation);
+    if (!attached.ok()) return true;
+    progress_ = *attached;
+    if (progress_.link == LinkState::kFailed) {
+      log::error("the import from {} has stopped: {}", endpoint_.Name(), progress_.error);
+      return false;
+    }
+    const Status ended = Follow();
+    phase_ = Phase::kHandshake;
+    source_.reset();
+    if (ended.code() != Code::kUnavailable) Record(ended);
+    return true;
+  }
+
+  bool has_streamed() const { return has_streamed_; }
+
+ private:
+  enum class Phase : uint8_t { kHandshake, kSnapshot, kStream };
+
+  uint8_t MachineVersion() const { return node_.log->replica().interest().machine_version(); }
+
+  void Record(const Status& ended) {
+    const std::string cause = Printable(ended.message());
+    Step step = {Step::Kind::kDown, cause};
+    if (ended.code() == Code::kCorruption) {
+      step.kind = Step::Kind::kFail;
+    } else if (ended.code() == Code::kBusy) {
+      step.kind = Step::Kind::kInvalidate;
+    } else if (has_streamed_ || cause != progress_.error) {
+      log::warn("the link to {} is down and will be retried: {}", endpoint_.Name(), cause);
+    }
+    // If this is lost, the next attempt meets the same condition.
+    if (feed_.Add(step).ok()) static_cast<void>(feed_.Drain());
+  }
+
+  Status Follow() {
+    if (plan_.cluster != node_.cluster) {
+      return Status::Corruption("this cluster was restored from a copy taken during the import");
+    }
+    const Result<std::string> reply = Handshake();
+    RETURN_IF_ERROR(reply.status());
+    std::vector<std::string> words;
+    const bool has_id =
+        SplitWords(*reply, &words) && words.size() >= 2 && words[1].size() == kReplicationIdBytes;
+    if (reply->starts_with("+CONTINUE") && progress_.copy == Copy::kComplete) {
+      RETURN_IF_ERROR(emit_({Step::Kind::kResume, has_id ? words[1] : progress_.replication_id}));
+    } else if (has_id && words.size() == 3 && words[0] == "+FULLRESYNC" &&
+               ParseUint64(words[2], &progress_.offset)) {
+      RETURN_IF_ERROR(LoadSnapshot(words[1]));
+    } else {
+      return Status::IoError("the source refused PSYNC: " + *reply);
+    }
+    RETURN_IF_ERROR(feed_.Drain());
+    log::info("following {} from offset {}", endpoint_.Name(), progress_.offset);
+    return Stream();
+  }
+
+  // Returns the reply to PSYNC. No listening port is announced, so Sentinel cannot promote this
+  // node.
+  Result<std::string> Handshake() {
+    auto connected = client::Client::Connect(endpoint_, cancelled_, kMaxControlReplyBytes);
+    RETURN_IF_ERROR(connected.status());
+    source_ = std::move(*connected);
+    const Status accepted = source_->Call({"REPLCONF", "capa", "eof", "capa", "psync2"}).status();
+    if (accepted.code() == Code::kReply) {
+      return Status::IoError("the source refused REPLCONF: " + accepted.message());
+    }
+    RETURN_IF_ERROR(accepted);
+    source_->Send({"REPLCONF", "version", kValkeyVersion});
+    RETURN_IF_ERROR(source_->Receive().status());  // Redis replies with an error
+    if (progress_.copy == Copy::kComplete) {
+      source_->Send({"PSYNC", progress_.replication_id, std::to_string(progress_.offset + 1)});
+    } else {
+      source_->Send({"PSYNC", "?", "-1"});
+    }
+    // The source counts a new replica as having acknowledged 0, which may be its own offset.
+    source_->Send({"REPLCONF", "ACK", std::to_string(IneligibleOffset(0))});
+    return ReadNonEmptyLine(source_.get());
+  }
+
+  Status LoadSnapshot(const std::string& replication_id) {
+    if (progress_.copy == Copy::kComplete && replication_id == progress_.replication_id) {
+      log::warn("{} cannot resume the stream; raise its repl-backlog-size", endpoint_.Name());
+    }
+    log::info("loading a snapshot from {}", endpoint_.Name());
+    phase_ = Phase::kSnapshot;
+    const Result<uint64_t> db =
+        ReadSnapshot(source_.get(), replication_id, slots_, emit_, MachineVersion(), kept_slots_);
+    RETURN_IF_ERROR(db.status());
+    progress_.db = *db;
+    return emit_({Step::Kind::kEndSnapshot, {}, progress_.offset, progress_.db});
+  }
+
+  Status Stream() {
+    phase_ = Phase::kStream;
+    has_streamed_ = true;
+    heartbeat_at_ = {};
+    StreamDecoder::Options options = {progress_.offset, progress_.db, slots_, node_.find_command};
+    options.machine_version = [this] { return MachineVersion(); };
+    options.check_filter_defaults = [this] { return CheckFilterDefaults(); };
+    options.kept_slots = kept_slots_;
+    StreamDecoder decoder(options, emit_);
+    auto heard_at = steady_clock::now();
+    while (!cancelled_()) {
+      Acknowledge();
+      const Result<size_t> decoded = decoder.Decode(source_->buffered());
+      RETURN_IF_ERROR(decoded.status());
+      source_->Consume(*decoded);
+      if (steady_clock::now() >= probe_at_) RETURN_IF_ERROR(Probe());
+      const Result<bool> heard = source_->FillWithin(feed_.idle() ? kHeartbeatInterval.count() : 0);
+      RETURN_IF_ERROR(heard.status());
+      if (*heard) {
+        heard_at = steady_clock::now();
+      } else if (!write_status_.ok()) {
+        return write_status_;  // only now: a source that has died may have sent commands before
+      } else if (steady_clock::now() - heard_at > milliseconds(endpoint_.timeout_ms)) {
+        return Status::IoError("the source has sent nothing within repl-timeout");
+      } else {
+        RETURN_IF_ERROR(feed_.Advance());
+      }
+    }
+    return Status(Code::kUnavailable);
+  }
+
+  // Reports only committed offsets, so WAIT on the source implies durability here. During a
+  // snapshot, empty lines keep the source from timing out.
+  void Acknowledge() {
+    if (phase_ == Phase::kHandshake || !write_status_.ok()) return;
+    const auto now = steady_clock::now();
+    if (now < heartbeat_at_ && feed_.committed_offset() == acknowledged_offset_) return;
+    heartbeat_at_ = now + kHeartbeatInterval;
+    acknowledged_offset_ = feed_.committed_offset();
+    if (phase_ == Phase::kSnapshot) {
+      source_->SendRaw("\n");
+    } else {
+      const uint64_t offset =
+          is_shutting_down_ ? acknowledged_offset_ : IneligibleOffset(acknowledged_offset_);
+      source_->Send({"REPLCONF", "ACK", std::to_string(offset)});
+    }
+    write_status_ = source_->Flush();
+  }
+
+  // The stream does not show how far ahead the source is, so a second connection asks.
+  Status Probe() {
+    const Result<Position> end = AskPosition();
+    if (end.code() == Code::kCorruption) return end.status();
+    probe_at_ = steady_clock::now() + (end.ok() ? kProbeInterval : kFailedProbeInterval);
+    const uint64_t committed = feed_.committed_offset();
+    if (!end.ok()) {
+      probe_.reset();
+      return emit_({Step::Kind::kLag, {}, 0, Step::kUnknownLag});
+    }
+    // Only a new connection takes back an exact acknowledgement.
+    if (std::exchange(is_shutting_down_, end->is_shutting_down) && !end->is_shutting_down) {
+      return Status::IoError("the source has cancelled its shutdown");
+    }
+    return emit_({Step::Kind::kLag, {}, end->offset, std::max(end->offset, committed) - committed});
+  }
+
+  Status ConnectProbe() {
+    if (probe_ != nullptr) return Status::Ok();
+    client::Endpoint endpoint = endpoint_;
+    endpoint.timeout_ms = kProbeInterval.count();
+    auto connected = node_.Connect(endpoint);
+    if (connected.ok()) probe_ = std::move(*connected);
+    return connected.status();
+  }
+
+  Result<Position> AskPosition() {
+    RETURN_IF_ERROR(ConnectProbe());
+    return ProbeSource(probe_.get(), slots_);
+  }
+
+  // Only a source that writes Bloom filters is asked. One that does not answer is trusted, because
+  // managed services have no CONFIG, and a source that has died may have sent commands before.
+  Status CheckFilterDefaults() {
+    if (steady_clock::now() < check_filters_at_) return Status::Ok();
+    Status asked = ConnectProbe();
+    if (asked.ok()) {
+      const Result<resp::Value> reply = probe_->Call({"CONFIG", "GET", transfer::kFilterOptions});
+      check_filters_at_ = steady_clock::now() + kProbeInterval;
+      if (reply.ok()) return transfer::CheckFilterDefaults(*reply);
+      asked = reply.status();
+    }
+    probe_.reset();
+    check_filters_at_ = steady_clock::now() + kFailedFilterCheckInterval;
+    log::warn("assuming that {} has the default {} options, which it did not report: {}",
+              endpoint_.Name(), transfer::kFilterOptions, Printable(asked.message()));
+    return Status::Ok();
+  }
+
+  const Node& node_;
+  const Plan& plan_;
+  const std::string_view slots_;  // of the source
+  const std::optional<SlotSet> kept_slots_;
+  const client::Endpoint endpoint_;
+  const client::Cancelled& cancelled_;
+  Feed feed_;
+  const EmitStep emit_;
+  Progress progress_;  // where the stream starts
+  Phase phase_ = Phase::kHandshake;
+  bool has_streamed_ = false;
+  // SHUTDOWN pauses writes until all replicas have acknowledged the exact offset.
+  bool is_shutting_down_ = false;
+  std::unique_ptr<client::Client> source_;
+  std::unique_ptr<client::Client> probe_;
+  Status write_status_;
+  uint64_t acknowledged_offset_ = 0;
+  steady_clock::time_point heartbeat_at_;
+  steady_clock::time_point probe_at_;
+  steady_clock::time_point check_filters_at_;
+};
+
+}  // namespace
+
+void RunLink(const Node& node, const Plan& plan, size_t source,
+             const client::Cancelled& cancelled) {
+  for (milliseconds delay = kFirstRetryDelay; !cancelled();) {
+    Attempt attempt(node, plan, source, cancelled);
+    if (!attempt.Run()) return;
+    delay = attempt.has_streamed() ? kFirstRetryDelay : std::min(2 * delay, kMaxRetryDelay);
+    for (milliseconds waited(0); waited < delay && !cancelled(); waited += kFirstRetryDelay) {
+      std::this_thread::sleep_for(kFirstRetryDelay);
+    }
+  }
+}
+
+}  // namespace metastore::follow

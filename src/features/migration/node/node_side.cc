@@ -1,0 +1,52 @@
+#include "features/migration/node/node_side.h"
+
+#include "config/config.h"
+#include "features/migration/node/options.h"
+#include "features/migration/node/redis_files.h"
+#include "features/migration/node/service.h"
+#include "server/node/server.h"
+
+namespace metastore::migration {
+namespace {
+
+class Service final : public server::NodeService {
+ public:
+  explicit Service(const server::NodeParts& parts)
+      : server_(parts.server),
+        has_new_directory_(parts.has_new_directory),
+        outbound_(&server_.replica(), parts.new_lane(),
+                  {.cluster = server_.cluster_id,
+                   .find_command = server::FindCommandSpec,
+                   .defaults = [this] { return Defaults(); },
+                   .defaults_at_start = Defaults()}) {
+    server_.Provide(&outbound_);
+  }
+
+  void Start() override {
+    outbound_.Start();
+    if (!has_new_directory_) return;
+    transfer::WarnAboutRedisFiles(server_.config().settings()->data_dir, server_.redis_port,
+                                  server_.tls_port);
+  }
+  void Stop() override { outbound_.Stop(); }
+
+ private:
+  client::Endpoint Defaults() { return migration::OutboundDefaults(*server_.config().settings()); }
+
+  server::Server& server_;
+  const bool has_new_directory_;
+  follow::Service outbound_;
+};
+
+}  // namespace
+
+void AddCommands(server::CommandGroups* groups) {
+  groups->Add(server::TransferCommands());
+  groups->Add(server::OutboundCommands());
+}
+
+std::unique_ptr<server::NodeService> MakeService(const server::NodeParts& parts) {
+  return std::make_unique<Service>(parts);
+}
+
+}  // namespace metastore::migration

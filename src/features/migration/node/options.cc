@@ -1,0 +1,39 @@
+#include "features/migration/node/options.h"
+
+namespace metastore::migration {
+namespace {
+
+using enum server::OptionType;
+using enum server::OptionChange;
+using server::kAny;
+using server::kOwn;
+using server::OneOf;
+using server::Range;
+
+constexpr server::OptionSpec kRows[] = {
+    {"outbound-tls", kChoice, kOwn<&OptionValues::outbound_tls>, "auto", OneOf("auto no yes"),
+     kAtRunTime,
+     "Whether REPLICAOF and MIGRATE connect with TLS; auto means the value of tls-cluster."},
+    {"outbound-ca-cert-file", kText, kOwn<&OptionValues::outbound_ca_cert_file>, "", kAny,
+     kAtRunTime,
+     "CA certificates for REPLICAOF and MIGRATE; empty means the node's CAs, or else the "
+     "system's."},
+    {"outbound-cert-file", kText, kOwn<&OptionValues::outbound_cert_file>, "", kAny, kAtRunTime,
+     "Client certificate for REPLICAOF and MIGRATE; empty means tls-cert-file."},
+    {"outbound-key-file", kText, kOwn<&OptionValues::outbound_key_file>, "", kAny, kAtRunTime,
+     "Private key of outbound-cert-file (PEM)."},
+    {"masteruser", kText, kOwn<&OptionValues::masteruser>, "", kAny, kAtRunTime,
+     "User for the source of REPLICAOF; empty means its default user."},
+    {"masterauth", kText, kOwn<&OptionValues::masterauth>, "", kAny, kAtRunTime,
+     "Password for the source of REPLICAOF."},
+    {"repl-timeout", kInteger, kOwn<&OptionValues::repl_timeout_s>, "60",
+     Range(1, INT32_MAX, "seconds"), kAtRunTime,
+     "Reconnect to the source of REPLICAOF when it has been silent for this long."},
+};
+
+}  // namespace
+
+constinit const server::OptionGroup kOptionGroup = {
+    "Connections to other servers (REPLICAOF and MIGRATE)", kRows};
+
+}  // namespace metastore::migration

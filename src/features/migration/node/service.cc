@@ -1,0 +1,82 @@
+#include "features/migration/node/service.h"
+
+#include <sys/prctl.h>
+
+#include <chrono>
+
+#include "features/migration/node/link.h"
+#include "resp/writer.h"
+
+namespace metastore::follow {
+namespace {
+
+constexpr std::chrono::milliseconds kSuperviseInterval(100);
+
+}  // namespace
+
+Service::Service(replica::Replica* replica, replica::Lane lane, Node node)
+    : log_(replica, lane), node_(std::move(node)) {
+  node_.log = &log_;
+}
+
+Service::~Service() { CHECK(!supervisor_.joinable()); }
+
+void Service::Start() {
+  supervisor_ = std::thread([this, stopped = stopped_.get_future()] { Supervise(stopped); });
+}
+
+void Service::Stop() {
+  log_.Stop();
+  stopped_.set_value();
+  supervisor_.join();
+  control_.Stop();
+  migrations_.Stop();
+}
+
+void Service::Run(Queue queue, Command command, replica::Lane lane, uint64_t ticket) {
+  const auto answer = [this, lane, ticket](const Result<std::string>& result) {
+    std::string reply;
+    resp::Writer writer(&reply, 2);
+    result.ok() ? writer.SimpleString(*result) : writer.Error(result.status().message());
+    log_.replica().Reply(lane, ticket, reply);
+  };
+  TaskPool& pool = queue == Queue::kControl ? control_ : migrations_;
+  if (!pool.Post([this, answer, command = std::move(command)] { answer(command(node_)); })) {
+    answer(Status(Code::kReply, "TRYAGAIN too many commands are waiting for other servers"));
+  }
+}
+
+// Acting on stale information is safe: apply fences every link but the latest.
+void Service::Supervise(const std::future<void>& stopped) {
+  prctl(PR_SET_NAME, "follow");
+  replica::Replica& replica = log_.replica();
+  uint64_t running = 0;
+  while (stopped.wait_for(kSuperviseInterval) != std::future_status::ready) {
+    const std::optional<Plan> plan = ReadPlan(*replica.NewView());
+    const bool follows = plan && replica.Info().role == raft::Role::kLeader;
+    const uint64_t wanted = follows ? plan->generation : 0;
+    if (std::exchange(running, wanted) == wanted) continue;
+    StopLinks();
+    if (follows) StartLinks(*plan);
+  }
+  StopLinks();
+}
+
+void Service::StartLinks(const Plan& plan) {
+  links_cancelled_ = false;
+  links_plan_ = plan;
+  for (size_t source = 0; source < plan.sources.size(); ++source) {
+    links_.emplace_back([this, source] {
+      prctl(PR_SET_NAME, "link");
+      RunLink(node_, links_plan_, source, [this] { return links_cancelled_.load(); });
+    });
+  }
+}
+
+void Service::StopLinks() {
+  links_cancelled_ = true;
+  for (std::thread& link : links_) link.join();
+  links_.clear();
+}
+
+}  // namespace metastore::follow

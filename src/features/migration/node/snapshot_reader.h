@@ -1,0 +1,27 @@
+// Turns the RDB snapshot that follows +FULLRESYNC into steps while it arrives; no file is written.
+//
+//   transfer := '$' size CRLF rdb  |  "$EOF:" mark:40 CRLF rdb mark:40
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "client/client.h"
+#include "features/migration/node/stream_decoder.h"
+
+namespace metastore::follow {
+
+// Skips the empty lines that a source sends while it prepares a snapshot.
+Result<std::string> ReadNonEmptyLine(client::Client* source);
+
+// Emits the steps from kBeginSnapshot to the last kChunk, and returns the database that is selected
+// at the start of the stream. kCorruption: the snapshot cannot be imported into a cluster that is
+// on `machine_version`. With `kept_slots`, the keys of other slots are left out.
+Result<uint64_t> ReadSnapshot(client::Client* source, std::string_view replication_id,
+                              std::string_view slots, const EmitStep& emit,
+                              uint8_t machine_version = engine::kMachineVersion,
+                              const std::optional<SlotSet>& kept_slots = std::nullopt);
+
+}  // namespace metastore::follow

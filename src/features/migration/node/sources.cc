@@ -1,0 +1,61 @@
+#include "features/migration/node/sources.h"
+
+#include <algorithm>
+
+#include "base/parse.h"
+
+namespace metastore::follow {
+
+client::Endpoint Node::EndpointOf(const std::string& host, uint16_t port) const {
+  client::Endpoint endpoint = defaults();
+  endpoint.host = host;
+  endpoint.port = port;
+  endpoint.user.clear();
+  endpoint.password.clear();
+  return endpoint;
+}
+
+client::Endpoint Node::EndpointOf(const Plan& plan, size_t source) const {
+  client::Endpoint endpoint = EndpointOf(plan.sources[source].host, plan.sources[source].port);
+  endpoint.uses_tls = plan.uses_tls;
+  endpoint.tls.server_name = plan.server_name;
+  const client::Endpoint own = defaults();
+  const bool has_credentials = !plan.user.empty() || !plan.password.empty();
+  endpoint.user = has_credentials ? plan.user : own.user;
+  endpoint.password = has_credentials ? plan.password : own.password;
+  return endpoint;
+}
+
+Result<std::unique_ptr<client::Client>> Node::Connect(const client::Endpoint& endpoint) const {
+  return client::Client::Connect(
+      endpoint, [this] { return log->stopping(); }, kMaxControlReplyBytes);
+}
+
+Result<client::ClusterNodes> AskClusterNodes(client::Client* source) {
+  const Result<resp::Value> reply = source->Call({"CLUSTER", "NODES"});
+  RETURN_IF_ERROR(reply.status());
+  return client::ParseClusterNodes(reply->text, source->endpoint().host);
+}
+
+Result<Position> ProbeSource(client::Client* source, std::string_view slots) {
+  // Keys that move to a master outside the plan look like ordinary deletions in the stream.
+  if (!slots.empty()) {
+    const Result<client::ClusterNodes> nodes = AskClusterNodes(source);
+    RETURN_IF_ERROR(nodes.status());
+    if (nodes->is_resharding ||
+        std::none_of(nodes->masters.begin(), nodes->masters.end(),
+                     [slots](const client::Master& master) { return master.slots == slots; })) {
+      return Status::Corruption("the Redis Cluster was resharded during the import");
+    }
+  }
+  const Result<resp::Value> info = source->Call({"INFO"});
+  RETURN_IF_ERROR(info.status());
+  Position position = {std::string(client::InfoField(info->text, "master_replid"))};
+  if (!ParseUint64(client::InfoField(info->text, "master_repl_offset"), &position.offset)) {
+    return Status::IoError("INFO replication has no master_repl_offset");
+  }
+  position.is_shutting_down = !client::InfoField(info->text, "shutdown_in_milliseconds").empty();
+  return position;
+}
+
+}  // namespace metastore::follow

@@ -1,0 +1,134 @@
+#include "features/migration/node/stream_decoder.h"
+
+#include <fmt/core.h>
+
+#include "base/log.h"
+#include "base/parse.h"
+#include "commands/core/keys.h"
+#include "features/migration/node/module_commands.h"
+#include "features/migration/state/records.h"
+#include "features/migration/state/slot_rules.h"
+
+namespace metastore::follow {
+namespace {
+
+constexpr size_t kMaxIdleCommandBytes = 1 << 20;
+
+}  // namespace
+
+Status ForeignKey(std::string_view key) {
+  return Status::Corruption(fmt::format(
+      "the source sent the key '{}' of another master's slot, so the Redis Cluster was resharded",
+      Printable(key, 64)));
+}
+
+StreamDecoder::StreamDecoder(const Options& options, EmitStep emit)
+    : options_(options), emit_(std::move(emit)), offset_(options.offset), db_(options.db) {}
+
+Result<size_t> StreamDecoder::Decode(std::string_view bytes) {
+  using Parsed = resp::Parser::Result;
+  for (size_t at = 0;;) {
+    size_t consumed = 0;
+    const Parsed parsed = parser_.Next(bytes.substr(at), &consumed, &args_);
+    if (parsed == Parsed::kError) return Invalid(parser_.error());
+    if (parsed == Parsed::kTooLong) {
+      return Invalid(fmt::format("a command has more than {} arguments", resp::kMaxArgs));
+    }
+    const size_t command_bytes = parsed == Parsed::kCommand ? consumed : bytes.size() - at;
+    if (commands_.size() + command_bytes > options_.max_step_bytes) {
+      return Invalid(
+          fmt::format("a command or transaction exceeds {} bytes", options_.max_step_bytes));
+    }
+    at += consumed;
+    offset_ += consumed;
+    if (parsed == Parsed::kNeedMore) return at;
+    RETURN_IF_ERROR(OnCommand());
+  }
+}
+
+Status StreamDecoder::OnCommand() {
+  const auto is = [name = args_[0]](std::string_view other) {
+    return name.size() == other.size() && EqualsIgnoreCase(name, other);
+  };
+  if (is("SELECT")) {
+    if (args_.size() != 2 || !ParseUint64(args_[1], &db_)) return Invalid("invalid SELECT");
+  } else if (is("MULTI") || is("EXEC")) {
+    if (in_transaction_ == is("MULTI")) return Invalid("MULTI and EXEC do not match");
+    in_transaction_ = !in_transaction_;
+  } else if (!is("PING") && !is("REPLCONF")) {
+    RETURN_IF_ERROR(AddCommand());
+  }
+  if (in_transaction_) return Status::Ok();
+  Status emitted = emit_({Step::Kind::kCommands, commands_, offset_, db_});
+  commands_.clear();
+  if (commands_.capacity() > kMaxIdleCommandBytes) commands_.shrink_to_fit();
+  return emitted;
+}
+
+Status StreamDecoder::AddCommand() {
+  using transfer::ModuleCommand;
+  const ModuleCommand kind = transfer::ClassifyModuleCommand(args_);
+  if (kind == ModuleCommand::kIndexDefinition) {
+    log::warn("live import: {}", transfer::SkippedIndexWarning(args_));
+    return Status::Ok();
+  }
+  if (kind == ModuleCommand::kValkeyFilter) {
+    return Invalid(
+        fmt::format("the key '{}' is {}", Printable(args_[1], 64), transfer::kValkeyFilter));
+  }
+  if (kind != ModuleCommand::kNone && options_.machine_version() < engine::kBoundedWork) {
+    return Invalid(fmt::format("'{}' needs state-machine version {}: upgrade all members first",
+                               Printable(args_[0], 64), engine::kBoundedWork));
+  }
+  if (kind == ModuleCommand::kFilterWrite) {
+    const Status checked = options_.check_filter_defaults();
+    if (!checked.ok()) return Invalid(checked.message());
+    transfer::TolerateFullFilter(&args_);
+  }
+  if (!options_.slots.empty()) RETURN_IF_ERROR(AdaptToMerge());
+  const Result<bool> is_kept = ConcernsShard();
+  if (is_kept.ok() && *is_kept) AppendCommand(db_, args_, &commands_);
+  return is_kept.status();
+}
+
+// Null for an invalid command, which apply reports.
+const commands::CommandSpec* StreamDecoder::FindSpec() const {
+  const commands::CommandSpec* command = options_.find_command(args_[0]);
+  const commands::CommandSpec* spec = commands::FindSubcommand(command, args_);
+  return spec != nullptr && commands::ArityFits(*spec, args_) ? spec : nullptr;
+}
+
+Result<bool> StreamDecoder::ConcernsShard() const {
+  const commands::CommandSpec* spec = options_.kept_slots ? FindSpec() : nullptr;
+  if (spec == nullptr) return true;
+  const Reach reach = ReachOf(*spec, args_, *options_.kept_slots);
+  if (reach != Reach::kBoth) return reach != Reach::kOutside;
+  return Invalid(fmt::format("'{} {}' uses keys of several shards; give them the same hash tag",
+                             Printable(args_[0], 64), Printable(args_[1], 64)));
+}
+
+// Keeps one master's commands from affecting the keys of the others.
+Status StreamDecoder::AdaptToMerge() {
+  const commands::CommandSpec* spec = FindSpec();
+  if (spec == nullptr) return Status::Ok();
+  if (spec->Has(commands::Trait::kReplacesDatabase)) return Status(Code::kBusy);
+  // Each master has its own copy of the libraries.
+  if (spec->Has(commands::Trait::kLoadsLibrary)) {
+    args_ = {args_[0], args_[1], "REPLACE", args_.back()};
+  }
+  if (spec->Has(commands::Trait::kRestoresLibraries) && !EqualsIgnoreCase(args_.back(), "FLUSH")) {
+    args_ = {args_[0], args_[1], args_[2], "REPLACE"};
+  }
+  for (const commands::KeyUse& use : commands::FindKeys(*spec, args_)) {
+    const std::string_view key = args_[static_cast<size_t>(use.position)];
+    if (!client::OwnsKey(options_.slots, key)) return ForeignKey(key);
+  }
+  return Status::Ok();
+}
+
+Status StreamDecoder::Invalid(std::string_view cause) const {
+  return Status::Corruption(
+      fmt::format("cannot import the replication stream at offset {}: {}", offset_, cause));
+}
+
+}  // namespace metastore::follow

@@ -1,0 +1,193 @@
+// IMPORT, which `metaStore import` sends, and the part of Redis's replication protocol that
+// downloads one RDB file: REPLCONF and SYNC.
+
+#include <string>
+
+#include "base/parse.h"
+#include "commands/chunk_loading.h"
+#include "commands/core/errors.h"
+#include "features/migration/node/node_side.h"
+#include "features/migration/state/slot_rules.h"
+#include "rdb/file_writer.h"
+#include "rdb/rdb_format.h"
+#include "server/dispatch/local_spec.h"
+#include "server/dispatch/sync_arguments.h"
+
+namespace metastore::server {
+namespace {
+
+using commands::Args;
+using commands::CommandSpec;
+using commands::WriteContext;
+using commands::errors::Custom;
+using resp::Writer;
+
+// Constants of the state machine.
+constexpr size_t kMaxImports = 1024;
+constexpr size_t kMaxImportIdBytes = 64;
+
+// The prefix keeps clients away from the loads of REPLICAOF.
+std::string ClientLoadId(Args args) {
+  return std::string(follow::kClientLoadPrefix).append(args[2]);
+}
+
+Status ImportBegin(WriteContext& ctx, Args args, Writer& reply) {
+  if (args[2].size() > kMaxImportIdBytes) return Custom("ERR an import's ID has at most 64 bytes");
+  // A delayed retry must not restart the import.
+  if (!types::FindLoad(ctx.txn(), ClientLoadId(args))) {
+    RETURN_IF_ERROR(follow::CheckImportMayBegin(ctx.txn()));
+    if (types::CountLoads(ctx.txn()) >= kMaxImports) {
+      return Custom("ERR too many imports; an abandoned one ends after 10 minutes");
+    }
+    types::BeginLoad(ctx.txn(), ClientLoadId(args));
+  }
+  reply.Ok();
+  return Status::Ok();
+}
+
+Status ImportChunk(WriteContext& ctx, Args args, Writer& reply) {
+  uint64_t number = 0;
+  if (!ParseUint64(args[3], &number)) return Status(Code::kNotInteger);
+  const bool replace = EqualsIgnoreCase(args[4], "REPLACE");
+  if (!replace && !EqualsIgnoreCase(args[4], "KEEP")) return Status(Code::kSyntax);
+  RETURN_IF_ERROR(follow::CheckChunk(ctx.txn(), args[5]));
+  const Result<types::Load> load =
+      commands::LoadChunk(ctx, ClientLoadId(args), number, args[5],
+                          replace ? commands::Existing::kReplace : commands::Existing::kKeep);
+  if (!load.ok()) return load.status();
+  reply.Array(4);
+  for (uint64_t count : {load->stored, load->expired, load->kept})
+    reply.Integer(static_cast<int64_t>(count));
+  reply.Bulk(load->first_kept);
+  return Status::Ok();
+}
+
+Status ImportEnd(WriteContext& ctx, Args args, Writer& reply) {
+  types::EndLoad(ctx.txn(), ClientLoadId(args));
+  reply.Ok();
+  return Status::Ok();
+}
+
+Status RefuseReplica() {
+  return Custom(
+      "ERR metaStore does not replicate to Redis or Valkey. For a one-time copy, use metaStore "
+      "export or redis-cli --rdb");
+}
+
+Status SetSyncOption(std::string_view name, std::string_view value, SyncOptions* options) {
+  const auto is = [name](std::string_view option) { return EqualsIgnoreCase(name, option); };
+  if (is("rdb-only") || is("rdb-allow-loss")) {
+    if (value != "0" && value != "1") return Status(Code::kNotInteger);
+    (is("rdb-only") ? options->rdb_only : options->allow_loss) = value == "1";
+  } else if (is("capa")) {
+    options->accepts_end_mark |= EqualsIgnoreCase(value, "eof");
+  } else if (is("rdb-filter-only")) {
+    if (!EqualsIgnoreCase(value, "functions")) {
+      return Custom("ERR Unsupported rdb-filter-only option: " + std::string(value.substr(0, 128)));
+    }
+    options->functions_only = true;
+  } else if (is("rdb-version")) {
+    uint64_t version = 0;
+    if (!ParseUint64(value, &version) || !rdb::IsWritableVersion(version)) {
+      return Custom("ERR rdb-version must be 10 to 14, or 80");
+    }
+    options->rdb_version = static_cast<uint8_t>(version);
+  } else if (!is("listening-port") && !is("ip-address") && !is("version")) {
+    return Custom("ERR Unrecognized REPLCONF option: " + std::string(name.substr(0, 128)));
+  }
+  return Status::Ok();
+}
+
+Status ReplConf(LocalContext& ctx, Args args, Writer& reply) {
+  if (args.size() % 2 == 0) return Status(Code::kSyntax);
+  SyncOptions options = ctx.session().sync;
+  for (size_t i = 1; i < args.size(); i += 2)
+    RETURN_IF_ERROR(SetSyncOption(args[i], args[i + 1], &options));
+  ctx.session().sync = options;
+  reply.Ok();
+  return Status::Ok();
+}
+
+Status PSync(LocalContext&, Args, Writer&) { return RefuseReplica(); }
+
+std::string NewEndMark(Random random) {
+  std::string mark(rdb::kEndMarkBytes, '0');
+  for (char& digit : mark) digit = "0123456789abcdef"[random.Uniform(16)];
+  return mark;
+}
+
+// reply := "$EOF:" mark CRLF file mark | "$" size CRLF file
+Status Sync(commands::ReadContext& ctx, Args args, Writer& reply) {
+  const SyncOptions sync = SyncOptionsOf(args);
+  // A replica would load the file and then silently fall behind.
+  if (!sync.rdb_only) return RefuseReplica();
+  const auto write_file = [&](const auto& take) {
+    const auto sink = [&](std::string_view bytes) {
+      bytes.empty() ? reply.Step() : take(bytes);
+      return Status::Ok();
+    };
+    const Status status =
+        rdb::WriteFile(ctx.view(), {sync.rdb_version, sync.allow_loss, sync.functions_only}, sink);
+    return status.ok() ? status : Custom("LOSSY " + status.message());
+  };
+  const std::string mark = sync.accepts_end_mark ? NewEndMark(ctx.random()) : "";
+  uint64_t size = 0;
+  if (mark.empty())
+    RETURN_IF_ERROR(write_file([&size](std::string_view bytes) { size += bytes.size(); }));
+  std::string header = mark.empty() ? "$" : "$EOF:";
+  header.append(mark.empty() ? std::to_string(size) : mark).append("\r\n");
+  RETURN_IF_ERROR(write_file([&](std::string_view bytes) {
+    reply.Raw(std::exchange(header, {}));
+    reply.Raw(bytes);
+  }));
+  reply.Raw(mark);
+  return Status::Ok();
+}
+
+constexpr CommandSpec TransferRow(commands::Signature signature, int arity, uint32_t flags,
+                                  commands::Handler handler, std::string_view since,
+                                  std::string_view complexity, std::string_view summary) {
+  CommandSpec spec =
+      LocalSpec(signature, arity, flags, 0, nullptr, "server", since, complexity, summary);
+  spec.handler = handler;
+  return spec.Since(engine::kMigration);
+}
+
+constexpr uint32_t kTransfer = commands::kAdmin | commands::kNoscript | commands::kNoMulti;
+constexpr uint32_t kImports = kTransfer | commands::kWrite;
+
+constexpr CommandSpec kImportSubcommands[] = {
+    TransferRow("begin id:string", 3, kImports | commands::kDenyOom, ImportBegin, "7.0.0",
+                "O(N) in the imports.", "Starts an import; metaStore import sends this command."),
+    TransferRow("chunk id:string number:integer existing(KEEP|REPLACE) data:string", 6,
+                kImports | commands::kDenyOom, ImportChunk, "7.0.0",
+                "O(N) in the size of the chunk.",
+                "Stores the next chunk of an import; a repeated chunk is ignored."),
+    TransferRow("end id:string", 3, kImports, ImportEnd, "7.0.0", "O(1)",
+                "Ends an import and discards its incomplete key, if any."),
+    TransferRow("help", 2, kAnyTime, WriteHelp, "7.0.0", "O(1)",
+                "Lists the subcommands with their syntax."),
+};
+
+constexpr CommandSpec kTransferTable[] = {
+    ContainerSpec("import", "server", "7.0.0", "Receives the data that metaStore import sends.",
+                  kImportSubcommands)
+        .Since(engine::kMigration)
+        .With(commands::Trait::kImportsKeys, commands::Trait::kChangesAllSlots),
+    TransferRow("psync replicationid:string offset:integer", -3,
+                kTransfer | commands::kNoAsyncLoading, PSync, "2.8.0", "O(1)",
+                "Always fails, because Redis replicas cannot attach."),
+    TransferRow("replconf", -1,
+                commands::kAdmin | commands::kNoscript | kAnyTime | commands::kAllowBusy, ReplConf,
+                "3.0.0", "O(1)", "Sets the options of SYNC."),
+    TransferRow("sync", 1, kTransfer | commands::kNoAsyncLoading | commands::kLargeReply, Sync,
+                "1.0.0", "O(N) in the size of the data.",
+                "Sends an RDB file, after REPLCONF rdb-only 1.")
+        .With(commands::Trait::kSendsSnapshot),
+};
+
+}  // namespace
+
+std::span<const CommandSpec> TransferCommands() { return kTransferTable; }
+
+}  // namespace metastore::server

@@ -1,0 +1,275 @@
+#include "features/migration/state/step_runner.h"
+
+#include <fmt/core.h>
+
+#include "commands/chunk_loading.h"
+#include "commands/core/errors.h"
+#include "commands/core/read_ahead.h"
+#include "commands/source_commands.h"
+#include "engine/core/save_point.h"
+#include "engine/core/slot_states.h"
+#include "features/migration/state/slot_rules.h"
+#include "features/migration/state/steps.h"
+#include "machine/deletion_work.h"
+#include "types/core/keyspace.h"
+#include "types/script_store.h"
+
+namespace metastore::follow {
+namespace {
+
+using commands::Args;
+using commands::CommandSpec;
+
+constexpr size_t kShownNameBytes = 64;
+
+// The step must be sent again in a later entry.
+Status Deferred() { return Status(Code::kBusy); }
+Status MalformedStep() { return Status::Corruption("the log holds a malformed step"); }
+
+// A write handler, so that chunks run under the entry's budget. args := load-id chunk
+Status LoadNextChunk(commands::WriteContext& ctx, Args args, resp::Writer& /*reply*/) {
+  RETURN_IF_ERROR(CheckChunk(ctx.txn(), args[1]));
+  const uint64_t number = types::FindLoad(ctx.txn(), args[0]).value_or(types::Load()).chunks;
+  return commands::LoadChunk(ctx, args[0], number, args[1], commands::Existing::kReplace).status();
+}
+
+class StepRunner {
+ public:
+  StepRunner(const ApplyContext& context, size_t source, Progress* progress)
+      : context_(context), txn_(context.txn), source_(source), progress_(*progress) {
+    txn_.SuspendExpiry(true);
+  }
+  ~StepRunner() { txn_.SuspendExpiry(false); }
+  StepRunner(const StepRunner&) = delete;
+  StepRunner& operator=(const StepRunner&) = delete;
+
+  Status Run(uint64_t first, std::string_view steps) {
+    std::string_view ahead = steps;
+    ReadAhead(&ahead);
+    for (uint64_t i = 0; !steps.empty(); ++i) {
+      if (i % commands::ReadAhead::kCommands == 0) ReadAhead(&ahead);
+      Step step;
+      if (!step.TakeFrom(&steps)) return MalformedStep();
+      if (first + i < progress_.steps) continue;
+      if (txn_.weight().bytes() >= engine::kMaxEntryWeight / 2 || context_.budget.half_spent()) {
+        return Deferred();
+      }
+      has_whole_budget_ = context_.budget.unspent();
+      RETURN_IF_ERROR(RunStep(step));
+      ++progress_.steps;
+    }
+    return Status::Ok();
+  }
+
+ private:
+  void ReadAhead(std::string_view* steps) {
+    Step step;
+    for (size_t i = 0; i < commands::ReadAhead::kCommands && step.TakeFrom(steps); ++i) {
+      if (step.kind != Step::Kind::kCommands) continue;
+      for (uint64_t db = 0; !ahead_.full() && TakeCommand(&step.body, &db, &args_);) {
+        const CommandSpec* spec = context_.find_command(args_[0]);
+        if (spec == nullptr || db >= engine::kDatabases) continue;
+        ahead_.Add(txn_, *spec, static_cast<int>(db), args_);
+      }
+    }
+    ahead_.Read(txn_);
+  }
+
+  Status RunStep(const Step& step) {
+    switch (step.kind) {
+      case Step::Kind::kCommands:
+        RETURN_IF_ERROR(RunCommands(step.body));
+        return MoveTo(step);
+      case Step::Kind::kBeginSnapshot:
+        return BeginSnapshot(step);
+      case Step::Kind::kPurge:
+        return Purge();
+      case Step::Kind::kChunk:
+        return LoadChunk(step);
+      case Step::Kind::kEndSnapshot:
+        types::EndLoad(txn_, LoadId(source_));
+        progress_.copy = Copy::kComplete;
+        return MoveTo(step);
+      case Step::Kind::kResume:
+        return SetLinkUp(step.body);
+      case Step::Kind::kInvalidate:
+        progress_.copy = Copy::kPartial;
+        return Status::Ok();
+      case Step::Kind::kLag:
+        if (step.extra != Step::kUnknownLag) progress_.source_offset = step.number;
+        progress_.lag_bytes = static_cast<int64_t>(step.extra);
+        if (progress_.lag_bytes >= 0) progress_.updated_ms = txn_.wall_ms();
+        return Status::Ok();
+      case Step::Kind::kDown:
+        progress_.link = LinkState::kDown;
+        progress_.error = Printable(step.body);
+        return Status::Ok();
+      case Step::Kind::kFail:
+        return Status::Corruption(std::string(step.body));
+    }
+    return MalformedStep();
+  }
+
+  Status MoveTo(const Step& step) {
+    progress_.offset = step.number;
+    progress_.db = step.extra;
+    progress_.updated_ms = txn_.wall_ms();
+    return Status::Ok();
+  }
+
+  Status SetLinkUp(std::string_view replication_id) {
+    progress_.replication_id = Printable(replication_id);
+    progress_.link = LinkState::kUp;
+    progress_.error.clear();
+    progress_.updated_ms = txn_.wall_ms();
+    return Status::Ok();
+  }
+
+  Status RunCommands(std::string_view body) {
+    std::optional<engine::SavePoint> transaction;
+    while (!body.empty()) {
+      uint64_t db = 0;
+      if (!TakeCommand(&body, &db, &args_)) return MalformedStep();
+      if (!body.empty() && !transaction) transaction.emplace(&txn_);
+      const Status status = RunCommand(db);
+      if (status.ok()) continue;
+      std::string name = Printable(args_[0], kShownNameBytes);
+      if (args_.size() > 1) name.append(" ").append(Printable(args_[1], kShownNameBytes));
+      return Explain(fmt::format("'{}' in database {} at offset {}", name, db, progress_.offset),
+                     status);
+    }
+    if (transaction) transaction->Keep();
+    return Status::Ok();
+  }
+
+  Status RunCommand(uint64_t db) {
+    if (db >= engine::kDatabases) return commands::errors::Custom("ERR DB index is out of range");
+    const Result<const CommandSpec*> spec =
+        commands::FindSourceCommand(context_.find_command, args_, txn_.machine_version());
+    if (!spec.ok() || *spec == nullptr) return spec.status();
+    // Every master of a Redis Cluster sends FUNCTION DELETE for its own copy of the library.
+    if ((*spec)->Has(commands::Trait::kDeletesLibrary) && !types::FindLibrary(txn_, args_.back())) {
+      return Status::Ok();
+    }
+    RETURN_IF_ERROR(CheckSourceCommand(txn_, **spec, static_cast<int>(db), args_));
+    return RunHandler(**spec, static_cast<int>(db), args_);
+  }
+
+  Status RunHandler(const CommandSpec& spec, int db, Args args) {
+    if (txn_.weight().bytes() >= engine::kMaxEntryWeight) return commands::errors::EntryTooLarge();
+    txn_.observers().Notify(&engine::KeyObserver::BeginCommand);
+    commands::WriteContext ctx(txn_, db);
+    ctx.set_scripting(&context_.scripting);
+    reply_.clear();
+    resp::Writer reply(&reply_, 2);
+    Status status = context_.budget.RunWrite(spec, ctx, args, reply);
+    if (!status.ok() || !reply_.starts_with('-')) return status;
+    return commands::errors::Custom(ErrorLine(reply_));
+  }
+
+  Status Explain(std::string_view what, const Status& status) const {
+    if (commands::IsOverBudget(status) && !has_whole_budget_) return Deferred();
+    std::string error;
+    resp::Writer writer(&error, 2);
+    commands::WriteError(status, writer);
+    return Status::Corruption(fmt::format("cannot apply {}: {}", what, ErrorLine(error)));
+  }
+
+  static std::string_view ErrorLine(std::string_view reply) {
+    return reply.substr(1, reply.find('\r') - 1);
+  }
+
+  Status BeginSnapshot(const Step& step) {
+    // A source that restarted without its data must not erase the only remaining copy.
+    if (progress_.copy == Copy::kComplete && progress_.replication_id != step.body) {
+      return Status::Corruption(
+          "the source has a new replication ID, so it was restarted or replaced and may have lost "
+          "data");
+    }
+    Plan plan = ReadPlan(txn_).value();
+    const bool reloads = progress_.copy != Copy::kNone;
+    if (plan.flush || (reloads && !plan.merges())) {
+      for (int db = 0; db < engine::kDatabases; ++db) types::FlushDatabase(txn_, db);
+      for (const auto& library : types::AllLibraries(txn_)) types::DeleteLibrary(txn_, library);
+      plan.flush = false;
+      WritePlan(txn_, plan);
+    }
+    types::BeginLoad(txn_, LoadId(source_));
+    progress_.copy = Copy::kPartial;
+    progress_.offset = progress_.source_offset = 0;
+    progress_.unpurged_dbs = reloads && plan.merges() ? engine::kDatabases : 0;
+    progress_.purge_cursor = 0;
+    ++progress_.snapshots;
+    progress_.snapshot_keys = progress_.snapshot_read_bytes = 0;
+    progress_.snapshot_total_bytes = step.number;
+    return SetLinkUp(step.body);
+  }
+
+  Status Purge() {
+    const std::string slots = ReadPlan(txn_).value().sources[source_].slots;
+    const engine::SlotStates* states = engine::SlotStatesOf(txn_);
+    replica::DeletionWork work;
+    for (; progress_.unpurged_dbs > 0; --progress_.unpurged_dbs) {
+      const int db = static_cast<int>(progress_.unpurged_dbs) - 1;
+      std::vector<std::string> keys;
+      const auto collect = [&](std::string_view key, const types::Header& /*header*/) {
+        if (txn_.observers().IsOwned(db, key)) return;
+        if (states != nullptr && !engine::IsWritable(states->OfKey(key))) return;
+        if (client::OwnsKey(slots, key)) keys.emplace_back(key);
+      };
+      // Indexes can make each deletion costly.
+      const uint64_t count = txn_.machine_version() >= engine::kFullBudget ? 16 : kKeysPerPurge;
+      for (uint64_t seen = 0; seen < kKeysPerPurge && (seen == 0 || !work.spent()); seen += count) {
+        const replica::DeletionWork::Scope counted(&work, txn_);
+        progress_.purge_cursor = types::Scan(txn_, db, progress_.purge_cursor, count, collect);
+        for (const std::string& key : keys) types::WritableKey(txn_, db, key).Delete();
+        keys.clear();
+        if (progress_.purge_cursor == 0) break;
+      }
+      if (progress_.purge_cursor != 0) return Deferred();
+    }
+    return Status::Ok();
+  }
+
+  Status LoadChunk(const Step& step) {
+    CommandSpec spec;
+    spec.handler = LoadNextChunk;
+    const std::string id = LoadId(source_);
+    const std::string_view args[] = {id, step.body};
+    if (const Status status = RunHandler(spec, 0, args); !status.ok()) {
+      return Explain(fmt::format("the snapshot before byte {}", step.number), status);
+    }
+    const types::Load load = types::FindLoad(txn_, id).value();
+    if (load.kept > 0) {
+      return Status::Corruption(
+          fmt::format("the source's key '{}' has the name of the change stream", load.first_kept));
+    }
+    progress_.snapshot_keys = load.stored;
+    progress_.snapshot_read_bytes = step.number;
+    return Status::Ok();
+  }
+
+  const ApplyContext& context_;
+  engine::Txn& txn_;
+  const size_t source_;
+  Progress& progress_;
+  bool has_whole_budget_ = false;  // at the start of the current step
+  commands::ReadAhead ahead_;
+  std::vector<std::string_view> args_;
+  std::string reply_;
+};
+
+}  // namespace
+
+void RunSteps(const ApplyContext& context, size_t source, uint64_t first, std::string_view steps,
+              Progress* progress) {
+  const Status status = StepRunner(context, source, progress).Run(first, steps);
+  if (!status.ok() && status.code() != Code::kBusy) {
+    progress->link = LinkState::kFailed;
+    progress->error = Printable(status.message());
+    types::EndLoad(context.txn, LoadId(source));
+  }
+  if (progress->link != LinkState::kUp) progress->lag_bytes = -1;
+}
+
+}  // namespace metastore::follow

@@ -1,0 +1,126 @@
+#include "features/search/background.h"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/dry_run.h"
+#include "base/memory_budget.h"
+#include "features/search/index_trees.h"
+#include "features/search/indexer.h"
+#include "features/search/timeless_view.h"
+#include "types/core/keyspace_rows.h"
+#include "types/core/revision.h"
+#include "types/tree/writable_tree.h"
+
+namespace metastore::search {
+namespace {
+
+// Constants of the state machine. A step indexes about 1,000 documents of three fields.
+constexpr uint64_t kStepWork = 100'000;
+constexpr uint64_t kKeysPerScan = 128;
+constexpr uint64_t kWorkPerScannedKey = 4;
+// A step that runs in a command ends while the command's budget still has room for a document.
+constexpr uint64_t kDocumentReserveBytes = 8 * kMaxDocumentBytes;
+
+class StepBudget {
+ public:
+  explicit StepBudget(const engine::Txn& txn) : txn_(txn), start_(txn.script_steps()) {}
+  bool spent() const {
+    return txn_.script_steps() - start_ >= kStepWork || !MemoryBudget::Fits(kDocumentReserveBytes);
+  }
+
+ private:
+  const engine::Txn& txn_;
+  const uint64_t start_;
+};
+
+// Calls visit(key, header) for the keys that the definition covers, until the budget is spent.
+// Returns the cursor to continue with, or none at the end of the database.
+template <class Visit>
+std::optional<uint64_t> VisitCoveredKeys(engine::Txn& txn, int db, const Definition& definition,
+                                         uint64_t cursor, const StepBudget& budget, Visit visit) {
+  while (!budget.spent()) {
+    std::vector<std::pair<std::string, types::Header>> keys;
+    const uint64_t next = types::Scan(TimelessView(txn), db, cursor, kKeysPerScan,
+                                      [&](std::string_view key, const types::Header& header) {
+                                        txn.CountSteps(kWorkPerScannedKey);
+                                        if (definition.Covers(key)) keys.emplace_back(key, header);
+                                      });
+    for (const auto& [key, header] : keys) {
+      // A step always gets past the cursor at which its scan began.
+      const uint64_t place = types::KeyHash(key) >> types::kCursorShift;
+      if (&key != &keys.front().first && place > cursor && budget.spent()) return place;
+      UnlessMissed([&, &key = key, &header = header] { visit(key, header); });
+    }
+    if (next == 0) return std::nullopt;
+    cursor = next;
+  }
+  return cursor;
+}
+
+void DeleteIfUnchanged(engine::Txn& txn, int db, std::string_view key, uint64_t revision) {
+  types::WritableKey stored(txn, db, key);
+  if (stored.found() == nullptr || types::WrittenRevision(stored.found()->header()) > revision) {
+    return;
+  }
+  stored.Delete();
+  txn.events().Notify(engine::kNotifyGeneric, "del", db, key);
+}
+
+// Returns whether no document is left.
+bool DeleteDocuments(engine::Txn& txn, int db, Deletion* deletion) {
+  const StepBudget budget(txn);
+  const Index& index = deletion->index;
+  types::WritableTree documents(txn, index.documents_id(), types::TreeKind::kElements);
+  for (std::string key; documents.size() > 0;) {
+    if (budget.spent()) return false;
+    documents.TakeAt(0, &key, nullptr);
+    UnlessMissed([&] { DeleteIfUnchanged(txn, db, key, deletion->revision); });
+  }
+  if (!deletion->cursor) return true;
+  const Extractor extractor(index.definition);
+  const auto visit = [&](std::string_view key, const types::Header& header) {
+    if (!extractor.Extract(TimelessView(txn), db, key, header).ok()) return;
+    DeleteIfUnchanged(txn, db, key, deletion->revision);
+  };
+  deletion->cursor = VisitCoveredKeys(txn, db, index.definition, *deletion->cursor, budget, visit);
+  return !deletion->cursor;
+}
+
+}  // namespace
+
+void ContinueBuild(engine::Txn& txn, const Build& build) {
+  const Index index = FindIndex(txn, build.name).value();
+  const Extractor extractor(index.definition);
+  const auto visit = [&](std::string_view key, const types::Header& header) {
+    IndexKey(txn, index, extractor, key, header);
+  };
+  SetBuildCursor(txn, build.name,
+                 VisitCoveredKeys(txn, 0, index.definition, build.cursor, StepBudget(txn), visit));
+}
+
+void ContinueDeletion(engine::Txn& txn, Deletion deletion) {
+  // After a flush, the prefix belongs to no database, or to one whose keys are all newer.
+  const auto& prefixes = txn.databases().prefix;
+  const auto db = static_cast<int>(std::ranges::find(prefixes, deletion.prefix) - prefixes.begin());
+  if (db < engine::kDatabases && !DeleteDocuments(txn, db, &deletion)) {
+    return SaveDeletion(txn, deletion);
+  }
+  EraseDeletion(txn, deletion);
+  BuryTrees(txn, deletion.index.documents_id(), deletion.index.documents_id() + 1);
+}
+
+uint64_t ScanProgress(uint64_t cursor) {
+  constexpr int kFractionBits = 20;
+  return (cursor << types::kCursorShift >> (64 - kFractionBits)) * kWholeScan >> kFractionBits;
+}
+
+uint64_t KeysLeft(const engine::View& view, uint64_t cursor) {
+  const auto keys = static_cast<uint64_t>(types::DatabaseCounts(view, 0).keys);
+  return std::max<uint64_t>(keys * (kWholeScan - ScanProgress(cursor)) / kWholeScan, 1);
+}
+
+}  // namespace metastore::search

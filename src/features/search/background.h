@@ -1,0 +1,25 @@
+// The work on indexes that is too long for one command: indexing the existing keys, and deleting
+// the documents of a dropped index. A step is bounded by the steps that the Txn counts, which are
+// the same on every replica. The command that starts the work takes the first step itself.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "engine/core/txn.h"
+#include "features/search/catalog.h"
+
+namespace metastore::search {
+
+// Takes a step of an unfinished build.
+void ContinueBuild(engine::Txn& txn, const Build& build);
+void ContinueDeletion(engine::Txn& txn, Deletion deletion);
+
+// How far a scan has come, from 0 to below kWholeScan. Keys are spread evenly over the cursors,
+// unless they share hash tags.
+inline constexpr uint64_t kWholeScan = 10'000;
+uint64_t ScanProgress(uint64_t cursor);
+// An estimate of the keys of database 0 from the cursor on; at least 1.
+uint64_t KeysLeft(const engine::View& view, uint64_t cursor);
+
+}  // namespace metastore::search

@@ -1,0 +1,228 @@
+#include "features/search/commands.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "commands/core/rows.h"
+#include "engine/core/slot_states.h"
+#include "features/search/access.h"
+#include "features/search/arguments.h"
+#include "features/search/background.h"
+#include "features/search/indexer.h"
+#include "features/search/replies.h"
+#include "machine/shards/shard_map.h"
+#include "types/core/keyspace_rows.h"
+
+namespace metastore::search {
+namespace {
+
+using commands::Args;
+using commands::CommandSpec;
+using commands::ReadContext;
+using commands::WriteContext;
+
+// Clients compare this text as a whole.
+constexpr std::string_view kUnknownIndex = "Unknown index name";
+// A constant of the state machine.
+constexpr uint64_t kStepsPerDefinitionPart = 16;
+
+Status MayUse(const commands::User* user, Args args, const Definition& definition,
+              Access access = Access::kRead) {
+  if (user == nullptr) return Status::Ok();
+  const auto named = [&args](const CommandSpec& row) {
+    return EqualsIgnoreCase(row.name, args[0]);
+  };
+  return CheckAccess(user, *std::ranges::find_if(Commands(), named), args, definition, access);
+}
+
+// After a change of the catalog, the Indexer parses all definitions again and counts nothing.
+void ChargeReloading(const engine::View& view, const std::vector<Index>& indexes) {
+  for (const Index& index : indexes) {
+    view.CountSteps(index.definition.prefixes.size() * kStepsPerDefinitionPart);
+    for (const Field& field : index.definition.fields) {
+      view.CountSteps(kStepsPerDefinitionPart + field.identifier.size());
+    }
+  }
+}
+
+Status CheckRoomFor(const engine::View& view, const Index& added) {
+  std::vector<Index> indexes = AllIndexes(view);
+  if (indexes.size() >= kMaxIndexes) {
+    return Refusal("ERR there are already {} indexes, which is the limit", kMaxIndexes);
+  }
+  indexes.push_back(added);
+  ChargeReloading(view, indexes);
+  if (LargestOverlap(indexes) <= kMaxIndexesOfKey) return Status::Ok();
+  return Refusal("ERR at most {} indexes may cover the same key. Use a more specific PREFIX",
+                 kMaxIndexesOfKey);
+}
+
+bool HasOtherShards(const engine::View& view) {
+  if (engine::SlotStatesOf(view) == nullptr) return false;
+  const std::optional<shards::ShardMap> map = shards::ReadShardMap(view);
+  return map && std::ranges::any_of(map->shards, [&](const shards::Shard& shard) {
+           return shard.id != map->own && shard.status != shards::ShardStatus::kRemoved;
+         });
+}
+
+Status FtCreate(WriteContext& ctx, Args args, resp::Writer& reply) {
+  if (ctx.db() != 0) return Refusal("Cannot create index on db != 0");
+  if (HasOtherShards(ctx.txn())) {
+    return Refusal("ERR secondary indexes work with one shard only, and this cluster has several");
+  }
+  const std::string_view name = args[1];
+  if (name.size() > kMaxIndexNameBytes) {
+    return Refusal("ERR the name of an index is limited to {} bytes", kMaxIndexNameBytes);
+  }
+  if (FindIndex(ctx.txn(), name)) return Refusal("Index already exists");
+  Result<Definition> definition = Definition::Parse(args.subspan(2));
+  if (!definition.ok()) return definition.status();
+  {
+    json::Work work(ctx.Has(engine::kFullBudget) ? &ctx.txn() : nullptr, UINT64_MAX);
+    RETURN_IF_ERROR(CheckPaths(*definition, &work));
+  }
+  RETURN_IF_ERROR(MayUse(ctx.user(), args, *definition));
+  Index index{std::string(name), std::move(*definition)};
+  RETURN_IF_ERROR(CheckRoomFor(ctx.txn(), index));
+  Indexer::Of(ctx.txn()).Create(std::move(index));
+  ContinueBuild(ctx.txn(), {std::string(name)});
+  reply.Ok();
+  return Status::Ok();
+}
+
+Status DropIndex(WriteContext& ctx, Args args, bool deletes_documents, resp::Writer& reply) {
+  engine::Txn& txn = ctx.txn();
+  const std::optional<Index> index = FindIndex(txn, args[1]);
+  if (!index) return commands::errors::Custom(kUnknownIndex);
+  RETURN_IF_ERROR(MayUse(ctx.user(), args, index->definition,
+                         deletes_documents ? Access::kReadAndWrite : Access::kRead));
+  if (ctx.Has(engine::kFullBudget)) ChargeReloading(txn, AllIndexes(txn));
+  const std::optional<uint64_t> cursor = BuildCursor(txn, index->name);
+  Indexer::Of(txn).Drop(*index, /*keeps_documents=*/deletes_documents);
+  if (deletes_documents) {
+    ContinueDeletion(txn, {*index, types::PrefixOf(txn, 0), txn.last_revision(), cursor});
+  }
+  reply.Ok();
+  return Status::Ok();
+}
+
+Status FtDropIndex(WriteContext& ctx, Args args, resp::Writer& reply) {
+  Arguments options(args.subspan(2));
+  const bool deletes_documents = options.Skip("DD");
+  return options.empty() ? DropIndex(ctx, args, deletes_documents, reply) : options.Unknown();
+}
+
+// python3-redis 4 sends an empty word in place of KEEPDOCS.
+Status FtDrop(WriteContext& ctx, Args args, resp::Writer& reply) {
+  Arguments options(args.subspan(2));
+  const bool keeps_documents = !options.Skip("") && options.Skip("KEEPDOCS");
+  return options.empty() ? DropIndex(ctx, args, !keeps_documents, reply) : options.Unknown();
+}
+
+Status FtSearch(ReadContext& ctx, Args args, resp::Writer& reply) {
+  const std::optional<Index> index = FindIndex(ctx.view(), args[1]);
+  if (!index) return Refusal("{} {}: no such index", kUnknownIndex, Quoted(args[1]));
+  RETURN_IF_ERROR(MayUse(ctx.user(), args, index->definition));
+  for (const std::string_view word : args) ctx.view().CountSteps(word.size());
+  const Result<SearchOptions> options =
+      SearchOptions::Parse(args.subspan(2), index->definition, ctx.view().machine_version());
+  if (!options.ok()) return options.status();
+  const Result<Matches> matches =
+      FindMatches(ctx.view(), *index, options->request, [&reply] { reply.Step(); });
+  if (!matches.ok()) return matches.status();
+  if (matches->keys.size() * options->returned.size() > kMaxReturnedValues) {
+    return Refusal("ERR RETURN is limited to {} values. Use a smaller LIMIT", kMaxReturnedValues);
+  }
+  WriteMatches(ctx, index->definition.source, *options, *matches, reply);
+  return Status::Ok();
+}
+
+Status FtInfo(ReadContext& ctx, Args args, resp::Writer& reply) {
+  const std::optional<Index> index = FindIndex(ctx.view(), args[1]);
+  if (!index) return commands::errors::Custom(kUnknownIndex);
+  RETURN_IF_ERROR(MayUse(ctx.user(), args, index->definition));
+  WriteInfo(ctx.view(), *index, reply);
+  return Status::Ok();
+}
+
+Status FtList(ReadContext& ctx, Args args, resp::Writer& reply) {
+  std::vector<Index> indexes = AllIndexes(ctx.view());
+  std::erase_if(indexes,
+                [&](const Index& each) { return !MayUse(ctx.user(), args, each.definition).ok(); });
+  reply.Set(indexes.size());
+  for (const Index& index : indexes) reply.Bulk(index.name);
+  return Status::Ok();
+}
+
+Status FtUnsupported(ReadContext& /*ctx*/, Args args, resp::Writer& /*reply*/) {
+  return Refusal(
+      "ERR {} is not supported. Indexes have FT.CREATE, FT.SEARCH, FT.INFO, FT._LIST and "
+      "FT.DROPINDEX",
+      args[0]);
+}
+
+constexpr CommandSpec FtRow(commands::Signature signature, int arity, uint32_t flags,
+                            commands::Handler handler, std::string_view complexity,
+                            std::string_view summary) {
+  return commands::RowMaker{commands::kAclSearch, "search"}(signature, arity, flags, handler, {},
+                                                            "8.0.0", complexity, summary)
+      .With(commands::Trait::kReadsByIndex)
+      .Since(engine::kBoundedWork);
+}
+
+constexpr CommandSpec Refused(commands::Signature signature) {
+  return FtRow(signature, -1, commands::kReadonly, FtUnsupported, "O(1)",
+               "Not supported: returns an error.");
+}
+
+constexpr CommandSpec kSearchCommands[] = {
+    FtRow("ft.create name [ON source(HASH|JSON)] [PREFIX (count prefix...)] [SCORE score] "
+          "[STOPWORDS (count [word...])] SCHEMA (field [AS alias] type(TAG|NUMERIC) "
+          "[SEPARATOR separator] [CASESENSITIVE] [SORTABLE] [NOINDEX])...",
+          -5, commands::kWrite | commands::kDenyOom, FtCreate,
+          "O(1), and O(N) in the background for N keys",
+          "Creates an index of hashes or JSON documents."),
+    FtRow("ft.search name query [NOCONTENT] [RETURN (count [field...])] "
+          "[SORTBY (sort-field [order(ASC|DESC)])] [LIMIT (offset count)] "
+          "[PARAMS (count [parameter...])] [DIALECT version]",
+          -3, commands::kReadonly | commands::kLargeReply, FtSearch,
+          "O(M log N) for M results, or for M matches of the most selective condition",
+          "Returns the documents of an index that match a query."),
+    FtRow("ft.info name", 2, commands::kReadonly, FtInfo, "O(log N)",
+          "Returns the definition, size and progress of an index."),
+    FtRow("ft._list", 1, commands::kReadonly, FtList, "O(N) for N indexes", "Lists the indexes."),
+    FtRow("ft.dropindex name [DD]", -2, commands::kWrite, FtDropIndex,
+          "O(1), and O(N) in the background for N documents",
+          "Deletes an index and, with DD, its documents."),
+    FtRow("ft.drop name [KEEPDOCS]", -2, commands::kWrite, FtDrop,
+          "O(1), and O(N) in the background for N documents",
+          "Deletes an index and, without KEEPDOCS, its documents."),
+    Refused("ft.aggregate [argument...]"),
+    Refused("ft.aliasadd [argument...]"),
+    Refused("ft.aliasdel [argument...]"),
+    Refused("ft.aliasupdate [argument...]"),
+    Refused("ft.alter [argument...]"),
+    Refused("ft.config [argument...]"),
+    Refused("ft.cursor [argument...]"),
+    Refused("ft.dictadd [argument...]"),
+    Refused("ft.dictdel [argument...]"),
+    Refused("ft.dictdump [argument...]"),
+    Refused("ft.explain [argument...]"),
+    Refused("ft.explaincli [argument...]"),
+    Refused("ft.hybrid [argument...]"),
+    Refused("ft.profile [argument...]"),
+    Refused("ft.spellcheck [argument...]"),
+    Refused("ft.sugadd [argument...]"),
+    Refused("ft.sugdel [argument...]"),
+    Refused("ft.sugget [argument...]"),
+    Refused("ft.suglen [argument...]"),
+    Refused("ft.syndump [argument...]"),
+    Refused("ft.synupdate [argument...]"),
+    Refused("ft.tagvals [argument...]"),
+};
+
+}  // namespace
+
+std::span<const CommandSpec> Commands() { return kSearchCommands; }
+
+}  // namespace metastore::search

@@ -1,0 +1,194 @@
+#include "features/search/index_trees.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "base/coding.h"
+#include "engine/core/system_keys.h"
+#include "types/core/keyspace_rows.h"
+#include "types/tree/writable_tree.h"
+
+namespace metastore::search {
+namespace {
+
+constexpr std::string_view kDueNote = "d";  // sorts first
+constexpr std::string_view kFailureNote = "f";
+constexpr std::string_view kSeveralNote = "m";
+
+std::string DueNote(int64_t due_ms, std::string_view key) {
+  std::string note(kDueNote);
+  PutBig64(&note, static_cast<uint64_t>(due_ms));
+  return note.append(key);
+}
+
+std::string FailureNote(std::string_view key) {
+  std::string note = std::string(kFailureNote).append(key.substr(0, kMaxKeyBytes));
+  if (key.size() > kMaxKeyBytes) PutBig64(&note, types::KeyHash(key));
+  return note;
+}
+
+std::string SeveralNote(size_t field, std::string_view key) {
+  return std::string(kSeveralNote).append(1, static_cast<char>(field)).append(key);
+}
+
+bool HasSeveral(std::string_view terms) {
+  if (!terms.empty()) TakePart(&terms);
+  return !terms.empty();
+}
+
+std::vector<std::string_view> SortedTerms(std::string_view terms) {
+  std::vector<std::string_view> sorted;
+  while (!terms.empty()) sorted.push_back(TakePart(&terms));
+  std::ranges::sort(sorted);
+  return sorted;
+}
+
+types::WritableTree Writable(engine::Txn& txn, uint64_t id) {
+  return {txn, id, types::TreeKind::kElements};
+}
+
+// Replaces the postings and notes of one key. Either document may be null.
+class RowChange {
+ public:
+  RowChange(engine::Txn& txn, const Index& index, std::string_view key)
+      : txn_(txn), index_(index), key_(key), notes_(Writable(txn, index.notes_id())) {}
+
+  void Apply(const Document* before, const Document* after) {
+    ChangeDue(before ? before->due_ms() : std::nullopt, after ? after->due_ms() : std::nullopt);
+    std::string_view old_fields = before ? before->fields() : "";
+    std::string_view new_fields = after ? after->fields() : "";
+    for (size_t field = 0; field < index_.definition.fields.size(); ++field) {
+      const std::string_view old_terms = before ? TakePart(&old_fields) : "";
+      const std::string_view new_terms = after ? TakePart(&new_fields) : "";
+      if (old_terms != new_terms && index_.definition.fields[field].has_postings()) {
+        ChangeTerms(field, old_terms, new_terms);
+      }
+    }
+  }
+
+ private:
+  void ChangeDue(std::optional<int64_t> old_ms, std::optional<int64_t> new_ms) {
+    if (old_ms == new_ms) return;
+    if (old_ms) notes_.Erase(DueNote(*old_ms, key_));
+    if (new_ms) notes_.Put(DueNote(*new_ms, key_), {});
+  }
+
+  void ChangeTerms(size_t field, std::string_view old_terms, std::string_view new_terms) {
+    types::WritableTree postings = Writable(txn_, index_.postings_id(field));
+    const bool had_several = HasSeveral(old_terms), has_several = HasSeveral(new_terms);
+    if (!had_several && !has_several) {
+      if (!old_terms.empty()) postings.Erase(Posting(TakePart(&old_terms)));
+      if (!new_terms.empty()) postings.Put(Posting(TakePart(&new_terms)), {});
+      return;
+    }
+    if (!has_several) notes_.Erase(SeveralNote(field, key_));
+    if (!had_several) notes_.Put(SeveralNote(field, key_), {});
+    const std::vector<std::string_view> from = SortedTerms(old_terms), to = SortedTerms(new_terms);
+    for (const std::string_view term : from) {
+      if (!std::ranges::binary_search(to, term)) postings.Erase(Posting(term));
+    }
+    for (const std::string_view term : to) {
+      if (!std::ranges::binary_search(from, term)) postings.Put(Posting(term), {});
+    }
+  }
+
+  std::string_view Posting(std::string_view term) { return posting_.assign(term).append(key_); }
+
+  engine::Txn& txn_;
+  const Index& index_;
+  const std::string_view key_;
+  types::WritableTree notes_;
+  std::string posting_;
+};
+
+}  // namespace
+
+std::optional<Document> IndexTrees::Find(std::string_view key) const {
+  std::string bytes;
+  if (!documents().Get(key, &bytes)) return std::nullopt;
+  return Document(std::move(bytes));
+}
+
+bool IndexTrees::IsSingleValued(size_t field) const {
+  const std::string prefix = SeveralNote(field, {});
+  const types::TreeCursor first = notes().LowerBound(prefix);
+  return !first.Valid() || !first.key().starts_with(prefix);
+}
+
+uint64_t IndexTrees::CountDue(int64_t now_ms) const {
+  return notes().Rank(DueNote(now_ms + 1, {}));
+}
+
+std::string IndexTrees::DueKeyAt(uint64_t rank) const {
+  return std::string(notes().At(rank).key().substr(kDueNote.size() + sizeof(uint64_t)));
+}
+
+uint64_t IndexTrees::CountFailures() const {
+  return notes().Rank(engine::PrefixEnd(kFailureNote)) - notes().Rank(kFailureNote);
+}
+
+std::optional<Failure> IndexTrees::FirstFailure() const {
+  const types::TreeCursor first = notes().LowerBound(kFailureNote);
+  if (!first.Valid() || !first.key().starts_with(kFailureNote)) return std::nullopt;
+  return Failure{std::string(first.key().substr(kFailureNote.size(), kMaxKeyBytes)),
+                 std::string(first.value())};
+}
+
+std::optional<uint64_t> IndexTrees::CountRowsOf(std::string_view key,
+                                                const Result<Document>& content) const {
+  uint64_t rows = 0;
+  bool complete = true;
+  const auto expect = [&](const types::Tree& tree, std::string_view row, std::string_view value) {
+    std::string stored;
+    complete = complete && tree.Get(row, &stored) && stored == value;
+    ++rows;
+  };
+  if (content.ok()) {
+    expect(documents(), key, content->bytes());
+    if (const auto due_ms = content->due_ms()) expect(notes(), DueNote(*due_ms, key), {});
+    for (size_t field = 0; field < definition().fields.size(); ++field) {
+      if (!definition().fields[field].has_postings()) continue;
+      std::string_view terms = content->terms(field);
+      if (HasSeveral(terms)) expect(notes(), SeveralNote(field, key), {});
+      while (!terms.empty()) expect(postings(field), std::string(TakePart(&terms)).append(key), {});
+    }
+  } else if (content.code() != Code::kNotFound) {
+    expect(notes(), FailureNote(key), content.status().message());
+  }
+  return complete ? std::optional(rows) : std::nullopt;
+}
+
+void CreateTrees(engine::Txn& txn, Index* index) {
+  index->first_id = txn.NewVersion();
+  for (uint64_t id = index->first_id + 1; id < index->end_id(); ++id) {
+    const uint64_t reserved = txn.NewVersion();
+    CHECK_EQ(reserved, id);
+  }
+  // Most writes search these two. An empty root is cached, which a missing one is not.
+  for (const uint64_t id : {index->documents_id(), index->notes_id()}) {
+    txn.EditPage(types::RootOf(id, types::TreeKind::kElements), {engine::PageEdit::kCreate});
+  }
+}
+
+void BuryTrees(engine::Txn& txn, uint64_t first_id, uint64_t end_id) {
+  // Like a set, each collection has only the tree of its elements.
+  for (uint64_t id = first_id; id < end_id; ++id) {
+    types::Bury(txn, id, types::Type::kSet, types::kPaged);
+  }
+}
+
+void UpdateRows(engine::Txn& txn, const Index& index, std::string_view key,
+                const Result<Document>& content) {
+  const std::optional<Document> before = IndexTrees(txn, index).Find(key);
+  if (!content.ok() && content.code() != Code::kNotFound) {
+    Writable(txn, index.notes_id()).Put(FailureNote(key), content.status().message());
+  } else if (!before) {
+    Writable(txn, index.notes_id()).Erase(FailureNote(key));
+  }
+  if (content.ok() ? before && before->bytes() == content->bytes() : !before) return;
+  RowChange(txn, index, key).Apply(before ? &*before : nullptr, content.ok() ? &*content : nullptr);
+  types::WritableTree documents = Writable(txn, index.documents_id());
+  content.ok() ? documents.Put(key, content->bytes()) : documents.Erase(key);
+}
+
+}  // namespace metastore::search

@@ -1,0 +1,74 @@
+// The rows of one index. They are stored in counted trees, so the size of a range and the row at an
+// offset cost O(log n), whatever was deleted earlier.
+//
+//   documents  key                  → document (document.h)
+//   postings   term key             → empty      one tree for each field
+//   notes      'd' due_ms:be64 key  → empty      the document has an expiry time
+//              'f' key              → reason     the key cannot be indexed
+//              'm' field:u8 key     → empty      the document has several terms in the field
+//
+// In an 'f' row, a key that is too long is cut off and followed by its hash.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "base/status.h"
+#include "engine/core/txn.h"
+#include "features/search/catalog.h"
+#include "features/search/document.h"
+#include "types/tree/tree.h"
+
+namespace metastore::search {
+
+struct Failure {
+  std::string key;
+  std::string reason;
+};
+
+// The View and the Index must outlive it.
+class IndexTrees {
+ public:
+  IndexTrees(const engine::View& view, const Index& index) : view_(view), index_(index) {}
+
+  const Definition& definition() const { return index_.definition; }
+  types::Tree documents() const { return Open(index_.documents_id()); }
+  types::Tree postings(size_t field) const { return Open(index_.postings_id(field)); }
+  std::optional<Document> Find(std::string_view key) const;
+
+  // Whether no document has several terms in the field, so that its postings count documents.
+  bool IsSingleValued(size_t field) const;
+
+  // The documents whose expiry time is not after `now_ms`. The key at a rank below their number is
+  // DueKeyAt, in the order of those times.
+  uint64_t CountDue(int64_t now_ms) const;
+  std::string DueKeyAt(uint64_t rank) const;
+
+  uint64_t CountFailures() const;
+  std::optional<Failure> FirstFailure() const;
+
+  // For the offline check. Returns how many rows the key must have, or none if one is missing.
+  std::optional<uint64_t> CountRowsOf(std::string_view key, const Result<Document>& content) const;
+
+ private:
+  types::Tree Open(uint64_t id) const { return {view_, id, types::TreeKind::kElements}; }
+  types::Tree notes() const { return Open(index_.notes_id()); }
+
+  const engine::View& view_;
+  const Index& index_;
+};
+
+// Gives the index new, empty trees.
+void CreateTrees(engine::Txn& txn, Index* index);
+// Queues the trees with the ids [first_id, end_id) for reclaiming.
+void BuryTrees(engine::Txn& txn, uint64_t first_id, uint64_t end_id);
+
+// Makes the key's rows agree with `content`, a result of Extractor::Extract. It writes only the
+// rows that differ.
+void UpdateRows(engine::Txn& txn, const Index& index, std::string_view key,
+                const Result<Document>& content);
+
+}  // namespace metastore::search

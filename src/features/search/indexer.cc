@@ -1,0 +1,139 @@
+#include "features/search/indexer.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "base/memory_budget.h"
+#include "commands/core/write_rules.h"
+#include "features/search/arguments.h"
+#include "features/search/index_trees.h"
+#include "features/search/timeless_view.h"
+#include "types/core/key_uses.h"
+
+namespace metastore::search {
+namespace {
+
+// Before state machine 11, an index never made a deletion fail.
+std::optional<MemoryBudget::Suspended> UnchargedDeletion(const engine::Txn& txn) {
+  if (txn.machine_version() >= engine::kFullBudget) return std::nullopt;
+  return std::optional<MemoryBudget::Suspended>(std::in_place);
+}
+
+}  // namespace
+
+Indexer& Indexer::Of(engine::Txn& txn) {
+  Indexer& indexer = txn.Attached<Indexer>();
+  indexer.txn_ = &txn;
+  return indexer;
+}
+
+const std::vector<Indexer::Cached>& Indexer::indexes() {
+  if (!stale_) return indexes_;
+  // Replicas fill the cache at different points, so it must not be charged to a command.
+  // kMaxIndexes, kMaxDefinitionBytes and kMaxKeptPathBytes bound it.
+  const engine::Txn::Uncounted uncounted(*txn_);
+  const MemoryBudget::Suspended unbudgeted;
+  std::vector<Cached> before = std::exchange(indexes_, {});
+  for (Index& index : AllIndexes(*txn_)) {
+    // Compiling paths is the costly part, and a change of the catalog pays only for its own.
+    const auto same = std::ranges::find_if(before, [&](const Cached& each) {
+      return each.index.name == index.name && each.index.definition == index.definition;
+    });
+    Extractor extractor =
+        same != before.end() ? std::move(same->extractor) : Extractor(index.definition);
+    indexes_.push_back({std::move(index), std::move(extractor)});
+  }
+  stale_ = false;
+  return indexes_;
+}
+
+void Indexer::BeforeCatalogChange() {
+  Forget();
+  txn_->OnRollback([this] { Forget(); });
+}
+
+void Indexer::BeginEntry() {
+  if (!indexes().empty()) txn_->observers().Add(this);
+}
+
+void Indexer::Create(Index index) {
+  BeforeCatalogChange();
+  CreateTrees(*txn_, &index);
+  SaveIndex(*txn_, index);
+  SetBuildCursor(*txn_, index.name, 0);
+  txn_->observers().Add(this);
+}
+
+void Indexer::Drop(const Index& index, bool keeps_documents) {
+  BeforeCatalogChange();
+  EraseIndex(*txn_, index.name);
+  BuryTrees(*txn_, keeps_documents ? index.notes_id() : index.first_id, index.end_id());
+}
+
+void Indexer::Refresh(std::string_view key) {
+  if (indexes().empty()) return;
+  const std::optional<types::Record> record = types::Peek(TimelessView(*txn_), 0, key);
+  record ? OnPut(0, key, record->header(), record->payload()) : OnRemove(0, key, {});
+}
+
+template <class Update>
+void Indexer::UpdateIndexesOf(std::string_view key, Update update) {
+  commands::WriteRules& rules = commands::RulesOf(*txn_);
+  for (const Cached& each : indexes()) {
+    if (!each.index.definition.Covers(key)) continue;
+    if (rules.limits_work && rules.upkeep_steps > kMaxUpkeepSteps) {
+      throw commands::WorkExceeded{
+          Refusal("ERR updating the indexes exceeds the limit of {} steps, so the command had no "
+                  "effect. Change fewer keys or paths at a time",
+                  kMaxUpkeepSteps)};
+    }
+    const uint64_t before = txn_->script_steps();
+    update(each);
+    rules.upkeep_steps += txn_->script_steps() - before;
+  }
+}
+
+void Indexer::OnPut(int db, std::string_view key, const types::Header& header,
+                    std::string_view /*payload*/) {
+  if (db != 0) return;
+  UpdateIndexesOf(
+      key, [&](const Cached& each) { IndexKey(*txn_, each.index, each.extractor, key, header); });
+}
+
+void Indexer::OnRemove(int db, std::string_view key, engine::Removal /*cause*/) {
+  if (db != 0) return;
+  const auto uncharged = UnchargedDeletion(*txn_);
+  UpdateIndexesOf(
+      key, [&](const Cached& each) { UpdateRows(*txn_, each.index, key, Status::NotFound()); });
+}
+
+void Indexer::OnFlush(int db) {
+  if (db != 0) return;
+  const auto uncharged = UnchargedDeletion(*txn_);
+  // A live import replaces only keys. It copies no indexes, and FT.CREATE is refused meanwhile.
+  const bool keeps_definitions = commands::RulesOf(*txn_).follows_source;
+  for (const Cached& each : indexes()) {
+    Drop(each.index);
+    if (keeps_definitions) Create(each.index);
+  }
+}
+
+// The indexes stay with database 0, and are built again from its new keys.
+void Indexer::OnSwap(int db, int other_db) {
+  if (db != 0 && other_db != 0) return;
+  for (const Cached& each : indexes()) {
+    Drop(each.index);
+    Create(each.index);
+  }
+}
+
+void IndexKey(engine::Txn& txn, const Index& index, const Extractor& extractor,
+              std::string_view key, const types::Header& header) {
+  // Indexing is not a use of the key that should protect it from eviction.
+  const types::UseRecorder::Scope unrecorded(nullptr, false);
+  const MemoryBudget::Temporaries temporaries;
+  UpdateRows(txn, index, key, extractor.Extract(TimelessView(txn), 0, key, header));
+}
+
+}  // namespace metastore::search

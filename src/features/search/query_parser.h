@@ -1,0 +1,41 @@
+// The query language of FT.SEARCH.
+//
+//   query   := all ('|' all)*
+//   all     := operand+
+//   operand := '*' | '-' operand | '(' query ')' | 'ismissing(@' name ')'
+//            | '@' name ':{' tag ('|' tag)* '}' | '@' name ':[' bound [bound] ']'
+//            | '@' name ('==' | '!=' | '<' | '<=' | '>' | '>=') number
+//   tag     := text ['*'] | '"' text '"' | '$' parameter
+//   bound   := ['('] number
+//   number  := ['-' | '+'] '$' parameter | a double, including inf
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "base/status.h"
+#include "commands/core/context.h"
+#include "features/search/condition.h"
+#include "features/search/definition.h"
+
+namespace metastore::search {
+
+inline constexpr size_t kMaxQueryBytes = 128 << 10;
+inline constexpr size_t kMaxQueryDepth = 128;
+inline constexpr size_t kMaxQueryTerms = 4096;  // tags and ranges
+
+struct QueryOptions {
+  commands::Args parameters = {};  // names and values in turn
+  // In dialect 1, a condition on a field that is not indexed matches nothing. Later ones refuse it.
+  uint64_t dialect = 1;
+};
+
+// An error gives the offset at which the text stops making sense.
+Result<Condition> ParseQuery(std::string_view text, const Definition& definition,
+                             const QueryOptions& options = {});
+
+// The option FILTER of FT.SEARCH, which means `@field:[min max]`.
+Result<Condition> ParseFilter(std::string_view field, std::string_view min, std::string_view max,
+                              const Definition& definition);
+
+}  // namespace metastore::search

@@ -1,0 +1,82 @@
+#include "features/search/search.h"
+
+#include "engine/core/cluster_settings.h"
+#include "features/search/background.h"
+#include "features/search/index_trees.h"
+#include "features/search/indexer.h"
+#include "machine/cleanup_job.h"
+#include "machine/shards/items.h"
+
+namespace metastore::search {
+namespace {
+
+using replica::jobs::Backlog;
+using replica::jobs::Round;
+
+constexpr size_t kMeasuredDeletions = 16;
+
+Backlog MeasureBuilds(const Round& round) {
+  uint64_t keys = 0;
+  for (const Build& build : AllBuilds(round.view)) keys += KeysLeft(round.view, build.cursor);
+  return {keys, round.node.applied, round.node.cluster_disk_nearly_full};
+}
+
+Backlog MeasureDeletions(const Round& round) {
+  uint64_t keys = 0;
+  for (const Deletion& deletion : FirstDeletions(round.view, kMeasuredDeletions)) {
+    keys += IndexTrees(round.view, deletion.index).documents().size();
+    keys += deletion.cursor ? KeysLeft(round.view, *deletion.cursor) : 1;
+  }
+  return Steady(round, keys);
+}
+
+}  // namespace
+
+void Search::Apply(const replica::Item& item, bool /*own*/, std::string* /*reply*/) {
+  if (item.kind == kBuildIndex) {
+    const std::vector<Build> builds = AllBuilds(txn());
+    if (!builds.empty()) ContinueBuild(txn(), builds.front());
+  } else {
+    for (Deletion& first : FirstDeletions(txn(), 1)) ContinueDeletion(txn(), std::move(first));
+  }
+}
+
+void Search::Load() { Indexer::Of(txn()).Forget(); }
+
+// The change stream takes its key unobserved, and may replace a document that has expired.
+void Search::OnSettingsChanged() {
+  const std::string key = engine::SettingsOf(txn()).change_stream;
+  if (!key.empty()) Indexer::Of(txn()).Refresh(key);
+}
+
+void Search::BeginEntry() { Indexer::Of(txn()).BeginEntry(); }
+
+// Writers add nothing to these backlogs.
+void Search::AddJobs(const replica::jobs::JobOptions& /*options*/,
+                     replica::jobs::Jobs* jobs) const {
+  using replica::jobs::CleanupJob;
+  using replica::jobs::JobTraits;
+  jobs->push_back(std::make_unique<CleanupJob>(JobTraits{.name = "index_build", .scales = false},
+                                               kBuildIndex, MeasureBuilds));
+  jobs->push_back(std::make_unique<CleanupJob>(JobTraits{.name = "index_drop", .scales = false},
+                                               kDeleteDocuments, MeasureDeletions));
+}
+
+// A query would find only the documents of one shard.
+std::string_view Search::ObstacleToSharding(const engine::View& view) const {
+  if (AllIndexes(view).empty()) return {};
+  return "has secondary indexes, which work only with one shard; remove them with FT.DROPINDEX";
+}
+
+Status Search::CheckMove(const engine::View& view, shards::MoveStage stage) const {
+  if (stage != shards::MoveStage::kBegin && stage != shards::MoveStage::kAccept)
+    return Status::Ok();
+  if (!AllIndexes(view).empty()) {
+    return shards::Refusal(
+        "secondary indexes work with one shard only; remove them with FT.DROPINDEX first");
+  }
+  if (FirstDeletions(view, 1).empty()) return Status::Ok();
+  return shards::NotYet("FT.DROPINDEX DD is still deleting documents");
+}
+
+}  // namespace metastore::search

@@ -1,0 +1,39 @@
+// The arguments of FT.SEARCH.
+#pragma once
+
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "base/status.h"
+#include "commands/core/context.h"
+#include "features/json/path.h"
+#include "features/search/searcher.h"
+
+namespace metastore::search {
+
+inline constexpr uint64_t kMaxResults = 1'000'000;
+inline constexpr uint64_t kMaxReturnedValues = 20'000'000;  // results times fields of RETURN
+inline constexpr size_t kMaxReturnArguments = 1024;
+inline constexpr size_t kMaxParameterArguments = 2048;
+inline constexpr size_t kMaxFilters = 128;
+
+struct Returned {
+  std::string_view name;                // in the reply
+  std::string_view identifier;          // a hash field, or the text of the path
+  std::optional<json::Path> path = {};  // in an index of JSON documents
+};
+
+// It borrows from the arguments and the definition.
+struct SearchOptions {
+  // `args` begin with the query.
+  static Result<SearchOptions> Parse(commands::Args args, const Definition& definition,
+                                     uint8_t machine_version = engine::kMachineVersion);
+
+  SearchRequest request;
+  bool with_content = true;
+  std::vector<Returned> returned;  // empty: all fields of a hash
+  uint64_t dialect = 1;
+};
+
+}  // namespace metastore::search

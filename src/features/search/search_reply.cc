@@ -1,0 +1,145 @@
+// The reply of FT.SEARCH. The contents of each key are read only when it is their turn, so a long
+// reply can be streamed.
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/dry_run.h"
+#include "base/memory_budget.h"
+#include "commands/core/errors.h"
+#include "features/json/document.h"
+#include "features/search/replies.h"
+#include "types/hash.h"
+
+namespace metastore::search {
+namespace {
+
+// From this dialect on, a path returns the array of all its matches instead of the first.
+constexpr uint64_t kArrayDialect = 3;
+
+using Contents = std::vector<std::pair<std::string_view, Result<std::string>>>;
+
+void WriteContents(const Contents& contents, resp::Writer& reply) {
+  reply.Map(contents.size());
+  for (const auto& [name, value] : contents) {
+    reply.Bulk(name);
+    // A part of the reply may have been sent, so an error can only take the value's place.
+    value.ok() ? reply.Bulk(*value) : commands::WriteError(value.status(), reply);
+  }
+}
+
+void WriteHash(const commands::ReadContext& ctx, std::string_view key, const SearchOptions& options,
+               resp::Writer& reply) {
+  const Result<types::Hash> hash = types::Hash::Find(ctx.view(), 0, key, ctx.encoding_limits());
+  if (options.returned.empty()) {
+    return resp::WriteCounted(reply, resp::Aggregate::kMap, [&] {
+      size_t pairs = 0;
+      hash->ForEach([&](std::string_view field, std::string_view value) {
+        reply.Bulk(field);
+        reply.Bulk(value);
+        ++pairs;
+        return true;
+      });
+      return pairs;
+    });
+  }
+  std::vector<const Returned*> present;
+  for (const Returned& returned : options.returned) {
+    if (hash->ValueSize(returned.identifier)) present.push_back(&returned);
+  }
+  reply.Map(present.size());
+  std::string value;
+  for (const Returned* returned : present) {
+    CHECK(hash->Get(returned->identifier, &value));
+    reply.Bulk(returned->name);
+    reply.Bulk(value);
+  }
+}
+
+// Empty if nothing matches.
+std::optional<std::string> TextAt(const json::Path& path, const json::Value& root, bool as_array) {
+  std::optional<std::string> text;
+  json::ForEachMatch(path, root, [&](const json::Value& match) {
+    MemoryBudget::Hold(match.TextBytes());
+    if (as_array) {
+      text ? text->push_back(',') : text.emplace().push_back('[');
+      match.AppendText(&*text);
+    } else {
+      text = match.kind() == json::Kind::kString && !path.IsRoot() ? match.String() : match.Text();
+    }
+    return as_array;
+  });
+  if (text && as_array) text->push_back(']');
+  return text;
+}
+
+void WriteJson(const engine::View& view, std::string_view key, const SearchOptions& options,
+               json::Work* work, resp::Writer& reply) {
+  const std::optional<types::Record> record = types::Find(view, 0, key);
+  CHECK(record.has_value());
+  Contents contents;
+  {
+    const MemoryBudget::Temporaries temporaries;
+    for (const Returned& returned : options.returned) {
+      if (!returned.path) continue;
+      const Status status = json::WithinLimits([&] {
+        const json::Document document(view, record->payload(), work);
+        auto text = TextAt(*returned.path, document.root(), options.dialect >= kArrayDialect);
+        if (text) contents.emplace_back(returned.name, std::move(*text));
+        return Status::Ok();
+      });
+      if (!status.ok()) contents.emplace_back(returned.name, status);
+    }
+  }
+  WriteContents(contents, reply);
+}
+
+}  // namespace
+
+void WriteMatches(const commands::ReadContext& ctx, Source source, const SearchOptions& options,
+                  const Matches& matches, resp::Writer& reply) {
+  json::Work work(&ctx.view());
+  const auto write_contents = [&](std::string_view key) {
+    reply.Step();
+    ctx.view().CountSteps(options.returned.size());
+    UnlessMissed([&] {
+      source == Source::kHash ? WriteHash(ctx, key, options, reply)
+                              : WriteJson(ctx.view(), key, options, &work, reply);
+    });
+  };
+  const auto total = static_cast<int64_t>(matches.total);
+  if (reply.protocol() == 2) {
+    reply.Array(1 + matches.keys.size() * (options.with_content ? 2 : 1));
+    reply.Integer(total);
+    for (const std::string& key : matches.keys) {
+      reply.Bulk(key);
+      if (options.with_content) write_contents(key);
+    }
+    return;
+  }
+  reply.Map(5);
+  reply.SimpleString("attributes");
+  reply.Array(0);
+  reply.SimpleString("format");
+  reply.SimpleString("STRING");
+  reply.SimpleString("results");
+  reply.Array(matches.keys.size());
+  for (const std::string& key : matches.keys) {
+    reply.Map(options.with_content ? 3 : 2);
+    reply.SimpleString("id");
+    reply.Bulk(key);
+    if (options.with_content) {
+      reply.SimpleString("extra_attributes");
+      write_contents(key);
+    }
+    reply.SimpleString("values");
+    reply.Array(0);
+  }
+  reply.SimpleString("total_results");
+  reply.Integer(total);
+  reply.SimpleString("warning");
+  reply.Array(0);
+}
+
+}  // namespace metastore::search

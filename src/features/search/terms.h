@@ -1,0 +1,51 @@
+// A term is a tag or a number, encoded so that terms sort as their values do and none begins
+// another. Every condition on a field is therefore a set of intervals, both of terms and of the
+// rows `term key` in which an index lists its documents.
+//
+//   number := be64 of the double, with all bits flipped if negative and otherwise the top bit
+//   tag    := byte* 0x00        0x00, 0x01 as 0x01 0x01, 0x01 0x02; 0xfe, 0xff as 0xfe 0x01, 0xfe
+//   0x02
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "features/search/definition.h"
+
+namespace metastore::search {
+
+// `number` must not be NaN.
+std::string NumberTerm(double number);
+std::string TagTerm(const Field& field, std::string_view tag);
+// The term with which `row` begins.
+std::string_view LeadingTerm(FieldType type, std::string_view row);
+
+// Sorts after every term and row.
+inline constexpr std::string_view kAboveTerms = "\xff\xff";
+
+struct Interval {
+  static Interval Of(std::string_view term);
+  static Interval OfTagsWithPrefix(const Field& field, std::string_view prefix);
+  bool IsOneTerm(FieldType type) const;
+
+  std::string low;
+  std::string end;
+};
+
+// A set of terms, as ascending intervals that are neither empty nor adjacent.
+class TermSet {
+ public:
+  TermSet() = default;
+  explicit TermSet(std::vector<Interval> intervals);
+  static TermSet Everything() { return TermSet().Complement(); }
+
+  const std::vector<Interval>& intervals() const { return intervals_; }
+  bool Contains(std::string_view term) const;
+  TermSet Complement() const;
+
+ private:
+  std::vector<Interval> intervals_;
+};
+
+}  // namespace metastore::search

@@ -1,0 +1,28 @@
+// The actions of `metaStore shard`. Each declares its flags, does its work and returns the exit
+// code. None keeps any state outside the cluster, so each may be run again after a failure.
+#pragma once
+
+#include <functional>
+
+#include "cli/subcommands/command_line.h"
+#include "cli/subcommands/server_flags.h"
+#include "cli/subcommands/table.h"
+#include "features/sharding/cli/cluster_links.h"
+
+namespace metastore::cli {
+
+extern const Subcommand kShard;
+
+int RunShardAdd(CommandLine* line);
+int RunShardRebalance(CommandLine* line);
+int RunShardRemove(CommandLine* line);
+int RunShardMove(CommandLine* line);
+int RunShardCancel(CommandLine* line);
+int RunShardStatus(CommandLine* line);
+int RunShardAttach(CommandLine* line);
+
+// After CommandLine::Parse: connects to the cluster, runs the action and reports its error.
+int RunOnCluster(const CommandLine& line, const ServerFlags& server,
+                 const std::function<Status(ClusterLinks*)>& action);
+
+}  // namespace metastore::cli

@@ -1,0 +1,239 @@
+// `metaStore shard add` carries the steps of features/sharding/node/administration.h between a
+// cluster and an empty group.
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "client/server_info.h"
+#include "features/sharding/cli/actions.h"
+#include "features/sharding/cli/requests.h"
+#include "server/routing/members.h"
+
+namespace metastore::cli {
+namespace {
+
+using shards::ShardId;
+
+constexpr int64_t kMemberCheckMs = 2000;
+
+Status CheckClusterMode(client::Client* node) {
+  const Result<resp::Value> info = node->Call({"INFO", "cluster"});
+  if (!info.ok() || client::InfoField(info->text, "cluster_enabled") != "0") return Status::Ok();
+  return Status::InvalidArgument(
+      fmt::format("cluster-enabled is off on {}; restart the node with cluster-enabled yes",
+                  node->endpoint().Name()));
+}
+
+// Nullopt if the node does not tell.
+std::optional<std::string> OptionOf(client::Client* node, std::string_view name) {
+  const Result<resp::Value> pair = node->Call({"CONFIG", "GET", name});
+  if (!pair.ok() || pair->children.size() != 2) return std::nullopt;
+  return pair->children[1].text;
+}
+
+// Unlike the users, requirepass is not copied, so the new shard could be open or lock clients out.
+Status CheckPassword(client::Client* node, const std::string& requirepass) {
+  if (requirepass.empty() || OptionOf(node, "requirepass").value_or(requirepass) == requirepass) {
+    return Status::Ok();
+  }
+  return Status::InvalidArgument(fmt::format(
+      "{} lacks the cluster's requirepass, which is not copied; set it on every new node",
+      node->endpoint().Name()));
+}
+
+bool HaveSameAddress(const replica::TopologyNode& a, const replica::TopologyNode& b) {
+  return a.host == b.host && a.PortFor(/*by_tls=*/false) == b.PortFor(/*by_tls=*/false);
+}
+
+// A shard that was founded again on empty directories looks like a new group. As a second shard at
+// the same address, it would redirect the clients of the lost one to itself.
+Status CheckAddressesAreFree(const replica::Topology& group, const shards::ShardMap& map) {
+  for (const shards::Shard& shard : map.shards) {
+    if (shard.status == shards::ShardStatus::kRemoved) continue;
+    for (const replica::TopologyNode& node : group.nodes) {
+      const auto is_displaced = [&node](const replica::TopologyNode& member) {
+        return member.name != node.name && HaveSameAddress(member, node);
+      };
+      if (std::ranges::none_of(shard.topology.nodes, is_displaced)) continue;
+      const std::string remedy =
+          shard.status == shards::ShardStatus::kJoining
+              ? fmt::format("run metaStore shard remove {} first", shard.id)
+              : "stop this node. If the shard has lost its data, restore it and run metaStore "
+                "shard attach";
+      return Status::InvalidArgument(
+          fmt::format("{}:{} is listed as a member of shard {}, but does not have its data; {}",
+                      node.host, node.PortFor(/*by_tls=*/false), shard.id, remedy));
+    }
+  }
+  return Status::Ok();
+}
+
+class Addition {
+ public:
+  Addition(ClusterLinks* links, client::Endpoint group) : links_(links), group_(std::move(group)) {}
+
+  Status Run(bool is_dry_run) {
+    const Result<std::optional<shards::ShardMap>> map = FetchMapOfGroup();
+    RETURN_IF_ERROR(map.status());
+    RETURN_IF_ERROR(RefreshDirectory(links_));
+    if (*map) return Resume(**map, is_dry_run);
+
+    RETURN_IF_ERROR(CheckCluster());
+    const Result<resp::Value> candidate = AskGroup({"SHARD", "CANDIDATE"});
+    RETURN_IF_ERROR(candidate.status());
+    const replica::Topology members =
+        replica::DecodeTopology(candidate->text).value_or(replica::Topology());
+    RETURN_IF_ERROR(CheckAddressesAreFree(members, links_->map()));
+    RETURN_IF_ERROR(CheckMembers(members));
+    if (is_dry_run) {
+      PrintLine(fmt::format("{} is empty, and would become a shard.", group_.Name()));
+      return Status::Ok();
+    }
+    const Result<resp::Value> invitation =
+        Ask(links_, shards::kFirstShard, {"SHARD", "REGISTER", candidate->text});
+    RETURN_IF_ERROR(invitation.status());
+    const std::optional<shards::ShardMap> invited = shards::ShardMap::Decode(invitation->text);
+    if (!invited)
+      return Status::Corruption("cannot read the cluster's map; use its version's tools");
+    // The users that the group then copies may close the connection before the reply.
+    const Status joined = AskGroup({"SHARD", "JOIN", invitation->text}).status();
+    if (!joined.ok() && !HasJoined()) return joined;
+    return Activate(invited->own);
+  }
+
+ private:
+  static Result<std::optional<shards::ShardMap>> FetchMap(const client::Endpoint& endpoint) {
+    const Result<std::unique_ptr<client::Client>> node = client::Client::Connect(endpoint);
+    RETURN_IF_ERROR(node.status());
+    RETURN_IF_ERROR(CheckClusterMode(node->get()));
+    return FetchShardMap(node->get());
+  }
+
+  // A group that has joined has the cluster's users instead of its own.
+  Result<std::optional<shards::ShardMap>> FetchMapOfGroup() const {
+    Result<std::optional<shards::ShardMap>> map = FetchMap(group_);
+    if (map.ok() || !links_->is_sharded()) return map;
+    client::Endpoint as_shard = group_;
+    as_shard.user = links_->endpoint().user;
+    as_shard.password = links_->endpoint().password;
+    Result<std::optional<shards::ShardMap>> second = FetchMap(as_shard);
+    return second.ok() ? second : map;
+  }
+
+  bool HasJoined() {
+    if (!RefreshDirectory(links_).ok()) return false;
+    const Result<std::optional<shards::ShardMap>> map = FetchMapOfGroup();
+    return map.ok() && *map && (*map)->cluster == links_->map().cluster;
+  }
+
+  Result<resp::Value> AskGroup(client::Client::ArgList command) const {
+    return Persist(group_.timeout_ms, [&]() -> Result<resp::Value> {
+      const Result<std::unique_ptr<client::Client>> node = client::Client::Connect(group_);
+      RETURN_IF_ERROR(node.status());
+      return (*node)->Call(command);
+    });
+  }
+
+  // SHARD REGISTER has the last word, but a dry run does not send it.
+  Status CheckCluster() {
+    const Result<std::unique_ptr<client::Client>> node = links_->Connect(shards::kFirstShard);
+    RETURN_IF_ERROR(node.status());
+    RETURN_IF_ERROR(CheckClusterMode(node->get()));
+    requirepass_ = OptionOf(node->get(), "requirepass").value_or("");
+    if (OptionOf(node->get(), "cluster-strict") == "no") {
+      return Status::InvalidArgument(
+          "cluster-strict is off; switch the applications to cluster clients, and then run "
+          "CONFIG SET cluster-strict yes");
+    }
+    return Status::Ok();
+  }
+
+  // Members that cannot be reached are not checked.
+  Status CheckMembers(const replica::Topology& topology) const {
+    for (client::Endpoint member : server::MemberEndpoints(topology, group_)) {
+      member.timeout_ms = kMemberCheckMs;
+      member.uses_tls |= group_.uses_tls;
+      const Result<std::unique_ptr<client::Client>> node = client::Client::Connect(member);
+      if (!node.ok()) continue;
+      RETURN_IF_ERROR(CheckClusterMode(node->get()));
+      RETURN_IF_ERROR(CheckPassword(node->get(), requirepass_));
+    }
+    return Status::Ok();
+  }
+
+  Status Resume(const shards::ShardMap& map, bool is_dry_run) {
+    const std::string name = group_.Name();
+    const shards::Shard* const shard = links_->map().Find(map.own);
+    if (map.cluster != links_->map().cluster || shard == nullptr) {
+      return Status::InvalidArgument(name + " is a shard of another cluster");
+    }
+    if (shard->status == shards::ShardStatus::kRemoved) {
+      return Status::InvalidArgument(
+          fmt::format("{} was removed as shard {}; found a new group with empty data directories",
+                      name, map.own));
+    }
+    if (shard->status != shards::ShardStatus::kJoining) {
+      PrintLine(fmt::format("{} is already shard {}.", name, map.own));
+      return Status::Ok();
+    }
+    if (!is_dry_run) return Activate(map.own);
+    PrintLine(fmt::format("{} would finish joining as shard {}.", name, map.own));
+    return Status::Ok();
+  }
+
+  Status Activate(ShardId id) {
+    const Status status =
+        Ask(links_, shards::kFirstShard, {"SHARD", "ACTIVATE", std::to_string(id)}).status();
+    if (!status.ok()) {
+      return {status.code(),
+              fmt::format("{}. Run this command again, or give up with metaStore shard remove {}",
+                          status.message(), id)};
+    }
+    PrintLine(fmt::format("Added {} as shard {}. Give it slots with metaStore shard rebalance.",
+                          group_.Name(), id));
+    return Status::Ok();
+  }
+
+  ClusterLinks* const links_;
+  const client::Endpoint group_;
+  std::string requirepass_;  // of a member of shard 0
+};
+
+}  // namespace
+
+int RunShardAdd(CommandLine* line) {
+  bool is_dry_run = false;
+  std::string address;
+  line->Add("--dry-run", Into(&is_dry_run), "only check both sides");
+  const ServerFlags cluster(line);
+  ServerFlags group(line, client::Protocol::kResp, "new");
+  line->AddOperand(&address);
+  if (const auto exit_code = line->Parse(
+          "Without --new-* options or a password in its URL, the new group gets the cluster's\n"
+          "credentials and TLS options, or none if it refuses those credentials.\n")) {
+    return *exit_code;
+  }
+  if (address.empty() && group.url.empty()) return line->Refuse("give the new group's HOST:PORT");
+  if (group.url.empty()) group.url = address;
+  Result<client::Endpoint> endpoint = group.IsGiven() ? group.Resolve() : cluster.Resolve();
+  if (!endpoint.ok()) return line->Refuse(endpoint.status().message());
+  endpoint->port = client::Endpoint().port;
+  if (const Status parsed = client::ParseUrl(group.url, &*endpoint); !parsed.ok()) {
+    return line->Refuse(parsed.message());
+  }
+  if (!group.IsGiven() && group.url.find('@') == std::string::npos &&
+      client::Client::Connect(*endpoint).code() == Code::kInvalidArgument) {
+    endpoint->user.clear();
+    endpoint->password.clear();
+  }
+  return RunOnCluster(*line, cluster, [&](ClusterLinks* links) {
+    return Addition(links, *endpoint).Run(is_dry_run);
+  });
+}
+
+}  // namespace metastore::cli

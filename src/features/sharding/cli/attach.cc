@@ -1,0 +1,271 @@
+// `metaStore shard attach`: lets restored shards serve again, as a cluster of their own or within
+// the one that kept running. Each step can be repeated, so running it again completes it.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+#include <optional>
+#include <utility>
+
+#include "features/backup/cli/surveyed_shard.h"
+#include "features/sharding/cli/actions.h"
+#include "server/routing/members.h"
+
+namespace metastore::cli {
+namespace {
+
+using backup::SurveyedShard;
+using backup::SurveyedShards;
+using shards::ShardId;
+
+constexpr int64_t kOldMemberTimeoutMs = 3000;
+// Less than a MoveHold lasts.
+constexpr auto kMaxSurveyTime = std::chrono::seconds(20);
+// A revived shard's counter is raised to the time in these units. That is above what any earlier
+// copy of the shard has issued, unless it took more than a million writes in every second.
+constexpr uint64_t kRevisionsPerMs = 1024;
+constexpr uint64_t kMinRevisionGap = uint64_t{1} << 32;
+
+struct AttachOptions {
+  client::Endpoint cluster;  // also has the credentials for all other addresses
+  bool dry_run = false;
+  bool accept_loss = false;
+  std::optional<uint64_t> revision;
+};
+
+bool IsDetached(const SurveyedShards::value_type& shard) {
+  return shard.second.survey.map.detached;
+}
+
+Result<SurveyedShards> OpenGiven(const Arguments& addresses, const client::Endpoint& like) {
+  SurveyedShards given;
+  for (const std::string& address : addresses) {
+    client::Endpoint endpoint = like;
+    RETURN_IF_ERROR(client::ParseUrl(address, &endpoint));
+    Result<SurveyedShard> shard = SurveyedShard::Open(endpoint);
+    if (!shard.ok()) return shard.status();
+    const ShardId id = shard->survey.id();
+    if (!given.emplace(id, std::move(*shard)).second) {
+      return Status::InvalidArgument(fmt::format("two addresses are of shard {}; give one", id));
+    }
+  }
+  return given;
+}
+
+// Prints the plan, and fails if it loses data without consent.
+Status Present(const sharding::AttachPlan& plan, const SurveyedShards& all,
+               const AttachOptions& options, std::string_view remedy) {
+  for (const std::string& note : plan.notes) PrintLine(note);
+  if (!plan.losses.empty() && !options.accept_loss) {
+    return Status::InvalidArgument(fmt::format(
+        "the restored states do not fit, so nothing was changed.\n  {}\n{} With --accept-loss, the "
+        "newer of two copies is kept, and slots without data start empty.",
+        fmt::join(plan.losses, "\n  "), remedy));
+  }
+  for (const std::string& loss : plan.losses) PrintLine("Accepted: " + loss);
+  for (const auto& shard : all) {
+    if (!IsDetached(shard)) continue;
+    const SlotSet slots = plan.attachments.at(shard.first).map.SlotsOf(shard.first);
+    PrintLine(fmt::format("Shard {} at {} gets {}.", shard.first,
+                          shard.second.client->endpoint().Name(),
+                          slots.empty() ? "no slots" : "slots " + slots.ToString()));
+  }
+  if (const uint64_t raised = plan.attachments.begin()->second.raised_revision; raised > 0) {
+    PrintLine(fmt::format(
+        "Revisions and fencing tokens of the restored shards continue above {}, and their locks "
+        "are released.",
+        raised));
+  }
+  if (options.dry_run) PrintLine("This was a dry run; nothing was changed.");
+  return Status::Ok();
+}
+
+Status CommitAll(const SurveyedShards& all, const std::string& cluster) {
+  for (const auto& shard : all) {
+    if (!IsDetached(shard)) continue;
+    RETURN_IF_ERROR(shard.second.Call({"SHARD", "RECOVER", "COMMIT", cluster}).status());
+    PrintLine(fmt::format("Shard {} is attached.", shard.first));
+  }
+  return Status::Ok();
+}
+
+// No shard serves before all have accepted their part.
+Status CarryOut(const sharding::AttachPlan& plan, const SurveyedShards& all) {
+  for (const bool detached : {true, false}) {
+    for (const auto& shard : all) {
+      if (IsDetached(shard) != detached) continue;
+      const std::string part = plan.attachments.at(shard.first).Encode();
+      const std::string_view step = detached ? "STAGE" : "ADMIT";
+      RETURN_IF_ERROR(shard.second.Call({"SHARD", "RECOVER", step, part}).status());
+    }
+  }
+  return CommitAll(all, plan.attachments.begin()->second.map.cluster);
+}
+
+// Some of the shards serve already, which only an interrupted or finished run explains.
+Status FinishFounding(const SurveyedShards& given, const AttachOptions& options) {
+  const auto& [id, attached] = *std::ranges::find_if_not(given, IsDetached);
+  const std::string& cluster = attached.survey.map.cluster;
+  for (const auto& [other, shard] : given) {
+    const shards::ShardMap& map = shard.survey.map;
+    if (map.detached ? map.cluster != cluster && shard.survey.staged_cluster == cluster
+                     : map.cluster == cluster) {
+      continue;
+    }
+    return Status::InvalidArgument(fmt::format(
+        "shard {} at {} is running in a cluster that shard {} is not part of; to return restored "
+        "shards to that cluster, give it as --url",
+        id, attached.client->endpoint().Name(), other));
+  }
+  if (std::ranges::none_of(given, IsDetached)) {
+    PrintLine("These shards are attached already.");
+    return Status::Ok();
+  }
+  PrintLine("An earlier run was interrupted; its plan still holds.");
+  return options.dry_run ? Status::Ok() : CommitAll(given, cluster);
+}
+
+Status FoundCluster(const SurveyedShards& given, const AttachOptions& options) {
+  if (!std::ranges::all_of(given, IsDetached)) return FinishFounding(given, options);
+  Result<sharding::AttachPlan> plan =
+      sharding::PlanAttach(backup::SurveysOf(given), options.revision.value_or(0));
+  if (!plan.ok()) return plan.status();
+  RETURN_IF_ERROR(Present(*plan, given, options,
+                          "Give an address of every shard, restored from one metaStore backup or "
+                          "to one time. If the other shards still run, give their --url."));
+  if (options.dry_run) return Status::Ok();
+  const std::string name = backup::RandomHex(40);
+  const std::string secret = backup::RandomHex(64);
+  for (auto& [id, attachment] : plan->attachments) {
+    attachment.map.cluster = name;
+    attachment.map.secret = secret;
+  }
+  return CarryOut(*plan, given);
+}
+
+// SHARD MAP needs no quorum, so it also finds members that could regain one.
+bool MayServeAs(const client::Endpoint& endpoint, ShardId id, const std::string& cluster) {
+  const Result<std::unique_ptr<client::Client>> member = client::Client::Connect(endpoint);
+  if (!member.ok()) return member.code() == Code::kReply;
+  const Result<resp::Value> reply = (*member)->Call({"SHARD", "MAP"});
+  if (!reply.ok()) return reply.code() == Code::kReply;
+  const std::optional<shards::ShardMap> map = shards::ShardMap::Decode(reply->text);
+  return map && !map->detached && map->own == id && map->cluster == cluster;
+}
+
+Status StillRunning(const client::Endpoint& endpoint, ShardId id) {
+  return Status::InvalidArgument(fmt::format(
+      "{} still answers as a member of shard {}; stop all old members of that shard first",
+      endpoint.Name(), id));
+}
+
+Status CheckOldMembersAreGone(const SurveyedShards& all, client::Endpoint like) {
+  like.timeout_ms = kOldMemberTimeoutMs;
+  sharding::Surveys running = backup::SurveysOf(all);
+  std::erase_if(running, [](const auto& shard) { return shard.second.map.detached; });
+  const shards::ShardMap map = sharding::MergedMap(running);
+  for (const shards::Shard& shard : map.shards) {
+    if (!all.contains(shard.id) || running.contains(shard.id)) continue;
+    for (const client::Endpoint& member : server::MembersLike(shard.topology, like)) {
+      if (MayServeAs(member, shard.id, map.cluster)) return StillRunning(member, shard.id);
+    }
+  }
+  return Status::Ok();
+}
+
+uint64_t RevisionAboveAllIssued(const sharding::Surveys& surveys) {
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  const auto now_ms = std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
+  uint64_t revision = static_cast<uint64_t>(now_ms) * kRevisionsPerMs;
+  for (const auto& [id, survey] : surveys) {
+    revision = std::max(revision, survey.revision + kMinRevisionGap);
+  }
+  return std::min(revision, shard_recovery::kMaxRevision);
+}
+
+// Leaves in *all the given shards that are detached, and adds those of the running cluster.
+Status AddRunningShards(const client::Endpoint& cluster, SurveyedShards* all) {
+  Result<SurveyedShard> running = SurveyedShard::Open(cluster);
+  if (!running.ok()) return running.status();
+  const shards::ShardMap& map = running->survey.map;
+  if (map.detached) {
+    return Status::InvalidArgument(cluster.Name() + " is detached itself; give it without --url");
+  }
+  for (const auto& [id, shard] : *all) {
+    if (shard.survey.map.cluster == map.cluster) continue;
+    return Status::InvalidArgument(fmt::format(
+        "shard {} is from another cluster than {}, or from before all its shards were restored; "
+        "restore a later backup",
+        id, cluster.Name()));
+  }
+  std::erase_if(*all, std::not_fn(IsDetached));
+  if (all->empty()) return Status::Ok();
+  const ShardId id = map.own;
+  if (!all->emplace(id, std::move(*running)).second) return StillRunning(cluster, id);
+  return backup::ReachOthers(cluster, all);
+}
+
+Status ReturnToCluster(SurveyedShards all, const AttachOptions& options) {
+  RETURN_IF_ERROR(AddRunningShards(options.cluster, &all));
+  if (all.empty()) {
+    PrintLine("These shards are attached already.");
+    return Status::Ok();
+  }
+  RETURN_IF_ERROR(CheckOldMembersAreGone(all, options.cluster));
+
+  // A slot that moved between two surveys would seem to have no owner.
+  const auto began = std::chrono::steady_clock::now();
+  backup::MoveHold hold(&all);
+  RETURN_IF_ERROR(hold.Begin());
+  for (auto& [id, shard] : all) RETURN_IF_ERROR(shard.Refresh());
+  const sharding::Surveys surveys = backup::SurveysOf(all);
+  const auto is_surveyed = [&all](ShardId id) { return all.contains(id); };
+  if (std::chrono::steady_clock::now() - began > kMaxSurveyTime ||
+      !std::ranges::all_of(sharding::ShardsWithData(sharding::MergedMap(surveys)), is_surveyed)) {
+    return {Code::kUnavailable, "the cluster changed while it was examined; run the command again"};
+  }
+  const Result<sharding::AttachPlan> plan =
+      sharding::PlanAttach(surveys, options.revision.value_or(RevisionAboveAllIssued(surveys)));
+  if (!plan.ok()) return plan.status();
+  RETURN_IF_ERROR(Present(*plan, all, options, "Restore a later state of the shard if you can."));
+  return options.dry_run ? Status::Ok() : CarryOut(*plan, all);
+}
+
+TakeValue IntoRevision(std::optional<uint64_t>* revision) {
+  return [revision](const std::string& value) {
+    RETURN_IF_ERROR(Into(&revision->emplace())(value));
+    if (**revision <= shard_recovery::kMaxRevision) return Status::Ok();
+    return Status::InvalidArgument("a revision is at most 2^52");
+  };
+}
+
+}  // namespace
+
+int RunShardAttach(CommandLine* line) {
+  AttachOptions options;
+  Arguments addresses(shards::kMaxShards);
+  for (std::string& address : addresses) line->AddOperand(&address);
+  line->Add("--dry-run", Into(&options.dry_run), "only show what would be done");
+  line->Add("--accept-loss", Into(&options.accept_loss),
+            "go on although slots have no data, or two copies");
+  line->Add("--raise-revision N", IntoRevision(&options.revision),
+            "as RAISEREV N on the restored shards (with --url, a number derived from\n"
+            "the clock; otherwise 0, which changes nothing)");
+  ServerFlags server(line);
+  if (const auto exit_code = line->Parse()) return *exit_code;
+  std::erase(addresses, "");
+  if (addresses.empty()) return line->Refuse("give the client address of each restored shard");
+  const bool has_cluster = !server.url.empty();
+  // Then the first address supplies the scheme and the credentials.
+  if (!has_cluster) server.url = addresses.front();
+  const Result<client::Endpoint> endpoint = server.Resolve();
+  if (!endpoint.ok()) return line->Refuse(endpoint.status().message());
+  options.cluster = *endpoint;
+  Result<SurveyedShards> given = OpenGiven(addresses, *endpoint);
+  if (!given.ok()) return line->Finish(given.status());
+  return line->Finish(has_cluster ? ReturnToCluster(std::move(*given), options)
+                                  : FoundCluster(*given, options));
+}
+
+}  // namespace metastore::cli

@@ -1,0 +1,267 @@
+// The actions of `metaStore shard` that give orders: rebalance, remove, move and cancel.
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/parse.h"
+#include "base/text/operator_text.h"
+#include "features/sharding/cli/actions.h"
+#include "features/sharding/cli/order_watch.h"
+#include "features/sharding/cli/requests.h"
+#include "features/sharding/node/planner.h"
+#include "features/sharding/state/directory_edits.h"
+
+namespace metastore::cli {
+namespace {
+
+using sharding::PlanGoal;
+using sharding::Transfer;
+using shards::kFirstShard;
+using shards::ShardId;
+
+constexpr char kDryRunHelp[] = "only print the plan";
+constexpr size_t kMaxPrintedSlotsBytes = 60;
+
+// Takes a shard's number, or the address of one of its members.
+Result<ShardId> FindShard(const shards::ShardMap& map, const std::string& name) {
+  const auto has_address = [&name](const replica::TopologyNode& node) {
+    client::Endpoint endpoint;
+    return client::ParseUrl(name, &endpoint).ok() && endpoint.host == node.host &&
+           (endpoint.port == node.port || endpoint.port == node.tls_port);
+  };
+  // A removed shard's addresses may be in use again, so the newest shard wins.
+  for (auto shard = map.shards.rbegin(); shard != map.shards.rend(); ++shard) {
+    if (name == std::to_string(shard->id) ||
+        std::ranges::any_of(shard->topology.nodes, has_address)) {
+      return shard->id;
+    }
+  }
+  return Status::InvalidArgument("there is no such shard; metaStore shard status lists them");
+}
+
+// For example "0-99,200".
+Result<SlotSet> ParseSlotList(std::string_view text) {
+  SlotSet slots;
+  for (bool has_more = true; has_more;) {
+    const std::string_view range = text.substr(0, text.find(','));
+    const size_t dash = range.find('-');
+    uint64_t first = 0;
+    uint64_t last = 0;
+    if (!ParseUint64(range.substr(0, dash), &first) ||
+        !ParseUint64(dash == std::string_view::npos ? range : range.substr(dash + 1), &last) ||
+        first > last || last >= kSlots) {
+      return Status::InvalidArgument("give slots from 0 to 16383, as in 0-99,200");
+    }
+    slots.Add(static_cast<int>(first), static_cast<int>(last));
+    has_more = range.size() < text.size();
+    text.remove_prefix(std::min(text.size(), range.size() + 1));
+  }
+  return slots;
+}
+
+void PrintPlan(const std::vector<Transfer>& plan) {
+  for (const Transfer& transfer : plan) {
+    std::string slots = transfer.slots.ToString();
+    if (slots.size() > kMaxPrintedSlotsBytes) {
+      slots = slots.substr(0, slots.rfind(',', kMaxPrintedSlotsBytes)) + ",...";
+    }
+    PrintLine(fmt::format("shard {} -> shard {}: {} slots, {} ({})", transfer.from, transfer.to,
+                          transfer.slots.size(), FormatSize(transfer.bytes), slots));
+  }
+}
+
+Status GiveOrders(ClusterLinks* links, const std::vector<Transfer>& plan) {
+  std::map<ShardId, SlotSet> by_target;
+  for (const Transfer& transfer : plan) by_target[transfer.to] |= transfer.slots;
+  for (const auto& [to, slots] : by_target) {
+    std::vector<std::string> command = {"SHARD", "MOVE", std::to_string(to)};
+    for (const SlotSet::Range& range : slots.Ranges()) {
+      command.insert(command.end(), {std::to_string(range.first), std::to_string(range.last)});
+    }
+    RETURN_IF_ERROR(Ask(links, kFirstShard, command).status());
+  }
+  return RefreshDirectory(links);
+}
+
+Status CarryOut(ClusterLinks* links, const std::vector<Transfer>& plan,
+                const std::vector<uint64_t>& bytes, bool is_dry_run) {
+  PrintPlan(plan);
+  if (is_dry_run || plan.empty()) return Status::Ok();
+  RETURN_IF_ERROR(GiveOrders(links, plan));
+  RETURN_IF_ERROR(WatchOrders(links, bytes));
+  // The next plan is ordered through shard 0, which should know the new owners by then.
+  return RefreshDirectory(links);
+}
+
+Status CheckArrived(const shards::ShardMap& map, const std::vector<Transfer>& plan) {
+  for (const Transfer& transfer : plan) {
+    if (map.SlotsOf(transfer.to).ContainsAll(transfer.slots)) continue;
+    return Status::InvalidArgument("an order was cancelled or replaced before its slots had moved");
+  }
+  return Status::Ok();
+}
+
+Status LoadDirectory(ClusterLinks* links) {
+  RETURN_IF_ERROR(RefreshDirectory(links));
+  if (!links->is_sharded()) return shards::NotSharded();
+  return links->map().detached ? shards::Detached() : Status::Ok();
+}
+
+// A plan needs slots that stand still.
+Status AwaitEarlierOrders(ClusterLinks* links, bool is_dry_run) {
+  const SlotSet pending = PendingSlots(links->map());
+  if (pending.empty()) return Status::Ok();
+  PrintLine(fmt::format("Earlier orders have yet to move {} slots; {}.", pending.size(),
+                        is_dry_run ? "this plan does not include them" : "waiting for them"));
+  if (is_dry_run) return Status::Ok();
+  const Result<std::vector<uint64_t>> bytes = FetchSlotBytes(links, pending);
+  RETURN_IF_ERROR(bytes.status());
+  return WatchOrders(links, *bytes);
+}
+
+Status Rebalance(ClusterLinks* links, bool is_dry_run) {
+  RETURN_IF_ERROR(LoadDirectory(links));
+  RETURN_IF_ERROR(AwaitEarlierOrders(links, is_dry_run));
+  const Result<std::vector<uint64_t>> bytes = FetchSlotBytes(links, SlotSet::All());
+  RETURN_IF_ERROR(bytes.status());
+  const std::vector<Transfer> plan = PlanTransfers(links->map(), *bytes, PlanGoal::kBalance);
+  RETURN_IF_ERROR(CarryOut(links, plan, *bytes, is_dry_run));
+  if (is_dry_run && !plan.empty()) return Status::Ok();
+  RETURN_IF_ERROR(CheckArrived(links->map(), plan));
+  PrintLine("The shards are balanced.");
+  return Status::Ok();
+}
+
+Status Drain(ClusterLinks* links, ShardId id, bool is_dry_run) {
+  // A move that had already begun may bring the shard more slots.
+  do {
+    RETURN_IF_ERROR(AwaitEarlierOrders(links, is_dry_run));
+    const Result<std::vector<uint64_t>> bytes = FetchSlotBytes(links, SlotSet::All());
+    RETURN_IF_ERROR(bytes.status());
+    shards::ShardMap map = links->map();
+    RETURN_IF_ERROR(shards::LetShardLeave(id, &map));
+    if (links->map().Find(id)->status != shards::ShardStatus::kLeaving && !is_dry_run) {
+      return Status::InvalidArgument("the removal was cancelled");
+    }
+    RETURN_IF_ERROR(
+        CarryOut(links, PlanTransfers(map, *bytes, PlanGoal::kDrain), *bytes, is_dry_run));
+  } while (!is_dry_run && !links->map().SlotsOf(id).empty());
+  return Status::Ok();
+}
+
+Status Remove(ClusterLinks* links, const std::string& name, bool is_dry_run) {
+  RETURN_IF_ERROR(LoadDirectory(links));
+  const Result<ShardId> id = FindShard(links->map(), name);
+  RETURN_IF_ERROR(id.status());
+  const std::string number = std::to_string(*id);
+  const shards::ShardStatus status = links->map().Find(*id)->status;
+  if (status == shards::ShardStatus::kActive || status == shards::ShardStatus::kLeaving) {
+    if (!is_dry_run) {
+      RETURN_IF_ERROR(Ask(links, kFirstShard, {"SHARD", "LEAVE", number}).status());
+      RETURN_IF_ERROR(RefreshDirectory(links));
+    }
+    RETURN_IF_ERROR(Drain(links, *id, is_dry_run));
+  }
+  if (*id == kFirstShard) {
+    PrintLine(
+        fmt::format("Shard 0 {} no slots. It must keep running, because it holds the users "
+                    "and the list of shards.",
+                    is_dry_run ? "would have" : "has"));
+  } else if (is_dry_run) {
+    PrintLine(fmt::format("Shard {} would be removed.", *id));
+  } else {
+    RETURN_IF_ERROR(Ask(links, kFirstShard, {"SHARD", "REMOVE", number}).status());
+    PrintLine(
+        fmt::format("Removed shard {}. Its nodes redirect clients until you stop them.", *id));
+  }
+  return Status::Ok();
+}
+
+Status MoveSlots(ClusterLinks* links, const SlotSet& slots, const std::string& target,
+                 bool is_dry_run) {
+  RETURN_IF_ERROR(LoadDirectory(links));
+  const Result<ShardId> to = FindShard(links->map(), target);
+  RETURN_IF_ERROR(to.status());
+  shards::ShardMap trial = links->map();
+  RETURN_IF_ERROR(shards::AdmitOrder(slots, *to, &trial));
+  RETURN_IF_ERROR(AwaitEarlierOrders(links, is_dry_run));
+  const Result<std::vector<uint64_t>> bytes = FetchSlotBytes(links, slots);
+  RETURN_IF_ERROR(bytes.status());
+  std::vector<Transfer> plan;
+  for (const ShardId from : links->Shards()) {
+    Transfer transfer = {from, *to, links->map().SlotsOf(from)};
+    transfer.slots &= slots;
+    for (const int slot : transfer.slots.Slots())
+      transfer.bytes += (*bytes)[static_cast<size_t>(slot)];
+    if (from != *to && !transfer.slots.empty()) plan.push_back(transfer);
+  }
+  RETURN_IF_ERROR(CarryOut(links, plan, *bytes, is_dry_run));
+  if (is_dry_run && !plan.empty()) return Status::Ok();
+  RETURN_IF_ERROR(CheckArrived(links->map(), plan));
+  PrintLine(fmt::format("Shard {} has these slots.", *to));
+  return Status::Ok();
+}
+
+Status Cancel(ClusterLinks* links, bool is_dry_run) {
+  RETURN_IF_ERROR(LoadDirectory(links));
+  const size_t pending = PendingSlots(links->map()).size();
+  if (!is_dry_run) RETURN_IF_ERROR(Ask(links, kFirstShard, {"SHARD", "CANCEL"}).status());
+  PrintLine(fmt::format("{} the orders for {} slots. Slots that have moved stay where they are.",
+                        is_dry_run ? "Would withdraw" : "Withdrew", pending));
+  return Status::Ok();
+}
+
+}  // namespace
+
+int RunShardRebalance(CommandLine* line) {
+  bool is_dry_run = false;
+  line->Add("--dry-run", Into(&is_dry_run), kDryRunHelp);
+  const ServerFlags server(line);
+  if (const auto exit_code = line->Parse()) return *exit_code;
+  return RunOnCluster(*line, server,
+                      [&](ClusterLinks* links) { return Rebalance(links, is_dry_run); });
+}
+
+int RunShardRemove(CommandLine* line) {
+  bool is_dry_run = false;
+  std::string shard;
+  line->Add("--dry-run", Into(&is_dry_run), kDryRunHelp);
+  const ServerFlags server(line);
+  line->AddOperand(&shard);
+  if (const auto exit_code = line->Parse()) return *exit_code;
+  if (shard.empty()) return line->Refuse("give the shard's number, or a member's HOST:PORT");
+  return RunOnCluster(*line, server,
+                      [&](ClusterLinks* links) { return Remove(links, shard, is_dry_run); });
+}
+
+int RunShardMove(CommandLine* line) {
+  bool is_dry_run = false;
+  std::string list;
+  std::string target;
+  line->Add("--to SHARD", Into(&target), "the target's number, or a member's HOST:PORT").required =
+      true;
+  line->Add("--dry-run", Into(&is_dry_run), kDryRunHelp);
+  const ServerFlags server(line);
+  line->AddOperand(&list);
+  if (const auto exit_code = line->Parse()) return *exit_code;
+  const Result<SlotSet> slots = ParseSlotList(list);
+  if (!slots.ok()) return line->Refuse(slots.status().message());
+  return RunOnCluster(*line, server, [&](ClusterLinks* links) {
+    return MoveSlots(links, *slots, target, is_dry_run);
+  });
+}
+
+int RunShardCancel(CommandLine* line) {
+  bool is_dry_run = false;
+  line->Add("--dry-run", Into(&is_dry_run), "only count the slots that have yet to move");
+  const ServerFlags server(line);
+  if (const auto exit_code = line->Parse()) return *exit_code;
+  return RunOnCluster(*line, server,
+                      [&](ClusterLinks* links) { return Cancel(links, is_dry_run); });
+}
+
+}  // namespace metastore::cli

@@ -1,0 +1,112 @@
+#include "features/sharding/node/commands/recovery_commands.h"
+
+#include <xxhash.h>
+
+#include <functional>
+#include <string>
+#include <utility>
+
+#include "base/parse.h"
+#include "commands/core/errors.h"
+#include "features/backup/state/survey.h"
+#include "features/sharding/node/commands/shard_work.h"
+#include "features/sharding/state/shard_recovery/attach.h"
+#include "features/sharding/state/shard_recovery/detach.h"
+#include "machine/shards/items.h"
+#include "machine/shards/published.h"
+#include "server/dispatch/local_spec.h"
+#include "server/node/server.h"
+
+namespace metastore::server {
+namespace {
+
+using shard_recovery::Request;
+using RecoveryWork = std::function<Result<std::string>(sharding::Port&)>;
+
+bool IsInShard(LocalContext& ctx) {
+  return ctx.server().Find<sharding::Service>() != nullptr &&
+         shards::PublishedOf(ctx.server().replica().interest()).map() != nullptr;
+}
+
+Status RunRecoveryWork(LocalContext& ctx, RecoveryWork work) {
+  if (!IsInShard(ctx)) return commands::errors::Custom("ERR this group is not a shard");
+  return RunShardWork(ctx, [work = std::move(work)](sharding::Port& port, resp::Writer& reply) {
+    const Result<std::string> result = work(port);
+    if (result.ok()) reply.Bulk(*result);
+    return result.status();
+  });
+}
+
+Status ProposeRecovery(LocalContext& ctx, std::string request) {
+  return RunRecoveryWork(ctx, [request = std::move(request)](sharding::Port& port) {
+    return port.Propose(shards::kRecoveryItem, request);
+  });
+}
+
+Result<std::string> TakeSurvey(sharding::Port& port) {
+  const Result<std::unique_ptr<engine::View>> view = port.Read();
+  if (!view.ok()) return view.status();
+  const std::optional<shard_recovery::Survey> survey = shard_recovery::Survey::Of(**view);
+  if (!survey) return std::string();
+  if (!survey->announced) return shards::NotYet("the node has not announced its address yet");
+  return survey->Encode();
+}
+
+// Counting takes as long as the slots are large, so it cannot be left to apply.
+Result<std::string> CommitAttachment(sharding::Port& port, const std::string& cluster) {
+  const Result<std::unique_ptr<engine::View>> view = port.Read();
+  if (!view.ok()) return view.status();
+  const SlotSet dropped = shard_recovery::SlotsToDrop(**view);
+  const engine::KeyCounts n = shard_recovery::CountKeys(**view, dropped);
+  return port.Propose(shards::kRecoveryItem,
+                      shards::EncodeFields(Request::kCommit, cluster, dropped.Encode(), n.keys,
+                                           n.expiring, n.spread, n.bytes));
+}
+
+}  // namespace
+
+Status ArchiveSurvey(LocalContext& ctx, commands::Args /*args*/, resp::Writer& reply) {
+  if (IsInShard(ctx)) return RunRecoveryWork(ctx, TakeSurvey);
+  reply.Null();
+  return Status::Ok();
+}
+
+Status ArchiveHold(LocalContext& ctx, commands::Args args, resp::Writer& /*reply*/) {
+  int64_t duration_ms = 0;
+  if (!ParseInt64(args[3], &duration_ms) || duration_ms < 0 ||
+      duration_ms > shard_recovery::kMaxHoldMs) {
+    return commands::errors::Custom("ERR a hold lasts from 0 to " +
+                                    std::to_string(shard_recovery::kMaxHoldMs) + " milliseconds");
+  }
+  const uint64_t id = XXH3_64bits(args[2].data(), args[2].size());
+  return ProposeRecovery(ctx, shards::EncodeFields(Request::kHold, id, duration_ms));
+}
+
+Status ShardRecover(LocalContext& ctx, commands::Args args, resp::Writer& /*reply*/) {
+  if (EqualsIgnoreCase(args[2], "stage")) {
+    return ProposeRecovery(ctx, shards::EncodeFields(Request::kStage, args[3]));
+  }
+  if (EqualsIgnoreCase(args[2], "admit")) {
+    return ProposeRecovery(ctx, shards::EncodeFields(Request::kAdmit, args[3]));
+  }
+  if (!EqualsIgnoreCase(args[2], "commit")) return Status(Code::kSyntax);
+  return RunRecoveryWork(ctx, [cluster = std::string(args[3])](sharding::Port& port) {
+    return CommitAttachment(port, cluster);
+  });
+}
+
+std::span<const commands::CommandSpec> ArchiveSubcommands() {
+  constexpr uint32_t kFlags =
+      commands::kAdmin | commands::kNoscript | commands::kNoMulti | commands::kAfterReplies;
+  static constexpr commands::CommandSpec kRows[] = {
+      LocalSpec("hold name milliseconds:integer", 4, kFlags, 0, ArchiveHold, "server", "0.1.0",
+                "O(1)", "Keeps this shard from releasing slots for that long; 0 ends the hold.")
+          .Since(engine::kSharding),
+      LocalSpec("survey", 2, kFlags, 0, ArchiveSurvey, "server", "0.1.0", "O(N) for N shards",
+                "Returns what this shard knows about the owners of slots, for the tools.")
+          .Since(engine::kSharding),
+  };
+  return kRows;
+}
+
+}  // namespace metastore::server

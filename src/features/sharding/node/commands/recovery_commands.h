@@ -1,0 +1,16 @@
+// The commands behind `metaStore backup` and `metaStore shard attach` in a sharded cluster. Their
+// rows are in the tables of ARCHIVE and SHARD.
+#pragma once
+
+#include "server/dispatch/local_context.h"
+
+namespace metastore::server {
+
+std::span<const commands::CommandSpec> ArchiveSubcommands();
+// Replies with an encoded shard_recovery::Survey, or null if the group is not a shard.
+Status ArchiveSurvey(LocalContext& ctx, commands::Args args, resp::Writer& reply);
+Status ArchiveHold(LocalContext& ctx, commands::Args args, resp::Writer& reply);
+// SHARD RECOVER STAGE|ADMIT attachment, and SHARD RECOVER COMMIT cluster.
+Status ShardRecover(LocalContext& ctx, commands::Args args, resp::Writer& reply);
+
+}  // namespace metastore::server

@@ -1,0 +1,236 @@
+#include "features/sharding/node/commands/shard_commands.h"
+
+#include <fmt/core.h>
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/parse.h"
+#include "features/sharding/node/administration.h"
+#include "features/sharding/node/commands/recovery_commands.h"
+#include "features/sharding/node/commands/shard_work.h"
+#include "features/sharding/node/links/wire.h"
+#include "features/sharding/node/moves/slot_sizes.h"
+#include "features/sharding/node/report.h"
+#include "features/sharding/state/directory_requests.h"
+#include "machine/shards/published.h"
+#include "server/commands/admin_commands.h"
+#include "server/dispatch/local_spec.h"
+#include "server/offload/state_reply.h"
+
+namespace metastore::server {
+namespace {
+
+using commands::Args;
+using commands::CommandSpec;
+using sharding::Port;
+
+// SHARD SIZES replies after the slot in which it has measured this many keys.
+constexpr uint64_t kKeysPerSizesReply = 100'000;
+
+Result<shards::ShardId> ParseShardId(std::string_view text) {
+  uint64_t id = 0;
+  if (!ParseUint64(text, &id) || id > UINT32_MAX) {
+    return commands::errors::Custom("ERR a shard is named by its number, as in SHARD STATUS");
+  }
+  return static_cast<shards::ShardId>(id);
+}
+
+Status RunForOk(LocalContext& ctx, std::function<Status(Port&)> step) {
+  return RunShardWork(ctx, [step = std::move(step)](Port& port, resp::Writer& reply) {
+    Status status = step(port);
+    if (status.ok()) reply.Ok();
+    return status;
+  });
+}
+
+Status RunForBulk(LocalContext& ctx, std::function<Result<std::string>(Port&)> step) {
+  return RunShardWork(ctx, [step = std::move(step)](Port& port, resp::Writer& reply) {
+    const Result<std::string> result = step(port);
+    if (result.ok()) reply.Bulk(*result);
+    return result.status();
+  });
+}
+
+Status ShardStatusCommand(LocalContext& ctx, Args /*args*/, resp::Writer& reply) {
+  const std::shared_ptr<const engine::View> view = ctx.NewView();
+  ReplyFromState(ctx, reply, [view, by_tls = ctx.session().by_tls](resp::Writer& out) {
+    out.Bulk(sharding::Report::Of(*view).ToJson(by_tls));
+  });
+  return Status::Ok();
+}
+
+Status ShardMapCommand(LocalContext& ctx, Args /*args*/, resp::Writer& reply) {
+  const std::shared_ptr<const engine::View> view = ctx.NewView();
+  ReplyFromState(ctx, reply, [view](resp::Writer& out) {
+    const std::optional<shards::ShardMap> map = shards::ReadShardMap(*view);
+    map ? out.Bulk(shards::EncodeWithoutSecret(*map)) : out.Null();
+  });
+  return Status::Ok();
+}
+
+Status WriteSlotSizes(int first, Port& port, resp::Writer& reply) {
+  const std::unique_ptr<engine::View> view = port.Peek();
+  const engine::SlotStates* const states = engine::SlotStatesOf(*view);
+  std::vector<uint64_t> numbers;
+  int slot = first;
+  for (uint64_t keys = 0; slot < kSlots && keys < kKeysPerSizesReply; ++slot) {
+    if (states != nullptr && !engine::IsReadable(states->Of(slot))) continue;
+    const sharding::SlotSize size = sharding::MeasureSlot(*view, slot);
+    if (size.keys == 0) continue;
+    numbers.insert(numbers.end(), {static_cast<uint64_t>(slot), size.keys, size.bytes});
+    keys += size.keys;
+  }
+  reply.Array(2);
+  reply.Integer(slot % kSlots);
+  reply.Array(numbers.size());
+  for (const uint64_t number : numbers) reply.Integer(static_cast<int64_t>(number));
+  return Status::Ok();
+}
+
+Status ShardSizes(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
+  const Result<int> first = ParseSlot(args[2]);
+  RETURN_IF_ERROR(first.status());
+  return RunShardWork(ctx, std::bind_front(WriteSlotSizes, *first));
+}
+
+Status ShardMove(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
+  const Result<shards::ShardId> to = ParseShardId(args[2]);
+  RETURN_IF_ERROR(to.status());
+  const Result<SlotSet> slots = ParseSlotRanges(args.subspan(3));
+  RETURN_IF_ERROR(slots.status());
+  return RunForOk(ctx, [to = *to, slots = *slots](Port& port) {
+    return sharding::OrderMove(port, slots, to).status();
+  });
+}
+
+Status ShardCancel(LocalContext& ctx, Args /*args*/, resp::Writer& /*reply*/) {
+  return RunForOk(ctx, [](Port& port) { return sharding::CancelOrders(port, shards::kAllOrders); });
+}
+
+Status ShardCandidate(LocalContext& ctx, Args /*args*/, resp::Writer& /*reply*/) {
+  return RunForBulk(ctx, sharding::DescribeCandidate);
+}
+
+Status ShardRegister(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
+  return RunForBulk(ctx, [candidate = std::string(args[2])](Port& port) {
+    return sharding::RegisterShard(port, candidate);
+  });
+}
+
+Status ShardJoin(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
+  return RunForOk(
+      ctx, [map = std::string(args[2])](Port& port) { return sharding::JoinCluster(port, map); });
+}
+
+template <Status (*Step)(Port&, shards::ShardId)>
+Status ChangeShard(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
+  const Result<shards::ShardId> id = ParseShardId(args[2]);
+  RETURN_IF_ERROR(id.status());
+  return RunForOk(ctx, [id = *id](Port& port) { return Step(port, id); });
+}
+
+Status ShardLink(LocalContext& ctx, Args args, resp::Writer& reply) {
+  sharding::Service* const service = ctx.server().Find<sharding::Service>();
+  std::shared_ptr<const shards::ShardMap> map;
+  if (service != nullptr) map = shards::PublishedOf(ctx.replica().interest()).map();
+  RETURN_IF_ERROR(sharding::CheckLinkToken(map.get(), args[1], args[2]));
+  if (args.size() > 4) return Status(Code::kSyntax);
+  ctx.session().is_shard = true;
+  ctx.session().no_evict = true;
+  if (args.size() == 3) {
+    reply.Bulk("");
+    return Status::Ok();
+  }
+  // A forwarded HTTP write needs room in the log, so its message must not take that room.
+  if (!sharding::AsLogMessage(args[3])) ctx.session().argument_bytes = 0;
+  // The request is made before the handler's arguments go away.
+  ctx.AnswerLater(
+      [service, message = args[3]](replica::Replica&, replica::Lane lane, uint64_t ticket) {
+        service->Receive(message, lane, ticket);
+      });
+  ctx.session().waits_for = Session::WaitsFor::kRoomInLog;
+  return Status::Ok();
+}
+
+bool IsAfterSubcommand(Args /*args*/, size_t i) { return i > 1; }
+
+constexpr CommandSpec ShardRow(commands::Signature signature, int arity, uint32_t flags,
+                               commands::LocalHandler handler, std::string_view summary,
+                               std::string_view complexity = "O(N) in the number of shards.") {
+  return LocalSpec(signature, arity, flags | commands::kNoscript, 0, handler, "cluster", "0.1.0",
+                   complexity, summary)
+      .Since(engine::kSharding);
+}
+
+constexpr uint32_t kChangesShards =
+    commands::kAdmin | commands::kNeedsCluster | commands::kNoMulti | commands::kAfterReplies;
+
+constexpr CommandSpec kShardSubcommands[] = {
+    ShardRow("activate shard:integer", 3, kChangesShards, ChangeShard<sharding::ActivateShard>,
+             "Lets a shard that has joined take slots; a step of `metaStore shard add`."),
+    ShardRow("cancel", 2, kChangesShards, ShardCancel,
+             "Withdraws all orders to move slots, and keeps the shards that were leaving."),
+    ShardRow("candidate", 2, kChangesShards, ShardCandidate,
+             "Checks that this group can become a shard; a step of `metaStore shard add`."),
+    HelpSpec("cluster", "0.1.0").Since(engine::kSharding),
+    ShardRow("join map", 3, kChangesShards, ShardJoin,
+             "Makes this empty group a shard; a step of `metaStore shard add`.")
+        .Redacts(IsAfterSubcommand),
+    ShardRow("leave shard:integer", 3, kChangesShards, ChangeShard<sharding::LetShardLeave>,
+             "Stops a shard from taking slots; a step of `metaStore shard remove`."),
+    ShardRow("map", 2, kAnyTime, ShardMapCommand,
+             "Returns the encoded shard map for the command-line tools, or null."),
+    ShardRow("move shard:integer range(first:integer last:integer)...", -5, kChangesShards,
+             ShardMove, "Orders slots to be moved to a shard, and returns before they are."),
+    ShardRow("recover step argument", 4, kChangesShards, ShardRecover,
+             "Returns restored shards to service; a step of `metaStore shard attach`.")
+        .Redacts(IsAfterSubcommand),
+    ShardRow("register candidate", 3, kChangesShards, ShardRegister,
+             "Lists a group as a joining shard; a step of `metaStore shard add`."),
+    ShardRow("remove shard:integer", 3, kChangesShards, ChangeShard<sharding::RemoveShard>,
+             "Removes a leaving shard that has no slots; a step of `metaStore shard remove`."),
+    ShardRow("sizes cursor:integer", 3, commands::kAdmin | commands::kNoMulti, ShardSizes,
+             "Returns the next cursor, and the number, keys and bytes of some of this shard's "
+             "slots.",
+             "O(N) in the keys of those slots."),
+    ShardRow("status", 2, kAnyTime, ShardStatusCommand,
+             "Describes the shards and this shard's moves in JSON."),
+};
+
+constexpr CommandSpec kShardTable[] = {
+    ContainerSpec("shard", "cluster", "0.1.0", "Manages shards.", kShardSubcommands)
+        .Since(engine::kSharding),
+    ShardRow("shardlink shard:integer token [message]", -3,
+             kAnyTime | commands::kAdmin | commands::kNoMulti | commands::kSkipMonitor |
+                 commands::kSkipSlowlog,
+             ShardLink, "Carries a message of another shard; internal.", "Depends on the message.")
+        .With(commands::Trait::kLinksShards)
+        .Redacts(IsAfterSubcommand),
+};
+
+}  // namespace
+
+std::span<const CommandSpec> ShardCommands() { return kShardTable; }
+
+Result<SlotSet> ParseSlotRanges(Args args) {
+  if (args.empty() || args.size() % 2 != 0) return Status(Code::kSyntax);
+  SlotSet slots;
+  for (size_t i = 0; i < args.size(); i += 2) {
+    const Result<int> first = ParseSlot(args[i]);
+    const Result<int> last = ParseSlot(args[i + 1]);
+    RETURN_IF_ERROR(first.status());
+    RETURN_IF_ERROR(last.status());
+    if (*first > *last) {
+      return commands::errors::Custom(fmt::format(
+          "ERR start slot number {} is greater than end slot number {}", *first, *last));
+    }
+    slots.Add(*first, *last);
+  }
+  return slots;
+}
+
+}  // namespace metastore::server

@@ -1,0 +1,42 @@
+// Lets a local command do work that waits for the log or for other shards.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <utility>
+
+#include "commands/core/errors.h"
+#include "features/sharding/node/service.h"
+#include "server/dispatch/local_context.h"
+
+namespace metastore::server {
+
+// It writes the reply only if it succeeds. Its errors are those of sharding::Port.
+using ShardWork = std::function<Status(sharding::Port&, resp::Writer&)>;
+
+inline std::string ShardErrorLine(const Status& status) {
+  if (status.code() == Code::kReply) return "ERR " + status.message();
+  return (status.code() == Code::kBusy ? "TRYAGAIN " : "UNKNOWNOUTCOME ") + status.message();
+}
+
+// The client's later commands wait for the reply.
+inline Status RunShardWork(LocalContext& ctx, ShardWork work) {
+  sharding::Service* const service = ctx.server().Find<sharding::Service>();
+  if (service == nullptr) return commands::errors::Custom("ERR this node cannot reach shards");
+  auto encoded = [work = std::move(work),
+                  protocol = int{ctx.session().protocol}](sharding::Port& port) {
+    std::string reply;
+    resp::Writer writer(&reply, protocol);
+    if (const Status status = work(port, writer); !status.ok()) {
+      writer.Error(ShardErrorLine(status));
+    }
+    return reply;
+  };
+  ctx.AnswerLater([service, encoded](replica::Replica&, replica::Lane lane, uint64_t ticket) {
+    service->Run(encoded, lane, ticket);
+  });
+  ctx.session().waits_for = Session::WaitsFor::kLog;
+  return Status::Ok();
+}
+
+}  // namespace metastore::server

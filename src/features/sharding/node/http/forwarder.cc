@@ -1,0 +1,163 @@
+#include "features/sharding/node/http/forwarder.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "features/sharding/node/messages.h"
+#include "machine/shards/move_requests.h"
+
+namespace metastore::net {
+namespace {
+
+using shards::EncodeFields;
+
+// Further attempts wait for the next tick.
+constexpr int kPromptAttempts = 3;
+
+constexpr HttpRequest::Field HttpRequest::*kForwardedFields[] = {
+    &HttpRequest::if_match, &HttpRequest::if_none_match, &HttpRequest::idempotency_key};
+// HttpResponse only points to its type.
+constexpr std::string_view kContentTypes[] = {"application/json", "application/octet-stream"};
+
+std::string EncodeRequest(const HttpCaller& caller, const Forwarding& forwarding) {
+  const HttpRequest& request = caller.request();
+  std::string out = sharding::MessageFor(
+      sharding::Method::kHttp,
+      EncodeFields(forwarding.user, forwarding.user_id, forwarding.credential,
+                   forwarding.max_staleness, forwarding.event_id, request.method, request.target));
+  for (const auto member : kForwardedFields) {
+    const HttpRequest::Field& field = request.*member;
+    PutFields(&out, field.has_value());
+    if (field) PutFields(&out, *field);
+  }
+  out += caller.body();
+  return out;
+}
+
+std::optional<HttpResponse> DecodeResponse(std::string bytes) {
+  HttpResponse response;
+  std::string_view in = bytes, type;
+  if (!TakeFields(&in, response.status, type, response.error_code, response.headers)) return {};
+  const auto* const known = std::ranges::find(kContentTypes, type);
+  if (known != std::end(kContentTypes)) response.content_type = *known;
+  if (response.status != 200) {
+    response.body = in;
+    return response;
+  }
+  response.body_offset = bytes.size() - in.size();
+  response.body = std::move(bytes);
+  return response;
+}
+
+// Each call in flight shares it.
+class Delivery : public std::enable_shared_from_this<Delivery> {
+ public:
+  Delivery(ShardCalls* calls, int slot, const HttpRequest& request, std::string message,
+           std::function<void(HttpResponse)> done)
+      : calls_(calls),
+        slot_(slot),
+        is_read_(request.is_read()),
+        may_repeat_(is_read_ || request.idempotency_key),
+        deadline_ms_(calls->now_ms() + calls->request_timeout_ms()),
+        message_(std::move(message)),
+        done_(std::move(done)) {}
+
+  void SendToOwner() { Send(calls_->map()->OwnerOf(slot_).shard); }
+
+ private:
+  void Send(shards::ShardId to) {
+    calls_->Call(to, message_, [self = shared_from_this(), to](Result<std::string> reply) {
+      reply.ok() ? self->OnReply(to, std::move(*reply)) : self->OnFailure(to, reply.status());
+    });
+  }
+
+  void OnReply(shards::ShardId from, std::string reply) {
+    std::string_view in = reply;
+    int status = 0;
+    if (shards::ShardId owner = 0; TakeFields(&in, status, owner) && status == 0) {
+      if (++attempts_ < kPromptAttempts) return Send(owner);
+      if (calls_->now_ms() >= deadline_ms_) return Fail(from, "the slot is still moving");
+      return calls_->AtNextTick([self = shared_from_this(), owner] { self->Send(owner); });
+    }
+    std::optional<HttpResponse> response = DecodeResponse(std::move(reply));
+    // The reply is about this attempt alone.
+    if (!response || (may_have_run_ && response->error_code == "CLUSTERDOWN")) {
+      may_have_run_ = !is_read_;
+      return Fail(from, "it could not tell the result");
+    }
+    done_(std::move(*response));
+  }
+
+  void OnFailure(shards::ShardId from, const Status& failure) {
+    const bool is_answer = failure.code() == Code::kBusy || failure.code() == Code::kReply;
+    may_have_run_ = may_have_run_ || (!is_answer && !is_read_);
+    if (failure.code() == Code::kReply || (!is_answer && !may_repeat_) ||
+        calls_->now_ms() >= deadline_ms_) {
+      return Fail(from, failure.message());
+    }
+    calls_->AtNextTick([self = shared_from_this()] { self->SendToOwner(); });
+  }
+
+  void Fail(shards::ShardId shard, std::string_view cause) {
+    if (!may_have_run_) return done_(ShardUnavailable(shard, cause));
+    done_(HttpResponse::OfCommandError(
+        fmt::format("UNKNOWNOUTCOME shard {} did not answer ({}); the write may have been applied "
+                    "or may still be",
+                    shard, cause)));
+  }
+
+  ShardCalls* const calls_;
+  const int slot_;
+  const bool is_read_;
+  const bool may_repeat_;
+  const int64_t deadline_ms_;
+  const std::string message_;
+  const std::function<void(HttpResponse)> done_;
+  int attempts_ = 0;
+  bool may_have_run_ = false;
+};
+
+}  // namespace
+
+void Forward(ShardCalls* calls, int slot, const HttpCaller& caller, const Forwarding& forwarding,
+             std::function<void(HttpResponse)> done) {
+  std::make_shared<Delivery>(calls, slot, caller.request(), EncodeRequest(caller, forwarding),
+                             std::move(done))
+      ->SendToOwner();
+}
+
+std::optional<ForwardedRequest> ForwardedRequest::Decode(std::string_view bytes) {
+  ForwardedRequest result;
+  Forwarding& forwarding = result.forwarding;
+  if (!TakeFields(&bytes, forwarding.user, forwarding.user_id, forwarding.credential,
+                  forwarding.max_staleness, forwarding.event_id, result.request.method,
+                  result.request.target)) {
+    return {};
+  }
+  for (const auto member : kForwardedFields) {
+    bool is_present = false;
+    if (!TakeFields(&bytes, is_present)) return {};
+    if (is_present && !TakeFields(&bytes, (result.request.*member).emplace())) return {};
+  }
+  result.body = bytes;
+  return result;
+}
+
+std::string EncodeResponse(const HttpResponse& response) {
+  std::string out =
+      EncodeFields(response.status, response.content_type, response.error_code, response.headers);
+  out.append(response.body, response.body_offset);
+  return out;
+}
+
+std::string EncodeRedirect(shards::ShardId owner) { return EncodeFields(0, owner); }
+
+HttpResponse ShardUnavailable(shards::ShardId shard, std::string_view cause) {
+  return HttpResponse::OfCommandError(fmt::format(
+      "CLUSTERDOWN shard {} is not available ({}); the request had no effect", shard, cause));
+}
+
+}  // namespace metastore::net

@@ -1,0 +1,288 @@
+#include "features/sharding/node/moves/mover.h"
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "base/log.h"
+#include "features/sharding/node/messages.h"
+#include "features/sharding/node/moves/slot_sender.h"
+#include "features/sharding/node/moves/slot_sizes.h"
+#include "features/sharding/state/move_target.h"
+#include "machine/shards/items.h"
+#include "machine/shards/move_requests.h"
+#include "machine/shards/participant.h"
+#include "machine/shards/published.h"
+#include "types/core/loads.h"
+
+namespace metastore::sharding {
+namespace {
+
+using shards::EncodeFields;
+using shards::kMoveItem;
+using shards::MoveRequest;
+using shards::Outgoing;
+
+constexpr int64_t kIdleMs = 1000;
+// Pauses before a request is repeated: while clients wait for the move, and otherwise.
+constexpr int64_t kUrgentRetryMs = 2;
+constexpr int64_t kRetryMs = 50;
+constexpr int64_t kMaxBackoffMs = 5000;
+constexpr int64_t kOfferTimeoutMs = 1000;
+
+// A freeze spans a read and a write here, and the last steps and Prepare at the target.
+int64_t ExtraFreezeMs(Port& port, ShardId to) {
+  constexpr int64_t kRounds = 4;
+  return port.interest().machine_version() < engine::kFarMoves ? 0 : kRounds * port.RoundMs(to);
+}
+
+// The slots that the order moves away from this shard.
+SlotSet OwnPart(const shards::ShardMap& map, const shards::MoveOrder& order) {
+  SlotSet slots = map.Pending(order);
+  slots &= map.SlotsOf(map.own);
+  return slots;
+}
+
+class Mover {
+ public:
+  explicit Mover(Port* port) : port_(*port), published_(shards::PublishedOf(port->interest())) {}
+
+  void Run() {
+    // Only a linearizable read shows what an earlier leader has left open.
+    for (bool may_have_move = true; port_.Leads();) {
+      if (may_have_move || shards::ReadOutgoing(*port_.Peek())) {
+        may_have_move = !Conclude().ok();
+        port_.Sleep(may_have_move ? kRetryMs : backoff_ms_);
+        continue;
+      }
+      const uint64_t seen = published_.version();
+      bool has_orders = false;
+      may_have_move = MoveOneBatch(&has_orders);
+      if (!may_have_move) port_.AwaitChange(seen, has_orders ? 2 * kRetryMs : kIdleMs);
+    }
+  }
+
+ private:
+  // True if a move may have begun.
+  bool MoveOneBatch(bool* has_orders) {
+    const std::shared_ptr<const shards::ShardMap> map = published_.map();
+    const engine::SlotStates::Pointer states = published_.states();
+    if (map == nullptr || states == nullptr || map->orders.empty()) {
+      first_order_ = 0;
+      return false;
+    }
+    const SlotSet owned = states->In(engine::SlotState::kOwned);
+    for (size_t i = 0; i < map->orders.size(); ++i) {
+      const size_t position = (first_order_ + i) % map->orders.size();
+      const shards::MoveOrder& order = map->orders[position];
+      if (!order.slots.Overlaps(owned)) continue;
+      SlotSet slots = OwnPart(*map, order);
+      slots &= owned;
+      if (slots.empty()) continue;
+      *has_orders = true;
+      slots &= Offer(order.to, slots);
+      if (slots.empty()) continue;
+      const Status moved = Move(order, slots);
+      backoff_ms_ = moved.ok() ? 0 : std::clamp(2 * backoff_ms_, kRetryMs, kMaxBackoffMs);
+      abort_reason_ = moved.message();
+      if (moved.ok()) return true;
+      log::warn("no slots moved to shard {}: {}", order.to, moved.message());
+      // An order that keeps failing, as with a full target, must not hold back the others.
+      first_order_ = position + 1;
+      return true;
+    }
+    return false;
+  }
+
+  // The slots that are worth a move. A refusal lets the move begin, so that its cause is recorded.
+  SlotSet Offer(ShardId to, const SlotSet& slots) {
+    const Result<std::string> answer =
+        port_.Call(to, MessageFor(Method::kOfferSlots, slots.Encode()), kOfferTimeoutMs);
+    if (answer.ok()) return SlotSet::Decode(*answer).value_or(SlotSet());
+    return answer.code() == Code::kReply ? slots : SlotSet();
+  }
+
+  Result<Outgoing> Propose(const std::string& request) {
+    const Result<std::string> reply = port_.Propose(kMoveItem, request);
+    RETURN_IF_ERROR(reply.status());
+    const std::optional<Outgoing> move = Outgoing::Decode(*reply);
+    if (!move) return shards::Malformed();
+    if (move->phase == Outgoing::Phase::kAborted) return shards::Refusal(move->reason);
+    return *move;
+  }
+
+  Result<Outgoing> Begin(const shards::MoveOrder& order, const SlotSet& slots) {
+    const uint64_t limit = port_.facts().move_batch_bytes;
+    SlotSet batch;
+    uint64_t bytes = 0;
+    const std::unique_ptr<engine::View> view = port_.Peek();
+    for (const int slot : slots.Slots()) {
+      const uint64_t more = MeasureSlot(*view, slot).bytes;
+      if (bytes > 0 && bytes + more > limit) break;
+      batch.Add(slot);
+      bytes += more;
+    }
+    return Propose(EncodeFields(MoveRequest::kBegin, order.to, batch.Encode(), order.epoch, bytes));
+  }
+
+  // Takes a batch of the slots as far as Release. Conclude does the rest, also after an error.
+  Status Move(const shards::MoveOrder& order, const SlotSet& slots) {
+    const Result<Outgoing> move = Begin(order, slots);
+    RETURN_IF_ERROR(move.status());
+    RETURN_IF_ERROR(HaveAccepted(*move));
+    const std::unique_ptr<SlotSender> sender = MakeSlotSender(&port_, *move);
+    RETURN_IF_ERROR(sender->Copy());
+    RETURN_IF_ERROR(sender->Verify());
+    RETURN_IF_ERROR(Freeze(*move, sender.get()));
+    const Result<uint64_t> steps = sender->Finish();
+    RETURN_IF_ERROR(steps.status());
+    const Result<std::string> prepared = HavePrepared(*move, *steps);
+    RETURN_IF_ERROR(prepared.status());
+    return Release(*move, *prepared);
+  }
+
+  Status HaveAccepted(const Outgoing& move) {
+    const Result<std::string> reply = port_.Call(
+        move.to, MessageFor(kMoveItem, EncodeFields(MoveRequest::kAccept, move.Encode())));
+    RETURN_IF_ERROR(reply.status());
+    const std::optional<shards::Prepared> target = shards::Prepared::Decode(*reply);
+    if (!target) return shards::Malformed();
+    if (shards::ClocksAgree(target->at_ms, move.begun_ms, port_.Peek()->now_ms())) return {};
+    return shards::Refusal(std::string(shards::kClocksDiffer));
+  }
+
+  bool IsStillOrdered(const Outgoing& move) const {
+    const std::shared_ptr<const shards::ShardMap> map = published_.map();
+    SlotSet ordered;
+    for (const shards::MoveOrder& order : map->orders) {
+      if (order.to == move.to) ordered |= OwnPart(*map, order);
+    }
+    return ordered.ContainsAll(move.slots);
+  }
+
+  Status Freeze(const Outgoing& move, SlotSender* sender) {
+    for (;;) {
+      RETURN_IF_ERROR(sender->CatchUp());
+      if (!IsStillOrdered(move)) return shards::Refusal("the order was withdrawn");
+      Status frozen = Propose(EncodeFields(MoveRequest::kFreeze, move.id)).status();
+      if (frozen.code() != Code::kBusy || !port_.Sleep(kRetryMs)) return frozen;
+    }
+  }
+
+  // Returns the target's encoded shards::Prepared.
+  Result<std::string> HavePrepared(const Outgoing& move, uint64_t steps) {
+    const Result<std::unique_ptr<engine::View>> view = port_.Read();
+    RETURN_IF_ERROR(view.status());
+    std::string request = EncodeFields(MoveRequest::kPrepare, move.from, move.id, steps,
+                                       port_.interest().machine_version());
+    for (const shards::Participant* participant : shards::ParticipantsOf(replica::Features())) {
+      const std::string requirements = participant->Requirements(**view);
+      if (!requirements.empty()) PutFields(&request, participant->tag(), requirements);
+    }
+    for (int64_t waited_ms = 0;; waited_ms += kRetryMs) {
+      Result<std::string> reply =
+          port_.Call(move.to, MessageFor(kMoveItem, request), shards::kMaxFreezeMs);
+      if (reply.code() != Code::kBusy || waited_ms >= kRetryMs || !port_.Sleep(kRetryMs)) {
+        return reply;
+      }
+    }
+  }
+
+  Status Release(const Outgoing& move, const std::string& prepared) {
+    for (;;) {
+      Status released = Propose(EncodeFields(MoveRequest::kRelease, move.id, prepared,
+                                             ExtraFreezeMs(port_, move.to)))
+                            .status();
+      if (released.code() != Code::kBusy || !port_.Sleep(kUrgentRetryMs)) return released;
+    }
+  }
+
+  // Ends the open move, if there is one: decides it, tells the target, and forgets it.
+  Status Conclude() {
+    // The target learns of Release only when no read here can miss it any more.
+    const Result<std::unique_ptr<engine::View>> view = port_.Read();
+    RETURN_IF_ERROR(view.status());
+    const std::optional<Outgoing> move = shards::ReadOutgoing(**view);
+    if (!move) return Status::Ok();
+    if (!move->decided()) {
+      const std::string reason = abort_reason_.empty() ? "the leader changed" : abort_reason_;
+      const std::string request = EncodeFields(MoveRequest::kAbort, move->id, reason);
+      RETURN_IF_ERROR(port_.Propose(kMoveItem, request).status());
+      return Conclude();
+    }
+    RETURN_IF_ERROR(TellDecision(*move));
+    if (move->phase == Outgoing::Phase::kReleased) {
+      log::info("moved slots {} ({} bytes) to shard {} in {} ms, with writes held for {} ms",
+                move->slots.ToString(), move->bytes, move->to, move->decided_ms - move->begun_ms,
+                move->decided_ms - move->frozen_ms);
+    }
+    return port_.Propose(kMoveItem, EncodeFields(MoveRequest::kForget, move->id)).status();
+  }
+
+  Status TellDecision(const Outgoing& move) {
+    const std::string message =
+        MessageFor(kMoveItem, EncodeFields(MoveRequest::kDecide, move.Encode()));
+    for (;;) {
+      Status told = port_.Call(move.to, message, kOfferTimeoutMs).status();
+      if (!IsAnswer(told) && move.phase == Outgoing::Phase::kAborted && IsRemoved(move.to)) {
+        return Status::Ok();
+      }
+      if (told.code() != Code::kBusy || !port_.Sleep(kUrgentRetryMs)) return told;
+    }
+  }
+
+  // A shard is removed only without an open move, and accepts none afterwards.
+  bool IsRemoved(ShardId id) const {
+    const std::shared_ptr<const shards::ShardMap> map = published_.map();
+    const shards::Shard* const shard = map->Find(id);
+    return shard != nullptr && shard->status == shards::ShardStatus::kRemoved;
+  }
+
+  Port& port_;
+  const shards::Published& published_;
+  int64_t backoff_ms_ = 0;
+  size_t first_order_ = 0;    // where the search among the orders begins
+  std::string abort_reason_;  // why the last move of this mover failed
+};
+
+}  // namespace
+
+void RunMover(Port& port) { Mover(&port).Run(); }
+
+void WatchMoves(Port& port) {
+  const shards::Published& published = shards::PublishedOf(port.interest());
+  for (int64_t wait_ms = 0; port.Sleep(wait_ms);) {
+    const engine::SlotStates::Pointer states = published.states();
+    wait_ms = shards::kMaxFreezeMs / 4;
+    if (states == nullptr ||
+        !(states->Any(engine::SlotState::kFrozen) || states->Any(engine::SlotState::kImporting))) {
+      continue;
+    }
+    const std::unique_ptr<engine::View> view = port.Peek();
+    std::string request;
+    const std::optional<Outgoing> out = shards::ReadOutgoing(*view);
+    const std::optional<shards::Incoming> in = shards::ReadIncoming(*view);
+    if (out && out->phase == Outgoing::Phase::kFrozen) {
+      const int64_t left_ms =
+          out->frozen_ms + shards::kMaxFreezeMs + ExtraFreezeMs(port, out->to) - view->now_ms();
+      if (left_ms <= 0)
+        request = EncodeFields(MoveRequest::kAbort, out->id, shards::kFreezeTooLong);
+      wait_ms = std::clamp(left_ms, kUrgentRetryMs, wait_ms);
+    } else if (in && !in->prepared && view->now_ms() - in->touched_ms > types::kLoadTimeoutMs) {
+      request = EncodeFields(MoveRequest::kGiveUp, in->from, in->id);
+    }
+    if (!request.empty() && !port.Propose(kMoveItem, request).ok()) wait_ms = kRetryMs;
+  }
+}
+
+Result<std::string> AnswerOffer(Port& port, std::string_view slots) {
+  const std::optional<SlotSet> offered = SlotSet::Decode(slots);
+  if (!offered) return shards::Malformed();
+  if (port.facts().disk_nearly_full) return shards::Refusal("the target's disk is nearly full");
+  Result<SlotSet> acceptable = shards::AcceptableSlots(*port.Peek(), replica::Features());
+  RETURN_IF_ERROR(acceptable.status());
+  return (*acceptable &= *offered).Encode();
+}
+
+}  // namespace metastore::sharding

@@ -1,0 +1,19 @@
+// The mover carries out the orders of the shard map for the slots of its own shard, one batch at a
+// time. It keeps no state of its own: after a restart or a change of leader it aborts an undecided
+// move, and repeats the decision until the target has it. docs/internals/sharding.md has the
+// protocol.
+#pragma once
+
+#include "features/sharding/node/port.h"
+
+namespace metastore::sharding {
+
+void RunMover(Port& port);
+// Ends a freeze that lasts too long, whatever the mover is waiting for, and an incoming move whose
+// source has been silent for minutes.
+void WatchMoves(Port& port);
+// Method::kOfferSlots: replies with those of the slots that this shard would accept now. It spares
+// the source from beginning moves that would be refused.
+Result<std::string> AnswerOffer(Port& port, std::string_view slots);
+
+}  // namespace metastore::sharding

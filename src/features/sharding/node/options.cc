@@ -1,0 +1,24 @@
+#include "features/sharding/node/options.h"
+
+namespace metastore::sharding {
+namespace {
+
+using enum server::OptionType;
+using enum server::OptionChange;
+using server::kOwn;
+using server::Range;
+
+constexpr server::OptionSpec kRows[] = {
+    {"shard-move-batch", kMemory, kOwn<&OptionValues::shard_move_batch_bytes>, "1gb",
+     Range(1 << 10, INT64_MAX, "bytes"), kPropagated,
+     "Data that changes its shard in one step; a larger slot moves alone."},
+    {"shard-move-rate", kMemory, kOwn<&OptionValues::shard_move_bytes_per_s>, "0",
+     Range(0, INT64_MAX, "bytes/s"), kPropagated,
+     "Bandwidth of each shard for copying slots to another; 0 adapts it to the clients' load."},
+};
+
+}  // namespace
+
+constinit const server::OptionGroup kOptionGroup = {"Moving slots between shards", kRows};
+
+}  // namespace metastore::sharding

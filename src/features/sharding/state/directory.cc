@@ -1,0 +1,263 @@
+#include "features/sharding/state/directory.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "engine/core/cluster_settings.h"
+#include "features/coordination/state/lock.h"
+#include "features/sharding/state/directory_edits.h"
+#include "features/sharding/state/shard_recovery/detach.h"
+#include "machine/cluster_options.h"
+#include "machine/cluster_topology.h"
+#include "machine/shards/items.h"
+#include "machine/shards/move_records.h"
+#include "machine/shards/participant.h"
+#include "machine/shards/published.h"
+#include "types/core/keyspace.h"
+
+namespace metastore::shards {
+namespace {
+
+// A constant of the state machine.
+constexpr size_t kMaxTopologyBytes = 64 << 10;
+
+std::optional<ShardMap> TakeMap(std::string_view in) {
+  std::string_view encoded;
+  return TakeFields(&in, encoded) ? ShardMap::Decode(encoded) : std::nullopt;
+}
+
+// A malformed request may lead to a map that could not be read again, such as one that is too
+// large.
+Status Store(engine::Txn& txn, const ShardMap& map) {
+  if (!ShardMap::Decode(map.Encode())) return Malformed();
+  WriteShardMap(txn, map);
+  return Status::Ok();
+}
+
+bool IsPlausible(const replica::Topology& topology) {
+  return !topology.nodes.empty() &&
+         std::ranges::all_of(topology.nodes, [](const replica::TopologyNode& node) {
+           return replica::IsClientHost(node.host) && node.name.size() == replica::kNodeNameSize;
+         });
+}
+
+// These features work only with one shard, or only with the shards that they started with.
+Status CheckFeaturesInUse(const engine::View& view, std::string_view group) {
+  // The reply names the last one.
+  std::string_view obstacle;
+  for (const Participant* participant : ParticipantsOf(replica::Features())) {
+    if (const auto own = participant->ObstacleToSharding(view); !own.empty()) obstacle = own;
+  }
+  if (!obstacle.empty()) return Refusal(fmt::format("{} {}", group, obstacle));
+  return Status::Ok();
+}
+
+bool HasKeys(const engine::View& view) {
+  const std::string stream = engine::ReadClusterSettings(view).change_stream;
+  int64_t keys = !stream.empty() && types::Exists(view, 0, stream) ? -1 : 0;
+  for (int db = 0; db < engine::kDatabases; ++db) keys += types::DatabaseCounts(view, db).keys;
+  return keys > 0;
+}
+
+// A member's name stands for one disk, so no two groups have one in common.
+bool IsSameGroup(const replica::Topology& a, const replica::Topology& b) {
+  return std::ranges::any_of(a.nodes, [&b](const replica::TopologyNode& node) {
+    return std::ranges::count(b.nodes, node.name, &replica::TopologyNode::name) > 0;
+  });
+}
+
+// A leaving shard accepts no move, so this stays true until the directory changes.
+Status CheckEmpty(const engine::View& view, const ShardMap& map) {
+  const Shard* const own = map.Find(map.own);
+  if (own == nullptr || own->status < ShardStatus::kLeaving) {
+    return Refusal(fmt::format("shard {} is not leaving", map.own));
+  }
+  SlotSet slots = map.SlotsOf(map.own);
+  if (const engine::SlotStates* states = engine::SlotStatesOf(view)) slots |= states->Readable();
+  if (!slots.empty()) {
+    return Refusal(fmt::format("shard {} still has {} slots; move them with metaStore shard remove",
+                               map.own, slots.size()));
+  }
+  if (ReadOutgoing(view) || ReadIncoming(view)) {
+    return NotYet(fmt::format("shard {} has an open move", map.own));
+  }
+  return Status::Ok();
+}
+
+// The requests that only the first shard takes, other than kRegister.
+Status EditDirectory(DirectoryRequest request, std::string_view in, ShardMap* map) {
+  if (map->own != kFirstShard) return Refusal("only shard 0 changes the list of shards");
+  ShardId shard = 0;
+  uint64_t order = 0;
+  std::string_view slots;
+  switch (request) {
+    case DirectoryRequest::kActivate:
+      return TakeFields(&in, shard) ? ActivateShard(shard, map) : Malformed();
+    case DirectoryRequest::kLeave:
+      return TakeFields(&in, shard) ? LetShardLeave(shard, map) : Malformed();
+    case DirectoryRequest::kAbandon:
+      return TakeFields(&in, shard) ? AbandonShard(shard, map) : Malformed();
+    case DirectoryRequest::kCancel:
+      return TakeFields(&in, order) ? CancelOrders(order, map) : Malformed();
+    case DirectoryRequest::kOrder: {
+      if (!TakeFields(&in, shard, slots)) return Malformed();
+      const std::optional<SlotSet> decoded = SlotSet::Decode(slots);
+      return decoded ? AdmitOrder(*decoded, shard, map) : Malformed();
+    }
+    case DirectoryRequest::kRemove: {
+      const std::optional<ShardMap> confirmed = TakeMap(in);
+      if (!confirmed || confirmed->cluster != map->cluster) return Malformed();
+      MergeOther(*confirmed, map);
+      return RemoveShard(confirmed->own, confirmed->directory_version, map);
+    }
+    default:
+      return Malformed();
+  }
+}
+
+}  // namespace
+
+Status CheckMayJoin(const engine::View& view) {
+  if (ReadShardMap(view)) return Refusal("the new group is already a shard of another cluster");
+  RETURN_IF_ERROR(CheckFeaturesInUse(view, "the new group"));
+  if (HasKeys(view)) return Refusal("the new group has keys; a shard must start empty");
+  if (coordination::CountClaims(view) > 0) {
+    return Refusal("the new group has locks; release them, or wait until they expire");
+  }
+  return Status::Ok();
+}
+
+void MergeOther(const ShardMap& other, ShardMap* map) {
+  const Shard* const found = map->Find(map->own);
+  const Shard own = found != nullptr ? *found : Shard();
+  map->Merge(other);
+  if (found == nullptr) return;
+  Shard& merged = *map->Find(map->own);
+  merged.incarnation = own.incarnation;
+  merged.topology = own.topology;
+}
+
+std::vector<replica::ItemType> Directory::ItemTypes() const {
+  return {{kDirectoryItem, replica::Touches::kNoKeys, CheckOneArgument}};
+}
+
+void Directory::Apply(const replica::Item& item, bool /*own*/, std::string* reply) {
+  WriteItemReply(Run(item.args[0]), reply);
+}
+
+const replica::Topology& Directory::OwnTopology() const {
+  return host().features.Get<replica::ClusterTopology>().topology();
+}
+
+std::optional<ShardMap> Directory::ReadMap() const {
+  std::optional<ShardMap> map = ReadShardMap(txn());
+  if (Shard* const own = map ? map->Find(map->own) : nullptr) own->topology = OwnTopology();
+  return map;
+}
+
+Result<std::string> Directory::Run(std::string_view in) {
+  DirectoryRequest request = DirectoryRequest::kMerge;
+  if (!TakeFields(&in, request) || txn().machine_version() < engine::kSharding) return Malformed();
+  if (request == DirectoryRequest::kRegister) return Register(in);
+  if (request == DirectoryRequest::kJoin) return Join(in);
+
+  const std::optional<ShardMap> before = ReadMap();
+  if (!before) return NotSharded();
+  if (before->detached) return Detached();
+  ShardMap map = *before;
+  if (request == DirectoryRequest::kMerge || request == DirectoryRequest::kConfirmEmpty) {
+    const std::optional<ShardMap> other = TakeMap(in);
+    if (!other || other->cluster != map.cluster) return Malformed();
+    if (shard_recovery::IsReplaced(map, *other)) {
+      shard_recovery::Detach(txn(), /*term=*/0);
+      return Detached();
+    }
+    MergeOther(*other, &map);
+  } else {
+    RETURN_IF_ERROR(EditDirectory(request, in, &map));
+  }
+  if (map.own == kFirstShard) PruneOrders(&map);
+  if (map != *before) RETURN_IF_ERROR(Store(txn(), map));
+  if (request == DirectoryRequest::kConfirmEmpty) RETURN_IF_ERROR(CheckEmpty(txn(), map));
+  return request == DirectoryRequest::kMerge ? std::string() : EncodeWithoutSecret(std::move(map));
+}
+
+Result<std::string> Directory::Register(std::string_view in) {
+  ShardMap founded;
+  Shard first;
+  Shard added;
+  std::string_view encoded;
+  if (!TakeFields(&in, founded.cluster, founded.secret, first.name, added.name, encoded)) {
+    return Malformed();
+  }
+  const std::optional<replica::Topology> topology = replica::DecodeTopology(encoded);
+  if (encoded.size() > kMaxTopologyBytes || !topology || !IsPlausible(*topology) ||
+      founded.cluster.empty())
+    return Malformed();
+  first.topology = OwnTopology();
+  founded.shards = {first};
+  ShardMap map = ReadMap().value_or(founded);
+  if (map.detached) return Detached();
+  if (map.own != kFirstShard) return Refusal("only shard 0 registers shards");
+
+  const auto known = std::ranges::find_if(map.shards, [&](const Shard& shard) {
+    return shard.status != ShardStatus::kRemoved && IsSameGroup(shard.topology, *topology);
+  });
+  if (known != map.shards.end()) {
+    if (known->id == kFirstShard) return Refusal("the new group is the cluster itself");
+    // An active shard that has no map has lost its state, and cannot start again empty.
+    if (known->status != ShardStatus::kJoining) {
+      return Refusal(fmt::format("the new group is already shard {}", known->id));
+    }
+    map.own = known->id;
+    return map.Encode();
+  }
+  if (engine::SlotStatesOf(txn()) == nullptr) {
+    return Refusal(
+        "cluster-strict is off; switch the applications to cluster clients, and then run "
+        "CONFIG SET cluster-strict yes");
+  }
+  RETURN_IF_ERROR(CheckFeaturesInUse(txn(), "the cluster"));
+  added.topology = *topology;
+  const Result<ShardId> id = AddShard(std::move(added), &map);
+  RETURN_IF_ERROR(id.status());
+  RETURN_IF_ERROR(Store(txn(), map));
+  map.own = *id;
+  return map.Encode();
+}
+
+Result<std::string> Directory::Join(std::string_view in) {
+  std::optional<ShardMap> map = TakeMap(in);
+  Shard* const own = map ? map->Find(map->own) : nullptr;
+  if (own == nullptr || own->id == kFirstShard || map->secret.empty()) return Malformed();
+  if (const std::optional<ShardMap> current = ReadMap();
+      current && current->cluster == map->cluster && current->own == map->own) {
+    return EncodeWithoutSecret(*current);
+  }
+  RETURN_IF_ERROR(CheckMayJoin(txn()));
+  if (own->status != ShardStatus::kJoining || !IsSameGroup(own->topology, OwnTopology())) {
+    return Refusal("another group was registered as this shard");
+  }
+  RETURN_IF_ERROR(RequireStrictMode());
+  own->topology = OwnTopology();
+  WriteShardMap(txn(), *map);
+  SetSlotStates(txn(), SlotSet::All(), engine::SlotState::kElsewhere);
+  return EncodeWithoutSecret(*map);
+}
+
+// Has the effect of CONFIG SET cluster-strict yes.
+Status Directory::RequireStrictMode() {
+  const std::string batch = replica::SettingsBatch(replica::SettingsAction::kSet, raft::kNoNode,
+                                                   {{"cluster-strict", "yes"}});
+  std::string_view items = batch;
+  replica::Item item;
+  CHECK_OK(replica::TakeItem(&items, &item));
+  std::string reply;
+  host().features.Get<replica::ClusterOptions>().Apply(item, /*own=*/false, &reply);
+  return engine::SlotStatesOf(txn()) != nullptr ? Status::Ok() : ParseItemReply(reply).status();
+}
+
+}  // namespace metastore::shards

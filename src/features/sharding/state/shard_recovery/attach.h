@@ -1,0 +1,23 @@
+// Attaching: carries out what `metaStore shard attach` has decided (features/backup/state/plan.h),
+// on the shards that return and on those that kept running. Apply role.
+#pragma once
+
+#include <string_view>
+
+#include "base/status.h"
+#include "machine/feature.h"
+#include "machine/shards/recovery_requests.h"
+
+namespace metastore::shard_recovery {
+
+// These take the fields of their request (requests.h).
+Status Stage(engine::Txn& txn, std::string_view in);
+// kBusy: the remains of slots that the shard takes as empty are still being deleted.
+Status Commit(engine::Txn& txn, const replica::FeatureSet& features, std::string_view in);
+Status Admit(engine::Txn& txn, const replica::FeatureSet& features, std::string_view in);
+
+// The slots whose data the staged attachment gives up. Their keys do not change until it is
+// committed. Any thread.
+SlotSet SlotsToDrop(const engine::View& view);
+
+}  // namespace metastore::shard_recovery

@@ -1,0 +1,177 @@
+#include "features/sharding/state/shared_state/shared_state.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "engine/core/propagated_names.h"
+#include "features/changes/stream_writer.h"
+#include "features/sharding/state/shared_state/code.h"
+#include "machine/cluster_options.h"
+#include "machine/item_check.h"
+#include "machine/shards/copy.h"
+#include "machine/shards/items.h"
+#include "machine/shards/move_requests.h"
+
+namespace metastore::shared_state {
+namespace {
+
+using shards::Malformed;
+
+constexpr std::string_view kStreamOption = "change-stream";
+
+Status CheckOptions(const engine::View& view, const engine::SettingValues& values) {
+  const auto key = values.find(kStreamOption);
+  if (key == values.end() || changes::CheckStreamKey(view, key->second).ok()) return Status::Ok();
+  return shards::Refusal(
+      "the key for change-stream holds other data or has a TTL; delete it or choose another key");
+}
+
+}  // namespace
+
+std::vector<replica::ItemType> SharedState::ItemTypes() const {
+  return {{shards::kSharedStateItem, replica::Touches::kAllKeys, shards::CheckOneArgument}};
+}
+
+void SharedState::Apply(const replica::Item& item, bool own, std::string* reply) {
+  std::string_view body = item.args[0];
+  Request request = Request::kReport;
+  if (!TakeFields(&body, request)) return shards::WriteItemReply(Malformed(), reply);
+  if (RoleOf(txn()) == Role::kUnsharded) {
+    return shards::WriteItemReply(shards::Refusal("the group is not a shard"), reply);
+  }
+  if (request == Request::kChangeUsers || request == Request::kChangeOptions) {
+    return shards::WriteItemReply(Change(request, body, own), reply);
+  }
+  const Status status = Follow(request, body);
+  if (!status.ok()) return shards::WriteItemReply(status, reply);
+  shards::WriteItemReply(ReadHoldings(txn()).Encode(), reply);
+}
+
+Result<std::string> SharedState::Change(Request request, std::string_view body, bool own) {
+  if (RoleOf(txn()) != Role::kOriginal) return NotTheOriginal();
+  Result<std::string> reply =
+      request == Request::kChangeUsers ? ChangeUsers(body) : ChangeOptions(body);
+  if (!reply.ok() || !own) return reply;
+  const engine::Txn::Uncounted uncounted(txn());
+  return shards::EncodeFields(*reply) + Copy::Of(txn()).Encode();
+}
+
+Result<std::string> SharedState::ChangeUsers(std::string_view items) {
+  std::vector<std::pair<replica::Item, const commands::CommandSpec*>> changes;
+  while (!items.empty()) {
+    replica::Item item;
+    if (!TakeItem(&items, &item).ok() || item.kind != replica::ItemKind::kWrite) return Malformed();
+    const Result<const commands::CommandSpec*> spec = CheckItem(item, host().find_command);
+    if (!spec.ok() || ((*spec)->flags & commands::kChangesUsers) == 0) return Malformed();
+    changes.emplace_back(std::move(item), *spec);
+  }
+  if (changes.empty()) return Malformed();
+  std::string first_reply;
+  for (const auto& [item, spec] : changes) {
+    std::string reply;
+    host().run_command(item, *spec, /*own=*/false, &reply);
+    if (first_reply.empty()) first_reply = std::move(reply);
+  }
+  return first_reply;
+}
+
+Result<std::string> SharedState::ChangeOptions(std::string_view encoded) {
+  const std::optional<engine::SettingValues> given = engine::DecodeSettingValues(encoded);
+  if (!given) return Malformed();
+  // This log orders the changes, so each outranks the stored value whatever the clocks say.
+  const engine::SettingValues stored =
+      engine::ReadSettingValues(txn(), engine::kClusterSettingsKey);
+  engine::SettingValues values = *given;
+  for (const auto& [name, value] : *given) {
+    if (!engine::IsPropagatedSetting(name)) continue;
+    engine::SetStamp(name, std::max(engine::StampOf(stored, name) + 1, txn().wall_ms()), &values);
+  }
+  const std::string batch = SettingsBatch(replica::SettingsAction::kSet, raft::kNoNode, values);
+  std::string_view items = batch;
+  replica::Item item;
+  CHECK_OK(TakeItem(&items, &item));
+  std::string reply;
+  host().features.Get<replica::ClusterOptions>().Apply(item, /*own=*/false, &reply);
+  return reply;
+}
+
+Status SharedState::Follow(Request request, std::string_view body) {
+  Holdings holdings = ReadHoldings(txn());
+  switch (request) {
+    case Request::kReport:
+      return Status::Ok();
+    case Request::kCheckOptions: {
+      const std::optional<engine::SettingValues> values = engine::DecodeSettingValues(body);
+      return values ? CheckOptions(txn(), *values) : Malformed();
+    }
+    case Request::kStoreCopy:
+      return RoleOf(txn()) == Role::kCopy ? StoreCopy(body) : Status::Ok();
+    case Request::kAddCode:
+      // A late repetition must not bring back what a client has deleted since.
+      return holdings.has_code ? Status::Ok() : ImportCode(txn(), host().scripting, body);
+    case Request::kEndCode:
+      if (!std::exchange(holdings.has_code, true)) WriteHoldings(txn(), holdings);
+      return Status::Ok();
+    default:
+      return Malformed();
+  }
+}
+
+Status SharedState::StoreCopy(std::string_view encoded) {
+  std::optional<Copy> copy = Copy::Decode(encoded, host().find_command);
+  if (!copy) return shards::Refusal("this shard cannot read the users and options; upgrade it");
+  Holdings holdings = ReadHoldings(txn());
+  if (copy->version <= holdings.version) return Status::Ok();
+  ReplaceUsers(txn(), *copy);
+  // A key that is in the way of the change stream must not hold back users or other options. The
+  // version before this one is recorded, so that shard 0 keeps sending the copy.
+  Status usable = CheckOptions(txn(), copy->options);
+  if (!usable.ok()) {
+    copy->options[std::string(kStreamOption)] = engine::SettingsOf(txn()).change_stream;
+    --copy->version.changes;
+  }
+  if (copy->options != engine::ReadSettingValues(txn(), engine::kClusterSettingsKey)) {
+    host().features.Get<replica::ClusterOptions>().Replace(copy->options);
+  }
+  holdings.version = copy->version;
+  WriteHoldings(txn(), holdings);
+  return usable;
+}
+
+void SharedState::OnSettingsChanged() { CountChange(txn()); }
+
+std::vector<replica::RecordType> SharedState::RecordTypes() const {
+  return {{kSharedStateKey, replica::IsSingle<Holdings::Decode>,
+           "the version of the shared users and options does not decode"}};
+}
+
+//   requirements := incarnation changes digest:bytes libraries
+std::string SharedState::Requirements(const engine::View& view) const {
+  const Copy copy = Copy::Of(view);
+  return shards::EncodeFields(copy.version.incarnation, copy.version.changes, copy.Digest()) +
+         DescribeLibraries(view);
+}
+
+Status SharedState::CheckRequirements(const engine::View& view,
+                                      std::string_view requirements) const {
+  Version needed;
+  std::string_view digest;
+  if (!TakeFields(&requirements, needed.incarnation, needed.changes, digest)) return Malformed();
+  if (RoleOf(view) == Role::kCopy && ReadHoldings(view).version < needed &&
+      Copy::Of(view).Digest() != digest) {
+    return shards::NotYet("the target has not received the users and options from shard 0");
+  }
+  return CheckLibraries(view, requirements);
+}
+
+Status SharedState::ExportSlots(const engine::View& view, const SlotSet& /*slots*/,
+                                const Emit& emit) const {
+  return ExportLibraries(view, emit);
+}
+
+Status SharedState::ImportRecord(const shards::Incoming& /*move*/, std::string_view record) {
+  return ImportCode(txn(), host().scripting, record);
+}
+
+}  // namespace metastore::shared_state

@@ -1,0 +1,399 @@
+// The part of Dispatcher that routes a command and keeps the commands of a session in order.
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/check.h"
+#include "base/log.h"
+#include "commands/blocking.h"
+#include "commands/core/errors.h"
+#include "resp/parser.h"
+#include "resp/writer.h"
+#include "server/dispatch/dispatcher.h"
+#include "server/dispatch/sealed_args.h"
+#include "server/dispatch/sync_arguments.h"
+#include "server/dispatch/write_pause.h"
+#include "server/options/declared_settings.h"
+#include "server/options/shard_forwarding.h"
+
+namespace metastore::server {
+namespace {
+
+using commands::Args;
+using WaitsFor = Session::WaitsFor;
+namespace errors = commands::errors;
+
+// Whoever sends HTTP may do so as often as it likes.
+constexpr int64_t kHttpWarningIntervalNs = 60'000'000'000;
+
+// What RESP adds to a request for each argument, at most.
+constexpr size_t kMaxFramingBytes = 32;
+
+}  // namespace
+
+bool Dispatcher::MayServe(Session* session) {
+  if (session->close_after_reply || !session->HasRoomForReplies()) return false;
+  if (session->slot_count() >= kMaxSlots || session->reads_parked) return false;
+  if (session->stream() != nullptr || session->waiter != nullptr) return false;
+  if (session->hold == Session::Hold::kAll) return false;
+  switch (session->waits_for) {
+    case WaitsFor::kNothing:
+      return true;
+    case WaitsFor::kReads:
+      if (session->has_reads()) return false;
+      break;
+    case WaitsFor::kSpace:
+      if (AwaitsSpace()) return false;
+      break;
+    case WaitsFor::kRoomInLog:
+      if (LacksRoomInLog(*session)) return false;
+      break;
+    case WaitsFor::kSettings:
+      if (session->in_log > 0 || write_gate_.HoldsAfterChange(
+                                     turn_.wall_ms() - session->last_command_ms, turn_.boot_ns())) {
+        return false;
+      }
+      break;
+    case WaitsFor::kLog:
+      if (session->in_log > 0) return false;
+      break;
+    case WaitsFor::kPause:
+      if (server_->pause_mode() != PauseMode::kNone) return false;
+      server_->blocked_clients.fetch_sub(1);
+      break;
+    case WaitsFor::kReplies:
+      if (session->has_slots()) return false;
+      break;
+    case WaitsFor::kSlots:
+      if (router_.Stalls(*session)) return false;
+      break;
+    case WaitsFor::kUsers:
+      if (AwaitsUsers() || versions_.waiting()) return false;
+      break;
+  }
+  session->waits_for = WaitsFor::kNothing;
+  return true;
+}
+
+bool Dispatcher::Dispatch(Session* session, Args args) {
+  BeginTurn();
+  group_commit_.Heard(&session->pace);
+  CHECK(!args.empty());
+  Status refusal;
+  const Command* command = admission_.Find(session, args, &refusal);
+  if (command == nullptr) {
+    if (refusal.code() == Code::kBusy) return Postpone(session, WaitsFor::kUsers);
+    if (IsHttpLine(args)) {
+      TurnAway(session);
+    } else {
+      ReplyError(session, Refuse(session, args[0], refusal));
+    }
+    return true;
+  }
+  if (router_.active()) {
+    const Status routed = router_.Route(session, *command, args);
+    if (!routed.ok()) return Reroute(session, *command, routed);
+  }
+  const commands::Handler& handler = command->spec->handler;
+  const uint32_t flags = command->spec->flags;
+  const bool in_multi = OpenTransactions::IsOpen(*session);
+  if (in_multi && (flags & commands::kExecutes) != 0) return TakeExec(session, command, args);
+  if (in_multi && (flags & (commands::kNeverQueued | commands::kWatches)) == 0) {
+    Enqueue(session, command, args);
+    return true;
+  }
+  if ((flags & commands::kWatches) != 0) {
+    if (in_multi || !transactions_.Fits(*session, ArgumentBytes(args))) {
+      ReplyError(session, errors::Custom(in_multi ? "ERR WATCH inside MULTI is not allowed"
+                                                  : kTransactionTooLargeError));
+      return true;
+    }
+    // In the log it could run between two writes of one entry, which have one version.
+    if (session->in_log > 0) return Postpone(session, WaitsFor::kLog);
+  }
+  const bool write = handler.write != nullptr;
+  if (const PauseMode pause = server_->pause_mode(); pause != PauseMode::kNone) {
+    if (pause == PauseMode::kAll || IsPausedAsWrite(server_->replica(), *command, args)) {
+      return HoldBack(session);
+    }
+  }
+  if (handler.local != nullptr && (handler.is_read == nullptr || !handler.is_read(args))) {
+    return TakeLocal(session, command, args);
+  }
+  if (const commands::Blocking* blocking = commands::BlockingOf(*command->spec)) {
+    if (const std::optional<int64_t> timeout_ms = commands::TimeoutMs(*blocking, args)) {
+      return TakeBlocking(session, command, *blocking, *timeout_ms, args);
+    }
+  }
+  if (command->spec->Has(commands::Trait::kSendsSnapshot)) [[unlikely]] {
+    return TakeRead(session, command, SyncArguments(session->sync));
+  }
+  return write ? TakeWrite(session, command, args) : TakeRead(session, command, args);
+}
+
+bool Dispatcher::Reroute(Session* session, const Command& command, const Status& routed) {
+  if (routed.code() == Code::kBusy) return Postpone(session, WaitsFor::kSlots);
+  stats_->command(command.index).rejected.Add(1);
+  if ((command.spec->flags & commands::kExecutes) != 0) transactions_.End(session);
+  if (OpenTransactions::IsOpen(*session)) session->transaction->Break();
+  ReplyError(session, routed);
+  return true;
+}
+
+// Redis counts such clients among the blocked ones.
+bool Dispatcher::HoldBack(Session* session) {
+  if (session->waits_for != WaitsFor::kPause) server_->blocked_clients.fetch_add(1);
+  return Postpone(session, WaitsFor::kPause);
+}
+
+bool Dispatcher::Taken(Session* session, const Command* command, Args args) {
+  session->waits_for = WaitsFor::kNothing;
+  session->home = &sessions_;
+  session->last_command = command;
+  session->last_command_ms = turn_.wall_ms();
+  session->commands.Add(1);
+  session->argument_bytes = ArgumentBytes(args);
+  stats_->commands_processed.Add(1);
+  if (router_.active()) router_.CountViolation(*session, *command, args);
+  SlowLog& large = server_->large_requests();
+  const auto most_bytes =
+      static_cast<int64_t>(session->argument_bytes + args.size() * kMaxFramingBytes);
+  if (most_bytes >= large.threshold() && (command->spec->flags & commands::kChangesUsers) == 0) {
+    large.Took(*session, *command, args, static_cast<int64_t>(RequestBytes(args)));
+  }
+  const bool queued = OpenTransactions::IsOpen(*session) &&
+                      (command->spec->flags & (commands::kExecutes | commands::kNeverQueued)) == 0;
+  // EXEC shows what was queued.
+  if (!queued && command->spec->handler.local == nullptr) Show(*session, *command, args);
+  // CLIENT CACHING stays for the command behind the CLIENT commands, and for a whole transaction.
+  if (!session->tracking || queued) return false;
+  const Command* outer = command->parent != nullptr ? command->parent : command;
+  if (outer->spec->Has(commands::Trait::kKeepsCaching)) return false;
+  return tracking_.Takes(session, *command->spec);
+}
+
+bool Dispatcher::TakeLocal(Session* session, const Command* command, Args args) {
+  if ((command->spec->flags & commands::kAfterReplies) != 0 && session->has_slots()) {
+    return Postpone(session, WaitsFor::kReplies);
+  }
+  if (const uint8_t version = ClusterOptionsVersion(*command, args); version != 0) {
+    if (session->has_slots()) return Postpone(session, WaitsFor::kReplies);
+    // The handler refuses, unless the values stay as they are.
+    if (versions_.Require(command->full_name, version).code() == Code::kBusy) {
+      return Postpone(session, WaitsFor::kUsers);
+    }
+  }
+  const bool counts_subscribers =
+      command->parent != nullptr && (command->spec->flags & commands::kPubsub) != 0;
+  if (counts_subscribers && !limits_.cluster_enabled && !presence_.CatchUp(session)) return false;
+  Taken(session, command, args);
+  RunLocal(session, command, args);
+  // Behind its own reply, and MONITOR is shown too.
+  Show(*session, *command, args);
+  return true;
+}
+
+void Dispatcher::Show(const Session& session, const Command& command, Args args) {
+  if (server_->monitors().any()) pushes_.Show(session, session.db, command, args, turn_.wall_ms());
+}
+
+bool Dispatcher::TakeBlocking(Session* session, const Command* command,
+                              const commands::Blocking& blocking, int64_t timeout_ms, Args args) {
+  // It is the only one of its session while it waits.
+  if (session->has_slots()) return Postpone(session, WaitsFor::kReplies);
+  if (command->spec->handler.write != nullptr && overloaded()) {
+    return Postpone(session, WaitsFor::kRoomInLog);
+  }
+  const bool track = Taken(session, command, args);
+  const Waiter* waiter = waits_.Begin(session, command, blocking, timeout_ms, args, track);
+  if (waiter != nullptr) Try(*waiter);
+  return true;
+}
+
+bool Dispatcher::TakeWrite(Session* session, const Command* command, Args args) {
+  // The session's earlier reads must not see this write.
+  if (session->has_reads()) return Postpone(session, WaitsFor::kReads);
+  if (LacksRoomInLog(*session)) return Postpone(session, WaitsFor::kRoomInLog);
+  if ((command->spec->flags & commands::kChangesUsers) != 0) {
+    return TakeUserChange(session, command, args);
+  }
+  if ((command->spec->flags & (commands::kWrite | commands::kRunsScript)) != 0 && AwaitsSpace()) {
+    return Postpone(session, WaitsFor::kSpace);
+  }
+  const bool track = Taken(session, command, args);
+  AddToBatch(session, command, args, /*read=*/false, track);
+  return true;
+}
+
+bool Dispatcher::TakeUserChange(Session* session, const Command* command, Args args) {
+  const SealedArgs sealed(*command->spec, args);
+  if (!sealed.status().ok()) {
+    ReplyError(session, sealed.status());
+    return true;
+  }
+  ShardForwarding* const forwards = ShardForwarding::Of(*server_);
+  // It must not overtake the session's writes in this shard's log.
+  if (forwards && session->in_log > 0) return Postpone(session, WaitsFor::kLog);
+  Taken(session, command, args);
+  if (forwards) {
+    batches_.Ask(forwards->ForwardUserChange(sealed.args()),
+                 {session, session->AddSlot(), command, static_cast<uint32_t>(args.size())});
+  } else {
+    AddToBatch(session, command, sealed.args(), /*read=*/false, /*track=*/false);
+  }
+  // What follows is looked at with the rights that this leaves.
+  session->waits_for = WaitsFor::kLog;
+  return true;
+}
+
+bool Dispatcher::TakeRead(Session* session, const Command* command, Args args) {
+  const uint32_t flags = command->spec->flags;
+  if (session->in_log > 0) {
+    // Apply must not build a reply of any size.
+    const bool large = (flags & commands::kLargeReply) != 0;
+    // A read-only script would hold up apply for as long as it runs.
+    if ((command->spec->categories & commands::kAclScripting) != 0) {
+      return Postpone(session, WaitsFor::kLog);
+    }
+    // Nor does it know of CLIENT NO-TOUCH.
+    if (large || session->no_touch || !batches_.HasRoomForRead() || reads_avoid_log_ ||
+        overloaded())
+      return Postpone(session, WaitsFor::kLog);
+    const bool track = Taken(session, command, args);
+    AddToBatch(session, command, args, /*read=*/true, track);
+    return true;
+  }
+  // Every client may have one read in flight, so the parked reads of others cannot hold it up.
+  if (session->reads_queued >= kMaxReadsQueued ||
+      (session->has_reads() && IsOverLimit(&bytes_of_reads_, reads_.counted_bytes()))) {
+    return Postpone(session, WaitsFor::kReads);
+  }
+  const bool track = Taken(session, command, args);
+  AddRead(session, command, args, track);
+  // MULTI, EXEC and UNWATCH behind it must find what it watches.
+  if ((flags & commands::kWatches) != 0) session->waits_for = WaitsFor::kReads;
+  return true;
+}
+
+void Dispatcher::RunLocal(Session* session, const Command* command, Args args) {
+  if (session->reply_mode == ReplyMode::kSkipNext) session->reply_mode = ReplyMode::kSkipThis;
+  LocalContext context = executor_.NewContext(session);
+  const bool direct = !session->has_slots();
+  std::string scratch;
+  std::string* out = direct ? session->output().Tail() : &scratch;
+  const size_t start = out->size();
+  executor_.Run(&context, *command, args, out);
+  if (context.continues()) {
+    const uint64_t slot = session->AddSlot();
+    return executor_.Await(&context, *command, args, [this, session, slot](std::string reply) {
+      if (!session->closed()) session->Fill(slot, std::move(reply));
+      sessions_.MarkDirty(session);
+    });
+  }
+  if (const LocalContext::Ask ask = context.TakeAsk()) {
+    Batches::Target target = {session, session->AddSlot(), command,
+                              static_cast<uint32_t>(args.size())};
+    target.asked = SlowLog::Redacted(*command, args);
+    batches_.Ask(ask, std::move(target));
+    return;
+  }
+  if (const std::optional<CopiesWait> wait = context.TakeCopiesWait()) {
+    std::string reply = out->substr(start);
+    out->resize(start);
+    return waits_.Begin(session, command, args, *wait, std::move(reply));
+  }
+  transactions_.Changed(session);
+  // SUBSCRIBE and related commands reply with pushes, which CLIENT REPLY does not silence.
+  const bool drop =
+      (session->reply_mode == ReplyMode::kSkipThis || session->reply_mode == ReplyMode::kOff) &&
+      (command->spec->flags & commands::kPubsub) == 0;
+  if (session->reply_mode == ReplyMode::kSkipThis) session->reply_mode = ReplyMode::kOn;
+  if (drop) out->resize(start);
+  if (direct) {
+    session->output().Appended();
+  } else if (!scratch.empty()) {
+    session->Fill(session->AddSlot(false), std::move(scratch));
+  }
+  sessions_.MarkDirty(session);
+}
+
+void Dispatcher::Profile(const Command& command, Args args, Batches::Target* target) {
+  if (!server_->key_profile().active()) return;
+  if (target->profiled == nullptr) target->profiled = std::make_unique<ProfiledRequest>();
+  target->profiled->Add(*command.spec, args);
+}
+
+void Dispatcher::AddToBatch(Session* session, const Command* command, Args args, bool read,
+                            bool track) {
+  Batches::Target target = {session, session->AddSlot(), command,
+                            static_cast<uint32_t>(args.size()), read};
+  Profile(*command, args, &target);
+  target.track = track;
+  batches_.Add(args, std::move(target));
+}
+
+void Dispatcher::AddRead(Session* session, const Command* command, Args args, bool track) {
+  reads_.Add({session, session->AddSlot(), command, session->db, session->protocol, track}, args);
+}
+
+void Dispatcher::Try(const Waiter& waiter) {
+  std::vector<std::string_view> args(waiter.args.begin(), waiter.args.end());
+  for (const auto& [place, arg] : waiter.other_args) args[place] = arg;
+  Session* session = waiter.session;
+  if (session->blocked && !permissions_.MayDoEverything(*session)) {
+    const Status allowed = permissions_.Check(session, *waiter.command, args);
+    if (!allowed.ok()) return waits_.Refuse(session, allowed);
+  }
+  if (waits_.AnswerIfRead(session)) return;
+  session->argument_bytes = ArgumentBytes(args);
+  if (waiter.command->spec->handler.write == nullptr) {
+    reads_.Add({session, waiter.slot, waiter.command, waiter.db, session->protocol, waiter.track},
+               args);
+  } else if (const auto request = waits_.BeginTry(session, args)) {
+    batches_.AddWait(*request,
+                     {session, waiter.slot, waiter.command, static_cast<uint32_t>(args.size())});
+  } else {
+    batches_.Add(args, {session, waiter.slot, waiter.command, static_cast<uint32_t>(args.size())});
+  }
+}
+
+void Dispatcher::Answer(Session* session, std::string_view reply) {
+  if (!session->TakeDrop()) {
+    if (session->has_slots()) {
+      session->Fill(session->AddSlot(false), reply);
+    } else {
+      session->output().Append(reply);
+    }
+  }
+  sessions_.MarkDirty(session);
+}
+
+void Dispatcher::RefuseTooLong(Session* session) {
+  const Status refusal = errors::Custom("ERR a command may have at most " +
+                                        std::to_string(resp::kMaxArgs) + " arguments");
+  ReplyError(session, Refuse(session, /*name=*/"", refusal));
+}
+
+void Dispatcher::ReplyError(Session* session, const Status& status) {
+  BeginTurn();
+  session->last_command_ms = turn_.wall_ms();
+  std::string line;
+  resp::Writer writer(&line, session->protocol);
+  commands::WriteError(status, writer);
+  stats_->CountError(line);
+  Answer(session, line);
+}
+
+void Dispatcher::TurnAway(Session* session) {
+  session->close_after_reply = true;
+  sessions_.MarkDirty(session);
+  if (turn_.boot_ns() < next_http_warning_ns_) return;
+  next_http_warning_ns_ = turn_.boot_ns() + kHttpWarningIntervalNs;
+  log::warn(
+      "client {} {} closed: it sends HTTP to the Redis port, which may be a cross-protocol attack "
+      "from a web page",
+      session->id(), session->peer_address);
+}
+
+}  // namespace metastore::server

@@ -1,0 +1,182 @@
+// The part of Dispatcher that queues commands after MULTI and submits them at EXEC.
+#include <string>
+#include <utility>
+
+#include "commands/core/errors.h"
+#include "machine/prefix.h"
+#include "server/dispatch/dispatcher.h"
+#include "server/dispatch/sealed_args.h"
+#include "server/dispatch/write_pause.h"
+#include "server/offload/disk_task.h"
+#include "server/options/shard_forwarding.h"
+#include "server/session/transaction.h"
+
+namespace metastore::server {
+namespace {
+
+// The rules for queueing commands in a transaction that has guards (machine/prefix.h).
+bool HasGuardAt(const Transaction& transaction, size_t i) {
+  const Transaction::Queued queued = transaction.at(i);
+  return replica::IsGuard(*queued.command->spec, queued.args);
+}
+
+// A stored reply has to be equal on all replicas, and a retry repeats what the node runs itself.
+bool MayRunUnderOnce(const Command& command) {
+  const commands::CommandSpec& spec = *command.spec;
+  if (replica::IsOnce(spec) || (spec.flags & commands::kAdmin) != 0) return false;
+  if (spec.handler.local != nullptr) return spec.Has(commands::Trait::kRepeatable);
+  return spec.handler.write != nullptr || (spec.flags & commands::kNoscript) == 0;
+}
+
+// Returns the error if the command may not be queued next, and otherwise an empty string.
+std::string_view GuardRefusal(const Transaction& transaction, const Command& command,
+                              commands::Args args) {
+  if (transaction.size() == 0) return {};
+  const commands::CommandSpec& spec = *command.spec;
+  if (replica::IsGuard(spec, args)) {
+    if (!replica::IsOnce(spec) && HasGuardAt(transaction, transaction.size() - 1)) return {};
+    return "ERR a prefix without a command must precede the transaction's commands, with ONCE "
+           "first";
+  }
+  if (MayRunUnderOnce(command) || !replica::IsOnce(*transaction.command(0).spec) ||
+      !HasGuardAt(transaction, 0)) {
+    return {};
+  }
+  return "ERR this command is not allowed in a transaction with ONCE; send it separately";
+}
+
+using commands::Args;
+using WaitsFor = Session::WaitsFor;
+namespace errors = commands::errors;
+
+}  // namespace
+
+void Dispatcher::Enqueue(Session* session, const Command* command, Args args) {
+  const auto is_out_of_memory = [this] {
+    bool certainly = false;
+    FromMemory([&] { certainly = write_gate_.IsOutOfMemory(*server_->replica().NewView()); });
+    return certainly;
+  };
+  std::string_view refusal;
+  if ((command->spec->flags & commands::kNoMulti) != 0) {
+    refusal = "ERR Command not allowed inside a transaction";
+  } else if ((command->spec->flags & commands::kChangesUsers) != 0 &&
+             ShardForwarding::Of(*server_)) {
+    refusal = kSharedChangeInMultiError;
+  } else if (!transactions_.Fits(*session, ArgumentBytes(args))) {
+    refusal = kTransactionTooLargeError;
+  } else if (write_gate_.out_of_memory() && (command->spec->flags & commands::kDenyOom) != 0 &&
+             (session->transaction->size() == 0 || !HasGuardAt(*session->transaction, 0)) &&
+             session->in_log == 0 && server_->replica().MayReadNow() && is_out_of_memory()) {
+    // Only a node that is up to date and need not wait for its disk can tell this early. Otherwise
+    // EXEC is refused in apply, where a retry under ONCE gets its first reply instead.
+    refusal = engine::kOutOfMemoryError;
+  } else {
+    refusal = GuardRefusal(*session->transaction, *command, args);
+  }
+  const auto refuse = [this, session](const Status& why) {
+    session->transaction->Break();
+    ReplyError(session, why);
+  };
+  if (!refusal.empty()) return refuse(errors::Custom(refusal));
+  const SealedArgs sealed(*command->spec, args);
+  if (!sealed.status().ok()) return refuse(sealed.status());
+  Taken(session, command, args);
+  session->transaction->Queue(command, sealed.args(),
+                              limits_.cluster_enabled ? 1 : engine::kDatabases);
+  transactions_.Changed(session);
+  Answer(session, "+QUEUED\r\n");
+}
+
+Status Dispatcher::Refuse(Session* session, std::string_view name, const Status& refusal) {
+  if (OpenTransactions::IsOpen(*session)) session->transaction->Break();
+  const Command* command = server_->commands().Find(name);
+  if (command == nullptr || (command->spec->flags & commands::kExecutes) == 0) return refusal;
+  transactions_.End(session);
+  constexpr std::string_view kPlainError = "ERR ";
+  std::string_view why = refusal.message();
+  if (why.starts_with(kPlainError)) why.remove_prefix(kPlainError.size());
+  return errors::Custom("EXECABORT Transaction discarded because of: " + std::string(why));
+}
+
+bool Dispatcher::TakeExec(Session* session, const Command* command, Args args) {
+  const Transaction& transaction = *session->transaction;
+  std::string_view refusal;
+  if (transaction.broken()) {
+    refusal = "EXECABORT Transaction discarded because of previous errors.";
+  } else if (transaction.may_grow_data() && server_->DiskNearlyFull()) {
+    refusal = "EXECABORT Transaction discarded because of: the disk is nearly full";
+  }
+  if (!refusal.empty()) {
+    LoopStats::PerCommand& counters = stats_->command(command->index);
+    if (transaction.broken()) {
+      Taken(session, command, args);
+      counters.calls.Add(1);
+      counters.failed.Add(1);
+    } else {
+      counters.rejected.Add(1);
+    }
+    transactions_.End(session);
+    ReplyError(session, errors::Custom(refusal));
+    Show(*session, *command, args);
+    return true;
+  }
+  for (size_t i = 0; i < transaction.size() && !permissions_.MayDoEverything(*session); ++i) {
+    const Transaction::Queued queued = transaction.at(i);
+    if (queued.kind == Transaction::Kind::kRefused) continue;  // EXEC has had to wait
+    const commands::Verdict verdict =
+        permissions_.CheckQueued(session, *queued.command, queued.args);
+    if (verdict.ok()) continue;
+    session->transaction->Refuse(i, verdict);
+    // The other commands must not run without a guard, nor under the token of the whole.
+    if (!replica::IsPrefix(*transaction.command(0).spec) || !HasGuardAt(transaction, 0)) continue;
+    ReplyError(session,
+               Refuse(session, args[0], RefuseAtExec(server_, *session, transaction.at(i))));
+    return true;
+  }
+  const bool writes = transaction.writes() > 0;
+  const PauseMode pause = server_->pause_mode();
+  if (pause == PauseMode::kAll ||
+      (pause == PauseMode::kWrites && IsPausedAsWrite(server_->replica(), transaction))) {
+    return HoldBack(session);
+  }
+  if (session->has_reads()) return Postpone(session, WaitsFor::kReads);
+  if (writes && AwaitsSpace()) return Postpone(session, WaitsFor::kSpace);
+  if (writes && LacksRoomInLog(*session)) return Postpone(session, WaitsFor::kRoomInLog);
+  if (!writes && session->in_log > 0) return Postpone(session, WaitsFor::kLog);
+  const bool track = Taken(session, command, args);
+  for (size_t i = 0; i < transaction.size() && server_->monitors().any(); ++i) {
+    const Transaction::Queued queued = transaction.at(i);
+    if (queued.kind == Transaction::Kind::kRefused) continue;
+    pushes_.Show(*session, queued.db, *queued.command, queued.args, turn_.wall_ms());
+  }
+  Show(*session, *command, args);
+  // What follows may depend on what the transaction's local commands do.
+  if (!writes) {
+    AddRead(session, command, args, track);
+    session->waits_for = WaitsFor::kReads;
+    return true;
+  }
+  AddToBatch(session, command, session->transaction.get(), track);
+  if (transaction.locals() > 0 || transaction.changes_users()) {
+    session->waits_for = WaitsFor::kLog;
+  }
+  if (transaction.locals() == 0) transactions_.End(session);
+  return true;
+}
+
+void Dispatcher::AddToBatch(Session* session, const Command* exec, Transaction* transaction,
+                            bool track) {
+  Batches::Target target = {session, session->AddSlot(), exec, /*argc=*/1};
+  transaction->ExecuteAt(target.slot);
+  for (size_t i = 0; i < transaction->size(); ++i) {
+    const Transaction::Queued queued = transaction->at(i);
+    if (!queued.in_log()) continue;
+    Profile(*queued.command, queued.args, &target);
+    target.queued.push_back({queued.command, static_cast<uint32_t>(queued.args.size())});
+  }
+  target.track = track;
+  batches_.Add(*transaction, std::move(target));
+}
+
+}  // namespace metastore::server

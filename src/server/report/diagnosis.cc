@@ -1,0 +1,52 @@
+// INFO diagnosis: what `metaStore doctor` reads from each node.
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "base/text/encodings.h"
+#include "config/config.h"
+#include "server/report/overview.h"
+
+namespace metastore::server {
+namespace {
+
+// "HOST PORT TLS_PORT", or nothing before the member has announced itself.
+std::string AnnouncedAddress(const replica::ReplicaInfo& info, raft::NodeId id) {
+  const replica::TopologyNode* node = replica::FindNode(info.cluster->topology, id);
+  return node == nullptr ? "" : fmt::format("{} {} {}", node->host, node->port, node->tls_port);
+}
+
+}  // namespace
+
+void DiagnosisSection(const Source& s, Report* out) {
+  const Overview overview = CollectOverview(s.server);
+  const replica::ReplicaInfo& info = overview.replica;
+  const auto settings = s.server.config().settings();
+  out->Field("node_id", info.id);
+  out->Field("learner", info.learner ? 1 : 0);
+  for (const MemberOverview& member : overview.members) {
+    out->Field(fmt::format("member_{}", member.id), AnnouncedAddress(info, member.id));
+  }
+  for (const replica::PeerInfo& peer : info.peers) {
+    if (peer.round_trip_us)
+      out->Field(fmt::format("round_trip_us_{}", peer.id), *peer.round_trip_us);
+  }
+  const std::vector<std::string>& secrets = settings->cluster_secrets;
+  out->Field("peer_listen", settings->peer_listen.empty() ? info.address : settings->peer_listen);
+  out->Field("peers_need_secret",
+             secrets.empty() || std::ranges::count(secrets, "none") > 0 ? 0 : 1);
+  out->Field("fsyncs", info.log_sync_latency.count);
+  out->Field("fsync_p50_us", static_cast<int64_t>(PercentileUs(info.log_sync_latency.buckets, 50)));
+  out->Field("fsync_p99_us", static_cast<int64_t>(PercentileUs(info.log_sync_latency.buckets, 99)));
+  out->Field("disk_size_bytes", overview.disk_size_bytes);
+  out->Field("disk_free_bytes", overview.disk_free_bytes);
+  out->Field("data_bytes", overview.engine.sst_bytes + overview.engine.blob_bytes);
+  out->Field("resident_bytes", overview.memory.resident_bytes);
+  out->Field("memory_limit_bytes", MemoryLimit());
+  for (const replica::Alarm& alarm : overview.alarms) {
+    out->Field("alarm_" + alarm.name, PrintableAscii(alarm.message));
+  }
+}
+
+}  // namespace metastore::server
