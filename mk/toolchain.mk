@@ -21,7 +21,8 @@ CXXFLAGS_release := -O2 -g1
 CXXFLAGS_asan := -O1 -g1 -fsanitize=address,undefined -fno-sanitize=null,alignment -fno-sanitize-recover=all \
 	-fno-omit-frame-pointer
 CXXFLAGS_tsan := -O1 -g1 -fsanitize=thread
-CXXFLAGS_tsan0 := -O0 -g1 -fsanitize=thread
+# Without optimization, g++ does not see that a failed CHECK never returns.
+CXXFLAGS_tsan0 := -O0 -g1 -fsanitize=thread -Wno-return-type
 # libFuzzer is clang's.
 CXXFLAGS_fuzz := -O1 -g1 -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=all -fno-omit-frame-pointer
 ifeq ($(CONFIG),fuzz)
