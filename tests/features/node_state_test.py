@@ -41,6 +41,24 @@ class NodeStateCase(unittest.TestCase):
         until(lambda: self.values(name) == expected)
 
 
+class StartingNodeTest(NodeStateCase):
+    def test_commands_that_need_the_users_wait_for_them(self):
+        node, *others = self.nodes
+        self.servers.stop(self.nodes)
+        users = self.servers.directory / "users.acl"
+        users.touch()
+        node.command += ["--aclfile", str(users), "--request-timeout", "120000"]
+        self.servers.restart(node)
+        connections = []
+        for command in (b"ACL SAVE", b"ACL LOAD", b'CONFIG SET requirepass ""'):
+            connections.append(self.enterContext(socket.create_connection((servers.HOST, node.port))))
+            connections[-1].sendall(command + b"\r\n")
+        self.assertEqual(servers.ask(node.port, "PING"), "+PONG")
+        for other in others:
+            self.servers.restart(other)
+        self.assertEqual([connection.recv(200) for connection in connections], [b"+OK\r\n"] * 3)
+
+
 class PropagatedOptionsTest(NodeStateCase):
     def test_keyspace_events_survive_a_failover_and_a_restart(self):
         old = self.leader()

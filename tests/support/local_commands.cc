@@ -127,7 +127,7 @@ std::span<const commands::CommandSpec> LocalCommands() {
           .With(Trait::kRepeatable, Trait::kWhileSubscribed)
           .InScripts(commands::ScriptEcho),
       spec("auth", 2, &Auth, commands::kNoAuth)
-          .With(Trait::kLogsIn)
+          .With(Trait::kNeedsUsers)
           .Redacts([](commands::Args, size_t i) { return i > 0; }),
       spec("select", 2, &Select)
           .With(Trait::kSelects, Trait::kRepeatable)

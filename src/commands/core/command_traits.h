@@ -21,7 +21,7 @@ enum class Trait : uint8_t {
   kSetsOptions,      // takes pairs of option and value
 
   // Permissions.
-  kLogsIn,
+  kNeedsUsers,      // on a node that has just started, waits until the users are known
   kDebugs,          // needs enable-debug-command; scripts get only its fixed replies
   kReachesData,     // reveals or changes data although its handler is local
   kMovesLeader,     // acts on the cluster although its handler is local

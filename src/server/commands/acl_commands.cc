@@ -385,12 +385,14 @@ constexpr CommandSpec kSubcommands[] = {
     LocalSpec("list", 2, kOthers, 0, AclList, "server", "6.0.0", kPerUser,
               "Lists every user with its rules, as lines of an aclfile."),
     LocalSpec("load", 2, kOthers, 0, AclLoad, "server", "6.0.0", kPerUser,
-              "Replaces the cluster's users with those of this node's aclfile."),
+              "Replaces the cluster's users with those of this node's aclfile.")
+        .With(commands::Trait::kNeedsUsers),
     LocalSpec("log [operation(count:integer|RESET)]", -2, kOthers, 0, AclLogCommand, "server",
               "6.0.0", "O(N) in the entries returned.",
               "Lists the commands and logins that this node denied; RESET clears the list."),
     LocalSpec("save", 2, kOthers, 0, AclSave, "server", "6.0.0", kPerUser,
               "Writes all users to this node's aclfile.")
+        .With(commands::Trait::kNeedsUsers)
         .Tips("request_policy:all_nodes response_policy:all_succeeded"),
     Sealed(Change("setuser username [rule...]", AclSetUser, "O(N) in the rules given.",
                   "Applies rules to a user, creating the user if needed."))

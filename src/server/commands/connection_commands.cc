@@ -578,12 +578,12 @@ constexpr CommandSpec kTable[] = {
     LocalSpec("hello [arguments(protover [AUTH auth(username password)] [SETNAME clientname])]", -1,
               kAlways | kAfterReplies, kAclConnection, Hello, kGroup, "6.0.0", "O(1)",
               "Selects the RESP version, optionally logs in, and returns the server's properties.")
-        .With(Trait::kLogsIn)
+        .With(Trait::kNeedsUsers)
         .Redacts(IsHelloSecret),
     LocalSpec("auth [username@6.0.0] password", -2, kAlways | kAfterReplies, kAclConnection, Auth,
               kGroup, "1.0.0", "O(1)",
               "Logs the connection in with a password and an optional user name.")
-        .With(Trait::kLogsIn)
+        .With(Trait::kNeedsUsers)
         .Redacts(IsAuthSecret),
     LocalSpec("quit", -1, kAlways | kNeverQueued, kAclConnection, Quit, kGroup, "1.0.0", "O(1)",
               "Replies OK and then disconnects the client.")

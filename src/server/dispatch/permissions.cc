@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/parse.h"
 #include "commands/blocking.h"
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
@@ -53,7 +54,14 @@ bool ReadsStoredState(Server& server, const Session& session, const Command& com
   return MayUseStoredUsers(server, AcceptedStaleness(session, *command.spec, server.limits()));
 }
 
-bool LogsIn(const Command& command) { return command.spec->Has(commands::Trait::kLogsIn); }
+// A user who was created on another node must be able to log in here, and only a client whose
+// permissions are known may change the password or the options of the other nodes.
+bool NeedsUsers(const Command& command, Args args) {
+  for (size_t i = 2; command.spec->Has(commands::Trait::kSetsOptions) && i < args.size(); i += 2) {
+    if (EqualsIgnoreCase(args[i], "requirepass")) return true;
+  }
+  return command.spec->Has(commands::Trait::kNeedsUsers) || SetsPropagatedOption(command, args);
+}
 
 // HTTP builds conditions, health checks and the check of DELETE /<member> from these commands.
 // Its clients cannot send them, and need permissions only for GET, SET and DEL.
@@ -209,13 +217,8 @@ Status Permissions::Check(Session* session, const Command& command, Args args) {
     if (Hold(*session, command, args)) return errors::Custom(kHeldError);
     return errors::Custom(replica::WithActualCause(kUsersUnknownError, server_->replica().Info()));
   }
-  // Who has been made a user elsewhere is not told that there is none; but without a quorum the
-  // operators must get in.
-  if (!knows_users && !was_answered_ && LogsIn(command)) return Status(Code::kBusy);
-  // Only a client whose permissions are known may change the other nodes.
-  if (!knows_users && !was_answered_ && SetsPropagatedOption(command, args)) {
-    return Status(Code::kBusy);
-  }
+  // These wait for the cluster's first answer only: without a quorum the operators must get in.
+  if (!knows_users && !was_answered_ && NeedsUsers(command, args)) return Status(Code::kBusy);
   if ((knows_users && session->logged_in_early) || !TakeUser(session)) {
     Close(session);
     return NotAuthenticated();
