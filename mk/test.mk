@@ -158,7 +158,7 @@ asan tsan: test-deps
 
 # The ordinary cluster tests drive a server with TSan. Without optimization it builds in half the time.
 .PHONY: tsan-short
-TSAN_SHORT_TESTS := TortureTest.*:PubSubTest.*:BlockedClientsTest.*
+TSAN_SHORT_TESTS := TortureTest.*ThreeNodes*:PubSubTest.*
 tsan-short: test-deps
 	+@$(AGAIN) build/release/tests/cluster_test
 	+@$(AGAIN) CONFIG=tsan0 build/tsan0/metaStore

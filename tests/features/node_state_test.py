@@ -51,7 +51,8 @@ class StartingNodeTest(NodeStateCase):
         self.servers.restart(node)
         connections = []
         for command in (b"ACL SAVE", b"ACL LOAD", b'CONFIG SET requirepass ""'):
-            connections.append(self.enterContext(socket.create_connection((servers.HOST, node.port))))
+            address = (servers.HOST, node.port)
+            connections.append(self.enterContext(socket.create_connection(address)))
             connections[-1].sendall(command + b"\r\n")
         self.assertEqual(servers.ask(node.port, "PING"), "+PONG")
         for other in others:
