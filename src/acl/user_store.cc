@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "acl/revocations.h"
 #include "base/check.h"
 #include "commands/core/errors.h"
 #include "engine/core/system_keys.h"
@@ -42,7 +43,7 @@ std::optional<User> FindUser(const engine::View& view, std::string_view name, Co
 std::vector<User> AllUsers(const engine::View& view, CommandFinder find) {
   std::vector<User> users;
   ForEachRecord(view, [&](std::string_view name, std::string_view value) {
-    users.push_back(Decode(name, value, find));
+    if (name != kRevocationsName) users.push_back(Decode(name, value, find));
   });
   const auto place =
       std::lower_bound(users.begin(), users.end(), kDefaultUser,
@@ -62,7 +63,7 @@ Status StoreUser(engine::Txn& txn, const User& user) {
   size_t others = 0;
   size_t bytes = value.size();
   ForEachRecord(txn, [&](std::string_view name, std::string_view old) {
-    if (name == user.name()) return;
+    if (name == user.name() || name == kRevocationsName) return;
     ++others;
     bytes += name.size() + old.size();
   });

@@ -133,6 +133,7 @@ Status FindCluster(const server::Settings& settings, const net::TlsCredentials* 
   founding->id = static_cast<raft::NodeId>(settings.id);
   founding->url = asks_for_id ? settings.peer_url : list[founding->id - 1];
   for (size_t i = 0; i < list.size() && !asks_for_id; ++i) founding->seeds[i + 1] = list[i];
+  RETURN_IF_ERROR(UndoInterruptedRestore(settings));
   Result<engine::Identity> known = engine::DataDirectory::Peek(settings.data_dir);
   if (known.ok()) {
     // Who names no cluster starts what the directory holds.

@@ -59,6 +59,7 @@
 #include "server/node/topology.h"
 #include "server/options/declared_settings.h"
 #include "server/options/propagated_settings.h"
+#include "server/report/probe_alarms.h"
 #include "wal/log_store.h"
 
 namespace metastore {
@@ -197,8 +198,12 @@ sigset_t BlockStopSignals() {
   // script/written_pages.h.
   pthread_sigmask(SIG_SETMASK, &signals, nullptr);
   signal(SIGPIPE, SIG_IGN);
-  // As in Redis: what rotates logs sends it, and so does a terminal that is closed.
-  signal(SIGHUP, SIG_IGN);
+  // It never ends the node, because log rotation and closed terminals send it too.
+  sigset_t hangup;
+  sigemptyset(&hangup);
+  sigaddset(&hangup, SIGHUP);
+  pthread_sigmask(SIG_BLOCK, &hangup, nullptr);
+  signal(SIGHUP, SIG_DFL);  // an ignored signal would not reach sigwait
   return signals;
 }
 
@@ -324,7 +329,7 @@ Status OpenTransport(Node* node, StartupWait* wait) {
   options.disk_incarnation = identity.disk_incarnation;
   options.tick_ns = kTickMs * 1'000'000;
   options.tls = node->peer_tls();
-  options.secrets = settings.cluster_secrets;
+  options.current_secrets = [node] { return node->config->settings()->cluster_secrets; };
   options.admit_join = [node](const std::string& user, const std::string& password) {
     return AdmitJoin(node->admitting, user, password);
   };
@@ -421,9 +426,21 @@ void AnnounceReadiness(const Node& node, const net::IoLoops& loops) {
   NotifyServiceManager("READY=1");
 }
 
-void AwaitStopSignal(const Node& node) {
+void ReloadCertificates(Node* node) {
+  const std::shared_ptr<const server::Settings> settings = node->config->settings();
+  if (!settings->UsesTls()) return;
+  if (const Status loaded = node->tls.Load(*settings); !loaded.ok()) {
+    return log::error("the TLS configuration is unchanged: {}", loaded.message());
+  }
+  log::info("reloaded the TLS files on SIGHUP");
+}
+
+void AwaitStopSignal(Node& node) {
+  sigset_t signals = node.signals;
+  sigaddset(&signals, SIGHUP);
   int signal_number = 0;
-  sigwait(&node.signals, &signal_number);
+  while (sigwait(&signals, &signal_number) == 0 && signal_number == SIGHUP)
+    ReloadCertificates(&node);
   log::info("stopping{}", node.removed              ? ": removed from the cluster"
                           : signal_number == SIGINT ? " on SIGINT"
                                                     : " on SIGTERM");
@@ -465,7 +482,13 @@ int Serve(Node* node) {
   }
   for (const auto& service : services) service->Start();
   replica->peer_calls()->Start(std::bind_front(server::AnswerPeerCall, &server));
+  int64_t logged_expiry_s = 0;
   const Ticker throughput_watch("throughput", std::chrono::seconds(1), [&] {
+    const int64_t expiry_s = node->tls.ExpiryTimeS();
+    if (expiry_s <= clock->WallMs() / 1000 &&
+        std::exchange(logged_expiry_s, expiry_s) != expiry_s) {
+      log::error("{}", server::kCertificateExpired);
+    }
     node->commands_per_s = server.Stats().commands_per_s;
     for (const auto& service : services) service->EverySecond();
   });

@@ -1,7 +1,9 @@
 // RESTORED := ("--from\n" path "\n" | "--shard\n" id "\n")+ ["--until\n" point "\n"]
 #include "cli/restore_at_start.h"
 
+#include <fcntl.h>
 #include <spawn.h>
+#include <sys/file.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -11,6 +13,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "disk/data_directory.h"
 #include "disk/file.h"
 
 namespace metastore {
@@ -44,6 +47,20 @@ std::string MarkText(const server::Settings& settings) {
   return text;
 }
 
+std::string ProgressMarkPath(const server::Settings& settings) {
+  return settings.data_dir + "/" + engine::kRestoringMark;
+}
+
+// The restoring process inherits the descriptor, and with it the lock.
+Result<int> LockProgressMark(const server::Settings& settings) {
+  const std::string path = ProgressMarkPath(settings);
+  const int fd = ::open(path.c_str(), O_RDWR | O_CREAT, 0600);  // NOLINT(android-cloexec-open)
+  if (fd < 0) return engine::ErrnoStatus("create", path, errno);
+  if (::flock(fd, LOCK_EX | LOCK_NB) == 0) return fd;
+  ::close(fd);
+  return Status::InvalidArgument("another process is restoring into " + settings.data_dir);
+}
+
 // Runs this binary with the stop signals unblocked.
 Result<pid_t> Spawn(std::vector<std::string> arguments) {
   std::vector<char*> argv(arguments.size() + 1);
@@ -63,6 +80,24 @@ Result<pid_t> Spawn(std::vector<std::string> arguments) {
 
 }  // namespace
 
+Status UndoInterruptedRestore(const server::Settings& settings) {
+  if (::access(ProgressMarkPath(settings).c_str(), F_OK) != 0) return Status::Ok();
+  if (settings.restore_from.empty()) {
+    return Status::InvalidArgument(
+        "a restore into " + settings.data_dir +
+        " was interrupted; set restore-from to begin it again, or empty the directory");
+  }
+  const Result<int> mark = LockProgressMark(settings);
+  RETURN_IF_ERROR(mark.status());
+  ::close(*mark);
+  log::info("discarding what an interrupted restore has written");
+  for (const char* name : {"IDENTITY", engine::kBackupMark, engine::kNewClusterMark, "raft", "db",
+                           "LOCK", "RESTORED", engine::kRestoringMark}) {
+    RETURN_IF_ERROR(engine::RemoveTree(settings.data_dir + "/" + name));
+  }
+  return Status::Ok();
+}
+
 Status CheckWasRestored(const server::Settings& settings) {
   const std::string expected = MarkText(settings);
   const Result<std::string> mark = engine::ReadSmallFile(MarkPath(settings), expected.size());
@@ -79,7 +114,17 @@ Status RestoreFirstMember(const server::Settings& settings, StartupWait* wait) {
   arguments.insert(arguments.begin(), {"metaStore", "restore", "--data-dir", settings.data_dir,
                                        "--id", "1", "--peer-url", settings.cluster.front()});
   log::info("restoring {}", settings.restore_from.front());
+  RETURN_IF_ERROR(engine::CreateDirectories(settings.data_dir));
+  // The mark allows the next start to delete, so it must never stand beside older data.
+  for (const char* name : {"raft", "db"}) {
+    if (::access((settings.data_dir + "/" + name).c_str(), F_OK) == 0)
+      return CheckWasRestored(settings);
+  }
+  const Result<int> mark = LockProgressMark(settings);
+  RETURN_IF_ERROR(mark.status());
+  RETURN_IF_ERROR(engine::SyncDirectory(settings.data_dir));
   const Result<pid_t> child = Spawn(arguments);
+  ::close(*mark);
   if (!child.ok()) return child.status();
   int outcome = 0;
   pid_t ended = 0;
@@ -88,13 +133,17 @@ Status RestoreFirstMember(const server::Settings& settings, StartupWait* wait) {
   }
   if (ended < 0) return engine::ErrnoStatus("wait for", "the restore", errno);
   if (outcome == 0) return Status::Ok();
+  // Unless it was killed, it has removed what it wrote.
+  if (WIFEXITED(outcome)) RETURN_IF_ERROR(engine::RemoveTree(ProgressMarkPath(settings)));
   return Status::InvalidArgument(
       "the restore failed, and has written the cause to standard error; check restore-from and "
       "restore-until");
 }
 
 Status MarkRestored(const server::Settings& settings) {
-  return engine::WriteFileAtomically(MarkPath(settings), MarkText(settings));
+  RETURN_IF_ERROR(engine::WriteFileAtomically(MarkPath(settings), MarkText(settings)));
+  RETURN_IF_ERROR(engine::RemoveTree(ProgressMarkPath(settings)));
+  return engine::SyncDirectory(settings.data_dir);
 }
 
 }  // namespace metastore

@@ -19,4 +19,7 @@ Status RestoreFirstMember(const server::Settings& settings, StartupWait* wait);
 // Records the restore in the data directory, so that the same command restarts the node.
 Status MarkRestored(const server::Settings& settings);
 
+// Empties a data directory into which a restore was killed, so that it begins again.
+Status UndoInterruptedRestore(const server::Settings& settings);
+
 }  // namespace metastore

@@ -19,6 +19,7 @@ struct TlsOptions {
   std::string key_password;
   // The name that the server's certificate must have. Empty: the host.
   std::string server_name;
+  bool accepts_expired = false;  // for the tools that report an expired certificate
 };
 
 struct Endpoint {

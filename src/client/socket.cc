@@ -144,6 +144,9 @@ Status Socket::StartTls() {
   SSL_CTX_set_min_proto_version(context.get(), TLS1_2_VERSION);
   SSL_CTX_set_mode(context.get(), SSL_MODE_ENABLE_PARTIAL_WRITE);
   SSL_CTX_set_verify(context.get(), SSL_VERIFY_PEER, nullptr);
+  if (endpoint_.tls.accepts_expired) {
+    X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context.get()), X509_V_FLAG_NO_CHECK_TIME);
+  }
   RETURN_IF_ERROR(LoadTlsFiles(endpoint_.tls, context.get()));
   ssl_ = SSL_new(context.get());
   CHECK(ssl_ != nullptr);

@@ -15,11 +15,13 @@
 #include "commands/core/notify.h"
 #include "commands/core/rows.h"
 #include "commands/core/scan_options.h"
+#include "commands/slots/strict_rules.h"
 #include "engine/core/cluster_settings.h"
 #include "engine/core/eviction_policy.h"
 #include "types/core/key_uses.h"
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"
+#include "types/core/slot_scan.h"
 #include "types/inspect.h"
 #include "types/string.h"
 
@@ -207,17 +209,23 @@ Status ShowExpiry(ReadContext& ctx, Args args, ExpireUnit unit, resp::Writer& re
   return Status::Ok();
 }
 
+// A script's result and steps must not change for older entries of the log.
+int ScannedSlot(ReadContext& ctx, std::string_view pattern) {
+  return ctx.Has(engine::kLiveConversion) ? SlotOfPattern(pattern) : -1;
+}
+
 Status Keys(ReadContext& ctx, Args args, resp::Writer& reply) {
   const std::string_view pattern = args[1];
   const bool all = pattern == "*";
   WriteCounted(reply, resp::Aggregate::kArray, [&] {
     size_t count = 0;
-    types::Scan(ctx.view(), ctx.db(), 0, UINT64_MAX, [&](std::string_view key, const Header&) {
-      reply.Step();
-      if (!all && !MatchScanned(ctx.view(), pattern, key)) return;
-      reply.Bulk(key);
-      ++count;
-    });
+    types::ScanSlot(ctx.view(), ctx.db(), ScannedSlot(ctx, pattern), 0, UINT64_MAX,
+                    [&](std::string_view key, const Header&) {
+                      reply.Step();
+                      if (!all && !MatchScanned(ctx.view(), pattern, key)) return;
+                      reply.Bulk(key);
+                      ++count;
+                    });
     return count;
   });
   return Status::Ok();
@@ -229,9 +237,9 @@ Status Scan(ReadContext& ctx, Args args, resp::Writer& reply) {
   Result<ScanOptions> options = ParseScanOptions(args.subspan(2), ScanExtra::kType);
   if (!options.ok()) return options.status();
   std::vector<std::string> keys;
-  const uint64_t next = types::Scan(
-      ctx.view(), ctx.db(), *cursor, options->count,
-      [&](std::string_view key, const Header& header) {
+  const uint64_t next = types::ScanSlot(
+      ctx.view(), ctx.db(), ScannedSlot(ctx, options->pattern.value_or("*")), *cursor,
+      options->count, [&](std::string_view key, const Header& header) {
         if (!options->Match(ctx.view(), key)) return;
         if (options->type && !EqualsIgnoreCase(*options->type, types::TypeName(header.type))) {
           return;

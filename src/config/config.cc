@@ -121,6 +121,9 @@ std::vector<Config::Pair> Config::Get(std::span<const std::string_view> patterns
   const std::shared_ptr<const Settings> now = settings();
   const auto wanted = [&patterns](std::string_view name) {
     return std::any_of(patterns.begin(), patterns.end(), [name](std::string_view pattern) {
+      // Exporters publish what a wildcard returns, and hide only the secrets that Redis has.
+      if (name == "cluster-secret" || name == "join-password")
+        return EqualsIgnoreCase(pattern, name);
       return GlobMatch(pattern, name, /*ignore_case=*/true);
     });
   };

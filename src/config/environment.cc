@@ -53,10 +53,10 @@ Result<std::string> ReadValueFile(const OptionSpec& option, const std::string& p
   const auto refuse = [&path](const char* why) { return Status::InvalidArgument(path + why); };
   std::string value;
   for (std::string_view rest = *text; !rest.empty();) {
-    const std::string_view line = TakeLine(&rest);
-    if (std::all_of(line.begin(), line.end(), IsSpace)) continue;
-    if (IsSpace(line.front()) || IsSpace(line.back()))
-      return refuse(" has spaces around the value; remove them");
+    std::string_view line = TakeLine(&rest);
+    while (!line.empty() && IsSpace(line.back())) line.remove_suffix(1);
+    if (line.empty()) continue;
+    if (IsSpace(line.front())) return refuse(" has spaces before the value; remove them");
     if (!value.empty() && !option.takes_words())
       return refuse(" has several lines; it must hold only the value");
     value.append(value.empty() ? "" : " ").append(line);

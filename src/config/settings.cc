@@ -118,7 +118,7 @@ Status CheckTogether(const Settings& s) {
     refuse("lease-margin must be less than election-timeout");
   }
   if (s.cluster_strict && !s.cluster_enabled) {
-    refuse("cluster-strict needs cluster-enabled; restart all nodes with 'cluster-enabled yes'");
+    refuse("cluster-strict needs cluster-enabled; set 'cluster-enabled yes' first");
   }
   return errors.empty() ? Status::Ok() : Bad(errors);
 }

@@ -77,6 +77,8 @@ inline constexpr char kBackupMark[] = "BACKUP";
 // An empty file that new-cluster leaves until the node has taken over the cluster-wide options of
 // its former cluster (server/options/declared_settings.h).
 inline constexpr char kNewClusterMark[] = "NEW_CLUSTER";
+// Exists while a starting node restores a backup into the directory (cli/restore_at_start.h).
+inline constexpr char kRestoringMark[] = "RESTORING";
 
 std::string EncodeIdentity(const Identity& identity);
 Result<Identity> DecodeIdentity(const std::string& text);

@@ -186,7 +186,8 @@ class StoppedNodeImpl final : public StoppedNode {
     lock_fd_ = ::open(lock.c_str(), O_RDONLY | O_CLOEXEC);
     // Without the file no process holds it.
     if (lock_fd_ < 0) return errno == ENOENT ? Status::Ok() : ErrnoStatus("open", lock, errno);
-    if (::flock(lock_fd_, LOCK_EX | LOCK_NB) == 0) return Status::Ok();
+    // NFS refuses an exclusive lock on a file that is open for reading, and may have no locks.
+    if (::flock(lock_fd_, LOCK_SH | LOCK_NB) == 0 || errno == ENOLCK) return Status::Ok();
     if (errno != EWOULDBLOCK) return ErrnoStatus("lock", lock, errno);
     return Status(Code::kUnavailable,
                   "data directory " + path_ + " is in use by another process; stop that one first");

@@ -21,6 +21,7 @@
 #include "resp/value.h"
 #include "server/dispatch/local_reads.h"
 #include "server/report/overview.h"
+#include "server/report/probe_alarms.h"
 
 namespace metastore::net {
 namespace {
@@ -152,7 +153,7 @@ void HttpExchange::RouteStatus(std::string_view route) {
       return response;
     });
   }
-  const replica::ReplicaInfo info = loop_->server().replica().Info();
+  const replica::ReplicaInfo info = server::InfoForProbes(loop_->server());
   if (info.leader == 0 || FailsProbes(info)) return FinishProbe(false);
   deadline_ms_ = http_->NowMs() + replica::PatienceMs(loop_->server().replica(), kHealthTimeoutMs);
   // WATCH looks a key up as any read does, but counts no miss and sends no notification.
@@ -575,7 +576,7 @@ bool HttpExchange::Require(std::initializer_list<std::string_view> command) {
 }
 
 void HttpExchange::FinishProbe(bool read_succeeded) {
-  const replica::ReplicaInfo info = loop_->server().replica().Info();
+  const replica::ReplicaInfo info = server::InfoForProbes(loop_->server());
   Finish(SplitTarget(request_.target).is_probe() ? ReadyResponse(info, read_succeeded)
                                                  : HealthResponse(info, read_succeeded));
 }

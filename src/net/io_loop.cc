@@ -527,10 +527,8 @@ Status IoLoops::Start() {
   listener->AddSentinelSockets(sentinel_sockets, redis_port_ == 0 && tls_port_ != 0);
   home->set_listener(std::move(listener));
   // A shard serves the requests that other shards forward even without a port of its own.
-  if (!http_sockets.empty() || server_->limits().cluster_enabled) {
-    home->set_http(std::make_unique<HttpServer>(home, http_sockets, options_.http_connections,
-                                                options_.http_by_tls ? options_.tls : nullptr));
-  }
+  home->set_http(std::make_unique<HttpServer>(home, http_sockets, options_.http_connections,
+                                              options_.http_by_tls ? options_.tls : nullptr));
   server_->redis_port = redis_port_;
   server_->tls_port = tls_port_;
   server_->http_port = http_port_;

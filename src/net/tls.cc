@@ -4,6 +4,7 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509.h>
+#include <openssl/x509v3.h>
 #include <strings.h>
 
 #include <algorithm>
@@ -15,6 +16,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/log.h"
 #include "config/settings.h"
 
 namespace metastore::net {
@@ -357,6 +359,27 @@ Status LoadAuthorities(const server::Settings& settings, SSL_CTX* context) {
 }
 
 // Unrelated certificates in a CA bundle do not count.
+// Why a peer with this node's CAs would refuse its certificate, or empty.
+std::string ReasonForPeers(SSL_CTX* context) {
+  STACK_OF(X509)* intermediates = nullptr;
+  SSL_CTX_get0_chain_certs(context, &intermediates);
+  std::string reason;
+  for (const int purpose : {X509_PURPOSE_SSL_SERVER, X509_PURPOSE_SSL_CLIENT}) {
+    X509_STORE_CTX* verifier = X509_STORE_CTX_new();
+    CHECK(verifier != nullptr);
+    CHECK_EQ(X509_STORE_CTX_init(verifier, SSL_CTX_get_cert_store(context),
+                                 SSL_CTX_get0_certificate(context), intermediates),
+             1);
+    X509_STORE_CTX_set_purpose(verifier, purpose);
+    if (X509_verify_cert(verifier) != 1) {
+      reason = X509_verify_cert_error_string(X509_STORE_CTX_get_error(verifier));
+    }
+    X509_STORE_CTX_free(verifier);
+  }
+  ERR_clear_error();
+  return reason;
+}
+
 int64_t EarliestExpiryS(SSL_CTX* context) {
   STACK_OF(X509)* intermediates = nullptr;
   SSL_CTX_get0_chain_certs(context, &intermediates);
@@ -400,7 +423,17 @@ Status TlsCredentials::Load(const server::Settings& settings) {
   RETURN_IF_ERROR(LoadCertificate(settings, context.get()));
   RETURN_IF_ERROR(LoadAuthorities(settings, context.get()));
   const int64_t expiry_time_s = EarliestExpiryS(context.get());
+  const std::string reason = settings.tls_cluster ? ReasonForPeers(context.get()) : "";
   MutexLock lock(mutex_);
+  // A node may start with CAs that cover only the other nodes. Its own then never prove anything.
+  const bool has_expired = expiry_time_s_ != 0 && expiry_time_s_ <= std::time(nullptr);
+  if (!reason.empty() && context_ != nullptr && (has_expired || ReasonForPeers(context_).empty())) {
+    return Status::InvalidArgument("peers would refuse " + settings.tls_cert_file + ": " + reason +
+                                   "; have it issued by a CA in tls-ca-cert-file");
+  }
+  if (!reason.empty()) {
+    log::warn("peers with this node's CAs will refuse {}: {}", settings.tls_cert_file, reason);
+  }
   expiry_time_s_ = expiry_time_s;
   SSL_CTX_free(context_);  // connections hold it as long as they last
   context_ = context.release();

@@ -206,7 +206,7 @@ TEST_F(LoaderTest, VariablesOfKubernetesAndOfTheTestsAreIgnored) {
 TEST_F(LoaderTest, ADoubtfulSecretIsAnError) {
   const std::string variable = "METASTORE_REQUIREPASS_FILE=";
   for (const std::string& path :
-       {Write("empty", "\n"), Write("space", "a \n"), Write("two", "a\nb"), scratch_ / "none"}) {
+       {Write("empty", "\n"), Write("space", " a\n"), Write("two", "a\nb"), scratch_ / "none"}) {
     EXPECT_TRUE(Load({}, {variable + path}).starts_with("METASTORE_REQUIREPASS_FILE: ")) << path;
   }
   EXPECT_TRUE(Load({}, {variable + Write("s", "a"), "METASTORE_REQUIREPASS=b"})

@@ -107,8 +107,6 @@ class Lifecycle(ShardTest):
         self.assertRegex(servers.ask(cluster.live(1).port, "GET a"), f"^-MOVED .* {cluster.url()}")
         self.assert_refused(cluster.cli("add", address, check=False), "was removed")
         self.assert_shard_0_has_the_keys(cluster)
-        self.assertRaisesRegex(redis.ResponseError, "cannot be turned off",
-                               first.config_set, "cluster-strict", "no")
 
     def test_the_migration_commands_of_redis_and_valkey_give_orders(self):
         cluster = Sharded(self.servers)

@@ -66,7 +66,7 @@ TEST_F(ScriptStepsTest, AScanPaysForTheKeysThatItsScriptDeletedHoweverEntriesSha
 
 TEST_F(ScriptStepsTest, OnlyAScriptOutsideTheLogPaysForTombstones) {
   Run("redis.call('SET', 'kept', 'v')");
-  const std::string keys = "redis.call('KEYS', 'none')";
+  const std::string keys = "redis.call('KEYS', 'none*')";
   const uint64_t before = Run(keys);
   for (const char* body : {"redis.call('SET', i, 'v')", "redis.call('DEL', i)"}) {
     Run(body, kCount);

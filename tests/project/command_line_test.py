@@ -14,7 +14,8 @@ import redis
 import servers
 
 SUBCOMMANDS = {"backup", "check", "check-config", "compare", "export", "help", "import", "log",
-               "new-cluster", "restore", "status", "init", "doctor", "migrate", "shard"}
+               "new-cluster", "restore", "status", "init", "doctor", "migrate", "shard", "rotate",
+               "renew"}
 
 
 class CommandLineTest(unittest.TestCase):

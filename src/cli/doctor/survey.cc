@@ -26,7 +26,7 @@ Status ReadDiagnosis(client::Client* connection, Node* node) {
 }
 
 Status ReadOptions(client::Client* connection, Node* node) {
-  const Result<resp::Value> reply = connection->Call({"CONFIG", "GET", "*"});
+  const Result<resp::Value> reply = connection->Call({"CONFIG", "GET", "*", "cluster-secret"});
   RETURN_IF_ERROR(reply.status());
   for (size_t i = 0; i + 1 < reply->children.size(); i += 2) {
     node->options[reply->children[i].text] = reply->children[i + 1].text;

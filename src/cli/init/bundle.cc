@@ -3,32 +3,31 @@
 #include <sys/random.h>
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
+#include <filesystem>
+#include <fstream>
+#include <map>
 #include <vector>
 
+#include "base/parse.h"
 #include "base/text/encodings.h"
 #include "cli/init/certificates.h"
 #include "cli/init/node_files.h"
+#include "cli/subcommands/server_flags.h"
 #include "disk/file.h"
 #include "disk/stream_files.h"
+#include "machine/membership_change.h"
 
 namespace metastore::init {
 namespace {
 
 constexpr size_t kSecretBytes = 32;
+constexpr size_t kMaxBundleFileBytes = 1 << 20;
 constexpr mode_t kOwnerOnly = 0700;
 
 using Files = std::vector<std::pair<std::string, std::string>>;  // names and contents
-
-Status MakeSecret(std::string* secret) {
-  std::array<unsigned char, kSecretBytes> bytes = {};
-  if (::getrandom(bytes.data(), bytes.size(), 0) != static_cast<ssize_t>(bytes.size())) {
-    return engine::ErrnoStatus("read", "the system's random source", errno);
-  }
-  *secret = EncodeHex(bytes);
-  return Status::Ok();
-}
 
 Status CreatePrivateDirectory(const std::string& path) {
   if (::mkdir(path.c_str(), kOwnerOnly) == 0) return Status::Ok();
@@ -44,6 +43,12 @@ Status WritePrivateFiles(const std::string& directory, const Files& files) {
     RETURN_IF_ERROR(file.Write(text));
     RETURN_IF_ERROR(file.Commit());
   }
+  return Status::Ok();
+}
+
+Status MakeScriptExecutable(const std::string& directory) {
+  const std::string script = directory + "/install.sh";
+  if (::chmod(script.c_str(), kOwnerOnly) != 0) return engine::ErrnoStatus("chmod", script, errno);
   return Status::Ok();
 }
 
@@ -63,9 +68,55 @@ Status WriteNode(const Plan& plan, size_t index, const Secrets& secrets,
                                     {"monitor-password", secrets.monitor_password + "\n"},
                                     {"prometheus.yml", PrometheusConfiguration(plan)},
                                     {"install.sh", InstallScript(plan)}}));
-  const std::string script = directory + "/install.sh";
-  if (::chmod(script.c_str(), kOwnerOnly) != 0) return engine::ErrnoStatus("chmod", script, errno);
-  return Status::Ok();
+  return MakeScriptExecutable(directory);
+}
+
+// The options of one host, as `init` writes them: one per line, and without quotes.
+using Lines = std::map<std::string, std::string>;
+
+Result<std::map<std::string, Lines>> ReadHosts(const std::string& directory) {
+  const Result<std::vector<std::string>> names = engine::ListDirectory(directory);
+  RETURN_IF_ERROR(names.status());
+  std::map<std::string, Lines> hosts;
+  for (const std::string& name : *names) {
+    std::ifstream file(directory + "/" + name + "/metastore.conf");
+    for (std::string option, value; file >> option && std::getline(file, value);) {
+      hosts[name][option] = value.substr(std::min<size_t>(1, value.size()));
+    }
+  }
+  if (!hosts.empty()) return hosts;
+  return Status::InvalidArgument(directory +
+                                 " has no host's directory; give one that metaStore init wrote");
+}
+
+Result<Plan> PlanOf(Lines lines) {
+  Plan plan;
+  plan.config_dir = std::filesystem::path(lines["tls-cert-file"]).parent_path();
+  plan.data_dir = lines["data-dir"];
+  plan.backup_dir = lines["backup-dir"];
+  bool is_valid =
+      ParseUint64(lines["tls-port"], &plan.tls_port) && ParseUint64(lines["port"], &plan.http_port);
+  for (const std::string& url : SplitAtAny(lines["cluster"], ",")) {
+    uint16_t port = 0;
+    is_valid &= replica::SplitUrl(url, &plan.hosts.emplace_back(), &port);
+    plan.peer_port = port;
+  }
+  if (is_valid && Validate(plan).ok()) return plan;
+  return Status::InvalidArgument(
+      "a metastore.conf lacks the paths or ports that metaStore init wrote");
+}
+
+Status ReadText(const std::string& path, std::string* text) {
+  Result<std::string> read = engine::ReadSmallFile(path, kMaxBundleFileBytes);
+  if (read.ok()) *text = std::move(*read);
+  return read.status();
+}
+
+Result<Credentials> ReadAuthority(const std::string& directory) {
+  Credentials authority;
+  RETURN_IF_ERROR(ReadText(directory + "/ca.crt", &authority.certificate));
+  RETURN_IF_ERROR(ReadText(directory + "/ca.key", &authority.key));
+  return authority;
 }
 
 Status FillBundle(const Plan& plan, const std::string& directory) {
@@ -90,6 +141,85 @@ Status WriteBundle(const Plan& plan, const std::string& directory) {
   Status filled = FillBundle(plan, directory);
   if (filled.ok() || engine::RemoveTree(directory).ok()) return filled;
   return {filled.code(), filled.message() + "; remove the incomplete directory " + directory};
+}
+
+Status MakeSecret(std::string* secret) {
+  std::array<unsigned char, kSecretBytes> bytes = {};
+  if (::getrandom(bytes.data(), bytes.size(), 0) != static_cast<ssize_t>(bytes.size())) {
+    return engine::ErrnoStatus("read", "the system's random source", errno);
+  }
+  *secret = EncodeHex(bytes);
+  return Status::Ok();
+}
+
+Status ExtendBundle(const std::string& directory, const Plan& added, bool is_shard) {
+  Result<std::map<std::string, Lines>> hosts = ReadHosts(directory);
+  RETURN_IF_ERROR(hosts.status());
+  // The host that was last added to the first group lists all its members.
+  auto& [model, lines] = *std::ranges::max_element(*hosts, {}, [](auto& host) {
+    return host.second.contains("cluster-slots") ? 0 : host.second["cluster"].size();
+  });
+  Result<Plan> plan = PlanOf(lines);
+  RETURN_IF_ERROR(plan.status());
+  if (is_shard) plan->hosts.clear();
+  const size_t first = plan->hosts.size();
+  plan->hosts.insert(plan->hosts.end(), added.hosts.begin(), added.hosts.end());
+  plan->shared_names = added.shared_names;
+  plan->more_options =
+      is_shard ? "cluster-enabled yes\ncluster-slots assigned\n" : "replace-empty-member yes\n";
+  RETURN_IF_ERROR(Validate(*plan));
+  for (const std::string& host : added.hosts) {
+    if (hosts->contains(host)) return {Code::kAlreadyExists, directory + " already has " + host};
+  }
+  Secrets secrets = {lines["cluster-secret"], lines["requirepass"], ""};
+  RETURN_IF_ERROR(
+      cli::ReadPassword(directory + "/" + model + "/monitor-password", &secrets.monitor_password));
+  const Result<Credentials> authority = ReadAuthority(directory);
+  RETURN_IF_ERROR(authority.status());
+  for (size_t i = first; i < plan->hosts.size(); ++i) {
+    RETURN_IF_ERROR(WriteNode(*plan, i, secrets, *authority, directory + "/" + plan->hosts[i]));
+  }
+  return Status::Ok();
+}
+
+Result<std::vector<std::string>> RenewBundle(const std::string& directory) {
+  const Result<std::map<std::string, Lines>> hosts = ReadHosts(directory);
+  RETURN_IF_ERROR(hosts.status());
+  const Result<Credentials> authority = ReadAuthority(directory);
+  RETURN_IF_ERROR(authority.status());
+  std::vector<std::string> names;
+  for (const auto& [host, lines] : *hosts) {
+    const std::string own = directory + "/" + names.emplace_back(host);
+    const Result<Plan> plan = PlanOf(lines);
+    RETURN_IF_ERROR(plan.status());
+    std::string old;
+    RETURN_IF_ERROR(ReadText(own + "/node.crt", &old));
+    const Result<std::string> renewed = Reissue(*authority, old);
+    RETURN_IF_ERROR(renewed.status());
+    // The script of an earlier release cannot install the certificates alone.
+    RETURN_IF_ERROR(
+        WritePrivateFiles(own, {{"node.crt", *renewed}, {"install.sh", InstallScript(*plan)}}));
+    RETURN_IF_ERROR(MakeScriptExecutable(own));
+  }
+  return names;
+}
+
+Status UpdateBundle(const std::string& directory, const std::string& option,
+                    const std::string& value) {
+  const Result<std::map<std::string, Lines>> hosts = ReadHosts(directory);
+  RETURN_IF_ERROR(hosts.status());
+  const Files password = option == "requirepass" ? Files{{"password", value + "\n"}} : Files();
+  for (const auto& [host, lines] : *hosts) {
+    const std::string own = fmt::format("{}/{}", directory, host);
+    std::string text;
+    RETURN_IF_ERROR(ReadText(own + "/metastore.conf", &text));
+    const size_t start = text.find("\n" + option + " ");
+    if (start == std::string::npos) continue;
+    text.replace(start, text.find('\n', start + 1) - start, fmt::format("\n{} {}", option, value));
+    RETURN_IF_ERROR(WritePrivateFiles(own, {{"metastore.conf", text}}));
+    RETURN_IF_ERROR(WritePrivateFiles(own, password));
+  }
+  return WritePrivateFiles(directory, password);
 }
 
 }  // namespace metastore::init

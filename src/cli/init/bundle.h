@@ -2,6 +2,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "base/status.h"
 #include "cli/init/plan.h"
@@ -11,5 +12,19 @@ namespace metastore::init {
 // `directory` must not exist. Only its owner can read what is written, and a failure removes it.
 // The plan must be valid.
 Status WriteBundle(const Plan& plan, const std::string& directory);
+
+// Adds the directories of further hosts: members of the first group, or the group of a new shard.
+// Their paths, ports and passwords are those of the first host.
+Status ExtendBundle(const std::string& directory, const Plan& added, bool is_shard);
+
+// Issues each host's certificate again. Returns the hosts.
+Result<std::vector<std::string>> RenewBundle(const std::string& directory);
+
+// Sets `requirepass` or `cluster-secret` for every host, so that a replaced machine gets it.
+Status UpdateBundle(const std::string& directory, const std::string& option,
+                    const std::string& value);
+
+// 256 random bits, in hex.
+Status MakeSecret(std::string* secret);
 
 }  // namespace metastore::init

@@ -50,14 +50,17 @@ std::string TextOf(BIO* stream) {
   return {bytes, static_cast<size_t>(size)};
 }
 
-bool Describe(const Profile& profile, X509* issuer, X509* made) {
+bool SetSerialAndValidity(int days, X509* made) {
   const Owned<BIGNUM> serial(BN_new());
+  return serial && BN_rand(serial.get(), kSerialBits, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) &&
+         BN_to_ASN1_INTEGER(serial.get(), X509_get_serialNumber(made)) &&
+         X509_time_adj_ex(X509_getm_notBefore(made), -kBackdatedDays, 0, nullptr) &&
+         X509_time_adj_ex(X509_getm_notAfter(made), days - kBackdatedDays, 0, nullptr);
+}
+
+bool Describe(const Profile& profile, X509* issuer, X509* made) {
   const auto* name = reinterpret_cast<const unsigned char*>(profile.common_name.c_str());
-  if (!serial || !BN_rand(serial.get(), kSerialBits, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) ||
-      !BN_to_ASN1_INTEGER(serial.get(), X509_get_serialNumber(made)) ||
-      !X509_set_version(made, X509_VERSION_3) ||
-      !X509_time_adj_ex(X509_getm_notBefore(made), -kBackdatedDays, 0, nullptr) ||
-      !X509_time_adj_ex(X509_getm_notAfter(made), profile.days - kBackdatedDays, 0, nullptr) ||
+  if (!SetSerialAndValidity(profile.days, made) || !X509_set_version(made, X509_VERSION_3) ||
       !X509_NAME_add_entry_by_NID(X509_get_subject_name(made), NID_commonName, MBSTRING_ASC, name,
                                   -1, -1, 0) ||
       !X509_set_issuer_name(made, X509_get_subject_name(issuer))) {
@@ -127,6 +130,20 @@ Result<Credentials> Issue(const Credentials& authority, const std::vector<std::s
                            {NID_authority_key_identifier, "keyid"},
                            {NID_subject_alt_name, alternatives}}},
                          issuer.get(), key.get());
+}
+
+Result<std::string> Reissue(const Credentials& authority, const std::string& certificate) {
+  const Owned<X509> made(PEM_read_bio_X509(ReaderOf(certificate).get(), nullptr, nullptr, nullptr));
+  const Owned<EVP_PKEY> key(
+      PEM_read_bio_PrivateKey(ReaderOf(authority.key).get(), nullptr, nullptr, nullptr));
+  const Owned<BIO> text(BIO_new(BIO_s_mem()));
+  if (!made || !key || !text || X509_verify(made.get(), key.get()) != 1 ||
+      !SetSerialAndValidity(kNodeDays, made.get()) ||
+      X509_sign(made.get(), key.get(), EVP_sha256()) <= 0 ||
+      !PEM_write_bio_X509(text.get(), made.get())) {
+    return CertificateFailure();
+  }
+  return TextOf(text.get());
 }
 
 }  // namespace metastore::init

@@ -60,8 +60,9 @@ scrape_configs:
 )";
 
 constexpr char kInstallHead[] = R"(#!/bin/sh
-# Usage: install.sh [--prometheus]
+# Usage: install.sh [--prometheus | --replace | --certificates]
 # Installs the files of this directory for metastore.service, and optionally for Prometheus.
+# --replace also starts the node in the place of a lost one. --certificates installs only those.
 # A file that it replaces is kept with a numbered suffix.
 set -eu
 config={}
@@ -73,14 +74,17 @@ constexpr char kInstallBody[] = R"sh(rules=/usr/share/doc/metastore/deploy/monit
 fail() { echo "install.sh: $*" >&2; exit 1; }
 cd "$(dirname "$0")"
 
-case "$*" in "" | --prometheus) ;; *) fail "the only option is --prometheus" ;; esac
+case "$*" in
+  "" | --prometheus | --replace | --certificates) ;;
+  *) fail "the only options are --prometheus, --replace and --certificates" ;;
+esac
 [ "$(id -u)" = 0 ] || fail "run it as root"
 id metastore >/dev/null 2>&1 || fail "there is no user metastore; install the package first"
 if ! cmp -s node.key "$config/node.key"; then
   [ ! -e "$config/node.key" ] || fail "$config holds the key of another node; nothing was changed"
-  [ -z "$(ls -A "$data" 2>/dev/null)" ] || fail "$data holds another node's data; nothing was changed"
+  [ -z "$(ls -A -I lost+found "$data" 2>/dev/null)" ] || fail "$data holds another node's data; nothing was changed"
 fi
-if [ $# = 1 ]; then
+if [ "$*" = --prometheus ]; then
   id prometheus >/dev/null 2>&1 || fail "there is no user prometheus; install Prometheus first"
   [ -e "$rules" ] || fail "$rules is missing; reinstall the package"
 fi
@@ -96,23 +100,33 @@ put() {
   done
 }
 
-put metastore "$config" node.key node.crt ca.crt password metastore.conf
+put metastore "$config" node.key node.crt ca.crt
+if [ "$*" = --certificates ]; then
+  if [ -d /run/systemd/system ]; then systemctl try-reload-or-restart metastore; fi
+  echo "Installed the certificates."
+  exit
+fi
+put metastore "$config" password metastore.conf
+if [ "$*" = --replace ]; then echo "replace-empty-member yes" >>"$config/metastore.conf"; fi
 for path in "$data" "$backup"; do install -d -o metastore -g metastore -m 750 "$path"; done
 mkdir -p /etc/systemd/system/metastore.service.d
 {
   echo "[Service]"
-  echo "ReadWritePaths=$config $data $backup"
+  # The data directory may have been moved away, and the backup volume may not be mounted.
+  echo "ReadWritePaths=$config -$data -$backup"
+  echo "ExecStartPre=+/bin/sh -c 'test -d $data || { mkdir -m 750 $data && chown metastore: $data; }'"
   if [ "$config" != /etc/metastore ]; then
     echo "ExecStart="
     echo "ExecStart=$(command -v metaStore || echo metaStore) --config $config/metastore.conf"
   fi
 } >/etc/systemd/system/metastore.service.d/init.conf
 if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
-if [ $# = 1 ]; then
+if [ "$*" = --prometheus ]; then
   cp "$rules" alerts.yml
   put prometheus /etc/prometheus/metastore ca.crt monitor-password alerts.yml
   put prometheus /etc/prometheus prometheus.yml
 fi
+if [ "$*" = --replace ]; then exec systemctl enable --now metastore; fi
 echo "Installed. Start the node with: systemctl enable --now metastore"
 )sh";
 
@@ -147,7 +161,8 @@ std::string NodeConfiguration(const Plan& plan, size_t index, const Secrets& sec
                      fmt::arg("secret", secrets.cluster_secret),
                      fmt::arg("password", secrets.password),
                      fmt::arg("monitor_hash", PasswordHash(secrets.monitor_password)),
-                     fmt::arg("config", plan.config_dir), fmt::arg("backup", plan.backup_dir));
+                     fmt::arg("config", plan.config_dir), fmt::arg("backup", plan.backup_dir)) +
+         plan.more_options;
 }
 
 std::string PrometheusConfiguration(const Plan& plan) {

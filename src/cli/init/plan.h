@@ -14,6 +14,7 @@ inline constexpr size_t kMaxHosts = 15;
 struct Plan {
   std::vector<std::string> hosts;         // node 1 first
   std::vector<std::string> shared_names;  // in every certificate, such as a load balancer's
+  std::string more_options;               // lines for the end of each configuration
   // Paths on the nodes.
   std::string config_dir = "/etc/metastore";
   std::string data_dir = "/var/lib/metastore/data";

@@ -22,6 +22,12 @@ int RunInit(CommandLine* line) {
   init::Plan plan;
   std::string output = "cluster";
   line->Add("--output DIR", Into(&output), "the directory to create (cluster)");
+  std::string cluster_of_members;
+  std::string cluster_of_shard;
+  line->Add("--add-to DIR", Into(&cluster_of_members),
+            "write further members of the cluster in DIR")
+      .excludes = "--shard-of";
+  line->Add("--shard-of DIR", Into(&cluster_of_shard), "write a new shard of the cluster in DIR");
   line->Add("--name NAME", Into(&plan.shared_names),
             "a further name for all certificates, such as a load balancer's; repeatable");
   line->BeginGroup("On the nodes");
@@ -39,6 +45,14 @@ int RunInit(CommandLine* line) {
     if (!host.empty()) plan.hosts.push_back(host);
   }
   if (const Status valid = init::Validate(plan); !valid.ok()) return line->Refuse(valid.message());
+  if (const std::string existing = cluster_of_members + cluster_of_shard; !existing.empty()) {
+    const Status extended = init::ExtendBundle(existing, plan, !cluster_of_shard.empty());
+    if (!extended.ok()) return line->Finish(extended);
+    PrintLine(fmt::format(
+        "Wrote the new hosts' directories in {}. Install and start them as the others.{}", existing,
+        cluster_of_shard.empty() ? "" : "\nThen run metaStore shard add, or shard convert."));
+    return line->Finish(Status::Ok());
+  }
   const Status written = init::WriteBundle(plan, output);
   if (!written.ok()) return line->Finish(written);
   if (plan.hosts.size() < 3) PrintNote("A cluster of fewer than three nodes survives no failure.");
@@ -53,7 +67,27 @@ int RunInit(CommandLine* line) {
   return line->Finish(Status::Ok());
 }
 
+int RunRenew(CommandLine* line) {
+  std::string directory;
+  line->AddPathOperand(&directory);
+  if (const auto exit_code = line->Parse()) return *exit_code;
+  if (directory.empty()) return line->Refuse("give the directory that metaStore init wrote");
+  const Result<std::vector<std::string>> hosts = init::RenewBundle(directory);
+  if (!hosts.ok()) return line->Finish(hosts.status());
+  PrintLine(
+      fmt::format("Renewed {} certificates. Copy each host's directory to that host, and run "
+                  "there:\n  sudo HOST/install.sh --certificates",
+                  hosts->size()));
+  return line->Finish(Status::Ok());
+}
+
 }  // namespace
+
+const Subcommand kRenew = {
+    "renew", "renews the certificates that init wrote",
+    "Usage: metaStore renew DIR\n\n"
+    "Issues the certificate of each host in DIR again, with the same key, names and CA.\n",
+    RunRenew};
 
 const Subcommand kInit = {"init", "writes the configuration of a new, secured cluster", kUsage,
                           RunInit};

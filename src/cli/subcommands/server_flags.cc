@@ -4,6 +4,8 @@
 #include <fstream>
 
 #include "base/parse.h"
+#include "config/config.h"
+#include "config/settings.h"
 #include "machine/membership_change.h"
 
 namespace metastore::cli {
@@ -13,14 +15,7 @@ constexpr uint64_t kMaxTimeoutS = 1'000'000;
 constexpr uint16_t kHttpPort = 12380;
 constexpr int64_t kHttpTimeoutMs = 10'000;
 
-Status ReadPassword(const std::string& path, std::string* password) {
-  std::ifstream file(path);
-  if (!std::getline(file, *password)) {
-    return Status::InvalidArgument("the password file " + path + " is unreadable or empty");
-  }
-  if (password->ends_with('\r')) password->pop_back();
-  return Status::Ok();
-}
+constexpr char kInstalledConfig[] = "/etc/metastore/metastore.conf";
 
 }  // namespace
 
@@ -82,6 +77,47 @@ Result<client::Endpoint> ServerFlags::Resolve() const {
     endpoint.timeout_ms = static_cast<int64_t>(seconds) * 1000;
   }
   return endpoint;
+}
+
+Result<client::Endpoint> ServerFlags::ResolveOrLocal() const {
+  Result<client::Endpoint> endpoint = Resolve();
+  if (!endpoint.ok()) return endpoint;
+  endpoint->tls.accepts_expired = true;
+  if (is_given_ || !url.empty()) return endpoint;
+  const char* const named = std::getenv("METASTORE_CONFIG");
+  std::string text;
+  const auto config =
+      server::Config::FromFlags({"--config", named ? named : kInstalledConfig}, &text);
+  if (!config.ok()) return endpoint;
+  const server::Settings& node = *(*config)->settings();
+  const bool is_http = protocol_ == client::Protocol::kHttp;
+  const auto index = static_cast<size_t>(node.id - 1);
+  uint16_t peer_port = 0;
+  // The certificate has the name by which the peers know the node.
+  if (!(is_http ? node.tls_http : node.tls_port != 0) || index >= node.cluster.size() ||
+      !replica::SplitUrl(node.cluster[index], &endpoint->host, &peer_port)) {
+    return endpoint;
+  }
+  endpoint->port = static_cast<uint16_t>(is_http ? node.http_port : node.tls_port);
+  endpoint->uses_tls = true;
+  endpoint->tls.ca_file = node.tls_ca_cert_file;
+  if (node.tls_auth_clients == "yes") {
+    endpoint->tls.certificate_file = node.tls_cert_file;
+    endpoint->tls.key_file = node.tls_key_file;
+  }
+  if (endpoint->password.empty()) endpoint->password = node.requirepass;
+  return endpoint;
+}
+
+Status ReadPassword(const std::string& path, std::string* password) {
+  constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
+  std::ifstream file(path);
+  if (!std::getline(file, *password)) {
+    return Status::InvalidArgument("the password file " + path + " is unreadable or empty");
+  }
+  if (password->starts_with(kByteOrderMark)) password->erase(0, kByteOrderMark.size());
+  password->erase(password->find_last_not_of(" \t\r") + 1);
+  return Status::Ok();
 }
 
 TakeValue IntoPeerUrl(std::string* url) {

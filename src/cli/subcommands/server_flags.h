@@ -20,6 +20,9 @@ class ServerFlags {
   // After CommandLine::Parse. Resolve also reads the password file and REDISCLI_AUTH.
   bool IsGiven() const { return is_given_; }
   Result<client::Endpoint> Resolve() const;
+  // For the tools that examine a node. Without any flag it names the TLS port of this machine's
+  // node, if that has one and its configuration file can be read.
+  Result<client::Endpoint> ResolveOrLocal() const;
 
   std::string url;  // public, so that an operand can set it too
 
@@ -32,6 +35,9 @@ class ServerFlags {
   std::string timeout_;
   client::TlsOptions tls_;
 };
+
+// The first line, without a byte-order mark and trailing white space.
+Status ReadPassword(const std::string& path, std::string* password);
 
 TakeValue IntoPeerUrl(std::string* url);
 

@@ -29,8 +29,8 @@ const Subcommand kHelp = {"help", "describes a subcommand: metaStore help SUBCOM
 
 // In the order of the help.
 std::vector<const Subcommand*> AllSubcommands() {
-  std::vector<const Subcommand*> all = {&kInit,        &kDoctor, &kStatus,
-                                        &kCheckConfig, &kCheck,  &kNewCluster};
+  std::vector<const Subcommand*> all = {&kInit,  &kDoctor,     &kStatus, &kCheckConfig,
+                                        &kCheck, &kNewCluster, &kRotate, &kRenew};
   for (const FeatureSpec* spec : FeatureSpecs()) {
     for (const Subcommand* added : spec->subcommands) {
       const auto same = std::ranges::find(all, std::string_view(added->name), &Subcommand::name);

@@ -17,7 +17,7 @@ struct Subcommand {
   int (*run)(CommandLine* line);
 };
 
-extern const Subcommand kInit, kDoctor, kStatus, kCheckConfig, kCheck, kNewCluster;
+extern const Subcommand kInit, kDoctor, kStatus, kCheckConfig, kCheck, kNewCluster, kRotate, kRenew;
 
 // Returns the exit code, or nothing if the first argument is not the name of a subcommand.
 std::optional<int> RunSubcommand(const std::vector<std::string>& args);

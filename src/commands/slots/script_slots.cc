@@ -12,13 +12,14 @@ namespace metastore::commands {
 ScriptSlots::ScriptSlots(const engine::View& view, const engine::Txn* txn,
                          const engine::Interest* node)
     : view_(view), txn_(txn), strict_(engine::SlotStatesOf(view) != nullptr) {
-  if (strict_ || node == nullptr) return;
+  if (node == nullptr) return;
   auto& violations = node->Shared<StrictViolations>();
-  if (violations.wanted.load(std::memory_order_relaxed)) violations_ = &violations;
+  if (violations.wanted.load(std::memory_order_relaxed)) counters_ = &violations;
+  counts_violation_ = counters_ != nullptr && !strict_;
 }
 
 Status ScriptSlots::Begin(bool no_cluster, bool one_slot, Args keys) {
-  if (!strict_ && violations_ == nullptr) return Status::Ok();
+  if (!strict_ && counters_ == nullptr) return Status::Ok();
   if (no_cluster) {
     return Enforce(errors::Custom("ERR Can not run script on cluster, 'no-cluster' flag is set."));
   }
@@ -29,12 +30,16 @@ Status ScriptSlots::Begin(bool no_cluster, bool one_slot, Args keys) {
   }
   one_slot_ = one_slot;
   for (const std::string_view key : keys) slot_ = JoinSlots(slot_, SlotOfKey(key, stream_key_));
-  if (slot_ == kCrossSlot) violations_ = nullptr;  // the dispatcher has counted the command
+  if (slot_ == kCrossSlot) counts_violation_ = false;  // the dispatcher has counted the command
   return Status::Ok();
 }
 
 Status ScriptSlots::CheckCall(const NamedCommand& command, Args args) {
   const int slot = SlotOfKeys(*command.spec, args, stream_key_);
+  if (counters_ != nullptr && slot >= 0 && slot != slot_ &&
+      std::exchange(counts_undeclared_, false)) {
+    counters_->undeclared_slots.fetch_add(1, std::memory_order_relaxed);
+  }
   if (Status rules = CheckRules(command, args, slot); !rules.ok()) return Enforce(std::move(rules));
   return strict_ ? CheckStates(*command.spec, slot) : Status::Ok();
 }
@@ -72,7 +77,8 @@ Status ScriptSlots::CheckStates(const CommandSpec& spec, int slot) const {
 
 Status ScriptSlots::Enforce(Status broken_rule) {
   if (strict_) return broken_rule;
-  std::exchange(violations_, nullptr)->count.fetch_add(1, std::memory_order_relaxed);
+  if (std::exchange(counts_violation_, false))
+    counters_->count.fetch_add(1, std::memory_order_relaxed);
   return Status::Ok();
 }
 

@@ -18,6 +18,9 @@ namespace metastore::commands {
 struct StrictViolations {
   std::atomic<bool> wanted{false};  // the node has `cluster-enabled`
   std::atomic<uint64_t> count{0};
+  // Scripts that used a key outside the slot of their declared keys. `cluster-strict` allows that,
+  // but such a script stops halfway once another shard has the key.
+  std::atomic<uint64_t> undeclared_slots{0};
 };
 
 class ScriptSlots {
@@ -29,7 +32,7 @@ class ScriptSlots {
   // `one_slot`: all its keys must share a slot, the declared ones included.
   Status Begin(bool no_cluster, bool one_slot, Args keys);
   Status Check(const NamedCommand& command, Args args) {
-    return strict_ || violations_ != nullptr ? CheckCall(command, args) : Status::Ok();
+    return strict_ || counters_ != nullptr ? CheckCall(command, args) : Status::Ok();
   }
 
  private:
@@ -41,7 +44,9 @@ class ScriptSlots {
   const engine::View& view_;
   const engine::Txn* const txn_;
   const bool strict_;
-  StrictViolations* violations_ = nullptr;
+  StrictViolations* counters_ = nullptr;
+  bool counts_violation_ = false;  // each is counted once per run
+  bool counts_undeclared_ = true;
   std::string stream_key_;
   bool one_slot_ = false;
   int slot_ = kNoSlot;

@@ -35,15 +35,6 @@ Status CheckDatabaseOption(Args options) {
   return Status::Ok();
 }
 
-// kCrossSlot unless a hash tag is complete before the first special character.
-int SlotOfPattern(std::string_view pattern) {
-  const std::string_view fixed = pattern.substr(0, pattern.find_first_of("*?[\\"));
-  if (fixed.size() == pattern.size()) return KeySlot(pattern);
-  const size_t open = fixed.find('{');
-  const size_t close = fixed.find('}', open);
-  return close == kNowhere || close == open + 1 ? kCrossSlot : KeySlot(fixed);
-}
-
 Status CheckPatterns(Args args) {
   const int slot = KeySlot(args[1]);
   for (size_t i = 2; i + 1 < args.size(); ++i) {
@@ -72,6 +63,14 @@ Status CheckOneGroup(const CommandSpec& spec, Args args) {
     return CheckDatabaseOption(args.subspan(static_cast<size_t>(-spec.arity)));
   }
   return NotAllowed(spec);
+}
+
+int SlotOfPattern(std::string_view pattern) {
+  const std::string_view fixed = pattern.substr(0, pattern.find_first_of("*?[\\"));
+  if (fixed.size() == pattern.size()) return KeySlot(pattern);
+  const size_t open = fixed.find('{');
+  const size_t close = fixed.find('}', open);
+  return close == kNowhere || close == open + 1 ? kCrossSlot : KeySlot(fixed);
 }
 
 Status CheckStrictRules(const CommandSpec& spec, Args args) {

@@ -14,6 +14,9 @@ constexpr bool HasStrictRules(const CommandSpec& spec) {
 
 // Refuses a command that reaches a database other than 0, or that knows only one master.
 Status CheckOneGroup(const CommandSpec& spec, Args args);
+// The slot of all keys that match a pattern. kCrossSlot unless a hash tag is complete before the
+// first special character.
+int SlotOfPattern(std::string_view pattern);
 // Also refuses BY and GET patterns that may form keys of other slots.
 Status CheckStrictRules(const CommandSpec& spec, Args args);
 

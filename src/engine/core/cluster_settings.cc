@@ -65,6 +65,7 @@ constexpr std::string_view kPropagatedNames[] = {
     "stream-node-max-bytes",
     "stream-node-max-entries",
     "hll-sparse-max-bytes",
+    "cluster-enabled",
 };
 
 constexpr char kStampSuffix = '@';
@@ -141,7 +142,9 @@ bool ClusterSettings::Set(std::string_view name, std::string_view value) {
 }
 
 uint8_t ClusterSettingVersion(std::string_view name) {
-  if (IsPropagatedSetting(name) || IsStampName(name)) return kBoundedWork;
+  if (IsPropagatedSetting(name) || IsStampName(name)) {
+    return name.starts_with("cluster-enabled") ? kLiveConversion : kBoundedWork;
+  }
   const Field* field = FindField(name);
   return field == nullptr ? 0 : field->machine_version;
 }

@@ -42,6 +42,12 @@ inline constexpr uint8_t kFullBudget = 11;
 inline constexpr uint8_t kStoppableCommands = kFullBudget;
 // The freeze of a slot move may last longer between distant shards.
 inline constexpr uint8_t kFarMoves = kFullBudget;
+// Shards notice rollbacks, take slots back or over, and go on moving beside a silent target.
+inline constexpr uint8_t kShardRepairs = kFullBudget;
+// SCAN and KEYS read only the slot that their pattern names, and `cluster-enabled` is propagated.
+inline constexpr uint8_t kLiveConversion = kFullBudget;
+// Passwords that commands remove are remembered (acl/revocations.h).
+inline constexpr uint8_t kRevocations = kFullBudget;
 inline constexpr uint8_t kMachineVersion = kFullBudget;
 
 // No release wrote versions 4 to 8, and this binary cannot compute them.

@@ -1,8 +1,10 @@
 #include "machine/routing/strict_setting.h"
 
+#include <algorithm>
 #include <string>
 
 #include "commands/core/errors.h"
+#include "engine/core/machine_version.h"
 #include "engine/core/slot_states.h"
 #include "machine/shards/shard_map.h"
 
@@ -22,13 +24,20 @@ Status CheckTurnOn(const engine::Txn& txn) {
   return Status::Ok();
 }
 
-// The map outlives the other shards, and backups, restores and exports of a group with a map rely
-// on its slot states.
+// Backups, restores and exports of a group with a map rely on its slot states, so the map is
+// deleted together with them.
 Status CheckTurnOff(const engine::Txn& txn) {
   const engine::SlotStates* const states = engine::SlotStatesOf(txn);
   const bool owns_all =
       states == nullptr || states->In(engine::SlotState::kOwned) == SlotSet::All();
-  if (owns_all && !shards::ReadShardMap(txn)) return Status::Ok();
+  const std::optional<shards::ShardMap> map = owns_all ? shards::ReadShardMap(txn) : std::nullopt;
+  const auto is_gone = [](const shards::Shard& shard) {
+    return shard.id == shards::kFirstShard || shard.status == shards::ShardStatus::kRemoved;
+  };
+  const bool is_alone =
+      !map || (txn.machine_version() >= engine::kShardRepairs && map->own == shards::kFirstShard &&
+               std::ranges::all_of(map->shards, is_gone));
+  if (owns_all && is_alone) return Status::Ok();
   return Custom("ERR cluster-strict cannot be turned off once a shard has been added");
 }
 

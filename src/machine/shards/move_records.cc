@@ -1,6 +1,7 @@
 #include "machine/shards/move_records.h"
 
 #include "base/check.h"
+#include "engine/core/machine_version.h"
 #include "machine/fields.h"
 
 namespace metastore::shards {
@@ -10,6 +11,7 @@ using engine::Family;
 
 constexpr std::string_view kOutgoingKey = "+move:o";
 constexpr std::string_view kIncomingKey = "+move:i";
+constexpr std::string_view kParkedKey = "+move:p";
 constexpr std::string_view kHistoryKey = "+move:h";
 constexpr std::string_view kFencePrefix = "+move:f";
 
@@ -107,6 +109,40 @@ std::optional<Incoming> ReadIncoming(const engine::View& view) {
   return ReadMoveRecord<Incoming>(view, kIncomingKey);
 }
 
+std::optional<std::vector<Outgoing>> DecodeParked(std::string_view bytes) {
+  std::vector<Outgoing> moves;
+  for (std::string_view encoded; !bytes.empty();) {
+    const auto move = TakeFields(&bytes, encoded) ? Outgoing::Decode(encoded) : std::nullopt;
+    if (!move) return std::nullopt;
+    moves.push_back(*move);
+  }
+  return moves;
+}
+
+std::vector<Outgoing> ReadParked(const engine::View& view) {
+  std::string value;
+  if (view.machine_version() < engine::kShardRepairs ||
+      !view.Get(Family::kSystem, kParkedKey, &value))
+    return {};
+  std::optional<std::vector<Outgoing>> moves = DecodeParked(value);
+  CHECK_MSG(moves.has_value(), "a stored record of a slot move is damaged");
+  return std::move(*moves);
+}
+
+std::vector<Outgoing> ReadUnacknowledged(const engine::View& view) {
+  std::vector<Outgoing> moves = ReadParked(view);
+  const std::optional<Outgoing> last = ReadOutgoing(view);
+  if (last && last->phase == Outgoing::Phase::kReleased) moves.push_back(*last);
+  return moves;
+}
+
+void WriteParked(engine::Txn& txn, const std::vector<Outgoing>& moves) {
+  if (moves.empty()) return txn.Delete(Family::kSystem, kParkedKey);
+  std::string value;
+  for (const Outgoing& move : moves) PutFields(&value, move.Encode());
+  txn.Put(Family::kSystem, kParkedKey, std::move(value));
+}
+
 MoveHistory ReadMoveHistory(const engine::View& view) {
   return ReadMoveRecord<MoveHistory>(view, kHistoryKey).value_or(MoveHistory());
 }
@@ -143,6 +179,7 @@ bool IsMoveRecord(std::string_view name, std::string_view value) {
   const std::string key = std::string(kMovePrefix).append(name);
   if (key == kOutgoingKey) return Outgoing::Decode(value).has_value();
   if (key == kIncomingKey) return Incoming::Decode(value).has_value();
+  if (key == kParkedKey) return DecodeParked(value).has_value();
   if (key == kHistoryKey) return MoveHistory::Decode(value).has_value();
   uint64_t id = 0;
   return key.starts_with(kFencePrefix) && key.size() == FenceKey(0).size() && TakeAll(value)(id);

@@ -1,6 +1,7 @@
 // The replicated records of slot moves. A shard has at most one outgoing and one incoming move.
 //
 //   '+move:o'            := Outgoing
+//   '+move:p'            := (Outgoing:bytes)*   released, and waiting for a silent target
 //   '+move:i'            := Incoming
 //   '+move:h'            := MoveHistory
 //   '+move:f' from:be64  := id          the source's moves up to this one are not accepted again
@@ -12,6 +13,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/algorithms/slot_set.h"
 #include "engine/core/txn.h"
@@ -76,10 +78,16 @@ struct MoveHistory {
 
 std::optional<Outgoing> ReadOutgoing(const engine::View& view);
 std::optional<Incoming> ReadIncoming(const engine::View& view);
+// A parked move no longer occupies the place of the outgoing one. There is at most one per target.
+std::vector<Outgoing> ReadParked(const engine::View& view);
+std::optional<std::vector<Outgoing>> DecodeParked(std::string_view bytes);
+// The released moves that their targets have not acknowledged. The source keeps their data.
+std::vector<Outgoing> ReadUnacknowledged(const engine::View& view);
 MoveHistory ReadMoveHistory(const engine::View& view);
 uint64_t ReadFence(const engine::View& view, ShardId from);
 
 void WriteOutgoing(engine::Txn& txn, const Outgoing& move);
+void WriteParked(engine::Txn& txn, const std::vector<Outgoing>& moves);
 void WriteIncoming(engine::Txn& txn, const Incoming& move);
 void WriteMoveHistory(engine::Txn& txn, const MoveHistory& history);
 void RaiseFence(engine::Txn& txn, ShardId from, uint64_t id);

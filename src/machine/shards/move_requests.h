@@ -7,6 +7,7 @@
 //   kRelease id prepared:bytes [extra_ms]      from state machine 11, it extends kMaxFreezeMs
 //   kAbort   id reason:bytes
 //   kForget  id
+//   kPark    id                                from state machine 11; the reply is empty
 // In the target's log; the first two reply with an encoded Prepared:
 //   kAccept  outgoing:bytes
 //   kPrepare from id steps machine_version (tag requirements:bytes)*
@@ -48,6 +49,7 @@ enum class MoveRequest : uint8_t {
   kPrepare = 6,
   kDecide = 7,
   kGiveUp = 8,
+  kPark = 9,
 };
 
 template <class... Fields>

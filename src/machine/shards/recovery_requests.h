@@ -4,9 +4,13 @@
 //   kDetach term                  `restore` and `new-cluster` append it to the log
 //   kHold   id duration_ms        stops releases of slots; a duration of 0 ends the hold
 //   kStage  attachment:bytes      a detached shard checks and stores it, without any effect
-//   kCommit cluster:bytes slots:bytes counts
+//   kCommit cluster:bytes slots:bytes counts [kept:bytes counts copy:bytes]
 //                                 it carries out what is staged; the slots are SlotsToDrop
-//   kAdmit  attachment:bytes      a running shard learns that others return
+//   kAdmit  attachment:bytes [kept:bytes counts]
+//                                 a running shard learns that others return or are given up
+//
+// The optional fields exist from state machine 11. `kept` names the released slots that the shard
+// takes back, and `copy` has the newest users and options of all shards, or is empty.
 //
 //   attachment := map:bytes activates source_revision raised_revision returning*
 #pragma once

@@ -10,4 +10,9 @@ inline bool IsRemoved(const shards::ShardMap& map, shards::ShardId shard) {
   return found != nullptr && found->status == shards::ShardStatus::kRemoved;
 }
 
+// Whether no published message passes between the map's own shard and the others. It may be null.
+inline bool IsCutOff(const shards::ShardMap* map) {
+  return map != nullptr && (map->detached || IsRemoved(*map, map->own));
+}
+
 }  // namespace metastore::shared_state

@@ -61,7 +61,7 @@ Result<JoinAnswer> AskAt(const Address& address, const std::string& member_url, 
       return Unreachable(member_url, "the connection timed out");
   }
 
-  PeerAuth auth(&credentials.secrets, PeerAuth::Side::kDialler);
+  PeerAuth auth(credentials.secrets, PeerAuth::Side::kDialler);
   join.set_nonce(auth.NewNonce());
   if (!join.url().empty() && auth.satisfied()) {
     join.set_user(credentials.user);

@@ -21,7 +21,7 @@ bool IsSecret(const std::string& word) { return word != kNoSecret; }
 }  // namespace
 
 std::string PeerAuth::NewNonce() const {
-  if (std::none_of(secrets_->begin(), secrets_->end(), IsSecret)) return {};
+  if (std::none_of(secrets_.begin(), secrets_.end(), IsSecret)) return {};
   std::array<unsigned char, kNonceBytes> nonce{};
   CHECK_EQ(RAND_bytes(nonce.data(), nonce.size()), 1);
   return {nonce.begin(), nonce.end()};
@@ -43,7 +43,7 @@ bool PeerAuth::OnChallenge(std::string_view nonce) {
 std::string PeerAuth::Proof(Side side) const {
   const std::string text = static_cast<char>(side) + transcript_;
   std::string proof;
-  for (const std::string& secret : *secrets_) {
+  for (const std::string& secret : secrets_) {
     if (!IsSecret(secret)) continue;
     std::array<unsigned char, kMacBytes> mac{};
     CHECK(HMAC(EVP_sha256(), secret.data(), static_cast<int>(secret.size()),
@@ -69,7 +69,7 @@ void PeerAuth::OnProof(std::string_view proof) {
 }
 
 bool PeerAuth::satisfied() const {
-  return proven_ || secrets_->empty() || !std::all_of(secrets_->begin(), secrets_->end(), IsSecret);
+  return proven_ || secrets_.empty() || !std::all_of(secrets_.begin(), secrets_.end(), IsSecret);
 }
 
 }  // namespace metastore::net

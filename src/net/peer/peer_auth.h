@@ -23,8 +23,8 @@ class PeerAuth {
  public:
   enum class Side : char { kDialler = 'D', kListener = 'L' };
 
-  // `secrets` outlives the object.
-  PeerAuth(const std::vector<std::string>* secrets, Side side) : secrets_(secrets), side_(side) {}
+  PeerAuth(std::vector<std::string> secrets, Side side)
+      : secrets_(std::move(secrets)), side_(side) {}
 
   // Empty if this node has no secret.
   std::string NewNonce() const;
@@ -43,7 +43,7 @@ class PeerAuth {
  private:
   std::string Proof(Side side) const;
 
-  const std::vector<std::string>* secrets_;
+  std::vector<std::string> secrets_;
   Side side_;
   std::string transcript_;
   bool challenged_ = false;

@@ -159,7 +159,7 @@ struct PeerLinks::Peer {
 PeerLinks::Link::Link(Peer* peer, Channel channel)
     : peer_(peer),
       channel_(channel),
-      auth_(&peer->loop->options.secrets, PeerAuth::Side::kDialler) {}
+      auth_(peer->loop->options.Secrets(), PeerAuth::Side::kDialler) {}
 
 bool PeerLinks::Link::Check() {
   if (!is_up_ || !pings_) return false;
@@ -226,6 +226,7 @@ void PeerLinks::Link::ShakeHands() {
 // Nothing but the Hello leaves before the other side has said who it is: a member that comes back
 // with an empty disk must not be led as if it still had its log.
 void PeerLinks::Link::SayHello() {
+  auth_ = PeerAuth(peer_->loop->options.Secrets(), PeerAuth::Side::kDialler);
   const std::string frame = peer_->hello->To(peer_->id, channel_, auth_.NewNonce());
   auth_.OnFirstFrame(std::string_view(frame).substr(replica::wire::kFrameHeaderBytes));
   if (!socket_.Send(frame)) Fail();

@@ -52,7 +52,7 @@ bool IsLoopback(const Address& address) {
 
 struct PeerListener::Connection {
   explicit Connection(PeerListener* owner)
-      : listener(owner), auth(&owner->loop_->options.secrets, PeerAuth::Side::kListener) {}
+      : listener(owner), auth(owner->loop_->options.Secrets(), PeerAuth::Side::kListener) {}
 
   PeerListener* const listener;
   PeerAuth auth;
@@ -117,7 +117,7 @@ Status PeerListener::Listen() {
       [](evutil_socket_t, short, void* self) { static_cast<PeerListener*>(self)->Accept(); }, this);
   event_add(accept_event_, nullptr);
   log::info("serving peers on {}", where);
-  const bool is_open = PeerAuth(&options.secrets, PeerAuth::Side::kListener).satisfied();
+  const bool is_open = PeerAuth(options.Secrets(), PeerAuth::Side::kListener).satisfied();
   if (is_open && options.tls == nullptr && !IsLoopback(address)) {
     log::warn(
         "the peer port {} is unauthenticated: any host that reaches it can read and change the "

@@ -41,6 +41,9 @@ struct PeerTransportOptions {
   // Null: plain text. Outlives the transport.
   const TlsCredentials* tls = nullptr;
   std::vector<std::string> secrets;  // cluster-secret
+  // If set, it replaces `secrets` for each new connection. Any thread.
+  std::function<std::vector<std::string>()> current_secrets;
+  std::vector<std::string> Secrets() const { return current_secrets ? current_secrets() : secrets; }
   // Whether a node with neither a secret nor a certificate may add itself with these credentials.
   // kUnavailable: it should ask again. Unset: any may.
   std::function<Status(const std::string& user, const std::string& password)> admit_join;

@@ -42,9 +42,9 @@ std::optional<Alarm> HistoryWatch::CurrentAlarm(bool log_is_empty, int64_t now_n
     if (!log_is_empty || !contact.has_history || contact.accepted) continue;
     return Alarm{"founding_blocked",
                  "not founding a cluster: node " + std::to_string(peer) +
-                     " has data and refuses this node. To keep that data, add this node to its "
-                     "cluster with --join and an empty data directory (first run `metaStore "
-                     "new-cluster` there if it has no majority); to start over, delete that data"};
+                     " has data and refuses this node, whose data directory is empty. To replace "
+                     "the lost member, restart this node with replace-empty-member yes (first run "
+                     "`metaStore new-cluster` on a survivor if the others have no majority)"};
   }
   return std::nullopt;
 }

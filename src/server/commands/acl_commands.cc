@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "acl/revocations.h"
 #include "acl/rule_versions.h"
 #include "acl/user_store.h"
 #include "base/parse.h"
@@ -98,7 +99,9 @@ Status AclSetUser(WriteContext& ctx, Args args, Writer& reply) {
   if (role == shared_state::Role::kCopy) return shared_state::NotTheOriginal();
   std::optional<User> user = FindUser(ctx.txn(), args[2], FindCommandSpec);
   if (!user) user.emplace(std::string(args[2]), ctx.txn().NewVersion());
+  std::vector<std::string> earlier = user->password_hashes();
   for (std::string_view rule : args.subspan(3)) {
+    if (rule.starts_with('#')) earlier.emplace_back(rule.substr(1));
     if (const uint8_t needed = MachineVersionOfRule(rule, FindCommandSpec); !ctx.Has(needed)) {
       return NeedsUpgrade(rule, needed);
     }
@@ -109,6 +112,7 @@ Status AclSetUser(WriteContext& ctx, Args args, Writer& reply) {
     }
   }
   RETURN_IF_ERROR(StoreUser(ctx.txn(), *user));
+  commands::Revocations::Update(ctx.txn(), user->name(), earlier, user->password_hashes());
   shared_state::CountChange(ctx.txn());
   reply.Ok();
   return Status::Ok();
@@ -123,7 +127,14 @@ Status AclDelUser(WriteContext& ctx, Args args, Writer& reply) {
     return shared_state::NotTheOriginal();
   }
   int64_t deleted = 0;
-  for (std::string_view name : names) deleted += DeleteUser(ctx.txn(), name) ? 1 : 0;
+  for (std::string_view name : names) {
+    if (ctx.Has(engine::kRevocations)) {
+      const std::optional<User> user = FindUser(ctx.txn(), name, FindCommandSpec);
+      if (!user || name == commands::kRevocationsName) continue;
+      commands::Revocations::Update(ctx.txn(), name, user->password_hashes(), {});
+    }
+    deleted += DeleteUser(ctx.txn(), name) ? 1 : 0;
+  }
   if (deleted > 0) shared_state::CountChange(ctx.txn());
   reply.Integer(deleted);
   return Status::Ok();
@@ -147,7 +158,7 @@ Status AclList(LocalContext& ctx, Args, Writer& reply) {
   const std::shared_ptr<const Users> users = ctx.server().users();
   const Limits limits = ctx.server().limits();
   reply.Array(users->all().size());
-  for (const UserRef& user : users->all()) reply.Bulk(AsShown(*user, limits).Describe());
+  for (const UserRef& user : users->all()) reply.Bulk(users->AsShown(*user, limits).Describe());
   return Status::Ok();
 }
 
@@ -163,7 +174,7 @@ Status AclGetUser(LocalContext& ctx, Args args, Writer& reply) {
     reply.Null();
     return Status::Ok();
   }
-  const User user = AsShown(*found, ctx.server().limits());
+  const User user = ctx.server().users()->AsShown(*found, ctx.server().limits());
   reply.Map(6);
   reply.Bulk("flags");
   const std::vector<std::string_view> flags = user.Flags();

@@ -22,6 +22,7 @@
 #include "commands/debug_replies.h"
 #include "commands/script_locals.h"
 #include "config/config.h"
+#include "machine/shards/published.h"
 #include "replica/catch_up.h"
 #include "server/commands/admin_commands.h"
 #include "server/commands/cluster_options.h"
@@ -120,8 +121,16 @@ Status SetTlsFirst(LocalContext& ctx, Args args, const engine::SettingValues& sh
 Status ConfigSet(LocalContext& ctx, Args args, Writer& reply) {
   if (args.size() % 2 != 0) return Syntax();
   for (size_t i = 2; i < args.size(); i += 2) {
+    if (EqualsIgnoreCase(args[i], "cluster-enabled") && !EqualsIgnoreCase(args[i + 1], "yes") &&
+        shards::PublishedOf(ctx.replica().interest()).states() != nullptr) {
+      return Error("ERR cluster-strict needs cluster-enabled; turn cluster-strict off first");
+    }
+    if (!EqualsIgnoreCase(args[i], "requirepass")) continue;
+    if (ctx.server().users()->RefusesRequirepass(args[i + 1])) {
+      return Error("ERR the cluster has revoked this password; choose another one");
+    }
     // Whoever reaches a node that does not know its users yet could let himself in for good.
-    if (ctx.server().knows_users || !EqualsIgnoreCase(args[i], "requirepass")) continue;
+    if (ctx.server().knows_users) continue;
     return Error(replica::WithActualCause(kUsersUnknownError, ctx.replica().Info()));
   }
   ShardForwarding* const shards = ShardForwarding::Of(ctx.server());

@@ -9,6 +9,8 @@
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
 #include "machine/prefix.h"
+#include "machine/shards/published.h"
+#include "machine/shards/removed_shard.h"
 #include "replica/catch_up.h"
 #include "server/dispatch/local_access.h"
 #include "server/dispatch/local_reads.h"
@@ -266,6 +268,11 @@ void Permissions::Record(const Session& session, std::string_view reason, std::s
 size_t Permissions::Handle(const engine::Event& event) {
   if (event.kind == engine::EventKind::kUsers) {
     CloseWhoLost();
+  } else if (event.kind == engine::EventKind::kSlotStates) {
+    // They would wait for messages that never come.
+    if (!shared_state::IsCutOff(shards::PublishedOf(*interest_).map().get())) return 0;
+    const auto no_channel = [](const Session&, ChannelKind, std::string_view) { return false; };
+    for (Session* session : pubsub_->SubscribersWithout(no_channel)) Close(session);
   } else if (event.kind == engine::EventKind::kDenied) {
     const Batches::Target* target = batches_->Find(event.origin);
     if (target != nullptr && !target->session->closed() && target->session->user != nullptr) {

@@ -227,7 +227,7 @@ bool Dispatcher::TakeWrite(Session* session, const Command* command, Args args) 
 }
 
 bool Dispatcher::TakeUserChange(Session* session, const Command* command, Args args) {
-  const SealedArgs sealed(*command->spec, args);
+  const SealedArgs sealed(*command->spec, args, limits_.requirepass);
   if (!sealed.status().ok()) {
     ReplyError(session, sealed.status());
     return true;

@@ -79,7 +79,7 @@ void Dispatcher::Enqueue(Session* session, const Command* command, Args args) {
     ReplyError(session, why);
   };
   if (!refusal.empty()) return refuse(errors::Custom(refusal));
-  const SealedArgs sealed(*command->spec, args);
+  const SealedArgs sealed(*command->spec, args, limits_.requirepass);
   if (!sealed.status().ok()) return refuse(sealed.status());
   Taken(session, command, args);
   session->transaction->Queue(command, sealed.args(),

@@ -84,6 +84,18 @@ replica::BatchBuilder DeclaredUsers::Changes::Commands() const {
   return batch;
 }
 
+void DeclaredUsers::Changes::DropRevoked(const commands::Revocations& revoked) {
+  std::erase_if(set, [&revoked](const auto& line) {
+    const auto is_revoked = [&](const std::string& hash) {
+      return revoked.Contains(line.first, hash);
+    };
+    if (std::ranges::none_of(line.second.user.password_hashes(), is_revoked)) return false;
+    log::warn("the line of user {} is ignored, because it has a revoked password; update the file",
+              line.first);
+    return true;
+  });
+}
+
 Status DeclaredUsers::Open(const Config& config) {
   const auto settings = config.settings();
   const UserLines& declared = config.loaded().users;
@@ -115,8 +127,10 @@ Status DeclaredUsers::Open(const Config& config) {
   return Status::Ok();
 }
 
-std::vector<User> DeclaredUsers::InForce(std::vector<User> stored) {
+std::vector<User> DeclaredUsers::InForce(std::vector<User> stored,
+                                         const commands::Revocations& revoked) {
   MutexLock lock(mutex_);
+  if (at_start_) at_start_->DropRevoked(revoked);
   if (at_start_) return at_start_->AppliedTo(std::move(stored));
   if (loading_ && loading_->AreIn(stored)) {
     unrecorded_ = std::move(loading_->record);
@@ -159,6 +173,7 @@ bool DeclaredUsers::Store(replica::Replica* replica, int64_t now_ns) {
   MutexLock lock(mutex_);
   if (!at_start_) return true;
   const std::unique_ptr<engine::View> view = replica->NewView();
+  at_start_->DropRevoked(commands::Revocations(*view));
   const std::vector<User> stored = commands::AllUsers(*view, FindCommandSpec);
   if (shared_state::RoleOf(*view) == shared_state::Role::kCopy) {
     if (!at_start_->AreIn(stored)) {

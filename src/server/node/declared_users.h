@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "acl/revocations.h"
 #include "base/mutex.h"
 #include "base/status.h"
 #include "config/user_lines.h"
@@ -28,7 +29,8 @@ class DeclaredUsers {
 
   // Takes each new version of the stored users, and returns those in force on this node: the
   // changes hold from its start, before a quorum has stored them.
-  std::vector<commands::User> InForce(std::vector<commands::User> stored);
+  std::vector<commands::User> InForce(std::vector<commands::User> stored,
+                                      const commands::Revocations& revoked = {});
 
   // For a node that has caught up. Submits the changes, again if they time out, and returns true
   // once they are applied. If a rule needs an upgrade of other members, all changes wait for it.
@@ -53,6 +55,8 @@ class DeclaredUsers {
     std::vector<commands::User> AppliedTo(std::vector<commands::User> users) const;
     bool AreIn(const std::vector<commands::User>& users) const;
     replica::BatchBuilder Commands() const;
+    // Leaves out the lines that would bring back a revoked password.
+    void DropRevoked(const commands::Revocations& revoked);
 
     UserLines set;
     std::set<std::string> removed;  // never `default`

@@ -25,6 +25,7 @@ std::string MakeRunId() {
 }
 
 void ConfigureObservers(Server& server, const Limits& limits) {
+  server.replica().interest().Shared<commands::StrictViolations>().wanted = limits.cluster_enabled;
   server.slow_log().SetLimits(limits.slow_ns, limits.slow_log_length);
   server.large_requests().SetLimits(limits.large_request_bytes, limits.large_request_log_length);
   server.large_replies().SetLimits(limits.large_reply_bytes, limits.large_reply_log_length);
@@ -58,8 +59,9 @@ Server::Server(replica::Replica* replica, Config* config, const Clock* clock,
   engine::Interest& interest = replica->interest();
   monitors_.set_interest(&interest);
   // Cluster clients add up the counts of the nodes themselves.
-  const replica::PresenceStatus* others = limits.cluster_enabled ? nullptr : replica->presence();
-  interest.SetReceiverCount([this, others](bool shard, std::string_view channel) {
+  const std::atomic<bool>* cluster_enabled = &interest.Shared<commands::StrictViolations>().wanted;
+  interest.SetReceiverCount([this, cluster_enabled](bool shard, std::string_view channel) {
+    const replica::PresenceStatus* others = *cluster_enabled ? nullptr : replica_->presence();
     return subscriptions_.Receivers(shard, channel) +
            (others != nullptr ? others->subscribers().Receivers(shard, channel, others->node())
                               : 0);
@@ -91,13 +93,15 @@ std::shared_ptr<const Users> Server::users() {
   // Before the View: what that shows is not older.
   const uint64_t version = replica_->interest().users_version();
   if (users_ == nullptr || users_->version() != version) {
-    std::vector<commands::User> users = commands::AllUsers(*replica_->NewView(), FindCommandSpec);
-    if (declared_users != nullptr) users = declared_users->InForce(std::move(users));
+    const std::unique_ptr<engine::View> view = replica_->NewView();
+    std::vector<commands::User> users = commands::AllUsers(*view, FindCommandSpec);
+    commands::Revocations revoked(*view);
+    if (declared_users != nullptr) users = declared_users->InForce(std::move(users), revoked);
     // The ACL LOAD may have timed out, so nobody else need be waiting for this.
     if (declared_users != nullptr && declared_users->has_unrecorded_load()) {
       disk_readers_->Run([declared = declared_users] { declared->RecordLoad(); });
     }
-    users_ = std::make_shared<const Users>(version, std::move(users));
+    users_ = std::make_shared<const Users>(version, std::move(users), std::move(revoked));
   }
   return users_;
 }
@@ -170,6 +174,7 @@ uint64_t Server::SinceReset(const replica::ReplicaInfo& info,
 
 void Server::ResetStats() {
   replica_->interest().Shared<commands::StrictViolations>().count = 0;
+  replica_->interest().Shared<commands::StrictViolations>().undeclared_slots = 0;
   StatsSnapshot sum;
   replica::ReplicaInfo info = replica_->Info();
   MutexLock lock(mutex_);

@@ -9,7 +9,8 @@ namespace metastore::server {
 using commands::kDefaultUser;
 using commands::User;
 
-Users::Users(uint64_t version, std::vector<User> users) : version_(version) {
+Users::Users(uint64_t version, std::vector<User> users, commands::Revocations revoked)
+    : version_(version), revoked_(std::move(revoked)) {
   for (User& user : users) {
     users_.push_back(std::make_shared<const User>(std::move(user)));
   }
@@ -35,9 +36,15 @@ bool Users::AreOpen(const Limits& limits) const {
   return default_->on() && default_->no_password() && limits.requirepass.empty();
 }
 
-User AsShown(const User& user, const Limits& limits) {
+bool Users::RefusesRequirepass(std::string_view password) const {
+  return !default_->no_password() &&
+         revoked_.Contains(kDefaultUser, commands::HashPassword(password));
+}
+
+User Users::AsShown(const User& user, const Limits& limits) const {
   User shown = user;
-  if (user.name() == kDefaultUser && !limits.requirepass.empty()) {
+  if (user.name() == kDefaultUser && !limits.requirepass.empty() &&
+      !RefusesRequirepass(limits.requirepass)) {
     shown.AddPassword(commands::HashPassword(limits.requirepass));
   }
   return shown;

@@ -2,7 +2,7 @@
 // each change publishes another one (Server::users).
 //
 // The option requirepass is one more password of `default` on its own node, where `nopass` then
-// does not hold.
+// does not hold. It stops working once a command has removed it from `default`.
 #pragma once
 
 #include <cstdint>
@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "acl/revocations.h"
 #include "acl/user.h"
 #include "config/limits.h"
 
@@ -20,7 +21,7 @@ using UserRef = std::shared_ptr<const commands::User>;
 class Users {
  public:
   // `version`: engine::Interest's. `users` are sorted by name, and `default` is one of them.
-  Users(uint64_t version, std::vector<commands::User> users);
+  Users(uint64_t version, std::vector<commands::User> users, commands::Revocations revoked = {});
 
   uint64_t version() const { return version_; }
   const std::vector<UserRef>& all() const { return users_; }
@@ -33,14 +34,17 @@ class Users {
                        std::string_view password) const;
   // Clients are `default` without logging in.
   bool AreOpen(const Limits& limits) const;
+  // With requirepass among the passwords of `default`.
+  commands::User AsShown(const commands::User& user, const Limits& limits) const;
+  // Whether the password no longer works as requirepass. With `nopass` it always does, because any
+  // password would work otherwise.
+  bool RefusesRequirepass(std::string_view password) const;
 
  private:
   const uint64_t version_;
   std::vector<UserRef> users_;
   UserRef default_;
+  const commands::Revocations revoked_;
 };
-
-// With requirepass among the passwords of `default`, for ACL LIST and ACL GETUSER.
-commands::User AsShown(const commands::User& user, const Limits& limits);
 
 }  // namespace metastore::server

@@ -6,6 +6,8 @@
 
 #include "base/text/encodings.h"
 #include "config/config.h"
+#include "config/loader.h"
+#include "config/options.h"
 #include "server/report/overview.h"
 
 namespace metastore::server {
@@ -36,11 +38,17 @@ void DiagnosisSection(const Source& s, Report* out) {
   out->Field("peer_listen", settings->peer_listen.empty() ? info.address : settings->peer_listen);
   out->Field("peers_need_secret",
              secrets.empty() || std::ranges::count(secrets, "none") > 0 ? 0 : 1);
+  // A flag or a variable would override the rewritten file at the next start.
+  const auto& given = s.server.config().loaded().given;
+  const auto secret = given.find(FindOption("cluster-secret"));
+  const bool from_file = secret == given.end() ? !s.server.config().file().empty() : secret->second;
+  out->Field("cluster_secret_from_file", from_file ? 1 : 0);
   out->Field("fsyncs", info.log_sync_latency.count);
   out->Field("fsync_p50_us", static_cast<int64_t>(PercentileUs(info.log_sync_latency.buckets, 50)));
   out->Field("fsync_p99_us", static_cast<int64_t>(PercentileUs(info.log_sync_latency.buckets, 99)));
   out->Field("disk_size_bytes", overview.disk_size_bytes);
   out->Field("disk_free_bytes", overview.disk_free_bytes);
+  out->Field("disk_reserve_bytes", settings->disk_reserve_bytes);
   out->Field("data_bytes", overview.engine.sst_bytes + overview.engine.blob_bytes);
   out->Field("resident_bytes", overview.memory.resident_bytes);
   out->Field("memory_limit_bytes", MemoryLimit());

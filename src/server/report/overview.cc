@@ -7,6 +7,7 @@
 
 #include "config/config.h"
 #include "replica/catch_up.h"
+#include "server/report/probe_alarms.h"
 #include "types/core/keyspace.h"
 
 namespace metastore::server {
@@ -71,9 +72,12 @@ void AddClusterAlarms(Overview* overview) {
     down += fmt::format("{}node {} ({})", down.empty() ? "" : ", ", member.id, member.peer_address);
   }
   if (!down.empty()) {
-    alarms.push_back({"peer_down", "No contact with " + down +
-                                       ". Check the process and the network; use RAFT REMOVE if a "
-                                       "node is permanently lost."});
+    // Without a leader this node may be the faulty one, and the others may have the only data.
+    const char* removal =
+        info.leader == raft::kNoNode ? "" : "; use RAFT REMOVE if a node is permanently lost";
+    alarms.push_back(
+        {"peer_down",
+         fmt::format("No contact with {}. Check the process and the network{}.", down, removal)});
   }
   if (info.state_differs > 0) {
     alarms.push_back({"state_differs",
@@ -110,11 +114,11 @@ void AddNodeAlarms(Overview* overview) {
                       "a faster disk."});
   }
   const int64_t left_s = overview->certificate_expiry_s - overview->now_s;
-  if (overview->certificate_expiry_s != 0 && left_s < kCertificateWarningS) {
-    const std::string when =
-        left_s > 0 ? fmt::format("expires in {} h", left_s / 3600) : "has expired";
-    alarms.push_back({"certificate_expiry", "The TLS certificate or its CA " + when +
-                                                ". Renew it and run CONFIG SET tls-cert-file."});
+  if (left_s > 0 && left_s < kCertificateWarningS) {
+    alarms.push_back(
+        {"certificate_expiry", fmt::format("The TLS certificate or its CA expires in {} h. Renew "
+                                           "it and run CONFIG SET tls-cert-file.",
+                                           left_s / 3600)});
   }
 }
 
@@ -150,7 +154,7 @@ Overview CollectOverview(Server& server) {
     overview.disk_free_bytes = uint64_t{disk.f_bavail} * disk.f_frsize;
   }
 
-  overview.alarms = overview.replica.alarms;
+  overview.alarms = InfoForProbes(server).alarms;
   AddClusterAlarms(&overview);
   AddNodeAlarms(&overview);
   for (const auto section : {ServerSection, StatsSection, ClientsSection, MemorySection,

@@ -227,6 +227,9 @@ void ClusterSection(const Source& s, Report* out) {
   if (!s.server.limits().cluster_enabled) return;
   out->Field("cluster_strict_violations",
              s.server.replica().interest().Shared<commands::StrictViolations>().count.load());
+  out->Field(
+      "cluster_undeclared_slot_scripts",
+      s.server.replica().interest().Shared<commands::StrictViolations>().undeclared_slots.load());
 }
 
 }  // namespace metastore::server

@@ -8,6 +8,7 @@
 #include "commands/slots/strict_rules.h"
 #include "machine/prefix.h"
 #include "machine/routing/gate.h"
+#include "machine/shards/removed_shard.h"
 #include "replica/patience.h"
 #include "server/session/open_transactions.h"
 
@@ -35,6 +36,17 @@ Status CheckDatabases(const Command& command, Args args) {
   return spec->handler.write != nullptr ? commands::CheckOneGroup(*spec, args) : Status::Ok();
 }
 
+// Of the Pub/Sub commands, only those that unsubscribe or inspect work on a shard that is cut off.
+Status CheckMessaging(Server& server, const Command& command) {
+  if ((command.spec->flags & commands::kPubsub) == 0 || command.spec->arity == -1 ||
+      command.parent != nullptr ||
+      !shared_state::IsCutOff(shards::PublishedOf(server.replica().interest()).map().get())) {
+    return Status::Ok();
+  }
+  return commands::errors::Custom(
+      "CLUSTERDOWN this shard is removed or detached, and relays no messages; use another shard");
+}
+
 }  // namespace
 
 SlotRouter::SlotRouter(Server* server, const Limits* limits, const TurnClock* turn,
@@ -48,9 +60,7 @@ SlotRouter::SlotRouter(Server* server, const Limits* limits, const TurnClock* tu
       violations_(server->replica().interest().Shared<commands::StrictViolations>()),
       slots_(server->replica().interest()),
       catch_up_(&server->replica(), std::move(request_read)),
-      held_(&slots_, batches, std::move(give_up)) {
-  violations_.wanted = server->limits().cluster_enabled;
-}
+      held_(&slots_, batches, std::move(give_up)) {}
 
 Status SlotRouter::Route(Session* session, const Command& command, Args args) {
   Status status = Decide(session, command, args);
@@ -91,7 +101,7 @@ Status SlotRouter::Decide(Session* session, const Command& command, Args args) {
   }
   switch (verdict) {
     case Verdict::kRun:
-      break;
+      return CheckMessaging(*server_, command);
     case Verdict::kHold:
       return IsQueued(*session, command) ? Status::Ok() : AwaitDecision(*session);
     case Verdict::kMoved:
@@ -151,12 +161,13 @@ void SlotRouter::Close(const Session& session) {
 }
 
 void SlotRouter::Refresh() {
+  active_ |= limits_->cluster_enabled;
   slots_.Refresh();
   if (slots_.version() == seen_version_) return;
   seen_version_ = slots_.version();
   timed_out_.clear();
   ++changes_;
-  active_ |= limits_->cluster_enabled || slots_.states() != nullptr;
+  active_ |= slots_.states() != nullptr;
   // Before that, a member may be too old to know rounds.
   if (slots_.states() != nullptr && !batches_->has_round()) batches_->BeginRound();
 }

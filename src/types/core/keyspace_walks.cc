@@ -7,6 +7,7 @@
 #include "base/memory_budget.h"
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"
+#include "types/core/slot_scan.h"
 #include "types/core/slot_walks.h"
 
 namespace metastore::types {
@@ -16,13 +17,22 @@ using engine::View;
 
 uint64_t Scan(const View& view, int db, uint64_t cursor, uint64_t count,
               const std::function<void(std::string_view, const Header&)>& visit) {
+  return ScanSlot(view, db, /*slot=*/-1, cursor, count, visit);
+}
+
+uint64_t ScanSlot(const View& view, int db, int slot, uint64_t cursor, uint64_t count,
+                  const std::function<void(std::string_view, const Header&)>& visit) {
+  constexpr int kPlaceBits = 64 - kSlotBits - kCursorShift;  // within a slot
   if (cursor > UINT64_MAX >> kCursorShift) return 0;
+  const uint64_t end = slot < 0 ? UINT64_MAX : static_cast<uint64_t>(slot + 1) << kPlaceBits;
+  if (slot >= 0) cursor = std::max(cursor, static_cast<uint64_t>(slot) << kPlaceBits);
   const uint8_t prefix = PrefixOf(view, db);
   auto it = NewVisibleKeys(view, db);
   uint64_t seen = 0;
   uint64_t last = 0;
   for (it->Seek(HashBound(prefix, cursor << kCursorShift)); it->Valid(); it->Next()) {
     uint64_t place = HashOf(it->key()) >> kCursorShift;
+    if (place >= end) break;
     if (seen >= count && place != last) return place;
     last = place;
     ++seen;

@@ -58,7 +58,32 @@ TEST_F(AttachPlanTest, ARunningTargetKeepsWhatItPreparedForALostSource) {
   EXPECT_EQ(plan.attachments.at(1).activates, kMove);
   EXPECT_EQ(plan.attachments.at(1).source_revision, 500U);
   EXPECT_EQ(SlotsOf(plan, 0), "100-16383");
-  EXPECT_EQ(plan.attachments.at(2).map.OwnerOf(0), (shards::Owner{1, 1}));
+  EXPECT_EQ(plan.attachments.at(1).map.OwnerOf(0), (shards::Owner{1, 1}));
+  EXPECT_EQ(plan.attachments.at(2).map.OwnerOf(0), shards::Owner()) << "it hears from shard 1";
+}
+
+TEST_F(AttachPlanTest, APreparedCopyIsDiscardedIfTheLostSourceGaveTheSlotsToAnotherShard) {
+  Prepare();
+  surveys_[2].held = moving_;
+  surveys_[2].map.Assign(moving_, {2, 1});
+  Detach({0});
+  const AttachPlan plan = Plan();
+  EXPECT_EQ(plan.attachments.at(1).activates, 0U);
+  EXPECT_EQ(SlotsOf(plan, 2), "0-99");
+}
+
+TEST_F(AttachPlanTest, AKeptCopyReplacesARestoredOneOnlyIfThatIsOlder) {
+  Release();
+  shards::Outgoing& kept = surveys_[0].unacknowledged.emplace_back();
+  kept.id = kMove;
+  kept.to = 1;
+  kept.slots = moving_;
+  kept.epoch = 1;
+  surveys_[1].held = moving_;
+  Detach({1});
+  EXPECT_EQ(SlotsOf(Plan(), 0), "0-16383");
+  surveys_[1].map.Assign(moving_, {1, 1});
+  EXPECT_EQ(SlotsOf(Plan(), 1), "0-99");
 }
 
 TEST_F(AttachPlanTest, ACopyWhoseMoveTheLostSourceAbortedIsDiscarded) {

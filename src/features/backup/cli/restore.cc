@@ -7,6 +7,7 @@
 #include <cerrno>
 
 #include "base/coding.h"
+#include "disk/data_directory.h"
 #include "disk/file.h"
 #include "engine/core/machine_version.h"
 #include "engine/core/system_keys.h"
@@ -55,6 +56,7 @@ Status ClaimTarget(const std::string& directory) {
   Result<std::vector<std::string>> names = engine::ListDirectory(directory);
   if (!names.ok()) return names.status();
   std::erase(*names, kLostAndFound);
+  std::erase(*names, engine::kRestoringMark);
   if (!names->empty()) {
     return Status::InvalidArgument(directory +
                                    " is not empty; restore never overwrites data, so "

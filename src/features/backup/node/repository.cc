@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <filesystem>
 #include <set>
 
 #include "base/algorithms/crc32c.h"
@@ -203,6 +204,42 @@ Status Repository::Store(const Backup& backup, const Admit& admit) const {
   RETURN_IF_ERROR(out.Open(path_ + "/backups/" + NextManifestName(*paths, manifest.taken_ms)));
   RETURN_IF_ERROR(out.Write(frames.Take()));
   return out.Commit();
+}
+
+Repository::Sizes Repository::SizesFor(const Manifest& manifest) const {
+  const auto size_of = [](const std::string& path) -> uint64_t {
+    std::error_code error;
+    const uintmax_t size = std::filesystem::file_size(path, error);
+    return error ? 0 : size;
+  };
+  Sizes sizes;
+  for (const Manifest::File& file : manifest.files) {
+    if (size_of(path_ + "/files/" + StoredName(file)) != file.size) sizes.to_copy += file.size;
+  }
+  const Result<Manifest> newest = Newest();
+  const Result<Names> stored = engine::ListDirectory(path_ + "/files");
+  const Result<std::vector<Segment>> segments = Segments();
+  if (!newest.ok() || !stored.ok() || !segments.ok()) return sizes;
+  std::set<std::string> old(stored->begin(), stored->end());
+  for (const Manifest::File& file : newest->files) old.erase(StoredName(file));
+  for (const std::string& name : old) sizes.history += size_of(path_ + "/files/" + name);
+  for (size_t i = 0; i + 1 < segments->size(); ++i) sizes.history += size_of((*segments)[i].path);
+  return sizes;
+}
+
+Status Repository::DropOldest(bool* has_more) const {
+  const Result<Names> before = Manifests();
+  RETURN_IF_ERROR(before.status());
+  if (before->size() > 1) RETURN_IF_ERROR(Prune(before->size() - 1));
+  const Result<Names> after = Manifests();
+  RETURN_IF_ERROR(after.status());
+  *has_more = after->size() < before->size();
+  if (*has_more) return Status::Ok();
+  const Result<std::vector<Segment>> segments = Segments();
+  RETURN_IF_ERROR(segments.status());
+  for (size_t i = 0; i + 1 < segments->size(); ++i)
+    RETURN_IF_ERROR(engine::RemoveTree((*segments)[i].path));
+  return Status::Ok();
 }
 
 Status Repository::Prune(size_t keep, int64_t interval_ms) const {

@@ -56,6 +56,14 @@ class Repository {
   // gaps cannot erase the history.
   Status Prune(size_t keep, int64_t interval_ms = 0) const;
 
+  struct Sizes {
+    uint64_t to_copy = 0;  // the backup's files that are not stored yet
+    uint64_t history = 0;  // all that DropOldest can delete
+  };
+  Sizes SizesFor(const Manifest& manifest) const;
+  // Deletes the oldest backup and its log. Of the last one it deletes only the log.
+  Status DropOldest(bool* has_more) const;
+
  private:
   std::string path_;
 };

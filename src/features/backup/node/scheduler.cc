@@ -32,6 +32,21 @@ std::string ShardedClusterOf(const engine::Engine& engine) {
   return map ? map->cluster : std::string();
 }
 
+// Gives up the oldest history for a new backup, unless even all of it would not be enough.
+Status MakeRoom(const Node& node, const Repository& repository, const Manifest& manifest) {
+  const Repository::Sizes sizes = repository.SizesFor(manifest);
+  const uint64_t wanted =
+      sizes.to_copy + (node.IsShortOfSpace(sizes.to_copy) ? node.headroom_bytes : 0);
+  const auto free_bytes = [&node] { return node.free_bytes(node.options.directory); };
+  if (free_bytes() >= wanted || free_bytes() + sizes.history < wanted) return Status::Ok();
+  log::warn("deleting the oldest backups and log in {} to make room for a new backup",
+            repository.path());
+  for (bool has_more = true; has_more && free_bytes() < wanted;) {
+    RETURN_IF_ERROR(repository.DropOldest(&has_more));
+  }
+  return Status::Ok();
+}
+
 }  // namespace
 
 void Scheduler::Run() {
@@ -96,6 +111,7 @@ Status Scheduler::BackUp(const Repository& repository) {
   const Result<Backup> backup = TakeCheckpoint(node_->engine, node_->data_directory, taken_ms);
   if (!backup.ok()) return backup.status();
   if (backup->manifest.index < newest_index_) return RolledBack(repository.path());
+  RETURN_IF_ERROR(MakeRoom(*node_, repository, backup->manifest));
   const uint64_t copied_before = copied_bytes_;
   const Status stored = repository.Store(*backup, [this](uint64_t bytes) {
     RETURN_IF_ERROR(node_->CheckSpaceFor(bytes));

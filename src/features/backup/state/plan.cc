@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 namespace metastore::sharding {
@@ -19,8 +20,11 @@ constexpr uint64_t kDirectoryVersionGap = 1 << 20;
 
 class AttachPlanner {
  public:
-  AttachPlanner(const Surveys& surveys, uint64_t raised_revision)
-      : surveys_(surveys), raised_revision_(raised_revision), known_(MergedMap(surveys)) {
+  AttachPlanner(const Surveys& surveys, uint64_t raised_revision, std::optional<ShardId> lost)
+      : surveys_(surveys),
+        raised_revision_(raised_revision),
+        lost_(lost),
+        known_(MergedMap(surveys)) {
     for (const auto& [id, survey] : surveys) {
       if (survey.map.detached) returning_.push_back(id);
     }
@@ -32,14 +36,16 @@ class AttachPlanner {
     for (const auto& [id, survey] : surveys_) {
       if (!survey.map.detached) Give(claims_[id], id);
     }
+    for (const auto& [id, survey] : surveys_) {
+      for (const shards::Outgoing& move : survey.unacknowledged) SettleKept(id, move);
+    }
     SettleRestoredClaims();
     SettleUnclaimed();
-    const ShardMap map = FinalMap();
     for (auto& [id, attachment] : plan_.attachments) {
-      attachment.map = map;
+      attachment.map = FinalMap(id);
       attachment.map.own = id;
       attachment.raised_revision = raised_revision_;
-      attachment.returning = returning_;
+      attachment.returning = lost_ ? std::vector{*lost_} : returning_;
     }
     return std::move(plan_);
   }
@@ -66,7 +72,21 @@ class AttachPlanner {
     return Status::Ok();
   }
 
+  // Whether a running shard has, or is about to get, a later copy of some slot of the move.
+  bool IsSuperseded(const shards::Incoming& move) const {
+    return std::ranges::any_of(surveys_, [&move](const auto& shard) {
+      const Survey& other = shard.second;
+      const auto& later = other.incoming;
+      const auto has_slots = [&move](const auto& kept) { return kept.slots.Overlaps(move.slots); };
+      return !other.map.detached &&
+             (other.held.Overlaps(move.slots) ||
+              std::ranges::any_of(other.unacknowledged, has_slots) ||
+              (later && later->prepared && later->id > move.id && has_slots(*later)));
+    });
+  }
+
   bool IsReleased(const Survey& target, const shards::Incoming& move) const {
+    if (move.prepared && move.from == lost_) return !IsSuperseded(move);
     const auto source = surveys_.find(move.from);
     if (!move.prepared || source == surveys_.end()) return false;
     const auto found = source->second.decisions.find(target.id());
@@ -75,7 +95,8 @@ class AttachPlanner {
     if (last.released == move.id) return true;
     // Only the part of the source's log that was lost could tell. Either outcome is safe, since the
     // source gives way, and the running target has the newer data.
-    return !target.map.detached && source->second.map.detached && last.aborted != move.id;
+    return !target.map.detached && source->second.map.detached && last.aborted < move.id &&
+           !IsSuperseded(move);
   }
 
   void Claim(const Survey& survey) {
@@ -87,12 +108,33 @@ class AttachPlanner {
     if (released) {
       claim |= move.slots;
       attachment.activates = move.id;
-      attachment.source_revision = std::max(surveys_.at(move.from).revision, raised_revision_);
+      const uint64_t revision = move.from == lost_ ? 0 : surveys_.at(move.from).revision;
+      attachment.source_revision = std::max(revision, raised_revision_);
     }
-    if (!survey.map.detached && std::ranges::count(returning_, move.from) == 0) return;
+    if (!survey.map.detached && !IsAbsent(move.from)) return;
     plan_.notes.push_back(fmt::format("The move of slots {} from shard {} to shard {} is {}.",
                                       move.slots.ToString(), move.from, survey.id(),
                                       released ? "completed" : "aborted"));
+  }
+
+  bool IsAbsent(ShardId id) const { return id == lost_ || std::ranges::count(returning_, id) > 0; }
+
+  // A restored shard's copy is the newer one only if it came by this move or a later one.
+  void SettleKept(ShardId source, const shards::Outgoing& move) {
+    if (!IsAbsent(move.to)) return;
+    SlotSet slots = move.slots;
+    for (const ShardId id : returning_) {
+      const Survey& restored = surveys_.at(id);
+      for (const int slot : claims_[id].Slots()) {
+        const bool is_arriving = !restored.held.Contains(slot) && restored.incoming->id >= move.id;
+        if (is_arriving || restored.map.OwnerOf(slot).epoch >= move.epoch)
+          slots -= SlotSet(slot, slot);
+      }
+    }
+    slots = Give(slots, source);
+    if (slots.empty()) return;
+    plan_.notes.push_back(fmt::format("Shard {} takes back slots {}, whose data it has kept.",
+                                      source, slots.ToString()));
   }
 
   // Returns the slots that had no owner yet.
@@ -138,7 +180,7 @@ class AttachPlanner {
           id, slots.ToString()));
     }
     for (const shards::Shard& shard : known_.shards) {
-      const SlotSet slots = Give(known_.SlotsOf(shard.id), returning_.front());
+      const SlotSet slots = Give(known_.SlotsOf(shard.id), lost_ ? Heir() : returning_.front());
       if (slots.empty()) continue;
       plan_.losses.push_back(
           fmt::format("Slots {} belong to shard {}, which {}.", slots.ToString(), shard.id,
@@ -146,10 +188,20 @@ class AttachPlanner {
     }
   }
 
-  ShardMap FinalMap() const {
+  // The active shard with the fewest slots.
+  ShardId Heir() {
+    return std::ranges::min(surveys_ | std::views::keys, {}, [this](ShardId id) {
+      return std::pair(known_.Find(id)->status != ShardStatus::kActive, owned_[id].size());
+    });
+  }
+
+  // A running shard learns only of its own new slots. If it passed on those of another one before
+  // that had taken them, the other would think that it had been rolled back.
+  ShardMap FinalMap(ShardId receiver) const {
     ShardMap map = known_;
     map.detached = false;
     for (auto [id, slots] : owned_) {
+      if (id != receiver && !IsAbsent(id) && !IsAbsent(receiver)) continue;
       slots -= known_.SlotsOf(id);
       map.Assign(slots, {id, known_.HighestEpoch() + 1});
     }
@@ -167,12 +219,13 @@ class AttachPlanner {
       }
     }
     if (founds_cluster()) map.orders.clear();
-    if (returning_.front() == shards::kFirstShard) map.directory_version += kDirectoryVersionGap;
+    if (IsAbsent(shards::kFirstShard)) map.directory_version += kDirectoryVersionGap;
     return map;
   }
 
   const Surveys& surveys_;
   const uint64_t raised_revision_;
+  const std::optional<ShardId> lost_;
   const ShardMap known_;
   std::vector<ShardId> returning_;
   std::map<ShardId, SlotSet> claims_;
@@ -200,7 +253,15 @@ std::vector<ShardId> ShardsWithData(const ShardMap& map) {
 }
 
 Result<AttachPlan> PlanAttach(const Surveys& surveys, uint64_t raised_revision) {
-  return AttachPlanner(surveys, raised_revision).Run();
+  return AttachPlanner(surveys, raised_revision, std::nullopt).Run();
+}
+
+Result<AttachPlan> PlanGiveUp(const Surveys& surveys, ShardId lost, uint64_t raised_revision) {
+  for (const auto& [id, survey] : surveys) {
+    if (survey.repairs) continue;
+    return Status::InvalidArgument(fmt::format("upgrade all members of shard {} first", id));
+  }
+  return AttachPlanner(surveys, raised_revision, lost).Run();
 }
 
 Status CheckOneOwner(Surveys surveys) {

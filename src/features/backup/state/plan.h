@@ -2,7 +2,8 @@
 //
 // A shard claims the slots that it served, and those of a prepared move that its source released. A
 // running shard's claim wins, because its state is current. Otherwise each slot needs exactly one
-// claim: two or none mean that the states are from different sides of a move.
+// claim: two or none mean that the states are from different sides of a move. A source
+// that has kept the data of a released slot takes it back if no shard has a newer copy.
 #pragma once
 
 #include <cstdint>
@@ -35,6 +36,9 @@ std::vector<shards::ShardId> ShardsWithData(const shards::ShardMap& map);
 // At least one of the shards is detached. If all are, they form a cluster of their own.
 Result<AttachPlan> PlanAttach(const Surveys& surveys, uint64_t raised_revision);
 
+// The same for running shards that take the slots of a lost one, which has no survey.
+Result<AttachPlan> PlanGiveUp(const Surveys& surveys, shards::ShardId lost,
+                              uint64_t raised_revision);
 // Whether these states, restored together, would give each slot one owner that has its data.
 Status CheckOneOwner(Surveys surveys);
 

@@ -49,6 +49,8 @@ std::string Survey::Encode() const {
   PutFields(&out, map.Encode(), held.Encode(), incoming ? incoming->Encode() : std::string(),
             revision, staged_cluster, announced);
   PutDecisions(&out, decisions);
+  if (repairs) PutFields(&out, repairs);
+  for (const shards::Outgoing& move : unacknowledged) PutFields(&out, move.Encode());
   return out;
 }
 
@@ -60,6 +62,10 @@ std::optional<Survey> Survey::Decode(std::string_view bytes) {
       !TakeDecisions(&bytes, &survey.decisions)) {
     return std::nullopt;
   }
+  if (!bytes.empty() && !TakeFields(&bytes, survey.repairs)) return std::nullopt;
+  std::optional<std::vector<shards::Outgoing>> moves = shards::DecodeParked(bytes);
+  if (!moves) return std::nullopt;
+  survey.unacknowledged = std::move(*moves);
   std::optional<shards::ShardMap> map = shards::ShardMap::Decode(map_bytes);
   const std::optional<SlotSet> held = SlotSet::Decode(held_bytes);
   survey.incoming = shards::Incoming::Decode(incoming_bytes);

@@ -2,7 +2,7 @@
 // manifest, and ARCHIVE SURVEY returns it, so that a tool can compare all shards.
 //
 //   survey := map:bytes held:bytes incoming:bytes revision staged_cluster:bytes announced
-//             count (to released aborted)*
+//             count (to released aborted)* [repairs (outgoing:bytes)*]
 #pragma once
 
 #include <cstdint>
@@ -37,6 +37,10 @@ struct Survey {
   // False while the map still has the addresses from before a restore.
   bool announced = true;
   DecisionsByTarget decisions;
+  // Only a running node with state machine 11 sets these two: the shard can take slots over, and
+  // has kept the data of these moves.
+  bool repairs = false;
+  std::vector<shards::Outgoing> unacknowledged;
 };
 
 }  // namespace metastore::shard_recovery

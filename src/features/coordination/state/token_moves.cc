@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "commands/core/write_rules.h"
+#include "engine/core/machine_version.h"
 #include "engine/core/slot_states.h"
 #include "features/coordination/state/move_record.h"
 #include "features/coordination/state/token_rows.h"
@@ -17,11 +18,14 @@ namespace {
 // Leaves room for the shift between two shards' clocks.
 constexpr int64_t kMaxTokenTimeMs = INT64_MAX / 2;
 
+// A token from before `cluster-strict` may concern any slot, so every move carries it.
+constexpr int kSlotless = kUnmovingSlot + 1;
+
 std::string EncodeMovingToken(const StoredToken& token) {
   const OnceRequest& request = token.request;
   std::string record;
-  PutFields(&record, MoveRecord::kToken, *request.slot, token.time_ms, request.user, request.token,
-            request.fingerprint, request.protocol, token.reply);
+  PutFields(&record, MoveRecord::kToken, request.slot.value_or(kSlotless), token.time_ms,
+            request.user, request.token, request.fingerprint, request.protocol, token.reply);
   return record;
 }
 
@@ -29,7 +33,8 @@ std::string EncodeMovingToken(const StoredToken& token) {
 
 Status CheckTokensHaveSlots(const engine::View& view) {
   const TokenQueue queue = TokenQueue::Read(view);
-  if (queue.tokens == queue.slotted) return Status::Ok();
+  if (queue.tokens == queue.slotted || view.machine_version() >= engine::kShardRepairs)
+    return Status::Ok();
   const int64_t age_ms = view.now_ms() - queue.LastSlotlessMs(view);
   const int64_t retention_ms = TokenLimits::Of(engine::ReadClusterSettings(view)).retention_ms;
   if (age_ms > retention_ms) return Status::Ok();
@@ -43,9 +48,12 @@ Status ExportTokens(const engine::View& view, const SlotSet& slots,
                     const shards::Participant::Emit& emit) {
   const TokenQueue queue = TokenQueue::Read(view);
   const TokenLimits limits = TokenLimits::Of(engine::ReadClusterSettings(view));
+  const bool moves_slotless =
+      engine::ReadEntrySettings(view).machine_version >= engine::kShardRepairs;
   Status status;
   const auto send = [&](const StoredToken& token) {
-    if (status.ok() && token.may_move() && slots.Contains(*token.request.slot) &&
+    const std::optional<int> slot = token.request.slot;
+    if (status.ok() && (slot ? token.may_move() && slots.Contains(*slot) : moves_slotless) &&
         !token.HasExpiredEverywhere(view.now_ms(), limits)) {
       status = emit(EncodeMovingToken(token));
     }
@@ -74,11 +82,14 @@ Status ImportToken(engine::Txn& txn, const shards::Incoming& move, std::string_v
   uint16_t slot = 0;
   if (!TakeFields(&fields, slot, token.time_ms, request.user, request.token, request.fingerprint,
                   request.protocol, token.reply) ||
-      !fields.empty() || slot >= kSlots || !move.slots.Contains(slot) || token.time_ms < 0 ||
-      token.time_ms > kMaxTokenTimeMs || (request.protocol != 2 && request.protocol != 3)) {
+      !fields.empty() ||
+      (slot == kSlotless ? txn.machine_version() < engine::kShardRepairs
+                         : slot >= kSlots || !move.slots.Contains(slot)) ||
+      token.time_ms < 0 || token.time_ms > kMaxTokenTimeMs ||
+      (request.protocol != 2 && request.protocol != 3)) {
     return shards::Malformed();
   }
-  request.slot = slot;
+  if (slot != kSlotless) request.slot = slot;
   token.time_ms += move.shift_ms;
   token.has_moved = true;
   if (store->Adopt(txn, TokenLimits::Of(engine::SettingsOf(txn)), token)) return Status::Ok();

@@ -14,7 +14,8 @@
 
 namespace metastore::coordination {
 
-// Code::kBusy while a token from before `cluster-strict`, which has no slot, has yet to expire.
+// Before state machine 11: Code::kBusy until the tokens from before `cluster-strict`, which have no
+// slot, have expired.
 Status CheckTokensHaveSlots(const engine::View& view);
 
 Status ExportTokens(const engine::View& view, const SlotSet& slots,

@@ -14,12 +14,19 @@ namespace metastore::cli {
 extern const Subcommand kShard;
 
 int RunShardAdd(CommandLine* line);
+int RunShardConvert(CommandLine* line);
 int RunShardRebalance(CommandLine* line);
 int RunShardRemove(CommandLine* line);
 int RunShardMove(CommandLine* line);
 int RunShardCancel(CommandLine* line);
 int RunShardStatus(CommandLine* line);
 int RunShardAttach(CommandLine* line);
+
+// The parts that other actions use too.
+Status AddShard(ClusterLinks* links, const client::Endpoint& group, bool is_dry_run);
+Status Rebalance(ClusterLinks* links, bool is_dry_run);
+// The other shards take its slots, with the data that they have of them.
+Status GiveUpLostShard(const ClusterLinks& links, shards::ShardId lost, bool is_dry_run);
 
 // After CommandLine::Parse: connects to the cluster, runs the action and reports its error.
 int RunOnCluster(const CommandLine& line, const ServerFlags& server,

@@ -25,7 +25,7 @@ Status CheckClusterMode(client::Client* node) {
   const Result<resp::Value> info = node->Call({"INFO", "cluster"});
   if (!info.ok() || client::InfoField(info->text, "cluster_enabled") != "0") return Status::Ok();
   return Status::InvalidArgument(
-      fmt::format("cluster-enabled is off on {}; restart the node with cluster-enabled yes",
+      fmt::format("cluster-enabled is off on {}; run CONFIG SET cluster-enabled yes there",
                   node->endpoint().Name()));
 }
 
@@ -90,6 +90,7 @@ class Addition {
         replica::DecodeTopology(candidate->text).value_or(replica::Topology());
     RETURN_IF_ERROR(CheckAddressesAreFree(members, links_->map()));
     RETURN_IF_ERROR(CheckMembers(members));
+    RETURN_IF_ERROR(CheckAnnouncedAddresses(candidate->text));
     if (is_dry_run) {
       PrintLine(fmt::format("{} is empty, and would become a shard.", group_.Name()));
       return Status::Ok();
@@ -132,11 +133,25 @@ class Addition {
   }
 
   Result<resp::Value> AskGroup(client::Client::ArgList command) const {
-    return Persist(group_.timeout_ms, [&]() -> Result<resp::Value> {
-      const Result<std::unique_ptr<client::Client>> node = client::Client::Connect(group_);
-      RETURN_IF_ERROR(node.status());
-      return (*node)->Call(command);
-    });
+    return Persist(group_.timeout_ms, [&] { return CallOnce(group_, command); });
+  }
+
+  // The tool's own connections prove nothing about those between the shards.
+  Status CheckAnnouncedAddresses(const std::string& members) {
+    const auto judge = [](const Status& probed, std::string_view who, std::string_view whom) {
+      if (probed.ok() || probed.message().find("unknown subcommand") != std::string::npos) {
+        return Status::Ok();
+      }
+      return Status(probed.code(),
+                    fmt::format("{} cannot reach {} at its announced address: {}; check "
+                                "cluster-announce-ip, cluster-announce-port and the certificates",
+                                who, whom, probed.message()));
+    };
+    const Status probed = Ask(links_, shards::kFirstShard, {"SHARD", "PROBE", members}).status();
+    RETURN_IF_ERROR(judge(probed, "the cluster", "the new group"));
+    const replica::Topology& first = links_->map().Find(shards::kFirstShard)->topology;
+    return judge(AskGroup({"SHARD", "PROBE", replica::EncodeTopology(first)}).status(),
+                 "the new group", "shard 0");
   }
 
   // SHARD REGISTER has the last word, but a dry run does not send it.
@@ -178,6 +193,13 @@ class Addition {
                       name, map.own));
     }
     if (shard->status != shards::ShardStatus::kJoining) {
+      // The two may have come back at other addresses.
+      client::Endpoint shard_endpoint = group_;
+      shard_endpoint.user = links_->endpoint().user;
+      shard_endpoint.password = links_->endpoint().password;
+      if (!is_dry_run && map.own != links_->map().own) {
+        RETURN_IF_ERROR(Introduce({links_->endpoint(), shard_endpoint}));
+      }
       PrintLine(fmt::format("{} is already shard {}.", name, map.own));
       return Status::Ok();
     }
@@ -206,6 +228,10 @@ class Addition {
 
 }  // namespace
 
+Status AddShard(ClusterLinks* links, const client::Endpoint& group, bool is_dry_run) {
+  return Addition(links, group).Run(is_dry_run);
+}
+
 int RunShardAdd(CommandLine* line) {
   bool is_dry_run = false;
   std::string address;
@@ -231,9 +257,8 @@ int RunShardAdd(CommandLine* line) {
     endpoint->user.clear();
     endpoint->password.clear();
   }
-  return RunOnCluster(*line, cluster, [&](ClusterLinks* links) {
-    return Addition(links, *endpoint).Run(is_dry_run);
-  });
+  return RunOnCluster(*line, cluster,
+                      [&](ClusterLinks* links) { return AddShard(links, *endpoint, is_dry_run); });
 }
 
 }  // namespace metastore::cli

@@ -10,6 +10,8 @@
 
 #include "features/backup/cli/surveyed_shard.h"
 #include "features/sharding/cli/actions.h"
+#include "features/sharding/cli/requests.h"
+#include "machine/fields.h"
 #include "server/routing/members.h"
 
 namespace metastore::cli {
@@ -81,12 +83,48 @@ Status Present(const sharding::AttachPlan& plan, const SurveyedShards& all,
   return Status::Ok();
 }
 
+// The newest users and options of all shards. Those of a restored shard 0 would otherwise replace
+// them everywhere. Empty if no shard can tell, as with an older version.
+Result<std::string> NewestCopy(const SurveyedShards& all) {
+  std::string newest;
+  std::pair<uint64_t, uint64_t> highest;
+  for (const auto& [id, shard] : all) {
+    const Result<resp::Value> copy = shard.Call({"SHARD", "RECOVER", "COPY"});
+    const auto first = all.find(shards::kFirstShard);
+    if (!copy.ok() && (first == all.end() || !IsDetached(*first))) continue;
+    if (!copy.ok()) {
+      return Status(copy.code(), fmt::format("cannot read the users and options of shard {}, which "
+                                             "must run this version: {}",
+                                             id, copy.status().message()));
+    }
+    std::string_view fields = copy->text;
+    std::pair<uint64_t, uint64_t> version;
+    if (!TakeFields(&fields, version.first, version.second) || version <= highest) continue;
+    highest = version;
+    newest = copy->text;
+  }
+  return newest;
+}
+
 Status CommitAll(const SurveyedShards& all, const std::string& cluster) {
+  const Result<std::string> copy = NewestCopy(all);
+  RETURN_IF_ERROR(copy.status());
   for (const auto& shard : all) {
     if (!IsDetached(shard)) continue;
-    RETURN_IF_ERROR(shard.second.Call({"SHARD", "RECOVER", "COMMIT", cluster}).status());
+    RETURN_IF_ERROR(shard.second.Call({"SHARD", "RECOVER", "COMMIT", cluster, *copy}).status());
     PrintLine(fmt::format("Shard {} is attached.", shard.first));
   }
+  return Status::Ok();
+}
+
+// Shards that are attached may still have lost each other's addresses.
+Status Reconnect(const SurveyedShards& all, const AttachOptions& options) {
+  std::vector<client::Endpoint> endpoints;
+  for (const auto& [id, shard] : all) endpoints.push_back(shard.client->endpoint());
+  if (!options.dry_run) RETURN_IF_ERROR(Introduce(endpoints));
+  PrintLine(options.dry_run || all.size() == 1
+                ? "These shards are attached already."
+                : "These shards are attached already, and reach each other.");
   return Status::Ok();
 }
 
@@ -118,10 +156,7 @@ Status FinishFounding(const SurveyedShards& given, const AttachOptions& options)
         "shards to that cluster, give it as --url",
         id, attached.client->endpoint().Name(), other));
   }
-  if (std::ranges::none_of(given, IsDetached)) {
-    PrintLine("These shards are attached already.");
-    return Status::Ok();
-  }
+  if (std::ranges::none_of(given, IsDetached)) return Reconnect(given, options);
   PrintLine("An earlier run was interrupted; its plan still holds.");
   return options.dry_run ? Status::Ok() : CommitAll(given, cluster);
 }
@@ -184,7 +219,8 @@ uint64_t RevisionAboveAllIssued(const sharding::Surveys& surveys) {
   return std::min(revision, shard_recovery::kMaxRevision);
 }
 
-// Leaves in *all the given shards that are detached, and adds those of the running cluster.
+// Adds the shards of the running cluster to the detached ones in *all. Without a detached one, it
+// adds only the shard of `cluster`.
 Status AddRunningShards(const client::Endpoint& cluster, SurveyedShards* all) {
   Result<SurveyedShard> running = SurveyedShard::Open(cluster);
   if (!running.ok()) return running.status();
@@ -199,32 +235,38 @@ Status AddRunningShards(const client::Endpoint& cluster, SurveyedShards* all) {
         "restore a later backup",
         id, cluster.Name()));
   }
-  std::erase_if(*all, std::not_fn(IsDetached));
-  if (all->empty()) return Status::Ok();
   const ShardId id = map.own;
+  if (std::ranges::none_of(*all, IsDetached)) {
+    all->emplace(id, std::move(*running));
+    return Status::Ok();
+  }
+  std::erase_if(*all, std::not_fn(IsDetached));
   if (!all->emplace(id, std::move(*running)).second) return StillRunning(cluster, id);
   return backup::ReachOthers(cluster, all);
 }
 
-Status ReturnToCluster(SurveyedShards all, const AttachOptions& options) {
-  RETURN_IF_ERROR(AddRunningShards(options.cluster, &all));
-  if (all.empty()) {
-    PrintLine("These shards are attached already.");
-    return Status::Ok();
-  }
-  RETURN_IF_ERROR(CheckOldMembersAreGone(all, options.cluster));
-
-  // A slot that moved between two surveys would seem to have no owner.
+// A slot that moved between two surveys would seem to have no owner.
+Status SurveyAtRest(backup::MoveHold* hold, SurveyedShards* all, std::optional<ShardId> lost) {
   const auto began = std::chrono::steady_clock::now();
-  backup::MoveHold hold(&all);
-  RETURN_IF_ERROR(hold.Begin());
-  for (auto& [id, shard] : all) RETURN_IF_ERROR(shard.Refresh());
-  const sharding::Surveys surveys = backup::SurveysOf(all);
-  const auto is_surveyed = [&all](ShardId id) { return all.contains(id); };
+  RETURN_IF_ERROR(hold->Begin());
+  for (auto& [id, shard] : *all) RETURN_IF_ERROR(shard.Refresh());
+  const auto is_surveyed = [&](ShardId id) { return all->contains(id) || id == lost; };
+  const shards::ShardMap map = sharding::MergedMap(backup::SurveysOf(*all));
   if (std::chrono::steady_clock::now() - began > kMaxSurveyTime ||
-      !std::ranges::all_of(sharding::ShardsWithData(sharding::MergedMap(surveys)), is_surveyed)) {
+      !std::ranges::all_of(sharding::ShardsWithData(map), is_surveyed)) {
     return {Code::kUnavailable, "the cluster changed while it was examined; run the command again"};
   }
+  return Status::Ok();
+}
+
+Status ReturnToCluster(SurveyedShards all, const AttachOptions& options) {
+  RETURN_IF_ERROR(AddRunningShards(options.cluster, &all));
+  if (std::ranges::none_of(all, IsDetached)) return Reconnect(all, options);
+  RETURN_IF_ERROR(CheckOldMembersAreGone(all, options.cluster));
+
+  backup::MoveHold hold(&all);
+  RETURN_IF_ERROR(SurveyAtRest(&hold, &all, std::nullopt));
+  const sharding::Surveys surveys = backup::SurveysOf(all);
   const Result<sharding::AttachPlan> plan =
       sharding::PlanAttach(surveys, options.revision.value_or(RevisionAboveAllIssued(surveys)));
   if (!plan.ok()) return plan.status();
@@ -241,6 +283,44 @@ TakeValue IntoRevision(std::optional<uint64_t>* revision) {
 }
 
 }  // namespace
+
+Status GiveUpLostShard(const ClusterLinks& links, ShardId lost, bool is_dry_run) {
+  if (lost == shards::kFirstShard) {
+    return Status::InvalidArgument("shard 0 holds the users and the list of shards; restore it");
+  }
+  for (client::Endpoint member : links.EndpointsOf(lost)) {
+    member.timeout_ms = kOldMemberTimeoutMs;
+    if (!MayServeAs(member, lost, links.map().cluster)) continue;
+    return Status::InvalidArgument(fmt::format(
+        "{} still answers as a member of shard {}; remove the shard without --accept-loss, recover "
+        "it with metaStore new-cluster, or stop all its members",
+        member.Name(), lost));
+  }
+  Result<std::unique_ptr<client::Client>> first = links.Connect(shards::kFirstShard);
+  RETURN_IF_ERROR(first.status());
+  SurveyedShards all;
+  SurveyedShard& directory = all[shards::kFirstShard];
+  directory.client = std::move(*first);
+  RETURN_IF_ERROR(directory.Refresh());
+  RETURN_IF_ERROR(backup::ReachOthers(links.endpoint(), &all, lost));
+  backup::MoveHold hold(&all);
+  RETURN_IF_ERROR(SurveyAtRest(&hold, &all, lost));
+  const sharding::Surveys surveys = backup::SurveysOf(all);
+  const Result<sharding::AttachPlan> plan =
+      sharding::PlanGiveUp(surveys, lost, RevisionAboveAllIssued(surveys));
+  RETURN_IF_ERROR(plan.status());
+  for (const std::string& note : plan->notes) PrintLine(note);
+  for (const std::string& loss : plan->losses) PrintLine(loss + " They start empty.");
+  if (!is_dry_run) {
+    RETURN_IF_ERROR(directory.Call({"SHARD", "GIVEUP", std::to_string(lost)}).status());
+    for (const auto& [id, shard] : all) {
+      const std::string part = plan->attachments.at(id).Encode();
+      RETURN_IF_ERROR(shard.Call({"SHARD", "RECOVER", "ADMIT", part}).status());
+    }
+  }
+  PrintLine(fmt::format("Shard {} {} given up.", lost, is_dry_run ? "would be" : "was"));
+  return Status::Ok();
+}
 
 int RunShardAttach(CommandLine* line) {
   AttachOptions options;

@@ -87,9 +87,47 @@ Status GiveOrders(ClusterLinks* links, const std::vector<Transfer>& plan) {
   return RefreshDirectory(links);
 }
 
+// Moves to a target without room would be aborted again and again. A figure that a shard does not
+// report sets no limit.
+Status CheckRoom(ClusterLinks* links, const std::vector<Transfer>& plan) {
+  const auto number = [links](ShardId shard, const std::string& section, std::string_view field) {
+    uint64_t value = 0;
+    return ParseUint64(FetchInfo(links, shard, section, field), &value) ? value : 0;
+  };
+  std::map<ShardId, std::pair<uint64_t, uint64_t>> arriving;  // logical bytes, and those on disk
+  for (const Transfer& transfer : plan) {
+    const auto logical = static_cast<double>(number(transfer.from, "shards", "shard_bytes"));
+    const auto stored = static_cast<double>(number(transfer.from, "diagnosis", "data_bytes"));
+    const double compression = std::min(1.0, stored / std::max(1.0, logical));
+    arriving[transfer.to].first += transfer.bytes;
+    arriving[transfer.to].second +=
+        static_cast<uint64_t>(compression * static_cast<double>(transfer.bytes));
+  }
+  for (const auto& [to, bytes] : arriving) {
+    const uint64_t limit = number(to, "memory", "maxmemory");
+    const uint64_t total = number(to, "shards", "shard_bytes") + bytes.first;
+    if (limit != 0 && bytes.first > 0 && total > limit &&
+        FetchInfo(links, to, "memory", "maxmemory_policy") == "noeviction") {
+      return Status::InvalidArgument(fmt::format(
+          "shard {} would hold {}, above its maxmemory of {}; raise maxmemory or add a shard", to,
+          FormatSize(total), FormatSize(limit)));
+    }
+    const uint64_t free = number(to, "diagnosis", "disk_free_bytes");
+    const uint64_t room = free - std::min(free, number(to, "diagnosis", "disk_reserve_bytes"));
+    if (free != 0 && bytes.second > room) {
+      return Status::InvalidArgument(
+          fmt::format("shard {} needs about {} of disk space, and has {} above disk-reserve; "
+                      "enlarge its disks or add a shard",
+                      to, FormatSize(bytes.second), FormatSize(room)));
+    }
+  }
+  return Status::Ok();
+}
+
 Status CarryOut(ClusterLinks* links, const std::vector<Transfer>& plan,
                 const std::vector<uint64_t>& bytes, bool is_dry_run) {
   PrintPlan(plan);
+  RETURN_IF_ERROR(CheckRoom(links, plan));
   if (is_dry_run || plan.empty()) return Status::Ok();
   RETURN_IF_ERROR(GiveOrders(links, plan));
   RETURN_IF_ERROR(WatchOrders(links, bytes));
@@ -123,19 +161,6 @@ Status AwaitEarlierOrders(ClusterLinks* links, bool is_dry_run) {
   return WatchOrders(links, *bytes);
 }
 
-Status Rebalance(ClusterLinks* links, bool is_dry_run) {
-  RETURN_IF_ERROR(LoadDirectory(links));
-  RETURN_IF_ERROR(AwaitEarlierOrders(links, is_dry_run));
-  const Result<std::vector<uint64_t>> bytes = FetchSlotBytes(links, SlotSet::All());
-  RETURN_IF_ERROR(bytes.status());
-  const std::vector<Transfer> plan = PlanTransfers(links->map(), *bytes, PlanGoal::kBalance);
-  RETURN_IF_ERROR(CarryOut(links, plan, *bytes, is_dry_run));
-  if (is_dry_run && !plan.empty()) return Status::Ok();
-  RETURN_IF_ERROR(CheckArrived(links->map(), plan));
-  PrintLine("The shards are balanced.");
-  return Status::Ok();
-}
-
 Status Drain(ClusterLinks* links, ShardId id, bool is_dry_run) {
   // A move that had already begun may bring the shard more slots.
   do {
@@ -153,18 +178,25 @@ Status Drain(ClusterLinks* links, ShardId id, bool is_dry_run) {
   return Status::Ok();
 }
 
-Status Remove(ClusterLinks* links, const std::string& name, bool is_dry_run) {
+Status Remove(ClusterLinks* links, const std::string& name, bool is_dry_run, bool is_lost) {
   RETURN_IF_ERROR(LoadDirectory(links));
   const Result<ShardId> id = FindShard(links->map(), name);
   RETURN_IF_ERROR(id.status());
+  if (is_lost) return GiveUpLostShard(*links, *id, is_dry_run);
   const std::string number = std::to_string(*id);
   const shards::ShardStatus status = links->map().Find(*id)->status;
   if (status == shards::ShardStatus::kActive || status == shards::ShardStatus::kLeaving) {
+    if (const Status reached = links->Connect(*id).status(); !reached.ok()) {
+      return {reached.code(), reached.message() + ". If it is lost for good, add --accept-loss"};
+    }
     if (!is_dry_run) {
       RETURN_IF_ERROR(Ask(links, kFirstShard, {"SHARD", "LEAVE", number}).status());
       RETURN_IF_ERROR(RefreshDirectory(links));
     }
     RETURN_IF_ERROR(Drain(links, *id, is_dry_run));
+  }
+  if (status == shards::ShardStatus::kRemoved && !links->map().SlotsOf(*id).empty()) {
+    return Status::InvalidArgument("the shard is being given up; finish that with --accept-loss");
   }
   if (*id == kFirstShard) {
     PrintLine(
@@ -217,6 +249,19 @@ Status Cancel(ClusterLinks* links, bool is_dry_run) {
 
 }  // namespace
 
+Status Rebalance(ClusterLinks* links, bool is_dry_run) {
+  RETURN_IF_ERROR(LoadDirectory(links));
+  RETURN_IF_ERROR(AwaitEarlierOrders(links, is_dry_run));
+  const Result<std::vector<uint64_t>> bytes = FetchSlotBytes(links, SlotSet::All());
+  RETURN_IF_ERROR(bytes.status());
+  const std::vector<Transfer> plan = PlanTransfers(links->map(), *bytes, PlanGoal::kBalance);
+  RETURN_IF_ERROR(CarryOut(links, plan, *bytes, is_dry_run));
+  if (is_dry_run && !plan.empty()) return Status::Ok();
+  RETURN_IF_ERROR(CheckArrived(links->map(), plan));
+  PrintLine("The shards are balanced.");
+  return Status::Ok();
+}
+
 int RunShardRebalance(CommandLine* line) {
   bool is_dry_run = false;
   line->Add("--dry-run", Into(&is_dry_run), kDryRunHelp);
@@ -228,14 +273,17 @@ int RunShardRebalance(CommandLine* line) {
 
 int RunShardRemove(CommandLine* line) {
   bool is_dry_run = false;
+  bool is_lost = false;
   std::string shard;
   line->Add("--dry-run", Into(&is_dry_run), kDryRunHelp);
+  line->Add("--accept-loss", Into(&is_lost), "give up a shard that is lost, and its data");
   const ServerFlags server(line);
   line->AddOperand(&shard);
   if (const auto exit_code = line->Parse()) return *exit_code;
   if (shard.empty()) return line->Refuse("give the shard's number, or a member's HOST:PORT");
-  return RunOnCluster(*line, server,
-                      [&](ClusterLinks* links) { return Remove(links, shard, is_dry_run); });
+  return RunOnCluster(*line, server, [&](ClusterLinks* links) {
+    return Remove(links, shard, is_dry_run, is_lost);
+  });
 }
 
 int RunShardMove(CommandLine* line) {

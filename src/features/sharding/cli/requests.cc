@@ -8,6 +8,7 @@
 
 #include "base/parse.h"
 #include "cli/subcommands/progress.h"
+#include "client/server_info.h"
 #include "features/json/parser.h"
 #include "features/json/value.h"
 
@@ -99,6 +100,32 @@ Status RefreshDirectory(ClusterLinks* links) {
     return resp::Value::Null();
   };
   return Persist(links->endpoint().timeout_ms, refresh).status();
+}
+
+Status Introduce(const std::vector<client::Endpoint>& shards) {
+  // A node announces a new address only once it has a quorum, so each attempt fetches the map.
+  const auto meet = [](const client::Endpoint& host, const client::Endpoint& guest) {
+    const auto attempt = [&]() -> Result<resp::Value> {
+      const Result<resp::Value> map = CallOnce(guest, {"SHARD", "MAP"});
+      return map.ok() ? CallOnce(host, {"SHARD", "MEET", map->text}) : map;
+    };
+    return Persist(host.timeout_ms, attempt).status();
+  };
+  for (size_t i = 1; i < shards.size(); ++i) RETURN_IF_ERROR(meet(shards[0], shards[i]));
+  for (size_t i = 1; i < shards.size(); ++i) RETURN_IF_ERROR(meet(shards[i], shards[0]));
+  return Status::Ok();
+}
+
+Result<resp::Value> CallOnce(const client::Endpoint& server, client::Client::ArgList command) {
+  const Result<std::unique_ptr<client::Client>> node = client::Client::Connect(server);
+  RETURN_IF_ERROR(node.status());
+  return (*node)->Call(command);
+}
+
+std::string FetchInfo(ClusterLinks* links, shards::ShardId shard, const std::string& section,
+                      std::string_view field) {
+  const Result<resp::Value> info = links->Call(shard, {"INFO", section});
+  return info.ok() ? std::string(client::InfoField(info->text, field)) : "";
 }
 
 Result<ShardState> FetchState(ClusterLinks* links, shards::ShardId shard) {

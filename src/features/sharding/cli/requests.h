@@ -21,8 +21,18 @@ bool MayPass(const Status& status);
 Result<resp::Value> Persist(int64_t patience_ms, const Attempt& attempt);
 Result<resp::Value> Ask(ClusterLinks* links, shards::ShardId shard,
                         const std::vector<std::string>& command);
+// On a connection of its own.
+Result<resp::Value> CallOnce(const client::Endpoint& server, client::Client::ArgList command);
 // Brings the map up to date with shard 0.
 Status RefreshDirectory(ClusterLinks* links);
+
+// Has attached shards learn each other's current addresses, and fails unless they then connect.
+// There is one endpoint for each shard.
+Status Introduce(const std::vector<client::Endpoint>& shards);
+
+// Empty if the server does not answer or lacks the field.
+std::string FetchInfo(ClusterLinks* links, shards::ShardId shard, const std::string& section,
+                      std::string_view field);
 
 // The parts of SHARD STATUS that the map does not have.
 struct ShardState {

@@ -15,6 +15,11 @@ constexpr Subcommand kShardActions[] = {
      "Usage: metaStore shard add NEW_HOST:PORT --url HOST:PORT [options]\n\n"
      "Makes the empty group of NEW_HOST:PORT a shard. Its users are replaced by the cluster's.\n",
      RunShardAdd},
+    {"convert", "turns a cluster of one group into several shards",
+     "Usage: metaStore shard convert NEW_HOST:PORT... --url HOST:PORT [options]\n\n"
+     "Checks that the applications are ready, turns on cluster-strict, adds each empty group as a\n"
+     "shard and rebalances. No node restarts. If this command is stopped, run it again.\n",
+     RunShardConvert},
     {"rebalance", "moves slots until the shards hold about the same amount of data",
      "Usage: metaStore shard rebalance --url HOST:PORT [options]\n\n"
      "Moves slots until the shards hold about the same amount of data. The moves continue if\n"
@@ -23,7 +28,8 @@ constexpr Subcommand kShardActions[] = {
     {"remove", "moves a shard's slots to the others, and removes it",
      "Usage: metaStore shard remove SHARD --url HOST:PORT [options]\n\n"
      "Moves a shard's slots to the others, and removes it. SHARD is its number, or a member's\n"
-     "HOST:PORT. If this command is stopped, run it again to finish.\n",
+     "HOST:PORT. If this command is stopped, run it again to finish. With --accept-loss it gives\n"
+     "up a shard whose members are all gone, and the others take its slots without the data.\n",
      RunShardRemove},
     {"move", "moves the given slots to a shard",
      "Usage: metaStore shard move SLOTS --to SHARD --url HOST:PORT [options]\n\n"
@@ -41,7 +47,8 @@ constexpr Subcommand kShardActions[] = {
      "Usage: metaStore shard attach HOST:PORT... [--url HOST:PORT] [options]\n\n"
      "Lets shards serve again after metaStore restore or new-cluster. Give one client address of\n"
      "each restored shard. Without --url they form a new cluster. With --url they replace their\n"
-     "old members in that cluster, all of whose other shards must be running.\n",
+     "old members in that cluster, all of whose other shards must be running.\n"
+     "Shards that are attached already learn each other's current addresses.\n",
      RunShardAttach},
 };
 

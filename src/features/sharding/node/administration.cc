@@ -152,6 +152,21 @@ Status LetShardLeave(Port& port, ShardId id) {
   return ChangeDirectory(port, DirectoryRequest::kLeave, id).status();
 }
 
+Status GiveUpShard(Port& port, ShardId id) {
+  return ChangeDirectory(port, DirectoryRequest::kGiveUp, id).status();
+}
+
+Status MeetShard(Port& port, std::string_view map) {
+  const std::optional<shards::ShardMap> other = shards::ShardMap::Decode(map);
+  const std::shared_ptr<const shards::ShardMap> own = shards::PublishedOf(port.interest()).map();
+  if (!other || own == nullptr || other->detached || other->cluster != own->cluster) {
+    return shards::Refusal("the two groups are not attached shards of one cluster");
+  }
+  RETURN_IF_ERROR(LearnFrom(port, *other));
+  const Status reached = ReconcileWith(port, other->own);
+  return reached.ok() ? reached : shards::NotYet(reached.message());
+}
+
 Status RemoveShard(Port& port, ShardId id) {
   const Result<shards::ShardMap> map = ReadDirectory(port);
   const Result<shards::ShardStatus> status = StatusIn(map, id);

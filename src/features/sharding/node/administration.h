@@ -34,5 +34,9 @@ Status CancelOrders(Port& port, uint64_t id);
 Status LetShardLeave(Port& port, ShardId id);
 // Fails unless the shard confirms that it is leaving and empty, or has never been active.
 Status RemoveShard(Port& port, ShardId id);
+// The operator has made sure that no member of the shard runs.
+Status GiveUpShard(Port& port, ShardId id);
+// For shards that have lost each other's addresses. `map` is the other shard's reply to SHARD MAP.
+Status MeetShard(Port& port, std::string_view map);
 
 }  // namespace metastore::sharding

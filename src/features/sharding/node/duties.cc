@@ -10,11 +10,8 @@ namespace metastore::sharding {
 
 std::span<const Duty> Duties() {
   static constexpr Duty kDuties[] = {
-      {"map-announce", AnnounceChanges},
-      {"map-compare", CompareMaps},
-      {"mover", RunMover},
-      {"move-watch", WatchMoves},
-      {"shared-copier", RunCopier},
+      {"map-announce", AnnounceChanges}, {"map-compare", CompareMaps}, {"mover", RunMover},
+      {"move-watch", WatchMoves},        {"move-settle", SettleMoves}, {"shared-copier", RunCopier},
       {"publish-relay", RunRelayer},
   };
   return kDuties;

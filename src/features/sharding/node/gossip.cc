@@ -9,10 +9,12 @@
 
 #include "base/algorithms/crc64.h"
 #include "base/random.h"
+#include "engine/core/machine_version.h"
 #include "engine/core/system_keys.h"
 #include "features/sharding/node/messages.h"
 #include "features/sharding/state/directory_edits.h"
 #include "features/sharding/state/directory_requests.h"
+#include "features/sharding/state/shard_recovery/detach.h"
 #include "machine/shards/items.h"
 #include "machine/shards/published.h"
 
@@ -78,7 +80,8 @@ std::optional<ShardMap> NewsFor(const ShardMap& known, const ShardMap& other) {
   ShardMap merged = blank;
   merged.owners = known.owners;
   merged.Merge(other);
-  if (merged.owners != known.owners) news.owners = other.owners;
+  if (merged.owners != known.owners || shard_recovery::Contests(other, known))
+    news.owners = other.owners;
   const bool has_directory = other.directory_version > known.directory_version;
   if (has_directory) {
     news.directory_version = other.directory_version;
@@ -189,11 +192,19 @@ void AnnounceChanges(Port& port) { Announcer(&port).Run(); }
 
 void CompareMaps(Port& port) {
   std::optional<Random> random;
+  bool has_checked = false;
   do {
     const Result<ShardMap> map = CurrentMap(port);
     if (!map.ok()) continue;
     // A move of the first shard's own slots finishes an order without any merge.
-    if (map->own == shards::kFirstShard && HasFinishedOrders(*map)) {
+    bool needs_merge = map->own == shards::kFirstShard && HasFinishedOrders(*map);
+    // An older version may have stored a map that contradicts the slot states. Apply decides.
+    if (!has_checked && port.interest().machine_version() >= engine::kShardRepairs) {
+      const auto states = shards::PublishedOf(port.interest()).states();
+      has_checked = states != nullptr && !shard_recovery::Contradicts(*map, *states);
+      needs_merge |= !has_checked;
+    }
+    if (needs_merge) {
       std::ignore = Merge(port, BlankMap(*map));
     }
     const std::vector<ShardId> others = OtherShards(*map);

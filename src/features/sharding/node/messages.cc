@@ -22,7 +22,7 @@ struct MessageHandler {
 constexpr MessageHandler kHandlers[] = {
     {Method::kChangeFeed, AnswerChangeFeed}, {Method::kDigestSlots, AnswerDigest},
     {Method::kExchangeMaps, AnswerExchange}, {Method::kCheckJoined, AnswerCheckJoined},
-    {Method::kOfferSlots, AnswerOffer},
+    {Method::kOfferSlots, AnswerOffer},      {Method::kAskDecision, AnswerDecision},
 };
 
 constexpr std::array kRemoteItems = {shards::kMoveItem,      shards::kStepsItem,

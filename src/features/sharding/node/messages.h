@@ -19,6 +19,7 @@ enum class Method : uint8_t {
   kExchangeMaps = 1,
   kDigestSlots = 2,
   kOfferSlots = 3,
+  kAskDecision = 4,
   kCheckJoined = 16,
   kHttp = 32,  // features/sharding/node/http/forwarder.h
   kChangeFeed = 33,

@@ -35,7 +35,8 @@ bool HasSlotsToGive(const engine::View& view) {
 }
 
 // Empty unless a move has waited too long for the other shard.
-std::string DescribeStuckMove(const sharding::Report& report, int64_t now_ms) {
+std::string DescribeStuckMove(const engine::View& view, const sharding::Report& report) {
+  const int64_t now_ms = view.now_ms();
   if (const auto& move = report.incoming;
       move && move->prepared && now_ms - move->touched_ms > kStuckMoveMs) {
     return fmt::format(
@@ -44,12 +45,14 @@ std::string DescribeStuckMove(const sharding::Report& report, int64_t now_ms) {
         "majority of that shard.",
         move->slots.size(), move->from, move->id);
   }
-  if (const auto& move = report.outgoing;
-      move && move->decided() && now_ms - move->decided_ms > kStuckMoveMs) {
+  std::vector<shards::Outgoing> moves = shards::ReadParked(view);
+  if (report.outgoing) moves.push_back(*report.outgoing);
+  for (const shards::Outgoing& move : moves) {
+    if (!move.decided() || now_ms - move.decided_ms <= kStuckMoveMs) continue;
     return fmt::format(
         "Shard {} has not acknowledged that move {} was {}. Start or reconnect a majority of that "
         "shard.",
-        move->to, move->id, sharding::NameOf(move->phase));
+        move.to, move.id, sharding::NameOf(move.phase));
   }
   return "";
 }
@@ -82,13 +85,7 @@ std::string LeaderAddress(const ShardReport& shard, bool by_tls) {
 void AddShardAlarms(const engine::View& view, const sharding::Report& report,
                     std::vector<replica::Alarm>* alarms) {
   if (!report.has_map) return;
-  const engine::SlotStates* states = engine::SlotStatesOf(view);
-  if (report.detached || (states != nullptr && states->Any(engine::SlotState::kUnverified))) {
-    alarms->push_back({"shard_detached",
-                       "This shard was restored, and serves no slots until it has compared them "
-                       "with the other shards. Start all shards and run metaStore shard attach."});
-  }
-  if (std::string stuck = DescribeStuckMove(report, view.now_ms()); !stuck.empty()) {
+  if (std::string stuck = DescribeStuckMove(view, report); !stuck.empty()) {
     alarms->push_back({"shard_move_stuck", std::move(stuck)});
   }
   if (!report.moves.last_error.empty() && HasSlotsToGive(view)) {

@@ -7,15 +7,20 @@
 #include <utility>
 
 #include "engine/core/cluster_settings.h"
+#include "engine/core/machine_version.h"
+#include "features/backup/state/records.h"
 #include "features/coordination/state/lock.h"
 #include "features/sharding/state/directory_edits.h"
 #include "features/sharding/state/shard_recovery/detach.h"
+#include "features/sharding/state/shared_state/relay.h"
 #include "machine/cluster_options.h"
 #include "machine/cluster_topology.h"
+#include "machine/shards/copy.h"
 #include "machine/shards/items.h"
 #include "machine/shards/move_records.h"
 #include "machine/shards/participant.h"
 #include "machine/shards/published.h"
+#include "machine/shards/removed_shard.h"
 #include "types/core/keyspace.h"
 
 namespace metastore::shards {
@@ -81,7 +86,7 @@ Status CheckEmpty(const engine::View& view, const ShardMap& map) {
     return Refusal(fmt::format("shard {} still has {} slots; move them with metaStore shard remove",
                                map.own, slots.size()));
   }
-  if (ReadOutgoing(view) || ReadIncoming(view)) {
+  if (ReadOutgoing(view) || ReadIncoming(view) || !ReadParked(view).empty()) {
     return NotYet(fmt::format("shard {} has an open move", map.own));
   }
   return Status::Ok();
@@ -100,6 +105,8 @@ Status EditDirectory(DirectoryRequest request, std::string_view in, ShardMap* ma
       return TakeFields(&in, shard) ? LetShardLeave(shard, map) : Malformed();
     case DirectoryRequest::kAbandon:
       return TakeFields(&in, shard) ? AbandonShard(shard, map) : Malformed();
+    case DirectoryRequest::kGiveUp:
+      return TakeFields(&in, shard) ? GiveUpShard(shard, map) : Malformed();
     case DirectoryRequest::kCancel:
       return TakeFields(&in, order) ? CancelOrders(order, map) : Malformed();
     case DirectoryRequest::kOrder: {
@@ -148,6 +155,26 @@ void Directory::Apply(const replica::Item& item, bool /*own*/, std::string* repl
   WriteItemReply(Run(item.args[0]), reply);
 }
 
+// `cluster-strict` can be turned off only when no other shard is left (strict_setting.h). Shards
+// that are added afterwards get the same numbers, so nothing of the old ones may remain.
+void Directory::OnSettingsChanged() {
+  const engine::Txn::Uncounted uncounted(txn());
+  if (txn().machine_version() < engine::kShardRepairs || engine::SlotStatesOf(txn()) != nullptr ||
+      !ReadShardMap(txn())) {
+    return;
+  }
+  std::vector<std::string> keys;
+  for (const std::string_view prefix : {kShardMapKey, kMovePrefix, shared_state::kSharedStateKey,
+                                        shared_state::kRelayPrefix, shard_recovery::kRecoveryKey}) {
+    const auto it = txn().NewIterator(engine::Family::kSystem, prefix, engine::PrefixEnd(prefix));
+    for (it->Seek(prefix); it->Valid(); it->Next()) keys.emplace_back(it->key());
+  }
+  for (const std::string& key : keys) txn().Delete(engine::Family::kSystem, key);
+  if (const engine::Interest* interest = txn().events().listeners()) {
+    interest->Shared<Published>().SetMap(nullptr);
+  }
+}
+
 const replica::Topology& Directory::OwnTopology() const {
   return host().features.Get<replica::ClusterTopology>().topology();
 }
@@ -171,11 +198,21 @@ Result<std::string> Directory::Run(std::string_view in) {
   if (request == DirectoryRequest::kMerge || request == DirectoryRequest::kConfirmEmpty) {
     const std::optional<ShardMap> other = TakeMap(in);
     if (!other || other->cluster != map.cluster) return Malformed();
-    if (shard_recovery::IsReplaced(map, *other)) {
+    MergeOther(*other, &map);
+    const engine::SlotStates* const states = engine::SlotStatesOf(txn());
+    const bool was_rolled_back =
+        txn().machine_version() >= engine::kShardRepairs && states != nullptr &&
+        (shard_recovery::Contradicts(map, *states) || shard_recovery::Contests(*other, map));
+    // The old map stays, because it tells `shard attach` how old the data is.
+    if (was_rolled_back || shard_recovery::IsReplaced(*before, *other)) {
       shard_recovery::Detach(txn(), /*term=*/0);
       return Detached();
     }
-    MergeOther(*other, &map);
+    // Its subscribers must be closed.
+    if (shared_state::IsRemoved(map, map.own)) txn().events().SlotStatesChanged();
+  } else if (request == DirectoryRequest::kGiveUp &&
+             txn().machine_version() < engine::kShardRepairs) {
+    return Refusal("giving up a shard needs state machine 11; upgrade all members first");
   } else {
     RETURN_IF_ERROR(EditDirectory(request, in, &map));
   }

@@ -16,6 +16,7 @@ class Directory final : public replica::Feature {
  public:
   std::vector<replica::ItemType> ItemTypes() const override;
   void Apply(const replica::Item& item, bool own, std::string* reply) override;
+  void OnSettingsChanged() override;
 
  private:
   Result<std::string> Run(std::string_view in);

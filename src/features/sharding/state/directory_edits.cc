@@ -78,6 +78,17 @@ Status AbandonShard(ShardId id, ShardMap* map) {
   return Status::Ok();
 }
 
+Status GiveUpShard(ShardId id, ShardMap* map) {
+  if (IsRemoved(id, *map)) return Status::Ok();
+  if (id == kFirstShard) return Refusal("shard 0 cannot be given up; restore it");
+  const Result<Shard*> shard = FindListed(id, map);
+  RETURN_IF_ERROR(shard.status());
+  ++(*shard)->incarnation;
+  SetStatus(*shard, ShardStatus::kRemoved, map);
+  EraseOrders(map, [id](const MoveOrder& order) { return order.to == id; });
+  return Status::Ok();
+}
+
 Status LetShardLeave(ShardId id, ShardMap* map) {
   const Result<Shard*> shard = FindListed(id, map);
   RETURN_IF_ERROR(shard.status());

@@ -18,6 +18,8 @@ Status Detached();
 Result<ShardId> AddShard(Shard shard, ShardMap* map);
 Status ActivateShard(ShardId id, ShardMap* map);
 Status AbandonShard(ShardId id, ShardMap* map);
+// A member that comes back sees a higher incarnation of its shard, and detaches.
+Status GiveUpShard(ShardId id, ShardMap* map);
 // Also withdraws the orders that would bring it slots.
 Status LetShardLeave(ShardId id, ShardMap* map);
 // The shard's own log has shown it to be empty while it knew this version of the directory.

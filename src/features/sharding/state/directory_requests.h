@@ -15,6 +15,7 @@
 //   kLeave        shard
 //   kRemove       map:bytes        the leaving shard's reply to kConfirmEmpty
 //   kAbandon      shard            removes a shard that never became active
+//   kGiveUp       shard            removes a lost shard; its slots are assigned afterwards
 #pragma once
 
 #include <cstdint>
@@ -37,6 +38,7 @@ enum class DirectoryRequest : uint8_t {
   kLeave = 7,
   kRemove = 8,
   kAbandon = 9,
+  kGiveUp = 10,
 };
 
 inline constexpr uint64_t kAllOrders = 0;

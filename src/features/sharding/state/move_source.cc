@@ -130,10 +130,33 @@ Result<std::string> MoveSource::Abort(std::string_view in) {
 }
 
 Result<std::string> MoveSource::Forget(std::string_view in) {
-  const Result<Outgoing> move = TakeMove(&in);
-  if (move.ok() && !move->decided()) return Refusal("the move is not decided");
-  if (move.ok()) EraseOutgoing(txn_);
+  uint64_t id = 0;
+  if (!TakeFields(&in, id)) return std::string();
+  const std::optional<Outgoing> move = ReadOutgoing(txn_);
+  if (!move || move->id != id) {
+    EraseParked(id);
+    return std::string();
+  }
+  if (!move->decided()) return Refusal("the move is not decided");
+  EraseOutgoing(txn_);
   return std::string();
+}
+
+Result<std::string> MoveSource::Park(std::string_view in) {
+  const Result<Outgoing> move = TakeMove(&in);
+  if (!move.ok() || move->phase != Phase::kReleased) return std::string();
+  std::vector<Outgoing> parked = ReadParked(txn_);
+  parked.push_back(*move);
+  WriteParked(txn_, parked);
+  EraseOutgoing(txn_);
+  return std::string();
+}
+
+void MoveSource::EraseParked(uint64_t id) {
+  std::vector<Outgoing> parked = ReadParked(txn_);
+  if (std::erase_if(parked, [id](const Outgoing& move) { return move.id == id; }) > 0) {
+    WriteParked(txn_, parked);
+  }
 }
 
 void MoveSource::AbortCurrent(std::string_view reason) {

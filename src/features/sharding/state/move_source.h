@@ -22,7 +22,9 @@ class MoveSource {
   Result<std::string> Release(std::string_view in);
   Result<std::string> Abort(std::string_view in);
   Result<std::string> Forget(std::string_view in);
+  Result<std::string> Park(std::string_view in);
 
+  void EraseParked(uint64_t id);
   // Does nothing unless there is an undecided move.
   void AbortCurrent(std::string_view reason);
 

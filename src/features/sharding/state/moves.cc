@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "engine/core/cluster_settings.h"
+#include "engine/core/machine_version.h"
 #include "features/sharding/state/move_source.h"
 #include "features/sharding/state/move_target.h"
 #include "machine/shards/items.h"
@@ -30,6 +31,8 @@ Result<std::string> ApplyMoveRequest(engine::Txn& txn, const replica::FeatureSet
       return source.Abort(in);
     case MoveRequest::kForget:
       return source.Forget(in);
+    case MoveRequest::kPark:
+      return txn.machine_version() < engine::kShardRepairs ? Malformed() : source.Park(in);
     case MoveRequest::kAccept:
       return target.Accept(in);
     case MoveRequest::kPrepare:

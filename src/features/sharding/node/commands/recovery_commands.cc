@@ -8,10 +8,12 @@
 
 #include "base/parse.h"
 #include "commands/core/errors.h"
+#include "engine/core/machine_version.h"
 #include "features/backup/state/survey.h"
 #include "features/sharding/node/commands/shard_work.h"
 #include "features/sharding/state/shard_recovery/attach.h"
 #include "features/sharding/state/shard_recovery/detach.h"
+#include "machine/shards/copy.h"
 #include "machine/shards/items.h"
 #include "machine/shards/published.h"
 #include "server/dispatch/local_spec.h"
@@ -46,21 +48,40 @@ Status ProposeRecovery(LocalContext& ctx, std::string request) {
 Result<std::string> TakeSurvey(sharding::Port& port) {
   const Result<std::unique_ptr<engine::View>> view = port.Read();
   if (!view.ok()) return view.status();
-  const std::optional<shard_recovery::Survey> survey = shard_recovery::Survey::Of(**view);
+  std::optional<shard_recovery::Survey> survey = shard_recovery::Survey::Of(**view);
   if (!survey) return std::string();
   if (!survey->announced) return shards::NotYet("the node has not announced its address yet");
+  survey->repairs = port.interest().machine_version() >= engine::kShardRepairs;
+  if (survey->repairs) survey->unacknowledged = shards::ReadUnacknowledged(**view);
   return survey->Encode();
 }
 
 // Counting takes as long as the slots are large, so it cannot be left to apply.
-Result<std::string> CommitAttachment(sharding::Port& port, const std::string& cluster) {
+Result<std::string> CommitAttachment(sharding::Port& port, const std::string& cluster,
+                                     const std::string& copy) {
   const Result<std::unique_ptr<engine::View>> view = port.Read();
   if (!view.ok()) return view.status();
   const SlotSet dropped = shard_recovery::SlotsToDrop(**view);
   const engine::KeyCounts n = shard_recovery::CountKeys(**view, dropped);
-  return port.Propose(shards::kRecoveryItem,
-                      shards::EncodeFields(Request::kCommit, cluster, dropped.Encode(), n.keys,
-                                           n.expiring, n.spread, n.bytes));
+  return port.Propose(
+      shards::kRecoveryItem,
+      shards::EncodeFields(Request::kCommit, cluster, dropped.Encode(), n.keys, n.expiring,
+                           n.spread, n.bytes) +
+          shard_recovery::DescribeKept(**view, shard_recovery::ReadRecovery(**view).staged) +
+          shards::EncodeFields(copy));
+}
+
+Result<std::string> AdmitAttachment(sharding::Port& port, const std::string& attachment) {
+  const Result<std::unique_ptr<engine::View>> view = port.Read();
+  if (!view.ok()) return view.status();
+  return port.Propose(shards::kRecoveryItem, shards::EncodeFields(Request::kAdmit, attachment) +
+                                                 shard_recovery::DescribeKept(**view, attachment));
+}
+
+Result<std::string> ReadCopy(sharding::Port& port) {
+  const Result<std::unique_ptr<engine::View>> view = port.Read();
+  if (!view.ok()) return view.status();
+  return shared_state::Copy::Of(**view).Encode();
 }
 
 }  // namespace
@@ -83,16 +104,22 @@ Status ArchiveHold(LocalContext& ctx, commands::Args args, resp::Writer& /*reply
 }
 
 Status ShardRecover(LocalContext& ctx, commands::Args args, resp::Writer& /*reply*/) {
-  if (EqualsIgnoreCase(args[2], "stage")) {
+  const auto is_step = [&args](std::string_view name, size_t least, size_t most) {
+    return EqualsIgnoreCase(args[2], name) && args.size() >= least && args.size() <= most;
+  };
+  if (is_step("copy", 3, 3)) return RunRecoveryWork(ctx, ReadCopy);
+  if (is_step("stage", 4, 4)) {
     return ProposeRecovery(ctx, shards::EncodeFields(Request::kStage, args[3]));
   }
-  if (EqualsIgnoreCase(args[2], "admit")) {
-    return ProposeRecovery(ctx, shards::EncodeFields(Request::kAdmit, args[3]));
+  if (is_step("admit", 4, 4)) {
+    return RunRecoveryWork(ctx, [attachment = std::string(args[3])](sharding::Port& port) {
+      return AdmitAttachment(port, attachment);
+    });
   }
-  if (!EqualsIgnoreCase(args[2], "commit")) return Status(Code::kSyntax);
-  return RunRecoveryWork(ctx, [cluster = std::string(args[3])](sharding::Port& port) {
-    return CommitAttachment(port, cluster);
-  });
+  if (!is_step("commit", 4, 5)) return Status(Code::kSyntax);
+  return RunRecoveryWork(
+      ctx, [cluster = std::string(args[3]), copy = std::string(args.size() > 4 ? args[4] : "")](
+               sharding::Port& port) { return CommitAttachment(port, cluster, copy); });
 }
 
 std::span<const commands::CommandSpec> ArchiveSubcommands() {

@@ -10,7 +10,7 @@ std::span<const commands::CommandSpec> ArchiveSubcommands();
 // Replies with an encoded shard_recovery::Survey, or null if the group is not a shard.
 Status ArchiveSurvey(LocalContext& ctx, commands::Args args, resp::Writer& reply);
 Status ArchiveHold(LocalContext& ctx, commands::Args args, resp::Writer& reply);
-// SHARD RECOVER STAGE|ADMIT attachment, and SHARD RECOVER COMMIT cluster.
+// SHARD RECOVER COPY, STAGE attachment, ADMIT attachment, or COMMIT cluster [copy].
 Status ShardRecover(LocalContext& ctx, commands::Args args, resp::Writer& reply);
 
 }  // namespace metastore::server

@@ -9,17 +9,20 @@
 #include <vector>
 
 #include "base/parse.h"
+#include "client/socket.h"
 #include "features/sharding/node/administration.h"
 #include "features/sharding/node/commands/recovery_commands.h"
 #include "features/sharding/node/commands/shard_work.h"
 #include "features/sharding/node/links/wire.h"
 #include "features/sharding/node/moves/slot_sizes.h"
+#include "features/sharding/node/options.h"
 #include "features/sharding/node/report.h"
 #include "features/sharding/state/directory_requests.h"
 #include "machine/shards/published.h"
 #include "server/commands/admin_commands.h"
 #include "server/dispatch/local_spec.h"
 #include "server/offload/state_reply.h"
+#include "server/routing/members.h"
 
 namespace metastore::server {
 namespace {
@@ -30,6 +33,9 @@ using sharding::Port;
 
 // SHARD SIZES replies after the slot in which it has measured this many keys.
 constexpr uint64_t kKeysPerSizesReply = 100'000;
+
+constexpr size_t kMaxProbedMembers = 64;
+constexpr int64_t kProbeTimeoutMs = 3000;
 
 Result<shards::ShardId> ParseShardId(std::string_view text) {
   uint64_t id = 0;
@@ -126,6 +132,27 @@ Status ShardJoin(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
       ctx, [map = std::string(args[2])](Port& port) { return sharding::JoinCluster(port, map); });
 }
 
+Status ShardMeet(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
+  return RunForOk(
+      ctx, [map = std::string(args[2])](Port& port) { return sharding::MeetShard(port, map); });
+}
+
+Status ShardProbe(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
+  const std::optional<replica::Topology> group = replica::DecodeTopology(args[2]);
+  if (!group || group->nodes.size() > kMaxProbedMembers) return Status(Code::kSyntax);
+  client::Endpoint defaults = sharding::ShardLinkDefaults(*ctx.config().settings());
+  defaults.timeout_ms = kProbeTimeoutMs;
+  return RunForOk(ctx, [members = MemberEndpoints(*group, defaults)](Port& port) {
+    Status first_failure;
+    for (const client::Endpoint& member : members) {
+      const Status connected = client::Socket(member, [&port] { return !port.Leads(); }).Connect();
+      if (connected.ok()) return Status::Ok();
+      if (first_failure.ok()) first_failure = shards::Refusal(connected.message());
+    }
+    return first_failure;
+  });
+}
+
 template <Status (*Step)(Port&, shards::ShardId)>
 Status ChangeShard(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
   const Result<shards::ShardId> id = ParseShardId(args[2]);
@@ -176,6 +203,8 @@ constexpr CommandSpec kShardSubcommands[] = {
              "Withdraws all orders to move slots, and keeps the shards that were leaving."),
     ShardRow("candidate", 2, kChangesShards, ShardCandidate,
              "Checks that this group can become a shard; a step of `metaStore shard add`."),
+    ShardRow("giveup shard:integer", 3, kChangesShards, ChangeShard<sharding::GiveUpShard>,
+             "Removes a lost shard; a step of `metaStore shard remove --accept-loss`."),
     HelpSpec("cluster", "0.1.0").Since(engine::kSharding),
     ShardRow("join map", 3, kChangesShards, ShardJoin,
              "Makes this empty group a shard; a step of `metaStore shard add`.")
@@ -184,9 +213,13 @@ constexpr CommandSpec kShardSubcommands[] = {
              "Stops a shard from taking slots; a step of `metaStore shard remove`."),
     ShardRow("map", 2, kAnyTime, ShardMapCommand,
              "Returns the encoded shard map for the command-line tools, or null."),
+    ShardRow("meet map", 3, kChangesShards, ShardMeet,
+             "Learns another shard's addresses from its map, and connects to it."),
     ShardRow("move shard:integer range(first:integer last:integer)...", -5, kChangesShards,
              ShardMove, "Orders slots to be moved to a shard, and returns before they are."),
-    ShardRow("recover step argument", 4, kChangesShards, ShardRecover,
+    ShardRow("probe members", 3, kChangesShards, ShardProbe,
+             "Checks that this node can connect to a group; a step of `metaStore shard add`."),
+    ShardRow("recover step [argument...]", -3, kChangesShards, ShardRecover,
              "Returns restored shards to service; a step of `metaStore shard attach`.")
         .Redacts(IsAfterSubcommand),
     ShardRow("register candidate", 3, kChangesShards, ShardRegister,

@@ -6,6 +6,9 @@
 #include <string>
 
 #include "base/log.h"
+#include "engine/core/machine_version.h"
+#include "features/backup/state/records.h"
+#include "features/sharding/node/gossip.h"
 #include "features/sharding/node/messages.h"
 #include "features/sharding/node/moves/slot_sender.h"
 #include "features/sharding/node/moves/slot_sizes.h"
@@ -14,6 +17,8 @@
 #include "machine/shards/move_requests.h"
 #include "machine/shards/participant.h"
 #include "machine/shards/published.h"
+#include "machine/shards/recovery_requests.h"
+#include "machine/shards/removed_shard.h"
 #include "types/core/loads.h"
 
 namespace metastore::sharding {
@@ -30,6 +35,7 @@ constexpr int64_t kUrgentRetryMs = 2;
 constexpr int64_t kRetryMs = 50;
 constexpr int64_t kMaxBackoffMs = 5000;
 constexpr int64_t kOfferTimeoutMs = 1000;
+constexpr char kWithdrawn[] = "the order was withdrawn";
 
 // A freeze spans a read and a write here, and the last steps and Prepare at the target.
 int64_t ExtraFreezeMs(Port& port, ShardId to) {
@@ -42,6 +48,53 @@ SlotSet OwnPart(const shards::ShardMap& map, const shards::MoveOrder& order) {
   SlotSet slots = map.Pending(order);
   slots &= map.SlotsOf(map.own);
   return slots;
+}
+
+bool IsStillOrdered(const shards::Published& published, const Outgoing& move) {
+  const std::shared_ptr<const shards::ShardMap> map = published.map();
+  if (map == nullptr) return false;
+  SlotSet ordered;
+  for (const shards::MoveOrder& order : map->orders) {
+    if (order.to == move.to) ordered |= OwnPart(*map, order);
+  }
+  return ordered.ContainsAll(move.slots);
+}
+
+Status TellDecision(Port& port, const Outgoing& move) {
+  const std::string message =
+      MessageFor(kMoveItem, EncodeFields(MoveRequest::kDecide, move.Encode()));
+  for (;;) {
+    Status told = port.Call(move.to, message, kOfferTimeoutMs).status();
+    // A removed shard has no open move. The slots of one that was given up get a new owner first.
+    const std::shared_ptr<const shards::ShardMap> map = shards::PublishedOf(port.interest()).map();
+    if (!IsAnswer(told) && map != nullptr && shared_state::IsRemoved(*map, move.to) &&
+        !map->SlotsOf(move.to).Overlaps(move.slots)) {
+      return Status::Ok();
+    }
+    if (told.code() != Code::kBusy || !port.Sleep(kUrgentRetryMs)) return told;
+  }
+}
+
+// The source presumes an abort for a move that it does not remember.
+void AskForDecision(Port& port, const shards::Incoming& move, ShardId own) {
+  const Result<std::string> answer = port.Call(
+      move.from, MessageFor(Method::kAskDecision, EncodeFields(own, move.id)), kOfferTimeoutMs);
+  if (!answer.ok()) return;
+  if (answer->empty()) {
+    Outgoing aborted;
+    aborted.id = move.id;
+    aborted.from = move.from;
+    aborted.slots = move.slots;
+    aborted.phase = Outgoing::Phase::kAborted;
+    std::ignore = port.Propose(kMoveItem, EncodeFields(MoveRequest::kDecide, aborted.Encode()));
+    return;
+  }
+  // This shard has acknowledged the release, so it can have the move only after a rollback.
+  const Result<std::unique_ptr<engine::View>> view = port.Read();
+  const auto open = view.ok() ? shards::ReadIncoming(**view) : std::nullopt;
+  if (!open || open->from != move.from || open->id != move.id) return;
+  std::ignore = port.Propose(shards::kRecoveryItem,
+                             EncodeFields(shard_recovery::Request::kDetach, raft::Term{0}));
 }
 
 class Mover {
@@ -128,6 +181,8 @@ class Mover {
 
   // Takes a batch of the slots as far as Release. Conclude does the rest, also after an error.
   Status Move(const shards::MoveOrder& order, const SlotSet& slots) {
+    // A source that was rolled back may still have an order for slots that it gave away long ago.
+    RETURN_IF_ERROR(ReconcileWith(port_, order.to));
     const Result<Outgoing> move = Begin(order, slots);
     RETURN_IF_ERROR(move.status());
     RETURN_IF_ERROR(HaveAccepted(*move));
@@ -152,19 +207,10 @@ class Mover {
     return shards::Refusal(std::string(shards::kClocksDiffer));
   }
 
-  bool IsStillOrdered(const Outgoing& move) const {
-    const std::shared_ptr<const shards::ShardMap> map = published_.map();
-    SlotSet ordered;
-    for (const shards::MoveOrder& order : map->orders) {
-      if (order.to == move.to) ordered |= OwnPart(*map, order);
-    }
-    return ordered.ContainsAll(move.slots);
-  }
-
   Status Freeze(const Outgoing& move, SlotSender* sender) {
     for (;;) {
       RETURN_IF_ERROR(sender->CatchUp());
-      if (!IsStillOrdered(move)) return shards::Refusal("the order was withdrawn");
+      if (!IsStillOrdered(published_, move)) return shards::Refusal(kWithdrawn);
       Status frozen = Propose(EncodeFields(MoveRequest::kFreeze, move.id)).status();
       if (frozen.code() != Code::kBusy || !port_.Sleep(kRetryMs)) return frozen;
     }
@@ -211,32 +257,19 @@ class Mover {
       RETURN_IF_ERROR(port_.Propose(kMoveItem, request).status());
       return Conclude();
     }
-    RETURN_IF_ERROR(TellDecision(*move));
+    if (Status told = TellDecision(port_, *move); !told.ok()) {
+      if (port_.interest().machine_version() < engine::kShardRepairs) return told;
+      // A silent target must not hold up other moves. It asks for the decision when it returns.
+      if (move->phase == Outgoing::Phase::kReleased) {
+        return port_.Propose(kMoveItem, EncodeFields(MoveRequest::kPark, move->id)).status();
+      }
+    }
     if (move->phase == Outgoing::Phase::kReleased) {
       log::info("moved slots {} ({} bytes) to shard {} in {} ms, with writes held for {} ms",
                 move->slots.ToString(), move->bytes, move->to, move->decided_ms - move->begun_ms,
                 move->decided_ms - move->frozen_ms);
     }
     return port_.Propose(kMoveItem, EncodeFields(MoveRequest::kForget, move->id)).status();
-  }
-
-  Status TellDecision(const Outgoing& move) {
-    const std::string message =
-        MessageFor(kMoveItem, EncodeFields(MoveRequest::kDecide, move.Encode()));
-    for (;;) {
-      Status told = port_.Call(move.to, message, kOfferTimeoutMs).status();
-      if (!IsAnswer(told) && move.phase == Outgoing::Phase::kAborted && IsRemoved(move.to)) {
-        return Status::Ok();
-      }
-      if (told.code() != Code::kBusy || !port_.Sleep(kUrgentRetryMs)) return told;
-    }
-  }
-
-  // A shard is removed only without an open move, and accepts none afterwards.
-  bool IsRemoved(ShardId id) const {
-    const std::shared_ptr<const shards::ShardMap> map = published_.map();
-    const shards::Shard* const shard = map->Find(id);
-    return shard != nullptr && shard->status == shards::ShardStatus::kRemoved;
   }
 
   Port& port_;
@@ -255,8 +288,9 @@ void WatchMoves(Port& port) {
   for (int64_t wait_ms = 0; port.Sleep(wait_ms);) {
     const engine::SlotStates::Pointer states = published.states();
     wait_ms = shards::kMaxFreezeMs / 4;
+    using enum engine::SlotState;
     if (states == nullptr ||
-        !(states->Any(engine::SlotState::kFrozen) || states->Any(engine::SlotState::kImporting))) {
+        !(states->Any(kCopying) || states->Any(kFrozen) || states->Any(kImporting))) {
       continue;
     }
     const std::unique_ptr<engine::View> view = port.Peek();
@@ -269,11 +303,42 @@ void WatchMoves(Port& port) {
       if (left_ms <= 0)
         request = EncodeFields(MoveRequest::kAbort, out->id, shards::kFreezeTooLong);
       wait_ms = std::clamp(left_ms, kUrgentRetryMs, wait_ms);
+    } else if (out && !out->decided() && !IsStillOrdered(published, *out)) {
+      request = EncodeFields(MoveRequest::kAbort, out->id, std::string_view(kWithdrawn));
     } else if (in && !in->prepared && view->now_ms() - in->touched_ms > types::kLoadTimeoutMs) {
       request = EncodeFields(MoveRequest::kGiveUp, in->from, in->id);
     }
     if (!request.empty() && !port.Propose(kMoveItem, request).ok()) wait_ms = kRetryMs;
   }
+}
+
+void SettleMoves(Port& port) {
+  const shards::Published& published = shards::PublishedOf(port.interest());
+  while (port.Sleep(kIdleMs)) {
+    const std::shared_ptr<const shards::ShardMap> map = published.map();
+    if (map == nullptr || port.interest().machine_version() < engine::kShardRepairs) continue;
+    const std::vector<Outgoing> parked = shards::ReadParked(*port.Peek());
+    for (const Outgoing& move : parked) {
+      if (!TellDecision(port, move).ok()) continue;
+      std::ignore = port.Propose(kMoveItem, EncodeFields(MoveRequest::kForget, move.id));
+    }
+    const std::optional<shards::Incoming> in = shards::ReadIncoming(*port.Peek());
+    if (in && port.Peek()->now_ms() - in->touched_ms > 2 * shards::kMaxFreezeMs) {
+      AskForDecision(port, *in, map->own);
+    }
+  }
+}
+
+Result<std::string> AnswerDecision(Port& port, std::string_view request) {
+  ShardId to = 0;
+  uint64_t id = 0;
+  if (!TakeFields(&request, to, id)) return shards::Malformed();
+  const Result<std::unique_ptr<engine::View>> view = port.Read();
+  RETURN_IF_ERROR(view.status());
+  std::vector<Outgoing> open = shards::ReadParked(**view);
+  if (const auto move = shards::ReadOutgoing(**view)) open.push_back(*move);
+  if (std::ranges::count(open, id, &Outgoing::id) > 0) return shards::NotYet("the move is open");
+  return std::string(shard_recovery::ReadRecovery(**view).decisions[to].released == id ? "1" : "");
 }
 
 Result<std::string> AnswerOffer(Port& port, std::string_view slots) {

@@ -12,6 +12,13 @@ void RunMover(Port& port);
 // Ends a freeze that lasts too long, whatever the mover is waiting for, and an incoming move whose
 // source has been silent for minutes.
 void WatchMoves(Port& port);
+// Ends the moves that one side has left behind: it repeats parked releases, and asks a silent
+// source for its decision.
+void SettleMoves(Port& port);
+
+// Method::kAskDecision. The reply is empty for an aborted move, and not for an acknowledged
+// release.
+Result<std::string> AnswerDecision(Port& port, std::string_view request);
 // Method::kOfferSlots: replies with those of the slots that this shard would accept now. It spares
 // the source from beginning moves that would be refused.
 Result<std::string> AnswerOffer(Port& port, std::string_view slots);

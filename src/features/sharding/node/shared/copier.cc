@@ -93,8 +93,11 @@ std::string Probe(Port& port, ShardId id, const std::string& message, int64_t ti
 }
 
 std::string ChangeEverywhere(Port& port, const std::string& message, int64_t timeout_ms) {
+  const shards::Published& published = shards::PublishedOf(port.interest());
+  std::shared_ptr<const shards::ShardMap> map = published.map();
+  if (map == nullptr) return ErrorReply("TRYAGAIN the last other shard has just been removed");
   // A node that is cut off from its shard may have let in a client whose rights were revoked.
-  if (shards::PublishedOf(port.interest()).map()->own != shards::kFirstShard && !port.Read().ok()) {
+  if (map->own != shards::kFirstShard && !port.Read().ok()) {
     return ErrorReply("CLUSTERDOWN this node's shard has no quorum; the change was not applied");
   }
   std::string refusal =
@@ -109,7 +112,8 @@ std::string ChangeEverywhere(Port& port, const std::string& message, int64_t tim
         "UNKNOWNOUTCOME shard 0 did not answer; the change may have been applied or may still be");
   }
   if (reply.starts_with('-')) return reply;
-  const std::vector<ShardId> ids = CopyHolders(*shards::PublishedOf(port.interest()).map());
+  if (auto newer = published.map()) map = std::move(newer);
+  const std::vector<ShardId> ids = CopyHolders(*map);
   for (const auto& [id, stored] :
        CallUntilAnswered(port, ids, SharedMessage(Request::kStoreCopy, copy), timeout_ms)) {
     if (stored.ok()) continue;
@@ -221,8 +225,8 @@ std::string ChangeOptionsEverywhere(Port& port, const engine::SettingValues& val
   const std::string encoded = engine::EncodeSettingValues(values);
   // Every shard keeps a stream under this key, and one of them may have other data there.
   if (const auto key = values.find("change-stream"); key != values.end() && !key->second.empty()) {
-    const ShardId owner =
-        shards::PublishedOf(port.interest()).map()->OwnerOf(KeySlot(key->second)).shard;
+    const auto map = shards::PublishedOf(port.interest()).map();
+    const ShardId owner = map ? map->OwnerOf(KeySlot(key->second)).shard : shards::kFirstShard;
     std::string refusal =
         Probe(port, owner, SharedMessage(Request::kCheckOptions, encoded), timeout_ms);
     if (!refusal.empty()) return refusal;

@@ -4,12 +4,16 @@
 #include <optional>
 #include <string>
 
+#include "engine/core/machine_version.h"
 #include "features/backup/state/records.h"
 #include "features/coordination/state/raise_revision.h"
 #include "features/sharding/state/move_source.h"
 #include "features/sharding/state/move_target.h"
+#include "features/sharding/state/shared_state/shared_state.h"
 #include "machine/shards/items.h"
+#include "machine/shards/participant.h"
 #include "machine/shards/published.h"
+#include "types/core/keyspace_rows.h"
 
 namespace metastore::shard_recovery {
 namespace {
@@ -24,9 +28,9 @@ using shards::ShardMap;
 // can therefore refuse an old member that has not yet learned of its replacement.
 uint64_t MoveIdsBefore(const shards::Shard& shard) { return shard.incarnation << 44; }
 
-std::optional<Attachment> TakeAttachment(std::string_view in) {
+std::optional<Attachment> TakeAttachment(std::string_view* in) {
   std::string_view encoded;
-  return TakeFields(&in, encoded) ? Attachment::Decode(encoded) : std::nullopt;
+  return TakeFields(in, encoded) ? Attachment::Decode(encoded) : std::nullopt;
 }
 
 bool Activates(const Attachment& attachment, const std::optional<Incoming>& move) {
@@ -46,6 +50,85 @@ Status EndIncoming(engine::Txn& txn, const replica::FeatureSet& features,
   decision.revision = attachment.source_revision;
   // Its epoch of 0 leaves the owners to the attachment's map.
   return shards::MoveTarget(txn, features).Decide(shards::EncodeFields(decision.Encode())).status();
+}
+
+// The slots whose release no target has acknowledged, and which the attachment gives back.
+SlotSet KeptSlots(const engine::View& view, const Attachment& attachment) {
+  SlotSet kept;
+  for (const Outgoing& move : shards::ReadUnacknowledged(view)) kept |= move.slots;
+  return kept &= attachment.map.SlotsOf(attachment.map.own);
+}
+
+// Only a flush changes the keys of hidden slots, and it also changes the database's prefix.
+std::string NameOfKept(const engine::View& view, const SlotSet& kept) {
+  return kept.empty() ? "" : kept.Encode() + static_cast<char>(types::PrefixOf(view, 0));
+}
+
+// Takes the fields `kept` and its counts.
+Status TakeKept(const engine::Txn& txn, const Attachment& attachment, std::string_view* in,
+                engine::KeyCounts* n) {
+  std::string_view name;
+  if (!in->empty() && !TakeFields(in, name, n->keys, n->expiring, n->spread, n->bytes)) {
+    return shards::Malformed();
+  }
+  if (name == NameOfKept(txn, KeptSlots(txn, attachment))) return Status::Ok();
+  return shards::NotYet("the shard has changed meanwhile");
+}
+
+// Serves the kept slots again. What else their moves have released is deleted.
+void TakeBack(engine::Txn& txn, const replica::FeatureSet& features, const Attachment& attachment,
+              const engine::KeyCounts& counts) {
+  const SlotSet kept = KeptSlots(txn, attachment);
+  for (const Outgoing& move : shards::ReadUnacknowledged(txn)) {
+    if (!move.slots.Overlaps(kept)) continue;
+    // Participants drop what they have staged for an incoming move when any move ends.
+    shards::MoveTarget(txn, features).AbortCurrent();
+    std::ignore = shards::MoveSource(txn, features).Forget(shards::EncodeFields(move.id));
+    Incoming back = {.id = move.id, .from = move.to, .slots = move.slots, .counts = {}};
+    shards::SetSlotStates(txn, back.slots &= kept, SlotState::kOwned);
+    for (shards::Participant* each : shards::ParticipantsOf(features)) each->OnEnded(back, true);
+  }
+  shards::AddHiddenCounts(txn, counts, -1);
+}
+
+Status AwaitDeletion() {
+  return shards::NotYet("the remains of an earlier move are being deleted");
+}
+
+// Ends the moves from and to the shards that return or are given up.
+Status EndMovesWithOthers(engine::Txn& txn, const replica::FeatureSet& features,
+                          const Attachment& attachment) {
+  if (const std::optional<Outgoing> move = shards::ReadOutgoing(txn)) {
+    if (std::ranges::count(attachment.returning, move->to) > 0) {
+      shards::MoveSource(txn, features).AbortCurrent("the target was restored");
+    }
+  }
+  const std::optional<Incoming> move = shards::ReadIncoming(txn);
+  if (!move || std::ranges::count(attachment.returning, move->from) == 0) return Status::Ok();
+  return EndIncoming(txn, features, attachment, *move);
+}
+
+// Takes the slots of a lost shard. They start empty, unless this shard has kept or prepared them.
+// The map changes last, because it must never contradict the slot states.
+Status TakeOver(engine::Txn& txn, const replica::FeatureSet& features, const Attachment& attachment,
+                const ShardMap& merged, std::string_view in) {
+  engine::KeyCounts kept_counts;
+  RETURN_IF_ERROR(TakeKept(txn, attachment, &in, &kept_counts));
+  const std::optional<Incoming> move = shards::ReadIncoming(txn);
+  if (!Activates(attachment, move)) RETURN_IF_ERROR(EndMovesWithOthers(txn, features, attachment));
+  const engine::SlotStates& states = *engine::SlotStatesOf(txn);
+  SlotSet gained = merged.SlotsOf(merged.own);
+  gained -= states.Readable();
+  gained -= states.In(SlotState::kPrepared);
+  SlotSet empty = gained;
+  empty -= KeptSlots(txn, attachment);
+  if (!states.In(SlotState::kElsewhere).ContainsAll(empty)) return AwaitDeletion();
+  if (gained.empty()) return Status::Ok();
+  TakeBack(txn, features, attachment, kept_counts);
+  shards::SetSlotStates(txn, empty, SlotState::kOwned);
+  // The lost shard may have issued revisions and fencing tokens for these slots.
+  txn.RaiseRevision(attachment.raised_revision);
+  return Status::Ok();
 }
 
 // Turns the unverified slots into those that the shard serves, and leftovers.
@@ -74,8 +157,15 @@ SlotSet SlotsToDrop(const engine::View& view) {
   return slots;
 }
 
+std::string DescribeKept(const engine::View& view, std::string_view attachment) {
+  const std::optional<Attachment> decoded = Attachment::Decode(attachment);
+  const SlotSet kept = decoded ? KeptSlots(view, *decoded) : SlotSet();
+  const engine::KeyCounts n = CountKeys(view, kept);
+  return shards::EncodeFields(NameOfKept(view, kept), n.keys, n.expiring, n.spread, n.bytes);
+}
+
 Status Stage(engine::Txn& txn, std::string_view in) {
-  std::optional<Attachment> attachment = TakeAttachment(in);
+  std::optional<Attachment> attachment = TakeAttachment(&in);
   if (!attachment) return shards::Malformed();
   const std::optional<ShardMap> map = shards::ReadShardMap(txn);
   if (!map || !map->detached || engine::SlotStatesOf(txn) == nullptr) {
@@ -109,13 +199,30 @@ Status Commit(engine::Txn& txn, const replica::FeatureSet& features, std::string
   const bool activates = Activates(*attachment, incoming);
   if (incoming && !activates) RETURN_IF_ERROR(EndIncoming(txn, features, *attachment, *incoming));
   shards::MoveSource(txn, features).AbortCurrent("the shard was restored");
-  shards::EraseOutgoing(txn);
-  if (engine::SlotStatesOf(txn)->In(SlotState::kDropping).Overlaps(owned)) {
-    return shards::NotYet("the remains of an earlier move are being deleted");
+  engine::KeyCounts kept_counts;
+  SlotSet remains = engine::SlotStatesOf(txn)->In(SlotState::kDropping);
+  std::string_view copy;
+  const bool repairs = txn.machine_version() >= engine::kShardRepairs;
+  if (repairs) {
+    RETURN_IF_ERROR(TakeKept(txn, *attachment, &in, &kept_counts));
+    if (!in.empty() && !TakeFields(&in, copy)) return shards::Malformed();
+    const SlotSet kept = KeptSlots(txn, *attachment);
+    remains -= kept;
+    for (const Outgoing& move : shards::ReadParked(txn)) {
+      if (!move.slots.Overlaps(kept)) shards::MoveSource(txn, features).EraseParked(move.id);
+    }
   }
-
+  const std::optional<Outgoing> last = repairs ? shards::ReadOutgoing(txn) : std::nullopt;
+  if (!last || !last->slots.Overlaps(KeptSlots(txn, *attachment))) {
+    shards::EraseOutgoing(txn);
+  }
+  if (remains.Overlaps(owned)) return AwaitDeletion();
+  // Before the map, which gives shard 0 a version above that of any copy.
+  // A key that is in the way of the change stream holds back only that option.
+  if (!copy.empty()) std::ignore = features.Get<shared_state::SharedState>().StoreCopy(copy);
   shards::WriteShardMap(txn, map);
   if (activates) RETURN_IF_ERROR(EndIncoming(txn, features, *attachment, *incoming));
+  if (repairs) TakeBack(txn, features, *attachment, kept_counts);
   shards::MoveHistory history = shards::ReadMoveHistory(txn);
   history.last_id = std::max(history.last_id, MoveIdsBefore(*map.Find(map.own)));
   history.last_error.clear();
@@ -134,7 +241,7 @@ Status Commit(engine::Txn& txn, const replica::FeatureSet& features, std::string
 }
 
 Status Admit(engine::Txn& txn, const replica::FeatureSet& features, std::string_view in) {
-  const std::optional<Attachment> attachment = TakeAttachment(in);
+  const std::optional<Attachment> attachment = TakeAttachment(&in);
   if (!attachment) return shards::Malformed();
   std::optional<ShardMap> map = shards::ReadShardMap(txn);
   if (!map || map->detached || map->cluster != attachment->map.cluster ||
@@ -142,18 +249,14 @@ Status Admit(engine::Txn& txn, const replica::FeatureSet& features, std::string_
     return Refusal("the plan is for another shard");
   }
   map->Merge(attachment->map);
+  if (txn.machine_version() >= engine::kShardRepairs) {
+    RETURN_IF_ERROR(TakeOver(txn, features, *attachment, *map, in));
+  }
   shards::WriteShardMap(txn, *map);
   for (const shards::Shard& shard : map->shards) {
     shards::RaiseFence(txn, shard.id, MoveIdsBefore(shard));
   }
-  if (const std::optional<Outgoing> move = shards::ReadOutgoing(txn)) {
-    if (std::ranges::count(attachment->returning, move->to) > 0) {
-      shards::MoveSource(txn, features).AbortCurrent("the target was restored");
-    }
-  }
-  const std::optional<Incoming> move = shards::ReadIncoming(txn);
-  if (!move || std::ranges::count(attachment->returning, move->from) == 0) return Status::Ok();
-  return EndIncoming(txn, features, *attachment, *move);
+  return EndMovesWithOthers(txn, features, *attachment);
 }
 
 }  // namespace metastore::shard_recovery

@@ -19,5 +19,8 @@ Status Admit(engine::Txn& txn, const replica::FeatureSet& features, std::string_
 // The slots whose data the staged attachment gives up. Their keys do not change until it is
 // committed. Any thread.
 SlotSet SlotsToDrop(const engine::View& view);
+// The fields `kept` and its counts for an encoded attachment. It reads the record of each key that
+// the shard takes back. Any thread.
+std::string DescribeKept(const engine::View& view, std::string_view attachment);
 
 }  // namespace metastore::shard_recovery

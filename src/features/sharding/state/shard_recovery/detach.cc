@@ -70,6 +70,24 @@ bool IsReplaced(const shards::ShardMap& own, const shards::ShardMap& other) {
   return ours != nullptr && theirs != nullptr && theirs->incarnation > ours->incarnation;
 }
 
+bool Contradicts(const shards::ShardMap& map, const engine::SlotStates& states) {
+  SlotSet owned = map.SlotsOf(map.own);
+  owned -= states.In(engine::SlotState::kPrepared);
+  return owned != states.Readable();
+}
+
+bool Contests(const shards::ShardMap& other, const shards::ShardMap& own) {
+  // An announcement has the epoch 0 for the slots that it says nothing about.
+  return std::ranges::any_of(other.owners, [&own](const shards::OwnedRange& theirs) {
+    if (theirs.owner.epoch == 0 || theirs.owner.shard == own.own) return false;
+    auto ours = std::ranges::lower_bound(own.owners, theirs.first, {}, &shards::OwnedRange::last);
+    for (; ours != own.owners.end() && ours->first <= theirs.last; ++ours) {
+      if (ours->owner == shards::Owner{own.own, theirs.owner.epoch}) return true;
+    }
+    return false;
+  });
+}
+
 engine::KeyCounts CountKeys(const engine::View& view, const SlotSet& slots) {
   const uint8_t prefix = types::PrefixOf(view, 0);
   const auto start_of = [prefix](int slot) {

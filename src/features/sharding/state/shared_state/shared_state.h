@@ -51,13 +51,15 @@ class SharedState final : public replica::Feature, public shards::Participant {
                      const Emit& emit) const override;
   Status ImportRecord(const shards::Incoming& move, std::string_view record) override;
 
+  // Takes the users and options, unless the shard's own are as new.
+  Status StoreCopy(std::string_view encoded);
+
  private:
   Result<std::string> Change(Request request, std::string_view body, bool own);
   // These two return the reply for the client.
   Result<std::string> ChangeUsers(std::string_view items);
   Result<std::string> ChangeOptions(std::string_view encoded);
   Status Follow(Request request, std::string_view body);
-  Status StoreCopy(std::string_view encoded);
 };
 
 }  // namespace metastore::shared_state

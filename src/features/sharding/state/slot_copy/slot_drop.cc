@@ -23,6 +23,7 @@ SlotSet DroppableSlots(const engine::View& view) {
   if (states == nullptr || !states->Any(SlotState::kDropping)) return {};
   SlotSet slots = states->In(SlotState::kDropping);
   if (const std::optional<shards::Outgoing> move = shards::ReadOutgoing(view)) slots -= move->slots;
+  for (const shards::Outgoing& move : shards::ReadParked(view)) slots -= move.slots;
   return slots;
 }
 

@@ -10,6 +10,8 @@
 #include "base/text/encodings.h"
 #include "commands/core/budgeted.h"
 #include "commands/core/keys.h"
+#include "engine/core/eviction_policy.h"
+#include "engine/core/machine_version.h"
 #include "features/sharding/state/moves.h"
 #include "features/sharding/state/slot_copy/hidden_work.h"
 #include "features/sharding/state/slot_copy/replayed_slot.h"
@@ -147,11 +149,22 @@ class StepRunner {
     txn_.ReadAhead({});
   }
 
+  // The target evicts once the slots are its own. A volatile policy can evict only keys with a TTL,
+  // whose share of the bytes is estimated from their number.
+  bool CanEvictForArrivals() const {
+    const evict::Policy policy = evict::Policy::Named(settings_.maxmemory_policy);
+    if (txn_.machine_version() < engine::kShardRepairs || !policy.evicts()) return false;
+    const engine::KeyCounts all = txn_.Counts(types::PrefixOf(txn_, 0));
+    return !policy.only_volatile ||
+           all.bytes / std::max<int64_t>(1, all.keys) * (all.keys - all.expiring) <=
+               settings_.maxmemory_bytes;
+  }
+
   Status CheckCapacity(const Step& step) const {
     if (settings_.maxmemory_bytes == 0) return Status::Ok();
     const int64_t needed = work_.added().bytes + (staged_ ? staged_->bytes : 0) +
                            types::kKeyOverheadBytes + std::ssize(step.body);
-    if (needed <= free_bytes_) return Status::Ok();
+    if (needed <= free_bytes_ || CanEvictForArrivals()) return Status::Ok();
     return Refusal("the slots would exceed the target's maxmemory; raise it, or move fewer slots");
   }
 

@@ -1,0 +1,94 @@
+// `metaStore shard convert` takes a cluster of one group to several shards, without a restart.
+#include <fmt/format.h>
+
+#include "base/parse.h"
+#include "cli/doctor/survey.h"
+#include "client/server_info.h"
+#include "features/sharding/cli/actions.h"
+#include "features/sharding/cli/requests.h"
+
+namespace metastore::cli {
+namespace {
+
+using Members = std::vector<doctor::Node>;
+
+// The counters are kept by each node for its own clients.
+Status CheckApplications(const Members& members) {
+  constexpr std::pair<const char*, const char*> kCounters[] = {
+      {"cluster_strict_violations", "commands that cluster-strict refuses"},
+      {"cluster_undeclared_slot_scripts", "scripts that use keys outside their declared slot"}};
+  for (const doctor::Node& member : members) {
+    const Result<resp::Value> info = CallOnce(member.endpoint, {"INFO", "cluster"});
+    RETURN_IF_ERROR(info.status());
+    if (client::InfoField(info->text, "cluster_enabled") != "1") {
+      return Status::InvalidArgument(
+          "cluster-enabled is off, so the applications cannot be using cluster clients. Run CONFIG "
+          "SET cluster-enabled yes and switch them, or add --force");
+    }
+    for (const auto& [field, meaning] : kCounters) {
+      uint64_t count = 0;
+      if (!ParseUint64(client::InfoField(info->text, field), &count) || count == 0) continue;
+      return Status::InvalidArgument(fmt::format(
+          "{} has counted {} {} ({}). Change the applications and run CONFIG RESETSTAT there, or "
+          "add --force",
+          member.address, count, meaning, field));
+    }
+  }
+  return Status::Ok();
+}
+
+// Only the configuration file outlasts the loss of all data directories.
+Status AssignSlots(const Members& members) {
+  for (const doctor::Node& member : members) {
+    RETURN_IF_ERROR(
+        CallOnce(member.endpoint, {"CONFIG", "SET", "cluster-slots", "assigned"}).status());
+    const Status saved = CallOnce(member.endpoint, {"CONFIG", "REWRITE"}).status();
+    if (saved.ok()) continue;
+    PrintNote(
+        fmt::format("Add cluster-enabled yes and cluster-slots assigned to the options of {}, "
+                    "which could not save them: {}",
+                    member.address, saved.message()));
+  }
+  return Status::Ok();
+}
+
+Status Convert(ClusterLinks* links, const std::vector<client::Endpoint>& groups, bool is_forced) {
+  Result<Members> members = doctor::Survey(links->endpoint());
+  RETURN_IF_ERROR(members.status());
+  std::erase_if(*members, [](const doctor::Node& node) { return node.shard.value_or(0) != 0; });
+  for (const doctor::Node& member : *members) {
+    if (member.error.empty()) continue;
+    return Status::IoError(fmt::format("node {} is needed: {}", member.id, member.error));
+  }
+  if (!is_forced && !links->is_sharded()) RETURN_IF_ERROR(CheckApplications(*members));
+  for (const char* option : {"cluster-enabled", "cluster-strict"}) {
+    RETURN_IF_ERROR(Ask(links, shards::kFirstShard, {"CONFIG", "SET", option, "yes"}).status());
+  }
+  for (const client::Endpoint& group : groups)
+    RETURN_IF_ERROR(AddShard(links, group, /*is_dry_run=*/false));
+  RETURN_IF_ERROR(AssignSlots(*members));
+  return Rebalance(links, /*is_dry_run=*/false);
+}
+
+}  // namespace
+
+int RunShardConvert(CommandLine* line) {
+  bool is_forced = false;
+  Arguments addresses(shards::kMaxShards);
+  for (std::string& address : addresses) line->AddOperand(&address);
+  line->Add("--force", Into(&is_forced), "do not check that the applications are ready for shards");
+  const ServerFlags server(line);
+  if (const auto exit_code = line->Parse()) return *exit_code;
+  std::erase(addresses, "");
+  if (addresses.empty()) return line->Refuse("give one HOST:PORT of each new group");
+  return RunOnCluster(*line, server, [&](ClusterLinks* links) {
+    std::vector<client::Endpoint> groups(addresses.size(), links->endpoint());
+    for (size_t i = 0; i < groups.size(); ++i) {
+      groups[i].port = client::Endpoint().port;
+      RETURN_IF_ERROR(client::ParseUrl(addresses[i], &groups[i]));
+    }
+    return Convert(links, groups, is_forced);
+  });
+}
+
+}  // namespace metastore::cli

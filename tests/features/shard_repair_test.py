@@ -1,0 +1,360 @@
+"""Repairs of one shard harm no other, and no step of resharding is a dead end."""
+
+import json
+import os
+import select
+import shutil
+import signal
+import socket
+import subprocess
+import threading
+import unittest
+import urllib.error
+import urllib.request
+
+import redis
+
+from servers import HOST, Servers, ask, metastore_binary
+from shard_support import Sharded, plain, tag_in
+from waiting import until
+
+LOW, HIGH = tag_in(0, 99), tag_in(16000, 16383)
+TRANSFER = "redis.call('DECRBY', KEYS[1], 10) return redis.call('INCRBY', ARGV[1], 10)"
+
+
+def tool(*args):
+    return subprocess.run([metastore_binary(), *map(str, args)], capture_output=True, text=True,
+                          timeout=600, check=False)
+
+
+def address(node):
+    return f"{HOST}:{node.port}"
+
+
+def is_healthy(node):
+    try:
+        with urllib.request.urlopen(f"http://{HOST}:{node.http_port}/-/health", timeout=60):
+            return True
+    except urllib.error.HTTPError:
+        return False
+
+
+class Relay:
+    """Stands in front of a node, and drops its connections while `is_cut` says so."""
+
+    def __init__(self, port, target, is_cut):
+        self.listener = socket.create_server((HOST, port))
+        self.target, self.is_cut = target, is_cut
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self):
+        while True:
+            try:
+                caller = self.listener.accept()[0]
+            except OSError:
+                return
+            threading.Thread(target=self.carry, args=(caller,), daemon=True).start()
+
+    def carry(self, caller):
+        try:
+            with caller, socket.create_connection((HOST, self.target)) as callee:
+                while True:
+                    for side in select.select([caller, callee], [], [])[0]:
+                        data = side.recv(65536)
+                        if not data or (side is caller and self.is_cut()):
+                            return
+                        (callee if side is caller else caller).sendall(data)
+        except (OSError, redis.RedisError):
+            pass
+
+
+class RepairCase(unittest.TestCase):
+    SHARDS = 2
+
+    def setUp(self):
+        self.servers = self.enterContext(Servers())
+        self.cluster = Sharded(self.servers, self.SHARDS)
+        self.backup = self.servers.directory / "nightly"
+
+    def node(self, shard):
+        return self.cluster.groups[shard][0]
+
+    def start(self, shard):
+        self.cluster.groups[shard] = [self.servers.restart(self.node(shard))]
+
+    def succeed(self, *args):
+        done = tool(*args)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        return done.stdout
+
+    def take_backup(self):
+        self.succeed("backup", "--url", self.cluster.url(), "--output", self.backup)
+
+    def restore(self, shard):
+        self.servers.kill(self.node(shard))
+        shutil.rmtree(self.node(shard).data)
+        self.succeed("restore", "--from", self.backup, "--shard", shard, "--data-dir",
+                     self.node(shard).data)
+        self.start(shard)
+
+    def attach(self, shard, to, *flags):
+        return self.succeed("shard", "attach", self.cluster.url(shard), "--url",
+                            self.cluster.url(to), *flags)
+
+    def assert_undamaged(self, shard):
+        self.servers.stop([self.node(shard)])
+        self.succeed("check", "--data-dir", self.node(shard).data)
+
+
+class RestoreTest(RepairCase):
+    def test_the_newest_users_and_options_outlast_a_restore_of_either_shard(self):
+        self.cluster.move(0, 99, 1)
+        plain(self.node(0)).execute_command("ACL SETUSER leaver on >secret ~* +@all")
+        plain(self.node(0)).config_set("maxmemory", "1mb", "maxmemory-policy", "allkeys-lru")
+        self.take_backup()
+        plain(self.node(0)).execute_command("ACL DELUSER leaver")
+        plain(self.node(0)).config_set("maxmemory", "0")
+        plain(self.node(1)).mset({f"{LOW}{i}": "x" * 1000 for i in range(3000)})
+        for lost in (0, 1):
+            self.restore(lost)
+            self.attach(lost, 1 - lost)
+            self.assertIn("WRONGPASS", ask(self.node(lost).port, "AUTH leaver secret"))
+            # This reaches every shard together with all other users and options.
+            plain(self.node(0)).execute_command("ACL SETUSER", f"app{lost}")
+            for node in (self.node(0), self.node(1)):
+                self.assertNotIn("leaver", plain(node).acl_users())
+                self.assertEqual(plain(node).config_get("maxmemory"), {"maxmemory": "0"})
+            if lost == 0:
+                self.assertEqual(plain(self.node(1)).dbsize(), 3000)
+
+    def roll_back_over_a_move(self, shard):
+        plain(self.node(0)).mset({f"{LOW}k": "old"})
+        plain(self.node(0)).set(f"{HIGH}k", "stays")
+        data = self.node(shard).data
+        self.servers.stop([self.node(shard)])
+        shutil.copytree(data, f"{data}.snapshot")
+        self.start(shard)
+        self.cluster.move(0, 99, 1)
+        plain(self.node(1)).set(f"{LOW}k", "new")
+        self.servers.stop([self.node(shard)])
+        shutil.rmtree(data)
+        shutil.move(f"{data}.snapshot", data)
+        self.start(shard)
+        until(lambda: self.cluster.status(shard)["detached"])
+        self.assertFalse(is_healthy(self.node(shard)))
+        self.assertIn("shard_detached", tool("doctor", self.cluster.url(shard)).stdout)
+        self.assertTrue(is_healthy(self.node(1 - shard)))
+
+    def test_a_source_that_is_rolled_back_stops_and_is_attached_again(self):
+        self.roll_back_over_a_move(0)
+        self.assertIn("CLUSTERDOWN", ask(self.node(0).port, f"SET {LOW}k other"))
+        self.attach(0, 1)
+        self.assertEqual(self.cluster.client().get(f"{LOW}k"), b"new")
+        self.assertEqual(self.cluster.client().get(f"{HIGH}k"), b"stays")
+
+    def test_a_target_that_is_rolled_back_stops_instead_of_redirecting_to_itself(self):
+        self.roll_back_over_a_move(1)
+        self.assertIn("has no data of them", self.attach(1, 0, "--accept-loss"))
+        self.assertTrue(plain(self.node(1)).set(f"{LOW}k", "again"))
+
+    def test_shards_find_each_other_at_new_addresses(self):
+        self.cluster.move(0, 99, 1)
+        for introduce in (lambda: self.attach(1, 0),
+                          lambda: self.cluster.cli("add", self.cluster.url(1)),
+                          lambda: self.succeed("shard", "attach", *map(self.cluster.url, (0, 1)))):
+            self.servers.stop([self.node(0), self.node(1)])
+            for shard, port in enumerate(self.servers.ports(2)):
+                node = self.node(shard)
+                node.port, node.command[node.command.index("--redis-port") + 1] = port, str(port)
+                self.start(shard)
+            introduce()
+            self.assertTrue(ask(self.node(0).port, f"GET {LOW}").endswith(self.cluster.url(1)))
+            self.assertTrue(ask(self.node(1).port, f"GET {HIGH}").endswith(self.cluster.url(0)))
+
+
+class SilentTargetTest(RepairCase):
+    """Shard 2 stops hearing from shard 0 at a chosen step of a move."""
+
+    def setUp(self):
+        super().setUp()
+        self.is_cut = lambda: False
+        (port,) = self.servers.ports(1)
+        flags = [*self.cluster.extra, "--cluster-announce-port", str(port)]
+        self.cluster.groups.append(self.servers.metastore(1, "shard2", flags))
+        relay = Relay(port, self.node(2).port, lambda: self.is_cut())
+        self.addCleanup(relay.listener.close)
+        self.cluster.cli("add", self.cluster.url(2))
+        plain(self.node(0)).mset({f"{LOW}{i}": i for i in range(100)})
+        plain(self.node(0)).set(f"{LOW}ttl", 1, ex=100_000)
+
+    def release_without_telling(self):
+        """Shard 2 does not hear of the release, and shard 0 goes on with another move."""
+        self.take_backup()
+        self.is_cut = lambda: self.cluster.status()["moves"]["released"] > 0
+        self.cluster.order(0, 99, 2)
+        until(self.is_cut)
+        self.cluster.order(16000, 16383, 1)
+        until(lambda: ask(self.node(1).port, f"SET {HIGH} 1") == "+OK")
+
+    def assert_kept_by_shard_0(self):
+        self.assertEqual(plain(self.node(0)).get(f"{LOW}7"), b"7")
+        self.assertEqual(plain(self.node(0)).info("keyspace")["db0"]["expires"], 1)
+        self.assertEqual(plain(self.node(0)).dbsize(), 101)
+        self.cluster.cli("move", "0-99", "--to", "1")
+        self.assertEqual(plain(self.node(1)).get(f"{LOW}7"), b"7")
+        self.assert_undamaged(0)
+
+    def test_a_release_arrives_when_the_target_returns(self):
+        self.release_without_telling()
+        self.is_cut = lambda: False
+        until(lambda: ask(self.node(2).port, f"GET {LOW}7") == "7")
+        self.cluster.cli("move", "0-99", "--to", "0")
+        self.assertEqual(plain(self.node(0)).dbsize(), 101)
+
+    def test_the_source_takes_back_what_a_restored_target_lacks(self):
+        self.release_without_telling()
+        del self.node(2).command[-2:]
+        self.restore(2)
+        self.assertIn("takes back slots 0-99", self.attach(2, 0))
+        self.assert_kept_by_shard_0()
+
+    def test_the_source_takes_back_what_a_lost_target_never_confirmed(self):
+        self.release_without_telling()
+        self.servers.kill(self.node(2))
+        self.assertIn("takes back", self.cluster.cli("remove", "2", "--accept-loss").stdout)
+        self.assert_kept_by_shard_0()
+
+    def test_a_target_asks_for_an_abort_that_it_has_missed(self):
+        self.is_cut = lambda: self.cluster.status()["moves"]["aborted"] > 0
+        plain(self.node(0)).config_set("shard-move-rate", 1000)
+        self.cluster.order(0, 99, 2)
+        until(lambda: self.cluster.status(2)["incoming"])
+        os.kill(self.node(2).pid, signal.SIGSTOP)
+        try:
+            self.cluster.cli("cancel")
+            self.cluster.order(16000, 16383, 1)
+            until(lambda: ask(self.node(1).port, f"SET {HIGH} 1") == "+OK")
+        finally:
+            os.kill(self.node(2).pid, signal.SIGCONT)
+        until(lambda: not self.cluster.status(2)["incoming"])
+        self.assertEqual(plain(self.node(0)).dbsize(), 101)
+
+
+class LostShardTest(RepairCase):
+    SHARDS = 3
+
+    def test_a_lost_shard_is_given_up_while_the_others_serve(self):
+        self.cluster.move(0, 99, 2)
+        plain(self.node(2)).set(f"{LOW}k", "lost")
+        plain(self.node(0)).set(f"{HIGH}k", "stays")
+        refused = self.cluster.cli("remove", "2", "--accept-loss", check=False)
+        self.assertIn("still answers", refused.stderr)
+        self.servers.kill(self.node(2))
+        self.assertIn("--accept-loss", self.cluster.cli("remove", "2", check=False).stderr)
+        self.cluster.cli("remove", "2", "--accept-loss", "--dry-run")
+        self.assertEqual(self.cluster.status()["shards"][2]["status"], "active")
+        self.cluster.cli("remove", "2", "--accept-loss")
+        self.assertTrue(plain(self.node(1)).set(f"{LOW}k", "new", nx=True))
+        self.assertEqual(plain(self.node(0)).get(f"{HIGH}k"), b"stays")
+        self.assertEqual(ask(self.node(0).port, "ACL SETUSER app", 60), "+OK")
+        self.take_backup()
+        self.start(2)
+        until(lambda: "CLUSTERDOWN" in ask(self.node(2).port, f"GET {LOW}k"))
+        self.assertTrue(is_healthy(self.node(0)) and is_healthy(self.node(1)))
+
+
+class ReshardingTest(RepairCase):
+    def test_cancel_stops_a_move_that_is_copying(self):
+        plain(self.node(0)).mset({f"{LOW}{i}": "x" * 1000 for i in range(5000)})
+        plain(self.node(0)).config_set("shard-move-rate", 5000)
+        self.cluster.order(0, 99, 1)
+        until(lambda: self.cluster.status(1)["incoming"])
+        self.cluster.cli("cancel")
+        until(self.cluster.is_settled)
+        self.assertEqual(self.cluster.status()["moves"]["released"], 0)
+
+    def test_a_full_cache_reshards_and_a_full_store_refuses_the_plan(self):
+        self.cluster.move(0, 99, 1)
+        for shard, tag in ((0, HIGH), (1, LOW)):
+            plain(self.node(shard)).mset({f"{tag}{i}": "x" * 1000 for i in range(1500)})
+        plain(self.node(0)).config_set("maxmemory", "2mb")
+        for flags in (["--dry-run"], []):
+            refused = self.cluster.cli("move", "0-99", "--to", "0", *flags, check=False)
+            self.assertEqual(refused.returncode, 1)
+            self.assertIn("above its maxmemory", refused.stderr)
+        plain(self.node(0)).config_set("maxmemory-policy", "allkeys-lru")
+        self.cluster.cli("remove", "1")
+        until(lambda: self.cluster.status()["bytes"] <= 2 << 20)
+
+    def test_a_removed_shard_closes_its_subscribers_and_refuses_messages(self):
+        subscriber = self.enterContext(socket.create_connection((HOST, self.node(1).port), 120))
+        subscriber.sendall(b"SUBSCRIBE news\r\n")
+        self.assertIn(b"subscribe", subscriber.recv(100))
+        self.cluster.cli("remove", "1")
+        self.assertEqual(subscriber.recv(100), b"")
+        for command in ("PUBLISH news text", "SUBSCRIBE news", "PSUBSCRIBE *"):
+            self.assertIn("relays no messages", ask(self.node(1).port, command))
+
+    def test_strict_mode_ends_with_the_last_other_shard_and_sharding_can_start_again(self):
+        plain(self.node(0)).set(f"{LOW}k", "v")
+        self.cluster.move(0, 99, 1)
+        self.take_backup()
+        self.assertIn("cannot be turned", ask(self.node(0).port, "CONFIG SET cluster-strict no"))
+        self.cluster.cli("remove", "1")
+        plain(self.node(0)).config_set("cluster-strict", "no")
+        self.assertEqual(plain(self.node(0)).mget(f"{LOW}k", HIGH), [b"v", None])
+        self.succeed("backup", "--url", self.cluster.url(), "--output", f"{self.backup}.msb")
+        self.assert_undamaged(0)
+        self.start(0)
+        until(lambda: ask(self.node(0).port, "CONFIG SET cluster-strict yes") == "+OK")
+        self.cluster.groups[1] = self.cluster.new_group("again")
+        self.cluster.cli("add", self.cluster.url(1))
+        self.cluster.move(0, 99, 1)
+        self.assertEqual(plain(self.node(1)).get(f"{LOW}k"), b"v")
+
+    def test_a_group_that_cannot_be_reached_at_its_announced_address_is_refused(self):
+        flags = [*self.cluster.extra, "--cluster-announce-port", str(*self.servers.ports(1))]
+        (node,) = self.servers.metastore(1, "hidden", flags)
+        refused = self.cluster.cli("add", address(node), "--dry-run", check=False)
+        self.assertEqual(refused.returncode, 1)
+        self.assertIn("cannot reach the new group at its announced address", refused.stderr)
+
+    def test_a_scan_with_a_hash_tag_reads_only_that_slot(self):
+        client = plain(self.node(0))
+        for tag in (tag_in(0, 0), tag_in(5000, 5000), tag_in(16383, 16383)):
+            client.mset({f"{tag}:{i}": 1 for i in range(50)})
+        for tag in (tag_in(0, 0), tag_in(5000, 5000), tag_in(16383, 16383)):
+            cursor, keys = client.scan(0, f"{tag}:*", 60)
+            self.assertEqual((cursor, len(keys)), (0, 50))
+            self.assertCountEqual(client.scan_iter(f"{tag}:*", 7), keys)
+            self.assertCountEqual(client.keys(f"{tag}:*"), keys)
+        self.assertEqual(len(client.keys("{*}:1")), 3)
+
+
+class ConversionTest(unittest.TestCase):
+    def test_one_command_converts_a_cluster_that_never_restarts(self):
+        servers = self.enterContext(Servers())
+        nodes = servers.metastore(3)
+        groups = [servers.metastore(1, f"new{i}", ["--cluster-enabled", "yes"])[0] for i in (1, 2)]
+        convert = ("shard", "convert", *map(address, groups), "--url", address(nodes[0]))
+        self.assertEqual(ask(nodes[0].port, "ONCE token INCR counter"), ":1")
+        self.assertIn("cluster-enabled is off", tool(*convert).stderr)
+        plain(nodes[0]).config_set("cluster-enabled", "yes")
+        until(lambda: all(plain(node).info("cluster")["cluster_enabled"] for node in nodes))
+        plain(nodes[2]).eval(TRANSFER, 1, "a", "b")
+        self.assertIn("cluster_undeclared_slot_scripts", tool(*convert).stderr)
+        plain(nodes[2]).config_resetstat()
+        done = tool(*convert)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        status = json.loads(plain(nodes[0]).execute_command("SHARD", "STATUS"))
+        self.assertTrue(all(shard["slots"] for shard in status["shards"]))
+        for number, group in enumerate(groups, 1):
+            tool("shard", "move", "0-16383", "--to", number, "--url", address(nodes[0]))
+            self.assertEqual(ask(group.port, "ONCE token INCR counter"), ":1")
+        self.assertIn("cluster-strict needs", ask(nodes[0].port, "CONFIG SET cluster-enabled no"))
+        servers.stop(nodes[:1])
+        self.assertEqual(plain(servers.restart(nodes[0])).info("cluster")["cluster_enabled"], 1)
+
+
+if __name__ == "__main__":
+    unittest.main()
