@@ -45,6 +45,7 @@ BackupService::BackupService(BackupServiceOptions options, const Clock* clock)
             .log = options_.host.log,
             .clock = clock,
             .headroom_bytes = HeadroomBytes(options_),
+            .log_files_bytes = kLogFilesBytes,
             .free_bytes = FreeDiskBytes,
             .read_barrier = options_.host.read_barrier},
       saves_(options_.directory, node_.engine, worker_, clock, options_.host.changes) {}

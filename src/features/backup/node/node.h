@@ -1,7 +1,9 @@
 // What downloads, scheduled backups and the log archiver need of the running node. Any thread.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
+#include <filesystem>
 #include <functional>
 #include <string>
 
@@ -23,14 +25,26 @@ struct Options {
 };
 
 struct Node {
+  // The Raft log reuses its files, so what they have taken already is not needed a second time.
+  uint64_t Headroom() const {
+    uint64_t taken = 0;
+    std::error_code error;
+    for (std::filesystem::directory_iterator file(data_directory + "/raft", error), end;
+         !error && file != end; file.increment(error)) {
+      std::error_code deleted;
+      const uintmax_t size = file->file_size(deleted);
+      if (!deleted) taken += size;
+    }
+    return headroom_bytes - std::min(taken, log_files_bytes);
+  }
   // Whether writing that much more would leave the data disk with less than the headroom.
   bool IsShortOfSpace(uint64_t bytes = 0) const {
-    return free_bytes(data_directory) < headroom_bytes + bytes;
+    return free_bytes(data_directory) < Headroom() + bytes;
   }
   // Refuses a write to backup-dir that may take the data disk's headroom. Device numbers do not
   // show which file systems share a pool, but those that do run short together.
   Status CheckSpaceFor(uint64_t bytes) const {
-    if (!IsShortOfSpace(bytes) || free_bytes(options.directory) >= headroom_bytes + bytes) {
+    if (!IsShortOfSpace(bytes) || free_bytes(options.directory) >= Headroom() + bytes) {
       return Status::Ok();
     }
     return {Code::kNoSpace, "writing to " + options.directory +
@@ -44,6 +58,7 @@ struct Node {
   const engine::LogStore* log = nullptr;
   const Clock* clock = nullptr;
   uint64_t headroom_bytes = 0;
+  uint64_t log_files_bytes = 0;  // the part of it that is for the files of the Raft log
   std::function<uint64_t(const std::string& directory)> free_bytes;
   // Calls `done`, on any thread, when the engine holds every write that any node acknowledged
   // before this call, or with false if there is no quorum.

@@ -36,7 +36,7 @@ std::string ShardedClusterOf(const engine::Engine& engine) {
 Status MakeRoom(const Node& node, const Repository& repository, const Manifest& manifest) {
   const Repository::Sizes sizes = repository.SizesFor(manifest);
   const uint64_t wanted =
-      sizes.to_copy + (node.IsShortOfSpace(sizes.to_copy) ? node.headroom_bytes : 0);
+      sizes.to_copy + (node.IsShortOfSpace(sizes.to_copy) ? node.Headroom() : 0);
   const auto free_bytes = [&node] { return node.free_bytes(node.options.directory); };
   if (free_bytes() >= wanted || free_bytes() + sizes.history < wanted) return Status::Ok();
   log::warn("deleting the oldest backups and log in {} to make room for a new backup",
