@@ -218,6 +218,21 @@ class SilentTargetTest(RepairCase):
         self.assertIn("takes back slots 0-99", self.attach(2, 0))
         self.assert_kept_by_shard_0()
 
+    def test_the_source_takes_back_what_a_rolled_back_target_lacks(self):
+        data = self.node(2).data
+        self.servers.stop([self.node(2)])
+        shutil.copytree(data, f"{data}.snapshot")
+        self.start(2)
+        self.release_without_telling()
+        self.servers.kill(self.node(2))
+        shutil.rmtree(data)
+        shutil.move(f"{data}.snapshot", data)
+        self.is_cut = lambda: False
+        self.start(2)
+        until(lambda: self.cluster.status(2)["detached"])
+        self.assertIn("takes back slots 0-99", self.attach(2, 0))
+        self.assert_kept_by_shard_0()
+
     def test_the_source_takes_back_what_a_lost_target_never_confirmed(self):
         self.release_without_telling()
         self.servers.kill(self.node(2))

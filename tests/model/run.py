@@ -38,6 +38,12 @@ FAULTS = {
         "FORGET_BEFORE_ACK": "liveness",
         "NO_MOVE_FENCE": "liveness",
     },
+    "shard_rollback": {
+        "ACKNOWLEDGE_UNKNOWN_RELEASE": "safety",
+        "NO_TAKE_BACK": "safety",
+        "NO_DETACH": "liveness",
+        "TARGET_NEVER_ASKS": "liveness",
+    },
     "held_writes": {
         "NO_LANE_FENCE": "safety",
         "OVERTAKE_HELD": "safety",
@@ -50,11 +56,13 @@ QUICK_FAULTS = {"DECISION_BEFORE_LOG", "NO_STEP_NUMBERS", "FORGET_BEFORE_ACK", "
 QUICK = [
     Search("slot_move", "MOVES=2 WRITES=2 FAILURES=1", "safety", "never_returns"),
     Search("slot_move", "MOVES=2 WRITES=1 FAILURES=1", "liveness", optimize="-O1"),
+    Search("shard_rollback", "MOVES=3", "safety liveness"),
     Search("held_writes", "WRITES=4 FREEZES=2", "safety liveness"),
 ]
 LARGE = [
     Search("slot_move", "MOVES=2 WRITES=2 FAILURES=2", "safety liveness", optimize="-O2"),
     Search("slot_move", "MOVES=3 WRITES=2 FAILURES=1", "safety", optimize="-O2"),
+    Search("shard_rollback", "MOVES=5", "safety liveness"),
     Search("held_writes", "WRITES=8 FREEZES=4", "safety liveness"),
 ]
 

@@ -38,7 +38,7 @@ class OrderWatch {
         const Status polled = Poll(shard, &party);
         if (!polled.ok() && !MayPass(polled)) return polled;
         if (!polled.ok()) Notify(&party, "Waiting: " + polled.message());
-        is_idle &= polled.ok() && !party.state->outgoing && !party.state->incoming;
+        is_idle &= polled.ok() && !Concerns(party.state->outgoing) && !party.state->incoming;
       }
       const SlotSet pending = PendingSlots(links_->map());
       if (std::exchange(pending_, pending) != pending) aborts_ = 0;
@@ -59,6 +59,11 @@ class OrderWatch {
     std::optional<ShardState> state;  // when it last answered
     std::string notice;               // the last one that was printed about it
   };
+
+  // A move that waits for some other, silent shard does not hold up these orders.
+  bool Concerns(const std::optional<ShardState::Move>& move) const {
+    return move && parties_.contains(static_cast<ShardId>(move->other_shard));
+  }
 
   uint64_t BytesOf(const SlotSet& slots) const {
     uint64_t sum = 0;

@@ -94,6 +94,9 @@ Report Report::Of(const engine::View& view) {
     report.pending_slots += map.Pending(order).size();
   }
   report.outgoing = shards::ReadOutgoing(view);
+  if (const auto parked = shards::ReadParked(view); !report.outgoing && !parked.empty()) {
+    report.outgoing = parked.front();
+  }
   report.incoming = shards::ReadIncoming(view);
   report.moves = shards::ReadMoveHistory(view);
   const engine::SlotStates* const states = engine::SlotStatesOf(view);

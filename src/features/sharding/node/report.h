@@ -37,8 +37,8 @@ struct Report {
   bool has_map = false;
   shards::ShardId own = shards::kFirstShard;
   bool detached = false;
-  uint64_t pending_slots = 0;  // that orders have yet to move, in all shards
-  std::optional<shards::Outgoing> outgoing;
+  uint64_t pending_slots = 0;                // that orders have yet to move, in all shards
+  std::optional<shards::Outgoing> outgoing;  // or else the oldest parked move
   std::optional<shards::Incoming> incoming;
   shards::MoveHistory moves;
   // Of the slots that this shard serves.

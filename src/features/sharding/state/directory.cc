@@ -200,9 +200,11 @@ Result<std::string> Directory::Run(std::string_view in) {
     if (!other || other->cluster != map.cluster) return Malformed();
     MergeOther(*other, &map);
     const engine::SlotStates* const states = engine::SlotStatesOf(txn());
-    const bool was_rolled_back =
-        txn().machine_version() >= engine::kShardRepairs && states != nullptr &&
-        (shard_recovery::Contradicts(map, *states) || shard_recovery::Contests(*other, map));
+    const bool was_rolled_back = txn().machine_version() >= engine::kShardRepairs &&
+                                 states != nullptr &&
+                                 (shard_recovery::Contradicts(map, *states) ||
+                                  shard_recovery::HasForgottenMove(*before, map, *states) ||
+                                  shard_recovery::Contests(*other, map));
     // The old map stays, because it tells `shard attach` how old the data is.
     if (was_rolled_back || shard_recovery::IsReplaced(*before, *other)) {
       shard_recovery::Detach(txn(), /*term=*/0);

@@ -113,8 +113,18 @@ Result<std::string> MoveTarget::Decide(std::string_view in) {
   if (map && map->detached && decision->phase == Outgoing::Phase::kReleased) {
     return Refusal("the target is detached");
   }
-  RaiseFence(txn_, decision->from, decision->id);
   const std::optional<Incoming> move = ReadIncoming(txn_);
+  // A target that was rolled back must not let the source delete the only copy.
+  if (txn_.machine_version() >= engine::kShardRepairs && map && !IsSameMove(move, *decision) &&
+      decision->phase == Outgoing::Phase::kReleased) {
+    const int slot = decision->slots.Ranges().front().first;
+    const Owner owner = map->OwnerOf(slot);
+    if (owner.epoch < decision->epoch ||
+        (owner.shard == map->own && move && move->slots.Contains(slot))) {
+      return Refusal("the target has never received the slots");
+    }
+  }
+  RaiseFence(txn_, decision->from, decision->id);
   if (!move || !IsSameMove(move, *decision)) return std::string();
   if (decision->phase == Outgoing::Phase::kAborted) {
     Discard(*move);

@@ -35,6 +35,8 @@ constexpr int64_t kUrgentRetryMs = 2;
 constexpr int64_t kRetryMs = 50;
 constexpr int64_t kMaxBackoffMs = 5000;
 constexpr int64_t kOfferTimeoutMs = 1000;
+// After this long, one side of a move no longer waits for the other.
+constexpr int64_t kSilenceMs = 2000;
 constexpr char kWithdrawn[] = "the order was withdrawn";
 
 // A freeze spans a read and a write here, and the last steps and Prepare at the target.
@@ -76,20 +78,22 @@ Status TellDecision(Port& port, const Outgoing& move) {
 }
 
 // The source presumes an abort for a move that it does not remember.
-void AskForDecision(Port& port, const shards::Incoming& move, ShardId own) {
+void AskForDecision(Port& port, const shards::Incoming& move, const shards::ShardMap& map) {
   const Result<std::string> answer = port.Call(
-      move.from, MessageFor(Method::kAskDecision, EncodeFields(own, move.id)), kOfferTimeoutMs);
+      move.from, MessageFor(Method::kAskDecision, EncodeFields(map.own, move.id)), kOfferTimeoutMs);
   if (!answer.ok()) return;
   if (answer->empty()) {
-    Outgoing aborted;
-    aborted.id = move.id;
-    aborted.from = move.from;
-    aborted.slots = move.slots;
-    aborted.phase = Outgoing::Phase::kAborted;
-    std::ignore = port.Propose(kMoveItem, EncodeFields(MoveRequest::kDecide, aborted.Encode()));
+    // The map shows a release that a source which was rolled back has forgotten.
+    const bool is_released = move.prepared && map.SlotsOf(map.own).ContainsAll(move.slots);
+    Outgoing decision;
+    decision.id = move.id;
+    decision.from = move.from;
+    decision.slots = move.slots;
+    decision.phase = is_released ? Outgoing::Phase::kReleased : Outgoing::Phase::kAborted;
+    std::ignore = port.Propose(kMoveItem, EncodeFields(MoveRequest::kDecide, decision.Encode()));
     return;
   }
-  // This shard has acknowledged the release, so it can have the move only after a rollback.
+  // This shard has ended the move before, so it can have the move only after a rollback.
   const Result<std::unique_ptr<engine::View>> view = port.Read();
   const auto open = view.ok() ? shards::ReadIncoming(**view) : std::nullopt;
   if (!open || open->from != move.from || open->id != move.id) return;
@@ -258,7 +262,10 @@ class Mover {
       return Conclude();
     }
     if (Status told = TellDecision(port_, *move); !told.ok()) {
-      if (port_.interest().machine_version() < engine::kShardRepairs) return told;
+      if (port_.interest().machine_version() < engine::kShardRepairs ||
+          port_.Peek()->now_ms() - move->decided_ms < kSilenceMs) {
+        return told;
+      }
       // A silent target must not hold up other moves. It asks for the decision when it returns.
       if (move->phase == Outgoing::Phase::kReleased) {
         return port_.Propose(kMoveItem, EncodeFields(MoveRequest::kPark, move->id)).status();
@@ -323,8 +330,8 @@ void SettleMoves(Port& port) {
       std::ignore = port.Propose(kMoveItem, EncodeFields(MoveRequest::kForget, move.id));
     }
     const std::optional<shards::Incoming> in = shards::ReadIncoming(*port.Peek());
-    if (in && port.Peek()->now_ms() - in->touched_ms > 2 * shards::kMaxFreezeMs) {
-      AskForDecision(port, *in, map->own);
+    if (in && port.Peek()->now_ms() - in->touched_ms > kSilenceMs) {
+      AskForDecision(port, *in, *map);
     }
   }
 }
@@ -338,7 +345,7 @@ Result<std::string> AnswerDecision(Port& port, std::string_view request) {
   std::vector<Outgoing> open = shards::ReadParked(**view);
   if (const auto move = shards::ReadOutgoing(**view)) open.push_back(*move);
   if (std::ranges::count(open, id, &Outgoing::id) > 0) return shards::NotYet("the move is open");
-  return std::string(shard_recovery::ReadRecovery(**view).decisions[to].released == id ? "1" : "");
+  return std::string(shard_recovery::ReadRecovery(**view).decisions[to].released >= id ? "1" : "");
 }
 
 Result<std::string> AnswerOffer(Port& port, std::string_view slots) {

@@ -16,8 +16,7 @@ void WatchMoves(Port& port);
 // source for its decision.
 void SettleMoves(Port& port);
 
-// Method::kAskDecision. The reply is empty for an aborted move, and not for an acknowledged
-// release.
+// Method::kAskDecision. The reply is empty unless this move or a later one was released.
 Result<std::string> AnswerDecision(Port& port, std::string_view request);
 // Method::kOfferSlots: replies with those of the slots that this shard would accept now. It spares
 // the source from beginning moves that would be refused.

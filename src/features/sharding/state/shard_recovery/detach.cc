@@ -76,6 +76,14 @@ bool Contradicts(const shards::ShardMap& map, const engine::SlotStates& states) 
   return owned != states.Readable();
 }
 
+bool HasForgottenMove(const shards::ShardMap& before, const shards::ShardMap& merged,
+                      const engine::SlotStates& states) {
+  return before.owners != merged.owners &&
+         std::ranges::any_of(states.Readable().Slots(), [&](int slot) {
+           return before.OwnerOf(slot) != merged.OwnerOf(slot);
+         });
+}
+
 bool Contests(const shards::ShardMap& other, const shards::ShardMap& own) {
   // An announcement has the epoch 0 for the slots that it says nothing about.
   return std::ranges::any_of(other.owners, [&own](const shards::OwnedRange& theirs) {

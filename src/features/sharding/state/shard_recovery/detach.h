@@ -21,6 +21,10 @@ bool IsReplaced(const shards::ShardMap& own, const shards::ShardMap& other);
 // Whether the map gives the shard a slot that it lacks, or gives away one that it serves. Only a
 // shard whose state went back in time can learn either from others.
 bool Contradicts(const shards::ShardMap& map, const engine::SlotStates& states);
+// Whether the merge has changed the entry of a slot that the shard owned. Only its own log does
+// that, so the slot has left, and perhaps returned, in a time that the shard has forgotten.
+bool HasForgottenMove(const shards::ShardMap& before, const shards::ShardMap& merged,
+                      const engine::SlotStates& states);
 // Whether `other` names another owner for a slot of `own`'s shard at the same epoch. No merge
 // resolves that.
 bool Contests(const shards::ShardMap& other, const shards::ShardMap& own);
