@@ -63,7 +63,7 @@ TEST_F(ScriptCommandsTest, WhatCommandsReadIsCountedToTheScript) {
   Run({"SETRANGE", "s", "10000000", "x"});
   for (int i = 0; i < 1000; ++i) Run({"SET", "k" + std::to_string(i), "v"});
   Run({"SETRANGE", "a", "3000", "x"});
-  for (const char* call : {"'GETRANGE', 's', 0, 1000000", "'BITCOUNT', 's'", "'KEYS', 'none'",
+  for (const char* call : {"'GETRANGE', 's', 0, 1000000", "'BITCOUNT', 's'", "'KEYS', 'none*'",
                            "'LCS', 'a', 'a', 'LEN'"}) {
     const std::string script = std::string("for i = 1, 1000 do redis.call(") + call + ") end";
     EXPECT_EQ(Run({"EVAL", script, "0"}),

@@ -254,15 +254,11 @@ TEST_F(MovingClaimTest, ATokenThatTwoShardsHaveAcceptedKeepsBothReplies) {
   EXPECT_EQ(Once(source_, &source_tokens_, staying, ":4\r\n"), ":4\r\n");
 }
 
-TEST_F(MovingClaimTest, AMoveWaitsForTokensWithoutASlot) {
+TEST_F(MovingClaimTest, TokensWithoutASlotGoWithEveryMove) {
   Once(source_, &source_tokens_, {"user", "old", 1, 2}, ":1\r\n");
-  SetTime(100'000);
-  Once(source_, &source_tokens_, {"user", "new", 1, 2, 7}, ":1\r\n");
-  const Status waiting = coordination::CheckTokensHaveSlots(source_);
-  EXPECT_EQ(waiting.code(), Code::kBusy);
-  EXPECT_NE(waiting.message().find("in 200 s"), std::string::npos) << waiting.message();
-  SetTime(kLimits.retention_ms + 1);
   EXPECT_TRUE(coordination::CheckTokensHaveSlots(source_).ok());
+  CopyTokens(source_, target_, &target_tokens_);
+  EXPECT_EQ(Once(target_, &target_tokens_, {"user", "old", 1, 2, 7}, ":2\r\n"), ":1\r\n");
 }
 
 }  // namespace

@@ -48,12 +48,10 @@ Status ExportTokens(const engine::View& view, const SlotSet& slots,
                     const shards::Participant::Emit& emit) {
   const TokenQueue queue = TokenQueue::Read(view);
   const TokenLimits limits = TokenLimits::Of(engine::ReadClusterSettings(view));
-  const bool moves_slotless =
-      engine::ReadEntrySettings(view).machine_version >= engine::kShardRepairs;
   Status status;
   const auto send = [&](const StoredToken& token) {
     const std::optional<int> slot = token.request.slot;
-    if (status.ok() && (slot ? token.may_move() && slots.Contains(*slot) : moves_slotless) &&
+    if (status.ok() && (!slot || (token.may_move() && slots.Contains(*slot))) &&
         !token.HasExpiredEverywhere(view.now_ms(), limits)) {
       status = emit(EncodeMovingToken(token));
     }
