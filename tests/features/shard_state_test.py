@@ -214,7 +214,7 @@ class MovingStateTest(unittest.TestCase):
 
 
 class FirstMoveTest(unittest.TestCase):
-    def test_an_index_refuses_a_second_shard_and_old_tokens_delay_the_first_move(self):
+    def test_an_index_refuses_a_second_shard_and_old_tokens_delay_no_move(self):
         started = self.enterContext(servers.Servers())
         cluster = Sharded(started, shards=1)
         first = plain(cluster.live())
@@ -227,12 +227,9 @@ class FirstMoveTest(unittest.TestCase):
         first.execute_command("FT.DROPINDEX", "index")
         cluster.cli("add", cluster.url(1))
 
-        cluster.order(0, 99, 1)
-        reason = until(lambda: cluster.status()["moves"]["last_error"])
-        self.assertRegex(reason, r"ONCE tokens .* expires in \d+ s")
-        first.config_set("once-retention", "1")
-        until(cluster.is_settled)
-        self.assertEqual(cluster.status()["moves"]["released"], 1)
+        cluster.move(0, 16383, 1)
+        self.assertEqual(cluster.status()["moves"]["aborted"], 0)
+        self.assertEqual(plain(cluster.live(1)).execute_command("ONCE old INCR counter"), 1)
 
 
 if __name__ == "__main__":
