@@ -101,6 +101,7 @@ command|getkeys command|getkeysandflags: GET k1
 clusterscan cluster|countkeysinslot: 0
 cluster|getkeysinslot: 0 10
 shard|activate shard|join shard|leave shard|register shard|remove shard|sizes: 16383
+shard|giveup shard|meet shard|probe: 16383
 archive|hold cluster|migrateslots cluster|migration cluster|setslot shard|recover shardlink: 1 0
 shard|move: 1 0 0
 cluster|slot-stats: SLOTSRANGE 0 16383

@@ -9,6 +9,7 @@
 
 #include "base/parse.h"
 #include "base/text/operator_text.h"
+#include "client/server_info.h"
 #include "features/sharding/cli/actions.h"
 #include "features/sharding/cli/order_watch.h"
 #include "features/sharding/cli/requests.h"
@@ -90,30 +91,35 @@ Status GiveOrders(ClusterLinks* links, const std::vector<Transfer>& plan) {
 // Moves to a target without room would be aborted again and again. A figure that a shard does not
 // report sets no limit.
 Status CheckRoom(ClusterLinks* links, const std::vector<Transfer>& plan) {
-  const auto number = [links](ShardId shard, const std::string& section, std::string_view field) {
+  std::map<ShardId, std::string> infos;
+  const auto text = [&](ShardId shard, std::string_view field) {
+    if (!infos.contains(shard)) infos[shard] = FetchCapacity(*links, shard);
+    return client::InfoField(infos[shard], field);
+  };
+  const auto number = [&text](ShardId shard, std::string_view field) {
     uint64_t value = 0;
-    return ParseUint64(FetchInfo(links, shard, section, field), &value) ? value : 0;
+    return ParseUint64(text(shard, field), &value) ? value : 0;
   };
   std::map<ShardId, std::pair<uint64_t, uint64_t>> arriving;  // logical bytes, and those on disk
   for (const Transfer& transfer : plan) {
-    const auto logical = static_cast<double>(number(transfer.from, "shards", "shard_bytes"));
-    const auto stored = static_cast<double>(number(transfer.from, "diagnosis", "data_bytes"));
+    const auto logical = static_cast<double>(number(transfer.from, "shard_bytes"));
+    const auto stored = static_cast<double>(number(transfer.from, "data_bytes"));
     const double compression = std::min(1.0, stored / std::max(1.0, logical));
     arriving[transfer.to].first += transfer.bytes;
     arriving[transfer.to].second +=
         static_cast<uint64_t>(compression * static_cast<double>(transfer.bytes));
   }
   for (const auto& [to, bytes] : arriving) {
-    const uint64_t limit = number(to, "memory", "maxmemory");
-    const uint64_t total = number(to, "shards", "shard_bytes") + bytes.first;
+    const uint64_t limit = number(to, "maxmemory");
+    const uint64_t total = number(to, "shard_bytes") + bytes.first;
     if (limit != 0 && bytes.first > 0 && total > limit &&
-        FetchInfo(links, to, "memory", "maxmemory_policy") == "noeviction") {
+        text(to, "maxmemory_policy") == "noeviction") {
       return Status::InvalidArgument(fmt::format(
           "shard {} would hold {}, above its maxmemory of {}; raise maxmemory or add a shard", to,
           FormatSize(total), FormatSize(limit)));
     }
-    const uint64_t free = number(to, "diagnosis", "disk_free_bytes");
-    const uint64_t room = free - std::min(free, number(to, "diagnosis", "disk_reserve_bytes"));
+    const uint64_t free = number(to, "disk_free_bytes");
+    const uint64_t room = free - std::min(free, number(to, "disk_reserve_bytes"));
     if (free != 0 && bytes.second > room) {
       return Status::InvalidArgument(
           fmt::format("shard {} needs about {} of disk space, and has {} above disk-reserve; "

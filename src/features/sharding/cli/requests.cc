@@ -8,7 +8,6 @@
 
 #include "base/parse.h"
 #include "cli/subcommands/progress.h"
-#include "client/server_info.h"
 #include "features/json/parser.h"
 #include "features/json/value.h"
 
@@ -122,10 +121,14 @@ Result<resp::Value> CallOnce(const client::Endpoint& server, client::Client::Arg
   return (*node)->Call(command);
 }
 
-std::string FetchInfo(ClusterLinks* links, shards::ShardId shard, const std::string& section,
-                      std::string_view field) {
-  const Result<resp::Value> info = links->Call(shard, {"INFO", section});
-  return info.ok() ? std::string(client::InfoField(info->text, field)) : "";
+std::string FetchCapacity(const ClusterLinks& links, shards::ShardId shard) {
+  constexpr int64_t kPatienceMs = 3000;
+  for (client::Endpoint member : links.EndpointsOf(shard)) {
+    member.timeout_ms = kPatienceMs;
+    const Result<resp::Value> info = CallOnce(member, {"INFO", "memory", "shards", "diagnosis"});
+    if (info.ok()) return info->text;
+  }
+  return "";
 }
 
 Result<ShardState> FetchState(ClusterLinks* links, shards::ShardId shard) {

@@ -30,9 +30,8 @@ Status RefreshDirectory(ClusterLinks* links);
 // There is one endpoint for each shard.
 Status Introduce(const std::vector<client::Endpoint>& shards);
 
-// Empty if the server does not answer or lacks the field.
-std::string FetchInfo(ClusterLinks* links, shards::ShardId shard, const std::string& section,
-                      std::string_view field);
+// The sections of INFO that tell a shard's size and room. Empty unless a member answers quickly.
+std::string FetchCapacity(const ClusterLinks& links, shards::ShardId shard);
 
 // The parts of SHARD STATUS that the map does not have.
 struct ShardState {
