@@ -132,6 +132,8 @@ TEST(ConfigurationTest, AclLoadIsAllOrNothingAndReadsWhatAclSaveWrote) {
   std::ofstream(file) << saved;
   cluster.Start(0);
   EXPECT_FALSE(CanLogIn(node, "new"));
+  EXPECT_FALSE(CanLogIn(node, "old")) << "a file has brought back a revoked password";
+  EXPECT_EQ(RunAs(node, "admin", {"ACL", "LOAD"}), "OK");
   EXPECT_TRUE(CanLogIn(node, "old"));
 }
 

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <ranges>
 #include <utility>
 
 namespace metastore::sharding {
@@ -190,9 +189,11 @@ class AttachPlanner {
 
   // The active shard with the fewest slots.
   ShardId Heir() {
-    return std::ranges::min(surveys_ | std::views::keys, {}, [this](ShardId id) {
-      return std::pair(known_.Find(id)->status != ShardStatus::kActive, owned_[id].size());
-    });
+    const auto rank = [this](const Surveys::value_type& shard) {
+      return std::pair(known_.Find(shard.first)->status != ShardStatus::kActive,
+                       owned_[shard.first].size());
+    };
+    return std::ranges::min_element(surveys_, {}, rank)->first;
   }
 
   // A running shard learns only of its own new slots. If it passed on those of another one before
