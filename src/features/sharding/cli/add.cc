@@ -139,7 +139,7 @@ class Addition {
   // The tool's own connections prove nothing about those between the shards.
   Status CheckAnnouncedAddresses(const std::string& members) {
     const auto judge = [](const Status& probed, std::string_view who, std::string_view whom) {
-      if (probed.ok() || probed.message().find("unknown subcommand") != std::string::npos) {
+      if (probed.ok() || IsUnknownSubcommand(probed)) {
         return Status::Ok();
       }
       return Status(probed.code(),
