@@ -205,6 +205,10 @@ Status Config::Rewrite(const engine::ClusterSettings* shared) {
     if (FormatValue(*option, written) == FormatValue(*option, loaded_->settings))
       target.skipped.insert(option);
   }
+  // These cannot have changed in memory, so writing them could only undo an edit of the file.
+  for (const auto& [option, is_from_file] : loaded_->given) {
+    if (is_from_file && option->change == OptionChange::kAtStart) target.skipped.insert(option);
+  }
   const Status status = RewriteConfigFile(target, written);
   if (status.ok()) return status;
   return {Code::kReply, "ERR Rewriting config file: " + status.message()};
