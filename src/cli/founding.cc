@@ -92,6 +92,7 @@ Status RestoreOrJoin(const server::Settings& settings, const net::JoinCredential
   }
   if (!founding->joins) {
     RETURN_IF_ERROR(RestoreFirstMember(settings, wait));
+    if (wait->interrupted()) return Status::Ok();
     founding->cluster.clear();
   }
   return MarkRestored(settings);

@@ -135,6 +135,10 @@ Status RestoreFirstMember(const server::Settings& settings, StartupWait* wait) {
   if (outcome == 0) return Status::Ok();
   // Unless it was killed, it has removed what it wrote.
   if (WIFEXITED(outcome)) RETURN_IF_ERROR(engine::RemoveTree(ProgressMarkPath(settings)));
+  if (wait->interrupted()) {
+    log::info("the restore was interrupted, and begins again at the next start");
+    return Status::Ok();
+  }
   return Status::InvalidArgument(
       "the restore failed, and has written the cause to standard error; check restore-from and "
       "restore-until");
