@@ -216,6 +216,28 @@ class ExtensionTest(InitCase):
                              r"(?m)^cluster-slots assigned")
 
 
+class RenamingTest(InitCase):
+    def test_a_host_gets_another_address_and_no_rewrite_undoes_it(self):
+        old, new = HOSTS[2], "127.0.0.9"
+        for renaming, error in ((f"{old}={HOSTS[0]}", "already has"), (f"{new}=a", "has no host"),
+                                (f"{old}=../a", "is not the name"), (old, "needs OLD=NEW")):
+            self.assertIn(error, tool("renew", self.bundle, "--rename", renaming).stdout)
+        self.succeed("renew", self.bundle, "--rename", f"{old}={new}")
+        for path in (*self.bundle.glob("*/metastore.conf"), *self.bundle.glob("*/*.yml")):
+            self.assertNotRegex(path.read_text(), f"(?m)^[^#].*{old}")
+        url = re.search(rf"http://{new}:\d+", (self.bundle / new / "metastore.conf").read_text())[0]
+        self.kill(old)
+        until(lambda: self.client(HOSTS[0]).execute_command("RAFT ADD", 3, url), ignoring=REFUSALS)
+        shutil.copytree(self.root / old / "data", self.bundle / new / "data")
+        self.install(new)
+        until(lambda: self.client(new, ssl_check_hostname=True).get("probe"), ignoring=REFUSALS)
+
+        config = self.root / HOSTS[0] / "metastore.conf"
+        config.write_text(config.read_text().replace(f"//{old}:", f"//{new}:"))
+        self.client(HOSTS[0]).config_rewrite()
+        self.assertNotIn(old, config.read_text())
+
+
 class InterruptedRestoreTest(unittest.TestCase):
     def test_the_next_start_restores_again(self):
         group = self.enterContext(servers.Servers())

@@ -33,6 +33,7 @@ constexpr int64_t kMinMemoryLimitBytes = 512 << 20;
 constexpr std::string_view kPerNodeOptions[] = {"id",
                                                 "cluster",
                                                 "join*",
+                                                "restore-*",
                                                 "peer-*",
                                                 "bind",
                                                 "*port",
@@ -51,6 +52,7 @@ constexpr std::string_view kPerNodeOptions[] = {"id",
                                                 "maxmemory-clients",
                                                 "usage-table",
                                                 "maxclients",
+                                                "replace-empty-member",
                                                 "require-all-founders"};
 
 std::string Ms(int64_t us) { return fmt::format("{:.1f} ms", static_cast<double>(us) / 1000); }

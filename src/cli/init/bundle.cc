@@ -2,6 +2,7 @@
 
 #include <sys/random.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -38,10 +39,17 @@ Status CreatePrivateDirectory(const std::string& path) {
 
 Status WritePrivateFiles(const std::string& directory, const Files& files) {
   for (const auto& [name, text] : files) {
+    const std::string path = fmt::format("{}/{}", directory, name);
     OutputFile file;
-    RETURN_IF_ERROR(file.Open(directory + "/" + name));
+    RETURN_IF_ERROR(file.Open(path));
     RETURN_IF_ERROR(file.Write(text));
     RETURN_IF_ERROR(file.Commit());
+    // After a command under sudo, the directory's owner must still be able to copy the file.
+    struct stat owner = {};
+    if (::geteuid() == 0 && ::stat(directory.c_str(), &owner) == 0 &&
+        ::lchown(path.c_str(), owner.st_uid, owner.st_gid) != 0) {
+      return engine::ErrnoStatus("chown", path, errno);
+    }
   }
   return Status::Ok();
 }
@@ -157,7 +165,7 @@ Status ExtendBundle(const std::string& directory, const Plan& added, bool is_sha
   RETURN_IF_ERROR(hosts.status());
   // The host that was last added to the first group lists all its members.
   auto& [model, lines] = *std::ranges::max_element(*hosts, {}, [](auto& host) {
-    return host.second.contains("cluster-slots") ? 0 : host.second["cluster"].size();
+    return host.second.contains("cluster-enabled") ? 0 : host.second["cluster"].size();
   });
   Result<Plan> plan = PlanOf(lines);
   RETURN_IF_ERROR(plan.status());
@@ -165,8 +173,8 @@ Status ExtendBundle(const std::string& directory, const Plan& added, bool is_sha
   const size_t first = plan->hosts.size();
   plan->hosts.insert(plan->hosts.end(), added.hosts.begin(), added.hosts.end());
   plan->shared_names = added.shared_names;
-  plan->more_options =
-      is_shard ? "cluster-enabled yes\ncluster-slots assigned\n" : "replace-empty-member yes\n";
+  plan->more_options = is_shard ? "cluster-enabled yes\n" : "replace-empty-member yes\n";
+  if (is_shard || lines.contains("cluster-slots")) plan->more_options += "cluster-slots assigned\n";
   RETURN_IF_ERROR(Validate(*plan));
   for (const std::string& host : added.hosts) {
     if (hosts->contains(host)) return {Code::kAlreadyExists, directory + " already has " + host};
@@ -180,6 +188,43 @@ Status ExtendBundle(const std::string& directory, const Plan& added, bool is_sha
     RETURN_IF_ERROR(WriteNode(*plan, i, secrets, *authority, directory + "/" + plan->hosts[i]));
   }
   return Status::Ok();
+}
+
+// The certificate is replaced first and the directory renamed last, so that a run can be repeated.
+Status RenameHost(const std::string& directory, const std::string& from, const std::string& to) {
+  const Result<std::map<std::string, Lines>> hosts = ReadHosts(directory);
+  RETURN_IF_ERROR(hosts.status());
+  if (!hosts->contains(from)) return Status::InvalidArgument(directory + " has no host " + from);
+  if (hosts->contains(to)) return {Code::kAlreadyExists, directory + " already has " + to};
+  Result<Plan> plan = PlanOf(hosts->at(from));
+  RETURN_IF_ERROR(plan.status());
+  plan->hosts = {to};
+  RETURN_IF_ERROR(Validate(*plan));
+  const Result<Credentials> authority = ReadAuthority(directory);
+  RETURN_IF_ERROR(authority.status());
+  const std::string own = directory + "/" + from;
+  std::string text;
+  RETURN_IF_ERROR(ReadText(own + "/node.crt", &text));
+  const Result<std::string> renamed = Reissue(*authority, text, to);
+  RETURN_IF_ERROR(renamed.status());
+  RETURN_IF_ERROR(WritePrivateFiles(own, {{"node.crt", *renamed}}));
+  const std::pair<std::string, std::string> changes[] = {
+      {"//" + Address(from, plan->peer_port), "//" + Address(to, plan->peer_port)},
+      {"'" + Address(from, plan->http_port), "'" + Address(to, plan->http_port)},
+      {"\nbind " + from + "\n", "\n" + ListenOptions(to, plan->peer_port) + "\n"}};
+  for (const auto& [host, lines] : *hosts) {
+    for (const char* name : {"metastore.conf", "prometheus.yml"}) {
+      RETURN_IF_ERROR(ReadText(fmt::format("{}/{}/{}", directory, host, name), &text));
+      for (const auto& [old_text, new_text] : changes) {
+        if (const size_t at = text.find(old_text); at != std::string::npos) {
+          text.replace(at, old_text.size(), new_text);
+        }
+      }
+      RETURN_IF_ERROR(WritePrivateFiles(fmt::format("{}/{}", directory, host), {{name, text}}));
+    }
+  }
+  if (::rename(own.c_str(), (directory + "/" + to).c_str()) == 0) return Status::Ok();
+  return engine::ErrnoStatus("rename", own, errno);
 }
 
 Result<std::vector<std::string>> RenewBundle(const std::string& directory) {
@@ -213,6 +258,7 @@ Status UpdateBundle(const std::string& directory, const std::string& option,
     const std::string own = fmt::format("{}/{}", directory, host);
     std::string text;
     RETURN_IF_ERROR(ReadText(own + "/metastore.conf", &text));
+    if (!lines.contains(option)) text += option + " \n";
     const size_t start = text.find("\n" + option + " ");
     if (start == std::string::npos) continue;
     text.replace(start, text.find('\n', start + 1) - start, fmt::format("\n{} {}", option, value));

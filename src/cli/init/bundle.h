@@ -17,10 +17,14 @@ Status WriteBundle(const Plan& plan, const std::string& directory);
 // Their paths, ports and passwords are those of the first host.
 Status ExtendBundle(const std::string& directory, const Plan& added, bool is_shard);
 
+// Gives a host another name or address in its certificate and in all hosts' files. It keeps its
+// key.
+Status RenameHost(const std::string& directory, const std::string& from, const std::string& to);
+
 // Issues each host's certificate again. Returns the hosts.
 Result<std::vector<std::string>> RenewBundle(const std::string& directory);
 
-// Sets `requirepass` or `cluster-secret` for every host, so that a replaced machine gets it.
+// Sets an option for every host, so that a replaced machine gets it.
 Status UpdateBundle(const std::string& directory, const std::string& option,
                     const std::string& value);
 

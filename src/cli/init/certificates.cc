@@ -23,6 +23,7 @@ struct FreeOpenSsl {
   void operator()(X509_EXTENSION* extension) const { X509_EXTENSION_free(extension); }
   void operator()(EVP_PKEY* key) const { EVP_PKEY_free(key); }
   void operator()(BIGNUM* number) const { BN_free(number); }
+  void operator()(GENERAL_NAMES* names) const { GENERAL_NAMES_free(names); }
   void operator()(BIO* stream) const { BIO_free(stream); }
 };
 template <class T>
@@ -74,6 +75,17 @@ bool Describe(const Profile& profile, X509* issuer, X509* made) {
     if (!extension || !X509_add_ext(made, extension.get(), -1)) return false;
   }
   return true;
+}
+
+bool ReplaceFirstName(const std::string& host, X509* made) {
+  const Owned<GENERAL_NAMES> names(
+      static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(made, NID_subject_alt_name, nullptr, nullptr)));
+  if (!names) return false;
+  GENERAL_NAME_free(sk_GENERAL_NAME_shift(names.get()));
+  GENERAL_NAME* const name = a2i_GENERAL_NAME(
+      nullptr, nullptr, nullptr, IsIpAddress(host) ? GEN_IPADD : GEN_DNS, host.c_str(), 0);
+  return name != nullptr && sk_GENERAL_NAME_unshift(names.get(), name) > 0 &&
+         X509_add1_ext_i2d(made, NID_subject_alt_name, names.get(), 0, X509V3_ADD_REPLACE) == 1;
 }
 
 // Without an issuer, the certificate signs itself.
@@ -132,13 +144,15 @@ Result<Credentials> Issue(const Credentials& authority, const std::vector<std::s
                          issuer.get(), key.get());
 }
 
-Result<std::string> Reissue(const Credentials& authority, const std::string& certificate) {
+Result<std::string> Reissue(const Credentials& authority, const std::string& certificate,
+                            const std::string& host) {
   const Owned<X509> made(PEM_read_bio_X509(ReaderOf(certificate).get(), nullptr, nullptr, nullptr));
   const Owned<EVP_PKEY> key(
       PEM_read_bio_PrivateKey(ReaderOf(authority.key).get(), nullptr, nullptr, nullptr));
   const Owned<BIO> text(BIO_new(BIO_s_mem()));
   if (!made || !key || !text || X509_verify(made.get(), key.get()) != 1 ||
       !SetSerialAndValidity(kNodeDays, made.get()) ||
+      !(host.empty() || ReplaceFirstName(host, made.get())) ||
       X509_sign(made.get(), key.get(), EVP_sha256()) <= 0 ||
       !PEM_write_bio_X509(text.get(), made.get())) {
     return CertificateFailure();

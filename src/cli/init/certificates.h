@@ -23,7 +23,8 @@ Result<Credentials> MakeAuthority();
 // For server and client authentication under each of `names`: DNS names or IP addresses.
 Result<Credentials> Issue(const Credentials& authority, const std::vector<std::string>& names);
 
-// The same certificate, for the same key, valid from now on.
-Result<std::string> Reissue(const Credentials& authority, const std::string& certificate);
+// The same certificate, for the same key, valid from now on. A `host` replaces its first name.
+Result<std::string> Reissue(const Credentials& authority, const std::string& certificate,
+                            const std::string& host = "");
 
 }  // namespace metastore::init

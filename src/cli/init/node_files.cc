@@ -62,7 +62,7 @@ scrape_configs:
 constexpr char kInstallHead[] = R"(#!/bin/sh
 # Usage: install.sh [--prometheus | --replace | --certificates]
 # Installs the files of this directory for metastore.service, and optionally for Prometheus.
-# --replace also starts the node in the place of a lost one. --certificates installs only those.
+# --replace also starts the node in the place of a lost one. --certificates keeps metastore.conf.
 # A file that it replaces is kept with a numbered suffix.
 set -eu
 config={}
@@ -100,15 +100,6 @@ put() {
   done
 }
 
-put metastore "$config" node.key node.crt ca.crt
-if [ "$*" = --certificates ]; then
-  if [ -d /run/systemd/system ]; then systemctl try-reload-or-restart metastore; fi
-  echo "Installed the certificates."
-  exit
-fi
-put metastore "$config" password metastore.conf
-if [ "$*" = --replace ]; then echo "replace-empty-member yes" >>"$config/metastore.conf"; fi
-for path in "$data" "$backup"; do install -d -o metastore -g metastore -m 750 "$path"; done
 mkdir -p /etc/systemd/system/metastore.service.d
 {
   echo "[Service]"
@@ -121,6 +112,15 @@ mkdir -p /etc/systemd/system/metastore.service.d
   fi
 } >/etc/systemd/system/metastore.service.d/init.conf
 if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
+put metastore "$config" node.key node.crt ca.crt
+if [ "$*" = --certificates ]; then
+  if [ -d /run/systemd/system ]; then systemctl try-reload-or-restart metastore; fi
+  echo "Installed the certificates."
+  exit
+fi
+put metastore "$config" password metastore.conf
+if [ "$*" = --replace ]; then echo "replace-empty-member yes" >>"$config/metastore.conf"; fi
+for path in "$data" "$backup"; do install -d -o metastore -g metastore -m 750 "$path"; done
 if [ "$*" = --prometheus ]; then
   cp "$rules" alerts.yml
   put prometheus /etc/prometheus/metastore ca.crt monitor-password alerts.yml
@@ -136,13 +136,13 @@ std::string PasswordHash(const std::string& password) {
   return EncodeHex(hash);
 }
 
+}  // namespace
+
 // On the machine itself, its name may stand for loopback or for the public side of a NAT.
 std::string ListenOptions(const std::string& host, uint64_t peer_port) {
   if (IsIpAddress(host)) return "bind " + host;
   return fmt::format("bind 0.0.0.0 -::\npeer-listen 0.0.0.0:{}", peer_port);
 }
-
-}  // namespace
 
 std::string Address(const std::string& host, uint64_t port) {
   return (host.find(':') == host.npos ? host : "[" + host + "]") + ":" + std::to_string(port);

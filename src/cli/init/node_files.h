@@ -15,6 +15,7 @@ struct Secrets {
 
 // HOST:PORT, with brackets around an IPv6 address.
 std::string Address(const std::string& host, uint64_t port);
+std::string ListenOptions(const std::string& host, uint64_t peer_port);
 
 // `index` is the node's position in plan.hosts.
 std::string NodeConfiguration(const Plan& plan, size_t index, const Secrets& secrets);

@@ -36,7 +36,7 @@ int RunDoctor(CommandLine* line) {
   ServerFlags server(line);
   line->AddOperand(&server.url);
   if (const auto exit_code = line->Parse()) return *exit_code;
-  const Result<client::Endpoint> first = server.ResolveOrLocal();
+  const Result<client::Endpoint> first = server.ResolveOrLocal(/*accepts_expired=*/true);
   if (!first.ok()) return line->Refuse(first.status().message());
   const Result<std::vector<doctor::Node>> members = doctor::Survey(*first);
   if (!members.ok()) return line->Finish(members.status(), kExitNotExamined);

@@ -69,9 +69,18 @@ int RunInit(CommandLine* line) {
 
 int RunRenew(CommandLine* line) {
   std::string directory;
+  std::string renaming;
+  line->Add("--rename OLD=NEW", Into(&renaming), "also give a host another name or IP address");
   line->AddPathOperand(&directory);
   if (const auto exit_code = line->Parse()) return *exit_code;
   if (directory.empty()) return line->Refuse("give the directory that metaStore init wrote");
+  if (!renaming.empty()) {
+    const size_t sign = renaming.find('=');
+    if (sign == std::string::npos) return line->Refuse("--rename needs OLD=NEW");
+    const Status renamed =
+        init::RenameHost(directory, renaming.substr(0, sign), renaming.substr(sign + 1));
+    if (!renamed.ok()) return line->Finish(renamed);
+  }
   const Result<std::vector<std::string>> hosts = init::RenewBundle(directory);
   if (!hosts.ok()) return line->Finish(hosts.status());
   PrintLine(
@@ -85,7 +94,7 @@ int RunRenew(CommandLine* line) {
 
 const Subcommand kRenew = {
     "renew", "renews the certificates that init wrote",
-    "Usage: metaStore renew DIR\n\n"
+    "Usage: metaStore renew DIR [options]\n\n"
     "Issues the certificate of each host in DIR again, with the same key, names and CA.\n",
     RunRenew};
 

@@ -79,10 +79,10 @@ Result<client::Endpoint> ServerFlags::Resolve() const {
   return endpoint;
 }
 
-Result<client::Endpoint> ServerFlags::ResolveOrLocal() const {
+Result<client::Endpoint> ServerFlags::ResolveOrLocal(bool accepts_expired) const {
   Result<client::Endpoint> endpoint = Resolve();
   if (!endpoint.ok()) return endpoint;
-  endpoint->tls.accepts_expired = true;
+  endpoint->tls.accepts_expired = accepts_expired;
   if (is_given_ || !url.empty()) return endpoint;
   const char* const named = std::getenv("METASTORE_CONFIG");
   std::string text;

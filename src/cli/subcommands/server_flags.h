@@ -20,9 +20,9 @@ class ServerFlags {
   // After CommandLine::Parse. Resolve also reads the password file and REDISCLI_AUTH.
   bool IsGiven() const { return is_given_; }
   Result<client::Endpoint> Resolve() const;
-  // For the tools that examine a node. Without any flag it names the TLS port of this machine's
-  // node, if that has one and its configuration file can be read.
-  Result<client::Endpoint> ResolveOrLocal() const;
+  // Without any flag it names the TLS port of this machine's node, if that has one and its
+  // configuration file can be read.
+  Result<client::Endpoint> ResolveOrLocal(bool accepts_expired = false) const;
 
   std::string url;  // public, so that an operand can set it too
 

@@ -93,7 +93,7 @@ int RunStatus(CommandLine* line) {
   if (const auto exit_code = line->Parse()) return *exit_code;
   if (!port.empty() && !server.url.empty()) return line->Refuse("give either a URL or --port");
   if (!port.empty()) server.url = "127.0.0.1:" + port;
-  const Result<client::Endpoint> node = server.ResolveOrLocal();
+  const Result<client::Endpoint> node = server.ResolveOrLocal(/*accepts_expired=*/true);
   if (!node.ok()) return line->Refuse(node.status().message());
   std::signal(SIGPIPE, SIG_IGN);
   // One deadline covers name resolution, the connection, the handshake and the response.

@@ -246,7 +246,7 @@ int RunShardAdd(CommandLine* line) {
   }
   if (address.empty() && group.url.empty()) return line->Refuse("give the new group's HOST:PORT");
   if (group.url.empty()) group.url = address;
-  Result<client::Endpoint> endpoint = group.IsGiven() ? group.Resolve() : cluster.Resolve();
+  Result<client::Endpoint> endpoint = group.IsGiven() ? group.Resolve() : cluster.ResolveOrLocal();
   if (!endpoint.ok()) return line->Refuse(endpoint.status().message());
   endpoint->port = client::Endpoint().port;
   if (const Status parsed = client::ParseUrl(group.url, &*endpoint); !parsed.ok()) {

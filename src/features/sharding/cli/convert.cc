@@ -3,6 +3,7 @@
 
 #include "base/parse.h"
 #include "cli/doctor/survey.h"
+#include "cli/init/bundle.h"
 #include "client/server_info.h"
 #include "features/sharding/cli/actions.h"
 #include "features/sharding/cli/requests.h"
@@ -52,7 +53,8 @@ Status AssignSlots(const Members& members) {
   return Status::Ok();
 }
 
-Status Convert(ClusterLinks* links, const std::vector<client::Endpoint>& groups, bool is_forced) {
+Status Convert(ClusterLinks* links, const std::vector<client::Endpoint>& groups, bool is_forced,
+               const std::string& bundle) {
   Result<Members> members = doctor::Survey(links->endpoint());
   RETURN_IF_ERROR(members.status());
   std::erase_if(*members, [](const doctor::Node& node) { return node.shard.value_or(0) != 0; });
@@ -67,6 +69,7 @@ Status Convert(ClusterLinks* links, const std::vector<client::Endpoint>& groups,
   for (const client::Endpoint& group : groups)
     RETURN_IF_ERROR(AddShard(links, group, /*is_dry_run=*/false));
   RETURN_IF_ERROR(AssignSlots(*members));
+  if (!bundle.empty()) RETURN_IF_ERROR(init::UpdateBundle(bundle, "cluster-slots", "assigned"));
   return Rebalance(links, /*is_dry_run=*/false);
 }
 
@@ -77,6 +80,8 @@ int RunShardConvert(CommandLine* line) {
   Arguments addresses(shards::kMaxShards);
   for (std::string& address : addresses) line->AddOperand(&address);
   line->Add("--force", Into(&is_forced), "do not check that the applications are ready for shards");
+  std::string bundle;
+  line->Add("--bundle DIR", Into(&bundle), "also update the directory that init wrote");
   const ServerFlags server(line);
   if (const auto exit_code = line->Parse()) return *exit_code;
   std::erase(addresses, "");
@@ -87,7 +92,7 @@ int RunShardConvert(CommandLine* line) {
       groups[i].port = client::Endpoint().port;
       RETURN_IF_ERROR(client::ParseUrl(addresses[i], &groups[i]));
     }
-    return Convert(links, groups, is_forced);
+    return Convert(links, groups, is_forced, bundle);
   });
 }
 

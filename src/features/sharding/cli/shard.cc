@@ -77,7 +77,7 @@ int RunShard(CommandLine* line) {
 
 int RunOnCluster(const CommandLine& line, const ServerFlags& server,
                  const std::function<Status(ClusterLinks*)>& action) {
-  const Result<client::Endpoint> endpoint = server.Resolve();
+  const Result<client::Endpoint> endpoint = server.ResolveOrLocal();
   if (!endpoint.ok()) return line.Refuse(endpoint.status().message());
   Result<ClusterLinks> links = ClusterLinks::Open(*endpoint);
   return line.Finish(links.ok() ? action(&*links) : links.status());

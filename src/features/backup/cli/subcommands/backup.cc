@@ -45,7 +45,7 @@ int RunBackup(CommandLine* line) {
   line->Add("--one-shard", Into(&one_shard), "with several shards, back up only that of --url");
   ServerFlags server(line);
   if (const auto exit_code = line->Parse()) return *exit_code;
-  const Result<client::Endpoint> endpoint = server.Resolve();
+  const Result<client::Endpoint> endpoint = server.ResolveOrLocal();
   if (!endpoint.ok()) return line->Refuse(endpoint.status().message());
   if (output == "-" && ::isatty(STDOUT_FILENO) != 0) {
     return line->Refuse("standard output is a terminal");
