@@ -1,9 +1,18 @@
-# Runs docs/operating/first-day.md on three systems under systemd-nspawn. Needs root and the network.
+# Runs the first-day page and the runbook on systems under systemd-nspawn. Needs root and the network.
 
 FIRST_DAY_DIR ?= build/first-day
-.PHONY: first-day-test
-first-day-test:
+.PHONY: first-day-root first-day-test runbook-test
+first-day-root:
 	$(call install_packages,debootstrap systemd-container iproute2 python3-redis redis-server)
 	+@$(AGAIN) deb DIST_DIR="$(FIRST_DAY_DIR)"
 	tests/first_day/make_root.sh "$(FIRST_DAY_DIR)"
+first-day-test: first-day-root
 	FIRST_DAY_DIR="$(FIRST_DAY_DIR)" $(PYTHON_TEST) tests/first_day/first_day_test.py -v
+
+# The runbook begins with the package of 0.3.0, as that release builds it.
+runbook-test: first-day-root
+	+@$(AGAIN) $(RELEASE_d54eab06)
+	mkdir -p "$(FIRST_DAY_DIR)/released"
+	git archive d54eab06 | tar -x -C "$(FIRST_DAY_DIR)/released"
+	cd "$(FIRST_DAY_DIR)/released" && packaging/make_deb.sh "$(abspath $(RELEASE_d54eab06))" .
+	FIRST_DAY_DIR="$(FIRST_DAY_DIR)" $(PYTHON_TEST) tests/first_day/runbook_test.py -v

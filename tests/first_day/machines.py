@@ -49,7 +49,7 @@ def remove_cgroup(group):
 class Machine:
     """`cleanup` is an ExitStack. `hosts` maps all names to their addresses."""
 
-    def __init__(self, name, hosts, base, directory, cleanup):
+    def __init__(self, name, hosts, base, directory, cleanup, options=()):
         self.name, self.address = name, hosts[name]
         self.root, changes, work = (directory / name / part for part in ("root", "upper", "work"))
         for path in (self.root, changes, work):
@@ -57,25 +57,34 @@ class Machine:
         run("mount", "-t", "overlay", "overlay", self.root,
             "-o", f"lowerdir={base},upperdir={changes},workdir={work}")
         cleanup.callback(run, "umount", self.root)
-        # Debian's installer maps the machine's own name to loopback.
-        names = {"localhost": "127.0.0.1", **hosts, name: "127.0.1.1"}
-        (self.root / "etc/hosts").write_text("".join(f"{a} {n}\n" for n, a in names.items()))
-        (self.root / "etc/hostname").write_text(name + "\n")
+        self.write_names(hosts)
         (self.root / "etc/resolv.conf").write_text("")
         (self.root / "etc/machine-id").write_text(os.urandom(16).hex() + "\n")
         # Without a systemd on the host, nothing else gives each machine a group of its own.
         script = ""
         for parent in systemd_cgroups():
-            group = parent / f"first-day-{os.getpid()}-{name}"
+            group = parent / f"first-day-{os.getpid()}-{self.address}"
             group.mkdir()
             cleanup.callback(until, lambda group=group: remove_cgroup(group), ignoring=OSError)
             script += f"echo $$ >'{group}/cgroup.procs'; "
         self.process = subprocess.Popen(
             ["sh", "-ec", script + 'exec "$@"', "-", "systemd-nspawn", "--quiet", "--boot",
              "--register=no", "--keep-unit", "--link-journal=no", "--resolv-conf=off",
-             "--console=pipe", "--network-bridge=hub0", "--machine", name, "-D", self.root],
+             "--console=pipe", "--network-bridge=hub0", "--hostname", name, "-D", self.root,
+             "--machine", self.address.replace(".", "-"), *options],
             stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
         cleanup.callback(self.power_off)
+
+    def write_names(self, hosts):
+        # Debian's installer maps the machine's own name to loopback.
+        names = {"localhost": "127.0.0.1", **hosts, self.name: "127.0.1.1"}
+        (self.root / "etc/hosts").write_text("".join(f"{a} {n}\n" for n, a in names.items()))
+        (self.root / "etc/hostname").write_text(self.name + "\n")
+
+    def move(self, name, address):
+        self.run(f"hostname {name}; ip address flush dev host0; "
+                 f"ip address add {address}/24 dev host0", user="root")
+        self.name, self.address = name, address
 
     def init_pid(self):
         assert self.process.poll() is None, f"systemd-nspawn has exited for {self.name}"

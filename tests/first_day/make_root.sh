@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Usage: make_root.sh DIRECTORY. Makes DIRECTORY/root an empty Debian machine with an administrator.
-# The machines have no route out, so apt's cache gets what Prometheus and the package in DIRECTORY need.
+# The machines have no route out, so apt's cache gets what the pages and the package in DIRECTORY need.
 set -euo pipefail
 root=$1/root
 
@@ -29,5 +29,5 @@ if ! id admin >/dev/null 2>&1; then
 fi
 rm -f /home/admin/metastore_*.deb
 mv /opt/metastore_*.deb /home/admin
-apt-get -qq install --download-only /home/admin/metastore_*.deb prometheus </dev/null
+apt-get -qq install --download-only /home/admin/metastore_*.deb prometheus curl redis-tools </dev/null
 END
