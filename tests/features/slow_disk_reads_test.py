@@ -104,6 +104,7 @@ shard|activate shard|join shard|leave shard|register shard|remove shard|sizes: 1
 shard|giveup shard|meet shard|probe: 16383
 archive|hold cluster|migrateslots cluster|migration cluster|setslot shard|recover shardlink: 1 0
 shard|move: 1 0 0
+shard|secret: accept 0
 cluster|slot-stats: SLOTSRANGE 0 16383
 cluster|count-failure-reports cluster|keyslot cluster|replicas cluster|slaves: 1
 cluster|forget cluster|replicate cluster|set-config-epoch: 1

@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import subprocess
 import sys
 import threading
 import unittest
@@ -79,6 +80,10 @@ class ShardedUpgradeTest(unittest.TestCase):
             self.owner = 1 - self.owner
             self.cluster.move(MOVING_SLOT, MOVING_SLOT, self.owner)
 
+    def rotate_link_secret(self):
+        command = [BINARY, "rotate", "link-secret", "--url", self.cluster.url(), "--overlap", "1"]
+        return subprocess.run(command, capture_output=True, text=True, timeout=600, check=False)
+
     def test_upgrade(self):
         version10.write(self.cluster.client(), "released")
         expected = self.describe()
@@ -90,8 +95,11 @@ class ShardedUpgradeTest(unittest.TestCase):
                 for shard in range(2):
                     for index in range(3):
                         self.assertEqual(self.versions(shard), {released})
+                        self.assertIn("upgrade all members", self.rotate_link_secret().stderr)
                         self.upgrade(shard, index)
                         self.assertEqual(self.describe(), expected)
+                self.assertIn("All 6 nodes", self.rotate_link_secret().stdout)
+                self.cluster.move(MOVING_SLOT, MOVING_SLOT, 1 - self.owner)
             finally:
                 done.set()
             writer.result()

@@ -5,6 +5,7 @@
 #include "features/sharding/node/node_side.h"
 #include "features/sharding/node/options.h"
 #include "features/sharding/state/directory.h"
+#include "features/sharding/state/link_secret.h"
 #include "features/sharding/state/moves.h"
 #include "features/sharding/state/shard_recovery/recovery.h"
 #include "features/sharding/state/shared_state/relay.h"
@@ -18,13 +19,14 @@ namespace {
 void AddState(replica::FeatureSet* features) {
   features->Add<shards::Moves>(30);  // before those that see the slot states change
   features->Add<shards::Directory>(40);
+  features->Add<shards::LinkSecret>(45);
   features->Add<shared_state::SharedState>(110);
   features->Add<shared_state::Relay>(120);
   features->Add<shard_recovery::ShardRecovery>(150);
   features->Add<slot_copy::SlotCopy>(170);  // last, because it closes the record of an entry
 }
 
-constexpr const cli::Subcommand* kSubcommands[] = {&cli::kShard};
+constexpr const cli::Subcommand* kSubcommands[] = {&cli::kShard, &cli::kRotateWithLinks};
 
 }  // namespace
 

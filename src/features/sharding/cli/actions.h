@@ -12,6 +12,8 @@
 namespace metastore::cli {
 
 extern const Subcommand kShard;
+// Adds `link-secret` to `metaStore rotate`.
+extern const Subcommand kRotateWithLinks;
 
 int RunShardAdd(CommandLine* line);
 int RunShardConvert(CommandLine* line);

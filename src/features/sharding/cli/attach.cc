@@ -259,6 +259,19 @@ Status SurveyAtRest(backup::MoveHold* hold, SurveyedShards* all, std::optional<S
   return Status::Ok();
 }
 
+// The link secret may have been rotated since the backup. Only a restored shard takes this one.
+Status AddLinkSecret(const SurveyedShards& all, sharding::AttachPlan* plan) {
+  const auto running = std::ranges::find_if_not(all, IsDetached);
+  // An older version cannot have taken part in a rotation.
+  if (running == all.end() || !running->second.survey.repairs) return Status::Ok();
+  const Result<resp::Value> secret = running->second.Call({"SHARD", "SECRET"});
+  RETURN_IF_ERROR(secret.status());
+  for (const auto& shard : all) {
+    if (IsDetached(shard)) plan->attachments.at(shard.first).map.secret = secret->text;
+  }
+  return Status::Ok();
+}
+
 Status ReturnToCluster(SurveyedShards all, const AttachOptions& options) {
   RETURN_IF_ERROR(AddRunningShards(options.cluster, &all));
   if (std::ranges::none_of(all, IsDetached)) return Reconnect(all, options);
@@ -267,9 +280,10 @@ Status ReturnToCluster(SurveyedShards all, const AttachOptions& options) {
   backup::MoveHold hold(&all);
   RETURN_IF_ERROR(SurveyAtRest(&hold, &all, std::nullopt));
   const sharding::Surveys surveys = backup::SurveysOf(all);
-  const Result<sharding::AttachPlan> plan =
+  Result<sharding::AttachPlan> plan =
       sharding::PlanAttach(surveys, options.revision.value_or(RevisionAboveAllIssued(surveys)));
   if (!plan.ok()) return plan.status();
+  RETURN_IF_ERROR(AddLinkSecret(all, &*plan));
   RETURN_IF_ERROR(Present(*plan, all, options, "Restore a later state of the shard if you can."));
   return options.dry_run ? Status::Ok() : CarryOut(*plan, all);
 }

@@ -11,11 +11,13 @@
 #include <vector>
 
 #include "base/text/encodings.h"
+#include "engine/core/machine_version.h"
 #include "engine/core/system_keys.h"
 #include "features/sharding/node/gossip.h"
 #include "features/sharding/node/messages.h"
 #include "features/sharding/state/directory.h"
 #include "features/sharding/state/directory_edits.h"
+#include "features/sharding/state/link_secret.h"
 #include "machine/shards/copy.h"
 #include "machine/shards/items.h"
 #include "machine/shards/participant.h"
@@ -181,6 +183,24 @@ Status RemoveShard(Port& port, ShardId id) {
   // It would also learn of its removal by itself.
   std::ignore = ReconcileWith(port, id);
   return Status::Ok();
+}
+
+Result<std::string> ReadLinkSecret(Port& port) {
+  const auto is_old = [&port] { return port.interest().machine_version() < engine::kRevocations; };
+  // The version of an idle shard rises only with its next entry. This one changes nothing.
+  if (is_old()) std::ignore = port.Propose(shards::kDirectoryItem, "");
+  const Result<std::unique_ptr<engine::View>> view = port.Read();
+  RETURN_IF_ERROR(view.status());
+  if (is_old()) return shards::LinkSecretNeedsUpgrade();
+  const std::optional<shards::ShardMap> map = shards::ReadShardMap(**view);
+  if (!map) return shards::NotSharded();
+  if (map->detached) return shards::Detached();
+  return map->secret;
+}
+
+Result<std::string> ChangeLinkSecret(Port& port, std::string_view request) {
+  RETURN_IF_ERROR(ReadLinkSecret(port).status());
+  return port.Propose(shards::kLinkSecretItem, request);
 }
 
 }  // namespace metastore::sharding

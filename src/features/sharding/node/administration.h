@@ -39,4 +39,9 @@ Status GiveUpShard(Port& port, ShardId id);
 // For shards that have lost each other's addresses. `map` is the other shard's reply to SHARD MAP.
 Status MeetShard(Port& port, std::string_view map);
 
+// ShardMap::secret. Fails unless this shard can rotate it.
+Result<std::string> ReadLinkSecret(Port& port);
+// Takes a request of link_secret.h.
+Result<std::string> ChangeLinkSecret(Port& port, std::string_view request);
+
 }  // namespace metastore::sharding

@@ -11,6 +11,7 @@
 #include "features/backup/state/records.h"
 #include "features/coordination/state/lock.h"
 #include "features/sharding/state/directory_edits.h"
+#include "features/sharding/state/link_secret.h"
 #include "features/sharding/state/shard_recovery/detach.h"
 #include "features/sharding/state/shared_state/relay.h"
 #include "machine/cluster_options.h"
@@ -241,6 +242,9 @@ Result<std::string> Directory::Register(std::string_view in) {
   ShardMap map = ReadMap().value_or(founded);
   if (map.detached) return Detached();
   if (map.own != kFirstShard) return Refusal("only shard 0 registers shards");
+  if (txn().machine_version() >= engine::kRevocations && LinkSecrets(map.secret).is_rotating()) {
+    return Refusal("the link secret is being rotated; let metaStore rotate link-secret finish");
+  }
 
   const auto known = std::ranges::find_if(map.shards, [&](const Shard& shard) {
     return shard.status != ShardStatus::kRemoved && IsSameGroup(shard.topology, *topology);

@@ -137,6 +137,14 @@ Status ShardMeet(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
       ctx, [map = std::string(args[2])](Port& port) { return sharding::MeetShard(port, map); });
 }
 
+Status ShardSecret(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
+  if (args.size() == 2) return RunForBulk(ctx, sharding::ReadLinkSecret);
+  if (args.size() != 4) return Status(Code::kSyntax);
+  return RunForBulk(ctx, [request = fmt::format("{} {}", args[2], args[3])](Port& port) {
+    return sharding::ChangeLinkSecret(port, request);
+  });
+}
+
 Status ShardProbe(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
   const std::optional<replica::Topology> group = replica::DecodeTopology(args[2]);
   if (!group || group->nodes.size() > kMaxProbedMembers) return Status(Code::kSyntax);
@@ -226,6 +234,9 @@ constexpr CommandSpec kShardSubcommands[] = {
              "Lists a group as a joining shard; a step of `metaStore shard add`."),
     ShardRow("remove shard:integer", 3, kChangesShards, ChangeShard<sharding::RemoveShard>,
              "Removes a leaving shard that has no slots; a step of `metaStore shard remove`."),
+    ShardRow("secret [step secret]", -2, kChangesShards, ShardSecret,
+             "Returns or changes the link secret; a step of `metaStore rotate link-secret`.")
+        .Redacts(IsAfterSubcommand),
     ShardRow("sizes cursor:integer", 3, commands::kAdmin | commands::kNoMulti, ShardSizes,
              "Returns the next cursor, and the number, keys and bytes of some of this shard's "
              "slots.",

@@ -60,7 +60,8 @@ class Connection {
 
   // Null until then.
   const client::Endpoint* member() const { return socket_ ? &socket_->endpoint() : nullptr; }
-  const std::string& token() const { return token_; }
+  // For the messages that are not written yet.
+  void set_token(const std::string& token) { token_ = token; }
   size_t calls() const { return unsent_.size() + sent_.size(); }
   bool Serves(uint64_t caller) const;
   bool IsAwaited() const;
@@ -76,7 +77,7 @@ class Connection {
   Status TakeReplies();
 
   const shards::ShardId to_;
-  const std::string token_;
+  std::string token_;
   // The dialing thread shares it, and may outlive the connection.
   const std::shared_ptr<std::atomic<bool>> closed_ = std::make_shared<std::atomic<bool>>(false);
   std::future<Dialed> dialed_;

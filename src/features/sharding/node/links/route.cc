@@ -32,7 +32,8 @@ void Route::Follow(const shards::ShardMap& map) {
     dial_failed_ms_ = 0;
   }
   for (Entry& entry : entries_) {
-    if (has_new_leader || entry.connection.token() != token_) entry.is_retired = true;
+    if (has_new_leader) entry.is_retired = true;
+    entry.connection.set_token(token_);
     entry.is_ready = true;
   }
 }

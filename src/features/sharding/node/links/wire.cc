@@ -8,6 +8,7 @@
 #include "base/parse.h"
 #include "base/text/encodings.h"
 #include "client/client.h"
+#include "features/sharding/state/link_secret.h"
 #include "machine/shards/items.h"
 #include "machine/shards/move_requests.h"
 #include "resp/writer.h"
@@ -19,25 +20,34 @@ namespace {
 constexpr uint64_t kMaxLinkReplyBytes = commands::kMaxStringBytes + (1 << 20);
 constexpr size_t kMaxLinkErrorBytes = 512;
 
-}  // namespace
-
-std::string LinkToken(const shards::ShardMap& map, shards::ShardId to) {
-  const std::string text = shards::EncodeFields(map.cluster, to, map.secret);
+std::string TokenOf(const shards::ShardMap& map, shards::ShardId to, std::string_view secret) {
+  const std::string text = shards::EncodeFields(map.cluster, to, secret);
   std::array<unsigned char, SHA256_DIGEST_LENGTH> hash{};
   SHA256(reinterpret_cast<const unsigned char*>(text.data()), text.size(), hash.data());
   return EncodeHex(hash);
 }
 
+}  // namespace
+
+std::string LinkToken(const shards::ShardMap& map, shards::ShardId to) {
+  return TokenOf(map, to, shards::LinkSecrets(map.secret).sent);
+}
+
 Status CheckLinkToken(const shards::ShardMap* map, std::string_view shard, std::string_view token) {
-  if (map != nullptr && !map->detached && !map->secret.empty() &&
-      shard == std::to_string(map->own)) {
-    const std::string expected = LinkToken(*map, map->own);
-    if (token.size() == expected.size() &&
-        CRYPTO_memcmp(token.data(), expected.data(), expected.size()) == 0) {
-      return Status::Ok();
+  if (map != nullptr && !map->detached && shard == std::to_string(map->own)) {
+    const shards::LinkSecrets secrets(map->secret);
+    for (const std::string_view secret : {secrets.sent, secrets.other}) {
+      if (secret.empty()) continue;
+      const std::string expected = TokenOf(*map, map->own, secret);
+      if (token.size() == expected.size() &&
+          CRYPTO_memcmp(token.data(), expected.data(), expected.size()) == 0) {
+        return Status::Ok();
+      }
     }
   }
-  return {Code::kReply, "WRONGSHARD this node is not an attached member of the addressed shard"};
+  return {Code::kReply,
+          "WRONGSHARD this node is not an attached member of the addressed shard, or has another "
+          "link secret"};
 }
 
 void WriteLinkCommand(shards::ShardId to, std::string_view token, std::string_view message,

@@ -1,0 +1,74 @@
+#include "features/sharding/state/link_secret.h"
+
+#include <fmt/core.h>
+
+#include <optional>
+
+#include "engine/core/machine_version.h"
+#include "features/sharding/state/directory_edits.h"
+#include "machine/shards/items.h"
+#include "machine/shards/shard_map.h"
+
+namespace metastore::shards {
+namespace {
+
+// A constant of the state machine.
+constexpr size_t kLinkSecretDigits = 64;
+
+Result<std::string> SecretAfter(std::string_view step, std::string_view next, const ShardMap& map) {
+  const LinkSecrets now(map.secret);
+  if (step == "accept") {
+    const bool must_finish = map.own == kFirstShard && now.is_rotating();
+    if (must_finish || next == now.sent || next == now.other) return map.secret;
+    return fmt::format("{} +{}", now.sent, next);
+  }
+  if (step != "send" && step != "drop") return Malformed();
+  if (next == now.sent) {
+    return step == "drop" && !now.is_other_new ? std::string(next) : map.secret;
+  }
+  if (step == "send" && next == now.newest()) return fmt::format("{} -{}", next, now.sent);
+  return Refusal("another rotation or a restore has interfered; run the command again");
+}
+
+}  // namespace
+
+LinkSecrets::LinkSecrets(std::string_view stored) : sent(stored.substr(0, stored.find(' '))) {
+  if (stored.size() < sent.size() + 2) return;
+  is_other_new = stored[sent.size() + 1] == '+';
+  other = stored.substr(sent.size() + 2);
+}
+
+Status LinkSecretNeedsUpgrade() {
+  return Refusal("rotating the link secret needs state machine 11; upgrade all members first");
+}
+
+std::vector<replica::ItemType> LinkSecret::ItemTypes() const {
+  return {{kLinkSecretItem, replica::Touches::kNoKeys, CheckOneArgument}};
+}
+
+void LinkSecret::Apply(const replica::Item& item, bool /*own*/, std::string* reply) {
+  WriteItemReply(Run(item.args[0]), reply);
+}
+
+Result<std::string> LinkSecret::Run(std::string_view request) {
+  if (txn().machine_version() < engine::kRevocations) return LinkSecretNeedsUpgrade();
+  const std::string_view step = request.substr(0, request.find(' '));
+  const std::string_view next = request.substr(request.find(' ') + 1);
+  if (next.size() != kLinkSecretDigits || next.find_first_not_of("0123456789abcdef") != next.npos) {
+    return Refusal("a link secret has 64 hexadecimal digits in lower case");
+  }
+  std::optional<ShardMap> map = ReadShardMap(txn());
+  if (!map) return NotSharded();
+  if (map->detached) return Detached();
+  const Result<std::string> secret = SecretAfter(step, next, *map);
+  RETURN_IF_ERROR(secret.status());
+  if (*secret != map->secret) {
+    map->secret = *secret;
+    WriteShardMap(txn(), *map);
+    // This flushes the state, so that a node that crashes does not start with an earlier secret.
+    txn().events().TouchUsers();
+  }
+  return std::string(LinkSecrets(*secret).newest());
+}
+
+}  // namespace metastore::shards
