@@ -55,6 +55,7 @@
 #include "server/commands/cluster_options.h"
 #include "server/node/declared_users.h"
 #include "server/node/node_service.h"
+#include "server/node/peer_secrets.h"
 #include "server/node/server.h"
 #include "server/node/topology.h"
 #include "server/options/declared_settings.h"
@@ -176,6 +177,7 @@ struct Node {
   std::optional<PidFile> pid_file;
   std::optional<server::DeclaredSettings> declared_settings;
   server::DeclaredUsers declared_users;
+  server::PeerSecrets peer_secrets;
   std::unique_ptr<engine::Engine> engine;
   uint64_t sector_bytes = 0;
   std::unique_ptr<engine::LogStore> log_store;
@@ -319,6 +321,10 @@ replica::ThreadedReplicaOptions MakeReplicaOptions(Node* node) {
   return options;
 }
 
+void RefreshPeerSecrets(Node* node) {
+  node->peer_secrets.Refresh(*node->engine->NewView(0), node->config->settings()->cluster_secrets);
+}
+
 Status OpenTransport(Node* node, StartupWait* wait) {
   const server::Settings& settings = *node->settings;
   const engine::Identity& identity = node->directory->identity();
@@ -329,7 +335,10 @@ Status OpenTransport(Node* node, StartupWait* wait) {
   options.disk_incarnation = identity.disk_incarnation;
   options.tick_ns = kTickMs * 1'000'000;
   options.tls = node->peer_tls();
-  options.current_secrets = [node] { return node->config->settings()->cluster_secrets; };
+  RefreshPeerSecrets(node);
+  options.current_secrets = [node] {
+    return node->peer_secrets.InForce(node->config->settings()->cluster_secrets);
+  };
   options.admit_join = [node](const std::string& user, const std::string& password) {
     return AdmitJoin(node->admitting, user, password);
   };
@@ -489,6 +498,7 @@ int Serve(Node* node) {
         std::exchange(logged_expiry_s, expiry_s) != expiry_s) {
       log::error("{}", server::kCertificateExpired);
     }
+    RefreshPeerSecrets(node);
     node->commands_per_s = server.Stats().commands_per_s;
     for (const auto& service : services) service->EverySecond();
   });

@@ -145,6 +145,42 @@ class RotationTest(InitCase):
         self.assertIn("3 of 3", tool("doctor", METASTORE_CONFIG=str(
             self.root / HOSTS[0] / "metastore.conf")).stdout)
 
+    def restart_with(self, host, secrets):
+        self.kill(host)
+        config = self.root / host / "metastore.conf"
+        config.write_text(re.sub("(?m)^cluster-secret .*", f"cluster-secret {secrets}",
+                                 config.read_text()))
+        (self.root / f"{host}.log").write_text("")
+        self.start(host)
+
+    def test_no_file_brings_back_a_revoked_cluster_secret(self):
+        old = self.client(HOSTS[0]).config_get("cluster-secret")["cluster-secret"]
+        self.succeed("rotate", "cluster-secret", self.root / "secret")
+        new = (self.root / "secret").read_text().strip()
+        self.assertRaisesRegex(redis.ResponseError, "revoked", self.client(HOSTS[0]).config_set,
+                               "cluster-secret", f"{new} {old}")
+        self.await_service(HOSTS)
+        self.assertEqual(self.client(HOSTS[0]).acl_users(), ["default", "monitor"])
+        self.restart_with(HOSTS[1], f"{old} {new}")
+        self.await_service(HOSTS)
+        self.assertIn("has revoked, so that value is ignored; copy", self.log(HOSTS[1]))
+
+        def await_refusals():
+            for node in (1, 2):
+                until(lambda: f"node {node} refuses this node: its cluster-secret is missing or "
+                      "wrong; configure" in self.log(HOSTS[2]), explain=lambda: self.log(HOSTS[2]))
+
+        self.restart_with(HOSTS[2], old)
+        await_refusals()
+        self.assertIn("has revoked, so this node accepts no peer; copy", self.log(HOSTS[2]))
+
+        # An empty node knows no revocations, and offers the old secret to both members.
+        self.kill(HOSTS[2])
+        shutil.rmtree(self.root / HOSTS[2])
+        (self.root / f"{HOSTS[2]}.log").write_text("")
+        self.install(HOSTS[2])
+        await_refusals()
+
 
 class CertificateTest(InitCase):
     def served(self, host):
@@ -214,6 +250,7 @@ class ExtensionTest(InitCase):
         for host in HOSTS:
             self.assertRegex((self.root / host / "metastore.conf").read_text(),
                              r"(?m)^cluster-slots assigned")
+        self.assertIn("All 5 nodes", self.succeed("rotate", "link-secret", "--overlap", 0))
 
 
 class RenamingTest(InitCase):

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <set>
 #include <thread>
 
 #include "base/parse.h"
@@ -14,6 +15,7 @@
 #include "cli/subcommands/table.h"
 #include "client/client.h"
 #include "disk/stream_files.h"
+#include "server/node/peer_secrets.h"
 
 namespace metastore::cli {
 namespace {
@@ -76,6 +78,21 @@ Status SetAndSave(const doctor::Node& member, std::string_view option, std::stri
   return Run(member.endpoint, {"CONFIG", "REWRITE"});
 }
 
+// It comes before the nodes drop the old secrets, because a later run would not know them.
+Status RevokeOldSecrets(const Members& members, const std::string& kept) {
+  std::set<std::string> old;
+  for (const doctor::Node& member : members) {
+    for (const std::string& secret : SplitAtAny(member.Option("cluster-secret"), " ")) {
+      if (secret != kept && secret != "none") old.insert(">" + secret);
+    }
+  }
+  const client::Endpoint& node = members.front().endpoint;
+  for (const std::string& rule : old) {
+    RETURN_IF_ERROR(Run(node, {"ACL", "SETUSER", server::kPeerSecretUser, rule}));
+  }
+  return Run(node, {"ACL", "DELUSER", server::kPeerSecretUser});
+}
+
 Status RotateClusterSecret(const Members& members, const Rotation& rotation) {
   for (const doctor::Node& member : members) {
     if (member.Number("cluster_secret_from_file") == 0) {
@@ -92,6 +109,7 @@ Status RotateClusterSecret(const Members& members, const Rotation& rotation) {
   }
   if (!rotation.bundle.empty())
     RETURN_IF_ERROR(init::UpdateBundle(rotation.bundle, "cluster-secret", rotation.value));
+  RETURN_IF_ERROR(RevokeOldSecrets(members, rotation.value));
   for (const doctor::Node& member : members) {
     RETURN_IF_ERROR(SetAndSave(member, "cluster-secret", rotation.value));
   }

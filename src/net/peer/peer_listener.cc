@@ -330,7 +330,8 @@ void PeerListener::TakeFirst(Connection* from, const Frame& frame) {
 
 void PeerListener::Admit(Connection* from) {
   if (!from->auth.satisfied()) {
-    const std::string reason = "its cluster-secret is missing or wrong";
+    const std::string reason =
+        "its cluster-secret is missing or wrong; configure the value that the members have now";
     WarnOfStranger("refusing a connection to the peer port: " + reason);
     Refuse(&from->socket, hello_->NewRefusal(reason));
     return from->socket.Close();

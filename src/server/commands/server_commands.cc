@@ -32,6 +32,7 @@
 #include "server/dispatch/permissions.h"
 #include "server/node/announced_modules.h"
 #include "server/node/announced_role.h"
+#include "server/node/peer_secrets.h"
 #include "server/node/topology.h"
 #include "server/offload/state_reply.h"
 #include "server/options/shard_forwarding.h"
@@ -118,12 +119,24 @@ Status SetTlsFirst(LocalContext& ctx, Args args, const engine::SettingValues& sh
   return WithTlsOptions(ctx, args, shared, CheckCacheSizes, SetChecked, reply);
 }
 
+bool AddsRevokedSecret(LocalContext& ctx, std::string_view secrets) {
+  const commands::Revocations revoked(*ctx.NewView());
+  const auto now = ctx.config().settings();
+  return std::ranges::any_of(SplitAtAny(secrets, " ,"), [&](const std::string& secret) {
+    return IsRevokedSecret(revoked, secret) &&
+           std::ranges::count(now->cluster_secrets, secret) == 0;
+  });
+}
+
 Status ConfigSet(LocalContext& ctx, Args args, Writer& reply) {
   if (args.size() % 2 != 0) return Syntax();
   for (size_t i = 2; i < args.size(); i += 2) {
     if (EqualsIgnoreCase(args[i], "cluster-enabled") && !EqualsIgnoreCase(args[i + 1], "yes") &&
         shards::PublishedOf(ctx.replica().interest()).states() != nullptr) {
       return Error("ERR cluster-strict needs cluster-enabled; turn cluster-strict off first");
+    }
+    if (EqualsIgnoreCase(args[i], "cluster-secret") && AddsRevokedSecret(ctx, args[i + 1])) {
+      return Error("ERR the cluster has revoked this secret; choose another one");
     }
     if (!EqualsIgnoreCase(args[i], "requirepass")) continue;
     if (ctx.server().users()->RefusesRequirepass(args[i + 1])) {
