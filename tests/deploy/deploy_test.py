@@ -169,6 +169,21 @@ class LintTest(unittest.TestCase):
                               for volume in spec["template"]["spec"]["volumes"]
                               if volume["name"] == "backup"], shared)
 
+    def test_the_documented_stop_file_is_writable_and_ends_with_its_pod(self):
+        pod = of_kind(render({}), "StatefulSet")[0]["spec"]["template"]["spec"]
+        container, = pod["containers"]
+        path = container["lifecycle"]["preStop"]["exec"]["command"][-1]
+        self.assertIn(f"-- touch {path}\n", (ROOT / "docs/operating/containers.md").read_text())
+        mount, = (m for m in container["volumeMounts"] if m["mountPath"] == os.path.dirname(path))
+        self.assertNotIn("readOnly", mount)
+        self.assertIn(mount["name"], [v["name"] for v in pod["volumes"] if "emptyDir" in v])
+
+    def test_larger_volumes_change_no_pod(self):
+        before, after = (of_kind(render({"persistence": {"size": size}}), "StatefulSet")[0]["spec"]
+                         for size in ("10Gi", "50Gi"))
+        self.assertNotEqual(before.pop("volumeClaimTemplates"), after.pop("volumeClaimTemplates"))
+        self.assertEqual(before, after)
+
     def test_mistaken_values_are_named(self):
         for values, named in (({"tls": {"enabled": True}}, "tls.existingSecret"),
                               ({"replicas": 0}, "replicas"), ({"replica": 3}, "replica"),
@@ -255,6 +270,7 @@ class ChartTest(RunningTest):
     def mounted_secrets(self, pod):
         mounts = {m["name"]: m["mountPath"] for m in pod["containers"][0]["volumeMounts"]}
         return {f"{mounts[volume['name']]}/{key}": text for volume in pod["volumes"]
+                if "secret" in volume
                 for key, text in self.secrets[volume["secret"]["secretName"]].items()}
 
     def run_hook(self, values):

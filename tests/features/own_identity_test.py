@@ -136,10 +136,10 @@ class PreStopTest(StartingCase):
             self.assertEqual(error.code, 503)
             return False
 
-    def hook(self, node):
+    def hook(self, node, stop_file="absent"):
         script = servers.ROOT / "deploy/helm/metastore/files/pre-stop.sh"
-        process = subprocess.Popen(["sh", "-x", script, self.route(node), "0"], text=True,
-                                   stderr=subprocess.PIPE)
+        command = ["sh", "-x", script, self.route(node), "0", self.servers.directory / stop_file]
+        process = subprocess.Popen(command, text=True, stderr=subprocess.PIPE)
         self.enterContext(process)
         self.addCleanup(process.kill)
         return process
@@ -153,6 +153,11 @@ class PreStopTest(StartingCase):
         hook = self.hook(others[0])
         self.assertIn("+ sleep 1\n", hook.stderr)
         self.assertEqual(self.hook(down).wait(60), 0)
+        released = self.hook(others[1], "stop")
+        self.assertIn("+ sleep 1\n", released.stderr)
+        (self.servers.directory / "stop").touch()
+        self.assertEqual(released.wait(60), 0)
+        self.assertIsNone(hook.poll())
         down = self.servers._start(down.name, down.command, down.port, down.http_port)
         self.assertEqual(hook.wait(60), 0)
         for node in (down, others[1]):

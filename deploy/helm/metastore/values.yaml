@@ -29,6 +29,7 @@ tls:
   authClients: true
 
 persistence:
+  # Before changing this on an installed release, see docs/operating/containers.md.
   size: 10Gi
   # Empty means the default class.
   storageClass: ""
@@ -79,7 +80,8 @@ service:
 
 # How long a pod may wait for its peers and open its data before it is restarted.
 startupSeconds: 3600
-# How long a deleted pod keeps running while another member is down.
+# How long a deleted pod keeps running while another member is down. To end the wait earlier:
+# kubectl exec POD -- touch /run/metastore/stop
 stopWaitSeconds: 604800
 clusterDomain: cluster.local
 # Set this if pods reach each other over IPv6.

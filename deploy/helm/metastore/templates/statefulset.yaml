@@ -74,6 +74,7 @@ spec:
                   - pre-stop.sh
                   - {{ lower $scheme }}://127.0.0.1:12380/-/may-stop
                   - "3"
+                  - /run/metastore/stop
           startupProbe:
             httpGet: {path: /-/live, port: http, scheme: {{ $scheme }}}
             periodSeconds: 2
@@ -99,6 +100,7 @@ spec:
               drop: [ALL]
           volumeMounts:
             - {name: data, mountPath: /data}
+            - {name: run, mountPath: /run/metastore}
             {{- if .Values.backup.enabled }}
             - {name: backup, mountPath: /backup}
             {{- end }}
@@ -107,6 +109,9 @@ spec:
             - {name: tls, mountPath: /etc/metastore/tls, readOnly: true}
             {{- end }}
       volumes:
+        # For the file that ends the hook's wait. It needs no disk space and ends with the pod.
+        - name: run
+          emptyDir: {medium: Memory, sizeLimit: 1Mi}
         - name: auth
           secret:
             secretName: {{ include "metastore.secret" . | quote }}
