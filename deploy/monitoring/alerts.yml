@@ -167,3 +167,22 @@ groups:
         annotations:
           summary: Slot moves from shard {{ $labels.shard }} are aborted repeatedly.
           description: Remove the cause shown by metaStore status, or run SHARD CANCEL.
+      - alert: MetaStoreWritesRefused
+        expr: increase(metastore_commands_refused_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Commands were refused with {{ $labels.error }}.
+          description: MISCONF means a full disk, OOM maxmemory or command-memory, and READONLY a live import.
+      - alert: MetaStoreConnectionsRefused
+        expr: increase(metastore_connections_rejected_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The node has refused connections.
+          description: Look for leaked connections, and check maxclients, the limit on open files and protected-mode.
+      - alert: MetaStoreSlowCommands
+        expr: histogram_quantile(0.99, rate(metastore_command_latency_seconds_bucket[5m])) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The 99th percentile of {{ $labels.kind }} latency exceeds 250 ms.
+          description: Run metaStore doctor, also with --slow-commands and --hot-keys.

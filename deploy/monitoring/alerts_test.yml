@@ -380,3 +380,53 @@ tests:
             exp_annotations:
               summary: Slot moves from shard 1 are aborted repeatedly.
               description: Remove the cause shown by metaStore status, or run SHARD CANCEL.
+  - interval: 1m
+    input_series:
+      - series: metastore_commands_refused_total{instance="good",error="OOM"}
+        values: 0+0x9 7+0x30
+      - series: metastore_commands_refused_total{instance="bad",error="OOM"}
+        values: 0+0x27 1+0x12
+    alert_rule_test:
+      - alertname: MetaStoreWritesRefused
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, error: OOM}
+            exp_annotations:
+              summary: Commands were refused with OOM.
+              description: MISCONF means a full disk, OOM maxmemory or command-memory, and READONLY a live import.
+  - interval: 1m
+    input_series:
+      - series: metastore_connections_rejected_total{instance="good"}
+        values: 0+0x9 7+0x30
+      - series: metastore_connections_rejected_total{instance="bad"}
+        values: 0+0x27 1+0x12
+    alert_rule_test:
+      - alertname: MetaStoreConnectionsRefused
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: The node has refused connections.
+              description: Look for leaked connections, and check maxclients, the limit on open files and protected-mode.
+  - interval: 1m
+    input_series:
+      - series: metastore_command_latency_seconds_bucket{instance="good",kind="write",le="0.131072"}
+        values: 0+995x40
+      - series: metastore_command_latency_seconds_bucket{instance="good",kind="write",le="0.524288"}
+        values: 0+1000x40
+      - series: metastore_command_latency_seconds_bucket{instance="good",kind="write",le="+Inf"}
+        values: 0+1000x40
+      - series: metastore_command_latency_seconds_bucket{instance="bad",kind="write",le="0.131072"}
+        values: 0+950x40
+      - series: metastore_command_latency_seconds_bucket{instance="bad",kind="write",le="0.524288"}
+        values: 0+1000x40
+      - series: metastore_command_latency_seconds_bucket{instance="bad",kind="write",le="+Inf"}
+        values: 0+1000x40
+    alert_rule_test:
+      - alertname: MetaStoreSlowCommands
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, kind: write}
+            exp_annotations:
+              summary: The 99th percentile of write latency exceeds 250 ms.
+              description: Run metaStore doctor, also with --slow-commands and --hot-keys.

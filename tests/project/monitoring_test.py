@@ -69,6 +69,20 @@ class MonitoringTest(NodesTest):
             used = set(re.findall(r"metastore_(\w+)", (MONITORING / name).read_text()))
             self.assertEqual(used - known, set(), name)
 
+    def test_refused_writes_and_connections_are_counted(self):
+        (node,) = self.servers.metastore()
+        client = connect(node)
+        client.set("k", "v" * 1000)
+        self.assertEqual(metrics(node)['commands_refused_total{error="OOM"}'], 0)
+        client.config_set("maxmemory", 1)
+        self.assertRaisesRegex(redis.ResponseError, "maxmemory", client.set, "l", "v")
+        client.config_set("maxclients", 1)
+        self.assertRaises(redis.ConnectionError, connect(node).ping)
+        client.config_set("maxclients", 100)
+        values = metrics(node)
+        self.assertEqual(values['commands_refused_total{error="OOM"}'], 1)
+        self.assertGreater(values["connections_rejected_total"], 0)
+
     def test_the_documented_scrape_works_with_a_password(self):
         (node,) = self.servers.metastore()
         connect(node).config_set("requirepass", "secret")

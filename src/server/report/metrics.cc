@@ -104,6 +104,13 @@ std::string MetricsText(Server& server) {
                 fmt::format("{{command=\"{}\"}}", server.commands().at(i).full_name),
                 stats.commands[i].calls);
   }
+  // Scripts can invent error codes, so only these become labels.
+  text.Type("commands_refused_total", "counter", "Commands refused with that error code.");
+  for (const char* code : {"MISCONF", "OOM", "READONLY"}) {
+    const auto found = stats.errors.find(code);
+    text.Sample("commands_refused_total", Label("error", code),
+                found == stats.errors.end() ? 0 : found->second);
+  }
   text.Type("command_latency_seconds", "histogram",
             "Time from accepting a command to answering it.");
   text.Buckets("command_latency_seconds", "read", stats.read_latency);
