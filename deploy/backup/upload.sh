@@ -36,6 +36,8 @@ upload() {
     rclone copyto "$from/$manifest" "$to/$manifest"
   done
   uploaded=yes
+  # Tells `metaStore doctor` that these backups have a copy elsewhere.
+  touch "$from/UPLOADED" || echo "upload.sh: metaStore doctor will not know of this upload" >&2
 
   sort "$work/manifests" "$work/data" | comm -13 - "$work/remote" >"$work/expired"
   # Retention removes the lowest numbers. After a volume is replaced the numbers start again, and

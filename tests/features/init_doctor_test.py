@@ -1,6 +1,7 @@
 """metaStore init, metaStore doctor, and the cluster's throughput on the status page."""
 
 import json
+import os
 import pathlib
 import re
 import socket
@@ -13,6 +14,8 @@ import unittest
 import urllib.request
 
 import servers
+from shard_support import Sharded, plain, tag_in
+from waiting import until
 
 HOSTS = ["127.0.0.1", "127.0.0.2", "127.0.0.3"]
 PATIENCE_S = 60
@@ -114,7 +117,8 @@ class DoctorTest(Case):
         target = [f"rediss://{HOSTS[0]}:{ports[0]}", *trust]
         login = [*target, "--password-file", self.bundle / "password"]
         self.doctor(login, "ok +members +3 of 3", "ok +alarms", "ok +clocks", "ok +options",
-                    "ok +round trips +at most", "ok +ports", "ok +backups")
+                    "ok +round trips +at most", "ok +ports", "ok +backups",
+                    "FIX +backup disk +node 3: backup-dir is on the file system of data-dir")
         code, text = run("doctor", *target)
         self.assertEqual(code, 2)
         self.assertIn("NOAUTH", text)
@@ -143,11 +147,118 @@ class DoctorTest(Case):
                         f"HTTP port {node.http_port} is open", "may run DEBUG",
                         "no node takes scheduled backups")
 
+    def test_backups_on_the_data_disk_need_an_upload(self):
+        running = self.enterContext(servers.Servers())
+        store = running.directory / "store"
+        node, = running.metastore(extra=["--backup-dir", str(store), "--backup-interval", "1"])
+        target = [f"{servers.HOST}:{node.port}"]
+        self.doctor(target, "FIX +backup disk +node 1")
+        # object_storage.py runs the script with the real rclone.
+        for name, code, is_marked in (("false", 1, False), ("true", 0, True)):
+            (self.directory / name).mkdir()
+            (self.directory / name / "rclone").write_text(
+                f'#!/bin/sh\ncase "$*" in *--files-from-raw*) cat >/dev/null;; esac\n{name}\n')
+            (self.directory / name / "rclone").chmod(0o755)
+            done = subprocess.run([servers.ROOT / "deploy/backup/upload.sh", store, "remote:"],
+                                  env={"PATH": f"{self.directory / name}:{os.defpath}"})
+            self.assertEqual((done.returncode, any(store.glob("*/*/UPLOADED"))), (code, is_marked))
+        self.doctor(target, "ok +backup disk")
+
+    def test_backups_on_another_file_system_need_none(self):
+        store = self.enterContext(tempfile.TemporaryDirectory(dir="/dev/shm"))
+        running = self.enterContext(servers.Servers())
+        if os.stat(store).st_dev == running.directory.stat().st_dev:
+            self.skipTest("the data is in /dev/shm too")
+        node, = running.metastore(extra=["--backup-dir", store])
+        self.doctor([f"{servers.HOST}:{node.port}"], "ok +backups", "ok +backup disk")
+
+    def test_rwf_nowait_is_probed_on_the_data_directory(self):
+        for parent in (self.directory, "/dev/shm"):
+            with tempfile.TemporaryDirectory(dir=parent) as data, servers.Servers() as running:
+                port, http, peer = running.ports(3)
+                running.restart(servers.Server("node", None, port, http, None, [
+                    servers.metastore_binary(), "--data-dir", data, "--redis-port", str(port),
+                    "--port", str(http), "--cluster", f"http://{servers.HOST}:{peer}"]))
+                verdict = "ok"
+                with open(f"{data}/IDENTITY") as file:
+                    try:
+                        os.preadv(file.fileno(), [bytearray(1)], 0, os.RWF_NOWAIT)
+                    except OSError as error:
+                        verdict = "ok" if isinstance(error, BlockingIOError) else "FIX"
+                self.doctor([f"{servers.HOST}:{port}"], verdict + " +file system")
+
+    def test_both_shards_of_a_move_lack_a_backup_until_they_take_one(self):
+        running = self.enterContext(servers.Servers())
+        store, away = running.directory / "store", running.directory / "away"
+        cluster = Sharded(running, extra=["--backup-dir", str(store)])
+        target, healthy = [cluster.url()], "(?s)ok +backups.*ok +backups"
+        self.doctor(target, healthy)
+        store.rename(away)
+        store.touch()  # a file, so that backups fail
+        cluster.move(0, 99, 1)
+        self.doctor(target, "(?s)(FIX +backups +the shard has no backup since its last.*){2}")
+        store.unlink()
+        away.rename(store)
+        self.doctor(target, healthy)
+
     def test_redis_is_not_examined(self):
         with servers.Servers() as running:
             code, text = run("doctor", f"{servers.HOST}:{running.redis().port}")
         self.assertEqual(code, 2)
         self.assertIn("is not a metaStore node", text)
+
+
+class ListingTest(unittest.TestCase):
+    def setUp(self):
+        self.running = self.enterContext(servers.Servers())
+        self.cluster = Sharded(self.running, nodes=2)
+        self.cluster.move(0, 99, 1)
+        self.keys = [tag_in(100, 200) + "a", tag_in(0, 99) + "b"]
+        self.nodes = [(shard, node) for shard in (0, 1) for node in self.cluster.groups[shard]]
+        until(lambda: run("doctor", self.cluster.url(), "--slow-commands")[0] == 0)
+
+    def test_slow_commands_of_all_members_are_merged_and_a_missing_one_is_named(self):
+        for number, (_, node) in enumerate(self.nodes):
+            plain(node).config_set("slowlog-log-slower-than", 0, "slowlog-max-len", 1000)
+            plain(node).slowlog_reset()
+            plain(node).eval_ro(f"--{number}\x1b\nfor i = 1, 5e6 do end", 0)
+            plain(node).config_set("slowlog-log-slower-than", -1)
+        code, text = run("doctor", self.cluster.url(1), "--slow-commands")
+        self.assertEqual(code, 0, text)
+        for number, (shard, _) in enumerate(self.nodes):
+            self.assertRegex(text, rf"shard {shard} node {number % 2 + 1} .* --{number}\\x1b")
+        times = [int(line.split()[0]) for line in text.splitlines()[1:]]
+        self.assertEqual(times, sorted(times, reverse=True))
+        self.running.kill(self.nodes[3][1])
+        code, text = run("doctor", self.cluster.url(), "--slow-commands")
+        self.assertEqual(code, 1)
+        self.assertRegex(text, "(?s)(?=.*shard 1 node 2 is left out).*shard 1 node 1 ")
+
+    def test_hot_keys_are_summed_over_the_members_of_each_shard(self):
+        doctor = self.enterContext(subprocess.Popen(
+            [servers.metastore_binary(), "doctor", self.cluster.url(), "--hot-keys", "2"],
+            stdout=subprocess.PIPE, text=True))
+        readers = [(shard, plain(node, single_connection_client=True))
+                   for shard, node in self.nodes]
+        for _, reader in readers:
+            reader.execute_command("READONLY")
+        while doctor.poll() is None:
+            for shard, reader in readers:
+                reader.get(self.keys[shard])
+        by_bytes = doctor.stdout.read().split("Bytes")[1]
+        self.assertEqual(doctor.returncode, 0)
+        sums = [0, 0]
+        for shard, reader in readers:
+            sums[shard] += reader.execute_command("HOTKEYS GET")[0][-1][1]
+        self.assertCountEqual(by_bytes.splitlines()[1:],
+                              [f"{sums[n]:12}  {n:<7}{self.keys[n]}" for n in (0, 1)])
+
+        readers[0][1].execute_command("HOTKEYS START METRICS 1 CPU")
+        code, text = run("doctor", self.cluster.url(), "--hot-keys", 1)
+        self.assertEqual(code, 1)
+        self.assertRegex(text, "shard 0 node 1 is left out: .*already in progress")
+        for args in (["0"], ["3601"], ["-1"], ["x"], ["1", "--slow-commands"]):
+            self.assertEqual(run("doctor", self.cluster.url(), "--hot-keys", *args)[0], 2, args)
 
 
 class ThroughputTest(unittest.TestCase):

@@ -106,7 +106,8 @@ class ObjectStorageTest(BackupCase):
         connect(node).flushall()
         self.servers.stop([node])
         self.shell(UPLOAD)
-        uploaded = names_in(self.store)
+        (mark,) = self.store.rglob("UPLOADED")
+        uploaded = names_in(self.store) - {mark.relative_to(self.store)}
 
         shutil.rmtree(self.store)
         self.assertIn("holds no backup", self.shell(UPLOAD, succeeds=False))

@@ -166,6 +166,18 @@ Verdict CheckDisk(const Nodes& nodes) {
   return verdict;
 }
 
+Verdict CheckFileSystem(const Nodes& nodes) {
+  Verdict verdict = {"file system", "no node lacks RWF_NOWAIT"};
+  for (const Node& node : nodes) {
+    if (node.Number("lacks_rwf_nowait") == 0) continue;
+    Report(node, "the file system of data-dir does not support RWF_NOWAIT",
+           "Reads from the kernel's page cache are slower. Move data-dir to ext4 or XFS; until "
+           "then, a larger block-cache helps.",
+           &verdict);
+  }
+  return verdict;
+}
+
 Verdict CheckMemory(const Nodes& nodes) {
   Verdict verdict = {"memory"};
   int64_t most_percent = 0;
@@ -266,7 +278,7 @@ std::vector<Verdict> JudgeGroup(const Nodes& members) {
   const Nodes examined = Examined(members);
   if (examined.empty()) return verdicts;
   for (const auto check : {CheckAlarms, CheckFsync, CheckClocks, CheckRoundTrips, CheckDisk,
-                           CheckMemory, CheckOptions, CheckPorts}) {
+                           CheckFileSystem, CheckMemory, CheckOptions, CheckPorts}) {
     verdicts.push_back(check(examined));
   }
   for (const FeatureSpec* spec : FeatureSpecs()) {

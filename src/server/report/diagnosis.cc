@@ -1,8 +1,12 @@
 // INFO diagnosis: what `metaStore doctor` reads from each node.
 
+#include <fcntl.h>
 #include <fmt/core.h>
+#include <sys/uio.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 
 #include "base/text/encodings.h"
 #include "config/config.h"
@@ -17,6 +21,17 @@ namespace {
 std::string AnnouncedAddress(const replica::ReplicaInfo& info, raft::NodeId id) {
   const replica::TopologyNode* node = replica::FindNode(info.cluster->topology, id);
   return node == nullptr ? "" : fmt::format("{} {} {}", node->host, node->port, node->tls_port);
+}
+
+bool RefusesNowaitReads(const std::string& path) {
+  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  if (fd < 0) return false;
+  char byte = 0;
+  const iovec buffer{&byte, 1};
+  // EAGAIN only means that the byte is not cached.
+  const bool refuses = ::preadv2(fd, &buffer, 1, 0, RWF_NOWAIT) < 0 && errno != EAGAIN;
+  ::close(fd);
+  return refuses;
 }
 
 }  // namespace
@@ -49,6 +64,7 @@ void DiagnosisSection(const Source& s, Report* out) {
   out->Field("disk_size_bytes", overview.disk_size_bytes);
   out->Field("disk_free_bytes", overview.disk_free_bytes);
   out->Field("disk_reserve_bytes", settings->disk_reserve_bytes);
+  out->Field("lacks_rwf_nowait", RefusesNowaitReads(settings->data_dir + "/IDENTITY") ? 1 : 0);
   out->Field("data_bytes", overview.engine.sst_bytes + overview.engine.blob_bytes);
   out->Field("resident_bytes", overview.memory.resident_bytes);
   out->Field("memory_limit_bytes", MemoryLimit());

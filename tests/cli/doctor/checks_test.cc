@@ -49,6 +49,8 @@ TEST_F(DoctorChecksTest, EachFigureBeyondItsLimitNamesItsNode) {
       {"data_bytes", "500000000", "disk, node 2: a snapshot"},
       {"resident_bytes", "950000000", "memory, node 2: it uses 95%"},
       {"backup_age_s", "8000", "backups, node 2: its last backup is 8000 s old"},
+      {"backup_on_data_disk", "1", "backup disk, node 2: backup-dir is on the file system of"},
+      {"lacks_rwf_nowait", "1", "file system, node 2"},
       {"peer_listen", "10.0.0.2:12379", "ports, node 2: any host"}};
   const Node healthy = nodes_[1];
   for (const auto& words : cases) {
@@ -56,6 +58,13 @@ TEST_F(DoctorChecksTest, EachFigureBeyondItsLimitNamesItsNode) {
     nodes_[1].fields[words[0]] = words[1];
     EXPECT_THAT(Findings(), ::testing::StartsWith(words[2]));
   }
+}
+
+TEST_F(DoctorChecksTest, OnlyARecentUploadExcusesBackupsOnTheDataDisk) {
+  nodes_[0].fields.insert({{"backup_on_data_disk", "1"}, {"backup_upload_age_s", "90000"}});
+  EXPECT_EQ(Findings(), "");
+  nodes_[0].fields["backup_upload_age_s"] = "180000";
+  EXPECT_THAT(Findings(), ::testing::HasSubstr("was last uploaded 50 h ago"));
 }
 
 TEST_F(DoctorChecksTest, AClockIsBlamedOnlyBeyondTheErrorOfItsReading) {
@@ -90,6 +99,13 @@ class DoctorShardChecksTest : public DoctorChecksTest {
 
 TEST_F(DoctorShardChecksTest, OptionsMayDifferBetweenShards) {
   for (Node& node : SecondShard()) node.options["election-timeout"] = "1000";
+  EXPECT_EQ(Findings(), "");
+}
+
+TEST_F(DoctorShardChecksTest, OneBackupSinceTheLastMoveIsEnough) {
+  for (Node& node : SecondShard()) node.fields["backup_precedes_move"] = "1";
+  EXPECT_THAT(Findings(), ::testing::StartsWith("backups, the shard has no backup since"));
+  nodes_[4].fields["backup_precedes_move"] = "0";
   EXPECT_EQ(Findings(), "");
 }
 

@@ -232,6 +232,24 @@ TEST_F(RepositoryTest, ABurstOfBackupsDoesNotShortenTheRetention) {
   }
 }
 
+TEST_F(RepositoryTest, OnlyFilesThatCannotBeReusedNeedSpace) {
+  Store(BackupOf({{"1.sst", "aaaa"}, {"CURRENT", "1"}}));
+  const Backup next = BackupOf({{"1.sst", "aaaa"}, {"2.sst", "bb"}, {"CURRENT", "2"}});
+  EXPECT_EQ(repository_.SizesFor(next.manifest).to_copy, 3u);
+  EXPECT_EQ(Store(next), 3u);
+}
+
+TEST_F(RepositoryTest, DropOldestStopsAtTheNewestIntactBackupAndItsLog) {
+  for (const raft::Index index : {1u, 2u, 4u, 6u}) Store(BackupOf({}, index));
+  for (const raft::Index first : {1u, 3u, 5u, 7u}) AddSegment("node-1", first, first + 1);
+  engine::FlipBit(repository_.Manifests()->back(), 40, 0);
+  EXPECT_TRUE(*repository_.DropOldest());
+  EXPECT_EQ(ReadLog(), "!345678");
+  for (int i = 0; i < 2; ++i) EXPECT_FALSE(*repository_.DropOldest());
+  EXPECT_EQ(repository_.Newest()->index, 4u);
+  EXPECT_EQ(ReadLog(), "!5678");
+}
+
 TEST_F(RepositoryTest, ADamagedManifestDoesNotDisplaceAGoodBackup) {
   Store(BackupOf({{"1.sst", "a"}}));
   Store(BackupOf({{"2.sst", "b"}}));
@@ -401,6 +419,105 @@ TEST_F(BackupJobsTest, OnlyAnotherVolumeIsWrittenWhenTheDataDiskIsShort) {
   free_[root_.path()] = 1 << 30;
   EXPECT_TRUE(archiver_.CatchUp().ok());
   EXPECT_TRUE(scheduler_.BackUpIfDue().ok());
+}
+
+TEST_F(BackupJobsTest, BackupsBeyondTheMaximumAgeAreDeletedExceptTheNewest) {
+  node_.options.max_age_ms = 2000;
+  Apply(1);
+  for (const size_t kept : {1u, 2u, 3u, 3u}) {
+    CHECK_OK(scheduler_.BackUpIfDue());
+    EXPECT_EQ(Backups(), kept);
+    clock_.Advance(1000);
+  }
+  clock_.Advance(1'000'000);
+  free_[data_.path()] = free_[root_.path()] = 0;
+  EXPECT_EQ(scheduler_.BackUpIfDue().code(), Code::kNoSpace);
+  EXPECT_EQ(Backups(), 1u);
+}
+
+// The data and backup-dir share a volume. It holds two backups, each followed by four segments.
+class BackupSpaceTest : public BackupJobsTest {
+ protected:
+  static constexpr uint64_t kEntryBytes = 1 << 20;  // far more than a backup
+
+  BackupSpaceTest() {
+    node_.free_bytes = [this](const std::string&) { return capacity_ - UsedBytes(); };
+    Log(1, 1);
+    Apply(1);
+    for (raft::Index index = 2; index <= 9; ++index) {
+      if (index % 4 == 2) CHECK_OK(scheduler_.BackUpIfDue());
+      engine::LogWrite write;
+      write.entries.push_back(EntryAt(index));
+      write.entries.back().data = std::make_shared<std::string>(kEntryBytes, 'x');
+      CHECK_OK(log_->Append(write));
+      Apply(index);
+      CHECK_OK(archiver_.CatchUp());
+      clock_.Advance(250);
+    }
+  }
+  uint64_t UsedBytes() {
+    uint64_t bytes = 0;
+    for (const auto& file : std::filesystem::recursive_directory_iterator(root_.path())) {
+      if (file.is_regular_file()) bytes += file.file_size();
+    }
+    return bytes;
+  }
+  // Leaves the headroom short by a little less than that many segments.
+  void Lack(uint64_t segments) {
+    node_.headroom_bytes = segments * kEntryBytes;
+    capacity_ = UsedBytes() + kEntryBytes / 2;
+  }
+  Status FailToBackUp() {
+    engine::FlipBit(FilesEndingIn(data_.path(), ".sst").at(0), 3, 0);
+    // A table whose copy is missing is read again.
+    for (const auto& copy : FilesEndingIn(root_.path(), ".sst")) CHECK_OK(engine::RemoveTree(copy));
+    return scheduler_.BackUpIfDue();
+  }
+  // The last entry of each segment.
+  std::string Archived() {
+    const auto segments = Repository::FindAll(root_.path())->at(0).Segments();
+    std::string text;
+    for (const Segment& segment : *segments) text += std::to_string(segment.last);
+    return text;
+  }
+
+  uint64_t capacity_ = 1 << 30;
+};
+
+TEST_F(BackupSpaceTest, OnlyAsManyOldBackupsAsNecessaryAreDeleted) {
+  Lack(4);
+  CHECK_OK(scheduler_.BackUpIfDue());
+  EXPECT_EQ(Backups(), 2u);
+  EXPECT_EQ(Archived(), "6789");
+}
+
+TEST_F(BackupSpaceTest, NothingIsDeletedIfThatWouldNotBeEnough) {
+  Lack(8);
+  EXPECT_EQ(scheduler_.BackUpIfDue().code(), Code::kNoSpace);
+  EXPECT_EQ(Backups(), 2u);
+  EXPECT_EQ(Archived(), "23456789");
+}
+
+TEST_F(BackupSpaceTest, ABackupThatBorrowsHeadroomPaysItBack) {
+  Lack(6);
+  node_.lendable_bytes = 2 * kEntryBytes;
+  CHECK_OK(scheduler_.BackUpIfDue());
+  EXPECT_EQ(Backups(), 1u);
+  EXPECT_FALSE(node_.IsShortOfSpace());
+}
+
+TEST_F(BackupSpaceTest, AFailedBackupLeavesTheNewestOneItsLog) {
+  Lack(6);
+  node_.lendable_bytes = 2 * kEntryBytes;
+  EXPECT_EQ(FailToBackUp().code(), Code::kCorruption);
+  EXPECT_EQ(Backups(), 1u);
+  EXPECT_EQ(Archived(), "6789");
+}
+
+TEST_F(BackupSpaceTest, WithoutHeadroomToBorrowTheLogIsShortenedFromItsEnd) {
+  Lack(5);
+  EXPECT_EQ(FailToBackUp().code(), Code::kCorruption);
+  EXPECT_EQ(Archived(), "679");
 }
 
 TEST_F(BackupJobsTest, ADamagedTableIsNotBackedUp) {

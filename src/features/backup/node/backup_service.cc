@@ -46,6 +46,7 @@ BackupService::BackupService(BackupServiceOptions options, const Clock* clock)
             .clock = clock,
             .headroom_bytes = HeadroomBytes(options_),
             .log_files_bytes = kLogFilesBytes,
+            .lendable_bytes = options_.disk_reserve_bytes,
             .free_bytes = FreeDiskBytes,
             .read_barrier = options_.host.read_barrier},
       saves_(options_.directory, node_.engine, worker_, clock, options_.host.changes) {}
@@ -152,6 +153,9 @@ BackupInfo BackupService::Summary() const {
   info.downloads = downloads_.size();
   info.scheduled_ms = scheduler_.newest_ms();
   info.scheduled_copied_bytes = scheduler_.copied_bytes();
+  info.scheduled_ownership = scheduler_.newest_ownership();
+  info.is_on_data_disk = scheduler_.is_on_data_disk();
+  info.uploaded_s = scheduler_.uploaded_s();
   info.archives_log = options_.backup.archives_log;
   info.archived_index = archiver_.archived();
   if (SaveFillsDisk()) info.alarms.push_back({"backup_holds_space", HeldSpaceMessage()});

@@ -23,6 +23,9 @@ struct BackupInfo {
   uint64_t downloads = 0;    // in progress
   int64_t scheduled_ms = 0;  // when the newest backup in backup-dir was taken; 0: there is none
   uint64_t scheduled_copied_bytes = 0;  // since the start
+  size_t scheduled_ownership = 0;       // backup::OwnershipOf the newest one
+  bool is_on_data_disk = false;
+  int64_t uploaded_s = 0;  // when backup-dir was last copied elsewhere; 0: never
   bool scheduled_failed = false;
   bool archives_log = false;
   bool archive_failed = false;

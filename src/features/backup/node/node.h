@@ -18,6 +18,7 @@ struct Options {
   std::string directory;
   int64_t interval_ms = 0;
   size_t keep = 1;
+  int64_t max_age_ms = 0;  // 0: no limit
   uint64_t bytes_per_second = 0;
   bool archives_log = false;
   int64_t archive_interval_ms = 0;
@@ -41,10 +42,15 @@ struct Node {
   bool IsShortOfSpace(uint64_t bytes = 0) const {
     return free_bytes(data_directory) < Headroom() + bytes;
   }
-  // Refuses a write to backup-dir that may take the data disk's headroom. Device numbers do not
-  // show which file systems share a pool, but those that do run short together.
-  Status CheckSpaceFor(uint64_t bytes) const {
-    if (!IsShortOfSpace(bytes) || free_bytes(options.directory) >= Headroom() + bytes) {
+  // The free space that backup-dir must have for a write of that size, which may take only
+  // `borrowed_bytes` of the data disk's headroom. Device numbers do not show which file systems
+  // share a pool, but those that do run short together.
+  uint64_t SpaceNeededFor(uint64_t bytes, uint64_t borrowed_bytes = 0) const {
+    return bytes + (IsShortOfSpace(bytes) ? Headroom() - borrowed_bytes : 0);
+  }
+  Status CheckSpaceFor(uint64_t bytes, uint64_t borrowed_bytes = 0) const {
+    if (!IsShortOfSpace(bytes) ||
+        free_bytes(options.directory) >= SpaceNeededFor(bytes, borrowed_bytes)) {
       return Status::Ok();
     }
     return {Code::kNoSpace, "writing to " + options.directory +
@@ -59,6 +65,7 @@ struct Node {
   const Clock* clock = nullptr;
   uint64_t headroom_bytes = 0;
   uint64_t log_files_bytes = 0;  // the part of it that is for the files of the Raft log
+  uint64_t lendable_bytes = 0;   // another part, which a backup may borrow until it has pruned
   std::function<uint64_t(const std::string& directory)> free_bytes;
   // Calls `done`, on any thread, when the engine holds every write that any node acknowledged
   // before this call, or with false if there is no quorum.

@@ -16,6 +16,7 @@ Options OptionsOf(const server::Settings& settings) {
   return {.directory = own.backup_dir,
           .interval_ms = own.backup_interval_s * 1000,
           .keep = static_cast<size_t>(own.backup_keep),
+          .max_age_ms = own.backup_max_age_s * 1000,
           .bytes_per_second = static_cast<uint64_t>(own.backup_bytes_per_s),
           .archives_log = own.log_archive,
           .archive_interval_ms = own.log_archive_interval_ms,
@@ -75,6 +76,10 @@ void Describe(server::Server& server, server::Report* report) {
   if (!report->Begin("diagnosis")) return;
   if (info.scheduled_ms != 0) {
     report->Field("backup_age_s", std::max<int64_t>(0, now_ms / 1000 - info.scheduled_ms / 1000));
+    const size_t ownership = OwnershipOf(shards::ReadShardMap(*server.replica().NewView()));
+    report->Field("backup_precedes_move", ownership != info.scheduled_ownership ? 1 : 0);
+    report->Field("backup_on_data_disk", info.is_on_data_disk ? 1 : 0);
+    if (info.uploaded_s != 0) report->Field("backup_upload_age_s", now_ms / 1000 - info.uploaded_s);
   }
 
   const int64_t newest_s = std::max(info.stored_ms, info.scheduled_ms) / 1000;

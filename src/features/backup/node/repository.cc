@@ -81,6 +81,12 @@ bool CanReuse(const Manifest::File& stored, const Manifest::File& file, const st
          static_cast<uint64_t>(about.st_size) == file.size;
 }
 
+uint64_t FileBytes(const std::string& path) {
+  std::error_code error;
+  const uintmax_t size = std::filesystem::file_size(path, error);
+  return error ? 0 : size;
+}
+
 Status StoreFile(const Backup& backup, const Repository::Admit& admit, const std::string& files,
                  Manifest::File* file) {
   const Result<ByteSource> source = backup.open(*file);
@@ -207,42 +213,45 @@ Status Repository::Store(const Backup& backup, const Admit& admit) const {
 }
 
 Repository::Sizes Repository::SizesFor(const Manifest& manifest) const {
-  const auto size_of = [](const std::string& path) -> uint64_t {
-    std::error_code error;
-    const uintmax_t size = std::filesystem::file_size(path, error);
-    return error ? 0 : size;
-  };
+  const std::string files = path_ + "/files";
+  const Result<Manifest> read = Newest();
+  const Manifest newest = read.ok() ? *read : Manifest();
   Sizes sizes;
   for (const Manifest::File& file : manifest.files) {
-    if (size_of(path_ + "/files/" + StoredName(file)) != file.size) sizes.to_copy += file.size;
+    const Manifest::File* stored = newest.Find(file.name);
+    if (stored == nullptr || !CanReuse(*stored, file, files)) sizes.to_copy += file.size;
   }
-  const Result<Manifest> newest = Newest();
-  const Result<Names> stored = engine::ListDirectory(path_ + "/files");
+  const Result<Names> stored = ListIfPresent(files);
   const Result<std::vector<Segment>> segments = Segments();
-  if (!newest.ok() || !stored.ok() || !segments.ok()) return sizes;
+  if (!stored.ok() || !segments.ok()) return sizes;
   std::set<std::string> old(stored->begin(), stored->end());
-  for (const Manifest::File& file : newest->files) old.erase(StoredName(file));
-  for (const std::string& name : old) sizes.history += size_of(path_ + "/files/" + name);
-  for (size_t i = 0; i + 1 < segments->size(); ++i) sizes.history += size_of((*segments)[i].path);
+  for (const Manifest::File& file : newest.files) old.erase(StoredName(file));
+  for (const std::string& name : old) sizes.history += FileBytes(files + "/" + name);
+  for (size_t i = 0; i + 1 < segments->size(); ++i) sizes.history += FileBytes((*segments)[i].path);
   return sizes;
 }
 
-Status Repository::DropOldest(bool* has_more) const {
-  const Result<Names> before = Manifests();
-  RETURN_IF_ERROR(before.status());
-  if (before->size() > 1) RETURN_IF_ERROR(Prune(before->size() - 1));
-  const Result<Names> after = Manifests();
-  RETURN_IF_ERROR(after.status());
-  *has_more = after->size() < before->size();
-  if (*has_more) return Status::Ok();
-  const Result<std::vector<Segment>> segments = Segments();
+Result<bool> Repository::DropOldest() const {
+  const Result<Names> paths = Manifests();
+  RETURN_IF_ERROR(paths.status());
+  size_t intact = 0;
+  for (const std::string& path : *paths) intact += ReadManifest(path).code() != Code::kCorruption;
+  RETURN_IF_ERROR(Prune(std::max<size_t>(intact, 2) - 1));
+  return intact > 2;
+}
+
+Status Repository::DropNewestLog(uint64_t bytes) const {
+  Result<std::vector<Segment>> segments = Segments();
   RETURN_IF_ERROR(segments.status());
-  for (size_t i = 0; i + 1 < segments->size(); ++i)
-    RETURN_IF_ERROR(engine::RemoveTree((*segments)[i].path));
+  if (!segments->empty()) segments->pop_back();  // it tells the archiver where to resume
+  for (uint64_t freed = 0; freed < bytes && !segments->empty(); segments->pop_back()) {
+    freed += FileBytes(segments->back().path);
+    RETURN_IF_ERROR(engine::RemoveTree(segments->back().path));
+  }
   return Status::Ok();
 }
 
-Status Repository::Prune(size_t keep, int64_t interval_ms) const {
+Status Repository::Prune(size_t keep, int64_t interval_ms, int64_t since_ms) const {
   CHECK_GT(keep, 0u);
   Result<Names> expired = Manifests();
   if (!expired.ok()) return expired.status();
@@ -256,6 +265,7 @@ Status Repository::Prune(size_t keep, int64_t interval_ms) const {
     // A damaged backup must not displace a good one.
     if (manifest.code() == Code::kCorruption) continue;
     if (!manifest.ok()) return manifest.status();
+    if (kept > 0 && manifest->taken_ms < since_ms) break;
     for (const Manifest::File& file : manifest->files) needed.insert(StoredName(file));
     oldest_index = manifest->index;
     if (++kept == 1) newest_ms = manifest->taken_ms;

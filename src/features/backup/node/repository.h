@@ -5,6 +5,7 @@
 //   files/SIZE-CRC-NAME            shared by the backups that contain them
 //   log/FIRST-LAST-MS.log          see segment.h
 //   ARCHIVING                      empty; see archiving_mark
+//   UPLOADED                       empty; see uploaded_mark
 //
 // Files never change, and only that node writes here, so nodes can share a backup-dir without
 // locks. The object holds only the path. One thread may call Store and Prune while another adds
@@ -40,6 +41,8 @@ class Repository {
   // Exists while the node may have entries that the archive lacks: from its start until a shutdown
   // that has archived them all.
   std::string archiving_mark() const { return path_ + "/ARCHIVING"; }
+  // The only file that the node does not write: deploy/backup/upload.sh touches it after each run.
+  std::string uploaded_mark() const { return path_ + "/UPLOADED"; }
   // Paths, oldest first.
   Result<std::vector<std::string>> Manifests() const;
   // In log order.
@@ -54,15 +57,19 @@ class Repository {
   // Keeps the newest `keep` backups, their files, and the log since the oldest of them.
   // It keeps more if they are closer together than `interval_ms`, so that a burst of backups after
   // gaps cannot erase the history.
-  Status Prune(size_t keep, int64_t interval_ms = 0) const;
+  // It keeps only the newest backup and those that were taken at or after `since_ms`, though.
+  Status Prune(size_t keep, int64_t interval_ms = 0, int64_t since_ms = INT64_MIN) const;
 
   struct Sizes {
     uint64_t to_copy = 0;  // the backup's files that are not stored yet
-    uint64_t history = 0;  // all that DropOldest can delete
+    uint64_t history = 0;  // all that the two functions below can delete
   };
   Sizes SizesFor(const Manifest& manifest) const;
-  // Deletes the oldest backup and its log. Of the last one it deletes only the log.
-  Status DropOldest(bool* has_more) const;
+  // Deletes the oldest backup and its log, but nothing that the newest needs. Returns whether more
+  // than one backup is left.
+  Result<bool> DropOldest() const;
+  // Deletes that much log from the end, so that the rest can still be replayed on a backup.
+  Status DropNewestLog(uint64_t bytes) const;
 
  private:
   std::string path_;

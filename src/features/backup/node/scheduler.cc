@@ -1,5 +1,8 @@
 #include "features/backup/node/scheduler.h"
 
+#include <fmt/core.h>
+#include <sys/stat.h>
+
 #include <algorithm>
 #include <cstdlib>
 #include <memory>
@@ -20,34 +23,59 @@ constexpr int64_t kMinRetryNs = 1'000'000'000;
 constexpr int64_t kMaxRetryNs = 300'000'000'000;
 // A start-up or an election raises no alarm.
 constexpr int64_t kUnavailableGraceNs = 30'000'000'000;
+// Limits the extra backups that a series of small moves causes.
+constexpr int64_t kMinMoveBackupGapMs = 5000;
 
-// These return the name of the sharded cluster, which is empty unless the node is in a shard.
-std::string ShardedClusterOf(const Manifest& manifest) {
+std::optional<shards::ShardMap> ShardMapOf(const Manifest& manifest) {
   const auto survey = shard_recovery::Survey::Decode(manifest.shard);
-  return survey ? survey->map.cluster : std::string();
+  return survey ? std::optional(survey->map) : std::nullopt;
 }
 
-std::string ShardedClusterOf(const engine::Engine& engine) {
-  const std::optional<shards::ShardMap> map = shards::ReadShardMap(*engine.NewView(0));
-  return map ? map->cluster : std::string();
+bool HasPendingMoves(const shards::ShardMap& map) {
+  return std::ranges::any_of(map.orders,
+                             [&](const auto& order) { return !map.Pending(order).empty(); });
 }
 
-// Gives up the oldest history for a new backup, unless even all of it would not be enough.
-Status MakeRoom(const Node& node, const Repository& repository, const Manifest& manifest) {
+bool AreOnOneFileSystem(const std::string& first, const std::string& second) {
+  struct stat a = {}, b = {};
+  return ::stat(first.c_str(), &a) == 0 && ::stat(second.c_str(), &b) == 0 && a.st_dev == b.st_dev;
+}
+
+// Gives up the oldest history for a new backup, unless even all of it would not be enough. The
+// newest backup still needs its log if the new one fails, so the new one first borrows from the
+// headroom. Returns true if it has to replace the newest, to pay that back.
+Result<bool> MakeRoom(const Node& node, const Repository& repository, const Manifest& manifest) {
   const Repository::Sizes sizes = repository.SizesFor(manifest);
-  const uint64_t wanted =
-      sizes.to_copy + (node.IsShortOfSpace(sizes.to_copy) ? node.Headroom() : 0);
-  const auto free_bytes = [&node] { return node.free_bytes(node.options.directory); };
-  if (free_bytes() >= wanted || free_bytes() + sizes.history < wanted) return Status::Ok();
+  const auto missing_bytes = [&](uint64_t borrowed_bytes) {
+    const uint64_t needed = node.SpaceNeededFor(sizes.to_copy, borrowed_bytes);
+    return needed - std::min(needed, node.free_bytes(node.options.directory));
+  };
+  if (const uint64_t bytes = missing_bytes(0); bytes == 0 || bytes > sizes.history) return false;
   log::warn("deleting the oldest backups and log in {} to make room for a new backup",
             repository.path());
-  for (bool has_more = true; has_more && free_bytes() < wanted;) {
-    RETURN_IF_ERROR(repository.DropOldest(&has_more));
+  for (Result<bool> has_more = true; *has_more;) {
+    has_more = repository.DropOldest();
+    RETURN_IF_ERROR(has_more.status());
+    if (missing_bytes(0) == 0) return false;
   }
-  return Status::Ok();
+  if (const uint64_t bytes = missing_bytes(node.lendable_bytes); bytes > 0) {
+    log::warn("deleting {} of the newest archived log, without which no backup fits",
+              FormatSize(bytes));
+    RETURN_IF_ERROR(repository.DropNewestLog(bytes));
+  }
+  return true;
 }
 
 }  // namespace
+
+size_t OwnershipOf(const std::optional<shards::ShardMap>& map) {
+  if (!map) return 0;
+  std::string ranges;
+  for (const auto& [first, last, owner] : map->owners) {
+    if (owner.shard == map->own) ranges += fmt::format("{}-{}@{} ", first, last, owner.epoch);
+  }
+  return std::hash<std::string>()(ranges);
+}
 
 void Scheduler::Run() {
   const int64_t max_retry_ns = std::min(kMaxRetryNs, node_->options.interval_ms * 1'000'000);
@@ -69,10 +97,23 @@ void Scheduler::Run() {
 
 // A backup from the future, after the clock was corrected, must not suspend the schedule. A group
 // that has become a shard needs a backup that says so, or a restore could not tell which one it is.
+// After its moves it needs another, because the earlier ones lack the slots that have arrived.
 bool Scheduler::IsDue() const {
-  return newest_ms_ == 0 || has_gap() ||
-         std::abs(node_->clock->WallMs() - newest_ms_) >= node_->options.interval_ms ||
-         newest_sharded_cluster_ != ShardedClusterOf(*node_->engine);
+  const int64_t age_ms = std::abs(node_->clock->WallMs() - newest_ms_);
+  if (newest_ms_ == 0 || has_gap() || age_ms >= node_->options.interval_ms) return true;
+  const std::optional<shards::ShardMap> map = shards::ReadShardMap(*node_->engine->NewView(0));
+  if (newest_sharded_cluster_ != (map ? map->cluster : "")) return true;
+  return map && age_ms >= kMinMoveBackupGapMs && newest_ownership_ != OwnershipOf(map) &&
+         !HasPendingMoves(*map);
+}
+
+void Scheduler::NoteNewest(const Manifest& manifest) {
+  const std::optional<shards::ShardMap> map = ShardMapOf(manifest);
+  newest_sharded_cluster_ = map ? map->cluster : "";
+  newest_ownership_ = OwnershipOf(map);
+  newest_index_ = manifest.index;
+  newest_ms_ = manifest.taken_ms;
+  is_on_data_disk_ = AreOnOneFileSystem(node_->options.directory, node_->data_directory);
 }
 
 Status Scheduler::BackUpIfDue() {
@@ -87,9 +128,9 @@ Status Scheduler::BackUpIfDue() {
   const Result<Manifest> newest = repository.Newest();
   if (!newest.ok() && newest.code() != Code::kNotFound) return newest.status();
   if (newest.ok() && newest->identity.run > identity->run) return RolledBack(repository.path());
-  newest_index_ = newest.ok() ? newest->index : 0;
-  newest_ms_ = newest.ok() ? newest->taken_ms : 0;
-  newest_sharded_cluster_ = newest.ok() ? ShardedClusterOf(*newest) : std::string();
+  NoteNewest(newest.ok() ? *newest : Manifest());
+  struct stat mark = {};
+  uploaded_s_ = ::stat(repository.uploaded_mark().c_str(), &mark) == 0 ? mark.st_mtime : 0;
   return IsDue() ? BackUp(repository) : Status::Ok();
 }
 
@@ -111,19 +152,21 @@ Status Scheduler::BackUp(const Repository& repository) {
   const Result<Backup> backup = TakeCheckpoint(node_->engine, node_->data_directory, taken_ms);
   if (!backup.ok()) return backup.status();
   if (backup->manifest.index < newest_index_) return RolledBack(repository.path());
-  RETURN_IF_ERROR(MakeRoom(*node_, repository, backup->manifest));
+  const Result<bool> replaces = MakeRoom(*node_, repository, backup->manifest);
+  RETURN_IF_ERROR(replaces.status());
   const uint64_t copied_before = copied_bytes_;
-  const Status stored = repository.Store(*backup, [this](uint64_t bytes) {
-    RETURN_IF_ERROR(node_->CheckSpaceFor(bytes));
+  const Status stored = repository.Store(*backup, [&](uint64_t bytes) {
+    RETURN_IF_ERROR(node_->CheckSpaceFor(bytes, *replaces ? node_->lendable_bytes : 0));
     copied_bytes_ += bytes;
     return job_->Throttle(bytes, node_->options.bytes_per_second);
   });
   // After a failure this removes the partial copy, which may be what fills the volume.
-  const Status pruned = repository.Prune(node_->options.keep, node_->options.interval_ms);
+  const Options& options = node_->options;
+  const Status pruned =
+      repository.Prune(*replaces ? 1 : options.keep, options.interval_ms,
+                       options.max_age_ms == 0 ? INT64_MIN : taken_ms - options.max_age_ms);
   RETURN_IF_ERROR(stored);
-  newest_index_ = backup->manifest.index;
-  newest_ms_ = taken_ms;
-  newest_sharded_cluster_ = ShardedClusterOf(backup->manifest);
+  NoteNewest(backup->manifest);
   log::info("stored a backup in {}: {}, of which {} new", repository.path(),
             backup->manifest.Describe(), FormatSize(copied_bytes_ - copied_before));
   return pruned;
