@@ -234,7 +234,7 @@ constexpr CommandSpec kShardSubcommands[] = {
              "Lists a group as a joining shard; a step of `metaStore shard add`."),
     ShardRow("remove shard:integer", 3, kChangesShards, ChangeShard<sharding::RemoveShard>,
              "Removes a leaving shard that has no slots; a step of `metaStore shard remove`."),
-    ShardRow("secret [step secret]", -2, kChangesShards, ShardSecret,
+    ShardRow("secret [change(step secret)]", -2, kChangesShards, ShardSecret,
              "Returns or changes the link secret; a step of `metaStore rotate link-secret`.")
         .Redacts(IsAfterSubcommand),
     ShardRow("sizes cursor:integer", 3, commands::kAdmin | commands::kNoMulti, ShardSizes,
