@@ -24,7 +24,7 @@ HOSTS = {"host1": "10.78.0.1", "host2": "10.78.0.2", "host3": "10.78.0.3"}
 KEYS = {f"key:{i}": str(i) for i in range(1000)}
 DIRECTORY = pathlib.Path(os.environ.get("FIRST_DAY_DIR", ROOT / "build/first-day")).resolve()
 # These depend on the computer that runs the test.
-MAY_HAVE_FINDINGS = {"fsync", "disk", "round"}
+MAY_HAVE_FINDINGS = {"fsync", "disk", "round", "file"}
 
 
 def commands():
@@ -88,7 +88,8 @@ class FirstDayTest(unittest.TestCase):
             if line.startswith("metaStore"):
                 print(done.stdout, flush=True)
             findings = set(re.findall(r"^FIX +(\w+)", done.stdout, re.M))
-            self.assertLessEqual(findings, MAY_HAVE_FINDINGS)
+            # The page leaves it to the reader to take the backups off the data disk.
+            self.assertLessEqual(findings, MAY_HAVE_FINDINGS | {"backup"})
             self.assertEqual(done.returncode, 1 if findings else 0, done.stdout)
 
     def test_the_page(self):

@@ -13,15 +13,13 @@ import unittest
 import redis
 
 from counting_client import KEYS, CountingClient
-from first_day_test import DIRECTORY
+from first_day_test import DIRECTORY, MAY_HAVE_FINDINGS
 from machines import Machine, enter_private_network, run
 from servers import ROOT, end_on_signals
 from waiting import until
 
 FIRST = ["host1", "host2", "host3"]
 SHARD = ["host4", "host5", "host6"]
-# These depend on the computer that runs the test.
-MAY_HAVE_FINDINGS = {"fsync", "disk", "round", "reads"}
 UNAVAILABLE = (redis.RedisError, OSError, KeyError)
 
 
