@@ -153,7 +153,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A restored shard serves no slots.
-          description: Start all shards and run metaStore shard attach.
+          description: Run metaStore shard attach, with a shard that kept running as --url.
       - alert: MetaStoreMoveStuck
         expr: max by (job) (metastore_alarm{name="shard_move_stuck"}) == 1
         for: 1m

@@ -351,7 +351,7 @@ tests:
           - exp_labels: {severity: critical, job: bad}
             exp_annotations:
               summary: A restored shard serves no slots.
-              description: Start all shards and run metaStore shard attach.
+              description: Run metaStore shard attach, with a shard that kept running as --url.
   - interval: 1m
     input_series:
       - series: metastore_alarm{name="shard_move_stuck",job="good"}

@@ -277,6 +277,49 @@ class LostShardTest(RepairCase):
         until(lambda: "CLUSTERDOWN" in ask(self.node(2).port, f"GET {LOW}k"))
         self.assertTrue(is_healthy(self.node(0)) and is_healthy(self.node(1)))
 
+    def test_two_lost_shards_are_given_up_one_after_the_other(self):
+        self.cluster.move(0, 99, 1)
+        self.cluster.move(100, 199, 2)
+        remove = ("remove", "1", "--accept-loss")
+        self.servers.kill(self.node(1))
+        self.assertIn("still answers", self.cluster.cli(*remove, "--without", "2",
+                                                        check=False).stderr)
+        self.servers.kill(self.node(2))
+        self.assertIn("--without", self.cluster.cli(*remove, check=False).stderr)
+        self.cluster.cli(*remove, "--without", "2")
+        self.assertEqual(ask(self.node(0).port, f"SET {LOW}k v"), "+OK")
+        self.assertIn("MOVED", ask(self.node(0).port, f"GET {tag_in(100, 199)}"))
+
+        # What a command leaves that is stopped after its first step.
+        plain(self.node(0)).execute_command("SHARD", "GIVEUP", 2)
+        for action in ("status", "rebalance"):
+            self.assertIn("remove 2 --accept-loss", self.cluster.cli(action, check=False).stderr)
+        self.cluster.cli("remove", "2", "--accept-loss")
+        self.assertIn("given up or restored",
+                      ask(self.node(0).port, "CONFIG SET cluster-strict no", 60))
+
+    def test_shard_0_is_attached_while_another_shard_is_lost(self):
+        plain(self.node(0)).set(f"{HIGH}k", "stays")
+        self.take_backup()
+        self.cluster.move(0, 99, 1)
+        self.cluster.move(100, 199, 2)
+        until(lambda: "MOVED" in (reply := ask(self.node(1).port, f"GET {tag_in(100, 199)}"))
+              and reply.endswith(str(self.node(2).port)))
+        self.servers.kill(self.node(2))
+        self.restore(0)
+        # The old map gives the other shards no slots.
+        self.assertIn("may have gained slots", tool("shard", "attach", self.cluster.url()).stderr)
+        self.assertIn("drops slots 100-199", self.attach(0, 1, "--without", 2))
+        self.cluster.cli("remove", "2", "--accept-loss")
+        self.assertEqual(plain(self.node(0)).get(f"{HIGH}k"), b"stays")
+        self.assertTrue(plain(self.node(1)).set(f"{tag_in(100, 199)}k", "v"))
+
+    def test_an_order_for_a_dead_shard_does_not_hold_up_shard_move(self):
+        self.servers.kill(self.node(2))
+        self.cluster.order(0, 99, 2)
+        self.cluster.cli("move", "16000-16383", "--to", "1")
+        self.assertTrue(plain(self.node(1)).set(f"{HIGH}k", "v"))
+
 
 class ReshardingTest(RepairCase):
     def test_cancel_stops_a_move_that_is_copying(self):
@@ -297,6 +340,8 @@ class ReshardingTest(RepairCase):
             refused = self.cluster.cli("move", "0-99", "--to", "0", *flags, check=False)
             self.assertEqual(refused.returncode, 1)
             self.assertIn("above its maxmemory", refused.stderr)
+        self.assertIn("above its maxmemory", self.cluster.cli("remove", "1", check=False).stderr)
+        self.assertEqual(self.cluster.status()["shards"][1]["status"], "active")
         plain(self.node(0)).config_set("maxmemory-policy", "allkeys-lru")
         self.cluster.cli("remove", "1")
         until(lambda: self.cluster.status()["bytes"] <= 2 << 20)
@@ -316,7 +361,14 @@ class ReshardingTest(RepairCase):
         self.take_backup()
         self.assertIn("cannot be turned", ask(self.node(0).port, "CONFIG SET cluster-strict no"))
         self.cluster.cli("remove", "1")
+        plain(self.node(0)).config_set("cluster-slots", "assigned")
+        self.assertIn("slots even", ask(self.node(0).port, "CONFIG SET cluster-strict no"))
+        plain(self.node(0)).config_set("cluster-slots", "even")
         plain(self.node(0)).config_set("cluster-strict", "no")
+        plain(self.node(0)).config_set("cluster-slots", "assigned")
+        self.assertFalse(is_healthy(self.node(0)))
+        self.assertIn("not_a_shard", tool("doctor", self.cluster.url()).stdout)
+        plain(self.node(0)).config_set("cluster-slots", "even")
         self.assertEqual(plain(self.node(0)).mget(f"{LOW}k", HIGH), [b"v", None])
         self.succeed("backup", "--url", self.cluster.url(), "--output", f"{self.backup}.msb")
         self.assert_undamaged(0)
@@ -359,6 +411,9 @@ class ConversionTest(unittest.TestCase):
         plain(nodes[2]).eval(TRANSFER, 1, "a", "b")
         self.assertIn("cluster_undeclared_slot_scripts", tool(*convert).stderr)
         plain(nodes[2]).config_resetstat()
+        mistyped = f"{HOST}:{servers.ports(1)[0]}"
+        self.assertEqual(tool(*convert[:2], mistyped, *convert[4:]).returncode, 1)
+        self.assertEqual(plain(nodes[0]).config_get("cluster-strict"), {"cluster-strict": "no"})
         done = tool(*convert)
         self.assertEqual(done.returncode, 0, done.stderr)
         status = json.loads(plain(nodes[0]).execute_command("SHARD", "STATUS"))

@@ -37,8 +37,17 @@ Status CheckTurnOff(const engine::Txn& txn) {
   const bool is_alone =
       !map || (txn.machine_version() >= engine::kShardRepairs && map->own == shards::kFirstShard &&
                std::ranges::all_of(map->shards, is_gone));
-  if (owns_all && is_alone) return Status::Ok();
-  return Custom("ERR cluster-strict cannot be turned off once a shard has been added");
+  if (!owns_all || !is_alone) {
+    return Custom("ERR cluster-strict cannot be turned off once a shard has been added");
+  }
+  const auto was_replaced = [](const shards::Shard& shard) {
+    return shard.id != shards::kFirstShard && shard.incarnation > 0;
+  };
+  if (!map || std::ranges::none_of(map->shards, was_replaced)) return Status::Ok();
+  return Custom(
+      "ERR cluster-strict cannot be turned off after another shard was given up or restored, "
+      "because "
+      "only the shard map stops its old members if they return");
 }
 
 }  // namespace

@@ -135,6 +135,13 @@ Status ConfigSet(LocalContext& ctx, Args args, Writer& reply) {
         shards::PublishedOf(ctx.replica().interest()).states() != nullptr) {
       return Error("ERR cluster-strict needs cluster-enabled; turn cluster-strict off first");
     }
+    if (EqualsIgnoreCase(args[i], "cluster-strict") && EqualsIgnoreCase(args[i + 1], "no") &&
+        ctx.server().limits().needs_shard_map &&
+        shards::PublishedOf(ctx.replica().interest()).map()) {
+      return Error(
+          "ERR cluster-strict cannot be turned off with cluster-slots assigned; set cluster-slots "
+          "even on every node first");
+    }
     if (EqualsIgnoreCase(args[i], "cluster-secret") && AddsRevokedSecret(ctx, args[i + 1])) {
       return Error("ERR the cluster has revoked this secret; choose another one");
     }

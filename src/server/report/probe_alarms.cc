@@ -1,9 +1,20 @@
 #include "server/report/probe_alarms.h"
 
+#include "engine/core/cluster_settings.h"
 #include "machine/shards/published.h"
 #include "server/node/server.h"
+#include "types/core/keyspace.h"
 
 namespace metastore::server {
+
+namespace {
+
+bool HasKeys(const engine::View& view) {
+  const bool has_stream = !engine::ReadClusterSettings(view).change_stream.empty();
+  return types::DatabaseCounts(view, 0).keys > (has_stream ? 1 : 0);
+}
+
+}  // namespace
 
 replica::ReplicaInfo InfoForProbes(Server& server) {
   replica::ReplicaInfo info = server.replica().Info();
@@ -12,7 +23,16 @@ replica::ReplicaInfo InfoForProbes(Server& server) {
     info.alarms.push_back(
         {"shard_detached",
          "This shard was restored or rolled back, and serves no slots until it has compared them "
-         "with the other shards. Start all shards and run metaStore shard attach."});
+         "with the other shards. Run metaStore shard attach, with a shard that kept running as "
+         "--url."});
+  }
+  // An empty group is waiting to be added.
+  if (map == nullptr && server.limits().needs_shard_map && HasKeys(*server.replica().NewView())) {
+    info.alarms.push_back({"not_a_shard",
+                           "This group has keys but serves none, because it has cluster-slots "
+                           "assigned and no shard map. "
+                           "If other shards are running, restore a later backup of this one. "
+                           "Otherwise set cluster-slots even."});
   }
   const int64_t expiry_s = server.certificate_expiry_s();
   if (expiry_s != 0 && expiry_s <= server.clock().WallMs() / 1000) {

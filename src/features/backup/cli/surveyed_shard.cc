@@ -76,7 +76,7 @@ Result<SurveyedShard> SurveyedShard::Reach(const shards::ShardMap& map, shards::
 }
 
 Status ReachOthers(const client::Endpoint& like, SurveyedShards* reached,
-                   std::optional<shards::ShardId> except) {
+                   const sharding::LeftOut& except) {
   for (size_t before = 0; before != reached->size();) {
     before = reached->size();
     sharding::Surveys attached = SurveysOf(*reached);
@@ -84,7 +84,7 @@ Status ReachOthers(const client::Endpoint& like, SurveyedShards* reached,
     if (attached.empty()) break;
     const shards::ShardMap map = sharding::MergedMap(attached);
     for (const shards::ShardId id : sharding::ShardsWithData(map)) {
-      if (reached->contains(id) || id == except) continue;
+      if (reached->contains(id) || except.contains(id)) continue;
       Result<SurveyedShard> shard = SurveyedShard::Reach(map, id, like);
       if (!shard.ok()) return shard.status();
       reached->emplace(id, std::move(*shard));

@@ -34,7 +34,7 @@ using SurveyedShards = std::map<shards::ShardId, SurveyedShard>;
 
 // Adds each shard with data that the attached ones among them know of.
 Status ReachOthers(const client::Endpoint& like, SurveyedShards* reached,
-                   std::optional<shards::ShardId> except = std::nullopt);
+                   const sharding::LeftOut& except = {});
 sharding::Surveys SurveysOf(const SurveyedShards& reached);
 
 // Keeps the attached shards from releasing slots until its end, or for half a minute.

@@ -19,10 +19,12 @@ constexpr uint64_t kDirectoryVersionGap = 1 << 20;
 
 class AttachPlanner {
  public:
-  AttachPlanner(const Surveys& surveys, uint64_t raised_revision, std::optional<ShardId> lost)
+  AttachPlanner(const Surveys& surveys, uint64_t raised_revision, std::optional<ShardId> lost,
+                const LeftOut& left_out)
       : surveys_(surveys),
         raised_revision_(raised_revision),
         lost_(lost),
+        left_out_(left_out),
         known_(MergedMap(surveys)) {
     for (const auto& [id, survey] : surveys) {
       if (survey.map.detached) returning_.push_back(id);
@@ -35,6 +37,7 @@ class AttachPlanner {
     for (const auto& [id, survey] : surveys_) {
       if (!survey.map.detached) Give(claims_[id], id);
     }
+    for (const ShardId id : left_out_) Give(known_.SlotsOf(id), id);
     for (const auto& [id, survey] : surveys_) {
       for (const shards::Outgoing& move : survey.unacknowledged) SettleKept(id, move);
     }
@@ -86,6 +89,9 @@ class AttachPlanner {
 
   bool IsReleased(const Survey& target, const shards::Incoming& move) const {
     if (move.prepared && move.from == lost_) return !IsSuperseded(move);
+    if (move.prepared && left_out_.contains(move.from)) {
+      return known_.SlotsOf(target.id()).ContainsAll(move.slots) && !IsSuperseded(move);
+    }
     const auto source = surveys_.find(move.from);
     if (!move.prepared || source == surveys_.end()) return false;
     const auto found = source->second.decisions.find(target.id());
@@ -107,7 +113,7 @@ class AttachPlanner {
     if (released) {
       claim |= move.slots;
       attachment.activates = move.id;
-      const uint64_t revision = move.from == lost_ ? 0 : surveys_.at(move.from).revision;
+      const uint64_t revision = surveys_.contains(move.from) ? surveys_.at(move.from).revision : 0;
       attachment.source_revision = std::max(revision, raised_revision_);
     }
     if (!survey.map.detached && !IsAbsent(move.from)) return;
@@ -227,6 +233,7 @@ class AttachPlanner {
   const Surveys& surveys_;
   const uint64_t raised_revision_;
   const std::optional<ShardId> lost_;
+  const LeftOut& left_out_;
   const ShardMap known_;
   std::vector<ShardId> returning_;
   std::map<ShardId, SlotSet> claims_;
@@ -253,16 +260,18 @@ std::vector<ShardId> ShardsWithData(const ShardMap& map) {
   return ids;
 }
 
-Result<AttachPlan> PlanAttach(const Surveys& surveys, uint64_t raised_revision) {
-  return AttachPlanner(surveys, raised_revision, std::nullopt).Run();
+Result<AttachPlan> PlanAttach(const Surveys& surveys, uint64_t raised_revision,
+                              const LeftOut& left_out) {
+  return AttachPlanner(surveys, raised_revision, std::nullopt, left_out).Run();
 }
 
-Result<AttachPlan> PlanGiveUp(const Surveys& surveys, ShardId lost, uint64_t raised_revision) {
+Result<AttachPlan> PlanGiveUp(const Surveys& surveys, ShardId lost, uint64_t raised_revision,
+                              const LeftOut& left_out) {
   for (const auto& [id, survey] : surveys) {
     if (survey.repairs) continue;
     return Status::InvalidArgument(fmt::format("upgrade all members of shard {} first", id));
   }
-  return AttachPlanner(surveys, raised_revision, lost).Run();
+  return AttachPlanner(surveys, raised_revision, lost, left_out).Run();
 }
 
 Status CheckOneOwner(Surveys surveys) {

@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -18,6 +19,9 @@
 namespace metastore::sharding {
 
 using Surveys = std::map<shards::ShardId, shard_recovery::Survey>;
+
+// Lost shards that a plan leaves as they are. They keep their slots until they are given up.
+using LeftOut = std::set<shards::ShardId>;
 
 struct AttachPlan {
   // Of each surveyed shard. The maps have the old cluster's name, and no secret.
@@ -34,11 +38,12 @@ shards::ShardMap MergedMap(const Surveys& surveys);
 std::vector<shards::ShardId> ShardsWithData(const shards::ShardMap& map);
 
 // At least one of the shards is detached. If all are, they form a cluster of their own.
-Result<AttachPlan> PlanAttach(const Surveys& surveys, uint64_t raised_revision);
+Result<AttachPlan> PlanAttach(const Surveys& surveys, uint64_t raised_revision,
+                              const LeftOut& left_out = {});
 
 // The same for running shards that take the slots of a lost one, which has no survey.
 Result<AttachPlan> PlanGiveUp(const Surveys& surveys, shards::ShardId lost,
-                              uint64_t raised_revision);
+                              uint64_t raised_revision, const LeftOut& left_out = {});
 // Whether these states, restored together, would give each slot one owner that has its data.
 Status CheckOneOwner(Surveys surveys);
 

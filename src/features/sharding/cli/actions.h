@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <set>
 
 #include "cli/subcommands/command_line.h"
 #include "cli/subcommands/server_flags.h"
@@ -28,7 +29,9 @@ int RunShardAttach(CommandLine* line);
 Status AddShard(ClusterLinks* links, const client::Endpoint& group, bool is_dry_run);
 Status Rebalance(ClusterLinks* links, bool is_dry_run);
 // The other shards take its slots, with the data that they have of them.
-Status GiveUpLostShard(const ClusterLinks& links, shards::ShardId lost, bool is_dry_run);
+Status GiveUpLostShard(const ClusterLinks& links, shards::ShardId lost,
+                       std::set<shards::ShardId> left_out, bool is_dry_run);
+void AddWithoutFlag(CommandLine* line, std::set<shards::ShardId>* left_out);
 
 // After CommandLine::Parse: connects to the cluster, runs the action and reports its error.
 int RunOnCluster(const CommandLine& line, const ServerFlags& server,

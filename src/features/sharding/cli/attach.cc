@@ -8,6 +8,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/parse.h"
 #include "features/backup/cli/surveyed_shard.h"
 #include "features/sharding/cli/actions.h"
 #include "features/sharding/cli/requests.h"
@@ -34,6 +35,7 @@ struct AttachOptions {
   bool dry_run = false;
   bool accept_loss = false;
   std::optional<uint64_t> revision;
+  sharding::LeftOut left_out;
 };
 
 bool IsDetached(const SurveyedShards::value_type& shard) {
@@ -166,6 +168,12 @@ Status FoundCluster(const SurveyedShards& given, const AttachOptions& options) {
   Result<sharding::AttachPlan> plan =
       sharding::PlanAttach(backup::SurveysOf(given), options.revision.value_or(0));
   if (!plan.ok()) return plan.status();
+  const shards::ShardMap known = sharding::MergedMap(backup::SurveysOf(given));
+  for (const ShardId id : sharding::ShardsWithData(known)) {
+    if (given.contains(id) || !known.SlotsOf(id).empty()) continue;
+    plan->losses.push_back(
+        fmt::format("Shard {} is missing, and may have gained slots since.", id));
+  }
   RETURN_IF_ERROR(Present(*plan, given, options,
                           "Give an address of every shard, restored from one metaStore backup or "
                           "to one time. If the other shards still run, give their --url."));
@@ -219,9 +227,30 @@ uint64_t RevisionAboveAllIssued(const sharding::Surveys& surveys) {
   return std::min(revision, shard_recovery::kMaxRevision);
 }
 
+// A shard that is merely down may have slots that no other knows of, so the operator must name it.
+Status ReachAllBut(const sharding::LeftOut& lost, client::Endpoint like, SurveyedShards* all) {
+  if (const Status reached = backup::ReachOthers(like, all, lost); !reached.ok()) {
+    return {reached.code(),
+            reached.message() +
+                "\nIf that shard is lost too, name it with --without, and give it up afterwards"};
+  }
+  like.timeout_ms = kOldMemberTimeoutMs;
+  const shards::ShardMap map = sharding::MergedMap(backup::SurveysOf(*all));
+  for (const ShardId id : lost) {
+    if (map.Find(id) == nullptr || all->contains(id)) {
+      return Status::InvalidArgument(fmt::format("{} is not the number of a lost shard", id));
+    }
+    for (const client::Endpoint& member : server::MembersLike(map.Find(id)->topology, like)) {
+      if (MayServeAs(member, id, map.cluster)) return StillRunning(member, id);
+    }
+  }
+  return Status::Ok();
+}
+
 // Adds the shards of the running cluster to the detached ones in *all. Without a detached one, it
 // adds only the shard of `cluster`.
-Status AddRunningShards(const client::Endpoint& cluster, SurveyedShards* all) {
+Status AddRunningShards(const AttachOptions& options, SurveyedShards* all) {
+  const client::Endpoint& cluster = options.cluster;
   Result<SurveyedShard> running = SurveyedShard::Open(cluster);
   if (!running.ok()) return running.status();
   const shards::ShardMap& map = running->survey.map;
@@ -242,15 +271,15 @@ Status AddRunningShards(const client::Endpoint& cluster, SurveyedShards* all) {
   }
   std::erase_if(*all, std::not_fn(IsDetached));
   if (!all->emplace(id, std::move(*running)).second) return StillRunning(cluster, id);
-  return backup::ReachOthers(cluster, all);
+  return ReachAllBut(options.left_out, cluster, all);
 }
 
 // A slot that moved between two surveys would seem to have no owner.
-Status SurveyAtRest(backup::MoveHold* hold, SurveyedShards* all, std::optional<ShardId> lost) {
+Status SurveyAtRest(backup::MoveHold* hold, SurveyedShards* all, const sharding::LeftOut& lost) {
   const auto began = std::chrono::steady_clock::now();
   RETURN_IF_ERROR(hold->Begin());
   for (auto& [id, shard] : *all) RETURN_IF_ERROR(shard.Refresh());
-  const auto is_surveyed = [&](ShardId id) { return all->contains(id) || id == lost; };
+  const auto is_surveyed = [&](ShardId id) { return all->contains(id) || lost.contains(id); };
   const shards::ShardMap map = sharding::MergedMap(backup::SurveysOf(*all));
   if (std::chrono::steady_clock::now() - began > kMaxSurveyTime ||
       !std::ranges::all_of(sharding::ShardsWithData(map), is_surveyed)) {
@@ -273,15 +302,15 @@ Status AddLinkSecret(const SurveyedShards& all, sharding::AttachPlan* plan) {
 }
 
 Status ReturnToCluster(SurveyedShards all, const AttachOptions& options) {
-  RETURN_IF_ERROR(AddRunningShards(options.cluster, &all));
+  RETURN_IF_ERROR(AddRunningShards(options, &all));
   if (std::ranges::none_of(all, IsDetached)) return Reconnect(all, options);
   RETURN_IF_ERROR(CheckOldMembersAreGone(all, options.cluster));
 
   backup::MoveHold hold(&all);
-  RETURN_IF_ERROR(SurveyAtRest(&hold, &all, std::nullopt));
+  RETURN_IF_ERROR(SurveyAtRest(&hold, &all, options.left_out));
   const sharding::Surveys surveys = backup::SurveysOf(all);
-  Result<sharding::AttachPlan> plan =
-      sharding::PlanAttach(surveys, options.revision.value_or(RevisionAboveAllIssued(surveys)));
+  Result<sharding::AttachPlan> plan = sharding::PlanAttach(
+      surveys, options.revision.value_or(RevisionAboveAllIssued(surveys)), options.left_out);
   if (!plan.ok()) return plan.status();
   RETURN_IF_ERROR(AddLinkSecret(all, &*plan));
   RETURN_IF_ERROR(Present(*plan, all, options, "Restore a later state of the shard if you can."));
@@ -298,7 +327,20 @@ TakeValue IntoRevision(std::optional<uint64_t>* revision) {
 
 }  // namespace
 
-Status GiveUpLostShard(const ClusterLinks& links, ShardId lost, bool is_dry_run) {
+void AddWithoutFlag(CommandLine* line, std::set<ShardId>* left_out) {
+  const auto take = [left_out](const std::string& value) {
+    uint64_t id = 0;
+    if (!ParseUint64(value, &id) || id >= shards::kMaxShards) {
+      return Status::InvalidArgument("give a shard's number");
+    }
+    left_out->insert(static_cast<ShardId>(id));
+    return Status::Ok();
+  };
+  line->Add("--without SHARD", take, "another shard that is lost for good; repeatable");
+}
+
+Status GiveUpLostShard(const ClusterLinks& links, ShardId lost, std::set<ShardId> left_out,
+                       bool is_dry_run) {
   if (lost == shards::kFirstShard) {
     return Status::InvalidArgument("shard 0 holds the users and the list of shards; restore it");
   }
@@ -316,12 +358,14 @@ Status GiveUpLostShard(const ClusterLinks& links, ShardId lost, bool is_dry_run)
   SurveyedShard& directory = all[shards::kFirstShard];
   directory.client = std::move(*first);
   RETURN_IF_ERROR(directory.Refresh());
-  RETURN_IF_ERROR(backup::ReachOthers(links.endpoint(), &all, lost));
+  left_out.insert(lost);
+  RETURN_IF_ERROR(ReachAllBut(left_out, links.endpoint(), &all));
   backup::MoveHold hold(&all);
-  RETURN_IF_ERROR(SurveyAtRest(&hold, &all, lost));
+  RETURN_IF_ERROR(SurveyAtRest(&hold, &all, left_out));
+  left_out.erase(lost);
   const sharding::Surveys surveys = backup::SurveysOf(all);
   const Result<sharding::AttachPlan> plan =
-      sharding::PlanGiveUp(surveys, lost, RevisionAboveAllIssued(surveys));
+      sharding::PlanGiveUp(surveys, lost, RevisionAboveAllIssued(surveys), left_out);
   RETURN_IF_ERROR(plan.status());
   for (const std::string& note : plan->notes) PrintLine(note);
   for (const std::string& loss : plan->losses) PrintLine(loss + " They start empty.");
@@ -346,11 +390,13 @@ int RunShardAttach(CommandLine* line) {
   line->Add("--raise-revision N", IntoRevision(&options.revision),
             "as RAISEREV N on the restored shards (with --url, a number derived from\n"
             "the clock; otherwise 0, which changes nothing)");
+  AddWithoutFlag(line, &options.left_out);
   ServerFlags server(line);
   if (const auto exit_code = line->Parse()) return *exit_code;
   std::erase(addresses, "");
   if (addresses.empty()) return line->Refuse("give the client address of each restored shard");
   const bool has_cluster = !server.url.empty();
+  if (!has_cluster && !options.left_out.empty()) return line->Refuse("--without needs --url");
   // Then the first address supplies the scheme and the credentials.
   if (!has_cluster) server.url = addresses.front();
   const Result<client::Endpoint> endpoint = server.Resolve();

@@ -66,8 +66,15 @@ Status Convert(ClusterLinks* links, const std::vector<client::Endpoint>& groups,
   for (const char* option : {"cluster-enabled", "cluster-strict"}) {
     RETURN_IF_ERROR(Ask(links, shards::kFirstShard, {"CONFIG", "SET", option, "yes"}).status());
   }
-  for (const client::Endpoint& group : groups)
-    RETURN_IF_ERROR(AddShard(links, group, /*is_dry_run=*/false));
+  for (const client::Endpoint& group : groups) {
+    const Status added = AddShard(links, group, /*is_dry_run=*/false);
+    if (added.ok()) continue;
+    if (members->front().Option("cluster-strict") == "no") {
+      // The cluster refuses this if a shard has been added meanwhile.
+      std::ignore = Ask(links, shards::kFirstShard, {"CONFIG", "SET", "cluster-strict", "no"});
+    }
+    return added;
+  }
   RETURN_IF_ERROR(AssignSlots(*members));
   if (!bundle.empty()) RETURN_IF_ERROR(init::UpdateBundle(bundle, "cluster-slots", "assigned"));
   return Rebalance(links, /*is_dry_run=*/false);

@@ -57,7 +57,7 @@ Status ListShards(ClusterLinks* links) {
   const size_t pending = PendingSlots(links->map()).size();
   if (pending > 0) PrintLine(fmt::format("Orders have yet to move {} slots.", pending));
   if (links->map().detached) PrintLine("This shard is detached; run metaStore shard attach.");
-  return failure;
+  return failure.ok() ? CheckNoOpenGiveUp(links->map()) : failure;
 }
 
 }  // namespace

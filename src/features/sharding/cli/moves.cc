@@ -131,12 +131,13 @@ Status CheckRoom(ClusterLinks* links, const std::vector<Transfer>& plan) {
 }
 
 Status CarryOut(ClusterLinks* links, const std::vector<Transfer>& plan,
-                const std::vector<uint64_t>& bytes, bool is_dry_run) {
+                const std::vector<uint64_t>& bytes, bool is_dry_run,
+                const SlotSet& watched = SlotSet::All()) {
   PrintPlan(plan);
   RETURN_IF_ERROR(CheckRoom(links, plan));
   if (is_dry_run || plan.empty()) return Status::Ok();
   RETURN_IF_ERROR(GiveOrders(links, plan));
-  RETURN_IF_ERROR(WatchOrders(links, bytes));
+  RETURN_IF_ERROR(WatchOrders(links, bytes, watched));
   // The next plan is ordered through shard 0, which should know the new owners by then.
   return RefreshDirectory(links);
 }
@@ -156,15 +157,16 @@ Status LoadDirectory(ClusterLinks* links) {
 }
 
 // A plan needs slots that stand still.
-Status AwaitEarlierOrders(ClusterLinks* links, bool is_dry_run) {
-  const SlotSet pending = PendingSlots(links->map());
+Status AwaitEarlierOrders(ClusterLinks* links, bool is_dry_run,
+                          const SlotSet& slots = SlotSet::All()) {
+  const SlotSet pending = PendingSlots(links->map(), slots);
   if (pending.empty()) return Status::Ok();
   PrintLine(fmt::format("Earlier orders have yet to move {} slots; {}.", pending.size(),
                         is_dry_run ? "this plan does not include them" : "waiting for them"));
   if (is_dry_run) return Status::Ok();
   const Result<std::vector<uint64_t>> bytes = FetchSlotBytes(links, pending);
   RETURN_IF_ERROR(bytes.status());
-  return WatchOrders(links, *bytes);
+  return WatchOrders(links, *bytes, slots);
 }
 
 Status Drain(ClusterLinks* links, ShardId id, bool is_dry_run) {
@@ -184,11 +186,13 @@ Status Drain(ClusterLinks* links, ShardId id, bool is_dry_run) {
   return Status::Ok();
 }
 
-Status Remove(ClusterLinks* links, const std::string& name, bool is_dry_run, bool is_lost) {
+Status Remove(ClusterLinks* links, const std::string& name, bool is_dry_run, bool is_lost,
+              const std::set<ShardId>& left_out) {
   RETURN_IF_ERROR(LoadDirectory(links));
   const Result<ShardId> id = FindShard(links->map(), name);
   RETURN_IF_ERROR(id.status());
-  if (is_lost) return GiveUpLostShard(*links, *id, is_dry_run);
+  if (is_lost) return GiveUpLostShard(*links, *id, left_out, is_dry_run);
+  RETURN_IF_ERROR(CheckNoOpenGiveUp(links->map()));
   const std::string number = std::to_string(*id);
   const shards::ShardStatus status = links->map().Find(*id)->status;
   if (status == shards::ShardStatus::kActive || status == shards::ShardStatus::kLeaving) {
@@ -196,13 +200,16 @@ Status Remove(ClusterLinks* links, const std::string& name, bool is_dry_run, boo
       return {reached.code(), reached.message() + ". If it is lost for good, add --accept-loss"};
     }
     if (!is_dry_run) {
+      // A refusal must not leave the shard leaving.
+      shards::ShardMap trial = links->map();
+      RETURN_IF_ERROR(shards::LetShardLeave(*id, &trial));
+      const Result<std::vector<uint64_t>> bytes = FetchSlotBytes(links, SlotSet::All());
+      RETURN_IF_ERROR(bytes.status());
+      RETURN_IF_ERROR(CheckRoom(links, PlanTransfers(trial, *bytes, PlanGoal::kDrain)));
       RETURN_IF_ERROR(Ask(links, kFirstShard, {"SHARD", "LEAVE", number}).status());
       RETURN_IF_ERROR(RefreshDirectory(links));
     }
     RETURN_IF_ERROR(Drain(links, *id, is_dry_run));
-  }
-  if (status == shards::ShardStatus::kRemoved && !links->map().SlotsOf(*id).empty()) {
-    return Status::InvalidArgument("the shard is being given up; finish that with --accept-loss");
   }
   if (*id == kFirstShard) {
     PrintLine(
@@ -226,7 +233,8 @@ Status MoveSlots(ClusterLinks* links, const SlotSet& slots, const std::string& t
   RETURN_IF_ERROR(to.status());
   shards::ShardMap trial = links->map();
   RETURN_IF_ERROR(shards::AdmitOrder(slots, *to, &trial));
-  RETURN_IF_ERROR(AwaitEarlierOrders(links, is_dry_run));
+  RETURN_IF_ERROR(CheckNoOpenGiveUp(trial));
+  RETURN_IF_ERROR(AwaitEarlierOrders(links, is_dry_run, slots));
   const Result<std::vector<uint64_t>> bytes = FetchSlotBytes(links, slots);
   RETURN_IF_ERROR(bytes.status());
   std::vector<Transfer> plan;
@@ -237,7 +245,7 @@ Status MoveSlots(ClusterLinks* links, const SlotSet& slots, const std::string& t
       transfer.bytes += (*bytes)[static_cast<size_t>(slot)];
     if (from != *to && !transfer.slots.empty()) plan.push_back(transfer);
   }
-  RETURN_IF_ERROR(CarryOut(links, plan, *bytes, is_dry_run));
+  RETURN_IF_ERROR(CarryOut(links, plan, *bytes, is_dry_run, slots));
   if (is_dry_run && !plan.empty()) return Status::Ok();
   RETURN_IF_ERROR(CheckArrived(links->map(), plan));
   PrintLine(fmt::format("Shard {} has these slots.", *to));
@@ -257,6 +265,7 @@ Status Cancel(ClusterLinks* links, bool is_dry_run) {
 
 Status Rebalance(ClusterLinks* links, bool is_dry_run) {
   RETURN_IF_ERROR(LoadDirectory(links));
+  RETURN_IF_ERROR(CheckNoOpenGiveUp(links->map()));
   RETURN_IF_ERROR(AwaitEarlierOrders(links, is_dry_run));
   const Result<std::vector<uint64_t>> bytes = FetchSlotBytes(links, SlotSet::All());
   RETURN_IF_ERROR(bytes.status());
@@ -283,12 +292,15 @@ int RunShardRemove(CommandLine* line) {
   std::string shard;
   line->Add("--dry-run", Into(&is_dry_run), kDryRunHelp);
   line->Add("--accept-loss", Into(&is_lost), "give up a shard that is lost, and its data");
+  std::set<ShardId> left_out;
+  AddWithoutFlag(line, &left_out);
   const ServerFlags server(line);
   line->AddOperand(&shard);
   if (const auto exit_code = line->Parse()) return *exit_code;
+  if (!is_lost && !left_out.empty()) return line->Refuse("--without needs --accept-loss");
   if (shard.empty()) return line->Refuse("give the shard's number, or a member's HOST:PORT");
   return RunOnCluster(*line, server, [&](ClusterLinks* links) {
-    return Remove(links, shard, is_dry_run, is_lost);
+    return Remove(links, shard, is_dry_run, is_lost, left_out);
   });
 }
 

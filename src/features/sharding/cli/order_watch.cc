@@ -23,10 +23,11 @@ constexpr std::chrono::milliseconds kLongestWatchPause(250);
 
 class OrderWatch {
  public:
-  OrderWatch(ClusterLinks* links, const std::vector<uint64_t>& bytes)
+  OrderWatch(ClusterLinks* links, const std::vector<uint64_t>& bytes, const SlotSet& slots)
       : links_(links),
         bytes_(bytes),
-        pending_(PendingSlots(links->map())),
+        slots_(slots),
+        pending_(PendingSlots(links->map(), slots)),
         total_bytes_(BytesOf(pending_)),
         progress_("moving", total_bytes_) {}
 
@@ -40,7 +41,7 @@ class OrderWatch {
         if (!polled.ok()) Notify(&party, "Waiting: " + polled.message());
         is_idle &= polled.ok() && !Concerns(party.state->outgoing) && !party.state->incoming;
       }
-      const SlotSet pending = PendingSlots(links_->map());
+      const SlotSet pending = PendingSlots(links_->map(), slots_);
       if (std::exchange(pending_, pending) != pending) aborts_ = 0;
       ShowProgress();
       if (is_idle && pending_.empty()) return Status::Ok();
@@ -76,6 +77,7 @@ class OrderWatch {
     const shards::ShardMap& map = links_->map();
     for (const shards::MoveOrder& order : map.orders) {
       for (const int slot : map.Pending(order).Slots()) {
+        if (!slots_.Contains(slot)) continue;
         parties_.try_emplace(map.OwnerOf(slot).shard);
         parties_.try_emplace(order.to);
       }
@@ -120,6 +122,7 @@ class OrderWatch {
 
   ClusterLinks* const links_;
   const std::vector<uint64_t>& bytes_;
+  const SlotSet& slots_;
   SlotSet pending_;
   const uint64_t total_bytes_;
   uint64_t shown_bytes_ = 0;
@@ -131,14 +134,24 @@ class OrderWatch {
 
 }  // namespace
 
-SlotSet PendingSlots(const shards::ShardMap& map) {
+SlotSet PendingSlots(const shards::ShardMap& map, const SlotSet& slots) {
   SlotSet pending;
   for (const shards::MoveOrder& order : map.orders) pending |= map.Pending(order);
-  return pending;
+  return pending &= slots;
 }
 
-Status WatchOrders(ClusterLinks* links, const std::vector<uint64_t>& bytes) {
-  return OrderWatch(links, bytes).Run();
+Status CheckNoOpenGiveUp(const shards::ShardMap& map) {
+  for (const shards::Shard& shard : map.shards) {
+    if (shard.status != shards::ShardStatus::kRemoved || map.SlotsOf(shard.id).empty()) continue;
+    return Status::InvalidArgument(fmt::format(
+        "shard {0} is being given up; finish that with metaStore shard remove {0} --accept-loss",
+        shard.id));
+  }
+  return Status::Ok();
+}
+
+Status WatchOrders(ClusterLinks* links, const std::vector<uint64_t>& bytes, const SlotSet& slots) {
+  return OrderWatch(links, bytes, slots).Run();
 }
 
 }  // namespace metastore::cli

@@ -12,11 +12,14 @@ namespace metastore::cli {
 // The watch fails after this many aborted moves without a successful one.
 inline constexpr uint64_t kMaxAbortsInARow = 10;
 
-// The slots that the map's orders have yet to move.
-SlotSet PendingSlots(const shards::ShardMap& map);
+// Those of the slots that the map's orders have yet to move.
+SlotSet PendingSlots(const shards::ShardMap& map, const SlotSet& slots = SlotSet::All());
 
-// Returns when no order is left and no shard that took part has an open move. `bytes` has the size
-// of each slot, for the progress bar.
-Status WatchOrders(ClusterLinks* links, const std::vector<uint64_t>& bytes);
+// Fails if a shard that was given up still has slots, which no order can move.
+Status CheckNoOpenGiveUp(const shards::ShardMap& map);
+
+// Returns when no order for these slots is left and no shard that took part has an open move.
+// `bytes` has the size of each slot, for the progress bar.
+Status WatchOrders(ClusterLinks* links, const std::vector<uint64_t>& bytes, const SlotSet& slots);
 
 }  // namespace metastore::cli

@@ -74,7 +74,7 @@ Verdict CheckMap(const Speakers& speakers) {
   if (IsAtRest(speakers) && owned != kSlots) {
     verdict.findings.push_back(
         {fmt::format("the shards claim {} slots in all, instead of {}", owned, kSlots),
-         "Compare SHARD STATUS on all shards, and attach any that was restored."});
+         "Run metaStore shard status, which names a shard to attach or to give up."});
   }
   if (pending > 0) verdict.measured += fmt::format("; {} slots are waiting to move", pending);
   return verdict;
