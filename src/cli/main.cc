@@ -253,7 +253,6 @@ Status OpenDirectory(Node* node) {
   // After the directory's lock, so that a second start cannot take the file from a running node.
   node->pid_file.emplace(settings.pidfile);
   node->declared_settings.emplace(node->config.get(), id);
-  RETURN_IF_ERROR(node->declared_users.Open(*node->config));
   log::info("node {} of cluster {}", id, node->directory->identity().cluster_id);
   return Status::Ok();
 }
@@ -278,7 +277,12 @@ Status OpenStorage(Node* node) {
       {.directory = settings.data_dir, .physical_sector_bytes = node->sector_bytes});
   RETURN_IF_ERROR(log_store.status());
   node->log_store = std::move(*log_store);
-  return EnterCluster(settings, node->founding, *node->engine, node->log_store.get());
+  engine::LogStore* const log = node->log_store.get();
+  RETURN_IF_ERROR(EnterCluster(settings, node->founding, *node->engine, log));
+  using Origin = server::DeclaredUsers::Origin;
+  return node->declared_users.Open(
+      *node->config, /*log_is_empty=*/log->last_index() == 0,
+      log->GetRecord(replica::kJoinedRecord) ? Origin::kJoined : Origin::kFounder);
 }
 
 replica::ThreadedReplicaOptions MakeReplicaOptions(Node* node) {

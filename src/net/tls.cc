@@ -18,6 +18,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "config/settings.h"
+#include "machine/membership_change.h"
 
 namespace metastore::net {
 namespace {
@@ -358,16 +359,15 @@ Status LoadAuthorities(const server::Settings& settings, SSL_CTX* context) {
   return Status::Ok();
 }
 
-// Unrelated certificates in a CA bundle do not count.
-// Why a peer with this node's CAs would refuse its certificate, or empty.
-std::string ReasonForPeers(SSL_CTX* context) {
+// Why a peer with the CAs of `trusting` would refuse the certificate of `context`, or empty.
+std::string ReasonForPeers(SSL_CTX* context, SSL_CTX* trusting) {
   STACK_OF(X509)* intermediates = nullptr;
   SSL_CTX_get0_chain_certs(context, &intermediates);
   std::string reason;
   for (const int purpose : {X509_PURPOSE_SSL_SERVER, X509_PURPOSE_SSL_CLIENT}) {
     X509_STORE_CTX* verifier = X509_STORE_CTX_new();
     CHECK(verifier != nullptr);
-    CHECK_EQ(X509_STORE_CTX_init(verifier, SSL_CTX_get_cert_store(context),
+    CHECK_EQ(X509_STORE_CTX_init(verifier, SSL_CTX_get_cert_store(trusting),
                                  SSL_CTX_get0_certificate(context), intermediates),
              1);
     X509_STORE_CTX_set_purpose(verifier, purpose);
@@ -380,6 +380,33 @@ std::string ReasonForPeers(SSL_CTX* context) {
   return reason;
 }
 
+bool Names(SSL_CTX* context, const std::string& host) {
+  X509* const certificate = SSL_CTX_get0_certificate(context);
+  constexpr int kNoAddress = -2;
+  int found = X509_check_ip_asc(certificate, host.c_str(), 0);
+  if (found == kNoAddress)
+    found = X509_check_host(certificate, host.data(), host.size(), 0, nullptr);
+  ERR_clear_error();
+  return found == 1;
+}
+
+// Clients reach a node at the host that it announces, which by default is that of its peer URL.
+Status CheckKeepsOwnHost(const server::Settings& settings, SSL_CTX* loaded, SSL_CTX* next) {
+  std::string url = settings.peer_url;
+  const auto position = static_cast<size_t>(settings.id - 1);
+  if (url.empty() && position < settings.cluster.size()) url = settings.cluster[position];
+  std::string peer_host;
+  uint16_t port = 0;
+  if (url == server::kDefaultPeerUrl || !replica::SplitUrl(url, &peer_host, &port)) peer_host = "";
+  for (const std::string& host : {peer_host, settings.cluster_announce_ip}) {
+    if (host.empty() || !Names(loaded, host) || Names(next, host)) continue;
+    return Bad(settings.tls_cert_file + " no longer names this node's host " + host +
+               "; install this node's certificate, or restart the node if its host has changed");
+  }
+  return Status::Ok();
+}
+
+// Unrelated certificates in a CA bundle do not count.
 int64_t EarliestExpiryS(SSL_CTX* context) {
   STACK_OF(X509)* intermediates = nullptr;
   SSL_CTX_get0_chain_certs(context, &intermediates);
@@ -423,14 +450,23 @@ Status TlsCredentials::Load(const server::Settings& settings) {
   RETURN_IF_ERROR(LoadCertificate(settings, context.get()));
   RETURN_IF_ERROR(LoadAuthorities(settings, context.get()));
   const int64_t expiry_time_s = EarliestExpiryS(context.get());
-  const std::string reason = settings.tls_cluster ? ReasonForPeers(context.get()) : "";
+  const std::string reason =
+      settings.tls_cluster ? ReasonForPeers(context.get(), context.get()) : "";
   MutexLock lock(mutex_);
   // A node may start with CAs that cover only the other nodes. Its own then never prove anything.
   const bool has_expired = expiry_time_s_ != 0 && expiry_time_s_ <= std::time(nullptr);
-  if (!reason.empty() && context_ != nullptr && (has_expired || ReasonForPeers(context_).empty())) {
-    return Status::InvalidArgument("peers would refuse " + settings.tls_cert_file + ": " + reason +
-                                   "; have it issued by a CA in tls-ca-cert-file");
+  if (settings.tls_cluster && context_ != nullptr &&
+      (has_expired || ReasonForPeers(context_, context_).empty())) {
+    const std::string refused = "peers would refuse " + settings.tls_cert_file + ": ";
+    if (!reason.empty())
+      return Bad(refused + reason + "; have it issued by a CA in tls-ca-cert-file");
+    // The peers are taken to trust what this node has trusted so far.
+    if (const std::string so_far = ReasonForPeers(context.get(), context_); !so_far.empty()) {
+      return Bad(refused + so_far +
+                 "; to change the CA, first load both CAs on every node, or restart all nodes");
+    }
   }
+  if (context_ != nullptr) RETURN_IF_ERROR(CheckKeepsOwnHost(settings, context_, context.get()));
   if (!reason.empty()) {
     log::warn("peers with this node's CAs will refuse {}: {}", settings.tls_cert_file, reason);
   }

@@ -1,5 +1,6 @@
 """Rotating, renewing, replacing and extending a cluster that `metaStore init` wrote."""
 
+import hashlib
 import os
 import re
 import shutil
@@ -46,6 +47,11 @@ class InitCase(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stdout)
         return done.stdout
 
+    def fail_with(self, error, *args):
+        done = tool(*args, METASTORE_CONFIG=str(self.root / HOSTS[0] / "metastore.conf"))
+        self.assertEqual(done.returncode, 1, done.stdout)
+        self.assertIn(error, done.stdout)
+
     def install(self, host, more=""):
         own = self.root / host
         shutil.copytree(self.bundle / host, own)
@@ -65,10 +71,10 @@ class InitCase(unittest.TestCase):
         self.nodes[host].kill()
         self.nodes[host].wait()
 
-    def replace(self, host):
+    def replace(self, host, more=""):
         self.kill(host)
         shutil.rmtree(self.root / host)
-        self.install(host, "replace-empty-member yes\n")
+        self.install(host, "replace-empty-member yes\n" + more)
         self.await_service([host])
 
     def log(self, host):
@@ -127,9 +133,11 @@ class RotationTest(InitCase):
         counter.start()
         try:
             self.succeed("rotate", "cluster-secret", self.root / "secret", "--bundle", self.bundle)
-            for _ in range(2):
-                self.succeed("rotate", "password", self.root / "new", "--bundle", self.bundle,
-                             "--overlap", 0)
+            self.succeed("rotate", "password", self.root / "new", "--bundle", self.bundle,
+                         "--overlap", 0)
+            for kind, file in (("cluster-secret", "secret"), ("password", "new")):
+                self.fail_with("already in use", "rotate", kind, self.root / file,
+                               "--bundle", self.bundle)
         finally:
             stop.set()
             counter.join()
@@ -144,6 +152,38 @@ class RotationTest(InitCase):
             self.assertNotIn(old_secret, (self.root / host / "metastore.conf").read_text())
         self.assertIn("3 of 3", tool("doctor", METASTORE_CONFIG=str(
             self.root / HOSTS[0] / "metastore.conf")).stdout)
+
+    def test_requirepass_replaces_a_rotated_password(self):
+        rotate = ("rotate", "password", self.root / "new", "--overlap", 0)
+        self.succeed(*rotate)
+        new = (self.root / "new").read_text().strip()
+        (self.bundle / "password").write_text(new)
+        self.replace(HOSTS[2])  # Its requirepass is revoked.
+        # What a run leaves that is stopped before its last step.
+        self.client(HOSTS[0]).execute_command("ACL SETUSER metastore:requirepass", f">{new}")
+        self.client(HOSTS[2]).config_set("requirepass", new)
+        self.assertIn("Only the new", self.succeed(*rotate))
+        self.assertIn(new, (self.root / HOSTS[2] / "metastore.conf").read_text())
+        self.assertIn("was updated", self.succeed(*rotate, "--bundle", self.bundle))
+        self.assertIn(new, (self.bundle / HOSTS[2] / "metastore.conf").read_text())
+        for host in HOSTS:
+            self.client(host).config_set("requirepass", "third")
+        (self.bundle / "password").write_text("third")
+        for host in HOSTS:
+            self.assert_refused(host, new)
+
+    def test_the_bundle_follows_the_password_of_monitor(self):
+        old = (self.bundle / HOSTS[0] / "monitor-password").read_text().strip()
+        rotate = ("rotate", "password", self.root / "new", "--for", "monitor", "--overlap", 0,
+                  "--bundle", self.bundle)
+        self.succeed(*rotate)
+        self.fail_with("already in use", *rotate)
+        new = (self.root / "new").read_text().strip()
+        line = f"user monitor on #{hashlib.sha256(new.encode()).hexdigest()} +info\n"
+        for host in HOSTS:
+            self.assertEqual((self.bundle / host / "monitor-password").read_text().strip(), new)
+            self.assertIn(line, (self.bundle / host / "metastore.conf").read_text())
+            self.assert_refused(host, old, username="monitor")
 
     def restart_with(self, host, secrets):
         self.kill(host)
@@ -182,6 +222,55 @@ class RotationTest(InitCase):
         await_refusals()
 
 
+class OpenClusterTest(unittest.TestCase):
+    def test_a_user_without_a_password_is_not_rotated(self):
+        group = self.enterContext(servers.Servers())
+        (node,) = group.metastore(1)
+        done = tool("rotate", "password", group.directory / "new", "--overlap", 0,
+                    "--url", f"{servers.HOST}:{node.port}")
+        self.assertEqual(done.returncode, 1, done.stdout)
+        self.assertIn("default needs no password", done.stdout)
+        self.assertEqual(servers.ask(node.port, "SET k v"), "+OK")
+
+
+class ReplacementTest(InitCase):
+    def test_an_empty_node_stores_only_lines_that_the_cluster_has_not_seen(self):
+        lines = "user guest on nopass +ping\nuser app on >a ~* +@all\nuser any on nopass +@all\n"
+        config = self.root / HOSTS[1] / "metastore.conf"
+        self.kill(HOSTS[1])
+        config.write_text(config.read_text() + lines)
+        self.start(HOSTS[1])
+        self.await_service(HOSTS)
+        admin = self.client(HOSTS[0])
+        self.assertEqual(admin.acl_users(), ["any", "app", "default", "guest", "monitor"])
+        for change in ("SETUSER monitor off", "DELUSER guest", "SETUSER app -set",
+                       "SETUSER any resetpass >b"):
+            admin.execute_command(f"ACL {change}")
+        before = admin.acl_list()
+        self.replace(HOSTS[2], lines + "user zoe on >z\n")
+        self.kill(HOSTS[2])
+        self.start(HOSTS[2])
+        self.await_service(HOSTS)
+        for host in HOSTS:
+            *others, added = self.client(host).acl_list()
+            self.assertEqual(others, before)
+            self.assertIn("user zoe on", added)
+
+    def test_the_remedy_of_founding_blocked_works(self):
+        host = HOSTS[2]
+        self.kill(host)
+        shutil.rmtree(self.root / host)
+        self.install(host)
+        remedy = "move its data directory away, and start it with replace-empty-member yes"
+        until(lambda: remedy in self.log(host), explain=lambda: self.log(host))
+        self.kill(host)
+        (self.root / host / "data").rename(self.root / "moved")
+        config = self.root / host / "metastore.conf"
+        config.write_text(config.read_text() + "replace-empty-member yes\n")
+        self.start(host)
+        self.await_service([host])
+
+
 class CertificateTest(InitCase):
     def served(self, host):
         return ssl.get_server_certificate((host, self.port))
@@ -207,6 +296,35 @@ class CertificateTest(InitCase):
         self.start(HOSTS[0])
         self.kill(HOSTS[1])
         self.await_service([HOSTS[0], host])
+
+    def put(self, host, source, *names):
+        for name in names:
+            shutil.copy(source / name, self.root / host)
+
+    def test_the_ca_changes_only_in_steps_and_the_host_not_at_all(self):
+        host, other = HOSTS[2], self.root / "other"
+        self.succeed("init", *HOSTS, "--output", other)
+        before = self.served(host)
+        for source, error in ((self.bundle / HOSTS[1], f"no longer names this node's host {host}"),
+                              (other / host, "first load both CAs")):
+            self.put(host, source, "node.crt", "node.key", "ca.crt")
+            self.nodes[host].send_signal(signal.SIGHUP)
+            until(lambda: error in self.log(host), explain=lambda: self.log(host))
+            self.assertEqual(self.served(host), before)
+        self.put(host, self.bundle / host, "node.crt", "node.key")
+
+        with open(self.bundle / "ca.crt", "a") as both:
+            both.write((other / "ca.crt").read_text())
+        for step in (lambda each: self.put(each, self.bundle, "ca.crt"),
+                     lambda each: self.put(each, other / each, "node.crt", "node.key"),
+                     lambda each: self.put(each, other, "ca.crt")):
+            for each in HOSTS:
+                step(each)
+                self.client(each).config_set("tls-cert-file", str(self.root / each / "node.crt"))
+        self.assertEqual(self.served(host), (other / host / "node.crt").read_text())
+        self.kill(host)
+        self.start(host)
+        self.await_service([host])
 
     def test_health_the_log_and_doctor_report_an_expired_certificate(self):
         host = HOSTS[0]

@@ -9,9 +9,12 @@
 #include <cerrno>
 #include <filesystem>
 #include <fstream>
+#include <functional>
 #include <map>
+#include <sstream>
 #include <vector>
 
+#include "acl/user.h"
 #include "base/parse.h"
 #include "base/text/encodings.h"
 #include "cli/init/certificates.h"
@@ -142,6 +145,47 @@ Status FillBundle(const Plan& plan, const std::string& directory) {
                                        {"password", secrets.password + "\n"}});
 }
 
+Status WriteChanged(const std::string& directory, const Files& files, bool* changed) {
+  for (const auto& [name, text] : files) {
+    std::string old;
+    if (ReadText(fmt::format("{}/{}", directory, name), &old).ok() && old == text) continue;
+    RETURN_IF_ERROR(WritePrivateFiles(directory, {{name, text}}));
+    if (changed != nullptr) *changed = true;
+  }
+  return Status::Ok();
+}
+
+// Passes each line of each host's configuration through `edit`, and writes `files` beside it. A
+// host that lacks the option `added` first gets a line for it.
+Status UpdateHosts(const std::string& directory, const std::string& added,
+                   const std::function<std::string(const std::string&)>& edit, const Files& files,
+                   bool* changed) {
+  const Result<std::map<std::string, Lines>> hosts = ReadHosts(directory);
+  RETURN_IF_ERROR(hosts.status());
+  for (const auto& [host, options] : *hosts) {
+    const std::string own = fmt::format("{}/{}", directory, host);
+    std::string text;
+    RETURN_IF_ERROR(ReadText(own + "/metastore.conf", &text));
+    if (!added.empty() && !options.contains(added)) text += added + " \n";
+    std::istringstream lines(text);
+    text.clear();
+    for (std::string line; std::getline(lines, line);) text += edit(line) + "\n";
+    RETURN_IF_ERROR(WriteChanged(own, {{"metastore.conf", text}}, changed));
+    RETURN_IF_ERROR(WriteChanged(own, files, changed));
+  }
+  return Status::Ok();
+}
+
+std::string WithPassword(const std::string& user_line, const std::string& password) {
+  std::string line;
+  for (const std::string& word : SplitAtAny(user_line, " ")) {
+    const bool is_password = word.starts_with('#') || word.starts_with('>');
+    line +=
+        (line.empty() ? "" : " ") + (is_password ? "#" + commands::HashPassword(password) : word);
+  }
+  return line;
+}
+
 }  // namespace
 
 Status WriteBundle(const Plan& plan, const std::string& directory) {
@@ -250,22 +294,25 @@ Result<std::vector<std::string>> RenewBundle(const std::string& directory) {
 }
 
 Status UpdateBundle(const std::string& directory, const std::string& option,
-                    const std::string& value) {
-  const Result<std::map<std::string, Lines>> hosts = ReadHosts(directory);
-  RETURN_IF_ERROR(hosts.status());
-  const Files password = option == "requirepass" ? Files{{"password", value + "\n"}} : Files();
-  for (const auto& [host, lines] : *hosts) {
-    const std::string own = fmt::format("{}/{}", directory, host);
-    std::string text;
-    RETURN_IF_ERROR(ReadText(own + "/metastore.conf", &text));
-    if (!lines.contains(option)) text += option + " \n";
-    const size_t start = text.find("\n" + option + " ");
-    if (start == std::string::npos) continue;
-    text.replace(start, text.find('\n', start + 1) - start, fmt::format("\n{} {}", option, value));
-    RETURN_IF_ERROR(WritePrivateFiles(own, {{"metastore.conf", text}}));
-    RETURN_IF_ERROR(WritePrivateFiles(own, password));
-  }
-  return WritePrivateFiles(directory, password);
+                    const std::string& value, bool* changed) {
+  const auto edit = [&](const std::string& line) {
+    return line.starts_with(option + " ") ? option + " " + value : line;
+  };
+  return UpdateHosts(directory, option, edit, {}, changed);
+}
+
+Status UpdatePassword(const std::string& directory, const std::string& user,
+                      const std::string& password, bool* changed) {
+  const bool is_default = user == commands::kDefaultUser;
+  const auto edit = [&](const std::string& line) {
+    if (is_default && line.starts_with("requirepass ")) return "requirepass " + password;
+    return line.starts_with("user " + user + " ") ? WithPassword(line, password) : line;
+  };
+  Files files;
+  if (is_default) files.emplace_back("password", password + "\n");
+  if (user == "monitor") files.emplace_back("monitor-password", password + "\n");
+  RETURN_IF_ERROR(UpdateHosts(directory, /*added=*/"", edit, files, changed));
+  return is_default ? WriteChanged(directory, files, changed) : Status::Ok();
 }
 
 }  // namespace metastore::init

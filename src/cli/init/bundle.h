@@ -24,9 +24,12 @@ Status RenameHost(const std::string& directory, const std::string& from, const s
 // Issues each host's certificate again. Returns the hosts.
 Result<std::vector<std::string>> RenewBundle(const std::string& directory);
 
-// Sets an option for every host, so that a replaced machine gets it.
+// These set an option or a user's password for every host, so that a replaced machine gets it.
+// They set `*changed`, unless it is null, if a file had to be written.
 Status UpdateBundle(const std::string& directory, const std::string& option,
-                    const std::string& value);
+                    const std::string& value, bool* changed = nullptr);
+Status UpdatePassword(const std::string& directory, const std::string& user,
+                      const std::string& password, bool* changed);
 
 // 256 random bits, in hex.
 Status MakeSecret(std::string* secret);

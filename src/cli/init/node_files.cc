@@ -1,11 +1,8 @@
 #include "cli/init/node_files.h"
 
 #include <fmt/core.h>
-#include <openssl/sha.h>
 
-#include <array>
-
-#include "base/text/encodings.h"
+#include "acl/user.h"
 #include "cli/init/certificates.h"
 
 namespace metastore::init {
@@ -130,12 +127,6 @@ if [ "$*" = --replace ]; then exec systemctl enable --now metastore; fi
 echo "Installed. Start the node with: systemctl enable --now metastore"
 )sh";
 
-std::string PasswordHash(const std::string& password) {
-  std::array<unsigned char, SHA256_DIGEST_LENGTH> hash = {};
-  SHA256(reinterpret_cast<const unsigned char*>(password.data()), password.size(), hash.data());
-  return EncodeHex(hash);
-}
-
 }  // namespace
 
 // On the machine itself, its name may stand for loopback or for the public side of a NAT.
@@ -160,7 +151,7 @@ std::string NodeConfiguration(const Plan& plan, size_t index, const Secrets& sec
                      fmt::arg("tls_port", plan.tls_port), fmt::arg("http_port", plan.http_port),
                      fmt::arg("secret", secrets.cluster_secret),
                      fmt::arg("password", secrets.password),
-                     fmt::arg("monitor_hash", PasswordHash(secrets.monitor_password)),
+                     fmt::arg("monitor_hash", commands::HashPassword(secrets.monitor_password)),
                      fmt::arg("config", plan.config_dir), fmt::arg("backup", plan.backup_dir)) +
          plan.more_options;
 }

@@ -8,6 +8,7 @@
 #include <set>
 #include <thread>
 
+#include "acl/user.h"
 #include "base/parse.h"
 #include "cli/doctor/survey.h"
 #include "cli/init/bundle.h"
@@ -29,6 +30,8 @@ constexpr char kUsage[] =
 constexpr uint64_t kMaxOverlapS = uint64_t{365} * 86400;
 
 struct Rotation {
+  bool is_password = false;
+  std::string path;
   std::string value;
   std::string user = "default";
   uint64_t overlap_s = 60;
@@ -55,11 +58,36 @@ Status LoadOrMake(const std::string& path, std::string* value) {
       path + " must hold printable ASCII without spaces, quotes, backslashes, commas or #");
 }
 
-Status Run(const client::Endpoint& node, client::Client::ArgList command) {
+Result<resp::Value> Ask(const client::Endpoint& node, client::Client::ArgList command) {
   const Result<std::unique_ptr<client::Client>> connection = client::Client::Connect(node);
   RETURN_IF_ERROR(connection.status());
-  const Status status = (*connection)->Call(command).status();
-  return status.ok() ? status : Status(status.code(), node.Name() + ": " + status.message());
+  Result<resp::Value> reply = (*connection)->Call(command);
+  if (reply.ok()) return reply;
+  return Status(reply.code(), node.Name() + ": " + reply.status().message());
+}
+
+Status Run(const client::Endpoint& node, client::Client::ArgList command) {
+  return Ask(node, command).status();
+}
+
+Status UpdateBundle(const Rotation& rotation, bool* changed = nullptr) {
+  if (rotation.bundle.empty()) return Status::Ok();
+  return rotation.is_password
+             ? init::UpdatePassword(rotation.bundle, rotation.user, rotation.value, changed)
+             : init::UpdateBundle(rotation.bundle, "cluster-secret", rotation.value, changed);
+}
+
+// For a cluster that already has only the new value.
+Status UpdateOnlyBundle(const Rotation& rotation) {
+  bool changed = false;
+  RETURN_IF_ERROR(UpdateBundle(rotation, &changed));
+  if (!changed) {
+    return Status::InvalidArgument(
+        "nothing was rotated, because " + rotation.path +
+        " holds the value that is already in use; to get a new one, delete that file");
+  }
+  PrintLine("The nodes already had this value. Only " + rotation.bundle + " was updated.");
+  return Status::Ok();
 }
 
 // A node that missed a step, or that forgot it at its next start, would be locked out.
@@ -102,13 +130,16 @@ Status RotateClusterSecret(const Members& members, const Rotation& rotation) {
     }
     RETURN_IF_ERROR(Run(member.endpoint, {"CONFIG", "REWRITE"}));
   }
+  const auto is_done = [&rotation](const doctor::Node& member) {
+    return member.Option("cluster-secret") == rotation.value;
+  };
+  if (std::ranges::all_of(members, is_done)) return UpdateOnlyBundle(rotation);
   for (const doctor::Node& member : members) {
     const std::string old = member.Option("cluster-secret");
     if (std::ranges::count(SplitAtAny(old, " "), rotation.value) > 0) continue;
     RETURN_IF_ERROR(SetAndSave(member, "cluster-secret", old + " " + rotation.value));
   }
-  if (!rotation.bundle.empty())
-    RETURN_IF_ERROR(init::UpdateBundle(rotation.bundle, "cluster-secret", rotation.value));
+  RETURN_IF_ERROR(UpdateBundle(rotation));
   RETURN_IF_ERROR(RevokeOldSecrets(members, rotation.value));
   for (const doctor::Node& member : members) {
     RETURN_IF_ERROR(SetAndSave(member, "cluster-secret", rotation.value));
@@ -117,24 +148,52 @@ Status RotateClusterSecret(const Members& members, const Rotation& rotation) {
   return Status::Ok();
 }
 
+// Whether the new password is the user's only one on this node. Fails if there is none to replace.
+Result<bool> HasOnlyNewPassword(const doctor::Node& member, const Rotation& rotation) {
+  constexpr size_t kFlags = 1, kPasswords = 3;
+  const Result<resp::Value> user = Ask(member.endpoint, {"ACL", "GETUSER", rotation.user});
+  RETURN_IF_ERROR(user.status());
+  if (user->children.size() <= kPasswords)
+    return Status::InvalidArgument("there is no user " + rotation.user);
+  if (std::ranges::count(user->children[kFlags].children, "nopass", &resp::Value::text) > 0) {
+    return Status::InvalidArgument(fmt::format(
+        "{} needs no password on {}, and a first one would lock out its clients at once; "
+        "set it with ACL SETUSER when they are ready",
+        rotation.user, member.address));
+  }
+  const std::vector<resp::Value>& hashes = user->children[kPasswords].children;
+  return hashes.size() == 1 && hashes[0].text == commands::HashPassword(rotation.value);
+}
+
 Status RotatePassword(Members members, const Rotation& rotation) {
   const client::Endpoint first = members.front().endpoint;
-  const Result<std::unique_ptr<client::Client>> node = client::Client::Connect(first);
-  RETURN_IF_ERROR(node.status());
-  const Result<resp::Value> known = (*node)->Call({"ACL", "GETUSER", rotation.user});
-  RETURN_IF_ERROR(known.status());
-  if (known->children.empty()) return Status::InvalidArgument("there is no user " + rotation.user);
+  const bool is_default = rotation.user == commands::kDefaultUser;
+  bool sets_requirepass = false;
+  bool is_done = true;
+  for (const doctor::Node& member : members) {
+    const Result<bool> has_only_new = HasOnlyNewPassword(member, rotation);
+    RETURN_IF_ERROR(has_only_new.status());
+    const std::string requirepass = is_default ? member.Option("requirepass") : "";
+    sets_requirepass |= !requirepass.empty();
+    is_done &= *has_only_new && (requirepass.empty() || requirepass == rotation.value);
+  }
+  if (is_done && sets_requirepass) {
+    const Result<resp::Value> unfinished = Ask(first, {"ACL", "GETUSER", server::kRequirepassUser});
+    RETURN_IF_ERROR(unfinished.status());
+    is_done = unfinished->children.empty();
+  }
+  if (is_done) return UpdateOnlyBundle(rotation);
   const std::string added = ">" + rotation.value;
-  RETURN_IF_ERROR((*node)->Call({"ACL", "SETUSER", rotation.user, added}).status());
+  if (sets_requirepass)
+    RETURN_IF_ERROR(Run(first, {"ACL", "SETUSER", server::kRequirepassUser, added}));
+  RETURN_IF_ERROR(Run(first, {"ACL", "SETUSER", rotation.user, added}));
   PrintLine(fmt::format("Both passwords of {} work. The old one ends in {} s.", rotation.user,
                         rotation.overlap_s));
   std::fflush(stdout);
   std::this_thread::sleep_for(std::chrono::seconds(std::min(rotation.overlap_s, kMaxOverlapS)));
 
-  const bool is_default = rotation.user == "default";
   const bool is_own = first.user == rotation.user || (first.user.empty() && is_default);
-  if (is_default && !rotation.bundle.empty())
-    RETURN_IF_ERROR(init::UpdateBundle(rotation.bundle, "requirepass", rotation.value));
+  RETURN_IF_ERROR(UpdateBundle(rotation));
   // Each node revokes its own requirepass too.
   for (doctor::Node& member : members) {
     if (is_own) member.endpoint.password = rotation.value;
@@ -142,6 +201,9 @@ Status RotatePassword(Members members, const Rotation& rotation) {
     if (!is_default || member.Option("requirepass").empty()) continue;
     const Status saved = SetAndSave(member, "requirepass", rotation.value);
     if (!saved.ok()) PrintNote("Update requirepass in the options of " + saved.message());
+  }
+  if (sets_requirepass) {
+    RETURN_IF_ERROR(Run(members.front().endpoint, {"ACL", "DELUSER", server::kRequirepassUser}));
   }
   PrintLine(fmt::format("Only the new password of {} works. Open connections stay logged in.",
                         rotation.user));
@@ -151,33 +213,33 @@ Status RotatePassword(Members members, const Rotation& rotation) {
 int RunRotate(CommandLine* line) {
   Rotation rotation;
   std::string kind;
-  std::string path;
   line->Add("--for USER", Into(&rotation.user), "whose password it is (default)");
   line->Add("--overlap SECONDS", Into(&rotation.overlap_s),
             "how long both passwords work, for the applications to switch (60)");
   line->Add("--bundle DIR", Into(&rotation.bundle), "also update the directory that init wrote");
   const ServerFlags server(line);
   line->AddOperand(&kind);
-  line->AddPathOperand(&path);
+  line->AddPathOperand(&rotation.path);
   if (const auto exit_code = line->Parse()) return *exit_code;
-  if ((kind != "password" && kind != "cluster-secret") || path.empty()) {
+  rotation.is_password = kind == "password";
+  if ((!rotation.is_password && kind != "cluster-secret") || rotation.path.empty()) {
     return line->Refuse("give password or cluster-secret, and a file for the new value");
   }
   Result<client::Endpoint> first = server.ResolveOrLocal();
   if (!first.ok()) return line->Refuse(first.status().message());
   first->tls.accepts_expired = false;
-  if (const Status loaded = LoadOrMake(path, &rotation.value); !loaded.ok())
+  if (const Status loaded = LoadOrMake(rotation.path, &rotation.value); !loaded.ok())
     return line->Finish(loaded);
   // An earlier run may have revoked the password with which this one was started.
-  if (kind == "password" && !Run(*first, {"PING"}).ok()) {
+  if (rotation.is_password && !Run(*first, {"PING"}).ok()) {
     client::Endpoint renewed = *first;
     renewed.password = rotation.value;
     if (Run(renewed, {"PING"}).ok()) *first = renewed;
   }
   const Result<Members> members = FindAllMembers(*first);
   if (!members.ok()) return line->Finish(members.status());
-  return line->Finish(kind == "password" ? RotatePassword(*members, rotation)
-                                         : RotateClusterSecret(*members, rotation));
+  return line->Finish(rotation.is_password ? RotatePassword(*members, rotation)
+                                           : RotateClusterSecret(*members, rotation));
 }
 
 }  // namespace

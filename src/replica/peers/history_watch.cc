@@ -42,8 +42,9 @@ std::optional<Alarm> HistoryWatch::CurrentAlarm(bool log_is_empty, int64_t now_n
     if (!log_is_empty || !contact.has_history || contact.accepted) continue;
     return Alarm{"founding_blocked",
                  "not founding a cluster: node " + std::to_string(peer) +
-                     " has data and refuses this node, whose data directory is empty. To replace "
-                     "the lost member, restart this node with replace-empty-member yes (first run "
+                     " has data and refuses this node, whose log is empty. To replace the lost "
+                     "member, stop this node, move its data directory away, and start it with "
+                     "replace-empty-member yes (first run "
                      "`metaStore new-cluster` on a survivor if the others have no majority)"};
   }
   return std::nullopt;

@@ -24,6 +24,8 @@ namespace {
 using commands::kDefaultUser;
 using commands::User;
 
+constexpr char kInitialMark = '?';
+
 std::string DigestOf(const User& user) { return commands::HashPassword(user.Describe()); }
 
 std::map<std::string, std::string> DigestsOf(const std::vector<User>& users) {
@@ -96,7 +98,24 @@ void DeclaredUsers::Changes::DropRevoked(const commands::Revocations& revoked) {
   });
 }
 
-Status DeclaredUsers::Open(const Config& config) {
+void DeclaredUsers::Changes::DropSeen(const std::vector<User>& stored) {
+  for (const std::string& name : std::exchange(initial, {})) {
+    const auto line = set.find(name);
+    if (line == set.end()) continue;
+    const auto user = std::ranges::find(stored, name, &User::name);
+    // Revoked passwords are already left out, so one that the user lacks is new to the cluster.
+    const auto is_new = [&](const std::string& hash) {
+      return user == stored.end() || std::ranges::count(user->password_hashes(), hash) == 0;
+    };
+    if (std::ranges::any_of(line->second.user.password_hashes(), is_new)) continue;
+    // A deleted user without a password leaves no trace, so only a founder may create one.
+    const bool is_first = user == stored.end() ? origin == Origin::kFounder
+                                               : DigestOf(*user) == DigestOf(User::Default());
+    if (!is_first) set.erase(line);
+  }
+}
+
+Status DeclaredUsers::Open(const Config& config, bool log_is_empty, Origin origin) {
   const auto settings = config.settings();
   const UserLines& declared = config.loaded().users;
   // Forgetting the file on one command line must not delete the users of the whole cluster.
@@ -107,11 +126,17 @@ Status DeclaredUsers::Open(const Config& config) {
   record_path_ = settings->data_dir + "/DECLARED_USERS";
   const Result<std::string> text = engine::ReadSmallFile(record_path_, kMaxTextFileBytes);
   if (!text.ok() && text.code() != Code::kNotFound) return text.status();
-  std::istringstream lines(text.ok() ? *text : "");
+  std::istringstream lines(text.ok() && !log_is_empty ? *text : "");
   Changes changes;
+  changes.origin = origin;
+  if (log_is_empty) {
+    Digests initial;
+    for (const auto& [name, line] : declared) initial[name] = kInitialMark + DigestOf(line.user);
+    WriteRecord(initial);
+  }
   for (std::string digest, name; lines >> digest >> name;) {
     record_[name] = digest;
-    if (declared.contains(name)) continue;
+    if (declared.contains(name) || digest.starts_with(kInitialMark)) continue;
     if (name == kDefaultUser) {
       log::warn(
           "user default is no longer declared and keeps its rules; declare it to change them");
@@ -122,6 +147,7 @@ Status DeclaredUsers::Open(const Config& config) {
   for (const auto& [name, line] : declared) {
     changes.record[name] = DigestOf(line.user);
     if (record_[name] != changes.record[name]) changes.set.emplace(name, line);
+    if (record_[name] == kInitialMark + changes.record[name]) changes.initial.insert(name);
   }
   if (!record_.empty()) at_start_ = std::move(changes);
   return Status::Ok();
@@ -175,6 +201,7 @@ bool DeclaredUsers::Store(replica::Replica* replica, int64_t now_ns) {
   const std::unique_ptr<engine::View> view = replica->NewView();
   at_start_->DropRevoked(commands::Revocations(*view));
   const std::vector<User> stored = commands::AllUsers(*view, FindCommandSpec);
+  at_start_->DropSeen(stored);
   if (shared_state::RoleOf(*view) == shared_state::Role::kCopy) {
     if (!at_start_->AreIn(stored)) {
       log::warn("the declared users have no effect, because this shard copies those of shard 0");

@@ -2,7 +2,8 @@
 //
 // A node stores only the declarations that changed since it last stored them, which it records in
 // its data directory. A restart with an old file therefore cannot undo a later change, such as a
-// revoked password. Any thread.
+// revoked password. A node that starts empty has no record, so it stores only the lines that the
+// cluster cannot have seen. Any thread.
 #pragma once
 
 #include <cstdint>
@@ -24,8 +25,10 @@ class Config;
 
 class DeclaredUsers {
  public:
-  // Compares the configuration with the record. Call it before clients are served.
-  Status Open(const Config& config);
+  enum class Origin : uint8_t { kFounder, kJoined };
+
+  // Compares the configuration with the record. Call it before the log gets any entry of this run.
+  Status Open(const Config& config, bool log_is_empty, Origin origin);
 
   // Takes each new version of the stored users, and returns those in force on this node: the
   // changes hold from its start, before a quorum has stored them.
@@ -48,7 +51,8 @@ class DeclaredUsers {
   Status Save(const std::string& path, const engine::View& view);
 
  private:
-  //   record := (digest ' ' name '\n')*     digest := SHA-256 of the line in ACL LIST, in hex
+  //   record := (['?'] digest ' ' name '\n')*     digest := SHA-256 of the line in ACL LIST, in hex
+  // The '?' marks a line with which the node started empty, until Store has decided on it.
   using Digests = std::map<std::string, std::string>;
 
   struct Changes {
@@ -57,8 +61,12 @@ class DeclaredUsers {
     replica::BatchBuilder Commands() const;
     // Leaves out the lines that would bring back a revoked password.
     void DropRevoked(const commands::Revocations& revoked);
+    // Leaves out the `initial` lines that the cluster may have seen, and overridden since.
+    void DropSeen(const std::vector<commands::User>& stored);
 
     UserLines set;
+    std::set<std::string> initial;  // the names in `set` whose lines are from an empty start
+    Origin origin = Origin::kFounder;
     std::set<std::string> removed;  // never `default`
     Digests record;                 // to be written when they are applied
   };

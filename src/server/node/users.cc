@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "server/node/peer_secrets.h"
 
 namespace metastore::server {
 
@@ -45,6 +46,9 @@ User Users::AsShown(const User& user, const Limits& limits) const {
   User shown = user;
   if (user.name() == kDefaultUser && !limits.requirepass.empty() &&
       !RefusesRequirepass(limits.requirepass)) {
+    for (const std::string& hash : user.password_hashes()) {
+      if (revoked_.Contains(kRequirepassUser, hash)) CHECK_OK(shown.SetRule("!" + hash, nullptr));
+    }
     shown.AddPassword(commands::HashPassword(limits.requirepass));
   }
   return shown;
