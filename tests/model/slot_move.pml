@@ -31,6 +31,8 @@ typedef Shard {
   bit names;
   byte outgoing;  /* The ID in the record of the outgoing move, or 0. */
   mtype decision; /* The state of that record. */
+  byte parked;    /* The ID of a released move that waits for a silent target, or 0. */
+  byte released;  /* The ID of the last move that this shard has released. */
   byte incoming;  /* The ID of the incoming move, or 0. */
   byte applied;   /* How many of its steps were applied. */
   byte fence      /* The highest ID seen from the other shard. */
@@ -56,6 +58,7 @@ Shard shard[2];
 Requests sent[MOVES + 1];
 Mover mover[2 * MOVES];
 byte begun, writes, failures;
+bool detached;  /* A shard has concluded that it was rolled back, which none is here. */
 short history; /* All acknowledged writes: what a read must return. */
 
 #define First(id) mover[2 * (id) - 2]
@@ -63,6 +66,9 @@ short history; /* All acknowledged writes: what a read must return. */
 #define Source(id) shard[sent[id].from]
 #define Target(id) shard[1 - sent[id].from]
 #define IsOpen(id) (Source(id).outgoing == id && Source(id).decision == Undecided)
+#define MayBegin(s) (shard[s].slot == Owned && shard[s].outgoing == 0)
+/* The source keeps its copy until the target has acknowledged the release. */
+#define MayDrop(s) (shard[s].slot == Dropping && shard[s].outgoing == 0 && shard[s].parked == 0)
 #define Append(value, write) value = (value * (WRITES + 1) + write) % 10000
 #define Owns(s) (shard[s].slot == Owned || shard[s].slot == Copying || shard[s].slot == Frozen)
 
@@ -108,10 +114,14 @@ short history; /* All acknowledged writes: what a read must return. */
 #define MayGiveUp(s) (shard[s].slot == Importing)
 #endif
 
-#ifdef FAULT_BEGIN_BEFORE_FORGET
-#define MayBegin(s) (shard[s].slot == Owned)
+#ifdef FAULT_ANSWER_IGNORES_OUTGOING
+#define Remembers(s, id) (shard[s].parked == id)
 #else
-#define MayBegin(s) (shard[s].slot == Owned && shard[s].outgoing == 0)
+#ifdef FAULT_ANSWER_IGNORES_PARKED
+#define Remembers(s, id) (shard[s].outgoing == id)
+#else
+#define Remembers(s, id) (shard[s].outgoing == id || shard[s].parked == id)
+#endif
 #endif
 
 #ifdef FAULT_RELEASE_AFTER_ABORT
@@ -157,6 +167,7 @@ inline LogRelease(id) {
   :: MayRelease(id) ->
      Source(id).slot = Dropping;
      Source(id).decision = Released;
+     Source(id).released = id;
      Source(id).epoch++;
      Source(id).names = 1 - sent[id].from
   :: else
@@ -173,6 +184,17 @@ inline LogAbort(id) {
 inline LogForget(id) {
   if
   :: Source(id).outgoing == id && Source(id).decision != Undecided ->
+     Source(id).outgoing = 0;
+     Source(id).decision = 0
+  :: Source(id).parked == id -> Source(id).parked = 0
+  :: else
+  fi
+}
+
+inline LogPark(id) {
+  if
+  :: Source(id).outgoing == id && Source(id).decision == Released ->
+     Source(id).parked = id;
      Source(id).outgoing = 0;
      Source(id).decision = 0
   :: else
@@ -300,7 +322,45 @@ active [2 * MOVES] proctype Move() {
        :: !IsIncoming(mine) -> me.decision = 0; me.phase = Forgetting
        :: else
        fi }
+  :: d_step { me.phase == Announcing ->
+       /* The target is silent. */
+       if
+       :: me.decision == Released -> LogPark(mine)
+       :: else -> LogForget(mine)
+       fi;
+       Stop(me) }
   :: d_step { me.phase == Forgetting -> LogForget(mine); Stop(me) }
+  od
+}
+
+/* Each shard's leader repeats a parked release, and asks for the decision of its incoming move. */
+active [2] proctype Settle() {
+  bit s = _pid - 2 * MOVES;
+  byte id, ended;
+  do
+#ifndef FAULT_PARKED_NOT_REPEATED
+  :: d_step { shard[s].parked != 0 ->
+       id = shard[s].parked;
+       LogDecide(id, Released);
+       if
+       :: !IsIncoming(id) -> LogForget(id)
+       :: else
+       fi;
+       id = 0 }
+#endif
+#ifndef FAULT_TARGET_NEVER_ASKS
+  :: d_step { ended == 0 && shard[s].incoming != 0 && !Remembers(1 - s, shard[s].incoming) ->
+       id = shard[s].incoming;
+       if
+       :: shard[1 - s].released >= id -> ended = id
+       :: shard[1 - s].released < id && shard[s].slot == Prepared && shard[s].names == s ->
+          LogDecide(id, Released)
+       :: else -> sent[id].abort = true; LogDecide(id, Aborted)
+       fi;
+       id = 0 }
+#endif
+  /* A move that is still open here, although it was acknowledged, shows a rollback. */
+  :: d_step { ended != 0 -> detached = detached || shard[s].incoming == ended; ended = 0 }
   od
 }
 
@@ -319,7 +379,7 @@ inline Elect(id) {
   :: d_step { begun < MOVES && MayBegin(s) -> LogBegin(s) } \
   :: d_step { writes < WRITES && Writable(s) -> LogWrite(s, true) } \
   :: d_step { MayGiveUp(s) -> EndImport(shard[s], Dropping) } \
-  :: d_step { shard[s].slot == Dropping -> shard[s].slot = Elsewhere; shard[s].value = 0 } \
+  :: d_step { MayDrop(s) -> shard[s].slot = Elsewhere; shard[s].value = 0 } \
   :: d_step { shard[1 - s].epoch > shard[s].epoch -> \
        MergeMap(s, shard[1 - s].epoch, shard[1 - s].names) }
 
@@ -380,14 +440,15 @@ active proctype Environment() {
 #define Started (begun > 0)
 #define EpochNamesOwner (!Started || (NamesOwner(0) && NamesOwner(1)))
 
-#define Idle(s) (shard[s].outgoing == 0 && shard[s].incoming == 0)
+#define Idle(s) (shard[s].outgoing == 0 && shard[s].parked == 0 && shard[s].incoming == 0)
 #define Settled (Idle(0) && Idle(1) && (shard[0].slot == Owned || shard[1].slot == Owned))
 
 ltl one_owner { [] OneOwner }
 ltl exact_writes { [] ExactWrites }
 ltl fresh_reads { [] FreshReads }
 ltl epoch_names_owner { [] EpochNamesOwner }
-ltl safety { [] (OneOwner && ExactWrites && FreshReads && EpochNamesOwner) }
+ltl stays_attached { [] !detached }
+ltl safety { [] (OneOwner && ExactWrites && FreshReads && EpochNamesOwner && !detached) }
 ltl liveness { [] <> Settled }
 
 /* This must be violated: a model in which the slot cannot move back would prove little. */
