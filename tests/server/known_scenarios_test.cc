@@ -32,6 +32,7 @@
 #include "machine/state_machine.h"
 #include "tests/server/move_script.h"
 #include "tests/server/released_version.h"
+#include "tests/server/repair_script.h"
 #include "tests/server/scenario_referee.h"
 #include "tests/support/backlog.h"
 #include "tests/support/missing_data.h"
@@ -266,6 +267,11 @@ class ScenarioRun {
     } else if (name == "@move") {
       const auto [kind, request] = moves_.Next(words, *Now(), nodes_[0].interest);
       Add(kind, {request});
+    } else if (name == "@repair" && words[1] == "copy") {
+      repairs_.RememberCopy(*Now());
+    } else if (name == "@repair") {
+      const auto [kind, request] = repairs_.Next(words[1], *Now());
+      Add(kind, {request});
     } else if (name == "@verdict") {
       const replica::RunId run = {first_held_.value() + std::stoull(words[1]),
                                   std::stoull(words[2])};
@@ -463,6 +469,7 @@ class ScenarioRun {
   std::string transcript_;
   std::set<ItemKind> kinds_;
   MoveScript moves_;
+  RepairScript repairs_;
 };
 
 Tokens ScenarioNames() {

@@ -10,6 +10,7 @@
 
 #include "engine/core/cluster_settings.h"
 #include "features/sharding/state/directory_requests.h"
+#include "features/sharding/state/shard_recovery/detach.h"
 #include "features/sharding/state/slot_copy/slot_export.h"
 #include "features/sharding/state/slot_copy/spool_queue.h"
 #include "machine/shards/items.h"
@@ -44,6 +45,12 @@ class MoveScript {
       if (words.size() == 2) return Move(MoveRequest::kRelease, move_.id, prepared);
       return Move(MoveRequest::kRelease, move_.id, prepared, std::stoi(words[2]));
     }
+    if (step == "release-counted") {
+      const shards::Prepared prepared = {move_.frozen_ms,
+                                         shard_recovery::CountKeys(view, move_.slots)};
+      return Move(MoveRequest::kRelease, move_.id, prepared.Encode());
+    }
+    if (step == "park") return Move(MoveRequest::kPark, move_.id);
     if (step == "abort") return Move(MoveRequest::kAbort, move_.id, std::string("by the script"));
     if (step == "forget") return Move(MoveRequest::kForget, move_.id);
     if (step == "accept") return Move(MoveRequest::kAccept, Reversed().Encode());
