@@ -54,6 +54,11 @@ class MoveScript {
     if (step == "abort") return Move(MoveRequest::kAbort, move_.id, std::string("by the script"));
     if (step == "forget") return Move(MoveRequest::kForget, move_.id);
     if (step == "accept") return Move(MoveRequest::kAccept, Reversed().Encode());
+    if (step == "accept-late") {
+      shards::Outgoing late = Reversed();
+      late.epoch = move_.epoch;
+      return Move(MoveRequest::kAccept, late.Encode());
+    }
     if (step == "prepare") return Move(MoveRequest::kPrepare, 1, move_.id, count_, kVersion);
     CHECK_MSG(step == "decide", "unknown step " + step);
     return Move(MoveRequest::kDecide, Reversed().Encode());

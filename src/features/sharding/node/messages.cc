@@ -9,6 +9,7 @@
 #include "features/sharding/node/moves/mover.h"
 #include "features/sharding/node/moves/slot_sender.h"
 #include "features/sharding/node/shared/change_feed.h"
+#include "features/sharding/node/shared/copier.h"
 #include "machine/shards/items.h"
 
 namespace metastore::sharding {
@@ -23,6 +24,7 @@ constexpr MessageHandler kHandlers[] = {
     {Method::kChangeFeed, AnswerChangeFeed}, {Method::kDigestSlots, AnswerDigest},
     {Method::kExchangeMaps, AnswerExchange}, {Method::kCheckJoined, AnswerCheckJoined},
     {Method::kOfferSlots, AnswerOffer},      {Method::kAskDecision, AnswerDecision},
+    {Method::kReadCopy, AnswerCopy},
 };
 
 constexpr std::array kRemoteItems = {shards::kMoveItem,      shards::kStepsItem,

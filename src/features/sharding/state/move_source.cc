@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "base/text/encodings.h"
+#include "engine/core/machine_version.h"
 #include "machine/shards/items.h"
 #include "machine/shards/move_requests.h"
 #include "machine/shards/participant.h"
@@ -49,8 +50,13 @@ Result<std::string> MoveSource::Begin(std::string_view in, bool own) {
     WriteMoveHistory(txn_, history);
     return allowed;
   }
-  // The time keeps IDs growing when the shard is restored to an earlier state.
-  history.last_id = std::max(history.last_id + 1, static_cast<uint64_t>(txn_.wall_ms()));
+  // The time keeps IDs growing when the shard is rolled back to an earlier state.
+  auto by_time = static_cast<uint64_t>(txn_.wall_ms());
+  const Shard* const source = map->Find(map->own);
+  if (source != nullptr && txn_.machine_version() >= engine::kShardRepairs) {
+    by_time += MoveIdsBefore(*source);
+  }
+  history.last_id = std::max(history.last_id + 1, by_time);
   WriteMoveHistory(txn_, history);
   move.id = history.last_id;
   move.from = map->own;

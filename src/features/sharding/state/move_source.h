@@ -11,6 +11,10 @@
 
 namespace metastore::shards {
 
+// The moves of an incarnation have IDs above this, and those of earlier ones stay below it. Targets
+// can therefore refuse an old member that has not yet learned of its replacement.
+inline uint64_t MoveIdsBefore(const Shard& shard) { return shard.incarnation << 44; }
+
 // The public methods take the fields of a request (move_requests.h), and return its reply.
 class MoveSource {
  public:

@@ -21,6 +21,13 @@ bool IsSameMove(const std::optional<Incoming>& move, const Outgoing& source) {
   return move && move->from == source.from && move->id == source.id;
 }
 
+bool IsOutdated(const engine::View& view, const Outgoing& move) {
+  const ShardMap map = ReadShardMap(view).value_or(ShardMap());
+  return std::ranges::any_of(map.owners, [&move](const OwnedRange& range) {
+    return range.owner.epoch >= move.epoch && move.slots.Overlaps({range.first, range.last});
+  });
+}
+
 }  // namespace
 
 Result<SlotSet> AcceptableSlots(const engine::View& view, const replica::FeatureSet& features) {
@@ -59,6 +66,10 @@ Result<std::string> MoveTarget::Accept(std::string_view in) {
   RETURN_IF_ERROR(acceptable.status());
   if (!acceptable->ContainsAll(source->slots)) {
     return NotYet("the target still has data of these slots");
+  }
+  // A restore loses the fence, and a late request may be of a move that the repair has undone.
+  if (txn_.machine_version() >= engine::kShardRepairs && IsOutdated(txn_, *source)) {
+    return Refusal("the slots have moved since this move began");
   }
   Incoming move;
   move.id = source->id;

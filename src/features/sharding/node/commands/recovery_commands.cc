@@ -11,9 +11,9 @@
 #include "engine/core/machine_version.h"
 #include "features/backup/state/survey.h"
 #include "features/sharding/node/commands/shard_work.h"
+#include "features/sharding/node/shared/copier.h"
 #include "features/sharding/state/shard_recovery/attach.h"
 #include "features/sharding/state/shard_recovery/detach.h"
-#include "machine/shards/copy.h"
 #include "machine/shards/items.h"
 #include "machine/shards/published.h"
 #include "server/dispatch/local_spec.h"
@@ -44,6 +44,8 @@ Status ProposeRecovery(LocalContext& ctx, std::string request) {
     return port.Propose(shards::kRecoveryItem, request);
   });
 }
+
+}  // namespace
 
 Result<std::string> TakeSurvey(sharding::Port& port) {
   const Result<std::unique_ptr<engine::View>> view = port.Read();
@@ -78,14 +80,6 @@ Result<std::string> AdmitAttachment(sharding::Port& port, const std::string& att
                                                  shard_recovery::DescribeKept(**view, attachment));
 }
 
-Result<std::string> ReadCopy(sharding::Port& port) {
-  const Result<std::unique_ptr<engine::View>> view = port.Read();
-  if (!view.ok()) return view.status();
-  return shared_state::Copy::Of(**view).Encode();
-}
-
-}  // namespace
-
 Status ArchiveSurvey(LocalContext& ctx, commands::Args /*args*/, resp::Writer& reply) {
   if (IsInShard(ctx)) return RunRecoveryWork(ctx, TakeSurvey);
   reply.Null();
@@ -107,7 +101,10 @@ Status ShardRecover(LocalContext& ctx, commands::Args args, resp::Writer& /*repl
   const auto is_step = [&args](std::string_view name, size_t least, size_t most) {
     return EqualsIgnoreCase(args[2], name) && args.size() >= least && args.size() <= most;
   };
-  if (is_step("copy", 3, 3)) return RunRecoveryWork(ctx, ReadCopy);
+  if (is_step("copy", 3, 3)) {
+    return RunRecoveryWork(ctx,
+                           [](sharding::Port& port) { return sharding::AnswerCopy(port, {}); });
+  }
   if (is_step("stage", 4, 4)) {
     return ProposeRecovery(ctx, shards::EncodeFields(Request::kStage, args[3]));
   }

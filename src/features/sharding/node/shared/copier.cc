@@ -12,6 +12,7 @@
 
 #include "base/algorithms/crc16.h"
 #include "base/log.h"
+#include "engine/core/machine_version.h"
 #include "features/sharding/node/messages.h"
 #include "features/sharding/state/shared_state/code.h"
 #include "features/sharding/state/shared_state/shared_state.h"
@@ -19,6 +20,8 @@
 #include "machine/shards/copy.h"
 #include "machine/shards/items.h"
 #include "machine/shards/published.h"
+#include "machine/shards/recovery_requests.h"
+#include "machine/shards/removed_shard.h"
 #include "resp/writer.h"
 
 namespace metastore::sharding {
@@ -135,11 +138,16 @@ class Copier {
     for (uint64_t seen = 0; port_.AwaitChange(seen, kCopierPollMs);) {
       seen = published_.version();
       const std::shared_ptr<const shards::ShardMap> map = published_.map();
-      if (map == nullptr || map->own != shards::kFirstShard) continue;
+      if (map == nullptr || shared_state::IsRemoved(*map, map->own)) continue;
+      if (map->own != shards::kFirstShard) {
+        has_fetched_ = has_fetched_ || IsAnswer(Fetch());
+        continue;
+      }
       const shared_state::Version version = shared_state::ReadHoldings(*port_.Peek()).version;
       const auto is_outdated = [&](const Holdings& has) { return has.version < version; };
       // The node that took the change has usually sent its copy already.
       Send(Lacking(*map, is_outdated), SharedMessage(Request::kReport));
+      DetachIfBehind();
       std::vector<ShardId> outdated = Lacking(*map, is_outdated);
       std::erase_if(outdated, [this](ShardId id) { return !known_[id].answers; });
       if (!outdated.empty()) {
@@ -159,6 +167,37 @@ class Copier {
     bool answers = true;
     std::string last_refusal;
   };
+
+  // Shard 0 does not send a copy again that this shard has confirmed and then lost in a rollback.
+  Status Fetch() {
+    const Result<std::string> copy =
+        port_.Call(shards::kFirstShard, MessageFor(Method::kReadCopy, ""), kCopierTimeoutMs);
+    RETURN_IF_ERROR(copy.status());
+    std::string_view fields = *copy;
+    shared_state::Version version;
+    if (!TakeFields(&fields, version.incarnation, version.changes)) return shards::Malformed();
+    if (version <= shared_state::ReadHoldings(*port_.Peek()).version) return Status::Ok();
+    return port_.Propose(shards::kSharedStateItem, EncodeRequest(Request::kStoreCopy, *copy))
+        .status();
+  }
+
+  // A copy is newer than the original only after a rollback of shard 0. The others would ignore its
+  // next changes, and then take its old users and options.
+  void DetachIfBehind() {
+    const auto is_behind = [this](const engine::View& view) {
+      const shared_state::Version own = shared_state::ReadHoldings(view).version;
+      return std::ranges::any_of(
+          known_, [&own](const auto& shard) { return own < shard.second.holdings.version; });
+    };
+    if (port_.interest().machine_version() < engine::kShardRepairs || !is_behind(*port_.Peek())) {
+      return;
+    }
+    const Result<std::unique_ptr<engine::View>> view = port_.Read();
+    if (!view.ok() || !is_behind(**view)) return;
+    std::ignore =
+        port_.Propose(shards::kRecoveryItem,
+                      shards::EncodeFields(shard_recovery::Request::kDetach, raft::Term{0}));
+  }
 
   template <class Lacks>
   std::vector<ShardId> Lacking(const shards::ShardMap& map, const Lacks& lacks) {
@@ -212,6 +251,7 @@ class Copier {
   Port& port_;
   const shards::Published& published_;
   std::map<ShardId, Known> known_;
+  bool has_fetched_ = false;
 };
 
 }  // namespace
@@ -235,5 +275,11 @@ std::string ChangeOptionsEverywhere(Port& port, const engine::SettingValues& val
 }
 
 void RunCopier(Port& port) { Copier(&port).Run(); }
+
+Result<std::string> AnswerCopy(Port& port, std::string_view /*request*/) {
+  const Result<std::unique_ptr<engine::View>> view = port.Read();
+  RETURN_IF_ERROR(view.status());
+  return shared_state::Copy::Of(**view).Encode();
+}
 
 }  // namespace metastore::sharding

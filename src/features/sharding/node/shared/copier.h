@@ -3,7 +3,7 @@
 //
 // The node that takes a client's change has shard 0 apply it, and then sends the resulting copy to
 // all other shards itself. A duty of shard 0's leader supplies new shards, and those that missed a
-// copy.
+// copy. Every rollback of a shard brings a new leader, which compares the copies once.
 #pragma once
 
 #include <string>
@@ -20,5 +20,7 @@ std::string ChangeOptionsEverywhere(Port& port, const engine::SettingValues& val
                                     int64_t timeout_ms);
 
 void RunCopier(Port& port);
+// Answers Method::kReadCopy with this shard's encoded shared_state::Copy.
+Result<std::string> AnswerCopy(Port& port, std::string_view request);
 
 }  // namespace metastore::sharding

@@ -20,13 +20,10 @@ namespace {
 
 using engine::SlotState;
 using shards::Incoming;
+using shards::MoveIdsBefore;
 using shards::Outgoing;
 using shards::Refusal;
 using shards::ShardMap;
-
-// The moves of an incarnation have IDs above this, and those of earlier ones stay below it. Targets
-// can therefore refuse an old member that has not yet learned of its replacement.
-uint64_t MoveIdsBefore(const shards::Shard& shard) { return shard.incarnation << 44; }
 
 std::optional<Attachment> TakeAttachment(std::string_view* in) {
   std::string_view encoded;
