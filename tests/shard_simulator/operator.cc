@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <utility>
@@ -11,6 +12,7 @@
 #include "machine/shards/items.h"
 #include "machine/shards/published.h"
 #include "tests/shard_simulator/shard_node.h"
+#include "types/core/keyspace.h"
 
 namespace metastore::sharding {
 namespace {
@@ -22,17 +24,6 @@ using shards::EncodeFields;
 constexpr int64_t kPatienceMs = 5000;
 constexpr int64_t kSettledPollMs = 100;  // the check reads the state of every node
 constexpr uint64_t kMaxFaultMs = 1500;
-
-Result<std::string> Request(World* world, ShardId shard, const std::string& request) {
-  const Status no_answer(Code::kUnavailable, "no answer");
-  ShardNode* const node = world->FindAwake(world->AnyMember(shard));
-  if (node == nullptr || world->tasks().stopped()) return no_answer;
-  const auto reply = std::make_shared<std::optional<Result<std::string>>>();
-  node->Spawn(
-      [reply, request](Port& port) { *reply = port.Propose(shards::kDirectoryItem, request); });
-  if (!world->tasks().Wait(kPatienceMs, [&reply] { return reply->has_value(); })) return no_answer;
-  return **reply;
-}
 
 replica::Topology TopologyOf(World* world, ShardId shard) {
   std::string value;
@@ -83,6 +74,21 @@ void Strike(World* world, Address address, uint64_t how) {
 
 }  // namespace
 
+Result<std::string> RunOn(World* world, ShardId shard, const PortWork& work) {
+  const Status no_answer(Code::kUnavailable, "no answer");
+  ShardNode* const node = world->FindAwake(world->AnyMember(shard));
+  if (node == nullptr || world->tasks().stopped()) return no_answer;
+  const auto reply = std::make_shared<std::optional<Result<std::string>>>();
+  node->Spawn([reply, work](Port& port) { *reply = work(port); });
+  if (!world->tasks().Wait(kPatienceMs, [&reply] { return reply->has_value(); })) return no_answer;
+  return **reply;
+}
+
+Result<std::string> Request(World* world, ShardId shard, const std::string& request) {
+  return RunOn(world, shard,
+               [request](Port& port) { return port.Propose(shards::kDirectoryItem, request); });
+}
+
 bool JoinShards(World* world) {
   const auto task = [world] {
     const auto first = [world] { return world->Freshest(shards::kFirstShard); };
@@ -109,16 +115,29 @@ void Order(World* world, const SlotSet& slots, ShardId to) {
       .ok();
 }
 
-void InjectFault(World* world) {
+void OrderSomeMove(World* world) {
+  Random& random = world->random();
+  const auto first = static_cast<int>(random.Uniform(kSlots));
+  const int last = std::min(kSlots - 1, first + static_cast<int>(random.Uniform(kSlots / 2)));
+  Order(world, {first, last}, static_cast<ShardId>(random.Uniform(world->options().shards)));
+}
+
+ShardId AwaitStep(World* world) {
   static constexpr SlotState kSteps[] = {SlotState::kCopying, SlotState::kImporting,
                                          SlotState::kFrozen, SlotState::kPrepared,
                                          SlotState::kDropping};
   Random& random = world->random();
-  const ShardId shards = world->options().shards;
-  const auto watched = static_cast<ShardId>(random.Uniform(shards));
+  const auto watched = static_cast<ShardId>(random.Uniform(world->options().shards));
   const SlotState step = kSteps[random.Uniform(std::size(kSteps))];
   world->tasks().Wait(1000, [&] { return HasSlotsIn(world, watched, step); });
   world->tasks().Wait(static_cast<int64_t>(random.Uniform(20)));
+  return watched;
+}
+
+void InjectFault(World* world) {
+  Random& random = world->random();
+  const ShardId shards = world->options().shards;
+  const ShardId watched = AwaitStep(world);
   if (world->tasks().stopped()) return;
 
   const auto victim = random.OneIn(2) ? watched : static_cast<ShardId>(random.Uniform(shards));
@@ -135,26 +154,48 @@ void InjectFault(World* world) {
 bool IsSettled(World* world) {
   if (world->now_ms() % kSettledPollMs != 0) return false;
   std::shared_ptr<const shards::ShardMap> first;
-  for (ShardId shard = 0; shard < world->options().shards; ++shard) {
+  for (const ShardId shard : world->RunningShards()) {
     for (raft::NodeId id = 1; id <= world->options().members; ++id) {
       ShardNode* const node = world->FindAwake({shard, id});
       if (node == nullptr) return false;
       const std::shared_ptr<const shards::ShardMap> map =
           shards::PublishedOf(node->interest()).map();
       if (first == nullptr) first = map;
-      if (map == nullptr || !map->orders.empty() || map->owners != first->owners ||
+      if (map == nullptr || map->detached || !map->orders.empty() || map->owners != first->owners ||
           map->directory_version != first->directory_version) {
         return false;
       }
       const std::unique_ptr<engine::View> view = node->Peek();
       const engine::SlotStates::Pointer states = shards::PublishedOf(node->interest()).states();
       if (shards::ReadOutgoing(*view) || shards::ReadIncoming(*view) || states == nullptr ||
-          states->Any(SlotState::kDropping)) {
+          states->Any(SlotState::kDropping) || !shards::ReadParked(*view).empty()) {
         return false;
       }
     }
   }
   return true;
+}
+
+void CheckShards(World* world) {
+  size_t slots = 0;
+  for (const ShardId shard : world->RunningShards()) {
+    ShardNode& node = *world->Freshest(shard);
+    const shards::Published& published = shards::PublishedOf(node.interest());
+    const SlotSet served = published.states()->Readable();
+    slots += served.size();
+    if (served != published.map()->SlotsOf(shard)) world->Fail("the map names another owner");
+    if (published.states()->hidden() != engine::KeyCounts()) world->Fail("keys are still hidden");
+    int64_t stored = 0;
+    const std::string problem = world->DiskOf(node.address()).Check(&stored);
+    if (!problem.empty()) world->Fail(problem);
+    int64_t visible = 0;
+    const std::unique_ptr<engine::View> view = node.Peek();
+    for (const int slot : served.Slots()) {
+      visible += static_cast<int64_t>(types::CountKeysInSlot(*view, 0, slot));
+    }
+    if (visible != stored) world->Fail("a shard has kept keys of other shards");
+  }
+  if (slots != kSlots) world->Fail("a slot has no owner");
 }
 
 shards::MoveHistory CountMoves(World* world) {

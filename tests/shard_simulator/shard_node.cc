@@ -18,7 +18,6 @@ namespace {
 
 constexpr int64_t kTickMs = 10;
 constexpr int64_t kRequestTimeoutMs = 2000;
-constexpr int64_t kStartWallMs = 1'700'000'000'000;
 
 Status NoAnswer() { return {Code::kUnavailable, "no answer"}; }
 
@@ -57,12 +56,13 @@ class ShardNode::TaskPort final : public Port {
     const auto reply = std::make_shared<std::optional<Result<std::string>>>();
     const CallId call = ++last_call_;
     calls_[call] = {to, reply};
-    if (tasks_.stopped()) return call;
+    if (tasks_.stopped() || node_.detached()) return call;
     if (world_.options().announces_release_early && IsPrepare(message)) AnnounceRelease(to);
     ++world_.traffic().messages;
     world_.traffic().bytes += message.size();
     const auto answer = [message = std::move(message), reply,
                          caller = node_.address_](ShardNode& receiver) {
+      if (receiver.detached()) return;
       receiver.Spawn([message, reply, caller, &receiver](Port& port) {
         const Result<std::string> result = Answer(port, message);
         if (receiver.tasks_.stopped()) return;
@@ -85,7 +85,7 @@ class ShardNode::TaskPort final : public Port {
     return NoAnswer();
   }
 
-  bool Leads() override { return !tasks_.stopped() && node_.leads(); }
+  bool Leads() override { return !tasks_.stopped() && node_.leads() && !node_.detached(); }
   bool Sleep(int64_t ms) override {
     tasks_.Wait(ms);
     return Leads();
@@ -165,7 +165,12 @@ ShardNode::ShardNode(World* world, Address address, replica::SimulatedDisk* disk
   Start(options);
 }
 
-int64_t ShardNode::WallMs() const { return kStartWallMs + world_.now_ms() + skew_ms_; }
+int64_t ShardNode::WallMs() const { return WallMsAt(world_.now_ms()) + skew_ms_; }
+
+bool ShardNode::detached() const {
+  const std::shared_ptr<const shards::ShardMap> map = shards::PublishedOf(interest_).map();
+  return map != nullptr && map->detached;
+}
 
 void ShardNode::Rouse() {
   roused_ = true;
@@ -186,7 +191,7 @@ void ShardNode::Advance() {
 }
 
 void ShardNode::StartDuties() {
-  if (shards::PublishedOf(interest_).map() == nullptr) return;
+  if (shards::PublishedOf(interest_).map() == nullptr || detached()) return;
   for (const Duty& duty : Duties()) {
     if (!running_duties_.insert(duty.name).second) continue;
     Spawn([this, &duty](Port& port) {

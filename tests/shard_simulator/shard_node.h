@@ -27,8 +27,12 @@ class ShardNode final : public replica::SimulatedReplica {
   ~ShardNode() override { tasks_.Stop(); }
 
   static std::string PeerUrl(raft::NodeId id) { return "http://node:" + std::to_string(id); }
+  // Without a node's skew.
+  static int64_t WallMsAt(int64_t now_ms) { return 1'700'000'000'000 + now_ms; }
   Address address() const { return address_; }
   const engine::Interest& interest() const { return interest_; }
+
+  bool detached() const;
 
   // A millisecond has passed.
   void Advance();

@@ -4,20 +4,20 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <algorithm>
 #include <cstdlib>
 #include <string>
 
 #include "machine/shards/published.h"
 #include "tests/shard_simulator/clients.h"
+#include "tests/shard_simulator/incidents.h"
 #include "tests/shard_simulator/operator.h"
 #include "tests/shard_simulator/shard_node.h"
-#include "types/core/keyspace.h"
 
 namespace metastore::sharding {
 namespace {
 
 constexpr uint64_t kDefaultSeeds = 4;
+constexpr uint64_t kDefaultIncidentSeeds = 9;
 constexpr int64_t kHealMs = 120'000;
 
 uint64_t FromEnvironment(const char* name, uint64_t otherwise) {
@@ -42,36 +42,10 @@ struct Outcome {
 };
 
 void OrderMovesWhile(World* world, const bool* going) {
-  Random& random = world->random();
   while (*going && !world->tasks().stopped()) {
-    const auto first = static_cast<int>(random.Uniform(kSlots));
-    const int last = std::min(kSlots - 1, first + static_cast<int>(random.Uniform(kSlots / 2)));
-    Order(world, {first, last}, static_cast<ShardId>(random.Uniform(world->options().shards)));
-    world->tasks().Wait(static_cast<int64_t>(random.Uniform(1000)));
+    OrderSomeMove(world);
+    world->tasks().Wait(static_cast<int64_t>(world->random().Uniform(1000)));
   }
-}
-
-// Every slot has one owner, whose counts and records are in order.
-void CheckShards(World* world) {
-  size_t slots = 0;
-  for (ShardId shard = 0; shard < world->options().shards; ++shard) {
-    ShardNode& node = *world->Freshest(shard);
-    const shards::Published& published = shards::PublishedOf(node.interest());
-    const SlotSet served = published.states()->Readable();
-    slots += served.size();
-    if (served != published.map()->SlotsOf(shard)) world->Fail("the map names another owner");
-    if (published.states()->hidden() != engine::KeyCounts()) world->Fail("keys are still hidden");
-    int64_t stored = 0;
-    const std::string problem = world->DiskOf(node.address()).Check(&stored);
-    if (!problem.empty()) world->Fail(problem);
-    int64_t visible = 0;
-    const std::unique_ptr<engine::View> view = node.Peek();
-    for (const int slot : served.Slots()) {
-      visible += static_cast<int64_t>(types::CountKeysInSlot(*view, 0, slot));
-    }
-    if (visible != stored) world->Fail("a shard has kept keys of other shards");
-  }
-  if (slots != kSlots) world->Fail("a slot has no owner");
 }
 
 Outcome Simulate(const Plan& plan) {
@@ -125,6 +99,26 @@ TEST(ShardSimulationTest, SlotsStayLinearizableThroughMovesAndFaults) {
   if (seeds < kDefaultSeeds) return;
   for (const uint64_t count : {sum.moves.released, sum.moves.aborted, sum.crashes, sum.clients.held,
                                sum.clients.locks, sum.clients.expiries}) {
+    EXPECT_GT(count, 0U);
+  }
+}
+
+TEST(ShardSimulationTest, RestoresRollbacksAndLossesHarmNoOtherShard) {
+  const uint64_t first = FromEnvironment("FIRST", 1);
+  const uint64_t seeds = FromEnvironment("SEEDS", kDefaultIncidentSeeds);
+  IncidentCounts sum;
+  for (uint64_t seed = first; seed < first + seeds; ++seed) {
+    EXPECT_EQ(SimulateIncidents(seed, &sum), "") << "FIRST=" << seed << " SEEDS=1";
+  }
+  fmt::print(
+      "{} seeds: {} rollbacks, {} restores, {} outages, {} shards given up, {} attached, {} "
+      "batches "
+      "kept, {} cancels, {} changes of users, {} writes that had to survive\n",
+      seeds, sum.rollbacks, sum.restores, sum.outages, sum.losses, sum.attached, sum.kept_batches,
+      sum.cancels, sum.user_changes, sum.surviving_writes);
+  if (seeds < kDefaultIncidentSeeds) return;
+  for (const uint64_t count : {sum.rollbacks, sum.restores, sum.outages, sum.losses, sum.attached,
+                               sum.cancels, sum.user_changes, sum.surviving_writes}) {
     EXPECT_GT(count, 0U);
   }
 }

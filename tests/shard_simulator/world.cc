@@ -41,6 +41,7 @@ World::~World() {
 
 void World::Start(Address address) {
   Machine& machine = machines_.at(address);
+  if (machine.node != nullptr || groups_[address.shard].stopped) return;
   ++machine.disk.runs;
   int64_t keys = 0;
   const std::string problem = machine.disk.runs > 1 ? machine.disk.Check(&keys) : "";
@@ -77,6 +78,25 @@ Address World::AnyMember(shards::ShardId shard) {
   return {shard, 1 + random_.Uniform(options_.members)};
 }
 
+std::vector<shards::ShardId> World::RunningShards() const {
+  std::vector<shards::ShardId> running;
+  for (shards::ShardId shard = 0; shard < options_.shards; ++shard) {
+    if (!groups_[shard].stopped) running.push_back(shard);
+  }
+  return running;
+}
+
+engine::SlotStates::Pointer World::StatesOf(shards::ShardId shard) {
+  // Replies leave before their effects are shown.
+  for (raft::NodeId id = 1; id <= options_.members; ++id) {
+    if (ShardNode* const node = Find({shard, id})) {
+      node->Rouse();
+      node->Show();
+    }
+  }
+  return groups_[shard].states;
+}
+
 void World::Send(Address from, Address to, const std::function<void(ShardNode&)>& act,
                  bool repeats) {
   if (from != to && now_ms_ < std::max(machines_.at(from).isolated_until_ms,
@@ -84,9 +104,13 @@ void World::Send(Address from, Address to, const std::function<void(ShardNode&)>
     return;
   }
   if (lossy_ && random_.OneIn(100)) return;
-  const auto deliver = [this, to, &act](bool late) {
+  // The connections within a shard do not outlive its rollback.
+  const auto receive = [this, from, to, act, sent = groups_[to.shard].rollbacks](ShardNode& node) {
+    if (from.shard != to.shard || groups_[to.shard].rollbacks == sent) act(node);
+  };
+  const auto deliver = [this, to, &receive](bool late) {
     const auto delay_ms = static_cast<int64_t>(late ? random_.Uniform(kMaxDelayMs) : 0);
-    events_.emplace(now_ms_ + kLatencyMs + delay_ms, [this, to, act] { Arrive(to, act); });
+    events_.emplace(now_ms_ + kLatencyMs + delay_ms, [this, to, receive] { Arrive(to, receive); });
   };
   deliver(lossy_ && random_.OneIn(100));
   if (lossy_ && repeats && random_.OneIn(10)) deliver(true);
@@ -123,6 +147,50 @@ void World::Isolate(Address address, int64_t ms) {
   events_.emplace(now_ms_ + ms, [this, address] { Connect(address); });
 }
 
+void World::Stop(shards::ShardId shard) {
+  groups_[shard].stopped = true;
+  for (raft::NodeId id = 1; id <= options_.members; ++id) Crash({shard, id}, 0);
+}
+
+void World::Resume(shards::ShardId shard) {
+  groups_[shard].stopped = false;
+  for (raft::NodeId id = 1; id <= options_.members; ++id) Start({shard, id});
+}
+
+ShardImage World::TakeImage(shards::ShardId shard) {
+  ShardImage image;
+  for (raft::NodeId id = 1; id <= options_.members; ++id) {
+    const replica::SimulatedDisk& disk = DiskOf({shard, id});
+    image.disks.push_back({disk.hard_state, disk.start, disk.membership, disk.entries, disk.records,
+                           disk.engine.tables()});
+  }
+  return image;
+}
+
+void World::PutBack(shards::ShardId shard, const ShardImage& image) {
+  Group& group = groups_[shard];
+  CHECK(group.stopped);
+  group.digests.clear();
+  group.states = nullptr;
+  group.served = {};
+  ++group.rollbacks;
+  for (raft::NodeId id = 1; id <= options_.members; ++id) {
+    const ShardImage::Disk& earlier = image.disks[id - 1];
+    replica::SimulatedDisk& disk = DiskOf({shard, id});
+    disk.hard_state = earlier.hard_state;
+    disk.start = earlier.start;
+    disk.membership = earlier.membership;
+    disk.entries = earlier.entries;
+    disk.records = earlier.records;
+    disk.engine.Replace(earlier.tables);
+  }
+}
+
+void World::TolerateSecondOwner(shards::ShardId shard, bool tolerated) {
+  groups_[shard].may_be_second_owner = tolerated;
+  CheckOwners();
+}
+
 void World::OnShown(Address address, raft::Index index, engine::Txn& txn) {
   Group& group = groups_.at(address.shard);
   const uint64_t digest = txn.digest().value();
@@ -134,8 +202,15 @@ void World::OnShown(Address address, raft::Index index, engine::Txn& txn) {
   if (group.states != nullptr && group.states->encoded() == states->encoded()) return;
   group.states = states;
   group.served = states->Readable();
-  for (const Group& other : groups_) {
-    if (&other != &group && other.served.Overlaps(group.served)) Fail("a slot has two owners");
+  CheckOwners();
+}
+
+void World::CheckOwners() {
+  SlotSet served;
+  for (const Group& group : groups_) {
+    if (group.may_be_second_owner) continue;
+    if (served.Overlaps(group.served)) Fail("a slot has two owners");
+    served |= group.served;
   }
 }
 

@@ -43,6 +43,19 @@ struct Traffic {
   uint64_t bytes = 0;
 };
 
+// The disks of a shard's members at one instant.
+struct ShardImage {
+  struct Disk {
+    raft::HardState hard_state;
+    raft::Position start;
+    raft::Membership membership;
+    std::vector<raft::Entry> entries;
+    std::map<std::string, std::string> records;
+    testing_support::Tables tables;
+  };
+  std::vector<Disk> disks;
+};
+
 class World {
  public:
   explicit World(const WorldOptions& options);
@@ -68,7 +81,11 @@ class World {
   // The running member that has applied the most.
   ShardNode* Freshest(shards::ShardId shard);
   Address AnyMember(shards::ShardId shard);
-  const replica::SimulatedDisk& DiskOf(Address address) { return machines_.at(address).disk; }
+  replica::SimulatedDisk& DiskOf(Address address) { return machines_.at(address).disk; }
+  // The shards that are not stopped.
+  std::vector<shards::ShardId> RunningShards() const;
+  // As of the highest index that any member has applied.
+  engine::SlotStates::Pointer StatesOf(shards::ShardId shard);
 
   // While faults are on, a packet may be lost or delayed and, if it `repeats`, arrive twice.
   void Send(Address from, Address to, const std::function<void(ShardNode&)>& act, bool repeats);
@@ -78,6 +95,15 @@ class World {
   void Pause(Address address, int64_t ms);
   void Isolate(Address address, int64_t ms);
   uint64_t crashes() const { return crashes_; }
+
+  // Crashes all members, which stay down until Resume.
+  void Stop(shards::ShardId shard);
+  void Resume(shards::ShardId shard);
+  ShardImage TakeImage(shards::ShardId shard);
+  // The shard must be stopped. Its messages to other shards stay in the network.
+  void PutBack(shards::ShardId shard, const ShardImage& image);
+  // A shard that was rolled back may be a second owner until it has heard from the others.
+  void TolerateSecondOwner(shards::ShardId shard, bool tolerated);
 
   void OnShown(Address address, raft::Index index, engine::Txn& txn);
   void Fail(const std::string& why);
@@ -95,11 +121,15 @@ class World {
     std::map<raft::Index, uint64_t> digests;
     engine::SlotStates::Pointer states;  // at the highest index
     SlotSet served;
+    bool stopped = false;
+    bool may_be_second_owner = false;
+    uint64_t rollbacks = 0;
   };
 
   void Start(Address address);
   void Connect(Address address);
   void Arrive(Address to, const std::function<void(ShardNode&)>& act);
+  void CheckOwners();
   void Step();
 
   const WorldOptions options_;
