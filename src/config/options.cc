@@ -191,6 +191,8 @@ constexpr OptionSpec kOptions[] = {
      "Slots go to all nodes, to the leader, or (assigned) only as a shard; same on every node."},
     {"cluster-strict", kBool, &Settings::cluster_strict, "no", kAny, kClusterWide,
      "Enforce Redis Cluster's rules on slots and databases; required before a shard is added."},
+    {"read-only", kBool, &Settings::read_only, "no", kAny, kClusterWide,
+     "Refuse all writes with READONLY, and neither expire nor evict keys; for leaving a cluster."},
     {"cluster-announce-ip", kText, &Settings::cluster_announce_ip, "", kAny, kAtStart,
      "Host announced to clients; empty means the host of the peer URL.", "replica-announce-ip"},
     {"cluster-announce-port", kInteger, &Settings::cluster_announce_port, "0",

@@ -25,7 +25,7 @@ struct WriteRules {
   bool limits_work = false;
   // The steps that features have spent on following the writes of the running command.
   uint64_t upkeep_steps = 0;
-  // REPLICAOF is in force, so only the source's commands may change or expire keys.
+  // REPLICAOF or `read-only` is in force, so only a source's commands may change or expire keys.
   bool follows_source = false;
   // The data exceeded maxmemory, with nothing to evict, when the current item began.
   bool out_of_memory = false;

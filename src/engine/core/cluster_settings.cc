@@ -37,6 +37,7 @@ constexpr Field kFields[] = {
     {"change-stream-maxlen", kCoordination, &ClusterSettings::change_stream_maxlen},
     {"change-stream-max-bytes", kBoundedWork, &ClusterSettings::change_stream_max_bytes},
     {"cluster-strict", kBoundedWork, &ClusterSettings::cluster_strict},
+    {"read-only", kReadOnlyOption, &ClusterSettings::read_only},
 };
 
 // The state stores these as text for the nodes, and no replicated result depends on them.

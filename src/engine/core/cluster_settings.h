@@ -49,6 +49,8 @@ struct ClusterSettings {
   int64_t change_stream_maxlen = 1'000'000;
   int64_t change_stream_max_bytes = 1 << 30;
   bool cluster_strict = false;
+  bool read_only = false;
+  std::string module_rules = "0.3.0";
 
   // False, without effect, for an unknown name or a value of the wrong type.
   bool Set(std::string_view name, std::string_view value);

@@ -48,6 +48,10 @@ inline constexpr uint8_t kShardRepairs = kFullBudget;
 inline constexpr uint8_t kLiveConversion = kFullBudget;
 // Passwords that commands remove are remembered (acl/revocations.h).
 inline constexpr uint8_t kRevocations = kFullBudget;
+// JSON, Bloom and search commands follow a rule set (commands/core/rule_set.h).
+inline constexpr uint8_t kRuleSets = kFullBudget;
+// The option `read-only` stops the writes of all clients.
+inline constexpr uint8_t kReadOnlyOption = kFullBudget;
 inline constexpr uint8_t kMachineVersion = kFullBudget;
 
 // No release wrote versions 4 to 8, and this binary cannot compute them.

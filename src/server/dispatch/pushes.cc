@@ -7,7 +7,7 @@ namespace metastore::server {
 void Pushes::Deliver(Session* session, const Push& push) {
   if (session->protocol == 3) {
     PushTo(session, push.resp3);
-  } else if (session->subscriptions() > 0 || session->monitor) {
+  } else if (session->subscriptions() > 0 || session->monitor || push.is_stream) {
     PushTo(session, push.resp2);
   }
 }

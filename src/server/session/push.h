@@ -10,6 +10,7 @@ struct Push {
   std::shared_ptr<const std::string> resp3;
   // For clients that take this for no reply: subscribers and monitors.
   std::shared_ptr<const std::string> resp2;
+  bool is_stream = false;  // the client has asked for it, as a standby does, and is always sent it
 };
 
 }  // namespace metastore::server

@@ -89,6 +89,7 @@ class WritableCollection {
     return existed() && key_.found()->collection_id() != 0 ? rest() : std::string_view();
   }
   engine::Txn& txn() const { return key_.txn(); }
+  KeyPlace place() const { return key_.place(); }
   std::optional<int64_t> deadline_ms() const;
   std::optional<int64_t> field_deadline_ms() const;
 

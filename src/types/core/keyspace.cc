@@ -243,6 +243,8 @@ WritableKey::WritableKey(Txn& txn, std::string meta_key, int db)
   Load();
 }
 
+KeyPlace WritableKey::place() const { return {db_, UserKeyOf(meta_key_)}; }
+
 void WritableKey::Tell() { txn_.events().Touch(db_, UserKeyOf(meta_key_)); }
 
 void WritableKey::Load() {

@@ -147,6 +147,7 @@ class WritableKey {
   void Release(engine::Removal cause = engine::Removal::kDeleted);
 
   engine::Txn& txn() const { return txn_; }
+  KeyPlace place() const;
 
  private:
   friend bool DeleteIfExpired(engine::Txn& txn, std::string_view meta_key, int64_t deadline_ms);

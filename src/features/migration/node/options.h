@@ -17,6 +17,8 @@ struct OptionValues {
   std::string outbound_ca_cert_file;
   std::string outbound_cert_file;
   std::string outbound_key_file;
+  std::string standby_target;
+  int64_t standby_backlog_bytes = 0;
 };
 
 extern const server::OptionGroup kOptionGroup;

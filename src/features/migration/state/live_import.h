@@ -3,6 +3,7 @@
 #pragma once
 
 #include "commands/core/write_rules.h"
+#include "engine/core/cluster_settings.h"
 #include "engine/core/system_keys.h"
 #include "features/migration/state/requests.h"
 #include "features/migration/state/slot_rules.h"
@@ -23,7 +24,14 @@ class LiveImport final : public replica::Feature, public shards::Participant {
     host().statistics.changes += txn().last_revision() - revision;
   }
 
-  void Load() override { commands::RulesOf(txn()).follows_source = IsFollowing(txn()); }
+  void Load() override {
+    commands::RulesOf(txn()).follows_source =
+        IsFollowing(txn()) || engine::SettingsOf(txn()).read_only;
+  }
+  void OnSettingsChanged() override {
+    const engine::Txn::Uncounted uncounted(txn());
+    if (txn().machine_version() >= engine::kReadOnlyOption) Load();
+  }
 
   std::vector<replica::RecordType> RecordTypes() const override {
     const auto is_valid = [](replica::SystemRecord record) {
@@ -32,7 +40,9 @@ class LiveImport final : public replica::Feature, public shards::Participant {
     return {{engine::kFollowPrefix, is_valid, "a record of the live import does not decode"}};
   }
 
-  bool SuspendsExpiry(const engine::View& view) const override { return IsFollowing(view); }
+  bool SuspendsExpiry(const engine::View& view) const override {
+    return IsFollowing(view) || engine::ReadClusterSettings(view).read_only;
+  }
 
   uint8_t tag() const override { return 7; }
   std::string_view ObstacleToSharding(const engine::View& view) const override {

@@ -6,6 +6,7 @@
 
 #include "commands/core/errors.h"
 #include "commands/core/write_rules.h"
+#include "engine/core/cluster_settings.h"
 #include "engine/core/slot_states.h"
 #include "features/migration/state/slot_rules.h"
 #include "features/migration/state/steps.h"
@@ -93,7 +94,7 @@ Status Stop(engine::Txn& txn, std::string_view in, resp::Writer& reply) {
     if (current->plan.generation != generation) return Superseded();
     if (!force) RETURN_IF_ERROR(CheckCutover(*current));
     EraseImport(txn, current->plan);
-    commands::RulesOf(txn).follows_source = false;
+    commands::RulesOf(txn).follows_source = engine::SettingsOf(txn).read_only;
   }
   reply.Ok();
   return Status::Ok();
