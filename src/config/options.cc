@@ -341,8 +341,7 @@ constexpr std::pair<std::string_view, std::string_view> kTopics[] = {
     {"hash-max-listpack-entries", "Encodings"},
 };
 
-constexpr std::string_view kNoReplicas =
-    "Redis replicas cannot attach; a write waits for a majority.";
+constexpr std::string_view kNoReplicas = "Standbys do not count; a write waits for a majority.";
 constexpr std::string_view kNeverBusy = "Clients never get BUSY; see script-timeout.";
 constexpr std::string_view kFollowersWrite = "Every node accepts writes.";
 constexpr std::string_view kNeverStale =

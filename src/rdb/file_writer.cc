@@ -85,7 +85,10 @@ Status WriteFile(const engine::View& view, const FileOptions& options, const Sin
     out.Bytes(library.code);
     if (!out.Continue()) break;
   }
+  const std::string omitted =
+      options.omits_change_stream ? engine::ReadClusterSettings(view).change_stream : "";
   const auto write = [&](types::KeyPlace place, const types::Record& record) {
+    if (!omitted.empty() && place.db == 0 && place.key == omitted) return true;
     return WriteValue(view, place, record, types::kDefaultEncodingLimits, *version, out);
   };
   for (int db = 0; db < engine::kDatabases && !options.functions_only; ++db) {

@@ -21,6 +21,7 @@ struct FileOptions {
   // Whether to leave out what the version cannot hold (value_writer.h).
   bool allow_loss = false;
   bool functions_only = false;
+  bool omits_change_stream = false;
 };
 
 // kInvalidArgument, before the first byte, if the version cannot hold a key. Other errors are the

@@ -8,6 +8,7 @@
 #include "base/dry_run.h"
 #include "base/memory_budget.h"
 #include "engine/core/system_keys.h"
+#include "types/core/element_observer.h"
 #include "types/stream_rows.h"
 
 namespace metastore::types {
@@ -324,6 +325,9 @@ Result<WritableStream> WritableStream::Open(engine::Txn& txn, int db, std::strin
 
 void WritableStream::Append(StreamId id, StreamFields fields) {
   CHECK(id > info_.last_id);
+  if (ElementObserver* observer = ElementObserver::Of(txn())) [[unlikely]] {
+    observer->OnAppend(collection_.place(), id, fields);
+  }
   std::string bytes = EncodeFields(fields);
   if (!header_.spread() &&
       (header_.count >= kMaxPackedElements || packed_.size() + bytes.size() > kMaxPackedBytes)) {
@@ -387,6 +391,9 @@ void WritableStream::Repack(const std::function<bool(StreamId id)>& keep) {
 
 bool WritableStream::Erase(StreamId id) {
   if (!Contains(id)) return false;
+  if (ElementObserver* observer = ElementObserver::Of(txn())) [[unlikely]] {
+    observer->BeforeErase(collection_.place(), *this, id, 1);
+  }
   info_.max_deleted_id = std::max(info_.max_deleted_id, id);
   if (!header_.spread()) {
     Repack([id](StreamId other) { return other != id; });
@@ -410,7 +417,7 @@ bool WritableStream::Erase(StreamId id) {
 }
 
 uint64_t WritableStream::TrimWhile(uint64_t most, const std::function<bool(StreamId id)>& take) {
-  if (header_.unpaged()) return TrimUnpaged(most, take);
+  if (header_.unpaged()) return Trimmed(TrimUnpaged(most, take));
   uint64_t removed = 0;
   bool taking = true;
   Repack([&](StreamId id) {
@@ -418,14 +425,20 @@ uint64_t WritableStream::TrimWhile(uint64_t most, const std::function<bool(Strea
     removed += taking;
     return !taking;
   });
-  return removed;
+  return Trimmed(removed);
+}
+
+uint64_t WritableStream::Trimmed(uint64_t count) {
+  ElementObserver* const observer = ElementObserver::Of(txn());
+  if (observer != nullptr && count > 0) observer->OnTrimmed(collection_.place(), size());
+  return count;
 }
 
 uint64_t WritableStream::TrimPaged(uint64_t count) {
   entries().tree().EraseRanks(0, count);
   header_.count -= count;
   info_.first_id = header_.count == 0 ? kMinStreamId : IdOf(entries().tree().At(0).key());
-  return count;
+  return Trimmed(count);
 }
 
 uint64_t WritableStream::TrimToLength(uint64_t length, uint64_t limit) {
@@ -447,6 +460,9 @@ uint64_t WritableStream::TrimRange(StreamId first, StreamId last, uint64_t limit
     const uint64_t count = std::min(limit, entries().tree().Rank(EntryKey(last) + '\0') - begin);
     if (count == 0) return 0;
     if (begin == 0) return TrimPaged(count);
+    if (ElementObserver* observer = ElementObserver::Of(txn())) [[unlikely]] {
+      observer->BeforeErase(collection_.place(), *this, first, count);
+    }
     entries().tree().EraseRanks(begin, begin + count);
     header_.count -= count;
     return count;
@@ -510,6 +526,9 @@ void WritableStream::Save() {
   PutInfo(&rest, header_.spread(), info_);
   rest.append(packed_);
   collection_.Save(rest);
+  if (ElementObserver* observer = ElementObserver::Of(txn())) [[unlikely]] {
+    observer->OnSaved(collection_.place(), *this);
+  }
 }
 
 std::optional<WritableGroup> WritableGroup::Open(WritableStream& stream, std::string_view name) {
@@ -540,6 +559,9 @@ uint64_t WritableGroup::CreateConsumer(std::string_view name, int64_t seen_ms, i
   PutVarint(&number, consumer.number);
   stream_.groups().Put(stream_.ConsumerNameKey(state_.number, name), number);
   consumers_.emplace(consumer.number, consumer);
+  if (ElementObserver* observer = ElementObserver::Of(stream_.txn())) [[unlikely]] {
+    observer->OnConsumer(stream_.collection_.place(), name_, name);
+  }
   return consumer.number;
 }
 
@@ -594,6 +616,13 @@ uint64_t& WritableGroup::PendingCountOf(uint64_t owner) {
 
 void WritableGroup::PutPending(StreamId id, const std::optional<PendingEntry>& old,
                                PendingEntry pending) {
+  if (ElementObserver* observer = ElementObserver::Of(stream_.txn())) [[unlikely]] {
+    const Unaccounted unaccounted(stream_.txn());
+    const auto known = consumers_.find(pending.consumer);
+    const StreamConsumer owner =
+        known != consumers_.end() ? known->second : stream_.GetConsumer(state_, pending.consumer);
+    observer->OnPending(stream_.collection_.place(), name_, owner.name, id, pending);
+  }
   if (!old) ++state_.pending;
   state_.low_id = std::min(state_.low_id, id);
   if (!old || old->consumer != pending.consumer) {
@@ -629,6 +658,9 @@ void WritableGroup::Dequeue(StreamId id, PendingEntry pending) {
 bool WritableGroup::ErasePending(StreamId id) {
   const std::optional<PendingEntry> pending = FindPending(id);
   if (!pending) return false;
+  if (ElementObserver* observer = ElementObserver::Of(stream_.txn())) [[unlikely]] {
+    observer->OnAcknowledged(stream_.collection_.place(), name_, id);
+  }
   --state_.pending;
   --PendingCountOf(pending->consumer);
   stream_.groups().Delete(stream_.PendingKey(state_, id));
@@ -650,6 +682,9 @@ void WritableGroup::Advance(StreamId id) {
 }
 
 void WritableGroup::Save() {
+  if (ElementObserver* observer = ElementObserver::Of(stream_.txn())) [[unlikely]] {
+    observer->BeforeGroupSave(stream_.collection_.place(), stream_, name_, state_);
+  }
   if (stream_.header_.unpaged()) TidyUnpaged();
   for (const auto& [number, consumer] : consumers_) {
     stream_.groups().Put(stream_.ConsumerKey(state_.number, number), EncodeConsumer(consumer));

@@ -256,6 +256,8 @@ class WritableStream : public Stream {
   WritableRows groups() { return {txn(), header_, TreeKind::kGroups}; }
   // Removes the oldest entries of a paged stream.
   uint64_t TrimPaged(uint64_t count);
+  // Reports that so many of the oldest entries have gone, and returns the number.
+  uint64_t Trimmed(uint64_t count);
   void Spread();
   // Removes the first entries of those that `take` wants, in order, while it wants them.
   uint64_t TrimWhile(uint64_t most, const std::function<bool(StreamId id)>& take);

@@ -9,6 +9,7 @@
 #include "base/coding.h"
 #include "engine/core/cluster_settings.h"
 #include "engine/core/system_keys.h"
+#include "types/core/element_observer.h"
 #include "types/stream_rows.h"
 
 namespace metastore::types {
@@ -164,6 +165,9 @@ bool WritableProducers::ForgetFirst(std::string_view begin, std::string_view end
 }
 
 void WritableProducers::Remember(const ProducerMessage& message) {
+  if (ElementObserver* observer = ElementObserver::Of(writable_->txn())) [[unlikely]] {
+    observer->OnMessage(writable_->collection_.place(), message);
+  }
   const std::string first_live = MessageKey(kMessageByAge, {{}, {}, OldestLiveId()});
   for (int i = 0; i < kExpiredPerNewMessage; ++i) {
     if (!ForgetFirst(RowKey(kMessageByAge), first_live)) break;

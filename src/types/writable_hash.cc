@@ -7,6 +7,7 @@
 #include "base/coding.h"
 #include "base/format.h"
 #include "base/parse.h"
+#include "types/core/element_observer.h"
 #include "types/core/expiry_counts.h"
 #include "types/core/rows.h"
 #include "types/hash.h"
@@ -101,6 +102,9 @@ void WritableHash::SpreadNumbered() {
 
 bool WritableHash::Put(std::string_view field, std::string_view value,
                        std::optional<int64_t> deadline_ms, std::optional<int64_t> old_deadline_ms) {
+  if (ElementObserver* observer = ElementObserver::Of(txn())) [[unlikely]] {
+    observer->OnField(elements_.collection().place(), field, value, deadline_ms);
+  }
   NoteDeadline(deadline_ms);
   const bool was_spread = header().spread();
   header().Grew(std::max(field.size(), value.size()));
@@ -153,6 +157,9 @@ void WritableHash::SetDeadline(std::string_view field, const FieldInfo& old,
     Put(field, *value, deadline_ms, old.deadline_ms);
     return;
   }
+  if (ElementObserver* observer = ElementObserver::Of(txn())) [[unlikely]] {
+    observer->OnField(elements_.collection().place(), field, std::nullopt, deadline_ms);
+  }
   NoteDeadline(deadline_ms);
   WritableRows(txn(), header()).tree().SetHead(ElementKey(field), Encode(field, {}, deadline_ms));
   MoveDueRow(field, old.deadline_ms, deadline_ms);
@@ -173,6 +180,9 @@ void WritableHash::PutDueRows() {
 }
 
 void WritableHash::Remove(std::string_view field, std::optional<int64_t> old_deadline_ms) {
+  if (ElementObserver* observer = ElementObserver::Of(txn())) [[unlikely]] {
+    observer->OnFieldErased(elements_.collection().place(), field);
+  }
   elements_.Erase(field);
   if (header().spread()) MoveDueRow(field, old_deadline_ms, std::nullopt);
 }
@@ -192,7 +202,12 @@ bool WritableHash::SetValue(std::string_view field, std::string_view value) {
 }
 
 bool WritableHash::Erase(std::string_view field) {
-  if (!has_deadlines_) return elements_.Erase(field);
+  if (!has_deadlines_) {
+    if (ElementObserver* observer = ElementObserver::Of(txn())) [[unlikely]] {
+      observer->OnFieldErased(elements_.collection().place(), field);
+    }
+    return elements_.Erase(field);
+  }
   const FieldInfo old = Find(field);
   if (old.exists) Remove(field, old.deadline_ms);
   return old.live;

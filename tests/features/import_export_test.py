@@ -294,16 +294,6 @@ class ExportTest(Case):
         loaded = describe(Client(self.real("redis-7.0")))
         self.assertEqual(loaded, expected("redis-7.0")["dump.rdb"])
 
-    def test_a_real_replica_logs_a_refusal_and_gets_no_data(self):
-        self.call("SET k v")
-        for name in BINARIES:
-            with self.subTest(name):
-                replica = self.real(name, "--replicaof", servers.HOST, str(self.node.port))
-                until(lambda: "aborted replication with an error: ERR metaStore does not"
-                      in replica.log_tail(100))
-                self.assertIn(b"master_link_status:down", Client(replica)("INFO replication"))
-                self.assertEqual(Client(replica)("DBSIZE"), 0)
-
 
 class FailureTest(Case):
     NODES = 3

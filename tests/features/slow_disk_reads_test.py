@@ -201,8 +201,8 @@ class SlowDiskTest(unittest.TestCase):
         with self.connect() as client:
             self.empty_caches()
             try:
-                if words[0] == "sync":  # its reply is not RESP
-                    return self.send("SYNC").recv(1)
+                if words[0] in ("sync", "psync"):  # the reply is not RESP
+                    return self.send(" ".join(words)).recv(1)
                 return client.execute_command(*words)
             finally:
                 self.assertEqual(self.disk.io_reads, 0)

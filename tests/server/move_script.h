@@ -12,9 +12,9 @@
 #include "features/sharding/state/directory_requests.h"
 #include "features/sharding/state/shard_recovery/detach.h"
 #include "features/sharding/state/slot_copy/slot_export.h"
-#include "features/sharding/state/slot_copy/spool_queue.h"
 #include "machine/shards/items.h"
 #include "machine/shards/move_records.h"
+#include "machine/spool_queue.h"
 
 namespace metastore::server {
 
@@ -93,9 +93,9 @@ class MoveScript {
   }
 
   void TakeRecordedWrites(const engine::Interest& source) {
-    const auto entries = source.Shared<slot_copy::SpoolQueue>().Take(move_.id, UINT64_MAX);
+    const auto entries = source.Shared<replica::SpoolQueue>().Take(move_.id, UINT64_MAX);
     CHECK_OK(entries.status());
-    for (const slot_copy::SpoolQueue::Entry& entry : *entries) {
+    for (const replica::SpoolQueue::Entry& entry : *entries) {
       std::string_view rest = entry.steps;
       for (slot_copy::Step step; step.TakeFrom(&rest);) Add(step);
     }

@@ -3,12 +3,17 @@
 #include "features/migration/node/node_side.h"
 #include "features/migration/node/options.h"
 #include "features/migration/state/live_import.h"
+#include "features/migration/state/standby/recorder.h"
 #include "machine/feature_spec.h"
 
 namespace metastore::migration {
 namespace {
 
-void AddState(replica::FeatureSet* features) { features->Add<follow::LiveImport>(100); }
+void AddState(replica::FeatureSet* features) {
+  features->Add<follow::LiveImport>(100);
+  // Last, because other features write when an entry ends.
+  features->Add<standby::Recorder>(2000);
+}
 
 constexpr const cli::Subcommand* kSubcommands[] = {&cli::kMigrate, &cli::kImport, &cli::kExport,
                                                    &cli::kCompare};

@@ -127,6 +127,7 @@ bool Dispatcher::Dispatch(Session* session, Args args) {
     }
   }
   if (command->spec->Has(commands::Trait::kSendsSnapshot)) [[unlikely]] {
+    if (!session->sync.rdb_only) return TakeLocal(session, command, args);
     return TakeRead(session, command, SyncArguments(session->sync));
   }
   return write ? TakeWrite(session, command, args) : TakeRead(session, command, args);

@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "commands/core/keys.h"
+#include "disk/write_backlog.h"
 #include "features/sharding/node/messages.h"
 #include "features/sharding/node/moves/slot_sender.h"
-#include "features/sharding/node/moves/write_backlog.h"
 #include "features/sharding/state/slot_copy/slot_keys.h"
 #include "features/sharding/state/slot_copy/staged_value.h"
 #include "features/sharding/state/slot_copy/steps.h"
@@ -509,7 +509,7 @@ TEST_F(SlotCopyTest, MalformedStepsEndTheMoveWithoutHarm) {
 }
 
 TEST(WriteBacklogTest, SpillsToAFileAndKeepsTheOrder) {
-  const auto fill = [](sharding::WriteBacklog* backlog, std::string* all) {
+  const auto fill = [](WriteBacklog* backlog, std::string* all) {
     for (int i = 0; i < 40; ++i) {
       const std::string steps(300'000, static_cast<char>(i));
       RETURN_IF_ERROR(backlog->Append(steps));
@@ -517,13 +517,13 @@ TEST(WriteBacklogTest, SpillsToAFileAndKeepsTheOrder) {
     }
     return Status::Ok();
   };
-  sharding::WriteBacklog backlog(testing::TempDir());
+  WriteBacklog backlog(testing::TempDir());
   std::string appended, popped;
   ASSERT_TRUE(fill(&backlog, &appended).ok());
   for (size_t blocks = *backlog.Seal(); blocks > 0; --blocks) popped += *backlog.Pop();
   EXPECT_TRUE(popped == appended);
   EXPECT_EQ(backlog.bytes(), 0U);
-  sharding::WriteBacklog without_disk(testing::TempDir() + "no such directory");
+  WriteBacklog without_disk(testing::TempDir() + "no such directory");
   EXPECT_FALSE(fill(&without_disk, &appended).ok());
 }
 

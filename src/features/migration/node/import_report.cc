@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "features/migration/node/node_side.h"
+#include "features/migration/node/standby/service.h"
 #include "features/migration/state/records.h"
 #include "server/node/server.h"
 
@@ -131,6 +132,7 @@ Table LiveImport(const std::optional<follow::Import>& current) {
 
 void metastore::migration::Describe(server::Server& server, server::Report* report) {
   if (!report->Begin("replication")) return;
+  if (const auto* standbys = server.Find<standby::Service>()) standbys->Describe(report);
   server.replica().AwaitShown();
   const std::unique_ptr<engine::View> view = server.replica().NewView();
   const std::optional<follow::Import> current = server::ReadImportForReport(*view);

@@ -10,6 +10,7 @@
 #include "features/migration/node/feed.h"
 #include "features/migration/node/module_commands.h"
 #include "features/migration/node/snapshot_reader.h"
+#include "features/migration/node/standby/source.h"
 #include "features/migration/node/stream_decoder.h"
 #include "features/migration/state/slot_rules.h"
 
@@ -136,6 +137,11 @@ class Attempt {
   Status LoadSnapshot(const std::string& replication_id) {
     if (progress_.copy == Copy::kComplete && replication_id == progress_.replication_id) {
       log::warn("{} cannot resume the stream; raise its repl-backlog-size", endpoint_.Name());
+    }
+    // A node of metaStore begins a new stream after a restart, but its cluster has lost nothing.
+    if (progress_.copy == Copy::kComplete && replication_id != progress_.replication_id &&
+        replication_id.starts_with(progress_.replication_id.substr(0, standby::kClusterDigits))) {
+      RETURN_IF_ERROR(emit_({Step::Kind::kInvalidate, {}}));
     }
     log::info("loading a snapshot from {}", endpoint_.Name());
     phase_ = Phase::kSnapshot;

@@ -4,6 +4,7 @@
 #include "features/migration/node/options.h"
 #include "features/migration/node/redis_files.h"
 #include "features/migration/node/service.h"
+#include "features/migration/node/standby/service.h"
 #include "server/node/server.h"
 
 namespace metastore::migration {
@@ -18,8 +19,10 @@ class Service final : public server::NodeService {
                   {.cluster = server_.cluster_id,
                    .find_command = server::FindCommandSpec,
                    .defaults = [this] { return Defaults(); },
-                   .defaults_at_start = Defaults()}) {
+                   .defaults_at_start = Defaults()}),
+        standbys_(parts) {
     server_.Provide(&outbound_);
+    server_.Provide(&standbys_);
   }
 
   void Start() override {
@@ -28,7 +31,11 @@ class Service final : public server::NodeService {
     transfer::WarnAboutRedisFiles(server_.config().settings()->data_dir, server_.redis_port,
                                   server_.tls_port);
   }
-  void Stop() override { outbound_.Stop(); }
+  void Stop() override {
+    standbys_.Stop();
+    outbound_.Stop();
+  }
+  void EverySecond() override { standbys_.EverySecond(); }
 
  private:
   client::Endpoint Defaults() { return migration::OutboundDefaults(*server_.config().settings()); }
@@ -36,6 +43,7 @@ class Service final : public server::NodeService {
   server::Server& server_;
   const bool has_new_directory_;
   follow::Service outbound_;
+  standby::Service standbys_;
 };
 
 }  // namespace

@@ -28,12 +28,18 @@ constexpr server::OptionSpec kRows[] = {
      "Password for the source of REPLICAOF."},
     {"repl-timeout", kInteger, kOwn<&OptionValues::repl_timeout_s>, "60",
      Range(1, INT32_MAX, "seconds"), kAtRunTime,
-     "Reconnect to the source of REPLICAOF when it has been silent for this long."},
+     "Drop a silent link to the source of REPLICAOF or to a standby after this time."},
+    {"standby-target", kChoice, kOwn<&OptionValues::standby_target>, "redis-7.0",
+     OneOf("redis-7.0 redis-7.2 redis-7.4 redis-8.6 redis-8.8 valkey-8 valkey-9"), kAtRunTime,
+     "The oldest server that follows this node; redis-8.8 also suits another metaStore cluster."},
+    {"standby-backlog", kMemory, kOwn<&OptionValues::standby_backlog_bytes>, "1gb",
+     Range(1 << 20, int64_t{1} << 40, "bytes"), kAtRunTime,
+     "Disk space for writes that a standby lacks; one that falls further behind starts again."},
 };
 
 }  // namespace
 
 constinit const server::OptionGroup kOptionGroup = {
-    "Connections to other servers (REPLICAOF and MIGRATE)", kRows};
+    "Connections to other servers (REPLICAOF, MIGRATE and standbys)", kRows};
 
 }  // namespace metastore::migration

@@ -48,11 +48,21 @@ Result<Position> ProbeSource(client::Client* source, std::string_view slots) {
       return Status::Corruption("the Redis Cluster was resharded during the import");
     }
   }
-  const Result<resp::Value> info = source->Call({"INFO"});
+  Result<resp::Value> info = source->Call({"INFO"});
   RETURN_IF_ERROR(info.status());
-  Position position = {std::string(client::InfoField(info->text, "master_replid"))};
-  if (!ParseUint64(client::InfoField(info->text, "master_repl_offset"), &position.offset)) {
-    return Status::IoError("INFO replication has no master_repl_offset");
+  const bool is_metastore = !client::InfoField(info->text, "metastore_version").empty();
+  if (is_metastore) {
+    // After a read, the node has applied all writes that other nodes have acknowledged.
+    RETURN_IF_ERROR(source->Call({"DBSIZE"}).status());
+    info = source->Call({"INFO", "replication"});
+    RETURN_IF_ERROR(info.status());
+  }
+  const char* const offset = is_metastore ? "standby_offset" : "master_repl_offset";
+  Position position = {std::string(
+      client::InfoField(info->text, is_metastore ? "standby_replid" : "master_replid"))};
+  if (!ParseUint64(client::InfoField(info->text, offset), &position.offset)) {
+    return Status(is_metastore ? Code::kReply : Code::kIoError,
+                  std::string("INFO replication has no ") + offset);
   }
   position.is_shutting_down = !client::InfoField(info->text, "shutdown_in_milliseconds").empty();
   return position;

@@ -1,5 +1,5 @@
 // IMPORT, which `metaStore import` sends, and the part of Redis's replication protocol that
-// downloads one RDB file: REPLCONF and SYNC.
+// serves standbys and downloads: REPLCONF, PSYNC and SYNC.
 
 #include <string>
 
@@ -7,6 +7,7 @@
 #include "commands/chunk_loading.h"
 #include "commands/core/errors.h"
 #include "features/migration/node/node_side.h"
+#include "features/migration/node/standby/service.h"
 #include "features/migration/state/slot_rules.h"
 #include "rdb/file_writer.h"
 #include "rdb/rdb_format.h"
@@ -68,12 +69,6 @@ Status ImportEnd(WriteContext& ctx, Args args, Writer& reply) {
   return Status::Ok();
 }
 
-Status RefuseReplica() {
-  return Custom(
-      "ERR metaStore does not replicate to Redis or Valkey. For a one-time copy, use metaStore "
-      "export or redis-cli --rdb");
-}
-
 Status SetSyncOption(std::string_view name, std::string_view value, SyncOptions* options) {
   const auto is = [name](std::string_view option) { return EqualsIgnoreCase(name, option); };
   if (is("rdb-only") || is("rdb-allow-loss")) {
@@ -82,10 +77,10 @@ Status SetSyncOption(std::string_view name, std::string_view value, SyncOptions*
   } else if (is("capa")) {
     options->accepts_end_mark |= EqualsIgnoreCase(value, "eof");
   } else if (is("rdb-filter-only")) {
-    if (!EqualsIgnoreCase(value, "functions")) {
+    if (!value.empty() && !EqualsIgnoreCase(value, "functions")) {
       return Custom("ERR Unsupported rdb-filter-only option: " + std::string(value.substr(0, 128)));
     }
-    options->functions_only = true;
+    options->functions_only = !value.empty();
   } else if (is("rdb-version")) {
     uint64_t version = 0;
     if (!ParseUint64(value, &version) || !rdb::IsWritableVersion(version)) {
@@ -100,6 +95,13 @@ Status SetSyncOption(std::string_view name, std::string_view value, SyncOptions*
 
 Status ReplConf(LocalContext& ctx, Args args, Writer& reply) {
   if (args.size() % 2 == 0) return Status(Code::kSyntax);
+  if (uint64_t offset = 0;
+      args.size() > 1 && EqualsIgnoreCase(args[1], "ACK") && !ctx.in_transaction()) {
+    auto* const standbys = ctx.server().Find<standby::Service>();
+    if (standbys != nullptr && ParseUint64(args[2], &offset))
+      standbys->Acknowledge(ctx.session().id(), offset);
+    return Status::Ok();  // A reply would become part of the stream.
+  }
   SyncOptions options = ctx.session().sync;
   for (size_t i = 1; i < args.size(); i += 2)
     RETURN_IF_ERROR(SetSyncOption(args[i], args[i + 1], &options));
@@ -108,7 +110,16 @@ Status ReplConf(LocalContext& ctx, Args args, Writer& reply) {
   return Status::Ok();
 }
 
-Status PSync(LocalContext&, Args, Writer&) { return RefuseReplica(); }
+// Also SYNC, unless it is a download.
+Status PSync(LocalContext& ctx, Args args, Writer& /*reply*/) {
+  auto* const standbys = ctx.server().Find<standby::Service>();
+  if (standbys == nullptr) return Custom("ERR this node cannot serve a standby");
+  if (args.size() == 1) return standbys->Serve(ctx.session(), std::nullopt);
+  int64_t next = 0;
+  if (!ParseInt64(args[2], &next)) return Status(Code::kNotInteger);
+  return standbys->Serve(ctx.session(), standby::Source::Position{std::string(args[1]),
+                                                                  static_cast<uint64_t>(next) - 1});
+}
 
 std::string NewEndMark(Random random) {
   std::string mark(rdb::kEndMarkBytes, '0');
@@ -119,8 +130,6 @@ std::string NewEndMark(Random random) {
 // reply := "$EOF:" mark CRLF file mark | "$" size CRLF file
 Status Sync(commands::ReadContext& ctx, Args args, Writer& reply) {
   const SyncOptions sync = SyncOptionsOf(args);
-  // A replica would load the file and then silently fall behind.
-  if (!sync.rdb_only) return RefuseReplica();
   const auto write_file = [&](const auto& take) {
     const auto sink = [&](std::string_view bytes) {
       bytes.empty() ? reply.Step() : take(bytes);
@@ -142,6 +151,13 @@ Status Sync(commands::ReadContext& ctx, Args args, Writer& reply) {
   }));
   reply.Raw(mark);
   return Status::Ok();
+}
+
+constexpr commands::Handler SyncHandler() {
+  commands::Handler handler = Sync;
+  handler.local = PSync;
+  handler.is_read = [](Args /*args*/) { return true; };  // The dispatcher asks the session.
+  return handler;
 }
 
 constexpr CommandSpec TransferRow(commands::Signature signature, int arity, uint32_t flags,
@@ -175,14 +191,16 @@ constexpr CommandSpec kTransferTable[] = {
         .Since(engine::kMigration)
         .With(commands::Trait::kImportsKeys, commands::Trait::kChangesAllSlots),
     TransferRow("psync replicationid:string offset:integer", -3,
-                kTransfer | commands::kNoAsyncLoading, PSync, "2.8.0", "O(1)",
-                "Always fails, because Redis replicas cannot attach."),
+                kTransfer | commands::kNoAsyncLoading | commands::kAfterReplies, PSync, "2.8.0",
+                "O(N) in the size of the data.",
+                "Sends the data and all later writes to a standby.")
+        .With(commands::Trait::kSendsSnapshot),
     TransferRow("replconf", -1,
                 commands::kAdmin | commands::kNoscript | kAnyTime | commands::kAllowBusy, ReplConf,
-                "3.0.0", "O(1)", "Sets the options of SYNC."),
-    TransferRow("sync", 1, kTransfer | commands::kNoAsyncLoading | commands::kLargeReply, Sync,
-                "1.0.0", "O(N) in the size of the data.",
-                "Sends an RDB file, after REPLCONF rdb-only 1.")
+                "3.0.0", "O(1)", "Sets the options of SYNC and PSYNC, or acknowledges an offset."),
+    TransferRow("sync", 1, kTransfer | commands::kNoAsyncLoading | commands::kLargeReply,
+                SyncHandler(), "1.0.0", "O(N) in the size of the data.",
+                "Sends an RDB file and, without REPLCONF rdb-only 1, all later writes.")
         .With(commands::Trait::kSendsSnapshot),
 };
 

@@ -7,17 +7,17 @@
 #include <utility>
 #include <vector>
 
+#include "disk/write_backlog.h"
 #include "engine/core/system_keys.h"
 #include "features/sharding/node/messages.h"
 #include "features/sharding/node/moves/move_pacer.h"
 #include "features/sharding/node/moves/step_stream.h"
-#include "features/sharding/node/moves/write_backlog.h"
 #include "features/sharding/state/slot_copy/slot_digest.h"
 #include "features/sharding/state/slot_copy/slot_export.h"
 #include "features/sharding/state/slot_copy/slot_keys.h"
-#include "features/sharding/state/slot_copy/spool_queue.h"
 #include "machine/shards/items.h"
 #include "machine/shards/move_requests.h"
+#include "machine/spool_queue.h"
 #include "types/core/loads.h"
 
 namespace metastore::sharding {
@@ -27,6 +27,7 @@ using slot_copy::Step;
 
 // Other writes of the target wait while it applies a message.
 constexpr size_t kMaxStepsPerMessage = 2048;
+constexpr uint64_t kMaxBacklogBytes = uint64_t{16} << 30;
 
 // A round of the catch-up sends what was written during the one before, and a freeze lasts about as
 // long as one more round. A short round ends the catch-up. So does one that no longer shrinks the
@@ -50,7 +51,7 @@ class Sender final : public SlotSender {
   Sender(Port* port, const shards::Outgoing& move)
       : port_(*port),
         move_(move),
-        queue_(port->interest().Shared<slot_copy::SpoolQueue>()),
+        queue_(port->interest().Shared<replica::SpoolQueue>()),
         backlog_(port->facts().directory),
         pacer_(port),
         stream_(port, move, [this] { return Poll(); }) {}
@@ -135,11 +136,12 @@ class Sender final : public SlotSender {
   // Empties the queue in memory, and notices when the move has ended.
   Status Poll(uint64_t last_index = UINT64_MAX) {
     if (!port_.Leads()) return shards::Refusal("the leader changed");
-    const Result<std::vector<slot_copy::SpoolQueue::Entry>> entries =
+    const Result<std::vector<replica::SpoolQueue::Entry>> entries =
         queue_.Take(move_.id, last_index);
     RETURN_IF_ERROR(entries.status());
     for (const auto& entry : *entries) RETURN_IF_ERROR(backlog_.Append(entry.steps));
-    return Status::Ok();
+    if (backlog_.bytes() <= kMaxBacklogBytes) return Status::Ok();
+    return shards::Refusal("more than 16 GB of writes wait for the target; raise shard-move-rate");
   }
 
   // One round: returns when the target has applied the writes up to this entry, and no later one.
@@ -190,7 +192,7 @@ class Sender final : public SlotSender {
 
   Port& port_;
   const shards::Outgoing move_;
-  slot_copy::SpoolQueue& queue_;
+  replica::SpoolQueue& queue_;
   WriteBacklog backlog_;
   MovePacer pacer_;
   StepStream stream_;

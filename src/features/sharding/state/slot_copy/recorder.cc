@@ -31,8 +31,13 @@ class Recorder::Running {
   const Cause outer_;
 };
 
-Recorder::Recorder(engine::Txn* txn, SpoolQueue* queue, const SlotSet& slots)
-    : txn_(*txn), queue_(*queue), slots_(slots), settings_(engine::SettingsOf(*txn)) {
+Recorder::Recorder(engine::Txn* txn, replica::SpoolQueue* queue, uint64_t move_id,
+                   const SlotSet& slots)
+    : txn_(*txn),
+      queue_(*queue),
+      move_id_(move_id),
+      slots_(slots),
+      settings_(engine::SettingsOf(*txn)) {
   BeginEntry();
 }
 
@@ -48,7 +53,7 @@ bool Recorder::EndEntry() {
     queue_.Break(failure_);
     return false;
   }
-  return steps_.empty() || queue_.Push({txn_.entry_index(), std::exchange(steps_, {})});
+  return steps_.empty() || queue_.Push(move_id_, {txn_.entry_index(), std::exchange(steps_, {})});
 }
 
 void Recorder::OnSettingsChanged() {
@@ -133,7 +138,8 @@ void Recorder::OnSwap(int /*db*/, int /*other_db*/) { Fail("SWAPDB ran on the so
 void Recorder::OnAllRevised() { Fail("RAISEREV ran on the source"); }
 
 void Recorder::Add(const Step& step) {
-  if (steps_.size() + step.body.size() > kMaxQueuedBytes) return Fail(kQueueOverflow);
+  if (steps_.size() + step.body.size() > replica::kMaxQueuedBytes)
+    return Fail(replica::kQueueOverflow);
   txn_.OnRollback([this, size = steps_.size()] { steps_.resize(size); });
   step.AppendTo(&steps_);
 }

@@ -10,15 +10,15 @@
 #include "base/algorithms/slot_set.h"
 #include "commands/core/write_rules.h"
 #include "engine/core/txn.h"
-#include "features/sharding/state/slot_copy/spool_queue.h"
 #include "features/sharding/state/slot_copy/steps.h"
+#include "machine/spool_queue.h"
 
 namespace metastore::slot_copy {
 
 class Recorder final : public commands::WriteRecorder, private engine::KeyObserver {
  public:
   // Starts recording at once. The queue is open.
-  Recorder(engine::Txn* txn, SpoolQueue* queue, const SlotSet& slots);
+  Recorder(engine::Txn* txn, replica::SpoolQueue* queue, uint64_t move_id, const SlotSet& slots);
   Recorder(const Recorder&) = delete;
   Recorder& operator=(const Recorder&) = delete;
 
@@ -53,7 +53,8 @@ class Recorder final : public commands::WriteRecorder, private engine::KeyObserv
   void Fail(std::string_view reason);
 
   engine::Txn& txn_;
-  SpoolQueue& queue_;
+  replica::SpoolQueue& queue_;
+  const uint64_t move_id_;
   const SlotSet slots_;
   const engine::ClusterSettings settings_;  // at the start of the move
   Cause cause_ = Cause::kBackground;

@@ -35,7 +35,7 @@ void SlotCopy::Apply(const replica::Item& item, bool /*own*/, std::string* reply
 }
 
 void SlotCopy::ShareWith(const engine::Interest& interest) {
-  SpoolQueue* const queue = &interest.Shared<SpoolQueue>();
+  replica::SpoolQueue* const queue = &interest.Shared<replica::SpoolQueue>();
   // An earlier state machine may have left it open.
   if (queue != queue_) queue->Break(kStateReplaced);
   queue_ = queue;
@@ -90,7 +90,7 @@ Status SlotCopy::CheckMove(const engine::View& view, shards::MoveStage stage) co
 void SlotCopy::OnBegun(const shards::Outgoing& move, bool own) {
   if (!own || queue_ == nullptr) return;
   queue_->Open(move.id);
-  recorder_ = std::make_unique<Recorder>(&txn(), queue_, move.slots);
+  recorder_ = std::make_unique<Recorder>(&txn(), queue_, move.id, move.slots);
 }
 
 void SlotCopy::OnDecided(const shards::Outgoing& move) {

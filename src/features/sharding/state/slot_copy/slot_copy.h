@@ -9,11 +9,11 @@
 
 #include "machine/feature.h"
 #include "machine/shards/participant.h"
+#include "machine/spool_queue.h"
 
 namespace metastore::slot_copy {
 
 class Recorder;
-class SpoolQueue;
 
 class SlotCopy final : public replica::Feature, public shards::Participant {
  public:
@@ -39,8 +39,8 @@ class SlotCopy final : public replica::Feature, public shards::Participant {
   void OnEnded(const shards::Incoming& move, bool activated) override;
 
  private:
-  SpoolQueue* queue_ = nullptr;         // null on a node without clients
-  std::unique_ptr<Recorder> recorder_;  // null unless this node has begun the open move
+  replica::SpoolQueue* queue_ = nullptr;  // null on a node without clients
+  std::unique_ptr<Recorder> recorder_;    // null unless this node has begun the open move
 };
 
 }  // namespace metastore::slot_copy

@@ -1,24 +1,24 @@
-#include "features/sharding/state/slot_copy/spool_queue.h"
+#include "machine/spool_queue.h"
 
 #include <utility>
 
-#include "machine/shards/items.h"
+namespace metastore::replica {
 
-namespace metastore::slot_copy {
-
-void SpoolQueue::Open(uint64_t move_id) {
+void SpoolQueue::Open(uint64_t id) {
   const MutexLock lock(mutex_);
-  move_id_ = move_id;
+  id_ = id;
   failure_.clear();
   entries_.clear();
-  bytes_ = 0;
+  pushed_bytes_ = bytes_ = 0;
 }
 
-bool SpoolQueue::Push(Entry entry) {
+bool SpoolQueue::Push(uint64_t id, Entry entry) {
   const MutexLock lock(mutex_);
+  if (id != id_) return false;
   if (bytes_ + entry.steps.size() > kMaxQueuedBytes) BreakLocked(kQueueOverflow);
   if (!failure_.empty()) return false;
   bytes_ += entry.steps.size();
+  pushed_bytes_ += entry.steps.size();
   entries_.push_back(std::move(entry));
   return true;
 }
@@ -28,21 +28,23 @@ void SpoolQueue::Break(std::string_view reason) {
   BreakLocked(reason);
 }
 
-void SpoolQueue::Close(uint64_t move_id) {
+void SpoolQueue::Close(uint64_t id, std::string_view reason) {
   const MutexLock lock(mutex_);
-  if (move_id == move_id_) BreakLocked("the move has ended");
+  if (id == id_) BreakLocked(reason);
 }
 
 void SpoolQueue::BreakLocked(std::string_view reason) {
+  // No reader can then take itself for complete.
+  if (failure_.empty()) ++pushed_bytes_;
   if (failure_.empty()) failure_ = reason;
   entries_.clear();
   bytes_ = 0;
 }
 
-Result<std::vector<SpoolQueue::Entry>> SpoolQueue::Take(uint64_t move_id, uint64_t last_index) {
+Result<std::vector<SpoolQueue::Entry>> SpoolQueue::Take(uint64_t id, uint64_t last_index) {
   const MutexLock lock(mutex_);
-  if (move_id != move_id_) return shards::Refusal("this node did not begin the move");
-  if (!failure_.empty()) return shards::Refusal(failure_);
+  if (id != id_) return Status(Code::kReply, "this node did not record these writes");
+  if (!failure_.empty()) return Status(Code::kReply, failure_);
   std::vector<Entry> taken;
   for (; !entries_.empty() && entries_.front().index <= last_index; entries_.pop_front()) {
     bytes_ -= entries_.front().steps.size();
@@ -51,4 +53,4 @@ Result<std::vector<SpoolQueue::Entry>> SpoolQueue::Take(uint64_t move_id, uint64
   return taken;
 }
 
-}  // namespace metastore::slot_copy
+}  // namespace metastore::replica

@@ -1,0 +1,297 @@
+#include "features/migration/node/standby/service.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <random>
+#include <thread>
+#include <utility>
+
+#include "base/log.h"
+#include "base/text/encodings.h"
+#include "commands/core/errors.h"
+#include "config/config.h"
+#include "features/migration/node/options.h"
+#include "rdb/file_writer.h"
+#include "rdb/rdb_format.h"
+#include "server/node/server.h"
+#include "server/session/push.h"
+
+namespace metastore::standby {
+namespace {
+
+using std::chrono::milliseconds;
+using std::chrono::seconds;
+
+// Polling spares apply from waking anybody.
+constexpr milliseconds kPollInterval(2);
+// Together below the size at which a client's commands wait, so that acknowledgements are read.
+constexpr size_t kPushBytes = 128 << 10;
+constexpr size_t kUnsentBytes = 96 << 10;
+// A standby repeats a refused request at once, and each attempt can read all keys.
+constexpr seconds kPauseAfterFailure(3);
+constexpr seconds kAlarmTime(60);
+
+migration::OptionValues OptionsOf(server::Server& server) {
+  return server.config().settings()->Of<migration::OptionValues>();
+}
+
+uint16_t TargetVersion(const migration::OptionValues& options) {
+  return rdb::VersionOfTarget(options.standby_target).value_or(rdb::kUsualVersion);
+}
+
+Status Gone() { return Status(Code::kNotFound); }
+
+}  // namespace
+
+class Service::Sender {
+ public:
+  Sender(Service* service, Link* link, const server::Session& session)
+      : service_(*service),
+        link_(*link),
+        sync_(session.sync),
+        pushed_bytes_(session.bytes_out + session.reply_bytes()) {}
+
+  Status Run(const std::optional<Source::Position>& from) {
+    if (from && service_.source_.Read(*from, 0).ok()) {
+      position_ = *from;
+      link_.acknowledged = position_.offset;
+      RETURN_IF_ERROR(Push(fmt::format("+CONTINUE {}\r\n", position_.id)));
+    } else if (Status sent = SendSnapshot(from.has_value()); !sent.ok()) {
+      if (has_begun_ || sent.code() == Code::kNotFound) return sent;
+      std::this_thread::sleep_for(has_read_keys_ ? kPauseAfterFailure : seconds(0));
+      // After ERR, Redis would try SYNC.
+      std::ignore = Push(fmt::format("-NOMASTERLINK {}\r\n", PrintableAscii(sent.message())));
+      std::ignore = AwaitRoom(0);
+      return sent;
+    }
+    log::info("the standby {} follows from offset {}", link_.address, position_.offset);
+    {
+      const MutexLock lock(service_.mutex_);
+      service_.failure_.clear();
+    }
+    for (;;) {
+      link_.sent = position_.offset;
+      Result<std::string> bytes = service_.source_.Read(position_, kPushBytes);
+      RETURN_IF_ERROR(bytes.status());
+      position_.offset += bytes->size();
+      const bool is_at_end = bytes->size() < kPushBytes / 2;
+      RETURN_IF_ERROR(Push(std::move(*bytes)));
+      if (is_at_end) std::this_thread::sleep_for(kPollInterval);
+    }
+  }
+
+ private:
+  Status SendSnapshot(bool announces) {
+    const uint16_t version = TargetVersion(OptionsOf(service_.server_));
+    const Result<Source::Snapshot> snapshot = service_.source_.Join(version);
+    RETURN_IF_ERROR(snapshot.status());
+    position_ = snapshot->position;
+    link_.acknowledged = position_.offset;
+    has_read_keys_ = true;
+    std::random_device random;
+    const std::string mark =
+        sync_.accepts_end_mark ? fmt::format("{:024}{:08x}{:08x}", 0, random(), random()) : "";
+    uint64_t size = 0;
+    if (mark.empty()) {
+      RETURN_IF_ERROR(WriteFile(*snapshot->view, version, [&size](std::string_view bytes) {
+        size += bytes.size();
+        return Status::Ok();
+      }));
+    }
+    RETURN_IF_ERROR(WriteFile(*snapshot->view, version, [&](std::string_view bytes) {
+      if (!std::exchange(has_begun_, true)) {
+        if (announces) {
+          RETURN_IF_ERROR(
+              Push(fmt::format("+FULLRESYNC {} {}\r\n", position_.id, position_.offset)));
+        }
+        RETURN_IF_ERROR(
+            Push(mark.empty() ? fmt::format("${}\r\n", size) : "$EOF:" + mark + "\r\n"));
+      }
+      return Push(std::string(bytes));
+    }));
+    if (mark.empty()) return Status::Ok();
+    // The standby looks for the mark at the end of what it has read.
+    RETURN_IF_ERROR(AwaitRoom(kUnsentBytes));
+    const uint64_t acknowledgements = link_.acknowledgements;
+    RETURN_IF_ERROR(Push(mark));
+    while (link_.acknowledgements == acknowledgements) {
+      std::this_thread::sleep_for(kPollInterval);
+      RETURN_IF_ERROR(KeepUp());
+    }
+    return Status::Ok();
+  }
+
+  Status WriteFile(const engine::View& view, uint16_t version, const rdb::Sink& take) {
+    const auto sink = [&](std::string_view bytes) {
+      if (!bytes.empty()) RETURN_IF_ERROR(take(bytes));
+      return KeepUp();
+    };
+    return rdb::WriteFile(view, {.version = version, .omits_change_stream = true}, sink);
+  }
+
+  // While the snapshot is under way: keeps the link alive, and notices when it is of no use.
+  Status KeepUp() {
+    const Clock::time_point now = Clock::now();
+    if (now < check_at_) return Status::Ok();
+    check_at_ = now + milliseconds(100);
+    RETURN_IF_ERROR(service_.source_.Read(position_, 0).status());
+    const bool is_idle = !has_begun_ && ++checks_ % 10 == 0;
+    return Push(is_idle ? "\n" : "");
+  }
+
+  // Fails if the standby has left, or has read nothing for repl-timeout.
+  Status AwaitRoom(size_t unsent_bytes) {
+    Clock::time_point progress_at = Clock::now();
+    for (uint64_t last = 0;; std::this_thread::sleep_for(kPollInterval / 2)) {
+      uint64_t out = 0;
+      const auto look = [&out](server::Session* session, server::LoopWaker* /*loop*/) {
+        out = session->bytes_out;
+      };
+      if (!service_.server_.clients().Visit(link_.session_id, look) || service_.log_.stopping()) {
+        return Gone();
+      }
+      if (out + unsent_bytes >= pushed_bytes_) return Status::Ok();
+      service_.source_.Collect();
+      if (std::exchange(last, out) != out) progress_at = Clock::now();
+      if (Clock::now() - progress_at > seconds(OptionsOf(service_.server_).repl_timeout_s)) {
+        return Status::IoError("it has read nothing within repl-timeout");
+      }
+    }
+  }
+
+  Status Push(std::string bytes) {
+    RETURN_IF_ERROR(AwaitRoom(kUnsentBytes));
+    if (bytes.empty()) return Status::Ok();
+    pushed_bytes_ += bytes.size();
+    const auto shared = std::make_shared<const std::string>(std::move(bytes));
+    const auto send = [&](server::Session* /*session*/, server::LoopWaker* loop) {
+      loop->Send(link_.session_id, {shared, shared, /*is_stream=*/true});
+    };
+    return service_.server_.clients().Visit(link_.session_id, send) ? Status::Ok() : Gone();
+  }
+
+  Service& service_;
+  Link& link_;
+  const server::SyncOptions sync_;
+  uint64_t pushed_bytes_;  // as the session counts what it has sent
+  Source::Position position_;
+  bool has_read_keys_ = false;
+  bool has_begun_ = false;  // to send the file
+  Clock::time_point check_at_;
+  uint64_t checks_ = 0;
+};
+
+Service::Service(const server::NodeParts& parts)
+    : server_(parts.server),
+      log_(&server_.replica(), parts.new_lane()),
+      source_(&log_, server_.cluster_id, server_.config().settings()->data_dir) {}
+
+void Service::Stop() {
+  log_.Stop();
+  threads_.Stop();
+}
+
+Status Service::Serve(const server::Session& session, std::optional<Source::Position> from) {
+  const MutexLock lock(mutex_);
+  if (session.kind() != server::SessionKind::kResp ||
+      std::ranges::count(links_, session.id(), &Link::session_id) > 0) {
+    return commands::errors::Custom("ERR this connection cannot become a standby");
+  }
+  if (links_.size() >= kMaxStandbys) {
+    return commands::errors::Custom(
+        fmt::format("NOMASTERLINK a node serves at most {} standbys", kMaxStandbys));
+  }
+  const auto link = links_.emplace(links_.end());
+  link->session_id = session.id();
+  link->address = session.peer_address;
+  const auto sender = std::make_shared<Sender>(this, &*link, session);
+  threads_.Run([this, link, sender, from = std::move(from)] { Finish(link, sender->Run(from)); });
+  return Status::Ok();
+}
+
+void Service::Finish(std::list<Link>::iterator link, const Status& ended) {
+  const auto is_it = [&link](const server::Session& session) {
+    return session.id() == link->session_id;
+  };
+  server_.clients().Kill(nullptr, is_it);
+  const seconds keep(OptionsOf(server_).repl_timeout_s);
+  const MutexLock lock(mutex_);
+  if (ended.code() == Code::kNotFound) {
+    log::info("the standby {} has left", link->address);
+  } else {
+    failed_at_ = Clock::now();
+    if (std::exchange(failure_, PrintableAscii(ended.message())) != failure_) {
+      log::warn("the standby {} cannot follow: {}", link->address, failure_);
+    }
+  }
+  if (link->sent != 0) holds_.push_back({link->acknowledged, Clock::now() + keep});
+  if (holds_.size() > kMaxStandbys) holds_.pop_front();
+  links_.erase(link);
+}
+
+void Service::Acknowledge(uint64_t session_id, uint64_t offset) {
+  const MutexLock lock(mutex_);
+  const auto link = std::ranges::find(links_, session_id, &Link::session_id);
+  if (link == links_.end()) return;
+  ++link->acknowledgements;
+  const std::optional<Source::Position> end = source_.End();
+  if (end && link->sent != 0 && offset > link->acknowledged && offset <= end->offset) {
+    link->acknowledged = offset;
+  }
+}
+
+// The source can wait for a quorum or a disk, which the caller's thread must not.
+void Service::EverySecond() {
+  if (!source_.End() || is_tending_.exchange(true)) return;
+  threads_.Run([this] {
+    Tend();
+    is_tending_ = false;
+  });
+}
+
+void Service::Tend() {
+  uint64_t needed = UINT64_MAX;
+  {
+    const MutexLock lock(mutex_);
+    std::erase_if(holds_, [](const Hold& hold) { return hold.until < Clock::now(); });
+    for (const Hold& hold : holds_) needed = std::min(needed, hold.offset);
+    for (const Link& link : links_) needed = std::min<uint64_t>(needed, link.acknowledged);
+  }
+  // A standby that has joined since then must try again.
+  if (needed == UINT64_MAX) return source_.Close();
+  const migration::OptionValues options = OptionsOf(server_);
+  source_.Tend(needed, static_cast<uint64_t>(options.standby_backlog_bytes),
+               TargetVersion(options));
+}
+
+void Service::Describe(server::Report* report) const {
+  const std::optional<Source::Position> end = source_.End();
+  server::Table table = {"standbys", "Standbys", {"Address", "State", "Lag"}};
+  uint64_t most_lag = 0;
+  const MutexLock lock(mutex_);
+  for (const Link& link : links_) {
+    const uint64_t offset = link.acknowledged;
+    const uint64_t lag = end && offset != 0 ? end->offset - std::min(end->offset, offset) : 0;
+    const char* const state = link.sent == 0 ? "loading" : "streaming";
+    report->Line(fmt::format("standby{}:addr={},state={},offset={},lag_bytes={}", table.rows.size(),
+                             link.address, state, offset, lag));
+    table.rows.push_back({{link.address}, {state}, {server::Bytes(lag)}});
+    most_lag = std::max(most_lag, lag);
+  }
+  report->Field("standbys", links_.size()).Gauge("Servers that follow this node with PSYNC.");
+  report->Field("standby_lag_bytes", most_lag)
+      .Gauge("The most that one of them has not acknowledged.");
+  if (end) {
+    report->Field("standby_replid", end->id);
+    report->Field("standby_offset", end->offset);
+  }
+  if (!links_.empty()) report->tables.push_back(std::move(table));
+  if (failure_.empty() || Clock::now() - failed_at_ > kAlarmTime) return;
+  report->alarms.push_back(
+      {"standby_failed", fmt::format("A standby cannot follow: {}. It copies all data again when "
+                                     "it can; check standby-target and standby-backlog.",
+                                     failure_)});
+}
+
+}  // namespace metastore::standby

@@ -1,0 +1,66 @@
+// Serves PSYNC and SYNC to Redis, Valkey and other metaStore clusters. Each standby stays a client
+// of its I/O loop, and has a thread that reads the data and pushes it there.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <list>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "base/task_pool.h"
+#include "features/migration/node/standby/source.h"
+#include "server/node/node_service.h"
+#include "server/report/report.h"
+#include "server/session/session.h"
+
+namespace metastore::standby {
+
+inline constexpr size_t kMaxStandbys = 8;
+
+class Service {
+ public:
+  explicit Service(const server::NodeParts& parts);
+  void Stop();
+  void EverySecond();
+
+  // I/O role. `from` is absent for SYNC. The reply comes with the stream.
+  Status Serve(const server::Session& session, std::optional<Source::Position> from);
+  void Acknowledge(uint64_t session_id, uint64_t offset);
+  void Describe(server::Report* report) const;
+
+ private:
+  using Clock = std::chrono::steady_clock;
+  class Sender;
+  struct Link {
+    uint64_t session_id = 0;
+    std::string address;
+    std::atomic<uint64_t> acknowledged{0};
+    std::atomic<uint64_t> acknowledgements{0};
+    std::atomic<uint64_t> sent{0};  // the offset; 0 until it has its snapshot
+  };
+  // What a standby that has left would need in order to continue.
+  struct Hold {
+    uint64_t offset;
+    Clock::time_point until;
+  };
+
+  void Finish(std::list<Link>::iterator link, const Status& ended);
+  void Tend();
+
+  server::Server& server_;
+  replica::LogAccess log_;
+  Source source_;
+  std::atomic<bool> is_tending_{false};
+
+  mutable Mutex mutex_;
+  std::list<Link> links_ GUARDED_BY(mutex_);
+  std::list<Hold> holds_ GUARDED_BY(mutex_);
+  std::string failure_ GUARDED_BY(mutex_);  // until a standby streams again, or none has tried
+  Clock::time_point failed_at_ GUARDED_BY(mutex_);
+
+  TaskPool threads_{"standby", kMaxStandbys + 1};
+};
+
+}  // namespace metastore::standby

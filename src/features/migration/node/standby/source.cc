@@ -1,0 +1,147 @@
+#include "features/migration/node/standby/source.h"
+
+#include <fmt/format.h>
+
+#include <random>
+#include <utility>
+
+#include "engine/core/system_keys.h"
+#include "features/migration/state/records.h"
+#include "machine/shards/shard_map.h"
+#include "machine/state_machine.h"
+#include "types/script_store.h"
+
+namespace metastore::standby {
+namespace {
+
+// Some tools never acknowledge an offset of 0.
+constexpr uint64_t kFirstOffset = 1;
+constexpr std::string_view kPing = "*1\r\n$4\r\nPING\r\n";
+
+Status CheckMayServe(const engine::View& view) {
+  if (shards::ReadShardMap(view)) {
+    return Status::InvalidArgument("a cluster with shards has no standby; use metaStore export");
+  }
+  if (follow::IsFollowing(view)) {
+    return Status::InvalidArgument("a cluster has no standby while it runs a live import");
+  }
+  if (engine::ReadEntrySettings(view).machine_version < engine::kBoundedWork) {
+    return Status::InvalidArgument("a standby needs state-machine version 10; upgrade all members");
+  }
+  return Status::Ok();
+}
+
+std::string NewId(const std::string& cluster, const engine::View& view) {
+  const std::string history =
+      fmt::format("{} {}", cluster, engine::ReadEntrySettings(view).history_id);
+  std::random_device random;
+  return fmt::format("{}{:08x}{:08x}",
+                     types::ToHex(types::ScriptIdOf(history)).substr(0, kClusterDigits), random(),
+                     random());
+}
+
+}  // namespace
+
+Source::Source(replica::LogAccess* log, std::string cluster, std::string directory)
+    : log_(*log),
+      recording_(log->replica().interest().Shared<Recording>()),
+      cluster_(std::move(cluster)),
+      directory_(std::move(directory)) {}
+
+// The lock keeps others from collecting entries that the View lacks.
+Result<Source::Snapshot> Source::Join(uint16_t rdb_version) {
+  const MutexLock lock(mutex_);
+  Result<std::unique_ptr<engine::View>> view = log_.Read();
+  RETURN_IF_ERROR(view.status());
+  RETURN_IF_ERROR(CheckMayServe(**view));
+  CollectUpTo(UINT64_MAX);
+  if (!backlog_ || recording_.rdb_version != rdb_version) {
+    CloseLocked(Status::InvalidArgument("standby-target was changed"));
+    recording_.queue.Open(++number_);
+    recording_.rdb_version = rdb_version;
+    recording_.id = number_;
+    backlog_.emplace(directory_);
+    const MutexLock id_lock(id_mutex_);
+    id_ = NewId(cluster_, **view);
+    ping_bytes_ = 0;
+  }
+  // Apply records from the start of an entry on, so the View must include one that began later.
+  RETURN_IF_ERROR(log_.CommitEmptyEntry());
+  view = log_.Read();
+  RETURN_IF_ERROR(view.status());
+  RETURN_IF_ERROR(CheckMayServe(**view));
+  std::string applied;
+  CHECK((*view)->Get(engine::Family::kSystem, engine::kAppliedKey, &applied));
+  CollectUpTo(replica::StateMachine::DecodeApplied(applied).index);
+  if (!backlog_) return ended_;
+  const MutexLock id_lock(id_mutex_);
+  return Snapshot{std::move(*view), {id_, kFirstOffset + backlog_->end()}};
+}
+
+void Source::CollectUpTo(uint64_t index) {
+  if (!backlog_) return;
+  const Result<std::vector<replica::SpoolQueue::Entry>> entries =
+      recording_.queue.Take(number_, index);
+  if (!entries.ok()) return CloseLocked(entries.status());
+  for (const replica::SpoolQueue::Entry& entry : *entries) {
+    if (Status kept = backlog_->Append(entry.steps); !kept.ok())
+      return CloseLocked(std::move(kept));
+  }
+}
+
+void Source::Collect() {
+  const MutexLock lock(mutex_);
+  CollectUpTo(UINT64_MAX);
+}
+
+Result<std::string> Source::Read(const Position& position, size_t max_bytes) {
+  const MutexLock lock(mutex_);
+  CollectUpTo(UINT64_MAX);
+  if (const std::optional<Position> end = End(); !end || end->id != position.id) {
+    return ended_.ok() ? Status::NotFound() : ended_;
+  }
+  const uint64_t at = position.offset - kFirstOffset;
+  if (at > backlog_->end() || at < backlog_->end() - backlog_->bytes()) {
+    return Status::InvalidArgument("it has fallen behind by more than standby-backlog");
+  }
+  return backlog_->Read(at, max_bytes);
+}
+
+void Source::Tend(uint64_t offset, uint64_t max_bytes, uint16_t rdb_version) {
+  const MutexLock lock(mutex_);
+  CollectUpTo(UINT64_MAX);
+  if (!backlog_) return;
+  if (recording_.rdb_version != rdb_version) {
+    return CloseLocked(Status::InvalidArgument("standby-target was changed"));
+  }
+  const uint64_t oldest = backlog_->end() - std::min(backlog_->end(), max_bytes);
+  backlog_->DropBefore(std::max(oldest, offset - std::min(offset, kFirstOffset)));
+  {
+    const MutexLock id_lock(id_mutex_);
+    ping_bytes_ += kPing.size();
+  }
+  if (Status kept = backlog_->Append(kPing); !kept.ok()) CloseLocked(std::move(kept));
+}
+
+void Source::Close() {
+  const MutexLock lock(mutex_);
+  CloseLocked(Status::Ok());
+}
+
+void Source::CloseLocked(Status cause) {
+  if (!backlog_) return;
+  recording_.id = 0;
+  recording_.queue.Close(number_);
+  backlog_.reset();
+  ended_ = std::move(cause);
+  const MutexLock id_lock(id_mutex_);
+  id_.clear();
+}
+
+std::optional<Source::Position> Source::End() const {
+  const MutexLock id_lock(id_mutex_);
+  if (id_.empty()) return std::nullopt;
+  return Position{id_, kFirstOffset + recording_.queue.pushed_bytes() + ping_bytes_};
+}
+
+}  // namespace metastore::standby

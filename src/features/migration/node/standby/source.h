@@ -1,0 +1,66 @@
+// Source: the one replication stream that all standbys of this node read. It keeps what any of them
+// may still need. An offset counts the bytes of the stream, from 1. Any thread.
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "base/mutex.h"
+#include "disk/write_backlog.h"
+#include "features/migration/state/standby/recorder.h"
+#include "replica/log_access.h"
+
+namespace metastore::standby {
+
+// All streams of one cluster have these digits of their ID in common.
+inline constexpr size_t kClusterDigits = 24;
+
+class Source {
+ public:
+  struct Position {
+    std::string id;
+    uint64_t offset = 0;
+  };
+  struct Snapshot {
+    std::unique_ptr<engine::View> view;
+    Position position;
+  };
+
+  Source(replica::LogAccess* log, std::string cluster, std::string directory);
+
+  // Starts recording if necessary, and returns a state with the position that follows it.
+  Result<Snapshot> Join(uint16_t rdb_version);
+  // The next bytes, if any. Fails if the stream has ended, or has dropped them.
+  Result<std::string> Read(const Position& position, size_t max_bytes);
+  // Takes over what apply has recorded. Call it often.
+  void Collect();
+  // Call it once a second. Pings the standbys, and drops what is before `offset` or beyond the
+  // size.
+  void Tend(uint64_t offset, uint64_t max_bytes, uint16_t rdb_version);
+  void Close();
+
+  // Behind all writes that this node has applied. Nothing without a stream. It never waits.
+  std::optional<Position> End() const;
+
+ private:
+  void CollectUpTo(uint64_t index) REQUIRES(mutex_);
+  void CloseLocked(Status cause) REQUIRES(mutex_);
+
+  replica::LogAccess& log_;
+  Recording& recording_;
+  const std::string cluster_;
+  const std::string directory_;
+
+  Mutex mutex_;
+  uint64_t number_ GUARDED_BY(mutex_) = 0;  // of the latest recording
+  std::optional<WriteBacklog> backlog_ GUARDED_BY(mutex_);
+  Status ended_ GUARDED_BY(mutex_);
+
+  mutable Mutex id_mutex_;
+  std::string id_ GUARDED_BY(id_mutex_);  // empty without a stream
+  uint64_t ping_bytes_ GUARDED_BY(id_mutex_) = 0;
+};
+
+}  // namespace metastore::standby

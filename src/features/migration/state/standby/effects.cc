@@ -1,0 +1,212 @@
+#include "features/migration/state/standby/effects.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/parse.h"
+#include "machine/spool_queue.h"
+#include "rdb/rdb.h"
+#include "rdb/rdb_format.h"
+#include "rdb/value_writer.h"
+#include "types/script_store.h"
+#include "types/stream.h"
+#include "types/stream_producers.h"
+#include "types/string_value.h"
+
+namespace metastore::standby {
+namespace {
+
+using types::KeyPlace;
+using types::StreamId;
+
+// A larger value reaches the standby in a new snapshot, which does not hold up apply.
+constexpr uint64_t kMaxValueBytes = 64 << 20;
+
+void AppendHead(char type, size_t number, std::string* out) {
+  const fmt::format_int digits(number);
+  out->push_back(type);
+  out->append(digits.data(), digits.size()).append("\r\n");
+}
+
+void AppendCommand(Effects::Words words, commands::Args more, std::string* out) {
+  AppendHead('*', words.size() + more.size(), out);
+  for (const commands::Args part : {commands::Args(words.begin(), words.size()), more}) {
+    for (const std::string_view word : part) {
+      AppendHead('$', word.size(), out);
+      out->append(word).append("\r\n");
+    }
+  }
+}
+
+}  // namespace
+
+void Effects::Add(int db, Words words, commands::Args more) {
+  // The change stream stays in the cluster.
+  const commands::Args head = words.size() > 0 ? commands::Args(words.begin(), words.size()) : more;
+  const size_t key = EqualsIgnoreCase(head[0], "XGROUP") ? 2 : 1;
+  if (ToLowerAscii(head[0][0]) == 'x' && txn_.observers().IsOwned(db, head[key])) return;
+  if (entry_.size() + item_.size() > replica::kMaxQueuedBytes) {
+    return Fail(std::string(replica::kQueueOverflow));
+  }
+  txn_.OnRollback([this, count = pieces_.size()] {
+    pieces_.resize(count);
+    item_.resize(count == 0 ? 0 : pieces_.back().end);
+  });
+  AppendCommand(words, more, &item_);
+  pieces_.push_back({item_.size(), db});
+}
+
+void Effects::Fail(std::string reason) {
+  if (!failure_.empty()) return;
+  txn_.OnRollback([this] { failure_.clear(); });
+  failure_ = std::move(reason);
+}
+
+bool Effects::Require(uint16_t rdb_version, KeyPlace place) {
+  const Status holds = rdb::CheckVersionHolds(rdb_version_, rdb_version, place);
+  if (!holds.ok()) Fail(holds.message());
+  return holds.ok();
+}
+
+void Effects::EndItem() {
+  const bool is_block = pieces_.size() > 1;
+  if (is_block) AppendCommand({"MULTI"}, {}, &entry_);
+  size_t begin = 0;
+  for (const Piece& piece : pieces_) {
+    if (std::exchange(selected_db_, piece.db) != piece.db) {
+      AppendCommand({"SELECT", std::to_string(piece.db)}, {}, &entry_);
+    }
+    entry_.append(item_, begin, piece.end - begin);
+    begin = piece.end;
+  }
+  if (is_block) AppendCommand({"EXEC"}, {}, &entry_);
+  item_.clear();
+  pieces_.clear();
+}
+
+// A standby can join before any entry, so each selects its database.
+std::string Effects::Take() {
+  EndItem();
+  selected_db_ = -1;
+  return std::exchange(entry_, {});
+}
+
+std::string Effects::WallTime(int64_t deadline_ms) const {
+  return std::to_string(std::max<int64_t>(1, txn_.ToWallClock(deadline_ms)));
+}
+
+void Effects::AddKey(KeyPlace place) {
+  const types::Unaccounted unaccounted(txn_);
+  std::optional<types::Record> record = types::Peek(txn_, place.db, place.key);
+  if (!record) return Add(place.db, {"DEL", place.key});
+  const std::optional<int64_t> deadline_ms = record->header().deadline_ms;
+  if (record->header().type == types::Type::kString) {
+    types::String value(txn_, std::move(*record));
+    if (!deadline_ms) return Add(place.db, {"SET", place.key, value.Read()});
+    return Add(place.db, {"SET", place.key, value.Read(), "PXAT", WallTime(*deadline_ms)});
+  }
+  // The standby keeps expired fields too, until it is told to delete them.
+  txn_.SuspendExpiry(true);
+  const Result<std::string> payload =
+      types::DumpValue(txn_, place.db, place.key, *record, types::kDefaultEncodingLimits,
+                       kMaxValueBytes, rdb_version_);
+  txn_.SuspendExpiry(false);
+  if (payload.code() == Code::kStringTooLong) {
+    return Fail("a command has replaced a key with more than 64 MB");
+  }
+  if (!payload.ok()) return Fail(payload.status().message());
+  Add(place.db, {"RESTORE", place.key, deadline_ms ? WallTime(*deadline_ms) : "0", *payload,
+                 "REPLACE", "ABSTTL"});
+}
+
+void Effects::AddDeadline(KeyPlace place) {
+  const types::Unaccounted unaccounted(txn_);
+  const std::optional<types::Record> record = types::Peek(txn_, place.db, place.key);
+  if (!record) return Add(place.db, {"DEL", place.key});
+  const std::optional<int64_t> deadline_ms = record->header().deadline_ms;
+  if (!deadline_ms) return Add(place.db, {"PERSIST", place.key});
+  Add(place.db, {"PEXPIREAT", place.key, WallTime(*deadline_ms)});
+}
+
+void Effects::AddLibraries() {
+  const types::Unaccounted unaccounted(txn_);
+  std::vector<std::string> codes;
+  for (const types::Library& library : types::AllLibraries(txn_)) codes.push_back(library.code);
+  const std::string payload = types::DumpLibraries(codes);
+  const size_t before = std::exchange(libraries_hash_, std::hash<std::string>()(payload));
+  if (before == libraries_hash_) return;
+  txn_.OnRollback([this, before] { libraries_hash_ = before; });
+  Add(0, {"FUNCTION", "RESTORE", payload, "FLUSH"});
+}
+
+void Effects::OnField(KeyPlace place, std::string_view field, std::optional<std::string_view> value,
+                      std::optional<int64_t> deadline_ms) {
+  if (value) Add(place.db, {"HSET", place.key, field, *value});
+  if ((value && !deadline_ms) || !Require(rdb::kFieldDeadlinesVersion, place)) return;
+  if (!deadline_ms) return Add(place.db, {"HPERSIST", place.key, "FIELDS", "1", field});
+  Add(place.db, {"HPEXPIREAT", place.key, WallTime(*deadline_ms), "FIELDS", "1", field});
+}
+
+void Effects::OnFieldErased(KeyPlace place, std::string_view field) {
+  Add(place.db, {"HDEL", place.key, field});
+}
+
+void Effects::OnAppend(KeyPlace place, StreamId id, commands::Args fields) {
+  Add(place.db, {"XADD", place.key, id.ToString()}, fields);
+}
+
+void Effects::OnMessage(KeyPlace place, const types::ProducerMessage& message) {
+  if (!Require(rdb::kIdempotenceVersion, place)) return;
+  Add(place.db, {"XIDMPRECORD", place.key, message.producer, message.name, message.id.ToString()});
+}
+
+void Effects::BeforeErase(KeyPlace place, const types::Stream& stream, StreamId first,
+                          uint64_t count) {
+  const types::Unaccounted unaccounted(txn_);
+  const auto erase = [&](StreamId id, types::StreamFields /*fields*/) {
+    Add(place.db, {"XDEL", place.key, id.ToString()});
+    return --count > 0;
+  };
+  stream.ForEach(first, types::kMaxStreamId, erase, types::Stream::Needs::kIds);
+  has_erased_ = true;
+}
+
+void Effects::OnTrimmed(KeyPlace place, uint64_t length) {
+  Add(place.db, {"XTRIM", place.key, "MAXLEN", "=", std::to_string(length)});
+}
+
+// Trimming does not count as deleting, but XDEL does.
+void Effects::OnSaved(KeyPlace place, const types::Stream& stream) {
+  if (!std::exchange(has_erased_, false)) return;
+  const types::StreamHeader& info = stream.info();
+  Add(place.db, {"XSETID", place.key, info.last_id.ToString(), "MAXDELETEDID",
+                 info.max_deleted_id.ToString()});
+}
+
+void Effects::OnConsumer(KeyPlace place, std::string_view group, std::string_view consumer) {
+  Add(place.db, {"XGROUP", "CREATECONSUMER", place.key, group, consumer});
+}
+
+void Effects::OnPending(KeyPlace place, std::string_view group, std::string_view consumer,
+                        StreamId id, const types::PendingEntry& pending) {
+  Add(place.db, {"XCLAIM", place.key, group, consumer, "0", id.ToString(), "TIME",
+                 std::to_string(pending.delivered_ms), "RETRYCOUNT",
+                 std::to_string(pending.deliveries), "FORCE", "JUSTID"});
+}
+
+void Effects::OnAcknowledged(KeyPlace place, std::string_view group, StreamId id) {
+  Add(place.db, {"XACK", place.key, group, id.ToString()});
+}
+
+void Effects::BeforeGroupSave(KeyPlace place, const types::Stream& stream, std::string_view name,
+                              const types::StreamGroup& group) {
+  const types::Unaccounted unaccounted(txn_);
+  const std::optional<types::StreamGroup> old = stream.FindGroup(name);
+  if (old && old->last_id == group.last_id && old->entries_read == group.entries_read) return;
+  Add(place.db, {"XGROUP", "SETID", place.key, name, group.last_id.ToString(), "ENTRIESREAD",
+                 std::to_string(group.entries_read)});
+}
+
+}  // namespace metastore::standby

@@ -1,0 +1,76 @@
+// Effects: the commands that repeat on a standby what one log entry did, as RESP. A rollback of the
+// Txn takes them back. Apply role.
+#pragma once
+
+#include <initializer_list>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "commands/core/context.h"
+#include "types/core/element_observer.h"
+
+namespace metastore::standby {
+
+class Effects final : public types::ElementObserver {
+ public:
+  using Words = std::initializer_list<std::string_view>;
+
+  // `rdb_version` says what the standby can hold.
+  Effects(engine::Txn* txn, uint16_t rdb_version) : txn_(*txn), rdb_version_(rdb_version) {}
+
+  // The command consists of `words` and then `more`.
+  void Add(int db, Words words, commands::Args more = {});
+  // These send the present state.
+  void AddKey(types::KeyPlace place);
+  void AddDeadline(types::KeyPlace place);
+  void AddLibraries();
+  // Fails unless the standby can hold what that version of the RDB format has added.
+  bool Require(uint16_t rdb_version, types::KeyPlace place);
+  // The stream cannot go on.
+  void Fail(std::string reason);
+
+  // The commands since the last call are applied together. No save point may be open.
+  void EndItem();
+  // Ends the entry.
+  std::string Take();
+  const std::string& failure() const { return failure_; }
+  uint16_t rdb_version() const { return rdb_version_; }
+
+ private:
+  struct Piece {
+    size_t end;  // in item_
+    int db;
+  };
+
+  void OnField(types::KeyPlace place, std::string_view field, std::optional<std::string_view> value,
+               std::optional<int64_t> deadline_ms) override;
+  void OnFieldErased(types::KeyPlace place, std::string_view field) override;
+  void OnAppend(types::KeyPlace place, types::StreamId id, commands::Args fields) override;
+  void OnMessage(types::KeyPlace place, const types::ProducerMessage& message) override;
+  void BeforeErase(types::KeyPlace place, const types::Stream& stream, types::StreamId first,
+                   uint64_t count) override;
+  void OnTrimmed(types::KeyPlace place, uint64_t length) override;
+  void OnSaved(types::KeyPlace place, const types::Stream& stream) override;
+  void OnConsumer(types::KeyPlace place, std::string_view group,
+                  std::string_view consumer) override;
+  void OnPending(types::KeyPlace place, std::string_view group, std::string_view consumer,
+                 types::StreamId id, const types::PendingEntry& pending) override;
+  void OnAcknowledged(types::KeyPlace place, std::string_view group, types::StreamId id) override;
+  void BeforeGroupSave(types::KeyPlace place, const types::Stream& stream, std::string_view name,
+                       const types::StreamGroup& group) override;
+
+  std::string WallTime(int64_t deadline_ms) const;
+
+  engine::Txn& txn_;
+  const uint16_t rdb_version_;
+  std::string entry_;
+  int selected_db_ = -1;  // at the end of entry_
+  std::string item_;
+  std::vector<Piece> pieces_;
+  std::string failure_;
+  bool has_erased_ = false;    // entries of the stream that is being written
+  size_t libraries_hash_ = 0;  // of those that were sent last
+};
+
+}  // namespace metastore::standby

@@ -1,0 +1,67 @@
+// ElementObserver: hears what writes do inside hashes and streams, where their arguments do not
+// tell. Only some nodes have one, so it must leave no trace in the state. Apply role.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "base/memory_budget.h"
+#include "engine/core/txn.h"
+#include "types/core/key_uses.h"
+#include "types/core/keyspace.h"
+
+namespace metastore::types {
+
+class Stream;
+struct PendingEntry;
+struct ProducerMessage;
+struct StreamGroup;
+struct StreamId;
+
+class ElementObserver {
+ public:
+  // Without a value, only the deadline has changed.
+  virtual void OnField(KeyPlace place, std::string_view field,
+                       std::optional<std::string_view> value,
+                       std::optional<int64_t> deadline_ms) = 0;
+  virtual void OnFieldErased(KeyPlace place, std::string_view field) = 0;
+
+  virtual void OnAppend(KeyPlace place, StreamId id, std::span<const std::string_view> fields) = 0;
+  virtual void OnMessage(KeyPlace place, const ProducerMessage& message) = 0;
+  virtual void BeforeErase(KeyPlace place, const Stream& stream, StreamId first,
+                           uint64_t count) = 0;
+  // The oldest entries were removed.
+  virtual void OnTrimmed(KeyPlace place, uint64_t length) = 0;
+  virtual void OnSaved(KeyPlace place, const Stream& stream) = 0;
+  virtual void OnConsumer(KeyPlace place, std::string_view group, std::string_view consumer) = 0;
+  virtual void OnPending(KeyPlace place, std::string_view group, std::string_view consumer,
+                         StreamId id, const PendingEntry& pending) = 0;
+  virtual void OnAcknowledged(KeyPlace place, std::string_view group, StreamId id) = 0;
+  virtual void BeforeGroupSave(KeyPlace place, const Stream& stream, std::string_view name,
+                               const StreamGroup& group) = 0;
+
+  // Null unless somebody listens.
+  static ElementObserver*& Of(const engine::Txn& txn) { return txn.Attached<Slot>().observer; }
+
+ protected:
+  ~ElementObserver() = default;
+
+ private:
+  struct Slot {
+    ElementObserver* observer = nullptr;
+  };
+};
+
+// In its scope reads are not charged to the running command, as other replicas do not make them.
+class Unaccounted {
+ public:
+  explicit Unaccounted(const engine::Txn& txn) : uncounted_(txn) {}
+
+ private:
+  const engine::Txn::Uncounted uncounted_;
+  const MemoryBudget::Suspended unbudgeted_;
+  const UseRecorder::Scope unused_{nullptr, false};
+};
+
+}  // namespace metastore::types
