@@ -41,6 +41,9 @@ class Load:
         self.thread = threading.Thread(target=self._write)
         self.thread.start()
 
+    def add(self, server):
+        self.connections.append(redis.Connection(HOST, server.port))
+
     def close(self):
         self.stopped.set()
         self.thread.join()

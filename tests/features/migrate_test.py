@@ -71,7 +71,8 @@ class MigrateTest(MigrationCase):
         run(replica, "REPLICAOF", HOST, master.port)
         until(lambda: info(replica)["master_link_status"] == "up")
         self.servers.kill(self.node)
-        self.migrate(master, "--rollback")
+        self.assertIn("--accept-loss", self.migrate(master, "--rollback", code=1))
+        self.migrate(master, "--rollback", "--accept-loss")
         self.assertEqual([settings(master), settings(replica)], [[b"2", b"0"]] * 2)
 
     def test_a_killed_cutover_lifts_its_fence_and_resumes(self):

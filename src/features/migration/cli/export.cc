@@ -11,6 +11,7 @@
 #include "features/backup/cli/subcommands/stored_data.h"
 #include "features/migration/cli/export_backup.h"
 #include "features/migration/cli/tools.h"
+#include "features/migration/cli/transfer/server_copy.h"
 #include "rdb/rdb_format.h"
 
 namespace metastore::cli {
@@ -18,8 +19,10 @@ namespace {
 
 constexpr char kUsage[] =
     "Usage: metaStore export --output FILE [options] [connection options]\n"
+    "       metaStore export --into-url URL [options] [connection options]\n"
     "\n"
     "Writes a consistent RDB file of a running cluster or a backup, with all its shards.\n"
+    "With --into-url it loads the cluster's data into a running Redis or Valkey instead.\n"
     "Exit code 0: exported. 1: failed. 2: bad options.\n";
 
 int RunExport(CommandLine* line) {
@@ -33,8 +36,10 @@ int RunExport(CommandLine* line) {
     return Status::InvalidArgument("use redis-VERSION or valkey-VERSION, from 7.0 on");
   };
   line->Add("--output FILE", Into(&output),
-            "appears only when it is complete; - is standard output")
-      .required = true;
+            "appears only when it is complete; - is standard output");
+  bool may_replace = false;
+  line->Add("--replace", Into(&may_replace), "delete the keys that the server has").needs =
+      "--into-url";
   line->Add("--target SERVER", take_target,
             "the server that will load it, such as redis-7.0, redis-8.8 or valkey-9.1\n"
             "(the oldest Redis that can hold the data)");
@@ -50,7 +55,12 @@ int RunExport(CommandLine* line) {
   line->Add("--temp-dir DIR", Into(&temp_dir),
             "holds an unpacked backup, or the keys of shards ($TMPDIR, or /var/tmp)");
   ServerFlags server(line);
+  const ServerFlags into(line, client::Protocol::kResp, "into");
   if (const auto exit_code = line->Parse(kPointHelp)) return *exit_code;
+  if (output.empty() == into.url.empty()) return line->Refuse("give either --output or --into-url");
+  if (output.empty() && (!source.from.empty() || file.version != 0)) {
+    return line->Refuse("--into-url reads a running cluster and asks the server for its version");
+  }
   if (!source.from.empty() && server.IsGiven()) {
     return line->Refuse("give either --from or connection options");
   }
@@ -61,6 +71,12 @@ int RunExport(CommandLine* line) {
   }
   std::signal(SIGPIPE, SIG_IGN);
   PrepareForReplay();
+  if (output.empty()) {
+    const Result<client::Endpoint> receiver = into.Resolve();
+    if (!receiver.ok()) return line->Refuse(receiver.status().message());
+    return line->Finish(
+        transfer::ServerCopy{*endpoint, *receiver, temp_dir, may_replace, file.allow_loss}.Run());
+  }
   if (source.from.empty()) {
     return line->Finish(transfer::ExportNode(*endpoint, file, output, temp_dir));
   }

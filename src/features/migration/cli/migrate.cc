@@ -12,6 +12,7 @@
 
 #include "cli/subcommands/command_line.h"
 #include "cli/subcommands/server_flags.h"
+#include "features/backup/cli/subcommands/stored_data.h"
 #include "features/migration/cli/cutover/procedure.h"
 #include "features/migration/cli/tools.h"
 
@@ -92,12 +93,14 @@ void PrintOutcome(cutover::Outcome outcome, const std::string& command, const st
         command));
     return;
   }
-  PrintLine(fmt::format(
-      "The migration is complete. Point the applications at {}.\n"
-      "The source keeps its data, and refuses writes with NOREPLICAS. To go back:\n"
-      "  {} --rollback\n"
-      "That does not copy the writes made since the cutover; metaStore export saves them.",
-      target, command));
+  PrintLine(
+      fmt::format("The migration is complete. Point the applications at {}.\n"
+                  "The source refuses writes. To go back:\n"
+                  "  {} --rollback\n"
+                  "That stops the cluster's writes and brings the source up to date. The pause is "
+                  "short if the\n"
+                  "source is a standby, which this command arranges with --standby, also later.",
+                  target, command));
 }
 
 int RunMigrate(CommandLine* line) {
@@ -117,7 +120,15 @@ int RunMigrate(CommandLine* line) {
   line->Add("--use-masterauth", Into(&options.use_masterauth),
             "keep the source's password out of the Raft log; the nodes use masterauth");
   line->Add("--rollback", Into(&rolls_back),
-            "let the source take writes again, and end the import");
+            "go back to the source with the cluster's writes, or end the import");
+  line->Add("--accept-loss", Into(&options.accept_loss),
+            "go back at once, without the cluster's writes")
+      .needs = "--rollback";
+  line->Add("--standby", Into(&options.standby),
+            "after the cutover, let the source follow the cluster");
+  options.temp_dir = DefaultTempDirectory();
+  line->Add("--temp-dir DIR", Into(&options.temp_dir),
+            "holds the data while it is copied back ($TMPDIR, or /var/tmp)");
   line->BeginGroup("Options for Sentinel");
   line->Add("--master-name NAME", Into(&options.source.master_name),
             "the master, if the Sentinel monitors several");

@@ -7,6 +7,7 @@
 #include "base/parse.h"
 #include "client/server_info.h"
 #include "features/migration/cli/compare/fingerprint.h"
+#include "features/migration/cli/cutover/fence.h"
 
 namespace metastore::cutover {
 namespace {
@@ -23,6 +24,12 @@ constexpr int kMaxReplicationDepth = 16;
 
 bool RunsAs(std::string_view info, std::string_view mode) {
   return InfoField(info, "redis_mode") == mode || InfoField(info, "server_mode") == mode;
+}
+
+bool IsFenced(const client::Endpoint& endpoint) {
+  Remote server(endpoint);
+  const Result<std::optional<FenceTag>> fence = ReadFence(&server);
+  return fence.ok() && *fence;
 }
 
 // Port 0 marks a replica that cannot be promoted, such as the import itself.
@@ -64,7 +71,7 @@ std::string Deployment::Describe() const {
 Status Deployment::CheckRoles() const {
   for (const Server& server : servers) {
     if (server.holds_data) RETURN_IF_ERROR(server.failure);
-    if (!server.failure.ok()) continue;
+    if (!server.failure.ok() || server.is_standby) continue;
     const std::string_view failover = InfoField(server.info, "master_failover_state");
     const std::string_view role = InfoField(server.info, "role");
     if ((role == "master") != server.is_master ||
@@ -164,6 +171,14 @@ Result<Deployment> Explorer::ExploreSentinel() {
   };
   Deployment deployment;
   deployment.sentinel_name = master_name_;
+  const Result<resp::Value> others = sentinel->Call({"SENTINEL", "SENTINELS", master_name_});
+  RETURN_IF_ERROR(others.status());
+  deployment.sentinels = {sentinel->endpoint()};
+  for (const resp::Value& other : others->children) {
+    client::Endpoint& endpoint = deployment.sentinels.emplace_back(address(other));
+    endpoint.user = sentinel->endpoint().user;
+    endpoint.password = sentinel->endpoint().password;
+  }
   deployment.servers.push_back({address(*master), true, true});
   for (const resp::Value& replica : replicas->children) AddServer({address(replica)}, &deployment);
   RETURN_IF_ERROR(Visit(&deployment));
@@ -203,9 +218,13 @@ Result<Deployment> Explorer::ExploreCluster(Remote* node) const {
 Result<Deployment> Explorer::ExploreReplication(client::Endpoint endpoint, std::string info) {
   for (int depth = 0; InfoField(info, "role") != "master"; ++depth) {
     if (depth == kMaxReplicationDepth) return Status(Code::kBusy, "the source has no master");
-    endpoint = At(std::string(InfoField(info, "master_host")), InfoField(info, "master_port"));
-    Result<std::string> above = Remote(endpoint).Info();
+    const client::Endpoint master =
+        At(std::string(InfoField(info, "master_host")), InfoField(info, "master_port"));
+    Result<std::string> above = Remote(master).Info();
+    const bool is_redis = above.ok() && InfoField(*above, "metastore_version").empty();
+    if (!is_redis && IsFenced(endpoint)) break;  // a standby
     RETURN_IF_ERROR(above.status());
+    endpoint = master;
     info = std::move(*above);
   }
   RETURN_IF_ERROR(ListenForSentinel(endpoint));
@@ -257,6 +276,13 @@ Status Explorer::Visit(Deployment* deployment) const {
       AddServer({At(ListField(replica, "ip"), ListField(replica, "port"))}, deployment);
     }
   }
+  Server& first = servers.front();
+  if (deployment->is_cluster || InfoField(first.info, "role") != "slave") return Status::Ok();
+  const std::string followed =
+      At(std::string(InfoField(first.info, "master_host")), InfoField(first.info, "master_port"))
+          .Name();
+  const auto is_followed = [&](const Server& server) { return server.endpoint.Name() == followed; };
+  first.is_standby = std::ranges::none_of(servers, is_followed) && IsFenced(first.endpoint);
   return Status::Ok();
 }
 

@@ -20,6 +20,7 @@ struct Server {
   bool is_master = false;   // the role that the rest of the deployment expects of it
   std::string info = {};    // empty if it did not answer
   Status failure = {};      // why it did not
+  bool is_standby = false;  // a fenced master that follows a cluster
 };
 
 struct Deployment {
@@ -32,6 +33,7 @@ struct Deployment {
 
   bool is_cluster = false;
   std::string sentinel_name;  // empty without Sentinel
+  std::vector<client::Endpoint> sentinels;
   std::vector<Server> servers;
 };
 

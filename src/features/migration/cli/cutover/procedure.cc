@@ -8,6 +8,7 @@
 
 #include "cli/subcommands/progress.h"
 #include "features/migration/cli/cutover/checks.h"
+#include "features/migration/cli/cutover/standby.h"
 #include "features/migration/cli/cutover/switchover.h"
 #include "features/migration/cli/cutover/target.h"
 #include "features/migration/cli/cutover/verification.h"
@@ -51,6 +52,10 @@ class Procedure {
     options_.print("The source is " + source_.Describe() + ".");
     if (layout_.groups().size() > 1) {
       options_.print(fmt::format("The target has {} shards.", layout_.groups().size()));
+    }
+    if (options_.standby && (source_.is_cluster || layout_.has_map())) {
+      return Status::InvalidArgument(
+          "--standby needs one master on each side; --rollback copies the data instead");
     }
     const Result<bool> is_done = ResolveEarlierFence();
     RETURN_IF_ERROR(is_done.status());
@@ -111,7 +116,7 @@ class Procedure {
       } else if (**fence != state_.tag) {
         return Status::InvalidArgument(
             remote.name() +
-            " was fenced by a migration to another cluster; --rollback undoes that");
+            " was fenced by a migration to another cluster; roll that one back first");
       } else {
         has_fence = true;
       }
@@ -137,7 +142,8 @@ class Procedure {
     RETURN_IF_ERROR(keys.status());
     if (*keys > 0 || source_.Keys() == 0) return true;
     return Status::InvalidArgument(
-        "the source is fenced, but the target is empty; use --rollback and migrate again");
+        "the source is fenced, but the target is empty; use --rollback --accept-loss and migrate "
+        "again");
   }
 
   Status CheckFenceable() const {
@@ -291,7 +297,8 @@ class Procedure {
   }
 
   // Also fences replicas that have appeared or restarted since the cutover.
-  Outcome Finish() const {
+  Result<Outcome> Finish() const {
+    const Status following = KeepAsStandby();
     for (const Server& server : source_.servers) {
       Remote remote(server.endpoint);
       Status status = server.failure.ok() ? RaiseFence(&remote, state_.tag) : server.failure;
@@ -305,7 +312,14 @@ class Procedure {
           "Warning: {} loses its fence if it restarts: {}.", remote.name(),
           status.code() == Code::kNotFound ? "it has no configuration file" : status.message()));
     }
-    return Outcome::kCutOver;
+    if (following.ok()) return Outcome::kCutOver;
+    return Status(following.code(), "the cluster has cut over, but " + following.message());
+  }
+
+  Status KeepAsStandby() const {
+    if (!options_.standby) return Status::Ok();
+    options_.print("The cluster takes writes. Making the source its standby.");
+    return StartStandby(source_, options_.target);
   }
 
   const Options& options_;
@@ -320,24 +334,6 @@ class Procedure {
   uint64_t shown_keys_ = 0;
 };
 
-// A shard that is down does not keep the others importing.
-Status CancelImports(const Options& options, const Deployment& source) {
-  const Result<transfer::ShardLayout> layout = FindShards(options.target, /*confirmed=*/false);
-  RETURN_IF_ERROR(layout.status());
-  Status first;
-  bool has_ended = false;
-  for (const transfer::ShardLayout::Group& group : layout->groups()) {
-    Target shard{transfer::ShardLayout(group.members)};
-    const Result<TargetState> state = shard.Read();
-    const bool imports = state.ok() && state->Imports(source);
-    const Status ended = imports ? shard.CancelImport() : state.status();
-    if (first.ok()) first = ended;
-    has_ended |= imports;
-  }
-  if (has_ended && first.ok()) options.print("The import has ended.");
-  return first;
-}
-
 }  // namespace
 
 Result<Outcome> Migrate(const Options& options) {
@@ -347,24 +343,6 @@ Result<Outcome> Migrate(const Options& options) {
   const Result<transfer::ShardLayout> layout = FindShards(options.target, /*confirmed=*/true);
   RETURN_IF_ERROR(layout.status());
   return Procedure(options, *layout).Run();
-}
-
-Status RollBack(const Options& options) {
-  const Result<Deployment> source = Explorer(options.source).Explore();
-  RETURN_IF_ERROR(source.status());
-  RETURN_IF_ERROR(LiftFences(*source, /*was_saved=*/true));
-  for (const Server& server : source->servers) {
-    if (server.failure.ok()) continue;
-    if (server.holds_data || !options.skip_unreachable) {
-      return Status::IoError("the other servers take writes, but one may still be fenced: " +
-                             server.failure.message() + "; run again when it is back");
-    }
-  }
-  options.print("The source takes writes.");
-  // The source comes first, because a broken target is a reason to go back.
-  const Status ended = CancelImports(options, *source);
-  if (!ended.ok()) PrintNotice("Warning: the target may still be importing: " + ended.message());
-  return Status::Ok();
 }
 
 }  // namespace metastore::cutover

@@ -18,6 +18,9 @@ struct Options {
   bool no_cutover = false;
   bool skip_unreachable = false;
   bool use_masterauth = false;
+  bool standby = false;
+  bool accept_loss = false;
+  std::string temp_dir;
   std::chrono::milliseconds max_pause{10'000};
   // Receives one line at the start of each step.
   std::function<void(const std::string&)> print;
@@ -29,7 +32,7 @@ enum class Outcome : uint8_t { kImporting, kCutOver };
 
 Result<Outcome> Migrate(const Options& options);
 
-// Makes the source writable again, and ends the target's import of it. Deletes no data.
+// Makes the source writable again, with the target's writes, or ends the target's import of it.
 Status RollBack(const Options& options);
 
 }  // namespace metastore::cutover

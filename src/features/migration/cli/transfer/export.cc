@@ -116,19 +116,23 @@ void WarnOfDifferentLibraries(std::span<const engine::View* const> views) {
 
 }  // namespace
 
-Status ExportNode(const client::Endpoint& endpoint, const rdb::FileOptions& options,
-                  const std::string& path, const std::string& temp_dir) {
+Status DownloadFile(const client::Endpoint& endpoint, const rdb::FileOptions& options,
+                    const std::string& temp_dir, const rdb::Sink& sink) {
   const auto client = client::Client::Connect(endpoint, WasInterrupted);
   if (!client.ok()) return client.status();
   WarnOfIndexes(**client);
   const Result<ShardLayout> layout = ShardLayout::Ask(client->get());
   RETURN_IF_ERROR(layout.status());
-  return WriteOutput(path, [&](const rdb::Sink& sink) {
-    if (layout->has_map()) return WriteAllShards(client->get(), options, temp_dir, sink);
-    RETURN_IF_ERROR(RequestFile(**client, options));
-    const Result<std::string> mark = AwaitFile(**client);
-    return mark.ok() ? Download(**client, *mark, sink) : mark.status();
-  });
+  if (layout->has_map()) return WriteAllShards(client->get(), options, temp_dir, sink);
+  RETURN_IF_ERROR(RequestFile(**client, options));
+  const Result<std::string> mark = AwaitFile(**client);
+  return mark.ok() ? Download(**client, *mark, sink) : mark.status();
+}
+
+Status ExportNode(const client::Endpoint& endpoint, const rdb::FileOptions& options,
+                  const std::string& path, const std::string& temp_dir) {
+  return WriteOutput(
+      path, [&](const rdb::Sink& sink) { return DownloadFile(endpoint, options, temp_dir, sink); });
 }
 
 Status ExportView(const engine::View& view, const rdb::FileOptions& options,

@@ -14,6 +14,8 @@ namespace metastore::transfer {
 
 // Downloads the file with SYNC, and validates it on the way. A node with several shards stands for
 // all of them, which needs space in `temp_dir`.
+Status DownloadFile(const client::Endpoint& endpoint, const rdb::FileOptions& options,
+                    const std::string& temp_dir, const rdb::Sink& sink);
 Status ExportNode(const client::Endpoint& endpoint, const rdb::FileOptions& options,
                   const std::string& path, const std::string& temp_dir);
 Status ExportView(const engine::View& view, const rdb::FileOptions& options,

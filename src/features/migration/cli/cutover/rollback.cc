@@ -1,0 +1,149 @@
+// `metaStore migrate --rollback`. The source opens only when it has every write that the cluster
+// has acknowledged, and the cluster then stays read-only. A run that was stopped can be repeated.
+#include <algorithm>
+
+#include "cli/subcommands/progress.h"
+#include "features/migration/cli/cutover/procedure.h"
+#include "features/migration/cli/cutover/standby.h"
+#include "features/migration/cli/cutover/switchover.h"
+#include "features/migration/cli/cutover/target.h"
+#include "features/migration/cli/cutover/verification.h"
+#include "features/migration/cli/transfer/server_copy.h"
+
+namespace metastore::cutover {
+namespace {
+
+using std::chrono::steady_clock;
+
+// A shard that is down does not keep the others importing.
+Status CancelImports(const Options& options, const Deployment& source) {
+  const Result<transfer::ShardLayout> layout = FindShards(options.target, /*confirmed=*/false);
+  RETURN_IF_ERROR(layout.status());
+  Status first;
+  bool has_ended = false;
+  for (const transfer::ShardLayout::Group& group : layout->groups()) {
+    Target shard{transfer::ShardLayout(group.members)};
+    const Result<TargetState> state = shard.Read();
+    const bool imports = state.ok() && state->Imports(source);
+    const Status ended = imports ? shard.CancelImport() : state.status();
+    if (first.ok()) first = ended;
+    has_ended |= imports;
+  }
+  if (has_ended && first.ok()) options.print("The import has ended.");
+  return first;
+}
+
+Status SetReadOnly(Remote* node, const char* value) {
+  return node->Call({"CONFIG", "SET", "read-only", value}).status();
+}
+
+// Whether the cluster has taken over. Fails if its data may not be the newer copy.
+Result<bool> HasCutOver(const Options& options, const Deployment& source) {
+  std::vector<FenceTag> tags;
+  for (const Server* master : source.Masters()) {
+    Remote remote(master->endpoint);
+    const Result<std::optional<FenceTag>> fence = ReadFence(&remote);
+    RETURN_IF_ERROR(fence.status());
+    if (*fence) tags.push_back(**fence);
+  }
+  // An open master may have writes that a copy would destroy.
+  if (tags.size() < source.Masters().size()) return false;
+  const Result<transfer::ShardLayout> layout = FindShards(options.target, /*confirmed=*/true);
+  RETURN_IF_ERROR(layout.status());
+  Target target(*layout);
+  const Result<TargetState> state = target.Read();
+  RETURN_IF_ERROR(state.status());
+  if (tags[0] != state->tag) {
+    return Status::InvalidArgument("the source was fenced by a migration to another cluster");
+  }
+  if (!state->links.empty()) {
+    if (!state->IsPartial()) return false;
+    return Status::InvalidArgument("only some shards have cut over; finish the migration first");
+  }
+  // A cluster that is founded again at the same addresses has the same tag.
+  const Result<uint64_t> keys = target.CountKeys();
+  RETURN_IF_ERROR(keys.status());
+  if (*keys == 0 && source.Keys() > 0) return Status::InvalidArgument("the cluster is empty");
+  return true;
+}
+
+Status CatchUpStandby(const Options& options, const Deployment& source, Remote* node) {
+  Result<compare::KeysByDatabase> busy = compare::KeysByDatabase();
+  if (!options.no_compare) busy = CompareAll(source, options.target);
+  RETURN_IF_ERROR(busy.status());
+  options.print("Stopping the cluster's writes.");
+  const auto deadline = steady_clock::now() + options.max_pause;
+  RETURN_IF_ERROR(SetReadOnly(node, "yes"));
+  Remote standby(source.Masters()[0]->endpoint);
+  RETURN_IF_ERROR(AwaitStandby(&standby, node, deadline));
+  if (!options.no_compare) RETURN_IF_ERROR(CompareAgain(source, options.target, *busy, deadline));
+  return PromoteStandby(source);
+}
+
+Status CopyBack(const Options& options, const Deployment& source, Remote* node) {
+  const Server& master = *source.Masters()[0];
+  if (master.is_standby) RETURN_IF_ERROR(PromoteStandby(source));
+  options.print("Stopping the cluster's writes, and copying its data to the source.");
+  RETURN_IF_ERROR(SetReadOnly(node, "yes"));
+  transfer::ServerCopy copy = {options.target, master.endpoint, options.temp_dir, true};
+  copy.server.timeout_ms = options.source.endpoint.timeout_ms;
+  RETURN_IF_ERROR(copy.Run());
+  if (options.no_compare) return Status::Ok();
+  const Result<compare::KeysByDatabase> differing = CompareAll(source, options.target);
+  RETURN_IF_ERROR(differing.status());
+  return CompareAgain(source, options.target, *differing, steady_clock::time_point::max());
+}
+
+Status BringUpToDate(const Options& options, const Deployment& source) {
+  Remote node(options.target);
+  Remote master(source.Masters()[0]->endpoint);
+  const Result<std::optional<uint64_t>> offset = FollowedOffset(&master, &node);
+  RETURN_IF_ERROR(offset.status());
+  const Status done =
+      *offset ? CatchUpStandby(options, source, &node) : CopyBack(options, source, &node);
+  if (done.ok()) return done;
+  PrintNotice(SetReadOnly(&node, "no").ok()
+                  ? "The source stays fenced, and the cluster takes writes."
+                  : "The cluster may refuse writes; CONFIG SET read-only no lets it take them.");
+  return done;
+}
+
+}  // namespace
+
+Status RollBack(const Options& options) {
+  const Result<Deployment> source = Explorer(options.source).Explore();
+  RETURN_IF_ERROR(source.status());
+  const Result<bool> has_cut_over = options.accept_loss ? false : HasCutOver(options, *source);
+  if (!has_cut_over.ok()) {
+    return {has_cut_over.code(),
+            has_cut_over.status().message() +
+                ". With --accept-loss, the source opens without the cluster's writes"};
+  }
+  if (*has_cut_over) {
+    RETURN_IF_ERROR(source->CheckRoles());
+    RETURN_IF_ERROR(BringUpToDate(options, *source));
+  } else if (std::ranges::any_of(source->servers, &Server::is_standby)) {
+    RETURN_IF_ERROR(PromoteStandby(*source));
+  }
+  RETURN_IF_ERROR(LiftFences(*source, /*was_saved=*/true));
+  options.print(
+      *has_cut_over
+          ? "The source takes writes, and has all those of the cluster, which is now read-only."
+          : "The source takes writes. Nothing was copied from the cluster.");
+  const Status resumed = ResumeSentinels(*source);
+  for (const Server& server : source->servers) {
+    if (server.failure.ok() || (!server.holds_data && options.skip_unreachable)) continue;
+    return Status::IoError("one server may still be fenced: " + server.failure.message() +
+                           "; run again when it is back");
+  }
+  if (!resumed.ok() && !options.skip_unreachable) {
+    return Status::IoError("a Sentinel may not fail over: " + resumed.message() +
+                           "; run again when it is back");
+  }
+  // The source comes first, because a broken target is a reason to go back.
+  const Status ended = CancelImports(options, *source);
+  if (!ended.ok()) PrintNotice("Warning: the target may still be importing: " + ended.message());
+  return Status::Ok();
+}
+
+}  // namespace metastore::cutover

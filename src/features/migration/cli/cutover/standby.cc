@@ -1,0 +1,147 @@
+#include "features/migration/cli/cutover/standby.h"
+
+#include <fmt/format.h>
+
+#include <thread>
+
+#include "client/server_info.h"
+#include "features/migration/cli/cutover/info_text.h"
+#include "features/migration/cli/transfer/server_copy.h"
+#include "rdb/rdb_format.h"
+
+namespace metastore::cutover {
+namespace {
+
+using client::InfoField;
+using std::chrono::milliseconds;
+using std::chrono::steady_clock;
+
+constexpr std::string_view kDownAfter = "down-after-milliseconds";
+constexpr uint64_t kPausedMs = 1'000'000'000'000;
+constexpr milliseconds kPollInterval(10);
+// Sentinel asks a master for its role every 10 s, and a replica tries to connect every second.
+constexpr milliseconds kPatience(30'000);
+
+Status SetSentinelPause(const Deployment& source, bool pauses) {
+  Status first;
+  for (const client::Endpoint& endpoint : source.sentinels) {
+    Remote sentinel(endpoint);
+    const auto deadline = steady_clock::now() + kPatience;
+    const auto set = [&]() -> Status {
+      for (;; std::this_thread::sleep_for(10 * kPollInterval)) {
+        const Result<resp::Value> master =
+            sentinel.Call({"SENTINEL", "MASTER", source.sentinel_name});
+        RETURN_IF_ERROR(master.status());
+        const uint64_t now = NumberIn(FieldOf(*master, kDownAfter).text);
+        if ((now >= kPausedMs) == pauses) return Status::Ok();
+        if (pauses || FieldOf(*master, "role-reported").text == "master") {
+          const std::string value = std::to_string(pauses ? now + kPausedMs : now - kPausedMs);
+          return sentinel.Call({"SENTINEL", "SET", source.sentinel_name, kDownAfter, value})
+              .status();
+        }
+        if (steady_clock::now() > deadline)
+          return Status::IoError(sentinel.name() + " sees no master");
+      }
+    };
+    if (Status status = set(); first.ok()) first = std::move(status);
+  }
+  return first;
+}
+
+std::string_view TargetOption(std::string_view info) {
+  const uint16_t version = rdb::VersionOfTarget(transfer::ProductOf(info)).value_or(0);
+  for (const char* name : {"redis-7.2", "redis-7.4", "redis-8.6", "redis-8.8", "valkey-9"}) {
+    if (rdb::VersionOfTarget(name) == version) return name;
+  }
+  return "redis-7.0";
+}
+
+Status Follow(const Deployment& source, const client::Endpoint& endpoint) {
+  const Server& master = *source.Masters()[0];
+  Remote standby(master.endpoint);
+  Remote node(endpoint);
+  const Result<std::string> tls = standby.Option("tls-replication");
+  if (endpoint.uses_tls != (tls.ok() && *tls == "yes")) {
+    return Status::InvalidArgument("its tls-replication does not fit the port of " + node.name());
+  }
+  RETURN_IF_ERROR(SetSentinelPause(source, true));
+  RETURN_IF_ERROR(
+      node.Call({"CONFIG", "SET", "standby-target", TargetOption(master.info)}).status());
+  RETURN_IF_ERROR(
+      standby.Call({"CONFIG", "SET", "masteruser", endpoint.user, "masterauth", endpoint.password})
+          .status());
+  RETURN_IF_ERROR(
+      standby.Call({"REPLICAOF", endpoint.host, std::to_string(endpoint.port)}).status());
+  for (auto deadline = steady_clock::now() + kPatience;;
+       std::this_thread::sleep_for(kPollInterval)) {
+    const Result<std::optional<uint64_t>> offset = FollowedOffset(&standby, &node);
+    if (offset.ok() && *offset) return Status::Ok();
+    const Result<std::string> info = standby.Info();
+    if (info.ok() && InfoField(*info, "master_sync_in_progress") == "1") {
+      deadline = steady_clock::now() + kPatience;
+    }
+    if (steady_clock::now() > deadline) {
+      return Status::IoError(
+          fmt::format("it does not follow {}; the logs of both say why", node.name()));
+    }
+  }
+}
+
+}  // namespace
+
+Status StartStandby(const Deployment& source, const client::Endpoint& node) {
+  const Status following = Follow(source, node);
+  if (following.ok()) return following;
+  if (PromoteStandby(source).ok()) std::ignore = ResumeSentinels(source);
+  return {following.code(), "the source cannot be a standby: " + following.message()};
+}
+
+Result<std::optional<uint64_t>> FollowedOffset(Remote* standby, Remote* node) {
+  const Result<std::string> own = standby->Info();
+  RETURN_IF_ERROR(own.status());
+  const Result<std::string> followed = node->Info();
+  RETURN_IF_ERROR(followed.status());
+  if (InfoField(*own, "master_link_status") != "up" ||
+      InfoField(*own, "master_replid") != InfoField(*followed, "standby_replid")) {
+    return std::optional<uint64_t>();
+  }
+  return std::optional(NumberIn(InfoField(*own, "slave_repl_offset")));
+}
+
+Status AwaitStandby(Remote* standby, Remote* node, steady_clock::time_point deadline) {
+  // After a read, the node has applied the writes that other nodes have acknowledged.
+  RETURN_IF_ERROR(node->Call({"DBSIZE"}).status());
+  const Result<std::string> end = node->Info();
+  RETURN_IF_ERROR(end.status());
+  for (;; std::this_thread::sleep_for(kPollInterval)) {
+    const Result<std::string> info = standby->Info();
+    RETURN_IF_ERROR(info.status());
+    if (InfoField(*info, "master_replid") == InfoField(*end, "standby_replid") &&
+        NumberIn(InfoField(*info, "slave_repl_offset")) >=
+            NumberIn(InfoField(*end, "standby_offset"))) {
+      return Status::Ok();
+    }
+    if (steady_clock::now() > deadline) {
+      return Status::IoError("the standby did not catch up within --max-pause");
+    }
+  }
+}
+
+// The credentials for its next failover are those of its replicas.
+Status PromoteStandby(const Deployment& source) {
+  Remote master(source.Masters()[0]->endpoint);
+  RETURN_IF_ERROR(master.Call({"REPLICAOF", "NO", "ONE"}).status());
+  for (const char* option : {"masteruser", "masterauth"}) {
+    Result<std::string> value = std::string();
+    for (const Server& server : source.servers) {
+      if (server.failure.ok() && !server.holds_data) value = Remote(server.endpoint).Option(option);
+    }
+    RETURN_IF_ERROR(value.status());
+    RETURN_IF_ERROR(master.Call({"CONFIG", "SET", option, *value}).status());
+  }
+  return Status::Ok();
+}
+
+Status ResumeSentinels(const Deployment& source) { return SetSentinelPause(source, false); }
+
+}  // namespace metastore::cutover

@@ -1,0 +1,241 @@
+#include "features/migration/cli/transfer/server_copy.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "base/algorithms/crc64.h"
+#include "cli/subcommands/progress.h"
+#include "client/remote.h"
+#include "client/server_info.h"
+#include "features/migration/cli/cutover/info_text.h"
+#include "features/migration/cli/transfer/export.h"
+#include "features/migration/cli/transfer/inventory.h"
+#include "features/migration/cli/transfer/scratch_file.h"
+#include "rdb/decoder.h"
+#include "rdb/file_reader.h"
+#include "rdb/rdb.h"
+#include "rdb/rdb_format.h"
+
+namespace metastore::transfer {
+namespace {
+
+using client::InfoField;
+
+constexpr size_t kBatchBytes = 1 << 20;
+constexpr size_t kBatchCommands = 256;
+constexpr std::string_view kFenceOption = "min-replicas-to-write";
+
+// A server checks min-replicas-to-write when a command is queued, but a script's commands only when
+// they run. One transaction can therefore open the server, write by script and close it again.
+class Receiver {
+ public:
+  Receiver(std::unique_ptr<client::Client> server, std::string fence, std::string slots)
+      : server_(std::move(server)), fence_(std::move(fence)), slots_(std::move(slots)) {}
+
+  bool Owns(std::string_view key) const { return client::OwnsKey(slots_, key); }
+
+  Status Write(int db, client::Client::ArgList command) {
+    if (commands_ == 0) {
+      Send({"MULTI"});
+      SetFence("0");
+    }
+    if (std::exchange(db_, db) != db) Send({"SELECT", std::to_string(db)});
+    std::vector<std::string_view> call = {"EVAL", "return redis.call(unpack(ARGV))", "0"};
+    call.insert(call.end(), command);
+    Send(call);
+    return bytes_ < kBatchBytes && commands_ < kBatchCommands ? Status::Ok() : Flush();
+  }
+
+  Status Flush() {
+    if (commands_ == 0) return Status::Ok();
+    SetFence(fence_);
+    Send({"EXEC"});
+    return AwaitReplies();
+  }
+
+  // Scripts cannot load functions, so this opens the server for the time of one packet.
+  Status ReplaceLibraries(const std::vector<std::string>& codes) {
+    RETURN_IF_ERROR(Flush());
+    const Result<resp::Value> present = server_->Call({"FUNCTION", "LIST", "WITHCODE"});
+    RETURN_IF_ERROR(present.status());
+    std::vector<std::string> old_codes;
+    for (const resp::Value& library : present->children) {
+      if (!library.children.empty()) old_codes.push_back(library.children.back().text);
+    }
+    if (std::ranges::is_permutation(codes, old_codes)) return Status::Ok();
+    SetFence("0");
+    Send({"FUNCTION", "RESTORE", types::DumpLibraries(codes), "FLUSH"});
+    SetFence(fence_);
+    return AwaitReplies();
+  }
+
+ private:
+  void Send(const std::vector<std::string_view>& command) {
+    server_->Send(client::Client::Args(command));
+    for (const std::string_view word : command) bytes_ += word.size();
+    ++commands_;
+  }
+
+  void SetFence(std::string_view value) {
+    if (fence_ != "0") Send({"CONFIG", "SET", kFenceOption, value});
+  }
+
+  Status AwaitReplies() {
+    for (bytes_ = 0; commands_ > 0; --commands_) {
+      const Result<resp::Value> reply = server_->Receive();
+      RETURN_IF_ERROR(reply.status());
+      const auto failed = std::ranges::find_if(reply->children, &resp::Value::IsError);
+      if (!reply->IsError() && failed == reply->children.end()) continue;
+      return Status::InvalidArgument(
+          fmt::format("{} holds only part of the data, because it replied: {}",
+                      server_->endpoint().Name(), reply->IsError() ? reply->text : failed->text));
+    }
+    return Status::Ok();
+  }
+
+  std::unique_ptr<client::Client> server_;
+  std::string fence_;
+  std::string slots_;
+  int db_ = 0;
+  size_t commands_ = 0;  // whose replies are due
+  size_t bytes_ = 0;
+};
+
+// Sends each key of a file as it is encoded there. Its end shows when the next item begins.
+class KeySender final : public rdb::FileVisitor {
+ public:
+  KeySender(const ScratchFile& file, uint16_t version, std::vector<Receiver>* receivers)
+      : version_(version),
+        receivers_(*receivers),
+        in_(file.ReadFrom(0), file.size()),
+        again_(file.ReadFrom(0), file.size()),
+        progress_("copying", file.size()) {}
+
+  Status Run() {
+    RETURN_IF_ERROR(rdb::ReadFile(in_, *this));
+    RETURN_IF_ERROR(status_);
+    for (Receiver& receiver : receivers_) RETURN_IF_ERROR(receiver.ReplaceLibraries(libraries_));
+    PrintNotice("copied " + CountKeys(keys_));
+    return Status::Ok();
+  }
+
+  void OnOpcode(uint8_t /*opcode*/) override {
+    const uint64_t length = in_.offset() - 1 - again_.offset();
+    std::string_view item;
+    if (!again_.Take(length, &item)) status_ = Status::IoError("cannot read the temporary file");
+    if (std::exchange(is_key_, false) && status_.ok()) status_ = Send(item);
+    progress_.Add(length);
+  }
+  Status OnPiece(const rdb::KeyHeader& key, const rdb::Piece& /*piece*/) override {
+    is_key_ = true;
+    db_ = key.db;
+    expire_at_ms_ = key.expire_at_ms.value_or(0);
+    return status_;
+  }
+  Status OnLibrary(std::string_view code) override {
+    libraries_.emplace_back(code);
+    return Status::Ok();
+  }
+  Status OnUnsupported(const rdb::KeyHeader& key, std::string_view /*type*/) override {
+    return Status::Corruption("this binary cannot read the key " + rdb::QuoteName(key.name));
+  }
+
+ private:
+  // item := type name value;  payload := type value version:le16 checksum:le64
+  Status Send(std::string_view item) {
+    rdb::Input in(item.substr(1));
+    rdb::Decoder decoder(&in);
+    std::string_view name;
+    CHECK(decoder.String(&name));
+    std::string payload = item[0] + std::string(in.buffered());
+    const auto put_little = [&payload](uint64_t number, int bytes) {
+      for (; bytes > 0; --bytes, number >>= 8) payload.push_back(static_cast<char>(number));
+    };
+    put_little(version_, 2);
+    put_little(Crc64(payload), 8);
+    const auto owner =
+        std::ranges::find_if(receivers_, [&](auto& each) { return each.Owns(name); });
+    if (owner == receivers_.end()) {
+      return Status::InvalidArgument("no master has the slot of " + rdb::QuoteName(name));
+    }
+    ++keys_;
+    return owner->Write(
+        db_, {"RESTORE", name, std::to_string(expire_at_ms_), payload, "REPLACE", "ABSTTL"});
+  }
+
+  const uint16_t version_;
+  std::vector<Receiver>& receivers_;
+  rdb::Input in_;
+  rdb::Input again_;  // at the start of the item that in_ is reading
+  Progress progress_;
+  Status status_;
+  bool is_key_ = false;
+  int db_ = 0;
+  int64_t expire_at_ms_ = 0;
+  uint64_t keys_ = 0;
+  std::vector<std::string> libraries_;
+};
+
+Result<std::vector<client::Master>> FindMasters(client::Remote* server, std::string_view info) {
+  const client::Endpoint& endpoint = server->endpoint();
+  if (InfoField(info, "cluster_enabled") != "1") {
+    return std::vector<client::Master>{{endpoint.host, endpoint.port, ""}};
+  }
+  const Result<resp::Value> reply = server->Call({"CLUSTER", "NODES"});
+  RETURN_IF_ERROR(reply.status());
+  const Result<client::ClusterNodes> nodes = client::ParseClusterNodes(reply->text, endpoint.host);
+  RETURN_IF_ERROR(nodes.status());
+  if (nodes->is_resharding) return Status::InvalidArgument("finish the server's resharding first");
+  return nodes->masters;
+}
+
+}  // namespace
+
+std::string ProductOf(std::string_view info) {
+  const std::string_view valkey = InfoField(info, "valkey_version");
+  return valkey.empty() ? fmt::format("redis-{}", InfoField(info, "redis_version"))
+                        : fmt::format("valkey-{}", valkey);
+}
+
+Status ServerCopy::Run() const {
+  client::Remote first(server);
+  const Result<std::string> info = first.Info();
+  RETURN_IF_ERROR(info.status());
+  const std::optional<uint16_t> version = rdb::VersionOfTarget(ProductOf(*info));
+  if (!version || !InfoField(*info, "metastore_version").empty()) {
+    return Status::InvalidArgument(server.Name() + " is not Redis or Valkey 7.0 or later");
+  }
+  const Result<std::vector<client::Master>> masters = FindMasters(&first, *info);
+  RETURN_IF_ERROR(masters.status());
+  ScratchFile file(temp_dir);
+  const auto keep = [&file](std::string_view bytes) {
+    return bytes.empty() ? CheckInterrupt() : file.Append(bytes);
+  };
+  RETURN_IF_ERROR(DownloadFile(cluster, {*version, allow_loss}, temp_dir, keep));
+  std::vector<Receiver> receivers;
+  for (const client::Master& master : *masters) {
+    client::Endpoint endpoint = server;
+    endpoint.host = master.host;
+    endpoint.port = master.port;
+    client::Remote remote(endpoint);
+    const Result<std::string> state = remote.Info();
+    RETURN_IF_ERROR(state.status());
+    if (!may_replace && cutover::CountKeys(*state) > 0) {
+      return Status::InvalidArgument(remote.name() + " has keys; --replace deletes them");
+    }
+    // Managed services have no CONFIG, and no fence either.
+    const Result<std::string> fence = remote.Option(kFenceOption);
+    const bool is_fenced = fence.ok() && cutover::NumberIn(*fence) > 0;
+    Result<std::unique_ptr<client::Client>> connection = remote.Take();
+    RETURN_IF_ERROR(connection.status());
+    receivers.emplace_back(std::move(*connection), is_fenced ? *fence : "0", master.slots);
+  }
+  for (Receiver& receiver : receivers) RETURN_IF_ERROR(receiver.Write(0, {"FLUSHALL"}));
+  return KeySender(file, *version, &receivers).Run();
+}
+
+}  // namespace metastore::transfer

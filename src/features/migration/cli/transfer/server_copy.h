@@ -1,0 +1,26 @@
+// Copies a cluster into a running Redis, Valkey or Redis Cluster, through ordinary connections.
+#pragma once
+
+#include <string>
+
+#include "base/status.h"
+#include "client/endpoint.h"
+
+namespace metastore::transfer {
+
+// Such as "redis-8.8.0" or "valkey-9.1.0", from the text of INFO.
+std::string ProductOf(std::string_view info);
+
+struct ServerCopy {
+  // The server is changed only after the whole snapshot has arrived in `temp_dir`. Its keys and
+  // functions are then replaced. A server that min-replicas-to-write closes stays closed to others.
+  Status Run() const;
+
+  client::Endpoint cluster;
+  client::Endpoint server;  // a master; in a Redis Cluster it stands for all
+  std::string temp_dir;
+  bool may_replace = false;  // otherwise the server must have no keys
+  bool allow_loss = false;
+};
+
+}  // namespace metastore::transfer

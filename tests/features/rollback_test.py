@@ -1,0 +1,127 @@
+"""Going back to Redis loses no acknowledged write."""
+
+import shutil
+import unittest
+
+from live_import_test import LIBRARY, REDIS_8, VALKEY, compare, info, run, script, tool, until
+from migrate_support import COUNTERS, MigrationCase, dictionary, refuses_writes, url
+from servers import end_on_signals
+from waiting import leader_of
+
+DATA = ("SET 12 number;SET ttl v PX 900000;HSET h f v;RPUSH l a b;ZADD z 1 a;SADD s 1 2;"
+        "XADD x * f v;XGROUP CREATE x g 0;XREADGROUP GROUP g c STREAMS x >")
+
+
+class RollbackCase(MigrationCase):
+    def assert_back(self, load, masters):
+        def total(key):
+            return [int(value) for master in masters
+                    if isinstance(value := run(master, "GET", key), bytes)]
+
+        before = sum(load.acknowledged.values())
+        until(lambda: sum(load.acknowledged.values()) > before + 2 * len(COUNTERS))
+        load.close()
+        self.assertEqual([total(key) for key in COUNTERS],
+                         [[load.acknowledged[key]] for key in COUNTERS])
+        self.assertIn("read only", run(self.node, "SET", "late", 1))
+
+    def write_to_cluster(self):
+        before = int(run(self.node, "GET", COUNTERS[0]))
+        until(lambda: int(run(self.node, "GET", COUNTERS[0])) > before + 5)
+        script(self.node, DATA + ";DEL old")
+        run(self.node, "FUNCTION", "LOAD", LIBRARY)
+
+
+class CopyTest(RollbackCase):
+    def test_a_source_that_did_not_follow_gets_a_copy_behind_its_fence(self):
+        master, replica = self.replicated(1)
+        run(master, "SET", "old", 1)
+        load = self.load([master])
+        self.migrate(master)
+        self.assert_arrived(load)
+        run(self.node, "FUNCTION", "LOAD", LIBRARY)
+        script(self.node, DATA + ";DEL old;SELECT 3;SET other 1")
+        self.assertIn("now read-only", self.migrate(replica, "--rollback"))
+        self.assertEqual(compare(master, self.node)[0], 0)
+        until(lambda: compare(replica, self.node)[0] == 0)
+        self.assertIn("Nothing was copied", self.migrate(master, "--rollback"))
+
+    def test_a_redis_cluster_gets_a_copy_under_load(self):
+        self.binary = REDIS_8
+        masters, _ = self.redis_cluster(2)
+        load = self.load(masters)
+        self.migrate(masters[0])
+        load.add(self.node)
+        self.write_to_cluster()
+        self.migrate(masters[1], "--rollback")
+        self.assert_back(load, masters)
+
+    def test_a_copy_that_fails_leaves_the_cluster_in_charge(self):
+        master = self.redis()
+        run(master, "SET", "old", 1)
+        self.migrate(master)
+        script(self.node, "HSET h f v;HEXPIRE h 900 FIELDS 1 f")
+        self.assertIn('"h"', self.migrate(master, "--rollback", code=1))
+        self.assertTrue(refuses_writes(master))
+        self.assertEqual(run(self.node, "FLUSHALL"), b"OK")
+        self.assertIn("the cluster is empty", self.migrate(master, "--rollback", code=1))
+        self.assertEqual(run(master, "GET", "old"), b"1")
+
+
+class StandbyTest(RollbackCase):
+    nodes_wanted = 3
+
+    def test_a_source_under_sentinel_follows_through_a_failover_and_takes_over_again(self):
+        master, replica = self.replicated(1)
+        sentinels = self.sentinels(2, master, replicas=1)
+        leader = leader_of(self.nodes)
+        self.node = next(node for node in self.nodes if node is not leader)
+        load = self.load([master])
+        self.migrate(sentinels[0], "--standby")
+        load.add(self.node)
+        self.write_to_cluster()
+        self.servers.kill(leader)
+        script(self.node, "SET after failover")
+        self.assertNotIn("copying", self.migrate(sentinels[1], "--rollback"))
+        self.assert_back(load, [master])
+        until(lambda: run(replica, "GET", "after") == b"failover")
+        for sentinel in sentinels:
+            state = dictionary(run(sentinel, "SENTINEL", "MASTER", "app"))
+            self.assertEqual([state[name] for name in (b"down-after-milliseconds", b"port")],
+                             [b"5000", b"%d" % master.port])
+
+
+class ExportTest(RollbackCase):
+    def test_export_writes_into_a_running_server(self):
+        script(self.node, DATA + ";SELECT 3;SET other 1")
+        run(self.node, "FUNCTION", "LOAD", LIBRARY)
+        for binary in (None, VALKEY):
+            server = self.redis("--appendonly", "yes", binary=binary)
+            run(server, "SET", "old", 1)
+            export = ("export", "--url", url(self.node), "--into-url", url(server))
+            self.assertIn("--replace", tool(*export)[1])
+            code, output = tool(*export, "--replace")
+            self.assertEqual(code, 0, output)
+            self.servers.stop([server])
+            self.assertEqual(compare(self.servers.restart(server), self.node)[0], 0)
+
+    def test_the_recipe_for_a_file_outlasts_restarts_and_an_old_aof(self):
+        script(self.node, DATA)
+        server = self.redis("--appendonly", "yes", "--save", "3600 1")
+        run(server, "SET", "old", 1)
+        self.servers.stop([server])
+        directory = self.servers.directory / server.name
+        shutil.rmtree(directory / "appendonlydir")
+        tool("export", "--url", url(self.node), "--output", directory / "dump.rdb")
+        server.command += ["--appendonly", "no"]
+        server = self.servers.restart(server)
+        run(server, "CONFIG", "SET", "appendonly", "yes")
+        until(lambda: info(server, "persistence")["aof_rewrite_in_progress"] == 0)
+        self.servers.stop([server])
+        server.command += ["--appendonly", "yes"]
+        self.assertEqual(compare(self.servers.restart(server), self.node)[0], 0)
+
+
+if __name__ == "__main__":
+    end_on_signals()
+    unittest.main()
