@@ -47,7 +47,8 @@ Result<uint16_t> ChooseVersion(const engine::View& view, const FileOptions& opti
     const uint16_t needed = VersionNeeded(view, place, record.header());
     if (options.version == 0) version = std::max(version, needed);
     holds = CheckVersionHolds(version, needed, place);
-    return holds.ok() && version != kReleasedEntriesVersion;
+    if (holds.ok() && !options.allows_modules) holds = CheckNeedsNoModule(record.header(), place);
+    return holds.ok() && (version != kReleasedEntriesVersion || !options.allows_modules);
   };
   for (int db = 0; db < engine::kDatabases; ++db) {
     if (!ForEachKey(view, db, out, check)) break;

@@ -22,6 +22,7 @@ struct FileOptions {
   bool allow_loss = false;
   bool functions_only = false;
   bool omits_change_stream = false;
+  bool allows_modules = true;
 };
 
 // kInvalidArgument, before the first byte, if the version cannot hold a key. Other errors are the

@@ -280,6 +280,12 @@ uint16_t VersionNeeded(const engine::View& view, types::KeyPlace place,
   return has_producers ? kIdempotenceVersion : kUsualVersion;
 }
 
+Status CheckNeedsNoModule(const types::Header& header, types::KeyPlace place) {
+  if (header.type <= types::Type::kStream) return Status::Ok();
+  return Status::InvalidArgument("key " + QuoteName(place.key) + " of database " +
+                                 std::to_string(place.db) + " needs a module");
+}
+
 Status CheckVersionHolds(uint16_t version, uint16_t needed, types::KeyPlace place) {
   if (needed <= (version == kValkey9Version ? kFieldDeadlinesVersion : version))
     return Status::Ok();

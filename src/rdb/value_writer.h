@@ -19,6 +19,9 @@ uint16_t VersionNeeded(const engine::View& view, types::KeyPlace place,
 // kInvalidArgument names the key and what `version` would lose of it.
 Status CheckVersionHolds(uint16_t version, uint16_t needed, types::KeyPlace place);
 
+// The same for a server that lacks the modules.
+Status CheckNeedsNoModule(const types::Header& header, types::KeyPlace place);
+
 // A file also gets the key and its expiry time. What `version` cannot hold is left out, except that
 // released stream entries go to a new consumer. False if Output::Continue was.
 bool WriteValue(const engine::View& view, types::KeyPlace place, const types::Record& record,

@@ -616,7 +616,11 @@ uint64_t& WritableGroup::PendingCountOf(uint64_t owner) {
 
 void WritableGroup::PutPending(StreamId id, const std::optional<PendingEntry>& old,
                                PendingEntry pending) {
-  if (ElementObserver* observer = ElementObserver::Of(stream_.txn())) [[unlikely]] {
+  ElementObserver* const observer = ElementObserver::Of(stream_.txn());
+  // An entry may be written again only to enter the claim queue.
+  if (observer != nullptr &&
+      (!old || old->consumer != pending.consumer || old->deliveries != pending.deliveries ||
+       old->delivered_ms != pending.delivered_ms)) {
     const Unaccounted unaccounted(stream_.txn());
     const auto known = consumers_.find(pending.consumer);
     const StreamConsumer owner =

@@ -63,9 +63,27 @@ class CopyTest(RollbackCase):
         script(self.node, "HSET h f v;HEXPIRE h 900 FIELDS 1 f")
         self.assertIn('"h"', self.migrate(master, "--rollback", code=1))
         self.assertTrue(refuses_writes(master))
+        script(self.node, "DEL h;JSON.SET j $ 1")
+        self.assertIn("has no module", self.migrate(master, "--rollback", code=1))
         self.assertEqual(run(self.node, "FLUSHALL"), b"OK")
         self.assertIn("the cluster is empty", self.migrate(master, "--rollback", code=1))
         self.assertEqual(run(master, "GET", "old"), b"1")
+
+    def test_a_source_that_has_lost_its_fence_is_not_overwritten(self):
+        master = self.redis()
+        run(master, "SET", "old", 1)
+        self.migrate(master)
+        target = self.tap(self.node)
+
+        def open_source(request):
+            if b"SYNC" in request:
+                script(master, "CONFIG SET min-replicas-to-write 0;SET new 1")
+
+        target.hook = open_source
+        self.assertIn("lifted the fence", self.migrate(master, "--rollback", code=1, target=target))
+        self.assertEqual(run(master, "GET", "new"), b"1")
+        run(self.node, "CONFIG", "SET", "read-only", "no")
+        self.assertIn("both sides", self.migrate(master, "--rollback", code=1))
 
 
 class StandbyTest(RollbackCase):

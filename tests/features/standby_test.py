@@ -86,6 +86,13 @@ class FormsTest(StandbyCase):
     def test_valkey(self):
         self.check_random_commands("valkey-9", VALKEY, current=True, valkey=True)
 
+    def test_commands_that_redis_would_run_differently(self):
+        standby = self.standby(REDIS_8)
+        script(self.node, "RPUSH l a b a;LREM l -9223372036854775808 a;XADD x 1 f v;XADD x 2 f v;"
+               "XGROUP CREATE x g 0;XREADGROUP GROUP g c STREAMS x >;XDEL x 1;"
+               "XREADGROUP GROUP g d CLAIM 100000 STREAMS x >")
+        self.assert_follows(standby)
+
     def test_blocked_clients_prefixes_functions_and_messages(self):
         run(self.node, "CONFIG", "SET", "change-stream", "changes")
         standby = self.standby()
@@ -142,6 +149,8 @@ class FailureTest(StandbyCase):
         self.assertEqual(run(standby, "HGET", "h", "f"), b"v")
         run(self.node, "HPERSIST", "h", "FIELDS", 1, "f")
         self.assert_follows(standby)
+        run(self.node, "JSON.SET", "j", "$", "1")
+        until(lambda: re.search("NOMASTERLINK.*needs a module", standby.log_tail(100)))
 
     def test_a_standby_needs_all_keys_and_ends_with_its_user(self):
         script(self.node, "ACL SETUSER part on >p ~a* +@all;"
@@ -188,12 +197,12 @@ class ClusterTest(StandbyCase):
 
     def test_another_cluster_follows_through_a_restart_and_takes_over(self):
         (second,) = self.servers.metastore(1, "second")
-        run(self.node, "CONFIG", "SET", "standby-target", "redis-8.8")
+        run(self.node, "CONFIG", "SET", "standby-target", "redis-8.8", "standby-modules", "yes")
         script(self.node, 'JSON.SET j $ {"a":[1]};BF.ADD b x')
         self.assertEqual(run(second, "REPLICAOF", HOST, self.node.port), b"OK")
         self.await_standby(second)
         self.servers.kill(self.node)
-        self.node.command += ["--standby-target", "redis-8.8"]
+        self.node.command += ["--standby-target", "redis-8.8", "--standby-modules", "yes"]
         self.node = self.servers.restart(self.node)
         self.await_standby(second)
         pipeline(self.nodes[1], Mix(random.Random(SEED), current=True).batch(2000))

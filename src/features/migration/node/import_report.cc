@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "engine/core/cluster_settings.h"
 #include "features/migration/node/node_side.h"
 #include "features/migration/node/standby/service.h"
 #include "features/migration/state/records.h"
@@ -137,6 +138,11 @@ void metastore::migration::Describe(server::Server& server, server::Report* repo
   const std::unique_ptr<engine::View> view = server.replica().NewView();
   const std::optional<follow::Import> current = server::ReadImportForReport(*view);
   report->tables.push_back(server::LiveImport(current));
+  if (engine::ReadClusterSettings(*view).read_only) {
+    report->alarms.push_back({"read_only",
+                              "The cluster refuses all writes, as after a rollback. If no other "
+                              "server has taken over, run CONFIG SET read-only no."});
+  }
   if (!current) return;
   for (const std::string& line : server::ImportInfoLines(*current, view->wall_ms())) {
     report->Line(line);

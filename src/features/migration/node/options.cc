@@ -32,6 +32,8 @@ constexpr server::OptionSpec kRows[] = {
     {"standby-target", kChoice, kOwn<&OptionValues::standby_target>, "redis-7.0",
      OneOf("redis-7.0 redis-7.2 redis-7.4 redis-8.6 redis-8.8 valkey-8 valkey-9"), kAtRunTime,
      "The oldest server that follows this node; redis-8.8 also suits another metaStore cluster."},
+    {"standby-modules", kBool, kOwn<&OptionValues::standby_modules>, "no", kAny, kAtRunTime,
+     "Whether the standbys can hold JSON documents and Bloom filters; Redis exits on one if not."},
     {"standby-backlog", kMemory, kOwn<&OptionValues::standby_backlog_bytes>, "1gb",
      Range(1 << 20, int64_t{1} << 40, "bytes"), kAtRunTime,
      "Disk space for writes that a standby lacks; one that falls further behind starts again."},

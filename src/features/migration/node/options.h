@@ -18,6 +18,7 @@ struct OptionValues {
   std::string outbound_cert_file;
   std::string outbound_key_file;
   std::string standby_target;
+  bool standby_modules = false;
   int64_t standby_backlog_bytes = 0;
 };
 

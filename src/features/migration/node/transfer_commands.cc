@@ -130,6 +130,7 @@ std::string NewEndMark(Random random) {
 // reply := "$EOF:" mark CRLF file mark | "$" size CRLF file
 Status Sync(commands::ReadContext& ctx, Args args, Writer& reply) {
   const SyncOptions sync = SyncOptionsOf(args);
+  if (!sync.rdb_only) return Custom("ERR a standby needs a connection of its own");
   const auto write_file = [&](const auto& take) {
     const auto sink = [&](std::string_view bytes) {
       bytes.empty() ? reply.Step() : take(bytes);

@@ -91,6 +91,12 @@ Status CheckTarget(Remote* target) {
     return Status::InvalidArgument("the target " + target->name() +
                                    " is not a metaStore node; name the source first");
   }
+  if (const Result<std::string> closed = target->Option("read-only");
+      closed.ok() && *closed == "yes") {
+    return Status::InvalidArgument(
+        "the target is read-only, as after a rollback; to migrate again, run CONFIG SET read-only "
+        "no and empty it");
+  }
   const Result<resp::Value> raft = target->Call({"INFO", "raft"});
   RETURN_IF_ERROR(raft.status());
   if (!InfoField(raft->text, "raft_cluster_id").empty()) return Status::Ok();

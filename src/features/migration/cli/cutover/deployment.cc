@@ -224,6 +224,11 @@ Result<Deployment> Explorer::ExploreReplication(client::Endpoint endpoint, std::
     const bool is_redis = above.ok() && InfoField(*above, "metastore_version").empty();
     if (!is_redis && IsFenced(endpoint)) break;  // a standby
     RETURN_IF_ERROR(above.status());
+    if (!is_redis) {
+      return Status::InvalidArgument(
+          endpoint.Name() +
+          " is a standby that metaStore migrate has not fenced; switch to it by hand");
+    }
     endpoint = master;
     info = std::move(*above);
   }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cli/subcommands/progress.h"
+#include "client/server_info.h"
 #include "features/migration/cli/cutover/procedure.h"
 #include "features/migration/cli/cutover/standby.h"
 #include "features/migration/cli/cutover/switchover.h"
@@ -46,13 +47,23 @@ Result<bool> HasCutOver(const Options& options, const Deployment& source) {
     RETURN_IF_ERROR(fence.status());
     if (*fence) tags.push_back(**fence);
   }
-  // An open master may have writes that a copy would destroy.
-  if (tags.size() < source.Masters().size()) return false;
+  const bool is_open = tags.size() < source.Masters().size();
   const Result<transfer::ShardLayout> layout = FindShards(options.target, /*confirmed=*/true);
-  RETURN_IF_ERROR(layout.status());
+  if (!layout.ok()) return is_open ? Result<bool>(false) : layout.status();
   Target target(*layout);
   const Result<TargetState> state = target.Read();
-  RETURN_IF_ERROR(state.status());
+  if (!state.ok()) return is_open ? Result<bool>(false) : state.status();
+  const Result<uint64_t> keys = target.CountKeys();
+  RETURN_IF_ERROR(keys.status());
+  // An open master may have writes that a copy would destroy.
+  if (is_open) {
+    const Result<std::string> read_only = Remote(options.target).Option("read-only");
+    if (!state->links.empty() || *keys == 0 || (read_only.ok() && *read_only == "yes"))
+      return false;
+    return Status::InvalidArgument(
+        "the source has no fence, so both sides may have taken writes; metaStore compare shows "
+        "them");
+  }
   if (tags[0] != state->tag) {
     return Status::InvalidArgument("the source was fenced by a migration to another cluster");
   }
@@ -61,32 +72,38 @@ Result<bool> HasCutOver(const Options& options, const Deployment& source) {
     return Status::InvalidArgument("only some shards have cut over; finish the migration first");
   }
   // A cluster that is founded again at the same addresses has the same tag.
-  const Result<uint64_t> keys = target.CountKeys();
-  RETURN_IF_ERROR(keys.status());
   if (*keys == 0 && source.Keys() > 0) return Status::InvalidArgument("the cluster is empty");
   return true;
 }
 
 Status CatchUpStandby(const Options& options, const Deployment& source, Remote* node) {
+  Remote standby(source.Masters()[0]->endpoint);
   Result<compare::KeysByDatabase> busy = compare::KeysByDatabase();
   if (!options.no_compare) busy = CompareAll(source, options.target);
   RETURN_IF_ERROR(busy.status());
   options.print("Stopping the cluster's writes.");
   const auto deadline = steady_clock::now() + options.max_pause;
   RETURN_IF_ERROR(SetReadOnly(node, "yes"));
-  Remote standby(source.Masters()[0]->endpoint);
   RETURN_IF_ERROR(AwaitStandby(&standby, node, deadline));
+  const Result<std::string> info = standby.Info();
+  RETURN_IF_ERROR(info.status());
+  constexpr std::string_view kSkipped = "unexpected_error_replies";
+  if (client::InfoField(*info, kSkipped) !=
+      client::InfoField(source.Masters()[0]->info, kSkipped)) {
+    return Status::Corruption("the standby has just skipped a write; its log says which");
+  }
   if (!options.no_compare) RETURN_IF_ERROR(CompareAgain(source, options.target, *busy, deadline));
   return PromoteStandby(source);
 }
 
 Status CopyBack(const Options& options, const Deployment& source, Remote* node) {
   const Server& master = *source.Masters()[0];
-  if (master.is_standby) RETURN_IF_ERROR(PromoteStandby(source));
   options.print("Stopping the cluster's writes, and copying its data to the source.");
   RETURN_IF_ERROR(SetReadOnly(node, "yes"));
   transfer::ServerCopy copy = {options.target, master.endpoint, options.temp_dir, true};
   copy.server.timeout_ms = options.source.endpoint.timeout_ms;
+  copy.needs_fence = true;
+  if (master.is_standby) copy.prepare = [&source] { return PromoteStandby(source); };
   RETURN_IF_ERROR(copy.Run());
   if (options.no_compare) return Status::Ok();
   const Result<compare::KeysByDatabase> differing = CompareAll(source, options.target);
@@ -102,6 +119,9 @@ Status BringUpToDate(const Options& options, const Deployment& source) {
   const Status done =
       *offset ? CatchUpStandby(options, source, &node) : CopyBack(options, source, &node);
   if (done.ok()) return done;
+  // Another run may have opened the source.
+  const Result<std::optional<FenceTag>> fence = ReadFence(&master);
+  if (fence.ok() && !*fence) return done;
   PrintNotice(SetReadOnly(&node, "no").ok()
                   ? "The source stays fenced, and the cluster takes writes."
                   : "The cluster may refuse writes; CONFIG SET read-only no lets it take them.");

@@ -5,6 +5,7 @@
 #include <thread>
 
 #include "client/server_info.h"
+#include "features/migration/cli/cutover/fence.h"
 #include "features/migration/cli/cutover/info_text.h"
 #include "features/migration/cli/transfer/server_copy.h"
 #include "rdb/rdb_format.h"
@@ -64,9 +65,14 @@ Status Follow(const Deployment& source, const client::Endpoint& endpoint) {
   if (endpoint.uses_tls != (tls.ok() && *tls == "yes")) {
     return Status::InvalidArgument("its tls-replication does not fit the port of " + node.name());
   }
+  if (const Result<std::string> closed = standby.Option("replica-read-only");
+      closed.ok() && *closed != "yes") {
+    return Status::InvalidArgument("it would take writes, because its replica-read-only is off");
+  }
   RETURN_IF_ERROR(SetSentinelPause(source, true));
-  RETURN_IF_ERROR(
-      node.Call({"CONFIG", "SET", "standby-target", TargetOption(master.info)}).status());
+  RETURN_IF_ERROR(node.Call({"CONFIG", "SET", "standby-target", TargetOption(master.info),
+                             "standby-modules", transfer::HasModules(master.info) ? "yes" : "no"})
+                      .status());
   RETURN_IF_ERROR(
       standby.Call({"CONFIG", "SET", "masteruser", endpoint.user, "masterauth", endpoint.password})
           .status());
@@ -139,7 +145,9 @@ Status PromoteStandby(const Deployment& source) {
     RETURN_IF_ERROR(value.status());
     RETURN_IF_ERROR(master.Call({"CONFIG", "SET", option, *value}).status());
   }
-  return Status::Ok();
+  // After a restart with its old file, it would replace newer data with the cluster's.
+  const Status saved = SaveSettings(&master);
+  return saved.code() == Code::kNotFound ? Status::Ok() : saved;
 }
 
 Status ResumeSentinels(const Deployment& source) { return SetSentinelPause(source, false); }

@@ -144,7 +144,8 @@ Status LiftFences(const Deployment& source, bool was_saved) {
     Remote remote(server->endpoint);
     const Result<bool> lifted = LiftFence(&remote);
     if (first.ok()) first = lifted.status();
-    if (!lifted.ok() || !*lifted || (!was_saved && source.sentinel_name.empty())) continue;
+    // An earlier run may have lifted the fence without saving that.
+    if (!lifted.ok() || (!was_saved && (!*lifted || source.sentinel_name.empty()))) continue;
     const Status saved = SaveSettings(&remote);
     if (saved.ok() || saved.code() == Code::kNotFound) continue;
     PrintNotice("Warning: " + saved.message() +

@@ -61,7 +61,7 @@ Status HoldsOwnData(const Remote& shard, bool is_sharded) {
   return Status::InvalidArgument(fmt::format(
       "{} holds keys or functions and is not importing, so they may be writes made after a "
       "cutover, which even --flush does not delete; to discard them, run FLUSHALL and FUNCTION "
-      "FLUSH on {} (after a rollback, first CONFIG SET read-only no), and then this command again",
+      "FLUSH on {}, and then this command again",
       is_sharded ? "the shard of " + shard.name() : "the target",
       is_sharded ? "each such shard" : "the target"));
 }

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -29,6 +30,10 @@ constexpr size_t kBatchBytes = 1 << 20;
 constexpr size_t kBatchCommands = 256;
 constexpr std::string_view kFenceOption = "min-replicas-to-write";
 
+Status FenceLifted(const std::string& server) {
+  return Status::InvalidArgument("another client has lifted the fence of " + server);
+}
+
 // A server checks min-replicas-to-write when a command is queued, but a script's commands only when
 // they run. One transaction can therefore open the server, write by script and close it again.
 class Receiver {
@@ -40,6 +45,7 @@ class Receiver {
 
   Status Write(int db, client::Client::ArgList command) {
     if (commands_ == 0) {
+      RETURN_IF_ERROR(CheckFence());
       Send({"MULTI"});
       SetFence("0");
     }
@@ -57,7 +63,8 @@ class Receiver {
     return AwaitReplies();
   }
 
-  // Scripts cannot load functions, so this opens the server for the time of one packet.
+  // Scripts cannot load functions. While WAIT blocks, the server reads the next commands, which it
+  // then runs without a break.
   Status ReplaceLibraries(const std::vector<std::string>& codes) {
     RETURN_IF_ERROR(Flush());
     const Result<resp::Value> present = server_->Call({"FUNCTION", "LIST", "WITHCODE"});
@@ -67,6 +74,8 @@ class Receiver {
       if (!library.children.empty()) old_codes.push_back(library.children.back().text);
     }
     if (std::ranges::is_permutation(codes, old_codes)) return Status::Ok();
+    RETURN_IF_ERROR(CheckFence());
+    if (fence_ != "0") Send({"WAIT", "1000000", "1000"});
     SetFence("0");
     Send({"FUNCTION", "RESTORE", types::DumpLibraries(codes), "FLUSH"});
     SetFence(fence_);
@@ -78,6 +87,14 @@ class Receiver {
     server_->Send(client::Client::Args(command));
     for (const std::string_view word : command) bytes_ += word.size();
     ++commands_;
+  }
+
+  Status CheckFence() {
+    if (fence_ == "0") return Status::Ok();
+    const Result<resp::Value> now = server_->Call({"CONFIG", "GET", kFenceOption});
+    if (!now.ok() || (now->children.size() == 2 && now->children[1].text == fence_))
+      return now.status();
+    return FenceLifted(server_->endpoint().Name());
   }
 
   void SetFence(std::string_view value) {
@@ -201,6 +218,12 @@ std::string ProductOf(std::string_view info) {
                         : fmt::format("valkey-{}", valkey);
 }
 
+bool HasModules(std::string_view info) {
+  return std::ranges::any_of(std::array{"ReJSON", "json", "bf"}, [info](const char* name) {
+    return info.find(fmt::format("module:name={},", name)) != std::string_view::npos;
+  });
+}
+
 Status ServerCopy::Run() const {
   client::Remote first(server);
   const Result<std::string> info = first.Info();
@@ -216,6 +239,17 @@ Status ServerCopy::Run() const {
     return bytes.empty() ? CheckInterrupt() : file.Append(bytes);
   };
   RETURN_IF_ERROR(DownloadFile(cluster, {*version, allow_loss}, temp_dir, keep));
+  Inventory inventory;
+  rdb::Input in(file.ReadFrom(0), file.size());
+  RETURN_IF_ERROR(rdb::ReadFile(in, inventory));
+  if (inventory.module_keys() > 0 && !HasModules(*info)) {
+    return Status::InvalidArgument(server.Name() +
+                                   " has no module for the JSON documents or Bloom filters");
+  }
+  if (inventory.highest_db() > 0 && !masters->front().slots.empty()) {
+    return Status::InvalidArgument("a Redis Cluster cannot hold the keys outside database 0");
+  }
+  if (prepare) RETURN_IF_ERROR(prepare());
   std::vector<Receiver> receivers;
   for (const client::Master& master : *masters) {
     client::Endpoint endpoint = server;
@@ -230,6 +264,7 @@ Status ServerCopy::Run() const {
     // Managed services have no CONFIG, and no fence either.
     const Result<std::string> fence = remote.Option(kFenceOption);
     const bool is_fenced = fence.ok() && cutover::NumberIn(*fence) > 0;
+    if (needs_fence && !is_fenced) return FenceLifted(remote.name());
     Result<std::unique_ptr<client::Client>> connection = remote.Take();
     RETURN_IF_ERROR(connection.status());
     receivers.emplace_back(std::move(*connection), is_fenced ? *fence : "0", master.slots);

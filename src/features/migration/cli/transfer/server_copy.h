@@ -1,6 +1,7 @@
 // Copies a cluster into a running Redis, Valkey or Redis Cluster, through ordinary connections.
 #pragma once
 
+#include <functional>
 #include <string>
 
 #include "base/status.h"
@@ -10,6 +11,8 @@ namespace metastore::transfer {
 
 // Such as "redis-8.8.0" or "valkey-9.1.0", from the text of INFO.
 std::string ProductOf(std::string_view info);
+// Whether it has a module for JSON documents or Bloom filters.
+bool HasModules(std::string_view info);
 
 struct ServerCopy {
   // The server is changed only after the whole snapshot has arrived in `temp_dir`. Its keys and
@@ -21,6 +24,8 @@ struct ServerCopy {
   std::string temp_dir;
   bool may_replace = false;  // otherwise the server must have no keys
   bool allow_loss = false;
+  bool needs_fence = false;
+  std::function<Status()> prepare = nullptr;  // runs just before the server is changed
 };
 
 }  // namespace metastore::transfer

@@ -36,8 +36,9 @@ migration::OptionValues OptionsOf(server::Server& server) {
   return server.config().settings()->Of<migration::OptionValues>();
 }
 
-uint16_t TargetVersion(const migration::OptionValues& options) {
-  return rdb::VersionOfTarget(options.standby_target).value_or(rdb::kUsualVersion);
+Abilities AbilitiesOf(const migration::OptionValues& options) {
+  return {rdb::VersionOfTarget(options.standby_target).value_or(rdb::kUsualVersion),
+          options.standby_modules};
 }
 
 Status Gone() { return Status(Code::kNotFound); }
@@ -83,8 +84,8 @@ class Service::Sender {
 
  private:
   Status SendSnapshot(bool announces) {
-    const uint16_t version = TargetVersion(OptionsOf(service_.server_));
-    const Result<Source::Snapshot> snapshot = service_.source_.Join(version);
+    const Abilities abilities = AbilitiesOf(OptionsOf(service_.server_));
+    const Result<Source::Snapshot> snapshot = service_.source_.Join(abilities);
     RETURN_IF_ERROR(snapshot.status());
     position_ = snapshot->position;
     link_.acknowledged = position_.offset;
@@ -94,12 +95,12 @@ class Service::Sender {
         sync_.accepts_end_mark ? fmt::format("{:024}{:08x}{:08x}", 0, random(), random()) : "";
     uint64_t size = 0;
     if (mark.empty()) {
-      RETURN_IF_ERROR(WriteFile(*snapshot->view, version, [&size](std::string_view bytes) {
+      RETURN_IF_ERROR(WriteFile(*snapshot->view, abilities, [&size](std::string_view bytes) {
         size += bytes.size();
         return Status::Ok();
       }));
     }
-    RETURN_IF_ERROR(WriteFile(*snapshot->view, version, [&](std::string_view bytes) {
+    RETURN_IF_ERROR(WriteFile(*snapshot->view, abilities, [&](std::string_view bytes) {
       if (!std::exchange(has_begun_, true)) {
         if (announces) {
           RETURN_IF_ERROR(
@@ -122,12 +123,16 @@ class Service::Sender {
     return Status::Ok();
   }
 
-  Status WriteFile(const engine::View& view, uint16_t version, const rdb::Sink& take) {
+  Status WriteFile(const engine::View& view, Abilities abilities, const rdb::Sink& take) {
     const auto sink = [&](std::string_view bytes) {
       if (!bytes.empty()) RETURN_IF_ERROR(take(bytes));
       return KeepUp();
     };
-    return rdb::WriteFile(view, {.version = version, .omits_change_stream = true}, sink);
+    return rdb::WriteFile(view,
+                          {.version = abilities.rdb_version,
+                           .omits_change_stream = true,
+                           .allows_modules = abilities.has_modules},
+                          sink);
   }
 
   // While the snapshot is under way: keeps the link alive, and notices when it is of no use.
@@ -261,8 +266,7 @@ void Service::Tend() {
   // A standby that has joined since then must try again.
   if (needed == UINT64_MAX) return source_.Close();
   const migration::OptionValues options = OptionsOf(server_);
-  source_.Tend(needed, static_cast<uint64_t>(options.standby_backlog_bytes),
-               TargetVersion(options));
+  source_.Tend(needed, static_cast<uint64_t>(options.standby_backlog_bytes), AbilitiesOf(options));
 }
 
 void Service::Describe(server::Report* report) const {
@@ -290,7 +294,7 @@ void Service::Describe(server::Report* report) const {
   if (failure_.empty() || Clock::now() - failed_at_ > kAlarmTime) return;
   report->alarms.push_back(
       {"standby_failed", fmt::format("A standby cannot follow: {}. It copies all data again when "
-                                     "it can; check standby-target and standby-backlog.",
+                                     "it can; check the standby-* options.",
                                      failure_)});
 }
 

@@ -49,16 +49,16 @@ Source::Source(replica::LogAccess* log, std::string cluster, std::string directo
       directory_(std::move(directory)) {}
 
 // The lock keeps others from collecting entries that the View lacks.
-Result<Source::Snapshot> Source::Join(uint16_t rdb_version) {
+Result<Source::Snapshot> Source::Join(Abilities abilities) {
   const MutexLock lock(mutex_);
   Result<std::unique_ptr<engine::View>> view = log_.Read();
   RETURN_IF_ERROR(view.status());
   RETURN_IF_ERROR(CheckMayServe(**view));
   CollectUpTo(UINT64_MAX);
-  if (!backlog_ || recording_.rdb_version != rdb_version) {
-    CloseLocked(Status::InvalidArgument("standby-target was changed"));
+  if (!backlog_ || recording_.abilities.load() != abilities) {
+    CloseLocked(Status::InvalidArgument("standby-target or standby-modules was changed"));
     recording_.queue.Open(++number_);
-    recording_.rdb_version = rdb_version;
+    recording_.abilities = abilities;
     recording_.id = number_;
     backlog_.emplace(directory_);
     const MutexLock id_lock(id_mutex_);
@@ -107,12 +107,12 @@ Result<std::string> Source::Read(const Position& position, size_t max_bytes) {
   return backlog_->Read(at, max_bytes);
 }
 
-void Source::Tend(uint64_t offset, uint64_t max_bytes, uint16_t rdb_version) {
+void Source::Tend(uint64_t offset, uint64_t max_bytes, Abilities abilities) {
   const MutexLock lock(mutex_);
   CollectUpTo(UINT64_MAX);
   if (!backlog_) return;
-  if (recording_.rdb_version != rdb_version) {
-    return CloseLocked(Status::InvalidArgument("standby-target was changed"));
+  if (recording_.abilities.load() != abilities) {
+    return CloseLocked(Status::InvalidArgument("standby-target or standby-modules was changed"));
   }
   const uint64_t oldest = backlog_->end() - std::min(backlog_->end(), max_bytes);
   backlog_->DropBefore(std::max(oldest, offset - std::min(offset, kFirstOffset)));

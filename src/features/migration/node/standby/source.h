@@ -31,14 +31,14 @@ class Source {
   Source(replica::LogAccess* log, std::string cluster, std::string directory);
 
   // Starts recording if necessary, and returns a state with the position that follows it.
-  Result<Snapshot> Join(uint16_t rdb_version);
+  Result<Snapshot> Join(Abilities abilities);
   // The next bytes, if any. Fails if the stream has ended, or has dropped them.
   Result<std::string> Read(const Position& position, size_t max_bytes);
   // Takes over what apply has recorded. Call it often.
   void Collect();
   // Call it once a second. Pings the standbys, and drops what is before `offset` or beyond the
   // size.
-  void Tend(uint64_t offset, uint64_t max_bytes, uint16_t rdb_version);
+  void Tend(uint64_t offset, uint64_t max_bytes, Abilities abilities);
   void Close();
 
   // Behind all writes that this node has applied. Nothing without a stream. It never waits.

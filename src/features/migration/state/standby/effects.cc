@@ -65,7 +65,7 @@ void Effects::Fail(std::string reason) {
 }
 
 bool Effects::Require(uint16_t rdb_version, KeyPlace place) {
-  const Status holds = rdb::CheckVersionHolds(rdb_version_, rdb_version, place);
+  const Status holds = rdb::CheckVersionHolds(abilities_.rdb_version, rdb_version, place);
   if (!holds.ok()) Fail(holds.message());
   return holds.ok();
 }
@@ -107,11 +107,15 @@ void Effects::AddKey(KeyPlace place) {
     if (!deadline_ms) return Add(place.db, {"SET", place.key, value.Read()});
     return Add(place.db, {"SET", place.key, value.Read(), "PXAT", WallTime(*deadline_ms)});
   }
+  if (!abilities_.has_modules) {
+    const Status holds = rdb::CheckNeedsNoModule(record->header(), place);
+    if (!holds.ok()) return Fail(holds.message());
+  }
   // The standby keeps expired fields too, until it is told to delete them.
   txn_.SuspendExpiry(true);
   const Result<std::string> payload =
       types::DumpValue(txn_, place.db, place.key, *record, types::kDefaultEncodingLimits,
-                       kMaxValueBytes, rdb_version_);
+                       kMaxValueBytes, abilities_.rdb_version);
   txn_.SuspendExpiry(false);
   if (payload.code() == Code::kStringTooLong) {
     return Fail("a command has replaced a key with more than 64 MB");

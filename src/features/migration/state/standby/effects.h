@@ -12,12 +12,18 @@
 
 namespace metastore::standby {
 
+// What the standbys can hold.
+struct alignas(4) Abilities {
+  uint16_t rdb_version = 0;
+  bool has_modules = false;
+  bool operator==(const Abilities&) const = default;
+};
+
 class Effects final : public types::ElementObserver {
  public:
   using Words = std::initializer_list<std::string_view>;
 
-  // `rdb_version` says what the standby can hold.
-  Effects(engine::Txn* txn, uint16_t rdb_version) : txn_(*txn), rdb_version_(rdb_version) {}
+  Effects(engine::Txn* txn, Abilities abilities) : txn_(*txn), abilities_(abilities) {}
 
   // The command consists of `words` and then `more`.
   void Add(int db, Words words, commands::Args more = {});
@@ -35,7 +41,7 @@ class Effects final : public types::ElementObserver {
   // Ends the entry.
   std::string Take();
   const std::string& failure() const { return failure_; }
-  uint16_t rdb_version() const { return rdb_version_; }
+  const Abilities& abilities() const { return abilities_; }
 
  private:
   struct Piece {
@@ -63,7 +69,7 @@ class Effects final : public types::ElementObserver {
   std::string WallTime(int64_t deadline_ms) const;
 
   engine::Txn& txn_;
-  const uint16_t rdb_version_;
+  const Abilities abilities_;
   std::string entry_;
   int selected_db_ = -1;  // at the end of entry_
   std::string item_;

@@ -13,8 +13,8 @@ namespace {
 // standby would take a source that has expired for a live one.
 constexpr std::pair<Form, std::string_view> kForms[] = {
     {Form::kUnchanged,
-     "append bf.add bf.insert bf.loadchunk bf.madd bf.reserve bitfield decr decrby del flushall "
-     "flushdb geoadd hdel hmset hset incr incrby linsert lmove lpop lpush lpushx lrem lset ltrim "
+     "append bitfield decr decrby del flushall "
+     "flushdb geoadd hdel hmset hset incr incrby linsert lmove lpop lpush lpushx lset ltrim "
      "move mset pfadd rename renamenx rpop rpoplpush rpush rpushx sadd setbit setrange smove srem "
      "swapdb unlink xack xdel xgroup xsetid zadd zincrby zpopmax zpopmin zrem zremrangebylex "
      "zremrangebyrank zremrangebyscore"},
@@ -24,7 +24,7 @@ constexpr std::pair<Form, std::string_view> kForms[] = {
     {Form::kKeys,
      "bitop copy delex delifeq ft.drop ft.dropindex georadius georadiusbymember geosearchstore "
      "getdel getset incrbyfloat increx json.replace msetex msetnx pfdebug pfmerge psetex restore "
-     "restore-asking sdiffstore set setex setnx sinterstore sort sunionstore zdiffstore "
+     "restore-asking sdiffstore setex setnx sinterstore sort sunionstore zdiffstore "
      "zinterstore zrangestore zunionstore"},
     {Form::kDeadlines, "expire expireat getex persist pexpire pexpireat"},
     {Form::kElements,
@@ -35,6 +35,9 @@ constexpr std::pair<Form, std::string_view> kForms[] = {
      "json.arrappend json.arrinsert json.arrpop json.arrtrim json.clear json.del json.forget "
      "json.merge json.mset json.numincrby json.nummultby json.numpowby json.set json.strappend "
      "json.toggle"},
+    {Form::kSet, "set"},
+    {Form::kListRemove, "lrem"},
+    {Form::kFilter, "bf.add bf.insert bf.loadchunk bf.madd bf.reserve"},
     {Form::kProducers, "xcfgset xidmprecord"},
     {Form::kRelease, "xnack"},
     {Form::kSetPop, "spop"},

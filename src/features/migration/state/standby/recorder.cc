@@ -109,7 +109,7 @@ void Recorder::BeginEntry() {
     Stop("");
     id_ = wanted;
     change_stream_ = engine::SettingsOf(txn()).change_stream;
-    if (id_ != 0) effects_.emplace(&txn(), recording_->rdb_version.load());
+    if (id_ != 0) effects_.emplace(&txn(), recording_->abilities.load());
   }
   if (id_ == 0) return;
   // Slot moves need the place of the recorder.
@@ -148,13 +148,19 @@ Form Recorder::Classify(const commands::CommandSpec& spec, Args args) {
   }
   auto [known, is_new] = forms_.try_emplace(&spec);
   if (is_new) known->second = FormOf(ToLower(args[0])).value_or(Form::kKeys);
+  const Abilities& abilities = effects_->abilities();
+  if (known->second == Form::kFilter) return abilities.has_modules ? Form::kUnchanged : Form::kKeys;
+  if (known->second == Form::kSet) return args.size() == 3 ? Form::kUnchanged : Form::kKeys;
+  if (known->second == Form::kListRemove) {
+    return args[2] == "-9223372036854775808" ? Form::kKeys : Form::kUnchanged;
+  }
   if (known->second == Form::kJson) {
-    const bool has_same_rules = effects_->rdb_version() == rdb::kReleasedEntriesVersion &&
+    const bool has_same_rules = abilities.has_modules &&
+                                abilities.rdb_version == rdb::kReleasedEntriesVersion &&
                                 commands::RuleSetOf(txn()) == commands::RuleSet::kRedis88;
     return has_same_rules ? Form::kUnchanged : Form::kKeys;
   }
-  const bool is_plain_set = args.size() == 3 && spec.name == "set";
-  return is_plain_set ? Form::kUnchanged : known->second;
+  return known->second;
 }
 
 Status Recorder::Run(const commands::CommandSpec& spec, commands::WriteContext& ctx, Args args,

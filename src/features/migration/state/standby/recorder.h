@@ -22,7 +22,7 @@ struct Recording {
   replica::SpoolQueue queue;
   // The ID under which the queue is open, and 0 while nothing is to be recorded. It is set last.
   std::atomic<uint64_t> id{0};
-  std::atomic<uint16_t> rdb_version{0};
+  std::atomic<Abilities> abilities;
 };
 
 class Recorder final : public replica::Feature,
