@@ -47,7 +47,8 @@ void PrintConfiguration() {
     if (!TopicStartedBy(option).empty()) std::cout << "\n## " << TopicStartedBy(option) << '\n';
     std::cout << "\n# " << option.why << '\n';
     if (!option.allowed.unit.empty()) std::cout << "# Unit: " << option.allowed.unit << ".\n";
-    if (option.name == "id") std::cout << "# ";  // setting it turns discovery off
+    // Setting the first turns discovery off, and setting the second changes an upgraded cluster.
+    if (option.name == "id" || option.name == "module-rules") std::cout << "# ";
     std::cout << option.name << ' ' << OrQuotes(option.default_value) << '\n';
   }
 }

@@ -95,6 +95,7 @@ void Declare(engine::Txn& txn, const raft::Membership* members, raft::NodeId nod
   if (inherited.size() != inherited_count) Store(txn, DeclarationKey(kFormerCluster), inherited);
   // A value returns to the default when its last declaration is removed.
   for (const auto& [name, value] : before) {
+    if (name == kModuleRules) continue;
     if (!declared.contains(name) && Holds(*values, name, value) && !others_declare(name, value)) {
       values->erase(name);
       RenewStamp(txn, name, values);
@@ -126,6 +127,13 @@ std::vector<raft::NodeId> DeclaringNodes(const engine::View& view) {
                                    engine::PrefixEnd(engine::kClusterSettingsKey));
   for (it->Seek(first); it->Valid(); it->Next()) nodes.push_back(ReadBig64(&it->key()[1]));
   return nodes;
+}
+
+void StartWithRedisRules(engine::Txn& txn) {
+  SettingValues values = engine::ReadSettingValues(txn, engine::kClusterSettingsKey);
+  values[std::string(kModuleRules)] = "redis-8.8";
+  Store(txn, engine::kClusterSettingsKey, values);
+  engine::LoadClusterSettings(txn);
 }
 
 Status CheckSettingsItem(commands::Args args) {

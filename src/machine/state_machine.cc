@@ -17,6 +17,7 @@
 #include "engine/core/system_keys.h"
 #include "machine/prefix.h"
 #include "machine/routing/gate.h"
+#include "machine/settings_item.h"
 #include "raft/membership.h"
 #include "resp/writer.h"
 #include "types/core/key_uses.h"
@@ -218,6 +219,10 @@ void StateMachine::ApplySettings(const EntryReader& reader) {
   if (settings_.machine_version < engine::kPagedCollections) {
     types::RequestConversion(txn);
     types::BeginCensus(txn);
+  }
+  if (settings_.machine_version < engine::kBoundedWork &&
+      settings.machine_version >= engine::kRuleSets) {
+    StartWithRedisRules(txn);
   }
   settings_ = settings;
   txn.events().PublishMachineVersion(settings.machine_version);

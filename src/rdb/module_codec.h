@@ -33,8 +33,13 @@ class ModuleReader {
   using AddElement = std::function<bool(std::string_view element)>;
 
   // A string in a file is streamed if it is longer than `max_whole_bytes`.
-  ModuleReader(Decoder* decoder, uint64_t max_whole_bytes, AddElement add)
-      : decoder_(*decoder), max_whole_bytes_(max_whole_bytes), add_(std::move(add)) {}
+  ModuleReader(Decoder* decoder, uint64_t max_whole_bytes, uint8_t machine_version, AddElement add)
+      : decoder_(*decoder),
+        max_whole_bytes_(max_whole_bytes),
+        machine_version_(machine_version),
+        add_(std::move(add)) {}
+
+  uint8_t machine_version() const { return machine_version_; }
 
   // These fail if the next field is of another kind.
   bool Unsigned(uint64_t* value);
@@ -65,6 +70,7 @@ class ModuleReader {
 
   Decoder& decoder_;
   const uint64_t max_whole_bytes_;
+  const uint8_t machine_version_;
   const AddElement add_;
   std::string unsupported_;
 };

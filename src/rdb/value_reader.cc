@@ -170,11 +170,13 @@ bool ValueReader::ReadModuleValue() {
   const std::optional<Type> type = ModuleTypeNamed(id.name);
   if (type && options_.machine_version >= engine::kBoundedWork) {
     piece_.type = *type;
-    ModuleReader fields(&decoder_, options_.piece_bytes, [this](std::string_view element) {
-      if (!SplitIfFull() || !Charge(kElementBytes + element.size())) return false;
-      piece_.elements.push_back(decoder_.storage().Copy(element));
-      return true;
-    });
+    ModuleReader fields(&decoder_, options_.piece_bytes, options_.machine_version,
+                        [this](std::string_view element) {
+                          if (!SplitIfFull() || !Charge(kElementBytes + element.size()))
+                            return false;
+                          piece_.elements.push_back(decoder_.storage().Copy(element));
+                          return true;
+                        });
     if (FindModuleCodec(*type)->Read(id.version, fields)) return fields.End();
     if (fields.unsupported().empty()) return false;
     description += " " + fields.unsupported();

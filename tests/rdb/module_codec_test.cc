@@ -69,7 +69,7 @@ TEST_F(ModuleCodecTest, CborGivesTheSameDocument) {
   const std::pair<std::string_view, std::string_view> cases[] = {
       {"1903e8", "1000"},
       {"3b7fffffffffffffff", "-9223372036854775808"},
-      {"1bffffffffffffffff", "1.8446744073709552e19"},
+      {"1bffffffffffffffff", "18446744073709551615"},
       {"3bffffffffffffffff", "-1.8446744073709552e19"},
       {"84f98000f93e00f97bfff90001", "[-0.0,1.5,65504.0,5.960464477539063e-8]"},
       {"82fa47c35000fb3ff199999999999a", "[100000.0,1.1]"},

@@ -16,9 +16,12 @@ enum class RuleSet : uint8_t {
   kRedis88,
 };
 
-// For reads. It reads a record, so call it only where the rules differ.
+// For reads. It reads records, so call it only where the rules differ.
 inline RuleSet RuleSetOf(const engine::View& view) {
   if (view.machine_version() < engine::kRuleSets) return RuleSet::kVersion10;
+  // A View outside the log claims the newest version, even while the cluster runs an older one.
+  if (engine::ReadEntrySettings(view).machine_version == engine::kBoundedWork)
+    return RuleSet::kVersion10;
   const bool is_redis = engine::ReadClusterSettings(view).module_rules == "redis-8.8";
   return is_redis ? RuleSet::kRedis88 : RuleSet::kRelease03;
 }

@@ -38,6 +38,7 @@ constexpr Field kFields[] = {
     {"change-stream-max-bytes", kBoundedWork, &ClusterSettings::change_stream_max_bytes},
     {"cluster-strict", kBoundedWork, &ClusterSettings::cluster_strict},
     {"read-only", kReadOnlyOption, &ClusterSettings::read_only},
+    {"module-rules", kRuleSets, &ClusterSettings::module_rules},
 };
 
 // The state stores these as text for the nodes, and no replicated result depends on them.

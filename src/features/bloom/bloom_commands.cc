@@ -9,6 +9,7 @@
 #include "base/parse.h"
 #include "commands/core/errors.h"
 #include "commands/core/rows.h"
+#include "commands/core/rule_set.h"
 #include "engine/core/save_point.h"
 #include "features/bloom/filter.h"
 #include "features/bloom/module.h"
@@ -28,6 +29,15 @@ constexpr uint64_t kBaseProbes = 1 << 20;
 constexpr uint64_t kProbesPerItem = 64;
 constexpr uint64_t kMaxProbesPerCommand = 1 << 24;
 constexpr uint64_t kDumpChunkBytes = 1 << 20;
+
+// Every later rule set has Redis's lenient rules: BF.INSERT accepts CAP, BF.RESERVE ignores unknown
+// words, and a key of another type contains no item.
+bool IsLenient(commands::RuleSet set) { return set != commands::RuleSet::kVersion10; }
+
+bool HasNoItems(const Status& found, const engine::View& view) {
+  return found.code() == Code::kNotFound ||
+         (found.code() == Code::kWrongType && IsLenient(commands::RuleSetOf(view)));
+}
 
 Status FilterNotFound() { return Custom("ERR not found"); }
 Status InvalidCursor() { return Custom("ERR the cursor must be an integer"); }
@@ -77,7 +87,7 @@ Status ParseExpansion(std::string_view text, Parameters* parameters) {
   return ParseInRange(text, "expansion", 0, kMaxExpansion, &parameters->expansion);
 }
 
-Result<Parameters> ParseReserve(Args args) {
+Result<Parameters> ParseReserve(Args args, bool is_lenient) {
   Parameters parameters;
   RETURN_IF_ERROR(ParseErrorRate(args[2], &parameters));
   RETURN_IF_ERROR(ParseCapacity(args[3], &parameters));
@@ -88,7 +98,7 @@ Result<Parameters> ParseReserve(Args args) {
     } else if (EqualsIgnoreCase(args[i], "EXPANSION")) {
       RETURN_IF_ERROR(ParseExpansion(++i < args.size() ? args[i] : "", &parameters));
       expands = parameters.expansion != 0;
-    } else {
+    } else if (!is_lenient) {
       return Status(Code::kSyntax);
     }
   }
@@ -104,7 +114,7 @@ struct Insertion {
   bool creates = true;
 };
 
-Result<Insertion> ParseInsert(Args args) {
+Result<Insertion> ParseInsert(Args args, bool is_lenient) {
   Insertion insertion;
   Parameters* const parameters = &insertion.parameters;
   // Every option is followed by at least its value or an item.
@@ -118,7 +128,8 @@ Result<Insertion> ParseInsert(Args args) {
       insertion.creates = false;
     } else if (EqualsIgnoreCase(option, "NONSCALING")) {
       parameters->scaling = false;
-    } else if (EqualsIgnoreCase(option, "CAPACITY")) {
+    } else if (EqualsIgnoreCase(option, "CAPACITY") ||
+               (is_lenient && EqualsIgnoreCase(option, "CAP"))) {
       RETURN_IF_ERROR(ParseCapacity(args[++i], parameters));
     } else if (EqualsIgnoreCase(option, "ERROR")) {
       RETURN_IF_ERROR(ParseErrorRate(args[++i], parameters));
@@ -138,7 +149,8 @@ Status CreateFilter(Result<Shape> shape, WritableFilter& filter) {
 }
 
 Status Reserve(WriteContext& ctx, Args args, resp::Writer& reply) {
-  const Result<Parameters> parameters = ParseReserve(args);
+  const Result<Parameters> parameters =
+      ParseReserve(args, IsLenient(commands::RuleSetOf(ctx.txn())));
   if (!parameters.ok()) return parameters.status();
   Result<WritableFilter> filter = WritableFilter::Open(ctx.txn(), ctx.db(), args[1]);
   if (!filter.ok()) return filter.status();
@@ -195,21 +207,21 @@ Status MAdd(WriteContext& ctx, Args args, resp::Writer& reply) {
 }
 
 Status Insert(WriteContext& ctx, Args args, resp::Writer& reply) {
-  const Result<Insertion> insertion = ParseInsert(args);
+  const Result<Insertion> insertion = ParseInsert(args, IsLenient(commands::RuleSetOf(ctx.txn())));
   if (!insertion.ok()) return insertion.status();
   return AddItems(ctx, args[1], *insertion, reply);
 }
 
 Status Exists(ReadContext& ctx, Args args, resp::Writer& reply) {
   Result<Filter> filter = Filter::Find(ctx.view(), ctx.db(), args[1]);
-  if (!filter.ok() && filter.code() != Code::kNotFound) return filter.status();
+  if (!filter.ok() && !HasNoItems(filter.status(), ctx.view())) return filter.status();
   reply.Bool(filter.ok() && filter->Contains(args[2]));
   return Status::Ok();
 }
 
 Status MExists(ReadContext& ctx, Args args, resp::Writer& reply) {
   Result<Filter> filter = Filter::Find(ctx.view(), ctx.db(), args[1]);
-  if (!filter.ok() && filter.code() != Code::kNotFound) return filter.status();
+  if (!filter.ok() && !HasNoItems(filter.status(), ctx.view())) return filter.status();
   const Args items = args.subspan(2);
   std::vector<bool> present(items.size());
   for (size_t i = 0; filter.ok() && i < items.size(); ++i) {

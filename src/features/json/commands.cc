@@ -69,8 +69,9 @@ constexpr CommandSpec kTable[] = {
         "Stores a document in place of any value and TTL; Redis does not have this command."),
     Row("json.merge key path value", 4, kGrows, kLimited<Merge>, kUpdates, kPerByte,
         "Applies a merge patch (RFC 7396) to each match."),
-    Row("json.get key [INDENT indent] [NEWLINE newline] [SPACE space] [NOESCAPE] [path...]", -2,
-        kReadonly, kLimited<Get>, kReads, kPerByte, "Returns the matches as JSON text."),
+    Row("json.get key [INDENT indent] [NEWLINE newline] [SPACE space] [NOESCAPE] "
+        "[FORMAT format] [path...]",
+        -2, kReadonly, kLimited<Get>, kReads, kPerByte, "Returns the matches as JSON text."),
     Row("json.mget key... path", -3, kLists, kLimited<Gathered<MGet>>,
         {kAllButLast, KeyAccess::kRO, kKeyAccess}, kPerByte,
         "Returns the matches of one path in several documents.")
@@ -107,8 +108,8 @@ constexpr CommandSpec kTable[] = {
     Row("json.arrindex key path value [(start [stop])]", -4, kReadonly, kLimited<ArrIndex>, kReads,
         "O(N) in the number of elements searched.",
         "Returns the first index of a value in each matching array."),
-    Row("json.arrpop key [(path [index])]", -2, kWrite, kLimited<ArrPop>, kPops, kPerByte,
-        "Removes and returns an element of each matching array, by default the last."),
+    Row("json.arrpop key [FORMAT format] [(path [index])]", -2, kWrite, kLimited<ArrPop>, kPops,
+        kPerByte, "Removes and returns an element of each matching array, by default the last."),
     Row("json.objkeys key [path]", -2, kLists, kLimited<Gathered<ObjKeys>>, kReads,
         "O(N log N) in the number of members.", "Returns the names in each matching object."),
     Row("json.objlen key [path]", -2, kReadonly, kLimited<ObjLen>, kLooks, kPerMatch,

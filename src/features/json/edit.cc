@@ -21,7 +21,11 @@ Status Edit::ChangeMatches(Nested nested, const Change& change) {
     const Location location = LocationOf(path_, path_.segments.size());
     return document_.Seek(location) ? change(location, 0) : Status::Ok();
   }
-  const std::vector<Location> locations = Locate(path_, document_.root());
+  return ChangeLocations(Locate(path_, document_.root()), nested, change);
+}
+
+Status Edit::ChangeLocations(const std::vector<Location>& locations, Nested nested,
+                             const Change& change) {
   std::vector<size_t> order(locations.size());
   std::iota(order.begin(), order.end(), 0);
   // Of equal locations the first match comes last here, and so is changed first.

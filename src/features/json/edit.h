@@ -21,6 +21,7 @@ class Edit {
   Status Open(std::string_view path);
 
   const Path& path() const { return path_; }
+  const Rules& rules() const { return work_->rules(); }
   WritableDocument& document() { return document_; }
 
   enum class Nested : uint8_t {
@@ -32,6 +33,9 @@ class Edit {
   // change moves a match that is still to come. The document must exist.
   using Change = std::function<Status(const Location& location, size_t position)>;
   Status ChangeMatches(Nested nested, const Change& change);
+  // The same for matches that were located earlier, as far as they still exist.
+  Status ChangeLocations(const std::vector<Location>& locations, Nested nested,
+                         const Change& change);
 
   // Each sends the keyspace event.
   void Save(std::string_view event);

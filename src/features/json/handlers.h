@@ -25,6 +25,11 @@ inline std::string_view PathArgument(Args args, size_t at) {
   return at < args.size() ? args[at] : ".";
 }
 
+// Checks the word after FORMAT. Replies are always JSON text.
+Status CheckFormat(std::string_view format);
+// Of canonical text. RESP's integers end at 2^63-1, so a larger one is sent as a big number.
+void WriteInteger(std::string_view text, resp::Writer& reply);
+
 Status Get(ReadContext& ctx, Args args, resp::Writer& reply);
 Status MGet(ReadContext& ctx, Args args, resp::Writer& reply);
 Status TypeOfMatches(ReadContext& ctx, Args args, resp::Writer& reply);

@@ -11,6 +11,12 @@
 #include "base/status.h"
 #include "base/work_watch.h"
 #include "engine/core/view.h"
+#include "features/json/rules.h"
+
+namespace metastore::commands {
+class ReadContext;
+class WriteContext;
+}  // namespace metastore::commands
 
 namespace metastore::json {
 
@@ -63,7 +69,11 @@ class Work {
   // For a row that is inserted together with its neighbours.
   static constexpr uint64_t kBatchedRowSteps = 7;
 
-  // The view may be null.
+  // For a JSON command, which follows the cluster's rule set.
+  explicit Work(commands::ReadContext& ctx);
+  explicit Work(commands::WriteContext& ctx);
+  // The view may be null. The rules are those of state machine 10, whatever `module-rules` says,
+  // because the paths of an index must go on selecting what is indexed already.
   explicit Work(const engine::View* view, uint64_t max_steps = kMaxSteps)
       : view_(view), max_steps_(max_steps) {}
   ~Work() {
@@ -73,6 +83,9 @@ class Work {
   Work& operator=(const Work&) = delete;
 
   uint64_t steps() const { return steps_; }
+  // For a read, the first call reads records, so ask only where the rules differ.
+  const Rules& rules();
+  void set_rules(const Rules& rules) { rules_ = &rules; }
 
   void Charge(uint64_t steps, uint64_t bytes = 0) {
     steps_ += steps + bytes / kBytesPerStep;
@@ -95,7 +108,10 @@ class Work {
               " steps and had no effect. Use a more specific path or a smaller value")};
   }
 
+  static constexpr Rules kFirstRules = {};
+
   const engine::View* const view_;
+  const Rules* rules_ = &kFirstRules;  // null until a read needs them
   const uint64_t max_steps_;
   uint64_t steps_ = 0;
   uint64_t weighed_ = 0;

@@ -16,8 +16,21 @@ using Segments = std::span<const Segment>;
 
 // What the path of an operand selects.
 struct Selection {
-  size_t count = 0;  // counting stops at 2
-  std::string text;  // of a single match, if it is compared
+  // Whether `test` holds for any match.
+  template <class Test>
+  bool Any(Work* work, Test test) const {
+    if (count == 1) return test(Value(text, work));
+    for (std::string_view rest = text; !rest.empty();) {
+      const std::string_view match = rest.substr(0, ValueBytes(rest));
+      work->Charge(Work::kValueSteps, match.size());
+      if (test(Value(match, work))) return true;
+      rest.remove_prefix(std::min(match.size() + 1, rest.size()));
+    }
+    return false;
+  }
+
+  size_t count = 0;  // 0 also if there are several matches and the rules need exactly one
+  std::string text;  // of the matches, with commas between them, if they are compared
 };
 
 class Filters {
@@ -125,7 +138,15 @@ Selection Filters::Select(const Condition& condition, const Operand& operand,
   Selection selection;
   const bool is_compared = condition.type != Condition::kExists;
   const VisitMatch visit = [&selection, is_compared](const Value& match) {
-    if (++selection.count > 1 || !is_compared) return false;
+    ++selection.count;
+    if (!is_compared) return false;
+    if (selection.count > 1) {
+      if (!match.work()->rules().compares_any_match) {
+        selection.count = 0;
+        return false;
+      }
+      selection.text += ',';
+    }
     match.AppendText(&selection.text);
     return true;
   };
@@ -153,10 +174,14 @@ bool Filters::Compare(size_t position, const Value& current) const {
   const Selection& left = side(0, condition.left);
   if (condition.type == Condition::kExists) return left.count > 0;
   const Selection& right = side(1, condition.right);
-  if (left.count != 1 || right.count != 1) return condition.type == Condition::kNotEqual;
-  return Compare(condition, {left.text, current.work()}, {right.text, current.work()});
+  Work* const work = current.work();
+  const bool holds = left.count > 0 && right.count > 0 && left.Any(work, [&](const Value& a) {
+    return right.Any(work, [&](const Value& b) { return Compare(condition, a, b); });
+  });
+  return holds != (condition.type == Condition::kNotEqual);
 }
 
+// For `!=` it tests equality, which the caller negates.
 bool Filters::Compare(const Condition& condition, const Value& left, const Value& right) const {
   Work* const work = left.work();
   work->Charge(Work::kMatchSteps);
@@ -174,13 +199,15 @@ bool Filters::Compare(const Condition& condition, const Value& left, const Value
     order = left.String() <=> right.String();
   } else if (Equal(left, right)) {
     order = std::partial_ordering::equivalent;
+  } else if (left.kind() == Kind::kBoolean && right.kind() == Kind::kBoolean &&
+             work->rules().orders_booleans) {
+    order = left.Boolean() ? std::partial_ordering::greater : std::partial_ordering::less;
   }
-  if (condition.type == Condition::kEqual) return std::is_eq(order);
   if (condition.type == Condition::kLess) return std::is_lt(order);
   if (condition.type == Condition::kLessOrEqual) return std::is_lteq(order);
   if (condition.type == Condition::kGreater) return std::is_gt(order);
   if (condition.type == Condition::kGreaterOrEqual) return std::is_gteq(order);
-  return !std::is_eq(order);
+  return std::is_eq(order);
 }
 
 }  // namespace

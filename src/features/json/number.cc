@@ -31,41 +31,57 @@ bool IsTooHigh(std::string_view exponent) {
          value > kMaxExponent;
 }
 
-std::partial_ordering CompareMixed(int64_t integer, double real) {
-  constexpr double kAboveIntegers = 0x1p63;
-  const auto rounded = static_cast<double>(integer);
-  if (rounded != real) return rounded <=> real;
-  if (real == kAboveIntegers) return std::partial_ordering::less;
-  return integer <=> static_cast<int64_t>(real);
+// Holds every integer of a document, and the sum of any two.
+__extension__ using Wide = __int128;
+
+uint64_t MagnitudeOf(Wide value) { return static_cast<uint64_t>(value < 0 ? -value : value); }
+
+Wide IntegerOf(std::string_view text) {
+  const bool negative = text[0] == '-';
+  uint64_t magnitude = 0;
+  std::from_chars(text.begin() + (negative ? 1 : 0), text.end(), magnitude);
+  return negative ? -Wide{magnitude} : Wide{magnitude};
 }
 
-bool PowerOverflows(int64_t base, int64_t exponent, int64_t* result) {
+std::partial_ordering CompareMixed(Wide integer, double real) {
+  const auto rounded = static_cast<double>(integer);
+  if (rounded != real) return rounded <=> real;
+  return integer <=> static_cast<Wide>(real);
+}
+
+// These two report only a magnitude of 2^64 or more.
+bool ProductOverflows(Wide a, Wide b, Wide* result) {
+  uint64_t magnitude = 0;
+  if (__builtin_mul_overflow(MagnitudeOf(a), MagnitudeOf(b), &magnitude)) return true;
+  *result = (a < 0) != (b < 0) ? -Wide{magnitude} : Wide{magnitude};
+  return false;
+}
+
+bool PowerOverflows(Wide base, Wide exponent, Wide* result) {
   if (exponent < 0) return true;
   for (*result = 1;; exponent /= 2) {
-    if (exponent % 2 == 1 && __builtin_mul_overflow(*result, base, result)) return true;
+    if (exponent % 2 == 1 && ProductOverflows(*result, base, result)) return true;
     if (exponent <= 1) return false;
-    if (__builtin_mul_overflow(base, base, &base)) return true;
+    if (ProductOverflows(base, base, &base)) return true;
   }
 }
 
-Result<std::string> CalculateIntegers(Arithmetic operation, int64_t a, int64_t b) {
-  int64_t result = 0;
-  const bool overflows = operation == Arithmetic::kAdd ? __builtin_add_overflow(a, b, &result)
-                         : operation == Arithmetic::kMultiply
-                             ? __builtin_mul_overflow(a, b, &result)
-                             : PowerOverflows(a, b, &result);
-  if (overflows) return Error("ERR numeric overflow");
-  return std::to_string(result);
+Result<std::string> CalculateIntegers(Arithmetic operation, Wide a, Wide b, const Rules& rules) {
+  Wide result = a + b;
+  if ((operation == Arithmetic::kMultiply && ProductOverflows(a, b, &result)) ||
+      (operation == Arithmetic::kPower && PowerOverflows(a, b, &result)) || result < INT64_MIN ||
+      result > (rules.has_unsigned_integers ? Wide{UINT64_MAX} : Wide{INT64_MAX})) {
+    return Error("ERR numeric overflow");
+  }
+  return (result < 0 ? "-" : "") + std::to_string(MagnitudeOf(result));
 }
 
-// Rounds to the nearest, ties to even. Every step is exact, so all platforms agree.
-std::optional<double> Round(double value, const FloatFormat& format) {
-  int exponent = 0;
-  std::frexp(value, &exponent);
-  const int last_bit = std::max(exponent, 3 - format.max_exponent) - format.precision_bits;
-  const double rounded = std::ldexp(std::nearbyint(std::ldexp(value, -last_bit)), last_bit);
-  if (std::fabs(rounded) >= std::ldexp(1.0, format.max_exponent)) return std::nullopt;
-  return rounded;
+// The double with the fewest digits that still name the float.
+double Shortened(float value) {
+  char buffer[32];
+  const char* end =
+      std::to_chars(buffer, std::end(buffer), value, std::chars_format::scientific).ptr;
+  return DoubleOf({buffer, end});
 }
 
 // The length of the elements if `text`, which follows a "[", begins with those of a float array.
@@ -98,13 +114,17 @@ void AppendDouble(double value, std::string* text) {
   }
 }
 
-bool AppendNumber(std::string_view token, std::string* text) {
-  if (token == "-0") token = "0";
+bool AppendNumber(std::string_view token, Work* work, std::string* text) {
+  if (token == "-0") token = work->rules().keeps_negative_zero ? "-0.0" : "0";
   const bool negative = token[0] == '-';
   const std::string_view digits = token.substr(negative ? 1 : 0);
   const size_t whole = LeadingDigits(digits);
   int64_t integer = 0;
-  if (whole == digits.size() && ParseInt64(token, &integer)) {
+  uint64_t large = 0;
+  if (whole == digits.size() &&
+      (ParseInt64(token, &integer) ||
+       (std::from_chars(token.begin(), token.end(), large).ec == std::errc() &&
+        work->rules().has_unsigned_integers))) {
     text->append(token);
     return true;
   }
@@ -123,12 +143,6 @@ bool AppendNumber(std::string_view token, std::string* text) {
   return true;
 }
 
-int64_t IntegerOf(std::string_view text) {
-  int64_t value = 0;
-  std::from_chars(text.begin(), text.end(), value);
-  return value;
-}
-
 double DoubleOf(std::string_view text) {
   double value = 0;
   std::from_chars(text.begin(), text.end(), value);
@@ -144,9 +158,10 @@ std::partial_ordering CompareNumbers(std::string_view a, std::string_view b) {
   return DoubleOf(a) <=> DoubleOf(b);
 }
 
-Result<std::string> Calculate(Arithmetic operation, std::string_view a, std::string_view b) {
+Result<std::string> Calculate(Arithmetic operation, std::string_view a, std::string_view b,
+                              const Rules& rules) {
   if (KindOf(a) == Kind::kInteger && KindOf(b) == Kind::kInteger) {
-    return CalculateIntegers(operation, IntegerOf(a), IntegerOf(b));
+    return CalculateIntegers(operation, IntegerOf(a), IntegerOf(b), rules);
   }
   const double x = DoubleOf(a), y = DoubleOf(b);
   const double result = operation == Arithmetic::kAdd        ? x + y
@@ -167,8 +182,19 @@ const FloatFormat* FindFloatFormat(std::string_view name) {
   return nullptr;
 }
 
+// Every step is exact, so all platforms agree.
+std::optional<double> RoundToFormat(double value, const FloatFormat& format) {
+  int exponent = 0;
+  std::frexp(value, &exponent);
+  const int last_bit = std::max(exponent, 3 - format.max_exponent) - format.precision_bits;
+  const double rounded = std::ldexp(std::nearbyint(std::ldexp(value, -last_bit)), last_bit);
+  if (std::fabs(rounded) >= std::ldexp(1.0, format.max_exponent)) return std::nullopt;
+  return rounded;
+}
+
 Result<std::string> RoundFloatArrays(std::string_view text, const FloatFormat& format, Work* work) {
   work->Charge(text.size() / 2);
+  const bool shortens = format.name == "FP32" && work->rules().shortens_floats;
   std::string out;
   while (!text.empty()) {
     const size_t bytes = text[0] == '"' ? ValueBytes(text) : 1;
@@ -177,11 +203,11 @@ Result<std::string> RoundFloatArrays(std::string_view text, const FloatFormat& f
     text.remove_prefix(bytes);
     if (!opens_array || FloatElementsBytes(text) == 0) continue;
     for (char separator = ','; separator == ',';) {
-      work->Charge(2 * Work::kConversionSteps);
+      work->Charge((shortens ? 3 : 2) * Work::kConversionSteps);
       const size_t length = ValueBytes(text);
-      const std::optional<double> rounded = Round(DoubleOf(text.substr(0, length)), format);
+      const std::optional<double> rounded = RoundToFormat(DoubleOf(text.substr(0, length)), format);
       if (!rounded) return Error("ERR value out of range for " + std::string(format.name));
-      AppendDouble(*rounded, &out);
+      AppendDouble(shortens ? Shortened(static_cast<float>(*rounded)) : *rounded, &out);
       out += separator = text[length];
       text.remove_prefix(length + 1);
       if (out.size() > kMaxDocumentBytes) return TooLarge();

@@ -270,7 +270,7 @@ bool Canonicalizer::AcceptOtherString(std::string_view token, char mark) {
 bool Canonicalizer::AcceptOtherNumber(std::string_view token) {
   work_->Charge(Work::kConversionSteps);
   number_.clear();
-  if (!AppendNumber(token, &number_)) return false;
+  if (!AppendNumber(token, work_, &number_)) return false;
   if (number_.size() > token.size()) {
     if (size_ > kMaxDocumentBytes) return Refuse(TooLarge());
     out_.append(number_.size() - token.size(), '\0');
@@ -415,8 +415,9 @@ Result<Text> ParseText(std::string_view text, Work* work) {
   return canonicalizer.Finish();
 }
 
-Result<Text> ParseText(std::string_view text) {
+Result<Text> ParseText(std::string_view text, const Rules& rules) {
   Work work(nullptr);
+  work.set_rules(rules);
   return WithinLimits([&] { return ParseText(text, &work); });
 }
 

@@ -19,7 +19,8 @@ struct Text {
 // line. For invalid text it gives the offset of the first token that cannot be accepted. The result
 // is within kMaxDocumentBytes and kMaxDepth. Charging `work` may throw LimitReached.
 Result<Text> ParseText(std::string_view text, Work* work);
-// The same with a Work of its own, whose limit is an error like the others.
-Result<Text> ParseText(std::string_view text);
+// The same with a Work of its own, whose limit is an error like the others. The default
+// rules leave every canonical text as it is.
+Result<Text> ParseText(std::string_view text, const Rules& rules = {.has_unsigned_integers = true});
 
 }  // namespace metastore::json

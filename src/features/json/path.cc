@@ -19,6 +19,7 @@
 namespace metastore::json {
 namespace {
 
+constexpr size_t kDigitsOfLargeIntegers = 19;
 constexpr std::string_view kEndsName = ".[";
 constexpr std::string_view kEndsNameInFilter = ".[](),=!<>&| \t\r\n";
 
@@ -206,7 +207,9 @@ class PathParser {
     } else {
       const std::string_view word =
           rest_.substr(0, rest_.find_first_of(kEndsNameInFilter.substr(1)));
-      Result<Text> text = ParseText(word);
+      // Only these words can depend on the rules, which cost a read.
+      const bool may_differ = word == "-0" || word.size() >= kDigitsOfLargeIntegers;
+      Result<Text> text = may_differ ? ParseText(word, work_->rules()) : ParseText(word);
       rest_.remove_prefix(text.ok() ? word.size() : 0);
       if (!text.ok()) Fail("expected '@', '$' or a literal");
       if (text.ok()) operand.literal = std::move(text->canonical);

@@ -43,7 +43,8 @@ Status AppendKeyedMatches(Args paths, const Value& root, std::string* text) {
   return Status::Ok();
 }
 
-Status ReadGetArguments(Args args, Layout* layout, std::vector<std::string_view>* paths) {
+Status ReadGetArguments(Args args, Work* work, Layout* layout,
+                        std::vector<std::string_view>* paths) {
   for (size_t i = 2; i < args.size(); ++i) {
     std::string_view* const option = EqualsIgnoreCase(args[i], "INDENT")    ? &layout->indent
                                      : EqualsIgnoreCase(args[i], "NEWLINE") ? &layout->newline
@@ -52,6 +53,8 @@ Status ReadGetArguments(Args args, Layout* layout, std::vector<std::string_view>
     if (option != nullptr) {
       if (++i == args.size()) return Status(Code::kSyntax);
       *option = args[i];
+    } else if (EqualsIgnoreCase(args[i], "FORMAT") && work->rules().has_format_option) {
+      RETURN_IF_ERROR(CheckFormat(++i < args.size() ? args[i] : ""));
     } else if (!EqualsIgnoreCase(args[i], "NOESCAPE")) {
       paths->push_back(args[i]);
     }
@@ -71,7 +74,7 @@ struct Query {
 Status Answer(ReadContext& ctx, std::string_view key, std::string_view path_text,
               const Query& query, resp::Writer& reply,
               const std::function<void(const Value&)>& write) {
-  Work work(&ctx.view());
+  Work work(ctx);
   const Result<Path> path = Path::Parse(path_text, &work);
   if (!path.ok()) return path.status();
   const auto absent = [&](Query::Absent how, Status error) {
@@ -132,7 +135,7 @@ void WriteAsResp(const Value& value, resp::Writer& reply) {
     case Kind::kBoolean:
       return reply.SimpleString(value.text());
     case Kind::kInteger:
-      return reply.Integer(IntegerOf(value.text()));
+      return WriteInteger(value.text(), reply);
     case Kind::kDouble:
       return reply.DoubleDigits(value.text());
     case Kind::kString:
@@ -164,17 +167,28 @@ int64_t IndexOf(const Value& array, std::string_view text, int64_t start, int64_
 
 }  // namespace
 
+Status CheckFormat(std::string_view format) {
+  if (EqualsIgnoreCase(format, "STRING") || EqualsIgnoreCase(format, "STRINGS"))
+    return Status::Ok();
+  return Error("ERR FORMAT must be STRING or STRINGS; EXPAND and EXPAND1 are not supported");
+}
+
+void WriteInteger(std::string_view text, resp::Writer& reply) {
+  int64_t value = 0;
+  ParseInt64(text, &value) ? reply.Integer(value) : reply.BigNumber(text);
+}
+
 Status Get(ReadContext& ctx, Args args, resp::Writer& reply) {
   Layout layout;
   std::vector<std::string_view> paths;
-  RETURN_IF_ERROR(ReadGetArguments(args, &layout, &paths));
+  Work work(ctx);
+  RETURN_IF_ERROR(ReadGetArguments(args, &work, &layout, &paths));
   const std::optional<types::Record> record = types::Find(ctx.view(), ctx.db(), args[1]);
   if (!record) {
     reply.Null();
     return Status::Ok();
   }
   if (record->header().type != kJsonType) return OtherType();
-  Work work(&ctx.view());
   const Document document(ctx.view(), record->payload(), &work);
   std::string text;
   if (paths.size() > 1) {
@@ -193,7 +207,7 @@ Status Get(ReadContext& ctx, Args args, resp::Writer& reply) {
 }
 
 Status MGet(ReadContext& ctx, Args args, resp::Writer& reply) {
-  Work work(&ctx.view());
+  Work work(ctx);
   const Result<Path> path = Path::Parse(args.back(), &work);
   if (!path.ok()) return path.status();
   reply.Array(args.size() - 2);
@@ -238,7 +252,7 @@ Status ObjKeys(ReadContext& ctx, Args args, resp::Writer& reply) {
 
 Status ArrIndex(ReadContext& ctx, Args args, resp::Writer& reply) {
   if (args.size() > 6) return Status(Code::kSyntax);
-  Work parsing(&ctx.view());
+  Work parsing(ctx);
   const Result<Text> wanted = ParseText(args[3], &parsing);
   if (!wanted.ok()) return wanted.status();
   const Result<int64_t> start = commands::ParseInteger(args.size() > 4 ? args[4] : "0");

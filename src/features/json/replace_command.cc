@@ -42,7 +42,7 @@ Status ReplaceDocument(commands::WriteContext& ctx, commands::Args args, resp::W
   const std::string_view key = args[1];
   const Result<ReplaceOptions> options = ParseReplaceOptions(ctx.txn(), args.subspan(3));
   RETURN_IF_ERROR(options.status());
-  Work work(&ctx.txn());
+  Work work(ctx);
   const Result<Text> text = ParseText(args[2], &work);
   RETURN_IF_ERROR(text.status());
   if (options->must_exist.has_value() &&

@@ -1,4 +1,8 @@
 // The JSON commands that replace or delete values of any kind.
+#include <map>
+#include <set>
+
+#include "base/memory_budget.h"
 #include "base/parse.h"
 #include "commands/core/errors.h"
 #include "engine/core/save_point.h"
@@ -43,6 +47,10 @@ Result<bool> Add(Edit& edit, const Text& text) {
     document.Reset(text.canonical);
     return true;
   }
+  if (!path.IsSingular() && edit.rules().refuses_wildcard_additions) {
+    return Error(
+        "ERR the path has no match, and only a path of single names and indexes can add one");
+  }
   if (!path.IsSingular() || !document.Seek(LocationOf(path, path.segments.size() - 1))) {
     return false;
   }
@@ -71,8 +79,47 @@ Result<bool> SetMatches(Edit& edit, const Text& text, const SetOptions& options)
     }));
   }
   if (found) return options.may_replace;
-  if (!options.may_add && (document.exists() || edit.path().IsRoot())) return false;
+  const bool lacks_root = !document.exists() && !edit.path().IsRoot();
+  if (!options.may_add && (!lacks_root || edit.rules().xx_accepts_missing_key)) return false;
   return Add(edit, text);
+}
+
+// By the position of a key among the arguments of MSET: the matches of its path before any write.
+// Only a repeated key can have changed by its turn, so the others are left out, as are the paths
+// that write the root or add a member.
+using EarlyMatches = std::map<size_t, std::vector<Location>>;
+
+Status ResolveRepeatedKeys(WriteContext& ctx, Args args, Work* work, EarlyMatches* early) {
+  std::set<std::string_view> seen;
+  for (size_t i = 1; i < args.size(); i += 3) {
+    MemoryBudget::HoldElement(0);
+    if (seen.insert(args[i]).second) continue;
+    Edit edit(ctx, args[i], work);
+    RETURN_IF_ERROR(edit.Open(args[i + 1]));
+    if (edit.path().IsRoot()) continue;
+    std::vector<Location> matches;
+    if (edit.document().exists()) matches = Locate(edit.path(), edit.document().root());
+    if (matches.empty()) {
+      // A trial, which is never saved.
+      const Result<bool> adds = Add(edit, {"0"});
+      RETURN_IF_ERROR(adds.status());
+      if (*adds) continue;
+    }
+    (*early)[i] = std::move(matches);
+  }
+  return Status::Ok();
+}
+
+Result<bool> SetLocations(Edit& edit, const std::vector<Location>& locations, const Text& text) {
+  bool found = false;
+  RETURN_IF_ERROR(
+      edit.ChangeLocations(locations, Edit::Nested::kSkip, [&](const Location&, size_t) {
+        found = true;
+        edit.document().RequireDepth(text.depth);
+        edit.document().Replace(text.canonical);
+        return Status::Ok();
+      }));
+  return found;
 }
 
 // What a merge patch makes of a value that is not an object (RFC 7396).
@@ -128,7 +175,7 @@ Status ReplyWhetherSet(Edit& edit, const Result<bool>& set, std::string_view eve
 Status Set(WriteContext& ctx, Args args, resp::Writer& reply) {
   const Result<SetOptions> options = ReadSetOptions(args);
   if (!options.ok()) return options.status();
-  Work work(&ctx.txn());
+  Work work(ctx);
   Result<Text> text = ParseText(args[3], &work);
   if (!text.ok()) return text.status();
   if (options->format != nullptr) {
@@ -143,14 +190,18 @@ Status Set(WriteContext& ctx, Args args, resp::Writer& reply) {
 
 Status MSet(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (args.size() % 3 != 1) return commands::errors::WrongArity("json.mset");
-  Work work(&ctx.txn());
+  Work work(ctx);
   engine::SavePoint all_or_nothing(&ctx.txn());
+  EarlyMatches early;
+  if (work.rules().mset_resolves_first)
+    RETURN_IF_ERROR(ResolveRepeatedKeys(ctx, args, &work, &early));
   for (size_t i = 1; i < args.size(); i += 3) {
     const Result<Text> text = ParseText(args[i + 2], &work);
     if (!text.ok()) return text.status();
     Edit edit(ctx, args[i], &work);
     RETURN_IF_ERROR(edit.Open(args[i + 1]));
-    const Result<bool> set = SetMatches(edit, *text, {});
+    const Result<bool> set =
+        early.contains(i) ? SetLocations(edit, early[i], *text) : SetMatches(edit, *text, {});
     if (!set.ok()) return set.status();
     if (*set) edit.Save("json.mset");
   }
@@ -160,7 +211,7 @@ Status MSet(WriteContext& ctx, Args args, resp::Writer& reply) {
 }
 
 Status Merge(WriteContext& ctx, Args args, resp::Writer& reply) {
-  Work work(&ctx.txn());
+  Work work(ctx);
   const Result<Text> text = ParseText(args[3], &work);
   if (!text.ok()) return text.status();
   const Value patch(text->canonical, &work);
@@ -173,11 +224,14 @@ Status Merge(WriteContext& ctx, Args args, resp::Writer& reply) {
       found = true;
       document.RequireDepth(text->depth);
       Location location = match;
-      MergeInto(document, &location, patch);
+      const bool stores_null = patch.kind() == Kind::kNull && work.rules().merge_stores_nulls;
+      stores_null ? document.Replace("null") : MergeInto(document, &location, patch);
       return Status::Ok();
     }));
   }
   if (found) return ReplyWhetherSet(edit, true, "json.merge", reply);
+  if (work.rules().merge_stores_nulls)
+    return ReplyWhetherSet(edit, Add(edit, *text), "json.merge", reply);
   if (patch.kind() == Kind::kNull && document.exists()) {
     reply.Ok();
     return Status::Ok();
@@ -187,7 +241,7 @@ Status Merge(WriteContext& ctx, Args args, resp::Writer& reply) {
 
 Status Del(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (args.size() > 3) return Status(Code::kSyntax);
-  Work work(&ctx.txn());
+  Work work(ctx);
   Edit edit(ctx, args[1], &work);
   RETURN_IF_ERROR(edit.Open(PathArgument(args, 2)));
   WritableDocument& document = edit.document();
@@ -208,7 +262,7 @@ Status Del(WriteContext& ctx, Args args, resp::Writer& reply) {
 
 Status Clear(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (args.size() > 3) return Status(Code::kSyntax);
-  Work work(&ctx.txn());
+  Work work(ctx);
   Edit edit(ctx, args[1], &work);
   RETURN_IF_ERROR(edit.Open(PathArgument(args, 2)));
   WritableDocument& document = edit.document();

@@ -3,6 +3,7 @@
 #include <vector>
 
 #include "base/memory_budget.h"
+#include "base/parse.h"
 #include "commands/core/integers.h"
 #include "features/json/edit.h"
 #include "features/json/handlers.h"
@@ -55,7 +56,7 @@ void WriteNumbers(const Outcomes& outcomes, resp::Writer& reply) {
       if (outcome.type != Outcome::kText) {
         reply.Null();
       } else if (KindOf(outcome.text) == Kind::kInteger) {
-        reply.Integer(IntegerOf(outcome.text));
+        WriteInteger(outcome.text, reply);
       } else {
         reply.DoubleDigits(outcome.text);
       }
@@ -114,12 +115,13 @@ Status UpdateMatches(WriteContext& ctx, std::string_view key, std::string_view p
 
 Status UpdateNumbers(WriteContext& ctx, Args args, Arithmetic operation, std::string_view event,
                      resp::Writer& reply) {
-  Work work(&ctx.txn());
+  Work work(ctx);
   const Result<Text> operand = ParseText(args[3], &work);
   if (!operand.ok()) return operand.status();
   if (!IsNumber(KindOf(operand->canonical))) return Error("ERR the operand must be a JSON number");
   const auto change = [&](WritableDocument& document) -> Result<Outcome> {
-    Result<std::string> result = Calculate(operation, document.value().text(), operand->canonical);
+    Result<std::string> result =
+        Calculate(operation, document.value().text(), operand->canonical, work.rules());
     if (!result.ok()) return result.status();
     document.Replace(*result);
     return Outcome{Outcome::kText, 0, std::move(*result)};
@@ -131,7 +133,7 @@ Status UpdateNumbers(WriteContext& ctx, Args args, Arithmetic operation, std::st
 // Inserts at the index, or else at the end.
 Status InsertValues(WriteContext& ctx, Args args, std::optional<int64_t> index,
                     std::string_view event, resp::Writer& reply) {
-  Work work(&ctx.txn());
+  Work work(ctx);
   const Args values = args.subspan(index ? 4 : 3);
   Text elements;
   for (const std::string_view value : values) {
@@ -168,7 +170,7 @@ Status NumPowBy(WriteContext& ctx, Args args, resp::Writer& reply) {
 }
 
 Status Toggle(WriteContext& ctx, Args args, resp::Writer& reply) {
-  Work work(&ctx.txn());
+  Work work(ctx);
   const auto change = [](WritableDocument& document) -> Result<Outcome> {
     const bool value = !document.value().Boolean();
     document.Replace(value ? "true" : "false");
@@ -180,7 +182,7 @@ Status Toggle(WriteContext& ctx, Args args, resp::Writer& reply) {
 
 Status StrAppend(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (args.size() > 4) return Status(Code::kSyntax);
-  Work work(&ctx.txn());
+  Work work(ctx);
   const Result<Text> text = ParseText(args.back(), &work);
   if (!text.ok()) return text.status();
   if (KindOf(text->canonical) != Kind::kString) return Error("ERR the value must be a JSON string");
@@ -205,17 +207,22 @@ Status ArrInsert(WriteContext& ctx, Args args, resp::Writer& reply) {
 }
 
 Status ArrPop(WriteContext& ctx, Args args, resp::Writer& reply) {
-  if (args.size() > 4) return Status(Code::kSyntax);
-  const Result<int64_t> index = commands::ParseInteger(args.size() > 3 ? args[3] : "-1");
+  Work work(ctx);
+  Args rest = args.subspan(2);
+  if (rest.size() > 1 && EqualsIgnoreCase(rest[0], "FORMAT") && work.rules().has_format_option) {
+    RETURN_IF_ERROR(CheckFormat(rest[1]));
+    rest = rest.subspan(2);
+  }
+  if (rest.size() > 2) return Status(Code::kSyntax);
+  const Result<int64_t> index = commands::ParseInteger(rest.size() > 1 ? rest[1] : "-1");
   if (!index.ok()) return index.status();
-  Work work(&ctx.txn());
   const auto change = [&index](WritableDocument& document) -> Result<Outcome> {
     const auto size = static_cast<int64_t>(document.value().Size());
     if (size == 0) return Outcome{Outcome::kUnchanged};
     const int64_t at = std::clamp<int64_t>(*index < 0 ? *index + size : *index, 0, size - 1);
     return Outcome{Outcome::kText, 0, document.TakeElement(static_cast<uint64_t>(at))};
   };
-  return UpdateMatches(ctx, args[1], PathArgument(args, 2), {"json.arrpop", Kind::kArray}, &work,
+  return UpdateMatches(ctx, args[1], PathArgument(rest, 0), {"json.arrpop", Kind::kArray}, &work,
                        reply, change);
 }
 
@@ -223,7 +230,7 @@ Status ArrTrim(WriteContext& ctx, Args args, resp::Writer& reply) {
   const Result<int64_t> start = commands::ParseInteger(args[3]);
   const Result<int64_t> stop = commands::ParseInteger(args[4]);
   if (!start.ok() || !stop.ok()) return Status(Code::kNotInteger);
-  Work work(&ctx.txn());
+  Work work(ctx);
   const auto change = [&](WritableDocument& document) -> Result<Outcome> {
     const auto size = static_cast<int64_t>(document.value().Size());
     const auto from_start = [size](int64_t i) {

@@ -74,7 +74,7 @@ class Children {
 
   // Each move returns false if there is no such child. Members come in insertion order.
   bool Next();
-  // In an array. A negative index counts from the end.
+  // In an array. A negative index counts from the end (Rules::clamps_indexes).
   bool MoveTo(int64_t index);
   // In an object. Next must not follow.
   bool Find(std::string_view name);

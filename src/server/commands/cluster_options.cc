@@ -37,9 +37,13 @@ const OptionSpec* FindReplicatedOption(std::string_view name) {
 std::string GetReply(Server& server, const std::vector<Config::Pair>& pairs, int protocol) {
   const std::unique_ptr<engine::View> view = server.replica().NewView();
   const bool starting = server.declared_settings != nullptr && !server.knows_users;
-  const Settings shared = WithClusterSettings(
+  Settings shared = WithClusterSettings(
       *server.config().settings(),
       starting ? server.declared_settings->Expected(*view) : engine::ReadClusterSettings(*view));
+  // A new cluster stores its rules only with its first entry.
+  if (engine::ReadEntrySettings(*view).machine_version < engine::kBoundedWork) {
+    shared.module_rules = server.config().settings()->module_rules;
+  }
   std::string bytes;
   resp::Writer reply(&bytes, protocol);
   reply.Map(pairs.size());

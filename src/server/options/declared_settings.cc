@@ -177,7 +177,8 @@ void DeclaredSettings::OnRewrite(replica::Replica* replica, const engine::Cluste
     const bool overrides_file = given.contains(&option) && !given.at(&option);
     if (!IsDeclarable(option) || overrides_file) continue;
     const std::string name(option.name), value = FormatValue(option, now);
-    if (declared_.contains(name) || value != FormatValue(option, defaults)) declared_[name] = value;
+    const bool is_added = value != FormatValue(option, defaults) && name != replica::kModuleRules;
+    if (declared_.contains(name) || is_added) declared_[name] = value;
   }
   if (declared_ == before || !stored_at_version_) return;
   const uint8_t version = replica->interest().machine_version();

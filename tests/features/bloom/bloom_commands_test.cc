@@ -64,7 +64,6 @@ TEST_F(BloomTest, ReserveValidatesItsArguments) {
   EXPECT_EQ(refusal({"0.1", "10", "EXPANSION", "32769"}), invalid_expansion);
   EXPECT_EQ(refusal({"0.1", "10", "NONSCALING", "EXPANSION", "2"}),
             "ERR NONSCALING contradicts an EXPANSION above 0; give only one of them");
-  EXPECT_EQ(refusal({"0.1", "10", "other"}), "ERR syntax error");
   EXPECT_EQ(refusal({"0.01", "1099511627776"}),
             "ERR cannot create a Bloom filter with more than 8589934592 bytes");
   for (const char* error : {"1e-200", "0x1p-1074"}) {
@@ -117,12 +116,26 @@ TEST_F(BloomTest, GrowthStopsAtTheLimits) {
   EXPECT_EQ(Damage("f"), "");
 }
 
+TEST_F(BloomTest, RedisLenienceBeginsWithTheRuleSets) {
+  Run({"SET", "s", "v"});
+  txn_.set_machine_version(engine::kBoundedWork);
+  EXPECT_TRUE(Run({"BF.EXISTS", "s", "a"}).text.starts_with("WRONGTYPE"));
+  EXPECT_EQ(Run({"BF.RESERVE", "f", "0.1", "10", "other"}), Error("ERR syntax error"));
+  EXPECT_EQ(Run({"BF.INSERT", "g", "CAP", "7", "ITEMS", "a"}), Error("ERR syntax error"));
+  txn_.set_machine_version(engine::kRuleSets);
+  EXPECT_EQ(Run({"BF.EXISTS", "s", "a"}), Int(0));
+  EXPECT_EQ(Run({"BF.MEXISTS", "s", "a", "b"}), Ints({0, 0}));
+  EXPECT_EQ(Run({"BF.RESERVE", "f", "0.1", "10", "other"}), Ok());
+  EXPECT_EQ(Run({"BF.INSERT", "g", "CAP", "7", "ITEMS", "a"}), Ints({1}));
+  EXPECT_EQ(Run({"BF.INFO", "g", "CAPACITY"}), Ints({7}));
+}
+
 TEST_F(BloomTest, OtherTypesAreRefused) {
   const auto expect_wrong_type = [&](const Words& words) {
     EXPECT_TRUE(Run(words).text.starts_with("WRONGTYPE")) << *words.begin();
   };
   Run({"SET", "s", "v"});
-  for (const char* name : {"BF.ADD", "BF.MADD", "BF.EXISTS", "BF.MEXISTS", "BF.SCANDUMP"}) {
+  for (const char* name : {"BF.ADD", "BF.MADD", "BF.SCANDUMP"}) {
     expect_wrong_type({name, "s", "0"});
   }
   for (const char* name : {"BF.CARD", "BF.INFO"}) expect_wrong_type({name, "s"});

@@ -155,7 +155,8 @@ class ModelPath {
       const int64_t index = static_cast<int64_t>(random.Uniform(2 * size + 1)) - guide.size();
       text += std::to_string(index);
       return Where([index](const ModelNode& parent, int64_t i) {
-        return parent.kind == 'a' && (i == index || i - parent.size() == index);
+        return parent.kind == 'a' &&
+               i == (index < 0 ? std::max<int64_t>(index + parent.size(), 0) : index);
       });
     }
     const std::string name = size == 0 ? "m0" : guide.children[random.Uniform(size)]->name;

@@ -176,7 +176,7 @@ TEST_F(JsonStorageTest, AWriteBeyondTheSizeLimitLeavesNothing) {
 }
 
 TEST_F(JsonStorageTest, AFailureAfterSomeMatchesLeavesNothing) {
-  Store("[9223372036854775807," + Repeat("0", 5000, ",") + ']');
+  Store("[18446744073709551615," + Repeat("0", 5000, ",") + ']');
   const std::string before = txn_.Dump();
   EXPECT_EQ(Ask({"JSON.NUMINCRBY", "k", "$[:50]", "1"}), "-ERR numeric overflow");
   EXPECT_TRUE(txn_.Dump() == before);

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "base/memory_budget.h"
+#include "commands/core/rule_set.h"
 #include "features/json/document.h"
 #include "features/json/rdb/cbor.h"
 #include "types/string_value.h"
@@ -16,7 +17,10 @@ constexpr uint16_t kTextVersion = 3;
 constexpr uint16_t kCborVersion = 4;
 
 bool AddDocument(std::string_view text, rdb::ModuleReader& in) {
-  const Result<Text> parsed = ParseText(text);
+  // The cluster's rules are not known here. These lose no digit, and Store applies the right ones.
+  const bool is_old = in.machine_version() < engine::kRuleSets;
+  const Result<Text> parsed = ParseText(
+      text, RulesOf(is_old ? commands::RuleSet::kVersion10 : commands::RuleSet::kRedis88));
   if (!parsed.ok()) {
     const std::string& error = parsed.status().message();
     return in.Unsupported("with a document that is refused: " + error.substr(error.find(' ') + 1));
@@ -73,7 +77,7 @@ class Codec final : public rdb::ModuleCodec {
     const bool is_whole = piece.number == 0 && piece.last;
     if (!is_whole && !Collect(txn, db, key, piece.last, &text)) return false;
     if (!piece.last) return true;
-    const Result<Text> parsed = ParseText(text);
+    const Result<Text> parsed = ParseText(text, RulesOf(commands::RuleSetOf(txn)));
     return parsed.ok() && StoreDocument(txn, db, key, *parsed).ok();
   }
 
