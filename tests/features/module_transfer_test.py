@@ -171,6 +171,16 @@ class TwoClustersTest(Case):
         self.assertRegex(output, "wide.*the MBbloom-- values differ")
         self.assertNotRegex(output, "large|layers")
 
+    def test_compare_tells_a_rounded_integer_from_the_last_bit_of_a_double(self):
+        self.call("FLUSHALL")
+        for key, padding in (("short", ""), ("long", "x" * 50_000)):
+            for call, score in ((self.call, 0.9210986675838745), (self.there, 0.9210986675838744)):
+                call("JSON.SET", key, "$", json.dumps([12345678901234567891, score, padding]))
+        self.compare()
+        for key in ("short", "long"):
+            self.there("JSON.SET", key, "$[0]", "1.2345678901234567e19")
+        self.assertEqual(self.compare(code=1).count("the ReJSON-RL values differ"), 2)
+
 
 class HttpTest(Case):
     def http(self, status, line, body=None, **headers):

@@ -85,13 +85,17 @@ class Comparison {
     return suspects_.size() >= kMaxSuspects ? ReportSuspects() : Status::Ok();
   }
 
-  Status FindSuspects(const Dataset::Keys& keys) {
+  Status FindSuspects(const Dataset::Keys& keys, Depth depth = Depth::kEverything) {
     if (options_.check) RETURN_IF_ERROR(options_.check());
-    const auto source = source_->Read(keys, Depth::kEverything);
+    const auto source = source_->Read(keys, depth);
     RETURN_IF_ERROR(source.status());
-    const auto target = target_->Read(keys, Depth::kEverything);
+    const auto target = target_->Read(keys, depth);
     RETURN_IF_ERROR(target.status());
     for (size_t i = 0; i < keys.size(); ++i) {
+      if (depth == Depth::kEverything && NeedLongDocuments((*source)[i], (*target)[i])) {
+        RETURN_IF_ERROR(FindSuspects({keys[i]}, Depth::kLongDocuments));
+        continue;
+      }
       std::string difference = Difference((*source)[i], (*target)[i], options_.ttl_tolerance_ms);
       if (!difference.empty()) suspects_[keys[i]] = std::move(difference);
     }

@@ -10,6 +10,7 @@
 #include "base/format.h"
 #include "base/parse.h"
 #include "engine/core/table_hash.h"
+#include "features/migration/cli/compare/documents.h"
 #include "features/migration/cli/compare/module_values.h"
 
 namespace metastore::compare {
@@ -24,6 +25,8 @@ constexpr size_t kPageBytes = 256 << 10;
 // A pipeline must fit in the socket buffers: a server may stop reading until its replies are read.
 constexpr size_t kMaxPipelineBytes = 32 << 10;
 constexpr size_t kArgumentOverheadBytes = 10;
+constexpr size_t kMaxKeptDocumentBytes = 32 << 10;
+constexpr std::string_view kDocumentType = "ReJSON-RL";
 constexpr size_t kHllCacheOffset = 8;
 constexpr size_t kHllCacheBytes = 8;
 
@@ -44,7 +47,7 @@ class Reader {
   void Begin(Fingerprint* print, Depth depth) {
     Ask(print, {"TYPE", print->key}, [=, this](Value& reply) {
       print->type = reply.text;
-      if (print->exists() && depth == Depth::kEverything) ReadKey(print);
+      if (print->exists() && depth != Depth::kType) ReadKey(print, depth);
     });
   }
 
@@ -90,7 +93,7 @@ class Reader {
     return count;
   }
 
-  void ReadKey(Fingerprint* print) {
+  void ReadKey(Fingerprint* print, Depth depth) {
     Ask(print, {"PEXPIRETIME", print->key},
         [print](Value& reply) { print->expire_at_ms = reply.integer; });
     if (print->type == "string") return ReadString(print, 0);
@@ -98,7 +101,7 @@ class Reader {
     if (print->type == "zset") return ReadSortedSet(print, 0);
     if (print->type == "set" || print->type == "hash") return ReadUnordered(print, "0");
     if (print->type == "stream") return ReadStream(print);
-    if (print->type == "ReJSON-RL") return ReadDocument(print);
+    if (print->type == kDocumentType) return ReadDocument(print, depth);
     if (print->type == "MBbloom--") return ReadFilter(print, 0, {});
     print->error = "the type " + print->type + " cannot be compared";
   }
@@ -217,9 +220,13 @@ class Reader {
     Ask(print, {"XPENDING", print->key, group, start, "+", to_string(kPageElements)}, on_reply);
   }
 
-  void ReadDocument(Fingerprint* print) {
-    Ask(print, {"JSON.GET", print->key},
-        [print](Value& reply) { print->value = HashOfDocument(reply.text); });
+  void ReadDocument(Fingerprint* print, Depth depth) {
+    Ask(print, {"JSON.GET", print->key}, [print, depth](Value& reply) {
+      print->value = TableHash(reply.text);
+      if (depth == Depth::kLongDocuments || reply.text.size() <= kMaxKeptDocumentBytes) {
+        print->document = std::move(reply.text);
+      }
+    });
   }
 
   void ReadFilter(Fingerprint* print, int64_t cursor, FilterHash hash) {
@@ -254,6 +261,11 @@ Status TakeFingerprints(client::Client* server, std::span<Fingerprint* const> pr
   return reader.Run(server);
 }
 
+bool NeedLongDocuments(const Fingerprint& source, const Fingerprint& target) {
+  return source.type == kDocumentType && target.type == kDocumentType &&
+         source.value != target.value && (source.document.empty() || target.document.empty());
+}
+
 std::string Difference(const Fingerprint& source, const Fingerprint& target, int64_t tolerance_ms) {
   if (!source.error.empty()) return "unreadable on the source: " + source.error;
   if (!target.error.empty()) return "unreadable on the target: " + target.error;
@@ -263,7 +275,10 @@ std::string Difference(const Fingerprint& source, const Fingerprint& target, int
   if (source.type != target.type) {
     return fmt::format("a {} on the source, a {} on the target", source.type, target.type);
   }
-  if (source.value != target.value) return fmt::format("the {} values differ", source.type);
+  if (source.value != target.value &&
+      (source.type != kDocumentType || !AreSameDocument(source.document, target.document))) {
+    return fmt::format("the {} values differ", source.type);
+  }
   if (source.details != target.details) {
     return source.type == "hash" ? "the field TTLs differ"
                                  : "the last ID, the groups or the pending entries differ";

@@ -20,13 +20,18 @@ struct Fingerprint {
   uint64_t value = 0;
   uint64_t details = 0;    // a hash's field TTLs; a stream's last ID, groups and pending entries
   std::string error = {};  // why the key could not be read
+  // The text of a JSON document, since equal documents can have different hashes.
+  std::string document = {};
 };
 
-enum class Depth : uint8_t { kType, kEverything };
+// Only the last keeps the text of a long document, so ask for one key at a time with it.
+enum class Depth : uint8_t { kType, kEverything, kLongDocuments };
 
 // Fills in fingerprints whose keys are set, with pipelined reads of the selected database.
 Status TakeFingerprints(client::Client* server, std::span<Fingerprint* const> prints, Depth depth);
 
+// Whether only Depth::kLongDocuments can tell if they match.
+bool NeedLongDocuments(const Fingerprint& source, const Fingerprint& target);
 // Empty if they match.
 std::string Difference(const Fingerprint& source, const Fingerprint& target, int64_t tolerance_ms);
 

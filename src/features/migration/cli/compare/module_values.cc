@@ -1,22 +1,9 @@
 #include "features/migration/cli/compare/module_values.h"
 
 #include "engine/core/table_hash.h"
-#include "features/json/parser.h"
-#include "features/json/value.h"
 
 namespace metastore::compare {
 namespace {
-
-uint64_t HashOfJsonValue(const json::Value& value, uint64_t seed) {
-  if (!json::IsContainer(value.kind())) return engine::TableHash(value.text(), seed);
-  const bool is_object = value.kind() == json::Kind::kObject;
-  uint64_t sum = 0;
-  for (json::Children child(value); child.Next();) {
-    const uint64_t place = is_object ? engine::TableHash(child.name()) : child.index();
-    sum += HashOfJsonValue(child.value(), place);
-  }
-  return engine::TableHash((is_object ? "{" : "[") + std::to_string(sum), seed);
-}
 
 // Servers compute a layer's bits per item with different libraries, so the last digit can differ.
 // The sizes that follow from it are compared.
@@ -29,13 +16,6 @@ std::string WithoutBitsPerItem(std::string header) {
 }
 
 }  // namespace
-
-uint64_t HashOfDocument(std::string_view text) {
-  const Result<json::Text> parsed = json::ParseText(text);
-  if (!parsed.ok()) return engine::TableHash(text);
-  json::Work unlimited(nullptr, UINT64_MAX);
-  return HashOfJsonValue(json::Value(parsed->canonical, &unlimited), 0);
-}
 
 void FilterHash::Add(std::string_view chunk) {
   constexpr size_t kBlockBytes = 4096;

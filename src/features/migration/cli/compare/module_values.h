@@ -1,4 +1,4 @@
-// Hashes of JSON documents and Bloom filters that leave out what equal servers may differ in.
+// A hash of Bloom filters that leaves out what equal servers may differ in.
 #pragma once
 
 #include <cstdint>
@@ -6,10 +6,6 @@
 #include <string_view>
 
 namespace metastore::compare {
-
-// Ignores the order of members, which Redis changes when it deletes one, and the spelling of
-// numbers and strings.
-uint64_t HashOfDocument(std::string_view text);
 
 // Hashes the chunks of BF.SCANDUMP, wherever the server splits the bitmaps.
 class FilterHash {
