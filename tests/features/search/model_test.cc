@@ -145,6 +145,7 @@ class SearchModel {
           of_json ? Command{"JSON.GET", key, "$." + field} : Command{"HGET", key, field};
       values[field] = {};
       for (const std::string& word : SplitAtAny(node_.Read(view, read).text, "[],\"")) {
+        if (word == "null") continue;
         values[field].push_back(field[0] == 'n' ? std::stoi(word) : ToLowerAscii(word[0]));
       }
     }
