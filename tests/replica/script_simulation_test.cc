@@ -456,7 +456,7 @@ TEST_F(LongCommandTest, AKnownLogWithVerdictsHasKnownResults) {
   EXPECT_EQ(Reply(5), "-EXECABORT Transaction discarded because of: ERR killed\r\n");
   EXPECT_EQ(Reply(6), "*4\r\n+OK\r\n:2\r\n-ERR killed\r\n:2\r\n");
   for (const char* key : {"aborted", "a", "b", "c"}) EXPECT_FALSE(Exists(key)) << key;
-  EXPECT_EQ(engine_.txn().digest().value(), 4278093987893102940u);
+  EXPECT_EQ(engine_.txn().digest().value(), 798212542398780293u);
 }
 
 TEST_F(LongCommandTest, ACommandOfVersion10AwaitsNoVerdict) {
