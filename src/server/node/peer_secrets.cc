@@ -32,8 +32,8 @@ void PeerSecrets::Refresh(const engine::View& view, const std::vector<std::strin
 
 std::vector<std::string> PeerSecrets::InForce(std::vector<std::string> configured) const {
   const MutexLock lock(mutex_);
-  const size_t dropped = std::erase_if(
-      configured, [&revoked = revoked_](const auto& s) { return std::ranges::count(revoked, s); });
+  size_t dropped = 0;
+  for (const std::string& secret : revoked_) dropped += std::erase(configured, secret);
   if (dropped == 0 || !configured.empty()) return configured;
   // An empty list would admit every peer.
   std::array<unsigned char, 32> unknown{};

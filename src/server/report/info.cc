@@ -70,7 +70,8 @@ std::string InfoText(Server& server, std::span<const std::string_view> sections,
     Report report(section.name, by_tls), of_features = report;
     of_features.AskFeatures(server);
     // A feature through which the cluster follows another server replaces that section.
-    const bool is_replaced = section.write == ReplicationSection && !of_features.text.empty();
+    const bool is_replaced =
+        section.write == ReplicationSection && of_features.text.find("role:") != std::string::npos;
     if (section.write != nullptr && !is_replaced) section.write(source, &report);
     text += fmt::format("{}# {}\r\n{}{}", text.empty() ? "" : "\r\n", section.title, report.text,
                         of_features.text);

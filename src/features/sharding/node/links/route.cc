@@ -92,7 +92,12 @@ Status Route::Tend(Entry* entry, int64_t now_ms) {
   const client::Endpoint* const member = connection.member();
   if (member == nullptr) {
     if (advanced.ok()) return advanced;
-    if (dial_failure_.ok()) log::warn("{}", Unreachable(advanced).message());
+    // A shard that returns and refuses the link needs the operator, unlike one that is down.
+    const auto is_refusal = [](const Status& status) {
+      return status.message().find("WRONGSHARD") != std::string::npos;
+    };
+    if (dial_failure_.ok() || (is_refusal(advanced) && !is_refusal(dial_failure_)))
+      log::warn("{}", Unreachable(advanced).message());
     dial_failed_ms_ = now_ms;
     return dial_failure_ = advanced;
   }
