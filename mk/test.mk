@@ -31,13 +31,13 @@ UNTIMED_RUNS := run-unit-raft run-unit-types
 # With jobs of its own, so that it does not take those of the tests in the foreground.
 IN_BACKGROUND = MAKEFLAGS= $(AGAIN) -j$(JOBS) --output-sync=target CONFIG=$(CONFIG)
 # The client and cluster tests mostly wait. The CPU time that they leave goes to compiling, to the
-# unit tests that have no timeouts, and to the goal ALSO if one is given.
+# unit tests that have no timeouts, and to the goals ALSO and then LATER if they are given.
 run-test-all:
 	+@$(AGAIN) all docs-test references $(PRELOADS)
 	+@tools/overlap.sh '$(AGAIN) client-tests' \
-	  '$(IN_BACKGROUND) $(patsubst %,$(BUILD)/tests/%_test,cluster $(LONG_TESTS))'
+	  '$(IN_BACKGROUND) $(patsubst %,$(BUILD)/tests/%_test,cluster $(LONG_TESTS)) $(ALSO)'
 	+@tools/overlap.sh '$(AGAIN) cluster-test' \
-	  '$(IN_BACKGROUND) unit-binaries replay-corpus quick-model $(UNTIMED_RUNS) $(ALSO)'
+	  '$(IN_BACKGROUND) unit-binaries replay-corpus quick-model $(UNTIMED_RUNS) $(LATER)'
 	+@$(AGAIN) --output-sync=target $(filter-out $(UNTIMED_RUNS),$(UNIT_RUNS))
 	+@$(AGAIN) without-test
 
@@ -157,11 +157,13 @@ asan tsan: test-deps
 	+@$(AGAIN) CONFIG=$@ cluster-test
 
 # The ordinary cluster tests drive a server with TSan. Without optimization it builds in half the time.
-.PHONY: tsan-short
+.PHONY: tsan-short tsan-server
+tsan-server:
+	+@$(AGAIN) CONFIG=tsan0 build/tsan0/metaStore
 TSAN_SHORT_TESTS := TortureTest.*ThreeNodes*:PubSubTest.*
 tsan-short: test-deps
 	+@$(AGAIN) build/release/tests/cluster_test
-	+@$(AGAIN) CONFIG=tsan0 build/tsan0/metaStore
+	+@$(AGAIN) tsan-server
 	METASTORE=build/tsan0/metaStore build/release/tests/cluster_test --gtest_brief=1 --gtest_filter='$(TSAN_SHORT_TESTS)'
 
 # The servers that metaStore is compared with, from conda-forge where micromamba can fetch them.
