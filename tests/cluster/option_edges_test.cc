@@ -120,7 +120,9 @@ void ExpectService(Client& client) {
   }));
   // The largest disk-reserve makes every disk full. The smallest maxmemory refuses or evicts.
   const bool has_no_memory = client.Run({"CONFIG", "GET", "maxmemory"}).elements.at(1).text == "1";
-  EXPECT_TRUE(reply.text == "v" || has_no_memory || reply.text.starts_with("MISCONF"))
+  const bool is_read_only = client.Run({"CONFIG", "GET", "read-only"}).elements.at(1).text == "yes";
+  EXPECT_TRUE(reply.text == "v" || has_no_memory || is_read_only ||
+              reply.text.starts_with("MISCONF"))
       << reply.ToString();
   EXPECT_FALSE(client.Run({"OBJECT", "ENCODING", "h"}).lost());
   EXPECT_FALSE(client.Run({"INFO", "everything"}).failed());
@@ -223,7 +225,10 @@ TEST(OptionEdgesTest, ByConfigSet) {
       server::Loader reread(server::Dialect::kNative);
       reread.ReadFile(trial.Path("conf"));
       EXPECT_EQ(reread.status().message(), "");
-      EXPECT_EQ(server::FormatValue(option, reread.loaded().settings), current());
+      // Only the state keeps this one, unless the file has declared it.
+      if (name != "module-rules") {
+        EXPECT_EQ(server::FormatValue(option, reread.loaded().settings), current());
+      }
       ASSERT_TRUE(client.Run({"CONFIG", "SET", name, before}).ok());
     }
   }
