@@ -33,7 +33,7 @@ class CountingClient:
         self.thread.join()
 
     def call(self, *command, host="host1"):
-        """Connects anew, so that each call also tests the certificate and the password."""
+        """Reconnects, so that each call also tests the certificate and the password."""
         while True:
             with redis.Redis(self.hosts[host], password=self.password, ssl=True, socket_timeout=30,
                              socket_connect_timeout=1, ssl_ca_certs=str(self.ca_file),

@@ -135,7 +135,7 @@ class Service::Sender {
                           sink);
   }
 
-  // While the snapshot is under way: keeps the link alive, and notices when it is of no use.
+  // During the snapshot: sends keepalives, and fails if the stream has ended.
   Status KeepUp() {
     const Clock::time_point now = Clock::now();
     if (now < check_at_) return Status::Ok();
