@@ -24,6 +24,7 @@ master_replid:%s
 master_repl_offset:%d
 module:name=bf,ver=80800
 module:name=search,ver=80800
+%s
 """
 
 
@@ -53,9 +54,11 @@ def filter_of_a(options=5):
                         100, 0.005, 8, bits_per_item, 1152, 0, bitmap, 1)
 
 
-def rdb_file(values, has_indexes=False):
+def rdb_file(values, has_indexes=False, writer=()):
     """A file without a checksum. `values` maps keys to results of module_value."""
     data = b"REDIS0014"
+    if writer:
+        data += b"\xfa" + b"".join(length(len(word)) + word.encode() for word in writer)
     if has_indexes:
         data += b"\xf7" + module_value("ft_index0", 2, 1, b"definitions")
     for key, value in values.items():
@@ -68,14 +71,30 @@ def packed(*commands):
     return b"".join(b"".join(packer.pack_command(*words.split())) for words in commands)
 
 
+def reply(value):
+    if value is None:
+        return b"$-1\r\n"
+    if isinstance(value, int):
+        return b":%d\r\n" % value
+    if isinstance(value, list):
+        return b"*%d\r\n" % len(value) + b"".join(map(reply, value))
+    data = value.encode() if isinstance(value, str) else value
+    return b"$%d\r\n%s\r\n" % (len(data), data)
+
+
 class Source(socketserver.ThreadingTCPServer):
-    """Answers each PSYNC with the snapshot and the whole stream."""
+    """Answers each PSYNC with the snapshot and the whole stream.
+
+    `server` is a line of INFO, `indexes` has the replies to FT.INFO, and `dumps` those to DUMP.
+    """
 
     daemon_threads = True
 
-    def __init__(self, snapshot, *commands, options=DEFAULT_OPTIONS):
+    def __init__(self, snapshot, *commands, options=DEFAULT_OPTIONS,
+                 server="module:name=ReJSON,ver=80800", indexes=None, dumps=None):
         super().__init__((HOST, 0), Session)
         self.snapshot, self.stream, self.options = snapshot, packed(*commands), options
+        self.server, self.indexes, self.dumps = server.encode(), indexes or {}, dumps or {}
         self.port = self.server_address[1]
         threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
 
@@ -88,10 +107,14 @@ class Source(socketserver.ThreadingTCPServer):
             head = b"+FULLRESYNC %s 0\r\n$%d\r\n" % (b"a" * 40, len(self.snapshot))
             return head + self.snapshot + self.stream
         if words[0] == b"INFO":
-            text = INFO.replace(b"\n", b"\r\n") % (b"a" * 40, len(self.stream))
-            return b"$%d\r\n%s\r\n" % (len(text), text)
+            text = INFO.replace(b"\n", b"\r\n") % (b"a" * 40, len(self.stream), self.server)
+            return reply(text)
         if words[0] == b"FT._LIST":
-            return packed("people")
+            return reply(list(self.indexes))
+        if words[0] == b"FT.INFO":
+            return reply(self.indexes[words[1].decode()])
+        if words[0] in (b"DUMP", b"PEXPIRETIME"):
+            return reply(self.dumps.get(words[1].decode()) if words[0] == b"DUMP" else -1)
         if words[0] == b"CONFIG":
             if self.options is None:
                 return b"-ERR unknown command\r\n"
@@ -101,9 +124,18 @@ class Source(socketserver.ThreadingTCPServer):
 
 class Session(socketserver.StreamRequestHandler):
     def handle(self):
+        queued = None
         with contextlib.suppress(socket.error):
             for line in self.rfile:
                 if line.startswith(b"*"):
                     words = [self.rfile.read(int(self.rfile.readline()[1:]) + 2)[:-2]
                              for _ in range(int(line[1:]))]
-                    self.wfile.write(self.server.answer(words))
+                    answer = self.server.answer(words)
+                    if words[0] == b"EXEC":
+                        answer, queued = b"*%d\r\n" % len(queued) + b"".join(queued), None
+                    elif queued is not None:
+                        queued.append(answer)
+                        answer = b"+QUEUED\r\n"
+                    elif words[0] == b"MULTI":
+                        queued = []
+                    self.wfile.write(answer)

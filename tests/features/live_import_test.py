@@ -412,7 +412,7 @@ class ImportTest(Case):
         self.follow(source)
         self.await_sync(source)
         run(source, "ARSET", "odd", 0, "x")
-        self.await_alarm("import_failed", "'ARSET odd'")
+        self.await_alarm("import_failed", "'odd' in database 0 again: its type is not supported")
         self.follow(source, "FLUSH")
         self.await_alarm("import_failed", "the key 'odd' in database 0 is not supported: array")
 

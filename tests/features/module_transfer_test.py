@@ -1,7 +1,9 @@
 """JSON documents and Bloom filters in imports, exports, MIGRATE, `metaStore compare` and HTTP."""
 
+import contextlib
 import http.client
 import json
+import re
 import struct
 import subprocess
 import unittest
@@ -51,10 +53,10 @@ class ImportTest(Case):
         return self.tool("import", "-", *flags, "--url", address(self.node), code=code, stdin=data)
 
     def follow(self, source):
-        """Returns INFO replication when the import has failed or has reached the key `done`."""
+        """Returns INFO replication when the import has failed or has all of the stream."""
         def has_ended():
-            info = self.call("INFO replication").decode()
-            return f"port={source.port},state=failed" in info or self.call("EXISTS done")
+            states = f"port={source.port},state=(failed|streaming,offset={len(source.stream)},)"
+            return re.search(states, self.call("INFO replication").decode())
 
         with source:
             self.call("REPLICAOF", servers.HOST, source.port, "FLUSH")
@@ -74,35 +76,144 @@ class ImportTest(Case):
         self.assertIn('of the index "people"', output)
         self.assert_imported()
 
-    def test_a_live_import_applies_the_same_and_logs_the_indexes(self):
-        for options in (DEFAULT_OPTIONS, None):
-            self.setUp()
-            info = self.follow(Source(rdb_file(VALUES, True), *COMMANDS, options=options))
-            self.assertNotIn("failed", info)
-            self.assert_imported()
-        for warning in ("ft_index0", 'of the index "people"', "the default bf-* options"):
-            self.assertIn(warning, self.node.output.read_text())
+    def test_a_live_import_applies_the_same(self):
+        info = self.follow(Source(rdb_file(VALUES, True), *COMMANDS))
+        self.assertIn("recopied_keys=0", info)
+        self.assert_imported()
 
-    def test_a_live_import_stops_at_filters_that_would_differ(self):
-        empty, other = rdb_file({}), {**DEFAULT_OPTIONS, "bf-initial-size": "1000"}
+    def test_a_live_import_stops_at_what_it_can_neither_run_nor_copy(self):
+        empty = rdb_file({})
         for source, error in (
                 (Source(rdb_file({"v": VALKEY_FILTER})), "module type bloomfltr"),
                 (Source(empty, "BF.LOAD v bits"), "a Bloom filter of Valkey"),
                 (Source(empty, "BF.INSERT v SEED s ITEMS a"), "a Bloom filter of Valkey"),
-                (Source(empty, "BF.ADD v a", options=other), 'bf-initial-size is "1000"'),
+                (Source(empty, "EVAL return 1 k"), "keys that it does not name"),
                 (Source(empty, "FT._DROPINDEXIFX people DD"), "is not supported")):
             self.assertIn(error, self.follow(source))
             self.assertEqual(self.call("DBSIZE"), 0)
 
-    def test_migrate_names_the_indexes_and_refuses_other_filter_defaults(self):
-        def migrate(options, code):
-            with Source(rdb_file(VALUES), options=options) as source:
-                return self.tool("migrate", address(source), address(self.node), "--no-cutover",
-                                 "--no-compare", code=code)
+    def test_new_filters_are_copied_from_a_source_with_other_or_unknown_defaults(self):
+        self.call("BF.INSERT f CAPACITY 1000 ITEMS a")
+        dump = self.call("DUMP f")
+        commands = ("BF.ADD filter b", "BF.ADD f a", "BF.INSERT g ITEMS a", "BF.RESERVE h 0.1 5")
+        for options in ({**DEFAULT_OPTIONS, "bf-initial-size": "1000"}, None):
+            info = self.follow(Source(rdb_file(VALUES), *commands, "SET done 1", options=options,
+                                      dumps=dict.fromkeys("fgh", dump)))
+            self.assertIn("recopied_keys=3", info)
+            self.assertEqual([self.call("DUMP", key) for key in "fgh"], [dump] * 3)
+            self.assertEqual(self.call("BF.EXISTS filter b"), 1)
 
-        self.assertIn('bf-error-rate is "0.001"', migrate({"bf-error-rate": "0.001"}, 1))
-        self.assertEqual(self.call("DBSIZE"), 0)
-        self.assertIn('the search index "people" is not copied', migrate(DEFAULT_OPTIONS, 0))
+    def test_json_commands_follow_the_rules_of_the_source(self):
+        commands = ('JSON.SET cart $ {"tea":1}', "JSON.DEL cart $.tea",
+                    'JSON.SET form $ ["x",true,2]', "JSON.CLEAR form $[*]",
+                    'JSON.MERGE new $ {"a":1}', "SET done 1")
+        kept, cleared = b'["x",true,0]', b'["",false,0]'
+        for name, server, writer, expected in (
+                ("redis-8.8", "module:name=ReJSON,ver=80800", "redis-ver 8.8.0", [None, kept]),
+                ("redis-8.0", "redis_version:8.2.1", "redis-ver 8.2.1", [None, kept]),
+                ("redis-stack", "module:name=ReJSON,ver=20809", "redis-ver 7.4.2", [b"{}", kept]),
+                ("valkey", "valkey_version:9.1.0", "valkey-ver 9.1.0", [b"{}", cleared])):
+            for run in (lambda: self.follow(Source(rdb_file({}), *commands, server=server)),
+                        lambda: self.load(rdb_file({}, writer=writer.split()) + packed(*commands)),
+                        lambda: self.load(packed(*commands), "--source-rules", name)):
+                self.setUp()
+                run()
+                self.assertEqual(self.call("JSON.MGET cart form new ."), expected + [b'{"a":1}'])
+        self.assertIn("does not name its server", self.load(packed(*commands), "--dry-run"))
+        self.assertIn("must be redis-8.8", self.load(b"", "--source-rules", "other", code=2))
+
+    def test_the_rules_of_the_source_outrank_those_of_the_cluster_until_the_cutover(self):
+        self.call("CONFIG SET module-rules 0.3.0")
+        self.addCleanup(self.call, "CONFIG SET module-rules redis-8.8")
+        self.follow(Source(rdb_file({}), 'JSON.MERGE a $ {"x":null}', "SET done 1"))
+        self.call("REPLICAOF NO ONE FORCE")
+        self.call("JSON.MERGE b $", '{"x":null}')
+        self.assertEqual(self.call("JSON.MGET a b ."), [b'{"x":null}', b"{}"])
+
+    def test_a_document_is_copied_where_the_rule_of_the_source_is_not_known(self):
+        self.call("JSON.SET d $", '"copied"')
+        dumps = {"d": self.call("DUMP d")}
+        start = 'JSON.SET d $ {"l":[{"t":[1,2],"b":true}],"o":{}}'
+        older = ("JSON.DEL d $.l[?(@.t[*]==1)]", "JSON.DEL d $.l[?(@.b>false)]",
+                 "JSON.DEL d $.l[-5]", "JSON.MERGE d $.o null", 'JSON.MERGE d $.p {"a":null}',
+                 "JSON.MSET d $.o 1 d $.l 2", "JSON.SET d $.*.new 1")
+        valkey = ("JSON.ARRTRIM d $.l -1 -1", "JSON.SET d $..b 1")
+        known = ("JSON.DEL d $.l[?(@.b==false)]", 'JSON.MERGE d $ {"o":null}')
+        for server, commands, copies in (("redis_version:8.2.1", older, 1),
+                                         ("valkey_version:9.1.0", valkey, 1),
+                                         ("redis_version:7.4.0", valkey + known, 0)):
+            for command in commands:
+                info = self.follow(Source(rdb_file({}), start, command, "SET done 1",
+                                          server=server, dumps=dumps))
+                self.assertIn(f"recopied_keys={copies}", info, command)
+                self.assertEqual(self.call("JSON.GET d") == b'"copied"', copies, command)
+        self.assertIn("it is not known what this command does",
+                      self.load(packed(start, older[0]), "--source-rules", "redis-stack",
+                                "--dry-run", code=1))
+
+    def test_index_commands_run_or_are_reported_and_keep_the_documents(self):
+        commands = ("HSET h t x n 1", "FT._CREATEIFNX a SCHEMA t TAG", "FT.CREATE b SCHEMA t TAG",
+                    "FT.CREATE c SCHEMA t TAG", "FT._DROPINDEXIFX b _FORCEKEEPDOCS",
+                    "FT._DROPIFX c KEEPDOCS", "_FT._DROPINDEXIFX never _FORCEKEEPDOCS",
+                    "FLUSHALL", "HSET h t x n 1", "_FT.CREATE a SCHEMA n NUMERIC",
+                    "FT.CREATE d SCHEMA t TAG", "FT._DROPINDEXIFX d _FORCEKEEPDOCS",
+                    "FT.INTERNAL_UPDATE a entry header", "FT.NEWER a",
+                    "MULTI", "FT.CREATE a SCHEMA g GEOSHAPE", "SET done 1", "EXEC")
+        info = self.follow(Source(rdb_file({}), *commands))
+        self.assertRegex(info, "refusals=3\r\nimport_index_refusal0:.*'FT.CREATE a'.*GEOSHAPE")
+        self.assertIn("'FT.NEWER a'", self.node.output.read_text())
+        self.assertEqual(self.call("FT._LIST"), [b"a"])
+        self.assertEqual(self.call("FT.SEARCH a", "@n:[1 1]", "NOCONTENT"), [1, b"h"])
+        self.assertIn("2 keys", self.load(packed(*commands), "--dry-run"))
+
+    def test_existing_indexes_are_created_as_ft_create_would(self):
+        def described(kind, *attributes, more=()):
+            return ["index_options", [], "index_definition",
+                    ["key_type", kind, "prefixes", ["t", "u"], "default_score", "0.5",
+                     "score_field", "__score"], "attributes",
+                    [["identifier", path, "attribute", name, "type", *rest]
+                     for path, name, *rest in attributes], *more]
+
+        def outcome(name):
+            if name.encode() not in self.call("FT._LIST"):
+                return None
+            reply = self.call("FT.INFO", name)
+            info = dict(zip(reply[::2], reply[1::2]))
+            return [info.get(part) for part in (b"index_definition", b"attributes",
+                                                b"stopwords_list")]
+
+        vector = ("algorithm", "HNSW", "data_type", "FLOAT32", "dim", 4, "distance_metric", "L2",
+                  "M", 8, "ef_construction", 100)
+        cases = {
+            "json": (described("JSON", ("$.n", "n", "NUMERIC", "SORTABLE"),
+                               ("$.t", "t", "TAG", "SEPARATOR", "", "CASESENSITIVE")),
+                     "JSON", "SCHEMA $.n AS n NUMERIC SORTABLE $.t AS t TAG CASESENSITIVE"),
+            "hash": (described("HASH", ("type", "type", "TAG", "SEPARATOR", "|"),
+                               more=("stopwords_list", ["a"])),
+                     "HASH", "STOPWORDS 1 a SCHEMA type TAG SEPARATOR |"),
+            "rich": (described("HASH", ("t", "t", "TEXT", "WEIGHT", "2", "SORTABLE", "NOSTEM"),
+                               ("g", "g", "GEO"), ("v", "v", "VECTOR", *vector)),
+                     "HASH", "SCHEMA t TEXT WEIGHT 2 NOSTEM SORTABLE g GEO v VECTOR HNSW 10 TYPE "
+                             "FLOAT32 DIM 4 DISTANCE_METRIC L2 M 8 EF_CONSTRUCTION 100"),
+            "shape": (described("HASH", ("s", "s", "GEOSHAPE")), "HASH", "SCHEMA s GEOSHAPE")}
+        for name, (_, kind, rest) in cases.items():
+            with contextlib.suppress(redis.ResponseError):
+                self.call(f"FT.CREATE {name} ON {kind} PREFIX 2 t u SCORE 0.5 {rest}")
+        expected = list(map(outcome, cases))
+        self.setUp()
+        info = self.follow(Source(rdb_file(VALUES, True), "SET done 1",
+                                  indexes={name: case[0] for name, case in cases.items()}))
+        self.assertEqual(list(map(outcome, cases)), expected)
+        self.assertIn("'FT.CREATE shape'", info)
+        self.assertEqual(self.call("FT.SEARCH json", "@n:[1 1]", "NOCONTENT"), [1, b"text"])
+
+    def test_migrate_warns_of_missing_indexes_and_other_filter_defaults(self):
+        with Source(rdb_file(VALUES), options={"bf-error-rate": "0.001"},
+                    indexes={"people": []}) as source:
+            output = self.tool("migrate", address(source), address(self.node), "--no-cutover",
+                               "--no-compare")
+        self.assertIn('bf-error-rate is "0.001"', output)
+        self.assertIn('the target lacks the search index "people"', output)
         self.assertEqual(self.call("DBSIZE"), 3)
 
     def test_unsupported_values_are_named_and_later_commands_do_not_revive_them(self):
@@ -150,6 +261,22 @@ class TwoClustersTest(Case):
         self.assertEqual(json.loads(self.there("JSON.GET large")), json.loads(self.large))
         self.assertEqual(self.there("BF.MEXISTS wide", *range(1000)), [1] * 1000)
         self.assertGreater(self.there("TTL small"), 0)
+
+    def test_a_live_import_from_a_cluster_with_other_rules_is_an_equal_copy(self):
+        self.call("CONFIG SET standby-target redis-8.8 standby-modules yes")
+        self.addCleanup(self.call, "CONFIG SET module-rules redis-8.8")
+        self.addCleanup(self.there, "CONFIG SET module-rules redis-8.8")
+        self.addCleanup(self.there, "REPLICAOF NO ONE FORCE")
+        self.call("FT.CREATE i ON JSON PREFIX 1 small SCHEMA $.a AS a NUMERIC $.b.d AS d TAG")
+        self.there("REPLICAOF", servers.HOST, self.node.port, "FLUSH")
+        until(lambda: b"state=streaming" in self.there("INFO replication"))
+        for ours, theirs in (("0.3.0", "redis-8.8"), ("redis-8.8", "0.3.0")):
+            self.call("CONFIG SET module-rules", ours)
+            self.there("CONFIG SET module-rules", theirs)
+            self.call("JSON.MERGE", ours, "$", '{"x":null}')
+            until(lambda: self.there("EXISTS", ours))
+        self.compare()
+        self.assertEqual(self.there("FT.SEARCH i", "@d:{x}", "NOCONTENT"), [1, b"small"])
 
     def test_an_export_imports_as_an_equal_copy(self):
         path = self.running.directory / "dump.rdb"

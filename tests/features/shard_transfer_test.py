@@ -257,6 +257,15 @@ class LiveTest(ShardCase):
         self.assertEqual([run(node, "FCALL", "one", 0) for node in self.nodes], [1, 1])
         self.assertEqual(compare(source, self.node)[0], 0)
 
+    def test_each_shard_copies_its_keys_of_an_unknown_command(self):
+        source, (a, b) = self.source("--rename-command", "MSET", "NEWMSET"), map(self.tag, (0, 1))
+        self.follow_all(source)
+        self.await_all(source)
+        script(source, f"NEWMSET {a} 1 {b} 2; INCR {a}")
+        self.await_all(source)
+        self.assertEqual(self.sizes(), [1, 1])
+        self.assertEqual(compare(source, self.node)[0], 0)
+
     def test_what_shards_cannot_follow_stops_the_import(self):
         source, (a, b) = self.source(), map(self.tag, (0, 1))
         for commands, cause in [(f"MULTI; SET {a}2 1; RENAME {a} {b}; EXEC", "several shards"),

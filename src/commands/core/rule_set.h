@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 #include "engine/core/cluster_settings.h"
 #include "engine/core/machine_version.h"
@@ -14,6 +15,16 @@ enum class RuleSet : uint8_t {
   kVersion10,  // log entries from before engine::kRuleSets, with all their faults
   kRelease03,  // what the manual of 0.3.0 documented, and otherwise Redis 8.8
   kRedis88,
+  // Only for the commands of an import's source. The log stores these numbers.
+  kRedis80,     // up to 8.6
+  kRedisStack,  // RedisJSON before 8.0
+  kValkey,
+  kCount,
+};
+
+// Attached to the Txn. It is set while an import runs a command of its source.
+struct SourceRules {
+  std::optional<RuleSet> set;
 };
 
 // For reads. It reads records, so call it only where the rules differ.
@@ -28,6 +39,7 @@ inline RuleSet RuleSetOf(const engine::View& view) {
 
 inline RuleSet RuleSetOf(const engine::Txn& txn) {
   if (txn.machine_version() < engine::kRuleSets) return RuleSet::kVersion10;
+  if (const std::optional<RuleSet> set = txn.Attached<SourceRules>().set) return *set;
   const bool is_redis = engine::SettingsOf(txn).module_rules == "redis-8.8";
   return is_redis ? RuleSet::kRedis88 : RuleSet::kRelease03;
 }

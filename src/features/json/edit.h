@@ -22,6 +22,7 @@ class Edit {
 
   const Path& path() const { return path_; }
   const Rules& rules() const { return work_->rules(); }
+  Work* work() const { return work_; }
   WritableDocument& document() { return document_; }
 
   enum class Nested : uint8_t {

@@ -85,6 +85,9 @@ class Work {
   uint64_t steps() const { return steps_; }
   // For a read, the first call reads records, so ask only where the rules differ.
   const Rules& rules();
+  // Like rules(), for a case that some sources of an import decide in an unknown way. It throws
+  // then.
+  const Rules& KnownRules(bool Rules::*is_unknown = &Rules::has_unknown_edges);
   void set_rules(const Rules& rules) { rules_ = &rules; }
 
   void Charge(uint64_t steps, uint64_t bytes = 0) {

@@ -141,7 +141,7 @@ Selection Filters::Select(const Condition& condition, const Operand& operand,
     ++selection.count;
     if (!is_compared) return false;
     if (selection.count > 1) {
-      if (!match.work()->rules().compares_any_match) {
+      if (!match.work()->KnownRules().compares_any_match) {
         selection.count = 0;
         return false;
       }
@@ -192,6 +192,8 @@ bool Filters::Compare(const Condition& condition, const Value& left, const Value
     const Result<Regex> pattern = Regex::Compile(right.String(), work);
     return pattern.ok() && pattern->Search(left.String(), work);
   }
+  const bool tests_equality =
+      condition.type == Condition::kEqual || condition.type == Condition::kNotEqual;
   std::partial_ordering order = std::partial_ordering::unordered;
   if (IsNumber(left.kind()) && IsNumber(right.kind())) {
     order = CompareNumbers(left.text(), right.text());
@@ -200,7 +202,7 @@ bool Filters::Compare(const Condition& condition, const Value& left, const Value
   } else if (Equal(left, right)) {
     order = std::partial_ordering::equivalent;
   } else if (left.kind() == Kind::kBoolean && right.kind() == Kind::kBoolean &&
-             work->rules().orders_booleans) {
+             (tests_equality ? work->rules() : work->KnownRules()).orders_booleans) {
     order = left.Boolean() ? std::partial_ordering::greater : std::partial_ordering::less;
   }
   if (condition.type == Condition::kLess) return std::is_lt(order);

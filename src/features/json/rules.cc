@@ -12,6 +12,13 @@ namespace {
 
 using commands::RuleSet;
 
+// With these rules, a command either changes what it did on any of the older servers, or fails.
+constexpr Rules OlderServer(Rules rules) {
+  rules.has_unsigned_integers = rules.keeps_negative_zero = rules.refuses_wildcard_additions = true;
+  rules.mset_resolves_first = rules.has_format_option = rules.has_unknown_edges = true;
+  return rules;
+}
+
 constexpr std::pair<RuleSet, Rules> kRuleRows[] = {
     {RuleSet::kVersion10, {}},
     {RuleSet::kRelease03,
@@ -32,6 +39,11 @@ constexpr std::pair<RuleSet, Rules> kRuleRows[] = {
       .refuses_wildcard_additions = true,
       .mset_resolves_first = true,
       .has_format_option = true}},
+    {RuleSet::kRedis80, OlderServer({})},
+    {RuleSet::kRedisStack, OlderServer({.keeps_emptied_documents = true})},
+    {RuleSet::kValkey,
+     OlderServer(
+         {.keeps_emptied_documents = true, .clears_scalars = true, .has_unknown_updates = true})},
 };
 
 }  // namespace
@@ -46,6 +58,11 @@ Work::Work(commands::ReadContext& ctx) : Work(&ctx.view()) { rules_ = nullptr; }
 
 Work::Work(commands::WriteContext& ctx) : Work(&ctx.txn()) {
   rules_ = &RulesOf(commands::RuleSetOf(ctx.txn()));
+}
+
+const Rules& Work::KnownRules(bool Rules::*is_unknown) {
+  if (!(rules().*is_unknown)) return *rules_;
+  throw LimitReached{Error("ERR it is not known what this command does on the source's server")};
 }
 
 const Rules& Work::rules() {

@@ -32,6 +32,16 @@ struct Rules {
   bool mset_resolves_first = false;
   // FORMAT is an option of GET and ARRPOP. Otherwise it is a path.
   bool has_format_option = false;
+  // DEL keeps the key of a document that it leaves as `{}` or `[]`.
+  bool keeps_emptied_documents = false;
+  // CLEAR also empties strings and sets booleans to false.
+  bool clears_scalars = false;
+
+  // The rest says what is not known of a server. A command that depends on it fails.
+  // The rules above about filters, negative indexes, MERGE and MSET.
+  bool has_unknown_edges = false;
+  // What SET adds below a wildcard, and what negative bounds mean to ARRTRIM.
+  bool has_unknown_updates = false;
 };
 
 const Rules& RulesOf(commands::RuleSet set);

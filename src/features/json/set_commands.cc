@@ -68,6 +68,7 @@ Result<bool> Add(Edit& edit, const Text& text) {
 // Returns whether anything was set.
 Result<bool> SetMatches(Edit& edit, const Text& text, const SetOptions& options) {
   WritableDocument& document = edit.document();
+  if (!edit.path().IsSingular()) edit.work()->KnownRules(&Rules::has_unknown_updates);
   bool found = false;
   if (document.exists()) {
     RETURN_IF_ERROR(edit.ChangeMatches(Edit::Nested::kSkip, [&](const Location&, size_t) {
@@ -94,6 +95,7 @@ Status ResolveRepeatedKeys(WriteContext& ctx, Args args, Work* work, EarlyMatche
   for (size_t i = 1; i < args.size(); i += 3) {
     MemoryBudget::HoldElement(0);
     if (seen.insert(args[i]).second) continue;
+    work->KnownRules();
     Edit edit(ctx, args[i], work);
     RETURN_IF_ERROR(edit.Open(args[i + 1]));
     if (edit.path().IsRoot()) continue;
@@ -224,12 +226,13 @@ Status Merge(WriteContext& ctx, Args args, resp::Writer& reply) {
       found = true;
       document.RequireDepth(text->depth);
       Location location = match;
-      const bool stores_null = patch.kind() == Kind::kNull && work.rules().merge_stores_nulls;
+      const bool stores_null = patch.kind() == Kind::kNull && work.KnownRules().merge_stores_nulls;
       stores_null ? document.Replace("null") : MergeInto(document, &location, patch);
       return Status::Ok();
     }));
   }
   if (found) return ReplyWhetherSet(edit, true, "json.merge", reply);
+  if (text->canonical.find("null") != std::string::npos) work.KnownRules();
   if (work.rules().merge_stores_nulls)
     return ReplyWhetherSet(edit, Add(edit, *text), "json.merge", reply);
   if (patch.kind() == Kind::kNull && document.exists()) {
@@ -255,8 +258,9 @@ Status Del(WriteContext& ctx, Args args, resp::Writer& reply) {
   }
   reply.Integer(deleted);
   if (deleted == 0) return Status::Ok();
-  edit.path().IsRoot() || IsEmptyContainer(document.root()) ? edit.DeleteKey("json.del")
-                                                            : edit.Save("json.del");
+  const bool deletes_key = edit.path().IsRoot() || (!work.rules().keeps_emptied_documents &&
+                                                    IsEmptyContainer(document.root()));
+  deletes_key ? edit.DeleteKey("json.del") : edit.Save("json.del");
   return Status::Ok();
 }
 
@@ -274,6 +278,9 @@ Status Clear(WriteContext& ctx, Args args, resp::Writer& reply) {
     if (IsNumber(kind) ? value.Number() != 0 : IsContainer(kind) && !IsEmptyContainer(value)) {
       ++cleared;
       document.Replace(IsNumber(kind) ? "0" : kind == Kind::kArray ? "[]" : "{}");
+    } else if (work.rules().clears_scalars && (kind == Kind::kString || kind == Kind::kBoolean)) {
+      ++cleared;
+      document.Replace(kind == Kind::kString ? "\"\"" : "false");
     }
     return Status::Ok();
   }));

@@ -231,6 +231,7 @@ Status ArrTrim(WriteContext& ctx, Args args, resp::Writer& reply) {
   const Result<int64_t> stop = commands::ParseInteger(args[4]);
   if (!start.ok() || !stop.ok()) return Status(Code::kNotInteger);
   Work work(ctx);
+  if (*start < 0 || *stop < 0) work.KnownRules(&Rules::has_unknown_updates);
   const auto change = [&](WritableDocument& document) -> Result<Outcome> {
     const auto size = static_cast<int64_t>(document.value().Size());
     const auto from_start = [size](int64_t i) {

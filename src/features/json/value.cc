@@ -205,7 +205,7 @@ bool Children::MoveToRow(uint64_t index) {
 bool Children::MoveTo(int64_t index) {
   if (container_.split() && !cursor_) OpenRows();
   if (index < 0) index += static_cast<int64_t>(cursor_ ? size_ : container_.Size());
-  if (index < 0 && !container_.work()->rules().clamps_indexes) return false;
+  if (index < 0 && !container_.work()->KnownRules().clamps_indexes) return false;
   const auto wanted = static_cast<uint64_t>(std::max<int64_t>(index, 0));
   if (container_.split()) return MoveToRow(wanted);
   if (wanted + 1 < passed_) passed_ = 0;

@@ -2,6 +2,7 @@
 #include "features/migration/cli/transfer/import.h"
 
 #include <csignal>
+#include <utility>
 
 #include "cli/subcommands/command_line.h"
 #include "cli/subcommands/server_flags.h"
@@ -18,6 +19,12 @@ constexpr char kUsage[] =
     "Loads an RDB file, an AOF or an appendonlydir of Redis or Valkey into a running cluster;\n"
     "- is standard input. Nothing is sent until all of the input has been validated.\n"
     "Exit code 0: imported. 1: failed or incomplete. 2: bad options.\n";
+
+constexpr std::pair<std::string_view, commands::RuleSet> kRuleNames[] = {
+    {"redis-8.8", commands::RuleSet::kRedis88},
+    {"redis-8.0", commands::RuleSet::kRedis80},
+    {"redis-stack", commands::RuleSet::kRedisStack},
+    {"valkey", commands::RuleSet::kValkey}};
 
 int RunImport(CommandLine* line) {
   transfer::ImportOptions options;
@@ -39,11 +46,20 @@ int RunImport(CommandLine* line) {
             "leave out the commands of an AOF that fail or are unknown");
   line->Add("--ignore-checksum", Into(&options.ignore_checksum),
             "load an RDB file whose checksum is wrong; values may be damaged");
+  std::string rules;
+  line->Add("--source-rules NAME", Into(&rules),
+            "for JSON in an AOF: redis-8.8, redis-8.0, redis-stack or valkey");
   line->Add("--temp-dir DIR", Into(&options.temp_dir),
             "holds a copy of the data meanwhile ($TMPDIR, or /var/tmp)");
   ServerFlags server(line);
   if (const auto exit_code = line->Parse()) return *exit_code;
   if (options.path.empty()) return line->Refuse("PATH is required");
+  for (const auto& [name, set] : kRuleNames) {
+    if (name == rules) options.rules = set;
+  }
+  if (!rules.empty() && !options.rules) {
+    return line->Refuse("--source-rules must be redis-8.8, redis-8.0, redis-stack or valkey");
+  }
   const Result<client::Endpoint> endpoint = server.Resolve();
   if (!endpoint.ok()) return line->Refuse(endpoint.status().message());
   options.endpoint = *endpoint;

@@ -137,7 +137,7 @@ Status CatchUp(const Node& node, const Import& started, size_t source) {
     const bool is_broken = progress.link == LinkState::kDown && !progress.error.empty();
     const bool is_final = end.ok() ? end->replication_id == progress.replication_id : is_broken;
     const uint64_t wanted = end.ok() ? end->offset : progress.source_offset;
-    if (is_final && progress.offset >= wanted) {
+    if (is_final && progress.SettledOffset() >= wanted) {
       if (!end.ok()) log::warn("cutting over from {} although {}", name, Printable(unknown_end));
       return Status::Ok();
     }
@@ -146,7 +146,7 @@ Status CatchUp(const Node& node, const Import& started, size_t source) {
     return Refusal(
         "TRYAGAIN", name,
         fmt::format("the import has not caught up ({}, offset {} of {})", progress.Phase(),
-                    progress.offset, std::max(progress.offset, wanted)));
+                    progress.SettledOffset(), std::max(progress.offset, wanted)));
   }
 }
 

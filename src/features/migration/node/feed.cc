@@ -26,7 +26,9 @@ Result<Progress> Feed::Attach(uint64_t generation) {
       log_->Submit(EncodeRequest(Request::kAttach, generation, source_, token_)), cancelled_);
   if (!reply.ok()) return Ended();
   Progress progress = Progress::Decode(reply->text).value();
-  committed_offset_ = open_offset_ = progress.offset;
+  open_offset_ = progress.offset;
+  committed_offset_ = progress.SettledOffset();
+  has_stale_keys_ = !progress.stale.offsets.empty();
   return progress;
 }
 
@@ -72,9 +74,12 @@ Result<uint64_t> Feed::Receive(const Message& oldest) {
   calls_.pop_front();
   if (cancelled_()) return Ended();
   RETURN_IF_ERROR(reply.status());
-  const auto applied = static_cast<uint64_t>(reply->integer);
+  has_stale_keys_ = !reply->children.empty();
+  const auto applied =
+      static_cast<uint64_t>((has_stale_keys_ ? reply->children[0] : *reply).integer);
   if (applied >= oldest.end) {
-    committed_offset_ = end_offsets_.front();
+    committed_offset_ =
+        has_stale_keys_ ? static_cast<uint64_t>(reply->children[1].integer) : end_offsets_.front();
     end_offsets_.pop_front();
   }
   return applied;

@@ -33,8 +33,9 @@ class Feed final : private ResendWindow {
   Status Drain();
 
   bool idle() const { return open_.bytes.empty() && messages() == 0; }
-  // The replication offset that a majority has stored.
+  // The replication offset up to which a majority has stored every write.
   uint64_t committed_offset() const { return committed_offset_; }
+  bool has_stale_keys() const { return has_stale_keys_; }
 
  private:
   Status Submit();
@@ -51,6 +52,7 @@ class Feed final : private ResendWindow {
   std::deque<uint64_t> end_offsets_;  // of the messages in the window
   std::deque<replica::LogAccess::Pending> calls_;
   uint64_t committed_offset_ = 0;
+  bool has_stale_keys_ = false;
 };
 
 }  // namespace metastore::follow

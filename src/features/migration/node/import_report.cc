@@ -35,7 +35,7 @@ std::vector<std::string> ImportInfoLines(const follow::Import& current, int64_t 
   for (const Progress& progress : current.progress) {
     up &= progress.Phase() == "streaming";
     loading |= progress.Phase() == "loading";
-    offset += progress.offset;
+    offset += progress.SettledOffset();
     updated_ms = std::min(updated_ms, progress.updated_ms);
   }
   std::vector<std::string> lines = {
@@ -56,17 +56,22 @@ std::vector<std::string> ImportInfoLines(const follow::Import& current, int64_t 
   };
   for (size_t i = 0; i < current.progress.size(); ++i) {
     const Progress& progress = current.progress[i];
-    lines.push_back(
-        fmt::format("import_source{}:host={},port={},state={},offset={},lag_bytes={},snapshots={},"
-                    "snapshot_keys={},snapshot_read_bytes={},snapshot_total_bytes={}",
-                    i, current.plan.sources[i].host, current.plan.sources[i].port, progress.Phase(),
-                    progress.offset, progress.lag_bytes, progress.snapshots, progress.snapshot_keys,
-                    progress.snapshot_read_bytes, progress.snapshot_total_bytes));
-    if (progress.error.empty()) continue;
-    std::string error = progress.error;
-    // Clients parse a value that contains '=' as a list of fields.
-    std::replace(error.begin(), error.end(), '=', '?');
-    lines.push_back(fmt::format("import_error{}:{}", i, error));
+    lines.push_back(fmt::format(
+        "import_source{}:host={},port={},state={},offset={},lag_bytes={},snapshots={},"
+        "snapshot_keys={},snapshot_read_bytes={},snapshot_total_bytes={},"
+        "stale_keys={},recopied_keys={},index_refusals={}",
+        i, current.plan.sources[i].host, current.plan.sources[i].port, progress.Phase(),
+        progress.SettledOffset(), progress.lag_bytes, progress.snapshots, progress.snapshot_keys,
+        progress.snapshot_read_bytes, progress.snapshot_total_bytes, progress.stale.offsets.size(),
+        progress.recopied_keys, progress.index_refusals));
+    const auto add = [&](std::string_view name, std::string text) {
+      // Clients parse a value that contains '=' as a list of fields.
+      std::replace(text.begin(), text.end(), '=', '?');
+      if (!text.empty()) lines.push_back(fmt::format("import_{}{}:{}", name, i, text));
+    };
+    add("error", progress.error);
+    add("recopy_cause", progress.stale_cause);
+    add("index_refusal", progress.index_refusal);
   }
   return lines;
 }
@@ -99,7 +104,7 @@ void ImportMetrics(const follow::Import& current, Metrics& text) {
   gauge("import_streaming", "1 while the command stream of a REPLICAOF source is applied.",
         [](const follow::Progress& progress) { return progress.Phase() == "streaming"; });
   gauge("import_offset_bytes", "Replication offset applied from the source.",
-        [](const follow::Progress& progress) { return progress.offset; });
+        [](const follow::Progress& progress) { return progress.SettledOffset(); });
   gauge("import_lag_bytes", "Bytes that the source is ahead; -1: unknown.",
         [](const follow::Progress& progress) { return progress.lag_bytes; });
   gauge("import_snapshot_keys", "Keys loaded from the source's latest snapshot.",
@@ -121,7 +126,7 @@ Table LiveImport(const std::optional<follow::Import>& current) {
         {std::string(progress.Phase()), progress.error.empty() ? "accent" : "bad"},
         snapshot,
         {Count(progress.snapshot_keys)},
-        {Count(progress.offset)},
+        {Count(progress.SettledOffset())},
         {progress.lag_bytes < 0 ? "unknown" : Bytes(static_cast<uint64_t>(progress.lag_bytes))},
     });
   }

@@ -9,7 +9,9 @@
 #include "base/parse.h"
 #include "features/migration/node/feed.h"
 #include "features/migration/node/module_commands.h"
+#include "features/migration/node/recopier.h"
 #include "features/migration/node/snapshot_reader.h"
+#include "features/migration/node/source_indexes.h"
 #include "features/migration/node/standby/source.h"
 #include "features/migration/node/stream_decoder.h"
 #include "features/migration/state/slot_rules.h"
@@ -21,6 +23,8 @@ using std::chrono::milliseconds;
 using std::chrono::steady_clock;
 
 constexpr milliseconds kHeartbeatInterval(100);
+constexpr milliseconds kRecopyInterval(2);
+constexpr std::chrono::minutes kRecopyWarningInterval(1);
 constexpr milliseconds kProbeInterval(1000);
 constexpr milliseconds kFailedProbeInterval(10'000);
 constexpr std::chrono::minutes kFailedFilterCheckInterval(10);
@@ -41,6 +45,7 @@ class Attempt {
   Attempt(const Node& node, const Plan& plan, size_t source, const client::Cancelled& cancelled)
       : node_(node),
         plan_(plan),
+        source_index_(source),
         slots_(plan.sources[source].slots),
         kept_slots_(KeptSlots(*node.log->replica().NewView())),
         endpoint_(node.EndpointOf(plan, source)),
@@ -50,7 +55,8 @@ class Attempt {
                 Acknowledge();
                 return cancelled_();
               }),
-        emit_([this](const Step& step) { return feed_.Add(step); }) {}
+        emit_([this](const Step& step) { return feed_.Add(step); }),
+        recopier_(emit_) {}
 
   // Returns false if the import has failed and needs an operator.
   bool Run() {
@@ -98,8 +104,10 @@ class Attempt {
     std::vector<std::string> words;
     const bool has_id =
         SplitWords(*reply, &words) && words.size() >= 2 && words[1].size() == kReplicationIdBytes;
+    if (rules_) RETURN_IF_ERROR(emit_({Step::Kind::kRules, {}, static_cast<uint64_t>(*rules_)}));
     if (reply->starts_with("+CONTINUE") && progress_.copy == Copy::kComplete) {
-      RETURN_IF_ERROR(emit_({Step::Kind::kResume, has_id ? words[1] : progress_.replication_id}));
+      if (has_id) progress_.replication_id = words[1];
+      RETURN_IF_ERROR(emit_({Step::Kind::kResume, progress_.replication_id}));
     } else if (has_id && words.size() == 3 && words[0] == "+FULLRESYNC" &&
                ParseUint64(words[2], &progress_.offset)) {
       RETURN_IF_ERROR(LoadSnapshot(words[1]));
@@ -124,6 +132,7 @@ class Attempt {
     RETURN_IF_ERROR(accepted);
     source_->Send({"REPLCONF", "version", kValkeyVersion});
     RETURN_IF_ERROR(source_->Receive().status());  // Redis replies with an error
+    if (MachineVersion() >= engine::kRuleSets) RETURN_IF_ERROR(Identify());
     if (progress_.copy == Copy::kComplete) {
       source_->Send({"PSYNC", progress_.replication_id, std::to_string(progress_.offset + 1)});
     } else {
@@ -132,6 +141,17 @@ class Attempt {
     // The source counts a new replica as having acknowledged 0, which may be its own offset.
     source_->Send({"REPLCONF", "ACK", std::to_string(IneligibleOffset(0))});
     return ReadNonEmptyLine(source_.get());
+  }
+
+  Status Identify() {
+    const Result<resp::Value> info = source_->Call({"INFO"});
+    if (info.code() == Code::kReply)
+      return Status::IoError("the source refused INFO: " + info.status().message());
+    RETURN_IF_ERROR(info.status());
+    rules_ = transfer::RulesOfSource(info->text);
+    is_metastore_ = !client::InfoField(info->text, "metastore_version").empty();
+    is_cluster_ = client::InfoField(info->text, "cluster_enabled") == "1";
+    return Status::Ok();
   }
 
   Status LoadSnapshot(const std::string& replication_id) {
@@ -145,9 +165,21 @@ class Attempt {
     }
     log::info("loading a snapshot from {}", endpoint_.Name());
     phase_ = Phase::kSnapshot;
+    // These are newer than the snapshot, so the stream has every change that they lack.
+    if (rules_) RETURN_IF_ERROR(ConnectReader());
+    const Result<std::string> indexes =
+        rules_ ? ReadIndexDefinitions(reader_.get()) : std::string();
+    RETURN_IF_ERROR(indexes.status());
+    const EmitStep emit = [&](const Step& step) {
+      RETURN_IF_ERROR(emit_(step));
+      const bool is_empty = step.kind == Step::Kind::kPurge;
+      return is_empty && !indexes->empty() ? emit_({Step::Kind::kCommands, *indexes})
+                                           : Status::Ok();
+    };
     const Result<uint64_t> db =
-        ReadSnapshot(source_.get(), replication_id, slots_, emit_, MachineVersion(), kept_slots_);
+        ReadSnapshot(source_.get(), replication_id, slots_, emit, MachineVersion(), kept_slots_);
     RETURN_IF_ERROR(db.status());
+    progress_.replication_id = replication_id;
     progress_.db = *db;
     return emit_({Step::Kind::kEndSnapshot, {}, progress_.offset, progress_.db});
   }
@@ -160,15 +192,24 @@ class Attempt {
     options.machine_version = [this] { return MachineVersion(); };
     options.check_filter_defaults = [this] { return CheckFilterDefaults(); };
     options.kept_slots = kept_slots_;
-    StreamDecoder decoder(options, emit_);
+    if (rules_) options.ask_keys = [this](commands::Args args) { return AskKeys(args); };
+    StreamDecoder decoder(options, [this](const Step& step) {
+      RETURN_IF_ERROR(emit_(step));
+      progress_.offset = step.number;
+      return recopier_.OnOffset(step.number);
+    });
     auto heard_at = steady_clock::now();
     while (!cancelled_()) {
+      // After an upgrade, the next attempt identifies the source.
+      if (!rules_ && MachineVersion() >= engine::kRuleSets) break;
       Acknowledge();
       const Result<size_t> decoded = decoder.Decode(source_->buffered());
       RETURN_IF_ERROR(decoded.status());
       source_->Consume(*decoded);
       if (steady_clock::now() >= probe_at_) RETURN_IF_ERROR(Probe());
-      const Result<bool> heard = source_->FillWithin(feed_.idle() ? kHeartbeatInterval.count() : 0);
+      if (feed_.has_stale_keys() && recopier_.IsReady()) RETURN_IF_ERROR(Recopy());
+      const milliseconds wait = feed_.has_stale_keys() ? kRecopyInterval : kHeartbeatInterval;
+      const Result<bool> heard = source_->FillWithin(feed_.idle() ? wait.count() : 0);
       RETURN_IF_ERROR(heard.status());
       if (*heard) {
         heard_at = steady_clock::now();
@@ -181,6 +222,39 @@ class Attempt {
       }
     }
     return Status(Code::kUnavailable);
+  }
+
+  Status Recopy() {
+    RETURN_IF_ERROR(feed_.Drain());
+    const auto view = node_.log->replica().NewView();
+    const std::optional<Progress> current = ReadProgress(*view, source_index_);
+    if (!feed_.has_stale_keys() || !current || current->stale.offsets.empty()) return Status::Ok();
+    if (steady_clock::now() >= warn_at_) {
+      warn_at_ = steady_clock::now() + kRecopyWarningInterval;
+      log::warn("live import: {}; copying from {} again", current->stale_cause, endpoint_.Name());
+    }
+    // Its transactions cannot read the offset of its stream.
+    if (is_metastore_) return Status(Code::kBusy);
+    RETURN_IF_ERROR(ConnectReader());
+    RETURN_IF_ERROR(
+        recopier_.Fetch(reader_.get(), current->stale, progress_.replication_id, is_cluster_));
+    return recopier_.OnOffset(progress_.offset);
+  }
+
+  Result<resp::Value> AskKeys(commands::Args args) {
+    RETURN_IF_ERROR(ConnectReader());
+    std::vector<std::string_view> question = {"COMMAND", "GETKEYS"};
+    question.insert(question.end(), args.begin(), args.end());
+    return reader_->Call(question);
+  }
+
+  // The source may have closed a connection that was idle.
+  Status ConnectReader() {
+    const auto now = steady_clock::now();
+    if (now - std::exchange(read_at_, now) < kProbeInterval && reader_) return Status::Ok();
+    auto connected = client::Client::Connect(endpoint_, cancelled_);
+    if (connected.ok()) reader_ = std::move(*connected);
+    return connected.ok() ? Status::Ok() : Status::IoError(connected.status().message());
   }
 
   // Reports only committed offsets, so WAIT on the source implies durability here. During a
@@ -232,19 +306,21 @@ class Attempt {
     return ProbeSource(probe_.get(), slots_);
   }
 
-  // Only a source that writes Bloom filters is asked. One that does not answer is trusted, because
-  // managed services have no CONFIG, and a source that has died may have sent commands before.
+  // Only a source that writes Bloom filters is asked. Managed services have no CONFIG, so a source
+  // that does not answer is trusted if new filters cannot be copied from it.
   Status CheckFilterDefaults() {
-    if (steady_clock::now() < check_filters_at_) return Status::Ok();
+    if (steady_clock::now() < check_filters_at_) return filter_defaults_;
     Status asked = ConnectProbe();
     if (asked.ok()) {
       const Result<resp::Value> reply = probe_->Call({"CONFIG", "GET", transfer::kFilterOptions});
       check_filters_at_ = steady_clock::now() + kProbeInterval;
-      if (reply.ok()) return transfer::CheckFilterDefaults(*reply);
+      if (reply.ok()) return filter_defaults_ = transfer::CheckFilterDefaults(*reply);
       asked = reply.status();
     }
     probe_.reset();
     check_filters_at_ = steady_clock::now() + kFailedFilterCheckInterval;
+    filter_defaults_ = rules_ ? asked : Status::Ok();
+    if (rules_) return asked;
     log::warn("assuming that {} has the default {} options, which it did not report: {}",
               endpoint_.Name(), transfer::kFilterOptions, Printable(asked.message()));
     return Status::Ok();
@@ -252,23 +328,32 @@ class Attempt {
 
   const Node& node_;
   const Plan& plan_;
+  const size_t source_index_;
   const std::string_view slots_;  // of the source
   const std::optional<SlotSet> kept_slots_;
   const client::Endpoint endpoint_;
   const client::Cancelled& cancelled_;
   Feed feed_;
   const EmitStep emit_;
-  Progress progress_;  // where the stream starts
+  Recopier recopier_;
+  Progress progress_;                       // its position is that of the last step emitted
+  std::optional<commands::RuleSet> rules_;  // none before engine::kRuleSets
+  bool is_metastore_ = false;
+  bool is_cluster_ = false;
   Phase phase_ = Phase::kHandshake;
   bool has_streamed_ = false;
   // SHUTDOWN pauses writes until all replicas have acknowledged the exact offset.
   bool is_shutting_down_ = false;
   std::unique_ptr<client::Client> source_;
   std::unique_ptr<client::Client> probe_;
+  std::unique_ptr<client::Client> reader_;  // of keys and indexes
   Status write_status_;
+  Status filter_defaults_;
   uint64_t acknowledged_offset_ = 0;
   steady_clock::time_point heartbeat_at_;
   steady_clock::time_point probe_at_;
+  steady_clock::time_point read_at_;
+  steady_clock::time_point warn_at_;
   steady_clock::time_point check_filters_at_;
 };
 

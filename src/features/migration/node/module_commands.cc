@@ -3,31 +3,44 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <initializer_list>
+#include <cstdlib>
 #include <utility>
 
 #include "base/parse.h"
+#include "client/server_info.h"
 #include "rdb/rdb_format.h"
 
 namespace metastore::transfer {
 namespace {
 
 using commands::Args;
+using commands::RuleSet;
 
 constexpr std::string_view kIndexAdvice =
     "indexes are not imported, so create them with FT.CREATE afterwards";
 
-bool IsAnyOf(std::string_view word, std::initializer_list<std::string_view> names) {
-  return std::ranges::any_of(names, [word](auto name) { return EqualsIgnoreCase(word, name); });
+// The search module propagates variants of its commands that tolerate a repetition.
+constexpr std::pair<std::string_view, std::string_view> kIndexVariants[] = {
+    {"FT._CREATEIFNX", "FT.CREATE"},        {"FT._ALTERIFNX", "FT.ALTER"},
+    {"FT._ALIASADDIFNX", "FT.ALIASUPDATE"}, {"FT._ALIASDELIFX", "FT.ALIASDEL"},
+    {"FT._DROPINDEXIFX", "FT.DROPINDEX"},   {"FT._DROPIFX", "FT.DROP"}};
+
+std::string_view ClientNameOf(std::string_view name) {
+  name.remove_prefix(name.starts_with('_') ? 1 : 0);
+  for (const auto& [variant, plain] : kIndexVariants) {
+    if (EqualsIgnoreCase(name, variant)) return plain;
+  }
+  return name;
 }
 
-// The search module propagates variants of its commands that tolerate a repetition.
 bool DefinesIndex(Args args) {
-  const std::string_view name = args[0].substr(args[0].starts_with('_') ? 1 : 0);
-  // With DD it also deletes keys.
-  if (IsAnyOf(name, {"FT.DROPINDEX", "FT._DROPINDEXIFX"})) return args.size() == 2;
-  return IsAnyOf(name, {"FT.CREATE", "FT._CREATEIFNX", "FT.ALTER", "FT._ALTERIFNX", "FT.ALIASADD",
-                        "FT._ALIASADDIFNX", "FT.ALIASUPDATE", "FT.ALIASDEL", "FT._ALIASDELIFX"});
+  const std::string_view name = ClientNameOf(args[0]);
+  if (IsAnyOf(name, {"FT.DROPINDEX", "FT.DROP"})) {
+    return args.size() == 2 ? EqualsIgnoreCase(name, "FT.DROPINDEX")
+                            : IsAnyOf(args.back(), {"_FORCEKEEPDOCS", "KEEPDOCS"});
+  }
+  return NamesIndex(name) &&
+         !IsAnyOf(name, {"FT.ADD", "FT.SAFEADD", "FT.DEL", "FT.SUGADD", "FT.SUGDEL"});
 }
 
 bool HasSeed(Args insert) {
@@ -51,12 +64,56 @@ ModuleCommand ClassifyModuleCommand(Args args) {
   return is_valkeys ? ModuleCommand::kValkeyFilter : ModuleCommand::kFilterWrite;
 }
 
+bool IsAnyOf(std::string_view word, std::initializer_list<std::string_view> names) {
+  return std::ranges::any_of(names, [word](auto name) { return EqualsIgnoreCase(word, name); });
+}
+
+void NormalizeIndexCommand(std::vector<std::string_view>* args) {
+  args->front() = ClientNameOf(args->front());
+  if (IsAnyOf(args->front(), {"FT.DROPINDEX", "FT.DROP"})) *args = {"FT.DROPINDEX", (*args)[1]};
+}
+
+RuleSet RulesOfRedis(uint64_t version) {
+  if (version < 8'00'00) return RuleSet::kRedisStack;
+  return version < 8'08'00 ? RuleSet::kRedis80 : RuleSet::kRedis88;
+}
+
+RuleSet RulesOfRedis(std::string_view dotted_version) {
+  std::vector<std::string> parts = SplitAtAny(std::string(dotted_version), ".");
+  parts.resize(2);
+  return RulesOfRedis(std::strtoull(parts[0].c_str(), nullptr, 10) * 10000 +
+                      std::strtoull(parts[1].c_str(), nullptr, 10) * 100);
+}
+
+// A cluster of metaStore with other rules sends the documents that a command has changed.
+RuleSet RulesOfSource(std::string_view info) {
+  constexpr std::string_view kModule = "module:name=ReJSON,ver=";
+  if (!client::InfoField(info, "metastore_version").empty()) return RuleSet::kRedis88;
+  if (const size_t at = info.find(kModule); at != std::string_view::npos) {
+    return RulesOfRedis(
+        std::strtoull(std::string(info.substr(at + kModule.size())).c_str(), nullptr, 10));
+  }
+  if (!client::InfoField(info, "valkey_version").empty() ||
+      info.find("module:name=json,") != std::string_view::npos)
+    return RuleSet::kValkey;
+  return RulesOfRedis(client::InfoField(info, "redis_version"));
+}
+
 bool NamesIndex(std::string_view name) {
   return IsAnyOf(name.substr(0, name.find('.')), {"FT", "_FT"});
 }
 
 void TolerateFullFilter(std::vector<std::string_view>* args) {
   if (args->size() == 3 && EqualsIgnoreCase(args->front(), "BF.ADD")) args->front() = "BF.MADD";
+}
+
+bool ForbidNewFilter(std::vector<std::string_view>* args) {
+  if (IsAnyOf(args->front(), {"BF.ADD", "BF.MADD"})) {
+    args->front() = "BF.INSERT";
+    args->insert(args->begin() + 2, "ITEMS");
+  }
+  if (EqualsIgnoreCase(args->front(), "BF.INSERT")) args->insert(args->begin() + 2, "NOCREATE");
+  return !EqualsIgnoreCase(args->front(), "BF.RESERVE");
 }
 
 std::string SkippedIndexWarning(Args args) {
@@ -80,9 +137,8 @@ Status CheckFilterDefaults(const resp::Value& options) {
         continue;
       }
       return Status::InvalidArgument(
-          fmt::format("the source's {} is {}, so its commands would create other Bloom filters "
-                      "here; set it to {} and import a new snapshot",
-                      name, rdb::QuoteName(text), ours));
+          fmt::format("the source's {} is {}, but metaStore creates Bloom filters with {}", name,
+                      rdb::QuoteName(text), ours));
     }
   }
   return Status::Ok();

@@ -42,7 +42,8 @@ class SnapshotVisitor final : public rdb::FileVisitor {
                                           Printable(key.name, 128), key.db, type));
   }
   Status OnModuleData(std::string_view module) override {
-    OnWarning(transfer::SkippedModuleDataWarning(module));
+    const bool is_read_otherwise = module == "ft_index0" && machine_version_ >= engine::kRuleSets;
+    if (!is_read_otherwise) OnWarning(transfer::SkippedModuleDataWarning(module));
     return Status::Ok();
   }
   void OnWarning(std::string_view message) override { log::warn("live import: {}", message); }

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/parse.h"
 #include "commands/core/keys.h"
+#include "commands/source_commands.h"
 #include "features/migration/node/module_commands.h"
 #include "features/migration/state/records.h"
 #include "features/migration/state/slot_rules.h"
@@ -68,6 +69,13 @@ Status StreamDecoder::OnCommand() {
 Status StreamDecoder::AddCommand() {
   using transfer::ModuleCommand;
   const ModuleCommand kind = transfer::ClassifyModuleCommand(args_);
+  const bool recopies = options_.ask_keys != nullptr;
+  if (kind == ModuleCommand::kIndexDefinition && recopies) {
+    transfer::NormalizeIndexCommand(&args_);
+    args_.insert(args_.begin(), kIndexCommand);
+    AppendCommand(db_, args_, &commands_);
+    return Status::Ok();
+  }
   if (kind == ModuleCommand::kIndexDefinition) {
     log::warn("live import: {}", transfer::SkippedIndexWarning(args_));
     return Status::Ok();
@@ -82,13 +90,47 @@ Status StreamDecoder::AddCommand() {
   }
   if (kind == ModuleCommand::kFilterWrite) {
     const Status checked = options_.check_filter_defaults();
-    if (!checked.ok()) return Invalid(checked.message());
+    if (!checked.ok() && !recopies) return Invalid(checked.message());
+    if (!checked.ok() && !transfer::ForbidNewFilter(&args_)) {
+      return AddStaleKeys({resp::Value::Bulk(std::string(args_[1]))});
+    }
     transfer::TolerateFullFilter(&args_);
+  }
+  if (recopies &&
+      !commands::FindSourceCommand(options_.find_command, args_, options_.machine_version()).ok()) {
+    return AddUnknownCommand();
   }
   if (!options_.slots.empty()) RETURN_IF_ERROR(AdaptToMerge());
   const Result<bool> is_kept = ConcernsShard();
   if (is_kept.ok() && *is_kept) AppendCommand(db_, args_, &commands_);
   return is_kept.status();
+}
+
+// Scripts and commands that delete the documents of an index can write keys that they do not name.
+Status StreamDecoder::AddUnknownCommand() {
+  const commands::CommandSpec* spec = FindSpec();
+  Result<resp::Value> keys = Status(Code::kReply, "it may write keys that it does not name");
+  if ((spec == nullptr || (spec->flags & commands::kRunsScript) == 0) &&
+      (!transfer::NamesIndex(args_[0]) ||
+       transfer::ClassifyModuleCommand(args_) == transfer::ModuleCommand::kSuggestionWrite)) {
+    keys = options_.ask_keys(args_);
+  }
+  if (keys.ok() && !keys->children.empty()) return AddStaleKeys(keys->children);
+  if (!keys.ok() && keys.code() != Code::kReply) return keys.status();
+  return Invalid(fmt::format("'{}' is not supported, and its keys are not known: {}",
+                             Printable(args_[0], 64),
+                             keys.ok() ? "it has none" : keys.status().message()));
+}
+
+Status StreamDecoder::AddStaleKeys(const std::vector<resp::Value>& keys) {
+  args_ = {kStaleCommand, args_[0]};
+  for (const resp::Value& key : keys) {
+    if (!client::OwnsKey(options_.slots, key.text)) return ForeignKey(key.text);
+    if (!options_.kept_slots || options_.kept_slots->ContainsKey(key.text))
+      args_.push_back(key.text);
+  }
+  if (args_.size() > 2) AppendCommand(db_, args_, &commands_);
+  return Status::Ok();
 }
 
 // Null for an invalid command, which apply reports.

@@ -39,6 +39,8 @@ class StreamDecoder {
     std::function<Status()> check_filter_defaults = Status::Ok;
     // Those of this shard. Commands for other slots are left out, also from transactions.
     std::optional<SlotSet> kept_slots = std::nullopt;
+    // Asks the source with COMMAND GETKEYS. Set it only after a kRules step.
+    std::function<Result<resp::Value>(commands::Args)> ask_keys = nullptr;
   };
   StreamDecoder(const Options& options, EmitStep emit);
 
@@ -50,6 +52,8 @@ class StreamDecoder {
  private:
   Status OnCommand();
   Status AddCommand();
+  Status AddUnknownCommand();
+  Status AddStaleKeys(const std::vector<resp::Value>& keys);
   const commands::CommandSpec* FindSpec() const;
   Result<bool> ConcernsShard() const;
   Status AdaptToMerge();

@@ -27,6 +27,12 @@ auto VisitProgress(Record& p, Visit visit) {
                p.snapshots, p.snapshot_keys, p.snapshot_read_bytes, p.snapshot_total_bytes);
 }
 
+template <class Record, class Visit>
+auto VisitRules(Record& p, Visit visit) {
+  return visit(p.rules, p.recopied_keys, p.index_refusals, p.stale_cause, p.index_refusal,
+               p.stale.spreads);
+}
+
 template <class Record>
 std::optional<Record> ReadRecord(const engine::View& view, std::string_view key) {
   std::string value;
@@ -72,18 +78,36 @@ std::string_view Progress::Phase() const {
   return copy == Copy::kComplete ? "streaming" : "loading";
 }
 
+uint64_t Progress::SettledOffset() const {
+  uint64_t settled = offset;
+  for (const auto& [key, since] : stale.offsets) settled = std::min(settled, since);
+  return settled;
+}
+
 std::string Progress::Encode() const {
   std::string value;
-  VisitProgress(*this, [&value](const auto&... fields) { PutFields(&value, fields...); });
+  const auto put = [&value](const auto&... fields) { PutFields(&value, fields...); };
+  VisitProgress(*this, put);
+  if (has_rules()) VisitRules(*this, put);
+  for (const auto& [key, since] : stale.offsets) put(key.first, key.second, since);
   return value;
 }
 
 std::optional<Progress> Progress::Decode(std::string_view value) {
   Progress progress;
   const auto take = [&value](auto&... fields) { return TakeFields(&value, fields...); };
-  if (!VisitProgress(progress, take) || !value.empty() || progress.copy > Copy::kComplete ||
+  if (!VisitProgress(progress, take) || progress.copy > Copy::kComplete ||
       progress.link > LinkState::kFailed || progress.unpurged_dbs > engine::kDatabases) {
     return std::nullopt;
+  }
+  if (value.empty()) return progress;
+  if (!VisitRules(progress, take) || !progress.has_rules() ||
+      progress.rules >= commands::RuleSet::kCount)
+    return std::nullopt;
+  for (StaleKeys::Key key; !value.empty();) {
+    uint64_t since = 0;
+    if (!take(key.first, key.second, since) || key.first >= engine::kDatabases) return std::nullopt;
+    progress.stale.offsets.emplace_hint(progress.stale.offsets.end(), key, since);
   }
   return progress;
 }

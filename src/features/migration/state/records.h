@@ -4,7 +4,7 @@
 //   'j' source:u8  value := Progress
 //
 // Fields are stored in the order of their declaration: numbers as varints, strings with a varint
-// length, and the sources after their count.
+// length, and the sources after their count. Progress ends before `rules` unless they are set.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +14,9 @@
 #include <vector>
 
 #include "client/server_info.h"
+#include "commands/core/rule_set.h"
 #include "engine/core/txn.h"
+#include "features/migration/state/stale_keys.h"
 
 namespace metastore::follow {
 
@@ -46,6 +48,9 @@ enum class LinkState : uint8_t { kDown = 0, kUp = 1, kFailed = 2 };
 struct Progress {
   // "connecting", "loading", "streaming" or "failed".
   std::string_view Phase() const;
+  // The offset up to which no write is missing.
+  uint64_t SettledOffset() const;
+  bool has_rules() const { return rules != commands::RuleSet::kVersion10; }
   std::string Encode() const;
   static std::optional<Progress> Decode(std::string_view value);
 
@@ -53,7 +58,7 @@ struct Progress {
   uint64_t token = 0;
   uint64_t steps = 0;
 
-  // If the copy is complete, the data is that of the source at this position.
+  // If the copy is complete, the data is that of the source at this position, except for `stale`.
   Copy copy = Copy::kNone;
   std::string replication_id;
   uint64_t offset = 0;
@@ -72,6 +77,15 @@ struct Progress {
   uint64_t snapshot_keys = 0;
   uint64_t snapshot_read_bytes = 0;
   uint64_t snapshot_total_bytes = 0;  // 0: unknown
+
+  // Without the source's rules, its commands follow the cluster's, and any failure stops the
+  // import.
+  commands::RuleSet rules = commands::RuleSet::kVersion10;
+  uint64_t recopied_keys = 0;
+  uint64_t index_refusals = 0;
+  std::string stale_cause = {};    // the latest; printable
+  std::string index_refusal = {};  // the latest; printable
+  StaleKeys stale = {};            // spreads (db key:bytes offset)*
 };
 
 struct Import {

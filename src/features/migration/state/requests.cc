@@ -93,6 +93,10 @@ Status Stop(engine::Txn& txn, std::string_view in, resp::Writer& reply) {
   if (const std::optional<Import> current = ReadImport(txn)) {
     if (current->plan.generation != generation) return Superseded();
     if (!force) RETURN_IF_ERROR(CheckCutover(*current));
+    for (const Progress& progress : current->progress) {
+      if (force || progress.stale.offsets.empty()) continue;
+      return Custom("TRYAGAIN the import is still copying keys whose commands could not run here");
+    }
     EraseImport(txn, current->plan);
     commands::RulesOf(txn).follows_source = engine::SettingsOf(txn).read_only;
   }
@@ -127,7 +131,10 @@ Status ApplySteps(const ApplyContext& context, std::string_view in, resp::Writer
     WriteProgress(context.txn, source, *progress);
   }
   if (progress->link == LinkState::kFailed) return Custom("ERR " + progress->error);
+  const bool has_stale_keys = !progress->stale.offsets.empty();
+  if (has_stale_keys) reply.Array(2);
   reply.Integer(static_cast<int64_t>(progress->steps));
+  if (has_stale_keys) reply.Integer(static_cast<int64_t>(progress->SettledOffset()));
   return Status::Ok();
 }
 

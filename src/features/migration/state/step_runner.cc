@@ -2,6 +2,8 @@
 
 #include <fmt/core.h>
 
+#include "base/log.h"
+#include "base/parse.h"
 #include "commands/chunk_loading.h"
 #include "commands/core/errors.h"
 #include "commands/core/read_ahead.h"
@@ -39,7 +41,10 @@ class StepRunner {
       : context_(context), txn_(context.txn), source_(source), progress_(*progress) {
     txn_.SuspendExpiry(true);
   }
-  ~StepRunner() { txn_.SuspendExpiry(false); }
+  ~StepRunner() {
+    txn_.SuspendExpiry(false);
+    txn_.Attached<commands::SourceRules>() = {};
+  }
   StepRunner(const StepRunner&) = delete;
   StepRunner& operator=(const StepRunner&) = delete;
 
@@ -106,8 +111,44 @@ class StepRunner {
         return Status::Ok();
       case Step::Kind::kFail:
         return Status::Corruption(std::string(step.body));
+      case Step::Kind::kRules:
+        return SetRules(step.number);
+      case Step::Kind::kBeginCopies:
+        if (!progress_.has_rules()) break;
+        types::BeginLoad(txn_, LoadId(source_));
+        return Status::Ok();
+      case Step::Kind::kEndCopies:
+        if (!progress_.has_rules()) break;
+        return EndCopies(step.body);
     }
     return MalformedStep();
+  }
+
+  Status SetRules(uint64_t number) {
+    if (txn_.machine_version() < engine::kRuleSets || number == 0 ||
+        number >= static_cast<uint64_t>(commands::RuleSet::kCount)) {
+      return MalformedStep();
+    }
+    progress_.rules = static_cast<commands::RuleSet>(number);
+    return Status::Ok();
+  }
+
+  // Indexes can make each deletion costly, so the step may take several entries.
+  Status EndCopies(std::string_view body) {
+    replica::DeletionWork work;
+    for (StaleKeys::Key key; !body.empty();) {
+      bool exists = false;
+      if (!TakeFields(&body, key.first, key.second, exists)) return MalformedStep();
+      if (work.spent()) return Deferred();
+      if (progress_.stale.offsets.erase(key) == 0) continue;
+      ++progress_.recopied_keys;
+      const auto db = static_cast<int>(key.first);
+      if (exists || txn_.observers().IsOwned(db, key.second)) continue;
+      const replica::DeletionWork::Scope counted(&work, txn_);
+      types::WritableKey(txn_, db, key.second).Delete();
+    }
+    types::EndLoad(txn_, LoadId(source_));
+    return Status::Ok();
   }
 
   Status MoveTo(const Step& step) {
@@ -132,18 +173,50 @@ class StepRunner {
       if (!TakeCommand(&body, &db, &args_)) return MalformedStep();
       if (!body.empty() && !transaction) transaction.emplace(&txn_);
       const Status status = RunCommand(db);
-      if (status.ok()) continue;
-      std::string name = Printable(args_[0], kShownNameBytes);
-      if (args_.size() > 1) name.append(" ").append(Printable(args_[1], kShownNameBytes));
-      return Explain(fmt::format("'{}' in database {} at offset {}", name, db, progress_.offset),
-                     status);
+      if (!status.ok()) return Explain(Describe(args_, db), status);
     }
     if (transaction) transaction->Keep();
     return Status::Ok();
   }
 
+  std::string Describe(Args args, uint64_t db) const {
+    std::string name = Printable(args[0], kShownNameBytes);
+    if (args.size() > 1) name.append(" ").append(Printable(args[1], kShownNameBytes));
+    return fmt::format("'{}' in database {} at offset {}", name, db, progress_.offset);
+  }
+
+  // A definition replaces that of the same name, which a flush has kept, unless it is refused.
+  Status RunIndexCommand(Args args) {
+    const auto run = [this](Args command) {
+      const auto spec =
+          commands::FindSourceCommand(context_.find_command, command, txn_.machine_version());
+      return spec.ok() && *spec != nullptr ? RunHandler(**spec, 0, command) : spec.status();
+    };
+    txn_.Attached<commands::SourceRules>() = {};
+    engine::SavePoint replacement(&txn_);
+    const std::string_view drop[] = {"FT.DROPINDEX", args[1]};
+    const bool drops = EqualsIgnoreCase(args[0], drop[0]);
+    Status status = drops || EqualsIgnoreCase(args[0], "FT.CREATE") ? run(drop) : Status::Ok();
+    if (!commands::IsOverBudget(status)) status = drops ? Status::Ok() : run(args);
+    if (status.ok()) replacement.Keep();
+    if (status.ok() || MustDefer(status)) return status;
+    ++progress_.index_refusals;
+    progress_.index_refusal = Printable(Explain(Describe(args, 0), status).message());
+    log::warn("live import: {}; the import continues", progress_.index_refusal);
+    return Status::Ok();
+  }
+
   Status RunCommand(uint64_t db) {
+    const bool may_be_own = progress_.has_rules() && args_.size() > 2;
+    if (may_be_own && args_[0] == kIndexCommand) return RunIndexCommand(Args(args_).subspan(1));
     if (db >= engine::kDatabases) return commands::errors::Custom("ERR DB index is out of range");
+    StaleKeys& stale = progress_.stale;
+    if (may_be_own && args_[0] == kStaleCommand) {
+      for (const std::string_view key : Args(args_).subspan(2))
+        stale.offsets.emplace(StaleKeys::Key(db, key), progress_.offset);
+      progress_.stale_cause = "cannot apply " + Describe(Args(args_).subspan(1), db);
+      return Status::Ok();
+    }
     const Result<const CommandSpec*> spec =
         commands::FindSourceCommand(context_.find_command, args_, txn_.machine_version());
     if (!spec.ok() || *spec == nullptr) return spec.status();
@@ -152,7 +225,18 @@ class StepRunner {
       return Status::Ok();
     }
     RETURN_IF_ERROR(CheckSourceCommand(txn_, **spec, static_cast<int>(db), args_));
-    return RunHandler(**spec, static_cast<int>(db), args_);
+    if (!progress_.has_rules()) return RunHandler(**spec, static_cast<int>(db), args_);
+    if (stale.Intercept(**spec, db, args_, progress_.offset)) return Status::Ok();
+    txn_.Attached<commands::SourceRules>().set = progress_.rules;
+    Status status = RunHandler(**spec, static_cast<int>(db), args_);
+    if (status.ok() || MustDefer(status) || !stale.AddWritten(**spec, db, args_, progress_.offset))
+      return status;
+    progress_.stale_cause = Printable(Explain(Describe(args_, db), status).message());
+    return Status::Ok();
+  }
+
+  bool MustDefer(const Status& status) const {
+    return commands::IsOverBudget(status) && !has_whole_budget_;
   }
 
   Status RunHandler(const CommandSpec& spec, int db, Args args) {
@@ -168,7 +252,7 @@ class StepRunner {
   }
 
   Status Explain(std::string_view what, const Status& status) const {
-    if (commands::IsOverBudget(status) && !has_whole_budget_) return Deferred();
+    if (MustDefer(status)) return Deferred();
     std::string error;
     resp::Writer writer(&error, 2);
     commands::WriteError(status, writer);
@@ -197,6 +281,7 @@ class StepRunner {
     types::BeginLoad(txn_, LoadId(source_));
     progress_.copy = Copy::kPartial;
     progress_.offset = progress_.source_offset = 0;
+    progress_.stale = {};
     progress_.unpurged_dbs = reloads && plan.merges() ? engine::kDatabases : 0;
     progress_.purge_cursor = 0;
     ++progress_.snapshots;
@@ -232,18 +317,23 @@ class StepRunner {
   }
 
   Status LoadChunk(const Step& step) {
+    txn_.Attached<commands::SourceRules>() = {};
     CommandSpec spec;
     spec.handler = LoadNextChunk;
     const std::string id = LoadId(source_);
     const std::string_view args[] = {id, step.body};
+    const bool are_copies = progress_.has_rules() && progress_.copy == Copy::kComplete;
     if (const Status status = RunHandler(spec, 0, args); !status.ok()) {
-      return Explain(fmt::format("the snapshot before byte {}", step.number), status);
+      return Explain(are_copies ? "the copy of a key"
+                                : fmt::format("the snapshot before byte {}", step.number),
+                     status);
     }
     const types::Load load = types::FindLoad(txn_, id).value();
     if (load.kept > 0) {
       return Status::Corruption(
           fmt::format("the source's key '{}' has the name of the change stream", load.first_kept));
     }
+    if (are_copies) return Status::Ok();
     progress_.snapshot_keys = load.stored;
     progress_.snapshot_read_bytes = step.number;
     return Status::Ok();
@@ -268,6 +358,13 @@ void RunSteps(const ApplyContext& context, size_t source, uint64_t first, std::s
     progress->link = LinkState::kFailed;
     progress->error = Printable(status.message());
     types::EndLoad(context.txn, LoadId(source));
+  }
+  if (progress->stale.IsFull()) {
+    progress->stale = {};
+    progress->copy = Copy::kPartial;
+    progress->token = 0;  // ends the link, whose successor asks for a snapshot
+    if (progress->link == LinkState::kUp) progress->link = LinkState::kDown;
+    log::warn("live import: too many keys must be copied again, so it takes a new snapshot");
   }
   if (progress->link != LinkState::kUp) progress->lag_bytes = -1;
 }

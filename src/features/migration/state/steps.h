@@ -3,7 +3,8 @@
 //   request := kStart plan:bytes [slots:bytes]   replies +OK
 //            | kStop generation force            replies +OK
 //            | kAttach generation source token   replies with the encoded Progress
-//            | kSteps source token first step*   replies with the number of steps applied so far
+//            | kSteps source token first step*   replies with the number of steps applied so far;
+//                                                while keys are stale, with that and SettledOffset
 //   step    := kind number extra body:bytes      (all numbers are varints)
 //
 // `slots` are those for which a shard has chosen the masters in its plan.
@@ -45,6 +46,10 @@ struct Step {
     kLag = 7,            // number: the source's offset; extra: the lag in bytes
     kDown = 8,           // body: the cause; the link retries
     kFail = 9,           // body: the cause; the import waits for an operator
+    // From engine::kRuleSets on. kRules allows the other two, and the commands below.
+    kRules = 10,        // number: the commands::RuleSet of the source
+    kBeginCopies = 11,  // kChunk steps follow, with values that the source had at this offset
+    kEndCopies = 12,    // body: (db key:bytes exists)*, which are no longer stale
   };
 
   static constexpr uint64_t kUnknownLag = UINT64_MAX;
@@ -57,6 +62,11 @@ struct Step {
   uint64_t number = 0;
   uint64_t extra = 0;
 };
+
+// Names that the link gives to commands of its own. The first is followed by the name of a command
+// that cannot run here, and by its keys. The second is followed by a command that may be refused.
+inline constexpr std::string_view kStaleCommand = "(stale)";
+inline constexpr std::string_view kIndexCommand = "(index)";
 
 //   command := db argc arg:bytes*
 inline void AppendCommand(uint64_t db, std::span<const std::string_view> args, std::string* out) {

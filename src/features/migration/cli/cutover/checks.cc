@@ -61,25 +61,29 @@ void FindMissingUsers(Remote* master, Remote* target, std::set<std::string>* war
   }
 }
 
-void FindIndexes(Remote* master, std::set<std::string>* warnings) {
+void FindIndexes(Remote* master, Remote* target, std::set<std::string>* warnings) {
   const Result<resp::Value> indexes = master->Call({"FT._LIST"});
   if (!indexes.ok()) return;
   for (const resp::Value& index : indexes->children) {
+    if (target->Call({"FT.INFO", index.text}).ok()) continue;
     std::string quoted;
     resp::AppendQuoted(index.text, &quoted);
-    warnings->insert("the search index " + quoted +
-                     " is not copied; create it with FT.CREATE after the cutover");
+    warnings->insert(
+        "the target lacks the search index " + quoted +
+        "; the import creates it if it can, and otherwise reports the cause in INFO replication");
   }
 }
 
-Status CheckModules(const Server& master, Remote* remote, std::set<std::string>* warnings) {
+void CheckModules(const Server& master, Remote* remote, Remote* target,
+                  std::set<std::string>* warnings) {
   const auto has = [&master](std::string_view module) {
     return master.info.find(fmt::format("module:name={},", module)) != std::string::npos;
   };
-  if (has("search")) FindIndexes(remote, warnings);
-  if (!has("bf")) return Status::Ok();
+  if (has("search")) FindIndexes(remote, target, warnings);
+  if (!has("bf")) return;
   const Result<resp::Value> options = remote->Call({"CONFIG", "GET", transfer::kFilterOptions});
-  return options.ok() ? transfer::CheckFilterDefaults(*options) : Status::Ok();
+  const Status same = options.ok() ? transfer::CheckFilterDefaults(*options) : Status::Ok();
+  if (!same.ok()) warnings->insert(same.message() + " after the cutover");
 }
 
 }  // namespace
@@ -110,7 +114,7 @@ Status CheckSource(const Deployment& source, Remote* target) {
   for (const Server* master : source.Masters()) {
     RETURN_IF_ERROR(CheckDatabases(*master, strict.ok() && *strict == "yes"));
     Remote remote(master->endpoint);
-    RETURN_IF_ERROR(CheckModules(*master, &remote, &warnings));
+    CheckModules(*master, &remote, target, &warnings);
     FindMissingCommands(&remote, target, &warnings);
     FindMissingUsers(&remote, target, &warnings);
     if (NumberIn(InfoField(master->info, "repl_backlog_size")) < kAdvisedBacklogBytes) {

@@ -109,6 +109,7 @@ engine::Txn& AofReplay::NextEntry() {
   txn.BeginEntry(++index_, now_ms_, /*seed=*/0);
   txn.SuspendExpiry(true);
   commands::RulesOf(txn).follows_source = true;
+  txn.Attached<commands::SourceRules>().set = options_.rules.value_or(commands::RuleSet::kRedis88);
   txn.removals().clear();
   return txn;
 }
@@ -219,6 +220,12 @@ Status AofReplay::RunCommand(std::vector<std::string_view> args) {
   if (options_.find_command(args[0]) == nullptr) return SkipUnknownCommand(args);
   if (kind != ModuleCommand::kNone && ContinuesSkippedKey(args)) {
     return Skip(db_, args[1], "written by " + rdb::QuoteName(args[0]));
+  }
+  if (!options_.rules && EqualsIgnoreCase(args[0].substr(0, 5), "JSON.")) {
+    options_.rules = commands::RuleSet::kRedis88;
+    options_.visitor->OnWarning(
+        "the AOF does not name its server, so JSON commands follow Redis 8.8; --source-rules names "
+        "another");
   }
   TolerateFullFilter(&args);
   const bool has_db = db_ < engine::kDatabases;

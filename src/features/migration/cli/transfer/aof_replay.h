@@ -7,10 +7,12 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "commands/core/rule_set.h"
 #include "commands/scripting.h"
 #include "disk/stream_files.h"
 #include "engine/engine.h"
@@ -29,6 +31,8 @@ class AofReplay {
     // Whether the base file had unsupported keys.
     bool has_skipped_keys = false;
     bool skip_failed_commands = false;
+    // Of the server that wrote the file, if that is known.
+    std::optional<commands::RuleSet> rules = std::nullopt;
   };
   // What may be dropped at the end of a file. Each value includes those before it.
   enum class Droppable : uint8_t {

@@ -12,6 +12,7 @@
 #include "features/migration/cli/transfer/aof_replay.h"
 #include "features/migration/cli/transfer/inventory.h"
 #include "features/migration/cli/transfer/shard_upload.h"
+#include "features/migration/node/module_commands.h"
 #include "features/migration/node/redis_files.h"
 #include "rdb/rdb_format.h"
 
@@ -100,6 +101,12 @@ class InputReader final : public Inventory {
                     options_.skip_unsupported, "--skip-unsupported leaves it out");
   }
 
+  Status OnAuxiliary(std::string_view name, std::string_view value) override {
+    if (name == "valkey-ver") named_rules_ = commands::RuleSet::kValkey;
+    if (name == "redis-ver" && !named_rules_) named_rules_ = RulesOfRedis(value);
+    return Status::Ok();
+  }
+
   Status OnFault(rdb::FileFault fault, const Status& error) override {
     if (fault == rdb::FileFault::kWrongChecksum) {
       return Tolerate(error.message(), options_.ignore_checksum,
@@ -167,7 +174,8 @@ class InputReader final : public Inventory {
 
   Status StartReplay() {
     auto replay = AofReplay::Open({options_.temp_dir, options_.find_command, this,
-                                   unsupported() > 0, options_.skip_failed_commands});
+                                   unsupported() > 0, options_.skip_failed_commands,
+                                   options_.rules ? options_.rules : named_rules_});
     if (!replay.ok()) return replay.status();
     replay_ = std::move(*replay);
     RETURN_IF_ERROR(spool_->Finish());
@@ -202,6 +210,7 @@ class InputReader final : public Inventory {
   std::optional<ShardSpools> spool_;
   std::unique_ptr<AofReplay> replay_;
   const rdb::Input* input_ = nullptr;  // during ReadRdb
+  std::optional<commands::RuleSet> named_rules_;
   bool in_last_file_ = false;
   bool met_unknown_type_ = false;
 };

@@ -2,11 +2,13 @@
 // RDB file's checksum is at its end.
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "base/status.h"
 #include "client/endpoint.h"
 #include "commands/core/command_spec.h"
+#include "commands/core/rule_set.h"
 
 namespace metastore::transfer {
 
@@ -23,6 +25,8 @@ struct ImportOptions {
   bool drop_unreadable_tail = false;
   bool skip_failed_commands = false;
   bool ignore_checksum = false;
+  // For the commands of an AOF. By default, those of the server that its base file names.
+  std::optional<commands::RuleSet> rules;
 };
 
 // Prints a summary to standard output.
