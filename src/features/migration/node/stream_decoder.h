@@ -14,6 +14,7 @@
 #include "engine/core/machine_version.h"
 #include "features/migration/state/steps.h"
 #include "resp/parser.h"
+#include "resp/value.h"
 
 namespace metastore::follow {
 
