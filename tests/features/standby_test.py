@@ -93,6 +93,17 @@ class FormsTest(StandbyCase):
                "XREADGROUP GROUP g d CLAIM 100000 STREAMS x >")
         self.assert_follows(standby)
 
+    def test_the_first_copy_has_hashes_whose_fields_have_expired(self):
+        for target, binary in (("redis-8.8", REDIS_8), ("valkey-9", VALKEY)):
+            script(self.node, f"CONFIG SET standby-target {target};CONFIG SET active-expire no;"
+                   "FLUSHALL;HSET all f v;HSET some f v g v;EXPIRE all 900;EXPIRE some 900;"
+                   "SET gone v PX 1;HPEXPIRE all 1 FIELDS 1 f;HPEXPIRE some 1 FIELDS 1 f")
+            until(lambda: run(self.node, "HGET", "some", "f") is None)
+            standby = self.standby(binary)
+            script(self.node, "HSET all new v;HDEL some g;HSET some new v;APPEND gone new")
+            self.assert_follows(standby)
+            self.servers.kill(standby)
+
     def test_blocked_clients_prefixes_functions_and_messages(self):
         run(self.node, "CONFIG", "SET", "change-stream", "changes")
         standby = self.standby()

@@ -18,6 +18,28 @@ namespace {
 constexpr uint64_t kFirstOffset = 1;
 constexpr std::string_view kPing = "*1\r\n$4\r\nPING\r\n";
 
+// Shows the keys and fields that have expired but are not deleted yet. The stream deletes them
+// later, and until then a write can build on them: a hash keeps its TTL when its fields expire.
+class UnexpiredView final : public engine::View {
+ public:
+  explicit UnexpiredView(std::unique_ptr<engine::View> base) : base_(std::move(base)) {
+    SetTime({0, base_->expiry_offset_ms()}, base_->now_ms());
+  }
+  bool Get(engine::Family family, std::string_view key, std::string* value) const override {
+    return base_->Get(family, key, value);
+  }
+  engine::PageRef GetPage(const engine::PageId& id) const override { return base_->GetPage(id); }
+  std::unique_ptr<engine::Iterator> NewIterator(engine::Family family, std::string_view lower,
+                                                std::string_view upper) const override {
+    return base_->NewIterator(family, lower, upper);
+  }
+  const engine::DatabaseMap& databases() const override { return base_->databases(); }
+  engine::KeyCounts Counts(uint8_t prefix) const override { return base_->Counts(prefix); }
+
+ private:
+  const std::unique_ptr<engine::View> base_;
+};
+
 Status CheckMayServe(const engine::View& view) {
   if (shards::ReadShardMap(view)) {
     return Status::InvalidArgument("a cluster with shards has no standby; use metaStore export");
@@ -75,7 +97,8 @@ Result<Source::Snapshot> Source::Join(Abilities abilities) {
   CollectUpTo(replica::StateMachine::DecodeApplied(applied).index);
   if (!backlog_) return ended_;
   const MutexLock id_lock(id_mutex_);
-  return Snapshot{std::move(*view), {id_, kFirstOffset + backlog_->end()}};
+  return Snapshot{std::make_unique<UnexpiredView>(std::move(*view)),
+                  {id_, kFirstOffset + backlog_->end()}};
 }
 
 void Source::CollectUpTo(uint64_t index) {
