@@ -17,6 +17,7 @@
 #include <memory>
 
 #include "base/clock.h"
+#include "client/time_limit.h"
 
 namespace metastore::client {
 namespace {
@@ -25,6 +26,12 @@ namespace {
 constexpr size_t kMaxTransferBytes = 1 << 20;
 
 int64_t NowMs() { return SystemClock()->BootNs() / 1'000'000; }
+
+Status CheckTimeLimit(const Endpoint& server) {
+  const char* const option = TimeLimit::Exceeded();
+  if (option == nullptr) return Status::Ok();
+  return Status::IoError(fmt::format("{} ran out during a request to {}", option, server.Name()));
+}
 
 // SSL_get_error consults both of these.
 void ClearErrors() {
@@ -187,6 +194,7 @@ Result<size_t> Socket::WriteSome(std::string_view bytes) {
 Status Socket::Write(std::string_view bytes) {
   constexpr std::string_view kAction = "write to";
   while (!bytes.empty()) {
+    RETURN_IF_ERROR(CheckTimeLimit(endpoint_));
     const int64_t sent = Transmit(bytes);
     if (sent > 0) {
       bytes.remove_prefix(static_cast<size_t>(sent));
@@ -234,6 +242,7 @@ int64_t Socket::Deadline() const {
 Result<bool> Socket::Poll(int events, int64_t deadline_ms) const {
   for (;;) {
     if (cancelled_ && cancelled_()) return Status(Code::kUnavailable, "cancelled");
+    RETURN_IF_ERROR(CheckTimeLimit(endpoint_));
     const int64_t left_ms = deadline_ms - NowMs();
     if (left_ms <= 0) return false;
     pollfd watched = {fd_, static_cast<short>(events), 0};

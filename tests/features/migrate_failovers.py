@@ -4,11 +4,14 @@ import itertools
 import os
 import signal
 import subprocess
+import threading
+import time
 import unittest
 
 from live_import_test import REDIS_8, VALKEY, info, progress, run, until
 from migrate_support import COUNTERS, MigrationCase, refuses_writes, settings
 from servers import HOST, end_on_signals, free_ports
+from slow_links import SlowLinks
 
 
 class RedisTest(MigrationCase):
@@ -153,9 +156,8 @@ class KillTest(MigrationCase):
         process = self.start(master, "--max-pause", 1, target=target)
         until(lambda: stopped and not refuses_writes(master))
         os.kill(process.pid, signal.SIGCONT)
-        # It gives up at its deadline, or misses the fence and starts another cutover.
         output = process.communicate()[0]
-        self.assertRegex(output, "(?s)cancelled.*(metaStore migrate: |has no fence)")
+        self.assertRegex(output, "(?s)cancelled.*metaStore migrate: .*--max-pause")
         self.migrate(master)
         self.assert_arrived(load)
 
@@ -172,6 +174,69 @@ class KillTest(MigrationCase):
             master = self.servers.restart(master)
             self.assertEqual(refuses_writes(master), is_fenced)
             self.servers.kill(master)
+
+
+class PauseTest(MigrationCase):
+    """Whatever is slow, the source refuses writes for less than --max-pause."""
+
+    def check(self, master, source, target=None):
+        self.process = self.start(source, "--max-pause", 1, target=target)
+        ended = self.pool.submit(self.process.communicate)
+        refused_at, longest = None, 0
+        while not ended.done() or refused_at:
+            now = time.monotonic()
+            if "NOREPLICAS" in str(run(master, "ZINCRBY", "board", 1, "player1")):
+                refused_at = refused_at or now
+                longest = max(longest, now - refused_at)
+                self.assertLess(longest, 1)
+            else:
+                refused_at = None
+            time.sleep(0.002)
+        self.assertIn("cancelled, and the source takes writes", ended.result()[0])
+        print(f"refused writes for {longest:.2f} s", end=" ", flush=True)
+        return ended.result()[0]
+
+    def hang(self, server, is_due, action=lambda: None):
+        """A proxy that holds requests for some seconds, from the first one that is due."""
+        tap, until_s = self.tap(server), []
+
+        def hook(request):
+            if not until_s and is_due(request):
+                until_s.append(time.monotonic() + 4)
+                action()
+            time.sleep(max(0, until_s[0] - time.monotonic()) if until_s else 0)
+        tap.hook = hook
+        return tap
+
+    def test_a_large_busy_key_far_away(self):
+        master = self.redis()
+        run(master, "EVAL", "for i = 1, 15000 do redis.call('zadd', 'board', i, 'p' .. i) end", 0)
+        (port,) = self.servers.ports(1)
+        self.stack.enter_context(SlowLinks(round_trip_s=0.03)).forward(port, master.port)
+        self.assertIn("comparing the busy keys", self.check(master, f"{HOST}:{port}"))
+
+    def test_a_target_that_hangs_behind_the_fence(self):
+        master = self.redis()
+        self.check(master, master, self.hang(self.node, lambda _: refuses_writes(master)))
+
+    def test_a_target_that_hangs_at_the_last_step(self):
+        master = self.redis()
+        self.check(master, master, self.hang(self.node, lambda request: b"ONE" in request))
+
+    def test_a_command_that_is_killed_while_the_target_hangs(self):
+        master = self.redis()
+        self.check(master, master, self.hang(self.node, lambda request: b"ONE" in request,
+                                             lambda: self.process.kill()))
+
+    def test_a_replica_and_the_command_that_stop_behind_the_fence(self):
+        master, replica = self.replicated(1)
+
+        def stop():
+            for pid in (replica.pid, self.process.pid):
+                os.kill(pid, signal.SIGSTOP)
+                threading.Timer(4, os.kill, (pid, signal.SIGCONT)).start()
+        self.check(master, master, self.hang(self.node, lambda _: refuses_writes(master), stop))
+        self.assertEqual(settings(replica), [b"0", b"10"])
 
 
 if __name__ == "__main__":

@@ -2,6 +2,7 @@
 
 import collections
 import contextlib
+import re
 import socket
 import subprocess
 import threading
@@ -15,7 +16,7 @@ COUNTERS = [f"counter{i}" for i in range(12)]
 
 
 def url(server):
-    return f"{HOST}:{server.port}"
+    return server if isinstance(server, str) else f"{HOST}:{server.port}"
 
 
 def refuses_writes(server, key="probe"):
@@ -105,8 +106,8 @@ class MigrationCase(Case):
 
     def start(self, source, *flags, target=None):
         process = subprocess.Popen(
-            [metastore_binary(), "migrate", source if isinstance(source, str) else url(source),
-             url(target or self.node), *map(str, flags)],
+            [metastore_binary(), "migrate", url(source), url(target or self.node),
+             *map(str, flags)],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
             start_new_session=True)
         self.stack.enter_context(process)
@@ -173,7 +174,9 @@ class MigrationCase(Case):
             name = run(master, "CLUSTER", "MYID")
             until(lambda: run(replica, "CLUSTER", "REPLICATE", name) == b"OK")
         until(lambda: all(info(replica)["master_link_status"] == "up" for replica in replicas))
+        # A master ignores the failover of a replica until it knows whose replica that is.
         until(lambda: all(b"state:ok" in run(server, "CLUSTER", "INFO")
-                          and run(server, "CLUSTER", "NODES").count(b"slave") == shards
+                          and shards == len(re.findall(rb"slave \w",
+                                                       run(server, "CLUSTER", "NODES")))
                           for server in servers))
         return masters, replicas

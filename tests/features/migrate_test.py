@@ -1,10 +1,12 @@
 """`metaStore migrate` against real Redis servers. migrate_failovers.py has the slower cases."""
 
 import os
+import re
+import shlex
 import signal
 import unittest
 
-from live_import_test import info, run, script, until
+from live_import_test import info, pipeline, run, script, until
 from migrate_support import MigrationCase, refuses_writes, settings, url
 from servers import HOST, end_on_signals, free_ports
 
@@ -130,7 +132,7 @@ class MigrateTest(MigrationCase):
     def test_the_checks_change_nothing(self):
         master = self.redis("--databases", 32)
         self.assertIn("not a metaStore node", self.migrate(self.node, code=1, target=master))
-        self.assertIn("is a metaStore node", self.migrate(self.node, code=1))
+        self.assertIn("are the same cluster", self.migrate(self.node, code=1))
         self.assertIn("refused", self.migrate(f"{HOST}:{free_ports(1)[0]}", code=1))
         self.assertIn("--max-pause needs", self.migrate(master, "--max-pause", 0, code=2))
         script(master, "SELECT 20; SET k 1")
@@ -141,8 +143,18 @@ class MigrateTest(MigrationCase):
         self.assertEqual(info(master, "stats")["sync_full"], 0)
         output = self.migrate(source, "--no-cutover")
         self.assertIn('lacks the ACL user "mover"', output)
+        self.assertIn("cannot be compared", output)
         self.assertNotIn("s3cret", output)
         self.assertIn("is importing from", self.migrate(self.redis(), code=1))
+
+    def test_settings_that_differ_are_named_with_the_command_that_sets_them(self):
+        master = self.redis("--maxmemory", "100mb", "--maxmemory-policy", "allkeys-lru",
+                            "--notify-keyspace-events", "xE", "--timeout", 500)
+        advice = re.findall(r"run (CONFIG SET .*) there", self.migrate(master, "--no-cutover"))
+        self.assertEqual([command.split()[2] for command in advice],
+                         ["maxmemory", "maxmemory-policy", "notify-keyspace-events", "timeout"])
+        self.assertEqual(pipeline(self.node, list(map(shlex.split, advice))), [b"OK"] * 4)
+        self.assertNotIn("is not copied", self.migrate(master))
 
     def test_a_password_without_a_colon_is_not_printed(self):
         master = self.redis()

@@ -1,11 +1,12 @@
 """Going back to Redis loses no acknowledged write."""
 
+import binascii
 import shutil
 import unittest
 
 from live_import_test import LIBRARY, REDIS_8, VALKEY, compare, info, run, script, tool, until
 from migrate_support import COUNTERS, MigrationCase, dictionary, refuses_writes, url
-from servers import end_on_signals
+from servers import HOST, end_on_signals
 from waiting import leader_of
 
 DATA = ("SET 12 number;SET ttl v PX 900000;HSET h f v;RPUSH l a b;ZADD z 1 a;SADD s 1 2;"
@@ -84,6 +85,63 @@ class CopyTest(RollbackCase):
         self.assertEqual(run(master, "GET", "new"), b"1")
         run(self.node, "CONFIG", "SET", "read-only", "no")
         self.assertIn("both sides", self.migrate(master, "--rollback", code=1))
+
+    def test_a_cluster_that_was_founded_again_is_not_copied_over_the_source(self):
+        master = self.redis()
+        run(master, "SET", "old", 1)
+        self.migrate(master)
+        name = info(self.node, "raft")["raft_cluster_id"]
+        self.servers.kill(self.node)
+        shutil.rmtree(self.node.data)
+        self.node = self.servers.restart(self.node)
+        until(lambda: run(self.node, "SET", "other", 1) == b"OK")
+        self.assertEqual(info(self.node, "raft")["raft_cluster_id"], name)
+        for flag in ("--rollback", "--standby"):
+            self.assertIn("another cluster", self.migrate(master, flag, code=1))
+        self.assertEqual(run(master, "KEYS", "*"), [b"old"])
+        # Earlier releases made the tag from the name alone.
+        tag = binascii.crc_hqx(str(name).encode(), 0)
+        run(master, "CONFIG", "SET", "min-replicas-to-write", 10**9 + tag * 10_000)
+        self.assertIn("now read-only", self.migrate(master, "--rollback"))
+
+
+class OtherClusterTest(RollbackCase):
+    def test_data_moves_to_another_cluster_and_back_under_load(self):
+        old = self.servers.metastore(3, "old")
+        leader = leader_of(old)
+        source = next(node for node in old if node is not leader)
+        script(leader, 'CONFIG SET change-stream changes;SET old 1;JSON.SET j $ {"a":[1]};'
+               "BF.ADD b x;HSET t f v;HEXPIRE t 900 FIELDS 1 f")
+        load = self.load([leader])
+        self.assertIn("CONFIG SET change-stream 'changes'", self.migrate(leader, "--no-cutover"))
+        self.migrate(source, "--flush")
+        for node in old:
+            self.assertIn("read only", run(node, "SET", "late", 1))
+        self.assertIn("is complete", self.migrate(leader))
+        (third,) = self.servers.metastore(1, "third")
+        run(third, "SET", "other", 1)
+        self.assertIn("another cluster", self.migrate(source, "--rollback", code=1, target=third))
+        load.add(self.node)
+        self.write_to_cluster()
+        run(self.node, "JSON.ARRAPPEND", "j", "$.a", 2)
+        self.migrate(source, "--rollback")
+        self.assert_back(load, [leader])
+        self.assertEqual(script(leader, "EXISTS old;JSON.GET j;BF.EXISTS b x;ACL USERS"),
+                         [0, b'{"a":[1,2]}', 1, [b"default"]])
+
+    def test_a_killed_cutover_opens_the_old_cluster_and_its_standbys_are_spared(self):
+        (old,) = self.servers.metastore(1, "old")
+        standby = self.redis("--replicaof", HOST, old.port)
+        until(lambda: info(old)["standbys"])
+        self.assertIn("name another node", self.migrate(old, code=1))
+        self.servers.kill(standby)
+        until(lambda: not info(old)["standbys"])
+        target = self.tap(self.node)
+        target.hook = lambda request: b"ONE" in request and not process.kill()
+        process = self.start(old, target=target)
+        self.assertIn("cancelled, and the source takes writes", process.communicate()[0])
+        self.assertEqual(run(old, "SET", "k", 1), b"OK")
+        self.assertIn("import has ended", self.migrate(old, "--rollback"))
 
 
 class StandbyTest(RollbackCase):

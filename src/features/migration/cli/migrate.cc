@@ -24,7 +24,8 @@ constexpr char kUsage[] =
     "\n"
     "Moves a running Redis or Valkey into a cluster: checks both sides, imports, compares, makes\n"
     "the source and its replicas refuse writes, and lets the cluster take them. The source is any\n"
-    "master, replica, Sentinel or Redis Cluster node. To resume, run the command again.\n"
+    "master, replica, Sentinel or Redis Cluster node, or a node of another metaStore cluster.\n"
+    "To resume, run the command again.\n"
     "Exit code 0: done. 1: failed. 2: bad options.\n";
 
 constexpr uint64_t kMaxPauseS = 3600;
@@ -114,7 +115,7 @@ int RunMigrate(CommandLine* line) {
   line->Add("--no-compare", Into(&options.no_compare), "cut over without comparing the data");
   line->Add("--yes", Into(&is_confirmed), "on a terminal, do not ask before the cutover");
   line->Add("--max-pause SECONDS", Into(&max_pause_s),
-            "cancel a cutover in which no side takes writes for this long (10)");
+            "cancel a cutover before the source has refused writes this long (10)");
   line->Add("--skip-unreachable", Into(&options.skip_unreachable),
             "continue although a replica of the source does not answer");
   line->Add("--use-masterauth", Into(&options.use_masterauth),

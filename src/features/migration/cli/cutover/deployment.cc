@@ -43,6 +43,18 @@ void AddServer(Server server, Deployment* deployment) {
   deployment->servers.push_back(std::move(server));
 }
 
+Result<Deployment> ExploreMetaStore(Remote* node) {
+  // After a read, the node's offset includes the writes that other nodes have acknowledged.
+  RETURN_IF_ERROR(node->Call({"DBSIZE"}).status());
+  const Result<std::string> info = node->Info();
+  RETURN_IF_ERROR(info.status());
+  Deployment deployment;
+  deployment.is_metastore = true;
+  Server& server = deployment.servers.emplace_back(Server{node->endpoint(), true, true, *info});
+  server.is_standby = !InfoField(*info, "import_sources").empty() && IsFenced(server.endpoint);
+  return deployment;
+}
+
 }  // namespace
 
 std::vector<const Server*> Deployment::Masters() const {
@@ -60,6 +72,7 @@ uint64_t Deployment::Keys() const {
 }
 
 std::string Deployment::Describe() const {
+  if (is_metastore) return "a metaStore cluster";
   const size_t masters = Masters().size();
   const size_t replicas = servers.size() - masters;
   return fmt::format(
@@ -71,7 +84,7 @@ std::string Deployment::Describe() const {
 Status Deployment::CheckRoles() const {
   for (const Server& server : servers) {
     if (server.holds_data) RETURN_IF_ERROR(server.failure);
-    if (!server.failure.ok() || server.is_standby) continue;
+    if (!server.failure.ok() || server.is_standby || is_metastore) continue;
     const std::string_view failover = InfoField(server.info, "master_failover_state");
     const std::string_view role = InfoField(server.info, "role");
     if ((role == "master") != server.is_master ||
@@ -139,9 +152,9 @@ Result<Deployment> Explorer::ExploreFrom(const client::Endpoint& seed) {
     return ExploreSentinel();
   }
   RETURN_IF_ERROR(info.status());
-  if (!InfoField(*info, "metastore_version").empty()) {
-    return Status::InvalidArgument("the source " + server.name() +
-                                   " is a metaStore node; name the Redis or Valkey server first");
+  if (IsMetaStore(*info)) {
+    Remote node(At(seed.host, std::to_string(seed.port)));
+    return ExploreMetaStore(&node);
   }
   return RunsAs(*info, "cluster") ? ExploreCluster(&server) : ExploreReplication(seed, *info);
 }
@@ -221,7 +234,7 @@ Result<Deployment> Explorer::ExploreReplication(client::Endpoint endpoint, std::
     const client::Endpoint master =
         At(std::string(InfoField(info, "master_host")), InfoField(info, "master_port"));
     Result<std::string> above = Remote(master).Info();
-    const bool is_redis = above.ok() && InfoField(*above, "metastore_version").empty();
+    const bool is_redis = above.ok() && !IsMetaStore(*above);
     if (!is_redis && IsFenced(endpoint)) break;  // a standby
     RETURN_IF_ERROR(above.status());
     if (!is_redis) {

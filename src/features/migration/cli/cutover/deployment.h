@@ -1,5 +1,6 @@
 // Finds every server of the Redis that is being left, starting from any one address: a master, a
-// replica, a Sentinel or a node of a Redis Cluster. It only reads.
+// replica, a Sentinel or a node of a Redis Cluster. One node stands for a whole metaStore cluster.
+// It only reads.
 #pragma once
 
 #include <cstdint>
@@ -32,6 +33,7 @@ struct Deployment {
   Status CheckRoles() const;
 
   bool is_cluster = false;
+  bool is_metastore = false;
   std::string sentinel_name;  // empty without Sentinel
   std::vector<client::Endpoint> sentinels;
   std::vector<Server> servers;

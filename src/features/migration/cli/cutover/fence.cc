@@ -15,6 +15,7 @@ constexpr std::string_view kLagOption = "min-replicas-max-lag";
 constexpr uint64_t kFenceBase = 1'000'000'000;
 constexpr uint64_t kTagUnit = 10'000;
 constexpr uint64_t kLagWasZero = 1000;
+constexpr std::string_view kTagUser = "migrated-to-";
 
 Result<uint64_t> ReadNumber(Remote* server, std::string_view option) {
   const Result<std::string> text = server->Option(option);
@@ -37,18 +38,58 @@ Status SetBoth(Remote* server, uint64_t replicas, uint64_t lag) {
       .status();
 }
 
+// "yes" or "no" from metaStore, and empty from Redis.
+Result<std::string> ReadOnlyOption(Remote* server) {
+  Result<std::string> value = server->Option("read-only");
+  if (!value.ok() || value->empty()) return value;
+  // After a read, the node knows of changes that were made through other nodes.
+  RETURN_IF_ERROR(server->Call({"DBSIZE"}).status());
+  return server->Option("read-only");
+}
+
+Result<std::optional<FenceTag>> ReadTagUser(Remote* node) {
+  const Result<resp::Value> users = node->Call({"ACL", "USERS"});
+  RETURN_IF_ERROR(users.status());
+  for (const resp::Value& user : users->children) {
+    if (!user.text.starts_with(kTagUser)) continue;
+    return std::optional(static_cast<FenceTag>(NumberIn(user.text.substr(kTagUser.size()))));
+  }
+  return std::optional<FenceTag>();
+}
+
+Result<bool> LiftClusterFence(Remote* server) {
+  const Result<std::string> closed = ReadOnlyOption(server);
+  if (!closed.ok() || closed->empty()) return closed.ok() ? Result<bool>(false) : closed.status();
+  const Result<std::optional<FenceTag>> tag = ReadTagUser(server);
+  if (!tag.ok() || !*tag) return tag.ok() ? Result<bool>(false) : tag.status();
+  RETURN_IF_ERROR(server->Call({"CONFIG", "SET", "read-only", "no"}).status());
+  RETURN_IF_ERROR(server->Call({"ACL", "DELUSER", fmt::format("{}{}", kTagUser, **tag)}).status());
+  return true;
+}
+
 }  // namespace
 
-FenceTag TagOf(std::string_view cluster_id) { return Crc16(cluster_id); }
+FenceTag TagOf(std::string_view identity) { return Crc16(identity); }
 
 Result<std::optional<FenceTag>> ReadFence(Remote* server) {
   const Result<uint64_t> replicas = ReadNumber(server, kReplicasOption);
   RETURN_IF_ERROR(replicas.status());
-  if (*replicas < kFenceBase) return std::optional<FenceTag>();
-  return std::optional(static_cast<FenceTag>((*replicas - kFenceBase) / kTagUnit));
+  if (*replicas >= kFenceBase) {
+    return std::optional(static_cast<FenceTag>((*replicas - kFenceBase) / kTagUnit));
+  }
+  const Result<std::string> closed = ReadOnlyOption(server);
+  RETURN_IF_ERROR(closed.status());
+  return *closed == "yes" ? ReadTagUser(server) : std::optional<FenceTag>();
 }
 
 Status CheckFenceAllowed(Remote* server) {
+  const Result<std::string> closed = ReadOnlyOption(server);
+  RETURN_IF_ERROR(closed.status());
+  if (*closed == "yes") {
+    return Status::InvalidArgument("the source is read-only; run CONFIG SET read-only no first");
+  }
+  // This removes the user of a fence that was lifted by hand.
+  if (*closed == "no") return LiftClusterFence(server).status();
   const Result<uint64_t> replicas = ReadNumber(server, kReplicasOption);
   RETURN_IF_ERROR(replicas.status());
   if (*replicas >= kLagWasZero && *replicas < kFenceBase) {
@@ -62,6 +103,12 @@ Status CheckFenceAllowed(Remote* server) {
 }
 
 Status RaiseFence(Remote* server, FenceTag tag) {
+  const Result<std::string> closed = ReadOnlyOption(server);
+  RETURN_IF_ERROR(closed.status());
+  if (!closed->empty()) {
+    RETURN_IF_ERROR(server->Call({"ACL", "SETUSER", fmt::format("{}{}", kTagUser, tag)}).status());
+    return server->Call({"CONFIG", "SET", "read-only", "yes"}).status();
+  }
   const Result<uint64_t> replicas = ReadNumber(server, kReplicasOption);
   RETURN_IF_ERROR(replicas.status());
   const Result<uint64_t> lag = ReadNumber(server, kLagOption);
@@ -76,7 +123,7 @@ Status RaiseFence(Remote* server, FenceTag tag) {
 Result<bool> LiftFence(Remote* server) {
   const Result<uint64_t> replicas = ReadNumber(server, kReplicasOption);
   RETURN_IF_ERROR(replicas.status());
-  if (*replicas < kFenceBase) return false;
+  if (*replicas < kFenceBase) return LiftClusterFence(server);
   const uint64_t former = *replicas % kLagWasZero;
   RETURN_IF_ERROR(*replicas % kTagUnit >= kLagWasZero ? SetBoth(server, former, 0)
                                                       : SetNumber(server, kReplicasOption, former));
@@ -86,6 +133,7 @@ Result<bool> LiftFence(Remote* server) {
 Status SaveSettings(Remote* server) {
   const Result<std::string> info = server->Info();
   RETURN_IF_ERROR(info.status());
+  if (IsMetaStore(*info)) return Status::Ok();
   if (client::InfoField(*info, "config_file").empty()) return Status::NotFound();
   return server->Call({"CONFIG", "REWRITE"}).status();
 }

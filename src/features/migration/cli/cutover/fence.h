@@ -4,6 +4,9 @@
 //
 // The number also records the former settings and the target, so no state is kept anywhere else:
 //   min-replicas-to-write := 1,000,000,000 + tag * 10,000 + (max lag was 0) * 1,000 + former value
+//
+// A metaStore cluster is fenced with `read-only yes`. A disabled ACL user holds the tag:
+//   name := "migrated-to-" tag
 #pragma once
 
 #include <cstdint>
@@ -14,14 +17,15 @@
 
 namespace metastore::cutover {
 
-// Identifies the cluster for which a fence was raised.
+// Identifies the cluster for which a fence was raised. A cluster that is founded again at the same
+// addresses has the same ID, but another history.
 using FenceTag = uint16_t;
-FenceTag TagOf(std::string_view cluster_id);
+FenceTag TagOf(std::string_view identity);
 
 // Nothing if the server is not fenced.
 Result<std::optional<FenceTag>> ReadFence(Remote* server);
 
-// Succeeds if RaiseFence would be allowed. It changes nothing.
+// Succeeds if RaiseFence would be allowed. The server takes writes as before.
 Status CheckFenceAllowed(Remote* server);
 
 // Both can be repeated. LiftFence returns whether there was a fence.

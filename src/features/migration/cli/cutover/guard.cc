@@ -5,6 +5,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <csignal>
 #include <cstring>
@@ -12,6 +13,8 @@
 
 namespace metastore::cutover {
 namespace {
+
+using std::chrono::steady_clock;
 
 constexpr char kMark = 'm';
 constexpr char kDismissal = 'd';
@@ -29,19 +32,23 @@ char ReceiveByte(int socket, int timeout_ms) {
   return ready == 1 && ::recv(socket, &byte, 1, 0) == 1 ? byte : '\0';
 }
 
-[[noreturn]] void Watch(int socket, int patience_ms, const Guard::CleanUp& clean_up) {
+[[noreturn]] void Watch(int socket, steady_clock::time_point deadline,
+                        const Guard::Settle& settle) {
   ::setsid();
   for (const int number : {SIGINT, SIGTERM, SIGHUP, SIGPIPE}) std::signal(number, SIG_IGN);
   bool was_marked = false;
   SendByte(socket, kMark);
   char byte = 0;
-  while ((byte = ReceiveByte(socket, patience_ms)) == kMark) {
+  const auto left_ms = [deadline] {
+    const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - steady_clock::now());
+    return std::max(0, static_cast<int>(left.count()));
+  };
+  while ((byte = ReceiveByte(socket, left_ms())) == kMark) {
     was_marked = true;
     SendByte(socket, kMark);
   }
   ::close(socket);
-  if (byte != kDismissal) clean_up(was_marked);
-  ::_exit(0);
+  ::_exit(byte == kDismissal || settle(was_marked) ? 0 : 1);
 }
 
 Status CannotStart() {
@@ -51,14 +58,15 @@ Status CannotStart() {
 
 }  // namespace
 
-Status Guard::Start(std::chrono::milliseconds patience, const CleanUp& clean_up) {
+Status Guard::Start(steady_clock::time_point deadline, const Settle& settle) {
   int ends[2];
   if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) return CannotStart();
   socket_ = ends[0];
+  std::signal(SIGCHLD, SIG_DFL);  // If it is ignored, the exit code is lost.
   child_ = ::fork();
   if (child_ == 0) {
     ::close(socket_);
-    Watch(ends[1], static_cast<int>(patience.count()), clean_up);
+    Watch(ends[1], deadline, settle);
   }
   Status forked = child_ < 0 ? CannotStart() : Status::Ok();
   ::close(ends[1]);
@@ -68,14 +76,19 @@ Status Guard::Start(std::chrono::milliseconds patience, const CleanUp& clean_up)
 
 Status Guard::Mark() const {
   if (SendByte(socket_, kMark) && ReceiveByte(socket_, -1) == kMark) return Status::Ok();
-  return Status::IoError("the process that guards the cutover has ended");
+  return Status::IoError("--max-pause ran out, or the process that guards the cutover was killed");
+}
+
+std::optional<bool> Guard::Finish(bool has_succeeded) {
+  if (has_succeeded) SendByte(socket_, kDismissal);
+  ::shutdown(socket_, SHUT_WR);
+  int status = 0;
+  if (::waitpid(child_, &status, 0) < 0 || !WIFEXITED(status)) return std::nullopt;
+  return WEXITSTATUS(status) == 0;
 }
 
 Guard::~Guard() {
-  if (socket_ < 0) return;
-  SendByte(socket_, kDismissal);
-  ::close(socket_);
-  if (child_ > 0) ::waitpid(child_, nullptr, 0);
+  if (socket_ >= 0) ::close(socket_);
 }
 
 }  // namespace metastore::cutover

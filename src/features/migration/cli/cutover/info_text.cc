@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include "base/parse.h"
+#include "client/server_info.h"
 
 namespace metastore::cutover {
 
@@ -17,6 +18,10 @@ std::string ListField(std::string_view list, std::string_view name) {
     if (field.starts_with(label)) return field.substr(label.size());
   }
   return "";
+}
+
+bool IsMetaStore(std::string_view info) {
+  return !client::InfoField(info, "metastore_version").empty();
 }
 
 uint64_t CountKeys(std::string_view info) {

@@ -19,6 +19,8 @@ uint64_t NumberIn(std::string_view text);
 // One value of a list such as "ip=10.0.0.1,port=6379". Empty if it is absent.
 std::string ListField(std::string_view list, std::string_view name);
 
+bool IsMetaStore(std::string_view info);
+
 // The number of keys in all databases, from the text of INFO.
 uint64_t CountKeys(std::string_view info);
 

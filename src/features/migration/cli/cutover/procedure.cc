@@ -8,6 +8,7 @@
 
 #include "cli/subcommands/progress.h"
 #include "features/migration/cli/cutover/checks.h"
+#include "features/migration/cli/cutover/settings.h"
 #include "features/migration/cli/cutover/standby.h"
 #include "features/migration/cli/cutover/switchover.h"
 #include "features/migration/cli/cutover/target.h"
@@ -57,12 +58,19 @@ class Procedure {
       return Status::InvalidArgument(
           "--standby needs one master on each side; --rollback copies the data instead");
     }
+    if (source_.is_metastore) RETURN_IF_ERROR(CheckOtherCluster());
     const Result<bool> is_done = ResolveEarlierFence();
     RETURN_IF_ERROR(is_done.status());
     if (*is_done) return Finish();
     Remote node(options_.target);
     RETURN_IF_ERROR(CheckSource(source_, &node));
+    WarnOfSettings(source_, &node);
     if (!options_.no_cutover) RETURN_IF_ERROR(CheckFenceable());
+    if (source_.is_metastore) {
+      PrintNotice("Warning: locks, ONCE tokens, revisions and the change stream are not copied.");
+      Remote old(source_.servers[0].endpoint);
+      RETURN_IF_ERROR(PrepareForStandby(&old, source_.servers[0].info));
+    }
     RETURN_IF_ERROR(Begin());
     // From now on, no slot can move to a shard that the layout lacks.
     RETURN_IF_ERROR(layout_.Confirm());
@@ -102,6 +110,18 @@ class Procedure {
     return state.status();
   }
 
+  Status CheckOtherCluster() const {
+    const client::Endpoint& node = source_.servers[0].endpoint;
+    const Result<transfer::ShardLayout> layout = FindShards(node, /*confirmed=*/false);
+    RETURN_IF_ERROR(layout.status());
+    if (layout->has_map()) {
+      return Status::InvalidArgument("the source has shards; use metaStore export and import");
+    }
+    const Result<TargetState> own = Target(*layout).Read();
+    if (!own.ok() || own->identity != state_.identity) return own.status();
+    return Status::InvalidArgument("the source and the target are the same cluster");
+  }
+
   // Returns true if the source's fence shows that an earlier run has cut over.
   Result<bool> ResolveEarlierFence() {
     bool has_fence = false;
@@ -113,7 +133,7 @@ class Procedure {
       if (fence.code() == Code::kIoError) return fence.status();
       if (!fence.ok() || !*fence) {
         if (server.holds_data) open_master = remote.name();
-      } else if (**fence != state_.tag) {
+      } else if (!state_.Raised(**fence)) {
         return Status::InvalidArgument(
             remote.name() +
             " was fenced by a migration to another cluster; roll that one back first");
@@ -137,7 +157,6 @@ class Procedure {
       return Status::InvalidArgument(
           "only part of the source is fenced, so both sides may have taken writes; use --rollback");
     }
-    // A cluster that is founded again at the same addresses has the same tag.
     const Result<uint64_t> keys = target_.CountKeys();
     RETURN_IF_ERROR(keys.status());
     if (*keys > 0 || source_.Keys() == 0) return true;
@@ -274,11 +293,11 @@ class Procedure {
   }
 
   Status CutOver() {
-    const auto verify = [this](Switchover::Deadline deadline) {
+    const auto verify = [this] {
       if (options_.no_compare) return Status::Ok();
       client::Endpoint target = options_.target;
       target.timeout_ms = options_.max_pause.count();
-      return CompareAgain(source_, target, busy_keys_, deadline);
+      return CompareAgain(source_, target, busy_keys_);
     };
     for (int attempt = 1;; ++attempt) {
       RETURN_IF_ERROR(CatchUp(/*shows_progress=*/false));
@@ -318,7 +337,8 @@ class Procedure {
 
   Status KeepAsStandby() const {
     if (!options_.standby) return Status::Ok();
-    options_.print("The cluster takes writes. Making the source its standby.");
+    options_.print(
+        "The cluster takes writes, so move the applications now. Making the source its standby.");
     return StartStandby(source_, options_.target);
   }
 

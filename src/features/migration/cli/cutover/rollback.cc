@@ -4,6 +4,7 @@
 
 #include "cli/subcommands/progress.h"
 #include "client/server_info.h"
+#include "client/time_limit.h"
 #include "features/migration/cli/cutover/procedure.h"
 #include "features/migration/cli/cutover/standby.h"
 #include "features/migration/cli/cutover/switchover.h"
@@ -64,14 +65,13 @@ Result<bool> HasCutOver(const Options& options, const Deployment& source) {
         "the source has no fence, so both sides may have taken writes; metaStore compare shows "
         "them");
   }
-  if (tags[0] != state->tag) {
+  if (!state->Raised(tags[0])) {
     return Status::InvalidArgument("the source was fenced by a migration to another cluster");
   }
   if (!state->links.empty()) {
     if (!state->IsPartial()) return false;
     return Status::InvalidArgument("only some shards have cut over; finish the migration first");
   }
-  // A cluster that is founded again at the same addresses has the same tag.
   if (*keys == 0 && source.Keys() > 0) return Status::InvalidArgument("the cluster is empty");
   return true;
 }
@@ -84,7 +84,8 @@ Status CatchUpStandby(const Options& options, const Deployment& source, Remote* 
   options.print("Stopping the cluster's writes.");
   const auto deadline = steady_clock::now() + options.max_pause;
   RETURN_IF_ERROR(SetReadOnly(node, "yes"));
-  RETURN_IF_ERROR(AwaitStandby(&standby, node, deadline));
+  std::optional<client::TimeLimit> limit(std::in_place, deadline, "--max-pause");
+  RETURN_IF_ERROR(AwaitStandby(&standby, node));
   const Result<std::string> info = standby.Info();
   RETURN_IF_ERROR(info.status());
   constexpr std::string_view kSkipped = "unexpected_error_replies";
@@ -92,7 +93,8 @@ Status CatchUpStandby(const Options& options, const Deployment& source, Remote* 
       client::InfoField(source.Masters()[0]->info, kSkipped)) {
     return Status::Corruption("the standby has just skipped a write; its log says which");
   }
-  if (!options.no_compare) RETURN_IF_ERROR(CompareAgain(source, options.target, *busy, deadline));
+  if (!options.no_compare) RETURN_IF_ERROR(CompareAgain(source, options.target, *busy));
+  limit.reset();
   return PromoteStandby(source);
 }
 
@@ -108,7 +110,7 @@ Status CopyBack(const Options& options, const Deployment& source, Remote* node) 
   if (options.no_compare) return Status::Ok();
   const Result<compare::KeysByDatabase> differing = CompareAll(source, options.target);
   RETURN_IF_ERROR(differing.status());
-  return CompareAgain(source, options.target, *differing, steady_clock::time_point::max());
+  return CompareAgain(source, options.target, *differing);
 }
 
 Status BringUpToDate(const Options& options, const Deployment& source) {
@@ -116,8 +118,12 @@ Status BringUpToDate(const Options& options, const Deployment& source) {
   Remote master(source.Masters()[0]->endpoint);
   const Result<std::optional<uint64_t>> offset = FollowedOffset(&master, &node);
   RETURN_IF_ERROR(offset.status());
-  const Status done =
-      *offset ? CatchUpStandby(options, source, &node) : CopyBack(options, source, &node);
+  if (source.is_metastore && !*offset) {
+    options.print("Making the source a standby of the cluster.");
+    RETURN_IF_ERROR(StartStandby(source, options.target));
+  }
+  const Status done = *offset || source.is_metastore ? CatchUpStandby(options, source, &node)
+                                                     : CopyBack(options, source, &node);
   if (done.ok()) return done;
   // Another run may have opened the source.
   const Result<std::optional<FenceTag>> fence = ReadFence(&master);

@@ -7,6 +7,7 @@
 #include "client/server_info.h"
 #include "features/migration/cli/cutover/fence.h"
 #include "features/migration/cli/cutover/info_text.h"
+#include "features/migration/cli/cutover/target.h"
 #include "features/migration/cli/transfer/server_copy.h"
 #include "rdb/rdb_format.h"
 
@@ -50,6 +51,7 @@ Status SetSentinelPause(const Deployment& source, bool pauses) {
 }
 
 std::string_view TargetOption(std::string_view info) {
+  if (IsMetaStore(info)) return "redis-8.8";
   const uint16_t version = rdb::VersionOfTarget(transfer::ProductOf(info)).value_or(0);
   for (const char* name : {"redis-7.2", "redis-7.4", "redis-8.6", "redis-8.8", "valkey-9"}) {
     if (rdb::VersionOfTarget(name) == version) return name;
@@ -57,27 +59,35 @@ std::string_view TargetOption(std::string_view info) {
   return "redis-7.0";
 }
 
-Status Follow(const Deployment& source, const client::Endpoint& endpoint) {
-  const Server& master = *source.Masters()[0];
-  Remote standby(master.endpoint);
-  Remote node(endpoint);
+Status PointRedisAt(const Deployment& source, const client::Endpoint& endpoint) {
+  Remote standby(source.Masters()[0]->endpoint);
   const Result<std::string> tls = standby.Option("tls-replication");
   if (endpoint.uses_tls != (tls.ok() && *tls == "yes")) {
-    return Status::InvalidArgument("its tls-replication does not fit the port of " + node.name());
+    return Status::InvalidArgument("its tls-replication does not fit the port of " +
+                                   endpoint.Name());
   }
   if (const Result<std::string> closed = standby.Option("replica-read-only");
       closed.ok() && *closed != "yes") {
     return Status::InvalidArgument("it would take writes, because its replica-read-only is off");
   }
   RETURN_IF_ERROR(SetSentinelPause(source, true));
-  RETURN_IF_ERROR(node.Call({"CONFIG", "SET", "standby-target", TargetOption(master.info),
-                             "standby-modules", transfer::HasModules(master.info) ? "yes" : "no"})
-                      .status());
   RETURN_IF_ERROR(
       standby.Call({"CONFIG", "SET", "masteruser", endpoint.user, "masterauth", endpoint.password})
           .status());
-  RETURN_IF_ERROR(
-      standby.Call({"REPLICAOF", endpoint.host, std::to_string(endpoint.port)}).status());
+  return standby.Call({"REPLICAOF", endpoint.host, std::to_string(endpoint.port)}).status();
+}
+
+Status Attach(const Deployment& source, const client::Endpoint& endpoint) {
+  const Server& master = *source.Masters()[0];
+  Remote standby(master.endpoint);
+  Remote node(endpoint);
+  RETURN_IF_ERROR(PrepareForStandby(&node, master.info));
+  if (!source.is_metastore) {
+    RETURN_IF_ERROR(PointRedisAt(source, endpoint));
+  } else if (const auto offset = FollowedOffset(&standby, &node); !offset.ok() || !*offset) {
+    RETURN_IF_ERROR(Follow(&standby, endpoint, /*is_cluster=*/false, /*flush=*/true,
+                           /*sends_password=*/true));
+  }
   for (auto deadline = steady_clock::now() + kPatience;;
        std::this_thread::sleep_for(kPollInterval)) {
     const Result<std::optional<uint64_t>> offset = FollowedOffset(&standby, &node);
@@ -95,8 +105,27 @@ Status Follow(const Deployment& source, const client::Endpoint& endpoint) {
 
 }  // namespace
 
+Status PrepareForStandby(Remote* node, std::string_view standby_info) {
+  const bool has_modules = IsMetaStore(standby_info) || transfer::HasModules(standby_info);
+  const Result<std::string> info = node->Info();
+  RETURN_IF_ERROR(info.status());
+  for (const auto& [name, wanted] :
+       {std::pair("standby-target", TargetOption(standby_info)),
+        std::pair("standby-modules", std::string_view(has_modules ? "yes" : "no"))}) {
+    const Result<std::string> value = node->Option(name);
+    if (value.ok() && *value == wanted) continue;
+    if (NumberIn(InfoField(*info, "standbys")) > 0) {
+      return Status::InvalidArgument(
+          fmt::format("{} has standbys that may not suit {} {}; name another node", node->name(),
+                      name, wanted));
+    }
+    RETURN_IF_ERROR(node->Call({"CONFIG", "SET", name, wanted}).status());
+  }
+  return Status::Ok();
+}
+
 Status StartStandby(const Deployment& source, const client::Endpoint& node) {
-  const Status following = Follow(source, node);
+  const Status following = Attach(source, node);
   if (following.ok()) return following;
   if (PromoteStandby(source).ok()) std::ignore = ResumeSentinels(source);
   return {following.code(), "the source cannot be a standby: " + following.message()};
@@ -114,7 +143,7 @@ Result<std::optional<uint64_t>> FollowedOffset(Remote* standby, Remote* node) {
   return std::optional(NumberIn(InfoField(*own, "slave_repl_offset")));
 }
 
-Status AwaitStandby(Remote* standby, Remote* node, steady_clock::time_point deadline) {
+Status AwaitStandby(Remote* standby, Remote* node) {
   // After a read, the node has applied the writes that other nodes have acknowledged.
   RETURN_IF_ERROR(node->Call({"DBSIZE"}).status());
   const Result<std::string> end = node->Info();
@@ -127,9 +156,6 @@ Status AwaitStandby(Remote* standby, Remote* node, steady_clock::time_point dead
             NumberIn(InfoField(*end, "standby_offset"))) {
       return Status::Ok();
     }
-    if (steady_clock::now() > deadline) {
-      return Status::IoError("the standby did not catch up within --max-pause");
-    }
   }
 }
 
@@ -137,6 +163,7 @@ Status AwaitStandby(Remote* standby, Remote* node, steady_clock::time_point dead
 Status PromoteStandby(const Deployment& source) {
   Remote master(source.Masters()[0]->endpoint);
   RETURN_IF_ERROR(master.Call({"REPLICAOF", "NO", "ONE"}).status());
+  if (source.is_metastore) return Status::Ok();
   for (const char* option : {"masteruser", "masterauth"}) {
     Result<std::string> value = std::string();
     for (const Server& server : source.servers) {

@@ -5,20 +5,23 @@
 //   down-after-milliseconds := 1,000,000,000,000 + former value
 #pragma once
 
-#include <chrono>
 #include <optional>
 
 #include "features/migration/cli/cutover/deployment.h"
 
 namespace metastore::cutover {
 
+// Sets the node's standby-* options for a server with this INFO, unless it has other standbys that
+// need the present values.
+Status PrepareForStandby(Remote* node, std::string_view standby_info);
+
 // Returns when the source's master has the data of the node. After a failure it is a master again.
 Status StartStandby(const Deployment& source, const client::Endpoint& node);
 
 // The position of a standby that follows this node. Nothing if it does not.
 Result<std::optional<uint64_t>> FollowedOffset(Remote* standby, Remote* node);
-// Waits until it has every write that the cluster has acknowledged.
-Status AwaitStandby(Remote* standby, Remote* node, std::chrono::steady_clock::time_point deadline);
+// Waits until it has every write that the cluster has acknowledged. It needs a TimeLimit.
+Status AwaitStandby(Remote* standby, Remote* node);
 
 // Both can be repeated. Sentinel resumes only once it has seen the master in its role again.
 Status PromoteStandby(const Deployment& source);

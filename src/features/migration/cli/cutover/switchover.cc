@@ -1,13 +1,17 @@
 #include "features/migration/cli/cutover/switchover.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <set>
 #include <string>
 #include <thread>
 
 #include "cli/subcommands/progress.h"
+#include "client/time_limit.h"
 #include "features/migration/cli/cutover/guard.h"
 #include "features/migration/cli/cutover/target.h"
+#include "features/migration/cli/transfer/parallel.h"
 
 namespace metastore::cutover {
 namespace {
@@ -16,17 +20,17 @@ using std::chrono::milliseconds;
 using std::chrono::steady_clock;
 
 constexpr milliseconds kCatchUpInterval(5);
-// Longer than REPLICAOF NO ONE can take.
-constexpr milliseconds kGuardGrace(15'000);
+// A quarter of --max-pause, within these bounds, is kept for settling a cutover that has not ended.
+constexpr milliseconds kMinReserve(500);
+constexpr milliseconds kMaxReserve(5000);
 // Lets commands that a killed process had already sent arrive before they are undone.
 constexpr milliseconds kInFlightDelay(100);
-// For the shards that an interrupted cutover has not reached.
-constexpr milliseconds kCompletionTime(5000);
-constexpr int kLiftAttempts = 3;
+constexpr int kLiftAttempts = 10;
 
-std::vector<const Server*> Reachable(const Deployment& source, bool masters_first) {
+// The replicas come first.
+std::vector<const Server*> Reachable(const Deployment& source) {
   std::vector<const Server*> servers;
-  for (const bool masters : {masters_first, !masters_first}) {
+  for (const bool masters : {false, true}) {
     for (const Server& server : source.servers) {
       if (server.failure.ok() && server.is_master == masters) servers.push_back(&server);
     }
@@ -42,7 +46,7 @@ std::set<std::string> NamesOf(const std::vector<const Server*>& servers) {
 
 // A server that restarts loses its fence.
 Status CheckFences(const Deployment& source) {
-  for (const Server* server : Reachable(source, true)) {
+  for (const Server* server : Reachable(source)) {
     Remote remote(server->endpoint);
     const Result<std::optional<FenceTag>> fence = ReadFence(&remote);
     RETURN_IF_ERROR(fence.status());
@@ -54,7 +58,7 @@ Status CheckFences(const Deployment& source) {
 // Returns the deployment with its final offsets. The replicas come first, so that no failover can
 // produce a writable master once the old one is fenced.
 Result<Deployment> FenceAll(const Switchover& plan) {
-  for (const Server* server : Reachable(plan.source, false)) {
+  for (const Server* server : Reachable(plan.source)) {
     Remote remote(server->endpoint);
     RETURN_IF_ERROR(RaiseFence(&remote, plan.tag));
   }
@@ -62,96 +66,114 @@ Result<Deployment> FenceAll(const Switchover& plan) {
   RETURN_IF_ERROR(fenced.status());
   RETURN_IF_ERROR(fenced->CheckRoles());
   if (NamesOf(fenced->Masters()) != NamesOf(plan.source.Masters()) ||
-      NamesOf(Reachable(*fenced, true)) != NamesOf(Reachable(plan.source, true))) {
+      NamesOf(Reachable(*fenced)) != NamesOf(Reachable(plan.source))) {
     return Status(Code::kBusy, "the source's servers changed during the cutover");
   }
   return fenced;
 }
 
-Status AwaitLastWrites(const Switchover& plan, Target* target, Switchover::Deadline deadline) {
+// This and the next function need a TimeLimit.
+Status AwaitLastWrites(const Switchover& plan, Target* target) {
   const Result<Deployment> fenced = FenceAll(plan);
   RETURN_IF_ERROR(fenced.status());
   for (;; std::this_thread::sleep_for(kCatchUpInterval)) {
     const Result<TargetState> state = target->Read();
     if (state.ok() && state->HasReached(*fenced)) break;
-    if (steady_clock::now() < deadline) continue;
-    RETURN_IF_ERROR(state.status());
+    if (client::TimeLimit::Exceeded() == nullptr) continue;
     return Status::IoError("the target did not catch up within --max-pause");
   }
-  RETURN_IF_ERROR(plan.verify(deadline));
+  if (const Status equal = plan.verify(); !equal.ok()) {
+    if (client::TimeLimit::Exceeded() == nullptr) return equal;
+    return Status::IoError(
+        "comparing the busy keys takes longer than --max-pause; raise it, or use --no-compare");
+  }
   return CheckFences(*fenced);
 }
 
-Status EndImport(Target* target, Switchover::Deadline deadline) {
+Status EndImport(Target* target) {
   for (;; std::this_thread::sleep_for(kCatchUpInterval)) {
     Status status = target->EndImport();
-    if (status.ok() || steady_clock::now() >= deadline) return status;
+    if (status.ok() || client::TimeLimit::Exceeded() != nullptr) return status;
   }
 }
 
-// After a failure, returns whether the cutover has happened anyway, and otherwise lifts the fences.
+Status Attempt(const Switchover& plan, const Guard& guard, steady_clock::time_point deadline) {
+  const client::TimeLimit limit(deadline, "--max-pause");
+  Target target(plan.target, plan.max_pause);
+  RETURN_IF_ERROR(AwaitLastWrites(plan, &target));
+  RETURN_IF_ERROR(guard.Mark());
+  return EndImport(&target);
+}
+
 // A target that does not answer counts as not cut over: no application has been told to move yet.
 // If only some shards have cut over, the others follow.
-bool Settle(const Switchover& plan, bool has_last_writes) {
+bool HasCutOverAnyway(const Switchover& plan, steady_clock::time_point deadline) {
+  const client::TimeLimit limit(deadline, "--max-pause");
   std::this_thread::sleep_for(kInFlightDelay);
-  if (has_last_writes) {
-    Target target(plan.target, plan.max_pause);
-    const Result<TargetState> state = target.Read();
-    if (state.ok() && state->links.empty()) return true;
-    if (state.ok() && state->IsPartial() &&
-        EndImport(&target, steady_clock::now() + kCompletionTime).ok()) {
-      return true;
-    }
-  }
-  Status lifted;
-  for (int attempt = 0; attempt < kLiftAttempts; ++attempt) {
-    lifted = LiftFences(plan.source);
-    if (lifted.ok()) break;
+  Target target(plan.target, plan.max_pause);
+  const Result<TargetState> state = target.Read();
+  return state.ok() && (state->links.empty() || (state->IsPartial() && EndImport(&target).ok()));
+}
+
+// Lifts the fences at once, and again after the commands that were in flight.
+void Cancel(const Deployment& source) {
+  Status lifted = LiftFences(source);
+  for (int attempt = 1; attempt < (lifted.ok() ? 2 : kLiftAttempts); ++attempt) {
     std::this_thread::sleep_for(kInFlightDelay);
+    lifted = LiftFences(source);
   }
   PrintNotice(lifted.ok() ? "The cutover was cancelled, and the source takes writes."
                           : "The source may still refuse writes: " + lifted.message() +
                                 ". Run the command again with --rollback.");
-  return false;
 }
 
 }  // namespace
 
 Status Switchover::Run() const {
+  const milliseconds reserve = std::clamp(max_pause / 4, kMinReserve, kMaxReserve);
+  const steady_clock::time_point deadline = steady_clock::now() + max_pause - reserve;
+  const auto settle = [&, command = ::getpid()](bool has_last_writes) {
+    if (!has_last_writes || !HasCutOverAnyway(*this, deadline + reserve / 2)) {
+      Cancel(source);
+      return false;
+    }
+    if (::getpid() != command && ::getppid() != command) {
+      PrintNotice("The cutover has happened. Run the command again to finish.");
+    }
+    return true;
+  };
   Guard guard;
-  RETURN_IF_ERROR(guard.Start(max_pause + kGuardGrace, [&](bool has_last_writes) {
-    if (!Settle(*this, has_last_writes)) return;
-    PrintNotice("The cutover has happened. Run the command again to finish.");
-  }));
-  const Deadline deadline = steady_clock::now() + max_pause;
-  Target remote(target, max_pause);
-  Status status = AwaitLastWrites(*this, &remote, deadline);
-  if (status.ok()) status = guard.Mark();
-  const bool has_last_writes = status.ok();
-  if (status.ok()) status = EndImport(&remote, deadline);
-  if (!status.ok() && !Settle(*this, has_last_writes)) return status;
-
+  RETURN_IF_ERROR(guard.Start(deadline, settle));
+  const Status status = Attempt(*this, guard, deadline);
+  const std::optional<bool> outcome = guard.Finish(status.ok());
+  if (!(outcome ? *outcome : status.ok() || settle(true))) {
+    // After a stall, this process may have raised a fence that the guard did not see.
+    std::ignore = LiftFences(source);
+    return status.ok() ? Status::IoError("the cutover took longer than --max-pause") : status;
+  }
   const Status held = CheckFences(source);
   if (held.code() != Code::kBusy) return Status::Ok();
-  static_cast<void>(Settle(*this, /*has_last_writes=*/false));
+  Cancel(source);
   return Status::Corruption(held.message() +
                             ", so the target may lack writes; empty it and run the command again");
 }
 
 Status LiftFences(const Deployment& source, bool was_saved) {
-  Status first;
-  for (const Server* server : Reachable(source, true)) {
-    Remote remote(server->endpoint);
+  const std::vector<const Server*> servers = Reachable(source);
+  if (servers.empty()) return Status::Ok();
+  return transfer::RunInParallel(servers.size(), [&](size_t i, const auto& /*has_failed*/) {
+    Remote remote(servers[i]->endpoint);
     const Result<bool> lifted = LiftFence(&remote);
-    if (first.ok()) first = lifted.status();
     // An earlier run may have lifted the fence without saving that.
-    if (!lifted.ok() || (!was_saved && (!*lifted || source.sentinel_name.empty()))) continue;
-    const Status saved = SaveSettings(&remote);
-    if (saved.ok() || saved.code() == Code::kNotFound) continue;
-    PrintNotice("Warning: " + saved.message() +
-                ". Check min-replicas-to-write in its configuration file.");
-  }
-  return first;
+    if (lifted.ok() && (was_saved || (*lifted && !source.sentinel_name.empty()))) {
+      if (const Status saved = SaveSettings(&remote);
+          !saved.ok() && saved.code() != Code::kNotFound) {
+        PrintNotice("Warning: " + saved.message() +
+                    ". Check min-replicas-to-write in its configuration file.");
+      }
+    }
+    return lifted.status();
+  });
 }
 
 }  // namespace metastore::cutover

@@ -1,5 +1,6 @@
 // The only part of a migration that changes the source. However it ends, also by SIGKILL, either
 // the source takes writes as before, or it is fenced and the target has all of its writes.
+// That is decided within `max_pause`, whose last part is reserved for lifting the fences.
 #pragma once
 
 #include <chrono>
@@ -12,8 +13,6 @@
 namespace metastore::cutover {
 
 struct Switchover {
-  using Deadline = std::chrono::steady_clock::time_point;
-
   // Fences all servers that answered, waits for the target, verifies it and ends its import. No
   // shard is cut over until all have the last writes. kBusy: the source failed over, and another
   // attempt can succeed.
@@ -24,10 +23,10 @@ struct Switchover {
   const transfer::ShardLayout& target;
   FenceTag tag;
   std::chrono::milliseconds max_pause;
-  std::function<Status(Deadline)> verify;
+  std::function<Status()> verify;
 };
 
-// Tries all servers that answered, and returns the first failure. Masters come first. With
+// Tries all servers that answered at once, and returns the first failure. With
 // `was_saved`, or under Sentinel, which saves the settings of the servers that it reconfigures,
 // their configuration files are rewritten too.
 Status LiftFences(const Deployment& source, bool was_saved = false);

@@ -19,7 +19,12 @@ Status AddState(Remote* shard, TargetState* state) {
   const Result<resp::Value> reply = shard->Call({"INFO", "replication", "raft"});
   RETURN_IF_ERROR(reply.status());
   const std::string& info = reply->text;
-  if (state->imports.empty()) state->tag = TagOf(InfoField(info, "raft_cluster_id"));
+  if (state->imports.empty()) {
+    const std::string_view cluster = InfoField(info, "raft_cluster_id");
+    state->identity = fmt::format("{}{}", cluster, InfoField(info, "history_id"));
+    state->tag = TagOf(state->identity);
+    state->released_tag = TagOf(cluster);
+  }
   const uint64_t sources = NumberIn(InfoField(info, "import_sources"));
   state->imports.push_back(sources > 0);
   const std::string_view id = InfoField(info, "master_replid");
@@ -36,25 +41,6 @@ Status AddState(Remote* shard, TargetState* state) {
                             NumberIn(ListField(fields, "snapshot_keys"))});
   }
   return Status::Ok();
-}
-
-Status Follow(Remote* shard, const Deployment& source, bool flush, bool sends_password) {
-  const client::Endpoint& master = source.Masters()[0]->endpoint;
-  const std::string port = std::to_string(master.port);
-  std::vector<std::string_view> command = {"REPLICAOF", master.host, port};
-  if (flush) command.push_back("FLUSH");
-  if (source.is_cluster) command.push_back("CLUSTER");
-  if (master.uses_tls) {
-    command.insert(command.end(), {"SNI", master.tls.server_name});
-  } else {
-    command.push_back("NOTLS");
-  }
-  if (sends_password && !master.user.empty()) {
-    command.insert(command.end(), {"AUTH2", master.user, master.password});
-  } else if (sends_password && !master.password.empty()) {
-    command.insert(command.end(), {"AUTH", master.password});
-  }
-  return shard->Call(command).status();
 }
 
 Status HoldsOwnData(const Remote& shard, bool is_sharded) {
@@ -90,8 +76,9 @@ bool TargetState::Imports(const Deployment& source) const {
 
 bool TargetState::HasReached(const Deployment& source) const {
   std::map<std::string, uint64_t> offsets;
+  const char* const field = source.is_metastore ? "standby_offset" : "master_repl_offset";
   for (const Server* master : source.Masters()) {
-    offsets[master->endpoint.Name()] = NumberIn(InfoField(master->info, "master_repl_offset"));
+    offsets[master->endpoint.Name()] = NumberIn(InfoField(master->info, field));
   }
   return Follows(source) && std::ranges::all_of(links, [&offsets](const Link& link) {
            return link.state == "streaming" && link.offset >= offsets[link.source];
@@ -149,7 +136,8 @@ Status Target::StartImport(const Deployment& source, const TargetState& state, b
   const bool is_sharded = shards_.size() > 1;
   if (is_sharded) RETURN_IF_ERROR(CheckEmpty(state));
   for (size_t i = 0; i < shards_.size(); ++i) {
-    const Status status = Follow(&shards_[i], source, flush && state.imports[i], sends_password);
+    const Status status = Follow(&shards_[i], source.Masters()[0]->endpoint, source.is_cluster,
+                                 flush && state.imports[i], sends_password);
     if (status.ok()) continue;
     if (status.message().find("add FLUSH") == std::string::npos) return status;
     if (!state.imports[i]) return HoldsOwnData(shards_[i], is_sharded);
@@ -167,6 +155,26 @@ Status Target::CallAll(client::Client::ArgList args) {
     if (first.ok()) first = status;
   }
   return first;
+}
+
+Status Follow(Remote* shard, const client::Endpoint& master, bool is_cluster, bool flush,
+              bool sends_password) {
+  const std::string port = std::to_string(master.port);
+  std::vector<std::string_view> command = {"REPLICAOF", master.host, port};
+  if (flush) command.push_back("FLUSH");
+  if (is_cluster) command.push_back("CLUSTER");
+  if (master.uses_tls) {
+    command.insert(command.end(),
+                   {"SNI", master.tls.server_name.empty() ? master.host : master.tls.server_name});
+  } else {
+    command.push_back("NOTLS");
+  }
+  if (sends_password && !master.user.empty()) {
+    command.insert(command.end(), {"AUTH2", master.user, master.password});
+  } else if (sends_password && !master.password.empty()) {
+    command.insert(command.end(), {"AUTH", master.password});
+  }
+  return shard->Call(command).status();
 }
 
 Result<transfer::ShardLayout> FindShards(const client::Endpoint& node, bool confirmed) {

@@ -32,8 +32,11 @@ struct TargetState {
   bool HasReached(const Deployment& source) const;
   // Whether some shards import and others do not.
   bool IsPartial() const;
+  bool Raised(FenceTag fence) const { return fence == tag || fence == released_tag; }
 
+  std::string identity;  // the cluster's ID and history
   FenceTag tag = 0;
+  FenceTag released_tag = 0;  // without the history, as earlier releases made it
   std::vector<std::string> replication_ids;
   std::vector<Link> links;    // of all shards; empty without an import
   std::vector<bool> imports;  // for each shard
@@ -64,6 +67,10 @@ class Target {
 
   std::vector<Remote> shards_;
 };
+
+// Makes the node's group import from this server.
+Status Follow(Remote* shard, const client::Endpoint& master, bool is_cluster, bool flush,
+              bool sends_password);
 
 // The layout of the cluster that has this node. With `confirmed`, every shard must answer.
 Result<transfer::ShardLayout> FindShards(const client::Endpoint& node, bool confirmed);

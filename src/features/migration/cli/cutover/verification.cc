@@ -28,6 +28,10 @@ Result<compare::KeysByDatabase> CompareAll(const Deployment& source,
                                            const client::Endpoint& target) {
   const Result<std::string> change_stream = Remote(target).Option("change-stream");
   RETURN_IF_ERROR(change_stream.status());
+  const Result<std::string> old_stream =
+      source.is_metastore ? Remote(source.servers[0].endpoint).Option("change-stream")
+                          : change_stream;
+  RETURN_IF_ERROR(old_stream.status());
   Progress bar("comparing", source.Keys(), Progress::Unit::kKeys);
 
   compare::KeysByDatabase busy;
@@ -36,7 +40,7 @@ Result<compare::KeysByDatabase> CompareAll(const Deployment& source,
   compare::Options options;
   options.on_difference = [](const std::string& /*line*/) {};
   options.on_different_key = [&](uint64_t db, const std::string& key) {
-    if (db == 0 && !key.empty() && key == *change_stream) return;
+    if (db == 0 && !key.empty() && (key == *change_stream || key == *old_stream)) return;
     if (++count <= kMaxBusyKeys) busy[db].push_back(key);
   };
   options.on_progress = [&](const compare::Totals& totals) {
@@ -53,8 +57,7 @@ Result<compare::KeysByDatabase> CompareAll(const Deployment& source,
 }
 
 Status CompareAgain(const Deployment& source, const client::Endpoint& target,
-                    const compare::KeysByDatabase& keys,
-                    std::chrono::steady_clock::time_point deadline) {
+                    const compare::KeysByDatabase& keys) {
   uint64_t printed = 0;
   compare::Options options;
   options.only_keys = &keys;
@@ -62,10 +65,6 @@ Status CompareAgain(const Deployment& source, const client::Endpoint& target,
     if (++printed <= kMaxPrintedDifferences) PrintNotice(line);
   };
   options.on_progress = [](const compare::Totals& /*totals*/) {};
-  options.check = [deadline] {
-    if (std::chrono::steady_clock::now() < deadline) return Status::Ok();
-    return Status::IoError("comparing the busy keys takes longer than --max-pause");
-  };
   const Result<compare::Totals> totals = CompareSides(source, target, options);
   RETURN_IF_ERROR(totals.status());
   if (totals->differences == 0) return Status::Ok();

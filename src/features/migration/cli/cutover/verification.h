@@ -2,7 +2,6 @@
 // busy keys differ. The second reads only those again, behind the fence, where they must be equal.
 #pragma once
 
-#include <chrono>
 #include <cstddef>
 
 #include "features/migration/cli/compare/comparison.h"
@@ -18,7 +17,6 @@ Result<compare::KeysByDatabase> CompareAll(const Deployment& source,
 
 // Also compares the functions. Prints the differences and fails if there are any.
 Status CompareAgain(const Deployment& source, const client::Endpoint& target,
-                    const compare::KeysByDatabase& keys,
-                    std::chrono::steady_clock::time_point deadline);
+                    const compare::KeysByDatabase& keys);
 
 }  // namespace metastore::cutover

@@ -11,6 +11,7 @@
 #include "base/text/encodings.h"
 #include "commands/core/errors.h"
 #include "config/config.h"
+#include "engine/core/system_keys.h"
 #include "features/migration/node/options.h"
 #include "rdb/file_writer.h"
 #include "rdb/rdb_format.h"
@@ -270,6 +271,7 @@ void Service::Tend() {
 }
 
 void Service::Describe(server::Report* report) const {
+  const std::unique_ptr<engine::View> view = server_.replica().NewView();
   const std::optional<Source::Position> end = source_.End();
   server::Table table = {"standbys", "Standbys", {"Address", "State", "Lag"}};
   uint64_t most_lag = 0;
@@ -286,6 +288,8 @@ void Service::Describe(server::Report* report) const {
   report->Field("standbys", links_.size()).Gauge("Servers that follow this node with PSYNC.");
   report->Field("standby_lag_bytes", most_lag)
       .Gauge("The most that one of them has not acknowledged.");
+  // With raft_cluster_id, it tells a cluster from one that was founded again.
+  report->Field("history_id", std::to_string(engine::ReadEntrySettings(*view).history_id));
   if (end) {
     report->Field("standby_replid", end->id);
     report->Field("standby_offset", end->offset);
