@@ -1,6 +1,9 @@
-# `metaStore migrate` from real Sentinel set-ups and Redis Clusters, with failovers and kills.
+# `metaStore migrate` from real Sentinel set-ups and Redis Clusters, with failovers and kills, and the
+# way back. The round trip of BullMQ needs npm.
 
 .PHONY: migrate-test
 migrate-test: all test-deps
 	+@$(AGAIN) -j1 build/peers/redis build/peers/valkey
 	$(PYTHON_TEST) tests/features/migrate_failovers.py -v
+	$(PYTHON_TEST) tests/features/migrate_standbys.py -v
+	$(PYTHON_TEST) tests/features/migrate_round_trip.py -v
