@@ -208,12 +208,20 @@ class ImportTest(Case):
         self.assertEqual(self.call("FT.SEARCH json", "@n:[1 1]", "NOCONTENT"), [1, b"text"])
 
     def test_migrate_warns_of_missing_indexes_and_other_filter_defaults(self):
+        indexes = {name: ["index_definition", ["key_type", "HASH"], "attributes",
+                          [["identifier", "f", "attribute", "f", "type", kind]]]
+                   for name, kind in (("areas", "GEOSHAPE"), ("people", "TAG"),
+                                      ("zones", "GEOSHAPE"))}
         with Source(rdb_file(VALUES), options={"bf-error-rate": "0.001"},
-                    indexes={"people": []}) as source:
+                    indexes=indexes) as source:
             output = self.tool("migrate", address(source), address(self.node), "--no-cutover",
                                "--no-compare")
         self.assertIn('bf-error-rate is "0.001"', output)
-        self.assertIn('the target lacks the search index "people"', output)
+        self.assertIn('the search index "areas" was not created', output)
+        self.assertIn('the search index "zones" was not created', output)
+        self.assertRegex(output, "refused 2 of the index commands.*'FT.CREATE zones'.*GEOSHAPE")
+        self.assertNotIn("people", output)
+        self.assertEqual(self.call("FT._LIST"), [b"people"])
         self.assertEqual(self.call("DBSIZE"), 3)
 
     def test_unsupported_values_are_named_and_later_commands_do_not_revive_them(self):

@@ -111,9 +111,13 @@ class OtherClusterTest(RollbackCase):
         leader = leader_of(old)
         source = next(node for node in old if node is not leader)
         script(leader, 'CONFIG SET change-stream changes;SET old 1;JSON.SET j $ {"a":[1]};'
-               "BF.ADD b x;HSET t f v;HEXPIRE t 900 FIELDS 1 f")
+               "BF.ADD b x;HSET t f v;HEXPIRE t 900 FIELDS 1 f;FT.CREATE early SCHEMA f TAG")
         load = self.load([leader])
         self.assertIn("CONFIG SET change-stream 'changes'", self.migrate(leader, "--no-cutover"))
+        run(leader, "FT.CREATE", "late", "SCHEMA", "f", "TAG")
+        output = self.migrate(leader, "--no-cutover")
+        self.assertIn('the search index "late" was not created', output)
+        self.assertNotIn("early", output)
         self.migrate(source, "--flush")
         for node in old:
             self.assertIn("read only", run(node, "SET", "late", 1))

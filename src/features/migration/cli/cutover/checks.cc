@@ -4,6 +4,7 @@
 
 #include <set>
 #include <string>
+#include <vector>
 
 #include "base/parse.h"
 #include "cli/subcommands/progress.h"
@@ -47,40 +48,42 @@ void FindMissingCommands(Remote* master, Remote* target, std::set<std::string>* 
   }
 }
 
+std::vector<std::string> QuoteMissing(const resp::Value& wanted, const resp::Value& present) {
+  std::set<std::string> missing;
+  for (const resp::Value& name : wanted.children) missing.insert(name.text);
+  for (const resp::Value& name : present.children) missing.erase(name.text);
+  std::vector<std::string> quoted;
+  for (const std::string& name : missing) resp::AppendQuoted(name, &quoted.emplace_back());
+  return quoted;
+}
+
 void FindMissingUsers(Remote* master, Remote* target, std::set<std::string>* warnings) {
   const Result<resp::Value> wanted = master->Call({"ACL", "USERS"});
   const Result<resp::Value> present = target->Call({"ACL", "USERS"});
   if (!wanted.ok() || !present.ok()) return;
-  std::set<std::string> missing;
-  for (const resp::Value& user : wanted->children) missing.insert(user.text);
-  for (const resp::Value& user : present->children) missing.erase(user.text);
-  for (const std::string& user : missing) {
-    std::string quoted;
-    resp::AppendQuoted(user, &quoted);
-    warnings->insert("the target lacks the ACL user " + quoted + "; users are not copied");
+  for (const std::string& user : QuoteMissing(*wanted, *present)) {
+    warnings->insert("the target lacks the ACL user " + user + "; users are not copied");
   }
 }
 
-void FindIndexes(Remote* master, Remote* target, std::set<std::string>* warnings) {
-  const Result<resp::Value> indexes = master->Call({"FT._LIST"});
-  if (!indexes.ok()) return;
-  for (const resp::Value& index : indexes->children) {
-    if (target->Call({"FT.INFO", index.text}).ok()) continue;
-    std::string quoted;
-    resp::AppendQuoted(index.text, &quoted);
-    warnings->insert(
-        "the target lacks the search index " + quoted +
-        "; the import creates it if it can, and otherwise reports the cause in INFO replication");
+bool HasModule(const Server& server, std::string_view module) {
+  return server.info.find(fmt::format("module:name={},", module)) != std::string::npos;
+}
+
+void FindMissingIndexes(Remote* master, Remote* target, std::set<std::string>* warnings) {
+  const Result<resp::Value> wanted = master->Call({"FT._LIST"});
+  const Result<resp::Value> present = wanted.ok() ? target->Call({"FT._LIST"}) : wanted;
+  if (!present.ok()) {
+    warnings->insert("search indexes may be missing: " + present.status().message());
+    return;
+  }
+  for (const std::string& name : QuoteMissing(*wanted, *present)) {
+    warnings->insert("the search index " + name +
+                     " was not created; run FT.CREATE on the target after the cutover");
   }
 }
 
-void CheckModules(const Server& master, Remote* remote, Remote* target,
-                  std::set<std::string>* warnings) {
-  const auto has = [&master](std::string_view module) {
-    return master.info.find(fmt::format("module:name={},", module)) != std::string::npos;
-  };
-  if (has("search")) FindIndexes(remote, target, warnings);
-  if (!has("bf")) return;
+void CheckFilterDefaults(Remote* remote, std::set<std::string>* warnings) {
   const Result<resp::Value> options = remote->Call({"CONFIG", "GET", transfer::kFilterOptions});
   const Status same = options.ok() ? transfer::CheckFilterDefaults(*options) : Status::Ok();
   if (!same.ok()) warnings->insert(same.message() + " after the cutover");
@@ -114,7 +117,7 @@ Status CheckSource(const Deployment& source, Remote* target) {
   for (const Server* master : source.Masters()) {
     RETURN_IF_ERROR(CheckDatabases(*master, strict.ok() && *strict == "yes"));
     Remote remote(master->endpoint);
-    CheckModules(*master, &remote, target, &warnings);
+    if (HasModule(*master, "bf")) CheckFilterDefaults(&remote, &warnings);
     FindMissingCommands(&remote, target, &warnings);
     FindMissingUsers(&remote, target, &warnings);
     if (NumberIn(InfoField(master->info, "repl_backlog_size")) < kAdvisedBacklogBytes) {
@@ -124,6 +127,24 @@ Status CheckSource(const Deployment& source, Remote* target) {
   }
   for (const std::string& warning : warnings) PrintNotice("Warning: " + warning + ".");
   return Status::Ok();
+}
+
+std::set<std::string> CheckIndexes(const Deployment& source, const TargetState& state,
+                                   Remote* target) {
+  std::set<std::string> warnings;
+  for (const Server* master : source.Masters()) {
+    if (!source.is_metastore && !HasModule(*master, "search")) continue;
+    Remote remote(master->endpoint);
+    FindMissingIndexes(&remote, target, &warnings);
+  }
+  for (const Link& link : state.links) {
+    if (link.index_refusals == 0) continue;
+    warnings.insert(fmt::format(
+        "the import has refused {} of the index commands from {}, so an index may be missing or "
+        "outdated; the nodes' logs list them, and the latest is: {}",
+        link.index_refusals, link.source, link.index_refusal));
+  }
+  return warnings;
 }
 
 }  // namespace metastore::cutover

@@ -1,9 +1,13 @@
-// What is checked before a migration changes anything. Findings that do not prevent it are printed
-// as warnings.
+// What is checked before an import and before its cutover. Findings that do not prevent them are
+// warnings.
 #pragma once
+
+#include <set>
+#include <string>
 
 #include "features/migration/cli/cutover/deployment.h"
 #include "features/migration/cli/cutover/info_text.h"
+#include "features/migration/cli/cutover/target.h"
 
 namespace metastore::cutover {
 
@@ -12,5 +16,9 @@ Status CheckTarget(Remote* target);
 
 // Fails if the data cannot be imported. Warns of what the applications will miss on the target.
 Status CheckSource(const Deployment& source, Remote* target);
+
+// Returns warnings of the search indexes that an import which has caught up did not create.
+std::set<std::string> CheckIndexes(const Deployment& source, const TargetState& state,
+                                   Remote* target);
 
 }  // namespace metastore::cutover

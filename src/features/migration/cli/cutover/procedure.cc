@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <set>
 #include <thread>
 #include <utility>
 
@@ -272,7 +273,15 @@ class Procedure {
       status = Retry([&] { return RunRound(&reached); });
     }
     bar_.reset();
+    if (status.ok()) WarnOfIndexes();
     return status;
+  }
+
+  void WarnOfIndexes() {
+    Remote node(options_.target);
+    for (const std::string& warning : CheckIndexes(source_, state_, &node)) {
+      if (index_warnings_.insert(warning).second) PrintNotice("Warning: " + warning + ".");
+    }
   }
 
   Status Compare() {
@@ -349,6 +358,7 @@ class Procedure {
   Deployment source_;
   TargetState state_;
   compare::KeysByDatabase busy_keys_;
+  std::set<std::string> index_warnings_;  // already printed
   std::optional<uint64_t> first_snapshots_;
   std::optional<Progress> bar_;
   uint64_t shown_keys_ = 0;

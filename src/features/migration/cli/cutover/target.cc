@@ -34,11 +34,13 @@ Status AddState(Remote* shard, TargetState* state) {
     client::Endpoint source;
     source.host = ListField(fields, "host");
     source.port = static_cast<uint16_t>(NumberIn(ListField(fields, "port")));
-    state->links.push_back({source.Name(), ListField(fields, "state"),
-                            std::string(InfoField(info, fmt::format("import_error{}", i))),
-                            NumberIn(ListField(fields, "offset")),
-                            NumberIn(ListField(fields, "snapshots")),
-                            NumberIn(ListField(fields, "snapshot_keys"))});
+    state->links.push_back(
+        {source.Name(), ListField(fields, "state"),
+         std::string(InfoField(info, fmt::format("import_error{}", i))),
+         NumberIn(ListField(fields, "offset")), NumberIn(ListField(fields, "snapshots")),
+         NumberIn(ListField(fields, "snapshot_keys")),
+         NumberIn(ListField(fields, "index_refusals")),
+         std::string(InfoField(info, fmt::format("import_index_refusal{}", i)))});
   }
   return Status::Ok();
 }

@@ -21,6 +21,8 @@ struct Link {
   uint64_t offset = 0;
   uint64_t snapshots = 0;
   uint64_t snapshot_keys = 0;
+  uint64_t index_refusals = 0;
+  std::string index_refusal;  // the latest
 };
 
 struct TargetState {
