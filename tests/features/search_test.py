@@ -2,6 +2,7 @@
 that are not commands."""
 
 import itertools
+import subprocess
 import unittest
 import uuid
 
@@ -9,7 +10,7 @@ import redis
 
 from backup_support import BackupCase, connect, url
 from module_source import Source, rdb_file
-from servers import HOST
+from servers import HOST, metastore_binary
 from waiting import until
 
 CALL = "return redis.call(unpack(ARGV))"
@@ -119,6 +120,20 @@ class SearchTest(BackupCase):
         client.config_set("maxmemory-policy", "allkeys-random")
         client.config_set("maxmemory", "1mb")
         until(lambda: found() < 110)
+
+    def test_the_log_an_alarm_and_doctor_report_a_key_that_is_not_indexed(self):
+        (node,) = self.servers.metastore(1)
+        client = connect(node)
+        client.execute_command("FT.CREATE", "orders", "SCHEMA", "n", "NUMERIC")
+        client.hset("secret", "n", "one")
+        warning = "queries of the index 'orders' can miss 1 keys (field 'n': the value is not"
+        until(lambda: warning in node.log_tail())
+        doctor = [metastore_binary(), "doctor", url(node)]
+        report = subprocess.run(doctor, capture_output=True, text=True).stdout
+        self.assertIn(warning, report)
+        self.assertNotIn("secret", report + node.log_tail())
+        client.hset("secret", "n", 1)
+        self.assertNotIn("orders", subprocess.run(doctor, capture_output=True, text=True).stdout)
 
     def test_an_export_names_the_indexes_that_it_leaves_out(self):
         (node,) = self.servers.metastore(1)

@@ -23,9 +23,9 @@ std::vector<search::Document> MakeDocuments(const search::Definition& definition
   std::vector<search::Document> documents;
   for (const std::string_view tags : {"", "a", "A,b", "ab,a b"}) {
     for (const std::vector<double>& values : numbers) {
-      search::DocumentBuilder builder("key", std::nullopt);
+      search::DocumentBuilder builder(definition, "key", std::nullopt);
       for (size_t field = 0; field < 2; ++field) {
-        CHECK_OK(builder.AddTags(definition.fields[field], tags));
+        CHECK_OK(builder.AddTags(tags));
         builder.EndField();
       }
       for (const double value : values) CHECK_OK(builder.AddNumber(value));

@@ -72,8 +72,7 @@ class Work {
   // For a JSON command, which follows the cluster's rule set.
   explicit Work(commands::ReadContext& ctx);
   explicit Work(commands::WriteContext& ctx);
-  // The view may be null. The rules are those of state machine 10, whatever `module-rules` says,
-  // because the paths of an index must go on selecting what is indexed already.
+  // The view may be null. The rules are those of state machine 10 until set_rules.
   explicit Work(const engine::View* view, uint64_t max_steps = kMaxSteps)
       : view_(view), max_steps_(max_steps) {}
   ~Work() {

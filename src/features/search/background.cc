@@ -98,8 +98,28 @@ void ContinueBuild(engine::Txn& txn, const Build& build) {
   const auto visit = [&](std::string_view key, const types::Header& header) {
     IndexKey(txn, index, extractor, key, header);
   };
-  SetBuildCursor(txn, build.name,
-                 VisitCoveredKeys(txn, 0, index.definition, build.cursor, StepBudget(txn), visit));
+  const std::optional<uint64_t> cursor =
+      VisitCoveredKeys(txn, 0, index.definition, build.cursor, StepBudget(txn), visit);
+  SetBuildCursor(txn, build.name, cursor);
+  if (!cursor) Indexer::Of(txn).DropOutgoing(build.name);
+}
+
+std::optional<Index> FirstOutdatedIndex(const engine::View& view) {
+  if (commands::RuleSetOf(view) != commands::RuleSet::kRedis88) return std::nullopt;
+  for (Index& index : AllIndexes(view)) {
+    if (index.definition.rule_set == commands::RuleSet::kRedis88) continue;
+    Definition renewed = index.definition;
+    renewed.rule_set = commands::RuleSet::kRedis88;
+    // A path that the new rules refuse keeps the index as it is.
+    if (CheckPaths(renewed).ok()) return std::move(index);
+  }
+  return std::nullopt;
+}
+
+void RenewIndex(engine::Txn& txn, const Index& index) {
+  Definition definition = index.definition;
+  definition.rule_set = commands::RuleSet::kRedis88;
+  Indexer::Of(txn).Rebuild(index, std::move(definition));
 }
 
 void ContinueDeletion(engine::Txn& txn, Deletion deletion) {

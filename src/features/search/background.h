@@ -15,6 +15,10 @@ namespace metastore::search {
 void ContinueBuild(engine::Txn& txn, const Build& build);
 void ContinueDeletion(engine::Txn& txn, Deletion deletion);
 
+// Once `module-rules` is redis-8.8, indexes with older rules are built again, one at a time.
+std::optional<Index> FirstOutdatedIndex(const engine::View& view);
+void RenewIndex(engine::Txn& txn, const Index& index);
+
 // How far a scan has come, from 0 to below kWholeScan. Keys are spread evenly over the cursors,
 // unless they share hash tags.
 inline constexpr uint64_t kWholeScan = 10'000;

@@ -15,6 +15,7 @@ namespace {
 
 constexpr char kBuildRow = 'b';
 constexpr char kIndexRow = 'i';
+constexpr char kOutgoingRow = 'o';
 constexpr char kDeletionRow = 'x';
 
 types::Tree Catalog(const engine::View& view) {
@@ -45,6 +46,12 @@ std::optional<Index> DecodeIndex(std::string_view name, std::string_view value) 
   std::optional<Definition> definition = Definition::Decode(value);
   if (!definition) return std::nullopt;
   return Index{std::string(name), std::move(*definition), first_id};
+}
+
+std::optional<Index> DecodeOutgoing(std::string_view name, std::string_view value) {
+  std::optional<Index> index = DecodeIndex(name, value);
+  if (index) index->is_outgoing = true;
+  return index;
 }
 
 std::optional<Build> DecodeBuild(std::string_view name, std::string_view value) {
@@ -89,7 +96,10 @@ std::vector<Entry> ReadEntries(const engine::View& view, char kind, Decoder<Entr
 bool IsValidEntry(const engine::View& view, std::string_view key, std::string_view value) {
   if (key.empty()) return false;
   const std::string_view name = key.substr(1);
-  if (key[0] == kIndexRow) {
+  if (key[0] == kOutgoingRow && !Catalog(view).Get(CatalogKey(kBuildRow, name), nullptr)) {
+    return false;
+  }
+  if (key[0] == kIndexRow || key[0] == kOutgoingRow) {
     const std::optional<Index> index = DecodeIndex(name, value);
     return index && CheckPaths(index->definition).ok();
   }
@@ -115,6 +125,21 @@ std::vector<Index> AllIndexes(const engine::View& view) {
   return ReadEntries(view, kIndexRow, DecodeIndex);
 }
 
+std::optional<Index> FindOutgoing(const engine::View& view, std::string_view name) {
+  std::string value;
+  if (view.machine_version() < engine::kRuleSets ||
+      !Catalog(view).Get(CatalogKey(kOutgoingRow, name), &value)) {
+    return std::nullopt;
+  }
+  return Intact(DecodeOutgoing(name, value));
+}
+
+std::vector<Index> MaintainedIndexes(const engine::View& view) {
+  std::vector<Index> indexes = AllIndexes(view);
+  std::ranges::move(ReadEntries(view, kOutgoingRow, DecodeOutgoing), std::back_inserter(indexes));
+  return indexes;
+}
+
 size_t LargestOverlap(const std::vector<Index>& indexes) {
   using Prefix = std::pair<std::string_view, size_t>;  // and the position of its index
   std::vector<Prefix> prefixes;
@@ -138,12 +163,13 @@ size_t LargestOverlap(const std::vector<Index>& indexes) {
 void SaveIndex(engine::Txn& txn, const Index& index) {
   std::string value;
   PutIndex(&value, index);
-  WritableCatalog(txn).Put(CatalogKey(kIndexRow, index.name), value);
+  WritableCatalog(txn).Put(CatalogKey(index.is_outgoing ? kOutgoingRow : kIndexRow, index.name),
+                           value);
 }
 
-void EraseIndex(engine::Txn& txn, std::string_view name) {
-  SetBuildCursor(txn, name, std::nullopt);
-  WritableCatalog(txn).Erase(CatalogKey(kIndexRow, name));
+void EraseIndex(engine::Txn& txn, const Index& index) {
+  if (!index.is_outgoing) SetBuildCursor(txn, index.name, std::nullopt);
+  WritableCatalog(txn).Erase(CatalogKey(index.is_outgoing ? kOutgoingRow : kIndexRow, index.name));
 }
 
 std::optional<uint64_t> BuildCursor(const engine::View& view, std::string_view name) {

@@ -3,6 +3,7 @@
 //
 //   'b' name          → cursor:be64     the SCAN cursor of an unfinished build
 //   'i' name          → index
+//   'o' name          → index           the outgoing index, which serves during a rebuild
 //   'x' first_id:be64 → prefix:u8 revision:be64 (0 | 1 cursor:be64) index     see Deletion
 //   index := first_id:be64 definition
 #pragma once
@@ -37,6 +38,7 @@ struct Index {
   std::string name;
   Definition definition;
   uint64_t first_id = 0;
+  bool is_outgoing = false;
 };
 
 struct Build {
@@ -53,16 +55,22 @@ struct Deletion {
 };
 
 std::optional<Index> FindIndex(const engine::View& view, std::string_view name);
-// In the order of their names.
+std::optional<Index> FindOutgoing(const engine::View& view, std::string_view name);
+// In the order of their names, and without the outgoing ones.
 std::vector<Index> AllIndexes(const engine::View& view);
+// Those, followed by the outgoing ones.
+std::vector<Index> MaintainedIndexes(const engine::View& view);
 // The largest number of these indexes that cover one key.
 size_t LargestOverlap(const std::vector<Index>& indexes);
 void SaveIndex(engine::Txn& txn, const Index& index);
 // Also ends its build.
-void EraseIndex(engine::Txn& txn, std::string_view name);
+void EraseIndex(engine::Txn& txn, const Index& index);
 
 // None if the index is complete.
 std::optional<uint64_t> BuildCursor(const engine::View& view, std::string_view name);
+inline std::optional<uint64_t> BuildCursor(const engine::View& view, const Index& index) {
+  return index.is_outgoing ? std::nullopt : BuildCursor(view, index.name);
+}
 std::vector<Build> AllBuilds(const engine::View& view);
 void SetBuildCursor(engine::Txn& txn, std::string_view name, std::optional<uint64_t> cursor);
 

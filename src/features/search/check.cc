@@ -14,7 +14,7 @@ namespace {
 Status CompareWithKeys(const engine::View& view, const Index& index) {
   const IndexTrees trees(view, index);
   const Extractor extractor(index.definition);
-  const uint64_t cursor = BuildCursor(view, index.name).value_or(UINT64_MAX);
+  const uint64_t cursor = BuildCursor(view, index).value_or(UINT64_MAX);
   Status status;
   uint64_t expected_rows = 0;
   types::Scan(view, 0, 0, UINT64_MAX, [&](std::string_view key, const types::Header& header) {
@@ -40,7 +40,7 @@ Status CompareWithKeys(const engine::View& view, const Index& index) {
 std::vector<uint64_t> Search::CollectionIds(const engine::View& view) const {
   std::vector<uint64_t> ids = {kCatalogId};
   if (!CheckCatalog(view).ok()) return ids;
-  for (const Index& index : AllIndexes(view)) {
+  for (const Index& index : MaintainedIndexes(view)) {
     for (uint64_t id = index.first_id; id < index.end_id(); ++id) ids.push_back(id);
   }
   for (const Deletion& deletion : FirstDeletions(view, SIZE_MAX)) {
@@ -65,7 +65,7 @@ std::vector<std::string> Search::Check(const engine::View& view) const {
 std::vector<std::string> Search::CheckAgainstKeys(const engine::View& view,
                                                   const engine::DatabaseMap& databases) const {
   std::vector<std::string> problems;
-  for (const Index& index : AllIndexes(view)) {
+  for (const Index& index : MaintainedIndexes(view)) {
     const Status status = CompareWithKeys(TimelessView(view, databases), index);
     if (!status.ok())
       problems.push_back("the index " + Quoted(index.name) + " " + status.message());

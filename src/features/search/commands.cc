@@ -75,7 +75,7 @@ Status FtCreate(WriteContext& ctx, Args args, resp::Writer& reply) {
     return Refusal("ERR the name of an index is limited to {} bytes", kMaxIndexNameBytes);
   }
   if (FindIndex(ctx.txn(), name)) return Refusal("Index already exists");
-  Result<Definition> definition = Definition::Parse(args.subspan(2));
+  Result<Definition> definition = Definition::Parse(args.subspan(2), RuleSetForIndex(ctx.txn()));
   if (!definition.ok()) return definition.status();
   {
     json::Work work(ctx.Has(engine::kFullBudget) ? &ctx.txn() : nullptr, UINT64_MAX);
@@ -120,12 +120,13 @@ Status FtDrop(WriteContext& ctx, Args args, resp::Writer& reply) {
 }
 
 Status FtSearch(ReadContext& ctx, Args args, resp::Writer& reply) {
-  const std::optional<Index> index = FindIndex(ctx.view(), args[1]);
+  std::optional<Index> index = FindIndex(ctx.view(), args[1]);
   if (!index) return Refusal("{} {}: no such index", kUnknownIndex, Quoted(args[1]));
+  if (std::optional<Index> outgoing = FindOutgoing(ctx.view(), index->name)) index = outgoing;
   RETURN_IF_ERROR(MayUse(ctx.user(), args, index->definition));
   for (const std::string_view word : args) ctx.view().CountSteps(word.size());
   const Result<SearchOptions> options =
-      SearchOptions::Parse(args.subspan(2), index->definition, ctx.view().machine_version());
+      SearchOptions::Parse(args.subspan(2), index->definition, commands::RuleSetOf(ctx.view()));
   if (!options.ok()) return options.status();
   const Result<Matches> matches =
       FindMatches(ctx.view(), *index, options->request, [&reply] { reply.Step(); });
@@ -133,7 +134,7 @@ Status FtSearch(ReadContext& ctx, Args args, resp::Writer& reply) {
   if (matches->keys.size() * options->returned.size() > kMaxReturnedValues) {
     return Refusal("ERR RETURN is limited to {} values. Use a smaller LIMIT", kMaxReturnedValues);
   }
-  WriteMatches(ctx, index->definition.source, *options, *matches, reply);
+  WriteMatches(ctx, index->definition, *options, *matches, reply);
   return Status::Ok();
 }
 

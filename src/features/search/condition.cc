@@ -84,7 +84,8 @@ std::optional<std::string_view> Condition::SmallestMatch(const Document& documen
   std::optional<std::string_view> smallest;
   for (std::string_view rest = document.terms(field); !rest.empty();) {
     const std::string_view term = TakePart(&rest);
-    if ((!smallest || term < *smallest) && terms.Contains(term)) smallest = term;
+    if ((!smallest || term < *smallest) && !IsSortTerm(term) && terms.Contains(term))
+      smallest = term;
   }
   return smallest;
 }

@@ -51,7 +51,10 @@ Status TakeIndexOption(Arguments& args, Definition* definition) {
   if (args.Skip("ON")) return TakeSource(args, &definition->source);
   if (args.Skip("PREFIX")) return TakeWords(args, kMaxPrefixes, &definition->prefixes);
   if (args.Skip("SCORE")) return TakeScore(args, &definition->score);
-  if (args.Skip("STOPWORDS")) return TakeStopWords(args, &definition->stop_words);
+  if (args.Skip("STOPWORDS")) {
+    definition->has_stop_words = true;
+    return TakeStopWords(args, &definition->stop_words);
+  }
   // These change nothing without TEXT fields.
   std::string_view language;
   if (args.Skip("LANGUAGE")) return args.Take(&language);
@@ -134,15 +137,24 @@ bool TakeStoredField(std::string_view* in, Field* field) {
          TakeString(in, &field->name) && TakeString(in, &field->separator);
 }
 
+bool TakeExtension(std::string_view in, Definition* definition) {
+  uint8_t rule_set = 0, has_stop_words = 0;
+  if (!TakeByte(&in, &rule_set) || !TakeByte(&in, &has_stop_words)) return false;
+  definition->rule_set = commands::RuleSet{rule_set};
+  definition->has_stop_words = has_stop_words != 0;
+  return in.empty() && definition->rule_set <= commands::RuleSet::kRedis88;
+}
+
 }  // namespace
 
-Result<Definition> Definition::Parse(commands::Args words) {
+Result<Definition> Definition::Parse(commands::Args words, commands::RuleSet rule_set) {
   size_t bytes = 0;
   for (const std::string_view word : words) bytes += word.size() + 1;
   if (bytes > kMaxDefinitionBytes) {
     return Refusal("ERR the definition of an index is limited to {} bytes", kMaxDefinitionBytes);
   }
   Definition definition;
+  definition.rule_set = rule_set;
   Arguments args(words);
   while (!args.Skip("SCHEMA")) RETURN_IF_ERROR(TakeIndexOption(args, &definition));
   if (definition.prefixes.empty()) definition.prefixes.emplace_back();
@@ -170,7 +182,8 @@ std::optional<Definition> Definition::Decode(std::string_view bytes) {
   for (Field& field : definition.fields) {
     if (!TakeStoredField(&bytes, &field)) return std::nullopt;
   }
-  if (!bytes.empty()) return std::nullopt;
+  definition.has_stop_words = definition.stop_words.size() > 1;
+  if (!bytes.empty() && !TakeExtension(bytes, &definition)) return std::nullopt;
   return definition;
 }
 
@@ -187,6 +200,18 @@ void Definition::AppendTo(std::string* out) const {
     PutBytes(out, field.name);
     PutBytes(out, field.separator);
   }
+  if (rule_set == commands::RuleSet::kVersion10) return;
+  out->push_back(static_cast<char>(rule_set));
+  out->push_back(has_stop_words ? '\1' : '\0');
+}
+
+std::string Definition::PathOf(std::string_view identifier) const {
+  std::string path(identifier);
+  if (rules().completes_paths && path.size() > 1 && path[0] == '$' && path[1] != '.' &&
+      path[1] != '[') {
+    path.insert(1, 1, '.');
+  }
+  return path;
 }
 
 std::vector<std::string> Definition::StopWords() const {

@@ -1,6 +1,7 @@
 // Definition: what FT.CREATE declares about an index.
 //
 //   definition := source:u8 score:bytes strings strings count:varint field*    prefixes, stop words
+//                 [rule_set:u8 has_stop_words:u8]                              from version 11
 //   strings    := count:varint string:bytes*
 //   field      := type:u8 options:u8 identifier:bytes name:bytes separator:bytes
 #pragma once
@@ -13,6 +14,7 @@
 
 #include "base/status.h"
 #include "commands/core/context.h"
+#include "features/search/rules.h"
 
 namespace metastore::search {
 
@@ -59,15 +61,20 @@ struct Field {
 
 struct Definition {
   // `args` follow the index's name in FT.CREATE. JSON paths are not validated.
-  static Result<Definition> Parse(commands::Args args);
+  static Result<Definition> Parse(commands::Args args,
+                                  commands::RuleSet rule_set = commands::RuleSet::kRedis88);
   static std::optional<Definition> Decode(std::string_view bytes);
   void AppendTo(std::string* out) const;
 
+  const Rules& rules() const { return RulesOf(rule_set); }
+  // The JSON path that an identifier stands for.
+  std::string PathOf(std::string_view identifier) const;
   std::vector<std::string> StopWords() const;
   bool Covers(std::string_view key) const;
   std::optional<size_t> FindField(std::string_view name) const;
   bool operator==(const Definition&) const = default;
 
+  commands::RuleSet rule_set = commands::RuleSet::kVersion10;
   Source source = Source::kHash;
   std::vector<std::string> prefixes;  // at least one, which may be empty
   std::vector<Field> fields;
@@ -75,6 +82,7 @@ struct Definition {
   std::string score = "1";
   // As stored. A vector would take up to 32 times the memory, for each index.
   std::string stop_words = std::string(1, '\0');
+  bool has_stop_words = false;  // STOPWORDS was given
 };
 
 }  // namespace metastore::search

@@ -2,16 +2,16 @@
 // the index, so a write knows which postings to replace, and a query tests and sorts a candidate
 // without reading the key.
 //
-//   document := due_ms:varint (terms:bytes) × fields      due_ms 0: nothing in the key expires
+//   document := due_ms:varint (terms:bytes) × fields [flags:u8]   due_ms 0: nothing expires
 //   terms    := (term:bytes)*                             distinct; the first is the sort value
 #pragma once
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include "base/check.h"
 #include "base/coding.h"
@@ -20,12 +20,15 @@
 
 namespace metastore::search {
 
-// Constants of the state machine. A key that exceeds one of them is not indexed.
+// Constants of the state machine.
 inline constexpr size_t kMaxKeyBytes = 4096;
-inline constexpr size_t kMaxTagBytes = 4096;
-inline constexpr size_t kMaxDocumentValues = 1024;
-// Of the text of all values, and also of their terms, each of which is stored with the key.
+// Of a document's terms, each of which is stored with the key.
 inline constexpr size_t kMaxDocumentBytes = 256 << 10;
+// With Rules::indexes_in_part: what each term counts besides, and the text of all values.
+inline constexpr size_t kPostingOverheadBytes = 48;
+inline constexpr size_t kMaxTextBytes = 4 << 20;
+// Without that rule. The text is then limited to kMaxDocumentBytes, and a tag to kMaxTagBytes.
+inline constexpr size_t kMaxDocumentValues = 1024;
 
 // Cuts a length-prefixed part off a document's bytes.
 inline std::string_view TakePart(std::string_view* bytes) {
@@ -36,7 +39,10 @@ inline std::string_view TakePart(std::string_view* bytes) {
 
 class Document {
  public:
-  explicit Document(std::string bytes) : bytes_(std::move(bytes)) {}
+  enum Flag : uint8_t { kHasOmission = 1 << 0 };
+
+  explicit Document(std::string bytes, std::string omission = {})
+      : bytes_(std::move(bytes)), omission_(std::move(omission)) {}
 
   const std::string& bytes() const { return bytes_; }
   // The earliest expiry time of the key or one of its fields. From then on the terms may be stale.
@@ -44,36 +50,53 @@ class Document {
   // These two return sequences for TakePart.
   std::string_view fields() const;
   std::string_view terms(size_t field) const;
+  bool Has(Flag flag, const Definition& definition) const;
+  // Says which value was left out, if any. Only a document that was just built knows it.
+  const std::string& omission() const { return omission_; }
 
  private:
   std::string bytes_;
+  std::string omission_;
 };
 
 // Takes the values of one field after the other. An error says why the key cannot be indexed.
 class DocumentBuilder {
  public:
-  DocumentBuilder(std::string_view key, std::optional<int64_t> due_ms);
+  // The definition must outlive it.
+  DocumentBuilder(const Definition& definition, std::string_view key,
+                  std::optional<int64_t> due_ms);
 
+  const Field& field() const { return definition_.fields[field_]; }
+  size_t text_bytes() const { return text_bytes_; }
+  size_t max_text_bytes() const { return in_part_ ? kMaxTextBytes : kMaxDocumentBytes; }
   // Counts the text of a value before it is parsed. False: the document has too much.
-  bool AdmitsText(size_t bytes) { return (text_bytes_ += bytes) <= kMaxDocumentBytes; }
+  bool AdmitsText(size_t bytes);
   // Splits the text at the field's separator.
-  Status AddTags(const Field& field, std::string_view text);
+  Status AddTags(std::string_view text);
   Status AddNumber(double number);
+  // Reports that something exceeds a limit. Returns OK if the document can do without it.
+  Status Omit(Status reason);
   void EndField();
-  Document Finish() { return Document(std::move(bytes_)); }
+  // The fields that have not been ended stay empty.
+  Document Finish();
 
  private:
-  Status AddTag(const Field& field, std::string_view tag);
+  Status AddTag(std::string_view tag);
   Status Add(std::string term);
 
+  const Definition& definition_;
+  const bool in_part_;
   const size_t key_bytes_;
   size_t values_ = 0;
   size_t text_bytes_ = 0;
   size_t posting_bytes_ = 0;
   std::string bytes_;
+  std::string omission_;
   // Of the current field.
+  size_t field_ = 0;
+  std::string sorted_by_;  // only if it is not `first_`
   std::string first_;
-  std::vector<std::string> others_;
+  std::set<std::string> others_;
 };
 
 }  // namespace metastore::search

@@ -11,11 +11,16 @@
 namespace metastore::search {
 namespace {
 
+// A constant of the state machine.
+constexpr size_t kTextBytesPerStep = 32;
+
 Status InField(const Field& field, const Status& problem) {
   return Refusal("field {}: {}", Quoted(field.name), problem.message());
 }
 
-Status TooLong() { return Refusal("the indexed text exceeds {} bytes", kMaxDocumentBytes); }
+Status TooLong(DocumentBuilder* builder) {
+  return builder->Omit(Refusal("the indexed text exceeds {} bytes", builder->max_text_bytes()));
+}
 
 bool HasLiveField(const types::Hash& hash) {
   bool found = false;
@@ -28,14 +33,14 @@ bool HasLiveField(const types::Hash& hash) {
 }
 
 Status AddHashValue(const types::Hash& hash, const Field& field, DocumentBuilder* builder) {
-  if (hash.header().peak_bytes > kMaxDocumentBytes &&
-      hash.ValueSize(field.identifier) > kMaxDocumentBytes) {
-    return TooLong();
+  const size_t max_bytes = builder->max_text_bytes();
+  if (hash.header().peak_bytes > max_bytes && hash.ValueSize(field.identifier) > max_bytes) {
+    return TooLong(builder);
   }
   std::string value;
   if (!hash.Get(field.identifier, &value)) return Status::Ok();
-  if (!builder->AdmitsText(value.size())) return TooLong();
-  if (field.type == FieldType::kTag) return builder->AddTags(field, value);
+  if (!builder->AdmitsText(value.size())) return TooLong(builder);
+  if (field.type == FieldType::kTag) return builder->AddTags(value);
   double number = 0;
   if (!ParseDouble(value, &number)) return Refusal("the value is not a number");
   return builder->AddNumber(number);
@@ -48,9 +53,9 @@ Status AddJsonScalar(const json::Value& value, const Field& field, DocumentBuild
     if (!json::IsNumber(kind)) return Refusal("the value is not a number");
     return builder->AddNumber(value.Number());
   }
-  if (kind == json::Kind::kBoolean) return builder->AddTags(field, value.text());
+  if (kind == json::Kind::kBoolean) return builder->AddTags(value.text());
   if (kind != json::Kind::kString) return Refusal("the value is not a string or a boolean");
-  return builder->AdmitsText(value.Size()) ? builder->AddTags(field, value.String()) : TooLong();
+  return builder->AdmitsText(value.Size()) ? builder->AddTags(value.String()) : TooLong(builder);
 }
 
 Status AddJsonMatch(const json::Value& match, const Field& field, DocumentBuilder* builder) {
@@ -67,10 +72,10 @@ std::optional<int64_t> EarliestDeadline(const types::Header& header) {
 }
 
 // The steps are not those of kMaxPathSteps, because all versions must index the same documents.
-json::Path CompilePath(const engine::View& view, const Field& field) {
+json::Path CompilePath(const engine::View& view, const Definition& definition, const Field& field) {
   const bool charges = view.machine_version() >= engine::kFullBudget;
   json::Work work(charges ? &view : nullptr, UINT64_MAX);
-  json::Path path = std::move(*json::Path::Parse(field.identifier, &work));
+  json::Path path = std::move(*ParsePath(definition, field.identifier, &work));
   if (charges) {
     work.Charge(path.bytes() / 64);
     MemoryBudget::Require(path.bytes());
@@ -80,20 +85,28 @@ json::Path CompilePath(const engine::View& view, const Field& field) {
 
 }  // namespace
 
+Result<json::Path> ParsePath(const Definition& definition, std::string_view identifier,
+                             json::Work* work) {
+  json::Work unlimited(nullptr, UINT64_MAX);
+  if (work == nullptr) work = &unlimited;
+  work->set_rules(json::RulesOf(definition.rule_set));
+  return json::Path::Parse(definition.PathOf(identifier), work);
+}
+
 Status CheckPaths(const Definition& definition, json::Work* work) {
   if (definition.source != Source::kJson) return Status::Ok();
   for (const Field& field : definition.fields) {
-    RETURN_IF_ERROR(json::Path::Parse(field.identifier, work).status());
+    RETURN_IF_ERROR(ParsePath(definition, field.identifier, work).status());
   }
   return Status::Ok();
 }
 
-Extractor::Extractor(const Definition& definition)
-    : source_(definition.source), fields_(definition.fields) {
-  if (source_ != Source::kJson) return;
+Extractor::Extractor(const Definition& definition) : definition_(definition) {
+  definition_.stop_words.clear();
+  if (definition.source != Source::kJson) return;
   uint64_t bytes = 0;
-  for (const Field& field : fields_) {
-    json::Path path = std::move(*json::Path::Parse(field.identifier));
+  for (const Field& field : definition_.fields) {
+    json::Path path = std::move(*ParsePath(definition, field.identifier));
     bytes += path.bytes();
     if (bytes > kMaxKeptPathBytes) break;
     paths_.push_back(std::move(path));
@@ -102,11 +115,15 @@ Extractor::Extractor(const Definition& definition)
 
 Result<Document> Extractor::Extract(const engine::View& view, int db, std::string_view key,
                                     const types::Header& header) const {
-  const bool of_json = source_ == Source::kJson;
+  const bool of_json = definition_.source == Source::kJson;
   if (header.type != (of_json ? json::kJsonType : types::Type::kHash)) return Status::NotFound();
   if (key.size() > kMaxKeyBytes) return Refusal("the key is longer than {} bytes", kMaxKeyBytes);
-  DocumentBuilder builder(key, EarliestDeadline(header));
-  RETURN_IF_ERROR(of_json ? FromJson(view, db, key, &builder) : FromHash(view, db, key, &builder));
+  DocumentBuilder builder(definition_, key, EarliestDeadline(header));
+  const Status status =
+      of_json ? FromJson(view, db, key, &builder) : FromHash(view, db, key, &builder);
+  if (definition_.rules().indexes_in_part)
+    view.CountSteps(builder.text_bytes() / kTextBytesPerStep);
+  if (!status.ok()) return status;
   return builder.Finish();
 }
 
@@ -114,7 +131,7 @@ Status Extractor::FromHash(const engine::View& view, int db, std::string_view ke
                            DocumentBuilder* builder) const {
   const Result<types::Hash> hash = types::Hash::Find(view, db, key);
   if (!hash.ok() || (hash->HasExpiredFields() && !HasLiveField(*hash))) return Status::NotFound();
-  for (const Field& field : fields_) {
+  for (const Field& field : definition_.fields) {
     const Status added = AddHashValue(*hash, field, builder);
     if (!added.ok()) return InField(field, added);
     builder->EndField();
@@ -127,22 +144,24 @@ Status Extractor::FromJson(const engine::View& view, int db, std::string_view ke
   const std::optional<types::Record> record = types::Peek(view, db, key);
   if (!record) return Status::NotFound();
   json::Work work(&view, kMaxPathSteps);
+  work.set_rules(json::RulesOf(definition_.rule_set));
   try {
     const json::Document document(view, record->payload(), &work);
-    for (size_t i = 0; i < fields_.size(); ++i) {
+    for (size_t i = 0; i < definition_.fields.size(); ++i) {
       Status added;
       const bool is_kept = i < paths_.size();
-      const json::Path compiled = is_kept ? json::Path() : CompilePath(view, fields_[i]);
+      const json::Path compiled =
+          is_kept ? json::Path() : CompilePath(view, definition_, definition_.fields[i]);
       const json::Path& path = is_kept ? paths_[i] : compiled;
       json::ForEachMatch(path, document.root(), [&](const json::Value& match) {
-        added = AddJsonMatch(match, fields_[i], builder);
+        added = AddJsonMatch(match, definition_.fields[i], builder);
         return added.ok();
       });
-      if (!added.ok()) return InField(fields_[i], added);
+      if (!added.ok()) return InField(definition_.fields[i], added);
       builder->EndField();
     }
   } catch (const json::LimitReached&) {
-    return Refusal("the paths take more than {} steps", kMaxPathSteps);
+    return builder->Omit(Refusal("the paths take more than {} steps", kMaxPathSteps));
   }
   return Status::Ok();
 }

@@ -19,7 +19,9 @@ inline constexpr uint64_t kMaxPathSteps = 1'000'000;
 // time, and counts that as steps. A constant of the state machine.
 inline constexpr uint64_t kMaxKeptPathBytes = 96 << 10;
 
-// `work` may be null.
+// Both follow the rules of the index. `work` may be null.
+Result<json::Path> ParsePath(const Definition& definition, std::string_view identifier,
+                             json::Work* work = nullptr);
 Status CheckPaths(const Definition& definition, json::Work* work = nullptr);
 
 class Extractor {
@@ -38,8 +40,7 @@ class Extractor {
   Status FromJson(const engine::View& view, int db, std::string_view key,
                   DocumentBuilder* builder) const;
 
-  Source source_;
-  std::vector<Field> fields_;
+  Definition definition_;
   std::vector<json::Path> paths_;  // of the first fields, for JSON
 };
 

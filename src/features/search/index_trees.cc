@@ -145,6 +145,7 @@ std::optional<uint64_t> IndexTrees::CountRowsOf(std::string_view key,
   };
   if (content.ok()) {
     expect(documents(), key, content->bytes());
+    if (!content->omission().empty()) expect(notes(), FailureNote(key), content->omission());
     if (const auto due_ms = content->due_ms()) expect(notes(), DueNote(*due_ms, key), {});
     for (size_t field = 0; field < definition().fields.size(); ++field) {
       if (!definition().fields[field].has_postings()) continue;
@@ -182,7 +183,9 @@ void UpdateRows(engine::Txn& txn, const Index& index, std::string_view key,
   const std::optional<Document> before = IndexTrees(txn, index).Find(key);
   if (!content.ok() && content.code() != Code::kNotFound) {
     Writable(txn, index.notes_id()).Put(FailureNote(key), content.status().message());
-  } else if (!before) {
+  } else if (content.ok() && !content->omission().empty()) {
+    Writable(txn, index.notes_id()).Put(FailureNote(key), content->omission());
+  } else if (!before || before->Has(Document::kHasOmission, index.definition)) {
     Writable(txn, index.notes_id()).Erase(FailureNote(key));
   }
   if (content.ok() ? before && before->bytes() == content->bytes() : !before) return;

@@ -4,7 +4,7 @@
 //   documents  key                  → document (document.h)
 //   postings   term key             → empty      one tree for each field
 //   notes      'd' due_ms:be64 key  → empty      the document has an expiry time
-//              'f' key              → reason     the key cannot be indexed
+//              'f' key              → reason     the key is not indexed, or only in part
 //              'm' field:u8 key     → empty      the document has several terms in the field
 //
 // In an 'f' row, a key that is too long is cut off and followed by its hash.

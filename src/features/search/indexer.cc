@@ -35,10 +35,11 @@ const std::vector<Indexer::Cached>& Indexer::indexes() {
   const engine::Txn::Uncounted uncounted(*txn_);
   const MemoryBudget::Suspended unbudgeted;
   std::vector<Cached> before = std::exchange(indexes_, {});
-  for (Index& index : AllIndexes(*txn_)) {
+  for (Index& index : MaintainedIndexes(*txn_)) {
     // Compiling paths is the costly part, and a change of the catalog pays only for its own.
     const auto same = std::ranges::find_if(before, [&](const Cached& each) {
-      return each.index.name == index.name && each.index.definition == index.definition;
+      return each.index.name == index.name && each.index.is_outgoing == index.is_outgoing &&
+             each.index.definition == index.definition;
     });
     Extractor extractor =
         same != before.end() ? std::move(same->extractor) : Extractor(index.definition);
@@ -67,8 +68,23 @@ void Indexer::Create(Index index) {
 
 void Indexer::Drop(const Index& index, bool keeps_documents) {
   BeforeCatalogChange();
-  EraseIndex(*txn_, index.name);
+  if (!index.is_outgoing) DropOutgoing(index.name);
+  EraseIndex(*txn_, index);
   BuryTrees(*txn_, keeps_documents ? index.notes_id() : index.first_id, index.end_id());
+}
+
+void Indexer::DropOutgoing(std::string_view name) {
+  if (const std::optional<Index> outgoing = FindOutgoing(*txn_, name)) Drop(*outgoing);
+}
+
+void Indexer::Rebuild(Index index, Definition definition) {
+  if (BuildCursor(*txn_, index)) {
+    BuryTrees(*txn_, index.first_id, index.end_id());
+  } else {
+    index.is_outgoing = true;
+    SaveIndex(*txn_, index);
+  }
+  Create({index.name, std::move(definition)});
 }
 
 void Indexer::Refresh(std::string_view key) {
@@ -111,9 +127,10 @@ void Indexer::OnRemove(int db, std::string_view key, engine::Removal /*cause*/) 
 void Indexer::OnFlush(int db) {
   if (db != 0) return;
   const auto uncharged = UnchargedDeletion(*txn_);
-  // A live import replaces only keys. It copies no indexes, and FT.CREATE is refused meanwhile.
+  // A live import that takes a new snapshot replaces only the keys.
   const bool keeps_definitions = commands::RulesOf(*txn_).follows_source;
   for (const Cached& each : indexes()) {
+    if (each.index.is_outgoing) continue;
     Drop(each.index);
     if (keeps_definitions) Create(each.index);
   }
@@ -123,6 +140,7 @@ void Indexer::OnFlush(int db) {
 void Indexer::OnSwap(int db, int other_db) {
   if (db != 0 && other_db != 0) return;
   for (const Cached& each : indexes()) {
+    if (each.index.is_outgoing) continue;
     Drop(each.index);
     Create(each.index);
   }

@@ -31,6 +31,9 @@ class Indexer final : public engine::KeyObserver {
   void Create(Index index);
   // With `keeps_documents`, the caller takes over the tree of documents.
   void Drop(const Index& index, bool keeps_documents = false);
+  // Replaces the index by an empty one. If it was complete, it stays as the outgoing index.
+  void Rebuild(Index index, Definition definition);
+  void DropOutgoing(std::string_view name);
   // For a key of database 0 that may have changed without OnPut or OnRemove.
   void Refresh(std::string_view key);
 

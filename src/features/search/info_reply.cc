@@ -130,7 +130,9 @@ void WriteInfo(const engine::View& view, const Index& index, resp::Writer& reply
              map.Entry("gc_stats"));
   WriteZeros({"global_idle", "global_total", "index_capacity", "index_total"},
              map.Entry("cursor_stats"));
-  map.Strings("stopwords_list", definition.StopWords());
+  if (definition.has_stop_words || !RulesOf(commands::RuleSetOf(view)).hides_default_stop_words) {
+    map.Strings("stopwords_list", definition.StopWords());
+  }
   WriteErrors(trees, map.Entry("Index Errors"));
   map.End();
 }

@@ -87,7 +87,22 @@ class QueryParser {
     return word;
   }
 
+  Result<Condition> Conjunction() {
+    std::vector<Condition> operands;
+    do {
+      std::vector<Condition> alternatives;
+      do {
+        Result<Condition> operand = Nested();
+        if (!operand.ok()) return operand;
+        alternatives.push_back(std::move(*operand));
+      } while (Skip("|"));
+      operands.push_back(Condition::Or(std::move(alternatives)));
+    } while (!AtEnd() && !Sees(")"));
+    return Condition::And(std::move(operands));
+  }
+
   Result<Condition> Alternatives() {
+    if (regroups_) return Conjunction();
     std::vector<Condition> alternatives;
     do {
       std::vector<Condition> operands;
@@ -113,7 +128,7 @@ class QueryParser {
 
   Result<Condition> Operand() {
     if (Skip("-")) {
-      Result<Condition> operand = Nested();
+      Result<Condition> operand = regroups_ ? Conjunction() : Nested();
       if (!operand.ok()) return operand;
       return Condition::Not(std::move(*operand));
     }
@@ -206,6 +221,12 @@ class QueryParser {
       *tag = value;
       return Status::Ok();
     }
+    if (rules_.keeps_quoted_tags && (Sees("\"") || Sees("'"))) {
+      const size_t open = at_++;
+      Unescape([quote = text_[open]](char c) { return c != quote; });
+      *tag = text_.substr(open + 1, at_ - open - 1);
+      return Expect(text_.substr(open, 1));
+    }
     if (Skip("\"")) {
       *tag = Unescape([](char c) { return c != '"'; });
       return Expect("\"");
@@ -274,6 +295,8 @@ class QueryParser {
   const std::string_view text_;
   const Definition& definition_;
   const QueryOptions& options_;
+  const Rules& rules_ = RulesOf(options_.rule_set);
+  const bool regroups_ = options_.dialect == 1 && rules_.regroups_dialect_1;
   size_t expanded_bytes_ = text_.size();  // with the values of the parameters
   size_t at_ = 0;
   size_t depth_ = 0;

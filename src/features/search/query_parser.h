@@ -8,6 +8,11 @@
 //   tag     := text ['*'] | '"' text '"' | '$' parameter
 //   bound   := ['('] number
 //   number  := ['-' | '+'] '$' parameter | a double, including inf
+//
+// Dialect 1 may group differently (Rules::regroups_dialect_1):
+//
+//   query   := any+
+//   any     := operand ('|' operand)*      and '-' takes a query
 #pragma once
 
 #include <cstdint>
@@ -28,6 +33,7 @@ struct QueryOptions {
   commands::Args parameters = {};  // names and values in turn
   // In dialect 1, a condition on a field that is not indexed matches nothing. Later ones refuse it.
   uint64_t dialect = 1;
+  commands::RuleSet rule_set = commands::RuleSet::kRedis88;
 };
 
 // An error gives the offset at which the text stops making sense.

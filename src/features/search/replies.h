@@ -9,8 +9,8 @@
 namespace metastore::search {
 
 // The matches were found in the context's View.
-void WriteMatches(const commands::ReadContext& ctx, Source source, const SearchOptions& options,
-                  const Matches& matches, resp::Writer& reply);
+void WriteMatches(const commands::ReadContext& ctx, const Definition& definition,
+                  const SearchOptions& options, const Matches& matches, resp::Writer& reply);
 
 void WriteInfo(const engine::View& view, const Index& index, resp::Writer& reply);
 

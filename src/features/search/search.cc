@@ -18,6 +18,7 @@ constexpr size_t kMeasuredDeletions = 16;
 Backlog MeasureBuilds(const Round& round) {
   uint64_t keys = 0;
   for (const Build& build : AllBuilds(round.view)) keys += KeysLeft(round.view, build.cursor);
+  if (keys == 0 && FirstOutdatedIndex(round.view)) keys = 1;
   return {keys, round.node.applied, round.node.cluster_disk_nearly_full};
 }
 
@@ -35,7 +36,8 @@ Backlog MeasureDeletions(const Round& round) {
 void Search::Apply(const replica::Item& item, bool /*own*/, std::string* /*reply*/) {
   if (item.kind == kBuildIndex) {
     const std::vector<Build> builds = AllBuilds(txn());
-    if (!builds.empty()) ContinueBuild(txn(), builds.front());
+    if (!builds.empty()) return ContinueBuild(txn(), builds.front());
+    if (const std::optional<Index> index = FirstOutdatedIndex(txn())) RenewIndex(txn(), *index);
   } else {
     for (Deletion& first : FirstDeletions(txn(), 1)) ContinueDeletion(txn(), std::move(first));
   }

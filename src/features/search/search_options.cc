@@ -1,9 +1,11 @@
 #include "features/search/search_options.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/memory_budget.h"
 #include "features/search/arguments.h"
+#include "features/search/extractor.h"
 #include "features/search/query_parser.h"
 
 namespace metastore::search {
@@ -13,25 +15,37 @@ constexpr uint64_t kLastDialect = 4;
 
 class OptionParser {
  public:
-  OptionParser(commands::Args args, const Definition& definition, bool charges_paths)
+  OptionParser(commands::Args args, const Definition& definition, commands::RuleSet rule_set)
       : query_(args[0]),
         args_(args.subspan(1)),
         definition_(definition),
-        charges_paths_(charges_paths) {}
+        rules_(RulesOf(rule_set)) {
+    options_.rule_set = rule_set;
+  }
 
   Result<SearchOptions> Run() {
     while (!args_.empty()) RETURN_IF_ERROR(TakeOption());
-    Result<Condition> query = ParseQuery(query_, definition_, {parameters_, options_.dialect});
+    Result<Condition> query =
+        ParseQuery(query_, definition_, {parameters_, options_.dialect, options_.rule_set});
     if (!query.ok()) return query.status();
     conditions_.push_back(std::move(*query));
     options_.request.query = Condition::And(std::move(conditions_));
-    if (definition_.source == Source::kJson && options_.returned.empty()) {
-      RETURN_IF_ERROR(AddReturned("$", "$"));
-    }
+    if (options_.returns_all) RETURN_IF_ERROR(AddDefaultReturned());
     return std::move(options_);
   }
 
  private:
+  Status AddDefaultReturned() {
+    const bool of_json = definition_.source == Source::kJson;
+    if (options_.request.sort_by && rules_.returns_sort_field) {
+      const Field& field = definition_.fields[options_.request.sort_by->field];
+      if (of_json || field.name != field.identifier) {
+        RETURN_IF_ERROR(AddReturned(field.name, field.name));
+      }
+    }
+    return of_json ? AddReturned("$", "$") : Status::Ok();
+  }
+
   Status TakeOption() {
     if (args_.Skip("NOCONTENT")) {
       options_.with_content = false;
@@ -74,6 +88,7 @@ class OptionParser {
     commands::Args words;
     RETURN_IF_ERROR(args_.TakeList(kMaxReturnArguments, &words));
     if (words.empty()) options_.with_content = false;
+    options_.returns_all = words.empty();
     options_.returned.clear();
     for (Arguments list(words); !list.empty();) {
       std::string_view identifier;
@@ -86,6 +101,10 @@ class OptionParser {
   }
 
   Status AddReturned(std::string_view name, std::string_view identifier) {
+    if (rules_.omits_repeated_names &&
+        std::ranges::count(options_.returned, name, &Returned::name)) {
+      return Status::Ok();
+    }
     const std::optional<size_t> field = definition_.FindField(identifier);
     Returned returned{name, field ? definition_.fields[*field].identifier : identifier};
     returned_bytes_ += returned.identifier.size();
@@ -97,9 +116,9 @@ class OptionParser {
       if (!field && !identifier.starts_with('$')) {
         returned.identifier = {};
       } else {
-        Result<json::Path> path = json::Path::Parse(returned.identifier);
+        Result<json::Path> path = ParsePath(definition_, returned.identifier);
         if (!path.ok()) return path.status();
-        if (charges_paths_) MemoryBudget::Hold(path->bytes());
+        if (options_.rule_set != commands::RuleSet::kVersion10) MemoryBudget::Hold(path->bytes());
         returned.path = std::move(*path);
       }
     }
@@ -133,7 +152,7 @@ class OptionParser {
   const std::string_view query_;
   Arguments args_;
   const Definition& definition_;
-  const bool charges_paths_;
+  const Rules& rules_;
   SearchOptions options_;
   commands::Args parameters_;
   std::vector<Condition> conditions_;
@@ -143,8 +162,8 @@ class OptionParser {
 }  // namespace
 
 Result<SearchOptions> SearchOptions::Parse(commands::Args args, const Definition& definition,
-                                           uint8_t machine_version) {
-  return OptionParser(args, definition, machine_version >= engine::kFullBudget).Run();
+                                           commands::RuleSet rule_set) {
+  return OptionParser(args, definition, rule_set).Run();
 }
 
 }  // namespace metastore::search

@@ -28,11 +28,13 @@ struct Returned {
 struct SearchOptions {
   // `args` begin with the query.
   static Result<SearchOptions> Parse(commands::Args args, const Definition& definition,
-                                     uint8_t machine_version = engine::kMachineVersion);
+                                     commands::RuleSet rule_set = commands::RuleSet::kRedis88);
 
   SearchRequest request;
   bool with_content = true;
-  std::vector<Returned> returned;  // empty: all fields of a hash
+  bool returns_all = true;  // the fields of a hash follow those in `returned`
+  std::vector<Returned> returned;
+  commands::RuleSet rule_set = {};
   uint64_t dialect = 1;
 };
 

@@ -1,12 +1,15 @@
 // The reply of FT.SEARCH. The contents of each key are read only when it is their turn, so a long
 // reply can be streamed.
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "base/dry_run.h"
+#include "base/format.h"
 #include "base/memory_budget.h"
+#include "base/parse.h"
 #include "commands/core/errors.h"
 #include "features/json/document.h"
 #include "features/search/replies.h"
@@ -29,32 +32,51 @@ void WriteContents(const Contents& contents, resp::Writer& reply) {
   }
 }
 
-void WriteHash(const commands::ReadContext& ctx, std::string_view key, const SearchOptions& options,
-               resp::Writer& reply) {
+void WriteHashValue(const Definition& definition, const SearchOptions& options,
+                    std::string_view identifier, std::string_view value, resp::Writer& reply) {
+  const auto is_numeric = [identifier](const Field& field) {
+    return field.type == FieldType::kNumeric && field.identifier == identifier;
+  };
+  double number = 0;
+  // An integer keeps its digits, even those that a double would lose.
+  const bool reprints = RulesOf(options.rule_set).reprints_numbers &&
+                        std::ranges::any_of(definition.fields, is_numeric) &&
+                        value.find_first_not_of("-0123456789") != std::string_view::npos &&
+                        ParseDouble(value, &number);
+  reprints ? reply.Bulk(FormatDouble(number)) : reply.Bulk(value);
+}
+
+void WriteHash(const commands::ReadContext& ctx, const Definition& definition, std::string_view key,
+               const SearchOptions& options, resp::Writer& reply) {
   const Result<types::Hash> hash = types::Hash::Find(ctx.view(), 0, key, ctx.encoding_limits());
-  if (options.returned.empty()) {
-    return resp::WriteCounted(reply, resp::Aggregate::kMap, [&] {
-      size_t pairs = 0;
-      hash->ForEach([&](std::string_view field, std::string_view value) {
-        reply.Bulk(field);
-        reply.Bulk(value);
-        ++pairs;
-        return true;
-      });
-      return pairs;
-    });
-  }
   std::vector<const Returned*> present;
   for (const Returned& returned : options.returned) {
     if (hash->ValueSize(returned.identifier)) present.push_back(&returned);
   }
-  reply.Map(present.size());
-  std::string value;
-  for (const Returned* returned : present) {
-    CHECK(hash->Get(returned->identifier, &value));
-    reply.Bulk(returned->name);
-    reply.Bulk(value);
+  const auto write_present = [&] {
+    std::string value;
+    for (const Returned* returned : present) {
+      CHECK(hash->Get(returned->identifier, &value));
+      reply.Bulk(returned->name);
+      WriteHashValue(definition, options, returned->identifier, value, reply);
+    }
+  };
+  if (!options.returns_all) {
+    reply.Map(present.size());
+    return write_present();
   }
+  resp::WriteCounted(reply, resp::Aggregate::kMap, [&] {
+    write_present();
+    size_t pairs = present.size();
+    hash->ForEach([&](std::string_view field, std::string_view value) {
+      if (std::ranges::count(present, field, &Returned::name) > 0) return true;
+      reply.Bulk(field);
+      WriteHashValue(definition, options, field, value, reply);
+      ++pairs;
+      return true;
+    });
+    return pairs;
+  });
 }
 
 // Empty if nothing matches.
@@ -97,15 +119,16 @@ void WriteJson(const engine::View& view, std::string_view key, const SearchOptio
 
 }  // namespace
 
-void WriteMatches(const commands::ReadContext& ctx, Source source, const SearchOptions& options,
-                  const Matches& matches, resp::Writer& reply) {
+void WriteMatches(const commands::ReadContext& ctx, const Definition& definition,
+                  const SearchOptions& options, const Matches& matches, resp::Writer& reply) {
   json::Work work(&ctx.view());
+  work.set_rules(json::RulesOf(definition.rule_set));
   const auto write_contents = [&](std::string_view key) {
     reply.Step();
     ctx.view().CountSteps(options.returned.size());
     UnlessMissed([&] {
-      source == Source::kHash ? WriteHash(ctx, key, options, reply)
-                              : WriteJson(ctx.view(), key, options, &work, reply);
+      definition.source == Source::kHash ? WriteHash(ctx, definition, key, options, reply)
+                                         : WriteJson(ctx.view(), key, options, &work, reply);
     });
   };
   const auto total = static_cast<int64_t>(matches.total);

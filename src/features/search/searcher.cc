@@ -53,7 +53,7 @@ class Searcher {
   uint64_t steps() const { return view_.script_steps(); }
 
   Result<Matches> Run() {
-    const std::optional<uint64_t> cursor = BuildCursor(view_, index_.name);
+    const std::optional<uint64_t> cursor = BuildCursor(view_, index_);
     if (const std::optional<uint64_t> total = cursor ? std::nullopt : CountMatches()) {
       if (auto keys = WalkInOrder(*total)) return Matches{*total, std::move(*keys)};
     }

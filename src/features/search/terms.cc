@@ -1,5 +1,8 @@
 #include "features/search/terms.h"
 
+#include <fmt/core.h>
+#include <xxhash.h>
+
 #include <algorithm>
 #include <bit>
 
@@ -53,7 +56,7 @@ std::string NumberTerm(double number) {
   return term;
 }
 
-std::string TagTerm(const Field& field, std::string_view tag) {
+std::string TagTerm(std::string_view tag, bool keeps_case) {
   std::string term;
   term.reserve(tag.size() + 1);
   for (const char c : tag) {
@@ -65,9 +68,19 @@ std::string TagTerm(const Field& field, std::string_view tag) {
       term.push_back(static_cast<char>(1 + (byte & 1)));
     }
   }
-  if (!field.Has(kCaseSensitive)) FoldCase(&term);
+  if (!keeps_case) FoldCase(&term);
+  if (tag.size() > kMaxTagBytes) {
+    term = fmt::format("{}\xfe{:016x}", std::string_view(term).substr(0, kMaxTagBytes),
+                       XXH3_64bits(term.data(), term.size()));
+  }
   term.push_back('\0');
   return term;
+}
+
+std::string SortTerm(std::string tag_term) {
+  tag_term.back() = '\x01';
+  tag_term.append(tag_term.size() + 2 == sizeof(uint64_t) ? 2 : 1, '\xff').push_back('\0');
+  return tag_term;
 }
 
 std::string_view LeadingTerm(FieldType type, std::string_view row) {

@@ -3,8 +3,10 @@
 // rows `term key` in which an index lists its documents.
 //
 //   number := be64 of the double, with all bits flipped if negative and otherwise the top bit
-//   tag    := byte* 0x00        0x00, 0x01 as 0x01 0x01, 0x01 0x02; 0xfe, 0xff as 0xfe 0x01, 0xfe
-//   0x02
+//   tag    := byte* 0x00     Within it, 0x00 and 0x01 become 0x01 0x01 and 0x01 0x02, and 0xfe and
+//                            0xff become 0xfe 0x01 and 0xfe 0x02.
+//   long   := byte × kMaxTagBytes 0xfe hash:hex 0x00      a longer tag; the hash is of all of it
+//   sorted := byte* 0x01 0xff+ 0x00      never 8 bytes; only SORTBY sees it, and no condition
 #pragma once
 
 #include <string>
@@ -15,9 +17,20 @@
 
 namespace metastore::search {
 
+// A constant of the state machine.
+inline constexpr size_t kMaxTagBytes = 4096;
+
 // `number` must not be NaN.
 std::string NumberTerm(double number);
-std::string TagTerm(const Field& field, std::string_view tag);
+std::string TagTerm(std::string_view tag, bool keeps_case);
+inline std::string TagTerm(const Field& field, std::string_view tag) {
+  return TagTerm(tag, field.Has(kCaseSensitive));
+}
+// A term that sorts next to the tag's own.
+std::string SortTerm(std::string tag_term);
+inline bool IsSortTerm(std::string_view term) {
+  return term.size() != sizeof(uint64_t) && term.size() > 2 && term[term.size() - 2] == '\xff';
+}
 // The term with which `row` begins.
 std::string_view LeadingTerm(FieldType type, std::string_view row);
 

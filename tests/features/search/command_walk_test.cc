@@ -64,6 +64,12 @@ std::string Repeated(const std::string& text, int times) {
 // It compiles to about 400 KB.
 std::string CostlyPath() { return "$[?(" + Repeated(R"(@=~"(a{60}){66}"||)", 12) + "@==1)]"; }
 
+Command CostlyPaths(int count) {
+  Command paths;
+  for (int i = 0; i < count; ++i) paths.push_back(CostlyPath() + ".a" + std::to_string(i));
+  return paths;
+}
+
 Command CostlyFields(int count) {
   Command fields;
   for (int i = 0; i < count; ++i) {
@@ -181,7 +187,7 @@ class CommandWalkTest : public testing::Test {
   std::map<std::string, Command> words_ = {
       {"LONG", {std::string(256 << 10, 'x')}},
       {"PATH", {CostlyPath()}},
-      {"PATHS", Command(100, CostlyPath())},
+      {"PATHS", CostlyPaths(100)},
       {"COSTLY", CostlyFields(20)},
       {"LIBRARY",
        {"#!lua name=library\nredis.register_function{function_name='f', flags={'no-writes'}, "

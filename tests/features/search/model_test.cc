@@ -181,7 +181,9 @@ class SearchModel {
     if (random_.OneIn(10)) return {"*", [](const Values&) { return true; }};
     if (depth == 0 || random_.OneIn(3)) return OnField();
     const Query a = RandomQuery(depth - 1), b = RandomQuery(depth - 1);
-    if (random_.OneIn(3)) return {"-" + a.text, [=](const Values& v) { return !a.holds(v); }};
+    if (random_.OneIn(3)) {
+      return {fmt::format("(-{})", a.text), [=](const Values& v) { return !a.holds(v); }};
+    }
     if (random_.OneIn(2)) {
       return {fmt::format("({} {})", a.text, b.text),
               [=](const Values& v) { return a.holds(v) && b.holds(v); }};
@@ -202,8 +204,12 @@ class SearchModel {
   }
 
   static void Sort(const std::map<std::string, Values>& documents, const std::string& field,
-                   bool descending, Lines* keys) {
-    const auto first = [&](const std::string& key) { return documents.at(key).at(field)[0]; };
+                   bool by_all_values, bool descending, Lines* keys) {
+    const auto first = [&](const std::string& key) {
+      std::vector<int> values = documents.at(key).at(field);
+      if (!by_all_values) values.resize(1);
+      return values;
+    };
     const auto missing = std::stable_partition(
         keys->begin(), keys->end(),
         [&](const std::string& key) { return !documents.at(key).at(field).empty(); });
@@ -220,12 +226,13 @@ class SearchModel {
     }
     nonempty_answers_ += expected.empty() ? 0 : 1;
     Command command = {"FT.SEARCH", index, query.text, "NOCONTENT"};
+    if (random_.OneIn(2)) command.insert(command.end(), {"DIALECT", "2"});
     const bool sorts = random_.OneIn(2);
     if (sorts) {
       const std::string& field = kQueriedFields[random_.Uniform(kQueriedFields.size())];
       const bool descending = random_.OneIn(2);
       command.insert(command.end(), {"SORTBY", field, descending ? "DESC" : "ASC"});
-      Sort(documents, field, descending, &expected);
+      Sort(documents, field, /*by_all_values=*/index == "h", descending, &expected);
     }
     SCOPED_TRACE(fmt::to_string(fmt::join(command, " ")));
     Lines all = Page(view, command, 0, 1000, expected.size());

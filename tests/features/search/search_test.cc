@@ -28,6 +28,8 @@ testing::AssertionResult Has(const std::string& text, std::string_view part) {
 
 class SearchTest : public testing::Test {
  protected:
+  SearchTest() { Configure({{"module-rules", "redis-8.8"}}); }
+
   std::string Do(std::string_view line) { return node_.Do(line); }
   std::string Keys(const std::string& query, std::string_view options = "") {
     Command command = {"FT.SEARCH", "i", query, "NOCONTENT"};
@@ -121,7 +123,7 @@ TEST_F(SearchTest, TheQueryLanguage) {
       {R"(@my\-n>=1.5 | @my\-n<0)", "[1 b]"},
       {R"(@my\-n!=0)", "[2 b c]"},
       {R"(ismissing(@my\-n))", "[1 c]"},
-      {R"(@t:{x} @t:{y} | -@my\-n:[-inf +inf])", "[1 c]"},
+      {R"((@t:{x} @t:{y}) | -@my\-n:[-inf +inf])", "[1 c]"},
       {"@hidden:{x}", "[0]"},
       {"@unknown:[1 2]", "[0]"}};
   for (const auto& [query, keys] : cases) {
@@ -169,7 +171,8 @@ TEST_F(SearchTest, ErrorsNameTheCauseAndThePosition) {
   EXPECT_EQ(Do("FT.CREATE x SCHEMA a TAG"), "Cannot create index on db != 0");
 }
 
-TEST_F(SearchTest, KeysThatCannotBeIndexedAreStoredAndCounted) {
+TEST_F(SearchTest, ByTheOlderRulesKeysOverALimitAreStoredAndCounted) {
+  Configure({{"module-rules", "0.3.0"}});
   Create();
   std::string many_tags;
   for (size_t i = 0; i <= kMaxDocumentValues; ++i) many_tags += std::to_string(i) + ",";
@@ -191,6 +194,7 @@ TEST_F(SearchTest, KeysThatCannotBeIndexedAreStoredAndCounted) {
 }
 
 TEST_F(SearchTest, TheTextOfAllFieldsCountsEvenIfItMakesNoTags) {
+  Configure({{"module-rules", "0.3.0"}});
   const std::string commas(kMaxDocumentBytes / 2 + 1, ',');
   Do("FT.CREATE one SCHEMA f TAG");
   Do("FT.CREATE i SCHEMA f TAG f AS again TAG");
@@ -200,6 +204,90 @@ TEST_F(SearchTest, TheTextOfAllFieldsCountsEvenIfItMakesNoTags) {
   for (const std::string index : {"i", "j"}) {
     EXPECT_TRUE(Has(Do("FT.INFO " + index), "field 'again': the indexed text exceeds"));
   }
+}
+
+TEST_F(SearchTest, NoLongValueHidesADocument) {
+  Do("FT.CREATE i SCHEMA many TAG last TAG n NUMERIC");
+  const std::string tag(kMaxTagBytes + 1, 't');
+  std::string copies, members, crowd;
+  for (int i = 0; i < 20'000; ++i) {
+    copies += "same,";
+    (i < 1100 ? members : crowd) += std::to_string(i) + ",";
+  }
+  node_.Apply({{"HSET", "long", "many", tag + "a", "n", "1"},
+               {"HSET", "longer", "many", tag + "b", "n", "2"},
+               {"HSET", "copies", "many", copies + "other", "n", "3"},
+               {"HSET", "members", "many", members, "n", "4"}});
+  EXPECT_EQ(Info("hash_indexing_failures"), "0");
+  EXPECT_EQ(Keys("@many:{" + tag + "A}"), "[1 long]");
+  EXPECT_EQ(Keys("@many:{ttt*} @n:[2 2]"), "[1 longer]");
+  EXPECT_EQ(Keys("@many:{other|1099}", "SORTBY n"), "[2 copies members]");
+
+  node_.Apply({{"HSET", "crowd", "many", crowd, "last", "a,b"},
+               {"HSET", "huge", "many", std::string(kMaxTextBytes + 1, 'x'), "last", "b"}});
+  EXPECT_EQ(Keys("@last:{b}"), "[2 crowd huge]");
+  EXPECT_EQ(Keys("@many:{2000}"), "[1 crowd]");
+  EXPECT_TRUE(Has(Info("Index Errors"), "2 last indexing error field 'many' is indexed in part"));
+  EXPECT_EQ(node_.RestartAndCheck(), Lines());
+  node_.Apply({{"HDEL", "crowd", "many"}, {"DEL", "huge"}});
+  EXPECT_EQ(Info("hash_indexing_failures"), "0");
+  EXPECT_EQ(node_.RestartAndCheck(), Lines());
+}
+
+TEST_F(SearchTest, EachRuleSetGivesItsAnswers) {
+  struct Case {
+    std::string_view command, release03, redis88;
+  };
+  const Case cases[] = {
+      {"FT.SEARCH i '-@t:{b} @n:[1 1]' NOCONTENT", "[0]", "[2 b c]"},
+      {"FT.SEARCH i '-@t:{b} @n:[1 1]' NOCONTENT DIALECT 2", "[0]", "[0]"},
+      {"FT.SEARCH i '@t:{b} @n:[1 1]|@n:[3 3]' NOCONTENT", "[2 a c]", "[1 a]"},
+      {R"(FT.SEARCH i "@t:{'z'}" NOCONTENT)", "[1 a]", "[1 a]"},
+      {R"(FT.SEARCH i '@t:{"c\7"}' NOCONTENT)", "[1 c]", "[1 c]"},
+      {"FT.SEARCH i * NOCONTENT SORTBY t", "[3 a b c]", "[3 b a c]"},
+      {"FT.SEARCH i * NOCONTENT SORTBY u", "[3 a b c]", "[3 b a c]"},
+      {"FT.SEARCH i @t:{b,*} NOCONTENT", "[0]", "[0]"},
+      {"FT.SEARCH i @t:{z} RETURN 2 n n", "[1 a [n 1.0]]", "[1 a [n 1]]"},
+      {"FT.SEARCH i @t:{z} SORTBY u", "[1 a [t b,z n 1.0 x a]]", "[1 a [u a t b,z n 1 x a]]"},
+      {"FT.SEARCH j @r:{dev} SORTBY r", R"([1 d [$ {"r":["dev"]}]])",
+       R"([1 d [r dev $ {"r":["dev"]}]])"}};
+  Configure({{"module-rules", "0.3.0"}});
+  Do("FT.CREATE i SCHEMA t TAG n NUMERIC x AS u TAG SORTABLE UNF");
+  Do("FT.CREATE j ON JSON SCHEMA $r[*] AS r TAG");
+  Do("HSET a t b,z n 1.0 x a");
+  Do("HSET b t b,c n 2 x B");
+  Do(R"(HSET c t 'c\7' n 3 x c)");
+  Do(R"(JSON.SET d $ '{"r":["dev"]}')");
+  for (const Case& each : cases) EXPECT_EQ(Do(each.command), each.release03) << each.command;
+  Configure({{"module-rules", "redis-8.8"}});
+  node_.FinishJobs();
+  for (const Case& each : cases) EXPECT_EQ(Do(each.command), each.redis88) << each.command;
+  EXPECT_EQ(node_.RestartAndCheck(), Lines());
+}
+
+TEST_F(SearchTest, InfoListsStopWordsOnlyIfTheyWereGiven) {
+  Create();
+  Do("FT.CREATE none STOPWORDS 0 SCHEMA t TAG");
+  EXPECT_FALSE(Has(Do("FT.INFO i"), "stopwords_list"));
+  EXPECT_TRUE(Has(Do("FT.INFO none"), "stopwords_list []"));
+}
+
+TEST_F(SearchTest, AnOlderIndexServesQueriesUntilItsSuccessorIsBuilt) {
+  Configure({{"module-rules", "0.3.0"}});
+  Create();
+  Fill(0, 5000);
+  node_.Apply({{"HSET", "long", "half", std::string(kMaxTagBytes + 1, 't')}});
+  Configure({{"module-rules", "redis-8.8"}});
+  node_.ApplyItem(kBuildIndex);
+  node_.ApplyItem(kBuildIndex);
+  Do("DEL k1");
+  EXPECT_EQ(Info("indexing"), "1");
+  EXPECT_EQ(Keys("*", "LIMIT 0 0"), "[4999]");
+  EXPECT_EQ(node_.RestartAndCheck(), Lines());
+  node_.FinishJobs();
+  EXPECT_EQ(Keys("*", "LIMIT 0 0"), "[5000]");
+  EXPECT_FALSE(FindOutgoing(node_.txn(), "i").has_value());
+  EXPECT_EQ(node_.RestartAndCheck(), Lines());
 }
 
 TEST_F(SearchTest, OnlySoManyIndexesCoverOneKey) {
