@@ -113,7 +113,10 @@ class OtherClusterTest(RollbackCase):
         script(leader, 'CONFIG SET change-stream changes;SET old 1;JSON.SET j $ {"a":[1]};'
                "BF.ADD b x;HSET t f v;HEXPIRE t 900 FIELDS 1 f;FT.CREATE early SCHEMA f TAG")
         load = self.load([leader])
-        self.assertIn("CONFIG SET change-stream 'changes'", self.migrate(leader, "--no-cutover"))
+        run(leader, "CONFIG", "SET", "change-stream-keys", "it's\"*")
+        advice = self.migrate(leader, "--no-cutover")
+        self.assertIn('CONFIG SET change-stream "changes"', advice)
+        self.assertIn(r'''CONFIG SET change-stream-keys "it's\"*" there''', advice)
         run(leader, "FT.CREATE", "late", "SCHEMA", "f", "TAG")
         output = self.migrate(leader, "--no-cutover")
         self.assertIn('the search index "late" was not created', output)

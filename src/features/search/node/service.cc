@@ -46,6 +46,8 @@ class Service final : public server::NodeService {
  public:
   explicit Service(server::Server& server) : server_(server) {}
 
+  // Not in EverySecond, because the check may wait for the disk and other features share that
+  // thread.
   void Start() override {
     checks_.emplace("search", kCheckInterval, [this] { LogFailures(); });
   }

@@ -4,6 +4,7 @@
 
 #include "base/parse.h"
 #include "cli/subcommands/progress.h"
+#include "resp/value.h"
 
 namespace metastore::cutover {
 namespace {
@@ -29,10 +30,14 @@ void WarnOfSettings(const Deployment& source, Remote* target) {
           own.status().message() + ".");
     }
     if (old->empty() || *old == *own) continue;
+    std::string wanted, present;
+    resp::AppendQuoted(*old, &wanted);
+    resp::AppendQuoted(*own, &present);
     PrintNotice(fmt::format(
-        "Warning: {0} is not copied, and is '{2}' on the target. To keep the source's value{3}, "
-        "run CONFIG SET {0} '{1}' there.",
-        name, *old, *own, name == "maxmemory" ? " as a limit on the data's logical size" : ""));
+        "Warning: {0} is not copied, and is {2} on the target. To keep the source's value{3}, "
+        "run CONFIG SET {0} {1} there.",
+        name, wanted, present,
+        name == "maxmemory" ? " as a limit on the data's logical size" : ""));
   }
 }
 
