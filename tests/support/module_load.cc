@@ -110,7 +110,7 @@ ModuleLoad::Operation ModuleLoad::Next(Random& random, bool long_builds) {
 
 ModuleLoad::Operation ModuleLoad::Query(Random& random) {
   const auto least = static_cast<int>(random.Uniform(kNumbers));
-  const std::string query = fmt::format("-@tag:{{none}} @n:[{} +inf]", least);
+  const std::string query = fmt::format("(-@tag:{{none}}) @n:[{} +inf]", least);
   Operation operation;
   operation.reads = true;
   operation.commands = {{"FT.SEARCH", "documents", query, "NOCONTENT", "LIMIT", "0", "100"}};
