@@ -6,4 +6,5 @@ migrate-test: all test-deps
 	+@$(AGAIN) -j1 build/peers/redis build/peers/valkey
 	$(PYTHON_TEST) tests/features/migrate_failovers.py -v
 	$(PYTHON_TEST) tests/features/migrate_standbys.py -v
+	$(PYTHON_TEST) tests/features/migrate_stalls.py -v
 	$(PYTHON_TEST) tests/features/migrate_round_trip.py -v

@@ -1,6 +1,7 @@
 """Going back to Redis loses no acknowledged write."""
 
 import binascii
+import re
 import shutil
 import unittest
 
@@ -69,6 +70,18 @@ class CopyTest(RollbackCase):
         self.assertEqual(run(self.node, "FLUSHALL"), b"OK")
         self.assertIn("the cluster is empty", self.migrate(master, "--rollback", code=1))
         self.assertEqual(run(master, "GET", "old"), b"1")
+
+    def test_the_advice_for_a_key_that_the_source_cannot_hold_works(self):
+        master, other = self.redis(), self.redis()
+        self.migrate(master)
+        script(self.node, "HSET h f v;HEXPIRE h 900 FIELDS 1 f")
+        for server, command in (
+                (other, ("export", "--url", url(self.node), "--into-url", url(other))),
+                (master, ("migrate", url(master), url(self.node), "--rollback"))):
+            advice = tool(*command)[1].partition("has field TTLs")[2]
+            code, output = tool(*command, *re.findall(r"--[a-z-]+", advice))
+            self.assertEqual(code, 0, advice + output)
+            self.assertEqual(script(server, "HGET h f;SET k 1"), [b"v", b"OK"])
 
     def test_a_source_that_has_lost_its_fence_is_not_overwritten(self):
         master = self.redis()

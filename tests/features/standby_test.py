@@ -2,6 +2,7 @@
 
 import random
 import re
+import signal
 import socket
 import subprocess
 import unittest
@@ -10,7 +11,7 @@ import redis
 
 from generators.mix import Mix
 from live_import_test import (LIBRARY, REDIS_8, SEED, VALKEY, Case, compare, info, pipeline, run,
-                              script)
+                              script, tool)
 from servers import HOST, ROOT, end_on_signals
 from waiting import leader_of, until
 
@@ -150,6 +151,19 @@ class FailureTest(StandbyCase):
         gate.allowance = float("inf")
         self.assert_follows(standby)
         self.assertGreater(standby.log_tail(1000).count("Full resync"), 1)
+
+    def test_a_stalled_standby_is_dropped_and_reported_when_it_falls_out_of_the_backlog(self):
+        script(self.node, "CONFIG SET standby-backlog 1mb;CONFIG SET repl-timeout 3600")
+        standby = self.standby()
+        standby.process.send_signal(signal.SIGSTOP)
+        try:
+            pipeline(self.node, [("SET", "big", "x" * 1_000_000)] * 50)
+            until(lambda: info(self.node)["standbys"] == 0)
+            self.assertIn("standby-backlog", tool("doctor", f"{HOST}:{self.node.port}")[1])
+        finally:
+            standby.process.send_signal(signal.SIGCONT)
+        until(lambda: standby.log_tail(1000).count("Full resync") > 1)
+        self.assert_follows(standby)
 
     def test_a_write_that_the_target_cannot_hold_ends_the_link_and_spares_its_data(self):
         run(self.node, "HSET", "h", "f", "v")

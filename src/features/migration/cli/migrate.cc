@@ -115,7 +115,7 @@ int RunMigrate(CommandLine* line) {
   line->Add("--no-compare", Into(&options.no_compare), "cut over without comparing the data");
   line->Add("--yes", Into(&is_confirmed), "on a terminal, do not ask before the cutover");
   line->Add("--max-pause SECONDS", Into(&max_pause_s),
-            "cancel a cutover before the source has refused writes this long (10)");
+            "cancel a cutover, or a rollback to a standby, before writes pause this long (10)");
   line->Add("--skip-unreachable", Into(&options.skip_unreachable),
             "continue although a replica of the source does not answer");
   line->Add("--use-masterauth", Into(&options.use_masterauth),
@@ -124,6 +124,9 @@ int RunMigrate(CommandLine* line) {
             "go back to the source with the cluster's writes, or end the import");
   line->Add("--accept-loss", Into(&options.accept_loss),
             "go back at once, without the cluster's writes")
+      .needs = "--rollback";
+  line->Add("--allow-loss", Into(&options.allow_loss),
+            "copy back without what the source cannot hold, such as TTLs of hash fields")
       .needs = "--rollback";
   line->Add("--standby", Into(&options.standby),
             "after the cutover, let the source follow the cluster");

@@ -43,13 +43,16 @@ void AddServer(Server server, Deployment* deployment) {
   deployment->servers.push_back(std::move(server));
 }
 
-Result<Deployment> ExploreMetaStore(Remote* node) {
+Result<Deployment> ExploreMetaStore(Remote* node, const client::Endpoint& seed) {
   // After a read, the node's offset includes the writes that other nodes have acknowledged.
   RETURN_IF_ERROR(node->Call({"DBSIZE"}).status());
   const Result<std::string> info = node->Info();
   RETURN_IF_ERROR(info.status());
+  Result<Members> members = Members::Of(seed);
+  RETURN_IF_ERROR(members.status());
   Deployment deployment;
   deployment.is_metastore = true;
+  deployment.members = std::move(*members);
   Server& server = deployment.servers.emplace_back(Server{node->endpoint(), true, true, *info});
   server.is_standby = !InfoField(*info, "import_sources").empty() && IsFenced(server.endpoint);
   return deployment;
@@ -154,7 +157,7 @@ Result<Deployment> Explorer::ExploreFrom(const client::Endpoint& seed) {
   RETURN_IF_ERROR(info.status());
   if (IsMetaStore(*info)) {
     Remote node(At(seed.host, std::to_string(seed.port)));
-    return ExploreMetaStore(&node);
+    return ExploreMetaStore(&node, seed);
   }
   return RunsAs(*info, "cluster") ? ExploreCluster(&server) : ExploreReplication(seed, *info);
 }

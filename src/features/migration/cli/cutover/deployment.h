@@ -10,6 +10,7 @@
 
 #include "client/endpoint.h"
 #include "features/migration/cli/cutover/info_text.h"
+#include "features/migration/cli/cutover/members.h"
 
 namespace metastore::cutover {
 
@@ -37,6 +38,7 @@ struct Deployment {
   std::string sentinel_name;  // empty without Sentinel
   std::vector<client::Endpoint> sentinels;
   std::vector<Server> servers;
+  Members members;  // of a metaStore cluster
 };
 
 struct SourceOptions {

@@ -144,12 +144,12 @@ class Procedure {
     }
     if (!has_fence) return false;
     // The source is fenced only while all shards import, and none cuts over before all are checked.
-    if (state_.Imports(source_) && state_.IsPartial() && open_master.empty()) {
+    if (state_.ImportsAnyNode(source_) && state_.IsPartial() && open_master.empty()) {
       options_.print("Cutting over the shards that an interrupted cutover has not reached.");
       RETURN_IF_ERROR(Retry([this] { return target_.EndImport(); }));
       return true;
     }
-    if (state_.Imports(source_) && !state_.IsPartial()) {
+    if (state_.ImportsAnyNode(source_) && !state_.IsPartial()) {
       options_.print("Lifting the fence of an interrupted cutover.");
       RETURN_IF_ERROR(LiftFences(source_));
       return false;

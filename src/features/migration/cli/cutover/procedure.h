@@ -20,6 +20,7 @@ struct Options {
   bool use_masterauth = false;
   bool standby = false;
   bool accept_loss = false;
+  bool allow_loss = false;
   std::string temp_dir;
   std::chrono::milliseconds max_pause{10'000};
   // Receives one line at the start of each step.

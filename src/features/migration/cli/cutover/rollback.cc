@@ -6,6 +6,7 @@
 #include "client/server_info.h"
 #include "client/time_limit.h"
 #include "features/migration/cli/cutover/procedure.h"
+#include "features/migration/cli/cutover/rollback_pause.h"
 #include "features/migration/cli/cutover/standby.h"
 #include "features/migration/cli/cutover/switchover.h"
 #include "features/migration/cli/cutover/target.h"
@@ -14,8 +15,6 @@
 
 namespace metastore::cutover {
 namespace {
-
-using std::chrono::steady_clock;
 
 // A shard that is down does not keep the others importing.
 Status CancelImports(const Options& options, const Deployment& source) {
@@ -26,17 +25,13 @@ Status CancelImports(const Options& options, const Deployment& source) {
   for (const transfer::ShardLayout::Group& group : layout->groups()) {
     Target shard{transfer::ShardLayout(group.members)};
     const Result<TargetState> state = shard.Read();
-    const bool imports = state.ok() && state->Imports(source);
+    const bool imports = state.ok() && state->ImportsAnyNode(source);
     const Status ended = imports ? shard.CancelImport() : state.status();
     if (first.ok()) first = ended;
     has_ended |= imports;
   }
   if (has_ended && first.ok()) options.print("The import has ended.");
   return first;
-}
-
-Status SetReadOnly(Remote* node, const char* value) {
-  return node->Call({"CONFIG", "SET", "read-only", value}).status();
 }
 
 // Whether the cluster has taken over. Fails if its data may not be the newer copy.
@@ -76,15 +71,16 @@ Result<bool> HasCutOver(const Options& options, const Deployment& source) {
   return true;
 }
 
-Status CatchUpStandby(const Options& options, const Deployment& source, Remote* node) {
+Status CatchUpStandby(const Options& options, const Deployment& source, Remote* node,
+                      RollbackPause* pause) {
   Remote standby(source.Masters()[0]->endpoint);
   Result<compare::KeysByDatabase> busy = compare::KeysByDatabase();
   if (!options.no_compare) busy = CompareAll(source, options.target);
   RETURN_IF_ERROR(busy.status());
+  RETURN_IF_ERROR(pause->NoteLinks(&standby, node));
   options.print("Stopping the cluster's writes.");
-  const auto deadline = steady_clock::now() + options.max_pause;
-  RETURN_IF_ERROR(SetReadOnly(node, "yes"));
-  std::optional<client::TimeLimit> limit(std::in_place, deadline, "--max-pause");
+  const client::TimeLimit limit(pause->Limit(options.max_pause), "--max-pause");
+  RETURN_IF_ERROR(pause->Begin(node));
   RETURN_IF_ERROR(AwaitStandby(&standby, node));
   const Result<std::string> info = standby.Info();
   RETURN_IF_ERROR(info.status());
@@ -94,23 +90,27 @@ Status CatchUpStandby(const Options& options, const Deployment& source, Remote* 
     return Status::Corruption("the standby has just skipped a write; its log says which");
   }
   if (!options.no_compare) RETURN_IF_ERROR(CompareAgain(source, options.target, *busy));
-  limit.reset();
+  RETURN_IF_ERROR(pause->Confirm());
   return PromoteStandby(source);
 }
 
-Status CopyBack(const Options& options, const Deployment& source, Remote* node) {
+Status CopyBack(const Options& options, const Deployment& source, Remote* node,
+                RollbackPause* pause) {
   const Server& master = *source.Masters()[0];
   options.print("Stopping the cluster's writes, and copying its data to the source.");
-  RETURN_IF_ERROR(SetReadOnly(node, "yes"));
+  RETURN_IF_ERROR(pause->Begin(node));
   transfer::ServerCopy copy = {options.target, master.endpoint, options.temp_dir, true};
   copy.server.timeout_ms = options.source.endpoint.timeout_ms;
   copy.needs_fence = true;
+  copy.allow_loss = options.allow_loss;
+  copy.loss_advice = "change that key, or add --allow-loss --no-compare to go back without that";
   if (master.is_standby) copy.prepare = [&source] { return PromoteStandby(source); };
   RETURN_IF_ERROR(copy.Run());
-  if (options.no_compare) return Status::Ok();
+  if (options.no_compare) return pause->Confirm();
   const Result<compare::KeysByDatabase> differing = CompareAll(source, options.target);
   RETURN_IF_ERROR(differing.status());
-  return CompareAgain(source, options.target, *differing);
+  RETURN_IF_ERROR(CompareAgain(source, options.target, *differing));
+  return pause->Confirm();
 }
 
 Status BringUpToDate(const Options& options, const Deployment& source) {
@@ -122,15 +122,12 @@ Status BringUpToDate(const Options& options, const Deployment& source) {
     options.print("Making the source a standby of the cluster.");
     RETURN_IF_ERROR(StartStandby(source, options.target));
   }
-  const Status done = *offset || source.is_metastore ? CatchUpStandby(options, source, &node)
-                                                     : CopyBack(options, source, &node);
-  if (done.ok()) return done;
-  // Another run may have opened the source.
-  const Result<std::optional<FenceTag>> fence = ReadFence(&master);
-  if (fence.ok() && !*fence) return done;
-  PrintNotice(SetReadOnly(&node, "no").ok()
-                  ? "The source stays fenced, and the cluster takes writes."
-                  : "The cluster may refuse writes; CONFIG SET read-only no lets it take them.");
+  Result<Members> cluster = Members::Of(options.target);
+  RETURN_IF_ERROR(cluster.status());
+  RollbackPause pause(source, std::move(*cluster));
+  Status done = *offset || source.is_metastore ? CatchUpStandby(options, source, &node, &pause)
+                                               : CopyBack(options, source, &node, &pause);
+  if (!done.ok()) pause.Cancel();
   return done;
 }
 

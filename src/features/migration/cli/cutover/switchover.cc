@@ -20,7 +20,6 @@ using std::chrono::milliseconds;
 using std::chrono::steady_clock;
 
 constexpr milliseconds kCatchUpInterval(5);
-// A quarter of --max-pause, within these bounds, is kept for settling a cutover that has not ended.
 constexpr milliseconds kMinReserve(500);
 constexpr milliseconds kMaxReserve(5000);
 // Lets commands that a killed process had already sent arrive before they are undone.
@@ -127,10 +126,24 @@ void Cancel(const Deployment& source) {
                                 ". Run the command again with --rollback.");
 }
 
+// Once the target reads another node, the fence may be that of a later run.
+void UndoLateFence(const Switchover& plan) {
+  if (!plan.source.is_metastore || !plan.source.members.ClosesLate()) return;
+  const Result<TargetState> state = Target(plan.target, plan.max_pause).Read();
+  if (!state.ok() || !state->Follows(plan.source)) return;
+  Remote node(plan.source.servers[0].endpoint);
+  if (node.Call({"CONFIG", "SET", "read-only", "no"}).ok()) return;
+  PrintNotice("The source refuses writes again; CONFIG SET read-only no lets it take them.");
+}
+
 }  // namespace
 
+milliseconds ReserveOf(milliseconds max_pause) {
+  return std::clamp(max_pause / 4, kMinReserve, kMaxReserve);
+}
+
 Status Switchover::Run() const {
-  const milliseconds reserve = std::clamp(max_pause / 4, kMinReserve, kMaxReserve);
+  const milliseconds reserve = ReserveOf(max_pause);
   const steady_clock::time_point deadline = steady_clock::now() + max_pause - reserve;
   const auto settle = [&, command = ::getpid()](bool has_last_writes) {
     if (!has_last_writes || !HasCutOverAnyway(*this, deadline + reserve / 2)) {
@@ -149,6 +162,7 @@ Status Switchover::Run() const {
   if (!(outcome ? *outcome : status.ok() || settle(true))) {
     // After a stall, this process may have raised a fence that the guard did not see.
     std::ignore = LiftFences(source);
+    UndoLateFence(*this);
     return status.ok() ? Status::IoError("the cutover took longer than --max-pause") : status;
   }
   const Status held = CheckFences(source);
@@ -159,6 +173,9 @@ Status Switchover::Run() const {
 }
 
 Status LiftFences(const Deployment& source, bool was_saved) {
+  if (source.is_metastore) {
+    return source.members.OnAny([](Remote* node) { return LiftFence(node).status(); });
+  }
   const std::vector<const Server*> servers = Reachable(source);
   if (servers.empty()) return Status::Ok();
   return transfer::RunInParallel(servers.size(), [&](size_t i, const auto& /*has_failed*/) {

@@ -26,9 +26,12 @@ struct Switchover {
   std::function<Status()> verify;
 };
 
-// Tries all servers that answered at once, and returns the first failure. With
-// `was_saved`, or under Sentinel, which saves the settings of the servers that it reconfigures,
-// their configuration files are rewritten too.
+// The last part of --max-pause, which is kept for undoing a switch that has not ended.
+std::chrono::milliseconds ReserveOf(std::chrono::milliseconds max_pause);
+
+// Tries all servers that answered at once, and returns the first failure. For a metaStore cluster,
+// any node will do. With `was_saved`, or under Sentinel, which saves the settings of the servers
+// that it reconfigures, their configuration files are rewritten too.
 Status LiftFences(const Deployment& source, bool was_saved = false);
 
 }  // namespace metastore::cutover

@@ -76,6 +76,17 @@ bool TargetState::Imports(const Deployment& source) const {
   return std::ranges::any_of(source.servers, is_read);
 }
 
+bool TargetState::ImportsAnyNode(const Deployment& source) const {
+  const auto is_read = [this](const client::Endpoint& node) {
+    return std::ranges::count(links, node.Name(), &Link::source) > 0;
+  };
+  const auto is_its_stream = [&source](const std::string& id) {
+    return source.is_metastore && id.starts_with(source.members.stream_prefix);
+  };
+  return Imports(source) || std::ranges::any_of(source.members.nodes, is_read) ||
+         std::ranges::any_of(replication_ids, is_its_stream);
+}
+
 bool TargetState::HasReached(const Deployment& source) const {
   std::map<std::string, uint64_t> offsets;
   const char* const field = source.is_metastore ? "standby_offset" : "master_repl_offset";

@@ -30,6 +30,8 @@ struct TargetState {
   bool Follows(const Deployment& source) const;
   // Whether it reads this deployment at all, perhaps a former master.
   bool Imports(const Deployment& source) const;
+  // The same, or whether it reads another node of the same metaStore cluster.
+  bool ImportsAnyNode(const Deployment& source) const;
   // Whether it has applied everything that the masters had written when they were explored.
   bool HasReached(const Deployment& source) const;
   // Whether some shards import and others do not.

@@ -29,7 +29,7 @@ Result<std::string> AwaitFile(client::Client& client) {
 }
 
 Status WouldLose(const std::string& what) {
-  return Status::InvalidArgument(what + "; choose another --target, or use --allow-loss");
+  return Status::InvalidArgument(what + "; " + std::string(kLossAdvice));
 }
 
 }  // namespace metastore::transfer

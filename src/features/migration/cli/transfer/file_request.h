@@ -2,6 +2,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 
 #include "base/status.h"
 #include "client/client.h"
@@ -14,7 +15,8 @@ Status RequestFile(client::Client& client, const rdb::FileOptions& options);
 // Waits until the file is next, and returns the mark.
 Result<std::string> AwaitFile(client::Client& client);
 
-// The error for data that the chosen RDB version cannot hold.
+// The error for data that the chosen RDB version cannot hold. It ends with kLossAdvice.
+inline constexpr std::string_view kLossAdvice = "choose another --target, or use --allow-loss";
 Status WouldLose(const std::string& what);
 
 }  // namespace metastore::transfer

@@ -14,6 +14,7 @@
 #include "client/server_info.h"
 #include "features/migration/cli/cutover/info_text.h"
 #include "features/migration/cli/transfer/export.h"
+#include "features/migration/cli/transfer/file_request.h"
 #include "features/migration/cli/transfer/inventory.h"
 #include "features/migration/cli/transfer/scratch_file.h"
 #include "rdb/decoder.h"
@@ -238,7 +239,12 @@ Status ServerCopy::Run() const {
   const auto keep = [&file](std::string_view bytes) {
     return bytes.empty() ? CheckInterrupt() : file.Append(bytes);
   };
-  RETURN_IF_ERROR(DownloadFile(cluster, {*version, allow_loss}, temp_dir, keep));
+  if (const Status got = DownloadFile(cluster, {*version, allow_loss}, temp_dir, keep); !got.ok()) {
+    std::string text = got.message();
+    const size_t advice = text.rfind(kLossAdvice);
+    if (advice != text.npos) text.replace(advice, kLossAdvice.size(), loss_advice);
+    return {got.code(), text};
+  }
   Inventory inventory;
   rdb::Input in(file.ReadFrom(0), file.size());
   RETURN_IF_ERROR(rdb::ReadFile(in, inventory));

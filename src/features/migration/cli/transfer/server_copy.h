@@ -26,6 +26,8 @@ struct ServerCopy {
   bool allow_loss = false;
   bool needs_fence = false;
   std::function<Status()> prepare = nullptr;  // runs just before the server is changed
+  // Ends the error for a key that the server's version cannot hold.
+  std::string loss_advice = "change that key, or use --allow-loss";
 };
 
 }  // namespace metastore::transfer

@@ -61,6 +61,7 @@ class Service::Sender {
       RETURN_IF_ERROR(Push(fmt::format("+CONTINUE {}\r\n", position_.id)));
     } else if (Status sent = SendSnapshot(from.has_value()); !sent.ok()) {
       if (has_begun_ || sent.code() == Code::kNotFound) return sent;
+      position_ = {};
       std::this_thread::sleep_for(has_read_keys_ ? kPauseAfterFailure : seconds(0));
       // After ERR, Redis would try SYNC.
       std::ignore = Push(fmt::format("-NOMASTERLINK {}\r\n", PrintableAscii(sent.message())));
@@ -146,7 +147,8 @@ class Service::Sender {
     return Push(is_idle ? "\n" : "");
   }
 
-  // Fails if the standby has left, or has read nothing for repl-timeout.
+  // Fails if the standby has left, has read nothing for repl-timeout, or has lost its place in the
+  // stream.
   Status AwaitRoom(size_t unsent_bytes) {
     Clock::time_point progress_at = Clock::now();
     for (uint64_t last = 0;; std::this_thread::sleep_for(kPollInterval / 2)) {
@@ -158,7 +160,7 @@ class Service::Sender {
         return Gone();
       }
       if (out + unsent_bytes >= pushed_bytes_) return Status::Ok();
-      service_.source_.Collect();
+      if (!position_.id.empty()) RETURN_IF_ERROR(service_.source_.Read(position_, 0).status());
       if (std::exchange(last, out) != out) progress_at = Clock::now();
       if (Clock::now() - progress_at > seconds(OptionsOf(service_.server_).repl_timeout_s)) {
         return Status::IoError("it has read nothing within repl-timeout");
@@ -180,8 +182,8 @@ class Service::Sender {
   Service& service_;
   Link& link_;
   const server::SyncOptions sync_;
-  uint64_t pushed_bytes_;  // as the session counts what it has sent
-  Source::Position position_;
+  uint64_t pushed_bytes_;      // as the session counts what it has sent
+  Source::Position position_;  // without an ID while a refusal is sent
   bool has_read_keys_ = false;
   bool has_begun_ = false;  // to send the file
   Clock::time_point check_at_;

@@ -54,15 +54,17 @@ Status CheckMayServe(const engine::View& view) {
 }
 
 std::string NewId(const std::string& cluster, const engine::View& view) {
-  const std::string history =
-      fmt::format("{} {}", cluster, engine::ReadEntrySettings(view).history_id);
+  const std::string history_id = std::to_string(engine::ReadEntrySettings(view).history_id);
   std::random_device random;
-  return fmt::format("{}{:08x}{:08x}",
-                     types::ToHex(types::ScriptIdOf(history)).substr(0, kClusterDigits), random(),
-                     random());
+  return fmt::format("{}{:08x}{:08x}", StreamPrefix(cluster, history_id), random(), random());
 }
 
 }  // namespace
+
+std::string StreamPrefix(std::string_view cluster, std::string_view history_id) {
+  const std::string history = fmt::format("{} {}", cluster, history_id);
+  return types::ToHex(types::ScriptIdOf(history)).substr(0, kClusterDigits);
+}
 
 Source::Source(replica::LogAccess* log, std::string cluster, std::string directory)
     : log_(*log),
@@ -110,11 +112,6 @@ void Source::CollectUpTo(uint64_t index) {
     if (Status kept = backlog_->Append(entry.steps); !kept.ok())
       return CloseLocked(std::move(kept));
   }
-}
-
-void Source::Collect() {
-  const MutexLock lock(mutex_);
-  CollectUpTo(UINT64_MAX);
 }
 
 Result<std::string> Source::Read(const Position& position, size_t max_bytes) {

@@ -16,6 +16,7 @@ namespace metastore::standby {
 
 // All streams of one cluster have these digits of their ID in common.
 inline constexpr size_t kClusterDigits = 24;
+std::string StreamPrefix(std::string_view cluster, std::string_view history_id);
 
 class Source {
  public:
@@ -32,10 +33,9 @@ class Source {
 
   // Starts recording if necessary, and returns a state with the position that follows it.
   Result<Snapshot> Join(Abilities abilities);
-  // The next bytes, if any. Fails if the stream has ended, or has dropped them.
+  // The next bytes, if any. Fails if the stream has ended, or has dropped them. It also takes over
+  // what apply has recorded, so call it often.
   Result<std::string> Read(const Position& position, size_t max_bytes);
-  // Takes over what apply has recorded. Call it often.
-  void Collect();
   // Call it once a second. Pings the standbys, and drops what is before `offset` or beyond the
   // size.
   void Tend(uint64_t offset, uint64_t max_bytes, Abilities abilities);

@@ -20,7 +20,8 @@ constexpr std::pair<Form, std::string_view> kForms[] = {
      "zremrangebyrank zremrangebyscore"},
     {Form::kMessage, "publish spublish"},
     {Form::kNothing,
-     "acl eval evalsha fcall ft.create iflock ifrev lock migrate once raiserev script"},
+     "acl eval evalsha fcall ft.aliasadd ft.aliasdel ft.aliasupdate ft.alter ft.create iflock "
+     "ifrev lock migrate once raiserev script"},
     {Form::kKeys,
      "bitop copy delex delifeq ft.drop ft.dropindex georadius georadiusbymember geosearchstore "
      "getdel getset incrbyfloat increx json.replace msetex msetnx pfdebug pfmerge psetex restore "
