@@ -1,7 +1,12 @@
-# Real client libraries through a leader kill (tests/clients). It needs npm.
+# Real client libraries through a leader kill (tests/clients). It needs npm and micromamba.
+
+# These two need different versions of redis-py, so each has its own environment.
+CONDA_CLIENT_redisvl := python=3.13 redisvl=0.16.0 redis-py=7.1.0
+CONDA_CLIENT_redis-om := python=3.13 redis-om=0.3.5 redis-py=5.3.0 pydantic=2.13.4
+CONDA_CLIENTS := $(patsubst %,build/clients-conda/%/installed,redisvl redis-om)
 
 .PHONY: clients-test
-clients-test: test-deps build/clients/installed
+clients-test: test-deps build/clients/installed $(CONDA_CLIENTS)
 	+@$(AGAIN) $(BUILD)/metaStore
 	$(PYTHON_TEST) tests/clients/run.py $(ARGS)
 
@@ -9,6 +14,11 @@ build/clients/installed: tests/clients/package.json tests/clients/package-lock.j
 	mkdir -p $(@D)
 	cp $^ $(@D)
 	cd $(@D) && npm ci --no-audit --no-fund --ignore-scripts
+	touch $@
+
+build/clients-conda/%/installed: mk/clients.mk
+	rm -rf $(@D)
+	micromamba create -q -y -p $(abspath $(@D)) --override-channels -c conda-forge $(CONDA_CLIENT_$*)
 	touch $@
 
 # Random JSON and Bloom commands, compared with Kvrocks. It needs micromamba.

@@ -11,6 +11,9 @@ LIBRARY_CPPFLAGS := $(filter-out -I/usr/include -DSPDLOG_SHARED_LIB,$(patsubst %
 	$(patsubst %/liblzf,%,$(call pkg_config,--cflags rocksdb $(LIBRARIES)))))
 # Lua is linked statically because the linker wraps its internal functions.
 LIBRARY_LDLIBS := $(patsubst -llua5.1-c++,-l:liblua5.1-c++.a,$(call pkg_config,--libs $(LIBRARIES)))
+# These have no .pc file. hnswlib consists of headers.
+LIBRARY_HEADERS := libstemmer.h hnswlib/hnswlib.h
+LIBRARY_LDLIBS += -lstemmer
 
 # The release server links RocksDB statically where the archive is installed, which makes reads and
 # writes 10 % faster. Everything else links the shared library, as does ROCKSDB_LINK=shared.
@@ -30,7 +33,9 @@ define check_libraries
 missing=$$(for program in $(firstword $(CXX)) protoc $(firstword $(PKG_CONFIG)); do \
     command -v $$program >/dev/null || echo $$program; done; \
   for library in rocksdb $(LIBRARIES) $(LIBRARIES_$(CONFIG)); do \
-    $(PKG_CONFIG) --exists $$library 2>/dev/null || echo $$library; done); \
+    $(PKG_CONFIG) --exists $$library 2>/dev/null || echo $$library; done; \
+  for header in $(LIBRARY_HEADERS); do \
+    $(CXX) $(USER_CPPFLAGS) -xc++ -E -include $$header /dev/null >/dev/null 2>&1 || echo $$header; done); \
 if [ -n "$$missing" ]; then \
   echo "Cannot build metaStore; not installed:" $$missing >&2; \
   if command -v apt-get >/dev/null; then \

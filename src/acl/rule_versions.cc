@@ -15,6 +15,7 @@ uint8_t MachineVersionOfName(std::string_view name, CommandFinder find) {
   const size_t bar = name.find('|');
   const CommandSpec* command = find(name.substr(0, bar));
   if (command == nullptr) return 0;
+  if (command->predecessor != nullptr) command = command->predecessor;
   uint8_t version = command->machine_version;
   for (const CommandSpec& sub : command->subcommands) {
     if (bar != name.npos && EqualsIgnoreCase(sub.name, name.substr(bar + 1))) {

@@ -300,7 +300,10 @@ class Scripting::Caller final : public Host {
 
   NamedCommand Find(Args args) const {
     const CommandSpec* command = scripting_->find_command_(args[0]);
-    if (command == nullptr || command->machine_version > view_.machine_version()) return {};
+    while (command != nullptr && command->machine_version > view_.machine_version()) {
+      command = command->predecessor;
+    }
+    if (command == nullptr) return {};
     const CommandSpec* found = FindSubcommand(command, args);
     if (found->machine_version > view_.machine_version()) found = command;
     return {found, found == command ? nullptr : command};

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <string>
 
+#include "config/options.h"
+#include "machine/feature_spec.h"
 #include "script/arena.h"
 #include "script/compiled_cache.h"
 #include "types/core/key_uses.h"
@@ -23,6 +25,7 @@ constexpr int64_t kMaxCountedBytes = int64_t{1} << 56;
 
 // The defaults leave space for the most threads that io-threads chooses by itself.
 constexpr int64_t kAssumedIoThreads = 8;
+// The rest is for the options of features, which are not scaled.
 constexpr uint64_t kUsablePercent = 95;
 constexpr uint64_t kFullScale = 1 << 16;
 // Below this scale a node would be too limited to be useful, so it warns instead.
@@ -88,7 +91,12 @@ uint64_t MemoryTotal(const Settings& settings) {
   const uint64_t command = Bytes(settings.command_memory_bytes);
   const uint64_t scripts =
       std::min(Bytes(settings.script_memory_bytes), command) + CompiledScriptBytes(settings);
-  return caches + indexes + writes + clients + 2 * command + scripts + kBaseBytes +
+  uint64_t features = 0;
+  for (const FeatureSpec* spec : FeatureSpecs()) {
+    if (spec->options == nullptr || spec->options->memory_bytes == nullptr) continue;
+    features += Bytes(spec->options->memory_bytes(settings));
+  }
+  return caches + indexes + writes + clients + 2 * command + scripts + features + kBaseBytes +
          kIoThreadBytes * Bytes(settings.io_threads);
 }
 

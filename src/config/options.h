@@ -94,6 +94,8 @@ struct OptionGroup {
   std::span<const OptionSpec> options;
   // Says why the values do not fit together. Empty if they do.
   std::string_view (*check)(const Settings& settings) = nullptr;
+  // Its part of the memory total (memory_total.h).
+  int64_t (*memory_bytes)(const Settings& settings) = nullptr;
 };
 
 // What a Redis option that this server does not have amounts to here. CONFIG GET shows them because

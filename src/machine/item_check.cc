@@ -1,5 +1,6 @@
 #include "machine/item_check.h"
 
+#include "commands/core/keys.h"
 #include "machine/feature.h"
 
 namespace metastore::replica {
@@ -31,6 +32,11 @@ Result<const commands::CommandSpec*> CheckCommand(const Item& item, CommandFinde
   if (item.args.empty()) return Bad("a command without a name");
   const commands::CommandSpec* spec =
       commands::FindSubcommand(find_command(item.args[0]), item.args);
+  // An item from before a command was replaced is a read, and may have any number of arguments.
+  if (spec != nullptr && spec->predecessor != nullptr && item.kind == ItemKind::kRead &&
+      (spec->handler.read == nullptr || !commands::ArityFits(*spec, item.args))) {
+    spec = spec->predecessor;
+  }
   const std::string name(item.args[0].substr(0, 64));
   if (spec == nullptr || (spec->handler.write == nullptr && spec->handler.read == nullptr)) {
     return Bad("a command that this version does not know: " + name + "; upgrade this node");

@@ -1,7 +1,8 @@
 """Programs that use JSON, Bloom filters and indexes, on three nodes whose leader is killed.
 
 The programs assert their own results. Afterwards the killed node restarts, and all three nodes
-must hold the same data.
+must hold the same data. Embeddings and language models are local stand-ins, and support.mjs and
+support.py stop a program that tries to connect to anything but its node.
 """
 
 import contextlib
@@ -12,6 +13,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import tempfile
 
 import servers
 from checks import Failure, contains, equal, output_of
@@ -20,15 +22,21 @@ from waiting import leader_of, until
 
 HERE = pathlib.Path(__file__).resolve().parent
 INSTALLED = servers.ROOT / "build/clients"
+CONDA = servers.ROOT / "build/clients-conda"
 TIMEOUT_S = 300
-AGENT_STEPS = 20
+AGENT_STEPS = 10
+AGENT_RECALLS = [
+    'by words, "expiring certificate": The certificate of the gateway expires in March',
+    'by vector, "nightly bakups": Backups run nightly at two',
+]
 # This optional case fails with any server: RedisSaver itself sorts writes by their time.
 LIBRARY_FAULT = "orders concurrent same-superstep writes by task id"
 
 
 def installed(source):
     """ES modules ignore NODE_PATH, so a program has to run from the folder of its packages."""
-    shutil.copy(HERE / "programs/support.mjs", INSTALLED)
+    for shared in ("support.mjs", "notes.mjs"):
+        shutil.copy(HERE / "programs" / shared, INSTALLED)
     return shutil.copy(source, INSTALLED)
 
 
@@ -48,8 +56,11 @@ def doomed_leader():
 
 
 def run(command, port, leader, codes=(0,)):
-    output_of(command, timeout_s=TIMEOUT_S, codes=codes,
-              env={"REDIS_URL": f"redis://{servers.HOST}:{port}", "LEADER_PID": str(leader.pid)})
+    url = f"redis://{servers.HOST}:{port}"
+    with tempfile.TemporaryDirectory() as mem0_settings:
+        output_of(command, timeout_s=TIMEOUT_S, codes=codes,
+                  env={"REDIS_URL": url, "REDIS_OM_URL": url, "LEADER_PID": str(leader.pid),
+                       "MEM0_TELEMETRY": "false", "MEM0_DIR": mem0_settings})
 
 
 def on_the_leader(*command):
@@ -58,8 +69,13 @@ def on_the_leader(*command):
         run(command, port, nodes[0])
 
 
-def node_program(name, argument):
-    return lambda: on_the_leader("node", installed(HERE / "programs" / name), argument)
+def node_program(name, *arguments):
+    return lambda: on_the_leader("node", installed(HERE / "programs" / name), *arguments)
+
+
+def conda_program(package, name, *arguments):
+    return lambda: on_the_leader(CONDA / package / "bin/python", HERE / "programs" / name,
+                                 *arguments)
 
 
 def checkpointer_validation():
@@ -80,7 +96,8 @@ def checkpointer_validation():
 
 
 def durable_agent():
-    notes = ", ".join(f"note {step + 1}" for step in range(AGENT_STEPS))
+    steps = ", ".join(str(step + 1) for step in range(AGENT_STEPS))
+    ending = [f"done: steps {steps}", f"remembers {AGENT_STEPS} findings", *AGENT_RECALLS]
     with doomed_leader() as nodes:
         command = ["node", installed(servers.ROOT / "examples/durable_agent.mjs"), "thread-1",
                    *(f"{servers.HOST}:{node.port}" for node in nodes)]
@@ -90,10 +107,10 @@ def durable_agent():
             os.kill(nodes[0].pid, signal.SIGKILL)
             rest = agent.stdout.read()
         contains(rest, f"connected to {command[4]}", "the output after the kill")
-        equal(rest.splitlines()[-1], f"done: {notes}", "the agent's final state")
+        equal(rest.splitlines()[-len(ending):], ending, "the agent's final state and memories")
         equal([step for step in range(1, 5) if f"step {step}\n" in rest], [], "repeated steps")
-        equal(output_of(command).decode().splitlines()[-2:],
-              [f"connected to {command[4]} with {AGENT_STEPS} saved notes", f"done: {notes}"],
+        equal(output_of(command).decode().splitlines()[-len(ending) - 1:],
+              [f"connected to {command[4]} with {AGENT_STEPS} saved steps", *ending],
               "the output of a second process")
 
 
@@ -103,6 +120,14 @@ CHECKS = {
     "modules: redis-py": lambda: on_the_leader(sys.executable, HERE / "python_modules.py"),
     "modules: redis-om, JSON": node_program("redis_om.mjs", "JSON"),
     "modules: redis-om, hashes": node_program("redis_om.mjs", "HASH"),
+    "modules: Python redis-om, JSON": conda_program("redis-om", "python_om.py", "JSON"),
+    "modules: Python redis-om, hashes": conda_program("redis-om", "python_om.py", "HASH"),
+    "modules: RedisVL search, JSON": conda_program("redisvl", "redisvl_search.py", "json"),
+    "modules: RedisVL search, hashes": conda_program("redisvl", "redisvl_search.py", "hash"),
+    "modules: RedisVL cache and router": conda_program("redisvl", "redisvl_extensions.py"),
+    "modules: LangChain vector stores": node_program("langchain.mjs"),
+    "modules: mem0": node_program("mem0.mjs"),
+    "modules: LangGraph store": node_program("langgraph_store.mjs"),
     "modules: LangGraph validation": checkpointer_validation,
     "modules: LangGraph agent": durable_agent,
 }

@@ -17,6 +17,10 @@ Settings DefaultsWith(uint64_t memory_bytes) {
   Settings settings = Defaults();
   settings.io_threads = 8;
   for (const OptionSpec& option : Options()) {
+    if (option.default_value.ends_with('%')) {
+      option.In<int64_t>(settings) =
+          static_cast<int64_t>(memory_bytes / 100) * std::stoi(std::string(option.default_value));
+    }
     if (option.default_value != "auto" || option.allowed.unit != "bytes") continue;
     const auto member = std::get<int64_t Settings::*>(option.member);
     settings.*member = AutoSize(member, memory_bytes).value();

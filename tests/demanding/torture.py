@@ -38,6 +38,7 @@ CHOICES = {
     "script-memory": ("8mb", "64mb"),
     "script-timeout": (1000, 2000),
     "once-max-bytes": ("1mb", "256mb"),
+    "search-memory": ("0",),
 }
 
 

@@ -10,7 +10,8 @@ import servers
 MB = 1 << 20
 SMALL = ("--record-cache 4mb --page-cache 4mb --block-cache 4mb --usage-table 1mb "
          "--write-buffer 4mb --log-cache 4mb --max-inflight-bytes 2mb --maxmemory-clients 16mb "
-         "--output-memory 4mb --once-max-bytes 1mb --command-memory 48mb --io-threads 16").split()
+         "--output-memory 4mb --once-max-bytes 1mb --command-memory 48mb --search-memory 0 "
+         "--io-threads 16").split()
 # Holds ARGV[1] megabytes in distinct strings.
 HUNGRY = ("local t, s = {}, string.rep('x', 60000) "
           "for i = 1, ARGV[1] * 16 do t[i] = i .. s end return #t")

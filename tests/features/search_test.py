@@ -69,10 +69,14 @@ class SearchTest(BackupCase):
             admin.hset(name + ":1", "t", "x")
         admin.execute_command("ACL", "SETUSER", "u", "on", ">p", "+@all", "~mine:*", "%R~shared:*")
         user = connect(node, username="u", password="p")
+        admin.execute_command("FT.ALIASADD", "alias", "theirs")
 
-        reads = (("FT.SEARCH", "theirs", "*"), ("FT.INFO", "theirs"))
+        reads = (("FT.SEARCH", "theirs", "*"), ("FT.INFO", "theirs"),
+                 ("FT.AGGREGATE", "theirs", "*"), ("FT.SEARCH", "alias", "*"))
         writes = (("FT.DROPINDEX", "theirs"), ("FT.DROPINDEX", "shared", "DD"),
-                  ("FT.DROP", "shared"), ("FT.CREATE", "all", "SCHEMA", "t", "TAG"))
+                  ("FT.DROP", "shared"), ("FT.CREATE", "all", "SCHEMA", "t", "TAG"),
+                  ("FT.ALTER", "theirs", "SCHEMA", "ADD", "u", "TAG"), ("FT.ALIASDEL", "alias"),
+                  ("FT.ALIASADD", "other", "theirs"), ("FT.ALIASUPDATE", "alias", "mine"))
         for routes, commands in ((READ_ROUTES, reads), (WRITE_ROUTES, writes)):
             for (name, route), command in itertools.product(routes.items(), commands):
                 with self.subTest(route=name, command=command):

@@ -65,6 +65,7 @@ bf.exists bf.mexists: filter 77
 bf.card bf.info: filter
 bf.scandump: filter 1
 ft.search: index "@n:[70 80]"
+ft.aggregate: index * LOAD 1 n
 ft.info: index
 keys: k1*
 scan: 0

@@ -1,57 +1,45 @@
-// The query of FT.SEARCH. If it is accepted, then on sample documents its negation matches exactly
-// the others, and the query combined with its negation matches all or none.
-#include <string>
-#include <vector>
-
+// The arguments of FT.SEARCH. The reply is the same with and without derived state. If the query is
+// accepted, in either dialect, then its negation matches exactly the other documents.
 #include "features/search/query_parser.h"
-#include "tests/fuzz/fuzzer.h"
+#include "features/search/searcher.h"
+#include "tests/fuzz/search_store.h"
 
 namespace {
 
 using namespace metastore;
 using search::Condition;
 
-search::Definition MakeDefinition() {
-  const std::string_view args[] = {"SCHEMA",        "t", "TAG",    "c", "TAG",
-                                   "CASESENSITIVE", "n", "NUMERIC"};
-  return *search::Definition::Parse(args);
-}
-
-// Every combination of some tags and numbers, also with fields that are missing.
-std::vector<search::Document> MakeDocuments(const search::Definition& definition) {
-  const std::vector<double> numbers[] = {{}, {0}, {-1.5}, {1, 5}};
-  std::vector<search::Document> documents;
-  for (const std::string_view tags : {"", "a", "A,b", "ab,a b"}) {
-    for (const std::vector<double>& values : numbers) {
-      search::DocumentBuilder builder(definition, "key", std::nullopt);
-      for (size_t field = 0; field < 2; ++field) {
-        CHECK_OK(builder.AddTags(tags));
-        builder.EndField();
-      }
-      for (const double value : values) CHECK_OK(builder.AddNumber(value));
-      builder.EndField();
-      documents.push_back(builder.Finish());
-    }
-  }
-  return documents;
+void CheckNegation(const engine::View& view, const search::Index& index, search::Query query) {
+  query.knn.reset();
+  const auto count = [&](Condition condition) {
+    search::SearchRequest request = {.query = query};
+    request.query.condition = std::move(condition);
+    const Result<search::Matches> matches = search::FindMatches(view, index, request, [] {});
+    FUZZ_CHECK(matches.ok());
+    return matches->total;
+  };
+  const Condition negation = Condition::Not(query.condition);
+  const uint64_t all = count({});
+  FUZZ_CHECK(count(query.condition) + count(negation) == all);
+  FUZZ_CHECK(count(Condition::And({query.condition, negation})) == 0);
+  FUZZ_CHECK(count(Condition::Or({query.condition, negation})) == all);
 }
 
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-  static const search::Definition definition = MakeDefinition();
-  static const std::vector<search::Document> documents = MakeDocuments(definition);
-  const std::string_view parameters[] = {"p", "a", "x", "1"};
-  const Result<Condition> query =
-      search::ParseQuery(fuzz::Bytes(data, size), definition, {parameters});
-  if (!query.ok()) return 0;
-  const Condition negation = Condition::Not(*query);
-  const Condition both = Condition::And({*query, negation});
-  const Condition either = Condition::Or({*query, negation});
-  for (const search::Document& document : documents) {
-    FUZZ_CHECK(query->Matches(document) != negation.Matches(document));
-    FUZZ_CHECK(!both.Matches(document));
-    FUZZ_CHECK(either.Matches(document));
+  static fuzz::TwinIndexes indexes;
+  static const search::Index index = search::FindIndex(indexes.view(), "derived").value();
+  const std::string_view input = fuzz::Bytes(data, size);
+  indexes.Ask("FT.SEARCH", input);
+
+  using commands::RuleSet;
+  const std::string_view parameters[] = {"p", "a", "x", "1", "v", "abcd"};
+  for (const auto& [rule_set, dialect] :
+       {std::pair(RuleSet::kVersion10, 1U), {RuleSet::kRedis88, 1}, {RuleSet::kRedis88, 2}}) {
+    Result<search::Query> query = search::ParseQuery(
+        input.substr(0, input.find('\n')), index.definition, {parameters, dialect, rule_set});
+    if (query.ok()) CheckNegation(indexes.view(), index, std::move(*query));
   }
   return 0;
 }

@@ -25,7 +25,8 @@ std::string Number(Random& random) { return std::to_string(random.Uniform(kNumbe
 std::string Document(Random& random, uint64_t tag_count) {
   std::string tags = R"("all")";
   for (uint64_t i = 0; i < tag_count; ++i) tags += fmt::format(R"(,"tag-{:06}")", i);
-  return fmt::format(R"({{"n":{},"tags":[{}],"text":"","more":{{}}}})", Number(random), tags);
+  return fmt::format(R"({{"n":{0},"v":[{0},1],"tags":[{1}],"text":"","more":{{}}}})",
+                     Number(random), tags);
 }
 
 Words ChangeDocument(Random& random, uint64_t most_tags) {
@@ -40,6 +41,7 @@ Words ChangeDocument(Random& random, uint64_t most_tags) {
       {"JSON.SET", key, "$.more.m" + number, text},
       {"JSON.MERGE", key, "$", fmt::format(R"({{"n":{},"more":{{"m1":null}}}})", number)},
       {"JSON.NUMINCRBY", key, "$.n", random.OneIn(2) ? "1" : "-1"},
+      {"JSON.NUMINCRBY", key, "$.v[1]", "1"},
       {"JSON.STRAPPEND", key, "$..text", text},
       {"JSON.ARRINSERT", key, "$.tags", "1", R"("inserted")"},
       {"JSON.ARRPOP", key, "$.tags", "1"},
@@ -85,6 +87,11 @@ std::vector<Words> ChangeIndexes(Random& random, uint64_t most_tags) {
                       "$.n", "AS", "n", "NUMERIC", "$.tags[*]", "AS", "tag", "TAG"});
   commands.push_back(
       {"FT.CREATE", "hashes", "PREFIX", "1", "doc:", "SCHEMA", "n", "NUMERIC", "tags", "TAG"});
+  // Before kFullSearch these are refused.
+  commands.push_back({"FT.ALTER", "documents", "SCHEMA", "ADD", "$.tags[0]",       "AS",   "word",
+                      "TEXT",     "$.v",       "AS",     "v",   "VECTOR",          "FLAT", "6",
+                      "TYPE",     "INT8",      "DIM",    "2",   "DISTANCE_METRIC", "L2"});
+  commands.push_back({"FT.ALIASUPDATE", "alias", random.OneIn(2) ? "documents" : "hashes"});
   return commands;
 }
 

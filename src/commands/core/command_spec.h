@@ -211,6 +211,7 @@ struct CommandSpec : Signature {
   const Blocking* blocking = nullptr;
   bool (*is_secret)(Args args, size_t i) = nullptr;
   std::string_view tips = {};
+  const CommandSpec* predecessor = nullptr;
 
  private:
   static_assert(static_cast<int>(Trait::kCount) <= 64);
@@ -235,6 +236,10 @@ struct CommandSpec : Signature {
   // support that version, and scripts and ACL rules in older entries do not know it.
   constexpr CommandSpec Since(uint8_t version) const {
     return Set(&CommandSpec::machine_version, version);
+  }
+  // Before that version, the name stood for this read command, and it still does in older entries.
+  constexpr CommandSpec Replaces(const CommandSpec* older) const {
+    return Set(&CommandSpec::predecessor, older);
   }
   // From `version` on, scripts may call this local command, and `run` answers them.
   constexpr CommandSpec InScripts(ScriptHandler run, uint8_t version = 0) const {

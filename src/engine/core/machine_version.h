@@ -52,6 +52,8 @@ inline constexpr uint8_t kRevocations = kFullBudget;
 inline constexpr uint8_t kRuleSets = kFullBudget;
 // The option `read-only` stops the writes of all clients.
 inline constexpr uint8_t kReadOnlyOption = kFullBudget;
+// Indexes have TEXT, GEO and VECTOR fields and aliases, and the leader finds the keys of a build.
+inline constexpr uint8_t kFullSearch = kFullBudget;
 inline constexpr uint8_t kMachineVersion = kFullBudget;
 
 // No release wrote versions 4 to 8, and this binary cannot compute them.

@@ -37,6 +37,8 @@ struct PageEdit;
 
 class Txn : public View {
  public:
+  Txn() { in_apply_ = true; }
+
   // Called by the state machine before the commands of an entry: its index, the leader's time
   // stamp and the leader's seed. Handlers take time and chance from here only.
   void BeginEntry(uint64_t index, int64_t now_ms, uint64_t seed);

@@ -111,6 +111,8 @@ class View {
 
   // A Txn has its entry's version. A snapshot has the newest, as its results are not replicated.
   uint8_t machine_version() const { return machine_version_; }
+  // Whether this is a Txn or reads one, so that apply waits for the reader.
+  bool in_apply() const { return in_apply_; }
 
   // The expiry clock, on which deadlines are stored. It equals the wall clock unless that was
   // stepped back (replica/entry_stamper.h). A Txn has its entry's time; a snapshot has the reader's
@@ -146,12 +148,14 @@ class View {
   void ShareTimeOf(const View& other) {
     SetTime({other.now_ms_ - other.unlogged_ms_, other.expiry_offset_ms_}, other.now_ms_);
     machine_version_ = other.machine_version_;
+    in_apply_ = other.in_apply_;
     wrapped_ = other.wrapped_ != nullptr ? other.wrapped_ : &other;
   }
 
   int64_t now_ms_ = 0;
   int64_t expiry_offset_ms_ = 0;
   uint8_t machine_version_ = kMachineVersion;
+  bool in_apply_ = false;
 
  private:
   int64_t unlogged_ms_ = 0;

@@ -1,7 +1,7 @@
 // Arguments: reads the options of an FT command from left to right.
 #pragma once
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <initializer_list>
@@ -67,7 +67,8 @@ class Arguments {
   }
 
   Status Unknown() const { return Refusal("ERR Unknown argument {}", Quoted(next())); }
-  Status Unsupported() const {
+  // For Rules::has_all_types.
+  Status NeedsAllTypes() const {
     return Refusal("ERR {} is not supported: indexes have only TAG and NUMERIC fields", option_);
   }
 

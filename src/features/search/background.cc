@@ -22,6 +22,10 @@ namespace {
 constexpr uint64_t kStepWork = 100'000;
 constexpr uint64_t kKeysPerScan = 128;
 constexpr uint64_t kWorkPerScannedKey = 4;
+// For the leader's scan, which the other jobs wait for.
+constexpr uint64_t kScannedKeysPerStep = 32 << 10;
+constexpr uint64_t kFoundBytesPerStep = 64 << 10;
+constexpr uint64_t kFoundKeysPerStep = 1024;
 // A step that runs in a command ends while the command's budget still has room for a document.
 constexpr uint64_t kDocumentReserveBytes = 8 * kMaxDocumentBytes;
 
@@ -90,7 +94,56 @@ bool DeleteDocuments(engine::Txn& txn, int db, Deletion* deletion) {
   return !deletion->cursor;
 }
 
+void EndStep(engine::Txn& txn, std::string_view name, std::optional<uint64_t> cursor) {
+  SetBuildCursor(txn, name, cursor);
+  if (!cursor) Indexer::Of(txn).DropOutgoing(name);
+}
+
 }  // namespace
+
+std::vector<std::string> FindKeysToIndex(const engine::View& view, const Build& build) {
+  const Index index = FindIndex(view, build.name).value();
+  std::vector<std::string> args = {build.name, ""};
+  uint64_t next = build.cursor, scanned = 0, bytes = 0;
+  do {
+    next = types::Scan(TimelessView(view), 0, next, kKeysPerScan,
+                       [&](std::string_view key, const types::Header& /*header*/) {
+                         if (!index.definition.Covers(key)) return;
+                         bytes += args.emplace_back(key).size();
+                       });
+    scanned += kKeysPerScan;
+  } while (next != 0 && scanned < kScannedKeysPerStep && bytes < kFoundBytesPerStep &&
+           args.size() < kFoundKeysPerStep);
+  // Apply scans for itself where the keys are too long for an entry.
+  if (bytes > 16 * kFoundBytesPerStep) return {};
+  for (const uint64_t number : {index.first_id, build.cursor, next}) PutBig64(&args[1], number);
+  return args;
+}
+
+void IndexFoundKeys(engine::Txn& txn, commands::Args args) {
+  const std::optional<Index> index = FindIndex(txn, args[0]);
+  std::string_view place = args[1];
+  uint64_t first_id = 0, cursor = 0, next = 0;
+  if (!index || !TakeBig64(&place, &first_id) || !TakeBig64(&place, &cursor) ||
+      !TakeBig64(&place, &next) || index->first_id != first_id ||
+      BuildCursor(txn, *index) != cursor) {
+    return;
+  }
+  const Extractor extractor(index->definition);
+  const StepBudget budget(txn);
+  const commands::Args keys = args.subspan(2);
+  for (const std::string_view& key : keys) {
+    const uint64_t reached = types::KeyHash(key) >> types::kCursorShift;
+    if (&key != keys.data() && reached > cursor && budget.spent()) {
+      return EndStep(txn, index->name, reached);
+    }
+    UnlessMissed([&] {
+      const std::optional<types::Record> record = types::Peek(TimelessView(txn), 0, key);
+      if (record) IndexKey(txn, *index, extractor, key, record->header());
+    });
+  }
+  EndStep(txn, index->name, next == 0 ? std::nullopt : std::optional(next));
+}
 
 void ContinueBuild(engine::Txn& txn, const Build& build) {
   const Index index = FindIndex(txn, build.name).value();
@@ -98,10 +151,8 @@ void ContinueBuild(engine::Txn& txn, const Build& build) {
   const auto visit = [&](std::string_view key, const types::Header& header) {
     IndexKey(txn, index, extractor, key, header);
   };
-  const std::optional<uint64_t> cursor =
-      VisitCoveredKeys(txn, 0, index.definition, build.cursor, StepBudget(txn), visit);
-  SetBuildCursor(txn, build.name, cursor);
-  if (!cursor) Indexer::Of(txn).DropOutgoing(build.name);
+  EndStep(txn, build.name,
+          VisitCoveredKeys(txn, 0, index.definition, build.cursor, StepBudget(txn), visit));
 }
 
 std::optional<Index> FirstOutdatedIndex(const engine::View& view) {

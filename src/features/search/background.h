@@ -4,7 +4,9 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "engine/core/txn.h"
 #include "features/search/catalog.h"
@@ -13,6 +15,15 @@ namespace metastore::search {
 
 // Takes a step of an unfinished build.
 void ContinueBuild(engine::Txn& txn, const Build& build);
+
+// From version 11, the leader scans the database outside apply, and a step names the keys that it
+// found. The indexer sees those that are written later.
+//
+//   arguments := name place key*      place := first_id:be64 cursor:be64 next_cursor:be64
+std::vector<std::string> FindKeysToIndex(const engine::View& view, const Build& build);
+// Does nothing if the build is no longer where the scan began.
+void IndexFoundKeys(engine::Txn& txn, commands::Args args);
+
 void ContinueDeletion(engine::Txn& txn, Deletion deletion);
 
 // Once `module-rules` is redis-8.8, indexes with older rules are built again, one at a time.

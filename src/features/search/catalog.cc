@@ -13,6 +13,7 @@
 namespace metastore::search {
 namespace {
 
+constexpr char kAliasRow = 'a';
 constexpr char kBuildRow = 'b';
 constexpr char kIndexRow = 'i';
 constexpr char kOutgoingRow = 'o';
@@ -52,6 +53,10 @@ std::optional<Index> DecodeOutgoing(std::string_view name, std::string_view valu
   std::optional<Index> index = DecodeIndex(name, value);
   if (index) index->is_outgoing = true;
   return index;
+}
+
+std::optional<Alias> DecodeAlias(std::string_view name, std::string_view value) {
+  return Alias{std::string(name), std::string(value)};
 }
 
 std::optional<Build> DecodeBuild(std::string_view name, std::string_view value) {
@@ -96,6 +101,7 @@ std::vector<Entry> ReadEntries(const engine::View& view, char kind, Decoder<Entr
 bool IsValidEntry(const engine::View& view, std::string_view key, std::string_view value) {
   if (key.empty()) return false;
   const std::string_view name = key.substr(1);
+  if (key[0] == kAliasRow) return Catalog(view).Get(CatalogKey(kIndexRow, value), nullptr);
   if (key[0] == kOutgoingRow && !Catalog(view).Get(CatalogKey(kBuildRow, name), nullptr)) {
     return false;
   }
@@ -170,6 +176,37 @@ void SaveIndex(engine::Txn& txn, const Index& index) {
 void EraseIndex(engine::Txn& txn, const Index& index) {
   if (!index.is_outgoing) SetBuildCursor(txn, index.name, std::nullopt);
   WritableCatalog(txn).Erase(CatalogKey(index.is_outgoing ? kOutgoingRow : kIndexRow, index.name));
+}
+
+std::optional<Index> ResolveIndex(const engine::View& view, std::string_view name) {
+  if (std::optional<Index> index = FindIndex(view, name)) return index;
+  const std::optional<std::string> target = FindAlias(view, name);
+  return target ? FindIndex(view, *target) : std::nullopt;
+}
+
+std::optional<std::string> FindAlias(const engine::View& view, std::string_view alias) {
+  std::string index;
+  if (view.machine_version() < engine::kFullSearch || alias.size() > kMaxIndexNameBytes ||
+      !Catalog(view).Get(CatalogKey(kAliasRow, alias), &index)) {
+    return std::nullopt;
+  }
+  return index;
+}
+
+std::vector<Alias> AllAliases(const engine::View& view) {
+  if (view.machine_version() < engine::kFullSearch) return {};
+  return ReadEntries(view, kAliasRow, DecodeAlias);
+}
+
+void SetAlias(engine::Txn& txn, std::string_view alias, std::optional<std::string_view> index) {
+  const std::string key = CatalogKey(kAliasRow, alias);
+  index ? WritableCatalog(txn).Put(key, *index) : WritableCatalog(txn).Erase(key);
+}
+
+void EraseAliasesOf(engine::Txn& txn, std::string_view index) {
+  for (const Alias& alias : AllAliases(txn)) {
+    if (alias.index == index) SetAlias(txn, alias.name, std::nullopt);
+  }
 }
 
 std::optional<uint64_t> BuildCursor(const engine::View& view, std::string_view name) {

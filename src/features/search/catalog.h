@@ -1,6 +1,7 @@
 // The catalog lists the indexes and the background work on them. It is one tree with a reserved id,
 // so its cost does not grow with the indexes that were dropped earlier.
 //
+//   'a' alias         → name
 //   'b' name          → cursor:be64     the SCAN cursor of an unfinished build
 //   'i' name          → index
 //   'o' name          → index           the outgoing index, which serves during a rebuild
@@ -27,18 +28,25 @@ inline constexpr uint64_t kCatalogId = 's';
 inline constexpr size_t kMaxIndexes = 256;
 inline constexpr size_t kMaxIndexesOfKey = 32;  // bounds the work of one write
 inline constexpr size_t kMaxIndexNameBytes = 512;
+inline constexpr size_t kMaxAliases = 1024;
 
 // Each of its trees (index_trees.h) is a collection of its own, and their ids are consecutive.
 struct Index {
   uint64_t documents_id() const { return first_id; }
   uint64_t notes_id() const { return first_id + 1; }
   uint64_t postings_id(size_t field) const { return first_id + 2 + field; }
-  uint64_t end_id() const { return postings_id(definition.fields.size()); }
+  uint64_t sequence_id() const { return postings_id(definition.fields.size()); }
+  uint64_t end_id() const { return sequence_id() + (definition.has_content() ? 1 : 0); }
 
   std::string name;
   Definition definition;
   uint64_t first_id = 0;
   bool is_outgoing = false;
+};
+
+struct Alias {
+  std::string name;
+  std::string index;
 };
 
 struct Build {
@@ -65,6 +73,14 @@ size_t LargestOverlap(const std::vector<Index>& indexes);
 void SaveIndex(engine::Txn& txn, const Index& index);
 // Also ends its build.
 void EraseIndex(engine::Txn& txn, const Index& index);
+
+// By its name or an alias.
+std::optional<Index> ResolveIndex(const engine::View& view, std::string_view name);
+std::optional<std::string> FindAlias(const engine::View& view, std::string_view alias);
+std::vector<Alias> AllAliases(const engine::View& view);
+// Without an index, it erases the alias.
+void SetAlias(engine::Txn& txn, std::string_view alias, std::optional<std::string_view> index);
+void EraseAliasesOf(engine::Txn& txn, std::string_view index);
 
 // None if the index is complete.
 std::optional<uint64_t> BuildCursor(const engine::View& view, std::string_view name);

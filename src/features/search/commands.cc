@@ -6,6 +6,7 @@
 #include "commands/core/rows.h"
 #include "engine/core/slot_states.h"
 #include "features/search/access.h"
+#include "features/search/aggregate/pipeline.h"
 #include "features/search/arguments.h"
 #include "features/search/background.h"
 #include "features/search/indexer.h"
@@ -74,7 +75,7 @@ Status FtCreate(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (name.size() > kMaxIndexNameBytes) {
     return Refusal("ERR the name of an index is limited to {} bytes", kMaxIndexNameBytes);
   }
-  if (FindIndex(ctx.txn(), name)) return Refusal("Index already exists");
+  if (ResolveIndex(ctx.txn(), name)) return Refusal("Index already exists");
   Result<Definition> definition = Definition::Parse(args.subspan(2), RuleSetForIndex(ctx.txn()));
   if (!definition.ok()) return definition.status();
   {
@@ -90,15 +91,77 @@ Status FtCreate(WriteContext& ctx, Args args, resp::Writer& reply) {
   return Status::Ok();
 }
 
+// The index that `name` stands for, if the user may use it.
+Result<Index> OpenIndex(const engine::View& view, const commands::User* user, Args args,
+                        std::string_view name, Access access = Access::kRead) {
+  std::optional<Index> index = ResolveIndex(view, name);
+  if (!index) return commands::errors::Custom(kUnknownIndex);
+  RETURN_IF_ERROR(MayUse(user, args, index->definition, access));
+  return std::move(*index);
+}
+
+Status FtAlter(WriteContext& ctx, Args args, resp::Writer& reply) {
+  engine::Txn& txn = ctx.txn();
+  const Result<Index> index = OpenIndex(txn, ctx.user(), args, args[1]);
+  if (!index.ok()) return index.status();
+  Result<Definition> altered = index->definition.Altered(args.subspan(2), RuleSetForIndex(txn));
+  if (!altered.ok()) return altered.status();
+  {
+    json::Work work(&txn, UINT64_MAX);
+    RETURN_IF_ERROR(CheckPaths(*altered, &work));
+  }
+  ChargeReloading(txn, AllIndexes(txn));
+  Indexer::Of(txn).Rebuild(*index, std::move(*altered));
+  ContinueBuild(txn, {index->name});
+  reply.Ok();
+  return Status::Ok();
+}
+
+// Who changes an alias needs access to the index that it stands for.
+Status MayChangeAlias(WriteContext& ctx, Args args) {
+  if (!FindAlias(ctx.txn(), args[1])) return Refusal("Alias does not exist");
+  return OpenIndex(ctx.txn(), ctx.user(), args, args[1]).status();
+}
+
+Status FtAliasUpdate(WriteContext& ctx, Args args, resp::Writer& reply) {
+  engine::Txn& txn = ctx.txn();
+  const Result<Index> index = OpenIndex(txn, ctx.user(), args, args[2]);
+  if (!index.ok()) return index.status();
+  if (args[1].size() > kMaxIndexNameBytes) {
+    return Refusal("ERR an alias is limited to {} bytes", kMaxIndexNameBytes);
+  }
+  if (FindIndex(txn, args[1])) return Refusal("ERR an index is named {} already", Quoted(args[1]));
+  if (FindAlias(txn, args[1])) {
+    RETURN_IF_ERROR(MayChangeAlias(ctx, args));
+  } else if (AllAliases(txn).size() >= kMaxAliases) {
+    return Refusal("ERR there are already {} aliases, which is the limit", kMaxAliases);
+  }
+  SetAlias(txn, args[1], index->name);
+  reply.Ok();
+  return Status::Ok();
+}
+
+Status FtAliasAdd(WriteContext& ctx, Args args, resp::Writer& reply) {
+  if (FindAlias(ctx.txn(), args[1])) return Refusal("Alias already exists");
+  return FtAliasUpdate(ctx, args, reply);
+}
+
+Status FtAliasDel(WriteContext& ctx, Args args, resp::Writer& reply) {
+  RETURN_IF_ERROR(MayChangeAlias(ctx, args));
+  SetAlias(ctx.txn(), args[1], std::nullopt);
+  reply.Ok();
+  return Status::Ok();
+}
+
 Status DropIndex(WriteContext& ctx, Args args, bool deletes_documents, resp::Writer& reply) {
   engine::Txn& txn = ctx.txn();
-  const std::optional<Index> index = FindIndex(txn, args[1]);
-  if (!index) return commands::errors::Custom(kUnknownIndex);
-  RETURN_IF_ERROR(MayUse(ctx.user(), args, index->definition,
-                         deletes_documents ? Access::kReadAndWrite : Access::kRead));
+  const Result<Index> index = OpenIndex(txn, ctx.user(), args, args[1],
+                                        deletes_documents ? Access::kReadAndWrite : Access::kRead);
+  if (!index.ok()) return index.status();
   if (ctx.Has(engine::kFullBudget)) ChargeReloading(txn, AllIndexes(txn));
   const std::optional<uint64_t> cursor = BuildCursor(txn, index->name);
   Indexer::Of(txn).Drop(*index, /*keeps_documents=*/deletes_documents);
+  EraseAliasesOf(txn, index->name);
   if (deletes_documents) {
     ContinueDeletion(txn, {*index, types::PrefixOf(txn, 0), txn.last_revision(), cursor});
   }
@@ -119,31 +182,62 @@ Status FtDrop(WriteContext& ctx, Args args, resp::Writer& reply) {
   return options.empty() ? DropIndex(ctx, args, !keeps_documents, reply) : options.Unknown();
 }
 
-Status FtSearch(ReadContext& ctx, Args args, resp::Writer& reply) {
-  std::optional<Index> index = FindIndex(ctx.view(), args[1]);
+Result<Index> OpenForQuery(ReadContext& ctx, Args args) {
+  std::optional<Index> index = ResolveIndex(ctx.view(), args[1]);
   if (!index) return Refusal("{} {}: no such index", kUnknownIndex, Quoted(args[1]));
-  if (std::optional<Index> outgoing = FindOutgoing(ctx.view(), index->name)) index = outgoing;
   RETURN_IF_ERROR(MayUse(ctx.user(), args, index->definition));
   for (const std::string_view word : args) ctx.view().CountSteps(word.size());
-  const Result<SearchOptions> options =
+  return std::move(*index);
+}
+
+// During a rebuild, the outgoing index answers the queries that need none of the added fields.
+Result<Matches> Ask(ReadContext& ctx, const Index& index, const SearchRequest& request,
+                    resp::Writer& reply) {
+  std::optional<Index> outgoing = FindOutgoing(ctx.view(), index.name);
+  FieldSet used = request.query.UsedFields();
+  if (request.sort_by && !request.sort_by->is_distance) used.set(request.sort_by->field);
+  if (outgoing && (used >> outgoing->definition.fields.size()).any()) outgoing.reset();
+  return FindMatches(ctx.view(), outgoing ? *outgoing : index, request, [&reply] { reply.Step(); });
+}
+
+Status FtSearch(ReadContext& ctx, Args args, resp::Writer& reply) {
+  const Result<Index> index = OpenForQuery(ctx, args);
+  if (!index.ok()) return index.status();
+  Result<SearchOptions> options =
       SearchOptions::Parse(args.subspan(2), index->definition, commands::RuleSetOf(ctx.view()));
   if (!options.ok()) return options.status();
-  const Result<Matches> matches =
-      FindMatches(ctx.view(), *index, options->request, [&reply] { reply.Step(); });
+  options->request.limits = SearchLimits::For(ctx.view());
+  const Result<Matches> matches = Ask(ctx, *index, options->request, reply);
   if (!matches.ok()) return matches.status();
-  if (matches->keys.size() * options->returned.size() > kMaxReturnedValues) {
+  if (matches->page.size() * options->returned.size() > kMaxReturnedValues) {
     return Refusal("ERR RETURN is limited to {} values. Use a smaller LIMIT", kMaxReturnedValues);
   }
   WriteMatches(ctx, index->definition, *options, *matches, reply);
   return Status::Ok();
 }
 
+Status FtUnsupported(ReadContext& ctx, Args args, resp::Writer& /*reply*/) {
+  if (ctx.Has(engine::kFullSearch)) return Refusal("ERR {} is not supported", args[0]);
+  return Refusal(
+      "ERR {} is not supported. Indexes have FT.CREATE, FT.SEARCH, FT.INFO, FT._LIST and "
+      "FT.DROPINDEX",
+      args[0]);
+}
+
+Status FtAggregate(ReadContext& ctx, Args args, resp::Writer& reply) {
+  if (!ctx.Has(engine::kFullSearch)) return FtUnsupported(ctx, args, reply);
+  const Result<Index> index = OpenForQuery(ctx, args);
+  if (!index.ok()) return index.status();
+  Result<Pipeline> pipeline = Pipeline::Parse(args.subspan(2), index->definition, ctx.view());
+  if (!pipeline.ok()) return pipeline.status();
+  Result<Matches> matches = Ask(ctx, *index, pipeline->request, reply);
+  return matches.ok() ? pipeline->Run(ctx.view(), std::move(*matches), reply) : matches.status();
+}
+
 Status FtInfo(ReadContext& ctx, Args args, resp::Writer& reply) {
-  const std::optional<Index> index = FindIndex(ctx.view(), args[1]);
-  if (!index) return commands::errors::Custom(kUnknownIndex);
-  RETURN_IF_ERROR(MayUse(ctx.user(), args, index->definition));
-  WriteInfo(ctx.view(), *index, reply);
-  return Status::Ok();
+  const Result<Index> index = OpenIndex(ctx.view(), ctx.user(), args, args[1]);
+  if (index.ok()) WriteInfo(ctx.view(), *index, reply);
+  return index.status();
 }
 
 Status FtList(ReadContext& ctx, Args args, resp::Writer& reply) {
@@ -153,13 +247,6 @@ Status FtList(ReadContext& ctx, Args args, resp::Writer& reply) {
   reply.Set(indexes.size());
   for (const Index& index : indexes) reply.Bulk(index.name);
   return Status::Ok();
-}
-
-Status FtUnsupported(ReadContext& /*ctx*/, Args args, resp::Writer& /*reply*/) {
-  return Refusal(
-      "ERR {} is not supported. Indexes have FT.CREATE, FT.SEARCH, FT.INFO, FT._LIST and "
-      "FT.DROPINDEX",
-      args[0]);
 }
 
 constexpr CommandSpec FtRow(commands::Signature signature, int arity, uint32_t flags,
@@ -176,14 +263,22 @@ constexpr CommandSpec Refused(commands::Signature signature) {
                "Not supported: returns an error.");
 }
 
+// What these names stand for in version 10.
+constexpr CommandSpec kOldAggregate = Refused("ft.aggregate");
+constexpr CommandSpec kOldAlter = Refused("ft.alter");
+constexpr CommandSpec kOldAliasAdd = Refused("ft.aliasadd");
+constexpr CommandSpec kOldAliasDel = Refused("ft.aliasdel");
+constexpr CommandSpec kOldAliasUpdate = Refused("ft.aliasupdate");
+
 constexpr CommandSpec kSearchCommands[] = {
     FtRow("ft.create name [ON source(HASH|JSON)] [PREFIX (count prefix...)] [SCORE score] "
-          "[STOPWORDS (count [word...])] SCHEMA (field [AS alias] type(TAG|NUMERIC) "
-          "[SEPARATOR separator] [CASESENSITIVE] [SORTABLE] [NOINDEX])...",
+          "[LANGUAGE language] [STOPWORDS (count [word...])] SCHEMA (field [AS alias] "
+          "type(TAG|NUMERIC|TEXT|GEO|VECTOR) [option...])...",
           -5, commands::kWrite | commands::kDenyOom, FtCreate,
           "O(1), and O(N) in the background for N keys",
           "Creates an index of hashes or JSON documents."),
-    FtRow("ft.search name query [NOCONTENT] [RETURN (count [field...])] "
+    FtRow("ft.search name query [NOCONTENT] [VERBATIM] [WITHSCORES] [WITHOUTCOUNT] [RETURN (count "
+          "[field...])] "
           "[SORTBY (sort-field [order(ASC|DESC)])] [LIMIT (offset count)] "
           "[PARAMS (count [parameter...])] [DIALECT version]",
           -3, commands::kReadonly | commands::kLargeReply, FtSearch,
@@ -198,11 +293,28 @@ constexpr CommandSpec kSearchCommands[] = {
     FtRow("ft.drop name [KEEPDOCS]", -2, commands::kWrite, FtDrop,
           "O(1), and O(N) in the background for N documents",
           "Deletes an index and, without KEEPDOCS, its documents."),
-    Refused("ft.aggregate [argument...]"),
-    Refused("ft.aliasadd [argument...]"),
-    Refused("ft.aliasdel [argument...]"),
-    Refused("ft.aliasupdate [argument...]"),
-    Refused("ft.alter [argument...]"),
+    FtRow("ft.aggregate name query [step...]", -3, commands::kReadonly | commands::kLargeReply,
+          FtAggregate, "O(M log M) for M matches",
+          "Loads, groups, sorts and computes values of the documents that match a query.")
+        .Since(engine::kFullSearch)
+        .Replaces(&kOldAggregate),
+    FtRow("ft.alter name SCHEMA ADD (field [AS alias] type(TAG|NUMERIC|TEXT|GEO|VECTOR) "
+          "[option...])...",
+          -6, commands::kWrite | commands::kDenyOom, FtAlter,
+          "O(1), and O(N) in the background for N keys", "Adds fields to an index.")
+        .Since(engine::kFullSearch)
+        .Replaces(&kOldAlter),
+    FtRow("ft.aliasadd alias name", 3, commands::kWrite | commands::kDenyOom, FtAliasAdd,
+          "O(N) for N aliases", "Gives an index another name.")
+        .Since(engine::kFullSearch)
+        .Replaces(&kOldAliasAdd),
+    FtRow("ft.aliasupdate alias name", 3, commands::kWrite | commands::kDenyOom, FtAliasUpdate,
+          "O(N) for N aliases", "Makes an alias, new or not, stand for an index.")
+        .Since(engine::kFullSearch)
+        .Replaces(&kOldAliasUpdate),
+    FtRow("ft.aliasdel alias", 2, commands::kWrite, FtAliasDel, "O(1)", "Deletes an alias.")
+        .Since(engine::kFullSearch)
+        .Replaces(&kOldAliasDel),
     Refused("ft.config [argument...]"),
     Refused("ft.cursor [argument...]"),
     Refused("ft.dictadd [argument...]"),

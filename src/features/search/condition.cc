@@ -12,7 +12,7 @@ std::vector<Condition> Flattened(Condition::Kind kind, std::vector<Condition> op
   for (Condition& operand : operands) {
     if (operand.kind == kind) {
       std::ranges::move(operand.operands, std::back_inserter(flat));
-    } else {
+    } else if (operand.kind != Condition::Kind::kVoid) {
       flat.push_back(std::move(operand));
     }
   }
@@ -20,6 +20,7 @@ std::vector<Condition> Flattened(Condition::Kind kind, std::vector<Condition> op
 }
 
 Condition Joined(Condition::Kind kind, std::vector<Condition> operands) {
+  if (operands.empty()) return {.kind = Condition::Kind::kVoid};
   if (operands.size() == 1) return std::move(operands[0]);
   return {.kind = kind, .operands = std::move(operands)};
 }
@@ -31,6 +32,7 @@ Condition Condition::Terms(size_t field, TermSet terms) {
 }
 
 Condition Condition::Not(Condition operand) {
+  if (operand.kind == Kind::kVoid) return operand;
   if (operand.kind == Kind::kNot) return std::move(operand.operands[0]);
   Condition negation{.kind = Kind::kNot};
   negation.operands.push_back(std::move(operand));
@@ -39,8 +41,11 @@ Condition Condition::Not(Condition operand) {
 
 Condition Condition::And(std::vector<Condition> operands) {
   operands = Flattened(Kind::kAnd, std::move(operands));
-  std::erase_if(operands, [](const Condition& each) { return each.kind == Kind::kAll; });
-  return operands.empty() ? Condition() : Joined(Kind::kAnd, std::move(operands));
+  const size_t all = std::erase_if(operands, [](auto& each) { return each.kind == Kind::kAll; });
+  // Vectors are the most costly to test.
+  std::stable_partition(operands.begin(), operands.end(),
+                        [](auto& each) { return each.kind != Kind::kNear; });
+  return all > 0 && operands.empty() ? Condition() : Joined(Kind::kAnd, std::move(operands));
 }
 
 Condition Condition::Or(std::vector<Condition> operands) {
@@ -64,28 +69,20 @@ void UniteTerms(std::vector<Condition>* operands) {
 }
 
 bool Condition::Matches(const Document& document) const {
-  const auto matches = [&document](const Condition& each) { return each.Matches(document); };
-  switch (kind) {
-    case Kind::kAll:
-      break;
-    case Kind::kTerms:
-      return SmallestMatch(document).has_value();
-    case Kind::kNot:
-      return !matches(operands[0]);
-    case Kind::kAnd:
-      return std::ranges::all_of(operands, matches);
-    case Kind::kOr:
-      return std::ranges::any_of(operands, matches);
-  }
-  return true;
+  return Evaluate([&document](const Condition& leaf, bool is_positive) {
+    return leaf.has_terms() ? leaf.SmallestMatch(document).has_value() : is_positive;
+  });
+}
+
+bool Condition::Accepts(std::string_view term) const {
+  return !IsSortTerm(term) && terms.Contains(term) && (!test || test(term));
 }
 
 std::optional<std::string_view> Condition::SmallestMatch(const Document& document) const {
   std::optional<std::string_view> smallest;
   for (std::string_view rest = document.terms(field); !rest.empty();) {
     const std::string_view term = TakePart(&rest);
-    if ((!smallest || term < *smallest) && !IsSortTerm(term) && terms.Contains(term))
-      smallest = term;
+    if ((!smallest || term < *smallest) && Accepts(term)) smallest = term;
   }
   return smallest;
 }
@@ -95,7 +92,7 @@ bool Condition::HasNegation() const {
 }
 
 size_t Condition::CountNodes() const {
-  size_t nodes = 1;
+  size_t nodes = 1 + steps_per_test;
   for (const Condition& operand : operands) nodes += operand.CountNodes();
   return nodes;
 }

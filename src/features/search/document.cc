@@ -1,9 +1,13 @@
 #include "features/search/document.h"
 
+#include <xxhash.h>
+
 #include <algorithm>
 
+#include "base/memory_budget.h"
 #include "features/search/arguments.h"
 #include "features/search/terms.h"
+#include "types/geo.h"
 
 namespace metastore::search {
 namespace {
@@ -18,6 +22,11 @@ std::string_view Trimmed(std::string_view text) {
   while (!text.empty() && IsSpace(text.front())) text.remove_prefix(1);
   while (!text.empty() && IsSpace(text.back())) text.remove_suffix(1);
   return text;
+}
+
+std::optional<int64_t> EarliestDeadline(const types::Header& header) {
+  if (!header.deadline_ms) return header.field_deadline_ms;
+  return std::min(*header.deadline_ms, header.field_deadline_ms.value_or(INT64_MAX));
 }
 
 }  // namespace
@@ -46,21 +55,93 @@ bool Document::Has(Flag flag, const Definition& definition) const {
   return !rest.empty() && (rest[0] & flag) != 0;
 }
 
+void Document::SetSequence(uint64_t sequence) {
+  bytes_.resize(bytes_.size() - sizeof(sequence));
+  PutBig64(&bytes_, sequence);
+}
+
 DocumentBuilder::DocumentBuilder(const Definition& definition, std::string_view key,
-                                 std::optional<int64_t> due_ms)
+                                 const types::Header& header, Content* content)
     : definition_(definition),
       in_part_(definition.rules().indexes_in_part),
-      key_bytes_(key.size()) {
+      key_bytes_(key.size()),
+      content_(content) {
   constexpr size_t kUsualBytes = 96;
   bytes_.reserve(kUsualBytes);
-  PutVarint(&bytes_, static_cast<uint64_t>(due_ms.value_or(0)));
+  PutVarint(&bytes_, static_cast<uint64_t>(EarliestDeadline(header).value_or(0)));
+  if (header.field_deadline_ms && definition.rules().marks_field_expiry) {
+    flags_ |= Document::kHasFieldExpiry;
+  }
+  if (definition.has_content()) hash_ = XXH3_64bits(key.data(), key.size());
+  if (content != nullptr) content->values.assign(definition.fields.size(), {});
+}
+
+size_t DocumentBuilder::max_text_bytes() const {
+  if (field().is_content()) return kMaxWordBytes;
+  return in_part_ ? kMaxTextBytes : kMaxDocumentBytes;
 }
 
 bool DocumentBuilder::AdmitsText(size_t bytes) {
-  // Short values are always admitted, so that long ones cannot displace them.
-  if (text_bytes_ + bytes > max_text_bytes() && (!in_part_ || bytes > kMaxTagBytes)) return false;
-  text_bytes_ += bytes;
+  if (field().type == FieldType::kVector) return true;
+  size_t& admitted = field().is_content() ? word_bytes_ : text_bytes_;
+  // Short values are admitted beyond the limit, so that long ones cannot displace them.
+  const size_t spare = !in_part_ || bytes > kMaxTagBytes ? 0
+                       : field().is_content()            ? kMaxWordBytes
+                                                         : SIZE_MAX / 2;
+  if (admitted + bytes > max_text_bytes() + spare) return false;
+  admitted += bytes;
   return true;
+}
+
+Status DocumentBuilder::AddString(std::string value) {
+  switch (field().type) {
+    case FieldType::kTag:
+      return AddTags(value);
+    case FieldType::kGeo:
+      return AddPoint(value);
+    case FieldType::kVector:
+      RETURN_IF_ERROR(field().vector.Check(value));
+      [[fallthrough]];
+    case FieldType::kText:
+      AddContent(value, std::move(value));
+      return Status::Ok();
+    case FieldType::kNumeric:
+      break;
+  }
+  double number = 0;
+  if (!ParseDouble(value, &number)) return Refusal("the value is not a number");
+  return AddNumber(number);
+}
+
+Status DocumentBuilder::AddVector(std::string_view source, std::string elements) {
+  if (!first_.empty()) return Refusal("several vectors in one field are not supported");
+  AddContent(source, std::move(elements));
+  return Status::Ok();
+}
+
+// The field's only term says whether its first value is empty, or sorts it.
+void DocumentBuilder::AddContent(std::string_view source, std::string&& value) {
+  if (first_.empty()) {
+    const bool sorts = field().type == FieldType::kText && field().Has(kSortable);
+    first_ = TextTerm(field(), sorts || source.empty() ? source : "+");
+  }
+  content_bytes_ += source.size();
+  hash_ = XXH3_64bits_withSeed(source.data(), source.size(), hash_ + field_);
+  if (content_ == nullptr) return;
+  MemoryBudget::HoldElement(value.size());
+  content_->values[field_].push_back(std::move(value));
+}
+
+Status DocumentBuilder::AddPoint(std::string_view text) {
+  text = Trimmed(text);
+  const size_t gap = std::min(text.find(','), text.rfind(' '));
+  types::GeoPoint point;
+  if (gap == std::string_view::npos ||
+      !ParseDouble(Trimmed(text.substr(0, gap)), &point.longitude) ||
+      !ParseDouble(Trimmed(text.substr(gap + 1)), &point.latitude) || !types::IsValid(point)) {
+    return Refusal("the value is not a valid 'longitude,latitude'");
+  }
+  return AddNumber(static_cast<double>(types::EncodeGeo(point)));
 }
 
 Status DocumentBuilder::AddTags(std::string_view text) {
@@ -140,7 +221,13 @@ void DocumentBuilder::EndField() {
 
 Document DocumentBuilder::Finish() {
   while (field_ < definition_.fields.size()) EndField();
-  if (!omission_.empty()) bytes_.push_back(Document::kHasOmission);
+  if (!omission_.empty()) flags_ |= Document::kHasOmission;
+  const bool has_stamp = definition_.has_content();
+  if (flags_ != 0 || has_stamp) bytes_.push_back(static_cast<char>(flags_));
+  if (has_stamp) {
+    PutBig64(&bytes_, hash_);
+    PutBig64(&bytes_, 0);
+  }
   return Document(std::move(bytes_), std::move(omission_));
 }
 

@@ -11,8 +11,9 @@
 namespace metastore::search {
 namespace {
 
-// A constant of the state machine.
+// Constants of the state machine.
 constexpr size_t kTextBytesPerStep = 32;
+constexpr size_t kContentBytesPerStep = 128;
 
 Status InField(const Field& field, const Status& problem) {
   return Refusal("field {}: {}", Quoted(field.name), problem.message());
@@ -40,10 +41,7 @@ Status AddHashValue(const types::Hash& hash, const Field& field, DocumentBuilder
   std::string value;
   if (!hash.Get(field.identifier, &value)) return Status::Ok();
   if (!builder->AdmitsText(value.size())) return TooLong(builder);
-  if (field.type == FieldType::kTag) return builder->AddTags(value);
-  double number = 0;
-  if (!ParseDouble(value, &number)) return Refusal("the value is not a number");
-  return builder->AddNumber(number);
+  return builder->AddString(std::move(value));
 }
 
 Status AddJsonScalar(const json::Value& value, const Field& field, DocumentBuilder* builder) {
@@ -53,22 +51,45 @@ Status AddJsonScalar(const json::Value& value, const Field& field, DocumentBuild
     if (!json::IsNumber(kind)) return Refusal("the value is not a number");
     return builder->AddNumber(value.Number());
   }
-  if (kind == json::Kind::kBoolean) return builder->AddTags(value.text());
-  if (kind != json::Kind::kString) return Refusal("the value is not a string or a boolean");
-  return builder->AdmitsText(value.Size()) ? builder->AddTags(value.String()) : TooLong(builder);
+  const bool is_tag = field.type == FieldType::kTag;
+  if (is_tag && kind == json::Kind::kBoolean) return builder->AddString(std::string(value.text()));
+  if (kind != json::Kind::kString) {
+    return Refusal("the value is not a string{}", is_tag ? " or a boolean" : "");
+  }
+  return builder->AdmitsText(value.Size()) ? builder->AddString(value.String()) : TooLong(builder);
+}
+
+Status AddJsonVector(const json::Value& array, const VectorSpec& spec, DocumentBuilder* builder) {
+  const auto wrong = [&spec] {
+    return Refusal("the value is not an array of {} numbers that fit {}", spec.dimensions,
+                   NameOf(spec.element));
+  };
+  if (array.kind() != json::Kind::kArray) return wrong();
+  std::string source, elements;
+  uint32_t count = 0;
+  for (json::Children child(array); child.Next();) {
+    const json::Value element = child.value();
+    if (++count > spec.dimensions || !json::IsNumber(element.kind())) return wrong();
+    const std::string_view text = element.text();
+    source.append(text).push_back(',');
+    // Apply need not parse what is plainly between -1 and 1, as most elements are.
+    const bool fits = spec.has_fractions() && (text.starts_with("0.") || text.starts_with("-0.")) &&
+                      text.find_first_of("eE") == std::string_view::npos;
+    if (fits && !builder->keeps_content()) continue;
+    if (!spec.Append(element.Number(), &elements)) return wrong();
+  }
+  return count == spec.dimensions ? builder->AddVector(source, std::move(elements)) : wrong();
 }
 
 Status AddJsonMatch(const json::Value& match, const Field& field, DocumentBuilder* builder) {
+  if (field.type == FieldType::kVector && match.kind() != json::Kind::kNull) {
+    return AddJsonVector(match, field.vector, builder);
+  }
   if (match.kind() != json::Kind::kArray) return AddJsonScalar(match, field, builder);
   for (json::Children element(match); element.Next();) {
     RETURN_IF_ERROR(AddJsonScalar(element.value(), field, builder));
   }
   return Status::Ok();
-}
-
-std::optional<int64_t> EarliestDeadline(const types::Header& header) {
-  if (!header.deadline_ms) return header.field_deadline_ms;
-  return std::min(*header.deadline_ms, header.field_deadline_ms.value_or(INT64_MAX));
 }
 
 // The steps are not those of kMaxPathSteps, because all versions must index the same documents.
@@ -114,15 +135,15 @@ Extractor::Extractor(const Definition& definition) : definition_(definition) {
 }
 
 Result<Document> Extractor::Extract(const engine::View& view, int db, std::string_view key,
-                                    const types::Header& header) const {
+                                    const types::Header& header, Content* content) const {
   const bool of_json = definition_.source == Source::kJson;
   if (header.type != (of_json ? json::kJsonType : types::Type::kHash)) return Status::NotFound();
   if (key.size() > kMaxKeyBytes) return Refusal("the key is longer than {} bytes", kMaxKeyBytes);
-  DocumentBuilder builder(definition_, key, EarliestDeadline(header));
+  DocumentBuilder builder(definition_, key, header, content);
   const Status status =
       of_json ? FromJson(view, db, key, &builder) : FromHash(view, db, key, &builder);
-  if (definition_.rules().indexes_in_part)
-    view.CountSteps(builder.text_bytes() / kTextBytesPerStep);
+  const size_t text_bytes = definition_.rules().indexes_in_part ? builder.text_bytes() : 0;
+  view.CountSteps(text_bytes / kTextBytesPerStep + builder.content_bytes() / kContentBytesPerStep);
   if (!status.ok()) return status;
   return builder.Finish();
 }
@@ -132,7 +153,8 @@ Status Extractor::FromHash(const engine::View& view, int db, std::string_view ke
   const Result<types::Hash> hash = types::Hash::Find(view, db, key);
   if (!hash.ok() || (hash->HasExpiredFields() && !HasLiveField(*hash))) return Status::NotFound();
   for (const Field& field : definition_.fields) {
-    const Status added = AddHashValue(*hash, field, builder);
+    const Status added =
+        builder->skips_field() ? Status::Ok() : AddHashValue(*hash, field, builder);
     if (!added.ok()) return InField(field, added);
     builder->EndField();
   }
@@ -148,6 +170,10 @@ Status Extractor::FromJson(const engine::View& view, int db, std::string_view ke
   try {
     const json::Document document(view, record->payload(), &work);
     for (size_t i = 0; i < definition_.fields.size(); ++i) {
+      if (builder->skips_field()) {
+        builder->EndField();
+        continue;
+      }
       Status added;
       const bool is_kept = i < paths_.size();
       const json::Path compiled =

@@ -32,7 +32,7 @@ class Extractor {
   // `header` is that of the key, which exists in the View. Returns kNotFound if the key has another
   // type or all its fields have expired. Any other error says why it cannot be indexed.
   Result<Document> Extract(const engine::View& view, int db, std::string_view key,
-                           const types::Header& header) const;
+                           const types::Header& header, Content* content = nullptr) const;
 
  private:
   Status FromHash(const engine::View& view, int db, std::string_view key,

@@ -1,6 +1,7 @@
 // Secondary indexes.
 #include "commands/core/module.h"
 #include "features/search/commands.h"
+#include "features/search/node/options.h"
 #include "features/search/node/service.h"
 #include "features/search/search.h"
 #include "machine/feature_spec.h"
@@ -16,6 +17,7 @@ commands::Module SearchModule() { return {"search", Commands()}; }
 
 extern constinit const FeatureSpec kFeature = {.add_state = AddState,
                                                .module = SearchModule,
+                                               .options = &kOptionGroup,
                                                .make_service = MakeService,
                                                .describe = Describe};
 

@@ -21,6 +21,16 @@ std::string DueNote(int64_t due_ms, std::string_view key) {
   return note.append(key);
 }
 
+std::string_view DueValue(const Document& document, const Definition& definition) {
+  return document.Has(Document::kHasFieldExpiry, definition) ? "f" : "";
+}
+
+std::string SequenceValue(const Document& document, std::string_view key) {
+  std::string value;
+  PutBig64(&value, document.hash());
+  return value.append(key);
+}
+
 std::string FailureNote(std::string_view key) {
   std::string note = std::string(kFailureNote).append(key.substr(0, kMaxKeyBytes));
   if (key.size() > kMaxKeyBytes) PutBig64(&note, types::KeyHash(key));
@@ -54,7 +64,7 @@ class RowChange {
       : txn_(txn), index_(index), key_(key), notes_(Writable(txn, index.notes_id())) {}
 
   void Apply(const Document* before, const Document* after) {
-    ChangeDue(before ? before->due_ms() : std::nullopt, after ? after->due_ms() : std::nullopt);
+    ChangeDue(before, after);
     std::string_view old_fields = before ? before->fields() : "";
     std::string_view new_fields = after ? after->fields() : "";
     for (size_t field = 0; field < index_.definition.fields.size(); ++field) {
@@ -67,10 +77,16 @@ class RowChange {
   }
 
  private:
-  void ChangeDue(std::optional<int64_t> old_ms, std::optional<int64_t> new_ms) {
-    if (old_ms == new_ms) return;
-    if (old_ms) notes_.Erase(DueNote(*old_ms, key_));
-    if (new_ms) notes_.Put(DueNote(*new_ms, key_), {});
+  void ChangeDue(const Document* before, const Document* after) {
+    const bool was_due = before != nullptr && before->due_ms();
+    const bool is_due = after != nullptr && after->due_ms();
+    const bool stays = was_due && is_due && *before->due_ms() == *after->due_ms();
+    if (was_due && !stays) notes_.Erase(DueNote(*before->due_ms(), key_));
+    if (!is_due) return;
+    const std::string_view value = DueValue(*after, index_.definition);
+    if (!stays || value != DueValue(*before, index_.definition)) {
+      notes_.Put(DueNote(*after->due_ms(), key_), value);
+    }
   }
 
   void ChangeTerms(size_t field, std::string_view old_terms, std::string_view new_terms) {
@@ -101,6 +117,18 @@ class RowChange {
   std::string posting_;
 };
 
+void ChangeSequence(engine::Txn& txn, const Index& index, std::string_view key,
+                    const Document* before, Document* after) {
+  if (before != nullptr && after != nullptr && before->hash() == after->hash()) {
+    return after->SetSequence(before->sequence());
+  }
+  types::WritableTree rows = Writable(txn, index.sequence_id());
+  if (before != nullptr) rows.Erase(SequenceKey(before->sequence()));
+  if (after == nullptr) return;
+  after->SetSequence(txn.NewVersion());
+  rows.Put(SequenceKey(after->sequence()), SequenceValue(*after, key));
+}
+
 }  // namespace
 
 std::optional<Document> IndexTrees::Find(std::string_view key) const {
@@ -113,6 +141,27 @@ bool IndexTrees::IsSingleValued(size_t field) const {
   const std::string prefix = SeveralNote(field, {});
   const types::TreeCursor first = notes().LowerBound(prefix);
   return !first.Valid() || !first.key().starts_with(prefix);
+}
+
+RankRange IndexTrees::WithSeveral(size_t field) const {
+  return {notes().Rank(SeveralNote(field, {})), notes().Rank(SeveralNote(field + 1, {}))};
+}
+
+std::string IndexTrees::KeyWithSeveralAt(uint64_t rank) const {
+  return std::string(notes().At(rank).key().substr(kSeveralNote.size() + 1));
+}
+
+bool IndexTrees::ForEachDue(uint64_t count,
+                            const std::function<bool(std::string_view, bool)>& visit) const {
+  const bool is_marked = definition().rules().marks_field_expiry;
+  types::TreeCursor row(notes());
+  for (uint64_t rank = 0; rank < count; ++rank) {
+    row.MoveTo(rank);
+    const std::string_view note = row.key().substr(kDueNote.size());
+    if (!view_.Expired(static_cast<int64_t>(ReadBig64(note.data())))) break;
+    if (!visit(note.substr(sizeof(uint64_t)), is_marked && row.value().empty())) return false;
+  }
+  return true;
 }
 
 uint64_t IndexTrees::CountDue(int64_t now_ms) const {
@@ -135,7 +184,7 @@ std::optional<Failure> IndexTrees::FirstFailure() const {
 }
 
 std::optional<uint64_t> IndexTrees::CountRowsOf(std::string_view key,
-                                                const Result<Document>& content) const {
+                                                Result<Document> content) const {
   uint64_t rows = 0;
   bool complete = true;
   const auto expect = [&](const types::Tree& tree, std::string_view row, std::string_view value) {
@@ -144,9 +193,16 @@ std::optional<uint64_t> IndexTrees::CountRowsOf(std::string_view key,
     ++rows;
   };
   if (content.ok()) {
+    if (const auto stored = definition().has_content() ? Find(key) : std::nullopt) {
+      if (stored->bytes().size() == content->bytes().size())
+        content->SetSequence(stored->sequence());
+      expect(sequence(), SequenceKey(content->sequence()), SequenceValue(*content, key));
+    }
     expect(documents(), key, content->bytes());
     if (!content->omission().empty()) expect(notes(), FailureNote(key), content->omission());
-    if (const auto due_ms = content->due_ms()) expect(notes(), DueNote(*due_ms, key), {});
+    if (const auto due_ms = content->due_ms()) {
+      expect(notes(), DueNote(*due_ms, key), DueValue(*content, definition()));
+    }
     for (size_t field = 0; field < definition().fields.size(); ++field) {
       if (!definition().fields[field].has_postings()) continue;
       std::string_view terms = content->terms(field);
@@ -179,7 +235,7 @@ void BuryTrees(engine::Txn& txn, uint64_t first_id, uint64_t end_id) {
 }
 
 void UpdateRows(engine::Txn& txn, const Index& index, std::string_view key,
-                const Result<Document>& content) {
+                Result<Document> content) {
   const std::optional<Document> before = IndexTrees(txn, index).Find(key);
   if (!content.ok() && content.code() != Code::kNotFound) {
     Writable(txn, index.notes_id()).Put(FailureNote(key), content.status().message());
@@ -187,6 +243,10 @@ void UpdateRows(engine::Txn& txn, const Index& index, std::string_view key,
     Writable(txn, index.notes_id()).Put(FailureNote(key), content->omission());
   } else if (!before || before->Has(Document::kHasOmission, index.definition)) {
     Writable(txn, index.notes_id()).Erase(FailureNote(key));
+  }
+  if (index.definition.has_content()) {
+    ChangeSequence(txn, index, key, before ? &*before : nullptr,
+                   content.ok() ? &*content : nullptr);
   }
   if (content.ok() ? before && before->bytes() == content->bytes() : !before) return;
   RowChange(txn, index, key).Apply(before ? &*before : nullptr, content.ok() ? &*content : nullptr);

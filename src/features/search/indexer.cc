@@ -132,7 +132,7 @@ void Indexer::OnFlush(int db) {
   for (const Cached& each : indexes()) {
     if (each.index.is_outgoing) continue;
     Drop(each.index);
-    if (keeps_definitions) Create(each.index);
+    keeps_definitions ? Create(each.index) : EraseAliasesOf(*txn_, each.index.name);
   }
 }
 

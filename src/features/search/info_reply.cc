@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "features/search/background.h"
+#include "features/search/derived/follower.h"
 #include "features/search/index_trees.h"
 #include "features/search/replies.h"
 
@@ -32,7 +33,16 @@ class InfoMap {
     Entry(name).Array(strings.size());
     for (const std::string& string : strings) reply_.Bulk(string);
   }
-  void End() { reply_.MapAt(start_, pairs_); }
+  void Words(std::string_view name, std::string_view value) {
+    ++pairs_;
+    reply_.Bulk(name);
+    reply_.Bulk(value);
+  }
+  // `singles` are words after the pairs, in RESP2.
+  void End(size_t singles = 0) {
+    reply_.protocol() == 3 ? reply_.MapAt(start_, pairs_)
+                           : reply_.ArrayAt(start_, 2 * pairs_ + singles);
+  }
 
  private:
   resp::Writer& reply_;
@@ -44,28 +54,38 @@ void WriteDefinition(const Definition& definition, resp::Writer& reply) {
   InfoMap map(reply);
   map.Entry("key_type").SimpleString(definition.source == Source::kHash ? "HASH" : "JSON");
   map.Strings("prefixes", definition.prefixes);
+  if (definition.language != Definition().language)
+    map.Entry("default_language").Bulk(definition.language);
   map.Entry("default_score").DoubleDigits(definition.score);
   map.End();
 }
 
+void WriteVectorSpec(const VectorSpec& spec, InfoMap* map) {
+  map->Entry("algorithm").SimpleString(spec.is_hnsw ? "HNSW" : "FLAT");
+  map->Entry("data_type").SimpleString(NameOf(spec.element));
+  map->Count("dim", spec.dimensions);
+  map->Entry("distance_metric").SimpleString(NameOf(spec.metric));
+  if (!spec.is_hnsw) return;
+  map->Count("M", spec.m);
+  map->Count("ef_construction", spec.ef_construction);
+}
+
 // In RESP2 the options follow the pairs as single words.
 void WriteAttribute(const Field& field, resp::Writer& reply) {
-  const bool is_tag = field.type == FieldType::kTag;
-  std::vector<std::string_view> pairs = {
-      "identifier", field.identifier, "attribute", field.name, "type", is_tag ? "TAG" : "NUMERIC"};
-  if (is_tag) pairs.insert(pairs.end(), {"SEPARATOR", field.separator});
+  InfoMap map(reply);
+  map.Words("identifier", field.identifier);
+  map.Words("attribute", field.name);
+  map.Words("type", NameOf(field.type));
+  if (field.type == FieldType::kTag) map.Words("SEPARATOR", field.separator);
+  if (field.type == FieldType::kText) map.Entry("WEIGHT").Double(field.weight);
+  if (field.type == FieldType::kVector) WriteVectorSpec(field.vector, &map);
   std::vector<std::string_view> flags;
   for (const auto& [option, word] : kFieldOptions) {
     if (field.Has(option)) flags.push_back(word);
   }
-  const bool nests = reply.protocol() == 3;
-  nests ? reply.Map(pairs.size() / 2 + 1) : reply.Array(pairs.size() + flags.size());
-  for (const std::string_view word : pairs) reply.Bulk(word);
-  if (nests) {
-    reply.SimpleString("flags");
-    reply.Array(flags.size());
-  }
+  if (reply.protocol() == 3) map.Entry("flags").Array(flags.size());
   for (const std::string_view flag : flags) reply.SimpleString(flag);
+  map.End(flags.size());
 }
 
 void WriteZeros(std::initializer_list<std::string_view> names, resp::Writer& reply) {
@@ -134,6 +154,14 @@ void WriteInfo(const engine::View& view, const Index& index, resp::Writer& reply
     map.Strings("stopwords_list", definition.StopWords());
   }
   WriteErrors(trees, map.Entry("Index Errors"));
+  // These differ between nodes, so apply must not see them.
+  if (definition.has_content() && !view.in_apply()) {
+    const std::shared_ptr<const Snapshot> snapshot = FindSnapshot(view, index);
+    const types::Tree sequence = trees.sequence();
+    map.Count("memory_bytes", snapshot->bytes());
+    map.Count("memory_lag", sequence.size() - sequence.Rank(SequenceKey(snapshot->watermark())));
+    map.Count("graph_lag", snapshot->CountUnlinked());
+  }
   map.End();
 }
 

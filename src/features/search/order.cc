@@ -39,37 +39,44 @@ std::string_view Order::TermOf(const Document& document) const {
 
 bool FirstInOrder::Precedes::operator()(const Hit& a, const Hit& b) const {
   if (a.term.empty() != b.term.empty()) return b.term.empty();
-  const auto left = std::tie(a.term, a.key), right = std::tie(b.term, b.key);
+  const auto left = std::tie(a.term, a.match.key), right = std::tie(b.term, b.match.key);
   return descending && !a.term.empty() ? right < left : left < right;
 }
 
-void FirstInOrder::Offer(std::string_view key, const Document& document) {
-  if (limit_ == 0) return;
-  const Precedes precedes{order_.descending()};
-  Hit hit{std::string(order_.TermOf(document)), std::string(key)};
-  size_t replaced_bytes = 0;
-  if (heap_.size() == limit_) {
-    if (!precedes(hit, heap_.front())) return;
-    replaced_bytes = MemoryBudget::kElementBytes + heap_[0].term.size() + heap_[0].key.size();
-    std::ranges::pop_heap(heap_, precedes);
-    heap_.pop_back();
-  }
-  const size_t bytes = MemoryBudget::kElementBytes + hit.term.size() + hit.key.size();
-  MemoryBudget::Hold(bytes - std::min(bytes, replaced_bytes));
-  heap_.push_back(std::move(hit));
-  std::ranges::push_heap(heap_, precedes);
+size_t FirstInOrder::Hit::bytes() const {
+  return MemoryBudget::kElementBytes + term.size() + match.key.size() +
+         match.distances.size() * sizeof(double);
 }
 
-std::vector<std::string> FirstInOrder::TakeKeys(uint64_t offset,
-                                                const std::function<void()>& step) {
-  std::vector<std::string> keys;
+std::optional<std::string_view> FirstInOrder::LastTerm() const {
+  if (heap_.empty() || heap_.size() < limit_) return std::nullopt;
+  return heap_.front().term;
+}
+
+void FirstInOrder::Offer(std::string_view term, Match match) {
+  if (limit_ == 0) return;
+  Hit hit{std::string(term), std::move(match)};
+  size_t replaced_bytes = 0;
+  if (heap_.size() == limit_) {
+    if (!precedes_(hit, heap_.front())) return;
+    replaced_bytes = heap_.front().bytes();
+    std::ranges::pop_heap(heap_, precedes_);
+    heap_.pop_back();
+  }
+  MemoryBudget::Hold(hit.bytes() - std::min(hit.bytes(), replaced_bytes));
+  heap_.push_back(std::move(hit));
+  std::ranges::push_heap(heap_, precedes_);
+}
+
+std::vector<Match> FirstInOrder::Take(uint64_t offset, const std::function<void()>& step) {
+  std::vector<Match> matches;
   for (; heap_.size() > offset; heap_.pop_back()) {
     step();
-    std::ranges::pop_heap(heap_, Precedes{order_.descending()});
-    keys.push_back(std::move(heap_.back().key));
+    std::ranges::pop_heap(heap_, precedes_);
+    matches.push_back(std::move(heap_.back().match));
   }
-  std::ranges::reverse(keys);
-  return keys;
+  std::ranges::reverse(matches);
+  return matches;
 }
 
 }  // namespace metastore::search

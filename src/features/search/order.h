@@ -16,6 +16,13 @@ namespace metastore::search {
 struct SortBy {
   size_t field = 0;
   bool descending = false;
+  bool is_distance = false;  // then `field` is the position of a probe
+};
+
+struct Match {
+  std::string key;
+  double score = 0;
+  std::vector<double> distances = {};  // by probe; NaN if it has none
 };
 
 // Documents are ordered by a term of one field and then by key. Those without a term follow, by
@@ -39,26 +46,30 @@ class Order {
   const Condition* query_ = nullptr;
 };
 
-// Keeps the first `limit` documents of an Order, among those that it is offered.
+// Keeps the first `limit` matches in the order of their terms, among those that it is offered.
 class FirstInOrder {
  public:
-  FirstInOrder(const Order& order, uint64_t limit) : order_(order), limit_(limit) {}
+  FirstInOrder(bool descending, uint64_t limit) : precedes_{descending}, limit_(limit) {}
 
-  void Offer(std::string_view key, const Document& document);
-  // In order, without the first `offset`. `step` is called for each key, and may pause or throw.
-  std::vector<std::string> TakeKeys(uint64_t offset, const std::function<void()>& step);
+  // The term of the last one, once there are `limit`.
+  std::optional<std::string_view> LastTerm() const;
+  void Offer(std::string_view term, Match match);
+  // In order, without the first `offset`. `step` is called for each, and may pause or throw.
+  std::vector<Match> Take(uint64_t offset, const std::function<void()>& step);
 
  private:
   struct Hit {
+    size_t bytes() const;
+
     std::string term;
-    std::string key;
+    Match match;
   };
   struct Precedes {
     bool operator()(const Hit& a, const Hit& b) const;
     bool descending;
   };
 
-  const Order& order_;
+  const Precedes precedes_;
   const uint64_t limit_;
   std::vector<Hit> heap_;  // the last in order is on top
 };

@@ -64,7 +64,7 @@ Condition Plan::SimplifiedAnd(std::vector<Condition> operands) const {
 
 Candidates Plan::CandidatesOf(const Condition& condition) const {
   Candidates best{.rows = documents_, .all_documents = true};
-  if (condition.kind == Kind::kTerms) {
+  if (condition.has_terms()) {
     std::vector<RankRange> ranges = RanksOf(trees_.postings(condition.field), condition.terms);
     return {.rows = CountRows(ranges), .postings = {{&condition, std::move(ranges)}}};
   }

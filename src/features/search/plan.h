@@ -11,18 +11,10 @@
 
 namespace metastore::search {
 
-// The ranks [first, end) of a tree.
-struct RankRange {
-  uint64_t size() const { return end - first; }
-
-  uint64_t first = 0;
-  uint64_t end = 0;
-};
-
 std::vector<RankRange> RanksOf(const types::Tree& postings, const TermSet& terms);
 uint64_t CountRows(const std::vector<RankRange>& ranges);
 
-// The postings that satisfy one kTerms condition.
+// The postings of the terms of one condition.
 struct Postings {
   const Condition* condition;
   std::vector<RankRange> ranges;
@@ -48,12 +40,12 @@ class Plan {
   const Candidates& candidates() const { return candidates_; }
   // The number of stored documents that match, if the trees' counts give it.
   std::optional<uint64_t> CountMatches() const;
+  bool ListsEachDocumentOnce(const Condition& condition) const;
 
  private:
   Condition Simplified(const Condition& condition) const;
   Condition SimplifiedAnd(std::vector<Condition> operands) const;
   Candidates CandidatesOf(const Condition& condition) const;
-  bool ListsEachDocumentOnce(const Condition& condition) const;
 
   const IndexTrees& trees_;
   const bool may_lose_terms_;

@@ -1,25 +1,17 @@
 #include "features/search/query_parser.h"
 
+#include <cstring>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "base/memory_budget.h"
-#include "features/search/arguments.h"
+#include "features/search/query_scanner.h"
+#include "types/geo.h"
 
 namespace metastore::search {
 namespace {
-
-bool IsNameByte(char c) {
-  const char lower = ToLowerAscii(c);
-  return (lower >= 'a' && lower <= 'z') || (c >= '0' && c <= '9') || c == '_' ||
-         static_cast<uint8_t>(c) >= 0x80;
-}
-
-Status QueryTooLong() {
-  return Refusal("ERR a query, with its parameters, is limited to {} bytes", kMaxQueryBytes);
-}
 
 struct Bound {
   std::string AsLow() const { return open ? Point().end : Point().low; }
@@ -34,15 +26,45 @@ TermSet Between(std::string low, std::string end) {
   return TermSet({{std::move(low), std::move(end)}});
 }
 
-class QueryParser {
- public:
-  QueryParser(std::string_view text, const Definition& definition, const QueryOptions& options)
-      : text_(text), definition_(definition), options_(options) {}
+// The test of a tag that must end with `part`, or with `is_infix` contain it.
+Condition TagsWithPart(size_t number, const Field& field, std::string_view part, bool is_infix) {
+  std::string needle = TagTerm(field, part);
+  if (is_infix) needle.pop_back();
+  const auto test = [needle = std::move(needle)](std::string_view term) {
+    return ::memmem(term.data(), term.size(), needle.data(), needle.size()) != nullptr;
+  };
+  return {Condition::Kind::kTested, number, TermSet::Everything(), test, /*steps_per_test=*/4};
+}
 
-  Result<Condition> Run() {
-    Result<Condition> query = Alternatives();
-    if (query.ok() && !AtEnd()) return Error("there is no '(' for this ')'");
-    return query;
+Condition PointsWithin(size_t field, const types::GeoShape& circle) {
+  std::vector<Interval> boxes;
+  for (const types::GeoScores& box : types::BoxesAround(circle)) {
+    boxes.push_back(
+        {NumberTerm(static_cast<double>(box.first)), NumberTerm(static_cast<double>(box.end))});
+  }
+  const auto test = [circle](std::string_view term) {
+    return circle.DistanceWithin(types::DecodeGeo(NumberOf(term))).has_value();
+  };
+  return {Condition::Kind::kTested, field, TermSet(std::move(boxes)), test, /*steps_per_test=*/20};
+}
+
+class QueryParser : private QueryScanner {
+ public:
+  using QueryScanner::QueryScanner;
+
+  Result<Query> Run() {
+    Result<Condition> condition = is_full_ && AtEnd() ? Condition::Nothing() : Alternatives();
+    if (!condition.ok()) return condition.status();
+    const bool is_void = condition->kind == Condition::Kind::kVoid;
+    query_.condition = is_void ? Condition::Nothing() : std::move(*condition);
+    if (is_full_ && Skip("=>")) {
+      if (!Skip("[") || !SkipKeyword("KNN")) return Error("expected '[KNN' or '{'");
+      RETURN_IF_ERROR(TakeKnn(*this, &query_));
+      RETURN_IF_ERROR(TakeAttributes(query_.patterns.size(), /*has_probe=*/true));
+      if (!AtEnd()) return Error("KNN must end the query");
+    }
+    if (!AtEnd()) return Error("there is no '(' for this ')'");
+    return std::move(query_);
   }
 
  private:
@@ -52,40 +74,7 @@ class QueryParser {
     size_t offset = 0;
   };
 
-  Status ErrorAt(size_t offset, std::string_view what) const {
-    return Refusal("Syntax error at offset {} near {}: {}", offset,
-                   Quoted(text_.substr(offset, 16)), what);
-  }
-  Status Error(std::string_view what) const { return ErrorAt(at_, what); }
-
-  // These three pass white space first.
-  bool AtEnd() {
-    while (at_ < text_.size() && IsSpace(text_[at_])) ++at_;
-    return at_ == text_.size();
-  }
-  bool Sees(std::string_view token) { return !AtEnd() && text_.substr(at_).starts_with(token); }
-  bool Skip(std::string_view token) {
-    const bool seen = Sees(token);
-    if (seen) at_ += token.size();
-    return seen;
-  }
-  Status Expect(std::string_view token) {
-    return Skip(token) ? Status::Ok() : Error(fmt::format("expected '{}'", token));
-  }
-
-  // Reads while `accepts` holds. A backslash makes the next byte count as accepted.
-  template <class Accepts>
-  std::string Unescape(Accepts accepts) {
-    std::string word;
-    for (; at_ < text_.size(); word.push_back(text_[at_++])) {
-      if (text_[at_] == '\\' && at_ + 1 < text_.size()) {
-        ++at_;
-      } else if (!accepts(text_[at_])) {
-        break;
-      }
-    }
-    return word;
-  }
+  bool EndsGroup() { return AtEnd() || Sees(")") || (is_full_ && Sees("=>")); }
 
   Result<Condition> Conjunction() {
     std::vector<Condition> operands;
@@ -97,7 +86,7 @@ class QueryParser {
         alternatives.push_back(std::move(*operand));
       } while (Skip("|"));
       operands.push_back(Condition::Or(std::move(alternatives)));
-    } while (!AtEnd() && !Sees(")"));
+    } while (!EndsGroup());
     return Condition::And(std::move(operands));
   }
 
@@ -110,7 +99,7 @@ class QueryParser {
         Result<Condition> operand = Nested();
         if (!operand.ok()) return operand;
         operands.push_back(std::move(*operand));
-      } while (!AtEnd() && !Sees("|") && !Sees(")"));
+      } while (!EndsGroup() && !Sees("|"));
       alternatives.push_back(Condition::And(std::move(operands)));
     } while (Skip("|"));
     return Condition::Or(std::move(alternatives));
@@ -126,46 +115,132 @@ class QueryParser {
     return operand;
   }
 
-  Result<Condition> Operand() {
-    if (Skip("-")) {
-      Result<Condition> operand = regroups_ ? Conjunction() : Nested();
-      if (!operand.ok()) return operand;
-      return Condition::Not(std::move(*operand));
+  // Passes punctuation that has no meaning here, and says whether there was any.
+  bool SkipSeparators() {
+    const std::string_view meaningful =
+        options_.dialect == 1 ? "@()|-~*%\"$\\{}[]" : "@()|-~*%\"$\\{}[]'";
+    bool has_skipped = false;
+    for (;
+         !EndsGroup() && !IsWordByte(text_[at_]) && meaningful.find(text_[at_]) == meaningful.npos;
+         ++at_) {
+      has_skipped = true;
     }
-    if (!Skip("(")) return Simple();
+    return has_skipped;
+  }
+
+  Result<Condition> Operand() {
+    if (is_full_ && SkipSeparators() && (EndsGroup() || Sees("|"))) {
+      return Condition{.kind = Condition::Kind::kVoid};
+    }
+    const size_t patterns = query_.patterns.size(), probes = query_.probes.size();
+    const bool negates = Skip("-"), is_optional = !negates && is_full_ && Skip("~");
+    Result<Condition> operand = negates && regroups_     ? Conjunction()
+                                : negates || is_optional ? Nested()
+                                : Skip("(")              ? Group()
+                                                         : Simple();
+    if (!operand.ok()) return operand;
+    if (is_full_) RETURN_IF_ERROR(TakeAttributes(patterns, query_.probes.size() == probes + 1));
+    if (is_optional && operand->kind != Condition::Kind::kVoid) return Condition();
+    if (!negates) return operand;
+    for (Pattern& pattern : std::span(query_.patterns).subspan(patterns)) pattern.scores = false;
+    return Condition::Not(std::move(*operand));
+  }
+
+  Result<Condition> Group() {
+    const FieldSet outer = std::exchange(group_fields_, text_fields_);
     Result<Condition> inner = Alternatives();
+    text_fields_ = std::exchange(group_fields_, outer);
     if (inner.ok()) RETURN_IF_ERROR(Expect(")"));
     return inner;
   }
 
-  // Not inlined, so that the frames of the recursion stay small.
+  // This and Simple are not inlined, so that the frames of the recursion stay small.
+  [[gnu::noinline]] Status TakeAttributes(size_t first_pattern, bool has_probe) {
+    const size_t start = at_;
+    if (!Skip("=>") || !Skip("{")) {
+      at_ = start;
+      return Status::Ok();
+    }
+    for (; !Skip("}"); Skip(";")) {
+      RETURN_IF_ERROR(Expect("$"));
+      const size_t offset = at_;
+      const std::string name = TakeName();
+      RETURN_IF_ERROR(Expect(":"));
+      if (EqualsIgnoreCase(name, "weight")) {
+        double weight = 0;
+        RETURN_IF_ERROR(TakeNumber(&weight));
+        if (weight < 0 || weight > kMaxWeight)
+          return ErrorAt(offset, "expected a weight from 0 to 1000000");
+        for (Pattern& pattern : std::span(query_.patterns).subspan(first_pattern)) {
+          pattern.weight = std::min(pattern.weight * weight, kMaxWeight);
+        }
+        continue;
+      }
+      const Result<bool> known = has_probe ? TakeProbeOption(*this, name, &query_) : false;
+      if (!known.ok()) return known.status();
+      if (!*known)
+        return ErrorAt(offset, "the attribute " + Quoted(name) + " is not supported here");
+    }
+    return Status::Ok();
+  }
+
   [[gnu::noinline]] Result<Condition> Simple() {
     RETURN_IF_ERROR(CountTerm());
-    if (Skip("*")) return Condition();
-    if (Sees("=>")) return Error("VECTOR queries and query attributes are not supported");
-    if (AtEnd() || Sees(")") || Sees("|")) return Error("expected a condition");
+    const bool is_suffix = is_full_ && Sees("*") && rest().size() > 1 &&
+                           (IsWordByte(rest()[1]) || rest()[1] == '\\' || rest()[1] == '$');
+    if (!is_suffix && Skip("*")) return Condition();
+    if (!is_full_ && Sees("=>"))
+      return Error("VECTOR queries and query attributes are not supported");
+    if (EndsGroup() || Sees("|")) return Error("expected a condition");
     const bool is_missing = Skip("ismissing(");
-    if (!Sees("@")) return Error("TEXT search is not supported; use @field:{tag} or @field:[a b]");
+    if (is_full_ && !is_missing && !Sees("@")) {
+      if (!language_) language_.emplace(definition_);
+      return TakeText(*this, *language_, text_fields_, &query_);
+    }
+    if (!Sees("@")) {
+      return Error(is_full_ ? "expected '@'"
+                            : "TEXT search is not supported; use @field:{tag} or @field:[a b]");
+    }
     Subject subject;
     RETURN_IF_ERROR(TakeSubject(&subject));
-    if (is_missing) {
-      RETURN_IF_ERROR(Expect(")"));
-      return Condition::Not(On(subject, TermSet::Everything()));
-    }
+    if (is_missing) return Missing(subject);
+    text_fields_ = group_fields_;
+    if (is_full_ && Sees("|")) return InTextFields(subject);
     if (!Skip(":")) return Comparison(subject);
     if (Skip("{")) return Tags(subject);
     if (Skip("[")) return Range(subject);
-    return Error("TEXT search is not supported; expected '{' or '['");
+    if (!is_full_) return Error("TEXT search is not supported; expected '{' or '['");
+    return InTextFields(subject, /*has_colon=*/true);
   }
 
-  Status CountTerm() {
-    if (++terms_ <= kMaxQueryTerms) return Status::Ok();
-    return Error(fmt::format("a query is limited to {} tags and ranges", kMaxQueryTerms));
+  Result<Condition> Missing(const Subject& subject) {
+    RETURN_IF_ERROR(Expect(")"));
+    if (subject.number && !definition_.fields[*subject.number].has_postings()) {
+      return ErrorAt(subject.offset, "ismissing needs INDEXMISSING on a TEXT or VECTOR field");
+    }
+    return Condition::Not(On(subject, TermSet::Everything()));
+  }
+
+  // In dialect 1, the fields also apply to the words that follow in the same group.
+  Result<Condition> InTextFields(Subject subject, bool has_colon = false) {
+    FieldSet fields;
+    for (;;) {
+      RETURN_IF_ERROR(CheckType(subject, FieldType::kText));
+      if (subject.number) fields.set(*subject.number);
+      if (has_colon || Skip(":")) break;
+      if (!Sees("|")) return Error("expected ':'");
+      RETURN_IF_ERROR(TakeSubject(&(subject = {})));
+    }
+    text_fields_ = fields & group_fields_;
+    const bool stays = options_.dialect == 1 && !Sees("(");
+    Result<Condition> operand = Nested();
+    if (!stays) text_fields_ = group_fields_;
+    return operand;
   }
 
   Status TakeSubject(Subject* subject) {
     subject->offset = at_++;
-    const std::string name = Unescape(IsNameByte);
+    const std::string name = TakeName();
     if (name.empty()) return Error("expected the name of a field");
     const std::optional<size_t> number = definition_.FindField(name);
     if (number && !definition_.fields[*number].Has(kNoIndex)) subject->number = number;
@@ -176,42 +251,42 @@ class QueryParser {
 
   Status CheckType(const Subject& subject, FieldType type) const {
     if (!subject.number || definition_.fields[*subject.number].type == type) return Status::Ok();
-    return ErrorAt(subject.offset,
-                   type == FieldType::kTag ? "expected a TAG field" : "expected a NUMERIC field");
+    return ErrorAt(subject.offset, fmt::format("expected a {} field", NameOf(type)));
   }
 
   static Condition On(const Subject& subject, TermSet terms) {
     return subject.number ? Condition::Terms(*subject.number, std::move(terms))
-                          : Condition::Terms(0, {});
-  }
-
-  // The '$' has been passed.
-  Status TakeParameter(std::string_view* value) {
-    const size_t offset = at_ - 1;
-    const std::string name = Unescape(IsNameByte);
-    for (size_t i = 0; i + 1 < options_.parameters.size(); i += 2) {
-      if (options_.parameters[i] != name) continue;
-      *value = options_.parameters[i + 1];
-      expanded_bytes_ += value->size();
-      return expanded_bytes_ <= kMaxQueryBytes ? Status::Ok() : QueryTooLong();
-    }
-    return Refusal("No such parameter {} at offset {}", Quoted(name), offset);
+                          : Condition::Nothing();
   }
 
   Result<Condition> Tags(const Subject& subject) {
     RETURN_IF_ERROR(CheckType(subject, FieldType::kTag));
     const Field& field = definition_.fields[subject.number.value_or(0)];
     std::vector<Interval> intervals;
+    std::vector<Condition> parts;
+    bool is_first = true;
     do {
-      if (!intervals.empty()) RETURN_IF_ERROR(CountTerm());
+      if (!std::exchange(is_first, false)) RETURN_IF_ERROR(CountTerm());
+      const bool has_start = is_full_ && Skip("*");
       std::string tag;
       RETURN_IF_ERROR(TakeTag(&tag));
       MemoryBudget::HoldElement(2 * tag.size());
-      intervals.push_back(Skip("*") ? Interval::OfTagsWithPrefix(field, tag)
+      const bool has_end = Skip("*");
+      if (is_full_ && (has_start || has_end) && tag.size() > kMaxTagBytes) {
+        return ErrorAt(subject.offset,
+                       fmt::format("a part of a tag is limited to {} bytes", kMaxTagBytes));
+      }
+      if (!has_start) {
+        intervals.push_back(has_end ? Interval::OfTagsWithPrefix(field, tag)
                                     : Interval::Of(TagTerm(field, tag)));
+      } else if (subject.number && HasTwoLetters(tag)) {
+        parts.push_back(TagsWithPart(*subject.number, field, tag, has_end));
+      }
     } while (Skip("|"));
     RETURN_IF_ERROR(Expect("}"));
-    return On(subject, TermSet(std::move(intervals)));
+    if (parts.empty() || !intervals.empty())
+      parts.push_back(On(subject, TermSet(std::move(intervals))));
+    return Condition::Or(std::move(parts));
   }
 
   Status TakeTag(std::string* tag) {
@@ -231,7 +306,10 @@ class QueryParser {
       *tag = Unescape([](char c) { return c != '"'; });
       return Expect("\"");
     }
-    if (Sees("*") || Sees("w'")) return Error("of the wildcards, only a final '*' is supported");
+    if (Sees("*") || Sees("w'")) {
+      return Error(is_full_ ? "of the wildcards, only a first and a final '*' are supported"
+                            : "of the wildcards, only a final '*' is supported");
+    }
     // White space belongs to the tag only between its words.
     const auto in_word = [](char c) {
       return !IsSpace(c) && c != '|' && c != '{' && c != '}' && c != '*';
@@ -246,35 +324,49 @@ class QueryParser {
     }
   }
 
-  Status TakeNumber(double* number) {
-    const bool negates = Skip("-$");
-    const size_t offset = at_;
-    std::string_view digits;
-    if (negates || Skip("+$") || Skip("$")) {
-      RETURN_IF_ERROR(TakeParameter(&digits));
-    } else {
-      Unescape([](char c) { return IsNameByte(c) || c == '.' || c == '+' || c == '-'; });
-      digits = text_.substr(offset, at_ - offset);
-    }
-    if (!ParseDouble(digits, number)) {
-      return ErrorAt(offset, "expected a number");
-    }
-    if (negates) *number = -*number;
-    return Status::Ok();
-  }
-
   Status TakeBound(Bound* bound) {
     bound->open = Skip("(");
     return TakeNumber(&bound->number);
   }
 
+  Result<Condition> Circle(size_t field) {
+    types::GeoShape circle;
+    const size_t offset = at_;
+    for (double* number : {&circle.centre.longitude, &circle.centre.latitude, &circle.radius}) {
+      RETURN_IF_ERROR(TakeNumber(number));
+      Skip(",");
+    }
+    if (!types::IsValid(circle.centre) || circle.radius <= 0 || std::isinf(circle.radius)) {
+      return ErrorAt(offset, "expected a valid longitude and latitude, and a positive radius");
+    }
+    std::string unit;
+    RETURN_IF_ERROR(TakeValue(&unit));
+    constexpr std::pair<std::string_view, double> kUnits[] = {
+        {"m", 1}, {"km", 1000}, {"mi", 1609.34}, {"ft", 0.3048}};
+    const auto* known = std::ranges::find_if(
+        kUnits, [&](auto& each) { return EqualsIgnoreCase(each.first, unit); });
+    if (known == std::end(kUnits)) return Error("expected the unit m, km, mi or ft");
+    circle.metres_per_unit = known->second;
+    RETURN_IF_ERROR(Expect("]"));
+    return PointsWithin(field, circle);
+  }
+
   Result<Condition> Range(const Subject& subject) {
+    if (is_full_ && SkipKeyword("VECTOR_RANGE")) {
+      if (!subject.number) return ErrorAt(subject.offset, "expected a VECTOR field");
+      RETURN_IF_ERROR(CheckType(subject, FieldType::kVector));
+      return TakeVectorRange(*this, *subject.number, &query_);
+    }
+    if (subject.number && definition_.fields[*subject.number].type == FieldType::kGeo) {
+      return Circle(*subject.number);
+    }
     RETURN_IF_ERROR(CheckType(subject, FieldType::kNumeric));
     Bound low;
     RETURN_IF_ERROR(TakeBound(&low));
     Bound high = low;
     if (Skip(",") || !Sees("]")) RETURN_IF_ERROR(TakeBound(&high));
-    if (!Skip("]")) return Error("expected ']'; GEO queries are not supported");
+    if (!Skip("]"))
+      return Error(is_full_ ? "expected ']'" : "expected ']'; GEO queries are not supported");
     return On(subject, Between(low.AsLow(), high.AsEnd()));
   }
 
@@ -292,15 +384,15 @@ class QueryParser {
     return differs ? Condition::Not(std::move(condition)) : std::move(condition);
   }
 
-  const std::string_view text_;
-  const Definition& definition_;
-  const QueryOptions& options_;
   const Rules& rules_ = RulesOf(options_.rule_set);
   const bool regroups_ = options_.dialect == 1 && rules_.regroups_dialect_1;
-  size_t expanded_bytes_ = text_.size();  // with the values of the parameters
-  size_t at_ = 0;
+  const bool is_full_ = rules_.has_all_types;
   size_t depth_ = 0;
-  size_t terms_ = 0;
+  Query query_;
+  std::optional<Language> language_;
+  // Where words are looked for: in the innermost parentheses, and at this point.
+  FieldSet group_fields_ = definition_.FieldsOf(FieldType::kText);
+  FieldSet text_fields_ = group_fields_;
 };
 
 bool ParseBound(std::string_view text, Bound* bound) {
@@ -310,8 +402,8 @@ bool ParseBound(std::string_view text, Bound* bound) {
 
 }  // namespace
 
-Result<Condition> ParseQuery(std::string_view text, const Definition& definition,
-                             const QueryOptions& options) {
+Result<Query> ParseQuery(std::string_view text, const Definition& definition,
+                         const QueryOptions& options) {
   if (text.size() > kMaxQueryBytes) return QueryTooLong();
   return QueryParser(text, definition, options).Run();
 }

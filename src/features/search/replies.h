@@ -1,7 +1,12 @@
-// The replies of FT.SEARCH and FT.INFO.
+// The replies of FT.SEARCH and FT.INFO, and the parts that FT.AGGREGATE shares.
 #pragma once
 
+#include <functional>
+#include <optional>
+#include <string>
+
 #include "commands/core/context.h"
+#include "features/json/value.h"
 #include "features/search/catalog.h"
 #include "features/search/search_options.h"
 #include "resp/writer.h"
@@ -13,5 +18,14 @@ void WriteMatches(const commands::ReadContext& ctx, const Definition& definition
                   const SearchOptions& options, const Matches& matches, resp::Writer& reply);
 
 void WriteInfo(const engine::View& view, const Index& index, resp::Writer& reply);
+
+// A distance or a computed number.
+std::string NumberText(double number);
+// What a reply shows for a JSON path. None if nothing matches.
+std::optional<std::string> TextAt(const json::Path& path, const json::Value& root,
+                                  uint64_t dialect);
+// The map of RESP3. `write_results` writes the array of results.
+void WriteResultMap(uint64_t total, const std::function<void()>& write_results,
+                    resp::Writer& reply);
 
 }  // namespace metastore::search

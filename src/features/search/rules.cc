@@ -6,11 +6,15 @@ namespace {
 using commands::RuleSet;
 
 constexpr Rules kVersion10Rules = {};
-constexpr Rules kRelease03Rules = {.completes_paths = true,
+constexpr Rules kRelease03Rules = {.has_all_types = true,
+                                   .marks_field_expiry = true,
+                                   .completes_paths = true,
                                    .keeps_quoted_tags = true,
                                    .omits_repeated_names = true,
                                    .hides_default_stop_words = true};
-constexpr Rules kRedis88Rules = {.indexes_in_part = true,
+constexpr Rules kRedis88Rules = {.has_all_types = true,
+                                 .marks_field_expiry = true,
+                                 .indexes_in_part = true,
                                  .sorts_whole_values = true,
                                  .completes_paths = true,
                                  .regroups_dialect_1 = true,
@@ -18,7 +22,8 @@ constexpr Rules kRedis88Rules = {.indexes_in_part = true,
                                  .omits_repeated_names = true,
                                  .returns_sort_field = true,
                                  .reprints_numbers = true,
-                                 .hides_default_stop_words = true};
+                                 .hides_default_stop_words = true,
+                                 .may_skip_total = true};
 
 }  // namespace
 

@@ -9,7 +9,11 @@
 namespace metastore::search {
 
 struct Rules {
-  // An index keeps these three from its creation, because they decide what its rows are.
+  // An index keeps the first five from its creation, because they decide what its rows are.
+  // There are TEXT, GEO and VECTOR fields, with their queries.
+  bool has_all_types = false;
+  // The rows tell documents with expiring hash fields from those that only expire as a whole.
+  bool marks_field_expiry = false;
   // What exceeds a limit is shortened or left out. Otherwise the whole key is not indexed.
   bool indexes_in_part = false;
   // SORTBY compares the whole value of a TAG field. Otherwise it compares the first tag.
@@ -28,6 +32,8 @@ struct Rules {
   bool reprints_numbers = false;
   // FT.INFO has `stopwords_list` only for an index with STOPWORDS.
   bool hides_default_stop_words = false;
+  // With WITHOUTCOUNT, the total may count only the matches up to the end of the page.
+  bool may_skip_total = false;
 };
 
 const Rules& RulesOf(commands::RuleSet set);

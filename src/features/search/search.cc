@@ -15,12 +15,29 @@ using replica::jobs::Round;
 
 constexpr size_t kMeasuredDeletions = 16;
 
-Backlog MeasureBuilds(const Round& round) {
-  uint64_t keys = 0;
-  for (const Build& build : AllBuilds(round.view)) keys += KeysLeft(round.view, build.cursor);
-  if (keys == 0 && FirstOutdatedIndex(round.view)) keys = 1;
-  return {keys, round.node.applied, round.node.cluster_disk_nearly_full};
-}
+class BuildJob final : public replica::jobs::Job {
+ public:
+  BuildJob() : Job({.name = "index_build", .scales = false}) {}
+
+  Backlog Measure(const Round& round) override {
+    uint64_t keys = 0;
+    for (const Build& build : AllBuilds(round.view)) keys += KeysLeft(round.view, build.cursor);
+    if (keys == 0 && FirstOutdatedIndex(round.view)) keys = 1;
+    return {keys, round.node.applied, round.node.cluster_disk_nearly_full};
+  }
+
+  replica::jobs::Step Plan(const Round& round, uint64_t /*shares*/, bool /*stuck*/) override {
+    const std::vector<Build> builds = AllBuilds(round.view);
+    std::vector<std::string> args;
+    if (!builds.empty() &&
+        engine::ReadEntrySettings(round.view).machine_version >= engine::kFullSearch) {
+      args = FindKeysToIndex(round.view, builds.front());
+    }
+    replica::jobs::Step step;
+    step.items.Add(kBuildIndex, 2, 0, std::vector<std::string_view>(args.begin(), args.end()));
+    return step;
+  }
+};
 
 Backlog MeasureDeletions(const Round& round) {
   uint64_t keys = 0;
@@ -35,6 +52,9 @@ Backlog MeasureDeletions(const Round& round) {
 
 void Search::Apply(const replica::Item& item, bool /*own*/, std::string* /*reply*/) {
   if (item.kind == kBuildIndex) {
+    if (item.args.size() >= 2 && txn().machine_version() >= engine::kFullSearch) {
+      return IndexFoundKeys(txn(), item.args);
+    }
     const std::vector<Build> builds = AllBuilds(txn());
     if (!builds.empty()) return ContinueBuild(txn(), builds.front());
     if (const std::optional<Index> index = FirstOutdatedIndex(txn())) RenewIndex(txn(), *index);
@@ -58,8 +78,7 @@ void Search::AddJobs(const replica::jobs::JobOptions& /*options*/,
                      replica::jobs::Jobs* jobs) const {
   using replica::jobs::CleanupJob;
   using replica::jobs::JobTraits;
-  jobs->push_back(std::make_unique<CleanupJob>(JobTraits{.name = "index_build", .scales = false},
-                                               kBuildIndex, MeasureBuilds));
+  jobs->push_back(std::make_unique<BuildJob>());
   jobs->push_back(std::make_unique<CleanupJob>(JobTraits{.name = "index_drop", .scales = false},
                                                kDeleteDocuments, MeasureDeletions));
 }

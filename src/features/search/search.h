@@ -6,7 +6,7 @@
 
 namespace metastore::search {
 
-// One step of background.h each, without arguments; from state machine 10.
+// One step of background.h each; from state machine 10.
 inline constexpr replica::ItemKind kBuildIndex{16};
 inline constexpr replica::ItemKind kDeleteDocuments{17};
 

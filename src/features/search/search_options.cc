@@ -4,9 +4,7 @@
 #include <utility>
 
 #include "base/memory_budget.h"
-#include "features/search/arguments.h"
 #include "features/search/extractor.h"
-#include "features/search/query_parser.h"
 
 namespace metastore::search {
 namespace {
@@ -20,24 +18,45 @@ class OptionParser {
         args_(args.subspan(1)),
         definition_(definition),
         rules_(RulesOf(rule_set)) {
-    options_.rule_set = rule_set;
+    options_.rule_set = common_.query.rule_set = rule_set;
   }
 
   Result<SearchOptions> Run() {
     while (!args_.empty()) RETURN_IF_ERROR(TakeOption());
-    Result<Condition> query =
-        ParseQuery(query_, definition_, {parameters_, options_.dialect, options_.rule_set});
+    options_.dialect = common_.query.dialect;
+    Result<Query> query = common_.Parse(query_, definition_);
     if (!query.ok()) return query.status();
-    conditions_.push_back(std::move(*query));
-    options_.request.query = Condition::And(std::move(conditions_));
+    conditions_.push_back(std::move(query->condition));
+    query->condition = Condition::And(std::move(conditions_));
+    options_.request.query = std::move(*query);
+    RETURN_IF_ERROR(FindDistances());
     if (options_.returns_all) RETURN_IF_ERROR(AddDefaultReturned());
     return std::move(options_);
   }
 
  private:
+  Status FindDistances() {
+    const Query& query = options_.request.query;
+    for (Returned& returned : options_.returned)
+      returned.probe = query.FindDistance(returned.identifier);
+    if (!sorted_distance_) return Status::Ok();
+    const std::optional<size_t> probe = query.FindDistance(*sorted_distance_);
+    if (!probe) return NoProperty(*sorted_distance_);
+    options_.request.sort_by->field = *probe;
+    return Status::Ok();
+  }
+
+  static Status NoProperty(std::string_view name) {
+    return Refusal("ERR Property {} not loaded nor in schema", Quoted(name));
+  }
+
   Status AddDefaultReturned() {
     const bool of_json = definition_.source == Source::kJson;
-    if (options_.request.sort_by && rules_.returns_sort_field) {
+    const std::vector<Probe>& probes = options_.request.query.probes;
+    for (size_t i = 0; i < probes.size(); ++i) {
+      if (!probes[i].name.empty()) options_.returned.push_back({probes[i].name, {}, {}, i});
+    }
+    if (options_.request.sort_by && !sorted_distance_ && rules_.returns_sort_field) {
       const Field& field = definition_.fields[options_.request.sort_by->field];
       if (of_json || field.name != field.identifier) {
         RETURN_IF_ERROR(AddReturned(field.name, field.name));
@@ -58,30 +77,28 @@ class OptionParser {
     if (args_.Skip("RETURN")) return TakeReturn();
     if (args_.Skip("SORTBY")) return TakeSortBy();
     if (args_.Skip("FILTER")) return TakeFilter();
-    if (args_.Skip("PARAMS")) {
-      RETURN_IF_ERROR(args_.TakeList(kMaxParameterArguments, &parameters_));
-      return parameters_.size() % 2 == 0 ? Status::Ok()
-                                         : Refusal("ERR PARAMS needs pairs of name and value");
-    }
-    if (args_.Skip("DIALECT")) {
-      const bool valid = args_.TakeNumber(kLastDialect, &options_.dialect).ok();
-      if (valid && options_.dialect > 0) return Status::Ok();
-      return Refusal("ERR DIALECT needs a number from 1 to {}", kLastDialect);
-    }
-    // These change nothing without TEXT fields, or in a result that is always complete.
-    if (args_.SkipAny({"VERBATIM", "NOSTOPWORDS", "INORDER", "WITHCOUNT", "WITHOUTCOUNT"})) {
+    const Result<bool> is_common = common_.Take(args_);
+    if (!is_common.ok() || *is_common) return is_common.status();
+    if (args_.SkipAny({"WITHCOUNT", "WITHOUTCOUNT"})) {
+      options_.request.needs_total = args_.option() == "WITHCOUNT" || !rules_.may_skip_total;
       return Status::Ok();
     }
-    std::string_view ignored;
-    if (args_.SkipAny({"SLOP", "LANGUAGE", "TIMEOUT"})) return args_.Take(&ignored);
+    if (rules_.has_all_types && args_.Skip("WITHSCORES")) {
+      options_.with_scores = options_.request.needs_scores = true;
+      return Status::Ok();
+    }
     if (args_.SkipAny({"WITHSCORES", "EXPLAINSCORE", "SCORER", "EXPANDER", "SUMMARIZE", "HIGHLIGHT",
                        "INFIELDS", "GEOFILTER"})) {
-      return args_.Unsupported();
+      return rules_.has_all_types ? Unsupported() : args_.NeedsAllTypes();
     }
     if (args_.SkipAny({"INKEYS", "WITHSORTKEYS", "WITHPAYLOADS", "PAYLOAD"})) {
-      return Refusal("ERR the option {} of FT.SEARCH is not supported", args_.option());
+      return Unsupported();
     }
     return args_.Unknown();
+  }
+
+  Status Unsupported() const {
+    return Refusal("ERR the option {} of FT.SEARCH is not supported", args_.option());
   }
 
   Status TakeReturn() {
@@ -106,23 +123,16 @@ class OptionParser {
       return Status::Ok();
     }
     const std::optional<size_t> field = definition_.FindField(identifier);
-    Returned returned{name, field ? definition_.fields[*field].identifier : identifier};
-    returned_bytes_ += returned.identifier.size();
+    returned_bytes_ += field ? definition_.fields[*field].identifier.size() : identifier.size();
     if (returned_bytes_ > kMaxQueryBytes) {
       return Refusal("ERR the fields of RETURN are limited to {} bytes", kMaxQueryBytes);
     }
-    if (definition_.source == Source::kJson) {
-      // Any other word names a field that no document has.
-      if (!field && !identifier.starts_with('$')) {
-        returned.identifier = {};
-      } else {
-        Result<json::Path> path = ParsePath(definition_, returned.identifier);
-        if (!path.ok()) return path.status();
-        if (options_.rule_set != commands::RuleSet::kVersion10) MemoryBudget::Hold(path->bytes());
-        returned.path = std::move(*path);
-      }
+    Result<Returned> returned = Returned::Of(definition_, name, identifier);
+    if (!returned.ok()) return returned.status();
+    if (returned->path && options_.rule_set != commands::RuleSet::kVersion10) {
+      MemoryBudget::Hold(returned->path->bytes());
     }
-    options_.returned.push_back(std::move(returned));
+    options_.returned.push_back(std::move(*returned));
     return Status::Ok();
   }
 
@@ -131,9 +141,10 @@ class OptionParser {
     RETURN_IF_ERROR(args_.Take(&name));
     if (name.starts_with('@') && !definition_.FindField(name)) name.remove_prefix(1);
     const std::optional<size_t> field = definition_.FindField(name);
-    if (!field) return Refusal("ERR Property {} not loaded nor in schema", Quoted(name));
+    if (!field && !definition_.HasField(FieldType::kVector)) return NoProperty(name);
+    sorted_distance_ = field ? std::nullopt : std::optional(name);
     const bool descending = args_.SkipAny({"ASC", "DESC"}) && args_.option() == "DESC";
-    options_.request.sort_by = {*field, descending};
+    options_.request.sort_by = {field.value_or(0), descending, /*is_distance=*/!field};
     return Status::Ok();
   }
 
@@ -154,12 +165,72 @@ class OptionParser {
   const Definition& definition_;
   const Rules& rules_;
   SearchOptions options_;
-  commands::Args parameters_;
+  CommonOptions common_;
+  std::optional<std::string_view> sorted_distance_;
   std::vector<Condition> conditions_;
   size_t returned_bytes_ = 0;
 };
 
 }  // namespace
+
+Result<Returned> Returned::Of(const Definition& definition, std::string_view name,
+                              std::string_view identifier) {
+  const std::optional<size_t> field = definition.FindField(identifier);
+  Returned returned{std::string(name),
+                    field ? definition.fields[*field].identifier : std::string(identifier)};
+  // In JSON, any other word names a field that no document has.
+  if (definition.source == Source::kJson && (field || identifier.starts_with('$'))) {
+    Result<json::Path> path = ParsePath(definition, returned.identifier);
+    if (!path.ok()) return path.status();
+    returned.path = std::move(*path);
+  }
+  return returned;
+}
+
+Result<bool> CommonOptions::Take(Arguments& args) {
+  std::string_view word;
+  if (args.Skip("PARAMS")) {
+    RETURN_IF_ERROR(args.TakeList(kMaxParameterArguments, &query.parameters));
+    if (query.parameters.size() % 2 != 0)
+      return Refusal("ERR PARAMS needs pairs of name and value");
+  } else if (args.Skip("DIALECT")) {
+    if (!args.TakeNumber(kLastDialect, &query.dialect).ok() || query.dialect == 0) {
+      return Refusal("ERR DIALECT needs a number from 1 to {}", kLastDialect);
+    }
+  } else if (args.Skip("VERBATIM")) {
+    query.is_verbatim = true;
+  } else if (args.Skip("NOSTOPWORDS")) {
+    query.keeps_stop_words = true;
+  } else if (args.SkipAny({"SLOP", "INORDER"})) {
+    if (args.option() == "SLOP") RETURN_IF_ERROR(args.Take(&word));
+    limits_slop |= word != "-1";
+  } else if (args.Skip("LANGUAGE")) {
+    RETURN_IF_ERROR(args.Take(&language.emplace()));
+  } else if (args.Skip("TIMEOUT")) {
+    // A result is always complete.
+    RETURN_IF_ERROR(args.Take(&word));
+  } else if (RulesOf(query.rule_set).has_all_types && args.Skip("SCORER")) {
+    if (!args.SkipAny({"BM25STD", "BM25", "TFIDF"})) {
+      return Refusal("ERR the scorer {} is not supported; use BM25STD", Quoted(args.next()));
+    }
+  } else {
+    return false;
+  }
+  return true;
+}
+
+Result<Query> CommonOptions::Parse(std::string_view text, const Definition& definition) const {
+  Result<Query> parsed = ParseQuery(text, definition, query);
+  if (!parsed.ok() || parsed->patterns.empty()) return parsed;
+  if (limits_slop && parsed->patterns.size() > 1) {
+    return Refusal("ERR SLOP and INORDER are not supported; use a phrase in double quotes");
+  }
+  if (language && !EqualsIgnoreCase(*language, definition.language)) {
+    return Refusal("ERR LANGUAGE is not supported unless it is that of the index, {}",
+                   definition.language);
+  }
+  return parsed;
+}
 
 Result<SearchOptions> SearchOptions::Parse(commands::Args args, const Definition& definition,
                                            commands::RuleSet rule_set) {

@@ -1,6 +1,7 @@
 // The reply of FT.SEARCH. The contents of each key are read only when it is their turn, so a long
 // reply can be streamed.
 #include <algorithm>
+#include <cmath>
 #include <optional>
 #include <string>
 #include <utility>
@@ -46,18 +47,26 @@ void WriteHashValue(const Definition& definition, const SearchOptions& options,
   reprints ? reply.Bulk(FormatDouble(number)) : reply.Bulk(value);
 }
 
-void WriteHash(const commands::ReadContext& ctx, const Definition& definition, std::string_view key,
+void WriteHash(const commands::ReadContext& ctx, const Definition& definition, const Match& match,
                const SearchOptions& options, resp::Writer& reply) {
-  const Result<types::Hash> hash = types::Hash::Find(ctx.view(), 0, key, ctx.encoding_limits());
+  const Result<types::Hash> hash =
+      types::Hash::Find(ctx.view(), 0, match.key, ctx.encoding_limits());
   std::vector<const Returned*> present;
   for (const Returned& returned : options.returned) {
-    if (hash->ValueSize(returned.identifier)) present.push_back(&returned);
+    if (returned.probe ? !std::isnan(match.distances[*returned.probe])
+                       : hash->ValueSize(returned.identifier).has_value()) {
+      present.push_back(&returned);
+    }
   }
   const auto write_present = [&] {
     std::string value;
     for (const Returned* returned : present) {
-      CHECK(hash->Get(returned->identifier, &value));
       reply.Bulk(returned->name);
+      if (returned->probe) {
+        reply.Bulk(NumberText(match.distances[*returned->probe]));
+        continue;
+      }
+      CHECK(hash->Get(returned->identifier, &value));
       WriteHashValue(definition, options, returned->identifier, value, reply);
     }
   };
@@ -79,8 +88,42 @@ void WriteHash(const commands::ReadContext& ctx, const Definition& definition, s
   });
 }
 
-// Empty if nothing matches.
-std::optional<std::string> TextAt(const json::Path& path, const json::Value& root, bool as_array) {
+void WriteJson(const engine::View& view, const Match& match, const SearchOptions& options,
+               json::Work* work, resp::Writer& reply) {
+  const std::optional<types::Record> record = types::Find(view, 0, match.key);
+  CHECK(record.has_value());
+  Contents contents;
+  {
+    const MemoryBudget::Temporaries temporaries;
+    for (const Returned& returned : options.returned) {
+      if (returned.probe && !std::isnan(match.distances[*returned.probe])) {
+        contents.emplace_back(returned.name, NumberText(match.distances[*returned.probe]));
+      }
+      if (returned.probe || !returned.path) continue;
+      const Status status = json::WithinLimits([&] {
+        const json::Document document(view, record->payload(), work);
+        auto text = TextAt(*returned.path, document.root(), options.dialect);
+        if (text) contents.emplace_back(returned.name, std::move(*text));
+        return Status::Ok();
+      });
+      if (!status.ok()) contents.emplace_back(returned.name, status);
+    }
+  }
+  WriteContents(contents, reply);
+}
+
+}  // namespace
+
+std::string NumberText(double number) {
+  constexpr double kWholeLimit = 1e18;
+  const bool is_whole = std::abs(number) < kWholeLimit && number == std::trunc(number);
+  if (is_whole) return FormatInt64(static_cast<int64_t>(number));
+  return std::isnan(number) ? "nan" : fmt::format("{:.12g}", number);
+}
+
+std::optional<std::string> TextAt(const json::Path& path, const json::Value& root,
+                                  uint64_t dialect) {
+  const bool as_array = dialect >= kArrayDialect;
   std::optional<std::string> text;
   json::ForEachMatch(path, root, [&](const json::Value& match) {
     MemoryBudget::Hold(match.TextBytes());
@@ -96,73 +139,58 @@ std::optional<std::string> TextAt(const json::Path& path, const json::Value& roo
   return text;
 }
 
-void WriteJson(const engine::View& view, std::string_view key, const SearchOptions& options,
-               json::Work* work, resp::Writer& reply) {
-  const std::optional<types::Record> record = types::Find(view, 0, key);
-  CHECK(record.has_value());
-  Contents contents;
-  {
-    const MemoryBudget::Temporaries temporaries;
-    for (const Returned& returned : options.returned) {
-      if (!returned.path) continue;
-      const Status status = json::WithinLimits([&] {
-        const json::Document document(view, record->payload(), work);
-        auto text = TextAt(*returned.path, document.root(), options.dialect >= kArrayDialect);
-        if (text) contents.emplace_back(returned.name, std::move(*text));
-        return Status::Ok();
-      });
-      if (!status.ok()) contents.emplace_back(returned.name, status);
-    }
-  }
-  WriteContents(contents, reply);
-}
-
-}  // namespace
-
-void WriteMatches(const commands::ReadContext& ctx, const Definition& definition,
-                  const SearchOptions& options, const Matches& matches, resp::Writer& reply) {
-  json::Work work(&ctx.view());
-  work.set_rules(json::RulesOf(definition.rule_set));
-  const auto write_contents = [&](std::string_view key) {
-    reply.Step();
-    ctx.view().CountSteps(options.returned.size());
-    UnlessMissed([&] {
-      definition.source == Source::kHash ? WriteHash(ctx, definition, key, options, reply)
-                                         : WriteJson(ctx.view(), key, options, &work, reply);
-    });
-  };
-  const auto total = static_cast<int64_t>(matches.total);
-  if (reply.protocol() == 2) {
-    reply.Array(1 + matches.keys.size() * (options.with_content ? 2 : 1));
-    reply.Integer(total);
-    for (const std::string& key : matches.keys) {
-      reply.Bulk(key);
-      if (options.with_content) write_contents(key);
-    }
-    return;
-  }
+void WriteResultMap(uint64_t total, const std::function<void()>& write_results,
+                    resp::Writer& reply) {
   reply.Map(5);
   reply.SimpleString("attributes");
   reply.Array(0);
   reply.SimpleString("format");
   reply.SimpleString("STRING");
   reply.SimpleString("results");
-  reply.Array(matches.keys.size());
-  for (const std::string& key : matches.keys) {
-    reply.Map(options.with_content ? 3 : 2);
-    reply.SimpleString("id");
-    reply.Bulk(key);
-    if (options.with_content) {
-      reply.SimpleString("extra_attributes");
-      write_contents(key);
-    }
-    reply.SimpleString("values");
-    reply.Array(0);
-  }
+  write_results();
   reply.SimpleString("total_results");
-  reply.Integer(total);
+  reply.Integer(static_cast<int64_t>(total));
   reply.SimpleString("warning");
   reply.Array(0);
+}
+
+void WriteMatches(const commands::ReadContext& ctx, const Definition& definition,
+                  const SearchOptions& options, const Matches& matches, resp::Writer& reply) {
+  json::Work work(&ctx.view());
+  work.set_rules(json::RulesOf(definition.rule_set));
+  const auto write_contents = [&](const Match& match) {
+    reply.Step();
+    ctx.view().CountSteps(options.returned.size());
+    UnlessMissed([&] {
+      definition.source == Source::kHash ? WriteHash(ctx, definition, match, options, reply)
+                                         : WriteJson(ctx.view(), match, options, &work, reply);
+    });
+  };
+  const size_t parts = 1 + (options.with_scores ? 1 : 0) + (options.with_content ? 1 : 0);
+  const bool has_labels = reply.protocol() == 3;
+  const auto label = [&](std::string_view name) {
+    if (has_labels) reply.SimpleString(name);
+  };
+  const auto write_page = [&] {
+    reply.Array(has_labels ? matches.page.size() : 1 + matches.page.size() * parts);
+    if (!has_labels) reply.Integer(static_cast<int64_t>(matches.total));
+    for (const Match& match : matches.page) {
+      if (has_labels) reply.Map(parts + 1);
+      label("id");
+      reply.Bulk(match.key);
+      if (options.with_scores) {
+        label("score");
+        reply.Double(match.score);
+      }
+      if (options.with_content) {
+        label("extra_attributes");
+        write_contents(match);
+      }
+      label("values");
+      if (has_labels) reply.Array(0);
+    }
+  };
+  has_labels ? WriteResultMap(matches.total, write_page, reply) : write_page();
 }
 
 }  // namespace metastore::search

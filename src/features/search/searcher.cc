@@ -1,23 +1,21 @@
 #include "features/search/searcher.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "base/memory_budget.h"
-#include "engine/core/metered_view.h"
 #include "features/search/arguments.h"
-#include "features/search/background.h"
-#include "features/search/extractor.h"
-#include "features/search/plan.h"
+#include "features/search/posting_table.h"
+#include "features/search/query_run.h"
 
 namespace metastore::search {
 namespace {
 
-// Fewer than the steps after which a reply may become a stream (resp::Writer::Step).
-constexpr uint64_t kRowsBeforeStreaming = 512;
-// Testing a condition costs a step for so many bytes of the document.
-constexpr uint64_t kDocumentBytesPerStep = 64;
-constexpr uint64_t kUnvisitedKeysPerScan = 1024;
+// Constants of the state machine. Up to so many candidates are simply tested.
+constexpr uint64_t kFewCandidates = 32;
+// Without a total, a walk tests so many documents for each that it wants before it gives up.
+constexpr uint64_t kTestsPerResult = 64;
 
 // The page that a walk in order fills.
 struct PageWalk {
@@ -28,114 +26,152 @@ struct PageWalk {
       return;
     }
     MemoryBudget::HoldElement(key.size());
-    keys.emplace_back(key);
+    keys.push_back({std::string(key)});
   }
 
   uint64_t skip = 0;
   uint64_t wanted = 0;
   uint64_t tests_left = 0;  // until testing all candidates would have been cheaper
-  std::vector<std::string> keys = {};
+  std::vector<Match> keys = {};
 };
 
-class Searcher {
+class Searcher : public QueryRun {
  public:
-  Searcher(const engine::View& view, const Index& index, const SearchRequest& request,
-           const std::function<void()>& step)
-      : view_(view),
-        index_(index),
-        request_(request),
-        step_(step),
-        trees_(view_, index),
-        due_(trees_.CountDue(view.now_ms())),
-        plan_(trees_, request.query, due_ > 0),
-        order_(request.query, request.sort_by) {}
-
-  uint64_t steps() const { return view_.script_steps(); }
+  using QueryRun::QueryRun;
 
   Result<Matches> Run() {
     const std::optional<uint64_t> cursor = BuildCursor(view_, index_);
-    if (const std::optional<uint64_t> total = cursor ? std::nullopt : CountMatches()) {
-      if (auto keys = WalkInOrder(*total)) return Matches{*total, std::move(*keys)};
-    }
-    FirstInOrder first(order_, request_.count == 0 ? 0 : request_.offset + request_.count);
-    if ((!cursor || TestUnvisitedKeys(*cursor, &first)) && TestCandidates(&first)) {
-      return Matches{tested_matches_, first.TakeKeys(request_.offset, step_)};
-    }
-    if (cursor) {
-      return Refusal("TRYAGAIN the index {} is still being built ({} % done)", Quoted(index_.name),
-                     ScanProgress(*cursor) * 100 / kWholeScan);
-    }
-    return Refusal(
-        "ERR the query would test more than {} documents or take more than {} steps. Add a more "
-        "selective condition",
-        request_.limits.candidates, request_.limits.steps);
+    if (auto matches = cursor ? std::nullopt : CountAndWalk()) return std::move(*matches);
+    FirstInOrder first(order_.descending(),
+                       request_.count == 0 ? 0 : request_.offset + request_.count);
+    uint64_t total = 0;
+    const auto offer = [&](std::string_view key, const Document& match) {
+      ++total;
+      first.Offer(order_.TermOf(match), {std::string(key)});
+    };
+    const auto test = [&](std::string_view key, Document stored) {
+      if (const auto match = CurrentMatch(key, std::move(stored))) offer(key, *match);
+    };
+    if ((cursor && !VisitUnbuilt(*cursor, offer)) || !VisitCandidates(test))
+      return OverLimit(cursor);
+    return Matches{total, first.Take(request_.offset, step_)};
   }
 
  private:
-  // Precedes the work on each row. False: the query is over its limit.
-  bool Step() {
-    // Only a read that has not become a stream can start again when the log has reached its time.
-    if (++rows_ == kRowsBeforeStreaming && due_ > 0) {
-      view_.Expired(Stored(trees_.DueKeyAt(due_ - 1)).due_ms());
+  // None if testing the candidates is cheaper.
+  std::optional<Matches> CountAndWalk() {
+    const bool has_choice = uses_postings_ && plan_.candidates().rows > kFewCandidates;
+    std::optional<uint64_t> total = plan_.CountMatches();
+    if (has_choice && (!total || due_ > kFewCandidates)) {
+      if (!request_.needs_total && request_.count > 0) {
+        if (std::optional<Matches> matches = WalkWithoutTotal()) return matches;
+      }
+      total = CountWithPostings(total);
+    } else if (total) {
+      total = CorrectForExpiry(*total);
     }
-    step_();
-    return steps() <= request_.limits.steps;
+    if (!total) return std::nullopt;
+    PageWalk page{.skip = request_.offset,
+                  .wanted = std::min(request_.count, *total - std::min(*total, request_.offset)),
+                  .tests_left = plan_.candidates().rows};
+    if (!WalkInOrder(*total, &page)) return std::nullopt;
+    return Matches{*total, std::move(page.keys)};
   }
 
-  Document Stored(std::string_view key) const {
-    std::optional<Document> document = trees_.Find(key);
-    CHECK_MSG(document.has_value(), "an index lists a document that it does not have");
-    return std::move(*document);
-  }
-
-  bool Satisfies(const Document& document) const {
-    view_.CountSteps(nodes_ * (1 + document.bytes().size() / kDocumentBytesPerStep));
-    return request_.query.Matches(document);
-  }
-
-  std::optional<Document> MatchFromKey(std::string_view key, const types::Header& header) {
-    if (!extractor_) extractor_.emplace(index_.definition);
-    const MemoryBudget::Temporaries temporaries;
-    Result<Document> document = extractor_->Extract(view_, 0, key, header);
-    if (!document.ok() || !Satisfies(*document)) return std::nullopt;
-    return std::move(*document);
+  std::optional<Matches> WalkWithoutTotal() {
+    const uint64_t rows = plan_.candidates().rows;
+    PageWalk page{.skip = request_.offset,
+                  .wanted = request_.count,
+                  .tests_left = std::min(
+                      rows, kTestsPerResult * std::min(rows, request_.offset + request_.count))};
+    has_due_matches_ = due_ > 0;
+    if (!WalkInOrder(rows, &page)) return std::nullopt;
+    return Matches{request_.offset - page.skip + page.keys.size(), std::move(page.keys)};
   }
 
   // The document as it is now, if it matches.
   std::optional<Document> CurrentMatch(std::string_view key, Document stored) {
     const bool matched = Satisfies(stored);
-    if ((matched || has_negation_) && view_.Expired(stored.due_ms())) {
-      const std::optional<types::Record> record = types::Peek(view_, 0, key);
-      return record ? MatchFromKey(key, record->header()) : std::nullopt;
-    }
+    if ((matched || has_negation_) && view_.Expired(stored.due_ms())) return MatchFromKey(key);
     return matched ? std::optional(std::move(stored)) : std::nullopt;
   }
 
-  // Corrects the trees' count for the documents that are due, unless those outnumber the
-  // candidates.
-  std::optional<uint64_t> CountMatches() {
-    std::optional<uint64_t> total = plan_.CountMatches();
-    if (!total || due_ > plan_.candidates().rows) return std::nullopt;
+  void CorrectFor(std::string_view due_key, uint64_t* total) {
+    Document stored = Stored(due_key);
+    const bool matched = Satisfies(stored);
+    const bool matches = CurrentMatch(due_key, std::move(stored)).has_value();
+    *total = *total + (matches ? 1 : 0) - (matched ? 1 : 0);
+    has_due_matches_ |= matched || matches;
+  }
+
+  // None if the documents that are due outnumber the candidates.
+  std::optional<uint64_t> CorrectForExpiry(uint64_t total) {
+    if (due_ > plan_.candidates().rows) return std::nullopt;
     for (uint64_t rank = 0; rank < due_; ++rank) {
       if (!Step()) return std::nullopt;
-      const std::string key = trees_.DueKeyAt(rank);
-      Document stored = Stored(key);
-      const bool matched = Satisfies(stored);
-      const bool matches = CurrentMatch(key, std::move(stored)).has_value();
-      *total = *total + (matches ? 1 : 0) - (matched ? 1 : 0);
-      has_due_matches_ |= matched || matches;
+      CorrectFor(trees_.DueKeyAt(rank), &total);
     }
     return total;
   }
 
-  // None if testing the candidates is cheaper.
-  std::optional<std::vector<std::string>> WalkInOrder(uint64_t total) {
-    PageWalk page{.skip = request_.offset,
-                  .wanted = std::min(request_.count, total - std::min(total, request_.offset)),
-                  .tests_left = plan_.candidates().rows};
-    const bool ended = page.full() || ((!order_.field() || WalkPostings(total, &page)) &&
-                                       WalkDocumentsWithoutTerm(&page));
-    return ended ? std::optional(std::move(page.keys)) : std::nullopt;
+  // Takes the cheapest way. `stored` is the number of stored matches, if the trees' counts give it.
+  std::optional<uint64_t> CountWithPostings(std::optional<uint64_t> stored) {
+    PostingTable table(view_, trees_, plan_, due_);
+    const uint64_t worth = table.cost() / kPostingsPerDocument;  // in documents
+    if (!stored && due_ < worth) stored = CountDespiteRepeats(worth - due_);
+    if (stored && due_ < worth) return CorrectForExpiry(*stored);
+    if (worth >= plan_.candidates().rows) return std::nullopt;
+    uint64_t change = 0;
+    bool has_lost_fields = false;
+    const auto on_due = [&](std::string_view key) {
+      has_lost_fields = true;
+      CorrectFor(key, &change);
+      return Step();
+    };
+    const std::optional<uint64_t> total = table.Count([this] { return Step(); }, on_due);
+    if (!total) return std::nullopt;
+    has_due_matches_ = due_ > 0;
+    if (table.is_whole() && !(has_lost_fields && has_negation_)) table_.emplace(std::move(table));
+    return *total + change;
+  }
+
+  // The postings of one field count a document once for each of its terms. If at most `limit`
+  // documents have several, it reads those and subtracts the surplus.
+  std::optional<uint64_t> CountDespiteRepeats(uint64_t limit) {
+    const Condition& condition = plan_.condition();
+    if (condition.kind != Condition::Kind::kTerms) return std::nullopt;
+    const RankRange several = trees_.WithSeveral(condition.field);
+    if (several.size() > limit) return std::nullopt;
+    uint64_t total = plan_.candidates().rows;
+    for (uint64_t rank = several.first; rank < several.end; ++rank) {
+      if (!Step()) return std::nullopt;
+      const Document document = Stored(trees_.KeyWithSeveralAt(rank));
+      for (std::string_view rest = document.terms(condition.field); !rest.empty();) {
+        if (condition.terms.Contains(TakePart(&rest))) --total;
+      }
+      if (Satisfies(document)) ++total;
+    }
+    return total;
+  }
+
+  // At most `total` documents match. False if it gives up.
+  bool WalkInOrder(uint64_t total, PageWalk* page) {
+    if (page->full()) return true;
+    if (order_.field() && !WalkPostings(total, page)) return false;
+    return RangeOfOrder() != nullptr || WalkDocumentsWithoutTerm(page);
+  }
+
+  // The condition that the term of every match meets in the field of the order, if there is one.
+  const Condition* RangeOfOrder() const {
+    if (!uses_postings_ || !order_.field() || !trees_.IsSingleValued(*order_.field()))
+      return nullptr;
+    const Condition& condition = plan_.condition();
+    const bool is_and = condition.kind == Condition::Kind::kAnd;
+    for (const Condition& each :
+         is_and ? std::span(condition.operands) : std::span(&condition, 1)) {
+      if (each.kind == Condition::Kind::kTerms && each.field == order_.field()) return &each;
+    }
+    return nullptr;
   }
 
   // The next three return false if they give up.
@@ -149,13 +185,15 @@ class Searcher {
         one_row_each && condition.kind == Condition::Kind::kTerms && condition.field == field;
     std::vector<RankRange> ranges = restricts ? plan_.candidates().postings[0].ranges
                                               : std::vector<RankRange>{{0, postings.size()}};
-    const bool all_match =
-        !has_due_matches_ && one_row_each && (restricts || condition.kind == Condition::Kind::kAll);
-    // This many rows are needed if the matches are spread evenly.
-    if (!all_match &&
-        (page->skip + page->wanted) * (CountRows(ranges) / total) > page->tests_left) {
-      return false;
+    if (const Condition* range = restricts ? nullptr : RangeOfOrder()) {
+      ranges = RanksOf(postings, range->terms);
     }
+    const bool all_match = !has_due_matches_ && one_row_each &&
+                           (restricts || condition.kind == Condition::Kind::kAll) &&
+                           (!uses_postings_ || plan_.ListsEachDocumentOnce(condition));
+    // This many rows are needed if the matches are spread evenly.
+    const uint64_t rows = std::min(page->skip + page->wanted, total) * (CountRows(ranges) / total);
+    if (!all_match && rows > page->tests_left * (table_ ? kPostingsPerDocument : 1)) return false;
     if (order_.descending()) std::ranges::reverse(ranges);
     return std::ranges::all_of(ranges, [&](const RankRange& range) {
       return WalkRange(postings, range, /*has_terms=*/true, all_match, page);
@@ -176,10 +214,13 @@ class Searcher {
     page->skip -= skipped;
     types::TreeCursor row(tree);
     for (uint64_t i = skipped; i < range.size() && !page->full(); ++i) {
-      if (!Step() || (!all_match && page->tests_left-- == 0)) return false;
+      const auto may_test = [&] { return Step() && (all_match || page->tests_left-- > 0); };
+      if ((!table_ || i % kPostingsPerDocument == 0) && !may_test()) return false;
       row.MoveTo(has_terms && order_.descending() ? range.end - 1 - i : range.first + i);
       const std::string_view term = has_terms ? TermIn(*order_.field(), row.key()) : "";
       const std::string_view key = row.key().substr(term.size());
+      if (table_ && !table_->Matches(key)) continue;
+      if (table_ && !Step()) return false;
       if (!all_match) {
         const std::optional<Document> match = CurrentMatch(key, Stored(key));
         if (!match || order_.TermOf(*match) != term) continue;
@@ -189,94 +230,25 @@ class Searcher {
     return true;
   }
 
-  std::string_view TermIn(size_t field, std::string_view posting) const {
-    return LeadingTerm(index_.definition.fields[field].type, posting);
-  }
-
-  void Offer(std::string_view key, const std::optional<Document>& match, FirstInOrder* first) {
-    if (!match) return;
-    ++tested_matches_;
-    first->Offer(key, *match);
-  }
-
-  // The next three return false if the query is over a limit.
-  bool TestCandidates(FirstInOrder* first) {
-    const Candidates& candidates = plan_.candidates();
-    if (candidates.rows > request_.limits.candidates) return false;
-    for (size_t i = 0; i < candidates.postings.size(); ++i) {
-      if (!TestPostings(std::span(candidates.postings).first(i + 1), first)) return false;
-    }
-    if (!candidates.all_documents) return true;
-    for (types::TreeCursor row = trees_.documents().At(0); row.Valid(); row.Next()) {
-      if (!Step()) return false;
-      Offer(row.key(), CurrentMatch(row.key(), Document(std::string(row.value()))), first);
-    }
-    return true;
-  }
-
-  // Tests the last of `lists`. A document that has several postings counts at the first of them.
-  bool TestPostings(std::span<const Postings> lists, FirstInOrder* first) {
-    const Condition& condition = *lists.back().condition;
-    types::TreeCursor row(trees_.postings(condition.field));
-    for (const RankRange& range : lists.back().ranges) {
-      for (uint64_t rank = range.first; rank < range.end; ++rank) {
-        if (!Step()) return false;
-        row.MoveTo(rank);
-        const std::string_view term = TermIn(condition.field, row.key());
-        const std::string_view key = row.key().substr(term.size());
-        Document stored = Stored(key);
-        view_.CountSteps(lists.size() * (1 + stored.bytes().size() / kDocumentBytesPerStep));
-        const auto has_it = [&](const Postings& list) { return list.condition->Matches(stored); };
-        if (condition.SmallestMatch(stored) == term &&
-            std::ranges::none_of(lists.first(lists.size() - 1), has_it)) {
-          Offer(key, CurrentMatch(key, std::move(stored)), first);
-        }
-      }
-    }
-    return true;
-  }
-
-  bool TestUnvisitedKeys(uint64_t cursor, FirstInOrder* first) {
-    const uint64_t limit = request_.limits.unvisited_keys;
-    if (KeysLeft(view_, cursor) > limit) return false;
-    bool within_limit = true;
-    const auto test = [&](std::string_view key, const types::Header& header) {
-      within_limit = within_limit && Step();
-      // A key that was written during the build is in the index already.
-      if (within_limit && index_.definition.Covers(key) && !trees_.documents().Get(key, nullptr)) {
-        Offer(key, MatchFromKey(key, header), first);
-      }
-    };
-    // The estimate is too low if keys share hash tags.
-    for (uint64_t scanned = 0; within_limit && scanned <= 2 * limit;) {
-      cursor = types::Scan(view_, 0, cursor, kUnvisitedKeysPerScan, test);
-      if (cursor == 0) return within_limit;
-      scanned += kUnvisitedKeysPerScan;
-    }
-    return false;
-  }
-
-  const engine::MeteredView view_;
-  const Index& index_;
-  const SearchRequest& request_;
-  const std::function<void()>& step_;
-  const IndexTrees trees_;
-  const uint64_t due_;
-  const Plan plan_;
-  const Order order_;
-  const uint64_t nodes_ = request_.query.CountNodes();
-  const bool has_negation_ = request_.query.HasNegation();
-
-  std::optional<Extractor> extractor_;
-  uint64_t rows_ = 0;
-  uint64_t tested_matches_ = 0;
-  bool has_due_matches_ = false;  // then rows may be stale, and must be tested
+  const Order order_{condition_, request_.sort_by};
+  const bool has_negation_ = condition_.HasNegation();
+  const bool uses_postings_ = view_.machine_version() >= engine::kFullSearch;
+  bool has_due_matches_ = false;       // then rows may be stale, and must be tested
+  std::optional<PostingTable> table_;  // it spares a walk the reading of other documents
 };
 
 }  // namespace
 
 Result<Matches> FindMatches(const engine::View& view, const Index& index,
                             const SearchRequest& request, const std::function<void()>& step) {
+  const std::optional<SortBy>& sort_by = request.sort_by;
+  if (request.query.has_content() ||
+      (sort_by && index.definition.fields[sort_by->field].is_sorted_by_content())) {
+    if (!view.in_apply()) return FindContentMatches(view, index, request, step);
+    return Refusal(
+        "ERR a query with words or vectors cannot run in a transaction or script that may write. "
+        "Send it by itself, or use EVAL_RO");
+  }
   Searcher searcher(view, index, request, step);
   Result<Matches> matches = searcher.Run();
   view.CountSteps(searcher.steps());

@@ -33,6 +33,14 @@ uint32_t SmallLetter(uint32_t letter) {
   return letter;
 }
 
+bool HasNumberTerms(FieldType type) {
+  return type == FieldType::kNumeric || type == FieldType::kGeo;
+}
+
+constexpr uint64_t kSign = uint64_t{1} << 63;
+
+}  // namespace
+
 // All letters of kCapitals take two bytes of UTF-8 in both forms.
 void FoldCase(std::string* text) {
   for (size_t i = 0; i < text->size(); ++i) {
@@ -46,10 +54,12 @@ void FoldCase(std::string* text) {
   }
 }
 
-}  // namespace
+double NumberOf(std::string_view term) {
+  const uint64_t bits = ReadBig64(term.data());
+  return std::bit_cast<double>((bits & kSign) != 0 ? bits & ~kSign : ~bits);
+}
 
 std::string NumberTerm(double number) {
-  constexpr uint64_t kSign = uint64_t{1} << 63;
   const uint64_t bits = number == 0 ? 0 : std::bit_cast<uint64_t>(number);
   std::string term;
   PutBig64(&term, (bits & kSign) != 0 ? ~bits : bits | kSign);
@@ -77,6 +87,10 @@ std::string TagTerm(std::string_view tag, bool keeps_case) {
   return term;
 }
 
+std::string TextTerm(const Field& field, std::string_view text) {
+  return TagTerm(text.substr(0, kSortedTextBytes), field.Has(kUnnormalized));
+}
+
 std::string SortTerm(std::string tag_term) {
   tag_term.back() = '\x01';
   tag_term.append(tag_term.size() + 2 == sizeof(uint64_t) ? 2 : 1, '\xff').push_back('\0');
@@ -84,7 +98,7 @@ std::string SortTerm(std::string tag_term) {
 }
 
 std::string_view LeadingTerm(FieldType type, std::string_view row) {
-  return row.substr(0, type == FieldType::kNumeric ? sizeof(uint64_t) : row.find('\0') + 1);
+  return row.substr(0, HasNumberTerms(type) ? sizeof(uint64_t) : row.find('\0') + 1);
 }
 
 Interval Interval::Of(std::string_view term) {
@@ -98,8 +112,7 @@ Interval Interval::OfTagsWithPrefix(const Field& field, std::string_view prefix)
 }
 
 bool Interval::IsOneTerm(FieldType type) const {
-  const bool is_term =
-      type == FieldType::kNumeric ? low.size() == sizeof(uint64_t) : low.ends_with('\0');
+  const bool is_term = HasNumberTerms(type) ? low.size() == sizeof(uint64_t) : low.ends_with('\0');
   return is_term && end == engine::PrefixEnd(low);
 }
 

@@ -3,6 +3,7 @@
 // rows `term key` in which an index lists its documents.
 //
 //   number := be64 of the double, with all bits flipped if negative and otherwise the top bit
+//   point  := number         the score that GEOADD would give it
 //   tag    := byte* 0x00     Within it, 0x00 and 0x01 become 0x01 0x01 and 0x01 0x02, and 0xfe and
 //                            0xff become 0xfe 0x01 and 0xfe 0x02.
 //   long   := byte × kMaxTagBytes 0xfe hash:hex 0x00      a longer tag; the hash is of all of it
@@ -17,15 +18,22 @@
 
 namespace metastore::search {
 
-// A constant of the state machine.
+// Constants of the state machine.
 inline constexpr size_t kMaxTagBytes = 4096;
+inline constexpr size_t kSortedTextBytes = 256;
+
+// Lower case, in ASCII and in the common Latin, Greek and Cyrillic letters.
+void FoldCase(std::string* text);
 
 // `number` must not be NaN.
 std::string NumberTerm(double number);
+double NumberOf(std::string_view term);
 std::string TagTerm(std::string_view tag, bool keeps_case);
 inline std::string TagTerm(const Field& field, std::string_view tag) {
   return TagTerm(tag, field.Has(kCaseSensitive));
 }
+// What SORTBY compares of a TEXT value.
+std::string TextTerm(const Field& field, std::string_view text);
 // A term that sorts next to the tag's own.
 std::string SortTerm(std::string tag_term);
 inline bool IsSortTerm(std::string_view term) {

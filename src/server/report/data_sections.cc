@@ -2,6 +2,7 @@
 #include "config/config.h"
 #include "config/memory_total.h"
 #include "config/option_values.h"
+#include "engine/core/system_keys.h"
 #include "machine/space_limit.h"
 #include "server/report/data_estimates.h"
 #include "server/report/info.h"
@@ -36,8 +37,9 @@ void MemorySection(const Source& s, Report* out) {
   out->Size("used_memory", shared.maxmemory_bytes > 0 ? logical : memory.allocated_bytes);
   out->Size("used_memory_logical", logical)
       .Gauge("Logical size of the data, which maxmemory bounds.", "logical_bytes");
+  // The version must come from the same View, because apply announces it before its commit.
   out->Field("used_memory_logical_complete",
-             int{s.server.replica().interest().machine_version() >= engine::kCurrentRedis &&
+             int{engine::ReadEntrySettings(*view).machine_version >= engine::kCurrentRedis &&
                  !types::Census::Load(*view)});
   out->Size("used_memory_rss", memory.resident_bytes)
       .Gauge("Resident set size (RSS).", "resident_memory_bytes")

@@ -63,7 +63,9 @@ const order = (n) => ({ n, state: n % 3 ? "open" : "on-hold", labels: [`l${n % 5
 async function queries() {
   const all = await ft.search("orders", "*", { SORTBY: "n", LIMIT: { from: 0, size: 1000 } });
   same(all.documents, numbers.map((n) => ({ id: `order:${n}`, value: order(n) })));
-  const page = await ft.search("orders", "@state:{on\\-hold} -@label:{l0|l1} @n:[$least +inf]", {
+  // In dialect 1, a minus without parentheses would negate all the conditions after it.
+  const query = "@state:{on\\-hold} (-@label:{l0|l1}) @n:[$least +inf]";
+  const page = await ft.search("orders", query, {
     PARAMS: { least: 100 },
     SORTBY: { BY: "n", DIRECTION: "DESC" },
     LIMIT: { from: 1, size: 2 },
@@ -82,12 +84,40 @@ async function queries() {
   same(info.attributes.map((field) => field.attribute), ["n", "state", "label"]);
   same((await ft._list()).sort(), ["orders", "users"]);
   await assert.rejects(ft.create("users", { city: "TAG" }), /Index already exists/);
-  await assert.rejects(ft.create("texts", { body: "TEXT" }), /TEXT/);
+  await assert.rejects(ft.create("shapes", { outline: "GEOSHAPE" }), /GEOSHAPE/);
   same(await ft.dropIndex("users", { DD: true }), "OK");
   await assert.rejects(ft.search("users", "*"), /no such index|Unknown index name/i);
 }
 
+async function textAndVectors(index) {
+  const point = (x) => Buffer.from(new Float32Array([x, 0]).buffer);
+  await ft.create(index, {
+    body: "TEXT",
+    kind: "TAG",
+    v: { type: "VECTOR", ALGORITHM: "FLAT", TYPE: "FLOAT32", DIM: 2, DISTANCE_METRIC: "L2" },
+  }, { PREFIX: `${index}:` });
+  for (const [n, body] of ["running shoes", "red shoes", "a red hat"].entries()) {
+    await client.hSet(`${index}:${n}`, { body, kind: body.split(" ").at(-1), v: point(n) });
+  }
+  same((await ft.searchNoContent(index, "runs")).documents, [`${index}:0`]);
+  const near = await ft.search(index, "red=>[KNN 2 @v $p AS d]", {
+    PARAMS: { p: point(5) }, RETURN: ["d"], SORTBY: "d", DIALECT: 2,
+  });
+  same(near.documents, [
+    { id: `${index}:2`, value: { d: "9" } }, { id: `${index}:1`, value: { d: "16" } },
+  ]);
+  const kinds = await ft.aggregate(index, "*", {
+    STEPS: [
+      { type: "GROUPBY", properties: "@kind", REDUCE: { type: "COUNT", AS: "n" } },
+      { type: "SORTBY", BY: "@kind" },
+    ],
+  });
+  same(kinds.results, [{ kind: "hat", n: "1" }, { kind: "shoes", n: "2" }]);
+  same(await ft.dropIndex(index, { DD: true }), "OK");
+}
+
 await documents("before");
+await textAndVectors("early");
 await filters("before:filter");
 await client.hSet("user:1", { city: "Oslo", age: 30 });
 await ft.create("users", { city: "TAG", age: "NUMERIC" }, { PREFIX: "user:" });
@@ -106,5 +136,6 @@ await writeThroughKill(client, async (n) => {
 same(await bf.mExists("seen", numbers.map((n) => `order:${n}`)), numbers.map(() => true));
 await queries();
 await documents("after");
+await textAndVectors("late");
 await filters("after:filter");
 await client.close();

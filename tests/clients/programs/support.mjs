@@ -1,5 +1,6 @@
 // Shared by the programs that module_programs.py runs. It sets REDIS_URL and LEADER_PID.
 import assert from "node:assert/strict";
+import { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 
 export const url = process.env.REDIS_URL;
@@ -7,15 +8,29 @@ export const WRITES = 300;
 const WRITERS = 4;
 const OUTAGE = /Socket closed|ECONNRESET|EPIPE|CLUSTERDOWN|UNKNOWNOUTCOME/;
 
+// The libraries catch failures of their telemetry, so throwing here would hide an outside call.
+const connectSocket = Socket.prototype.connect;
+Socket.prototype.connect = function (...args) {
+  const { host, port } = args.flat()[0];
+  if (`${host}:${port}` !== new URL(url).host) {
+    console.error(`the program tried to connect to ${host}:${port} instead of ${url}`);
+    process.exit(1);
+  }
+  return connectSocket.apply(this, args);
+};
+
 export function killLeader() {
   process.kill(Number(process.env.LEADER_PID), "SIGKILL");
 }
 
 // node-redis reconnects by itself if its errors have a listener.
-export async function connect(createClient, options = {}) {
-  const client = createClient({ url, ...options });
+export function countOutages(client) {
   client.outages = 0;
-  client.on("error", () => client.outages++);
+  return client.on("error", () => client.outages++);
+}
+
+export async function connect(createClient, options = {}) {
+  const client = countOutages(createClient({ url, ...options }));
   await client.connect();
   return client;
 }

@@ -14,6 +14,7 @@
 #include "base/parse.h"
 #include "base/random.h"
 #include "commands/core/command_table.h"
+#include "features/search/derived/follower.h"
 #include "features/search/indexer.h"
 #include "tests/features/search/node.h"
 #include "tests/support/sanitized.h"
@@ -47,6 +48,8 @@ namespace {
 
 constexpr int kElements = 2000;
 constexpr int64_t kBudgetBytes = 4 << 20;
+// For the entry, the first part of a reply, and what a read gets without the pool.
+constexpr int64_t kUnchargedBytes = 2 << 20;
 
 template <class Function>
 int64_t PeakBytesOf(Function function) {
@@ -84,6 +87,21 @@ std::string LongName(std::string name) {
   for (name += ':'; name.size() < 200;) name += std::to_string(random.Next());
   return name;
 }
+
+std::string ManyWords(size_t bytes) {
+  std::string text;
+  for (int i = 0; text.size() < bytes; ++i) text += fmt::format("w{} ", i);
+  return text;
+}
+
+// Apply refuses these, so they run as on an I/O thread.
+constexpr const char* kContentQueries[] = {
+    "FT.SEARCH content w1 WITHSCORES LIMIT 0 2000",
+    "FT.SEARCH content 'w1* | *11* | %%%w123%%% | \"w1 w2\"' SORTBY text NOCONTENT LIMIT 0 2000",
+    "FT.SEARCH content ALTERNATIVES NOCONTENT",
+    "FT.SEARCH content '-w7=>[KNN 4000000000 @v $p]' PARAMS 2 p 1234 DIALECT 2 LIMIT 0 2000",
+    "FT.SEARCH content '@v:[VECTOR_RANGE 1e9 $p] ~w1' PARAMS 2 p 1234 DIALECT 2 LIMIT 0 2000",
+    "FT.AGGREGATE content w1 ADDSCORES LOAD * GROUPBY 1 @text REDUCE TOLIST 1 @__score"};
 
 struct Input {
   std::string line;
@@ -149,6 +167,8 @@ class CommandWalkTest : public testing::Test {
     for (int i = 1; i <= kElements; ++i) {
       items += fmt::format(R"("i{}":{{"n":1,"list":[true]}},)", i);
       rows.push_back(Expand(fmt::format("HSET doc:{0} n {0} tags %{0}", i)));
+      rows.push_back(
+          Split(fmt::format("HSET item:{0} text 'w1 w2 w{0}' place 1.{0},1 v {1}", i, 1000 + i)));
       rows.push_back(Expand(fmt::format("XADD stream {0}-1 f %{0}", i)));
       Command& set = rows.emplace_back(Expand(fmt::format("SADD set:{}", i % 100)));
       for (int n = 0; n < 3; ++n) set.push_back(LongName(fmt::format("{}.{}", i, n)));
@@ -156,7 +176,11 @@ class CommandWalkTest : public testing::Test {
     const std::string deep = Repeated(R"({"d":)", 120) + R"({"tag":"a"})" + std::string(120, '}');
     Do("FT.CREATE hashes PREFIX 1 doc: SCHEMA n NUMERIC tags TAG");
     Do("FT.CREATE documents ON JSON PREFIX 1 json SCHEMA $..tag AS tag TAG");
+    Do("FT.CREATE content PREFIX 1 item: SCHEMA text TEXT place GEO "
+       "v VECTOR HNSW 6 TYPE UINT8 DIM 4 DISTANCE_METRIC L2");
+    Do("FT.ALIASADD alias hashes");
     node_.Apply(rows);
+    Do("HSET item:0 text PROSE");
     words_["DOCUMENT"] = {"{" + items + R"("deep":)" + deep + "}"};
     Do("JSON.SET json $ DOCUMENT");
     for (const char* line :
@@ -173,8 +197,7 @@ class CommandWalkTest : public testing::Test {
     words_["FILTER"] = {Do("BF.SCANDUMP bloom 0").children.at(1).text};
     node_.Persist();
     node_.DiscardUncommitted();
-    node_.budget_bytes = kBudgetBytes;
-    MemoryBudget::SetReadPoolBytes(kBudgetBytes);
+    SetBudget(kBudgetBytes);
   }
 
   // Returns to the state after Fill.
@@ -183,9 +206,38 @@ class CommandWalkTest : public testing::Test {
                                                        : node_.DropCaches();
   }
 
+  // A command that really uses much memory must fail, or use less, under half as large a budget.
+  // False if it uses too little to tell.
+  bool ExpectHalfIsCharged(const std::vector<Command>& commands) {
+    const auto used_under = [&](int64_t budget_bytes) {
+      SetBudget(budget_bytes);
+      // The caches are not charged, so a read fills them first.
+      if (CommandOf(commands[0])->spec->handler.write == nullptr) node_.ApplyUnparsed(commands);
+      Command lookup = commands[0];
+      lookup[0] = "EXISTS";
+      lookup.emplace_back("key");
+      node_.ApplyUnparsed({lookup});
+      const int64_t peak_bytes = PeakBytesOf([&] { node_.ApplyUnparsed(commands); });
+      Undo(commands[0]);
+      SetBudget(kBudgetBytes);
+      return peak_bytes - kUnchargedBytes;
+    };
+    const int64_t budget_bytes = used_under(64 << 20) / 4;
+    if (budget_bytes <= 0) return false;
+    EXPECT_LE(used_under(budget_bytes), 2 * budget_bytes);
+    return true;
+  }
+
+  void SetBudget(int64_t bytes) {
+    node_.budget_bytes = bytes;
+    MemoryBudget::SetReadPoolBytes(bytes);
+  }
+
   Node node_;
   std::map<std::string, Command> words_ = {
       {"LONG", {std::string(256 << 10, 'x')}},
+      {"PROSE", {ManyWords(64 << 10)}},
+      {"ALTERNATIVES", {Repeated("w1*|", 1000) + "w2"}},
       {"PATH", {CostlyPath()}},
       {"PATHS", CostlyPaths(100)},
       {"COSTLY", CostlyFields(20)},
@@ -206,8 +258,9 @@ TEST_F(CommandWalkTest, EveryCommandThatApplyCanRunHasAnInput) {
   }
 }
 
-TEST_F(CommandWalkTest, EachInputStaysWithinItsStepsAndItsMemory) {
+TEST_F(CommandWalkTest, EachInputStaysWithinItsStepsAndIsChargedForItsMemory) {
   Fill();
+  int measured = 0;
   for (const Input& input : ReadInputs()) {
     SCOPED_TRACE(input.line);
     const std::vector<Command> commands = {Expand(input.line)};
@@ -233,6 +286,29 @@ TEST_F(CommandWalkTest, EachInputStaysWithinItsStepsAndItsMemory) {
       EXPECT_LE(node_.txn().bytes() - bytes_before + reply.size(), 1024 * (steps + 16));
     }
     Undo(commands[0]);
+    // What succeeds in little memory would not use more under a larger budget.
+    const bool may_use_much = reply.starts_with('-') || peak_bytes > kUnchargedBytes / 2;
+    if (may_use_much && ExpectHalfIsCharged(commands)) ++measured;
+  }
+  if (!test::kSanitized) {
+    EXPECT_GT(measured, 20);
+  }
+}
+
+TEST_F(CommandWalkTest, QueriesOfTextAndVectorsStayWithinTheirMemory) {
+  Fill();
+  const std::unique_ptr<engine::View> view = node_.NewView();
+  const engine::ScratchDirectory checkpoints;
+  Follower follower({checkpoints.path(), /*max_bytes=*/64 << 20});
+  for (const bool is_derived : {false, true}) {
+    while (is_derived && follower.Advance(*view, 0)) continue;
+    for (const char* line : kContentQueries) {
+      const Command command = Expand(line);
+      std::string reply;
+      EXPECT_LE(PeakBytesOf([&] { reply = node_.ReadUnparsed(*view, command); }), 2 * kBudgetBytes)
+          << line;
+      EXPECT_TRUE(reply.starts_with('*') || reply.starts_with("-OOM")) << line << ": " << reply;
+    }
   }
 }
 
@@ -247,37 +323,6 @@ TEST_F(CommandWalkTest, EachInputNeedsFewSerialReads) {
     all_reads += reads;
   }
   EXPECT_GT(all_reads, 5000u);
-}
-
-// A command that really uses much memory must fail, or use less, under half as large a budget.
-TEST_F(CommandWalkTest, EachInputIsChargedForAtLeastHalfOfItsMemory) {
-  // For the entry, the first part of a reply, and what a read gets without the pool.
-  constexpr int64_t kUnchargedBytes = 2 << 20;
-  Fill();
-  int measured = 0;
-  for (const Input& input : ReadInputs()) {
-    const std::vector<Command> commands = {Expand(input.line)};
-    const auto used_under = [&](int64_t budget_bytes) {
-      node_.budget_bytes = budget_bytes;
-      MemoryBudget::SetReadPoolBytes(budget_bytes);
-      // The caches are not charged, so a read fills them first.
-      if (CommandOf(commands[0])->spec->handler.write == nullptr) node_.ApplyUnparsed(commands);
-      Command lookup = commands[0];
-      lookup[0] = "EXISTS";
-      lookup.emplace_back("key");
-      node_.ApplyUnparsed({lookup});
-      const int64_t peak_bytes = PeakBytesOf([&] { node_.ApplyUnparsed(commands); });
-      Undo(commands[0]);
-      return peak_bytes - kUnchargedBytes;
-    };
-    const int64_t budget_bytes = used_under(64 << 20) / 4;
-    if (budget_bytes <= 0) continue;
-    ++measured;
-    EXPECT_LE(used_under(budget_bytes), 2 * budget_bytes) << input.line;
-  }
-  if (!test::kSanitized) {
-    EXPECT_GT(measured, 20);
-  }
 }
 
 TEST_F(CommandWalkTest, ADryRunOfEachInputSurvivesMissingDataAndChangesNothing) {

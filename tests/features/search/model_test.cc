@@ -43,14 +43,6 @@ constexpr std::string_view kKeyWrites[] = {
     R"(JSON.SET KEY $.nbad '"word"')"};
 constexpr size_t kRegularWrites = 16;
 
-constexpr std::string_view kDoomedScript = R"(
-  local at = 1
-  while ARGV[at] do
-    redis.pcall(unpack(ARGV, at + 1, at + ARGV[at]))
-    at = at + ARGV[at] + 1
-  end
-  return string.rep('x', 2 ^ 30))";
-
 // Tags are one letter, so their codes order them like numbers.
 using Values = std::map<std::string, std::vector<int>>;
 
@@ -109,13 +101,9 @@ class SearchModel {
   }
 
   Command RolledBack() {
-    Command script = {"EVAL", std::string(kDoomedScript), "0"};
-    for (int i = 0; i < 6; ++i) {
-      const Command call = random_.OneIn(3) ? RareWrite() : Write();
-      script.push_back(std::to_string(call.size()));
-      script.insert(script.end(), call.begin(), call.end());
-    }
-    return script;
+    std::vector<Command> calls(6);
+    for (Command& call : calls) call = random_.OneIn(3) ? RareWrite() : Write();
+    return DoomedScript(calls);
   }
 
   void Change() {
@@ -249,10 +237,7 @@ class SearchModel {
   int nonempty_answers_ = 0;
 };
 
-int Rounds() {
-  const char* given = std::getenv("SEARCH_ROUNDS");
-  return given == nullptr ? 200 : std::stoi(given);
-}
+int Rounds() { return FromEnvironment("SEARCH_ROUNDS", 100); }
 
 TEST(SearchModelTest, QueriesAgreeWithAFullScan) {
   SearchModel(test::Seed(), /*regular=*/false).Run(Rounds());

@@ -1,10 +1,13 @@
 #include "tests/features/search/node.h"
 
+#include <cstdlib>
+
 #include "base/coding.h"
 #include "base/parse.h"
 #include "cli/tools/check.h"
 #include "commands/core/bounded_read.h"
 #include "commands/core/command_table.h"
+#include "machine/settings_item.h"
 #include "machine/state_machine.h"
 #include "replica/prefetch/prefetcher.h"
 #include "tests/support/missing_data.h"
@@ -57,6 +60,28 @@ std::string Show(const resp::Value& reply) {
     text.append(&child == &reply.children.front() ? "" : " ").append(Show(child));
   }
   return text.append(is_map ? "}" : "]");
+}
+
+Command DoomedScript(const std::vector<Command>& calls) {
+  constexpr std::string_view kSource = R"(
+  local at = 1
+  while ARGV[at] do
+    redis.pcall(unpack(ARGV, at + 1, at + ARGV[at]))
+    at = at + ARGV[at] + 1
+  end
+  return string.rep('x', 2 ^ 30))";
+
+  Command script = {"EVAL", std::string(kSource), "0"};
+  for (const Command& call : calls) {
+    script.push_back(std::to_string(call.size()));
+    script.insert(script.end(), call.begin(), call.end());
+  }
+  return script;
+}
+
+int FromEnvironment(const char* name, int otherwise) {
+  const char* given = std::getenv(name);
+  return given == nullptr ? otherwise : std::stoi(given);
 }
 
 Node::Node() {
@@ -122,12 +147,23 @@ void Node::ApplyItem(ItemKind kind, const Command& args) {
   ApplyBatch(std::move(batch));
 }
 
+void Node::Configure(const engine::SettingValues& values) {
+  const std::string action(1, static_cast<char>(replica::SettingsAction::kSet));
+  std::string node;
+  PutBig64(&node, 1);
+  ApplyItem(ItemKind::kSettings, {action, node, engine::EncodeSettingValues(values)});
+}
+
 resp::Value Node::Read(const engine::View& view, const Command& command) const {
+  return LastValue(ReadUnparsed(view, command));
+}
+
+std::string Node::ReadUnparsed(const engine::View& view, const Command& command) const {
   commands::ReadContext context(view, db, /*seed=*/0);
   std::string bytes;
   commands::RunWhole(*server::FindCommandSpec(command[0]), context, ViewsOf(command), protocol,
                      commands::kMaxWholeReplyBytes, &bytes);
-  return LastValue(bytes);
+  return bytes;
 }
 
 std::unique_ptr<engine::View> Node::NewView(int64_t ahead_ms) {
@@ -184,6 +220,20 @@ void Node::DiscardUncommitted() {
   engine_.reset();
   batches_ = persisted_batches_;
   Start();
+}
+
+Node::SavedState Node::SaveState() {
+  machine_->Commit();
+  SavedState state = {saved_states_ / std::to_string(++saves_), batches_};
+  CHECK_OK(engine_->Checkpoint(state.directory));
+  return state;
+}
+
+void Node::Install(const SavedState& state) {
+  machine_->Commit();
+  CHECK_OK(engine_->Install(state.directory));
+  machine_->Reload();
+  batches_ = state.batches;
 }
 
 Lines Node::RestartAndCheck() {

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "engine/core/cluster_settings.h"
 #include "engine/engine.h"
 #include "machine/batch.h"
 #include "raft/types.h"
@@ -26,6 +27,9 @@ using Lines = std::vector<std::string>;
 Command Split(std::string_view line);
 // A reply on one line, such as "[1 key [field value]]". Maps are in braces.
 std::string Show(const resp::Value& reply);
+// A script that makes these calls and then runs out of memory, which undoes them.
+Command DoomedScript(const std::vector<Command>& calls);
+int FromEnvironment(const char* name, int otherwise);
 
 class Node {
  public:
@@ -46,10 +50,13 @@ class Node {
   std::string Do(std::string_view line) { return Show(Apply({Split(line)})); }
   // Runs a read as an I/O thread does.
   resp::Value Read(const engine::View& view, const Command& command) const;
+  std::string ReadUnparsed(const engine::View& view, const Command& command) const;
+  resp::Value Read(const Command& command) { return Read(*NewView(), command); }
   // Its estimate of the time is `ahead_ms` after the last entry.
   std::unique_ptr<engine::View> NewView(int64_t ahead_ms = 0);
 
   void ApplyItem(replica::ItemKind kind, const Command& args = {});
+  void Configure(const engine::SettingValues& values);
   void Advance(int64_t ms);
   void DeleteExpired();
   // Runs the features' jobs until none has a backlog, and returns the number of steps.
@@ -58,6 +65,13 @@ class Node {
   void DropCaches() { engine_->DropCaches(); }
   // Restarts with empty caches, and with the state of the last Persist if nothing committed since.
   void DiscardUncommitted();
+  struct SavedState {
+    std::string directory;
+    uint64_t batches;
+  };
+  // A snapshot, as Raft sends it to another node. It can be installed once.
+  SavedState SaveState();
+  void Install(const SavedState& state);
   // Returns the findings of `metaStore check`.
   Lines RestartAndCheck();
 
@@ -75,11 +89,13 @@ class Node {
   std::string ApplyBatch(replica::BatchBuilder batch);
 
   const engine::ScratchDirectory directory_;
+  const engine::ScratchDirectory saved_states_;
   std::unique_ptr<engine::Engine> engine_;
   std::unique_ptr<replica::StateMachine> machine_;
   int64_t now_ms_ = 1'700'000'000'000;
   uint64_t batches_ = 0;
   uint64_t persisted_batches_ = 0;
+  int saves_ = 0;
 };
 
 }  // namespace metastore::search

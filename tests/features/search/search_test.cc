@@ -14,7 +14,6 @@
 #include "features/search/indexer.h"
 #include "features/search/query_parser.h"
 #include "features/search/searcher.h"
-#include "machine/settings_item.h"
 #include "tests/features/search/node.h"
 #include "types/core/keyspace_rows.h"
 
@@ -52,13 +51,7 @@ class SearchTest : public testing::Test {
     node_.Apply(commands);
   }
   void Create() { ASSERT_EQ(Do("FT.CREATE i SCHEMA half TAG rare TAG n NUMERIC"), "OK"); }
-  void Configure(const engine::SettingValues& values) {
-    const std::string action(1, static_cast<char>(replica::SettingsAction::kSet));
-    std::string node;
-    PutBig64(&node, 1);
-    node_.ApplyItem(replica::ItemKind::kSettings,
-                    {action, node, engine::EncodeSettingValues(values)});
-  }
+  void Configure(const engine::SettingValues& values) { node_.Configure(values); }
   Result<Matches> FindWithin(const SearchLimits& limits, std::string_view query) {
     const std::unique_ptr<engine::View> view = node_.NewView();
     const Index index = *FindIndex(*view, "i");
@@ -138,11 +131,11 @@ TEST_F(SearchTest, ErrorsNameTheCauseAndThePosition) {
   std::string many_tags = "@half:{a";
   for (size_t i = 0; i < kMaxQueryTerms; ++i) many_tags += "|a";
   const std::pair<std::string, std::string_view> queries[] = {
-      {"", "offset 0"},
-      {"@half:{a} hello", "offset 10 near 'hello': TEXT"},
+      {"(", "offset 1"},
+      {"@half:{a} hello", "offset 10 near 'hello': the index has no TEXT field"},
       {"@half:{a", "offset 8 near '': expected '}'"},
       {"@n:[1 x]", "offset 6 near 'x]': expected a number"},
-      {"@n:[1 2 3 km]", "GEO"},
+      {"@n:[1 2 3 km]", "expected ']'"},
       {"*=>[KNN 3 @v $b]", "VECTOR"},
       {"@n:{a}", "expected a TAG field"},
       {"* @x:{a}", "Unknown field at offset 2"},
@@ -154,12 +147,12 @@ TEST_F(SearchTest, ErrorsNameTheCauseAndThePosition) {
   for (const auto& [query, error] : queries) EXPECT_TRUE(Has(Keys(query, "DIALECT 2"), error));
   const std::pair<std::string_view, std::string_view> commands[] = {
       {"FT.CREATE i SCHEMA a TAG", "Index already exists"},
-      {"FT.CREATE x SCHEMA a TEXT", "TEXT is not supported"},
-      {"FT.CREATE x SCHEMA a GEO", "GEO is not supported"},
-      {"FT.CREATE x SCHEMA a VECTOR FLAT 0", "VECTOR is not supported"},
+      {"FT.CREATE x SCHEMA a TEXT PHONETIC dm:en", "PHONETIC is not supported"},
+      {"FT.CREATE x SCHEMA a GEOSHAPE", "GEOSHAPE is not supported"},
+      {"FT.CREATE x SCHEMA a VECTOR FLAT 0", "needs TYPE"},
       {"FT.CREATE x SCHEMA a TAG a NUMERIC", "Duplicate field"},
       {"FT.CREATE x PREFIX 9 SCHEMA a TAG", "too few arguments after PREFIX"},
-      {"FT.AGGREGATE i *", "FT.AGGREGATE is not supported"},
+      {"FT.HYBRID i *", "FT.HYBRID is not supported"},
       {"FT.SEARCH x *", "no such index"},
       {"FT.SEARCH i * LIMIT 0 1000001", "from 0 to 1000000"},
       {"FT.SEARCH i * SORTBY x", "nor in schema"}};
@@ -169,6 +162,19 @@ TEST_F(SearchTest, ErrorsNameTheCauseAndThePosition) {
   EXPECT_EQ(Do("FT.DROPINDEX x"), "Unknown index name");
   node_.db = 1;
   EXPECT_EQ(Do("FT.CREATE x SCHEMA a TAG"), "Cannot create index on db != 0");
+}
+
+TEST_F(SearchTest, Version10HasOnlyTagsAndNumbers) {
+  node_.version = engine::kBoundedWork;
+  Create();
+  for (const std::string type : {"TEXT", "GEO", "VECTOR"}) {
+    EXPECT_TRUE(Has(Do("FT.CREATE x SCHEMA a " + type), type + " is not supported"));
+  }
+  EXPECT_TRUE(Has(Do("FT.AGGREGATE i *"), "FT.AGGREGATE is not supported. Indexes have"));
+  EXPECT_TRUE(Has(Keys(""), "offset 0"));
+  EXPECT_TRUE(Has(Keys("@half:{a} hello"), "offset 10 near 'hello': TEXT"));
+  EXPECT_TRUE(Has(Keys("@n:[1 2 3 km]"), "GEO queries are not supported"));
+  EXPECT_TRUE(Has(Keys("*=>[KNN 3 @v $b]", "DIALECT 2"), "VECTOR queries"));
 }
 
 TEST_F(SearchTest, ByTheOlderRulesKeysOverALimitAreStoredAndCounted) {
@@ -337,13 +343,15 @@ TEST_F(SearchTest, SortingAPageCanPauseAndSkipsTheKeysBeforeIt) {
   const Index index = *FindIndex(node_.txn(), "i");
   const Condition all;
   const Order order(all, SortBy{.field = 2});
-  FirstInOrder first(order, 100);
+  FirstInOrder first(/*descending=*/false, 100);
   for (int i = 0; i < 100; ++i) {
     const std::string key = fmt::format("k{}", i);
-    first.Offer(key, *IndexTrees(node_.txn(), index).Find(key));
+    first.Offer(order.TermOf(*IndexTrees(node_.txn(), index).Find(key)), {key});
   }
   int steps = 0;
-  EXPECT_EQ(first.TakeKeys(97, [&steps] { ++steps; }), (Lines{"k97", "k98", "k99"}));
+  Lines keys;
+  for (const Match& match : first.Take(97, [&steps] { ++steps; })) keys.push_back(match.key);
+  EXPECT_EQ(keys, (Lines{"k97", "k98", "k99"}));
   EXPECT_EQ(steps, 3);
 }
 

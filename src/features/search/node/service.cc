@@ -1,20 +1,26 @@
 #include "features/search/node/service.h"
 
+#include <atomic>
 #include <chrono>
 #include <optional>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "base/log.h"
 #include "base/ticker.h"
+#include "config/config.h"
 #include "features/search/arguments.h"
+#include "features/search/derived/follower.h"
 #include "features/search/index_trees.h"
+#include "features/search/node/options.h"
 #include "server/node/server.h"
 
 namespace metastore::search {
 namespace {
 
-constexpr std::chrono::seconds kCheckInterval{1};
+constexpr std::chrono::milliseconds kIdleInterval{500};
+constexpr std::chrono::milliseconds kFollowInterval{10};
 constexpr int kChecksBetweenWarnings = 60;
 
 struct Totals {
@@ -44,29 +50,77 @@ Totals CountAll(const engine::View& view) {
 
 class Service final : public server::NodeService {
  public:
-  explicit Service(server::Server& server) : server_(server) {}
+  explicit Service(server::Server& server)
+      : server_(server),
+        follower_(
+            {server.config().settings()->data_dir + "/search",
+             static_cast<uint64_t>(server.config().settings()->Of<OptionValues>().memory_bytes)}) {
+    server.Provide(this);
+  }
 
   // Not in EverySecond, because the check may wait for the disk and other features share that
   // thread.
   void Start() override {
-    checks_.emplace("search", kCheckInterval, [this] { LogFailures(); });
+    thread_.emplace("search", kIdleInterval, [this] { Run(); });
   }
-  void Stop() override { checks_.reset(); }
+  void Stop() override {
+    is_stopping_ = true;
+    thread_.reset();
+    Save(/*all=*/true);
+  }
+
+  Follower::Totals derived() const {
+    const MutexLock lock(mutex_);
+    return derived_;
+  }
 
  private:
-  void LogFailures() {
-    if (quiet_checks_ > 0 && --quiet_checks_ > 0) return;
+  int64_t NowMs() const { return server_.clock().BootNs() / 1'000'000; }
+
+  // Returns when no index has TEXT or VECTOR fields.
+  void Run() {
+    for (bool has_content = true; has_content && !is_stopping_;) {
+      if (NowMs() >= next_check_ms_) Check();
+      const bool has_more = Follow();
+      has_content = follower_.totals().indexes > 0;
+      if (has_content && !has_more) std::this_thread::sleep_for(kFollowInterval);
+    }
+  }
+
+  bool Follow() {
+    const bool has_more = follower_.Advance(*server_.replica().NewView(), NowMs());
+    const MutexLock lock(mutex_);
+    derived_ = follower_.totals();
+    return has_more;
+  }
+
+  void Check() {
+    next_check_ms_ = NowMs() + 1000;
+    Save(/*all=*/false);
     const Totals totals = CountAll(*server_.replica().NewView());
+    if (quiet_checks_ > 0 && --quiet_checks_ > 0) return;
     if (totals.failures > std::exchange(logged_failures_, totals.failures)) {
       log::warn("{}", totals.warning);
       quiet_checks_ = kChecksBetweenWarnings;
     }
   }
 
+  void Save(bool all) {
+    if (server_.DiskNearlyFull()) return;
+    if (const Status status = follower_.Save(NowMs(), all); !status.ok()) {
+      log::warn("{}; a restart will index more text and vectors again", status.message());
+    }
+  }
+
   server::Server& server_;
+  Follower follower_;
+  int64_t next_check_ms_ = 0;
   uint64_t logged_failures_ = 0;
   int quiet_checks_ = 0;
-  std::optional<Ticker> checks_;
+  mutable Mutex mutex_;
+  Follower::Totals derived_ GUARDED_BY(mutex_);
+  std::atomic<bool> is_stopping_ = false;
+  std::optional<Ticker> thread_;
 };
 
 }  // namespace
@@ -83,6 +137,21 @@ void Describe(server::Server& server, server::Report* out) {
   out->Field("search_failures", totals.failures)
       .Gauge("Keys that an index covers but holds only in part, or not at all.");
   if (totals.failures > 0) out->alarms.push_back({"index_failures", totals.warning, false});
+  const Service* const service = server.Find<Service>();
+  const Follower::Totals derived = service != nullptr ? service->derived() : Follower::Totals();
+  out->Field("search_memory_bytes", derived.bytes).Gauge("Word postings and vectors in memory.");
+  out->Field("search_lag", derived.lag)
+      .Gauge(
+          "Documents whose text and vectors each query must read, because they are not in memory.");
+  out->Field("search_added", derived.added)
+      .Counter("Documents whose text and vectors were put into memory.", "search_added_total");
+  if (!derived.is_full) return;
+  out->alarms.push_back(
+      {"search_memory_full",
+       fmt::format("text and vector queries are slow, because {} documents do not fit into "
+                   "search-memory. Raise it",
+                   derived.lag),
+       false});
 }
 
 }  // namespace metastore::search

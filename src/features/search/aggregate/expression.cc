@@ -1,0 +1,203 @@
+#include "features/search/aggregate/expression.h"
+
+#include <cmath>
+#include <compare>
+#include <utility>
+
+#include "base/algorithms/elementary.h"
+#include "base/memory_budget.h"
+#include "features/search/query_scanner.h"
+#include "features/search/replies.h"
+
+namespace metastore::search {
+
+std::optional<double> AsNumber(const Cell& cell) {
+  if (const auto* number = std::get_if<double>(&cell)) return *number;
+  double number = 0;
+  const auto* text = std::get_if<std::string>(&cell);
+  return text != nullptr && ParseDouble(*text, &number) ? std::optional(number) : std::nullopt;
+}
+
+std::string AsText(const Cell& cell) {
+  if (const auto* text = std::get_if<std::string>(&cell)) return *text;
+  return std::holds_alternative<double>(cell) ? NumberText(std::get<double>(cell)) : "";
+}
+
+bool IsTrue(const Cell& cell) {
+  if (const auto* number = std::get_if<double>(&cell)) return *number != 0;
+  if (const auto* text = std::get_if<std::string>(&cell)) return !text->empty();
+  return cell != Cell();
+}
+
+size_t BytesOf(const Cell& cell) {
+  size_t bytes = sizeof(Cell);
+  if (const auto* text = std::get_if<std::string>(&cell)) bytes += text->size();
+  if (const auto* list = std::get_if<std::vector<std::string>>(&cell)) {
+    for (const std::string& element : *list) bytes += sizeof(std::string) + element.size();
+  }
+  return bytes;
+}
+
+class Expression::Parser : private QueryScanner {
+ public:
+  Parser(std::string_view text, const Definition& definition, const QueryOptions& options,
+         const FindColumn& find_column)
+      : QueryScanner(text, definition, options), find_column_(find_column) {}
+
+  Result<Expression> Run() {
+    RETURN_IF_ERROR(Binary(0, 0));
+    if (!AtEnd()) return Error("expected an operator");
+    return std::move(expression_);
+  }
+
+ private:
+  struct Operator {
+    std::string_view token;
+    Op op;
+    int level;
+  };
+  static constexpr int kNotLevel = 2;
+  static constexpr int kPowerLevel = 6;
+  static constexpr Operator kOperators[] = {
+      {"||", Op::kOr, 0},       {"&&", Op::kAnd, 1},           {"==", Op::kEqual, 3},
+      {"!=", Op::kUnequal, 3},  {"<=", Op::kAtMost, 3},        {">=", Op::kAtLeast, 3},
+      {"<", Op::kLess, 3},      {">", Op::kGreater, 3},        {"+", Op::kAdd, 4},
+      {"-", Op::kSubtract, 4},  {"*", Op::kMultiply, 5},       {"/", Op::kDivide, 5},
+      {"%", Op::kRemainder, 5}, {"^", Op::kPower, kPowerLevel}};
+
+  Status Emit(Instruction instruction) {
+    MemoryBudget::HoldElement(BytesOf(instruction.constant));
+    expression_.program_.push_back(std::move(instruction));
+    return Status::Ok();
+  }
+
+  // Reads the operators of `level` and above.
+  Status Binary(int level, size_t depth) {
+    if (depth > kMaxQueryDepth) {
+      return Error(fmt::format("an expression is limited to {} levels of nesting", kMaxQueryDepth));
+    }
+    RETURN_IF_ERROR(Unary(depth));
+    for (;;) {
+      const auto* next =
+          std::ranges::find_if(kOperators, [this](auto& each) { return Sees(each.token); });
+      if (next == std::end(kOperators) || next->level < level) return Status::Ok();
+      Pass(next->token.size());
+      RETURN_IF_ERROR(Binary(std::min(next->level + 1, kPowerLevel), depth + 1));
+      RETURN_IF_ERROR(Emit({next->op}));
+    }
+  }
+
+  Status Unary(size_t depth) {
+    if (Skip("(")) {
+      RETURN_IF_ERROR(Binary(0, depth + 1));
+      return Expect(")");
+    }
+    const bool is_not = Skip("!");
+    if (!is_not && !Skip("-")) return Primary();
+    RETURN_IF_ERROR(Binary(is_not ? kNotLevel : kPowerLevel, depth + 1));
+    return Emit({is_not ? Op::kNot : Op::kNegate});
+  }
+
+  Status Column(Op op) {
+    RETURN_IF_ERROR(Expect("@"));
+    const Result<size_t> column = find_column_(TakeName());
+    return column.ok() ? Emit({op, *column}) : column.status();
+  }
+
+  [[gnu::noinline]] Status Primary() {
+    if (Sees("@")) return Column(Op::kColumn);
+    if (Sees("'") || Sees("\"")) {
+      const char quote = text_[at_++];
+      std::string text = Unescape([quote](char c) { return c != quote; });
+      RETURN_IF_ERROR(Expect({&quote, 1}));
+      return Emit({Op::kConstant, 0, std::move(text)});
+    }
+    const size_t offset = at_;
+    if (Skip("$")) {
+      std::string_view value;
+      RETURN_IF_ERROR(TakeParameter(&value));
+      return Emit({Op::kConstant, 0, std::string(value)});
+    }
+    char last = 0;
+    const std::string word = Unescape([&last](char c) {
+      const bool follows_e = ToLowerAscii(std::exchange(last, c)) == 'e';
+      return IsWordByte(c) || c == '.' || (follows_e && (c == '-' || c == '+'));
+    });
+    if (double number = 0; ParseDouble(word, &number)) return Emit({Op::kConstant, 0, number});
+    if (word.empty() || !Skip("(")) return ErrorAt(offset, "expected a number, a string or @name");
+    if (!EqualsIgnoreCase(word, "exists"))
+      return Refusal("ERR the function {} is not supported", Quoted(word));
+    RETURN_IF_ERROR(Column(Op::kExists));
+    return Expect(")");
+  }
+
+  const FindColumn& find_column_;
+  Expression expression_;
+};
+
+Result<Expression> Expression::Parse(std::string_view text, const Definition& definition,
+                                     const QueryOptions& options, const FindColumn& find_column) {
+  if (text.size() > kMaxQueryBytes) return QueryTooLong();
+  return Parser(text, definition, options, find_column).Run();
+}
+
+// Two strings are compared as strings, and a number with a string as numbers.
+Cell Expression::Compare(Op op, const Cell& a, const Cell& b) {
+  std::partial_ordering order = std::partial_ordering::unordered;
+  if (std::holds_alternative<std::string>(a) && std::holds_alternative<std::string>(b)) {
+    order = std::get<std::string>(a) <=> std::get<std::string>(b);
+  } else if (const auto x = AsNumber(a), y = AsNumber(b); x && y) {
+    order = *x <=> *y;
+  }
+  const bool holds = op == Op::kEqual     ? std::is_eq(order)
+                     : op == Op::kUnequal ? !std::is_eq(order)
+                     : op == Op::kAtMost  ? std::is_lteq(order)
+                     : op == Op::kAtLeast ? std::is_gteq(order)
+                     : op == Op::kLess    ? std::is_lt(order)
+                                          : std::is_gt(order);
+  return holds ? 1.0 : 0.0;
+}
+
+Result<Cell> Expression::Compute(Op op, const Cell& a, const Cell& b) {
+  if (op == Op::kOr) return Cell(IsTrue(a) || IsTrue(b) ? 1.0 : 0.0);
+  if (op == Op::kAnd) return Cell(IsTrue(a) && IsTrue(b) ? 1.0 : 0.0);
+  if (op < Op::kAdd) return Compare(op, a, b);
+  if (a == Cell() || b == Cell()) return Cell();
+  const std::optional<double> x = AsNumber(a), y = AsNumber(b);
+  if (!x || !y)
+    return Refusal("ERR an expression needs a number, not {}", Quoted(AsText(x ? b : a)));
+  return Cell(op == Op::kAdd         ? *x + *y
+              : op == Op::kSubtract  ? *x - *y
+              : op == Op::kMultiply  ? *x * *y
+              : op == Op::kDivide    ? *x / *y
+              : op == Op::kRemainder ? std::fmod(*x, *y)
+                                     : Power(*x, *y));
+}
+
+Result<Cell> Expression::Evaluate(std::span<const Cell> row, const Pace& pace) const {
+  const MemoryBudget::Temporaries temporaries;
+  std::vector<Cell> stack;
+  pace(2 * program_.size());
+  for (const Instruction& next : program_) {
+    if (next.op == Op::kConstant || next.op == Op::kColumn) {
+      const Cell& cell = next.op == Op::kColumn ? row[next.column] : next.constant;
+      pace(StepsOf(cell));
+      MemoryBudget::Hold(BytesOf(cell));
+      stack.push_back(cell);
+    } else if (next.op == Op::kExists) {
+      stack.emplace_back(row[next.column] != Cell() ? 1.0 : 0.0);
+    } else if (next.op == Op::kNot) {
+      stack.back() = IsTrue(stack.back()) ? 0.0 : 1.0;
+    } else {
+      const bool negates = next.op == Op::kNegate;
+      Result<Cell> result = negates ? Compute(Op::kSubtract, 0.0, stack.back())
+                                    : Compute(next.op, stack.end()[-2], stack.back());
+      if (!result.ok()) return result;
+      if (!negates) stack.pop_back();
+      stack.back() = std::move(*result);
+    }
+  }
+  return std::move(stack.back());
+}
+
+}  // namespace metastore::search

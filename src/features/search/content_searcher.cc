@@ -1,0 +1,414 @@
+// Answers a query with words or vectors. Never in apply.
+//
+// A document that has a slot in the node's Snapshot is found through that. All others are read and
+// evaluated exactly: the newest, those that do not fit into memory, those whose hash fields have
+// expired, and those that a build has not reached. Distances always come from the stored vectors.
+#include <algorithm>
+#include <cmath>
+#include <utility>
+
+#include "base/memory_budget.h"
+#include "features/search/derived/follower.h"
+#include "features/search/query_run.h"
+
+namespace metastore::search {
+namespace {
+
+// Of the work between two calls of QueryRun::Step, about a microsecond.
+constexpr uint64_t kStepsPerCall = 128;
+// So many documents without a slot are always read for the statistics of scores.
+constexpr uint64_t kFreshForStatistics = 4096;
+// A vector query first reads the candidates of its filter if they are as few as this, or this
+// share.
+constexpr uint64_t kListedCandidates = 1024;
+constexpr uint64_t kSlotsPerListed = 64;
+
+struct LimitReached {};
+
+// A document under examination. What is costly to know is filled in when it is needed.
+struct Subject {
+  Match match = {};
+  uint64_t sequence = UINT64_MAX;
+  std::optional<uint32_t> slot = {};
+  std::optional<Document> document = {};  // always there without a slot
+  std::optional<TextCounts> text = {};    // only without a slot
+  uint32_t measured = 0;                  // a bit for each of match.distances
+};
+
+class ContentSearcher : public QueryRun {
+ public:
+  using QueryRun::QueryRun;
+
+  Result<Matches> Run() {
+    const std::optional<uint64_t> cursor = BuildCursor(view_, index_);
+    try {
+      LoadSlots();
+      Bitmap allowed = Bound(condition_, live_.bits, /*is_positive=*/true, /*scans=*/false);
+      ExamineDue(&allowed);
+      const auto unbuilt = [this](std::string_view key, Document document) {
+        ExamineChanged(key, std::move(document));
+      };
+      if (cursor && !VisitUnbuilt(*cursor, unbuilt)) throw LimitReached();
+      ExamineFresh(&allowed);
+      ExamineSlots(Bound(condition_, allowed, /*is_positive=*/true, /*scans=*/true));
+      for (Subject& subject : kept_) Offer(subject);
+      std::vector<Match> page = page_.Take(request_.offset, step_);
+      if (orders_by_score_) std::ranges::for_each(page, [this](Match& each) { NameMatch(&each); });
+      return Matches{total_, std::move(page)};
+    } catch (const LimitReached&) {
+      return OverLimit(cursor);
+    }
+  }
+
+ private:
+  void Count(uint64_t steps) {
+    if ((uncounted_ += steps) < kStepsPerCall) return;
+    view_.CountSteps(uncounted_);
+    for (; uncounted_ >= kStepsPerCall; uncounted_ -= kStepsPerCall) {
+      if (!Step()) throw LimitReached();
+    }
+    uncounted_ = 0;
+  }
+
+  void LoadSlots() {
+    // The bitmaps that a query without nesting has at once.
+    MemoryBudget::Hold(5 * snapshot_->live.bits.bytes());
+    live_ = snapshot_->live;
+    snapshot_->DropMissing(trees_.sequence(), pace_, &live_);
+    documents_ = live_.count;
+    length_ = live_.length;
+    for (const Pattern& pattern : query_.patterns) {
+      std::vector<WordHit>& hits = hits_.emplace_back();
+      for (const auto& segment : snapshot_->segments) {
+        const size_t held = hits.capacity(), start = hits.size();
+        segment->Find(pattern, index_.definition, language_, pace_, &hits);
+        const auto is_dead = [this](const WordHit& hit) { return !live_.bits[hit.slot]; };
+        hits.erase(
+            std::remove_if(hits.begin() + static_cast<ptrdiff_t>(start), hits.end(), is_dead),
+            hits.end());
+        MemoryBudget::Hold((hits.capacity() - held) * sizeof(WordHit));
+        Count(kStepsPerCall);
+      }
+      documents_with_.push_back(hits.size());
+    }
+  }
+
+  // The slots of `within` for which the condition may hold, or without `is_positive` must hold.
+  Bitmap Bound(const Condition& condition, const Bitmap& within, bool is_positive, bool scans) {
+    const MemoryBudget::Temporaries temporaries;
+    MemoryBudget::Hold(2 * within.bytes());
+    Count(within.bytes() / 64);
+    using enum Condition::Kind;
+    const bool starts_empty =
+        condition.kind == kOr || condition.kind == kText ||
+        (!is_positive && condition.operands.empty() && condition.kind != kAll);
+    Bitmap bound = starts_empty ? within.None() : within;
+    for (const Condition& operand : condition.operands) {
+      if (condition.kind == kAnd) bound = Bound(operand, bound, is_positive, scans);
+      if (condition.kind == kOr) bound.Unite(Bound(operand, within, is_positive, scans));
+      if (condition.kind == kNot) bound.Subtract(Bound(operand, within, !is_positive, scans));
+    }
+    if (condition.kind == kText) {
+      for (const WordHit& hit : hits_[condition.field]) {
+        if (hit.frequency.matches && within[hit.slot]) bound.Set(hit.slot);
+      }
+      Count(hits_[condition.field].size() / 8);
+    } else if (condition.kind == kNear && is_positive && scans) {
+      const Probe& probe = query_.probes[condition.field];
+      return SlotsWithin(snapshot_->vectors.at(probe.field).codes, probe.vector, probe.radius,
+                         within, pace_);
+    }
+    return bound;
+  }
+
+  // All other passes skip the documents that are due.
+  void ExamineDue(Bitmap* allowed) {
+    const bool clears = due_ > 0 && !needs_rows_ && due_ <= allowed->Count();
+    needs_rows_ |= due_ > 0 && !clears;
+    trees_.ForEachDue(due_, [&](std::string_view key, bool is_gone) {
+      Count(is_gone && !clears ? 2 : kStepsPerCall);
+      if (const auto slot = clears ? SlotOf(Stored(key)) : std::nullopt) allowed->Clear(*slot);
+      if (auto match = is_gone ? std::nullopt : MatchFromKey(key))
+        ExamineChanged(key, std::move(*match));
+      return true;
+    });
+  }
+
+  std::optional<uint32_t> SlotOf(const Document& document) const {
+    return snapshot_->FindSlot(document.sequence());
+  }
+
+  void ExamineChanged(std::string_view key, Document document) {
+    Examine({.match = {std::string(key)}, .document = std::move(document)});
+  }
+
+  void ExamineStored(std::string_view key, Document stored) {
+    if (view_.Expired(stored.due_ms())) return;
+    const uint64_t sequence = stored.sequence();
+    Examine({.match = {std::string(key)}, .sequence = sequence, .document = std::move(stored)});
+  }
+
+  // Examines the stored documents without a slot. If the filter is selective, it finds those among
+  // its candidates, and leaves only the candidates' slots allowed.
+  void ExamineFresh(Bitmap* allowed) {
+    const Candidates& candidates = plan_.candidates();
+    const uint64_t fresh = trees_.documents().size() - live_.count;
+    const bool lists_fresh = candidates.rows < fresh && !(scores_ && fresh <= kFreshForStatistics);
+    const uint64_t most = query_.probes.empty()
+                              ? UINT64_MAX
+                              : std::max(kListedCandidates, live_.count / kSlotsPerListed);
+    if (lists_fresh ||
+        (!candidates.all_documents && candidates.rows < std::min(allowed->Count(), most))) {
+      Bitmap listed = allowed->None();
+      const auto visit = [&](std::string_view key, Document stored) {
+        if (const std::optional<uint32_t> slot = SlotOf(stored)) {
+          if ((*allowed)[*slot] && Satisfies(stored)) listed.Set(*slot);
+        } else if (lists_fresh) {
+          ExamineStored(key, std::move(stored));
+        }
+      };
+      if (!VisitCandidates(visit)) throw LimitReached();
+      *allowed = std::move(listed);
+    } else if (!candidates.all_documents) {
+      selectivity_ =
+          static_cast<double>(candidates.rows) / static_cast<double>(live_.count + fresh + 1);
+    }
+    if (lists_fresh || fresh == 0) return;
+    for (auto row = trees_.sequence().At(live_.count); row.Valid(); row.Next()) {
+      const std::string_view key = SequenceRow::At(row).key;
+      ExamineStored(key, Stored(key));
+    }
+  }
+
+  void ExamineSlots(const Bitmap& allowed) {
+    has_statistics_ = true;
+    const auto examine = [this](size_t slot) {
+      Subject subject{.sequence = snapshot_->slot(slot).sequence,
+                      .slot = static_cast<uint32_t>(slot)};
+      if (needs_rows_) {
+        subject.match.key = KeyOf(subject.sequence);
+        subject.document = Stored(subject.match.key);
+        if (view_.Expired(subject.document->due_ms())) return Count(kStepsPerCall);
+      }
+      Examine(std::move(subject));
+    };
+    if (!query_.knn) {
+      if (needs_rows_ || request_.count > 0) return allowed.ForEach(examine);
+      total_ += allowed.Count();
+    } else if (query_.knn->k > 0) {
+      const Probe& probe = query_.probes.back();
+      FindNearest(snapshot_->vectors.at(probe.field), allowed,
+                  {probe.vector, query_.knn->k, query_.knn->ef, selectivity_, examine,
+                   [this] { return FarthestKept(); }},
+                  pace_);
+    }
+  }
+
+  std::string KeyOf(uint64_t sequence) const {
+    std::string value;
+    CHECK(trees_.sequence().Get(SequenceKey(sequence), &value));
+    return value.substr(sizeof(uint64_t));
+  }
+
+  // Calls use(content) with the key's values of these fields.
+  template <class Use>
+  void Read(const Subject& subject, const FieldSet& fields, Use use) {
+    const MemoryBudget::Temporaries temporaries;
+    Count(4 * kStepsPerCall);
+    Content content{fields};
+    const std::optional<types::Record> record = types::Peek(view_, 0, subject.match.key);
+    if (!record ||
+        !extractor().Extract(view_, 0, subject.match.key, record->header(), &content).ok()) {
+      content.values.assign(index_.definition.fields.size(), {});
+    }
+    use(content);
+  }
+
+  Frequency FrequencyOf(Subject& subject, size_t pattern) {
+    if (subject.slot) {
+      const auto hit = std::ranges::lower_bound(hits_[pattern], *subject.slot, {}, &WordHit::slot);
+      Count(4);
+      return hit != hits_[pattern].end() && hit->slot == subject.slot ? hit->frequency
+                                                                      : Frequency();
+    }
+    if (!subject.text) {
+      Read(subject, index_.definition.FieldsOf(FieldType::kText),
+           [&](const Content& content) { subject.text = scan_.Count(content); });
+    }
+    return subject.text->frequencies[pattern];
+  }
+
+  // NaN if the document has no vector.
+  double DistanceOf(Subject& subject, size_t number) {
+    subject.match.distances.resize(query_.probes.size(), NAN);
+    double& distance = subject.match.distances[number];
+    if (std::exchange(subject.measured, subject.measured | 1U << number) >> number & 1)
+      return distance;
+    const Probe& probe = query_.probes[number];
+    const VectorSpec& spec = index_.definition.fields[probe.field].vector;
+    Read(subject, FieldSet().set(probe.field), [&](const Content& content) {
+      for (const std::string& value : content.values[probe.field]) {
+        distance = Distance(spec, probe.vector, spec.Decode(value));
+      }
+    });
+    Count(spec.dimensions / 8);
+    if (distance > probe.radius) distance = NAN;
+    return distance;
+  }
+
+  void Examine(Subject subject) {
+    Count(subject.document ? kStepsPerCall : 4);
+    if (scores_ && !subject.slot) {
+      for (size_t i = 0; i < hits_.size(); ++i)
+        documents_with_[i] += FrequencyOf(subject, i).count > 0 ? 1 : 0;
+      documents_ += 1;
+      length_ += subject.text->length;
+    }
+    if (subject.document && !Satisfies(*subject.document)) return;
+    // The text is tested only if the vector is near enough.
+    if (query_.knn && !subject.slot && !IsNearEnough(subject)) return;
+    const bool holds =
+        !subject.document || condition_.Evaluate([&](const Condition& leaf, bool /*is_positive*/) {
+          if (leaf.has_terms()) return leaf.Matches(*subject.document);
+          if (leaf.kind == Condition::Kind::kText) return FrequencyOf(subject, leaf.field).matches;
+          return !std::isnan(DistanceOf(subject, leaf.field));
+        });
+    if (!holds || (query_.knn && !IsNearEnough(subject))) return;
+    query_.knn || (scores_ && !has_statistics_) ? Keep(std::move(subject)) : Offer(subject);
+  }
+
+  double FarthestKept() const {
+    if (query_.knn->k == 0) return -INFINITY;
+    return kept_.size() < query_.knn->k ? INFINITY : kept_.front().match.distances.back();
+  }
+  bool IsNearEnough(Subject& subject) {
+    return DistanceOf(subject, query_.probes.size() - 1) <= FarthestKept();
+  }
+
+  void Keep(Subject subject) {
+    if (!query_.knn || kept_.size() < query_.knn->k) {
+      MemoryBudget::Hold(2 * sizeof(Subject) + subject.match.key.size() +
+                         subject.document->bytes().size() + hits_.size() * sizeof(Frequency));
+    }
+    kept_.push_back(std::move(subject));
+    if (!query_.knn) return;
+    const auto is_nearer = [](const Subject& a, const Subject& b) {
+      return std::tie(a.match.distances.back(), a.match.key) <
+             std::tie(b.match.distances.back(), b.match.key);
+    };
+    std::ranges::push_heap(kept_, is_nearer);
+    if (kept_.size() <= query_.knn->k) return;
+    std::ranges::pop_heap(kept_, is_nearer);
+    kept_.pop_back();
+  }
+
+  // BM25, with k1 = 1.2 and b = 0.75.
+  double ScoreOf(Subject& subject) {
+    const auto all = static_cast<double>(documents_);
+    for (size_t i = rarities_.size(); i < hits_.size(); ++i) {
+      const auto with = static_cast<double>(documents_with_[i]);
+      rarities_.push_back(std::log1p((all - with + 0.5) / (with + 0.5)));
+    }
+    const uint64_t length =
+        subject.slot ? snapshot_->slot(*subject.slot).length : subject.text->length;
+    const double relative = static_cast<double>(length) * all / static_cast<double>(length_);
+    double score = 0;
+    for (size_t i = 0; i < hits_.size(); ++i) {
+      const double f = query_.patterns[i].scores ? FrequencyOf(subject, i).count : 0;
+      if (f > 0)
+        score += query_.patterns[i].weight * rarities_[i] * 2.2 * f /
+                 (f + 1.2 * (0.25 + 0.75 * relative));
+    }
+    return score * index_score_;
+  }
+
+  std::string SortTermOf(Subject& subject) {
+    const std::optional<SortBy>& sort_by = request_.sort_by;
+    if (sort_by ? sort_by->is_distance : query_.knn.has_value()) {
+      const double distance =
+          DistanceOf(subject, sort_by ? sort_by->field : query_.probes.size() - 1);
+      return std::isnan(distance) ? "" : NumberTerm(distance);
+    }
+    if (!sort_by) return orders_by_score_ ? NumberTerm(-subject.match.score) : "";
+    const Field& field = index_.definition.fields[sort_by->field];
+    if (!field.is_sorted_by_content())
+      return std::string(Order(condition_, sort_by).TermOf(*subject.document));
+    std::string term;
+    Read(subject, FieldSet().set(sort_by->field), [&](const Content& content) {
+      if (!content.values[sort_by->field].empty())
+        term = TextTerm(field, content.values[sort_by->field][0]);
+    });
+    return term;
+  }
+
+  void Offer(Subject& subject) {
+    ++total_;
+    if (request_.count == 0) return;
+    if (scores_) subject.match.score = ScoreOf(subject);
+    const std::string term = SortTermOf(subject);
+    if (orders_by_score_ && term > page_.LastTerm().value_or(term)) return;
+    for (size_t i = 0; i < query_.probes.size(); ++i) {
+      if (!query_.probes[i].name.empty()) DistanceOf(subject, i);
+    }
+    // Equal scores are in the order of writing, so that only the page's keys need to be read.
+    if (orders_by_score_) subject.match.key.insert(0, SequenceKey(subject.sequence));
+    page_.Offer(term, std::move(subject.match));
+  }
+
+  void NameMatch(Match* match) {
+    Count(kStepsPerCall);
+    const uint64_t sequence = ReadBig64(match->key.data());
+    match->key.erase(0, sizeof(sequence));
+    if (match->key.empty() && sequence != UINT64_MAX) match->key = KeyOf(sequence);
+  }
+
+  bool HasRowLeaves() const {
+    bool found = false;
+    condition_.ForEachLeaf([&found](const Condition& leaf) { found |= leaf.has_terms(); });
+    return found;
+  }
+
+  const Query& query_ = request_.query;
+  const std::shared_ptr<const Snapshot> snapshot_ = FindSnapshot(view_, index_);
+  const Pace pace_ = [this](uint64_t steps) { Count(steps); };
+  const Language language_{index_.definition};
+  const double index_score_ = std::strtod(index_.definition.score.c_str(), nullptr);
+  const bool has_words_ =
+      std::ranges::any_of(query_.patterns, &Pattern::scores) && request_.count > 0;
+  const bool orders_by_score_ = has_words_ && !request_.sort_by && !query_.knn;
+  const bool scores_ = orders_by_score_ || (has_words_ && request_.needs_scores);
+  // Otherwise the postings say all about a slot, and its key is read only for the page.
+  bool needs_rows_ =
+      HasRowLeaves() || !query_.probes.empty() || (!orders_by_score_ && request_.count > 0);
+  PatternScan scan_{index_.definition, language_, query_.patterns, pace_};
+  uint64_t uncounted_ = 0;
+  LiveSlots live_;
+  std::vector<std::vector<WordHit>> hits_;  // by pattern
+  double selectivity_ = 1;
+
+  // The statistics of scores. They are complete once the documents without a slot are examined.
+  bool has_statistics_ = false;
+  uint64_t documents_ = 0;
+  uint64_t length_ = 0;
+  std::vector<uint64_t> documents_with_;
+  std::vector<double> rarities_;
+
+  // The matches that wait for those statistics, or with KNN a heap of the nearest.
+  std::vector<Subject> kept_;
+  uint64_t total_ = 0;
+  FirstInOrder page_{request_.sort_by && request_.sort_by->descending,
+                     request_.offset + request_.count};
+};
+
+}  // namespace
+
+Result<Matches> FindContentMatches(const engine::View& view, const Index& index,
+                                   const SearchRequest& request,
+                                   const std::function<void()>& step) {
+  ContentSearcher searcher(view, index, request, step);
+  Result<Matches> matches = searcher.Run();
+  view.CountSteps(searcher.steps());
+  return matches;
+}
+
+}  // namespace metastore::search

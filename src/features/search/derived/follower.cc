@@ -1,0 +1,223 @@
+#include "features/search/derived/follower.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "base/mutex.h"
+#include "base/parse.h"
+#include "disk/file.h"
+#include "features/search/derived/checkpoint.h"
+
+namespace metastore::search {
+namespace {
+
+constexpr int64_t kCheckpointWaitMs = 60'000;
+constexpr int64_t kSaveIntervalMs = 600'000;
+constexpr uint64_t kMinUnsaved = 1024;
+
+// The snapshots that queries can choose from. A query's View may be a moment older than the newest,
+// so some earlier ones stay for a while.
+class Shelf {
+ public:
+  static Shelf& Get() {
+    static Shelf shelf;
+    return shelf;
+  }
+
+  std::shared_ptr<const Snapshot> Find(uint64_t id, uint64_t applied) {
+    const MutexLock lock(mutex_);
+    const auto found = kept_.find(id);
+    if (found == kept_.end()) return nullptr;
+    for (auto each = found->second.rbegin(); each != found->second.rend(); ++each) {
+      if (each->snapshot->applied <= applied) return each->snapshot;
+    }
+    return nullptr;
+  }
+
+  void Add(uint64_t id, const Snapshot& snapshot, int64_t now_ms) {
+    Kept added = {std::make_shared<const Snapshot>(snapshot), now_ms};
+    const MutexLock lock(mutex_);
+    kept_[id].push_back(std::move(added));
+  }
+
+  // The older a snapshot, the longer it must have been the newest in order to stay.
+  void Thin(int64_t now_ms) {
+    std::vector<Kept> dropped;  // freed outside the lock
+    const MutexLock lock(mutex_);
+    for (auto& [id, list] : kept_) {
+      for (size_t i = list.size() - 1; i-- > 0;) {
+        const int64_t age_ms = now_ms - list[i + 1].since_ms;
+        if (age_ms < kKeptMs && (i == 0 || list[i + 1].since_ms - list[i - 1].since_ms > age_ms))
+          continue;
+        dropped.push_back(std::move(list[i]));
+        list.erase(list.begin() + static_cast<ptrdiff_t>(i));
+      }
+    }
+  }
+
+  void Remove(uint64_t id) {
+    decltype(kept_)::node_type dropped;
+    const MutexLock lock(mutex_);
+    dropped = kept_.extract(id);
+  }
+
+ private:
+  static constexpr int64_t kKeptMs = 2000;
+  struct Kept {
+    std::shared_ptr<const Snapshot> snapshot;
+    int64_t since_ms;
+  };
+
+  Mutex mutex_;
+  std::map<uint64_t, std::vector<Kept>> kept_ GUARDED_BY(mutex_);
+};
+
+}  // namespace
+
+std::shared_ptr<const Snapshot> FindSnapshot(const engine::View& view, const Index& index) {
+  std::shared_ptr<const Snapshot> snapshot = Shelf::Get().Find(index.first_id, AppliedIndex(view));
+  return snapshot ? snapshot : std::make_shared<const Snapshot>(EmptySnapshot(index.definition));
+}
+
+Follower::~Follower() {
+  for (const auto& [id, followed] : followed_) Shelf::Get().Remove(id);
+}
+
+std::string Follower::PathOf(uint64_t first_id) const {
+  return options_.directory + "/" + std::to_string(first_id);
+}
+
+uint64_t Follower::FreeBytes() const {
+  uint64_t used = 0;
+  for (const auto& [id, followed] : followed_) used += followed.bytes();
+  return options_.max_bytes - std::min(used, options_.max_bytes);
+}
+
+void Follower::ListIndexes(const engine::View& view, int64_t now_ms) {
+  std::set<uint64_t> ids;
+  bool has_changed = !listed_at_;
+  for (Index& index : MaintainedIndexes(view)) {
+    const uint64_t id = index.first_id;
+    if (!index.definition.has_content()) continue;
+    ids.insert(id);
+    if (followed_.contains(id)) continue;
+    std::optional<Snapshot> saved = LoadCheckpoint(PathOf(id), index.definition, FreeBytes());
+    Followed added{index, Extractor(index.definition),
+                   saved ? std::move(*saved) : EmptySnapshot(index.definition)};
+    if (saved) added.waits_until_ms = now_ms + kCheckpointWaitMs;
+    added.saved_ms = now_ms;
+    followed_.emplace(id, std::move(added));
+  }
+  std::erase_if(followed_, [&](const auto& each) {
+    if (ids.contains(each.first)) return false;
+    Shelf::Get().Remove(each.first);
+    return has_changed = true;
+  });
+  if (!has_changed) return;
+  // An index that is newer than the View may reappear while a restarted node applies its log.
+  const Result<std::vector<std::string>> names = engine::ListDirectory(options_.directory);
+  for (const std::string& name : names.ok() ? *names : std::vector<std::string>()) {
+    uint64_t id = 0;
+    if (ParseUint64(name, &id) && (ids.contains(id) || engine::EntryOf(id) > AppliedIndex(view)))
+      continue;
+    (void)engine::RemoveTree(options_.directory + "/" + name);
+  }
+}
+
+bool Follower::IsReady(const engine::View& view, int64_t now_ms, Followed* followed) {
+  const types::Tree sequence = IndexTrees(view, followed->index).sequence();
+  followed->lag = sequence.size();
+  if (followed->waits_until_ms) {
+    const bool has_reached = AppliedIndex(view) >= followed->current.applied;
+    if (!has_reached && now_ms < *followed->waits_until_ms) return false;
+    followed->waits_until_ms.reset();
+    if (!has_reached || !AdoptCheckpoint(sequence, &followed->current)) {
+      followed->current = EmptySnapshot(followed->index.definition);
+    }
+    Shelf::Get().Add(followed->index.first_id, followed->current, now_ms);
+  }
+  if (followed->current.slots.size() > 0 || followed->lag >= options_.min_documents) return true;
+  followed->lag = 0;
+  return false;
+}
+
+uint64_t Follower::Grow(const engine::View& view, Followed* followed, Snapshot* snapshot,
+                        bool links, bool* has_worked) {
+  const uint64_t free_bytes = FreeBytes(), slots = snapshot->slots.size(),
+                 live = snapshot->live.count;
+  const uint64_t lag =
+      CatchUp(view, followed->index, followed->extractor, snapshot->bytes() + free_bytes, snapshot);
+  uint64_t work = snapshot->slots.size() - slots;
+  totals_.added += work;
+  // Slots come first, because queries can scan the vectors that are not linked.
+  if (links && lag <= work) {
+    const uint64_t unlinked = snapshot->CountUnlinked();
+    LinkSome(snapshot);
+    work += unlinked - snapshot->CountUnlinked();
+  }
+  followed->unsaved += work;
+  *has_worked |= work > 0 || snapshot->live.count != live;
+  return lag;
+}
+
+bool Follower::Step(const engine::View& view, Followed* followed) {
+  Snapshot& current = followed->current;
+  bool has_worked = false;
+  followed->lag = Grow(view, followed, &current, /*links=*/!followed->next, &has_worked);
+  const uint64_t dead = current.slots.size() - current.live.count;
+  const bool is_worn = was_full_ ? dead > current.live.count / 8
+                                 : dead > options_.min_dead_slots + current.live.count / 2;
+  if (!followed->next && (is_worn || (dead > 0 && current.live.count == 0))) {
+    followed->next = EmptySnapshot(followed->index.definition);
+  }
+  if (!followed->next) return has_worked;
+  const uint64_t lag = Grow(view, followed, &*followed->next, /*links=*/true, &has_worked);
+  if (followed->next->is_full ||
+      (lag <= followed->lag && followed->next->CountUnlinked() <= current.CountUnlinked())) {
+    current = std::move(*followed->next);
+    followed->next.reset();
+    followed->lag = lag;
+    ++followed->unsaved;
+  }
+  return true;
+}
+
+bool Follower::Advance(const engine::View& view, int64_t now_ms) {
+  Shelf::Get().Thin(now_ms);
+  const uint64_t applied = AppliedIndex(view);
+  if (applied == listed_at_ && !is_busy_) return false;
+  if (applied != listed_at_) ListIndexes(view, now_ms);
+  listed_at_ = applied;
+  is_busy_ = false;
+  was_full_ = totals_.is_full;
+  totals_ = {.indexes = followed_.size(), .added = totals_.added};
+  for (auto& [id, followed] : followed_) {
+    if (IsReady(view, now_ms, &followed) && Step(view, &followed)) {
+      Shelf::Get().Add(id, followed.current, now_ms);
+      is_busy_ = true;
+    }
+    totals_.bytes += followed.bytes();
+    totals_.lag += followed.lag;
+    totals_.is_full |= followed.current.is_full;
+  }
+  // Another round may make room.
+  is_busy_ |= totals_.is_full && !was_full_;
+  return is_busy_;
+}
+
+Status Follower::Save(int64_t now_ms, bool all) {
+  for (auto& [id, followed] : followed_) {
+    const bool is_behind = followed.unsaved > kMinUnsaved + followed.current.slots.size() / 4;
+    const bool is_due =
+        !followed.next && (is_behind || now_ms > followed.saved_ms + kSaveIntervalMs);
+    if (followed.unsaved == 0 || !(all || is_due)) continue;
+    followed.unsaved = 0;
+    followed.saved_ms = now_ms;
+    RETURN_IF_ERROR(engine::CreateDirectories(options_.directory));
+    RETURN_IF_ERROR(SaveCheckpoint(PathOf(id), followed.index.definition, followed.current));
+  }
+  return Status::Ok();
+}
+
+}  // namespace metastore::search

@@ -1,0 +1,62 @@
+// Snapshot: what one node has derived from the TEXT and VECTOR values of an index. It is in no
+// backup or digest, and a query that lacks it reads the documents instead.
+//
+// Each version of a document gets the next slot, in the order of the index's sequence tree. Slots
+// are never reused. A snapshot serves any View that is at least as new as its own: the rows below
+// the watermark can only have become fewer, and those above it are left to the query.
+//
+// A copy is cheap, and other threads may read it while the original advances.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "features/search/index_trees.h"
+#include "features/search/text/segment.h"
+#include "features/search/vector/nearest.h"
+
+namespace metastore::search {
+
+// The index of the last log entry that the View shows.
+uint64_t AppliedIndex(const engine::View& view);
+
+// The slots of the documents that exist.
+struct LiveSlots {
+  Bitmap bits;
+  uint64_t count = 0;
+  uint64_t length = 0;  // of all their texts
+};
+
+struct Snapshot {
+  struct Slot {
+    uint64_t sequence;
+    uint64_t hash;
+    uint64_t length;
+  };
+
+  Slot slot(size_t i) const { return slots.As<Slot>(i); }
+  // The sequence numbers from here on have no slot.
+  uint64_t watermark() const { return slots.size() == 0 ? 0 : slot(slots.size() - 1).sequence + 1; }
+  std::optional<uint32_t> FindSlot(uint64_t sequence) const;
+  uint64_t bytes() const;
+  // The vectors that the graphs have yet to get.
+  uint64_t CountUnlinked() const;
+
+  // Removes the slots that the tree no longer has from `of_view`, which began as a copy of `live`.
+  void DropMissing(const types::Tree& sequence, const Pace& pace, LiveSlots* of_view) const;
+
+  uint64_t applied = 0;
+  bool is_full = false;  // the next document does not fit
+  // The last document that did not fit, and the limit at that time.
+  uint64_t unfit_sequence = 0;
+  uint64_t unfit_bytes = 0;
+  Rows slots{sizeof(Slot)};
+  LiveSlots live;
+  std::vector<std::shared_ptr<const Segment>> segments;
+  std::map<size_t, VectorIndex> vectors;  // by field
+};
+
+}  // namespace metastore::search

@@ -1,0 +1,53 @@
+// Graph: an HNSW graph over the rows of Codes. hnswlib chooses the links. The search is our own,
+// since it must filter, pause, and run while rows are linked.
+//
+// One thread links rows. A copy shares the links, and any thread may search it: it sees the rows
+// that were linked when it was made.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include "features/search/derived/bitmap.h"
+#include "features/search/text/pattern.h"
+#include "features/search/vector/codes.h"
+
+namespace metastore::search {
+
+class Graph {
+ public:
+  // A scan of fewer rows is as fast as a graph.
+  static constexpr size_t kMinRows = 2048;
+
+  // The rows before this one are in the graph.
+  size_t linked() const { return linked_; }
+  // The most that the graph of these rows takes, so that memory is set aside before they are
+  // linked.
+  static size_t BytesFor(const Codes& codes);
+
+  // Adds the next row. No search will reach it unless it is live.
+  void LinkNext(const Codes& codes, bool is_live);
+  // Up to `count` rows that are near the query and have an allowed slot.
+  std::vector<uint32_t> Search(const Codes& codes, const char* query, const Bitmap& allowed,
+                               size_t count, const Pace& pace) const;
+
+  void Save(const Output& out) const;
+  void Load(const Codes& codes, std::string_view* in);
+
+ private:
+  class Links;
+
+  void Reserve(const VectorSpec& spec, size_t rows);
+  void NoteState();
+
+  std::shared_ptr<Links> links_;
+  size_t linked_ = 0;
+  uint32_t entry_ = 0;
+  int top_level_ = -1;
+};
+
+// The cost of Codes::Between.
+inline uint64_t StepsPerCode(const Codes& codes) { return 2 + codes.spec().dimensions / 256; }
+
+}  // namespace metastore::search

@@ -1,0 +1,208 @@
+// The arithmetic of distances, and how many of the true neighbours an HNSW field finds.
+#include <fmt/core.h>
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <cmath>
+#include <optional>
+
+#include "base/random.h"
+#include "features/search/derived/follower.h"
+#include "features/search/vector/codes.h"
+#include "tests/features/search/node.h"
+#include "tests/support/seed.h"
+
+namespace metastore::search {
+namespace {
+
+// From -1 to 1.
+double Fraction(Random& random) { return std::ldexp(static_cast<double>(random.Next()), -63) - 1; }
+
+// On a processor without AVX2, both kernels are the same.
+TEST(DistanceTest, AllKernelsGiveTheBitsOfAScalarLoop) {
+  Random random(test::Seed());
+  for (int round = 0; round < 200; ++round) {
+    const size_t count = kLanes * (1 + random.Uniform(48));
+    std::vector<double> a(count), b(count), products(kLanes), gaps(kLanes);
+    std::vector<int8_t> x(count), y(count);
+    int32_t dot_codes = 0;
+    for (size_t i = 0; i < count; ++i) {
+      a[i] = std::ldexp(Fraction(random), static_cast<int>(random.Uniform(30)));
+      b[i] = Fraction(random);
+      products[i % kLanes] += a[i] * b[i];
+      gaps[i % kLanes] += (a[i] - b[i]) * (a[i] - b[i]);
+      x[i] = static_cast<int8_t>(round % 4 == 0 ? -127 : 127 * Fraction(random));
+      y[i] = static_cast<int8_t>(round % 2 == 0 ? 127 : 127 * Fraction(random));
+      dot_codes += x[i] * y[i];
+    }
+    const auto bits = [](double number) { return std::bit_cast<uint64_t>(number); };
+    const auto sum = [](const std::vector<double>& lanes) {
+      double total = 0;
+      for (const double lane : lanes) total += lane;
+      return total;
+    };
+    for (const Kernels* kernels : {&kBaseKernels, &BestKernels()}) {
+      ASSERT_EQ(bits(kernels->dot(a.data(), b.data(), count)), bits(sum(products)));
+      ASSERT_EQ(bits(kernels->squared_gap(a.data(), b.data(), count)), bits(sum(gaps)));
+      ASSERT_EQ(kernels->dot_codes(x.data(), y.data(), count), dot_codes);
+    }
+  }
+}
+
+// A query skips the vectors whose bound is too large, so FLAT is exact only if this holds.
+TEST(DistanceTest, TheBoundOfTwoCodesIsNeverAboveTheDistance) {
+  Random random(test::Seed());
+  for (int round = 0; round < 600; ++round) {
+    const VectorSpec spec = {.element = round % 2 == 0 ? Element::kFloat32 : Element::kFloat64,
+                             .metric = static_cast<Metric>(round % 3),
+                             .dimensions = static_cast<uint32_t>(1 + random.Uniform(40))};
+    const int exponent = static_cast<int>(random.Uniform(120)) - 70;
+    const double shared = random.OneIn(2) ? 0 : std::ldexp(1, static_cast<int>(random.Uniform(24)));
+    std::vector<Codes::Added> added;
+    for (uint32_t slot = 0; slot < 10; ++slot) {
+      const int own_exponent = random.OneIn(5) ? exponent + 20 : exponent;
+      std::string value;
+      for (uint32_t i = 0; i < spec.dimensions; ++i) {
+        const double element = slot == 9 ? 0 : std::ldexp(shared + Fraction(random), own_exponent);
+        ASSERT_TRUE(spec.Append(element, &value));
+      }
+      added.push_back({slot, spec.Decode(value)});
+    }
+    const std::vector<Codes::Added> vectors = added;
+    Codes codes(spec);
+    codes.Add(added);
+    for (const Codes::Added& query : vectors) {
+      const std::string code = codes.Encode(query.vector);
+      for (const auto& [slot, vector] : vectors) {
+        ASSERT_LE(codes.Between(code.data(), codes[slot]).bound,
+                  Distance(spec, query.vector, vector))
+            << "round " << round << ", vectors " << query.slot << " and " << slot;
+      }
+    }
+  }
+}
+
+// Smaller indexes are scanned. "exact" indexes the same values as "v".
+class RecallTest : public testing::Test {
+ protected:
+  static constexpr int kVectors = 8000;
+  static constexpr size_t kDimensions = 16;
+  static constexpr int kQueries = 20;
+
+  explicit RecallTest(std::string_view metric = "COSINE") {
+    node_.Configure({{"module-rules", "redis-8.8"}});
+    const std::string options =
+        fmt::format("TYPE FLOAT32 DIM {} DISTANCE_METRIC {}", kDimensions, metric);
+    EXPECT_EQ(node_.Do(fmt::format("FT.CREATE i SCHEMA n NUMERIC text TEXT v VECTOR HNSW 8 {0} "
+                                   "EF_CONSTRUCTION 48 v AS exact VECTOR FLAT 6 {0}",
+                                   options)),
+              "OK");
+    StartFollower();
+  }
+
+  void StartFollower() {
+    follower_.reset();
+    follower_.emplace(Follower::Options{checkpoints_.path(), /*max_bytes=*/256 << 20});
+  }
+  void Follow() {
+    for (const auto view = node_.NewView(); follower_->Advance(*view, 0);) continue;
+  }
+  std::shared_ptr<const Snapshot> snapshot() {
+    const std::unique_ptr<engine::View> view = node_.NewView();
+    return FindSnapshot(*view, *FindIndex(*view, "i"));
+  }
+
+  std::string RandomVector() {
+    std::array<float, kDimensions> elements = {};
+    for (float& element : elements) element = static_cast<float>(Fraction(random_));
+    return {reinterpret_cast<const char*>(elements.data()), sizeof(elements)};
+  }
+  void Write(int first, int end) {
+    std::vector<Command> commands;
+    for (int i = first; i < end; ++i) {
+      commands.push_back({"HSET", std::to_string(i), "n", std::to_string(i % 100), "text",
+                          i % 10 == 0 ? "rare" : "common", "v", RandomVector()});
+    }
+    node_.Apply(commands);
+  }
+
+  // Each with its distance, so an outdated vector does not count as found.
+  Lines Nearest(const std::string& filter, const std::string& field, const std::string& vector) {
+    const resp::Value reply =
+        node_.Read({"FT.SEARCH", "i", filter + "=>[KNN 10 @" + field + " $p AS d]", "PARAMS", "2",
+                    "p", vector, "RETURN", "1", "d", "DIALECT", "2"});
+    Lines found;
+    for (size_t i = 1; i < reply.children.size(); i += 2) {
+      found.push_back(reply.children[i].text + Show(reply.children[i + 1]));
+    }
+    EXPECT_EQ(found.size(), 10U) << filter << reply.text;
+    return found;
+  }
+  void ExpectRecall(const std::string& when) {
+    const auto state = snapshot();
+    ASSERT_EQ(state->vectors.at(2).graph.linked(), state->slots.size()) << when;
+    ASSERT_GE(state->live.count, uint64_t{kVectors});
+    for (const std::string filter : {"*", "@n:[0 89]", "@n:[0 29]", "@n:[7 7]", "common", "rare"}) {
+      int found = 0;
+      for (int i = 0; i < kQueries; ++i) {
+        const std::string vector = RandomVector();
+        const Lines exact = Nearest(filter, "exact", vector);
+        for (const std::string& each : Nearest(filter, "v", vector)) {
+          found += std::ranges::count(exact, each) > 0 ? 1 : 0;
+        }
+      }
+      EXPECT_GE(found, 10 * kQueries * 98 / 100) << filter << ", " << when;
+    }
+  }
+
+  Random random_{test::Seed()};
+  Node node_;
+  const engine::ScratchDirectory checkpoints_;
+  std::optional<Follower> follower_;
+};
+
+TEST_F(RecallTest, TheGraphFindsTheNeighboursUnderFiltersAndAfterChurn) {
+  Write(0, kVectors);
+  Follow();
+  ExpectRecall("when it is new");
+
+  Write(0, kVectors / 4);
+  Follow();
+  ASSERT_TRUE(follower_->Save(0, /*all=*/true).ok());
+  StartFollower();
+  Write(kVectors / 4, kVectors / 4 + 500);
+  Follow();
+  EXPECT_EQ(follower_->totals().added, 500U);
+  ExpectRecall("with dead vectors, after a restart");
+
+  for (int round = 0; round < FromEnvironment("SEEDS", 1); ++round) {
+    for (int first = 0; first < kVectors; first += kVectors / 2) {
+      Write(first, first + kVectors / 2);
+      Follow();
+    }
+  }
+  EXPECT_LT(snapshot()->slots.size(), size_t{2 * kVectors});
+  ExpectRecall("after all vectors were replaced");
+}
+
+class EuclideanRecallTest : public RecallTest {
+ protected:
+  EuclideanRecallTest() : RecallTest("L2") {}
+};
+
+// The zero vector is nearer to a query than most others are.
+TEST_F(EuclideanRecallTest, CopiesOfOneVectorDoNotHideTheNeighbours) {
+  std::vector<Command> zeros;
+  for (int i = 0; i < kVectors / 8; ++i) {
+    zeros.push_back({"HSET", fmt::format("zero{}", i), "v", std::string(4 * kDimensions, '\0')});
+  }
+  node_.Apply(zeros);
+  Write(0, kVectors);
+  Follow();
+  ExpectRecall("beside zero vectors");
+}
+
+}  // namespace
+}  // namespace metastore::search
